@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
@@ -22,6 +23,9 @@ type SavedOutputs struct {
 	Outputs []savedOutput              `json:"outputs,omitempty"`
 	Roots   map[string]json.RawMessage `json:"roots,omitempty"` // typed values of var, local, host, ...
 	Blocks  []savedBlock               `json:"blocks,omitempty"`
+	Tenant  string                     `json:"tenant,omitempty"` // the prefix of the blocks' addresses
+	// Shared holds the blocks of other stacks that outputs can reach other than through Roots.
+	Shared *spec.Spec `json:"shared,omitempty"`
 }
 
 type savedOutput struct {
@@ -46,7 +50,7 @@ var restorableKinds = []string{"instance", "zone"}
 // SaveOutputs captures the outputs for RestoreOutputs. An output that depends on a sensitive value is restored as
 // sensitive, even if it isn't declared so.
 func (f *Folder) SaveOutputs() SavedOutputs {
-	var s SavedOutputs
+	s := SavedOutputs{Tenant: f.ev.tenant, Shared: f.sharedForOutputs()}
 	roots := map[string]map[string]cty.Value{}
 	for _, o := range f.ev.outputs {
 		saved := savedOutput{
@@ -73,6 +77,42 @@ func (f *Folder) SaveOutputs() SavedOutputs {
 	return s
 }
 
+// sharedForOutputs returns the part of the catalog that restored outputs may need, or nil.
+func (f *Folder) sharedForOutputs() *spec.Spec {
+	ev, c := f.ev, f.ev.catalog.spec
+	if !ev.catalog.adopted || len(ev.outputs) == 0 {
+		return nil
+	}
+	if ev.tenant == "" { // The saved roots lack what the host stack borrows.
+		keep := func(a spec.Address) bool { return a.Tenant() != "" && !ev.declares(a) }
+		return &spec.Spec{
+			Flavors: keepBlocks(c.Flavors, keep), Images: keepBlocks(c.Images, keep),
+			Networks: keepBlocks(c.Networks, keep), Groups: keepBlocks(c.Groups, keep),
+			Keypairs: keepBlocks(c.Keypairs, keep), SecurityGroups: keepBlocks(c.SecurityGroups, keep),
+		}
+	}
+	if !slices.ContainsFunc(ev.outputs, func(o *output) bool { return usesInstances(o.value.refs) }) {
+		return nil
+	}
+	used := map[spec.Address]bool{}
+	for i := range f.Spec.Instances {
+		for _, a := range f.Spec.Instances[i].References() {
+			used[*a] = true
+		}
+	}
+	keep := func(a spec.Address) bool { return used[a] }
+	return &spec.Spec{
+		Zones: c.Zones, Hosts: c.Hosts, Flavors: keepBlocks(c.Flavors, keep),
+		Images: keepBlocks(c.Images, keep), Networks: keepBlocks(c.Networks, keep),
+	}
+}
+
+// declares reports whether the folder has a block with the kind and label of a.
+func (ev *evaluator) declares(a spec.Address) bool {
+	k := ev.kinds[a.Kind()]
+	return k != nil && k.byLabel[a.Label()] != nil
+}
+
 // outputSource returns the source text of an output: the whole value attribute, or only its expression in JSON.
 func (f *Folder) outputSource(o *output) string {
 	file := f.Files[o.value.rng.Filename]
@@ -89,7 +129,7 @@ func (f *Folder) outputSource(o *output) string {
 // saveRoots adds the values that an output depends on to roots. It returns false if any of them is sensitive or
 // unknown.
 func (f *Folder) saveRoots(o *output, roots map[string]map[string]cty.Value) bool {
-	ctx := f.ev.context(o.value.refs)
+	ctx := f.ev.rootContext(o.value.refs)
 	found := map[string]map[string]cty.Value{}
 	for _, t := range o.value.refs {
 		name := t.RootName()
@@ -141,6 +181,8 @@ func firstAttribute(t hcl.Traversal) (string, bool) {
 func RestoreOutputs(ctx context.Context, dir string, s *spec.Spec, saved SavedOutputs) (*Folder, error) {
 	ev := newEvaluator(ctx, dir, Options{})
 	f := &Folder{Dir: dir, Spec: s, Files: map[string]*hcl.File{}, ev: ev}
+	ev.tenant, ev.catalog.spec = saved.Tenant, saved.Shared
+	ev.adoptCatalog()
 	for name, raw := range saved.Roots {
 		v, err := ctyjson.Unmarshal(raw, cty.DynamicPseudoType)
 		if err != nil {
@@ -153,7 +195,7 @@ func RestoreOutputs(ctx context.Context, dir string, s *spec.Spec, saved SavedOu
 		if kind == nil {
 			return nil, fmt.Errorf("saved outputs: no block is a %s", b.Kind)
 		}
-		restored := &block{kind: kind.kind, label: b.Label, address: spec.Address(b.Kind + "." + b.Label),
+		restored := &block{kind: kind.kind, label: b.Label, address: spec.NewAddress(b.Kind, b.Label).In(ev.tenant),
 			repeat: b.Repeat, keys: b.Keys, count: b.Count, state: finished, expanded: true}
 		switch b.Kind {
 		case "instance":
