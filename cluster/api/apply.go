@@ -176,7 +176,7 @@ func (h *Handler) buildApproval(ctx context.Context, in *applyInput) (planner.Ap
 	if p, ok := h.Planner.State().Plans.Get(req.From.Pending); ok {
 		a.Message, a.Commit = joinMessages(p.Manifest.Message, a.Message), p.Manifest.Commit
 	}
-	a.Spec, err = h.resolveSpec(req.Spec, req.From)
+	a.Spec, err = h.resolveApplySpec(ctx, req)
 	req.Spec = nil                   // or it would stay in memory for as long as the work is followed
 	if err == nil && !opts.Destroy { // destroying needs no secrets
 		err = keyusage.CheckSpec(h.Keys, a.Spec)

@@ -17,18 +17,19 @@
 //     also adds the route to the OpenAPI document.
 //  4. List its role in policy_test.go, add a method to package client, and describe it in docs/api.md.
 //
-// A route gets its caller from callOf. To read the record it embeds ReadParams in its input and calls awaitRecord. To
-// write, it calls requireLevel and propose. It calls audit for an action that leaves no trace in the record, and
-// watchCredentials if it keeps the connection open. Anything else that it needs from the controller becomes a port.
+// A route gets its caller from callOf. To read the record it embeds ReadParams in its input and is wrapped in
+// blocking. To write, it calls requireLevel and propose. It calls audit for an action that leaves no trace in the
+// record, and watchCredentials if it keeps the connection open. Anything else that it needs from the controller becomes
+// a port.
 //
 // # Packages in internal
 //
 // Logic that doesn't need the Handler belongs in one of these:
 //
 //   - HTTP: problem (errors), validate (bodies and queries), budget (memory), transfer (deadlines, gzip),
-//     sse (streams).
+//     sse (streams), upload (specs as files).
 //   - Responses: convert (wire types), status (the fleet's status), overview (its changes), search,
-//     specdiff (differences of specs).
+//     specdiff (differences of specs), listing (filters and pages), answers (what ends a blocking query).
 //   - Checks before a plan or an apply: planopts (options), overlap (simultaneous applies), keyusage (secrets).
 //   - History: audit.
 package api

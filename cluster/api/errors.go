@@ -22,6 +22,7 @@ const (
 	CodeOldMember    = wire.CodeOldMember
 	CodeUnauthorized = wire.CodeUnauthorized
 	CodeForbidden    = wire.CodeForbidden
+	CodeWrongMethod  = wire.CodeWrongMethod
 	CodeTooMany      = wire.CodeTooMany
 	CodeTooLarge     = wire.CodeTooLarge
 	CodeTooSlow      = wire.CodeTooSlow

@@ -38,7 +38,7 @@ func (h *Handler) registerEventRoutes() {
 	register(h, viewers().orStale(), huma.Operation{
 		OperationID: "history", Method: http.MethodGet, Path: "/v1/history", Tags: []string{"history"},
 		Summary: "Who did what, when and from where; oldest first",
-	}, h.listHistory)
+	}, blocking(h, h.listHistory))
 }
 
 type eventsInput struct {
@@ -190,14 +190,10 @@ type historyInput struct {
 	Words   string `query:"q" maxLength:"256" doc:"only events that contain all these words"`
 }
 
-func (h *Handler) listHistory(ctx context.Context, req *historyInput) (*out[wire.History], error) {
+func (h *Handler) listHistory(ctx context.Context, st state.State, req *historyInput) (wire.History, error) {
 	address, err := parseOptionalAddress(req.Address)
 	if err != nil {
-		return nil, err
-	}
-	st, err := h.awaitRecord(ctx, &req.ReadParams)
-	if err != nil {
-		return nil, err
+		return wire.History{}, err
 	}
 	limit, last := cmp.Or(req.Limit, 100), st.LastEvent
 	if req.Before > 0 {
@@ -209,7 +205,7 @@ func (h *Handler) listHistory(ctx context.Context, req *historyInput) (*out[wire
 		start = max(start, last-uint64(limit)-1) // One extra event shows that there are more.
 	}
 	if err := callOf(ctx).reserved.GrowForWork(ctx, int64(last-min(start, last))*budget.CostOfRow); err != nil {
-		return nil, err
+		return wire.History{}, err
 	}
 	found := readHistory(st, start, last)
 	if searching {
@@ -221,7 +217,7 @@ func (h *Handler) listHistory(ctx context.Context, req *historyInput) (*out[wire
 		return e.Seq <= req.After || !query.MatchesEvent(&e)
 	})
 	found.More, found.Events = len(found.Events) > limit, found.Events[max(0, len(found.Events)-limit):]
-	return respond(found)
+	return found, nil
 }
 
 // readHistory returns the events that follow the one numbered after, up to and including last.

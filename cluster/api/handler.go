@@ -9,6 +9,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/novaplan/novaplan/cluster/api/auth"
+	"github.com/novaplan/novaplan/cluster/api/internal/answers"
 	"github.com/novaplan/novaplan/cluster/api/internal/audit"
 	"github.com/novaplan/novaplan/cluster/api/internal/budget"
 	"github.com/novaplan/novaplan/cluster/api/internal/overlap"
@@ -39,10 +40,12 @@ type Handler struct {
 	visits   *auth.Buckets
 	budget   *budget.Budget
 	trials   *budget.Queue
+	uploads  *budget.Queue
 	throttle transfer.Throttle
 	requests *requestOperations
 	overview *overview.Feed
 	guests   overview.GuestCache
+	answers  answers.Memory
 	applies  activeApplies
 	overlaps overlap.Tracker
 	notes    *audit.Writer
@@ -61,6 +64,7 @@ func New(ports Ports) *Handler {
 		logins:   &auth.Buckets{Burst: viewerLoginBurst, Every: viewerLoginEvery},
 		visits:   &auth.Buckets{Burst: linkVisitBurst, Every: linkVisitEvery},
 		trials:   budget.NewQueue("what-if requests"),
+		uploads:  budget.NewQueue("uploads"),
 	}
 	h.overview = overview.NewFeed(h.buildOverview)
 	h.budget = budget.New(h.RequestMemory)
@@ -80,7 +84,7 @@ func (h *Handler) registerRoutes() {
 	h.registerWhatIfRoutes()
 	h.registerApplyRoutes()
 	h.registerStatusRoutes()
-	h.registerFleetReadRoutes()
+	h.registerListRoutes()
 	h.registerOverviewRoutes()
 	h.registerInspectRoutes()
 	h.registerConsoleRoutes()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/novaplan/novaplan/cluster/api/internal/upload"
 	"github.com/novaplan/novaplan/cluster/api/internal/validate"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
@@ -15,7 +16,8 @@ import (
 type routeInput struct {
 	query   []string
 	hasBody bool
-	limit   int64 // largest body in bytes, or streamedBody
+	limit   int64          // largest body in bytes, or streamedBody
+	fields  []upload.Field // what may come with a form or an archive; nil if the route takes neither
 }
 
 func routeInputOf(op *huma.Operation) routeInput {
@@ -30,6 +32,9 @@ func routeInputOf(op *huma.Operation) routeInput {
 
 // receive reads the body of a request and rejects a request that doesn't fit its route.
 func (in routeInput) receive(r *http.Request, c *call) error {
+	if in.fields != nil && upload.Accepts(r.Header.Get("Content-Type")) {
+		return in.receiveUpload(r, c)
+	}
 	length := r.ContentLength
 	if in.limit != streamedBody {
 		var err error
@@ -62,6 +67,15 @@ func (h *Handler) decodeBody(ctx context.Context, input any) error {
 	c.body = nil
 	if len(found) > 0 {
 		return validate.Reject(found)
+	}
+	if field := reflect.Indirect(body).FieldByName("Written"); field.IsValid() {
+		written := field.Addr().Interface().(*wire.Written)
+		if c.written.IsSet() {
+			*written, c.written = c.written, wire.Written{}
+		}
+		if written.IsSet() {
+			return nil // Its cost is known only when it has been evaluated.
+		}
 	}
 	for _, field := range reflect.Indirect(body).Fields() {
 		if field.Type() == reflect.TypeFor[*wire.Spec]() {

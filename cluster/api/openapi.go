@@ -8,13 +8,14 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/novaplan/novaplan/cluster/api/internal/transfer"
+	"github.com/novaplan/novaplan/cluster/api/internal/upload"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
 // humaConfig returns huma's configuration, with the head of the OpenAPI document. The routes add the rest.
 func humaConfig(version string) huma.Config {
-	registry := huma.NewMapRegistry("#/components/schemas/", huma.DefaultSchemaNamer)
+	registry := huma.NewMapRegistry("#/components/schemas/", nameSchema)
 	// Unmarshal does nothing, because decodeBody decodes requests.
 	format := huma.Format{Marshal: transfer.MarshalResponse, Unmarshal: func([]byte, any) error { return nil }}
 	return huma.Config{
@@ -22,12 +23,15 @@ func humaConfig(version string) huma.Config {
 			OpenAPI: "3.1.0",
 			Info: &huma.Info{
 				Title: "novaplan", Version: version,
+				License: &huma.License{Name: "Apache-2.0", Identifier: "Apache-2.0"},
 				Description: "What the command line uses, and nothing else. " +
 					"Errors are problem+json with the diagnostics that " +
 					"the command line shows. GET routes wait for news with index= (the X-Novaplan-Index of the " +
 					"answer before) and wait=; " +
 					"with stale=true any member answers from what it knows, and says how old that may be.",
 			},
+			Servers:  []*huma.Server{{URL: "/", Description: "The member that serves this document"}},
+			Security: credentials(),
 			Components: &huma.Components{
 				Schemas: registry,
 				SecuritySchemes: map[string]*huma.SecurityScheme{
@@ -42,22 +46,65 @@ func humaConfig(version string) huma.Config {
 	}
 }
 
+// nameSchema names the component of a type. An empty struct would otherwise be named after its Go syntax.
+func nameSchema(t reflect.Type, hint string) string {
+	if t == reflect.TypeFor[struct{}]() {
+		return "Empty"
+	}
+	return huma.DefaultSchemaNamer(t, hint)
+}
+
+// credentials returns the security requirements of a route with a role: one of them must be met.
+func credentials() []map[string][]string {
+	return []map[string][]string{{"token": {}}, {"certificate": {}}}
+}
+
 // finishDocument adds the error response to every route in the document, and notes which input each route accepts.
 func (h *Handler) finishDocument() {
 	doc := h.huma.OpenAPI()
 	problem := doc.Components.Schemas.Schema(reflect.TypeFor[wire.Problem](), true, "Problem")
+	content := map[string]*huma.MediaType{"application/problem+json": {Schema: problem}}
 	delete(doc.Components.Schemas.Map(), "ErrorModel")
 	delete(doc.Components.Schemas.Map(), "ErrorDetail")
 	for _, item := range doc.Paths {
 		for _, op := range []*huma.Operation{item.Get, item.Put, item.Post, item.Delete, item.Patch} {
 			if op != nil {
 				h.inputs[op.Method+" "+op.Path] = routeInputOf(op)
-				op.Responses["default"] = &huma.Response{
-					Description: "What went wrong",
-					Content:     map[string]*huma.MediaType{"application/problem+json": {Schema: problem}},
-				}
+				op.Responses["4XX"] = &huma.Response{Description: "The request was refused", Content: content}
+				op.Responses["default"] = &huma.Response{Description: "What went wrong", Content: content}
 			}
 		}
+	}
+	h.acceptUploads(doc.Paths["/v1/plan"].Post, upload.PlanFields())
+	h.acceptUploads(doc.Paths["/v1/apply"].Post, upload.ApplyFields())
+}
+
+// acceptUploads lets a route take its spec as a form or an archive, with the given fields, and describes that.
+func (h *Handler) acceptUploads(op *huma.Operation, fields []upload.Field) {
+	in := h.inputs[op.Method+" "+op.Path]
+	in.fields = fields
+	h.inputs[op.Method+" "+op.Path] = in
+
+	form := &huma.Schema{Type: huma.TypeObject, Properties: map[string]*huma.Schema{
+		"file": {
+			Type: huma.TypeArray, Items: &huma.Schema{Type: huma.TypeString, Format: "binary"},
+			Description: "the files of the spec; the filename of each is its path in the folder",
+		},
+		upload.ArchiveField: {Type: huma.TypeString, Format: "binary", Description: "a tar archive, gzipped or not"},
+	}}
+	for _, f := range fields {
+		schema := &huma.Schema{Type: f.Type, Description: f.Doc}
+		if f.Type == huma.TypeArray {
+			schema.Items = &huma.Schema{Type: huma.TypeString}
+		}
+		form.Properties[f.Name] = schema
+		op.Parameters = append(op.Parameters, &huma.Param{
+			Name: f.Name, In: "query", Description: "only with an archive or a form: " + f.Doc, Schema: schema,
+		})
+	}
+	op.RequestBody.Content[upload.FormType] = &huma.MediaType{Schema: form}
+	for _, media := range upload.ArchiveTypes() {
+		op.RequestBody.Content[media] = &huma.MediaType{Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}}
 	}
 }
 

@@ -18,11 +18,11 @@ func (h *Handler) registerOperationRoutes() {
 	register(h, viewers().orStale(), huma.Operation{
 		OperationID: "operations", Method: http.MethodGet, Path: "/v1/operations", Tags: []string{"apply"},
 		Summary: "What is being done, and what was done lately",
-	}, h.listOperations)
+	}, blocking(h, h.listOperations))
 	register(h, viewers().orStale(), huma.Operation{
 		OperationID: "operation", Method: http.MethodGet, Path: "/v1/operations/{id}", Tags: []string{"apply"},
 		Summary: "One operation",
-	}, h.getOperation)
+	}, blocking(h, h.getOperation))
 }
 
 type operationsInput struct {
@@ -33,17 +33,13 @@ type operationsInput struct {
 	Limit    int    `query:"limit" minimum:"0" doc:"at most so many: running, failed, pending, then the latest; 0: all"`
 }
 
-func (h *Handler) listOperations(ctx context.Context, req *operationsInput) (*out[wire.Operations], error) {
+func (h *Handler) listOperations(ctx context.Context, st state.State, req *operationsInput) (wire.Operations, error) {
 	instance, err := parseOptionalAddress(req.Instance)
 	if err != nil {
-		return nil, err
-	}
-	st, err := h.awaitRecord(ctx, &req.ReadParams)
-	if err != nil {
-		return nil, err
+		return wire.Operations{}, err
 	}
 	if err := callOf(ctx).reserved.GrowForWork(ctx, int64(st.Operations.Len())*budget.CostOfOperation); err != nil {
-		return nil, err
+		return wire.Operations{}, err
 	}
 	var matches []*state.Operation
 	for _, o := range st.Operations.All() {
@@ -61,7 +57,7 @@ func (h *Handler) listOperations(ctx context.Context, req *operationsInput) (*ou
 	for _, o := range matches {
 		found.Operations = append(found.Operations, convert.FromOperationDetail(o))
 	}
-	return respond(found)
+	return found, nil
 }
 
 // urgency ranks the phases for a list that can't hold all operations. Other phases rank lowest.
@@ -79,16 +75,12 @@ type operationInput struct {
 	ID string `path:"id"`
 }
 
-func (h *Handler) getOperation(ctx context.Context, req *operationInput) (*out[wire.OperationDetail], error) {
-	st, err := h.awaitRecord(ctx, &req.ReadParams)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handler) getOperation(_ context.Context, st state.State, req *operationInput) (wire.OperationDetail, error) {
 	o, ok := st.Operations.Get(req.ID)
 	if !ok {
-		return nil, &wire.Error{
+		return wire.OperationDetail{}, &wire.Error{
 			Code: CodeNotFound, Message: "there is no operation " + req.ID + ", or it ended long ago",
 		}
 	}
-	return respond(convert.FromOperationDetail(o))
+	return convert.FromOperationDetail(o), nil
 }

@@ -24,10 +24,6 @@ func (h *Handler) registerOverviewRoutes() {
 		OperationID: "overview", Method: http.MethodGet, Path: "/v1/overview", Tags: []string{"look"},
 		Summary: "The fleet as last observed; with since, wait for changes and get only those",
 	}, h.getOverview)
-	register(h, viewers().orStale(), huma.Operation{
-		OperationID: "instance", Method: http.MethodGet, Path: "/v1/instance", Tags: []string{"look"},
-		Summary: "One instance as last observed, with its disks and snapshots",
-	}, h.getInstance)
 }
 
 type overviewInput struct {
@@ -115,33 +111,21 @@ func hideObservationLag(s *wire.Status, st state.State, now time.Time) {
 	}
 }
 
-type instanceInput struct {
-	Address string `query:"address" required:"true" maxLength:"1024" doc:"such as instance.web[0]"`
-	Stale   bool   `query:"stale" doc:"whichever member answers, from what it knows"`
-}
-
-func (h *Handler) getInstance(ctx context.Context, req *instanceInput) (*out[*wire.InstanceDetail], error) {
-	address, err := parseOptionalAddress(req.Address)
+func (h *Handler) getInstance(ctx context.Context, st state.State, req *addressInput) (*wire.InstanceDetail, error) {
+	seen, reported := h.lastObserved()
+	detail, err := findOne(ctx, req, st.Instances.Len(), func(address spec.Address) (*wire.InstanceDetail, bool) {
+		found := status.Detail(st, seen, address, status.Options{Continuous: h.Shared || h.driftStatus() != nil})
+		return found, found != nil
+	})
 	if err != nil {
 		return nil, err
-	}
-	st := h.Planner.State()
-	if err := callOf(ctx).reserved.GrowForWork(ctx, int64(st.Instances.Len())*budget.CostOfRow); err != nil {
-		return nil, err
-	}
-	seen, reported := h.lastObserved()
-	detail := status.Detail(st, seen, address, status.Options{Continuous: h.Shared || h.driftStatus() != nil})
-	if detail == nil {
-		return nil, &wire.Error{
-			Code: CodeNotFound, Message: "there is no " + string(address) + ", neither in the spec nor in the record",
-		}
 	}
 	s := &wire.Status{Instances: []wire.Instance{detail.Instance}}
 	status.AddGuestAddresses(s, reported)
 	h.addActivity(s, st)
 	hideObservationLag(s, st, time.Now())
 	detail.Instance = s.Instances[0]
-	return respond(detail)
+	return detail, nil
 }
 
 // parseOptionalAddress returns the canonical form of an address in a request. An empty one stays empty.

@@ -18,7 +18,7 @@ func (h *Handler) registerPendingRoutes() {
 	register(h, viewers().orStale(), huma.Operation{
 		OperationID: "plans", Method: http.MethodGet, Path: "/v1/plans", Tags: []string{"plan"},
 		Summary: "Plans that wait for approval; plan and apply take their id in from.pending",
-	}, h.listPendingPlans)
+	}, blocking(h, h.listPendingPlans))
 	register(h, operators(), huma.Operation{
 		OperationID: "submit-plan", Method: http.MethodPost, Path: "/v1/plans", Tags: []string{"plan"},
 		Summary:      "Leave a plan that was seen for somebody to approve, in place of what waits for the same stack",
@@ -30,16 +30,12 @@ func (h *Handler) registerPendingRoutes() {
 	}, h.dropPlan)
 }
 
-func (h *Handler) listPendingPlans(ctx context.Context, req *ReadParams) (*out[wire.PendingPlans], error) {
-	st, err := h.awaitRecord(ctx, req)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handler) listPendingPlans(_ context.Context, st state.State, _ *ReadParams) (wire.PendingPlans, error) {
 	found := wire.PendingPlans{Plans: []wire.PendingPlan{}}
 	for _, p := range st.Plans.All() {
 		found.Plans = append(found.Plans, convert.FromPendingPlan(p))
 	}
-	return respond(found)
+	return found, nil
 }
 
 // findPendingPlan returns a plan that waits for approval, or an error that lists the pending plans.

@@ -43,23 +43,32 @@ func (h *Handler) computePlan(ctx context.Context, req *in[wire.PlanRequest]) (*
 			Code: CodeInvalid, Message: fmt.Sprintf("body.text: want normal or wide, not %.20q", text),
 		}
 	}
-	desired, err := h.resolvePlanSpec(&req.Body)
+	e, err := h.resolvePlanSpec(ctx, &req.Body)
 	if err != nil {
 		return nil, err
 	}
-	plan, err := h.PlanSpec(ctx, desired, options)
+	plan, err := h.planEvaluated(ctx, e, options)
 	if err != nil {
 		return nil, err
 	}
 	if text != "" {
-		h.addPlanText(plan, desired,
+		h.addPlanText(plan, e.Spec,
 			PlanTextOptions{Wide: text == "wide", Chosen: len(options.Target)+len(options.Exclude) > 0})
 	}
 	return respond(plan)
 }
 
-// resolvePlanSpec is resolveSpec for a plan, which may also be about the watched folder.
-func (h *Handler) resolvePlanSpec(req *wire.PlanRequest) (*spec.Spec, error) {
+// resolvePlanSpec returns the spec that a request for a plan is about.
+func (h *Handler) resolvePlanSpec(ctx context.Context, req *wire.PlanRequest) (*Evaluated, error) {
+	if req.IsSet() {
+		return h.resolveWritten(ctx, req)
+	}
+	s, err := h.resolveSpecOrFolder(req)
+	return &Evaluated{Spec: s}, err
+}
+
+// resolveSpecOrFolder is resolveSpec for a plan, which may also be about the watched folder.
+func (h *Handler) resolveSpecOrFolder(req *wire.PlanRequest) (*spec.Spec, error) {
 	switch {
 	case !req.Folder:
 		return h.resolveSpec(req.Spec, req.From)

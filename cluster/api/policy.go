@@ -98,8 +98,9 @@ func register[I, O any](h *Handler, p policy, op huma.Operation, do func(context
 	}
 	h.policies[pattern] = p
 	op.Extensions = map[string]any{policyExtension: p.name()}
-	if !p.anyone {
-		op.Security = []map[string][]string{{"token": {}}, {"certificate": {}}}
+	op.Security = credentials()
+	if p.anyone {
+		op.Security = []map[string][]string{{}} // The empty requirement overrides the document's.
 	}
 	op.BodyReadTimeout = -1 // the upload has its own deadlines
 	if op.MaxBodyBytes == 0 {

@@ -65,6 +65,8 @@ type Ports struct {
 	LastObservation func() *planner.Observed
 	// TryInFolder evaluates the watched folder as it would be after a change. Calls never overlap. It may be nil.
 	TryInFolder func(context.Context, whatif.Change) (FolderTrial, error)
+	// EvaluateUpload evaluates the files of a request, within limits and without access to any others. It may be nil.
+	EvaluateUpload func(context.Context, Upload) (*Evaluated, error)
 	// FolderSpec returns the last valid spec of the watched folder, sealed, or nil if there is none. It may be nil.
 	FolderSpec func() (*spec.Spec, error)
 	// FolderDiffers reports whether that spec differs from the one in force. It is called often, and may be nil.

@@ -20,7 +20,7 @@ func (h *Handler) registerRevisionRoutes() {
 	register(h, viewers().orStale(), huma.Operation{
 		OperationID: "revisions", Method: http.MethodGet, Path: "/v1/revisions", Tags: []string{"history"},
 		Summary: "The revisions of the spec that are kept",
-	}, h.listRevisions)
+	}, blocking(h, h.listRevisions))
 	register(h, viewers().orStale(), huma.Operation{
 		OperationID: "diff", Method: http.MethodGet, Path: "/v1/revisions/{from}/diff/{to}", Tags: []string{"history"},
 		Summary: "What two revisions say differently; of secrets only that they differ",
@@ -31,11 +31,7 @@ func (h *Handler) registerRevisionRoutes() {
 	}, h.getSpecText)
 }
 
-func (h *Handler) listRevisions(ctx context.Context, req *ReadParams) (*out[wire.Revisions], error) {
-	st, err := h.awaitRecord(ctx, req)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handler) listRevisions(_ context.Context, st state.State, _ *ReadParams) (wire.Revisions, error) {
 	found := wire.Revisions{Revisions: []wire.Revision{}}
 	for _, r := range st.Revisions.All() {
 		found.Revisions = append(found.Revisions, wire.Revision{
@@ -43,7 +39,7 @@ func (h *Handler) listRevisions(ctx context.Context, req *ReadParams) (*out[wire
 			InForce: r.Number == st.Revision, EndedAgo: h.overlaps.EndedAgo(r),
 		})
 	}
-	return respond(found)
+	return found, nil
 }
 
 // findRevision returns a kept revision, or an error that names the range of kept ones.

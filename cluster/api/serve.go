@@ -50,7 +50,8 @@ type call struct {
 
 	upload   *transfer.Upload
 	reserved *budget.Reservation
-	body     []byte // set by routeInput.receive, consumed by decodeBody
+	body     []byte       // set by routeInput.receive, consumed by decodeBody
+	written  wire.Written // likewise, for a form or an archive
 }
 
 type callKey struct{}
@@ -106,9 +107,7 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request, c *call) erro
 	_, pattern := h.mux.Handler(r)
 	p, ok := h.policies[pattern]
 	if !ok {
-		return &wire.Error{
-			Code: CodeNotFound, Message: "there is no " + r.Method + " " + r.URL.Path + "; see /openapi.json",
-		}
+		return h.noRouteError(r, c)
 	}
 	if err := h.admit(r, p, c); err != nil {
 		return err
@@ -150,6 +149,25 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request, c *call) erro
 	}
 	transfer.ServeCompressed(h.mux, transfer.Paced(w, c.reserved), r)
 	return nil
+}
+
+// noRouteError refuses a request that matches no route. If its path has routes, it sets Allow to their methods.
+func (h *Handler) noRouteError(r *http.Request, c *call) error {
+	var allowed []string
+	for _, method := range []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"} {
+		_, pattern := h.mux.Handler(&http.Request{Method: method, Host: r.Host, URL: r.URL})
+		if _, ok := h.policies[pattern]; ok {
+			allowed = append(allowed, method)
+		}
+	}
+	if len(allowed) == 0 {
+		return &wire.Error{
+			Code: CodeNotFound, Message: "there is no " + r.Method + " " + r.URL.Path + "; see /openapi.json",
+		}
+	}
+	methods := strings.Join(allowed, ", ")
+	c.header.Set("Allow", methods)
+	return &wire.Error{Code: CodeWrongMethod, Message: r.URL.Path + " takes " + methods + ", not " + r.Method}
 }
 
 // admit authenticates the caller, then enforces the route's policy and the rate limit.

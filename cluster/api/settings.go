@@ -17,10 +17,9 @@ func (h *Handler) registerSettingsRoutes() {
 	register(h, viewers().orStale(), huma.Operation{
 		OperationID: "settings", Method: http.MethodGet, Path: "/v1/settings", Tags: []string{"members"},
 		Summary: "How the controllers behave",
-	}, func(ctx context.Context, req *ReadParams) (*out[wire.Settings], error) {
-		st, err := h.awaitRecord(ctx, req)
-		return &out[wire.Settings]{Body: convert.FromSettings(st.Settings)}, err
-	})
+	}, blocking(h, func(_ context.Context, st state.State, _ *ReadParams) (wire.Settings, error) {
+		return convert.FromSettings(st.Settings), nil
+	}))
 	register(h, admins(), huma.Operation{
 		OperationID: "set-settings", Method: http.MethodPut, Path: "/v1/settings", Tags: []string{"members"},
 		Summary: "Set the settings", Description: "What a request names that lacks auto_apply or a cap is changed, " +

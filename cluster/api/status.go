@@ -3,14 +3,12 @@ package api
 import (
 	"context"
 	"net/http"
-	"slices"
 	"sync"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/internal/problem"
-	"github.com/novaplan/novaplan/cluster/api/internal/search"
 	"github.com/novaplan/novaplan/cluster/api/internal/status"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -31,6 +29,10 @@ func (h *Handler) registerStatusRoutes() {
 		s, err := h.observeStatus(ctx, desired)
 		return &out[*wire.Status]{Body: s}, err
 	})
+	register(h, viewers().orStale(), huma.Operation{
+		OperationID: "get-status", Method: http.MethodGet, Path: "/v1/status", Tags: []string{"look"},
+		Summary: "What is there, beside the spec in force",
+	}, h.getStatus)
 }
 
 // FleetStatus is GET /v1/status for an in-process caller, without the cost of encoding all instances.
@@ -80,62 +82,21 @@ func (h *Handler) buildStatus(
 	return s
 }
 
-type instancesInput struct {
-	ReadParams
-	Words  string `query:"q" maxLength:"256" doc:"words that must all match, such as: web state:stopped -host:kvm1"`
-	Offset int    `query:"offset" minimum:"0" doc:"matches to skip"`
-	Limit  int    `query:"limit" minimum:"0" doc:"matches to return; 0: all"`
+// getStatus is about the whole fleet, so any change of the record ends its wait.
+func (h *Handler) getStatus(ctx context.Context, req *ReadParams) (*out[*wire.Status], error) {
+	if _, err := h.awaitRecord(ctx, req); err != nil {
+		return nil, err
+	}
+	s, err := h.observeWithinBudget(ctx)
+	return &out[*wire.Status]{Body: s}, err
 }
 
-// selectFrom returns the instances that the request asks for. It modifies all.
-func (in *instancesInput) selectFrom(all []wire.Instance) wire.Instances {
-	query := search.Parse(in.Words)
-	all = slices.DeleteFunc(all, func(one wire.Instance) bool { return !query.MatchesInstance(&one) })
-	page := all[min(in.Offset, len(all)):]
-	if in.Limit > 0 {
-		page = page[:min(in.Limit, len(page))]
+// observeWithinBudget is observeStatus for the spec in force, in a request that has reserved no memory for it yet.
+func (h *Handler) observeWithinBudget(ctx context.Context) (*wire.Status, error) {
+	if err := h.reservePlan(ctx, nil); err != nil {
+		return nil, err
 	}
-	return wire.Instances{Instances: page, Total: len(all)}
-}
-
-// registerFleetReadRoutes registers the GET routes that observe the hosts. Like other reads they can block on an index.
-func (h *Handler) registerFleetReadRoutes() {
-	read := func(ctx context.Context, r *ReadParams) (*wire.Status, error) {
-		if _, err := h.awaitRecord(ctx, r); err != nil {
-			return nil, err
-		}
-		if err := h.reservePlan(ctx, nil); err != nil {
-			return nil, err
-		}
-		return h.observeStatus(ctx, nil)
-	}
-	register(h, viewers().orStale(), huma.Operation{
-		OperationID: "get-status", Method: http.MethodGet, Path: "/v1/status", Tags: []string{"look"},
-		Summary: "What is there, beside the spec in force",
-	}, func(ctx context.Context, r *ReadParams) (*out[*wire.Status], error) {
-		s, err := read(ctx, r)
-		return &out[*wire.Status]{Body: s}, err
-	})
-	register(h, viewers().orStale(), huma.Operation{
-		OperationID: "hosts", Method: http.MethodGet, Path: "/v1/hosts", Tags: []string{"look"},
-		Summary: "Hosts, with what is used of them",
-	}, func(ctx context.Context, r *ReadParams) (*out[wire.Hosts], error) {
-		s, err := read(ctx, r)
-		if err != nil {
-			return nil, err
-		}
-		return respond(wire.Hosts{Hosts: s.Hosts})
-	})
-	register(h, viewers().orStale(), huma.Operation{
-		OperationID: "instances", Method: http.MethodGet, Path: "/v1/instances", Tags: []string{"look"},
-		Summary: "Instances: where they are, what they do, their addresses",
-	}, func(ctx context.Context, r *instancesInput) (*out[wire.Instances], error) {
-		s, err := read(ctx, &r.ReadParams)
-		if err != nil {
-			return nil, err
-		}
-		return respond(r.selectFrom(s.Instances))
-	})
+	return h.observeStatus(ctx, nil)
 }
 
 // queryGuestAddresses queries the guests in the background. The returned function waits for the result and may be

@@ -43,11 +43,14 @@ var rooms = map[string][]string{
 	"cluster":       {"spec", "cluster/state"},
 	"cluster/api": {"spec", "cluster/state", "cluster/pki", "planner", "cluster/api", "internal/textfile",
 		api + "audit", api + "budget", api + "convert", api + "keyusage", api + "overlap", api + "planopts",
-		api + "overview", api + "search",
+		api + "overview", api + "search", api + "answers", api + "listing", api + "upload",
 		api + "presence", api + "socket",
 		api + "problem", api + "specdiff", api + "sse", api + "status", api + "transfer", api + "validate"},
 
 	// For these, cluster/api means its packages wire and auth: importing api itself would be a cycle.
+	api + "answers":  {"cluster/api", api + "transfer"},
+	api + "listing":  {"cluster/api", "spec"},
+	api + "upload":   {"cluster/api", api + "validate"},
 	api + "audit":    {"cluster/api", "cluster/state", api + "problem"},
 	api + "budget":   {"cluster/api", "cluster/state", "spec", api + "convert", api + "problem"},
 	api + "convert":  {"cluster/api", "cluster/state", "planner", "spec", api + "validate"},

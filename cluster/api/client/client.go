@@ -1,5 +1,3 @@
-// Package client calls the API of a controller over a local socket, a network, or a pipe within the process. Get a
-// Client from Remote.Open, or from New for a custom connection.
 package client
 
 import (
@@ -192,7 +190,7 @@ func decodeError(resp *http.Response) error {
 	data, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<20)) // a stale plan may come with it
 	p := new(wire.Problem)
 	if err := json.Unmarshal(data, p); err == nil && p.Code != "" {
-		if p.Plan != nil {
+		if p.Plan != nil || len(p.Diagnostics) > 0 {
 			return p
 		}
 		return p.Err()

@@ -13,6 +13,7 @@ const (
 	CodeOldMember    = "old-member" // a member's version doesn't support this: upgrade it first
 	CodeUnauthorized = "unauthorized"
 	CodeForbidden    = "forbidden"
+	CodeWrongMethod  = "method-not-allowed" // the path has routes, but none for this method
 	CodeTooMany      = "too-many-requests"
 	CodeTooLarge     = "too-large"
 	CodeTooSlow      = "too-slow"    // the body of the request stalled

@@ -24,6 +24,8 @@ type Plan struct {
 	Summary    Summary     `json:"summary"`
 
 	Text string `json:"text,omitempty" doc:"the plan as novaplan plan prints it, if that was requested"`
+
+	Diagnostics []Diagnostic `json:"diagnostics,omitempty" doc:"warnings about a spec that was sent as files"`
 }
 
 // Change is the planned change of one block instance.

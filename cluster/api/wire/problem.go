@@ -14,6 +14,8 @@ type Problem struct {
 	Request string   `json:"request_id,omitempty" doc:"id of the request, also in the server's log"`
 	// Plan is the current plan, if an approval was refused as stale.
 	Plan *Plan `json:"plan,omitempty" doc:"of a stale approval: the plan as it is now, with its base"`
+	// Diagnostics lists all mistakes of a spec that was sent as files.
+	Diagnostics []Diagnostic `json:"diagnostics,omitempty" doc:"of a spec that was sent as files: all its mistakes"`
 }
 
 // ProblemOf returns e as a response with the given status and request id.

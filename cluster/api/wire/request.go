@@ -46,6 +46,7 @@ type PlanRequest struct {
 	Options Options `json:"options,omitzero"`
 	Text    string  `json:"text,omitempty" enum:"normal,wide" doc:"also return the plan as text, in this format"`
 	Folder  bool    `json:"folder,omitempty" doc:"plan the last valid spec of the server's spec_dir"`
+	Written
 }
 
 // ApplyRequest approves a plan, which Base and Digest identify.
@@ -65,6 +66,8 @@ type ApplyRequest struct {
 	// Unattended is set if no person has reviewed the plan. The request is then refused with CodeConflict if it would
 	// undo the changes of a simultaneous apply.
 	Unattended *Unattended `json:"unattended,omitempty"`
+	// Written must be the same as in the request for the plan.
+	Written
 }
 
 // Unattended lists the revisions that a non-interactive client can't have known about.

@@ -188,10 +188,13 @@ type Trash struct {
 // Hosts is the response to GET /v1/hosts.
 type Hosts struct {
 	Hosts []Host `json:"hosts"`
+	Total int    `json:"total" doc:"number of matches on all pages"`
+	Next  string `json:"next,omitempty" doc:"send it as next= to get the following page; absent on the last"`
 }
 
 // Instances is the response to GET /v1/instances.
 type Instances struct {
 	Instances []Instance `json:"instances"`
 	Total     int        `json:"total" doc:"number of matches, before offset and limit"`
+	Next      string     `json:"next,omitempty" doc:"send it as next= to get the following page; absent on the last"`
 }

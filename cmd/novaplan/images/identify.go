@@ -43,9 +43,9 @@ func NewIdentifier(c *cli.Context) *Identifier {
 	return result
 }
 
-// identifyEach fills in the digests that need no image download, and resolves checksums from published lists. An
+// IdentifyEach fills in the digests that need no image download, and resolves checksums from published lists. An
 // unknown digest stays empty. The only errors are unusable lists, returned by image address.
-func (id *Identifier) identifyEach(ctx context.Context, s *spec.Spec, mode state.Mode) map[spec.Address]error {
+func (id *Identifier) IdentifyEach(ctx context.Context, s *spec.Spec, mode state.Mode) map[spec.Address]error {
 	errs := map[spec.Address]error{}
 	for i := range s.Images {
 		image := &s.Images[i]
@@ -72,7 +72,7 @@ func (id *Identifier) identifyEach(ctx context.Context, s *spec.Spec, mode state
 // Identify fills in the digests and checksums that can be determined without downloading images. It returns the first
 // error; IdentifyFolder reports all of them with their source lines.
 func (id *Identifier) Identify(ctx context.Context, s *spec.Spec, mode state.Mode) error {
-	errs := id.identifyEach(ctx, s, mode)
+	errs := id.IdentifyEach(ctx, s, mode)
 	for i := range s.Images {
 		if err := errs[s.Images[i].Address]; err != nil {
 			return fmt.Errorf("%s: %w", s.Images[i].Address, err)
@@ -134,7 +134,7 @@ func showProgress(c *cli.Context, label string) (disk.Progress, func()) {
 
 // IdentifyFolder identifies the images of s, and prints a diagnostic for each unusable checksum list.
 func IdentifyFolder(ctx context.Context, c *cli.Context, folder *lang.Folder, s *spec.Spec, mode state.Mode) error {
-	errs := NewIdentifier(c).identifyEach(ctx, s, mode)
+	errs := NewIdentifier(c).IdentifyEach(ctx, s, mode)
 	var diags hcl.Diagnostics
 	for i := range s.Images {
 		if err := errs[s.Images[i].Address]; err != nil {

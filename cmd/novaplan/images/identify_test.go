@@ -64,7 +64,7 @@ func TestIdentifyImages(t *testing.T) {
 	} {
 		c.image.Address = "image.i"
 		s := &spec.Spec{Images: []spec.Image{c.image}}
-		wrong := fmt.Sprint(f.identifyEach(t.Context(), s, c.mode)["image.i"])
+		wrong := fmt.Sprint(f.IdentifyEach(t.Context(), s, c.mode)["image.i"])
 		if got := s.Images[0]; got.Checksum != c.checksum || got.Digest != c.digest ||
 			c.wrong == "" && wrong != "<nil>" || !strings.Contains(wrong, c.wrong) {
 			t.Errorf("%s: checksum %q, digest %q, %s", name, got.Checksum, got.Digest, wrong)

@@ -60,6 +60,9 @@ func (s *server) openHTTP() (*httpServers, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := os.RemoveAll(s.uploadDir()); err != nil { // what a crash left behind
+		s.log.Warn("old uploads can't be removed", "error", err)
+	}
 	open := s.rootHandler(w)
 	local := http.NewServeMux()
 	local.Handle("/", open)
@@ -223,7 +226,7 @@ func (s *server) serveAPI() {
 		Record: s.node, Members: &memberAPI{node: s.node, self: s.conf.Name, sealer: s.sealer}, Sealer: s.sealer,
 		Keys: secrets.Keyring(s.sealer.loadKey), Auth: s.http.auth,
 		LastObservation: s.backend.LastObservation, PlanText: connect.PlanText, TryInFolder: s.tryInFolder,
-		FolderSpec: s.folderSpec, FolderDiffers: s.folderDiffers,
+		FolderSpec: s.folderSpec, FolderDiffers: s.folderDiffers, EvaluateUpload: s.evaluateUpload,
 		Leader: func() (string, bool) {
 			id, address := s.node.Leader()
 			return address, id == s.conf.Name

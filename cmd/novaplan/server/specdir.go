@@ -137,11 +137,11 @@ func (f *specFolder) run(ctx context.Context) {
 	}
 }
 
-// imageIdentifier returns an identifier that uses the server's image store.
-func (f *specFolder) imageIdentifier() *images.Identifier {
-	store, err := disk.NewStore(f.conf.ImageDir(), disk.StoreOptions{})
+// newImageIdentifier returns an identifier that uses the server's image store.
+func newImageIdentifier(conf *config.Config, log *slog.Logger) *images.Identifier {
+	store, err := disk.NewStore(conf.ImageDir(), disk.StoreOptions{})
 	if err != nil {
-		f.log.Warn("the content of images can't be remembered", "error", err)
+		log.Warn("the content of images can't be remembered", "error", err)
 		return &images.Identifier{}
 	}
 	return &images.Identifier{Store: store}
@@ -160,26 +160,34 @@ func (f *specFolder) checkAndOffer(ctx context.Context, s *spec.Spec) error {
 
 // prepare checks that s is for this server, fills in the digests of its images, and returns a sealed copy.
 func (f *specFolder) prepare(ctx context.Context, s *spec.Spec) (*spec.Spec, error) {
+	if err := checkFleet(f.conf, s); err != nil {
+		return nil, err
+	}
+	if err := newImageIdentifier(f.conf, f.log).Identify(ctx, s, f.conf.Mode); err != nil {
+		return nil, err
+	}
+	return f.seal(s)
+}
+
+// checkFleet returns an error if s is for another fleet or another kind of hosts than the server.
+func checkFleet(conf *config.Config, s *spec.Spec) error {
 	mode := state.Real
 	if s.Simulated() {
 		mode = state.Sim
 	}
 	switch {
-	case s.Fleet != f.conf.Fleet:
-		return nil, &wire.Error{
+	case s.Fleet != conf.Fleet:
+		return &wire.Error{
 			Code:    api.CodeInvalid,
-			Message: fmt.Sprintf("this spec is of fleet %q, this server is for fleet %q", s.Fleet, f.conf.Fleet),
+			Message: fmt.Sprintf("this spec is of fleet %q, this server is for fleet %q", s.Fleet, conf.Fleet),
 		}
-	case len(s.Hosts) > 0 && mode != f.conf.Mode:
-		return nil, &wire.Error{
+	case len(s.Hosts) > 0 && mode != conf.Mode:
+		return &wire.Error{
 			Code:    api.CodeInvalid,
-			Message: fmt.Sprintf("this spec is for %s hosts, this server is for %s ones", mode, f.conf.Mode),
+			Message: fmt.Sprintf("this spec is for %s hosts, this server is for %s ones", mode, conf.Mode),
 		}
 	}
-	if err := f.imageIdentifier().Identify(ctx, s, f.conf.Mode); err != nil {
-		return nil, err
-	}
-	return f.seal(s)
+	return nil
 }
 
 // keyID returns the ID of the current sealing key, or "".

@@ -11,6 +11,8 @@ import (
 	"maps"
 	"path/filepath"
 
+	"github.com/hashicorp/hcl/v2"
+
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
@@ -36,6 +38,9 @@ type request struct {
 	// then read outside the folder, including Home, and returns no spec.
 	Trial bool   `json:"trial,omitempty"`
 	Home  string `json:"-"`
+	// Upload means that nobody watches the folder. The result then has no text and no digests, which would be taken
+	// even of the files outside that the spec was refused.
+	Upload bool `json:"upload,omitempty"`
 }
 
 // maxRequest limits the size of a request, in bytes.
@@ -68,23 +73,9 @@ func (r *request) evaluate(ctx context.Context) (*Result, error) {
 		Format: resultFormat, Diagnostics: lang.ToJSON(diags, folder.Files),
 		Files: map[string]watch.Sum{}, Reads: map[string]watch.Sum{}, Misnamed: folder.Beside(),
 	}
-	var text bytes.Buffer
-	if err := lang.WriteText(&text, diags, folder.Files, lang.TextOptions{Color: r.Color, Width: r.Width}); err != nil {
-		return nil, err
-	}
-	result.Text = text.String()
-	for name, content := range folder.Saved() {
-		result.Files[name] = watch.SumOf(content)
-	}
-	for path, content := range folder.Reads() {
-		result.Reads[path] = watch.SumAt(path)
-		if content != nil {
-			result.Reads[path] = watch.SumOf(content) // The file may have changed since it was evaluated.
-		}
-	}
-	for _, path := range r.VarFiles {
-		if abs, err := filepath.Abs(path); err == nil {
-			result.Reads[abs] = watch.SumAt(abs)
+	if !r.Upload {
+		if err := r.describeFolder(result, folder, diags); err != nil {
+			return nil, err
 		}
 	}
 	if diags.HasErrors() || r.Trial {
@@ -104,6 +95,30 @@ func (r *request) evaluate(ctx context.Context) (*Result, error) {
 	mapSecrets(s, exposeSecret)
 	result.Spec, err = api.EncodeSpec(s)
 	return result, err
+}
+
+// describeFolder adds the text of the diagnostics and the digests of files to a result.
+func (r *request) describeFolder(result *Result, folder *lang.Folder, diags hcl.Diagnostics) error {
+	var text bytes.Buffer
+	if err := lang.WriteText(&text, diags, folder.Files, lang.TextOptions{Color: r.Color, Width: r.Width}); err != nil {
+		return err
+	}
+	result.Text = text.String()
+	for name, content := range folder.Saved() {
+		result.Files[name] = watch.SumOf(content)
+	}
+	for path, content := range folder.Reads() {
+		result.Reads[path] = watch.SumAt(path)
+		if content != nil {
+			result.Reads[path] = watch.SumOf(content) // The file may have changed since it was evaluated.
+		}
+	}
+	for _, path := range r.VarFiles {
+		if abs, err := filepath.Abs(path); err == nil {
+			result.Reads[abs] = watch.SumAt(abs)
+		}
+	}
+	return nil
 }
 
 // exposeSecret stores the plain text of a secret in its Sealed field, so that it survives encoding for the pipe.

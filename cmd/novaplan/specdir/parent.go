@@ -35,12 +35,20 @@ func (l *Loader) EvaluateInChild(ctx context.Context, c *cli.Context, dir string
 	if err != nil || result.Spec == nil {
 		return result, nil, err
 	}
-	s, err := api.DecodeSpec(result.Spec)
+	s, err := result.decodeSpec()
 	if err != nil {
 		return nil, nil, fmt.Errorf("evaluate %s: %w", dir, err)
 	}
-	mapSecrets(s, restoreSecret)
 	return result, s, nil
+}
+
+// decodeSpec returns the spec of a valid folder, with its secrets in plain text.
+func (r *Result) decodeSpec() (*spec.Spec, error) {
+	s, err := api.DecodeSpec(r.Spec)
+	if err == nil {
+		mapSecrets(s, restoreSecret)
+	}
+	return s, err
 }
 
 // newRequest builds the input for a child process.

@@ -119,6 +119,16 @@ func (r *Reservation) Grow(bytes int64) error {
 	return nil
 }
 
+// ShrinkTo returns the memory that the request holds beyond bytes.
+func (r *Reservation) ShrinkTo(bytes int64) {
+	if r == nil {
+		return
+	}
+	r.budget.mu.Lock()
+	defer r.budget.mu.Unlock()
+	r.add(min(0, bytes-r.held))
+}
+
 // Release ends the request's turn and returns all its memory to the budget.
 func (r *Reservation) Release() {
 	if r == nil {

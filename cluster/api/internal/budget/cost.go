@@ -15,6 +15,7 @@ import (
 // poor guide: a spec of 100,000 instances travels in a megabyte and takes hundreds of megabytes to plan.
 const (
 	CostOfBodyByte    = 4       // held as received, joined, decoded, and in the response
+	CostOfUploadByte  = 2       // of a form or an archive: in a growing buffer, then as a string
 	CostOfBodyValue   = 256     // a JSON value, however short
 	costOfSpecByte    = 4       // after decompression
 	costOfBlock       = 3 << 10 // a block's placement, operations and share of the response

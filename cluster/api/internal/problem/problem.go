@@ -80,6 +80,8 @@ func statusOf(code string) int {
 		return http.StatusUnauthorized
 	case wire.CodeForbidden:
 		return http.StatusForbidden
+	case wire.CodeWrongMethod:
+		return http.StatusMethodNotAllowed
 	case wire.CodeTooMany:
 		return http.StatusTooManyRequests
 	case wire.CodeTooLarge:

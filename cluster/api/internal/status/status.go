@@ -45,11 +45,7 @@ func Build(st state.State, desired *spec.Spec, seen *planner.Observed, opts Opti
 		s.Snapshots = append(s.Snapshots, view.describeSnapshot(one))
 	}
 	for _, v := range st.Volumes.All() {
-		s.Volumes = append(s.Volumes, wire.Volume{
-			Address: string(v.Address), Serial: st.SerialOf(v), Instance: string(v.Instance),
-			Host: string(v.Host), HostName: view.hostName(v.Host), Shared: v.Pool.Shared, Path: v.Path,
-			SizeMiB: v.Bytes >> 20,
-		})
+		s.Volumes = append(s.Volumes, view.describeVolume(v))
 	}
 	for _, t := range st.Trash.All() {
 		trash := wire.Trash{Instance: string(t.Instance), Host: string(t.Host), Expires: t.Expires, Disks: []string{}}

@@ -1,0 +1,67 @@
+package client
+
+import (
+	"context"
+	"net/url"
+	"strconv"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+)
+
+// ListQuery selects a page of a list. Zero fields select everything. A server refuses a filter that the list lacks:
+// hosts have no Host, and images have only Name.
+type ListQuery struct {
+	Name  string
+	Host  string // a host's name or address
+	Zone  string // a zone's name
+	State string
+	Limit int    // the size of a page
+	Next  string // the Next of the previous page
+}
+
+func (q ListQuery) values() url.Values {
+	values := url.Values{"limit": {strconv.Itoa(q.Limit)}}
+	for name, value := range map[string]string{
+		"name": q.Name, "host": q.Host, "zone": q.Zone, "state": q.State, "next": q.Next,
+	} {
+		if value != "" {
+			values.Set(name, value)
+		}
+	}
+	return values
+}
+
+// ListInstances observes the hosts and returns a page of instances.
+func (c *Client) ListInstances(ctx context.Context, q ListQuery) (*wire.Instances, error) {
+	return get[wire.Instances](ctx, c, "/v1/instances", q.values())
+}
+
+// ListHosts observes the hosts and returns a page of them.
+func (c *Client) ListHosts(ctx context.Context, q ListQuery) (*wire.Hosts, error) {
+	return get[wire.Hosts](ctx, c, "/v1/hosts", q.values())
+}
+
+// ListVolumes returns a page of volumes.
+func (c *Client) ListVolumes(ctx context.Context, q ListQuery) (*wire.Volumes, error) {
+	return get[wire.Volumes](ctx, c, "/v1/volumes", q.values())
+}
+
+// ListImages returns a page of the images in the spec in force.
+func (c *Client) ListImages(ctx context.Context, q ListQuery) (*wire.Images, error) {
+	return get[wire.Images](ctx, c, "/v1/images", q.values())
+}
+
+// Host returns one host as last observed.
+func (c *Client) Host(ctx context.Context, address string) (*wire.Host, error) {
+	return get[wire.Host](ctx, c, "/v1/host", url.Values{"address": {address}})
+}
+
+// Volume returns one volume.
+func (c *Client) Volume(ctx context.Context, address string) (*wire.VolumeDetail, error) {
+	return get[wire.VolumeDetail](ctx, c, "/v1/volume", url.Values{"address": {address}})
+}
+
+// Image returns one image of the spec in force.
+func (c *Client) Image(ctx context.Context, address string) (*wire.Image, error) {
+	return get[wire.Image](ctx, c, "/v1/image", url.Values{"address": {address}})
+}
