@@ -92,6 +92,14 @@ check-web: web/node_modules/.package-lock.json
 web/node_modules/.package-lock.json: web/package-lock.json | install-node
 	cd web && npm ci
 
+.PHONY: install-api-tools
+install-api-tools: examples/api/node_modules/.package-lock.json
+	@hash curl jq 2>/dev/null || { apt-get update -q && DEBIAN_FRONTEND=noninteractive \
+	  apt-get install -qy --no-install-recommends curl jq; }
+
+examples/api/node_modules/.package-lock.json: examples/api/package-lock.json | install-node
+	cd examples/api && npm ci
+
 install-node:
 	@hash node npm 2>/dev/null || { apt-get update -q && DEBIAN_FRONTEND=noninteractive \
 	  apt-get install -qy --no-install-recommends nodejs npm; }
@@ -106,6 +114,7 @@ install: # one after the other: there is one lock on the machine's packages
 	@$(MAKE) --no-print-directory install-releases || echo "make test-lab will try the other Debian releases again" >&2
 	@$(MAKE) --no-print-directory install-tools
 	@$(MAKE) --no-print-directory install-browser
+	@$(MAKE) --no-print-directory install-api-tools
 
 install-lab:
 	@examples/lab/lab install

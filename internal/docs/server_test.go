@@ -86,6 +86,12 @@ func TestServerGuide(t *testing.T) {
 	if len(steps) < 20 {
 		t.Fatalf("the document has %d steps only: the pattern is broken", len(steps))
 	}
+	runSession(t, steps)
+}
+
+// runSession runs steps as one shell session in an empty folder, and checks what they show of their answers.
+func runSession(t *testing.T, steps []step) {
+	t.Helper()
 	dir := t.TempDir()
 	t.Cleanup(func() { endServers(dir) })
 	script := "set -euo pipefail\n"
