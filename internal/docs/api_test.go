@@ -92,6 +92,26 @@ func TestGeneratedClient(t *testing.T) {
 	runSession(t, withServer(t, step{"node '" + dir + "/client.mjs' fleet", []string{"The tour is over."}}))
 }
 
+// TestUploadedSpecIsTheFoldersSpec applies a folder by upload. The command line must then find nothing to change, and
+// the server's data must not have the secret in it.
+func TestUploadedSpecIsTheFoldersSpec(t *testing.T) {
+	t.Parallel()
+	client := "'" + apiExample(t, "client.sh") + "'"
+	runSession(t, withServer(t,
+		step{"mkdir fleet/init; printf '#cloud-config\\nhostname: swordfish\\n' > fleet/init/web.yaml", nil},
+		step{`sed -i 's|user_data = .*|user_data = file("init/web.yaml")|' fleet/fleet.np.hcl`, nil},
+		step{client + " apply fleet", []string{"done"}},
+		step{"novaplan plan -detailed-exitcode fleet", []string{"No changes."}},
+		step{"api /v1/secrets/keys | jq -e '[.. | numbers] | add > 0'", nil},
+		step{"grep -rl --exclude-dir=hosts swordfish data server.log || echo nowhere", []string{"nowhere"}},
+		step{`echo '{"blocks": {"host": {"kvm": {"uri": "sim://a"}}}, "options": {"destroy": true}}' | ` +
+			"post /v1/plan | jq -r '.changes[].action'", []string{"terminate"}},
+		step{"cp fleet/fleet.np.hcl all; sed -n '/^instance/,$p' all > fleet/web.np.hcl.txt", nil},
+		step{"sed '/^instance/,$d' all > fleet/fleet.np.hcl; " + client + " apply fleet || true",
+			[]string{"nothing was changed: web.np.hcl.txt isn't read"}},
+	))
+}
+
 func TestShellClient(t *testing.T) {
 	t.Parallel()
 	runSession(t, withServer(t,

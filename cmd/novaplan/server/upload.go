@@ -30,7 +30,11 @@ func (s *server) evaluateUpload(ctx context.Context, u api.Upload) (*api.Evaluat
 	if err := checkFleet(s.conf, plain); err != nil {
 		return nil, err
 	}
-	if mistakes := s.identifyUploaded(ctx, plain, u); len(mistakes) > 0 {
+	var approved []spec.Image
+	if desired := s.node.State().Desired; desired != nil && desired.Spec != nil {
+		approved = desired.Spec.Images
+	}
+	if mistakes := s.identifyUploaded(ctx, plain, approved, u); len(mistakes) > 0 {
 		out.Diagnostics = append(out.Diagnostics, mistakes...)
 		return out, ctx.Err()
 	}
@@ -50,11 +54,10 @@ func (s *server) evaluateUpload(ctx context.Context, u api.Upload) (*api.Evaluat
 }
 
 // identifyUploaded fills in the digests and checksums of an upload's images, and returns their mistakes.
-func (s *server) identifyUploaded(ctx context.Context, plain *spec.Spec, u api.Upload) (mistakes []wire.Diagnostic) {
-	var approved []spec.Image
-	if desired := s.node.State().Desired; desired != nil && desired.Spec != nil {
-		approved = desired.Spec.Images
-	}
+// approved are the images of the spec in force.
+func (s *server) identifyUploaded(
+	ctx context.Context, plain *spec.Spec, approved []spec.Image, u api.Upload,
+) (mistakes []wire.Diagnostic) {
 	for i := range plain.Images {
 		image := &plain.Images[i]
 		if !adoptImageFile(image, approved) {

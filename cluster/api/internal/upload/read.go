@@ -3,6 +3,7 @@ package upload
 import (
 	"archive/tar"
 	"bufio"
+	"bytes"
 	"compress/gzip"
 	"errors"
 	"io"
@@ -47,7 +48,7 @@ func Read(body io.Reader, contentType string, query url.Values, charge func(byte
 	body = &meter{Reader: body, form: r, count: &r.received}
 	var err error
 	if media, params, _ := mime.ParseMediaType(contentType); media == FormType {
-		err = r.readParts(multipart.NewReader(body, params["boundary"]))
+		err = r.readParts(body, params["boundary"])
 	} else {
 		err = r.readArchive(body)
 	}
@@ -102,12 +103,17 @@ func (m *meter) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (r *formReader) readParts(parts *multipart.Reader) error {
+func (r *formReader) readParts(body io.Reader, boundary string) error {
+	tail := &tailReader{Reader: body}
+	parts := multipart.NewReader(tail, boundary)
 	for {
 		part, err := parts.NextPart()
-		if err == io.EOF {
+		switch {
+		case err == io.EOF && !bytes.Contains(tail.last, []byte("--"+boundary+"--")):
+			return errNoEndMark
+		case err == io.EOF:
 			return nil
-		} else if err != nil {
+		case err != nil:
 			return err
 		}
 		if r.entries++; r.entries > maxEntries {
@@ -166,14 +172,14 @@ func (r *formReader) readArchive(content io.Reader) error {
 		}
 		content = &meter{Reader: unzipped, form: r, count: &r.expanded}
 	}
-	tail := &zeroTail{Reader: content}
+	tail := &tailReader{Reader: content}
 	archive := tar.NewReader(tail)
 	for {
-		tail.zeros = 0
+		tail.last = tail.last[:0]
 		header, err := archive.Next()
 		switch {
-		case err == io.EOF && tail.zeros < endMarkBytes:
-			return errors.New("it lacks its end mark") // Missing files would be planned as removals.
+		case err == io.EOF && !bytes.HasSuffix(tail.last, make([]byte, endMarkBytes)):
+			return errNoEndMark
 		case err == io.EOF:
 			_, err = io.Copy(io.Discard, content) // The checksum of gzip comes last.
 			return err
@@ -205,22 +211,27 @@ func (r *formReader) readEntry(header *tar.Header, content io.Reader) error {
 	return nil
 }
 
-// endMarkBytes is how many zeros end a tar archive. Package tar also accepts one that just stops between two files.
-const endMarkBytes = 1024
+// errNoEndMark refuses a body that stops between two files. Packages tar and multipart accept that, but the content of
+// the missing files would be planned for removal.
+var errNoEndMark = errors.New("it lacks its end mark")
 
-// zeroTail counts the zeros at the end of what was read through it.
-type zeroTail struct {
+const (
+	endMarkBytes = 1024    // the zeros that end a tar archive
+	tailBytes    = 8 << 10 // more than package multipart reads ahead
+)
+
+// tailReader keeps at least the last tailBytes that were read through it.
+type tailReader struct {
 	io.Reader
-	zeros int
+	last []byte
 }
 
 // Read implements io.Reader.
-func (z *zeroTail) Read(p []byte) (int, error) {
-	n, err := z.Reader.Read(p)
-	for _, b := range p[:n] {
-		if z.zeros++; b != 0 {
-			z.zeros = 0
-		}
+func (t *tailReader) Read(p []byte) (int, error) {
+	n, err := t.Reader.Read(p)
+	if len(t.last) > 2*tailBytes {
+		t.last = append(t.last[:0], t.last[len(t.last)-tailBytes:]...)
 	}
+	t.last = append(t.last, p[max(0, n-tailBytes):n]...)
 	return n, err
 }
