@@ -21,7 +21,8 @@ type Client struct {
 	endpoints *endpoints
 	token     string
 	remote    bool
-	stale     bool // GETs aren't forwarded to the leader
+	stale     bool   // GETs aren't forwarded to the leader
+	stack     string // see ForStack
 
 	waiting func(reason error) // see Remote.Waiting
 }
@@ -143,6 +144,9 @@ func (c *Client) send(
 	}
 	if len(data) > 0 {
 		req.Header.Set("Content-Type", "application/json")
+	}
+	if c.stack != "" {
+		req.Header.Set(wire.StackHeader, c.stack)
 	}
 	if c.token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.token)

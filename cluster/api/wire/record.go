@@ -125,6 +125,7 @@ type Token struct {
 	Live      bool      `json:"live"`
 	LastUsed  time.Time `json:"last_used,omitzero" doc:"at any member, to within an hour; absent: no use is known"`
 	IdleSince time.Time `json:"idle_since,omitzero" doc:"since when no use is known; absent: uses aren't recorded yet"`
+	Stack     string    `json:"stack,omitempty" doc:"the only stack that it sees and changes; absent: the whole fleet"`
 }
 
 // Tokens lists the tokens in the record.
@@ -138,6 +139,7 @@ type TokenRequest struct {
 	Role    string `json:"role" enum:"viewer,operator,admin"`
 	Seconds int64  `json:"seconds,omitempty" minimum:"0" doc:"until it expires; 0: as the settings say, by default never"`
 	Never   bool   `json:"never,omitempty" doc:"it never expires, whatever the settings say"`
+	Stack   string `json:"stack,omitempty" doc:"limit it to this stack, which must not be the one with the hosts"`
 }
 
 // NewToken is a token with its secret, which is shown only once.

@@ -148,4 +148,8 @@ type Identity struct {
 	Fleet   string `json:"fleet"`
 	Secrets bool   `json:"secrets,omitempty"` // the record has secrets that were sealed with the cluster's key
 	Level   uint32 `json:"level,omitempty"`   // the record's feature level, which all members support
+	// Stack is the stack that the caller's credential is limited to, if any.
+	Stack string `json:"stack,omitempty"`
+	// HostStack names the stack that has the hosts. It is set if the fleet has other stacks too.
+	HostStack string `json:"host_stack,omitempty"`
 }

@@ -1,0 +1,30 @@
+package wire
+
+// StackHeader names the stack that a request is about. Reads then show only that stack, and a plan without a spec is
+// for it. A credential of a stack implies it, and can name no other.
+const StackHeader = "Novaplan-Stack"
+
+// Catalog is the response to GET /v1/catalog.
+type Catalog struct {
+	Spec *Spec `json:"spec,omitempty" doc:"the blocks that stacks share; absent if the fleet has no spec yet"`
+}
+
+// Stacks is the response to GET /v1/stacks.
+type Stacks struct {
+	Stacks []Stack `json:"stacks"`
+}
+
+// Stack is one stack of the fleet, or one that only has a quota or guests so far.
+type Stack struct {
+	Name     string     `json:"name"`
+	Tenant   bool       `json:"tenant" doc:"false for the stack that has the hosts"`
+	Revision uint64     `json:"revision" doc:"in force; 0 if it was never applied"`
+	Usage    []StackUse `json:"usage"`
+}
+
+// StackUse is how much of one resource a stack uses.
+type StackUse struct {
+	Resource string `json:"resource" enum:"instances,vcpus,ram,disk,volumes,snapshots" doc:"ram and disk are in MiB"`
+	Used     int64  `json:"used"`
+	Limit    *int64 `json:"limit,omitempty" doc:"its quota; absent if there is none"`
+}
