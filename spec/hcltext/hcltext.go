@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/spec"
-	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // The expressions for the key of an element in a repeated block.
@@ -41,18 +40,19 @@ func KeyOf(a spec.Address) (iterator, key string) {
 // and a comment above each block names its stack.
 func Write(s *spec.Spec, only spec.Address, emit func(line string)) {
 	w := &writer{emit: emit}
-	if s.Tenant || !stack.HasTenants(s) {
+	tenants := tenantsOf(s)
+	if s.Tenant || len(tenants) == 1 {
 		w.writeStack(s, only.In(s.TenantName()))
 		return
 	}
-	tenants := []string{only.Tenant()}
-	if only == "" {
-		tenants = tenantsOf(s)
+	if only != "" {
+		tenants = []string{only.Tenant()}
+	} else {
 		w.emit("# These blocks belong to several stacks, each of which has a folder of its own.")
 		w.begun = true
 	}
 	for _, tenant := range tenants {
-		part := stack.Part(s, tenant)
+		part := partOf(s, tenant)
 		w.owner = "stack " + Quote(cmp.Or(part.Stack, spec.DefaultStack))
 		w.writeStack(part, only)
 	}
@@ -71,6 +71,31 @@ func tenantsOf(s *spec.Spec) []string {
 		names[r.From.Tenant()] = true
 	}
 	return slices.Sorted(maps.Keys(names))
+}
+
+// partOf returns the settings and blocks of one stack.
+func partOf(whole *spec.Spec, tenant string) *spec.Spec {
+	part := *whole
+	if tenant != "" {
+		part = spec.Spec{Fleet: whole.Fleet, Stack: tenant}
+	}
+	for field, list := range reflect.ValueOf(whole).Elem().Fields() {
+		if list.Kind() != reflect.Slice || field.Name == "Quotas" {
+			continue
+		}
+		own := reflect.Zero(list.Type())
+		for _, block := range list.Seq2() {
+			address := block.FieldByName("Address")
+			if !address.IsValid() {
+				address = block.FieldByName("From") // The block is a move or a removal.
+			}
+			if spec.Address(address.String()).Tenant() == tenant {
+				own = reflect.Append(own, block)
+			}
+		}
+		reflect.ValueOf(&part).Elem().FieldByIndex(field.Index).Set(own)
+	}
+	return &part
 }
 
 func (w *writer) writeStack(s *spec.Spec, only spec.Address) {

@@ -12,7 +12,6 @@ import (
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hcltext"
 	"github.com/novaplan/novaplan/spec/lang"
-	"github.com/novaplan/novaplan/spec/stack"
 )
 
 func textOf(s *spec.Spec, only spec.Address) string {
@@ -58,13 +57,13 @@ func TestUnlikeElementsAreWrittenOneByOne(t *testing.T) {
 }
 
 func TestStacksAreWrittenAsTheirFolders(t *testing.T) {
-	base := &spec.Spec{Stack: "base", Flavors: []spec.Flavor{{Address: "flavor.s", Name: "s", VCPUs: 1}}}
+	whole := &spec.Spec{Stack: "base", Flavors: []spec.Flavor{{Address: "flavor.s", Name: "s", VCPUs: 1}}}
 	shop := &spec.Spec{Stack: "shop", Tenant: true, Instances: []spec.Instance{{
 		Address: "shop/instance.web", Name: "web", Flavor: "flavor.s", Image: "lab/image.i",
 		DependsOn: []spec.Address{"shop/instance.db"}, Source: spec.Source{File: "f.np.hcl", Line: 3},
 		ShutdownTimeout: spec.DefaultShutdownTimeout, TrashRetention: spec.DefaultTrashRetention,
 	}}}
-	whole := stack.Replace(base, shop)
+	whole.Instances = shop.Instances
 	settings := "novaplan {\n  stack = \"shop\"\n}\n\n"
 	web := "f.np.hcl:3\ninstance \"web\" {\n  flavor     = flavor.s\n  image      = image.i\n" +
 		"  depends_on = [instance.db]\n}\n"
