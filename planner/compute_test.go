@@ -96,15 +96,18 @@ func (w *testFleet) approve(s *spec.Spec, o Options) *Plan {
 	w.t.Helper()
 	proposed := Propose(w.st, s, o)
 	p := Compute(proposed, w.obs, w.now(), o)
-	rev, chunks, err := state.EncodeSpec(proposed.Desired.Spec)
+	part := proposed.Part(proposed.Desired.Proposal.Tenant)
+	rev, chunks, err := state.EncodeSpec(part)
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	for _, c := range chunks {
 		w.must(state.Command{PutChunk: &state.PutChunk{Digest: c.Digest, Data: c.Data}})
 	}
-	w.must(state.Command{Approve: &state.Approve{Stack: "default", Base: p.Base, Manifest: rev, PlanDigest: p.Digest,
-		Operations: p.Operations, Cancel: p.Cancel, Discard: p.Discard, Request: fmt.Sprint("r", w.st.Approvals)}})
+	w.must(state.Command{Approve: &state.Approve{
+		Stack: part.Stack, Tenant: part.Tenant, Base: p.Base, Manifest: rev, PlanDigest: p.Digest,
+		Operations: p.Operations, Cancel: p.Cancel, Discard: p.Discard, Request: fmt.Sprint("r", w.st.Approvals),
+	}})
 	return p
 }
 

@@ -33,3 +33,16 @@ func TestAddressParts(t *testing.T) {
 		t.Errorf("parts of %s: %q %q %q %q", a, a.Kind(), a.Label(), a.Block(), a.Short())
 	}
 }
+
+func TestAddressesOfTenants(t *testing.T) {
+	a, err := ParseAddress(`shop/instance["web"]["a/b.c"]`)
+	if err != nil || a != `shop/instance.web["a/b.c"]` || a.Tenant() != "shop" || a.Kind() != "instance" ||
+		a.Block() != "shop/instance.web" || a.Local().In("shop") != a || a.In("ci") != a || a.Local().Tenant() != "" {
+		t.Errorf("%s, %v", a, err)
+	}
+	for _, text := range []string{"/instance.web", "a/b/instance.web", "default/instance.web", "shop/", "1/instance.a"} {
+		if a, err := ParseAddress(text); err == nil {
+			t.Errorf("%q is read as %s", text, a)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -29,37 +30,78 @@ func (s *simulation) pickController() (*member, *reconcile.Controller) {
 	return m, c
 }
 
-// apply plans and approves the workload, as the API does, and notes the acknowledged revision. It does not wait for
-// operations.
+// apply applies the workload without waiting for operations: the host stack first, then all tenants at the same time.
 func (s *simulation) apply(timeout time.Duration, opts planner.Options) (ids []string, done bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	for range 10 {
+	parts := s.workload.parts()
+	ids, done = s.applyParts(ctx, parts[:1], opts)
+	more, tenantsDone := s.applyParts(ctx, parts[1:], opts)
+	return append(ids, more...), done && tenantsDone
+}
+
+// attempt is one stack's plan and the outcome of its approval.
+type attempt struct {
+	part     *spec.Spec
+	plan     *planner.Plan
+	approved planner.Approved
+	err      error
+}
+
+// applyParts plans and approves specs concurrently, as the API does, and notes the acknowledged revisions.
+func (s *simulation) applyParts(ctx context.Context, parts []*spec.Spec, opts planner.Options) (ids []string, done bool) {
+	done = true
+	for try := 0; len(parts) > 0; try++ {
 		m, c := s.pickController()
-		if c == nil {
-			return nil, false
+		if c == nil || try == 10 {
+			return ids, false
 		}
-		wanted := s.workload.spec()
-		plan, _, err := c.Plan(ctx, wanted, opts)
-		if err != nil {
-			s.log("plan on %s: %v", m.id, err)
-			return nil, false
+		attempts := make([]attempt, len(parts))
+		var applying sync.WaitGroup
+		for i, part := range parts {
+			s.requests++
+			request := fmt.Sprintf("ask-%d", s.requests)
+			applying.Go(func() { attempts[i] = planAndApprove(ctx, c, part, opts, request) })
 		}
-		s.requests++
-		request := fmt.Sprintf("ask-%d", s.requests)
-		approved, err := c.Approve(ctx, planner.Approval{
-			Spec: wanted, Options: opts, Base: plan.Base, Digest: plan.Digest, By: "simulated", Request: request,
-		})
-		switch {
-		case err != nil:
-			s.log("approve on %s: %v", m.id, err)
-			return nil, false
-		case !approved.Stale:
-			s.noteAcknowledged(m, approved, wanted, plan)
-			return approved.Operations, true
+		applying.Wait()
+		parts = nil
+		for _, a := range attempts {
+			switch {
+			case a.err != nil:
+				s.log("apply of stack %s on %s: %v", a.part.Stack, m.id, a.err)
+				done = false
+			case a.approved.Stale:
+				parts = append(parts, a.part)
+			default:
+				s.noteAcknowledged(m, a.approved, a.part, a.plan)
+				s.checkOwnership(a.part, a.approved.Plan)
+				ids = append(ids, a.approved.Operations...)
+			}
 		}
 	}
-	return nil, false
+	return ids, done
+}
+
+func planAndApprove(
+	ctx context.Context, c *reconcile.Controller, part *spec.Spec, opts planner.Options, request string,
+) attempt {
+	a := attempt{part: part}
+	if a.plan, _, a.err = c.Plan(ctx, part, opts); a.err == nil {
+		a.approved, a.err = c.Approve(ctx, planner.Approval{
+			Spec: part, Options: opts, Base: a.plan.Base, Digest: a.plan.Digest, By: "simulated", Request: request,
+		})
+	}
+	return a
+}
+
+// checkOwnership checks that a stack's apply works on another's instances only to empty a host.
+func (s *simulation) checkOwnership(part *spec.Spec, plan *planner.Plan) {
+	for _, op := range plan.Operations {
+		drains := !part.Tenant && (op.Action == state.Migrate || op.Action == state.RestoreDomain)
+		if op.Owner() != part.TenantName() && !drains {
+			s.failf("stack %s would %s %s", part.Stack, op.Action, op.Subject())
+		}
+	}
 }
 
 // noteAcknowledged notes an acknowledged revision, which the record must never lose.
@@ -83,7 +125,7 @@ func (s *simulation) proposeInvalidSpec() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	wanted := s.workload.spec()
+	wanted := s.workload.parts()[0]
 	for i := range wanted.Instances {
 		wanted.Instances[i].Flavor = "flavor.none"
 	}

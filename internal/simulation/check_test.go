@@ -340,10 +340,15 @@ func (s *simulation) checkConverged() {
 		s.failf("nobody leads in the end")
 		return
 	}
-	plan, _, err := c.Plan(context.Background(), s.workload.spec(), planner.Options{})
-	if err != nil {
-		s.failf("I6: the last plan: %v", err)
-		return
+	plan := &planner.Plan{}
+	for _, part := range s.workload.parts() {
+		own, _, err := c.Plan(context.Background(), part, planner.Options{})
+		if err != nil {
+			s.failf("I6: the last plan: %v", err)
+			return
+		}
+		plan.Changes, plan.Errors = append(plan.Changes, own.Changes...), append(plan.Errors, own.Errors...)
+		plan.Unplaced = append(plan.Unplaced, own.Unplaced...)
 	}
 	for i := range plan.Changes {
 		s.failf("I6: still to do: %s %s %s->%s %s", plan.Changes[i].Action, plan.Changes[i].Address,

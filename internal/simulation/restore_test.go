@@ -180,7 +180,7 @@ func (s *simulation) rebuildRecord() {
 	if c == nil {
 		return
 	}
-	if err := c.Takeover(context.Background(), s.workload.spec(), nil, "operator"); err != nil {
+	if err := c.Takeover(context.Background(), s.workload.parts()[0], nil, "operator"); err != nil {
 		s.log("takeover: %v", err)
 	}
 }

@@ -82,6 +82,9 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 		return time.Duration(1+(int(from[len(from)-6])+int(to[len(to)-6]))%5) * time.Millisecond
 	})
 	s.editPercent = []int{30, 12, 4}[seed%3]
+	if seed%2 == 0 {
+		s.workload.divide()
+	}
 	members := 3
 	if seed%5 == 4 {
 		members = 5

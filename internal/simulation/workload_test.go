@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // retention is how long disks of terminated instances are kept: short, so that some are deleted in the hour.
@@ -24,6 +25,7 @@ const (
 // block is an instance block with a count. Renaming it adds a moved block to the spec.
 type block struct {
 	kind         string
+	tenant       string // "" in the host stack
 	name         string // of the block; begins with its kind
 	count        int
 	maxCount     int
@@ -63,7 +65,26 @@ func newWorkload() *workload {
 	return w
 }
 
-// spec builds a spec from the workload. It shares no memory with earlier specs.
+// divide gives all blocks but the first to three tenants.
+func (w *workload) divide() {
+	for i, tenant := range []string{"ci", "data", "shop"} {
+		w.blocks[i+1].tenant = tenant
+	}
+}
+
+// parts returns the spec of each stack, the host stack's first.
+func (w *workload) parts() []*spec.Spec {
+	whole := w.spec()
+	parts := []*spec.Spec{stack.Part(whole, "")}
+	for _, b := range w.blocks {
+		if b.tenant != "" {
+			parts = append(parts, stack.Part(whole, b.tenant))
+		}
+	}
+	return parts
+}
+
+// spec builds the blocks of all stacks from the workload. It shares no memory with earlier specs.
 func (w *workload) spec() *spec.Spec {
 	s := &spec.Spec{
 		Fleet: "default", Stack: "default", Moved: append([]spec.Moved(nil), w.moved...),
@@ -96,6 +117,11 @@ func (w *workload) spec() *spec.Spec {
 		})
 	}
 	for _, b := range w.blocks {
+		if b.tenant != "" { // A tenant's spec must have a block even when its count is 0.
+			s.Groups = append(s.Groups, spec.ServerGroup{
+				Address: spec.Address("group.idle").In(b.tenant), Name: "idle", Policy: spec.SoftAffinity,
+			})
+		}
 		for i := range b.count {
 			if in := b.instance(i); !w.lost[in.Address] {
 				s.Instances = append(s.Instances, in)
@@ -105,9 +131,13 @@ func (w *workload) spec() *spec.Spec {
 	return s
 }
 
+func (b *block) address(name string) spec.Address {
+	return spec.NewAddress("instance", name).In(b.tenant)
+}
+
 func (b *block) instance(i int) spec.Instance {
 	return spec.Instance{
-		Address: spec.NewAddress("instance", b.name).Index(i), Name: fmt.Sprintf("%s-%d", b.name, i),
+		Address: b.address(b.name).Index(i), Name: fmt.Sprintf("%s-%d", b.name, i),
 		Flavor: b.flavor, Image: "image.debian", Pool: b.pool, Group: b.group, State: b.power,
 		NICs: []spec.NIC{{Network: "network.lan"}},
 		// Unique metadata keeps the planner from suspecting a rename.
@@ -166,9 +196,7 @@ func (s *simulation) editWorkload() string {
 	default:
 		old := b.name
 		b.name = fmt.Sprintf("%s-%d", b.kind, w.edits)
-		w.moved = append(w.moved, spec.Moved{
-			From: spec.NewAddress("instance", old), To: spec.NewAddress("instance", b.name),
-		})
+		w.moved = append(w.moved, spec.Moved{From: b.address(old), To: b.address(b.name)})
 		return fmt.Sprintf("%s is called %s", old, b.name)
 	}
 }
