@@ -93,7 +93,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	images.ShowUploads(given, hosts, out)
 	edits.Stack(given, out)
 	tenancy.WarnShared(given, out)
-	tenancy.CheckSnapshots(given, out)
+	tenancy.CheckCommands(given, out)
 	tenancy.DropForeignMessages(given, out)
 	return finish.Plan(given, hosts, out), picker
 }

@@ -16,12 +16,12 @@ import (
 // stack's Part of the result rather than proposed, because it includes the effect of the options and the implied moves.
 func Propose(st state.State, proposed *spec.Spec, o Options) state.State {
 	o = o.Within(cmp.Or(o.Tenant, proposed.TenantName()))
-	proposal := &state.Proposal{Tenant: o.Tenant, Conflicts: checkProposed(proposed, o)}
+	proposal := &state.Proposal{Tenant: o.Tenant, Conflicts: checkProposed(st, proposed, o)}
 	if len(proposal.Conflicts) > 0 {
 		proposed, o = st.Part(o.Tenant), Options{Tenant: o.Tenant}
 	}
 	next := proposeWhole(withoutOtherMoves(st, o.Tenant), proposed, o)
-	proposal.Conflicts = append(proposal.Conflicts, stack.CheckChange(st.Whole(), next.Part(o.Tenant))...)
+	proposal.Conflicts = append(proposal.Conflicts, st.Conflicts(next.Part(o.Tenant))...)
 	if len(next.Whole().Quotas) > 0 {
 		proposal.Before = st.QuotaUsage(nil)
 	}
@@ -59,7 +59,7 @@ func proposeWhole(st state.State, proposed *spec.Spec, o Options) state.State {
 	}
 	proposed = identity.WithShuffles(st, base.Spec,
 		identity.WithImpliedMoves(st, base.Spec, canonicalize(st, proposed)))
-	proposed = withKnownDigests(st, withIgnoredChanges(st, proposed))
+	proposed = withKnownDigests(st, withIgnoredChanges(st, proposed), o.Tenant)
 	st = st.Propose(stack.Part(proposed, o.Tenant))
 	st.Desired.Base = withUnappliedProtection(identity.RenameBase(base, st.Desired), files, st.Desired.Index)
 	st.Desired.Unclear = ambiguous
@@ -95,12 +95,14 @@ func canonicalize(st state.State, proposed *spec.Spec) *spec.Spec {
 
 // withKnownDigests fills in the image digests that the record knows and the proposal lacks. A colleague's checkout may
 // not have the image file, and a URL without a checksum stands for the content that was first fetched from it.
-func withKnownDigests(st state.State, proposed *spec.Spec) *spec.Spec {
-	lacks := func(i spec.Image) bool { return i.Content() == "" || spec.IsURL(i.Location) && i.Checksum == "" }
+func withKnownDigests(st state.State, proposed *spec.Spec, tenant string) *spec.Spec {
+	lacks := func(i spec.Image) bool {
+		return i.Address.Tenant() == tenant && (i.Content() == "" || spec.IsURL(i.Location) && i.Checksum == "")
+	}
 	if !slices.ContainsFunc(proposed.Images, lacks) {
 		return proposed
 	}
-	known := st.KnownContents()
+	known := st.KnownContents(tenant)
 	with := *proposed
 	with.Images = slices.Clone(proposed.Images)
 	for i := range with.Images {

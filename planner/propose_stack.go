@@ -10,11 +10,17 @@ import (
 )
 
 // checkProposed returns the reasons why a spec can't stand for the stack that the options name. A destroy takes only
-// protections from the spec, so any will do.
-func checkProposed(proposed *spec.Spec, o Options) []stack.Conflict {
-	switch {
+// protections from the spec, but must not end the host stack's guests from a folder that is meant for a tenant.
+func checkProposed(st state.State, proposed *spec.Spec, o Options) []stack.Conflict {
+	switch whole := st.Whole(); {
 	case o.Destroy && o.Tenant != "":
 		return stack.CheckPart(&spec.Spec{Stack: o.Tenant, Tenant: true})
+	case o.Destroy && len(st.Tenants()) > 0 && proposed != nil &&
+		(proposed.Stack != whole.Stack || len(proposed.Hosts) == 0 && len(whole.Hosts) > 0):
+		return []stack.Conflict{{
+			Summary: fmt.Sprintf("this is not the folder of stack %s, which has the hosts", whole.Stack),
+			Advice:  "A tenant's folder needs `novaplan { stack = \"NAME\" }`, and no hosts.",
+		}}
 	case o.Destroy:
 		return nil
 	case proposed.TenantName() != o.Tenant:
@@ -42,19 +48,33 @@ func withNamedPool(st state.State, part *spec.Spec) *spec.Spec {
 	if !part.Tenant || len(pools) != 1 {
 		return part
 	}
-	only := &pools[0]
+	// Disks from before there was a pool are in the default directory, and may have a new address in this spec.
+	inPool, allInPool := map[spec.Address]bool{}, true
+	note := func(a spec.Address, have state.Pool) {
+		if a.Tenant() == part.Stack {
+			inPool[a] = have.Dir() == pools[0].Path
+			allInPool = allInPool && inPool[a]
+		}
+	}
+	for _, in := range st.Instances.All() {
+		note(in.Address, in.Pool)
+	}
+	for _, s := range st.Shelved.All() {
+		note(s.Instance.Address, s.Instance.Pool)
+	}
+	for _, v := range st.Volumes.All() {
+		note(v.Address, v.Pool)
+	}
 	s := *part
 	s.Instances, s.Volumes = slices.Clone(s.Instances), slices.Clone(s.Volumes)
 	for i := range s.Instances {
-		in := &s.Instances[i]
-		if have, ok := st.Instances.Get(string(in.Address)); in.Pool == "" && (!ok || have.Pool.Dir() == only.Path) {
-			in.Pool = only.Address
+		if in := &s.Instances[i]; in.Pool == "" && (allInPool || inPool[in.Address]) {
+			in.Pool = pools[0].Address
 		}
 	}
 	for i := range s.Volumes {
-		v := &s.Volumes[i]
-		if have, ok := st.Volumes.Get(string(v.Address)); v.Pool == "" && (!ok || have.Pool.Dir() == only.Path) {
-			v.Pool = only.Address
+		if v := &s.Volumes[i]; v.Pool == "" && (allInPool || inPool[v.Address]) {
+			v.Pool = pools[0].Address
 		}
 	}
 	return &s

@@ -72,6 +72,9 @@ func TestDestroyOfATenantEndsOnlyItsOwn(t *testing.T) {
 		t.Errorf("destroy of the host stack: %+v", m)
 	}
 	wantSubjects(t, w.plan(base, Options{Destroy: true, Target: []spec.Address{"instance.db"}}), "terminate instance.db")
+	if p := w.plan(fleetSpec(0), Options{Destroy: true, Target: []spec.Address{"instance.db"}}); p.Blocked() == nil {
+		t.Error("a folder without hosts may destroy the host stack's instances")
+	}
 	one := Options{Destroy: true, Tenant: "shop", Target: []spec.Address{"instance.web[1]"}}
 	wantSubjects(t, w.plan(w.st.Whole(), one), "terminate shop/instance.web[1]")
 	p := w.approve(w.st.Whole(), Options{Destroy: true, Tenant: "shop"})
@@ -100,6 +103,12 @@ func TestDrainMovesEverybodysGuestsAndNothingElse(t *testing.T) {
 		slices.ContainsFunc(other.Changes, func(ch Change) bool { return ch.Action == ActContinue }) {
 		t.Errorf("a tenant's plan has others' work: %+v", other)
 	}
+	for _, o := range w.obs.Hosts {
+		o.Reachable = false
+	}
+	if own := w.plan(w.st.Part("shop"), Options{}); len(own.Cancel) > 0 {
+		t.Errorf("a tenant withdraws the moves of a drain: %q", own.Cancel)
+	}
 	w.run()
 	if left := w.st.Residents(from); len(left) > 0 {
 		t.Errorf("%s keeps %s", from, left)
@@ -119,6 +128,10 @@ func TestGuestsOfAStackWithoutASpecAreLeftAlone(t *testing.T) {
 	}
 	lost.must(state.Command{Restore: restore})
 	wantSubjects(t, lost.approve(base, Options{}))
+	if m := lost.plan(edit(base, func(s *spec.Spec) { s.Networks = nil }), Options{}).Blocked(); m == nil ||
+		!strings.Contains(m.Summary, "network.n can't go: it is used by ci/") {
+		t.Errorf("the network of their guests may go: %+v", m)
+	}
 	wantSubjects(t, Compute(lost.st, lost.obs, lost.now(), Options{Unasked: true}))
 	p := lost.plan(edit(base, func(s *spec.Spec) {
 		for i := range s.Hosts {
@@ -154,6 +167,9 @@ func TestOneOffCommandsOfStacks(t *testing.T) {
 			t.Errorf("shop reboots %s: %q", a, subjects(p))
 		}
 	}
+	if p := ask("", AskDiscard, "shop/snapshot.none"); p.Blocked() == nil {
+		t.Error("the fleet's operators don't hear that a command has failed")
+	}
 	if p := ask("shop", AskSnapshot, "instance.web[0]"); p.Operations[0].Snapshot.Address != "shop/snapshot.web-1" {
 		t.Errorf("%+v", p.Operations[0].Snapshot)
 	}
@@ -161,6 +177,8 @@ func TestOneOffCommandsOfStacks(t *testing.T) {
 
 func TestConflictsBetweenStacks(t *testing.T) {
 	w, base, shop := sharedFleet(t)
+	shop.Networks = []spec.Network{{Address: "shop/network.own", PhysicalNetwork: "shop"}}
+	w.converge(shop)
 	taken, _ := w.st.Instances.Get("ci/instance.web[0]")
 	withNIC := func(n spec.NIC) *spec.Spec {
 		n.Network = "network.n"
@@ -183,7 +201,10 @@ func TestConflictsBetweenStacks(t *testing.T) {
 		"refers to instance.db, which no": edit(shop, func(s *spec.Spec) {
 			s.Instances[0].SameHost = []spec.Address{"instance.db"}
 		}),
-		"can't be on bridge br0": edit(shop, func(s *spec.Spec) {
+		"can't be on bridge br0": edit(base, func(s *spec.Spec) {
+			s.Hosts[0].BridgeMappings = map[string]string{"shop": "br0"}
+		}),
+		"can't name a bridge": edit(shop, func(s *spec.Spec) {
 			s.Networks = []spec.Network{{Address: "shop/network.own", Bridge: "br0"}}
 		}),
 		"from the servers' own disks": edit(shop, func(s *spec.Spec) {
@@ -228,7 +249,29 @@ func TestQuota(t *testing.T) {
 	if m := Compute(w.st, w.obs, w.now(), snapshot).Blocked(); m == nil || m.Code != CodeQuota {
 		t.Errorf("a snapshot beyond the quota: %+v", m)
 	}
+	limit(map[spec.Resource]int64{spec.QuotaDisk: 1 << 20})
+	unsized := tenantSpec("shop", many("web", "two", 3)...)
+	unsized.Flavors = []spec.Flavor{{Address: "shop/flavor.any", VCPUs: 1, RAM: 1024}}
+	unsized.Instances[2].Flavor = "shop/flavor.any"
+	if m := w.plan(unsized, Options{}).Blocked(); m == nil || !strings.Contains(m.Summary, "no disk size") {
+		t.Errorf("a disk of unknown size: %+v", m)
+	}
 	limit(map[spec.Resource]int64{spec.QuotaInstances: 1})
 	wantSubjects(t, w.plan(edit(shop, func(s *spec.Spec) { s.Instances[0].State = spec.Stopped }), Options{}),
 		"stop shop/instance.web[0]")
+}
+
+func TestImageDigestsAreNotTakenFromOtherStacks(t *testing.T) {
+	w, _, _ := sharedFleet(t)
+	withImage := func(tenant, digest string) *spec.Spec {
+		s := w.st.Part(tenant)
+		s.Images = []spec.Image{
+			{Address: spec.Address("image.app").In(tenant), Location: "https://example.org/app", Digest: digest},
+		}
+		return s
+	}
+	w.converge(withImage("ci", "sha256:"+strings.Repeat("c", 64)))
+	if got := Propose(w.st, withImage("shop", ""), Options{}).Part("shop").Images[0].Digest; got != "" {
+		t.Errorf("shop's image has the digest %s", got)
+	}
 }

@@ -26,8 +26,9 @@ func (c *Controller) computePlan(
 	ctx context.Context, desired *spec.Spec, opts planner.Options,
 ) (*planner.Plan, *planner.Observed, state.State, error) {
 	opts.Tenant = cmp.Or(opts.Tenant, desired.TenantName())
-	sizes := c.startSizeLookups(ctx, desired, opts)
-	seen, err := c.Observe(ctx, desired)
+	trusted := ifOfTenant(desired, opts.Tenant)
+	sizes := c.startSizeLookups(ctx, trusted, opts)
+	seen, err := c.Observe(ctx, trusted)
 	images := sizes()
 	if err != nil {
 		return nil, nil, state.State{}, err
@@ -48,6 +49,15 @@ func (c *Controller) computePlan(
 	return plan, seen, proposed, nil
 }
 
+// ifOfTenant returns desired if it is that stack's, and nil otherwise. A request for a tenant must not make the
+// controller connect to the hosts of a spec that the planner is about to refuse.
+func ifOfTenant(desired *spec.Spec, tenant string) *spec.Spec {
+	if desired.TenantName() != tenant {
+		return nil
+	}
+	return desired
+}
+
 // withIgnoredDrift excludes from a plan the kinds of drift that the settings ignore. While the drift controller makes
 // the backups it excludes those too, so that an unrelated apply doesn't wait for them.
 func (c *Controller) withIgnoredDrift(opts planner.Options) planner.Options {
@@ -64,6 +74,7 @@ func (c *Controller) withIgnoredDrift(opts planner.Options) planner.Options {
 func (c *Controller) Explain(
 	ctx context.Context, desired *spec.Spec, address spec.Address,
 ) (*planner.Explanation, error) {
+	desired = ifOfTenant(desired, address.Tenant())
 	seen, err := c.Observe(ctx, desired)
 	if err != nil {
 		return nil, err

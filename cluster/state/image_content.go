@@ -213,8 +213,9 @@ func (t *transition) preserveImageRename(old, found *Instance) {
 // Contents holds image digests, keyed by checksum or, for images without one, by URL or by path as written.
 type Contents map[string]string
 
-// KnownContents returns the image digests known from the spec in force and from recorded instances.
-func (st State) KnownContents() Contents {
+// KnownContents returns the digests of one stack's images, known from the spec in force and from recorded instances.
+// What another stack claims about a URL must not count: it could slip in its own image, or learn a private one.
+func (st State) KnownContents(tenant string) Contents {
 	known := Contents{}
 	note := func(source, wording, checksum, digest string) {
 		if digest == "" || spec.IsStandIn(digest) {
@@ -228,12 +229,13 @@ func (st State) KnownContents() Contents {
 	}
 	if st.Desired != nil {
 		for i := range st.Desired.Spec.Images {
-			image := &st.Desired.Spec.Images[i]
-			note(image.Location, image.Wording(), image.Checksum, image.Content())
+			if image := &st.Desired.Spec.Images[i]; image.Address.Tenant() == tenant {
+				note(image.Location, image.Wording(), image.Checksum, image.Content())
+			}
 		}
 	}
 	for _, in := range st.Instances.All() {
-		if in.ImageDigest != "" && (st.Mode != Sim || !in.hasStandInDigest()) {
+		if in.ImageDigest != "" && in.Image.Tenant() == tenant && (st.Mode != Sim || !in.hasStandInDigest()) {
 			note(in.ImageSource, in.ImageWritten, in.ImageChecksum, in.ImageDigest)
 		}
 	}
@@ -263,10 +265,10 @@ func contentKeys(source, wording, checksum string) []string {
 	return nil
 }
 
-// FetchedFrom returns the image digest of an instance that was built from url without a checksum, or "" if there is no
-// such instance.
-func (st State) FetchedFrom(url string) string {
-	for _, digest := range st.index.fetched.Prefix(spec.WithoutLogins(url) + keySep) {
+// FetchedFrom returns the image digest of an instance that was built from url without a checksum, by an image block of
+// that stack, or "" if there is no such instance.
+func (st State) FetchedFrom(url, tenant string) string {
+	for _, digest := range st.index.fetched.Prefix(spec.WithoutLogins(url) + keySep + tenant + keySep) {
 		return digest
 	}
 	return ""

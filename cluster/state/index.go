@@ -156,7 +156,7 @@ func (t *transition) indexInstance(in *Instance, sign int) {
 	t.indexResident(in.Host, in.Address, sign)
 	t.indexAddresses(in.Address, in.NICs, sign)
 	if url, digest := in.fetchedImage(); url != "" {
-		updateIndex(&t.index.fetched, url+keySep+string(in.Address), digest, sign)
+		updateIndex(&t.index.fetched, url+keySep+in.Image.Tenant()+keySep+string(in.Address), digest, sign)
 	}
 }
 

@@ -3,14 +3,15 @@ package state
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/novaplan/novaplan/spec"
 )
 
 // QuotaUsage is how much of each resource the stacks use, by tenant name.
 //
-// It counts both what the spec wants and what the record still has, the larger of the two for each object. A quota
-// therefore holds at every moment, however operations end: as in Nova, room is free once the guest is gone.
+// For each object it counts the largest of what the spec wants, what the record has, and what an operation or a revert
+// may bring back. A quota therefore holds however operations end: as in Nova, room is free once the guest is gone.
 type QuotaUsage map[string]map[spec.Resource]int64
 
 func (u QuotaUsage) add(owner spec.Address, r spec.Resource, n int64) {
@@ -30,13 +31,19 @@ func (st State) QuotaUsage(planned []Operation) QuotaUsage {
 	} else {
 		st.Desired = NewDesired(&spec.Spec{})
 	}
-	st.countInstances(u)
-	st.countVolumes(u)
-	st.countSnapshots(u, planned)
+	open := slices.Clip(planned)
+	for _, op := range st.Operations.All() {
+		if !op.Phase.Final() && (op.Build != nil || op.Volume != nil || op.Snapshot != nil) {
+			open = append(open, *op)
+		}
+	}
+	st.countInstances(u, open)
+	st.countVolumes(u, open)
+	st.countSnapshots(u, open)
 	return u
 }
 
-func (st State) countInstances(u QuotaUsage) {
+func (st State) countInstances(u QuotaUsage, open []Operation) {
 	sizes := map[spec.Address]Size{}
 	note := func(a spec.Address, s Size) {
 		known := sizes[a]
@@ -51,10 +58,18 @@ func (st State) countInstances(u QuotaUsage) {
 		note(in.Address, st.Desired.SizeOf(in))
 	}
 	for _, in := range st.Instances.All() {
-		note(in.Address, in.Nominal())
+		note(in.Address, in.Size)
+		if in.Kept != nil {
+			note(in.Address, in.Kept.Size)
+		}
+	}
+	for i := range open {
+		if op := &open[i]; op.Action == Create && op.Build != nil {
+			note(op.Instance, op.Build.Size)
+		}
 	}
 	for _, s := range st.Shelved.All() {
-		note(s.Instance.Address, s.Instance.Nominal())
+		note(s.Instance.Address, s.Instance.Size)
 	}
 	for a, s := range sizes {
 		u.add(a, spec.QuotaInstances, 1)
@@ -66,13 +81,18 @@ func (st State) countInstances(u QuotaUsage) {
 	}
 }
 
-func (st State) countVolumes(u QuotaUsage) {
+func (st State) countVolumes(u QuotaUsage, open []Operation) {
 	sizes := map[spec.Address]int64{}
 	for _, v := range st.Desired.Spec.Volumes {
 		sizes[v.Address] = int64(v.Size)
 	}
 	for _, v := range st.Volumes.All() {
 		sizes[v.Address] = max(sizes[v.Address], v.Bytes>>20)
+	}
+	for i := range open {
+		if v := open[i].Volume; v != nil {
+			sizes[v.Address] = max(sizes[v.Address], v.Bytes>>20)
+		}
 	}
 	for a, mib := range sizes {
 		u.add(a, spec.QuotaVolumes, 1)
@@ -81,39 +101,37 @@ func (st State) countVolumes(u QuotaUsage) {
 }
 
 // countSnapshots counts the backups of an instance as the number that it keeps, so that making one needs no room.
-func (st State) countSnapshots(u QuotaUsage, planned []Operation) {
-	snapshots, backups := map[spec.Address]bool{}, map[spec.Address]int{}
+func (st State) countSnapshots(u QuotaUsage, open []Operation) {
+	snapshots, backups := map[spec.Address]bool{}, map[string]int{}
 	for _, s := range st.Desired.Spec.Snapshots {
 		snapshots[s.Address] = true
 	}
 	for _, s := range st.Snapshots.All() {
 		if s.BackupOf != "" {
-			backups[s.Instance]++
-		} else {
-			snapshots[s.Address] = true
+			backups[s.BackupOf]++
 		}
+		snapshots[s.Address] = true
 	}
-	note := func(op *Operation) {
-		if op.Snapshot != nil && !op.MakesBackup() && !op.Phase.Final() {
+	for i := range open {
+		if op := &open[i]; op.Snapshot != nil && !op.MakesBackup() {
 			snapshots[op.Snapshot.Address] = true
-		}
-	}
-	for _, op := range st.Operations.All() {
-		note(op)
-	}
-	for i := range planned {
-		note(&planned[i])
-	}
-	for i := range st.Desired.Spec.Instances {
-		if in := &st.Desired.Spec.Instances[i]; in.Backup != nil {
-			backups[in.Address] = max(backups[in.Address], in.Backup.Keep)
 		}
 	}
 	for a := range snapshots {
 		u.add(a, spec.QuotaSnapshots, 1)
 	}
-	for a, n := range backups {
-		u.add(a, spec.QuotaSnapshots, int64(n))
+	for i := range st.Desired.Spec.Instances {
+		in := &st.Desired.Spec.Instances[i]
+		if in.Backup == nil {
+			continue
+		}
+		toCome := in.Backup.Keep
+		if have, ok := st.Instances.Get(string(in.Address)); ok {
+			toCome -= backups[have.UUID]
+		} else if s, ok := st.Shelved.Get(string(in.Address)); ok {
+			toCome -= backups[s.Instance.UUID]
+		}
+		u.add(in.Address, spec.QuotaSnapshots, int64(toCome))
 	}
 }
 

@@ -13,7 +13,8 @@ func (t *transition) stopRollout(failed *Operation) {
 	}
 	var rest []string
 	for id, op := range t.Operations.All() {
-		if op.Phase == Pending && op.Block == failed.Block && rollingActions[op.Action] {
+		if op.Phase == Pending && op.Block == failed.Block && rollingActions[op.Action] &&
+			op.Owner() == failed.Owner() {
 			rest = append(rest, id)
 		}
 	}
@@ -23,7 +24,7 @@ func (t *transition) stopRollout(failed *Operation) {
 			fmt.Sprintf("%s: the %s of %s failed", CancelledByHand, failed.Action, failed.Instance))
 	}
 	if n > 0 {
-		t.addEvent(Event{Kind: "cancel", Address: failed.Block, Request: failed.Request,
+		t.addEvent(Event{Kind: "cancel", Address: failed.Block, Request: failed.Request, Tenant: failed.Owner(),
 			Message: fmt.Sprintf("stopped: the %s of %s failed, so %d more are left as they are",
 				failed.Action, failed.Instance, n)})
 	}

@@ -85,6 +85,39 @@ func (st State) decodeHeads() (whole *spec.Spec, err error) {
 	return stack.Merge(parts), nil
 }
 
+// Conflicts returns the reasons why a stack's spec can't be put in force beside the others; see stack.CheckChange.
+func (st State) Conflicts(part *spec.Spec) []stack.Conflict {
+	var existing []spec.Instance
+	note := func(have *Instance) {
+		if have.Address.Tenant() == part.TenantName() || st.hasNetworksOfSpec(have) {
+			return
+		}
+		in := spec.Instance{Address: have.Address}
+		for _, n := range have.NICs {
+			in.NICs = append(in.NICs, spec.NIC{Network: n.Network})
+		}
+		existing = append(existing, in)
+	}
+	for _, in := range st.Instances.All() {
+		note(in)
+	}
+	for _, s := range st.Shelved.All() {
+		note(&s.Instance)
+	}
+	return stack.CheckChange(st.Whole(), part, existing)
+}
+
+// hasNetworksOfSpec reports whether the spec in force has an instance, on the networks that it is on.
+func (st State) hasNetworksOfSpec(have *Instance) bool {
+	if st.Desired == nil {
+		return false
+	}
+	want := st.Desired.Index.Instances[have.Address]
+	return want != nil && slices.EqualFunc(have.NICs, want.NICs, func(a NIC, b spec.NIC) bool {
+		return a.Network == b.Network
+	})
+}
+
 // checkStack refuses a spec that is not the approving stack's, or that would harm another stack.
 func (t *transition) checkStack(c *Approve, part *spec.Spec) *Refusal {
 	if t.Level < LevelStacks {
@@ -96,7 +129,7 @@ func (t *transition) checkStack(c *Approve, part *spec.Spec) *Refusal {
 	if part.TenantName() != c.TenantName() {
 		return refuse(Invalid, "stack %s approves a spec of stack %s", c.Stack, part.Stack)
 	}
-	if found := append(stack.CheckPart(part), stack.CheckChange(t.Whole(), part)...); len(found) > 0 {
+	if found := append(stack.CheckPart(part), t.Conflicts(part)...); len(found) > 0 {
 		return refuse(Invalid, "%s", found[0].Summary)
 	}
 	if part.Tenant && t.Head(part.Stack) == 0 && len(t.Tenants()) >= maxTenants {

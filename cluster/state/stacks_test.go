@@ -80,3 +80,18 @@ func TestQuotaUsageResistsOddSizes(t *testing.T) {
 		t.Errorf("disk in use: %d", got)
 	}
 }
+
+func TestQuotaUsageCountsWhatMayComeBack(t *testing.T) {
+	s := tenant("shop", 2)
+	s.Instances[0].Backup = &spec.Backup{Keep: 2}
+	st := State{Desired: NewDesired(s)}
+	resized := &Instance{Address: web0.In("shop"), UUID: "now", Kept: &Kept{Size: Size{VCPUs: 8}}}
+	st.Instances = st.Instances.With(string(resized.Address), resized)
+	for name, of := range map[string]string{"shop/snapshot.a": "now", "shop/snapshot.b": "a former life"} {
+		st.Snapshots = st.Snapshots.With(name, &DiskSnapshot{Address: spec.Address(name), BackupOf: of})
+	}
+	undelete := Operation{Action: Create, Instance: web1.In("shop"), Build: &Instance{Size: Size{VCPUs: 16}}}
+	if got := st.QuotaUsage([]Operation{undelete})["shop"]; got[spec.QuotaVCPUs] != 24 || got[spec.QuotaSnapshots] != 3 {
+		t.Errorf("%v", got)
+	}
+}

@@ -13,17 +13,18 @@ import (
 )
 
 // An image with a URL but no checksum is pinned to the content of its first download. That digest is kept in the record
-// and in the store, and every later download is verified against it.
+// and in the store, and every later download is verified against it. Each stack has pins of its own, because the URL
+// without its login must not lead another stack to the image.
 
 // fetchPinned fetches an image from a URL without a checksum.
 func (s *Store) fetchPinned(ctx context.Context, image spec.Image, progress Progress) (File, error) {
 	digest := image.Digest
 	if digest == "" {
-		digest = s.pinnedDigest(image.Location)
+		digest = s.pinnedDigest(image)
 	}
 	if digest == "" {
 		var err error
-		if digest, err = s.downloadAndPin(ctx, image.Location, progress); err != nil {
+		if digest, err = s.downloadAndPin(ctx, image, progress); err != nil {
 			return File{}, err
 		}
 	}
@@ -44,17 +45,17 @@ func (s *Store) fetchPinned(ctx context.Context, image spec.Image, progress Prog
 }
 
 // downloadAndPin downloads a URL for the first time, stores the file under its digest, and pins the URL to that digest.
-func (s *Store) downloadAndPin(ctx context.Context, url string, progress Progress) (digest string, err error) {
-	partial, err := s.lockPartial(ctx, s.pinPath(url, ".partial"))
+func (s *Store) downloadAndPin(ctx context.Context, image spec.Image, progress Progress) (digest string, err error) {
+	partial, err := s.lockPartial(ctx, s.pinPath(image, ".partial"))
 	if err != nil {
 		return "", err
 	}
 	defer partial.Close()
-	if digest = s.pinnedDigest(url); digest != "" { // another process was quicker
+	if digest = s.pinnedDigest(image); digest != "" { // another process was quicker
 		return digest, nil
 	}
-	if _, err = s.downloadWithRetries(ctx, url, partial, restartOnRetry, progress); err == nil {
-		digest, err = s.commitAndPin(ctx, url, partial)
+	if _, err = s.downloadWithRetries(ctx, image.Location, partial, restartOnRetry, progress); err == nil {
+		digest, err = s.commitAndPin(ctx, image, partial)
 	}
 	if err != nil {
 		_ = os.Remove(partial.Name()) // it can't be resumed without a checksum
@@ -62,7 +63,7 @@ func (s *Store) downloadAndPin(ctx context.Context, url string, progress Progres
 	return digest, err
 }
 
-func (s *Store) commitAndPin(ctx context.Context, url string, partial *os.File) (string, error) {
+func (s *Store) commitAndPin(ctx context.Context, image spec.Image, partial *os.File) (string, error) {
 	size, err := partial.Seek(0, io.SeekEnd)
 	if err == nil {
 		_, err = partial.Seek(0, io.SeekStart)
@@ -81,11 +82,11 @@ func (s *Store) commitAndPin(ctx context.Context, url string, partial *os.File) 
 	if err := s.commitDownload(ctx, partial, downloadPath(s.dir, want), want); err != nil {
 		return "", err
 	}
-	raw, err := json.Marshal(urlPin{spec.WithoutLogins(url), digest})
+	raw, err := json.Marshal(urlPin{spec.WithoutLogins(image.Location), digest})
 	if err != nil {
 		return "", err
 	}
-	return digest, writeAtomically(s.pinPath(url, ".json"), raw)
+	return digest, writeAtomically(s.pinPath(image, ".json"), raw)
 }
 
 // urlPin binds a URL to the digest of its first download.
@@ -94,19 +95,23 @@ type urlPin struct {
 	Digest string `json:"digest"`
 }
 
-// pinnedDigest returns the digest that a URL is pinned to, or "" if the URL was never downloaded.
-func (s *Store) pinnedDigest(url string) string {
-	url = spec.WithoutLogins(url)
+// pinnedDigest returns the digest that an image's URL is pinned to, or "" if it was never downloaded.
+func (s *Store) pinnedDigest(image spec.Image) string {
+	url := spec.WithoutLogins(image.Location)
 	var f urlPin
-	if raw, err := os.ReadFile(s.pinPath(url, ".json")); err != nil || json.Unmarshal(raw, &f) != nil ||
+	if raw, err := os.ReadFile(s.pinPath(image, ".json")); err != nil || json.Unmarshal(raw, &f) != nil ||
 		f.URL != url {
 		return ""
 	}
 	return f.Digest
 }
 
-func (s *Store) pinPath(url, ending string) string {
-	return filepath.Join(s.dir, "first-"+hashedName(spec.WithoutLogins(url))+ending)
+func (s *Store) pinPath(image spec.Image, ending string) string {
+	key := spec.WithoutLogins(image.Location)
+	if tenant := image.Address.Tenant(); tenant != "" {
+		key = tenant + " " + key
+	}
+	return filepath.Join(s.dir, "first-"+hashedName(key)+ending)
 }
 
 // KnownDigest returns the SHA-256 of an image if that is known without reading or fetching the image, and "" otherwise.
@@ -121,7 +126,7 @@ func (s *Store) KnownDigest(image spec.Image) string {
 	path := image.Location
 	if spec.IsURL(path) {
 		if want == (checksum{}) {
-			return s.pinnedDigest(path)
+			return s.pinnedDigest(image)
 		}
 		path = downloadPath(s.dir, want)
 	}

@@ -90,7 +90,7 @@ func (r *Runner) ensureImageOn(ctx context.Context, to, address spec.Address) (I
 // whatever its server sends now.
 func (r *Runner) pinDigest(image spec.Image) spec.Image {
 	if image.Content() == "" && image.Checksum == "" && spec.IsURL(image.Location) {
-		image.Digest = r.env.Record.State().FetchedFrom(image.Location)
+		image.Digest = r.env.Record.State().FetchedFrom(image.Location, image.Address.Tenant())
 	}
 	return image
 }

@@ -92,11 +92,11 @@ var networkTable = (&table[spec.Network]{
 		nameField(func(n *spec.Network) *string { return &n.Name }),
 		textField("bridge", func(n *spec.Network) *string { return &n.Bridge }).
 			withDoc("a bridge with this name on every host").
-			withCheck(checkBridge),
+			withCheck(func(a *arg, n *spec.Network) { checkBridge(a, n); checkTenantSegment(a, n) }),
 		textField("physical_network", func(n *spec.Network) *string { return &n.PhysicalNetwork }).
 			withDoc("a key of the hosts' bridge_mappings"),
 		textField("libvirt_network", func(n *spec.Network) *string { return &n.LibvirtNetwork }).
-			withDoc("a network that libvirt has on every host, such as \"default\""),
+			withDoc("a network that libvirt has on every host, such as \"default\"").withCheck(checkTenantSegment),
 		textField("cidr", func(n *spec.Network) *string { return &n.CIDR }).
 			withDefaultDoc("no addresses are assigned").withDoc("the subnet").
 			withCheck(func(a *arg, n *spec.Network) { a.checkCIDR(n.CIDR) }),

@@ -112,6 +112,14 @@ func (a *arg) checkTenantImage(source string) {
 	}
 }
 
+// checkTenantSegment refuses that a tenant names a bridge or libvirt network, which might be for management or storage.
+func checkTenantSegment(a *arg, _ *spec.Network) {
+	if a.ev.tenant != "" {
+		a.invalid("Only the host stack, %q, can set %s. Write physical_network, with a name that it has put into "+
+			"its hosts' bridge_mappings, or use a network that it shares.", a.ev.catalog.spec.Stack, a.name)
+	}
+}
+
 // checkTenantRemoval refuses that a tenant forgets an object, which would then use a host outside of any quota.
 func (ev *evaluator) checkTenantRemoval(b *block, r removedBlock) {
 	if ev.tenant != "" && !r.destroy {

@@ -11,16 +11,18 @@ import (
 )
 
 // CheckChange returns the reasons why part can't replace its stack's blocks in before, which may be nil.
-func CheckChange(before, part *spec.Spec) []Conflict {
+// existing has the other stacks' instances as they are, which use hosts and networks whatever their specs say.
+func CheckChange(before, part *spec.Spec, existing []spec.Instance) []Conflict {
 	if before == nil {
 		before = &spec.Spec{}
 	}
-	if !part.Tenant && !HasTenants(before) {
+	if !part.Tenant && len(existing) == 0 && !HasTenants(before) {
 		return nil
 	}
 	after := Replace(before, part)
 	ch := change{
-		tenant: part.TenantName(), part: part, before: before, after: after, shared: map[spec.Address]bool{},
+		tenant: part.TenantName(), part: part, before: before, after: after, existing: existing,
+		shared: map[spec.Address]bool{},
 	}
 	for a, sharing := range sharings(after) {
 		ch.shared[a] = sharing.Shares(a)
@@ -31,6 +33,7 @@ func CheckChange(before, part *spec.Spec) []Conflict {
 	ch.checkSharedNames()
 	ch.checkSegments()
 	ch.checkMACs()
+	ch.checkDiskSizes()
 	return ch.conflicts
 }
 
@@ -39,6 +42,7 @@ type change struct {
 	conflicts
 	tenant              string
 	part, before, after *spec.Spec
+	existing            []spec.Instance
 	shared              map[spec.Address]bool // for each block of after that can be shared, whether it is
 }
 
@@ -51,21 +55,24 @@ func (ch *change) ownerOf(a spec.Address) string {
 
 // checkHostStack makes sure that tenants have hosts, and that no tenant has the host stack's name.
 func (ch *change) checkHostStack() {
-	var guests []string
-	for head := range (&spec.Spec{Instances: ch.after.Instances, Volumes: ch.after.Volumes}).Heads() {
-		if tenant := head.Address.Tenant(); tenant != "" {
-			guests = append(guests, tenant)
+	named, guests := map[string]bool{}, map[string]bool{}
+	for _, s := range []*spec.Spec{ch.after, {Instances: ch.existing}} {
+		for a := range addresses(s) {
+			named[a.Tenant()] = true
+			if a.Tenant() != "" && (a.Kind() == "instance" || a.Kind() == "volume") {
+				guests[a.Tenant()] = true
+			}
 		}
 	}
-	guests = slices.Compact(slices.Sorted(slices.Values(guests)))
 	switch hostless := len(ch.after.Hosts) == 0; {
-	case ch.tenant != "" && ch.tenant == ch.after.Stack, slices.Contains(guests, ch.after.Stack):
+	case ch.after.Stack != "" && (ch.tenant == ch.after.Stack || named[ch.after.Stack]):
 		ch.add("", spec.Source{}, "Give this one another name.", "the fleet has a stack %s already", ch.after.Stack)
-	case hostless && slices.Contains(guests, ch.tenant):
+	case hostless && ch.tenant != "" && (guests[ch.tenant] || ch.after.Stack == ""):
 		ch.add("", spec.Source{}, "Apply the folder that has the hosts first.", "the fleet has no hosts")
 	case hostless && ch.tenant == "" && len(guests) > 0:
 		ch.add("", spec.Source{}, "Run novaplan destroy in their folders first.",
-			"the hosts can't go while other stacks have instances or volumes: %s", list(guests))
+			"the hosts can't go while other stacks have instances or volumes: %s",
+			list(slices.Sorted(maps.Keys(guests))))
 	}
 }
 
@@ -100,10 +107,12 @@ func (ch *change) checkReferences() {
 // checkBlocksInUse refuses to take away, or to turn into something else, a block that other stacks use.
 func (ch *change) checkBlocksInUse() {
 	users := Users(ch.after, ch.tenant)
-	if len(users) == 0 {
-		return
-	}
 	was, is := indexShareable(ch.before), indexShareable(ch.after)
+	for network, more := range Users(&spec.Spec{Instances: ch.existing}, ch.tenant) {
+		if was.Networks[network] != nil && len(users[network]) == 0 {
+			users[network] = more
+		}
+	}
 	for _, a := range slices.Sorted(maps.Keys(users)) {
 		by := DescribeUsers(users[a], ch.tenant, ch.after.Stack)
 		switch shared, exists := ch.shared[a]; {
@@ -191,12 +200,9 @@ func bothAre[T any](was, is *T, same func(x, y *T) bool) bool {
 	return was == nil || is == nil || same(was, is)
 }
 
-// checkSharedNames keeps a tenant from sharing a block under a name that another stack shares. The host stack may,
-// since no tenant may stop its work; see Catalog.
+// checkSharedNames keeps a stack from sharing a block under a name that another stack shares. The host stack may take
+// over a name that nobody else relies on, so that a tenant can't reserve names; see Catalog.
 func (ch *change) checkSharedNames() {
-	if ch.tenant == "" {
-		return
-	}
 	taken, before := map[spec.Address]spec.Address{}, map[spec.Address]bool{}
 	for a, sharing := range sharings(ch.before) {
 		if block := a.Block(); sharing.Shares(a) && ch.owns(a) {
@@ -206,12 +212,23 @@ func (ch *change) checkSharedNames() {
 		}
 	}
 	for a, sharing := range sharings(ch.part) {
-		if other := taken[a.Block().Local()]; sharing.Shares(a) && other != "" && !before[a.Block()] {
+		if other := taken[a.Block().Local()]; sharing.Shares(a) && other != "" && !before[a.Block()] &&
+			(ch.tenant != "" || ch.isUsedByOthers(other)) {
 			before[a.Block()] = true // One conflict for a block is enough.
-			ch.add(a.Block(), spec.Source{}, "Give it another name, or remove shared = true.",
+			ch.add(a.Block(), spec.Source{}, "Give it another name, or write shared = false.",
 				"%s can't be shared: stack %s shares a %s", a.Block(), ch.ownerOf(other), other.Local())
 		}
 	}
+}
+
+// isUsedByOthers reports whether a stack refers to an element of another's block.
+func (ch *change) isUsedByOthers(block spec.Address) bool {
+	for a := range Users(ch.before, block.Tenant()) {
+		if a.Block() == block {
+			return true
+		}
+	}
+	return false
 }
 
 // checkSegments gives each bridge and libvirt network to one stack. Addresses are assigned by network, so two networks
@@ -221,6 +238,11 @@ func (ch *change) checkSegments() {
 	for i := range ch.after.Networks {
 		if n := &ch.after.Networks[i]; !ch.owns(n.Address) {
 			for _, s := range segmentsOf(n, ch.after.Hosts) {
+				if other := owners[s]; ch.tenant == "" && other != "" && other.Tenant() != n.Address.Tenant() {
+					ch.add("", spec.Source{}, "Map their physical networks to different bridges.",
+						"%s and %s can't both be on %s", other, n.Address, s)
+					return
+				}
 				owners[s] = n.Address
 			}
 		}
@@ -229,7 +251,7 @@ func (ch *change) checkSegments() {
 		n := &ch.part.Networks[i]
 		for _, s := range segmentsOf(n, ch.after.Hosts) {
 			if other := owners[s]; other != "" {
-				ch.add(n.Address, n.Source, "Use that stack's network, if it shares it, or another bridge.",
+				ch.add(n.Address, n.Source, "Use that stack's network, if it shares it, or another segment.",
 					"%s can't be on %s: stack %s has a network there", n.Address, s, ch.ownerOf(other))
 				break
 			}
@@ -271,6 +293,31 @@ func (ch *change) checkMACs() {
 				ch.add(in.Address, in.Source, "Choose another, or remove mac.",
 					"%s can't have MAC %s: a guest of another stack has it", in.Address, n.MAC)
 			}
+		}
+	}
+}
+
+// checkDiskSizes refuses, under a disk quota, new root disks that are as large as their image. That size is known only
+// once the disk exists.
+func (ch *change) checkDiskSizes() {
+	q := ch.after.QuotaOf(ch.tenant)
+	if q == nil {
+		return
+	}
+	if _, limited := q.Limits[spec.QuotaDisk]; !limited {
+		return
+	}
+	is, had := indexShareable(ch.after), map[[3]spec.Address]bool{}
+	for i := range ch.before.Instances {
+		in := &ch.before.Instances[i]
+		had[[3]spec.Address{in.Address, in.Flavor, in.Image}] = true
+	}
+	for i := range ch.part.Instances {
+		in := &ch.part.Instances[i]
+		if f := is.Flavors[in.Flavor]; f != nil && f.Disk == 0 && !had[[3]spec.Address{in.Address, in.Flavor, in.Image}] {
+			ch.add(in.Address, in.Source, "Use a flavor that sets disk.",
+				"%s has no disk size, which the quota of stack %s needs", in.Flavor, ch.tenant)
+			return
 		}
 	}
 }

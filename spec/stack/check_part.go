@@ -56,6 +56,13 @@ func (c *conflicts) checkTenant(part *spec.Spec) {
 				"%s can't be read from the servers' own disks", image.Address)
 		}
 	}
+	for i := range part.Networks {
+		// Any bridge would include those for management and storage.
+		if n := &part.Networks[i]; n.Bridge != "" || n.LibvirtNetwork != "" {
+			c.add(n.Address, n.Source, "Write physical_network, with a name from the hosts' bridge_mappings.",
+				"%s can't name a bridge or libvirt network: only the host stack can", n.Address)
+		}
+	}
 	for _, r := range part.Removed {
 		if !r.Destroy {
 			c.add(r.From, r.Source, "It would go on using the fleet's hosts. Write destroy = true, or put it back.",

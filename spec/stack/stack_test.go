@@ -85,7 +85,7 @@ func TestTenantsShareUnderFreeNamesAndLearnOnlyWhichStackUsesThem(t *testing.T) 
 		"ci/flavor.big can't go: it is used by stack base":              {Stack: "ci", Tenant: true},
 		"the fleet has a stack base already":                            {Stack: "base", Tenant: true},
 	} {
-		if got := CheckChange(whole, part); len(got) != 1 || got[0].Summary != want {
+		if got := CheckChange(whole, part, nil); len(got) != 1 || got[0].Summary != want {
 			t.Errorf("got %+v, want %q", got, want)
 		}
 	}

@@ -33,7 +33,12 @@ func Networks(given *input.Given, out *draft.Draft) {
 		if on == nil {
 			on = instancesByNetwork(given)
 		}
-		showNetwork(out, n, diffs, first, on[n.Address])
+		guests := on[n.Address]
+		if given.IsTenant() {
+			guests = slices.DeleteFunc(slices.Clone(guests), func(in *state.Instance) bool { return !given.Owns(in.Address) })
+		}
+		showNetwork(out, n, diffs, first, guests)
+		refuseTakenGateway(given, out, n, on[n.Address])
 	}
 }
 
@@ -124,19 +129,19 @@ func showNetwork(
 					guests[0].Address),
 			}})
 	}
-	refuseTakenGateway(out, n, guests)
 	warnOutsideCIDR(out, n, guests)
 }
 
 // refuseTakenGateway refuses a gateway that is the address of a guest. That guest would lose its network, and new
 // guests would route everything to it.
-func refuseTakenGateway(out *draft.Draft, n *spec.Network, guests []*state.Instance) {
+func refuseTakenGateway(given *input.Given, out *draft.Draft, n *spec.Network, guests []*state.Instance) {
 	for _, in := range guests {
 		for _, nic := range in.NICs {
 			if nic.Network == n.Address && nic.IP != "" && spec.CanonicalIP(nic.IP) == spec.CanonicalIP(n.Gateway) {
 				out.Fail(plan.Message{Code: plan.CodeAddressTaken, Address: n.Address, Source: n.Source, Blocks: true,
-					Summary: fmt.Sprintf("%s: gateway %s is the address of %s", n.Address, n.Gateway, in.Address),
-					Detail:  []string{"Write the router's own address."}})
+					Summary: fmt.Sprintf("%s: gateway %s is the address of %s",
+						n.Address, n.Gateway, given.Describe(in.Address)),
+					Detail: []string{"Write the router's own address."}})
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // digest identifies the effect of a plan, without its explanations. An approval names the digest, and is stale if the
@@ -38,10 +39,19 @@ func digest(p *plan.Plan) string {
 // assigned IP addresses, and the live moves that only make room. Its digest stays the same when another stack applies,
 // as long as everything still fits.
 func withoutPlacement(p *plan.Plan) *plan.Plan {
-	bare := &plan.Plan{Discard: p.Discard}
+	bare := &plan.Plan{Cancel: p.Cancel, Discard: p.Discard}
+	counted := map[spec.Address]bool{} // instances whose live moves are accounted for
+	for i := range p.Operations {
+		if op := &p.Operations[i]; op.Action == state.Resize {
+			counted[op.Instance] = true
+		}
+	}
 	for _, op := range p.Operations {
-		if op.Kind == state.Live && (op.Reason.Code == plan.ReasonHop || op.Reason.Code == plan.ReasonResize) {
-			continue
+		if op.Action == state.Migrate && op.Kind == state.Live {
+			if counted[op.Instance] {
+				continue
+			}
+			counted[op.Instance], op.Reason = true, state.Reason{}
 		}
 		op.ID, op.From, op.To, op.After = "", "", "", nil
 		if op.Build != nil {

@@ -2,7 +2,9 @@ package input
 
 import (
 	"cmp"
+	"slices"
 
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -41,7 +43,8 @@ func (g *Given) Owns(a spec.Address) bool {
 		// After a takeover a stack has guests but no spec. That must not read as a wish to terminate them.
 		return g.heads()[tenant] != 0
 	}
-	return g.AskFor(a) != nil
+	// A command concerns more than the address that it names, such as the volumes of an undeleted instance.
+	return slices.ContainsFunc(g.Options.Asks, func(ask plan.Ask) bool { return ask.Instance.Tenant() == a.Tenant() })
 }
 
 // Evicts reports whether the plan moves an instance because of its host's mode, whichever stack it belongs to.

@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -21,9 +22,10 @@ func findWithdrawn(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op
 	for changed := true; changed; {
 		changed = false
 		for _, op := range open {
+			// The record withdraws an operation together with one that it waits for, whichever stack it is of.
 			waits := func(id string) bool { return withdrawn[id] || endedUnsuccessfully(given, id) }
-			if isWithdrawable(given, op) && !withdrawn[op.ID] &&
-				(slices.ContainsFunc(op.After, waits) || isGroupMoveBroken(given, op, open, withdrawn)) {
+			if op.Phase == state.Pending && !withdrawn[op.ID] && (slices.ContainsFunc(op.After, waits) ||
+				isWithdrawable(given, op) && isGroupMoveBroken(given, op, open, withdrawn)) {
 				withdrawn[op.ID], changed = true, true
 			}
 		}
@@ -34,9 +36,22 @@ func findWithdrawn(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op
 	return withdrawn
 }
 
-// isWithdrawable reports whether the plan may withdraw an operation. A tenant withdraws only its own.
+// isWithdrawable reports whether the plan may withdraw an operation. Moves off draining and fenced hosts are the host
+// stack's; a tenant withdraws one only together with its instance. The host stack withdraws a tenant's other
+// operations only if it takes their destination away.
 func isWithdrawable(given *input.Given, op *state.Operation) bool {
-	return op.Phase == state.Pending && (!given.IsTenant() || op.Owner() == given.Options.Tenant)
+	evicts := op.Reason.Code == plan.ReasonHostDrain || op.Reason.Code == plan.ReasonHostFenced ||
+		op.Reason.Code == plan.ReasonHop
+	switch {
+	case op.Phase != state.Pending:
+		return false
+	case given.IsTenant():
+		return op.Owner() == given.Options.Tenant && (!evicts || given.Index.Instances[op.Instance] == nil)
+	case op.Owner() == "" || evicts || given.IsForAllStacks():
+		return true
+	}
+	to := given.Index.Hosts[op.To]
+	return op.To != "" && (to == nil || to.Mode != spec.ModeActive)
 }
 
 // markInfeasible withdraws the pending arrivals and resizes that do not fit even after all remaining departures, and

@@ -62,7 +62,7 @@ func ApplySecurity(given *input.Given, in *spec.Instance, b *state.Instance) {
 		return
 	}
 	for i, n := range InRecordedOrder(in, b.NICs) {
-		if nic := withPortSecurity(b.NICs[i], n); nic != b.NICs[i] {
+		if nic := withPortSecurity(in, b.NICs[i], n); nic != b.NICs[i] {
 			b.NICs = slices.Clone(b.NICs)
 			b.NICs[i] = nic
 		}
@@ -86,7 +86,7 @@ func IsSecurityCurrent(given *input.Given, in *spec.Instance, have *state.Instan
 	}
 	return !s.Unsure && s.Closed == (len(in.SecurityGroups) > 0) && slices.Equal(s.Rules, given.SecurityRules(in)) &&
 		slices.EqualFunc(have.NICs, InRecordedOrder(in, have.NICs), func(nic state.NIC, n spec.NIC) bool {
-			return withPortSecurity(nic, n) == nic
+			return withPortSecurity(in, nic, n) == nic
 		})
 }
 
@@ -105,7 +105,11 @@ func configuresSecurity(in *spec.Instance) bool {
 	return len(in.SecurityGroups) > 0 || slices.ContainsFunc(in.NICs, spec.NIC.Guarded)
 }
 
-func withPortSecurity(nic state.NIC, n spec.NIC) state.NIC {
+func withPortSecurity(in *spec.Instance, nic state.NIC, n spec.NIC) state.NIC {
+	// The block may name the tenant's own network while the NIC is still on a shared one.
+	if tenant := in.Address.Tenant(); tenant != "" && nic.Network.Tenant() != tenant {
+		n = spec.NIC{}
+	}
 	nic.Open, nic.Allowed = n.PortSecurity == spec.PortSecurityOff, strings.Join(n.AllowedAddresses, " ")
 	return nic
 }

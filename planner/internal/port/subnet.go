@@ -71,7 +71,7 @@ func (al *Allocator) loadSubnets() {
 		al.takeAddressesOf(in)
 	}
 	for _, s := range al.given.State.Shelved.All() {
-		if al.given.Index.Instances[s.Instance.Address] != nil {
+		if a := s.Instance.Address; al.given.Index.Instances[a] != nil || !al.given.Owns(a) {
 			al.takeAddressesOf(&s.Instance)
 		}
 	}

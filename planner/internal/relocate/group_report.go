@@ -24,7 +24,8 @@ func (r *relocator) reportGroups() {
 				}
 			}
 		}
-		if hosts := r.future.MemberHosts(group.spec.Address); len(hosts) > 1 {
+		if hosts := r.future.MemberHosts(group.spec.Address); len(hosts) > 1 &&
+			slices.ContainsFunc(group.instances, func(inst *fleet.Instance) bool { return r.given.Owns(inst.Address()) }) {
 			r.warnSplitGroup(group, hosts)
 		}
 	}
@@ -88,6 +89,8 @@ func (r *relocator) describeBlocker(inst *fleet.Instance, locks lockPolicy) stri
 	for _, other := range r.groupOf[inst].instances {
 		switch pinned, reason := isPinnedToItsHost(other); {
 		case other == inst:
+		case r.given.IsTenant() && !r.given.Owns(other.Address()):
+			return r.given.Describe(other.Address()) + " is in it"
 		case other.Host != inst.Host:
 			if other.Host == nil || other.Host.IsOutOfReach() { // The group cannot join it there.
 				return fmt.Sprintf("%s %s",

@@ -52,7 +52,7 @@ func Select(base, proposed *spec.Spec, target, exclude []spec.Address) *spec.Spe
 			return a.From == b.From && a.Destroy == b.Destroy
 		})...)
 	if len(target) == 0 || len(base.Hosts) == 0 {
-		s.Scheduler, s.Migration = proposed.Scheduler, proposed.Migration
+		s.Scheduler, s.Migration, s.Quotas = proposed.Scheduler, proposed.Migration, proposed.Quotas
 	}
 	s.Instances = shieldUnselected(base, &s, pick)
 	return &s

@@ -43,8 +43,8 @@ func Refusals(given *input.Given) (all []plan.Message) {
 	return all
 }
 
-// CheckSnapshots blocks one-off snapshots beyond a quota. They are the only use that is not in the spec.
-func CheckSnapshots(given *input.Given, out *draft.Draft) {
+// CheckCommands blocks one-off commands beyond a quota. Snapshots and undeleted guests take what no spec asks for.
+func CheckCommands(given *input.Given, out *draft.Draft) {
 	if len(given.Spec.Quotas) == 0 || len(given.Options.Asks) == 0 {
 		return
 	}
