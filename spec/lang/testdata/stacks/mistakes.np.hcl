@@ -24,3 +24,4 @@ instance "unfit" {
     fixed_ip = "10.1.0.1"
   }
 }
+network "storage" { bridge = "br-storage" }
