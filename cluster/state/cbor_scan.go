@@ -10,9 +10,10 @@ import (
 
 // Major types of CBOR, and the arguments that announce one to eight more bytes (RFC 8949, section 3).
 const (
-	cborBytes, cborText, cborArray, cborMap, cborTag = 2, 3, 4, 5, 6
+	cborUnsigned, cborBytes, cborText, cborArray, cborMap, cborTag = 0, 2, 3, 4, 5, 6
 
 	cborOneByte, cborEightBytes = 24, 27
+	cborFalse, cborTrue         = 0xf4, 0xf5
 	cborNull, cborUndefined     = 0xf6, 0xf7
 )
 

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
@@ -136,6 +137,7 @@ func tables() []table {
 
 func tableOf[V any](name string, in func(*State) *Map[V]) table {
 	var rows []edit[V]
+	decodeValue := newRowDecoder[V]()
 	return table{
 		name: name,
 		write: func(st State, w *rowWriter) error {
@@ -147,9 +149,12 @@ func tableOf[V any](name string, in func(*State) *Map[V]) table {
 			return nil
 		},
 		read: func(key string, data []byte) error {
-			var v V
-			if err := decode(data, &v); err != nil {
+			v, err := decodeValue(data)
+			if err != nil {
 				return fmt.Errorf("%s %s: %w", name, key, err)
+			}
+			if len(rows) == cap(rows) { // append would grow a long list by quarters, and copy it five times over
+				rows = slices.Grow(rows, len(rows))
 			}
 			rows = append(rows, edit[V]{key: key, value: v, number: len(rows), present: true})
 			return nil
