@@ -5,7 +5,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
-	"sync/atomic"
+	"sync"
 
 	"github.com/novaplan/novaplan/internal/platform"
 )
@@ -50,8 +50,20 @@ type garbagePolicy struct {
 // up to largeHeapGarbage. It may always reach a third, because collecting would otherwise take most of the time. A heap
 // that has shrunk may fill up to its earlier peak, since the process has taken that memory already.
 func (p *garbagePolicy) percent(live uint64) int {
+	return int(min(400, max(33, 100*(p.raisePeak(live)-live)/max(live, 1))))
+}
+
+// raisePeak returns the size up to which a heap with the given live bytes may grow.
+func (p *garbagePolicy) raisePeak(live uint64) uint64 {
 	p.peak = max(p.peak, live+max(p.allowed, min(live/3*2, largeHeapGarbage)))
-	return int(min(400, max(33, 100*(p.peak-live)/max(live, 1))))
+	return p.peak
+}
+
+// limiter is the state of LimitGarbage. A process has one collector, so it has one limiter.
+var limiter struct {
+	sync.Mutex
+	policy *garbagePolicy // nil unless LimitGarbage is in effect
+	load   uint64         // number of the last collection by ExpectLiveData, which sets GOGC itself after that one
 }
 
 // LimitGarbage adjusts GOGC after each collection, until stop is called. It is for commands that run long enough to
@@ -61,20 +73,71 @@ func LimitGarbage(allowed uint64) (stop func()) {
 	if os.Getenv("GOGC") != "" || platform.AddressSpaceLimited() {
 		return func() {}
 	}
-	policy := garbagePolicy{allowed: allowed}
-	var stopped atomic.Bool
-	var adjust func(struct{})
-	adjust = func(struct{}) {
-		if stopped.Load() {
-			return
-		}
-		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-		metrics.Read(live)
-		debug.SetGCPercent(policy.percent(live[0].Value.Uint64()))
-		runtime.AddCleanup(new(*byte), adjust, struct{}{}) // This runs after the next collection.
+	policy := &garbagePolicy{allowed: allowed}
+	setPolicy(policy)
+	adjustPercent(policy)
+	return func() { setPolicy(nil) }
+}
+
+func setPolicy(policy *garbagePolicy) {
+	limiter.Lock()
+	defer limiter.Unlock()
+	limiter.policy = policy
+}
+
+// adjustPercent sets GOGC now and after each collection, for as long as policy is in effect.
+func adjustPercent(policy *garbagePolicy) {
+	limiter.Lock()
+	defer limiter.Unlock()
+	if limiter.policy != policy {
+		return
 	}
-	adjust(struct{}{})
-	return func() { stopped.Store(true) }
+	if limiter.load == 0 || limiter.load != readMetric(collections) {
+		debug.SetGCPercent(policy.percent(readMetric(liveBytes)))
+	}
+	runtime.AddCleanup(new(*byte), adjustPercent, policy) // This runs after the next collection.
+}
+
+// loadGrowth is by what factor the heap may grow while data loads. A record and its simulated hosts take about ten
+// times as much as their spec. There must be a bound, because replaying a long log does make garbage.
+const loadGrowth = 14
+
+// ExpectLiveData announces that most of what is allocated until done is called stays in use, so that collections would
+// be in vain. It collects once, while that is cheap, and then not until the usual garbage has come on top of the data.
+// It does nothing unless LimitGarbage is in effect.
+func ExpectLiveData() (done func()) {
+	limiter.Lock()
+	defer limiter.Unlock()
+	policy := limiter.policy
+	if policy == nil {
+		return func() {}
+	}
+	runtime.GC()
+	load, found := readMetric(collections), max(readMetric(liveBytes), 1)
+	limiter.load = load
+	// GOGC refers to what the last collection found.
+	collectAt := func(heap uint64) { debug.SetGCPercent(int(100 * (heap - found) / found)) }
+	collectAt(max(policy.raisePeak(found), min(loadGrowth*found, uint64(AllowedMemory()/4))))
+	return func() {
+		limiter.Lock()
+		defer limiter.Unlock()
+		if readMetric(collections) == load {
+			collectAt(policy.raisePeak(max(found, readMetric(heapBytes))))
+		}
+	}
+}
+
+// The names of the runtime's metrics.
+const (
+	collections = "/gc/cycles/total:gc-cycles"
+	liveBytes   = "/gc/heap/live:bytes" // as of the last collection
+	heapBytes   = "/memory/classes/heap/objects:bytes"
+)
+
+func readMetric(name string) uint64 {
+	sample := []metrics.Sample{{Name: name}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
 }
 
 // frugalGC is the GOGC of a process that must keep little garbage.
@@ -106,9 +169,7 @@ func StopGrowing() (restore func()) {
 	const large = 1 << 30
 	before := debug.SetMemoryLimit(-1)
 	if os.Getenv("GOMEMLIMIT") == "" {
-		mapped := []metrics.Sample{{Name: "/memory/classes/total:bytes"}}
-		metrics.Read(mapped)
-		debug.SetMemoryLimit(min(before, max(large, int64(mapped[0].Value.Uint64()))))
+		debug.SetMemoryLimit(min(before, max(large, int64(readMetric("/memory/classes/total:bytes")))))
 	}
 	return func() { debug.SetMemoryLimit(before) }
 }

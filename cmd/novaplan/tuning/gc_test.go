@@ -1,6 +1,12 @@
 package tuning
 
-import "testing"
+import (
+	"runtime"
+	"runtime/debug"
+	"testing"
+
+	"github.com/novaplan/novaplan/internal/platform"
+)
 
 func TestGarbagePolicy(t *testing.T) {
 	policy := garbagePolicy{allowed: ApplyGarbage}
@@ -19,4 +25,36 @@ func TestGarbagePolicy(t *testing.T) {
 			t.Errorf("%s: GOGC=%d, want %d", step.name, got, step.want)
 		}
 	}
+}
+
+func TestNoCollectionWhileLiveDataLoads(t *testing.T) {
+	if platform.AddressSpaceLimited() {
+		t.Skip("LimitGarbage does nothing under ulimit -v")
+	}
+	t.Setenv("GOGC", "")
+	defer debug.SetGCPercent(debug.SetGCPercent(100))
+	defer LimitGarbage(16 << 20)()
+	var kept [][]byte
+	collectionsWhileAdding := func(mib int) uint64 {
+		before := readMetric(collections)
+		for range mib {
+			kept = append(kept, make([]byte, 1<<20))
+		}
+		return readMetric(collections) - before
+	}
+	collectionsWhileAdding(8)
+	done := ExpectLiveData()
+	during := collectionsWhileAdding(48)
+	done()
+	if after := collectionsWhileAdding(8); during+after > 0 {
+		t.Errorf("%d collections while loading, %d right after", during, after)
+	}
+	if goal := readMetric("/gc/heap/goal:bytes") >> 20; goal > 110 {
+		t.Errorf("the next collection is at %d MiB", goal)
+	}
+	defer ExpectLiveData()()
+	if goal := readMetric("/gc/heap/goal:bytes"); goal > (loadGrowth+1)*readMetric(liveBytes) {
+		t.Errorf("a load may grow the heap to %d MiB", goal>>20)
+	}
+	runtime.KeepAlive(kept)
 }
