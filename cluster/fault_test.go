@@ -422,6 +422,20 @@ func TestReadOnlyWritesNothing(t *testing.T) {
 	}
 }
 
+// TestReadOnlyIsFixedAtTheCall: no writer gets in between that call and the result.
+func TestReadOnlyIsFixedAtTheCall(t *testing.T) {
+	dir, want := writeRecord(t, 3)
+	var locked *LockedError
+	st, err := ReadOnlyWith(t.Context(), dir, func() {
+		if _, err := Open(t.Context(), dir, Options{}); !errors.As(err, &locked) {
+			t.Errorf("Open: %v", err)
+		}
+	})
+	if err != nil || locked == nil || state.Digest(st) != state.Digest(want) {
+		t.Errorf("ReadOnlyWith: %v; the writer got %v", err, locked)
+	}
+}
+
 func listing(t *testing.T, dir string) string {
 	t.Helper()
 	var b strings.Builder

@@ -21,6 +21,12 @@ import (
 // Errors: ErrNoRecord, *LockedError while another process has the record open (query that process at Socket),
 // state.ErrNewer, state.ErrCorrupt.
 func ReadOnly(ctx context.Context, dir string) (state.State, error) {
+	return ReadOnlyWith(ctx, dir, func() {})
+}
+
+// ReadOnlyWith is like ReadOnly, and calls fixed as soon as the result can no longer change, before the slow part.
+// Whatever the caller reads from then on is at least as new as the record. Some errors come before that call.
+func ReadOnlyWith(ctx context.Context, dir string, fixed func()) (state.State, error) {
 	f := folder(dir)
 	if err := f.checkVersion(); err != nil {
 		return state.State{}, err
@@ -37,7 +43,7 @@ func ReadOnly(ctx context.Context, dir string) (state.State, error) {
 		return state.State{}, fmt.Errorf("read record: %w", err)
 	}
 	defer os.RemoveAll(tmp)
-	st, err := f.replay(tmp)
+	st, err := f.replay(tmp, fixed)
 	if errors.Is(err, state.ErrCorrupt) {
 		return state.State{}, explainDamage(dir, err)
 	}
@@ -51,7 +57,7 @@ func ReadOnly(ctx context.Context, dir string) (state.State, error) {
 }
 
 // replay works on a copy, because the log repairs its torn tail when it is opened.
-func (f folder) replay(tmp string) (state.State, error) {
+func (f folder) replay(tmp string, fixed func()) (state.State, error) {
 	copied := filepath.Join(tmp, "raft")
 	err := copyTree(copied, f.path("raft"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -60,6 +66,7 @@ func (f folder) replay(tmp string) (state.State, error) {
 	if err != nil {
 		return state.State{}, err
 	}
+	fixed()
 	logger := nullLogger()
 	if _, err := os.Stat(f.walDir()); errors.Is(err, fs.ErrNotExist) {
 		return state.State{}, fmt.Errorf("%w: the log is gone", state.ErrCorrupt)

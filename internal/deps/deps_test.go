@@ -210,7 +210,7 @@ var rooms = map[string][]string{
 	cmd + "connect": {"cluster", "cluster/api", "cluster/seal", "cluster/state", "internal/textfile",
 		"planner", "reconcile", "reconcile/driftcontrol", "reconcile/hypervisor", "spec", cmd + "backend",
 		"internal/escape", cmd + "cli", cmd + "loop", cmd + "render",
-		cmd + "secrets", cmd + "server/config"},
+		cmd + "secrets", cmd + "server/config", cmd + "tuning"},
 	cmd + "execution": {"cluster/api", "cluster/state", cmd + "cli", cmd + "connect", cmd + "progress",
 		cmd + "render"},
 	cmd + "operator": {"cluster", "cluster/api", "cluster/seal", "cluster/state", "internal/durable",

@@ -3,7 +3,6 @@ package connect
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"os"
@@ -57,16 +56,7 @@ type Controller struct {
 
 // startReader replays the record and returns a read-only controller for it.
 func startReader(ctx context.Context, loc Location) (*Controller, error) {
-	st, err := cluster.ReadOnly(ctx, loc.RecordDir())
-	switch {
-	case errors.Is(err, cluster.ErrNoRecord):
-		st = loc.initialState()
-	case err != nil:
-		return nil, err
-	case st.Mode != loc.Mode():
-		return nil, fmt.Errorf("%s: %w", loc.RecordDir(), cluster.ErrMode)
-	}
-	b, err := backend.OpenReadOnly(loc.backendConfig(st.ClusterID))
+	st, b, err := loadRecordAndHosts(ctx, loc)
 	if err != nil {
 		return nil, err
 	}
