@@ -103,6 +103,13 @@ func (w *World) poolOf(host, at string) *pool {
 
 // reindex rebuilds the state that isn't journalled and schedules the work in progress.
 func (w *World) reindex() {
+	domains := 0
+	for _, h := range w.hosts {
+		domains += len(h.domains)
+	}
+	// Each domain has about one entry in these maps, and growing them would take longer than filling them.
+	w.locks, w.runs = make(map[diskLock]lockOwner, domains), make(map[string][]string, domains)
+	w.written = make(map[string]uint64, domains)
 	for _, p := range w.shared {
 		p.recountUsed()
 		w.restoreRunCounts(p)
