@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/reconcile/recovery"
 	"github.com/novaplan/novaplan/spec"
@@ -25,6 +26,7 @@ type Controller struct {
 	env   *operation.Env
 	feed  *progressFeed
 	loop  *loopStatus
+	disks observe.DiskCache
 
 	mu            sync.Mutex
 	seen          *planner.Observed      // the last observation

@@ -21,6 +21,10 @@ func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.
 	request := c.newObserveRequest(st, desired)
 	request.Hosts, request.Disks, request.CPUs = c.hostsToObserve(st, desired), observe.RecordedDisks(st),
 		observe.RecordedCPUs(st)
+	renamed := st.Desired != record.Desired // The hosts have other addresses than in the record.
+	if !renamed {
+		request.Disks = c.disks.RecordedDisks(st)
+	}
 	seen, err := request.Observe(ctx, time.Now().UTC())
 	if err != nil {
 		return nil, err
@@ -30,7 +34,7 @@ func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.
 			c.hosts.markSeen(address, seen.At)
 		}
 	}
-	if st.Desired == record.Desired { // Otherwise the hosts have other addresses than in the record.
+	if !renamed {
 		c.mu.Lock()
 		c.seen = seen
 		c.mu.Unlock()
