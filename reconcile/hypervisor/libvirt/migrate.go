@@ -9,6 +9,7 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/migration"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
@@ -68,11 +69,15 @@ func (h *host) prepareMigration(
 	if err != nil {
 		return args, fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
 	}
-	args.flags = migration.Flags(req, peer)
 	live, err := h.migratableXML(ctx, dom, 0)
 	if err != nil {
 		return args, err
 	}
+	source, err := h.readMigrationSource(ctx, live)
+	if err != nil {
+		return args, err
+	}
+	args.flags = migration.Flags(req, source, peer)
 	persistent, err := h.migratableXML(ctx, dom, golibvirt.DomainXMLInactive)
 	if err != nil {
 		return args, err
@@ -86,6 +91,19 @@ func (h *host) prepareMigration(
 	return args, h.do(ctx, func(rpc *golibvirt.Libvirt) error {
 		return rpc.DomainMigrateSetMaxDowntime(dom, uint64(req.MaxDowntimeMs), 0)
 	})
+}
+
+// readMigrationSource returns what runs the domain with the given live XML.
+func (h *host) readMigrationSource(ctx context.Context, live string) (migration.Source, error) {
+	decoded, err := domainxml.Decode(live)
+	if err != nil {
+		return migration.Source{}, err
+	}
+	platform, err := h.readPlatform(ctx)
+	if err != nil {
+		return migration.Source{}, err
+	}
+	return migration.Source{VirtType: decoded.VirtType, QEMU: platform.QEMU}, nil
 }
 
 func (h *host) migratableXML(

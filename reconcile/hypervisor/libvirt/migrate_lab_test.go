@@ -5,7 +5,9 @@ package libvirt_test
 import (
 	"bytes"
 	"context"
+	"regexp"
 	"testing"
+	"time"
 
 	"github.com/novaplan/novaplan/internal/labtest"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -143,4 +145,68 @@ func TestGuestSurvivesAfterMigratingPaused(t *testing.T) {
 		t.Errorf("got %+v, %v", domain, err)
 	}
 	must(t, b.SaveDomain(ctx, def.UUID))
+}
+
+// countingDisk returns a disk whose boot sector keeps incrementing a counter in each of 128 pages, and compares them
+// with a register. It prints lines of "k" while all writes were kept, and of "l" once one was lost. It never flushes
+// its TLB, so a QEMU that can lose writes does so in every migration of several rounds.
+func countingDisk() []byte {
+	disk := make([]byte, 1<<20)
+	copy(disk, []byte{
+		0xfa,       // cli
+		0x31, 0xff, // xor di, di
+		0x31, 0xf6, // xor si, si
+		0xba, 0xf8, 0x03, // mov dx, 0x3f8 (the serial port)
+		0xb1, 'k', // mov cl, 'k'
+		0xbb, 0x00, 0x10, // round: mov bx, 0x1000
+		0x8e, 0xdb, // page: mov ds, bx
+		0x39, 0x35, // cmp [di], si
+		0x74, 0x02, // je kept
+		0xb1, 'l', // mov cl, 'l'
+		0xff, 0x05, // kept: inc word [di]
+		0xfe, 0xc7, // inc bh
+		0x80, 0xff, 0x90, // cmp bh, 0x90
+		0x75, 0xef, // jne page
+		0x46,                   // inc si
+		0xf7, 0xc6, 0xff, 0x0f, // test si, 0xfff
+		0x75, 0xe5, // jnz round
+		0x88, 0xc8, 0xee, // mov al, cl; out dx, al
+		0xb0, '\n', 0xee, // mov al, '\n'; out dx, al
+		0xeb, 0xdd, // jmp round
+	})
+	copy(disk[510:], []byte{0x55, 0xaa})
+	return disk
+}
+
+// TestEmulatedGuestKeepsItsWrites migrates a guest that writes more than can be copied within QEMU's default downtime.
+func TestEmulatedGuestKeepsItsWrites(t *testing.T) {
+	lab := shared.Get(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	a, b := openHost(t, "kvm1", lab.Hosts[0].UnixURI()), openHost(t, "kvm2", lab.Hosts[1].UnixURI())
+	pool, data := hypervisor.Pool{Path: lab.Shared.Inside, Shared: true}, countingDisk()
+	_, err := a.EnsurePool(ctx, pool)
+	must(t, err)
+	def := smallDefinition(t, b)
+	disk, err := a.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: def.Name, Format: "raw", Bytes: 1 << 20})
+	must(t, err)
+	must(t, a.UploadVolume(ctx, pool, def.Name, bytes.NewReader(data), int64(len(data)), nil))
+	def.Disks = []hypervisor.Disk{{Path: disk.Path, Format: "raw", Role: hypervisor.DiskRoot, Shared: true}}
+	must(t, a.DefineDomain(ctx, def))
+	t.Cleanup(func() { _ = a.DestroyDomain(context.WithoutCancel(ctx), def.UUID) })
+	must(t, a.StartDomain(ctx, def.UUID))
+	wantKept := func(host string) {
+		t.Helper()
+		log := lab.Serial(host, def.Name)
+		for range 2 { // The first line may have been decided on the other host.
+			if line, err := log.WaitLine(ctx, regexp.MustCompile(`^[kl]$`)); err != nil || line != "k" {
+				t.Fatalf("the guest says %q on %s: %v", line, host, err)
+			}
+		}
+	}
+	wantKept("kvm1")
+	must(t, a.Migrate(ctx, def.UUID, hypervisor.MigrateRequest{
+		Dest: hypervisor.Target{URI: lab.Hosts[1].URI}, SharedStorage: true, BandwidthMiBps: 1,
+	}, nil))
+	wantKept("kvm2")
 }

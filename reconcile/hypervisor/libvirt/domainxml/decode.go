@@ -15,6 +15,7 @@ import (
 type Decoded struct {
 	UUID      string
 	Name      string
+	VirtType  string
 	VCPUs     int
 	MemoryMiB int64
 	Most      hypervisor.HotplugLimits
@@ -36,6 +37,7 @@ type DiskTarget struct {
 }
 
 type decodedDomain struct {
+	Type     string `xml:"type,attr"`
 	Name     string `xml:"name"`
 	UUID     string `xml:"uuid"`
 	Metadata struct {
@@ -97,6 +99,7 @@ func Decode(text string) (Decoded, error) {
 	out := Decoded{
 		UUID:      doc.UUID,
 		Name:      doc.Name,
+		VirtType:  doc.Type,
 		VCPUs:     doc.VCPU.Count,
 		MemoryMiB: toMiB(doc.Memory.Value, doc.Memory.Unit),
 		Most:      hypervisor.HotplugLimits{MemoryMiB: toMiB(doc.MaxMemory.Value, doc.MaxMemory.Unit)},

@@ -180,7 +180,7 @@ func TestDecodeWhatEncodeWrote(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := domainxml.Decoded{
-		UUID: def.UUID, Name: def.Name, VCPUs: 4, MemoryMiB: 4096,
+		UUID: def.UUID, Name: def.Name, VirtType: def.VirtType, VCPUs: 4, MemoryMiB: 4096,
 		Disks: []domainxml.DiskTarget{
 			{Path: "/srv/shared/np-root & <co>.qcow2", Dev: "vda"}, {Path: "/srv/local/eph0.qcow2", Dev: "vdb"},
 			{Path: "/srv/local/eph1.raw", Dev: "vdc"}, {Path: "/srv/local/swap.qcow2", Dev: "vdd"},
@@ -232,7 +232,7 @@ func TestDecodeForeign(t *testing.T) {
 		"gigabytes": {`<domain><memory unit="GB">1</memory></domain>`, domainxml.Decoded{MemoryMiB: 954}},
 		"gibibytes": {`<domain><memory unit="GiB">2</memory></domain>`, domainxml.Decoded{MemoryMiB: 2048}},
 		"probe": {domainxml.ProbeXML("p", id),
-			domainxml.Decoded{Name: "p", UUID: id, VCPUs: 1, MemoryMiB: 1, Probe: true}},
+			domainxml.Decoded{Name: "p", UUID: id, VirtType: "qemu", VCPUs: 1, MemoryMiB: 1, Probe: true}},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -25,12 +25,29 @@ func ParsePeer(uri string) (dial.Endpoint, error) {
 	return e, err
 }
 
+// Source describes what runs a guest before its migration.
+type Source struct {
+	VirtType string // of the domain
+	QEMU     int    // the version installed on the host
+}
+
+// mustPause reports whether a guest has to be paused while its memory is copied, because it could lose writes
+// otherwise. A request that limits the downtime or allows post-copy needs a running guest, and takes that risk.
+func mustPause(req hypervisor.MigrateRequest, source Source) bool {
+	return hypervisor.LosesWrites(source.VirtType, source.QEMU) && req.MaxDowntimeMs <= 0 && !req.PostCopy
+}
+
 // Flags returns libvirt's flags for a request. Migrations are peer to peer, so that the death of a controller
 // strands no guest. MigrateUnsafe is set only if the spec declares the storage shared, which libvirt can't detect for a
 // plain directory.
-func Flags(req hypervisor.MigrateRequest, peer dial.Endpoint) golibvirt.DomainMigrateFlags {
-	flags := golibvirt.MigratePeer2peer | golibvirt.MigrateLive | golibvirt.MigratePersistDest |
-		golibvirt.MigrateUndefineSource | golibvirt.MigrateChangeProtection | golibvirt.MigrateAbortOnError
+//
+// Without MigrateLive, libvirt pauses the guest once its disks are copied, and resumes it on whichever host it ends up.
+func Flags(req hypervisor.MigrateRequest, source Source, peer dial.Endpoint) golibvirt.DomainMigrateFlags {
+	flags := golibvirt.MigratePeer2peer | golibvirt.MigratePersistDest | golibvirt.MigrateUndefineSource |
+		golibvirt.MigrateChangeProtection | golibvirt.MigrateAbortOnError
+	if !mustPause(req, source) {
+		flags |= golibvirt.MigrateLive
+	}
 	if !req.NoAutoConverge {
 		flags |= golibvirt.MigrateAutoConverge
 	}

@@ -31,8 +31,31 @@ func TestMigrateFlags(t *testing.T) {
 		"tls":    {hypervisor.MigrateRequest{}, "tls", always | golibvirt.MigrateTLS, golibvirt.MigrateUnsafe},
 	}
 	for name, c := range cases {
-		if got := Flags(c.req, dial.Endpoint{Transport: c.login}); got&c.with != c.with || got&c.not != 0 {
+		got := Flags(c.req, Source{VirtType: "kvm"}, dial.Endpoint{Transport: c.login})
+		if got&c.with != c.with || got&c.not != 0 {
 			t.Errorf("%s: flags %#x", name, got)
+		}
+	}
+}
+
+func TestOnlyGuestsThatCouldLoseWritesArePaused(t *testing.T) {
+	old := Source{VirtType: "qemu", QEMU: 7_002_022}
+	cases := map[string]struct {
+		req    hypervisor.MigrateRequest
+		source Source
+		live   bool
+	}{
+		"emulated":         {source: old},
+		"last affected":    {source: Source{VirtType: "qemu", QEMU: 8_002_010}},
+		"fixed":            {source: Source{VirtType: "qemu", QEMU: 9_000_000}, live: true},
+		"kvm":              {source: Source{VirtType: "kvm", QEMU: old.QEMU}, live: true},
+		"limited speed":    {req: hypervisor.MigrateRequest{BandwidthMiBps: 16}, source: old},
+		"limited downtime": {req: hypervisor.MigrateRequest{MaxDowntimeMs: 500}, source: old, live: true},
+		"post-copy":        {req: hypervisor.MigrateRequest{PostCopy: true}, source: old, live: true},
+	}
+	for name, c := range cases {
+		if live := Flags(c.req, c.source, dial.Endpoint{})&golibvirt.MigrateLive != 0; live != c.live {
+			t.Errorf("%s: live is %t", name, live)
 		}
 	}
 }
