@@ -47,6 +47,7 @@ func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
 		newCheck(s, "libvirt", planner.CheckOK, describeSystem(info), ""),
 		c.checkVirtualisation(ctx, s, h, info), checkLockManager(s, info, c.Spec.Pools), c.checkClaim(ctx, s, h),
 	}
+	checks = append(checks, checkLostWrites(s, info, &c.Spec.Migration)...)
 	for i := range c.Spec.Pools {
 		if idle := c.idlePool(s, c.Spec.Pools[i].Path); idle == nil {
 			checks = append(checks, c.checkPool(ctx, s, h, &c.Spec.Pools[i]))

@@ -46,3 +46,15 @@ func (c *checker) checkVirtualisation(
 	}
 	return newCheck(s, name, planner.CheckOK, usable, "")
 }
+
+// checkLostWrites warns of settings that keep emulated guests running in a migration from a QEMU that can corrupt them.
+func checkLostWrites(s *spec.Host, info hypervisor.HostInfo, m *spec.Migration) []planner.Check {
+	if len(info.VirtTypes) == 0 || !hypervisor.LosesWrites(info.VirtTypes[0], info.HypervisorVersion) ||
+		m.MaxDowntimeMs == 0 && m.OnTimeout != spec.PostCopy {
+		return nil
+	}
+	return []planner.Check{newCheck(s, "emulated migration", planner.CheckWarning,
+		"QEMU before 9.0 can corrupt an emulated guest that runs while it is migrated",
+		`remove max_downtime_ms and on_timeout = "post-copy" from the migration block: such guests are then paused`+
+			"\nor upgrade QEMU, then stop and start the guests")}
+}
