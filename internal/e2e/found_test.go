@@ -54,7 +54,8 @@ func TestWhatIsOnTheHosts(t *testing.T) {
 	}
 
 	// A plain virsh migration leaves the definition on the source, and the domain is transient on the destination.
-	f.lab.Virsh(from, "migrate", "--live", "--p2p", "--unsafe", web.Domain, f.lab.Host(to).URI)
+	// With --live, Debian 12's QEMU could corrupt the guest; see hypervisor.LosesWrites.
+	f.lab.Virsh(from, "migrate", "--p2p", "--unsafe", web.Domain, f.lab.Host(to).URI)
 	if in := f.instance("instance.web"); in.HostName != to || in.State != "running" ||
 		!strings.Contains(in.Note, "novaplan takeover") {
 		t.Errorf("status after a migration by hand: %s on %s: %s; it runs on %s", in.State, in.HostName, in.Note, to)
