@@ -284,3 +284,22 @@ func TestPlanSaysThatPausedGuestRuns(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanSaysThatOldQEMUPausesEmulatedGuests(t *testing.T) {
+	for _, c := range []struct {
+		virtType, qemu string
+		want           bool
+	}{{"qemu", "7002022", true}, {"qemu", "10000013", false}, {"kvm", "7002022", false}} {
+		s := fleetSpec(2, inst("one", "small"))
+		w := newTestFleet(t, s)
+		for _, o := range w.obs.Hosts {
+			o.Inventory.VirtTypes = []string{c.virtType}
+			o.Inventory.Capabilities = map[string]string{"hypervisor_version": c.qemu}
+		}
+		w.converge(s)
+		p := w.plan(drain(s, "h1", spec.ModeDrain), Options{})
+		if got := p.Changes[len(p.Changes)-1].Details[0]; strings.Contains(got, "paused") != c.want {
+			t.Errorf("%s on %s: %q", c.virtType, c.qemu, got)
+		}
+	}
+}

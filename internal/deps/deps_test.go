@@ -125,7 +125,7 @@ var rooms = map[string][]string{
 		inPlanner + "phrase", inPlanner + "refs", inPlanner + "schedule", inPlanner + "survey"},
 	inPlanner + "relocate": {"spec", "cluster/state", "planner/observed", "planner/placement", "planner/plan",
 		inPlanner + "diff", inPlanner + "draft", inPlanner + "estimate", inPlanner + "fleet", inPlanner + "guard",
-		inPlanner + "inplace", inPlanner + "input", inPlanner + "phrase", inPlanner + "schedule"},
+		inPlanner + "inplace", inPlanner + "input", inPlanner + "phrase", inPlanner + "schedule", "planner/compat"},
 	"planner": {"spec", "cluster/state", "planner/observed", "planner/placement", "planner/plan",
 		inPlanner + "create", inPlanner + "diff", inPlanner + "draft", inPlanner + "edits", inPlanner + "finish",
 		inPlanner + "fleet", inPlanner + "identity", inPlanner + "images", inPlanner + "inplace",

@@ -184,11 +184,16 @@ func (r *relocator) describeMove(m *move) string {
 	case m.kind == state.Cold:
 		detail = "cold, already off"
 	}
-	if m.inst.Have.Pool.Shared {
-		return detail + ", shared disk"
+	switch keep := m.sourceRetention(); {
+	case m.inst.Have.Pool.Shared:
+		detail += ", shared disk"
+	case keep > 0:
+		detail += ", local disk is copied, and kept here for " + phrase.Duration(keep)
+	default:
+		detail += ", local disk is copied"
 	}
-	if keep := m.sourceRetention(); keep > 0 {
-		return detail + ", local disk is copied, and kept here for " + phrase.Duration(keep)
+	if m.kind == state.Live && r.isPausedForCopy(m.inst) {
+		detail += ", paused while its memory is copied"
 	}
-	return detail + ", local disk is copied"
+	return detail
 }

@@ -2,8 +2,11 @@ package relocate
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/compat"
 	"github.com/novaplan/novaplan/planner/internal/diff"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
@@ -16,7 +19,8 @@ import (
 // and before a volume grows. The jobs must be in order.
 func WarnPaused(out *draft.Draft, found *diff.Result) {
 	paused := map[spec.Address]bool{}
-	for _, list := range [][]*fleet.Instance{found.Kept, found.Moves} { // A requested move is only in Moves.
+	// A requested move is only in Moves, and another stack's guest only in Drains.
+	for _, list := range slices.AppendSeq([][]*fleet.Instance{found.Kept, found.Moves}, maps.Values(found.Drains)) {
 		for _, inst := range list {
 			d := inst.Domain
 			if d != nil && d.Power == observed.PowerPaused && d.PauseReason != observed.PausedByIOError {
@@ -37,4 +41,16 @@ func WarnPaused(out *draft.Draft, found *diff.Result) {
 				Detail:  []string{"QEMU could otherwise crash when it moves the guest or grows its volume."}})
 		}
 	}
+}
+
+// isPausedForCopy reports whether the driver pauses a guest during its live migration, as it does with emulated guests
+// on a QEMU that could lose their writes; see hypervisor.LosesWrites.
+func (r *relocator) isPausedForCopy(inst *fleet.Instance) bool {
+	const keepsWritesSince = 9_000_000
+	settings := &r.given.Spec.Migration
+	if inst.Have.VirtType != "qemu" || settings.MaxDowntimeMs > 0 || settings.OnTimeout == spec.PostCopy {
+		return false
+	}
+	qemu, known := compat.ParseVersion(inst.Host.Observed.Inventory.Capabilities["hypervisor_version"])
+	return known && qemu < keepsWritesSince
 }
