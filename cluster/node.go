@@ -52,6 +52,7 @@ type Node struct {
 	self        raft.Server // its own id and address
 	member      *member     // nil: embedded
 	clock       clock
+	proposals   proposalQueue
 	notify      chan bool
 	raftStopped chan struct{} // closed when raft has shut down; open futures never complete after that
 

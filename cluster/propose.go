@@ -34,29 +34,18 @@ func (n *Node) ProposeAll(ctx context.Context, commands ...state.Command) ([]sta
 	if err := n.Err(); err != nil {
 		return nil, err
 	}
-	type outcome struct {
-		results []state.Result
-		err     error
-	}
-	done := make(chan outcome, 1)
-	go func() {
-		results, err := n.applyEntries(entries)
-		done <- outcome{results, err}
-	}()
+	p := n.submit(entries)
 	select {
-	case o := <-done:
-		return o.results, o.err
+	case <-p.done:
+		return p.results, p.err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 }
 
-func (n *Node) applyEntries(entries [][]byte) ([]state.Result, error) {
-	futures := make([]raft.ApplyFuture, len(entries))
-	for i, e := range entries {
-		futures[i] = n.raft.Apply(e, 0)
-	}
-	results := make([]state.Result, len(entries))
+// awaitResults waits until entries are applied. It stops at the first error.
+func (n *Node) awaitResults(futures []raft.ApplyFuture) ([]state.Result, error) {
+	results := make([]state.Result, len(futures))
 	for i, f := range futures {
 		if err := n.await(f); err != nil {
 			return nil, n.translateRaftError(err)
