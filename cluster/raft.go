@@ -3,6 +3,7 @@ package cluster
 import (
 	"reflect"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -100,14 +101,31 @@ func setShutdownChannel(f raft.Future, ended chan struct{}) bool {
 	if v.Kind() != reflect.Pointer || v.Elem().Kind() != reflect.Struct {
 		return false
 	}
-	end := v.Elem().FieldByName("ShutdownCh")
-	if !end.IsValid() || !end.CanSet() || end.Type() != reflect.TypeFor[chan struct{}]() {
+	index := shutdownField(v.Elem().Type())
+	if index == nil {
+		return false
+	}
+	end := v.Elem().FieldByIndex(index)
+	if !end.CanSet() || end.Type() != reflect.TypeFor[chan struct{}]() {
 		return false
 	}
 	if end.IsNil() {
 		end.Set(reflect.ValueOf(ended))
 	}
 	return true
+}
+
+// shutdownFields caches shutdownField, because a search by name through embedded types is slow.
+var shutdownFields sync.Map
+
+// shutdownField returns the index of a future's shutdown channel, or nil if its type has none.
+func shutdownField(future reflect.Type) []int {
+	if index, ok := shutdownFields.Load(future); ok {
+		return index.([]int)
+	}
+	field, _ := future.FieldByName("ShutdownCh")
+	shutdownFields.Store(future, field.Index)
+	return field.Index
 }
 
 func (n *Node) snapshotIndex() uint64 { return n.raftStat("last_snapshot_index") }
