@@ -39,7 +39,11 @@ func (t *transition) step(c *Step) *Refusal {
 		if op.Action == Rescue && found != nil { // the size of the rescue disk is known by now
 			next.Size.RescueMiB = max(op.Size.RescueMiB, found.Size.RescueMiB)
 		}
-		t.setOperation(&next)
+		if next.Size == op.Size { // Of what a step changes, the lookup tables depend on nothing else.
+			t.Operations = t.Operations.With(next.ID, &next)
+		} else {
+			t.setOperation(&next)
+		}
 	}
 	if c.Step == StepTaken {
 		t.clearShelvedDigests(op.Instance)
@@ -380,6 +384,9 @@ func (t *transition) countFailedBuild(host spec.Address) {
 }
 
 func (t *transition) resetFailedBuilds(host spec.Address) {
+	if h, ok := t.Hosts.Get(string(host)); ok && h.FailedBuilds == 0 {
+		return
+	}
 	h := t.hostCopy(host)
 	h.FailedBuilds = 0
 	t.Hosts = t.Hosts.With(string(host), h)
