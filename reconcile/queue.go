@@ -35,6 +35,8 @@ type item struct {
 	resumed bool           // an earlier epoch began it, or it was parked
 	wanted  *state.Desired // the spec in force when it was last tried
 	refusal string         // reason for the last refusal
+
+	approval, position uint64 // parsed from the ID once, because the heap compares them many times
 }
 
 type status int
@@ -92,6 +94,7 @@ func (q *queue) changedOperations(st state.State) []*state.Operation {
 
 func (q *queue) add(st state.State, op *state.Operation) {
 	it := &item{op: op, resumed: op.Phase != state.Pending}
+	it.approval, it.position = state.SplitID(op.ID)
 	q.items[op.ID] = it
 	for _, before := range op.After {
 		if b, ok := st.Operations.Get(before); ok && b.Phase != state.Done && !it.resumed {
@@ -310,10 +313,16 @@ type readyHeap []*item
 func (h readyHeap) Len() int { return len(h) }
 
 func (h readyHeap) Less(i, j int) bool {
-	if h[i].resumed != h[j].resumed {
-		return h[i].resumed
+	switch a, b := h[i], h[j]; {
+	case a.resumed != b.resumed:
+		return a.resumed
+	case a.approval != b.approval:
+		return a.approval < b.approval
+	case a.position != b.position:
+		return a.position < b.position
+	default:
+		return a.op.ID < b.op.ID
 	}
-	return state.CompareIDs(h[i].op.ID, h[j].op.ID) < 0
 }
 
 func (h readyHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }

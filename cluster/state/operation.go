@@ -231,12 +231,13 @@ func OperationID(st State, n int) string {
 
 // CompareIDs orders operations as they were approved: "2-10" is after "2-9".
 func CompareIDs(a, b string) int {
-	aMajor, aMinor := splitID(a)
-	bMajor, bMinor := splitID(b)
+	aMajor, aMinor := SplitID(a)
+	bMajor, bMinor := SplitID(b)
 	return cmp.Or(cmp.Compare(aMajor, bMajor), cmp.Compare(aMinor, bMinor), cmp.Compare(a, b))
 }
 
-func splitID(id string) (approval, n uint64) {
+// SplitID returns the number of an operation's approval, and its position in that plan.
+func SplitID(id string) (approval, n uint64) {
 	head, tail, _ := strings.Cut(id, "-")
 	approval, _ = strconv.ParseUint(head, 10, 64)
 	n, _ = strconv.ParseUint(tail, 10, 64)
