@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"reflect"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -130,27 +132,25 @@ func (c *Controller) runOnce(ctx context.Context, op *state.Operation, run opera
 func (c *Controller) commitOutcome(
 	ctx context.Context, op *state.Operation, o operation.Outcome,
 ) (kind endKind, again bool, err error) {
-	log := c.log.With("request", op.Request, "operation", op.ID, "action", string(op.Action),
-		"instance", string(op.Instance),
-		"from", string(op.From), "to", string(op.To))
 	var command state.Command
 	switch o.End {
 	case operation.Complete:
-		log.Info("operation done")
+		c.logOutcome(ctx, slog.LevelInfo, op, "operation done")
 		if op.Phase == state.Revoking { // The guest arrived while its migration was being undone.
 			return c.commitRevokedMove(ctx, op, o)
 		}
 		command.Finish = &state.Finish{
-			Operation: op.ID, Epoch: op.Epoch, Build: o.Build, Snapshot: o.Snapshot, Images: o.Images, Cached: o.Cached,
+			Operation: op.ID, Epoch: op.Epoch, Build: c.omitIfRecorded(op, o.Build),
+			Snapshot: o.Snapshot, Images: o.Images, Cached: o.Cached,
 		}
 	case operation.MovedButOff:
-		log.Warn("it has moved, and is off there", "error", o.Err)
+		c.logOutcome(ctx, slog.LevelWarn, op, "it has moved, and is off there", "error", o.Err)
 		if op.Phase == state.Revoking {
 			return c.commitRevokedMove(ctx, op, o)
 		}
 		command.Finish = &state.Finish{Operation: op.ID, Epoch: op.Epoch, Error: o.Err.Error(), Build: o.Build}
 	case operation.Undone:
-		log.Warn("operation failed", "error", o.Err)
+		c.logOutcome(ctx, slog.LevelWarn, op, "operation failed", "error", o.Err)
 		if op.Phase == state.Revoking {
 			command.Revoke = &state.Revoke{
 				Operation: op.ID, Epoch: op.Epoch, Done: true, Reason: o.Err.Error(), Left: o.Left,
@@ -162,7 +162,7 @@ func (c *Controller) commitOutcome(
 		}
 		command.Finish = &state.Finish{Operation: op.ID, Epoch: op.Epoch, Error: o.Err.Error(), Left: o.Left}
 	case operation.Parked:
-		log.Warn("operation waits", "error", o.Err)
+		c.logOutcome(ctx, slog.LevelWarn, op, "operation waits", "error", o.Err)
 		return endParked, false, errors.Join(o.Err, c.commitParked(ctx, op, o))
 	default:
 		return endLost, false, o.Err
@@ -174,6 +174,29 @@ func (c *Controller) commitOutcome(
 		return endLost, false, err
 	}
 	return endFinal, false, o.Err
+}
+
+// logOutcome logs how a run ended. A command discards its log, so the attributes are built only if they are wanted.
+func (c *Controller) logOutcome(ctx context.Context, level slog.Level, op *state.Operation, msg string, args ...any) {
+	if c.log.Enabled(ctx, level) {
+		c.log.With("request", op.Request, "operation", op.ID, "action", string(op.Action),
+			"instance", string(op.Instance), "from", string(op.From), "to", string(op.To)).Log(ctx, level, msg, args...)
+	}
+}
+
+// omitIfRecorded returns build, or nil if a create's committed step has already recorded all of it. Repeating it would
+// nearly double what a create writes to the log.
+func (c *Controller) omitIfRecorded(op *state.Operation, build *state.Instance) *state.Instance {
+	recorded := c.instanceOf(op)
+	if op.Action != state.Create || build == nil || recorded == nil {
+		return build
+	}
+	merged := *build
+	merged.CreatedAt = recorded.CreatedAt // The record keeps its own.
+	if reflect.DeepEqual(&merged, recorded) {
+		return nil
+	}
+	return build
 }
 
 // commitRevokedMove ends a migration that could not be undone because the guest has arrived. It revokes the operation

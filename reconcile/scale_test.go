@@ -2,11 +2,13 @@ package reconcile_test
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -50,6 +52,40 @@ func TestLogEntriesOfADrain(t *testing.T) {
 		if entries, moved := l.rec.State().Index-before, l.runningByHost()["kvm2"]-guests; moved != guests ||
 			entries > 12*guests {
 			t.Errorf("%d entries for %d migrations", entries, moved)
+		}
+	})
+}
+
+// buildCounter is a record that counts the instances in the commands of operations.
+type buildCounter struct {
+	reconcile.Record
+	builds atomic.Int64
+}
+
+func (r *buildCounter) Propose(ctx context.Context, c state.Command) (state.Result, error) {
+	if c.Step != nil && c.Step.Build != nil || c.Finish != nil && c.Finish.Build != nil {
+		r.builds.Add(1)
+	}
+	return r.Record.Propose(ctx, c)
+}
+
+func TestACreateLogsItsInstanceOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const guests = 4
+		l := newLab(t, 2, true)
+		counter := &buildCounter{Record: l.rec}
+		l.record = counter
+		l.startController()
+		defer l.kill()
+		l.wantInstances(guests)
+		l.apply()
+		if n := counter.builds.Load(); n != guests {
+			t.Errorf("%d instances were logged for %d creates", n, guests)
+		}
+		for _, in := range l.rec.State().Instances.All() {
+			if in.Phase != state.Active || len(in.Disks) == 0 || in.Machine == "" || in.CreatedAt.IsZero() {
+				t.Errorf("the record is incomplete: %+v", in)
+			}
 		}
 	})
 }
