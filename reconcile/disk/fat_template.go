@@ -33,7 +33,7 @@ func (t *fatTemplates) fatDrive(files []driveFile, label string) (*io.SectionRea
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if known := t.byLayout[string(layout)]; known != nil {
-		return known.fill(files).reader(), nil
+		return io.NewSectionReader(filledTemplate{known, files}, 0, known.disk.size()), nil
 	}
 	disk, err := formatFAT(files, label)
 	if err != nil {
@@ -67,10 +67,20 @@ func newFATTemplate(disk *memDisk, files []driveFile) *fatTemplate {
 	return t
 }
 
-func (t *fatTemplate) fill(files []driveFile) *memDisk {
-	disk := &memDisk{bytes: bytes.Clone(t.disk.bytes), zeros: t.disk.zeros}
+// filledTemplate reads as a template with the files' contents in place, without copying the template.
+type filledTemplate struct {
+	*fatTemplate
+	files []driveFile
+}
+
+// ReadAt implements io.ReaderAt.
+func (t filledTemplate) ReadAt(p []byte, at int64) (int, error) {
+	n, err := t.disk.ReadAt(p, at)
 	for i, start := range t.starts {
-		copy(disk.bytes[start:], files[i].content)
+		content, offset := t.files[i].content, int64(start)-at // offset is the file's position in p
+		if offset < int64(n) && -offset < int64(len(content)) {
+			copy(p[max(offset, 0):n], content[max(-offset, 0):])
+		}
 	}
-	return disk
+	return n, err
 }

@@ -39,6 +39,26 @@ func TestAFilledBlankIsTheDriveThatWouldBeBuilt(t *testing.T) {
 	}
 }
 
+func TestAFilledBlankReadsTheSameInAnyPieces(t *testing.T) {
+	var images Images
+	c := ConfigDrive{InstanceID: "web", Hostname: "web", UserData: bytes.Repeat([]byte("data"), 700)}
+	want, err := c.Bytes()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, piece := range []int{512, 7, 1000, len(want) + 1} { // The first drive is built, and becomes the blank.
+		drive, err := images.OpenDrive(c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got bytes.Buffer
+		if _, err := io.CopyBuffer(struct{ io.Writer }{&got}, drive, make([]byte, piece)); err != nil ||
+			!bytes.Equal(got.Bytes(), want) {
+			t.Errorf("read in pieces of %d bytes, the drive differs: %v", piece, err)
+		}
+	}
+}
+
 func BenchmarkOpenDrive(b *testing.B) {
 	var images Images
 	b.ReportAllocs()
