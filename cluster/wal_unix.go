@@ -5,8 +5,70 @@ package cluster
 import (
 	"github.com/hashicorp/go-hclog"
 	wal "github.com/hashicorp/raft-wal"
+	walfs "github.com/hashicorp/raft-wal/fs"
+	walsegment "github.com/hashicorp/raft-wal/segment"
+	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 func openLogFiles(dir string, logger hclog.Logger) (*wal.WAL, error) {
-	return wal.Open(dir, wal.WithSegmentSize(segmentSize), wal.WithLogger(logger))
+	return wal.Open(dir, wal.WithSegmentSize(segmentSize), wal.WithLogger(logger),
+		wal.WithSegmentFiler(walsegment.NewFiler(dir, segmentFiles{walfs.New()})))
+}
+
+// segmentFiles is raft-wal's file system, with segments that are cheaper to sync. Their content is the same.
+type segmentFiles struct{ types.VFS }
+
+// Create makes and preallocates a segment.
+func (s segmentFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
+	f, err := s.VFS.Create(dir, name, size)
+	if err != nil {
+		return nil, err
+	}
+	return &segmentFile{WritableFile: f}, nil
+}
+
+// OpenWriter opens the last segment of an existing log.
+func (s segmentFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
+	f, err := s.VFS.OpenWriter(dir, name)
+	if err != nil {
+		return nil, err
+	}
+	return &segmentFile{WritableFile: f}, nil
+}
+
+// segmentFile writes zeros ahead of the log's end. The first write to a preallocated block changes the file's metadata,
+// which a sync must then write too. Overwriting zeros changes none, and that halves the cost of a sync.
+type segmentFile struct {
+	types.WritableFile
+	written int64 // the offset up to which entries or zeros were written
+	synced  bool  // Sync has succeeded before
+}
+
+// zerosAhead is how many bytes of zeros are written at once.
+const zerosAhead = 128 << 10
+
+var zeros [zerosAhead]byte
+
+// WriteAt writes p, which must be the new end of the log: what follows it may be erased.
+func (f *segmentFile) WriteAt(p []byte, at int64) (int, error) {
+	n, err := f.WritableFile.WriteAt(p, at)
+	end := at + int64(n)
+	if err != nil || end <= f.written {
+		return n, err
+	}
+	f.written = max(end, min(end+zerosAhead, segmentSize))
+	_, err = f.WritableFile.WriteAt(zeros[:f.written-end], end)
+	return n, err
+}
+
+// Sync makes the content durable. The first call is raft-wal's own, which also syncs a new segment's folder.
+func (f *segmentFile) Sync() error {
+	if file, ok := f.WritableFile.(platform.SyncFile); ok && f.synced {
+		return platform.SyncData(file)
+	}
+	err := f.WritableFile.Sync()
+	f.synced = err == nil
+	return err
 }
