@@ -3,19 +3,13 @@
 package cluster
 
 import (
-	"github.com/hashicorp/go-hclog"
-	wal "github.com/hashicorp/raft-wal"
-	walfs "github.com/hashicorp/raft-wal/fs"
-	walsegment "github.com/hashicorp/raft-wal/segment"
+	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-func openLogFiles(dir string, logger hclog.Logger) (*wal.WAL, error) {
-	return wal.Open(dir, wal.WithSegmentSize(segmentSize), wal.WithLogger(logger),
-		wal.WithSegmentFiler(walsegment.NewFiler(dir, segmentFiles{walfs.New()})))
-}
+type metaStore = metadb.BoltMetaDB
 
 // segmentFiles is raft-wal's file system, with segments that are cheaper to sync. Their content is the same.
 type segmentFiles struct{ types.VFS }

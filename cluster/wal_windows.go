@@ -6,23 +6,14 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/hashicorp/go-hclog"
-	wal "github.com/hashicorp/raft-wal"
-	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/metadb"
-	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// openLogFiles replaces the three places where raft-wal syncs a folder that it has opened for reading, which Windows
-// refuses. The files are the same as on other systems.
-func openLogFiles(dir string, logger hclog.Logger) (*wal.WAL, error) {
-	return wal.Open(dir, wal.WithSegmentSize(segmentSize), wal.WithLogger(logger),
-		wal.WithSegmentFiler(segment.NewFiler(dir, segmentFiles{walfs.New()})), wal.WithMetaStore(new(metaStore)))
-}
-
+// segmentFiles and metaStore replace the three places where raft-wal syncs a folder that it has opened for reading,
+// which Windows refuses. The files are the same as on other systems.
 type segmentFiles struct{ types.VFS }
 
 // Create preallocates a segment and makes its directory entry durable.
