@@ -40,10 +40,11 @@ type segmentFile struct {
 	synced  bool  // Sync has succeeded before
 }
 
-// zerosAhead is how many bytes of zeros are written at once.
+// zerosAhead is how many bytes of zeros are written before one sync.
 const zerosAhead = 128 << 10
 
-var zeros [zerosAhead]byte
+// zeros is one page. After a larger write, Linux may cache the range as one unit, all of which an entry makes dirty.
+var zeros [4 << 10]byte
 
 // WriteAt writes p, which must be the new end of the log: what follows it may be erased.
 func (f *segmentFile) WriteAt(p []byte, at int64) (int, error) {
@@ -52,9 +53,15 @@ func (f *segmentFile) WriteAt(p []byte, at int64) (int, error) {
 	if err != nil || end <= f.written {
 		return n, err
 	}
-	f.written = max(end, min(end+zerosAhead, segmentSize))
-	_, err = f.WritableFile.WriteAt(zeros[:f.written-end], end)
-	return n, err
+	const page = int64(len(zeros))
+	for f.written = end; f.written < min(end+zerosAhead, segmentSize); {
+		more, err := f.WritableFile.WriteAt(zeros[f.written%page:], f.written)
+		if err != nil {
+			return n, err
+		}
+		f.written += int64(more)
+	}
+	return n, nil
 }
 
 // Sync makes the content durable. The first call is raft-wal's own, which also syncs a new segment's folder.
