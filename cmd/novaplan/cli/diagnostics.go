@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/hcl/v2"
 
+	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/internal/escape"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -17,7 +18,7 @@ func (c *Context) PrintDiagnostics(folder *lang.Folder, diags hcl.Diagnostics) e
 	}
 	var files map[string]*hcl.File
 	if folder != nil {
-		files = folder.Files
+		files, diags = folder.Files, LocalDiagnostics(folder, diags)
 	}
 	opts := lang.TextOptions{Color: c.Palette(c.Err).Enabled(), Width: c.Width()}
 	var text strings.Builder
@@ -29,4 +30,19 @@ func (c *Context) PrintDiagnostics(folder *lang.Folder, diags hcl.Diagnostics) e
 		return ExitCode(ExitFailure)
 	}
 	return nil
+}
+
+// LocalDiagnostics returns the diagnostics of a tenant's folder with addresses as that folder writes them.
+func LocalDiagnostics(folder *lang.Folder, diags hcl.Diagnostics) hcl.Diagnostics {
+	tenant := folder.Spec.TenantName()
+	if tenant == "" {
+		return diags
+	}
+	local := make(hcl.Diagnostics, len(diags))
+	for i, d := range diags {
+		own := *d
+		own.Summary, own.Detail = render.LocalText(tenant, d.Summary), render.LocalText(tenant, d.Detail)
+		local[i] = &own
+	}
+	return local
 }

@@ -10,10 +10,13 @@ import (
 	"io"
 	"maps"
 	"path/filepath"
+	"sync"
 
 	"github.com/hashicorp/hcl/v2"
 
 	"github.com/novaplan/novaplan/cluster/api"
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 	"github.com/novaplan/novaplan/spec/lang/patch"
@@ -33,6 +36,11 @@ type request struct {
 	Width    int               `json:"width,omitempty"`
 	Limits   Limits            `json:"limits"`
 	Change   *whatif.Change    `json:"change,omitempty"`
+
+	// Catalog has what the fleet's stacks share. With MayAskCatalog instead, the child gives up as soon as the folder
+	// needs it; see Result.NeedsCatalog.
+	Catalog       *wire.Spec `json:"catalog,omitempty"`
+	MayAskCatalog bool       `json:"may_ask_catalog,omitempty"`
 
 	// Trial means that the parent only wants to know whether it can safely evaluate the folder itself. The child may
 	// then read outside the folder, including Home, and returns no spec.
@@ -68,8 +76,30 @@ func RunChild(ctx context.Context, in io.Reader, out io.Writer, dir string) erro
 
 func (r *request) evaluate(ctx context.Context) (*Result, error) {
 	opts := lang.Options{Vars: r.Vars, VarFiles: r.VarFiles, Env: r.Env, Version: r.Version, Confined: !r.Trial}
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	opts.Catalog = sync.OnceValues(func() (*spec.Spec, error) {
+		if r.MayAskCatalog {
+			giveUp(errNeedsCatalog)
+		}
+		if r.Catalog == nil {
+			return nil, nil
+		}
+		return api.DecodeSpec(r.Catalog)
+	})
+	result, err := r.evaluateWith(ctx, opts)
+	if errors.Is(context.Cause(ctx), errNeedsCatalog) {
+		return &Result{Format: resultFormat, NeedsCatalog: true}, nil
+	}
+	return result, err
+}
+
+var errNeedsCatalog = errors.New("the folder needs the catalog")
+
+func (r *request) evaluateWith(ctx context.Context, opts lang.Options) (*Result, error) {
 	folder, diags := lang.Load(ctx, r.Dir, opts)
 	result := &Result{
+		Stack:  Stack{Name: folder.Spec.Stack, Hostless: folder.Spec.Tenant},
 		Format: resultFormat, Diagnostics: lang.ToJSON(diags, folder.Files),
 		Files: map[string]watch.Sum{}, Reads: map[string]watch.Sum{}, Misnamed: folder.Beside(),
 	}
@@ -100,6 +130,7 @@ func (r *request) evaluate(ctx context.Context) (*Result, error) {
 // describeFolder adds the text of the diagnostics and the digests of files to a result.
 func (r *request) describeFolder(result *Result, folder *lang.Folder, diags hcl.Diagnostics) error {
 	var text bytes.Buffer
+	diags = cli.LocalDiagnostics(folder, diags)
 	if err := lang.WriteText(&text, diags, folder.Files, lang.TextOptions{Color: r.Color, Width: r.Width}); err != nil {
 		return err
 	}

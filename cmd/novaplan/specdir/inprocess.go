@@ -13,20 +13,22 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/tuning"
 	"github.com/novaplan/novaplan/internal/platform"
+	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
 // evaluateInProcess evaluates a folder in this process. An evaluation cannot be stopped from outside, so when it
 // exceeds a limit, the process calls report and exits. That is safe because no record is open yet.
-func evaluateInProcess(
-	ctx context.Context, c *cli.Context, dir string, opts lang.Options, limits Limits, report func(*Result),
-) (*lang.Folder, hcl.Diagnostics) {
+func (l *Loader) evaluateInProcess(
+	ctx context.Context, c *cli.Context, dir string, opts lang.Options, report func(*Result),
+) (*lang.Folder, hcl.Diagnostics, error) {
+	limits, lookup := l.effectiveLimits(), &catalogLookup{fetch: l.Catalog}
 	end := func(result *Result) {
 		report(result)
 		os.Exit(cli.ExitFailure)
 	}
 	if platform.AddressSpaceLimited() { // Go's runtime crashes when it runs out of address space.
-		if failed := tryInChild(ctx, c, dir, opts, limits); failed != nil {
+		if failed := tryInChild(ctx, c, dir, opts, limits, lookup); failed != nil {
 			end(failed)
 		}
 		tuning.CollectOften() // The trial only holds for the child's GC setting.
@@ -35,19 +37,31 @@ func evaluateInProcess(
 	done := make(chan struct{})
 	defer close(done)
 	go monitorLimits(limits, done, end)
-	return lang.Load(ctx, dir, opts)
+	if l.Catalog != nil {
+		opts.Catalog = func() (*spec.Spec, error) { return lookup.get(ctx), nil }
+	}
+	folder, diags := lang.Load(ctx, dir, opts)
+	if folder.Spec.Tenant && lookup.err != nil {
+		return nil, nil, lookup.err
+	}
+	if !diags.HasErrors() {
+		l.keep(dir, folder.Spec.Stack, lookup)
+	}
+	return folder, diags, nil
 }
 
 // tryInChild evaluates the folder in a child process and returns the result if that failed, otherwise nil. A folder
 // with mistakes must not be evaluated again: the child may have found them with the last of its memory.
-func tryInChild(ctx context.Context, c *cli.Context, dir string, opts lang.Options, limits Limits) *Result {
+func tryInChild(
+	ctx context.Context, c *cli.Context, dir string, opts lang.Options, limits Limits, lookup *catalogLookup,
+) *Result {
 	req, err := newRequest(c, dir, opts, limits)
 	if err != nil || slices.ContainsFunc(req.VarFiles, isDescriptorPath) {
 		return nil
 	}
 	req.Trial = true
 	req.Home, _ = os.UserHomeDir() // Without one, ~ stays as it is in both processes.
-	if result, err := req.runChild(ctx); err == nil && result.Diagnostics.ErrorCount > 0 {
+	if result, err := req.runWithCatalog(ctx, lookup); err == nil && result.Diagnostics.ErrorCount > 0 {
 		return result
 	}
 	return nil

@@ -21,6 +21,10 @@ type Loader struct {
 	Limits   Limits // zero fields take their defaults
 	// Change makes EvaluateInChild return the spec that the folder would have after it, and set Result.Outcome.
 	Change *whatif.Change
+	// Catalog supplies the blocks of other stacks. Without it no folder is a tenant's.
+	Catalog CatalogFunc
+	// KeepCatalog stores the catalog in the folder, for ReadKeptCatalog.
+	KeepCatalog bool
 }
 
 func (l *Loader) effectiveLimits() Limits {
@@ -64,10 +68,7 @@ func (l *Loader) Evaluate(ctx context.Context, c *cli.Context, dir string) (*lan
 	if err != nil {
 		return nil, nil, err
 	}
-	folder, diags := evaluateInProcess(ctx, c, dir, opts, l.effectiveLimits(), func(result *Result) {
-		result.Print(c.Err)
-	})
-	return folder, diags, nil
+	return l.evaluateInProcess(ctx, c, dir, opts, func(result *Result) { result.Print(c.Err) })
 }
 
 // EvaluateForJSON is like Evaluate, for callers whose output is a JSON document of diagnostics. An exceeded limit is
@@ -79,8 +80,7 @@ func (l *Loader) EvaluateForJSON(
 	if err != nil {
 		return nil, nil, err
 	}
-	folder, diags := evaluateInProcess(ctx, c, dir, opts, l.effectiveLimits(), func(result *Result) {
+	return l.evaluateInProcess(ctx, c, dir, opts, func(result *Result) {
 		_ = render.WriteJSON(c.Out, result.Diagnostics) // The process is about to fail anyway.
 	})
-	return folder, diags, nil
 }

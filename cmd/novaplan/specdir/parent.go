@@ -31,10 +31,12 @@ func (l *Loader) EvaluateInChild(ctx context.Context, c *cli.Context, dir string
 		return nil, nil, err
 	}
 	req.Change = l.Change
-	result, err := req.runChild(ctx)
+	lookup := &catalogLookup{fetch: l.Catalog}
+	result, err := req.runWithCatalog(ctx, lookup)
 	if err != nil || result.Spec == nil {
 		return result, nil, err
 	}
+	l.keep(dir, result.Stack.Name, lookup)
 	s, err := result.decodeSpec()
 	if err != nil {
 		return nil, nil, fmt.Errorf("evaluate %s: %w", dir, err)
@@ -73,6 +75,31 @@ func newRequest(c *cli.Context, dir string, opts lang.Options, limits Limits) (*
 		}
 	}
 	return req, nil
+}
+
+// runWithCatalog runs the child, and once more with the catalog if the folder turns out to need it.
+func (r *request) runWithCatalog(ctx context.Context, lookup *catalogLookup) (*Result, error) {
+	r.MayAskCatalog = lookup.fetch != nil
+	result, err := r.runChild(ctx)
+	if err != nil || !result.NeedsCatalog {
+		return result, err
+	}
+	if err := r.setCatalog(lookup.get(ctx)); err != nil {
+		return nil, err
+	}
+	if result, err = r.runChild(ctx); err == nil && result.Stack.Hostless && lookup.err != nil {
+		return nil, lookup.err
+	}
+	return result, err
+}
+
+// setCatalog gives the child a catalog. nil means that none is known.
+func (r *request) setCatalog(catalog *spec.Spec) (err error) {
+	r.MayAskCatalog = false
+	if catalog != nil {
+		r.Catalog, err = api.EncodeSpec(catalog)
+	}
+	return err
 }
 
 // runChild starts the child, sends it the request and reads its result.

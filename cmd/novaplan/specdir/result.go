@@ -33,6 +33,10 @@ type Result struct {
 	// Outcome describes the edit for Loader.Change. If a valid folder can't be edited, Obstacle gives the reason.
 	Outcome  *whatif.Outcome `json:"outcome,omitempty"`
 	Obstacle string          `json:"obstacle,omitempty"`
+	// Stack is as far as the folder could be evaluated.
+	Stack Stack `json:"stack,omitzero"`
+	// NeedsCatalog means that nothing was evaluated, and that the parent is to try again with the catalog.
+	NeedsCatalog bool `json:"needs_catalog,omitempty"`
 }
 
 // Print writes the diagnostics as text.
