@@ -100,6 +100,7 @@ func runRecorded(
 	if flags.JSON && !flags.AutoApprove {
 		return cli.UsageError(cmd, "-json can't ask: it needs -auto-approve")
 	}
+	noteStackOf(c, flags.Asks)
 	flags.ParallelismSet = cmd.Flags().Changed("parallelism")
 	return apply.Recorded(cmd.Context(), c, dir, from, flags, command)
 }

@@ -60,7 +60,7 @@ func listPending(ctx context.Context, c *cli.Context, at connect.Location) error
 	if len(waiting.Plans) == 0 {
 		c.Notef("No plan waits for approval.")
 	}
-	for _, p := range waiting.Plans {
+	for _, p := range render.Local(c.Tenant, waiting).Plans {
 		fmt.Fprintf(c.Out, "%s  %s  %s\n", p.ID, p.At.Local().Format(render.TimeFormat), render.Printable(p.Summary))
 		for _, reason := range p.Why {
 			fmt.Fprintf(c.Out, "    %s\n", render.Printable(reason))

@@ -33,7 +33,7 @@ func parseInstanceAddress(cmd *cobra.Command, text string) (string, error) {
 func parseAddress(cmd *cobra.Command, text string, kinds ...string) (string, error) {
 	a, err := spec.ParseAddress(cli.RequoteKey(text))
 	if err != nil {
-		if near, err := spec.ParseAddress(cli.RequoteKey(kinds[0] + "." + text)); err == nil {
+		if near, err := spec.ParseAddress(cli.RequoteKey(withKind(kinds[0], text))); err == nil {
 			return "", cli.UsageError(cmd, fmt.Sprintf("%s is no address; did you mean %s?", text, near))
 		}
 		return "", cli.UsageError(cmd, err.Error())
@@ -45,11 +45,16 @@ func parseAddress(cmd *cobra.Command, text string, kinds ...string) (string, err
 	return string(a), nil
 }
 
+// withKind makes an address of a name: instance.web of web, and shop/instance.web of shop/web.
+func withKind(kind, name string) string {
+	a := spec.Address(name)
+	return string(spec.Address(kind + "." + string(a.Local())).In(a.Tenant()))
+}
+
 // cutAddressArg removes a leading instance or host address from args. The address is empty if args does not start with
 // one.
 func cutAddressArg(cmd *cobra.Command, args []string) (spec.Address, []string, error) {
-	if len(args) == 0 || !strings.HasPrefix(args[0], "instance.") && !strings.HasPrefix(args[0], "instance[") &&
-		!strings.HasPrefix(args[0], "host.") && !strings.HasPrefix(args[0], "host[") {
+	if len(args) == 0 || !resemblesAddress(args[0]) {
 		if len(args) > 1 {
 			return "", nil, cli.UsageError(cmd,
 				args[0]+" is no address of an instance or host, such as instance.web[0]")
@@ -63,12 +68,30 @@ func cutAddressArg(cmd *cobra.Command, args []string) (spec.Address, []string, e
 	return a, args[1:], nil
 }
 
+// resemblesAddress reports whether an argument is meant as the address of an instance or host, rather than as a folder.
+func resemblesAddress(arg string) bool {
+	local := string(spec.Address(arg).Local())
+	return strings.HasPrefix(local, "instance.") || strings.HasPrefix(local, "instance[") ||
+		strings.HasPrefix(arg, "host.") || strings.HasPrefix(arg, "host[")
+}
+
+// noteStackOf makes the command one about the stack whose prefix all the addresses have, if there is such a stack. An
+// address without a prefix is of the command's own stack.
+func noteStackOf(c *cli.Context, asks []wire.Ask) {
+	if !slices.ContainsFunc(asks, func(ask wire.Ask) bool { return spec.Address(ask.Instance).Tenant() == "" }) {
+		for _, ask := range asks {
+			c.NoteAddress(ask.Instance)
+		}
+	}
+}
+
 // suggestAddress adds the most similar instance address to a "not found" error.
 func suggestAddress(err error, address string, s *spec.Spec) error {
 	e := new(wire.Error)
 	if !errors.As(err, &e) || e.Code != api.CodeNotFound {
 		return err
 	}
+	address = string(spec.Address(address).In(s.TenantName()))
 	best, least := "", 5
 	for i := range s.Instances {
 		a := &s.Instances[i].Address

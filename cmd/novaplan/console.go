@@ -87,14 +87,17 @@ for virt-viewer's remote-viewer. After a live migration, connect the viewer agai
 }
 
 func runConsole(ctx context.Context, c *cli.Context, address, dir string, flags *consoleFlags) error {
+	c.NoteAddress(address)
 	if flags.web {
-		return printLink(ctx, c, wire.LinkRequest{Console: &wire.ConsoleScope{Address: address, Kind: flags.kind()}})
+		scope := &wire.ConsoleScope{Address: address, Kind: flags.kind()}
+		return printLink(ctx, c, dir, wire.LinkRequest{Console: scope})
 	}
 	p, err := planning.Open(ctx, c, dir, &flags.Source, "console")
 	if err != nil {
 		return err
 	}
 	defer p.Session.Close()
+	address = p.Session.Qualify(address)
 	if flags.wantsDisplay() {
 		return newDisplayProxy(p, address, flags).Serve(ctx, c)
 	}

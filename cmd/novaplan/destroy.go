@@ -19,7 +19,9 @@ Nothing is done when one of them has prevent_destroy, or an instance is locked.
 Hosts stay claimed as long as the trash has disks on them: a destroy after that deletes these, and the one after it
 gives the hosts back. With -purge all of that is done at once, for a fleet that was a trial: nothing is kept in the
 trash, all snapshots and backups go too, and the hosts are given back. Type the fleet's name to confirm it; -confirm
-says it for scripts.`,
+says it for scripts.
+
+In a fleet with several stacks all of this is about the folder's stack alone, and its name confirms -purge.`,
 		Example: `  novaplan destroy
   novaplan destroy -target 'instance.web[0]'
   novaplan destroy -purge`,
@@ -30,11 +32,11 @@ says it for scripts.`,
 			case !flags.Purge && flags.ConfirmName != "":
 				return cli.UsageError(cmd, "-confirm is about -purge")
 			case flags.Purge && len(flags.Target)+len(flags.Exclude) > 0:
-				return cli.UsageError(cmd,
-					"-purge ends the whole fleet; destroy -target and then novaplan trash purge "+
-						"ADDRESS end a part of it")
+				return cli.UsageError(cmd, "-purge ends the whole "+purgedKind(c, cmd, args, &flags)+
+					"; destroy -target and then novaplan trash purge ADDRESS end a part of it")
 			case flags.Purge && flags.ConfirmName == "" && flags.AutoApprove:
-				return cli.UsageError(cmd, "-purge wants the fleet's name typed; for scripts: -confirm NAME")
+				return cli.UsageError(cmd,
+					"-purge wants the "+purgedKind(c, cmd, args, &flags)+"'s name typed; for scripts: -confirm NAME")
 			}
 			return runApply(c, cmd, cli.DirArg(args), &flags, "destroy")
 		},
@@ -43,6 +45,14 @@ says it for scripts.`,
 	addApprovalFlags(cmd, &flags)
 	cmd.Flags().BoolVar(&flags.Purge, "purge", false, "delete all of it for good, and give the hosts back at once")
 	cmd.Flags().StringVar(&flags.ConfirmName,
-		"confirm", "", "with -purge: the fleet's `NAME`, instead of asking for it")
+		"confirm", "", "with -purge: the `NAME` of the fleet or stack, instead of asking for it")
 	return cmd
+}
+
+// purgedKind returns what -purge would end, as far as the folder tells.
+func purgedKind(c *cli.Context, cmd *cobra.Command, args []string, flags *apply.Options) string {
+	if flags.FindStack(cmd.Context(), c, cli.DirArg(args)).Hostless {
+		return "stack"
+	}
+	return "fleet"
 }

@@ -46,7 +46,7 @@ it changed.`,
 			if asJSON {
 				return render.WriteJSON(c.Out, d)
 			}
-			return showDifference(c, d)
+			return showDifference(c, render.Local(c.Tenant, d))
 		},
 	}
 	addSimulationFlag(cmd.Flags(), &simulate)

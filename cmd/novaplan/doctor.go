@@ -30,6 +30,10 @@ It makes small test files and domains, and removes them again. Your guests and d
 				return err
 			}
 			defer p.Session.Close()
+			if tenant := p.Session.Tenant; tenant != "" {
+				return planning.HostStackOnlyError("doctor", tenant)
+			}
+			p.Session.WidenToFleet()
 			r, err := p.Session.Doctor(cmd.Context(), wire.DoctorRequest{Spec: p.Request.Spec})
 			if err != nil {
 				return err

@@ -51,15 +51,16 @@ leader changes.`,
 			if err != nil {
 				return err
 			}
-			s, err := connect.OpenExisting(cmd.Context(), connect.Locate(c, cli.DirArg(args), simulate, "events"))
+			s, err := openEvents(cmd.Context(), c, connect.Locate(c, cli.DirArg(args), simulate, "events"), filter)
 			if err != nil {
 				return err
 			}
 			defer s.Close()
-			return runEvents(cmd.Context(), c, s, filter, &flags)
+			return runEvents(cmd.Context(), c, s, spec.Address(s.Qualify(string(filter))), &flags)
 		},
 	}
 	addSimulationFlag(cmd.Flags(), &simulate)
+	cmd.Flags().BoolVar(&c.AllStacks, "all", false, "of all stacks, not only the folder's or the credential's")
 	cmd.Flags().BoolVarP(&flags.follow, "follow", "f", false, "go on with what happens, until Ctrl-C")
 	cmd.Flags().Int64Var(&flags.after, "after", -1, "all after the event with this `NUMBER`")
 	cmd.Flags().IntVar(&flags.limit, "limit", 100,
@@ -84,7 +85,7 @@ func runEvents(ctx context.Context, c *cli.Context, s *connect.Session, filter s
 	}
 	lines := &eventPrinter{
 		out: c.Out, json: flags.json, address: filter, approvals: history.Attribute(h.Events),
-		lastStep: map[string]string{},
+		lastStep: map[string]string{}, tenant: c.Tenant,
 	}
 	newest := h.Newest
 	if err := showPastEvents(c, h, lines, flags); err != nil || !follow {
@@ -130,6 +131,7 @@ func showPastEvents(c *cli.Context, h *wire.History, lines *eventPrinter, flags 
 type eventPrinter struct {
 	out       io.Writer
 	json      bool
+	tenant    string // whose prefix the text leaves out
 	address   spec.Address
 	approvals history.Approvals
 	lastStep  map[string]string // the last text printed for each running operation
@@ -153,7 +155,7 @@ func (p *eventPrinter) print(e *wire.HistoryEvent) error {
 		by = "  by " + render.Printable(e.By)
 	}
 	_, err := fmt.Fprintf(p.out, "%d  %s  %s  %s%s\n", e.Seq, e.At.Local().Format(render.TimeFormat), e.Kind,
-		eventText(e), by)
+		render.LocalText(p.tenant, eventText(e)), by)
 	return err
 }
 
@@ -182,7 +184,7 @@ func (p *eventPrinter) printStep(e wire.Event) error {
 		return nil
 	}
 	p.lastStep[o.ID] = text
-	_, err := fmt.Fprintf(p.out, "-  %s  progress  %s: %s\n",
-		e.At.Local().Format(render.TimeFormat), progress.Labels{}.Subject(o), text)
+	_, err := fmt.Fprintf(p.out, "-  %s  progress  %s\n",
+		e.At.Local().Format(render.TimeFormat), render.LocalText(p.tenant, progress.Labels{}.Subject(o)+": "+text))
 	return err
 }

@@ -39,11 +39,13 @@ hosts and why, which host came closest, and how the others were weighed.`,
 			if format != "table" && format != "wide" && format != "json" {
 				return cli.UsageError(cmd, fmt.Sprintf("-o %s: want table, wide or json", format))
 			}
+			c.NoteAddress(address)
 			p, err := planning.OpenWithRequest(cmd.Context(), c, cli.DirArg(args[1:]), &flags, "explain")
 			if err != nil {
 				return err
 			}
 			defer p.Session.Close()
+			address = p.Session.Qualify(address)
 			e, err := p.Session.Explain(cmd.Context(), wire.ExplainRequest{Spec: p.Request.Spec, Address: address})
 			if err != nil {
 				return suggestAddress(err, address, p.Spec)
@@ -51,6 +53,7 @@ hosts and why, which host came closest, and how the others were weighed.`,
 			if format == "json" {
 				return render.WriteJSON(c.Out, e)
 			}
+			e = render.Local(c.Tenant, e)
 			return render.Explain(c.Out, e, render.Options{Palette: c.Palette(c.Out), Wide: format == "wide"})
 		},
 	}

@@ -29,13 +29,14 @@ func newGraph(c *cli.Context) *cobra.Command {
 					return err
 				}
 				defer p.Session.Close()
-				return render.Graph(c.Out, p.Plan)
+				return render.Graph(c.Out, render.LocalPlan(c.Tenant, p.Plan))
 			}
-			folder, err := flags.Load(cmd.Context(), c, cli.DirArg(args))
+			flags.Catalog = catalogForChecks(c, cli.DirArg(args))
+			folder, err := flags.Loader.Load(cmd.Context(), c, cli.DirArg(args))
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprint(c.Out, folder.Graph().DOT())
+			_, err = fmt.Fprint(c.Out, render.LocalText(folder.Spec.TenantName(), folder.Graph().DOT()))
 			return err
 		},
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
@@ -12,14 +13,18 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
+	"github.com/novaplan/novaplan/spec"
 )
 
 const historyLong = `History lists the revisions of the spec that are kept, the newest last; with -all every event:
 operations, hosts, logins, tokens. With the address of an instance or host it shows what happened to that: what was
-done, why, how long it took, and who approved it.`
+done, why, how long it took, and who approved it.
+
+In a fleet with several stacks it is about the folder's or the credential's; -all is about every one, unless -stack
+names one.`
 
 func newHistory(c *cli.Context) *cobra.Command {
-	var simulate, all, asJSON bool
+	var simulate, asJSON bool
 	var limit int
 	cmd := &cobra.Command{
 		Use:   "history [ADDRESS] [DIR]",
@@ -38,26 +43,20 @@ func newHistory(c *cli.Context) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			s, err := connect.OpenExisting(cmd.Context(), connect.Locate(c, cli.DirArg(args), simulate, "history"))
+			s, err := openEvents(cmd.Context(), c, connect.Locate(c, cli.DirArg(args), simulate, "history"), filter)
 			if err != nil {
 				return err
 			}
 			defer s.Close()
-			if all || filter != "" {
-				h, err := s.History(cmd.Context(), allEvents) // An approval may be much older than its events.
+			if c.AllStacks || filter != "" {
+				h, err := fetchEvents(cmd.Context(), c, s, spec.Address(s.Qualify(string(filter))), limit)
 				if err != nil {
 					return err
-				}
-				history.Attribute(h.Events)
-				h.Events = history.Filter(h, filter)
-				h.Events = h.Events[max(0, len(h.Events)-limit):]
-				if len(h.Events) == 0 {
-					c.Notef("Nothing is known to have happened to %s.", filter)
 				}
 				if asJSON {
 					return render.WriteJSON(c.Out, h)
 				}
-				return showEvents(c, h)
+				return showEvents(c, render.Local(c.Tenant, h))
 			}
 			revs, err := s.Revisions(cmd.Context())
 			if err != nil {
@@ -67,25 +66,58 @@ func newHistory(c *cli.Context) *cobra.Command {
 			if asJSON {
 				return render.WriteJSON(c.Out, revs)
 			}
-			return showRevisions(c, revs)
+			return showRevisions(c, s, revs)
 		},
 	}
 	addSimulationFlag(cmd.Flags(), &simulate)
-	cmd.Flags().BoolVar(&all, "all", false, "every event, not only revisions")
+	cmd.Flags().BoolVar(&c.AllStacks, "all", false, "every event, not only revisions, and of all stacks")
 	cmd.Flags().IntVar(&limit, "limit", 100, "the newest so many")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "as one JSON document")
 	return cmd
 }
 
-func showRevisions(c *cli.Context, revs *wire.Revisions) error {
+// openEvents opens a session for the events about an address, which may be empty. The address says which stack is
+// meant, even with -all. What happened to a host concerns the guests of all stacks.
+func openEvents(ctx context.Context, c *cli.Context, at connect.Location, a spec.Address) (*connect.Session, error) {
+	c.NoteAddress(string(a))
+	c.AllStacks = c.AllStacks && a == ""
+	s, err := connect.OpenExisting(ctx, at)
+	if err == nil && a.Kind() == "host" {
+		s.WidenToFleet()
+	}
+	return s, err
+}
+
+// fetchEvents returns the newest events about an address, or about everything if that is empty.
+func fetchEvents(
+	ctx context.Context, c *cli.Context, s *connect.Session, filter spec.Address, limit int,
+) (*wire.History, error) {
+	h, err := s.History(ctx, allEvents) // An approval may be much older than its events.
+	if err != nil {
+		return nil, err
+	}
+	history.Attribute(h.Events)
+	h.Events = history.Filter(h, filter)
+	h.Events = h.Events[max(0, len(h.Events)-limit):]
+	if len(h.Events) == 0 {
+		c.Notef("Nothing is known to have happened to %s.", filter)
+	}
+	return h, nil
+}
+
+func showRevisions(c *cli.Context, s *connect.Session, revs *wire.Revisions) error {
+	several := s.Stack == "" && s.Peer.HostStack != ""
 	var t render.Table
-	t.Row("REVISION", "WHEN", "BY", "COMMIT", "MESSAGE")
+	t.Row("REVISION", "STACK", "WHEN", "BY", "COMMIT", "MESSAGE")
 	for _, r := range revs.Revisions {
 		number := fmt.Sprint(r.Number)
 		if r.InForce {
 			number += " *"
 		}
-		t.Row(number, r.At.Local().Format(render.TimeFormat), render.Printable(r.By),
+		if !several {
+			r.Stack = "" // An empty column is left out.
+		}
+		t.Row(number, r.Stack, r.At.Local().Format(render.TimeFormat), render.Printable(r.By),
 			render.Printable(specdir.ShortCommit(r.Commit)),
 			render.Printable(r.Message))
 	}

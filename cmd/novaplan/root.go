@@ -57,6 +57,8 @@ func newRoot(c *cli.Context) *cobra.Command {
 	root.PersistentFlags().StringVar(&chdir, "chdir", "", "switch to `DIR` before anything else")
 	root.PersistentFlags().StringVar(&c.Addr, "addr", "",
 		"`ADDRESS` of a server, https://HOST:PORT or the path of a socket; several after commas (also NOVAPLAN_ADDR)")
+	root.PersistentFlags().StringVar(&c.Stack, "stack", "",
+		"`NAME` of the stack, instead of the folder's or the credential's (outside a folder also NOVAPLAN_STACK)")
 	root.PersistentFlags().BoolVar(&c.NoColor, "no-color", false, "no colours (also NO_COLOR, TERM=dumb)")
 	root.CompletionOptions.DisableDefaultCmd = true // See completion.go.
 	addCommands(root, c)
@@ -85,7 +87,7 @@ func addCommands(root *cobra.Command, c *cli.Context) {
 	add("event", newReboot(c), newMigrate(c), newRebuild(c), newConfirm(c), newRevert(c), newUndelete(c),
 		newSnapshot(c), newTrash(c))
 	add("look", newStatus(c), newExplain(c), newConsole(c), newDoctor(c), newHistory(c), newDiff(c), newEvents(c),
-		newWeb(c))
+		newStacks(c), newWeb(c))
 	add("server", newServer(c), operator.NewCommand(c), tls.NewCommand(c), token.NewCommand(c))
 	root.AddCommand(newVersion(c), newCompletion(c), newMan(root), newOpenAPI(c), newEvaluate(c))
 	addHelp(root)

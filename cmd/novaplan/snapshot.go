@@ -62,7 +62,7 @@ func listSnapshots(c *cli.Context, cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	return render.Snapshots(c.Out, s)
+	return render.Snapshots(c.Out, render.Local(c.Tenant, s))
 }
 
 func discardSnapshots(c *cli.Context, cmd *cobra.Command, names []string) error {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/connect"
@@ -25,9 +24,12 @@ func newStatus(c *cli.Context) *cobra.Command {
 		Long: `Status looks at the hosts and shows what is there: hosts with what is used of what may be promised at
 their ratios, instances with host, state and address, operations that are not finished, and the trash. While another
 command works here, it says so, and what each instance is going through. With a server, no spec is needed here: the one
-in force counts. When none of its members leads, one of them tells what it knows.`,
+in force counts. When none of its members leads, one of them tells what it knows.
+
+In a fleet with several stacks it shows the folder's or the credential's, and with -all every one.`,
 		Example: `  novaplan status
   novaplan status -o wide
+  novaplan status -all
   novaplan status -o json | jq '.instances[] | select(.state != .wanted)'`,
 		Args: cli.MaxArgs(1, "one folder"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -40,13 +42,16 @@ in force counts. When none of its members leads, one of them tells what it knows
 				return cli.UsageError(cmd, fmt.Sprintf("-o %s: want table, wide, json or yaml", format))
 			}
 			s, err := fetchStatus(cmd.Context(), c, cli.DirArg(args), &flags)
+			at := flags.Locate(c, cli.DirArg(args), "status")
 			var refused cli.ExitCode
 			if errors.As(err, &refused) {
-				at := connect.Locate(c, cli.DirArg(args), flags.Simulate, "status")
 				return showAppliedStatus(cmd.Context(), c, at, format, refused)
 			}
 			if err != nil {
-				err = connect.RetryStale(cmd.Context(), c, err, func(member *client.Client) error {
+				err = connect.RetryStale(cmd.Context(), c, err, func(member *connect.Session) error {
+					if err := at.SelectStack(cmd.Context(), member); err != nil {
+						return err
+					}
 					s, err = member.Status(cmd.Context(), wire.StatusRequest{})
 					return err
 				})
@@ -58,6 +63,7 @@ in force counts. When none of its members leads, one of them tells what it knows
 		},
 	}
 	addSourceFlags(cmd, &flags)
+	cmd.Flags().BoolVar(&c.AllStacks, "all", false, "of all stacks")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "the same as -o json")
 	cmd.Flags().StringVarP(&format, "output", "o", "table", "`FORMAT`: table, wide, json or yaml")
 	return cmd
@@ -100,5 +106,6 @@ func showStatus(c *cli.Context, s *wire.Status, format string) error {
 	case "yaml":
 		return render.WriteYAML(c.Out, s)
 	}
-	return render.Status(c.Out, s, render.Options{Palette: c.Palette(c.Out), Wide: format == "wide"})
+	return render.Status(c.Out, render.Local(c.Tenant, s),
+		render.Options{Palette: c.Palette(c.Out), Wide: format == "wide", Stack: c.Selected})
 }

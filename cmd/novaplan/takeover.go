@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -61,6 +63,7 @@ Make sure that no other novaplan works on these hosts: it would be locked out.`,
 			if err := p.PrepareRequest(ctx, secrets.ForTakeover); err != nil {
 				return err
 			}
+			p.Session.WidenToFleet()
 			s, err := p.Session.Takeover(ctx,
 				wire.TakeoverRequest{Spec: p.Request.Spec, Gone: addresses, By: cli.UserAtHost()})
 			if err != nil {
@@ -70,6 +73,7 @@ Make sure that no other novaplan works on these hosts: it would be locked out.`,
 				c.Notef("Warning: %s.", left)
 			}
 			c.Notef("Taken over. novaplan plan shows what differs from the spec.\n")
+			noteTenants(c, s)
 			return showStatus(c, s, "table")
 		},
 	}
@@ -78,6 +82,18 @@ Make sure that no other novaplan works on these hosts: it would be locked out.`,
 		"a `host` that doesn't answer is off for good, or holds no guests of this fleet; may be repeated")
 	cmd.Flags().BoolVar(&approve, "auto-approve", false, "don't ask")
 	return cmd
+}
+
+// noteTenants names the stacks whose guests a takeover has found. Their specs are not on the hosts.
+func noteTenants(c *cli.Context, s *wire.Status) {
+	tenants := map[string]bool{}
+	for i := range s.Instances {
+		tenants[spec.Address(s.Instances[i].Address).Tenant()] = true
+	}
+	if delete(tenants, ""); len(tenants) > 0 {
+		c.Notef("Apply this folder, and then those of the other stacks: %s.\n",
+			strings.Join(slices.Sorted(maps.Keys(tenants)), ", "))
+	}
 }
 
 // confirmTakeover states the risks of a takeover and asks for approval.

@@ -37,6 +37,9 @@ novaplan trash purge deletes them before their time.`,
 				return err
 			}
 			defer session.Close()
+			if host != "" {
+				session.WidenToFleet()
+			}
 			all, err := session.Trash(cmd.Context())
 			if err != nil {
 				return err
@@ -52,7 +55,7 @@ novaplan trash purge deletes them before their time.`,
 			if asJSON {
 				return render.WriteJSON(c.Out, all)
 			}
-			return render.Trash(c.Out, all)
+			return render.Trash(c.Out, render.Local(c.Tenant, all))
 		},
 	}
 	addSimulationFlag(cmd.PersistentFlags(), &simulate)
@@ -88,16 +91,20 @@ What something still stands on is kept. What is on a host that doesn't answer is
 				return cli.UsageError(cmd,
 					"say what to delete: an address or name that novaplan trash lists, or -host HOST, or -all")
 			}
+			c.NoteAddress(strings.Join(args, ""))
 			at := connect.Locate(c, ".", *simulate, "trash purge")
 			s, err := connect.OpenShared(cmd.Context(), at, reconcile.Options{})
 			if err != nil {
 				return err
 			}
 			defer s.Close()
+			if *host != "" { // A host is only free once the trash of all stacks has left it.
+				s.WidenToFleet()
+			}
 			return runPurge(cmd.Context(), c, s, trashSelector{name: strings.Join(args, ""), host: *host}, confirmed)
 		},
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "everything in the trash of the fleet")
+	cmd.Flags().BoolVar(&all, "all", false, "everything in the trash of the fleet, or of the stack where it has several")
 	cmd.Flags().StringVar(&confirmed, "confirm", "", "the `NAME` of what goes, instead of asking for it")
 	return cmd
 }
@@ -106,11 +113,12 @@ What something still stands on is kept. What is on a host that doesn't answer is
 type trashSelector struct{ name, host string }
 
 // match returns the selected entries, and the name that the user must type to purge them.
-func (s trashSelector) match(fleet string, all []wire.Waste) ([]wire.Waste, string) {
+func (s trashSelector) match(session *connect.Session, all []wire.Waste) ([]wire.Waste, string) {
 	if s.name == "" && s.host == "" {
-		return all, fleet
+		_, name := session.Scope()
+		return all, name
 	}
-	name, address := "", cli.RequoteKey(strings.TrimSuffix(s.name, "[*]"))
+	name, address := "", session.Qualify(cli.RequoteKey(strings.TrimSuffix(s.name, "[*]")))
 	some := slices.DeleteFunc(slices.Clone(all), func(one wire.Waste) bool {
 		switch {
 		case s.host != "":
@@ -150,7 +158,7 @@ func runPurge(ctx context.Context, c *cli.Context, s *connect.Session, w trashSe
 	if err != nil {
 		return err
 	}
-	entries, name := w.match(s.Peer.Fleet, list.Trash)
+	entries, name := w.match(s, list.Trash)
 	if len(entries) == 0 {
 		c.Notef("The trash has nothing of that. novaplan trash lists what it has.")
 		if w == (trashSelector{}) {
@@ -158,7 +166,7 @@ func runPurge(ctx context.Context, c *cli.Context, s *connect.Session, w trashSe
 		}
 		return cli.ExitCode(cli.ExitFailure)
 	}
-	if err := render.Trash(c.Out, &wire.Wastes{Trash: entries}); err != nil {
+	if err := render.Trash(c.Out, render.Local(c.Tenant, &wire.Wastes{Trash: entries})); err != nil {
 		return err
 	}
 	if err := c.ConfirmName(ctx, name, confirmed, fmt.Sprintf("%s deleted now. Nothing brings that back.",

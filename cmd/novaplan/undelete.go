@@ -39,6 +39,11 @@ What an instance or a volume is, the spec says: put its block back first. Withou
 				flags.Asks = append(flags.Asks, wire.Ask{Action: "undelete", Instance: address})
 				flags.Target = append(flags.Target, address)
 			}
+			noteStackOf(c, flags.Asks)
+			if flags.Locate(c, ".", "undelete").IsOtherStack(cmd.Context()) {
+				flags.Target = nil // That stack's spec in force must have the blocks.
+				return runRecorded(c, cmd, ".", wire.From{}, &flags, "undelete")
+			}
 			return runApply(c, cmd, ".", &flags, "undelete")
 		},
 	}

@@ -1,14 +1,18 @@
 package main
 
 import (
+	"context"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/images"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
+	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
@@ -19,11 +23,13 @@ func newValidate(c *cli.Context) *cobra.Command {
 		Use:   "validate [DIR]",
 		Short: "Check the spec; no host is asked",
 		Long: "Validate loads the spec in a folder and reports every mistake in one run, " +
-			"also in the format of local\nimages that are there. No host is asked, nothing is written.",
+			"also in the format of local\nimages that are there. No host is asked, nothing is written.\n\n" +
+			"What other stacks share is read from the server. Without one it is as at the folder's last plan.",
 		Example: `  novaplan validate
   novaplan validate -json examples/quickstart   # for editors`,
 		Args: cli.MaxArgs(1, "one folder"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			flags.Catalog = catalogForChecks(c, cli.DirArg(args))
 			evaluate := flags.Evaluate
 			if asJSON {
 				evaluate = flags.EvaluateForJSON
@@ -48,6 +54,11 @@ func newValidate(c *cli.Context) *cobra.Command {
 				return err
 			}
 			s := folder.Spec
+			if s.Tenant {
+				_, err = fmt.Fprintf(c.Out, "The spec is valid: stack %s, %s.\n",
+					s.Stack, render.Count(len(s.Instances), "instance"))
+				return err
+			}
 			_, err = fmt.Fprintf(c.Out, "The spec is valid: %s, %s.\n",
 				render.Count(len(s.Hosts), "host"), render.Count(len(s.Instances), "instance"))
 			return err
@@ -56,4 +67,28 @@ func newValidate(c *cli.Context) *cobra.Command {
 	addLoaderFlags(cmd, &flags)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "as one JSON document on standard output")
 	return cmd
+}
+
+// catalogForChecks returns the source of the catalog for commands that work without a server too: the server's if it
+// can be had, and else that of the folder's last plan.
+func catalogForChecks(c *cli.Context, dir string) specdir.CatalogFunc {
+	return func(ctx context.Context) (*spec.Spec, error) {
+		var catalog *spec.Spec
+		var failure error
+		if connect.Server(c) != nil {
+			if catalog, failure = connect.ServerCatalog(c, dir)(ctx); failure == nil {
+				return catalog, nil
+			}
+		}
+		kept := specdir.ReadKeptCatalog(dir)
+		if kept.Spec == nil {
+			return catalog, failure
+		}
+		if failure != nil {
+			c.Warnf("%v", failure)
+		}
+		c.Notef("What other stacks share is taken from the last plan here, %s ago.",
+			render.Age(max(0, time.Since(kept.At))))
+		return kept.Spec, nil
+	}
 }

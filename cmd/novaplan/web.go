@@ -24,7 +24,9 @@ with your token or certificate.`,
 		Example: `  novaplan web
   novaplan web -addr https://alpha.example.org:8440`,
 		Args: cli.MaxArgs(0, "no arguments"),
-		RunE: func(cmd *cobra.Command, _ []string) error { return printLink(cmd.Context(), c, wire.LinkRequest{}) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return printLink(cmd.Context(), c, ".", wire.LinkRequest{})
+		},
 	}
 	cmd.AddCommand(newWebList(c), newWebRevoke(c))
 	return cmd
@@ -100,8 +102,15 @@ may also be given whole. The token or certificate behind it stays valid.`,
 }
 
 // printLink has the server make a one-time link. Only the URL goes to standard output.
-func printLink(ctx context.Context, c *cli.Context, req wire.LinkRequest) error {
+func printLink(ctx context.Context, c *cli.Context, dir string, req wire.LinkRequest) error {
 	return withPageServer(ctx, c, func(s *connect.Session) error {
+		if err := connect.NewLocation(c, dir, "web").SelectStack(ctx, s); err != nil {
+			return err
+		}
+		s.WidenToFleet() // The people who run the hosts look at all guests.
+		if req.Console != nil {
+			req.Console.Address = s.Qualify(req.Console.Address)
+		}
 		link, err := s.CreateLink(ctx, req)
 		if err != nil {
 			return err

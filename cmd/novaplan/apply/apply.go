@@ -27,6 +27,10 @@ func Folder(ctx context.Context, c *cli.Context, dir string, opts *Options, comm
 	if err != nil {
 		return err
 	}
+	if err := opts.qualifyAsks(p.Session); err != nil {
+		_ = p.Session.Close()
+		return err
+	}
 	if err := p.PlanAndCheck(ctx, c, opts.ToWire(), secrets.ForApply); err != nil {
 		return err // The session is closed already.
 	}
@@ -128,6 +132,9 @@ func (a *applier) confirm(ctx context.Context) error {
 	question := "Do this?"
 	if a.command == "destroy" || a.opts.Destroy {
 		question = "Really terminate all of this?"
+		if stack := a.p.Session.Stack; stack != "" {
+			question = "Really terminate all of this in stack " + stack + "?"
+		}
 	}
 	return a.c.Confirm(ctx, "\n%s", question)
 }

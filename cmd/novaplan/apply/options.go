@@ -1,11 +1,12 @@
 package apply
 
 import (
+	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/planning"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -23,6 +24,19 @@ type Options struct {
 	ConfirmName    string // the fleet's name, which confirms a purge without a question
 }
 
+// qualifyAsks gives the addresses of one-off events the prefix of the session's stack. All must be of that stack.
+func (o *Options) qualifyAsks(s *connect.Session) error {
+	for i := range o.Asks {
+		ask := &o.Asks[i]
+		ask.Instance = s.Qualify(ask.Instance)
+		if spec.Address(ask.Instance).Tenant() != s.Tenant {
+			kind, name := s.Scope()
+			return fmt.Errorf("%s is not of %s %s; one command is about one stack", ask.Instance, kind, name)
+		}
+	}
+	return nil
+}
+
 // askCovers reports whether ask names the instance or its block.
 func askCovers(address string, ask wire.Ask) bool {
 	return ask.Instance == address || ask.Instance == string(spec.Address(address).Block())
@@ -36,7 +50,7 @@ func (o *Options) isImplicitlyApproved(plan *wire.Plan) bool {
 	}
 	touched := map[string]bool{}
 	for i := range plan.Changes {
-		if a := plan.Changes[i].Address; strings.HasPrefix(a, "instance") &&
+		if a := plan.Changes[i].Address; spec.Address(a).Kind() == "instance" &&
 			(plan.Changes[i].Action != "continue" || plan.Changes[i].Interrupts) {
 			touched[a] = true
 		}

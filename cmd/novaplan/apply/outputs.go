@@ -39,7 +39,7 @@ func (a *applier) showOutputs(ctx context.Context) error {
 	}
 	if shown := a.opts.filterInstances(status.Instances); len(shown) > 0 && !a.p.Plan.Empty() && !a.opts.Concise {
 		fmt.Fprintln(a.c.Out)
-		if err := render.Addresses(a.c.Out, shown); err != nil {
+		if err := render.Addresses(a.c.Out, *render.Local(a.c.Tenant, &shown)); err != nil {
 			return err
 		}
 	}

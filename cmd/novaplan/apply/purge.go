@@ -22,7 +22,7 @@ func withoutTrashWarnings(p *wire.Plan) *wire.Plan {
 	return &shown
 }
 
-// confirmPurge asks for the fleet's name before everything is deleted permanently.
+// confirmPurge asks for the name of the fleet or stack before everything is deleted permanently.
 func (a *applier) confirmPurge(ctx context.Context) error {
 	// Check the level now; the purge itself would only fail after everything is terminated.
 	if level := a.p.Session.Peer.Level; a.p.Session.Local == nil && level < state.LevelContent {
@@ -33,12 +33,13 @@ func (a *applier) confirmPurge(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	warning := fmt.Sprintf("All of fleet %s is deleted for good: %s, %s, %s, and %s in the trash. "+
-		"Nothing brings that back.", a.p.Session.Peer.Fleet,
+	kind, name := a.p.Session.Scope()
+	warning := fmt.Sprintf("All of %s %s is deleted for good: %s, %s, %s, and %s in the trash. "+
+		"Nothing brings that back.", kind, name,
 		render.Count(a.p.Plan.Summary.Existing, "instance"), render.Count(len(s.Volumes), "volume"),
 		render.Count(len(s.Snapshots), "snapshot"),
 		render.Count(len(s.Trash), "thing"))
-	return a.c.ConfirmName(ctx, a.p.Session.Peer.Fleet, a.opts.ConfirmName, warning)
+	return a.c.ConfirmName(ctx, name, a.opts.ConfirmName, warning)
 }
 
 // purgeAll discards all snapshots, empties the trash and releases the hosts.
@@ -61,7 +62,8 @@ func (a *applier) purgeAll(ctx context.Context) error {
 		return err
 	}
 	if len(all.Trash) > 0 {
-		if err := PurgeTrash(ctx, a.c, a.p.Session, all.Trash, a.p.Session.Peer.Fleet); err != nil {
+		_, name := a.p.Session.Scope()
+		if err := PurgeTrash(ctx, a.c, a.p.Session, all.Trash, name); err != nil {
 			return err
 		}
 	}

@@ -20,13 +20,16 @@ func Recorded(ctx context.Context, c *cli.Context, dir string, from wire.From, o
 		return err
 	}
 	if p == nil {
-		p = &planning.Proposal{Location: connect.Locate(c, dir, opts.Simulate, command)}
+		p = &planning.Proposal{Location: opts.Locate(c, dir, command)}
 	}
 	if p.Session, err = connect.OpenShared(ctx, p.Location,
 		reconcile.Options{Parallelism: opts.Parallelism}); err != nil {
 		return err
 	}
 	defer p.Session.Close()
+	if err := opts.qualifyAsks(p.Session); err != nil {
+		return err
+	}
 	if worker := p.Session.Executor(); worker != "" && opts.ParallelismSet {
 		WarnParallelism(c, worker)
 	}

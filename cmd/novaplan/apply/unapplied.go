@@ -18,7 +18,8 @@ import (
 func loadForRebuild(
 	ctx context.Context, c *cli.Context, dir string, opts *Options, command string,
 ) (*planning.Proposal, error) {
-	if command != "rebuild" || opts.AsApplied || !specdir.HasSpec(dir) {
+	if command != "rebuild" || opts.AsApplied || !specdir.HasSpec(dir) ||
+		opts.Locate(c, dir, command).IsOtherStack(ctx) {
 		return nil, nil
 	}
 	p, err := planning.Load(ctx, c, dir, &opts.Source, command)
@@ -50,7 +51,8 @@ func printRebuildSource(ctx context.Context, c *cli.Context, p *planning.Proposa
 // checkAgainstFiles refuses a one-off event that the spec in force allows but the unapplied files do not. Either the
 // next apply would undo the event, or the user has just forbidden it.
 func checkAgainstFiles(ctx context.Context, c *cli.Context, p *planning.Proposal, opts *Options) error {
-	if opts.AsApplied || p.Folder != nil || p.Plan.Empty() || !specdir.HasSpec(p.Location.Dir) {
+	if opts.AsApplied || p.Folder != nil || p.Plan.Empty() || !specdir.HasSpec(p.Location.Dir) ||
+		p.Location.IsOtherStack(ctx) {
 		return nil
 	}
 	current := loadCurrentFiles(ctx, c, p, opts)
@@ -145,11 +147,11 @@ func findObjection(plan *wire.Plan, address string) string {
 // hintUnapplied prints a hint if a blocked one-off event would be allowed once the files are applied. It prints nothing
 // if the files are missing or unusable.
 func hintUnapplied(ctx context.Context, c *cli.Context, p *planning.Proposal) {
-	if p.Plan == nil || !p.Plan.Blocked() {
+	if p.Plan == nil || !p.Plan.Blocked() || p.Location.IsOtherStack(ctx) {
 		return
 	}
 	// This process has a record open.
-	_, files, err := new(specdir.Loader).EvaluateInChild(ctx, c, p.Location.Dir)
+	_, files, err := (&planning.Source{Simulate: p.Location.Simulate}).EvaluateInChild(ctx, c, p.Location.Dir)
 	if err != nil || files == nil {
 		return
 	}

@@ -29,6 +29,13 @@ type Context struct {
 	Addr    string // the value of -addr
 	Build   Build
 
+	Stack        string // the value of -stack
+	AddressStack string // the prefix of an address among the arguments
+	AllStacks    bool   // -all asks for the whole fleet
+	// Selected and Tenant are set when a session is opened.
+	Selected string // the stack that the command is about; "" for the whole fleet
+	Tenant string // the stack whose prefix text output leaves out
+
 	Started time.Time     // when the command started
 	input   *bufio.Reader // buffers In for questions
 }
@@ -41,7 +48,9 @@ type Build struct {
 }
 
 // Notef writes a line to Err.
-func (c *Context) Notef(format string, args ...any) { fmt.Fprintf(c.Err, format+"\n", args...) }
+func (c *Context) Notef(format string, args ...any) {
+	fmt.Fprintln(c.Err, render.LocalText(c.Tenant, fmt.Sprintf(format, args...)))
+}
 
 // Warnf writes a warning to Err.
 func (c *Context) Warnf(format string, args ...any) {
@@ -54,11 +63,11 @@ func (c *Context) PrintError(err error) {
 		fmt.Fprintln(c.Err, "Interrupted.")
 		return
 	}
-	fmt.Fprintf(c.Err, "%s %s\n", c.Palette(c.Err).Bad("Error:"), strings.TrimSpace(err.Error()))
+	c.Notef("%s %s", c.Palette(c.Err).Bad("Error:"), strings.TrimSpace(err.Error()))
 	var detailed *wire.Error
 	if errors.As(err, &detailed) {
 		for _, d := range detailed.Detail {
-			fmt.Fprintf(c.Err, "  %s\n", strings.ReplaceAll(d, "\n", "\n  "))
+			c.Notef("  %s", strings.ReplaceAll(d, "\n", "\n  "))
 		}
 	}
 }

@@ -81,6 +81,7 @@ func discardTypeahead(terminal *os.File, read *bufio.Reader) {
 // ConfirmName asks the user to type the name of an object before it is deleted permanently, since "yes" is typed too
 // easily. A script passes the name in given instead.
 func (c *Context) ConfirmName(ctx context.Context, name, given, warning string) error {
+	name = render.LocalText(c.Tenant, name)
 	if given != "" {
 		return c.checkName(given, name)
 	}
@@ -93,7 +94,7 @@ func (c *Context) ConfirmName(ctx context.Context, name, given, warning string) 
 }
 
 func (c *Context) checkName(given, name string) error {
-	if given == name {
+	if render.LocalText(c.Tenant, given) == name {
 		return nil
 	}
 	c.Notef("That isn't %s. Nothing was changed.", name)

@@ -2,6 +2,7 @@ package connect
 
 import (
 	"cmp"
+	"context"
 	"path/filepath"
 	"slices"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/backend"
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -30,20 +32,30 @@ type Location struct {
 
 	Server *client.Remote // nil if the record is in Dir
 
+	Loader *specdir.Loader // has the variables for finding the folder's stack; may be nil
+	stack  specdir.Stack   // the spec's stack, if the spec is at hand
+	cli    *cli.Context
 }
 
 // NewLocation returns the location of the real record in dir, as used by the named command.
 func NewLocation(c *cli.Context, dir, command string) Location {
-	return Location{Dir: dir, command: command, version: c.Build.Version}
+	return Location{Dir: dir, command: command, version: c.Build.Version, cli: c}
 }
+
+// SetStack makes the location that of the stack of s.
+func (l *Location) SetStack(s *spec.Spec) { l.stack = specdir.Stack{Name: s.Stack, Hostless: s.Tenant} }
+
+// Stack returns the name that SetStack has set.
+func (l Location) Stack() string { return l.stack.Name }
 
 // LocateSpec finds the record that a spec belongs to; simulate is the value of -simulate. For a simulation it also
 // points the hosts of s at simulated ones. The language has already refused specs that mix both kinds of hosts.
 func LocateSpec(c *cli.Context, dir string, s *spec.Spec, simulate bool, command string) Location {
 	loc := NewLocation(c, dir, command)
 	loc.Fleet, loc.Simulate = s.Fleet, simulate || s.Simulated()
+	loc.SetStack(s)
 	if len(s.Hosts) == 0 && !simulate { // Without hosts, only the record shows which kind they were.
-		loc.Simulate, loc.hostless = loc.HasOnlySimulation(), true
+		loc.Simulate, loc.hostless = loc.HasOnlySimulation() && !s.Tenant, true
 	}
 	if loc.Simulate {
 		loc.SimulateHosts(s)
@@ -90,9 +102,12 @@ func (l Location) Mode() state.Mode {
 }
 
 // checkExists returns an error if the location has neither a server nor a record.
-func (l Location) checkExists() error {
+func (l Location) checkExists(ctx context.Context) error {
 	if l.Server != nil || cluster.Exists(l.RecordDir()) {
 		return nil
+	}
+	if l.cli != nil && specdir.HasSpec(l.Dir) && l.findStack(ctx).Hostless {
+		return noServerError()
 	}
 	dir := l.Dir
 	if dir == "." {

@@ -127,7 +127,7 @@ func IsNoLeader(err error) bool {
 
 // RetryStale repeats a read as a stale read, with a warning, if it failed because the cluster has no leader. Otherwise,
 // or if the retry fails, it returns the original error.
-func RetryStale(ctx context.Context, c *cli.Context, reason error, ask func(*client.Client) error) error {
+func RetryStale(ctx context.Context, c *cli.Context, reason error, ask func(*Session) error) error {
 	server := Server(c)
 	if !IsNoLeader(reason) || server == nil {
 		return reason
@@ -137,7 +137,8 @@ func RetryStale(ctx context.Context, c *cli.Context, reason error, ask func(*cli
 		return reason
 	}
 	defer s.Close()
-	if ask(s.Stale()) != nil {
+	s.Client = s.Stale()
+	if ask(s) != nil {
 		return reason
 	}
 	c.PrintError(reason)
@@ -158,6 +159,10 @@ func (l Location) openServer(ctx context.Context) (*Session, error) {
 			Message: fmt.Sprintf("the server is for %s hosts, this spec is for %s ones", s.Peer.Mode, l.Mode()),
 			Detail:  []string{"-simulate works on simulated hosts here, without the server."},
 		}
+	}
+	if err := l.SelectStack(ctx, s); err != nil {
+		_ = s.Close()
+		return nil, err
 	}
 	return s, nil
 }

@@ -19,6 +19,8 @@ type Session struct {
 	Peer   wire.Identity
 	Local  *Controller // nil if the controller is in another process
 	Remote bool        // the controller is a server's
+	Stack  string      // the stack that requests are about; "" for the whole fleet, or if it has only one
+	Tenant string      // the same, but "" for the host stack
 
 	dial     func(context.Context) (net.Conn, error) // connects to a controller on this machine
 	redialer *redialer                               // nil if the session ends with its peer
@@ -42,6 +44,9 @@ func (s *Session) Close() error {
 func OpenReader(ctx context.Context, loc Location) (*Session, error) {
 	if loc.Server != nil {
 		return loc.openServer(ctx)
+	}
+	if err := loc.checkLocalStack(); err != nil {
+		return nil, err
 	}
 	for tries := 1; ; tries++ {
 		if s := dialOwner(ctx, loc); s != nil {
@@ -68,6 +73,9 @@ func OpenWriter(
 ) (*Session, error) {
 	if loc.Server != nil {
 		return loc.openServer(ctx)
+	}
+	if err := loc.checkLocalStack(); err != nil {
+		return nil, err
 	}
 	if s := dialOwner(ctx, loc); s != nil {
 		defer s.Close()
@@ -104,7 +112,7 @@ func (s *Session) CheckFleet(fleet string) error {
 
 // OpenExisting is like OpenReader, but fails if nothing was ever applied at the location.
 func OpenExisting(ctx context.Context, loc Location) (*Session, error) {
-	if err := loc.checkExists(); err != nil {
+	if err := loc.checkExists(ctx); err != nil {
 		return nil, err
 	}
 	return OpenReader(ctx, loc)
@@ -113,10 +121,10 @@ func OpenExisting(ctx context.Context, loc Location) (*Session, error) {
 // OpenShared is like OpenWriter for an existing record, but if novaplan watch holds the record, it connects to that
 // process instead of failing.
 func OpenShared(ctx context.Context, loc Location, opts reconcile.Options) (*Session, error) {
-	if err := loc.checkExists(); err != nil {
+	if err := loc.checkExists(ctx); err != nil {
 		return nil, err
 	}
-	if loc.Server == nil {
+	if loc.Server == nil && loc.checkLocalStack() == nil {
 		if s := dialOwner(ctx, loc); s != nil && s.Peer.Command == "watch" {
 			return s, nil
 		} else if s != nil {

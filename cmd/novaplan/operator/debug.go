@@ -138,6 +138,7 @@ func bundleParts(build cli.Build) []bundlePart {
 			return member.History(ctx, debugHistory)
 		}),
 		jsonPart("revisions.json", (*client.Client).Revisions),
+		jsonPart("stacks.json", (*client.Client).Stacks),
 		jsonPart("pending.json", (*client.Client).PendingPlans),
 		jsonPart("settings.json", (*client.Client).Settings),
 		textPart("metrics.txt", "/metrics"),

@@ -121,7 +121,7 @@ func (d *drill) checkSecrets() drillCheck {
 		}
 		advice = d.key + " is another key than the servers had then; if it was changed since, try FILE.dropped"
 	}
-	found, lost := 0, 0
+	found, lost, heads := 0, 0, d.restored.Heads()
 	for _, rev := range d.restored.Revisions.All() {
 		secrets, err := d.restored.SecretsOf(rev)
 		if err != nil {
@@ -132,7 +132,7 @@ func (d *drill) checkSecrets() drillCheck {
 			if len(secret.Sealed) == 0 || key != nil && key.SealedBy(secret) != "" {
 				continue
 			}
-			if rev.Number == d.restored.Revision {
+			if rev.Number == heads[rev.TenantName()] {
 				return newCheck(drillFailed, "the secrets of the spec in force can't be opened: %s", advice)
 			}
 			lost++

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/connect"
@@ -25,7 +24,7 @@ func newListPeers(c *cli.Context) *cobra.Command {
 			return connect.WithServerOrSocket(cmd.Context(), c, func(s *connect.Session) error {
 				known, err := s.Members(cmd.Context())
 				if err != nil {
-					err = connect.RetryStale(cmd.Context(), c, err, func(member *client.Client) error {
+					err = connect.RetryStale(cmd.Context(), c, err, func(member *connect.Session) error {
 						known, err = member.Members(cmd.Context())
 						return err
 					})

@@ -2,9 +2,12 @@ package planning
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"slices"
 
+	"github.com/novaplan/novaplan/cluster/api"
+	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/images"
@@ -30,6 +33,9 @@ func Load(ctx context.Context, c *cli.Context, dir string, opts *Source, command
 	folder, err := opts.Load(ctx, c, dir)
 	if err != nil {
 		return nil, err
+	}
+	if folder.Spec.Tenant && (command == "doctor" || command == "takeover") {
+		return nil, HostStackOnlyError(command, folder.Spec.Stack)
 	}
 	p := &Proposal{
 		Folder: folder, Spec: folder.Spec, Location: connect.LocateSpec(c, dir, folder.Spec, opts.Simulate, command),
@@ -62,7 +68,7 @@ func OpenWithRequest(ctx context.Context, c *cli.Context, dir string, opts *Sour
 // Open loads the spec in dir and opens a read-only session. With a server the spec is optional; the one in force is
 // used instead. The caller closes the session.
 func Open(ctx context.Context, c *cli.Context, dir string, opts *Source, command string) (*Proposal, error) {
-	p := withoutSpec(c, dir, opts, command)
+	p := withoutSpec(ctx, c, dir, opts, command)
 	var err error
 	if p == nil {
 		if p, err = Load(ctx, c, dir, opts, command); err != nil {
@@ -78,18 +84,34 @@ func Open(ctx context.Context, c *cli.Context, dir string, opts *Source, command
 	return p, nil
 }
 
-// withoutSpec returns a proposal that uses a server's spec in force. It returns nil unless a server is named and dir is
-// the working directory and has no spec.
-func withoutSpec(c *cli.Context, dir string, opts *Source, command string) *Proposal {
-	server := connect.Server(c)
-	if server == nil || opts.Simulate || dir != "." {
+// withoutSpec returns a proposal that uses a server's spec in force. It returns nil unless a server is named, and dir is
+// the working directory and has no spec, or the command is about another stack than dir's.
+func withoutSpec(ctx context.Context, c *cli.Context, dir string, opts *Source, command string) *Proposal {
+	if connect.Server(c) == nil || opts.Simulate {
+		return nil
+	}
+	p := &Proposal{Spec: &spec.Spec{}, Location: opts.Locate(c, dir, command)}
+	if p.Location.IsOtherStack(ctx) {
+		return p
+	}
+	if dir != "." {
 		return nil
 	}
 	files, err := os.ReadDir(dir)
 	if err != nil || slices.ContainsFunc(files, func(f os.DirEntry) bool { return specdir.IsSpecFile(f.Name()) }) {
 		return nil
 	}
-	p := &Proposal{Spec: &spec.Spec{}, Location: connect.NewLocation(c, dir, command)}
-	p.Location.Server = server
 	return p
+}
+
+// HostStackOnlyError is the error for a command about hosts that a tenant has run.
+func HostStackOnlyError(command, tenant string) error {
+	e := &wire.Error{
+		Code: api.CodeInvalid, Message: fmt.Sprintf("%s is about the hosts, and stack %s has none", command, tenant),
+		Detail: []string{"Run it in the folder that has the hosts."},
+	}
+	if command == "takeover" {
+		e.Detail = append(e.Detail, "That finds the guests of all stacks. Afterwards, apply this folder again.")
+	}
+	return e
 }

@@ -1,8 +1,14 @@
 package planning
 
 import (
+	"context"
+
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/lang"
 )
 
 // Source says how to read a spec, and whether to try it on simulated hosts.
@@ -28,4 +34,30 @@ func (o *Options) ToWire() wire.Options {
 	return wire.Options{
 		AllowPartial: o.AllowPartial, Target: o.Target, Exclude: o.Exclude, Destroy: o.Destroy, Asks: o.Asks,
 	}
+}
+
+// Load is like Loader.Load, with the catalog of the server.
+func (s *Source) Load(ctx context.Context, c *cli.Context, dir string) (*lang.Folder, error) {
+	return s.withCatalog(c, dir).Load(ctx, c, dir)
+}
+
+// EvaluateInChild is like Loader.EvaluateInChild, with the catalog of the server.
+func (s *Source) EvaluateInChild(ctx context.Context, c *cli.Context, dir string) (*specdir.Result, *spec.Spec, error) {
+	return s.withCatalog(c, dir).EvaluateInChild(ctx, c, dir)
+}
+
+func (s *Source) withCatalog(c *cli.Context, dir string) *specdir.Loader {
+	l := s.Loader
+	l.Catalog, l.KeepCatalog = connect.ServerCatalog(c, dir), true
+	if s.Simulate {
+		l.Catalog = connect.SimulationCatalog(dir)
+	}
+	return &l
+}
+
+// Locate finds the record of a folder without loading its spec.
+func (s *Source) Locate(c *cli.Context, dir, command string) connect.Location {
+	at := connect.Locate(c, dir, s.Simulate, command)
+	at.Loader = &s.Loader
+	return at
 }

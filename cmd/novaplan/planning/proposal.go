@@ -143,7 +143,7 @@ func (p *Proposal) encode() error {
 
 // ParallelMigrations returns how many migrations run at once, or 0 if the spec is not at hand.
 func (p *Proposal) ParallelMigrations() int {
-	if p.Spec == nil {
+	if p.Spec == nil || p.Spec.Tenant { // The host stack has that setting.
 		return 0
 	}
 	if n := p.Spec.Migration.ParallelTotal; n > 0 {
@@ -159,7 +159,7 @@ func (p *Proposal) Show(c *cli.Context, opts *Options) error {
 	if opts.JSON {
 		err = json.NewEncoder(w).Encode(p.Plan)
 	} else {
-		err = render.Plan(w, p.Plan, render.Options{
+		err = render.Plan(w, render.LocalPlan(c.Tenant, p.Plan), render.Options{
 			Palette: c.Palette(c.Out), Wide: opts.Format == "wide", Concise: opts.Concise,
 			Parallel: p.ParallelMigrations(),
 			Chosen:   len(opts.Target)+len(opts.Exclude) > 0,

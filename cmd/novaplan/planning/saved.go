@@ -125,6 +125,7 @@ func OpenSaved(
 	f.Fleet = cmp.Or(f.Fleet, s.Fleet)
 	at := connect.NewLocation(c, f.Dir, command)
 	at.Fleet, at.Simulate = s.Fleet, f.Simulate
+	at.SetStack(s)
 	if f.Served {
 		if at.Server = connect.Server(c); at.Server == nil {
 			return nil, f.noServerError(path)

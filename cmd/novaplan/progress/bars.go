@@ -12,6 +12,7 @@ import (
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
 
+	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/escape"
 )
@@ -69,7 +70,7 @@ func (b *bars) updateBar(e *wire.Event) {
 	}
 	if one == nil {
 		figures := new(atomic.Value)
-		label := escape.Line(b.labels.Subject(e.Operation) + ": " + e.Step + " ")
+		label := escape.Line(render.LocalText(b.tenant, b.labels.Subject(e.Operation)) + ": " + e.Step + " ")
 		made, err := b.progress.Add(0, mpb.BarStyle().Lbound("[").Rbound("]").Filler("=").Tip(">").Padding("-").Build(),
 			mpb.PrependDecorators(decor.Name(label, decor.WCSyncSpaceR), decor.Percentage(decor.WCSyncSpace)),
 			mpb.AppendDecorators(decor.Any(func(decor.Statistics) string {

@@ -28,7 +28,7 @@ func NewJSON(w io.Writer) Reporter { return jsonReporter{json.NewEncoder(w)} }
 // NewText returns a reporter that writes lines to c.Err, with progress bars if that is a terminal.
 func NewText(c *cli.Context, plan *wire.Plan) Reporter {
 	l := NewLines(c.Err, c.Palette(c.Err))
-	l.SetPlan(plan)
+	l.SetPlan(c.Tenant, plan)
 	if f, ok := escape.Raw(c.Err).(*os.File); ok && term.IsTerminal(f.Fd()) && c.Getenv("TERM") != "dumb" {
 		return newBars(l, f)
 	}
@@ -45,6 +45,7 @@ func (jsonReporter) Close() {}
 // Lines is a Reporter that writes one line when an operation starts and one when it ends.
 type Lines struct {
 	w       io.Writer
+	tenant  string // whose prefix is left out
 	labels  Labels
 	paint   render.Palette
 	begun   map[string]bool
@@ -56,8 +57,11 @@ func NewLines(w io.Writer, paint render.Palette) *Lines {
 	return &Lines{w: w, paint: paint, begun: map[string]bool{}, started: map[string]time.Time{}}
 }
 
-// SetPlan sets the plan from which host names and the wording of actions are taken.
-func (l *Lines) SetPlan(plan *wire.Plan) { l.labels = NewLabels(plan) }
+// SetPlan sets the plan from which host names and the wording of actions are taken, and the tenant whose prefix is
+// left out.
+func (l *Lines) SetPlan(tenant string, plan *wire.Plan) {
+	l.tenant, l.labels = tenant, NewLabels(render.Local(tenant, plan))
+}
 
 // Reset forgets the operations that were reported so far.
 func (l *Lines) Reset() {
@@ -70,6 +74,7 @@ func (l *Lines) Close() {}
 
 // Report writes a line if the event starts or ends an operation, or is a warning.
 func (l *Lines) Report(e wire.Event) error {
+	e = *render.Local(l.tenant, &e)
 	o := e.Operation
 	switch {
 	case o == nil:

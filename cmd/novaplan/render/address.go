@@ -5,7 +5,7 @@ import "strings"
 // kindOf returns the block type of an address.
 func kindOf(address string) string {
 	if i := strings.IndexAny(address, ".["); i >= 0 {
-		return address[:i]
+		return address[strings.IndexByte(address[:i], '/')+1 : i]
 	}
 	return address
 }

@@ -14,7 +14,7 @@ import (
 // Status writes the hosts with their usage, the instances, and all pending work.
 func Status(w io.Writer, s *wire.Status, o Options) error {
 	var b strings.Builder
-	b.WriteString(statusHead(s, o.Palette))
+	b.WriteString(statusHead(s, o))
 	b.WriteString(activitySection(s))
 	b.WriteString(folderSection(s))
 	b.WriteString(overriddenSection(s))
@@ -84,10 +84,14 @@ func pendingPlansSection(s *wire.Status) string {
 	return "\n" + t.String()
 }
 
-func statusHead(s *wire.Status, p Palette) string {
+func statusHead(s *wire.Status, o Options) string {
+	p := o.Palette
 	head := "Fleet " + p.Bold(cmp.Or(s.Fleet, "default"))
 	if s.Mode == "sim" {
 		head += " (simulated)"
+	}
+	if o.Stack != "" {
+		head += ", stack " + p.Bold(o.Stack)
 	}
 	if s.Revision == 0 {
 		return head + ": nothing was applied yet.\n"

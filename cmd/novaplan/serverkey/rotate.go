@@ -15,7 +15,7 @@ at any moment:
 
   1. rotate -add adds a new key that only opens. Copy the file to all servers.
   2. When all have it, rotate -use lets it seal; the old one opens only. Copy the file to all servers, then
-     novaplan apply seals every secret of the spec anew.
+     novaplan apply seals every secret of the spec anew. Every stack must be applied, each from its folder.
   3. rotate -drop removes the old keys, as soon as nothing in force and no pending plan needs them, and no server in
      contact seals with one: the record is asked, a server's (-addr, NOVAPLAN_ADDR) or that of a folder (-dir).
      FILE.dropped keeps what was there. Copy the file to all servers.

@@ -20,6 +20,7 @@ import (
 type certFlags struct {
 	pemFlags
 	server, client, role string
+	stack string
 	dns, ips             []string
 	ca, caKey            string
 }
@@ -33,7 +34,8 @@ func newCertCreate(c *cli.Context) *cobra.Command {
 is always among them), or of a client, with the role it has: viewer looks and plans, operator applies, admin also keeps
 tokens and members. To renew one, create it again with -force: servers read it without a restart.`,
 		Example: `  novaplan tls cert create -server alpha -dns alpha.example.org -ip 10.0.0.1
-  novaplan tls cert create -client ci -role viewer -days 90`,
+  novaplan tls cert create -client ci -role viewer -days 90
+  novaplan tls cert create -client ann -role operator -stack shop`,
 		Args: cli.MaxArgs(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			req, err := flags.request(cmd)
@@ -59,6 +61,7 @@ tokens and members. To renew one, create it again with -force: servers read it w
 	cmd.Flags().StringVar(&flags.server, "server", "", "for the server `NAME`")
 	cmd.Flags().StringVar(&flags.client, "client", "", "for the person or program `NAME`")
 	cmd.Flags().StringVar(&flags.role, "role", "", "of a client: viewer, operator or admin")
+	cmd.Flags().StringVar(&flags.stack, "stack", "", "of a viewer or operator: the only stack that it sees and changes")
 	cmd.Flags().StringArrayVar(&flags.dns, "dns", nil, "`NAME` that clients call the server by; again for more")
 	cmd.Flags().StringArrayVar(&flags.ips, "ip", nil, "`ADDRESS` that clients call the server by; again for more")
 	flags.addAuthority(cmd)
@@ -83,7 +86,9 @@ func (f *certFlags) request(cmd *cobra.Command) (pki.Request, error) {
 	case f.client != "" && !slices.Contains(pki.ClientRoles(), pki.Role(f.role)):
 		return pki.Request{}, cli.UsageError(cmd, fmt.Sprintf("-role %s: want viewer, operator or admin", f.role))
 	case f.client != "":
-		return pki.Request{Role: pki.Role(f.role), Name: f.client, Life: life}, nil
+		return pki.Request{Role: pki.Role(f.role), Name: f.client, Stack: f.stack, Life: life}, nil
+	case f.stack != "":
+		return pki.Request{}, cli.UsageError(cmd, "-stack is for clients; a server serves all stacks")
 	case f.role != "":
 		return pki.Request{}, cli.UsageError(cmd, "-role is for clients; a server's role is server")
 	}
@@ -173,6 +178,9 @@ func showCertificate(c *cli.Context, cert *x509.Certificate, now time.Time) erro
 		line("for", id.Name)
 		line("role", string(id.Role))
 		line("fleet", id.Fleet)
+		if id.Stack != "" {
+			line("stack", id.Stack)
+		}
 		line("signed by", cert.Issuer.CommonName)
 	}
 	if len(cert.PermittedDNSDomains) > 0 {

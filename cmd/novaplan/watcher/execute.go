@@ -58,7 +58,7 @@ func (w *watcher) startApply(p *planning.Proposal) {
 	}
 	w.withdrawPending(w.base, reason)
 	ctx, cancel := context.WithCancel(w.base)
-	w.lines.SetPlan(p.Plan)
+	w.lines.SetPlan(w.c.Tenant, p.Plan)
 	request, reads := p.ApplyRequest(w.message(), ""), w.folder.ReadPaths()
 	next := &activeApply{p: p, id: request.Request, cancel: cancel, done: make(chan struct{})}
 	w.active = next

@@ -64,6 +64,10 @@ func (w *watcher) ensureSession(ctx context.Context, s *spec.Spec) error {
 	loc.FolderStatus = func() *wire.Folder { return w.folder.Tracker.Status().ToWire(w.dir) }
 	switch {
 	case w.session == nil:
+	case loc.Stack() != w.location.Stack() && (s.Tenant || w.session.Stack != ""):
+		return &wire.Error{Code: wire.CodeInvalid, Message: fmt.Sprintf(
+			"the folder was of stack %s and is of stack %s now; if that is meant, start novaplan watch again",
+			w.location.Stack(), loc.Stack())}
 	case loc.Simulate != w.location.Simulate:
 		return fmt.Errorf("the hosts were %s ones and are %s ones now; that is another fleet, "+
 			"with a record of its own: start novaplan watch again",

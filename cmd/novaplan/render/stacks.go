@@ -1,0 +1,52 @@
+package render
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+)
+
+// Stacks writes a table of stacks with their usage and quotas. There must be at least one.
+func Stacks(w io.Writer, all *wire.Stacks) error {
+	var t Table
+	heading := []string{"STACK", "REVISION"}
+	for _, use := range all.Stacks[0].Usage {
+		heading = append(heading, strings.ToUpper(use.Resource))
+	}
+	t.Row(append(heading, "NOTE")...)
+	for _, s := range all.Stacks {
+		row, notes := []string{s.Name, fmt.Sprint(s.Revision)}, []string(nil)
+		if !s.Tenant {
+			notes = append(notes, "has the hosts")
+		}
+		if s.Revision == 0 {
+			row[1], notes = "-", append(notes, "not applied")
+		}
+		for _, use := range s.Usage {
+			text := resourceAmount(use.Resource, use.Used)
+			if use.Limit != nil {
+				text += "/" + resourceAmount(use.Resource, *use.Limit)
+				if use.Used > *use.Limit {
+					notes = append(notes, "over its quota of "+use.Resource)
+				}
+			}
+			row = append(row, text)
+		}
+		t.Row(append(row, strings.Join(notes, ", "))...)
+	}
+	_, err := io.WriteString(w, t.String())
+	return err
+}
+
+// resourceAmount writes sizes exactly, as a quota block does.
+func resourceAmount(resource string, n int64) string {
+	switch {
+	case resource != "ram" && resource != "disk", n == 0:
+		return fmt.Sprint(n)
+	case n%1024 == 0:
+		return fmt.Sprintf("%dGiB", n/1024)
+	}
+	return fmt.Sprintf("%dMiB", n)
+}
