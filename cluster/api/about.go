@@ -27,13 +27,13 @@ func (h *Handler) registerAboutRoutes() {
 			OK: self || leader != "", Leads: self, Leader: leader, Index: h.Planner.State().Index,
 		})
 	})
-	register(h, viewers().onAnyMember(), huma.Operation{
+	register(h, viewers().onAnyMember().forStacks(), huma.Operation{
 		OperationID: "identity", Method: http.MethodGet, Path: "/v1/identity", Tags: []string{"about"},
 		Summary: "Who answers, and which fleet it is about",
-	}, func(context.Context, *struct{}) (*out[wire.Identity], error) {
+	}, func(ctx context.Context, _ *struct{}) (*out[wire.Identity], error) {
 		id := h.Identity
 		st := h.Planner.State()
-		id.Level = st.Level
+		id.Level, id.Stack, id.HostStack = st.Level, callOf(ctx).caller.Tenant, scopeOf(ctx).HostStack(st)
 		if st.ClusterID != "" {
 			id.Cluster, id.Fleet = st.ClusterID, st.Fleet
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,7 +25,7 @@ import (
 
 func (h *Handler) registerApplyRoutes() {
 	schema := func(v any) *huma.Schema { return schemaOf(h.huma, v) }
-	register(h, operators(), huma.Operation{
+	register(h, operators().forStacks(), huma.Operation{
 		OperationID: "apply", Method: http.MethodPost, Path: "/v1/apply", Tags: []string{"apply"},
 		Summary: "Approve a plan that was seen",
 		Description: "The work goes on when the client goes away. With Accept: text/event-stream the answer is what " +
@@ -39,14 +40,14 @@ func (h *Handler) registerApplyRoutes() {
 			"text/event-stream": {Schema: schema(wire.Event{})},
 		}}},
 	}, h.applyPlan)
-	register(h, viewers(), huma.Operation{
+	register(h, viewers().forStacks(), huma.Operation{
 		OperationID: "follow", Method: http.MethodGet, Path: "/v1/requests/{request}/events", Tags: []string{"apply"},
 		Summary: "What happens to the operations of a request, until nothing of it is under way any more",
 		Responses: map[string]*huma.Response{"200": {Description: "Events", Content: map[string]*huma.MediaType{
 			"text/event-stream": {Schema: schema(wire.Event{})},
 		}}},
 	}, h.followRequest)
-	register(h, operators(), huma.Operation{
+	register(h, operators().forStacks(), huma.Operation{
 		OperationID: "cancel", Method: http.MethodPost, Path: "/v1/cancel", Tags: []string{"apply"},
 		Summary:          "Start nothing further of a request; what runs is finished",
 		SkipValidateBody: true,
@@ -86,7 +87,7 @@ func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamR
 			h.applies.end()
 		}
 	}()
-	progress := h.Executor.Follow(ctx) // subscribe before Approve, so that no progress is missed
+	progress := h.followProgress(ctx) // subscribe before Approve, so that no progress is missed
 	approved, err := h.Executor.Approve(context.WithoutCancel(ctx), approval)
 	if err != nil || approved.Stale && !streams {
 		if err == nil {
@@ -103,7 +104,7 @@ func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamR
 		if !streams {
 			writeJSON(w, wire.Applied{
 				Request: approval.Request, Revision: approved.Revision,
-				Operations: h.lookUpOperations(approved.Operations),
+				Operations: h.lookUpOperations(ctx, approved.Operations),
 				Repeated:   approved.Repeated,
 			})
 			return
@@ -125,20 +126,20 @@ func (h *Handler) streamApply(
 	if approved.Stale {
 		s.Send(wire.Event{
 			FormatVersion: wire.EventFormat, Type: wire.EventStale,
-			Plan: h.wirePlan(approved.Plan, nil, a.Spec, a.Options),
+			Plan: h.wirePlan(ctx, approved.Plan, nil, a.Spec, a.Options),
 		})
 		return
 	}
 	s.Send(wire.Event{
 		FormatVersion: wire.EventFormat, Type: wire.EventApproved,
-		Revision: approved.Revision, Operations: h.lookUpOperations(approved.Operations),
+		Revision: approved.Revision, Operations: h.lookUpOperations(ctx, approved.Operations),
 	})
 	// The work may take hours, and following it needs neither the spec nor the plan.
 	a.Spec, approved.Plan = nil, nil
 	callOf(ctx).reserved.Release()
 	if h.streamProgress(ctx, s, approved.Operations, progress) {
 		endApply() // before the client gets the result and can start its next command
-		h.sendResult(s, approved.Operations)
+		h.sendResult(ctx, s, approved.Operations)
 	}
 }
 
@@ -147,7 +148,7 @@ func (h *Handler) stalePlanError(ctx context.Context, plan *planner.Plan, a *pla
 		Code: CodeStale, Message: "the fleet or its record changed since the plan was made",
 		Detail: []string{"Nothing was changed. The plan as it is now comes with this answer."},
 	}, requestIDOf(ctx))
-	p.Plan = h.wirePlan(plan, nil, a.Spec, a.Options)
+	p.Plan = h.wirePlan(ctx, plan, nil, a.Spec, a.Options)
 	return p
 }
 
@@ -176,7 +177,9 @@ func (h *Handler) buildApproval(ctx context.Context, in *applyInput) (planner.Ap
 	if p, ok := h.Planner.State().Plans.Get(req.From.Pending); ok {
 		a.Message, a.Commit = joinMessages(p.Manifest.Message, a.Message), p.Manifest.Commit
 	}
-	a.Spec, err = h.resolveApplySpec(ctx, req)
+	if a.Spec, err = h.resolveApplySpec(ctx, req); err == nil {
+		a.Options, err = c.scope.Options(h.Planner.State(), opts, a.Spec)
+	}
 	req.Spec = nil                   // or it would stay in memory for as long as the work is followed
 	if err == nil && !opts.Destroy { // destroying needs no secrets
 		err = keyusage.CheckSpec(h.Keys, a.Spec)
@@ -192,12 +195,15 @@ func joinMessages(author, approver string) string {
 	return author + " (approved: " + approver + ")"
 }
 
-func (h *Handler) lookUpOperations(ids []string) []wire.Operation {
+func (h *Handler) lookUpOperations(ctx context.Context, ids []string) []wire.Operation {
 	st := h.Planner.State()
+	redact := scopeOf(ctx).Redactor(st)
 	out := make([]wire.Operation, 0, len(ids))
-	for _, id := range ids {
+	for _, id := range scopeOf(ctx).Operations(st, ids) {
 		if o, ok := st.Operations.Get(id); ok {
-			out = append(out, convert.FromOperation(o))
+			one := convert.FromOperation(o)
+			one.Error = redact(one.Error)
+			out = append(out, one)
 		}
 	}
 	return out
@@ -209,7 +215,8 @@ func (h *Handler) cancel(ctx context.Context, req *in[wire.CancelRequest]) (*out
 	if h.Executor == nil {
 		return nil, h.readOnlyError()
 	}
-	if external := callOf(ctx).caller.Kind != auth.Local; h.Shared || external && req.Body.Request != "" {
+	c := callOf(ctx)
+	if h.Shared || c.scope.Confined || c.caller.Kind != auth.Local && req.Body.Request != "" {
 		return &out[struct{}]{}, h.cancelPending(ctx, req.Body.Request)
 	}
 	if req.Body.Abort {
@@ -225,22 +232,27 @@ func (h *Handler) cancelPending(ctx context.Context, request string) error {
 	if h.Record == nil || request == "" {
 		return &wire.Error{Code: CodeInvalid, Message: "whose operations? Name the request"}
 	}
-	st := h.Record.State()
-	var pending []string
-	for _, id := range st.OperationsOf(request) {
-		if o, _ := st.Operations.Get(id); o.Phase == state.Pending {
-			pending = append(pending, id)
-		}
-	}
-	if len(pending) == 0 {
-		return nil
-	}
 	c := callOf(ctx)
-	command := &state.Cancel{
-		Operations: pending, Reason: state.CancelledByHand + " by " + c.caller.String(), By: c.caller.String(),
-	}
-	if st.Level >= state.LevelServed {
+	command := state.Cancel{Reason: state.CancelledByHand + " by " + c.caller.String(), By: c.caller.String()}
+	if h.Record.State().Level >= state.LevelServed {
 		command.Request, command.From = c.requestID, c.caller.From
 	}
-	return h.propose(ctx, state.Command{Cancel: command})
+	return Withdraw(ctx, h.Record, command, func(st state.State) []string { return c.scope.Cancellable(st, request) })
+}
+
+// Withdraw commits command for the pending operations that choose returns, if any. The record refuses the whole command
+// if one of them has started meanwhile, so Withdraw then chooses again.
+func Withdraw(ctx context.Context, rec Record, command state.Cancel, choose func(state.State) []string) error {
+	for ids := choose(rec.State()); len(ids) > 0; {
+		attempt := command
+		attempt.Operations = ids
+		r, err := rec.Propose(ctx, state.Command{Cancel: &attempt})
+		if err != nil || r.Refused == nil {
+			return err
+		}
+		if ids = choose(rec.State()); slices.Equal(ids, attempt.Operations) {
+			return r.Refused
+		}
+	}
+	return nil
 }

@@ -99,7 +99,7 @@ func awaitAnswer[I readInput, T any](
 		return nil, err
 	}
 	c := callOf(ctx)
-	watch := h.answers.Watch(c.caller.Key(), c.request.URL, req.readParams().Index)
+	watch := h.answers.Watch(fmt.Sprint(c.caller.Key(), c.scope), c.request.URL, req.readParams().Index)
 	waiting, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for {

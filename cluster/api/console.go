@@ -35,7 +35,7 @@ const (
 
 func (h *Handler) registerConsoleRoutes() {
 	h.registerBrowserConsoleRoutes()
-	register(h, operators(), huma.Operation{
+	register(h, operators().forStacks(), huma.Operation{
 		OperationID: "console", Method: http.MethodPost, Path: "/v1/console", Tags: []string{"look"},
 		Summary:   "Connect to a serial port: after 101 the connection is its byte stream (" + ConsoleProtocol + ")",
 		Responses: map[string]*huma.Response{"101": {Description: "The connection is the serial port now"}},
@@ -51,7 +51,7 @@ type consoleInput struct {
 
 // openConsole turns the connection into a byte stream to an instance's serial port or display.
 func (h *Handler) openConsole(ctx context.Context, req *consoleInput) (*huma.StreamResponse, error) {
-	instance, err := h.findConsoleInstance(req.Address)
+	instance, err := h.findConsoleInstance(ctx, req.Address)
 	if err != nil {
 		return nil, err
 	}
@@ -81,16 +81,16 @@ func (h *Handler) openConsole(ctx context.Context, req *consoleInput) (*huma.Str
 }
 
 // findConsoleInstance returns the instance whose console a request names.
-func (h *Handler) findConsoleInstance(text string) (*state.Instance, error) {
-	address, err := spec.ParseAddress(text)
+func (h *Handler) findConsoleInstance(ctx context.Context, text string) (*state.Instance, error) {
+	address, err := scopeOf(ctx).ParseAddress(text)
 	if err != nil {
-		return nil, &wire.Error{Code: CodeInvalid, Message: err.Error()}
+		return nil, err
 	}
 	if h.Consoles == nil {
 		return nil, h.readOnlyError()
 	}
 	instance, ok := h.Planner.State().Instances.Get(string(address))
-	if !ok {
+	if !ok || !scopeOf(ctx).Widest().Owns(address) {
 		return nil, &wire.Error{
 			Code: CodeNotFound, Message: fmt.Sprintf("%s runs nowhere; novaplan status lists what does", address),
 		}
@@ -155,7 +155,7 @@ func (h *Handler) writeScrollback(ctx context.Context, w io.Writer, address spec
 	}
 	log, err := h.Consoles.ConsoleLog(ctx, address, limit)
 	if err != nil {
-		_, err = fmt.Fprintf(w, "novaplan: what it said before can't be read: %v\r\n", err)
+		_, err = fmt.Fprintf(w, "novaplan: what it said before can't be read: %v\r\n", h.redactError(ctx, err))
 		return err
 	}
 	_, err = w.Write(log)
@@ -188,7 +188,7 @@ func (h *Handler) upgradeConnection(
 	if err == nil || stream.left.Load() {
 		return
 	}
-	_, _ = fmt.Fprintf(conn, "\r\nnovaplan: %v\r\n", cmp.Or(context.Cause(ctx), err))
+	_, _ = fmt.Fprintf(conn, "\r\nnovaplan: %v\r\n", cmp.Or(context.Cause(ctx), h.redactError(ctx, err)))
 }
 
 // consoleStream ends the console when the client goes away.

@@ -34,11 +34,11 @@ const (
 const maxSessionSockets = 64
 
 func (h *Handler) registerBrowserConsoleRoutes() {
-	register(h, consoleUsers(), huma.Operation{
+	register(h, consoleUsers().forStacks(), huma.Operation{
 		OperationID: "consoles", Method: http.MethodGet, Path: "/v1/console", Tags: []string{"look"},
 		Summary: "List an instance's consoles and who has them open",
 	}, h.listConsoles)
-	register(h, consoleUsers(), huma.Operation{
+	register(h, consoleUsers().forStacks(), huma.Operation{
 		OperationID: "console-socket", Method: http.MethodGet, Path: "/v1/console/socket", Tags: []string{"look"},
 		Summary: "Connect to a console over a WebSocket",
 		Description: "Binary messages carry the console's bytes. A failure closes the socket with its message and " +
@@ -54,7 +54,7 @@ type consolesInput struct {
 }
 
 func (h *Handler) listConsoles(ctx context.Context, req *consolesInput) (*out[wire.Consoles], error) {
-	instance, err := h.findConsoleInstance(req.Address)
+	instance, err := h.findConsoleInstance(ctx, req.Address)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func (h *Handler) listConsoles(ctx context.Context, req *consolesInput) (*out[wi
 		seen := h.viewers.Status(presence.Console{Address: string(instance.Address), Kind: kind}, visitor)
 		console := wire.ConsoleStatus{Kind: kind, Viewers: seen.Others, Connected: seen.Connected}
 		if seen.Err != nil {
-			console.Error = seen.Err.Error()
+			console.Error = h.redactError(ctx, seen.Err).Error()
 		}
 		list.Consoles = append(list.Consoles, console)
 	}
@@ -101,7 +101,7 @@ type consoleSocketInput struct {
 }
 
 func (h *Handler) openConsoleSocket(ctx context.Context, req *consoleSocketInput) (*huma.StreamResponse, error) {
-	instance, err := h.findConsoleInstance(req.Address)
+	instance, err := h.findConsoleInstance(ctx, req.Address)
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +113,7 @@ func (h *Handler) openConsoleSocket(ctx context.Context, req *consoleSocketInput
 		ctx, cancel := h.watchCredentials(context.WithoutCancel(ctx))
 		defer cancel()
 		socket.Serve(ctx, w, r, func(ctx context.Context, rw io.ReadWriter) error {
-			return h.serveConsoleSocket(ctx, instance.Address, req, rw)
+			return h.redactError(ctx, h.serveConsoleSocket(ctx, instance.Address, req, rw))
 		})
 	}}, nil
 }

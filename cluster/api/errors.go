@@ -16,6 +16,7 @@ const (
 	CodeReadOnly     = wire.CodeReadOnly
 	CodeBusy         = wire.CodeBusy
 	CodeRefused      = wire.CodeRefused
+	CodeOverQuota    = wire.CodeOverQuota
 	CodeStale        = wire.CodeStale
 	CodeConflict     = wire.CodeConflict
 	CodeNoKey        = wire.CodeNoKey

@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/history"
 	"github.com/novaplan/novaplan/cluster/api/internal/budget"
 	"github.com/novaplan/novaplan/cluster/api/internal/convert"
+	"github.com/novaplan/novaplan/cluster/api/internal/scope"
 	"github.com/novaplan/novaplan/cluster/api/internal/search"
 	"github.com/novaplan/novaplan/cluster/api/internal/sse"
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -23,7 +24,7 @@ import (
 )
 
 func (h *Handler) registerEventRoutes() {
-	register(h, viewers().orStale(), huma.Operation{
+	register(h, viewers().orStale().forStacks(), huma.Operation{
 		OperationID: "events", Method: http.MethodGet, Path: "/v1/events", Tags: []string{"history"},
 		Summary: "What happens, from any point of the history on",
 		Description: "Events of the history have their number as id, each exactly once: " +
@@ -35,7 +36,7 @@ func (h *Handler) registerEventRoutes() {
 			sse.ContentType: {Schema: schemaOf(h.huma, wire.HistoryEvent{})},
 		}}},
 	}, h.followEvents)
-	register(h, viewers().orStale(), huma.Operation{
+	register(h, viewers().orStale().forStacks(), huma.Operation{
 		OperationID: "history", Method: http.MethodGet, Path: "/v1/history", Tags: []string{"history"},
 		Summary: "Who did what, when and from where; oldest first",
 	}, blocking(h, h.listHistory))
@@ -82,7 +83,7 @@ func (h *Handler) followEvents(ctx context.Context, req *eventsInput) (*huma.Str
 	}
 	var progress <-chan planner.Progress
 	if req.Progress && h.Executor != nil {
-		progress = h.Executor.Follow(ctx)
+		progress = scopeOf(ctx).Progress(ctx, st, h.Executor.Follow(ctx))
 	}
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
 		_, w := humago.Unwrap(hc)
@@ -127,6 +128,7 @@ func (h *Handler) streamHistory(ctx context.Context, s *sse.Stream, after uint64
 	defer beat.Stop()
 	s.Ping() // shows the client that the stream is open
 	var last *state.Event
+	events := scopeOf(ctx).History()
 	for {
 		changes := h.recordChanges() // before State, so that no change is missed
 		st := h.Planner.State()
@@ -143,7 +145,9 @@ func (h *Handler) streamHistory(ctx context.Context, s *sse.Stream, after uint64
 			return
 		}
 		for e := range st.EventsAfter(after) {
-			s.Put("history", e.Seq, convert.FromEvent(e))
+			if shown, ok := events.Convert(&st, e); ok {
+				s.Put("history", e.Seq, shown)
+			}
 			after, last = e.Seq, e
 			if ctx.Err() != nil {
 				return
@@ -191,7 +195,7 @@ type historyInput struct {
 }
 
 func (h *Handler) listHistory(ctx context.Context, st state.State, req *historyInput) (wire.History, error) {
-	address, err := parseOptionalAddress(req.Address)
+	address, err := parseOptionalAddress(ctx, req.Address)
 	if err != nil {
 		return wire.History{}, err
 	}
@@ -199,15 +203,19 @@ func (h *Handler) listHistory(ctx context.Context, st state.State, req *historyI
 	if req.Before > 0 {
 		last = min(last, req.Before-1)
 	}
+	sc := scopeOf(ctx)
+	if address != "" && !sc.Owns(address) {
+		sc = sc.Widest()
+	}
 	searching := address != "" || req.Words != ""
 	start := st.OldestEvent() - 1 // A search reads everything, because an approval may be much older than its events.
-	if !searching && last > uint64(limit) {
+	if !searching && !sc.Selected && last > uint64(limit) {
 		start = max(start, last-uint64(limit)-1) // One extra event shows that there are more.
 	}
 	if err := callOf(ctx).reserved.GrowForWork(ctx, int64(last-min(start, last))*budget.CostOfRow); err != nil {
 		return wire.History{}, err
 	}
-	found := readHistory(st, start, last)
+	found := readHistory(sc, st, start, last)
 	if searching {
 		history.Attribute(found.Events)
 		found.Events = history.Filter(&found, address)
@@ -221,15 +229,18 @@ func (h *Handler) listHistory(ctx context.Context, st state.State, req *historyI
 }
 
 // readHistory returns the events that follow the one numbered after, up to and including last.
-func readHistory(st state.State, after, last uint64) wire.History {
+func readHistory(sc scope.Scope, st state.State, after, last uint64) wire.History {
 	found := wire.History{Events: []wire.HistoryEvent{}, Oldest: st.OldestEvent(), Newest: st.LastEvent}
+	events := sc.History()
 	for e := range st.EventsAfter(after) {
 		if e.Seq > last {
 			break
 		}
-		found.Events = append(found.Events, convert.FromEvent(e))
+		if shown, ok := events.Convert(&st, e); ok {
+			found.Events = append(found.Events, shown)
+		}
 	}
-	for _, r := range st.Renames() {
+	for _, r := range sc.Narrow(st).Renames() {
 		found.Renames = append(found.Renames, wire.Rename{At: r.At, From: string(r.From), To: string(r.To)})
 	}
 	return found

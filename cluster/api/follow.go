@@ -27,7 +27,7 @@ func (h *Handler) followRequest(ctx context.Context, req *followInput) (*huma.St
 	if h.Executor == nil {
 		return nil, h.readOnlyError()
 	}
-	progress := h.Executor.Follow(ctx)
+	progress := h.followProgress(ctx)
 	st := h.Planner.State()
 	ids, ok := h.requests.get(req.Request)
 	if !ok {
@@ -35,22 +35,31 @@ func (h *Handler) followRequest(ctx context.Context, req *followInput) (*huma.St
 		slices.SortFunc(ids, state.CompareIDs)
 		_, ok = st.RequestByID(req.Request)
 	}
+	if sc := scopeOf(ctx); sc.Confined {
+		r, known := st.RequestByID(req.Request)
+		ids, ok = sc.Operations(st, ids), known && r.Tenant == sc.Tenant
+	}
 	if !ok && len(ids) == 0 {
 		return nil, &wire.Error{Code: CodeNotFound, Message: "nobody knows a request " + req.Request + " any more"}
 	}
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
 		_, w := humago.Unwrap(hc)
 		s := sse.NewStream(w)
-		for _, o := range h.lookUpOperations(ids) {
+		for _, o := range h.lookUpOperations(ctx, ids) {
 			if state.Phase(o.Phase).Final() {
 				s.PutFinished(&wire.Event{Operation: &o})
 			}
 		}
 		s.Flush()
 		if h.streamProgress(ctx, s, ids, progress) {
-			h.sendResult(s, ids)
+			h.sendResult(ctx, s, ids)
 		}
 	}}, nil
+}
+
+// followProgress subscribes to the progress of all operations that the caller may know of.
+func (h *Handler) followProgress(ctx context.Context) <-chan planner.Progress {
+	return scopeOf(ctx).Widest().Progress(ctx, h.Planner.State(), h.Executor.Follow(ctx))
 }
 
 // streamProgress streams progress until the operations can't change any more or the caller's credentials become
@@ -102,7 +111,7 @@ func (h *Handler) streamProgress(
 				return false
 			}
 			if err != nil && ctx.Err() == nil {
-				s.Send(wire.Event{Type: wire.EventError, Error: problem.AsError(err)})
+				s.Send(wire.Event{Type: wire.EventError, Error: problem.AsError(h.redactError(ctx, err))})
 			}
 			return true
 		}
@@ -111,16 +120,16 @@ func (h *Handler) streamProgress(
 
 // sendResult sends the overall result, preceded by the end of each operation that wasn't reported yet. Progress may be
 // dropped in transit, so the ends are taken from the record.
-func (h *Handler) sendResult(s *sse.Stream, ids []string) {
+func (h *Handler) sendResult(ctx context.Context, s *sse.Stream, ids []string) {
 	result := wire.Result{Failed: []wire.Operation{}, Left: []wire.Operation{}}
-	for _, o := range h.lookUpOperations(ids) {
+	for _, o := range h.lookUpOperations(ctx, ids) {
 		switch state.Phase(o.Phase) {
 		case state.Done:
 			result.Done++
 		case state.Failed, state.Revoked:
 			result.Failed = append(result.Failed, o)
 		default:
-			result.Left = append(result.Left, h.withParkedCause(o))
+			result.Left = append(result.Left, h.withParkedCause(ctx, o))
 		}
 		if state.Phase(o.Phase).Final() {
 			s.PutFinished(&wire.Event{Operation: &o})
@@ -131,10 +140,10 @@ func (h *Handler) sendResult(s *sse.Stream, ids []string) {
 
 // withParkedCause gives a parked operation its cause as the error. The record doesn't have it, and the progress that
 // carries it may have been dropped, sent before the client came, or still be on its way.
-func (h *Handler) withParkedCause(o wire.Operation) wire.Operation {
+func (h *Handler) withParkedCause(ctx context.Context, o wire.Operation) wire.Operation {
 	if parker, ok := h.Executor.(Parker); ok && !state.Phase(o.Phase).Final() {
 		if cause := parker.ParkedCause(o.ID); cause != nil {
-			o.Error = cause.Error()
+			o.Error = h.redactError(ctx, cause).Error()
 		}
 	}
 	return o

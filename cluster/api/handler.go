@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/internal/overlap"
 	"github.com/novaplan/novaplan/cluster/api/internal/overview"
 	"github.com/novaplan/novaplan/cluster/api/internal/presence"
+	"github.com/novaplan/novaplan/cluster/api/internal/scope"
 	"github.com/novaplan/novaplan/cluster/api/internal/transfer"
 	"github.com/novaplan/novaplan/cluster/api/internal/validate"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -43,7 +44,7 @@ type Handler struct {
 	uploads  *budget.Queue
 	throttle transfer.Throttle
 	requests *requestOperations
-	overview *overview.Feed
+	overview overview.Feeds[scope.Scope]
 	guests   overview.GuestCache
 	answers  answers.Memory
 	applies  activeApplies
@@ -66,7 +67,6 @@ func New(ports Ports) *Handler {
 		trials:   budget.NewQueue("what-if requests"),
 		uploads:  budget.NewQueue("uploads"),
 	}
-	h.overview = overview.NewFeed(h.buildOverview)
 	h.budget = budget.New(h.RequestMemory)
 	h.notes = audit.NewWriter(h.Log, h.commitNote)
 	h.Auth.OnFailed(h.auditFailedLogins)
@@ -100,6 +100,7 @@ func (h *Handler) registerRoutes() {
 	h.registerCertificateRoutes()
 	h.registerSecretRoutes()
 	h.registerTrashRoutes()
+	h.registerStackRoutes()
 }
 
 // in is a request with a JSON body.

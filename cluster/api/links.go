@@ -8,7 +8,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/auth"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/spec"
 )
 
 // createLink puts the secret into the URL's fragment. Browsers don't send that part, so it reaches no proxy's log, and
@@ -23,7 +22,7 @@ func (h *Handler) createLink(ctx context.Context, req *in[wire.LinkRequest]) (*o
 		path, err = "/#/login/"+text, refuseSession(c.caller, "another login", "novaplan web")
 	} else {
 		path = "/console.html#" + text
-		link.Console, err = h.resolveConsoleScope(c.caller, req.Body.Console)
+		link.Console, err = h.resolveConsoleScope(c, req.Body.Console)
 	}
 	if err != nil {
 		return nil, err
@@ -46,16 +45,16 @@ func (h *Handler) createLink(ctx context.Context, req *in[wire.LinkRequest]) (*o
 }
 
 // resolveConsoleScope checks that the caller may open a console, and that its instance exists.
-func (h *Handler) resolveConsoleScope(caller auth.Caller, console *wire.ConsoleScope) (state.ConsoleScope, error) {
-	if refused := operators().check(caller); refused != nil {
+func (h *Handler) resolveConsoleScope(c *call, console *wire.ConsoleScope) (state.ConsoleScope, error) {
+	if refused := operators().forStacks().check(c.caller); refused != nil {
 		return state.ConsoleScope{}, refused
 	}
-	address, err := spec.ParseAddress(console.Address)
+	address, err := c.scope.ParseAddress(console.Address)
 	if err != nil {
-		return state.ConsoleScope{}, &wire.Error{Code: CodeInvalid, Message: err.Error()}
+		return state.ConsoleScope{}, err
 	}
 	instance, ok := h.Planner.State().Instances.Get(string(address))
-	if !ok {
+	if !ok || !c.scope.Widest().Owns(address) {
 		return state.ConsoleScope{}, &wire.Error{
 			Code: CodeNotFound, Message: fmt.Sprintf("%s runs nowhere; novaplan status lists what does", address),
 		}
@@ -79,7 +78,8 @@ func (h *Handler) redeemLink(ctx context.Context, secret, purpose string) (*out[
 		Session: s, Lifetime: h.Page.lifetimeOf(link.Console), Redeem: link.ID,
 		Note: c.sessionNote(link.Console, message),
 	}
-	if c.caller.Kind == auth.Nobody {
+	command.Note.Tenant = link.Owner.Tenant
+	if c.caller.Kind == auth.Nobody || c.caller.Tenant != "" && c.caller.Tenant != link.Owner.Tenant {
 		command.Note.By = auth.CallerOf(link, "").String()
 	}
 	if link.Console.Address == "" {

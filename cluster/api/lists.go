@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/internal/budget"
 	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/internal/listing"
+	"github.com/novaplan/novaplan/cluster/api/internal/scope"
 	"github.com/novaplan/novaplan/cluster/api/internal/search"
 	"github.com/novaplan/novaplan/cluster/api/internal/status"
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -24,7 +25,7 @@ func (h *Handler) registerListRoutes() {
 			OperationID: name, Method: http.MethodGet, Path: "/v1/" + name, Tags: []string{"look"}, Summary: summary,
 		}
 	}
-	p := viewers().orStale()
+	p := viewers().orStale().forStacks()
 	register(h, p, get("hosts", "Hosts, with what is used of them"), blocking(h, h.listHosts))
 	register(h, p, get("host", "One host as last observed"), polling(h, h.getHost))
 	register(h, p, get("instances", "Instances: where they are, what they do, their addresses"),
@@ -37,10 +38,6 @@ func (h *Handler) registerListRoutes() {
 	register(h, p, get("image", "One image"), blocking(h, getImage))
 }
 
-// sees reports whether the caller may know of the object at an address. The routes of this file leave out what it may
-// not know of, before they count or page. Every role sees the whole fleet.
-func (c *call) sees(spec.Address) bool { return true }
-
 // ListParams are the query parameters of every list. The type is exported for the same reason as ReadParams.
 type ListParams struct {
 	ReadParams
@@ -50,7 +47,7 @@ type ListParams struct {
 }
 
 func (p *ListParams) query(ctx context.Context) listing.Query {
-	return listing.Query{Visible: callOf(ctx).sees, Name: p.Name, Limit: p.Limit, Next: p.Next}
+	return listing.Query{Visible: scopeOf(ctx).Sees, Name: p.Name, Limit: p.Limit, Next: p.Next}
 }
 
 type hostsInput struct {
@@ -125,19 +122,19 @@ type addressInput struct {
 // findOne returns the object that a request names. It reserves memory for the number of rows that find looks through.
 func findOne[T any](ctx context.Context, req *addressInput, rows int, find func(spec.Address) (T, bool)) (T, error) {
 	var none T
-	address, err := parseOptionalAddress(req.Address)
+	address, err := parseOptionalAddress(ctx, req.Address)
 	if err == nil {
 		err = reserveRows(ctx, rows)
 	}
 	if err != nil {
 		return none, err
 	}
-	if found, ok := find(address); ok && callOf(ctx).sees(address) {
-		return found, nil
+	if scopeOf(ctx).Sees(address) {
+		if found, ok := find(address); ok {
+			return found, nil
+		}
 	}
-	return none, &wire.Error{
-		Code: CodeNotFound, Message: "there is no " + string(address) + ", neither in the spec nor in the record",
-	}
+	return none, scope.NotFound(address)
 }
 
 func reserveRows(ctx context.Context, rows int) error {
@@ -147,7 +144,8 @@ func reserveRows(ctx context.Context, rows int) error {
 func (h *Handler) getHost(ctx context.Context, st state.State, req *addressInput) (wire.Host, error) {
 	return findOne(ctx, req, st.Instances.Len(), func(address spec.Address) (wire.Host, bool) {
 		seen, _ := h.lastObserved()
-		return status.Host(st, seen, address, status.Options{Continuous: h.Shared || h.driftStatus() != nil})
+		host, ok := status.Host(st, seen, address, status.Options{Continuous: h.Shared || h.driftStatus() != nil})
+		return scopeOf(ctx).Host(host), ok
 	})
 }
 

@@ -26,6 +26,7 @@ func (h *Handler) registerNoteRoutes() {
 		return &out[struct{}]{}, h.propose(ctx, state.Command{Note: &state.Note{
 			Kind: n.Kind, Message: n.Message, Address: spec.Address(n.Address), By: n.By,
 			Request: n.Request, From: n.From,
+			Tenant: n.Tenant,
 		}})
 	})
 }
@@ -34,7 +35,7 @@ func (h *Handler) registerNoteRoutes() {
 // record.
 func (h *Handler) audit(ctx context.Context, n state.Note) {
 	c := callOf(ctx)
-	n.By, n.From, n.Request = c.caller.String(), c.caller.From, c.requestID
+	n.By, n.From, n.Request, n.Tenant = c.caller.String(), c.caller.From, c.requestID, c.caller.Tenant
 	h.notes.Write(n)
 }
 
@@ -68,6 +69,7 @@ func (h *Handler) sendNoteToLeader(ctx context.Context, n *state.Note) error {
 	}
 	body, err := json.Marshal(wire.Note{
 		Kind: n.Kind, Message: n.Message, Address: string(n.Address), By: n.By, Request: n.Request, From: n.From,
+		Tenant: n.Tenant,
 	})
 	if err != nil {
 		return err

@@ -70,6 +70,9 @@ func (h *Handler) finishDocument() {
 		for _, op := range []*huma.Operation{item.Get, item.Put, item.Post, item.Delete, item.Patch} {
 			if op != nil {
 				h.inputs[op.Method+" "+op.Path] = routeInputOf(op)
+				if h.policies[op.Method+" "+op.Path].stackRole != "" {
+					describeStackParameters(op)
+				}
 				op.Responses["4XX"] = &huma.Response{Description: "The request was refused", Content: content}
 				op.Responses["default"] = &huma.Response{Description: "What went wrong", Content: content}
 			}

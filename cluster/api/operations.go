@@ -15,11 +15,11 @@ import (
 )
 
 func (h *Handler) registerOperationRoutes() {
-	register(h, viewers().orStale(), huma.Operation{
+	register(h, viewers().orStale().forStacks(), huma.Operation{
 		OperationID: "operations", Method: http.MethodGet, Path: "/v1/operations", Tags: []string{"apply"},
 		Summary: "What is being done, and what was done lately",
 	}, blocking(h, h.listOperations))
-	register(h, viewers().orStale(), huma.Operation{
+	register(h, viewers().orStale().forStacks(), huma.Operation{
 		OperationID: "operation", Method: http.MethodGet, Path: "/v1/operations/{id}", Tags: []string{"apply"},
 		Summary: "One operation",
 	}, blocking(h, h.getOperation))
@@ -34,17 +34,21 @@ type operationsInput struct {
 }
 
 func (h *Handler) listOperations(ctx context.Context, st state.State, req *operationsInput) (wire.Operations, error) {
-	instance, err := parseOptionalAddress(req.Instance)
+	instance, err := parseOptionalAddress(ctx, req.Instance)
 	if err != nil {
 		return wire.Operations{}, err
 	}
 	if err := callOf(ctx).reserved.GrowForWork(ctx, int64(st.Operations.Len())*budget.CostOfOperation); err != nil {
 		return wire.Operations{}, err
 	}
+	sc := scopeOf(ctx)
+	if req.Request != "" || instance != "" { // A drain of the host stack has operations of all stacks.
+		sc = sc.Widest()
+	}
 	var matches []*state.Operation
 	for _, o := range st.Operations.All() {
-		if (req.Request == "" || o.Request == req.Request) && (req.Phase == "" || string(o.Phase) == req.Phase) &&
-			(instance == "" || o.Instance == instance) {
+		if sc.Includes(o.Owner()) && (req.Request == "" || o.Request == req.Request) &&
+			(req.Phase == "" || string(o.Phase) == req.Phase) && (instance == "" || o.Instance == instance) {
 			matches = append(matches, o)
 		}
 	}
@@ -54,8 +58,9 @@ func (h *Handler) listOperations(ctx context.Context, st state.State, req *opera
 		matches = matches[:req.Limit]
 	}
 	slices.SortFunc(matches, func(a, b *state.Operation) int { return state.CompareIDs(a.ID, b.ID) })
+	redact := sc.Redactor(st)
 	for _, o := range matches {
-		found.Operations = append(found.Operations, convert.FromOperationDetail(o))
+		found.Operations = append(found.Operations, describeOperation(o, redact))
 	}
 	return found, nil
 }
@@ -75,12 +80,18 @@ type operationInput struct {
 	ID string `path:"id"`
 }
 
-func (h *Handler) getOperation(_ context.Context, st state.State, req *operationInput) (wire.OperationDetail, error) {
+func (h *Handler) getOperation(ctx context.Context, st state.State, req *operationInput) (wire.OperationDetail, error) {
 	o, ok := st.Operations.Get(req.ID)
-	if !ok {
+	if !ok || !scopeOf(ctx).Widest().Includes(o.Owner()) {
 		return wire.OperationDetail{}, &wire.Error{
 			Code: CodeNotFound, Message: "there is no operation " + req.ID + ", or it ended long ago",
 		}
 	}
-	return convert.FromOperationDetail(o), nil
+	return describeOperation(o, scopeOf(ctx).Redactor(st)), nil
+}
+
+func describeOperation(o *state.Operation, redact func(string) string) wire.OperationDetail {
+	detail := convert.FromOperationDetail(o)
+	detail.Error, detail.Reason.Message = redact(detail.Error), redact(detail.Reason.Message)
+	return detail
 }

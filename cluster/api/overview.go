@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/internal/budget"
 	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/internal/overview"
+	"github.com/novaplan/novaplan/cluster/api/internal/scope"
 	"github.com/novaplan/novaplan/cluster/api/internal/status"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -20,7 +21,7 @@ import (
 
 // registerOverviewRoutes registers the routes that respond from the last observation, without waiting for any host.
 func (h *Handler) registerOverviewRoutes() {
-	register(h, viewers().orStale(), huma.Operation{
+	register(h, viewers().orStale().forStacks(), huma.Operation{
 		OperationID: "overview", Method: http.MethodGet, Path: "/v1/overview", Tags: []string{"look"},
 		Summary: "The fleet as last observed; with since, wait for changes and get only those",
 	}, h.getOverview)
@@ -49,7 +50,8 @@ func (h *Handler) getOverview(ctx context.Context, req *overviewInput) (*out[*wi
 		if _, leads := h.Leader(); !leads && !c.stale { // Only the leader observes the hosts.
 			return nil, &wire.Error{Code: CodeUnavailable, Message: "this member doesn't lead any more: ask again"}
 		}
-		if v := h.overview.Current(st.Index, req.Since); v.Cursor() != req.Since || !time.Now().Before(deadline) {
+		v := h.overview.Of(c.scope, h.buildOverview).Current(st.Index, req.Since)
+		if v.Cursor() != req.Since || !time.Now().Before(deadline) {
 			if err := c.reserved.GrowForWork(ctx, int64(v.Rows())*budget.CostOfRow); err != nil {
 				return nil, err
 			}
@@ -66,13 +68,14 @@ func (h *Handler) getOverview(ctx context.Context, req *overviewInput) (*out[*wi
 }
 
 // buildOverview builds a full overview from the record and the last observation.
-func (h *Handler) buildOverview() *wire.Overview {
+func (h *Handler) buildOverview(sc scope.Scope) *wire.Overview {
 	st := h.Planner.State()
 	seen, reported := h.lastObserved()
-	s := h.buildStatus(st, convert.SpecInForce(st), seen, reported)
+	s := h.buildStatus(sc, st, convert.SpecInForce(st), seen, reported)
 	hideObservationLag(s, st, time.Now())
-	o := overview.FromStatus(s, st)
-	o.Summary.Unapplied = h.FolderDiffers != nil && h.FolderDiffers(st)
+	o := overview.FromStatus(s, sc.Narrow(st))
+	o.Summary.LastEvent = sc.LastEvent(st)
+	o.Summary.Unapplied = !sc.Confined && h.FolderDiffers != nil && h.FolderDiffers(st)
 	return o
 }
 
@@ -125,17 +128,14 @@ func (h *Handler) getInstance(ctx context.Context, st state.State, req *addressI
 	h.addActivity(s, st)
 	hideObservationLag(s, st, time.Now())
 	detail.Instance = s.Instances[0]
+	detail.Note = scopeOf(ctx).Redactor(st)(detail.Note)
 	return detail, nil
 }
 
-// parseOptionalAddress returns the canonical form of an address in a request. An empty one stays empty.
-func parseOptionalAddress(text string) (spec.Address, error) {
+// parseOptionalAddress returns the full form of an address in a request. An empty one stays empty.
+func parseOptionalAddress(ctx context.Context, text string) (spec.Address, error) {
 	if text == "" {
 		return "", nil
 	}
-	address, err := spec.ParseAddress(text)
-	if err != nil {
-		return "", &wire.Error{Code: CodeInvalid, Message: err.Error()}
-	}
-	return address, nil
+	return scopeOf(ctx).ParseAddress(text)
 }

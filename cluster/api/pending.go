@@ -15,24 +15,24 @@ import (
 )
 
 func (h *Handler) registerPendingRoutes() {
-	register(h, viewers().orStale(), huma.Operation{
+	register(h, viewers().orStale().forStacks(), huma.Operation{
 		OperationID: "plans", Method: http.MethodGet, Path: "/v1/plans", Tags: []string{"plan"},
 		Summary: "Plans that wait for approval; plan and apply take their id in from.pending",
 	}, blocking(h, h.listPendingPlans))
-	register(h, operators(), huma.Operation{
+	register(h, operators().forStacks(), huma.Operation{
 		OperationID: "submit-plan", Method: http.MethodPost, Path: "/v1/plans", Tags: []string{"plan"},
 		Summary:      "Leave a plan that was seen for somebody to approve, in place of what waits for the same stack",
 		MaxBodyBytes: maxSpecBody, SkipValidateBody: true,
 	}, h.submitPlan)
-	register(h, operators(), huma.Operation{
+	register(h, operators().forStacks(), huma.Operation{
 		OperationID: "drop-plan", Method: http.MethodDelete, Path: "/v1/plans/{id}", Tags: []string{"plan"},
 		Summary: "Forget a plan that waits", DefaultStatus: http.StatusOK,
 	}, h.dropPlan)
 }
 
-func (h *Handler) listPendingPlans(_ context.Context, st state.State, _ *ReadParams) (wire.PendingPlans, error) {
+func (h *Handler) listPendingPlans(ctx context.Context, st state.State, _ *ReadParams) (wire.PendingPlans, error) {
 	found := wire.PendingPlans{Plans: []wire.PendingPlan{}}
-	for _, p := range st.Plans.All() {
+	for _, p := range scopeOf(ctx).Narrow(st).Plans.All() {
 		found.Plans = append(found.Plans, convert.FromPendingPlan(p))
 	}
 	return found, nil
@@ -64,7 +64,7 @@ func (h *Handler) submitPlan(ctx context.Context, req *in[wire.SubmitRequest]) (
 	if req.Body.Spec == nil {
 		return nil, &wire.Error{Code: CodeInvalid, Message: "a plan that is to wait brings its spec"}
 	}
-	desired, err := decodeRequestSpec(req.Body.Spec)
+	desired, err := decodeRequestSpec(ctx, req.Body.Spec)
 	if err == nil {
 		err = keyusage.CheckSpec(h.Keys, desired)
 	}
@@ -92,6 +92,9 @@ func (h *Handler) dropPlan(ctx context.Context, req *dropInput) (*out[struct{}],
 		return nil, err
 	}
 	c := callOf(ctx)
+	if _, ok := c.scope.Narrow(h.Planner.State()).Plans.Get(req.ID); !ok && c.scope.Confined {
+		return nil, &wire.Error{Code: CodeNotFound, Message: "no plan " + req.ID + " waits"}
+	}
 	return &out[struct{}]{}, h.propose(ctx, state.Command{DropPlan: &state.DropPlan{
 		ID: req.ID, Reason: req.Reason, By: c.caller.String(), Request: c.requestID, From: c.caller.From,
 	}})
@@ -104,6 +107,6 @@ func (h *Handler) auditApproval(a *planner.Approval, outcome *planner.Approved, 
 	}
 	h.notes.Write(state.Note{
 		Kind: "plan", Message: fmt.Sprintf("plan %s approved: %.200s", a.Pending, message),
-		By: a.By, From: a.Origin, Request: a.Request,
+		By: a.By, From: a.Origin, Request: a.Request, Tenant: a.Tenant(),
 	})
 }

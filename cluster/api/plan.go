@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/internal/keyusage"
 	"github.com/novaplan/novaplan/cluster/api/internal/planopts"
+	"github.com/novaplan/novaplan/cluster/api/internal/scope"
 	"github.com/novaplan/novaplan/cluster/api/internal/status"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -19,17 +20,17 @@ import (
 )
 
 func (h *Handler) registerPlanRoutes() {
-	register(h, viewers(), huma.Operation{
+	register(h, viewers().forStacks(), huma.Operation{
 		OperationID: "plan", Method: http.MethodPost, Path: "/v1/plan", Tags: []string{"plan"},
 		Summary:      "What would be done, and why; nothing is written",
 		MaxBodyBytes: maxSpecBody, SkipValidateBody: true,
 	}, h.computePlan)
-	register(h, viewers(), huma.Operation{
+	register(h, viewers().forStacks(), huma.Operation{
 		OperationID: "explain", Method: http.MethodPost, Path: "/v1/explain", Tags: []string{"plan"},
 		Summary:      "Why an instance is where it is, or where it would go",
 		MaxBodyBytes: maxSpecBody, SkipValidateBody: true,
 	}, h.explain)
-	register(h, viewers(), huma.Operation{
+	register(h, viewers().forStacks(), huma.Operation{
 		OperationID: "seal", Method: http.MethodPost, Path: "/v1/seal", Tags: []string{"plan"},
 		Summary:      "Seal secrets of a spec with the cluster's key, which never leaves the cluster",
 		MaxBodyBytes: maxSpecBody, SkipValidateBody: true, // each instance may have user data of its own
@@ -63,20 +64,20 @@ func (h *Handler) resolvePlanSpec(ctx context.Context, req *wire.PlanRequest) (*
 	if req.IsSet() {
 		return h.resolveWritten(ctx, req)
 	}
-	s, err := h.resolveSpecOrFolder(req)
+	s, err := h.resolveSpecOrFolder(ctx, req)
 	return &Evaluated{Spec: s}, err
 }
 
 // resolveSpecOrFolder is resolveSpec for a plan, which may also be about the watched folder.
-func (h *Handler) resolveSpecOrFolder(req *wire.PlanRequest) (*spec.Spec, error) {
+func (h *Handler) resolveSpecOrFolder(ctx context.Context, req *wire.PlanRequest) (*spec.Spec, error) {
 	switch {
 	case !req.Folder:
-		return h.resolveSpec(req.Spec, req.From)
+		return h.resolveSpec(ctx, req.Spec, req.From)
 	case req.Spec != nil || req.From != (wire.From{}):
 		return nil, &wire.Error{
 			Code: CodeInvalid, Message: "a request is about one spec: folder excludes spec and from",
 		}
-	case h.FolderSpec != nil:
+	case h.FolderSpec != nil && !scopeOf(ctx).Confined:
 		if s, err := h.FolderSpec(); s != nil || err != nil {
 			return s, err
 		}
@@ -87,7 +88,9 @@ func (h *Handler) resolveSpecOrFolder(req *wire.PlanRequest) (*spec.Spec, error)
 // addPlanText fills in the text of a plan for desired, which is nil for the spec in force.
 func (h *Handler) addPlanText(plan *wire.Plan, desired *spec.Spec, opts PlanTextOptions) {
 	if h.PlanText != nil {
-		desired = cmp.Or(desired, convert.SpecInForce(h.Planner.State()))
+		if desired == nil || desired.Tenant { // The host stack sets the limits of migrations.
+			desired = h.Planner.State().Whole()
+		}
 		opts.Parallel = cmp.Or(desired.Migration.ParallelTotal, state.DefaultParallelTotal)
 		plan.Text = h.PlanText(plan, opts)
 	}
@@ -96,9 +99,13 @@ func (h *Handler) addPlanText(plan *wire.Plan, desired *spec.Spec, opts PlanText
 // PlanSpec is POST /v1/plan for an in-process caller, without the cost of encoding the spec and the plan. The secrets
 // of desired must be sealed; nil stands for the spec in force.
 func (h *Handler) PlanSpec(ctx context.Context, desired *spec.Spec, options wire.Options) (*wire.Plan, error) {
+	st := h.Planner.State()
 	opts, err := planopts.Parse(options)
+	if err == nil {
+		opts, err = scopeOf(ctx).Options(st, opts, desired)
+	}
 	if err == nil && len(opts.Asks) == 0 { // the subject of an ask may be in the trash, so the planner checks it
-		err = planopts.CheckTargets(opts, desired, convert.SpecInForce(h.Planner.State()))
+		err = planopts.CheckTargets(opts, desired, planopts.Selectable(st, opts))
 	}
 	if err == nil && h.Shared && !opts.Destroy { // a local read-only command without the key seals with a temporary one
 		err = keyusage.CheckSpec(h.Keys, desired)
@@ -110,20 +117,21 @@ func (h *Handler) PlanSpec(ctx context.Context, desired *spec.Spec, options wire
 	if err != nil {
 		return nil, err
 	}
-	return h.wirePlan(plan, seen, desired, opts), nil
+	return h.wirePlan(ctx, plan, seen, desired, opts), nil
 }
 
 // wirePlan converts a plan to wire form and adds the controller's identity and the observed hosts.
 func (h *Handler) wirePlan(
-	plan *planner.Plan, seen *planner.Observed, desired *spec.Spec, opts planner.Options,
+	ctx context.Context, plan *planner.Plan, seen *planner.Observed, desired *spec.Spec, opts planner.Options,
 ) *wire.Plan {
 	st := h.Planner.State()
-	if desired == nil {
+	if desired == nil || desired.Tenant {
 		desired = convert.SpecInForce(st)
 	}
 	p := convert.FromPlan(plan)
 	p.Version, p.Mode, p.ReadOnly, p.Destroy = h.Identity.Version, h.Identity.Mode, h.ReadOnly, opts.Destroy
 	p.Hosts = convert.PlanHosts(desired, seen, st)
+	scopeOf(ctx).Plan(st, p)
 	return p
 }
 
@@ -144,13 +152,20 @@ func (h *Handler) sealSecrets(_ context.Context, req *in[wire.SealRequest]) (*ou
 }
 
 func (h *Handler) explain(ctx context.Context, req *in[wire.ExplainRequest]) (*out[*wire.Explanation], error) {
-	desired, err := decodeRequestSpec(req.Body.Spec)
+	desired, err := decodeRequestSpec(ctx, req.Body.Spec)
 	if err != nil {
 		return nil, err
 	}
-	address, err := spec.ParseAddress(req.Body.Address)
+	sc := scopeOf(ctx)
+	if desired != nil {
+		sc.Tenant = desired.TenantName()
+	}
+	address, err := sc.ParseAddress(req.Body.Address)
 	if err != nil {
-		return nil, &wire.Error{Code: CodeInvalid, Message: err.Error()}
+		return nil, err
+	}
+	if !sc.Widest().Owns(address) {
+		return nil, scope.NotFound(address)
 	}
 	var found *planner.Explanation
 	if seen := h.LastObservation(); req.Body.Cached && desired == nil && seen != nil {
@@ -159,15 +174,12 @@ func (h *Handler) explain(ctx context.Context, req *in[wire.ExplainRequest]) (*o
 		return nil, err
 	}
 	if found == nil {
-		return nil, &wire.Error{
-			Code: CodeNotFound, Message: "there is no " + string(address) + ", neither in the spec nor in the record",
-		}
+		return nil, scope.NotFound(address)
 	}
 	st := h.Planner.State()
-	if desired == nil {
-		desired = convert.SpecInForce(st)
-	}
-	return respond(status.Explain(found, st, desired))
+	e := status.Explain(found, st, convert.WholeWith(st, desired))
+	sc.Explanation(st, e)
+	return respond(e)
 }
 
 // Options validates the options of a request and converts them for the planner.

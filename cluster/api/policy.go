@@ -20,6 +20,7 @@ type policy struct {
 	anyMember   bool       // requests are never forwarded to the leader
 	stale       bool       // requests with ?stale=true aren't forwarded
 	membersOnly bool       // only other members are allowed
+	stackRole   state.Role // the lowest role of a stack's credential that is allowed; empty if none is
 	links       linkUse    // whether the session of a console link is allowed
 }
 
@@ -53,6 +54,12 @@ func (p policy) orStale() policy { p.stale = true; return p }
 // onAnyMember makes the member that receives a request serve it, for routes that describe that member.
 func (p policy) onAnyMember() policy { p.anyMember = true; return p }
 
+// forStacks declares that a route heeds scopeOf, and so may serve the credentials of a stack.
+func (p policy) forStacks() policy { return p.forStacksFrom(p.minRole) }
+
+// forStacksFrom is forStacks with another role for those credentials.
+func (p policy) forStacksFrom(role state.Role) policy { p.stackRole = role; return p }
+
 func (p policy) isValid() bool { return p.anyone || p.minRole.Includes(state.Viewer) }
 
 // name returns the name of the policy in the OpenAPI document.
@@ -68,6 +75,15 @@ func (p policy) name() string {
 
 // check returns an error if the caller isn't allowed to use the route.
 func (p policy) check(c auth.Caller) *wire.Error {
+	if c.Tenant != "" && !p.anyone {
+		if p.stackRole == "" {
+			return &wire.Error{
+				Code: CodeForbidden, Message: c.String() + " may not do this: it is of stack " + c.Tenant +
+					", this needs a credential for the whole fleet",
+			}
+		}
+		p.minRole = p.stackRole
+	}
 	switch {
 	case p.anyone || c.Role.Includes(p.minRole) && (!p.membersOnly || c.Kind == auth.Member):
 		return nil
@@ -87,8 +103,11 @@ func (p policy) check(c auth.Caller) *wire.Error {
 	}
 }
 
-// policyExtension is the key of a route's policy in the OpenAPI document.
-const policyExtension = "x-novaplan-role"
+// The keys of a route's policy in the OpenAPI document.
+const (
+	policyExtension      = "x-novaplan-role"
+	stackPolicyExtension = "x-novaplan-stack-role"
+)
 
 // register adds a route. It panics if the policy is missing or invalid, which any test that calls New reveals.
 func register[I, O any](h *Handler, p policy, op huma.Operation, do func(context.Context, *I) (*O, error)) {
@@ -98,6 +117,9 @@ func register[I, O any](h *Handler, p policy, op huma.Operation, do func(context
 	}
 	h.policies[pattern] = p
 	op.Extensions = map[string]any{policyExtension: p.name()}
+	if p.stackRole != "" {
+		op.Extensions[stackPolicyExtension] = string(p.stackRole)
+	}
 	op.Security = credentials()
 	if p.anyone {
 		op.Security = []map[string][]string{{}} // The empty requirement overrides the document's.
@@ -114,7 +136,7 @@ func register[I, O any](h *Handler, p policy, op huma.Operation, do func(context
 		}
 		if err != nil {
 			problem.SetRetryAfter(callOf(ctx).header, err)
-			return nil, problem.From(err, requestIDOf(ctx))
+			return nil, problem.From(h.redactError(ctx, err), requestIDOf(ctx))
 		}
 		return out, nil
 	})

@@ -9,7 +9,6 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/internal/specdiff"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -17,34 +16,34 @@ import (
 )
 
 func (h *Handler) registerRevisionRoutes() {
-	register(h, viewers().orStale(), huma.Operation{
+	register(h, viewers().orStale().forStacks(), huma.Operation{
 		OperationID: "revisions", Method: http.MethodGet, Path: "/v1/revisions", Tags: []string{"history"},
 		Summary: "The revisions of the spec that are kept",
 	}, blocking(h, h.listRevisions))
-	register(h, viewers().orStale(), huma.Operation{
+	register(h, viewers().orStale().forStacks(), huma.Operation{
 		OperationID: "diff", Method: http.MethodGet, Path: "/v1/revisions/{from}/diff/{to}", Tags: []string{"history"},
 		Summary: "What two revisions say differently; of secrets only that they differ",
 	}, h.diffRevisions)
-	register(h, viewers().orStale(), huma.Operation{
+	register(h, viewers().orStale().forStacks(), huma.Operation{
 		OperationID: "spec", Method: http.MethodGet, Path: "/v1/spec", Tags: []string{"history"},
 		Summary: "A recorded spec as HCL to read: values instead of expressions, and no secrets",
 	}, h.getSpecText)
 }
 
-func (h *Handler) listRevisions(_ context.Context, st state.State, _ *ReadParams) (wire.Revisions, error) {
+func (h *Handler) listRevisions(ctx context.Context, st state.State, _ *ReadParams) (wire.Revisions, error) {
 	found := wire.Revisions{Revisions: []wire.Revision{}}
-	for _, r := range st.Revisions.All() {
+	heads := st.Heads()
+	for _, r := range scopeOf(ctx).Narrow(st).Revisions.All() {
 		found.Revisions = append(found.Revisions, wire.Revision{
 			Number: r.Number, Base: r.Base, Stack: r.Stack, At: r.At, By: r.By, Message: r.Message, Commit: r.Commit,
-			InForce: r.Number == st.Revision, EndedAgo: h.overlaps.EndedAgo(r),
+			InForce: r.Number == heads[r.TenantName()], EndedAgo: h.overlaps.EndedAgo(r),
 		})
 	}
 	return found, nil
 }
 
 // findRevision returns a kept revision, or an error that names the range of kept ones.
-func (h *Handler) findRevision(n uint64) (*state.Revision, error) {
-	st := h.Planner.State()
+func findRevision(st state.State, n uint64) (*state.Revision, error) {
 	if rev, ok := st.RevisionByNumber(n); ok {
 		return rev, nil
 	}
@@ -72,11 +71,11 @@ func (h *Handler) diffRevisions(ctx context.Context, req *diffInput) (*out[wire.
 	if err := h.reservePlan(ctx, nil); err != nil {
 		return nil, err
 	}
-	from, err := h.resolveSpec(nil, wire.From{Revision: req.From})
+	from, err := h.resolveSpec(ctx, nil, wire.From{Revision: req.From})
 	if err != nil {
 		return nil, err
 	}
-	to, err := h.resolveSpec(nil, wire.From{Revision: req.To})
+	to, err := h.resolveSpec(ctx, nil, wire.From{Revision: req.To})
 	if err != nil {
 		return nil, err
 	}
@@ -99,21 +98,22 @@ const (
 )
 
 func (h *Handler) getSpecText(ctx context.Context, req *specTextInput) (*out[wire.SpecText], error) {
-	only, err := parseOptionalAddress(req.Address)
+	only, err := parseOptionalAddress(ctx, req.Address)
 	if err == nil {
 		err = h.reservePlan(ctx, nil)
 	}
 	if err != nil {
 		return nil, err
 	}
-	s, err := h.resolveSpec(nil, wire.From{Revision: req.Revision, Pending: req.Pending})
+	s, err := h.resolveSpec(ctx, nil, wire.From{Revision: req.Revision, Pending: req.Pending})
 	if err != nil {
 		return nil, err
 	}
 	part := wire.SpecText{Revision: req.Revision, Offset: req.Offset}
 	if st := h.Planner.State(); s == nil {
-		s, part.Revision = convert.SpecInForce(st), st.Revision
+		s, part.Revision = scopeOf(ctx).SpecInForce(st), scopeOf(ctx).Narrow(st).Revision
 	}
+	only = only.In(s.TenantName())
 	var text strings.Builder
 	hcltext.Write(s, only, func(line string) {
 		switch taken := part.Lines - req.Offset; {

@@ -16,6 +16,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/auth"
 	"github.com/novaplan/novaplan/cluster/api/internal/budget"
 	"github.com/novaplan/novaplan/cluster/api/internal/problem"
+	"github.com/novaplan/novaplan/cluster/api/internal/scope"
 	"github.com/novaplan/novaplan/cluster/api/internal/transfer"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/spec"
@@ -43,6 +44,7 @@ const (
 // call is the state of one request. Routes get it from their context with callOf.
 type call struct {
 	caller    auth.Caller
+	scope     scope.Scope
 	requestID string
 	request   *http.Request
 	stale     bool
@@ -127,6 +129,11 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request, c *call) erro
 	}
 	if c.stale && c.caller.Revocable() && h.IsCatchingUp() {
 		return catchingUpError()
+	}
+	if p.stackRole != "" {
+		if err := h.selectScope(r, c); err != nil {
+			return err
+		}
 	}
 	if !p.anyone { // unauthenticated callers get none of the budget, and can send at most maxLoginBody
 		c.reserved = h.budget.Reserve(c.caller)

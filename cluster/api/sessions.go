@@ -56,17 +56,17 @@ func (h *Handler) registerSessionRoutes() {
 			"Requests of browsers other than GET need the header " + wire.PageHeader + ": 1.",
 		MaxBodyBytes: maxLoginBody,
 	}, h.logIn)
-	register(h, sessionHolders().orStale(), huma.Operation{
+	register(h, sessionHolders().orStale().forStacks(), huma.Operation{
 		OperationID: "session", Method: http.MethodGet, Path: "/v1/session", Tags: []string{"sessions"},
 		Summary: "Who is logged in, with which role, and until when",
 	}, func(ctx context.Context, _ *readSessionInput) (*out[wire.Session], error) {
 		return respond(describeSession(callOf(ctx).caller))
 	})
-	register(h, sessionHolders(), huma.Operation{
+	register(h, sessionHolders().forStacks(), huma.Operation{
 		OperationID: "log-out", Method: http.MethodDelete, Path: "/v1/session", Tags: []string{"sessions"},
 		Summary: "End the session, with its streams, consoles and links", DefaultStatus: http.StatusOK,
 	}, h.logOut)
-	register(h, viewers(), huma.Operation{
+	register(h, viewers().forStacks(), huma.Operation{
 		OperationID: "create-link", Method: http.MethodPost, Path: "/v1/links", Tags: []string{"sessions"},
 		Summary:     "Make a link that works once: a login as the caller, or one console",
 		Description: "A console needs the role operator. A session can make links to consoles only.",
@@ -93,7 +93,9 @@ type readSessionInput struct {
 }
 
 func describeSession(c auth.Caller) wire.Session {
-	s := wire.Session{ID: c.Session, Name: c.Name, Role: string(c.Role), Via: string(c.Kind), Expires: c.Expires}
+	s := wire.Session{
+		ID: c.Session, Name: c.Name, Role: string(c.Role), Stack: c.Tenant, Via: string(c.Kind), Expires: c.Expires,
+	}
 	if c.IsConsoleOnly() {
 		s.Console = &wire.ConsoleScope{Address: string(c.Console.Address), Kind: c.Console.Kind}
 	}
@@ -127,7 +129,7 @@ func (h *Handler) logIn(ctx context.Context, req *in[wire.SessionRequest]) (*out
 	s, text := auth.NewSession()
 	s.Owner = owner.Credential()
 	note := c.sessionNote(state.ConsoleScope{}, "logged in as "+string(owner.Role)+", session "+s.ID)
-	note.By = owner.String()
+	note.By, note.Tenant = owner.String(), owner.Tenant
 	return h.startSession(ctx, &state.CreateSession{
 		Session: s, Lifetime: h.Page.lifetimeOf(s.Console), Replace: c.caller.Session, Note: note,
 	}, text)
@@ -148,7 +150,11 @@ func (h *Handler) startSession(
 
 // commitSession returns the new session or link as the record has it.
 func (h *Handler) commitSession(ctx context.Context, command *state.CreateSession) (*state.Session, error) {
-	if err := h.requireLevel(ctx, state.LevelContent); err != nil {
+	level := uint32(state.LevelContent)
+	if command.Note.Tenant != "" {
+		level = state.LevelStacks
+	}
+	if err := h.requireLevel(ctx, level); err != nil {
 		return nil, err
 	}
 	err := h.propose(ctx, state.Command{CreateSession: command})
@@ -222,6 +228,7 @@ func (h *Handler) limitViewerLogins(owner auth.Caller) error {
 // sessionNote returns the caller's entry in the history about a login, or about a console if one is given.
 func (c *call) sessionNote(console state.ConsoleScope, message string) state.Note {
 	n := state.Note{Kind: "login", Message: message, By: c.caller.String(), From: c.caller.From, Request: c.requestID}
+	n.Tenant = c.caller.Tenant
 	if console.Address != "" {
 		n.Kind, n.Address = "console", console.Address
 	}

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"context"
+
 	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/internal/validate"
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -14,7 +16,7 @@ func EncodeSpec(s *spec.Spec) (*wire.Spec, error) { return convert.EncodeSpec(s)
 func DecodeSpec(w *wire.Spec) (*spec.Spec, error) { return convert.DecodeSpec(w) }
 
 // decodeRequestSpec decodes the spec of a request. A nil spec stands for the one in force and stays nil.
-func decodeRequestSpec(s *wire.Spec) (*spec.Spec, error) {
+func decodeRequestSpec(ctx context.Context, s *wire.Spec) (*spec.Spec, error) {
 	if s == nil {
 		return nil, nil
 	}
@@ -22,13 +24,13 @@ func decodeRequestSpec(s *wire.Spec) (*spec.Spec, error) {
 	if err != nil {
 		return nil, validate.Reject(validate.Mistakes{"body.spec: " + err.Error()})
 	}
-	return decoded, nil
+	return decoded, scopeOf(ctx).CheckSpec(decoded)
 }
 
 // resolveSpec returns the spec that a request refers to: its own, a kept revision's, a pending plan's, or nil for the
 // one in force.
-func (h *Handler) resolveSpec(brought *wire.Spec, from wire.From) (*spec.Spec, error) {
-	st := h.Planner.State()
+func (h *Handler) resolveSpec(ctx context.Context, brought *wire.Spec, from wire.From) (*spec.Spec, error) {
+	st := scopeOf(ctx).Widest().Narrow(h.Planner.State())
 	switch {
 	case brought != nil && from != (wire.From{}), from.Revision != 0 && from.Pending != "":
 		return nil, &wire.Error{
@@ -36,7 +38,7 @@ func (h *Handler) resolveSpec(brought *wire.Spec, from wire.From) (*spec.Spec, e
 			Message: "a request is about one spec: one that it brings, a revision, or a pending plan",
 		}
 	case from.Revision != 0:
-		rev, err := h.findRevision(from.Revision)
+		rev, err := findRevision(st, from.Revision)
 		if err != nil {
 			return nil, err
 		}
@@ -48,5 +50,5 @@ func (h *Handler) resolveSpec(brought *wire.Spec, from wire.From) (*spec.Spec, e
 		}
 		return st.SpecOf(&p.Manifest)
 	}
-	return decodeRequestSpec(brought)
+	return decodeRequestSpec(ctx, brought)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/internal/problem"
+	"github.com/novaplan/novaplan/cluster/api/internal/scope"
 	"github.com/novaplan/novaplan/cluster/api/internal/status"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -17,19 +18,19 @@ import (
 )
 
 func (h *Handler) registerStatusRoutes() {
-	register(h, viewers(), huma.Operation{
+	register(h, viewers().forStacks(), huma.Operation{
 		OperationID: "status", Method: http.MethodPost, Path: "/v1/status", Tags: []string{"look"},
 		Summary:      "What is there, beside what a spec wants; hosts are looked at",
 		MaxBodyBytes: maxSpecBody, SkipValidateBody: true,
 	}, func(ctx context.Context, req *in[wire.StatusRequest]) (*out[*wire.Status], error) {
-		desired, err := decodeRequestSpec(req.Body.Spec)
+		desired, err := decodeRequestSpec(ctx, req.Body.Spec)
 		if err != nil {
 			return nil, err
 		}
 		s, err := h.observeStatus(ctx, desired)
 		return &out[*wire.Status]{Body: s}, err
 	})
-	register(h, viewers().orStale(), huma.Operation{
+	register(h, viewers().orStale().forStacks(), huma.Operation{
 		OperationID: "get-status", Method: http.MethodGet, Path: "/v1/status", Tags: []string{"look"},
 		Summary: "What is there, beside the spec in force",
 	}, h.getStatus)
@@ -58,20 +59,18 @@ func (h *Handler) observeStatus(ctx context.Context, desired *spec.Spec) (*wire.
 		reported = guests()
 	}
 	st := h.Planner.State().HostsAs(desired)
-	if desired == nil {
-		desired = convert.SpecInForce(st)
-	}
-	return h.buildStatus(st, desired, seen, reported), nil
+	return h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, desired), seen, reported), nil
 }
 
 // buildStatus joins the record, a spec and an observation, and adds the status of this controller.
 func (h *Handler) buildStatus(
-	st state.State, desired *spec.Spec, seen *planner.Observed, reported map[string][]planner.GuestAddress,
+	sc scope.Scope, st state.State, desired *spec.Spec, seen *planner.Observed,
+	reported map[string][]planner.GuestAddress,
 ) *wire.Status {
 	drift := h.driftStatus()
-	s := status.Build(st, desired, seen, status.Options{Continuous: h.Shared || drift != nil})
+	s := status.Build(st, desired, seen, status.Options{Continuous: h.Shared || drift != nil, Narrow: sc.Narrow})
 	status.AddGuestAddresses(s, reported)
-	h.addActivity(s, st)
+	h.addActivity(s, sc.Narrow(st))
 	s.Keeping = drift
 	if h.Folder != nil {
 		s.Folder = h.Folder()
@@ -79,6 +78,7 @@ func (h *Handler) buildStatus(
 	if h.OverriddenSettings != nil {
 		s.Unheeded = h.OverriddenSettings()
 	}
+	sc.Status(st, s)
 	return s
 }
 

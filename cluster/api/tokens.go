@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/auth"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
 )
 
 func (h *Handler) registerTokenRoutes() {
@@ -54,7 +55,12 @@ func (h *Handler) createToken(ctx context.Context, req wire.TokenRequest, key st
 			Code: CodeInvalid, Message: "a token ends after some seconds or never: send one of both",
 		}
 	}
-	command := &state.CreateToken{Name: req.Name, Role: state.Role(req.Role), Expires: h.tokenExpiry(req)}
+	if err := h.checkTokenStack(ctx, req); err != nil {
+		return nil, err
+	}
+	command := &state.CreateToken{
+		Name: req.Name, Role: state.Role(req.Role), Expires: h.tokenExpiry(req), Tenant: req.Stack,
+	}
 	if key == "" {
 		return h.issueToken(ctx, command)
 	}
@@ -69,13 +75,30 @@ func (h *Handler) createToken(ctx context.Context, req wire.TokenRequest, key st
 			return nil, err
 		}
 	}
-	if before.Name != command.Name || before.Role != command.Role {
+	if before.Name != command.Name || before.Role != command.Role || before.Tenant != command.Tenant {
 		return nil, &wire.Error{
 			Code: CodeRefused, Message: "with this key another token was made, " + before.ID + " for " +
 				string(before.Role) + " " + before.Name,
 		}
 	}
 	return respond(wire.NewToken{Token: h.fromToken(before), Repeated: true})
+}
+
+// checkTokenStack refuses a token that can't be limited to the stack that the request names, if it names one.
+func (h *Handler) checkTokenStack(ctx context.Context, req wire.TokenRequest) error {
+	switch req.Stack {
+	case "":
+		return nil
+	case h.Planner.State().Whole().Stack, spec.DefaultStack:
+		return &wire.Error{
+			Code: CodeInvalid, Message: "a token can't be limited to stack " + req.Stack + ", which has the hosts",
+			Detail: []string{"Whoever applies it moves everybody's guests. Leave the stack out, or name another."},
+		}
+	}
+	if err := state.CheckTenantRole(req.Stack, state.Role(req.Role)); err != nil {
+		return &wire.Error{Code: CodeInvalid, Message: err.Error()}
+	}
+	return h.requireLevel(ctx, state.LevelStacks)
 }
 
 // tokenExpiry returns when a new token expires, by the request or else by the settings. The zero time means never.
@@ -129,7 +152,7 @@ func (h *Handler) fromToken(t *state.Token) wire.Token {
 	return wire.Token{
 		ID: t.ID, Name: t.Name, Role: string(t.Role), Created: t.Created, Expires: t.Expires, Revoked: t.Revoked,
 		By: t.By, RevokedBy: t.RevokedBy, Live: t.Live(h.Planner.State().Time, time.Now()),
-		LastUsed: t.Used, IdleSince: h.Planner.State().IdleSince(t),
+		LastUsed: t.Used, IdleSince: h.Planner.State().IdleSince(t), Stack: t.Tenant,
 	}
 }
 

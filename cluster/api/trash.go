@@ -3,21 +3,23 @@ package api
 import (
 	"context"
 	"net/http"
+	"slices"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
 
 func (h *Handler) registerTrashRoutes() {
-	register(h, viewers(), huma.Operation{
+	register(h, viewers().forStacks(), huma.Operation{
 		OperationID: "trash", Method: http.MethodGet, Path: "/v1/trash", Tags: []string{"trash"},
 		Summary: "What is in the trash, until when, and how it comes back",
 	}, h.listTrash)
-	register(h, admins(), huma.Operation{
+	register(h, admins().forStacksFrom(state.Operator), huma.Operation{
 		OperationID: "purge", Method: http.MethodPost, Path: "/v1/trash/purge", Tags: []string{"trash"},
 		Summary: "Delete things in the trash now, confirmed by the name of what they are of, of their host, " +
 			"or of the fleet",
@@ -35,6 +37,7 @@ func (h *Handler) listTrash(ctx context.Context, _ *struct{}) (*out[wire.Wastes]
 	if err != nil {
 		return nil, err
 	}
+	all = slices.DeleteFunc(all, func(item planner.TrashItem) bool { return !scopeOf(ctx).Owns(item.Instance) })
 	return respond(wire.Wastes{Trash: convert.Each(all, h.fromWaste)})
 }
 
@@ -64,6 +67,11 @@ func (h *Handler) purgeTrash(ctx context.Context, req *in[wire.PurgeRequest]) (*
 		return nil, h.readOnlyError()
 	}
 	c, before := callOf(ctx), h.Planner.State().Trash
+	for _, id := range req.Body.Trash {
+		if trash, ok := before.Get(id); c.scope.Confined && !(ok && c.scope.Owns(trash.Instance)) {
+			return nil, &wire.Error{Code: CodeNotFound, Message: id + " is not in the trash"}
+		}
+	}
 	done, err := port.EmptyTrash(context.WithoutCancel(ctx), planner.PurgeRequest{
 		Trash: req.Body.Trash, Confirmed: req.Body.Confirmed, By: c.actor(req.Body.By), Request: c.requestID,
 		Origin: c.caller.From,
@@ -74,7 +82,7 @@ func (h *Handler) purgeTrash(ctx context.Context, req *in[wire.PurgeRequest]) (*
 	answered := wire.Purged{Deleted: append([]string{}, done.Deleted...), Kept: []wire.KeptWaste{}}
 	for _, id := range req.Body.Trash {
 		if reason := done.Kept[id]; reason != "" {
-			kept := wire.KeptWaste{ID: id, Why: reason}
+			kept := wire.KeptWaste{ID: id, Why: c.scope.Redactor(h.Planner.State())(reason)}
 			if trash, ok := before.Get(id); ok {
 				kept.Address = string(trash.Instance)
 			}

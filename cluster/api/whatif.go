@@ -11,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/internal/budget"
 	"github.com/novaplan/novaplan/cluster/api/internal/convert"
+	"github.com/novaplan/novaplan/cluster/api/internal/scope"
 	"github.com/novaplan/novaplan/cluster/api/internal/specdiff"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -27,14 +28,14 @@ type FolderTrial struct {
 }
 
 func (h *Handler) registerWhatIfRoutes() {
-	register(h, viewers(), huma.Operation{
+	register(h, viewers().forStacks(), huma.Operation{
 		OperationID: "whatif", Method: http.MethodPost, Path: "/v1/whatif", Tags: []string{"plan"},
 		Summary: "The plan for another mode of a host or count of a block, and the edit for it; nothing is written",
 	}, h.planWhatIf)
 }
 
 func (h *Handler) planWhatIf(ctx context.Context, req *in[wire.WhatIfRequest]) (*out[*wire.WhatIf], error) {
-	change, err := parseChange(&req.Body)
+	change, err := parseChange(ctx, &req.Body)
 	if err != nil {
 		return nil, err
 	}
@@ -72,11 +73,17 @@ func (h *Handler) planWhatIf(ctx context.Context, req *in[wire.WhatIfRequest]) (
 	return respond(answer)
 }
 
-func parseChange(req *wire.WhatIfRequest) (whatif.Change, error) {
-	address, err := parseOptionalAddress(req.Address)
+func parseChange(ctx context.Context, req *wire.WhatIfRequest) (whatif.Change, error) {
+	address, err := parseOptionalAddress(ctx, req.Address)
 	switch {
 	case err != nil:
 		return whatif.Change{}, err
+	case address.Kind() == "host" && scopeOf(ctx).Confined:
+		return whatif.Change{}, &wire.Error{
+			Code: CodeForbidden, Message: "trying another mode of a host needs a credential for the whole fleet",
+		}
+	case address != "" && !scopeOf(ctx).Widest().Owns(address):
+		return whatif.Change{}, scope.NotFound(address)
 	case address.Kind() == "host" && req.Mode != "" && req.Count == nil:
 		return whatif.Change{Address: address, Mode: spec.Mode(req.Mode)}, nil
 	case address.Kind() == "instance" && address == address.Block() && req.Count != nil && req.Mode == "":
@@ -112,12 +119,12 @@ func (h *Handler) tryWithinBudget(ctx context.Context, change whatif.Change) (Fo
 
 // tryChange makes a change in the files of the watched folder if possible, and otherwise in the spec in force.
 func (h *Handler) tryChange(ctx context.Context, change whatif.Change) (trial FolderTrial, err error) {
-	if h.TryInFolder != nil {
+	if h.TryInFolder != nil && !scopeOf(ctx).Confined {
 		if trial, err = h.TryInFolder(ctx, change); err != nil || trial.Outcome != nil {
 			return trial, err
 		}
 	}
-	trial.Outcome, err = whatif.Estimate(convert.SpecInForce(h.Planner.State()), change)
+	trial.Outcome, err = whatif.Estimate(h.Planner.State().Part(change.Address.Tenant()), change)
 	switch {
 	case errors.Is(err, whatif.ErrNotFound):
 		return trial, &wire.Error{
@@ -133,7 +140,7 @@ func (h *Handler) tryChange(ctx context.Context, change whatif.Change) (trial Fo
 
 // UnappliedBlocks returns the blocks of the spec in force that applying s would change. Its secrets must be sealed.
 func UnappliedBlocks(st state.State, s *spec.Spec) []wire.BlockDiff {
-	return specdiff.Compare(convert.SpecInForce(st), planner.Propose(st, s, planner.Options{}).Desired.Spec)
+	return specdiff.Compare(st.Part(s.TenantName()), planner.Propose(st, s, planner.Options{}).Part(s.TenantName()))
 }
 
 // noteOtherChanges warns if the edited folder differs from the spec in force in more than the subject of the change.

@@ -7,6 +7,7 @@ import (
 	"net/url"
 
 	"github.com/novaplan/novaplan/cluster/api/internal/budget"
+	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/internal/upload"
 	"github.com/novaplan/novaplan/cluster/api/internal/validate"
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -21,6 +22,10 @@ type Upload struct {
 	MemoryMiB int // for the evaluation
 	// MayFetch is set if the caller could apply the spec, and so may make the server request the URLs in it.
 	MayFetch bool
+	// Catalog returns the blocks that stacks share, or nil if the fleet has no spec.
+	Catalog func() *spec.Spec
+	// CheckStack must be called with the evaluated spec before anything is read or fetched for it. It may refuse it.
+	CheckStack func(*spec.Spec) error
 	// Admit must be called when the evaluation has ended, before its result is decoded. It may refuse the result.
 	Admit func(*wire.Spec) error
 }
@@ -105,6 +110,7 @@ func (h *Handler) evaluateWithinBudget(ctx context.Context, u Upload) (*Evaluate
 		return nil, err
 	}
 	u.MemoryMiB, u.MayFetch = int(max(memory, minEvaluationMemory)>>20), c.caller.Role.Includes(state.Operator)
+	u.Catalog, u.CheckStack = func() *spec.Spec { return convert.Catalog(h.Planner.State()) }, c.scope.CheckSpec
 	u.Admit = func(s *wire.Spec) error {
 		end()
 		return h.reservePlan(ctx, s)
@@ -145,7 +151,7 @@ func (h *Handler) planEvaluated(ctx context.Context, e *Evaluated, options wire.
 // resolveApplySpec is resolveSpec for an apply, which may also have its spec as files.
 func (h *Handler) resolveApplySpec(ctx context.Context, req *wire.ApplyRequest) (*spec.Spec, error) {
 	if !req.IsSet() {
-		return h.resolveSpec(req.Spec, req.From)
+		return h.resolveSpec(ctx, req.Spec, req.From)
 	}
 	e, err := h.resolveWritten(ctx, &wire.PlanRequest{Spec: req.Spec, From: req.From, Written: req.Written})
 	req.Written = wire.Written{} // or the files would stay in memory for as long as the work is followed

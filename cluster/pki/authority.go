@@ -76,6 +76,8 @@ type Request struct {
 	DNS  []string // DNS names of a server
 	IPs  []net.IP // IP addresses of a server
 	Life time.Duration
+	// Stack limits a viewer or an operator to one stack.
+	Stack string
 }
 
 // ErrExpired means that the authority's own certificate has expired.
@@ -84,7 +86,7 @@ var ErrExpired = errors.New("the authority has expired")
 // Issue signs a certificate that expires no later than the authority. It returns ErrExpired if the authority has
 // expired. Servers get both the client and the server key usage, because members dial each other.
 func (a *Authority) Issue(req Request, now time.Time) (Pair, error) {
-	id := Identity{Fleet: a.Fleet(), Role: req.Role, Name: req.Name}
+	id := Identity{Fleet: a.Fleet(), Role: req.Role, Name: req.Name, Stack: req.Stack}
 	if err := id.validate(); err != nil {
 		return Pair{}, err
 	}

@@ -34,12 +34,16 @@ type Identity struct {
 	Fleet string // as FleetLabel writes it
 	Role  Role
 	Name  string
+	Stack string // the only stack that a client may see and change; empty for the whole fleet
 }
 
 // String returns a description such as "server alpha of fleet default".
 func (id Identity) String() string {
 	if id == (Identity{}) {
 		return "nobody"
+	}
+	if id.Stack != "" {
+		return fmt.Sprintf("%s %s of stack %s of fleet %s", id.Role, id.Name, id.Stack, id.Fleet)
 	}
 	return fmt.Sprintf("%s %s of fleet %s", id.Role, id.Name, id.Fleet)
 }
@@ -58,14 +62,39 @@ func (id Identity) validate() error {
 		return fmt.Errorf("name %q: want up to 64 letters, digits, dots, dashes, underscores and @, "+
 			"with a letter or digit at both ends", id.Name)
 	}
+	return id.validateStack()
+}
+
+// stackPattern and the name default are the rules of spec.CheckTenantName.
+var stackPattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_-]{0,62}$`)
+
+func (id Identity) validateStack() error {
+	switch {
+	case id.Stack == "":
+		return nil
+	case id.Role != Viewer && id.Role != Operator:
+		return fmt.Errorf("role %s is for the whole fleet: a certificate of stack %s is a viewer's or an operator's",
+			id.Role, id.Stack)
+	case !stackPattern.MatchString(id.Stack) || id.Stack == "default":
+		return fmt.Errorf("stack %q: want the name of a stack without hosts, which is a letter, then letters, digits, "+
+			"- or _, 63 at most, and not \"default\"", id.Stack)
+	}
 	return nil
 }
 
 // scheme is the scheme of the URI that carries an identity.
 const scheme = "novaplan"
 
+// stackSegment precedes the stack in the path of a URI. Versions without stacks take both for a part of the name, find
+// that invalid, and so refuse the certificate.
+const stackSegment = "/stack/"
+
 func (id Identity) uri() *url.URL {
-	return &url.URL{Scheme: scheme, Host: id.Fleet, Path: "/" + string(id.Role) + "/" + id.Name}
+	u := &url.URL{Scheme: scheme, Host: id.Fleet, Path: "/" + string(id.Role) + "/" + id.Name}
+	if id.Stack != "" {
+		u.Path += stackSegment + id.Stack
+	}
+	return u
 }
 
 // FleetLabel returns a fleet's name as it appears in certificates: in lower case, with a dash for every character that
@@ -99,8 +128,9 @@ func FromCertificate(cert *x509.Certificate) (Identity, error) {
 			continue
 		}
 		role, name, ok := strings.Cut(strings.TrimPrefix(u.Path, "/"), "/")
-		id := Identity{Fleet: u.Host, Role: Role(role), Name: name}
-		if !ok || id.validate() != nil || found != (Identity{}) {
+		name, stack, limited := strings.Cut(name, stackSegment)
+		id := Identity{Fleet: u.Host, Role: Role(role), Name: name, Stack: stack}
+		if !ok || limited && stack == "" || id.validate() != nil || found != (Identity{}) {
 			return Identity{}, fmt.Errorf("%s: %w", u, ErrNoIdentity)
 		}
 		found = id

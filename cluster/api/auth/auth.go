@@ -43,6 +43,7 @@ const RoleServer = "server"
 // Holder is the subject of a certificate.
 type Holder struct {
 	Name, Role string
+	Tenant     string // see Caller.Tenant
 	Serial     string // identifies the certificate for revocation
 	Expires    time.Time
 }
@@ -141,6 +142,7 @@ func (a *Authenticator) identifyByToken(ctx context.Context, header, from string
 	}
 	return Caller{
 		Kind: ByToken, Name: token.Name, ID: token.ID, Role: token.Role, From: from, Expires: token.Expires,
+		Tenant: token.Tenant,
 	}, nil
 }
 
@@ -192,7 +194,7 @@ func (a *Authenticator) identifyByCertificate(r *http.Request, p peer) (Caller, 
 	}
 	c := Caller{
 		Kind: Certificate, Name: holder.Name, ID: holder.Serial, Role: state.Role(holder.Role), From: p.caller.From,
-		Expires: holder.Expires,
+		Expires: holder.Expires, Tenant: holder.Tenant,
 	}
 	if c.From == "" {
 		c.From = r.RemoteAddr
@@ -209,7 +211,7 @@ func (a *Authenticator) resolveForwarded(r *http.Request, c Caller) (Caller, err
 	if header == "" {
 		return c, nil
 	}
-	var original Caller
+	var original vouched
 	data, err := base64.StdEncoding.DecodeString(header)
 	if err == nil {
 		err = json.Unmarshal(data, &original)
@@ -217,13 +219,27 @@ func (a *Authenticator) resolveForwarded(r *http.Request, c Caller) (Caller, err
 	if err != nil {
 		return Caller{}, fmt.Errorf("%w: member %s vouches for somebody unreadable", ErrLogin, c.Name)
 	}
+	if original.Tenant != "" {
+		original.Role = original.TenantRole
+	}
 	original.Forwarded = true
-	return original, nil
+	return original.Caller, nil
+}
+
+// vouched is the content of ForwardedHeader. A tenant's role has a key of its own, so that a leader that doesn't know
+// stacks sees no role rather than one for the whole fleet.
+type vouched struct {
+	Caller
+	TenantRole state.Role `json:"tenant_role,omitempty"`
 }
 
 // Vouch sets ForwardedHeader, from which another member learns the original caller.
 func Vouch(h http.Header, c Caller) {
-	data, _ := json.Marshal(c) // strings always encode
+	v := vouched{Caller: c}
+	if c.Tenant != "" {
+		v.Role, v.TenantRole = "", c.Role
+	}
+	data, _ := json.Marshal(v) // strings always encode
 	h.Set(ForwardedHeader, base64.StdEncoding.EncodeToString(data))
 }
 

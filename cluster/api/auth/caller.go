@@ -27,6 +27,8 @@ type Caller struct {
 	ID   string     `json:"id,omitempty"`
 	Role state.Role `json:"role,omitempty"`
 	From string     `json:"from,omitempty"` // address or socket
+	// Tenant is the only stack that the caller may see and change. It is empty for the whole fleet.
+	Tenant string `json:"tenant,omitempty"`
 	// Expires is when the session or else the credential ends. Zero means never.
 	Expires time.Time `json:"expires,omitzero"`
 	// Session is the id of the browser's session. Kind, Name and ID then describe the credential that it came from.

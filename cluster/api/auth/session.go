@@ -31,7 +31,7 @@ func NewSession() (s state.Session, text string) {
 
 // Credential returns the owner of the sessions and links that c makes. They can't outlast c.
 func (c Caller) Credential() state.Credential {
-	owner := state.Credential{Name: c.Name, Role: c.Role, Expires: c.Expires}
+	owner := state.Credential{Name: c.Name, Role: c.Role, Expires: c.Expires, Tenant: c.Tenant}
 	if c.Kind == ByToken {
 		owner.Token = c.ID
 	} else {
@@ -42,7 +42,7 @@ func (c Caller) Credential() state.Credential {
 
 // OwnerOf returns the caller from whose credential a session or link was made.
 func OwnerOf(s *state.Session) Caller {
-	c := Caller{Kind: Unix, Name: s.Owner.Name, Role: s.Owner.Role}
+	c := Caller{Kind: Unix, Name: s.Owner.Name, Role: s.Owner.Role, Tenant: s.Owner.Tenant}
 	switch {
 	case s.Owner.Token != "":
 		c.Kind, c.ID = ByToken, s.Owner.Token

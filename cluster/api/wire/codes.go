@@ -7,6 +7,7 @@ const (
 	CodeReadOnly     = "read-only"  // this controller can't change anything; the message gives the reason
 	CodeBusy         = "busy"       // another apply is running
 	CodeRefused      = "refused"    // the record refused the command
+	CodeOverQuota    = "over-quota" // the stack would exceed its quota
 	CodeStale        = "stale"      // the fleet or its record changed since the plan was made
 	CodeConflict     = "conflict"   // an unattended apply would undo a simultaneous one
 	CodeNoKey        = "no-key"     // the servers have no key to seal secrets with

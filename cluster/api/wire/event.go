@@ -64,4 +64,5 @@ type Note struct {
 	By      string `json:"by,omitempty"`
 	Request string `json:"request,omitempty"`
 	From    string `json:"from,omitempty"`
+	Tenant  string `json:"tenant,omitempty"` // the stack that the note concerns
 }

@@ -216,19 +216,17 @@ func (b *apiBackend) followActive(ctx context.Context) <-chan planner.Progress {
 
 // Halt withdraws all pending operations. Unlike a command's controller, a server's keeps running.
 func (b *apiBackend) Halt() {
-	var waiting []string
-	for id, op := range b.node.State().Operations.All() {
-		if op.Phase == state.Pending {
-			waiting = append(waiting, id)
-		}
-	}
-	if len(waiting) == 0 {
-		return
-	}
 	ctx, cancel := context.WithTimeout(context.Background(), withdrawTimeout)
 	defer cancel()
 	// After a failure, the caller sees the operations that remain.
-	_, _ = b.node.Propose(ctx, state.Command{Cancel: &state.Cancel{Operations: waiting, Reason: state.CancelledByHand}})
+	_ = api.Withdraw(ctx, b.node, state.Cancel{Reason: state.CancelledByHand}, func(st state.State) (ids []string) {
+		for id, op := range st.Operations.All() {
+			if op.Phase == state.Pending {
+				ids = append(ids, id)
+			}
+		}
+		return ids
+	})
 }
 
 // withdrawTimeout bounds how long a cluster may take to record a cancellation.

@@ -214,6 +214,10 @@ func (s *server) guardMetrics(w *httpServers, next http.Handler) http.Handler {
 				http.StatusUnauthorized)
 			return
 		}
+		if caller.Tenant != "" {
+			http.Error(rw, "metrics need a credential for the whole fleet", http.StatusForbidden)
+			return
+		}
 		next.ServeHTTP(rw, r)
 	})
 }

@@ -46,5 +46,7 @@ func (s *server) certificateOf(cs tls.ConnectionState) (auth.Holder, bool) {
 		return auth.Holder{}, false
 	}
 	cert := cs.PeerCertificates[0]
-	return auth.Holder{Name: id.Name, Role: string(id.Role), Serial: pki.Serial(cert), Expires: cert.NotAfter}, true
+	return auth.Holder{
+		Name: id.Name, Role: string(id.Role), Tenant: id.Stack, Serial: pki.Serial(cert), Expires: cert.NotAfter,
+	}, true
 }

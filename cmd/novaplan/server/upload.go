@@ -27,13 +27,10 @@ func (s *server) evaluateUpload(ctx context.Context, u api.Upload) (*api.Evaluat
 	if plain == nil {
 		return out, nil
 	}
-	if err := checkFleet(s.conf, plain); err != nil {
+	if err := cmp.Or(u.CheckStack(plain), checkFleet(s.conf, plain)); err != nil {
 		return nil, err
 	}
-	var approved []spec.Image
-	if desired := s.node.State().Desired; desired != nil && desired.Spec != nil {
-		approved = desired.Spec.Images
-	}
+	approved := s.node.State().Part(plain.TenantName()).Images
 	if mistakes := s.identifyUploaded(ctx, plain, approved, u); len(mistakes) > 0 {
 		out.Diagnostics = append(out.Diagnostics, mistakes...)
 		return out, ctx.Err()
@@ -54,7 +51,7 @@ func (s *server) evaluateUpload(ctx context.Context, u api.Upload) (*api.Evaluat
 }
 
 // identifyUploaded fills in the digests and checksums of an upload's images, and returns their mistakes.
-// approved are the images of the spec in force.
+// approved are the images that are in force for its stack.
 func (s *server) identifyUploaded(
 	ctx context.Context, plain *spec.Spec, approved []spec.Image, u api.Upload,
 ) (mistakes []wire.Diagnostic) {

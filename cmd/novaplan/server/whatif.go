@@ -47,7 +47,8 @@ func (s *server) folderDiffers(st state.State) bool {
 
 // tryInFolder implements api.Ports.TryInFolder.
 func (s *server) tryInFolder(ctx context.Context, change whatif.Change) (api.FolderTrial, error) {
-	if f := s.folder.Load(); f != nil {
+	f := s.folder.Load()
+	if f != nil && f.offered.Load().TenantName() == change.Address.Tenant() { // Other stacks have other folders.
 		return f.tryChange(ctx, change)
 	}
 	return api.FolderTrial{}, nil

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // EncodeSpec returns s in the form that requests carry, which is the record's own chunks. Its secrets must be sealed.
@@ -72,6 +73,22 @@ func SpecInForce(st state.State) *spec.Spec {
 		return &spec.Spec{}
 	}
 	return st.Desired.Spec
+}
+
+// WholeWith returns the blocks of all stacks, with those of part's stack taken from part, which may be nil.
+func WholeWith(st state.State, part *spec.Spec) *spec.Spec {
+	if part == nil {
+		return SpecInForce(st)
+	}
+	return stack.Replace(st.Whole(), part)
+}
+
+// Catalog returns the blocks that stacks share, or nil if nothing was ever applied.
+func Catalog(st state.State) *spec.Spec {
+	if st.Desired == nil {
+		return nil
+	}
+	return stack.Catalog(st.Whole())
 }
 
 // ZoneNames maps the addresses of zones to the names that the wire types show.

@@ -52,8 +52,9 @@ func Count(ring Keys, st state.State) (wire.SecretKeys, error) {
 
 // groupRevisions returns all specs that the record stores, grouped by their use.
 func groupRevisions(st state.State) (inForce, waiting, older []*state.Revision) {
+	heads := st.Heads()
 	for _, rev := range st.Revisions.All() {
-		if rev.Number == st.Revision {
+		if rev.Number == heads[rev.TenantName()] {
 			inForce = append(inForce, rev)
 		} else {
 			older = append(older, rev)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/internal/specdiff"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -17,14 +16,14 @@ import (
 // Check returns an error if an unattended approval would undo changes that were applied while its command ran. An
 // approval is valid only for its base revision, so no revision can slip in after this check.
 func Check(st state.State, a *planner.Approval, u *wire.Unattended) error {
-	if u == nil || a.Base != st.Revision || a.Spec == nil && !a.Options.Destroy {
+	if u == nil || a.Base != st.Head(a.Tenant()) || a.Spec == nil && !a.Options.Destroy {
 		return nil
 	}
-	now := convert.SpecInForce(st)
-	next := planner.Propose(st, cmp.Or(a.Spec, now), a.Options).Desired.Spec
+	now := st.Part(a.Tenant())
+	next := planner.Propose(st, cmp.Or(a.Spec, now), a.Options).Part(a.Tenant())
 	ours := specdiff.Compare(withoutCheckoutDetails(now), withoutCheckoutDetails(next))
 	for _, rev := range st.Revisions.All() {
-		if len(ours) == 0 || !slices.Contains(u.Simultaneous, rev.Number) {
+		if len(ours) == 0 || rev.TenantName() != a.Tenant() || !slices.Contains(u.Simultaneous, rev.Number) {
 			continue
 		}
 		before := &spec.Spec{} // if the base is no longer kept, every block counts as added by rev

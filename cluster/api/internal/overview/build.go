@@ -54,10 +54,11 @@ func rowOf(in *wire.Instance) wire.InstanceRow {
 
 // summarizeWork counts the operations of each request that has unfinished ones.
 func summarizeWork(st state.State) []wire.Work {
-	open := map[string]*wire.Work{}
+	open, owners := map[string]*wire.Work{}, map[string]string{}
 	for _, o := range st.Operations.All() {
 		if !o.Phase.Final() && open[o.Request] == nil {
 			open[o.Request] = &wire.Work{Request: o.Request, Reason: wire.Reason(o.Reason), Approved: o.Approved}
+			owners[o.Request] = o.Owner()
 		}
 	}
 	out := []wire.Work{}
@@ -70,7 +71,8 @@ func summarizeWork(st state.State) []wire.Work {
 		}
 	}
 	for e := range st.EventsAfter(0) {
-		if w := open[e.Request]; w != nil && e.Kind == "revision" {
+		w := open[e.Request]
+		if w != nil && e.Kind == "revision" && (e.Tenant == "" || e.Tenant == owners[e.Request]) {
 			w.By = e.By
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/agext/levenshtein"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -27,6 +28,15 @@ func CheckTargets(opts planner.Options, specs ...*spec.Spec) error {
 		return err
 	}
 	return checkList("-exclude", opts.Exclude, known)
+}
+
+// Selectable returns the blocks in force that the options of a plan may name. Those of the host stack may name any
+// guest, because its drains move them all.
+func Selectable(st state.State, opts planner.Options) *spec.Spec {
+	if opts.Tenant == "" && !opts.Destroy || len(opts.Target)+len(opts.Exclude) == 0 {
+		return st.Whole()
+	}
+	return st.Part(opts.Tenant)
 }
 
 func checkList(flag string, list []spec.Address, known map[spec.Address]bool) error {

@@ -37,6 +37,8 @@ func AsError(err error) *wire.Error {
 	switch {
 	case errors.As(err, &refused) && refused.Code == state.Unknown:
 		e.Code = wire.CodeNotFound
+	case errors.As(err, &refused) && refused.Code == state.OverQuota:
+		e.Code = wire.CodeOverQuota
 	case errors.As(err, &refused):
 		e.Code = wire.CodeRefused
 	case errors.As(err, new(planner.NothingLeftError)):
@@ -74,7 +76,8 @@ func statusOf(code string) int {
 		return http.StatusBadRequest
 	case wire.CodeNotFound:
 		return http.StatusNotFound
-	case wire.CodeReadOnly, wire.CodeBusy, wire.CodeRefused, wire.CodeStale, wire.CodeConflict, wire.CodeOldMember:
+	case wire.CodeReadOnly, wire.CodeBusy, wire.CodeRefused, wire.CodeStale, wire.CodeConflict, wire.CodeOldMember,
+		wire.CodeOverQuota:
 		return http.StatusConflict
 	case wire.CodeUnauthorized:
 		return http.StatusUnauthorized

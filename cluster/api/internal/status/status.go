@@ -12,10 +12,17 @@ import (
 type Options struct {
 	// Continuous is set if the controller does due work by itself, without waiting for an apply.
 	Continuous bool
+	// Narrow selects the revisions, operations and pending plans that Build shows. If it is nil, Build shows all.
+	Narrow func(state.State) state.State
 }
 
 // Build joins the record, a spec and an observation into a status.
 func Build(st state.State, desired *spec.Spec, seen *planner.Observed, opts Options) *wire.Status {
+	view := newFleetView(st, desired, seen)
+	view.opts = opts
+	if opts.Narrow != nil {
+		st = opts.Narrow(st)
+	}
 	s := &wire.Status{
 		FormatVersion: wire.StatusFormat, Fleet: st.Fleet, Cluster: st.ClusterID, Mode: string(st.Mode),
 		Revision: st.Revision,
@@ -26,8 +33,6 @@ func Build(st state.State, desired *spec.Spec, seen *planner.Observed, opts Opti
 			s.AppliedAt, s.AppliedBy = r.At, r.By
 		}
 	}
-	view := newFleetView(st, desired, seen)
-	view.opts = opts
 	for i := range desired.Hosts {
 		s.Hosts = append(s.Hosts, view.describeHost(&desired.Hosts[i]))
 	}

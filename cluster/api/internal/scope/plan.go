@@ -1,0 +1,156 @@
+package scope
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/stack"
+)
+
+// Options directs a plan to the stack of its spec, or without one to the selected stack. It refuses a confined caller
+// all that isn't its own.
+func (s Scope) Options(st state.State, o planner.Options, part *spec.Spec) (planner.Options, error) {
+	if err := s.CheckSpec(part); err != nil {
+		return o, err
+	}
+	if part != nil {
+		s.Tenant = part.TenantName()
+	}
+	if o = o.Within(s.Tenant); !s.Confined {
+		return o, nil
+	}
+	named := slices.Concat(o.Target, o.Exclude)
+	for _, ask := range o.Asks {
+		named = append(named, ask.Instance)
+		if ask.Host != "" && !isSharedHost(st, ask.Host) {
+			return o, &wire.Error{
+				Code: wire.CodeNotFound, Message: fmt.Sprintf("the fleet shares no host %.100s", ask.Host),
+			}
+		}
+	}
+	if at := slices.IndexFunc(named, func(a spec.Address) bool { return !s.Owns(a) }); at >= 0 {
+		return o, NotFound(named[at])
+	}
+	return o, nil
+}
+
+func isSharedHost(st state.State, name spec.Address) bool {
+	return slices.ContainsFunc(stack.Catalog(st.Whole()).Hosts, func(h spec.Host) bool {
+		return h.Address == name || h.Name == string(name)
+	})
+}
+
+// Plan removes from a tenant's plan what its confined caller may not know: the errors and the load of hosts.
+func (s Scope) Plan(st state.State, p *wire.Plan) {
+	if !s.Confined {
+		return
+	}
+	r := s.newPlanRedactor(st)
+	for i, h := range p.Hosts {
+		p.Hosts[i] = wire.PlanHost{
+			Address: h.Address, Name: h.Name, Zone: h.Zone, Mode: h.Mode, Reachable: h.Reachable, Claimed: h.Claimed,
+		}
+	}
+	for i := range p.Changes {
+		r.change(&p.Changes[i])
+	}
+	for i := range p.Unplaced {
+		r.unplaced(&p.Unplaced[i])
+	}
+	p.Errors = r.messages(p.Errors)
+	p.Warnings = r.messages(slices.DeleteFunc(p.Warnings, func(m wire.Message) bool { return r.isForeign(&m) }))
+}
+
+// Explanation is Plan for an explanation.
+func (s Scope) Explanation(st state.State, e *wire.Explanation) {
+	if !s.Confined {
+		return
+	}
+	r := s.newPlanRedactor(st)
+	e.Since, e.Messages = r.text(e.Since), r.messages(e.Messages)
+	r.placement(e.Placement)
+	if e.Change != nil {
+		r.change(e.Change)
+	}
+	if e.Unplaced != nil {
+		r.unplaced(e.Unplaced)
+	}
+}
+
+type planRedactor struct {
+	scope Scope
+	text  func(string) string
+}
+
+func (s Scope) newPlanRedactor(st state.State) planRedactor { return planRedactor{s, s.Redactor(st)} }
+
+func (r planRedactor) change(c *wire.Change) {
+	c.Reason.Message, c.Details = r.text(c.Reason.Message), redactAll(r.text, c.Details)
+	r.placement(c.Placement)
+}
+
+func (r planRedactor) unplaced(u *wire.Unplaced) {
+	u.Reason.Message = r.text(u.Reason.Message)
+	r.placement(u.Placement)
+}
+
+func (r planRedactor) isForeign(m *wire.Message) bool {
+	return m.Address != "" && !r.scope.Owns(spec.Address(m.Address))
+}
+
+// messages keeps only the fact of an error about what isn't the tenant's, because it may be what blocks the plan.
+func (r planRedactor) messages(all []wire.Message) []wire.Message {
+	for i := range all {
+		m := &all[i]
+		if !r.isForeign(m) {
+			m.Summary, m.Detail = r.text(m.Summary), redactAll(r.text, m.Detail)
+			continue
+		}
+		subject := "a block of another stack"
+		if isHost(spec.Address(m.Address)) {
+			subject = m.Address
+		}
+		*m = wire.Message{
+			Code: m.Code, Summary: fmt.Sprintf("%s has a problem (%s)", subject, m.Code), Blocks: m.Blocks,
+			Detail: []string{"The fleet's operators can see what it is."},
+		}
+	}
+	return all
+}
+
+// tellingFilters judge a host by what the instance asks for, so their messages show neither its load nor its errors.
+var tellingFilters = []string{
+	"availability_zone", "host", "network", "pool", "volume", "same_host", "different_host", "image_properties",
+	"server_group_affinity", "server_group_anti_affinity",
+}
+
+func (r planRedactor) rejection(filter, message string) string {
+	if message == "" || slices.Contains(tellingFilters, filter) {
+		return r.text(message)
+	}
+	return "doesn't pass the filter " + filter
+}
+
+func (r planRedactor) placement(p *wire.Placement) {
+	if p == nil {
+		return
+	}
+	p.Weight = 0
+	for i := range p.Ranked {
+		p.Ranked[i] = wire.RankedHost{Host: p.Ranked[i].Host}
+	}
+	if n := p.Nearest; n != nil {
+		n.Message = r.rejection(n.Filter, n.Message)
+	}
+	for i := range p.Rejections {
+		one := &p.Rejections[i]
+		one.Example = r.rejection(one.Filter, one.Example)
+		for j := range one.Reasons {
+			one.Reasons[j].Message = r.rejection(one.Filter, one.Reasons[j].Message)
+		}
+	}
+}
