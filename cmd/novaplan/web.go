@@ -70,6 +70,8 @@ func formatSessions(sessions []wire.ListedSession) string {
 		}
 		if s.Console != nil {
 			access = s.Console.Kind + " of " + s.Console.Address
+		} else if s.Stack != "" {
+			access += " of stack " + s.Stack
 		}
 		table.Row(s.ID, kind, render.Printable(access), render.Printable(s.Owner),
 			s.Expires.Local().Format(render.TimeFormat))

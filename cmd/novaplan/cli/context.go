@@ -34,7 +34,7 @@ type Context struct {
 	AllStacks    bool   // -all asks for the whole fleet
 	// Selected and Tenant are set when a session is opened.
 	Selected string // the stack that the command is about; "" for the whole fleet
-	Tenant string // the stack whose prefix text output leaves out
+	Tenant   string // the stack whose prefix text output leaves out
 
 	Started time.Time     // when the command started
 	input   *bufio.Reader // buffers In for questions

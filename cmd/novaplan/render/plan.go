@@ -13,10 +13,11 @@ import (
 // Options shape the text of a plan.
 type Options struct {
 	Palette  Palette
-	Wide     bool // one row for each change, with all its details
-	Concise  bool // no details and reasons
-	Chosen   bool // -target or -exclude limited the plan
-	Parallel int  // concurrent migrations, for the summary; 0 if unknown
+	Wide     bool   // one row for each change, with all its details
+	Concise  bool   // no details and reasons
+	Chosen   bool   // -target or -exclude limited the plan
+	Parallel int    // concurrent migrations, for the summary; 0 if unknown
+	Stack    string // the stack that a status is limited to, if any
 }
 
 // Plan writes a plan as text: warnings, errors, changes with their reasons, and the summary.

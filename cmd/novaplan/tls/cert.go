@@ -20,7 +20,7 @@ import (
 type certFlags struct {
 	pemFlags
 	server, client, role string
-	stack string
+	stack                string
 	dns, ips             []string
 	ca, caKey            string
 }
@@ -85,6 +85,8 @@ func (f *certFlags) request(cmd *cobra.Command) (pki.Request, error) {
 		return pki.Request{}, cli.UsageError(cmd, "-client wants a -role: viewer, operator or admin")
 	case f.client != "" && !slices.Contains(pki.ClientRoles(), pki.Role(f.role)):
 		return pki.Request{}, cli.UsageError(cmd, fmt.Sprintf("-role %s: want viewer, operator or admin", f.role))
+	case f.stack == "" && cmd.Flags().Changed("stack"): // An unset shell variable must not grant the whole fleet.
+		return pki.Request{}, cli.UsageError(cmd, "-stack wants a name; leave it out for the whole fleet")
 	case f.client != "":
 		return pki.Request{Role: pki.Role(f.role), Name: f.client, Stack: f.stack, Life: life}, nil
 	case f.stack != "":

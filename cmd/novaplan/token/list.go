@@ -63,7 +63,7 @@ that never end, and those that nobody has used for 30 days.`,
 
 func tokenTable(tokens []wire.Token, long time.Duration) string {
 	var table render.Table
-	table.Row("ID", "NAME", "ROLE", "CREATED", "EXPIRES", "STATE", "LAST USED", "NOTE")
+	table.Row("ID", "NAME", "ROLE", "STACK", "CREATED", "EXPIRES", "STATE", "LAST USED", "NOTE")
 	for _, t := range tokens {
 		var notes []string
 		if t.Live && t.Expires.IsZero() {
@@ -72,9 +72,8 @@ func tokenTable(tokens []wire.Token, long time.Duration) string {
 		if idle := idleFor(&t); idle >= long {
 			notes = append(notes, "unused for "+render.Age(idle))
 		}
-		table.Row(t.ID, render.Printable(t.Name), t.Role, t.Created.Local().Format(render.TimeFormat), expiryText(&t),
-			stateText(&t),
-			lastUseText(&t), strings.Join(notes, ", "))
+		table.Row(t.ID, render.Printable(t.Name), t.Role, t.Stack, t.Created.Local().Format(render.TimeFormat),
+			expiryText(&t), stateText(&t), lastUseText(&t), strings.Join(notes, ", "))
 	}
 	return table.String()
 }

@@ -60,24 +60,23 @@ func newCreate(c *cli.Context) *cobra.Command {
 	var expires time.Duration
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use:     "create",
-		Short:   "Make a token and show its secret, this once",
-		Example: "  novaplan token create -role viewer -name ci -expires 720h",
-		Args:    cli.MaxArgs(0, "no argument"),
+		Use:   "create",
+		Short: "Make a token and show its secret, this once",
+		Example: `  novaplan token create -role viewer -name ci -expires 720h
+  novaplan token create -role operator -name ann -stack shop`,
+		Args: cli.MaxArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			switch req.Role {
-			case "viewer", "operator", "admin":
-			default:
-				return cli.UsageError(cmd, fmt.Sprintf("-role %q: want viewer, operator or admin", req.Role))
-			}
-			if req.Name == "" {
-				return cli.UsageError(cmd, "-name says whose it is: the history shows it")
+			if err := checkRequest(cmd, &req); err != nil {
+				return err
 			}
 			if expires < 0 || expires > 0 && expires < time.Second {
 				return cli.UsageError(cmd, fmt.Sprintf("-expires %s: want a second or more", expires))
 			}
 			req.Seconds = int64(expires / time.Second)
 			return connect.WithServer(cmd.Context(), c, func(s *connect.Session) error {
+				if err := s.CheckStacks(); err != nil && req.Stack != "" {
+					return err
+				}
 				if cmd.Flags().Changed("expires") && expires == 0 {
 					settings, err := s.Settings(cmd.Context())
 					if err != nil {
@@ -99,11 +98,24 @@ func newCreate(c *cli.Context) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&req.Role, "role", "", "viewer, operator or admin")
 	cmd.Flags().StringVar(&req.Name, "name", "", "whose it is, for the history")
+	cmd.Flags().StringVar(&req.Stack, "stack", "", "of a viewer or operator: the only stack that it sees and changes")
 	cmd.Flags().Var((*config.Period)(&expires), "expires",
 		"how long it lets anybody in, such as 30d; never or 0: until it is revoked (default: "+
 			"the setting token-lifetime)")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "as one JSON document")
 	return cmd
+}
+
+func checkRequest(cmd *cobra.Command, req *wire.TokenRequest) error {
+	switch {
+	case req.Role != "viewer" && req.Role != "operator" && req.Role != "admin":
+		return cli.UsageError(cmd, fmt.Sprintf("-role %q: want viewer, operator or admin", req.Role))
+	case req.Name == "":
+		return cli.UsageError(cmd, "-name says whose it is: the history shows it")
+	case req.Stack == "" && cmd.Flags().Changed("stack"): // An unset shell variable must not grant the whole fleet.
+		return cli.UsageError(cmd, "-stack wants a name; leave it out for a token of the whole fleet")
+	}
+	return nil
 }
 
 // showSecret writes only the secret to standard output, so that it can be redirected without being displayed.
@@ -112,7 +124,11 @@ func showSecret(c *cli.Context, t *wire.NewToken) error {
 	if !t.Expires.IsZero() {
 		until = "until " + t.Expires.Local().Format(render.TimeFormat)
 	}
-	c.Notef("Token %s for %s, %s, %s. It can't be shown again:", t.ID, t.Name, t.Role, until)
+	role := t.Role
+	if t.Stack != "" {
+		role += " of stack " + t.Stack
+	}
+	c.Notef("Token %s for %s, %s, %s. It can't be shown again:", t.ID, t.Name, role, until)
 	_, err := fmt.Fprintln(c.Out, t.Secret)
 	return err
 }
