@@ -53,8 +53,8 @@ hosts and why, which host came closest, and how the others were weighed.`,
 			if format == "json" {
 				return render.WriteJSON(c.Out, e)
 			}
-			e = render.Local(c.Tenant, e)
-			return render.Explain(c.Out, e, render.Options{Palette: c.Palette(c.Out), Wide: format == "wide"})
+			return render.Explain(c.Out, render.Local(c.Tenant, e),
+				render.Options{Palette: c.Palette(c.Out), Wide: format == "wide", Confined: c.Confined})
 		},
 	}
 	addSourceFlags(cmd, &flags)

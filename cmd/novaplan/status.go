@@ -107,5 +107,5 @@ func showStatus(c *cli.Context, s *wire.Status, format string) error {
 		return render.WriteYAML(c.Out, s)
 	}
 	return render.Status(c.Out, render.Local(c.Tenant, s),
-		render.Options{Palette: c.Palette(c.Out), Wide: format == "wide", Stack: c.Selected})
+		render.Options{Palette: c.Palette(c.Out), Wide: format == "wide", Stack: c.Selected, Confined: c.Confined})
 }

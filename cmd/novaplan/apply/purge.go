@@ -74,6 +74,9 @@ func (a *applier) purgeAll(ctx context.Context) error {
 func (a *applier) applyFollowUp(ctx context.Context, request wire.PlanRequest) error {
 	p, opts := *a.p, *a.opts
 	opts.Purge, opts.AutoApprove, opts.confirmed = false, true, true
+	if p.Session.Stack != "" {
+		p.Folder = nil // Its outputs have nothing left to refer to.
+	}
 	var err error
 	if p.Plan, err = p.Session.Plan(ctx, request); err != nil || p.Plan.Empty() && !p.Plan.Blocked() {
 		return err

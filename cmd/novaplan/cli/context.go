@@ -32,7 +32,8 @@ type Context struct {
 	Stack        string // the value of -stack
 	AddressStack string // the prefix of an address among the arguments
 	AllStacks    bool   // -all asks for the whole fleet
-	// Selected and Tenant are set when a session is opened.
+	// These are set when a session is opened.
+	Confined bool   // the credential is of one stack
 	Selected string // the stack that the command is about; "" for the whole fleet
 	Tenant   string // the stack whose prefix text output leaves out
 

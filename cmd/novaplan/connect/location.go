@@ -43,7 +43,9 @@ func NewLocation(c *cli.Context, dir, command string) Location {
 }
 
 // SetStack makes the location that of the stack of s.
-func (l *Location) SetStack(s *spec.Spec) { l.stack = specdir.Stack{Name: s.Stack, Hostless: s.Tenant} }
+func (l *Location) SetStack(s *spec.Spec) {
+	l.stack, l.hostless = specdir.Stack{Name: s.Stack, Hostless: s.Tenant}, s.Tenant
+}
 
 // Stack returns the name that SetStack has set.
 func (l Location) Stack() string { return l.stack.Name }

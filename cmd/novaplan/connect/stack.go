@@ -44,7 +44,7 @@ func (l Location) SelectStack(ctx context.Context, s *Session) error {
 	case chosen.Name != "":
 		s.Stack = s.Peer.HostStack
 	}
-	s.Client, l.cli.Selected = s.ForStack(s.Stack), s.Stack
+	s.Client, l.cli.Selected, l.cli.Confined = s.ForStack(s.Stack), s.Stack, s.Peer.Stack != ""
 	// Somebody who reaches into another stack by an address needs the prefix in the commands that messages suggest.
 	if l.cli.AddressStack == "" || s.Peer.Stack != "" || l.isOwnStack(ctx, s.Tenant) {
 		l.cli.SetTenant(s.Tenant)
@@ -70,6 +70,8 @@ func (l Location) chooseStack(ctx context.Context, s *Session) (specdir.Stack, e
 	}
 	if specdir.HasSpec(l.Dir) {
 		found := l.findStack(ctx)
+		// A stray host block must not turn a tenant's command against the host stack's guests.
+		found.Hostless = found.Hostless || s.Peer.HostStack != ""
 		if found.Name != "" || s.Peer.HostStack+s.Peer.Stack == "" {
 			return found, nil
 		}

@@ -66,7 +66,11 @@ func writeBundle(ctx context.Context, s *connect.Session, build cli.Build, path 
 	packed := gzip.NewWriter(out)
 	archive := tar.NewWriter(packed)
 	member := s.Client
-	for _, part := range bundleParts(build) {
+	parts := bundleParts(build)
+	if s.Peer.HostStack != "" {
+		parts = append(parts, jsonPart("stacks.json", (*client.Client).Stacks))
+	}
+	for _, part := range parts {
 		data, failed := part.read(ctx, member)
 		// A bundle matters most now. Later parts skip the wait for a leader too.
 		if connect.IsNoLeader(failed) {
@@ -138,7 +142,6 @@ func bundleParts(build cli.Build) []bundlePart {
 			return member.History(ctx, debugHistory)
 		}),
 		jsonPart("revisions.json", (*client.Client).Revisions),
-		jsonPart("stacks.json", (*client.Client).Stacks),
 		jsonPart("pending.json", (*client.Client).PendingPlans),
 		jsonPart("settings.json", (*client.Client).Settings),
 		textPart("metrics.txt", "/metrics"),

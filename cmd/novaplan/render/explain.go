@@ -125,7 +125,7 @@ func (t *explainText) writeReasons(r *wire.Rejection) {
 const maxRanked = 5
 
 func (t *explainText) writeRanking(p *wire.Placement) {
-	if len(p.Ranked) == 0 {
+	if len(p.Ranked) == 0 || t.o.Confined {
 		return
 	}
 	ranked := p.Ranked

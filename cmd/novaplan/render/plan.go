@@ -18,6 +18,7 @@ type Options struct {
 	Chosen   bool   // -target or -exclude limited the plan
 	Parallel int    // concurrent migrations, for the summary; 0 if unknown
 	Stack    string // the stack that a status is limited to, if any
+	Confined bool   // the reader was told only the names of hosts
 }
 
 // Plan writes a plan as text: warnings, errors, changes with their reasons, and the summary.

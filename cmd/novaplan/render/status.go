@@ -19,7 +19,7 @@ func Status(w io.Writer, s *wire.Status, o Options) error {
 	b.WriteString(folderSection(s))
 	b.WriteString(overriddenSection(s))
 	b.WriteString(pendingPlansSection(s))
-	if len(s.Hosts) > 0 {
+	if len(s.Hosts) > 0 && !o.Confined {
 		b.WriteByte('\n')
 		b.WriteString(hostTable(s, o))
 	}

@@ -24,17 +24,17 @@ func dropKeys(ctx context.Context, c *cli.Context, file string, key *seal.Key, r
 	}
 	alone := key.WithoutOlder()
 	if !r.force {
-		held, members, err := fetchKeyUse(ctx, c, r.dir)
+		use, err := fetchKeyUse(ctx, c, r.dir)
 		if err != nil {
 			return err
 		}
-		if err := checkDrop(alone, held, members); err != nil {
+		if err := checkDrop(alone, use); err != nil {
 			return err
 		}
-		if silent := unhealthyMembers(members); len(silent) > 0 {
+		if silent := unhealthyMembers(use.members); len(silent) > 0 {
 			c.Notef("Not heard from: %s. Copy the file there before it is started again.", strings.Join(silent, ", "))
 		}
-		if older := countLostSecrets(alone, held); older > 0 {
+		if older := countLostSecrets(alone, use.held); older > 0 {
 			c.Notef("%s of older revisions can't be read any more: to roll back to those, put the old file back first.",
 				render.Count(older, "secret"))
 		}
@@ -52,17 +52,23 @@ func dropKeys(ctx context.Context, c *cli.Context, file string, key *seal.Key, r
 	return showKeys(c, alone)
 }
 
+// keyUse is what a record knows about the use of keys.
+type keyUse struct {
+	held       *wire.SecretKeys
+	members    []wire.Member
+	hasTenants bool
+}
+
 // fetchKeyUse asks a record which keys its secrets need and, for a server, which key each member seals with.
-func fetchKeyUse(
-	ctx context.Context, c *cli.Context, dir string,
-) (held *wire.SecretKeys, members []wire.Member, err error) {
+func fetchKeyUse(ctx context.Context, c *cli.Context, dir string) (use keyUse, err error) {
 	ask := func(s *connect.Session) error {
-		if held, err = s.SecretKeys(ctx); err != nil || s.Peer.Command != "server" {
+		use.hasTenants = s.Peer.HostStack != ""
+		if use.held, err = s.SecretKeys(ctx); err != nil || s.Peer.Command != "server" {
 			return err
 		}
 		known, err := s.Members(ctx)
 		if err == nil {
-			members = known.Members
+			use.members = known.Members
 		}
 		return err
 	}
@@ -72,7 +78,7 @@ func fetchKeyUse(
 		err = withFolderRecord(ctx, c, dir, ask)
 	}
 	if err != nil {
-		return nil, nil, &wire.Error{
+		return use, &wire.Error{
 			Code: api.CodeFailed, Message: "nobody says whether the old keys are needed",
 			Detail: []string{
 				err.Error(), "Nothing was changed. Name a server (-addr) or a folder with a record (-dir); " +
@@ -80,7 +86,7 @@ func fetchKeyUse(
 			},
 		}
 	}
-	return held, members, nil
+	return use, nil
 }
 
 // withFolderRecord calls ask with a session for the record in dir, even if a server is named.
@@ -113,10 +119,10 @@ func unhealthyMembers(members []wire.Member) (ids []string) {
 
 // checkDrop refuses to drop a key that the spec in force or a pending plan needs. It also refuses if a healthy member
 // still seals with the key, because the others could not open its secrets.
-func checkDrop(stays *seal.Key, held *wire.SecretKeys, members []wire.Member) error {
+func checkDrop(stays *seal.Key, use keyUse) error {
 	left := keyIDs(stays)
 	var needed []string
-	for _, k := range held.Keys {
+	for _, k := range use.held.Keys {
 		if left[k.ID] || k.InForce == 0 && k.Waiting == 0 {
 			continue
 		}
@@ -129,7 +135,7 @@ func checkDrop(stays *seal.Key, held *wire.SecretKeys, members []wire.Member) er
 	}
 	advice := "Nothing was changed. novaplan apply seals the spec's secrets anew, also when nothing else changed; " +
 		"approve or drop pending plans."
-	for _, m := range members {
+	for _, m := range use.members {
 		if m.Healthy && len(m.Keys) > 0 && !left[m.Keys[0]] {
 			needed = append(needed, fmt.Sprintf("Member %s still seals with key %s.", m.ID, m.Keys[0]))
 			advice = "Nothing was changed. Copy the file to all servers first, and restart those that have it as a " +
@@ -138,6 +144,9 @@ func checkDrop(stays *seal.Key, held *wire.SecretKeys, members []wire.Member) er
 	}
 	if len(needed) == 0 {
 		return nil
+	}
+	if use.hasTenants {
+		advice += " Every stack must be applied, each from its own folder; novaplan stacks lists them."
 	}
 	return &wire.Error{Code: api.CodeFailed, Message: "the old keys are needed", Detail: append(needed, advice)}
 }
