@@ -22,6 +22,9 @@
 // record, and watchCredentials if it keeps the connection open. Anything else that it needs from the controller becomes
 // a port.
 //
+// A route is refused to the credentials of a stack unless its policy has forStacks. It must then limit all that it
+// shows and changes to scopeOf, and have its requests in tenantRoutes in stacks_test.go.
+//
 // # Packages in internal
 //
 // Logic that doesn't need the Handler belongs in one of these:
@@ -32,4 +35,5 @@
 //     specdiff (differences of specs), listing (filters and pages), answers (what ends a blocking query).
 //   - Checks before a plan or an apply: planopts (options), overlap (simultaneous applies), keyusage (secrets).
 //   - History: audit.
+//   - Stacks: scope (what a request is about, and what its caller may know).
 package api

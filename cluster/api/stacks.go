@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/internal/scope"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
 )
 
 func (h *Handler) registerStackRoutes() {
@@ -27,6 +28,9 @@ func (h *Handler) registerStackRoutes() {
 		Summary: "The blocks that stacks share, for evaluating the folder of a stack",
 	}, blocking(h, getCatalog))
 }
+
+// Catalog returns the blocks that stacks share, or nil if nothing was ever applied.
+func Catalog(st state.State) *spec.Spec { return convert.Catalog(st) }
 
 func getCatalog(ctx context.Context, st state.State, _ *ReadParams) (catalog wire.Catalog, err error) {
 	if err = reserveRows(ctx, len(st.Whole().Hosts)); err == nil && st.Desired != nil {

@@ -7,7 +7,6 @@ import (
 	"net/url"
 
 	"github.com/novaplan/novaplan/cluster/api/internal/budget"
-	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/internal/upload"
 	"github.com/novaplan/novaplan/cluster/api/internal/validate"
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -23,7 +22,7 @@ type Upload struct {
 	// MayFetch is set if the caller could apply the spec, and so may make the server request the URLs in it.
 	MayFetch bool
 	// Catalog returns the blocks that stacks share, or nil if the fleet has no spec.
-	Catalog func() *spec.Spec
+	Catalog func(context.Context) (*spec.Spec, error)
 	// CheckStack must be called with the evaluated spec before anything is read or fetched for it. It may refuse it.
 	CheckStack func(*spec.Spec) error
 	// Admit must be called when the evaluation has ended, before its result is decoded. It may refuse the result.
@@ -110,7 +109,8 @@ func (h *Handler) evaluateWithinBudget(ctx context.Context, u Upload) (*Evaluate
 		return nil, err
 	}
 	u.MemoryMiB, u.MayFetch = int(max(memory, minEvaluationMemory)>>20), c.caller.Role.Includes(state.Operator)
-	u.Catalog, u.CheckStack = func() *spec.Spec { return convert.Catalog(h.Planner.State()) }, c.scope.CheckSpec
+	u.Catalog = func(context.Context) (*spec.Spec, error) { return Catalog(h.Planner.State()), nil }
+	u.CheckStack = c.scope.CheckSpec
 	u.Admit = func(s *wire.Spec) error {
 		end()
 		return h.reservePlan(ctx, s)

@@ -3,7 +3,7 @@ declare namespace wire {
   type Labels = Record<string, string>;
   interface Reason { code: string; message: string }
   interface Source { file?: string; line?: number }
-  interface Session { name: string; role: string; expires?: string }
+  interface Session { name: string; role: string; stack?: string; expires?: string }
 
   interface Use {
     used: number; foreign: number; total: number; limit: number; ratio: number; reserved?: number; load?: number;
@@ -34,6 +34,7 @@ declare namespace wire {
   }
 
   interface PendingPlan {
+    stack?: string;
     id: string; base: number; summary: string; why: string[] | null;
     at: string; by?: string; from?: string; commit?: string; message?: string;
   }
@@ -102,7 +103,10 @@ declare namespace wire {
     edits: { text: string; instruction: string }[];
   }
 
-  interface Revision { number: number; base: number; at: string; by?: string; message?: string; commit?: string }
+  interface Revision {
+    number: number; base: number; at: string; by?: string; message?: string; commit?: string;
+    stack?: string; in_force?: boolean;
+  }
   interface BlockDiff { address: string; change: string; attributes?: Attribute[] }
   interface SpecText { text: string; offset: number; lines: number; next?: number }
 }

@@ -6,10 +6,12 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/reload"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // watchSpec watches spec_dir and queues its specs. Every member does so, but only the leader takes specs from its
@@ -20,6 +22,7 @@ func (s *server) watchSpec(ctx context.Context) {
 	}
 	folder := newSpecFolder(s.cli, s.conf, s.log)
 	folder.seal, folder.activeKeyID = s.sealer.sealSpec, s.sealer.activeKeyID
+	folder.catalog = func(context.Context) (*spec.Spec, error) { return api.Catalog(s.node.State()), nil }
 	folder.offer = func(o folderOffer) {
 		s.specQueue.Put(driftcontrol.Offer{
 			Spec: o.Spec, Seal: folder.seal, Folder: o.Folder, Commit: o.Commit, Saved: o.Saved, Check: o.Check,

@@ -37,6 +37,8 @@ type specFolder struct {
 	log   *slog.Logger
 	seal  func(*spec.Spec) (*spec.Spec, error) // returns a sealed copy
 	offer func(folderOffer)
+	// catalog supplies the blocks that other stacks share. It may be nil.
+	catalog specdir.CatalogFunc
 	// activeKeyID returns the ID of the key that seal uses, or "" if unknown. It may be nil if the key never changes.
 	activeKeyID  func() string
 	offeredKeyID string // the active key at the last offer
@@ -74,7 +76,7 @@ func newSpecFolder(c *cli.Context, conf *config.Config, log *slog.Logger) *specF
 	f.Reader = &reload.Reader{
 		Watcher: watch.New(dir, watch.Options{Match: specdir.IsSpecFile, Notice: func(text string) { log.Warn(text) }}),
 		Evaluate: func(ctx context.Context) (*specdir.Result, *spec.Spec, error) {
-			return new(specdir.Loader).EvaluateInChild(ctx, &quiet, dir)
+			return (&specdir.Loader{Catalog: f.catalog}).EvaluateInChild(ctx, &quiet, dir)
 		},
 		Logf:   func(format string, args ...any) { log.Warn(fmt.Sprintf(format, args...)) },
 		Report: func(result *specdir.Result) { logDiagnostics(log, result) },

@@ -38,7 +38,7 @@ func EvaluateUpload(ctx context.Context, scratch, version string, u api.Upload) 
 		Dir: dir, Vars: u.Variables, Version: version, Upload: true,
 		Limits: Limits{MemoryMiB: u.MemoryMiB, CPUSeconds: uploadCPUSeconds, ResultMiB: uploadResultMiB},
 	}
-	result, err := req.runChild(ctx)
+	result, err := req.runWithCatalog(ctx, &catalogLookup{fetch: u.Catalog})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -2,7 +2,7 @@
 
 import { isFailing } from './capacity.js';
 import { h } from './dom.js';
-import { count, dotted, duration } from './format.js';
+import { count, dotted, duration, stackLabel } from './format.js';
 import { href } from './location.js';
 import { isOperator, secondsSince, store } from './store.js';
 import { ago, hrefOf, nameOf, progressBar } from './widgets.js';
@@ -12,7 +12,8 @@ import { describeProgress, recentFailures, requestsUnderWay, subjectOf, verbOf }
 
 /** @param {wire.PendingPlan} plan @returns {Item} */
 export const planItem = (plan) => ({
-  tone: 'warn', title: 'A plan waits for approval', text: [dotted(plan.summary, plan.by), ' · ', ago(plan.at)],
+  tone: 'warn', title: 'A plan waits for approval',
+  text: [dotted(stackLabel(plan.stack), plan.summary, plan.by), ' · ', ago(plan.at)],
   href: href('plans', plan.id), verb: isOperator() ? 'Review' : 'Read',
 });
 

@@ -2,7 +2,7 @@
 
 import { attentionLine, planItem } from './attention.js';
 import { h } from './dom.js';
-import { blockOf, count, number } from './format.js';
+import { blockOf, count, instanceAddress, number } from './format.js';
 import { instanceTable } from './instances.js';
 import { href, remember } from './location.js';
 import { store } from './store.js';
@@ -11,7 +11,7 @@ import { bind, submit } from './widgets.js';
 
 /** @param {string} name @param {Record<string, string>} parameters @returns {import('./app.js').View} */
 export function blockView(name, parameters) {
-  const address = `instance.${name}`;
+  const address = instanceAddress(name);
   const table = instanceTable((instance) => blockOf(instance.address) === address);
   const inSpec = () => table.rows().filter((instance) => instance.wanted !== 'absent').length;
   const preview = whatIf();

@@ -2,6 +2,7 @@
 
 import { h } from './dom.js';
 import { dotted, number, size } from './format.js';
+import { isTenant } from './store.js';
 
 /** @typedef {{name: string, of: (host: wire.Host) => wire.Use, format: (n: number) => string}} Resource */
 
@@ -24,8 +25,8 @@ export const isNearlyFull = (use) => fullness(use) > 0.9;
 /** Says in a word or two why nothing new goes to a host; empty if it takes instances. @param {wire.Host} host */
 export function obstacle({ mode, state, instances }) {
   if (mode === 'fenced') return 'fenced';
-  if (state !== 'up') return state === 'unreachable' ? 'no answer' : state;
-  if (mode === 'drain') return instances ? 'draining' : 'drained';
+  if (state !== 'up' && !isTenant()) return state === 'unreachable' ? 'no answer' : state;
+  if (mode === 'drain') return instances || isTenant() ? 'draining' : 'drained';
   return mode === 'cordon' ? 'cordoned' : '';
 }
 

@@ -3,7 +3,7 @@
 import { h } from './dom.js';
 import { count, dotted, number } from './format.js';
 import { messageNotice, unplacedNotice } from './plan.js';
-import { hostName } from './store.js';
+import { hostName, isTenant } from './store.js';
 import { linkTo, plainTable } from './widgets.js';
 
 const maxHosts = 5;
@@ -17,7 +17,7 @@ function ranking({ candidates, ranked = [], rejections = [] }, current) {
   const best = ranked.filter(({ host }, n) => n < maxHosts || host === current);
   return [
     h('p.soft', `If it were placed now, ${number(ranked.length)} of ${count(candidates, 'host')} could take it.`),
-    best.length > 0 && plainTable(['Best hosts', 'Weight', 'Made of'], best.map((each) => [
+    best.length > 0 && !isTenant() && plainTable(['Best hosts', 'Weight', 'Made of'], best.map((each) => [
       each.host === current ? h('b', linkTo(each.host), ' (here)') : linkTo(each.host),
       each.weight.toFixed(2),
       h('span.soft', shares(each)),

@@ -7,7 +7,7 @@ import { count, groupBy, number, size } from './format.js';
 import { instanceTable } from './instances.js';
 import { href } from './location.js';
 import { differs } from './search.js';
-import { store } from './store.js';
+import { isTenant, store } from './store.js';
 import { hclBlock } from './syntax.js';
 import { emptyPage, Folds } from './widgets.js';
 
@@ -60,9 +60,13 @@ function verdict(instances, allWell) {
     !differing && !unseen && allWell);
 }
 
-export const firstSteps = () => emptyPage('No hosts yet',
+const firstHost = () => emptyPage('No hosts yet',
   h('p', 'Write the first one into a spec and run ', h('code', 'novaplan apply'), '. It appears here at once.'),
   hclBlock('host "kvm1" {\n  uri = "qemu+ssh://root@kvm1.example.org/system"\n}'));
+
+export const firstSteps = () => (isTenant()
+  ? emptyPage('Nothing applied yet', h('p', 'Run ', h('code', 'novaplan apply'), ' in the folder of this stack.'))
+  : firstHost());
 
 /** @returns {import('./app.js').View} */
 export function fleetView() {
@@ -73,11 +77,12 @@ export function fleetView() {
     const { hosts, instances, summary } = store;
     if (!hosts.size && !instances.size) return [attention(folds), firstSteps()];
     return [
-      h('div.title', h('h1', `${count(instances.size, 'instance')} on ${count(hosts.size, 'host')}`),
+      h('div.title', h('h1', count(instances.size, 'instance'),
+        isTenant() ? ` in ${store.session?.stack}` : ` on ${count(hosts.size, 'host')}`),
         cachedVerdict(table.rows(),
           summary.unapplied || summary.folder?.problem ? 'All as applied last' : 'All as wanted')),
       attention(folds),
-      cachedZones(hosts),
+      !isTenant() && cachedZones(hosts),
       table.render(),
     ];
   };

@@ -27,8 +27,19 @@ export function duration(seconds) {
   return `${Math.round(seconds / 86400)}\u00a0days`;
 }
 
-/** Drops the kind of block from an address: `web[0]` for `instance.web[0]`. */
-export const short = (address = '') => address.slice(address.indexOf('.') + 1);
+/** Returns the prefix of a tenant's address or short name, such as `shop/`. @param {string} address */
+const prefixOf = (address) => /^[\w-]+\//.exec(address)?.[0] ?? '';
+
+/** Drops the kind of block from an address: `web[0]` for `instance.web[0]`, `shop/web` for `shop/instance.web`. */
+export const short = (address = '') =>
+  (address.includes('.') ? prefixOf(address) : '') + address.slice(address.indexOf('.') + 1);
+
+/** Is the inverse of `short` for an instance. @param {string} name */
+export const instanceAddress = (name) =>
+  `${prefixOf(name)}instance.${name.slice(prefixOf(name).length)}`;
+
+/** Names a stack, unless it is the one of a folder that sets none. @param {string} [name] */
+export const stackLabel = (name) => name && name !== 'default' && `stack ${name}`;
 
 /** Names a flavor by its key, if it has one: `small` for `flavor.size["small"]`. */
 export const flavorName = (address = '') => /\["(.+)"\]$/.exec(address)?.[1] ?? short(address);

@@ -1,7 +1,7 @@
 // What surrounds every view: the navigation, the age of the data, the theme and the user.
 
 import { h } from './dom.js';
-import { duration, number } from './format.js';
+import { dotted, duration, number } from './format.js';
 import { logOut } from './login.js';
 import { openPalette, palette, sections } from './palette.js';
 import { Command } from './request.js';
@@ -69,7 +69,7 @@ export function frame(section, content) {
       loaded && [button(['Go to…', h('kbd', 'Ctrl K')], openPalette, { class: 'goto' }), freshness()],
       themeButton(),
       session && [
-        h('span.user', `${session.name} · ${session.role}`),
+        h('span.user', dotted(session.name, session.role, session.stack && `stack ${session.stack}`)),
         button('Log out', () => logout.run(logOut), { class: 'quiet' }),
       ]),
     h('div.banner', { role: 'alert' }, bannerText()),

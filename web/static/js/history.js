@@ -4,7 +4,7 @@ import { h, memo } from './dom.js';
 import { groupBy, number } from './format.js';
 import { href, remember } from './location.js';
 import { get, Query } from './request.js';
-import { store } from './store.js';
+import { isTenant, store } from './store.js';
 import { answer, bind, button, linkTo, nameOf, searchField } from './widgets.js';
 
 const day = new Intl.DateTimeFormat('en-GB', { dateStyle: 'full' });
@@ -49,7 +49,9 @@ export function historyView({ q = '', address }) {
     return h('div.column',
       h('div.title', h('h1', title), h('span.push'),
         searchField('Search the history', { ...bind(q, search), placeholder: 'Who, what, address' })),
-      held > 0 && !q && !address && button(`${number(held)} new`, () => scrollTo(0, 0), { class: 'go news' }),
+      // The numbers of events count those of other stacks too.
+      held > 0 && !q && !address &&
+        button(isTenant() ? 'New events' : `${number(held)} new`, () => scrollTo(0, 0), { class: 'go news' }),
       answer(query.follow(q, limit, newest), ({ events, more }) => [
         cachedDays(events),
         !events.length && h('p.none', q || address ? 'Nothing matches.' : 'Nothing has happened yet.'),

@@ -6,7 +6,7 @@ import { h } from './dom.js';
 import { dotted, pairs, size } from './format.js';
 import { instanceTable } from './instances.js';
 import { href } from './location.js';
-import { store } from './store.js';
+import { isTenant, store } from './store.js';
 import { whatIf } from './whatif.js';
 import { gonePage, notice, plainTable } from './widgets.js';
 import { requestsUnderWay } from './work.js';
@@ -52,20 +52,21 @@ export function hostView(name, parameters) {
     const host = [...store.hosts.values()].find((each) => each.name === name);
     if (!host) return gonePage('host', name);
     const { address } = host;
-    const others = modes.filter(({ mode }) => mode !== host.mode);
+    const others = modes.filter(({ mode }) => mode !== host.mode && !isTenant());
     const asked = others.find(({ mode }) => mode === parameters.mode);
     const work = requestsUnderWay().filter((r) => r.operations.some((o) => o.from === address || o.to === address));
     return [
       h('div.title', h('h1', name), h('span.tag', { class: toneOf(host) }, obstacle(host) || 'takes instances'),
         h('span.push'),
         others.map(({ mode, label }) => h('a.button', { key: mode, href: href('host', name, { mode }) }, label))),
-      h('p.meta', dotted(host.zone, host.uri, ...pairs(host.labels)),
+      h('p.meta', dotted(host.zone, host.uri, ...pairs(host.labels)), !isTenant() && [
         ' · ', h('a', { href: href('spec', '', { address }) }, 'its spec'),
-        ' · ', h('a', { href: href('history', '', { address }) }, 'its history')),
+        ' · ', h('a', { href: href('history', '', { address }) }, 'its history'),
+      ]),
       warnings(host),
       h('ul.needs', [...(asked ? store.summary.waiting.map(planItem) : []), ...work.map(workItem)].map(attentionLine)),
       asked && preview(`If ${name} ${asked.outcome}`, { address, mode: asked.mode }, href('host', name)),
-      capacity(host),
+      !isTenant() && capacity(host),
       table.render(),
     ];
   };

@@ -4,7 +4,7 @@ import { bar, disk, free, freeMemory, fullness, memory, obstacle, vcpus } from '
 import { h, memo } from './dom.js';
 import { size } from './format.js';
 import { hostFields } from './search.js';
-import { store } from './store.js';
+import { isTenant, store } from './store.js';
 import { Table } from './table.js';
 import { linkTo } from './widgets.js';
 
@@ -39,7 +39,8 @@ const columns = [
 
 /** @returns {import('./app.js').View} */
 export function hostsView() {
-  const table = new Table({ name: 'hosts', hint: 'Name, zone, mode, label', fields: hostFields, columns });
+  const shown = isTenant() ? columns.slice(0, 2) : columns;
+  const table = new Table({ name: 'hosts', hint: 'Name, zone, mode, label', fields: hostFields, columns: shown });
   const rows = memo((/** @type {typeof store.hosts} */ hosts) => [...hosts.values()]);
   const render = () => table.render(rows(store.hosts), h('h1', 'Hosts'));
   return { title: 'Hosts', section: 'Fleet', render, onKey: (key) => table.onKey(key) };

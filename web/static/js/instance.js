@@ -3,7 +3,7 @@
 import { post } from './api.js';
 import { h } from './dom.js';
 import { explanation } from './explain.js';
-import { dotted, flavorName, number, pairs, position, short, size } from './format.js';
+import { dotted, flavorName, instanceAddress, number, pairs, position, short, size } from './format.js';
 import { eventText } from './history.js';
 import { hasConsole, stateLabel } from './instances.js';
 import { href } from './location.js';
@@ -74,7 +74,7 @@ function activity(address) {
 
 /** @param {string} name @param {Record<string, string>} parameters @returns {import('./app.js').View} */
 export function instanceView(name, parameters) {
-  const address = `instance.${name}`;
+  const address = instanceAddress(name);
   /** @type {Query<wire.InstanceDetail>} */
   const detail = new Query(() => get('instance', { address }));
   /** @type {Query<wire.Explanation>} */

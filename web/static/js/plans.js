@@ -3,7 +3,7 @@
 import { call } from './api.js';
 import { attentionLine, planItem } from './attention.js';
 import { h } from './dom.js';
-import { capitalize, commit, count, dotted } from './format.js';
+import { capitalize, commit, count, dotted, stackLabel } from './format.js';
 import { href } from './location.js';
 import { effect } from './plan.js';
 import { Proposal } from './proposal.js';
@@ -61,7 +61,8 @@ export function pendingView(id) {
     const { plan } = proposal;
     return h('div.column',
       h('h1', plan ? capitalize(effect(plan)) : `Plan ${id}`),
-      h('p.meta', dotted(`plan ${id}`, pending.message ?? pending.from, pending.by, commit(pending.commit)), ' · ',
+      h('p.meta', dotted(`plan ${id}`, stackLabel(pending.stack), pending.message ?? pending.from, pending.by,
+        commit(pending.commit)), ' · ',
         ago(pending.at), ' · ', h('a', { href: href('spec', '', { pending: id }) }, 'its spec')),
       pending.why && notice('warn', 'Why it waits', pending.why),
       proposal.render(),

@@ -18,7 +18,7 @@ export function route() {
   switch (kind) {
     case 'hosts': return hostsView();
     case 'host': return hostView(name, parameters);
-    case 'instance': return instanceView(name.replace(/^instance\./, ''), parameters);
+    case 'instance': return instanceView(name.replace(/^([\w-]+\/)?instance\./, '$1'), parameters);
     case 'block': return blockView(name, parameters);
     case 'operations': return operationsView(name);
     case 'plans': return name ? pendingView(name) : plansView();

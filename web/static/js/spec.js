@@ -2,7 +2,7 @@
 
 import { h, memo } from './dom.js';
 import { firstSteps } from './fleet.js';
-import { commit, dotted, number } from './format.js';
+import { commit, dotted, number, stackLabel } from './format.js';
 import { href, remember } from './location.js';
 import { effect } from './plan.js';
 import { irreversible, showApplied } from './plans.js';
@@ -20,13 +20,16 @@ const pageLines = 1000;
 const kept = new Query(() => get('revisions'));
 const revisionFolds = new Folds(12);
 
-/** @param {wire.Revision[]} revisions @param {wire.Revision} current @param {string} kind of the view to link to */
+/**
+ * @param {wire.Revision[]} revisions @param {wire.Revision | undefined} current
+ * @param {string} kind of the view to link to
+ */
 const revisionList = (revisions, current, kind) => h('nav.revisions', { 'aria-label': 'Revisions' },
   h('h2', 'Revisions'),
-  h('ul', revisionFolds.list('', revisions.toReversed(), (each) => h('li', { key: each.number },
+  h('ul', revisionFolds.list('', revisions.toReversed(), (each) => h('li', { key: each.number, stackLabel },
     h('a', { href: href(kind, each.number), 'aria-current': each === current && 'true' },
-      h('b', `Revision ${each.number}`), each.number === store.summary.revision && ' · in force',
-      h('div', each.message), h('small', ago(each.at), each.by && ` · ${each.by}`))))));
+      h('b', `Revision ${each.number}`), each.in_force && ' · in force',
+      h('div', dotted(stackLabel(each.stack), each.message)), h('small', ago(each.at), each.by && ` · ${each.by}`))))));
 
 /**
  * Draws what the three views of a revision share.
@@ -46,10 +49,10 @@ function revisionPage(kind, name, content) {
       h('a', { href: href(to, shown.number), 'aria-current': to === kind && 'page' }, label);
     return h('div.split.spec',
       h('div',
-        h('div.title', h('h1', `Revision ${shown.number}`), shown.number === inForce && h('span.tag', 'in force')),
-        h('p.meta', ago(shown.at), ' · ', dotted(shown.by, commit(shown.commit), shown.message)),
+        h('div.title', h('h1', `Revision ${shown.number}`), shown.in_force && h('span.tag', 'in force')),
+        h('p.meta', ago(shown.at), ' · ', dotted(stackLabel(shown.stack), shown.by, commit(shown.commit), shown.message)),
         h('nav.subviews', { 'aria-label': 'This revision' }, tab('spec', 'Text'), tab('history', 'Difference'),
-          shown.number !== inForce && tab('rollback', 'Plan a rollback')),
+          !shown.in_force && tab('rollback', 'Plan a rollback')),
         content(shown, revisions)),
       revisionList(revisions, shown, kind === 'spec' ? kind : 'history'));
   })];
@@ -74,9 +77,15 @@ export function specView(name, { address = '', pending, offset }) {
         h('span.meta', `Lines ${number(from + 1)} to ${number(next ?? lines)} of ${number(lines)}`),
         from > 0 && pageLink(Math.max(0, from - pageLines), 'Previous'), next && pageLink(next, 'Next')),
     ]));
-  const render = () => (pending
-    ? h('div.column.stack', h('h1', `The spec of plan ${pending}`), content())
-    : revisionPage('spec', name, content));
+  // The spec in force has the blocks of all stacks, so with several of them it is no single revision.
+  const isWhole = () => !name && (kept.value?.revisions ?? []).filter((each) => each.in_force).length > 1;
+  const render = () => {
+    if (pending) return h('div.column.stack', h('h1', `The spec of plan ${pending}`), content());
+    if (!isWhole()) return revisionPage('spec', name, content);
+    return answer(kept.follow(store.summary.revision), ({ revisions }) => h('div.split.spec',
+      h('div', h('div.title', h('h1', 'All stacks'), h('span.tag', 'in force')), content()),
+      revisionList(revisions, undefined, 'spec')));
+  };
   return { title: 'Spec', section: 'Spec', render };
 }
 
@@ -100,11 +109,12 @@ export function differenceView(name, parameters) {
     remember({ from });
   };
   const render = () => revisionPage('history', name, (shown, all) => {
-    from ||= all[all.indexOf(shown) - 1]?.number;
+    from ||= all.find((each) => each.number === shown.base)?.number ?? 0;
     if (!from) return h('p.none', 'No earlier revision is kept to compare it with.');
     return h('div.stack',
       h('div.fields', h('label', 'Compared with', h('select', bind(String(from), choose),
-        all.filter((r) => r !== shown).map((r) => h('option', { value: String(r.number) }, `revision ${r.number}`))))),
+        all.filter((r) => r !== shown && (r.stack === shown.stack || r.number === from))
+          .map((r) => h('option', { value: String(r.number) }, `revision ${r.number}`))))),
       answer(query.follow(from), ({ blocks }) => (blocks?.length
         ? h('ul.difference', folds.list('', blocks, blockDifference))
         : h('p.none', 'They say the same.'))));

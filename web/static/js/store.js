@@ -55,6 +55,9 @@ function merge(known, rows, removed) {
 
 export const isOperator = () => ['operator', 'admin'].includes(store.session?.role ?? '');
 
+/** Reports whether the login is of one stack. It knows hosts only by name, zone and mode. */
+export const isTenant = () => Boolean(store.session?.stack);
+
 /** Reports whether buttons that change something are shown. */
 export const mayChange = () => isOperator() && store.connection === 'live';
 

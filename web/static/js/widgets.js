@@ -50,7 +50,8 @@ export function hrefOf(address = '') {
 }
 
 /** Names hosts and instances as people do, and other blocks by their address. */
-export const nameOf = (address = '') => store.hosts.get(address)?.name ?? address.replace(/^instance\./, '');
+export const nameOf = (address = '') => store.hosts.get(address)?.name ??
+  address.replace(/^([\w-]+\/)?instance\./, '$1');
 
 export const linkTo = (address = '') => h(hrefOf(address) ? 'a' : 'span', { href: hrefOf(address) }, nameOf(address));
 
