@@ -88,8 +88,8 @@ func (h *fixture) send(method, path string) (resp *http.Response, body string) {
 	return resp, string(data)
 }
 
-// TestBlockingQueriesIgnoreOtherChanges changes the record before and while queries wait. Each must return only with the
-// change that it asked about.
+// TestBlockingQueriesIgnoreOtherChanges changes the record before and while queries wait. Each must return only with
+// the change that it asked about.
 func TestBlockingQueriesIgnoreOtherChanges(t *testing.T) {
 	h := newFixture(t)
 	operator := h.as(state.Operator)
@@ -110,7 +110,8 @@ func TestBlockingQueriesIgnoreOtherChanges(t *testing.T) {
 	wrong := make(chan string)
 	for path, want := range wanted {
 		go func() {
-			if _, body := h.send("GET", waiting[path]); !strings.Contains(body, want) || strings.Contains(body, `"total":0`) {
+			_, body := h.send("GET", waiting[path])
+			if !strings.Contains(body, want) || strings.Contains(body, `"total":0`) {
 				wrong <- fmt.Sprintf("%s returned %.200s", path, body)
 				return
 			}

@@ -134,7 +134,8 @@ func startServer() (address, token string, stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	record := cluster.NewMemory(state.Sim)
 	images := &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})}
-	controller := reconcile.New(record, sim.New(sim.Options{}), reconcile.Options{Images: reconcile.Images{Images: images}})
+	controller := reconcile.New(record, sim.New(sim.Options{}),
+		reconcile.Options{Images: reconcile.Images{Images: images}})
 	id, token, hash := auth.NewToken()
 	_, err := record.Propose(ctx,
 		state.Command{CreateToken: &state.CreateToken{ID: id, Name: "example", Role: state.Operator, Hash: hash}})

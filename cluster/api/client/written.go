@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// ReadFolder returns the files of a spec folder and its subfolders, for the Written of a plan or an apply. It leaves out
-// names that begin with a dot, such as .git. The files must be UTF-8, because they travel as JSON strings.
+// ReadFolder returns the files of a spec folder and its subfolders, for the Written of a plan or an apply. It leaves
+// out names that begin with a dot, such as .git. The files must be UTF-8, because they travel as JSON strings.
 func ReadFolder(folder fs.FS) (wire.Written, error) {
 	files := map[string]string{}
 	err := fs.WalkDir(folder, ".", func(path string, entry fs.DirEntry, err error) error {

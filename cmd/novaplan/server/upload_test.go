@@ -43,7 +43,8 @@ func TestImagesOfAnUpload(t *testing.T) {
 		"approved list":     {spec.Image{Location: source, Checksum: list}, false, "sha256:" + sum, 1},
 		"viewer's list":     {spec.Image{Location: source, Checksum: list + "2"}, false, "viewer's upload", 0},
 		"operator's list":   {spec.Image{Location: source, Checksum: list + "2"}, true, "sha256:" + sum, 1},
-		"not in the list":   {spec.Image{Location: source + "x", Checksum: list}, true, "a.np.hcl:3: error: No checksum", 1},
+		"not in the list": {spec.Image{Location: source + "x", Checksum: list}, true,
+			"a.np.hcl:3: error: No checksum", 1},
 	} {
 		requests.Store(0)
 		c.image.Address, c.image.Source = "image.os", spec.Source{File: "a.np.hcl", Line: 3}

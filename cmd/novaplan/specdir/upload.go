@@ -22,9 +22,9 @@ const (
 	uploadResultMiB  = 32
 )
 
-// EvaluateUpload writes the files of an upload to a new folder in scratch, evaluates that in a child process and removes
-// it. The child gets no environment and reads nothing outside the folder. The results are those of EvaluateInChild,
-// except that an image file inside the folder has a relative Location.
+// EvaluateUpload writes the files of an upload to a new folder in scratch, evaluates that in a child process and
+// removes it. The child gets no environment and reads nothing outside the folder. The results are those of
+// EvaluateInChild, except that an image file inside the folder has a relative Location.
 func EvaluateUpload(ctx context.Context, scratch, version string, u api.Upload) (*Result, *spec.Spec, error) {
 	dir, err := makeFolderIn(scratch)
 	if err != nil {
