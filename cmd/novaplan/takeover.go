@@ -69,12 +69,7 @@ Make sure that no other novaplan works on these hosts: it would be locked out.`,
 			if err != nil {
 				return err
 			}
-			for _, left := range s.LeftAlone {
-				c.Notef("Warning: %s.", left)
-			}
-			c.Notef("Taken over. novaplan plan shows what differs from the spec.\n")
-			noteTenants(c, s)
-			return showStatus(c, s, "table")
+			return showTakeover(c, s)
 		},
 	}
 	addSourceFlags(cmd, &flags)
@@ -82,6 +77,17 @@ Make sure that no other novaplan works on these hosts: it would be locked out.`,
 		"a `host` that doesn't answer is off for good, or holds no guests of this fleet; may be repeated")
 	cmd.Flags().BoolVar(&approve, "auto-approve", false, "don't ask")
 	return cmd
+}
+
+// showTakeover prints what a takeover has found, of all stacks.
+func showTakeover(c *cli.Context, s *wire.Status) error {
+	for _, left := range s.LeftAlone {
+		c.Notef("Warning: %s.", left)
+	}
+	c.Notef("Taken over. novaplan plan shows what differs from the spec.\n")
+	noteTenants(c, s)
+	c.Selected = ""
+	return showStatus(c, s, "table")
 }
 
 // noteTenants names the stacks whose guests a takeover has found. Their specs are not on the hosts.

@@ -106,11 +106,10 @@ may also be given whole. The token or certificate behind it stays valid.`,
 // printLink has the server make a one-time link. Only the URL goes to standard output.
 func printLink(ctx context.Context, c *cli.Context, dir string, req wire.LinkRequest) error {
 	return withPageServer(ctx, c, func(s *connect.Session) error {
-		if err := connect.NewLocation(c, dir, "web").SelectStack(ctx, s); err != nil {
-			return err
-		}
-		s.WidenToFleet() // The people who run the hosts look at all guests.
-		if req.Console != nil {
+		if req.Console != nil { // A login shows all that the credential may see, in any folder.
+			if err := connect.NewLocation(c, dir, "web").SelectStack(ctx, s); err != nil {
+				return err
+			}
 			req.Console.Address = s.Qualify(req.Console.Address)
 		}
 		link, err := s.CreateLink(ctx, req)

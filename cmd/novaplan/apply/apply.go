@@ -22,6 +22,7 @@ func Folder(ctx context.Context, c *cli.Context, dir string, opts *Options, comm
 	if err != nil {
 		return err
 	}
+	opts.NoteTargets(c)
 	p.Session, err = connect.OpenWriter(ctx, p.Location, cluster.Options{Fleet: p.Spec.Fleet},
 		reconcile.Options{Parallelism: opts.Parallelism})
 	if err != nil {

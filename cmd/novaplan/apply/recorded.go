@@ -3,6 +3,7 @@ package apply
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
@@ -30,6 +31,9 @@ func Recorded(ctx context.Context, c *cli.Context, dir string, from wire.From, o
 	if err := opts.qualifyAsks(p.Session); err != nil {
 		return err
 	}
+	if err := checkOwnRevision(ctx, p.Session, from.Revision); err != nil {
+		return err
+	}
 	if worker := p.Session.Executor(); worker != "" && opts.ParallelismSet {
 		WarnParallelism(c, worker)
 	}
@@ -52,6 +56,21 @@ func Recorded(ctx context.Context, c *cli.Context, dir string, from wire.From, o
 			"the rollback.")
 	}
 	return nil
+}
+
+// checkOwnRevision refuses to roll back to a revision of another stack, whose number is easily mistyped.
+func checkOwnRevision(ctx context.Context, s *connect.Session, number uint64) error {
+	if number == 0 || s.Stack == "" {
+		return nil
+	}
+	kept, err := s.Revisions(ctx)
+	if err != nil || slices.ContainsFunc(kept.Revisions, func(r wire.Revision) bool { return r.Number == number }) {
+		return err
+	}
+	return &wire.Error{
+		Code: wire.CodeNotFound, Message: fmt.Sprintf("stack %s has no revision %d", s.Stack, number),
+		Detail: []string{"novaplan history lists those that are kept. The numbers between them are other stacks'."},
+	}
 }
 
 // planRecorded obtains the plan for Recorded: from the files for a rebuild that has them, and otherwise from the

@@ -32,8 +32,8 @@ func (l Location) SelectStack(ctx context.Context, s *Session) error {
 	}
 	if own := s.Peer.Stack; own != "" && chosen.Name != own {
 		return &wire.Error{
-			Code:    api.CodeInvalid,
-			Message: fmt.Sprintf("your token or certificate is of stack %s, and this is about stack %s", own, chosen.Name),
+			Code: api.CodeInvalid, Message: fmt.Sprintf(
+				"your token or certificate is of stack %s, and this is about stack %s", own, chosen.Name),
 		}
 	}
 	switch isTenant, err := s.isTenant(ctx, chosen); {

@@ -22,6 +22,7 @@ func Plan(ctx context.Context, c *cli.Context, dir string, opts *Options, purpos
 	if err != nil {
 		return nil, err
 	}
+	opts.NoteTargets(c)
 	if p.Session, err = connect.OpenReader(ctx, p.Location); err != nil {
 		return nil, err
 	}
@@ -84,8 +85,8 @@ func Open(ctx context.Context, c *cli.Context, dir string, opts *Source, command
 	return p, nil
 }
 
-// withoutSpec returns a proposal that uses a server's spec in force. It returns nil unless a server is named, and dir is
-// the working directory and has no spec, or the command is about another stack than dir's.
+// withoutSpec returns a proposal that uses a server's spec in force. It returns nil unless a server is named, and dir
+// is the working directory and has no spec, or the command is about another stack than dir's.
 func withoutSpec(ctx context.Context, c *cli.Context, dir string, opts *Source, command string) *Proposal {
 	if connect.Server(c) == nil || opts.Simulate {
 		return nil

@@ -2,6 +2,7 @@ package planning
 
 import (
 	"context"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
@@ -27,6 +28,16 @@ type Options struct {
 	Format          string
 	JSON            bool
 	Asks            []wire.Ask
+}
+
+// NoteTargets makes the command one about the stack of its targets if all have a prefix, so that it is refused in
+// another stack's folder instead of finding nothing to do.
+func (o *Options) NoteTargets(c *cli.Context) {
+	if !slices.ContainsFunc(o.Target, func(a string) bool { return spec.Address(a).Tenant() == "" }) {
+		for _, a := range o.Target {
+			c.NoteAddress(a)
+		}
+	}
 }
 
 // ToWire returns the options that the planner needs.

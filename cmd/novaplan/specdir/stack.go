@@ -20,8 +20,8 @@ type Stack struct {
 	Hostless bool `json:"hostless,omitempty"`
 }
 
-// FindStack returns the stack of a folder that has spec files, whatever mistakes it has elsewhere. If they hide the name,
-// the name at the folder's last plan counts.
+// FindStack returns the stack of a folder that has spec files, whatever mistakes it has elsewhere. If they hide the
+// name, the name at the folder's last plan counts.
 func (l *Loader) FindStack(ctx context.Context, c *cli.Context, dir string) Stack {
 	kept := ReadKeptCatalog(dir)
 	if kept.Spec == nil && !mayNameStack(dir) {
