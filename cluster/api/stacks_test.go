@@ -47,7 +47,9 @@ func tenant(name string, n int) *spec.Spec {
 	from := fleet(n, "")
 	s := &spec.Spec{Fleet: "default", Stack: name, Tenant: true, Instances: from.Instances, Images: from.Images}
 	s.Images[0].Address, s.Images[0].Location = spec.Address("image.own").In(name), "https://images.invalid/"+name
-	s.Volumes = []spec.Volume{{Address: spec.Address("volume.data").In(name), Name: "data", Size: 1024, Pool: "pool.vms"}}
+	s.Volumes = []spec.Volume{
+		{Address: spec.Address("volume.data").In(name), Name: "data", Size: 1024, Pool: "pool.vms"},
+	}
 	for i := range s.Instances {
 		s.Instances[i].Address, s.Instances[i].Name = s.Instances[i].Address.In(name), fmt.Sprint(name, "-", i)
 	}
@@ -89,7 +91,8 @@ func (h *fixture) ask(role state.Role, request string, body any) (int, string) {
 
 func (h *fixture) decode(role state.Role, request string, body, into any) {
 	h.t.Helper()
-	if status, text := h.ask(role, request, body); status != http.StatusOK || json.Unmarshal([]byte(text), into) != nil {
+	status, text := h.ask(role, request, body)
+	if status != http.StatusOK || json.Unmarshal([]byte(text), into) != nil {
 		h.t.Fatalf("%s: %d %s", request, status, text)
 	}
 }
@@ -145,7 +148,8 @@ func tenantRoutes(h *fixture, pending map[string]string) map[string][]probe {
 		"GET /v1/spec": {{status: 200}, at("host.kvm1", 404), at(theirs, 404), {"?revision=1", nil, 404},
 			{"?pending=" + pending["canary"], nil, 404}, {"?pending=" + pending["shop"], nil, 200}},
 		"GET /v1/revisions/{from}/diff/{to}": {
-			{"/v1/revisions/2/diff/3", nil, 200}, {"/v1/revisions/1/diff/3", nil, 404}, {"/v1/revisions/3/diff/5", nil, 404},
+			{"/v1/revisions/2/diff/3", nil, 200}, {"/v1/revisions/1/diff/3", nil, 404},
+			{"/v1/revisions/3/diff/5", nil, 404},
 		},
 		"GET /v1/operations/{id}": {{"/v1/operations/" + operation["shop"], nil, 200},
 			{"/v1/operations/" + operation["canary"], nil, 404}, {"/v1/operations/" + operation[""], nil, 404}},
@@ -154,17 +158,23 @@ func tenantRoutes(h *fixture, pending map[string]string) map[string][]probe {
 		},
 		"GET /v1/console": append(consoles, at("instance.vm[0]", 200)), "POST /v1/console": consoles,
 		"GET /v1/console/socket": consoles,
-		"POST /v1/links":         {post(link("instance.vm[0]"), 200), post(link(theirs), 404), post(link(hosts), 404)},
-		"POST /v1/seal":          {post(wire.SealRequest{Texts: []string{"x"}}, 200)},
-		"POST /v1/status":        {post(wire.StatusRequest{Spec: own}, 200), post(wire.StatusRequest{Spec: other}, 403)},
+		"POST /v1/links": {
+			post(link("instance.vm[0]"), 200), post(link(theirs), 404), post(link(hosts), 404),
+		},
+		"POST /v1/seal": {post(wire.SealRequest{Texts: []string{"x"}}, 200)},
+		"POST /v1/status": {
+			post(wire.StatusRequest{Spec: own}, 200), post(wire.StatusRequest{Spec: other}, 403),
+		},
 		"POST /v1/explain": {post(wire.ExplainRequest{Address: "instance.vm[0]"}, 200),
 			post(wire.ExplainRequest{Address: theirs}, 404), post(wire.ExplainRequest{Address: hosts}, 404),
 			post(wire.ExplainRequest{Address: theirs, Spec: other}, 403)},
 		"POST /v1/whatif": {post(`{"address":"instance.vm","count":1}`, 200),
-			post(`{"address":"canary/instance.vm","count":1}`, 404), post(`{"address":"host.kvm1","mode":"drain"}`, 403)},
+			post(`{"address":"canary/instance.vm","count":1}`, 404),
+			post(`{"address":"host.kvm1","mode":"drain"}`, 403)},
 		"POST /v1/plan": append(plans, post("{}", 200), post(wire.PlanRequest{Spec: own}, 200),
 			post(`{"options":{"destroy":true}}`, 200), post(`{"folder":true}`, 404),
-			post(`{"options":{"target":["instance.canari"]}}`, 404), post(wire.PlanRequest{Options: reboot(hosts)}, 200),
+			post(`{"options":{"target":["instance.canari"]}}`, 404),
+			post(wire.PlanRequest{Options: reboot(hosts)}, 200),
 			post(wire.PlanRequest{Spec: h.encoded(tenant("shop", 900))}, 200)),
 		"POST /v1/apply":        append(applies, post(wire.ApplyRequest{Spec: own, Digest: "stale"}, 409)),
 		"POST /v1/cancel":       {post(wire.CancelRequest{Request: "canary2"}, 200)},
@@ -174,7 +184,7 @@ func tenantRoutes(h *fixture, pending map[string]string) map[string][]probe {
 	}
 }
 
-// watch returns what a stream sends up to the first line that contains last. It calls meanwhile when the stream is open.
+// watch returns what a stream sends up to the text last. It calls meanwhile when the stream is open.
 func (h *fixture) watch(role state.Role, path, last string, meanwhile func()) string {
 	h.t.Helper()
 	ctx, cancel := context.WithTimeout(h.t.Context(), time.Minute)
@@ -254,7 +264,8 @@ func TestATenantSeesWhatADrainDoesToItsGuests(t *testing.T) {
 	}
 	var history wire.History
 	h.decode(shopOperator, "GET /v1/history?address=instance.vm%5B0%5D&limit=1", nil, &history)
-	if e := history.Events[0]; !strings.Contains(e.Message, "drain") || !strings.Contains(e.By, "the admin") || e.From != "" {
+	e := history.Events[0]
+	if !strings.Contains(e.Message, "drain") || !strings.Contains(e.By, "the admin") || e.From != "" {
 		t.Errorf("the history doesn't say who and why: %+v", e)
 	}
 }
@@ -282,7 +293,8 @@ func TestSelectingAStack(t *testing.T) {
 		}
 	}
 	stacks, err := h.as(state.Viewer).Stacks(t.Context())
-	if err != nil || len(stacks.Stacks) != 3 || stacks.Stacks[2].Usage[0].Used != 2 || *stacks.Stacks[2].Usage[0].Limit != 4 {
+	if err != nil || len(stacks.Stacks) != 3 || stacks.Stacks[2].Usage[0].Used != 2 ||
+		*stacks.Stacks[2].Usage[0].Limit != 4 {
 		t.Errorf("stacks: %+v, %v", stacks, err)
 	}
 	catalog, err := h.as(shopOperator).Catalog(t.Context())

@@ -45,7 +45,7 @@ var rooms = map[string][]string{
 	"cluster/api": {"spec", "cluster/state", "cluster/pki", "planner", "cluster/api", "internal/textfile",
 		api + "audit", api + "budget", api + "convert", api + "keyusage", api + "overlap", api + "planopts",
 		api + "overview", api + "search", api + "answers", api + "listing", api + "upload",
-		api + "presence", api + "socket",
+		api + "presence", api + "socket", api + "scope",
 		api + "problem", api + "specdiff", api + "sse", api + "status", api + "transfer", api + "validate"},
 
 	// For these, cluster/api means its packages wire and auth: importing api itself would be a cycle.
@@ -58,10 +58,11 @@ var rooms = map[string][]string{
 	api + "keyusage": {"cluster/api", "cluster/state", "spec"},
 	api + "overlap":  {"cluster/api", "cluster/state", "planner", "spec", api + "convert", api + "specdiff"},
 	api + "overview": {"cluster/api", "cluster/state", "planner"},
-	api + "planopts": {"cluster/api", "planner", "spec"},
+	api + "planopts": {"cluster/api", "cluster/state", "planner", "spec"},
 	api + "presence": {},
 	api + "socket":   {"cluster/api", api + "problem"},
 	api + "problem":  {"cluster/api", "cluster/state", "planner"},
+	api + "scope":    {"cluster/api", "cluster/state", "planner", "spec", api + "convert"},
 	api + "search":   {"cluster/api"},
 	api + "specdiff": {"cluster/api", "spec"},
 	api + "sse":      {"cluster/api", "planner", api + "convert", api + "problem"},

@@ -17,7 +17,7 @@ type Session struct {
 	ID      string        `json:"id,omitempty" doc:"missing if the request has a token or certificate and no cookie"`
 	Name    string        `json:"name"`
 	Role    string        `json:"role" doc:"empty if the session is for one console"`
-	Stack   string        `json:"stack,omitempty" doc:"the only stack that it sees and changes; absent: the whole fleet"`
+	Stack   string        `json:"stack,omitempty" doc:"its only stack; absent: the whole fleet"`
 	Via     string        `json:"via" doc:"the kind of credential: token, certificate or unix"`
 	Expires time.Time     `json:"expires,omitzero"`
 	Console *ConsoleScope `json:"console,omitempty" doc:"the only console that the session may open"`

@@ -29,7 +29,8 @@ const revisionList = (revisions, current, kind) => h('nav.revisions', { 'aria-la
   h('ul', revisionFolds.list('', revisions.toReversed(), (each) => h('li', { key: each.number, stackLabel },
     h('a', { href: href(kind, each.number), 'aria-current': each === current && 'true' },
       h('b', `Revision ${each.number}`), each.in_force && ' · in force',
-      h('div', dotted(stackLabel(each.stack), each.message)), h('small', ago(each.at), each.by && ` · ${each.by}`))))));
+      h('div', dotted(stackLabel(each.stack), each.message)),
+      h('small', ago(each.at), each.by && ` · ${each.by}`))))));
 
 /**
  * Draws what the three views of a revision share.
@@ -50,7 +51,8 @@ function revisionPage(kind, name, content) {
     return h('div.split.spec',
       h('div',
         h('div.title', h('h1', `Revision ${shown.number}`), shown.in_force && h('span.tag', 'in force')),
-        h('p.meta', ago(shown.at), ' · ', dotted(stackLabel(shown.stack), shown.by, commit(shown.commit), shown.message)),
+        h('p.meta', ago(shown.at), ' · ',
+          dotted(stackLabel(shown.stack), shown.by, commit(shown.commit), shown.message)),
         h('nav.subviews', { 'aria-label': 'This revision' }, tab('spec', 'Text'), tab('history', 'Difference'),
           !shown.in_force && tab('rollback', 'Plan a rollback')),
         content(shown, revisions)),

@@ -124,7 +124,7 @@ func (r planRedactor) messages(all []wire.Message) []wire.Message {
 
 // tellingFilters judge a host by what the instance asks for, so their messages show neither its load nor its errors.
 var tellingFilters = []string{
-	"availability_zone", "host", "network", "pool", "volume", "same_host", "different_host", "image_properties",
+	"availability_zone", "host", "network", "pool", "same_host", "different_host", "image_properties",
 	"server_group_affinity", "server_group_anti_affinity",
 }
 

@@ -90,7 +90,7 @@ func (s Scope) refuseStack(name string) error {
 	return &wire.Error{
 		Code:    wire.CodeForbidden,
 		Message: fmt.Sprintf("this credential is of stack %s, and the request is about stack %.64s", s.Tenant, name),
-		Detail:  []string{fmt.Sprintf("The folder of stack %s has `novaplan { stack = %[1]q }`, and no hosts.", s.Tenant)},
+		Detail:  []string{fmt.Sprintf("Its folder needs `novaplan { stack = %q }`, and no hosts.", s.Tenant)},
 	}
 }
 

@@ -34,7 +34,9 @@ func TestPlanHidesHosts(t *testing.T) {
 		Hosts:    []wire.PlanHost{{Name: "a", Error: "secret"}},
 		Warnings: []wire.Message{{Address: "host.a", Summary: "secret"}},
 		Errors:   []wire.Message{{Address: "host.a", Code: "c", Summary: "secret", Blocks: true}},
-		Unplaced: []wire.Unplaced{{Placement: &wire.Placement{Nearest: &wire.Nearest{Filter: "ram", Message: "1 free"}}}},
+		Unplaced: []wire.Unplaced{
+			{Placement: &wire.Placement{Nearest: &wire.Nearest{Filter: "ram", Message: "1 free"}}},
+		},
 	}
 	shop.Plan(state.State{}, p)
 	if p.Hosts[0].Error != "" || len(p.Warnings) > 0 || p.Errors[0].Summary != "host.a has a problem (c)" ||
