@@ -38,7 +38,11 @@ func (h *Handler) listTrash(ctx context.Context, _ *struct{}) (*out[wire.Wastes]
 		return nil, err
 	}
 	all = slices.DeleteFunc(all, func(item planner.TrashItem) bool { return !scopeOf(ctx).Owns(item.Instance) })
-	return respond(wire.Wastes{Trash: convert.Each(all, h.fromWaste)})
+	listed, redact := convert.Each(all, h.fromWaste), scopeOf(ctx).Redactor(h.Planner.State())
+	for i := range listed {
+		listed[i].Why = redact(listed[i].Why)
+	}
+	return respond(wire.Wastes{Trash: listed})
 }
 
 func (h *Handler) fromWaste(w *planner.TrashItem) wire.Waste {

@@ -153,9 +153,9 @@ func TestHandshakes(t *testing.T) {
 		clientErr      string // empty if both sides succeed
 	}{
 		"a token's client":       {api, noCert, Identity{}, ""},
-		"a client's certificate": {api, named(admin, "alpha.example.org"), Identity{"prod", Admin, "alice"}, ""},
-		"called by address":      {api, named(admin, "127.0.0.1"), Identity{"prod", Admin, "alice"}, ""},
-		"a member": {member, beta.DialMemberConfig("novaplan-raft/1"), Identity{"prod", Server, "beta"},
+		"a client's certificate": {api, named(admin, "alpha.example.org"), Identity{"prod", Admin, "alice", ""}, ""},
+		"called by address":      {api, named(admin, "127.0.0.1"), Identity{"prod", Admin, "alice", ""}, ""},
+		"a member": {member, beta.DialMemberConfig("novaplan-raft/1"), Identity{"prod", Server, "beta", ""},
 			""},
 		"called by another name": {api, named(admin, "gamma"), Identity{},
 			"alpha.example.org, 127.0.0.1, not for gamma"},
@@ -327,7 +327,7 @@ func TestRenewalIsSeen(t *testing.T) {
 	if got := k.Expires(); !got.After(first) || len(told) != 2 || told[1] != nil {
 		t.Fatalf("the renewal: %v, told %v", got, told)
 	}
-	if err := k.Reload(); err != nil || k.Identity() != (Identity{"prod", Server, "alpha"}) {
+	if err := k.Reload(); err != nil || k.Identity() != (Identity{"prod", Server, "alpha", ""}) {
 		t.Errorf("%v, %v", err, k.Identity())
 	}
 }

@@ -22,7 +22,7 @@ func (s *server) watchSpec(ctx context.Context) {
 	}
 	folder := newSpecFolder(s.cli, s.conf, s.log)
 	folder.seal, folder.activeKeyID = s.sealer.sealSpec, s.sealer.activeKeyID
-	folder.catalog = func(context.Context) (*spec.Spec, error) { return api.Catalog(s.node.State()), nil }
+	folder.catalog = s.catalog
 	folder.offer = func(o folderOffer) {
 		s.specQueue.Put(driftcontrol.Offer{
 			Spec: o.Spec, Seal: folder.seal, Folder: o.Folder, Commit: o.Commit, Saved: o.Saved, Check: o.Check,
@@ -31,6 +31,15 @@ func (s *server) watchSpec(ctx context.Context) {
 	}
 	s.folder.Store(folder)
 	folder.run(ctx)
+}
+
+// catalog returns what the stacks share. It fails while the record has no spec, as just after a start, so that a
+// tenant's spec_dir is read again later.
+func (s *server) catalog(context.Context) (*spec.Spec, error) {
+	if shared := api.Catalog(s.node.State()); shared != nil {
+		return shared, nil
+	}
+	return nil, errors.New("the folder has no hosts, and this server knows of no stack that has")
 }
 
 // resetSpecVerdict forgets this member's verdict on spec_dir after it has lost leadership, and requeues the spec for
