@@ -39,11 +39,13 @@ hosts and why, which host came closest, and how the others were weighed.`,
 			if format != "table" && format != "wide" && format != "json" {
 				return cli.UsageError(cmd, fmt.Sprintf("-o %s: want table, wide or json", format))
 			}
+			c.NoteAddress(address)
 			p, err := planning.OpenWithRequest(cmd.Context(), c, cli.DirArg(args[1:]), &flags, "explain")
 			if err != nil {
 				return err
 			}
 			defer p.Session.Close()
+			address = p.Session.Qualify(address)
 			e, err := p.Session.Explain(cmd.Context(), wire.ExplainRequest{Spec: p.Request.Spec, Address: address})
 			if err != nil {
 				return suggestAddress(err, address, p.Spec)
@@ -51,7 +53,8 @@ hosts and why, which host came closest, and how the others were weighed.`,
 			if format == "json" {
 				return render.WriteJSON(c.Out, e)
 			}
-			return render.Explain(c.Out, e, render.Options{Palette: c.Palette(c.Out), Wide: format == "wide"})
+			return render.Explain(c.Out, render.Local(c.Tenant, e),
+				render.Options{Palette: c.Palette(c.Out), Wide: format == "wide", Confined: c.Confined})
 		},
 	}
 	addSourceFlags(cmd, &flags)

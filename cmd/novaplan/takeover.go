@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -61,16 +63,13 @@ Make sure that no other novaplan works on these hosts: it would be locked out.`,
 			if err := p.PrepareRequest(ctx, secrets.ForTakeover); err != nil {
 				return err
 			}
+			p.Session.WidenToFleet()
 			s, err := p.Session.Takeover(ctx,
 				wire.TakeoverRequest{Spec: p.Request.Spec, Gone: addresses, By: cli.UserAtHost()})
 			if err != nil {
 				return err
 			}
-			for _, left := range s.LeftAlone {
-				c.Notef("Warning: %s.", left)
-			}
-			c.Notef("Taken over. novaplan plan shows what differs from the spec.\n")
-			return showStatus(c, s, "table")
+			return showTakeover(c, s)
 		},
 	}
 	addSourceFlags(cmd, &flags)
@@ -78,6 +77,29 @@ Make sure that no other novaplan works on these hosts: it would be locked out.`,
 		"a `host` that doesn't answer is off for good, or holds no guests of this fleet; may be repeated")
 	cmd.Flags().BoolVar(&approve, "auto-approve", false, "don't ask")
 	return cmd
+}
+
+// showTakeover prints what a takeover has found, of all stacks.
+func showTakeover(c *cli.Context, s *wire.Status) error {
+	for _, left := range s.LeftAlone {
+		c.Notef("Warning: %s.", left)
+	}
+	c.Notef("Taken over. novaplan plan shows what differs from the spec.\n")
+	noteTenants(c, s)
+	c.Selected = ""
+	return showStatus(c, s, "table")
+}
+
+// noteTenants names the stacks whose guests a takeover has found. Their specs are not on the hosts.
+func noteTenants(c *cli.Context, s *wire.Status) {
+	tenants := map[string]bool{}
+	for i := range s.Instances {
+		tenants[spec.Address(s.Instances[i].Address).Tenant()] = true
+	}
+	if delete(tenants, ""); len(tenants) > 0 {
+		c.Notef("Apply this folder, and then those of the other stacks: %s.\n",
+			strings.Join(slices.Sorted(maps.Keys(tenants)), ", "))
+	}
 }
 
 // confirmTakeover states the risks of a takeover and asks for approval.

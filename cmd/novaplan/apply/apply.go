@@ -22,9 +22,14 @@ func Folder(ctx context.Context, c *cli.Context, dir string, opts *Options, comm
 	if err != nil {
 		return err
 	}
+	opts.NoteTargets(c)
 	p.Session, err = connect.OpenWriter(ctx, p.Location, cluster.Options{Fleet: p.Spec.Fleet},
 		reconcile.Options{Parallelism: opts.Parallelism})
 	if err != nil {
+		return err
+	}
+	if err := opts.qualifyAsks(p.Session); err != nil {
+		_ = p.Session.Close()
 		return err
 	}
 	if err := p.PlanAndCheck(ctx, c, opts.ToWire(), secrets.ForApply); err != nil {
@@ -128,6 +133,9 @@ func (a *applier) confirm(ctx context.Context) error {
 	question := "Do this?"
 	if a.command == "destroy" || a.opts.Destroy {
 		question = "Really terminate all of this?"
+		if stack := a.p.Session.Stack; stack != "" {
+			question = "Really terminate all of this in stack " + stack + "?"
+		}
 	}
 	return a.c.Confirm(ctx, "\n%s", question)
 }

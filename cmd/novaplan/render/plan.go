@@ -13,10 +13,12 @@ import (
 // Options shape the text of a plan.
 type Options struct {
 	Palette  Palette
-	Wide     bool // one row for each change, with all its details
-	Concise  bool // no details and reasons
-	Chosen   bool // -target or -exclude limited the plan
-	Parallel int  // concurrent migrations, for the summary; 0 if unknown
+	Wide     bool   // one row for each change, with all its details
+	Concise  bool   // no details and reasons
+	Chosen   bool   // -target or -exclude limited the plan
+	Parallel int    // concurrent migrations, for the summary; 0 if unknown
+	Stack    string // the stack that a status is limited to, if any
+	Confined bool   // the reader was told only the names of hosts
 }
 
 // Plan writes a plan as text: warnings, errors, changes with their reasons, and the summary.

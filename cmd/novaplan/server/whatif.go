@@ -47,7 +47,8 @@ func (s *server) folderDiffers(st state.State) bool {
 
 // tryInFolder implements api.Ports.TryInFolder.
 func (s *server) tryInFolder(ctx context.Context, change whatif.Change) (api.FolderTrial, error) {
-	if f := s.folder.Load(); f != nil {
+	f := s.folder.Load()
+	if f != nil && f.offered.Load().TenantName() == change.Address.Tenant() { // Other stacks have other folders.
 		return f.tryChange(ctx, change)
 	}
 	return api.FolderTrial{}, nil
@@ -56,7 +57,7 @@ func (s *server) tryInFolder(ctx context.Context, change whatif.Change) (api.Fol
 // tryChange evaluates the folder as it would be after a change, and prepares the spec as for an offer. It may run
 // while the folder is being watched.
 func (f *specFolder) tryChange(ctx context.Context, change whatif.Change) (api.FolderTrial, error) {
-	result, s, err := (&specdir.Loader{Change: &change}).EvaluateInChild(ctx, f.quiet, f.dir)
+	result, s, err := (&specdir.Loader{Change: &change, Catalog: f.catalog}).EvaluateInChild(ctx, f.quiet, f.dir)
 	switch {
 	case err != nil:
 		return api.FolderTrial{}, err
