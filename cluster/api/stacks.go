@@ -44,7 +44,7 @@ func scopeOf(ctx context.Context) scope.Scope { return callOf(ctx).scope }
 
 // selectScope sets the scope of a request to a route that knows stacks.
 func (h *Handler) selectScope(r *http.Request, c *call) error {
-	name, err := scope.TakeName(r)
+	name, err := scope.TakeName(r.URL, r.Header.Values(wire.StackHeader))
 	if err == nil {
 		c.scope, err = scope.Select(h.Planner.State(), c.caller, name)
 	}

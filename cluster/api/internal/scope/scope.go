@@ -8,7 +8,6 @@ package scope
 import (
 	"cmp"
 	"fmt"
-	"net/http"
 	"net/url"
 
 	"github.com/novaplan/novaplan/cluster/api/auth"
@@ -27,16 +26,16 @@ type Scope struct {
 	Confined bool   // the caller may know of no other stack
 }
 
-// TakeName returns the stack that a request names, or "". It removes Parameter from the query.
-func TakeName(r *http.Request) (string, error) {
-	names := r.Header.Values(wire.StackHeader)
-	if query, err := url.ParseQuery(r.URL.RawQuery); query.Has(Parameter) {
+// TakeName returns the stack that a request names in its URL or in the values of wire.StackHeader, or "". It removes
+// Parameter from the query.
+func TakeName(u *url.URL, names []string) (string, error) {
+	if query, err := url.ParseQuery(u.RawQuery); query.Has(Parameter) {
 		if err != nil {
 			return "", &wire.Error{Code: wire.CodeInvalid, Message: "query: " + err.Error()}
 		}
 		names = append(query[Parameter], names...)
 		query.Del(Parameter)
-		r.URL.RawQuery = query.Encode()
+		u.RawQuery = query.Encode()
 	}
 	name := cmp.Or(names...)
 	for _, other := range names {
