@@ -272,8 +272,7 @@ func (c *Controller) operationsToFollow(plan *planner.Plan) []string {
 func withoutOutdatedHosts(seen *planner.Observed, st state.State) *planner.Observed {
 	since := *seen
 	since.Hosts = maps.Clone(seen.Hosts)
-	maps.DeleteFunc(since.Hosts, func(_ spec.Address, h *planner.HostObservation) bool {
-		return h.Revision < st.Revision
-	})
+	head := st.Head("") // Only the host stack has pools.
+	maps.DeleteFunc(since.Hosts, func(_ spec.Address, h *planner.HostObservation) bool { return h.Revision < head })
 	return &since
 }

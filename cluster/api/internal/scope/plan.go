@@ -1,6 +1,7 @@
 package scope
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -16,6 +17,11 @@ import (
 func (s Scope) Options(st state.State, o planner.Options, part *spec.Spec) (planner.Options, error) {
 	if err := s.CheckSpec(part); err != nil {
 		return o, err
+	}
+	if part != nil && s.Selected && part.TenantName() != s.Tenant {
+		return o, &wire.Error{Code: wire.CodeInvalid, Message: fmt.Sprintf(
+			"the spec is of stack %.64s, and the request is about stack %s",
+			part.Stack, cmp.Or(s.Tenant, st.Whole().Stack))}
 	}
 	if part != nil {
 		s.Tenant = part.TenantName()

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -112,24 +111,12 @@ func (s Scope) LastEvent(st state.State) uint64 {
 }
 
 // History converts the events of a scope, which it must be given in order. A tenant doesn't see the approval of a drain
-// or a repair, so the events about its guests say who approved them, and why as long as the record has the operation.
+// or a repair, so the events about its guests say who approved them.
 type History struct {
 	scope     Scope
 	redact    func(string) string
 	approvers map[string]string // by request
-	reasons   map[ending]string
-	index     uint64 // of the record that reasons is from
-}
-
-// ending identifies the event that ended an operation.
-type ending struct {
-	request string
-	subject spec.Address
-	at      int64
-}
-
-func endingOf(request string, subject spec.Address, at time.Time) ending {
-	return ending{request, subject, at.UnixNano()}
+	index     uint64            // of the record that redact is from
 }
 
 // maxApprovers bounds the memory of a stream that stays open.
@@ -153,26 +140,10 @@ func (h *History) Convert(st *state.State, e *state.Event) (wire.HistoryEvent, b
 	if h.scope.Tenant == "" {
 		return out, true
 	}
-	h.refresh(st)
-	out.By = cmp.Or(out.By, h.approvers[e.Request])
-	if reason := h.reasons[endingOf(e.Request, e.Address, e.At)]; reason != "" && e.Kind == "operation" {
-		out.Message += " (" + reason + ")"
+	if h.redact == nil || h.index != st.Index {
+		h.redact, h.index = h.scope.Redactor(*st), st.Index
 	}
+	out.By = cmp.Or(out.By, h.approvers[e.Request])
 	out.Message = h.redact(out.Message)
 	return out, true
-}
-
-func (h *History) refresh(st *state.State) {
-	if h.reasons != nil && h.index == st.Index {
-		return
-	}
-	h.reasons, h.index, h.redact = map[ending]string{}, st.Index, h.scope.Redactor(*st)
-	for _, o := range st.Operations.All() {
-		if o.Owner() != h.scope.Tenant || !o.Phase.Final() {
-			continue
-		}
-		if r, ok := st.RequestByID(o.Request); !ok || r.Tenant != h.scope.Tenant {
-			h.reasons[endingOf(o.Request, o.Subject(), o.Ended)] = o.Reason.Message
-		}
-	}
 }
