@@ -24,6 +24,9 @@ scheduler {
 migration {
   # migration
 }
+quota "shop" {
+  # quota
+}
 zone "z" {
   # zone
 }
@@ -134,8 +137,22 @@ const (
 var attributeEdits = map[string]attributeEdit{
 	"novaplan.fleet": swap(`fleet = "default"`,
 		`fleet = "other"`).but("refused before anything is planned: a fleet can't be renamed"),
-	"novaplan.stack":            add("novaplan", `stack = "shop"`).but("the record has one stack"),
+	"novaplan.stack":            add("novaplan", `stack = "shop"`).but("it only renames the host stack"),
 	"novaplan.required_version": add("novaplan", `required_version = ">= 0.1"`).but("judged when the folder is read"),
+
+	"zone.shared":           add("zone", `shared = false`),
+	"host.shared":           add("host", `shared = false`),
+	"flavor.shared":         add("flavor", `shared = false`),
+	"image.shared":          add("image", `shared = false`),
+	"server_group.shared":   add("server_group", `shared = false`),
+	"keypair.shared":        add("keypair", `shared = false`),
+	"security_group.shared": add("security_group", `shared = false`),
+	"quota.instances":       add("quota", `instances = 4`),
+	"quota.vcpus":           add("quota", `vcpus = 4`),
+	"quota.ram":             add("quota", `ram = "8GiB"`),
+	"quota.disk":            add("quota", `disk = "8GiB"`),
+	"quota.volumes":         add("quota", `volumes = 4`),
+	"quota.snapshots":       add("quota", `snapshots = 4`),
 
 	"zone.name": add("zone", `name = "other"`).but(people),
 	"host.name": add("host", `name = "kvm1"`).but(people),

@@ -92,6 +92,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	relocate.WarnPaused(out, found)
 	images.ShowUploads(given, hosts, out)
 	edits.Stack(given, out)
+	tenancy.ShowEdits(given, out)
 	tenancy.WarnShared(given, out)
 	tenancy.CheckCommands(given, out)
 	tenancy.DropForeignMessages(given, out)

@@ -11,13 +11,13 @@ import (
 // address that the host stack shares too, only the host stack's is listed. Pools are always shared.
 func Catalog(whole *spec.Spec) *spec.Spec {
 	visible := map[spec.Address]spec.Address{} // blocks, by the address that folders write
-	for a, sharing := range sharings(whole) {
+	for a, sharing := range Sharings(whole) {
 		if block := a.Block(); sharing.Shares(a) && visible[block.Local()] == "" {
 			visible[block.Local()] = block
 		}
 	}
 	listed := map[spec.Address]bool{}
-	for a, sharing := range sharings(whole) {
+	for a, sharing := range Sharings(whole) {
 		listed[a] = sharing.Shares(a) && visible[a.Block().Local()] == a.Block()
 	}
 	c := &spec.Spec{
@@ -49,7 +49,7 @@ func pick[T any, B spec.Block[T]](blocks []T, listed map[spec.Address]bool) (pic
 
 // UsesStacks reports whether a spec has anything that versions without stacks can't read.
 func UsesStacks(s *spec.Spec) bool {
-	for _, sharing := range sharings(s) {
+	for _, sharing := range Sharings(s) {
 		if sharing != "" {
 			return true
 		}
@@ -57,8 +57,8 @@ func UsesStacks(s *spec.Spec) bool {
 	return s.Tenant || len(s.Quotas) > 0
 }
 
-// sharings yields the address and the setting of every block that can be shared.
-func sharings(s *spec.Spec) iter.Seq2[spec.Address, spec.Sharing] {
+// Sharings yields the address and the setting of every block that can be shared.
+func Sharings(s *spec.Spec) iter.Seq2[spec.Address, spec.Sharing] {
 	return func(yield func(spec.Address, spec.Sharing) bool) {
 		_ = yieldSharings(s.Zones, yield, func(b *spec.Zone) spec.Sharing { return b.Sharing }) &&
 			yieldSharings(s.Hosts, yield, func(b *spec.Host) spec.Sharing { return b.Sharing }) &&

@@ -24,7 +24,7 @@ func CheckChange(before, part *spec.Spec, existing []spec.Instance) []Conflict {
 		tenant: part.TenantName(), part: part, before: before, after: after, existing: existing,
 		shared: map[spec.Address]bool{},
 	}
-	for a, sharing := range sharings(after) {
+	for a, sharing := range Sharings(after) {
 		ch.shared[a] = sharing.Shares(a)
 	}
 	ch.checkHostStack()
@@ -204,14 +204,14 @@ func bothAre[T any](was, is *T, same func(x, y *T) bool) bool {
 // over a name that nobody else relies on, so that a tenant can't reserve names; see Catalog.
 func (ch *change) checkSharedNames() {
 	taken, before := map[spec.Address]spec.Address{}, map[spec.Address]bool{}
-	for a, sharing := range sharings(ch.before) {
+	for a, sharing := range Sharings(ch.before) {
 		if block := a.Block(); sharing.Shares(a) && ch.owns(a) {
 			before[block] = true
 		} else if sharing.Shares(a) {
 			taken[block.Local()] = block
 		}
 	}
-	for a, sharing := range sharings(ch.part) {
+	for a, sharing := range Sharings(ch.part) {
 		if other := taken[a.Block().Local()]; sharing.Shares(a) && other != "" && !before[a.Block()] &&
 			(ch.tenant != "" || ch.isUsedByOthers(other)) {
 			before[a.Block()] = true // One conflict for a block is enough.

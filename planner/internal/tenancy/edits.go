@@ -1,0 +1,72 @@
+package tenancy
+
+import (
+	"strconv"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/stack"
+)
+
+// ShowEdits adds a line for each edited quota, and for each block that becomes shared or private. These need no
+// operation, but a plan that says "no changes" would hide them.
+func ShowEdits(given *input.Given, out *draft.Draft) {
+	if given.Desired.Base == nil || given.Options.Destroy {
+		return
+	}
+	was, is := given.Desired.Base.Spec, given.Spec
+	if !stack.UsesStacks(was) && !stack.UsesStacks(is) {
+		return
+	}
+	shared := map[spec.Address]bool{}
+	for a, sharing := range stack.Sharings(was) {
+		shared[a] = sharing.Shares(a)
+	}
+	for a, sharing := range stack.Sharings(is) {
+		if before, existed := shared[a]; existed && before != sharing.Shares(a) {
+			show(out, a, "who may use it changed", []plan.AttributeChange{
+				{Name: "shared", Old: strconv.FormatBool(before), New: strconv.FormatBool(!before)},
+			})
+		}
+	}
+	for i := range is.Quotas {
+		showQuota(out, is.Quotas[i].Stack, was.QuotaOf(is.Quotas[i].Stack), &is.Quotas[i])
+	}
+	for i := range was.Quotas {
+		if q := &was.Quotas[i]; is.QuotaOf(q.Stack) == nil {
+			showQuota(out, q.Stack, q, nil)
+		}
+	}
+}
+
+// showQuota adds the line of a quota whose limits differ. Either version may be nil.
+func showQuota(out *draft.Draft, stack string, was, is *spec.Quota) {
+	var edits []plan.AttributeChange
+	for _, r := range spec.Resources {
+		if old, now := describeLimit(was, r), describeLimit(is, r); old != now {
+			edits = append(edits, plan.AttributeChange{Name: string(r), Old: old, New: now})
+		}
+	}
+	if len(edits) > 0 {
+		show(out, spec.NewAddress("quota", stack), "what exists stays as it is", edits)
+	}
+}
+
+func describeLimit(q *spec.Quota, r spec.Resource) string {
+	if q != nil {
+		if limit, limited := q.Limits[r]; limited {
+			return amount(r, limit)
+		}
+	}
+	return "unlimited"
+}
+
+func show(out *draft.Draft, a spec.Address, why string, edits []plan.AttributeChange) {
+	out.AddChange(&plan.Change{
+		Address: a, Name: a.Short(), Action: plan.ActUpdate, Attributes: edits,
+		Reason: state.Reason{Code: plan.ReasonSettings, Message: why},
+	})
+}
