@@ -111,7 +111,8 @@ func (w *testFleet) checkTeams(r *rapid.T) {
 	}
 	for _, q := range w.st.Whole().Quotas {
 		if count[q.Stack] > q.Limits[spec.QuotaInstances] || ram[q.Stack] > q.Limits[spec.QuotaRAM] {
-			r.Fatalf("%s has %d instances with %d MiB; its quota is %v", q.Stack, count[q.Stack], ram[q.Stack], q.Limits)
+			r.Fatalf("%s has %d instances with %d MiB; its quota is %v",
+				q.Stack, count[q.Stack], ram[q.Stack], q.Limits)
 		}
 	}
 }

@@ -71,8 +71,9 @@ func TestDestroyOfATenantEndsOnlyItsOwn(t *testing.T) {
 	if m := w.plan(base, Options{Destroy: true}).Blocked(); m == nil || !strings.HasSuffix(m.Summary, ": ci, shop") {
 		t.Errorf("destroy of the host stack: %+v", m)
 	}
-	wantSubjects(t, w.plan(base, Options{Destroy: true, Target: []spec.Address{"instance.db"}}), "terminate instance.db")
-	if p := w.plan(fleetSpec(0), Options{Destroy: true, Target: []spec.Address{"instance.db"}}); p.Blocked() == nil {
+	db := Options{Destroy: true, Target: []spec.Address{"instance.db"}}
+	wantSubjects(t, w.plan(base, db), "terminate instance.db")
+	if p := w.plan(fleetSpec(0), db); p.Blocked() == nil {
 		t.Error("a folder without hosts may destroy the host stack's instances")
 	}
 	one := Options{Destroy: true, Tenant: "shop", Target: []spec.Address{"instance.web[1]"}}
@@ -210,7 +211,9 @@ func TestConflictsBetweenStacks(t *testing.T) {
 		"from the servers' own disks": edit(shop, func(s *spec.Spec) {
 			s.Images = []spec.Image{{Address: "shop/image.key", Location: "/etc/novaplan/key"}}
 		}),
-		"can't be forgotten":                                edit(shop, func(s *spec.Spec) { s.Removed = []spec.Removed{{From: "shop/instance.x"}} }),
+		"can't be forgotten": edit(shop, func(s *spec.Spec) {
+			s.Removed = []spec.Removed{{From: "shop/instance.x"}}
+		}),
 		"can't use other addresses":                         withNIC(spec.NIC{PortSecurity: spec.PortSecurityOff}),
 		taken.NICs[0].IP + " belongs to a guest of another": withNIC(spec.NIC{FixedIP: taken.NICs[0].IP}),
 		"it belongs to a guest of another":                  withNIC(spec.NIC{MAC: taken.NICs[0].MAC}),

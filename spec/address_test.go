@@ -40,7 +40,7 @@ func TestAddressesOfTenants(t *testing.T) {
 		a.Block() != "shop/instance.web" || a.Local().In("shop") != a || a.In("ci") != a || a.Local().Tenant() != "" {
 		t.Errorf("%s, %v", a, err)
 	}
-	for _, text := range []string{"/instance.web", "a/b/instance.web", "default/instance.web", "shop/", "1/instance.a"} {
+	for _, text := range []string{"/instance.web", "a/b/instance.web", "default/instance.a", "shop/", "1/instance.a"} {
 		if a, err := ParseAddress(text); err == nil {
 			t.Errorf("%q is read as %s", text, a)
 		}

@@ -22,8 +22,8 @@ func (s *Spec) TenantName() string {
 // CheckTenantName returns an error if name can't be the prefix of an address.
 func CheckTenantName(name string) error {
 	if !isIdentifier(name) || len(name) > maxTenantName || name == DefaultStack {
-		return fmt.Errorf("%q can't be the name of a stack without hosts: want a letter, then letters, digits, - or _, "+
-			"%d at most, and not %q", name, maxTenantName, DefaultStack)
+		return fmt.Errorf("%q can't be the name of a stack without hosts: want a letter, then letters, digits, "+
+			"- or _, %d at most, and not %q", name, maxTenantName, DefaultStack)
 	}
 	return nil
 }

@@ -162,7 +162,8 @@ func (t *transition) note(c *Note) *Refusal {
 		return refuse(Invalid, "a note of kind %.20q with %d bytes", c.Kind, len(c.Message))
 	}
 	t.addEvent(Event{
-		Kind: c.Kind, Address: c.Address, By: c.By, Request: c.Request, From: c.From, Message: c.Message, Tenant: c.Tenant,
+		Kind: c.Kind, Address: c.Address, By: c.By, Request: c.Request, From: c.From, Message: c.Message,
+		Tenant: c.Tenant,
 	})
 	return nil
 }

@@ -91,7 +91,8 @@ func TestQuotaUsageCountsWhatMayComeBack(t *testing.T) {
 		st.Snapshots = st.Snapshots.With(name, &DiskSnapshot{Address: spec.Address(name), BackupOf: of})
 	}
 	undelete := Operation{Action: Create, Instance: web1.In("shop"), Build: &Instance{Size: Size{VCPUs: 16}}}
-	if got := st.QuotaUsage([]Operation{undelete})["shop"]; got[spec.QuotaVCPUs] != 24 || got[spec.QuotaSnapshots] != 3 {
+	if got := st.QuotaUsage([]Operation{undelete})["shop"]; got[spec.QuotaVCPUs] != 24 ||
+		got[spec.QuotaSnapshots] != 3 {
 		t.Errorf("%v", got)
 	}
 }

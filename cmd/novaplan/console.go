@@ -32,8 +32,8 @@ func newConsole(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "console ADDRESS [DIR]",
 		Short: "Connect to an instance's serial port or display",
-		Long: `Console connects this terminal to the serial port of an instance, wherever it runs, and begins with what the guest said
-last. Leave with Ctrl-] or, at the beginning of a line, with ~. as in ssh.
+		Long: `Console connects this terminal to the serial port of an instance, wherever it runs, and begins with
+what the guest said last. Leave with Ctrl-] or, at the beginning of a line, with ~. as in ssh.
 
 Only one can be connected; -force takes over. With -log it only prints what the guest says, for a while.
 
@@ -41,8 +41,8 @@ With -web it prints a link that opens the serial port in a browser, or with -vnc
 a server, works once, within ten minutes (console_ttl), and allows nothing but that console, for two hours (or
 session_lifetime, if that is shorter). An admin ends it earlier with novaplan web revoke.
 
-With -vnc it listens on a port of this machine and leads any VNC viewer that connects there to the guest's display, until
-Ctrl-C. The host must be reached by qemu+ssh, or be this machine: VNC listens on its loopback only.
+With -vnc it listens on a port of this machine and leads any VNC viewer that connects there to the guest's display,
+until Ctrl-C. The host must be reached by qemu+ssh, or be this machine: VNC listens on its loopback only.
 
 -spice does the same for SPICE viewers, if the instance has display = "spice". With -vv either writes a connection file
 for virt-viewer's remote-viewer. After a live migration, connect the viewer again to the same port.`,

@@ -104,7 +104,7 @@ What something still stands on is kept. What is on a host that doesn't answer is
 			return runPurge(cmd.Context(), c, s, trashSelector{name: strings.Join(args, ""), host: *host}, confirmed)
 		},
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "everything in the trash of the fleet, or of the stack where it has several")
+	cmd.Flags().BoolVar(&all, "all", false, "everything in the trash of the fleet, or of one of several stacks")
 	cmd.Flags().StringVar(&confirmed, "confirm", "", "the `NAME` of what goes, instead of asking for it")
 	return cmd
 }

@@ -184,7 +184,8 @@ var rooms = map[string][]string{
 		"reconcile/observe", "reconcile/operation", "reconcile/internal/commit"},
 	"reconcile/driftcontrol": {"spec", "cluster/state", "planner", "reconcile/hypervisor", "reconcile/observe",
 		"reconcile/internal/commit", "internal/mutant"},
-	"reconcile": {"spec", "spec/stack", "cluster/state", "cluster/seal", "planner", "planner/placement", "reconcile/hypervisor",
+	"reconcile": {"spec", "spec/stack", "cluster/state", "cluster/seal", "planner",
+		"planner/placement", "reconcile/hypervisor",
 		"reconcile/disk", "reconcile/operation", "reconcile/observe", "reconcile/recovery", "internal/mutant",
 		"reconcile/doctor", "reconcile/takeover", "reconcile/driftcontrol", "reconcile/internal/commit"},
 

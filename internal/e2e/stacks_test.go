@@ -33,7 +33,8 @@ func TestTenant(t *testing.T) {
 	c := newTrio(t, `quota "shop" { instances = 1 }`)
 	c.apply()
 	var token struct{ Secret string }
-	decode(t, c.run("token", "create", "-name", "shop", "-role", "operator", "-stack", "shop", "-json").ok().stdout, &token)
+	decode(t, c.run("token", "create", "-name", "shop", "-role", "operator",
+		"-stack", "shop", "-json").ok().stdout, &token)
 
 	shop := c.fleet.in(t)
 	shop.dir = t.TempDir()

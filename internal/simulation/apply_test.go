@@ -49,7 +49,9 @@ type attempt struct {
 }
 
 // applyParts plans and approves specs concurrently, as the API does, and notes the acknowledged revisions.
-func (s *simulation) applyParts(ctx context.Context, parts []*spec.Spec, opts planner.Options) (ids []string, done bool) {
+func (s *simulation) applyParts(
+	ctx context.Context, parts []*spec.Spec, opts planner.Options,
+) (ids []string, done bool) {
 	done = true
 	for try := 0; len(parts) > 0; try++ {
 		m, c := s.pickController()

@@ -82,6 +82,7 @@ func (c *conflicts) checkSpoofing(in *spec.Instance) {
 	})
 	if at >= 0 {
 		c.add(in.Address, in.Source, "Remove port_security and allowed_addresses, or use a network of this stack.",
-			"%s can't use other addresses than its own on %s, which is another stack's", in.Address, in.NICs[at].Network)
+			"%s can't use other addresses than its own on %s, which is another stack's",
+			in.Address, in.NICs[at].Network)
 	}
 }

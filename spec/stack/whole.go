@@ -35,7 +35,8 @@ func Merge(parts []*spec.Spec) *spec.Spec {
 	s.Networks, s.Groups = slices.Concat(s.Networks, second.Networks), slices.Concat(s.Groups, second.Groups)
 	s.Keypairs, s.Volumes = slices.Concat(s.Keypairs, second.Keypairs), slices.Concat(s.Volumes, second.Volumes)
 	s.SecurityGroups = slices.Concat(s.SecurityGroups, second.SecurityGroups)
-	s.Snapshots, s.Instances = slices.Concat(s.Snapshots, second.Snapshots), slices.Concat(s.Instances, second.Instances)
+	s.Snapshots = slices.Concat(s.Snapshots, second.Snapshots)
+	s.Instances = slices.Concat(s.Instances, second.Instances)
 	s.Moved, s.Removed = slices.Concat(s.Moved, second.Moved), slices.Concat(s.Removed, second.Removed)
 	return &s
 }

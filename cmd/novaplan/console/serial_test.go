@@ -104,7 +104,8 @@ func TestEndOfListeningIsNoFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, w := io.Pipe()
 		c := &cli.Context{Out: io.Discard, Err: io.Discard}
-		if err := PrintOutput(t.Context(), c, "instance.web", lingeringPort{r, io.Discard, w}, time.Second); err != nil {
+		if err := PrintOutput(t.Context(), c, "instance.web", lingeringPort{r, io.Discard, w},
+			time.Second); err != nil {
 			t.Fatal(err)
 		}
 	})

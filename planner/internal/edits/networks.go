@@ -35,7 +35,9 @@ func Networks(given *input.Given, out *draft.Draft) {
 		}
 		guests := on[n.Address]
 		if given.IsTenant() {
-			guests = slices.DeleteFunc(slices.Clone(guests), func(in *state.Instance) bool { return !given.Owns(in.Address) })
+			guests = slices.DeleteFunc(slices.Clone(guests), func(in *state.Instance) bool {
+				return !given.Owns(in.Address)
+			})
 		}
 		showNetwork(out, n, diffs, first, guests)
 		refuseTakenGateway(given, out, n, on[n.Address])

@@ -24,8 +24,9 @@ func (r *relocator) reportGroups() {
 				}
 			}
 		}
-		if hosts := r.future.MemberHosts(group.spec.Address); len(hosts) > 1 &&
-			slices.ContainsFunc(group.instances, func(inst *fleet.Instance) bool { return r.given.Owns(inst.Address()) }) {
+		isOwn := func(inst *fleet.Instance) bool { return r.given.Owns(inst.Address()) }
+		hosts := r.future.MemberHosts(group.spec.Address)
+		if len(hosts) > 1 && slices.ContainsFunc(group.instances, isOwn) {
 			r.warnSplitGroup(group, hosts)
 		}
 	}

@@ -61,7 +61,8 @@ func describeExcess(over []state.Excess) (all []plan.Message) {
 	for i, e := range over {
 		if i == 0 || over[i-1].Quota != e.Quota {
 			all = append(all, plan.Message{
-				Code: plan.CodeQuota, Blocks: true, Summary: fmt.Sprintf("stack %s would exceed its quota", e.Quota.Stack),
+				Code: plan.CodeQuota, Blocks: true,
+				Summary: fmt.Sprintf("stack %s would exceed its quota", e.Quota.Stack),
 			})
 		}
 		m := &all[len(all)-1]
@@ -99,7 +100,8 @@ func WarnShared(given *input.Given, out *draft.Draft) {
 			out.Warn(plan.Message{Code: plan.CodeSharedChanged, Address: a,
 				Summary: fmt.Sprintf("%s is also used by %s", a,
 					stack.DescribeUsers(users[a], given.Options.Tenant, given.Spec.Stack)),
-				Detail: []string{fmt.Sprintf("The edit reaches %s when the servers repair drift, or with their next apply.",
+				Detail: []string{fmt.Sprintf(
+					"The edit reaches %s when the servers repair drift, or with their next apply.",
 					phrase.Plural(len(users[a]), "it", "them"))}})
 		}
 	}
