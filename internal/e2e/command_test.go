@@ -5,6 +5,7 @@ package e2e
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -66,7 +67,8 @@ func (f *fleet) command(args ...string) *exec.Cmd {
 // start starts a command that dies with the test process, even if that is killed before it can clean up. The kernel
 // ties the parent-death signal to the starting thread, so that thread must live as long as the tests.
 func start(cmd *exec.Cmd) error {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, &syscall.SysProcAttr{})
+	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
 	started := make(chan error)
 	starter() <- func() { started <- cmd.Start() }
 	return <-started

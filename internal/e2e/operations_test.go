@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -18,14 +19,21 @@ func TestOperationExamples(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience) // it waits for guests several times
+	ctx, cancel := context.WithTimeout(t.Context(), 3*patience) // it waits for guests several times
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "../../examples/operations/evacuate", "-lab")
 	cmd.Env = append(os.Environ(), "NOVAPLAN="+b.path, "TMPDIR="+t.TempDir())
-	out, err := cmd.CombinedOutput()
+	// A command that outlived the script would outlive its lab too, and dial the lab's addresses by the default route.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	var out strings.Builder
+	cmd.Stdout, cmd.Stderr = &out, &out
+	if err = start(cmd); err == nil {
+		err = cmd.Wait()
+	}
 	for _, proof := range []string{"instance.web: evacuate kvm1 -> kvm2 done", "\n$ novaplan plan\nNo changes."} {
-		if err != nil || !strings.Contains(string(out), proof) {
-			t.Fatalf("%v, want %q in:\n%s", err, proof, out)
+		if err != nil || !strings.Contains(out.String(), proof) {
+			t.Fatalf("%v, want %q in:\n%s", err, proof, &out)
 		}
 	}
 }

@@ -47,14 +47,19 @@ given() {
   printf '\n# There are three hosts, and this:\n\n'
   cat web.np.hcl
   cp web.np.hcl "$scratch/shown"
-  "$program" apply -auto-approve >"$scratch/log" 2>&1 || { cat "$scratch/log" >&2; exit 1; }
+  run_program apply -auto-approve >"$scratch/log" 2>&1 || { cat "$scratch/log" >&2; exit 1; }
 }
 
 novaplan() {
   [ -z "$lab" ] || wait_for_guests
   show_changes
   printf '\n$ novaplan%s\n' "$(quoted "$@")"
-  "$program" "$@"
+  run_program "$@"
+}
+
+# run_program ARGS...: on real hosts it ends with this script, as their lab does.
+run_program() {
+  if [ -n "$lab" ]; then setpriv --pdeathsig KILL "$program" "$@"; else "$program" "$@"; fi
 }
 
 # refused COMMAND...: it is wrong if this succeeds.
