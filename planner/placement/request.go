@@ -56,20 +56,22 @@ type facts struct {
 	host     spec.Address
 	pool     state.Pool
 	networks string
-	filtered bool
 	tried    string
 	volumes  string
 	built    *Built
-	spice    bool
-	queues   bool
+	needs    hostNeeds
 	hardware compat.Hardware
 	machine  string
 }
 
+// hostNeeds are the features that a host either has or lacks.
+type hostNeeds struct{ spice, largeQueues, filters bool }
+
 func (r *Request) facts() facts {
 	f := facts{
 		size: r.Size, flavor: r.Flavor, image: r.Image, zone: r.Zone, host: r.Host, pool: r.Pool, built: r.Built,
-		spice: r.SPICE, queues: r.LargeQueues, filtered: r.Filtered, hardware: r.Hardware, machine: r.Machine,
+		needs:    hostNeeds{spice: r.SPICE, largeQueues: r.LargeQueues, filters: r.Filtered},
+		hardware: r.Hardware, machine: r.Machine,
 	}
 	switch len(r.Networks) {
 	case 0:
