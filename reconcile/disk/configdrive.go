@@ -173,6 +173,9 @@ type networkConfig struct {
 	Version int        `json:"version"`
 	Config  []physical `json:"config"`
 	Network networkV2  `json:"network"`
+
+	// Ethernets repeats Network's where the first release had them, for scripts in guests. cloud-init ignores it.
+	Ethernets map[string]ethernet `json:"ethernets"`
 }
 
 // physical is a NIC in version 1.
@@ -246,8 +249,9 @@ type nameservers struct {
 var interfaceName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,14}$`)
 
 func (c ConfigDrive) networkConfig() (networkConfig, error) {
+	ethernets := map[string]ethernet{}
 	out := networkConfig{
-		Version: 1, Config: []physical{}, Network: networkV2{Version: 2, Ethernets: map[string]ethernet{}},
+		Version: 1, Config: []physical{}, Network: networkV2{Version: 2, Ethernets: ethernets}, Ethernets: ethernets,
 	}
 	names, err := c.interfaceNames()
 	if err != nil {
@@ -269,7 +273,7 @@ func (c ConfigDrive) networkConfig() (networkConfig, error) {
 			}
 			metric = max(metric, dhcpMetric) + dhcpMetric
 		}
-		out.Network.Ethernets[names[i]] = e
+		ethernets[names[i]] = e
 		out.Config = append(out.Config, e.physical(names[i]))
 	}
 	return out, nil

@@ -117,6 +117,39 @@ func TestConfigDrive(t *testing.T) {
         }
       }
     }
+  },
+  "ethernets": {
+    "nic0": {
+      "match": {
+        "macaddress": "52:54:00:aa:bb:01"
+      },
+      "dhcp4": false,
+      "addresses": [
+        "10.20.1.5/16"
+      ],
+      "routes": [
+        {
+          "to": "0.0.0.0/0",
+          "via": "10.20.0.1"
+        }
+      ],
+      "nameservers": {
+        "addresses": [
+          "10.20.0.2",
+          "10.20.0.3"
+        ]
+      },
+      "mtu": 1400
+    },
+    "nic1": {
+      "match": {
+        "macaddress": "52:54:00:aa:bb:02"
+      },
+      "dhcp4": true,
+      "dhcp4-overrides": {
+        "route-metric": 100
+      }
+    }
   }
 }
 `,
