@@ -69,7 +69,7 @@ test-fast: ## what needs no root, in a few minutes
 test-lab: build ## tests on real libvirt hosts with guests that boot; needs root
 	@if [ "$$(id -u)" -ne 0 ]; then echo "make test-lab: needs root for network namespaces (sudo make test-lab)" >&2; exit 1; fi
 	@$(MAKE) --no-print-directory install-releases
-	.ci/retest -tags lab -count 1 -p 2 -parallel 3 -vet=off -timeout 45m -- $$(grep -rl --include='*_test.go' '^//go:build lab' . | xargs -n1 dirname | sort -u)
+	.ci/retest -tags lab -count 1 -p 2 -parallel 3 -vet=off -timeout 60m -- $$(grep -rl --include='*_test.go' '^//go:build lab' . | xargs -n1 dirname | sort -u)
 
 .PHONY: test-hosts
 test-hosts: install-releases ## conformance and mixed fleets on every kind of lab host, Debian's backports too; needs root

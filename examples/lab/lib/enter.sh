@@ -16,6 +16,7 @@ main() {
   read_traits "$dir"
   hostname "$host"
   ! has_trait var || mount_small_disk
+  [ "$1" != libvirtd ] || ! has_trait user || mount_boot_time # first, because Debian 13 lacks utmpdump
   ! has_trait release || mount_release
   mount_libvirt_folders
   ! has_trait pool || mount --bind -o ro /var/lib/libvirt/images /var/lib/libvirt/images
@@ -52,6 +53,17 @@ mount_libvirt_folders() {
   mount --bind "$dir/run" /run/libvirt
   mount --bind "$lab/hosts" /etc/hosts
   mount --bind "$dir/hostname" /etc/hostname
+}
+
+# libvirt counts a disk's users in the file's attributes, and discards a count that was
+# written with another boot time. The source of a migration would then give the shared
+# disk back to root while the guest uses it. Without utmp, each daemon rounds the boot
+# time in its own way, so all get the same record.
+mount_boot_time() {
+  echo '[2] [00000] [~~  ] [reboot  ] [~   ] [lab ] [0.0.0.0 ] [2020-01-01T00:00:00,000000+00:00]' |
+    utmpdump --reverse >"$dir/utmp" 2>/dev/null
+  [ -e /run/utmp ] || : >>/run/utmp
+  mount --bind "$dir/utmp" /run/utmp
 }
 
 # The remaining drivers are links. Copies would have new dates, which make libvirt probe
