@@ -10,7 +10,7 @@ import (
 // Level is the highest feature level that this binary supports. Every change to Apply's behaviour is gated by
 // State.Level, which a command raises once all members support it. A proposer must not use a feature above the level in
 // force, because older members would halt.
-const Level uint32 = 6
+const Level uint32 = 7
 
 // The levels.
 const (
@@ -29,6 +29,9 @@ const (
 	LevelContent uint32 = 5
 	// LevelStacks adds tenant stacks with revisions of their own, shared blocks, quotas, and credentials of a tenant.
 	LevelStacks uint32 = 6
+	// LevelClients adds what OpenStack and EC2 clients need: stacks that the API owns, and access keys. It also adds
+	// filters, weighers and external schedulers that a spec defines.
+	LevelClients uint32 = 7
 )
 
 // LevelOf returns the level that a record needs to accept a spec and operations. Proposers must check it first, because
