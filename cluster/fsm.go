@@ -55,6 +55,8 @@ type fsm struct {
 	paced  bool        // snapshots are written at half speed
 	halt   func(error) // called once, with the cause
 	halted error
+
+	decoder state.CommandDecoder
 }
 
 // Apply carries out one committed entry. It returns a state.Result, or the error that halted it.
@@ -83,7 +85,7 @@ func (m *fsm) apply(st state.State, l *raft.Log) (state.State, any) {
 	if m.halted != nil {
 		return st, m.halted
 	}
-	e, err := state.DecodeCommand(l.Data)
+	e, err := m.decoder.Decode(l.Data)
 	if err != nil {
 		m.halted = fmt.Errorf("entry %d: %w", l.Index, err)
 		m.halt(m.halted)

@@ -187,6 +187,7 @@ func forEachEntry(log raft.LogStore, from uint64, yield func(state.Entry)) error
 	if first > from+1 {
 		return fmt.Errorf("the log begins at entry %d, the snapshot ends at %d: %w", first, from, state.ErrCorrupt)
 	}
+	var decoder state.CommandDecoder
 	for i := from + 1; i <= last; i++ {
 		var l raft.Log
 		if err := log.GetLog(i, &l); err != nil {
@@ -198,7 +199,7 @@ func forEachEntry(log raft.LogStore, from uint64, yield func(state.Entry)) error
 		if l.Type != raft.LogCommand {
 			continue
 		}
-		e, err := state.DecodeCommand(l.Data)
+		e, err := decoder.Decode(l.Data)
 		if err != nil {
 			return fmt.Errorf("entry %d: %w", i, err)
 		}

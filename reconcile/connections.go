@@ -102,8 +102,8 @@ func (h *connections) closeObsolete() {
 
 // hasActiveOperation reports whether a started operation involves the host.
 func hasActiveOperation(st state.State, host spec.Address) bool {
-	for _, op := range st.Operations.All() {
-		if !op.Phase.Final() && op.Phase != state.Pending && (op.From == host || op.To == host) {
+	for op := range st.Open() {
+		if op.Phase != state.Pending && (op.From == host || op.To == host) {
 			return true
 		}
 	}

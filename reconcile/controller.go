@@ -20,14 +20,14 @@ import (
 
 // Controller observes hosts, computes and approves plans, and executes their operations. It is safe for concurrent use.
 type Controller struct {
-	rec   Record
-	opts  Options
-	log   *slog.Logger
-	hosts *connections
-	env   *operation.Env
-	feed  *progressFeed
-	loop  *loopStatus
-	disks observe.DiskCache
+	rec      Record
+	opts     Options
+	log      *slog.Logger
+	hosts    *connections
+	env      *operation.Env
+	feed     *progressFeed
+	loop     *loopStatus
+	recorded observe.RecordCache
 
 	mu            sync.Mutex
 	seen          *planner.Observed      // the last observation

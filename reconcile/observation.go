@@ -23,12 +23,9 @@ func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.
 	}
 	st := record.HostsAs(desired)
 	request := c.newObserveRequest(st, desired)
-	request.Hosts, request.Disks, request.CPUs = c.hostsToObserve(st, desired), observe.RecordedDisks(st),
-		observe.RecordedCPUs(st)
+	request.Hosts = c.hostsToObserve(st, desired)
+	request.Disks, request.CPUs = c.recorded.RecordedDisks(st), c.recorded.RecordedCPUs(st)
 	renamed := st.Desired != record.Desired // The hosts have other addresses than in the record.
-	if !renamed {
-		request.Disks = c.disks.RecordedDisks(st)
-	}
 	seen, err := request.Observe(ctx, time.Now().UTC())
 	if err != nil {
 		return nil, err

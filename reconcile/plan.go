@@ -3,7 +3,10 @@ package reconcile
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"runtime/debug"
 	"slices"
+	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
@@ -27,8 +30,11 @@ func (c *Controller) computePlan(
 ) (*planner.Plan, *planner.Observed, state.State, error) {
 	opts.Tenant = cmp.Or(opts.Tenant, desired.TenantName())
 	trusted := ifOfTenant(desired, opts.Tenant)
+	opts = c.withIgnoredDrift(opts)
+	observation := c.startObserving(ctx, trusted)
 	sizes := c.startSizeLookups(ctx, trusted, opts)
-	seen, err := c.Observe(ctx, trusted)
+	propose := c.proposeAhead(desired, opts)
+	seen, err := observation()
 	images := sizes()
 	if err != nil {
 		return nil, nil, state.State{}, err
@@ -37,16 +43,57 @@ func (c *Controller) computePlan(
 	with.Images = images
 	seen = &with
 	st := c.rec.State()
-	opts = c.withIgnoredDrift(opts)
 	if desired == nil && !opts.Destroy {
 		return planner.Compute(st, seen, seen.At, opts), seen, st, nil
 	}
-	proposed := planner.Propose(st, c.specOrCurrent(desired), opts)
+	proposed := propose(st)
 	if err := planner.CheckNotEmpty(st, proposed.Part(opts.Tenant)); err != nil && !opts.Destroy {
 		return nil, nil, proposed, err
 	}
 	plan := planner.Compute(proposed, seen, seen.At, opts)
 	return plan, seen, proposed, nil
+}
+
+// startObserving is Observe in the background. The result waits for it, and passes a panic on to the
+// caller, where it ends one request and not the server.
+func (c *Controller) startObserving(ctx context.Context, desired *spec.Spec) func() (*planner.Observed, error) {
+	var (
+		observing sync.WaitGroup
+		seen      *planner.Observed
+		err       error
+		panicked  any
+	)
+	observing.Go(func() {
+		defer func() {
+			if v := recover(); v != nil {
+				panicked = fmt.Sprintf("%v\n%s", v, debug.Stack())
+			}
+		}()
+		seen, err = c.Observe(ctx, desired)
+	})
+	return func() (*planner.Observed, error) {
+		if observing.Wait(); panicked != nil {
+			panic(panicked)
+		}
+		return seen, err
+	}
+}
+
+// proposeAhead returns planner.Propose as a function of the record. A record without open operations will probably be
+// the same when the hosts have answered, so the proposal for it is made now.
+func (c *Controller) proposeAhead(desired *spec.Spec, opts planner.Options) func(state.State) state.State {
+	propose := func(st state.State) state.State { return planner.Propose(st, c.specOrCurrent(desired), opts) }
+	early := c.rec.State()
+	if desired == nil || early.OpenOperations() > 0 {
+		return propose
+	}
+	proposed := propose(early)
+	return func(st state.State) state.State {
+		if st.Index == early.Index {
+			return proposed
+		}
+		return propose(st)
+	}
 }
 
 // ifOfTenant returns desired if it is that stack's, and nil otherwise. A request for a tenant must not make the

@@ -27,9 +27,9 @@ func Apply(st State, e Entry) (State, Result) {
 	t := transition{State: before, entry: e, previousTerm: last}
 	refused := t.applyCommand(e.Command)
 	if refused != nil {
-		return before, Result{Index: e.Index, Refused: refused}
+		return before.indexedLike(&st), Result{Index: e.Index, Refused: refused}
 	}
-	return t.State, Result{Index: e.Index, First: t.original}
+	return t.indexedLike(&st), Result{Index: e.Index, First: t.original}
 }
 
 // transition is one command being carried out on a private copy of the State.

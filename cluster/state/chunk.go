@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"hash/fnv"
 	"io"
+	"reflect"
 	"slices"
 
 	"github.com/klauspost/compress/zstd"
@@ -162,26 +162,24 @@ func DecodeOperations(chunks ...Chunk) ([]Operation, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Operations are large, so their list is allocated once. One that spans chunks only makes the count wrong.
-	readers, count := make([]io.Reader, len(parts)), 0
-	for i, part := range parts {
-		readers[i] = bytes.NewReader(part)
-		for rest, ok := skipValue(part); ok; rest, ok = skipValue(rest) {
-			count++
-		}
+	// Operations are large, so their list is allocated once.
+	data, count := bytes.Join(parts, nil), 0
+	for rest, ok := skipValue(data); ok; rest, ok = skipValue(rest) {
+		count++
 	}
-	d := decoder.NewDecoder(io.MultiReader(readers...))
 	ops := slices.Grow([]Operation(nil), count)
-	var op Operation
-	for {
-		op = Operation{}
-		err := d.Decode(&op)
-		if errors.Is(err, io.EOF) {
-			return slices.Clip(ops), nil
+	read := newValueReader(reflect.TypeFor[Operation]())
+	for len(data) > 0 {
+		ops = append(ops, Operation{})
+		op := &ops[len(ops)-1]
+		rest, ok := read(data, reflect.ValueOf(op).Elem())
+		if !ok {
+			*op = Operation{}
+			if rest, err = decoder.UnmarshalFirst(data, op); err != nil {
+				return nil, fmt.Errorf("operation %d: %w: %v", len(ops), ErrCorrupt, err)
+			}
 		}
-		if err != nil {
-			return nil, fmt.Errorf("operation %d: %w: %v", len(ops)+1, ErrCorrupt, err)
-		}
-		ops = append(ops, op)
+		data = rest
 	}
+	return slices.Clip(ops), nil
 }

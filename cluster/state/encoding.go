@@ -54,6 +54,27 @@ func frameBody(version byte, body []byte) []byte {
 // DecodeCommand is the inverse of EncodeCommand; the caller sets Index and Term from the log. An unknown command, field
 // or level yields ErrNewer, because skipping it would make members diverge. Damage yields ErrCorrupt.
 func DecodeCommand(data []byte) (Entry, error) {
+	return decodeCommand(data, func(body []byte) (env envelope, err error) {
+		err = decode(body, &env)
+		return env, err
+	})
+}
+
+// CommandDecoder is DecodeCommand for the entries of a log. It is faster, and equal texts of consecutive entries share
+// their memory. The zero value is ready for use by one goroutine.
+type CommandDecoder struct {
+	decodeBody func([]byte) (envelope, error)
+}
+
+// Decode is like DecodeCommand.
+func (d *CommandDecoder) Decode(data []byte) (Entry, error) {
+	if d.decodeBody == nil {
+		d.decodeBody = newRowDecoder[envelope]()
+	}
+	return decodeCommand(data, d.decodeBody)
+}
+
+func decodeCommand(data []byte, decodeBody func([]byte) (envelope, error)) (Entry, error) {
 	if len(data) < 5 {
 		return Entry{}, fmt.Errorf("log entry of %d bytes: %w", len(data), ErrCorrupt)
 	}
@@ -63,8 +84,8 @@ func DecodeCommand(data []byte) (Entry, error) {
 	if data[0] != commandVersion {
 		return Entry{}, fmt.Errorf("log entry format %d: %w", data[0], ErrNewer)
 	}
-	var env envelope
-	if err := decode(data[5:], &env); err != nil {
+	env, err := decodeBody(data[5:])
+	if err != nil {
 		return Entry{}, fmt.Errorf("log entry: %w", err)
 	}
 	c := env.Command

@@ -19,6 +19,7 @@ type lookupTables struct {
 	migrated   Map[struct{}] // (instance, id of a finished migration)
 	fetched    Map[string]   // (URL without a checksum, instance built from it): image digest
 	open       int           // operations that have not ended
+	of         tableVersions // the tables that these describe; see isIndexed
 }
 
 const keySep = "\x00"
@@ -44,6 +45,7 @@ func (st State) Reindex() State {
 		t.index.requests = t.index.requests.With(r.ID, key)
 	}
 	t.batch.flush(&t)
+	t.index.of = t.versions()
 	return t.State
 }
 

@@ -31,7 +31,7 @@ func (st State) Propose(sp *spec.Spec) State {
 	}
 	t.syncWithSpec()
 	t.rememberDepartedHosts()
-	return t.State
+	return t.indexedLike(&st)
 }
 
 // applyMoved applies a moved block throughout the record. Domains keep their old stamp until the planner has them

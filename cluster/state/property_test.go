@@ -171,6 +171,9 @@ func checkInvariants(r *rapid.T, st, before State, refused *Refusal) {
 			r.Fatalf("a refused command (%s) changed the record", refused.Message)
 		}
 	}
+	if !st.isIndexed() {
+		r.Fatal("the lookup tables don't count as valid")
+	}
 	fresh := st.Reindex()
 	counted := UsageOf(st)
 	for address, h := range st.Hosts.All() {

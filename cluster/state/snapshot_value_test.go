@@ -109,3 +109,5 @@ func FuzzRowDecoder(f *testing.F) {
 	f.Add([]byte("\xa1\x65ended\x78\x192026-01-02T03:04:05+01:00"))
 	f.Fuzz(decodesLikeLibrary[*Operation]())
 }
+
+func TestCommandDecoderEqualsLibrary(t *testing.T) { checkRows[envelope](t) }

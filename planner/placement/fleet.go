@@ -14,7 +14,8 @@ type Fleet struct {
 
 	byAddress map[spec.Address]int
 	members   map[spec.Address]map[int]int // group -> host -> members there
-	places    map[spec.Address][]int       // instance -> hosts that it takes room of
+	places    map[spec.Address][]int       // instance -> hosts that it takes room of; read it with Places
+	settled   func(spec.Address) int       // the host of an instance that places lacks; see Settle
 	changes   []int32                      // the log of changed hosts, which an Index follows
 	ordinals  []int                        // 0, 1, 2, ...; see Join
 	hints     hints
@@ -23,16 +24,11 @@ type Fleet struct {
 // NewFleet returns a fleet of hosts, which must be in spec order. used[i] is the usage of hosts[i]; the usage of a pool
 // is in its UsedMiB.
 func NewFleet(hosts []*Host, used []state.Usage) *Fleet {
-	instances := 0
-	for i := range hosts {
-		instances += max(0, used[i].Instances)
-	}
 	f := &Fleet{
 		Hosts:     hosts,
 		byAddress: make(map[spec.Address]int, len(hosts)),
 		members:   map[spec.Address]map[int]int{},
-		places:    make(map[spec.Address][]int, instances),
-		changes:   make([]int32, 0, instances),
+		places:    map[spec.Address][]int{},
 		ordinals:  make([]int, len(hosts)),
 	}
 	for i, h := range hosts {
@@ -70,7 +66,7 @@ func (f *Fleet) Put(i int, o Occupant) {
 // Remove frees the room that o takes on host i.
 func (f *Fleet) Remove(i int, o Occupant) {
 	f.changes = append(f.changes, int32(i))
-	f.places[o.Instance] = without(f.places[o.Instance], i)
+	f.places[o.Instance] = without(f.Places(o.Instance), i)
 	f.account(i, o, -1)
 	if o.Group != "" {
 		if f.members[o.Group][i]--; f.members[o.Group][i] <= 0 {
@@ -103,18 +99,34 @@ func (f *Fleet) Version() int { return len(f.changes) }
 // Join notes that o is on host i without taking room, for an instance that the host's usage already includes.
 func (f *Fleet) Join(i int, o Occupant) {
 	f.changes = append(f.changes, int32(i))
-	if others := f.places[o.Instance]; len(others) > 0 {
+	if others := f.Places(o.Instance); len(others) > 0 {
 		f.places[o.Instance] = append(others, i)
 	} else {
 		f.places[o.Instance] = f.ordinals[i : i+1 : i+1] // Instances on one host share their list.
 	}
-	if o.Group == "" {
-		return
+	if o.Group != "" {
+		f.addMember(o.Group, i)
 	}
-	hosts := f.members[o.Group]
+}
+
+// Settle is Join for all existing instances of a new Fleet. hostOf returns an instance's host, or -1. It is asked only
+// about the members of groups among wanted, and later about the instances that a plan touches, which are usually few.
+func (f *Fleet) Settle(wanted []spec.Instance, hostOf func(spec.Address) int) {
+	f.settled = hostOf
+	for k := range wanted {
+		if in := &wanted[k]; in.Group != "" {
+			if i := hostOf(in.Address); i >= 0 {
+				f.addMember(in.Group, i)
+			}
+		}
+	}
+}
+
+func (f *Fleet) addMember(group spec.Address, i int) {
+	hosts := f.members[group]
 	if hosts == nil {
 		hosts = map[int]int{}
-		f.members[o.Group] = hosts
+		f.members[group] = hosts
 	}
 	hosts[i]++
 }
@@ -133,11 +145,20 @@ func (f *Fleet) MemberHosts(group spec.Address) []int {
 }
 
 // On reports whether an instance takes room on host i.
-func (f *Fleet) On(instance spec.Address, i int) bool { return slices.Contains(f.places[instance], i) }
+func (f *Fleet) On(instance spec.Address, i int) bool { return slices.Contains(f.Places(instance), i) }
 
 // Places returns the hosts on which an instance takes room. A migrating instance has two. The result must not be
 // changed.
-func (f *Fleet) Places(instance spec.Address) []int { return f.places[instance] }
+func (f *Fleet) Places(instance spec.Address) []int {
+	at, known := f.places[instance]
+	if !known && f.settled != nil {
+		if i := f.settled(instance); i >= 0 {
+			at = f.ordinals[i : i+1 : i+1]
+		}
+		f.places[instance] = at // Filters ask about the same instance for every host.
+	}
+	return at
+}
 
 // account adds or subtracts o's resources on host i and its pool. In a shared pool the disks count once, however many
 // hosts the instance is on.
@@ -147,7 +168,7 @@ func (f *Fleet) account(i int, o Occupant, sign int) {
 	u.MemoryMiB += int64(sign) * s.MemoryMiB
 	u.DiskMiB += int64(sign) * s.TotalDiskMiB()
 	u.Instances += sign
-	if p := f.Hosts[i].Pool(o.Pool); !p.Shared || len(f.places[o.Instance]) == 0 {
+	if p := f.Hosts[i].Pool(o.Pool); !p.Shared || len(f.Places(o.Instance)) == 0 {
 		*p.used += int64(sign) * s.TotalDiskMiB()
 	}
 }

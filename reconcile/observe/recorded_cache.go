@@ -1,32 +1,48 @@
 package observe
 
 import (
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
 )
 
-// DiskCache remembers the results of RecordedDisks for as long as the record doesn't change, as is usual between the
-// plans of somebody who edits a spec. It holds no version of the record in memory. The zero value is ready to use, also
-// by several goroutines.
-type DiskCache struct {
-	mu    sync.Mutex
-	index uint64 // of the state that names describes
-	names fileNames
+// RecordCache remembers the results of RecordedDisks and RecordedCPUs, and forgets only those that a change of the
+// record concerns. For the comparison it holds one version of the instances and volumes, which shares most of its
+// memory with the record. The zero value is ready to use, also by several goroutines.
+type RecordCache struct {
+	mu        sync.Mutex
+	instances state.Map[*state.Instance]
+	volumes   state.Map[*state.Volume]
+	arrivals  []spec.Address // the destinations of running migrations
+
+	names map[poolOn]map[string]bool
+	cpus  map[string]int // the number of instances, by CPU model
 }
 
-// RecordedDisks is like the function of that name. st must be a version of the record, not a proposal, because its
-// index identifies it.
-func (c *DiskCache) RecordedDisks(st state.State) func(spec.Address, spec.Pool) map[string]bool {
+// poolOn identifies a pool. A shared one has no host.
+type poolOn struct {
+	host spec.Address
+	dir  string
+}
+
+func storageOf(host spec.Address, pool state.Pool) poolOn {
+	if pool.Shared {
+		host = ""
+	}
+	return poolOn{host, pool.Dir()}
+}
+
+// RecordedDisks is like the function of that name.
+func (c *RecordCache) RecordedDisks(st state.State) func(spec.Address, spec.Pool) map[string]bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.names == nil || c.index != st.Index {
-		c.index, c.names = st.Index, fileNames{}
-	}
+	c.follow(st)
 	known, find := c.names, RecordedDisks(st)
 	return func(host spec.Address, pool spec.Pool) map[string]bool {
-		key := state.PoolKey(host, state.Pool{Path: pool.Path, Shared: pool.Shared})
+		key := storageOf(host, state.Pool{Path: pool.Path, Shared: pool.Shared})
 		c.mu.Lock()
 		names, ok := known[key]
 		c.mu.Unlock()
@@ -37,5 +53,60 @@ func (c *DiskCache) RecordedDisks(st state.State) func(spec.Address, spec.Pool) 
 			c.mu.Unlock()
 		}
 		return names
+	}
+}
+
+// RecordedCPUs is like the function of that name.
+func (c *RecordCache) RecordedCPUs(st state.State) []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.follow(st)
+	known := maps.Clone(c.cpus)
+	for _, s := range st.Shelved.All() {
+		known[s.Instance.CPU]++
+	}
+	delete(known, "")
+	return slices.Sorted(maps.Keys(known))
+}
+
+// follow makes the cache describe st.
+func (c *RecordCache) follow(st state.State) {
+	if c.names == nil {
+		c.names, c.cpus = map[poolOn]map[string]bool{}, map[string]int{}
+	}
+	stale := map[spec.Address]bool{}
+	count := func(in *state.Instance, n int) {
+		stale[storageOf(in.Host, in.Pool).host] = true
+		if c.cpus[in.CPU] += n; c.cpus[in.CPU] == 0 {
+			delete(c.cpus, in.CPU)
+		}
+	}
+	eachDifference(c.instances, st.Instances, count)
+	eachDifference(c.volumes, st.Volumes, func(v *state.Volume, _ int) { stale[storageOf(v.Host, v.Pool).host] = true })
+	var arrivals []spec.Address
+	for _, op := range st.Running() {
+		if op.Action == state.Migrate {
+			arrivals = append(arrivals, op.To)
+		}
+	}
+	for _, host := range slices.Concat(c.arrivals, arrivals) {
+		stale[host] = true
+	}
+	c.instances, c.volumes, c.arrivals = st.Instances, st.Volumes, arrivals
+	if len(stale) > 0 { // Observations that began earlier go on filling the old map.
+		c.names = maps.Clone(c.names)
+		maps.DeleteFunc(c.names, func(p poolOn, names map[string]bool) bool {
+			return stale[p.host] || len(names) == 0 // Empty ones go too, or hosts that left would stay for ever.
+		})
+	}
+}
+
+// eachDifference calls f with -1 for each row that only before has, and with 1 for each that only now has.
+func eachDifference[V comparable](before, now state.Map[V], f func(row V, n int)) {
+	for _, row := range state.Changed(now, before) {
+		f(row, -1)
+	}
+	for _, row := range state.Changed(before, now) {
+		f(row, 1)
 	}
 }

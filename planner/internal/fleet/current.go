@@ -20,7 +20,7 @@ func Current(given *input.Given, hosts *Hosts) *placement.Fleet {
 			aggregates[h] = append(aggregates[h], a)
 		}
 	}
-	used, space := state.UsageOf(given.State), state.PoolUsageOf(given.State)
+	used, space := given.State.Allocated()
 	candidates := make([]*placement.Host, len(hosts.All))
 	taken := make([]state.Usage, len(hosts.All))
 	for i, h := range hosts.All {
@@ -29,12 +29,13 @@ func Current(given *input.Given, hosts *Hosts) *placement.Fleet {
 	}
 	f := placement.NewFleet(candidates, taken)
 	f.Heed(given.Spec.Instances)
-	for _, in := range given.State.Instances.All() {
-		if h := hosts.Get(in.Host); h != nil {
-			f.Join(h.Ordinal, given.Resident(in))
+	f.Settle(given.Spec.Instances, func(a spec.Address) int {
+		if in, ok := given.State.Instances.Get(string(a)); ok {
+			return hosts.Ordinal(in.Host)
 		}
-	}
-	for _, op := range given.State.Operations.All() {
+		return -1
+	})
+	for op := range given.State.Open() {
 		if op.Action != state.Migrate || op.Phase != state.Running && op.Phase != state.Revoking {
 			continue
 		}

@@ -44,14 +44,7 @@ func (g *Given) KeepsDefaultPool(named spec.Address, have state.Pool) bool {
 
 // Occupant returns the resources that a recorded instance takes on a host. Its group is the one in the spec.
 func (g *Given) Occupant(in *state.Instance) placement.Occupant {
-	o := g.Resident(in)
-	o.TrashMiB = g.WrittenMiB(in)
-	return o
-}
-
-// Resident is Occupant without TrashMiB, which is expensive to add up for a whole fleet.
-func (g *Given) Resident(in *state.Instance) placement.Occupant {
-	o := placement.Occupant{Instance: in.Address, Size: in.Size, Pool: in.Pool}
+	o := placement.Occupant{Instance: in.Address, Size: in.Size, Pool: in.Pool, TrashMiB: g.WrittenMiB(in)}
 	if want := g.Index.Instances[in.Address]; want != nil {
 		o.Group = want.Group
 	}

@@ -24,12 +24,10 @@ func Resume(
 ) (backingUp map[spec.Address]bool) {
 	backingUp = map[spec.Address]bool{}
 	var open []*state.Operation
-	for _, op := range given.State.Operations.All() {
-		switch {
-		case op.Phase.Final():
-		case op.MakesBackup() && given.Leaves(plan.ReasonBackup):
+	for op := range given.State.Open() {
+		if op.MakesBackup() && given.Leaves(plan.ReasonBackup) {
 			backingUp[op.Instance] = true
-		default:
+		} else {
 			open = append(open, op)
 		}
 	}

@@ -1,0 +1,69 @@
+package state
+
+import (
+	"iter"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// The methods of this file answer from the lookup tables what would otherwise take a walk over the whole record. A
+// State whose tables were filled by hand has no valid lookup tables, and gets the walk.
+
+// tableVersions identifies the versions of the tables from which the lookup tables are derived.
+type tableVersions struct {
+	hosts      *node[*Host]
+	instances  *node[*Instance]
+	operations *node[*Operation]
+	volumes    *node[*Volume]
+}
+
+func (st *State) versions() tableVersions {
+	return tableVersions{st.Hosts.root, st.Instances.root, st.Operations.root, st.Volumes.root}
+}
+
+// isIndexed reports whether the lookup tables describe st.
+func (st *State) isIndexed() bool { return st.index.of == st.versions() }
+
+// indexedLike returns st, which transitions have derived from before, with lookup tables as valid as those were.
+func (st State) indexedLike(before *State) State {
+	if before.isIndexed() {
+		st.index.of = st.versions()
+	}
+	return st
+}
+
+// Open yields the operations that have not ended, in key order.
+func (st State) Open() iter.Seq[*Operation] {
+	return func(yield func(*Operation) bool) {
+		left := st.Operations.Len()
+		if st.isIndexed() {
+			left = st.index.open
+		}
+		for _, op := range st.Operations.All() {
+			if left == 0 {
+				return
+			}
+			if op.Phase.Final() {
+				continue
+			}
+			if left--; !yield(op) {
+				return
+			}
+		}
+	}
+}
+
+// Allocated returns what UsageOf and PoolUsageOf do, except that an unused host or pool may have no entry.
+func (st State) Allocated() (hosts map[spec.Address]Usage, pools map[string]int64) {
+	if !st.isIndexed() {
+		return UsageOf(st), PoolUsageOf(st)
+	}
+	hosts, pools = make(map[spec.Address]Usage, st.Hosts.Len()), make(map[string]int64, st.index.poolUsage.Len())
+	for address, h := range st.Hosts.All() {
+		hosts[spec.Address(address)] = h.Used
+	}
+	for key, mib := range st.index.poolUsage.All() {
+		pools[key] = mib
+	}
+	return hosts, pools
+}
