@@ -115,6 +115,12 @@ install: # one after the other: there is one lock on the machine's packages
 	@$(MAKE) --no-print-directory install-tools
 	@$(MAKE) --no-print-directory install-browser
 	@$(MAKE) --no-print-directory install-api-tools
+	@$(MAKE) --no-print-directory install-clients
+
+.PHONY: install-clients
+install-clients:
+	@[ -x /usr/bin/openstack ] && [ -x /usr/bin/aws ] || { apt-get update -q && DEBIAN_FRONTEND=noninteractive \
+	  apt-get install -qy --no-install-recommends python3-openstackclient awscli; }
 
 install-lab:
 	@examples/lab/lab install

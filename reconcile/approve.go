@@ -115,6 +115,9 @@ func (c *Controller) prepareApproval(
 	if c.rec.State().Level >= state.LevelServed {
 		command.From, command.Plan = a.Origin, a.Pending
 	}
+	if proposed.Level >= state.LevelClients {
+		command.Planned = proposed.Index
+	}
 	manifest, err := c.storeSpec(ctx, a, part)
 	if err != nil {
 		return nil, err

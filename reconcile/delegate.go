@@ -3,16 +3,19 @@ package reconcile
 import (
 	"context"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile/doctor"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/reconcile/owned"
 	"github.com/novaplan/novaplan/reconcile/takeover"
 	"github.com/novaplan/novaplan/spec"
 )
 
-// The methods in this file delegate to the packages doctor, takeover and driftcontrol. The adapters in adapters.go give
-// those packages their view of the controller.
+// The methods in this file delegate to the packages doctor, takeover, driftcontrol and owned. The adapters in
+// adapters.go give those packages their view of the controller.
 
 // Doctor checks the hosts of desired, or of the spec in force if desired is nil. It changes nothing. See [doctor.Run].
 func (c *Controller) Doctor(ctx context.Context, desired *spec.Spec) ([]planner.Check, error) {
@@ -66,4 +69,32 @@ func (c *Controller) DriftStatus() (status drift.Status, ok bool) {
 		return *s, true
 	}
 	return drift.Status{}, false
+}
+
+// RunOwnedStacks carries out what clients want of the stacks that the API owns, until ctx ends. [Controller.Run] must
+// run concurrently to execute the operations.
+func (c *Controller) RunOwnedStacks(ctx context.Context) error {
+	if err := c.checkLeader(); err != nil {
+		return err
+	}
+	return owned.Run(ctx, owned.Env{Record: c.rec, Carry: c.carry, Log: c.log})
+}
+
+// carry implements owned.Env.Carry. Nobody reviews the plan, so it is computed only once.
+func (c *Controller) carry(
+	ctx context.Context, opts planner.Options, edit func(owned.Planned),
+) (p owned.Planned, err error) {
+	c.approving.Lock()
+	defer c.approving.Unlock()
+	before := c.rec.State()
+	if p.Plan, p.Observed, p.State, err = c.computePlan(ctx, nil, opts); err != nil || p.Plan.Blocked() != nil {
+		return p, err
+	}
+	edit(p)
+	a := planner.Approval{Options: opts, Base: p.Plan.Base, Digest: p.Plan.Digest, By: commit.ByController}
+	approved, err := c.approveLocked(ctx, a, before, func() (*planner.Plan, *planner.Observed, state.State, error) {
+		return p.Plan, p.Observed, p.State, nil
+	})
+	p.Approved = err == nil && !approved.Stale
+	return p, err
 }

@@ -26,7 +26,11 @@ func (h *Handler) forwardToLeader(w http.ResponseWriter, r *http.Request, leader
 		FlushInterval: -1, // pass events on without buffering
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(&url.URL{Scheme: "https", Host: leader})
-			p.Out.Header.Del("Authorization")
+			if c.door { // The leader checks the credentials, and a signature covers the host's name.
+				p.Out.Host = r.Host
+			} else {
+				p.Out.Header.Del("Authorization")
+			}
 			p.Out.Header.Del("Expect") // the body follows at once
 			p.Out.Header.Set(RequestHeader, c.requestID)
 			auth.Vouch(p.Out.Header, c.caller)

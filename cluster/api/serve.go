@@ -48,6 +48,7 @@ type call struct {
 	requestID string
 	request   *http.Request
 	stale     bool
+	door      bool        // the request is for a Door
 	header    http.Header // of the response
 
 	upload   *transfer.Upload

@@ -82,6 +82,10 @@ func (t *transition) applyCommand(c Command) *Refusal {
 		return t.noteImages(c.NoteImages)
 	case c.RaiseLevel != nil:
 		return t.raiseLevel(c.RaiseLevel)
+	case c.Want != nil:
+		return t.want(c.Want)
+	case c.Settle != nil:
+		return t.settle(c.Settle)
 	}
 	return t.applyAdminCommand(c)
 }

@@ -25,7 +25,7 @@ func (t *transition) putChunk(c *PutChunk) *Refusal {
 	return nil
 }
 
-// approve commits a plan. It is the only command that changes the desired spec.
+// approve commits a plan. It is the only command that changes the spec of a folder's stack.
 func (t *transition) approve(c *Approve) (refused *Refusal) {
 	if t.original, refused = t.findOriginalRequest(c); refused != nil || t.original != nil {
 		return refused
@@ -59,6 +59,9 @@ func (t *transition) approve(c *Approve) (refused *Refusal) {
 	t.Approvals++
 	t.pruneOperations()
 	if refused := t.addPending(c, ops); refused != nil {
+		return refused
+	}
+	if refused := t.linkOperations(c, ops); refused != nil {
 		return refused
 	}
 	if refused := t.checkQuotas(before); refused != nil {
@@ -101,6 +104,9 @@ func (t *transition) findChunks(digests []string) ([]Chunk, *Refusal) {
 	return chunks, nil
 }
 
+// NoLongerPlanned is the error of an operation that a later plan has withdrawn.
+const NoLongerPlanned = "no longer planned"
+
 // cancelReplaced withdraws the operations that the new plan replaces. If one has started, the plan is stale.
 func (t *transition) cancelReplaced(c *Approve) *Refusal {
 	for _, id := range c.Cancel {
@@ -110,7 +116,7 @@ func (t *transition) cancelReplaced(c *Approve) *Refusal {
 		}
 	}
 	for _, id := range c.Cancel {
-		t.withdrawOperation(id, "no longer planned")
+		t.withdrawOperation(id, NoLongerPlanned)
 	}
 	return nil
 }
@@ -136,7 +142,7 @@ func (t *transition) adoptRevision(c *Approve) *Refusal {
 	}
 	rev := *c.Manifest
 	rev.Number, rev.Base, rev.Stack, rev.At = t.Revision+1, c.Base, c.Stack, t.Time
-	rev.By, rev.Tenant = cmp.Or(rev.By, c.By), c.Tenant
+	rev.By, rev.Tenant, rev.API = cmp.Or(rev.By, c.By), c.Tenant, false
 	t.Revision = rev.Number
 	t.Revisions = t.Revisions.With(revisionKey(rev.Number), &rev)
 	t.pruneRevisions(c.TenantName())

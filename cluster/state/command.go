@@ -56,6 +56,9 @@ type Command struct {
 
 	CreateSession *CreateSession `json:"create_session,omitempty"`
 	EndSession    *EndSession    `json:"end_session,omitempty"`
+	// Since LevelClients:
+	Want   *Want   `json:"want,omitempty"`
+	Settle *Settle `json:"settle,omitempty"`
 }
 
 // Bootstrap initializes a record. It must be the first command and is refused afterwards.
@@ -94,6 +97,8 @@ type Approve struct {
 	Discard []spec.Address `json:"discard,omitempty"`
 	// Tenant is set if Stack is a tenant. It needs LevelStacks.
 	Tenant bool `json:"tenant,omitempty"`
+	// Planned is the log index of the record from which the plan was computed. It needs LevelClients.
+	Planned uint64 `json:"planned,omitempty"`
 }
 
 // SetInventory records the changed inventory of a host.
@@ -229,6 +234,7 @@ const (
 	GroupPolicy  RefusalCode = "group-policy" // the operation would violate its server group's policy
 	LimitReached RefusalCode = "limit"        // a limit per host, per block or in total is reached
 	OverQuota    RefusalCode = "quota"        // the approval would take a stack beyond its quota
+	WrongOwner   RefusalCode = "wrong-owner"  // the stack belongs to a folder and not to the API, or the reverse
 	WrongPhase   RefusalCode = "wrong-phase"  // the current phase does not allow the command
 	Unknown      RefusalCode = "unknown"      // no such operation, chunk, ...
 	Invalid      RefusalCode = "invalid"      // malformed; a bug of the proposer

@@ -73,6 +73,13 @@ func (m Map[V]) from(start string) iter.Seq2[string, V] {
 // All yields keys and values in key order.
 func (m Map[V]) All() iter.Seq2[string, V] { return m.from("") }
 
+func (m Map[V]) hasPrefix(prefix string) bool {
+	for range m.Prefix(prefix) {
+		return true
+	}
+	return false
+}
+
 // Prefix yields keys and values in key order, of the keys that begin with prefix.
 func (m Map[V]) Prefix(prefix string) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {

@@ -276,8 +276,14 @@ func sameField(a, b reflect.Value) bool {
 	return reflect.DeepEqual(a.Interface(), b.Interface())
 }
 
-// SpecOf decodes a kept revision.
+// SpecOf decodes a kept revision. One that gave its stack to the API stands for the stack's objects while it is in
+// force, and for no block afterwards.
 func (st State) SpecOf(rev *Revision) (*spec.Spec, error) {
+	if rev.API && st.Head(rev.Stack) == rev.Number {
+		return st.specOfObjects(rev.Stack), nil
+	} else if rev.API {
+		return &spec.Spec{Stack: rev.Stack, Tenant: true}, nil
+	}
 	t := transition{State: st}
 	chunks, refused := t.findChunks(rev.Chunks)
 	if refused != nil {

@@ -132,6 +132,7 @@ func tables() []table {
 		tableOf("volume", func(st *State) *Map[*Volume] { return &st.Volumes }),
 		tableOf("shelved", func(st *State) *Map[*Shelved] { return &st.Shelved }),
 		tableOf("session", func(st *State) *Map[*Session] { return &st.Sessions }),
+		tableOf("object", func(st *State) *Map[*Object] { return &st.Objects }),
 	}
 }
 

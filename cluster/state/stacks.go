@@ -85,8 +85,21 @@ func (st State) decodeHeads() (whole *spec.Spec, err error) {
 	return stack.Merge(parts), nil
 }
 
-// Conflicts returns the reasons why a stack's spec can't be put in force beside the others; see stack.CheckChange.
+// Conflicts returns the reasons why a folder's spec can't be put in force: its stack belongs to the API, or it would
+// harm other stacks.
 func (st State) Conflicts(part *spec.Spec) []stack.Conflict {
+	if tenant := part.TenantName(); st.OwnedByAPI(tenant) && !st.IsVacant(tenant) {
+		return []stack.Conflict{{
+			Summary: fmt.Sprintf("stack %s belongs to OpenStack and EC2 clients, not to a folder", tenant),
+			Advice: fmt.Sprintf("Make the change with those clients, or hand the stack to a new folder with "+
+				"`novaplan export %s`.", tenant),
+		}}
+	}
+	return st.conflictsWithOthers(part)
+}
+
+// conflictsWithOthers returns the reasons why a stack's spec can't stand beside the others; see stack.CheckChange.
+func (st State) conflictsWithOthers(part *spec.Spec) []stack.Conflict {
 	var existing []spec.Instance
 	note := func(have *Instance) {
 		if have.Address.Tenant() == part.TenantName() || st.hasNetworksOfSpec(have) {

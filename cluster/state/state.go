@@ -48,6 +48,7 @@ type State struct {
 	Sessions   Map[*Session]      // of browsers, and one-time links, by id
 	Plans      Map[*PendingPlan]  // plans that wait for approval, by id
 	Requests   Map[*Request]      // recent requests by log index, bounded
+	Objects    Map[*Object]       // what clients of the API have made, by address
 	Settings   Settings
 	// RevokedCertificates is keyed by serial number.
 	RevokedCertificates Map[*RevokedCertificate]
@@ -73,6 +74,8 @@ type Revision struct {
 	By      string    `json:"by,omitempty"`      // the approver
 	Message string    `json:"message,omitempty"` // the reason for the change
 	Commit  string    `json:"commit,omitempty"`  // of the spec folder, when it is in git
+	// API is set if the revision gave the stack to the API. It has no chunks: the stack's objects are its spec.
+	API bool `json:"api,omitempty"`
 }
 
 // Chunk is content-addressed data, compressed, at most 256 KiB.

@@ -70,6 +70,10 @@ var rooms = map[string][]string{
 	api + "transfer": {"cluster/api", api + "budget"},
 	api + "validate": {"cluster/api"},
 
+	"cloud":                {"spec", "cluster/state", "cluster/api", "planner", "planner/plan"},
+	"cloud/openstack/rest": {"cloud", "cluster/api"},
+	"cloud/openstack":      {"spec", "cluster/state", "cluster/api", "planner", "cloud", "cloud/openstack/rest"},
+
 	"cluster/pki":       {"internal/textfile"},
 	"cluster/transport": {"cluster/pki"},
 
@@ -177,6 +181,7 @@ var rooms = map[string][]string{
 	"reconcile/recovery": {"spec", "cluster/state", "planner", "reconcile/hypervisor",
 		"reconcile/operation"},
 	"reconcile/internal/commit": {"spec", "cluster/state"},
+	"reconcile/owned":           {"spec", "cluster/state", "planner", "planner/plan", "reconcile/internal/commit"},
 	"reconcile/doctor": {"spec", "cluster/state", "planner", "reconcile/hypervisor", "reconcile/observe",
 		"reconcile/operation", "reconcile/hypervisor/distro",
 		"planner/compat", "reconcile/baseline"},
@@ -187,7 +192,8 @@ var rooms = map[string][]string{
 	"reconcile": {"spec", "spec/stack", "cluster/state", "cluster/seal", "planner",
 		"planner/placement", "reconcile/hypervisor",
 		"reconcile/disk", "reconcile/operation", "reconcile/observe", "reconcile/recovery", "internal/mutant",
-		"reconcile/doctor", "reconcile/takeover", "reconcile/driftcontrol", "reconcile/internal/commit"},
+		"reconcile/doctor", "reconcile/takeover", "reconcile/driftcontrol", "reconcile/internal/commit",
+		"reconcile/owned"},
 
 	// The command, from the bottom up: each package imports only those listed before it.
 	cmd + "internal/fixture": {},
@@ -231,7 +237,8 @@ var rooms = map[string][]string{
 		"cluster/transport", "planner", "reconcile", "reconcile/driftcontrol", "reconcile/disk", "spec", "spec/watch",
 		cmd + "archive", cmd + "backend", cmd + "cli", cmd + "connect", cmd + "images", cmd + "loop", cmd + "reload",
 		cmd + "secrets", cmd + "server/config", cmd + "server/forward", cmd + "server/metrics",
-		cmd + "server/tokenuse", cmd + "specdir", "web"},
+		cmd + "server/tokenuse", cmd + "specdir", "web",
+		"cloud", "cloud/openstack"},
 	cmd + "serverkey": {"cluster", "cluster/api", "cluster/seal", cmd + "cli", cmd + "connect",
 		cmd + "render"},
 	cmd + "tls": {"cluster/api", "cluster/pki", "cluster/state", cmd + "cli", cmd + "connect",
@@ -277,6 +284,7 @@ var outside = []struct {
 		api + "problem", api + "socket", api + "sse", api + "transfer", api + "validate",
 		"cluster/api", "reconcile/disk", cmd + "connect", cmd + "server", cmd + "server/forward",
 		cmd + "server/metrics", "web",
+		"cloud/openstack", "cloud/openstack/rest", "internal/cloudtest",
 	},
 		"only the API and image downloads speak HTTP"},
 }

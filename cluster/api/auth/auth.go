@@ -130,12 +130,7 @@ func (a *Authenticator) now() time.Time {
 func (a *Authenticator) identifyByToken(ctx context.Context, header, from string) (Caller, error) {
 	token, reason := a.verifyToken(ctx, header)
 	if reason != "" {
-		source := sourceOf(from)
-		a.reportFailure(source, reason)
-		if wait, ok := a.attempts.Take(source); !ok {
-			return Caller{}, TooManyError{Wait: wait}
-		}
-		return Caller{}, ErrLogin
+		return Caller{}, a.Fail(from, reason)
 	}
 	if a.Used != nil {
 		a.Used(ctx, token.ID)
@@ -144,6 +139,17 @@ func (a *Authenticator) identifyByToken(ctx context.Context, header, from string
 		Kind: ByToken, Name: token.Name, ID: token.ID, Role: token.Role, From: from, Expires: token.Expires,
 		Tenant: token.Tenant,
 	}, nil
+}
+
+// Fail counts and reports a failed login. It returns ErrLogin, or a TooManyError.
+func (a *Authenticator) Fail(from, reason string) error {
+	a.initLimits()
+	source := sourceOf(from)
+	a.reportFailure(source, reason)
+	if wait, ok := a.attempts.Take(source); !ok {
+		return TooManyError{Wait: wait}
+	}
+	return ErrLogin
 }
 
 // verifyToken returns the token that an Authorization header proves, or the reason why it proves none.

@@ -69,6 +69,21 @@ func (a *Authenticator) VerifyToken(ctx context.Context, text, from string) (Cal
 	return a.identifyByToken(ctx, "Bearer "+text, from)
 }
 
+// VerifyTokenOrSession is VerifyToken for clients that send a login's session in a header, as OpenStack's do.
+func (a *Authenticator) VerifyTokenOrSession(ctx context.Context, text, from string) (Caller, error) {
+	if strings.HasPrefix(text, tokenPrefix) {
+		return a.VerifyToken(ctx, text, from)
+	}
+	s, ok := a.findSession(text)
+	if !ok || s.Link || s.Console.Address != "" {
+		return Caller{}, ErrSession // Sessions end all the time, which is no failed login.
+	}
+	if a.Used != nil && s.Owner.Token != "" {
+		a.Used(ctx, s.Owner.Token)
+	}
+	return CallerOf(s, from), nil
+}
+
 // VerifyLink returns the unused link that text proves. Otherwise it reports a failed login and returns ErrLink.
 func (a *Authenticator) VerifyLink(text, from string) (*state.Session, error) {
 	a.initLimits()

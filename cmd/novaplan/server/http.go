@@ -42,6 +42,7 @@ type httpServers struct {
 	servers []*http.Server
 	serving sync.WaitGroup
 	handler atomic.Pointer[api.Handler] // nil until the cluster has a record
+	routes  http.Handler                // handler and the doors; set before handler
 	auth    *auth.Authenticator
 	forward *forward.Transport
 }
@@ -145,15 +146,14 @@ func (s *server) rootHandler(w *httpServers) http.Handler {
 		mux.Handle("GET /metrics", s.guardMetrics(w, s.metrics.Handler()))
 	}
 	mux.HandleFunc("/", func(rw http.ResponseWriter, r *http.Request) {
-		h := s.awaitAPI(r.Context(), w)
-		if h == nil {
+		if s.awaitAPI(r.Context(), w) == nil {
 			writeNotBootstrapped(rw, s.conf.Expect)
 			return
 		}
 		if r.URL.Path != "/v1/health" && r.URL.Path != "/v1/identity" && r.URL.Query().Get("stale") == "" {
 			s.awaitLeader(r.Context())
 		}
-		h.ServeHTTP(rw, r)
+		w.routes.ServeHTTP(rw, r)
 	})
 	return s.metrics.Instrument(mux)
 }
@@ -225,7 +225,7 @@ func (s *server) guardMetrics(w *httpServers, next http.Handler) http.Handler {
 // serveAPI installs the API handler. The record must exist.
 func (s *server) serveAPI() {
 	st := s.node.State()
-	s.http.handler.Store(api.New(api.Ports{
+	h := api.New(api.Ports{
 		Planner: s.backend, Executor: s.backend, Inspector: s.backend, Consoles: s.backend,
 		Record: s.node, Members: &memberAPI{node: s.node, self: s.conf.Name, sealer: s.sealer}, Sealer: s.sealer,
 		Keys: secrets.Keyring(s.sealer.loadKey), Auth: s.http.auth,
@@ -243,7 +243,9 @@ func (s *server) serveAPI() {
 			Cluster: st.ClusterID,
 			Fleet:   st.Fleet,
 		},
-	}))
+	})
+	s.http.routes = s.withDoors(h)
+	s.http.handler.Store(h)
 }
 
 // pageConfig returns the configuration of the page with this member's own URL.

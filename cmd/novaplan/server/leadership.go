@@ -195,15 +195,17 @@ func (s *server) finishOperations(ctx context.Context) {
 	}
 }
 
-// runLoops carries out operations and runs the drift controller, until either loop ends. Approved operations start at
-// once; automatic changes wait for the initial settings.
+// runLoops carries out operations and the wishes of API clients, and runs the drift controller, until a loop ends.
+// Approved operations start at once; automatic changes wait for the initial settings.
 func (s *server) runLoops(ctx context.Context, active *activeController) error {
 	return loop.RunBoth(ctx, active.Run, func(ctx context.Context) error {
 		if err := s.seedSettings(ctx); err != nil {
 			return err
 		}
-		return active.RunDriftController(ctx, driftcontrol.Options{
-			Interval: s.conf.ObserveInterval, Offers: s.specQueue, Meter: s.metrics,
+		return loop.RunBoth(ctx, active.RunOwnedStacks, func(ctx context.Context) error {
+			return active.RunDriftController(ctx, driftcontrol.Options{
+				Interval: s.conf.ObserveInterval, Offers: s.specQueue, Meter: s.metrics,
+			})
 		})
 	})
 }

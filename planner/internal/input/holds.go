@@ -3,6 +3,7 @@ package input
 import (
 	"maps"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/refs"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -29,7 +30,46 @@ func NewHolds(given *Given) Holds {
 			}
 		}
 	}
+	if given.State.Level >= state.LevelClients {
+		holdUnaskedObjects(given, listed)
+	}
 	return Holds{given, listed}
+}
+
+// holdUnaskedObjects protects the stacks that the API owns. There, only a client's deletion ends an instance or a
+// volume: a takeover may have found ones that the record has no object for. And the drift controller leaves
+// outstanding changes to the loop that reports their outcome to the client.
+func holdUnaskedObjects(given *Given, listed map[spec.Address]bool) {
+	st := given.State
+	for tenant, head := range given.heads() {
+		if rev, ok := st.RevisionByNumber(head); !ok || !rev.API {
+			continue
+		}
+		holdStrays(st, st.Instances, tenant, listed)
+		holdStrays(st, st.Shelved, tenant, listed)
+		holdStrays(st, st.Volumes, tenant, listed)
+		holdStrays(st, st.Snapshots, tenant, listed)
+		if !given.Options.Unasked {
+			continue
+		}
+		for o := range st.ObjectsOf(tenant, "") {
+			if o.Change != nil {
+				listed[o.Address] = true
+			}
+		}
+	}
+}
+
+// holdStrays holds a tenant's rows of a table that no object stands for. Snapshots that a command made need none.
+func holdStrays[T any](st state.State, table state.Map[T], tenant string, listed map[spec.Address]bool) {
+	for a, row := range table.Prefix(tenant + "/") {
+		if s, ok := any(row).(*state.DiskSnapshot); ok && (s.Asked || s.BackupOf != "") {
+			continue
+		}
+		if o, ok := st.Objects.Get(a); !ok || o.Block == (state.Block{}) && !o.Deleted {
+			listed[spec.Address(a)] = true
+		}
+	}
 }
 
 // With returns the holds extended by more addresses.

@@ -23,12 +23,12 @@ func Reconcile(given *input.Given, holds input.Holds, hosts *fleet.Hosts, out *d
 	for i := range given.Spec.Snapshots {
 		s := &given.Spec.Snapshots[i]
 		if _, taken := given.State.Snapshots.Get(string(s.Address)); !taken && out.SnapshotJob(s.Address) == nil &&
-			given.Owns(s.Address) && !holds.Has(s.Instance) {
+			given.Owns(s.Address) && !holds.Has(s.Instance) && !holds.Lists(s.Address) {
 			takeDeclared(given, hosts, out, s)
 		}
 	}
 	for _, s := range given.State.Snapshots.All() {
-		if given.Owns(s.Address) && !IsWanted(given, s) {
+		if given.Owns(s.Address) && !IsWanted(given, s) && !holds.Lists(s.Address) {
 			discard(out, s, state.Reason{Code: plan.ReasonRemoved, Message: "it is no longer in the spec"})
 		}
 	}

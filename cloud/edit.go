@@ -1,0 +1,168 @@
+package cloud
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// tries is how often a request is decided again because another one came between.
+const tries = 8
+
+// Edit commits the objects that decide returns, which must be of one stack. If one of them has changed meanwhile, it
+// refreshes the view and calls decide again, so decide must read what it builds on. Afterwards the view has the result.
+func (v *View) Edit(ctx context.Context, decide func() ([]state.Put, error)) error {
+	if err := v.RequireOperator(); err != nil {
+		return err
+	}
+	if v.State.Level < state.LevelClients {
+		return Errorf(Unavailable, "Not every server of the cluster knows this yet: upgrade them all first.")
+	}
+	for try := 1; ; try++ {
+		puts, err := decide()
+		if err != nil || len(puts) == 0 {
+			return err
+		}
+		want := &state.Want{
+			Stack: puts[0].Address.Tenant(), Puts: puts, By: v.Caller.String(), Request: v.Request, From: v.Caller.From,
+		}
+		if want.Stack == "" {
+			return v.ownedByFolder(puts[0].Address, spec.Source{})
+		}
+		want.ShareUserData()
+		result, err := v.Record.Propose(ctx, state.Command{Want: want})
+		v.Refresh()
+		switch {
+		case err != nil || result.Refused == nil:
+			return err
+		case result.Refused.Code != state.Stale || try == tries:
+			return result.Refused
+		}
+	}
+}
+
+// NewObject returns a Put for a new object of the project. Its label is the name with a random suffix, so that the
+// fleet's operators can read it although names may repeat. Its id derives from that address, as a domain's UUID does.
+func (v *View) NewObject(kind, name string) state.Put { return v.NewObjectIn(v.Tenant, kind, name) }
+
+// NewObjectIn is NewObject for another project.
+func (v *View) NewObjectIn(tenant, kind, name string) state.Put {
+	const longest = 32
+	label := strings.ToLower(strings.ReplaceAll(spec.GuestName(name), ".", "-"))
+	if label[0] <= '9' {
+		label = "x" + label
+	}
+	suffix := make([]byte, 4)
+	_, _ = rand.Read(suffix) // never fails, see crypto/rand
+	label = label[:min(len(label), longest)] + "-" + hex.EncodeToString(suffix)
+	address := spec.NewAddress(kind, label).In(tenant)
+	return state.Put{
+		Address: address, ID: state.InstanceUUID(v.State.ClusterID, address, 1), Name: name, User: v.Caller.ID,
+		Action: "create",
+	}
+}
+
+// SetAttribute sets one attribute of a Put without changing the object that it came from. An empty value removes it.
+func SetAttribute(p *state.Put, key, value string) {
+	p.Attributes = maps.Clone(p.Attributes)
+	if p.Attributes == nil {
+		p.Attributes = map[string]string{}
+	}
+	if p.Attributes[key] = value; value == "" {
+		delete(p.Attributes, key)
+	}
+}
+
+// RequireAPIOwner refuses to change a block unless the caller may, and its stack is the API's. source is its position.
+func (v *View) RequireAPIOwner(a spec.Address, source spec.Source) error {
+	if err := v.RequireOperator(); err != nil {
+		return err
+	}
+	if !v.Reaches(a) {
+		return Errorf(Forbidden, "%s belongs to project %s, which only shares it.", a.Local(), v.ProjectOf(a.Tenant()))
+	}
+	if !v.State.OwnedByAPI(a.Tenant()) {
+		return v.ownedByFolder(a, source)
+	}
+	return nil
+}
+
+// ownedByFolder says where to change a block of a folder's stack.
+func (v *View) ownedByFolder(a spec.Address, source spec.Source) *Error {
+	where := "its files"
+	if source.File != "" {
+		where = fmt.Sprintf("%s (%s, line %d)", a.Local().Block(), source.File, source.Line)
+	}
+	return Errorf(Conflict, "Stack %s belongs to a folder: make the change in %s, and run `novaplan apply`.",
+		v.ProjectOf(a.Tenant()), where).Because(FolderOwned)
+}
+
+// Command plans and approves one-off commands for instances or snapshots of one stack, whoever owns it. It returns once
+// their operations are committed.
+func (v *View) Command(ctx context.Context, asks ...planner.Ask) error {
+	if err := v.RequireOperator(); err != nil {
+		return err
+	}
+	defer v.Refresh()
+	opts := planner.Options{Tenant: asks[0].Instance.Tenant(), Asks: asks}
+	p, _, err := v.Controller.Plan(ctx, nil, opts)
+	for try := 0; err == nil && try < tries; try++ {
+		if refused := refusalOfPlan(p); refused != nil {
+			return refused
+		}
+		var approved planner.Approved
+		approved, err = v.Controller.Approve(ctx, planner.Approval{
+			Options: opts, Base: p.Base, Digest: p.Digest, By: v.Caller.String(), Origin: v.Caller.From,
+			Request: v.Request,
+		})
+		if p = approved.Plan; err == nil && !approved.Stale {
+			return nil
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return Errorf(Unavailable, "The fleet kept changing while this was planned. Try again.")
+}
+
+// refusalOfPlan returns the reason why a plan for one-off commands does nothing, or nil.
+func refusalOfPlan(p *planner.Plan) error {
+	if blocker := p.Blocked(); blocker != nil {
+		return errorOfMessage(blocker)
+	}
+	switch {
+	case len(p.Operations)+len(p.Discard) > 0:
+		return nil
+	case len(p.Unplaced) > 0:
+		return Errorf(Invalid, "%s", noValidHost(p.Unplaced[0].Reason.Message))
+	case len(p.Errors) > 0:
+		return errorOfMessage(&p.Errors[0])
+	case len(p.Warnings) > 0:
+		return errorOfMessage(&p.Warnings[0])
+	}
+	return Errorf(Conflict, "There is nothing to do.").Because(WrongState)
+}
+
+func errorOfMessage(m *planner.Message) error {
+	text := Sentences(m.Summary, m.Detail...)
+	switch m.Code {
+	case plan.CodeQuota:
+		return Errorf(Forbidden, "Quota exceeded: %s", text).Because(OverQuota)
+	case plan.CodeLocked:
+		return Errorf(Conflict, "%s", text).Because(Locked)
+	case plan.CodeNoValidHost:
+		return Errorf(Invalid, "%s", noValidHost(m.Summary))
+	}
+	return Errorf(Conflict, "%s", text).Because(WrongState)
+}
+
+// noValidHost begins with Nova's words, which scripts look for.
+func noValidHost(why string) string { return "No valid host was found. " + Sentences(why) }

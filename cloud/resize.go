@@ -1,0 +1,142 @@
+package cloud
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// attrMigrated holds the host that a cold migration left, and when. Nova's clients confirm such a
+// migration like a resize. Here nothing is kept on the old host: reverting is a migration back.
+const attrMigrated = "migrated"
+
+// migratedFrom returns the host that an unconfirmed cold migration left, or "".
+func (s *Server) migratedFrom() spec.Address {
+	fields := strings.Split(s.Attribute(attrMigrated), "\n")
+	if len(fields) != 2 || s.Have == nil || s.Have.Host == spec.Address(fields[0]) {
+		return ""
+	}
+	if at, err := time.Parse(time.RFC3339, fields[1]); err != nil || time.Since(at) > spec.DefaultResizeWindow {
+		return ""
+	}
+	return spec.Address(fields[0])
+}
+
+// Resize gives a server another flavor. Its old disks are kept until Confirm or Revert.
+func (v *View) Resize(ctx context.Context, id, flavorID string) error {
+	return v.Change(ctx, id, resize, func(s *Server, p *state.Put) error {
+		flavor, err := v.Flavors().Find("Flavor", flavorID)
+		switch {
+		case err != nil:
+			return AsInvalid(err)
+		case flavor.Address == s.Flavor():
+			return Errorf(Invalid, "When resizing, instances must change flavor!")
+		case flavor.Block.Disk > 0 && int64(flavor.Block.Disk) < s.Have.Size.DiskMiB,
+			int64(flavor.Block.Ephemeral) < s.Have.Size.EphemeralMiB:
+			return Errorf(Invalid, "Unable to resize disk down: flavor %s has smaller disks.", flavor.Name)
+		}
+		p.Block.Instance.Flavor = flavor.Address
+		return nil
+	})
+}
+
+// awaitingConfirmation returns a server whose resize or cold migration can be confirmed or reverted now.
+func (v *View) awaitingConfirmation(id, action string) (*Server, error) {
+	s, err := v.Server(id)
+	switch {
+	case err != nil:
+		return nil, err
+	case s.Task != "":
+		return nil, wrongState(s, action, "task_state", string(s.Task))
+	case !s.AwaitsConfirmation():
+		return nil, wrongState(s, action, "vm_state", s.VMState())
+	}
+	return s, cmp.Or(v.RequireOperator(), checkUnlocked(s))
+}
+
+// Confirm makes a resize or a cold migration final. It works in a folder's stack too.
+func (v *View) Confirm(ctx context.Context, id string) error {
+	s, err := v.awaitingConfirmation(id, "confirmResize")
+	if err != nil {
+		return err
+	}
+	if s.Have.Kept != nil {
+		return v.Command(ctx, planner.Ask{Action: planner.AskConfirm, Instance: s.Address})
+	}
+	return v.noteMigration(ctx, id, "confirmResize", "")
+}
+
+// Revert undoes a resize or a cold migration. It works in a folder's stack too.
+func (v *View) Revert(ctx context.Context, id string) error {
+	s, err := v.awaitingConfirmation(id, "revertResize")
+	switch {
+	case err != nil:
+		return err
+	case s.Have.Kept == nil:
+		back := planner.Ask{Action: planner.AskMigrate, Instance: s.Address, Cold: true, Host: s.migratedFrom()}
+		if err := v.Command(ctx, back); err != nil {
+			return err
+		}
+		return v.noteMigration(ctx, id, "revertResize", "")
+	case !v.State.OwnedByAPI(s.Address.Tenant()):
+		return v.Command(ctx, planner.Ask{Action: planner.AskRevert, Instance: s.Address})
+	}
+	return v.editServer(ctx, id, func(s *Server) (state.Put, error) {
+		p, err := v.PutOf(s)
+		if _, refused := v.awaitingConfirmation(id, "revertResize"); err != nil || refused != nil || s.Have.Kept == nil {
+			return p, cmp.Or(err, refused, wrongState(s, "revertResize", "vm_state", s.VMState()))
+		}
+		if v.State.Desired.Index.Flavors[s.Have.Kept.Flavor] != nil {
+			p.Block.Instance.Flavor = s.Have.Kept.Flavor
+		}
+		p.Action, p.Task, p.Was, p.Ask = "revertResize", string(TaskRevert), s.Power, string(planner.AskRevert)
+		return p, nil
+	})
+}
+
+// Migration is a request to move a server.
+type Migration struct {
+	Live bool
+	Host string // a name; "" lets the scheduler choose
+}
+
+// Migrate moves a server to another host, also in a folder's stack. It is for admins.
+func (v *View) Migrate(ctx context.Context, id string, m Migration) error {
+	s, err := v.Server(id)
+	if err != nil {
+		return err
+	}
+	t := Transition{Action: "migrate", From: onOrOff}
+	if m.Live {
+		t = Transition{Action: "os-migrateLive", From: []spec.Power{spec.Running, spec.Paused}}
+	}
+	if err := cmp.Or(v.RequireAdmin("migrate a server"), v.RequireOperator(), t.Check(s)); err != nil {
+		return err
+	}
+	ask := planner.Ask{Action: planner.AskMigrate, Instance: s.Address, Cold: !m.Live}
+	if m.Host != "" {
+		host, err := v.HostNamed(m.Host)
+		if err != nil {
+			return AsInvalid(err)
+		}
+		if ask.Host = host.Address; ask.Host == s.Have.Host {
+			return Errorf(Invalid, "Unable to migrate instance (%s) to current host (%s).", s.ID, m.Host)
+		}
+	}
+	if err := v.Command(ctx, ask); err != nil || m.Live || s.Object == nil || s.Object.Block.Instance == nil {
+		return err
+	}
+	return v.noteMigration(ctx, id, "", string(s.Have.Host)+"\n"+time.Now().UTC().Format(time.RFC3339))
+}
+
+func (v *View) noteMigration(ctx context.Context, id, action, value string) error {
+	return v.Update(ctx, id, action, func(_ *Server, p *state.Put) error {
+		SetAttribute(p, attrMigrated, value)
+		return nil
+	})
+}

@@ -1,0 +1,177 @@
+package cloud
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Server is an instance as clients see it.
+type Server struct {
+	ID, Name string
+	Address  spec.Address
+	Object   *state.Object   // nil unless a client has made it
+	Want     *spec.Instance  // nil if only the record has it, as after a takeover
+	Have     *state.Instance // nil until its creation has begun
+	Shelved  bool
+	Host     *spec.Host // nil if it is on none
+
+	// Power is the state that it is in, or was in when the current task began. It is empty until it is built.
+	Power spec.Power
+	Task  Task
+	// Fault says why it is in error. It is nil otherwise, even if its last change has failed.
+	Fault            *state.Fault
+	Created, Updated time.Time
+}
+
+// The attributes of a server's object that both protocols read.
+const (
+	AttrDescription = "description"
+	AttrReservation = "reservation" // shared by the servers of one request
+	AttrLaunchIndex = "launch_index"
+)
+
+// Attribute returns an attribute of the server's object, or "".
+func (s *Server) Attribute(key string) string {
+	if s.Object == nil {
+		return ""
+	}
+	return s.Object.Attributes[key]
+}
+
+// Flavor returns the address of the flavor that the server has, or is built with.
+func (s *Server) Flavor() spec.Address {
+	if s.Have != nil {
+		return s.Have.Flavor
+	}
+	return s.Want.Flavor
+}
+
+// Image returns the address of the image that the server has, or is being built from.
+func (s *Server) Image() spec.Address {
+	if s.Want != nil && (s.Have == nil || s.Task == TaskRebuild) {
+		return s.Want.Image
+	}
+	return s.Have.Image
+}
+
+// Block returns the server's block, or an empty one.
+func (s *Server) Block() *spec.Instance { return cmp.Or(s.Want, &spec.Instance{}) }
+
+// Servers returns the servers of the project, the newest first.
+func (v *View) Servers() []*Server {
+	return v.servers(func(tenant string) bool { return tenant == v.Tenant })
+}
+
+// AllServers returns the servers of all projects that the caller may see, the newest first.
+func (v *View) AllServers() []*Server {
+	return v.servers(func(tenant string) bool { return tenant == v.Tenant || v.IsAdmin() })
+}
+
+func (v *View) servers(of func(tenant string) bool) (all []*Server) {
+	seen := map[spec.Address]bool{}
+	for a := range v.instanceAddresses() {
+		if !of(a.Tenant()) || seen[a] {
+			continue
+		}
+		seen[a] = true
+		if s := v.ServerAt(a); s != nil {
+			all = append(all, s)
+		}
+	}
+	slices.SortFunc(all, func(a, b *Server) int {
+		return cmp.Or(b.Created.Compare(a.Created), cmp.Compare(b.Address, a.Address))
+	})
+	return all
+}
+
+// instanceAddresses yields the address of everything that may be a server, most of them several times.
+func (v *View) instanceAddresses() iter.Seq[spec.Address] {
+	return func(yield func(spec.Address) bool) {
+		for _, o := range v.State.Objects.All() {
+			if o.Block.Instance != nil && !yield(o.Address) {
+				return
+			}
+		}
+		for _, in := range v.State.Instances.All() {
+			if !yield(in.Address) {
+				return
+			}
+		}
+		for _, s := range v.State.Shelved.All() {
+			if !yield(s.Instance.Address) {
+				return
+			}
+		}
+		for i := range v.Spec().Instances {
+			if !yield(v.Spec().Instances[i].Address) {
+				return
+			}
+		}
+	}
+}
+
+// Server returns the server with an id.
+func (v *View) Server(id string) (*Server, error) {
+	if s := v.FindServer(func(other string) bool { return other == id }); s != nil {
+		return s, nil
+	}
+	return nil, Missing("Instance", id)
+}
+
+// FindServer returns a server within the caller's reach whose id matches, or nil.
+func (v *View) FindServer(matches func(id string) bool) *Server {
+	for o := range v.State.ObjectsOf(v.Tenant, "instance") { // the usual case, without a look-up for each
+		if matches(o.ID) {
+			return v.ServerAt(o.Address)
+		}
+	}
+	searched := v.State.OwnedByAPI(v.Tenant)
+	for _, in := range v.State.Instances.All() {
+		if matches(in.UUID) && v.Reaches(in.Address) {
+			return v.ServerAt(in.Address)
+		}
+	}
+	if searched && !v.IsAdmin() {
+		return nil
+	}
+	for a := range v.instanceAddresses() {
+		if v.Reaches(a) && matches(v.IDOf(a)) {
+			return v.ServerAt(a)
+		}
+	}
+	return nil
+}
+
+// ServerAt returns the server at an address, whoever may see it, or nil.
+func (v *View) ServerAt(a spec.Address) *Server {
+	s := &Server{Address: a, ID: v.IDOf(a), Want: v.State.Desired.Index.Instances[a]}
+	s.Object, _ = v.State.Objects.Get(string(a))
+	if in, ok := v.State.Instances.Get(string(a)); ok {
+		s.Have, s.Host = in, v.State.Desired.Index.Hosts[in.Host]
+	} else if shelved, ok := v.State.Shelved.Get(string(a)); ok {
+		s.Have, s.Shelved = &shelved.Instance, true
+	}
+	if o := s.Object; o != nil {
+		s.Want = cmp.Or(o.Block.Instance, s.Want)
+	}
+	switch o := s.Object; {
+	case s.Have == nil && (s.Want == nil || o != nil && o.Deleted):
+		return nil
+	case o != nil:
+		s.Name, s.Created, s.Updated = o.Name, o.Created, o.Updated
+	case s.Have != nil:
+		s.Name, s.Created = cmp.Or(s.Block().Name, s.Have.Name), s.Have.CreatedAt
+	default:
+		s.Name = s.Want.Name
+	}
+	if s.Created.IsZero() {
+		s.Created = v.appliedAt(a.Tenant())
+	}
+	v.setStatus(s)
+	return s
+}

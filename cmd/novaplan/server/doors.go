@@ -1,0 +1,26 @@
+package server
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/novaplan/novaplan/cloud"
+	"github.com/novaplan/novaplan/cloud/openstack/compute"
+	"github.com/novaplan/novaplan/cluster/api"
+)
+
+// withDoors returns the API together with the protocols of OpenStack and EC2, each below its path.
+func (s *server) withDoors(h *api.Handler) http.Handler {
+	c := &cloud.Cloud{Record: s.node, Controller: s.backend, Sealer: s.sealer}
+	doors := map[string]http.Handler{
+		"compute": h.Open(compute.New(c)),
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		first, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+		if door := doors[first]; door != nil {
+			door.ServeHTTP(w, r)
+		} else {
+			h.ServeHTTP(w, r)
+		}
+	})
+}

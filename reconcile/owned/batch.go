@@ -1,0 +1,126 @@
+package owned
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// foundOff are the reasons for which a plan starts a guest that nobody has stopped.
+var foundOff = []string{planner.ReasonFoundStopped, planner.ReasonFoundCrashed}
+
+// advance takes the changes of some objects of one stack a step further.
+func (l *loop) advance(ctx context.Context, tenant string, objects []*state.Object) error {
+	slices.SortFunc(objects, func(a, b *state.Object) int { return cmp.Compare(a.Address, b.Address) })
+	st := l.Record.State()
+	var failed []state.Outcome
+	var asking, starting, others []*state.Object
+	for _, o := range objects {
+		switch fault := failureOf(st, o); {
+		case fault != nil:
+			failed = append(failed, state.Outcome{Address: o.Address, Version: o.Version, Fault: fault})
+		case o.Change.Ask != "" && len(o.Change.Operations) == 0:
+			asking = append(asking, o)
+		case o.Change.Task == state.TaskStart:
+			starting = append(starting, o)
+		default:
+			others = append(others, o)
+		}
+	}
+	var asks []planner.Ask
+	for _, o := range asking {
+		asks = append(asks, planner.Ask{Action: planner.AskAction(o.Change.Ask), Instance: o.Address})
+	}
+	return errors.Join(
+		l.settle(ctx, tenant, failed),
+		l.plan(ctx, others, planner.Options{Tenant: tenant, Leave: foundOff}),
+		l.plan(ctx, starting, planner.Options{Tenant: tenant}),
+		l.plan(ctx, asking, planner.Options{Tenant: tenant, Asks: asks}),
+	)
+}
+
+// plan plans for a batch of objects, approves the plan, and settles the changes that it has nothing to do for.
+func (l *loop) plan(ctx context.Context, batch []*state.Object, opts planner.Options) error {
+	if len(batch) == 0 {
+		return nil
+	}
+	opts.AllowPartial, opts.Hold = true, holdsFor(l.Record.State(), opts.Tenant, batch)
+	p, err := l.Carry(ctx, opts, tagWithRequests)
+	if err != nil {
+		return err
+	}
+	outcomes := judge(p, batch)
+	switch blocker := p.Plan.Blocked(); {
+	case blocker != nil && len(outcomes) == 0:
+		l.Log.Warn("what clients want has to wait", "stack", opts.Tenant, "why", blocker.Summary)
+	case !p.Approved: // One object has kept the others from their turn.
+		for _, o := range batch {
+			l.open[o.Address].next = time.Time{}
+		}
+	}
+	return l.settle(ctx, opts.Tenant, outcomes)
+}
+
+func (l *loop) settle(ctx context.Context, tenant string, outcomes []state.Outcome) error {
+	for part := range slices.Chunk(outcomes, outcomesAtOnce) {
+		err := commit.One(ctx, l.Record, state.Command{Settle: &state.Settle{Stack: tenant, Outcomes: part}})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// outcomesAtOnce keeps a log entry small, even if every outcome explains a fault.
+const outcomesAtOnce = 200
+
+// holdsFor returns what a plan for the batch must leave alone: all other instances, and the changes of others. An
+// instance takes part if the batch has its volume, its snapshot or one of its security groups.
+func holdsFor(st state.State, tenant string, batch []*state.Object) (hold []spec.Address) {
+	inBatch, related := map[spec.Address]bool{}, map[spec.Address]bool{}
+	for _, o := range batch {
+		inBatch[o.Address] = true
+		if v, ok := st.Volumes.Get(string(o.Address)); ok {
+			related[v.Instance] = true
+		}
+		if s := o.Block.Snapshot; s != nil && !o.Deleted {
+			related[s.Instance] = true
+		}
+		if in := o.Block.Instance; in != nil {
+			for _, a := range in.Attach {
+				related[a.Volume] = true
+			}
+		}
+	}
+	for o := range st.ObjectsOf(tenant, "") {
+		in := o.Block.Instance
+		switch {
+		case inBatch[o.Address]:
+		case in == nil && (o.Change == nil || related[o.Address]):
+		case in != nil && o.Change == nil && (related[o.Address] ||
+			slices.ContainsFunc(in.SecurityGroups, func(g spec.Address) bool { return inBatch[g] })):
+		default:
+			hold = append(hold, o.Address)
+		}
+	}
+	return hold
+}
+
+// tagWithRequests gives each operation the id of the client's request, which then leads to the calls on the host.
+func tagWithRequests(p Planned) {
+	for i := range p.Plan.Operations {
+		op := &p.Plan.Operations[i]
+		for _, a := range op.Subjects() {
+			if o, ok := p.State.Objects.Get(string(a)); ok && o.Change != nil && op.Request == "" {
+				op.Request = o.Change.Request
+			}
+		}
+	}
+}

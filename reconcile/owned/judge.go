@@ -1,0 +1,116 @@
+package owned
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// passing are the codes of obstacles that go away without the client's help. A change waits for that.
+var passing = []string{
+	plan.CodeHostUnreachable, plan.CodeHostUnseen, plan.CodeHostUnread, plan.CodeUnread, plan.CodeFrozen,
+	plan.CodeElsewhere, plan.CodeTwice, plan.CodeBehind, plan.CodeMigrating, plan.CodeHeld, plan.CodeBackingUp,
+	plan.CodeMissing,
+}
+
+// failureOf returns the fault of a change whose operations didn't all succeed, or nil. Operations that a later plan
+// has withdrawn are simply planned again.
+func failureOf(st state.State, o *state.Object) (fault *state.Fault) {
+	for _, id := range o.Change.Operations {
+		op, ok := st.Operations.Get(id)
+		if !ok || op.Phase == state.Done || op.Phase == state.Cancelled && op.Error == state.NoLongerPlanned {
+			continue
+		}
+		if fault == nil || op.Phase == state.Failed {
+			fault = &state.Fault{
+				Code: state.FaultOperation, Message: string(op.Action) + " " + string(op.Phase) + ": " + op.Error,
+			}
+		}
+	}
+	return fault
+}
+
+// judge returns the outcomes of the changes that a plan ends: those that it refuses, and those that are complete.
+func judge(p Planned, batch []*state.Object) (outcomes []state.Outcome) {
+	planned, refusals := p.State.InWork(), refusalsOf(p.Plan)
+	for i := range p.Plan.Operations {
+		for _, a := range p.Plan.Operations[i].Subjects() {
+			planned[a] = true
+		}
+	}
+	for _, a := range p.Plan.Discard {
+		planned[a] = true
+	}
+	for _, o := range batch {
+		fault := refusalFor(p.State, o, refusals)
+		switch {
+		case fault != nil && slices.Contains(passing, fault.Code), planned[o.Address] && p.Plan.Blocked() == nil:
+		case fault != nil:
+			outcomes = append(outcomes, state.Outcome{Address: o.Address, Version: o.Version, Fault: fault})
+		case p.Approved && isComplete(p, o):
+			outcomes = append(outcomes, state.Outcome{Address: o.Address, Version: o.Version})
+		}
+	}
+	return outcomes
+}
+
+// refusalsOf returns the first reason that a plan gives for each address that it can't serve.
+func refusalsOf(p *planner.Plan) map[spec.Address]*state.Fault {
+	all := map[spec.Address]*state.Fault{}
+	for _, u := range p.Unplaced {
+		all[u.Address] = cmp.Or(all[u.Address], &state.Fault{Code: u.Reason.Code, Message: u.Reason.Message})
+	}
+	for _, m := range p.Errors {
+		all[m.Address] = cmp.Or(all[m.Address], &state.Fault{
+			Code: m.Code, Message: strings.TrimSuffix(m.Summary, "."), Detail: m.Detail,
+		})
+	}
+	return all
+}
+
+// refusalFor returns the refusal of an object, or of a volume that its instance has or wants.
+func refusalFor(st state.State, o *state.Object, refusals map[spec.Address]*state.Fault) *state.Fault {
+	fault := refusals[o.Address]
+	if in := o.Block.Instance; in != nil {
+		for _, a := range in.Attach {
+			fault = cmp.Or(fault, refusals[a.Volume])
+		}
+	}
+	if have, ok := st.Instances.Get(string(o.Address)); ok {
+		for _, d := range have.AttachedVolumes() {
+			fault = cmp.Or(fault, refusals[d.Volume.Address])
+		}
+	}
+	return fault
+}
+
+// isComplete reports whether a plan's silence about an object means that it is as wanted. A plan is silent too about
+// an instance that it couldn't look at.
+func isComplete(p Planned, o *state.Object) bool {
+	kind := o.Address.Kind()
+	switch {
+	case kind != "instance" && kind != "volume" && kind != "snapshot":
+		return true
+	case o.Deleted || !p.State.Exists(o.Address):
+		return o.Deleted && !p.State.Exists(o.Address)
+	case o.Change.Ask != "" && len(o.Change.Operations) == 0:
+		return false
+	}
+	if v, ok := p.State.Volumes.Get(string(o.Address)); ok {
+		return o.Block.Volume == nil || v.Bytes>>20 >= int64(o.Block.Volume.Size)
+	}
+	have, ok := p.State.Instances.Get(string(o.Address))
+	if !ok {
+		return kind != "instance" || o.Block.Instance != nil && o.Block.Instance.State == spec.Shelved
+	}
+	host, block := p.Observed.Hosts[have.Host], p.State.Desired.Index.Hosts[have.Host]
+	return have.Phase == state.Active && block != nil && block.Mode != spec.ModeFenced &&
+		host != nil && host.Reachable && slices.ContainsFunc(host.Domains, func(d planner.Domain) bool {
+		return d.UUID == have.UUID && !d.Migrating && !d.Held
+	})
+}

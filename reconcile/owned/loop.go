@@ -1,0 +1,138 @@
+package owned
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// The pace of the loop.
+const (
+	minRest  = 10 * time.Millisecond // between two looks at the record, so that requests gather into batches
+	minRetry = 500 * time.Millisecond
+	maxRetry = 30 * time.Second
+)
+
+// Record is the replicated record.
+type Record interface {
+	commit.Record
+	// Changes returns a channel that is closed when the state changes.
+	Changes() <-chan struct{}
+}
+
+// Planned is a plan with what it was computed from.
+type Planned struct {
+	Plan     *planner.Plan
+	State    state.State
+	Observed *planner.Observed
+	Approved bool // false if the plan was blocked or became stale
+}
+
+// Env is what the loop works with.
+type Env struct {
+	Record Record
+	// Carry computes a plan for the spec in force, passes it to edit, and approves it unless it is blocked.
+	Carry func(ctx context.Context, opts planner.Options, edit func(Planned)) (Planned, error)
+	Log   *slog.Logger
+}
+
+// entry is an object that has a change.
+type entry struct {
+	object *state.Object
+	next   time.Time // when it may be planned for again
+	delay  time.Duration
+}
+
+// loop is one run of Run.
+type loop struct {
+	Env
+	objects state.Map[*state.Object] // as last read
+	open    map[spec.Address]*entry
+}
+
+// Run carries out changes until ctx ends. The controller's own loop must run too, to execute the operations.
+func Run(ctx context.Context, env Env) error {
+	l := &loop{Env: env, open: map[spec.Address]*entry{}}
+	for {
+		changes, begun := l.Record.Changes(), time.Now()
+		st := l.Record.State()
+		l.read(st)
+		due, next := l.due(st, begun)
+		for _, tenant := range slices.Sorted(maps.Keys(due)) {
+			if err := l.advance(ctx, tenant, due[tenant]); err != nil && ctx.Err() == nil {
+				l.Log.Warn("can't carry out what clients want", "stack", tenant, "error", err)
+			}
+		}
+		// A large fleet takes long to plan. Resting as long leaves half the time to everything else.
+		if err := wait(ctx, nil, time.Now().Add(max(minRest, time.Since(begun)))); err != nil {
+			return err
+		}
+		if err := wait(ctx, changes, next); err != nil {
+			return err
+		}
+	}
+}
+
+// wait returns when the channel is closed or the time has come, unless that is zero.
+func wait(ctx context.Context, changes <-chan struct{}, until time.Time) error {
+	var timeout <-chan time.Time
+	if !until.IsZero() {
+		timeout = time.After(time.Until(until))
+	}
+	select {
+	case <-changes:
+	case <-timeout:
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+// read updates the open entries from the objects that have changed.
+func (l *loop) read(st state.State) {
+	for key, o := range state.Changed(l.objects, st.Objects) {
+		switch address := spec.Address(key); {
+		case o == nil || o.Change == nil:
+			delete(l.open, address)
+		case o.Deleted && o.Fault != nil && len(o.Change.Operations) == 0:
+			l.open[address] = &entry{object: o, next: time.Now().Add(maxRetry)}
+		default:
+			l.open[address] = &entry{object: o}
+		}
+	}
+	l.objects = st.Objects
+}
+
+// due returns the objects to plan for now, by tenant, and when the next try is due.
+func (l *loop) due(st state.State, now time.Time) (due map[string][]*state.Object, next time.Time) {
+	due = map[string][]*state.Object{}
+	for address, e := range l.open {
+		if isInWork(st, e.object) {
+			e.next, e.delay = time.Time{}, 0
+			continue
+		}
+		if !now.Before(e.next) {
+			due[address.Tenant()] = append(due[address.Tenant()], e.object)
+			e.delay = min(max(2*e.delay, minRetry), maxRetry)
+			e.next = now.Add(e.delay)
+		}
+		if next.IsZero() || e.next.Before(next) {
+			next = e.next
+		}
+	}
+	return due, next
+}
+
+// isInWork reports whether an operation of the object's change is open, or another one runs on it.
+func isInWork(st state.State, o *state.Object) bool {
+	return st.Busy(o.Address) != nil || slices.ContainsFunc(o.Change.Operations, func(id string) bool {
+		op, ok := st.Operations.Get(id)
+		return ok && !op.Phase.Final()
+	})
+}
