@@ -153,7 +153,7 @@ func (v *View) blockFor(l *Launch) (*spec.Instance, error) {
 
 // imageFor returns an image that a server of the flavor can be built from.
 func (v *View) imageFor(id string, flavor *spec.Flavor) (Item[spec.Image], error) {
-	image, err := v.BootImages().Find("Image", id)
+	image, err := v.bootImage(id)
 	switch {
 	case err != nil:
 		return image, AsInvalid(err)

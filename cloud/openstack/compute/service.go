@@ -24,6 +24,7 @@ func New(c *cloud.Cloud) *rest.Service {
 	})
 	s.HandleOpen("GET /v2.1", func(r *rest.Request) error { return r.OK(rest.Object{"version": versionDocument(r)}) })
 	addServerRoutes(s)
+	addImageRoutes(s)
 	return s
 }
 
