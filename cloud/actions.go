@@ -34,7 +34,7 @@ var (
 	Suspend  = Transition{"suspend", TaskSuspend, []spec.Power{spec.Running}, spec.Suspended}
 	Resume   = Transition{"resume", TaskResume, []spec.Power{spec.Suspended}, spec.Running}
 	Shelve   = Transition{"shelve", TaskShelve, onHost, spec.Shelved}
-	Unshelve = Transition{"unshelve", TaskUnshelve, []spec.Power{spec.Shelved}, spec.Running}
+	unshelve = Transition{"unshelve", TaskUnshelve, []spec.Power{spec.Shelved}, spec.Running}
 	Unrescue = Transition{"unrescue", TaskUnrescue, []spec.Power{spec.Rescued}, spec.Running}
 	rescue   = Transition{"rescue", TaskRescue, onOrOff, spec.Rescued}
 	resize   = Transition{"resize", TaskResize, onOrOff, ""}
@@ -167,6 +167,16 @@ func (v *View) Delete(ctx context.Context, ids ...string) error {
 			puts = append(puts, p)
 		}
 		return puts, nil
+	})
+}
+
+// Unshelve places a shelved server anew. zone is nil to keep its zone, and host may be empty.
+func (v *View) Unshelve(ctx context.Context, id string, zone *string, host string) error {
+	return v.Change(ctx, id, unshelve, func(_ *Server, p *state.Put) error {
+		if zone != nil {
+			p.Block.Instance.Zone = ""
+		}
+		return AsInvalid(v.setPlace(&Launch{Zone: *cmp.Or(zone, new(string)), Host: host}, p.Block.Instance))
 	})
 }
 

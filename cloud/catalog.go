@@ -138,6 +138,28 @@ func ItemOf[T any, B spec.Block[T]](v *View, block *T) Item[T] {
 	return item
 }
 
+// NameOf returns the name that clients know a block by, or "" for the empty address.
+func (v *View) NameOf(a spec.Address) string {
+	if o, ok := v.State.Objects.Get(string(a)); ok {
+		return o.Name
+	}
+	switch index := v.State.Desired.Index; {
+	case index.Flavors[a] != nil:
+		return index.Flavors[a].Name
+	case index.Images[a] != nil:
+		return index.Images[a].Name
+	case index.Networks[a] != nil:
+		return index.Networks[a].Name
+	case index.Keypairs[a] != nil:
+		return index.Keypairs[a].Name
+	case index.SecurityGroups[a] != nil:
+		return index.SecurityGroups[a].Name
+	case index.Zones[a] != nil:
+		return index.Zones[a].Name
+	}
+	return a.Short()
+}
+
 // appliedAt returns the time of a stack's revision in force.
 func (v *View) appliedAt(tenant string) time.Time {
 	if v.heads == nil {

@@ -43,6 +43,14 @@ func (s *Server) Attribute(key string) string {
 	return s.Object.Attributes[key]
 }
 
+// User returns the id of the token that made the server, as `novaplan token list` shows it, or "".
+func (s *Server) User() string {
+	if s.Object == nil || s.Object.User == "" {
+		return ""
+	}
+	return "np_" + s.Object.User
+}
+
 // Flavor returns the address of the flavor that the server has, or is built with.
 func (s *Server) Flavor() spec.Address {
 	if s.Have != nil {
