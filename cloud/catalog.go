@@ -53,27 +53,22 @@ func (all Items[T]) Named(resource, name, tenant string) (Item[T], error) {
 	return Item[T]{}, Errorf(Conflict, "%s %s: there are %d of that name. Use an id.", resource, name, len(found))
 }
 
-// Flavors returns the flavors of the project, and those that other stacks share.
-func (v *View) Flavors() Items[spec.Flavor] {
-	return visible(v, v.Spec().Flavors, func(b *spec.Flavor) spec.Sharing { return b.Sharing })
-}
-
-// Networks is like Flavors.
+// Networks returns the networks of the project, and those that other stacks share.
 func (v *View) Networks() Items[spec.Network] {
 	return visible(v, v.Spec().Networks, func(b *spec.Network) spec.Sharing { return b.Sharing })
 }
 
-// SecurityGroups is like Flavors.
+// SecurityGroups is like Networks.
 func (v *View) SecurityGroups() Items[spec.SecurityGroup] {
 	return visible(v, v.Spec().SecurityGroups, func(b *spec.SecurityGroup) spec.Sharing { return b.Sharing })
 }
 
-// Keypairs is like Flavors.
+// Keypairs is like Networks.
 func (v *View) Keypairs() Items[spec.Keypair] {
 	return visible(v, v.Spec().Keypairs, func(b *spec.Keypair) spec.Sharing { return b.Sharing })
 }
 
-// ServerGroups is like Flavors.
+// ServerGroups is like Networks.
 func (v *View) ServerGroups() Items[spec.ServerGroup] {
 	return visible(v, v.Spec().Groups, func(b *spec.ServerGroup) spec.Sharing { return b.Sharing })
 }

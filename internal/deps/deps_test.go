@@ -70,7 +70,7 @@ var rooms = map[string][]string{
 	api + "transfer": {"cluster/api", api + "budget"},
 	api + "validate": {"cluster/api"},
 
-	"cloud":                {"spec", "cluster/state", "cluster/api", "planner", "planner/plan"},
+	"cloud":                {"spec", "spec/lang", "cluster/state", "cluster/api", "planner", "planner/plan"},
 	"cloud/openstack/rest": {"cloud", "cluster/api"},
 	"cloud/openstack":      {"spec", "cluster/state", "cluster/api", "planner", "cloud", "cloud/openstack/rest"},
 

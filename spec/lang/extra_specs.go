@@ -68,8 +68,9 @@ func isAlwaysSatisfied(name, value string) bool {
 	return slices.Contains(alwaysSatisfied[name], strings.ToLower(value))
 }
 
-func (a *arg) checkExtraSpecs(specs map[string]string) {
-	var problems, ineffective []string
+// CheckExtraSpecs returns a message for each extra spec that a flavor can't have, and the quoted keys of those that
+// nothing reads.
+func CheckExtraSpecs(specs map[string]string) (problems, ineffective []string) {
 	for _, key := range sortedKeys(specs) {
 		scope, _, scoped := strings.Cut(key, ":")
 		switch {
@@ -87,6 +88,11 @@ func (a *arg) checkExtraSpecs(specs map[string]string) {
 			ineffective = append(ineffective, strconv.Quote(key))
 		}
 	}
+	return problems, ineffective
+}
+
+func (a *arg) checkExtraSpecs(specs map[string]string) {
+	problems, ineffective := CheckExtraSpecs(specs)
 	if len(problems) > 0 {
 		a.invalid("%s", strings.Join(problems, "\n"))
 		return

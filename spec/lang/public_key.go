@@ -12,28 +12,41 @@ import (
 // publicKey returns the one key in s, without the comments and blank lines of an authorized_keys file. It refuses text
 // that isn't a public key. It warns of a key that sshd would reject, because the guest would be inaccessible.
 func (a *arg) publicKey(s string) string {
-	keys := keyLines(s)
+	key, refusal, warning := ReadPublicKey(s)
 	switch {
-	case strings.Contains(s, "PRIVATE KEY"), strings.HasPrefix(s, "PuTTY-User-Key-File"):
+	case refusal == isPrivateKey: // The usual message would quote the value.
 		a.failed = true
-		a.ev.errorf(a.rng, "Invalid value for public_key",
-			"This is a private key. Write the public one, from the file that ends in .pub.")
-	case strings.Contains(s, "BEGIN SSH2 PUBLIC KEY"):
-		a.invalid("This is a public key in PuTTY's format. Convert it with ssh-keygen -i -f FILE, " +
-			"or copy the line that PuTTYgen shows for authorized_keys.")
-	case strings.Contains(s, "BEGIN PUBLIC KEY"), strings.Contains(s, "BEGIN RSA PUBLIC KEY"):
-		a.invalid("This is a public key in PEM format. Convert it with ssh-keygen -i -m PKCS8 -f FILE.")
-	case len(keys) > 1:
-		a.invalid("%s", multipleKeysMessage(keys))
-	case len(keys) == 0 || len(strings.Fields(keys[0])) < 2:
-		a.invalid("A public key is one line such as \"ssh-ed25519 AAAA... name\".")
-	default:
-		if reason := publicKeyProblem(keys[0]); reason != "" {
-			a.warn("Nobody can log in with this key", "%s", reason)
-		}
-		return keys[0]
+		a.ev.errorf(a.rng, "Invalid value for public_key", isPrivateKey)
+	case refusal != "":
+		a.invalid("%s", refusal)
+	case warning != "":
+		a.warn("Nobody can log in with this key", "%s", warning)
 	}
-	return s
+	return key
+}
+
+const isPrivateKey = "This is a private key. Write the public one, from the file that ends in .pub."
+
+// ReadPublicKey returns the one key in the text of an authorized_keys file. If there is none, refusal says why, and key
+// is the text itself. warning says why sshd may reject the key. Both are whole sentences.
+func ReadPublicKey(text string) (key, refusal, warning string) {
+	keys := keyLines(text)
+	switch {
+	case strings.Contains(text, "PRIVATE KEY"), strings.HasPrefix(text, "PuTTY-User-Key-File"):
+		refusal = isPrivateKey
+	case strings.Contains(text, "BEGIN SSH2 PUBLIC KEY"):
+		refusal = "This is a public key in PuTTY's format. Convert it with ssh-keygen -i -f FILE, " +
+			"or copy the line that PuTTYgen shows for authorized_keys."
+	case strings.Contains(text, "BEGIN PUBLIC KEY"), strings.Contains(text, "BEGIN RSA PUBLIC KEY"):
+		refusal = "This is a public key in PEM format. Convert it with ssh-keygen -i -m PKCS8 -f FILE."
+	case len(keys) > 1:
+		refusal = multipleKeysMessage(keys)
+	case len(keys) == 0 || len(strings.Fields(keys[0])) < 2:
+		refusal = "A public key is one line such as \"ssh-ed25519 AAAA... name\"."
+	default:
+		return keys[0], "", publicKeyProblem(keys[0])
+	}
+	return text, refusal, ""
 }
 
 // keyLines are the lines of an authorized_keys file that hold a key.

@@ -25,6 +25,9 @@ func New(c *cloud.Cloud) *rest.Service {
 	s.HandleOpen("GET /v2.1", func(r *rest.Request) error { return r.OK(rest.Object{"version": versionDocument(r)}) })
 	addServerRoutes(s)
 	addImageRoutes(s)
+	addFlavorRoutes(s)
+	addKeypairRoutes(s)
+	addGroupRoutes(s)
 	return s
 }
 
