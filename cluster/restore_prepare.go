@@ -99,6 +99,11 @@ func revocationsSince(st, now state.State) []state.Command {
 			}
 			commands = append(commands, state.Command{RevokeToken: &state.RevokeToken{ID: id, By: by}})
 		}
+		for _, key := range token.Keys {
+			if still, _ := now.AccessKey(key.ID); still == nil && wentOn {
+				commands = append(commands, state.Command{RevokeAccessKey: &state.RevokeAccessKey{ID: key.ID, By: "restore"}})
+			}
+		}
 	}
 	return commands
 }

@@ -94,6 +94,7 @@ func (h *Handler) registerRoutes() {
 	h.registerPendingRoutes()
 	h.registerSettingsRoutes()
 	h.registerTokenRoutes()
+	h.registerAccessKeyRoutes()
 	h.registerSessionRoutes()
 	h.registerMemberRoutes()
 	h.registerNoteRoutes()

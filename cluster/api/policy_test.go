@@ -39,6 +39,8 @@ var policies = map[string]string{
 	"DELETE /v1/members/{id}": "admin", "POST /v1/members/lead": "admin", "GET /v1/snapshot": "admin",
 	"PUT /v1/snapshot": "admin",
 
+	"POST /v1/access-keys": "viewer", "GET /v1/access-keys": "viewer", "DELETE /v1/access-keys/{id}": "viewer",
+
 	"GET /v1/stacks": "viewer", "GET /v1/catalog": "viewer",
 
 	"POST /v1/session": "anyone", "GET /v1/session": "viewer", "DELETE /v1/session": "viewer",

@@ -97,6 +97,10 @@ func (t *transition) applyAdminCommand(c Command) *Refusal {
 		return t.createToken(c.CreateToken)
 	case c.RevokeToken != nil:
 		return t.revokeToken(c.RevokeToken)
+	case c.PutAccessKey != nil:
+		return t.putAccessKey(c.PutAccessKey)
+	case c.RevokeAccessKey != nil:
+		return t.revokeAccessKey(c.RevokeAccessKey)
 	case c.UseTokens != nil:
 		return t.useTokens(c.UseTokens)
 	case c.CreateSession != nil:

@@ -59,6 +59,9 @@ type Command struct {
 	// Since LevelClients:
 	Want   *Want   `json:"want,omitempty"`
 	Settle *Settle `json:"settle,omitempty"`
+
+	PutAccessKey    *PutAccessKey    `json:"put_access_key,omitempty"`
+	RevokeAccessKey *RevokeAccessKey `json:"revoke_access_key,omitempty"`
 }
 
 // Bootstrap initializes a record. It must be the first command and is refused afterwards.

@@ -57,6 +57,8 @@ type Token struct {
 	Tracked time.Time `json:"tracked,omitzero"`
 	// Tenant is the only stack that the token may see and change. Without it, the token is for the whole fleet.
 	Tenant string `json:"tenant,omitempty"`
+	// Keys are its access keys, the oldest first. They need LevelClients.
+	Keys []AccessKey `json:"keys,omitempty"`
 }
 
 // Live reports whether the token is valid at the later of the replicated time and the caller's time, now.

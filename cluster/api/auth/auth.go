@@ -132,13 +132,18 @@ func (a *Authenticator) identifyByToken(ctx context.Context, header, from string
 	if reason != "" {
 		return Caller{}, a.Fail(from, reason)
 	}
+	return a.HolderOf(ctx, token, from), nil
+}
+
+// HolderOf returns the caller who has proved to hold a token or one of its access keys, and notes the token's use.
+func (a *Authenticator) HolderOf(ctx context.Context, token *state.Token, from string) Caller {
 	if a.Used != nil {
 		a.Used(ctx, token.ID)
 	}
 	return Caller{
 		Kind: ByToken, Name: token.Name, ID: token.ID, Role: token.Role, From: from, Expires: token.Expires,
 		Tenant: token.Tenant,
-	}, nil
+	}
 }
 
 // Fail counts and reports a failed login. It returns ErrLogin, or a TooManyError.

@@ -154,6 +154,23 @@ func (c *Client) RevokeToken(ctx context.Context, id string) error {
 	return c.call(ctx, http.MethodDelete, "/v1/tokens/"+url.PathEscape(id), nil, &struct{}{})
 }
 
+// CreateAccessKey makes an access key for EC2 clients. Only this answer has its secret.
+func (c *Client) CreateAccessKey(ctx context.Context, req wire.AccessKeyRequest) (*wire.AccessKey, error) {
+	out := new(wire.AccessKey)
+	return out, c.call(ctx, http.MethodPost, "/v1/access-keys", req, out)
+}
+
+// AccessKeys returns the access keys that the caller manages, without their secrets.
+func (c *Client) AccessKeys(ctx context.Context) (*wire.AccessKeys, error) {
+	out := new(wire.AccessKeys)
+	return out, c.call(ctx, http.MethodGet, "/v1/access-keys", nil, out)
+}
+
+// RevokeAccessKey revokes an access key with immediate effect.
+func (c *Client) RevokeAccessKey(ctx context.Context, id string) error {
+	return c.call(ctx, http.MethodDelete, "/v1/access-keys/"+url.PathEscape(id), nil, &struct{}{})
+}
+
 // Settings returns the cluster's settings.
 func (c *Client) Settings(ctx context.Context) (*wire.Settings, error) {
 	out := new(wire.Settings)

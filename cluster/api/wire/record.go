@@ -150,6 +150,30 @@ type NewToken struct {
 	Repeated bool `json:"repeated,omitempty" doc:"the key was used before: this is the token of then, and its secret was in that answer only"`
 }
 
+// AccessKey lets an EC2 client act as a token. It ends with that token.
+type AccessKey struct {
+	ID      string    `json:"id" doc:"AWS_ACCESS_KEY_ID"`
+	Secret  string    `json:"secret,omitempty" doc:"AWS_SECRET_ACCESS_KEY; only in the answer that makes the key"`
+	Token   string    `json:"token" doc:"the id of its token"`
+	Name    string    `json:"name" doc:"of the token"`
+	Role    string    `json:"role" enum:"viewer,operator,admin"`
+	Stack   string    `json:"stack" doc:"what its requests are about"`
+	Created time.Time `json:"created"`
+	Expires time.Time `json:"expires,omitzero"`
+	By      string    `json:"by,omitempty"`
+}
+
+// AccessKeys lists the access keys of live tokens.
+type AccessKeys struct {
+	Keys []AccessKey `json:"keys"`
+}
+
+// AccessKeyRequest asks for a new access key.
+type AccessKeyRequest struct {
+	Token string `json:"token,omitempty" maxLength:"64" doc:"a token's id; by default the caller's own"`
+	Stack string `json:"stack,omitempty" doc:"by default the token's; a token of the whole fleet must name one"`
+}
+
 // Settings configure the behaviour of all controllers in a cluster.
 type Settings struct {
 	AutoApply  string            `json:"auto_apply,omitempty" enum:"all,safe,none" doc:"what of a watched folder is carried out unasked"`
@@ -185,7 +209,7 @@ type SecretKeys struct {
 // SecretKey counts the secrets that were sealed with one key.
 type SecretKey struct {
 	ID      string `json:"id" doc:"as novaplan server key show names it; empty: none that is there opens them"`
-	InForce int    `json:"in_force" doc:"secrets of the revision in force"`
+	InForce int    `json:"in_force" doc:"secrets of the revision in force, of what API clients made, and of access keys"`
 	Waiting int    `json:"waiting" doc:"secrets of plans that wait for approval"`
 	Older   int    `json:"older" doc:"secrets of revisions that are kept to go back to"`
 }

@@ -37,6 +37,15 @@ func (s *sealer) Seal(plain string) (spec.Secret, error) {
 	return key.Seal(plain), nil
 }
 
+// Open returns the text of a sealed secret.
+func (s *sealer) Open(secret spec.Secret) (string, error) {
+	key, err := s.loadKey()
+	if err != nil {
+		return "", err
+	}
+	return key.Open(secret)
+}
+
 // sealSpec returns the spec with its secrets sealed. It does not modify its argument.
 func (s *sealer) sealSpec(plain *spec.Spec) (*spec.Spec, error) {
 	if plain.HasLogins() {

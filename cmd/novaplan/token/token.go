@@ -25,7 +25,7 @@ each.`,
 		Args: cli.MaxArgs(0, "a subcommand"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newBootstrap(c), newCreate(c), newList(c), newRevoke(c))
+	cmd.AddCommand(newBootstrap(c), newCreate(c), newList(c), newRevoke(c), newEC2(c))
 	return cmd
 }
 

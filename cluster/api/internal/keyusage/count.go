@@ -3,6 +3,7 @@ package keyusage
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -10,11 +11,11 @@ import (
 )
 
 // Count counts the record's secrets by key, separately for the revision in force, pending plans and older revisions.
-// Equal secrets count once in each group.
+// Access keys and the objects of API clients count as in force. Equal secrets count once in each group.
 func Count(ring Keys, st state.State) (wire.SecretKeys, error) {
 	keys := map[string]*wire.SecretKey{}
-	count := func(revisions []*state.Revision, to func(*wire.SecretKey) *int) error {
-		secrets, err := distinctSecrets(st, revisions)
+	count := func(revisions []*state.Revision, others []spec.Secret, to func(*wire.SecretKey) *int) error {
+		secrets, err := distinctSecrets(st, revisions, others)
 		if err != nil {
 			return err
 		}
@@ -33,13 +34,14 @@ func Count(ring Keys, st state.State) (wire.SecretKeys, error) {
 	inForce, waiting, older := groupRevisions(st)
 	for _, group := range []struct {
 		revisions []*state.Revision
+		others    []spec.Secret
 		to        func(*wire.SecretKey) *int
 	}{
-		{inForce, func(k *wire.SecretKey) *int { return &k.InForce }},
-		{waiting, func(k *wire.SecretKey) *int { return &k.Waiting }},
-		{older, func(k *wire.SecretKey) *int { return &k.Older }},
+		{inForce, secretsOfClients(st), func(k *wire.SecretKey) *int { return &k.InForce }},
+		{waiting, nil, func(k *wire.SecretKey) *int { return &k.Waiting }},
+		{older, nil, func(k *wire.SecretKey) *int { return &k.Older }},
 	} {
-		if err := count(group.revisions, group.to); err != nil {
+		if err := count(group.revisions, group.others, group.to); err != nil {
 			return wire.SecretKeys{}, err
 		}
 	}
@@ -66,21 +68,42 @@ func groupRevisions(st state.State) (inForce, waiting, older []*state.Revision) 
 	return inForce, waiting, older
 }
 
-// distinctSecrets returns the sealed secrets of revisions, each once.
-func distinctSecrets(st state.State, revisions []*state.Revision) ([]spec.Secret, error) {
+// secretsOfClients returns the secrets that no revision has: those of access keys and of objects. Some are unset.
+func secretsOfClients(st state.State) (secrets []spec.Secret) {
+	for _, key := range st.LiveAccessKeys(time.Now()) {
+		secrets = append(secrets, key.Secret)
+	}
+	for _, o := range st.Objects.All() {
+		switch b := o.Block; {
+		case o.Deleted && o.Dormant:
+		case b.Instance != nil:
+			secrets = append(secrets, b.Instance.UserData)
+		case b.Image != nil:
+			secrets = append(secrets, b.Image.SecretURL)
+		}
+	}
+	return secrets
+}
+
+// distinctSecrets returns the sealed secrets of revisions and among others, each once.
+func distinctSecrets(st state.State, revisions []*state.Revision, others []spec.Secret) ([]spec.Secret, error) {
 	known := map[string]bool{}
 	var secrets []spec.Secret
+	note := func(all []spec.Secret) {
+		for _, s := range all {
+			if key := string(s.HMAC) + string(s.Sealed); len(s.Sealed) > 0 && !known[key] {
+				known[key] = true
+				secrets = append(secrets, s)
+			}
+		}
+	}
+	note(others)
 	for _, rev := range revisions {
 		all, err := st.SecretsOf(rev)
 		if err != nil {
 			return nil, err
 		}
-		for _, s := range all {
-			if key := string(s.HMAC) + string(s.Sealed); !known[key] {
-				known[key] = true
-				secrets = append(secrets, s)
-			}
-		}
+		note(all)
 	}
 	return secrets, nil
 }
