@@ -113,6 +113,25 @@ func (v *Visit) VerifyToken(ctx context.Context, text string) (auth.Caller, erro
 	return caller, nil
 }
 
+// Login makes a session of the admitted caller. It returns the caller that the session stands for, and its secret text.
+func (v *Visit) Login(ctx context.Context, lifetime time.Duration) (auth.Caller, string, error) {
+	if err := v.h.requireLevel(ctx, state.LevelClients); err != nil {
+		return auth.Caller{}, "", err
+	}
+	s, text := auth.NewSession()
+	s.Client, s.Owner = true, v.c.caller.Credential()
+	made, err := v.h.commitSession(ctx, &state.CreateSession{Session: s, Lifetime: lifetime})
+	if err != nil {
+		return auth.Caller{}, "", err
+	}
+	return auth.CallerOf(made, v.c.caller.From), text, nil
+}
+
+// Logout ends a session that Login made.
+func (v *Visit) Logout(ctx context.Context, session string) error {
+	return v.h.propose(ctx, state.Command{EndSession: &state.EndSession{ID: session}})
+}
+
 // RefuseLogin counts a failed login that the door has found itself, and returns the error to answer with. The reason
 // goes only into the history.
 func (v *Visit) RefuseLogin(reason string) error {

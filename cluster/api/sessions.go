@@ -188,7 +188,7 @@ func (h *Handler) listSessions(context.Context, *struct{}) (*out[wire.Sessions],
 	st, now := h.Planner.State(), time.Now()
 	list := []wire.ListedSession{}
 	for id := range st.Sessions.All() {
-		if s, ok := st.LiveSession(id, now); ok {
+		if s, ok := st.LiveSession(id, now); ok && !s.Client {
 			list = append(list, wire.ListedSession{
 				Session: describeSession(auth.CallerOf(s, "")), Link: s.Link, Owner: auth.OwnerOf(s).String(),
 				Parent: s.Parent,

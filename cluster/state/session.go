@@ -10,9 +10,11 @@ import (
 // Limits on sessions and links.
 const (
 	maxSessions = 10_000 // including links
-	// maxSessionsPerOwner applies separately to logins, console sessions and the links to each. One more ends the
-	// oldest.
+	// maxSessionsPerOwner applies separately to clients, logins, console sessions and the links to each. One more ends
+	// the oldest.
 	maxSessionsPerOwner = 256
+	// maxClientSessions is the part of maxSessions that clients of OpenStack can take. One more ends the oldest.
+	maxClientSessions = maxSessions / 2
 )
 
 // Session lets a browser act with the credential that it was made from. A one-time link is stored as a session that
@@ -25,6 +27,9 @@ type Session struct {
 	Console ConsoleScope `json:"console,omitzero"` // if set, nothing but this console is allowed
 	Parent  string       `json:"parent,omitempty"` // the session that made the link; this one ends with it
 	Expires time.Time    `json:"expires,omitzero"`
+	// Client marks the login of an OpenStack client, and needs LevelClients. Such a client logs in for every command, so
+	// it gets no entry in the history, and never takes the place of a browser's session.
+	Client bool `json:"client,omitempty"`
 }
 
 // Credential identifies the token, certificate or local user behind a session.
@@ -98,6 +103,11 @@ func (t *transition) createSession(c *CreateSession) *Refusal {
 		return refused
 	}
 	s := c.Session
+	if s.Client {
+		if refused := t.requireLevel(LevelClients); refused != nil {
+			return refused
+		}
+	}
 	if c.Redeem != "" {
 		link, ok := t.LiveSession(c.Redeem, t.Time)
 		if !ok || !link.Link {
@@ -118,7 +128,10 @@ func (t *transition) createSession(c *CreateSession) *Refusal {
 	}
 	t.Sessions = t.Sessions.Without(c.Redeem).Without(c.Replace)
 	t.pruneSessions()
-	t.evictOldestSession(&s)
+	t.evictOldestSession(maxSessionsPerOwner, s.isLike)
+	if s.Client {
+		t.evictOldestSession(maxClientSessions, func(other *Session) bool { return other.Client })
+	}
 	switch {
 	case !t.isSessionLive(&s, t.Time):
 		return refuse(WrongPhase, "the credential, session or instance behind this request has just ended")
@@ -127,6 +140,9 @@ func (t *transition) createSession(c *CreateSession) *Refusal {
 			"or revoke the tokens that they came from", t.Sessions.Len())
 	}
 	t.Sessions = t.Sessions.With(s.ID, &s)
+	if s.Client {
+		return nil
+	}
 	return t.note(&c.Note)
 }
 
@@ -134,11 +150,15 @@ func (t *transition) endSession(c *EndSession) *Refusal {
 	if refused := t.requireLevel(LevelContent); refused != nil {
 		return refused
 	}
-	if _, ok := t.Sessions.Get(c.ID); !ok {
+	s, ok := t.Sessions.Get(c.ID)
+	if !ok {
 		return nil
 	}
 	t.Sessions = t.Sessions.Without(c.ID)
 	t.pruneSessions()
+	if s.Client {
+		return nil
+	}
 	return t.note(&c.Note)
 }
 
@@ -151,21 +171,26 @@ func (t *transition) pruneSessions() {
 	}
 }
 
-// evictOldestSession makes room for next if its owner is at the limit. Refusing instead would lock out a person whose
-// browser forgets cookies.
-func (t *transition) evictOldestSession(next *Session) {
+// isLike reports whether two sessions have the same owner and purpose.
+func (s *Session) isLike(other *Session) bool {
+	a, b := &s.Owner, &other.Owner
+	return a.Token == b.Token && a.Serial == b.Serial && a.Name == b.Name &&
+		s.Link == other.Link && s.Client == other.Client && (s.Console.Address == "") == (other.Console.Address == "")
+}
+
+// evictOldestSession makes room for one more if the sessions that count are at the limit. Refusing instead would lock
+// out a person whose browser forgets cookies.
+func (t *transition) evictOldestSession(limit int, counts func(*Session) bool) {
 	var oldest *Session
 	count := 0
 	for _, s := range t.Sessions.All() {
-		a, b := &s.Owner, &next.Owner
-		sameOwner := a.Token == b.Token && a.Serial == b.Serial && a.Name == b.Name
-		if sameOwner && s.Link == next.Link && (s.Console.Address == "") == (next.Console.Address == "") {
+		if counts(s) {
 			if count++; oldest == nil || s.Expires.Before(oldest.Expires) {
 				oldest = s
 			}
 		}
 	}
-	if count >= maxSessionsPerOwner {
+	if count >= limit {
 		t.Sessions = t.Sessions.Without(oldest.ID)
 	}
 }

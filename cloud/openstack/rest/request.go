@@ -33,12 +33,19 @@ type Request struct {
 // checked against the credential with each request.
 func ScopedToken(credential, project string) string { return credential + "." + project }
 
+// SplitToken returns the parts of a ScopedToken. Keystone may append another dot and a scope that is no project.
+func SplitToken(token string) (credential, project, scope string) {
+	credential, project, _ = strings.Cut(token, ".")
+	project, scope, _ = strings.Cut(project, ".")
+	return credential, project, scope
+}
+
 // Authenticate admits the holder of a token, and sets View.
 func (r *Request) Authenticate(token string) error {
 	if token == "" {
 		return cloud.Errorf(cloud.Unauthorized, "The request you have made requires authentication.")
 	}
-	credential, project, _ := strings.Cut(token, ".")
+	credential, project, _ := SplitToken(token)
 	caller, err := r.Visit.VerifyToken(r.Context(), credential)
 	if err != nil {
 		return err

@@ -75,7 +75,7 @@ func (a *Authenticator) VerifyTokenOrSession(ctx context.Context, text, from str
 		return a.VerifyToken(ctx, text, from)
 	}
 	s, ok := a.findSession(text)
-	if !ok || s.Link || s.Console.Address != "" {
+	if !ok || !s.Client {
 		return Caller{}, ErrSession // Sessions end all the time, which is no failed login.
 	}
 	if a.Used != nil && s.Owner.Token != "" {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/novaplan/novaplan/cloud"
 	"github.com/novaplan/novaplan/cloud/openstack/compute"
+	"github.com/novaplan/novaplan/cloud/openstack/identity"
 	"github.com/novaplan/novaplan/cloud/openstack/image"
 	"github.com/novaplan/novaplan/cluster/api"
 )
@@ -14,8 +15,9 @@ import (
 func (s *server) withDoors(h *api.Handler) http.Handler {
 	c := &cloud.Cloud{Record: s.node, Controller: s.backend, Sealer: s.sealer}
 	doors := map[string]http.Handler{
-		"compute": h.Open(compute.New(c)),
-		"image":   h.Open(image.New(c)),
+		"compute":  h.Open(compute.New(c)),
+		"image":    h.Open(image.New(c)),
+		"identity": h.Open(identity.New(c)),
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		first, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
