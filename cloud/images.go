@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
@@ -60,9 +61,10 @@ const (
 	attrVisibility      = "visibility"
 	attrMinDisk         = "min_disk"
 	attrMinRAM          = "min_ram"
-	attrProtected       = "protected"
+	attrProtected       = state.AttrProtected
 	attrHidden          = "hidden"
 	attrDeactivated     = "deactivated"
+	attrUpload          = "upload" // the digest of the file that it has, or is about to get
 	attrSize            = "size"
 	attrVirtualSize     = "virtual_size"
 	attrMD5             = "md5"
@@ -198,16 +200,18 @@ func (v *View) setFromSnapshot(image *Image, s *state.DiskSnapshot) {
 
 // setFromUnfinishedSnapshot sets the status of a snapshot that the record doesn't have.
 func (v *View) setFromUnfinishedSnapshot(image *Image, declared bool) {
-	o, op := image.Object, v.snapshotsInWork()[image.Address]
+	o, op := image.Object, v.lastTryOf(image.Address)
 	image.Status, image.Created = ImageQueued, v.appliedAt(image.Address.Tenant())
 	image.DiskFormat, image.ContainerFormat = "qcow2", "bare"
 	switch {
-	case op != nil:
+	case op != nil && !op.Phase.Final():
 		image.Status, image.Created = ImageSaving, op.Approved
 	case declared:
 	case o.Fault != nil:
 		image.Status, image.Fault = ImageKilled, Sentences(o.Fault.Message)
-	default:
+	case op != nil && op.Error != "":
+		image.Status, image.Fault = ImageKilled, Sentences(op.Error)
+	case time.Since(o.Created) > time.Minute: // In a folder's stack the command follows the object.
 		image.Status, image.Fault = ImageKilled, "The disk was not copied. `novaplan history` says why."
 	}
 }
@@ -270,6 +274,16 @@ func (v *View) snapshotsInWork() map[spec.Address]*state.Operation {
 		}
 	}
 	return all
+}
+
+// lastTryOf returns the open or else the last operation that takes a snapshot, or nil.
+func (v *View) lastTryOf(a spec.Address) (last *state.Operation) {
+	for _, op := range v.State.Operations.All() {
+		if op.Snapshot != nil && op.Snapshot.Address == a && precedes(op, last) {
+			last = op
+		}
+	}
+	return last
 }
 
 // MinDiskGiB returns the least size of a root disk in the unit that clients use, rounded up.

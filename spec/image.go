@@ -18,6 +18,22 @@ func IsURL(source string) bool {
 	return strings.HasPrefix(source, "http://") || strings.HasPrefix(source, "https://")
 }
 
+// UploadPrefix begins the source of an image that a client has uploaded to the servers. Its digest follows.
+const UploadPrefix = "upload:"
+
+// UploadDigest returns the "sha256:<hex>" that the source of an uploaded image names, or "" for any other source.
+func UploadDigest(source string) string {
+	digest, isUpload := strings.CutPrefix(source, UploadPrefix)
+	digits, named := strings.CutPrefix(digest, "sha256:")
+	if !isUpload || !named || len(digits) != 2*sha256.Size || strings.Trim(digits, "0123456789abcdef") != "" {
+		return ""
+	}
+	return digest
+}
+
+// IsUpload reports whether the image is one that a client has uploaded to the servers.
+func (i *Image) IsUpload() bool { return UploadDigest(i.Location) != "" }
+
 // Content returns the SHA-256 of the image, "" when it isn't known.
 func (i *Image) Content() string {
 	if strings.HasPrefix(i.Checksum, "sha256:") {

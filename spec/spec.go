@@ -171,7 +171,7 @@ type Image struct {
 	Address   Address `json:"address"`
 	Name      string  `json:"name"`
 	Source    Source  `json:"source_at,omitzero"`
-	Location  string  `json:"source"`              // http(s) URL or absolute path of a local file
+	Location  string  `json:"source"`              // http(s) URL, absolute path or upload; see UploadPrefix
 	SecretURL Secret  `json:"secret_url,omitzero"` // Location plus its login, if any; see SetURL
 	// Written is the source as the user wrote it, if that differs from Location and Checksum. See Wording.
 	Written string `json:"written,omitempty"`

@@ -80,6 +80,7 @@ func (t *transition) recordSnapshot(op *Operation, found *DiskSnapshot) {
 	t.discardSnapshot(s.Address, snapshotRetention)
 	t.Snapshots = t.Snapshots.With(string(s.Address), s)
 	t.rotateBackups(s)
+	t.rotateSeries(s)
 }
 
 // discardSnapshot moves the file of a snapshot to the trash for the given retention.
@@ -90,6 +91,9 @@ func (t *transition) discardSnapshot(address spec.Address, retention time.Durati
 	}
 	t.copyImageProperties(map[spec.Address]*spec.Image{address: s.Image()})
 	t.Snapshots = t.Snapshots.Without(string(address))
+	if o, ok := t.Objects.Get(string(address)); ok && o.Block == (Block{}) && o.Change == nil {
+		t.Objects = t.Objects.Without(string(address)) // It only held what a client said about the snapshot.
+	}
 	id := InstanceUUID(t.ClusterID, spec.Address(s.Disk.Path), 0) // file names are never reused
 	t.Trash = t.Trash.With(id, &Trash{
 		ID: id, Instance: s.Address, UUID: id, Host: s.Host, Pool: s.Pool, Disks: []Disk{s.Disk},

@@ -142,6 +142,11 @@ func (t *transition) checkStack(c *Approve, part *spec.Spec) *Refusal {
 	if part.TenantName() != c.TenantName() {
 		return refuse(Invalid, "stack %s approves a spec of stack %s", c.Stack, part.Stack)
 	}
+	for i := range part.Images {
+		if part.Tenant && t.Level < LevelClients && part.Images[i].IsUpload() {
+			return t.requireLevel(LevelClients)
+		}
+	}
 	if found := append(stack.CheckPart(part), t.Conflicts(part)...); len(found) > 0 {
 		return refuse(Invalid, "%s", found[0].Summary)
 	}

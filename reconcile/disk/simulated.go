@@ -16,6 +16,8 @@ import (
 type Simulated struct {
 	Size        int64 // bytes of each image; 0 is 200 MiB
 	VirtualSize int64 // virtual size of each image; 0 is 256 MiB
+	// Uploads, if it is set, must have the file of an uploaded image, although its content isn't used.
+	Uploads Uploads
 }
 
 var _ Source = Simulated{}
@@ -29,6 +31,11 @@ const (
 func (s Simulated) Fetch(ctx context.Context, image spec.Image, progress Progress) (File, error) {
 	if image.Format != "qcow2" && image.Format != "raw" {
 		return File{}, fmt.Errorf("%w: %q is neither qcow2 nor raw", ErrFormat, image.Format)
+	}
+	if image.IsUpload() && s.Uploads != nil {
+		if _, err := s.Uploads.find(ctx, image); err != nil {
+			return File{}, fmt.Errorf("%w: %w", ErrImage, err)
+		}
 	}
 	f := File{Format: image.Format, Size: s.size(), VirtualSize: s.VirtualSize}
 	if f.VirtualSize == 0 {

@@ -31,6 +31,9 @@ const sizeTimeout = 3 * time.Second
 
 // SizeOf returns the size in bytes of the image's file, or 0 if its server doesn't report one.
 func (s *Sizer) SizeOf(ctx context.Context, image spec.Image) (int64, error) {
+	if image.IsUpload() {
+		return 0, nil // Finding the file may mean fetching it from another server, which a plan must not wait for.
+	}
 	if !spec.IsURL(image.Location) {
 		return sizeOfFile(image.Location)
 	}

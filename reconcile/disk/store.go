@@ -34,7 +34,19 @@ type StoreOptions struct {
 	Backoff  time.Duration // pause before the second attempt, doubled each time; 0 is 1 s
 	Stall    time.Duration // time without data after which an attempt is aborted; 0 is 1 min
 	// Open decrypts a sealed URL. It may be nil if no URL is sealed.
-	Open func(spec.Secret) (string, error)
+	Open    func(spec.Secret) (string, error)
+	Uploads Uploads
+}
+
+// Uploads returns the path of the file that a client has uploaded with a digest. It is nil outside a server.
+type Uploads func(ctx context.Context, digest string) (path string, err error)
+
+// find returns the path of an uploaded image.
+func (u Uploads) find(ctx context.Context, image spec.Image) (string, error) {
+	if u == nil {
+		return "", fmt.Errorf("%w: only the servers to which it was uploaded have it", ErrImage)
+	}
+	return u(ctx, spec.UploadDigest(image.Location))
 }
 
 // DefaultMaxBytes is the default for StoreOptions.MaxBytes.
@@ -90,6 +102,9 @@ func (s *Store) fetch(ctx context.Context, image spec.Image, progress Progress) 
 			return File{}, err
 		}
 	}
+	if image.IsUpload() {
+		return s.fetchUpload(ctx, image, want, progress)
+	}
 	if !spec.IsURL(image.Location) {
 		return s.verifyLocal(ctx, image, want, progress)
 	}
@@ -106,6 +121,19 @@ func (s *Store) fetch(ctx context.Context, image spec.Image, progress Progress) 
 		return File{}, err
 	}
 	return s.verifyFile(ctx, path, image.Format, want, nil)
+}
+
+// fetchUpload verifies an uploaded image without copying it.
+func (s *Store) fetchUpload(ctx context.Context, image spec.Image, want checksum, progress Progress) (File, error) {
+	path, err := s.opts.Uploads.find(ctx, image)
+	if err != nil {
+		return File{}, err
+	}
+	file, err := s.verifyFile(ctx, path, image.Format, want, progress)
+	if err == nil && file.Digest != spec.UploadDigest(image.Location) {
+		return File{}, fmt.Errorf("%w: %s is damaged; remove it, and another server's copy is used", ErrChecksum, path)
+	}
+	return file, err
 }
 
 // verifyLocal verifies a local image without copying it.

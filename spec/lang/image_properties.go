@@ -123,9 +123,23 @@ var imageProperties = map[string]propertyRule{
 // checkImageProperties refuses invalid property values at their source position, rather than later when a domain is
 // defined.
 func (a *arg) checkImageProperties(i *spec.Image) {
-	var problems []string
-	for _, name := range sortedKeys(i.Properties) {
-		rule, value := imageProperties[name], i.Properties[name]
+	if problems := ImagePropertyProblems(i.Properties); len(problems) > 0 {
+		a.invalid("%s", strings.Join(problems, "\n"))
+		return
+	}
+	a.warnOfUnusedProperties(i)
+}
+
+// ImagePropertyCounts reports whether an image property has an effect on the guests that are built from the image.
+func ImagePropertyCounts(name string) bool {
+	_, counts := imageProperties[name]
+	return counts
+}
+
+// ImagePropertyProblems returns the reasons why an image can't have these properties, each in whole sentences.
+func ImagePropertyProblems(properties map[string]string) (problems []string) {
+	for _, name := range sortedKeys(properties) {
+		rule, value := imageProperties[name], properties[name]
 		n, err := strconv.Atoi(value)
 		switch {
 		case rule.number && (err != nil || n < 1):
@@ -137,11 +151,10 @@ func (a *arg) checkImageProperties(i *spec.Image) {
 			problems = append(problems, fmt.Sprintf("%s = %q: %s", name, value, rule.problem(value)))
 		}
 	}
-	if problems = append(problems, propertyConflicts(i.Properties)...); len(problems) > 0 {
-		a.invalid("%s", strings.Join(problems, "\n"))
-		return
+	if problems = append(problems, propertyConflicts(properties)...); len(problems) > 0 {
+		return problems
 	}
-	a.checkOtherProperties(i)
+	return unsupportedProperties(properties)
 }
 
 // propertyConflicts describes the properties that are valid individually but can't be combined.

@@ -17,28 +17,35 @@ var descriptiveProperties = []string{
 	"description", "stores", "direct_url", "image_type", "base_image_ref", "build_date", "version",
 }
 
-// checkOtherProperties reports image properties that have no effect. Most only cause a warning, because images from
-// other clouds carry many. Requests for encryption or host traits are errors, because a guest must not silently run
-// without them.
-func (a *arg) checkOtherProperties(i *spec.Image) {
-	var problems, ineffective []string
-	for _, name := range sortedKeys(i.Properties) {
-		value := i.Properties[name]
-		_, counts := imageProperties[name]
-		switch {
-		case counts || isAlwaysSatisfied(name, value) || slices.Contains(descriptiveProperties, name) ||
-			slices.Contains(legacyProperties, name) || strings.HasPrefix(name, "owner_specified."):
-		case strings.HasPrefix(name, "trait"), strings.HasSuffix(name, "_encryption"):
+// isUnusedProperty reports whether an image property seems to ask for something, and has no effect.
+func isUnusedProperty(name, value string) bool {
+	return !ImagePropertyCounts(name) && !isAlwaysSatisfied(name, value) &&
+		!slices.Contains(descriptiveProperties, name) && !slices.Contains(legacyProperties, name) &&
+		!strings.HasPrefix(name, "owner_specified.")
+}
+
+// unsupportedProperties describes the requests for encryption or host traits. They are errors, because a guest must not
+// silently run without them.
+func unsupportedProperties(properties map[string]string) (problems []string) {
+	for _, name := range sortedKeys(properties) {
+		if value := properties[name]; isUnusedProperty(name, value) &&
+			(strings.HasPrefix(name, "trait") || strings.HasSuffix(name, "_encryption")) {
 			problems = append(problems,
 				fmt.Sprintf("%s = %q isn't supported: guests would run anywhere and without it. "+
 					"Remove it if that will do.", name, value))
-		default:
-			ineffective = append(ineffective, name+propertyHint(name))
 		}
 	}
-	if len(problems) > 0 {
-		a.invalid("%s", strings.Join(problems, "\n"))
-		return
+	return problems
+}
+
+// warnOfUnusedProperties reports image properties that have no effect. They only cause a warning, because images from
+// other clouds carry many.
+func (a *arg) warnOfUnusedProperties(i *spec.Image) {
+	var ineffective []string
+	for _, name := range sortedKeys(i.Properties) {
+		if isUnusedProperty(name, i.Properties[name]) {
+			ineffective = append(ineffective, name+propertyHint(name))
+		}
 	}
 	if len(ineffective) > 0 {
 		a.warn("Image properties without an effect",

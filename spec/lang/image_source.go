@@ -16,11 +16,16 @@ import (
 // doesn't change the image.
 func (a *arg) readImageSource(i *spec.Image) {
 	s := strings.TrimSpace(i.Location)
-	i.SecretURL = spec.Secret{}
+	i.SecretURL, i.Digest = spec.Secret{}, ""
 	u, err := url.Parse(s)
 	switch {
 	case s == "":
 		a.invalid("The source of an image can't be empty.")
+	case strings.HasPrefix(s, spec.UploadPrefix+"sha"):
+		if i.Location, i.Written, i.Digest = s, "", spec.UploadDigest(s); i.Digest == "" {
+			a.invalid("The source of an uploaded image is \"upload:sha256:<64 hex digits>\", this is %q.", s)
+		}
+		return
 	case suggestIPv6Brackets(s) != "":
 		a.invalid("An IPv6 address in a URL stands in brackets, or its end would be the port: %q.",
 			suggestIPv6Brackets(s))

@@ -54,7 +54,7 @@ var imageTable = (&table[spec.Image]{
 	fields: []field[spec.Image]{
 		nameField(func(i *spec.Image) *string { return &i.Name }),
 		urlField("source", func(i *spec.Image) *string { return &i.Location }).
-			mandatory().withDoc("an http(s) URL, or a file's path, relative to the folder").
+			mandatory().withDoc("an http(s) URL, a file's path relative to the folder, or `upload:sha256:<hex>`").
 			withCheck((*arg).readImageSource),
 		urlField("checksum", func(i *spec.Image) *string { return &i.Checksum }).
 			withDefaultDoc("the content that is found first").

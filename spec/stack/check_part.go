@@ -51,7 +51,7 @@ func (c *conflicts) checkTenant(part *spec.Spec) {
 		c.add("", spec.Source{}, advice, "stack %s can't have zones, hosts, aggregates, pools or quotas", part.Stack)
 	}
 	for i := range part.Images {
-		if image := &part.Images[i]; !spec.IsURL(image.Location) {
+		if image := &part.Images[i]; !spec.IsURL(image.Location) && !image.IsUpload() {
 			c.add(image.Address, image.Source, "Write an http(s) URL, or use an image that the host stack shares.",
 				"%s can't be read from the servers' own disks", image.Address)
 		}

@@ -25,6 +25,8 @@ var serverActions = map[string]serverAction{
 	"rebuild": rebuild,
 	"resize":  resize, "confirmResize": confirmResize, "revertResize": revertResize,
 	"migrate": migrateCold, "os-migrateLive": migrateLive, "evacuate": evacuate,
+	"createImage":         createImage,
+	"createBackup":        createBackup,
 	"forceDelete":         forceDelete,
 	"os-getConsoleOutput": consoleOutput,
 	"os-getVNCConsole":    legacyConsole("vnc"),

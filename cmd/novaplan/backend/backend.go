@@ -21,6 +21,7 @@ type Backend struct {
 	Driver hypervisor.Driver
 	Images operation.Images
 	Sizes  reconcile.Sizes
+	Source disk.Source // where Images gets them; nil for a read-only backend of real hosts
 	// FetchDigest fetches an image and returns its digest. It is nil for read-only and simulated backends.
 	FetchDigest func(context.Context, spec.Image) (string, error)
 	Close       func() error
@@ -36,6 +37,7 @@ type Config struct {
 	Networks  []hypervisor.Network // the networks that simulated hosts have
 	ImageDir  string               // the image store; empty for the user's cache folder
 	KeyFile   string               // the secrets key; empty for the user's key of this cluster
+	Uploads   disk.Uploads         // nil outside a server
 }
 
 // Open opens a backend for a controller that carries out plans.
@@ -47,11 +49,12 @@ func Open(conf Config) (*Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	store, err := disk.NewStore(dir, disk.StoreOptions{Open: conf.unseal})
+	store, err := disk.NewStore(dir, disk.StoreOptions{Open: conf.unseal, Uploads: conf.Uploads})
 	if err != nil {
 		return nil, err
 	}
 	b := newLibvirt(conf, dir)
+	b.Source = store
 	b.FetchDigest = func(ctx context.Context, image spec.Image) (string, error) {
 		file, err := store.Fetch(ctx, image, nil)
 		return file.Digest, err

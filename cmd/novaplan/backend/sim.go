@@ -38,9 +38,10 @@ func openSimulation(conf Config, open func(dir string, opts sim.Options) (*sim.W
 	}
 	// No other process uploads to simulated hosts, so a stalled upload can be replaced at once.
 	cache := disk.NewCache(disk.CacheOptions{Poll: 10 * time.Millisecond, Stall: 100 * time.Millisecond})
+	source := disk.Simulated{Uploads: conf.Uploads}
 	return &Backend{
-		Driver: w, Close: w.Close, RestoreFiles: w.RecreateJournal, Sizes: disk.Simulated{},
-		Images: reconcile.Images{Open: conf.unseal, Images: &disk.Images{Source: disk.Simulated{}, Cache: cache}},
+		Driver: w, Close: w.Close, RestoreFiles: w.RecreateJournal, Sizes: source, Source: source,
+		Images: reconcile.Images{Open: conf.unseal, Images: &disk.Images{Source: source, Cache: cache}},
 	}, nil
 }
 

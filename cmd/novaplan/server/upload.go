@@ -82,9 +82,9 @@ func (s *server) identifyUploaded(
 }
 
 // adoptImageFile points an image whose source is a file to the file of an approved image that is written the same way.
-// It returns false if there is none. Images with a URL need no approval.
+// It returns false if there is none. Other sources need no approval.
 func adoptImageFile(image *spec.Image, approved []spec.Image) bool {
-	if spec.IsURL(image.Location) {
+	if spec.IsURL(image.Location) || image.IsUpload() {
 		return true
 	}
 	for _, known := range approved {
