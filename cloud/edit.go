@@ -1,10 +1,12 @@
 package cloud
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
+	"io"
 	"maps"
 	"strings"
 
@@ -61,7 +63,7 @@ func (v *View) NewObjectIn(tenant, kind, name string) state.Put {
 		label = "x" + label
 	}
 	suffix := make([]byte, 4)
-	_, _ = rand.Read(suffix) // never fails, see crypto/rand
+	_, _ = io.ReadFull(cmp.Or(v.Random, rand.Reader), suffix) // never fails, see crypto/rand
 	label = label[:min(len(label), longest)] + "-" + hex.EncodeToString(suffix)
 	address := spec.NewAddress(kind, label).In(tenant)
 	return state.Put{

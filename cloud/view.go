@@ -2,6 +2,7 @@ package cloud
 
 import (
 	"context"
+	"io"
 	"slices"
 	"strings"
 
@@ -19,6 +20,7 @@ type Cloud struct {
 	Record     api.Record
 	Controller Controller
 	Sealer     api.Sealer
+	Random     io.Reader // of the labels of new objects; nil means crypto/rand
 }
 
 // Controller is the leader's controller.

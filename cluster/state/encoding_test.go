@@ -120,7 +120,7 @@ func TestSnapshotsNoticeDamage(t *testing.T) {
 // golden maps each level's golden log to the scenario that produces it.
 var golden = map[string]func(*testing.T) *machine{
 	"level1.log": exerciseMain, "level2.log": exerciseServed, "level3.log": exerciseEpochs,
-	"level4.log": exerciseLifecycle, "level6.log": exerciseStacks,
+	"level4.log": exerciseLifecycle, "level6.log": exerciseStacks, "level7.log": exerciseClients,
 }
 
 // TestGoldenLog replays logs that released binaries wrote: I4. Their digests must never change; new behaviour is gated

@@ -39,6 +39,10 @@ func (t *transition) settle(c *Settle) *Refusal {
 			t.failChange(&o, *old.Change, *end.Fault)
 			changesSpec = true
 		}
+		if in := o.Block.Instance; in != nil && in.Host != "" { // A client's choice of host must not hold up drains.
+			free := *in
+			free.Host, o.Block.Instance, o.Version, changesSpec = "", &free, t.Index, true
+		}
 		t.Objects = t.Objects.With(string(o.Address), &o)
 	}
 	if t.sweepObjects(c.Stack) || changesSpec {

@@ -13,23 +13,18 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// foundOff are the reasons for which a plan starts a guest that nobody has stopped.
-var foundOff = []string{planner.ReasonFoundStopped, planner.ReasonFoundCrashed}
-
 // advance takes the changes of some objects of one stack a step further.
 func (l *loop) advance(ctx context.Context, tenant string, objects []*state.Object) error {
 	slices.SortFunc(objects, func(a, b *state.Object) int { return cmp.Compare(a.Address, b.Address) })
 	st := l.Record.State()
 	var failed []state.Outcome
-	var asking, starting, others []*state.Object
+	var asking, others []*state.Object
 	for _, o := range objects {
 		switch fault := failureOf(st, o); {
 		case fault != nil:
 			failed = append(failed, state.Outcome{Address: o.Address, Version: o.Version, Fault: fault})
 		case o.Change.Ask != "" && len(o.Change.Operations) == 0:
 			asking = append(asking, o)
-		case o.Change.Task == state.TaskStart:
-			starting = append(starting, o)
 		default:
 			others = append(others, o)
 		}
@@ -40,8 +35,7 @@ func (l *loop) advance(ctx context.Context, tenant string, objects []*state.Obje
 	}
 	return errors.Join(
 		l.settle(ctx, tenant, failed),
-		l.plan(ctx, others, planner.Options{Tenant: tenant, Leave: foundOff}),
-		l.plan(ctx, starting, planner.Options{Tenant: tenant}),
+		l.plan(ctx, others, planner.Options{Tenant: tenant}),
 		l.plan(ctx, asking, planner.Options{Tenant: tenant, Asks: asks}),
 	)
 }
