@@ -164,7 +164,7 @@ func (v *View) Delete(ctx context.Context, ids ...string) error {
 				p = s.Object.Edit()
 			}
 			p.Delete, p.Action, p.Task, p.Was = true, "delete", string(TaskDelete), s.Power
-			puts = append(puts, p)
+			puts = append(append(puts, p), v.doomedVolumes(s)...)
 		}
 		return puts, nil
 	})

@@ -58,11 +58,6 @@ func (v *View) Networks() Items[spec.Network] {
 	return visible(v, v.Spec().Networks, func(b *spec.Network) spec.Sharing { return b.Sharing })
 }
 
-// SecurityGroups is like Networks.
-func (v *View) SecurityGroups() Items[spec.SecurityGroup] {
-	return visible(v, v.Spec().SecurityGroups, func(b *spec.SecurityGroup) spec.Sharing { return b.Sharing })
-}
-
 // Keypairs is like Networks.
 func (v *View) Keypairs() Items[spec.Keypair] {
 	return visible(v, v.Spec().Keypairs, func(b *spec.Keypair) spec.Sharing { return b.Sharing })

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"maps"
 	"strings"
@@ -49,6 +50,16 @@ func (v *View) Edit(ctx context.Context, decide func() ([]state.Put, error)) err
 			return result.Refused
 		}
 	}
+}
+
+// editInTurn is Edit for requests that come in crowds for one key, such as Terraform's for the rules of a group. They
+// wait for each other, where they would otherwise use up their tries.
+func (v *View) editInTurn(ctx context.Context, key string, decide func() ([]state.Put, error)) error {
+	turn := &v.turns[crc32.ChecksumIEEE([]byte(key))%uint32(len(v.turns))]
+	turn.Lock()
+	defer turn.Unlock()
+	v.Refresh()
+	return v.Edit(ctx, decide)
 }
 
 // NewObject returns a Put for a new object of the project. Its label is the name with a random suffix, so that the

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -36,16 +35,17 @@ type Launch struct {
 	Zone, Host    string // names; only admins may choose a host
 	// NICs is nil to use the project's only network, and empty for no network.
 	NICs           []spec.NIC
-	SecurityGroups []string // names or ids; nil means the one named "default", if there is one
+	SecurityGroups []string // names or ids; nil means the one named "default", once it has been used
 	Keypair        string   // a name
 	Group          string
 	SameHost       []string
 	DifferentHost  []string
+	Volumes        []Attachment // it has them from its first boot
 
 	UserData   string
 	Metadata   map[string]string
 	Attributes map[string]string
-	// Extend, if it is set, edits each server and returns further objects to commit with it, such as its volumes.
+	// Extend, if it is set, edits each server and returns further objects to commit with it.
 	Extend func(server *state.Put) ([]state.Put, error)
 }
 
@@ -71,8 +71,19 @@ func (v *View) Launch(ctx context.Context, l Launch) ([]*Server, error) {
 		if n > 1 && slices.ContainsFunc(block.NICs, func(n spec.NIC) bool { return n.FixedIP+n.MAC != "" }) {
 			return nil, Errorf(Invalid, "Several servers can't have one fixed IP address or port.")
 		}
+		if n > 1 && slices.ContainsFunc(l.Volumes, func(a Attachment) bool { return a.New == nil }) {
+			return nil, Errorf(Invalid, "Cannot attach one or more volumes to multiple instances.")
+		}
+		groups, err := v.groupsOfLaunch(&l)
+		if err != nil {
+			return nil, AsInvalid(err)
+		}
+		putsOfGroups, err := v.setGroups(block, groups)
+		if err != nil {
+			return nil, err
+		}
 		made, puts, err = v.putsFor(&l, block, n)
-		return puts, err
+		return append(puts, putsOfGroups...), err
 	})
 	if err != nil {
 		return nil, err
@@ -102,6 +113,13 @@ func (v *View) putsFor(l *Launch, block *spec.Instance, n int) (made []spec.Addr
 		p.Block.Instance, p.Task, p.Attributes = &in, string(TaskSchedule), l.Attributes
 		SetAttribute(&p, AttrReservation, reservation)
 		SetAttribute(&p, AttrLaunchIndex, strconv.Itoa(i))
+		for _, a := range l.Volumes {
+			volume, err := v.putAtLaunch(&p, a)
+			if err != nil {
+				return nil, nil, AsInvalid(err)
+			}
+			puts = append(puts, volume)
+		}
 		if l.Extend != nil {
 			more, err := l.Extend(&p)
 			if err != nil {
@@ -121,7 +139,7 @@ func HostName(name string) string {
 	return spec.GuestName(host[:min(len(host), longest)])
 }
 
-// blockFor resolves a launch to the block of one server, without its address and name.
+// blockFor resolves a launch to the block of one server, without its address, name, groups and volumes.
 func (v *View) blockFor(l *Launch) (*spec.Instance, error) {
 	flavor, err := v.Flavors().Find("Flavor", l.Flavor)
 	if err != nil {
@@ -246,58 +264,17 @@ func (v *View) setNICs(l *Launch, in *spec.Instance) error {
 	for i := range in.NICs {
 		nic := &in.NICs[i]
 		nic.Name, nic.FixedIP = cmp.Or(nic.Name, fmt.Sprint("nic", i)), spec.CanonicalIP(nic.FixedIP)
-		if err := v.CheckFixedIP(nic.Network, nic.FixedIP); err != nil {
+		if err := v.CheckFixedIP(nic.Network, nic.FixedIP, nic.MAC); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// CheckFixedIP refuses an address that a new NIC on the network can't have. An empty one passes.
-func (v *View) CheckFixedIP(network spec.Address, ip string) error {
-	n := v.State.Desired.Index.Networks[network]
-	if ip == "" || n == nil {
-		return nil
-	}
-	address, err := netip.ParseAddr(ip)
-	if subnet, _ := netip.ParsePrefix(n.CIDR); err != nil || !subnet.Contains(address) || n.Reserved(address) != "" {
-		return Errorf(Invalid, "Fixed IP %s is not a valid ip address for network %s.", ip, n.Name)
-	}
-	taken := Errorf(Invalid, "Fixed IP %s is already in use.", ip).Because(InUse)
-	for _, in := range v.State.Instances.All() {
-		if slices.ContainsFunc(in.NICs, func(n state.NIC) bool { return n.Network == network && n.IP == ip }) {
-			return taken
-		}
-	}
-	for i := range v.Spec().Instances {
-		if slices.ContainsFunc(v.Spec().Instances[i].NICs, func(n spec.NIC) bool {
-			return n.Network == network && n.FixedIP == ip
-		}) {
-			return taken
-		}
-	}
-	return nil
-}
-
-// setAccess sets the key pair, the security groups and the user data.
+// setAccess sets the key pair and the user data.
 func (v *View) setAccess(l *Launch, in *spec.Instance) (err error) {
 	if in.Keypair, err = v.keypairNamed(l.Keypair); err != nil {
 		return err
-	}
-	groups := v.SecurityGroups()
-	if standard, err := groups.Named("", "default", v.Tenant); l.SecurityGroups == nil && err == nil {
-		in.SecurityGroups = []spec.Address{standard.Address}
-	}
-	for _, name := range l.SecurityGroups {
-		group, err := groups.Find("", name)
-		if err != nil {
-			if group, err = groups.Named("Security group", name, v.Tenant); err != nil {
-				return err
-			}
-		}
-		if !slices.Contains(in.SecurityGroups, group.Address) {
-			in.SecurityGroups = append(in.SecurityGroups, group.Address)
-		}
 	}
 	in.UserData, err = v.sealUserData(l.UserData)
 	return err

@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/google/uuid"
 
@@ -21,6 +22,8 @@ type Cloud struct {
 	Controller Controller
 	Sealer     api.Sealer
 	Random     io.Reader // of the labels of new objects; nil means crypto/rand
+
+	turns [64]sync.Mutex // see editInTurn
 }
 
 // Controller is the leader's controller.

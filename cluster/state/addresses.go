@@ -12,6 +12,13 @@ import (
 // ErrNoAddress says that a network's allocation pool has no free address left.
 var ErrNoAddress = errors.New("no free address left")
 
+// A port is an Object without a block, with which a client reserves an IP address for a later instance.
+const (
+	PortKind    = "port"
+	PortNetwork = "network" // the attribute with the address of the network's block
+	PortIP      = "ip"      // the attribute with the IP address
+)
+
 // AddressPool assigns the addresses of one network, lowest first. It lives for one computation and is not part of the
 // record.
 type AddressPool struct {

@@ -211,7 +211,7 @@ func (t *transition) checkObjectCounts(c *Want) *Refusal {
 		}
 		counted[kind] = true
 		n, most := 0, MaxSmallObjects
-		if kind == "instance" || kind == "volume" || kind == "port" {
+		if kind == "instance" || kind == "volume" || kind == PortKind {
 			most = MaxObjects
 		}
 		for range t.ObjectsOf(c.Stack, kind) {

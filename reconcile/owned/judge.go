@@ -47,12 +47,12 @@ func judge(p Planned, batch []*state.Object) (outcomes []state.Outcome) {
 		planned[a] = true
 	}
 	for _, o := range batch {
-		fault := refusalFor(p.State, o, refusals)
+		fault := cmp.Or(refusalFor(p.State, o, refusals), refusalOfVolume(p.Plan, o))
 		switch {
 		case fault != nil && slices.Contains(passing, fault.Code), planned[o.Address] && p.Plan.Blocked() == nil:
 		case fault != nil:
 			outcomes = append(outcomes, state.Outcome{Address: o.Address, Version: o.Version, Fault: fault})
-		case p.Approved && isComplete(p, o):
+		case p.Approved && isComplete(p, o) && hasReachedMembers(p, o, planned):
 			outcomes = append(outcomes, state.Outcome{Address: o.Address, Version: o.Version})
 		}
 	}
@@ -89,6 +89,37 @@ func refusalFor(st state.State, o *state.Object, refusals map[spec.Address]*stat
 	return fault
 }
 
+// refusalOfVolume returns why a new volume finds no room. To a folder that is only a warning.
+func refusalOfVolume(p *planner.Plan, o *state.Object) *state.Fault {
+	if o.Block.Volume == nil || o.Deleted {
+		return nil
+	}
+	for _, m := range p.Warnings {
+		if m.Address == o.Address && m.Code == plan.CodeVolume {
+			return &state.Fault{Code: m.Code, Message: m.Summary}
+		}
+	}
+	return nil
+}
+
+// hasReachedMembers reports whether the guests of a security group have its rules. Until then its change stays open, so
+// that a host gets them even if it failed or was away. It is true of other objects.
+func hasReachedMembers(p Planned, o *state.Object, planned map[spec.Address]bool) bool {
+	if o.Block.SecurityGroup == nil {
+		return true
+	}
+	for member := range p.State.ObjectsOf(o.Address.Tenant(), "instance") {
+		in := member.Block.Instance
+		if in == nil || member.Change != nil || !slices.Contains(in.SecurityGroups, o.Address) {
+			continue // A change of its own brings it the rules.
+		}
+		if have, ok := p.State.Instances.Get(string(in.Address)); ok && (planned[in.Address] || !isInSight(p, have)) {
+			return false
+		}
+	}
+	return true
+}
+
 // isComplete reports whether a plan's silence about an object means that it is as wanted. A plan is silent too about
 // an instance that it couldn't look at.
 func isComplete(p Planned, o *state.Object) bool {
@@ -108,6 +139,11 @@ func isComplete(p Planned, o *state.Object) bool {
 	if !ok {
 		return kind != "instance" || o.Block.Instance != nil && o.Block.Instance.State == spec.Shelved
 	}
+	return isInSight(p, have)
+}
+
+// isInSight reports whether a plan could look at an instance, and change it.
+func isInSight(p Planned, have *state.Instance) bool {
 	host, block := p.Observed.Hosts[have.Host], p.State.Desired.Index.Hosts[have.Host]
 	return have.Phase == state.Active && block != nil && block.Mode != spec.ModeFenced &&
 		host != nil && host.Reachable && slices.ContainsFunc(host.Domains, func(d planner.Domain) bool {

@@ -27,6 +27,8 @@ var serverActions = map[string]serverAction{
 	"migrate": migrateCold, "os-migrateLive": migrateLive, "evacuate": evacuate,
 	"createImage":         createImage,
 	"createBackup":        createBackup,
+	"addSecurityGroup":    regroup((*cloud.View).AddSecurityGroup),
+	"removeSecurityGroup": regroup((*cloud.View).RemoveSecurityGroup),
 	"forceDelete":         forceDelete,
 	"os-getConsoleOutput": consoleOutput,
 	"os-getVNCConsole":    legacyConsole("vnc"),

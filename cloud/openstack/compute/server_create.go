@@ -153,7 +153,7 @@ func (body *createRequest) launch(r *rest.Request) (l cloud.Launch, err error) {
 	if len(s.Tags) > 0 {
 		l.Attributes[attrTags] = joinTags(s.Tags)
 	}
-	if err := s.setBlockDevices(r, &l); err != nil {
+	if err := s.setBlockDevices(&l); err != nil {
 		return l, cloud.AsInvalid(err)
 	}
 	if l.Image == "" {
@@ -223,7 +223,10 @@ func (n requestedNetwork) nic(r *rest.Request) (spec.NIC, error) {
 		return spec.NIC{}, errDeviceTags
 	}
 	if n.Port != "" {
-		return spec.NIC{}, cloud.Missing("Port", n.Port)
+		if n.FixedIP != "" {
+			return spec.NIC{}, invalidField("networks", "a port has its address already, and takes no fixed_ip")
+		}
+		return r.View.NICOfPort(n.Port)
 	}
 	network, err := r.View.Networks().Find("Network", n.UUID)
 	return spec.NIC{Network: network.Address, FixedIP: n.FixedIP}, err

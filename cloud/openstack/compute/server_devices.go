@@ -30,7 +30,7 @@ type legacyDevice struct {
 }
 
 // setBlockDevices takes the image and the volumes of a launch from the request's block devices.
-func (s *newServer) setBlockDevices(r *rest.Request, l *cloud.Launch) error {
+func (s *newServer) setBlockDevices(l *cloud.Launch) error {
 	devices := s.BlockDevices
 	for _, d := range s.OldBlockDevices {
 		devices = append(devices, blockDevice{
@@ -49,12 +49,17 @@ func (s *newServer) setBlockDevices(r *rest.Request, l *cloud.Launch) error {
 		case boots:
 			return cloud.Errorf(cloud.NotImplemented,
 				"Servers can't boot from a volume. Boot from the image: the root disk is in a pool too, and moves along.")
+		case d.SourceType == "volume" && d.DestinationType != "local":
+			l.Volumes = append(l.Volumes, cloud.Attachment{Volume: d.UUID, Doomed: bool(d.DeleteOnTermination)})
+		case d.SourceType == "blank" && d.DestinationType == "volume":
+			l.Volumes = append(l.Volumes, cloud.Attachment{
+				New: &cloud.NewVolume{GiB: int64(d.VolumeSize), Pool: d.VolumeType}, Doomed: bool(d.DeleteOnTermination),
+			})
 		default:
 			return cloud.Errorf(cloud.NotImplemented,
 				"A %s device from a %s source is not supported. Ephemeral and swap disks come from the flavor.",
 				d.DestinationType, d.SourceType)
 		}
 	}
-	_ = r
 	return nil
 }

@@ -100,10 +100,8 @@ func showServer(r *rest.Request, s *cloud.Server) rest.Object {
 		"OS-EXT-STS:power_state":               powerStates[s.Power],
 		"os-extended-volumes:volumes_attached": showAttachedVolumes(r, s),
 	})
-	if groups := s.Block().SecurityGroups; len(groups) > 0 {
-		o["security_groups"] = rest.Map(groups, func(a spec.Address) rest.Object {
-			return rest.Object{"name": r.View.NameOf(a)}
-		})
+	if groups := r.View.SecurityGroupsOf(s); len(groups) > 0 {
+		o["security_groups"] = rest.Map(groups, func(g cloud.SecurityGroup) rest.Object { return rest.Object{"name": g.Name} })
 	}
 	addSince(r, o, 90, "OS-EXT-SRV-ATTR:hostname", s.Block().Name)
 	if r.View.IsAdmin() {
@@ -223,12 +221,9 @@ func showAddresses(r *rest.Request, s *cloud.Server) map[string][]rest.Object {
 }
 
 func showAttachedVolumes(r *rest.Request, s *cloud.Server) []rest.Object {
-	if s.Have == nil {
-		return []rest.Object{}
-	}
-	return rest.Map(s.Have.AttachedVolumes(), func(d state.Disk) rest.Object {
-		o := rest.Object{"id": r.View.IDOf(d.Volume.Address)}
-		addSince(r, o, 3, "delete_on_termination", false)
+	return rest.Map(r.View.VolumesOf(s), func(vol *cloud.Volume) rest.Object {
+		o := rest.Object{"id": vol.ID}
+		addSince(r, o, 3, "delete_on_termination", vol.Doomed)
 		return o
 	})
 }

@@ -24,6 +24,8 @@ func New(c *cloud.Cloud) *rest.Service {
 	})
 	s.HandleOpen("GET /v2.1", func(r *rest.Request) error { return r.OK(rest.Object{"version": versionDocument(r)}) })
 	addServerRoutes(s)
+	addAttachmentRoutes(s)
+	addNetworkRoutes(s)
 	addImageRoutes(s)
 	addFlavorRoutes(s)
 	addKeypairRoutes(s)

@@ -8,6 +8,8 @@ import (
 	"github.com/novaplan/novaplan/cloud/openstack/compute"
 	"github.com/novaplan/novaplan/cloud/openstack/identity"
 	"github.com/novaplan/novaplan/cloud/openstack/image"
+	"github.com/novaplan/novaplan/cloud/openstack/network"
+	"github.com/novaplan/novaplan/cloud/openstack/volume"
 	"github.com/novaplan/novaplan/cluster/api"
 )
 
@@ -18,6 +20,8 @@ func (s *server) withDoors(h *api.Handler) http.Handler {
 		"compute":  h.Open(compute.New(c)),
 		"image":    h.Open(image.New(c)),
 		"identity": h.Open(identity.New(c)),
+		"network":  h.Open(network.New(c)),
+		"volume":   h.Open(volume.New(c)),
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		first, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")

@@ -57,8 +57,8 @@ func (al *Allocator) subnetOf(n *spec.Network) *subnet {
 	return al.subnets[n.Address]
 }
 
-// loadSubnets marks the addresses that are in use: by the record, by instances being built, and by every fixed_ip of
-// the spec, whether or not its instance exists yet.
+// loadSubnets marks the addresses that are in use: by the record, by instances being built, by every fixed_ip of the
+// spec, whether or not its instance exists yet, and by the ports of clients.
 func (al *Allocator) loadSubnets() {
 	for i := range al.given.Spec.Networks {
 		n := &al.given.Spec.Networks[i]
@@ -86,6 +86,11 @@ func (al *Allocator) loadSubnets() {
 			if n.FixedIP != "" {
 				al.subnets[n.Network].take(n.FixedIP, in.Address)
 			}
+		}
+	}
+	for _, o := range al.given.State.Objects.All() { // Ports come last: an instance that has one holds its address.
+		if ip := o.Attributes[state.PortIP]; ip != "" && o.Address.Kind() == state.PortKind {
+			al.subnets[spec.Address(o.Attributes[state.PortNetwork])].take(ip, o.Address)
 		}
 	}
 }

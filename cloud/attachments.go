@@ -1,0 +1,205 @@
+package cloud
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// The attributes of a volume's object that describe its attachment.
+const (
+	attrDeleteWith = "delete_with" // the id of a server
+	// AttrDevice is the device name that the client asked for. A guest names its devices itself.
+	AttrDevice = "device"
+)
+
+// maxAttached is how many volumes a server can have, as in a folder.
+const maxAttached = 20
+
+// Attachment is a request to give a volume to a server.
+type Attachment struct {
+	Volume string // an id
+	// New, if it is set, stands for Volume. Only a Launch takes it.
+	New    *NewVolume
+	Doomed bool   // see Volume
+	Device string // see AttrDevice
+}
+
+// VolumesOf returns the volumes that a server has, gets or is losing, in the order of their devices.
+func (v *View) VolumesOf(s *Server) (all []*Volume) {
+	for _, d := range volumeDisks(s) {
+		var wanter spec.Address
+		if in := v.State.Desired.Index.Instances[s.Address]; in != nil && in.Attaches(d.Volume.Address) {
+			wanter = s.Address
+		}
+		if vol := v.volumeAt(d.Volume.Address, wanter); vol != nil && vol.Server != nil && vol.Server.ID == s.ID {
+			all = append(all, vol)
+		}
+	}
+	return all
+}
+
+// volumeDisks returns the volumes that a server has, and those that it wants in the slots that they will get.
+func volumeDisks(s *Server) (disks []state.Disk) {
+	if s.Have != nil && !s.Shelved {
+		disks = s.Have.AttachedVolumes()
+	}
+	for _, at := range s.Block().Attach {
+		if !slices.ContainsFunc(disks, func(d state.Disk) bool { return d.Volume.Address == at.Volume }) {
+			disks = append(disks, (&state.Volume{Address: at.Volume}).DiskFor(disks))
+		}
+	}
+	slices.SortFunc(disks, func(a, b state.Disk) int { return cmp.Compare(a.Volume.Slot, b.Volume.Slot) })
+	return disks
+}
+
+// deviceOf returns the name of a volume in the definition of a server's domain.
+func deviceOf(s *Server, volume spec.Address) string {
+	for _, d := range volumeDisks(s) {
+		if d.Volume.Address == volume {
+			return "/dev/vd" + string(rune('a'+d.Volume.Slot))
+		}
+	}
+	return ""
+}
+
+// AttachVolume begins to attach a volume to the server with an id.
+func (v *View) AttachVolume(ctx context.Context, server string, a Attachment) error {
+	return v.editDisks(ctx, server, "attach_volume", func(s *Server, p *state.Put) ([]state.Put, error) {
+		vol, err := v.Volume(a.Volume)
+		if err != nil {
+			return nil, err
+		}
+		if have := vol.Have; have != nil && !have.Pool.Shared && s.Host != nil && have.Host != s.Host.Address {
+			return nil, Errorf(Invalid, "Invalid volume: volume %s is in a local pool of another host than the server's. "+
+				"Make a server with the volume, or use a shared pool.", vol.ID)
+		}
+		volume, err := v.putOfAttached(vol, p, a)
+		return []state.Put{volume}, err
+	})
+}
+
+// putOfAttached adds a volume to the Put of a server. It returns a Put of the volume, whose version keeps another
+// request from attaching or deleting it meanwhile.
+func (v *View) putOfAttached(vol *Volume, server *state.Put, a Attachment) (state.Put, error) {
+	if vol.Address.Tenant() != server.Address.Tenant() {
+		return state.Put{}, Errorf(Invalid, "Invalid volume: volume %s is of another project than the server.", vol.ID)
+	}
+	p, err := v.putOfVolume(vol)
+	if err = cmp.Or(err, vol.checkStatus("attach", VolumeAvailable)); err != nil {
+		return p, err
+	}
+	err = addVolume(server, &p, cmp.Or(server.ID, v.IDOf(server.Address)), a)
+	return p, err
+}
+
+func addVolume(server, volume *state.Put, serverID string, a Attachment) error {
+	in := server.Block.Instance
+	switch {
+	case in.Attaches(volume.Address):
+		return Errorf(Invalid, "Invalid volume: volume %s is named twice.", a.Volume)
+	case len(in.Attach) >= maxAttached:
+		return Errorf(Forbidden, "A server has %d volumes at most.", maxAttached)
+	case len(a.Device) > MaxText:
+		return Errorf(Invalid, "The name of a device has %d bytes at most.", MaxText)
+	}
+	in.Attach = append(slices.Clip(in.Attach), spec.Attach{Volume: volume.Address})
+	SetAttribute(volume, AttrDevice, a.Device)
+	setDoomed(volume, serverID, a.Doomed)
+	return nil
+}
+
+func setDoomed(volume *state.Put, serverID string, doomed bool) {
+	if !doomed {
+		serverID = ""
+	}
+	SetAttribute(volume, attrDeleteWith, serverID)
+}
+
+// putAtLaunch adds a volume to the Put of a new server, and returns the Put of the volume.
+func (v *View) putAtLaunch(server *state.Put, a Attachment) (state.Put, error) {
+	if a.New != nil {
+		p, err := v.putOfNewVolume(*a.New)
+		if err != nil {
+			return p, err
+		}
+		err = addVolume(server, &p, server.ID, a)
+		return p, err
+	}
+	vol, err := v.Volume(a.Volume)
+	if err != nil {
+		return state.Put{}, err
+	}
+	return v.putOfAttached(vol, server, a)
+}
+
+// AttachedVolume returns one of VolumesOf by its id.
+func (v *View) AttachedVolume(s *Server, id string) (*Volume, error) {
+	for _, vol := range v.VolumesOf(s) {
+		if vol.ID == id {
+			return vol, nil
+		}
+	}
+	return nil, &Error{Kind: NotFound, Resource: "Attachment", Message: "Instance " + s.ID + " has no volume " + id + "."}
+}
+
+// DetachVolume asks the guest of a server to release a volume. If it doesn't, the volume stays attached.
+func (v *View) DetachVolume(ctx context.Context, server, volume string) error {
+	return v.editDisks(ctx, server, "detach_volume", func(s *Server, p *state.Put) ([]state.Put, error) {
+		vol, err := v.AttachedVolume(s, volume)
+		if err != nil {
+			return nil, err
+		}
+		if s.Power == spec.Paused { // A paused guest can't release a disk.
+			return nil, wrongState(s, p.Action, "vm_state", s.VMState())
+		}
+		in := p.Block.Instance
+		in.Attach = slices.DeleteFunc(slices.Clone(in.Attach), func(a spec.Attach) bool { return a.Volume == vol.Address })
+		return nil, vol.checkStatus("detach", VolumeInUse, VolumeAttaching)
+	})
+}
+
+// DoomVolume sets whether an attached volume is deleted with its server.
+func (v *View) DoomVolume(ctx context.Context, s *Server, volume string, doomed bool) error {
+	return v.UpdateVolume(ctx, volume, func(_ *Volume, p *state.Put) error {
+		setDoomed(p, s.ID, doomed)
+		_, err := v.AttachedVolume(s, volume)
+		return cmp.Or(err, checkUnlocked(s))
+	})
+}
+
+// editDisks commits an edit of an idle server's volumes, together with the objects that edit returns.
+func (v *View) editDisks(
+	ctx context.Context, id, action string, edit func(*Server, *state.Put) ([]state.Put, error),
+) error {
+	t := Transition{Action: action, From: []spec.Power{spec.Running, spec.Stopped, spec.Paused, spec.Shelved}}
+	return v.editInTurn(ctx, id, func() ([]state.Put, error) {
+		s, err := v.Server(id)
+		if err != nil {
+			return nil, err
+		}
+		p, err := v.PutOf(s)
+		if err = cmp.Or(err, t.Check(s)); err != nil {
+			return nil, err
+		}
+		p.Action, p.Task = action, string(TaskUpdate)
+		more, err := edit(s, &p)
+		return append(more, p), err
+	})
+}
+
+// doomedVolumes returns the deletions of the volumes that go with a server.
+func (v *View) doomedVolumes(s *Server) (puts []state.Put) {
+	for _, at := range s.Block().Attach {
+		if o, ok := v.State.Objects.Get(string(at.Volume)); ok && !o.Deleted && o.Attributes[attrDeleteWith] == s.ID {
+			puts = append(puts, v.volumeAt(o.Address, "").deletion())
+		}
+	}
+	return puts
+}
+
+// AttachmentID returns an id for the tie between a volume and its server.
+func (v *View) AttachmentID(vol *Volume) string { return v.DeriveID(vol.ID + " at " + vol.Server.ID) }

@@ -1,0 +1,353 @@
+package cloud
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// MaxPorts is how many ports clients can make in a project, apart from those that come with servers. Each takes an
+// address that no quota counts.
+const MaxPorts = 500
+
+// The attributes of a port's object, beside state.PortNetwork and state.PortIP.
+const (
+	attrMAC = "mac"
+	// attrGroups has the ids of its groups until a server has it, separated by spaces. A single space is the empty list.
+	attrGroups = "security_groups"
+)
+
+// Port is a network interface of a server, or addresses that a client has reserved for one.
+type Port struct {
+	ID, Name, Description string
+	Tenant                string
+	Object                *state.Object // nil if it came with its server
+	Server                *Server       // nil if none has it
+	Network               spec.Address
+	MAC, IP               string   // IP is empty on a network without a subnet
+	SecurityGroups        []string // ids; nil if it lets all traffic pass that isn't spoofed
+	Open                  bool     // it has no port security
+	Allowed               []string // further source addresses
+	Created, Updated      time.Time
+}
+
+// AllPorts returns the ports of all projects that the caller may see.
+func (v *View) AllPorts() []*Port { return v.ports(v.AllServers(), v.Tenants()...) }
+
+// portsOf returns the ports of a project that the caller may see.
+func (v *View) portsOf(tenant string) []*Port {
+	return v.ports(v.servers(func(t string) bool { return t == tenant }), tenant)
+}
+
+// PortsOf returns the ports of a server, in the order of its interfaces.
+func (v *View) PortsOf(s *Server) []*Port {
+	return slices.DeleteFunc(v.ports([]*Server{s}, s.Address.Tenant()), func(p *Port) bool { return p.Server == nil })
+}
+
+// Port returns one of AllPorts by its id.
+func (v *View) Port(id string) (*Port, error) {
+	for _, p := range v.AllPorts() {
+		if p.ID == id {
+			return p, nil
+		}
+	}
+	return nil, Missing("Port", id)
+}
+
+// ports returns the ports of the servers, and then the other ones that clients have made in the projects.
+func (v *View) ports(servers []*Server, tenants ...string) (all []*Port) {
+	var made []*Port
+	byMAC := map[[2]string]*Port{}
+	for _, tenant := range tenants {
+		for o := range v.State.ObjectsOf(tenant, state.PortKind) {
+			p := portOfObject(o)
+			made, byMAC[[2]string{tenant, p.MAC}] = append(made, p), p
+		}
+	}
+	for _, s := range servers {
+		for _, nic := range nicsOf(s) {
+			p := byMAC[[2]string{s.Address.Tenant(), nic.MAC}]
+			if p == nil {
+				p = &Port{ID: v.DeriveID("port " + s.ID + " " + nic.MAC), Created: s.Created, Tenant: s.Address.Tenant()}
+			}
+			p.Server, p.Network, p.MAC, p.IP, p.Updated = s, nic.Network, nic.MAC, nic.IP, later(p.Updated, s.Updated)
+			p.Open, p.Allowed, p.SecurityGroups = nic.Open, strings.Fields(nic.Allowed), nil
+			if !p.Open && len(s.Block().SecurityGroups) > 0 {
+				p.SecurityGroups = idsOfGroups(v.SecurityGroupsOf(s))
+			}
+			all = append(all, p)
+		}
+	}
+	return append(all, slices.DeleteFunc(made, func(p *Port) bool { return p.Server != nil })...)
+}
+
+func portOfObject(o *state.Object) *Port {
+	p := &Port{
+		ID: o.ID, Name: o.Name, Description: o.Attributes[AttrDescription], Tenant: o.Address.Tenant(), Object: o,
+		Network: spec.Address(o.Attributes[state.PortNetwork]), MAC: o.Attributes[attrMAC], IP: o.Attributes[state.PortIP],
+		Created: o.Created, Updated: o.Updated,
+	}
+	if groups := o.Attributes[attrGroups]; groups != "" {
+		p.SecurityGroups = append([]string{}, strings.Fields(groups)...)
+	}
+	return p
+}
+
+// nicsOf returns the interfaces of a server. Before it is built, only those have addresses that were ports already.
+func nicsOf(s *Server) (all []state.NIC) {
+	if s.Have != nil {
+		return s.Have.NICs
+	}
+	for _, n := range s.Block().NICs {
+		if n.MAC != "" && s.Fault == nil {
+			all = append(all, state.NIC{Network: n.Network, MAC: n.MAC, IP: n.FixedIP})
+		}
+	}
+	return all
+}
+
+// idsOfGroups returns a list that is not nil.
+func idsOfGroups(groups []SecurityGroup) []string {
+	ids := []string{}
+	for _, g := range groups {
+		ids = append(ids, g.ID)
+	}
+	return ids
+}
+
+// PortEdit is what a client says about a port. Nil fields keep what it has, or are the default.
+type PortEdit struct {
+	Name, Description *string
+	SecurityGroups    []string
+}
+
+// CreatePort reserves a MAC address and an IP address on the network with an id. ip may be empty.
+func (v *View) CreatePort(ctx context.Context, network, ip string, e PortEdit) (id string, err error) {
+	err = v.editInTurn(ctx, network, func() ([]state.Put, error) {
+		if !v.isOpenToClients() {
+			return nil, v.ownedByFolder(spec.NewAddress(state.PortKind, "new").In(v.Tenant), spec.Source{})
+		}
+		if len(slices.Collect(v.State.ObjectsOf(v.Tenant, state.PortKind))) >= MaxPorts {
+			return nil, Errorf(Forbidden, "Quota exceeded for resources: ['port']. A project has %d at most.", MaxPorts).
+				Because(OverQuota)
+		}
+		n, err := v.Networks().Find("Network", network)
+		if err != nil {
+			return nil, err
+		}
+		address, err := v.reserveIP(n.Block, spec.CanonicalIP(ip))
+		if err != nil {
+			return nil, err
+		}
+		groups, err := v.groupsOrDefault(e.SecurityGroups)
+		if err != nil {
+			return nil, err
+		}
+		p := v.NewObject(state.PortKind, "port")
+		id, p.Name, p.Attributes = p.ID, "", map[string]string{
+			state.PortNetwork: string(n.Address), state.PortIP: address,
+			attrMAC: state.MAC(v.State.ClusterID, p.Address, state.PortKind),
+		}
+		err = e.applyTo(&p, groups)
+		return append(v.putsOfImplied(groups), p), err
+	})
+	return id, err
+}
+
+func (e PortEdit) applyTo(p *state.Put, groups []SecurityGroup) error {
+	description := p.Attributes[AttrDescription]
+	p.Name, description = *cmp.Or(e.Name, &p.Name), *cmp.Or(e.Description, &description)
+	SetAttribute(p, AttrDescription, description)
+	if groups != nil {
+		SetAttribute(p, attrGroups, " "+strings.Join(idsOfGroups(groups), " "))
+	}
+	return CheckLabels(p.Name, description)
+}
+
+// reserveIP checks the address of a new port, or chooses one. It takes the highest that is free, because a plan that is
+// being computed meanwhile takes the lowest.
+func (v *View) reserveIP(n *spec.Network, ip string) (string, error) {
+	switch {
+	case ip != "" && n.CIDR == "":
+		return "", Errorf(Invalid, "Network %s has no subnet.", n.Name)
+	case ip != "" || n.CIDR == "":
+		return ip, v.CheckFixedIP(n.Address, ip, "")
+	}
+	first, last, err := n.Assignable()
+	taken := v.takenIPs(n.Address, "")
+	for a := last; err == nil && a.IsValid() && !a.Less(first); a = a.Prev() {
+		isDNS := slices.ContainsFunc(n.DNS, func(server string) bool { return spec.CanonicalIP(server) == a.String() })
+		if !taken[a.String()] && n.Reserved(a) == "" && !isDNS {
+			return a.String(), nil
+		}
+	}
+	return "", Errorf(Conflict, "No more IP addresses available on network %s.", n.Name)
+}
+
+// CheckFixedIP refuses an address that a new NIC on the network can't have. An empty one passes. mac is the NIC's if it
+// is made from a port.
+func (v *View) CheckFixedIP(network spec.Address, ip, mac string) error {
+	n := v.State.Desired.Index.Networks[network]
+	if ip == "" || n == nil {
+		return nil
+	}
+	address, err := netip.ParseAddr(ip)
+	if subnet, _ := netip.ParsePrefix(n.CIDR); err != nil || !subnet.Contains(address) || n.Reserved(address) != "" {
+		return Errorf(Invalid, "Fixed IP %.60s is not a valid ip address for network %s.", ip, n.Name)
+	}
+	if v.takenIPs(network, mac)[ip] {
+		return Errorf(Invalid, "Fixed IP %s is already in use.", ip).Because(InUse)
+	}
+	return nil
+}
+
+// takenIPs returns the addresses on a network that instances have or want, and those of ports other than that of mac.
+func (v *View) takenIPs(network spec.Address, mac string) map[string]bool {
+	taken := map[string]bool{}
+	note := func(on spec.Address, ip string) {
+		if on == network {
+			taken[spec.CanonicalIP(ip)] = true
+		}
+	}
+	for _, in := range v.State.Instances.All() {
+		for _, n := range in.NICs {
+			note(n.Network, n.IP)
+		}
+	}
+	for _, s := range v.State.Shelved.All() {
+		for _, n := range s.Instance.NICs {
+			note(n.Network, n.IP)
+		}
+	}
+	for i := range v.Spec().Instances {
+		for _, n := range v.Spec().Instances[i].NICs {
+			note(n.Network, n.FixedIP)
+		}
+	}
+	for _, o := range v.State.Objects.All() {
+		if o.Address.Kind() == state.PortKind && o.Attributes[attrMAC] != mac {
+			note(spec.Address(o.Attributes[state.PortNetwork]), o.Attributes[state.PortIP])
+		}
+	}
+	return taken
+}
+
+// UpdatePort edits a port. The groups of a server's port are those of the server.
+func (v *View) UpdatePort(ctx context.Context, id string, e PortEdit) error {
+	port, err := v.Port(id)
+	if err = cmp.Or(err, v.RequireOperator()); err != nil {
+		return err
+	}
+	if port.Object == nil && *cmp.Or(e.Name, new(string))+*cmp.Or(e.Description, new(string)) != "" {
+		return Errorf(NotImplemented, "A port that came with its server has no name or description.")
+	}
+	if s := port.Server; s != nil && e.SecurityGroups != nil && !isSameSet(e.SecurityGroups, port.SecurityGroups) {
+		if len(nicsOf(s)) > 1 {
+			return Errorf(Conflict, "All ports of a server have the same security groups. Change those of server %s.", s.ID)
+		}
+		if err := v.SetSecurityGroups(ctx, s.ID, e.SecurityGroups); err != nil {
+			return err
+		}
+	}
+	return v.Edit(ctx, func() (_ []state.Put, err error) {
+		if port, err = v.Port(id); err != nil || port.Object == nil {
+			return nil, err
+		}
+		own, p := *v, port.Object.Edit()
+		own.Tenant = port.Tenant
+		var groups []SecurityGroup
+		if e.SecurityGroups != nil {
+			groups, err = own.findGroups(e.SecurityGroups...)
+		}
+		err = cmp.Or(err, e.applyTo(&p, groups))
+		return append(own.putsOfImplied(groups), p), err
+	})
+}
+
+// isSameSet compares two lists of groups, for which nil differs from the empty list.
+func isSameSet(a, b []string) bool {
+	sorted := func(ids []string) []string { return slices.Compact(slices.Sorted(slices.Values(ids))) }
+	return (a == nil) == (b == nil) && slices.Equal(sorted(a), sorted(b))
+}
+
+// DeletePort deletes a port that no server has.
+func (v *View) DeletePort(ctx context.Context, id string) error {
+	return v.Edit(ctx, func() ([]state.Put, error) {
+		port, err := v.Port(id)
+		if err != nil {
+			return nil, err
+		}
+		if s := port.Server; s != nil && (port.Object == nil || s.Task != TaskDelete) {
+			return nil, Errorf(Conflict, "Port %s is in use: server %s keeps its ports until it is deleted.", id, s.ID).
+				Because(InUse)
+		}
+		p := port.Object.Edit()
+		p.Delete, p.Action = true, "delete"
+		return []state.Put{p}, nil
+	})
+}
+
+// NICOfPort returns the element of Launch.NICs that gives a server the port with an id.
+func (v *View) NICOfPort(id string) (spec.NIC, error) {
+	for _, p := range v.portsOf(v.Tenant) {
+		switch {
+		case p.ID != id:
+		case p.Server != nil:
+			return spec.NIC{}, Errorf(Conflict, "Port %s is still in use.", id).Because(InUse)
+		case v.State.Desired.Index.Networks[p.Network] == nil:
+			return spec.NIC{}, Errorf(Invalid, "The network of port %s is gone.", id)
+		default:
+			return spec.NIC{Network: p.Network, FixedIP: p.IP, MAC: p.MAC}, nil
+		}
+	}
+	return spec.NIC{}, Missing("Port", id)
+}
+
+// groupsOfLaunch returns the groups of new servers. As in Nova a port brings its own, and the launch names those of the
+// other interfaces. Here all must agree, because a host filters by the server.
+func (v *View) groupsOfLaunch(l *Launch) ([]SecurityGroup, error) {
+	groups, err := v.groupsOrDefault(l.SecurityGroups)
+	if err != nil || !slices.ContainsFunc(l.NICs, func(n spec.NIC) bool { return n.MAC != "" }) {
+		return groups, err
+	}
+	var named []string
+	if groups != nil {
+		named = idsOfGroups(groups)
+	}
+	ports := v.ports(nil, v.Tenant)
+	var agreed []string
+	for i, n := range l.NICs {
+		ids := named
+		if at := slices.IndexFunc(ports, func(p *Port) bool { return p.MAC == n.MAC }); at >= 0 {
+			ids = ports[at].SecurityGroups
+		}
+		if n.MAC != "" && slices.ContainsFunc(l.NICs[:i], func(other spec.NIC) bool { return other.MAC == n.MAC }) {
+			return nil, Errorf(Invalid, "A port is named twice.")
+		}
+		if i > 0 && !isSameSet(ids, agreed) {
+			return nil, Errorf(Invalid, "All ports of a server must have the same security groups.")
+		}
+		agreed = ids
+	}
+	if agreed == nil { // An open port takes the groups that the launch names, rather than leave the server open.
+		return groups, nil
+	}
+	return v.findGroups(agreed...)
+}
+
+// Status returns Neutron's status of the port.
+func (p *Port) Status() string {
+	if s := p.Server; s != nil && (s.Power == spec.Running || s.Power == spec.Paused || s.Power == spec.Rescued) {
+		return "ACTIVE"
+	}
+	return "DOWN"
+}
+
+// SubnetID returns the id of the subnet of a network, which has one at most.
+func (v *View) SubnetID(network spec.Address) string { return v.DeriveID("subnet " + v.IDOf(network)) }
