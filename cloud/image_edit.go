@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/novaplan/novaplan/cloud/uploads"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
@@ -253,9 +254,7 @@ func (v *View) ImportImage(ctx context.Context, id, source string) error {
 		if err := checkQueued(image, ImageQueued); err != nil {
 			return err
 		}
-		for _, key := range []string{attrUpload, attrSize, attrVirtualSize, attrMD5, attrSHA512} { // of a failed upload
-			SetAttribute(p, key, "")
-		}
+		setUpload(p, &uploads.Upload{}) // A leader may have died during one.
 		return v.setSource(p, image, u.String())
 	})
 }

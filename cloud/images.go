@@ -64,7 +64,6 @@ const (
 	attrProtected       = state.AttrProtected
 	attrHidden          = "hidden"
 	attrDeactivated     = "deactivated"
-	attrUpload          = "upload" // the digest of the file that it has, or is about to get
 	attrSize            = "size"
 	attrVirtualSize     = "virtual_size"
 	attrMD5             = "md5"
@@ -173,6 +172,11 @@ func (v *View) ImageAt(a spec.Address) *Image {
 	case block != nil:
 		image.Block, image.Name, image.Shared = block, block.Name, block.Sharing.Shares(a)
 		image.Created = v.appliedAt(a.Tenant())
+		if block.IsUpload() {
+			image.Size = v.Uploads.Size(spec.UploadDigest(block.Location))
+		}
+	case o != nil && v.Uploads.IsReceiving(a):
+		image.Status = ImageSaving
 	case o != nil:
 		image.Status = ImageQueued
 	default:
@@ -253,7 +257,7 @@ func (i *Image) setFromObject(o *state.Object) {
 		}
 	}
 	slices.Sort(i.Tags)
-	if i.Block != nil && !i.IsSnapshot() {
+	if i.Block != nil && i.Block.IsUpload() && number(attrSize) > 0 {
 		i.Size, i.VirtualSize = number(attrSize), number(attrVirtualSize)
 		i.MD5, i.SHA512 = o.Attributes[attrMD5], o.Attributes[attrSHA512]
 	}

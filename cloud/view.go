@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/novaplan/novaplan/cloud/uploads"
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/auth"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -22,6 +23,9 @@ type Cloud struct {
 	Controller Controller
 	Sealer     api.Sealer
 	Random     io.Reader // of the labels of new objects; nil means crypto/rand
+
+	Uploads     *uploads.Store
+	ImageReader ImageReader
 
 	turns [64]sync.Mutex // see editInTurn
 }

@@ -38,6 +38,9 @@ func (h *Handler) Open(d Door) http.Handler {
 		begun := time.Now()
 		c := &call{requestID: "req-" + uuid.NewString(), header: w.Header(), request: r, door: true}
 		c.upload = transfer.NewUpload(w, r, &h.throttle)
+		if r.Method == http.MethodPut && r.Header.Get("Content-Type") == "application/octet-stream" {
+			c.upload.ExpectImage()
+		}
 		v, seen := &Visit{h, c}, &trackingWriter{ResponseWriter: w, status: http.StatusOK}
 		defer c.upload.Drain()
 		defer func() {

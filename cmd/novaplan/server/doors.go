@@ -15,7 +15,7 @@ import (
 
 // withDoors returns the API together with the protocols of OpenStack and EC2, each below its path.
 func (s *server) withDoors(h *api.Handler) http.Handler {
-	c := &cloud.Cloud{Record: s.node, Controller: s.backend, Sealer: s.sealer}
+	c := &cloud.Cloud{Record: s.node, Controller: s.backend, Sealer: s.sealer, Uploads: s.uploads, ImageReader: s.backend}
 	doors := map[string]http.Handler{
 		"compute":  h.Open(compute.New(c)),
 		"image":    h.Open(image.New(c)),

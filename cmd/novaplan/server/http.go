@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/novaplan/novaplan/cloud/uploads"
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/auth"
@@ -75,6 +76,7 @@ func (s *server) openHTTP() (*httpServers, error) {
 	}
 	s.serveOn(w, s.port.API(), s.withPage(open), auth.ConnContext)
 	s.serveOn(w, s.port.Listen(forward.Protocol), open, auth.FromMember)
+	s.serveOn(w, s.port.Listen(uploads.Protocol), s.uploads.Handler(), nil)
 	s.serveOn(w, socket, local, auth.ConnContext)
 	return w, nil
 }

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/novaplan/novaplan/cloud/uploads"
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/pki"
 	"github.com/novaplan/novaplan/cluster/transport"
@@ -45,6 +46,7 @@ type server struct {
 	folder      atomic.Pointer[specFolder] // nil until spec_dir is watched
 	http        *httpServers
 	sealer      *sealer
+	uploads     *uploads.Store
 	// keyNames holds the IDs of the secrets keys, as last read by pollKeys.
 	keyNames atomic.Pointer[[]string]
 
@@ -100,6 +102,9 @@ func (s *server) open(ctx context.Context) error {
 		s.archiver = archive.NewScheduler(*a, node, s.conf.Name, s.log)
 	}
 	s.refuseRevoked()
+	if s.uploads, err = s.openUploads(); err != nil {
+		return err
+	}
 	if s.metrics, err = metrics.New(s.metricSources()); err != nil {
 		return err
 	}
@@ -151,7 +156,7 @@ func explainDataDirError(err error) error {
 func (s *server) backendConfig() backend.Config {
 	return backend.Config{
 		ClusterID: s.node.State().ClusterID, Mode: s.conf.Mode, SimDir: s.conf.SimDir,
-		ImageDir: s.conf.ImageDir(), KeyFile: s.conf.SecretsKey,
+		ImageDir: s.conf.ImageDir(), KeyFile: s.conf.SecretsKey, Uploads: s.uploads.Path,
 	}
 }
 
@@ -180,6 +185,7 @@ func (s *server) runUntilStopped(ctx context.Context) error {
 	running.Go(func() { s.notify.feedWatchdog(work, s.isAlive) })
 	running.Go(func() { s.disconnectRevoked(work) })
 	running.Go(func() { s.pollKeys(work) })
+	running.Go(func() { s.uploads.Run(work) })
 	for {
 		select {
 		case <-hangup:

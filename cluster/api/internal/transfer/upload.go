@@ -19,6 +19,7 @@ const (
 	PieceSize  = 64 << 10
 	PieceWait  = 20 * time.Second
 	uploadWait = 10 * time.Minute // limit for a whole body
+	imageWait  = 6 * time.Hour    // limit for the whole of a disk image
 	drainPause = 2 * time.Second  // limit for each piece of a refused body
 	drainWait  = 30 * time.Second // limit for all of a refused body
 	maxDrained = 512 << 20        // bytes of a refused body: twice the largest spec that the API accepts
@@ -38,13 +39,14 @@ type Upload struct {
 	received       int           // bytes in the current piece
 	waited         time.Duration // time spent waiting for the current piece
 	pieceLimit     time.Duration // time allowed for each piece
+	limit          time.Duration // time allowed for the whole body
 	left           time.Duration // time allowed for the rest of the body
 }
 
 // NewUpload wraps the body of r. The caller must call Drain before the handler returns.
 func NewUpload(w http.ResponseWriter, r *http.Request, t *Throttle) *Upload {
 	u := &Upload{
-		body: r.Body, control: http.NewResponseController(w), pieceLimit: PieceWait, left: uploadWait,
+		body: r.Body, control: http.NewResponseController(w), pieceLimit: PieceWait, limit: uploadWait, left: uploadWait,
 		throttle: t, awaitsContinue: strings.EqualFold(r.Header.Get("Expect"), "100-continue"),
 	}
 	if r.ContentLength == 0 {
@@ -52,6 +54,9 @@ func NewUpload(w http.ResponseWriter, r *http.Request, t *Throttle) *Upload {
 	}
 	return u
 }
+
+// ExpectImage allows the time that a disk image may take. Call it before the first Read.
+func (u *Upload) ExpectImage() { u.limit, u.left = imageWait, imageWait }
 
 // Read implements io.Reader. Errors other than io.EOF are suitable as the response to the request.
 func (u *Upload) Read(p []byte) (int, error) {
@@ -73,7 +78,7 @@ func (u *Upload) Read(p []byte) (int, error) {
 		u.err = &wire.Error{
 			Code: wire.CodeTooSlow, Message: "the body of the request comes too slowly", Detail: []string{
 				fmt.Sprintf("Nothing was changed. %d KiB may take %s, all of it %s.",
-					PieceSize>>10, PieceWait, uploadWait),
+					PieceSize>>10, PieceWait, u.limit),
 			},
 		}
 	default:

@@ -60,6 +60,7 @@ type Config struct {
 	Grace      time.Duration
 	// RequestMemory is in bytes. If it is 0, RequestBudget derives it from the machine.
 	RequestMemory int64
+	UploadQuota   *int64 // in bytes; see UploadLimit
 	// ObserveInterval is the time between two full observations of a host, with 10% jitter.
 	ObserveInterval time.Duration
 	Settings        *state.Settings   // initial settings for a record that has none; nil for the defaults

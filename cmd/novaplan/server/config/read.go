@@ -161,6 +161,7 @@ func serverAttributes() []attribute {
 			return nil
 		}},
 		{"request_memory", cty.String, setRequestMemory},
+		{"upload_quota", cty.String, setUploadQuota},
 		{"grace", cty.String, setDuration(0, func(c *Config) *time.Duration { return &c.Grace })},
 		{"look_interval", cty.String,
 			setDuration(MinObserveInterval, func(c *Config) *time.Duration { return &c.ObserveInterval })},
