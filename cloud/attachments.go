@@ -74,8 +74,9 @@ func (v *View) AttachVolume(ctx context.Context, server string, a Attachment) er
 			return nil, err
 		}
 		if have := vol.Have; have != nil && !have.Pool.Shared && s.Host != nil && have.Host != s.Host.Address {
-			return nil, Errorf(Invalid, "Invalid volume: volume %s is in a local pool of another host than the server's. "+
-				"Make a server with the volume, or use a shared pool.", vol.ID)
+			return nil, Errorf(Invalid,
+				"Invalid volume: volume %s is in a local pool of another host than the server's. "+
+					"Make a server with the volume, or use a shared pool.", vol.ID)
 		}
 		volume, err := v.putOfAttached(vol, p, a)
 		return []state.Put{volume}, err
@@ -143,7 +144,8 @@ func (v *View) AttachedVolume(s *Server, id string) (*Volume, error) {
 			return vol, nil
 		}
 	}
-	return nil, &Error{Kind: NotFound, Resource: "Attachment", Message: "Instance " + s.ID + " has no volume " + id + "."}
+	message := "Instance " + s.ID + " has no volume " + id + "."
+	return nil, &Error{Kind: NotFound, Resource: "Attachment", Message: message}
 }
 
 // DetachVolume asks the guest of a server to release a volume. If it doesn't, the volume stays attached.
@@ -157,7 +159,8 @@ func (v *View) DetachVolume(ctx context.Context, server, volume string) error {
 			return nil, wrongState(s, p.Action, "vm_state", s.VMState())
 		}
 		in := p.Block.Instance
-		in.Attach = slices.DeleteFunc(slices.Clone(in.Attach), func(a spec.Attach) bool { return a.Volume == vol.Address })
+		in.Attach = slices.DeleteFunc(slices.Clone(in.Attach),
+			func(a spec.Attach) bool { return a.Volume == vol.Address })
 		return nil, vol.checkStatus("detach", VolumeInUse, VolumeAttaching)
 	})
 }

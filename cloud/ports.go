@@ -19,7 +19,7 @@ const MaxPorts = 500
 // The attributes of a port's object, beside state.PortNetwork and state.PortIP.
 const (
 	attrMAC = "mac"
-	// attrGroups has the ids of its groups until a server has it, separated by spaces. A single space is the empty list.
+	// attrGroups has the ids of its groups until a server has it, each after a space. A space alone is the empty list.
 	attrGroups = "security_groups"
 )
 
@@ -74,7 +74,8 @@ func (v *View) ports(servers []*Server, tenants ...string) (all []*Port) {
 		for _, nic := range nicsOf(s) {
 			p := byMAC[[2]string{s.Address.Tenant(), nic.MAC}]
 			if p == nil {
-				p = &Port{ID: v.DeriveID("port " + s.ID + " " + nic.MAC), Created: s.Created, Tenant: s.Address.Tenant()}
+				p = &Port{ID: v.DeriveID("port " + s.ID + " " + nic.MAC)}
+				p.Created, p.Tenant = s.Created, s.Address.Tenant()
 			}
 			p.Server, p.Network, p.MAC, p.IP, p.Updated = s, nic.Network, nic.MAC, nic.IP, later(p.Updated, s.Updated)
 			p.Open, p.Allowed, p.SecurityGroups = nic.Open, strings.Fields(nic.Allowed), nil
@@ -90,7 +91,8 @@ func (v *View) ports(servers []*Server, tenants ...string) (all []*Port) {
 func portOfObject(o *state.Object) *Port {
 	p := &Port{
 		ID: o.ID, Name: o.Name, Description: o.Attributes[AttrDescription], Tenant: o.Address.Tenant(), Object: o,
-		Network: spec.Address(o.Attributes[state.PortNetwork]), MAC: o.Attributes[attrMAC], IP: o.Attributes[state.PortIP],
+		Network: spec.Address(o.Attributes[state.PortNetwork]),
+		MAC:     o.Attributes[attrMAC], IP: o.Attributes[state.PortIP],
 		Created: o.Created, Updated: o.Updated,
 	}
 	if groups := o.Attributes[attrGroups]; groups != "" {
@@ -134,7 +136,8 @@ func (v *View) CreatePort(ctx context.Context, network, ip string, e PortEdit) (
 			return nil, v.ownedByFolder(spec.NewAddress(state.PortKind, "new").In(v.Tenant), spec.Source{})
 		}
 		if len(slices.Collect(v.State.ObjectsOf(v.Tenant, state.PortKind))) >= MaxPorts {
-			return nil, Errorf(Forbidden, "Quota exceeded for resources: ['port']. A project has %d at most.", MaxPorts).
+			return nil, Errorf(Forbidden,
+				"Quota exceeded for resources: ['port']. A project has %d at most.", MaxPorts).
 				Because(OverQuota)
 		}
 		n, err := v.Networks().Find("Network", network)
@@ -249,7 +252,8 @@ func (v *View) UpdatePort(ctx context.Context, id string, e PortEdit) error {
 	}
 	if s := port.Server; s != nil && e.SecurityGroups != nil && !isSameSet(e.SecurityGroups, port.SecurityGroups) {
 		if len(nicsOf(s)) > 1 {
-			return Errorf(Conflict, "All ports of a server have the same security groups. Change those of server %s.", s.ID)
+			return Errorf(Conflict,
+				"All ports of a server have the same security groups. Change those of server %s.", s.ID)
 		}
 		if err := v.SetSecurityGroups(ctx, s.ID, e.SecurityGroups); err != nil {
 			return err

@@ -147,7 +147,8 @@ func (v *View) RelabelSecurityGroup(ctx context.Context, id string, name, descri
 // DeleteSecurityGroup deletes a group that no server or port has. As in Neutron, only admins delete the default one.
 func (v *View) DeleteSecurityGroup(ctx context.Context, id string) error {
 	return v.editGroup(ctx, id, func(g SecurityGroup, p *state.Put) error {
-		inUse := len(v.membersOf(g.Address)) > 0 || slices.ContainsFunc(v.portsOf(g.Address.Tenant()), func(p *Port) bool {
+		ports := v.portsOf(g.Address.Tenant())
+		inUse := len(v.membersOf(g.Address)) > 0 || slices.ContainsFunc(ports, func(p *Port) bool {
 			return slices.Contains(p.SecurityGroups, g.ID)
 		})
 		if p.Delete, p.Action = true, "delete"; inUse {
@@ -229,14 +230,14 @@ func (v *View) setGroups(in *spec.Instance, groups []SecurityGroup) ([]state.Put
 	if groups == nil || len(groups) > 0 {
 		return v.putsOfImplied(groups), checkRuleCount(rules)
 	}
-	// A block without groups is open, so it gets one without rules. That is deleted from the start: clients don't see it,
-	// and it leaves the record with its last server.
+	// A block without groups is open, so it gets one without rules. That is deleted from the start: clients don't
+	// see it, and it leaves the record with its last server.
 	a := spec.NewAddress(groupKind, "allow-nothing").In(v.Tenant)
 	in.SecurityGroups = []spec.Address{a}
 	if _, ok := v.State.Objects.Get(string(a)); ok {
 		return nil, nil
 	}
-	block := &spec.SecurityGroup{Address: a, Name: a.Label(), Description: "for servers that have lost their last group"}
+	block := &spec.SecurityGroup{Address: a, Name: a.Label(), Description: "for servers that lost their last group"}
 	return []state.Put{
 		{Address: a, ID: v.IDOf(a), Name: block.Name, Block: state.Block{SecurityGroup: block}, Delete: true},
 	}, nil

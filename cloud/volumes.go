@@ -90,7 +90,9 @@ func (v *View) volumes(selects func(spec.Address) bool) (all []*Volume) {
 			all = append(all, volume)
 		}
 	}
-	slices.SortFunc(all, func(a, b *Volume) int { return cmp.Or(b.Created.Compare(a.Created), cmp.Compare(b.ID, a.ID)) })
+	slices.SortFunc(all, func(a, b *Volume) int {
+		return cmp.Or(b.Created.Compare(a.Created), cmp.Compare(b.ID, a.ID))
+	})
 	return all
 }
 
@@ -226,7 +228,8 @@ func (v *View) putOfVolume(vol *Volume) (state.Put, error) {
 		return state.Put{}, err
 	}
 	if vol.Object == nil || vol.Object.Block.Volume == nil || vol.deleted {
-		return state.Put{}, Errorf(Invalid, "Invalid volume: volume %s can only be deleted.", vol.ID).Because(WrongState)
+		return state.Put{}, Errorf(Invalid, "Invalid volume: volume %s can only be deleted.", vol.ID).
+			Because(WrongState)
 	}
 	p, block := vol.Object.Edit(), *vol.Block
 	p.Block.Volume = &block
@@ -281,7 +284,8 @@ func (v *View) DeleteVolume(ctx context.Context, id string) error {
 			allowed = append(allowed, VolumeCreating, VolumeError, VolumeErrorDeleting)
 		}
 		return []state.Put{vol.deletion()}, cmp.Or(
-			v.RequireAPIOwner(vol.Address, cmp.Or(vol.Block, &spec.Volume{}).Source), vol.checkStatus("delete", allowed...),
+			v.RequireAPIOwner(vol.Address, cmp.Or(vol.Block, &spec.Volume{}).Source),
+			vol.checkStatus("delete", allowed...),
 		)
 	})
 }

@@ -27,8 +27,8 @@ type Session struct {
 	Console ConsoleScope `json:"console,omitzero"` // if set, nothing but this console is allowed
 	Parent  string       `json:"parent,omitempty"` // the session that made the link; this one ends with it
 	Expires time.Time    `json:"expires,omitzero"`
-	// Client marks the login of an OpenStack client, and needs LevelClients. Such a client logs in for every command, so
-	// it gets no entry in the history, and never takes the place of a browser's session.
+	// Client marks the login of an OpenStack client, and needs LevelClients. Such a client logs in for every
+	// command, so it gets no entry in the history, and never takes the place of a browser's session.
 	Client bool `json:"client,omitempty"`
 }
 

@@ -143,7 +143,8 @@ func TestPorts(t *testing.T) {
 	c, ctx := cloudtest.Shared(t), t.Context()
 	u, other := c.NewUser(t, "ports"), c.NewUser(t, "ports-other")
 	neutron := gopher(t, u, openstack.NewNetworkV2)
-	lan := orFatal(subnets.ExtractSubnets(orFatal(subnets.List(neutron, subnets.ListOpts{Name: "lan"}).AllPages(ctx))(t)))(t)[0]
+	pages := orFatal(subnets.List(neutron, subnets.ListOpts{Name: "lan"}).AllPages(ctx))(t)
+	lan := orFatal(subnets.ExtractSubnets(pages))(t)[0]
 	if lan.CIDR != "10.20.0.0/16" || lan.AllocationPools[0].Start != "10.20.0.2" {
 		t.Errorf("the subnet is %+v", lan)
 	}
@@ -200,11 +201,12 @@ volume "data" { size = 2 }`)
 		t.Errorf("want one group with two rules for each IP version: %s", g.Body)
 	}
 	volume := u.Do(t, 200, "GET"+volumesAPI+"detail?name=data&status=available&size=2", "").Text("volumes", 0, "id")
+	group := g.Text("security_groups", 0, "id")
 	for request, body := range map[string]string{
-		"DELETE" + neutronAPI + "security-groups/" + g.Text("security_groups", 0, "id"): "",
-		"POST" + neutronAPI + "security-groups":                                         `{"security_group": {"name": "a"}}`,
-		"DELETE" + volumesAPI + volume:                                                  "",
-		"POST" + volumesAPI:                                                             `{"volume": {"size": 1}}`,
+		"DELETE" + neutronAPI + "security-groups/" + group: "",
+		"POST" + neutronAPI + "security-groups":            `{"security_group": {"name": "a"}}`,
+		"DELETE" + volumesAPI + volume:                     "",
+		"POST" + volumesAPI:                                `{"volume": {"size": 1}}`,
 	} {
 		if r := u.Do(t, 409, request, body); !strings.Contains(string(r.Body), "belongs to a folder") {
 			t.Errorf("%s: %s", request, r.Body)

@@ -74,7 +74,8 @@ func TestVolumesThatCantBeMade(t *testing.T) {
 	u.Do(t, 406, "GET"+volumesAPI, "", "OpenStack-API-Version", "volume 3.71")
 	id := u.Do(t, 202, "POST"+volumesAPI, `{"volume": {"size": 1000000}}`).Text("volume", "id")
 	awaitVolume(t, u, id, "error")
-	if r := u.Do(t, 200, "GET"+volumesAPI+id, ""); !strings.Contains(r.Text("volume", "novaplan:fault"), "no host has") {
+	r := u.Do(t, 200, "GET"+volumesAPI+id, "")
+	if !strings.Contains(r.Text("volume", "novaplan:fault"), "no host has") {
 		t.Errorf("the reason is missing: %s", r.Body)
 	}
 	u.Do(t, 202, "DELETE"+volumesAPI+id, "")

@@ -92,7 +92,8 @@ func updateAttachment(r *rest.Request, s *cloud.Server) error {
 		return err
 	case a.VolumeID != vol.ID:
 		return cloud.Errorf(cloud.NotImplemented, "Volumes can't be swapped. Detach one, and attach the other.")
-	case cmp.Or(a.ID, vol.ID) != vol.ID || cmp.Or(a.ServerID, s.ID) != s.ID || cmp.Or(a.Device, vol.Device) != vol.Device:
+	case cmp.Or(a.ID, vol.ID) != vol.ID || cmp.Or(a.ServerID, s.ID) != s.ID ||
+		cmp.Or(a.Device, vol.Device) != vol.Device:
 		return cloud.Errorf(cloud.Invalid, "Only delete_on_termination can be changed.")
 	case a.Doomed == nil:
 		return accepted(r, nil)

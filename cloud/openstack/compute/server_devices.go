@@ -53,7 +53,8 @@ func (s *newServer) setBlockDevices(l *cloud.Launch) error {
 			l.Volumes = append(l.Volumes, cloud.Attachment{Volume: d.UUID, Doomed: bool(d.DeleteOnTermination)})
 		case d.SourceType == "blank" && d.DestinationType == "volume":
 			l.Volumes = append(l.Volumes, cloud.Attachment{
-				New: &cloud.NewVolume{GiB: int64(d.VolumeSize), Pool: d.VolumeType}, Doomed: bool(d.DeleteOnTermination),
+				New:    &cloud.NewVolume{GiB: int64(d.VolumeSize), Pool: d.VolumeType},
+				Doomed: bool(d.DeleteOnTermination),
 			})
 		default:
 			return cloud.Errorf(cloud.NotImplemented,

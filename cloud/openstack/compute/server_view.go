@@ -101,7 +101,9 @@ func showServer(r *rest.Request, s *cloud.Server) rest.Object {
 		"os-extended-volumes:volumes_attached": showAttachedVolumes(r, s),
 	})
 	if groups := r.View.SecurityGroupsOf(s); len(groups) > 0 {
-		o["security_groups"] = rest.Map(groups, func(g cloud.SecurityGroup) rest.Object { return rest.Object{"name": g.Name} })
+		o["security_groups"] = rest.Map(groups, func(g cloud.SecurityGroup) rest.Object {
+			return rest.Object{"name": g.Name}
+		})
 	}
 	addSince(r, o, 90, "OS-EXT-SRV-ATTR:hostname", s.Block().Name)
 	if r.View.IsAdmin() {

@@ -32,7 +32,8 @@ func (s service) endpoints(r *rest.Request, v *cloud.View) []rest.Object {
 	}
 	return rest.Map([]string{"public", "internal", "admin"}, func(name string) rest.Object {
 		return rest.Object{
-			"id": hexID(v, "endpoint "+s.kind+" "+name), "interface": name, "region": region, "region_id": region, "url": url,
+			"id": hexID(v, "endpoint "+s.kind+" "+name), "interface": name,
+			"region": region, "region_id": region, "url": url,
 		}
 	})
 }

@@ -83,7 +83,8 @@ func projectsOf(r *rest.Request, tenants []string) []rest.Object {
 	return withLinks(r, "projects", rest.Map(tenants, func(tenant string) rest.Object {
 		return rest.Object{
 			"id": r.View.ProjectID(tenant), "name": r.View.ProjectOf(tenant), "description": "", "enabled": true,
-			"domain_id": domainID, "parent_id": domainID, "is_domain": false, "tags": []string{}, "options": rest.Object{},
+			"domain_id": domainID, "parent_id": domainID, "is_domain": false,
+			"tags": []string{}, "options": rest.Object{},
 		}
 	}))
 }

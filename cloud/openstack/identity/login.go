@@ -48,7 +48,8 @@ func logIn(r *rest.Request) error {
 	}
 	var request struct{ Auth login }
 	if json.Unmarshal(body, &request) != nil || len(request.Auth.Identity.Methods) == 0 {
-		return cloud.Errorf(cloud.Invalid, "Invalid input: expecting auth.identity with methods, and their credentials.")
+		return cloud.Errorf(cloud.Invalid,
+			"Invalid input: expecting auth.identity with methods, and their credentials.")
 	}
 	caller, err := request.Auth.verify(r)
 	if err != nil {
@@ -118,7 +119,8 @@ func verifySecret(r *rest.Request, user named, secret string) (auth.Caller, erro
 // checkDomain refuses any domain but the one that there is. Nil stands for that one.
 func checkDomain(d *named) error {
 	if d != nil && !strings.EqualFold(cmp.Or(d.ID, d.Name, domainID), domainID) {
-		return cloud.Errorf(cloud.Unauthorized, "There is no domain %.80q: the only one is Default.", cmp.Or(d.ID, d.Name))
+		return cloud.Errorf(cloud.Unauthorized,
+			"There is no domain %.80q: the only one is Default.", cmp.Or(d.ID, d.Name))
 	}
 	return nil
 }

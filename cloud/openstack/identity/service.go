@@ -43,7 +43,9 @@ func New(c *cloud.Cloud) *rest.Service {
 func versionDocument(r *rest.Request) rest.Object {
 	return rest.Object{
 		"id": "v3.14", "status": "stable", "updated": "2020-04-07T00:00:00Z",
-		"links":       []rest.Object{{"rel": "self", "href": r.Link("/v3/")}},
-		"media-types": []rest.Object{{"base": "application/json", "type": "application/vnd.openstack.identity-v3+json"}},
+		"links": []rest.Object{{"rel": "self", "href": r.Link("/v3/")}},
+		"media-types": []rest.Object{
+			{"base": "application/json", "type": "application/vnd.openstack.identity-v3+json"},
+		},
 	}
 }

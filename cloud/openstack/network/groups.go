@@ -77,7 +77,8 @@ func createGroup(r *rest.Request) error {
 	if err != nil {
 		return err
 	}
-	id, err := r.View.CreateSecurityGroup(r.Context(), *cmp.Or(g.Name, new(string)), *cmp.Or(g.Description, new(string)))
+	none := new(string)
+	id, err := r.View.CreateSecurityGroup(r.Context(), *cmp.Or(g.Name, none), *cmp.Or(g.Description, none))
 	if err != nil {
 		return asNeutron(err)
 	}

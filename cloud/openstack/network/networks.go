@@ -17,7 +17,8 @@ var networks = resource{name: "network", all: func(r *rest.Request) ([]rest.Obje
 }}
 
 var subnets = resource{name: "subnet", all: func(r *rest.Request) ([]rest.Object, error) {
-	return showAll(r, slices.DeleteFunc(r.View.Networks(), func(n network) bool { return n.Block.CIDR == "" }), showSubnet)
+	all := slices.DeleteFunc(r.View.Networks(), func(n network) bool { return n.Block.CIDR == "" })
+	return showAll(r, all, showSubnet)
 }}
 
 // defaultMTU is that of a bridge which nobody has given another.

@@ -77,7 +77,8 @@ func (f *portFields) edit() (e cloud.PortEdit, err error) {
 	case f.Up != nil && !bool(*f.Up):
 		err = cloud.Errorf(cloud.NotImplemented, "A port can't be disabled.")
 	case len(f.DHCPOptions)+len(f.Profile) > 0, cmp.Or(f.Type, "normal") != "normal":
-		err = cloud.Errorf(cloud.NotImplemented, "A port has no DHCP options or binding profile, and its type is normal.")
+		err = cloud.Errorf(cloud.NotImplemented,
+			"A port has no DHCP options or binding profile, and its type is normal.")
 	case f.Device+f.DeviceOwner != "":
 		err = cloud.Errorf(cloud.NotImplemented, "A port gets its device when a server is made with it.")
 	}

@@ -21,7 +21,8 @@ func addQuotaRoutes(s *rest.Service) {
 	s.Handle("GET /v2.0/quotas/{project}", show)
 	s.Handle("GET /v2.0/quotas/{project}/default", show)
 	s.Handle("GET /v2.0/quotas/{project}/details", inProject(showUsage))
-	s.Handle("DELETE /v2.0/quotas/{project}", inProject(func(r *rest.Request) error { return deleted(r, maySetQuota(r)) }))
+	s.Handle("DELETE /v2.0/quotas/{project}",
+		inProject(func(r *rest.Request) error { return deleted(r, maySetQuota(r)) }))
 	s.Handle("PUT /v2.0/quotas/{project}", inProject(func(r *rest.Request) error {
 		var body struct {
 			Quota map[string]any `json:"quota"`
@@ -31,7 +32,8 @@ func addQuotaRoutes(s *rest.Service) {
 		}
 		for name, value := range body.Quota { // `openstack quota set` asks every service, if only with these two flags.
 			if limit, ok := limits[name]; name != "force" && name != "check_limit" && (!ok || value != float64(limit)) {
-				return cloud.Errorf(cloud.NotImplemented, "The network's quotas are fixed, and %.40q can't be set.", name)
+				return cloud.Errorf(cloud.NotImplemented,
+					"The network's quotas are fixed, and %.40q can't be set.", name)
 			}
 		}
 		return show(r)

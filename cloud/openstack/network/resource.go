@@ -108,7 +108,8 @@ func sortBy(all []rest.Object, query url.Values) error {
 	keys, directions := query["sort_key"], query["sort_dir"]
 	for i, key := range keys {
 		if i < len(directions) && directions[i] != "asc" && directions[i] != "desc" {
-			return cloud.Errorf(cloud.Invalid, "%.40q is invalid value for sort_dirs: it is asc or desc.", directions[i])
+			return cloud.Errorf(cloud.Invalid,
+				"%.40q is invalid value for sort_dirs: it is asc or desc.", directions[i])
 		}
 		if len(all) == 0 {
 			continue

@@ -129,7 +129,8 @@ func (n *newRule) setSubnet(rule *cloud.Rule, ipv6 bool) error {
 	case err != nil || subnet.Addr().Is4In6():
 		return cloud.Errorf(cloud.Invalid, "Invalid input for remote_ip_prefix: %.60q is not a CIDR.", n.Subnet)
 	case subnet.Addr().Is6() != ipv6:
-		return cloud.Errorf(cloud.Invalid, "Conflicting value ethertype %s for CIDR %s.", cmp.Or(n.Ethertype, "IPv4"), subnet)
+		return cloud.Errorf(cloud.Invalid, "Conflicting value ethertype %s for CIDR %s.",
+			cmp.Or(n.Ethertype, "IPv4"), subnet)
 	}
 	rule.CIDR, rule.NamesSubnet = subnet.Masked().String(), subnet.Bits() == 0
 	return nil

@@ -18,20 +18,24 @@ func New(c *cloud.Cloud) *rest.Service {
 		}})
 	})
 	s.Handle("GET /v2.0", func(r *rest.Request) error {
-		return r.OK(rest.Object{"resources": rest.Map([]resource{networks, subnets, ports}, func(c resource) rest.Object {
+		core := []resource{networks, subnets, ports}
+		return r.OK(rest.Object{"resources": rest.Map(core, func(c resource) rest.Object {
 			return rest.Object{
-				"name": c.name, "collection": c.name + "s", "links": []rest.Object{{"rel": "self", "href": r.Link(c.path())}},
+				"name": c.name, "collection": c.name + "s",
+				"links": []rest.Object{{"rel": "self", "href": r.Link(c.path())}},
 			}
 		})})
 	})
 	for _, c := range []resource{extensions, networks, subnets, ports, groups, rules} {
 		c.addRoutes(s)
 	}
-	s.Lacks("Networks are written in the folder that has the hosts, as network blocks.", networks.path(), subnets.path())
+	s.Lacks("Networks are written in the folder that has the hosts, as network blocks.",
+		networks.path(), subnets.path())
 	for _, name := range []string{"floatingip", "router"} {
 		none := resource{name: name, all: func(*rest.Request) ([]rest.Object, error) { return nil, nil }}
 		none.addRoutes(s)
-		s.Lacks("novaplan has no routers or floating IP addresses: servers are on the hosts' own networks.", none.path())
+		s.Lacks("novaplan has no routers or floating IP addresses: servers are on the hosts' own networks.",
+			none.path())
 	}
 	s.Lacks("Networks, ports and security groups have no tags.", "/v2.0/ports/{id}/tags", groups.path()+"/{id}/tags")
 	addPortRoutes(s)

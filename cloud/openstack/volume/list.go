@@ -3,6 +3,7 @@ package volume
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -47,7 +48,7 @@ var fields = map[string]func(*cloud.Volume) string{
 	"status":            func(vol *cloud.Volume) string { return string(vol.Status) },
 	"size":              func(vol *cloud.Volume) string { return strconv.FormatInt(vol.GiB, 10) },
 	"bootable":          func(*cloud.Volume) string { return "false" },
-	"created_at":        func(vol *cloud.Volume) string { return vol.Created.UTC().Format("2006-01-02T15:04:05.000000") },
+	"created_at":        func(vol *cloud.Volume) string { return fmt.Sprint(rest.MicroTime(vol.Created)) },
 	"availability_zone": zoneOf,
 }
 

@@ -31,8 +31,8 @@ func New(c *cloud.Cloud) *rest.Service {
 		s.Lacks("Volumes have no snapshots or backups.", "/v3/"+name)
 	}
 	s.Lacks("Volumes are attached through the compute service.", "/v3/attachments")
-	s.Lacks("novaplan doesn't have this part of Cinder.", "/v3/os-volume-transfer", "/v3/volume-transfers", "/v3/groups",
-		"/v3/qos-specs", "/v3/os-services", "/v3/messages")
+	s.Lacks("novaplan doesn't have this part of Cinder.", "/v3/os-volume-transfer", "/v3/volume-transfers",
+		"/v3/groups", "/v3/qos-specs", "/v3/os-services", "/v3/messages")
 	return s
 }
 
@@ -40,8 +40,10 @@ func versions(r *rest.Request) rest.Object {
 	return rest.Object{"versions": []rest.Object{{
 		"id": "v3.0", "status": "CURRENT", "updated": "2022-08-31T00:00:00Z",
 		"version": "3." + strconv.Itoa(maxVersion), "min_version": "3.0",
-		"links":       []rest.Object{{"rel": "self", "href": r.Link("/v3/")}},
-		"media-types": []rest.Object{{"base": "application/json", "type": "application/vnd.openstack.volume+json;version=3"}},
+		"links": []rest.Object{{"rel": "self", "href": r.Link("/v3/")}},
+		"media-types": []rest.Object{
+			{"base": "application/json", "type": "application/vnd.openstack.volume+json;version=3"},
+		},
 	}}}
 }
 
@@ -60,7 +62,8 @@ func prepare(r *rest.Request) error {
 	}
 	r.W.Header().Set("Vary", versionHeader)
 	if asked := versionOfUs.FindStringSubmatch(strings.Join(r.Header.Values(versionHeader), ",")); asked != nil {
-		parts := versionPattern.FindStringSubmatch(strings.Replace(asked[1], "latest", "3."+strconv.Itoa(maxVersion), 1))
+		text := strings.Replace(asked[1], "latest", "3."+strconv.Itoa(maxVersion), 1)
+		parts := versionPattern.FindStringSubmatch(text)
 		if parts == nil {
 			return cloud.Errorf(cloud.Invalid, "API Version String %.40q is of invalid format.", asked[1])
 		}
