@@ -73,21 +73,6 @@ func (v *View) Zones() Items[spec.Zone] {
 	return visible(v, v.Spec().Zones, func(b *spec.Zone) spec.Sharing { return b.Sharing })
 }
 
-// BootImages returns what the project's servers can be built from: images, and its own finished snapshots.
-func (v *View) BootImages() Items[spec.Image] {
-	all := visible(v, v.Spec().Images, func(b *spec.Image) spec.Sharing { return b.Sharing })
-	for _, s := range v.State.Snapshots.All() {
-		if s.Address.Tenant() != v.Tenant {
-			continue
-		}
-		if item := ItemOf(v, s.Image()); item.Object == nil || !item.Object.Deleted {
-			item.Created = s.At
-			all = append(all, item)
-		}
-	}
-	return all
-}
-
 // DefaultZone is the zone of hosts that are in none.
 const DefaultZone = "nova"
 

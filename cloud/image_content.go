@@ -143,9 +143,10 @@ func (v *View) errorOfUpload(image *Image, err error) error {
 // CheckDownload refuses to show the content of an image that the caller can see. A disk may hold secrets, so a viewer
 // gets none. Nor does a tenant get what its own URL points to: the servers reach places that it doesn't.
 func (v *View) CheckDownload(image *Image) error {
+	if err := v.RequireOperator(); err != nil {
+		return err
+	}
 	switch b := image.Block; {
-	case v.RequireOperator() != nil:
-		return v.RequireOperator()
 	case v.IsAdmin() || b == nil:
 	case image.Status == ImageDeactivated:
 		return Errorf(Forbidden, "Image %s has been deactivated: it can't be downloaded.", image.ID)

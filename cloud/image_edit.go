@@ -147,7 +147,7 @@ func (v *View) checkEdit(was *Image, s ImageSettings) error {
 	hardware := changedHardware(was.Properties, s.Properties)
 	switch {
 	case !slices.Contains([]string{"", "qcow2", "raw"}, s.DiskFormat):
-		return Errorf(Invalid, "The disk format %.40q is not supported: convert the image to qcow2 or raw.", s.DiskFormat)
+		return Errorf(Invalid, "The disk format %.40q is not supported: convert it to qcow2 or raw.", s.DiskFormat)
 	case s.ContainerFormat != "" && s.ContainerFormat != "bare":
 		return Errorf(Invalid, "The container format %.40q is not supported, only bare.", s.ContainerFormat)
 	case (was.Status != ImageQueued || was.IsSnapshot()) &&
@@ -182,7 +182,7 @@ func (v *View) checkEditOfSnapshot(was *Image, s ImageSettings) error {
 	case s.Visibility == VisibilityPublic:
 		return Errorf(Invalid, "A snapshot can't be public. Download it, and upload it as an image.")
 	case b != nil && (s.MinDisk < b.MinDisk || s.MinRAM < b.MinRAM):
-		return Errorf(Invalid, "The snapshot needs a disk of %d MiB and %d MiB of memory at least.", b.MinDisk, b.MinRAM)
+		return Errorf(Invalid, "The snapshot needs %d MiB of disk and %d MiB of memory.", b.MinDisk, b.MinRAM)
 	}
 	return nil
 }

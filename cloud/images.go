@@ -148,7 +148,7 @@ func (v *View) bootImage(id string) (Item[spec.Image], error) {
 	case err != nil:
 		return Item[spec.Image]{}, err
 	case !image.Shared && image.Address.Tenant() != v.Tenant:
-		return image.Item, Errorf(Invalid, "Image %s is private to project %s.", id, v.ProjectOf(image.Address.Tenant()))
+		return image.Item, Errorf(Invalid, "Image %s is private to another project.", id)
 	case image.Status != ImageActive:
 		return image.Item, Errorf(Invalid, "Image %s is not active.", id).Because(WrongState)
 	}

@@ -38,7 +38,8 @@ func qcow2Disk(edit func(head []byte)) string {
 	file := make([]byte, 4*cluster)
 	copy(file, "QFI\xfb")
 	for at, value := range map[int]uint32{
-		4: 3, 20: 16, 28: 1 << 20, 36: 1, 44: 3 * cluster, 52: cluster, 56: 1, 96: 4, 100: 104, cluster + 4: 2 * cluster,
+		4: 3, 20: 16, 28: 1 << 20, 36: 1, 44: 3 * cluster, 52: cluster, 56: 1, 96: 4, 100: 104,
+		cluster + 4: 2 * cluster,
 	} {
 		binary.BigEndian.PutUint32(file[at:], value)
 	}

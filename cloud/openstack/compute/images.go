@@ -28,7 +28,8 @@ func listImages(r *rest.Request, show func(*rest.Request, *cloud.Image) rest.Obj
 	server = server[strings.LastIndexByte(server, '/')+1:] // It may be a URL.
 	differs := func(wanted, value string) bool { return wanted != "" && wanted != value }
 	all := slices.DeleteFunc(r.View.Images(), func(i *cloud.Image) bool {
-		return i.Hidden || differs(query.Get("name"), i.Name) || differs(server, i.Properties[cloud.PropertyInstance]) ||
+		return i.Hidden || differs(query.Get("name"), i.Name) ||
+			differs(server, i.Properties[cloud.PropertyInstance]) ||
 			differs(strings.ToUpper(query.Get("status")), imageStatuses[i.Status].name) ||
 			differs(query.Get("type"), i.Properties[cloud.PropertyImageType])
 	})

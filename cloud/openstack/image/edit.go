@@ -95,7 +95,7 @@ var pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")
 func (d draft) apply(c change) error {
 	key, rooted := strings.CutPrefix(c.Path, "/")
 	if !rooted || key == "" || strings.Contains(key, "/") {
-		return cloud.Errorf(cloud.Invalid, "The path %.60q must be a slash and the name of a field or property.", c.Path)
+		return cloud.Errorf(cloud.Invalid, "The path %.60q must be a slash and the name of a property.", c.Path)
 	}
 	key = pointerEscapes.Replace(key)
 	_, isField := fields[key]

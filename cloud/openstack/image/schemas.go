@@ -49,7 +49,8 @@ func showSchema(r *rest.Request) error {
 		return r.OK(rest.Object{
 			"name": name, "links": schemaLinks("first", "{first}", "next", "{next}"),
 			"properties": rest.Object{
-				"images": rest.Object{"type": "array", "items": imageSchema()}, "first": link, "next": link, "schema": link,
+				"images": rest.Object{"type": "array", "items": imageSchema()},
+				"first":  link, "next": link, "schema": link,
 			},
 		})
 	default:

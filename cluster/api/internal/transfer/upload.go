@@ -46,7 +46,8 @@ type Upload struct {
 // NewUpload wraps the body of r. The caller must call Drain before the handler returns.
 func NewUpload(w http.ResponseWriter, r *http.Request, t *Throttle) *Upload {
 	u := &Upload{
-		body: r.Body, control: http.NewResponseController(w), pieceLimit: PieceWait, limit: uploadWait, left: uploadWait,
+		body: r.Body, control: http.NewResponseController(w), pieceLimit: PieceWait,
+		limit: uploadWait, left: uploadWait,
 		throttle: t, awaitsContinue: strings.EqualFold(r.Header.Get("Expect"), "100-continue"),
 	}
 	if r.ContentLength == 0 {
