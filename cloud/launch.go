@@ -154,9 +154,7 @@ func (v *View) blockFor(l *Launch) (*spec.Instance, error) {
 		ConfigDrive:     spec.ConfigDrive{Type: spec.ConfigDrive2},
 		ShutdownTimeout: spec.DefaultShutdownTimeout, TrashRetention: spec.DefaultTrashRetention,
 		OnPoweroff: spec.OffStop, // As in Nova, a guest that powers itself off stays off.
-		Resize: &spec.Resize{
-			Confirm: spec.ConfirmManual, Window: spec.DefaultResizeWindow, OnExpiry: spec.ConfirmResize,
-		},
+		Resize:     confirmedByClient(),
 	}
 	if in.Pool, err = v.PoolFor(flavor.Block.ExtraSpecs[PoolKey]); err != nil {
 		return nil, err

@@ -29,6 +29,20 @@ func (s *Server) migratedFrom() spec.Address {
 
 // Resize gives a server another flavor. Its old disks are kept until Confirm or Revert.
 func (v *View) Resize(ctx context.Context, id, flavorID string) error {
+	return v.resize(ctx, id, flavorID, confirmedByClient())
+}
+
+// ResizeForGood is Resize without a confirmation.
+func (v *View) ResizeForGood(ctx context.Context, id, flavorID string) error {
+	return v.resize(ctx, id, flavorID, nil)
+}
+
+// confirmedByClient returns Nova's way to resize.
+func confirmedByClient() *spec.Resize {
+	return &spec.Resize{Confirm: spec.ConfirmManual, Window: spec.DefaultResizeWindow, OnExpiry: spec.ConfirmResize}
+}
+
+func (v *View) resize(ctx context.Context, id, flavorID string, how *spec.Resize) error {
 	return v.Change(ctx, id, resize, func(s *Server, p *state.Put) error {
 		flavor, err := v.Flavors().Find("Flavor", flavorID)
 		switch {
@@ -40,7 +54,7 @@ func (v *View) Resize(ctx context.Context, id, flavorID string) error {
 			int64(flavor.Block.Ephemeral) < s.Have.Size.EphemeralMiB:
 			return Errorf(Invalid, "Unable to resize disk down: flavor %s has smaller disks.", flavor.Name)
 		}
-		p.Block.Instance.Flavor = flavor.Address
+		p.Block.Instance.Flavor, p.Block.Instance.Resize = flavor.Address, how
 		return nil
 	})
 }

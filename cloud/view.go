@@ -22,12 +22,18 @@ type Cloud struct {
 	Record     api.Record
 	Controller Controller
 	Sealer     api.Sealer
+	Opener     Opener
 	Random     io.Reader // of the labels of new objects; nil means crypto/rand
 
 	Uploads     *uploads.Store
 	ImageReader ImageReader
 
 	turns [64]sync.Mutex // see editInTurn
+}
+
+// Opener opens what the servers' key has sealed.
+type Opener interface {
+	Open(spec.Secret) (string, error)
 }
 
 // Controller is the leader's controller.

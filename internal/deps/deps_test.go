@@ -73,6 +73,7 @@ var rooms = map[string][]string{
 	"cloud/uploads": {"spec", "cluster/state", "reconcile/disk", "internal/durable"},
 	"cloud": {"spec", "spec/lang", "cluster/state", "cluster/api", "planner", "planner/plan",
 		"cloud/uploads", "reconcile/disk"},
+	"cloud/ec2":            {"spec", "cluster/state", "cluster/api", "planner", "planner/plan", "cloud"},
 	"cloud/openstack/rest": {"cloud", "cluster/api"},
 	"cloud/openstack":      {"spec", "cluster/state", "cluster/api", "planner", "cloud", "cloud/openstack/rest"},
 
@@ -240,7 +241,7 @@ var rooms = map[string][]string{
 		cmd + "archive", cmd + "backend", cmd + "cli", cmd + "connect", cmd + "images", cmd + "loop", cmd + "reload",
 		cmd + "secrets", cmd + "server/config", cmd + "server/forward", cmd + "server/metrics",
 		cmd + "server/tokenuse", cmd + "specdir", "web",
-		"cloud", "cloud/uploads", "cloud/openstack"},
+		"cloud", "cloud/ec2", "cloud/uploads", "cloud/openstack"},
 	cmd + "serverkey": {"cluster", "cluster/api", "cluster/seal", cmd + "cli", cmd + "connect",
 		cmd + "render"},
 	cmd + "tls": {"cluster/api", "cluster/pki", "cluster/state", cmd + "cli", cmd + "connect",
@@ -286,7 +287,7 @@ var outside = []struct {
 		api + "problem", api + "socket", api + "sse", api + "transfer", api + "validate",
 		"cluster/api", "reconcile/disk", cmd + "connect", cmd + "server", cmd + "server/forward",
 		cmd + "server/metrics", "web",
-		"cloud/openstack", "cloud/openstack/rest", "cloud/uploads", "internal/cloudtest",
+		"cloud/ec2", "cloud/openstack", "cloud/openstack/rest", "cloud/uploads", "internal/cloudtest",
 	},
 		"only the API and image downloads speak HTTP"},
 }

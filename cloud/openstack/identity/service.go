@@ -30,6 +30,7 @@ func New(c *cloud.Cloud) *rest.Service {
 	s.Handle("GET /v3/auth/catalog", func(r *rest.Request) error { return list(r, "catalog", catalog(r, r.View)) })
 	s.Handle("GET /v3/auth/projects", func(r *rest.Request) error { return list(r, "projects", projects(r)) })
 	s.Handle("GET /v3/users/{id}/projects", listProjectsOfUser)
+	addEC2Routes(s)
 	for _, c := range collections {
 		c.addRoutes(s)
 	}

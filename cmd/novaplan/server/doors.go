@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cloud"
+	"github.com/novaplan/novaplan/cloud/ec2"
 	"github.com/novaplan/novaplan/cloud/openstack/compute"
 	"github.com/novaplan/novaplan/cloud/openstack/identity"
 	"github.com/novaplan/novaplan/cloud/openstack/image"
@@ -15,13 +16,17 @@ import (
 
 // withDoors returns the API together with the protocols of OpenStack and EC2, each below its path.
 func (s *server) withDoors(h *api.Handler) http.Handler {
-	c := &cloud.Cloud{Record: s.node, Controller: s.backend, Sealer: s.sealer, Uploads: s.uploads, ImageReader: s.backend}
+	c := &cloud.Cloud{
+		Record: s.node, Controller: s.backend, Sealer: s.sealer, Opener: s.sealer, Uploads: s.uploads,
+		ImageReader: s.backend,
+	}
 	doors := map[string]http.Handler{
 		"compute":  h.Open(compute.New(c)),
 		"image":    h.Open(image.New(c)),
 		"identity": h.Open(identity.New(c)),
 		"network":  h.Open(network.New(c)),
 		"volume":   h.Open(volume.New(c)),
+		"ec2":      h.Open(ec2.New(c)),
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		first, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")

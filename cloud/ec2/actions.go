@@ -1,0 +1,102 @@
+package ec2
+
+import (
+	"context"
+	"strings"
+)
+
+// action is one of EC2's actions. Only those that begin with Describe are open to viewers.
+type action struct {
+	do    func(*request, context.Context) (fields, error)
+	takes []string // see params.check
+}
+
+// The parameters that several actions take.
+const (
+	paged      = "Filter.N.Name Filter.N.Value.N MaxResults# NextToken "
+	tagsOfNew  = "TagSpecification.N.ResourceType TagSpecification.N.Tag.N.Key TagSpecification.N.Tag.N.Value "
+	tagsOfSome = "ResourceId.N Tag.N.Key Tag.N.Value"
+)
+
+// ofRunInstances has many parameters with a single value, because Terraform spells out EC2's defaults.
+const ofRunInstances = tagsOfNew + `ImageId InstanceType MinCount# MaxCount# ClientToken KeyName UserData
+	Placement.AvailabilityZone SubnetId PrivateIpAddress SecurityGroupId.N SecurityGroup.N DisableApiTermination?
+	NetworkInterface.N.DeviceIndex# NetworkInterface.N.SubnetId NetworkInterface.N.PrivateIpAddress
+	NetworkInterface.N.SecurityGroupId.N NetworkInterface.N.AssociatePublicIpAddress=false
+	NetworkInterface.N.DeleteOnTermination=true BlockDeviceMapping.N.DeviceName BlockDeviceMapping.N.Ebs.VolumeSize#
+	BlockDeviceMapping.N.Ebs.DeleteOnTermination=true BlockDeviceMapping.N.Ebs.Encrypted=false
+	BlockDeviceMapping.N.Ebs.VolumeType Placement.Tenancy=default Monitoring.Enabled=false EbsOptimized=false
+	DisableApiStop=false HibernationOptions.Configured=false EnclaveOptions.Enabled=false
+	InstanceInitiatedShutdownBehavior=stop`
+
+func allActions() map[string]action {
+	all := map[string]action{}
+	add := func(name string, do func(*request, context.Context) (fields, error), takes string) {
+		all[name] = action{do, strings.Fields("Action Version DryRun? " + takes)}
+	}
+	add("RunInstances", (*request).runInstances, ofRunInstances)
+	add("DescribeInstances", (*request).describeInstances, paged+"InstanceId.N")
+	add("DescribeInstanceStatus", (*request).describeInstanceStatus, paged+"InstanceId.N IncludeAllInstances?")
+	add("DescribeInstanceAttribute", (*request).describeInstanceAttribute, "InstanceId Attribute")
+	add("ModifyInstanceAttribute", (*request).modifyInstanceAttribute, `InstanceId Attribute Value InstanceType.Value
+		DisableApiTermination.Value GroupId.N SourceDestCheck.Value DisableApiStop.Value EbsOptimized.Value
+		InstanceInitiatedShutdownBehavior.Value UserData.Value`)
+	add("StartInstances", (*request).startInstances, "InstanceId.N")
+	add("StopInstances", (*request).stopInstances, "InstanceId.N Force? Hibernate=false SkipOsShutdown=false")
+	add("RebootInstances", (*request).rebootInstances, "InstanceId.N")
+	add("TerminateInstances", (*request).terminateInstances, "InstanceId.N Force? SkipOsShutdown=false")
+	add("GetConsoleOutput", (*request).getConsoleOutput, "InstanceId Latest?")
+
+	add("DescribeImages", (*request).describeImages,
+		paged+"ImageId.N Owner.N ExecutableBy.N IncludeDeprecated? IncludeDisabled?")
+	add("CreateImage", (*request).createImage, tagsOfNew+"InstanceId Name Description NoReboot?")
+	add("DeregisterImage", (*request).deregisterImage, "ImageId DeleteAssociatedSnapshots?")
+
+	add("DescribeKeyPairs", (*request).describeKeyPairs, paged+"KeyName.N KeyPairId.N IncludePublicKey?")
+	add("CreateKeyPair", (*request).createKeyPair, tagsOfNew+"KeyName KeyType KeyFormat=pem")
+	add("ImportKeyPair", (*request).importKeyPair, tagsOfNew+"KeyName PublicKeyMaterial")
+	add("DeleteKeyPair", (*request).deleteKeyPair, "KeyName KeyPairId")
+
+	add("CreateTags", (*request).createTags, tagsOfSome)
+	add("DeleteTags", (*request).deleteTags, tagsOfSome)
+	add("DescribeTags", (*request).describeTags, paged)
+
+	add("DescribeSubnets", (*request).describeSubnets, paged+"SubnetId.N")
+	add("DescribeVpcs", (*request).describeVpcs, paged+"VpcId.N")
+	add("DescribeSecurityGroups", (*request).describeSecurityGroups, paged+"GroupId.N GroupName.N")
+	add("DescribeNetworkInterfaces", (*request).describeNetworkInterfaces, paged+"NetworkInterfaceId.N")
+	add("DescribeAddresses", (*request).describeAddresses, paged+"AllocationId.N PublicIp.N")
+
+	add("DescribeAvailabilityZones", (*request).describeAvailabilityZones,
+		paged+"ZoneName.N ZoneId.N AllAvailabilityZones?")
+	add("DescribeRegions", (*request).describeRegions, paged+"RegionName.N AllRegions?")
+	add("DescribeInstanceTypes", (*request).describeInstanceTypes, paged+"InstanceType.N")
+	add("DescribeAccountAttributes", (*request).describeAccountAttributes, "AttributeName.N")
+	return all
+}
+
+// lacking says why actions with one of some words in their names don't exist here.
+var lacking = []struct{ words, why string }{
+	{"Address", "There are no elastic addresses: a guest is reached at its address on its network."},
+	{"SecurityGroup", "Security groups are written in a folder, as security_group blocks."},
+	{"Vpc Subnet Gateway Route NetworkAcl DhcpOptions Vpn NetworkInterface",
+		"Networks are written in a folder, as network blocks, and an instance gets its interfaces at launch."},
+	{"Snapshot", "Volumes have no snapshots. CreateImage copies the root disk of an instance."},
+	{"Spot Reserved Capacity Fleet LaunchTemplate Credit Host Iam Monitor PlacementGroup Password Metadata Screenshot",
+		"novaplan has no such thing."},
+	{"Instance Image Volume", "The page on EC2 in novaplan's documentation lists the actions."},
+}
+
+func noSuchAction(name string) error {
+	if name == "" {
+		return fail("MissingAction", "The request must contain the parameter Action.")
+	}
+	for _, area := range lacking {
+		for word := range strings.FieldsSeq(area.words) {
+			if strings.Contains(name, word) {
+				return fail("UnsupportedOperation", "The action %.80s is not supported. %s", name, area.why)
+			}
+		}
+	}
+	return fail("InvalidAction", "The action %.80s is not valid for this web service.", name)
+}

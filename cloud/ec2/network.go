@@ -1,0 +1,189 @@
+package ec2
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"strconv"
+
+	"github.com/novaplan/novaplan/cloud"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// defaultNetwork returns the only network, or the one named "default".
+func (r *request) defaultNetwork(all cloud.Items[spec.Network]) (cloud.Item[spec.Network], bool) {
+	if len(all) == 1 {
+		return all[0], true
+	}
+	network, err := all.Named("Network", "default", r.Tenant)
+	return network, err == nil
+}
+
+var subnetListing = listing{kind: subnets, set: "subnetSet", ids: "SubnetId", filters: map[string]string{
+	"subnet-id": "subnetId", "vpc-id": "vpcId", "state": "state", "owner-id": "ownerId", "cidr-block": "cidrBlock",
+	"cidr": "cidrBlock", "cidrBlock": "cidrBlock", "default-for-az": "defaultForAz", "defaultForAz": "defaultForAz",
+	"map-public-ip-on-launch": "mapPublicIpOnLaunch",
+}}
+
+// describeSubnets shows the networks. They span all zones, and so have none.
+func (r *request) describeSubnets(ctx context.Context) (fields, error) {
+	all := r.Networks()
+	standard, _ := r.defaultNetwork(all)
+	var rows []row
+	for _, n := range all {
+		rows = append(rows, rowOf(subnets.id(n.ID), n.Name, fields{
+			"subnetId", subnets.id(n.ID), "state", "available", "vpcId", r.vpc(), "cidrBlock", n.Block.CIDR,
+			"ownerId", r.accountOf(n.Address.Tenant()), "defaultForAz", n.ID == standard.ID,
+			"mapPublicIpOnLaunch", false, "assignIpv6AddressOnCreation", false,
+			"tagSet", tagSet(map[string]string{nameTag: n.Name}),
+		}))
+	}
+	return r.answer(ctx, subnetListing, rows)
+}
+
+var vpcListing = listing{kind: vpcs, set: "vpcSet", ids: "VpcId", filters: map[string]string{
+	"vpc-id": "vpcId", "state": "state", "owner-id": "ownerId", "is-default": "isDefault", "isDefault": "isDefault",
+	"cidr": "cidrBlock", "cidr-block": "cidrBlock",
+	"cidr-block-association.cidr-block": "cidrBlockAssociationSet.cidrBlock",
+}}
+
+func (r *request) describeVpcs(ctx context.Context) (fields, error) {
+	var first string
+	var blocks []fields
+	for _, n := range r.Networks() {
+		if n.Block.CIDR != "" {
+			first = cmp.Or(first, n.Block.CIDR)
+			blocks = append(blocks, fields{
+				"cidrBlock", n.Block.CIDR, "associationId", kind{prefix: "vpc-cidr-assoc-"}.id(n.ID),
+				"cidrBlockState", fields{"state", "associated"},
+			})
+		}
+	}
+	return r.answer(ctx, vpcListing, []row{rowOf(r.vpc(), "", fields{
+		"vpcId", r.vpc(), "state", "available", "ownerId", r.account(), "cidrBlock", first, "isDefault", true,
+		"cidrBlockAssociationSet", blocks, "instanceTenancy", "default",
+		"tagSet", tagSet(map[string]string{nameTag: r.Project()}),
+	})})
+}
+
+var groupListing = listing{
+	kind: groups, set: "securityGroupInfo", ids: "GroupId", names: "GroupName", filters: map[string]string{
+		"group-id": "groupId", "group-name": "groupName", "description": "groupDescription", "vpc-id": "vpcId",
+		"owner-id": "ownerId", "ip-permission.protocol": "ipPermissions.ipProtocol",
+		"ip-permission.from-port": "ipPermissions.fromPort", "ip-permission.to-port": "ipPermissions.toPort",
+		"ip-permission.cidr": "ipPermissions.ipRanges.cidrIp",
+	},
+}
+
+func (r *request) describeSecurityGroups(ctx context.Context) (fields, error) {
+	var rows []row
+	for _, g := range r.SecurityGroups() {
+		rules := map[spec.Direction][]fields{}
+		for _, rule := range g.Block.Rules {
+			rules[rule.Direction] = append(rules[rule.Direction], permissionOf(rule))
+		}
+		rows = append(rows, rowOf(groups.id(g.ID), g.Name, fields{
+			"groupId", groups.id(g.ID), "groupName", g.Name, "groupDescription", alwaysText(g.Block.Description),
+			"ownerId", r.accountOf(g.Address.Tenant()), "vpcId", r.vpc(), "ipPermissions", rules[spec.Ingress],
+			"ipPermissionsEgress", rules[spec.Egress], "tagSet", tagSet(r.ownTags(g.Object)),
+		}))
+	}
+	return r.answer(ctx, groupListing, rows)
+}
+
+func permissionOf(rule spec.SecurityRule) fields {
+	const lastPort = 65535
+	permission := fields{"ipProtocol", cmp.Or(rule.Protocol, "-1"), "groups", []fields{}}
+	switch {
+	case rule.FirstPort != 0:
+		permission = append(permission, "fromPort", rule.FirstPort, "toPort", max(rule.FirstPort, rule.LastPort))
+	case rule.Protocol == "tcp" || rule.Protocol == "udp":
+		permission = append(permission, "fromPort", 0, "toPort", lastPort)
+	case rule.Protocol != "":
+		permission = append(permission, "fromPort", -1, "toPort", -1)
+	}
+	if prefix, err := netip.ParsePrefix(rule.CIDR); err == nil && prefix.Addr().Is6() {
+		return append(permission, "ipRanges", []fields{}, "ipv6Ranges", []fields{{"cidrIpv6", rule.CIDR}})
+	}
+	return append(permission, "ipRanges", []fields{{"cidrIp", cmp.Or(rule.CIDR, "0.0.0.0/0")}}, "ipv6Ranges", []fields{})
+}
+
+// groupsOf returns the security groups of a server.
+func (r *request) groupsOf(s *cloud.Server) (all []fields) {
+	for _, a := range s.Block().SecurityGroups {
+		all = append(all, fields{"groupId", groups.id(r.IDOf(a)), "groupName", r.NameOf(a)})
+	}
+	return all
+}
+
+// checksSource reports whether an interface of a server drops what it sends from other addresses than its own.
+func (r *request) checksSource(s *cloud.Server, nic int) bool {
+	if s.Have == nil || nic >= len(s.Have.NICs) {
+		return true
+	}
+	return !s.Have.NICs[nic].Open
+}
+
+// interfacesOf describes the NICs of a server. They get their addresses once it has a host.
+func (r *request) interfacesOf(s *cloud.Server) (all []fields) {
+	var nics []state.NIC
+	if s.Have != nil {
+		nics = s.Have.NICs
+	}
+	for _, n := range s.Block().NICs[min(len(nics), len(s.Block().NICs)):] {
+		nics = append(nics[:len(nics):len(nics)], state.NIC{Name: n.Name, Network: n.Network, MAC: n.MAC, IP: n.FixedIP})
+	}
+	for i, n := range nics {
+		uuid := r.DeriveID("nic " + s.ID + " " + cmp.Or(n.Name, strconv.Itoa(i)))
+		var addresses []fields
+		if n.IP != "" {
+			addresses = []fields{{"privateIpAddress", n.IP, "primary", true}}
+		}
+		all = append(all, fields{
+			"networkInterfaceId", interfaces.id(uuid), "subnetId", subnets.id(r.IDOf(n.Network)), "vpcId", r.vpc(),
+			"ownerId", r.account(), "status", "in-use", "macAddress", n.MAC, "privateIpAddress", n.IP,
+			"privateIpAddressesSet", addresses, "sourceDestCheck", r.checksSource(s, i), "groupSet", r.groupsOf(s),
+			"interfaceType", "interface", "attachment", fields{
+				"attachmentId", kind{prefix: "eni-attach-"}.id(uuid), "instanceId", instances.id(s.ID), "deviceIndex", i,
+				"status", "attached", "attachTime", s.Created, "deleteOnTermination", true,
+			},
+		})
+	}
+	return all
+}
+
+var interfaceListing = listing{
+	kind: interfaces, set: "networkInterfaceSet", ids: "NetworkInterfaceId", filters: map[string]string{
+		"network-interface-id": "networkInterfaceId", "subnet-id": "subnetId", "vpc-id": "vpcId", "status": "status",
+		"owner-id": "ownerId", "mac-address": "macAddress", "private-ip-address": "privateIpAddress",
+		"addresses.private-ip-address": "privateIpAddress", "group-id": "groupSet.groupId",
+		"group-name": "groupSet.groupName", "attachment.instance-id": "attachment.instanceId",
+		"attachment.device-index": "attachment.deviceIndex", "attachment.status": "attachment.status",
+		"interface-type": "interfaceType",
+	},
+}
+
+func (r *request) describeNetworkInterfaces(ctx context.Context) (fields, error) {
+	var rows []row
+	for _, s := range r.Servers() {
+		if stateOf(s) == terminated {
+			continue
+		}
+		for _, nic := range r.interfacesOf(s) {
+			rows = append(rows, rowOf(nic.text("networkInterfaceId"), "", nic))
+		}
+	}
+	return r.answer(ctx, interfaceListing, rows)
+}
+
+// describeAddresses lists the elastic addresses, of which there are none: guests are on the networks themselves.
+func (r *request) describeAddresses(context.Context) (fields, error) {
+	for _, id := range r.list("AllocationId") {
+		return nil, fail("InvalidAllocationID.NotFound", "The allocation ID '%.80s' does not exist", id)
+	}
+	for _, address := range r.list("PublicIp") {
+		return nil, fail("InvalidAddress.NotFound", "Address '%.80s' not found.", address)
+	}
+	return fields{"addressesSet", []fields{}}, nil
+}
