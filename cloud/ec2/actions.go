@@ -3,6 +3,8 @@ package ec2
 import (
 	"context"
 	"strings"
+
+	"github.com/novaplan/novaplan/spec"
 )
 
 // action is one of EC2's actions. Only those that begin with Describe are open to viewers.
@@ -16,6 +18,9 @@ const (
 	paged      = "Filter.N.Name Filter.N.Value.N MaxResults# NextToken "
 	tagsOfNew  = "TagSpecification.N.ResourceType TagSpecification.N.Tag.N.Key TagSpecification.N.Tag.N.Value "
 	tagsOfSome = "ResourceId.N Tag.N.Key Tag.N.Value"
+	ofRules    = `GroupId GroupName IpProtocol FromPort ToPort CidrIp IpPermissions.N.IpProtocol IpPermissions.N.FromPort
+		IpPermissions.N.ToPort IpPermissions.N.IpRanges.N.CidrIp IpPermissions.N.IpRanges.N.Description
+		IpPermissions.N.Ipv6Ranges.N.CidrIpv6 IpPermissions.N.Ipv6Ranges.N.Description`
 )
 
 // ofRunInstances has many parameters with a single value, because Terraform spells out EC2's defaults.
@@ -24,16 +29,27 @@ const ofRunInstances = tagsOfNew + `ImageId InstanceType MinCount# MaxCount# Cli
 	NetworkInterface.N.DeviceIndex# NetworkInterface.N.SubnetId NetworkInterface.N.PrivateIpAddress
 	NetworkInterface.N.SecurityGroupId.N NetworkInterface.N.AssociatePublicIpAddress=false
 	NetworkInterface.N.DeleteOnTermination=true BlockDeviceMapping.N.DeviceName BlockDeviceMapping.N.Ebs.VolumeSize#
-	BlockDeviceMapping.N.Ebs.DeleteOnTermination=true BlockDeviceMapping.N.Ebs.Encrypted=false
+	BlockDeviceMapping.N.Ebs.DeleteOnTermination? BlockDeviceMapping.N.Ebs.Encrypted=false
 	BlockDeviceMapping.N.Ebs.VolumeType Placement.Tenancy=default Monitoring.Enabled=false EbsOptimized=false
 	DisableApiStop=false HibernationOptions.Configured=false EnclaveOptions.Enabled=false
 	InstanceInitiatedShutdownBehavior=stop`
 
-func allActions() map[string]action {
-	all := map[string]action{}
-	add := func(name string, do func(*request, context.Context) (fields, error), takes string) {
-		all[name] = action{do, strings.Fields("Action Version DryRun? " + takes)}
-	}
+// actions are by name.
+type actions map[string]action
+
+func allActions() actions {
+	all := actions{}
+	all.addInstances()
+	all.addResources()
+	return all
+}
+
+func (all actions) add(name string, do func(*request, context.Context) (fields, error), takes string) {
+	all[name] = action{do, strings.Fields("Action Version DryRun? " + takes)}
+}
+
+func (all actions) addInstances() {
+	add := all.add
 	add("RunInstances", (*request).runInstances, ofRunInstances)
 	add("DescribeInstances", (*request).describeInstances, paged+"InstanceId.N")
 	add("DescribeInstanceStatus", (*request).describeInstanceStatus, paged+"InstanceId.N IncludeAllInstances?")
@@ -46,7 +62,10 @@ func allActions() map[string]action {
 	add("RebootInstances", (*request).rebootInstances, "InstanceId.N")
 	add("TerminateInstances", (*request).terminateInstances, "InstanceId.N Force? SkipOsShutdown=false")
 	add("GetConsoleOutput", (*request).getConsoleOutput, "InstanceId Latest?")
+}
 
+func (all actions) addResources() {
+	add := all.add
 	add("DescribeImages", (*request).describeImages,
 		paged+"ImageId.N Owner.N ExecutableBy.N IncludeDeprecated? IncludeDisabled?")
 	add("CreateImage", (*request).createImage, tagsOfNew+"InstanceId Name Description NoReboot?")
@@ -57,13 +76,27 @@ func allActions() map[string]action {
 	add("ImportKeyPair", (*request).importKeyPair, tagsOfNew+"KeyName PublicKeyMaterial")
 	add("DeleteKeyPair", (*request).deleteKeyPair, "KeyName KeyPairId")
 
+	add("DescribeVolumes", (*request).describeVolumes, paged+"VolumeId.N")
+	add("CreateVolume", (*request).createVolume,
+		tagsOfNew+"Size# AvailabilityZone VolumeType ClientToken Encrypted=false MultiAttachEnabled=false")
+	add("AttachVolume", (*request).attachVolume, "VolumeId InstanceId Device")
+	add("DetachVolume", (*request).detachVolume, "VolumeId InstanceId Device Force?")
+	add("DeleteVolume", (*request).deleteVolume, "VolumeId")
+
+	add("DescribeSecurityGroups", (*request).describeSecurityGroups, paged+"GroupId.N GroupName.N")
+	add("CreateSecurityGroup", (*request).createSecurityGroup, tagsOfNew+"GroupName GroupDescription VpcId")
+	add("DeleteSecurityGroup", (*request).deleteSecurityGroup, "GroupId GroupName")
+	add("AuthorizeSecurityGroupIngress", authorize(spec.Ingress), ofRules)
+	add("AuthorizeSecurityGroupEgress", authorize(spec.Egress), ofRules)
+	add("RevokeSecurityGroupIngress", revoke(spec.Ingress), ofRules)
+	add("RevokeSecurityGroupEgress", revoke(spec.Egress), ofRules)
+
 	add("CreateTags", (*request).createTags, tagsOfSome)
 	add("DeleteTags", (*request).deleteTags, tagsOfSome)
 	add("DescribeTags", (*request).describeTags, paged)
 
 	add("DescribeSubnets", (*request).describeSubnets, paged+"SubnetId.N")
 	add("DescribeVpcs", (*request).describeVpcs, paged+"VpcId.N")
-	add("DescribeSecurityGroups", (*request).describeSecurityGroups, paged+"GroupId.N GroupName.N")
 	add("DescribeNetworkInterfaces", (*request).describeNetworkInterfaces, paged+"NetworkInterfaceId.N")
 	add("DescribeAddresses", (*request).describeAddresses, paged+"AllocationId.N PublicIp.N")
 
@@ -72,19 +105,17 @@ func allActions() map[string]action {
 	add("DescribeRegions", (*request).describeRegions, paged+"RegionName.N AllRegions?")
 	add("DescribeInstanceTypes", (*request).describeInstanceTypes, paged+"InstanceType.N")
 	add("DescribeAccountAttributes", (*request).describeAccountAttributes, "AttributeName.N")
-	return all
 }
 
 // lacking says why actions with one of some words in their names don't exist here.
 var lacking = []struct{ words, why string }{
 	{"Address", "There are no elastic addresses: a guest is reached at its address on its network."},
-	{"SecurityGroup", "Security groups are written in a folder, as security_group blocks."},
 	{"Vpc Subnet Gateway Route NetworkAcl DhcpOptions Vpn NetworkInterface",
 		"Networks are written in a folder, as network blocks, and an instance gets its interfaces at launch."},
 	{"Snapshot", "Volumes have no snapshots. CreateImage copies the root disk of an instance."},
 	{"Spot Reserved Capacity Fleet LaunchTemplate Credit Host Iam Monitor PlacementGroup Password Metadata Screenshot",
 		"novaplan has no such thing."},
-	{"Instance Image Volume", "The page on EC2 in novaplan's documentation lists the actions."},
+	{"Instance Image Volume SecurityGroup", "The page on EC2 in novaplan's documentation lists the actions."},
 }
 
 func noSuchAction(name string) error {

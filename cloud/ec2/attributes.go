@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cloud"
-	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/spec"
 )
 
 // fixedAttributes are the attributes of instances that have the same value for all.
@@ -172,24 +170,19 @@ func (r *request) setInstanceGroups(ctx context.Context, s *cloud.Server) error 
 	if err := r.need("GroupId"); err != nil {
 		return err
 	}
-	var addresses []spec.Address
+	var uuids []string
+	all := r.SecurityGroups()
 	for _, id := range r.list("GroupId") {
-		group, err := find(groups, r.SecurityGroups(), id)
+		group, err := find(groups, all, id)
 		if err != nil {
 			return err
 		}
-		addresses = append(addresses, group.Address)
+		uuids = append(uuids, group.ID)
 	}
 	if _, err := r.awaitIdle(ctx, s); err != nil {
 		return err
 	}
-	return r.Update(ctx, s.ID, "update", func(s *cloud.Server, p *state.Put) error {
-		if s.Object.Change != nil {
-			return wrongState(instance{id: instances.id(s.ID), server: s}, "changed")
-		}
-		p.Block.Instance.SecurityGroups, p.Task = addresses, string(cloud.TaskUpdate)
-		return nil
-	})
+	return r.SetSecurityGroups(ctx, s.ID, uuids)
 }
 
 func (r *request) getConsoleOutput(ctx context.Context) (fields, error) {

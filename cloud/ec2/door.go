@@ -19,9 +19,9 @@ const maxBody = 256 << 10
 // Door implements api.Door.
 type Door struct {
 	cloud   *cloud.Cloud
-	actions map[string]action
-	// repeats makes requests with the same client token take turns. Only the leader serves, so a lock is enough.
-	repeats [64]sync.Mutex
+	actions actions
+	// turns keeps requests apart that would make the same thing twice. Only the leader serves, so a lock is enough.
+	turns [64]sync.Mutex
 }
 
 // New returns the door of a cloud.

@@ -17,9 +17,9 @@ var errDryRun = &failure{
 // withoutEffect returns a cloud in which every commit fails with errDryRun. A dry run thus takes the same path as a
 // real one, up to the first change.
 func withoutEffect(c *cloud.Cloud) *cloud.Cloud {
-	dry := *c
-	dry.Record, dry.Controller = dryRecord{c.Record}, dryController{c.Controller}
-	return &dry
+	return &cloud.Cloud{
+		Record: dryRecord{c.Record}, Controller: dryController{c.Controller}, Sealer: c.Sealer, Opener: c.Opener,
+	}
 }
 
 type dryRecord struct{ api.Record }

@@ -3,7 +3,6 @@ package ec2
 import (
 	"cmp"
 	"context"
-	"net/netip"
 	"strconv"
 
 	"github.com/novaplan/novaplan/cloud"
@@ -65,56 +64,6 @@ func (r *request) describeVpcs(ctx context.Context) (fields, error) {
 		"cidrBlockAssociationSet", blocks, "instanceTenancy", "default",
 		"tagSet", tagSet(map[string]string{nameTag: r.Project()}),
 	})})
-}
-
-var groupListing = listing{
-	kind: groups, set: "securityGroupInfo", ids: "GroupId", names: "GroupName", filters: map[string]string{
-		"group-id": "groupId", "group-name": "groupName", "description": "groupDescription", "vpc-id": "vpcId",
-		"owner-id": "ownerId", "ip-permission.protocol": "ipPermissions.ipProtocol",
-		"ip-permission.from-port": "ipPermissions.fromPort", "ip-permission.to-port": "ipPermissions.toPort",
-		"ip-permission.cidr": "ipPermissions.ipRanges.cidrIp",
-	},
-}
-
-func (r *request) describeSecurityGroups(ctx context.Context) (fields, error) {
-	var rows []row
-	for _, g := range r.SecurityGroups() {
-		rules := map[spec.Direction][]fields{}
-		for _, rule := range g.Block.Rules {
-			rules[rule.Direction] = append(rules[rule.Direction], permissionOf(rule))
-		}
-		rows = append(rows, rowOf(groups.id(g.ID), g.Name, fields{
-			"groupId", groups.id(g.ID), "groupName", g.Name, "groupDescription", alwaysText(g.Block.Description),
-			"ownerId", r.accountOf(g.Address.Tenant()), "vpcId", r.vpc(), "ipPermissions", rules[spec.Ingress],
-			"ipPermissionsEgress", rules[spec.Egress], "tagSet", tagSet(r.ownTags(g.Object)),
-		}))
-	}
-	return r.answer(ctx, groupListing, rows)
-}
-
-func permissionOf(rule spec.SecurityRule) fields {
-	const lastPort = 65535
-	permission := fields{"ipProtocol", cmp.Or(rule.Protocol, "-1"), "groups", []fields{}}
-	switch {
-	case rule.FirstPort != 0:
-		permission = append(permission, "fromPort", rule.FirstPort, "toPort", max(rule.FirstPort, rule.LastPort))
-	case rule.Protocol == "tcp" || rule.Protocol == "udp":
-		permission = append(permission, "fromPort", 0, "toPort", lastPort)
-	case rule.Protocol != "":
-		permission = append(permission, "fromPort", -1, "toPort", -1)
-	}
-	if prefix, err := netip.ParsePrefix(rule.CIDR); err == nil && prefix.Addr().Is6() {
-		return append(permission, "ipRanges", []fields{}, "ipv6Ranges", []fields{{"cidrIpv6", rule.CIDR}})
-	}
-	return append(permission, "ipRanges", []fields{{"cidrIp", cmp.Or(rule.CIDR, "0.0.0.0/0")}}, "ipv6Ranges", []fields{})
-}
-
-// groupsOf returns the security groups of a server.
-func (r *request) groupsOf(s *cloud.Server) (all []fields) {
-	for _, a := range s.Block().SecurityGroups {
-		all = append(all, fields{"groupId", groups.id(r.IDOf(a)), "groupName", r.NameOf(a)})
-	}
-	return all
 }
 
 // checksSource reports whether an interface of a server drops what it sends from other addresses than its own.

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
+
+	"github.com/novaplan/novaplan/spec"
 )
 
 func TestWildcards(t *testing.T) {
@@ -53,6 +55,8 @@ func TestParametersTakeEffectOrAreRefused(t *testing.T) {
 func FuzzParameters(f *testing.F) {
 	f.Add("Filter.1.Name=tag:Name&Filter.1.Value.1=w%3Fb*%5C&MaxResults=5")
 	f.Add("Tag.1.Key=%3C%00%3E&Tag.1.Value=%5D%5D%3E&TagSpecification.1.Tag.1.Key=a&.=&InstanceType.Value=x")
+	f.Add("IpProtocol=6&FromPort=0&ToPort=80&CidrIp=10.0.0.1%2F8&IpPermissions.1.IpProtocol=-1" +
+		"&IpPermissions.1.Ipv6Ranges.1.CidrIpv6=::%2F0")
 	actions := allActions()
 	f.Fuzz(func(t *testing.T, form string) {
 		p, err := parseParams(form)
@@ -64,6 +68,12 @@ func FuzzParameters(f *testing.F) {
 		}
 		tags := map[string]string{}
 		_ = addTags(tags, p)
+		rules, _ := parseRules(p, spec.Ingress)
+		for _, rule := range rules {
+			if read, err := spec.ParseSecurityRule(rule.String()); err != nil || read != rule.SecurityRule {
+				t.Errorf("%+v reads back as %+v, %v", rule, read, err)
+			}
+		}
 		_, _, _ = (&request{params: p}).attributeToModify()
 		item := fields{"tagSet", tagSet(p), "values", p.list("InstanceId")}
 		if all, err := parseFilters(p, instanceListing.filters); err == nil {

@@ -23,6 +23,14 @@ const (
 // lockReason is the lock that stands for termination protection.
 const lockReason = "termination protection"
 
+// takeTurn waits until no other request of the account works with the key, and refreshes the view.
+func (r *request) takeTurn(key string) (done func()) {
+	turn := &r.door.turns[crc32.ChecksumIEEE([]byte(r.Tenant+key))%uint32(len(r.door.turns))]
+	turn.Lock()
+	r.Refresh()
+	return turn.Unlock
+}
+
 // once makes requests with the same client token take turns until done is called. It returns the attributes for what
 // the request makes, or the objects of a kind that an earlier one has made.
 func (r *request) once(kind string) (attributes map[string]string, made []*state.Object, done func(), err error) {
@@ -32,9 +40,7 @@ func (r *request) once(kind string) (attributes map[string]string, made []*state
 	} else if len(token) > maxToken {
 		return nil, nil, func() {}, invalidValue("ClientToken", token, "It has 64 characters at most.")
 	}
-	turn := &r.door.repeats[crc32.ChecksumIEEE([]byte(r.Tenant+token))%uint32(len(r.door.repeats))]
-	turn.Lock()
-	r.Refresh()
+	done = r.takeTurn(token)
 	given := maps.Clone(r.params)
 	for _, name := range []string{"DryRun", "Version", "UserData"} { // A digest would let readers guess at user data.
 		delete(given, name)
@@ -48,7 +54,7 @@ func (r *request) once(kind string) (attributes map[string]string, made []*state
 			err = fail("IdempotentParameterMismatch", "The client token %s was used with other parameters.", token)
 		}
 	}
-	return map[string]string{attrToken: token, attrParameters: sum}, made, turn.Unlock, err
+	return map[string]string{attrToken: token, attrParameters: sum}, made, done, err
 }
 
 func (r *request) runInstances(ctx context.Context) (fields, error) {
@@ -136,10 +142,9 @@ func (r *request) launch() (l cloud.Launch, err error) {
 	if l.UserData, err = r.decoded("UserData"); err != nil {
 		return l, err
 	}
-	if err := cmp.Or(r.setInterfaces(&l), r.setGroups(&l), r.checkRootDevice(flavor.Block)); err != nil {
+	if err := cmp.Or(r.setInterfaces(&l), r.setGroups(&l), r.setVolumes(&l, flavor.Block)); err != nil {
 		return l, err
 	}
-	// Terraform repeats its default tags for volumes, although a root disk is none here.
 	tags, err := r.newTags(instances, volumes.resource)
 	l.Name = cmp.Or(tags[nameTag], "instance")
 	l.Extend = func(p *state.Put) ([]state.Put, error) {
@@ -214,18 +219,6 @@ func (r *request) setGroups(l *cloud.Launch) error {
 			return err
 		}
 		l.SecurityGroups = append(l.SecurityGroups, group.ID)
-	}
-	return nil
-}
-
-// checkRootDevice accepts only a mapping that describes the root disk as the instance type makes it.
-func (r *request) checkRootDevice(flavor *spec.Flavor) error {
-	for _, device := range r.structs("BlockDeviceMapping") {
-		size := spec.MiB(device.count("Ebs.VolumeSize")) << 10
-		if device.get("DeviceName") != rootDevice || size != 0 && size != flavor.Disk {
-			return fail("InvalidBlockDeviceMapping", "The root disk is %s, and has the size that the instance type "+
-				"gives it. For other disks use CreateVolume and AttachVolume.", rootDevice)
-		}
 	}
 	return nil
 }

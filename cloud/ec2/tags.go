@@ -33,8 +33,8 @@ func tagSet(tags map[string]string) (set []fields) {
 	return set
 }
 
-// withName returns a copy of tags in which the name of a server or volume is the tag Name. One without that tag has
-// its id as its name.
+// withName returns a copy of tags in which the name of a server or volume is the tag Name. Without that tag its name
+// is id, which for a volume is empty.
 func withName(tags map[string]string, name, id string) map[string]string {
 	all := map[string]string{}
 	if maps.Copy(all, tags); name != id && name != "" {
@@ -116,12 +116,12 @@ func addTags(to map[string]string, p params) error {
 	return nil
 }
 
-// newTags returns the tags that the request gives a new resource. Tags for the absent kinds have nothing to go to.
-func (r *request) newTags(of kind, absent ...string) (map[string]string, error) {
+// newTags returns the tags that the request gives a new resource. It skips those for the other kinds.
+func (r *request) newTags(of kind, others ...string) (map[string]string, error) {
 	tags := map[string]string{}
 	for _, given := range r.structs("TagSpecification") {
 		resource := given.get("ResourceType")
-		if resource != of.resource && !slices.Contains(absent, resource) {
+		if resource != of.resource && !slices.Contains(others, resource) {
 			return nil, invalidValue("ResourceType", resource, "This action tags only the "+of.noun+".")
 		}
 		if resource == of.resource {
@@ -160,6 +160,10 @@ func (r *request) taggedOf(k kind) (all []tagged) {
 	case images:
 		for _, image := range r.Images() {
 			all = append(all, taggedItem(k, image.Item, r.ownTags(image.Object)))
+		}
+	case volumes:
+		for _, vol := range r.Volumes() {
+			all = append(all, taggedItem(k, vol.Item, tagsOfVolume(vol)))
 		}
 	case keyPairs:
 		for _, key := range r.KeypairsByName() {
@@ -252,7 +256,7 @@ func (r *request) putOfTagged(t tagged) (p state.Put, err error) {
 		return p, fail("OperationNotPermitted", "The %s '%s' has no tags: no client has made it.", t.kind.noun, t.id)
 	}
 	if p = t.object.Edit(); t.kind == volumes {
-		p.Name, t.tags, err = takeName(t.tags, t.id)
+		p.Name, t.tags, err = takeName(t.tags, "")
 	}
 	p.Attributes = withTags(p.Attributes, t.tags)
 	return p, err
