@@ -101,7 +101,8 @@ func revocationsSince(st, now state.State) []state.Command {
 		}
 		for _, key := range token.Keys {
 			if still, _ := now.AccessKey(key.ID); still == nil && wentOn {
-				commands = append(commands, state.Command{RevokeAccessKey: &state.RevokeAccessKey{ID: key.ID, By: "restore"}})
+				revoke := &state.RevokeAccessKey{ID: key.ID, By: "restore"}
+				commands = append(commands, state.Command{RevokeAccessKey: revoke})
 			}
 		}
 	}

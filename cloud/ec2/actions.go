@@ -18,9 +18,10 @@ const (
 	paged      = "Filter.N.Name Filter.N.Value.N MaxResults# NextToken "
 	tagsOfNew  = "TagSpecification.N.ResourceType TagSpecification.N.Tag.N.Key TagSpecification.N.Tag.N.Value "
 	tagsOfSome = "ResourceId.N Tag.N.Key Tag.N.Value"
-	ofRules    = `GroupId GroupName IpProtocol FromPort ToPort CidrIp IpPermissions.N.IpProtocol IpPermissions.N.FromPort
-		IpPermissions.N.ToPort IpPermissions.N.IpRanges.N.CidrIp IpPermissions.N.IpRanges.N.Description
-		IpPermissions.N.Ipv6Ranges.N.CidrIpv6 IpPermissions.N.Ipv6Ranges.N.Description`
+	ofRules    = `GroupId GroupName IpProtocol FromPort ToPort CidrIp IpPermissions.N.IpProtocol
+		IpPermissions.N.FromPort IpPermissions.N.ToPort IpPermissions.N.IpRanges.N.CidrIp
+		IpPermissions.N.IpRanges.N.Description IpPermissions.N.Ipv6Ranges.N.CidrIpv6
+		IpPermissions.N.Ipv6Ranges.N.Description`
 )
 
 // ofRunInstances has many parameters with a single value, because Terraform spells out EC2's defaults.

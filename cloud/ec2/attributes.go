@@ -52,7 +52,7 @@ func (r *request) describeInstanceAttribute(context.Context) (fields, error) {
 	return fields{"instanceId", in.id, name, value}, err
 }
 
-// userDataOf shows operators the user data that a client has sent. A folder's may hold its secrets, which no route shows.
+// userDataOf shows operators the user data that a client has sent. No route shows a folder's secrets.
 func (r *request) userDataOf(s *cloud.Server) (fields, error) {
 	sealed := s.Block().UserData
 	if sealed.IsZero() {
@@ -62,7 +62,8 @@ func (r *request) userDataOf(s *cloud.Server) (fields, error) {
 		return nil, err
 	}
 	if !r.State.OwnedByAPI(r.Tenant) {
-		return nil, cloud.Errorf(cloud.Forbidden, "The user data of a folder's instance can only be read in the folder.")
+		return nil, cloud.Errorf(cloud.Forbidden,
+			"The user data of a folder's instance can only be read in the folder.")
 	}
 	plain, err := r.Opener.Open(sealed)
 	return fields{"value", base64.StdEncoding.EncodeToString([]byte(plain))}, err
@@ -83,7 +84,8 @@ func (r *request) attributeToModify() (name, value string, err error) {
 		given["groupSet"] = ""
 	}
 	if len(given) != 1 {
-		return "", "", fail("InvalidParameterCombination", "Expected one attribute to modify, and there are %d.", len(given))
+		return "", "", fail("InvalidParameterCombination", "Expected one attribute to modify, and there are %d.",
+			len(given))
 	}
 	name = slices.Collect(maps.Keys(given))[0]
 	return name, given[name], nil

@@ -42,7 +42,9 @@ func (r *request) describeAvailabilityZones(ctx context.Context) (fields, error)
 
 var regionListing = listing{
 	kind: kind{noun: "region", notFound: "InvalidParameterValue"}, set: "regionInfo", names: "RegionName",
-	filters: map[string]string{"region-name": "regionName", "endpoint": "regionEndpoint", "opt-in-status": "optInStatus"},
+	filters: map[string]string{
+		"region-name": "regionName", "endpoint": "regionEndpoint", "opt-in-status": "optInStatus",
+	},
 }
 
 // describeRegions shows the only region under the name that the client has for it.
@@ -79,7 +81,8 @@ func (r *request) describeInstanceTypes(ctx context.Context) (fields, error) {
 }
 
 var accountListing = listing{
-	kind: kind{noun: "attribute", notFound: "InvalidParameterValue"}, set: "accountAttributeSet", names: "AttributeName",
+	kind: kind{noun: "attribute", notFound: "InvalidParameterValue"}, set: "accountAttributeSet",
+	names: "AttributeName",
 }
 
 func (r *request) describeAccountAttributes(ctx context.Context) (fields, error) {

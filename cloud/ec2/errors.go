@@ -32,7 +32,8 @@ func invalidValue(name, value, why string) error {
 // codesOfReasons take precedence over failuresOfKinds. Their status is 400.
 var codesOfReasons = map[cloud.Reason]string{
 	cloud.OverQuota: "ResourceLimitExceeded", cloud.WrongState: "IncorrectInstanceState",
-	cloud.Locked: "OperationNotPermitted", cloud.FolderOwned: "OperationNotPermitted", cloud.InUse: "DependencyViolation",
+	cloud.Locked: "OperationNotPermitted", cloud.FolderOwned: "OperationNotPermitted",
+	cloud.InUse:     "DependencyViolation",
 	cloud.Duplicate: "InvalidParameterValue",
 }
 

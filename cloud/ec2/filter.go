@@ -33,7 +33,8 @@ func parseFilters(p params, paths map[string]string) (all filters, err error) {
 			return nil, fail("InvalidParameterValue", "The filter '%.80s' is invalid", name)
 		case len(values) == 0:
 			return nil, fail("InvalidParameterValue", "The filter '%.80s' has no value", name)
-		case total > maxFilterValues || slices.ContainsFunc(values, func(v string) bool { return len(v) > maxFilterValue }):
+		case total > maxFilterValues,
+			slices.ContainsFunc(values, func(v string) bool { return len(v) > maxFilterValue }):
 			return nil, fail("FilterLimitExceeded", "A request has %d values of filters at most, of %d bytes each.",
 				maxFilterValues, maxFilterValue)
 		}

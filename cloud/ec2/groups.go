@@ -145,7 +145,8 @@ func parseRules(p params, direction spec.Direction) (rules []cloud.Rule, err err
 	given := p.structs("IpPermissions")
 	if p.get("IpProtocol")+p.get("CidrIp") != "" {
 		given = append(given, params{
-			"IpProtocol": p["IpProtocol"], "FromPort": p["FromPort"], "ToPort": p["ToPort"], "IpRanges.1.CidrIp": p["CidrIp"],
+			"IpProtocol": p["IpProtocol"], "FromPort": p["FromPort"], "ToPort": p["ToPort"],
+			"IpRanges.1.CidrIp": p["CidrIp"],
 		})
 	}
 	for _, permission := range given {

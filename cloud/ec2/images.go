@@ -65,7 +65,8 @@ func (r *request) imageFields(image *cloud.Image) fields {
 		"isPublic", image.Shared, "creationDate", image.Created, "imageType", "machine",
 		"architecture", architecture(image.Properties["hw_architecture"]), "virtualizationType", "hvm",
 		"rootDeviceType", "ebs", "rootDeviceName", rootDevice,
-		"blockDeviceMapping", []fields{{"deviceName", rootDevice, "ebs", root}}, "tagSet", tagSet(r.ownTags(image.Object)),
+		"blockDeviceMapping", []fields{{"deviceName", rootDevice, "ebs", root}}, "tagSet",
+		tagSet(r.ownTags(image.Object)),
 	}
 	if image.Properties["os_type"] == "windows" {
 		all = append(all, "platform", "windows")
@@ -92,7 +93,8 @@ func (r *request) createImage(ctx context.Context) (fields, error) {
 	}
 	for _, image := range r.Images() {
 		if image.Name == n.Name && image.Address.Tenant() == r.Tenant {
-			return nil, fail("InvalidAMIName.Duplicate", "AMI name %s is already in use by AMI %s", n.Name, images.id(image.ID))
+			return nil, fail("InvalidAMIName.Duplicate", "AMI name %s is already in use by AMI %s", n.Name,
+				images.id(image.ID))
 		}
 	}
 	if err := r.awaitUnseenWork(ctx, s); err != nil {

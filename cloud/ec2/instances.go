@@ -172,9 +172,11 @@ func (r *request) someInstances() (all []instance, err error) {
 }
 
 var instanceListing = listing{kind: instances, set: "reservationSet", ids: "InstanceId", filters: map[string]string{
-	"instance-id": "instanceId", "instance-state-name": "instanceState.name", "instance-state-code": "instanceState.code",
-	"instance-type": "instanceType", "image-id": "imageId", "key-name": "keyName", "launch-index": "amiLaunchIndex",
-	"launch-time": "launchTime", "availability-zone": "placement.availabilityZone", "tenancy": "placement.tenancy",
+	"instance-id": "instanceId", "instance-state-name": "instanceState.name",
+	"instance-state-code": "instanceState.code",
+	"instance-type":       "instanceType", "image-id": "imageId", "key-name": "keyName",
+	"launch-index": "amiLaunchIndex",
+	"launch-time":  "launchTime", "availability-zone": "placement.availabilityZone", "tenancy": "placement.tenancy",
 	"architecture": "architecture", "client-token": "clientToken", "reservation-id": "reservationId",
 	"owner-id": "ownerId", "subnet-id": "subnetId", "vpc-id": "vpcId", "private-ip-address": "privateIpAddress",
 	"private-dns-name": "privateDnsName", "ip-address": "ipAddress", "dns-name": "dnsName", "reason": "reason",

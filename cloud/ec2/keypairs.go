@@ -103,7 +103,8 @@ func (r *request) addKeyPair(ctx context.Context, public string, attributes map[
 	}
 	k, err := r.ImportKeypair(ctx, r.get("KeyName"), public, withTags(attributes, tags))
 	if err != nil {
-		return nil, codes{cloud.Duplicate: "InvalidKeyPair.Duplicate", cloud.OverQuota: "KeyPairLimitExceeded"}.apply(err)
+		own := codes{cloud.Duplicate: "InvalidKeyPair.Duplicate", cloud.OverQuota: "KeyPairLimitExceeded"}
+		return nil, own.apply(err)
 	}
 	return r.keyFields(k), nil
 }

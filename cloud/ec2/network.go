@@ -3,6 +3,7 @@ package ec2
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strconv"
 
 	"github.com/novaplan/novaplan/cloud"
@@ -81,7 +82,7 @@ func (r *request) interfacesOf(s *cloud.Server) (all []fields) {
 		nics = s.Have.NICs
 	}
 	for _, n := range s.Block().NICs[min(len(nics), len(s.Block().NICs)):] {
-		nics = append(nics[:len(nics):len(nics)], state.NIC{Name: n.Name, Network: n.Network, MAC: n.MAC, IP: n.FixedIP})
+		nics = append(slices.Clip(nics), state.NIC{Name: n.Name, Network: n.Network, MAC: n.MAC, IP: n.FixedIP})
 	}
 	for i, n := range nics {
 		uuid := r.DeriveID("nic " + s.ID + " " + cmp.Or(n.Name, strconv.Itoa(i)))
@@ -94,7 +95,8 @@ func (r *request) interfacesOf(s *cloud.Server) (all []fields) {
 			"ownerId", r.account(), "status", "in-use", "macAddress", n.MAC, "privateIpAddress", n.IP,
 			"privateIpAddressesSet", addresses, "sourceDestCheck", r.checksSource(s, i), "groupSet", r.groupsOf(s),
 			"interfaceType", "interface", "attachment", fields{
-				"attachmentId", kind{prefix: "eni-attach-"}.id(uuid), "instanceId", instances.id(s.ID), "deviceIndex", i,
+				"attachmentId", kind{prefix: "eni-attach-"}.id(uuid), "instanceId", instances.id(s.ID), "deviceIndex",
+				i,
 				"status", "attached", "attachTime", s.Created, "deleteOnTermination", true,
 			},
 		})

@@ -106,7 +106,8 @@ func isStrictlySorted(names []string) bool {
 
 // isWord reports whether a key's id is fit for the history, where failed logins name it.
 func isWord(id string) bool {
-	return id != "" && len(id) <= maxKeyID && !strings.ContainsFunc(id, func(r rune) bool { return r <= ' ' || r > '~' })
+	return id != "" && len(id) <= maxKeyID &&
+		!strings.ContainsFunc(id, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
 // checkTime refuses a signature that is too old or from the future.

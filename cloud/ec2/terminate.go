@@ -30,7 +30,8 @@ func (r *request) addressOfTerminated(id string) spec.Address {
 func (r *request) remembered(id string) (instance, bool) {
 	o, ok := r.State.Objects.Get(string(r.addressOfTerminated(id)))
 	in := instance{id: id, past: &facts{}}
-	return in, ok && time.Since(o.Created) < rememberFor && json.Unmarshal([]byte(o.Attributes[attrFacts]), in.past) == nil
+	return in, ok && time.Since(o.Created) < rememberFor &&
+		json.Unmarshal([]byte(o.Attributes[attrFacts]), in.past) == nil
 }
 
 func (r *request) allRemembered() (all []instance) {
@@ -75,7 +76,10 @@ func (r *request) terminateInstances(ctx context.Context) (fields, error) {
 	}
 	for {
 		err := r.Delete(ctx, ids...)
-		left := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { _, gone := r.Server(id); return gone != nil })
+		left := slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
+			_, gone := r.Server(id)
+			return gone != nil
+		})
 		if err == nil || len(left) == len(ids) {
 			return fields{"instancesSet", changes}, err
 		}

@@ -60,7 +60,8 @@ func (r *request) devicesOf(s *cloud.Server) (all []fields) {
 	for _, vol := range r.VolumesOf(s) {
 		_, status := statesOfVolume(vol)
 		all = append(all, fields{"deviceName", deviceOf(vol), "ebs", fields{
-			"volumeId", volumes.id(vol.ID), "status", status, "attachTime", vol.Updated, "deleteOnTermination", vol.Doomed,
+			"volumeId", volumes.id(vol.ID), "status", status, "attachTime", vol.Updated,
+			"deleteOnTermination", vol.Doomed,
 		}})
 	}
 	return all
@@ -88,7 +89,8 @@ var volumeListing = listing{kind: volumes, set: "volumeSet", ids: "VolumeId", fi
 	"volume-id": "volumeId", "size": "size", "status": "status", "availability-zone": "availabilityZone",
 	"create-time": "createTime", "volume-type": "volumeType", "encrypted": "encrypted", "snapshot-id": "snapshotId",
 	"attachment.instance-id": "attachmentSet.instanceId", "attachment.device": "attachmentSet.device",
-	"attachment.status": "attachmentSet.status", "attachment.delete-on-termination": "attachmentSet.deleteOnTermination",
+	"attachment.status":                "attachmentSet.status",
+	"attachment.delete-on-termination": "attachmentSet.deleteOnTermination",
 }}
 
 func (r *request) describeVolumes(ctx context.Context) (fields, error) {
@@ -165,7 +167,8 @@ func (r *request) setVolumes(l *cloud.Launch, flavor *spec.Flavor) error {
 		if err != nil {
 			return err
 		}
-		seen, l.Volumes = append(seen, device), append(l.Volumes, cloud.Attachment{New: n, Doomed: doomed, Device: device})
+		seen = append(seen, device)
+		l.Volumes = append(l.Volumes, cloud.Attachment{New: n, Doomed: doomed, Device: device})
 	}
 	return nil
 }

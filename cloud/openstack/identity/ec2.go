@@ -15,7 +15,8 @@ func addEC2Routes(s *rest.Service) {
 	const path = "/v3/users/{id}/credentials/OS-EC2"
 	s.Handle("POST "+path, createCredential)
 	s.Handle("GET "+path, func(r *rest.Request) error {
-		return list(r, "credentials", rest.Map(keysOfUser(r), func(k wire.AccessKey) rest.Object { return credential(r, k) }))
+		show := func(k wire.AccessKey) rest.Object { return credential(r, k) }
+		return list(r, "credentials", rest.Map(keysOfUser(r), show))
 	})
 	s.Handle("GET "+path+"/{access}", func(r *rest.Request) error {
 		key, err := namedKey(r)

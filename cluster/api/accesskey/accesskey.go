@@ -46,7 +46,7 @@ func (r Request) Create(ctx context.Context, sealer Sealer, req wire.AccessKeyRe
 		By: r.Caller.String(), Request: r.ID, From: r.Caller.From,
 	}
 	if sealer == nil {
-		return wire.AccessKey{}, &wire.Error{Code: wire.CodeNoKey, Message: "access keys need a server with a secrets key"}
+		return wire.AccessKey{}, &wire.Error{Code: wire.CodeNoKey, Message: "access keys need a secrets key"}
 	}
 	if put.Secret, err = sealer.Seal(secret); err != nil {
 		return wire.AccessKey{}, err
@@ -65,7 +65,7 @@ func (r Request) resolve(req wire.AccessKeyRequest) (*state.Token, string, error
 	id := cmp.Or(req.Token, r.Caller.ID)
 	token, ok := r.State.Tokens.Get(id)
 	if !ok || !r.manages(token) {
-		return nil, "", &wire.Error{Code: wire.CodeNotFound, Message: "there is no token " + id + " that you may manage"}
+		return nil, "", &wire.Error{Code: wire.CodeNotFound, Message: "you manage no token " + id}
 	}
 	stack := cmp.Or(req.Stack, token.Tenant)
 	switch {
@@ -100,7 +100,7 @@ func (r Request) List() wire.AccessKeys {
 func (r Request) Revoke(ctx context.Context, id string) error {
 	key, token := r.State.AccessKey(strings.ToUpper(id))
 	if key == nil || !r.manages(token) {
-		return &wire.Error{Code: wire.CodeNotFound, Message: "there is no access key " + id + " that you may manage"}
+		return &wire.Error{Code: wire.CodeNotFound, Message: "you manage no access key " + id}
 	}
 	return r.Propose(ctx, state.Command{RevokeAccessKey: &state.RevokeAccessKey{
 		ID: key.ID, By: r.Caller.String(), Request: r.ID, From: r.Caller.From,

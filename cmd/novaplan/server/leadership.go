@@ -202,7 +202,9 @@ func (s *server) runLoops(ctx context.Context, active *activeController) error {
 		if err := s.seedSettings(ctx); err != nil {
 			return err
 		}
-		forClients := func(ctx context.Context) error { return loop.RunBoth(ctx, active.RunOwnedStacks, s.resealSecrets) }
+		forClients := func(ctx context.Context) error {
+			return loop.RunBoth(ctx, active.RunOwnedStacks, s.resealSecrets)
+		}
 		return loop.RunBoth(ctx, forClients, func(ctx context.Context) error {
 			return active.RunDriftController(ctx, driftcontrol.Options{
 				Interval: s.conf.ObserveInterval, Offers: s.specQueue, Meter: s.metrics,

@@ -70,7 +70,8 @@ func (r resealer) renew(secret *spec.Secret) bool {
 func (r resealer) commands(st state.State) (all []state.Command) {
 	for _, key := range st.LiveAccessKeys(time.Now()) {
 		if r.renew(&key.Secret) {
-			all = append(all, state.Command{PutAccessKey: &state.PutAccessKey{ID: key.ID, Secret: key.Secret, Reseal: true}})
+			put := &state.PutAccessKey{ID: key.ID, Secret: key.Secret, Reseal: true}
+			all = append(all, state.Command{PutAccessKey: put})
 		}
 	}
 	var want *state.Want

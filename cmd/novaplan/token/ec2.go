@@ -17,8 +17,8 @@ func newEC2(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ec2",
 		Short: "Make, list and revoke access keys for EC2 clients",
-		Long: `An access key lets an EC2 client act as a token in one stack. It has the token's role and ends with it. You
-manage the keys of your own token, and an admin those of all. The server keeps the secrets sealed with its secrets key.`,
+		Long: `An access key lets an EC2 client act as a token in one stack. It has the token's role and ends with it.
+You manage the keys of your own token, and an admin those of all. The server seals their secrets.`,
 		Args: cli.MaxArgs(0, "a subcommand"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}

@@ -39,13 +39,14 @@ func (a *account) send(c raw) string {
 	r, _ := http.NewRequestWithContext(a.t.Context(), method, a.user.URL+c.path, strings.NewReader(c.body))
 	r.Header.Set("X-Note", " two  spaces ")
 	sum, signer, at := sha256.Sum256([]byte(c.body)), v4.NewSigner(), time.Now().Add(-c.age)
+	hash := hex.EncodeToString(sum[:])
 	if c.service == "" {
 		c.service = "ec2"
 	}
 	if c.presigned {
-		signed, _, _ := signer.PresignHTTP(a.t.Context(), a.key, r, hex.EncodeToString(sum[:]), c.service, "r", at)
+		signed, _, _ := signer.PresignHTTP(a.t.Context(), a.key, r, hash, c.service, "r", at)
 		r.URL, _ = r.URL.Parse(signed)
-	} else if err := signer.SignHTTP(a.t.Context(), a.key, r, hex.EncodeToString(sum[:]), c.service, "r", at); err != nil {
+	} else if err := signer.SignHTTP(a.t.Context(), a.key, r, hash, c.service, "r", at); err != nil {
 		a.t.Fatal(err)
 	}
 	if c.after != nil {
@@ -69,13 +70,14 @@ func TestSignatures(t *testing.T) {
 		raw
 		want string
 	}{
-		"a form":          {raw{path: "/ec2", body: ask}, good},
-		"a query":         {raw{path: filtered}, good},
-		"presigned":       {raw{path: filtered + "&X-Amz-Expires=7200", presigned: true, age: time.Hour}, good},
-		"a slow clock":    {raw{path: filtered, age: 14 * time.Minute}, good},
-		"too old":         {raw{path: filtered, age: 16 * time.Minute}, "400 RequestExpired"},
-		"too new":         {raw{path: filtered, age: -16 * time.Minute}, "400 RequestExpired"},
-		"expired":         {raw{path: filtered + "&X-Amz-Expires=9", presigned: true, age: time.Minute}, "400 RequestExpired"},
+		"a form":       {raw{path: "/ec2", body: ask}, good},
+		"a query":      {raw{path: filtered}, good},
+		"presigned":    {raw{path: filtered + "&X-Amz-Expires=7200", presigned: true, age: time.Hour}, good},
+		"a slow clock": {raw{path: filtered, age: 14 * time.Minute}, good},
+		"too old":      {raw{path: filtered, age: 16 * time.Minute}, "400 RequestExpired"},
+		"too new":      {raw{path: filtered, age: -16 * time.Minute}, "400 RequestExpired"},
+		"expired": {raw{path: filtered + "&X-Amz-Expires=9", presigned: true, age: time.Minute},
+			"400 RequestExpired"},
 		"for ever":        {raw{path: filtered + "&X-Amz-Expires=604801", presigned: true}, "400 IncompleteSignature"},
 		"another service": {raw{path: filtered, service: "s3"}, "400 IncompleteSignature"},
 		"unsigned":        {raw{path: filtered, after: func(r *http.Request) { r.Header.Del("Authorization") }}, wrong},
@@ -86,7 +88,8 @@ func TestSignatures(t *testing.T) {
 		"another body": {raw{path: "/ec2/", body: ask, after: func(r *http.Request) {
 			r.Body = io.NopCloser(strings.NewReader(strings.ToUpper(ask)))
 		}}, wrong},
-		"too large":    {raw{path: "/ec2/", body: ask + "&x=" + strings.Repeat("x", 256<<10)}, "413 RequestEntityTooLarge"},
+		"too large": {raw{path: "/ec2/", body: ask + "&x=" + strings.Repeat("x", 256<<10)},
+			"413 RequestEntityTooLarge"},
 		"twice":        {raw{path: filtered, body: ask}, "400 InvalidParameterCombination"},
 		"no action":    {raw{path: "/ec2/"}, "400 MissingAction"},
 		"markup":       {raw{path: "/ec2/", body: "Action=%3Cb%3E%01"}, "400 action &lt;b&gt;\uFFFD is"},
@@ -120,7 +123,8 @@ func TestProjectsAndRoles(t *testing.T) {
 	}
 	viewer := accountOf(t, c.NewUserWith(t, "owner", "-role", "viewer", "-stack", "owner"))
 	equal(t, "the viewer's instances", len(viewer.instances(nil)), 1)
-	refused(t, "UnauthorizedOperation", viewer.StopInstances, &sdk.StopInstancesInput{InstanceIds: ids, DryRun: new(true)})
+	refused(t, "UnauthorizedOperation", viewer.StopInstances,
+		&sdk.StopInstancesInput{InstanceIds: ids, DryRun: new(true)})
 	refused(t, "UnauthorizedOperation", viewer.RunInstances, a.launch(1))
 	refused(t, "UnauthorizedOperation", viewer.GetConsoleOutput, &sdk.GetConsoleOutputInput{InstanceId: &ids[0]})
 }

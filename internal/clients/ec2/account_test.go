@@ -71,7 +71,8 @@ func refused[I, O any](t *testing.T, want string, do call[I, O], in *I) {
 	t.Helper()
 	_, err := do(t.Context(), in)
 	e, ok := errors.AsType[smithy.APIError](err)
-	if code, part, _ := strings.Cut(want, ": "); !ok || e.ErrorCode() != code || !strings.Contains(e.ErrorMessage(), part) {
+	code, part, _ := strings.Cut(want, ": ")
+	if !ok || e.ErrorCode() != code || !strings.Contains(e.ErrorMessage(), part) {
 		t.Errorf("got %v, want %s", err, want)
 	}
 }

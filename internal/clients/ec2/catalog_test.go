@@ -63,7 +63,8 @@ func TestImages(t *testing.T) {
 	in := a.launch(1)
 	id := a.run(in)[0]
 	create := &sdk.CreateImageInput{
-		InstanceId: &id, Name: new("web 1.0"), Description: new("golden"), TagSpecifications: tagsFor("image", "a", "b"),
+		InstanceId: &id, Name: new("web 1.0"), Description: new("golden"),
+		TagSpecifications: tagsFor("image", "a", "b"),
 	}
 	made := must(t, a.CreateImage, create).ImageId
 	if err := sdk.NewImageAvailableWaiter(a, func(o *sdk.ImageAvailableWaiterOptions) {
@@ -72,7 +73,8 @@ func TestImages(t *testing.T) {
 		t.Fatal(err)
 	}
 	own := must(t, a.DescribeImages, &sdk.DescribeImagesInput{Owners: []string{"self"}}).Images
-	equal(t, "own images", fmt.Sprintln(len(own), *own[0].Name, *own[0].Description, *own[0].Public, textOf(own[0].Tags)),
+	equal(t, "own images", fmt.Sprintln(len(own), *own[0].Name, *own[0].Description, *own[0].Public,
+		textOf(own[0].Tags)),
 		"1 web 1.0 golden false a=b\n")
 	refused(t, "InvalidAMIName.Duplicate", a.CreateImage, create)
 	refused(t, "UnauthorizedOperation", a.DeregisterImage, &sdk.DeregisterImageInput{ImageId: in.ImageId})

@@ -26,7 +26,8 @@ func TestKeysFromKeystone(t *testing.T) {
 			"--endpoint-url", u.URL+"/ec2/", "--query", "InstanceTypes[].InstanceType", "--output", "text")
 		cmd.Env = []string{
 			"HOME=" + t.TempDir(), "AWS_EC2_METADATA_DISABLED=true", "AWS_DEFAULT_REGION=nova", "AWS_PAGER=",
-			"AWS_CA_BUNDLE=" + u.Cluster.CACert, "AWS_ACCESS_KEY_ID=" + key.Access, "AWS_SECRET_ACCESS_KEY=" + key.Secret,
+			"AWS_CA_BUNDLE=" + u.Cluster.CACert, "AWS_ACCESS_KEY_ID=" + key.Access,
+			"AWS_SECRET_ACCESS_KEY=" + key.Secret,
 		}
 		out, _ := cmd.CombinedOutput() // The output says how it ended.
 		return strings.Join(strings.Fields(string(out)), " ")

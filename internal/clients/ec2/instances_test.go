@@ -25,7 +25,8 @@ func TestLifeOfAnInstance(t *testing.T) {
 	ids := a.run(in)
 	got := a.instance(ids[0])
 	equal(t, "the instance",
-		fmt.Sprintln(*got.ImageId, got.InstanceType, *got.KeyName, *got.Placement.AvailabilityZone, *got.PrivateIpAddress,
+		fmt.Sprintln(*got.ImageId, got.InstanceType, *got.KeyName, *got.Placement.AvailabilityZone,
+			*got.PrivateIpAddress,
 			*got.SubnetId, *got.State.Code, textOf(got.Tags)),
 		fmt.Sprintln(*in.ImageId, "m1.tiny mine west 10.20.99.1", *subnet.SubnetId, "16 Name=<web> & co empty="))
 	equal(t, "Nova's name", a.nova("name"), "<web> & co")
@@ -106,14 +107,16 @@ func TestFiltersAndPages(t *testing.T) {
 	ids := append(a.run(web), a.run(db)...)
 	equal(t, "reservations", len(must(t, a.DescribeInstances, nil).Reservations), 2)
 	for want, filters := range map[int][][]types.Filter{
-		7: {filter("tag:tier", "front*"), filter("instance-state-name", "stopped", "running"), filter("tag-key", "tier")},
+		7: {filter("tag:tier", "front*"), filter("instance-state-name", "stopped", "running"),
+			filter("tag-key", "tier")},
 		5: {filter("tag:tier", `front\*`), filter("tag:Name", "w?b"), filter("instance-type", "*tiny")},
 		2: {filter("launch-index", "0"), filter("tag-value", "fronts"), filter("instance-id", ids[0], ids[6], "i-0")},
 		1: {append(filter("launch-index", "1"), filter("tag:Name", "*")...)},
 		0: {filter("tag:Name", "WEB"), filter("tag:Name", "w.b"), filter("tag:tier", "web")},
 	} {
 		for _, f := range filters {
-			equal(t, fmt.Sprint(*f[0].Name, f[0].Values), len(a.instances(&sdk.DescribeInstancesInput{Filters: f})), want)
+			equal(t, fmt.Sprint(*f[0].Name, f[0].Values), len(a.instances(&sdk.DescribeInstancesInput{Filters: f})),
+				want)
 		}
 	}
 	var listed []string
@@ -147,20 +150,28 @@ func TestRefusedLaunches(t *testing.T) {
 	a := newAccount(t, "limited")
 	type input = sdk.RunInstancesInput
 	for code, edit := range map[string]func(*input){
-		"DryRunOperation":                        func(in *input) { in.DryRun = new(true) },
-		"InvalidAMIID.NotFound":                  func(in *input) { in.ImageId, in.DryRun = new("ami-01234567"), new(true) },
-		"InvalidAMIID.Malformed":                 func(in *input) { in.ImageId = new("debian") },
-		"MissingParameter: ImageId":              func(in *input) { in.ImageId = nil },
-		"InvalidParameterValue: t9.nano":         func(in *input) { in.InstanceType = "t9.nano" },
-		"InvalidParameterValue: MinCount":        func(in *input) { in.MinCount = new(int32(2)) },
-		"InvalidParameterValue: BASE64":          func(in *input) { in.UserData = new("#!") },
-		"InvalidParameterValue: zone":            func(in *input) { in.Placement = &types.Placement{AvailabilityZone: new("x")} },
-		"InvalidKeyPair.NotFound":                func(in *input) { in.KeyName = new("nobody") },
-		"InvalidSubnetID.NotFound":               func(in *input) { in.SubnetId = new("subnet-01234567") },
-		"InvalidGroup.NotFound":                  func(in *input) { in.SecurityGroups = []string{"open"} },
-		"UnknownParameter: KernelId":             func(in *input) { in.KernelId = new("aki-01234567") },
-		"UnsupportedOperation: can only be stop": func(in *input) { in.InstanceInitiatedShutdownBehavior = "terminate" },
-		"InstanceLimitExceeded":                  func(in *input) { in.MinCount, in.MaxCount = new(int32(3)), new(int32(3)) },
+		"DryRunOperation": func(in *input) { in.DryRun = new(true) },
+		"InvalidAMIID.NotFound": func(in *input) {
+			in.ImageId, in.DryRun = new("ami-01234567"), new(true)
+		},
+		"InvalidAMIID.Malformed":          func(in *input) { in.ImageId = new("debian") },
+		"MissingParameter: ImageId":       func(in *input) { in.ImageId = nil },
+		"InvalidParameterValue: t9.nano":  func(in *input) { in.InstanceType = "t9.nano" },
+		"InvalidParameterValue: MinCount": func(in *input) { in.MinCount = new(int32(2)) },
+		"InvalidParameterValue: BASE64":   func(in *input) { in.UserData = new("#!") },
+		"InvalidParameterValue: zone": func(in *input) {
+			in.Placement = &types.Placement{AvailabilityZone: new("x")}
+		},
+		"InvalidKeyPair.NotFound":    func(in *input) { in.KeyName = new("nobody") },
+		"InvalidSubnetID.NotFound":   func(in *input) { in.SubnetId = new("subnet-01234567") },
+		"InvalidGroup.NotFound":      func(in *input) { in.SecurityGroups = []string{"open"} },
+		"UnknownParameter: KernelId": func(in *input) { in.KernelId = new("aki-01234567") },
+		"UnsupportedOperation: can only be stop": func(in *input) {
+			in.InstanceInitiatedShutdownBehavior = "terminate"
+		},
+		"InstanceLimitExceeded": func(in *input) {
+			in.MinCount, in.MaxCount = new(int32(3)), new(int32(3))
+		},
 	} {
 		in := a.launch(1)
 		edit(in)
@@ -171,7 +182,8 @@ func TestRefusedLaunches(t *testing.T) {
 	some.MaxCount = new(int32(9))
 	ids := a.run(some)
 	equal(t, "as many as the quota allows", len(ids), 2)
-	refused(t, "DryRunOperation", a.TerminateInstances, &sdk.TerminateInstancesInput{InstanceIds: ids, DryRun: new(true)})
+	refused(t, "DryRunOperation", a.TerminateInstances,
+		&sdk.TerminateInstancesInput{InstanceIds: ids, DryRun: new(true)})
 	refused(t, "DryRunOperation", a.RebootInstances, &sdk.RebootInstancesInput{InstanceIds: ids, DryRun: new(true)})
 	equal(t, "after dry runs", a.nova("status")+a.nova("OS-EXT-STS:task_state"), "ACTIVE")
 	refused(t, "UnsupportedOperation: elastic", a.AllocateAddress, nil)
@@ -240,7 +252,8 @@ func TestTags(t *testing.T) {
 	equal(t, "in Nova", a.nova("name")+" "+a.nova("metadata", "a"), "db 1")
 	found := must(t, a.DescribeTags, &sdk.DescribeTagsInput{Filters: filter("key", "b")}).Tags
 	equal(t, "tags", fmt.Sprint(len(found), found[0].ResourceType, found[1].ResourceType), "2instancekey-pair")
-	must(t, a.DeleteTags, &sdk.DeleteTagsInput{Resources: both, Tags: append(tags("a", "2"), types.Tag{Key: new("Name")})})
+	must(t, a.DeleteTags, &sdk.DeleteTagsInput{Resources: both,
+		Tags: append(tags("a", "2"), types.Tag{Key: new("Name")})})
 	equal(t, "left", textOf(a.instance(ids[0]).Tags)+" "+a.nova("name"), "a=1 b= "+ids[0])
 	equal(t, "left of the key", textOf(must(t, a.DescribeKeyPairs, nil).KeyPairs[0].Tags), "a=1 b=")
 	must(t, a.DeleteTags, &sdk.DeleteTagsInput{Resources: both})
@@ -256,7 +269,8 @@ func TestTags(t *testing.T) {
 	} {
 		refused(t, code, a.CreateTags, in)
 	}
-	equal(t, "tags", len(must(t, a.DescribeTags, &sdk.DescribeTagsInput{Filters: filter("resource-id", both...)}).Tags), 0)
+	equal(t, "tags", len(must(t, a.DescribeTags, &sdk.DescribeTagsInput{Filters: filter("resource-id", both...)}).Tags),
+		0)
 }
 
 const folder = `novaplan { stack = "files" }

@@ -49,7 +49,8 @@ func TestVolumes(t *testing.T) {
 	equal(t, "the device", *device.DeviceName+" "+*device.Ebs.VolumeId, "/dev/sdf "+*id)
 	refused(t, "VolumeInUse", a.AttachVolume, attach("/dev/sdg"))
 	refused(t, "VolumeInUse", a.DeleteVolume, &sdk.DeleteVolumeInput{VolumeId: id})
-	refused(t, "InvalidAttachment.NotFound", a.DetachVolume, &sdk.DetachVolumeInput{VolumeId: id, Device: new("/dev/sdb")})
+	refused(t, "InvalidAttachment.NotFound", a.DetachVolume,
+		&sdk.DetachVolumeInput{VolumeId: id, Device: new("/dev/sdb")})
 	stranger := accountOf(t, a.user.Cluster.NewAdmin(t, "ops"))
 	refused(t, "InvalidVolume.NotFound", stranger.DetachVolume, &sdk.DetachVolumeInput{VolumeId: id})
 	must(t, a.DetachVolume, &sdk.DetachVolumeInput{VolumeId: id})
@@ -58,7 +59,8 @@ func TestVolumes(t *testing.T) {
 	must(t, a.DeleteVolume, &sdk.DeleteVolumeInput{VolumeId: id})
 	must(t, a.TerminateInstances, &sdk.TerminateInstancesInput{InstanceIds: ids})
 	a.awaitVolumes(0, nil)
-	refused(t, "InvalidZone.NotFound", a.CreateVolume, &sdk.CreateVolumeInput{AvailabilityZone: new("x"), Size: create.Size})
+	refused(t, "InvalidZone.NotFound", a.CreateVolume,
+		&sdk.CreateVolumeInput{AvailabilityZone: new("x"), Size: create.Size})
 }
 
 func TestSecurityGroups(t *testing.T) {
@@ -80,7 +82,8 @@ func TestSecurityGroups(t *testing.T) {
 		GroupName: new("web"), IpProtocol: new("icmp"), FromPort: new(int32(8)), CidrIp: new("0.0.0.0/0"),
 	})
 	describe := func() types.SecurityGroup {
-		return must(t, a.DescribeSecurityGroups, &sdk.DescribeSecurityGroupsInput{GroupNames: []string{"web"}}).SecurityGroups[0]
+		return must(t, a.DescribeSecurityGroups,
+			&sdk.DescribeSecurityGroupsInput{GroupNames: []string{"web"}}).SecurityGroups[0]
 	}
 	g := describe()
 	rule := g.IpPermissions[0]
@@ -90,7 +93,8 @@ func TestSecurityGroups(t *testing.T) {
 	in.SecurityGroupIds = []string{*id}
 	instance := a.run(in)[0]
 	equal(t, "in Nova", a.nova("security_groups", 0, "name"), "web")
-	must(t, a.RevokeSecurityGroupEgress, &sdk.RevokeSecurityGroupEgressInput{GroupId: id, IpPermissions: g.IpPermissionsEgress})
+	must(t, a.RevokeSecurityGroupEgress, &sdk.RevokeSecurityGroupEgressInput{GroupId: id,
+		IpPermissions: g.IpPermissionsEgress})
 	forbid := &sdk.RevokeSecurityGroupIngressInput{GroupId: id, IpPermissions: ssh}
 	must(t, a.RevokeSecurityGroupIngress, forbid)
 	refused(t, "InvalidPermission.NotFound", a.RevokeSecurityGroupIngress, forbid)
@@ -99,7 +103,8 @@ func TestSecurityGroups(t *testing.T) {
 	refused(t, "DependencyViolation", a.DeleteSecurityGroup, &sdk.DeleteSecurityGroupInput{GroupId: id})
 	standard := must(t, a.DescribeSecurityGroups,
 		&sdk.DescribeSecurityGroupsInput{Filters: filter("group-name", "default")}).SecurityGroups[0].GroupId
-	must(t, a.ModifyInstanceAttribute, &sdk.ModifyInstanceAttributeInput{InstanceId: &instance, Groups: []string{*standard}})
+	must(t, a.ModifyInstanceAttribute, &sdk.ModifyInstanceAttributeInput{InstanceId: &instance,
+		Groups: []string{*standard}})
 	equal(t, "the instance's group", *a.instance(instance).SecurityGroups[0].GroupId, *standard)
 	must(t, a.DeleteSecurityGroup, &sdk.DeleteSecurityGroupInput{GroupId: id})
 }
