@@ -19,6 +19,7 @@ var errDryRun = &failure{
 func withoutEffect(c *cloud.Cloud) *cloud.Cloud {
 	return &cloud.Cloud{
 		Record: dryRecord{c.Record}, Controller: dryController{c.Controller}, Sealer: c.Sealer, Opener: c.Opener,
+		Uploads: c.Uploads,
 	}
 }
 

@@ -148,6 +148,7 @@ func TestFiltersAndPages(t *testing.T) {
 
 func TestRefusedLaunches(t *testing.T) {
 	a := newAccount(t, "limited")
+	a.user.Do(t, 201, "POST /image/v2/images", `{"name": "queued"}`) // Dry runs read the upload store for it.
 	type input = sdk.RunInstancesInput
 	for code, edit := range map[string]func(*input){
 		"DryRunOperation": func(in *input) { in.DryRun = new(true) },
