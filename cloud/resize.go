@@ -148,6 +148,26 @@ func (v *View) Migrate(ctx context.Context, id string, m Migration) error {
 	return v.noteMigration(ctx, id, "", string(s.Have.Host)+"\n"+time.Now().UTC().Format(time.RFC3339))
 }
 
+// AbortMigration withdraws a live migration that waits, or aborts one that runs. It is for admins.
+func (v *View) AbortMigration(ctx context.Context, op *state.Operation) error {
+	if err := cmp.Or(v.RequireAdmin("abort a migration"), v.RequireOperator()); err != nil {
+		return err
+	}
+	if op.Phase == state.Pending {
+		result, err := v.Record.Propose(ctx, state.Command{Cancel: &state.Cancel{
+			Operations: []string{op.ID}, Reason: state.CancelledByHand,
+			By: v.Caller.String(), Request: v.Request, From: v.Caller.From,
+		}})
+		if err != nil || result.Refused == nil {
+			return err
+		}
+	}
+	if !v.Controller.AbortOperation(op.ID) {
+		return Errorf(Conflict, "The migration has ended, is being aborted, or waits for a host that doesn't answer.")
+	}
+	return nil
+}
+
 func (v *View) noteMigration(ctx context.Context, id, action, value string) error {
 	return v.Update(ctx, id, action, func(_ *Server, p *state.Put) error {
 		SetAttribute(p, attrMigrated, value)

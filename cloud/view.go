@@ -40,6 +40,8 @@ type Opener interface {
 type Controller interface {
 	Plan(ctx context.Context, desired *spec.Spec, opts planner.Options) (*planner.Plan, *planner.Observed, error)
 	Approve(ctx context.Context, a planner.Approval) (planner.Approved, error)
+	// AbortOperation aborts a running operation, and reports whether it could.
+	AbortOperation(id string) bool
 	// LastObservation returns the hosts as last observed, or nil.
 	LastObservation() *planner.Observed
 	// ConsoleLog returns up to limit bytes from the end of the instance's serial output.

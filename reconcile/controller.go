@@ -33,9 +33,8 @@ type Controller struct {
 	seen          *planner.Observed      // the last observation
 	reportedHosts map[spec.Address]error // hosts that reportUnreachableUsers has reported
 	halted        bool
-	abortOnce     sync.Once
-	aborted       chan struct{}
 
+	aborts       aborts
 	orphans      orphanedImages
 	parkedCauses sync.Map // the error with which each open operation was last parked, by its ID
 
@@ -58,8 +57,8 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	opts = opts.withDefaults()
 	c := &Controller{
 		rec: rec, opts: opts, log: opts.Log, hosts: newConnections(rec, drv), feed: newProgressFeed(),
-		loop:    newLoopStatus(),
-		aborted: make(chan struct{}), approving: make(chanMutex, 1),
+		loop:      newLoopStatus(),
+		approving: make(chanMutex, 1),
 	}
 	c.env = &operation.Env{
 		Record: rec, Hosts: c.hosts, Images: opts.Images, Judge: recovery.Judge, Endpoint: opts.Endpoint,
@@ -80,12 +79,6 @@ func (c *Controller) Halt() {
 	c.halted = true
 	c.mu.Unlock()
 	c.loop.wake()
-}
-
-// Abort is Halt, and also aborts the running operations, which are then undone.
-func (c *Controller) Abort() {
-	c.Halt()
-	c.abortOnce.Do(func() { close(c.aborted) })
 }
 
 func (c *Controller) isHalted() bool {

@@ -34,6 +34,8 @@ const (
 
 // executeOperation starts an operation in the record, runs it, and commits its end. Workers call it.
 func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint64) workerResult {
+	aborted, done := c.aborts.watch(it.op.ID)
+	defer done()
 	op, end := c.startOperation(ctx, it, epoch)
 	if op == nil {
 		return end
@@ -49,7 +51,7 @@ func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint6
 		run = operation.ResumedRun
 	}
 	for {
-		outcome := c.runOnce(ctx, op, run)
+		outcome := c.runOnce(ctx, op, run, aborted)
 		kind, again, err := c.commitOutcome(ctx, op, outcome)
 		if !again {
 			return workerResult{it, kind, err}
@@ -113,8 +115,10 @@ func classifyRefusal(st state.State, id string, r *state.Refusal) endKind {
 }
 
 // runOnce runs the operation on the hosts that it has now, or undoes it when it is revoking.
-func (c *Controller) runOnce(ctx context.Context, op *state.Operation, run operation.RunKind) operation.Outcome {
-	runner, err := operation.NewRunner(c.env, *op, run, c.aborted)
+func (c *Controller) runOnce(
+	ctx context.Context, op *state.Operation, run operation.RunKind, aborted <-chan struct{},
+) operation.Outcome {
+	runner, err := operation.NewRunner(c.env, *op, run, aborted)
 	if err != nil {
 		return operation.Outcome{End: operation.Undone, Err: err}
 	}

@@ -301,3 +301,26 @@ func (l *clientLab) checkNoLoss() {
 		}
 	}
 }
+
+func TestAbortingOneMigrationLeavesTheOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newClientLab(t, 4, true)
+		l.world = sim.New(sim.Options{MigrationSpeed: 16 << 20})
+		l.lead()
+		defer l.crash()
+		ids, hosts := []string{l.launch("flavor.small"), l.launch("flavor.small")}, map[string]string{}
+		for _, id := range ids {
+			hosts[id] = l.becomes(id, "ACTIVE").Host.Name
+		}
+		for _, id := range ids {
+			l.must(l.view().Migrate(t.Context(), id, cloud.Migration{Live: true}))
+		}
+		time.Sleep(10 * time.Second)
+		l.must(l.view().AbortMigration(t.Context(), l.rec.State().Busy(l.server(ids[0]).Address)))
+		for i, id := range ids {
+			if moved := l.becomes(id, "ACTIVE").Host.Name != hosts[id]; moved != (i == 1) {
+				t.Errorf("server %d has moved: %v\n%s", i, moved, l.dump())
+			}
+		}
+	})
+}

@@ -48,6 +48,10 @@ func (t *transition) settle(c *Settle) *Refusal {
 	if t.sweepObjects(c.Stack) || changesSpec {
 		t.Desired = NewDesired(stack.Replace(t.Whole(), t.specOfObjects(c.Stack)))
 	}
+	t.previousSpec = t.Desired
+	for _, end := range c.Outcomes { // A size that was reverted may be asked for again from now on.
+		t.syncInstance(end.Address)
+	}
 	return nil
 }
 

@@ -39,6 +39,15 @@ func (t *transition) syncWithSpec() {
 	}
 }
 
+// syncInstance is syncWithSpec for one address, which may have no instance.
+func (t *transition) syncInstance(a spec.Address) {
+	if in, ok := t.Instances.Get(string(a)); ok {
+		if next, differs := t.syncedInstance(in); differs {
+			t.setInstance(next)
+		}
+	}
+}
+
 // syncShelvedAndTrash applies renames of images and networks to shelved and trashed instances, which may be restored.
 func (t *transition) syncShelvedAndTrash() {
 	if t.Level < LevelContent {

@@ -112,11 +112,7 @@ func (t *transition) want(c *Want) *Refusal {
 	}
 	t.previousSpec, t.Desired = t.Desired, NewDesired(stack.Replace(t.Whole(), part))
 	for _, p := range c.Puts {
-		if in, ok := t.Instances.Get(string(p.Address)); ok {
-			if next, differs := t.syncedInstance(in); differs {
-				t.setInstance(next)
-			}
-		}
+		t.syncInstance(p.Address)
 	}
 	if t.Whole().QuotaOf(c.Stack) == nil {
 		return nil

@@ -36,6 +36,7 @@ type trio struct {
 	*fleet
 	members []*member
 	desk    labtest.Machine
+	caCert  string         // path
 	api     *client.Client // connects to any available member
 	witness *witness
 	steady  map[string]labtest.Tick // guests that nothing may ever interrupt
@@ -50,8 +51,10 @@ func newTrio(t *testing.T, instances string) *trio {
 	c := &trio{fleet: f, desk: f.lab.Machine("desk", 210)}
 	f.via, f.served = c.desk.CommandPrefix(), true
 	certs := t.TempDir()
+	c.caCert = certs + "/ca.pem"
 	f.run("tls", "ca", "create", "-fleet", "e2e", "-dir", certs).ok()
 	f.run("tls", "cert", "create", "-client", "alice", "-role", "admin", "-dir", certs).ok()
+	f.run("server", "key", "-out", certs+"/secrets.key").ok()
 	var addresses []string
 	for i, name := range []string{"alpha", "beta", "gamma"} {
 		m := &member{name: name, machine: f.lab.Machine(name, 201+i)}
@@ -105,12 +108,13 @@ fleet            = "e2e"
 address          = "%s:%s"
 bootstrap_expect = 3
 retry_join       = ["%s"]
+secrets_key      = %q
 tls {
   ca   = %q
   cert = %q
   key  = %q
 }
-`, data, m.machine.Address, apiPort, strings.Join(addresses, `", "`),
+`, data, m.machine.Address, apiPort, strings.Join(addresses, `", "`), certs+"/secrets.key",
 		certs+"/ca.pem", fmt.Sprintf("%s/server-%s.pem", certs, m.name),
 		fmt.Sprintf("%s/server-%s-key.pem", certs, m.name))
 	if err := os.WriteFile(m.config, []byte(text), 0o600); err != nil {

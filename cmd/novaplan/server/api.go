@@ -242,6 +242,12 @@ func (b *apiBackend) Abort() {
 	}
 }
 
+// AbortOperation aborts one running operation, and reports whether it could.
+func (b *apiBackend) AbortOperation(id string) bool {
+	leader := b.controllers.leading()
+	return leader != nil && leader.AbortOperation(id)
+}
+
 // Doctor checks the hosts.
 func (b *apiBackend) Doctor(ctx context.Context, desired *spec.Spec) (checks []planner.Check, err error) {
 	err = b.callRetrying(ctx, func(ctx context.Context, c *activeController) error {
