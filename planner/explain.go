@@ -31,7 +31,7 @@ func Explain(st state.State, obs *Observed, now time.Time, o Options, address sp
 	shelved, isShelved := st.Shelved.Get(string(address))
 	want := given.Index.Instances[address]
 	if want == nil && !recorded && !isShelved {
-		return nil
+		return explainFailedServer(st, address)
 	}
 	p, picker := runPhases(given)
 	e := &Explanation{Address: address}
@@ -65,4 +65,18 @@ func Explain(st state.State, obs *Observed, now time.Time, o Options, address sp
 		}
 	}
 	return e
+}
+
+// explainFailedServer explains a server that a client has asked for and that could not be made. Such a one is in no
+// spec. It returns nil for any other address.
+func explainFailedServer(st state.State, address spec.Address) *Explanation {
+	o, ok := st.Objects.Get(string(address))
+	if !ok || o.Fault == nil {
+		return nil
+	}
+	return &Explanation{Address: address, Messages: []Message{{
+		Code: o.Fault.Code, Address: address, Detail: o.Fault.Detail,
+		Summary: fmt.Sprintf("It could not be made at %s, and is not tried again: %s", phrase.Time(o.Fault.At),
+			o.Fault.Message),
+	}}}
 }

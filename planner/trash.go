@@ -111,6 +111,8 @@ func (w *restoreAdvisor) commandFor(t *state.Trash) (command, reason string) {
 		return "", "only by hand, from its file"
 	case exists || volume || shelved || w.last[t.Instance] != t:
 		return "", fmt.Sprintf("there was another %s since", t.Instance)
+	case t.Object == nil && w.st.OwnedByAPI(t.Instance.Tenant()):
+		return "", "from a folder, after `novaplan export`"
 	}
 	return fmt.Sprintf("novaplan undelete '%s'", t.Instance), ""
 }

@@ -86,6 +86,10 @@ func (t *transition) applyCommand(c Command) *Refusal {
 		return t.want(c.Want)
 	case c.Settle != nil:
 		return t.settle(c.Settle)
+	case c.HandOver != nil:
+		return t.handOver(c.HandOver)
+	case c.Reseal != nil:
+		return t.reseal(c.Reseal)
 	}
 	return t.applyAdminCommand(c)
 }

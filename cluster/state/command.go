@@ -62,6 +62,9 @@ type Command struct {
 
 	PutAccessKey    *PutAccessKey    `json:"put_access_key,omitempty"`
 	RevokeAccessKey *RevokeAccessKey `json:"revoke_access_key,omitempty"`
+
+	HandOver *HandOver `json:"hand_over,omitempty"`
+	Reseal   *Reseal   `json:"reseal,omitempty"`
 }
 
 // Bootstrap initializes a record. It must be the first command and is refused afterwards.

@@ -29,6 +29,9 @@ func (st State) Propose(sp *spec.Spec) State {
 	if t.previousSpec != nil {
 		t.networkRenames = NetworkNames(t.previousSpec.Spec, whole)
 	}
+	if sp.Tenant {
+		t.followBlocks(sp)
+	}
 	t.syncWithSpec()
 	t.rememberDepartedHosts()
 	return t.indexedLike(&st)

@@ -34,6 +34,8 @@ type Object struct {
 	Deleted bool `json:"deleted,omitempty"`
 	// Dormant is set if Block is not part of the spec, because the object is being deleted or could not be made.
 	Dormant bool `json:"dormant,omitempty"`
+	// Exported is set if a folder has its block now. The object follows that block, and goes with it; see HandOver.
+	Exported bool `json:"exported,omitempty"`
 }
 
 // Block is one block of a spec. At most one field is set.

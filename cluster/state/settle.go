@@ -107,7 +107,7 @@ func (t *transition) instanceAsItIs(want spec.Instance, was spec.Power) *spec.In
 func (t *transition) sweepObjects(tenant string) (changesSpec bool) {
 	var deleted []*Object
 	for o := range t.ObjectsOf(tenant, "") {
-		if o.Deleted {
+		if o.Deleted && !o.Exported {
 			deleted = append(deleted, o)
 		}
 	}
@@ -128,6 +128,7 @@ func (t *transition) sweepObjects(tenant string) (changesSpec bool) {
 		}
 		if !inWork[o.Address] && !t.Exists(o.Address) || o.Block == (Block{}) && o.Change == nil {
 			t.Objects = t.Objects.Without(string(o.Address))
+			t.keepInTrash(o)
 		} else if !o.Dormant {
 			next := *o
 			next.Dormant, next.Change, next.Version = true, &Change{Task: "deleting"}, t.Index

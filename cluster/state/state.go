@@ -282,6 +282,8 @@ type Trash struct {
 	Was    *Instance `json:"was,omitempty"`
 	Volume *Volume   `json:"volume,omitempty"` // like Was, for a volume
 	Purged *Word     `json:"purged,omitempty"` // a user's confirmation to delete it before Expires
+	// Object is the server that a client has deleted. It needs LevelClients.
+	Object *Object `json:"object,omitempty"`
 }
 
 // Event is one line of the history.

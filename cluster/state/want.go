@@ -80,7 +80,7 @@ func (t *transition) want(c *Want) *Refusal {
 	before := t.State
 	changesSpec := slices.ContainsFunc(c.Puts, func(p Put) bool {
 		old, ok := t.Objects.Get(string(p.Address))
-		return p.Block != (Block{}) || p.Task != "" || ok && old.Block != (Block{})
+		return p.Block != (Block{}) || p.Task != "" || ok && (old.Block != (Block{}) || old.Exported)
 	})
 	if changesSpec {
 		if refused := t.giveToAPI(c); refused != nil {
@@ -129,6 +129,9 @@ func (t *transition) giveToAPI(c *Want) *Refusal {
 	switch {
 	case t.Desired == nil || t.Head("") == 0:
 		return refuse(NotReady, "the fleet has no hosts: apply the folder that has them first")
+	case head == 0 && c.Stack != t.Whole().Stack && !t.IsVacant(c.Stack):
+		return refuse(WrongOwner, "the record has the guests of stack %s from a takeover, but not their settings: "+
+			"apply its folder, or write one with `novaplan export %[1]s`", c.Stack)
 	case c.Stack == t.Whole().Stack || !t.IsVacant(c.Stack):
 		return refuse(WrongOwner, "stack %s belongs to a folder: make the change in its files, and apply them", c.Stack)
 	case head == 0 && len(t.Tenants()) >= maxTenants:
