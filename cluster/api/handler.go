@@ -102,6 +102,7 @@ func (h *Handler) registerRoutes() {
 	h.registerSecretRoutes()
 	h.registerTrashRoutes()
 	h.registerStackRoutes()
+	h.registerExportRoutes()
 }
 
 // in is a request with a JSON body.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/internal/specdiff"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -36,7 +37,7 @@ func (h *Handler) listRevisions(ctx context.Context, st state.State, _ *ReadPara
 	for _, r := range scopeOf(ctx).Narrow(st).Revisions.All() {
 		found.Revisions = append(found.Revisions, wire.Revision{
 			Number: r.Number, Base: r.Base, Stack: r.Stack, At: r.At, By: r.By, Message: r.Message, Commit: r.Commit,
-			InForce: r.Number == heads[r.TenantName()], EndedAgo: h.overlaps.EndedAgo(r),
+			InForce: r.Number == heads[r.TenantName()], EndedAgo: h.overlaps.EndedAgo(r), Owner: convert.OwnerOf(r),
 		})
 	}
 	return found, nil

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -122,6 +123,9 @@ func showRevisions(c *cli.Context, s *connect.Session, revs *wire.Revisions) err
 			render.Printable(r.Message))
 	}
 	_, err := fmt.Fprint(c.Out, t.String())
+	if slices.ContainsFunc(revs.Revisions, func(r wire.Revision) bool { return r.InForce && r.Owner == wire.OwnerAPI }) {
+		c.Notef("What API clients change adds no revision: -all shows their requests.")
+	}
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/apply"
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/export"
 )
 
 func newUndelete(c *cli.Context) *cobra.Command {
@@ -19,7 +20,8 @@ func newUndelete(c *cli.Context) *cobra.Command {
 addresses and, when nobody else has them by now, IP addresses. Volumes that were deleted with them come along, and are
 attached by the next apply; a volume also comes back alone. novaplan trash lists what there is, and until when.
 
-What an instance or a volume is, the spec says: put its block back first. Without it, undelete shows what to write.`,
+What an instance or a volume is, the spec says: put its block back first. Without it, undelete shows what to write.
+A server that an OpenStack or EC2 client has deleted needs no block, and comes back without its volumes.`,
 		Example: `  novaplan undelete instance.db
   novaplan undelete 'instance.web[2]' volume.data`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -40,7 +42,11 @@ What an instance or a volume is, the spec says: put its block back first. Withou
 				flags.Target = append(flags.Target, address)
 			}
 			noteStackOf(c, flags.Asks)
-			if flags.Locate(c, ".", "undelete").IsOtherStack(cmd.Context()) {
+			at := flags.Locate(c, ".", "undelete")
+			if done, err := export.Undelete(cmd.Context(), c, at, flags.Target); done || err != nil {
+				return err
+			}
+			if at.IsOtherStack(cmd.Context()) {
 				flags.Target = nil // That stack's spec in force must have the blocks.
 				return runRecorded(c, cmd, ".", wire.From{}, &flags, "undelete")
 			}

@@ -52,7 +52,8 @@ type driftController struct {
 
 	index         uint64 // index of the record at the last readRecord
 	revision      uint64
-	idleApprovals uint64 // state.Approvals when the record last had no open operation
+	idleApprovals uint64         // state.Approvals when the record last had no open operation
+	idleDesired   *state.Desired // as last read while no operation was open
 	settings      state.Settings
 	readAt        time.Time // when readRecord last read the record
 
@@ -146,6 +147,9 @@ func (c *driftController) readRecord(ctx context.Context) error {
 	}
 	if c.idleApprovals != st.Approvals && st.OpenOperations() == 0 {
 		c.idleApprovals, c.needsRound = st.Approvals, true // Finished operations may have left work.
+	}
+	if c.idleDesired != st.Desired && st.OpenOperations() == 0 {
+		c.idleDesired, c.needsRound = st.Desired, true // Clients change it without a revision, as by an unlock.
 	}
 	if !reflect.DeepEqual(c.settings, st.Settings) {
 		c.settings, c.needsRound, c.last.statusDirty = st.Settings, true, true

@@ -105,7 +105,7 @@ declare namespace wire {
 
   interface Revision {
     number: number; base: number; at: string; by?: string; message?: string; commit?: string;
-    stack?: string; in_force?: boolean;
+    stack?: string; in_force?: boolean; owner?: 'api';
   }
   interface BlockDiff { address: string; change: string; attributes?: Attribute[] }
   interface SpecText { text: string; offset: number; lines: number; next?: number }

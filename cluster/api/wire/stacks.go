@@ -19,6 +19,7 @@ type Stack struct {
 	Name     string     `json:"name"`
 	Tenant   bool       `json:"tenant" doc:"false for the stack that has the hosts"`
 	Revision uint64     `json:"revision" doc:"in force; 0 if it was never applied"`
+	Owner    string     `json:"owner,omitempty" enum:"api" doc:"absent if a folder owns it, or nobody yet"`
 	Usage    []StackUse `json:"usage"`
 }
 

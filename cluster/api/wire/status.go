@@ -14,6 +14,7 @@ type Status struct {
 	Revision      uint64     `json:"revision"`
 	AppliedAt     time.Time  `json:"applied_at,omitzero"`
 	AppliedBy     string     `json:"applied_by,omitempty"`
+	Owner         string     `json:"owner,omitempty" enum:"api" doc:"of the selected stack, unless that is a folder"`
 	Activity      *Activity  `json:"activity,omitempty"` // absent if no work is in progress
 	Hosts         []Host     `json:"hosts"`
 	Instances     []Instance `json:"instances"`

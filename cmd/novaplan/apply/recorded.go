@@ -64,8 +64,14 @@ func checkOwnRevision(ctx context.Context, s *connect.Session, number uint64) er
 		return nil
 	}
 	kept, err := s.Revisions(ctx)
-	if err != nil || slices.ContainsFunc(kept.Revisions, func(r wire.Revision) bool { return r.Number == number }) {
+	if err != nil {
 		return err
+	}
+	if at := slices.IndexFunc(kept.Revisions, func(r wire.Revision) bool { return r.Number == number }); at >= 0 {
+		if kept.Revisions[at].Owner == wire.OwnerAPI {
+			return fmt.Errorf("revision %d gave stack %s to API clients, and has no spec to go back to", number, s.Stack)
+		}
+		return nil
 	}
 	return &wire.Error{
 		Code: wire.CodeNotFound, Message: fmt.Sprintf("stack %s has no revision %d", s.Stack, number),

@@ -44,6 +44,8 @@ func Load(ctx context.Context, c *cli.Context, dir string, opts *Source, command
 	switch command {
 	case "status", "explain", "doctor", "console":
 		return p, nil // These commands need no image digests.
+	case "export": // The server compares the spec with its own, which knows the content of its images.
+		return p, nil
 	case "takeover": // An unreachable checksum list must not prevent recovering a record.
 		if err := images.NewIdentifier(c).Identify(ctx, p.Spec, p.Location.Mode()); err != nil {
 			c.Warnf("%v", err)

@@ -21,6 +21,9 @@ func Stacks(w io.Writer, all *wire.Stacks) error {
 		if !s.Tenant {
 			notes = append(notes, "has the hosts")
 		}
+		if s.Owner == wire.OwnerAPI {
+			notes = append(notes, "owned by API clients")
+		}
 		if s.Revision == 0 {
 			row[1], notes = "-", append(notes, "not applied")
 		}

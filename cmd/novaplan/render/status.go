@@ -96,6 +96,9 @@ func statusHead(s *wire.Status, o Options) string {
 	if s.Revision == 0 {
 		return head + ": nothing was applied yet.\n"
 	}
+	if s.Owner == wire.OwnerAPI {
+		return head + ", owned by API clients.\n"
+	}
 	head += fmt.Sprintf(", revision %d", s.Revision)
 	if !s.AppliedAt.IsZero() {
 		head += " of " + s.AppliedAt.Local().Format("2006-01-02 15:04")

@@ -54,11 +54,15 @@ function revisionPage(kind, name, content) {
         h('p.meta', ago(shown.at), ' · ',
           dotted(stackLabel(shown.stack), shown.by, commit(shown.commit), shown.message)),
         h('nav.subviews', { 'aria-label': 'This revision' }, tab('spec', 'Text'), tab('history', 'Difference'),
-          !shown.in_force && tab('rollback', 'Plan a rollback')),
+          !shown.in_force && !shown.owner && tab('rollback', 'Plan a rollback')),
         content(shown, revisions)),
       revisionList(revisions, shown, kind === 'spec' ? kind : 'history'));
   })];
 }
+
+/** Reports whether a spec can change without a new number: API clients add no revisions. @param {string} name */
+const isLive = (name) => (kept.value?.revisions ?? [])
+  .some((each) => each.in_force && each.owner === 'api' && (!name || each.number === Number(name)));
 
 /** @param {string} name @param {Record<string, string>} parameters @returns {View} */
 export function specView(name, { address = '', pending, offset }) {
@@ -73,7 +77,7 @@ export function specView(name, { address = '', pending, offset }) {
     h('form.fields', { onsubmit },
       searchField('Only this block', { ...bind(typed, (v) => (typed = v)), placeholder: 'One block: instance.web' }),
       h('span.meta', 'As it was evaluated, without secrets.')),
-    answer(query.follow(name || store.summary.revision), ({ text, offset: from, lines, next }) => [
+    answer(query.follow(name || store.summary.revision, isLive(name) && store.summary.last_event), ({ text, offset: from, lines, next }) => [
       coloured(text),
       lines > pageLines && h('div.fields',
         h('span.meta', `Lines ${number(from + 1)} to ${number(next ?? lines)} of ${number(lines)}`),

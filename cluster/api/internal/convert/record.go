@@ -33,11 +33,20 @@ func FromOperationDetail(o *state.Operation) wire.OperationDetail {
 
 // FromEvent converts an event of the history.
 func FromEvent(e *state.Event) wire.HistoryEvent {
+	lead := map[string]string{state.EventWant: "a client asks: ", state.EventFault: "failed: "}[e.Kind]
 	return wire.HistoryEvent{
 		Seq: e.Seq, At: e.At, Index: e.Index, Kind: e.Kind, Address: string(e.Address),
-		Message: spec.WithoutLogins(e.Message), // older versions recorded logins in URLs
+		Message: lead + spec.WithoutLogins(e.Message), // older versions recorded logins in URLs
 		By:      e.By, Request: e.Request, From: e.From,
 	}
+}
+
+// OwnerOf returns wire.OwnerAPI for a revision that gave its stack to the API, and otherwise "". r may be nil.
+func OwnerOf(r *state.Revision) string {
+	if r != nil && r.API {
+		return wire.OwnerAPI
+	}
+	return ""
 }
 
 // FromPendingPlan converts a plan that waits for approval.

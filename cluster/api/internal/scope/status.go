@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
@@ -16,6 +17,8 @@ func (s Scope) Status(st state.State, status *wire.Status) {
 	if !s.Selected {
 		return
 	}
+	head, _ := st.RevisionByNumber(st.Head(s.Tenant))
+	status.Owner = convert.OwnerOf(head)
 	status.Instances = own(s, status.Instances, func(in *wire.Instance) string { return in.Address })
 	status.Trash = own(s, status.Trash, func(t *wire.Trash) string { return t.Instance })
 	status.Snapshots = own(s, status.Snapshots, func(d *wire.DiskSnapshot) string { return d.Address })
@@ -36,7 +39,7 @@ func (s Scope) confineStatus(redact func(string) string, status *wire.Status) {
 	all := *status
 	*status = wire.Status{
 		FormatVersion: all.FormatVersion, Fleet: all.Fleet, Cluster: all.Cluster, Mode: all.Mode,
-		Revision: all.Revision, AppliedAt: all.AppliedAt, AppliedBy: all.AppliedBy,
+		Revision: all.Revision, AppliedAt: all.AppliedAt, AppliedBy: all.AppliedBy, Owner: all.Owner,
 		Hosts: all.Hosts, Instances: all.Instances, Pending: all.Pending, Waiting: all.Waiting, Trash: all.Trash,
 		Snapshots: all.Snapshots, Volumes: all.Volumes,
 	}
@@ -106,6 +109,8 @@ func (s Scope) Stacks(st state.State) wire.Stacks {
 		one := wire.Stack{
 			Name: cmp.Or(tenant, whole.Stack, spec.DefaultStack), Tenant: tenant != "", Revision: heads[tenant],
 		}
+		head, _ := st.RevisionByNumber(heads[tenant])
+		one.Owner = convert.OwnerOf(head)
 		quota := cmp.Or(whole.QuotaOf(one.Name), &spec.Quota{})
 		for _, r := range spec.Resources {
 			use := wire.StackUse{Resource: string(r), Used: usage[tenant][r]}

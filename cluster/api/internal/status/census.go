@@ -54,6 +54,7 @@ func (c Census) Instances() iter.Seq[wire.Instance] {
 				return
 			}
 		}
+		v.failedServers()(yield)
 	}
 }
 

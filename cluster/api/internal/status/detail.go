@@ -26,7 +26,11 @@ func Detail(st state.State, seen *planner.Observed, address spec.Address, opts O
 	case want != nil:
 		out.Instance = v.describeInstance(want, nil)
 	default:
-		return nil
+		o, ok := st.Objects.Get(string(address))
+		if !ok || !isFailed(st, o) {
+			return nil
+		}
+		out.Instance = v.describeFailed(o)
 	}
 	if want != nil {
 		out.Group, out.Source = string(want.Group), wire.Source(want.Source)

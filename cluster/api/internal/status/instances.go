@@ -27,6 +27,7 @@ func (v *fleetView) describeInstances() []wire.Instance {
 	for address, have := range v.st.Instances.All() {
 		if v.desired.Index.Instances[spec.Address(address)] == nil {
 			out = append(out, v.describeInstance(nil, have))
+			v.noteOwner(&out[len(out)-1])
 		}
 	}
 	for address, s := range v.st.Shelved.All() {
@@ -34,7 +35,7 @@ func (v *fleetView) describeInstances() []wire.Instance {
 			out = append(out, v.describeShelved(nil, s))
 		}
 	}
-	return out
+	return slices.AppendSeq(out, v.failedServers())
 }
 
 // describeShelved describes a shelved instance, which is on no host.

@@ -9,6 +9,8 @@ import (
 
 // fleetView joins the record, a spec and an observation.
 type fleetView struct {
+	heads map[string]uint64 // see noteOwner
+
 	st         state.State
 	desired    *state.Desired
 	observed   *planner.Observed
