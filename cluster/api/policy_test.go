@@ -42,6 +42,7 @@ var policies = map[string]string{
 	"POST /v1/access-keys": "viewer", "GET /v1/access-keys": "viewer", "DELETE /v1/access-keys/{id}": "viewer",
 
 	"GET /v1/stacks": "viewer", "GET /v1/catalog": "viewer",
+	"POST /v1/export": "operator", "POST /v1/export/hand-over": "operator", "POST /v1/trash/undelete": "operator",
 
 	"POST /v1/session": "anyone", "GET /v1/session": "viewer", "DELETE /v1/session": "viewer",
 	"POST /v1/links": "viewer", "GET /v1/sessions": "admin", "DELETE /v1/sessions/{id}": "admin",

@@ -161,7 +161,11 @@ func tenantRoutes(h *fixture, pending map[string]string) map[string][]probe {
 		"POST /v1/links": {
 			post(link("instance.vm[0]"), 200), post(link(theirs), 404), post(link(hosts), 404),
 		},
-		"POST /v1/seal": {post(wire.SealRequest{Texts: []string{"x"}}, 200)},
+		"POST /v1/export": {{status: 409}, {"?stack=canary", nil, 403}},
+		"POST /v1/export/hand-over": {post(wire.HandOverRequest{Version: "x"}, 409),
+			post(wire.HandOverRequest{Version: "x", Spec: other}, 403)},
+		"POST /v1/trash/undelete": {post(wire.UndeleteRequest{ID: trash["canary"]}, 404)},
+		"POST /v1/seal":           {post(wire.SealRequest{Texts: []string{"x"}}, 200)},
 		"POST /v1/status": {
 			post(wire.StatusRequest{Spec: own}, 200), post(wire.StatusRequest{Spec: other}, 403),
 		},

@@ -5,10 +5,11 @@ import (
 	"iter"
 
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/stack"
 )
 
-// Reseal replaces the sealed user data of objects by the same text under another key. It needs LevelClients. A folder
-// does that by an apply, which a stack that the API owns never has.
+// Reseal replaces secrets of objects by the same texts under another key. It needs LevelClients. A folder does that by
+// an apply, which a stack that the API owns never has.
 type Reseal struct {
 	Secrets []Resealed `json:"secrets"`
 }
@@ -19,20 +20,27 @@ type Resealed struct {
 	Now spec.Secret `json:"now"`
 }
 
-// ObjectSecrets yields the user data of all objects, including those that can be restored from the trash.
-func (st State) ObjectSecrets() iter.Seq2[spec.Address, spec.Secret] {
-	return func(yield func(spec.Address, spec.Secret) bool) {
-		visit := func(o *Object) bool {
-			return o == nil || o.Block.Instance == nil || o.Block.Instance.UserData.IsZero() ||
-				yield(o.Address, o.Block.Instance.UserData)
-		}
+// secret returns the secret of an object's block, if any. o may be nil.
+func (o *Object) secret() spec.Secret {
+	switch {
+	case o != nil && o.Block.Instance != nil:
+		return o.Block.Instance.UserData
+	case o != nil && o.Block.Image != nil:
+		return o.Block.Image.SecretURL
+	}
+	return spec.Secret{}
+}
+
+// ObjectSecrets yields the secrets of all objects, including those that can be restored from the trash.
+func (st State) ObjectSecrets() iter.Seq[spec.Secret] {
+	return func(yield func(spec.Secret) bool) {
 		for _, o := range st.Objects.All() {
-			if !visit(o) {
+			if s := o.secret(); !s.IsZero() && !yield(s) {
 				return
 			}
 		}
 		for _, trash := range st.Trash.All() {
-			if !visit(trash.Object) {
+			if s := trash.Object.secret(); !s.IsZero() && !yield(s) {
 				return
 			}
 		}
@@ -47,7 +55,7 @@ func (t *transition) reseal(c *Reseal) *Refusal {
 	secrets := map[string]spec.Secret{}
 	for _, s := range c.Secrets {
 		if len(s.Was) == 0 || len(s.Now.HMAC) == 0 || len(s.Now.Sealed) == 0 {
-			return refuse(Invalid, "user data was not sealed")
+			return refuse(Invalid, "a secret was not sealed")
 		}
 		secrets[string(s.Was)] = s.Now
 	}
@@ -64,31 +72,29 @@ func (t *transition) reseal(c *Reseal) *Refusal {
 			t.Trash = t.Trash.With(id, &trash)
 		}
 	}
-	if len(tenants) == 0 {
-		return nil
+	whole := t.Whole()
+	for tenant := range tenants { // The order doesn't matter, because a stack's place in the whole is fixed.
+		whole = stack.Replace(whole, t.specOfObjects(tenant))
 	}
-	whole := *t.Whole()
-	whole.Instances = append([]spec.Instance(nil), whole.Instances...)
-	for i := range whole.Instances {
-		in := &whole.Instances[i]
-		if now, ok := secrets[string(in.UserData.HMAC)]; ok && tenants[in.Address.Tenant()] {
-			in.UserData = now
-		}
+	if len(tenants) > 0 {
+		t.Desired = NewDesired(whole)
 	}
-	t.Desired = NewDesired(&whole)
 	return nil
 }
 
-// resealed returns a copy of o with the secret that replaces its user data, or o itself, which may be nil.
+// resealed returns a copy of o with the secret that replaces its own, or o itself, which may be nil.
 func (o *Object) resealed(byHMAC map[string]spec.Secret) *Object {
-	if o == nil || o.Block.Instance == nil {
+	now, ok := byHMAC[string(o.secret().HMAC)]
+	if !ok || bytes.Equal(now.Sealed, o.secret().Sealed) {
 		return o
 	}
-	now, ok := byHMAC[string(o.Block.Instance.UserData.HMAC)]
-	if !ok || bytes.Equal(now.Sealed, o.Block.Instance.UserData.Sealed) {
-		return o
+	next := *o
+	if b := &next.Block; b.Instance != nil {
+		b.Instance = new(*b.Instance)
+		b.Instance.UserData = now
+	} else {
+		b.Image = new(*b.Image)
+		b.Image.SecretURL = now
 	}
-	next, in := *o, *o.Block.Instance
-	in.UserData, next.Block.Instance = now, &in
 	return &next
 }

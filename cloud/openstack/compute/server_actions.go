@@ -35,7 +35,6 @@ var serverActions = map[string]serverAction{
 	"os-getSPICEConsole":  legacyConsole("spice"),
 	"os-getSerialConsole": legacyConsole("serial"),
 
-	"restore":            lacking("A deleted server's disks are in the trash; see `novaplan trash`."),
 	"changePassword":     lacking("Passwords are not set. Use a key pair, or the user data."),
 	"os-resetState":      lacking("A server's state is what its host reports, and can't be set."),
 	"trigger_crash_dump": lacking("Crash dumps can't be triggered."),
@@ -45,9 +44,16 @@ var serverActions = map[string]serverAction{
 	"removeFixedIp":      lacking("A server keeps the addresses that it was made with."),
 }
 
-func serveAction(r *rest.Request, s *cloud.Server) error {
+func serveAction(r *rest.Request) error {
 	var body map[string]json.RawMessage
 	if err := r.Decode(&body); err != nil {
+		return err
+	}
+	if _, restores := body["restore"]; restores && len(body) == 1 { // Only this one is for a deleted server.
+		return accepted(r, r.View.Restore(r.Context(), r.PathValue("id")))
+	}
+	s, err := r.View.Server(r.PathValue("id"))
+	if err != nil {
 		return err
 	}
 	if len(body) != 1 {

@@ -21,7 +21,7 @@ func addServerRoutes(s *rest.Service) {
 	}))
 	s.Handle("PUT /v2.1/servers/{id}", withServer(updateServer))
 	s.Handle("DELETE /v2.1/servers/{id}", withServer(deleteServer))
-	s.Handle("POST /v2.1/servers/{id}/action", withServer(serveAction))
+	s.Handle("POST /v2.1/servers/{id}/action", serveAction)
 	s.Handle("GET /v2.1/servers/{id}/ips", withServer(func(r *rest.Request, s *cloud.Server) error {
 		return r.OK(rest.Object{"addresses": showAddresses(r, s)})
 	}))

@@ -85,7 +85,7 @@ func restamp(ctx context.Context, c *cli.Context, p *planning.Proposal) error {
 	}
 	request := p.ApplyRequest("the addresses of the export", "")
 	outcome, err := execution.Submit(ctx, p.Session, request, func(wire.Event) error { return nil })
-	if err == nil && (outcome.Stale != nil || !outcome.Succeeded()) {
+	if err == nil && (outcome.Stale != nil || len(outcome.Result.Failed)+len(outcome.Result.Left) > 0) {
 		err = errors.New("some domains are still stamped with their old addresses")
 	}
 	return err

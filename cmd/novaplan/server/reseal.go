@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/seal"
@@ -15,7 +16,7 @@ const (
 	// resealInterval is how often the record is searched again while the file has older keys. A request may commit
 	// what it sealed just before the key changed.
 	resealInterval = time.Minute
-	resealBatch    = 16 // objects in one entry of the log, each with up to spec.MaxUserData
+	resealBatch    = 16 // secrets in one entry of the log, each with up to spec.MaxUserData
 )
 
 // resealSecrets moves the secrets that no folder can apply again to the key that seals now: access keys, and those of
@@ -74,30 +75,17 @@ func (r resealer) commands(st state.State) (all []state.Command) {
 			all = append(all, state.Command{PutAccessKey: put})
 		}
 	}
-	var want *state.Want
-	for _, o := range st.Objects.All() {
-		p := o.Edit()
-		if p.Delete = o.Deleted; o.Deleted && o.Dormant || !r.renewBlock(&p.Block) {
-			continue
+	var renewed []state.Resealed
+	seen := map[string]bool{}
+	for secret := range st.ObjectSecrets() {
+		was, sealed := secret.HMAC, string(secret.Sealed)
+		if !seen[sealed] && r.renew(&secret) {
+			renewed = append(renewed, state.Resealed{Was: was, Now: secret})
 		}
-		if want == nil || want.Stack != o.Address.Tenant() || len(want.Puts) == resealBatch {
-			want = &state.Want{Stack: o.Address.Tenant(), By: "the server"}
-			all = append(all, state.Command{Want: want})
-		}
-		want.Puts = append(want.Puts, p)
+		seen[sealed] = true
+	}
+	for batch := range slices.Chunk(renewed, resealBatch) {
+		all = append(all, state.Command{Reseal: &state.Reseal{Secrets: batch}})
 	}
 	return all
-}
-
-// renewBlock is renew for the secret of a block, which it copies.
-func (r resealer) renewBlock(b *state.Block) bool {
-	switch {
-	case b.Instance != nil:
-		b.Instance = new(*b.Instance)
-		return r.renew(&b.Instance.UserData)
-	case b.Image != nil:
-		b.Image = new(*b.Image)
-		return r.renew(&b.Image.SecretURL)
-	}
-	return false
 }

@@ -68,21 +68,12 @@ func groupRevisions(st state.State) (inForce, waiting, older []*state.Revision) 
 	return inForce, waiting, older
 }
 
-// secretsOfClients returns the secrets that no revision has: those of access keys and of objects. Some are unset.
+// secretsOfClients returns the secrets that no revision has: those of access keys and of objects.
 func secretsOfClients(st state.State) (secrets []spec.Secret) {
 	for _, key := range st.LiveAccessKeys(time.Now()) {
 		secrets = append(secrets, key.Secret)
 	}
-	for _, o := range st.Objects.All() {
-		switch b := o.Block; {
-		case o.Deleted && o.Dormant:
-		case b.Instance != nil:
-			secrets = append(secrets, b.Instance.UserData)
-		case b.Image != nil:
-			secrets = append(secrets, b.Image.SecretURL)
-		}
-	}
-	return secrets
+	return slices.AppendSeq(secrets, st.ObjectSecrets())
 }
 
 // distinctSecrets returns the sealed secrets of revisions and among others, each once.
