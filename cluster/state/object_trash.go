@@ -20,9 +20,12 @@ func (t *transition) keepInTrash(o *Object) {
 func (st State) RestorePut(id string) (Put, *Refusal) {
 	t := transition{State: st}
 	trash, refused := t.findRestorableTrash(id)
-	switch {
-	case refused != nil:
+	if refused != nil {
 		return Put{}, refused
+	}
+	switch now, exists := st.Objects.Get(string(trash.Instance)); {
+	case exists && now.Deleted:
+		return Put{}, refuse(NotReady, "%s is still being deleted: try again in a moment", now.Address)
 	case trash.Object == nil:
 		return Put{}, refuse(WrongPhase, "the record doesn't have the settings of %s", trash.Instance)
 	}
@@ -48,7 +51,7 @@ func (st State) RestorePut(id string) (Put, *Refusal) {
 		Address: o.Address, ID: o.ID, User: o.User, Name: o.Name, Block: Block{Instance: &in}, Attributes: o.Attributes,
 		Task: TaskRestore, Ask: "undelete", Action: "restore",
 	}
-	if now, ok := st.Objects.Get(string(o.Address)); ok && (!now.Dormant || now.Deleted) {
+	if now, ok := st.Objects.Get(string(o.Address)); ok && !now.Dormant {
 		return Put{}, refuse(WrongPhase, "%s is not deleted", o.Address)
 	} else if ok { // An earlier attempt has failed.
 		p.Version = now.Version

@@ -14,7 +14,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/internal/export"
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
@@ -260,7 +259,7 @@ func TestExportAfterALostRecord(t *testing.T) {
 func TestDeletedServerIsResealedAndRestored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t)
-		web, db, other := f.server("web"), f.server("db"), seal.NewKey().Seal("text")
+		web, db, other := f.server("web"), f.server("db"), f.key.Seal("stands for another key")
 		web.Block.Instance.UserData, db.Block.Instance.UserData = f.key.Seal("text"), f.key.Seal("text")
 		f.want(web, db)
 		guests := guestsOf(f.rec.State())
@@ -274,6 +273,9 @@ func TestDeletedServerIsResealedAndRestored(t *testing.T) {
 		}
 		f.want(p)
 		st := f.rec.State()
+		if o, _ := st.Objects.Get(string(web.Address)); o.Fault != nil {
+			t.Fatalf("%+v", o.Fault)
+		}
 		if now := guestsOf(st); !maps.Equal(now, guests) || st.Trash.Len() > 0 || f.names()[web.ID] != "web" {
 			t.Errorf("the guests are %v, and were %v", now, guests)
 		}
