@@ -111,8 +111,8 @@ func (v *View) RequireAPIOwner(a spec.Address, source spec.Source) error {
 // ownedByFolder says where to change a block of a folder's stack.
 func (v *View) ownedByFolder(a spec.Address, source spec.Source) *Error {
 	if tenant := a.Tenant(); tenant != "" && v.State.Head(tenant) == 0 && !v.State.IsVacant(tenant) {
-		return Errorf(Conflict, "A takeover has found the servers of stack %s, but not their settings. Apply its folder, "+
-			"or write one with `novaplan export %[1]s`.", tenant).Because(FolderOwned)
+		return Errorf(Conflict, "A takeover has found the servers of stack %s, but not their settings. "+
+			"Apply its folder, or write one with `novaplan export %[1]s`.", tenant).Because(FolderOwned)
 	}
 	where := "its files"
 	if source.File != "" {

@@ -77,14 +77,14 @@ func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamR
 	if !h.Shared {
 		limit = 1
 	}
-	if !h.applies.begin(time.Now(), limit) {
+	if !h.applies.Begin(time.Now(), limit) {
 		return nil, &wire.Error{Code: CodeBusy, Message: "another apply is running"}
 	}
 	streams := strings.Contains(req.Accept, sse.ContentType)
 	handed := false // true once the response body is responsible for ending the apply
 	defer func() {
 		if !handed {
-			h.applies.end()
+			h.applies.End()
 		}
 	}()
 	progress := h.followProgress(ctx) // subscribe before Approve, so that no progress is missed
@@ -99,7 +99,7 @@ func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamR
 	h.requests.put(approval.Request, approved.Operations)
 	handed = true
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
-		defer h.applies.end()
+		defer h.applies.End()
 		_, w := humago.Unwrap(hc)
 		if !streams {
 			writeJSON(w, wire.Applied{

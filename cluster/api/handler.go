@@ -12,10 +12,12 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/internal/answers"
 	"github.com/novaplan/novaplan/cluster/api/internal/audit"
 	"github.com/novaplan/novaplan/cluster/api/internal/budget"
+	"github.com/novaplan/novaplan/cluster/api/internal/document"
 	"github.com/novaplan/novaplan/cluster/api/internal/overlap"
 	"github.com/novaplan/novaplan/cluster/api/internal/overview"
 	"github.com/novaplan/novaplan/cluster/api/internal/presence"
 	"github.com/novaplan/novaplan/cluster/api/internal/scope"
+	"github.com/novaplan/novaplan/cluster/api/internal/status"
 	"github.com/novaplan/novaplan/cluster/api/internal/transfer"
 	"github.com/novaplan/novaplan/cluster/api/internal/validate"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -47,7 +49,7 @@ type Handler struct {
 	overview overview.Feeds[scope.Scope]
 	guests   overview.GuestCache
 	answers  answers.Memory
-	applies  activeApplies
+	applies  status.Applies
 	overlaps overlap.Tracker
 	notes    *audit.Writer
 	viewers  presence.Tracker
@@ -70,7 +72,7 @@ func New(ports Ports) *Handler {
 	h.budget = budget.New(h.RequestMemory)
 	h.notes = audit.NewWriter(h.Log, h.commitNote)
 	h.Auth.OnFailed(h.auditFailedLogins)
-	h.huma = humago.New(h.mux, humaConfig(h.Identity.Version))
+	h.huma = humago.New(h.mux, document.Config(h.Identity.Version, transformHumaError))
 	h.decoder = validate.NewDecoder(h.huma.OpenAPI().Components.Schemas)
 	h.registerRoutes()
 	h.finishDocument()

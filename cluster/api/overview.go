@@ -100,7 +100,7 @@ func hideObservationLag(s *wire.Status, st state.State, now time.Time) {
 	recent := map[string]string{}
 	for _, o := range st.Operations.All() {
 		if o.Phase == state.Done && now.Sub(o.Ended) < observationLag {
-			recent[string(o.Instance)] = cmp.Or(stateDuring[o.Action], "unknown")
+			recent[string(o.Instance)] = cmp.Or(status.StateDuring(o.Action), "unknown")
 		}
 	}
 	for i := range s.Instances {
@@ -125,7 +125,9 @@ func (h *Handler) getInstance(ctx context.Context, st state.State, req *addressI
 	}
 	s := &wire.Status{Instances: []wire.Instance{detail.Instance}}
 	status.AddGuestAddresses(s, reported)
-	h.addActivity(s, st)
+	if h.Executor != nil {
+		h.applies.AddActivity(s, st, h.Identity)
+	}
 	hideObservationLag(s, st, time.Now())
 	detail.Instance = s.Instances[0]
 	detail.Note = scopeOf(ctx).Redactor(st)(detail.Note)

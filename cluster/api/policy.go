@@ -8,6 +8,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/novaplan/novaplan/cluster/api/auth"
+	"github.com/novaplan/novaplan/cluster/api/internal/document"
 	"github.com/novaplan/novaplan/cluster/api/internal/problem"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -120,7 +121,7 @@ func register[I, O any](h *Handler, p policy, op huma.Operation, do func(context
 	if p.stackRole != "" {
 		op.Extensions[stackPolicyExtension] = string(p.stackRole)
 	}
-	op.Security = credentials()
+	op.Security = document.Credentials()
 	if p.anyone {
 		op.Security = []map[string][]string{{}} // The empty requirement overrides the document's.
 	}

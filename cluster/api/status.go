@@ -70,7 +70,9 @@ func (h *Handler) buildStatus(
 	drift := h.driftStatus()
 	s := status.Build(st, desired, seen, status.Options{Continuous: h.Shared || drift != nil, Narrow: sc.Narrow})
 	status.AddGuestAddresses(s, reported)
-	h.addActivity(s, sc.Narrow(st))
+	if h.Executor != nil {
+		h.applies.AddActivity(s, sc.Narrow(st), h.Identity)
+	}
 	s.Keeping = drift
 	if h.Folder != nil {
 		s.Folder = h.Folder()

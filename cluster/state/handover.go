@@ -11,7 +11,7 @@ import (
 // HandOver gives a stack that no folder owns to one, without an operation. It needs LevelClients. The objects whose
 // blocks the folder has stay, so that clients still find their ids and names.
 type HandOver struct {
-	// Manifest is the folder's spec, whose chunks were put before. Its moved blocks give the objects their new addresses.
+	// Manifest is the folder's spec, whose chunks were put before. Its moved blocks rename the objects.
 	Manifest Revision `json:"manifest"`
 	// Base and Objects are the stack's revision and number of objects in the record that the spec was written from, and
 	// Read is that record's log index. A later edit makes the command stale.
@@ -173,16 +173,13 @@ func (t *transition) followBlocks(sp *spec.Spec) {
 		return
 	}
 	declared, byID := declaredBlocks(sp), t.addressesByUUID(sp.Stack)
-	moves := slices.DeleteFunc(slices.Clone(sp.Moved), func(m spec.Moved) bool { return hasUUID(m.From) })
 	var moved []*Object
 	for _, old := range exported {
-		now := byID[old.ID]
-		if !hasUUID(old.Address) {
+		now, exists := byID[old.ID]
+		if !exists {
 			now = old.Address
-			for _, m := range moves {
-				if !declared[now] {
-					now = m.Now(now)
-				}
+			for i := 0; i < len(sp.Moved) && !declared[now]; i++ {
+				now = sp.Moved[i].Now(now)
 			}
 		}
 		if now != old.Address || !declared[now] {
@@ -199,10 +196,7 @@ func (t *transition) followBlocks(sp *spec.Spec) {
 	}
 }
 
-// hasUUID reports whether the record identifies the things at an address by a UUID, which is also their object's id.
-func hasUUID(a spec.Address) bool { return a.Kind() == "instance" || a.Kind() == "volume" }
-
-// addressesByUUID returns the addresses of a tenant's instances and volumes.
+// addressesByUUID returns the addresses of a tenant's instances and volumes. A UUID is also the object's id.
 func (st State) addressesByUUID(tenant string) map[string]spec.Address {
 	all := map[string]spec.Address{}
 	for _, in := range st.Instances.Prefix(tenant + "/") {

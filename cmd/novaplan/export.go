@@ -12,9 +12,9 @@ func newExport(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export STACK [DIR]",
 		Short: "Write a stack that API clients have made as a folder, which then owns it",
-		Long: `Export writes what OpenStack and EC2 clients have made in a stack as a new folder, by default named like the
-stack, and hands the stack to that folder. No guest is touched. Clients go on seeing their servers under the same ids
-and names, and get 409 for a change: from then on it is made in the files.
+		Long: `Export writes what OpenStack and EC2 clients have made in a stack as a new folder, by default named like
+the stack, and hands the stack to that folder. No guest is touched. Clients go on seeing their servers under the same
+ids and names, and get 409 for a change: from then on it is made in the files.
 
 Blocks get labels from the clients' names, with moved blocks for their old addresses. User data is written in plain
 text, to files that only you can read. Servers that could not be made are named and left out.

@@ -123,7 +123,8 @@ func showRevisions(c *cli.Context, s *connect.Session, revs *wire.Revisions) err
 			render.Printable(r.Message))
 	}
 	_, err := fmt.Fprint(c.Out, t.String())
-	if slices.ContainsFunc(revs.Revisions, func(r wire.Revision) bool { return r.InForce && r.Owner == wire.OwnerAPI }) {
+	ofClients := func(r wire.Revision) bool { return r.InForce && r.Owner == wire.OwnerAPI }
+	if slices.ContainsFunc(revs.Revisions, ofClients) {
 		c.Notef("What API clients change adds no revision: -all shows their requests.")
 	}
 	return err

@@ -68,7 +68,7 @@ func findPreviousRevision(cmd *cobra.Command, at connect.Location) (uint64, erro
 	}
 	for _, rev := range kept.Revisions {
 		if rev.InForce && rev.Owner == wire.OwnerAPI {
-			return 0, fmt.Errorf("stack %s belongs to API clients, whose changes have no revisions to go back to", s.Stack)
+			return 0, fmt.Errorf("stack %s belongs to API clients, whose changes add no revisions", s.Stack)
 		}
 		if rev.InForce && rev.Base > 0 {
 			return rev.Base, nil

@@ -49,11 +49,12 @@ func (u exporter) await(id, status string) {
 func (u exporter) novaplan(line string, succeeds bool, want ...string) {
 	u.t.Helper()
 	cmd := u.Cluster.Command(strings.Fields(line)...)
-	cmd.Env = append(slices.DeleteFunc(cmd.Env, func(v string) bool { return strings.HasPrefix(v, "NOVAPLAN_CLIENT_") }),
-		"NOVAPLAN_TOKEN="+u.Token)
+	cmd.Env = slices.DeleteFunc(cmd.Env, func(v string) bool { return strings.HasPrefix(v, "NOVAPLAN_CLIENT_") })
+	cmd.Env = append(cmd.Env, "NOVAPLAN_TOKEN="+u.Token)
 	out, err := cmd.CombinedOutput()
 	u.t.Logf("novaplan %s\n%s", line, out)
-	if (err == nil) != succeeds || slices.ContainsFunc(want, func(w string) bool { return !strings.Contains(string(out), w) }) {
+	isMissing := func(text string) bool { return !strings.Contains(string(out), text) }
+	if (err == nil) != succeeds || slices.ContainsFunc(want, isMissing) {
 		u.t.Fatalf("novaplan %s: %v, want %q", line, err, want)
 	}
 }
@@ -77,7 +78,8 @@ func TestExport(t *testing.T) {
 	}
 	u.novaplan("destroy -auto-approve intruder", false, "novaplan export clicks")
 	exporter{c.NewUser(t, "nosy"), t}.novaplan("export clicks", false, "is of stack nosy")
-	exporter{c.NewUserWith(t, "clicks", "-role", "viewer", "-stack", "clicks"), t}.novaplan("export clicks", false, "operator")
+	viewer := c.NewUserWith(t, "clicks", "-role", "viewer", "-stack", "clicks")
+	exporter{viewer, t}.novaplan("export clicks", false, "operator")
 
 	u.novaplan("export -files-only clicks preview", true, "not handed over")
 	u.novaplan("export clicks preview", false, "overwrites nothing")
@@ -93,7 +95,8 @@ func TestExport(t *testing.T) {
 	if r := u.Do(t, 200, "GET /compute/v2.1/servers/"+web, ""); r.Text("server", "name") != `My "${web}"` {
 		t.Errorf("clients see %s", r.Body)
 	}
-	if r := u.Do(t, 409, "DELETE /compute/v2.1/servers/"+web, ""); !strings.Contains(string(r.Body), "instances.np.hcl") {
+	r := u.Do(t, 409, "DELETE /compute/v2.1/servers/"+web, "")
+	if !strings.Contains(string(r.Body), "instances.np.hcl") {
 		t.Errorf("the refusal is %s", r.Body)
 	}
 	u.novaplan("export clicks again", false, "belongs to a folder already")

@@ -45,7 +45,7 @@ var rooms = map[string][]string{
 	"cluster/api": {"spec", "cluster/state", "cluster/pki", "planner", "cluster/api", "internal/textfile",
 		api + "audit", api + "budget", api + "convert", api + "keyusage", api + "overlap", api + "planopts",
 		api + "overview", api + "search", api + "answers", api + "listing", api + "upload",
-		api + "presence", api + "socket", api + "scope", api + "export",
+		api + "presence", api + "socket", api + "scope", api + "export", api + "document",
 		api + "problem", api + "specdiff", api + "sse", api + "status", api + "transfer", api + "validate"},
 
 	// For these, cluster/api means its packages wire and auth: importing api itself would be a cycle.
@@ -55,6 +55,7 @@ var rooms = map[string][]string{
 	api + "audit":    {"cluster/api", "cluster/state", api + "problem"},
 	api + "budget":   {"cluster/api", "cluster/state", "spec", api + "convert", api + "problem"},
 	api + "convert":  {"cluster/api", "cluster/state", "planner", "spec", "spec/stack", api + "validate"},
+	api + "document": {api + "transfer"},
 	api + "export":   {"cluster/api", "cluster/state", "planner", "spec", "spec/stack"},
 	api + "keyusage": {"cluster/api", "cluster/state", "spec"},
 	api + "overlap":  {"cluster/api", "cluster/state", "planner", "spec", api + "convert", api + "specdiff"},
@@ -281,7 +282,8 @@ var outside = []struct {
 		"reconcile/hypervisor/libvirt/eventhub", "reconcile/hypervisor/libvirt/guestaddr",
 		"reconcile/hypervisor/libvirt/reply"}, "only the driver knows libvirt"},
 	{"github.com/hashicorp/raft", []string{"cluster"}, "only the cluster knows raft"},
-	{"github.com/danielgtaylor/huma", []string{"cluster/api", api + "problem", api + "transfer", api + "validate"},
+	{"github.com/danielgtaylor/huma", []string{"cluster/api", api + "problem", api + "transfer", api + "validate",
+		api + "document"},
 		"only the API knows what it is built with"},
 	{"github.com/spf13/cobra", []string{"cmd/novaplan", cmd + "cli", cmd + "operator", cmd + "serverkey", cmd + "tls",
 		cmd + "token"}, "only the command line knows cobra"},

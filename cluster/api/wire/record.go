@@ -7,7 +7,7 @@ type HistoryEvent struct {
 	Seq     uint64    `json:"seq" doc:"grows by one with each event; resume after it"`
 	At      time.Time `json:"at"`
 	Index   uint64    `json:"index" doc:"of the log entry"`
-	Kind    string    `json:"kind" doc:"such as revision or operation; want: a request of an API client; fault: why one failed"`
+	Kind    string    `json:"kind" doc:"such as operation; want: an API client's request; fault: why one failed"`
 	Address string    `json:"address,omitempty"`
 	Message string    `json:"message"`
 	By      string    `json:"by,omitempty"`
@@ -42,7 +42,7 @@ type Revision struct {
 	Message string    `json:"message,omitempty"`
 	Commit  string    `json:"commit,omitempty"`
 	InForce bool      `json:"in_force,omitempty"`
-	Owner   string    `json:"owner,omitempty" enum:"api" doc:"if it gave the stack to clients, whose edits add no revision"`
+	Owner   string    `json:"owner,omitempty" enum:"api" doc:"it gave the stack to clients, whose edits add none"`
 
 	EndedAgo *int64 `json:"ended_ago_ms,omitempty" doc:"since the apply that made it ended; 0 while it runs"`
 }

@@ -69,7 +69,7 @@ func checkOwnRevision(ctx context.Context, s *connect.Session, number uint64) er
 	}
 	if at := slices.IndexFunc(kept.Revisions, func(r wire.Revision) bool { return r.Number == number }); at >= 0 {
 		if kept.Revisions[at].Owner == wire.OwnerAPI {
-			return fmt.Errorf("revision %d gave stack %s to API clients, and has no spec to go back to", number, s.Stack)
+			return fmt.Errorf("revision %d gave stack %s to API clients: it has no spec to return to", number, s.Stack)
 		}
 		return nil
 	}

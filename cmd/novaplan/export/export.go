@@ -64,7 +64,7 @@ func handOver(ctx context.Context, c *cli.Context, dir string, exported *wire.Ex
 		wire.HandOverRequest{Version: exported.Version, Spec: p.Request.Spec, By: cli.UserAtHost()})
 	if err != nil {
 		// The answer may have been lost, or be that to a repetition, so the files stay whatever it says.
-		c.Notef("%s is kept. If novaplan stacks says that clients still own the stack, remove it and export again.", dir)
+		c.Notef("%s is kept. If novaplan stacks says that clients own the stack, remove it and export again.", dir)
 		return err
 	}
 	fmt.Fprintf(c.Out, "The folder owns the stack now, as revision %d. Clients can still read it.\n", done.Revision)
@@ -74,13 +74,20 @@ func handOver(ctx context.Context, c *cli.Context, dir string, exported *wire.Ex
 	return nil
 }
 
-// restamp writes the new addresses into the stamps on the domains, so that the first plan is empty. It approves only a
-// plan that does nothing else.
+// restamp writes the new addresses into the stamps on the domains, so that the first plan is empty. It leaves whatever
+// needs more than that, such as a crashed guest, to the user's own apply.
 func restamp(ctx context.Context, c *cli.Context, p *planning.Proposal) error {
 	if err := p.PlanAndCheck(ctx, c, wire.Options{}, secrets.ForApply); err != nil || p.Plan.Empty() {
 		return err
 	}
-	if p.Plan.Blocked() || slices.ContainsFunc(p.Plan.Changes, func(ch wire.Change) bool { return ch.Action != "rename" }) {
+	var rest error
+	if others := notRenamed(p.Plan); len(others) > 0 {
+		rest = fmt.Errorf("there is work left on %s", render.Count(len(others), "block"))
+		if err := p.PlanAndCheck(ctx, c, wire.Options{Exclude: others}, secrets.ForApply); err != nil {
+			return errors.Join(rest, err)
+		}
+	}
+	if p.Plan.Blocked() || len(notRenamed(p.Plan)) > 0 {
 		return errors.New("not every guest is as its block says")
 	}
 	request := p.ApplyRequest("the addresses of the export", "")
@@ -88,5 +95,15 @@ func restamp(ctx context.Context, c *cli.Context, p *planning.Proposal) error {
 	if err == nil && (outcome.Stale != nil || len(outcome.Result.Failed)+len(outcome.Result.Left) > 0) {
 		err = errors.New("some domains are still stamped with their old addresses")
 	}
-	return err
+	return errors.Join(rest, err)
+}
+
+// notRenamed returns the addresses for which a plan has anything but a new address.
+func notRenamed(p *wire.Plan) (addresses []string) {
+	for i := range p.Changes {
+		if p.Changes[i].Action != "rename" {
+			addresses = append(addresses, p.Changes[i].Address)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(addresses)))
 }

@@ -146,7 +146,8 @@ func checkDrop(stays *seal.Key, use keyUse) error {
 		return nil
 	}
 	if use.hasTenants {
-		advice += " Every stack must be applied, each from its own folder; novaplan stacks lists them."
+		advice += " Every stack must be applied, each from its own folder; novaplan stacks lists them. " +
+			"The leader sees to those that API clients own."
 	}
 	return &wire.Error{Code: api.CodeFailed, Message: "the old keys are needed", Detail: append(needed, advice)}
 }

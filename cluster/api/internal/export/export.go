@@ -32,7 +32,7 @@ type Folder struct {
 	tenant   string
 	secrets  Secrets
 	domains  map[string]planner.Power      // by UUID
-	names    map[spec.Address]string       // of blocks that were made up from what a guest has, by their stand-in address
+	names    map[spec.Address]string       // of made-up blocks; see standIn
 	comments map[spec.Address][]string     // by the address before the export
 	was      map[spec.Address]spec.Address // the address before the export, by that in the folder
 	userData map[spec.Address]string       // the expression, by the address in the folder
@@ -138,7 +138,7 @@ func (f *Folder) describeObjects() {
 		case o.Block != (state.Block{}) && o.Fault != nil:
 			f.note("%s %q (%s) is left out, and clients will no longer see it. It could not be made: %q",
 				o.Address.Kind(), o.Name, o.ID, o.Fault.Message)
-		case o.Block == (state.Block{}) && !o.Deleted && o.Name != "":
+		case o.Block == (state.Block{}) && !o.Deleted:
 			f.note("%s %q (%s) has no block. It stays in the record for clients.", o.Address.Kind(), o.Name, o.ID)
 		}
 	}

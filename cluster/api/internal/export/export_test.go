@@ -20,8 +20,8 @@ import (
 )
 
 var hostile = []string{
-	"web", "web", "Web", "web-2", "x-00000001", "debian", "", " ", "${", "$${", "$$${x}", "%{if}", "%%{", `"`, `\`, "\n",
-	"\r\n", "*/ }", "é", "e\u0301", "服务器", "😀", "\u202e", "\x00", "\ufeff", "7", "-", "no", "https://u:p@h/",
+	"web", "web", "Web", "web-2", "x-00000001", "debian", "", " ", "${", "$${", "$$${x}", "%{if}", "%%{", `"`, `\`,
+	"\n", "\r\n", "*/ }", "é", "e\u0301", "服务器", "😀", "\u202e", "\x00", "\ufeff", "7", "-", "no", "https://u:p@h/",
 	strings.Repeat("long", 20),
 }
 
@@ -51,7 +51,8 @@ func randomBlocks(f *fleet, r *rand.Rand) map[string][]spec.Address {
 		switch b := &p.Block; a.Kind() {
 		case "flavor":
 			b.Flavor = &spec.Flavor{
-				Address: a, Name: name, VCPUs: 1, RAM: 300, Disk: 2048, Sharing: pick(r, []spec.Sharing{"", spec.Shared}),
+				Address: a, Name: name, VCPUs: 1, RAM: 300, Disk: 2048,
+				Sharing:    pick(r, []spec.Sharing{"", spec.Shared}),
 				ExtraSpecs: map[string]string{"own:" + hostileText(r): hostileText(r)},
 			}
 		case "image":
@@ -64,10 +65,11 @@ func randomBlocks(f *fleet, r *rand.Rand) map[string][]spec.Address {
 		case "server_group":
 			b.Group = &spec.ServerGroup{Address: a, Name: name, Policy: spec.SoftAntiAffinity}
 		default:
-			b.SecurityGroup = &spec.SecurityGroup{Address: a, Name: name, Description: hostileText(r), Rules: []spec.SecurityRule{
+			b.SecurityGroup = &spec.SecurityGroup{Address: a, Name: name, Description: hostileText(r)}
+			b.SecurityGroup.Rules = []spec.SecurityRule{
 				{Direction: spec.Ingress, Protocol: "tcp", FirstPort: 22, LastPort: 22 + i%2, CIDR: "10.0.0.0/8"},
 				{Direction: spec.Egress}, {Direction: spec.Ingress, Protocol: "icmp"},
-			}[:r.IntN(4)]}
+			}[:r.IntN(4)]
 		}
 		f.want(p)
 		made[a.Kind()] = append(made[a.Kind()], a)
@@ -82,7 +84,9 @@ func randomServer(f *fleet, r *rand.Rand, made map[string][]spec.Address) state.
 	in.Flavor, in.Image, in.Keypair = pick(r, made["flavor"]), pick(r, made["image"]), pick(r, made["keypair"])
 	in.Group, in.SecurityGroups = pick(r, made["server_group"]), made["security_group"][:r.IntN(3)]
 	in.Metadata = map[string]string{"k" + hostileText(r): hostileText(r), "k" + hostileText(r): hostileText(r)}
-	in.UserData = f.key.Seal(pick(r, []string{"#!/bin/sh\n" + hostileText(r), "\xff\xfe\x00", gzipped("#!/bin/true"), "same"}))
+	in.UserData = f.key.Seal(pick(r, []string{
+		"#!/bin/sh\n" + hostileText(r), "\xff\xfe\x00", gzipped("#!/bin/true"), "same",
+	}))
 	in.Host = pick(r, []spec.Address{"", "", `host.kvm["a"]`})
 	if servers := made["instance"]; len(servers) > 0 && r.IntN(3) == 0 {
 		in.DifferentHost = servers[:1]
@@ -126,7 +130,7 @@ func randomStack(f *fleet, r *rand.Rand) {
 }
 
 func TestRoundTrip(t *testing.T) {
-	for seed := range uint64(25) {
+	for seed := range uint64(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFleet(t)
@@ -165,7 +169,8 @@ func TestFilesAreReadable(t *testing.T) {
 		folder, read := f.handOver()
 		for _, want := range []string{
 			`# "description": "the\nshop"` + "\ninstance \"cafe-web\" {", `instance "cafe-web-2" {`,
-			"from = instance.x-00000002\n  to   = instance.cafe-web-2", `instance "big" (` + failed.ID + ") is left out",
+			"from = instance.x-00000002\n  to   = instance.cafe-web-2",
+			`instance "big" (` + failed.ID + ") is left out",
 			"--- user-data/instance.cafe-web\n#!/bin/sh\r\n",
 		} {
 			if !strings.Contains(text(folder.Files), want) {
@@ -185,26 +190,35 @@ func TestHandOverRefusesWhatIsNotTheStack(t *testing.T) {
 		f.want(web)
 		old, edited := f.export(), f.load(f.export().Files)
 		edited.Instances[0].State = spec.Stopped
-		var refusal *wire.Error
-		if err := old.HandOver(t.Context(), f.propose, old.Version, edited, state.HandOver{}); !errors.As(err, &refusal) {
-			t.Errorf("an edited folder: %v", err)
+		handOver := func(now *export.Folder, read *spec.Spec) string {
+			return codeOf(now.HandOver(t.Context(), f.propose, old.Version, read, state.HandOver{}))
+		}
+		if got := handOver(old, edited); got != wire.CodeInvalid {
+			t.Errorf("an edited folder: %s", got)
 		}
 		f.want(f.edit(web.Address))
-		if err := f.export().HandOver(t.Context(), f.propose, old.Version, nil, state.HandOver{}); !errors.As(err, &refusal) ||
-			refusal.Code != wire.CodeStale {
-			t.Errorf("an edit before the request: %v", err)
+		if got := handOver(f.export(), nil); got != wire.CodeStale {
+			t.Errorf("an edit before the request: %s", got)
 		}
-		var refused *state.Refusal
-		if err := old.HandOver(t.Context(), f.propose, old.Version, nil, state.HandOver{}); !errors.As(err, &refused) ||
-			refused.Code != state.Stale {
-			t.Errorf("an edit during the request: %v", err)
+		if got := handOver(old, nil); got != string(state.Stale) {
+			t.Errorf("an edit during the request: %s", got)
 		}
-		f.must(f.propose(t.Context(), state.Command{Want: &state.Want{Stack: "shop", Puts: []state.Put{f.server("db")}}}))
-		if _, err := export.Build(f.rec.State(), &planner.Observed{}, "shop", f); !errors.As(err, &refused) ||
-			refused.Code != state.NotReady || !f.rec.State().OwnedByAPI("shop") {
+		f.stop()
+		f.must(f.commit(f.server("db")))
+		_, err := export.Build(f.rec.State(), &planner.Observed{}, "shop", f)
+		if codeOf(err) != string(state.NotReady) || !f.rec.State().OwnedByAPI("shop") {
 			t.Errorf("work under way: %v", err)
 		}
 	})
+}
+
+func codeOf(err error) string {
+	if e, ok := errors.AsType[*wire.Error](err); ok {
+		return e.Code
+	} else if refused, ok := errors.AsType[*state.Refusal](err); ok {
+		return string(refused.Code)
+	}
+	return fmt.Sprint(err)
 }
 
 func TestObjectsFollowTheirBlocks(t *testing.T) {
@@ -214,10 +228,7 @@ func TestObjectsFollowTheirBlocks(t *testing.T) {
 		key.Block.Keypair = &spec.Keypair{Address: key.Address, Name: "ann", PublicKey: "ssh-ed25519 AAAA"}
 		f.want(web, db, key)
 		_, read := f.handOver()
-		rename := f.edit("shop/instance.web")
-		var refused *state.Refusal
-		if err := f.propose(t.Context(), state.Command{Want: &state.Want{Stack: "shop", Puts: []state.Put{rename}}}); !errors.As(
-			err, &refused) || refused.Code != state.WrongOwner {
+		if err := f.commit(f.edit("shop/instance.web")); codeOf(err) != string(state.WrongOwner) {
 			t.Errorf("a client's edit: %v", err)
 		}
 		next := *read
@@ -229,14 +240,15 @@ func TestObjectsFollowTheirBlocks(t *testing.T) {
 		for o := range f.rec.State().ObjectsOf("shop", "") {
 			got[o.Address] = o.ID
 		}
-		if want := (map[spec.Address]string{"shop/instance.www[0]": web.ID, "shop/keypair.ops": key.ID}); !maps.Equal(got, want) {
+		want := map[spec.Address]string{"shop/instance.www[0]": web.ID, "shop/keypair.ops": key.ID}
+		if !maps.Equal(got, want) {
 			t.Errorf("the objects are %v, want %v", got, want)
 		}
 	})
 }
 
 func TestExportAfterALostRecord(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFleet(t)

@@ -32,7 +32,7 @@ func (f *Folder) texts(s *spec.Spec) func(yield func(string, []string) bool) {
 			fmt.Sprintf("moved {\n  from = %s\n  to   = %s\n}\n", hcltext.Reference(m.From), hcltext.Reference(m.To)))
 	}
 	if len(moves) > 0 {
-		moves[0] = "# The addresses before the export. This file can go once a plan shows nothing to move.\n\n" + moves[0]
+		moves[0] = "# The addresses before the export. They can go once a plan renames nothing.\n\n" + moves[0]
 	}
 	return func(yield func(string, []string) bool) {
 		_ = yield("flavors", textsOf(f, s.Flavors)) && yield("images", textsOf(f, s.Images)) &&

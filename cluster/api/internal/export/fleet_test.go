@@ -94,7 +94,7 @@ func (f *fleet) start() {
 	var loops sync.WaitGroup
 	loops.Go(func() { _ = ctl.Run(ctx) })
 	loops.Go(func() { _ = ctl.RunOwnedStacks(ctx) })
-	f.ctl, f.stop = ctl, func() { cancel(); loops.Wait(); _ = ctl.Close() }
+	f.ctl, f.stop = ctl, sync.OnceFunc(func() { cancel(); loops.Wait(); _ = ctl.Close() })
 }
 
 func (f *fleet) must(err error) {
@@ -193,8 +193,9 @@ func (f *fleet) put(kind, name string) state.Put {
 
 func (f *fleet) server(name string) state.Put {
 	p := f.put("instance", name)
+	host := strings.ToLower(spec.GuestName(strings.ReplaceAll(name[:min(len(name), 63)], ".", "-")))
 	p.Task, p.Block.Instance = "scheduling", &spec.Instance{
-		Address: p.Address, Name: strings.ToLower(spec.GuestName(strings.ReplaceAll(name[:min(len(name), 63)], ".", "-"))),
+		Address: p.Address, Name: host,
 		Flavor: tiny, Image: debian, Pool: "pool.vms", State: spec.Running, OnPoweroff: spec.OffStop,
 		NICs:            []spec.NIC{{Name: "nic0", Network: "network.lan"}},
 		ConfigDrive:     spec.ConfigDrive{Type: spec.ConfigDrive2},
@@ -204,9 +205,13 @@ func (f *fleet) server(name string) state.Put {
 	return p
 }
 
+func (f *fleet) commit(puts ...state.Put) error {
+	return f.propose(f.t.Context(), state.Command{Want: &state.Want{Stack: "shop", Puts: puts}})
+}
+
 func (f *fleet) want(puts ...state.Put) {
 	f.t.Helper()
-	f.must(f.propose(f.t.Context(), state.Command{Want: &state.Want{Stack: "shop", Puts: puts}}))
+	f.must(f.commit(puts...))
 	f.rest()
 }
 

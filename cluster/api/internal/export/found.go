@@ -36,8 +36,8 @@ func (f *Folder) addFound() error {
 		}
 	}
 	if n := len(f.Spec.Instances) - before; n > 0 {
-		f.note("A takeover found %d of the guests. Their key pairs, user data, metadata, zones, server groups and locks "+
-			"are not known: add them before a rebuild or a move.", n)
+		f.note("A takeover found %d of the guests. Their key pairs, user data, metadata, zones, server groups "+
+			"and locks are not known: add them before a rebuild or a move.", n)
 	}
 	return nil
 }
@@ -72,8 +72,9 @@ func (f *Folder) addGuest(have *state.Instance, power spec.Power) error {
 	for _, n := range have.NICs {
 		if f.st.Desired.Index.Networks[n.Network] == nil {
 			return &wire.Error{
-				Code: wire.CodeRefused, Message: fmt.Sprintf("%s is on %s, which no stack has", have.Address, n.Network),
-				Detail: []string{"Apply the folder with that network first."},
+				Code:    wire.CodeRefused,
+				Message: fmt.Sprintf("%s is on %s, which no stack has", have.Address, n.Network),
+				Detail:  []string{"Apply the folder with that network first."},
 			}
 		}
 		nic := spec.NIC{Name: n.Name, Network: n.Network, Model: n.Model, AllowedAddresses: strings.Fields(n.Allowed)}
@@ -100,8 +101,8 @@ func (f *Folder) addGuest(have *state.Instance, power spec.Power) error {
 	return err
 }
 
-// standIn returns the address under which a made-up block is known until it gets its label, and whether it is new. Equal
-// contents get one block.
+// standIn returns the address under which a made-up block is known until it gets its label, and whether it is new.
+// Equal contents get one block.
 func (f *Folder) standIn(kind, name string, content ...any) (a spec.Address, isNew bool) {
 	a = spec.NewAddress(kind, fmt.Sprintln(content...)).In(f.tenant)
 	if _, known := f.names[a]; known {
@@ -153,7 +154,7 @@ func (f *Folder) imageOf(have *state.Instance) (a spec.Address, same bool) {
 	if image.Address, isNew = f.standIn("image", have.Image.Short(), image.Location, image.Checksum); !isNew {
 		return image.Address, false
 	}
-	if !spec.IsURL(image.Location) {
+	if !spec.IsURL(image.Location) && !image.IsUpload() {
 		image.Location = "https://unknown.invalid/image"
 	}
 	f.comment(image.Address, "Check source, format and properties before an instance is built from it.")

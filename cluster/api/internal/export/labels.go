@@ -126,8 +126,10 @@ func (f *Folder) newAddresses() map[spec.Address]spec.Address {
 			name = o.Name
 		}
 		label := labelOf(kind, cmp.Or(name, head.Name))
-		// Other stacks' folders refer to a shared block by its label.
-		if now[a] = a; !shared[a] && a != spec.NewAddress(kind, label).In(f.tenant) {
+		// Other stacks' folders refer to a shared block by its label, and a volume that is still to be made gets its id
+		// from its address.
+		stays := shared[a] || kind == "volume" && !f.st.Exists(a)
+		if now[a] = a; !stays && a != spec.NewAddress(kind, label).In(f.tenant) {
 			now[a] = spec.NewAddress(kind, labels.take(kind, label)).In(f.tenant)
 		}
 		if f.was[now[a]] = a; now[a] != a && !madeUp {

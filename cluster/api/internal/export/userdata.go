@@ -74,7 +74,7 @@ func (f *Folder) openUserData(in *spec.Instance) (data userData, err error) {
 	return data, err
 }
 
-// unpacked returns the content of gzipped user data, which means the same to a guest. It returns anything else as it is.
+// unpacked returns the content of gzipped user data, which means the same to a guest. Other data is left as it is.
 func unpacked(data string) string {
 	r, err := gzip.NewReader(strings.NewReader(data))
 	if err != nil {

@@ -1,4 +1,4 @@
-package api
+package status
 
 import (
 	"sync"
@@ -8,15 +8,15 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// activeApplies counts the apply requests that are being served.
-type activeApplies struct {
+// Applies counts the apply requests that are being served.
+type Applies struct {
 	mu    sync.Mutex
 	n     int
 	since time.Time // when n last rose from zero; zero while n is
 }
 
-// begin counts one more apply. It reports false if the limit is reached; a limit of 0 means no limit.
-func (a *activeApplies) begin(at time.Time, limit int) bool {
+// Begin counts one more apply. It reports false if the limit is reached; a limit of 0 means no limit.
+func (a *Applies) Begin(at time.Time, limit int) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if limit > 0 && a.n >= limit {
@@ -29,7 +29,8 @@ func (a *activeApplies) begin(at time.Time, limit int) bool {
 	return true
 }
 
-func (a *activeApplies) end() {
+// End counts one apply less.
+func (a *Applies) End() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.n--
@@ -38,7 +39,7 @@ func (a *activeApplies) end() {
 	}
 }
 
-func (a *activeApplies) startedAt() time.Time {
+func (a *Applies) startedAt() time.Time {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.since
@@ -58,11 +59,11 @@ var stateDuring = map[state.Action]string{
 	state.Shelve: "shelving",
 }
 
-// addActivity adds the work in progress to a status, if this controller is the one that executes it.
-func (h *Handler) addActivity(s *wire.Status, st state.State) {
-	if h.Executor == nil {
-		return
-	}
+// StateDuring returns the state that an instance shows during an action, or "".
+func StateDuring(action state.Action) string { return stateDuring[action] }
+
+// AddActivity adds the work in progress to the status of the controller that executes it.
+func (a *Applies) AddActivity(s *wire.Status, st state.State, id wire.Identity) {
 	n := 0
 	doing := map[string]string{}
 	for _, o := range st.Operations.All() {
@@ -74,11 +75,11 @@ func (h *Handler) addActivity(s *wire.Status, st state.State) {
 			doing[string(o.Instance)] = word
 		}
 	}
-	since := h.applies.startedAt()
+	since := a.startedAt()
 	if n == 0 && since.IsZero() {
 		return
 	}
-	s.Activity = &wire.Activity{Command: h.Identity.Command, PID: h.Identity.PID, Since: since, Operations: n}
+	s.Activity = &wire.Activity{Command: id.Command, PID: id.PID, Since: since, Operations: n}
 	for i := range s.Instances {
 		if word := doing[s.Instances[i].Address]; word != "" {
 			s.Instances[i].State = word
