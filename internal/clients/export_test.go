@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -100,6 +101,62 @@ func TestExport(t *testing.T) {
 		t.Errorf("the refusal is %s", r.Body)
 	}
 	u.novaplan("export clicks again", false, "belongs to a folder already")
+}
+
+// TestExportKeepsWhatClientsSee has one of everything.
+func TestExportKeepsWhatClientsSee(t *testing.T) {
+	t.Parallel()
+	u := exporter{cloudtest.Shared(t).NewUser(t, "everything"), t}
+	post := func(status int, path, body string, args ...any) cloudtest.Response {
+		return u.Do(t, status, "POST "+path, fmt.Sprintf(body, args...))
+	}
+	post(200, "/compute/v2.1/os-keypairs", `{"keypair": {"name": "ann"}}`)
+	group := post(200, "/compute/v2.1/os-server-groups", `{"server_group": {"name": "a b", "policies": ["affinity"]}}`)
+	post(201, "/network/v2.0/security-groups", `{"security_group": {"name": "w w", "description": "${x}"}}`)
+	post(201, "/image/v2/images", `{"name": "empty"}`)
+	network := u.Do(t, 200, "GET /network/v2.0/networks", "").Text("networks", 0, "id")
+	port := post(201, "/network/v2.0/ports", `{"port": {"network_id": %q}}`, network).Text("port", "id")
+	id := u.create("db", "m1.tiny", fmt.Sprintf(`, "key_name": "ann", "security_groups": [{"name": "w w"}]}, `+
+		`"os:scheduler_hints": {"group": %q`, group.Text("server_group", "id")))
+	plugged := u.create("db", "m1.tiny", fmt.Sprintf(`, "networks": [{"port": %q}]`, port))
+	volume := post(202, "/volume/v3/volumes", `{"volume": {"name": "Data", "size": 1}}`).Text("volume", "id")
+	u.await(id, "ACTIVE")
+	u.await(plugged, "ACTIVE")
+	awaitVolume := func(status string) {
+		cloudtest.Eventually(t, func() error {
+			if r := u.Try(t, "GET /volume/v3/volumes/"+volume, ""); r.Text("volume", "status") != status {
+				return errors.New(string(r.Body))
+			}
+			return nil
+		})
+	}
+	awaitVolume("available")
+	post(202, "/compute/v2.1/servers/"+id+"/action", `{"createImage": {"name": "Before 2.0"}}`)
+	u.await(id, "ACTIVE")
+	post(200, "/compute/v2.1/servers/"+id+"/os-volume_attachments", `{"volumeAttachment": {"volumeId": %q}}`, volume)
+	awaitVolume("in-use")
+	times := regexp.MustCompile(`"updated(_at)?": ?"[^"]*"|"OS-EXT-SRV-ATTR:hostname": ?"[^"]*"`)
+	look := func() (all []string) {
+		for _, path := range []string{
+			"/compute/v2.1/servers/detail", "/compute/v2.1/os-keypairs", "/compute/v2.1/os-server-groups",
+			"/image/v2/images", "/network/v2.0/ports", "/volume/v3/volumes/detail",
+			"/network/v2.0/security-groups?name=w+w", // Only clients' stacks have a default group without a block.
+		} {
+			all = append(all, times.ReplaceAllString(string(u.Do(t, 200, "GET "+path, "").Body), ""))
+		}
+		return all
+	}
+	before := look()
+	cloudtest.Eventually(t, func() error { // It is refused until the last change is settled.
+		_, err := u.Cluster.Try("export", "everything")
+		return err
+	})
+	u.novaplan("plan -detailed-exitcode everything", true)
+	for i, now := range look() {
+		if now != before[i] {
+			t.Errorf("clients see\n%s\nand saw\n%s", now, before[i])
+		}
+	}
 }
 
 func TestRestoreOfADeletedServer(t *testing.T) {
