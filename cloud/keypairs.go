@@ -107,7 +107,8 @@ func (v *View) KeypairsByName() Items[spec.Keypair] {
 			byName[k.Name] = k
 		}
 	}
-	return slices.SortedFunc(maps.Values(byName), func(a, b Item[spec.Keypair]) int { return cmp.Compare(a.Name, b.Name) })
+	return slices.SortedFunc(maps.Values(byName),
+		func(a, b Item[spec.Keypair]) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 // Keypair returns the key pair with a name.

@@ -313,7 +313,7 @@ func CheckMetadata(metadata map[string]string) error {
 
 // roomFor returns how many more servers with the block the project's quota allows. The record has the last word.
 func (v *View) roomFor(in *spec.Instance) int {
-	room, quota := int64(state.MaxPuts), v.Spec().QuotaOf(v.Project())
+	room, quota := int64(state.MaxPuts), v.State.QuotaOf(v.Project())
 	if quota == nil {
 		return int(room)
 	}

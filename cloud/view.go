@@ -154,7 +154,7 @@ func (v *View) Tenants() []string {
 		return all
 	}
 	all = append(append(all, "", DefaultProject(v.Caller)), v.State.Tenants()...)
-	for _, q := range v.Spec().Quotas {
+	for _, q := range v.State.Quotas() {
 		all = append(all, q.Stack)
 	}
 	for _, token := range v.State.Tokens.All() {

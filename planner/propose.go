@@ -22,7 +22,7 @@ func Propose(st state.State, proposed *spec.Spec, o Options) state.State {
 	}
 	next := proposeWhole(withoutOtherMoves(st, o.Tenant), proposed, o)
 	proposal.Conflicts = append(proposal.Conflicts, st.Conflicts(next.Part(o.Tenant))...)
-	if len(next.Whole().Quotas) > 0 {
+	if len(next.Quotas()) > 0 {
 		proposal.Before = st.QuotaUsage(nil)
 	}
 	next.Desired.Proposal = proposal

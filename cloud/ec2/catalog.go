@@ -87,7 +87,7 @@ var accountListing = listing{
 
 func (r *request) describeAccountAttributes(ctx context.Context) (fields, error) {
 	most := int64(state.MaxObjects)
-	if quota := r.Spec().QuotaOf(r.Project()); quota != nil {
+	if quota := r.State.QuotaOf(r.Project()); quota != nil {
 		if limit, ok := quota.Limits[spec.QuotaInstances]; ok {
 			most = limit
 		}

@@ -21,6 +21,8 @@ type Object struct {
 	Name string `json:"name,omitempty"`
 	// Block is the object's part of the spec. An object without one may exist in a folder's stack too.
 	Block Block `json:"block,omitzero"`
+	// Override is set instead, for an object that has no tenant.
+	Override *Override `json:"override,omitempty"`
 	// Attributes hold what clients store and no plan depends on, such as descriptions and tags.
 	Attributes map[string]string `json:"attributes,omitempty"`
 	User       string            `json:"user,omitempty"` // the id of the token that made it

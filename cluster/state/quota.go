@@ -142,12 +142,13 @@ type Excess struct {
 	Used, Wanted, Limit int64
 }
 
-// Exceeded lists the limits of whole that after exceeds. It leaves out usage that has not grown since before, so that
+// Exceeded lists the limits in force that after exceeds. It leaves out usage that has not grown since before, so that
 // a stack whose quota was lowered can still be changed.
-func Exceeded(whole *spec.Spec, before, after QuotaUsage) (found []Excess) {
-	for i := range whole.Quotas {
-		q := &whole.Quotas[i]
-		tenant := tenantName(q.Stack, q.Stack != whole.Stack)
+func (st State) Exceeded(before, after QuotaUsage) (found []Excess) {
+	quotas := st.Quotas()
+	for i := range quotas {
+		q := &quotas[i]
+		tenant := tenantName(q.Stack, q.Stack != st.Whole().Stack)
 		for _, r := range spec.Resources {
 			used, wanted := before[tenant][r], after[tenant][r]
 			if limit, limited := q.Limits[r]; limited && wanted > limit && wanted > used {
@@ -160,10 +161,10 @@ func Exceeded(whole *spec.Spec, before, after QuotaUsage) (found []Excess) {
 
 // checkQuotas refuses an approval that takes a stack beyond its quota.
 func (t *transition) checkQuotas(before State) *Refusal {
-	if len(t.Whole().Quotas) == 0 {
+	if len(t.Quotas()) == 0 {
 		return nil
 	}
-	found := Exceeded(t.Whole(), before.QuotaUsage(nil), t.QuotaUsage(nil))
+	found := t.Exceeded(before.QuotaUsage(nil), t.QuotaUsage(nil))
 	if len(found) == 0 {
 		return nil
 	}

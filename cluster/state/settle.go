@@ -190,6 +190,9 @@ func (t *transition) linkOperations(c *Approve, ops []Operation) *Refusal {
 				concerned = append(concerned, a)
 			}
 		}
+		if t.isPlacedTooEarly(&ops[i], c.Planned) {
+			return refuse(Stale, "%s was disabled after the plan was made", ops[i].To)
+		}
 		if a := t.unwanted(&ops[i]); a != "" && t.OwnedByAPI(a.Tenant()) {
 			return refuse(Stale, "%s is no longer wanted", a)
 		}

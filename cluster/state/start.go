@@ -216,6 +216,9 @@ func (t *transition) checkPlacement(op *Operation, to spec.Address) *Refusal {
 	if wanted.Mode != spec.ModeActive && wanted.Mode != "" {
 		return refuse(NoCapacity, "%s is in mode %s", to, wanted.Mode)
 	}
+	if t.Disabled(to) != nil {
+		return refuse(NoCapacity, "%s is disabled through the API", to)
+	}
 	h, ok := t.Hosts.Get(string(to))
 	if !ok || h.Inventory.Version == 0 {
 		return refuse(NoCapacity, "%s was never looked at", to)

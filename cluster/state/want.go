@@ -38,6 +38,7 @@ type Put struct {
 	User       string            `json:"user,omitempty"` // of a new object
 	Name       string            `json:"name,omitempty"`
 	Block      Block             `json:"block,omitzero"`
+	Override   *Override         `json:"override,omitempty"` // only in a Want without a stack
 	Attributes map[string]string `json:"attributes,omitempty"`
 	// Task names the work on hosts that the edit asks for, if any. It, Was and Ask become the object's Change.
 	Task   string     `json:"task,omitempty"`
@@ -53,7 +54,10 @@ const EventWant = "want"
 
 // Edit returns a Put that leaves the object as it is. Its maps and its block must be copied before they are changed.
 func (o *Object) Edit() Put {
-	return Put{Address: o.Address, Version: o.Version, Name: o.Name, Block: o.Block, Attributes: o.Attributes}
+	return Put{
+		Address: o.Address, Version: o.Version, Name: o.Name, Block: o.Block, Override: o.Override,
+		Attributes: o.Attributes,
+	}
 }
 
 // ShareUserData leaves the sealed text only in the first of several instances with equal user data, so that a
@@ -73,6 +77,9 @@ func (c *Want) ShareUserData() {
 func (t *transition) want(c *Want) *Refusal {
 	if refused := t.requireLevel(LevelClients); refused != nil {
 		return refused
+	}
+	if c.Stack == "" {
+		return t.override(c)
 	}
 	if err := spec.CheckTenantName(c.Stack); err != nil || len(c.Puts) == 0 || len(c.Puts) > MaxPuts {
 		return refuse(Invalid, "%d objects of stack %q", len(c.Puts), c.Stack)
@@ -106,6 +113,11 @@ func (t *transition) want(c *Want) *Refusal {
 	if !changesSpec {
 		return nil
 	}
+	return t.putInForce(c, before)
+}
+
+// putInForce makes the objects of a Want part of the spec, unless they break a rule or a quota.
+func (t *transition) putInForce(c *Want, before State) *Refusal {
 	part := t.specOfObjects(c.Stack)
 	if refused := t.checkPuts(c, part); refused != nil {
 		return refused
@@ -114,8 +126,8 @@ func (t *transition) want(c *Want) *Refusal {
 	for _, p := range c.Puts {
 		t.syncInstance(p.Address)
 	}
-	if t.Whole().QuotaOf(c.Stack) == nil {
-		return nil
+	if refused := t.checkClientQuota(c, before); refused != nil || t.QuotaOf(c.Stack) == nil {
+		return refused
 	}
 	return t.checkQuotas(before)
 }

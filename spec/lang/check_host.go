@@ -2,6 +2,7 @@ package lang
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/spec"
@@ -86,3 +87,6 @@ func (c *checker) suggestZone(name string) (block string, reference spec.Address
 	label := strings.ReplaceAll(name, `"`, "")
 	return fmt.Sprintf("\n\n  zone %q {}\n\nand", label), spec.NewAddress("zone", label)
 }
+
+// IsAggregateArgument reports whether a key of Nova's aggregate metadata is an argument of the block here.
+func IsAggregateArgument(key string) bool { return slices.Contains(aggregateArguments, key) }

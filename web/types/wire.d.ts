@@ -11,10 +11,13 @@ declare namespace wire {
   interface Pool {
     path: string; shared?: boolean; size_mib: number; free_mib: number; promised_mib: number; written_mib: number;
   }
+  interface ThroughAPI {
+    by: string; reason?: string;
+  }
   interface Host {
     address: string; name: string; uri: string; zone?: string; labels?: Labels;
     mode: string; state: string; error?: string; last_seen?: string; failed_driver?: string; other_guests?: string[];
-    instances: number; vcpus: Use; memory_mib: Use; disk_mib: Use; pools?: Pool[];
+    instances: number; vcpus: Use; memory_mib: Use; disk_mib: Use; pools?: Pool[]; disabled?: ThroughAPI;
   }
   interface Instance {
     address: string; name: string; host?: string; host_name?: string; addresses?: string[];

@@ -162,11 +162,12 @@ func createFlavor(r *rest.Request) error {
 		return rest.Required("disk")
 	}
 	if text := in.Description.Value; text != nil && r.Version < 55 {
-		return tooEarly("description", 55)
+		return requireVersion(r, "description", 55, true)
 	} else if text != nil && *text != "" {
 		attributes[cloud.AttrDescription] = *text
 	}
-	if factor, err := strconv.ParseFloat(string(cmp.Or(in.RxTx, "1")), 32); err != nil || !(factor > 0 && factor < 1e38) {
+	factor, err := strconv.ParseFloat(string(cmp.Or(in.RxTx, "1")), 32)
+	if err != nil || !(factor > 0 && factor < 1e38) {
 		return cloud.Errorf(cloud.Invalid, "Invalid input for field/attribute rxtx_factor: it is a number above 0.")
 	} else if factor != 1 {
 		attributes[cloud.AttrRxTx] = strconv.FormatFloat(factor, 'f', -1, 32)
@@ -182,12 +183,6 @@ func createFlavor(r *rest.Request) error {
 		return err
 	}
 	return r.OK(rest.Object{"flavor": detailedFlavor(r, f)})
-}
-
-// tooEarly refuses a field that the request's microversion doesn't have yet.
-func tooEarly(field string, minor int) error {
-	return cloud.Errorf(cloud.Invalid, "Additional properties are not allowed (%q was unexpected): it needs "+
-		"microversion %s.", field, versionText(minor))
 }
 
 func updateFlavor(r *rest.Request) error {

@@ -35,7 +35,7 @@ func groupObject(r *rest.Request, g groupItem) rest.Object {
 	if r.Version >= 13 {
 		o["project_id"], o["user_id"] = r.View.ProjectID(g.Address.Tenant()), ""
 		if g.Object != nil {
-			o["user_id"] = g.Object.User
+			o["user_id"] = userPrefix + g.Object.User
 		}
 	}
 	if r.Version < 64 {
@@ -77,8 +77,8 @@ type groupRequest struct {
 }
 
 // read returns the policy and the servers per host, from the fields that the microversion has.
-func (g *groupRequest) read(version int) (policy spec.Policy, perHost int, err error) {
-	switch {
+func (g *groupRequest) read(r *rest.Request) (policy spec.Policy, perHost int, err error) {
+	switch version := r.Version; {
 	case version >= 64 && g.Policies != nil:
 		err = cloud.Errorf(cloud.Invalid, "Additional properties are not allowed (\"policies\" was unexpected): "+
 			"from microversion 2.64 on it is \"policy\".")
@@ -87,13 +87,13 @@ func (g *groupRequest) read(version int) (policy spec.Policy, perHost int, err e
 	case version >= 64: // A zero that is written is out of range, like a negative number.
 		policy, perHost = g.Policy, cmp.Or(int(*g.Rules.PerHost), -1)
 	case g.Policy != "":
-		err = tooEarly("policy", 64)
+		err = requireVersion(r, "policy", 64, true)
 	case g.Rules != nil:
-		err = tooEarly("rules", 64)
+		err = requireVersion(r, "rules", 64, true)
 	case len(g.Policies) != 1:
 		err = cloud.Errorf(cloud.Invalid, "Invalid input for field/attribute policies: it has exactly one policy.")
 	case version < 15 && strings.HasPrefix(string(g.Policies[0]), "soft-"):
-		err = cloud.Errorf(cloud.Invalid, "Invalid input for field/attribute policies: soft ones need microversion 2.15.")
+		err = invalidField("policies", "soft ones need microversion 2.15")
 	default:
 		policy = g.Policies[0]
 	}
@@ -107,7 +107,7 @@ func createGroup(r *rest.Request) error {
 	if err := r.Decode(&body); err != nil {
 		return err
 	}
-	policy, perHost, err := body.Group.read(r.Version)
+	policy, perHost, err := body.Group.read(r)
 	if err != nil {
 		return err
 	}

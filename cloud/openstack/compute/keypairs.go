@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"regexp"
+	"strings"
 
 	"github.com/novaplan/novaplan/cloud"
 	"github.com/novaplan/novaplan/cloud/openstack/rest"
@@ -12,6 +13,9 @@ import (
 
 type keypairItem = cloud.Item[spec.Keypair]
 
+// userPrefix turns the id of a token into that of its user.
+const userPrefix = "np_"
+
 func addKeypairRoutes(s *rest.Service) {
 	s.Handle("GET /v2.1/os-keypairs", listKeypairs)
 	s.Handle("POST /v2.1/os-keypairs", createKeypair)
@@ -19,16 +23,16 @@ func addKeypairRoutes(s *rest.Service) {
 	s.Handle("DELETE /v2.1/os-keypairs/{name}", deleteKeypair)
 }
 
-// enterProjectOf moves the view to the project of another user. Key pairs belong to users in Nova, and to projects here.
+// enterProjectOf moves the view to another user's project. Key pairs belong to users in Nova, and to projects here.
 func enterProjectOf(r *rest.Request, user string) error {
 	v := r.View
-	if user == "" || user == v.Caller.ID || r.Version < 10 {
+	if user == "" || user == userPrefix+v.Caller.ID || r.Version < 10 {
 		return nil
 	}
 	if err := v.RequireAdmin("manage the key pairs of another user"); err != nil {
 		return err
 	}
-	token, ok := v.State.Tokens.Get(user)
+	token, ok := v.State.Tokens.Get(strings.TrimPrefix(user, userPrefix))
 	if !ok {
 		return cloud.Missing("User", user)
 	}
@@ -64,8 +68,8 @@ func showKeypair(r *rest.Request) error {
 		return err
 	}
 	o := briefKeypair(r, k)
-	// Terraform sends the user back, which only an admin may do with another's.
-	o["id"], o["user_id"] = cloud.Number(k.ID), cmp.Or(r.URL.Query().Get("user_id"), r.View.Caller.ID)
+	// Not the user who made it: Terraform sends the user back, and only an admin may name another.
+	o["id"], o["user_id"] = cloud.Number(k.ID), cmp.Or(r.URL.Query().Get("user_id"), userPrefix+r.View.Caller.ID)
 	o["created_at"], o["updated_at"], o["deleted"], o["deleted_at"] = rest.MicroTime(k.Created), nil, false, nil
 	return r.OK(rest.Object{"keypair": o})
 }
@@ -84,16 +88,16 @@ var (
 	keypairName    = regexp.MustCompile(`^[a-zA-Z0-9 _@.-]+$`)
 )
 
-func (k *keypairRequest) check(version int) error {
-	switch {
+func (k *keypairRequest) check(r *rest.Request) error {
+	switch version := r.Version; {
 	case k.Name == "":
 		return rest.Required("name")
 	case !keypairName.MatchString(k.Name) || version < 92 && !oldKeypairName.MatchString(k.Name):
 		return cloud.Errorf(cloud.Invalid, "Keypair data is invalid: Keypair name contains unsafe characters.")
 	case k.Type != "" && version < 2:
-		return tooEarly("type", 2)
+		return requireVersion(r, "type", 2, true)
 	case k.User != "" && version < 10:
-		return tooEarly("user_id", 10)
+		return requireVersion(r, "user_id", 10, true)
 	case k.Type == "x509":
 		return cloud.Errorf(cloud.NotImplemented, "Key pairs are SSH keys here: guests are given no certificates.")
 	case k.Type != "" && k.Type != "ssh":
@@ -107,7 +111,7 @@ func (k *keypairRequest) check(version int) error {
 func createKeypair(r *rest.Request) error {
 	var body struct{ Keypair keypairRequest }
 	in := &body.Keypair
-	err := cmp.Or(r.View.RequireOperator(), r.Decode(&body), in.check(r.Version), enterProjectOf(r, in.User))
+	err := cmp.Or(r.View.RequireOperator(), r.Decode(&body), in.check(r), enterProjectOf(r, in.User))
 	if err != nil {
 		return err
 	}
@@ -122,7 +126,7 @@ func createKeypair(r *rest.Request) error {
 		return err
 	}
 	o := briefKeypair(r, k)
-	if o["user_id"] = cmp.Or(in.User, r.View.Caller.ID); private != "" {
+	if o["user_id"] = cmp.Or(in.User, userPrefix+r.View.Caller.ID); private != "" {
 		o["private_key"] = private
 	}
 	if r.Version < 2 {

@@ -141,7 +141,7 @@ func hostStatus(r *rest.Request, s *cloud.Server) string {
 		return ""
 	case s.Host.Mode == spec.ModeFenced:
 		return "DOWN"
-	case s.Host.Mode != spec.ModeActive:
+	case s.Host.Mode != spec.ModeActive || r.View.State.Disabled(s.Host.Address) != nil:
 		return "MAINTENANCE"
 	}
 	if seen := r.View.Observed.Hosts[s.Host.Address]; seen != nil && seen.Reachable {

@@ -30,6 +30,14 @@ func New(c *cloud.Cloud) *rest.Service {
 	addFlavorRoutes(s)
 	addKeypairRoutes(s)
 	addGroupRoutes(s)
+	addZoneRoutes(s)
+	addHypervisorRoutes(s)
+	addServiceRoutes(s)
+	addAggregateRoutes(s)
+	addQuotaRoutes(s)
+	addUsageRoutes(s)
+	addMigrationRoutes(s)
+	addLegacyRoutes(s)
 	return s
 }
 

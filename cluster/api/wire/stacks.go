@@ -21,6 +21,8 @@ type Stack struct {
 	Revision uint64     `json:"revision" doc:"in force; 0 if it was never applied"`
 	Owner    string     `json:"owner,omitempty" enum:"api" doc:"absent if a folder owns it, or nobody yet"`
 	Usage    []StackUse `json:"usage"`
+	// QuotaSet is set if the limits in Usage were set through OpenStack's API. A stack's own credentials don't see it.
+	QuotaSet *ThroughAPI `json:"quota_set,omitempty"`
 }
 
 // StackUse is how much of one resource a stack uses.

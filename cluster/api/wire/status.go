@@ -79,6 +79,15 @@ type Host struct {
 
 	// OtherGuests lists the domains on a draining host that don't belong to this fleet and so won't be moved.
 	OtherGuests []string `json:"other_guests,omitempty"`
+	// Disabled is set if the host was disabled through OpenStack's API. It then takes no instances, whatever its mode.
+	Disabled *ThroughAPI `json:"disabled,omitempty"`
+}
+
+// ThroughAPI says who has set something with an OpenStack client rather than in a folder.
+type ThroughAPI struct {
+	By     string    `json:"by"`
+	At     time.Time `json:"at"`
+	Reason string    `json:"reason,omitempty"`
 }
 
 // Pool is the usage of a host's pool, in MiB. Every host lists a shared pool, as last observed from that host.

@@ -27,6 +27,9 @@ func Stacks(w io.Writer, all *wire.Stacks) error {
 		if s.Revision == 0 {
 			row[1], notes = "-", append(notes, "not applied")
 		}
+		if s.QuotaSet != nil {
+			notes = append(notes, "quota set through the API by "+s.QuotaSet.By)
+		}
 		for _, use := range s.Usage {
 			text := resourceAmount(use.Resource, use.Used)
 			if use.Limit != nil {

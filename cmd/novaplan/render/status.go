@@ -118,6 +118,9 @@ func hostTable(s *wire.Status, o Options) string {
 		if h.Mode != "active" && h.Mode != "" {
 			state += ", " + h.Mode
 		}
+		if h.Disabled != nil {
+			state += ", disabled"
+		}
 		t.Cells(
 			Cell{Text: h.Name}, Cell{Text: h.Zone}, Cell{state, o.Palette.health(h.State == "up")},
 			Cell{Text: fmt.Sprint(h.Instances)},
@@ -129,7 +132,8 @@ func hostTable(s *wire.Status, o Options) string {
 	return t.String()
 }
 
-// hostNote returns a host's note: an unapplied mode, that it is unread, its foreign guests, or its error.
+// hostNote returns a host's note: an unapplied mode, that it is unread, its foreign guests, its error, or who
+// has disabled it.
 func hostNote(h *wire.Host) string {
 	if h.Error == "" && h.Wanted != "" && h.Wanted != h.Mode {
 		return fmt.Sprintf("mode = %q is not applied", h.Wanted)
@@ -139,6 +143,10 @@ func hostNote(h *wire.Host) string {
 	}
 	if n := len(h.OtherGuests); n > 0 {
 		return fmt.Sprintf("not empty, %s of somebody else: %s", Count(n, "guest"), firstNames(h.OtherGuests))
+	}
+	if d := h.Disabled; d != nil {
+		note := strings.TrimSuffix("disabled through the API by "+d.By+": "+d.Reason, ": ")
+		return strings.TrimPrefix(h.Error+"; "+note, "; ")
 	}
 	return h.Error
 }

@@ -14,8 +14,9 @@ import (
 // count at both ends, and foreign domains take their share.
 func Current(given *input.Given, hosts *Hosts) *placement.Fleet {
 	aggregates := map[spec.Address][]*spec.Aggregate{}
-	for i := range given.Spec.Aggregates {
-		a := &given.Spec.Aggregates[i]
+	all := given.State.Aggregates()
+	for i := range all {
+		a := &all[i]
 		for _, h := range a.Hosts {
 			aggregates[h] = append(aggregates[h], a)
 		}

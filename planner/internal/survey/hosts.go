@@ -2,6 +2,7 @@ package survey
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
@@ -106,6 +107,12 @@ func assessUsability(given *input.Given, out *draft.Draft, h *fleet.Host) {
 		warnForeignGuests(given, out, h)
 	case spec.ModeFenced:
 		h.Refusal = "is fenced"
+	}
+	if o := given.State.Disabled(h.Address()); o != nil && h.Refusal == "" {
+		h.Refusal = "is disabled through the API"
+		if !given.IsTenant() { // Who and why is the fleet's own business.
+			h.Refusal += strings.TrimSuffix(" by "+o.Override.By+": "+o.Override.Reason, ": ")
+		}
 	}
 	if given.IsTenant() && !h.Observed.Claimed && h.Refusal == "" {
 		h.Refusal = "is not claimed yet"

@@ -38,26 +38,27 @@ func Refusals(given *input.Given) (all []plan.Message) {
 		all = append(all, m)
 	}
 	if proposal.Before != nil {
-		all = append(describeExcess(state.Exceeded(given.Spec, proposal.Before, given.State.QuotaUsage(nil))), all...)
+		over := given.State.Exceeded(proposal.Before, given.State.QuotaUsage(nil))
+		all = append(describeExcess(given.State, over), all...)
 	}
 	return all
 }
 
 // CheckCommands blocks one-off commands beyond a quota. Snapshots and undeleted guests take what no spec asks for.
 func CheckCommands(given *input.Given, out *draft.Draft) {
-	if len(given.Spec.Quotas) == 0 || len(given.Options.Asks) == 0 {
+	if len(given.Options.Asks) == 0 || len(given.State.Quotas()) == 0 {
 		return
 	}
 	var planned []state.Operation
 	for _, j := range out.Jobs {
 		planned = append(planned, j.Op)
 	}
-	over := state.Exceeded(given.Spec, given.State.QuotaUsage(nil), given.State.QuotaUsage(planned))
-	out.Errors = append(describeExcess(over), out.Errors...)
+	over := given.State.Exceeded(given.State.QuotaUsage(nil), given.State.QuotaUsage(planned))
+	out.Errors = append(describeExcess(given.State, over), out.Errors...)
 }
 
 // describeExcess returns one error for each stack, with a line for each resource.
-func describeExcess(over []state.Excess) (all []plan.Message) {
+func describeExcess(st state.State, over []state.Excess) (all []plan.Message) {
 	for i, e := range over {
 		if i == 0 || over[i-1].Quota != e.Quota {
 			all = append(all, plan.Message{
@@ -68,10 +69,13 @@ func describeExcess(over []state.Excess) (all []plan.Message) {
 		m := &all[len(all)-1]
 		m.Detail = append(m.Detail, fmt.Sprintf("%s: %s wanted, %s allowed, %s in use",
 			e.Resource, amount(e.Resource, e.Wanted), amount(e.Resource, e.Limit), amount(e.Resource, e.Used)))
-	}
-	for i := range all {
-		all[i].Detail = append(all[i].Detail, "What is to go or shrink counts until it has: apply that first. "+
-			"Quotas are set in the folder that has the hosts.")
+		if i == len(over)-1 || over[i+1].Quota != e.Quota {
+			origin := "Quotas are set in the folder that has the hosts."
+			if st.Whole().QuotaOf(e.Quota.Stack) == nil {
+				origin = "This quota was set through the API, with `openstack quota set`."
+			}
+			m.Detail = append(m.Detail, "What is to go or shrink counts until it has: apply that first. "+origin)
+		}
 	}
 	return all
 }

@@ -41,6 +41,8 @@ function warnings(host) {
     isFailing(host) && notice('bad', title, [text, host.error, host.state === 'unreachable' && advice]),
     host.other_guests &&
       notice('warn', 'Guests that aren’t this fleet’s won’t be moved', [host.other_guests.join(', ')]),
+    host.disabled && notice('warn', `Disabled through the API by ${host.disabled.by}`, [host.disabled.reason,
+      'It takes no instances until: openstack compute service set --enable']),
   ];
 }
 

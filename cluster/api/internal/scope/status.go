@@ -95,7 +95,7 @@ func (s Scope) HostStack(st state.State) string {
 func (s Scope) Stacks(st state.State) wire.Stacks {
 	whole, heads, usage := st.Whole(), st.Heads(), st.QuotaUsage(nil)
 	tenants := slices.Concat([]string{""}, slices.Collect(maps.Keys(heads)), slices.Collect(maps.Keys(usage)))
-	for _, q := range whole.Quotas {
+	for _, q := range st.Quotas() {
 		if q.Stack != whole.Stack {
 			tenants = append(tenants, q.Stack)
 		}
@@ -111,7 +111,10 @@ func (s Scope) Stacks(st state.State) wire.Stacks {
 		}
 		head, _ := st.RevisionByNumber(heads[tenant])
 		one.Owner = convert.OwnerOf(head)
-		quota := cmp.Or(whole.QuotaOf(one.Name), &spec.Quota{})
+		quota := cmp.Or(st.QuotaOf(one.Name), &spec.Quota{})
+		if !s.Confined && whole.QuotaOf(one.Name) == nil {
+			one.QuotaSet = convert.FromOverride(st.ClientQuota(one.Name))
+		}
 		for _, r := range spec.Resources {
 			use := wire.StackUse{Resource: string(r), Used: usage[tenant][r]}
 			if limit, ok := quota.Limits[r]; ok {

@@ -3,6 +3,7 @@ package status
 import (
 	"math"
 
+	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
@@ -17,6 +18,7 @@ func (v *fleetView) describeHost(h *spec.Host) wire.Host {
 	if mode, ok := v.modes[h.Address]; ok {
 		out.Mode = string(mode)
 	}
+	out.Disabled = convert.FromOverride(v.st.Disabled(h.Address))
 	inventory := state.Inventory{}
 	used := state.Usage{}
 	recorded, ok := v.st.Hosts.Get(string(h.Address))

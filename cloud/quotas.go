@@ -1,0 +1,124 @@
+package cloud
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Unlimited is the limit of a resource that has none.
+const Unlimited = -1
+
+// Quota is the limits and the usage of a project.
+type Quota struct {
+	Limits, Used map[spec.Resource]int64
+}
+
+// DefaultQuota returns the quota of an empty project that nobody has set limits for.
+func DefaultQuota() Quota {
+	return Quota{
+		Limits: map[spec.Resource]int64{state.QuotaMetadata: MaxMetadataItems}, Used: map[spec.Resource]int64{},
+	}
+}
+
+// Limit returns the limit of a resource, or Unlimited.
+func (q Quota) Limit(r spec.Resource) int64 {
+	if limit, limited := q.Limits[r]; limited {
+		return limit
+	}
+	return Unlimited
+}
+
+// QuotaOf returns the quota of a tenant's project. A folder's quota block decides all the resources that it could
+// state.
+func (v *View) QuotaOf(tenant string) Quota {
+	q, project := DefaultQuota(), v.ProjectOf(tenant)
+	if o := v.State.ClientQuota(project); o != nil {
+		maps.Copy(q.Limits, o.Override.Limits)
+	}
+	if block := v.Spec().QuotaOf(project); block != nil {
+		maps.DeleteFunc(q.Limits, func(r spec.Resource, _ int64) bool { return slices.Contains(spec.Resources, r) })
+		maps.Copy(q.Limits, block.Limits)
+	}
+	maps.Copy(q.Used, v.State.QuotaUsage(nil)[tenant])
+	q.Used[state.QuotaKeypairs] = countOwn(ofAllProjects(v, v.Spec().Keypairs), tenant)
+	q.Used[state.QuotaGroups] = countOwn(ofAllProjects(v, v.Spec().Groups), tenant)
+	return q
+}
+
+func countOwn[T any](all Items[T], tenant string) int64 {
+	return int64(len(slices.DeleteFunc(all, func(i Item[T]) bool { return i.Address.Tenant() != tenant })))
+}
+
+// SetQuota changes limits of a tenant's project. A limit below what is in use needs force.
+func (v *View) SetQuota(ctx context.Context, tenant string, limits map[spec.Resource]int64, force bool) error {
+	return v.editQuota(ctx, tenant, func(own map[spec.Resource]int64) error {
+		now := v.QuotaOf(tenant)
+		for _, r := range slices.Sorted(maps.Keys(limits)) {
+			switch limit := limits[r]; {
+			case limit == now.Limit(r):
+			case limit < Unlimited:
+				return Errorf(Invalid, "Quota limit %d for %s must be -1 or greater.", limit, r)
+			case r == state.QuotaMetadata && (limit == Unlimited || limit > MaxMetadataItems):
+				return Errorf(Invalid, "Quota limit for %s must be from 0 to %d.", r, MaxMetadataItems)
+			case slices.Contains(spec.Resources, r) && v.Spec().QuotaOf(v.ProjectOf(tenant)) != nil:
+				return v.quotaInFolder(tenant)
+			case limit == Unlimited:
+				delete(own, r)
+			case limit < now.Used[r] && !force:
+				return Errorf(Invalid, "Quota limit %d for %s must be greater than or equal to already used and "+
+					"reserved %d.", limit, r, now.Used[r])
+			default:
+				own[r] = limit
+			}
+		}
+		return nil
+	})
+}
+
+// ResetQuota removes the limits that clients have set for a tenant's project.
+func (v *View) ResetQuota(ctx context.Context, tenant string) error {
+	return v.editQuota(ctx, tenant, func(own map[spec.Resource]int64) error {
+		if len(own) == 0 && v.Spec().QuotaOf(v.ProjectOf(tenant)) != nil {
+			return v.quotaInFolder(tenant)
+		}
+		clear(own)
+		return nil
+	})
+}
+
+func (v *View) quotaInFolder(tenant string) error {
+	project := v.ProjectOf(tenant)
+	return v.ownedByFolder(spec.NewAddress("quota", project), v.Spec().QuotaOf(project).Source)
+}
+
+// editQuota passes a copy of the limits that clients have set to edit, and stores the result.
+func (v *View) editQuota(ctx context.Context, tenant string, edit func(map[spec.Resource]int64) error) error {
+	if err := v.RequireAdmin("change quotas"); err != nil {
+		return err
+	}
+	return v.Edit(ctx, func() ([]state.Put, error) {
+		project := v.ProjectOf(tenant)
+		p, before := v.NewUniqueObject("", state.KindQuota, project), map[spec.Resource]int64{}
+		if o := v.State.ClientQuota(project); o != nil {
+			p, before = o.Edit(), o.Override.Limits
+		}
+		limits := maps.Clone(before)
+		if err := edit(limits); err != nil || maps.Equal(limits, before) {
+			return nil, err
+		}
+		p.Override, p.Delete = &state.Override{Limits: limits}, len(limits) == 0
+		p.Action = "quota of " + project + " set through the API:"
+		for _, r := range slices.Sorted(maps.Keys(limits)) {
+			p.Action += fmt.Sprintf(" %s=%d", r, limits[r])
+		}
+		if p.Delete {
+			p.Action += " no limits"
+		}
+		return []state.Put{p}, nil
+	})
+}
