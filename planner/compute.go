@@ -24,7 +24,6 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/survey"
 	"github.com/novaplan/novaplan/planner/internal/tenancy"
 	"github.com/novaplan/novaplan/planner/internal/volume"
-	"github.com/novaplan/novaplan/spec"
 )
 
 // Compute decides what has to be done so that the fleet matches st.Desired. It is pure: equal arguments give equal
@@ -96,17 +95,9 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	tenancy.WarnShared(given, out)
 	tenancy.CheckCommands(given, out)
 	tenancy.DropForeignMessages(given, out)
-	return finish.Plan(given, hosts, out), picker
-}
-
-// NextHost returns the best host for a create or migration that failed, for use in state.Retarget. It leaves out every
-// host that the operation has tried. If none is left, it returns "" and the placement explains why.
-func NextHost(st state.State, obs *Observed, now time.Time, op *state.Operation) (spec.Address, *Placement) {
-	given := input.New(st, obs, now, Options{Unasked: true})
-	out, holds := draft.New(given), input.NewHolds(given)
-	hosts := survey.Hosts(given, out)
-	future := fleet.Current(given, hosts)
-	pending.Resume(given, holds, hosts, future, out)
-	volumes := volume.NewLedger(given, holds, hosts, future, out)
-	return schedule.NewPicker(given, hosts, future, volumes).NextHost(op)
+	edits.Scheduler(given, out)
+	out.Errors = append(out.Errors, picker.Failures()...)
+	p := finish.Plan(given, hosts, out)
+	p.Answers, p.Questions = given.Scheduler.Answers(), picker.Questions()
+	return p, picker
 }

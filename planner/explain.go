@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/external"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/spec"
@@ -20,6 +21,8 @@ type Explanation struct {
 	// would go if it were placed now.
 	Placement *Placement
 	Messages  []Message // errors and warnings about it
+	// Questions is set if answers of the external scheduler are missing; see Plan.Questions.
+	Questions *external.Call
 }
 
 // Explain computes the plan and returns everything in it about one instance. It returns nil if neither the spec nor the
@@ -64,6 +67,7 @@ func Explain(st state.State, obs *Observed, now time.Time, o Options, address sp
 			e.Placement = picker.RankAsNew(have, want)
 		}
 	}
+	e.Questions = picker.Questions()
 	return e
 }
 

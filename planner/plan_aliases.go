@@ -227,4 +227,5 @@ const (
 	CodePoolUsers       = plan.CodePoolUsers
 	CodeUnapplied       = plan.CodeUnapplied
 	CodeNoInstance      = plan.CodeNoInstance
+	CodeScheduler       = plan.CodeScheduler
 )

@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/consult"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/spec"
@@ -47,6 +48,9 @@ func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.A
 		return planner.Approved{
 			Repeated: true, Revision: first.Revision, Operations: before.OperationsOf(a.Request),
 		}, nil
+	}
+	if len(a.Options.Answers.Given) == 0 {
+		a.Options.Answers = c.answers.Recall(consult.PlanID{Tenant: a.Tenant(), Base: a.Base, Digest: a.Digest})
 	}
 	return c.approveLocked(ctx, a, before, func() (*planner.Plan, *planner.Observed, state.State, error) {
 		return c.computePlan(ctx, a.Spec, a.Options)

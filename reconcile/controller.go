@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/reconcile/consult"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -28,6 +29,8 @@ type Controller struct {
 	feed     *progressFeed
 	loop     *loopStatus
 	recorded observe.RecordCache
+
+	answers consult.Memory // what the external scheduler said about recent plans
 
 	mu            sync.Mutex
 	seen          *planner.Observed      // the last observation

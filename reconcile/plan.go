@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/reconcile/consult"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -44,14 +45,22 @@ func (c *Controller) computePlan(
 	seen = &with
 	st := c.rec.State()
 	if desired == nil && !opts.Destroy {
-		return planner.Compute(st, seen, seen.At, opts), seen, st, nil
+		return c.planAndRemember(ctx, st, seen, opts), seen, st, nil
 	}
 	proposed := propose(st)
 	if err := planner.CheckNotEmpty(st, proposed.Part(opts.Tenant)); err != nil && !opts.Destroy {
 		return nil, nil, proposed, err
 	}
-	plan := planner.Compute(proposed, seen, seen.At, opts)
-	return plan, seen, proposed, nil
+	return c.planAndRemember(ctx, proposed, seen, opts), seen, proposed, nil
+}
+
+// planAndRemember computes a plan, and keeps the external scheduler's answers for its approval.
+func (c *Controller) planAndRemember(
+	ctx context.Context, st state.State, seen *planner.Observed, opts planner.Options,
+) *planner.Plan {
+	plan := consult.Plan(ctx, st, seen, seen.At, opts)
+	c.answers.Keep(consult.PlanID{Tenant: opts.Tenant, Base: plan.Base, Digest: plan.Digest}, plan.Answers)
+	return plan
 }
 
 // startObserving is Observe in the background. The result waits for it, and passes a panic on to the
@@ -130,5 +139,5 @@ func (c *Controller) Explain(
 	if desired != nil {
 		st = planner.Propose(st, desired, planner.Options{})
 	}
-	return planner.Explain(st, seen, seen.At, planner.Options{Explain: true}, address), nil
+	return consult.Explain(ctx, st, seen, address), nil
 }

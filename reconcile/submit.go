@@ -29,6 +29,9 @@ func (c *Controller) Submit(ctx context.Context, s planner.Submitted) (string, e
 	if level := c.rec.State().Level; level < state.LevelStacks && stack.UsesStacks(s.Spec) {
 		return "", levelError{level, state.LevelStacks}
 	}
+	if level := c.rec.State().Level; level < state.LevelClients && s.Spec.Scheduler.HasOwn() {
+		return "", levelError{level, state.LevelClients}
+	}
 	// An approval drops the chunks that nothing refers to yet.
 	c.approving.Lock()
 	defer c.approving.Unlock()

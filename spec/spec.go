@@ -272,14 +272,3 @@ type Removed struct {
 	// Parked is the address under which the record keeps the object when another list element takes over From.
 	Parked Address `json:"parked,omitempty"`
 }
-
-// Scheduler is the placement policy of the fleet.
-type Scheduler struct {
-	Preset       string             `json:"preset,omitempty"`  // "" (novaplan's own) or "nova"
-	Filters      []string           `json:"filters,omitempty"` // nil: the preset's
-	Multipliers  map[string]float64 `json:"multipliers,omitempty"`
-	Ratios       Ratios             `json:"ratios,omitzero"`
-	MaxIOOps     int                `json:"max_io_ops_per_host,omitempty"`    // 0: 8
-	MaxInstances int                `json:"max_instances_per_host,omitempty"` // 0: 50
-	Source       Source             `json:"source,omitzero"`
-}

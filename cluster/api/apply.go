@@ -158,6 +158,9 @@ func (h *Handler) buildApproval(ctx context.Context, in *applyInput) (planner.Ap
 	if err != nil {
 		return planner.Approval{}, err
 	}
+	if err := takeAnswers(ctx, req.ExternalAnswers, &opts); err != nil {
+		return planner.Approval{}, err
+	}
 	c := callOf(ctx)
 	a := planner.Approval{
 		Options: opts, Base: req.Base, Digest: req.Digest, By: c.actor(req.By), Origin: c.caller.From,

@@ -113,6 +113,9 @@ func (h *Handler) PlanSpec(ctx context.Context, desired *spec.Spec, options wire
 	if err != nil {
 		return nil, err
 	}
+	if !mayAskScheduler(ctx, st, desired) {
+		opts.Answers.Failure = mayNotAsk
+	}
 	plan, seen, err := h.Planner.Plan(ctx, desired, opts)
 	if err != nil {
 		return nil, err
@@ -167,11 +170,19 @@ func (h *Handler) explain(ctx context.Context, req *in[wire.ExplainRequest]) (*o
 	if !sc.Widest().Owns(address) {
 		return nil, scope.NotFound(address)
 	}
+	if !mayAskScheduler(ctx, h.Planner.State(), desired) {
+		return nil, &wire.Error{Code: CodeForbidden, Message: "the spec's external scheduler can't be asked: " + mayNotAsk}
+	}
 	var found *planner.Explanation
-	if seen := h.LastObservation(); req.Body.Cached && desired == nil && seen != nil {
+	seen := h.LastObservation()
+	cached := req.Body.Cached && desired == nil && seen != nil
+	if cached {
 		found = planner.Explain(h.Planner.State(), seen, seen.At, planner.Options{Explain: true}, address)
-	} else if found, err = h.Planner.Explain(ctx, desired, address); err != nil {
-		return nil, err
+	}
+	if !cached || found != nil && found.Questions != nil { // Only the controller asks an external scheduler.
+		if found, err = h.Planner.Explain(ctx, desired, address); err != nil {
+			return nil, err
+		}
 	}
 	if found == nil {
 		return nil, scope.NotFound(address)

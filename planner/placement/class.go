@@ -51,9 +51,10 @@ func (c *class) rebuild() {
 	c.count = 0
 	for p, i := range c.hosts {
 		c.passes[p] = passes(c.dynamic, c.fleet, c.request, int(i))
-		if c.passes[p] {
-			c.count++
+		if !c.passes[p] {
+			continue // A weigher of the spec's own need not have a value for this host.
 		}
+		c.count++
 		for k := range c.scales {
 			s := &c.scales[k]
 			s.raw[p] = s.weigher.Raw(c.fleet, c.request, int(i))
@@ -90,7 +91,9 @@ func (c *class) update(p int) {
 	for k := range c.scales {
 		s := &c.scales[k]
 		old := s.raw[p]
-		s.raw[p] = s.weigher.Raw(c.fleet, c.request, i)
+		if is {
+			s.raw[p] = s.weigher.Raw(c.fleet, c.request, i)
+		}
 		if was == is && old == s.raw[p] {
 			continue
 		}

@@ -20,11 +20,17 @@ type Index struct {
 	scratch scan
 }
 
-// classKey identifies requests that every host answers alike: equal facts and the same group.
+// classKey identifies requests that every host answers alike: equal facts, the same group, and no difference that
+// the spec's own policy reads.
 type classKey struct {
 	facts
 	group *spec.ServerGroup
+	own   string
 }
+
+// maxOwnClasses limits the memory for a policy that tells many requests apart, for example by name. Equal requests
+// mostly follow each other, so forgetting the classes costs little.
+const maxOwnClasses = 256
 
 // NewIndex returns an index of f under the policy s. It follows every later change of f.
 func NewIndex(s *Scheduler, f *Fleet) *Index {
@@ -41,12 +47,15 @@ func NewIndex(s *Scheduler, f *Fleet) *Index {
 
 // Pick returns the ordinal of the best host for r, or -1. The caller puts the instance there.
 func (x *Index) Pick(r *Request) int {
-	key := classKey{facts: r.facts(), group: r.Group}
+	key := classKey{facts: r.facts(), group: r.Group, own: x.scheduler.own.classOf(r)}
 	if !isIndexable(r) || x.fleet.hints.mentions(r.Instance) {
 		return x.scan(r, x.narrow(r, x.candidates(key.facts, r)))
 	}
 	c := x.classes[key]
 	if c == nil {
+		if key.own != "" && len(x.classes) >= maxOwnClasses {
+			clear(x.classes)
+		}
 		c = newClass(x, r, x.candidates(key.facts, r))
 		x.classes[key] = c
 	}

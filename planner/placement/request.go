@@ -12,6 +12,8 @@ import (
 // Request holds the requirements that an instance has of a host.
 type Request struct {
 	Instance spec.Address
+	Wanted   *spec.Instance // its block, for a policy of the spec's own; may be nil
+	Stack    string         // the name of its stack, likewise
 	Size     state.Size
 	Flavor   *spec.Flavor
 	Image    *spec.Image

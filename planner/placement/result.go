@@ -66,7 +66,7 @@ func (x *Rejected) Explain(s *Scheduler, f *Fleet, r *Request) *Placement {
 	if len(r.SameHost)+len(r.DifferentHost) > 0 || f.hints.mentions(r.Instance) {
 		return s.Best(f, r) // Hints make the request unique.
 	}
-	key := rejectedKey{classKey{facts: r.facts(), group: r.Group}, r.Returns}
+	key := rejectedKey{classKey{facts: r.facts(), group: r.Group, own: s.own.classOf(r)}, r.Returns}
 	p := x.known[key]
 	if p == nil {
 		if x.known == nil {

@@ -4,21 +4,27 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/novaplan/novaplan/planner/external"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // PresetNova names Nova's classic filters and weigher in a scheduler block. Without a preset all are in force.
 const PresetNova = "nova"
 
-// Scheduler is a placement policy: the filters and weighers in force, in order.
+// Scheduler is a placement policy: the filters and weighers in force, in order. One with filters or weighers of the
+// spec's own remembers their results, so it serves one plan and is not safe for concurrent use.
 type Scheduler struct {
 	filters  []Filter
-	weighers []Weigher // with the multipliers in force; none is 0
+	weighers []Weigher  // with the multipliers in force; none is 0
+	own      *ownPolicy // nil if there are only built-in ones
 }
 
 // New returns the policy that a scheduler block asks for. Names that don't exist are left out: the
 // language refuses them before.
-func New(s spec.Scheduler) *Scheduler {
+func New(s spec.Scheduler) *Scheduler { return NewAnswered(s, external.Answers{}) }
+
+// NewAnswered is New with the answers of the external scheduler, if the block has one.
+func NewAnswered(s spec.Scheduler, answers external.Answers) *Scheduler {
 	x := &Scheduler{filters: allFilters()}
 	weighers := allWeighers()
 	if s.Preset == PresetNova {
@@ -42,6 +48,9 @@ func New(s spec.Scheduler) *Scheduler {
 		if w.Multiplier != 0 {
 			x.weighers = append(x.weighers, w)
 		}
+	}
+	if s.HasOwn() {
+		x.addOwn(s, answers)
 	}
 	return x
 }
@@ -101,6 +110,7 @@ type rejectionFunc func(x *Filter, f *Fleet, r *Request, removed []int) Rejectio
 
 // evaluate filters and weighs all hosts. It also returns those that pass, in spec order.
 func (s *Scheduler) evaluate(f *Fleet, r *Request, describe rejectionFunc) (*Placement, []RankedHost) {
+	s.own.classOf(r) // The caller may have changed r since it was last seen.
 	p := &Placement{Candidates: len(f.Hosts)}
 	ranked := s.weigh(f, r, s.filter(f, r, describe, p))
 	for _, h := range ranked {

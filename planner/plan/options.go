@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"github.com/novaplan/novaplan/planner/external"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -28,6 +29,8 @@ type Options struct {
 	// Tenant is the stack that the plan is for, or "" for the host stack. A proposed spec implies it. Addresses in the
 	// other options may leave out its prefix.
 	Tenant string
+	// Answers holds what the spec's external scheduler has answered. See Plan.Questions.
+	Answers external.Answers
 }
 
 // Within returns the options for a tenant, with its prefix on the addresses that have none.

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/external"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -21,6 +22,11 @@ type Plan struct {
 	Discard    []spec.Address    // snapshots and shelved instances that are no longer wanted
 	Freeze     []state.Freeze    // instances whose host is uncertain, to be recorded at once
 	Digest     string            // a hash of Operations, Cancel and Discard without their explanations
+
+	// Answers holds the answers of the external scheduler that the plan rests on. In Options they reproduce it.
+	Answers external.Answers
+	// Questions is set if answers are missing. The plan is then blocked, and is to be computed again with them.
+	Questions *external.Call
 }
 
 // Blocked returns the first error that forbids approving the plan, even in part, or nil.

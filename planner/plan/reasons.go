@@ -125,6 +125,7 @@ const (
 	CodePoolUsers       = "pool-users"        // a guest with shared disks moves to a host whose QEMU is another user
 	CodeUnapplied       = "unapplied"         // an instance to reboot or migrate has unapplied edits
 	CodeNoInstance      = "no-instance"       // a command names an instance that doesn't exist
+	CodeScheduler       = "scheduler"         // a filter or weigher of the spec, or its external scheduler, failed
 )
 
 // IsDrift reports whether a reason code stands for drift: a change made on a host outside novaplan.

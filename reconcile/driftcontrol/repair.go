@@ -13,6 +13,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/external"
+	"github.com/novaplan/novaplan/reconcile/consult"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/spec"
@@ -31,6 +33,7 @@ type repairRound struct {
 	inventoryDirty bool
 	notes          []commit.Note
 	seen           *planner.Observed // the observation on which hold is based; anything newer is unconfirmed
+	answers        external.Answers  // of the external scheduler, so that all plans of the round agree
 }
 
 // repairResult is the result of a repairRound.
@@ -135,24 +138,30 @@ func (r *repairRound) recordRenamedDomains(ctx context.Context, st state.State) 
 	return err
 }
 
+// schedulerRest is the time until a failed scheduler is tried again. No host announces that it has recovered.
+const schedulerRest = time.Minute
+
 // maxPasses limits how often a round computes a plan. Each pass holds back the changes that may not be made
 // automatically, which occasionally makes room for new ones.
 const maxPasses = 16
 
 // computePlan plans as of the start of the round, or of the last observation if that is later. Work can become due
 // without any change on a host.
-func (r *repairRound) computePlan(st state.State, opts planner.Options) *planner.Plan {
+func (r *repairRound) computePlan(ctx context.Context, st state.State, opts planner.Options) *planner.Plan {
 	now := r.now.UTC()
 	if r.seen.At.After(now) {
 		now = r.seen.At
 	}
-	return planner.Compute(st, r.seen, now, opts)
+	opts.Answers = r.answers
+	plan := consult.Plan(ctx, st, r.seen, now, opts)
+	r.answers = plan.Answers
+	return plan
 }
 
 // planAllowedChanges replans until the plan has only changes that may be made automatically. converged is false if it
 // doesn't get there.
 func (r *repairRound) planAllowedChanges(
-	st state.State, opts *planner.Options, out *repairResult,
+	ctx context.Context, st state.State, opts *planner.Options, out *repairResult,
 ) (plan *planner.Plan, converged bool) {
 	begun := time.Now()
 	defer func() {
@@ -162,7 +171,7 @@ func (r *repairRound) planAllowedChanges(
 	}()
 	held := map[spec.Address]bool{}
 	for range maxPasses {
-		plan = r.computePlan(st, *opts)
+		plan = r.computePlan(ctx, st, *opts)
 		more := r.addressesToHold(st, plan, out)
 		if len(more) == 0 {
 			return plan, true
@@ -190,7 +199,13 @@ func (r *repairRound) planAndApprove(ctx context.Context, out *repairResult) err
 	}
 	out.retryAt(planner.NextBackup(st, r.now))
 	out.retryAt(planner.NextWindow(st, r.now))
-	plan, converged := r.planAllowedChanges(st, &opts, out)
+	plan, converged := r.planAllowedChanges(ctx, st, &opts, out)
+	for _, m := range plan.Errors {
+		if m.Code == planner.CodeScheduler {
+			out.waits = append(out.waits, m.Summary)
+			out.retryAt(r.now.Add(schedulerRest))
+		}
+	}
 	if len(plan.Freeze) > 0 {
 		return r.freezeMisplaced(ctx, plan, opts, out)
 	}
@@ -232,7 +247,7 @@ func (r *repairRound) freezeMisplaced(
 	if err := r.observeAgain(ctx, out.changed); err != nil {
 		return err
 	}
-	again := r.computePlan(before, opts)
+	again := r.computePlan(ctx, before, opts)
 	return r.env.Actions.Freeze(ctx, before, slices.DeleteFunc(again.Freeze, func(f state.Freeze) bool {
 		return !slices.ContainsFunc(plan.Freeze, func(o state.Freeze) bool { return o.Instance == f.Instance })
 	}))
@@ -334,7 +349,7 @@ func (r *repairRound) approvePlan(
 			return nil, nil, state.State{}, err
 		}
 		st := r.env.Record.State()
-		now := r.computePlan(st, opts)
+		now := r.computePlan(ctx, st, opts)
 		now.Freeze = nil // Freezing needs an observation of other hosts.
 		return now, r.env.Observer.Last(), st, nil
 	}

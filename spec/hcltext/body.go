@@ -1,6 +1,7 @@
 package hcltext
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -36,7 +37,7 @@ var defaults = map[string]any{
 // zeroMatters lists the fields, by Go name, whose zero value must be written.
 var zeroMatters = map[string]bool{
 	"ShutdownTimeout": true, "TrashRetention": true, "MinHealthyTime": true, "Window": true, "Destroy": true,
-	"Rules": true,
+	"Rules": true, "Multiplier": true,
 }
 
 // bodyOf converts a struct of package spec. The JSON names of its fields are the language's, except for those that
@@ -102,6 +103,16 @@ func irregularItems(block reflect.Value, name string, value any) (items []item, 
 		}
 	case []spec.SecurityRule:
 		items = ruleBlocks(v)
+	case []spec.Filter:
+		for _, f := range v {
+			items = append(items, item{name: "filter " + Quote(f.Name), body: bodyOf(reflect.ValueOf(f))})
+		}
+	case []spec.Weigher:
+		for _, w := range v {
+			items = append(items, item{name: "weigher " + Quote(w.Name), body: bodyOf(reflect.ValueOf(w))})
+		}
+	case spec.Expr:
+		items = []item{{name: name, value: cmp.Or(Expr(v), "null")}}
 	case map[string]float64:
 		for _, weigher := range slices.Sorted(maps.Keys(v)) {
 			multiplier := item{name: "multiplier", value: fmt.Sprint(v[weigher])}

@@ -27,6 +27,7 @@ type arg struct {
 	ctx    *hcl.EvalContext
 	null   bool // the value is null, which counts as omitted
 	failed bool
+	broken bool // it stands for a nested block, and an attribute of that has an invalid reference
 }
 
 // sensitiveMark is the cty mark of a value that must never be shown. Its text names the value's origin.

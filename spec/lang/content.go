@@ -122,6 +122,9 @@ func (s *schema) newItem(field int, expr hcl.Expression, rng hcl.Range, iterator
 			return !slices.Contains(valueRoots, t.RootName()) && !slices.Contains(iterators, t.RootName())
 		})
 	}
+	if s.fields[field].deferred {
+		item.refs = slices.DeleteFunc(item.refs, isPlacementFact)
+	}
 	return item
 }
 

@@ -2,7 +2,6 @@ package lang
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -65,31 +64,6 @@ var schedulerFilters = []string{
 
 var schedulerWeighers = []string{"ram", "cpu", "disk", "io_ops", "soft_affinity", "soft_anti_affinity", "build_failure"}
 
-type weigher struct{ multiplier float64 }
-
-// maxMultiplier keeps sums of weights within the precision of a float64.
-const maxMultiplier = 1e12
-
-var weigherTable = (&table[weigher]{
-	single: true,
-	fields: []field[weigher]{
-		newField("multiplier", "number", func(a *arg, w *weigher) {
-			f, ok := a.float()
-			if ok && math.Abs(f) > maxMultiplier {
-				a.invalid("A multiplier is from -1e12 to 1e12, this is %g.", f)
-				return
-			}
-			w.multiplier = f
-		}).
-			mandatory().withDoc("what its normalised weight counts; negative turns it around"),
-	},
-	planned: map[string]string{
-		"condition": "weighers written in the spec", "value": "weighers written in the spec",
-		"weight": "weighers written in the spec",
-		"score":  "weighers written in the spec", "expression": "weighers written in the spec",
-	},
-}).build("weigher block")
-
 var schedulerTable = (&table[spec.Scheduler]{
 	kindName: "scheduler",
 	doc:      "The placement policy of the fleet.",
@@ -103,14 +77,21 @@ var schedulerTable = (&table[spec.Scheduler]{
 			withDefaultDoc("8").withDoc("limit on concurrent builds and migrations per host"),
 		intField("max_instances_per_host", 1, 1<<20, func(s *spec.Scheduler) *int { return &s.MaxInstances }).
 			withDefaultDoc("50").withDoc("limit on instances per host"),
+		textField("external", func(s *spec.Scheduler) *string { return &s.External }).withCheck(checkExternal).
+			withDoc("URL of a [program of your own](scheduling.md#an-external-scheduler) that rejects and weighs hosts"),
+		durationField("external_timeout", func(s *spec.Scheduler) *time.Duration { return &s.ExternalTimeout }).
+			withCheck(checkExternalTimeout).withDefaultDoc(`"5s"`).withDoc("how long that program may take for one plan"),
 	}, ratioFields(func(s *spec.Scheduler) *spec.Ratios { return &s.Ratios })...),
 	nested: []nestedBlock[spec.Scheduler]{
+		nestBlock(blockInfo{name: "filter", labelled: true, labelRequired: true,
+			doc: "defines a [filter of your own](scheduling.md)"},
+			filterTable, nil,
+			func(s *spec.Scheduler) { s.OwnFilters = nil }, addFilter),
 		nestBlock(blockInfo{name: "weigher", labelled: true, labelRequired: true,
-			doc: "sets the multiplier of the named weigher"},
+			doc: "sets the multiplier of a built-in weigher, or defines a [weigher of your own](scheduling.md)"},
 			weigherTable, nil,
-			func(s *spec.Scheduler) { s.Multipliers = nil }, addWeigher),
+			func(s *spec.Scheduler) { s.Multipliers, s.OwnWeighers = nil, nil }, addWeigher),
 	},
-	planned: map[string]string{"filter": "filters written in the spec"},
 }).build("scheduler block")
 
 func setFilters(a *arg, s *spec.Scheduler) {
@@ -125,7 +106,8 @@ func setFilters(a *arg, s *spec.Scheduler) {
 		}
 	}
 	if len(wrong) > 0 {
-		a.invalid("%s The filters are %s.", strings.Join(wrong, " "), joinAnd(schedulerFilters))
+		a.invalid("%s The filters are %s. A filter block is in force without being listed.",
+			strings.Join(wrong, " "), joinAnd(schedulerFilters))
 		return
 	}
 	if len(list) == 0 {
@@ -149,22 +131,6 @@ func filterHint(name string) string {
 		return " Write " + ours.String() + "."
 	}
 	return didYouMean(name, schedulerFilters)
-}
-
-func addWeigher(a *arg, s *spec.Scheduler, label string, w weigher) {
-	if !slices.Contains(schedulerWeighers, label) {
-		a.ev.errorOnce(a.rng, "Unknown weigher", "There is no weigher \""+label+"\"."+
-			didYouMean(label, schedulerWeighers)+" The weighers are "+joinAnd(schedulerWeighers)+".")
-		return
-	}
-	if _, ok := s.Multipliers[label]; ok {
-		a.ev.errorOnce(a.rng, "Duplicate weigher", "The weigher \""+label+"\" is written twice.")
-		return
-	}
-	if s.Multipliers == nil {
-		s.Multipliers = map[string]float64{}
-	}
-	s.Multipliers[label] = w.multiplier
 }
 
 func setAutoConverge(a *arg, m *spec.Migration) {

@@ -11,6 +11,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/expr"
 )
 
 // valueRoots lists the root names of references that aren't kinds of blocks.
@@ -92,6 +93,10 @@ func (ev *evaluator) requireOne(t hcl.Traversal, b *block, iterators []string) b
 	case "instance":
 		ev.refError(t, "Not known here", "What the planner decides about instances can be read in output blocks "+
 			"only. same_host, different_host, depends_on and moved take addresses of instances.")
+		return false
+	case expr.RequestName, expr.CandidateName:
+		ev.refError(t, "Not known here", "%s can be read only in the condition and error_message of a filter block, "+
+			"and in the value of a weigher block.", root)
 		return false
 	}
 	if k, ok := ev.kinds[root]; ok {

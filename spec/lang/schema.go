@@ -25,6 +25,7 @@ type fieldInfo struct {
 	name, typ, def, doc string
 	required            bool
 	address             bool // the attribute names blocks and is never evaluated
+	deferred            bool // the attribute can refer to request and candidate, so the planner evaluates it
 }
 
 // blockInfo describes one nested block.

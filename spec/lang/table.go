@@ -95,6 +95,7 @@ func nestBlock[T, N any](
 		inner.fill(ev, it.content, sc, &n, allItems)
 		inner.checkRequired(ev, it.content, withArticle(inner.sch.title))
 		a := arg{ev: ev, scope: sc, expr: hcl.StaticExpr(cty.NilVal, it.def), rng: it.def, name: info.name}
+		a.broken = it.content.hasBrokenAttr()
 		label := it.label
 		if sc.label != nil {
 			label = *sc.label

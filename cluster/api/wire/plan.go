@@ -23,9 +23,18 @@ type Plan struct {
 	Hosts      []PlanHost  `json:"hosts"`
 	Summary    Summary     `json:"summary"`
 
+	ExternalAnswers []ExternalAnswer `json:"external_answers,omitempty" doc:"what the external scheduler said"`
+
 	Text string `json:"text,omitempty" doc:"the plan as novaplan plan prints it, if that was requested"`
 
 	Diagnostics []Diagnostic `json:"diagnostics,omitempty" doc:"warnings about a spec that was sent as files"`
+}
+
+// ExternalAnswer is the verdict of an external scheduler on the hosts, for one class of equal instances.
+type ExternalAnswer struct {
+	ID      string             `json:"id"`
+	Reject  map[string]string  `json:"reject,omitempty" doc:"the reason, by host name"`
+	Weights map[string]float64 `json:"weights,omitempty" doc:"by host name"`
 }
 
 // Change is the planned change of one block instance.

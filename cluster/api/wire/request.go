@@ -66,6 +66,8 @@ type ApplyRequest struct {
 	// Unattended is set if no person has reviewed the plan. The request is then refused with CodeConflict if it would
 	// undo the changes of a simultaneous apply.
 	Unattended *Unattended `json:"unattended,omitempty"`
+	// ExternalAnswers are those of the plan. Without them the server uses those that it remembers, or asks again.
+	ExternalAnswers []ExternalAnswer `json:"external_answers,omitempty" doc:"those of the plan, if it has any"`
 	// Written must be the same as in the request for the plan.
 	Written
 }

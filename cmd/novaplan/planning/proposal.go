@@ -177,7 +177,7 @@ func (p *Proposal) ApplyRequest(message, commit string) wire.ApplyRequest {
 	_, _ = rand.Read(id) // crypto/rand never fails.
 	return wire.ApplyRequest{
 		Spec: p.Request.Spec, From: p.Request.From, Options: p.Request.Options,
-		Base: p.Plan.Base, Digest: p.Plan.Digest,
+		Base: p.Plan.Base, Digest: p.Plan.Digest, ExternalAnswers: p.Plan.ExternalAnswers,
 		By: cli.UserAtHost(), Message: message, Commit: commit, Request: hex.EncodeToString(id),
 	}
 }

@@ -60,7 +60,7 @@ func newCandidate(given *input.Given, h *Host, aggregates []*spec.Aggregate, use
 		p.Pools = append(p.Pools, newCandidatePool(given, h, inv.Pools[i].Path, p.Limits.Ratios.Disk, used))
 	}
 	if h.Spec != nil {
-		p.Mappings = h.Spec.BridgeMappings
+		p.Mappings, p.Labels = h.Spec.BridgeMappings, h.Spec.Labels
 	} else {
 		p.Refusal = "left the spec"
 	}

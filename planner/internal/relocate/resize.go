@@ -77,7 +77,15 @@ func (r *relocator) resizeObstacle(inst *fleet.Instance, at int) string {
 	}
 	q := r.picker.Request(inst.Want)
 	q.Filtered = false // A resize leaves its filters as they are.
-	return r.given.Scheduler.Objection(r.future, q, at)
+	if objection := r.given.Scheduler.Objection(r.future, q, at); objection != "" || !r.given.Spec.Scheduler.HasOwn() {
+		return objection
+	}
+	// The spec's own filters judge the host as it would be without the instance, as they do for a new one.
+	occupant := r.given.Occupant(inst.Have)
+	r.future.Remove(at, occupant)
+	defer r.future.Put(at, occupant)
+	q.Size = inst.Resize.Size
+	return r.given.Scheduler.OwnObjection(r.future, q, at)
 }
 
 // reportUnresized reports an instance that keeps its size because there is no room for the new one.

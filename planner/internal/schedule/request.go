@@ -36,7 +36,10 @@ func (pk *Picker) Request(in *spec.Instance) *placement.Request {
 		pk.templates[key] = proto
 	}
 	r := *proto
-	r.Instance, r.SameHost, r.DifferentHost = in.Address, in.SameHost, in.DifferentHost
+	r.Instance, r.Wanted, r.SameHost, r.DifferentHost = in.Address, in, in.SameHost, in.DifferentHost
+	if pk.given.Spec.Scheduler.HasOwn() {
+		r.Stack = cmp.Or(in.Address.Tenant(), pk.given.Spec.Stack, spec.DefaultStack)
+	}
 	r.Volumes, r.Filtered = pk.volumes.Needs(in), pk.given.SupportsSecurity() && port.WantsFilters(in, nil)
 	for _, n := range in.NICs {
 		if properties := propertiesOf(r.Image); n.Model != "" || properties["hw_vif_model"] != "" {

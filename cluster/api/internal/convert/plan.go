@@ -4,6 +4,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/external"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -21,7 +22,21 @@ func FromPlan(p *planner.Plan) *wire.Plan {
 		Cancel:        p.Cancel,
 		Hosts:         []wire.PlanHost{},
 		Summary:       wire.Summary(p.Summary),
+
+		ExternalAnswers: fromAnswers(p.Answers.Given),
 	}
+}
+
+func fromAnswers(given []external.Answer) (all []wire.ExternalAnswer) {
+	for _, a := range given {
+		all = append(all, wire.ExternalAnswer(a))
+	}
+	return all
+}
+
+// ToAnswers converts the answers of an external scheduler for the planner.
+func ToAnswers(all []wire.ExternalAnswer) []external.Answer {
+	return Each(all, func(a *wire.ExternalAnswer) external.Answer { return external.Answer(*a) })
 }
 
 // Each converts every element with f. It never returns nil, so that an empty list is [] in JSON.

@@ -56,6 +56,7 @@ func (s Scope) Plan(st state.State, p *wire.Plan) {
 		return
 	}
 	r := s.newPlanRedactor(st)
+	p.ExternalAnswers = nil
 	for i, h := range p.Hosts {
 		p.Hosts[i] = wire.PlanHost{
 			Address: h.Address, Name: h.Name, Zone: h.Zone, Mode: h.Mode, Reachable: h.Reachable, Claimed: h.Claimed,
@@ -112,6 +113,10 @@ func (r planRedactor) isForeign(m *wire.Message) bool {
 func (r planRedactor) messages(all []wire.Message) []wire.Message {
 	for i := range all {
 		m := &all[i]
+		if m.Code == planner.CodeScheduler { // It quotes the policy, and facts about a host.
+			r.schedulerFailure(m)
+			continue
+		}
 		if !r.isForeign(m) {
 			m.Summary, m.Detail = r.text(m.Summary), redactAll(r.text, m.Detail)
 			continue
@@ -126,6 +131,17 @@ func (r planRedactor) messages(all []wire.Message) []wire.Message {
 		}
 	}
 	return all
+}
+
+func (r planRedactor) schedulerFailure(m *wire.Message) {
+	plain := wire.Message{
+		Code: m.Code, Summary: "the fleet's scheduler failed", Blocks: m.Blocks,
+		Detail: []string{"The fleet's operators can see why."},
+	}
+	if m.Address != "" && !r.isForeign(m) {
+		plain.Address, plain.Summary = m.Address, plain.Summary+" for "+m.Address
+	}
+	*m = plain
 }
 
 // tellingFilters judge a host by what the instance asks for, so their messages show neither its load nor its errors.

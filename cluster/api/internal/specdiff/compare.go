@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hcltext"
 )
 
 // Compare returns the blocks that differ between two specs, sorted by address. Source positions are ignored. For a
@@ -107,6 +108,9 @@ func redact(v reflect.Value, word func(spec.Secret) string) any {
 			return ""
 		}
 		return word(s)
+	}
+	if e, ok := v.Interface().(spec.Expr); ok {
+		return hcltext.Expr(e)
 	}
 	switch v.Kind() {
 	case reflect.String:

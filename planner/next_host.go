@@ -1,0 +1,49 @@
+package planner
+
+import (
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/external"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/pending"
+	"github.com/novaplan/novaplan/planner/internal/schedule"
+	"github.com/novaplan/novaplan/planner/internal/survey"
+	"github.com/novaplan/novaplan/planner/internal/volume"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Retry is the choice of another host for an operation.
+type Retry struct {
+	Host      spec.Address // "" if there is none, or if there are errors
+	Placement *Placement
+	Errors    []Message      // failures of the spec's own filters and weighers, or of its external scheduler
+	Questions *external.Call // see Plan.Questions
+}
+
+// NextHost returns the best host for a create or migration that failed, for use in state.Retarget. It leaves out every
+// host that the operation has tried. If none is left, it returns "" and the placement explains why. A spec with an
+// external scheduler needs PlanRetry instead.
+func NextHost(st state.State, obs *Observed, now time.Time, op *state.Operation) (spec.Address, *Placement) {
+	r := PlanRetry(st, obs, now, op, external.Answers{})
+	return r.Host, r.Placement
+}
+
+// PlanRetry is NextHost with the answers of an external scheduler.
+func PlanRetry(st state.State, obs *Observed, now time.Time, op *state.Operation, answers external.Answers) Retry {
+	given := input.New(st, obs, now, Options{Unasked: true, Answers: answers})
+	out, holds := draft.New(given), input.NewHolds(given)
+	hosts := survey.Hosts(given, out)
+	future := fleet.Current(given, hosts)
+	pending.Resume(given, holds, hosts, future, out)
+	volumes := volume.NewLedger(given, holds, hosts, future, out)
+	picker := schedule.NewPicker(given, hosts, future, volumes)
+	var r Retry
+	r.Host, r.Placement = picker.NextHost(op)
+	if r.Errors, r.Questions = picker.Failures(), picker.Questions(); len(r.Errors) > 0 {
+		r.Host = ""
+	}
+	return r
+}
