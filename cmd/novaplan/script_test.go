@@ -65,6 +65,7 @@ func TestScripts(t *testing.T) {
 			"told":   told,
 
 			"datagrams": datagrams,
+			"scheduler": externalScheduler,
 			"serving":   serving,
 		},
 	})

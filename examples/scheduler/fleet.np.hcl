@@ -1,12 +1,9 @@
-# A fleet with a placement policy of its own. Start the external scheduler, and plan:
-#
-#   python3 examples/scheduler/scheduler.py &
-#   novaplan plan examples/scheduler
-#   novaplan explain 'instance.db[0]' examples/scheduler
+# A fleet with a placement policy of its own: a filter, a weigher and, once scheduler_url is set, the
+# external scheduler in scheduler.py. docs/scheduling.md goes through it.
 
 variable "scheduler_url" {
   type    = string
-  default = "http://127.0.0.1:8790/"
+  default = ""
 }
 
 locals {
@@ -26,10 +23,11 @@ scheduler {
 
   weigher "newest" {
     value      = coalesce(candidate.labels.generation, 0)
-    multiplier = 0.5
+    multiplier = 0.1
   }
 
   external = var.scheduler_url
+  weigher "external" { multiplier = 0.2 }
 }
 
 host "kvm" {

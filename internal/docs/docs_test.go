@@ -145,6 +145,7 @@ func TestExamplesPlan(t *testing.T) {
 	want := map[string]string{
 		"quickstart": "Plan: 5 instances to create",
 		"simulated":  "Plan: 6 instances to create",
+		"scheduler":  "Plan: 5 instances to create",
 		"fleet-12":   "Plan: 40 instances to create",
 		"fleet-1000": "Plan: 10000 instances to create",
 	}

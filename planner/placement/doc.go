@@ -15,4 +15,6 @@
 // The constraints in an instance's own block (host, pool, network, group, same_host, different_host) and the filters
 // that prevent overcommitment (compute, ram, disk, core) apply even if a list leaves them out. The record checks them
 // again when an operation starts, so a plan that ignored them could never finish.
+//
+// The filters and weighers that a spec defines, and its external scheduler, follow the built-in ones; see own.go.
 package placement

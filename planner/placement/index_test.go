@@ -94,6 +94,11 @@ func hinted(t *rapid.T) []spec.Instance {
 }
 
 func TestIndexPicksWhatRankPicks(t *testing.T) {
+	own := policyOf(t, `
+		filter "named" { condition = !endswith(request.address, "3]") || candidate.zone == "az1" }
+		filter "few" { condition = candidate.instances < 4 && candidate.group_members < 3 }
+		weigher "large" { value = candidate.vcpus * request.vcpus }
+		weigher "guarded" { value = 1 / (4 - candidate.instances) }`)
 	rapid.Check(t, func(t *rapid.T) {
 		f := fleetOf(t)
 		f.Heed(hinted(t))
@@ -110,6 +115,9 @@ func TestIndexPicksWhatRankPicks(t *testing.T) {
 		if rapid.Bool().Draw(t, "stack") {
 			policy.Multipliers = map[string]float64{"ram": -1}
 		}
+		if rapid.Bool().Draw(t, "own") {
+			policy.OwnFilters, policy.OwnWeighers = own.OwnFilters, own.OwnWeighers
+		}
 		s := New(policy)
 		x := NewIndex(s, f)
 		type put struct {
@@ -122,6 +130,9 @@ func TestIndexPicksWhatRankPicks(t *testing.T) {
 			want, got := s.Rank(f, r, false), x.Pick(r)
 			if f.Find(want.Host) != got {
 				t.Fatalf("request %d %+v: Rank says %q, Pick says %d", n, r, want.Host, got)
+			}
+			if failed := s.Failures(); len(failed) > 0 {
+				t.Fatalf("a rule saw a host that an earlier filter rejects: %+v", failed)
 			}
 			if got >= 0 {
 				f.Put(got, r.Occupant())

@@ -197,14 +197,18 @@ func setUsage(c *expr.Candidate, h *Host) {
 }
 
 // OwnObjection describes why a filter of the spec, or its external scheduler, rejects host i. It returns "" if none
-// does.
+// does. The text becomes part of an operation's reason, so for a tenant's instance it tells nothing about the host.
 func (s *Scheduler) OwnObjection(f *Fleet, r *Request, i int) string {
 	if s.own == nil {
 		return ""
 	}
 	s.own.classOf(r)
 	for k := s.own.first; k < len(s.filters); k++ {
-		if x := &s.filters[k]; !x.Passes(f, r, i) {
+		switch x := &s.filters[k]; {
+		case x.Passes(f, r, i):
+		case r.Instance.Tenant() != "":
+			return "doesn't pass the filter " + x.Name
+		default:
 			return x.message(f, r, i)
 		}
 	}

@@ -30,6 +30,20 @@ func isPlacementFact(t hcl.Traversal) bool {
 	return t.RootName() == expr.RequestName || t.RootName() == expr.CandidateName
 }
 
+// refuseBlockForFact refuses instance or host in a deferred attribute where request or candidate must be meant.
+func (ev *evaluator) refuseBlockForFact(t hcl.Traversal) bool {
+	if ev.currentField == nil || !ev.currentField.deferred {
+		return false
+	}
+	label, named := stepName(t, 1)
+	if root := t.RootName(); root != "instance" && (root != "host" || !named || ev.kinds[root].find(label) != nil) {
+		return false
+	}
+	ev.refError(t, "Unknown reference",
+		"In a filter or weigher, the instance is called request and the host is called candidate.")
+	return true
+}
+
 // deferred translates and checks the attribute. It returns nil for a mistake, and for null.
 func (a *arg) deferred(purpose expr.Purpose) spec.Expr {
 	t := &translator{arg: a}
@@ -140,7 +154,11 @@ func (t *translator) translate(e hcl.Expression) {
 	case *hclsyntax.ConditionalExpr:
 		t.apply(at, spec.Term{Op: spec.OpIf}, e.Condition, e.TrueResult, e.FalseResult)
 	case *hclsyntax.TemplateExpr:
-		t.apply(at, spec.Term{Op: spec.OpTemplate}, e.Parts...)
+		term := spec.Term{Op: spec.OpTemplate}
+		if len(e.Parts) == 1 { // It would be printed as "${x}", which is x itself and not a string.
+			term = spec.Term{Op: spec.OpCall, Text: "tostring"}
+		}
+		t.apply(at, term, e.Parts...)
 	case *hclsyntax.TupleConsExpr:
 		t.apply(at, spec.Term{Op: spec.OpList}, e.Exprs...)
 	case *hclsyntax.ObjectConsExpr:

@@ -160,8 +160,8 @@ func TestFullReferenceIsOnlyNotSupportedYet(t *testing.T) {
 			}
 		}
 	}
-	if count != 3 {
-		t.Errorf("%d errors, want one for each of module, filter, check", count)
+	if count != 2 {
+		t.Errorf("%d errors, want one for each of module and check", count)
 	}
 }
 

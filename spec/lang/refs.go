@@ -83,6 +83,9 @@ func (ev *evaluator) requireOne(t hcl.Traversal, b *block, iterators []string) b
 	if _, block := ev.kinds[root]; (block || slices.Contains(valueRoots, root)) && ev.refuseShellVariable(t) {
 		return false
 	}
+	if ev.refuseBlockForFact(t) {
+		return false
+	}
 	switch root {
 	case "var":
 		return ev.requireVariable(t)

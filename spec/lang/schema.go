@@ -103,6 +103,8 @@ func suggestFrom(name string, names []string) string {
 var attributeSynonyms = map[string][]string{
 	"memory":                 {"ram"},
 	"memory_mb":              {"ram"},
+	"score":                  {"value"},
+	"weight":                 {"value"},
 	"mem":                    {"ram"},
 	"cpus":                   {"vcpus"},
 	"cpu":                    {"vcpus"},

@@ -2,6 +2,18 @@
 scheduler {
   cpu_allocation_ratio = 2.5
   weigher "ram" { multiplier = -1 }
+  external         = "http://127.0.0.1:8790/"
+  external_timeout = "2s"
+  weigher "external" { multiplier = 2 }
+  filter "fast" {
+    condition     = request.metadata.disk != "fast" || candidate.labels["disk type"] == "ssd"
+    error_message = "has \"${candidate.labels.disk}\""
+  }
+  filter "plain" { condition = true }
+  weigher "off" {
+    value      = -(candidate.ram - candidate.used_ram)
+    multiplier = 0
+  }
 }
 migration {
   auto_converge = false

@@ -4,7 +4,7 @@ instance "web" {
   flavor = flavor.none
 }
 scheduler {
-  filter "x" { condition = true }
+  filter "x" { condition = candidate.lables.disk == "ssd" }
   weigher "mine" { score = 1 }
   weigher "ramm" { multiplier = 1 }
 }
