@@ -171,7 +171,7 @@ func (h *Handler) explain(ctx context.Context, req *in[wire.ExplainRequest]) (*o
 		return nil, scope.NotFound(address)
 	}
 	if !mayAskScheduler(ctx, h.Planner.State(), desired) {
-		return nil, &wire.Error{Code: CodeForbidden, Message: "the spec's external scheduler can't be asked: " + mayNotAsk}
+		return nil, &wire.Error{Code: CodeForbidden, Message: "the external scheduler can't be asked: " + mayNotAsk}
 	}
 	var found *planner.Explanation
 	seen := h.LastObservation()

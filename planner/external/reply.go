@@ -27,8 +27,8 @@ type reply struct {
 	} `json:"answers"`
 }
 
-// ReadReply decodes the response to a call, and returns one answer for each question. It is strict, because a misspelled
-// field or host name would otherwise accept a host that was meant to be rejected.
+// ReadReply decodes the response to a call, and returns one answer for each question. It is strict, because a
+// misspelled field or host name would otherwise accept a host that was meant to be rejected.
 func (c *Call) ReadReply(body []byte) ([]Answer, error) {
 	decoded, err := decodeReply(body)
 	if err != nil {
@@ -76,7 +76,9 @@ func decodeReply(body []byte) (r reply, err error) {
 	return r, nil
 }
 
-func newAnswer(id string, reject map[string]string, weights map[string]*float64, hosts map[string]bool) (Answer, error) {
+func newAnswer(
+	id string, reject map[string]string, weights map[string]*float64, hosts map[string]bool,
+) (Answer, error) {
 	a := Answer{ID: id, Reject: map[string]string{}, Weights: map[string]float64{}}
 	for _, host := range slices.Sorted(maps.Keys(reject)) {
 		if !hosts[host] {

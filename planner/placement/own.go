@@ -56,7 +56,8 @@ func (s *Scheduler) addOwn(block spec.Scheduler, answers external.Answers) {
 		return
 	}
 	for _, f := range block.OwnFilters {
-		s.filters = append(s.filters, o.newRule("filter", f.Name, f.Source, f.Condition, expr.Condition).asFilter(f.Message))
+		x := o.newRule("filter", f.Name, f.Source, f.Condition, expr.Condition)
+		s.filters = append(s.filters, x.asFilter(f.Message))
 	}
 	if block.External != "" {
 		o.external = newOracle(o, &block, answers)

@@ -177,7 +177,7 @@ func (x *rule) why(f *Fleet, r *Request, i int) string {
 	return inputs()
 }
 
-// asWeigher also returns a filter that removes the hosts for which the weigher fails, and so shows them in explanations.
+// asWeigher also returns a filter that removes the hosts for which the weigher fails, so explanations show them.
 func (x *rule) asWeigher(multiplier float64) (guard Filter, w Weigher) {
 	guard = Filter{
 		Name: x.name, Why: x.why,

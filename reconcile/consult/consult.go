@@ -16,7 +16,9 @@ import (
 )
 
 // Plan is planner.Compute. It asks only what opts.Answers leaves open. If the scheduler fails, the plan says so.
-func Plan(ctx context.Context, st state.State, seen *planner.Observed, now time.Time, opts planner.Options) *planner.Plan {
+func Plan(
+	ctx context.Context, st state.State, seen *planner.Observed, now time.Time, opts planner.Options,
+) *planner.Plan {
 	var plan *planner.Plan
 	settle(ctx, opts.Answers, func(answers external.Answers) *external.Call {
 		opts.Answers = answers
@@ -39,7 +41,9 @@ func Explain(ctx context.Context, st state.State, seen *planner.Observed, addres
 }
 
 // Retry is planner.PlanRetry.
-func Retry(ctx context.Context, st state.State, seen *planner.Observed, now time.Time, op *state.Operation) planner.Retry {
+func Retry(
+	ctx context.Context, st state.State, seen *planner.Observed, now time.Time, op *state.Operation,
+) planner.Retry {
 	var r planner.Retry
 	settle(ctx, external.Answers{}, func(answers external.Answers) *external.Call {
 		r = planner.PlanRetry(st, seen, now, op, answers)
@@ -61,7 +65,7 @@ func settle(ctx context.Context, answers external.Answers, attempt func(external
 			return
 		}
 		if round == maxRounds {
-			answers.Failure = fmt.Sprintf("its answers led to new questions %d times; apply in parts with -target", round)
+			answers.Failure = fmt.Sprintf("its answers led to new questions %d times; apply in parts", round)
 			continue
 		}
 		begun := time.Now()

@@ -22,8 +22,8 @@ type PlanID struct {
 	Digest string
 }
 
-// Memory keeps the answers of recent plans. An approval computes its plan again, and would be stale for ever if it asked
-// a scheduler that answers differently each time. The zero value is ready, and safe for concurrent use.
+// Memory keeps the answers of recent plans. An approval computes its plan again, and would be stale for ever if it
+// asked a scheduler that answers differently each time. The zero value is ready, and safe for concurrent use.
 type Memory struct {
 	mu    sync.Mutex
 	plans []remembered // the oldest first

@@ -72,7 +72,8 @@ func (a *arg) checkRuleName(kind, name string, taken bool, count int) bool {
 	switch {
 	case spec.IsBuiltInRule(name):
 		a.ev.errorOnce(a.rng, "Name of a built-in filter or weigher", fmt.Sprintf(
-			"%q is built in, and can't be defined again. Give this %s another name, such as %q.", name, kind, "my_"+name))
+			"%q is built in, and can't be defined again. Give this %s another name, such as %q.",
+			name, kind, "my_"+name))
 	case !spec.IsRuleName(name):
 		a.ev.errorOnce(a.rng, "Invalid name", fmt.Sprintf(
 			"The name of a %s begins with a letter and has up to 63 letters, digits, - and _, this is %q.", kind, name))

@@ -78,9 +78,10 @@ var schedulerTable = (&table[spec.Scheduler]{
 		intField("max_instances_per_host", 1, 1<<20, func(s *spec.Scheduler) *int { return &s.MaxInstances }).
 			withDefaultDoc("50").withDoc("limit on instances per host"),
 		textField("external", func(s *spec.Scheduler) *string { return &s.External }).withCheck(checkExternal).
-			withDoc("URL of a [program of your own](scheduling.md#an-external-scheduler) that rejects and weighs hosts"),
+			withDoc("URL of a [program](scheduling.md#an-external-scheduler) that rejects and weighs hosts"),
 		durationField("external_timeout", func(s *spec.Scheduler) *time.Duration { return &s.ExternalTimeout }).
-			withCheck(checkExternalTimeout).withDefaultDoc(`"5s"`).withDoc("how long that program may take for one plan"),
+			withCheck(checkExternalTimeout).withDefaultDoc(`"5s"`).
+			withDoc("how long that program may take for one plan"),
 	}, ratioFields(func(s *spec.Scheduler) *spec.Ratios { return &s.Ratios })...),
 	nested: []nestedBlock[spec.Scheduler]{
 		nestBlock(blockInfo{name: "filter", labelled: true, labelRequired: true,

@@ -18,8 +18,9 @@ func (pk *Picker) Questions() *external.Call {
 		return nil
 	}
 	block := &pk.given.Spec.Scheduler
+	timeout := cmp.Or(block.ExternalTimeout, spec.DefaultExternalTimeout)
 	return &external.Call{
-		URL: block.External, Timeout: min(cmp.Or(block.ExternalTimeout, spec.DefaultExternalTimeout), spec.MaxExternalTimeout),
+		URL: block.External, Timeout: min(timeout, spec.MaxExternalTimeout),
 		Version: external.Version, Fleet: pk.given.Spec.Fleet, Requests: open,
 		Candidates: fleet.Current(pk.given, pk.hosts).Candidates(),
 	}
@@ -61,7 +62,8 @@ func describeFailure(f placement.Failure) plan.Message {
 			m.Detail = []string{"There, " + f.Inputs + "."}
 		}
 		if f.IsAboutValue {
-			m.Detail = append(m.Detail, "A missing key is null. Test for it first, or give a fallback with coalesce or try.")
+			m.Detail = append(m.Detail,
+				"A missing key is null. Test for it first, or give a fallback with coalesce or try.")
 		}
 	}
 	return m
