@@ -118,7 +118,8 @@ func TestFailingRuleBlocksAllButRepairs(t *testing.T) {
 		w := newTestFleet(t, s)
 		const want = `"gen" failed for instance.web[0] on h1: candidate.labels.gen is "new", where a number is needed`
 		p := w.plan(s, Options{})
-		if m := p.Blocked(); m == nil || !strings.HasSuffix(m.Summary, want) || m.Source.Line != 2 || len(p.Errors) != 1 {
+		m := p.Blocked()
+		if m == nil || !strings.HasSuffix(m.Summary, want) || m.Source.Line != 2 || len(p.Errors) != 1 {
 			t.Fatalf("%s: %+v", rule, p.Errors)
 		}
 		w.approve(s, Options{Hold: []spec.Address{"instance.web[0]", "instance.web[1]", "instance.web[2]"}})
@@ -157,7 +158,8 @@ func TestAnswersReproduceAPlan(t *testing.T) {
 		asked = append(asked, q.Block)
 		return external.Answer{Weights: map[string]float64{fmt.Sprint("h", 1+len(asked)): 1}}
 	})
-	if got := fmt.Sprint(asked, destinations(p)); got != "[instance.web instance.db] [host.h2 host.h2 host.h2 host.h3]" {
+	got := fmt.Sprint(asked, destinations(p))
+	if got != "[instance.web instance.db] [host.h2 host.h2 host.h2 host.h3]" {
 		t.Errorf("asked and placed: %s", got)
 	}
 	if again := w.plan(s, Options{Answers: p.Answers}); !reflect.DeepEqual(again, p) {

@@ -28,7 +28,9 @@ func acceptAll(w http.ResponseWriter, r *http.Request) {
 }
 
 // settleWith has a planner with that many questions, of which it finds perRound at a time, consult a handler.
-func settleWith(t *testing.T, h http.HandlerFunc, timeout time.Duration, questions, perRound int) (last external.Answers) {
+func settleWith(
+	t *testing.T, h http.HandlerFunc, timeout time.Duration, questions, perRound int,
+) (last external.Answers) {
 	server := httptest.NewServer(h)
 	defer server.Close()
 	settle(t.Context(), external.Answers{}, func(answers external.Answers) *external.Call {
@@ -55,7 +57,9 @@ func TestQuestionsInPartsAndRounds(t *testing.T) {
 
 func TestFailures(t *testing.T) {
 	for want, handler := range map[string]http.HandlerFunc{
-		"status 500: no [2J meter": func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "no\x1b[2J\nmeter", 500) },
+		"status 500: no [2J meter": func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, "no\x1b[2J\nmeter", 500)
+		},
 		"status 307": func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/other" {
 				acceptAll(w, r)
@@ -65,8 +69,10 @@ func TestFailures(t *testing.T) {
 		},
 		"can't be reached": func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
 		"broke off":        func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Content-Length", "9") },
-		"larger than 32":   func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(make([]byte, maxReplyBytes+1)) },
-		"no answer for":    func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{}") },
+		"larger than 32": func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = w.Write(make([]byte, maxReplyBytes+1))
+		},
+		"no answer for": func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{}") },
 	} {
 		if got := settleWith(t, handler, time.Minute, 1, 1); !strings.Contains(got.Failure, want) {
 			t.Errorf("%q, want %q", got.Failure, want)

@@ -141,7 +141,7 @@ func TestKeysHoldOnlyWhatIsRead(t *testing.T) {
 func FuzzCompile(f *testing.F) {
 	ops := []spec.Op{
 		spec.OpName, spec.OpGet, spec.OpString, spec.OpNumber, spec.OpNull, spec.OpTrue, spec.OpList, spec.OpMap,
-		spec.OpTemplate, spec.OpCall, spec.OpNot, spec.OpNegate, spec.OpIf, spec.OpFor, "==", "&&", "/", "<", "nonsense",
+		spec.OpTemplate, spec.OpCall, spec.OpNot, spec.OpNegate, spec.OpIf, spec.OpFor, "==", "&&", "/", "<", "junk",
 	}
 	texts := append([]string{"request", "candidate", "labels", "networks", "ram", "x", "", "\x1b"},
 		expr.FunctionNames()...)
