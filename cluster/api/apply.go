@@ -155,10 +155,7 @@ func (h *Handler) stalePlanError(ctx context.Context, plan *planner.Plan, a *pla
 func (h *Handler) buildApproval(ctx context.Context, in *applyInput) (planner.Approval, error) {
 	req := &in.Body
 	opts, err := planopts.Parse(req.Options)
-	if err != nil {
-		return planner.Approval{}, err
-	}
-	if err := takeAnswers(ctx, req.ExternalAnswers, &opts); err != nil {
+	if err = cmp.Or(err, scopeOf(ctx).TakeAnswers(req.ExternalAnswers, &opts)); err != nil {
 		return planner.Approval{}, err
 	}
 	c := callOf(ctx)

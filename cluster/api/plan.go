@@ -113,9 +113,7 @@ func (h *Handler) PlanSpec(ctx context.Context, desired *spec.Spec, options wire
 	if err != nil {
 		return nil, err
 	}
-	if !mayAskScheduler(ctx, st, desired) {
-		opts.Answers.Failure = mayNotAsk
-	}
+	opts.Answers.Failure = scope.SchedulerBar(callOf(ctx).caller, st, desired)
 	plan, seen, err := h.Planner.Plan(ctx, desired, opts)
 	if err != nil {
 		return nil, err
@@ -170,8 +168,8 @@ func (h *Handler) explain(ctx context.Context, req *in[wire.ExplainRequest]) (*o
 	if !sc.Widest().Owns(address) {
 		return nil, scope.NotFound(address)
 	}
-	if !mayAskScheduler(ctx, h.Planner.State(), desired) {
-		return nil, &wire.Error{Code: CodeForbidden, Message: "the external scheduler can't be asked: " + mayNotAsk}
+	if why := scope.SchedulerBar(callOf(ctx).caller, h.Planner.State(), desired); why != "" {
+		return nil, &wire.Error{Code: CodeForbidden, Message: "the external scheduler can't be asked: " + why}
 	}
 	var found *planner.Explanation
 	seen := h.LastObservation()

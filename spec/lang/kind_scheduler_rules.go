@@ -93,9 +93,7 @@ func setWeigherMultiplier(a *arg, s *spec.Scheduler, label string, w weigherBloc
 	_, taken := s.Multipliers[label]
 	switch {
 	case a.broken: // The missing argument may be the one that is written wrongly.
-	case label == spec.ExternalName && s.External == "":
-		a.ev.errorOnce(a.rng, "Unknown weigher",
-			`The weigher "external" stands for an external scheduler. Set external = "http://...", or remove it.`)
+	case label == spec.ExternalName && s.External == "": // Switching the external scheduler off must take one edit.
 	case label != spec.ExternalName && !slices.Contains(schedulerWeighers, label):
 		a.ev.errorOnce(a.rng, "Unknown weigher", fmt.Sprintf(
 			"There is no weigher %q.%s The weighers are %s. To define one of your own, give it a value.",

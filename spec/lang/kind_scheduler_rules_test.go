@@ -60,7 +60,7 @@ func TestMistakesInSchedulerBlocks(t *testing.T) {
 		{`weigher "w" { multiplier = 1 }`, "error give it a value"},
 		{`weigher "ram" {}`, "error needs a multiplier"},
 		{`weigher "ram" { multiplier = candidate.ram }`, "error can be read only in"},
-		{`weigher "external" { multiplier = 1 }`, "error Set external"},
+		{`weigher "external" { multiplier = 1 }`, ""},
 		{"dynamic \"filter\" {\nfor_each = range(65)\nlabels = [\"f${filter.key}\"]\ncontent { condition = true }\n}",
 			"error can define 64 filters"},
 		{`external = "https://[::1]:8790/place?x=1"`, ""},
