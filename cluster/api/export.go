@@ -57,7 +57,7 @@ func (h *Handler) buildExport(ctx context.Context) (*export.Folder, error) {
 }
 
 func (h *Handler) handOver(ctx context.Context, req *in[wire.HandOverRequest]) (*out[wire.HandedOver], error) {
-	read, err := decodeRequestSpec(ctx, req.Body.Spec)
+	read, err := h.decodeRequestSpec(ctx, req.Body.Spec)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/internal/answers"
 	"github.com/novaplan/novaplan/cluster/api/internal/audit"
 	"github.com/novaplan/novaplan/cluster/api/internal/budget"
+	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/internal/document"
 	"github.com/novaplan/novaplan/cluster/api/internal/overlap"
 	"github.com/novaplan/novaplan/cluster/api/internal/overview"
@@ -30,6 +31,9 @@ const (
 	streamedBody = -1        // the route reads the upload itself
 )
 
+// maxChunkCache is the memory for the decoded chunks of recent specs. It suffices for 15,000 instances.
+const maxChunkCache = 64 << 20
+
 // Handler serves the API. It is safe for concurrent use.
 type Handler struct {
 	Ports
@@ -42,6 +46,7 @@ type Handler struct {
 	logins   *auth.Buckets
 	visits   *auth.Buckets
 	budget   *budget.Budget
+	chunks   *convert.ChunkCache // nil unless the handler is Shared
 	trials   *budget.Queue
 	uploads  *budget.Queue
 	throttle transfer.Throttle
@@ -70,6 +75,9 @@ func New(ports Ports) *Handler {
 		uploads:  budget.NewQueue("uploads"),
 	}
 	h.budget = budget.New(h.RequestMemory)
+	if h.Shared {
+		h.chunks = convert.NewChunkCache(min(h.RequestMemory/16, maxChunkCache))
+	}
 	h.notes = audit.NewWriter(h.Log, h.commitNote)
 	h.Auth.OnFailed(h.auditFailedLogins)
 	h.huma = humago.New(h.mux, document.Config(h.Identity.Version, transformHumaError))

@@ -87,5 +87,5 @@ func (h *Handler) decodeBody(ctx context.Context, input any) error {
 
 // reservePlan reserves the request's memory for planning s, or a spec from the record if s is nil.
 func (h *Handler) reservePlan(ctx context.Context, s *wire.Spec) error {
-	return callOf(ctx).reserved.GrowForPlan(ctx, h.Planner.State(), s)
+	return callOf(ctx).reserved.GrowForPlan(ctx, h.Planner.State(), s, h.chunks)
 }

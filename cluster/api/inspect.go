@@ -28,7 +28,7 @@ func (h *Handler) registerInspectRoutes() {
 }
 
 func (h *Handler) runDoctor(ctx context.Context, req *in[wire.DoctorRequest]) (*out[wire.Report], error) {
-	desired, err := decodeRequestSpec(ctx, req.Body.Spec)
+	desired, err := h.decodeRequestSpec(ctx, req.Body.Spec)
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +43,7 @@ func (h *Handler) runDoctor(ctx context.Context, req *in[wire.DoctorRequest]) (*
 }
 
 func (h *Handler) takeover(ctx context.Context, req *in[wire.TakeoverRequest]) (*out[*wire.Status], error) {
-	desired, err := decodeRequestSpec(ctx, req.Body.Spec)
+	desired, err := h.decodeRequestSpec(ctx, req.Body.Spec)
 	if err != nil {
 		return nil, err
 	}

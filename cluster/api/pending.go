@@ -64,7 +64,7 @@ func (h *Handler) submitPlan(ctx context.Context, req *in[wire.SubmitRequest]) (
 	if req.Body.Spec == nil {
 		return nil, &wire.Error{Code: CodeInvalid, Message: "a plan that is to wait brings its spec"}
 	}
-	desired, err := decodeRequestSpec(ctx, req.Body.Spec)
+	desired, err := h.decodeRequestSpec(ctx, req.Body.Spec)
 	if err == nil {
 		err = keyusage.CheckSpec(h.Keys, desired)
 	}

@@ -153,7 +153,7 @@ func (h *Handler) sealSecrets(_ context.Context, req *in[wire.SealRequest]) (*ou
 }
 
 func (h *Handler) explain(ctx context.Context, req *in[wire.ExplainRequest]) (*out[*wire.Explanation], error) {
-	desired, err := decodeRequestSpec(ctx, req.Body.Spec)
+	desired, err := h.decodeRequestSpec(ctx, req.Body.Spec)
 	if err != nil {
 		return nil, err
 	}

@@ -16,11 +16,11 @@ func EncodeSpec(s *spec.Spec) (*wire.Spec, error) { return convert.EncodeSpec(s)
 func DecodeSpec(w *wire.Spec) (*spec.Spec, error) { return convert.DecodeSpec(w) }
 
 // decodeRequestSpec decodes the spec of a request. A nil spec stands for the one in force and stays nil.
-func decodeRequestSpec(ctx context.Context, s *wire.Spec) (*spec.Spec, error) {
+func (h *Handler) decodeRequestSpec(ctx context.Context, s *wire.Spec) (*spec.Spec, error) {
 	if s == nil {
 		return nil, nil
 	}
-	decoded, err := convert.DecodeSpec(s)
+	decoded, err := h.chunks.DecodeSpec(s)
 	if err != nil {
 		return nil, validate.Reject(validate.Mistakes{"body.spec: " + err.Error()})
 	}
@@ -50,5 +50,5 @@ func (h *Handler) resolveSpec(ctx context.Context, brought *wire.Spec, from wire
 		}
 		return st.SpecOf(&p.Manifest)
 	}
-	return decodeRequestSpec(ctx, brought)
+	return h.decodeRequestSpec(ctx, brought)
 }

@@ -23,7 +23,7 @@ func (h *Handler) registerStatusRoutes() {
 		Summary:      "What is there, beside what a spec wants; hosts are looked at",
 		MaxBodyBytes: maxSpecBody, SkipValidateBody: true,
 	}, func(ctx context.Context, req *in[wire.StatusRequest]) (*out[*wire.Status], error) {
-		desired, err := decodeRequestSpec(ctx, req.Body.Spec)
+		desired, err := h.decodeRequestSpec(ctx, req.Body.Spec)
 		if err != nil {
 			return nil, err
 		}

@@ -44,7 +44,7 @@ func (h *Handler) planWhatIf(ctx context.Context, req *in[wire.WhatIfRequest]) (
 	if err != nil {
 		return nil, err
 	}
-	if err := c.reserved.GrowForPlan(ctx, h.Planner.State(), nil); err != nil {
+	if err := c.reserved.GrowForPlan(ctx, h.Planner.State(), nil, nil); err != nil {
 		return nil, err
 	}
 	o := trial.Outcome

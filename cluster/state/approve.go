@@ -182,8 +182,8 @@ func (t *transition) addPending(c *Approve, ops []Operation) *Refusal {
 		}
 	}
 	t.Operations = t.Operations.Edit(func(put func(string, *Operation), _ func(string)) {
-		for _, op := range fresh {
-			put(op.ID, op)
+		for i := range ops { // They are nearly in order, so sorting them costs little.
+			put(ops[i].ID, fresh[ops[i].ID])
 		}
 	})
 	for i := range ops {

@@ -37,9 +37,8 @@ type chunkWriter struct {
 	chunks []Chunk
 	buf    []byte
 
-	// Both are scratch space.
-	encoded    bytes.Buffer
-	compressed []byte
+	encoder             valueEncoder
+	encoded, compressed []byte // scratch space
 }
 
 // compressor and decompressor are shared, because building their tables costs more than encoding a small revision. They
@@ -74,11 +73,10 @@ func (w *chunkWriter) add(key string, item any) error {
 // tryAdd writes an item that may depend on earlier items of the current chunk. If the item does not fit, tryAdd ends
 // the chunk and does not add the item.
 func (w *chunkWriter) tryAdd(key string, item any) (added bool, err error) {
-	w.encoded.Reset()
-	if err := encoder.MarshalToBuffer(item, &w.encoded); err != nil {
+	data, err := w.encoder.append(w.encoded[:0], item)
+	if w.encoded = data; err != nil {
 		return false, err
 	}
-	data := w.encoded.Bytes()
 	if !w.atChunkStart() && len(w.buf)+len(data) > maxRawChunk {
 		w.flush()
 		return false, nil

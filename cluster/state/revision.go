@@ -184,6 +184,7 @@ type blockLayout struct {
 
 	fields []reflect.StructField // all fields, tagged omitzero
 	delta  reflect.Type          // a struct of those fields; built on first use
+	read   valueReader           // of that struct; likewise
 }
 
 func layoutOf[T any]() *blockLayout {
@@ -208,6 +209,19 @@ func (s *blockLayout) newDelta() reflect.Value {
 		s.delta = reflect.StructOf(s.fields)
 	}
 	return reflect.New(s.delta)
+}
+
+// decodeDelta returns a pointer to a decoded difference.
+func (s *blockLayout) decodeDelta(data []byte) (reflect.Value, error) {
+	delta := s.newDelta()
+	if s.read == nil {
+		s.read = newValueReader(s.delta)
+	}
+	if rest, ok := s.read(data, delta.Elem()); ok && len(rest) == 0 {
+		return delta, nil
+	}
+	delta = s.newDelta()
+	return delta, decode(data, delta.Interface())
 }
 
 // makeLinesRelative makes a block's line number relative to the last whole block in the same file, and the line numbers
@@ -261,6 +275,10 @@ func (s *blockLayout) difference(base, next any) (delta any, zero []string) {
 // sameField is reflect.DeepEqual with a fast path for shared maps, slices and pointers.
 func sameField(a, b reflect.Value) bool {
 	switch a.Kind() {
+	case reflect.String:
+		return a.String() == b.String()
+	case reflect.Int, reflect.Int64:
+		return a.Int() == b.Int()
 	case reflect.Map, reflect.Slice:
 		if a.Pointer() == b.Pointer() && a.Len() == b.Len() {
 			return true
@@ -270,8 +288,11 @@ func sameField(a, b reflect.Value) bool {
 			return true
 		}
 	}
-	if a.Comparable() && b.Comparable() && a.Kind() != reflect.Pointer {
+	if a.Type().Comparable() && a.Kind() != reflect.Pointer && a.Comparable() && b.Comparable() {
 		return a.Equal(b)
+	}
+	if a.IsZero() && b.IsZero() { // The next line would copy both.
+		return true
 	}
 	return reflect.DeepEqual(a.Interface(), b.Interface())
 }
@@ -303,6 +324,22 @@ func DecodeSpec(chunks ...Chunk) (*spec.Spec, error) {
 	if err != nil {
 		return nil, err
 	}
+	d := newSpecDecoder()
+	d.spec.Instances = slices.Grow(d.spec.Instances, countKind(data, kindInstance))
+	if err := readItems(data, d.readers); err != nil {
+		return nil, err
+	}
+	return d.finish(), nil
+}
+
+// specDecoder builds a spec from the items that its readers are given.
+type specDecoder struct {
+	spec    *spec.Spec
+	secrets map[string][]byte           // by HMAC
+	readers map[string]func(item) error // by kind
+}
+
+func newSpecDecoder() specDecoder {
 	s := &spec.Spec{}
 	secrets := map[string][]byte{}
 	readers := map[string]func(item) error{
@@ -327,15 +364,16 @@ func DecodeSpec(chunks ...Chunk) (*spec.Spec, error) {
 	readers[kindSnapshot] = blockReader(&s.Snapshots, decodeBlock)
 	readers[kindVolume] = blockReader(&s.Volumes, decodeBlock)
 	readers[kindInstance] = blockReader(&s.Instances, instanceBodies{}.decode)
-	s.Instances = slices.Grow(s.Instances, countKind(data, kindInstance))
-	if err := readItems(data, readers); err != nil {
-		return nil, err
+	return specDecoder{s, secrets, readers}
+}
+
+// finish gives the instances their user data, and returns the spec.
+func (d specDecoder) finish() *spec.Spec {
+	for i := range d.spec.Instances {
+		in := &d.spec.Instances[i]
+		in.UserData.Sealed = d.secrets[string(in.UserData.HMAC)]
 	}
-	for i := range s.Instances {
-		in := &s.Instances[i]
-		in.UserData.Sealed = secrets[string(in.UserData.HMAC)]
-	}
-	return s, nil
+	return d.spec
 }
 
 func readItems(data []byte, readers map[string]func(item) error) error {
@@ -379,8 +417,8 @@ func blockReader[T any](blocks *[]T, decodeWhole func([]byte, *T) error) func(it
 		if base < 0 {
 			return fmt.Errorf("a difference from nothing: %w", ErrCorrupt)
 		}
-		delta := s.newDelta()
-		if err := decode(it.Delta, delta.Interface()); err != nil {
+		delta, err := s.decodeDelta(it.Delta)
+		if err != nil {
 			return err
 		}
 		*block = (*blocks)[base]

@@ -25,6 +25,9 @@ type item = itemOf[cbor.RawMessage]
 // revisionData returns the encoded items of a revision in one piece, because a large item spans chunks.
 func revisionData(chunks []Chunk) ([]byte, error) {
 	parts, err := decompress(chunks)
+	if len(parts) == 1 {
+		return parts[0], nil
+	}
 	return bytes.Join(parts, nil), err
 }
 

@@ -15,8 +15,8 @@ const maxExpanded = 1 << 20
 var ErrChunkTooLarge = errors.New("it expands to more than 1 MiB")
 
 // ExpandedSizes yields the decompressed size of each chunk, in constant memory. Use it on untrusted chunks before
-// decoding them. Errors: ErrChunkTooLarge, ErrCorrupt.
-func ExpandedSizes(chunks []Chunk) iter.Seq2[int64, error] {
+// decoding them. cache may be nil. Errors: ErrChunkTooLarge, ErrCorrupt.
+func ExpandedSizes(chunks []Chunk, cache ChunkCache) iter.Seq2[int64, error] {
 	return func(yield func(int64, error) bool) {
 		zr, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxExpanded))
 		if err != nil {
@@ -25,6 +25,14 @@ func ExpandedSizes(chunks []Chunk) iter.Seq2[int64, error] {
 		defer zr.Close()
 		var raw []byte
 		for i := range chunks {
+			if cache != nil {
+				if known := cache.Get(chunks[i]); known != nil && known.Expanded <= maxExpanded {
+					if !yield(known.Expanded, nil) {
+						return
+					}
+					continue
+				}
+			}
 			raw, err = zr.DecodeAll(chunks[i].Data, raw[:0])
 			if errors.Is(err, zstd.ErrDecoderSizeExceeded) || errors.Is(err, zstd.ErrWindowSizeExceeded) {
 				err = fmt.Errorf("chunks[%d]: %w", i, ErrChunkTooLarge)
@@ -47,18 +55,30 @@ type SpecCount struct {
 
 // CountSpec counts what DecodeSpec would build, without building it. It stops at damage, as DecodeSpec does.
 func CountSpec(chunks []Chunk) SpecCount {
-	var total SpecCount
 	data, err := revisionData(chunks)
 	if err != nil {
-		return total
+		return SpecCount{}
 	}
+	total, _ := countItems(data)
+	return total
+}
+
+func (c *SpecCount) add(more SpecCount) {
+	c.Blocks, c.Objects, c.Values = c.Blocks+more.Blocks, c.Objects+more.Objects, c.Values+more.Values
+}
+
+// countItems is CountSpec for decompressed items. alone is false if they are damaged, or begin with a difference.
+func countItems(data []byte) (total SpecCount, alone bool) {
+	alone = true
 	var base SpecCount // a block stored as a difference inherits the values of its base
 	for it, err := range items(data) {
 		if err != nil {
-			break
+			return total, false
 		}
 		if it.Whole != nil {
 			base = countValues(it.Whole)
+		} else if base == (SpecCount{}) {
+			alone = false
 		}
 		if it.Kind != kindSecret {
 			total.Blocks++
@@ -67,7 +87,7 @@ func CountSpec(chunks []Chunk) SpecCount {
 		total.Objects += max(base.Objects, delta.Objects)
 		total.Values += max(base.Values, delta.Values)
 	}
-	return total
+	return total, alone
 }
 
 // countValues counts the values of well-formed CBOR. A null counts as an object: in a list of structs it becomes one.

@@ -22,21 +22,19 @@ type rowOf[V any] struct {
 type row = rowOf[cbor.RawMessage]
 
 type rowWriter struct {
-	w      io.Writer
-	data   bytes.Buffer
-	length [4]byte
+	w       io.Writer
+	encoder valueEncoder
+	data    []byte
 }
 
-func (w *rowWriter) write(table, key string, v any) error {
-	w.data.Reset()
-	if err := encoder.MarshalToBuffer(rowOf[any]{Table: table, Key: key, Value: v}, &w.data); err != nil {
+func (w *rowWriter) write(table, key string, v any) (err error) {
+	const length = 4 // bytes before the row
+	w.data = append(w.data[:0], make([]byte, length)...)
+	if w.data, err = w.encoder.append(w.data, rowOf[any]{Table: table, Key: key, Value: v}); err != nil {
 		return err
 	}
-	binary.BigEndian.PutUint32(w.length[:], uint32(w.data.Len()))
-	if _, err := w.w.Write(w.length[:]); err != nil {
-		return err
-	}
-	_, err := w.w.Write(w.data.Bytes())
+	binary.BigEndian.PutUint32(w.data, uint32(len(w.data)-length))
+	_, err = w.w.Write(w.data)
 	return err
 }
 

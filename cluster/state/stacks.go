@@ -111,8 +111,10 @@ func (st State) conflictsWithOthers(part *spec.Spec) []stack.Conflict {
 		}
 		existing = append(existing, in)
 	}
-	for _, in := range st.Instances.All() {
-		note(in)
+	for address, in := range st.Instances.All() {
+		if spec.Address(address).Tenant() != part.TenantName() { // The key is at hand, and the row is not.
+			note(in)
+		}
 	}
 	for _, s := range st.Shelved.All() {
 		note(&s.Instance)

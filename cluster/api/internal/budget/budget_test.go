@@ -103,7 +103,7 @@ func TestLargeFleetFitsAViewersShare(t *testing.T) {
 	}
 	// A hundredth of 100,000 instances and 10,000 hosts, in a hundredth of the memory.
 	r := reserve(t, New(DefaultBytes/100), state.Viewer, "ci", 0, "")
-	if err := r.growForSpec(t.Context(), chunks); err != nil {
+	if err := r.growForSpec(t.Context(), chunks, nil); err != nil {
 		t.Error(err)
 	}
 }

@@ -47,15 +47,15 @@ func costOfFleet(st state.State) int64 {
 }
 
 // GrowForPlan reserves the memory for decoding a spec and comparing it with the record, before either is done. A nil
-// spec stands for one that is stored in the record.
-func (r *Reservation) GrowForPlan(ctx context.Context, st state.State, s *wire.Spec) error {
+// spec stands for one that is stored in the record. known may be nil.
+func (r *Reservation) GrowForPlan(ctx context.Context, st state.State, s *wire.Spec, known *convert.ChunkCache) error {
 	if r == nil {
 		return nil
 	}
 	before := r.held
 	if s != nil {
 		chunks := convert.Each(s.Chunks, func(c *wire.Chunk) state.Chunk { return state.Chunk(*c) })
-		if err := r.growForSpec(ctx, chunks); err != nil {
+		if err := r.growForSpec(ctx, chunks, known); err != nil {
 			return err
 		}
 	}
@@ -83,8 +83,8 @@ func CostOfInstances(s *spec.Spec, block spec.Address, count int) int64 {
 }
 
 // growForSpec measures a spec in stages. Each stage reserves the memory that the next one needs.
-func (r *Reservation) growForSpec(ctx context.Context, chunks []state.Chunk) error {
-	for size, err := range state.ExpandedSizes(chunks) {
+func (r *Reservation) growForSpec(ctx context.Context, chunks []state.Chunk, known *convert.ChunkCache) error {
+	for size, err := range state.ExpandedSizes(chunks, known) {
 		if errors.Is(err, state.ErrChunkTooLarge) {
 			return &wire.Error{Code: wire.CodeTooLarge, Message: "body.spec: " + err.Error()}
 		}
@@ -98,6 +98,6 @@ func (r *Reservation) growForSpec(ctx context.Context, chunks []state.Chunk) err
 			return err
 		}
 	}
-	count := state.CountSpec(chunks)
+	count := state.CountSpecCached(chunks, known)
 	return r.Grow(count.Blocks*costOfBlock + count.Objects*costOfObject + count.Values*costOfValue)
 }

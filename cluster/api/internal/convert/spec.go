@@ -26,17 +26,19 @@ func EncodeSpec(s *spec.Spec) (*wire.Spec, error) {
 // DecodeSpec is the inverse of EncodeSpec. It rejects anything that EncodeSpec never writes: no chunks, a chunk that
 // doesn't match its digest, and blocks with a missing or duplicate address. Otherwise blocks lost in transit would
 // count as removed.
-func DecodeSpec(w *wire.Spec) (*spec.Spec, error) {
+func DecodeSpec(w *wire.Spec) (*spec.Spec, error) { return (*ChunkCache)(nil).DecodeSpec(w) }
+
+// DecodeSpec is like the function of that name, and decodes only the chunks that the cache lacks.
+func (c *ChunkCache) DecodeSpec(w *wire.Spec) (*spec.Spec, error) {
 	if w == nil || len(w.Chunks) == 0 {
 		return nil, errors.New("it has no chunks: even a spec without blocks has one")
 	}
 	for i := range w.Chunks {
-		c := &w.Chunks[i]
-		if sum := sha256.Sum256(c.Data); hex.EncodeToString(sum[:]) != c.Digest {
+		if sum := sha256.Sum256(w.Chunks[i].Data); hex.EncodeToString(sum[:]) != w.Chunks[i].Digest {
 			return nil, fmt.Errorf("chunks[%d] is not what its digest says", i)
 		}
 	}
-	s, err := state.DecodeSpec(Each(w.Chunks, func(c *wire.Chunk) state.Chunk { return state.Chunk(*c) })...)
+	s, err := c.decode(Each(w.Chunks, func(c *wire.Chunk) state.Chunk { return state.Chunk(*c) }))
 	var unknown *state.UnknownFieldError
 	if errors.As(err, &unknown) {
 		name := unknown.Place[strings.LastIndex(unknown.Place, ".")+1:]
