@@ -69,7 +69,7 @@ func (c *comparison) sortAll() {
 	paired, removed := c.pairWithSpec()
 	for i := range c.given.Spec.Instances {
 		in := &c.given.Spec.Instances[i]
-		if inst := paired[in.Address]; inst != nil {
+		if inst := paired[i]; inst != nil {
 			c.sortExisting(inst)
 			if in.Group != "" {
 				c.result.Grouped = append(c.result.Grouped, inst)
@@ -95,20 +95,28 @@ func (c *comparison) sortAll() {
 	}
 }
 
-// pairWithSpec returns the recorded instances that the spec still has, by address, and those that left it.
-func (c *comparison) pairWithSpec() (paired map[spec.Address]*fleet.Instance, removed []*fleet.Instance) {
-	paired = make(map[spec.Address]*fleet.Instance, c.given.State.Instances.Len())
+// pairWithSpec returns the recorded instances that the spec still has, at the positions of their blocks, and those
+// that left it.
+func (c *comparison) pairWithSpec() (paired, removed []*fleet.Instance) {
+	byBlock := make(map[*spec.Instance]*fleet.Instance, c.given.State.Instances.Len())
 	all := make([]fleet.Instance, 0, c.given.State.Instances.Len())
 	for _, in := range c.given.State.Instances.All() {
 		all = append(all, fleet.Instance{Have: in, Host: c.hosts.Get(in.Host)})
 		inst := &all[len(all)-1]
 		switch inst.Want = c.given.Index.Instances[in.Address]; {
 		case inst.Want != nil:
-			paired[in.Address] = inst
+			byBlock[inst.Want] = inst
 		case refs.IsMoved(c.given.Spec, in.Address):
 			c.refuseFailedMove(inst)
 		default:
 			removed = append(removed, inst)
+		}
+	}
+	paired = make([]*fleet.Instance, len(c.given.Spec.Instances))
+	for i := range paired {
+		in := &c.given.Spec.Instances[i]
+		if paired[i] = byBlock[in]; paired[i] == nil && len(c.given.Index.Instances) < len(paired) {
+			paired[i] = byBlock[c.given.Index.Instances[in.Address]] // An address is there twice.
 		}
 	}
 	for _, s := range c.given.State.Shelved.All() {

@@ -25,9 +25,14 @@ type affectedGuests struct {
 // firstMissingNetwork returns the first network of an instance that its host lacks, or nil.
 func (u *Updater) firstMissingNetwork(inst *fleet.Instance) *spec.Network {
 	for _, nic := range inst.Have.NICs {
-		if n := u.given.Index.Networks[nic.Network]; n != nil && u.future.Hosts[inst.Host.Ordinal].Lacks(n) != "" {
+		n, i := u.given.Index.Networks[nic.Network], inst.Host.Ordinal
+		if n == nil || n == u.hasNetwork[i] {
+			continue
+		}
+		if u.future.Hosts[i].Lacks(n) != "" {
 			return n
 		}
+		u.hasNetwork[i] = n
 	}
 	return nil
 }

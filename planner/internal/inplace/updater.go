@@ -29,6 +29,10 @@ type Updater struct {
 	imageMismatches   map[spec.Address]imageMismatch     // by image; see ReportImageMismatches
 	missingNetworks   map[missingNetwork]*affectedGuests // see ReportMissingNetworks
 	unverifiedBridges map[*fleet.Host][]string           // likewise
+
+	// Shortcuts for the comparison of many instances, in which reading memory takes most of the time.
+	hasNetwork []*spec.Network // by host ordinal, the last network that the host was found to have
+	nextBase   int             // the position in the base spec at which baseBlock looks first
 }
 
 // NewUpdater returns an updater that adds its jobs to out and accounts for the room that they take in future.
@@ -38,7 +42,7 @@ func NewUpdater(
 ) *Updater {
 	return &Updater{
 		given: given, hosts: hosts, picker: picker, future: future, volumes: volumes, draft: out,
-		imageMismatches: map[spec.Address]imageMismatch{},
+		imageMismatches: map[spec.Address]imageMismatch{}, hasNetwork: make([]*spec.Network, len(hosts.All)),
 	}
 }
 

@@ -88,16 +88,20 @@ func cloneDefinition(def hypervisor.Definition) hypervisor.Definition {
 // ListDomains returns the host's domains in order of name.
 func (c *conn) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
 	return call(ctx, c, "ListDomains", func(*txn) ([]hypervisor.Domain, error) {
-		sorted := slices.AppendSeq(make([]*domain, 0, len(c.host.domains)), maps.Values(c.host.domains))
-		slices.SortFunc(sorted, func(a, b *domain) int {
-			return strings.Compare(a.currentDef().Name, b.currentDef().Name)
-		})
-		list := make([]hypervisor.Domain, len(sorted))
-		for i, d := range sorted {
-			list[i] = d.describe()
-		}
-		return list, nil
+		return c.host.listed.get(c.host.describeDomains, packDomains), nil
 	})
+}
+
+func (h *host) describeDomains() []hypervisor.Domain {
+	sorted := slices.AppendSeq(make([]*domain, 0, len(h.domains)), maps.Values(h.domains))
+	slices.SortFunc(sorted, func(a, b *domain) int {
+		return strings.Compare(a.currentDef().Name, b.currentDef().Name)
+	})
+	list := make([]hypervisor.Domain, len(sorted))
+	for i, d := range sorted {
+		list[i] = d.describe()
+	}
+	return list
 }
 
 // GetDomain returns one domain.

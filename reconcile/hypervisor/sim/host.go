@@ -20,6 +20,7 @@ type host struct {
 	names   map[string]string  // UUIDs by name
 	pools   map[string]*pool   // local ones, by path
 	filters map[string]filters // by UUID of the domain
+	listed  listing[hypervisor.Domain]
 
 	cut         chan struct{} // closed when connections break
 	queue       []func(*txn)  // calls that wait for a hung libvirtd

@@ -51,6 +51,15 @@ const (
 	slack = 4 << 20
 )
 
+// JournalBytes returns the size of the journal in dir, or 0 if there is none.
+func JournalBytes(dir string) int64 {
+	info, err := os.Stat(filepath.Join(dir, journalName))
+	if err != nil {
+		return 0
+	}
+	return info.Size()
+}
+
 func openJournal(dir string, opts Options) (*journal, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err

@@ -21,6 +21,7 @@ type pool struct {
 	volumes map[string]*volume
 	used    int64 // sum of Allocated
 	vouched bool  // see VouchPool
+	listed  listing[hypervisor.Volume]
 }
 
 // poolState is the journalled state of a pool, other than its volumes.
@@ -119,6 +120,7 @@ func (w *World) freeBytes(h *host, p *pool) int64 {
 func (p *pool) setAllocated(v *volume, allocated int64) {
 	p.used += allocated - v.Allocated
 	v.Allocated = allocated
+	p.listed.forget() // An upload allocates without the journal.
 }
 
 // EnsurePool makes a local pool; a shared one must be mounted.
@@ -146,7 +148,9 @@ func (c *conn) ListVolumes(ctx context.Context, want hypervisor.Pool) ([]hypervi
 	})
 }
 
-func (p *pool) list() []hypervisor.Volume {
+func (p *pool) list() []hypervisor.Volume { return p.listed.get(p.describeVolumes, packVolumes) }
+
+func (p *pool) describeVolumes() []hypervisor.Volume {
 	list := make([]hypervisor.Volume, 0, len(p.volumes))
 	for name, v := range p.volumes {
 		list = append(list, v.describe(p, name))
