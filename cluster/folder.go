@@ -42,6 +42,18 @@ func Exists(dir string) bool {
 	return err == nil
 }
 
+// SnapshotBytes returns the size of the largest snapshot of the record in dir, or 0.
+func SnapshotBytes(dir string) (largest int64) {
+	snapshots := filepath.Join(folder(dir).path("raft"), "snapshots")
+	entries, _ := os.ReadDir(snapshots) // Reading the record reports what is wrong with it.
+	for _, e := range entries {
+		if info, err := os.Stat(filepath.Join(snapshots, e.Name(), "state.bin")); err == nil {
+			largest = max(largest, info.Size())
+		}
+	}
+	return largest
+}
+
 // checkVersion returns ErrNoRecord if the version file is missing, and state.ErrNewer if the layout is too new.
 func (f folder) checkVersion() error {
 	data, err := os.ReadFile(f.path("version"))

@@ -53,3 +53,6 @@ func copySimulation(dir string, opts sim.Options) (*sim.World, error) {
 	}
 	return w, err
 }
+
+// SimulationBytes returns the size of the simulated hosts' journal, or 0.
+func SimulationBytes(conf Config) int64 { return sim.JournalBytes(conf.SimDir) }

@@ -9,8 +9,29 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/backend"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/tuning"
 )
+
+// How many bytes of memory one byte of a file takes at least, once it is loaded and planned with.
+const (
+	snapshotGrowth = 60 // A snapshot is compressed.
+	journalGrowth  = 2
+)
+
+// ExpectRecord tells the collector how much memory the record in dir will take, before the spec there is evaluated.
+// Parsing makes much garbage, and collecting it early would take time without lowering the command's peak.
+func ExpectRecord(c *cli.Context, dir string, simulate bool) {
+	loc := Locate(c, dir, simulate, "")
+	if loc.Server != nil {
+		return
+	}
+	bytes := snapshotGrowth * cluster.SnapshotBytes(loc.RecordDir())
+	if loc.Simulate {
+		bytes += journalGrowth * backend.SimulationBytes(loc.backendConfig(""))
+	}
+	tuning.ExpectHeap(uint64(bytes))
+}
 
 // loadRecordAndHosts replays the record and opens its hosts for reading. Simulated hosts take as long to load as the
 // record, so both load at once. The hosts begin only when the record is fixed: older hosts would show as drift.

@@ -18,6 +18,7 @@ import (
 
 // Plan loads the spec in dir, opens a read-only session and obtains a plan. On success the caller closes the session.
 func Plan(ctx context.Context, c *cli.Context, dir string, opts *Options, purpose secrets.Purpose) (*Proposal, error) {
+	connect.ExpectRecord(c, dir, opts.Simulate)
 	p, err := Load(ctx, c, dir, &opts.Source, "plan")
 	if err != nil {
 		return nil, err

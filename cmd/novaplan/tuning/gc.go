@@ -98,6 +98,16 @@ func adjustPercent(policy *garbagePolicy) {
 	runtime.AddCleanup(new(*byte), adjustPercent, policy) // This runs after the next collection.
 }
 
+// ExpectHeap announces that the heap is going to reach that many bytes, so that garbage may fill them until then. It
+// does nothing unless LimitGarbage is in effect.
+func ExpectHeap(bytes uint64) {
+	limiter.Lock()
+	defer limiter.Unlock()
+	if policy := limiter.policy; policy != nil {
+		policy.peak = max(policy.peak, min(bytes, uint64(AllowedMemory()/4)))
+	}
+}
+
 // loadGrowth is by what factor the heap may grow while data loads. A record and its simulated hosts take about ten
 // times as much as their spec. There must be a bound, because replaying a long log does make garbage.
 const loadGrowth = 14

@@ -58,3 +58,14 @@ func TestNoCollectionWhileLiveDataLoads(t *testing.T) {
 	}
 	runtime.KeepAlive(kept)
 }
+
+func TestGarbageFillsAnExpectedHeap(t *testing.T) {
+	ExpectHeap(1 << 20) // Without a policy it does nothing.
+	policy := &garbagePolicy{allowed: 16 << 20}
+	setPolicy(policy)
+	defer setPolicy(nil)
+	ExpectHeap(48 << 20)
+	if got := policy.percent(16 << 20); got != 200 {
+		t.Errorf("GOGC=%d, want 200", got)
+	}
+}
