@@ -81,3 +81,16 @@ func TestVolumesThatCantBeMade(t *testing.T) {
 	u.Do(t, 202, "DELETE"+volumesAPI+id, "")
 	u.Do(t, 404, "GET"+volumesAPI+id, "")
 }
+
+func TestQuotaOfVolumes(t *testing.T) {
+	t.Parallel()
+	c := cloudtest.Shared(t)
+	u, admin := c.NewUser(t, "few-disks"), c.NewAdmin(t, "few-disks-admin")
+	quota := " /volume/v3/os-quota-sets/" + u.Do(t, 200, "GET /identity/v3/projects", "").Text("projects", 0, "id")
+	u.Do(t, 403, "PUT"+quota, `{"quota_set": {"gigabytes": 2}}`)
+	admin.Do(t, 200, "PUT"+quota, `{"quota_set": {"gigabytes": 2}}`)
+	awaitField(t, u, "2", "GET"+quota, "quota_set", "gigabytes")
+	u.Do(t, 413, "POST"+volumesAPI, `{"volume": {"size": 3}}`)
+	admin.Do(t, 200, "DELETE"+quota, "")
+	awaitField(t, u, "-1", "GET /volume/v3/limits", "limits", "absolute", "maxTotalVolumeGigabytes")
+}
