@@ -18,14 +18,14 @@ type step struct {
 	shown   []string
 }
 
-var blocks = regexp.MustCompile("(?s)```(console|hcl)\n(.*?)```")
+var blocks = regexp.MustCompile("(?s)```(console|hcl|yaml)\n(.*?)```")
 
 // session returns the steps of a document's console blocks. Its files, named in their first line, become
 // steps that write them.
 func session(t *testing.T, text string) (steps []step) {
 	t.Helper()
 	for _, block := range blocks.FindAllStringSubmatch(text, -1) {
-		if block[1] == "hcl" {
+		if block[1] != "console" {
 			name, ok := strings.CutPrefix(strings.SplitN(block[2], "\n", 2)[0], "# ")
 			if !ok {
 				t.Fatalf("a file without a name:\n%s", block[2])
