@@ -43,7 +43,7 @@ func TestAClientsBackupThatFailsCostsNoEarlierOne(t *testing.T) {
 		remove()
 		l.must(l.view().Change(t.Context(), server, cloud.Stop, nil))
 		l.becomes(server, "SHUTOFF")
-		l.wantImages(map[string]cloud.ImageStatus{first: cloud.ImageActive, failed: cloud.ImageKilled})
+		l.wantImages(map[string]cloud.ImageStatus{first: cloud.ImageActive, failed: ""})
 
 		l.world.SetCondition("kvm1", sim.Cut)
 		last := l.backUp(server)
@@ -55,7 +55,7 @@ func TestAClientsBackupThatFailsCostsNoEarlierOne(t *testing.T) {
 		l.wantImages(map[string]cloud.ImageStatus{first: "", last: cloud.ImageActive})
 
 		l.world.SetCondition("kvm1", sim.Cut)
-		for _, id := range []string{l.backUp(server), failed, last} { // The first is deleted before it is taken.
+		for _, id := range []string{l.backUp(server), last} { // The first is deleted before it is taken.
 			l.must(l.view().DeleteImage(t.Context(), id))
 		}
 		l.world.SetCondition("kvm1", sim.Up)

@@ -68,6 +68,8 @@ func (t *transition) failChange(o *Object, change Change, fault Fault) {
 		change.Operations = nil
 		o.Change = &change
 	case b.Instance == nil && b.Volume == nil && b.Snapshot == nil:
+	case b.Snapshot != nil && !t.Exists(o.Address): // As in Nova it is gone, or clients would wait for it forever.
+		o.Dormant, o.Deleted = true, true
 	case !t.Exists(o.Address):
 		o.Dormant = true
 	case b.Instance != nil:

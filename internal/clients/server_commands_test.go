@@ -31,6 +31,8 @@ func TestServerCommands(t *testing.T) {
 	newer := n.Shell(t) // A process keeps the microversion of its first command.
 	newer.Run("--os-compute-api-version 2.73 server lock --reason audit vm")
 	newer.Expect("audit", "--os-compute-api-version 2.73 server show vm")
+	newer.Fail("In-progress live migration 1 is not", "--os-compute-api-version 2.73 server migration abort vm 1")
+	newer.Fail("on_timeout", "--os-compute-api-version 2.73 server migration force complete vm 1")
 	sh.Fail("is locked: audit", "server stop vm")
 	sh.Run("server unlock vm")
 	sh.Run("console log show --lines 3 vm")

@@ -34,6 +34,7 @@ func addServerRoutes(s *rest.Service) {
 		"/v2.1/servers/{id}/diagnostics", "/v2.1/servers/{id}/topology")
 	addMetadataRoutes(s)
 	addTagRoutes(s)
+	addServerMigrationRoutes(s)
 	addInstanceActionRoutes(s)
 }
 
