@@ -129,6 +129,44 @@ func exerciseClients(t *testing.T) *machine {
 	return m
 }
 
+// exerciseExport runs the other commands of LevelClients, and ends with a stack that a folder has taken over.
+func exerciseExport(t *testing.T) *machine {
+	m := machineWithOverrides(t, fleet(2, 0))
+	old, fresh := spec.Secret{HMAC: []byte("a"), Sealed: []byte("b")}, spec.Secret{HMAC: []byte("c"), Sealed: []byte("d")}
+	m.must(Command{CreateToken: &CreateToken{ID: "ab", Role: Operator, Hash: bytes.Repeat([]byte{1}, 32)}})
+	for _, suffix := range []string{"AAAAAA", "BBBBBB"} {
+		m.must(Command{PutAccessKey: &PutAccessKey{ID: AccessKeyID("ab", suffix), Secret: old, Stack: "shop"}})
+	}
+	m.must(Command{RevokeAccessKey: &RevokeAccessKey{ID: AccessKeyID("ab", "AAAAAA")}})
+	m.must(m.disabling(h1))
+
+	server := newServer(serverA)
+	server.Block.Instance.UserData = old
+	m.must(wantOf(server))
+	m.must(m.planFor(createOp("2-1", serverA, h0)))
+	m.run("2-1")
+	m.settle(serverA, nil)
+	m.must(Command{Reseal: &Reseal{Secrets: []Resealed{{Was: old.HMAC, Now: fresh}}}})
+
+	folder := m.st.Part("shop")
+	folder.Instances[0].Address = "shop/instance.web"
+	folder.Moved = []spec.Moved{{From: serverA, To: "shop/instance.web"}}
+	export := &HandOver{Manifest: *m.approval(folder).Approve.Manifest, Base: m.st.Head("shop"), Objects: 1}
+	m.mustRefuse(Stale, Command{HandOver: export})
+	export.Read = m.st.Index
+	m.must(Command{HandOver: export})
+	return m
+}
+
+func TestAnExportedServerKeepsItsName(t *testing.T) {
+	m := exerciseExport(t)
+	if o := m.object("shop/instance.web"); o.Name != "web" || o.Block.Instance != nil || m.st.OwnedByAPI("shop") ||
+		string(m.st.Desired.Index.Instances[o.Address].UserData.Sealed) != "d" {
+		t.Errorf("%+v", o)
+	}
+	m.checkRestorable()
+}
+
 func TestObjectsLeaveNothingBehind(t *testing.T) {
 	m := exerciseClients(t)
 	if m.st.Objects.Len() != 0 || !m.st.IsVacant("shop") || m.st.Revisions.Len() != 3 {
