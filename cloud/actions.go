@@ -34,7 +34,7 @@ var (
 	Suspend  = Transition{"suspend", TaskSuspend, []spec.Power{spec.Running}, spec.Suspended}
 	Resume   = Transition{"resume", TaskResume, []spec.Power{spec.Suspended}, spec.Running}
 	Shelve   = Transition{"shelve", TaskShelve, onHost, spec.Shelved}
-	unshelve = Transition{"unshelve", TaskUnshelve, []spec.Power{spec.Shelved}, spec.Running}
+	Unshelve = Transition{"unshelve", TaskUnshelve, []spec.Power{spec.Shelved}, spec.Running}
 	Unrescue = Transition{"unrescue", TaskUnrescue, []spec.Power{spec.Rescued}, spec.Running}
 	rescue   = Transition{"rescue", TaskRescue, onOrOff, spec.Rescued}
 	resize   = Transition{"resize", TaskResize, onOrOff, ""}
@@ -49,7 +49,8 @@ func (t Transition) Check(s *Server) error {
 	if s.Task != "" {
 		return wrongState(s, t.Action, "task_state", string(s.Task))
 	}
-	if s.Fault != nil || s.AwaitsConfirmation() || !slices.Contains(t.From, s.Power) {
+	// A server whose rebuild has failed is as it was, and its next change ends the error.
+	if s.Fault != nil && Task(s.Fault.Task) != TaskRebuild || s.AwaitsConfirmation() || !slices.Contains(t.From, s.Power) {
 		return wrongState(s, t.Action, "vm_state", s.VMState())
 	}
 	return nil
@@ -133,6 +134,9 @@ func (v *View) editServer(ctx context.Context, id string, edit func(*Server) (st
 	})
 }
 
+// attrLockedByAdmin keeps the project's own users from unlocking a server.
+const attrLockedByAdmin = "locked_by_admin"
+
 // Lock locks a server, or unlocks it if the reason is empty.
 func (v *View) Lock(ctx context.Context, id, reason string) error {
 	action := "lock"
@@ -142,6 +146,12 @@ func (v *View) Lock(ctx context.Context, id, reason string) error {
 	return v.Update(ctx, id, action, func(s *Server, p *state.Put) error {
 		if s.Object.Change != nil && reason != "" { // The plan would refuse the work that was asked for before.
 			return wrongState(s, action, "task_state", s.Object.Change.Task)
+		}
+		if s.Attribute(attrLockedByAdmin) != "" && !v.IsAdmin() {
+			return Errorf(Forbidden, "Instance %s was locked by an admin.", s.ID)
+		}
+		if SetAttribute(p, attrLockedByAdmin, ""); reason != "" && v.IsAdmin() {
+			SetAttribute(p, attrLockedByAdmin, "true")
 		}
 		p.Block.Instance.Locked = reason
 		return nil
@@ -172,7 +182,7 @@ func (v *View) Delete(ctx context.Context, ids ...string) error {
 
 // Unshelve places a shelved server anew. zone is nil to keep its zone, and host may be empty.
 func (v *View) Unshelve(ctx context.Context, id string, zone *string, host string) error {
-	return v.Change(ctx, id, unshelve, func(_ *Server, p *state.Put) error {
+	return v.Change(ctx, id, Unshelve, func(_ *Server, p *state.Put) error {
 		if zone != nil {
 			p.Block.Instance.Zone = ""
 		}

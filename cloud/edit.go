@@ -9,6 +9,7 @@ import (
 	"hash/crc32"
 	"io"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -156,6 +157,8 @@ func refusalOfPlan(p *planner.Plan) error {
 		return errorOfMessage(blocker)
 	}
 	switch {
+	case slices.ContainsFunc(p.Changes, func(c planner.Change) bool { return c.Action == plan.ActRevertRebuild }):
+		return Errorf(Conflict, "The resize was confirmed meanwhile.").Because(WrongState)
 	case len(p.Operations)+len(p.Discard) > 0:
 		return nil
 	case len(p.Unplaced) > 0:
@@ -173,6 +176,8 @@ func errorOfMessage(m *planner.Message) error {
 	switch m.Code {
 	case plan.CodeQuota:
 		return Errorf(Forbidden, "Quota exceeded: %s", text).Because(OverQuota)
+	case plan.CodeScheduler: // Its text quotes the fleet's policy, and facts about a host.
+		return Errorf(Unavailable, "The fleet's scheduler failed. Its operators see why with `novaplan explain`.")
 	case plan.CodeLocked:
 		return Errorf(Conflict, "%s", text).Because(Locked)
 	case plan.CodeNoValidHost:

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api"
+	"github.com/novaplan/novaplan/cluster/api/auth"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 )
@@ -116,6 +117,24 @@ func errorOfRefusal(r *state.Refusal) *Error {
 		e.Kind = Invalid
 	}
 	return e
+}
+
+// Redact returns a text without what the caller may not learn about hosts and other stacks.
+func (c *Cloud) Redact(caller auth.Caller, text string) string {
+	return api.Redactor(caller, c.Record.State())(text)
+}
+
+// redacted returns a fault, which may be nil, as the caller may read it.
+func (v *View) redacted(f *state.Fault) *state.Fault {
+	if f == nil {
+		return nil
+	}
+	shown, redact := *f, api.Redactor(v.Caller, v.State)
+	shown.Message, shown.Detail = redact(f.Message), nil
+	for _, line := range f.Detail {
+		shown.Detail = append(shown.Detail, redact(line))
+	}
+	return &shown
 }
 
 // Sentences joins the summary of one of novaplan's messages with its details.

@@ -72,6 +72,9 @@ func (v *View) ActionsOn(s *Server) (all []*Action) {
 			}
 		}
 	}
+	for _, a := range all {
+		a.Error = v.Redact(v.Caller, a.Error)
+	}
 	slices.SortStableFunc(all, func(a, b *Action) int { return b.Begun.Compare(a.Begun) })
 	return all
 }

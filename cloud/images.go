@@ -212,9 +212,9 @@ func (v *View) setFromUnfinishedSnapshot(image *Image, declared bool) {
 		image.Status, image.Created = ImageSaving, op.Approved
 	case declared:
 	case o.Fault != nil:
-		image.Status, image.Fault = ImageKilled, Sentences(o.Fault.Message)
+		image.Status, image.Fault = ImageKilled, Sentences(v.Redact(v.Caller, o.Fault.Message))
 	case op != nil && op.Error != "":
-		image.Status, image.Fault = ImageKilled, Sentences(op.Error)
+		image.Status, image.Fault = ImageKilled, Sentences(v.Redact(v.Caller, op.Error))
 	case time.Since(o.Created) > time.Minute: // In a folder's stack the command follows the object.
 		image.Status, image.Fault = ImageKilled, "The disk was not copied. `novaplan history` says why."
 	}

@@ -27,7 +27,7 @@ type Rule struct {
 // RuleNote is what a client has said about a rule and expects to read again, although no host needs it.
 type RuleNote struct {
 	Description string `json:"description,omitempty"`
-	Spelling    string `json:"protocol,omitempty"` // of the protocol, such as "6" for tcp
+	Spelling    string `json:"spelling,omitempty"` // of the protocol, such as "6" for tcp
 	NamesSubnet bool   `json:"subnet,omitempty"`   // it was named even if it is anywhere
 }
 

@@ -118,7 +118,7 @@ func (v *View) setStatus(s *Server) {
 	default: // The new state shows only when the server takes the next request.
 		s.Power, s.Task = change.Was, Task(change.Task)
 	}
-	s.Fault = faultOf(s, op)
+	s.Fault = v.redacted(faultOf(s, op))
 }
 
 // faultOf returns why a server is in error, or nil. op is its open or last operation.
@@ -126,7 +126,7 @@ func faultOf(s *Server, op *state.Operation) *state.Fault {
 	switch o := s.Object; {
 	case s.Have != nil && s.Have.Phase == state.Frozen:
 		return &state.Fault{Code: plan.CodeFrozen, Message: Sentences("it is frozen: " + s.Have.Why), At: s.Updated}
-	case o != nil && o.Fault != nil && (s.Have == nil || o.Deleted):
+	case o != nil && o.Fault != nil && (s.Have == nil || o.Deleted || Task(o.Fault.Task) == TaskRebuild):
 		fault := *o.Fault
 		if fault.Message = Sentences(fault.Message); fault.Code == plan.CodeNoValidHost {
 			fault.Message = noValidHost(o.Fault.Message)

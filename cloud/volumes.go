@@ -106,7 +106,7 @@ func (v *View) volumeAt(a, wanter spec.Address) *Volume {
 		vol.Object, vol.Block, vol.Name, vol.Created, vol.Updated = o, o.Block.Volume, o.Name, o.Created, o.Updated
 	}
 	if o := vol.Object; o != nil {
-		vol.Fault, vol.deleted = o.Fault, o.Deleted
+		vol.Fault, vol.deleted = v.redacted(o.Fault), o.Deleted
 	}
 	if vol.Have == nil && (vol.Block == nil || vol.deleted) {
 		return nil

@@ -138,10 +138,11 @@ func (r *request) perform(ctx context.Context, name string) (fields, error) {
 // Refuse implements api.Door.
 func (d *Door) Refuse(w http.ResponseWriter, _ *http.Request, visit *api.Visit, err error) {
 	f := asFailure(err)
+	message := d.cloud.Redact(visit.Caller(), f.message)
 	setHeaders(w, visit)
 	w.WriteHeader(f.status)
 	writeDocument(w, "Response", "", fields{
-		"Errors", fields{"Error", fields{"Code", f.code, "Message", f.message}}, "RequestID", requestID(visit),
+		"Errors", fields{"Error", fields{"Code", f.code, "Message", message}}, "RequestID", requestID(visit),
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cloud"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -29,7 +30,7 @@ func stateChange(in instance, now instanceState) fields {
 // waysToStart are the transitions out of each state that EC2 calls stopped.
 var waysToStart = map[spec.Power]cloud.Transition{
 	spec.Stopped: cloud.Start, spec.Paused: cloud.Unpause, spec.Suspended: cloud.Resume,
-	spec.Shelved: {Action: "unshelve", Task: cloud.TaskUnshelve, From: []spec.Power{spec.Shelved}, To: spec.Running},
+	spec.Shelved: cloud.Unshelve,
 }
 
 func (r *request) startInstances(ctx context.Context) (fields, error) {
@@ -87,7 +88,7 @@ func (r *request) rebootInstances(ctx context.Context) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	var ids []string
+	var asks []planner.Ask
 	for _, in := range named {
 		switch {
 		case in.state() == terminated, in.server.Task == cloud.TaskReboot: // EC2 ignores these too.
@@ -97,15 +98,13 @@ func (r *request) rebootInstances(ctx context.Context) (fields, error) {
 			if err := (cloud.Transition{Action: "reboot", From: cloud.Stop.From}).Check(in.server); err != nil {
 				return nil, err
 			}
-			ids = append(ids, in.server.ID)
+			asks = append(asks, planner.Ask{Action: planner.AskReboot, Instance: in.server.Address})
 		}
 	}
-	for _, id := range ids {
-		if err := r.Reboot(ctx, id, false); err != nil {
-			return nil, err
-		}
+	if len(asks) == 0 {
+		return succeeded(r.RequireOperator())
 	}
-	return succeeded(nil)
+	return succeeded(r.Command(ctx, asks...))
 }
 
 // The wait for work that takes EC2 no time. Clients give up on an answer after a minute.

@@ -5,8 +5,11 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/novaplan/novaplan/cluster/api/auth"
 	"github.com/novaplan/novaplan/cluster/api/internal/problem"
+	"github.com/novaplan/novaplan/cluster/api/internal/scope"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 )
 
 // The error codes, which package wire defines and documents.
@@ -38,6 +41,11 @@ const (
 
 // AsError returns err in wire form, with the code that fits its type.
 func AsError(err error) *wire.Error { return problem.AsError(err) }
+
+// Redactor returns a function that takes what a stack's credential may not learn out of a host's error.
+func Redactor(caller auth.Caller, st state.State) func(string) string {
+	return scope.Of(caller).Redactor(st)
+}
 
 // SetRetryAfter adds Retry-After to a response header if err carries a time to wait.
 func SetRetryAfter(header http.Header, err error) { problem.SetRetryAfter(header, err) }

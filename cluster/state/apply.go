@@ -210,6 +210,8 @@ func (t *transition) endOperation(op Operation, phase Phase, reason string) {
 	t.setOperation(&op)
 	if phase != Done {
 		t.cancelDependents(op.ID, phase)
+	} else if t.Objects.Len() > 0 {
+		t.clearAsk(&op)
 	}
 }
 

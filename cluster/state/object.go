@@ -75,7 +75,7 @@ type Change struct {
 	Task    string     `json:"task"` // what clients are told meanwhile, such as Nova's "powering-off"
 	Request string     `json:"request,omitempty"`
 	Was     spec.Power `json:"was,omitempty"` // the state of the instance before, to which a failure returns
-	// Ask is a one-off command, such as a rebuild, with which the work begins.
+	// Ask is a one-off command, such as a rebuild, that has to be done before anything else. It is cleared once it is.
 	Ask string `json:"ask,omitempty"`
 	// Operations are the ones last approved for the change.
 	Operations []string `json:"operations,omitempty"`

@@ -5,7 +5,6 @@ import (
 	"iter"
 
 	"github.com/novaplan/novaplan/spec"
-	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // Reseal replaces secrets of objects by the same texts under another key. It needs LevelClients. A folder does that by
@@ -72,13 +71,7 @@ func (t *transition) reseal(c *Reseal) *Refusal {
 			t.Trash = t.Trash.With(id, &trash)
 		}
 	}
-	whole := t.Whole()
-	for tenant := range tenants { // The order doesn't matter, because a stack's place in the whole is fixed.
-		whole = stack.Replace(whole, t.specOfObjects(tenant))
-	}
-	if len(tenants) > 0 {
-		t.Desired = NewDesired(whole)
-	}
+	t.updateSpecsOf(tenants)
 	return nil
 }
 

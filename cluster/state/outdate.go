@@ -35,6 +35,7 @@ func (t *transition) outdate(c *Outdate) *Refusal {
 	if !c.GoesOn {
 		running, pending = t.abandonOperations(c.Why)
 		t.doubtTrash()
+		t.abandonAsks(c.Why)
 	}
 	hosts := c.Unread
 	for address := range t.Hosts.All() {

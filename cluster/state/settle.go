@@ -72,13 +72,22 @@ func (t *transition) failChange(o *Object, change Change, fault Fault) {
 		o.Dormant, o.Deleted = true, true
 	case !t.Exists(o.Address):
 		o.Dormant = true
-	case b.Instance != nil:
-		b.Instance = t.instanceAsItIs(*b.Instance, change.Was)
-	case b.Volume != nil:
-		have, _ := t.Volumes.Get(string(o.Address))
-		volume := *b.Volume
-		volume.Size, b.Volume = spec.MiB(have.Bytes>>20), &volume
+	default:
+		*b = t.blockAsItIs(*b, change.Was)
 	}
+}
+
+// blockAsItIs returns the block of an instance or a volume as the record has that. was is the instance's state.
+func (t *transition) blockAsItIs(b Block, was spec.Power) Block {
+	if b.Instance != nil {
+		b.Instance = t.instanceAsItIs(*b.Instance, was)
+	} else if b.Volume != nil {
+		if have, ok := t.Volumes.Get(string(b.Volume.Address)); ok {
+			b.Volume = new(*b.Volume)
+			b.Volume.Size = spec.MiB(have.Bytes >> 20)
+		}
+	}
+	return b
 }
 
 // instanceAsItIs returns a block with the flavor, image and volumes that its instance has.
@@ -102,6 +111,18 @@ func (t *transition) instanceAsItIs(want spec.Instance, was spec.Power) *spec.In
 		want.Attach = append(want.Attach, spec.Attach{Volume: d.Volume.Address})
 	}
 	return &want
+}
+
+// clearAsk notes that an operation which has succeeded was the one-off command of a change.
+func (t *transition) clearAsk(op *Operation) {
+	old, ok := t.Objects.Get(string(op.Instance))
+	if !ok || old.Change == nil || old.Change.Ask == "" || !slices.Contains(old.Change.Operations, op.ID) ||
+		old.Change.Ask != string(op.Action) && old.Change.Ask != string(op.Kind) {
+		return
+	}
+	o, change := *old, *old.Change
+	change.Ask, o.Change = "", &change
+	t.Objects = t.Objects.With(string(o.Address), &o)
 }
 
 // sweepObjects takes the deleted objects of a stack out of the spec once nothing refers to them, and out of the record
@@ -164,7 +185,7 @@ func (t *transition) referencedBlocks(tenant string) map[spec.Address]bool {
 			noteBlock(in)
 		}
 	}
-	for _, in := range t.Instances.Prefix(tenant + "/") {
+	for _, in := range t.Instances.All() {
 		if note(in.Flavor, in.Image); in.Kept != nil {
 			note(in.Kept.Flavor)
 		}

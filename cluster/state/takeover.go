@@ -67,7 +67,9 @@ func (t *transition) restore(c *Restore) *Refusal {
 			Message: fmt.Sprintf("%d instances taken from what is on the hosts", len(c.Instances)),
 		})
 	}
-	t.restoreFiles(c)
+	if t.restoreFiles(c); !c.Known {
+		t.adoptFound(c)
+	}
 	return nil
 }
 

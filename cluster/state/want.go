@@ -109,8 +109,7 @@ func (t *transition) want(c *Want) *Refusal {
 	if refused := t.checkObjectCounts(c); refused != nil {
 		return refused
 	}
-	t.sweepObjects(c.Stack)
-	if !changesSpec {
+	if !t.sweepObjects(c.Stack) && !changesSpec {
 		return nil
 	}
 	return t.putInForce(c, before)

@@ -201,6 +201,34 @@ func TestAPlanIsStaleOnlyIfItsObjectsChanged(t *testing.T) {
 	}
 }
 
+func TestASweepAloneUpdatesTheSpec(t *testing.T) {
+	m := machineForClients(t)
+	const shared spec.Address = "admin/keypair.k"
+	m.must(wantOf(Put{Address: shared, ID: "k", Block: Block{Keypair: &spec.Keypair{Address: shared, Sharing: spec.Shared}}}))
+	user := newServer(serverA)
+	user.Block.Instance.Keypair = shared
+	m.must(wantOf(user))
+	m.must(m.deletion(shared, ""))
+	m.must(m.deletion(serverA, "deleting"))
+	m.must(wantOf(Put{Address: "admin/image.note", ID: "n"}))
+	if m.checkRestorable(); m.isWanted(shared) {
+		t.Error("a deleted key that nobody uses is still in the spec")
+	}
+}
+
+func TestAFolderNamesOnlyItsOwnUploads(t *testing.T) {
+	m := machineForClients(t)
+	image := spec.Image{Address: "shop/image.i", Location: "upload:sha256:" + strings.Repeat("a", 64), Format: "raw"}
+	m.must(wantOf(Put{Address: image.Address, ID: "i", Block: Block{Image: &image}}))
+	folder := tenant("lab", 0)
+	folder.Images = []spec.Image{{Address: "lab/image.i", Location: image.Location, Format: "raw"}}
+	m.mustRefuse(Invalid, m.approval(folder))
+	p := m.object(image.Address).Edit()
+	image.Sharing, p.Block.Image = spec.Shared, &image
+	m.must(wantOf(p))
+	m.take(folder)
+}
+
 func TestBadWantsChangeNothing(t *testing.T) {
 	m := machineForClients(t)
 	edited := func(edit func(*Put, *spec.Instance)) Command {

@@ -205,6 +205,10 @@ func TestWhatDescribesAServer(t *testing.T) {
 		n.refused(409, "is locked", err)
 	}
 	n.ok(servers.Unlock(ctx, c, id).Err)
+	admin := newNova(t, n.Cluster.NewAdmin(t, "admin"))
+	n.ok(servers.Lock(ctx, admin.client, id).Err)
+	n.refused(403, "by an admin", servers.Unlock(ctx, c, id).Err)
+	n.ok(servers.Unlock(ctx, admin.client, id).Err)
 	n.refused(403, "whole fleet", servers.Migrate(ctx, c, id).Err)
 
 	console, err := remoteconsoles.Create(ctx, c, id, remoteconsoles.CreateOpts{Protocol: "vnc", Type: "novnc"}).Extract()

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/cloudtest"
 )
 
@@ -51,7 +52,7 @@ func TestOpenStackClient(t *testing.T) {
 	id := c.openstack(token, "shop", "server", "create", "--wait", "--flavor", "tiny", "--image", "linux", "--network", "lan",
 		"--key-name", "ann", "--user-data", "user-data", "--property", "role=front", "-f", "value", "-c", "id", "Web 1")
 
-	all, err := c.api.Status(t.Context())
+	all, err := c.api.Status(t.Context(), wire.StatusRequest{})
 	if err != nil || len(all.Instances) != 1 || all.Instances[0].UUID != id {
 		t.Fatalf("the fleet has %+v, want server %s: %v", all, id, err)
 	}

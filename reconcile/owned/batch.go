@@ -23,7 +23,7 @@ func (l *loop) advance(ctx context.Context, tenant string, objects []*state.Obje
 		switch fault := failureOf(st, o); {
 		case fault != nil:
 			failed = append(failed, state.Outcome{Address: o.Address, Version: o.Version, Fault: fault})
-		case o.Change.Ask != "" && len(o.Change.Operations) == 0:
+		case o.Change.Ask != "":
 			asking = append(asking, o)
 		default:
 			others = append(others, o)
@@ -54,6 +54,9 @@ func (l *loop) plan(ctx context.Context, batch []*state.Object, opts planner.Opt
 	switch blocker := p.Plan.Blocked(); {
 	case blocker != nil && len(outcomes) == 0:
 		l.Log.Warn("what clients want has to wait", "stack", opts.Tenant, "why", blocker.Summary)
+	case blocker != nil && blocker.Code == planner.CodeScheduler:
+		l.Log.Error("the scheduler failed", "stack", opts.Tenant, "why", blocker.Summary, "detail", blocker.Detail)
+		fallthrough
 	case !p.Approved: // One object has kept the others from their turn.
 		for _, o := range batch {
 			l.open[o.Address].next = time.Time{}

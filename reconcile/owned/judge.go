@@ -49,7 +49,7 @@ func judge(p Planned, batch []*state.Object) (outcomes []state.Outcome) {
 	for _, o := range batch {
 		fault := cmp.Or(refusalFor(p.State, o, refusals), refusalOfVolume(p.Plan, o))
 		switch {
-		case fault != nil && slices.Contains(passing, fault.Code), planned[o.Address] && p.Plan.Blocked() == nil:
+		case fault != nil && isPassing(p, o, fault), planned[o.Address] && p.Plan.Blocked() == nil:
 		case fault != nil:
 			outcomes = append(outcomes, state.Outcome{Address: o.Address, Version: o.Version, Fault: fault})
 		case p.Approved && isComplete(p, o) && hasReachedMembers(p, o, planned):
@@ -59,9 +59,26 @@ func judge(p Planned, batch []*state.Object) (outcomes []state.Outcome) {
 	return outcomes
 }
 
+// isPassing reports whether a refusal goes away without the client's help. A one-off command for an instance that is
+// out of sight is refused like one that its state doesn't allow.
+func isPassing(p Planned, o *state.Object, fault *state.Fault) bool {
+	have, ok := p.State.Instances.Get(string(o.Address))
+	return slices.Contains(passing, fault.Code) || ok && fault.Code == plan.CodeTransition && !isInSight(p, have)
+}
+
 // refusalsOf returns the first reason that a plan gives for each address that it can't serve.
 func refusalsOf(p *planner.Plan) map[spec.Address]*state.Fault {
 	all := map[spec.Address]*state.Fault{}
+	for _, m := range p.Errors {
+		if m.Code != plan.CodeScheduler {
+			continue
+		}
+		// The message quotes the fleet's policy and facts about a host, and stands for every instance without a host.
+		all[m.Address] = &state.Fault{Code: m.Code, Message: "the fleet's scheduler failed; its operators can see why"}
+		for _, u := range p.Unplaced {
+			all[u.Address] = all[m.Address]
+		}
+	}
 	for _, u := range p.Unplaced {
 		all[u.Address] = cmp.Or(all[u.Address], &state.Fault{Code: u.Reason.Code, Message: u.Reason.Message})
 	}
@@ -129,7 +146,7 @@ func isComplete(p Planned, o *state.Object) bool {
 		return true
 	case o.Deleted || !p.State.Exists(o.Address):
 		return o.Deleted && !p.State.Exists(o.Address)
-	case o.Change.Ask != "" && len(o.Change.Operations) == 0:
+	case o.Change.Ask != "":
 		return false
 	}
 	if v, ok := p.State.Volumes.Get(string(o.Address)); ok {

@@ -58,7 +58,7 @@ func showInstanceAction(r *rest.Request, s *cloud.Server) error {
 	o["events"] = rest.Map(all[at].Operations, func(op *state.Operation) rest.Object {
 		event := rest.Object{
 			"event": string(op.Action), "start_time": rest.MicroTime(op.Approved), "finish_time": rest.MicroTime(op.Ended),
-			"result": nil, "traceback": rest.OrNull(op.Error),
+			"result": nil, "traceback": rest.OrNull(r.Cloud.Redact(r.View.Caller, op.Error)),
 		}
 		if op.Phase == state.Done {
 			event["result"] = "Success"

@@ -115,7 +115,8 @@ const requestHeader = "X-Openstack-Request-Id"
 
 // Refuse implements api.Door. Every service answers 401 as Keystone does.
 func (s *Service) Refuse(w http.ResponseWriter, _ *http.Request, visit *api.Visit, err error) {
-	e := cloud.AsError(err)
+	e := new(*cloud.AsError(err))
+	e.Message = s.Cloud.Redact(visit.Caller(), e.Message)
 	body := s.ErrorBody(e)
 	if e.Kind == cloud.Unauthorized {
 		w.Header().Set("Www-Authenticate", `Keystone uri="`+visit.BaseURL()+`/identity"`)

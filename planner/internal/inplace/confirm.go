@@ -73,8 +73,10 @@ func expiryObstacle(inst *fleet.Instance, end spec.ResizeEnd) string {
 // ConfirmOrRevert plans a confirm or revert command. A revert applies to a rebuild if it names a disk or no resize is
 // unconfirmed.
 func (u *Updater) ConfirmOrRevert(inst *fleet.Instance, ask *plan.Ask) {
+	o := u.given.ObjectOf(inst.Address())
+	ofClient := o != nil && o.Change != nil && o.Change.Ask != "" // A client means the resize that it has seen.
 	switch {
-	case ask.Action == plan.AskRevert && (inst.Have.Kept == nil || ask.Name != ""):
+	case ask.Action == plan.AskRevert && (inst.Have.Kept == nil || ask.Name != "") && !ofClient:
 		u.revertRebuild(inst, ask)
 	case inst.Have.Kept == nil:
 		u.draft.Fail(plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),

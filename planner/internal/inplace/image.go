@@ -18,6 +18,9 @@ func (u *Updater) updateImage(inst *fleet.Instance) {
 	if image != nil && u.given.State.Compare(inst.Have, image) == state.SameImage {
 		return
 	}
+	if u.given.ObjectOf(inst.Address()) != nil { // Nobody reviews the plans for a client, who asks for each rebuild.
+		return
+	}
 	diffs := images.Diff(u.given, inst)
 	u.noteImageMismatch(inst)
 	if len(diffs) == 0 || inst.Domain == nil { // A missing domain is restored first.

@@ -85,7 +85,7 @@ func (u *Updater) staysOff(inst *fleet.Instance, code string) bool {
 		return false
 	case spec.OffStop:
 		// A stack that the API owns has no apply. There, only a client's start does what an apply would.
-		if o, ok := u.given.State.Objects.Get(string(inst.Address())); ok && o.Block.Instance != nil {
+		if o := u.given.ObjectOf(inst.Address()); o != nil {
 			return o.Change == nil || o.Change.Task != state.TaskStart
 		}
 		return u.given.Options.Unasked

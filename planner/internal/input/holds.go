@@ -37,8 +37,9 @@ func NewHolds(given *Given) Holds {
 }
 
 // holdUnaskedObjects protects the stacks that the API owns. There, only a client's deletion ends an instance or a
-// volume: a takeover may have found ones that the record has no object for. And the drift controller leaves
-// outstanding changes to the loop that reports their outcome to the client.
+// volume: a takeover may have found ones that the record has no object for. The drift controller leaves outstanding
+// changes to the loop that reports their outcome to the client. And nothing comes before a change's one-off command,
+// or a server that is to be restored would be created anew.
 func holdUnaskedObjects(given *Given, listed map[spec.Address]bool) {
 	st := given.State
 	for tenant, head := range given.heads() {
@@ -49,11 +50,8 @@ func holdUnaskedObjects(given *Given, listed map[spec.Address]bool) {
 		holdStrays(st, st.Shelved, tenant, listed)
 		holdStrays(st, st.Volumes, tenant, listed)
 		holdStrays(st, st.Snapshots, tenant, listed)
-		if !given.Options.Unasked {
-			continue
-		}
 		for o := range st.ObjectsOf(tenant, "") {
-			if o.Change != nil {
+			if o.Change != nil && (given.Options.Unasked || o.Change.Ask != "" && given.AskFor(o.Address) == nil) {
 				listed[o.Address] = true
 			}
 		}
@@ -66,7 +64,7 @@ func holdStrays[T any](st state.State, table state.Map[T], tenant string, listed
 		if s, ok := any(row).(*state.DiskSnapshot); ok && (s.Asked || s.BackupOf != "") {
 			continue
 		}
-		if o, ok := st.Objects.Get(a); !ok || o.Block == (state.Block{}) && !o.Deleted {
+		if o, ok := st.Objects.Get(a); !ok || !o.Deleted && (o.Dormant || o.Block == (state.Block{})) {
 			listed[spec.Address(a)] = true
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -58,6 +59,14 @@ func (g *Given) Evicts(a spec.Address) bool {
 	}
 	h := g.Index.Hosts[in.Host]
 	return h != nil && (h.Mode == spec.ModeDrain || h.Mode == spec.ModeFenced)
+}
+
+// ObjectOf returns the object whose block an instance is, or nil if a folder has the block.
+func (g *Given) ObjectOf(instance spec.Address) *state.Object {
+	if o, ok := g.State.Objects.Get(string(instance)); ok && o.Block.Instance != nil {
+		return o
+	}
+	return nil
 }
 
 // StackOf returns the name of the stack that an address belongs to.
