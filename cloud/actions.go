@@ -50,7 +50,8 @@ func (t Transition) Check(s *Server) error {
 		return wrongState(s, t.Action, "task_state", string(s.Task))
 	}
 	// A server whose rebuild has failed is as it was, and its next change ends the error.
-	if s.Fault != nil && Task(s.Fault.Task) != TaskRebuild || s.AwaitsConfirmation() || !slices.Contains(t.From, s.Power) {
+	if s.Fault != nil && Task(s.Fault.Task) != TaskRebuild || s.AwaitsConfirmation() ||
+		!slices.Contains(t.From, s.Power) {
 		return wrongState(s, t.Action, "vm_state", s.VMState())
 	}
 	return nil
@@ -76,7 +77,8 @@ func (v *View) PutOf(s *Server) (state.Put, error) {
 	}
 	if s.Object == nil || s.Object.Block.Instance == nil {
 		return state.Put{}, Errorf(Conflict,
-			"Instance %s was found on its host, and the record doesn't have its settings. It can only be deleted.", s.ID)
+			"Instance %s was found on its host, and the record doesn't have its settings. It can only be deleted.",
+			s.ID)
 	}
 	if s.Object.Deleted {
 		return state.Put{}, wrongState(s, "update", "task_state", string(TaskDelete))

@@ -292,7 +292,8 @@ func (v *View) sealUserData(text string) (spec.Secret, error) {
 	case text == "":
 		return spec.Secret{}, nil
 	case len(text) > spec.MaxUserData:
-		return spec.Secret{}, Errorf(Invalid, "User data has %d bytes, and the most is %d.", len(text), spec.MaxUserData)
+		return spec.Secret{}, Errorf(Invalid, "User data has %d bytes, and the most is %d.", len(text),
+			spec.MaxUserData)
 	}
 	return v.Sealer.Seal(text)
 }
@@ -305,7 +306,8 @@ func CheckMetadata(metadata map[string]string) error {
 	}
 	for _, key := range slices.Sorted(maps.Keys(metadata)) {
 		if key == "" || len(key) > MaxText || len(metadata[key]) > MaxText {
-			return Errorf(Invalid, "Metadata key %.40q: keys have 1 to %[2]d bytes, and values %[2]d at most.", key, MaxText)
+			return Errorf(Invalid, "Metadata key %.40q: keys have 1 to %[2]d bytes, and values %[2]d at most.", key,
+				MaxText)
 		}
 	}
 	return nil

@@ -93,7 +93,9 @@ func (v *View) ResetQuota(ctx context.Context, tenant string) error {
 
 func (v *View) quotaInFolder(tenant string) error {
 	project := v.ProjectOf(tenant)
-	return v.ownedByFolder(spec.NewAddress("quota", project), v.Spec().QuotaOf(project).Source)
+	at := v.Spec().QuotaOf(project).Source
+	return Errorf(Conflict, "The folder that has the hosts states the quota of %s: make the change in its quota block "+
+		"(%s, line %d), and run `novaplan apply`.", project, at.File, at.Line).Because(FolderOwned)
 }
 
 // editQuota passes a copy of the limits that clients have set to edit, and stores the result.

@@ -102,7 +102,8 @@ func (v *View) Revert(ctx context.Context, id string) error {
 	}
 	return v.editServer(ctx, id, func(s *Server) (state.Put, error) {
 		p, err := v.PutOf(s)
-		if _, refused := v.awaitingConfirmation(id, "revertResize"); err != nil || refused != nil || s.Have.Kept == nil {
+		if _, refused := v.awaitingConfirmation(id, "revertResize"); err != nil || refused != nil ||
+			s.Have.Kept == nil {
 			return p, cmp.Or(err, refused, wrongState(s, "revertResize", "vm_state", s.VMState()))
 		}
 		if v.State.Desired.Index.Flavors[s.Have.Kept.Flavor] != nil {

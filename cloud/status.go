@@ -179,7 +179,8 @@ func (v *View) operationOn(a spec.Address) *state.Operation {
 		v.recent = map[spec.Address]*state.Operation{}
 		since := v.State.Time.Add(-recentEnd)
 		for _, op := range v.State.Operations.All() {
-			if op.Instance != "" && (!op.Phase.Final() || op.Ended.After(since)) && precedes(op, v.recent[op.Instance]) {
+			if op.Instance != "" && (!op.Phase.Final() || op.Ended.After(since)) &&
+				precedes(op, v.recent[op.Instance]) {
 				v.recent[op.Instance] = op
 			}
 		}

@@ -21,6 +21,12 @@ func (v *View) NewUniqueObject(tenant, kind, name string) state.Put {
 	label := p.Address.Label()
 	stem := label[:strings.LastIndexByte(label, '-')]
 	p.ID = uuid.NewString()
+	if plain := spec.NewAddress(kind, name).In(tenant); kind == "flavor" { // Folders refer to it by its label.
+		if _, taken := v.State.Objects.Get(string(plain)); !taken {
+			p.Address = plain
+			return p
+		}
+	}
 	for n := 0; ; n++ { // A deleted object keeps its address while servers refer to it.
 		sum := sha256.Sum256(fmt.Append(nil, n, " ", name))
 		p.Address = spec.NewAddress(kind, fmt.Sprintf("%s-%x", stem, sum[:4])).In(tenant)

@@ -73,7 +73,8 @@ func (l *clientLab) must(err error) {
 func (l *clientLab) launch(flavor spec.Address) string {
 	l.t.Helper()
 	v := l.view()
-	made, err := v.Launch(l.t.Context(), cloud.Launch{Name: "web", Flavor: v.IDOf(flavor), Image: v.IDOf("image.debian")})
+	made, err := v.Launch(l.t.Context(), cloud.Launch{Name: "web", Flavor: v.IDOf(flavor),
+		Image: v.IDOf("image.debian")})
 	l.must(err)
 	return made[0].ID
 }
@@ -125,6 +126,10 @@ func TestWhatCantBeDoneForAClientIsTakenBack(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 		if n := l.rec.State().Objects.Len(); n > 0 || l.runningTotal() > 0 {
 			t.Errorf("%d objects are left\n%s", n, l.dump())
+		}
+		index := l.rec.State().Index
+		if time.Sleep(10 * time.Minute); l.rec.State().Index > index+2 { // An inventory may change.
+			t.Errorf("%d entries were written while nothing was to do", l.rec.State().Index-index)
 		}
 		l.checkInvariants()
 	})

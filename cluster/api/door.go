@@ -51,7 +51,8 @@ func (h *Handler) Open(d Door) http.Handler {
 				if value == http.ErrAbortHandler || seen.begun {
 					panic(http.ErrAbortHandler)
 				}
-				d.Refuse(seen, r, v, &wire.Error{Code: CodeBug, Message: fmt.Sprint("this is a bug of novaplan: ", value)})
+				d.Refuse(seen, r, v, &wire.Error{Code: CodeBug, Message: fmt.Sprint("this is a bug of novaplan: ",
+					value)})
 			}
 			h.Log.Debug("request", "method", r.Method, "path", r.URL.Path, "status", seen.status,
 				"took", time.Since(begun), "caller", c.caller.String(), "from", c.caller.From, "request", c.requestID)

@@ -99,13 +99,10 @@ const FaultOperation = "operation-failed"
 
 // ObjectsOf yields the objects of a tenant in order of address. If kind is not empty, it selects one block type.
 func (st State) ObjectsOf(tenant, kind string) iter.Seq[*Object] {
-	prefix := tenant + "/"
-	if kind != "" {
-		prefix += kind + "."
-	}
+	prefix := tenant + "/" + kind
 	return func(yield func(*Object) bool) {
-		for _, o := range st.Objects.Prefix(prefix) {
-			if !yield(o) {
+		for key, o := range st.Objects.Prefix(prefix) {
+			if (kind == "" || key[len(prefix)] == '.' || key[len(prefix)] == '[') && !yield(o) {
 				return
 			}
 		}

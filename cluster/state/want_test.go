@@ -132,7 +132,8 @@ func exerciseClients(t *testing.T) *machine {
 // exerciseExport runs the other commands of LevelClients, and ends with a stack that a folder has taken over.
 func exerciseExport(t *testing.T) *machine {
 	m := machineWithOverrides(t, fleet(2, 0))
-	old, fresh := spec.Secret{HMAC: []byte("a"), Sealed: []byte("b")}, spec.Secret{HMAC: []byte("c"), Sealed: []byte("d")}
+	old, fresh := spec.Secret{HMAC: []byte("a"), Sealed: []byte("b")}, spec.Secret{HMAC: []byte("c"),
+		Sealed: []byte("d")}
 	m.must(Command{CreateToken: &CreateToken{ID: "ab", Role: Operator, Hash: bytes.Repeat([]byte{1}, 32)}})
 	for _, suffix := range []string{"AAAAAA", "BBBBBB"} {
 		m.must(Command{PutAccessKey: &PutAccessKey{ID: AccessKeyID("ab", suffix), Secret: old, Stack: "shop"}})
@@ -141,7 +142,7 @@ func exerciseExport(t *testing.T) *machine {
 	m.must(m.disabling(h1))
 
 	server := newServer(serverA)
-	server.Block.Instance.UserData = old
+	server.ID, server.Block.Instance.UserData = InstanceUUID(testCluster, serverA, 1), old
 	m.must(wantOf(server))
 	m.must(m.planFor(createOp("2-1", serverA, h0)))
 	m.run("2-1")
@@ -204,7 +205,8 @@ func TestAPlanIsStaleOnlyIfItsObjectsChanged(t *testing.T) {
 func TestASweepAloneUpdatesTheSpec(t *testing.T) {
 	m := machineForClients(t)
 	const shared spec.Address = "admin/keypair.k"
-	m.must(wantOf(Put{Address: shared, ID: "k", Block: Block{Keypair: &spec.Keypair{Address: shared, Sharing: spec.Shared}}}))
+	m.must(wantOf(Put{Address: shared, ID: "k", Block: Block{Keypair: &spec.Keypair{Address: shared,
+		Sharing: spec.Shared}}}))
 	user := newServer(serverA)
 	user.Block.Instance.Keypair = shared
 	m.must(wantOf(user))
@@ -245,7 +247,9 @@ func TestBadWantsChangeNothing(t *testing.T) {
 		"unshared flavor":         edited(func(_ *Put, in *spec.Instance) { in.Flavor = "lab/flavor.secret" }),
 		"a hint at a stranger":    edited(func(_ *Put, in *spec.Instance) { in.SameHost = []spec.Address{web0} }),
 		"unsealed":                edited(func(_ *Put, in *spec.Instance) { in.UserData.HMAC = []byte("mac") }),
-		"too much text":           edited(func(p *Put, _ *spec.Instance) { p.Name = strings.Repeat("x", MaxObjectText+1) }),
+		"too much text": edited(func(p *Put, _ *spec.Instance) {
+			p.Name = strings.Repeat("x", MaxObjectText+1)
+		}),
 	} {
 		if m.apply(c) == nil || m.st.Objects.Len() > 0 || m.st.Head("shop") > 0 {
 			t.Errorf("%s: it took effect", name)

@@ -21,7 +21,8 @@ func BenchmarkCreateServers(b *testing.B) {
 			image := u.Do(b, 200, "GET /image/v2/images?name=debian", "").Text("images", 0, "id")
 			create := func(n int) {
 				u.Do(b, 202, "POST /compute/v2.1/servers",
-					fmt.Sprintf(`{"server": {"name": "vm", "flavorRef": %q, "imageRef": %q, "min_count": %d}}`, flavor, image, n))
+					fmt.Sprintf(`{"server": {"name": "vm", "flavorRef": %q, "imageRef": %q, "min_count": %d}}`, flavor,
+						image, n))
 			}
 			for range existing / 1000 {
 				create(1000)
@@ -39,7 +40,8 @@ func BenchmarkCreateServers(b *testing.B) {
 			slices.Sort(took)
 			b.ReportMetric(took[len(took)/2].Seconds()*1000, "median-ms/POST")
 			b.ReportMetric(took[len(took)*99/100].Seconds()*1000, "p99-ms/POST")
-			if r := u.Do(b, 200, "GET /compute/v2.1/servers/detail?status=ERROR&limit=1", ""); r.Get("servers", 0) != nil {
+			if r := u.Do(b, 200, "GET /compute/v2.1/servers/detail?status=ERROR&limit=1", ""); r.Get("servers",
+				0) != nil {
 				b.Fatalf("%s", r.Body)
 			}
 		})

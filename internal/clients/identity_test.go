@@ -58,6 +58,7 @@ func TestLogins(t *testing.T) {
 		t.Errorf("a stack's token sees other projects: %s", r.Body)
 	}
 	u.Do(t, 404, "GET /identity/v3/users/"+admin.ID, "")
+	admin.Do(t, 401, "POST"+authTokens, byPassword(admin.ID, admin.Token, `{"project": {"name": "misspelt"}}`))
 	admin.Do(t, 200, "GET /identity/v3/users/"+first.Text("token", "user", "id"), "")
 	admin.Do(t, 501, "POST /identity/v3/projects", "{}")
 

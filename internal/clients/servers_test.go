@@ -77,8 +77,10 @@ func (n nova) create(name string) string {
 func (n nova) await(id, status string) (s *servers.Server) {
 	n.t.Helper()
 	cloudtest.Eventually(n.t, func() (err error) {
-		if s, err = servers.Get(n.t.Context(), n.client, id).Extract(); err == nil && (s.Status != status || s.TaskState != "") {
-			return fmt.Errorf("%s is %s with task %q, want %s; fault %q", s.Name, s.Status, s.TaskState, status, s.Fault.Message)
+		if s, err = servers.Get(n.t.Context(), n.client, id).Extract(); err == nil && (s.Status != status ||
+			s.TaskState != "") {
+			return fmt.Errorf("%s is %s with task %q, want %s; fault %q", s.Name, s.Status, s.TaskState, status,
+				s.Fault.Message)
 		}
 		return err
 	})
@@ -92,7 +94,8 @@ func (n nova) delete(ids ...string) {
 	}
 	for _, id := range ids {
 		cloudtest.Eventually(n.t, func() error {
-			if err := servers.Get(n.t.Context(), n.client, id).Err; !gophercloud.ResponseCodeIs(err, http.StatusNotFound) {
+			if err := servers.Get(n.t.Context(), n.client, id).Err; !gophercloud.ResponseCodeIs(err,
+				http.StatusNotFound) {
 				return fmt.Errorf("%s is still there: %v", id, err)
 			}
 			return nil
@@ -110,7 +113,8 @@ func TestLifeOfAServer(t *testing.T) {
 	n.ok(err)
 	id, c := made.ID, n.client
 	s := n.await(id, "ACTIVE")
-	if s.Name != "Wéb ${1}" || s.Metadata["role"] != "front" || s.AvailabilityZone != "east" || s.Addresses["lan"] == nil ||
+	if s.Name != "Wéb ${1}" || s.Metadata["role"] != "front" || s.AvailabilityZone != "east" ||
+		s.Addresses["lan"] == nil ||
 		s.PowerState != servers.RUNNING || s.Host == "" || s.LaunchedAt.IsZero() || s.UserID != n.ID {
 		t.Errorf("%+v", s)
 	}
@@ -125,7 +129,9 @@ func TestLifeOfAServer(t *testing.T) {
 		{func() error { return servers.Stop(ctx, c, id).Err }, "SHUTOFF"},
 		{func() error { return servers.Start(ctx, c, id).Err }, "ACTIVE"},
 		{func() error { return servers.Pause(ctx, c, id).Err }, "PAUSED"},
-		{func() error { return servers.Reboot(ctx, c, id, servers.RebootOpts{Type: servers.HardReboot}).Err }, "ACTIVE"},
+		{func() error {
+			return servers.Reboot(ctx, c, id, servers.RebootOpts{Type: servers.HardReboot}).Err
+		}, "ACTIVE"},
 		{func() error { return servers.Suspend(ctx, c, id).Err }, "SUSPENDED"},
 		{func() error { return servers.Resume(ctx, c, id).Err }, "ACTIVE"},
 		{func() error { return servers.Rescue(ctx, c, id, servers.RescueOpts{}).Err }, "RESCUE"},
@@ -141,7 +147,8 @@ func TestLifeOfAServer(t *testing.T) {
 		{func() error { return servers.RevertResize(ctx, c, id).Err }, "ACTIVE"},
 		{func() error { return servers.LiveMigrate(ctx, c, id, servers.LiveMigrateOpts{}).Err }, "ACTIVE"},
 		{func() error {
-			return servers.Rebuild(ctx, c, id, servers.RebuildOpts{ImageRef: n.idOf("images", "alpine"), Name: "anew"}).Err
+			return servers.Rebuild(ctx, c, id, servers.RebuildOpts{ImageRef: n.idOf("images", "alpine"),
+				Name: "anew"}).Err
 		}, "ACTIVE"},
 	} {
 		t.Logf("step %d", i)
@@ -211,7 +218,8 @@ func TestWhatDescribesAServer(t *testing.T) {
 	n.ok(servers.Unlock(ctx, admin.client, id).Err)
 	n.refused(403, "whole fleet", servers.Migrate(ctx, c, id).Err)
 
-	console, err := remoteconsoles.Create(ctx, c, id, remoteconsoles.CreateOpts{Protocol: "vnc", Type: "novnc"}).Extract()
+	console, err := remoteconsoles.Create(ctx, c, id, remoteconsoles.CreateOpts{Protocol: "vnc",
+		Type: "novnc"}).Extract()
 	n.ok(err)
 	_, secret, _ := strings.Cut(strings.TrimPrefix(console.URL, n.URL+"/console.html"), "#")
 	n.Do(t, 200, "POST /v1/session", fmt.Sprintf(`{"link": %q}`, secret))
@@ -260,7 +268,8 @@ func TestListsOfServers(t *testing.T) {
 			t.Errorf("%+v: %s, want %s", opts, got, want)
 		}
 	}
-	if r := n.Do(t, 200, "GET /compute/v2.1/servers?sort_key=display_name&sort_dir=asc", ""); r.Text("servers", 1, "name") != "db(1" {
+	if r := n.Do(t, 200, "GET /compute/v2.1/servers?sort_key=display_name&sort_dir=asc", ""); r.Text("servers", 1,
+		"name") != "db(1" {
 		t.Errorf("by name: %s", r.Body)
 	}
 
@@ -269,12 +278,14 @@ func TestListsOfServers(t *testing.T) {
 	stranger.Do(t, 404, "DELETE /compute/v2.1/servers/"+ids[0], "")
 	stranger.Do(t, 403, "GET /compute/v2.1/servers?all_tenants=True", "")
 	stranger.Do(t, 401, "GET /compute/v2.1/servers", "", "X-Auth-Token", stranger.Token+".lists")
-	if r := admin.Do(t, 200, "GET /compute/v2.1/servers?all_tenants=True", ""); !strings.Contains(string(r.Body), ids[0]) {
+	if r := admin.Do(t, 200, "GET /compute/v2.1/servers?all_tenants=True", ""); !strings.Contains(string(r.Body),
+		ids[0]) {
 		t.Errorf("an admin's list: %s", r.Body)
 	}
 	viewer := n.Cluster.NewUserWith(t, "lists", "-role", "viewer", "-stack", "lists")
 	viewer.Do(t, 200, "GET /compute/v2.1/servers/"+ids[0], "")
-	for _, action := range []string{`{"os-stop": null}`, `{"reboot": {"type": "HARD"}}`, `{"os-getConsoleOutput": {}}`} {
+	for _, action := range []string{`{"os-stop": null}`, `{"reboot": {"type": "HARD"}}`,
+		`{"os-getConsoleOutput": {}}`} {
 		viewer.Do(t, 403, "POST /compute/v2.1/servers/"+ids[0]+"/action", action)
 	}
 	n.delete(slices.Concat(ids, []string{broken.ID})...)
@@ -283,7 +294,8 @@ func TestListsOfServers(t *testing.T) {
 func TestBadServersAreRefused(t *testing.T) {
 	t.Parallel()
 	n := newNova(t, cloudtest.Shared(t).NewUser(t, "limited"))
-	good := fmt.Sprintf(`"name": "a", "flavorRef": %q, "imageRef": %q`, n.idOf("flavors", "m1.tiny"), n.idOf("images", "debian"))
+	good := fmt.Sprintf(`"name": "a", "flavorRef": %q, "imageRef": %q`, n.idOf("flavors", "m1.tiny"), n.idOf("images",
+		"debian"))
 	onLAN := `"networks": [{"uuid": "` + n.idOf("networks", "lan") + `", "fixed_ip": `
 	for _, c := range []struct {
 		fields, version string

@@ -29,6 +29,9 @@ func (c *Cluster) NewUser(t testing.TB, project string) *User {
 // NewAdmin makes an admin's token for the whole fleet, which works in a project.
 func (c *Cluster) NewAdmin(t testing.TB, project string) *User {
 	t.Helper()
+	if project != "admin" && project != "default" { // A project begins with its first token.
+		c.Run(t, "token", "create", "-name", "first", "-role", "viewer", "-stack", project)
+	}
 	return c.NewUserWith(t, project, "-role", "admin")
 }
 

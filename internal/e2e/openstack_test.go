@@ -24,14 +24,16 @@ grep -q ` + clientsKey + ` /run/cidata/meta-data && grep -q '"role": *"front"' /
 // openstack runs Debian's client on the desk, with a token of a project, and returns its output.
 func (c *trio) openstack(token, project string, args ...string) string {
 	c.t.Helper()
-	line := append(append(c.desk.CommandPrefix(), cloudtest.Program(c.t, "openstack", "python3-openstackclient")), args...)
+	line := append(append(c.desk.CommandPrefix(), cloudtest.Program(c.t, "openstack", "python3-openstackclient")),
+		args...)
 	cmd := exec.CommandContext(within(c.t), line[0], line[1:]...)
 	var out, complaints bytes.Buffer
 	cmd.Dir, cmd.Stdout, cmd.Stderr = c.dir, &out, &complaints
 	cmd.Env = []string{
 		"HOME=" + c.dir, "PATH=/usr/sbin:/usr/bin", "OS_CACERT=" + c.caCert,
 		"OS_AUTH_URL=https://" + c.members[0].machine.Address + ":" + apiPort + "/identity/v3",
-		"OS_USERNAME=" + token[:strings.LastIndexByte(token, '_')], "OS_PASSWORD=" + token, "OS_PROJECT_NAME=" + project,
+		"OS_USERNAME=" + token[:strings.LastIndexByte(token, '_')], "OS_PASSWORD=" + token,
+		"OS_PROJECT_NAME=" + project,
 	}
 	if err := cmp.Or(start(cmd), cmd.Wait()); err != nil {
 		c.t.Fatalf("openstack %q: %v\n%s%s", args, err, &out, &complaints)
@@ -45,11 +47,13 @@ func TestOpenStackClient(t *testing.T) {
 	t.Parallel()
 	c := newTrio(t, "")
 	c.apply()
-	token := strings.TrimSpace(c.run("token", "create", "-name", "ann", "-role", "operator", "-stack", "shop").ok().stdout)
+	token := strings.TrimSpace(c.run("token", "create", "-name", "ann", "-role", "operator", "-stack",
+		"shop").ok().stdout)
 	c.write("ann.pub", "ssh-ed25519 "+clientsKey+" ann\n")
 	c.write("user-data", clientsUserData)
 	c.openstack(token, "shop", "keypair", "create", "--public-key", "ann.pub", "ann")
-	id := c.openstack(token, "shop", "server", "create", "--wait", "--flavor", "tiny", "--image", "linux", "--network", "lan",
+	id := c.openstack(token, "shop", "server", "create", "--wait", "--flavor", "tiny", "--image", "linux", "--network",
+		"lan",
 		"--key-name", "ann", "--user-data", "user-data", "--property", "role=front", "-f", "value", "-c", "id", "Web 1")
 
 	all, err := c.api.Status(t.Context(), wire.StatusRequest{})
@@ -71,7 +75,8 @@ func TestOpenStackClient(t *testing.T) {
 		t.Errorf("%s is still on %s", web, on)
 	}
 	shop.ranOn(counts)
-	if events := c.openstack(token, "shop", "server", "event", "list", id); !strings.Contains(events, "live-migration") {
+	if events := c.openstack(token, "shop", "server", "event", "list", id); !strings.Contains(events,
+		"live-migration") {
 		t.Errorf("the client isn't told of the move:\n%s", events)
 	}
 

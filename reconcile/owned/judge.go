@@ -2,6 +2,7 @@ package owned
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -80,7 +81,7 @@ func refusalsOf(p *planner.Plan) map[spec.Address]*state.Fault {
 		}
 	}
 	for _, u := range p.Unplaced {
-		all[u.Address] = cmp.Or(all[u.Address], &state.Fault{Code: u.Reason.Code, Message: u.Reason.Message})
+		all[u.Address] = cmp.Or(all[u.Address], &state.Fault{Code: u.Reason.Code, Message: describeUnplaced(u)})
 	}
 	for _, m := range p.Errors {
 		all[m.Address] = cmp.Or(all[m.Address], &state.Fault{
@@ -88,6 +89,25 @@ func refusalsOf(p *planner.Plan) map[spec.Address]*state.Fault {
 		})
 	}
 	return all
+}
+
+// describeUnplaced says why there is no host. The plan's own words may name a host and its size.
+func describeUnplaced(u planner.Unplaced) string {
+	if u.Reason.Code != plan.CodeNoValidHost {
+		return u.Reason.Message
+	}
+	if u.Placement == nil || len(u.Placement.Rejections) == 0 {
+		return "There is no room for it"
+	}
+	var parts []string
+	for _, r := range u.Placement.Rejections {
+		if r.Filter == "compute" {
+			parts = append(parts, fmt.Sprintf("%d not in service", r.Hosts))
+		} else {
+			parts = append(parts, fmt.Sprintf("%d by the filter %s", r.Hosts, r.Filter))
+		}
+	}
+	return "Hosts rejected: " + strings.Join(parts, ", ")
 }
 
 // refusalFor returns the refusal of an object, or of a volume that its instance has or wants.

@@ -98,7 +98,7 @@ func wait(ctx context.Context, changes <-chan struct{}, until time.Time) error {
 func (l *loop) read(st state.State) {
 	for key, o := range state.Changed(l.objects, st.Objects) {
 		switch address := spec.Address(key); {
-		case o == nil || o.Change == nil:
+		case o.Change == nil:
 			delete(l.open, address)
 		case o.Deleted && o.Fault != nil && len(o.Change.Operations) == 0:
 			l.open[address] = &entry{object: o, next: time.Now().Add(maxRetry)}
@@ -113,6 +113,10 @@ func (l *loop) read(st state.State) {
 func (l *loop) due(st state.State, now time.Time) (due map[string][]*state.Object, next time.Time) {
 	due = map[string][]*state.Object{}
 	for address, e := range l.open {
+		if _, exists := st.Objects.Get(string(address)); !exists {
+			delete(l.open, address)
+			continue
+		}
 		if isInWork(st, e.object) {
 			e.next, e.delay = time.Time{}, 0
 			continue

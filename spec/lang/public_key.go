@@ -2,6 +2,7 @@ package lang
 
 import (
 	"crypto/rsa"
+	"encoding/base64"
 	"fmt"
 	"slices"
 	"strings"
@@ -81,6 +82,13 @@ func publicKeyProblem(line string) string {
 	if strings.HasPrefix(line, "ssh-dss ") {
 		return "It is a DSA key, which OpenSSH has refused since 7.0. Make another one: ssh-keygen -t ed25519."
 	}
+	if words := strings.Fields(line); len(words) > 1 {
+		content, _ := base64.StdEncoding.DecodeString(words[1]) // What is damaged is reported below.
+		if key, err := ssh.ParsePublicKey(content); err == nil && key.Type() != words[0] {
+			return fmt.Sprintf("It says that it is of type %s, and its content is of type %s. "+
+				"Copy the whole line again.", words[0], key.Type())
+		}
+	}
 	key, _, options, _, err := ssh.ParseAuthorizedKey([]byte(line))
 	if err != nil {
 		return "It is cut off or damaged: what follows its type isn't a key. Copy the whole line again; " +
@@ -90,10 +98,6 @@ func publicKeyProblem(line string) string {
 		return fmt.Sprintf("It begins with %q, where the type of the key belongs. "+
 			"ssh-keyscan and known_hosts have the names of hosts there: their keys are the hosts' own, "+
 			"and nobody logs in with one. Write the .pub file of a person's key.", options[i])
-	}
-	if written := strings.Fields(line)[0]; len(options) == 0 && written != key.Type() {
-		return fmt.Sprintf("It says that it is of type %s, and its content is of type %s. Copy the whole line again.",
-			written, key.Type())
 	}
 	if strings.HasSuffix(key.Type(), "-cert-v01@openssh.com") && !slices.Contains(options, "cert-authority") {
 		return "It is a certificate. Write the public key itself, from the file without -cert in its name."

@@ -13,7 +13,8 @@ func CheckUploads(before, part *spec.Spec) []Conflict {
 	for i := range part.Images {
 		image := &part.Images[i]
 		if part.Tenant && image.IsUpload() && !slices.ContainsFunc(before.Images, func(had spec.Image) bool {
-			return had.Location == image.Location && (had.Address.Tenant() == part.Stack || had.Sharing.Shares(had.Address))
+			return had.Location == image.Location && (had.Address.Tenant() == part.Stack ||
+				had.Sharing.Shares(had.Address))
 		}) {
 			c.add(image.Address, image.Source, "Write an http(s) URL, or use an image that another stack shares.",
 				"%s names an upload that stack %s doesn't have", image.Address, part.Stack)

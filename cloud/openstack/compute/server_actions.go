@@ -107,7 +107,8 @@ func unshelve(r *rest.Request, s *cloud.Server, argument json.RawMessage) error 
 		return err
 	}
 	if err := cmp.Or(
-		requireVersion(r, "availability_zone", 77, body.Zone.Value != nil), requireVersion(r, "host", 91, body.Host != ""),
+		requireVersion(r, "availability_zone", 77, body.Zone.Value != nil), requireVersion(r, "host", 91,
+			body.Host != ""),
 	); err != nil {
 		return err
 	}

@@ -34,7 +34,8 @@ func (s *newServer) setBlockDevices(l *cloud.Launch) error {
 	devices := s.BlockDevices
 	for _, d := range s.OldBlockDevices {
 		devices = append(devices, blockDevice{
-			UUID: d.VolumeID, SourceType: "volume", DestinationType: "volume", DeleteOnTermination: d.DeleteOnTermination,
+			UUID: d.VolumeID, SourceType: "volume", DestinationType: "volume",
+			DeleteOnTermination: d.DeleteOnTermination,
 		})
 	}
 	for _, d := range devices {
@@ -48,7 +49,7 @@ func (s *newServer) setBlockDevices(l *cloud.Launch) error {
 			l.Image = d.UUID
 		case boots:
 			return cloud.Errorf(cloud.NotImplemented,
-				"Servers can't boot from a volume. Boot from the image: the root disk is in a pool too, and moves along.")
+				"Servers can't boot from a volume. Boot from the image: the root disk is in a pool too.")
 		case d.SourceType == "volume" && d.DestinationType != "local":
 			l.Volumes = append(l.Volumes, cloud.Attachment{Volume: d.UUID, Doomed: bool(d.DeleteOnTermination)})
 		case d.SourceType == "blank" && d.DestinationType == "volume":

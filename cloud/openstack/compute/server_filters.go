@@ -17,13 +17,15 @@ type serverField func(*rest.Request, *cloud.Server) string
 
 // serverFields are the fields that a list's query may compare for equality, and sort by.
 var serverFields = map[string]serverField{
-	"uuid":              func(_ *rest.Request, s *cloud.Server) string { return s.ID },
-	"status":            func(_ *rest.Request, s *cloud.Server) string { return s.Status() },
-	"vm_state":          func(_ *rest.Request, s *cloud.Server) string { return s.VMState() },
-	"task_state":        func(_ *rest.Request, s *cloud.Server) string { return string(s.Task) },
-	"power_state":       func(_ *rest.Request, s *cloud.Server) string { return strconv.Itoa(powerStates[s.Power]) },
-	"user_id":           func(_ *rest.Request, s *cloud.Server) string { return s.User() },
-	"locked":            func(_ *rest.Request, s *cloud.Server) string { return strconv.FormatBool(s.Block().Locked != "") },
+	"uuid":        func(_ *rest.Request, s *cloud.Server) string { return s.ID },
+	"status":      func(_ *rest.Request, s *cloud.Server) string { return s.Status() },
+	"vm_state":    func(_ *rest.Request, s *cloud.Server) string { return s.VMState() },
+	"task_state":  func(_ *rest.Request, s *cloud.Server) string { return string(s.Task) },
+	"power_state": func(_ *rest.Request, s *cloud.Server) string { return strconv.Itoa(powerStates[s.Power]) },
+	"user_id":     func(_ *rest.Request, s *cloud.Server) string { return s.User() },
+	"locked": func(_ *rest.Request, s *cloud.Server) string {
+		return strconv.FormatBool(s.Block().Locked != "")
+	},
 	"reservation_id":    func(_ *rest.Request, s *cloud.Server) string { return s.Attribute(cloud.AttrReservation) },
 	"flavor":            func(r *rest.Request, s *cloud.Server) string { return r.View.IDOf(s.Flavor()) },
 	"image":             func(r *rest.Request, s *cloud.Server) string { return r.View.IDOf(s.Image()) },

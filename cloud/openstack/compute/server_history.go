@@ -21,14 +21,18 @@ func listInstanceActions(r *rest.Request, s *cloud.Server) error {
 			if err != nil {
 				return err
 			}
-			all = slices.DeleteFunc(all, func(a *cloud.Action) bool { return a.Begun.Before(at) == (key == "changes-since") })
+			all = slices.DeleteFunc(all, func(a *cloud.Action) bool {
+				return a.Begun.Before(at) == (key == "changes-since")
+			})
 		}
 	}
 	page, next, err := rest.Page(r, all, func(a *cloud.Action) string { return a.Request })
 	if err != nil {
 		return err
 	}
-	body := rest.Object{"instanceActions": rest.Map(page, func(a *cloud.Action) rest.Object { return showAction(r, s, a) })}
+	body := rest.Object{"instanceActions": rest.Map(page, func(a *cloud.Action) rest.Object {
+		return showAction(r, s, a)
+	})}
 	if next != "" {
 		body["links"] = []rest.Object{{"rel": "next", "href": r.Visit.BaseURL() + r.URL.EscapedPath() + "?" + next}}
 	}
@@ -57,8 +61,9 @@ func showInstanceAction(r *rest.Request, s *cloud.Server) error {
 	o := showAction(r, s, all[at])
 	o["events"] = rest.Map(all[at].Operations, func(op *state.Operation) rest.Object {
 		event := rest.Object{
-			"event": string(op.Action), "start_time": rest.MicroTime(op.Approved), "finish_time": rest.MicroTime(op.Ended),
-			"result": nil, "traceback": rest.OrNull(r.Cloud.Redact(r.View.Caller, op.Error)),
+			"event": string(op.Action), "start_time": rest.MicroTime(op.Approved),
+			"finish_time": rest.MicroTime(op.Ended),
+			"result":      nil, "traceback": rest.OrNull(r.Cloud.Redact(r.View.Caller, op.Error)),
 		}
 		if op.Phase == state.Done {
 			event["result"] = "Success"
@@ -67,5 +72,11 @@ func showInstanceAction(r *rest.Request, s *cloud.Server) error {
 		}
 		return event
 	})
+	if a := all[at]; a.Error != "" && len(a.Operations) == 0 { // No plan was found for it.
+		begun := rest.MicroTime(a.Begun)
+		o["events"] = []rest.Object{
+			{"event": "plan", "start_time": begun, "finish_time": begun, "result": "Error", "traceback": a.Error},
+		}
+	}
 	return r.OK(rest.Object{"instanceAction": o})
 }

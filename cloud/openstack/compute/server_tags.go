@@ -21,7 +21,9 @@ const (
 func addTagRoutes(s *rest.Service) {
 	const path = " /v2.1/servers/{id}/tags"
 	for pattern, h := range map[string]serverHandler{
-		"GET" + path:            func(r *rest.Request, s *cloud.Server) error { return r.OK(rest.Object{"tags": tagsOf(s)}) },
+		"GET" + path: func(r *rest.Request, s *cloud.Server) error {
+			return r.OK(rest.Object{"tags": tagsOf(s)})
+		},
 		"PUT" + path:            replaceTags,
 		"DELETE" + path:         deleteTags,
 		"GET" + path + "/{tag}": checkTag, "PUT" + path + "/{tag}": addTag, "DELETE" + path + "/{tag}": deleteTags,

@@ -113,7 +113,8 @@ func since(minor int, h rest.Handler) rest.Handler { return between(minor, maxVe
 func between(first, last int, h rest.Handler) rest.Handler {
 	return func(r *rest.Request) error {
 		if r.Version < first || r.Version > last {
-			return cloud.Errorf(cloud.NotFound, "The resource could not be found: it needs a microversion from %s to %s.",
+			return cloud.Errorf(cloud.NotFound,
+				"The resource could not be found: it needs a microversion from %s to %s.",
 				versionText(first), versionText(last))
 		}
 		return h(r)

@@ -3,7 +3,6 @@ package identity
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -112,8 +111,8 @@ func users(r *rest.Request) []rest.Object {
 			continue
 		}
 		user := rest.Object{
-			"id": userPrefix + token.ID, "name": userPrefix + token.ID, "domain_id": domainID, "options": rest.Object{},
-			"description": strconv.Quote(token.Name) + ", " + string(token.Role),
+			"id": userPrefix + token.ID, "name": token.Name, "domain_id": domainID, "options": rest.Object{},
+			"description": string(token.Role),
 			"enabled":     token.Live(v.State.Time, time.Now()), "password_expires_at": rest.MicroTime(token.Expires),
 		}
 		if token.Tenant != "" {

@@ -6,6 +6,7 @@ import (
 	"crypto/subtle"
 	"encoding/json"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/cloud"
@@ -13,7 +14,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/auth"
 )
 
-// userPrefix begins a token, and with the token's id it makes the id and name of a user.
+// userPrefix begins a token, and with the token's id it makes the id of a user.
 const userPrefix = "np_"
 
 // named refers to something by its id or its name.
@@ -111,7 +112,11 @@ func verifySecret(r *rest.Request, user named, secret string) (auth.Caller, erro
 	}
 	caller, err := r.Visit.VerifyToken(r.Context(), secret)
 	if err == nil && caller.ID != id && caller.Name != name {
-		return auth.Caller{}, r.Visit.RefuseLogin(caller.String() + " was sent as the password of another user")
+		caller, err = auth.Caller{}, r.Visit.RefuseLogin(caller.String()+" was sent as the password of another user")
+	}
+	if err != nil && cloud.AsError(err).Kind == cloud.Unauthorized {
+		err = cloud.Errorf(cloud.Unauthorized, "The user or the password is wrong. "+
+			"The user is the name or id of a valid novaplan token, and the password is that token.")
 	}
 	return caller, err
 }
@@ -159,6 +164,12 @@ func viewOfProject(v *cloud.View, project *named) (*cloud.View, error) {
 		return nil, err
 	}
 	if project.ID == "" {
+		if v.IsAdmin() && !slices.ContainsFunc(v.Tenants(), func(t string) bool {
+			return v.ProjectOf(t) == project.Name
+		}) {
+			return nil, cloud.Errorf(cloud.Unauthorized,
+				"There is no project %.80q. `novaplan token create -stack NAME` begins one.", project.Name)
+		}
 		return v.View(v.Caller, project.Name, v.Request)
 	}
 	tenant, err := v.TenantByID(project.ID)

@@ -43,7 +43,7 @@ func (t token) body(r *rest.Request) rest.Object {
 	body := rest.Object{
 		"methods": []string{t.method}, "audit_ids": []string{cmp.Or(caller.Session, caller.ID)},
 		"issued_at": issued.UTC().Format(layout), "expires_at": expires.UTC().Format(layout),
-		"user": rest.Object{"id": user, "name": user, "domain": domain, "password_expires_at": nil},
+		"user": rest.Object{"id": user, "name": caller.Name, "domain": domain, "password_expires_at": nil},
 	}
 	switch t.scope {
 	case unscoped:

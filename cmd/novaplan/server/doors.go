@@ -27,6 +27,9 @@ func (s *server) withDoors(h *api.Handler) http.Handler {
 		"network":  h.Open(network.New(c)),
 		"volume":   h.Open(volume.New(c)),
 		"ec2":      h.Open(ec2.New(c)),
+		"v3": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { // Keystone's path on a port of its own
+			http.Error(w, "OpenStack's auth_url ends in /identity/v3 here", http.StatusNotFound)
+		}),
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		first, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")

@@ -103,7 +103,7 @@ func TestImageIsItsContent(t *testing.T) {
 			given := input.New(state.State{Mode: state.Real, Desired: state.NewDesired(s)}, nil,
 				time.Time{}, plan.Options{})
 			out := draft.New(given)
-			u := NewUpdater(given, nil, nil, nil, nil, out)
+			u := NewUpdater(given, &fleet.Hosts{}, nil, nil, nil, out)
 			r := &fleet.Instance{Have: &c.have, Want: &spec.Instance{Address: "instance.a", Image: c.want.Address}}
 			var said string
 			for _, d := range images.Diff(given, r) {

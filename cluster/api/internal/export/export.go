@@ -115,7 +115,7 @@ func (f *Folder) warn(a spec.Address, text string) {
 }
 
 // internalAttributes mean nothing to a reader of the folder.
-var internalAttributes = []string{"reservation", "launch_index"}
+var internalAttributes = []string{"reservation", "launch_index", "public_key", "locked_by_admin"}
 
 // describeObjects turns what HCL has no place for into comments, and names what the folder leaves out.
 func (f *Folder) describeObjects() {
@@ -131,14 +131,15 @@ func (f *Folder) describeObjects() {
 				f.comment(o.Address, "A client has deleted it, and it is still in use.")
 			}
 			for _, key := range slices.Sorted(maps.Keys(o.Attributes)) {
-				if !slices.Contains(internalAttributes, key) {
+				spelling := strings.HasPrefix(key, "rule ") && !strings.Contains(o.Attributes[key], `"description"`)
+				if !spelling && !slices.Contains(internalAttributes, key) {
 					f.comment(o.Address, "%q: %q", key, o.Attributes[key])
 				}
 			}
 		case o.Block != (state.Block{}) && o.Fault != nil:
 			f.note("%s %q (%s) is left out, and clients will no longer see it. It could not be made: %q",
 				o.Address.Kind(), o.Name, o.ID, o.Fault.Message)
-		case o.Block == (state.Block{}) && !o.Deleted:
+		case o.Block == (state.Block{}) && !o.Deleted && o.Address.Kind() != "terminated": // EC2 forgets those soon.
 			f.note("%s %q (%s) has no block. It stays in the record for clients.", o.Address.Kind(), o.Name, o.ID)
 		}
 	}
