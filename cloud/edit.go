@@ -41,7 +41,9 @@ func (v *View) Edit(ctx context.Context, decide func() ([]state.Put, error)) err
 		if want.Stack == "" && puts[0].Override == nil {
 			return v.ownedByFolder(puts[0].Address, spec.Source{})
 		}
-		want.ShareUserData()
+		if want.ShareUserData(); !fitsLog(want) {
+			return Errorf(TooLarge, "This changes too much at once: send it for fewer servers.")
+		}
 		result, err := v.Record.Propose(ctx, state.Command{Want: want})
 		v.Refresh()
 		switch {
@@ -51,6 +53,14 @@ func (v *View) Edit(ctx context.Context, decide func() ([]state.Put, error)) err
 			return result.Refused
 		}
 	}
+}
+
+// maxWant is the largest command that is proposed, in bytes. The log takes 512 KiB.
+const maxWant = 500 << 10
+
+func fitsLog(want *state.Want) bool {
+	data, _ := state.EncodeCommand(state.Entry{Command: state.Command{Want: want}}) // Propose reports an error.
+	return len(data) <= maxWant
 }
 
 // editInTurn is Edit for requests that come in crowds for one key, such as Terraform's for the rules of a group. They

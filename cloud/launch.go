@@ -21,6 +21,9 @@ const (
 	maxNICs          = 24  // what a guest has PCI slots for beside its disks
 )
 
+// maxLaunch is the most servers of one request. With their user data they fit into one entry of the log.
+const maxLaunch = 500
+
 // PoolKey is the extra spec of a flavor that names the pool for its disks.
 const PoolKey = "novaplan:pool"
 
@@ -55,8 +58,8 @@ func (v *View) Launch(ctx context.Context, l Launch) ([]*Server, error) {
 	if l.Max = cmp.Or(l.Max, l.Min); l.Min > l.Max {
 		return nil, Errorf(Invalid, "min_count must be <= max_count")
 	}
-	if l.Min > state.MaxPuts {
-		return nil, Errorf(Invalid, "One request makes %d servers at most.", state.MaxPuts)
+	if l.Min > maxLaunch {
+		return nil, Errorf(Invalid, "One request makes %d servers at most.", maxLaunch)
 	}
 	var made []spec.Address
 	err := v.Edit(ctx, func() (puts []state.Put, err error) {
@@ -315,7 +318,7 @@ func CheckMetadata(metadata map[string]string) error {
 
 // roomFor returns how many more servers with the block the project's quota allows. The record has the last word.
 func (v *View) roomFor(in *spec.Instance) int {
-	room, quota := int64(state.MaxPuts), v.State.QuotaOf(v.Project())
+	room, quota := int64(maxLaunch), v.State.QuotaOf(v.Project())
 	if quota == nil {
 		return int(room)
 	}

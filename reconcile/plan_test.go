@@ -12,7 +12,7 @@ import (
 func TestAnEarlyProposalYieldsToANewerRecord(t *testing.T) {
 	rec := &fixedRecord{st: state.State{Index: 7}}
 	propose := New(rec, &trackingDriver{}, Options{}).proposeAhead(&spec.Spec{}, planner.Options{})
-	if propose(rec.st).Desired != propose(rec.st).Desired {
+	if first := propose(rec.st); first.Desired != propose(rec.st).Desired {
 		t.Error("the proposal is made again for the same record")
 	}
 	newer := rec.st

@@ -24,8 +24,8 @@ func BenchmarkCreateServers(b *testing.B) {
 					fmt.Sprintf(`{"server": {"name": "vm", "flavorRef": %q, "imageRef": %q, "min_count": %d}}`, flavor,
 						image, n))
 			}
-			for range existing / 1000 {
-				create(1000)
+			for range existing / 500 {
+				create(500)
 				awaitBuilt(b, u)
 			}
 			var took []time.Duration

@@ -320,6 +320,8 @@ func TestBadServersAreRefused(t *testing.T) {
 		{onLAN + `"10.20.0.1"}]`, "2.1", 400, "badRequest", "not a valid ip address"},
 		{`"min_count": 3, "max_count": 2`, "2.1", 400, "badRequest", "min_count"},
 		{`"min_count": 3`, "2.1", 403, "forbidden", "Quota exceeded"},
+		{`"min_count": 501`, "2.1", 400, "badRequest", "500 servers at most"},
+		{`"min_count": 500, "description": "` + strings.Repeat("語", 255) + `"`, "2.19", 413, "overLimit", "fewer"},
 		{`"personality": [{}]`, "2.1", 501, "notImplemented", "write_files"},
 		{`"name": "` + strings.Repeat("x", 300<<10) + `"`, "2.1", 413, "overLimit", ""},
 	} {
