@@ -114,7 +114,7 @@ func TestHungHost(t *testing.T) {
 		l := newLab(t, 3, true)
 		hang := true
 		l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
-			if hang && step == "start" && when == operation.Before {
+			if step == "start" && when == operation.Before && hang { // Only one worker at a time gets this far.
 				hang = false
 				l.world.SetCondition(l.hostName(op.To), sim.Hung)
 			}
@@ -386,7 +386,7 @@ func TestHeldBackIsQuiet(t *testing.T) {
 		l.spec.Scheduler.MaxIOOps = 1
 		hang := true
 		l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
-			if hang && step == "start" && when == operation.Before {
+			if step == "start" && when == operation.Before && hang { // Only one worker at a time gets this far.
 				hang = false
 				l.world.SetCondition("kvm1", sim.Hung)
 			}
