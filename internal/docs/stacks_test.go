@@ -7,9 +7,10 @@ import (
 	"testing"
 )
 
-// TestStacksGuide does what docs/stacks.md says, in a copy of examples/stacks.
-func TestStacksGuide(t *testing.T) {
-	text, err := os.ReadFile(root + "/docs/stacks.md")
+// runGuide does what a page of docs says, in a copy of examples/stacks and after one command of the test's own.
+func runGuide(t *testing.T, page string, leastSteps int, first string) {
+	t.Helper()
+	text, err := os.ReadFile(root + "/docs/" + page)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -19,9 +20,11 @@ func TestStacksGuide(t *testing.T) {
 	}
 	port := freePorts(t, 1)[0]
 	steps := session(t, strings.ReplaceAll(string(text), "8441", port))
-	if len(steps) < 20 {
+	if len(steps) < leastSteps {
 		t.Fatalf("the document has %d steps only: the pattern is broken", len(steps))
 	}
 	prepare := "cp -r '" + example + "'/. . && rm -rf record */.novaplan && sed -i s/8441/" + port + "/ server.hcl"
-	runSession(t, append([]step{{command: prepare}, {command: "novaplan fmt -check -recursive"}}, steps...))
+	runSession(t, append([]step{{command: prepare}, {command: first}}, steps...))
 }
+
+func TestStacksGuide(t *testing.T) { runGuide(t, "stacks.md", 20, "novaplan fmt -check -recursive") }
