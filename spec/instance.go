@@ -66,6 +66,8 @@ type Instance struct {
 	Group   Address `json:"group,omitempty"`
 	Keypair Address `json:"keypair,omitempty"`
 	State   Power   `json:"state"`
+	// Adopt takes the place of Image.
+	Adopt *Adopt `json:"adopt,omitempty"`
 	// RescueImage is the image that the instance boots while it is rescued; "" means Image.
 	RescueImage Address `json:"rescue_image,omitempty"`
 	// Display applies from the guest's next start.

@@ -10,7 +10,7 @@ import (
 // Level is the highest feature level that this binary supports. Every change to Apply's behaviour is gated by
 // State.Level, which a command raises once all members support it. A proposer must not use a feature above the level in
 // force, because older members would halt.
-const Level uint32 = 7
+const Level uint32 = 8
 
 // The levels.
 const (
@@ -32,11 +32,17 @@ const (
 	// LevelClients adds what OpenStack and EC2 clients need: stacks that the API owns, and access keys. It also adds
 	// filters, weighers and external schedulers that a spec defines.
 	LevelClients uint32 = 7
+	// LevelAdoption adds adopted guests, and what such guests are used to: CD-ROMs, changes of NICs, disks that move
+	// between pools, and backups that are kept elsewhere.
+	LevelAdoption uint32 = 8
 )
 
 // LevelOf returns the level that a record needs to accept a spec and operations. Proposers must check it first, because
 // an older member would halt or misinterpret them.
 func LevelOf(s *spec.Spec, ops []Operation) uint32 {
+	if needsLevelAdoption(s, ops) {
+		return LevelAdoption
+	}
 	if s.Scheduler.HasOwn() {
 		return LevelClients
 	}

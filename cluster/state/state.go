@@ -205,6 +205,8 @@ type Instance struct {
 	Reverted *Size `json:"reverted,omitempty"`
 	// TakenBack is the image of a reverted rebuild. The instance is rebuilt from it again only on request.
 	TakenBack *BuiltFrom `json:"taken_back,omitempty"`
+	// Found is set if the guest was adopted.
+	Found *Found `json:"found,omitempty"`
 }
 
 // Size is the resources that an instance takes on a host.
@@ -242,12 +244,16 @@ func (p Pool) Dir() string {
 
 // Disk is one disk file of an instance. Paths are recorded, never derived.
 type Disk struct {
-	Role   string   `json:"role"` // rescue, root, ephemeral, swap, config, volume
+	Role   string   `json:"role"` // rescue, root, ephemeral, swap, config, volume, data
 	Path   string   `json:"path"`
 	Format string   `json:"format"`
 	Bytes  int64    `json:"bytes"`           // virtual size
 	CDROM  bool     `json:"cdrom,omitempty"` // attached as a CD-ROM
 	Volume Attached `json:"volume,omitzero"` // set if Role is DiskVolume
+	// Pool is set if a disk other than a volume is not in its instance's pool; see Instance.PoolOf.
+	Pool Pool `json:"pool,omitzero"`
+	// Found is set if novaplan didn't make the disk. It has no label, and a backing file is none of our images.
+	Found bool `json:"found,omitempty"`
 }
 
 // NIC is one network interface with its assigned addresses.

@@ -152,6 +152,9 @@ type Definition struct {
 	NICs       []NIC
 	Properties map[string]string // Nova's image properties that shape hardware
 	SPICE      bool              `json:",omitempty"` // serve the display by SPICE as well as by VNC
+	// Found is set for an adopted guest, and holds a Found.Document. Such a domain is never written anew: the driver
+	// edits the definition that the host has, or else this one, until the stamp, sizes, disks and NICs agree.
+	Found []byte `json:",omitempty"`
 }
 
 // DisplayProtocol is a protocol by which a domain's screen is served.
@@ -192,6 +195,7 @@ const (
 	DiskSwap      DiskRole = "swap"
 	DiskConfig    DiskRole = "config" // config drive, read once
 	DiskVolume    DiskRole = "volume" // an attached volume, which the instance doesn't own
+	DiskData      DiskRole = "data"   // a further disk of an adopted guest
 )
 
 // NIC is one network interface of a domain.

@@ -1,0 +1,86 @@
+package hypervisor
+
+import "context"
+
+// DomainInspector looks at domains that novaplan didn't make.
+type DomainInspector interface {
+	// InspectDomain describes a domain, its disks and its limits, or returns ErrNotFound. It needs no claim, and leaves
+	// nothing behind on the host.
+	InspectDomain(ctx context.Context, uuid string) (Found, error)
+}
+
+// Found is a domain as its persistent definition and its disks describe it.
+type Found struct {
+	// Document is the persistent definition without passwords and without our stamp, compressed. It is opaque to
+	// callers. Digest changes when the definition does, apart from its white space.
+	Document []byte `json:"document"`
+	Digest   string `json:"digest"`
+
+	Title    string `json:"title,omitempty"`
+	OS       string `json:"os,omitempty"` // as the tool that made it noted, such as "Debian 11"
+	VirtType string `json:"virt_type"`
+	Arch     string `json:"arch"`
+	Machine  string `json:"machine"`
+	// CPU is the domain's CPU for Facts.CompareCPU, or "" if the definition leaves it to the host.
+	CPU       string `json:"cpu,omitempty"`
+	VCPUs     int    `json:"vcpus"`
+	MemoryMiB int64  `json:"memory_mib"`
+
+	Disks     []FoundDisk `json:"disks,omitempty"` // the one that it boots from is first; empty drives are left out
+	NICs      []FoundNIC  `json:"nics,omitempty"`
+	Managers  []Manager   `json:"managers,omitempty"`
+	Obstacles []Obstacle  `json:"obstacles,omitempty"`
+}
+
+// FoundDisk is a disk or an inserted CD-ROM of a domain.
+type FoundDisk struct {
+	Target string `json:"target"` // such as "vda"
+	// Path is the file or block device, also if the definition names a pool and a volume. It is "" for a network disk.
+	Path      string   `json:"path,omitempty"`
+	Format    string   `json:"format"`
+	Bytes     int64    `json:"bytes"`             // virtual size
+	Backing   []string `json:"backing,omitempty"` // paths, the nearest first
+	Block     bool     `json:"block,omitempty"`   // a block device
+	CDROM     bool     `json:"cdrom,omitempty"`   // or a floppy
+	ReadOnly  bool     `json:"read_only,omitempty"`
+	Shareable bool     `json:"shareable,omitempty"` // several domains are meant to write to it
+	Missing   bool     `json:"missing,omitempty"`   // the host has nothing at Path
+}
+
+// FoundNIC is a network interface of a domain.
+type FoundNIC struct {
+	MAC string `json:"mac"`
+	// Type is libvirt's: "bridge", "network", "direct", "user" and so on. Source is the bridge, network or device.
+	Type   string `json:"type"`
+	Source string `json:"source,omitempty"`
+	Model  string `json:"model,omitempty"`
+	Mode   string `json:"mode,omitempty"` // of a macvtap
+	OVS    bool   `json:"ovs,omitempty"`  // the bridge is Open vSwitch's
+	VLAN   int    `json:"vlan,omitempty"`
+}
+
+// Manager is another tool that has left its mark on a domain.
+type Manager struct {
+	Name    string `json:"name"`
+	Forbids bool   `json:"forbids,omitempty"` // the domain must not be adopted; otherwise Advice is a warning
+	Advice  string `json:"advice,omitempty"`
+}
+
+// Ability is something that novaplan does with guests.
+type Ability string
+
+// The abilities that a domain may lack. Every domain can be stopped and started.
+const (
+	CanMove     Ability = "move"         // to another host, in any way; without it there is no live migration either
+	CanMoveLive Ability = "migrate live" // without it, the guest moves only while it is off
+	CanSnapshot Ability = "snapshot"     // and back up
+	CanSetCPUs  Ability = "change vCPUs"
+	CanSetRAM   Ability = "change memory"
+)
+
+// Obstacle is the reason why a domain lacks an ability.
+type Obstacle struct {
+	Prevents Ability `json:"prevents"`
+	Why      string  `json:"why"`            // a clause: "vdd is the block device /dev/loop0"
+	Cure     string  `json:"cure,omitempty"` // what would lift it
+}
