@@ -1,12 +1,36 @@
 package hypervisor
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // DomainInspector looks at domains that novaplan didn't make.
 type DomainInspector interface {
 	// InspectDomain describes a domain, its disks and its limits, or returns ErrNotFound. It needs no claim, and leaves
 	// nothing behind on the host.
 	InspectDomain(ctx context.Context, uuid string) (Found, error)
+}
+
+// StorageSurveyor is implemented by hosts that can describe storage which no spec names. Its calls need no claim, and
+// leave nothing behind on the host.
+type StorageSurveyor interface {
+	// SurveyPools returns the host's own pools that are folders, in order of name.
+	SurveyPools(ctx context.Context) ([]FoundPool, error)
+	// SurveyFolder returns the files of a folder in order of name, or ErrNotFound.
+	SurveyFolder(ctx context.Context, dir string) ([]FoundFile, error)
+}
+
+// FoundPool is a folder that the hypervisor knows as a pool.
+type FoundPool struct {
+	Name, Path string
+	Export     string // as "server:/path", if the pool mounts a network file system
+}
+
+// FoundFile is a file in a folder.
+type FoundFile struct {
+	Volume
+	Changed time.Time // its ctime, which no program can set
 }
 
 // Found is a domain as its persistent definition and its disks describe it.
@@ -71,9 +95,10 @@ type Ability string
 
 // The abilities that a domain may lack. Every domain can be stopped and started.
 const (
-	CanMove     Ability = "move"         // to another host, in any way; without it there is no live migration either
-	CanMoveLive Ability = "migrate live" // without it, the guest moves only while it is off
-	CanSnapshot Ability = "snapshot"     // and back up
+	CanMove     Ability = "move"           // to another host, in any way; without it there is no live migration either
+	CanMoveLive Ability = "migrate live"   // without it, the guest moves only while it is off
+	CanMoveCold Ability = "move while off" // without it, the guest moves only while it runs
+	CanSnapshot Ability = "snapshot"       // and back up
 	CanSetCPUs  Ability = "change vCPUs"
 	CanSetRAM   Ability = "change memory"
 )

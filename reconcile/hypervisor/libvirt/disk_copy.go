@@ -90,7 +90,7 @@ func (h *host) readDomainXML(ctx context.Context, dom golibvirt.Domain) (domainx
 	if err != nil {
 		return domainxml.Decoded{}, err
 	}
-	return domainxml.Decode(text)
+	return h.inspector().Decode(ctx, text)
 }
 
 // quiesceGuest asks the guest agent to flush and quiesce the file systems, and reports whether it did. Without an agent

@@ -10,7 +10,6 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
 // ListDomains implements hypervisor.Domains. Four requests fetch the states and flags of all domains. Only the XML is
@@ -143,7 +142,7 @@ func (h *host) describeDomain(
 	if err != nil {
 		return nil, err
 	}
-	decoded, err := domainxml.Decode(text)
+	decoded, err := h.inspector().Decode(ctx, text)
 	if err != nil {
 		return nil, err
 	}
@@ -182,7 +181,7 @@ func (h *host) describeNext(ctx context.Context, dom golibvirt.Domain, domain *h
 	if err != nil {
 		return err
 	}
-	decoded, err := domainxml.Decode(text)
+	decoded, err := h.inspector().Decode(ctx, text)
 	if err != nil {
 		return err
 	}

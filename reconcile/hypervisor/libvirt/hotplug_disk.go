@@ -83,7 +83,7 @@ func (h *host) findLiveDisk(ctx context.Context, action, id, file string) (strin
 	if err != nil {
 		return "", h.failRead(action, err)
 	}
-	decoded, err := domainxml.Decode(text)
+	decoded, err := h.inspector().Decode(ctx, text)
 	if err != nil {
 		return "", h.failRead(action, err)
 	}

@@ -34,6 +34,8 @@ type Decoded struct {
 type DiskTarget struct {
 	Path string // empty for an empty drive or a disk that isn't a file or block device
 	Dev  string
+	// Pool and Volume are set in place of Path if the definition names the disk so. Only the host knows the path.
+	Pool, Volume string
 }
 
 type decodedDomain struct {
@@ -66,8 +68,10 @@ type decodedDomain struct {
 	Devices  struct {
 		Disks []struct {
 			Source struct {
-				File string `xml:"file,attr"`
-				Dev  string `xml:"dev,attr"`
+				File   string `xml:"file,attr"`
+				Dev    string `xml:"dev,attr"`
+				Pool   string `xml:"pool,attr"`
+				Volume string `xml:"volume,attr"`
 			} `xml:"source"`
 			Target diskTarget `xml:"target"`
 		} `xml:"disk"`
@@ -112,7 +116,9 @@ func Decode(text string) (Decoded, error) {
 		out.VCPUs, out.Most.VCPUs = now, doc.VCPU.Count
 	}
 	for _, d := range doc.Devices.Disks {
-		out.Disks = append(out.Disks, DiskTarget{Path: cmp.Or(d.Source.File, d.Source.Dev), Dev: d.Target.Dev})
+		out.Disks = append(out.Disks, DiskTarget{
+			Path: cmp.Or(d.Source.File, d.Source.Dev), Dev: d.Target.Dev, Pool: d.Source.Pool, Volume: d.Source.Volume,
+		})
 	}
 	for _, iface := range doc.Devices.Interfaces {
 		out.MACs = append(out.MACs, strings.ToLower(iface.MAC.Address))

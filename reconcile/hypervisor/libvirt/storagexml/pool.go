@@ -20,6 +20,17 @@ type Pool struct {
 	Path    string   `xml:"target>path"`
 	// Folder holds the permissions that an active pool's directory had at the last scan.
 	Folder *Permissions `xml:"target>permissions"`
+	Source *PoolSource  `xml:"source"`
+}
+
+// PoolSource is the export that a pool of type netfs mounts.
+type PoolSource struct {
+	Host struct {
+		Name string `xml:"name,attr"`
+	} `xml:"host"`
+	Dir struct {
+		Path string `xml:"path,attr"`
+	} `xml:"dir"`
 }
 
 // EncodePool returns the XML of a pool that is a plain directory.

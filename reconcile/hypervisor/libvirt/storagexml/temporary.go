@@ -17,6 +17,9 @@ func TemporaryName(now time.Time) string {
 	return fmt.Sprintf(temporaryFormat, now.Unix(), strings.ToLower(rand.Text()[:8]))
 }
 
+// IsTemporary reports whether name is a TemporaryName.
+func IsTemporary(name string) bool { return strings.HasPrefix(name, "np-look-") }
+
 // IsAbandoned reports whether name is a TemporaryName so old that its user must have crashed.
 func IsAbandoned(name string, now time.Time) bool {
 	var created int64
