@@ -194,7 +194,7 @@ func (c *Controller) deleteFiles(ctx context.Context, st state.State, address sp
 		return err
 	}
 	for i := range domains {
-		if d := &domains[i]; d.UUID == trash.UUID && trash.ID == trash.UUID || usesAny(d.Disks, trash) {
+		if d := &domains[i]; d.UUID == trash.UUID && trash.ID == trash.UUID || usesAny(d.Files(), trash) {
 			return fmt.Errorf("%w: %s on %s", errStillUsed, d.Name, c.hostName(st, address))
 		}
 	}

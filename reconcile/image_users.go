@@ -118,7 +118,7 @@ func (c *Controller) fileUsersOn(ctx context.Context, st state.State, address sp
 		return nil, err
 	}
 	for _, d := range domains {
-		for _, file := range d.Disks {
+		for _, file := range d.Files() {
 			users[file] = "domain " + d.Name
 		}
 	}

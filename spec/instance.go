@@ -73,6 +73,12 @@ type Instance struct {
 	// Display applies from the guest's next start.
 	Display Display `json:"display,omitempty"`
 
+	CDROMs    []CDROM      `json:"cdrom,omitempty"`
+	BootOrder []BootDevice `json:"boot_order,omitempty"` // see Boots
+	// Properties are image properties that take precedence over those of Image.
+	Properties map[string]string `json:"properties,omitempty"`
+	XMLPatch   []XMLEdit         `json:"xml_patch,omitempty"` // made in order, whenever the domain is defined
+
 	UserData    Secret            `json:"user_data,omitzero"`
 	Metadata    map[string]string `json:"metadata,omitempty"`
 	ConfigDrive ConfigDrive       `json:"config_drive,omitzero"`
@@ -154,6 +160,9 @@ func (in *Instance) References() []*Address {
 	}
 	for i := range in.Attach {
 		list = append(list, &in.Attach[i].Volume)
+	}
+	for i := range in.CDROMs {
+		list = append(list, &in.CDROMs[i].Image)
 	}
 	return list
 }

@@ -60,6 +60,7 @@ func (st State) Wanted() *Desired {
 			if built := index.Images[in.Image]; built != nil {
 				image.MinRAM, image.Properties = built.MinRAM, built.Properties
 			}
+			image.Properties = spec.MergeProperties(image.Properties, in.Setup.OrNone().Properties)
 			index.Images[s.Address] = &image
 		}
 	}

@@ -76,6 +76,7 @@ func (t *transition) applyMoved(m spec.Moved) {
 // caller must have cloned that slice.
 func (in *Instance) renameReferences(now func(spec.Address) spec.Address) {
 	in.Flavor, in.Image, in.Rescue = now(in.Flavor), now(in.Image), now(in.Rescue)
+	in.Setup = in.Setup.renamed(now)
 	for i := range in.NICs {
 		in.NICs[i].Network = now(in.NICs[i].Network)
 	}

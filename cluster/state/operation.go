@@ -176,6 +176,8 @@ type Operation struct {
 	Was    Size         `json:"was,omitzero"`
 	// Keep is how long a cold migration between local pools keeps the source files. Zero deletes them at once.
 	Keep time.Duration `json:"keep,omitempty"`
+	// Setup, if set, is the setup that a Redefine gives the instance.
+	Setup *Setup `json:"setup,omitempty"`
 	// Image is the image that a CacheImage precaches.
 	Image spec.Address `json:"image,omitempty"`
 	// Snapshot is the snapshot that a TakeSnapshot creates.

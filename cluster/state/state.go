@@ -205,6 +205,8 @@ type Instance struct {
 	Reverted *Size `json:"reverted,omitempty"`
 	// TakenBack is the image of a reverted rebuild. The instance is rebuilt from it again only on request.
 	TakenBack *BuiltFrom `json:"taken_back,omitempty"`
+	// Setup is nil unless the block has CD-ROMs, a boot order, properties or a patch.
+	Setup *Setup `json:"setup,omitempty"`
 	// Found is set if the guest was adopted.
 	Found *Found `json:"found,omitempty"`
 }

@@ -28,7 +28,7 @@ const api = "cluster/api/internal/"
 // below it that has no entry of its own. What is not listed may import nothing of the house.
 var rooms = map[string][]string{
 	"spec":       {},
-	"spec/lang":  {"spec", "internal/escape", "internal/textfile"},
+	"spec/lang":  {"spec", "internal/escape", "internal/textfile", "internal/xmlpatch"},
 	"spec/watch": {},
 	"spec/stack": {"spec"},
 
@@ -38,6 +38,7 @@ var rooms = map[string][]string{
 	"internal/escape":   {},
 	"internal/mutant":   {},
 	"internal/textfile": {},
+	"internal/xmlpatch": {},
 
 	"cluster/state": {"spec", "spec/stack", "internal/mutant"},
 	"cluster/seal":  {"spec", "internal/durable", "internal/textfile"},
@@ -159,7 +160,7 @@ var rooms = map[string][]string{
 	"reconcile/hypervisor/libvirt/dial":     {},
 	"reconcile/hypervisor/libvirt/rpcconn":  {"reconcile/hypervisor/libvirt/reply"},
 	"reconcile/hypervisor/libvirt/reply":    {"reconcile/hypervisor"},
-	"reconcile/hypervisor/libvirt/domainxml": {"reconcile/hypervisor",
+	"reconcile/hypervisor/libvirt/domainxml": {"reconcile/hypervisor", "internal/xmlpatch",
 		"reconcile/hypervisor/libvirt/capsxml", "reconcile/hypervisor/libvirt/cpuxml"},
 	"reconcile/hypervisor/libvirt": {"reconcile/hypervisor", "reconcile/hypervisor/libvirt/dial",
 		"reconcile/hypervisor/libvirt/migration",
@@ -184,7 +185,7 @@ var rooms = map[string][]string{
 	"reconcile/hypervisor":             {},
 	"reconcile/hypervisor/conformance": {"reconcile/hypervisor"},
 	"reconcile/hypervisor/distro":      {"reconcile/hypervisor"},
-	"reconcile/hypervisor/sim":         {"reconcile/hypervisor"},
+	"reconcile/hypervisor/sim":         {"reconcile/hypervisor", "internal/xmlpatch"},
 	"reconcile/disk":                   {"spec", "reconcile/hypervisor"},
 	"reconcile/operation": {"spec", "cluster/state", "planner", "reconcile/hypervisor", "reconcile/disk",
 		"internal/mutant",

@@ -17,6 +17,7 @@ type Domain struct {
 	MostVCPUs   int // with MostMiB, the limit for a hot resize
 	MostMiB     int64
 	Disks       []string
+	Drives      []int // the slots of its CD-ROM drives; those of the running guest, if it is active
 	MACs        []string
 	Plugs       []Plug // the connection of each NIC in MACs, as defined for the next start
 	LivePlugs   []Plug // the connections of the running guest, if they differ from Plugs

@@ -90,6 +90,10 @@ type Domains interface {
 	// persistent definition and the guest's view of the device don't change. It returns ErrState if the domain is off,
 	// ErrNotFound if it has no such NIC, and ErrRefused if the change is impossible while it runs.
 	PlugNIC(ctx context.Context, uuid string, nic NIC) error
+	// ChangeMedium inserts, replaces or ejects the medium in a drive of a running domain, even if the guest is using
+	// it. The persistent definition doesn't change. It returns ErrState if the domain is off and ErrNotFound if it has
+	// no such drive.
+	ChangeMedium(ctx context.Context, uuid string, drive Drive) error
 	// SetStamp replaces the stamp in the persistent and, when running, the live definition.
 	SetStamp(ctx context.Context, uuid string, stamp Stamp) error
 	// StartDomain boots a defined domain. It returns ErrState if the domain is already running and ErrNotFound if it

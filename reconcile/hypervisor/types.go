@@ -78,6 +78,10 @@ type Domain struct {
 	Stamp       *Stamp        `json:"stamp,omitempty"`     // nil if novaplan doesn't manage the domain
 	Migrating   bool          `json:"migrating,omitempty"` // an outgoing migration is running
 	SPICE       bool          `json:"spice,omitempty"`     // it serves SPICE, or will once it is started
+	// Drives are its CD-ROM drives of Definition.Drives. PatchedDisks are the paths of the disks that Definition.Patch
+	// added. Neither are among Disks, nor are the patch's interfaces among MACs.
+	Drives       []Drive  `json:"drives,omitempty"`
+	PatchedDisks []string `json:"patched_disks,omitempty"`
 	// InvariantTSC is set if its CPU has the feature invtsc, which prevents live migration.
 	InvariantTSC bool `json:"invariant_tsc,omitempty"`
 	// Held is set when a call on the host holds the domain's lock and doesn't release it. The domain can't be changed
@@ -152,6 +156,10 @@ type Definition struct {
 	NICs       []NIC
 	Properties map[string]string // Nova's image properties that shape hardware
 	SPICE      bool              `json:",omitempty"` // serve the display by SPICE as well as by VNC
+	Drives     []Drive           `json:",omitempty"`
+	Boot       []BootDevice      `json:",omitempty"` // nil: the root disk alone
+	// Patch is applied last. Patched lists the edits that an adopted guest's definition has been given before.
+	Patch, Patched []XMLEdit `json:",omitempty"`
 	// Found is set for an adopted guest, and holds a Found.Document. Such a domain is never written anew: the driver
 	// edits the definition that the host has, or else this one, until the stamp, sizes, disks and NICs agree.
 	Found []byte `json:",omitempty"`
@@ -263,6 +271,7 @@ type MigrateRequest struct {
 	Stamp          Stamp        // written into the destination's definition: the next generation
 	CopyDisks      []string     // paths whose overlay is copied; empty files for them must exist there
 	Renames        []DiskRename // disks that have another path at the destination
+	Media          []DiskRename // media that have another path at the destination, if a drive holds them
 	SharedStorage  bool         // the spec declares that both hosts see the disks that aren't copied
 	BandwidthMiBps int
 	MaxDowntimeMs  int

@@ -242,6 +242,9 @@ func convertDomain(d *hypervisor.Domain) planner.Domain {
 		MostVCPUs: d.Most.VCPUs, MostMiB: d.Most.MemoryMiB, Disks: d.Disks, MACs: d.MACs, Plugs: convertPlugs(d.Plugs),
 		SPICE: d.SPICE,
 	}
+	for _, drive := range d.Drives {
+		p.Drives = append(p.Drives, drive.Slot)
+	}
 	if n := d.Next; n != nil { // the redefinition of a running guest counts as done once it is defined
 		p.VCPUs, p.MemoryMiB, p.Disks, p.MACs = n.VCPUs, n.MemoryMiB, n.Disks, n.MACs
 		if !slices.Equal(n.Plugs, d.Plugs) {

@@ -260,6 +260,12 @@ func (t timedHost) PlugNIC(ctx context.Context, uuid string, nic hypervisor.NIC)
 	return t.do(ctx, "PlugNIC", t.call, func(ctx context.Context) error { return t.Host.PlugNIC(ctx, uuid, nic) })
 }
 
+func (t timedHost) ChangeMedium(ctx context.Context, uuid string, drive hypervisor.Drive) error {
+	return t.do(ctx, "ChangeMedium", t.call, func(ctx context.Context) error {
+		return t.Host.ChangeMedium(ctx, uuid, drive)
+	})
+}
+
 func (t timedHost) SetFilters(ctx context.Context, uuid string, nics []hypervisor.NIC) error {
 	return t.do(ctx, "SetFilters", t.call, func(ctx context.Context) error {
 		return t.Host.SetFilters(ctx, uuid, nics)

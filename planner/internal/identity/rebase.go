@@ -68,6 +68,7 @@ func renameSpec(s *spec.Spec, now func(spec.Address) spec.Address, next *spec.In
 		}
 		in.SecurityGroups, in.NICs, in.Attach = slices.Clone(in.SecurityGroups), slices.Clone(in.NICs),
 			slices.Clone(in.Attach)
+		in.CDROMs = slices.Clone(in.CDROMs)
 		for _, a := range in.References() {
 			*a = now(*a)
 		}

@@ -74,6 +74,7 @@ func followMoves(instances []spec.Instance, moves []spec.Moved) []spec.Instance 
 		in := &out[i]
 		in.SecurityGroups, in.NICs, in.Attach = slices.Clone(in.SecurityGroups), slices.Clone(in.NICs),
 			slices.Clone(in.Attach)
+		in.CDROMs = slices.Clone(in.CDROMs)
 		for _, a := range in.References() {
 			for _, m := range moves {
 				if m.Shift == "" {

@@ -47,6 +47,9 @@ func (h *host) DefineDomain(ctx context.Context, def hypervisor.Definition) erro
 		return h.failRead(action, err)
 	}
 	text, err := domainxml.Encode(def, *platform)
+	if err == nil {
+		text, err = domainxml.Patch(text, def)
+	}
 	if err != nil {
 		return h.failAs(action, hypervisor.ErrRefused, "%v", err)
 	}

@@ -165,6 +165,8 @@ func (h *host) describeDomain(
 		Stamp:      decoded.Stamp,
 
 		InvariantTSC: decoded.InvariantTSC,
+		Drives:       decoded.Drives,
+		PatchedDisks: decoded.PatchedDisks,
 	}
 	domain.Power, domain.PauseReason = state.power(flags.managedSave[dom.UUID])
 	if !state.isActive() {

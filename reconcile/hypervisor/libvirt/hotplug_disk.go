@@ -66,8 +66,8 @@ func (h *host) ResizeDisk(ctx context.Context, id, file string, bytes int64) err
 	})
 }
 
-// findLiveDisk returns the device name of a running domain's disk, or "" if the domain has no such disk.
-func (h *host) findLiveDisk(ctx context.Context, action, id, file string) (string, error) {
+// readLiveXML returns the XML of a running domain, or ErrState if it is off.
+func (h *host) readLiveXML(ctx context.Context, action, id string) (string, error) {
 	dom, err := domainRef(id)
 	if err != nil {
 		return "", h.failChange(action, err)
@@ -82,6 +82,15 @@ func (h *host) findLiveDisk(ctx context.Context, action, id, file string) (strin
 	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
 	if err != nil {
 		return "", h.failRead(action, err)
+	}
+	return text, nil
+}
+
+// findLiveDisk returns the device name of a running domain's disk, or "" if the domain has no such disk.
+func (h *host) findLiveDisk(ctx context.Context, action, id, file string) (string, error) {
+	text, err := h.readLiveXML(ctx, action, id)
+	if err != nil {
+		return "", err
 	}
 	decoded, err := h.inspector().Decode(ctx, text)
 	if err != nil {

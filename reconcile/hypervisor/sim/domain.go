@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -42,7 +43,7 @@ func (d *domain) describe() hypervisor.Domain {
 	out := hypervisor.Domain{
 		UUID: def.UUID, Name: def.Name, Power: d.Power, PauseReason: d.Reason, Persistent: d.Persistent,
 		VCPUs: def.VCPUs, MemoryMiB: def.MemoryMiB, Most: def.Most, NVRAM: nvramPath(def), Migrating: d.job != nil,
-		SPICE: def.SPICE,
+		SPICE: def.SPICE, Drives: slices.Clone(def.Drives),
 	}
 	now := hardwareOf(def)
 	out.Disks, out.MACs, out.Plugs = now.Disks, now.MACs, now.Plugs
@@ -75,6 +76,8 @@ func hardwareOf(def *hypervisor.Definition) hypervisor.Hardware {
 func cloneDefinition(def hypervisor.Definition) hypervisor.Definition {
 	def.Disks = slices.Clone(def.Disks)
 	def.NICs = slices.Clone(def.NICs)
+	def.Drives, def.Boot = slices.Clone(def.Drives), slices.Clone(def.Boot)
+	def.Patch, def.Patched = slices.Clone(def.Patch), slices.Clone(def.Patched)
 	if def.Properties != nil {
 		properties := make(map[string]string, len(def.Properties))
 		for k, v := range def.Properties {
@@ -144,6 +147,11 @@ func (h *host) define(t *txn, def hypervisor.Definition) error {
 	}
 	if err := h.checkDisplay(&def); err != nil {
 		return err
+	}
+	for i, e := range def.Patch { // There is no XML here that a path could fail to match.
+		if err := xmlpatch.CheckForDomain(xmlpatch.Edit(e)); err != nil {
+			return fmt.Errorf("domain %s: %w: xml_patch %d: %w", def.Name, hypervisor.ErrRefused, i+1, err)
+		}
 	}
 	if other, taken := h.names[def.Name]; taken && other != def.UUID {
 		return fmt.Errorf("domain %s: %w with UUID %s", def.Name, hypervisor.ErrExists, other)

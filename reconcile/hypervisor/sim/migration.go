@@ -27,6 +27,7 @@ type migrationState struct {
 	NICs      []hypervisor.NIC        `json:",omitempty"`
 	CopyDisks []string                `json:",omitempty"`
 	Renames   []hypervisor.DiskRename `json:",omitempty"`
+	Media     []hypervisor.DiskRename `json:",omitempty"`
 	Bytes     int64
 	Began     time.Time
 	Ends      time.Time  // zero if it is stuck
@@ -120,8 +121,8 @@ func (h *host) beginMigration(t *txn, uuid string, req hypervisor.MigrateRequest
 	m := &migration{
 		migrationState: migrationState{
 			Dest: dest.name, Stamp: req.Stamp, NICs: req.NICs, CopyDisks: req.CopyDisks, Renames: req.Renames,
-			PostCopy: req.PostCopy,
-			Bytes:    bytes + d.currentDef().MemoryMiB<<20, Began: t.now,
+			PostCopy: req.PostCopy, Media: slices.Clone(req.Media),
+			Bytes: bytes + d.currentDef().MemoryMiB<<20, Began: t.now,
 		},
 		source: h, dest: dest, uuid: uuid, done: make(chan struct{}),
 	}
@@ -163,6 +164,9 @@ func (w *World) checkDestination(h, dest *host, d *domain, req hypervisor.Migrat
 		return 0, err
 	}
 	if err := w.checkMigrateRequest(def, req); err != nil {
+		return 0, err
+	}
+	if err := w.checkMedia(dest, def.Drives, req.Media); err != nil {
 		return 0, err
 	}
 	if err := dest.checkDisplay(def); err != nil {
@@ -294,6 +298,9 @@ func (m *migration) destinationDef(d *domain) hypervisor.Definition {
 	}
 	for i := range def.Disks {
 		def.Disks[i].Path = destinationPath(m.Renames, def.Disks[i].Path)
+	}
+	for i := range def.Drives {
+		def.Drives[i].Path = destinationPath(m.Media, def.Drives[i].Path)
 	}
 	return def
 }

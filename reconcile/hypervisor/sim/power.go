@@ -75,6 +75,9 @@ func (w *World) checkBootable(t *txn, h *host, def *hypervisor.Definition) error
 			})
 		}
 	}
+	if err := w.checkMedia(h, def.Drives, nil); err != nil {
+		return err
+	}
 	if err := h.checkPlatform(def); err != nil {
 		return err
 	}

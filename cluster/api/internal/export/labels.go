@@ -99,7 +99,7 @@ func (f *Folder) relabel() {
 // renameReferences edits copies of an instance's lists, which the record shares.
 func renameReferences(in *spec.Instance, rename func(*spec.Address)) {
 	in.NICs, in.Attach = slices.Clone(in.NICs), slices.Clone(in.Attach)
-	in.SecurityGroups = slices.Clone(in.SecurityGroups)
+	in.SecurityGroups, in.CDROMs = slices.Clone(in.SecurityGroups), slices.Clone(in.CDROMs)
 	for _, a := range in.References() {
 		rename(a)
 	}

@@ -27,16 +27,23 @@ func cdromBus(def hypervisor.Definition) string {
 	case bus != "virtio":
 	case !p.isWindows():
 		bus = "scsi"
-	case strings.Contains(def.Machine, "q35"):
-		bus = "sata"
 	default:
-		bus = "ide"
+		bus = builtInBus(def)
 	}
 	return p.getOr("hw_cdrom_bus", bus)
+}
+
+// builtInBus returns the bus that a PC has on its board.
+func builtInBus(def hypervisor.Definition) string {
+	if strings.Contains(def.Machine, "q35") {
+		return "sata"
+	}
+	return "ide"
 }
 
 // hasSCSI reports whether any of the domain's drives is on a SCSI bus.
 func hasSCSI(def hypervisor.Definition) bool {
 	cdrom := slices.ContainsFunc(def.Disks, func(d hypervisor.Disk) bool { return d.CDROM })
-	return imageProperties(def.Properties).is("hw_disk_bus", "scsi") || cdrom && cdromBus(def) == "scsi"
+	return imageProperties(def.Properties).is("hw_disk_bus", "scsi") || cdrom && cdromBus(def) == "scsi" ||
+		len(def.Drives) > 0 && driveBus(def) == "scsi"
 }

@@ -28,6 +28,11 @@ type Decoded struct {
 	Probe     bool                   // see ProbeXML
 
 	InvariantTSC bool // its CPU requires cpuxml.InvariantTSC
+
+	// See hypervisor.Domain for these. They are not among Disks.
+	Drives       []hypervisor.Drive
+	PatchedDisks []string
+	PatchAliases []string // of the disks and interfaces that Patch added
 }
 
 // DiskTarget is a disk's file and the name the guest's controller gives it.
@@ -74,11 +79,13 @@ type decodedDomain struct {
 				Volume string `xml:"volume,attr"`
 			} `xml:"source"`
 			Target diskTarget `xml:"target"`
+			Alias  alias      `xml:"alias"`
 		} `xml:"disk"`
 		Interfaces []struct {
 			Type   string      `xml:"type,attr"`
 			MAC    address     `xml:"mac"`
 			Source ifaceSource `xml:"source"`
+			Alias  alias       `xml:"alias"`
 		} `xml:"interface"`
 		Graphics []typed `xml:"graphics"`
 	} `xml:"devices"`
@@ -116,11 +123,15 @@ func Decode(text string) (Decoded, error) {
 		out.VCPUs, out.Most.VCPUs = now, doc.VCPU.Count
 	}
 	for _, d := range doc.Devices.Disks {
-		out.Disks = append(out.Disks, DiskTarget{
+		out.addDisk(DiskTarget{
 			Path: cmp.Or(d.Source.File, d.Source.Dev), Dev: d.Target.Dev, Pool: d.Source.Pool, Volume: d.Source.Volume,
-		})
+		}, d.Alias.Name)
 	}
 	for _, iface := range doc.Devices.Interfaces {
+		if isPatched(iface.Alias.Name) {
+			out.PatchAliases = append(out.PatchAliases, iface.Alias.Name)
+			continue
+		}
 		out.MACs = append(out.MACs, strings.ToLower(iface.MAC.Address))
 		out.Plugs = append(out.Plugs, decodeNICSource(iface.Type, iface.Source))
 	}
@@ -130,6 +141,20 @@ func Decode(text string) (Decoded, error) {
 		}
 	}
 	return out, nil
+}
+
+// addDisk sorts a disk element into the list for its kind, which its alias tells.
+func (d *Decoded) addDisk(one DiskTarget, alias string) {
+	switch slot, isDrive := driveSlot(alias); {
+	case isDrive:
+		d.Drives = append(d.Drives, hypervisor.Drive{Slot: slot, Path: one.Path})
+	case isPatched(alias):
+		if d.PatchAliases = append(d.PatchAliases, alias); one.Path != "" {
+			d.PatchedDisks = append(d.PatchedDisks, one.Path)
+		}
+	default:
+		d.Disks = append(d.Disks, one)
+	}
 }
 
 // Paths returns the disks' files, without empty drives.

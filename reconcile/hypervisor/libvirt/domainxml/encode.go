@@ -54,6 +54,9 @@ func Encode(def hypervisor.Definition, host capsxml.Platform) (string, error) {
 		OnCrash:    "destroy",
 		Devices:    devicesElement(def, host),
 	}
+	if err := doc.Devices.addDrives(def); err != nil {
+		return "", fmt.Errorf("domain %s: %w", def.Name, err)
+	}
 	text, err := xml.MarshalIndent(doc, "", "  ")
 	if err != nil {
 		return "", fmt.Errorf("domain %s: %w", def.Name, err)

@@ -156,6 +156,11 @@ type disk struct {
 	ReadOnly *empty     `xml:"readonly"`
 	Serial   string     `xml:"serial,omitempty"`
 	Boot     *bootOrder `xml:"boot"`
+	Alias    *alias     `xml:"alias"`
+}
+
+type alias struct {
+	Name string `xml:"name,attr"`
 }
 
 type diskDriver struct {
@@ -166,7 +171,7 @@ type diskDriver struct {
 }
 
 type diskSource struct {
-	File string `xml:"file,attr"`
+	File string `xml:"file,attr,omitempty"` // none in an empty drive
 }
 
 type diskTarget struct {
@@ -186,6 +191,7 @@ type netIface struct {
 	Driver *ifaceQueue `xml:"driver"`
 	MTU    *mtu        `xml:"mtu"`
 	Filter *filterRef  `xml:"filterref"`
+	Boot   *bootOrder  `xml:"boot"`
 }
 
 type filterRef struct {

@@ -91,11 +91,11 @@ func Params(req hypervisor.MigrateRequest, live, persistent string) ([]golibvirt
 	if err != nil {
 		return nil, err
 	}
-	destLive, err := domainxml.Retarget(live, req.Stamp, req.NICs, req.Renames)
+	destLive, err := destinationXML(req, live)
 	if err != nil {
 		return nil, err
 	}
-	destPersistent, err := domainxml.Retarget(persistent, req.Stamp, req.NICs, req.Renames)
+	destPersistent, err := destinationXML(req, persistent)
 	if err != nil {
 		return nil, err
 	}
@@ -123,6 +123,15 @@ func Params(req hypervisor.MigrateRequest, live, persistent string) ([]golibvirt
 		params = append(params, TextParam(golibvirt.MigrateParamMigrateDisks, dev))
 	}
 	return params, err
+}
+
+// destinationXML returns a definition as the destination gets it.
+func destinationXML(req hypervisor.MigrateRequest, text string) (string, error) {
+	text, err := domainxml.RenameMedia(text, req.Media)
+	if err != nil {
+		return "", err
+	}
+	return domainxml.Retarget(text, req.Stamp, req.NICs, req.Renames)
 }
 
 // diskDevices returns the device names, such as vda, of the disks with the given paths.

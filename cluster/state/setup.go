@@ -1,0 +1,77 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Setup is the virtual hardware that an instance's block asks for beyond its flavor, image and NICs. It is recorded
+// only once a host has accepted it, so that a mistake in the spec never keeps a guest from starting. It is immutable.
+type Setup struct {
+	Drives     []Drive           `json:"drives,omitempty"` // in the order of their blocks
+	Boot       []spec.BootDevice `json:"boot,omitempty"`   // see spec.Instance.Boots
+	Properties map[string]string `json:"properties,omitempty"`
+	Patch      []spec.XMLEdit    `json:"patch,omitempty"`
+}
+
+// Drive is a CD-ROM drive. Its medium is no disk of the instance, but a cached image in the instance's pool, which is
+// looked up by its digest whenever the domain is defined.
+type Drive struct {
+	Slot   int       `json:"slot"`            // identifies the drive while others come and go
+	Medium BuiltFrom `json:"medium,omitzero"` // zero if the drive is empty
+}
+
+// IsEmpty reports whether the drive has no medium.
+func (d Drive) IsEmpty() bool { return d.Medium.Image == "" }
+
+// Holds reports whether a drive has image as its medium. A nil image stands for none.
+func (st State) Holds(d Drive, image *spec.Image) bool {
+	if image == nil || d.IsEmpty() {
+		return image == nil && d.IsEmpty()
+	}
+	return st.Compare(new(Instance).From(d.Medium), image) == SameImage
+}
+
+// OrNone returns the setup, which is empty if s is nil.
+func (s *Setup) OrNone() Setup {
+	if s == nil {
+		return Setup{}
+	}
+	return *s
+}
+
+// WithSetup returns a copy of the instance that has s as its setup.
+func (in *Instance) WithSetup(s *Setup) *Instance {
+	next := *in
+	if next.Setup = s; len(s.Drives)+len(s.Boot)+len(s.Properties)+len(s.Patch) == 0 {
+		next.Setup = nil
+	}
+	return &next
+}
+
+// IsBlank reports whether the instance began with an empty root disk.
+func (in *Instance) IsBlank() bool { return in.Image == "" && in.Found == nil }
+
+// PropertiesWith returns the properties that shape the instance's hardware. image is the one that it was built from,
+// or nil if the spec has none.
+func (in *Instance) PropertiesWith(image *spec.Image) map[string]string {
+	inherited := in.ImageProperties
+	if image != nil {
+		inherited = image.Properties
+	}
+	return spec.MergeProperties(inherited, in.Setup.OrNone().Properties)
+}
+
+// renamed returns the setup with the current addresses of its media.
+func (s *Setup) renamed(now func(spec.Address) spec.Address) *Setup {
+	if s == nil {
+		return nil
+	}
+	next := *s
+	next.Drives = slices.Clone(s.Drives)
+	for i := range next.Drives {
+		next.Drives[i].Medium.Image = now(next.Drives[i].Medium.Image)
+	}
+	return &next
+}

@@ -1,0 +1,29 @@
+package libvirt
+
+import (
+	"context"
+	"fmt"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+)
+
+// ChangeMedium implements hypervisor.Domains. It forces the tray open, because a guest locks it while it has the
+// medium mounted.
+func (h *host) ChangeMedium(ctx context.Context, id string, drive hypervisor.Drive) error {
+	action := fmt.Sprintf("change the medium in drive %d of", drive.Slot)
+	text, err := h.readLiveXML(ctx, action+" domain "+id, id)
+	if err != nil {
+		return err
+	}
+	element, err := domainxml.WithMedium(text, drive)
+	if err != nil {
+		return fmt.Errorf("host %s: %s domain %s: %w", h.name, action, id, err)
+	}
+	return h.changeDomain(ctx, action, id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+		return rpc.DomainUpdateDeviceFlags(dom, element,
+			golibvirt.DomainDeviceModifyLive|golibvirt.DomainDeviceModifyForce)
+	})
+}
