@@ -223,7 +223,7 @@ func countsAgainstCap(ch *Change) bool {
 		return false
 	}
 	switch ch.Action {
-	case ActCreate, ActContinue, ActUpload, ActStart, ActResume:
+	case ActCreate, ActAdopt, ActContinue, ActUpload, ActStart, ActResume:
 		return false
 	case ActMigrateLive, ActMigrateCold:
 		serves := ch.Reason.Code == ReasonHostDrain || ch.Reason.Code == ReasonHop

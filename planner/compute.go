@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/adopt"
 	"github.com/novaplan/novaplan/planner/internal/create"
 	"github.com/novaplan/novaplan/planner/internal/diff"
 	"github.com/novaplan/novaplan/planner/internal/draft"
@@ -65,7 +66,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	// Compare the spec with the record, and decide everything that needs no choice of host.
 	found := diff.Compare(given, holds, hosts, locator, picker, updater, out)
 	remove.Instances(given, holds, hosts, future, volumes, out, found.Removed)
-	admitted := creator.Admit(found.New)
+	admitted := creator.Admit(adopt.Plan(given, holds, hosts, future, out, found.New))
 	updater.ReportMissingNetworks()
 	edits.Networks(given, out)
 	edits.Pools(given, hosts, out)

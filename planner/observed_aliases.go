@@ -12,6 +12,12 @@ type ImageSeen = observed.Image
 // HostObservation is one observation of one host. See [observed.Host].
 type HostObservation = observed.Host
 
+// Inspection is a closer look at a domain that is adopted or is to be. See [observed.Inspection].
+type Inspection = observed.Inspection
+
+// Manager is another tool that has left its mark on a domain. See [observed.Manager].
+type Manager = observed.Manager
+
 // CachedImage is an image in a pool of a host. See [observed.CachedImage].
 type CachedImage = observed.CachedImage
 

@@ -38,6 +38,7 @@ const (
 	ActRevertRebuild    = plan.ActRevertRebuild
 	ActUpdate           = plan.ActUpdate
 	ActRestore          = plan.ActRestore
+	ActAdopt            = plan.ActAdopt
 	ActForget           = plan.ActForget
 	ActMove             = plan.ActMove
 	ActContinue         = plan.ActContinue
@@ -109,6 +110,7 @@ const (
 	ReasonNew            = plan.ReasonNew
 	ReasonSuccessor      = plan.ReasonSuccessor
 	ReasonRemoved        = plan.ReasonRemoved
+	ReasonAdopted        = plan.ReasonAdopted
 	ReasonForgotten      = plan.ReasonForgotten
 	ReasonDestroy        = plan.ReasonDestroy
 	ReasonMoved          = plan.ReasonMoved
@@ -154,6 +156,8 @@ const (
 	CodeDrainRefused    = plan.CodeDrainRefused
 	CodeDrainPartial    = plan.CodeDrainPartial
 	CodePinned          = plan.CodePinned
+	CodeNotAdopted      = plan.CodeNotAdopted
+	CodeAdopted         = plan.CodeAdopted
 	CodeCircular        = plan.CodeCircular
 	CodeSplitBrain      = plan.CodeSplitBrain
 	CodeSaved           = plan.CodeSaved

@@ -203,10 +203,18 @@ func (c *Controller) recordInventory(ctx context.Context, seen *planner.Observed
 			}})
 		}
 	}
-	if err := commit.All(ctx, c.rec, commands); err != nil {
+	if err := commit.All(ctx, c.rec, append(commands, refreshCommands(st, seen)...)); err != nil {
 		return fmt.Errorf("record inventories: %w", err)
 	}
 	return c.markHostsRead(ctx, seen, ours)
+}
+
+// refreshCommands returns the commands that record what has changed about adopted guests.
+func refreshCommands(st state.State, seen *planner.Observed) (commands []state.Command) {
+	for _, refresh := range planner.Refreshes(st, seen) {
+		commands = append(commands, state.Command{Refresh: &refresh})
+	}
+	return commands
 }
 
 // markHostsRead clears the Unread flag of the hosts that the observation has read, including newly recorded ones.

@@ -29,6 +29,7 @@ type scenario struct {
 var scenarios = []scenario{
 	{"create", true, func(*lab) {}, func(l *lab) { l.wantInstances(2) }, 2},
 	{"terminate", false, func(l *lab) { l.wantInstances(2) }, func(l *lab) { l.wantInstances(0) }, 0},
+	{"adopt", false, func(l *lab) { l.wantInstances(1) }, func(l *lab) { l.wantAdopted(stranger(1), stranger(2)) }, 3},
 	{"live shared", true, func(l *lab) { l.wantInstances(3) }, func(l *lab) { l.setMode(1, spec.ModeDrain) }, 3},
 	{"live local", false, func(l *lab) { l.wantInstances(3) }, func(l *lab) { l.setMode(1, spec.ModeDrain) }, 3},
 	{"cold shared", true, stoppedGuests, func(l *lab) { l.setMode(1, spec.ModeDrain) }, 0},

@@ -229,7 +229,7 @@ func (l *lab) checkInvariants() {
 	used := map[string]bool{}
 	for _, inst := range st.Instances.All() {
 		for _, d := range inst.Disks {
-			used[l.poolPrefix(inst.Pool.Shared, inst.Host)+d.Path] = true
+			used[l.poolPrefix(inst.PoolOf(d).Shared, inst.Host)+d.Path] = true
 		}
 		if inst.Kept != nil {
 			for _, d := range inst.Kept.Disks {

@@ -154,9 +154,9 @@ func diskUsersOf(seen *planner.Observed) diskUsers {
 // findOnOtherHost returns a domain that was observed using one of the entry's files after it was trashed, through a
 // shared pool and on a host other than asked. It returns nil if there is none.
 func (u diskUsers) findOnOtherHost(asked spec.Address, trash *state.Trash) *diskUser {
-	for _, d := range trash.Disks {
+	for _, d := range trash.Files() {
 		for i, user := range u[d.Path] {
-			if trash.Pool.Shared && user.host != asked && user.seen.After(trash.At) {
+			if trash.PoolOf(d).Shared && user.host != asked && user.seen.After(trash.At) {
 				return &u[d.Path][i]
 			}
 		}
@@ -165,7 +165,7 @@ func (u diskUsers) findOnOtherHost(asked spec.Address, trash *state.Trash) *disk
 }
 
 func usesAny(disks []string, trash *state.Trash) bool {
-	return slices.ContainsFunc(trash.Disks, func(t state.Disk) bool { return slices.Contains(disks, t.Path) })
+	return slices.ContainsFunc(trash.Files(), func(t state.Disk) bool { return slices.Contains(disks, t.Path) })
 }
 
 // hostsReaching lists the hosts that can reach a pool's files: the given host and, for a shared pool, all others of the
@@ -198,12 +198,14 @@ func (c *Controller) deleteFiles(ctx context.Context, st state.State, address sp
 			return fmt.Errorf("%w: %s on %s", errStillUsed, d.Name, c.hostName(st, address))
 		}
 	}
-	pool := hypervisor.Pool{Path: trash.Pool.Dir(), Shared: trash.Pool.Shared}
-	if _, err := h.EnsurePool(ctx, pool); err != nil { // An unmounted share would make the files look deleted.
+	if err := checkFoundFiles(ctx, h, address, trash, domains); err != nil {
 		return err
 	}
-	for _, d := range trash.Disks {
-		name := path.Base(d.Path)
+	for _, d := range trash.Files() {
+		name, pool := path.Base(d.Path), hypervisor.Pool{Path: trash.PoolOf(d).Dir(), Shared: trash.PoolOf(d).Shared}
+		if _, err := h.EnsurePool(ctx, pool); err != nil { // An unmounted share would make the files look deleted.
+			return err
+		}
 		if disk.IsSnapshot(name) {
 			user, err := disk.FindOverlay(ctx, h, pool, name)
 			if err == nil && user != "" {
@@ -229,6 +231,32 @@ func (c *Controller) deleteFiles(ctx context.Context, st state.State, address sp
 		}
 		c.log.Info("deleted from the trash", "instance", string(trash.Instance), "path", d.Path,
 			"kept", time.Since(trash.At).Round(time.Second))
+	}
+	return nil
+}
+
+// checkFoundFiles fails if files that novaplan didn't make must not be deleted through this host. People clone a
+// machine by laying an overlay on its disk, so another domain's disk may stand on one.
+func checkFoundFiles(
+	ctx context.Context, h hypervisor.Host, host spec.Address, trash *state.Trash, domains []hypervisor.Domain,
+) error {
+	files := trash.Files()
+	if !slices.ContainsFunc(files, func(d state.Disk) bool { return d.Found }) {
+		return nil
+	}
+	if host != trash.Host && slices.ContainsFunc(files, func(d state.Disk) bool { return !trash.PoolOf(d).Shared }) {
+		return fmt.Errorf("some are on %s alone", trash.Host) // Another host's file of that name is another file.
+	}
+	for i := range domains {
+		found, err := h.InspectDomain(ctx, domains[i].UUID)
+		if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
+			return err
+		}
+		for _, d := range found.Disks {
+			if usesAny(d.Backing, trash) {
+				return fmt.Errorf("%w: a disk of %s stands on it", errStillUsed, domains[i].Name)
+			}
+		}
 	}
 	return nil
 }

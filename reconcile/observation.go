@@ -62,7 +62,7 @@ func (c *Controller) newObserveRequest(st state.State, desired *spec.Spec) obser
 	c.simulateNetworks(desired)
 	return observe.Observer{
 		Pools: c.poolsToObserve(st, desired), Revision: st.Revision, Cluster: st.ClusterID,
-		Open: c.hosts.connect, LastSeen: c.hosts.lastSeen,
+		Open: c.hosts.connect, LastSeen: c.hosts.lastSeen, Adoptions: observe.AdoptionsOf(st, desired),
 		Recorded: func(a spec.Address) *state.Inventory {
 			if h, ok := st.Hosts.Get(string(a)); ok {
 				return &h.Inventory

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -28,7 +29,7 @@ func (c *Controller) sweepDomains(ctx context.Context) error {
 		return fmt.Errorf("%w: epoch %d has worked on %d hosts since", ErrOldCopy, epoch, len(hosts))
 	}
 	s := newDomainSweep(st, seen)
-	var errs []error
+	errs := []error{commit.All(ctx, c.rec, refreshCommands(st, seen))}
 	for _, address := range slices.Sorted(maps.Keys(seen.Hosts)) {
 		h := seen.Hosts[address]
 		if !h.Reachable || !h.Claimed {

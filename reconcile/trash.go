@@ -31,7 +31,13 @@ func (c *Controller) Trash(ctx context.Context) ([]planner.TrashItem, error) {
 		key, sum := state.PoolKey(w.Host, w.Pool), int64(0)
 		files, known := taken[key]
 		for _, d := range w.Disks {
-			sum += files[path.Base(d.Path)]
+			switch {
+			case d.Borrowed:
+			case d.Pool.Path != "": // Its pool wasn't listed.
+				sum += d.Bytes
+			default:
+				sum += files[path.Base(d.Path)]
+			}
 		}
 		if known {
 			w.Bytes = sum
@@ -150,7 +156,7 @@ func (c *Controller) withoutUsed(
 	hosts := map[spec.Address]bool{}
 	seen := c.LastObservation()
 	for _, trash := range chosen {
-		for _, d := range trash.Disks {
+		for _, d := range trash.Files() {
 			deleting[d.Path] = true
 		}
 		for _, a := range c.hostsReaching(st, trash.Host, trash.Pool) {
@@ -172,7 +178,7 @@ func (c *Controller) withoutUsed(
 	})
 	return slices.DeleteFunc(chosen, func(trash *state.Trash) bool {
 		for _, a := range c.hostsReaching(st, trash.Host, trash.Pool) {
-			for _, d := range trash.Disks {
+			for _, d := range trash.Files() {
 				if user := users[a][d.Path]; user != "" && !deleting[user] {
 					kept[trash.ID] = fmt.Sprintf("%s on %s uses it", user, c.hostName(st, a))
 					return true

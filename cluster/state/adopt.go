@@ -1,22 +1,215 @@
 package state
 
+import (
+	"path"
+	"reflect"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
 // DiskData is the role of every disk of an adopted guest but the one that it boots from.
 const DiskData = "data"
+
+// Again is the kind of an Adopt that only stamps a recorded guest, whose definition somebody has replaced.
+const Again Kind = "again"
 
 // Found is what the record keeps of an adopted guest's domain. Its definition on the host is the authority.
 type Found struct {
 	// Document is that definition, opaque and without passwords. It is used only if the host has lost the domain.
-	Document []byte `json:"document,omitempty"`
-	Digest   string `json:"digest"` // of the definition
+	Document  []byte     `json:"document,omitempty"`
+	Digest    string     `json:"digest"` // of the definition
+	Obstacles []Obstacle `json:"obstacles,omitempty"`
+}
+
+// Ability is something that novaplan does with guests; see hypervisor.Ability.
+type Ability string
+
+// The abilities that an adopted guest may lack.
+const (
+	CanMove     Ability = "move"
+	CanMoveLive Ability = "migrate live"
+	CanMoveCold Ability = "move while off"
+	CanSnapshot Ability = "snapshot"
+	CanSetCPUs  Ability = "change vCPUs"
+	CanSetRAM   Ability = "change memory"
+)
+
+// Obstacle is the reason why an adopted guest lacks an ability.
+type Obstacle struct {
+	Prevents Ability `json:"prevents"`
+	Why      string  `json:"why"`
+	Cure     string  `json:"cure,omitempty"`
+}
+
+// String returns the obstacle as a clause: "can't move: vdd is a block device (...)".
+func (o Obstacle) String() string {
+	text := "can't " + string(o.Prevents) + ": " + o.Why
+	if o.Cure != "" {
+		text += " (" + o.Cure + ")"
+	}
+	return text
+}
+
+// Lacks returns the first obstacle to an ability, or nil. Only adopted guests have any.
+func (in *Instance) Lacks(ability Ability) *Obstacle {
+	if in.Found != nil {
+		for i, o := range in.Found.Obstacles {
+			if o.Prevents == ability {
+				return &in.Found.Obstacles[i]
+			}
+		}
+	}
+	return nil
 }
 
 // PoolOf returns the pool that holds one of the instance's disks.
-func (i *Instance) PoolOf(d Disk) Pool {
+func (in *Instance) PoolOf(d Disk) Pool {
 	switch {
 	case d.IsVolume():
 		return d.Volume.Pool
 	case d.Pool.Path != "":
 		return d.Pool
 	}
-	return i.Pool
+	return in.Pool
+}
+
+// WithFound returns a copy of an adopted guest with the disks that its domain has now. Volumes, and what the record
+// knows of a disk beyond its size, are kept.
+func (st State) WithFound(in *Instance, found *Found, disks []Disk) *Instance {
+	next := *in
+	next.Found, next.Disks = found, nil
+	for _, d := range disks {
+		known := slices.IndexFunc(in.Disks, func(had Disk) bool { return had.Path == d.Path })
+		switch {
+		case known >= 0 && in.Disks[known].IsVolume(), known < 0 && st.isVolumeFile(d.Path):
+			continue
+		case known >= 0:
+			d.Found, d.Pool = in.Disks[known].Found, in.PoolOf(in.Disks[known])
+		default:
+			d.Pool = st.poolAt(path.Dir(d.Path))
+		}
+		next.Disks = append(next.Disks, d)
+	}
+	if own := slices.IndexFunc(next.Disks, func(d Disk) bool { return !d.Borrowed }); own >= 0 {
+		next.Pool = next.Disks[own].Pool
+	} else if next.Pool.Path == "" {
+		next.Pool = st.poolAt(DefaultPool)
+	}
+	for i := range next.Disks {
+		if next.Disks[i].Pool == next.Pool {
+			next.Disks[i].Pool = Pool{}
+		}
+	}
+	next.Disks = append(next.Disks, in.AttachedVolumes()...)
+	return &next
+}
+
+// poolAt returns the pool for a folder. It is shared only if the spec says so.
+func (st State) poolAt(dir string) Pool {
+	p := Pool{Path: st.PoolPath(dir)}
+	if st.Desired != nil {
+		p.Shared = (&transition{State: st}).isPoolShared(p)
+	}
+	return p
+}
+
+func (st State) isVolumeFile(file string) bool {
+	for _, v := range st.Volumes.All() {
+		if v.Path == file {
+			return true
+		}
+	}
+	return false
+}
+
+// syncedDisks returns disks with the pools that the spec calls shared now, or nil if nothing changes.
+func (t *transition) syncedDisks(disks []Disk) (synced []Disk) {
+	for i := range disks {
+		if p := disks[i].Pool; p.Path != "" && t.isPoolShared(p) != p.Shared {
+			if synced == nil {
+				synced = slices.Clone(disks)
+			}
+			synced[i].Pool.Shared = !p.Shared
+		}
+	}
+	return synced
+}
+
+// Refresh records what has become of an adopted guest's definition. People go on editing it with other tools, and an
+// external snapshot even changes the path of a disk. It needs LevelAdoption.
+type Refresh struct {
+	Instance spec.Address `json:"instance"`
+	UUID     string       `json:"uuid"`
+	// Generation is the instance's when the host was read. If an operation has raised it since, nothing is recorded.
+	Generation uint64 `json:"generation"`
+	Found      Found  `json:"found"`
+	Disks      []Disk `json:"disks,omitempty"`
+	Machine    string `json:"machine,omitempty"`
+	CPU        string `json:"cpu,omitempty"`
+}
+
+// refreshed returns the instance as c describes it, or nil if c is outdated or brings nothing new.
+func (st State) refreshed(c *Refresh) *Instance {
+	in, ok := st.Instances.Get(string(c.Instance))
+	if !ok || in.Found == nil || in.UUID != c.UUID || in.Generation != c.Generation || in.Phase != Active ||
+		st.Busy(in.Address) != nil {
+		return nil
+	}
+	next := st.WithFound(in, new(c.Found), c.Disks)
+	if next.Machine, next.CPU = c.Machine, c.CPU; reflect.DeepEqual(next, in) {
+		return nil
+	}
+	return next
+}
+
+// Refreshed returns the state as if c had been committed, and whether that changes anything.
+func (st State) Refreshed(c *Refresh) (State, bool) {
+	next := st.refreshed(c)
+	if next == nil {
+		return st, false
+	}
+	t := transition{State: st}
+	t.setInstance(next)
+	return t.State, true
+}
+
+func (t *transition) refresh(c *Refresh) *Refusal {
+	if refused := t.requireLevel(LevelAdoption); refused != nil {
+		return refused
+	}
+	if next := t.refreshed(c); next != nil {
+		t.setInstance(next)
+	}
+	return nil
+}
+
+// Brings reports whether an operation adds its Build to the record when it starts.
+func (o *Operation) Brings() bool { return o.Action == Create || o.Action == Adopt && o.Kind != Again }
+
+// prepareAdoption checks an adoption, and gives the guest the next incarnation of its address.
+func (t *transition) prepareAdoption(op *Operation, c *Approve) *Refusal {
+	if refused := t.requireLevel(LevelAdoption); refused != nil || op.Kind == Again {
+		return refused
+	}
+	if op.Build == nil || op.Build.Found == nil || uuid.Validate(op.Build.UUID) != nil || op.Instance.Tenant() != "" {
+		return refuse(Invalid, "operation %s: only the host stack adopts, and only what was found", op.ID)
+	}
+	return t.prepareCreate(op, c)
+}
+
+// recordAdoption makes an adopted guest active. Its host's inventory still counts it as foreign until the next one is
+// recorded, which would keep others off a host that has room.
+func (t *transition) recordAdoption(op *Operation) {
+	if op.Kind == Again {
+		return
+	}
+	t.setPhase(op.Instance, Active)
+	h := t.hostCopy(op.To)
+	foreign := &h.Inventory.Foreign
+	foreign.VCPUs, foreign.MemoryMiB = max(0, foreign.VCPUs-op.Size.VCPUs), max(0, foreign.MemoryMiB-op.Size.MemoryMiB)
+	foreign.Instances = max(0, foreign.Instances-1)
+	t.Hosts = t.Hosts.With(string(op.To), h)
 }

@@ -90,6 +90,8 @@ func (t *transition) applyCommand(c Command) *Refusal {
 		return t.handOver(c.HandOver)
 	case c.Reseal != nil:
 		return t.reseal(c.Reseal)
+	case c.Refresh != nil:
+		return t.refresh(c.Refresh)
 	}
 	return t.applyAdminCommand(c)
 }

@@ -213,6 +213,8 @@ func (t *transition) prepareOperation(op *Operation, c *Approve) *Refusal {
 			return t.prepareUnshelve(op)
 		}
 		return t.prepareCreate(op, c)
+	case Adopt:
+		return t.prepareAdoption(op, c)
 	case CreateVolume, DeleteVolume, GrowVolume, Attach, Detach:
 		return t.prepareVolumeOperation(op, c)
 	case Rescue, Unrescue:
@@ -277,7 +279,7 @@ func (t *transition) checkAddressConflicts(ops []Operation) *Refusal {
 		}
 	}
 	for i := range ops {
-		if ops[i].Action != Create {
+		if !ops[i].Brings() {
 			continue
 		}
 		for _, nic := range ops[i].Build.NICs {

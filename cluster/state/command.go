@@ -65,6 +65,8 @@ type Command struct {
 
 	HandOver *HandOver `json:"hand_over,omitempty"`
 	Reseal   *Reseal   `json:"reseal,omitempty"`
+	// Since LevelAdoption:
+	Refresh *Refresh `json:"refresh,omitempty"`
 }
 
 // Bootstrap initializes a record. It must be the first command and is refused afterwards.

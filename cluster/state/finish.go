@@ -168,6 +168,10 @@ func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
 		t.trashPartialCreate(op)
 		t.dropInstance(op.Instance)
 		t.releaseVolumes(op.Instance)
+	case Adopt:
+		if op.Brings() {
+			t.dropInstance(op.Instance)
+		}
 	case Terminate:
 		t.setPhase(op.Instance, Active)
 	case Resize:
@@ -192,6 +196,8 @@ func (t *transition) recordSuccess(op *Operation) {
 		case Unshelve:
 			t.recordUnshelve(op)
 		}
+	case Adopt:
+		t.recordAdoption(op)
 	case Terminate:
 		t.recordTermination(op)
 	case Rebuild:
@@ -263,7 +269,7 @@ func (t *transition) recordTermination(op *Operation) {
 	t.dropInstance(op.Instance)
 	t.releaseVolumes(op.Instance)
 	disks := in.OwnDisks()
-	if len(disks) == 0 {
+	if len(disks) == 0 && in.Found == nil {
 		return
 	}
 	trash := &Trash{

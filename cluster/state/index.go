@@ -178,7 +178,7 @@ func (t *transition) indexOperation(op *Operation, sign int) {
 		for _, after := range op.After {
 			updateIndex(&t.index.dependents, after+keySep+op.ID, struct{}{}, sign)
 		}
-		if op.Action == Create && op.Build != nil {
+		if op.Brings() && op.Build != nil {
 			t.indexAddresses(op.Instance, op.Build.NICs, sign)
 		}
 	case Running, Revoking:

@@ -29,6 +29,7 @@ const (
 	ClaimHost     Action = "claim"    // claim the host To
 	Unclaim       Action = "unclaim"  // release the host From, which left the spec
 	Forget        Action = "forget"   // drop the instance and its stamp, but leave the guest alone
+	Adopt         Action = "adopt"    // record and stamp a guest that is on To already
 	Reboot        Action = "reboot"   // Kind says how
 	Resize        Action = "resize"   // change the size on the same host
 	TakeSnapshot  Action = "snapshot" // make an image of the root disk, where the instance is

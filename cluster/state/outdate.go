@@ -79,12 +79,12 @@ func (t *transition) abandonOperation(op *Operation, reason string) {
 	if !ok {
 		return
 	}
-	switch op.Action {
-	case Create:
+	switch {
+	case op.Brings():
 		next := *in
 		next.Phase, next.Why, next.Abandoned = Frozen, reason, true
 		t.setInstance(&next)
-	case Terminate:
+	case op.Action == Terminate:
 		t.setPhase(op.Instance, Active)
 	}
 }

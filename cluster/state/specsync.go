@@ -103,13 +103,20 @@ func (t *transition) syncedInstance(in *Instance) (*Instance, bool) {
 		reverted = nil // the spec no longer asks for the reverted size
 	}
 	image, takenBack, nics := t.updatedImageRef(in, want), t.updatedTakenBack(in, want), t.updatedNICs(in.NICs, want)
-	if image == in.imageRef() && takenBack == in.TakenBack && slices.Equal(nics, in.NICs) &&
+	disks := t.syncedDisks(in.Disks)
+	if disks != nil && t.Busy(in.Address) != nil {
+		disks = nil
+	}
+	if image == in.imageRef() && takenBack == in.TakenBack && slices.Equal(nics, in.NICs) && disks == nil &&
 		in.TrashRetention == retention && in.ShutdownTimeout == timeout &&
 		in.Flavor == flavor && in.Pool.Shared == shared && in.Reverted == reverted {
 		return nil, false
 	}
 	next := *in
 	next.setImageRef(image)
+	if disks != nil {
+		next.Disks = disks
+	}
 	next.TakenBack, next.NICs = takenBack, nics
 	next.TrashRetention, next.ShutdownTimeout, next.Flavor, next.Pool.Shared, next.Reverted = retention, timeout,
 		flavor, shared, reverted

@@ -44,9 +44,10 @@ func (t *transition) start(c *Start) *Refusal {
 	if op.Action.Redefines() {
 		t.raiseGeneration(op.Instance)
 	}
-	switch op.Action {
-	case Create:
+	if op.Brings() {
 		t.beginCreate(&next)
+	}
+	switch op.Action {
 	case Terminate:
 		t.setPhase(op.Instance, Terminating)
 	case Redefine:
@@ -134,7 +135,7 @@ func (t *transition) checkInstance(op *Operation) *Refusal {
 		return nil
 	}
 	in, exists := t.Instances.Get(string(op.Instance))
-	if op.Action == Create {
+	if op.Brings() {
 		if exists {
 			return refuse(WrongPhase, "%s is in the record already, %s on %s", op.Instance, in.Phase, in.Host)
 		}

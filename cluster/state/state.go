@@ -256,6 +256,9 @@ type Disk struct {
 	Pool Pool `json:"pool,omitzero"`
 	// Found is set if novaplan didn't make the disk. It has no label, and a backing file is none of our images.
 	Found bool `json:"found,omitempty"`
+	// Borrowed is set if a found disk isn't its guest's alone, or isn't a file: an ISO file, a read-only or shareable
+	// disk, a block device. It is never deleted.
+	Borrowed bool `json:"borrowed,omitempty"`
 }
 
 // NIC is one network interface with its assigned addresses.

@@ -13,7 +13,9 @@ func (st State) Holders() func(*Trash) spec.Address {
 	note := func(a, host spec.Address, pool Pool, disks []Disk) {
 		key := PoolKey(host, pool) + keySep
 		for _, d := range disks {
-			by[key+d.Path] = a
+			if by[key+d.Path] = a; d.Pool.Path != "" {
+				by[PoolKey(host, d.Pool)+keySep+d.Path] = a
+			}
 		}
 	}
 	for _, in := range st.Instances.All() {
@@ -34,9 +36,8 @@ func (st State) Holders() func(*Trash) spec.Address {
 		}
 	}
 	return func(trash *Trash) spec.Address {
-		key := PoolKey(trash.Host, trash.Pool) + keySep
-		for _, d := range trash.Disks {
-			if a := by[key+d.Path]; a != "" {
+		for _, d := range trash.Files() {
+			if a := by[PoolKey(trash.Host, trash.PoolOf(d))+keySep+d.Path]; a != "" {
 				return a
 			}
 		}
@@ -44,10 +45,23 @@ func (st State) Holders() func(*Trash) spec.Address {
 	}
 }
 
+// Files returns the disks of the entry that are deleted with it.
+func (trash *Trash) Files() []Disk {
+	return slices.DeleteFunc(slices.Clone(trash.Disks), func(d Disk) bool { return d.Borrowed })
+}
+
+// PoolOf returns the pool that holds one of the entry's disks.
+func (trash *Trash) PoolOf(d Disk) Pool {
+	if d.Pool.Path != "" {
+		return d.Pool
+	}
+	return trash.Pool
+}
+
 // containsAny reports whether the entry contains any of the given disks in a host's pool.
 func (trash *Trash) containsAny(host spec.Address, pool Pool, disks []Disk) bool {
 	return PoolKey(host, pool) == PoolKey(trash.Host, trash.Pool) && slices.ContainsFunc(disks, func(d Disk) bool {
-		return slices.ContainsFunc(trash.Disks, func(t Disk) bool { return t.Path == d.Path })
+		return slices.ContainsFunc(trash.Disks, func(t Disk) bool { return t.Path == d.Path && !t.Borrowed })
 	})
 }
 

@@ -129,10 +129,10 @@ func (t *transition) freeze(c *Freeze) *Refusal {
 // phaseAfterThaw returns the phase that an instance's running operation implies, or else Active.
 func (t *transition) phaseAfterThaw(in *Instance) InstancePhase {
 	if op := t.Busy(in.Address); op != nil {
-		switch op.Action {
-		case Create:
+		switch {
+		case op.Brings():
 			return Building
-		case Terminate:
+		case op.Action == Terminate:
 			return Terminating
 		}
 	}

@@ -53,6 +53,8 @@ type Host struct {
 	QEMUUser string
 	// Images lists the complete images in the pools of a claimed host.
 	Images []CachedImage
+	// Inspected holds, by UUID, the domains that are to be adopted, and the adopted ones that may have changed.
+	Inspected map[string]*Inspection
 	// Load is only shown to users. It is never recorded, and no decision may depend on it.
 	Load Load
 }

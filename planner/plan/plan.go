@@ -93,6 +93,7 @@ const (
 	ActUpdate           ChangeAction = "update"         // no interruption
 	ActRestore          ChangeAction = "restore"        // the domain is missing: defined again from its disks
 	ActForget           ChangeAction = "forget"
+	ActAdopt            ChangeAction = "adopt"    // a guest that is there already; it notices nothing
 	ActMove             ChangeAction = "rename"   // a moved block: only the address changes
 	ActContinue         ChangeAction = "continue" // an approved operation that is not finished yet
 	ActClaim            ChangeAction = "claim"    // of a host

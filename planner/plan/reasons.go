@@ -8,6 +8,7 @@ const (
 	ReasonNew            = "new"              // in the spec, not in the record
 	ReasonSuccessor      = "successor"        // new, but the trash has a predecessor that may be wanted
 	ReasonRemoved        = "removed"          // in the record, no longer in the spec
+	ReasonAdopted        = "adopted"          // its block names a guest that is there already
 	ReasonForgotten      = "forgotten"        // removed { destroy = false }
 	ReasonDestroy        = "destroy"          // destroy was asked for
 	ReasonMoved          = "moved"            // a moved block gives it a new address
@@ -52,6 +53,8 @@ const (
 	CodeDrainRefused    = "drain-refused"     // a host can't be emptied, so none of its instances moves
 	CodeDrainPartial    = "drain-partial"     // a host can't be emptied, but some instances move
 	CodePinned          = "pinned"            // it is pinned to the host that it should leave
+	CodeNotAdopted      = "not-adopted"       // the guest that a block names can't be adopted
+	CodeAdopted         = "adopted"           // an adopted guest can't do that, or another tool may still manage it
 	CodeCircular        = "circular"          // depends_on has a cycle
 	CodeSplitBrain      = "split-brain"       // paused by a migration that may have completed on another host
 	CodeSaved           = "saved"             // its memory is saved on its host, so it can't leave

@@ -36,6 +36,7 @@ type Host interface {
 	Console
 	Claims
 	Guests
+	DomainInspector
 
 	// Close closes the connection and ends all pending calls. Domains keep running.
 	Close() error
@@ -94,7 +95,7 @@ type Domains interface {
 	// it. The persistent definition doesn't change. It returns ErrState if the domain is off and ErrNotFound if it has
 	// no such drive.
 	ChangeMedium(ctx context.Context, uuid string, drive Drive) error
-	// SetStamp replaces the stamp in the persistent and, when running, the live definition.
+	// SetStamp replaces the stamp in the persistent and, when running, the live definition. The zero stamp removes it.
 	SetStamp(ctx context.Context, uuid string, stamp Stamp) error
 	// StartDomain boots a defined domain. It returns ErrState if the domain is already running and ErrNotFound if it
 	// was undefined. Undefining is the fence against delayed calls, so StartDomain must never create a domain that is

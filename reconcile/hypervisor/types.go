@@ -87,8 +87,10 @@ type Domain struct {
 	// Held is set when a call on the host holds the domain's lock and doesn't release it. The domain can't be changed
 	// then, Migrating is unknown, and Power is the last state that the host knew.
 	Held bool `json:"held,omitempty"`
+	// Digest is the Found.Digest of a domain whose stamp says that it is adopted.
+	Digest string `json:"digest,omitempty"`
 	// Next is the hardware that an active domain will have after its next start, if that differs from its current
-	// hardware. Only ListDomains sets it.
+	// hardware. GetDomain may omit it.
 	Next *Hardware `json:"next,omitempty"`
 }
 
@@ -137,6 +139,9 @@ type Stamp struct {
 	// Record holds the data (flavor, disks, addresses) from which a takeover rebuilds a lost record. It is opaque to
 	// drivers and at most 16 KiB long.
 	Record string `json:"record,omitempty"`
+	// Adopted marks a domain that novaplan didn't make. It is never written anew; see Definition.Found. Its autostart is
+	// left as it is, and UndefineDomain keeps its firmware's variables and the state of its TPM.
+	Adopted bool `json:"adopted,omitempty"`
 }
 
 // Definition is a domain to define, in terms that every driver understands.
@@ -160,9 +165,12 @@ type Definition struct {
 	Boot       []BootDevice      `json:",omitempty"` // nil: the root disk alone
 	// Patch is applied last. Patched lists the edits that an adopted guest's definition has been given before.
 	Patch, Patched []XMLEdit `json:",omitempty"`
-	// Found is set for an adopted guest, and holds a Found.Document. Such a domain is never written anew: the driver
-	// edits the definition that the host has, or else this one, until the stamp, sizes, disks and NICs agree.
+	// Found is the Found.Document of a guest whose Stamp says that it is adopted. The driver edits the definition that
+	// the host has, or else this one, until the stamp, sizes, volumes and NICs agree. Other devices stay as they are.
 	Found []byte `json:",omitempty"`
+	// Renames are the disks of an adopted guest that get another file, and DropMACs the NICs that it loses.
+	Renames  []DiskRename `json:",omitempty"`
+	DropMACs []string     `json:",omitempty"`
 }
 
 // DisplayProtocol is a protocol by which a domain's screen is served.

@@ -48,6 +48,9 @@ type Observer struct {
 	// short timeout, because its connection has been redialling since.
 	Last *planner.Observed
 
+	// Adoptions selects the domains to inspect.
+	Adoptions Adoptions
+
 	// Brief skips the pools.
 	Brief bool
 	// ShouldListShared reports whether to list the files of a shared pool. If it is nil, all shared pools are listed.
@@ -149,7 +152,7 @@ func (ob Observer) observeHost(
 	var pools []observedPool
 	for _, part := range []func() error{
 		func() error { return ob.readClaim(ctx, conn, o) },
-		func() error { return ob.readDomains(ctx, conn, o) },
+		func() error { return ob.readDomains(ctx, h, conn, o) },
 		func() error { return ob.readInventory(ctx, h, conn, info, o) },
 		func() error {
 			return ob.compareCPUs(ctx, conn, info.HypervisorVersion, ob.lastObservation(h.Address), o)
@@ -220,8 +223,10 @@ func (ob Observer) readClaim(ctx context.Context, h hypervisor.Host, o *planner.
 }
 
 // readDomains lists all domains and sums the resources of the foreign ones.
-func (ob Observer) readDomains(ctx context.Context, h hypervisor.Host, o *planner.HostObservation) error {
-	domains, err := h.ListDomains(ctx)
+func (ob Observer) readDomains(
+	ctx context.Context, h *spec.Host, conn hypervisor.Host, o *planner.HostObservation,
+) error {
+	domains, err := conn.ListDomains(ctx)
 	if err != nil {
 		return err
 	}
@@ -232,7 +237,7 @@ func (ob Observer) readDomains(ctx context.Context, h hypervisor.Host, o *planne
 			o.Inventory.Foreign = o.Inventory.Foreign.Plus(foreignUsage(&domains[i]))
 		}
 	}
-	return nil
+	return ob.inspectDomains(ctx, h, conn, domains, o)
 }
 
 func convertDomain(d *hypervisor.Domain) planner.Domain {

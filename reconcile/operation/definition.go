@@ -13,6 +13,10 @@ import (
 // Stamp returns the metadata to write into an instance's domain. It includes the whole instance, so that a lost record
 // can be rebuilt from the hosts.
 func Stamp(st state.State, inst *state.Instance, request string) (hypervisor.Stamp, error) {
+	if inst.Found != nil { // The domain is that document. After a takeover it is read again.
+		inst = new(*inst)
+		inst.Found = &state.Found{Digest: inst.Found.Digest}
+	}
 	record, err := json.Marshal(inst)
 	if err != nil {
 		return hypervisor.Stamp{}, fmt.Errorf("stamp of %s: %w", inst.Address, err)
@@ -20,6 +24,7 @@ func Stamp(st state.State, inst *state.Instance, request string) (hypervisor.Sta
 	return hypervisor.Stamp{
 		Cluster: st.ClusterID, Fleet: st.Fleet, Stack: inst.Stack, Address: string(inst.Address),
 		Instance: inst.UUID, Generation: inst.Generation, Request: request, Record: string(record),
+		Adopted: inst.Found != nil,
 	}, nil
 }
 
@@ -64,8 +69,15 @@ func (r *Runner) definition(inst *state.Instance) (hypervisor.Definition, error)
 		VirtType: inst.VirtType, Arch: inst.Arch, Machine: inst.Machine, CPU: inst.CPU,
 		VCPUs: size.VCPUs, Topology: hypervisor.Topology(topology), MemoryMiB: size.MemoryMiB,
 		Most: r.hotplugLimits(inst), Disks: domainDisks(inst), NICs: nics, Properties: properties,
-		SPICE: r.servesSPICE(inst, properties),
+		SPICE: r.servesSPICE(inst, properties), Found: foundDocument(inst),
 	}, nil
+}
+
+func foundDocument(inst *state.Instance) []byte {
+	if inst.Found == nil {
+		return nil
+	}
+	return inst.Found.Document
 }
 
 // servesSPICE reports whether inst asks for SPICE and its host has it. A guest that is already on a host without SPICE

@@ -12,12 +12,21 @@ func forgetSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Check the domain's stamp, if the domain still exists.",
 			Is: isForgotten, Do: doNothing},
-		{Name: "unstamp", Does: "Remove the stamp.", Is: isForgotten, Do: func(ctx context.Context, r *Runner) error {
-			return r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error {
-				return h.SetStamp(ctx, r.inst.UUID, hypervisor.Stamp{})
-			})
-		}},
+		{Name: "unstamp", Does: "Remove the stamp.", Is: isForgotten, Do: unstamp},
 	}
+}
+
+// unstamp removes this instance's stamp from its domain, and leaves any other.
+func unstamp(ctx context.Context, r *Runner) error {
+	if gone, err := isForgotten(ctx, r); gone || err != nil {
+		if errors.Is(err, ErrForeign) {
+			return nil
+		}
+		return err
+	}
+	return r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error {
+		return h.SetStamp(ctx, r.inst.UUID, hypervisor.Stamp{})
+	})
 }
 
 func isForgotten(ctx context.Context, r *Runner) (bool, error) {

@@ -73,7 +73,7 @@ func growDisks(ctx context.Context, r *Runner) error {
 		}
 	}
 	for _, d := range r.resizedInstance().Disks {
-		if d.Role == string(hypervisor.DiskConfig) || d.IsVolume() {
+		if d.Role == string(hypervisor.DiskConfig) || d.IsVolume() || d.Role == state.DiskData || d.Borrowed {
 			continue
 		}
 		if err := r.growDisk(ctx, d); err != nil {

@@ -62,6 +62,11 @@ func (r *Runner) Run(ctx context.Context) Outcome {
 		o.TryOtherHost = false // Only the text of the original error was kept.
 		return o
 	}
+	if !r.resumed {
+		if err := r.retryUnanswered(ctx, func() error { return r.checkFoundDisks(ctx) }); err != nil {
+			return r.handleFailure(ctx, seq, 0, err)
+		}
+	}
 	for i, step := range seq.Steps {
 		if err := r.runStep(ctx, step); err != nil {
 			return r.handleFailure(ctx, seq, i+1, wrapStepError(step.Name, err))

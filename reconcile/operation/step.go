@@ -73,6 +73,8 @@ func Steps() []Sequence {
 		{Action: state.ClaimHost, Steps: claimSteps()},
 		{Action: state.Unclaim, Steps: unclaimSteps()},
 		{Action: state.Forget, Steps: forgetSteps()},
+		{Action: state.Adopt, Steps: adoptSteps()},
+		{Action: state.Adopt, Kind: state.Again, Steps: adoptAgainSteps()},
 	}
 }
 

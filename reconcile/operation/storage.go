@@ -152,11 +152,10 @@ func (r *Runner) checkFileUnused(ctx context.Context, h hypervisor.Host, name st
 // disksExist reports whether all of these disks exist on a host.
 func (r *Runner) disksExist(ctx context.Context, address spec.Address, disks []state.Disk) (bool, error) {
 	for _, d := range disks {
-		pool := r.pool()
-		if d.IsVolume() {
-			pool = hypervisorPool(d.Volume.Pool)
+		if d.Borrowed { // It may be in no pool. The start fails if it is missing.
+			continue
 		}
-		if has, err := r.fileExists(ctx, address, pool, d); err != nil || !has {
+		if has, err := r.fileExists(ctx, address, hypervisorPool(r.inst.PoolOf(d)), d); err != nil || !has {
 			return false, err
 		}
 	}

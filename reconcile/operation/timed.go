@@ -96,6 +96,12 @@ func (t timedHost) GetDomain(ctx context.Context, uuid string) (hypervisor.Domai
 	})
 }
 
+func (t timedHost) InspectDomain(ctx context.Context, uuid string) (hypervisor.Found, error) {
+	return callWithin(ctx, t, "InspectDomain", t.call, func(ctx context.Context) (hypervisor.Found, error) {
+		return t.Host.InspectDomain(ctx, uuid)
+	})
+}
+
 func (t timedHost) DefineDomain(ctx context.Context, def hypervisor.Definition) error {
 	return t.do(ctx, "DefineDomain", t.call, func(ctx context.Context) error { return t.Host.DefineDomain(ctx, def) })
 }

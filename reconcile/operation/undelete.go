@@ -35,7 +35,8 @@ func bootAgainSteps() []Step {
 }
 
 func hasDataDisks(ctx context.Context, r *Runner) (bool, error) {
-	return r.disksExist(ctx, r.inst.Host, r.disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap))
+	return r.disksExist(ctx, r.inst.Host,
+		r.disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap, hypervisor.DiskData))
 }
 
 // attemptConfigDrive describes the config drive of the given attempt. It needs a new name, because a late deletion may
@@ -48,6 +49,9 @@ func (r *Runner) attemptConfigDrive(token string, bytes int64) state.Disk {
 }
 
 func recreateConfigDrive(ctx context.Context, r *Runner) error {
+	if r.inst.Found != nil {
+		return nil
+	}
 	content, err := r.env.Images.ConfigDrive(ctx, r.desired, r.inst)
 	if err != nil {
 		return fmt.Errorf("%w: config drive: %w", ErrInvalid, err)

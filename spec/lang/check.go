@@ -59,6 +59,7 @@ func (c *checker) checkGroup(g *spec.ServerGroup) {
 
 // checkInstance checks an instance's host name, and its fixed addresses against their networks.
 func (c *checker) checkInstance(i *spec.Instance) {
+	c.checkAdopted(i)
 	c.checkDefaultGuestName(i)
 	for n := range i.NICs {
 		if ip := i.NICs[n].FixedIP; ip != "" {

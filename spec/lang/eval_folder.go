@@ -135,6 +135,7 @@ func (ev *evaluator) checkFolder(s *spec.Spec) {
 	ev.checkNames(s)
 	ev.checkHosts(s)
 	ev.checkAddresses(s)
+	ev.checkAdoptions(s)
 	ev.warnSharedAddresses(s)
 	all := ev.withCatalog(s)
 	ev.checkPools(all)

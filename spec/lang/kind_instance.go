@@ -117,7 +117,7 @@ var instanceTable = (&table[spec.Instance]{
 		refField("flavor", "flavor", func(i *spec.Instance) *spec.Address { return &i.Flavor }).
 			mandatory().withDoc("its size"),
 		refField("image", "image", func(i *spec.Instance) *spec.Address { return &i.Image }).
-			mandatory().withDoc("what it boots"),
+			mandatoryWithout("adopt").withDoc("what it boots"),
 		refField("pool", "pool", func(i *spec.Instance) *spec.Address { return &i.Pool }).
 			withDefaultDoc("the only pool; libvirt's directory when there is none").
 			withDoc("pool for the instance's disks"),
@@ -176,6 +176,7 @@ var instanceTable = (&table[spec.Instance]{
 				"without the data"),
 	},
 	nested: []nestedBlock[spec.Instance]{
+		adoptBlock,
 		nestBlock(blockInfo{name: "nic", labelled: true,
 			doc: "a network interface, named by its label or else nic0, nic1 and so on"},
 			nicTable, nil,

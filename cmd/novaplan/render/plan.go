@@ -126,6 +126,8 @@ func (t *planText) groupText(g *group) string {
 	switch {
 	case first.Action == "create" && first.To != "":
 		parts = append(parts, t.fleet.destinations(g.rows))
+	case first.Action == "adopt":
+		parts = append(parts, "on "+t.fleet.name(first.To))
 	case first.From != "":
 		parts = append(parts, "on "+t.origins(g.rows))
 	}

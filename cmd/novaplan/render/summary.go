@@ -26,6 +26,7 @@ func (t *planText) writeSummary() {
 		}
 	}
 	count(s.Create, Count(s.Create, "instance")+" to create", "")
+	count(t.countAction("adopt"), fmt.Sprintf("%d to adopt", t.countAction("adopt")), "")
 	count(s.Migrations(), fmt.Sprintf("%d to migrate%s", s.Migrations(), t.migrationKinds()), "0 to migrate")
 	count(s.Restart, fmt.Sprintf("%d to restart in place", s.Restart), "")
 	count(t.countContinued(), fmt.Sprintf("%d to continue", t.countContinued()), "")
@@ -81,7 +82,8 @@ func (t *planText) countRenames() int {
 
 // countChanged counts the instances that change in place. Hosts are not included.
 func (t *planText) countChanged() int {
-	n := t.p.Summary.Change - t.countRenames() - t.p.Summary.Rebuild - t.p.Summary.DeleteVolumes
+	n := t.p.Summary.Change - t.countRenames() - t.countAction("adopt") - t.p.Summary.Rebuild -
+		t.p.Summary.DeleteVolumes
 	for i := range t.p.Changes {
 		if kindOf(t.p.Changes[i].Address) == "host" {
 			n--

@@ -146,6 +146,9 @@ func (c *comparison) sortExisting(inst *fleet.Instance) {
 		c.sortForeign(inst)
 		return
 	}
+	if guard.RefuseOtherGuest(c.draft, inst) {
+		return
+	}
 	if inst.IsLostWithHost() {
 		c.sortFenced(inst)
 		return
@@ -158,6 +161,7 @@ func (c *comparison) sortExisting(inst *fleet.Instance) {
 		return
 	}
 	inst.Decidable = true
+	c.updater.StampAgain(inst)
 	if c.updater.NoteMissingNetwork(inst) {
 		c.updater.ShowSettings(inst)
 		c.keep(inst)

@@ -170,6 +170,9 @@ func (w *hasher) instance(in *state.Instance) {
 			w.strings([]string{strconv.FormatBool(n.Open), n.Allowed})
 		}
 	}
+	if in.Found != nil {
+		w.text(in.Found.Digest)
+	}
 	flags := 0
 	if in.Stopped {
 		flags |= 1

@@ -79,7 +79,7 @@ func rankOfLine(ch *plan.Change) int {
 	case ch.Action == plan.ActMigrateLive, ch.Action == plan.ActMigrateCold, ch.Action == plan.ActEvacuate,
 		ch.Action == plan.ActRebuildElsewhere:
 		return 5
-	case ch.Action == plan.ActCreate:
+	case ch.Action == plan.ActCreate, ch.Action == plan.ActAdopt:
 		return 6
 	}
 	return 4
@@ -163,7 +163,7 @@ func countDataDisks(in *state.Instance) (n int) {
 		return 0
 	}
 	for _, d := range in.OwnDisks() {
-		if d.Role != "config" && d.Role != "swap" && d.Role != state.DiskRescue {
+		if d.Role != "config" && d.Role != "swap" && d.Role != state.DiskRescue && !d.Borrowed {
 			n++
 		}
 	}

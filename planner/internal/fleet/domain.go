@@ -26,6 +26,9 @@ func DefinitionDrift(d *observed.Domain, have *state.Instance) []string {
 	if d.MemoryMiB > 0 && d.MemoryMiB != size.MemoryMiB {
 		diffs = append(diffs, fmt.Sprintf("memory %d MiB, recorded %d MiB", d.MemoryMiB, size.MemoryMiB))
 	}
+	if have.Found != nil {
+		return append(diffs, missingDevices(d, have)...)
+	}
 	sameDisks := slices.EqualFunc(d.Disks, have.Disks, func(path string, x state.Disk) bool { return path == x.Path })
 	if sameDisks && slices.EqualFunc(d.MACs, have.NICs, func(mac string, n state.NIC) bool { return mac == n.MAC }) {
 		return diffs
@@ -46,6 +49,22 @@ func DefinitionDrift(d *observed.Domain, have *state.Instance) []string {
 	}
 	if len(macs) > 0 {
 		diffs = append(diffs, setDifference("interface", seen, macs)...)
+	}
+	return diffs
+}
+
+// missingDevices lists the volumes and NICs that the spec gives an adopted guest, and its domain lacks. All other
+// devices are its owner's to change.
+func missingDevices(d *observed.Domain, have *state.Instance) (diffs []string) {
+	for i := range have.Disks {
+		if disk := &have.Disks[i]; disk.IsVolume() && !slices.Contains(d.Disks, disk.Path) {
+			diffs = append(diffs, "disk "+disk.Path+" is missing")
+		}
+	}
+	for i := range have.NICs {
+		if mac := strings.ToLower(have.NICs[i].MAC); !slices.Contains(d.MACs, mac) {
+			diffs = append(diffs, "interface "+mac+" is missing")
+		}
 	}
 	return diffs
 }

@@ -24,10 +24,30 @@ func (z *Resize) Occupant(o placement.Occupant) placement.Occupant {
 // disk keeps its own.
 func FlavorSize(given *input.Given, inst *Instance) state.Size {
 	size := given.SizeOf(inst.Want)
-	if given.Index.Flavors[inst.Want.Flavor].Disk == 0 {
+	if given.Index.Flavors[inst.Want.Flavor].Disk == 0 || isRootBorrowed(inst.Have, size.DiskMiB) {
 		size.DiskMiB = inst.Have.Nominal().DiskMiB
 	}
 	return size
+}
+
+// isRootBorrowed reports whether an adopted guest boots from a disk that takes no room in a pool, such as a logical
+// volume, and has that many MiB already.
+func isRootBorrowed(in *state.Instance, mib int64) bool {
+	if in.Found == nil {
+		return false
+	}
+	root := RootDisk(in)
+	return root == nil || root.Borrowed && root.Bytes > (mib-1)<<20
+}
+
+// RootDisk returns the disk that an instance boots from, or nil if it has none.
+func RootDisk(in *state.Instance) *state.Disk {
+	for i := range in.Disks {
+		if in.Disks[i].Role == "root" {
+			return &in.Disks[i]
+		}
+	}
+	return nil
 }
 
 // ResizeShortfall returns the resource that a host lacks for the growth of an instance, or nil. The record makes the

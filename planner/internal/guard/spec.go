@@ -37,6 +37,9 @@ func CheckCreatable(given *input.Given, out *draft.Draft, in *spec.Instance) boo
 // CheckFlavor reports whether an instance's flavor meets the minimum RAM and disk of its image.
 func CheckFlavor(given *input.Given, out *draft.Draft, in *spec.Instance) bool {
 	flavor, image := given.Index.Flavors[in.Flavor], given.Index.Images[in.Image]
+	if image == nil {
+		return true
+	}
 	var lacks []string
 	if flavor.RAM < image.MinRAM {
 		lacks = append(lacks, fmt.Sprintf("min_ram is %d MiB, flavor %s has %d", image.MinRAM, flavor.Name, flavor.RAM))

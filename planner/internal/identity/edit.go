@@ -208,7 +208,7 @@ func proposedEdit(st state.State, base, proposed *spec.Spec) *edit {
 	now := addressMapper(proposed)
 	making := map[spec.Address]bool{}
 	for _, op := range st.Operations.All() {
-		if !op.Phase.Final() && (op.Action == state.Create || op.Action == state.CreateVolume) {
+		if !op.Phase.Final() && (op.Brings() || op.Action == state.CreateVolume) {
 			making[op.Subject()] = true
 		}
 	}

@@ -15,7 +15,7 @@ import (
 // updateImage rebuilds an instance whose image changed.
 func (u *Updater) updateImage(inst *fleet.Instance) {
 	image := u.given.Index.Images[inst.Want.Image]
-	if image != nil && u.given.State.Compare(inst.Have, image) == state.SameImage {
+	if inst.Have.Found != nil || image != nil && u.given.State.Compare(inst.Have, image) == state.SameImage {
 		return
 	}
 	if u.given.ObjectOf(inst.Address()) != nil { // Nobody reviews the plans for a client, who asks for each rebuild.

@@ -92,6 +92,9 @@ func (u *Updater) modelChanges(inst *fleet.Instance) (diffs []plan.AttributeChan
 		usual = cmp.Or(image.Properties["hw_vif_model"], usual)
 	}
 	for i, n := range port.InRecordedOrder(inst.Want, inst.Have.NICs) {
+		if inst.Have.Found != nil && n.Model == "" { // An adopted guest keeps the model that it has.
+			continue
+		}
 		if was, now := cmp.Or(inst.Have.NICs[i].Model, usual), cmp.Or(n.Model, usual); was != now {
 			diffs = append(diffs, plan.AttributeChange{
 				Name: inst.Have.NICs[i].Name + " model, from its next start", Old: was, New: now,

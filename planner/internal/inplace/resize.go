@@ -36,7 +36,7 @@ func (u *Updater) noteResize(inst *fleet.Instance) {
 			}})
 		return
 	}
-	if !guard.CheckFlavor(u.given, u.draft, inst.Want) {
+	if u.refuseAdoptedResize(inst, have, want) || !guard.CheckFlavor(u.given, u.draft, inst.Want) {
 		return
 	}
 	if inst.Domain != nil && (inst.Domain.Power == observed.PowerPaused || inst.Domain.Power == observed.PowerSaved) {

@@ -51,6 +51,7 @@ func New(st state.State, obs *observed.Fleet, now time.Time, o plan.Options) *Gi
 	if obs == nil {
 		obs = &observed.Fleet{}
 	}
+	st, _ = Refresh(st, obs)
 	if desired.Proposal != nil {
 		o.Tenant = desired.Proposal.Tenant
 	}

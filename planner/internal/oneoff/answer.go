@@ -31,7 +31,7 @@ func Answer(
 	case plan.AskMigrate:
 		requestMigration(hosts, out, inst, ask)
 	case plan.AskRebuild:
-		if len(given.Desired.Unclear) == 0 {
+		if len(given.Desired.Unclear) == 0 && !guard.RefuseAdopted(out, inst, "be rebuilt", "it has no image") {
 			updater.RebuildOnRequest(inst, ask)
 		}
 	case plan.AskConfirm, plan.AskRevert:
@@ -41,7 +41,9 @@ func Answer(
 			guard.ReportNotInTrash(given, out, inst.Address())
 		}
 	case plan.AskSnapshot:
-		snapshot.TakeOnRequest(given, out, inst, ask)
+		if !guard.RefuseObstacle(out, inst, state.CanSnapshot) {
+			snapshot.TakeOnRequest(given, out, inst, ask)
+		}
 	}
 }
 

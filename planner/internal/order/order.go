@@ -53,6 +53,8 @@ func rankOf(j *draft.Job) int {
 	switch {
 	case j.Op.MakesBackup() && !j.RunsFirst:
 		return 7
+	case j.Op.Action == state.Adopt:
+		return -1
 	case j.Op.Action == state.Create, j.Op.Action == state.Redefine:
 		return 0
 	case j.Op.Action == state.RestoreDomain, j.Op.Action == state.TakeSnapshot, j.Op.Action == state.Detach:

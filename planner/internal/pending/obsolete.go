@@ -34,6 +34,8 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 	case state.Create:
 		return want == nil || isBadDestination(given, hosts, op.To, want) ||
 			op.Kind == state.Unshelve && want.State == spec.Shelved
+	case state.Adopt:
+		return want == nil || want.Adopt == nil || op.Build != nil && want.Adopt.UUID != op.Build.UUID
 	case state.Migrate:
 		return isMigrationObsolete(given, hosts, op, want)
 	case state.Terminate, state.Forget:

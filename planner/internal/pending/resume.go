@@ -77,6 +77,9 @@ func resumeOperation(
 	out.Jobs = append(out.Jobs, j)
 	out.Track(address, j)
 	applyOutcome(given, future, out, j, address)
+	if op.Action == state.Adopt { // The guest is there already.
+		j.To = -1
+	}
 	if op.Instance != "" && op.Action != state.Migrate && !j.Vacates() { // The instance stays, and frees no room.
 		j.From = -1
 	}

@@ -39,7 +39,11 @@ func (r *relocator) migrationKind(inst *fleet.Instance) (kind state.Kind, stuck 
 	switch power {
 	case observed.PowerRunning, observed.PowerPaused:
 		if inst.MoveAsk != nil && inst.MoveAsk.Cold {
-			return state.Cold, stuck
+			break
+		}
+		if o := inst.Have.Lacks(state.CanMoveLive); o != nil {
+			return "", state.Reason{Code: plan.CodeAdopted,
+				Message: o.String() + "; it moves while it is stopped, or with `novaplan migrate -cold`"}
 		}
 		return state.Live, stuck
 	case observed.PowerSaved:
@@ -47,6 +51,9 @@ func (r *relocator) migrationKind(inst *fleet.Instance) (kind state.Kind, stuck 
 			Code:    plan.CodeSaved,
 			Message: fmt.Sprintf("is suspended: its memory is saved on %s; resume it first", inst.Host.Name()),
 		}
+	}
+	if o := inst.Have.Lacks(state.CanMoveCold); o != nil {
+		return "", state.Reason{Code: plan.CodeAdopted, Message: o.String()}
 	}
 	return state.Cold, stuck
 }

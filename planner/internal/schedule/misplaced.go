@@ -95,6 +95,9 @@ func (pk *Picker) breaksGroupPolicy(inst *fleet.Instance) (state.Reason, bool) {
 
 // MoveObstacle returns the reason that ties an instance to its host for now, or the zero Reason.
 func (pk *Picker) MoveObstacle(inst *fleet.Instance) state.Reason {
+	if o := inst.Have.Lacks(state.CanMove); o != nil {
+		return state.Reason{Code: plan.CodeAdopted, Message: o.String()}
+	}
 	if inst.Have.Kept != nil && !inst.Have.Pool.Shared {
 		return state.Reason{Code: plan.CodeUnconfirmed,
 			Message: fmt.Sprintf("stays on %s, which has its disks from before its last resize: "+

@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
+	"slices"
 	"strings"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/foundxml"
 )
 
 // changeDomain runs one RPC call that changes a domain, and wraps its error.
@@ -42,16 +45,9 @@ func (h *host) DefineDomain(ctx context.Context, def hypervisor.Definition) erro
 	case !isNotFound(err):
 		return h.failRead(action, err)
 	}
-	platform, err := h.readPlatform(ctx)
+	text, err := h.definitionXML(ctx, action, dom, def, exists)
 	if err != nil {
-		return h.failRead(action, err)
-	}
-	text, err := domainxml.Encode(def, *platform)
-	if err == nil {
-		text, err = domainxml.Patch(text, def)
-	}
-	if err != nil {
-		return h.failAs(action, hypervisor.ErrRefused, "%v", err)
+		return err
 	}
 	err = h.defineFilters(ctx, def.UUID, def.NICs)
 	if err == nil {
@@ -69,13 +65,68 @@ func (h *host) DefineDomain(ctx context.Context, def hypervisor.Definition) erro
 	if !exists {
 		return nil // a new domain has autostart off
 	}
-	if err := h.bindFilters(ctx, dom, def.NICs); err != nil {
+	if err := h.bindFilters(ctx, dom, def.NICs); err != nil || def.Stamp.Adopted {
 		return h.failChange(action, err)
 	}
 	return h.changeDomain(ctx, "switch off autostart of", def.UUID,
 		func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 			return rpc.DomainSetAutostart(dom, 0)
 		})
+}
+
+// definitionXML writes the XML of a domain of ours, and edits that of an adopted one.
+func (h *host) definitionXML(
+	ctx context.Context, action string, dom golibvirt.Domain, def hypervisor.Definition, exists bool,
+) (text string, err error) {
+	switch {
+	case !def.Stamp.Adopted:
+		platform, readErr := h.readPlatform(ctx)
+		if readErr != nil {
+			return "", h.failRead(action, readErr)
+		}
+		text, err = domainxml.Encode(def, *platform)
+	case exists:
+		if text, err = h.readDefinition(ctx, dom); err != nil {
+			return "", h.failRead(action, err)
+		}
+		text, err = domainxml.Amend(text, def)
+	default:
+		text, err = amendDocument(def)
+	}
+	if err == nil {
+		text, err = domainxml.Patch(text, def)
+	}
+	if err != nil {
+		return "", h.failAs(action, hypervisor.ErrRefused, "%v", err)
+	}
+	return text, nil
+}
+
+// amendDocument returns the XML of an adopted guest that the host doesn't have. The document may be older than the
+// record, and is refused if it doesn't have the recorded disks.
+func amendDocument(def hypervisor.Definition) (string, error) {
+	text, err := foundxml.Unpack(def.Found)
+	if err != nil {
+		return "", fmt.Errorf("the record has no usable definition of this adopted guest: %w", err)
+	}
+	if text, err = domainxml.Amend(text, def); err != nil {
+		return "", err
+	}
+	decoded, err := domainxml.Decode(text)
+	for _, d := range def.Disks {
+		isDisk := func(t domainxml.DiskTarget) bool { return t.Path == d.Path || t.Volume == path.Base(d.Path) }
+		if err == nil && !slices.ContainsFunc(decoded.Disks, isDisk) {
+			err = fmt.Errorf("the recorded definition of this adopted guest lacks its disk %s", d.Path)
+		}
+	}
+	return text, err
+}
+
+// readDefinition returns the persistent XML of a domain, with the passwords of its displays.
+func (h *host) readDefinition(ctx context.Context, dom golibvirt.Domain) (string, error) {
+	return query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
+		return rpc.DomainGetXMLDesc(dom, golibvirt.DomainXMLInactive|golibvirt.DomainXMLSecure)
+	})
 }
 
 func (h *host) defineXML(ctx context.Context, text string) error {
@@ -100,19 +151,41 @@ func (h *host) SetStamp(ctx context.Context, id string, stamp hypervisor.Stamp) 
 	if err != nil {
 		return h.failAs("stamp domain "+id, hypervisor.ErrRefused, "%v", err)
 	}
-	err = h.setMetadata(ctx, id, text, golibvirt.DomainAffectLive|golibvirt.DomainAffectConfig)
+	element := golibvirt.OptString{text}
+	if stamp == (hypervisor.Stamp{}) {
+		element = nil
+		if err := h.changeDomain(ctx, "unstamp", id, unstampSave); err != nil {
+			return err
+		}
+	}
+	err = h.setMetadata(ctx, id, element, golibvirt.DomainAffectLive|golibvirt.DomainAffectConfig)
 	if errors.Is(err, hypervisor.ErrState) { // the domain isn't running
-		err = h.setMetadata(ctx, id, text, golibvirt.DomainAffectConfig)
+		err = h.setMetadata(ctx, id, element, golibvirt.DomainAffectConfig)
 	}
 	if errors.Is(err, hypervisor.ErrState) { // the domain is transient, as after a manual migration
-		err = h.setMetadata(ctx, id, text, golibvirt.DomainAffectLive)
+		err = h.setMetadata(ctx, id, element, golibvirt.DomainAffectLive)
 	}
 	return err
 }
 
-func (h *host) setMetadata(ctx context.Context, id, text string, flags golibvirt.DomainModificationImpact) error {
+// unstampSave removes the stamp from a managed save, from which it would come back when the guest does.
+func unstampSave(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	if saved, err := rpc.DomainHasManagedSaveImage(dom, 0); err != nil || saved == 0 {
+		return err
+	}
+	text, err := rpc.DomainManagedSaveGetXMLDesc(dom, golibvirt.DomainXMLSecure)
+	if bare, had := domainxml.WithoutStamp(text); err == nil && had {
+		return rpc.DomainManagedSaveDefineXML(dom, golibvirt.OptString{bare}, 0)
+	}
+	return err
+}
+
+// setMetadata replaces the stamp, or removes it if element is nil.
+func (h *host) setMetadata(
+	ctx context.Context, id string, element golibvirt.OptString, flags golibvirt.DomainModificationImpact,
+) error {
 	return h.changeDomain(ctx, "stamp", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
-		return rpc.DomainSetMetadata(dom, int32(golibvirt.DomainMetadataElement), golibvirt.OptString{text},
+		return rpc.DomainSetMetadata(dom, int32(golibvirt.DomainMetadataElement), element,
 			golibvirt.OptString{domainxml.Prefix}, golibvirt.OptString{domainxml.Namespace}, flags)
 	})
 }
@@ -133,17 +206,11 @@ func (h *host) UndefineDomain(ctx context.Context, id string) error {
 	if state.isActive() {
 		return h.failAs(action, hypervisor.ErrState, "it runs")
 	}
-	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
-		return rpc.DomainGetXMLDesc(dom, golibvirt.DomainXMLInactive|golibvirt.DomainXMLSecure)
-	})
+	text, err := h.readDefinition(ctx, dom)
 	if err != nil {
 		return h.failRead(action, err)
 	}
-	err = h.do(ctx, func(rpc *golibvirt.Libvirt) error {
-		return rpc.DomainUndefineFlags(dom, golibvirt.DomainUndefineManagedSave|golibvirt.DomainUndefineNvram|
-			golibvirt.DomainUndefineSnapshotsMetadata|golibvirt.DomainUndefineCheckpointsMetadata)
-	})
-	if err != nil {
+	if err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { return undefine(rpc, dom, text) }); err != nil {
 		return h.failChange(action, err)
 	}
 	if err := h.confirmUndefined(ctx, action, dom, text); err != nil {
@@ -153,6 +220,21 @@ func (h *host) UndefineDomain(ctx context.Context, id string) error {
 		_ = h.undefineFilters(ctx, id, nil) // the domain is gone even if this fails
 	}
 	return nil
+}
+
+// undefine removes the definition text. An adopted guest's firmware variables and TPM stay on the host: its disks may
+// come back from the trash, and be useless without them. libvirt can keep a TPM from 8.9 on.
+func undefine(rpc *golibvirt.Libvirt, dom golibvirt.Domain, text string) error {
+	flags := golibvirt.DomainUndefineManagedSave | golibvirt.DomainUndefineSnapshotsMetadata |
+		golibvirt.DomainUndefineCheckpointsMetadata
+	decoded, err := domainxml.Decode(text)
+	if err != nil || decoded.Stamp == nil || !decoded.Stamp.Adopted {
+		return rpc.DomainUndefineFlags(dom, flags|golibvirt.DomainUndefineNvram)
+	}
+	if strings.Contains(text, "<backend type='emulator'") {
+		flags |= golibvirt.DomainUndefineKeepTpm
+	}
+	return rpc.DomainUndefineFlags(dom, flags|golibvirt.DomainUndefineKeepNvram)
 }
 
 func (h *host) confirmUndefined(ctx context.Context, action string, dom golibvirt.Domain, text string) error {

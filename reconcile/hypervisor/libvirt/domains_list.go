@@ -10,6 +10,7 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/foundxml"
 )
 
 // ListDomains implements hypervisor.Domains. Four requests fetch the states and flags of all domains. Only the XML is
@@ -73,6 +74,11 @@ func (h *host) GetDomain(ctx context.Context, id string) (hypervisor.Domain, err
 	}
 	if domain == nil {
 		return hypervisor.Domain{}, h.failAs(action, hypervisor.ErrNotFound, "it is a probe")
+	}
+	if (domain.Stamp == nil || domain.Stamp.Adopted) && domain.Persistent && domain.Power.Active() {
+		if err := h.describeNext(ctx, dom, domain); err != nil {
+			return hypervisor.Domain{}, h.failRead(action, err)
+		}
 	}
 	return *domain, nil
 }
@@ -170,12 +176,21 @@ func (h *host) describeDomain(
 	}
 	domain.Power, domain.PauseReason = state.power(flags.managedSave[dom.UUID])
 	if !state.isActive() {
+		domain.Digest = digestIfAdopted(domain, text)
 		return domain, nil
 	}
 	return domain, h.describeJob(ctx, dom, state, domain)
 }
 
-// describeNext sets Next if a running domain's persistent definition has other hardware than the live one.
+func digestIfAdopted(domain *hypervisor.Domain, definition string) string {
+	if domain.Stamp == nil || !domain.Stamp.Adopted {
+		return ""
+	}
+	return foundxml.Digest(definition)
+}
+
+// describeNext adds what a running domain's persistent definition says: other hardware than the live one has, and a
+// stamp that the live one lacks. A guest that returns from a managed save has the metadata of the day it was saved.
 func (h *host) describeNext(ctx context.Context, dom golibvirt.Domain, domain *hypervisor.Domain) error {
 	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
 		return rpc.DomainGetXMLDesc(dom, golibvirt.DomainXMLInactive)
@@ -187,6 +202,8 @@ func (h *host) describeNext(ctx context.Context, dom golibvirt.Domain, domain *h
 	if err != nil {
 		return err
 	}
+	domain.Stamp = cmp.Or(domain.Stamp, decoded.Stamp)
+	domain.Digest = digestIfAdopted(domain, text)
 	next := hypervisor.Hardware{
 		VCPUs: decoded.VCPUs, MemoryMiB: decoded.MemoryMiB, Disks: decoded.Paths(), MACs: decoded.MACs,
 		Plugs: decoded.Plugs,

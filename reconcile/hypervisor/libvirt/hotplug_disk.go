@@ -14,8 +14,7 @@ import (
 // AttachDisk implements hypervisor.Domains.
 func (h *host) AttachDisk(ctx context.Context, id string, disk hypervisor.Disk) error {
 	action := "attach " + disk.Path + " to domain " + id
-	text, err := domainxml.DiskXML(disk)
-	if err != nil {
+	if _, err := domainxml.DiskXML(disk); err != nil {
 		return h.failAs(action, hypervisor.ErrRefused, "%v", err)
 	}
 	switch dev, err := h.findLiveDisk(ctx, action, id, disk.Path); {
@@ -24,7 +23,17 @@ func (h *host) AttachDisk(ctx context.Context, id string, disk hypervisor.Disk) 
 	case dev != "":
 		return h.failAs(action, hypervisor.ErrExists, "it has that disk, as %s", dev)
 	}
-	err = h.changeDomain(ctx, "attach "+disk.Path+" to", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	err := h.changeDomain(ctx, "attach "+disk.Path+" to", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+		text, err := rpc.DomainGetXMLDesc(dom, 0)
+		if err != nil {
+			return err
+		}
+		if live, err := domainxml.Decode(text); err == nil {
+			disk.Slot = domainxml.FreeSlot(disk.Slot, live.Disks)
+		}
+		if text, err = domainxml.DiskXML(disk); err != nil {
+			return err
+		}
 		return rpc.DomainAttachDeviceFlags(dom, text, uint32(golibvirt.DomainAffectLive))
 	})
 	if reply.Matches(err, golibvirt.ErrInternalError, reply.FromDomain) { // no PCI address could be assigned

@@ -56,6 +56,9 @@ func (d *domain) describe() hypervisor.Domain {
 		stamp := def.Stamp
 		out.Stamp = &stamp
 	}
+	if def.Stamp.Adopted {
+		_, out.Digest = documentOf(d.Def)
+	}
 	return out
 }
 
@@ -135,7 +138,12 @@ func (c *conn) DefineDomain(ctx context.Context, def hypervisor.Definition) erro
 	return err
 }
 
-func (h *host) define(t *txn, def hypervisor.Definition) error {
+func (h *host) define(t *txn, def hypervisor.Definition) (err error) {
+	if def.Stamp.Adopted {
+		if def, err = h.amended(def); err != nil {
+			return err
+		}
+	}
 	if def.UUID == "" || def.Name == "" || strings.Contains(def.Name, "/") {
 		return fmt.Errorf("domain %q: %w: needs a name without slashes and a UUID", def.Name, hypervisor.ErrRefused)
 	}

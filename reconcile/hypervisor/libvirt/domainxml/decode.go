@@ -136,7 +136,7 @@ func Decode(text string) (Decoded, error) {
 		out.Plugs = append(out.Plugs, decodeNICSource(iface.Type, iface.Source))
 	}
 	if doc.Metadata.Stamp != nil {
-		if stamp, err := stampFromAttributes(doc.Metadata.Stamp.Attrs); err == nil {
+		if stamp, err := stampFromAttributes(doc.Metadata.Stamp.Attrs); err == nil && stamp != (hypervisor.Stamp{}) {
 			out.Stamp = &stamp
 		}
 	}

@@ -214,7 +214,7 @@ func attribute(element xml.StartElement, name string) string {
 
 // applyEdits makes the edits, which must not overlap.
 func applyEdits(text string, edits []edit) string {
-	sort.Slice(edits, func(i, j int) bool { return edits[i].start < edits[j].start })
+	sort.SliceStable(edits, func(i, j int) bool { return edits[i].start < edits[j].start })
 	var out strings.Builder
 	at := int64(0)
 	for _, e := range edits {

@@ -50,6 +50,9 @@ func stampWithTag(stamp hypervisor.Stamp, tag, namespace string) (string, error)
 		}
 		out.WriteString(" " + attr.name + `="` + escape(value) + `"`)
 	}
+	if stamp.Adopted {
+		out.WriteString(` adopted="yes"`)
+	}
 	out.WriteString(` generation="` + strconv.FormatUint(stamp.Generation, 10) + `"/>`)
 	return out.String(), nil
 }
@@ -82,6 +85,7 @@ func stampFromAttributes(attrs []xml.Attr) (hypervisor.Stamp, error) {
 			}
 			stamp.Generation = generation
 		}
+		stamp.Adopted = stamp.Adopted || attr.Name.Local == "adopted" && attr.Value == "yes"
 		for _, known := range stampAttributes(&stamp) {
 			if attr.Name.Space == "" && attr.Name.Local == known.name {
 				*known.value = attr.Value
@@ -111,4 +115,13 @@ func escape(text string) string {
 		return "" // a Builder never fails
 	}
 	return out.String()
+}
+
+// WithoutStamp returns a domain's XML without the stamp, and whether it had one.
+func WithoutStamp(text string) (string, bool) {
+	spans, err := scanSpans(text)
+	if err != nil || !spans.stamp.isPresent() {
+		return text, false
+	}
+	return applyEdits(text, []edit{{spans.stamp, ""}}), true
 }

@@ -46,6 +46,31 @@ func pack(text string) ([]byte, error) {
 	}
 }
 
+// maxDocument is the size of the largest definition. libvirt's protocol carries no longer text.
+const maxDocument = 4 << 20
+
+// Unpack returns the XML in a Found.Document.
+func Unpack(document []byte) (string, error) {
+	in, err := gzip.NewReader(bytes.NewReader(document))
+	if err != nil {
+		return "", err
+	}
+	text, err := io.ReadAll(io.LimitReader(in, maxDocument+1))
+	if len(text) > maxDocument {
+		return "", fmt.Errorf("it has more than %d bytes", maxDocument)
+	}
+	return string(text), err
+}
+
+// Digest returns the Found.Digest of a domain's XML, or "" if that is malformed.
+func Digest(text string) string {
+	var root element
+	if xml.Unmarshal([]byte(text), &root) != nil {
+		return ""
+	}
+	return digest(root)
+}
+
 // isPrivate reports whether an element is ours or holds a secret. Cookies log in to the server of a network disk.
 func isPrivate(start xml.StartElement) bool {
 	return start.Name.Space == domainxml.Namespace || start.Name == xml.Name{Local: "cookies"} ||

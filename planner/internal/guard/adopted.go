@@ -1,0 +1,49 @@
+package guard
+
+import (
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/plan"
+)
+
+// RefuseOtherGuest refuses a block that names another guest than the one at its address. It blocks the plan, because
+// the block's other edits are probably meant for the other guest too.
+func RefuseOtherGuest(out *draft.Draft, inst *fleet.Instance) bool {
+	have, want := inst.Have, inst.Want.Adopt
+	if have.Found == nil && want == nil || have.Found != nil && want != nil && want.UUID == have.UUID {
+		return false
+	}
+	m := plan.Message{Code: plan.CodeNotAdopted, Address: inst.Address(), Source: inst.Source(), Blocks: true,
+		Summary: fmt.Sprintf("%s is the adopted domain %s, and its block must go on saying so", have.Address, have.Domain),
+		Detail: []string{
+			fmt.Sprintf("Write adopt { uuid = %q }. Another guest needs a block with another name.", have.UUID),
+		}}
+	if have.Found == nil {
+		m.Summary = fmt.Sprintf("%s was made by novaplan, and can't become an adopted guest", have.Address)
+		m.Detail = []string{"Put its block back as it was. The guest to adopt needs a block with another name."}
+	}
+	out.Fail(m)
+	return true
+}
+
+// RefuseObstacle refuses what an adopted guest lacks the ability for.
+func RefuseObstacle(out *draft.Draft, inst *fleet.Instance, ability state.Ability) bool {
+	o := inst.Have.Lacks(ability)
+	if o != nil {
+		out.Fail(plan.Message{Code: plan.CodeAdopted, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s %s", inst.Address(), o)})
+	}
+	return o != nil
+}
+
+// RefuseAdopted refuses something that no adopted guest can do, for a reason.
+func RefuseAdopted(out *draft.Draft, inst *fleet.Instance, action, why string) bool {
+	if inst.Have.Found != nil {
+		out.Fail(plan.Message{Code: plan.CodeAdopted, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s is adopted and can't %s: %s", inst.Address(), action, why)})
+	}
+	return inst.Have.Found != nil
+}

@@ -1,0 +1,45 @@
+package input
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Refresh returns the state with its adopted guests as they were observed, and the commands that record the same.
+func Refresh(st state.State, obs *observed.Fleet) (state.State, []state.Refresh) {
+	var all []state.Refresh
+	for address, h := range obs.Hosts {
+		if h != nil && len(h.Inspected) > 0 {
+			all = append(all, refreshesOn(st, address, h)...)
+		}
+	}
+	slices.SortFunc(all, func(a, b state.Refresh) int { return cmp.Compare(a.Instance, b.Instance) })
+	var news []state.Refresh
+	for i := range all {
+		var changed bool
+		if st, changed = st.Refreshed(&all[i]); changed {
+			news = append(news, all[i])
+		}
+	}
+	return st, news
+}
+
+func refreshesOn(st state.State, host spec.Address, h *observed.Host) (all []state.Refresh) {
+	for _, a := range st.Residents(host) {
+		in, ok := st.Instances.Get(string(a))
+		if !ok || in.Found == nil || in.Host != host {
+			continue
+		}
+		if seen := h.Inspected[in.UUID]; seen != nil && seen.Error == "" {
+			all = append(all, state.Refresh{
+				Instance: a, UUID: in.UUID, Generation: seen.Generation, Found: seen.Found, Disks: seen.Disks,
+				Machine: seen.Machine, CPU: seen.CPU,
+			})
+		}
+	}
+	return all
+}

@@ -1,0 +1,178 @@
+package domainxml
+
+import (
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// Amend edits the XML of an adopted guest until its stamp, sizes, volumes and NICs agree with def, and keeps every
+// other byte. Encode would lose all that our schema doesn't know, and move the devices that it does know.
+//
+// The guest's own disks are as the document has them, unless def.Renames says otherwise. Its owner may have changed
+// them, and pointing a domain back at the file under an external snapshot would destroy both.
+func Amend(text string, def hypervisor.Definition) (string, error) {
+	was, err := Decode(text)
+	if err != nil {
+		return "", err
+	}
+	if !strings.EqualFold(was.UUID, def.UUID) {
+		return "", fmt.Errorf("the definition of domain %s has the UUID %q", def.UUID, was.UUID)
+	}
+	renames := slices.DeleteFunc(slices.Clone(def.Renames), func(r hypervisor.DiskRename) bool {
+		return slices.Contains(was.Paths(), r.To)
+	})
+	if text, err = Retarget(text, def.Stamp, nil, renames); err != nil {
+		return "", err
+	}
+	root, err := outline(text)
+	if err != nil {
+		return "", fmt.Errorf("domain XML: %w", err)
+	}
+	devices := root.child("devices")
+	if root.child("memory") == nil || root.child("vcpu") == nil || devices == nil || !devices.content.isPresent() {
+		return "", errors.New("domain XML: no memory, vCPUs or devices")
+	}
+	volumes, err := amendVolumes(devices, def)
+	if err != nil {
+		return "", err
+	}
+	nics, err := amendNICs(devices, def)
+	if err != nil {
+		return "", err
+	}
+	return applyEdits(text, slices.Concat(amendSize(root, was, def), volumes, nics)), nil
+}
+
+// amendSize keeps a balloon and spare vCPUs as long as the size stays, and spare vCPUs as long as there are enough.
+func amendSize(root *element, was Decoded, def hypervisor.Definition) (edits []edit) {
+	for _, name := range []string{"memory", "currentMemory"} {
+		if e := root.child(name); e != nil && e.content.isPresent() && def.MemoryMiB != was.MemoryMiB {
+			edits = append(edits, e.set("unit", "KiB"), edit{e.content, strconv.FormatInt(def.MemoryMiB<<10, 10)})
+		}
+	}
+	vcpu, count := root.child("vcpu"), strconv.Itoa(def.VCPUs)
+	if def.VCPUs != was.VCPUs {
+		edits = append(edits, vcpu.set("current", count))
+		if def.VCPUs > was.Most.VCPUs && vcpu.content.isPresent() {
+			edits = append(edits, edit{vcpu.content, count})
+		}
+	}
+	return edits
+}
+
+// isVolumeFile reports whether a file has the name that novaplan gives its volumes, wherever they have moved.
+func isVolumeFile(file string) bool {
+	name := path.Base(file)
+	return strings.HasPrefix(name, "np-") && strings.Contains(name, "-volume")
+}
+
+// amendVolumes adds the volumes that the domain lacks, and removes those that it has lost.
+func amendVolumes(devices *element, def hypervisor.Definition) (edits []edit, err error) {
+	var kept []DiskTarget
+	for _, e := range devices.all("disk") {
+		file := e.child("source").attr("file")
+		if isVolumeFile(file) && !slices.ContainsFunc(def.Disks, func(d hypervisor.Disk) bool { return d.Path == file }) {
+			edits = append(edits, edit{e.whole, ""})
+		} else {
+			kept = append(kept, DiskTarget{Path: file, Dev: e.child("target").attr("dev")})
+		}
+	}
+	added := ""
+	for _, d := range def.Disks {
+		if d.Role != hypervisor.DiskVolume || slices.ContainsFunc(kept, func(k DiskTarget) bool { return k.Path == d.Path }) {
+			continue
+		}
+		d.Slot = FreeSlot(d.Slot, kept)
+		one, err := DiskXML(d)
+		if err != nil {
+			return nil, err
+		}
+		added, kept = added+one, append(kept, DiskTarget{Path: d.Path, Dev: slotDevice(d.Slot)})
+	}
+	return append(edits, devices.add(added)), nil
+}
+
+// FreeSlot returns the first slot from slot on whose name none of the disks has. Only the disks of an adopted guest can
+// be in a volume's way.
+func FreeSlot(slot int, disks []DiskTarget) int {
+	for slices.ContainsFunc(disks, func(d DiskTarget) bool { return d.Dev == slotDevice(slot) }) {
+		slot++
+	}
+	return slot
+}
+
+func slotDevice(slot int) string { return "vd" + string(rune('a'+slot)) }
+
+// amendNICs adds, changes and removes the interfaces that def names, and leaves the others alone.
+func amendNICs(devices *element, def hypervisor.Definition) (edits []edit, err error) {
+	byMAC := map[string]*element{}
+	for _, e := range devices.all("interface") {
+		byMAC[strings.ToLower(e.child("mac").attr("address"))] = e
+	}
+	added := ""
+	for _, nic := range def.NICs {
+		card := interfaceElement(nic, "")
+		if nic.Filter != nil {
+			card.Filter = &filterRef{Filter: FilterName(def.UUID, nic.MAC)}
+		}
+		wanted, err := xml.Marshal(struct {
+			XMLName xml.Name `xml:"interface"`
+			netIface
+		}{netIface: card})
+		if err != nil {
+			return nil, err
+		}
+		want, err := outline(string(wanted))
+		if err != nil {
+			return nil, err
+		}
+		if have := byMAC[strings.ToLower(nic.MAC)]; have != nil {
+			edits = append(edits, amendNIC(have, want, string(wanted), nic, FilterName(def.UUID, nic.MAC))...)
+			delete(byMAC, strings.ToLower(nic.MAC))
+		} else {
+			added += string(wanted)
+		}
+	}
+	for _, mac := range def.DropMACs {
+		if e := byMAC[strings.ToLower(mac)]; e != nil {
+			edits = append(edits, edit{e.whole, ""})
+			delete(byMAC, strings.ToLower(mac))
+		}
+	}
+	return append(edits, devices.add(added)), nil
+}
+
+// amendNIC returns the edits that make the interface have like want, whose text is wanted. What nic doesn't state
+// stays: a port group, a boot order, the address on the bus, another's filter.
+func amendNIC(have, want *element, wanted string, nic hypervisor.NIC, ownFilter string) (edits []edit) {
+	take := func(name string) { edits = append(edits, have.put(name, want.child(name).in(wanted))) }
+	tag := func(e *element) string { return e.child("vlan").child("tag").attr("id") }
+	if have.attr("type") != want.attr("type") || slices.ContainsFunc(want.child("source").Attr, func(a xml.Attr) bool {
+		return have.child("source").attr(a.Name.Local) != a.Value
+	}) || have.child("virtualport").attr("type") == "" && want.child("virtualport") != nil {
+		edits = append(edits, have.set("type", want.attr("type")))
+		take("source")
+		take("virtualport")
+		take("vlan")
+	} else if tag(have) != tag(want) {
+		take("vlan")
+	}
+	if nic.Model != "" && have.child("model").attr("type") != nic.Model {
+		take("model")
+		take("driver") // Its queues and offloads are those of the old model.
+	}
+	if nic.MTU > 0 && have.child("mtu").attr("size") != strconv.Itoa(nic.MTU) {
+		take("mtu")
+	}
+	if (have.child("filterref").attr("filter") == ownFilter) != (nic.Filter != nil) {
+		take("filterref")
+	}
+	return edits
+}

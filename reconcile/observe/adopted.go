@@ -1,0 +1,126 @@
+package observe
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Adoptions selects the domains that an observation inspects. The zero value selects none.
+type Adoptions struct {
+	record state.State
+	wanted func() map[string]bool // the UUIDs that blocks name
+}
+
+// AdoptionsOf returns the selection for a record and a proposed spec, which may be nil.
+func AdoptionsOf(st state.State, proposed *spec.Spec) Adoptions {
+	return Adoptions{record: st, wanted: sync.OnceValue(func() map[string]bool {
+		all := map[string]bool{}
+		note := func(s *spec.Spec) {
+			for i := range s.Instances {
+				if adopt := s.Instances[i].Adopt; adopt != nil {
+					all[adopt.UUID] = true
+				}
+			}
+		}
+		if proposed != nil {
+			note(proposed)
+		}
+		if st.Desired != nil {
+			note(st.Desired.Spec)
+		}
+		return all
+	})}
+}
+
+// recorded returns the instance on a host that a domain is, or nil.
+func (a Adoptions) recorded(host spec.Address, uuid string) *state.Instance {
+	for _, address := range a.record.Residents(host) {
+		if in, ok := a.record.Instances.Get(string(address)); ok && in.UUID == uuid && in.Host == host {
+			return in
+		}
+	}
+	return nil
+}
+
+// selects reports whether a domain is to be inspected, and returns the generation of its instance if it has one.
+//
+// An inspection takes many calls, so an adopted guest is inspected only if its definition has changed. Obstacles such
+// as snapshots come and go without that. They are looked for again where one is known, and on a draining host.
+func (a Adoptions) selects(h *spec.Host, d *hypervisor.Domain, brief bool) (generation uint64, selected bool) {
+	stamped := d.Stamp != nil && d.Stamp.Cluster != ""
+	if a.wanted == nil || stamped && !d.Stamp.Adopted || !stamped && !a.wanted()[d.UUID] {
+		return 0, false
+	}
+	in := a.recorded(h.Address, d.UUID)
+	if in == nil || in.Found == nil {
+		return 0, !stamped
+	}
+	changed := d.Digest != in.Found.Digest || len(in.Found.Document) == 0
+	return in.Generation, a.record.Busy(in.Address) == nil &&
+		(changed || !brief && (len(in.Found.Obstacles) > 0 || h.Mode == spec.ModeDrain))
+}
+
+// inspectDomains fills in Inspected. It fails only if the host doesn't respond.
+func (ob Observer) inspectDomains(
+	ctx context.Context, h *spec.Host, conn hypervisor.Host, domains []hypervisor.Domain, o *planner.HostObservation,
+) error {
+	for i := range domains {
+		generation, selected := ob.Adoptions.selects(h, &domains[i], ob.Brief)
+		if !selected {
+			continue
+		}
+		found, err := conn.InspectDomain(ctx, domains[i].UUID)
+		if isUnresponsive(err) && hypervisor.FailedSubdriver(err) == "" {
+			return err
+		}
+		seen := convertFound(&found)
+		if seen.Generation = generation; err != nil {
+			seen = &planner.Inspection{Error: err.Error()}
+		}
+		if o.Inspected == nil {
+			o.Inspected = map[string]*planner.Inspection{}
+		}
+		o.Inspected[domains[i].UUID] = seen
+	}
+	return nil
+}
+
+func convertFound(f *hypervisor.Found) *planner.Inspection {
+	seen := &planner.Inspection{
+		Found: state.Found{Document: f.Document, Digest: f.Digest}, OS: f.OS,
+		VirtType: f.VirtType, Arch: f.Arch, Machine: f.Machine, CPU: f.CPU, Models: map[string]string{},
+	}
+	for _, o := range f.Obstacles {
+		seen.Found.Obstacles = append(seen.Found.Obstacles,
+			state.Obstacle{Prevents: state.Ability(o.Prevents), Why: o.Why, Cure: o.Cure})
+	}
+	root := slices.IndexFunc(f.Disks, func(d hypervisor.FoundDisk) bool { return !d.CDROM })
+	for i, d := range f.Disks {
+		if d.Path == "" { // A network disk is the same from every host, and nothing is ever done to it.
+			continue
+		}
+		disk := state.Disk{
+			Role: state.DiskData, Path: d.Path, Format: d.Format, Bytes: d.Bytes, CDROM: d.CDROM, Found: true,
+			Borrowed: d.Block || d.CDROM || d.ReadOnly || d.Shareable,
+		}
+		if i == root {
+			disk.Role = string(hypervisor.DiskRoot)
+		}
+		if seen.Disks = append(seen.Disks, disk); d.Missing {
+			seen.Missing = append(seen.Missing, d.Path)
+		}
+	}
+	for _, n := range f.NICs {
+		seen.Models[n.MAC] = n.Model
+	}
+	for _, m := range f.Managers {
+		seen.Managers = append(seen.Managers, planner.Manager(m))
+	}
+	return seen
+}

@@ -1,0 +1,93 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// adoptSteps stamp a guest that novaplan didn't make, and change nothing else about it. The record has the instance
+// before the domain has the stamp, because a stamp that the record doesn't know stops every plan.
+func adoptSteps() []Step {
+	return []Step{
+		{Name: "look", Does: "Check the host's claim, and that the domain's definition is the one that was planned.",
+			Is: isStamped, Do: checkAsFound},
+		{Name: "stamp", Does: "Write the stamp into the definition and the running domain.", Is: isStamped, Do: restamp,
+			Undo: unstamp},
+		{Name: "verify", Does: "Read the stamp back.", Is: isStamped, Do: func(_ context.Context, r *Runner) error {
+			return fmt.Errorf("domain %s has lost its stamp again: something else manages it", r.inst.Domain)
+		}},
+	}
+}
+
+// adoptAgainSteps stamp an adopted guest whose stamp is gone.
+func adoptAgainSteps() []Step {
+	return []Step{{Name: "stamp", Does: "Write the stamp into the definition and the running domain.", Is: isStamped,
+		Do: restamp}}
+}
+
+// isStamped reports whether the domain has this instance's stamp. It fails if the domain is gone or has another's.
+func isStamped(ctx context.Context, r *Runner) (bool, error) {
+	h, err := r.claimedHost(ctx, r.inst.Host)
+	if err != nil {
+		return false, err
+	}
+	d, err := h.GetDomain(ctx, r.inst.UUID)
+	if errors.Is(err, hypervisor.ErrNotFound) {
+		return false, fmt.Errorf("%w: domain %s has left %s", ErrInvalid, r.inst.Domain, r.hostName(r.inst.Host))
+	}
+	if err != nil || d.Stamp == nil || d.Stamp.Cluster == "" {
+		return false, err
+	}
+	err = r.checkStamp(d, r.inst.Generation, r.inst.Host)
+	return err == nil, err
+}
+
+func checkAsFound(ctx context.Context, r *Runner) error {
+	h, err := r.host(ctx, r.inst.Host)
+	if err != nil {
+		return err
+	}
+	found, err := h.InspectDomain(ctx, r.inst.UUID)
+	if err == nil && found.Digest != r.inst.Found.Digest {
+		return fmt.Errorf("%w: domain %s was changed after the plan, and is left alone; plan again",
+			ErrInvalid, r.inst.Domain)
+	}
+	return err
+}
+
+// checkFoundDisks fails if an operation is about to copy, grow or trash the disks of an adopted guest, and these aren't
+// the recorded ones. After an external snapshot, the recorded file would be yesterday's.
+func (r *Runner) checkFoundDisks(ctx context.Context) error {
+	if r.inst == nil || r.inst.Found == nil || len(r.op.Steps) > 0 || r.op.Kind.FromDead() ||
+		slices.Contains(leaveDisksAlone, r.op.Action) {
+		return nil
+	}
+	d, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation+1)
+	if err != nil || d == nil {
+		return err
+	}
+	for _, file := range d.Disks {
+		if !slices.ContainsFunc(r.inst.Disks, func(known state.Disk) bool { return known.Path == file }) {
+			return fmt.Errorf("%w: domain %s has the disk %s, which the plan didn't know: plan again; if only the "+
+				"running guest has it, detach it or make it persistent", ErrInvalid, d.Name, file)
+		}
+	}
+	for _, known := range r.inst.OwnDisks() {
+		if !known.Borrowed && !slices.Contains(d.Disks, known.Path) {
+			return fmt.Errorf("%w: domain %s doesn't use the disk %s: plan again; if it gets the disk at its next "+
+				"start, restart it first", ErrInvalid, d.Name, known.Path)
+		}
+	}
+	return nil
+}
+
+// leaveDisksAlone are the actions for which it doesn't matter which disks of its own a guest has.
+var leaveDisksAlone = []state.Action{
+	state.Adopt, state.Forget, state.Create, state.RestoreDomain, state.Redefine, state.StartUp, state.Stop, state.Reboot,
+	state.Pause, state.Resume, state.Suspend, state.Attach, state.Detach, state.GrowVolume,
+}

@@ -1,0 +1,82 @@
+package lang
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+var adoptTable = newBodyTable("adopt block",
+	textField("uuid", func(a *spec.Adopt) *string { return &a.UUID }).
+		mandatory().withDoc("the UUID of the domain, on whichever host it is").withCheck(checkUUID),
+)
+
+var adoptBlock = nestBlock(
+	blockInfo{name: "adopt", max: 1, doc: "takes over a guest that exists, in place of an image"},
+	adoptTable, nil,
+	func(i *spec.Instance) { i.Adopt = nil },
+	func(_ *arg, i *spec.Instance, _ string, a spec.Adopt) { i.Adopt = &a })
+
+var uuidParts = regexp.MustCompile(`^\{?([0-9a-f]{8})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{12})\}?$`)
+
+// checkUUID accepts the spellings that libvirt and Windows use, and keeps the one that libvirt prints.
+func checkUUID(a *arg, adopt *spec.Adopt) {
+	parts := uuidParts.FindStringSubmatch(strings.ToLower(strings.TrimSpace(adopt.UUID)))
+	if parts == nil {
+		a.invalid("%q isn't a UUID. `virsh domuuid NAME` prints a domain's, and `novaplan adopt NAME` writes the block.",
+			adopt.UUID)
+		return
+	}
+	adopt.UUID = strings.Join(parts[1:], "-")
+}
+
+// checkAdopted refuses what can't take effect for an adopted guest, and sets the defaults that leave it as it was.
+func (c *checker) checkAdopted(i *spec.Instance) {
+	if i.Adopt == nil {
+		return
+	}
+	const noDrive = "it has no config drive"
+	for _, rule := range []struct {
+		broken      bool
+		field, what string
+		why         string
+	}{
+		{i.Image != "", "image", "an image", "it has its disks already"},
+		{i.Keypair != "", "keypair", "a keypair", noDrive},
+		{c.block.content.attr(c.block.kind.schema(), "user_data") != nil, "user_data", "user_data", noDrive},
+		{i.ConfigDrive != spec.ConfigDrive{}, "", "a config_drive block", noDrive},
+		{i.Display != "", "display", "a display", "it keeps those that its domain has"},
+		{i.RescueImage != "", "rescue_image", "a rescue_image", "boot it from a CD-ROM with virsh instead"},
+		{i.State == spec.Rescued, "state", `state = "rescued"`, "boot it from a CD-ROM with virsh instead"},
+		{i.State == spec.Shelved, "state", `state = "shelved"`, "its domain would be lost; stop it instead"},
+		{i.OnHostLoss == spec.LossRebuild, "on_host_loss", `on_host_loss = "rebuild"`, "it has no image"},
+		{i.KeepsOld(), "", `confirm = "manual"`, "take a snapshot before a resize instead"},
+	} {
+		if rule.broken {
+			c.fail(rule.field, "Not for an adopted guest: "+rule.what, "An instance with an adopt block can't have %s: %s.",
+				rule.what, rule.why)
+		}
+	}
+	i.OnPoweroff, i.OnCrash = cmp.Or(i.OnPoweroff, spec.OffLeave), cmp.Or(i.OnCrash, spec.OffLeave)
+}
+
+// checkAdoptions refuses one guest in two instances.
+func (ev *evaluator) checkAdoptions(s *spec.Spec) {
+	seen := map[string]spec.Address{}
+	for n := range s.Instances {
+		i := &s.Instances[n]
+		if i.Adopt == nil || i.Adopt.UUID == "" {
+			continue
+		}
+		if first, twice := seen[i.Adopt.UUID]; twice {
+			ev.errorOnce(ev.attrRange(i.Address, ""), "Guest adopted twice",
+				fmt.Sprintf("%s and %s (%s) both adopt %s. Remove one of them.",
+					i.Address, first, fileLine(ev.attrRange(first, "")), i.Adopt.UUID))
+		} else {
+			seen[i.Adopt.UUID] = i.Address
+		}
+	}
+}
