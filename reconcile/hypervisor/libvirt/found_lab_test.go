@@ -35,7 +35,7 @@ func TestInspectDomain(t *testing.T) {
 		disk("vdc", "volume", "raw", "pool='found' volume='raw.img'")+
 		disk("vdd", "file", "raw", "file='"+dir+"/data.img'")+"</devices></domain>"), 0o644))
 	lab.Virsh(kvm.Name, "pool-create-as", "found", "dir", "--target", dir+"/pool")
-	lab.Virsh(kvm.Name, "define", dir+"/found.xml")
+	lab.Virsh(kvm.Name, "define", outside+"/found.xml")
 	t.Cleanup(func() {
 		_, _ = lab.TryVirsh(kvm.Name, "destroy found; undefine found --snapshots-metadata; pool-destroy found")
 	})
