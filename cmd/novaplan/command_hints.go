@@ -26,15 +26,14 @@ func unknownCommand(cmd *cobra.Command, name string) error {
 // commandHint explains novaplan's equivalent of a Terraform, Nova or virsh command. It returns "" for other names.
 func commandHint(name string) string {
 	switch name {
-	case "init", "get", "providers":
+	case "get", "providers":
 		return "nothing has to be prepared; begin with novaplan plan"
 	case "show", "list", "ls", "ps", "refresh", "state", "hosts", "instances":
 		return "novaplan status looks at the hosts and shows what is there"
 	case "output", "outputs":
 		return "apply ends with the outputs; novaplan apply with nothing to do only shows them"
-	case "import", "adopt":
-		return "what novaplan didn't create it doesn't touch; novaplan takeover rebuilds a lost record of its " +
-			"own guests"
+	case "import":
+		return "novaplan adopt takes over guests that exist; novaplan takeover rebuilds a lost record of its own"
 	case "drain", "evacuate", "cordon", "uncordon", "undrain", "enable", "disable":
 		return `write mode = "drain", "cordon" or "active" in the block of the host, then novaplan apply`
 	case "live-migration", "move", "mv":

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/onboard"
 	"github.com/novaplan/novaplan/cmd/novaplan/operator"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/tls"
@@ -18,7 +19,8 @@ const rootLong = `novaplan plans and builds fleets of virtual machines on libvir
 Describe hosts, images, networks and instances in *.np.hcl files; novaplan picks the hosts, shows what
 it would do and why, and does it. Empty a host by writing mode = "drain" at it.`
 
-const rootExample = `  novaplan plan              # what would be done for the spec in this folder, and why
+const rootExample = `  novaplan init -from a,b    # write a first spec from the hosts a and b, with their guests
+  novaplan plan              # what would be done for the spec in this folder, and why
   novaplan apply             # do it, after asking
   novaplan plan -simulate    # the same on simulated hosts: nothing real is touched
   novaplan status            # what is there`
@@ -82,7 +84,7 @@ func addCommands(root *cobra.Command, c *cli.Context) {
 			root.AddCommand(cmd)
 		}
 	}
-	add("spec", newValidate(c), newFmt(c), newGraph(c))
+	add("spec", onboard.NewInit(c), onboard.NewAdopt(c, addLoaderFlags), newValidate(c), newFmt(c), newGraph(c))
 	add("fleet", newPlan(c), newApply(c), newDestroy(c), newTakeover(c), newRollback(c), newApprove(c), newWatch(c),
 		newExport(c))
 	add("event", newReboot(c), newMigrate(c), newRebuild(c), newConfirm(c), newRevert(c), newUndelete(c),

@@ -28,10 +28,22 @@ func (c *Context) Confirm(ctx context.Context, question string, args ...any) err
 	return ExitCode(ExitFailure)
 }
 
+// Ask asks an open question. At the end of the input it prints what happens instead, and returns "".
+func (c *Context) Ask(ctx context.Context, question, instead string) (string, error) {
+	answer, err := c.prompt(ctx, question, instead)
+	if strings.HasPrefix(answer, noInput) {
+		answer = ""
+	}
+	return answer, err
+}
+
+// noInput begins the answer to a question that nobody can answer.
+const noInput = "(no answer: standard input is at its end; "
+
 // prompt asks a question and returns the trimmed answer. On a terminal, input typed before the question is discarded. A
 // script may supply its answers in advance, one per line. At the end of the input, the hint instead is printed.
 func (c *Context) prompt(ctx context.Context, question, instead string) (string, error) {
-	noAnswer := "(no answer: standard input is at its end; " + instead + ")"
+	noAnswer := noInput + instead + ")"
 	if c.input == nil {
 		c.input = bufio.NewReader(c.In) // All questions share the reader, which may buffer the next answer.
 	}

@@ -3,6 +3,7 @@ package render
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"cmp"
@@ -19,6 +20,25 @@ func Doctor(w io.Writer, r *wire.Report, names map[string]string, o Options) err
 	}
 	b.WriteString("\n" + tally(r.Checks) + ".\n")
 	_, err := io.WriteString(w, b.String())
+	return err
+}
+
+// DoctorProblems is Doctor without the checks that passed.
+func DoctorProblems(w io.Writer, r *wire.Report, names map[string]string, o Options) error {
+	var b strings.Builder
+	problems := slices.DeleteFunc(slices.Clone(r.Checks), func(c wire.Check) bool { return c.Status == "ok" })
+	var rows []checkRow
+	for _, same := range groupInOrder(problems, func(c wire.Check) string { return c.Name + "\x00" + c.Status }) {
+		rows = append(rows, foldFindings(same, names)...)
+	}
+	if len(rows) > 0 {
+		b.WriteString(checkTable(rows, o))
+		for _, m := range groupRemedies(problems, names) {
+			m.write(&b, listSubjects(m.hosts, maxListedHosts))
+		}
+		b.WriteString("\n")
+	}
+	_, err := io.WriteString(w, b.String()+tally(r.Checks)+". `novaplan doctor` checks again.\n")
 	return err
 }
 

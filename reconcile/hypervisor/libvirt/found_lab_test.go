@@ -42,7 +42,7 @@ func TestInspectDomain(t *testing.T) {
 	pools := lab.Virsh(kvm.Name, "pool-list", "--all")
 	inspect := func(when, wantDisks, wantObstacles string) hypervisor.Found {
 		t.Helper()
-		found, err := host.(hypervisor.DomainInspector).InspectDomain(ctx, id)
+		found, err := host.InspectDomain(ctx, id)
 		must(t, err)
 		var disks, obstacles string
 		for _, d := range found.Disks {
@@ -83,6 +83,6 @@ func TestInspectDomain(t *testing.T) {
 	if now := lab.Virsh(kvm.Name, "pool-list", "--all"); now != pools {
 		t.Errorf("pools were left behind:\n%s", now)
 	}
-	_, err = host.(hypervisor.DomainInspector).InspectDomain(ctx, uuid.NewString())
+	_, err = host.InspectDomain(ctx, uuid.NewString())
 	wantError(t, "inspect nothing", err, hypervisor.ErrNotFound)
 }

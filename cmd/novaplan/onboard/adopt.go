@@ -1,0 +1,190 @@
+package onboard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/firstspec"
+	"github.com/novaplan/novaplan/cmd/novaplan/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
+	"github.com/novaplan/novaplan/reconcile/discover"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/lang"
+)
+
+const adoptLong = `Adopt writes instance blocks for guests that novaplan didn't make into a new file of this folder. The next
+apply records and stamps them; nothing else about them changes.
+
+A HOST is one of the folder's, and stands for all its domains. A DOMAIN is a name or a UUID, or HOST/NAME if several
+hosts have that name. Flavors, networks and pools of the folder are used where they fit. Guests that have a block
+already are skipped. Those that must not be adopted are named, with the reason.
+
+It only reads the hosts, and connects to them from this machine, also if the fleet has a server.`
+
+// NewAdopt returns the adopt command. addFlags adds the flags that say how to read a folder.
+func NewAdopt(c *cli.Context, addFlags func(*cobra.Command, *specdir.Loader)) *cobra.Command {
+	var source planning.Source
+	var all, dryRun bool
+	cmd := &cobra.Command{
+		Use:     "adopt HOST...|DOMAIN...",
+		Short:   "Write blocks for guests that novaplan didn't make",
+		Long:    adoptLong,
+		Example: "  novaplan adopt kvm4\n  novaplan adopt mail kvm2/db\n  novaplan adopt -all -dry-run",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if all == (len(args) > 0) {
+				return cli.UsageError(cmd, "adopt wants the names of hosts or domains, or else -all")
+			}
+			return adopt(cmd.Context(), c, &source, args, dryRun)
+		},
+	}
+	addFlags(cmd, &source.Loader)
+	cmd.Flags().BoolVar(&all, "all", false, "the domains of every host")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the blocks, and write no file")
+	return cmd
+}
+
+func adopt(ctx context.Context, c *cli.Context, source *planning.Source, names []string, dryRun bool) error {
+	if !specdir.HasSpec(".") {
+		return errors.New("this folder has no spec; novaplan init -from HOST,HOST writes one, with the hosts' guests")
+	}
+	folder, err := source.Load(ctx, c, ".")
+	if err != nil {
+		return err
+	}
+	fleet, err := lookAtFolder(ctx, c, folder.Spec)
+	if err != nil {
+		return err
+	}
+	chosen, err := choose(c, fleet, folder.Spec, names)
+	if err != nil {
+		return err
+	}
+	draft, err := firstspec.Add(fleet, describeBlocks(folder), func(g *discover.Guest) bool {
+		return len(names) == 0 || chosen.guests[g] || chosen.hosts[g.Host]
+	})
+	switch {
+	case err != nil:
+		return err
+	case len(draft.Files) == 0:
+		report(c, ".", draft)
+		c.Notef("There is nothing to adopt: no file was written.")
+	case dryRun:
+		_, err = c.Verbatim().Write(draft.Files[0].Text)
+	default:
+		if err = writeNew(".", draft.Files); err == nil {
+			report(c, ".", draft)
+			sayNext(c, ".", draft)
+		}
+	}
+	if err == nil && len(draft.LeftAlone) > 0 && len(chosen.hosts) == 0 && len(names) > 0 {
+		return cli.ExitCode(cli.ExitFailure) // Each of them was asked for by name.
+	}
+	return err
+}
+
+// lookAtFolder reads all hosts of a spec: another host may have the same domain, or its disk.
+func lookAtFolder(ctx context.Context, c *cli.Context, s *spec.Spec) (*discover.Fleet, error) {
+	switch {
+	case s.Tenant:
+		return nil, planning.HostStackOnlyError("adopt", s.Stack)
+	case s.Simulated():
+		return nil, errors.New("this folder's hosts are simulated, and have no guests but novaplan's")
+	}
+	var targets []hypervisor.Target
+	for _, h := range s.Hosts {
+		if h.Mode != spec.ModeFenced {
+			targets = append(targets, hypervisor.Target{Name: h.Name, URI: h.URI, VirtType: h.VirtType})
+		}
+	}
+	if len(targets) == 0 {
+		return nil, errors.New("this folder has no host to look at; write a host block with its uri")
+	}
+	return look(ctx, c, targets)
+}
+
+func describeBlocks(folder *lang.Folder) firstspec.Folder {
+	to := firstspec.Folder{Spec: folder.Spec, File: "adopted" + lang.SpecSuffix}
+	for _, node := range folder.Graph().Nodes {
+		to.Blocks = append(to.Blocks, spec.Address(node.Name))
+	}
+	for n := 2; ; n++ {
+		if _, err := os.Lstat(filepath.Join(folder.Dir, to.File)); err != nil {
+			return to
+		}
+		to.File = fmt.Sprintf("adopted-%d%s", n, lang.SpecSuffix)
+	}
+}
+
+// selection is what the arguments name.
+type selection struct {
+	hosts  map[*discover.Host]bool
+	guests map[*discover.Guest]bool
+}
+
+// choose resolves the arguments, and reports all that are wrong at once. No names stand for all hosts.
+func choose(c *cli.Context, fleet *discover.Fleet, s *spec.Spec, names []string) (selection, error) {
+	chosen := selection{map[*discover.Host]bool{}, map[*discover.Guest]bool{}}
+	var problems []string
+	for _, h := range fleet.Silent {
+		if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return isCalled(s, h, name) }) {
+			problems = append(problems, describeSilence(h))
+		} else {
+			c.Warnf("%s", describeSilence(h))
+		}
+	}
+	for _, name := range names {
+		called := func(h *discover.Host) bool { return isCalled(s, h, name) }
+		if i := slices.IndexFunc(fleet.Hosts, called); i >= 0 {
+			chosen.hosts[fleet.Hosts[i]] = true
+		} else if !slices.ContainsFunc(fleet.Silent, called) {
+			problems = append(problems, chosen.addDomain(fleet, s, name)...)
+		}
+	}
+	if len(problems) > 0 {
+		return chosen, errors.New("no file was written:\n  " + strings.Join(problems, "\n  "))
+	}
+	return chosen, nil
+}
+
+// isCalled reports whether name is a host's name, address or URI.
+func isCalled(s *spec.Spec, h *discover.Host, name string) bool {
+	return slices.ContainsFunc(s.Hosts, func(block spec.Host) bool {
+		return block.Name == h.Target.Name &&
+			(name == block.Name || cli.RequoteKey(name) == string(block.Address) || uriOf(name) == block.URI)
+	})
+}
+
+// addDomain adds the domain that an argument names, or returns the problem with it.
+func (chosen selection) addDomain(fleet *discover.Fleet, s *spec.Spec, name string) (problems []string) {
+	host, domain, qualified := strings.Cut(name, "/") // libvirt allows no slash in a name.
+	if !qualified {
+		domain = name
+	}
+	var spellings []string
+	uuids := map[string]bool{}
+	for _, h := range fleet.Hosts {
+		for _, g := range h.Guests {
+			if (g.Domain.Name == domain || strings.EqualFold(g.Domain.UUID, domain)) && (!qualified || isCalled(s, h, host)) {
+				chosen.guests[g], uuids[g.Domain.UUID] = true, true
+				spellings = append(spellings, h.Target.Name+"/"+domain)
+			}
+		}
+	}
+	switch {
+	case len(uuids) == 0:
+		return []string{fmt.Sprintf("%s is neither a host of this folder nor a domain on one; "+
+			"a new host needs a block first: host \"NAME\" { uri = \"qemu+ssh://NAME/system\" }", name)}
+	case len(uuids) > 1:
+		return []string{fmt.Sprintf("several domains are called %s; say which: %s", name, strings.Join(spellings, ", "))}
+	}
+	return nil
+}

@@ -1,0 +1,129 @@
+// Package discover looks at hosts as they are, before a spec describes them or their guests: their domains, networks
+// and folders, which of those folders they share, and which domains may be adopted. It writes nothing to them.
+//
+// Begin with [Look].
+package discover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// Fleet is what was found on some hosts.
+type Fleet struct {
+	Hosts   []*Host   // those that answered, in the order of their targets
+	Silent  []*Host   // the others
+	Folders []*Folder // those of pools and of guests' disks, in order of path
+}
+
+// Host is a host and what it has.
+type Host struct {
+	Target   hypervisor.Target
+	Err      error // why it couldn't be read
+	Info     hypervisor.HostInfo
+	Claim    hypervisor.Claim // the zero value if there is none
+	Networks hypervisor.NetworkSurvey
+	Pools    []hypervisor.FoundPool
+	Guests   []*Guest // in order of name
+}
+
+// Guest is a domain on a host.
+type Guest struct {
+	Host   *Host
+	Domain hypervisor.Domain
+	Found  hypervisor.Found // the zero value if the domain has our stamp, or Err is set
+	Err    error            // why it couldn't be inspected
+}
+
+// IsStamped reports whether a fleet of novaplan's has the guest already.
+func (g *Guest) IsStamped() bool { return g.Domain.Stamp != nil && g.Domain.Stamp.Cluster != "" }
+
+// Look reads the hosts. It fails only if ctx ends.
+func Look(ctx context.Context, driver hypervisor.Driver, targets []hypervisor.Target) (*Fleet, error) {
+	hosts, conns := make([]*Host, len(targets)), make([]hypervisor.Host, len(targets))
+	forEach(len(targets), func(i int) {
+		h := &Host{Target: targets[i]}
+		if conns[i], h.Err = driver.Open(ctx, h.Target); h.Err == nil {
+			h.Err = h.read(ctx, conns[i])
+		}
+		hosts[i] = h
+	})
+	fleet := &Fleet{}
+	var surveyors []hypervisor.StorageSurveyor // parallel to fleet.Hosts; nil for a host that is none
+	for i, h := range hosts {
+		if conns[i] != nil {
+			defer conns[i].Close()
+		}
+		if h.Err != nil {
+			fleet.Silent = append(fleet.Silent, h)
+			continue
+		}
+		surveyor, _ := conns[i].(hypervisor.StorageSurveyor)
+		fleet.Hosts, surveyors = append(fleet.Hosts, h), append(surveyors, surveyor)
+	}
+	fleet.surveyFolders(ctx, surveyors)
+	return fleet, ctx.Err()
+}
+
+func (h *Host) read(ctx context.Context, conn hypervisor.Host) (err error) {
+	if h.Info, err = conn.HostInfo(ctx); err != nil {
+		return err
+	}
+	if h.Claim, err = conn.GetClaim(ctx); isUnanswered(err) {
+		return err
+	}
+	if h.Networks, err = hypervisor.SurveyNetworks(ctx, conn); err != nil {
+		return err
+	}
+	if surveyor, ok := conn.(hypervisor.StorageSurveyor); ok {
+		if h.Pools, err = surveyor.SurveyPools(ctx); isUnanswered(err) {
+			return err
+		}
+	}
+	domains, err := conn.ListDomains(ctx)
+	if err != nil {
+		return err
+	}
+	for _, d := range domains {
+		g := &Guest{Host: h, Domain: d}
+		switch {
+		case g.IsStamped():
+		case d.Held: // An inspection would wait for it.
+			g.Err = fmt.Errorf("%w: a call on its host holds it", hypervisor.ErrState)
+		default:
+			g.Found, g.Err = conn.InspectDomain(ctx, d.UUID)
+		}
+		if isUnanswered(g.Err) {
+			return g.Err
+		}
+		if !errors.Is(g.Err, hypervisor.ErrNotFound) {
+			h.Guests = append(h.Guests, g)
+		}
+	}
+	return nil
+}
+
+// isUnanswered reports whether the host itself is silent. One of its daemons may be missing, which is doctor's matter.
+func isUnanswered(err error) bool {
+	return errors.Is(err, hypervisor.ErrUnreachable) && hypervisor.FailedSubdriver(err) == ""
+}
+
+// parallel is how many hosts are read at once.
+const parallel = 16
+
+func forEach(n int, fn func(i int)) {
+	var wait sync.WaitGroup
+	slots := make(chan struct{}, parallel)
+	for i := range n {
+		slots <- struct{}{}
+		wait.Go(func() {
+			fn(i)
+			<-slots
+		})
+	}
+	wait.Wait()
+}
