@@ -16,7 +16,7 @@ func (ev *evaluator) checkPools(s *spec.Spec) {
 	names, first, before := describePools(s)
 	for i := range s.Instances {
 		in := &s.Instances[i]
-		if in.Pool == "" {
+		if in.Pool == "" && in.Adopt == nil { // An adopted guest's disks are where they are.
 			ev.errorOnce(ev.attrRange(in.Address, "pool"), "Missing pool",
 				fmt.Sprintf(
 					"%s: there are several pools (%s), so this block must say which one its disks go to: pool = %s.%s",
