@@ -23,6 +23,9 @@ func (w *writer) writeInstances(guests []*discover.Guest) {
 	for _, g := range guests {
 		alike[slug(g.Domain.Name, "vm")]++
 	}
+	for _, g := range slices.SortedStableFunc(slices.Values(guests), bySize) {
+		w.flavor(g)
+	}
 	for _, g := range guests {
 		label := slug(g.Domain.Name, "vm")
 		if alike[label] > 1 || w.labels[spec.NewAddress("instance", label)] {
@@ -97,7 +100,8 @@ func prevents(ability hypervisor.Ability) func(hypervisor.Obstacle) bool {
 // abilities says what can be done with a guest as it is now.
 func abilities(obstacles []hypervisor.Obstacle, running bool) string {
 	has := func(ability hypervisor.Ability) bool { return !slices.ContainsFunc(obstacles, prevents(ability)) }
-	live, cold := has(hypervisor.CanMove) && has(hypervisor.CanMoveLive), has(hypervisor.CanMove) && has(hypervisor.CanMoveCold)
+	live := has(hypervisor.CanMove) && has(hypervisor.CanMoveLive)
+	cold := has(hypervisor.CanMove) && has(hypervisor.CanMoveCold)
 	var can []string
 	if live {
 		can = append(can, "migrate live")
@@ -108,11 +112,11 @@ func abilities(obstacles []hypervisor.Obstacle, running bool) string {
 	case cold:
 		can = append(can, "drain with a restart")
 	}
+	if len(can) == 0 {
+		can = append(can, "only stop and start")
+	}
 	if has(hypervisor.CanSnapshot) {
 		can = append(can, "snapshot")
-	}
-	if len(can) == 0 {
-		return "only stop and start"
 	}
 	return strings.Join(can, ", ")
 }
@@ -131,20 +135,31 @@ func explain(obstacles []hypervisor.Obstacle) (sentences []string) {
 		}
 		sentence := "Can't " + strings.Join(lacks, " or ") + ": " + o.Why + "."
 		if o.Cure != "" {
-			sentence += " To lift that, " + o.Cure + "."
+			sentence += " Remedy: " + o.Cure + "."
 		}
 		sentences = append(sentences, sentence)
 	}
 	return sentences
 }
 
-// flavor returns a reference to a flavor of exactly the guest's size, and writes one if there is none.
-func (w *writer) flavor(g *discover.Guest) string {
+// sizeOf returns the size of a guest. A root disk that isn't a file of its own doesn't count.
+func sizeOf(g *discover.Guest) spec.Flavor {
 	want := spec.Flavor{VCPUs: g.Domain.VCPUs, RAM: spec.MiB(g.Domain.MemoryMiB)}
 	root := slices.IndexFunc(g.Found.Disks, func(d hypervisor.FoundDisk) bool { return !d.CDROM })
 	if root >= 0 && discover.Owns(g.Found.Disks[root]) {
 		want.Disk = spec.MiB((g.Found.Disks[root].Bytes + 1<<20 - 1) >> 20)
 	}
+	return want
+}
+
+func bySize(a, b *discover.Guest) int {
+	x, y := sizeOf(a), sizeOf(b)
+	return cmp.Or(cmp.Compare(x.VCPUs, y.VCPUs), cmp.Compare(x.RAM, y.RAM), cmp.Compare(x.Disk, y.Disk))
+}
+
+// flavor returns a reference to a flavor of exactly the guest's size, and writes one if there is none.
+func (w *writer) flavor(g *discover.Guest) string {
+	want := sizeOf(g)
 	for _, f := range w.spec.Flavors {
 		plain := f.Ephemeral == 0 && f.Swap == 0 && f.MaxVCPUs <= f.VCPUs && f.MaxRAM <= f.RAM && len(f.ExtraSpecs) == 0
 		if plain && f.VCPUs == want.VCPUs && f.RAM == want.RAM && f.Disk == want.Disk {

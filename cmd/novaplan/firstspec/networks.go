@@ -110,9 +110,10 @@ func (w *writer) nicBlocks(g *discover.Guest, instance spec.Address) (lines []st
 			continue
 		}
 		n := w.network(p, g.Host)
-		if n.CIDR != "" {
-			w.Warnings = append(w.Warnings, fmt.Sprintf("%s is on %s, whose addresses novaplan assigns. Write the "+
-				"guest's address as fixed_ip, or a new instance may get it.", instance, n.Address))
+		warning := fmt.Sprintf("%s is on %s, whose addresses novaplan assigns. Write the guest's address as "+
+			"fixed_ip, or a new instance may get it.", instance, n.Address)
+		if n.CIDR != "" && !slices.Contains(w.Warnings, warning) {
+			w.Warnings = append(w.Warnings, warning)
 		}
 		network, twins := hcltext.Reference(n.Address), 0
 		for _, other := range g.Domain.Plugs {
