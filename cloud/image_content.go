@@ -38,7 +38,7 @@ func (v *View) UploadImage(ctx context.Context, id string, content io.Reader, si
 		return v.errorOfUpload(image, err)
 	}
 	defer upload.End()
-	if err := upload.Receive(content, image.DiskFormat); err != nil {
+	if err := upload.Receive(content, image.fileFormat()); err != nil {
 		return v.errorOfUpload(image, err)
 	}
 	if size > 0 && size != upload.Size {
@@ -76,7 +76,7 @@ func (v *View) keepUpload(ctx context.Context, image *Image, upload *uploads.Upl
 			"says why. Upload it again later.")
 	}
 	return v.editImage(ctx, image.ID, func(now *Image, p *state.Put) error {
-		if now.Attribute(uploads.Attribute) != upload.Digest || now.DiskFormat != image.DiskFormat {
+		if now.Attribute(uploads.Attribute) != upload.Digest || now.fileFormat() != image.fileFormat() {
 			return Errorf(Conflict, "Image %s was changed during its upload.", image.ID).Because(WrongState)
 		}
 		SetAttribute(p, uploads.Attribute, "") // From now on the block refers to the file.
@@ -134,7 +134,7 @@ func (v *View) errorOfUpload(image *Image, err error) error {
 	case errors.Is(err, uploads.ErrBusy):
 		return Errorf(Conflict, "Image %s is saving and takes no content.", image.ID).Because(WrongState)
 	case errors.Is(err, disk.ErrFormat):
-		return Errorf(Invalid, "The file can't be used as a %s image: %s.", image.DiskFormat,
+		return Errorf(Invalid, "The file can't be used as a %s image: %s.", image.fileFormat(),
 			strings.TrimPrefix(err.Error(), disk.ErrFormat.Error()+": "))
 	}
 	return err

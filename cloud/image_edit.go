@@ -142,14 +142,24 @@ func flagText(set bool) string {
 	return ""
 }
 
+// fileFormat returns the format of the image's block. An OVA says for itself what its disk is.
+func (s ImageSettings) fileFormat() string {
+	if s.ContainerFormat == "ova" {
+		return "ova"
+	}
+	return s.DiskFormat
+}
+
 // checkEdit refuses settings that an image can't have, or can't get any more.
 func (v *View) checkEdit(was *Image, s ImageSettings) error {
 	hardware := changedHardware(was.Properties, s.Properties)
 	switch {
-	case !slices.Contains([]string{"", "qcow2", "raw"}, s.DiskFormat):
+	case !slices.Contains([]string{"", "qcow2", "raw", "vmdk", "vdi", "vhd", "vhdx"}, s.DiskFormat):
 		return Errorf(Invalid, "The disk format %.40q is not supported: convert it to qcow2 or raw.", s.DiskFormat)
-	case s.ContainerFormat != "" && s.ContainerFormat != "bare":
-		return Errorf(Invalid, "The container format %.40q is not supported, only bare.", s.ContainerFormat)
+	case !slices.Contains([]string{"", "bare", "ova"}, s.ContainerFormat):
+		return Errorf(Invalid, "The container format %.40q is not supported, only bare and ova.", s.ContainerFormat)
+	case v.State.Level < state.LevelAdoption && (&spec.Image{Format: s.fileFormat()}).IsConverted():
+		return Errorf(Invalid, "The format %s is supported once all servers are upgraded.", s.fileFormat())
 	case (was.Status != ImageQueued || was.IsSnapshot()) &&
 		(s.DiskFormat != was.DiskFormat || s.ContainerFormat != was.ContainerFormat):
 		return Errorf(Forbidden, "The formats can only be changed while an image is queued for an upload.")
@@ -274,7 +284,7 @@ func checkQueued(image *Image, status ImageStatus) error {
 func (v *View) setSource(p *state.Put, image *Image, location string) error {
 	p.Action, p.Block.Image = "activate", &spec.Image{
 		Address: p.Address, Name: p.Address.Label(), Location: location, Digest: spec.UploadDigest(location),
-		Format: image.DiskFormat,
+		Format: image.fileFormat(),
 	}
 	return v.setImage(p, image, image.ImageSettings)
 }

@@ -185,6 +185,9 @@ func (v *View) ImageAt(a spec.Address) *Image {
 	image.Updated, image.Visibility = image.Created, VisibilityPrivate
 	if b := image.Block; b != nil {
 		image.DiskFormat, image.ContainerFormat, image.MinDisk, image.MinRAM = b.Format, "bare", b.MinDisk, b.MinRAM
+		if b.Format == "ova" {
+			image.DiskFormat, image.ContainerFormat = "vmdk", "ova"
+		}
 	}
 	if image.Properties = v.fixedProperties(image); image.Object != nil {
 		image.setFromObject(image.Object)

@@ -179,10 +179,12 @@ type Image struct {
 	Digest string `json:"digest,omitempty"`
 	// Checksum is the expected "sha256:<hex>" or "sha512:<hex>". A local file without one is identified by its content.
 	Checksum   string            `json:"checksum,omitempty"`
-	Format     string            `json:"format"` // "qcow2" or "raw"; never guessed from content
+	Format     string            `json:"format"` // of the source, such as "qcow2"; never guessed from content
 	MinDisk    MiB               `json:"min_disk,omitempty"`
 	MinRAM     MiB               `json:"min_ram,omitempty"`
 	Properties map[string]string `json:"properties,omitempty"` // Nova's image properties (hw_architecture, ...)
+	// Compression is "gz", "xz", "zst" or "bz2" for a compressed source. Checksum and Digest are of the packed file.
+	Compression string `json:"compression,omitempty"`
 	// Precache is nil if the image is copied to a host only when an instance is built from it there.
 	Precache *Precache `json:"precache,omitempty"`
 	Sharing  Sharing   `json:"sharing,omitempty"`

@@ -234,7 +234,7 @@ func TestBadImages(t *testing.T) {
 	u.Do(t, 204, "PUT"+raw+"/file", "text", asImageFile...)
 	u.Do(t, 409, "PUT"+raw+"/file", "other", asImageFile...)
 	for body, status := range map[string]int{
-		`{"disk_format": "vmdk"}`: 400, `{"min_ram": -1}`: 400, `{"hw_disk_bus": "tape"}`: 400, `{"a": 1}`: 400,
+		`{"disk_format": "ploop"}`: 400, `{"min_ram": -1}`: 400, `{"hw_disk_bus": "tape"}`: 400, `{"a": 1}`: 400,
 		`{"name": "a\nb"}`: 400, `{"status": "active"}`: 403, `{"visibility": "public"}`: 403, `{"owner": "x"}`: 403,
 	} {
 		u.Do(t, status, "POST"+imagesAPI, body)

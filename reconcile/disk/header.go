@@ -12,29 +12,39 @@ import (
 // sector is the unit of raw disks: QEMU rounds their size up to it.
 const sector = 512
 
-// Inspect checks that r, which has size bytes, is a self-contained image in the given format ("qcow2" or "raw"), and
-// returns its virtual size. Its errors wrap ErrFormat.
+// Inspect checks that r, which has size bytes, is a self-contained image in the given format, and returns its virtual
+// size. That is 0 for an OVA whose disk is compressed. Its errors wrap ErrFormat.
 func Inspect(r io.ReaderAt, size int64, format string) (virtual int64, err error) {
-	head := make([]byte, 512)
-	n, err := r.ReadAt(head, 0)
-	if err != nil && !errors.Is(err, io.EOF) {
+	head, err := readHead(r)
+	if err != nil {
 		return 0, err
 	}
-	head = head[:n]
 	switch format {
 	case "qcow2":
 		if virtual, err = inspectQcow2(head); err == nil {
 			err = inspectTables(r, head, size)
 		}
-	case "raw":
+	case "raw", flatVMDK:
 		virtual, err = (size+sector-1)/sector*sector, inspectRaw(r, head, size)
+	case "ova":
+		return inspectOVA(io.NewSectionReader(r, 0, size), head)
 	default:
-		err = fmt.Errorf("%q is neither qcow2 nor raw", format)
+		virtual, err = inspectForeign(io.NewSectionReader(r, 0, size), head, format)
 	}
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrFormat, err)
 	}
 	return virtual, nil
+}
+
+// readHead returns the first sector of a file, or all of a shorter one.
+func readHead(r io.ReaderAt) ([]byte, error) {
+	head := make([]byte, sector)
+	n, err := r.ReadAt(head, 0)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	return head[:n], nil
 }
 
 // These are offsets and values of the big-endian qcow2 header; see docs/interop/qcow2 in QEMU.
@@ -58,7 +68,7 @@ const (
 
 func inspectQcow2(head []byte) (int64, error) {
 	if !bytes.HasPrefix(head, []byte(qcow2Magic)) {
-		return 0, fmt.Errorf("not a qcow2 file%s", looksLike(head))
+		return 0, contradiction("a qcow2 file", head)
 	}
 	if len(head) < qcow2HeadV2 {
 		return 0, errors.New("qcow2 header is cut off")
@@ -101,54 +111,20 @@ func inspectFeatures(features uint64) error {
 	return nil
 }
 
-// magics are the signatures of known file formats.
-var magics = []struct {
-	at    int
-	magic string
-	name  string
-}{
-	{0, qcow2Magic, "qcow2"},
-	{0, "KDMV", "vmdk"},
-	{0, "COWD", "vmdk"},
-	{0, "# Disk DescriptorFile", "vmdk"},
-	{0, "vhdxfile", "vhdx"},
-	{0, "conectix", "vhd"},
-	{64, "\x7f\x10\xda\xbe", "vdi"},
-	{0, "QED\x00", "qed"},
-	{0, "LUKS\xba\xbe", "an encrypted disk (LUKS)"},
-	{0, "\x1f\x8b", "gzip-compressed data: unpack it"},
-	{0, "\xfd7zXZ\x00", "xz-compressed data: unpack it"},
-	{0, "\x28\xb5\x2f\xfd", "zstd-compressed data: unpack it"},
-	{0, "BZh", "bzip2-compressed data: unpack it"},
-	{0, "PK\x03\x04", "a zip archive: unpack it"},
-	{0, "<!DOCTYPE", "a web page"},
-	{0, "<html", "a web page"},
-}
-
-// looksLike returns ", it looks like X" for a content that is recognised, else "".
-func looksLike(head []byte) string {
-	for _, m := range magics {
-		if len(head) >= m.at && bytes.HasPrefix(head[m.at:], []byte(m.magic)) {
-			return ", it looks like " + m.name
-		}
-	}
-	return ""
-}
-
 // inspectRaw accepts any content that isn't recognised as another format. With a mislabelled file, the guest would try
 // to boot from that format's header.
 func inspectRaw(r io.ReaderAt, head []byte, size int64) error {
 	if size == 0 {
 		return errors.New("the file is empty")
 	}
-	if like := looksLike(head); like != "" {
-		return fmt.Errorf("not a raw disk%s", like)
+	if recognise(head).name != "" {
+		return contradiction("a raw disk", head)
 	}
 	// A fixed VHD is a raw disk with a footer.
 	foot := make([]byte, 8)
 	if size >= sector {
 		if _, err := r.ReadAt(foot, size-sector); err == nil && string(foot) == "conectix" {
-			return errors.New("not a raw disk, it looks like vhd")
+			return errors.New(`not a raw disk, it looks like vhd: its format is "vhd"`)
 		}
 	}
 	return nil

@@ -77,11 +77,11 @@ func TestInspectRefuses(t *testing.T) {
 		"dynamic vhd":     {at(0, "conectix"), "raw", "vhd"},
 		"fixed vhd":       {at(4096-512, "conectix"), "raw", "vhd"},
 		"LUKS as raw":     {at(0, "LUKS\xba\xbe"), "raw", "encrypted"},
-		"xz":              {at(0, "\xfd7zXZ\x00"), "raw", "unpack"},
+		"xz":              {at(0, "\xfd7zXZ\x00"), "raw", `its compression is "xz"`},
 		"error page":      {[]byte("<!DOCTYPE html><title>Not found"), "qcow2", "web page"},
 		"empty":           {nil, "raw", "empty"},
 		"empty qcow2":     {nil, "qcow2", "not a qcow2"},
-		"unheard-of":      {make([]byte, 512), "vmdk", "neither"},
+		"unheard-of":      {make([]byte, 512), "ploop", "no known format"},
 	} {
 		_, err := Inspect(bytes.NewReader(tc.content), int64(len(tc.content)), tc.format)
 		if !errors.Is(err, ErrFormat) || !errors.Is(err, ErrImage) || !strings.Contains(err.Error(), tc.says) {

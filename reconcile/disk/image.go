@@ -34,14 +34,16 @@ type Source interface {
 // File is the whole, verified content of an image.
 type File struct {
 	Path        string // "" if the content isn't a local file
-	Format      string // "qcow2" or "raw"
+	Format      string // as in the spec; a pool takes "qcow2" or "raw"
 	Size        int64  // bytes of the content
-	VirtualSize int64  // size of the disk as the guest sees it
+	VirtualSize int64  // size of the disk as the guest sees it; 0 while that is hidden by compression
 	Digest      string // "sha256:<hex>" of the content
 
 	open          func() (io.ReadSeekCloser, error)
 	verify        func() error // fails if the content may have changed since it was verified
 	mayBeLastCopy bool         // the source may be deleted after the copy, so uploads are read back
+	// convert returns what pools get in place of this file, under the same Digest. It is nil if they get the file.
+	convert func(context.Context, Progress) (File, error)
 }
 
 // NewStreamedFile returns a File that is read once, sequentially, from the reader that open returns. check, if not nil,
@@ -103,7 +105,7 @@ type Image struct {
 	Path   string
 	Format string // "qcow2" or "raw"
 	Bytes  int64  // virtual size
-	Digest string // "sha256:<hex>" of its content
+	Digest string // "sha256:<hex>" of its content, or of the file that it was converted from
 	// Uploaded is set if the pool lacked the image until this call, or one that it waited for.
 	Uploaded bool
 }
@@ -123,12 +125,15 @@ func (i *Images) EnsureImage(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, image spec.Image, progress Progress,
 ) (Image, error) {
 	if digest := image.Content(); digest != "" {
-		got, err := i.Cache.Lookup(ctx, host, pool, digest, image.Format)
+		got, err := i.Cache.Lookup(ctx, host, pool, digest, poolFormat(image))
 		if !errors.Is(err, hypervisor.ErrNotFound) {
 			return got, err
 		}
 	}
 	file, err := i.Source.Fetch(ctx, image, progress)
+	if err == nil && file.convert != nil {
+		file, err = file.convert(ctx, progress)
+	}
 	if err != nil {
 		return Image{}, fmt.Errorf("image %s: %w", image.Name, err)
 	}

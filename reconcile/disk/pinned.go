@@ -41,7 +41,7 @@ func (s *Store) fetchPinned(ctx context.Context, image spec.Image, progress Prog
 	if err != nil {
 		return File{}, err
 	}
-	return s.verifyFile(ctx, path, image.Format, want, nil)
+	return s.verifyFile(ctx, path, image, want, nil)
 }
 
 // downloadAndPin downloads a URL for the first time, stores the file under its digest, and pins the URL to that digest.
@@ -123,7 +123,10 @@ func (s *Store) KnownDigest(image spec.Image) string {
 	if err != nil && image.Checksum != "" {
 		return ""
 	}
-	path := image.Location
+	path, err := dataPath(image)
+	if err != nil {
+		return ""
+	}
 	if spec.IsURL(path) {
 		if want == (checksum{}) {
 			return s.pinnedDigest(image)
@@ -152,7 +155,11 @@ func (s *Store) Digest(ctx context.Context, image spec.Image, progress Progress)
 			return "", err
 		}
 	}
-	f, err := os.Open(image.Location)
+	path, err := dataPath(image)
+	if err != nil {
+		return "", err
+	}
+	f, err := os.Open(path)
 	if err != nil {
 		return "", err
 	}
@@ -161,5 +168,5 @@ func (s *Store) Digest(ctx context.Context, image spec.Image, progress Progress)
 	if err != nil {
 		return "", err
 	}
-	return s.digestOf(ctx, f, id, image.Location, want, progress)
+	return s.digestOf(ctx, f, id, path, want, progress)
 }

@@ -29,6 +29,7 @@ const (
 
 // Fetch returns the image at once.
 func (s Simulated) Fetch(ctx context.Context, image spec.Image, progress Progress) (File, error) {
+	image.Format = poolFormat(image)
 	if image.Format != "qcow2" && image.Format != "raw" {
 		return File{}, fmt.Errorf("%w: %q is neither qcow2 nor raw", ErrFormat, image.Format)
 	}

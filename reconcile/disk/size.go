@@ -35,14 +35,18 @@ func (s *Sizer) SizeOf(ctx context.Context, image spec.Image) (int64, error) {
 		return 0, nil // Finding the file may mean fetching it from another server, which a plan must not wait for.
 	}
 	if !spec.IsURL(image.Location) {
-		return sizeOfFile(image.Location)
+		path, err := dataPath(image)
+		if err != nil {
+			return 0, err
+		}
+		return sizeOfFile(path)
 	}
 	if want, err := parseChecksum(image.Checksum); err == nil {
 		if size, err := sizeOfFile(downloadPath(s.Dir, want)); err == nil {
 			return size, nil
 		}
 	}
-	key := fetchKey{image.Location, image.Checksum, image.Digest, image.Format}
+	key := keyOf(image)
 	s.mu.Lock()
 	size, ok := s.known[key]
 	s.mu.Unlock()

@@ -24,12 +24,14 @@ type Store struct {
 	dir     string
 	opts    StoreOptions
 	flights flightGroup[fetchKey, File]
+	// freeSpace is platform.FreeSpace outside tests.
+	freeSpace func(dir string) (int64, error)
 }
 
 // StoreOptions configures a Store. The zero value selects the defaults.
 type StoreOptions struct {
 	Client   *http.Client  // nil: a client without an overall timeout
-	MaxBytes int64         // largest image; 0 is DefaultMaxBytes
+	MaxBytes int64         // largest image, also once it is unpacked or converted; 0 is DefaultMaxBytes
 	Attempts int           // attempts without progress before a download fails; 0 is 5
 	Backoff  time.Duration // pause before the second attempt, doubled each time; 0 is 1 s
 	Stall    time.Duration // time without data after which an attempt is aborted; 0 is 1 min
@@ -53,7 +55,11 @@ func (u Uploads) find(ctx context.Context, image spec.Image) (string, error) {
 const DefaultMaxBytes = 256 << 30
 
 // fetchKey identifies fetches that can share their result.
-type fetchKey struct{ location, checksum, digest, format string }
+type fetchKey struct{ location, checksum, digest, format, compression string }
+
+func keyOf(image spec.Image) fetchKey {
+	return fetchKey{image.Location, image.Checksum, image.Digest, image.Format, image.Compression}
+}
 
 // NewStore returns the store in dir. If the folder is missing, it is created with access for its owner only.
 func NewStore(dir string, opts StoreOptions) (*Store, error) {
@@ -75,23 +81,27 @@ func NewStore(dir string, opts StoreOptions) (*Store, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("image store: %w", err)
 	}
-	return &Store{dir: dir, opts: opts}, nil
+	return &Store{dir: dir, opts: opts, freeSpace: platform.FreeSpace}, nil
 }
 
 // Fetch returns the image's content, which is a complete and verified download or the local file itself. Concurrent
 // callers share one download. Errors wrap ErrImage unless ctx ended.
 func (s *Store) Fetch(ctx context.Context, image spec.Image, progress Progress) (File, error) {
-	key := fetchKey{image.Location, image.Checksum, image.Digest, image.Format}
-	file, err := s.flights.do(ctx, key, progress, func(ctx context.Context, progress Progress) (File, error) {
+	file, err := s.flights.do(ctx, keyOf(image), progress, func(ctx context.Context, progress Progress) (File, error) {
 		return s.fetch(ctx, image, progress)
 	})
-	if err != nil && ctx.Err() == nil && !errors.Is(err, ErrImage) {
+	return file, imageError(ctx, image, err)
+}
+
+// imageError names the image in err, and makes it an ErrImage unless ctx ended.
+func imageError(ctx context.Context, image spec.Image, err error) error {
+	if err == nil {
+		return nil
+	}
+	if ctx.Err() == nil && !errors.Is(err, ErrImage) {
 		err = fmt.Errorf("%w: %w", ErrImage, err)
 	}
-	if err != nil {
-		return File{}, fmt.Errorf("%s: %w", spec.WithoutLogins(image.Location), err)
-	}
-	return file, nil
+	return fmt.Errorf("%s: %w", spec.WithoutLogins(image.Location), err)
 }
 
 func (s *Store) fetch(ctx context.Context, image spec.Image, progress Progress) (File, error) {
@@ -120,7 +130,7 @@ func (s *Store) fetch(ctx context.Context, image spec.Image, progress Progress) 
 	if err != nil {
 		return File{}, err
 	}
-	return s.verifyFile(ctx, path, image.Format, want, nil)
+	return s.verifyFile(ctx, path, image, want, nil)
 }
 
 // fetchUpload verifies an uploaded image without copying it.
@@ -129,7 +139,7 @@ func (s *Store) fetchUpload(ctx context.Context, image spec.Image, want checksum
 	if err != nil {
 		return File{}, err
 	}
-	file, err := s.verifyFile(ctx, path, image.Format, want, progress)
+	file, err := s.verifyFile(ctx, path, image, want, progress)
 	if err == nil && file.Digest != spec.UploadDigest(image.Location) {
 		return File{}, fmt.Errorf("%w: %s is damaged; remove it, and another server's copy is used", ErrChecksum, path)
 	}
@@ -141,11 +151,17 @@ func (s *Store) verifyLocal(ctx context.Context, image spec.Image, want checksum
 	if !platform.Rooted(image.Location) {
 		return File{}, fmt.Errorf("%w: neither an http(s) URL nor an absolute path", ErrImage)
 	}
-	return s.verifyFile(ctx, image.Location, image.Format, want, progress)
+	path, err := dataPath(image)
+	if err != nil {
+		return File{}, err
+	}
+	return s.verifyFile(ctx, path, image, want, progress)
 }
 
 // verifyFile checks the size, format and checksum of the file at path.
-func (s *Store) verifyFile(ctx context.Context, path, format string, want checksum, progress Progress) (File, error) {
+func (s *Store) verifyFile(
+	ctx context.Context, path string, image spec.Image, want checksum, progress Progress,
+) (File, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return File{}, err
@@ -158,7 +174,8 @@ func (s *Store) verifyFile(ctx context.Context, path, format string, want checks
 	if id.Size > s.opts.MaxBytes {
 		return File{}, s.tooLargeError(id.Size)
 	}
-	virtual, err := Inspect(f, id.Size, format)
+	source := sourceLayer(f, id.Size, image)
+	virtual, err := source.inspect()
 	if err != nil {
 		return File{}, err
 	}
@@ -166,10 +183,14 @@ func (s *Store) verifyFile(ctx context.Context, path, format string, want checks
 	if err != nil {
 		return File{}, err
 	}
-	return File{
-		Path: path, Format: format, Size: id.Size, VirtualSize: virtual, Digest: digest,
+	file := File{
+		Path: path, Format: image.Format, Size: id.Size, VirtualSize: virtual, Digest: digest,
 		verify: func() error { return id.checkUnchanged(path) },
-	}, nil
+	}
+	if image.IsCompressed() || image.IsConverted() {
+		file.convert = s.converterOf(file, image)
+	}
+	return file, nil
 }
 
 // digestOf returns the digest of an open file. It reads the file only if no digest is cached for it.

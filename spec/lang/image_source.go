@@ -1,6 +1,7 @@
 package lang
 
 import (
+	"cmp"
 	"encoding/hex"
 	"net/url"
 	"path/filepath"
@@ -56,6 +57,15 @@ func (a *arg) readImageSource(i *spec.Image) {
 	i.Location, i.Written = filepath.ToSlash(i.Location), filepath.ToSlash(i.Written)
 	if i.Written == i.Location {
 		i.Written = ""
+	}
+}
+
+// defaultImageFormat takes the format and the compression that a block doesn't state from the name of its file.
+func defaultImageFormat(i *spec.Image) {
+	format, compression := spec.FormatOfName(i.FileName())
+	i.Format, i.Compression = cmp.Or(i.Format, format, "qcow2"), cmp.Or(i.Compression, compression)
+	if compression == "" && !i.IsCompressed() {
+		i.Compression = ""
 	}
 }
 

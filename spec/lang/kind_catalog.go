@@ -60,8 +60,12 @@ var imageTable = (&table[spec.Image]{
 			withDefaultDoc("the content that is found first").
 			withDoc("`sha256:<hex>`, `sha512:<hex>`, or the URL of a published list such as SHA256SUMS").
 			withCheck((*arg).readChecksum),
-		enumField("format", []string{"qcow2", "raw"}, nil, func(i *spec.Image) *string { return &i.Format }).
-			withDefaultDoc(`"qcow2"`).withDoc("file format; never guessed from the content"),
+		enumField("format", []string{"qcow2", "raw", "vmdk", "vdi", "vhd", "vhdx", "ova"}, nil,
+			func(i *spec.Image) *string { return &i.Format }).
+			withDefaultDoc(`by the file's name, else "qcow2"`).withDoc("file format; never guessed from the content"),
+		enumField("compression", []string{"gz", "xz", "zst", "bz2", spec.Uncompressed}, nil,
+			func(i *spec.Image) *string { return &i.Compression }).
+			withDefaultDoc("by the file's name").withDoc("how the file is packed; `checksum` is that of the packed file"),
 		sizeField("min_disk", 1024, 0, func(i *spec.Image) *spec.MiB { return &i.MinDisk }).
 			withDefaultDoc("0").withDoc("minimum size of the root disk"),
 		sizeField("min_ram", 1, 0, func(i *spec.Image) *spec.MiB { return &i.MinRAM }).
@@ -78,7 +82,7 @@ var imageTable = (&table[spec.Image]{
 			func(i *spec.Image) { i.Precache = nil },
 			func(_ *arg, i *spec.Image, _ string, p spec.Precache) { i.Precache = &p }),
 	},
-	newValue:    func(b *block) spec.Image { return spec.Image{Source: b.source(), Format: "qcow2"} },
+	newValue:    func(b *block) spec.Image { return spec.Image{Source: b.source()} },
 	setIdentity: func(i *spec.Image, a spec.Address, name string) { i.Address, i.Name = a, orDefault(i.Name, name) },
 	check:       (*checker).checkImage,
 	typ:         imageType,

@@ -190,7 +190,7 @@ func staysTheSame(a spec.Address, was, is *spec.Index) bool {
 	case "image":
 		return bothAre(was.Images[a], is.Images[a], func(x, y *spec.Image) bool {
 			return (x.SameContent(y) || spec.SameWording(x.Wording(), y.Wording())) && x.Format == y.Format &&
-				x.MinDisk == y.MinDisk && maps.Equal(x.Properties, y.Properties)
+				x.Compression == y.Compression && x.MinDisk == y.MinDisk && maps.Equal(x.Properties, y.Properties)
 		})
 	}
 	return true

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
@@ -41,6 +42,22 @@ func CheckPlan(ctx context.Context, c *cli.Context, folder *lang.Folder, plan *w
 	}
 	if !diags.HasErrors() {
 		diags = diags.Extend(checkFlavorSizes(folder, plan))
+	}
+	return c.PrintDiagnostics(folder, diags)
+}
+
+// CheckConverter prints an error for each image that the plan needs converted if this machine can't do that, and then
+// fails. It is for a controller that runs in this process.
+func CheckConverter(c *cli.Context, folder *lang.Folder, plan *wire.Plan) error {
+	var diags hcl.Diagnostics
+	for i := range folder.Spec.Images {
+		image := &folder.Spec.Images[i]
+		if image.IsConverted() && slices.ContainsFunc(plan.Changes, func(ch wire.Change) bool {
+			return ch.Action == "upload" && ch.Address == string(image.Address)
+		}) {
+			_, err := disk.FindConverter()
+			diags = diags.Extend(imageDiagnostic(folder, image, err))
+		}
 	}
 	return c.PrintDiagnostics(folder, diags)
 }
@@ -88,7 +105,7 @@ func checkFlavorSizes(folder *lang.Folder, plan *wire.Plan) hcl.Diagnostics {
 	flavors, needs := spec.NewIndex(folder.Spec).Flavors, map[spec.Address]int64{}
 	for i := range folder.Spec.Images {
 		if image := &folder.Spec.Images[i]; IsLocal(image) {
-			needs[image.Address], _ = inspectImage(image) // Errors that matter were reported already.
+			needs[image.Address], _ = disk.InspectLocal(*image) // Errors that matter were reported already.
 		}
 	}
 	var diags hcl.Diagnostics
@@ -119,7 +136,7 @@ func CheckHeaders(folder *lang.Folder) hcl.Diagnostics {
 		if !IsLocal(image) {
 			continue
 		}
-		if _, err := inspectImage(image); !errors.Is(err, fs.ErrNotExist) {
+		if _, err := disk.InspectLocal(*image); !errors.Is(err, fs.ErrNotExist) {
 			diags = diags.Extend(imageDiagnostic(folder, image, err))
 		}
 	}
@@ -132,7 +149,7 @@ func IsLocal(image *spec.Image) bool { return platform.Rooted(image.Location) }
 // verifyImage checks an image's header and checksum. The store remembers the digest, so the file is read only once. An
 // image with a checksum may be missing, because hosts can already have it.
 func verifyImage(ctx context.Context, image *spec.Image) error {
-	_, err := inspectImage(image)
+	_, err := disk.InspectLocal(*image)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && image.Checksum != "":
 		return nil
@@ -151,23 +168,6 @@ func verifyImage(ctx context.Context, image *spec.Image) error {
 	return err
 }
 
-// inspectImage reads only an image's header, and returns its virtual size in bytes.
-func inspectImage(image *spec.Image) (int64, error) {
-	info, err := os.Stat(image.Location)
-	if err != nil {
-		return 0, err
-	}
-	if !info.Mode().IsRegular() {
-		return 0, errors.New("not a regular file")
-	}
-	f, err := os.Open(image.Location)
-	if err != nil {
-		return 0, err
-	}
-	defer f.Close()
-	return disk.Inspect(f, info.Size(), image.Format)
-}
-
 // imageDiagnostic turns err into a diagnostic at the image's source or checksum. It returns nil for no error or a
 // cancellation.
 func imageDiagnostic(folder *lang.Folder, image *spec.Image, err error) hcl.Diagnostics {
@@ -182,7 +182,7 @@ func imageDiagnostic(folder *lang.Folder, image *spec.Image, err error) hcl.Diag
 	reason = strings.TrimPrefix(reason, disk.ErrImage.Error()+": ")
 	return hcl.Diagnostics{{
 		Severity: hcl.DiagError, Summary: "Image can't be used",
-		Detail:  image.Location + ": " + reason + ".",
+		Detail:  spec.WithoutLogins(image.Location) + ": " + reason + ".",
 		Subject: folder.Locate(image.Address, attribute),
 	}}
 }

@@ -51,6 +51,9 @@ func (p *Proposal) PlanAndCheck(ctx context.Context, c *cli.Context, opts wire.O
 		c.Warnf("%s", secrets.UnsealedLoginsWarning)
 	}
 	err := images.CheckPlan(ctx, c, p.Folder, p.Plan, p.Location.Mode())
+	if err == nil && p.Location.Mode() != state.Sim && p.Session.Local != nil {
+		err = images.CheckConverter(c, p.Folder, p.Plan)
+	}
 	if err != nil {
 		_ = p.Session.Close()
 	}

@@ -66,7 +66,7 @@ func warnFormatEdited(out *draft.Draft, was, image *spec.Image) {
 	out.Warn(plan.Message{Code: plan.CodeProperties, Address: image.Address, Source: image.Source,
 		Summary: fmt.Sprintf("%s: format changed from %s to %s, but its file didn't",
 			image.Address, was.Format, image.Format),
-		Detail: []string{"format says what the file is, and converts nothing. Existing guests keep their disks; " +
+		Detail: []string{"format says what the file is, not what it should become. Existing guests keep their disks; " +
 			"real hosts get no image whose format is wrong."}})
 }
 

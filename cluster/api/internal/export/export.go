@@ -1,6 +1,7 @@
 package export
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -173,7 +174,8 @@ func (f *Folder) adaptOthers() {
 	for i := range f.Spec.Images {
 		image := &f.Spec.Images[i]
 		if image.Properties = normalMap(image.Properties); image.Format == "" {
-			image.Format = "qcow2"
+			image.Format, image.Compression = spec.FormatOfName(image.FileName())
+			image.Format = cmp.Or(image.Format, "qcow2")
 		}
 		if image.Checksum == "" && !spec.IsStandIn(image.Digest) {
 			image.Checksum = image.Digest

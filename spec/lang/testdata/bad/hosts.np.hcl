@@ -32,5 +32,5 @@ keypair "k" { public_key = "-----BEGIN OPENSSH PRIVATE KEY-----" }
 image "i" {
   source   = "ftp://x/y"
   checksum = "md5:00"
-  format   = "vmdk"
+  format   = "vmkd"
 }

@@ -1,0 +1,213 @@
+package disk
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/novaplan/novaplan/internal/platform"
+	"github.com/novaplan/novaplan/reconcile/disk/foreign"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// The limits of a conversion, besides StoreOptions.MaxBytes for each file that it writes.
+const (
+	keepFree       = 1 << 30 // bytes of the store's file system, which the record may be on too
+	convertTimeout = 4 * time.Hour
+)
+
+// poolFormat returns the format in which pools hold an image.
+func poolFormat(image spec.Image) string {
+	if image.IsConverted() {
+		return "qcow2"
+	}
+	return image.Format
+}
+
+// conversion turns the verified file of an image into one that can back disks.
+type conversion struct {
+	store  *Store
+	source File
+	image  spec.Image
+	path   string // of the result
+}
+
+// converterOf returns the function for File.convert.
+func (s *Store) converterOf(source File, image spec.Image) func(context.Context, Progress) (File, error) {
+	name := "converted-" + hashedName(source.Digest+" "+image.Format+" "+image.Compression)
+	c := conversion{store: s, source: source, image: image, path: filepath.Join(s.dir, name+".image")}
+	return func(ctx context.Context, progress Progress) (File, error) {
+		file, err := s.flights.do(ctx, fetchKey{location: c.path, format: "converted"}, progress, c.ensure)
+		return file, imageError(ctx, image, err)
+	}
+}
+
+// ensure returns the result, and converts the source unless that was done before. The result gets its name only when it
+// is complete.
+func (c conversion) ensure(ctx context.Context, progress Progress) (File, error) {
+	if file, err := c.result(); !errors.Is(err, os.ErrNotExist) {
+		return file, err
+	}
+	lock, err := c.store.lockPartial(ctx, c.path+".lock")
+	if err != nil {
+		return File{}, err
+	}
+	defer lock.Close()
+	defer os.Remove(lock.Name())
+	if file, err := c.result(); !errors.Is(err, os.ErrNotExist) { // Another process was quicker.
+		return file, err
+	}
+	// A killed process may have left files, and a qemu-img that still writes to one. No name is therefore used twice.
+	work := c.path + ".work"
+	if err := errors.Join(os.RemoveAll(work), os.MkdirAll(work, 0o700)); err != nil {
+		return File{}, err
+	}
+	defer os.RemoveAll(work)
+	limited, cancel := context.WithTimeoutCause(ctx, convertTimeout,
+		fmt.Errorf("converting it took longer than the limit of %v", convertTimeout))
+	defer cancel()
+	made, err := c.run(limited, work, progress)
+	if err != nil && limited.Err() != nil {
+		err = context.Cause(limited)
+	}
+	if err == nil {
+		err = c.source.checkUnchanged()
+	}
+	if err == nil {
+		err = platform.Rename(made, c.path)
+	}
+	if err != nil {
+		return File{}, err
+	}
+	return c.result()
+}
+
+// result returns the converted file.
+func (c conversion) result() (File, error) {
+	f, err := os.Open(c.path)
+	if err != nil {
+		return File{}, err
+	}
+	defer f.Close()
+	id, err := readFileVersion(f)
+	if err != nil {
+		return File{}, err
+	}
+	file := File{
+		Path: c.path, Format: poolFormat(c.image), Size: id.Size, Digest: c.source.Digest,
+		verify: func() error { return id.checkUnchanged(c.path) },
+	}
+	if file.VirtualSize, err = Inspect(f, id.Size, file.Format); err != nil {
+		return File{}, fmt.Errorf("its converted copy %s is damaged, remove that: %w", c.path, err)
+	}
+	return file, nil
+}
+
+// run takes the layers off the source, and returns the path of the result, which is in the folder work.
+func (c conversion) run(ctx context.Context, work string, progress Progress) (string, error) {
+	if c.image.IsConverted() {
+		if _, err := FindConverter(); err != nil { // Say so before a long unpacking.
+			return "", err
+		}
+	}
+	f, err := os.Open(c.source.Path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	for l := sourceLayer(f, c.source.Size, c.image); ; {
+		virtual, err := l.inspect()
+		switch {
+		case err != nil:
+			return "", err
+		case l.compression != "":
+			if l, err = c.store.unpack(ctx, l, work, progress); err != nil {
+				return "", err
+			}
+			defer l.file.Close() // at most twice: for an OVA, and for the disk in it
+		case l.format == "ova":
+			m, err := foreign.OVA(l.reader())
+			if err != nil {
+				return "", err
+			}
+			l = layer{l.file, l.offset + m.Offset, m.Size, m.Format, m.Compression}
+		case c.image.IsConverted():
+			return c.store.toQcow2(ctx, l, virtual, work, progress)
+		default:
+			return l.file.Name(), l.file.Sync()
+		}
+	}
+}
+
+// unpack decompresses a layer into a new, sparse file in the folder work.
+func (s *Store) unpack(ctx context.Context, l layer, work string, progress Progress) (layer, error) {
+	packed := io.TeeReader(l.reader(), &meter{ctx: ctx, total: l.size, progress: progress})
+	r, err := foreign.Decompress(packed, l.compression)
+	if err != nil {
+		return layer{}, fmt.Errorf("%w: %w", ErrFormat, err)
+	}
+	defer r.Close()
+	f, err := os.CreateTemp(work, "unpacked-")
+	if err != nil {
+		return layer{}, err
+	}
+	w := &sparseWriter{ctx: ctx, store: s, file: f}
+	if _, err = io.CopyBuffer(w, r, make([]byte, mib)); err == nil {
+		err = f.Truncate(w.size)
+	}
+	if errors.Is(err, foreign.ErrUnpack) {
+		err = fmt.Errorf("%w: %w", ErrFormat, err)
+	}
+	if err != nil {
+		return layer{}, errors.Join(err, f.Close())
+	}
+	return layer{file: f, size: w.size, format: l.format}, nil
+}
+
+// sparseWriter writes a file within the store's limits, and leaves holes for zeros.
+type sparseWriter struct {
+	ctx           context.Context
+	store         *Store
+	file          *os.File
+	size, checked int64 // bytes taken, and how many of them had been when the free space was last read
+}
+
+// holeSize is the smallest run of zeros that isn't written, in bytes.
+const holeSize = 32 << 10
+
+// Write implements io.Writer.
+func (w *sparseWriter) Write(p []byte) (int, error) {
+	if end := w.size + int64(len(p)); w.size == 0 || end > w.store.opts.MaxBytes || end > w.checked+16*mib {
+		if err := errors.Join(w.ctx.Err(), w.store.checkRoom(end)); err != nil {
+			return 0, err
+		}
+		w.checked = end
+	}
+	for rest := p; len(rest) > 0; {
+		part := rest[:min(len(rest), holeSize-int(w.size%holeSize))]
+		if bytes.Count(part, []byte{0}) < len(part) {
+			if _, err := w.file.WriteAt(part, w.size); err != nil {
+				return len(p) - len(rest), err
+			}
+		}
+		w.size, rest = w.size+int64(len(part)), rest[len(part):]
+	}
+	return len(p), nil
+}
+
+// checkRoom fails if a file that a conversion writes has grown too large, or the store's file system too full.
+func (s *Store) checkRoom(size int64) error {
+	if size > s.opts.MaxBytes {
+		return fmt.Errorf("%w: %w: it unpacks to more than the limit of %d MiB", ErrImage, ErrTooLarge,
+			s.opts.MaxBytes/mib)
+	}
+	if free, err := s.freeSpace(s.dir); err == nil && free < keepFree {
+		return fmt.Errorf("no space left in %s to convert the image: %d MiB must stay free", s.dir, keepFree/mib)
+	}
+	return nil
+}

@@ -1,0 +1,70 @@
+package spec
+
+import (
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+)
+
+// Uncompressed is the Compression of an image whose name wrongly says that it is compressed.
+const Uncompressed = "none"
+
+// foreignFormats are the formats of other hypervisors. Each is also the ending of its files' names.
+var foreignFormats = []string{"vmdk", "vdi", "vhd", "vhdx", "ova"}
+
+// compressions maps the endings of compressed files to values of Image.Compression.
+var compressions = map[string]string{".gz": "gz", ".xz": "xz", ".zst": "zst", ".bz2": "bz2"}
+
+// FormatOfName returns the format and the compression that a file's name stands for. The format is "" if the name
+// doesn't say. Neither does "x.img": Ubuntu publishes qcow2 files under such names, and others raw ones, which they
+// nearly always compress.
+func FormatOfName(name string) (format, compression string) {
+	name, compression = cutCompression(name)
+	switch ending := strings.TrimPrefix(path.Ext(name), "."); {
+	case ending == "qcow2", ending == "raw", slices.Contains(foreignFormats, ending):
+		return ending, compression
+	case ending == "img" && compression != "":
+		return "raw", compression
+	}
+	return "", compression
+}
+
+// cutCompression returns a name in lower case without the ending of a compressed file, and that compression.
+func cutCompression(name string) (rest, compression string) {
+	name = strings.ToLower(name)
+	if compression = compressions[path.Ext(name)]; compression != "" {
+		name = strings.TrimSuffix(name, path.Ext(name))
+	}
+	return name, compression
+}
+
+// IsFlatVMDK reports whether a name is that of the data of an ESXi disk, which has no header.
+func IsFlatVMDK(name string) bool {
+	name, _ = cutCompression(name)
+	return strings.HasSuffix(name, "-flat.vmdk")
+}
+
+// FileName returns the last element of the source's path.
+func (i *Image) FileName() string {
+	if IsURL(i.Location) {
+		if u, err := url.Parse(i.Location); err == nil {
+			return path.Base(u.Path)
+		}
+	}
+	return path.Base(i.Location)
+}
+
+// IsCompressed reports whether the image's file has to be unpacked.
+func (i *Image) IsCompressed() bool { return i.Compression != "" && i.Compression != Uncompressed }
+
+// IsConverted reports whether hosts get a qcow2 file that is made from the image's. A compressed raw disk is converted
+// too, because its empty parts would otherwise take room on every host.
+func (i *Image) IsConverted() bool {
+	return slices.Contains(foreignFormats, i.Format) || i.Format == "raw" && i.IsCompressed()
+}
+
+// HasImportedImages reports whether an image has to be unpacked or converted, or says that it needn't.
+func (s *Spec) HasImportedImages() bool {
+	return slices.ContainsFunc(s.Images, func(i Image) bool { return i.Compression != "" || i.IsConverted() })
+}
