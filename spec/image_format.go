@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"net/url"
 	"path"
 	"slices"
 	"strings"
@@ -47,10 +46,8 @@ func IsFlatVMDK(name string) bool {
 
 // FileName returns the last element of the source's path.
 func (i *Image) FileName() string {
-	if IsURL(i.Location) {
-		if u, err := url.Parse(i.Location); err == nil {
-			return path.Base(u.Path)
-		}
+	if end := strings.IndexAny(i.Location, "?#"); end >= 0 && IsURL(i.Location) {
+		return path.Base(i.Location[:end])
 	}
 	return path.Base(i.Location)
 }

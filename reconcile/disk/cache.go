@@ -264,7 +264,10 @@ func (s slot) upload(ctx context.Context, file File, progress Progress) error {
 		}
 		return err
 	}
-	err := s.fillVolume(ctx, file, progress)
+	err := s.checkNoTwin(ctx, file)
+	if err == nil {
+		err = s.fillVolume(ctx, file, progress)
+	}
 	if err == nil {
 		err = file.checkUnchanged()
 	}

@@ -34,13 +34,17 @@ type conversion struct {
 	store  *Store
 	source File
 	image  spec.Image
-	path   string // of the result
+	// path and format are those of the result.
+	path, format string
 }
 
 // converterOf returns the function for File.convert.
-func (s *Store) converterOf(source File, image spec.Image) func(context.Context, Progress) (File, error) {
+func (s *Store) converterOf(source File, image spec.Image) converter {
 	name := "converted-" + hashedName(source.Digest+" "+image.Format+" "+image.Compression)
 	c := conversion{store: s, source: source, image: image, path: filepath.Join(s.dir, name+".image")}
+	if c.format = poolFormat(image); image.Format == "raw" {
+		c.format = "qcow2"
+	}
 	return func(ctx context.Context, progress Progress) (File, error) {
 		file, err := s.flights.do(ctx, fetchKey{location: c.path, format: "converted"}, progress, c.ensure)
 		return file, imageError(ctx, image, err)
@@ -99,8 +103,9 @@ func (c conversion) result() (File, error) {
 		return File{}, err
 	}
 	file := File{
-		Path: c.path, Format: poolFormat(c.image), Size: id.Size, Digest: c.source.Digest,
+		Path: c.path, Format: c.format, Size: id.Size, Digest: c.source.Digest,
 		verify: func() error { return id.checkUnchanged(c.path) },
+		wasRaw: c.image.Format == "raw" || c.image.Format == "vmdk",
 	}
 	if file.VirtualSize, err = Inspect(f, id.Size, file.Format); err != nil {
 		return File{}, fmt.Errorf("its converted copy %s is damaged, remove that: %w", c.path, err)
@@ -110,7 +115,8 @@ func (c conversion) result() (File, error) {
 
 // run takes the layers off the source, and returns the path of the result, which is in the folder work.
 func (c conversion) run(ctx context.Context, work string, progress Progress) (string, error) {
-	if c.image.IsConverted() {
+	needsQemu := c.format != c.image.Format && c.format == "qcow2"
+	if needsQemu {
 		if _, err := FindConverter(); err != nil { // Say so before a long unpacking.
 			return "", err
 		}
@@ -136,7 +142,7 @@ func (c conversion) run(ctx context.Context, work string, progress Progress) (st
 				return "", err
 			}
 			l = layer{l.file, l.offset + m.Offset, m.Size, m.Format, m.Compression}
-		case c.image.IsConverted():
+		case needsQemu:
 			return c.store.toQcow2(ctx, l, virtual, work, progress)
 		default:
 			return l.file.Name(), l.file.Sync()

@@ -31,6 +31,7 @@ func newWorkshop(t *testing.T) *workshop {
 		}
 	}
 	w := &workshop{t, t.TempDir(), newStore(t)}
+	w.store.opts.MaxBytes = DefaultMaxBytes
 	w.store.freeSpace = func(string) (int64, error) { return 1 << 40, nil }
 	content := make([]byte, workshopDisk)
 	copy(content, "the first sector")

@@ -43,8 +43,11 @@ type File struct {
 	verify        func() error // fails if the content may have changed since it was verified
 	mayBeLastCopy bool         // the source may be deleted after the copy, so uploads are read back
 	// convert returns what pools get in place of this file, under the same Digest. It is nil if they get the file.
-	convert func(context.Context, Progress) (File, error)
+	convert converter
+	wasRaw  bool // it is the conversion of a raw disk, which a pool may hold under the same digest
 }
+
+type converter func(context.Context, Progress) (File, error)
 
 // NewStreamedFile returns a File that is read once, sequentially, from the reader that open returns. check, if not nil,
 // is called afterwards to verify that the data matched the digest. The source is another pool, which may delete the
@@ -126,6 +129,9 @@ func (i *Images) EnsureImage(
 ) (Image, error) {
 	if digest := image.Content(); digest != "" {
 		got, err := i.Cache.Lookup(ctx, host, pool, digest, poolFormat(image))
+		if errors.Is(err, hypervisor.ErrNotFound) && image.Format == "raw" && !image.IsConverted() {
+			got, err = i.Cache.Lookup(ctx, host, pool, digest, "qcow2") // See sparse.go.
+		}
 		if !errors.Is(err, hypervisor.ErrNotFound) {
 			return got, err
 		}

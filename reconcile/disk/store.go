@@ -189,6 +189,8 @@ func (s *Store) verifyFile(
 	}
 	if image.IsCompressed() || image.IsConverted() {
 		file.convert = s.converterOf(file, image)
+	} else if image.Format == "raw" && isLargelyEmpty(f, id.Size) {
+		file.convert = orAsItIs(file, s.converterOf(file, image))
 	}
 	return file, nil
 }

@@ -1,0 +1,24 @@
+package docs
+
+import (
+	"os/exec"
+	"testing"
+)
+
+// exports makes the files that docs/importing.md has people fetch from other products.
+const exports = `mkdir imported made && cd made
+qemu-img create -q -f raw disk 4M && echo boot | dd of=disk conv=notrunc status=none
+qemu-img convert -f raw -O vmdk -o subformat=monolithicFlat disk erp.vmdk && mv erp*.vmdk ../imported
+zstd -q < disk > ../imported/wiki.raw.zst
+for n in 1 2; do qemu-img convert -f raw -O vmdk -o subformat=streamOptimized disk build-disk00$n.vmdk; done
+touch build.ovf && tar -cf ../imported/build.ova build.ovf build-disk00?.vmdk
+cd ../imported`
+
+func TestImportingGuide(t *testing.T) {
+	for _, program := range []string{"qemu-img", "zstd"} {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skip("needs " + program)
+		}
+	}
+	runGuide(t, "importing.md", 9, exports)
+}
