@@ -133,6 +133,8 @@ install-releases: install-lab
 # config drives cloud-init, those of alert rules and the dashboard Prometheus, that of SPICE a real client.
 install-tools:
 	@missing=""; [ -x /usr/bin/python3 ] || missing="python3"; command -v gcc >/dev/null || missing="$$missing gcc libc6-dev"; [ -x /usr/bin/time ] || missing="$$missing time"; command -v curl >/dev/null || missing="$$missing curl"; \
+	[ -e /usr/share/bash-completion/bash_completion ] || missing="$$missing bash-completion"; command -v zstd >/dev/null || missing="$$missing zstd"; \
+	command -v xz >/dev/null || missing="$$missing xz-utils"; command -v bzip2 >/dev/null || missing="$$missing bzip2"; command -v qemu-img >/dev/null || missing="$$missing qemu-utils"; \
 	command -v spicy-screenshot >/dev/null || missing="$$missing spice-client-gtk"; \
 	if [ -n "$$missing" ]; then apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends $$missing; fi
 	@reconcile/disk/testdata/cloud-init fetch || echo "cloud-init can't be had: a test of config drives is skipped" >&2

@@ -9,18 +9,20 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/complete"
 )
 
 // shells lists the shells that have a completion script.
 var shells = []string{"bash", "zsh", "fish", "powershell"}
 
 func newCompletion(c *cli.Context) *cobra.Command {
-	var plain bool
+	var plain, list bool
+	var line, word string
 	cmd := &cobra.Command{
 		Use:   "completion SHELL",
-		Short: "Write a script that completes commands and flags",
+		Short: "Write a script that completes commands, flags and addresses",
 		Long: `Completion writes a script for bash, zsh, fish or powershell to standard output. The one for bash needs
-the package bash-completion.`,
+the package bash-completion. Instances and hosts are completed from the spec in the current folder.`,
 		Example: `  novaplan completion bash > /etc/bash_completion.d/novaplan
   novaplan completion zsh > "${fpath[1]}/_novaplan"
   novaplan completion fish > ~/.config/fish/completions/novaplan.fish
@@ -38,13 +40,28 @@ the package bash-completion.`,
 			return cli.UsageError(cmd, text)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if plain {
-				return writePlainCompletion(c.Out, cmd.Root(), args[0])
+			if line != "" {
+				_, completer := newCommands(c)
+				return completer.Bash(cmd.Context(), c.Out, line, word, list)
 			}
-			return writeCompletion(c.Out, cmd.Root(), args[0])
+			write := writeCompletion
+			if plain {
+				write = writePlainCompletion
+			}
+			err := write(c.Out, cmd.Root(), args[0])
+			if err == nil && args[0] == "bash" {
+				_, err = io.WriteString(c.Out, complete.BashScript)
+			}
+			return err
 		},
 	}
 	cmd.Flags().BoolVar(&plain, "no-descriptions", false, "complete names only")
+	cmd.Flags().StringVar(&line, "line", "", "for the script: the command line up to the cursor")
+	cmd.Flags().StringVar(&word, "word", "", "for the script: the end of that line, which is to be replaced")
+	cmd.Flags().BoolVar(&list, "list", false, "for the script: the matches are only shown")
+	for _, name := range []string{"line", "word", "list"} {
+		cmd.Flags().Lookup(name).Hidden = true
+	}
 	return cmd
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/complete"
 	"github.com/novaplan/novaplan/cmd/novaplan/onboard"
 	"github.com/novaplan/novaplan/cmd/novaplan/operator"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
@@ -26,6 +27,12 @@ const rootExample = `  novaplan init -from a,b    # write a first spec from the 
   novaplan status            # what is there`
 
 func newRoot(c *cli.Context) *cobra.Command {
+	root, _ := newCommands(c)
+	return root
+}
+
+// newCommands returns the tree of commands, and what completes their arguments.
+func newCommands(c *cli.Context) (*cobra.Command, *complete.Completer) {
 	var chdir string
 	root := &cobra.Command{
 		Use:                        "novaplan",
@@ -66,7 +73,7 @@ func newRoot(c *cli.Context) *cobra.Command {
 	addCommands(root, c)
 	root.Version = version // This adds -version, as in Terraform.
 	root.SetVersionTemplate("novaplan {{.Version}}\n")
-	return root
+	return root, complete.Attach(c, root)
 }
 
 // addCommands registers every subcommand, in the groups that the help shows.

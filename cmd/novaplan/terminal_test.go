@@ -39,6 +39,12 @@ func onTerminal(t *testing.T, dir string, args ...string) *window {
 
 func onTerminalWith(t *testing.T, dir string, env []string, args ...string) *window {
 	t.Helper()
+	return inWindow(t, dir, env, exec.Command("novaplan", args...))
+}
+
+// inWindow starts any program on a pseudo-terminal.
+func inWindow(t *testing.T, dir string, env []string, cmd *exec.Cmd) *window {
+	t.Helper()
 	// O_NONBLOCK lets Close interrupt a read.
 	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {
@@ -58,7 +64,7 @@ func onTerminalWith(t *testing.T, dir string, env []string, args ...string) *win
 	}
 	defer slave.Close()
 	x := &window{
-		t: t, master: master, cmd: exec.Command("novaplan", args...), ended: make(chan error, 1),
+		t: t, master: master, cmd: cmd, ended: make(chan error, 1),
 		news: make(chan struct{}, 1),
 	}
 	x.cmd.Dir, x.cmd.Env = dir, append(os.Environ(), "HOME="+dir, "XDG_CONFIG_HOME="+dir+"/.config",

@@ -224,6 +224,7 @@ var rooms = map[string][]string{
 	cmd + "server/forward":   {cmd + "loop"},
 	cmd + "server/tokenuse":  {"cluster/state", cmd + "loop"},
 	cmd + "console":          {"internal/escape", cmd + "cli", cmd + "render"},
+	cmd + "login":            {"cluster/api", "spec", cmd + "render"},
 	cmd + "images": {"cluster/api", "cluster/state", "internal/escape", "planner", "reconcile/disk",
 		"spec", "spec/lang", cmd + "cli", cmd + "render"},
 	cmd + "progress": {"cluster/api", "cluster/state", "internal/escape", cmd + "cli", cmd + "render"},
@@ -236,6 +237,7 @@ var rooms = map[string][]string{
 		cmd + "server/tokenuse"},
 	cmd + "specdir": {"cluster/api", "internal/escape", "planner", "spec", "spec/lang", "spec/watch",
 		"internal/durable", cmd + "cli", cmd + "render", cmd + "tuning"},
+	cmd + "complete": {"spec", cmd + "cli", cmd + "specdir"},
 	cmd + "backend": {"cluster/seal", "cluster/state", "reconcile", "reconcile/disk",
 		"reconcile/hypervisor", "reconcile/hypervisor/libvirt", "reconcile/hypervisor/sim",
 		"reconcile/operation", "spec", cmd + "images"},
@@ -251,7 +253,7 @@ var rooms = map[string][]string{
 		cmd + "render", cmd + "server/config"},
 	cmd + "planning": {"cluster", "cluster/api", "cluster/state", "internal/durable", "reconcile",
 		"spec", "spec/lang", cmd + "cli", cmd + "connect", cmd + "images", cmd + "render", cmd + "secrets",
-		cmd + "specdir"},
+		cmd + "specdir", cmd + "login"},
 	cmd + "server": {"cluster", "cluster/api", "cluster/pki", "cluster/seal", "cluster/state",
 		"cluster/transport", "planner", "reconcile", "reconcile/driftcontrol", "reconcile/disk", "spec", "spec/watch",
 		cmd + "archive", cmd + "backend", cmd + "cli", cmd + "connect", cmd + "images", cmd + "loop", cmd + "reload",
@@ -283,7 +285,7 @@ var rooms = map[string][]string{
 		cmd + "apply", cmd + "export", cmd + "onboard",
 		cmd + "cli", cmd + "connect", cmd + "console", cmd + "images", cmd + "operator", cmd + "planning",
 		cmd + "progress", cmd + "render", cmd + "secrets", cmd + "server", cmd + "server/config", cmd + "serverkey",
-		cmd + "specdir", cmd + "tls", cmd + "token", cmd + "tuning", cmd + "watcher"},
+		cmd + "specdir", cmd + "tls", cmd + "token", cmd + "tuning", cmd + "watcher", cmd + "complete"},
 }
 
 // outside is what only some rooms may import of other modules and of the standard library.
@@ -305,7 +307,7 @@ var outside = []struct {
 		api + "document"},
 		"only the API knows what it is built with"},
 	{"github.com/spf13/cobra", []string{"cmd/novaplan", cmd + "cli", cmd + "operator", cmd + "serverkey", cmd + "tls",
-		cmd + "token", cmd + "onboard"}, "only the command line knows cobra"},
+		cmd + "token", cmd + "onboard", cmd + "complete"}, "only the command line knows cobra"},
 	{"golang.org/x/sys", []string{"spec/watch"}, "what differs between systems is in internal/platform"},
 	{"net/http", []string{
 		api + "problem", api + "socket", api + "sse", api + "transfer", api + "validate",

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -13,7 +14,7 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// showOutputs prints the hosts and addresses of the instances, and the spec's outputs.
+// showOutputs prints the hosts and addresses of the instances, the spec's outputs, and how to log in.
 func (a *applier) showOutputs(ctx context.Context) error {
 	if plan := a.p.Plan; plan.Empty() && len(plan.Errors) > 0 && !a.opts.JSON {
 		return nil // Nothing was done, and outputs would only hide the errors.
@@ -43,14 +44,23 @@ func (a *applier) showOutputs(ctx context.Context) error {
 			return err
 		}
 	}
-	if len(values) == 0 {
-		return nil
+	if len(values) > 0 {
+		fmt.Fprintln(a.c.Out, "\nOutputs:")
 	}
-	fmt.Fprintln(a.c.Out, "\nOutputs:")
 	for _, v := range values {
 		fmt.Fprintf(a.c.Out, "  %s = %s\n", v.Name, formatOutput(v))
 	}
+	a.p.Logins.Write(a.c.Out, status.Instances, a.c.Tenant, a.otherFolder())
 	return nil
+}
+
+// otherFolder returns the folder with the record if commands won't find that by themselves, and otherwise "".
+func (a *applier) otherFolder() string {
+	dir, _ := filepath.Abs(a.p.Location.Dir) // Without a working directory, the folder is named.
+	if here, _ := filepath.Abs("."); a.p.Session.Remote || dir == here && here != "" {
+		return ""
+	}
+	return a.p.Location.Dir
 }
 
 // fetchStatus returns the fleet's status. It calls a local controller directly, because memory use peaks at the end of

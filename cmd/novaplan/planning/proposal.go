@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/images"
+	"github.com/novaplan/novaplan/cmd/novaplan/login"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/secrets"
 	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
@@ -29,16 +30,21 @@ type Proposal struct {
 	Request  wire.PlanRequest
 	Plan     *wire.Plan
 	Location connect.Location
-	Saved    bool   // the proposal was read from a plan file
-	unsealed bool   // image logins are sent unsealed
-	KeyLost  bool   // the key that sealed the record's secrets is missing
-	commit   string // the spec's git commit when the plan was saved
+	Logins   login.Ways // into the instances that the plan creates on real hosts
+	Saved    bool       // the proposal was read from a plan file
+	unsealed bool       // image logins are sent unsealed
+	KeyLost  bool       // the key that sealed the record's secrets is missing
+	commit   string     // the spec's git commit when the plan was saved
 }
 
 // PlanAndCheck obtains the plan, downloading images if it needs their digests, and checks the local images that it
 // uses. It closes the session on failure.
 func (p *Proposal) PlanAndCheck(ctx context.Context, c *cli.Context, opts wire.Options, purpose secrets.Purpose) error {
-	unsealed := p.Spec.Images
+	unsealed, onRealHosts := p.Spec.Images, p.Location.Mode() != state.Sim
+	var userData login.UserData
+	if onRealHosts {
+		userData = login.ReadUserData(p.Spec)
+	}
 	if err := p.sealAndPlan(ctx, opts, purpose); err != nil {
 		return err
 	}
@@ -50,8 +56,12 @@ func (p *Proposal) PlanAndCheck(ctx context.Context, c *cli.Context, opts wire.O
 	if p.unsealed {
 		c.Warnf("%s", secrets.UnsealedLoginsWarning)
 	}
+	if onRealHosts {
+		p.Logins = login.Find(p.Spec, userData, p.Plan)
+		p.Plan.Warnings = append(p.Plan.Warnings, p.Logins.Warnings(p.Spec)...)
+	}
 	err := images.CheckPlan(ctx, c, p.Folder, p.Plan, p.Location.Mode())
-	if err == nil && p.Location.Mode() != state.Sim && p.Session.Local != nil {
+	if err == nil && onRealHosts && p.Session.Local != nil {
 		err = images.CheckConverter(c, p.Folder, p.Plan)
 	}
 	if err != nil {

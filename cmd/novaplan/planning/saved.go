@@ -16,6 +16,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/login"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/internal/durable"
 	"github.com/novaplan/novaplan/internal/platform"
@@ -43,7 +44,8 @@ type planFile struct {
 	Request  wire.PlanRequest `json:"request"`
 	Plan     *wire.Plan       `json:"plan"`
 
-	Outputs lang.SavedOutputs `json:"outputs"` // shown when it is applied
+	Outputs lang.SavedOutputs `json:"outputs"`          // shown when it is applied
+	Logins  login.Ways        `json:"logins,omitempty"` // likewise; the sealed spec no longer tells them
 }
 
 // Save writes a plan file that only its owner can read: even with sealed secrets it reveals much about the fleet.
@@ -56,7 +58,7 @@ func (p *Proposal) Save(path string) error {
 	data, err := json.Marshal(planFile{
 		Dir: dir, Simulate: p.Location.Simulate, Served: p.Session.Remote, Cluster: p.Session.Peer.Cluster,
 		Fleet: p.Session.Peer.Fleet, Machine: machine, Commit: p.GitCommit(),
-		Request: p.Request, Plan: p.Plan, Outputs: p.Folder.SaveOutputs(),
+		Request: p.Request, Plan: p.Plan, Outputs: p.Folder.SaveOutputs(), Logins: p.Logins,
 	})
 	if err != nil {
 		return err
@@ -134,6 +136,7 @@ func OpenSaved(
 		return nil, err
 	}
 	p := &Proposal{Spec: s, Request: f.Request, Plan: f.Plan, Location: at, Saved: true, commit: f.Commit}
+	p.Logins = f.Logins
 	if p.Folder, err = lang.RestoreOutputs(ctx, at.Dir, s, f.Outputs); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
