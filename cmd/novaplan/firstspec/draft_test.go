@@ -60,7 +60,9 @@ func (h *host) Networks(context.Context) ([]hypervisor.Network, error) {
 }
 
 func (h *host) SurveyPools(context.Context) ([]hypervisor.FoundPool, error) {
-	return []hypervisor.FoundPool{{Name: "default", Path: "/var/lib/libvirt/images"}, {Name: "vms", Path: "/srv/vms"}}, nil
+	return []hypervisor.FoundPool{
+		{Name: "default", Path: "/var/lib/libvirt/images"}, {Name: "vms", Path: "/srv/vms"},
+	}, nil
 }
 
 func (h *host) SurveyFolder(_ context.Context, dir string) ([]hypervisor.FoundFile, error) {
@@ -188,12 +190,14 @@ func TestStarters(t *testing.T) {
 
 func domain(n int, name, dir, devices string) string {
 	return fmt.Sprintf(`<domain><name>%s</name><uuid>00000000-0000-4000-8000-%012d</uuid><title>a&#10;}&#155;</title>
-<memory unit='MiB'>512</memory><vcpu>1</vcpu><devices><disk type='file'><source file='%s/%[2]d'/><target dev='vda'/></disk>
+<memory unit='MiB'>512</memory><vcpu>1</vcpu><devices>
+<disk type='file'><source file='%s/%[2]d'/><target dev='vda'/></disk>
 %[4]s</devices></domain>`, name, n, dir, devices)
 }
 
 func bridge(n int, name string) string {
-	return fmt.Sprintf("<interface type='bridge'><mac address='52:54:00:00:00:%02d'/><source bridge='%s'/></interface>", n, name)
+	return fmt.Sprintf("<interface type='bridge'><mac address='52:54:00:00:00:%02d'/><source bridge='%s'/></interface>",
+		n, name)
 }
 
 func TestOddNames(t *testing.T) {

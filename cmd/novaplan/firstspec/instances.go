@@ -42,6 +42,11 @@ func (w *writer) writeInstance(g *discover.Guest, address spec.Address) {
 	t, host := &w.instances, w.hostOf(g.Host)
 	ties := slices.Concat(g.Found.Obstacles, w.unsaidSharing(g))
 	obstacles := slices.Concat(ties, w.lonelyNetworks(g)) // The planner sees to networks without a pin.
+	if g.Domain.Power == hypervisor.PowerSaved {
+		obstacles = append(obstacles, hypervisor.Obstacle{
+			Prevents: hypervisor.CanMove, Why: "its memory is saved on its host", Cure: "resume it",
+		})
+	}
 	a := Adoption{
 		Address: address, Host: host.Name, State: cmp.Or(states[g.Domain.Power], spec.Stopped),
 		Can: abilities(obstacles, g.Domain.Power.Active()), Notes: explain(obstacles),
@@ -110,7 +115,7 @@ func abilities(obstacles []hypervisor.Obstacle, running bool) string {
 	case running && live, !running && cold:
 		can = append(can, "drain")
 	case cold:
-		can = append(can, "drain with a restart")
+		can = append(can, "migrate with a restart")
 	}
 	if len(can) == 0 {
 		can = append(can, "only stop and start")

@@ -29,6 +29,11 @@ func plugOf(nic hypervisor.FoundNIC) (plug, bool) {
 	return plug{}, false
 }
 
+func (p plug) has(nic hypervisor.FoundNIC) bool {
+	at, _ := plugOf(nic)
+	return at == p
+}
+
 // listedPlug returns the plug of something that a host has listed.
 func listedPlug(n hypervisor.Network) plug {
 	if n.Kind == hypervisor.NetworkLibvirt {
@@ -52,10 +57,7 @@ func (w *writer) hostsWith(p plug, started bool) (hosts []*discover.Host) {
 			return listedPlug(n) == p && (n.Active || !started)
 		})
 		if listed || slices.ContainsFunc(h.Guests, func(g *discover.Guest) bool {
-			return (g.Domain.Power.Active() || !started) && slices.ContainsFunc(g.Found.NICs, func(n hypervisor.FoundNIC) bool {
-				at, _ := plugOf(n)
-				return at == p
-			})
+			return (g.Domain.Power.Active() || !started) && slices.ContainsFunc(g.Found.NICs, p.has)
 		}) {
 			hosts = append(hosts, h)
 		}

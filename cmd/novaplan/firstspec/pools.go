@@ -33,9 +33,10 @@ func (w *writer) writePools() {
 
 // holdsOnlyMedia reports whether a folder is one of the pools that virt-install defines for what it installs from.
 func holdsOnlyMedia(f *discover.Folder) bool {
+	isISO := func(file hypervisor.FoundFile) bool { return path.Ext(file.Name) == ".iso" }
 	return len(f.Guests) == 0 && f.Path != libvirtImages && (f.Path == "/var/lib/libvirt/boot" ||
 		slices.ContainsFunc(f.Views, func(v *discover.View) bool {
-			return slices.ContainsFunc(v.Files, func(file hypervisor.FoundFile) bool { return path.Ext(file.Name) == ".iso" })
+			return slices.ContainsFunc(v.Files, isISO)
 		}))
 }
 

@@ -58,7 +58,8 @@ func (w *writer) starterBlocks(address, image spec.Address, choices Choices) str
 		t.linef("# keypair \"me\" { public_key = \"ssh-ed25519 ...\" }\n")
 	}
 	flavor := w.labels.take("flavor", "small")
-	t.linef("%s\nvcpus = 1\nram = \"1GiB\"\n# disk = \"20GiB\" # without it, as large as the image\n}\n", header(flavor))
+	t.linef("%s\nvcpus = 1\nram = \"1GiB\"", header(flavor))
+	t.linef("# disk = \"20GiB\" # without it, as large as the image\n}\n")
 	t.linef("%s\nflavor = %s\nimage = %s", header(address), flavor, image)
 	if pools := w.spec.Pools; len(pools) > 1 {
 		t.linef("pool = %s", w.usualPool())
@@ -85,7 +86,7 @@ func (w *writer) usualPool() spec.Address {
 	return slices.MaxFunc(w.spec.Pools, func(a, b spec.Pool) int { return cmp.Compare(rank(a), rank(b)) }).Address
 }
 
-const simulatedHosts = `# Three simulated hosts. Everything that novaplan does can be tried on them, but no guest really boots.
+const simulatedHosts = `# Three simulated hosts. All of novaplan can be tried on them, but no guest really boots.
 # For real hosts, run novaplan init -from HOST,HOST in another folder.
 %s
 pool "vms" {

@@ -21,8 +21,8 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-const adoptLong = `Adopt writes instance blocks for guests that novaplan didn't make into a new file of this folder. The next
-apply records and stamps them; nothing else about them changes.
+const adoptLong = `Adopt writes instance blocks for guests that novaplan didn't make into a new file of this folder.
+The next apply records and stamps them; nothing else about them changes.
 
 A HOST is one of the folder's, and stands for all its domains. A DOMAIN is a name or a UUID, or HOST/NAME if several
 hosts have that name. Flavors, networks and pools of the folder are used where they fit. Guests that have a block
@@ -79,6 +79,7 @@ func adopt(ctx context.Context, c *cli.Context, source *planning.Source, names [
 		c.Notef("There is nothing to adopt: no file was written.")
 	case dryRun:
 		_, err = c.Verbatim().Write(draft.Files[0].Text)
+		warn(c, draft)
 	default:
 		if err = writeNew(".", draft.Files); err == nil {
 			report(c, ".", draft)
@@ -173,7 +174,8 @@ func (chosen selection) addDomain(fleet *discover.Fleet, s *spec.Spec, name stri
 	uuids := map[string]bool{}
 	for _, h := range fleet.Hosts {
 		for _, g := range h.Guests {
-			if (g.Domain.Name == domain || strings.EqualFold(g.Domain.UUID, domain)) && (!qualified || isCalled(s, h, host)) {
+			named := g.Domain.Name == domain || strings.EqualFold(g.Domain.UUID, domain)
+			if named && (!qualified || isCalled(s, h, host)) {
 				chosen.guests[g], uuids[g.Domain.UUID] = true, true
 				spellings = append(spellings, h.Target.Name+"/"+domain)
 			}
@@ -184,7 +186,7 @@ func (chosen selection) addDomain(fleet *discover.Fleet, s *spec.Spec, name stri
 		return []string{fmt.Sprintf("%s is neither a host of this folder nor a domain on one; "+
 			"a new host needs a block first: host \"NAME\" { uri = \"qemu+ssh://NAME/system\" }", name)}
 	case len(uuids) > 1:
-		return []string{fmt.Sprintf("several domains are called %s; say which: %s", name, strings.Join(spellings, ", "))}
+		return []string{"several domains are called " + name + "; say which: " + strings.Join(spellings, ", ")}
 	}
 	return nil
 }

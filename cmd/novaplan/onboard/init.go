@@ -57,7 +57,7 @@ func NewInit(c *cli.Context) *cobra.Command {
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringArrayVar(&o.from, "from", nil, "`HOSTS` to look at: names, libvirt URIs or local, with commas between them")
+	flags.StringArrayVar(&o.from, "from", nil, "`HOSTS` to look at: names, URIs or local, with commas between them")
 	flags.StringArrayVar(&o.zones, "zone", nil, "puts hosts of -from into a zone, as `ZONE=HOST,HOST`; again for more")
 	flags.StringVar(&o.image, "image", "", "`FILE` or URL of the cloud image for new instances")
 	flags.BoolVar(&o.simulate, "simulate", false, "write simulated hosts: nothing real is touched")
@@ -126,7 +126,9 @@ func askForHosts(ctx context.Context, c *cli.Context) ([]string, error) {
 	return splitHosts(answer), err
 }
 
-func (o *initOptions) discover(ctx context.Context, c *cli.Context, dir string, names []string) (*firstspec.Draft, error) {
+func (o *initOptions) discover(
+	ctx context.Context, c *cli.Context, dir string, names []string,
+) (*firstspec.Draft, error) {
 	choices := firstspec.Choices{CanRead: canRead}
 	choices.PublicKey, choices.KeyFile = findPublicKey()
 	var err error

@@ -60,6 +60,10 @@ func report(c *cli.Context, dir string, d *firstspec.Draft) {
 		paragraphs = append(paragraphs, "Wrote "+strings.Join(paths, " and ")+".\n")
 	}
 	fmt.Fprint(c.Out, strings.Join(paragraphs, "\n"))
+	warn(c, d)
+}
+
+func warn(c *cli.Context, d *firstspec.Draft) {
 	for _, warning := range d.Warnings {
 		c.Warnf("%s", warning)
 	}
@@ -86,5 +90,6 @@ func sayNext(c *cli.Context, dir string, d *firstspec.Draft) {
 	if len(d.Adoptions) > 0 {
 		effect = "adopts " + render.Count(len(d.Adoptions), "guest") + " without an interruption"
 	}
-	fmt.Fprintf(c.Out, "\nNext: `novaplan plan%s` shows what would be done, and `novaplan apply%[1]s` %s.\n", in, effect)
+	fmt.Fprintf(c.Out, "\nNext: `novaplan plan%s` shows what would be done, and `novaplan apply%[1]s` %s.\n",
+		in, effect)
 }

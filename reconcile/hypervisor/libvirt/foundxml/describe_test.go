@@ -72,7 +72,7 @@ func TestObstaclesOfSamples(t *testing.T) {
 	}
 	for name, text := range samples(t) {
 		if found := describe(t, text); prevented(found) != want[name] || found.Managers != nil {
-			t.Errorf("%s: want obstacles to %q and no manager: %v, %v", name, want[name], found.Obstacles, found.Managers)
+			t.Errorf("%s: want obstacles to %q only: %v, %v", name, want[name], found.Obstacles, found.Managers)
 		}
 	}
 }
@@ -90,7 +90,8 @@ func TestDocumentAndDigest(t *testing.T) {
 			t.Fatal(err)
 		}
 		again := describe(t, strings.ReplaceAll(stamped, "\n", "\n\t"))
-		if again.Digest != found.Digest || again.Managers != nil || strings.Contains(unpack(t, again.Document), "stamp") {
+		if again.Digest != found.Digest || again.Managers != nil ||
+			strings.Contains(unpack(t, again.Document), "stamp") {
 			t.Errorf("%s: the stamp or white space shows", name)
 		}
 		if describe(t, strings.Replace(text, "function='0x0'", "function='0x5'", 1)).Digest == found.Digest {
@@ -124,7 +125,9 @@ func TestDisks(t *testing.T) {
 	for _, d := range found.Disks {
 		got = append(got, fmt.Sprint(d.Target, d.Path, " ", d.Format, d.Backing, d.CDROM))
 	}
-	want := []string{"vdb/root qcow2[/mid /base] false", "sda/a.iso raw[] true", "vda/data raw[] false", "vdc raw[] false"}
+	want := []string{
+		"vdb/root qcow2[/mid /base] false", "sda/a.iso raw[] true", "vda/data raw[] false", "vdc raw[] false",
+	}
 	if !slices.Equal(got, want) || prevented(found) != "snapshot" {
 		t.Errorf("got %q and %v", got, found.Obstacles)
 	}

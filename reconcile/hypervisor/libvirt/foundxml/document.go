@@ -84,7 +84,9 @@ func withoutPassword(graphics element) element {
 		return slices.Contains([]string{"passwd", "passwdValidTo", "connected", "listen", "socket"}, a.Name.Local)
 	})
 	graphics.Attrs = append(graphics.Attrs, xml.Attr{Name: xml.Name{Local: "listen"}, Value: "127.0.0.1"})
-	graphics.Children = slices.DeleteFunc(graphics.Children, func(e element) bool { return e.XMLName.Local == "listen" })
+	graphics.Children = slices.DeleteFunc(graphics.Children, func(e element) bool {
+		return e.XMLName.Local == "listen"
+	})
 	return graphics
 }
 

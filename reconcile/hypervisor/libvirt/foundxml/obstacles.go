@@ -62,7 +62,8 @@ func (o *obstacles) checkDisk(e element) {
 				hypervisor.CanMove, hypervisor.CanSnapshot)
 		}
 	case "block":
-		*o = append(*o, BlockDevice(hypervisor.FoundDisk{Target: target, Path: sourcePath(e), CDROM: isRemovable(e)})...)
+		disk := hypervisor.FoundDisk{Target: target, Path: sourcePath(e), CDROM: isRemovable(e)}
+		*o = append(*o, BlockDevice(disk)...)
 	case "network":
 		if !isRemovable(e) {
 			o.add(target+" is served by "+source.attr("protocol"), "take snapshots on that storage",
