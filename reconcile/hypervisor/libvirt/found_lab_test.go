@@ -70,9 +70,14 @@ func TestInspectDomain(t *testing.T) {
 	lab.Virsh(kvm.Name, "blockcopy", "found", "vdd", dir+"/copy.img", "--transient-job")
 	inspect("in a block job", disks, "migrate live;")
 	lab.Virsh(kvm.Name, "destroy", "found")
-	must(t, os.Remove(outside+"/data.img"))
+	lab.Virsh(kvm.Name, "snapshot-create-as", "found", "before", "--disk-only", "--diskspec", "vda,snapshot=no",
+		"--diskspec", "vdb,snapshot=no", "--diskspec", "vdc,snapshot=no", "--diskspec", "vdd,file="+dir+"/over.qcow2")
+	inspect("with a snapshot", strings.Replace(disks, "data.img 1 []", "over.qcow2 1 [data.img]", 1), "move;")
+	lab.Virsh(kvm.Name, "snapshot-delete", "found", "before", "--metadata")
+	must(t, os.Remove(outside+"/over.qcow2"))
 	must(t, os.Remove(outside+"/pool/base.img"))
-	broken := inspect("broken", strings.Replace(disks, "data.img 1", "data.img 0", 1), "move;snapshot;move;snapshot;")
+	broken := inspect("broken", strings.Replace(disks, "data.img 1 []", "over.qcow2 0 [data.img]", 1),
+		"move;snapshot;move;snapshot;")
 	if broken.Disks[0].Missing || !broken.Disks[3].Missing {
 		t.Errorf("only vdd is missing: %+v", broken.Disks)
 	}
