@@ -76,7 +76,7 @@ func TestInspectDomain(t *testing.T) {
 	lab.Virsh(kvm.Name, "snapshot-delete", "found", "before", "--metadata")
 	must(t, os.Remove(outside+"/over.qcow2"))
 	must(t, os.Remove(outside+"/pool/base.img"))
-	broken := inspect("broken", strings.Replace(disks, "data.img 1 []", "over.qcow2 0 [data.img]", 1),
+	broken := inspect("broken", strings.Replace(disks, "data.img 1 []", "over.qcow2 0 []", 1),
 		"move;snapshot;move;snapshot;")
 	if broken.Disks[0].Missing || !broken.Disks[3].Missing {
 		t.Errorf("only vdd is missing: %+v", broken.Disks)
