@@ -23,7 +23,7 @@ data_dir = "/var/lib/novaplan"
 #
 # spec_dir = "/etc/novaplan/fleet"
 
-# An archive of the record every hour; see backups.md for a folder elsewhere:
+# An archive of the record every hour; see archives.md for a folder elsewhere:
 #
 # archive {
 #   dir = "/var/lib/novaplan/archives"

@@ -195,7 +195,7 @@ func harmOf(ch *Change) string {
 		return beTerminated
 	case ch.Action == ActForget:
 		return beForgotten
-	case ch.Action == ActRebuild:
+	case ch.Action == ActRebuild, ch.Action == ActRestoreBackup:
 		return beRebuilt
 	case ch.Action == ActEvacuate, ch.Action == ActRebuildElsewhere:
 		return beEvacuated

@@ -32,7 +32,10 @@ var ignorable = []struct {
 		copyRef(&to.RescueImage, from.RescueImage, declared)
 		to.DependsOn, to.OnHostLoss, to.OnPoweroff, to.OnCrash, to.OnIOError = from.DependsOn, from.OnHostLoss,
 			from.OnPoweroff, from.OnCrash, from.OnIOError
-		to.Backup, to.Resize, to.Update = from.Backup, from.Resize, from.Update
+		to.Resize, to.Update = from.Resize, from.Update
+		if from.Backup == nil || from.Backup.Pool == "" || declared[from.Backup.Pool] {
+			to.Backup = from.Backup
+		}
 	}},
 }
 

@@ -48,6 +48,9 @@ const (
 	ActBackup           = plan.ActBackup
 	ActPrecache         = plan.ActPrecache
 	ActDiscard          = plan.ActDiscard
+	ActRestoreBackup    = plan.ActRestoreBackup
+	ActVerifyBackup     = plan.ActVerifyBackup
+	ActScanBackups      = plan.ActScanBackups
 	ActShelve           = plan.ActShelve
 	ActUpload           = plan.ActUpload
 	ActCreateVolume     = plan.ActCreateVolume
@@ -99,6 +102,13 @@ const (
 	AskRevert   = plan.AskRevert
 	AskSnapshot = plan.AskSnapshot
 	AskDiscard  = plan.AskDiscard
+
+	AskBackup        = plan.AskBackup
+	AskRestore       = plan.AskRestore
+	AskVerifyBackup  = plan.AskVerifyBackup
+	AskDiscardBackup = plan.AskDiscardBackup
+	AskScanBackups   = plan.AskScanBackups
+	ScannedFolder    = plan.ScannedFolder
 )
 
 // AskActions lists all one-off commands.

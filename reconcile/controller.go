@@ -65,7 +65,7 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	}
 	c.env = &operation.Env{
 		Record: rec, Hosts: c.hosts, Images: opts.Images, Judge: recovery.Judge, Endpoint: opts.Endpoint,
-		Log: opts.Log, Report: c.feed.send, Trace: opts.Trace, Times: opts.Times,
+		Log: opts.Log, Report: c.feed.send, Trace: opts.Trace, Times: opts.Times, Backups: opts.Backups,
 	}
 	return c
 }

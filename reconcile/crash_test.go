@@ -87,6 +87,11 @@ var scenarios = []scenario{
 		ask(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm"}), 2},
 	{"snapshot of what is off", false, stoppedGuests,
 		ask(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm"}), 0},
+	{"back up", false, withBackups, ask(backUp), 1},
+	{"back up what has changed, and prune", true, backedUpTwice, ask(backUp), 1},
+	{"tend backups", false, backedUpTwice, tendBackups, 1},
+	{"restore a backup", false, backedUpTwice, ask(restoreLatest), 1},
+	{"restore an adopted guest", false, adoptedAndBackedUp, ask(restoreLatest), 1},
 	{"rebuild", false, func(l *lab) { l.wantInstances(2) }, (*lab).newImage, 2},
 	{"rebuild what is off", true, stoppedGuests, ask(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"}),
 		0},
@@ -380,6 +385,7 @@ func killAt(t *testing.T, s scenario, k int, check func(*lab)) bool {
 		t.Errorf("killed at %s: %d guests run, want %d\n%s", bomb.where, got, s.guests, l.dump())
 	}
 	l.checkVolumes()
+	l.checkBackupFiles()
 	l.checkBootDisks()
 	l.checkFilters()
 	l.checkFirmwareKept(firmware)

@@ -25,9 +25,13 @@ func TestLostAnswers(t *testing.T) {
 		"live local":  {"CreateVolume", "UploadVolume", "Migrate", "DeleteVolume", "GetDomain"},
 		"cold local":  {"DefineDomain", "UndefineDomain", "DownloadVolume", "UploadVolume", "DeleteVolume"},
 		"terminate":   {"ShutdownDomain", "UndefineDomain", "DeleteVolume"},
-		"stop":        {"ShutdownDomain"},
-		"start":       {"DefineDomain", "StartDomain"},
-		"suspend":     {"SaveDomain"},
+
+		"back up what has changed, and prune": {"CreateVolume", "BackUpDisks", "DownloadVolume", "DropMarks"},
+		"restore a backup":                    {"CreateVolume", "UploadVolume", "MergeCopies", "DeleteVolume"},
+
+		"stop":    {"ShutdownDomain"},
+		"start":   {"DefineDomain", "StartDomain"},
+		"suspend": {"SaveDomain"},
 	}
 	for _, s := range scenarios {
 		for _, method := range methods[s.name] {

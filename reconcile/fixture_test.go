@@ -2,9 +2,11 @@ package reconcile_test
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +16,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -67,6 +70,9 @@ func newLab(t testing.TB, hosts int, shared bool) *lab {
 	l.opts.Images = reconcile.Images{
 		Images: &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})},
 	}
+	// Few tests make backups, so the folder is made when the first one needs it.
+	l.opts.Backups = backup.Folders{Root: filepath.Join(os.TempDir(), "novaplan-test-"+rand.Text()), Simulated: true}
+	t.Cleanup(func() { _ = os.RemoveAll(l.opts.Backups.Root) })
 	if os.Getenv("NOVAPLAN_TEST_LOG") != "" {
 		l.opts.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -33,6 +34,8 @@ type Sizes interface {
 type Options struct {
 	Images operation.Images // if nil, the controller can only observe and plan
 	Sizes  Sizes            // if nil, plans show no image sizes
+	// Backups are the folders of this process that may keep backups.
+	Backups backup.Folders
 	// Contents returns the SHA-256 of an image of an offered spec, fetching the image if necessary. If it is nil,
 	// offers must bring their own digests.
 	Contents      func(context.Context, spec.Image) (string, error)

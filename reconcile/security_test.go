@@ -28,7 +28,7 @@ func (l *lab) checkFilters() {
 	truth := l.world.Truth()
 	for _, d := range stampedDomains(truth) {
 		in := l.instance(d.Stamp.Address)
-		if in == nil || l.fenced(d.Host) {
+		if in == nil || in.Adopt != nil || l.fenced(d.Host) {
 			continue
 		}
 		var want []int

@@ -130,12 +130,6 @@ const (
 	PortSecurityOff PortSecurity = "off"
 )
 
-// Backup is the schedule for copies of an instance's root disk.
-type Backup struct {
-	Interval time.Duration `json:"interval"` // time between two backups
-	Keep     int           `json:"keep"`
-}
-
 // Update limits how many instances of a block or group may be interrupted at once.
 type Update struct {
 	MaxParallel    int           `json:"max_parallel"`
@@ -163,6 +157,9 @@ func (in *Instance) References() []*Address {
 	}
 	for i := range in.CDROMs {
 		list = append(list, &in.CDROMs[i].Image)
+	}
+	if in.Backup != nil { // Whoever writes through the pointers must clone it first.
+		list = append(list, &in.Backup.Pool)
 	}
 	return list
 }

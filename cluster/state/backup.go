@@ -8,17 +8,22 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// MakesBackup reports whether an operation makes a snapshot because of its instance's backup block.
-func (o *Operation) MakesBackup() bool { return o.Snapshot != nil && o.Snapshot.BackupOf != "" }
+// MakesBackup reports whether an operation makes a backup because its instance's backup block says that one is due.
+func (o *Operation) MakesBackup() bool {
+	return o.Snapshot != nil && o.Snapshot.BackupOf != "" || o.Kind == Elsewhere && o.Backup != nil && !o.Backup.Asked
+}
+
+// backsUp is MakesBackup, and also true of a backup that a command wants.
+func (o *Operation) backsUp() bool { return o.MakesBackup() || o.Kind == Elsewhere }
 
 // checkBackupLimit allows one backup at a time on each host.
 func (t *transition) checkBackupLimit(op *Operation) *Refusal {
 	in, ok := t.Instances.Get(string(op.Instance))
-	if !ok || !op.MakesBackup() {
+	if !ok || !op.backsUp() {
 		return nil
 	}
 	for _, other := range t.Running() {
-		if of, ok := t.Instances.Get(string(other.Instance)); ok && other.MakesBackup() && of.Host == in.Host {
+		if of, ok := t.Instances.Get(string(other.Instance)); ok && other.backsUp() && of.Host == in.Host {
 			return refuse(LimitReached, "%s is being backed up, and %s does that one at a time", of.Address, in.Host)
 		}
 	}
@@ -33,7 +38,7 @@ func (st State) Rotates(s *DiskSnapshot) bool {
 	}
 	want := st.Desired.Index.Instances[s.Instance]
 	have, ok := st.Instances.Get(string(s.Instance))
-	return want != nil && want.Backup != nil && ok && have.UUID == s.BackupOf
+	return want != nil && want.Backup != nil && !want.Backup.Elsewhere() && ok && have.UUID == s.BackupOf
 }
 
 // rotateBackups discards the oldest backups of an instance beyond the number that its backup block keeps.
@@ -63,6 +68,11 @@ func (t *transition) pinBackups(instance spec.Address) {
 	in, ok := t.Instances.Get(string(instance))
 	if !ok {
 		return
+	}
+	for _, old := range t.BackupsOf(in.UUID) {
+		b := *old
+		b.Pinned = true
+		t.Backups = t.Backups.With(b.ID, &b)
 	}
 	var left []DiskSnapshot
 	for _, s := range t.Snapshots.All() {

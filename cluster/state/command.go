@@ -130,6 +130,8 @@ type Step struct {
 	Epoch     uint64    `json:"epoch"`
 	Step      string    `json:"step"`
 	Build     *Instance `json:"build,omitempty"` // the instance as far as it is known now
+	// Backups needs LevelAdoption.
+	Backups *BackupNews `json:"backups,omitempty"`
 }
 
 // Finish ends a running operation.

@@ -45,6 +45,7 @@ func (t *transition) step(c *Step) *Refusal {
 			t.setOperation(&next)
 		}
 	}
+	t.noteBackups(c.Backups)
 	if c.Step == StepTaken {
 		t.clearShelvedDigests(op.Instance)
 	}
@@ -202,6 +203,7 @@ func (t *transition) recordSuccess(op *Operation) {
 		t.recordTermination(op)
 	case Rebuild:
 		t.clearTakenBack(op)
+		t.recordRestore(op)
 	case Forget:
 		if in, ok := t.Instances.Get(string(op.Instance)); ok {
 			t.trashKeptDisks(op, in) // the kept disks do not belong to the forgotten guest
@@ -406,8 +408,12 @@ func describeOperation(op *Operation) string {
 		return fmt.Sprintf("%s on %s", op.Kind, op.To)
 	case op.Action == Migrate:
 		return fmt.Sprintf("%s-migrate %s -> %s", op.Kind, op.From, op.To)
-	case op.MakesBackup():
+	case op.MakesBackup(), op.Kind == Elsewhere:
 		return "backup"
+	case op.Kind == FromBackup:
+		return "restore"
+	case op.Action == TendBackups:
+		return string(op.Kind) + " of backups"
 	case op.Action == CacheImage:
 		return "cache " + op.Image.Short()
 	case op.Kind == Rebuilt:

@@ -3,6 +3,9 @@ package state
 import "github.com/novaplan/novaplan/spec"
 
 // needsLevelAdoption reports whether a spec or operations use anything that LevelAdoption added.
-func needsLevelAdoption(s *spec.Spec, _ []Operation) bool {
+func needsLevelAdoption(s *spec.Spec, ops []Operation) bool {
+	if usesBackupStores(s, ops) {
+		return true
+	}
 	return s.HasAdoptions() || s.HasInstallations() || s.HasImportedImages()
 }

@@ -48,6 +48,7 @@ func (t *transition) applyMoved(m spec.Moved) {
 	switch m.From.Kind() {
 	case "instance":
 		t.moveInstances(m)
+		t.followInstances()
 		t.moveSnapshots(m)
 	case "host":
 		t.moveHosts(m)
@@ -197,6 +198,7 @@ func (t *transition) renameHosts(names map[spec.Address]spec.Address) {
 	if t.Level >= LevelLifecycle {
 		t.Images = rebuildMap(t.Images, func(c *CachedImage) string { rename(&c.Host); return c.Key() })
 	}
+	t.Backups = rebuildMap(t.Backups, func(b *Backup) string { rename(&b.Store.Host); return b.ID })
 	for id, trash := range t.Trash.All() {
 		if to, ok := names[trash.Host]; ok {
 			fresh := *trash

@@ -183,6 +183,8 @@ type Operation struct {
 	Image spec.Address `json:"image,omitempty"`
 	// Snapshot is the snapshot that a TakeSnapshot creates.
 	Snapshot *DiskSnapshot `json:"snapshot,omitempty"`
+	// Backup is set for the kinds of operation that make, restore or tend backups in a store.
+	Backup *BackupJob `json:"backup,omitempty"`
 	// Volume is the resulting volume of a volume action.
 	Volume *Volume `json:"volume,omitempty"`
 	// Trash is the id of the trash entry whose root disk a revert of a rebuild restores.
@@ -218,6 +220,9 @@ func (o *Operation) Subject() spec.Address {
 	}
 	if o.Volume != nil {
 		return o.Volume.Address
+	}
+	if o.Backup != nil {
+		return o.Backup.Subject
 	}
 	if o.To != "" {
 		return o.To

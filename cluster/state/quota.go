@@ -126,6 +126,10 @@ func (st State) countSnapshots(u QuotaUsage, open []Operation) {
 			continue
 		}
 		toCome := in.Backup.Keep
+		if b := in.Backup; b.Elsewhere() { // The snapshots that it may have made before are counted above.
+			u.add(in.Address, spec.QuotaSnapshots, int64(toCome+b.KeepDaily+b.KeepWeekly+b.KeepMonthly))
+			continue
+		}
 		if have, ok := st.Instances.Get(string(in.Address)); ok {
 			toCome -= backups[have.UUID]
 		} else if s, ok := st.Shelved.Get(string(in.Address)); ok {

@@ -60,6 +60,7 @@ func (t *transition) renameElements(names map[spec.Address]spec.Address) {
 		rename(&s.Instance)
 		return string(s.Address)
 	})
+	t.followInstances()
 	t.State = t.Reindex()
 }
 

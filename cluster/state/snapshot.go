@@ -133,6 +133,7 @@ func tables() []table {
 		tableOf("shelved", func(st *State) *Map[*Shelved] { return &st.Shelved }),
 		tableOf("session", func(st *State) *Map[*Session] { return &st.Sessions }),
 		tableOf("object", func(st *State) *Map[*Object] { return &st.Objects }),
+		tableOf("backup", func(st *State) *Map[*Backup] { return &st.Backups }),
 	}
 }
 

@@ -99,6 +99,7 @@ func (t *transition) checkStart(op *Operation) *Refusal {
 		t.checkResizeCapacity,
 		t.checkRescue,
 		t.checkBackupLimit,
+		t.checkBackupJob,
 		t.checkPrecacheLimit,
 		t.checkUpdateLimit,
 	} {

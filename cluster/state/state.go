@@ -41,6 +41,7 @@ type State struct {
 	Images     Map[*CachedImage]  // by key: images in pools that are known to be ours
 	Volumes    Map[*Volume]       // by volume address
 	Snapshots  Map[*DiskSnapshot] // by address
+	Backups    Map[*Backup]       // by ID
 	Shelved    Map[*Shelved]      // by instance address
 	Lives      Map[uint32]        // incarnations used so far, by instance address
 	History    Map[*Event]        // by sequence, bounded

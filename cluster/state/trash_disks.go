@@ -19,6 +19,10 @@ func (t *transition) trashReplacedDisks(op *Operation, built *Instance) {
 			old = append(old, d)
 		}
 	}
+	if op.Kind == FromBackup {
+		t.trashRestoredOver(op, in, old)
+		return
+	}
 	t.trashDisks(op, in, old)
 }
 

@@ -95,7 +95,7 @@ func addCommands(root *cobra.Command, c *cli.Context) {
 	add("fleet", newPlan(c), newApply(c), newDestroy(c), newTakeover(c), newRollback(c), newApprove(c), newWatch(c),
 		newExport(c))
 	add("event", newReboot(c), newMigrate(c), newRebuild(c), newConfirm(c), newRevert(c), newUndelete(c),
-		newSnapshot(c), newTrash(c))
+		newSnapshot(c), newBackup(c), newRestore(c), newTrash(c))
 	add("look", newStatus(c), newExplain(c), newConsole(c), newDoctor(c), newHistory(c), newDiff(c), newEvents(c),
 		newStacks(c), newWeb(c))
 	add("server", newServer(c), operator.NewCommand(c), tls.NewCommand(c), token.NewCommand(c))

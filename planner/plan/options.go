@@ -59,7 +59,9 @@ type Ask struct {
 	Cold     bool         // for migrate: shut the guest down first
 	// Name is the name of a new snapshot, which is generated if empty. For revert, it selects the root disk in the
 	// trash, by default the newest.
+	// For restore, it is the ID of the backup, by default the newest. For scan-backups, it is the folder.
 	Name string
+	Disk string       // for restore: the only disk to bring back
 	Host spec.Address // for migrate: the destination's address or name; "" lets the scheduler choose
 }
 
@@ -78,9 +80,23 @@ const (
 	AskRevert   AskAction = "revert"
 	AskSnapshot AskAction = "snapshot"
 	AskDiscard  AskAction = "discard"
+
+	// AskBackup makes a backup now, where the instance's backup block says. AskRestore brings one back.
+	AskBackup  AskAction = "backup"
+	AskRestore AskAction = "restore"
+	// These two are about the address backup.ID.
+	AskVerifyBackup  AskAction = "verify-backup"
+	AskDiscardBackup AskAction = "discard-backup"
+	// AskScanBackups records the backups in a pool, on Host unless it is shared. With the address of ScannedFolder, it
+	// records those in the folder Name.
+	AskScanBackups AskAction = "scan-backups"
 )
 
 // AskActions lists all one-off commands.
 var AskActions = []AskAction{
 	AskReboot, AskMigrate, AskRebuild, AskUndelete, AskConfirm, AskRevert, AskSnapshot, AskDiscard,
+	AskBackup, AskRestore, AskVerifyBackup, AskDiscardBackup, AskScanBackups,
 }
+
+// ScannedFolder is the address of an AskScanBackups for a folder.
+const ScannedFolder spec.Address = "backup.folder"

@@ -105,6 +105,10 @@ const (
 	ActShelve           ChangeAction = "shelve"   // turn its disks into images and free its host
 	ActUpload           ChangeAction = "upload"   // copy an image on first use, as a step of another operation
 
+	ActRestoreBackup ChangeAction = "restore-backup" // replace disks by those of a backup
+	ActVerifyBackup  ChangeAction = "verify-backup"
+	ActScanBackups   ChangeAction = "scan-backups"
+
 	ActCreateVolume ChangeAction = "create-volume"
 	ActDeleteVolume ChangeAction = "delete-volume"
 	ActGrowVolume   ChangeAction = "grow-volume"

@@ -32,6 +32,7 @@ type Host interface {
 	Facts
 	Domains
 	Storage
+	Backups
 	Migration
 	Console
 	Claims

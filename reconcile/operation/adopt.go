@@ -68,16 +68,21 @@ func (r *Runner) checkFoundDisks(ctx context.Context) error {
 		return nil
 	}
 	d, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation+1)
-	if err != nil || d == nil {
+	// An earlier run of a revert may have defined the domain without committing that.
+	if err != nil || d == nil || r.op.Kind == state.Rebuilt && r.usesReplacements(d) {
+		return err
+	}
+	recorded, err := r.recordedInstance() // The working copy of a revert has the disks that are to come.
+	if err != nil {
 		return err
 	}
 	for _, file := range d.Disks {
-		if !slices.ContainsFunc(r.inst.Disks, func(known state.Disk) bool { return known.Path == file }) {
+		if !slices.ContainsFunc(recorded.Disks, func(known state.Disk) bool { return known.Path == file }) {
 			return fmt.Errorf("%w: domain %s has the disk %s, which the plan didn't know: plan again; if only the "+
 				"running guest has it, detach it or make it persistent", ErrInvalid, d.Name, file)
 		}
 	}
-	for _, known := range r.inst.OwnDisks() {
+	for _, known := range recorded.OwnDisks() {
 		if !known.Borrowed && !slices.Contains(d.Disks, known.Path) {
 			return fmt.Errorf("%w: domain %s doesn't use the disk %s: plan again; if it gets the disk at its next "+
 				"start, restart it first", ErrInvalid, d.Name, known.Path)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -64,6 +65,8 @@ type Env struct {
 	Hosts  Hosts
 	Images Images
 	Judge  Judge // see package recovery
+	// Backups are the folders of this process that may keep backups.
+	Backups backup.Folders
 	// Endpoint is the address of this cluster's API, which is written into claims. It may be empty.
 	Endpoint string
 	Log      *slog.Logger

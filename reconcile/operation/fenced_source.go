@@ -3,6 +3,7 @@ package operation
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -94,6 +95,12 @@ func (r *Runner) leftoverFiles() []state.Disk {
 	}
 	for _, token := range r.attempts() {
 		switch {
+		case r.op.Kind == state.Elsewhere:
+			for _, name := range r.scratchFiles(token) {
+				if r.scratchPool() == r.pool() { // The trash would look for them in no other pool.
+					left = append(left, state.Disk{Role: "scratch", Path: path.Join(r.pool().Path, name), Format: "qcow2"})
+				}
+			}
 		case r.op.Action == state.TakeSnapshot:
 			for _, root := range r.disks(hypervisor.DiskRoot) {
 				left = append(left, r.snapshotFile(root, token))

@@ -78,22 +78,26 @@ func checkRoomForSnapshot(ctx context.Context, r *Runner) error {
 
 // checkRoomForCopies fails if the disks and their backing files need more space than the pool into has free.
 func (r *Runner) checkRoomForCopies(ctx context.Context, into hypervisor.Pool, disks []state.Disk) error {
-	h, err := r.storageHost(ctx, r.inst.Host)
-	if err != nil {
-		return err
-	}
 	var needed int64
 	for _, d := range disks {
-		for name := path.Base(d.Path); name != ""; {
-			v, err := h.GetVolume(ctx, r.pool(), name)
+		pool, seen := hypervisorPool(r.inst.PoolOf(d)), map[string]bool{"": true}
+		for file := d.Path; !seen[file]; {
+			if seen[file] = true; path.Dir(file) != path.Clean(pool.Path) { // An adopted disk stands on any file.
+				pool, _ = splitPoolPath(file)
+			}
+			v, err := r.volumeIn(ctx, pool, file)
 			if err != nil {
 				return err
 			}
-			needed += v.Allocated
-			if name = ""; v.BackingPath != "" {
-				name = path.Base(v.BackingPath)
+			if needed += v.Allocated; file == d.Path && d.Format == "raw" {
+				break // Its guest decides what it looks like.
 			}
+			file = v.BackingPath
 		}
+	}
+	h, err := r.claimedHost(ctx, r.inst.Host)
+	if err != nil {
+		return err
 	}
 	pool, err := h.EnsurePool(ctx, into)
 	if err != nil {
@@ -204,8 +208,23 @@ func verifySnapshot(ctx context.Context, r *Runner) error {
 	}
 	if built := r.wantedImage(r.inst.Image); built != nil {
 		r.snapshot.MinRAM, r.snapshot.Properties = built.MinRAM, built.Properties
+	} else if r.inst.Found != nil {
+		d, err := r.requireDomain(ctx)
+		if err != nil {
+			return err
+		}
+		r.snapshot.Properties = r.hardwareProperties(d)
 	}
 	return nil
+}
+
+// hardwareProperties returns the image properties that a copy of the instance needs to boot. An adopted guest has no
+// image, so its domain tells the firmware.
+func (r *Runner) hardwareProperties(d *hypervisor.Domain) map[string]string {
+	if r.inst.Found != nil && d.NVRAM != "" {
+		return map[string]string{"hw_firmware_type": "uefi"}
+	}
+	return r.imageProperties(r.inst)
 }
 
 // verifyCopy reads the whole copy of a disk, checks its format and size, and returns it with the digest that identifies

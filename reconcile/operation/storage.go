@@ -229,23 +229,35 @@ func withMeasuredDisks(is func(context.Context, *Runner) (bool, error)) func(con
 	}
 }
 
-func (r *Runner) measureDisks(ctx context.Context) error {
-	h, err := r.storageHost(ctx, r.inst.Host)
-	if err != nil {
-		return err
-	}
+func (r *Runner) measureDisks(ctx context.Context) (err error) {
 	disks := slices.Clone(r.inst.Disks)
 	for i := range disks {
 		d := &disks[i]
-		if d.Role == string(hypervisor.DiskConfig) || d.IsVolume() {
+		if d.Role == string(hypervisor.DiskConfig) || d.Role == state.DiskData || d.IsVolume() {
 			continue
 		}
-		v, err := h.GetVolume(ctx, r.pool(), path.Base(d.Path))
-		if err != nil {
+		if d.Bytes, err = r.measureDisk(ctx, *d); err != nil {
 			return err
 		}
-		d.Bytes = v.Bytes
 	}
 	r.inst.Disks = disks
 	return nil
+}
+
+// measureDisk returns the size of a disk as its guest sees it.
+func (r *Runner) measureDisk(ctx context.Context, d state.Disk) (int64, error) {
+	v, err := r.volumeIn(ctx, hypervisorPool(r.inst.PoolOf(d)), d.Path)
+	if d.Format == "raw" && v.Format != "raw" { // The guest has written what looks like an image's header.
+		return v.FileBytes, err
+	}
+	return v.Bytes, err
+}
+
+// volumeIn describes a file in a pool of the instance's host.
+func (r *Runner) volumeIn(ctx context.Context, pool hypervisor.Pool, file string) (hypervisor.Volume, error) {
+	h, err := r.storageHostFor(ctx, r.inst.Host, pool)
+	if err != nil {
+		return hypervisor.Volume{}, err
+	}
+	return h.GetVolume(ctx, pool, path.Base(file))
 }

@@ -144,6 +144,10 @@ func (t timedHost) UndefineDomain(ctx context.Context, uuid string) error {
 	})
 }
 
+func (t timedHost) DropMarks(ctx context.Context, uuid string, marks []string) error {
+	return t.do(ctx, "DropMarks", t.call, func(ctx context.Context) error { return t.Host.DropMarks(ctx, uuid, marks) })
+}
+
 func (t timedHost) EndCopy(ctx context.Context, uuid string) error {
 	return t.do(ctx, "EndCopy", t.call, func(ctx context.Context) error { return t.Host.EndCopy(ctx, uuid) })
 }

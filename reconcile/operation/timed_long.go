@@ -33,6 +33,22 @@ func (t timedHost) CopyDisk(
 	return still, err
 }
 
+func (t timedHost) BackUpDisks(
+	ctx context.Context, uuid string, disks []hypervisor.DiskCopy, mark string, progress func(hypervisor.JobProgress),
+) (done hypervisor.Copied, err error) {
+	err = t.doUnbounded("BackUpDisks", func() (err error) {
+		done, err = t.Host.BackUpDisks(ctx, uuid, disks, mark, progress)
+		return err
+	})
+	return done, err
+}
+
+func (t timedHost) MergeCopies(
+	ctx context.Context, uuid string, copies []string, to string, progress func(hypervisor.JobProgress),
+) error {
+	return t.doUnbounded("MergeCopies", func() error { return t.Host.MergeCopies(ctx, uuid, copies, to, progress) })
+}
+
 func (t timedHost) UploadVolume(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {

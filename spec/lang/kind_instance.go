@@ -86,25 +86,6 @@ func setIgnoreChanges(a *arg, l *spec.Lifecycle) {
 	l.IgnoreChanges = words
 }
 
-// minBackupInterval is the shortest sensible interval, given that each backup is a full copy.
-const minBackupInterval = time.Minute
-
-var backupTable = newBodyTable("backup block",
-	durationField("interval", func(b *spec.Backup) *time.Duration { return &b.Interval }).
-		mandatory().withDoc("how old the last one may be before the next is made; at least 1m").
-		withCheck(func(a *arg, b *spec.Backup) {
-			if b.Interval < minBackupInterval {
-				a.invalid(
-					"Each backup is a full copy of the disk: the least interval is \"1m\", and \"24h\" a usual one.")
-			}
-		}),
-	intField("keep", 1, 1000, func(b *spec.Backup) *int { return &b.Keep }).
-		withDefaultDoc(strconv.Itoa(spec.DefaultBackupsKept)).
-		withDoc("number of backups to keep; the oldest is discarded when a new one is complete"),
-)
-
-func newBackup() spec.Backup { return spec.Backup{Keep: spec.DefaultBackupsKept} }
-
 var offPolicies = []spec.WhenOff{spec.OffRestart, spec.OffStop, spec.OffLeave}
 
 var instanceTable = (&table[spec.Instance]{
@@ -189,10 +170,10 @@ var instanceTable = (&table[spec.Instance]{
 			configDriveTable, nil,
 			func(i *spec.Instance) { i.ConfigDrive = spec.ConfigDrive{} },
 			func(_ *arg, i *spec.Instance, _ string, d spec.ConfigDrive) { i.ConfigDrive = d }),
-		nestBlock(blockInfo{name: "backup", max: 1, doc: "schedules backups of the root disk"},
+		nestBlock(blockInfo{name: "backup", max: 1, doc: "schedules backups"},
 			backupTable, newBackup,
 			func(i *spec.Instance) { i.Backup = nil },
-			func(a *arg, i *spec.Instance, _ string, b spec.Backup) { i.Backup = &b }),
+			addBackup),
 		nestBlock(blockInfo{name: "resize", max: 1, doc: "sets whether a resize needs confirmation"},
 			resizeTable, newResize,
 			func(i *spec.Instance) { i.Resize = nil },

@@ -25,11 +25,12 @@ type Options struct {
 
 // Ask requests a one-off action on an instance, such as a reboot.
 type Ask struct {
-	Action   string `json:"action" enum:"reboot,migrate,rebuild,undelete,confirm,revert,snapshot,discard"`
-	Instance string `json:"instance" doc:"address of an instance, or of a whole block of them; of a discard that of a snapshot"`
+	Action   string `json:"action" enum:"reboot,migrate,rebuild,undelete,confirm,revert,snapshot,discard,backup,restore,verify-backup,discard-backup,scan-backups"`
+	Instance string `json:"instance" doc:"address of an instance, or of a whole block of them; of a discard that of a snapshot; backup.ID to verify or discard a backup; a pool or backup.folder to scan"`
 	Hard     bool   `json:"hard,omitempty" doc:"of a reboot: cut the power"`
 	Cold     bool   `json:"cold,omitempty" doc:"of a migration: shut the guest down for it"`
-	Name     string `json:"name,omitempty" doc:"of a snapshot: what it is called; without it it gets a name of its own"`
+	Name     string `json:"name,omitempty" doc:"of a snapshot: what it is called; without it it gets a name of its own. Of a restore: the ID of the backup. Of a scan: the folder"`
+	Disk     string `json:"disk,omitempty" doc:"of a restore: the only disk to bring back"`
 	Host     string `json:"host,omitempty" doc:"of a migration: name or address of the host to go to; without it the scheduler chooses"`
 }
 

@@ -24,6 +24,8 @@ type Status struct {
 	Trash   []Trash       `json:"trash"`
 	// Snapshots are images that were made of instances.
 	Snapshots []DiskSnapshot `json:"snapshots,omitempty"`
+	// Backups are those that are kept in pools and folders of their own, the oldest first.
+	Backups []Backup `json:"backups,omitempty"`
 	// Volumes are disks that outlive the instances that they are attached to.
 	Volumes []Volume `json:"volumes,omitempty"`
 	// Folder describes the watched folder, if there is one.

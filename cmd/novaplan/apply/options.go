@@ -56,7 +56,10 @@ func (o *Options) isImplicitlyApproved(plan *wire.Plan) bool {
 		}
 	}
 	for _, ask := range o.Asks {
-		if ask.Action != "rebuild" && ask.Action != "revert" {
+		if ask.Action == "discard-backup" {
+			return false
+		}
+		if ask.Action != "rebuild" && ask.Action != "revert" && ask.Action != "restore" {
 			delete(touched, ask.Instance)
 		}
 	}

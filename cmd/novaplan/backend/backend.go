@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/images"
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt"
@@ -22,6 +23,8 @@ type Backend struct {
 	Images operation.Images
 	Sizes  reconcile.Sizes
 	Source disk.Source // where Images gets them; nil for a read-only backend of real hosts
+	// Backups are the folders that may keep backups.
+	Backups backup.Folders
 	// FetchDigest fetches an image and returns its digest. It is nil for read-only and simulated backends.
 	FetchDigest func(context.Context, spec.Image) (string, error)
 	Close       func() error
@@ -38,6 +41,7 @@ type Config struct {
 	ImageDir  string               // the image store; empty for the user's cache folder
 	KeyFile   string               // the secrets key; empty for the user's key of this cluster
 	Uploads   disk.Uploads         // nil outside a server
+	Backups   backup.Folders       // of real hosts
 }
 
 // Open opens a backend for a controller that carries out plans.
@@ -54,7 +58,7 @@ func Open(conf Config) (*Backend, error) {
 		return nil, err
 	}
 	b := newLibvirt(conf, dir)
-	b.Source = store
+	b.Source, b.Backups = store, conf.Backups
 	b.FetchDigest = func(ctx context.Context, image spec.Image) (string, error) {
 		file, err := store.Fetch(ctx, image, nil)
 		return file.Digest, err

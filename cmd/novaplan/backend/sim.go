@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
@@ -41,7 +43,8 @@ func openSimulation(conf Config, open func(dir string, opts sim.Options) (*sim.W
 	source := disk.Simulated{Uploads: conf.Uploads}
 	return &Backend{
 		Driver: w, Close: w.Close, RestoreFiles: w.RecreateJournal, Sizes: source, Source: source,
-		Images: reconcile.Images{Open: conf.unseal, Images: &disk.Images{Source: source, Cache: cache}},
+		Backups: backup.Folders{Root: filepath.Join(conf.SimDir, "backups"), Simulated: true},
+		Images:  reconcile.Images{Open: conf.unseal, Images: &disk.Images{Source: source, Cache: cache}},
 	}, nil
 }
 

@@ -126,7 +126,7 @@ type Record interface {
 // NewController returns a controller that carries out plans on an open record. Closing its session closes the
 // backend, but not the record.
 func NewController(rec Record, b *backend.Backend, opts reconcile.Options, loc Location) *Controller {
-	opts.Images = b.Images
+	opts.Images, opts.Backups = b.Images, b.Backups
 	c := newBaseController(rec, b, opts, loc)
 	c.serve(api.Ports{
 		Planner: c.Controller, Executor: c, Inspector: c.Controller, Consoles: c.Controller, Record: rec,

@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -125,6 +126,7 @@ func (l Location) checkExists(ctx context.Context) error {
 func (l Location) backendConfig(clusterID string) backend.Config {
 	return backend.Config{
 		ClusterID: clusterID, Mode: l.Mode(), SimDir: filepath.Join(l.RecordDir(), "hosts"), Networks: l.Networks,
+		Backups: backup.Folders{Root: l.Dir, Anywhere: true},
 	}
 }
 

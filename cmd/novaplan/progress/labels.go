@@ -40,6 +40,8 @@ func (l Labels) Subject(o *wire.Operation) string {
 		return o.Instance
 	case o.Volume != "":
 		return o.Volume
+	case o.Action == string(state.TendBackups):
+		return o.Action
 	case o.To != "":
 		return l.host(o.To)
 	}
@@ -56,8 +58,13 @@ func (l Labels) action(o *wire.Operation) string {
 		text = "resume"
 	case o.Kind == "keeping", o.Kind == string(state.Rebuilt):
 		text = o.Action
-	case o.Kind == "evacuate", o.Kind == "rebuild", o.Kind == "undelete", o.Kind == "unshelve":
+	case o.Kind == "evacuate", o.Kind == "rebuild", o.Kind == "undelete", o.Kind == "unshelve",
+		o.Action == string(state.TendBackups):
 		text = o.Kind
+	case o.Kind == string(state.Elsewhere):
+		text = "backup"
+	case o.Kind == string(state.FromBackup):
+		text = "restore"
 	}
 	switch {
 	case o.Image != "":

@@ -59,6 +59,10 @@ var signs = map[string]sign{
 	"precache": {"+", "keep ready", rankCreate},
 	"discard":  {"-", "", rankTerminate},
 
+	"restore-backup": {"-/+", "restore", rankTerminate},
+	"verify-backup":  {"~", "verify", rankChange},
+	"scan-backups":   {"~", "look for backups", rankChange},
+
 	"create-volume": {"+", "volume", rankCreate},
 	"delete-volume": {"-", "delete volume", rankTerminate},
 	"grow-volume":   {"~", "grow", rankChange},

@@ -23,6 +23,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/server/metrics"
 	"github.com/novaplan/novaplan/cmd/novaplan/server/tokenuse"
 	"github.com/novaplan/novaplan/internal/platform"
+	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
@@ -157,6 +158,7 @@ func (s *server) backendConfig() backend.Config {
 	return backend.Config{
 		ClusterID: s.node.State().ClusterID, Mode: s.conf.Mode, SimDir: s.conf.SimDir,
 		ImageDir: s.conf.ImageDir(), KeyFile: s.conf.SecretsKey, Uploads: s.uploads.Path,
+		Backups: backup.Folders{Root: s.conf.BackupDir},
 	}
 }
 

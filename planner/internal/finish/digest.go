@@ -125,6 +125,9 @@ func (w *hasher) operation(op *state.Operation) {
 	if op.Snapshot != nil {
 		w.text(string(op.Snapshot.Address))
 	}
+	if job := op.Backup; job != nil {
+		w.strings(append([]string{"backup", job.Disk, job.Store.Folder, job.Store.Pool.Path}, job.IDs...))
+	}
 	if v := op.Volume; v != nil {
 		w.strings([]string{"volume", string(v.Address), v.UUID, v.Serial, string(v.Host), v.Path, v.Format})
 		w.number(v.Bytes)

@@ -145,7 +145,7 @@ func countOwn(given *input.Given) (wanted, existing int) {
 // countLostDisks counts the disks that a change replaces or moves to the trash.
 func countLostDisks(given *input.Given, ch *plan.Change) int {
 	switch ch.Action {
-	case plan.ActDeleteVolume, plan.ActRebuild, plan.ActRevertRebuild:
+	case plan.ActDeleteVolume, plan.ActRebuild, plan.ActRevertRebuild, plan.ActRestoreBackup:
 		return 1
 	case plan.ActTerminate, plan.ActRebuildElsewhere:
 		in, _ := given.State.Instances.Get(string(ch.Address))

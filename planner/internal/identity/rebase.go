@@ -69,6 +69,7 @@ func renameSpec(s *spec.Spec, now func(spec.Address) spec.Address, next *spec.In
 		in.SecurityGroups, in.NICs, in.Attach = slices.Clone(in.SecurityGroups), slices.Clone(in.NICs),
 			slices.Clone(in.Attach)
 		in.CDROMs = slices.Clone(in.CDROMs)
+		in.Backup = in.Backup.Clone()
 		for _, a := range in.References() {
 			*a = now(*a)
 		}

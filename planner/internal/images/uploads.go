@@ -66,7 +66,7 @@ func neededCopies(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) map[
 		}
 	}
 	for _, j := range out.Jobs {
-		if j.Approved || j.Dropped {
+		if j.Approved || j.Dropped || j.Op.Kind == state.FromBackup {
 			continue
 		}
 		switch j.Op.Action {

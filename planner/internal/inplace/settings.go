@@ -127,7 +127,12 @@ func describeBackup(b *spec.Backup) string {
 	if b == nil {
 		return ""
 	}
-	return fmt.Sprintf("every %s, %d kept", phrase.Duration(b.Interval), b.Keep)
+	text := fmt.Sprintf("every %s, %d kept", phrase.Duration(b.Interval), b.Keep)
+	if b.Elsewhere() {
+		text += fmt.Sprintf(" (and %d daily, %d weekly, %d monthly) in %s%s, one of %d full",
+			b.KeepDaily, b.KeepWeekly, b.KeepMonthly, b.Pool, b.Folder, b.ChainLength())
+	}
+	return text
 }
 
 func healthyTime(in *spec.Instance) time.Duration {

@@ -44,6 +44,10 @@ func Answer(
 		if !guard.RefuseObstacle(out, inst, state.CanSnapshot) {
 			snapshot.TakeOnRequest(given, out, inst, ask)
 		}
+	case plan.AskBackup:
+		snapshot.BackUpOnRequest(given, out, inst, ask)
+	case plan.AskRestore:
+		snapshot.RestoreOnRequest(given, out, inst, ask)
 	}
 }
 

@@ -21,6 +21,7 @@ import (
 func Finish(given *input.Given, volumes *volume.Ledger, out *draft.Draft) {
 	snapshot.DiscardOnRequest(given, out)
 	snapshot.RefuseSharedNames(given, out)
+	snapshot.TendOnRequest(given, out)
 	warnUnapplied(given, out)
 	for _, a := range slices.Sorted(maps.Keys(given.Desired.Unclear)) {
 		out.Fail(plan.Message{
@@ -34,7 +35,8 @@ func Finish(given *input.Given, volumes *volume.Ledger, out *draft.Draft) {
 	}
 	for i := range given.Options.Asks {
 		switch ask := &given.Options.Asks[i]; {
-		case ask.Action == plan.AskDiscard:
+		case ask.Action == plan.AskDiscard, ask.Action == plan.AskVerifyBackup, ask.Action == plan.AskDiscardBackup,
+			ask.Action == plan.AskScanBackups:
 		case ask.Action == plan.AskUndelete && ask.Instance.Kind() == "volume":
 			volumes.Undelete(ask.Instance)
 		default:

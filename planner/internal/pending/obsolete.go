@@ -20,8 +20,8 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 	if op.Volume != nil {
 		return isVolumeOperationObsolete(given, op)
 	}
-	if op.Action == state.CacheImage {
-		return isPrecacheObsolete(given, holds, hosts, op)
+	if op.Action == state.CacheImage || op.Action == state.TendBackups {
+		return op.Action == state.CacheImage && isPrecacheObsolete(given, holds, hosts, op)
 	}
 	if have, ok := given.State.Instances.Get(string(op.Instance)); ok && !have.KeptAllows(op) {
 		return true
@@ -43,13 +43,13 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 	case state.Resize:
 		return isResizeObsolete(given, op, want)
 	case state.TakeSnapshot:
-		if op.MakesBackup() {
+		if op.MakesBackup() || op.Kind == state.Elsewhere {
 			return want == nil || want.Backup == nil
 		}
 		return !op.Snapshot.Asked && given.Index.Images[op.Snapshot.Address] == nil
 	case state.Rebuild:
 		return want == nil || op.Build == nil ||
-			len(images.Diff(given, &fleet.Instance{Have: op.Build, Want: want})) > 0
+			op.Kind != state.FromBackup && len(images.Diff(given, &fleet.Instance{Have: op.Build, Want: want})) > 0
 	case state.Rescue:
 		return want == nil || want.State != spec.Rescued ||
 			want.RescueImage != "" && want.RescueImage != op.Build.Rescue

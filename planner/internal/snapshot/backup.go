@@ -29,7 +29,7 @@ type backup struct {
 	jobs      []*draft.Job // the other jobs of the instance
 }
 
-// Backups plans to copy the root disks whose last backup is older than their interval. A backup runs after the other
+// Backups plans to back up the instances whose last backup is older than their interval. A backup runs after the other
 // jobs of its instance, unless one of them replaces the disk. backingUp is the result of pending.Resume.
 func Backups(given *input.Given, out *draft.Draft, kept []*fleet.Instance, backingUp map[spec.Address]bool) {
 	warnDelayed(out, backingUp)
@@ -86,6 +86,11 @@ func dueBackups(given *input.Given, out *draft.Draft, kept []*fleet.Instance) []
 		if have == nil {
 			continue
 		}
+		if o := have.Lacks(state.CanSnapshot); o != nil {
+			out.Warn(plan.Message{Code: plan.CodeAdopted, Address: in.Address, Source: in.Source,
+				Summary: fmt.Sprintf("%s gets no backups, it %s", in.Address, o)})
+			continue
+		}
 		b := &backup{want: in, have: have, last: last[have.UUID]}
 		if b.dueAt = dueTime(in, have, b.last); !b.dueAt.After(given.Now) {
 			of[in.Address], due = b, append(due, b)
@@ -129,17 +134,21 @@ func planBackup(given *input.Given, out *draft.Draft, b *backup, address spec.Ad
 	if !b.last.IsZero() {
 		reason.Message = fmt.Sprintf("the last one is %s old", phrase.Age(given.Now.Sub(b.last)))
 	}
+	op := state.Operation{Action: state.TakeSnapshot, Instance: b.want.Address, From: b.have.Host, Reason: reason}
+	detail := fmt.Sprintf("a full copy of its root disk, at most %s", phrase.Bytes(b.have.Size.DiskMiB<<20))
+	if !b.want.Backup.Elsewhere() {
+		op.Snapshot = &state.DiskSnapshot{Address: address, BackupOf: b.have.UUID}
+	} else if store, ok := storeOf(given, out, b.want); ok {
+		op.Kind, op.Backup, detail = state.Elsewhere, &state.BackupJob{Store: store}, describeCopy(b.want, b.have)
+	} else {
+		return
+	}
 	out.Add(&draft.Job{
-		Op: state.Operation{Action: state.TakeSnapshot, Instance: b.want.Address, From: b.have.Host, Reason: reason,
-			Snapshot: &state.DiskSnapshot{Address: address, BackupOf: b.have.UUID}},
-		From: -1, To: -1, Occupant: given.Occupant(b.have),
+		Op: op, From: -1, To: -1, Occupant: given.Occupant(b.have),
 		RunsFirst: slices.ContainsFunc(b.jobs, func(j *draft.Job) bool { return j.Op.Action == state.Rebuild }),
 	}, &plan.Change{
 		Address: b.want.Address, Name: b.want.Address.Short(), Action: plan.ActBackup, From: b.have.Host,
-		Reason: reason,
-		Details: []string{
-			fmt.Sprintf("a full copy of its root disk, at most %s", phrase.Bytes(b.have.Size.DiskMiB<<20)),
-		},
+		Reason: reason, Details: []string{detail},
 	})
 }
 
@@ -192,6 +201,11 @@ func lastBackups(st state.State) map[string]time.Time {
 	for _, s := range st.Snapshots.All() {
 		if s.BackupOf != "" && s.At.After(last[s.BackupOf]) {
 			last[s.BackupOf] = s.At
+		}
+	}
+	for _, b := range st.Backups.All() {
+		if _, flaw := st.Chain(b); flaw == "" && b.At.After(last[b.UUID]) {
+			last[b.UUID] = b.At
 		}
 	}
 	return last

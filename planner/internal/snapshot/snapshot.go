@@ -68,6 +68,10 @@ func takeDeclared(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, s *s
 		}
 		out.Fail(m)
 		return
+	case recorded && in.Lacks(state.CanSnapshot) != nil:
+		out.Fail(plan.Message{Code: plan.CodeAdopted, Address: s.Address, Source: s.Source,
+			Summary: fmt.Sprintf("%s can't be made: %s %s", s.Address, s.Instance, in.Lacks(state.CanSnapshot))})
+		return
 	case recorded && in.Rescued():
 		out.Fail(plan.Message{
 			Code: plan.CodeTransition, Address: s.Address, Source: s.Source, Blocks: given.Desired.Base != nil,

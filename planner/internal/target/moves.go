@@ -75,6 +75,7 @@ func followMoves(instances []spec.Instance, moves []spec.Moved) []spec.Instance 
 		in.SecurityGroups, in.NICs, in.Attach = slices.Clone(in.SecurityGroups), slices.Clone(in.NICs),
 			slices.Clone(in.Attach)
 		in.CDROMs = slices.Clone(in.CDROMs)
+		in.Backup = in.Backup.Clone()
 		for _, a := range in.References() {
 			for _, m := range moves {
 				if m.Shift == "" {

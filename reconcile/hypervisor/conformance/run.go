@@ -52,6 +52,7 @@ func Run(t *testing.T, open func(t *testing.T) Fixture) {
 		{"Power", testPower},
 		{"Save", testSave},
 		{"Copy", testCopy},
+		{"Backup", testBackup},
 		{"Plug", testAttachDisk},
 		{"PlugMany", testAttachManyDisks},
 		{"PlugNIC", testPlugNIC},

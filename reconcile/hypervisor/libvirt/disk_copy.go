@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/bitmap"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
@@ -24,36 +25,12 @@ const quiesceTimeout = 20 * time.Second
 func (h *host) CopyDisk(
 	ctx context.Context, id, disk, to string, progress func(hypervisor.JobProgress),
 ) (quiesced bool, err error) {
-	action := "copy disk " + disk + " of domain " + id
-	dom, err := domainRef(id)
-	if err != nil {
-		return false, h.failChange(action, err)
-	}
-	state, err := h.readState(ctx, dom)
-	if err != nil {
-		return false, h.failRead(action, err)
-	}
-	decoded, err := h.readDomainXML(ctx, dom)
-	if err != nil {
-		return false, h.failRead(action, err)
-	}
-	dev := ""
-	for _, d := range decoded.Disks {
-		if d.Path == disk {
-			dev = d.Dev
-		}
-	}
-	if dev == "" {
-		return false, h.failAs(action, hypervisor.ErrNotFound, "it has no such disk")
-	}
-	if state.isActive() {
-		quiesced, err = h.copyActiveDisk(ctx, dom, dev, to, progress)
-		return quiesced, h.failChange(action, err)
-	}
-	return false, h.failChange(action, h.withCopier(ctx, copierID(id), disk, func(copier golibvirt.Domain) error {
-		_, err := h.copyActiveDisk(ctx, copier, domainxml.CopierDisk, to, progress)
-		return err
-	}))
+	err = h.withOpenDisks(ctx, "copy disk "+disk+" of", id, []string{disk},
+		func(dom golibvirt.Domain, open []bitmap.Disk) (err error) {
+			quiesced, err = h.copyActiveDisk(ctx, dom, open[0].Dev, to, progress)
+			return err
+		})
+	return quiesced, err
 }
 
 func (h *host) copyActiveDisk(
@@ -84,15 +61,6 @@ func (h *host) whileQuiesced(ctx context.Context, dom golibvirt.Domain, call fun
 	return true, errors.Join(h.thawGuest(ctx, dom), err)
 }
 
-// readDomainXML reads and decodes the domain's current XML.
-func (h *host) readDomainXML(ctx context.Context, dom golibvirt.Domain) (domainxml.Decoded, error) {
-	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
-	if err != nil {
-		return domainxml.Decoded{}, err
-	}
-	return h.inspector().Decode(ctx, text)
-}
-
 // quiesceGuest asks the guest agent to flush and quiesce the file systems, and reports whether it did. Without an agent
 // the call fails at once. An agent that doesn't answer in time may still act later, so it is sent a thaw.
 func (h *host) quiesceGuest(ctx context.Context, dom golibvirt.Domain) bool {
@@ -115,9 +83,11 @@ func (h *host) thawGuest(ctx context.Context, dom golibvirt.Domain) error {
 	})
 }
 
-// withCopier calls fn with a temporary, paused domain that has a qcow2 file as its disk. QEMU's lock on the file keeps
-// its guest from starting meanwhile.
-func (h *host) withCopier(ctx context.Context, id uuid.UUID, disk string, fn func(golibvirt.Domain) error) error {
+// withCopier calls fn with a temporary, paused domain that has these disks. QEMU's locks on the files keep their guest
+// from starting meanwhile.
+func (h *host) withCopier(
+	ctx context.Context, id uuid.UUID, disks []domainxml.CopierSource, fn func(golibvirt.Domain) error,
+) error {
 	info, err := h.HostInfo(ctx)
 	if err != nil {
 		return err
@@ -125,7 +95,7 @@ func (h *host) withCopier(ctx context.Context, id uuid.UUID, disk string, fn fun
 	if len(info.VirtTypes) == 0 {
 		return fmt.Errorf("%w: the host has no QEMU that works", hypervisor.ErrUnsupported)
 	}
-	text := domainxml.CopierXML(info.VirtTypes[0], id.String(), disk)
+	text := domainxml.CopierXML(info.VirtTypes[0], id.String(), disks)
 	return h.withOwnSession(ctx, closeOnCancel, func(s *session) error {
 		dom, err := s.rpc.DomainCreateXML(text, golibvirt.DomainStartPaused|golibvirt.DomainStartAutodestroy)
 		if err != nil {
@@ -205,6 +175,9 @@ func (h *host) EndCopy(ctx context.Context, id string) error {
 		return rpc.DomainDestroyFlags(copier, golibvirt.DomainDestroyDefault)
 	})
 	if err != nil && !isNotFound(err) {
+		return h.failChange(action, err)
+	}
+	if err := h.onBitmaps(ctx, dom, bitmap.Domain.Forget); errors.As(err, new(*lostError)) {
 		return h.failChange(action, err)
 	}
 	running, err := h.readJob(ctx, dom)

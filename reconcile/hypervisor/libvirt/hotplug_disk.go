@@ -7,6 +7,7 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/bitmap"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
@@ -71,7 +72,11 @@ func (h *host) ResizeDisk(ctx context.Context, id, file string, bytes int64) err
 		if err := activateDisks(rpc, dom); err != nil {
 			return err
 		}
-		return rpc.DomainBlockResize(dom, dev, uint64(bytes), golibvirt.DomainBlockResizeBytes)
+		err := rpc.DomainBlockResize(dom, dev, uint64(bytes), golibvirt.DomainBlockResizeBytes)
+		if bitmap.IsInTheWay(err) && (bitmap.Domain{RPC: rpc, Ref: dom}).DropBroken() == nil {
+			err = rpc.DomainBlockResize(dom, dev, uint64(bytes), golibvirt.DomainBlockResizeBytes)
+		}
+		return err
 	})
 }
 

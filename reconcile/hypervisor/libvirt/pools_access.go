@@ -199,9 +199,10 @@ func (h *host) writeTestFile(ctx context.Context, file golibvirt.StorageVol, at 
 	err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolResize(file, 2*testFileBytes, 0) })
 	if err == nil {
 		fault = hypervisor.PoolClosedToQEMU
-		err = h.withCopier(ctx, uuid.New(), at, func(dom golibvirt.Domain) error {
+		disk := []domainxml.CopierSource{{Path: at, Format: "qcow2"}}
+		err = h.withCopier(ctx, uuid.New(), disk, func(dom golibvirt.Domain) error {
 			return h.do(ctx, func(rpc *golibvirt.Libvirt) error {
-				return rpc.DomainBlockResize(dom, domainxml.CopierDisk, 3*testFileBytes,
+				return rpc.DomainBlockResize(dom, domainxml.CopierDisk(0), 3*testFileBytes,
 					golibvirt.DomainBlockResizeBytes)
 			})
 		})

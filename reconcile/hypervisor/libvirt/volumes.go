@@ -192,9 +192,7 @@ func (h *host) ResizeVolume(ctx context.Context, pool hypervisor.Pool, name stri
 	if err != nil {
 		return h.failRead(action, err)
 	}
-	return h.failChange(action, h.do(ctx, func(rpc *golibvirt.Libvirt) error {
-		return rpc.StorageVolResize(ref, uint64(bytes), 0)
-	}))
+	return h.failChange(action, h.resizeVolumeRef(ctx, ref, path.Join(pool.Path, name), bytes))
 }
 
 // DeleteVolume implements hypervisor.Storage.

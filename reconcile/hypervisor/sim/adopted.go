@@ -80,6 +80,9 @@ func (h *host) amended(want hypervisor.Definition) (hypervisor.Definition, error
 		d := &def.Disks[i]
 		if at := slices.IndexFunc(want.Renames, func(r hypervisor.DiskRename) bool { return r.From == d.Path }); at >= 0 {
 			d.Path = want.Renames[at].To
+			if at = slices.IndexFunc(want.Disks, func(w hypervisor.Disk) bool { return w.Path == d.Path }); at >= 0 {
+				d.Format = want.Disks[at].Format
+			}
 		}
 		if at := slices.IndexFunc(want.Disks, func(w hypervisor.Disk) bool { return w.Path == d.Path }); at >= 0 {
 			d.Format = want.Disks[at].Format

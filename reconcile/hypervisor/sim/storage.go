@@ -42,6 +42,7 @@ type volume struct {
 	Incomplete    bool      `json:"incomplete,omitempty"` // an upload did not finish, or not yet
 	Booted        bool      `json:"booted,omitempty"`     // a guest has written to it
 	Written       writeMark `json:"written,omitzero"`
+	Marks         string    `json:"marks,omitempty"` // of backups, separated by spaces
 }
 
 func (v *volume) describe(p *pool, name string) hypervisor.Volume {

@@ -5,7 +5,8 @@ import { capitalize, count, dotted, duration, groupBy, number, position } from '
 import { hostName } from './store.js';
 import { Folds, linkTo, nameOf, notice } from './widgets.js';
 
-const destructive = ['terminate', 'rebuild', 'rebuild-elsewhere', 'revert-rebuild', 'delete-volume', 'discard'];
+const destructive = ['terminate', 'rebuild', 'rebuild-elsewhere', 'revert-rebuild', 'delete-volume', 'discard',
+  'restore-backup'];
 const additive = ['create', 'create-volume', 'adopt', 'claim', 'upload', 'precache'];
 
 /** @param {wire.Change} change */

@@ -100,6 +100,7 @@ func (f *Folder) relabel() {
 func renameReferences(in *spec.Instance, rename func(*spec.Address)) {
 	in.NICs, in.Attach = slices.Clone(in.NICs), slices.Clone(in.Attach)
 	in.SecurityGroups, in.CDROMs = slices.Clone(in.SecurityGroups), slices.Clone(in.CDROMs)
+	in.Backup = in.Backup.Clone()
 	for _, a := range in.References() {
 		rename(a)
 	}

@@ -34,7 +34,7 @@ func Parse(o wire.Options) (planner.Options, error) {
 			return opts, err
 		}
 		opts.Asks = append(opts.Asks, planner.Ask{Action: planner.AskAction(ask.Action), Instance: a[0],
-			Name: ask.Name, Hard: ask.Hard, Cold: ask.Cold, Host: spec.Address(ask.Host)})
+			Name: ask.Name, Disk: ask.Disk, Hard: ask.Hard, Cold: ask.Cold, Host: spec.Address(ask.Host)})
 	}
 	return opts, nil
 }
@@ -48,8 +48,11 @@ func checkAskFields(ask wire.Ask) error {
 	}{
 		{"hard", ask.Hard, []planner.AskAction{planner.AskReboot}},
 		{"cold", ask.Cold, []planner.AskAction{planner.AskMigrate}},
-		{"host", ask.Host != "", []planner.AskAction{planner.AskMigrate}},
-		{"name", ask.Name != "", []planner.AskAction{planner.AskSnapshot, planner.AskRevert}},
+		{"host", ask.Host != "", []planner.AskAction{planner.AskMigrate, planner.AskScanBackups}},
+		{"name", ask.Name != "", []planner.AskAction{
+			planner.AskSnapshot, planner.AskRevert, planner.AskRestore, planner.AskScanBackups,
+		}},
+		{"disk", ask.Disk != "", []planner.AskAction{planner.AskRestore}},
 	} {
 		if field.given && !slices.Contains(field.of, planner.AskAction(ask.Action)) {
 			return &wire.Error{

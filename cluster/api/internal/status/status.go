@@ -49,6 +49,7 @@ func Build(st state.State, desired *spec.Spec, seen *planner.Observed, opts Opti
 	for _, one := range st.Snapshots.All() {
 		s.Snapshots = append(s.Snapshots, view.describeSnapshot(one))
 	}
+	s.Backups = describeBackups(st)
 	for _, v := range st.Volumes.All() {
 		s.Volumes = append(s.Volumes, view.describeVolume(v))
 	}
@@ -63,16 +64,9 @@ func Build(st state.State, desired *spec.Spec, seen *planner.Observed, opts Opti
 }
 
 func (v *fleetView) describeSnapshot(s *state.DiskSnapshot) wire.DiskSnapshot {
-	consistency := "guest off"
-	switch {
-	case s.Still:
-		consistency = "file systems frozen"
-	case s.Running:
-		consistency = "guest running, as after a power cut"
-	}
 	return wire.DiskSnapshot{
 		Address: string(s.Address), Instance: string(s.Instance), Host: string(s.Host), Path: s.Disk.Path,
-		DiskMiB: int64(s.Image().MinDisk), At: s.At, How: consistency,
+		DiskMiB: int64(s.Image().MinDisk), At: s.At, How: describeConsistency(s.Still, s.Running),
 		Kept: v.desired.Index.Images[s.Address] != nil, Backup: s.BackupOf != "", Rotated: v.st.Rotates(s),
 	}
 }

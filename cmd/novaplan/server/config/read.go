@@ -132,6 +132,7 @@ func serverAttributes() []attribute {
 			string(state.Sim))},
 		{"data_dir", cty.String, setPath(func(c *Config) *string { return &c.DataDir })},
 		{"spec_dir", cty.String, setPath(func(c *Config) *string { return &c.SpecDir })},
+		{"backup_dir", cty.String, setPath(func(c *Config) *string { return &c.BackupDir })},
 		{"sim_dir", cty.String, setPath(func(c *Config) *string { return &c.SimDir })},
 		{"secrets_key", cty.String, setPath(func(c *Config) *string { return &c.SecretsKey })},
 		{"address", cty.String, setText(func(c *Config) *string { return &c.Address })},

@@ -47,7 +47,7 @@ func Amend(text string, def hypervisor.Definition) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return applyEdits(text, slices.Concat(amendSize(root, was, def), volumes, nics)), nil
+	return applyEdits(text, slices.Concat(amendSize(root, was, def), amendFormats(devices, def), volumes, nics)), nil
 }
 
 // amendSize keeps a balloon and spare vCPUs as long as the size stays, and spare vCPUs as long as there are enough.
@@ -62,6 +62,19 @@ func amendSize(root *element, was Decoded, def hypervisor.Definition) (edits []e
 		edits = append(edits, vcpu.set("current", count))
 		if def.VCPUs > was.Most.VCPUs && vcpu.content.isPresent() {
 			edits = append(edits, edit{vcpu.content, count})
+		}
+	}
+	return edits
+}
+
+// amendFormats gives renamed disks the format of their new files. A raw disk comes back from a backup as qcow2.
+func amendFormats(devices *element, def hypervisor.Definition) (edits []edit) {
+	for _, e := range devices.all("disk") {
+		file, driver := e.child("source").attr("file"), e.child("driver")
+		at := slices.IndexFunc(def.Disks, func(d hypervisor.Disk) bool { return d.Path == file })
+		if at >= 0 && driver != nil && driver.attr("type") != def.Disks[at].Format &&
+			slices.ContainsFunc(def.Renames, func(r hypervisor.DiskRename) bool { return r.To == file }) {
+			edits = append(edits, driver.set("type", def.Disks[at].Format))
 		}
 	}
 	return edits

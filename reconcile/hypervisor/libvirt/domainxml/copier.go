@@ -1,15 +1,47 @@
 package domainxml
 
-// CopierDisk is the device name of the disk in CopierXML.
-const CopierDisk = "vda"
+import "cmp"
 
-// CopierXML returns the XML of a temporary domain whose guest never runs, and whose QEMU copies the disk of a stopped
+// CopierSource is a disk of the domain of CopierXML.
+type CopierSource struct {
+	Path     string
+	Format   string // "" is raw, as in any domain
+	ReadOnly bool
+	// Backing, if set, lists the qcow2 files that the disk stands on, the nearest first, whatever their headers say.
+	Backing []string
+}
+
+// CopierDisk returns the device name of the n-th disk in CopierXML, counted from 0.
+func CopierDisk(n int) string {
+	if n < 26 {
+		return "vd" + string(rune('a'+n))
+	}
+	return CopierDisk(n/26-1) + string(rune('a'+n%26))
+}
+
+func (s CopierSource) xml(dev string) string {
+	chain := ""
+	for i := len(s.Backing) - 1; i >= 0; i-- {
+		chain = `<backingStore type="file"><format type="qcow2"/><source file="` + escape(s.Backing[i]) + `"/>` +
+			cmp.Or(chain, `<backingStore/>`) + `</backingStore>`
+	}
+	if s.ReadOnly {
+		chain += `<readonly/>`
+	}
+	return `<disk type="file" device="disk"><driver name="qemu" type="` + escape(cmp.Or(s.Format, "raw")) +
+		`"/><source file="` + escape(s.Path) + `"/>` + chain + `<target dev="` + dev + `" bus="virtio"/></disk>`
+}
+
+// CopierXML returns the XML of a temporary domain whose guest never runs, and whose QEMU copies disks of a stopped
 // domain. It is marked as a probe, so that domain lists omit it.
 //
 // QEMU allocates a buffer for each MiB that it copies, which the C library would map and unmap every time. In a virtual
 // machine that takes several times as long as the copy itself, so the environment makes malloc keep its memory.
-func CopierXML(virtType, uuid, disk string) string {
-	var cpu string
+func CopierXML(virtType, uuid string, disks []CopierSource) string {
+	var cpu, devices string
+	for n, d := range disks {
+		devices += d.xml(CopierDisk(n))
+	}
 	if virtType == "kvm" { // KVM on Arm refuses QEMU's default CPU.
 		cpu = `<cpu mode="host-passthrough"/>`
 	}
@@ -18,8 +50,7 @@ func CopierXML(virtType, uuid, disk string) string {
 		`</name><uuid>` + escape(uuid) + `</uuid>` +
 		`<metadata><` + Prefix + `:probe xmlns:` + Prefix + `="` + Namespace + `"/></metadata>` +
 		`<memory unit="MiB">16</memory><vcpu>1</vcpu><os><type>hvm</type></os>` + cpu + `<devices>` +
-		`<disk type="file" device="disk"><driver name="qemu" type="qcow2"/><source file="` + escape(disk) + `"/>` +
-		`<target dev="` + CopierDisk + `" bus="virtio"/></disk></devices>` +
+		devices + `</devices>` +
 		`<qemu:commandline><qemu:env name="MALLOC_MMAP_THRESHOLD_" value="33554432"/>` +
 		`<qemu:env name="MALLOC_TRIM_THRESHOLD_" value="268435456"/></qemu:commandline></domain>`
 }

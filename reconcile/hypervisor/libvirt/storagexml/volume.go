@@ -28,6 +28,7 @@ type volumeTarget struct {
 	Path        string       `xml:"path,omitempty"`
 	Format      volumeFormat `xml:"format"`
 	Permissions *Permissions `xml:"permissions"`
+	Compat      string       `xml:"compat,omitempty"`
 }
 
 // diskFormat returns the format as domain XML names it. libvirt probes the content of volumes, and reports a raw file
@@ -72,6 +73,11 @@ func EncodeVolume(spec hypervisor.VolumeSpec, permissions *Permissions) string {
 		Capacity:   volumeSize{"bytes", spec.Bytes},
 		Allocation: volumeSize{"bytes", 0},
 		Target:     volumeTarget{Format: volumeFormat{spec.Format}, Permissions: permissions},
+	}
+	if spec.Format == "qcow2" {
+		// Older libvirt defaults to version 2. That holds no bitmaps, and can't tell zeroed blocks from unchanged ones
+		// in an incremental backup.
+		doc.Target.Compat = "1.1"
 	}
 	if spec.BackingPath != "" {
 		doc.Backing = &volumeBacking{Path: spec.BackingPath, Format: volumeFormat{spec.BackingFormat}}

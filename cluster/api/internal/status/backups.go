@@ -1,0 +1,45 @@
+package status
+
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+func describeBackups(st state.State) (all []wire.Backup) {
+	for _, b := range st.Backups.All() {
+		_, flaw := st.Chain(b)
+		g := b.Guest
+		one := wire.Backup{
+			ID: b.ID, Instance: string(b.Instance), UUID: b.UUID, At: b.At, Where: b.Store.String(), Parent: b.Parent,
+			How: describeConsistency(b.Still, b.Running), Checked: b.Checked, Flaw: flaw,
+			Guest: wire.BackupGuest{
+				Name: g.Name, VCPUs: g.Size.VCPUs, MemoryMiB: g.Size.MemoryMiB, SwapMiB: g.Size.SwapMiB,
+				Properties: g.Properties, Adopted: g.Adopted,
+			},
+		}
+		for _, d := range b.Disks {
+			one.Disks = append(one.Disks, wire.BackupDisk{
+				Name: d.Name, Serial: d.Serial, Bytes: d.Bytes, StoredBytes: d.StoredBytes, Incremental: d.Incremental,
+			})
+		}
+		for _, n := range g.NICs {
+			one.Guest.NICs = append(one.Guest.NICs,
+				wire.BackupNIC{Name: n.Name, Network: string(n.Network), MAC: n.MAC, IP: n.IP, Model: n.Model})
+		}
+		all = append(all, one)
+	}
+	slices.SortStableFunc(all, func(a, b wire.Backup) int { return a.At.Compare(b.At) })
+	return all
+}
+
+func describeConsistency(still, running bool) string {
+	switch {
+	case still:
+		return "file systems frozen"
+	case running:
+		return "guest running, as after a power cut"
+	}
+	return "guest off"
+}

@@ -1,0 +1,47 @@
+package wire
+
+import "time"
+
+// Backup is a copy of all disks of an instance from one instant, in a pool or a folder of its own.
+type Backup struct {
+	ID       string       `json:"id"`
+	Instance string       `json:"instance" doc:"the instance that it is of, which may be gone or of another fleet"`
+	UUID     string       `json:"uuid" doc:"of that instance"`
+	At       time.Time    `json:"at"`
+	Where    string       `json:"where" doc:"the pool or folder, for people"`
+	Parent   string       `json:"parent,omitempty" doc:"the backup that an incremental one stands on"`
+	How      string       `json:"how" doc:"its consistency, in the words of a snapshot's"`
+	Checked  time.Time    `json:"checked,omitzero" doc:"when its files were last read"`
+	Flaw     string       `json:"flaw,omitempty" doc:"why it can't be restored"`
+	Disks    []BackupDisk `json:"disks"`
+	Guest    BackupGuest  `json:"guest"`
+}
+
+// BackupDisk is one disk in a backup.
+type BackupDisk struct {
+	Name        string `json:"name" doc:"root, ephemeral, data1 and so on, or the address of a volume"`
+	Serial      string `json:"serial,omitempty" doc:"of a volume"`
+	Bytes       int64  `json:"bytes" doc:"as the guest sees it"`
+	StoredBytes int64  `json:"stored_bytes" doc:"of its compressed file"`
+	Incremental bool   `json:"incremental,omitempty"`
+}
+
+// BackupGuest is what it takes to declare the instance of a backup.
+type BackupGuest struct {
+	Name       string            `json:"name"`
+	VCPUs      int               `json:"vcpus"`
+	MemoryMiB  int64             `json:"memory_mib"`
+	SwapMiB    int64             `json:"swap_mib,omitempty"`
+	NICs       []BackupNIC       `json:"nics,omitempty"`
+	Properties map[string]string `json:"properties,omitempty" doc:"those of an image that shape hardware"`
+	Adopted    bool              `json:"adopted,omitempty"`
+}
+
+// BackupNIC is a network interface of the instance of a backup.
+type BackupNIC struct {
+	Name    string `json:"name"`
+	Network string `json:"network"`
+	MAC     string `json:"mac"`
+	IP      string `json:"ip,omitempty"`
+	Model   string `json:"model,omitempty"`
+}

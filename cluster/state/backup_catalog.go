@@ -1,0 +1,231 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// TendBackups is the action of the kinds VerifyBackups, DiscardBackups and ScanBackups. It concerns no instance.
+const TendBackups Action = "backups"
+
+// The kinds of operations that have a BackupJob.
+const (
+	Elsewhere      Kind = "elsewhere" // of a TakeSnapshot: all disks are copied to a BackupStore
+	FromBackup     Kind = "backup"    // of a Rebuild: disks are replaced by those of a backup
+	VerifyBackups  Kind = "verify"
+	DiscardBackups Kind = "discard"
+	ScanBackups    Kind = "scan" // record the backups that a store has
+)
+
+// BackupStore is where backups are kept: a folder on the controller, or else a pool.
+type BackupStore struct {
+	Folder string       `json:"folder,omitempty"` // if it is relative, then to the controller's folder for backups
+	Pool   Pool         `json:"pool,omitzero"`
+	Host   spec.Address `json:"host,omitempty"` // that has the pool; any host for a shared one
+}
+
+// FolderStore returns the store of a folder that spec.CheckBackupFolder accepts. Each tenant has its own tree.
+func FolderStore(folder, tenant string) BackupStore {
+	if tenant != "" {
+		return BackupStore{Folder: path.Join("stacks", tenant, path.Clean("/"+folder))}
+	}
+	return BackupStore{Folder: path.Clean(folder)}
+}
+
+// Same reports whether two stores hold the same files.
+func (s BackupStore) Same(o BackupStore) bool {
+	return s.Folder == o.Folder && (s.Folder != "" || PoolKey(s.Host, s.Pool) == PoolKey(o.Host, o.Pool))
+}
+
+// String describes the store for people.
+func (s BackupStore) String() string {
+	switch {
+	case s.Folder != "":
+		return "folder " + s.Folder
+	case s.Pool.Shared:
+		return "pool " + s.Pool.Dir()
+	}
+	return fmt.Sprintf("pool %s of %s", s.Pool.Dir(), s.Host)
+}
+
+// Backup is a copy of all disks of an instance from one instant, in a store. Its manifest there says the same, so the
+// record can learn it again.
+type Backup struct {
+	ID       string       `json:"id"`       // see BackupID
+	Instance spec.Address `json:"instance"` // its stack owns the backup
+	UUID     string       `json:"uuid"`     // of the instance
+	At       time.Time    `json:"at"`
+	Store    BackupStore  `json:"store,omitzero"`
+	// Parent is the backup in the same store that the incremental disks add to, or "" if all disks are whole.
+	Parent  string       `json:"parent,omitempty"`
+	Disks   []BackupDisk `json:"disks"`
+	Guest   BackupGuest  `json:"guest"`
+	Still   bool         `json:"still,omitempty"`   // the guest agent quiesced the file systems
+	Running bool         `json:"running,omitempty"` // the guest was running
+	Pinned  bool         `json:"pinned,omitempty"`  // no rule prunes it; see pinBackups
+	Checked time.Time    `json:"checked,omitzero"`  // when its files were last read
+	Damage  string       `json:"damage,omitempty"`  // what was wrong with them then
+}
+
+// BackupDisk is one disk in a backup: a compressed qcow2 file.
+type BackupDisk struct {
+	Name        string `json:"name"`             // see Instance.BackedUpDisks
+	Path        string `json:"path"`             // of the disk that was copied
+	Volume      string `json:"volume,omitempty"` // the UUID, if that was a volume
+	Serial      string `json:"serial,omitempty"` // of the volume
+	Bytes       int64  `json:"bytes"`            // virtual size
+	Incremental bool   `json:"incremental,omitempty"`
+	FileBytes   int64  `json:"file_bytes"`   // of the qcow2 file
+	StoredBytes int64  `json:"stored_bytes"` // after compression
+	Digest      string `json:"digest"`       // "sha256:..." of the compressed file
+}
+
+// Continues reports whether two entries are of the same file at the same size. Names of files are never reused.
+func (d BackupDisk) Continues(earlier BackupDisk) bool {
+	return d.Path == earlier.Path && d.Bytes == earlier.Bytes
+}
+
+// BackupGuest is what it takes to declare the instance of a backup in another fleet.
+type BackupGuest struct {
+	Name       string            `json:"name"`
+	Size       Size              `json:"size"`
+	NICs       []NIC             `json:"nics,omitempty"`
+	Properties map[string]string `json:"properties,omitempty"` // those of an image that shape hardware
+	Adopted    bool              `json:"adopted,omitempty"`
+}
+
+// BackupJob is what an operation does with backups.
+type BackupJob struct {
+	Subject spec.Address `json:"subject,omitempty"` // of a TendBackups
+	IDs     []string     `json:"ids,omitempty"`     // the backups to verify or discard, or the one to restore
+	Disk    string       `json:"disk,omitempty"`    // the only disk to restore
+	Store   BackupStore  `json:"store,omitzero"`    // to write to or to scan
+	Asked   bool         `json:"asked,omitempty"`   // a command wants the backup, not the schedule
+}
+
+// BackupNews is what a step has made, found out or deleted.
+type BackupNews struct {
+	Put     []Backup          `json:"put,omitempty"`
+	Checked map[string]string `json:"checked,omitempty"` // the damage by ID; "" for none
+	Drop    []string          `json:"drop,omitempty"`
+}
+
+// BackupID names a backup after its instance, its time and a token that is never used again.
+func BackupID(name string, at time.Time, token string) string {
+	return cmp.Or(slugOf(name), "guest") + "-" + at.UTC().Format("20060102T150405Z") + "-" + token
+}
+
+// Address returns the address by which commands and plans name the backup.
+func (b *Backup) Address() spec.Address {
+	return spec.NewAddress("backup", b.ID).In(b.Instance.Tenant())
+}
+
+// BackupsOf returns the backups of the instance with a UUID, the newest first.
+func (st State) BackupsOf(uuid string) (all []*Backup) {
+	for _, b := range st.Backups.All() {
+		if b.UUID == uuid {
+			all = append(all, b)
+		}
+	}
+	slices.SortFunc(all, func(a, b *Backup) int { return cmp.Or(b.At.Compare(a.At), strings.Compare(b.ID, a.ID)) })
+	return all
+}
+
+// Chain returns a backup and those that it stands on, ending with a full one. If it can't be restored, flaw says why,
+// and the chain is as long as it is known.
+func (st State) Chain(b *Backup) (chain []*Backup, flaw string) {
+	for {
+		if chain = append(chain, b); b.Damage != "" && flaw == "" {
+			flaw = fmt.Sprintf("%s is damaged: %s", b.ID, b.Damage)
+		}
+		if b.Parent == "" {
+			return chain, flaw
+		}
+		parent, ok := st.Backups.Get(b.Parent)
+		if !ok || parent.UUID != b.UUID || parent.Instance.Tenant() != b.Instance.Tenant() ||
+			slices.Contains(chain, parent) {
+			return chain, cmp.Or(flaw, fmt.Sprintf("%s stands on %s, which is missing", b.ID, b.Parent))
+		}
+		b = parent
+	}
+}
+
+// Dependent returns a backup that stands on one of ids and is not among them, or nil.
+func (st State) Dependent(ids []string) *Backup {
+	for _, b := range st.Backups.All() {
+		if b.Parent != "" && slices.Contains(ids, b.Parent) && !slices.Contains(ids, b.ID) {
+			return b
+		}
+	}
+	return nil
+}
+
+// noteBackups records the news of a step.
+func (t *transition) noteBackups(news *BackupNews) {
+	if news == nil {
+		return
+	}
+	for _, b := range news.Put {
+		b.Store.Host = t.currentAddress(b.Store.Host)
+		if b.At.After(t.Time) { // A time in the future would put off the next backup, and displace later ones.
+			b.At = t.Time
+		}
+		t.Backups = t.Backups.With(b.ID, &b)
+	}
+	if len(news.Put) > 0 {
+		t.followInstances()
+	}
+	for id, old := range t.Backups.All() {
+		if damage, ok := news.Checked[id]; ok {
+			b := *old
+			b.Checked, b.Damage = t.Time, damage
+			t.Backups = t.Backups.With(id, &b)
+		}
+	}
+	for _, id := range news.Drop {
+		t.Backups = t.Backups.Without(id)
+	}
+}
+
+// followInstances gives backups the addresses that their instances have now.
+func (t *transition) followInstances() {
+	if t.Backups.Len() == 0 {
+		return
+	}
+	now := make(map[string]spec.Address, t.Instances.Len())
+	for _, in := range t.Instances.All() {
+		now[in.UUID] = in.Address
+	}
+	for id, old := range t.Backups.All() {
+		if a := now[old.UUID]; a != "" && a != old.Instance && a.Tenant() == old.Instance.Tenant() {
+			b := *old
+			b.Instance = a
+			t.Backups = t.Backups.With(id, &b)
+		}
+	}
+}
+
+// checkBackupJob keeps a discard apart from all other work with backups, which may be reading its files or adding to
+// them.
+func (t *transition) checkBackupJob(op *Operation) *Refusal {
+	if op.Backup == nil {
+		return nil
+	}
+	for _, other := range t.Running() {
+		if other.Backup != nil && (other.Kind == DiscardBackups || op.Kind == DiscardBackups) {
+			return refuse(LimitReached, "%s waits until other work with backups is done", op.ID)
+		}
+	}
+	return nil
+}
+
+// usesBackupStores reports whether a spec or operations use backups that are kept elsewhere.
+func usesBackupStores(s *spec.Spec, ops []Operation) bool {
+	return s.HasBackupsElsewhere() || slices.ContainsFunc(ops, func(op Operation) bool { return op.Backup != nil })
+}

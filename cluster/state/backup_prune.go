@@ -1,0 +1,68 @@
+package state
+
+import (
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Prunable returns the backups that the rules no longer keep now that made exists, the newest first. Only those of its
+// instance in the same folder or pool are considered. A backup stays while a kept one stands on it, or an operation
+// names it.
+func (st State) Prunable(made *Backup, rules *spec.Backup) []*Backup {
+	all := st.BackupsOf(made.UUID)
+	subject := slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool {
+		return b.Pinned || b.Instance.Tenant() != made.Instance.Tenant() || b.Store.Folder != made.Store.Folder ||
+			b.Store.Pool != made.Store.Pool
+	})
+	good := slices.DeleteFunc(slices.Clone(subject), func(b *Backup) bool {
+		_, flaw := st.Chain(b)
+		return flaw != ""
+	})
+	// A damaged backup displaces no good one. Nor does it go early: its store may only have been unmounted.
+	wanted := slices.Concat([]*Backup{made}, keptBy(rules, good), keptBy(rules, subject))
+	for _, b := range all {
+		if !slices.Contains(subject, b) {
+			wanted = append(wanted, b)
+		}
+	}
+	for op := range st.Open() {
+		if op.Backup != nil {
+			for _, id := range op.Backup.IDs {
+				if b, ok := st.Backups.Get(id); ok {
+					wanted = append(wanted, b)
+				}
+			}
+		}
+	}
+	kept := map[string]bool{}
+	for _, b := range wanted {
+		chain, _ := st.Chain(b)
+		for _, link := range chain {
+			kept[link.ID] = true
+		}
+	}
+	return slices.DeleteFunc(subject, func(b *Backup) bool { return kept[b.ID] })
+}
+
+// keptBy applies each rule by itself to backups, which are the newest first. Periods are those of UTC.
+func keptBy(rules *spec.Backup, backups []*Backup) []*Backup {
+	kept := slices.Clone(backups[:min(len(backups), max(1, rules.Keep))])
+	for _, rule := range []struct {
+		count  int
+		period func(time.Time) (year, n int)
+	}{
+		{rules.KeepDaily, func(at time.Time) (int, int) { return at.Year(), at.YearDay() }},
+		{rules.KeepWeekly, time.Time.ISOWeek},
+		{rules.KeepMonthly, func(at time.Time) (int, int) { return at.Year(), int(at.Month()) }},
+	} {
+		seen := map[[2]int]bool{}
+		for _, b := range backups {
+			if year, n := rule.period(b.At.UTC()); !seen[[2]int{year, n}] && len(seen) < rule.count {
+				seen[[2]int{year, n}], kept = true, append(kept, b)
+			}
+		}
+	}
+	return kept
+}

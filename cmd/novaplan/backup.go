@@ -1,0 +1,282 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/apply"
+	"github.com/novaplan/novaplan/cmd/novaplan/backups"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/render"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/lang"
+)
+
+// backupCommand holds what backup and restore have in common.
+type backupCommand struct {
+	c     *cli.Context
+	cmd   *cobra.Command
+	flags apply.Options
+	host  string // through which to read a pool
+}
+
+func newBackupCommand(c *cli.Context, cmd *cobra.Command) *backupCommand {
+	b := &backupCommand{c: c, cmd: cmd}
+	addLoaderFlags(cmd, &b.flags.Loader)
+	addRecordedFlags(cmd, &b.flags)
+	cmd.Flags().StringVar(&b.host, "host", "", "`NAME` of the host whose pool is searched for backups, if it isn't shared")
+	return b
+}
+
+func newBackup(c *cli.Context) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "backup [ADDRESS|ID]...",
+		Short: "Back up all disks of instances now; list, verify and discard backups",
+		Long: `Backup copies all disks of an instance, from one instant, to the pool or folder that its backup block names.
+The guest isn't stopped. Where it can, the backup holds only what has changed since the one before.
+
+-list, -verify and -discard take IDs of backups, and addresses of instances for all of theirs. novaplan restore brings
+a backup back.`,
+		Example: `  novaplan backup instance.db
+  novaplan backup -list
+  novaplan backup -verify instance.db
+  novaplan backup -scan /mnt/backups    # learn of the backups that are there`,
+	}
+	b := newBackupCommand(c, cmd)
+	list := cmd.Flags().Bool("list", false, "list backups")
+	verify := cmd.Flags().Bool("verify", false, "read the files of backups, and compare them with their checksums")
+	discard := cmd.Flags().Bool("discard", false, "delete backups for good")
+	scan := cmd.Flags().String("scan", "", "record the backups in `PLACE`: a folder on the controller, or pool.NAME")
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		switch modes := slices.DeleteFunc([]bool{*list, *verify, *discard, *scan != ""}, func(on bool) bool {
+			return !on
+		}); {
+		case len(modes) > 1:
+			return cli.UsageError(cmd, "give only one of -list, -verify, -discard and -scan")
+		case *scan == "" && b.host != "", *scan != "" && len(args) > 0:
+			return cli.UsageError(cmd, "-scan takes no further arguments, and -host goes only with it")
+		case *scan != "":
+			return b.scan(*scan)
+		case *list:
+			return b.list(args)
+		case *verify:
+			return b.tend(planner.AskVerifyBackup, args)
+		case len(args) == 0:
+			return cli.UsageError(cmd, "backup wants an address, such as instance.db; -list shows the backups there are")
+		case *discard:
+			return b.tend(planner.AskDiscardBackup, args)
+		}
+		return b.backUp(args)
+	}
+	return cmd
+}
+
+func (b *backupCommand) ask(asks ...wire.Ask) error {
+	flags := b.flags
+	flags.Asks = asks
+	return runRecorded(b.c, b.cmd, ".", wire.From{}, &flags, b.cmd.Name())
+}
+
+// status returns the status of the stack, without its prefix.
+func (b *backupCommand) status() (*wire.Status, error) {
+	session, err := connect.OpenExisting(b.cmd.Context(), b.flags.Locate(b.c, ".", b.cmd.Name()))
+	if err != nil {
+		return nil, err
+	}
+	defer session.Close()
+	s, err := session.Status(b.cmd.Context(), wire.StatusRequest{})
+	if err != nil {
+		return nil, err
+	}
+	return render.Local(b.c.Tenant, s), nil
+}
+
+func (b *backupCommand) find(names []string) ([]wire.Backup, error) {
+	s, err := b.status()
+	if err != nil {
+		return nil, err
+	}
+	for i := range names {
+		names[i] = render.LocalText(b.c.Tenant, cli.RequoteKey(strings.TrimSuffix(names[i], "[*]")))
+	}
+	return backups.Select(s.Backups, names)
+}
+
+func (b *backupCommand) backUp(args []string) error {
+	var asks []wire.Ask
+	for _, arg := range args {
+		address, err := parseInstanceAddress(b.cmd, strings.TrimSuffix(arg, "[*]"))
+		if err != nil {
+			return err
+		}
+		asks = append(asks, wire.Ask{Action: string(planner.AskBackup), Instance: address})
+	}
+	return b.ask(asks...)
+}
+
+func (b *backupCommand) list(names []string) error {
+	all, err := b.find(names)
+	switch {
+	case err != nil:
+		return err
+	case b.flags.JSON:
+		return render.WriteJSON(b.c.Out, append([]wire.Backup{}, all...))
+	}
+	return backups.List(b.c.Out, all)
+}
+
+func (b *backupCommand) tend(action planner.AskAction, names []string) error {
+	all, err := b.find(names)
+	if err != nil {
+		return err
+	}
+	if len(all) == 0 {
+		return errors.New("there are no backups in pools or folders of their own")
+	}
+	var asks []wire.Ask
+	for _, one := range all {
+		asks = append(asks, wire.Ask{Action: string(action), Instance: string(backups.Address(one))})
+	}
+	return b.ask(asks...)
+}
+
+func (b *backupCommand) scan(place string) error {
+	ask := wire.Ask{Action: string(planner.AskScanBackups), Instance: string(planner.ScannedFolder), Name: place}
+	if a, err := spec.ParseAddress(place); err == nil && a.Kind() == "pool" {
+		ask.Instance, ask.Name, ask.Host = string(a), "", b.host
+	} else if b.host != "" {
+		return cli.UsageError(b.cmd, "-host goes with a pool, and "+place+" is a folder on the controller")
+	}
+	return b.ask(ask)
+}
+
+func newRestore(c *cli.Context) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "restore ADDRESS",
+		Short: "Bring an instance, or one of its disks, back from a backup",
+		Long: `Restore replaces the disks of an instance by those of a backup, by default its newest. A running guest is shut
+down once the new disks are ready, and started on them. The disks from before go to the trash.
+
+If the fleet has no instance of that address, restore writes its blocks into restored-NAME.np.hcl, creates it, and
+leaves it stopped. That also makes a copy beside the original, and brings a guest into a fleet that never knew it.`,
+		Example: `  novaplan restore instance.db
+  novaplan restore instance.db -disk volume.data -backup db-20261218T160500Z-k3xq7tmw2a
+  novaplan restore instance.db_copy -backup db-20261218T160500Z-k3xq7tmw2a
+  novaplan restore instance.db -from /mnt/backups`,
+	}
+	b := newBackupCommand(c, cmd)
+	ask := wire.Ask{Action: string(planner.AskRestore)}
+	cmd.Flags().StringVar(&ask.Name, "backup", "", "`ID` of the backup; without it, the newest that is undamaged")
+	cmd.Flags().StringVar(&ask.Disk, "disk", "", "`NAME` of the only disk to restore, as novaplan backup -list shows it")
+	from := cmd.Flags().String("from", "", "first look for backups in `PLACE`: a folder on the controller, or pool.NAME")
+	pool := cmd.Flags().String("pool", "", "`NAME` of the pool for an instance that restore declares")
+	network := cmd.Flags().String("network", "", "`NAME` of the network for an instance that restore declares")
+	cmd.RunE = func(_ *cobra.Command, args []string) (err error) {
+		if len(args) != 1 || *from == "" && b.host != "" {
+			return cli.UsageError(cmd, "restore wants one address, such as instance.db; -host goes only with -from")
+		}
+		if ask.Instance, err = parseInstanceAddress(cmd, args[0]); err != nil {
+			return err
+		}
+		noteStackOf(c, []wire.Ask{ask})
+		if *from != "" {
+			if err := b.scan(*from); err != nil {
+				return err
+			}
+		}
+		return b.restore(ask, backups.Place{Pool: blockAddress("pool", *pool), Network: blockAddress("network", *network)})
+	}
+	return cmd
+}
+
+// blockAddress makes an address of a label, which may have its kind before it.
+func blockAddress(kind, name string) spec.Address {
+	if name == "" {
+		return ""
+	}
+	return spec.NewAddress(kind, strings.TrimPrefix(name, kind+"."))
+}
+
+func (b *backupCommand) restore(ask wire.Ask, at backups.Place) (err error) {
+	if at.Status, err = b.status(); err != nil {
+		return err
+	}
+	at.Address = spec.Address(render.LocalText(b.c.Tenant, ask.Instance))
+	if slices.ContainsFunc(at.Status.Instances, func(in wire.Instance) bool {
+		return in.UUID != "" && (in.Address == string(at.Address) || spec.Address(in.Address).Block() == at.Address)
+	}) {
+		if at.Pool != "" || at.Network != "" {
+			return cli.UsageError(b.cmd, fmt.Sprintf("%s exists: its block says where it is, not -pool or -network", at.Address))
+		}
+		return b.ask(ask)
+	}
+	all, err := backups.Select(at.Status.Backups, []string{cmp.Or(ask.Name, string(at.Address))})
+	if err != nil {
+		return err
+	}
+	chosen := all[len(all)-1]
+	for _, one := range all {
+		if one.Flaw == "" {
+			chosen = one
+		}
+	}
+	if chosen.Flaw != "" {
+		return fmt.Errorf("%s can't be restored: %s", chosen.ID, chosen.Flaw)
+	}
+	if err := b.declare(chosen, at); err != nil {
+		return err
+	}
+	create := b.flags
+	create.Target = []string{ask.Instance}
+	if err := runApply(b.c, b.cmd, ".", &create, "restore"); err != nil {
+		return err
+	}
+	ask.Name = chosen.ID
+	if err := b.ask(ask); err != nil {
+		b.c.Notef("\n%s has no data yet. To try again: novaplan restore '%s' -backup %s", at.Address, at.Address, chosen.ID)
+		return err
+	}
+	return nil
+}
+
+// declare writes the blocks for the instance of a backup, unless the folder has that instance.
+func (b *backupCommand) declare(backup wire.Backup, at backups.Place) error {
+	source := b.flags.Source
+	p, err := planning.Load(b.cmd.Context(), b.c, ".", &source, "restore")
+	if err != nil {
+		return err
+	}
+	at.Spec = p.Spec
+	if slices.ContainsFunc(p.Spec.Instances, func(in spec.Instance) bool { return in.Address.Local() == at.Address }) {
+		return nil
+	}
+	text, err := backups.Declare(backup, at)
+	if err != nil {
+		return err
+	}
+	name := "restored-" + spec.GuestName(at.Address.Label()) + ".np.hcl"
+	formatted, diags := lang.Format(name, []byte(text))
+	if diags.HasErrors() {
+		return diags
+	}
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if err != nil {
+		return fmt.Errorf("can't declare %s: %w", at.Address, err)
+	}
+	_, err = f.Write(formatted)
+	if err = errors.Join(err, f.Close()); err == nil {
+		b.c.Notef("Wrote %s. %s is made with empty disks, gets those of the backup, and stays stopped until that file "+
+			"says otherwise.\n", name, at.Address)
+	}
+	return err
+}

@@ -1,0 +1,123 @@
+package backup
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
+)
+
+// window is the memory that compressing or decompressing a disk looks back on.
+const window = 8 << 20
+
+// DiskFile returns the name of the file of a backup's n-th disk, counted from 0.
+func DiskFile(id string, n int) string { return fmt.Sprintf("%s%s.%d.qcow2.zst", prefix, id, n) }
+
+// SaveDisk compresses the qcow2 file that read writes into the store, reads it back, and completes d.
+func SaveDisk(ctx context.Context, s Store, name string, d *state.BackupDisk, read func(io.Writer) error) error {
+	err := s.Put(ctx, name, func(w io.Writer) error {
+		var plain, stored counter
+		sum := sha256.New()
+		z, err := zstd.NewWriter(io.MultiWriter(w, sum, &stored), zstd.WithWindowSize(window),
+			zstd.WithEncoderConcurrency(1))
+		if err != nil {
+			return err
+		}
+		if err := read(io.MultiWriter(z, &plain)); err != nil {
+			return err
+		}
+		err = z.Close()
+		d.FileBytes, d.StoredBytes, d.Digest = int64(plain), int64(stored), fmt.Sprintf("sha256:%x", sum.Sum(nil))
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return LoadDisk(ctx, s, name, *d, func(r io.Reader) error {
+		_, err := io.Copy(io.Discard, r)
+		return err
+	})
+}
+
+// LoadDisk passes the qcow2 file of a disk to use, which must read all of it. The data can be trusted only once
+// LoadDisk has succeeded. Then it has its checksum, and names no other file.
+func LoadDisk(ctx context.Context, s Store, name string, d state.BackupDisk, use func(io.Reader) error) error {
+	return pipe(func(w io.Writer) error {
+		sum, head := sha256.New(), &disk.HeaderWriter{}
+		err := pipe(func(packed io.Writer) error { return s.Get(ctx, name, io.MultiWriter(sum, packed)) },
+			func(packed io.Reader) error { return unpack(name, packed, io.MultiWriter(head, w), d.FileBytes) })
+		if err != nil {
+			return err
+		}
+		if fmt.Sprintf("sha256:%x", sum.Sum(nil)) != d.Digest {
+			return fmt.Errorf("%w: %s has another checksum", ErrDamaged, name)
+		}
+		if size, err := head.Inspect(); err != nil || size != d.Bytes {
+			return fmt.Errorf("%w: %s is no standalone qcow2 file of %d bytes", ErrDamaged, name, d.Bytes)
+		}
+		return nil
+	}, use)
+}
+
+// unpack decompresses exactly size bytes.
+func unpack(name string, packed io.Reader, w io.Writer, size int64) error {
+	z, err := zstd.NewReader(packed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(window))
+	if err != nil {
+		return err
+	}
+	defer z.Close()
+	buf := make([]byte, 256<<10)
+	for {
+		n, err := z.Read(buf)
+		switch size -= int64(n); {
+		case err != nil && err != io.EOF:
+			return fmt.Errorf("%w: %s: %s", ErrDamaged, name, err)
+		case size < 0 || err == io.EOF && size > 0:
+			return fmt.Errorf("%w: %s has another length", ErrDamaged, name)
+		}
+		if n > 0 { // A pipe would wait for a reader even with nothing to pass on.
+			if _, err := w.Write(buf[:n]); err != nil {
+				return err
+			}
+		}
+		if err == io.EOF {
+			return nil
+		}
+	}
+}
+
+// Verify reads all files of a backup.
+func Verify(ctx context.Context, s Store, b *state.Backup) error {
+	_, err := ReadManifest(ctx, s, b.ID)
+	for n := 0; n < len(b.Disks) && err == nil; n++ {
+		err = LoadDisk(ctx, s, DiskFile(b.ID, n), b.Disks[n], func(r io.Reader) error {
+			_, err := io.Copy(io.Discard, r)
+			return err
+		})
+	}
+	return err
+}
+
+// IsListed reports whether a result of Store.List has all files of a backup, with their lengths.
+func IsListed(files map[string]int64, b *state.Backup) bool {
+	for n, d := range b.Disks {
+		if files[DiskFile(b.ID, n)] != d.StoredBytes {
+			return false
+		}
+	}
+	return files[manifestFile(b.ID)] > 0
+}
+
+// Delete removes the files of a backup with that many disks, also of an incomplete one.
+func Delete(ctx context.Context, s Store, id string, disks int) error {
+	err := s.Delete(ctx, manifestFile(id))
+	for n := 0; n < disks && err == nil; n++ {
+		err = s.Delete(ctx, DiskFile(id, n))
+	}
+	return err
+}

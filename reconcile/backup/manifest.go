@@ -1,0 +1,140 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
+
+const (
+	prefix = "np-backup-" // of all files
+	format = 1
+	// maxManifest leaves room for the largest UEFI variable store, that of Arm with 64 MiB.
+	maxManifest = 96 << 20
+	// maxEntry limits the JSON of the part that the record keeps.
+	maxEntry = 64 << 10
+)
+
+// Manifest describes a backup to a fleet that has never known its instance.
+type Manifest struct {
+	Cluster string       `json:"cluster"`
+	Fleet   string       `json:"fleet"`
+	Mode    state.Mode   `json:"mode"`
+	Backup  state.Backup `json:"backup"`
+	// Firmware holds the UEFI variables, and Document the state.Found.Document of an adopted guest.
+	Firmware []byte `json:"firmware,omitempty"`
+	Document []byte `json:"document,omitempty"`
+}
+
+// envelope is the file of a manifest. The checksum is that of the manifest's JSON without white space.
+type envelope struct {
+	Format   int             `json:"format"`
+	SHA256   string          `json:"sha256"`
+	Manifest json.RawMessage `json:"manifest"`
+}
+
+var validID = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,40}-\d{8}T\d{6}Z-[a-z2-7]{10}$`)
+
+func manifestFile(id string) string { return prefix + id + ".json" }
+
+// IDs returns, in order, the backups whose manifests are in a result of Store.List.
+func IDs(files map[string]int64) (all []string) {
+	for name := range files {
+		if id := strings.TrimSuffix(strings.TrimPrefix(name, prefix), ".json"); name == manifestFile(id) &&
+			validID.MatchString(id) {
+			all = append(all, id)
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// WriteManifest completes a backup whose disks are in the store.
+func WriteManifest(ctx context.Context, s Store, m Manifest) error {
+	m.Backup.Store = state.BackupStore{} // The files may be copied to any other place.
+	body, err := json.Marshal(m)
+	if err != nil {
+		return err
+	}
+	text, err := json.MarshalIndent(envelope{format, fmt.Sprintf("%x", sha256.Sum256(body)), body}, "", "  ")
+	if err != nil {
+		return err
+	}
+	err = s.Put(ctx, manifestFile(m.Backup.ID), func(w io.Writer) error {
+		_, err := w.Write(append(text, '\n'))
+		return err
+	})
+	if err == nil {
+		_, err = ReadManifest(ctx, s, m.Backup.ID)
+	}
+	return err
+}
+
+// ReadManifest reads the manifest of a backup.
+func ReadManifest(ctx context.Context, s Store, id string) (m *Manifest, err error) {
+	var text []byte
+	err = pipe(func(w io.Writer) error { return s.Get(ctx, manifestFile(id), w) }, func(r io.Reader) (err error) {
+		if text, err = io.ReadAll(io.LimitReader(r, maxManifest)); len(text) == maxManifest {
+			return fmt.Errorf("%w: %s is too long", ErrDamaged, manifestFile(id))
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if m, err = parseManifest(text); err == nil && m.Backup.ID != id {
+		err = errors.New("it is that of another backup")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s: %w", ErrDamaged, manifestFile(id), err)
+	}
+	return m, nil
+}
+
+func parseManifest(text []byte) (*Manifest, error) {
+	var e envelope
+	if err := json.Unmarshal(text, &e); err != nil {
+		return nil, err
+	}
+	if e.Format != format {
+		return nil, fmt.Errorf("it has format %d, and this novaplan knows %d", e.Format, format)
+	}
+	var body bytes.Buffer
+	if err := json.Compact(&body, e.Manifest); err != nil || fmt.Sprintf("%x", sha256.Sum256(body.Bytes())) != e.SHA256 {
+		return nil, errors.New("it has another checksum")
+	}
+	var m Manifest
+	if err := json.Unmarshal(body.Bytes(), &m); err != nil {
+		return nil, err
+	}
+	return &m, checkEntry(&m.Backup)
+}
+
+// checkEntry refuses what the record and the names of files must never get from a store.
+func checkEntry(b *state.Backup) error {
+	address, err := spec.ParseAddress(string(b.Instance))
+	entry, _ := json.Marshal(b)
+	switch {
+	case !validID.MatchString(b.ID), b.Parent != "" && !validID.MatchString(b.Parent):
+		return errors.New("it has an invalid ID")
+	case err != nil || address != b.Instance || address.Kind() != "instance" || b.UUID == "":
+		return errors.New("it names no instance")
+	case len(entry) > maxEntry:
+		return errors.New("it is too long")
+	case len(b.Disks) == 0 || slices.ContainsFunc(b.Disks, func(d state.BackupDisk) bool {
+		return d.Name == "" || d.Bytes <= 0 || d.FileBytes <= 0 || d.Incremental && b.Parent == ""
+	}):
+		return errors.New("its disks make no sense")
+	}
+	return nil
+}

@@ -1,0 +1,210 @@
+// Package backup reads and writes the files of backups, in a folder of the controller or in a pool of a host.
+//
+// A backup is one zstd-compressed qcow2 file for each disk, and a [Manifest] that is written last and deleted first.
+// Files without a manifest are no backup. Begin at [Store].
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/novaplan/novaplan/internal/durable"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// ErrDamaged means that a file of a backup is missing, or is not what was written.
+var ErrDamaged = errors.New("damaged")
+
+// Store is a flat collection of files.
+type Store interface {
+	// Put makes a file, whose name is never used again, of what write writes. It may call write twice.
+	Put(ctx context.Context, name string, write func(io.Writer) error) error
+	// Get copies a file to w. It returns ErrDamaged if there is none.
+	Get(ctx context.Context, name string, w io.Writer) error
+	// List returns the lengths of the files by name.
+	List(ctx context.Context) (map[string]int64, error)
+	// Delete removes a file if it exists.
+	Delete(ctx context.Context, name string) error
+}
+
+// Folders says which folders of the controller may keep backups. The zero value allows none.
+type Folders struct {
+	Root string // relative folders are below it
+	// Anywhere allows folders outside Root. That is for a controller that runs as the user who wrote the spec.
+	Anywhere bool
+	// Simulated puts all folders below Root, so that a simulation touches nothing real.
+	Simulated bool
+}
+
+// Open returns the store of a folder. With create, it makes a missing one below Root. It never makes another: that may
+// be on a file system that isn't mounted.
+func (f Folders) Open(folder string, create bool) (Store, error) {
+	root, err := filepath.Abs(f.Root)
+	if f.Root == "" || err != nil {
+		return nil, errors.New("this controller has no folder for backups: set backup_dir in server.hcl")
+	}
+	dir := filepath.FromSlash(folder)
+	switch {
+	case f.Simulated:
+		dir = filepath.Join(root, filepath.Clean("/"+strings.ReplaceAll(dir, ":", "")))
+	case !filepath.IsAbs(dir):
+		dir = filepath.Join(root, dir)
+	}
+	below, err := filepath.Rel(root, dir)
+	inside := err == nil && filepath.IsLocal(below)
+	if !inside && !f.Anywhere {
+		return nil, fmt.Errorf("folder %s is not below the server's backup_dir", folder)
+	}
+	if _, err := os.Stat(root); inside && create && (err == nil || f.Simulated) {
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return nil, err
+		}
+	}
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		return nil, fmt.Errorf("the controller has no folder %s: make or mount it", dir)
+	}
+	return folderStore(dir), nil
+}
+
+type folderStore string
+
+// unfinished ends the name of a file in a folder until it is complete.
+const unfinished = ".part"
+
+func (s folderStore) Put(_ context.Context, name string, write func(io.Writer) error) error {
+	path := filepath.Join(string(s), name)
+	f, err := os.OpenFile(path+unfinished, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	if err = write(f); err == nil {
+		err = durable.Install(f, path)
+	}
+	if err != nil {
+		_, _ = f.Close(), os.Remove(f.Name()) // The first error is the one to report.
+	}
+	return err
+}
+
+func (s folderStore) Get(ctx context.Context, name string, w io.Writer) error {
+	f, err := os.Open(filepath.Join(string(s), name))
+	if errors.Is(err, fs.ErrNotExist) {
+		return missing(name)
+	}
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	defer context.AfterFunc(ctx, func() { _ = f.Close() })() // That ends the copy.
+	_, err = io.Copy(w, f)
+	return err
+}
+
+func (s folderStore) List(context.Context) (map[string]int64, error) {
+	entries, err := os.ReadDir(string(s))
+	sizes := map[string]int64{}
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil && info.Mode().IsRegular() {
+			sizes[e.Name()] = info.Size()
+		}
+	}
+	return sizes, err
+}
+
+func (s folderStore) Delete(_ context.Context, name string) error {
+	for _, file := range []string{name, name + unfinished} {
+		if err := os.Remove(filepath.Join(string(s), file)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+func missing(name string) error { return fmt.Errorf("%w: %s is missing", ErrDamaged, name) }
+
+// InPool returns the store of a pool that is active on a host.
+func InPool(h hypervisor.Storage, pool hypervisor.Pool) Store { return poolStore{h, pool} }
+
+type poolStore struct {
+	host hypervisor.Storage
+	pool hypervisor.Pool
+}
+
+// Put produces the content twice, because an upload must announce its length and the controller may have no room for
+// the file.
+func (s poolStore) Put(ctx context.Context, name string, write func(io.Writer) error) error {
+	var length counter
+	if err := write(&length); err != nil {
+		return err
+	}
+	spec := hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: int64(length)}
+	if _, err := s.host.CreateVolume(ctx, s.pool, spec); err != nil {
+		return err
+	}
+	return pipe(write, func(r io.Reader) error { return s.host.UploadVolume(ctx, s.pool, name, r, spec.Bytes, nil) })
+}
+
+func (s poolStore) Get(ctx context.Context, name string, w io.Writer) error {
+	err := s.host.DownloadVolume(ctx, s.pool, name, w, nil)
+	if errors.Is(err, hypervisor.ErrNotFound) {
+		return missing(name)
+	}
+	return err
+}
+
+func (s poolStore) List(ctx context.Context) (map[string]int64, error) {
+	volumes, err := s.host.ListVolumes(ctx, s.pool)
+	sizes := map[string]int64{}
+	for _, v := range volumes {
+		sizes[v.Name] = v.FileBytes
+	}
+	return sizes, err
+}
+
+func (s poolStore) Delete(ctx context.Context, name string) error {
+	if err := s.host.DeleteVolume(ctx, s.pool, name); !errors.Is(err, hypervisor.ErrNotFound) {
+		return err
+	}
+	return nil
+}
+
+// counter counts the bytes that are written to it.
+type counter int64
+
+func (c *counter) Write(p []byte) (int, error) {
+	*c += counter(len(p))
+	return len(p), nil
+}
+
+var errReaderLeft = errors.New("more data than was expected")
+
+// pipe connects a producer to a consumer, and returns the error of the one that failed first.
+func pipe(produce func(io.Writer) error, consume func(io.Reader) error) error {
+	r, w := io.Pipe()
+	produced := make(chan error, 1)
+	go func() {
+		err := produce(w)
+		produced <- err
+		w.CloseWithError(err)
+	}()
+	err := consume(r)
+	select {
+	case first := <-produced:
+		if first != nil {
+			return first
+		}
+		return err
+	default:
+	}
+	r.CloseWithError(errReaderLeft)
+	if late := <-produced; err == nil {
+		return late
+	}
+	return err
+}

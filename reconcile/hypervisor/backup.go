@@ -1,0 +1,36 @@
+package hypervisor
+
+import "context"
+
+// Backups copies disks for backups. A mark is a dirty bitmap in a disk's file: it tells which blocks were written since
+// it was set. A mark may be lost at any time, and never keeps a domain from being moved, resized or undefined. Its name
+// begins with MarkPrefix and is never used again. Domains.EndCopy ends an abandoned call.
+type Backups interface {
+	// BackUpDisks copies disks of a domain as they are at one instant, and sets the mark in those that can hold one. It
+	// is otherwise like Domains.CopyDisk. It returns ErrUnsupported if the host can't copy several disks at once.
+	BackUpDisks(ctx context.Context, uuid string, disks []DiskCopy, mark string,
+		progress func(JobProgress)) (Copied, error)
+	// DropMarks removes marks from the disks of a domain, where they exist.
+	DropMarks(ctx context.Context, uuid string, marks []string) error
+	// MergeCopies fills the empty qcow2 volume at the path to with the disk that qcow2 files of its size make up:
+	// incremental copies, the newest first, and then a full one. uuid is that of the domain that the disk is for.
+	MergeCopies(ctx context.Context, uuid string, copies []string, to string, progress func(JobProgress)) error
+}
+
+// MarkPrefix begins the name of every mark.
+const MarkPrefix = "novaplan-"
+
+// DiskCopy is a disk to back up.
+type DiskCopy struct {
+	Path string
+	To   string // the path of an empty qcow2 volume of the same size
+	// Since asks for the blocks that were written since that mark only. If the mark is missing or can't be trusted, the
+	// whole disk is copied.
+	Since string
+}
+
+// Copied is the result of BackUpDisks.
+type Copied struct {
+	Quiesced    bool
+	Incremental []bool // for each disk, whether its Since was used
+}

@@ -1,0 +1,45 @@
+package conformance
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// testBackup follows the marks of a qcow2 and a raw disk through a start of their domain.
+func testBackup(t *testing.T, s *suite) {
+	ctx := t.Context()
+	const size = 4 * mib
+	const first, second, third = hypervisor.MarkPrefix + "a", hypervisor.MarkPrefix + "b", hypervisor.MarkPrefix + "c"
+	empty := func(backing string) string {
+		return s.createVolume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{
+			Name: volumeName("disk.qcow2"), Format: "qcow2", Bytes: size, BackingPath: backing, BackingFormat: "raw",
+		}).Path
+	}
+	root, raw := empty(s.createFilledVolume(t, size).Path), s.createFilledVolume(t, size).Path
+	def := s.defineDomain(t, hypervisor.Disk{Path: root, Format: "qcow2", Role: hypervisor.DiskRoot},
+		hypervisor.Disk{Path: raw, Format: "raw", Role: hypervisor.DiskEphemeral})
+	backUp := func(since, mark string, want ...bool) string {
+		t.Helper()
+		disks := []hypervisor.DiskCopy{{Path: root, To: empty(""), Since: since}, {Path: raw, To: empty(""), Since: since}}
+		done, err := s.a.BackUpDisks(ctx, def.UUID, disks, mark, nil)
+		must(t, err)
+		if !slices.Equal(done.Incremental, want) {
+			t.Errorf("since %q the copies are incremental: %v, want %v", since, done.Incremental, want)
+		}
+		return disks[0].To
+	}
+	full := backUp("", first, false, false)
+	must(t, s.a.StartDomain(ctx, def.UUID))
+	changes := backUp(first, second, true, false)
+	must(t, s.a.DropMarks(ctx, def.UUID, []string{first, hypervisor.MarkPrefix + "never"}))
+	backUp(first, third, false, false)
+	s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning)
+
+	merged := empty("")
+	must(t, s.a.MergeCopies(ctx, def.UUID, []string{changes, full}, merged, nil))
+	if s.Compare != nil {
+		s.Compare(t, root, merged)
+	}
+}

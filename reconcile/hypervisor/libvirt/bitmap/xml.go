@@ -1,0 +1,101 @@
+package bitmap
+
+import (
+	"encoding/xml"
+	"fmt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+)
+
+// Disk is a disk of a domain.
+type Disk struct {
+	Dev string
+	domainxml.CopierSource
+}
+
+// Markable reports whether the disk may be able to hold a bitmap.
+func (d Disk) Markable() bool { return d.Format == "qcow2" && !d.ReadOnly }
+
+// Disks returns the disks in a domain's XML that are files or block devices, without CD-ROMs. decoded, which is
+// of the same text, has their paths.
+func Disks(text string, decoded domainxml.Decoded) ([]Disk, error) {
+	var doc struct {
+		Disks []struct {
+			Device   string    `xml:"device,attr"`
+			Driver   driverXML `xml:"driver"`
+			ReadOnly *struct{} `xml:"readonly"`
+			Target   struct {
+				Dev string `xml:"dev,attr"`
+			} `xml:"target"`
+		} `xml:"devices>disk"`
+	}
+	if err := xml.Unmarshal([]byte(text), &doc); err != nil {
+		return nil, fmt.Errorf("domain XML: %w", err)
+	}
+	var all []Disk
+	for _, d := range doc.Disks {
+		for _, known := range decoded.Disks {
+			if known.Dev == d.Target.Dev && known.Path != "" && d.Device != "cdrom" && d.Device != "floppy" {
+				all = append(all, Disk{known.Dev, domainxml.CopierSource{
+					Path: known.Path, Format: d.Driver.Type, ReadOnly: d.ReadOnly != nil,
+				}})
+			}
+		}
+	}
+	return all, nil
+}
+
+type driverXML struct {
+	Type string `xml:"type,attr"`
+}
+
+func encodeBackup(copies []Copy) string {
+	type diskXML struct {
+		Name   string    `xml:"name,attr"`
+		Backup string    `xml:"backup,attr"`
+		Type   string    `xml:"type,attr"`
+		Mode   string    `xml:"backupmode,attr"`
+		Since  string    `xml:"incremental,attr,omitempty"`
+		Driver driverXML `xml:"driver"`
+		Target struct {
+			File string `xml:"file,attr"`
+		} `xml:"target"`
+	}
+	doc := struct {
+		XMLName xml.Name  `xml:"domainbackup"`
+		Mode    string    `xml:"mode,attr"`
+		Disks   []diskXML `xml:"disks>disk"`
+	}{Mode: "push"}
+	for _, c := range copies {
+		d := diskXML{Name: c.Dev, Backup: "yes", Type: "file", Mode: "full", Since: c.Since, Driver: driverXML{"qcow2"}}
+		if d.Target.File = c.To; c.Since != "" {
+			d.Mode = "incremental"
+		}
+		doc.Disks = append(doc.Disks, d)
+	}
+	text, _ := xml.Marshal(doc) // The type is fixed, and always encodes.
+	return string(text)
+}
+
+// encodeCheckpoint describes a new checkpoint, or one whose bitmaps exist.
+func encodeCheckpoint(name string, exists bool, devs []string) string {
+	type diskXML struct {
+		Name       string `xml:"name,attr"`
+		Checkpoint string `xml:"checkpoint,attr"`
+		Bitmap     string `xml:"bitmap,attr"`
+	}
+	doc := struct {
+		XMLName xml.Name  `xml:"domaincheckpoint"`
+		Name    string    `xml:"name"`
+		Created int       `xml:"creationTime,omitempty"`
+		Disks   []diskXML `xml:"disks>disk"`
+	}{Name: name}
+	if exists {
+		doc.Created = 1 // libvirt wants a time, and makes no use of it.
+	}
+	for _, dev := range devs {
+		doc.Disks = append(doc.Disks, diskXML{dev, "bitmap", name})
+	}
+	text, _ := xml.Marshal(doc) // as above
+	return string(text)
+}

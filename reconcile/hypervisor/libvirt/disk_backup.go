@@ -1,0 +1,139 @@
+package libvirt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+	"github.com/google/uuid"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/bitmap"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
+)
+
+// BackUpDisks implements hypervisor.Backups.
+func (h *host) BackUpDisks(
+	ctx context.Context, id string, disks []hypervisor.DiskCopy, mark string, progress func(hypervisor.JobProgress),
+) (done hypervisor.Copied, err error) {
+	var paths []string
+	for _, d := range disks {
+		paths = append(paths, d.Path)
+	}
+	err = h.withOpenDisks(ctx, "back up", id, paths, func(dom golibvirt.Domain, open []bitmap.Disk) error {
+		copies := make([]bitmap.Copy, len(open))
+		for i := range open {
+			copies[i] = bitmap.Copy{Disk: open[i], To: disks[i].To, Since: disks[i].Since}
+		}
+		if err := h.onBitmaps(ctx, dom, func(d bitmap.Domain) error { return d.Vet(copies) }); err != nil {
+			return err
+		}
+		for _, c := range copies {
+			done.Incremental = append(done.Incremental, c.Since != "")
+		}
+		done.Quiesced, err = h.whileQuiesced(ctx, dom, func() error {
+			return h.onBitmaps(ctx, dom, func(d bitmap.Domain) error { return d.Begin(copies, mark) })
+		})
+		if reply.HasCode(err, golibvirt.ErrOperationUnsupported) {
+			return fmt.Errorf("%w: backups need libvirt 7.2 or later: %s", hypervisor.ErrUnsupported, err)
+		}
+		if forgotten := h.onBitmaps(ctx, dom, bitmap.Domain.Forget); err != nil || forgotten != nil {
+			return errors.Join(err, forgotten)
+		}
+		return h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) { return pollBackup(rpc, dom, progress) })
+	})
+	return done, err
+}
+
+// DropMarks implements hypervisor.Backups.
+func (h *host) DropMarks(ctx context.Context, id string, marks []string) error {
+	return h.withOpenDisks(ctx, "drop bitmaps of", id, nil, func(dom golibvirt.Domain, open []bitmap.Disk) (err error) {
+		for _, mark := range marks {
+			err = errors.Join(err, h.onBitmaps(ctx, dom, func(d bitmap.Domain) error { return d.Drop(open, mark) }))
+		}
+		return err
+	})
+}
+
+// MergeCopies implements hypervisor.Backups. A temporary domain has the copies as a backing chain, and copies that.
+func (h *host) MergeCopies(
+	ctx context.Context, id string, copies []string, to string, progress func(hypervisor.JobProgress),
+) error {
+	chain := []domainxml.CopierSource{{Path: copies[0], Format: "qcow2", Backing: copies[1:]}}
+	return h.failChange("merge into "+to, h.withCopier(ctx, copierID(id), chain, func(dom golibvirt.Domain) error {
+		_, err := h.copyActiveDisk(ctx, dom, domainxml.CopierDisk(0), to, progress)
+		return err
+	}))
+}
+
+func (h *host) onBitmaps(ctx context.Context, dom golibvirt.Domain, call func(bitmap.Domain) error) error {
+	return h.do(ctx, func(rpc *golibvirt.Libvirt) error { return call(bitmap.Domain{RPC: rpc, Ref: dom}) })
+}
+
+// resizeVolumeRef resizes a file that no domain uses, despite bitmaps that a crash has left inconsistent.
+func (h *host) resizeVolumeRef(ctx context.Context, ref golibvirt.StorageVol, file string, bytes int64) error {
+	resize := func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolResize(ref, uint64(bytes), 0) }
+	if err := h.do(ctx, resize); !bitmap.IsInTheWay(err) {
+		return err
+	}
+	disk := []domainxml.CopierSource{{Path: file, Format: "qcow2"}}
+	err := h.withCopier(ctx, uuid.New(), disk, func(dom golibvirt.Domain) error {
+		return h.onBitmaps(ctx, dom, bitmap.Domain.DropBroken)
+	})
+	if err != nil {
+		return err
+	}
+	return h.do(ctx, resize)
+}
+
+// withOpenDisks calls fn with an active domain that has the disks at paths, in that order: the domain itself, or a
+// temporary one if it is off. Without paths it takes all disks that can hold a bitmap.
+func (h *host) withOpenDisks(
+	ctx context.Context, verb, id string, paths []string, fn func(golibvirt.Domain, []bitmap.Disk) error,
+) error {
+	action := verb + " domain " + id
+	dom, err := domainRef(id)
+	if err != nil {
+		return h.failChange(action, err)
+	}
+	state, err := h.readState(ctx, dom)
+	if err != nil {
+		return h.failRead(action, err)
+	}
+	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
+	if err != nil {
+		return h.failRead(action, err)
+	}
+	decoded, err := h.inspector().Decode(ctx, text)
+	if err != nil {
+		return h.failRead(action, err)
+	}
+	all, err := bitmap.Disks(text, decoded)
+	if err != nil {
+		return h.failRead(action, err)
+	}
+	var disks []bitmap.Disk
+	for _, path := range paths {
+		at := slices.IndexFunc(all, func(d bitmap.Disk) bool { return d.Path == path })
+		if at < 0 {
+			return h.failAs(action, hypervisor.ErrNotFound, "it has no disk %s", path)
+		}
+		disks = append(disks, all[at])
+	}
+	if paths == nil {
+		disks = slices.DeleteFunc(all, func(d bitmap.Disk) bool { return !d.Markable() })
+	}
+	if state.isActive() {
+		return h.failChange(action, fn(dom, disks))
+	}
+	var sources []domainxml.CopierSource
+	for i := range disks {
+		disks[i].Dev, sources = domainxml.CopierDisk(i), append(sources, disks[i].CopierSource)
+	}
+	return h.failChange(action, h.withCopier(ctx, copierID(id), sources, func(copier golibvirt.Domain) error {
+		return fn(copier, disks)
+	}))
+}

@@ -1,0 +1,298 @@
+package operation
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/backup"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// backupSteps copy all disks of an instance to a store. QEMU can only write to files on its host, so the copies go to
+// temporary volumes first, and from there through this process, which compresses them.
+func backupSteps() []Step {
+	return []Step{
+		stampRequestStep(),
+		{Name: "backup", Does: "Copy all disks from one instant into temporary files, only the changed blocks where a " +
+			"bitmap is intact. Compress them into the store, read them back, write the manifest and record the backup.",
+			Is: isBackedUp, Do: backUp, Undo: deleteBackupAttempts},
+		{Name: "clean", Does: "Delete the temporary files, and the bitmap of the backup before.", Do: cleanAfterBackup},
+		{Name: "prune", Does: "Delete the backups that the rules no longer keep.", Do: pruneBackups},
+	}
+}
+
+// backupID returns the ID of the backup that an attempt makes.
+func (r *Runner) backupID(token string) string {
+	return state.BackupID(r.inst.Name, r.op.Started, token)
+}
+
+// madeBackup returns the operation's backup once it is recorded, and otherwise nil.
+func (r *Runner) madeBackup() *state.Backup {
+	if tokens := r.attempts(); len(tokens) > 0 {
+		b, _ := r.env.Record.State().Backups.Get(r.backupID(tokens[len(tokens)-1]))
+		return b
+	}
+	return nil
+}
+
+func isBackedUp(_ context.Context, r *Runner) (bool, error) { return r.madeBackup() != nil, nil }
+
+// backupStore returns where the backup goes. A pool is reached through the instance's host.
+func (r *Runner) backupStore() state.BackupStore {
+	where := r.op.Backup.Store
+	if where.Folder == "" {
+		where.Host = r.inst.Host
+	}
+	return where
+}
+
+// scratchPool returns the pool of the temporary files. If it can be helped, that is not one that guests write to.
+func (r *Runner) scratchPool() hypervisor.Pool {
+	if where := r.op.Backup.Store; where.Folder == "" {
+		return hypervisorPool(where.Pool)
+	}
+	return r.pool()
+}
+
+func (r *Runner) scratchName(token string, n int) string {
+	return fmt.Sprintf("np-%s-scratch-%s-%d.qcow2", r.inst.UUID, token, n)
+}
+
+func backUp(ctx context.Context, r *Runner) error {
+	if err := deleteBackupAttempts(ctx, r); err != nil {
+		return err
+	}
+	store, err := r.openStore(ctx, r.backupStore(), true)
+	if err != nil {
+		return err
+	}
+	b, err := r.describeBackup(ctx)
+	if err != nil {
+		return err
+	}
+	parent, err := r.findParent(ctx, store)
+	if err != nil {
+		return err
+	}
+	if err := r.beginAttempt(ctx); err != nil {
+		return err
+	}
+	token := r.attempts()[len(r.attempts())-1]
+	b.ID = r.backupID(token)
+	if err := r.copyToScratch(ctx, &b, parent, token); err != nil {
+		return err
+	}
+	m := backup.Manifest{Cluster: r.cluster, Fleet: r.fleet, Mode: r.env.Record.State().Mode}
+	if m.Firmware, err = r.readFirmware(ctx, r.inst.Host, r.inst.Generation); err != nil {
+		return err
+	}
+	if r.inst.Found != nil {
+		m.Document = r.inst.Found.Document
+	}
+	if err := r.saveScratch(ctx, store, &b, token); err != nil {
+		return err
+	}
+	b.Checked = time.Now().UTC()
+	m.Backup = b
+	if err := backup.WriteManifest(ctx, store, m); err != nil {
+		return err
+	}
+	return r.commitBackups(ctx, &state.BackupNews{Put: []state.Backup{b}})
+}
+
+// describeBackup returns what is known of the backup before anything is copied, and checks that there is room.
+func (r *Runner) describeBackup(ctx context.Context) (state.Backup, error) {
+	b := state.Backup{Instance: r.inst.Address, UUID: r.inst.UUID, Store: r.backupStore()}
+	d, err := r.requireDomain(ctx)
+	if err != nil {
+		return b, err
+	}
+	b.Running = d.Power != hypervisor.PowerOff
+	b.Guest = state.BackupGuest{
+		Name: r.inst.Name, Size: r.inst.Nominal(), NICs: r.inst.NICs, Properties: r.hardwareProperties(d),
+		Adopted: r.inst.Found != nil,
+	}
+	var disks []state.Disk
+	for _, one := range r.inst.BackedUpDisks() {
+		bytes, err := r.measureDisk(ctx, one.Disk)
+		if err != nil {
+			return b, fmt.Errorf("disk %s: %w", one.Name, err)
+		}
+		disks = append(disks, one.Disk)
+		b.Disks = append(b.Disks, state.BackupDisk{
+			Name: one.Name, Path: one.Path, Volume: one.Volume.UUID, Serial: one.Volume.Serial, Bytes: bytes,
+		})
+	}
+	if len(disks) == 0 {
+		return b, fmt.Errorf("%w: %s has no disk", ErrInvalid, r.inst.Address)
+	}
+	// Any disk may turn out to need a full copy.
+	return b, r.checkRoomForCopies(ctx, r.scratchPool(), disks)
+}
+
+// findParent returns the backup that an incremental one may add to, or nil. That is the instance's newest, if its whole
+// chain is in this store, undamaged and shorter than the limit.
+func (r *Runner) findParent(ctx context.Context, store backup.Store) (*state.Backup, error) {
+	st := r.env.Record.State()
+	all, want := st.BackupsOf(r.inst.UUID), r.desired.Index.Instances[r.inst.Address]
+	if len(all) == 0 || want == nil || want.Backup == nil || all[0].Instance.Tenant() != r.inst.Address.Tenant() {
+		return nil, nil
+	}
+	chain, flaw := st.Chain(all[0])
+	if flaw != "" || len(chain) >= want.Backup.ChainLength() {
+		return nil, nil
+	}
+	files, err := store.List(ctx)
+	if err != nil || slices.ContainsFunc(chain, func(b *state.Backup) bool {
+		return !b.Store.Same(r.backupStore()) || !backup.IsListed(files, b)
+	}) {
+		return nil, err
+	}
+	return all[0], nil
+}
+
+// copyToScratch copies the disks into new temporary files, and notes in b how.
+func (r *Runner) copyToScratch(ctx context.Context, b, parent *state.Backup, token string) error {
+	h, err := r.storageHostFor(ctx, r.inst.Host, r.scratchPool())
+	if err != nil {
+		return err
+	}
+	copies := make([]hypervisor.DiskCopy, len(b.Disks))
+	for n, d := range b.Disks {
+		into, err := h.CreateVolume(ctx, r.scratchPool(),
+			hypervisor.VolumeSpec{Name: r.scratchName(token, n), Format: "qcow2", Bytes: d.Bytes})
+		if err != nil {
+			return err
+		}
+		copies[n] = hypervisor.DiskCopy{Path: d.Path, To: into.Path}
+		if parent != nil && slices.ContainsFunc(parent.Disks, d.Continues) {
+			copies[n].Since = hypervisor.MarkPrefix + parent.ID
+		}
+	}
+	b.At = time.Now().UTC()
+	done, err := h.BackUpDisks(ctx, r.inst.UUID, copies, hypervisor.MarkPrefix+b.ID, func(now hypervisor.JobProgress) {
+		r.reportBytes("copying its disks", now)
+	})
+	if err != nil {
+		return err
+	}
+	b.Still = done.Quiesced
+	for n, incremental := range done.Incremental {
+		if b.Disks[n].Incremental = incremental; incremental {
+			b.Parent = parent.ID
+		}
+	}
+	return nil
+}
+
+// saveScratch compresses the temporary files into the store.
+func (r *Runner) saveScratch(ctx context.Context, store backup.Store, b *state.Backup, token string) error {
+	h, err := r.storageHostFor(ctx, r.inst.Host, r.scratchPool())
+	if err != nil {
+		return err
+	}
+	for n := range b.Disks {
+		d, progress := &b.Disks[n], r.transferProgress("compressing "+b.Disks[n].Name)
+		v, err := h.GetVolume(ctx, r.scratchPool(), r.scratchName(token, n))
+		if err != nil {
+			return err
+		}
+		err = backup.SaveDisk(ctx, store, backup.DiskFile(b.ID, n), d, func(w io.Writer) error {
+			return h.DownloadVolume(ctx, r.scratchPool(), v.Name, w, func(done int64) { progress(done, v.FileBytes) })
+		})
+		if err != nil {
+			return err
+		}
+		if d.FileBytes != v.FileBytes {
+			return fmt.Errorf("%d of the %d bytes of %s have arrived", d.FileBytes, v.FileBytes, path.Base(v.Path))
+		}
+	}
+	return nil
+}
+
+// scratchFiles returns the temporary files of an attempt.
+func (r *Runner) scratchFiles(token string) (names []string) {
+	for n := range r.inst.BackedUpDisks() {
+		names = append(names, r.scratchName(token, n))
+	}
+	return names
+}
+
+// deleteBackupAttempts removes all traces of attempts that made no backup. A store that fails must not keep the
+// instance busy, so files there may be left.
+func deleteBackupAttempts(ctx context.Context, r *Runner) error {
+	if err := r.deleteCopies(ctx, r.scratchPool(), r.scratchFiles); err != nil {
+		return err
+	}
+	var failed []string
+	for _, token := range r.attempts() {
+		if _, made := r.env.Record.State().Backups.Get(r.backupID(token)); !made {
+			failed = append(failed, r.backupID(token))
+		}
+	}
+	r.dropMarks(ctx, failed)
+	for _, id := range failed {
+		if err := r.deleteBackup(ctx, r.backupStore(), id, len(r.inst.BackedUpDisks())); err != nil {
+			r.warn("files of the unfinished backup " + id + " may be left: " + err.Error())
+		}
+	}
+	return ctx.Err()
+}
+
+func cleanAfterBackup(ctx context.Context, r *Runner) error {
+	if err := r.deleteCopies(ctx, r.scratchPool(), r.scratchFiles); err != nil {
+		return err
+	}
+	made := r.madeBackup()
+	for _, b := range r.env.Record.State().BackupsOf(r.inst.UUID) {
+		if made != nil && b.ID != made.ID {
+			r.dropMarks(ctx, []string{b.ID})
+			break
+		}
+	}
+	return ctx.Err()
+}
+
+// dropMarks removes the bitmaps that began with these backups. One that stays costs a little memory and nothing else.
+func (r *Runner) dropMarks(ctx context.Context, ids []string) {
+	if len(ids) == 0 {
+		return
+	}
+	var marks []string
+	for _, id := range ids {
+		marks = append(marks, hypervisor.MarkPrefix+id)
+	}
+	h, err := r.claimedHost(ctx, r.inst.Host)
+	if err == nil {
+		err = h.DropMarks(ctx, r.inst.UUID, marks)
+	}
+	if err != nil {
+		r.log.Warn("a bitmap that is no longer needed may be left", "error", err)
+	}
+}
+
+// pruneBackups deletes the newest first, and never one that another still stands on. What it fails to delete, the
+// next backup tries again.
+func pruneBackups(ctx context.Context, r *Runner) error {
+	st, made := r.env.Record.State(), r.madeBackup()
+	want := st.Desired.Index.Instances[r.inst.Address]
+	if made == nil || want == nil || !want.Backup.Elsewhere() {
+		return nil
+	}
+	for _, b := range st.Prunable(made, want.Backup) {
+		if r.env.Record.State().Dependent([]string{b.ID}) != nil {
+			continue
+		}
+		if err := r.deleteBackup(ctx, b.Store, b.ID, len(b.Disks)); err != nil {
+			r.warn("the old backup " + b.ID + " stays for now: " + err.Error())
+		} else if err := r.commitBackups(ctx, &state.BackupNews{Drop: []string{b.ID}}); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,333 @@
+package operation
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/backup"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// restoreBackupSteps replace disks of an instance by those of a backup. As in a rebuild, the new files are made while
+// the guest still runs, and the old ones stay intact.
+func restoreBackupSteps() []Step {
+	return []Step{
+		checkDomainStep(),
+		{Name: "disks", Does: "Upload the files of the backup and of those that it stands on, check them, and merge " +
+			"them into disks under new names.",
+			Is: hasReplacements, Do: fetchDisks, Undo: deleteFetchedDisks, Committed: true},
+		wasOnStep(),
+		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
+			Is: wasStopped, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
+		{Name: "cut", Does: "Cut the power if the guest is still on, and record that it stopped.", Is: wasStopped,
+			Do: forceOff, Committed: true},
+		{Name: "define", Does: "Define the domain with the new disks.", Is: isDefined,
+			Do: defineDomain, Undo: defineAsBefore, Committed: true},
+		{Name: "firmware", Does: "Give a UEFI guest that has no firmware variables those of the backup.",
+			Do: restoreFirmware, Committed: true},
+		{Name: "start", Does: "Verify leadership and start the guest if it was running.", Is: isRestartedOnReplacements,
+			Do: startGuest},
+		{Name: "booted", Does: "Verify that the guest runs on the new disks. The old ones go to the trash.",
+			Do: verifyRestarted, Committed: true, Final: true},
+		{Name: "label", Does: "Move the labels of restored volumes to their new files.", Do: relabelVolumes},
+	}
+}
+
+// restoredChain returns the backup to restore and those that it stands on.
+func (r *Runner) restoredChain() ([]*state.Backup, error) {
+	st := r.env.Record.State()
+	named := r.namedBackups(st)
+	if len(named) != 1 {
+		return nil, fmt.Errorf("%w: the backup is gone", ErrInvalid)
+	}
+	chain, flaw := st.Chain(named[0])
+	if flaw != "" {
+		return nil, fmt.Errorf("%w: %s", ErrInvalid, flaw)
+	}
+	return chain, nil
+}
+
+// restoredName returns the name of the file that replaces a disk in an attempt.
+func (r *Runner) restoredName(d state.NamedDisk, token string) string {
+	if d.IsVolume() {
+		return disk.MovedName(d.Volume.UUID, hypervisor.DiskVolume, r.inst.Generation, token, "qcow2")
+	}
+	return disk.MovedName(r.inst.UUID, hypervisor.DiskRole(d.Name), r.inst.Generation, token, "qcow2")
+}
+
+// layerName returns the name of the n-th temporary file from which a disk is merged.
+func layerName(restored string, n int) string { return restored + "." + strconv.Itoa(n) + ".layer" }
+
+func fetchDisks(ctx context.Context, r *Runner) error {
+	if err := deleteFetchedDisks(ctx, r); err != nil {
+		return err
+	}
+	chain, err := r.restoredChain()
+	if err != nil {
+		return err
+	}
+	before, err := r.recordedInstance()
+	if err != nil {
+		return err
+	}
+	replaced, err := chain[0].Replacements(before, r.op.Backup.Disk)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	if err := r.beginAttempt(ctx); err != nil {
+		return err
+	}
+	token, disks := r.attempts()[len(r.attempts())-1], slices.Clone(before.Disks)
+	for _, one := range replaced {
+		pool, name := hypervisorPool(before.PoolOf(one.To.Disk)), r.restoredName(one.To, token)
+		if err := r.fetchDisk(ctx, chain, one, pool, name); err != nil {
+			return fmt.Errorf("%s: %w", one.From.Name, err)
+		}
+		disks[one.To.Index].Path, disks[one.To.Index].Format = path.Join(pool.Path, name), "qcow2"
+	}
+	r.inst.Disks = disks
+	return nil
+}
+
+// layer is the n-th disk of a backup.
+type layer struct {
+	*state.Backup
+	n int
+}
+
+// layersOf returns the files that make up a disk of the first backup of a chain, down to a full copy.
+func layersOf(chain []*state.Backup, d state.BackupDisk) (all []layer, err error) {
+	for _, b := range chain {
+		n := slices.IndexFunc(b.Disks, d.Continues)
+		if n < 0 {
+			break
+		}
+		if all = append(all, layer{b, n}); !b.Disks[n].Incremental {
+			return all, nil
+		}
+	}
+	return nil, fmt.Errorf("%w: no full copy of it is among the backups that %s stands on", ErrInvalid, chain[0].ID)
+}
+
+// fetchDisk makes the file that replaces one disk.
+func (r *Runner) fetchDisk(
+	ctx context.Context, chain []*state.Backup, one state.Replacement, pool hypervisor.Pool, name string,
+) error {
+	layers, err := layersOf(chain, one.From)
+	if err != nil {
+		return err
+	}
+	h, err := r.storageHostFor(ctx, r.inst.Host, pool)
+	if err != nil {
+		return err
+	}
+	if err := checkRoomForLayers(ctx, h, pool, layers); err != nil {
+		return err
+	}
+	if len(layers) == 1 {
+		err = r.uploadLayer(ctx, h, layers[0], pool, name)
+	} else {
+		err = r.mergeLayers(ctx, h, layers, pool, name)
+	}
+	if err == nil && one.To.Bytes > one.From.Bytes {
+		err = h.ResizeVolume(ctx, pool, name, one.To.Bytes)
+	}
+	return err
+}
+
+func checkRoomForLayers(ctx context.Context, h hypervisor.Host, pool hypervisor.Pool, layers []layer) error {
+	var needed int64
+	for _, l := range layers {
+		needed += l.Disks[l.n].FileBytes
+	}
+	if len(layers) > 1 {
+		needed += min(needed, layers[0].Disks[layers[0].n].Bytes)
+	}
+	info, err := h.EnsurePool(ctx, pool)
+	if err == nil && needed > info.Available {
+		err = fmt.Errorf("%w: %w: restoring it takes up to %d MiB, pool %s has %d left",
+			ErrInvalid, hypervisor.ErrNoSpace, needed/mib, pool.Path, info.Available/mib)
+	}
+	return err
+}
+
+func (r *Runner) mergeLayers(
+	ctx context.Context, h hypervisor.Host, layers []layer, pool hypervisor.Pool, name string,
+) error {
+	var files []string
+	for n, l := range layers {
+		if err := r.uploadLayer(ctx, h, l, pool, layerName(name, n)); err != nil {
+			return err
+		}
+		files = append(files, path.Join(pool.Path, layerName(name, n)))
+	}
+	into, err := h.CreateVolume(ctx, pool,
+		hypervisor.VolumeSpec{Name: name, Format: "qcow2", Bytes: layers[0].Disks[layers[0].n].Bytes})
+	if err != nil {
+		return err
+	}
+	err = h.MergeCopies(ctx, r.inst.UUID, files, into.Path, func(now hypervisor.JobProgress) {
+		r.reportBytes("merging", now)
+	})
+	for n := 0; n < len(layers) && err == nil; n++ {
+		err = r.deleteFile(ctx, r.inst.Host, pool, layerName(name, n))
+	}
+	return err
+}
+
+// uploadLayer decompresses a file of a backup into a new volume. Damage is recorded, so that the next restore chooses
+// another backup.
+func (r *Runner) uploadLayer(ctx context.Context, h hypervisor.Host, l layer, pool hypervisor.Pool, name string) error {
+	store, err := r.openStore(ctx, l.Store, false)
+	if err != nil {
+		return err
+	}
+	d := l.Disks[l.n]
+	made, err := h.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: name, Format: "qcow2", Bytes: d.Bytes})
+	if err != nil {
+		return err
+	}
+	r.warnIfExposed(made)
+	progress := r.transferProgress("restoring " + d.Name)
+	err = backup.LoadDisk(ctx, store, backup.DiskFile(l.ID, l.n), d, func(content io.Reader) error {
+		return h.UploadCompared(ctx, pool, name, content, d.FileBytes, func(n int64) { progress(n, d.FileBytes) })
+	})
+	if errors.Is(err, backup.ErrDamaged) {
+		return errors.Join(err, r.noteDamage(ctx, l.ID, err))
+	}
+	return err
+}
+
+// deleteFetchedDisks deletes the files of all attempts. deleteFile refuses those that the running domain uses.
+func deleteFetchedDisks(ctx context.Context, r *Runner) error {
+	before, err := r.recordedInstance()
+	if err != nil || len(r.attempts()) == 0 {
+		return err
+	}
+	h, err := r.claimedHost(ctx, r.inst.Host)
+	if err != nil {
+		return err
+	}
+	if err := h.EndCopy(ctx, r.inst.UUID); err != nil {
+		return err
+	}
+	for _, d := range before.BackedUpDisks() {
+		pool := hypervisorPool(before.PoolOf(d.Disk))
+		if h, err = r.storageHostFor(ctx, r.inst.Host, pool); err != nil {
+			return err
+		}
+		volumes, err := h.ListVolumes(ctx, pool)
+		for _, v := range volumes {
+			if err == nil && slices.ContainsFunc(r.attempts(), func(token string) bool {
+				return strings.HasPrefix(v.Name, r.restoredName(d, token))
+			}) {
+				err = r.deleteFile(ctx, r.inst.Host, pool, v.Name)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stepWritingFirmware is committed before a restore makes the file of firmware variables, which is then its own.
+const stepWritingFirmware = "writing firmware"
+
+// restoreFirmware never replaces variables, because they have no place in the trash.
+func restoreFirmware(ctx context.Context, r *Runner) error {
+	d, err := r.requireDomain(ctx)
+	if err != nil || d.NVRAM == "" || d.Power.Active() || r.op.Backup.Disk != "" && r.op.Backup.Disk != "root" {
+		return err
+	}
+	pool, name := splitPoolPath(d.NVRAM)
+	exists, err := r.fileExists(ctx, r.inst.Host, pool, state.Disk{Path: d.NVRAM})
+	if err != nil || exists && !r.isCommitted(stepWritingFirmware) {
+		return err
+	}
+	nvram, err := r.backedUpFirmware(ctx)
+	if err != nil || len(nvram) == 0 {
+		return err
+	}
+	if bytes.HasPrefix(nvram, []byte(qcow2Magic)) != (path.Ext(name) == ".qcow2") {
+		r.warn("its UEFI variables are not restored: this host keeps them in another format")
+		return nil
+	}
+	if err := r.commitStep(ctx, stepWritingFirmware); err != nil {
+		return err
+	}
+	h, err := r.storageHostFor(ctx, r.inst.Host, pool)
+	if err == nil && !exists {
+		_, err = h.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: int64(len(nvram))})
+	}
+	if err != nil {
+		return err
+	}
+	return h.UploadCompared(ctx, pool, name, bytes.NewReader(nvram), int64(len(nvram)), nil)
+}
+
+func (r *Runner) backedUpFirmware(ctx context.Context) ([]byte, error) {
+	chain, err := r.restoredChain()
+	if err != nil {
+		return nil, err
+	}
+	store, err := r.openStore(ctx, chain[0].Store, false)
+	if err != nil {
+		return nil, err
+	}
+	m, err := backup.ReadManifest(ctx, store, chain[0].ID)
+	if err != nil {
+		return nil, err
+	}
+	return m.Firmware, nil
+}
+
+func relabelVolumes(ctx context.Context, r *Runner) error {
+	st := r.env.Record.State()
+	for _, d := range r.inst.AttachedVolumes() {
+		old, ok := st.Volumes.Get(string(d.Volume.Address))
+		if !ok || old.Path == d.Path {
+			continue
+		}
+		v, pool := *old, hypervisorPool(old.Pool)
+		v.Path, v.Format = d.Path, d.Format
+		h, err := r.storageHostFor(ctx, r.inst.Host, pool)
+		if err == nil {
+			err = disk.DropLabels(ctx, h, pool, path.Base(old.Path))
+		}
+		if err == nil {
+			err = VolumeLabel(st, &v).Write(ctx, h, pool)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restoredFiles returns the changes that give an adopted guest's domain the disks of inst during a restore, its revert,
+// or the undo of either.
+func (r *Runner) restoredFiles(inst *state.Instance) (renames []hypervisor.DiskRename) {
+	if inst.Found == nil || r.op.Kind != state.FromBackup && r.op.Kind != state.Rebuilt {
+		return nil
+	}
+	other := r.inst
+	if inst == r.inst {
+		other, _ = r.recordedInstance()
+	}
+	for i := 0; other != nil && i < min(len(inst.Disks), len(other.Disks)); i++ {
+		if from, to := other.Disks[i], inst.Disks[i]; from.Path != to.Path && !to.IsVolume() {
+			renames = append(renames, hypervisor.DiskRename{From: from.Path, To: to.Path})
+		}
+	}
+	return renames
+}

@@ -1,0 +1,61 @@
+package spec
+
+import (
+	"cmp"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+)
+
+// DefaultFullEvery is the length of a chain of backups, unless the block sets another.
+const DefaultFullEvery = 7
+
+// Backup is the schedule of an instance's backups. With a Pool or a Folder they hold all its disks and are kept there.
+// Otherwise they are snapshots of its root disk, and only Interval and Keep apply.
+type Backup struct {
+	Interval time.Duration `json:"interval"` // time between two backups
+	Keep     int           `json:"keep"`     // the newest ones
+	Pool     Address       `json:"pool,omitempty"`
+	Folder   string        `json:"folder,omitempty"` // on the controller; see CheckBackupFolder
+	// FullEvery is the most backups in a chain, its full one included; 0 means DefaultFullEvery.
+	FullEvery int `json:"full_every,omitempty"`
+	// The last backup of this many days, weeks and months is kept too. Periods without a backup don't count.
+	KeepDaily   int `json:"keep_daily,omitempty"`
+	KeepWeekly  int `json:"keep_weekly,omitempty"`
+	KeepMonthly int `json:"keep_monthly,omitempty"`
+}
+
+// Elsewhere reports whether the backups have a place of their own. b may be nil.
+func (b *Backup) Elsewhere() bool { return b != nil && (b.Pool != "" || b.Folder != "") }
+
+// ChainLength returns FullEvery or its default.
+func (b *Backup) ChainLength() int { return cmp.Or(b.FullEvery, DefaultFullEvery) }
+
+// Clone returns a copy that may be edited, or nil for nil.
+func (b *Backup) Clone() *Backup {
+	if b == nil {
+		return nil
+	}
+	return new(*b)
+}
+
+// HasBackupsElsewhere reports whether the backups of an instance go to a pool or a folder.
+func (s *Spec) HasBackupsElsewhere() bool {
+	return slices.ContainsFunc(s.Instances, func(in Instance) bool { return in.Backup.Elsewhere() })
+}
+
+// CheckBackupFolder returns an error unless a stack may keep backups in the folder. tenant is "" for the host stack. A
+// tenant can only name a folder below its own.
+func CheckBackupFolder(folder, tenant string) error {
+	switch {
+	case folder == "" || len(folder) > 1024 || strings.ContainsFunc(folder, unicode.IsControl):
+		return errors.New("a folder has 1 to 1,024 bytes and no control characters")
+	case tenant != "" && (path.IsAbs(folder) || strings.ContainsAny(folder, `\:`) ||
+		slices.Contains(strings.Split(folder, "/"), "..")):
+		return errors.New(`a stack without hosts can't choose a path on the controller: give a name, such as "daily"`)
+	}
+	return nil
+}
