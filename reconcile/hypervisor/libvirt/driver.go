@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/eventhub"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/hostload"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
 
@@ -78,7 +79,7 @@ type host struct {
 
 	jobQueries pendingJobQueries
 	addresses  addressCache
-	cpuMeter   cpuMeter
+	cpuMeter   hostload.CPUMeter
 	bindingsMu sync.Mutex                       // held while deleting stale filter bindings
 	platform   atomic.Pointer[capsxml.Platform] // as of the last HostInfo
 

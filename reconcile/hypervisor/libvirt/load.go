@@ -2,105 +2,20 @@ package libvirt
 
 import (
 	"context"
-	"sync"
 	"time"
 
-	golibvirt "github.com/digitalocean/go-libvirt"
-
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/hostload"
 )
 
 // HostLoad implements hypervisor.Facts.
 func (h *host) HostLoad(ctx context.Context) hypervisor.Load {
 	var load hypervisor.Load
-	if stats, err := h.readMemoryStats(ctx); err == nil {
-		load.MemoryMiB = usedMemoryMiB(stats)
+	if stats, err := query(ctx, h, hostload.ReadMemory); err == nil {
+		load.MemoryMiB = hostload.UsedMemoryMiB(stats)
 	}
-	if stats, err := h.readCPUStats(ctx); err == nil {
-		load.CPU, load.HasCPU = h.cpuMeter.update(time.Now(), stats)
+	if stats, err := query(ctx, h, hostload.ReadCPU); err == nil {
+		load.CPU, load.HasCPU = h.cpuMeter.Update(time.Now(), stats)
 	}
 	return load
-}
-
-// nodeStats holds the fields of a host's statistics by libvirt's names.
-type nodeStats map[string]uint64
-
-// readMemoryStats returns figures from the kernel's meminfo, in KiB. The first call asks how many there are.
-func (h *host) readMemoryStats(ctx context.Context) (nodeStats, error) {
-	const all = int32(golibvirt.NodeMemoryStatsAllCells)
-	count, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) {
-		_, count, err := rpc.NodeGetMemoryStats(0, all, 0)
-		return count, err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return query(ctx, h, func(rpc *golibvirt.Libvirt) (nodeStats, error) {
-		fields, _, err := rpc.NodeGetMemoryStats(count, all, 0)
-		stats := nodeStats{}
-		for _, f := range fields {
-			stats[f.Field] = f.Value
-		}
-		return stats, err
-	})
-}
-
-// readCPUStats returns the nanoseconds that all CPUs together have spent in each state since the host booted.
-func (h *host) readCPUStats(ctx context.Context) (nodeStats, error) {
-	const all = int32(golibvirt.NodeCPUStatsAllCpus)
-	count, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) {
-		_, count, err := rpc.NodeGetCPUStats(all, 0, 0)
-		return count, err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return query(ctx, h, func(rpc *golibvirt.Libvirt) (nodeStats, error) {
-		fields, _, err := rpc.NodeGetCPUStats(all, count, 0)
-		stats := nodeStats{}
-		for _, f := range fields {
-			stats[f.Field] = f.Value
-		}
-		return stats, err
-	})
-}
-
-// usedMemoryMiB returns the memory that is neither free nor a cache, or 0 if the figures don't add up.
-func usedMemoryMiB(stats nodeStats) int64 {
-	spare := stats["free"] + stats["buffers"] + stats["cached"]
-	if spare == 0 || spare > stats["total"] {
-		return 0
-	}
-	return int64((stats["total"] - spare) >> 10)
-}
-
-// minCPUInterval is the shortest time over which CPU use is measured. The kernel counts in ticks of 10 ms, and a
-// shorter interval would mostly show the observation itself.
-const minCPUInterval = time.Second
-
-// cpuMeter turns a host's cumulative CPU times into the busy share between two readings.
-type cpuMeter struct {
-	mu          sync.Mutex
-	at          time.Time // of the reading that began the current interval
-	busy, total uint64
-	share       float64 // of the last complete interval
-	known       bool
-}
-
-// update takes a reading and returns the latest share. There is none after the first reading, or after a reboot has
-// reset the counters.
-func (m *cpuMeter) update(now time.Time, stats nodeStats) (share float64, known bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if now.Sub(m.at) < minCPUInterval {
-		return m.share, m.known
-	}
-	busy := stats["kernel"] + stats["user"] // The time in guests is part of user.
-	total := busy + stats["idle"] + stats["iowait"]
-	m.share, m.known = 0, m.total > 0 && total > m.total && busy >= m.busy
-	if m.known {
-		m.share = min(1, float64(busy-m.busy)/float64(total-m.total))
-	}
-	m.at, m.busy, m.total = now, busy, total
-	return m.share, m.known
 }
