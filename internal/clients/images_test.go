@@ -1,11 +1,13 @@
 package clients
 
 import (
+	"archive/tar"
 	"bytes"
 	"crypto/md5"
 	"crypto/sha256"
 	"crypto/sha512"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/gophercloud/gophercloud/v2/openstack"
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/imagedata"
@@ -210,6 +213,29 @@ func TestImageFilters(t *testing.T) {
 		t.Errorf("Nova shows %s", r.Body)
 	}
 	u.Do(t, 404, proxy, "", at("2.36")...)
+}
+
+func TestImagesOfOtherHypervisors(t *testing.T) {
+	t.Parallel()
+	u := cloudtest.Shared(t).NewUser(t, "images-foreign")
+	descriptor := "# Disk DescriptorFile\nRW 1 FLAT \"other\" 0\n"
+	r := u.Do(t, 400, "PUT"+queueImage(t, u, "a", "vmdk")+"/file", descriptor, asImageFile...)
+	if !strings.Contains(r.Text("message"), "only a descriptor") {
+		t.Errorf("a descriptor is refused with %s", r.Body)
+	}
+	var ova strings.Builder
+	archive := tar.NewWriter(&ova)
+	disk := fstest.MapFS{"a.qcow2": {Data: []byte(qcow2Disk(func([]byte) {}))}}
+	if err := errors.Join(archive.AddFS(disk), archive.Close()); err != nil {
+		t.Fatal(err)
+	}
+	image := imagesAPI + "/" +
+		u.Do(t, 201, "POST"+imagesAPI, `{"name": "b", "disk_format": "vmdk", "container_format": "ova"}`).Text("id")
+	u.Do(t, 204, "PUT"+image+"/file", ova.String(), asImageFile...)
+	if r := u.Do(t, 200, "GET"+image, ""); r.Text("status") != "active" || r.Text("container_format") != "ova" {
+		t.Errorf("the OVA shows as %s", r.Body)
+	}
+	serverFrom(t, u, image)
 }
 
 func TestBadImages(t *testing.T) {

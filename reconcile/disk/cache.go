@@ -30,6 +30,7 @@ type cacheKey struct {
 	host   hypervisor.Host
 	path   string
 	digest string
+	format string // An overlay that moves needs its backing file in the format that it had.
 }
 
 const mib = 1 << 20
@@ -154,7 +155,7 @@ func (s slot) image(v hypervisor.Volume) Image {
 func (c *Cache) EnsureImage(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file File, progress Progress,
 ) (Image, error) {
-	key := cacheKey{host, pool.Path, file.Digest}
+	key := cacheKey{host, pool.Path, file.Digest, file.Format}
 	if pool.Shared {
 		key.host = nil
 	}

@@ -109,7 +109,8 @@ func dataPath(image spec.Image) (string, error) {
 	}
 	switch info, err := os.Lstat(flat); {
 	case errors.Is(err, os.ErrNotExist):
-		return "", fmt.Errorf("%w: this is only the descriptor: copy %s to its folder too", ErrImage, filepath.Base(flat))
+		return "", fmt.Errorf("%w: this is only the descriptor: copy %s to its folder too",
+			ErrImage, filepath.Base(flat))
 	case err != nil:
 		return "", err
 	case !info.Mode().IsRegular():

@@ -18,7 +18,8 @@ func FindConverter() (string, error) {
 	path, err := exec.LookPath("qemu-img")
 	if err != nil {
 		return "", fmt.Errorf("%w: converting it takes qemu-img, which the machine that runs the controller lacks: "+
-			"install qemu-utils (Debian, Ubuntu), qemu-img (Fedora, RHEL), qemu-tools (SUSE) or qemu (Homebrew)", ErrImage)
+			"install qemu-utils (Debian, Ubuntu), qemu-img (Fedora, RHEL), qemu-tools (SUSE) or qemu (Homebrew)",
+			ErrImage)
 	}
 	return path, nil
 }
@@ -117,7 +118,8 @@ func checkConverted(out *os.File, virtual int64) error {
 	}
 	got, err := Inspect(out, id.Size, "qcow2")
 	if err == nil && got != virtual {
-		err = fmt.Errorf("%w: its header says that the disk has %d bytes, and qemu-img made %d", ErrFormat, virtual, got)
+		err = fmt.Errorf("%w: its header says that the disk has %d bytes, and qemu-img made %d",
+			ErrFormat, virtual, got)
 	}
 	return err
 }

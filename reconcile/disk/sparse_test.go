@@ -20,7 +20,8 @@ func TestEmptyRawDiskStaysSmall(t *testing.T) {
 	}
 	if err == nil { // A controller without qemu-img has died during its upload.
 		name, _ := slotNames(image.Digest, "raw", 0)
-		_, err = host.CreateVolume(t.Context(), local, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: 64 * mib})
+		_, err = host.CreateVolume(t.Context(), local,
+			hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: 64 * mib})
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -65,7 +65,8 @@ var imageTable = (&table[spec.Image]{
 			withDefaultDoc(`by the file's name, else "qcow2"`).withDoc("file format; never guessed from the content"),
 		enumField("compression", []string{"gz", "xz", "zst", "bz2", spec.Uncompressed}, nil,
 			func(i *spec.Image) *string { return &i.Compression }).
-			withDefaultDoc("by the file's name").withDoc("how the file is packed; `checksum` is that of the packed file"),
+			withDefaultDoc("by the file's name").
+			withDoc("how the file is packed; `checksum` is that of the packed file"),
 		sizeField("min_disk", 1024, 0, func(i *spec.Image) *spec.MiB { return &i.MinDisk }).
 			withDefaultDoc("0").withDoc("minimum size of the root disk"),
 		sizeField("min_ram", 1, 0, func(i *spec.Image) *spec.MiB { return &i.MinRAM }).

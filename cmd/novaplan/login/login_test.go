@@ -58,7 +58,8 @@ func fleet(instances ...spec.Instance) (*spec.Spec, Ways, []wire.Instance) {
 			plan.Changes = append(plan.Changes, wire.Change{Address: string(in.Address), Action: "create"})
 		}
 		status = append(status, wire.Instance{
-			Address: string(in.Address), State: "running", Addresses: []string{fmt.Sprintf("10.0.%d.%d", i/250, i%250+1)},
+			Address: string(in.Address), State: "running",
+			Addresses: []string{fmt.Sprintf("10.0.%d.%d", i/250, i%250+1)},
 		})
 	}
 	return s, Find(s, ReadUserData(s), plan), status
@@ -67,7 +68,8 @@ func fleet(instances ...spec.Instance) (*spec.Spec, Ways, []wire.Instance) {
 func TestThousandsTakeFewLines(t *testing.T) {
 	instances := []spec.Instance{{Address: "instance.old"}}
 	for i := range 2000 {
-		instances = append(instances, spec.Instance{Address: spec.Address("instance.web").Index(i), Keypair: "keypair.k"})
+		address := spec.Address("instance.web").Index(i)
+		instances = append(instances, spec.Instance{Address: address, Keypair: "keypair.k"})
 	}
 	s, ways, status := fleet(append(instances,
 		spec.Instance{Address: `instance.db["it's"]`}, spec.Instance{Address: `instance.db["off"]`})...)

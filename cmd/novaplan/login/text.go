@@ -32,7 +32,8 @@ func (ways Ways) Warnings(s *spec.Spec) (warnings []wire.Message) {
 		block := in.Address.Block()
 		if blocks[block] = true; len(warnings) < maxLines {
 			warnings = append(warnings, wire.Message{
-				Code: CodeNoLogin, Address: string(block), Source: wire.Source{File: in.Source.File, Line: in.Source.Line},
+				Code: CodeNoLogin, Address: string(block),
+				Source:  wire.Source{File: in.Source.File, Line: in.Source.Line},
 				Summary: fmt.Sprintf("%s has no SSH key or password to log in with", block),
 			})
 		}
