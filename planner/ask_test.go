@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -117,8 +118,8 @@ func TestMigrateToOneHost(t *testing.T) {
 	}
 }
 
-// TestLocalVolumeKeepsItsInstance checks that a local volume prevents a migration and is named as the reason.
-func TestLocalVolumeKeepsItsInstance(t *testing.T) {
+// TestLocalVolumeTravels checks that a local volume goes with its instance, to a host that has room for both.
+func TestLocalVolumeTravels(t *testing.T) {
 	s := fleetSpec(3, inst("a", "small"))
 	s.Pools[0].Shared = false
 	s.Volumes = []spec.Volume{{Address: "volume.v", Name: "v", Size: 100, Pool: "pool.p"}}
@@ -126,10 +127,18 @@ func TestLocalVolumeKeepsItsInstance(t *testing.T) {
 	s.Instances[0].Attach = []spec.Attach{{Volume: "volume.v"}}
 	w := newTestFleet(t, s)
 	w.converge(s)
-	p := Compute(w.st, w.obs, testTime, Options{Asks: []Ask{{Action: AskMigrate, Instance: "instance.a"}}})
-	const want = "stays on h1, where volume.v is in a local pool: detach that first (migrate was asked for)"
-	if len(p.Operations) > 0 || len(p.Unplaced) != 1 || p.Unplaced[0].Reason.Message != want {
-		t.Errorf("operations %+v, unplaced %+v", p.Operations, p.Unplaced)
+	migrate := Options{Asks: []Ask{{Action: AskMigrate, Instance: "instance.a"}}}
+	p := Compute(w.st, w.obs, testTime, migrate)
+	if len(p.Operations) != 1 || !strings.Contains(fmt.Sprint(p.Changes), "volume.v travels with it") {
+		t.Errorf("changes %+v, unplaced %+v", p.Changes, p.Unplaced)
+	}
+	v, _ := w.st.Volumes.Get("volume.v")
+	huge := *v
+	huge.Bytes = 1 << 50
+	w.st.Volumes = w.st.Volumes.With("volume.v", &huge)
+	p = Compute(w.st, w.obs, testTime, migrate)
+	if len(p.Operations) > 0 || len(p.Unplaced) != 1 || !strings.Contains(p.Unplaced[0].Reason.Message, "2 volume") {
+		t.Errorf("without room: operations %+v, unplaced %+v", p.Operations, p.Unplaced)
 	}
 }
 

@@ -55,6 +55,7 @@ const (
 	ActUpload           = plan.ActUpload
 	ActCreateVolume     = plan.ActCreateVolume
 	ActDeleteVolume     = plan.ActDeleteVolume
+	ActMoveDisks        = plan.ActMoveDisks
 	ActGrowVolume       = plan.ActGrowVolume
 	ActAttach           = plan.ActAttach
 	ActDetach           = plan.ActDetach
@@ -128,6 +129,7 @@ const (
 	ReasonStateChanged   = plan.ReasonStateChanged
 	ReasonHostDrain      = plan.ReasonHostDrain
 	ReasonHostFenced     = plan.ReasonHostFenced
+	ReasonPoolChanged    = plan.ReasonPoolChanged
 	ReasonZoneChanged    = plan.ReasonZoneChanged
 	ReasonPinChanged     = plan.ReasonPinChanged
 	ReasonGroupPolicy    = plan.ReasonGroupPolicy

@@ -142,6 +142,13 @@ var scenarios = []scenario{
 	{"live with a volume", true, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1) }, func(l *lab) {
 		l.setMode(1, spec.ModeDrain)
 	}, 2},
+	{"live with a local volume", true, withOtherPool(spec.Running), drainFirst, 1},
+	{"cold with a local volume", true, withOtherPool(spec.Stopped), drainFirst, 0},
+	{"drain a detached volume", true, withLoneVolume, drainFirst, 1},
+	{"live adopted", false, withAdoptedOverlay(spec.Running), drainFirst, 1},
+	{"cold adopted", false, withAdoptedOverlay(spec.Stopped), drainFirst, 0},
+	{"other pools", false, withOtherPool(spec.Running), (*lab).swapPools, 1},
+	{"other pools for what is off", true, withOtherPool(spec.Stopped), (*lab).swapPools, 0},
 	{"restore", true, func(l *lab) { l.wantInstances(2) }, (*lab).loseDomains, 2},
 	{"cache", false, func(*lab) {}, func(l *lab) { l.spec.Images[0].Precache = &spec.Precache{} }, 0},
 	{"claim", true, func(l *lab) { l.wantInstances(2); l.spec.Hosts = l.spec.Hosts[:2] }, func(l *lab) {

@@ -215,8 +215,9 @@ func (c *Controller) commitRevokedMove(
 	if o.Err != nil {
 		reason += ", off: " + o.Err.Error()
 	}
+	leavesFiles := op.Keep > 0 || moved.Found != nil
 	revoked := state.Command{
-		Revoke: &state.Revoke{Operation: op.ID, Epoch: op.Epoch, Done: true, Moved: op.Keep > 0, Reason: reason},
+		Revoke: &state.Revoke{Operation: op.ID, Epoch: op.Epoch, Done: true, Moved: leavesFiles, Reason: reason},
 	}
 	if err := c.relocateInstance(ctx, moved, revoked); err != nil {
 		return endLost, false, err

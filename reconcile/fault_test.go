@@ -32,6 +32,10 @@ func TestLostAnswers(t *testing.T) {
 		"stop":    {"ShutdownDomain"},
 		"start":   {"DefineDomain", "StartDomain"},
 		"suspend": {"SaveDomain"},
+
+		"live adopted": {"CreateVolume", "UploadCompared", "SetAutostart", "Migrate"},
+		"cold adopted": {"CopyDisk", "DefineDomain"},
+		"other pools":  {"CreateVolume", "MirrorDisk", "PivotDisk", "RepointDisks"},
 	}
 	for _, s := range scenarios {
 		for _, method := range methods[s.name] {

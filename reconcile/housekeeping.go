@@ -221,6 +221,7 @@ func (c *Controller) deleteFiles(ctx context.Context, st state.State, address sp
 			}
 		}
 		if err := h.DeleteVolume(ctx, pool, name); err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
+			c.env.DoubtName(address, d.Path)
 			return err
 		}
 		if _, err := h.GetVolume(ctx, pool, name); !errors.Is(err, hypervisor.ErrNotFound) {

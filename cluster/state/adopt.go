@@ -128,10 +128,19 @@ func (st State) isVolumeFile(file string) bool {
 // syncedDisks returns disks with the pools that the spec calls shared now, or nil if nothing changes.
 func (t *transition) syncedDisks(disks []Disk) (synced []Disk) {
 	for i := range disks {
-		if p := disks[i].Pool; p.Path != "" && t.isPoolShared(p) != p.Shared {
-			if synced == nil {
-				synced = slices.Clone(disks)
-			}
+		p := disks[i].Pool
+		if disks[i].IsVolume() && t.Level >= LevelAdoption { // A migration goes by it.
+			p = disks[i].Volume.Pool
+		}
+		if p.Path == "" || t.isPoolShared(p) == p.Shared {
+			continue
+		}
+		if synced == nil {
+			synced = slices.Clone(disks)
+		}
+		if synced[i].IsVolume() {
+			synced[i].Volume.Pool.Shared = !p.Shared
+		} else {
 			synced[i].Pool.Shared = !p.Shared
 		}
 	}

@@ -219,6 +219,8 @@ func (t *transition) prepareOperation(op *Operation, c *Approve) *Refusal {
 		return t.prepareVolumeOperation(op, c)
 	case Rescue, Unrescue:
 		return t.prepareRescue(op)
+	case MoveDisks:
+		return t.prepareDiskMove(op)
 	case Shelve:
 		return t.prepareShelve(op)
 	case Revert:

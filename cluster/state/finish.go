@@ -103,6 +103,9 @@ func (t *transition) finish(c *Finish) *Refusal {
 	if op.Action.ExchangesDisks() {
 		t.trashReplacedDisks(op, found)
 	}
+	if op.Action == MoveDisks {
+		t.recordDiskMove(op, found)
+	}
 	before, _ := t.Instances.Get(string(op.Instance))
 	t.makeRootRestorable(op, before)
 	t.mergeInstance(op.Instance, found)
@@ -121,7 +124,7 @@ func (t *transition) finish(c *Finish) *Refusal {
 	}
 	t.endOperation(*op, phase, c.Error)
 	t.recordSuccess(op)
-	if op.Keep > 0 && before != nil {
+	if op.Action == Migrate && before != nil {
 		t.trashMigrationSource(op, before)
 	}
 	if op.Kind == RebuildElsewhere && before != nil {
@@ -297,13 +300,6 @@ func (t *transition) trashLeftDisks(op *Operation, in *Instance) {
 		ID: id, Instance: in.Address, UUID: in.UUID, Host: in.Host, Pool: in.Pool, Disks: disks,
 		Operation: op.ID, At: t.Time, Expires: t.Time.Add(in.TrashRetention),
 	})
-}
-
-// trashMigrationSource moves the source files of a cold migration to the trash.
-func (t *transition) trashMigrationSource(op *Operation, in *Instance) {
-	kept := *in
-	kept.TrashRetention = op.Keep
-	t.trashDisks(op, &kept, in.OwnDisks())
 }
 
 // trashPartialCreate moves to the trash the disks that an unfinished create made on a fenced host, where they cannot be

@@ -4,7 +4,7 @@ import "github.com/novaplan/novaplan/spec"
 
 // needsLevelAdoption reports whether a spec or operations use anything that LevelAdoption added.
 func needsLevelAdoption(s *spec.Spec, ops []Operation) bool {
-	if usesBackupStores(s, ops) {
+	if usesBackupStores(s, ops) || movesDisks(ops) {
 		return true
 	}
 	return s.HasAdoptions() || s.HasInstallations() || s.HasImportedImages()

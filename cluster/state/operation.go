@@ -48,6 +48,10 @@ const (
 	GrowVolume   Action = "grow-volume"
 	Attach       Action = "attach"
 	Detach       Action = "detach"
+
+	// MoveDisks moves Operation.Volume, or else the instance's own disks, to Operation.Pool. A volume that no instance
+	// has goes from From to To, which may be the same host.
+	MoveDisks Action = "move-disks"
 )
 
 // ExchangesDisks reports whether an action replaces disks of an instance. The recorded instance keeps its old disks
@@ -59,7 +63,7 @@ func (a Action) ExchangesDisks() bool {
 // Redefines reports whether an action redefines an instance's domain on the same host, which raises its generation.
 func (a Action) Redefines() bool {
 	switch a {
-	case Redefine, RestoreDomain, Resize, Rebuild, Rescue, Unrescue, Confirm, Revert:
+	case Redefine, RestoreDomain, Resize, Rebuild, Rescue, Unrescue, Confirm, Revert, MoveDisks:
 		return true
 	}
 	return false
@@ -179,6 +183,8 @@ type Operation struct {
 	Keep time.Duration `json:"keep,omitempty"`
 	// Setup, if set, is the setup that a Redefine gives the instance.
 	Setup *Setup `json:"setup,omitempty"`
+	// Cargo is set when the operation starts; see Cargo.
+	Cargo []Cargo `json:"cargo,omitempty"`
 	// Image is the image that a CacheImage precaches.
 	Image spec.Address `json:"image,omitempty"`
 	// Snapshot is the snapshot that a TakeSnapshot creates.

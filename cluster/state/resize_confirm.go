@@ -54,6 +54,8 @@ func (in *Instance) KeptAllows(op *Operation) bool {
 		return false
 	case Revert:
 		return op.Kind != Rebuilt
+	case MoveDisks:
+		return op.Volume != nil
 	case Migrate:
 		return in.Pool.Shared || op.Kind == RebuildElsewhere
 	}

@@ -32,7 +32,10 @@ func (t *transition) start(c *Start) *Refusal {
 		return r
 	}
 	next.Phase, next.Started, next.Attempt = Running, t.Time, op.Attempt+1
+	next.Cargo = t.cargoOf(op)
 	switch op.Action {
+	case MoveDisks:
+		t.beginDiskMove(&next)
 	case Resize:
 		t.beginResize(&next)
 	case Rescue, Unrescue:
@@ -205,6 +208,8 @@ func (t *transition) checkTarget(op *Operation) *Refusal {
 			return refused
 		}
 		return t.checkMigrationLimits(op, op.To)
+	case MoveDisks:
+		return t.checkCargo(op, t.diskMoveHost(op))
 	}
 	return nil
 }
@@ -236,6 +241,9 @@ func (t *transition) checkPlacement(op *Operation, to spec.Address) *Refusal {
 		return refuse(NoCapacity, "%s: %s", to, s.Error())
 	}
 	if r := t.checkDiskSpace(op, to, limits); r != nil {
+		return r
+	}
+	if r := t.checkCargo(op, to); r != nil {
 		return r
 	}
 	if h.Used.IOOps >= limits.MaxIOOps {

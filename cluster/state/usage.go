@@ -88,6 +88,11 @@ func PoolUsageOf(st State) map[string]int64 {
 		if more := op.growth().TotalDiskMiB(); more != 0 && (op.Phase == Running || op.Phase == Revoking) {
 			used[PoolKey(op.From, op.Pool)] += more
 		}
+		for _, c := range op.Cargo {
+			if c.MiB != 0 && (op.Phase == Running || op.Phase == Revoking) {
+				used[PoolKey(op.cargoHost(), c.Pool)] += c.MiB
+			}
+		}
 	}
 	return used
 }

@@ -73,6 +73,11 @@ func (t *transition) checkVolume(op *Operation) *Refusal {
 			return refuse(WrongPhase, "%s is attached to %q, not to %q", v.Address, v.Instance, op.Instance)
 		}
 		return t.checkVolumeSpace(op, op.Volume.MiB()-v.MiB())
+	case MoveDisks:
+		if v.Instance != op.Instance || v.Instance == "" && !v.Pool.Shared && v.Host != op.From {
+			return refuse(WrongPhase, "%s is on %s and attached to %q, which the plan didn't know", v.Address, v.Host,
+				v.Instance)
+		}
 	case Attach:
 		in, _ := t.Instances.Get(string(op.Instance))
 		return checkAttach(v, op.Instance, in.Host)

@@ -91,7 +91,7 @@ func (t *transition) revoke(c *Revoke) *Refusal {
 		reason = op.Error
 	}
 	t.trashStrandedDisks(op, c.Left)
-	if in, ok := t.Instances.Get(string(op.Instance)); ok && c.Moved && op.Keep > 0 {
+	if in, ok := t.Instances.Get(string(op.Instance)); ok && c.Moved {
 		t.trashMigrationSource(op, in)
 	}
 	t.undoOperation(op, Revoked, reason)

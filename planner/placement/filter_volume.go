@@ -12,10 +12,28 @@ type Volume struct {
 	Address spec.Address
 	Host    spec.Address // the host of an existing local volume, or ""
 	Pool    state.Pool
-	MiB     int64 // the space needed to create it; 0 if it exists
+	MiB     int64 // the space needed to create it or to bring it along; 0 if it stays where it is
 }
 
-// volumes passes hosts that have the instance's volumes, or room for those that are still to be made.
+// Luggage is the local volumes that travel with an instance.
+type Luggage struct{ Volumes []Volume }
+
+// Fits reports whether a host has room for the volumes beside the disks of o. No luggage fits everywhere.
+func (l *Luggage) Fits(h *Host, o Occupant) bool {
+	if l == nil {
+		return true
+	}
+	wanted := map[string]int64{o.Pool.Dir(): o.Size.TotalDiskMiB()}
+	for _, v := range l.Volumes {
+		p := h.Pool(v.Pool)
+		if wanted[p.Path] += v.MiB; wanted[p.Path] > p.AllowedMiB-p.Used() {
+			return false
+		}
+	}
+	return true
+}
+
+// volumes passes hosts that have the instance's volumes, or room for those that are still to be made or brought.
 func volumes() Filter {
 	return Filter{
 		Name:   "volume",

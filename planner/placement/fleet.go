@@ -54,7 +54,8 @@ type Occupant struct {
 	Group    spec.Address // "" for none
 	Size     state.Size
 	Pool     state.Pool
-	TrashMiB int64 // the pool space that its disks still take after termination
+	TrashMiB int64    // the pool space that its disks still take after termination
+	Luggage  *Luggage // set only for a migration
 }
 
 // Put takes room for o on host i.
@@ -170,6 +171,11 @@ func (f *Fleet) account(i int, o Occupant, sign int) {
 	u.Instances += sign
 	if p := f.Hosts[i].Pool(o.Pool); !p.Shared || len(f.Places(o.Instance)) == 0 {
 		*p.used += int64(sign) * s.TotalDiskMiB()
+	}
+	if o.Luggage != nil {
+		for _, v := range o.Luggage.Volumes {
+			*f.Hosts[i].Pool(v.Pool).used += int64(sign) * v.MiB
+		}
 	}
 }
 

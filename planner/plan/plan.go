@@ -112,7 +112,8 @@ const (
 	ActCreateVolume ChangeAction = "create-volume"
 	ActDeleteVolume ChangeAction = "delete-volume"
 	ActGrowVolume   ChangeAction = "grow-volume"
-	ActAttach       ChangeAction = "attach" // a volume
+	ActMoveDisks    ChangeAction = "move-disks" // of an instance, or a volume, to another pool
+	ActAttach       ChangeAction = "attach"     // a volume
 	ActDetach       ChangeAction = "detach"
 )
 

@@ -17,6 +17,7 @@ const (
 	ReasonHostDrain      = "host-drain"       // its host is draining
 	ReasonHostFenced     = "host-fenced"      // its host is declared to be off
 	ReasonZoneChanged    = "zone-changed"     // its host isn't in the zone that is wanted now
+	ReasonPoolChanged    = "pool-changed"     // its disks are wanted in another pool
 	ReasonPinChanged     = "pin-changed"      // it is pinned to another host now
 	ReasonGroupPolicy    = "group-policy"     // its host breaks the policy of its group now
 	ReasonHint           = "host-hint"        // its host breaks its same_host or different_host

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"regexp"
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -31,6 +32,16 @@ func VolumeName(uuid string, role hypervisor.DiskRole, n int, format string) str
 func MovedName(uuid string, role hypervisor.DiskRole, generation uint64, token, format string) string {
 	return fmt.Sprintf("np-%s-%s-g%d-%s.%s", uuid, role, generation, token, extension(format))
 }
+
+// FoundName returns the name of a copy of the n-th disk of an adopted guest, where that can't keep the name it has:
+// np-<token>-<n>-<the name that it was found with>.
+func FoundName(name string, n int, token string) string {
+	const longest = 200 // File systems allow 255 bytes.
+	name = foundPrefix.ReplaceAllString(name, "")
+	return fmt.Sprintf("np-%s-%d-%s", token, n, strings.ToValidUTF8(name[max(0, len(name)-longest):], ""))
+}
+
+var foundPrefix = regexp.MustCompile(`^np-[a-z2-7]{10}-\d+-`)
 
 // SnapshotName returns the name of a copy of an instance's root disk: np-<uuid>-snapshot-<token>.qcow2. Each attempt
 // has its own token.

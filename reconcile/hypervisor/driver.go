@@ -34,6 +34,7 @@ type Host interface {
 	Storage
 	Backups
 	Migration
+	DiskMoves
 	Console
 	Claims
 	Guests

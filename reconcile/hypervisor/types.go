@@ -278,6 +278,7 @@ type MigrateRequest struct {
 	Encryption     Encryption
 	Stamp          Stamp        // written into the destination's definition: the next generation
 	CopyDisks      []string     // paths whose overlay is copied; empty files for them must exist there
+	Flatten        bool         // CopyDisks are copied with their backing files, into files that have none
 	Renames        []DiskRename // disks that have another path at the destination
 	Media          []DiskRename // media that have another path at the destination, if a drive holds them
 	SharedStorage  bool         // the spec declares that both hosts see the disks that aren't copied

@@ -39,27 +39,71 @@ func (r *Runner) attempts() []string {
 
 // beginAttempt commits the token of a new attempt. The token is random, because no counter survives a lost record.
 func (r *Runner) beginAttempt(ctx context.Context) error {
-	return r.commitStep(ctx, stepAttemptPrefix+strings.ToLower(rand.Text()[:10]))
+	return r.commitStep(ctx, stepAttemptPrefix+newToken())
+}
+
+func newToken() string { return strings.ToLower(rand.Text()[:10]) }
+
+// lastAttempt returns the token of the latest attempt, which must exist.
+func (r *Runner) lastAttempt() string {
+	tokens := r.attempts()
+	return tokens[len(tokens)-1]
+}
+
+// isCopied reports whether a migration gives a disk a new file at the destination, and takes the old one away.
+func (r *Runner) isCopied(d state.Disk) bool { return r.inst.Travels(d) && !d.Borrowed }
+
+// needsDestFiles reports whether the destination of a migration may lack any file of the guest.
+func (r *Runner) needsDestFiles() bool {
+	return r.inst.NeedsCopy() || slices.ContainsFunc(r.inst.Disks, r.inst.Travels)
+}
+
+// newName returns a name that no file has had, for a copy of disk i.
+func (r *Runner) newName(i int, token string) string {
+	d, owner := r.inst.Disks[i], r.inst.UUID
+	switch {
+	case d.Found:
+		return disk.FoundName(path.Base(d.Path), i, token)
+	case d.IsVolume():
+		owner = d.Volume.UUID
+	}
+	return disk.MovedName(owner, hypervisor.DiskRole(d.Role), r.inst.Generation+1, token, d.Format)
 }
 
 // createDestFiles deletes the files of earlier attempts, begins a new attempt, and calls each to create the
-// destination's file for every disk.
-func (r *Runner) createDestFiles(ctx context.Context, each func(from, to state.Disk) error) error {
+// destination's file for every disk that is copied.
+func (r *Runner) createDestFiles(ctx context.Context, each func(i int, to state.Disk) error) error {
 	if err := r.deleteAttempts(ctx, 0); err != nil {
 		return err
 	}
 	if err := r.beginAttempt(ctx); err != nil {
 		return err
 	}
+	if err := r.reserveDestNames(ctx, r.lastAttempt()); err != nil {
+		return err
+	}
 	for i, to := range r.destDisks() {
-		if to.IsVolume() { // Volumes are on shared storage.
-			continue
+		var err error
+		if r.isCopied(to) {
+			err = each(i, to)
+		} else if r.inst.Travels(to) {
+			err = r.provideBorrowed(ctx, i)
 		}
-		if err := each(r.inst.Disks[i], to); err != nil {
+		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// destRenames returns the source's and the destination's paths of the disks that the hosts don't share.
+func (r *Runner) destRenames() (files []hypervisor.DiskRename) {
+	for i, d := range r.destDisks() {
+		if r.inst.Travels(d) {
+			files = append(files, hypervisor.DiskRename{From: r.inst.Disks[i].Path, To: d.Path})
+		}
+	}
+	return files
 }
 
 // destDisks returns the instance's disks, in order, with their paths in the latest attempt.
@@ -74,13 +118,10 @@ func (r *Runner) destDisks() []state.Disk {
 // attemptDisks returns the instance's disks with their paths in the given attempt.
 func (r *Runner) attemptDisks(token string) []state.Disk {
 	disks := slices.Clone(r.inst.Disks)
-	for i := range disks {
-		d := &disks[i]
-		if d.IsVolume() {
-			continue
+	for i, d := range disks {
+		if r.isCopied(d) && !r.isCommitted(fileStep(stepFreePrefix, i, token)) {
+			disks[i].Path = path.Join(r.inst.PoolOf(d).Dir(), r.newName(i, token))
 		}
-		d.Path = path.Join(r.inst.Pool.Path,
-			disk.MovedName(r.inst.UUID, hypervisor.DiskRole(d.Role), r.inst.Generation+1, token, d.Format))
 	}
 	return disks
 }
@@ -88,7 +129,7 @@ func (r *Runner) attemptDisks(token string) []state.Disk {
 // usesDestDisks reports whether a domain uses the disks of the latest attempt.
 func (r *Runner) usesDestDisks(d *hypervisor.Domain) bool {
 	return len(r.attempts()) == 0 || !slices.ContainsFunc(r.destDisks(), func(want state.Disk) bool {
-		return !slices.Contains(d.Disks, want.Path)
+		return r.isCopied(want) && !slices.Contains(d.Disks, want.Path)
 	})
 }
 
@@ -96,7 +137,19 @@ func (r *Runner) usesDestDisks(d *hypervisor.Domain) bool {
 func (r *Runner) deleteAttempts(ctx context.Context, keep int) error {
 	tokens := r.attempts()
 	for _, token := range tokens[:max(0, len(tokens)-keep)] {
-		if err := r.deleteDisks(ctx, r.op.To, r.attemptDisks(token)); err != nil {
+		var named []state.Disk // by the token
+		for i, d := range r.attemptDisks(token) {
+			err := r.deleteFlatCopy(ctx, i, token)
+			if err == nil && r.isCommitted(fileStep(stepFreePrefix, i, token)) {
+				err = r.deleteNamesake(ctx, i, token)
+			} else if r.isCopied(d) {
+				named = append(named, d)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		if err := r.deleteDisks(ctx, r.op.To, named); err != nil {
 			return err
 		}
 		if err := r.deleteVolume(ctx, r.op.To, r.probeName(token)); err != nil {
@@ -110,10 +163,10 @@ func (r *Runner) deleteAttempts(ctx context.Context, keep int) error {
 // first, so a guest that arrived at that moment has none. An earlier repair may also have been interrupted.
 func (r *Runner) repairConfigDrive(ctx context.Context) error {
 	for i, to := range r.destDisks() {
-		if to.Role != string(hypervisor.DiskConfig) {
+		if to.Role != string(hypervisor.DiskConfig) || !r.isCopied(to) {
 			continue
 		}
-		if err := r.repairCopy(ctx, path.Base(r.inst.Disks[i].Path), path.Base(to.Path)); err != nil {
+		if err := r.repairCopy(ctx, i, r.placeOf(r.op.To, to)); err != nil {
 			return err
 		}
 	}
@@ -122,36 +175,29 @@ func (r *Runner) repairConfigDrive(ctx context.Context) error {
 
 // repairCopy makes a file at the destination equal to the source's. The domain already refers to the file by name, so
 // it is rewritten under that name, as an exception to the rule that names are not reused.
-func (r *Runner) repairCopy(ctx context.Context, from, to string) error {
-	source, err := r.storageHost(ctx, r.op.From)
-	if err != nil {
-		return err
-	}
-	dest, err := r.storageHost(ctx, r.op.To)
-	if err != nil {
-		return err
-	}
-	if _, err := dest.GetVolume(ctx, r.pool(), to); err != nil {
+func (r *Runner) repairCopy(ctx context.Context, i int, to place) error {
+	if _, err := r.readFile(ctx, to); err != nil {
 		if errors.Is(err, hypervisor.ErrNotFound) {
-			err = r.copyVolume(ctx, from, to)
+			err = r.copyDisk(ctx, i, to)
 		}
 		return err
 	}
-	v, err := source.GetVolume(ctx, r.pool(), from)
+	from := r.placeOf(r.op.From, r.inst.Disks[i])
+	v, err := r.readFile(ctx, from)
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		return nil // The source's file is deleted only after the comparison.
 	}
 	if err != nil {
 		return err
 	}
-	want, _, err := r.hashVolume(ctx, source, from, "reading "+from)
+	want, err := r.hashFile(ctx, from)
 	if err != nil {
 		return err
 	}
-	got, _, err := r.hashVolume(ctx, dest, to, "verifying "+to)
+	got, err := r.hashFile(ctx, to)
 	if err != nil || bytes.Equal(got, want) {
 		return err
 	}
-	r.log.Warn("a half-written config drive is written again", "volume", to, "host", r.hostName(r.op.To))
-	return r.streamVolume(ctx, source, dest, v, to)
+	r.log.Warn("a half-written config drive is written again", "volume", to.name, "host", r.hostName(to.host))
+	return r.streamFile(ctx, from, to, v)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
@@ -18,12 +17,14 @@ func coldSteps() []Step {
 		{Name: "look", Does: "Check both hosts' claims and read the domain on both.", Is: canMigrateCold,
 			Do: doNothing},
 		separateStorageStep(),
+		checkFoundStep(),
 		wasOnStep(),
 		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
 			Is: isOff, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
 		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},
-		{Name: "copy", Does: "For a local pool, copy the disks under new names and verify the copies.",
+		{Name: "copy", Does: "Copy the local disks and verify the copies.",
 			Is: areDisksCopied, Do: copyDisks, Undo: deleteDestFiles, Committed: true},
+		autostartStep(),
 		{Name: "define", Does: "Define the domain on the destination with the next generation.",
 			Is: isDefinedAtDest, Do: defineAtDest, Undo: removeAtDest, Committed: true},
 		copyFirmwareStep(),
@@ -32,7 +33,7 @@ func coldSteps() []Step {
 		{Name: "start", Does: "Verify leadership and start the guest if it was running. If the destination refuses, " +
 			"the guest stays there, stopped.",
 			Is: isRestartedAtDest, Do: startMigrated},
-		{Name: "clean", Does: "For a local pool, delete the source's disks unless they are to be retained.",
+		{Name: "clean", Does: "Delete the source's local disks, unless they are to be retained or were adopted.",
 			Do: cleanSource},
 	}
 }
@@ -103,7 +104,7 @@ func restartIfWasOn(ctx context.Context, r *Runner) error {
 func areDisksCopied(ctx context.Context, r *Runner) (bool, error) {
 	tokens := r.attempts()
 	switch {
-	case r.inst.Pool.Shared || r.isCommitted("moved"):
+	case !r.needsDestFiles() || r.isCommitted("moved"):
 		return true, nil
 	case len(tokens) == 0:
 		return r.isCommitted("copy"), nil
@@ -117,14 +118,13 @@ func copyDisks(ctx context.Context, r *Runner) error {
 	if err := r.prepareBacking(ctx); err != nil {
 		return err
 	}
-	err := r.createDestFiles(ctx, func(from, to state.Disk) error {
-		return r.copyVolume(ctx, path.Base(from.Path), path.Base(to.Path))
+	err := r.createDestFiles(ctx, func(i int, to state.Disk) error {
+		return r.copyDisk(ctx, i, r.placeOf(r.op.To, to))
 	})
 	if err != nil {
 		return err
 	}
-	tokens := r.attempts()
-	return r.commitStep(ctx, stepCopiedPrefix+tokens[len(tokens)-1])
+	return r.commitStep(ctx, stepCopiedPrefix+r.lastAttempt())
 }
 
 func isDefinedAtDest(ctx context.Context, r *Runner) (bool, error) {
@@ -136,6 +136,9 @@ func isDefinedAtDest(ctx context.Context, r *Runner) (bool, error) {
 func defineAtDest(ctx context.Context, r *Runner) error {
 	moved := r.migratedInstance()
 	def, err := r.definition(&moved)
+	if err == nil && moved.Found != nil && r.op.Kind == state.Cold {
+		err = r.takeSourceDocument(ctx, &def)
+	}
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 // prepareBacking makes the root disk's backing image available in the destination's pool.
 func (r *Runner) prepareBacking(ctx context.Context) error {
 	roots := r.disks(hypervisor.DiskRoot)
-	if len(roots) == 0 {
+	if len(roots) == 0 || r.inst.Found != nil || !r.isCopied(roots[0]) { // A found disk is copied flat.
 		return nil
 	}
 	source, err := r.storageHost(ctx, r.op.From)
@@ -119,37 +119,24 @@ func compareChecksums(name string, got, want []byte) error {
 // createDestVolume creates an empty volume at the destination with the format and size of like. The name must never
 // have been used before.
 func (r *Runner) createDestVolume(ctx context.Context, name string, like hypervisor.Volume) error {
-	dest, err := r.storageHost(ctx, r.op.To)
-	if err != nil {
-		return err
-	}
-	v := hypervisor.VolumeSpec{Name: name, Format: like.Format, Bytes: like.Bytes}
-	if like.BackingPath != "" {
-		v.BackingPath, v.BackingFormat = r.backing.BackingPath, r.backing.BackingFormat
-	}
-	_, err = dest.CreateVolume(ctx, r.pool(), v)
-	return err
+	return r.createLike(ctx, place{r.op.To, r.pool(), name}, like)
 }
 
-// copyVolume copies a volume from the migration's source to a new one at its destination, through this process, and
-// verifies the copy. Nothing may be writing to the volume.
-func (r *Runner) copyVolume(ctx context.Context, from, to string) error {
-	source, err := r.storageHost(ctx, r.op.From)
+// copyDisk copies disk i from the migration's source to a new file at its destination, and verifies the copy.
+func (r *Runner) copyDisk(ctx context.Context, i int, to place) error {
+	d := r.inst.Disks[i]
+	from := r.placeOf(r.op.From, d)
+	v, err := r.describeDisk(ctx, from, d)
 	if err != nil {
 		return err
 	}
-	v, err := source.GetVolume(ctx, r.pool(), from)
-	if err != nil {
+	if r.inst.Found != nil && v.BackingPath != "" {
+		return r.copyFlattened(ctx, i, to, v)
+	}
+	if err := r.createCopy(ctx, i, to, v); err != nil {
 		return err
 	}
-	if err := r.createDestVolume(ctx, to, v); err != nil {
-		return err
-	}
-	dest, err := r.storageHost(ctx, r.op.To)
-	if err != nil {
-		return err
-	}
-	return r.streamVolume(ctx, source, dest, v, to)
+	return r.streamFile(ctx, from, to, v)
 }
 
 // hashVolume reads a whole volume and returns its SHA-256 and its length in bytes.
@@ -174,37 +161,12 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// streamVolume streams a volume from one host to another and verifies the copy. An overlay is rebased onto the
-// destination's image, which may have a different name.
-func (r *Runner) streamVolume(ctx context.Context, source, dest hypervisor.Host, v hypervisor.Volume, to string) error {
-	d := r.download(ctx, source, v.Name)
-	defer d.Close()
-	var content io.Reader = d
-	if v.BackingPath != "" && v.BackingPath != r.backing.BackingPath {
-		rebased, err := disk.Rebase(d, v.BackingPath, r.backing.BackingPath)
-		if err != nil {
-			return fmt.Errorf("%s on %s: %w", v.Name, r.hostName(r.op.From), err)
-		}
-		content = rebased
-	}
-	progress := r.transferProgress("copying " + v.Name)
-	err := dest.UploadCompared(ctx, r.pool(), to, content, v.FileBytes, func(n int64) { progress(n, v.FileBytes) })
-	if err != nil {
-		return errors.Join(d.failure(), err)
-	}
-	return nil
-}
-
 // download streams the content of a volume. The reader must call Close.
 type download struct {
 	*io.PipeReader
 	cancel context.CancelFunc
 	done   chan struct{}
 	err    error // valid once done is closed
-}
-
-func (r *Runner) download(ctx context.Context, h hypervisor.Host, name string) *download {
-	return startDownload(ctx, h, r.pool(), name)
 }
 
 func startDownload(ctx context.Context, h hypervisor.Host, pool hypervisor.Pool, name string) *download {

@@ -80,6 +80,8 @@ type Env struct {
 	routes    routeCache
 	pools     sync.Map // set of poolKey values for which EnsurePool has succeeded
 	exposed   sync.Map // by pool path, the revision in which warnIfExposed last warned
+	doubted   sync.Map // set of fileKey values; see DoubtName
+	borrowed  sync.Map // by fileKey, a *borrowedFile
 }
 
 // TracePoint says whether Env.Trace is called before or after a step.

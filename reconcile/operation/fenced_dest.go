@@ -56,7 +56,7 @@ func (r *Runner) endIfDestFenced(ctx context.Context) (Outcome, bool) {
 			Left: r.attemptedDisks(),
 		}, true
 	}
-	if !r.inst.Pool.Shared || source != nil && !r.removeStaleSource(ctx, source) {
+	if r.inst.NeedsCopy() || source != nil && !r.removeStaleSource(ctx, source) {
 		return Outcome{}, false
 	}
 	moved := r.migratedInstance()
@@ -70,8 +70,15 @@ func (r *Runner) attemptedDisks() []state.Disk {
 	}
 	var disks []state.Disk
 	for _, token := range r.attempts() {
-		disks = append(disks,
-			slices.DeleteFunc(r.attemptDisks(token), func(d state.Disk) bool { return d.IsVolume() })...)
+		for i, d := range r.attemptDisks(token) {
+			isNew := d.Path != r.inst.Disks[i].Path || r.isCommitted(fileStep(stepMadePrefix, i, token))
+			if pool := r.inst.PoolOf(d); isNew && r.isCopied(d) {
+				if d.Pool, d.Volume = (state.Pool{}), (state.Attached{}); pool != r.inst.Pool {
+					d.Pool = pool
+				}
+				disks = append(disks, d)
+			}
+		}
 		if !r.isCommitted("apart") {
 			disks = append(disks, state.Disk{
 				Role: string(roleProbe), Path: path.Join(r.inst.Pool.Path, r.probeName(token)), Format: "raw",

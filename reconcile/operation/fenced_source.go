@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -29,7 +30,7 @@ func (r *Runner) endIfFenced(ctx context.Context, seq Sequence) (Outcome, bool) 
 func (r *Runner) endOnFencedHost(ctx context.Context, seq Sequence) (Outcome, bool) {
 	_, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation)
 	switch {
-	case err == nil || !isSilent(err):
+	case err == nil || !isSilent(err), r.isSwitchInDoubt():
 		return Outcome{}, false
 	case r.isPastFinalStep(seq.Steps):
 		return Outcome{End: Complete, Build: r.result()}, true
@@ -92,6 +93,13 @@ func (r *Runner) leftoverFiles() []state.Disk {
 		left = slices.DeleteFunc(r.resizedInstance().Disks, func(d state.Disk) bool {
 			return slices.ContainsFunc(r.inst.Disks, func(had state.Disk) bool { return had.Path == d.Path })
 		})
+	}
+	if r.op.Action == state.MoveDisks && cmp.Or(r.op.To, r.inst.Host) == r.inst.Host {
+		for _, i := range r.movingDisks() {
+			for _, c := range r.poolCopies(i) {
+				left = append(left, state.Disk{Role: c.Role, Path: c.Path, Format: c.Format, Pool: r.op.Pool})
+			}
+		}
 	}
 	for _, token := range r.attempts() {
 		switch {

@@ -47,6 +47,11 @@ func copyFirmware(ctx context.Context, r *Runner) error {
 				"its boot entries: move it to a host of the same distribution", r.hostName(r.op.From),
 			r.hostName(r.op.To))
 	}
+	if r.inst.Found != nil {
+		if has, err := r.hasFoundFirmware(ctx, d, nvram); has || err != nil {
+			return err
+		}
+	}
 	pool, name := splitPoolPath(d.NVRAM)
 	// An earlier stay on this host may have left a file.
 	if err := r.deleteFile(ctx, r.op.To, pool, name); err != nil {
@@ -61,6 +66,27 @@ func copyFirmware(ctx context.Context, r *Runner) error {
 		return err
 	}
 	return h.UploadCompared(ctx, pool, name, bytes.NewReader(nvram), int64(len(nvram)), nil)
+}
+
+// hasFoundFirmware reports whether the destination has the variables of the adopted guest d already, as it does if they
+// are on shared storage. Their path is the owner's choice, so it fails if another domain uses that file.
+func (r *Runner) hasFoundFirmware(ctx context.Context, d *hypervisor.Domain, nvram []byte) (bool, error) {
+	h, err := r.host(ctx, r.op.To)
+	if err != nil {
+		return false, err
+	}
+	domains, err := h.ListDomains(ctx)
+	if err != nil {
+		return false, err
+	}
+	for i := range domains {
+		if other := &domains[i]; other.NVRAM == d.NVRAM && other.UUID != d.UUID {
+			return false, fmt.Errorf("domain %s on %s keeps its UEFI variables in %s too", other.Name,
+				r.hostName(r.op.To), d.NVRAM)
+		}
+	}
+	there, err := r.readFirmware(ctx, r.op.To, r.inst.Generation+1)
+	return bytes.Equal(there, nvram), err
 }
 
 func deleteSourceFirmwareStep() Step {
@@ -78,6 +104,9 @@ func deleteSourceFirmware(ctx context.Context, r *Runner) error {
 // deleteFirmware deletes the instance's NVRAM file on a host where the guest is not. The path is read from guestHost,
 // since it is the same on both. A failure is only logged: a guest that arrives later brings its own content.
 func (r *Runner) deleteFirmware(ctx context.Context, address, guestHost spec.Address, maxGeneration uint64) {
+	if r.inst.Found != nil { // Both hosts may see the same file.
+		return
+	}
 	d, err := r.findDomain(ctx, guestHost, maxGeneration)
 	if err == nil && d != nil && d.NVRAM != "" {
 		pool, name := splitPoolPath(d.NVRAM)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
+	"reflect"
 	"sync"
 	"time"
 
@@ -13,23 +13,26 @@ import (
 )
 
 // liveSteps migrate a running guest peer to peer, so that the migration survives a crash of the controller. The
-// hypervisor copies disks of a local pool into overlays that are created beforehand.
+// hypervisor copies each disk of a local pool into a file that is created beforehand.
 func liveSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Check both hosts' claims and read the domain on both.", Is: canMigrate, Do: doNothing},
 		separateStorageStep(),
+		checkFoundStep(),
 		routeStep(),
-		{Name: "prepare", Does: "For a local pool, upload the backing image to the destination, and create empty " +
-			"overlays and the config drive there under new names.",
+		{Name: "prepare", Does: "For the local disks, provide the backing image, the config drive and other read-only " +
+			"files at the destination, and create empty files there for the rest.",
 			Is: isDestPrepared, Do: prepareDest, Undo: deleteDestFiles},
 		setDestFiltersStep(),
+		autostartStep(),
 		{Name: "migrate", Does: "Migrate the guest with the next generation in its stamp, and poll both hosts until " +
 			"the outcome is known.",
 			Do: migrateLive, Undo: undoLiveMigration},
 		{Name: state.StepMoved,
 			Does: "Verify that the domain is on the destination and gone from the source.",
 			Do:   verifyArrival, Committed: true, Final: true},
-		{Name: "clean", Does: "For a local pool, delete the source's disks.", Do: cleanSource},
+		{Name: "clean", Does: "Delete the source's local disks. Those of an adopted guest go to the trash.",
+			Do: cleanSource},
 		deleteSourceFirmwareStep(),
 		deleteSourceFiltersStep(),
 	}
@@ -59,7 +62,7 @@ func canMigrate(ctx context.Context, r *Runner) (bool, error) {
 // migrating or has arrived, even if it has stopped since. A guest that was restarted at the source by hand is migrated
 // again.
 func isDestPrepared(ctx context.Context, r *Runner) (bool, error) {
-	if r.inst.Pool.Shared || r.isCommitted("moved") {
+	if !r.needsDestFiles() || r.isCommitted("moved") {
 		return true, nil
 	}
 	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
@@ -74,26 +77,23 @@ func prepareDest(ctx context.Context, r *Runner) error {
 	if err := r.prepareBacking(ctx); err != nil {
 		return err
 	}
-	source, err := r.storageHost(ctx, r.op.From)
-	if err != nil {
-		return err
-	}
-	return r.createDestFiles(ctx, func(from, to state.Disk) error {
+	return r.createDestFiles(ctx, func(i int, to state.Disk) error {
+		from := r.inst.Disks[i]
 		if from.Role == string(hypervisor.DiskConfig) {
-			return r.copyVolume(ctx, path.Base(from.Path), path.Base(to.Path))
+			return r.copyDisk(ctx, i, r.placeOf(r.op.To, to))
 		}
-		v, err := source.GetVolume(ctx, r.pool(), path.Base(from.Path))
+		v, err := r.describeDisk(ctx, r.placeOf(r.op.From, from), from)
 		if err != nil {
 			return err
 		}
-		return r.createDestVolume(ctx, path.Base(to.Path), v)
+		return r.createCopy(ctx, i, r.placeOf(r.op.To, to), v)
 	})
 }
 
 // deleteDestFiles deletes the files created at the destination, unless the domain is there. Files that an older
 // novaplan created are kept: they have the source's names, and might be the source's files.
 func deleteDestFiles(ctx context.Context, r *Runner) error {
-	if r.inst.Pool.Shared || len(r.attempts()) == 0 {
+	if len(r.attempts()) == 0 {
 		return nil
 	}
 	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
@@ -231,29 +231,37 @@ func (r *Runner) migrateRequest() (hypervisor.MigrateRequest, error) {
 	if err != nil {
 		return hypervisor.MigrateRequest{}, err
 	}
-	nics, err := r.nics(&moved, r.op.To)
+	nics, err := r.changedNICs()
 	if err != nil {
 		return hypervisor.MigrateRequest{}, err
 	}
 	limits := r.desired.Spec.Migration
 	req := hypervisor.MigrateRequest{
-		Dest: target, Stamp: stamp, SharedStorage: r.inst.Pool.Shared || len(r.inst.AttachedVolumes()) > 0, NICs: nics,
+		Dest: target, Stamp: stamp, NICs: nics, Renames: r.destRenames(), Flatten: r.inst.Found != nil,
 		BandwidthMiBps: limits.BandwidthMiBps, MaxDowntimeMs: limits.MaxDowntimeMs,
 		NoAutoConverge: limits.NoAutoConverge, PostCopy: r.allowsPostCopy(),
 		Address: r.route.Address, Encryption: encryptionOf(&limits),
 	}
-	if !r.inst.Pool.Shared {
-		for _, d := range r.disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap) {
+	for _, d := range r.inst.Disks {
+		req.SharedStorage = req.SharedStorage || r.inst.PoolOf(d).Shared
+		if r.isCopied(d) && d.Role != string(hypervisor.DiskConfig) {
 			req.CopyDisks = append(req.CopyDisks, d.Path)
-		}
-		for i, d := range moved.Disks {
-			if d.IsVolume() {
-				continue
-			}
-			req.Renames = append(req.Renames, hypervisor.DiskRename{From: r.inst.Disks[i].Path, To: d.Path})
 		}
 	}
 	return req, nil
+}
+
+// changedNICs returns the NICs as they are plugged at the destination. For an adopted guest it returns nil if that is
+// as at the source, so that its interfaces stay as its owner wrote them.
+func (r *Runner) changedNICs() ([]hypervisor.NIC, error) {
+	there, err := r.nics(r.inst, r.op.To)
+	if err != nil || r.inst.Found == nil {
+		return there, err
+	}
+	if here, err := r.nics(r.inst, r.op.From); err == nil && reflect.DeepEqual(here, there) {
+		return nil, nil
+	}
+	return there, nil
 }
 
 // migratedInstance returns the instance as it will be recorded after the migration.
@@ -317,7 +325,7 @@ func verifyArrival(ctx context.Context, r *Runner) error {
 // cleanSource deletes the source's disks once all disks were seen at the destination. It also deletes the files that
 // earlier attempts left at the destination.
 func cleanSource(ctx context.Context, r *Runner) error {
-	if r.inst.Pool.Shared {
+	if !r.needsDestFiles() {
 		return nil
 	}
 	if err := r.repairConfigDrive(ctx); err != nil {
@@ -331,8 +339,20 @@ func cleanSource(ctx context.Context, r *Runner) error {
 		return fmt.Errorf("%w: disks of %s are missing on %s; those on %s are kept", ErrFrozen, r.inst.Address,
 			r.hostName(r.op.To), r.hostName(r.op.From))
 	}
-	if err := r.deleteAttempts(ctx, 1); err != nil || r.op.Keep > 0 {
+	if err := r.deleteAttempts(ctx, 1); err != nil {
 		return err
 	}
-	return r.deleteDisks(ctx, r.op.From, r.inst.Disks)
+	var left []state.Disk
+	for i, to := range r.destDisks() {
+		from := r.inst.Disks[i]
+		if from.IsVolume() && r.isCopied(from) {
+			if err := r.moveLabel(ctx, r.placeOf(r.op.From, from), r.op.To, to); err != nil {
+				return err
+			}
+		}
+		if r.isCopied(from) && !from.Found && r.op.Keep == 0 { // The record moves the others to the trash.
+			left = append(left, from)
+		}
+	}
+	return r.deleteDisks(ctx, r.op.From, left)
 }

@@ -72,7 +72,7 @@ func createFreshDisks(ctx context.Context, r *Runner) error {
 	for _, d := range r.disks(hypervisor.DiskConfig) {
 		r.setConfigDrive(r.withDriveType(d))
 	}
-	return r.createDestFiles(ctx, func(_, to state.Disk) error {
+	return r.createDestFiles(ctx, func(_ int, to state.Disk) error {
 		like := hypervisor.Volume{Format: to.Format, Bytes: to.Bytes}
 		switch hypervisor.DiskRole(to.Role) {
 		case hypervisor.DiskConfig:

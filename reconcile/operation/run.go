@@ -100,6 +100,8 @@ func (r *Runner) result() *state.Instance {
 		return r.inst
 	case state.Resize:
 		return r.resizedInstance()
+	case state.MoveDisks:
+		return r.withMovedDisks()
 	case state.Migrate:
 		if len(r.attempts()) == 0 {
 			return nil

@@ -67,7 +67,11 @@ func NewRunner(env *Env, op state.Operation, kind RunKind, aborted <-chan struct
 	}
 	r.log = env.Log.With("request", op.Request, "operation", op.ID, "action", string(op.Action),
 		"instance", string(op.Instance))
+	r.op.Volume = withCurrentFile(st, op.Volume)
 	if op.Instance == "" {
+		if op.Action == state.MoveDisks {
+			r.inst = loneVolume(r.op)
+		}
 		return r, nil
 	}
 	inst, err := workingCopy(st, op)

@@ -26,7 +26,8 @@ func separateStorageStep() Step {
 // isStorageSeparate reports whether the probe can be skipped: the pool is declared shared, it was probed already, or
 // the destination sees none of the source's files.
 func isStorageSeparate(ctx context.Context, r *Runner) (bool, error) {
-	if r.inst.Pool.Shared || r.isCommitted("apart") {
+	// The files of an adopted guest keep their names, so the step "room" refuses what this one would find.
+	if r.inst.Pool.Shared || r.inst.Found != nil || r.isCommitted("apart") {
 		return true, nil
 	}
 	h, err := r.storageHost(ctx, r.op.To)

@@ -113,7 +113,7 @@ func (r *Runner) applyTimeoutAction(ctx context.Context, h hypervisor.Host, s *s
 // allowsPostCopy reports whether the guest may run at the destination before all memory is there. That is ruled out
 // when disks are copied too, or the destination refuses it.
 func (r *Runner) allowsPostCopy() bool {
-	return r.desired.Spec.Migration.OnTimeout == spec.PostCopy && r.inst.Pool.Shared && !r.isCommitted(stepNoPostCopy)
+	return r.desired.Spec.Migration.OnTimeout == spec.PostCopy && !r.inst.NeedsCopy() && !r.isCommitted(stepNoPostCopy)
 }
 
 // hurryMigration asks the hypervisor to force the migration to complete, and reports whether it accepted. It refuses

@@ -72,6 +72,7 @@ func Steps() []Sequence {
 		{Action: state.GrowVolume, Steps: growVolumeSteps()},
 		{Action: state.Attach, Steps: attachSteps()},
 		{Action: state.Detach, Steps: detachSteps()},
+		{Action: state.MoveDisks, Steps: moveDisksSteps()},
 		{Action: state.Redefine, Steps: redefineSteps()},
 		{Action: state.RestoreDomain, Steps: restoreSteps()},
 		{Action: state.CacheImage, Steps: cacheSteps()},

@@ -48,7 +48,7 @@ func TestEveryActionHasASequence(t *testing.T) {
 		{Action: state.Unrescue},
 		{Action: state.Shelve}, {Action: state.Create, Kind: state.Unshelve}, {Action: state.TakeSnapshot},
 		{Action: state.CreateVolume}, {Action: state.DeleteVolume}, {Action: state.GrowVolume}, {Action: state.Attach},
-		{Action: state.Detach},
+		{Action: state.Detach}, {Action: state.MoveDisks},
 		{Action: state.RestoreDomain}, {Action: state.ClaimHost}, {Action: state.Unclaim}, {Action: state.Forget},
 	} {
 		if _, err := sequenceOf(op); err != nil {

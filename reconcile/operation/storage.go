@@ -193,16 +193,17 @@ func (r *Runner) disks(roles ...hypervisor.DiskRole) []state.Disk {
 	return disks
 }
 
-// deleteDisks deletes disks on a host, but never an attached volume.
+// deleteDisks deletes the files of disks on a host.
 //
 // The config drive is deleted first and fences the others. Once it is gone, no migration into these files can begin. So
 // if the guest is absent when the next file is checked, it is still absent when that file's deletion takes effect,
 // however late. A guest that arrives earlier loses only its config drive, which can be restored.
 func (r *Runner) deleteDisks(ctx context.Context, address spec.Address, disks []state.Disk) error {
-	disks = slices.DeleteFunc(slices.Clone(disks), func(d state.Disk) bool { return d.IsVolume() })
+	disks = slices.Clone(disks)
 	slices.SortStableFunc(disks, func(a, b state.Disk) int { return deletionRank(a) - deletionRank(b) })
 	for _, d := range disks {
-		if err := r.deleteVolume(ctx, address, path.Base(d.Path)); err != nil {
+		at := r.placeOf(address, d)
+		if err := r.deleteFile(ctx, at.host, at.pool, at.name); err != nil {
 			return err
 		}
 	}

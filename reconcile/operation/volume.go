@@ -81,6 +81,19 @@ func withAttachmentChanged(st state.State, op state.Operation, recorded *state.I
 	return &c, nil
 }
 
+// withCurrentFile returns an operation's volume with the file that it has now. An earlier operation of the same plan
+// may have moved it.
+func withCurrentFile(st state.State, planned *state.Volume) *state.Volume {
+	if planned == nil {
+		return nil
+	}
+	v := *planned
+	if now, ok := st.Volumes.Get(string(v.Address)); ok && now.UUID == v.UUID {
+		v.Pool, v.Path = now.Pool, now.Path
+	}
+	return &v
+}
+
 func hypervisorPool(p state.Pool) hypervisor.Pool {
 	return hypervisor.Pool{Path: p.Dir(), Shared: p.Shared}
 }

@@ -55,7 +55,7 @@ func (t *takeover) skipBusy() {
 	}
 	for _, address := range slices.Sorted(maps.Keys(t.stuck)) {
 		in, _ := t.st.Instances.Get(string(address))
-		if op := t.stuck[address]; !in.Pool.Shared && !t.found[in.UUID].hasNewestDisk(op) {
+		if op := t.stuck[address]; in.NeedsCopy() && !t.found[in.UUID].hasNewestDisk(op) {
 			delete(t.stuck, address)
 			delete(t.found, in.UUID)
 			t.skipDomain(in.Host,

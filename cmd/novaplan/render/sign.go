@@ -66,6 +66,7 @@ var signs = map[string]sign{
 	"create-volume": {"+", "volume", rankCreate},
 	"delete-volume": {"-", "delete volume", rankTerminate},
 	"grow-volume":   {"~", "grow", rankChange},
+	"move-disks":    {"~", "move disks", rankChange},
 	"attach":        {"~", "attach", rankChange},
 	"detach":        {"~", "detach", rankChange},
 }

@@ -33,7 +33,7 @@ func (c *comparison) sortFenced(inst *fleet.Instance) {
 	case !certain:
 	case inst.Domain != nil && (inst.Domain.Power.Active() || inst.Domain.Held):
 		c.result.alive[inst.Host.Ordinal] = append(c.result.alive[inst.Host.Ordinal], inst)
-	case !inst.Have.Pool.Shared && inst.Want.OnHostLoss != spec.LossRebuild:
+	case inst.Have.HasLocalData() && inst.Want.OnHostLoss != spec.LossRebuild:
 		c.result.stranded[inst.Host.Ordinal] = append(c.result.stranded[inst.Host.Ordinal], inst)
 	case !c.mayRunUnobserved(inst):
 		c.result.Lost = append(c.result.Lost, inst)

@@ -35,7 +35,8 @@ func (j *Job) Vacates() bool { return j.Op.Action == state.Terminate || j.Op.Act
 // MayBoot reports whether the job may boot the guest. After a boot, its limits for a hot resize are unknown.
 func (j *Job) MayBoot() bool {
 	switch j.Op.Action {
-	case state.Resize, state.Redefine, state.Attach, state.Detach, state.GrowVolume, state.TakeSnapshot, state.Confirm:
+	case state.Resize, state.Redefine, state.Attach, state.Detach, state.GrowVolume, state.TakeSnapshot, state.Confirm,
+		state.MoveDisks:
 		return false
 	}
 	return j.Op.Action != state.Migrate || j.Op.Kind != state.Live
@@ -92,6 +93,9 @@ func Fits(given *input.Given, f *placement.Fleet, at int, j *Job) bool {
 func hasSpace(f *placement.Fleet, at int, j *Job) bool {
 	o := j.Occupant
 	p := f.Hosts[at].Pool(o.Pool)
+	if !o.Luggage.Fits(f.Hosts[at], o) {
+		return false
+	}
 	if p.Shared && len(f.Places(o.Instance)) > 0 {
 		return true
 	}

@@ -5,6 +5,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
 )
 
@@ -51,17 +52,32 @@ func Total(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) (bytes int6
 	return bytes, int(longest + 0.5)
 }
 
-// MoveBytes estimates the bytes that a move copies: the memory if it is live, and the overlay if the pool is local.
-func MoveBytes(inst *fleet.Instance, kind state.Kind) int64 {
+// MoveBytes estimates the bytes that a move copies: the memory if it is live, and the local disks and volumes.
+func MoveBytes(inst *fleet.Instance, kind state.Kind, carried []placement.Volume) int64 {
 	var bytes float64
 	if kind == state.Live {
 		bytes += float64(float64(inst.Have.Size.MemoryMiB*mib) * memoryFill)
 	}
-	if !inst.Have.Pool.Shared && !kind.FromDead() {
-		bytes += float64(float64(inst.Have.Size.TotalDiskMiB()*mib) * overlayFill)
+	var local int64
+	if !inst.Have.Pool.Shared {
+		local = inst.Have.Size.TotalDiskMiB()
+	}
+	for _, d := range inst.Have.Disks {
+		if d.Role == state.DiskData && !d.Borrowed && inst.Have.Travels(d) {
+			local += d.MiB()
+		}
+	}
+	for _, v := range carried {
+		local += v.MiB
+	}
+	if !kind.FromDead() {
+		bytes += float64(float64(local*mib) * overlayFill)
 	}
 	return int64(bytes)
 }
+
+// DiskBytes estimates the bytes that a copy of disks of that many MiB takes.
+func DiskBytes(sizeMiB int64) int64 { return int64(float64(sizeMiB*mib) * overlayFill) }
 
 // UploadSeconds estimates the time to upload images. However many hosts receive them, all bytes leave the controller
 // over one link.
@@ -72,7 +88,7 @@ func jobSeconds(j *draft.Job, bandwidthMiBps int) float64 {
 	switch j.Op.Action {
 	case state.Create:
 		return secondsPerCreate
-	case state.Migrate:
+	case state.Migrate, state.MoveDisks:
 		rate := float64(bytesPerSecond)
 		if bandwidthMiBps > 0 {
 			rate = min(rate, float64(int64(bandwidthMiBps)*mib))

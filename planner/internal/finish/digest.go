@@ -122,6 +122,9 @@ func (w *hasher) operation(op *state.Operation) {
 		w.text(string(op.Build.Rescue))
 		w.number(op.Size.RescueMiB)
 	}
+	if op.Action == state.MoveDisks {
+		w.text(op.Pool.Path)
+	}
 	if op.Snapshot != nil {
 		w.text(string(op.Snapshot.Address))
 	}

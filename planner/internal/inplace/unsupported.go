@@ -14,10 +14,7 @@ import (
 // refuseUnsupported reports the edits that cannot be applied to an existing instance. The guest stays as it is, and
 // every plan repeats the error.
 func (u *Updater) refuseUnsupported(inst *fleet.Instance) {
-	var diffs []plan.AttributeChange
-	diffs = append(diffs, u.poolChanges(inst)...)
-	pool := len(diffs) > 0
-	diffs = append(diffs, nicChanges(inst)...)
+	diffs := nicChanges(inst)
 	if len(diffs) > 0 {
 		var parts []string
 		for _, d := range diffs {
@@ -31,23 +28,9 @@ func (u *Updater) refuseUnsupported(inst *fleet.Instance) {
 					"The guest stays as it was built. Take the change back, list it in lifecycle.ignore_changes,",
 					"or remove the instance and add it under another name.",
 				}}
-			if pool {
-				m.Detail = append([]string{m.Detail[0], "or add an instance there and copy what is on this one."},
-					guard.KeepPoolAdvice(u.given, inst.Have.Pool)...)
-			}
 			u.draft.Fail(m)
 		}
 	}
-}
-
-func (u *Updater) poolChanges(inst *fleet.Instance) []plan.AttributeChange {
-	want := u.given.PoolOf(inst.Want)
-	if inst.Want.Ignores("pool") || want.Path == "" || want.Path == inst.Have.Pool.Path ||
-		spec.CanonicalPath(want.Path) == spec.CanonicalPath(inst.Have.Pool.Dir()) ||
-		u.given.KeepsDefaultPool(inst.Want.Pool, inst.Have.Pool) {
-		return nil
-	}
-	return []plan.AttributeChange{{Name: "pool", Old: inst.Have.Pool.Dir(), New: want.Path}}
 }
 
 func nicChanges(inst *fleet.Instance) []plan.AttributeChange {

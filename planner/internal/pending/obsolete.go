@@ -17,6 +17,9 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 		h := hosts.Get(op.Subject())
 		return h == nil || (op.Action == state.ClaimHost) != (h.Spec != nil)
 	}
+	if op.Action == state.MoveDisks {
+		return isDiskMoveObsolete(given, hosts, op)
+	}
 	if op.Volume != nil {
 		return isVolumeOperationObsolete(given, op)
 	}
@@ -130,6 +133,23 @@ func isVolumeOperationObsolete(given *input.Given, op *state.Operation) bool {
 		return in == nil || in.Attaches(op.Volume.Address)
 	}
 	return want == nil || int64(want.Size)<<20 != op.Volume.Bytes
+}
+
+// isDiskMoveObsolete reports whether a pending move of disks lost its reason or its destination.
+func isDiskMoveObsolete(given *input.Given, hosts *fleet.Hosts, op *state.Operation) bool {
+	want := given.Index.Instances[op.Instance]
+	if op.Instance != "" && (want == nil || want.Locked != "") {
+		return true
+	}
+	if op.Volume != nil {
+		v := given.Index.Volumes[op.Volume.Address]
+		if v == nil || op.Reason.Code == plan.ReasonHostDrain && !hosts.IsDraining(op.From) ||
+			op.To != op.From && op.To != "" && isBadDestination(given, hosts, op.To, &spec.Instance{}) {
+			return true
+		}
+		want = &spec.Instance{Pool: v.Pool}
+	}
+	return op.Reason.Code == plan.ReasonPoolChanged && given.PoolOf(want) != op.Pool
 }
 
 // isPrecacheObsolete reports whether an image that is queued for a host is no longer wanted there.

@@ -89,6 +89,9 @@ func resumeOperation(
 // applyOutcome changes the future fleet to how it will be once the job is done.
 func applyOutcome(given *input.Given, future *placement.Fleet, out *draft.Draft, j *draft.Job, address spec.Address) {
 	_, recorded := given.State.Instances.Get(string(j.Op.Instance))
+	if j.Op.Action == state.MoveDisks && j.Op.Phase == state.Pending {
+		holdRoomForDisks(given, future, j)
+	}
 	if !setOccupant(given, j) {
 		return
 	}
@@ -122,6 +125,22 @@ func applyOutcome(given *input.Given, future *placement.Fleet, out *draft.Draft,
 		if j.From >= 0 && recorded {
 			future.Terminate(j.From, j.Occupant)
 		}
+	}
+}
+
+// holdRoomForDisks reserves the room that a pending move of disks will take in its pool.
+func holdRoomForDisks(given *input.Given, future *placement.Fleet, j *draft.Job) {
+	in, recorded := given.State.Instances.Get(string(j.Op.Instance))
+	at := j.To
+	if places := future.Places(j.Op.Instance); recorded && len(places) > 0 {
+		at = places[len(places)-1]
+	}
+	switch {
+	case at < 0:
+	case j.Op.Volume != nil:
+		future.Hold(at, j.Op.Pool, j.Op.Volume.MiB())
+	case recorded:
+		future.Hold(at, j.Op.Pool, in.MiBOutside(j.Op.Pool))
 	}
 }
 

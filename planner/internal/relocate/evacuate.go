@@ -34,7 +34,7 @@ func (r *relocator) evacuateInstance(inst *fleet.Instance) bool {
 	q := r.picker.MoveRequest(inst)
 	q.Tried = r.given.Failures(inst.Address(), state.Migrate).Tried
 	m := &move{inst: inst, kind: state.Evacuate, to: r.picker.Choose(q)}
-	if !inst.Have.Pool.Shared {
+	if inst.Have.HasLocalData() {
 		m.kind = state.RebuildElsewhere
 	}
 	if m.to < 0 {

@@ -32,7 +32,7 @@ func (r *relocator) tryGroup(group *affinityGroup, locks lockPolicy) []*move {
 	}
 	var found []*move
 	for _, inst := range lifted {
-		r.future.Put(to, r.given.Occupant(inst.Have))
+		r.future.Put(to, r.occupant(inst))
 		if inst.Host.Ordinal != to {
 			kind, _ := r.migrationKind(inst)
 			found = append(found, &move{inst: inst, kind: kind, to: to})
@@ -40,7 +40,7 @@ func (r *relocator) tryGroup(group *affinityGroup, locks lockPolicy) []*move {
 	}
 	for _, m := range found {
 		if r.given.Explains(m.inst.Address()) {
-			o := r.given.Occupant(m.inst.Have)
+			o := r.occupant(m.inst)
 			r.future.Remove(to, o)
 			m.placement = r.given.Scheduler.Explain(r.future, r.picker.MoveRequest(m.inst))
 			r.future.Put(to, o)
@@ -54,7 +54,7 @@ func (r *relocator) liftGroup(group *affinityGroup) []*fleet.Instance {
 	var lifted []*fleet.Instance
 	for _, inst := range group.instances {
 		if r.describeImmobile(inst) == "" {
-			r.future.Remove(inst.Host.Ordinal, r.given.Occupant(inst.Have))
+			r.future.Remove(inst.Host.Ordinal, r.occupant(inst))
 			lifted = append(lifted, inst)
 		}
 	}
@@ -63,7 +63,7 @@ func (r *relocator) liftGroup(group *affinityGroup) []*fleet.Instance {
 
 func (r *relocator) putBack(lifted []*fleet.Instance) {
 	for _, inst := range lifted {
-		r.future.Put(inst.Host.Ordinal, r.given.Occupant(inst.Have))
+		r.future.Put(inst.Host.Ordinal, r.occupant(inst))
 	}
 }
 
@@ -138,7 +138,7 @@ func (r *relocator) canReuniteOn(lifted []*fleet.Instance, to int) bool {
 	r.putBack(stay)
 	at := r.picker.Index.Together(r.moveRequests(come), []int{to})
 	for _, inst := range stay {
-		r.future.Remove(to, r.given.Occupant(inst.Have))
+		r.future.Remove(to, r.occupant(inst))
 	}
 	return at == to
 }

@@ -102,8 +102,17 @@ func (r *relocator) tryMove(inst *fleet.Instance) (*move, *plan.Unplaced) {
 	if r.given.Explains(inst.Address()) {
 		m.placement = r.given.Scheduler.Explain(r.future, q)
 	}
-	r.future.Put(m.to, r.given.Occupant(inst.Have))
+	r.future.Put(m.to, r.occupant(inst))
 	return m, nil
+}
+
+// occupant returns what an instance takes away from its host if it migrates. Volumes on a dead host stay there.
+func (r *relocator) occupant(inst *fleet.Instance) placement.Occupant {
+	o := r.given.Occupant(inst.Have)
+	if carried := r.picker.Carried(inst); len(carried) > 0 {
+		o.Luggage = &placement.Luggage{Volumes: carried}
+	}
+	return o
 }
 
 // beginMove takes an instance off its host in the future fleet, so that another can be chosen.
@@ -111,13 +120,13 @@ func (r *relocator) beginMove(inst *fleet.Instance) {
 	if r.rejectedAt != r.future.Version() {
 		r.rejected = placement.Rejected{}
 	}
-	r.future.Remove(inst.Host.Ordinal, r.given.Occupant(inst.Have))
+	r.future.Remove(inst.Host.Ordinal, r.occupant(inst))
 }
 
 // abortMove undoes beginMove, and explains why no other host takes the instance.
 func (r *relocator) abortMove(inst *fleet.Instance, q *placement.Request) *placement.Placement {
 	p := r.picker.ExplainRejection(&r.rejected, q)
-	r.future.Put(inst.Host.Ordinal, r.given.Occupant(inst.Have))
+	r.future.Put(inst.Host.Ordinal, r.occupant(inst))
 	if p.Host == "" { // Otherwise its own host would take it, which does not carry over to other instances.
 		r.rejectedAt = r.future.Version()
 	}
@@ -128,7 +137,7 @@ func (r *relocator) abortMove(inst *fleet.Instance, q *placement.Request) *place
 func (r *relocator) undoMoves(found []*move) {
 	for i := len(found) - 1; i >= 0; i-- {
 		m := found[i]
-		o := r.given.Occupant(m.inst.Have)
+		o := r.occupant(m.inst)
 		r.future.Remove(m.to, o)
 		r.future.Put(m.inst.Host.Ordinal, o)
 	}
@@ -149,7 +158,7 @@ func (r *relocator) planMove(m *move, reason state.Reason) {
 	j := &draft.Job{
 		Op: state.Operation{Action: state.Migrate, Instance: m.inst.Address(), From: from.Address(), To: to.Address(),
 			Kind: m.kind, Reason: reason, Size: m.inst.Have.Size, Keep: m.sourceRetention()},
-		From: from.Ordinal, To: m.to, Occupant: r.given.Occupant(m.inst.Have),
+		From: from.Ordinal, To: m.to, Occupant: r.occupant(m.inst),
 	}
 	if r.movesWithGroup(m.inst) && !m.kind.FromDead() {
 		r.joinGroupMove(r.groupOf[m.inst], j)
@@ -158,7 +167,7 @@ func (r *relocator) planMove(m *move, reason state.Reason) {
 	if interrupts {
 		j.Op.Block = draft.UpdateScope(m.inst.Want, r.given.Index)
 	}
-	if j.Op.Keep > 0 {
+	if j.Op.Keep > 0 || m.inst.Have.Found != nil && !m.inst.Have.Pool.Shared && !m.kind.FromDead() {
 		r.future.Discard(j.From, j.Occupant.Pool, j.Occupant.TrashMiB)
 	}
 	if r.draft.Claims[to] != nil {
@@ -168,7 +177,7 @@ func (r *relocator) planMove(m *move, reason state.Reason) {
 		Address: m.inst.Address(), Name: m.inst.Address().Short(), Action: action, From: from.Address(),
 		To:   to.Address(),
 		Kind: m.kind, Reason: reason, Interrupts: interrupts, Details: []string{r.describeMove(m)},
-		Bytes: estimate.MoveBytes(m.inst, m.kind), Placement: m.placement,
+		Bytes: estimate.MoveBytes(m.inst, m.kind, r.picker.Carried(m.inst)), Placement: m.placement,
 	})
 	r.draft.Track(m.inst.Address(), j)
 }
@@ -192,12 +201,18 @@ func (r *relocator) describeMove(m *move) string {
 		detail = "cold, already off"
 	}
 	switch keep := m.sourceRetention(); {
-	case m.inst.Have.Pool.Shared:
+	case !m.inst.Have.HasLocalData():
 		detail += ", shared disk"
+	case m.inst.Have.Found != nil:
+		detail += ", local disks are copied, and kept here for " +
+			phrase.Duration(max(keep, m.inst.Have.TrashRetention))
 	case keep > 0:
 		detail += ", local disk is copied, and kept here for " + phrase.Duration(keep)
 	default:
 		detail += ", local disk is copied"
+	}
+	for _, v := range r.picker.Carried(m.inst) {
+		detail += fmt.Sprintf(", %s travels with it", v.Address)
 	}
 	if m.kind == state.Live && r.isPausedForCopy(m.inst) {
 		detail += ", paused while its memory is copied"

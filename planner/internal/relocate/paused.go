@@ -34,7 +34,8 @@ func WarnPaused(out *draft.Draft, found *diff.Result) {
 		case op.Action == state.Pause, op.Action == state.Resume:
 			paused[op.Instance] = op.Action == state.Pause
 		case j.Approved, !paused[op.Instance]:
-		case op.Action == state.GrowVolume, op.Action == state.Migrate && op.Kind == state.Live:
+		case op.Action == state.GrowVolume, op.Action == state.MoveDisks && op.Instance != "",
+			op.Action == state.Migrate && op.Kind == state.Live:
 			delete(paused, op.Instance) // One warning per guest is enough.
 			out.Warn(plan.Message{Code: plan.CodePausedRuns, Address: op.Instance,
 				Summary: fmt.Sprintf("%s is paused, but will run for an instant", op.Instance),

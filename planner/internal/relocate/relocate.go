@@ -139,7 +139,7 @@ func (r *relocator) trySwap(all []*fleet.Instance) []*move {
 		}
 	}
 	for _, inst := range all {
-		r.future.Remove(inst.Host.Ordinal, r.given.Occupant(inst.Have))
+		r.future.Remove(inst.Host.Ordinal, r.occupant(inst))
 	}
 	var found []*move
 	for _, inst := range all {
@@ -148,17 +148,17 @@ func (r *relocator) trySwap(all []*fleet.Instance) []*move {
 		if m.to < 0 || m.to == inst.Host.Ordinal {
 			break
 		}
-		r.future.Put(m.to, r.given.Occupant(inst.Have))
+		r.future.Put(m.to, r.occupant(inst))
 		found = append(found, m)
 	}
 	if len(found) == len(all) {
 		return found
 	}
 	for _, m := range found {
-		r.future.Remove(m.to, r.given.Occupant(m.inst.Have))
+		r.future.Remove(m.to, r.occupant(m.inst))
 	}
 	for _, inst := range all {
-		r.future.Put(inst.Host.Ordinal, r.given.Occupant(inst.Have))
+		r.future.Put(inst.Host.Ordinal, r.occupant(inst))
 	}
 	return nil
 }

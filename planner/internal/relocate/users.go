@@ -47,7 +47,5 @@ func qemuUser(h *fleet.Host) string {
 }
 
 func hasSharedDisk(in *state.Instance) bool {
-	return in.Pool.Shared || slices.ContainsFunc(in.Disks, func(d state.Disk) bool {
-		return d.IsVolume() && d.Volume.Pool.Shared
-	})
+	return in.Pool.Shared || slices.ContainsFunc(in.Disks, func(d state.Disk) bool { return in.PoolOf(d).Shared })
 }

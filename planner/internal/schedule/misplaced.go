@@ -104,10 +104,10 @@ func (pk *Picker) MoveObstacle(inst *fleet.Instance) state.Reason {
 				"confirm or revert that first", inst.Host.Name())}
 	}
 	for _, v := range pk.volumes.Needs(inst.Want) {
-		if v.Host == inst.Have.Host {
+		if v.Host == inst.Have.Host && !pk.volumes.CanTravel() {
 			return state.Reason{
 				Code: plan.CodeVolume,
-				Message: fmt.Sprintf("stays on %s, where %s is in a local pool: detach that first",
+				Message: fmt.Sprintf("stays on %s, where %s is in a local pool: detach that first, or upgrade every member",
 					inst.Host.Name(), v.Address),
 			}
 		}

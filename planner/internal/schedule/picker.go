@@ -101,6 +101,9 @@ func (pk *Picker) NextHost(op *state.Operation) (spec.Address, *placement.Placem
 		if recorded {
 			q.Built = pk.BuiltAs(have)
 		}
+		if recorded && !op.Kind.FromDead() {
+			q.Volumes = pk.volumes.MoveNeeds(want, have)
+		}
 	case op.Kind != "" && op.Build != nil: // The instance returns as it was built.
 		q.Built = pk.BuiltAs(op.Build)
 	default:

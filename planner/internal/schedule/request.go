@@ -70,6 +70,9 @@ func propertiesOf(image *spec.Image) map[string]string {
 func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 	q := pk.Request(inst.Want)
 	q.Size, q.Pool, q.Built, q.Moves = inst.Have.Size, inst.Have.Pool, pk.BuiltAs(inst.Have), true
+	if !inst.IsLostWithHost() {
+		q.Volumes = pk.volumes.MoveNeeds(inst.Want, inst.Have)
+	}
 	if d := inst.Domain; d != nil && d.SPICE && d.Power.Active() { // It keeps SPICE until its next start.
 		q.SPICE = true
 	}
@@ -84,6 +87,14 @@ func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 		q.Host, q.Tried = cmp.Or(inst.MoveAsk.Host, q.Host), []spec.Address{inst.Have.Host}
 	}
 	return q
+}
+
+// Carried returns the local volumes that travel with an instance if it moves.
+func (pk *Picker) Carried(inst *fleet.Instance) []placement.Volume {
+	if inst.IsLostWithHost() {
+		return nil
+	}
+	return pk.volumes.Carried(inst.Have)
 }
 
 // HasLargeQueues returns the value of [placement.Request.LargeQueues] for a live migration from a host.

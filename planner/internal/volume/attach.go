@@ -17,7 +17,7 @@ import (
 // volume is unavailable, it adds an error and returns false.
 func (l *Ledger) AttachAtBoot(in *spec.Instance, h *fleet.Host) (disks []state.Disk, after []*draft.Job, ok bool) {
 	for _, at := range in.Attach {
-		if !l.checkAvailable(in, l.entries[at.Volume], h) {
+		if !l.checkAvailable(in, l.entries[at.Volume], h, false) {
 			return nil, nil, false
 		}
 	}
@@ -26,13 +26,17 @@ func (l *Ledger) AttachAtBoot(in *spec.Instance, h *fleet.Host) (disks []state.D
 		l.createOrGrow(v, h)
 		disks = append(disks, v.have.DiskFor(disks))
 		after = append(after, v.wait...)
+		if l.changesPool(v) && len(l.given.Options.Asks) == 0 {
+			l.move(v, in.Address, h, poolReason(v.want.Source))
+		}
 		v.busy = true
 	}
 	return disks, after, true
 }
 
-// checkAvailable reports whether an instance on h can have a volume now, and adds an error if not.
-func (l *Ledger) checkAvailable(in *spec.Instance, v *entry, h *fleet.Host) bool {
+// checkAvailable reports whether an instance on h can have a volume now, and adds an error if not. If the
+// caller fetches the volume, it may be on any host that answers.
+func (l *Ledger) checkAvailable(in *spec.Instance, v *entry, h *fleet.Host, fetches bool) bool {
 	if v == nil || v.want == nil || l.refuseImpossibleEdit(v) {
 		return false
 	}
@@ -46,7 +50,7 @@ func (l *Ledger) checkAvailable(in *spec.Instance, v *entry, h *fleet.Host) bool
 		reason = "something is still being done to it"
 	case v.have.Instance != "" && v.have.Instance != in.Address:
 		reason = "it is still attached to " + string(v.have.Instance)
-	case !v.have.Pool.Shared && v.have.Host != h.Address():
+	case !v.have.Pool.Shared && v.have.Host != h.Address() && (!fetches || l.AccessHost(v.have) == nil):
 		reason = fmt.Sprintf("it is in a local pool of %s, and the instance is on %s",
 			l.given.HostName(v.have.Host), h.Name())
 	default:
@@ -57,21 +61,28 @@ func (l *Ledger) checkAvailable(in *spec.Instance, v *entry, h *fleet.Host) bool
 	return false
 }
 
-// attach attaches a volume to an existing instance, or grows it if it is attached already.
+// attach attaches a volume to an existing instance, or grows and moves it if it is attached already.
 func (l *Ledger) attach(inst *fleet.Instance, v *entry) {
 	if v == nil || v.want == nil || inst.Want.Ignores("attach") || l.holds.Has(v.want.Address) {
 		return
 	}
 	if v.have != nil && v.have.Instance == inst.Have.Address {
-		if !l.refuseImpossibleEdit(v) && needsGrowth(v) && !l.holds.Has(inst.Address()) &&
-			!guard.RefuseLocked(l.draft, inst, inst.Want.Locked, "to grow "+string(v.want.Address)) {
-			l.grow(v, inst.Address(), inst.Host)
+		if l.refuseImpossibleEdit(v) || l.holds.Has(inst.Address()) {
+			return
+		}
+		l.moveAttached(inst, v)
+		if needsGrowth(v) && !guard.RefuseLocked(l.draft, inst, inst.Want.Locked, "to grow "+string(v.want.Address)) {
+			l.grow(v, inst.Address(), l.futureHost(inst))
 		}
 		return
 	}
 	if guard.RefuseLocked(l.draft, inst, inst.Want.Locked, "attach") ||
 		!l.checkPluggable(inst, "get", v.want.Address) ||
-		!l.checkAvailable(inst.Want, v, inst.Host) {
+		!l.checkAvailable(inst.Want, v, inst.Host, l.CanTravel()) {
+		return
+	}
+	if !l.fetch(v, l.futureHost(inst), inst.Address()) {
+		v.busy = true
 		return
 	}
 	if !l.wantedPool(v).Shared && l.isMigrating(inst) {

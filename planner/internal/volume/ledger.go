@@ -76,13 +76,14 @@ func (l *Ledger) load() {
 		switch j.Op.Action {
 		case state.CreateVolume:
 			v.have = j.Op.Volume
-		case state.DeleteVolume, state.Attach, state.Detach:
+		case state.DeleteVolume, state.Attach, state.Detach, state.MoveDisks:
 			v.busy = true
 		}
 	}
 }
 
-// Reconcile attaches volumes to the kept instances, then creates, grows or deletes the unattached ones.
+// Reconcile attaches volumes to the kept instances and moves their disks between pools. Then it creates, moves, grows or
+// deletes the unattached volumes.
 func (l *Ledger) Reconcile(kept []*fleet.Instance) {
 	if len(l.given.Options.Asks) > 0 {
 		return
@@ -91,6 +92,7 @@ func (l *Ledger) Reconcile(kept []*fleet.Instance) {
 		for _, at := range inst.Want.Attach {
 			l.attach(inst, l.entries[at.Volume])
 		}
+		l.moveOwnDisks(inst)
 	}
 	for i := range l.given.Spec.Volumes {
 		l.reconcileUnattached(l.entries[l.given.Spec.Volumes[i].Address])
@@ -143,35 +145,18 @@ func (l *Ledger) addJob(v *entry, op state.Operation, shown plan.ChangeAction, d
 	return j
 }
 
-// refuseImpossibleEdit refuses to shrink a volume or move it to another pool, and reports whether the spec asks for
-// either.
+// refuseImpossibleEdit refuses to shrink a volume, and reports whether the spec asks for that.
 func (l *Ledger) refuseImpossibleEdit(v *entry) bool {
-	if v.want == nil || v.have == nil {
+	if v.want == nil || v.have == nil || int64(v.want.Size)<<20 >= v.have.Bytes {
 		return false
 	}
-	size, is := int64(v.want.Size)<<20, v.have.Bytes
-	pool := l.wantedPool(v)
-	switch {
-	case size < is:
-		l.draft.Fail(plan.Message{
-			Code: plan.CodeVolume, Address: v.want.Address, Source: v.want.Source,
-			Blocks: len(l.given.Options.Asks) > 0,
-			Summary: fmt.Sprintf("%s has %d MiB and can't be made smaller, to %d MiB",
-				v.want.Address, is>>20, v.want.Size),
-			Detail: []string{"Take the change back, or add a smaller volume and copy what is on this one."},
-		})
-	case pool.Dir() != v.have.Pool.Dir():
-		l.draft.Fail(plan.Message{
-			Code: plan.CodeVolume, Address: v.want.Address, Source: v.want.Source,
-			Blocks: len(l.given.Options.Asks) > 0,
-			Summary: fmt.Sprintf("%s is in pool %s and can't move to %s",
-				v.want.Address, v.have.Pool.Dir(), pool.Dir()),
-			Detail: append([]string{"Take the change back, or add a volume there and copy what is on this one."},
-				guard.KeepPoolAdvice(l.given, v.have.Pool)...),
-		})
-	default:
-		return false
-	}
+	l.draft.Fail(plan.Message{
+		Code: plan.CodeVolume, Address: v.want.Address, Source: v.want.Source,
+		Blocks: len(l.given.Options.Asks) > 0,
+		Summary: fmt.Sprintf("%s has %d MiB and can't be made smaller, to %d MiB",
+			v.want.Address, v.have.Bytes>>20, v.want.Size),
+		Detail: []string{"Take the change back, or add a smaller volume and copy what is on this one."},
+	})
 	return true
 }
 

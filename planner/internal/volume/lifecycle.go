@@ -19,6 +19,7 @@ func (l *Ledger) reconcileUnattached(v *entry) {
 		return
 	}
 	if v.have != nil {
+		l.moveUnattached(v)
 		l.createOrGrow(v, nil)
 		return
 	}

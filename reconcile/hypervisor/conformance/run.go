@@ -53,6 +53,7 @@ func Run(t *testing.T, open func(t *testing.T) Fixture) {
 		{"Save", testSave},
 		{"Copy", testCopy},
 		{"Backup", testBackup},
+		{"DiskMoves", testDiskMoves},
 		{"Plug", testAttachDisk},
 		{"PlugMany", testAttachManyDisks},
 		{"PlugNIC", testPlugNIC},

@@ -19,7 +19,7 @@ func (h *host) mirrorDisk(
 	ctx context.Context, dom golibvirt.Domain, dev, to string, progress func(hypervisor.JobProgress),
 ) (quiesced bool, err error) {
 	err = h.do(ctx, func(rpc *golibvirt.Libvirt) error {
-		return rpc.DomainBlockCopy(dom, dev, storagexml.EncodeMirror(to), nil,
+		return rpc.DomainBlockCopy(dom, dev, storagexml.EncodeMirror(to, "qcow2"), nil,
 			golibvirt.DomainBlockCopyReuseExt|golibvirt.DomainBlockCopyTransientJob)
 	})
 	if err != nil {

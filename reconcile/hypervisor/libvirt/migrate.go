@@ -21,7 +21,7 @@ const progressInterval = 500 * time.Millisecond
 //
 // libvirt doesn't copy read-only disks, so with CopyDisks the config drives must already exist at the destination, as
 // must the empty overlays. Because the copy is incremental on a backing file, libvirt creates no missing file, and a
-// migration into deleted files is refused.
+// migration into deleted files is refused. With Flatten it would create them.
 func (h *host) Migrate(
 	ctx context.Context, id string, req hypervisor.MigrateRequest, progress func(hypervisor.JobProgress),
 ) error {
@@ -69,7 +69,7 @@ func (h *host) prepareMigration(
 	if err != nil {
 		return args, fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
 	}
-	live, err := h.migratableXML(ctx, dom, 0)
+	live, err := h.diskMover(dom).ForMigration(ctx, 0, req.Renames)
 	if err != nil {
 		return args, err
 	}
@@ -78,7 +78,7 @@ func (h *host) prepareMigration(
 		return args, err
 	}
 	args.flags = migration.Flags(req, source, peer)
-	persistent, err := h.migratableXML(ctx, dom, golibvirt.DomainXMLInactive)
+	persistent, err := h.diskMover(dom).ForMigration(ctx, golibvirt.DomainXMLInactive, req.Renames)
 	if err != nil {
 		return args, err
 	}
@@ -104,14 +104,6 @@ func (h *host) readMigrationSource(ctx context.Context, live string) (migration.
 		return migration.Source{}, err
 	}
 	return migration.Source{VirtType: decoded.VirtType, QEMU: platform.QEMU}, nil
-}
-
-func (h *host) migratableXML(
-	ctx context.Context, dom golibvirt.Domain, extra golibvirt.DomainXMLFlags,
-) (string, error) {
-	return query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
-		return rpc.DomainGetXMLDesc(dom, golibvirt.DomainXMLMigratable|golibvirt.DomainXMLSecure|extra)
-	})
 }
 
 // withMigrationProgress runs fn, and meanwhile polls the migration over the shared connection and reports its progress.

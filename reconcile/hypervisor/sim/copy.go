@@ -113,8 +113,14 @@ func (w *World) lastWriteOf(h *host, v *volume) writeMark {
 	return v.Written
 }
 
-// EndCopy does nothing, because a simulated copy advances only while its caller waits.
+// EndCopy ends the domain's mirrors. Any other simulated copy advances only while its caller waits.
 func (c *conn) EndCopy(ctx context.Context, uuid string) error {
-	_, err := call(ctx, c, "EndCopy", func(*txn) (none, error) { return none{}, nil })
+	_, err := call(ctx, c, "EndCopy", func(t *txn) (none, error) {
+		if d := c.host.domains[uuid]; d != nil && d.Mirrors != nil {
+			d.Mirrors = nil
+			t.logDomain(c.host, uuid)
+		}
+		return none{}, nil
+	})
 	return err
 }

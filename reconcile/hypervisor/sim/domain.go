@@ -26,6 +26,9 @@ type domain struct {
 	Addresses  []string  `json:",omitempty"` // reported by the guest agent
 	Starts     int       // boot count, which a migration preserves
 
+	Autostart bool              `json:",omitempty"`
+	Mirrors   map[string]mirror `json:",omitempty"` // by the path of the copy
+
 	Moving *migrationState `json:",omitempty"` // the outgoing migration, if any
 	job    *migration
 }
@@ -43,7 +46,7 @@ func (d *domain) describe() hypervisor.Domain {
 	out := hypervisor.Domain{
 		UUID: def.UUID, Name: def.Name, Power: d.Power, PauseReason: d.Reason, Persistent: d.Persistent,
 		VCPUs: def.VCPUs, MemoryMiB: def.MemoryMiB, Most: def.Most, NVRAM: nvramPath(def), Migrating: d.job != nil,
-		SPICE: def.SPICE, Drives: slices.Clone(def.Drives),
+		SPICE: def.SPICE, Autostart: d.Autostart, Drives: slices.Clone(def.Drives),
 	}
 	now := hardwareOf(def)
 	out.Disks, out.MACs, out.Plugs = now.Disks, now.MACs, now.Plugs

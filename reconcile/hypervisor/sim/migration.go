@@ -240,7 +240,7 @@ func (w *World) checkDestinationDisk(
 		return 0, nil
 	case shared:
 		return 0, fmt.Errorf("%w: disk %s would be copied onto itself", hypervisor.ErrRefused, disk.Path)
-	case target.Bytes != v.Bytes || (target.BackingPath == "") != (v.BackingPath == ""):
+	case target.Bytes != v.Bytes || (target.BackingPath == "") != (v.BackingPath == "" || req.Flatten):
 		return 0, fmt.Errorf("%w: disk %s on %s has another size, or not the same to stand on",
 			hypervisor.ErrRefused, file, dest.name)
 	case v.Allocated-target.Allocated > w.freeBytes(dest, to):
@@ -347,10 +347,7 @@ func (t *txn) copyDisks(m *migration) {
 		if from == nil || to == nil || from == to {
 			continue
 		}
-		p.setAllocated(to, from.Allocated)
-		to.Booted, to.Content, to.Size, to.Incomplete, to.Written = from.Booted, from.Content, from.Size,
-			from.Incomplete, from.Written
-		t.logVolume(p, path.Base(there))
+		t.fill(p, path.Base(there), from)
 	}
 }
 

@@ -56,7 +56,7 @@ var stateDuring = map[state.Action]string{
 	state.Rebuild:      "rebuilding",
 	state.Rescue:       "being rescued", state.Unrescue: "ending its rescue",
 	state.Attach: "attaching", state.Detach: "detaching", state.GrowVolume: "growing",
-	state.Shelve: "shelving", state.Adopt: "being adopted",
+	state.Shelve: "shelving", state.MoveDisks: "moving disks", state.Adopt: "being adopted",
 }
 
 // StateDuring returns the state that an instance shows during an action, or "".

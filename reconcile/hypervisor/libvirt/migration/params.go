@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
@@ -57,7 +58,9 @@ func Flags(req hypervisor.MigrateRequest, source Source, peer dial.Endpoint) gol
 	if req.SharedStorage {
 		flags |= golibvirt.MigrateUnsafe
 	}
-	if len(req.CopyDisks) > 0 {
+	if len(req.CopyDisks) > 0 && req.Flatten {
+		flags |= golibvirt.MigrateNonSharedDisk
+	} else if len(req.CopyDisks) > 0 {
 		flags |= golibvirt.MigrateNonSharedInc
 	}
 	return flags | tlsFlag(req.Encryption, peer)
@@ -91,6 +94,10 @@ func Params(req hypervisor.MigrateRequest, live, persistent string) ([]golibvirt
 	if err != nil {
 		return nil, err
 	}
+	// A disk that keeps its path may be in only one of the documents, as an ISO file that was inserted for one run.
+	req.Renames = slices.DeleteFunc(slices.Clone(req.Renames), func(f hypervisor.DiskRename) bool {
+		return f.From == f.To
+	})
 	destLive, err := destinationXML(req, live)
 	if err != nil {
 		return nil, err

@@ -36,9 +36,9 @@ func EncodeBackup(dev, to string) string {
 	}})
 }
 
-// EncodeMirror returns the XML of a qcow2 file as the destination of a block copy.
-func EncodeMirror(to string) string {
-	return encode(diskXML{Type: "file", Driver: volumeFormat{"qcow2"}, Source: &fileXML{File: to}})
+// EncodeMirror returns the XML of a file as the destination of a block copy.
+func EncodeMirror(to, format string) string {
+	return encode(diskXML{Type: "file", Driver: volumeFormat{format}, Source: &fileXML{File: to}})
 }
 
 // MirroredDisks returns the device names of the disks that a domain is copying into files of novaplan.

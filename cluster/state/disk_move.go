@@ -1,0 +1,214 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Cargo is room that a running operation takes in a pool, for disks that are still recorded elsewhere.
+type Cargo struct {
+	Pool Pool  `json:"pool"`
+	MiB  int64 `json:"mib"`
+}
+
+// MiB returns the disk's virtual size, rounded up.
+func (d *Disk) MiB() int64 { return (d.Bytes + 1<<20 - 1) >> 20 }
+
+// Travels reports whether a disk is a file of its host alone, which a migration has to copy.
+func (in *Instance) Travels(d Disk) bool { return d.Path != "" && !in.PoolOf(d).Shared }
+
+// NeedsCopy reports whether a migration has to copy a disk that the guest writes to.
+func (in *Instance) NeedsCopy() bool {
+	return in.Found == nil && !in.Pool.Shared ||
+		slices.ContainsFunc(in.Disks, func(d Disk) bool { return in.Travels(d) && !d.Borrowed })
+}
+
+// HasLocalData reports whether the instance's host has the only copy of one of its own disks.
+func (in *Instance) HasLocalData() bool {
+	return in.Found == nil && !in.Pool.Shared ||
+		slices.ContainsFunc(in.Disks, func(d Disk) bool { return in.Travels(d) && !d.Borrowed && !d.IsVolume() })
+}
+
+// DisksOutside returns the positions of the instance's own disks that a move to a pool has to copy.
+func (in *Instance) DisksOutside(pool Pool) (at []int) {
+	for i, d := range in.Disks {
+		if !d.IsVolume() && !d.Borrowed &&
+			spec.CanonicalPath(in.PoolOf(d).Dir()) != spec.CanonicalPath(pool.Dir()) {
+			at = append(at, i)
+		}
+	}
+	return at
+}
+
+// MiBOutside returns the room that the disks of DisksOutside take in the pool.
+func (in *Instance) MiBOutside(pool Pool) (mib int64) {
+	if in.Found == nil {
+		return in.Size.TotalDiskMiB()
+	}
+	for _, i := range in.DisksOutside(pool) {
+		mib += in.Disks[i].MiB()
+	}
+	return mib
+}
+
+func movesDisks(ops []Operation) bool {
+	return slices.ContainsFunc(ops, func(op Operation) bool { return op.Action == MoveDisks })
+}
+
+// prepareDiskMove validates a MoveDisks.
+func (t *transition) prepareDiskMove(op *Operation) *Refusal {
+	if refused := t.requireLevel(LevelAdoption); refused != nil {
+		return refused
+	}
+	if op.Instance == "" && (op.Volume == nil || op.From == "" || op.To == "") {
+		return refuse(Invalid, "operation %s: a move needs an instance, or a volume and two hosts", op.ID)
+	}
+	return nil
+}
+
+// cargoOf returns the room that op takes at cargoHost while it runs. It is computed when op starts, because earlier
+// operations attach, detach and grow disks.
+func (t *transition) cargoOf(op *Operation) (cargo []Cargo) {
+	if op.Action != MoveDisks && (op.Action != Migrate || op.Kind.FromDead() || t.Level < LevelAdoption) {
+		return nil
+	}
+	if op.Volume != nil {
+		return []Cargo{{op.Pool, op.Volume.MiB()}}
+	}
+	in, _ := t.Instances.Get(string(op.Instance))
+	if op.Action == MoveDisks {
+		return []Cargo{{op.Pool, in.MiBOutside(op.Pool)}}
+	}
+	for _, d := range in.AttachedVolumes() {
+		if !in.Travels(d) {
+			continue
+		}
+		if i := slices.IndexFunc(cargo, func(c Cargo) bool { return c.Pool == d.Volume.Pool }); i >= 0 {
+			cargo[i].MiB += d.MiB()
+		} else {
+			cargo = append(cargo, Cargo{d.Volume.Pool, d.MiB()})
+		}
+	}
+	return cargo
+}
+
+func (o *Operation) cargoHost() spec.Address { return cmp.Or(o.To, o.From) }
+
+// checkCargo checks that the cargo of op fits the host to. A migration's own disks may need room in the same pool.
+func (t *transition) checkCargo(op *Operation, to spec.Address) *Refusal {
+	for _, c := range t.cargoOf(op) {
+		if op.Action == Migrate && c.Pool.Dir() == op.Pool.Dir() {
+			c.MiB += op.Size.TotalDiskMiB()
+		}
+		if refused := t.SpaceFor(to, c.Pool, c.MiB); refused != nil {
+			return refused
+		}
+	}
+	return nil
+}
+
+// diskMoveHost returns the host on which a MoveDisks creates its files.
+func (t *transition) diskMoveHost(op *Operation) spec.Address {
+	if in, ok := t.Instances.Get(string(op.Instance)); ok {
+		return in.Host
+	}
+	return op.To
+}
+
+// beginDiskMove fills in what earlier operations may have changed since the plan: the host, and the volume's file.
+func (t *transition) beginDiskMove(op *Operation) {
+	if op.Instance != "" {
+		op.From = t.diskMoveHost(op)
+	}
+	if op.Volume != nil {
+		op.Volume, _ = t.Volumes.Get(string(op.Volume.Address))
+	}
+}
+
+// recordDiskMove records the disks that a MoveDisks has ended with, and moves the files that they replace to the
+// trash. A volume without an instance is reported as the only disk of moved.
+func (t *transition) recordDiskMove(op *Operation, moved *Instance) {
+	if moved == nil {
+		return
+	}
+	if old, ok := t.Instances.Get(string(op.Instance)); ok {
+		in := *old
+		in.Pool, in.Disks = moved.Pool, moved.Disks
+		t.setInstance(&in)
+		if op.Volume == nil {
+			t.trashByPool(op, old, old.TrashRetention, func(d Disk) bool {
+				return d.Role != "config" && !slices.ContainsFunc(in.Disks, func(now Disk) bool { return now.Path == d.Path })
+			})
+		}
+	}
+	if op.Volume == nil {
+		return
+	}
+	v, ok := t.Volumes.Get(string(op.Volume.Address))
+	i := slices.IndexFunc(moved.Disks, func(d Disk) bool { return d.Volume.UUID == op.Volume.UUID })
+	if !ok || i < 0 || moved.Disks[i].Path == v.Path {
+		return
+	}
+	// The entry lacks the volume's UUID, by which Holders would take its file for one that is in use.
+	old := &Instance{Address: v.Address, Host: cmp.Or(op.From, v.Host), Disks: []Disk{v.DiskFor(nil)}}
+	t.trashByPool(op, old, v.TrashRetention, func(Disk) bool { return true })
+	t.editVolume(v.Address, func(v *Volume) {
+		v.Host, v.Pool, v.Path = op.cargoHost(), moved.Disks[i].Volume.Pool, moved.Disks[i].Path
+	})
+}
+
+// trashMigrationSource moves the files that a migration has left at its source to the trash. Those that novaplan made
+// are already deleted, unless the operation was to keep them.
+func (t *transition) trashMigrationSource(op *Operation, in *Instance) {
+	if op.Kind.FromDead() || op.Keep == 0 && in.Found == nil {
+		return
+	}
+	retention := op.Keep
+	if in.Found != nil {
+		retention = max(retention, in.TrashRetention)
+	}
+	t.trashByPool(op, in, retention, func(d Disk) bool {
+		return in.Travels(d) && !d.Borrowed && (d.Found || op.Keep > 0)
+	})
+}
+
+// trashByPool moves the chosen disks to the trash while their owner continues to exist, with an entry for each pool.
+func (t *transition) trashByPool(op *Operation, in *Instance, retention time.Duration, chosen func(Disk) bool) {
+	var entries []*Trash
+	for _, d := range in.Disks {
+		if !chosen(d) {
+			continue
+		}
+		pool := in.PoolOf(d)
+		i := slices.IndexFunc(entries, func(e *Trash) bool { return e.Pool == pool })
+		if i < 0 {
+			id := cmp.Or(in.UUID, d.Volume.UUID) + "-" + op.ID
+			if i = len(entries); i > 0 {
+				id = fmt.Sprintf("%s.%d", id, i)
+			}
+			entries = append(entries, &Trash{
+				ID: id, Instance: in.Address, UUID: in.UUID, Host: in.Host, Pool: pool,
+				Operation: op.ID, At: t.Time, Expires: t.Time.Add(retention),
+			})
+		}
+		d.Pool, d.Volume = Pool{}, Attached{}
+		entries[i].Disks = append(entries[i].Disks, d)
+	}
+	for _, e := range entries {
+		t.Trash = t.Trash.With(e.ID, e)
+	}
+}
+
+// HasInTrash reports whether a file of a host is in the trash.
+func (st State) HasInTrash(host spec.Address, pool Pool, file string) bool {
+	for _, trash := range st.Trash.All() {
+		if trash.containsAny(host, pool, []Disk{{Path: file}}) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,85 @@
+package volume
+
+import (
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/estimate"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// ownPoolChange returns the pool that an instance's own disks are to move to. The only pool of a spec is the default
+// for new disks, but an adopted guest's disks move only if its block says so.
+func (l *Ledger) ownPoolChange(inst *fleet.Instance) (state.Pool, bool) {
+	pool, have := l.given.PoolOf(inst.Want), inst.Have
+	switch {
+	case pool.Path == "", have.Found == nil && pool.Path == have.Pool.Path, have.Found != nil && inst.Want.Pool == "",
+		inst.Want.Ignores("pool"), l.given.KeepsDefaultPool(inst.Want.Pool, have.Pool):
+		return pool, false
+	case have.Found == nil:
+		return pool, !isSamePool(pool, have.Pool)
+	}
+	return pool, len(have.DisksOutside(pool)) > 0
+}
+
+// moveOwnDisks moves an instance's own disks if its block names another pool. It stays on its host, or first goes to
+// the one that it has to go to anyway.
+func (l *Ledger) moveOwnDisks(inst *fleet.Instance) {
+	pool, changed := l.ownPoolChange(inst)
+	if !changed || l.holds.Has(inst.Address()) {
+		return
+	}
+	have, h := inst.Have, l.futureHost(inst)
+	edit := plan.AttributeChange{Name: "pool", Old: have.Pool.Dir(), New: pool.Path}
+	if outside := have.DisksOutside(pool); len(outside) > 0 {
+		edit.Old = have.PoolOf(have.Disks[outside[0]]).Dir()
+	}
+	mib := have.MiBOutside(pool)
+	if inst.Resize != nil {
+		mib = max(mib, inst.Resize.Size.TotalDiskMiB())
+	}
+	refusal := plan.Message{Code: plan.CodeUnsupported, Address: inst.Address(), Source: inst.Source()}
+	if guard.RefuseLocked(l.draft, inst, inst.Want.Locked, fmt.Sprintf("pool %s -> %s", edit.Old, edit.New)) ||
+		!l.checkMovable(inst, "") || !l.checkRoom(refusal, have.Pool, pool, h, mib) {
+		return
+	}
+	j := l.draft.Act(inst, state.MoveDisks, plan.ActMoveDisks, poolReason(inst.Source()))
+	j.Op.Pool, j.Change.From = pool, h.Address()
+	j.Change.Attributes, j.Change.Bytes = []plan.AttributeChange{edit}, estimate.DiskBytes(mib)
+	j.Change.Details = []string{"no interruption; the old disks stay in the trash for " +
+		phrase.Duration(have.TrashRetention)}
+	l.future.Hold(h.Ordinal, pool, mib)
+}
+
+// checkMovable reports whether a volume of an instance, or else its own disks, can change pools in this plan. It adds
+// an error if not.
+func (l *Ledger) checkMovable(inst *fleet.Instance, volume string) bool {
+	what, why := volume, ""
+	keeps := inst.Have.Kept != nil || inst.Resize != nil && inst.Want.KeepsOld()
+	if volume == "" {
+		what = "its disks"
+	}
+	switch o := inst.Have.Lacks(state.CanSnapshot); {
+	case inst.Want.State == spec.Suspended, inst.Domain != nil && inst.Domain.Power == observed.PowerSaved &&
+		inst.Want.State != spec.Running && inst.Want.State != "":
+		why = `it is to be suspended; apply state = "running" first`
+	case inst.Want.State == spec.Rescued:
+		why = `it is to be rescued; apply state = "running" first`
+	case volume != "":
+		return true
+	case keeps:
+		why = "confirm or revert its resize first"
+	case o != nil: // What keeps a disk from being copied for a snapshot keeps it from being copied at all.
+		why = o.Why
+	default:
+		return true
+	}
+	l.draft.Fail(plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
+		Summary: fmt.Sprintf("%s can't have %s moved to another pool now: %s", inst.Address(), what, why)})
+	return false
+}

@@ -1,0 +1,122 @@
+package diskmove
+
+import (
+	"context"
+	"encoding/xml"
+	"fmt"
+	"slices"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
+)
+
+// mirrorState is what the live XML says about a mirror. Only that tells reliably whether it is in step, and whether
+// the guest has changed over.
+type mirrorState struct {
+	dev     string // "" if nothing is mirrored into the file
+	ready   string // "yes" once it is in step, "pivot" while the guest changes over
+	pivoted bool
+}
+
+func parseMirror(text, to string) (state mirrorState, err error) {
+	var doc struct {
+		Disks []struct {
+			Source struct {
+				File string `xml:"file,attr"`
+			} `xml:"source"`
+			Target struct {
+				Dev string `xml:"dev,attr"`
+			} `xml:"target"`
+			Mirror struct {
+				File  string `xml:"file,attr"`
+				Ready string `xml:"ready,attr"`
+			} `xml:"mirror"`
+		} `xml:"devices>disk"`
+	}
+	err = xml.Unmarshal([]byte(text), &doc)
+	for _, disk := range doc.Disks {
+		switch to {
+		case disk.Source.File:
+			state.pivoted = true
+		case disk.Mirror.File:
+			state.dev, state.ready = disk.Target.Dev, disk.Mirror.Ready
+		}
+	}
+	return state, err
+}
+
+func (d Domain) readMirror(rpc *golibvirt.Libvirt, to string) (mirrorState, error) {
+	text, err := rpc.DomainGetXMLDesc(d.Ref, 0)
+	if err != nil {
+		return mirrorState{}, err
+	}
+	return parseMirror(text, to)
+}
+
+// Mirror is hypervisor.DiskMoves.MirrorDisk for an active domain. libvirt copies a disk of a persistent domain only as
+// a transient job, which ends with the guest's process and leaves the old file in force.
+func (d Domain) Mirror(ctx context.Context, m hypervisor.Mirror, progress func(hypervisor.JobProgress)) error {
+	text, err := d.readXML(ctx, 0)
+	if err != nil {
+		return err
+	}
+	state, err := parseMirror(text, m.To)
+	if err == nil && state.dev == "" && !state.pivoted {
+		err = d.beginMirror(ctx, text, m)
+	}
+	if err != nil {
+		return err
+	}
+	return d.Await(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
+		state, err := d.readMirror(rpc, m.To)
+		switch {
+		case err != nil, state.pivoted, state.ready == "yes", state.ready == "pivot":
+			return true, err
+		case state.dev == "":
+			return false, fmt.Errorf("%w: the copy ended before it was whole: is its pool full?", hypervisor.ErrAborted)
+		}
+		_, _, _, done, total, err := rpc.DomainGetBlockJobInfo(d.Ref, state.dev, 0)
+		if err == nil && progress != nil {
+			progress(hypervisor.JobProgress{
+				BytesTotal: int64(total), BytesDone: int64(done), BytesRemaining: int64(total - done),
+			})
+		}
+		return false, err
+	})
+}
+
+func (d Domain) beginMirror(ctx context.Context, live string, m hypervisor.Mirror) error {
+	decoded, err := d.Decode(ctx, live)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(decoded.Disks, func(disk domainxml.DiskTarget) bool { return disk.Path == m.From })
+	if i < 0 {
+		return fmt.Errorf("%w: it has no such disk", hypervisor.ErrNotFound)
+	}
+	flags := golibvirt.DomainBlockCopyReuseExt | golibvirt.DomainBlockCopyTransientJob
+	return d.Do(ctx, func(rpc *golibvirt.Libvirt) error {
+		return rpc.DomainBlockCopy(d.Ref, decoded.Disks[i].Dev, storagexml.EncodeMirror(m.To, m.Format), nil, flags)
+	})
+}
+
+// Pivot is hypervisor.DiskMoves.PivotDisk.
+func (d Domain) Pivot(ctx context.Context, m hypervisor.Mirror) error {
+	asked := false
+	return d.Await(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
+		state, err := d.readMirror(rpc, m.To)
+		switch {
+		case err != nil, state.pivoted:
+			return true, err
+		case state.dev == "":
+			return false, fmt.Errorf("%w: nothing is mirrored into it", hypervisor.ErrNotFound)
+		case asked, state.ready == "pivot":
+			return false, nil
+		}
+		asked = true
+		return false, rpc.DomainBlockJobAbort(d.Ref, state.dev, golibvirt.DomainBlockJobAbortPivot)
+	})
+}

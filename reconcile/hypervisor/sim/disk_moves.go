@@ -1,0 +1,118 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"path"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// mirror is a volume that receives a guest's writes. It ends with the run of the guest in which it began.
+type mirror struct {
+	From   string
+	Starts int // of the domain
+}
+
+func (d *domain) isMirroring(m hypervisor.Mirror) bool {
+	return d.Power.Active() && d.Mirrors[m.To] == mirror{m.From, d.Starts}
+}
+
+// MirrorDisk begins a mirror, which is in step at once. Its volume gets the data only at the pivot, so that a guest
+// which is given it in any other way is caught with an old disk.
+func (c *conn) MirrorDisk(ctx context.Context, uuid string, m hypervisor.Mirror, _ func(hypervisor.JobProgress)) error {
+	return c.updateDomain(ctx, "MirrorDisk", uuid, func(t *txn, d *domain) error {
+		if err := d.requireGuest(); err != nil || d.diskIndex(m.To) >= 0 {
+			return err
+		}
+		_, from := t.w.findDisk(c.host, m.From)
+		p, to := t.w.findDisk(c.host, m.To)
+		switch {
+		case d.diskIndex(m.From) < 0 || from == nil:
+			return fmt.Errorf("%w: no disk %s", hypervisor.ErrNotFound, m.From)
+		case to == nil || to.Bytes < from.Bytes || to.BackingPath != "":
+			return fmt.Errorf("%w: volume %s can't hold %s", hypervisor.ErrRefused, m.To, m.From)
+		case from.Allocated-to.Allocated > t.w.freeBytes(c.host, p):
+			return fmt.Errorf("%w: %s doesn't fit", hypervisor.ErrAborted, m.To)
+		case d.Mirrors == nil:
+			d.Mirrors = map[string]mirror{}
+		}
+		d.Mirrors[m.To] = mirror{m.From, d.Starts}
+		return nil
+	})
+}
+
+// PivotDisk makes a running guest use a mirror. It leaves the persistent definition alone, as libvirt may.
+func (c *conn) PivotDisk(ctx context.Context, uuid string, m hypervisor.Mirror) error {
+	return c.updateDomain(ctx, "PivotDisk", uuid, func(t *txn, d *domain) error {
+		if d.diskIndex(m.To) >= 0 {
+			return nil
+		}
+		_, from := t.w.findDisk(c.host, m.From)
+		p, to := t.w.findDisk(c.host, m.To)
+		if !d.isMirroring(m) || d.diskIndex(m.From) < 0 || from == nil || to == nil {
+			return fmt.Errorf("%w: nothing is mirrored into %s", hypervisor.ErrNotFound, m.To)
+		}
+		delete(d.Mirrors, m.To)
+		t.fill(p, path.Base(m.To), from)
+		t.w.unlockDisks(c.host, d.currentDef())
+		d.editLiveDisks(func(disks []hypervisor.Disk) []hypervisor.Disk {
+			return repointed(disks, []hypervisor.DiskRename{{From: m.From, To: m.To}})
+		})
+		if _, root, _ := t.w.rootDisk(c.host, d.Live); root == p && to.Written.By == uuid {
+			t.markWritten(c.host, d.Live) // From now on the old file is out of date.
+		}
+		return t.w.lockDisks(t, c.host, d.Live)
+	})
+}
+
+// fill gives a volume the content of another.
+func (t *txn) fill(p *pool, name string, from *volume) {
+	to := p.volumes[name]
+	p.setAllocated(to, from.Allocated)
+	to.Booted, to.Content, to.Size, to.Incomplete, to.Written = from.Booted, from.Content, from.Size,
+		from.Incomplete, from.Written
+	t.logVolume(p, name)
+}
+
+func repointed(disks []hypervisor.Disk, files []hypervisor.DiskRename) []hypervisor.Disk {
+	for i := range disks {
+		disks[i].Path = destinationPath(files, disks[i].Path)
+	}
+	return disks
+}
+
+// RepointDisks gives disks other files from the next start on.
+func (c *conn) RepointDisks(ctx context.Context, uuid string, files []hypervisor.DiskRename) error {
+	return c.updateDomain(ctx, "RepointDisks", uuid, func(_ *txn, d *domain) error {
+		if d.Power.Active() && d.Live == nil {
+			d.Live = new(d.Def)
+		}
+		d.Def = cloneDefinition(d.Def)
+		repointed(d.Def.Disks, files)
+		return nil
+	})
+}
+
+// ExportDomain returns a definition with other files for its disks.
+func (c *conn) ExportDomain(
+	ctx context.Context, uuid string, files []hypervisor.DiskRename,
+) (hypervisor.Exported, error) {
+	return call(ctx, c, "ExportDomain", func(*txn) (exported hypervisor.Exported, err error) {
+		d, err := c.host.findDomain(uuid)
+		if err == nil {
+			def := cloneDefinition(d.Def)
+			repointed(def.Disks, files)
+			exported.Document, _ = documentOf(def)
+		}
+		return exported, err
+	})
+}
+
+// SetAutostart sets what GetDomain reports. A simulated host starts no guests when it boots.
+func (c *conn) SetAutostart(ctx context.Context, uuid string, on bool) error {
+	return c.updateDomain(ctx, "SetAutostart", uuid, func(_ *txn, d *domain) error {
+		d.Autostart = on
+		return nil
+	})
+}

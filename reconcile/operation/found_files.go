@@ -1,0 +1,257 @@
+package operation
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// The disks of an adopted guest keep their paths in a migration, so a name doesn't prove whose a file is. An attempt
+// commits these steps for such a file at the destination, each followed by the disk's position and the token.
+const (
+	stepFreePrefix     = "free "     // no file had the name, and the attempt is about to create one
+	stepMadePrefix     = "made "     // it has created the file
+	stepWholePrefix    = "whole "    // the copy of a borrowed file is complete, and any guest may use it
+	stepDroppingPrefix = "dropping " // a deletion may have been sent
+)
+
+func fileStep(prefix string, i int, token string) string {
+	return prefix + strconv.Itoa(i) + " " + token
+}
+
+// emptyFileBytes is more than a new, empty volume takes.
+const emptyFileBytes = 1 << 20
+
+// fileKey names a file on a host.
+type fileKey struct {
+	host spec.Address
+	path string
+}
+
+// DoubtName notes that a deletion of a file may still arrive at its host. No disk is given that name again.
+func (w *Env) DoubtName(host spec.Address, file string) { w.doubted.Store(fileKey{host, file}, true) }
+
+// checkDestName reports whether a found disk can keep its path at the destination. It can't if the trash has a file of
+// that name, as it does when a guest comes back. Any other file of that name is somebody else's, and an error.
+func (r *Runner) checkDestName(ctx context.Context, d state.Disk) (free bool, err error) {
+	pool := r.inst.PoolOf(d)
+	if r.env.Record.State().HasInTrash(r.op.To, pool, d.Path) {
+		return false, nil
+	}
+	has, err := r.fileExists(ctx, r.op.To, hypervisorPool(pool), d)
+	if has {
+		return false, fmt.Errorf("%s has a file %s already, which novaplan leaves alone: rename or remove it there, or, "+
+			"if %s sees the same storage, declare that folder as a pool with shared = true",
+			r.hostName(r.op.To), d.Path, r.hostName(r.op.From))
+	}
+	_, doubted := r.env.doubted.Load(fileKey{r.op.To, d.Path})
+	return !doubted, err
+}
+
+// reserveDestNames commits which found disks keep their paths in an attempt. The others get new names.
+func (r *Runner) reserveDestNames(ctx context.Context, token string) error {
+	for i, d := range r.inst.Disks {
+		if !d.Found || !r.isCopied(d) {
+			continue
+		}
+		free, err := r.checkDestName(ctx, d)
+		if free && err == nil {
+			err = r.commitStep(ctx, fileStep(stepFreePrefix, i, token))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// createCopy creates the empty file for disk i at a migration's destination, with the format and size of like.
+func (r *Runner) createCopy(ctx context.Context, i int, to place, like hypervisor.Volume) error {
+	if err := r.createLike(ctx, to, like); err != nil {
+		return err
+	}
+	if token := r.lastAttempt(); r.isCommitted(fileStep(stepFreePrefix, i, token)) {
+		return r.commitStep(ctx, fileStep(stepMadePrefix, i, token))
+	}
+	return nil
+}
+
+// deleteNamesake deletes the file that an attempt created under the path of disk i. It leaves a file that isn't
+// provably that one: if the creation wasn't committed, only an empty file of the right size is.
+func (r *Runner) deleteNamesake(ctx context.Context, i int, token string) error {
+	d, tokens := r.inst.Disks[i], r.attempts()
+	if r.isCommitted(fileStep(stepWholePrefix, i, token)) ||
+		slices.ContainsFunc(tokens[slices.Index(tokens, token)+1:], func(later string) bool {
+			return r.isCommitted(fileStep(stepFreePrefix, i, later))
+		}) {
+		return nil
+	}
+	at := r.placeOf(r.op.To, d)
+	v, err := r.readFile(ctx, at)
+	if errors.Is(err, hypervisor.ErrNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if !r.isCommitted(fileStep(stepMadePrefix, i, token)) && (v.Allocated > emptyFileBytes || v.Bytes != d.Bytes ||
+		v.BackingPath != "") {
+		return nil
+	}
+	if dropping := fileStep(stepDroppingPrefix, i, token); r.isCommitted(dropping) || r.op.Phase == state.Revoking {
+		r.env.DoubtName(r.op.To, d.Path)
+	} else if err := r.commitStep(ctx, dropping); err != nil {
+		return err
+	}
+	return r.deleteFile(ctx, at.host, at.pool, at.name)
+}
+
+// provideBorrowed makes sure that the destination has a file that the guest only reads, such as an ISO file. The
+// hypervisor doesn't copy those, and other guests may use them on both hosts.
+func (r *Runner) provideBorrowed(ctx context.Context, i int) error {
+	d := r.inst.Disks[i]
+	lock, _ := r.env.borrowed.LoadOrStore(fileKey{r.op.To, d.Path}, &borrowedFile{busy: make(chan struct{}, 1)})
+	file := lock.(*borrowedFile)
+	select { // Another migration may be copying it.
+	case file.busy <- struct{}{}:
+		defer func() { <-file.busy }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	from, to := r.placeOf(r.op.From, d), r.placeOf(r.op.To, d)
+	v, err := r.describeDisk(ctx, from, d)
+	if err != nil {
+		return fmt.Errorf("%s, which %s reads: %w", d.Path, r.inst.Address, err)
+	}
+	_, err = r.readFile(ctx, to)
+	switch compared := (comparison{r.op.From, r.op.Request}); {
+	case errors.Is(err, hypervisor.ErrNotFound):
+		return r.copyBorrowed(ctx, i, v)
+	case err == nil:
+		if _, known := file.equal.Load(compared); !known {
+			if err = r.checkSameContent(ctx, from, to); err == nil {
+				file.equal.Store(compared, true)
+			}
+		}
+	}
+	return err
+}
+
+// borrowedFile coordinates the migrations that need one file at one destination.
+type borrowedFile struct {
+	busy  chan struct{} // holds a value while one of them works on it
+	equal sync.Map      // set of comparisons that found no difference
+}
+
+// comparison identifies the migrations that may rely on one comparison of a file: those of one drain.
+type comparison struct {
+	source  spec.Address
+	request string
+}
+
+func (r *Runner) copyBorrowed(ctx context.Context, i int, v hypervisor.Volume) error {
+	d, token := r.inst.Disks[i], r.lastAttempt()
+	if v.BackingPath != "" {
+		return fmt.Errorf("the read-only disk %s stands on %s: copy both to %s first", d.Path, v.BackingPath,
+			r.hostName(r.op.To))
+	}
+	if _, doubted := r.env.doubted.Load(fileKey{r.op.To, d.Path}); doubted {
+		r.log.Warn("an unanswered deletion may still hit the new copy", "path", d.Path, "host", r.hostName(r.op.To))
+	}
+	if err := r.commitStep(ctx, fileStep(stepFreePrefix, i, token)); err != nil {
+		return err
+	}
+	to := r.placeOf(r.op.To, d)
+	if err := r.createCopy(ctx, i, to, v); err != nil {
+		return err
+	}
+	if err := r.streamFile(ctx, r.placeOf(r.op.From, d), to, v); err != nil {
+		return err
+	}
+	return r.commitStep(ctx, fileStep(stepWholePrefix, i, token))
+}
+
+func (r *Runner) checkSameContent(ctx context.Context, from, to place) error {
+	want, err := r.hashFile(ctx, from)
+	if err != nil {
+		return err
+	}
+	got, err := r.hashFile(ctx, to)
+	if err != nil || bytes.Equal(got, want) {
+		return err
+	}
+	return fmt.Errorf("%s has another file %s than %s, which novaplan leaves alone: make them equal, or take it "+
+		"out of the guest", r.hostName(to.host), path.Join(to.pool.Path, to.name), r.hostName(from.host))
+}
+
+// flatCopy returns the temporary file at the source into which an attempt merges the backing chain of disk i.
+func (r *Runner) flatCopy(i int, token string) place {
+	at := r.placeOf(r.op.From, r.inst.Disks[i])
+	at.name = disk.MovedName(r.inst.UUID, hypervisor.DiskRole("flat"+strconv.Itoa(i)), r.inst.Generation+1, token, "qcow2")
+	return at
+}
+
+// stepFlatPrefix is committed like stepFreePrefix, before a flatCopy is created.
+const stepFlatPrefix = "flat "
+
+// copyFlattened copies a found disk of a stopped guest together with its backing files, which the destination lacks
+// and which other guests may stand on.
+func (r *Runner) copyFlattened(ctx context.Context, i int, to place, like hypervisor.Volume) error {
+	token := r.lastAttempt()
+	flat := r.flatCopy(i, token)
+	if err := r.commitStep(ctx, fileStep(stepFlatPrefix, i, token)); err != nil {
+		return err
+	}
+	if err := r.flatten(ctx, r.inst.Disks[i], flat, like); err != nil {
+		return err
+	}
+	v, err := r.readFile(ctx, flat)
+	if err != nil {
+		return err
+	}
+	if err := r.createCopy(ctx, i, to, v); err != nil {
+		return err
+	}
+	if err := r.streamFile(ctx, flat, to, v); err != nil {
+		return err
+	}
+	return r.deleteFile(ctx, flat.host, flat.pool, flat.name)
+}
+
+// flatten has a host merge a disk of a stopped guest and its backing files into a new qcow2 file.
+func (r *Runner) flatten(ctx context.Context, d state.Disk, into place, like hypervisor.Volume) error {
+	like.BackingPath = ""
+	if err := r.createLike(ctx, into, like); err != nil {
+		return err
+	}
+	h, err := r.claimedHost(ctx, into.host)
+	if err != nil {
+		return err
+	}
+	_, err = h.CopyDisk(ctx, r.inst.UUID, d.Path, path.Join(into.pool.Path, into.name),
+		func(now hypervisor.JobProgress) { r.reportBytes("merging "+path.Base(d.Path), now) })
+	return err
+}
+
+// deleteFlatCopy deletes what copyFlattened may have left at the source, unless that host is dead.
+func (r *Runner) deleteFlatCopy(ctx context.Context, i int, token string) error {
+	if !r.isCommitted(fileStep(stepFlatPrefix, i, token)) || r.isFenced(r.op.From) {
+		return nil
+	}
+	err := r.changeDomain(ctx, r.op.From, func(h hypervisor.Host) error { return h.EndCopy(ctx, r.inst.UUID) })
+	if err != nil {
+		return err
+	}
+	flat := r.flatCopy(i, token)
+	return r.deleteFile(ctx, flat.host, flat.pool, flat.name)
+}

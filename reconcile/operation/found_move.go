@@ -1,0 +1,122 @@
+package operation
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// checkFoundStep refuses early what can't work for an adopted guest, before a cold migration shuts it down.
+func checkFoundStep() Step {
+	return Step{
+		Name: "room", Does: "For an adopted guest, check that the destination has room for its local disks and no " +
+			"other files with their paths, and that no TPM would stay behind.",
+		Is: func(_ context.Context, r *Runner) (bool, error) {
+			return r.inst.Found == nil || r.isCommitted("room"), nil
+		},
+		Do: checkFoundMove,
+	}
+}
+
+func checkFoundMove(ctx context.Context, r *Runner) error {
+	if r.op.Kind == state.Cold {
+		exported, err := r.exportDomain(ctx)
+		if err != nil {
+			return err
+		}
+		if exported.TPM {
+			return fmt.Errorf("%w: the state of the TPM of %s travels only in a live migration: move it while it runs",
+				ErrInvalid, r.inst.Address)
+		}
+	}
+	needed := map[hypervisor.Pool]int64{}
+	for _, d := range r.inst.Disks {
+		if !d.Found || !r.isCopied(d) {
+			continue
+		}
+		if _, err := r.checkDestName(ctx, d); err != nil {
+			return err
+		}
+		v, err := r.readFile(ctx, r.placeOf(r.op.From, d))
+		if err != nil {
+			return err
+		}
+		to := r.placeOf(r.op.To, d)
+		needed[to.pool] += v.Allocated
+		if err := r.checkFreeSpace(ctx, to, needed[to.pool]); err != nil {
+			return err
+		}
+	}
+	return r.commitStep(ctx, "room")
+}
+
+// checkFreeSpace fails if the pool of a file has fewer bytes free than needed.
+func (r *Runner) checkFreeSpace(ctx context.Context, at place, needed int64) error {
+	h, err := r.claimedHost(ctx, at.host)
+	if err != nil {
+		return err
+	}
+	pool, err := h.EnsurePool(ctx, at.pool)
+	if err != nil || needed <= pool.Available {
+		return err
+	}
+	return fmt.Errorf("%w: the disks of %s take %d MiB, and %s on %s has %d left", hypervisor.ErrNoSpace,
+		r.inst.Address, needed/mib, at.pool.Path, r.hostName(at.host), pool.Available/mib)
+}
+
+// stepAutostarted is committed before the autostart of an adopted guest is switched off.
+const stepAutostarted = "had autostart"
+
+// autostartStep comes just before an adopted guest is defined on a second host. If its first host booted then, the
+// guest could run on both.
+func autostartStep() Step {
+	return Step{
+		Name: "autostart", Does: "For an adopted guest, switch off autostart. A failed move switches it on again.",
+		Is: func(ctx context.Context, r *Runner) (bool, error) {
+			if r.inst.Found == nil || r.isCommitted(state.StepMoved) {
+				return true, nil
+			}
+			d, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
+			return err == nil && (d == nil || !d.Autostart), err
+		},
+		Do: func(ctx context.Context, r *Runner) error {
+			if err := r.commitStep(ctx, stepAutostarted); err != nil {
+				return err
+			}
+			return r.setAutostart(ctx, r.op.From, false)
+		},
+		Undo: func(ctx context.Context, r *Runner) error {
+			if !r.isCommitted(stepAutostarted) {
+				return nil
+			}
+			return r.setAutostart(ctx, r.op.From, true)
+		},
+	}
+}
+
+func (r *Runner) setAutostart(ctx context.Context, address spec.Address, on bool) error {
+	return r.changeDomain(ctx, address, func(h hypervisor.Host) error { return h.SetAutostart(ctx, r.inst.UUID, on) })
+}
+
+// exportDomain reads the source's definition of an adopted guest, with the files of the latest attempt.
+func (r *Runner) exportDomain(ctx context.Context) (hypervisor.Exported, error) {
+	h, err := r.host(ctx, r.op.From)
+	if err != nil {
+		return hypervisor.Exported{}, err
+	}
+	return h.ExportDomain(ctx, r.inst.UUID, r.destRenames())
+}
+
+// takeSourceDocument makes def define an adopted guest as its source has it now. The record's document may be older,
+// and lacks the passwords. The driver would prefer a definition that the destination still has, so that is removed.
+func (r *Runner) takeSourceDocument(ctx context.Context, def *hypervisor.Definition) error {
+	exported, err := r.exportDomain(ctx)
+	if err != nil {
+		return err
+	}
+	def.Found = exported.Document
+	return r.removeDomain(ctx, r.op.To, r.inst.Generation+1)
+}

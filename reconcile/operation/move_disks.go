@@ -1,0 +1,255 @@
+package operation
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// moveDisksSteps move an instance's own disks, or one volume, to another pool. A volume that no instance has may also
+// go to another host. Until the step "decided" the guest has only ever used the old files. From then on the domain says
+// which file of a disk is current, and the move is finished rather than undone.
+func moveDisksSteps() []Step {
+	return []Step{
+		{Name: "look", Does: "Check the domain's stamp, or that no domain uses a detached volume, and that the pool " +
+			"has room.", Is: isDecided, Do: checkDiskMove},
+		{Name: "copy", Does: "Copy each disk into a new file, merged with its backing files. A running guest's writes " +
+			"go to both files from then on.", Is: isDecided, Do: copyToPool, Undo: deletePoolCopies},
+		{Name: stepDecided, Does: "Record that the copies are complete.", Do: doNothing, Committed: true, Final: true},
+		{Name: "switch", Does: "Make the guest and its definition use each copy. One that has fallen behind is made again.",
+			Do: switchToCopies},
+		{Name: "stamp", Does: "Write the new disks into the stamp.", Do: stampMovedDisks},
+		{Name: "clean", Does: "Move a volume's label, and delete the old config drive and unfinished copies. The old " +
+			"disks go to the trash.", Do: cleanOldPool},
+	}
+}
+
+const stepDecided = "decided"
+
+// A move commits these steps. The first two are followed by a disk's position and a token, the others by the token.
+const (
+	stepMirrorPrefix    = "mirror "    // a file may exist that the running guest's disk is mirrored into
+	stepCopyPrefix      = "copy "      // a file may exist that the disk is copied into while nothing uses it
+	stepSwitchingPrefix = "switching " // the file is complete, and the host may have been told to use it
+	stepSwitchedPrefix  = "switched "  // the file is the disk
+)
+
+func isDecided(_ context.Context, r *Runner) (bool, error) { return r.isCommitted(stepDecided), nil }
+
+// loneVolume returns a volume that no instance has as the only disk of a made-up one.
+func loneVolume(op state.Operation) *state.Instance {
+	v := op.Volume
+	return &state.Instance{Address: v.Address, UUID: v.UUID, Host: op.From, Pool: v.Pool, Disks: []state.Disk{v.DiskFor(nil)}}
+}
+
+// movingDisks returns the positions of the disks to move. The root disk is last, so that the instance counts as being
+// in the old pool until all of it has left.
+func (r *Runner) movingDisks() []int {
+	if r.op.Volume == nil {
+		at := r.inst.DisksOutside(r.op.Pool)
+		slices.Reverse(at)
+		return at
+	}
+	return []int{slices.IndexFunc(r.inst.Disks, func(d state.Disk) bool { return d.Volume.UUID == r.op.Volume.UUID })}
+}
+
+// poolCopy is a file in the new pool that a disk is copied into.
+type poolCopy struct {
+	state.Disk
+	token    string
+	mirrored bool
+}
+
+// poolCopies returns the copies of disk i, oldest first.
+func (r *Runner) poolCopies(i int) (copies []poolCopy) {
+	for _, step := range r.op.Steps {
+		for _, prefix := range []string{stepMirrorPrefix, stepCopyPrefix} {
+			token, ok := strings.CutPrefix(step, prefix+strconv.Itoa(i)+" ")
+			if !ok {
+				continue
+			}
+			c := poolCopy{Disk: r.inst.Disks[i], token: token, mirrored: prefix == stepMirrorPrefix}
+			if c.Path = path.Join(r.op.Pool.Dir(), r.newName(i, token)); c.IsVolume() {
+				c.Volume.Pool = r.op.Pool
+			} else {
+				c.Pool = r.op.Pool
+			}
+			copies = append(copies, c)
+		}
+	}
+	return copies
+}
+
+// latestCopy returns the last of poolCopies, or the zero poolCopy.
+func (r *Runner) latestCopy(i int) poolCopy {
+	if copies := r.poolCopies(i); len(copies) > 0 {
+		return copies[len(copies)-1]
+	}
+	return poolCopy{}
+}
+
+func (r *Runner) copyPlace(c poolCopy) place { return r.placeOf(cmp.Or(r.op.To, r.inst.Host), c.Disk) }
+
+// movedDomain returns the domain whose disks move. For a volume without an instance it is off and has no disks.
+func (r *Runner) movedDomain(ctx context.Context) (*hypervisor.Domain, error) {
+	if r.op.Instance == "" {
+		return &hypervisor.Domain{Power: hypervisor.PowerOff}, nil
+	}
+	d, err := r.requireClaimedDomain(ctx)
+	if err == nil && d.Power == hypervisor.PowerSaved {
+		err = fmt.Errorf("%w: %s is suspended, and must resume with the disks that it had", ErrInvalid, r.inst.Address)
+	}
+	return d, err
+}
+
+func checkDiskMove(ctx context.Context, r *Runner) error {
+	if _, err := r.movedDomain(ctx); err != nil {
+		return err
+	}
+	if r.op.Instance == "" {
+		if err := checkVolumeUnused(ctx, r); err != nil {
+			return err
+		}
+	}
+	var needed int64
+	for _, i := range r.movingDisks() {
+		v, err := r.readFile(ctx, r.placeOf(r.inst.Host, r.inst.Disks[i]))
+		if err != nil {
+			return err
+		}
+		if r.latestCopy(i).token == "" {
+			needed += v.Allocated
+		}
+	}
+	return r.checkFreeSpace(ctx, place{host: cmp.Or(r.op.To, r.inst.Host), pool: hypervisorPool(r.op.Pool)}, needed)
+}
+
+func copyToPool(ctx context.Context, r *Runner) error {
+	for _, i := range r.movingDisks() {
+		d, err := r.movedDomain(ctx)
+		if err == nil {
+			err = r.bringCopyInStep(ctx, i, d.Power.Active())
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// bringCopyInStep makes the latest copy of disk i equal to the disk, or begins a new one. A copy of a stopped guest's
+// disk is trusted only by the run that made it, because somebody may have started the guest in between.
+func (r *Runner) bringCopyInStep(ctx context.Context, i int, active bool) error {
+	c, old := r.latestCopy(i), r.inst.Disks[i]
+	if !active && r.begun[stepCopiedPrefix+c.token] {
+		return nil
+	}
+	from := r.placeOf(r.inst.Host, old)
+	v, err := r.describeDisk(ctx, from, old)
+	if err != nil {
+		return err
+	}
+	if !active || !c.mirrored || !r.isCommitted(fileStep(stepMadePrefix, i, c.token)) ||
+		r.isCommitted(stepSwitchedPrefix+c.token) {
+		if c, err = r.beginPoolCopy(ctx, i, active); err != nil {
+			return err
+		}
+	}
+	switch to := r.copyPlace(c); {
+	case active:
+		return r.mirror(ctx, i, c, v)
+	case v.BackingPath != "":
+		err = r.flatten(ctx, old, to, v)
+	default:
+		if err = r.createLike(ctx, to, v); err == nil {
+			err = r.streamFile(ctx, from, to, v)
+		}
+	}
+	r.begun[stepCopiedPrefix+c.token] = err == nil
+	return err
+}
+
+// beginPoolCopy commits the name of a new copy of disk i. It first frees the room of those that the host was never told
+// to use.
+func (r *Runner) beginPoolCopy(ctx context.Context, i int, mirrored bool) (poolCopy, error) {
+	unused := slices.DeleteFunc(r.poolCopies(i), func(c poolCopy) bool {
+		return r.isCommitted(stepSwitchingPrefix + c.token)
+	})
+	if err := r.deleteUnusedCopies(ctx, unused); err != nil {
+		return poolCopy{}, err
+	}
+	prefix := stepCopyPrefix
+	if mirrored {
+		prefix = stepMirrorPrefix
+	}
+	err := r.commitStep(ctx, fileStep(prefix, i, newToken()))
+	return r.latestCopy(i), err
+}
+
+func (r *Runner) mirror(ctx context.Context, i int, c poolCopy, like hypervisor.Volume) error {
+	if made := fileStep(stepMadePrefix, i, c.token); !r.isCommitted(made) {
+		if err := r.createLike(ctx, r.copyPlace(c), like); err != nil {
+			return err
+		}
+		if err := r.commitStep(ctx, made); err != nil {
+			return err
+		}
+	}
+	h, err := r.claimedHost(ctx, r.inst.Host)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if !r.isCommitted(stepDecided) {
+		go func(aborted <-chan struct{}) {
+			select {
+			case <-aborted:
+				cancel()
+			case <-ctx.Done():
+			}
+		}(r.aborted)
+	}
+	return h.MirrorDisk(ctx, r.inst.UUID, r.mirrorOf(i, c), func(now hypervisor.JobProgress) {
+		r.reportBytes("copying "+like.Name, now)
+	})
+}
+
+func (r *Runner) mirrorOf(i int, c poolCopy) hypervisor.Mirror {
+	return hypervisor.Mirror{From: r.inst.Disks[i].Path, To: c.Path, Format: c.Format}
+}
+
+// deleteUnusedCopies ends the instance's running copies, and deletes files that no disk has become.
+func (r *Runner) deleteUnusedCopies(ctx context.Context, copies []poolCopy) error {
+	if len(copies) > 0 && r.op.Instance != "" {
+		err := r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error { return h.EndCopy(ctx, r.inst.UUID) })
+		if err != nil {
+			return err
+		}
+	}
+	for _, c := range copies {
+		at := r.copyPlace(c)
+		if err := r.deleteFile(ctx, at.host, at.pool, at.name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func deletePoolCopies(ctx context.Context, r *Runner) error {
+	if r.isCommitted(stepDecided) {
+		return fmt.Errorf("%w: %s may be using the copies of its disks", ErrFrozen, r.inst.Address)
+	}
+	var all []poolCopy
+	for _, i := range r.movingDisks() {
+		all = append(all, r.poolCopies(i)...)
+	}
+	return r.deleteUnusedCopies(ctx, all)
+}

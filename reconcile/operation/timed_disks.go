@@ -1,0 +1,35 @@
+package operation
+
+import (
+	"context"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+func (t timedHost) MirrorDisk(
+	ctx context.Context, uuid string, m hypervisor.Mirror, progress func(hypervisor.JobProgress),
+) error {
+	return t.doUnbounded("MirrorDisk", func() error { return t.Host.MirrorDisk(ctx, uuid, m, progress) })
+}
+
+func (t timedHost) PivotDisk(ctx context.Context, uuid string, m hypervisor.Mirror) error {
+	return t.do(ctx, "PivotDisk", t.slow, func(ctx context.Context) error { return t.Host.PivotDisk(ctx, uuid, m) })
+}
+
+func (t timedHost) RepointDisks(ctx context.Context, uuid string, files []hypervisor.DiskRename) error {
+	return t.do(ctx, "RepointDisks", t.call, func(ctx context.Context) error {
+		return t.Host.RepointDisks(ctx, uuid, files)
+	})
+}
+
+func (t timedHost) ExportDomain(
+	ctx context.Context, uuid string, files []hypervisor.DiskRename,
+) (hypervisor.Exported, error) {
+	return callWithin(ctx, t, "ExportDomain", t.call, func(ctx context.Context) (hypervisor.Exported, error) {
+		return t.Host.ExportDomain(ctx, uuid, files)
+	})
+}
+
+func (t timedHost) SetAutostart(ctx context.Context, uuid string, on bool) error {
+	return t.do(ctx, "SetAutostart", t.call, func(ctx context.Context) error { return t.Host.SetAutostart(ctx, uuid, on) })
+}
