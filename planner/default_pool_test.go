@@ -38,13 +38,22 @@ func TestTheFirstPoolIsForNewInstances(t *testing.T) {
 			t.Errorf("%s is in %s, want %s", address, in.Pool.Dir(), want)
 		}
 	}
-	// Naming the pool would require moving the disks, which is reported as unsupported.
+	// Naming the pool moves the disks, if it has room.
 	named := edit(one, func(s *spec.Spec) {
 		s.Instances[0].Pool, s.Volumes = ssd.Address, []spec.Volume{
 			{Address: "volume.data", Name: "data", Size: 1024, Pool: ssd.Address},
 		}
 	})
 	p := w.plan(named, Options{})
+	if len(p.Errors) > 0 || len(p.Operations) != 2 || p.Operations[0].Action != state.MoveDisks ||
+		p.Operations[1].Volume == nil || p.Summary.Interrupt > 0 {
+		t.Errorf("%+v %+v", p.Changes, p.Errors)
+	}
+	p = w.plan(edit(named, func(s *spec.Spec) {
+		s.Pools = append(slices.Clone(s.Pools), spec.Pool{Address: "pool.nvme", Type: spec.PoolDir, Path: "/nvme"})
+		s.Instances[0].Pool, s.Instances[2].Pool = "pool.nvme", ssd.Address
+		s.Volumes = []spec.Volume{{Address: "volume.data", Name: "data", Size: 1024, Pool: "pool.nvme"}}
+	}), Options{})
 	if len(p.Errors) != 2 || p.Errors[0].Code != CodeUnsupported || p.Errors[1].Code != CodeVolume {
 		t.Errorf("%+v", p.Errors)
 	}

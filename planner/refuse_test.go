@@ -26,7 +26,7 @@ func TestWhatIsRefused(t *testing.T) {
 		"other pool": {func(_ *testFleet, s *spec.Spec) {
 			s.Pools = append(slices.Clone(s.Pools), spec.Pool{Address: "pool.q", Path: "/q"})
 			s.Instances[0].Pool = "pool.q"
-		}, CodeUnsupported, "pool /p -> /q"},
+		}, CodeUnsupported, "can't move to /q: h1 doesn't have that pool It stays where it is with:  pool = pool.p"},
 		"second nic": {func(_ *testFleet, s *spec.Spec) {
 			s.Instances[0].NICs = append(slices.Clone(s.Instances[0].NICs), spec.NIC{Network: "network.n"})
 		}, CodeUnsupported, "nics 1 -> 2"},

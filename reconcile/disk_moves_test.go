@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -206,14 +207,14 @@ func TestGuestGoesOffWhileItsDisksMove(t *testing.T) {
 			l.world.ClearFaults("*")
 			guest := l.world.Truth().Domains[0]
 			l.must(l.world.OpenDirect("kvm1").DestroyDomain(t.Context(), guest.UUID))
-			l.apply()
+			time.Sleep(time.Hour) // A parked operation is tried again by then.
 			l.apply()
 			if in, _ := l.vm(0); (in.Phase == state.Frozen) != frozen || frozen && !strings.Contains(in.Why, "went off") {
 				t.Fatalf("without an answer to %s:\n%s", method, l.dump())
 			}
 			if frozen {
 				l.must(l.world.OpenDirect("kvm1").StartDomain(t.Context(), guest.UUID))
-				l.apply()
+				time.Sleep(time.Hour)
 			}
 			l.checkPlanEmpty()
 			l.checkVolumes()

@@ -157,7 +157,9 @@ func (c *Controller) scanImages(ctx context.Context, st state.State) (*imageScan
 		key := state.PoolKey(host, pool)
 		pools[key] = state.CachedImage{Host: host, Pool: pool}
 		for _, d := range disks {
-			scan.disks[key] = append(scan.disks[key], d.Path)
+			if !d.Found { // What an adopted disk stands on is none of our images.
+				scan.disks[key] = append(scan.disks[key], d.Path)
+			}
 		}
 	}
 	for _, in := range st.Instances.All() {

@@ -29,12 +29,13 @@ type Ability string
 
 // The abilities that an adopted guest may lack.
 const (
-	CanMove     Ability = "move"
-	CanMoveLive Ability = "migrate live"
-	CanMoveCold Ability = "move while off"
-	CanSnapshot Ability = "snapshot"
-	CanSetCPUs  Ability = "change vCPUs"
-	CanSetRAM   Ability = "change memory"
+	CanMove       Ability = "move"
+	CanMoveLive   Ability = "migrate live"
+	CanMoveCold   Ability = "move while off"
+	CanChangePool Ability = "change pools"
+	CanSnapshot   Ability = "snapshot"
+	CanSetCPUs    Ability = "change vCPUs"
+	CanSetRAM     Ability = "change memory"
 )
 
 // Obstacle is the reason why an adopted guest lacks an ability.

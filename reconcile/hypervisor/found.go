@@ -95,12 +95,13 @@ type Ability string
 
 // The abilities that a domain may lack. Every domain can be stopped and started.
 const (
-	CanMove     Ability = "move"           // to another host, in any way; without it there is no live migration either
-	CanMoveLive Ability = "migrate live"   // without it, the guest moves only while it is off
-	CanMoveCold Ability = "move while off" // without it, the guest moves only while it runs
-	CanSnapshot Ability = "snapshot"       // and back up
-	CanSetCPUs  Ability = "change vCPUs"
-	CanSetRAM   Ability = "change memory"
+	CanMove       Ability = "move"           // to another host, in any way; without it there is no live migration either
+	CanMoveLive   Ability = "migrate live"   // without it, the guest moves only while it is off
+	CanMoveCold   Ability = "move while off" // without it, the guest moves only while it runs
+	CanChangePool Ability = "change pools"   // this takes CanSnapshot too
+	CanSnapshot   Ability = "snapshot"       // and back up
+	CanSetCPUs    Ability = "change vCPUs"
+	CanSetRAM     Ability = "change memory"
 )
 
 // Obstacle is the reason why a domain lacks an ability.

@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -64,7 +65,8 @@ func (l *Ledger) checkMovable(inst *fleet.Instance, volume string) bool {
 	if volume == "" {
 		what = "its disks"
 	}
-	switch o := inst.Have.Lacks(state.CanSnapshot); {
+	// What keeps a disk from being copied for a snapshot keeps it from being copied at all.
+	switch o := cmp.Or(inst.Have.Lacks(state.CanChangePool), inst.Have.Lacks(state.CanSnapshot)); {
 	case inst.Want.State == spec.Suspended, inst.Domain != nil && inst.Domain.Power == observed.PowerSaved &&
 		inst.Want.State != spec.Running && inst.Want.State != "":
 		why = `it is to be suspended; apply state = "running" first`
@@ -74,8 +76,8 @@ func (l *Ledger) checkMovable(inst *fleet.Instance, volume string) bool {
 		return true
 	case keeps:
 		why = "confirm or revert its resize first"
-	case o != nil: // What keeps a disk from being copied for a snapshot keeps it from being copied at all.
-		why = o.Why
+	case o != nil:
+		why = "it " + o.String()
 	default:
 		return true
 	}

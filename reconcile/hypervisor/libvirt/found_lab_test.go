@@ -72,7 +72,8 @@ func TestInspectDomain(t *testing.T) {
 	lab.Virsh(kvm.Name, "destroy", "found")
 	lab.Virsh(kvm.Name, "snapshot-create-as", "found", "before", "--disk-only", "--diskspec", "vda,snapshot=no",
 		"--diskspec", "vdb,snapshot=no", "--diskspec", "vdc,snapshot=no", "--diskspec", "vdd,file="+dir+"/over.qcow2")
-	inspect("with a snapshot", strings.Replace(disks, "data.img 1 []", "over.qcow2 1 [data.img]", 1), "move;")
+	inspect("with a snapshot", strings.Replace(disks, "data.img 1 []", "over.qcow2 1 [data.img]", 1),
+		"move;change pools;")
 	lab.Virsh(kvm.Name, "snapshot-delete", "found", "before", "--metadata")
 	must(t, os.Remove(outside+"/over.qcow2"))
 	must(t, os.Remove(outside+"/pool/base.img"))

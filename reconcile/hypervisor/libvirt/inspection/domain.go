@@ -62,7 +62,7 @@ func (h Host) checkSnapshots(ctx context.Context, dom golibvirt.Domain, found *h
 	count, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) { return rpc.DomainSnapshotNum(dom, 0) })
 	if count > 0 {
 		prevent(found, fmt.Sprintf("libvirt keeps snapshots of it (%d)", count),
-			"delete them with `virsh snapshot-delete`", hypervisor.CanMove)
+			"delete them with `virsh snapshot-delete`", hypervisor.CanMove, hypervisor.CanChangePool)
 	}
 	return err
 }
