@@ -76,6 +76,8 @@ func describeTrash(t *state.Trash) string {
 		return "discarded snapshot"
 	case t.ID == t.UUID:
 		return "terminated instance"
+	case t.Replaced() && t.Was.Image == "":
+		return "root disk, replaced"
 	case t.Replaced():
 		return "root disk from " + t.Was.Image.Short() + ", replaced"
 	}

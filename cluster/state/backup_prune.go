@@ -14,7 +14,7 @@ func (st State) Prunable(made *Backup, rules *spec.Backup) []*Backup {
 	all := st.BackupsOf(made.UUID)
 	subject := slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool {
 		return b.Pinned || b.Instance.Tenant() != made.Instance.Tenant() || b.Store.Folder != made.Store.Folder ||
-			b.Store.Pool != made.Store.Pool
+			b.Store.Pool.Path != made.Store.Pool.Path
 	})
 	good := slices.DeleteFunc(slices.Clone(subject), func(b *Backup) bool {
 		_, flaw := st.Chain(b)
@@ -65,4 +65,17 @@ func keptBy(rules *spec.Backup, backups []*Backup) []*Backup {
 		}
 	}
 	return kept
+}
+
+// prunes reports whether the rules of a backup block apply to a backup.
+func (st State) prunes(b *Backup) bool {
+	want := st.Desired.Index.Instances[b.Instance]
+	have, ok := st.Instances.Get(string(b.Instance))
+	if b.Pinned || want == nil || !want.Backup.Elsewhere() || ok && have.UUID != b.UUID {
+		return false
+	}
+	if p := st.Desired.Index.Pools[want.Backup.Pool]; p != nil {
+		return b.Store.Pool.Path == p.Path
+	}
+	return b.Store.Folder == FolderStore(want.Backup.Folder, b.Instance.Tenant()).Folder
 }

@@ -112,6 +112,11 @@ func (st State) countSnapshots(u QuotaUsage, open []Operation) {
 		}
 		snapshots[s.Address] = true
 	}
+	for _, b := range st.Backups.All() {
+		if !st.prunes(b) {
+			u.add(b.Instance, spec.QuotaSnapshots, 1)
+		}
+	}
 	for i := range open {
 		if op := &open[i]; op.Snapshot != nil && !op.MakesBackup() {
 			snapshots[op.Snapshot.Address] = true

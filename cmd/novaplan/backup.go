@@ -34,7 +34,7 @@ func newBackupCommand(c *cli.Context, cmd *cobra.Command) *backupCommand {
 	b := &backupCommand{c: c, cmd: cmd}
 	addLoaderFlags(cmd, &b.flags.Loader)
 	addRecordedFlags(cmd, &b.flags)
-	cmd.Flags().StringVar(&b.host, "host", "", "`NAME` of the host whose pool is searched for backups, if it isn't shared")
+	cmd.Flags().StringVar(&b.host, "host", "", "`NAME` of the host whose local pool is searched for backups")
 	return b
 }
 
@@ -42,8 +42,8 @@ func newBackup(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup [ADDRESS|ID]...",
 		Short: "Back up all disks of instances now; list, verify and discard backups",
-		Long: `Backup copies all disks of an instance, from one instant, to the pool or folder that its backup block names.
-The guest isn't stopped. Where it can, the backup holds only what has changed since the one before.
+		Long: `Backup copies all disks of an instance, from one instant, to the pool or folder that its backup
+block names. The guest isn't stopped. Where it can, the backup holds only what has changed since the one before.
 
 -list, -verify and -discard take IDs of backups, and addresses of instances for all of theirs. novaplan restore brings
 a backup back.`,
@@ -72,7 +72,7 @@ a backup back.`,
 		case *verify:
 			return b.tend(planner.AskVerifyBackup, args)
 		case len(args) == 0:
-			return cli.UsageError(cmd, "backup wants an address, such as instance.db; -list shows the backups there are")
+			return cli.UsageError(cmd, "backup wants an address, such as instance.db; -list shows all backups")
 		case *discard:
 			return b.tend(planner.AskDiscardBackup, args)
 		}
@@ -164,8 +164,8 @@ func newRestore(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore ADDRESS",
 		Short: "Bring an instance, or one of its disks, back from a backup",
-		Long: `Restore replaces the disks of an instance by those of a backup, by default its newest. A running guest is shut
-down once the new disks are ready, and started on them. The disks from before go to the trash.
+		Long: `Restore replaces the disks of an instance by those of a backup, by default its newest. A running guest
+is shut down once the new disks are ready, and started on them. The disks from before go to the trash.
 
 If the fleet has no instance of that address, restore writes its blocks into restored-NAME.np.hcl, creates it, and
 leaves it stopped. That also makes a copy beside the original, and brings a guest into a fleet that never knew it.`,
@@ -177,8 +177,8 @@ leaves it stopped. That also makes a copy beside the original, and brings a gues
 	b := newBackupCommand(c, cmd)
 	ask := wire.Ask{Action: string(planner.AskRestore)}
 	cmd.Flags().StringVar(&ask.Name, "backup", "", "`ID` of the backup; without it, the newest that is undamaged")
-	cmd.Flags().StringVar(&ask.Disk, "disk", "", "`NAME` of the only disk to restore, as novaplan backup -list shows it")
-	from := cmd.Flags().String("from", "", "first look for backups in `PLACE`: a folder on the controller, or pool.NAME")
+	cmd.Flags().StringVar(&ask.Disk, "disk", "", "`NAME` of the only disk to restore, as backup -list shows it")
+	from := cmd.Flags().String("from", "", "first find backups in `PLACE`: a folder on the controller, or pool.NAME")
 	pool := cmd.Flags().String("pool", "", "`NAME` of the pool for an instance that restore declares")
 	network := cmd.Flags().String("network", "", "`NAME` of the network for an instance that restore declares")
 	cmd.RunE = func(_ *cobra.Command, args []string) (err error) {
@@ -194,7 +194,8 @@ leaves it stopped. That also makes a copy beside the original, and brings a gues
 				return err
 			}
 		}
-		return b.restore(ask, backups.Place{Pool: blockAddress("pool", *pool), Network: blockAddress("network", *network)})
+		at := backups.Place{Pool: blockAddress("pool", *pool), Network: blockAddress("network", *network)}
+		return b.restore(ask, at)
 	}
 	return cmd
 }
@@ -216,7 +217,7 @@ func (b *backupCommand) restore(ask wire.Ask, at backups.Place) (err error) {
 		return in.UUID != "" && (in.Address == string(at.Address) || spec.Address(in.Address).Block() == at.Address)
 	}) {
 		if at.Pool != "" || at.Network != "" {
-			return cli.UsageError(b.cmd, fmt.Sprintf("%s exists: its block says where it is, not -pool or -network", at.Address))
+			return cli.UsageError(b.cmd, ask.Instance+" exists: its block says where it is, not -pool or -network")
 		}
 		return b.ask(ask)
 	}
@@ -243,7 +244,8 @@ func (b *backupCommand) restore(ask wire.Ask, at backups.Place) (err error) {
 	}
 	ask.Name = chosen.ID
 	if err := b.ask(ask); err != nil {
-		b.c.Notef("\n%s has no data yet. To try again: novaplan restore '%s' -backup %s", at.Address, at.Address, chosen.ID)
+		b.c.Notef("\n%s has no data yet. To try again: novaplan restore '%s' -backup %s",
+			at.Address, at.Address, chosen.ID)
 		return err
 	}
 	return nil

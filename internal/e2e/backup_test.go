@@ -119,7 +119,7 @@ instance "old" {
 }
 `
 
-// TestAdoptedGuestIsRestored uses a guest with a raw root disk, and a data disk whose backing file is in another folder.
+// TestAdoptedGuestIsRestored uses a guest with a raw root disk, and a data disk on a file in another folder.
 func TestAdoptedGuestIsRestored(t *testing.T) {
 	t.Parallel()
 	const old = "instance.old"

@@ -50,7 +50,8 @@ func TestDiskComesBack(t *testing.T) {
 		t.Errorf("%d bytes came back: %v", len(got), err)
 	}
 	full := errors.New("no space")
-	err = LoadDisk(t.Context(), folderStore(dir), DiskFile(testID, 0), b.Disks[0], func(io.Reader) error { return full })
+	err = LoadDisk(t.Context(), folderStore(dir), DiskFile(testID, 0), b.Disks[0],
+		func(io.Reader) error { return full })
 	if !errors.Is(err, full) || errors.Is(err, ErrDamaged) {
 		t.Errorf("a reader that fails gives %v", err)
 	}

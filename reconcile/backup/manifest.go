@@ -110,7 +110,7 @@ func parseManifest(text []byte) (*Manifest, error) {
 		return nil, fmt.Errorf("it has format %d, and this novaplan knows %d", e.Format, format)
 	}
 	var body bytes.Buffer
-	if err := json.Compact(&body, e.Manifest); err != nil || fmt.Sprintf("%x", sha256.Sum256(body.Bytes())) != e.SHA256 {
+	if json.Compact(&body, e.Manifest) != nil || fmt.Sprintf("%x", sha256.Sum256(body.Bytes())) != e.SHA256 {
 		return nil, errors.New("it has another checksum")
 	}
 	var m Manifest

@@ -18,8 +18,9 @@ import (
 func backupSteps() []Step {
 	return []Step{
 		stampRequestStep(),
-		{Name: "backup", Does: "Copy all disks from one instant into temporary files, only the changed blocks where a " +
-			"bitmap is intact. Compress them into the store, read them back, write the manifest and record the backup.",
+		{Name: "backup", Does: "Copy all disks from one instant into temporary files, only the changed blocks where " +
+			"a bitmap is intact. Compress them into the store, read them back, write the manifest and record the " +
+			"backup.",
 			Is: isBackedUp, Do: backUp, Undo: deleteBackupAttempts},
 		{Name: "clean", Does: "Delete the temporary files, and the bitmap of the backup before.", Do: cleanAfterBackup},
 		{Name: "prune", Does: "Delete the backups that the rules no longer keep.", Do: pruneBackups},
@@ -113,9 +114,10 @@ func (r *Runner) describeBackup(ctx context.Context) (state.Backup, error) {
 		return b, err
 	}
 	b.Running = d.Power != hypervisor.PowerOff
-	b.Guest = state.BackupGuest{
-		Name: r.inst.Name, Size: r.inst.Nominal(), NICs: r.inst.NICs, Properties: r.hardwareProperties(d),
-		Adopted: r.inst.Found != nil,
+	b.Guest = state.BackupGuest{Name: r.inst.Name, Size: r.inst.Nominal(), NICs: r.inst.NICs}
+	b.Guest.Adopted = r.inst.Found != nil
+	if b.Guest.Properties, err = r.hardwareProperties(ctx); err != nil {
+		return b, err
 	}
 	var disks []state.Disk
 	for _, one := range r.inst.BackedUpDisks() {

@@ -148,7 +148,8 @@ func discardBackups(ctx context.Context, r *Runner) error {
 	return nil
 }
 
-// scanBackups records the backups of a store. One that is known to be elsewhere is used from this store from then on.
+// scanBackups records the backups of a store. One that the record has elsewhere is taken from here only if it is no
+// longer there, because both may be one folder under two names.
 func scanBackups(ctx context.Context, r *Runner) error {
 	where, st := r.op.Backup.Store, r.env.Record.State()
 	store, err := r.openStore(ctx, where, false)
@@ -163,9 +164,10 @@ func scanBackups(ctx context.Context, r *Runner) error {
 	if len(ids) == 0 {
 		return fmt.Errorf("%w: there are no backups in %s", ErrInvalid, where)
 	}
+	listed := map[state.BackupStore]map[string]int64{where: files}
 	for _, id := range ids {
 		known, _ := st.Backups.Get(id)
-		if known != nil && known.Store.Same(where) {
+		if known != nil && (known.Store.Same(where) || r.isStillThere(ctx, known, listed)) {
 			continue
 		}
 		m, err := backup.ReadManifest(ctx, store, id)
@@ -186,12 +188,30 @@ func scanBackups(ctx context.Context, r *Runner) error {
 	return nil
 }
 
+// isStillThere reports whether an undamaged backup is where the record says. listed holds the stores that were listed.
+func (r *Runner) isStillThere(
+	ctx context.Context, b *state.Backup, listed map[state.BackupStore]map[string]int64,
+) bool {
+	if _, ok := listed[b.Store]; !ok {
+		listed[b.Store] = nil
+		if store, err := r.openStore(ctx, b.Store, false); err == nil {
+			listed[b.Store], _ = store.List(ctx) // A store that can't be read has nothing.
+		}
+	}
+	return b.Damage == "" && backup.IsListed(listed[b.Store], b)
+}
+
 // scannedBackup returns the entry for a manifest. known, which may be nil, is the one that the record has.
 func (r *Runner) scannedBackup(m *backup.Manifest, known *state.Backup, complete bool) state.Backup {
 	b := m.Backup
 	b.Store, b.Damage = r.op.Backup.Store, ""
 	if m.Cluster != r.cluster { // A stack of another fleet is not the one that has its name here.
 		b.Instance, b.Pinned = b.Instance.Local(), true
+	}
+	for _, in := range r.env.Record.State().Instances.All() {
+		if in.UUID == b.UUID && in.Address.Tenant() == m.Backup.Instance.Tenant() { // as after a takeover
+			b.Instance, b.Pinned = in.Address, false
+		}
 	}
 	if known != nil {
 		b.Instance, b.Pinned = known.Instance, known.Pinned

@@ -209,22 +209,35 @@ func verifySnapshot(ctx context.Context, r *Runner) error {
 	if built := r.wantedImage(r.inst.Image); built != nil {
 		r.snapshot.MinRAM, r.snapshot.Properties = built.MinRAM, built.Properties
 	} else if r.inst.Found != nil {
-		d, err := r.requireDomain(ctx)
-		if err != nil {
-			return err
-		}
-		r.snapshot.Properties = r.hardwareProperties(d)
+		r.snapshot.Properties, err = r.hardwareProperties(ctx)
 	}
-	return nil
+	return err
 }
 
 // hardwareProperties returns the image properties that a copy of the instance needs to boot. An adopted guest has no
-// image, so its domain tells the firmware.
-func (r *Runner) hardwareProperties(d *hypervisor.Domain) map[string]string {
-	if r.inst.Found != nil && d.NVRAM != "" {
-		return map[string]string{"hw_firmware_type": "uefi"}
+// image, so its domain tells them.
+func (r *Runner) hardwareProperties(ctx context.Context) (map[string]string, error) {
+	if r.inst.Found == nil {
+		return r.imageProperties(r.inst), nil
 	}
-	return r.imageProperties(r.inst)
+	d, err := r.requireDomain(ctx)
+	if err != nil {
+		return nil, err
+	}
+	h, err := r.host(ctx, r.inst.Host)
+	if err != nil {
+		return nil, err
+	}
+	found, err := h.InspectDomain(ctx, r.inst.UUID)
+	properties := map[string]string{}
+	if d.NVRAM != "" {
+		properties["hw_firmware_type"] = "uefi"
+	}
+	// A guest that doesn't boot from virtio may have no driver for it. One for SATA it has.
+	if len(found.Disks) > 0 && !strings.HasPrefix(found.Disks[0].Target, "vd") {
+		properties["hw_disk_bus"] = "sata"
+	}
+	return properties, err
 }
 
 // verifyCopy reads the whole copy of a disk, checks its format and size, and returns it with the digest that identifies

@@ -24,7 +24,7 @@ func Select(all []wire.Backup, names []string) ([]wire.Backup, error) {
 		if !slices.ContainsFunc(all, func(b wire.Backup) bool { return matches(b, name) }) {
 			return nil, &wire.Error{
 				Code: wire.CodeNotFound, Message: "there is no backup that is called, or is of, " + name,
-				Detail: []string{"`novaplan backup -list` shows what there is, and -scan adds those of a folder or pool."},
+				Detail: []string{"`novaplan backup -list` shows what there is, and -scan finds more."},
 			}
 		}
 	}
@@ -59,7 +59,8 @@ func List(w io.Writer, all []wire.Backup) error {
 			kind = "incremental"
 		}
 		if b.Flaw != "" {
-			checked, flaws = "DAMAGED", flaws+fmt.Sprintf("\n%s can't be restored: %s\n", b.ID, render.Printable(b.Flaw))
+			checked = "DAMAGED"
+			flaws += fmt.Sprintf("\n%s can't be restored: %s\n", b.ID, render.Printable(b.Flaw))
 		}
 		t.Row(b.ID, b.Instance, b.At.Local().Format(minute), kind, render.Bytes(stored),
 			render.Printable(strings.Join(disks, ",")), b.Where, checked, b.How)

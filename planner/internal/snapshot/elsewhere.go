@@ -67,8 +67,8 @@ func BackUpOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance,
 
 // RestoreOnRequest plans to replace disks of an instance by those of a backup.
 func RestoreOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
-	if guard.RefuseLocked(out, inst, inst.Want.Locked, "restore") || guard.RefuseUnconfirmed(out, inst, "be restored") ||
-		guard.RefuseObstacle(out, inst, state.CanSnapshot) {
+	if guard.RefuseLocked(out, inst, inst.Want.Locked, "restore") ||
+		guard.RefuseUnconfirmed(out, inst, "be restored") || guard.RefuseObstacle(out, inst, state.CanSnapshot) {
 		return
 	}
 	if !inst.IsRunningOrStopped() {
@@ -215,6 +215,7 @@ func scan(given *input.Given, out *draft.Draft, ask *plan.Ask) {
 func addTending(out *draft.Draft, kind state.Kind, job *state.BackupJob, change *plan.Change) {
 	change.Address, change.Name = job.Subject, job.Subject.Short()
 	out.Add(&draft.Job{
-		Op: state.Operation{Action: state.TendBackups, Kind: kind, Backup: job, Reason: change.Reason}, From: -1, To: -1,
+		Op:   state.Operation{Action: state.TendBackups, Kind: kind, Backup: job, Reason: change.Reason},
+		From: -1, To: -1,
 	}, change)
 }

@@ -22,7 +22,9 @@ func testBackup(t *testing.T, s *suite) {
 		hypervisor.Disk{Path: raw, Format: "raw", Role: hypervisor.DiskEphemeral})
 	backUp := func(since, mark string, want ...bool) string {
 		t.Helper()
-		disks := []hypervisor.DiskCopy{{Path: root, To: empty(""), Since: since}, {Path: raw, To: empty(""), Since: since}}
+		disks := []hypervisor.DiskCopy{
+			{Path: root, To: empty(""), Since: since}, {Path: raw, To: empty(""), Since: since},
+		}
 		done, err := s.a.BackUpDisks(ctx, def.UUID, disks, mark, nil)
 		must(t, err)
 		if !slices.Equal(done.Incremental, want) {

@@ -38,7 +38,8 @@ func (d Domain) DropBroken() error {
 				continue
 			}
 			command, _ := json.Marshal(map[string]any{ // Texts always encode.
-				"execute": "block-dirty-bitmap-remove", "arguments": map[string]string{"node": node.Name, "name": b.Name},
+				"execute":   "block-dirty-bitmap-remove",
+				"arguments": map[string]string{"node": node.Name, "name": b.Name},
 			})
 			if _, err := d.RPC.QEMUDomainMonitorCommand(d.Ref, string(command), 0); err != nil {
 				return err
