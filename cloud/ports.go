@@ -218,19 +218,29 @@ func (v *View) takenIPs(network spec.Address, mac string) map[string]bool {
 			taken[spec.CanonicalIP(ip)] = true
 		}
 	}
-	for _, in := range v.State.Instances.All() {
-		for _, n := range in.NICs {
-			note(n.Network, n.IP)
+	noteAll := func(nics []state.NIC) {
+		for _, n := range nics {
+			for ip := range n.IPs {
+				note(n.Network, ip)
+			}
 		}
 	}
+	for _, in := range v.State.Instances.All() {
+		noteAll(in.NICs)
+	}
 	for _, s := range v.State.Shelved.All() {
-		for _, n := range s.Instance.NICs {
-			note(n.Network, n.IP)
+		noteAll(s.Instance.NICs)
+	}
+	for op := range v.State.Open() {
+		if op.Action == state.Rewire {
+			noteAll(op.Build.NICs)
 		}
 	}
 	for i := range v.Spec().Instances {
 		for _, n := range v.Spec().Instances[i].NICs {
-			note(n.Network, n.FixedIP)
+			for _, ip := range n.FixedIPs() {
+				note(n.Network, ip)
+			}
 		}
 	}
 	for _, o := range v.State.Objects.All() {

@@ -62,6 +62,7 @@ image "j" { source = "j.qcow2" }
 network "n" {
   bridge = "br0"
   cidr   = "10.0.0.0/16"
+  ipv6_cidr = "fd00::/64"
   # network
 }
 network "m" { bridge = "br0" }
@@ -275,6 +276,9 @@ var attributeEdits = map[string]attributeEdit{
 	"instance.on_host_loss":          add("instance", `on_host_loss = "rebuild"`),
 	"instance.nic.network":           swap("network = network.n\n    # nic", "network = network.m"),
 	"instance.nic.fixed_ip":          add("nic", `fixed_ip = "10.0.0.99"`),
+	"instance.nic.fixed_ipv6":        add("nic", `fixed_ipv6 = "fd00::99"`),
+	"instance.nic.extra_ips":         add("nic", `extra_ips = ["10.0.0.98"]`),
+	"instance.nic.vlan":              add("nic", `vlan = 5`),
 	"instance.nic.mac":               add("nic", `mac = "52:54:00:12:34:56"`),
 	"instance.nic.port_security":     add("nic", `port_security = false`),
 	"instance.nic.allowed_addresses": add("nic", `allowed_addresses = ["10.0.0.100"]`),

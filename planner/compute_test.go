@@ -151,6 +151,9 @@ func (w *testFleet) finish(id string) {
 	if op.Action == state.Redefine && op.Build != nil {
 		finish.Build = before.Secured(op.Build)
 	}
+	if op.Action == state.Rewire {
+		finish.Build = before.Rewired(op.Build)
+	}
 	if op.Snapshot != nil {
 		finish.Snapshot = &state.DiskSnapshot{
 			Host: before.Host, Pool: before.Pool,
@@ -208,7 +211,7 @@ func (w *testFleet) applyToHosts(op *state.Operation, before *state.Instance) {
 		w.domain(in).Power = PowerPaused
 	case state.Suspend:
 		w.domain(in).Power = PowerSaved
-	case state.Redefine, state.Resize, state.Revert:
+	case state.Redefine, state.Rewire, state.Resize, state.Revert:
 		power := w.domain(in).Power
 		w.drop(in.Host, in.UUID)
 		w.define(in, power)

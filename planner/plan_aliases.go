@@ -238,6 +238,7 @@ const (
 	CodeNetworkMissing  = plan.CodeNetworkMissing
 	CodeOutsideCIDR     = plan.CodeOutsideCIDR
 	CodePausedRuns      = plan.CodePausedRuns
+	CodeWhichNIC        = plan.CodeWhichNIC
 	CodeNextStart       = plan.CodeNextStart
 	CodePoolIdle        = plan.CodePoolIdle
 	CodePoolUsers       = plan.CodePoolUsers

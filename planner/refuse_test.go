@@ -27,12 +27,6 @@ func TestWhatIsRefused(t *testing.T) {
 			s.Pools = append(slices.Clone(s.Pools), spec.Pool{Address: "pool.q", Path: "/q"})
 			s.Instances[0].Pool = "pool.q"
 		}, CodeUnsupported, "can't move to /q: h1 doesn't have that pool It stays where it is with:  pool = pool.p"},
-		"second nic": {func(_ *testFleet, s *spec.Spec) {
-			s.Instances[0].NICs = append(slices.Clone(s.Instances[0].NICs), spec.NIC{Network: "network.n"})
-		}, CodeUnsupported, "nics 1 -> 2"},
-		"fixed ip": {func(_ *testFleet, s *spec.Spec) {
-			s.Instances[0].NICs = []spec.NIC{{Network: "network.n", FixedIP: "10.0.9.9"}}
-		}, CodeUnsupported, "nic0 fixed_ip 10.0.0.2 -> 10.0.9.9"},
 		"renamed block": {func(_ *testFleet, s *spec.Spec) {
 			s.Instances[0].Address = "instance.b"
 		}, CodeLikelyRename, "was it renamed?"},

@@ -77,8 +77,8 @@ func (t ties) addSpec(s *spec.Spec, changed map[spec.Address]bool) {
 		}
 		t.tie(block, " name "+spec.Address(in.Name))
 		for _, n := range in.NICs {
-			if n.FixedIP != "" {
-				t.tie(block, " ip "+n.Network+" "+spec.Address(n.FixedIP))
+			for _, ip := range n.FixedIPs() {
+				t.tie(block, " ip "+n.Network+" "+spec.Address(ip))
 			}
 			if n.MAC != "" {
 				t.tie(block, " mac "+spec.Address(n.MAC))

@@ -80,22 +80,43 @@ func guestNIC(n state.NIC, network *spec.Network) (disk.GuestNIC, error) {
 		}
 		nic.DNS = append(nic.DNS, server)
 	}
-	if n.IP == "" || network.CIDR == "" {
-		return nic, nil
-	}
-	prefix, err := netip.ParsePrefix(network.CIDR)
-	if err != nil {
-		return nic, err
-	}
-	address, err := netip.ParseAddr(n.IP)
-	if err != nil {
-		return nic, err
-	}
-	nic.Address = netip.PrefixFrom(address, prefix.Bits())
-	if network.Gateway != "" {
-		nic.Gateway, err = netip.ParseAddr(network.Gateway)
+	err := addAddresses(&nic, n, network)
+	for _, r := range network.Routes {
+		to, errTo := netip.ParsePrefix(r.To)
+		via, errVia := netip.ParseAddr(r.Via)
+		nic.Routes = append(nic.Routes, disk.Route{To: to, Via: via, Metric: r.Metric})
+		err = errors.Join(err, errTo, errVia)
 	}
 	return nic, err
+}
+
+// addAddresses gives nic the addresses of n that the network has a subnet for, and their gateways.
+func addAddresses(nic *disk.GuestNIC, n state.NIC, network *spec.Network) error {
+	for ip := range n.IPs {
+		subnet, gateway := network, &nic.Gateway
+		if ip != n.IP {
+			subnet = network.SubnetOf(ip)
+		}
+		if subnet.CIDR == "" {
+			continue
+		}
+		prefix, errPrefix := netip.ParsePrefix(subnet.CIDR)
+		address, err := netip.ParseAddr(ip)
+		if err = errors.Join(err, errPrefix); err != nil {
+			return err
+		}
+		if prefix = netip.PrefixFrom(address, prefix.Bits()); ip == n.IP {
+			nic.Address = prefix
+		} else {
+			nic.More, gateway = append(nic.More, prefix), &nic.Gateway6
+		}
+		if subnet.Gateway != "" && (ip == n.IP || ip == n.IPv6) {
+			if *gateway, err = netip.ParseAddr(subnet.Gateway); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // noImages is the default for Options.Images. A controller with it can only observe and plan.

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"weak"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -27,7 +28,7 @@ func (c *Controller) simulateNetworks(desired *spec.Spec) {
 	}
 }
 
-// NetworksOf lists the bridges and libvirt networks that a spec uses. The list may have duplicates.
+// NetworksOf lists the bridges, libvirt networks and devices that a spec uses. The list may have duplicates.
 func NetworksOf(s *spec.Spec) []hypervisor.Network {
 	var all []hypervisor.Network
 	add := func(kind hypervisor.NetworkKind, name string) {
@@ -36,8 +37,13 @@ func NetworksOf(s *spec.Spec) []hypervisor.Network {
 		}
 	}
 	for i := range s.Networks {
-		add(hypervisor.NetworkBridge, s.Networks[i].Bridge)
-		add(hypervisor.NetworkLibvirt, s.Networks[i].LibvirtNetwork)
+		n := &s.Networks[i]
+		add(hypervisor.NetworkBridge, n.Bridge)
+		add(hypervisor.NetworkLibvirt, n.LibvirtNetwork)
+		add(hypervisor.NetworkMacvtap, n.Macvtap)
+		for j := 0; n.OpenVSwitch && j < len(s.Hosts); j++ {
+			add(hypervisor.NetworkOVS, cmp.Or(n.Bridge, s.Hosts[j].BridgeMappings[n.PhysicalNetwork]))
+		}
 	}
 	for i := range s.Hosts {
 		for _, bridge := range s.Hosts[i].BridgeMappings {

@@ -66,14 +66,24 @@ func updateString(at *string, s string) bool {
 
 func (n *Network) canonicalize() bool {
 	changed := canonicalizeIPs(&n.DNS)
-	for _, at := range []*string{&n.CIDR, &n.Gateway, &n.PoolFirst, &n.PoolLast} {
+	for _, at := range []*string{
+		&n.CIDR, &n.Gateway, &n.PoolFirst, &n.PoolLast, &n.IPv6CIDR, &n.IPv6Gateway, &n.IPv6PoolFirst, &n.IPv6PoolLast,
+	} {
 		changed = updateString(at, CanonicalIP(*at)) || changed
 	}
+	routes := copyOnEdit(n.Routes, func(r *StaticRoute) bool {
+		to := updateString(&r.To, CanonicalIP(r.To))
+		return updateString(&r.Via, CanonicalIP(r.Via)) || to
+	})
+	changed = changed || !slices.Equal(routes, n.Routes)
+	n.Routes = routes
 	return changed
 }
 
 func (n *NIC) canonicalize() bool {
 	changed := canonicalizeIPs(&n.AllowedAddresses)
+	changed = canonicalizeIPs(&n.ExtraIPs) || changed
+	changed = updateString(&n.FixedIPv6, CanonicalIP(n.FixedIPv6)) || changed
 	changed = updateString(&n.FixedIP, CanonicalIP(n.FixedIP)) || changed
 	return updateString(&n.MAC, strings.ToLower(n.MAC)) || changed
 }

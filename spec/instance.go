@@ -112,6 +112,10 @@ type NIC struct {
 	MAC     string  `json:"mac,omitempty"`
 	Model   string  `json:"model,omitempty"` // "" is virtio
 
+	FixedIPv6 string   `json:"fixed_ipv6,omitempty"` // in the network's IPv6CIDR
+	ExtraIPs  []string `json:"extra_ips,omitempty"`  // further addresses, in either subnet
+	VLAN      int      `json:"vlan,omitempty"`       // the tag that the host adds and strips; 0 is none
+
 	PortSecurity     PortSecurity `json:"port_security,omitempty"`
 	AllowedAddresses []string     `json:"allowed_addresses,omitempty"` // additional source addresses
 }

@@ -1,15 +1,89 @@
 package spec
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 )
 
-// SameNet reports whether two blocks describe the same network: the same bridge, physical network or libvirt network,
-// and the same subnet.
+// StaticRoute is a route that the guests of a network get.
+type StaticRoute struct {
+	To     string `json:"to"`  // subnet
+	Via    string `json:"via"` // router
+	Metric int    `json:"metric,omitempty"`
+}
+
+// MacvtapModes lists libvirt's modes of a macvtap, the default first.
+var MacvtapModes = []string{"bridge", "vepa", "private", MacvtapPassthrough}
+
+// MacvtapPassthrough is the mode that gives the whole device to one guest.
+const MacvtapPassthrough = "passthrough"
+
+// Mode returns the mode of a macvtap network, and "" for any other.
+func (n *Network) Mode() string {
+	if n.Macvtap == "" {
+		return ""
+	}
+	return cmp.Or(n.MacvtapMode, MacvtapModes[0])
+}
+
+// Unfiltered names the technique that keeps libvirt from filtering the network's traffic, or returns "".
+func (n *Network) Unfiltered() string {
+	switch {
+	case n.OpenVSwitch:
+		return "Open vSwitch"
+	case n.Macvtap != "":
+		return "macvtap"
+	}
+	return ""
+}
+
+// IPv6 returns the network with its ipv6_ attributes in the place of cidr, gateway and allocation_pool.
+func (n *Network) IPv6() *Network {
+	six := *n
+	six.CIDR, six.Gateway, six.PoolFirst, six.PoolLast = n.IPv6CIDR, n.IPv6Gateway, n.IPv6PoolFirst, n.IPv6PoolLast
+	return &six
+}
+
+// SubnetOf returns n or n.IPv6(), whichever assigns the addresses of ip's family.
+func (n *Network) SubnetOf(ip string) *Network {
+	if a, err := netip.ParseAddr(ip); err == nil && a.Is6() && n.IPv6CIDR != "" {
+		return n.IPv6()
+	}
+	return n
+}
+
+// Contains reports whether ip is in the network's cidr.
+func (n *Network) Contains(ip string) bool {
+	prefix, _ := netip.ParsePrefix(n.CIDR) // An invalid prefix contains nothing, and none an invalid address.
+	a, _ := netip.ParseAddr(ip)
+	return prefix.Contains(a)
+}
+
+// HasRichNetworks reports whether the spec has Open vSwitch, macvtap, IPv6 beside IPv4, static routes, VLAN tags or
+// several addresses on a NIC.
+func (s *Spec) HasRichNetworks() bool {
+	for i := range s.Networks {
+		if n := &s.Networks[i]; n.Unfiltered() != "" || n.IPv6CIDR != "" || len(n.Routes) > 0 {
+			return true
+		}
+	}
+	isRich := func(n NIC) bool { return n.VLAN != 0 || n.FixedIPv6 != "" || len(n.ExtraIPs) > 0 }
+	for i := range s.Instances {
+		if slices.ContainsFunc(s.Instances[i].NICs, isRich) {
+			return true
+		}
+	}
+	return false
+}
+
+// SameNet reports whether two blocks describe the same network: the same bridge, physical network, libvirt network or
+// device, and the same subnets.
 func (n *Network) SameNet(o *Network) bool {
 	return n.Bridge == o.Bridge && n.PhysicalNetwork == o.PhysicalNetwork && n.LibvirtNetwork == o.LibvirtNetwork &&
-		CanonicalIP(n.CIDR) == CanonicalIP(o.CIDR)
+		n.Macvtap == o.Macvtap && CanonicalIP(n.CIDR) == CanonicalIP(o.CIDR) &&
+		CanonicalIP(n.IPv6CIDR) == CanonicalIP(o.IPv6CIDR)
 }
 
 // Assignable returns the range of addresses that a network with a cidr assigns: the usable addresses of its

@@ -190,7 +190,8 @@ type Image struct {
 	Sharing  Sharing   `json:"sharing,omitempty"`
 }
 
-// Network is a network to which NICs connect. Exactly one of Bridge, PhysicalNetwork and LibvirtNetwork is set.
+// Network is a network to which NICs connect. Exactly one of Bridge, PhysicalNetwork, LibvirtNetwork and Macvtap is
+// set.
 type Network struct {
 	Address         Address  `json:"address"`
 	Name            string   `json:"name"`
@@ -205,6 +206,18 @@ type Network struct {
 	DNS             []string `json:"dns,omitempty"`
 	MTU             int      `json:"mtu,omitempty"`
 	Sharing         Sharing  `json:"sharing,omitempty"`
+
+	OpenVSwitch bool   `json:"openvswitch,omitempty"`  // its bridge is Open vSwitch's
+	Macvtap     string `json:"macvtap,omitempty"`      // the hosts' device on which each NIC gets a macvtap
+	MacvtapMode string `json:"macvtap_mode,omitempty"` // one of MacvtapModes; "" is the first
+
+	// These describe an IPv6 subnet beside CIDR; see Network.IPv6.
+	IPv6CIDR      string `json:"ipv6_cidr,omitempty"`
+	IPv6Gateway   string `json:"ipv6_gateway,omitempty"`
+	IPv6PoolFirst string `json:"ipv6_allocation_pool_first,omitempty"`
+	IPv6PoolLast  string `json:"ipv6_allocation_pool_last,omitempty"`
+
+	Routes []StaticRoute `json:"route,omitempty"`
 }
 
 // Policy is the placement rule of a server group. The values are Nova's.

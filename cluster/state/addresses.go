@@ -25,7 +25,7 @@ type AddressPool struct {
 	prefix      netip.Prefix
 	first, last netip.Addr
 	used        map[netip.Addr]bool
-	dns         []netip.Addr // name servers, which only Take assigns
+	servers     []netip.Addr // name servers and the routers of static routes, which only Take assigns
 	next        netip.Addr   // nothing below it is free
 }
 
@@ -49,7 +49,12 @@ func NewAddressPool(n *spec.Network, taken ...string) (*AddressPool, error) {
 	}
 	for _, server := range n.DNS {
 		if a, err := netip.ParseAddr(server); err == nil {
-			p.dns = append(p.dns, a)
+			p.servers = append(p.servers, a)
+		}
+	}
+	for _, r := range n.Routes {
+		if a, err := netip.ParseAddr(r.Via); err == nil {
+			p.servers = append(p.servers, a)
 		}
 	}
 	for _, t := range taken {
@@ -62,10 +67,10 @@ func NewAddressPool(n *spec.Network, taken ...string) (*AddressPool, error) {
 }
 
 // Next assigns the lowest free address of the allocation pool, or returns ErrNoAddress. A run of
-// calls costs one pass over the pool. It passes over the network's name servers.
+// calls costs one pass over the pool. It passes over the network's name servers and routers.
 func (p *AddressPool) Next() (string, error) {
 	for a := p.next; a.IsValid() && a.Compare(p.last) <= 0; a = a.Next() {
-		if !p.used[a] && !slices.Contains(p.dns, a) {
+		if !p.used[a] && !slices.Contains(p.servers, a) {
 			p.used[a] = true
 			p.next = a.Next()
 			return a.String(), nil

@@ -221,6 +221,8 @@ func (t *transition) prepareOperation(op *Operation, c *Approve) *Refusal {
 		return t.prepareRescue(op)
 	case MoveDisks:
 		return t.prepareDiskMove(op)
+	case Rewire:
+		return t.prepareRewire(op)
 	case Shelve:
 		return t.prepareShelve(op)
 	case Revert:
@@ -281,18 +283,11 @@ func (t *transition) checkAddressConflicts(ops []Operation) *Refusal {
 		}
 	}
 	for i := range ops {
-		if !ops[i].Brings() {
+		if !ops[i].Brings() && ops[i].Action != Rewire {
 			continue
 		}
-		for _, nic := range ops[i].Build.NICs {
-			if nic.IP == "" {
-				continue
-			}
-			if owner := t.addressOwner(nic, ops[i].Instance, func(a spec.Address) bool {
-				return leaving[a]
-			}); owner != "" {
-				return refuse(Invalid, "operation %s: %s of %s belongs to %s", ops[i].ID, nic.IP, nic.Network, owner)
-			}
+		if a, taken := t.findTakenAddress(&ops[i], func(a spec.Address) bool { return leaving[a] }); taken {
+			return refuse(Invalid, "operation %s: %s of %s belongs to %s", ops[i].ID, a.ip, a.network, a.owner)
 		}
 	}
 	return nil

@@ -12,7 +12,7 @@ type lookupTables struct {
 	residents  Map[struct{}] // (host, instance on it or migrating to it)
 	busy       Map[string]   // subject: id of its running or revoking operation
 	dependents Map[struct{}] // (dependency, pending operation)
-	addresses  Map[int]      // (network, ip, instance): reference count, including pending creates
+	addresses  Map[int]      // (network, ip, instance): reference count, including pending creates and open rewires
 	poolUsage  Map[int64]    // PoolKey: MiB allocated
 	requests   Map[string]   // id of a request: its key in Requests
 	attached   Map[struct{}] // (instance, attached volume)
@@ -173,6 +173,9 @@ func (t *transition) indexOperation(op *Operation, sign int) {
 	for _, u := range inFlightUsage(op) {
 		t.addHostUsage(u.host, u.Usage, sign)
 	}
+	if op.Action == Rewire && op.Build != nil {
+		t.indexAddresses(op.Instance, op.Build.NICs, sign)
+	}
 	switch op.Phase {
 	case Pending:
 		for _, after := range op.After {
@@ -222,25 +225,28 @@ func (t *transition) indexResident(host, instance spec.Address, sign int) {
 
 func (t *transition) indexAddresses(owner spec.Address, nics []NIC, sign int) {
 	for _, nic := range nics {
-		if nic.IP == "" {
-			continue
+		for ip := range nic.IPs {
+			key := addressKey(nic.Network, ip) + string(owner)
+			if t.batch != nil {
+				t.batch.addresses[key]++
+				continue
+			}
+			n, _ := t.index.addresses.Get(key)
+			n += sign
+			updateIndex(&t.index.addresses, key, n, n) // the last reference removes the entry
 		}
-		key := addressKey(nic) + string(owner)
-		if t.batch != nil {
-			t.batch.addresses[key]++
-			continue
-		}
-		n, _ := t.index.addresses.Get(key)
-		n += sign
-		updateIndex(&t.index.addresses, key, n, n) // the last reference removes the entry
 	}
 }
 
-func addressKey(nic NIC) string { return string(nic.Network) + keySep + nic.IP + keySep }
+func addressKey(network spec.Address, ip string) string {
+	return string(network) + keySep + ip + keySep
+}
 
-// addressOwner returns an instance other than owner that holds the NIC's IP address, ignoring those that skip selects.
-func (t *transition) addressOwner(nic NIC, owner spec.Address, skip func(spec.Address) bool) spec.Address {
-	prefix := addressKey(nic)
+// addressOwner returns an instance other than owner that holds an IP address, ignoring those that skip selects.
+func (t *transition) addressOwner(
+	network spec.Address, ip string, owner spec.Address, skip func(spec.Address) bool,
+) spec.Address {
+	prefix := addressKey(network, ip)
 	for key := range t.index.addresses.Prefix(prefix) {
 		if other := spec.Address(key[len(prefix):]); other != owner && !skip(other) {
 			return other

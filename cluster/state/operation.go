@@ -41,6 +41,10 @@ const (
 	// Revert restores the disks and size from before a resize, or the root disk from before a rebuild.
 	Revert Action = "revert"
 
+	// Rewire gives an instance the NICs and the traffic filter of Operation.Build. Until it ends, the instance holds
+	// both its old and its new addresses.
+	Rewire Action = "rewire"
+
 	// For volume actions, Operation.Volume is the resulting volume and Operation.Instance the instance that has or gets
 	// it.
 	CreateVolume Action = "create-volume" // at To
@@ -63,7 +67,7 @@ func (a Action) ExchangesDisks() bool {
 // Redefines reports whether an action redefines an instance's domain on the same host, which raises its generation.
 func (a Action) Redefines() bool {
 	switch a {
-	case Redefine, RestoreDomain, Resize, Rebuild, Rescue, Unrescue, Confirm, Revert, MoveDisks:
+	case Redefine, Rewire, RestoreDomain, Resize, Rebuild, Rescue, Unrescue, Confirm, Revert, MoveDisks:
 		return true
 	}
 	return false

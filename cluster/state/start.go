@@ -155,6 +155,8 @@ func (t *transition) checkInstance(op *Operation) *Refusal {
 		return refuse(WrongPhase, "%s is frozen: %s", op.Instance, in.Why)
 	case op.From != "" && op.From != in.Host:
 		return refuse(WrongPhase, "%s is on %s, not on %s", op.Instance, in.Host, op.From)
+	case op.Action == Rewire:
+		return t.checkAddressesFree(op)
 	}
 	return nil
 }
@@ -182,15 +184,8 @@ func (t *transition) checkSourceFenced(op *Operation) *Refusal {
 }
 
 func (t *transition) checkAddressesFree(op *Operation) *Refusal {
-	for _, nic := range op.Build.NICs {
-		if nic.IP == "" {
-			continue
-		}
-		if owner := t.addressOwner(nic, op.Instance, func(a spec.Address) bool {
-			return !t.hasInstance(a)
-		}); owner != "" {
-			return refuse(NotReady, "%s still has %s of %s", owner, nic.IP, nic.Network)
-		}
+	if a, taken := t.findTakenAddress(op, func(a spec.Address) bool { return !t.hasInstance(a) }); taken {
+		return refuse(NotReady, "%s still has %s of %s", a.owner, a.ip, a.network)
 	}
 	return nil
 }

@@ -272,6 +272,9 @@ type NIC struct {
 	Open    bool         `json:"open,omitempty"` // exempt from the instance's Security
 	// Allowed lists the permitted source addresses other than IP, separated by spaces.
 	Allowed string `json:"allowed,omitempty"`
+	IPv6    string `json:"ipv6,omitempty"`  // in the network's ipv6_cidr
+	Extra   string `json:"extra,omitempty"` // further assigned addresses, separated by spaces
+	VLAN    int    `json:"vlan,omitempty"`
 }
 
 // Trash is one entry of the trash: the disks of a terminated instance, replaced disks or a deleted volume, kept until

@@ -1,6 +1,7 @@
 package drift
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"path"
@@ -252,6 +253,13 @@ func (f *finder) countMissingNetworks(in *state.Instance, missing map[string]int
 			bridge := n.Bridge
 			if bridge == "" && f.spec != nil {
 				bridge = f.spec.BridgeMappings[n.PhysicalNetwork]
+			}
+			if n.Unfiltered() != "" {
+				device := cmp.Or(n.Macvtap, bridge)
+				if device != "" && f.seen.Devices != nil && !slices.Contains(f.seen.Devices, device) {
+					missing["device "+device]++
+				}
+				continue
 			}
 			if bridge != "" && !f.seen.Gaps.UnlistedBridges && !slices.Contains(f.seen.Inventory.Bridges, bridge) {
 				missing["bridge "+bridge]++

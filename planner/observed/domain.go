@@ -19,8 +19,9 @@ type Domain struct {
 	Disks       []string
 	Drives      []int // the slots of its CD-ROM drives; those of the running guest, if it is active
 	MACs        []string
-	Plugs       []Plug // the connection of each NIC in MACs, as defined for the next start
-	LivePlugs   []Plug // the connections of the running guest, if they differ from Plugs
+	Plugs       []Plug   // the connection of each NIC in MACs, as defined for the next start
+	LivePlugs   []Plug   // the connections of the running guest, if they differ from Plugs
+	LiveMACs    []string // the NICs of the running guest, if they or their connections differ
 
 	// These fields come from the stamp. They are zero if the domain is not novaplan's.
 	Cluster    string
@@ -29,10 +30,11 @@ type Domain struct {
 	Generation uint64
 }
 
-// Plug is the bridge or libvirt network that a NIC is plugged into.
+// Plug is the bridge, libvirt network or device that a NIC is plugged into.
 type Plug struct {
-	Kind   string // "bridge" or "libvirt"; "" for anything else
+	Kind   string // "bridge", "libvirt", "openvswitch" or "macvtap"; "" for anything else
 	Source string
+	Mode   string // of a macvtap
 }
 
 // Power is the actual power state of a domain; see hypervisor.Power.

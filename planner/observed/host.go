@@ -38,6 +38,9 @@ type Host struct {
 	FailedDriver string
 	// Gaps lists what a reachable host can't do or tell.
 	Gaps Gaps
+	// Devices names the network devices, among which are bridges of Open vSwitch. It is nil if they are unknown. They
+	// come and go with guests and containers, so they are never recorded.
+	Devices []string
 	// ClaimEpoch is the raft term that wrote our claim.
 	ClaimEpoch uint64
 	Domains    []Domain // all of them, in order of name

@@ -14,6 +14,7 @@ type Inspection struct {
 	Disks                        []state.Disk      // without their pools; the one that it boots from is first
 	Missing                      []string          // paths of disks that aren't there
 	Models                       map[string]string // of its NICs, by MAC
+	VLANs                        map[string]int    // the tag of each NIC, by MAC
 	Managers                     []Manager
 }
 

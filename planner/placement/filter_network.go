@@ -1,9 +1,11 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
+	"github.com/novaplan/novaplan/planner/compat"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -14,6 +16,9 @@ func network() Filter {
 			if reason := f.Hosts[i].Lacks(n); reason != "" {
 				return reason
 			}
+		}
+		if r.Tagged && !f.Hosts[i].TagsOnBridges() {
+			return NoTagsOnBridges
 		}
 		if r.Filtered && f.Hosts[i].NoFilters {
 			return "port security needs libvirt's nwfilter driver, which is missing"
@@ -46,8 +51,28 @@ func (h *Host) Lacks(n *spec.Network) string {
 		}
 		bridge = mapped
 	}
+	if n.Unfiltered() != "" {
+		if device := cmp.Or(n.Macvtap, bridge); h.Devices != nil && !slices.Contains(h.Devices, device) {
+			return fmt.Sprintf("%s needs the device %s, which is missing", n.Name, device)
+		}
+		return ""
+	}
 	if bridge != "" && !h.UnlistedBridges && !slices.Contains(h.Bridges, bridge) {
 		return fmt.Sprintf("%s needs the bridge %s, which is missing", n.Name, bridge)
 	}
 	return ""
+}
+
+// NoTagsOnBridges is why a host without TagsOnBridges takes no NIC that NeedsBridgeTags, and what can be done.
+const NoTagsOnBridges = "vlan on a Linux bridge needs libvirt 11; use Open vSwitch, or a bridge for each VLAN"
+
+// NeedsBridgeTags reports whether a NIC has a VLAN tag on a Linux bridge.
+func NeedsBridgeTags(vlan int, n *spec.Network) bool {
+	return vlan != 0 && n.Unfiltered() == "" && n.LibvirtNetwork == ""
+}
+
+// TagsOnBridges reports whether the host's libvirt sets VLAN tags on the ports of Linux bridges.
+func (h *Host) TagsOnBridges() bool {
+	version, _ := compat.ParseVersion(h.Capabilities["libvirt_version"])
+	return version >= 11_000_000
 }

@@ -24,6 +24,7 @@ type Host struct {
 	Barred       map[string]string // state.Pool.Dir -> why that pool takes no disks now
 	Bridges      []string
 	Networks     []string          // active libvirt networks
+	Devices      []string          // network devices; nil if they are unknown
 	Mappings     map[string]string // physical network -> bridge
 	Aggregates   []*spec.Aggregate // in spec order
 

@@ -24,6 +24,7 @@ type Request struct {
 	Group    *spec.ServerGroup // nil for none
 	Volumes  []Volume
 	Filtered bool   // one of its NICs has port security
+	Tagged   bool   // one of its NICs NeedsBridgeTags
 	Returns  bool   // it is undeleted, so its disks are in the pool already
 	Moves    bool   // it exists and is leaving its host
 	SPICE    bool   // it needs a QEMU that has SPICE
@@ -67,12 +68,12 @@ type facts struct {
 }
 
 // hostNeeds are the features that a host either has or lacks.
-type hostNeeds struct{ spice, largeQueues, filters bool }
+type hostNeeds struct{ spice, largeQueues, tags, filters bool }
 
 func (r *Request) facts() facts {
 	f := facts{
 		size: r.Size, flavor: r.Flavor, image: r.Image, zone: r.Zone, host: r.Host, pool: r.Pool, built: r.Built,
-		needs:    hostNeeds{spice: r.SPICE, largeQueues: r.LargeQueues, filters: r.Filtered},
+		needs:    hostNeeds{spice: r.SPICE, largeQueues: r.LargeQueues, tags: r.Tagged, filters: r.Filtered},
 		hardware: r.Hardware, machine: r.Machine,
 	}
 	switch len(r.Networks) {

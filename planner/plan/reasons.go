@@ -44,7 +44,7 @@ const (
 	ReasonRequested      = "requested"        // a command asked for it
 	ReasonImageChanged   = "image-changed"    // it is built from another image
 	ReasonSecurity       = "security-changed" // its traffic filters change
-	ReasonNetwork        = "network-changed"  // a network block was edited
+	ReasonNetwork        = "network-changed"  // a network block or a nic block was edited
 	ReasonPrecache       = "precache"         // a pool lacks an image that is to be kept ready
 )
 
@@ -124,6 +124,7 @@ const (
 	CodeNetworkMissing  = "network-missing"   // a host lacks a bridge or libvirt network of its guests
 	CodeOutsideCIDR     = "outside-cidr"      // an IP address is no longer within its network
 	CodePausedRuns      = "paused-runs"       // a paused guest runs for an instant
+	CodeWhichNIC        = "which-nic"         // one of several equal NICs is to be removed
 	CodeNextStart       = "next-start"        // a change takes effect at the guest's next start
 	CodePoolIdle        = "pool-idle"         // a pool isn't started, or its storage may be missing or is unusable
 	CodePoolUsers       = "pool-users"        // a guest with shared disks moves to a host whose QEMU is another user

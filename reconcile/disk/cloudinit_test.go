@@ -20,6 +20,12 @@ func TestCloudInitFindsTheNICs(t *testing.T) {
 		Name: "six", MAC: "52:54:00:aa:bb:03",
 		Address: netip.MustParsePrefix("fd00::5/64"), Gateway: netip.MustParseAddr("fd00::1"),
 	})
+	drive.NICs[0].More = []netip.Prefix{netip.MustParsePrefix("fd07::5/64"), netip.MustParsePrefix("10.20.1.6/16")}
+	drive.NICs[0].Routes = []Route{
+		{netip.MustParsePrefix("10.9.0.0/16"), netip.MustParseAddr("10.20.0.9"), 50},
+		{netip.MustParsePrefix("fd09::/64"), netip.MustParseAddr("fd07::9"), 0},
+	}
+	drive.NICs[1].More = []netip.Prefix{netip.MustParsePrefix("fd08::5/64")} // beside DHCP
 	content, err := drive.Bytes()
 	for name, text := range read(t, content, noCloudLabel) {
 		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
@@ -50,8 +56,12 @@ func TestCloudInitFindsTheNICs(t *testing.T) {
 				"sysconfig": {"DEVICE=" + names[0], "DEVICE=" + names[1], "DEVICE=" + names[2], "BOOTPROTO=dhcp"},
 				"netplan":   {"52:54:00:aa:bb:01", "52:54:00:aa:bb:02", "52:54:00:aa:bb:03", "dhcp4: true"},
 			} {
+				if release == "" {
+					wanted = append(wanted, "fd09::", "fd07::9")
+				}
 				for _, want := range append(wanted, "10.20.1.5", "10.20.0.1", "10.20.0.3", "1400",
-					"fd00::5", "fd00::1") {
+					"fd00::5", "fd00::1", "fd07::5", "10.20.1.6", "10.9.0.0", "10.20.0.9",
+					"fd08::5") {
 					if !strings.Contains(got.Written[renderer], want) {
 						t.Errorf("%s lacks %q:\n%s", renderer, want, got.Written[renderer])
 					}

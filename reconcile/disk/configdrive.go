@@ -5,10 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/netip"
-	"regexp"
-	"slices"
 	"sync"
 
 	"github.com/novaplan/novaplan/spec"
@@ -34,6 +31,17 @@ type GuestNIC struct {
 	Gateway netip.Addr   // zero: none; see nicsWithDefaultRoutes
 	DNS     []netip.Addr // name servers
 	MTU     int          // 0: the default
+
+	More     []netip.Prefix // further addresses, of either family
+	Gateway6 netip.Addr     // the IPv6 gateway beside an IPv4 Address or DHCP
+	Routes   []Route
+}
+
+// Route is a route through a NIC.
+type Route struct {
+	To     netip.Prefix
+	Via    netip.Addr
+	Metric int // 0: the guest's default
 }
 
 // Guests find the drive by these file system labels.
@@ -161,180 +169,4 @@ func (c ConfigDrive) userData() []byte {
 		return out // strings always encode
 	}
 	return append(out, keys...)
-}
-
-// networkConfig is the file network-config, which says the same twice. cloud-init 22.2 and later read only Network,
-// find each NIC by its MAC, and leave its name alone. Earlier releases would take the keys of version 2 for the names
-// of existing devices. They ignore Network if it has siblings, and read version 1, which makes them rename the NICs.
-//
-// set-name would rename NICs with every release, even in an existing guest whose drive is written again: cloud-init
-// applies names at each boot, but writes the configuration only at the first.
-type networkConfig struct {
-	Version int        `json:"version"`
-	Config  []physical `json:"config"`
-	Network networkV2  `json:"network"`
-
-	// Ethernets repeats Network's where the first release had them, for scripts in guests. cloud-init ignores it.
-	Ethernets map[string]ethernet `json:"ethernets"`
-}
-
-// physical is a NIC in version 1.
-type physical struct {
-	Type    string   `json:"type"`
-	Name    string   `json:"name"`
-	MAC     string   `json:"mac_address"`
-	MTU     int      `json:"mtu,omitempty"`
-	Subnets []subnet `json:"subnets"`
-}
-
-type subnet struct {
-	Type    string   `json:"type"`
-	Address string   `json:"address,omitempty"`
-	Gateway string   `json:"gateway,omitempty"`
-	DNS     []string `json:"dns_nameservers,omitempty"`
-	Metric  int      `json:"metric,omitempty"`
-}
-
-// physical translates e into version 1.
-func (e ethernet) physical(name string) physical {
-	s := subnet{Type: "dhcp4"}
-	if !e.DHCP4 {
-		s.Type, s.Address = "static", e.Addresses[0]
-	}
-	if len(e.Routes) > 0 {
-		s.Gateway = e.Routes[0].Via
-	}
-	if e.Nameservers != nil {
-		s.DNS = e.Nameservers.Addresses
-	}
-	if e.Overrides != nil {
-		s.Metric = e.Overrides.RouteMetric
-	}
-	return physical{Type: "physical", Name: name, MAC: e.Match.MAC, MTU: e.MTU, Subnets: []subnet{s}}
-}
-
-type networkV2 struct {
-	Version   int                 `json:"version"`
-	Ethernets map[string]ethernet `json:"ethernets"`
-}
-
-type ethernet struct {
-	Match       match          `json:"match"`
-	DHCP4       bool           `json:"dhcp4"`
-	Overrides   *dhcpOverrides `json:"dhcp4-overrides,omitempty"`
-	Addresses   []string       `json:"addresses,omitempty"`
-	Routes      []route        `json:"routes,omitempty"`
-	Nameservers *nameservers   `json:"nameservers,omitempty"`
-	MTU         int            `json:"mtu,omitempty"`
-}
-
-type dhcpOverrides struct {
-	RouteMetric int `json:"route-metric"`
-}
-
-type match struct {
-	MAC string `json:"macaddress"`
-}
-
-type route struct {
-	To  string `json:"to"`
-	Via string `json:"via"`
-}
-
-type nameservers struct {
-	Addresses []string `json:"addresses"`
-}
-
-// interfaceName matches the names that Linux and netplan accept without quoting.
-var interfaceName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,14}$`)
-
-func (c ConfigDrive) networkConfig() (networkConfig, error) {
-	ethernets := map[string]ethernet{}
-	out := networkConfig{
-		Version: 1, Config: []physical{}, Network: networkV2{Version: 2, Ethernets: ethernets}, Ethernets: ethernets,
-	}
-	names, err := c.interfaceNames()
-	if err != nil {
-		return out, err
-	}
-	nics := c.nicsWithDefaultRoutes()
-	metric := 0 // metric of the next DHCP default route; static routes have none and so take precedence
-	if slices.ContainsFunc(nics, func(n GuestNIC) bool { return n.Gateway.Is4() }) {
-		metric = dhcpMetric
-	}
-	for i, nic := range nics {
-		e, err := nic.ethernet()
-		if err != nil {
-			return networkConfig{}, fmt.Errorf("nic %s: %w", nic.Name, err)
-		}
-		if e.DHCP4 {
-			if metric > 0 {
-				e.Overrides = &dhcpOverrides{RouteMetric: metric}
-			}
-			metric = max(metric, dhcpMetric) + dhcpMetric
-		}
-		ethernets[names[i]] = e
-		out.Config = append(out.Config, e.physical(names[i]))
-	}
-	return out, nil
-}
-
-// nicsWithDefaultRoutes returns the NICs with all gateways cleared except the first for IPv4 and the first for IPv6.
-// With a second default route of the same metric, a guest would send some or all of its packets to a gateway that can't
-// route them.
-func (c ConfigDrive) nicsWithDefaultRoutes() []GuestNIC {
-	nics := slices.Clone(c.NICs)
-	has := map[int]bool{} // by address length in bits
-	for i, nic := range nics {
-		if family := nic.Gateway.BitLen(); has[family] {
-			nics[i].Gateway = netip.Addr{}
-		} else if nic.Gateway.IsValid() {
-			has[family] = true
-		}
-	}
-	return nics
-}
-
-// dhcpMetric is the metric that the common Linux network services give to routes from DHCP.
-const dhcpMetric = 100
-
-// interfaceNames returns a name for each NIC, using the NIC's own name if that is valid and unique.
-func (c ConfigDrive) interfaceNames() ([]string, error) {
-	var names []string
-	for i, nic := range c.NICs {
-		name := nic.Name
-		if slices.Contains(names, name) || !interfaceName.MatchString(name) {
-			name = fmt.Sprintf("nic%d", i)
-		}
-		if slices.Contains(names, name) {
-			return nil, fmt.Errorf("nic %d: a second interface is named %s", i, name)
-		}
-		names = append(names, name)
-	}
-	return names, nil
-}
-
-func (n GuestNIC) ethernet() (ethernet, error) {
-	mac, err := net.ParseMAC(n.MAC)
-	if err != nil {
-		return ethernet{}, err
-	}
-	e := ethernet{Match: match{mac.String()}, MTU: n.MTU, DHCP4: !n.Address.IsValid()}
-	if n.Address.IsValid() {
-		e.Addresses = []string{n.Address.String()}
-	}
-	if n.Gateway.IsValid() {
-		to := "0.0.0.0/0" // understood by every renderer, unlike "default"
-		if n.Gateway.Is6() {
-			to = "::/0"
-		}
-		e.Routes = []route{{to, n.Gateway.String()}}
-	}
-	if len(n.DNS) > 0 {
-		e.Nameservers = &nameservers{}
-		for _, server := range n.DNS {
-			e.Nameservers.Addresses = append(e.Nameservers.Addresses, server.String())
-		}
-	}
-	return e, nil
 }

@@ -87,6 +87,7 @@ type dataRoute struct {
 	Network string `json:"network"`
 	Netmask string `json:"netmask"`
 	Gateway string `json:"gateway"`
+	Metric  int    `json:"metric,omitempty"`
 }
 
 type dataService struct {
@@ -111,7 +112,9 @@ func (c ConfigDrive) networkData() (networkData, error) {
 			link.MTU = &nic.MTU
 		}
 		out.Links = append(out.Links, link)
-		out.Networks = append(out.Networks, nic.dataNetwork(fmt.Sprintf("network%d", i), names[i]))
+		for _, s := range nic.subnets() {
+			out.Networks = append(out.Networks, s.dataNetwork(fmt.Sprintf("network%d", len(out.Networks)), names[i]))
+		}
 		for _, server := range nic.DNS {
 			if !seen[server] {
 				seen[server] = true
@@ -122,22 +125,17 @@ func (c ConfigDrive) networkData() (networkData, error) {
 	return out, nil
 }
 
-func (n GuestNIC) dataNetwork(id, link string) dataNetwork {
+func (s guestSubnet) dataNetwork(id, link string) dataNetwork {
 	out := dataNetwork{ID: id, NetworkID: id, Link: link, Type: "ipv4_dhcp"}
-	if !n.Address.IsValid() {
-		return out
-	}
-	address := n.Address.Addr()
-	out.Type, out.Address, out.Netmask = "ipv4", address.String(), netmask(address, n.Address.Bits())
-	if address.Is6() {
-		out.Type = "ipv6"
-	}
-	if n.Gateway.IsValid() {
-		all := netip.IPv4Unspecified()
-		if n.Gateway.Is6() {
-			all = netip.IPv6Unspecified()
+	if address := s.address.Addr(); address.IsValid() {
+		out.Type, out.Address, out.Netmask = "ipv4", address.String(), netmask(address, s.address.Bits())
+		if address.Is6() {
+			out.Type = "ipv6"
 		}
-		out.Routes = []dataRoute{{all.String(), netmask(all, 0), n.Gateway.String()}}
+	}
+	for _, r := range s.routes {
+		to := r.To.Addr()
+		out.Routes = append(out.Routes, dataRoute{to.String(), netmask(to, r.To.Bits()), r.Via.String(), r.Metric})
 	}
 	return out
 }

@@ -92,3 +92,30 @@ func readJSON(t *testing.T, drive ConfigDrive, label, name string, into any) {
 		t.Fatal(name, err)
 	}
 }
+
+// Each family has its default route and its static routes, at its own address.
+func TestRoutesOfBothFamilies(t *testing.T) {
+	prefix, addr := netip.MustParsePrefix, netip.MustParseAddr
+	drive := ConfigDrive{InstanceID: "i", NICs: []GuestNIC{{
+		Name: "nic0", MAC: "52:54:00:00:00:01", Address: prefix("10.0.0.5/24"), Gateway: addr("10.0.0.1"),
+		More: []netip.Prefix{prefix("fd00::5/64")}, Gateway6: addr("fe80::1"),
+		Routes: []Route{{prefix("10.9.0.0/16"), addr("10.0.0.9"), 50}},
+	}}}
+	var config networkConfig
+	readJSON(t, drive, noCloudLabel, "network-config", &config)
+	want := []route{{"0.0.0.0/0", "10.0.0.1", 0}, {"10.9.0.0/16", "10.0.0.9", 50}, {"::/0", "fe80::1", 0}}
+	if diff := cmp.Diff(want, config.Network.Ethernets["nic0"].Routes); diff != "" {
+		t.Errorf("version 2 (-want +got):\n%s", diff)
+	}
+	if diff := cmp.Diff([]subnet{
+		{Type: "static", Address: "10.0.0.5/24", Gateway: "10.0.0.1",
+			Routes: []subnetRoute{{"10.9.0.0/16", "10.0.0.9", 50}}},
+		{Type: "static", Address: "fd00::5/64", Gateway: "fe80::1"},
+	}, config.Config[0].Subnets); diff != "" {
+		t.Errorf("version 1 (-want +got):\n%s", diff)
+	}
+	got := openStackRoutes(t, drive)
+	if !slices.Equal(got, []string{"nic0 10.0.0.1", "nic0 10.0.0.9", "nic0 fe80::1"}) {
+		t.Errorf("OpenStack's: %v", got)
+	}
+}

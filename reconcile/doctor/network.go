@@ -30,6 +30,8 @@ func (c *checker) checkNetworks(ctx context.Context, s *spec.Host, h hypervisor.
 			checks = append(checks, newCheck(s, name, planner.CheckWarning, err.Error(), "add it to bridge_mappings"))
 		case hasNetwork(survey.Networks, kind, source):
 			checks = append(checks, newCheck(s, name, planner.CheckOK, string(kind)+" "+source, ""))
+		case n.Unfiltered() != "":
+			checks = append(checks, checkDevice(s, name, n, source, survey.Devices))
 		case kind == hypervisor.NetworkBridge && survey.UnlistedBridges:
 			checks = append(checks, checkUnlistedBridge(ctx, s, h, name, source))
 		case kind == hypervisor.NetworkBridge:
@@ -41,6 +43,22 @@ func (c *checker) checkNetworks(ctx context.Context, s *spec.Host, h hypervisor.
 		}
 	}
 	return checks
+}
+
+// checkDevice looks for the device of a macvtap network, or for a bridge of Open vSwitch. libvirt can't tell such a
+// bridge from other devices.
+func checkDevice(s *spec.Host, name string, n *spec.Network, device string, devices []string) planner.Check {
+	look, mend := "ip link show "+distro.Quote(device), "ip link show"
+	if n.OpenVSwitch {
+		mend = "ovs-vsctl add-br " + distro.Quote(device)
+	}
+	switch {
+	case devices == nil:
+		return newCheck(s, name, planner.CheckWarning, "libvirt can't tell whether there is a device "+device, look)
+	case !slices.Contains(devices, device):
+		return newCheck(s, name, planner.CheckFailed, "device "+device+" is missing", mend)
+	}
+	return newCheck(s, name, planner.CheckOK, n.Unfiltered()+" on "+device, "")
 }
 
 func missingBridge(s *spec.Host, name, bridge string) planner.Check {

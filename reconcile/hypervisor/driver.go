@@ -97,6 +97,12 @@ type Domains interface {
 	// it. The persistent definition doesn't change. It returns ErrState if the domain is off and ErrNotFound if it has
 	// no such drive.
 	ChangeMedium(ctx context.Context, uuid string, drive Drive) error
+	// AttachNIC hot-plugs the NIC of def that has a MAC address, with its filter, without changing the persistent
+	// definition. It returns ErrState if the domain is off, ErrExists if it has that MAC, and ErrNoSlot if it is full.
+	AttachNIC(ctx context.Context, def Definition, mac string) error
+	// DetachNIC asks a running guest to release a NIC. It may return before the guest has done so; Domain.MACs shows
+	// the result. It returns ErrState if the domain is off and ErrNotFound if it has no such NIC.
+	DetachNIC(ctx context.Context, uuid, mac string) error
 	// SetStamp replaces the stamp in the persistent and, when running, the live definition. The zero stamp removes it.
 	SetStamp(ctx context.Context, uuid string, stamp Stamp) error
 	// StartDomain boots a defined domain. It returns ErrState if the domain is already running and ErrNotFound if it

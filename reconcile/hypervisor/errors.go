@@ -20,6 +20,8 @@ var (
 	ErrLocked = errors.New("disk in use by another guest")
 	// ErrNoSpace means that the pool is full. A partial file may remain, which the caller must remove.
 	ErrNoSpace = errors.New("no space left")
+	// ErrNoSlot means that a running guest has no free slot for another device. Nothing was changed.
+	ErrNoSlot = errors.New("no free slot")
 	// ErrUnreachable means that the call was never sent, or was a read that got no reply. Nothing was changed.
 	ErrUnreachable = errors.New("host unreachable")
 	// ErrUnknown means that the call may or may not have taken effect, and may still do so.

@@ -58,6 +58,8 @@ type NetworkSurvey struct {
 	Networks        []Network
 	UnlistedBridges bool        // the host may have bridges that Networks lacks
 	Unavailable     []Subdriver // which of the interface, network and nwfilter subdrivers don't answer
+	// Devices names the host's network devices, among which are bridges of Open vSwitch. It is nil if they are unknown.
+	Devices []string
 }
 
 // CheckSubdriver is Modular.CheckSubdriver for any host.

@@ -35,13 +35,15 @@ type Network struct {
 	Active bool        `json:"active"`
 }
 
-// NetworkKind distinguishes bridges from libvirt networks.
+// NetworkKind is the way in which a NIC is connected.
 type NetworkKind string
 
 // The kinds of network.
 const (
 	NetworkBridge  NetworkKind = "bridge"
 	NetworkLibvirt NetworkKind = "libvirt"
+	NetworkOVS     NetworkKind = "openvswitch" // a bridge of Open vSwitch
+	NetworkMacvtap NetworkKind = "macvtap"     // a network device of the host
 )
 
 // Power is a domain's actual power state.
@@ -112,8 +114,9 @@ type Hardware struct {
 
 // NICSource is the bridge or network that a NIC is connected to.
 type NICSource struct {
-	Kind   NetworkKind `json:"kind"` // "" for something that isn't a bridge or libvirt network
+	Kind   NetworkKind `json:"kind"` // "" for any other kind
 	Source string      `json:"source"`
+	Mode   string      `json:"mode,omitempty"` // of a macvtap
 }
 
 // Hardware returns the domain's current hardware.
@@ -218,11 +221,16 @@ const (
 type NIC struct {
 	MAC    string      `json:"mac"`
 	Kind   NetworkKind `json:"kind"`
-	Source string      `json:"source"` // bridge or libvirt network
+	Source string      `json:"source"` // bridge, libvirt network or device
 	Model  string      `json:"model,omitempty"`
 	MTU    int         `json:"mtu,omitempty"`
 	Filter *Filter     `json:"filter,omitempty"` // nil lets all traffic pass
+	Mode   string      `json:"mode,omitempty"`   // of a macvtap
+	VLAN   int         `json:"vlan,omitempty"`   // 0 is untagged
 }
+
+// Plug returns what the NIC is connected to.
+func (n NIC) Plug() NICSource { return NICSource{Kind: n.Kind, Source: n.Source, Mode: n.Mode} }
 
 // Pool identifies a directory for disks on a host.
 type Pool struct {

@@ -116,8 +116,9 @@ func convertFound(f *hypervisor.Found) *planner.Inspection {
 			seen.Missing = append(seen.Missing, d.Path)
 		}
 	}
+	seen.VLANs = make(map[string]int, len(f.NICs))
 	for _, n := range f.NICs {
-		seen.Models[n.MAC] = n.Model
+		seen.Models[n.MAC], seen.VLANs[n.MAC] = n.Model, n.VLAN
 	}
 	for _, m := range f.Managers {
 		seen.Managers = append(seen.Managers, planner.Manager(m))

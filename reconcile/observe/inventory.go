@@ -29,14 +29,14 @@ func (ob Observer) readInventory(
 	if err != nil {
 		return err
 	}
-	o.Gaps.UnlistedBridges = survey.UnlistedBridges
+	o.Gaps.UnlistedBridges, o.Devices = survey.UnlistedBridges, survey.Devices
 	o.Gaps.NoNetworks = slices.Contains(survey.Unavailable, hypervisor.SubdriverNetwork)
 	o.Gaps.NoFilters = slices.Contains(survey.Unavailable, hypervisor.SubdriverNWFilter)
 	for _, n := range survey.Networks {
 		switch {
 		case n.Kind == hypervisor.NetworkBridge:
 			inv.Bridges = append(inv.Bridges, n.Name)
-		case n.Active:
+		case n.Kind == hypervisor.NetworkLibvirt && n.Active:
 			inv.Networks = append(inv.Networks, n.Name)
 		}
 	}

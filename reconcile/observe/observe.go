@@ -252,8 +252,8 @@ func convertDomain(d *hypervisor.Domain) planner.Domain {
 	}
 	if n := d.Next; n != nil { // the redefinition of a running guest counts as done once it is defined
 		p.VCPUs, p.MemoryMiB, p.Disks, p.MACs = n.VCPUs, n.MemoryMiB, n.Disks, n.MACs
-		if !slices.Equal(n.Plugs, d.Plugs) {
-			p.Plugs, p.LivePlugs = convertPlugs(n.Plugs), p.Plugs
+		if !slices.Equal(n.Plugs, d.Plugs) || !slices.Equal(n.MACs, d.MACs) {
+			p.Plugs, p.LivePlugs, p.LiveMACs = convertPlugs(n.Plugs), p.Plugs, append([]string{}, d.MACs...)
 		}
 	}
 	if s := d.Stamp; s != nil {
@@ -265,7 +265,7 @@ func convertDomain(d *hypervisor.Domain) planner.Domain {
 func convertPlugs(all []hypervisor.NICSource) []planner.Plug {
 	out := make([]planner.Plug, len(all))
 	for i, p := range all {
-		out[i] = planner.Plug{Kind: string(p.Kind), Source: p.Source}
+		out[i] = planner.Plug{Kind: string(p.Kind), Source: p.Source, Mode: p.Mode}
 	}
 	return out
 }

@@ -1,10 +1,15 @@
 package operation
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // withDriveType returns the newly written config drive d, marked as a CD-ROM if the spec asks for one.
@@ -25,4 +30,37 @@ func (r *Runner) setConfigDrive(drive state.Disk) {
 		disks = append(disks, drive)
 	}
 	r.inst.Disks = disks
+}
+
+// rewriteConfigDrive brings the config drive up to date, if the instance has one. It keeps its file and format, because
+// a running guest has it open, and migrates only with the disks that the record names.
+func rewriteConfigDrive(ctx context.Context, r *Runner) error {
+	drives, want := r.disks(hypervisor.DiskConfig), r.desired.Index.Instances[r.inst.Address]
+	if len(drives) == 0 || want == nil {
+		return nil
+	}
+	drive, block, desired, index := drives[0], *want, *r.desired, *r.desired.Index
+	if block.ConfigDrive.Format = spec.VFAT; drive.CDROM {
+		block.ConfigDrive.Format = spec.ISO9660
+	}
+	desired.Index, index.Instances = &index, map[spec.Address]*spec.Instance{r.inst.Address: &block}
+	content, err := r.env.Images.ConfigDrive(ctx, &desired, r.inst)
+	if err != nil {
+		return fmt.Errorf("%w: config drive: %w", ErrInvalid, err)
+	}
+	if content == nil {
+		return nil
+	}
+	pool := hypervisorPool(r.inst.PoolOf(drive))
+	h, err := r.storageHostFor(ctx, r.inst.Host, pool)
+	if err != nil {
+		return err
+	}
+	err = h.UploadVolume(ctx, pool, path.Base(drive.Path), content, content.Size(), nil)
+	if errors.Is(err, hypervisor.ErrNotFound) {
+		return fmt.Errorf("%w: config drive: %w", ErrInvalid, err)
+	}
+	drive.Bytes = max(drive.Bytes, content.Size())
+	r.setConfigDrive(drive)
+	return err
 }

@@ -70,6 +70,7 @@ func (r *Runner) definition(inst *state.Instance) (hypervisor.Definition, error)
 		VCPUs: size.VCPUs, Topology: hypervisor.Topology(topology), MemoryMiB: size.MemoryMiB,
 		Most: r.hotplugLimits(inst), Disks: domainDisks(inst), NICs: nics, Properties: properties,
 		SPICE: r.servesSPICE(inst, properties), Found: foundDocument(inst), Renames: r.restoredFiles(inst),
+		DropMACs: r.droppedMACs(inst),
 	}, nil
 }
 
@@ -147,20 +148,34 @@ func (r *Runner) nics(inst *state.Instance, host spec.Address) ([]hypervisor.NIC
 		if err != nil {
 			return nil, err
 		}
+		if on := network.Unfiltered(); on != "" && filter != nil {
+			if filter.Closed {
+				return nil, fmt.Errorf("%w: %s is on %s, where the security groups of %s would have no effect",
+					ErrInvalid, n.Network, on, inst.Address)
+			}
+			filter = nil
+		}
 		nics = append(nics, hypervisor.NIC{
 			MAC: n.MAC, Kind: kind, Source: source, Model: n.Model, MTU: network.MTU, Filter: filter,
+			Mode: network.Mode(), VLAN: n.VLAN,
 		})
 	}
 	return nics, nil
 }
 
-// NetworkSource returns the bridge or libvirt network that a NIC of network n uses on a host.
+// NetworkSource returns the bridge, libvirt network or device that a NIC of network n uses on a host.
 func NetworkSource(n *spec.Network, host *spec.Host) (hypervisor.NetworkKind, string, error) {
+	kind := hypervisor.NetworkBridge
+	if n.OpenVSwitch {
+		kind = hypervisor.NetworkOVS
+	}
 	switch {
+	case n.Macvtap != "":
+		return hypervisor.NetworkMacvtap, n.Macvtap, nil
 	case n.LibvirtNetwork != "":
 		return hypervisor.NetworkLibvirt, n.LibvirtNetwork, nil
 	case n.Bridge != "":
-		return hypervisor.NetworkBridge, n.Bridge, nil
+		return kind, n.Bridge, nil
 	case host == nil:
 		return "", "", fmt.Errorf("network %s: the host is not in the spec any more", n.Name)
 	}
@@ -169,5 +184,5 @@ func NetworkSource(n *spec.Network, host *spec.Host) (hypervisor.NetworkKind, st
 		return "", "", fmt.Errorf("network %s: host %s has no bridge_mappings entry %q",
 			n.Name, host.Name, n.PhysicalNetwork)
 	}
-	return hypervisor.NetworkBridge, bridge, nil
+	return kind, bridge, nil
 }

@@ -98,6 +98,8 @@ func (r *Runner) result() *state.Instance {
 	switch r.op.Action {
 	case state.Create, state.Redefine, state.RestoreDomain, state.Rebuild, state.Rescue, state.Unrescue, state.Revert:
 		return r.inst
+	case state.Rewire:
+		return r.inst
 	case state.Resize:
 		return r.resizedInstance()
 	case state.MoveDisks:
@@ -245,11 +247,12 @@ func (r *Runner) handleFailure(ctx context.Context, seq Sequence, n int, cause e
 // The cause follows the prefix.
 const UndoingStep = "undoing: "
 
-// commitUndoing commits that a create, a resize or an exchange of disks is being undone. A later run must not go
-// forward again: a late deletion would hit new disks with the same names, and a resize's definition may be gone.
+// commitUndoing commits that a create, a resize, a rewire or an exchange of disks is being undone. A later run must not
+// go forward again: a late deletion would hit new disks with the same names, a resize's definition may be gone, and old
+// NICs may be back.
 func (r *Runner) commitUndoing(ctx context.Context, cause error) error {
-	if r.op.Action != state.Create && r.op.Action != state.Resize && !r.op.Action.ExchangesDisks() ||
-		r.op.Phase == state.Revoking || r.undoCause() != nil {
+	if r.op.Action != state.Create && r.op.Action != state.Resize && !r.op.Action.ExchangesDisks() &&
+		r.op.Action != state.Rewire || r.op.Phase == state.Revoking || r.undoCause() != nil {
 		return nil
 	}
 	return r.commitStep(ctx, UndoingStep+cause.Error())

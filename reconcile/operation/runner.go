@@ -93,6 +93,8 @@ func workingCopy(st state.State, op state.Operation) (*state.Instance, error) {
 		return createdInstance(op, op.Build), nil
 	case found && op.Action == state.Redefine && op.Build != nil:
 		return recorded.Secured(op.Build), nil
+	case found && op.Action == state.Rewire && op.Build != nil:
+		return recorded.Rewired(op.Build), nil
 	case found && op.Action == state.RestoreDomain && op.Build != nil:
 		wanted := *op.Build
 		wanted.Generation = recorded.Generation

@@ -19,8 +19,11 @@ func filterOf(inst *state.Instance, n state.NIC) (*hypervisor.Filter, error) {
 		return nil, nil
 	}
 	f := &hypervisor.Filter{Closed: inst.Security.Closed}
-	if n.IP != "" { // Otherwise the guest's addresses are unknown.
-		f.Addresses = append([]string{n.IP}, strings.Fields(n.Allowed)...)
+	if n.IP != "" || n.IPv6 != "" { // Otherwise the guest's addresses are unknown.
+		f.Addresses = append(slices.Collect(n.IPs), strings.Fields(n.Allowed)...)
+	}
+	if n.IP == "" { // An IPv4 address in the list would bar the one that it gets from DHCP.
+		f.Addresses = slices.DeleteFunc(f.Addresses, func(ip string) bool { return !strings.Contains(ip, ":") })
 	}
 	for _, text := range inst.Security.Rules {
 		r, err := spec.ParseSecurityRule(text)

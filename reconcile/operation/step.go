@@ -74,6 +74,7 @@ func Steps() []Sequence {
 		{Action: state.Detach, Steps: detachSteps()},
 		{Action: state.MoveDisks, Steps: moveDisksSteps()},
 		{Action: state.Redefine, Steps: redefineSteps()},
+		{Action: state.Rewire, Steps: rewireSteps()},
 		{Action: state.RestoreDomain, Steps: restoreSteps()},
 		{Action: state.CacheImage, Steps: cacheSteps()},
 		{Action: state.ClaimHost, Steps: claimSteps()},

@@ -276,6 +276,14 @@ func (t timedHost) ChangeMedium(ctx context.Context, uuid string, drive hypervis
 	})
 }
 
+func (t timedHost) AttachNIC(ctx context.Context, def hypervisor.Definition, mac string) error {
+	return t.do(ctx, "AttachNIC", t.call, func(ctx context.Context) error { return t.Host.AttachNIC(ctx, def, mac) })
+}
+
+func (t timedHost) DetachNIC(ctx context.Context, uuid, mac string) error {
+	return t.do(ctx, "DetachNIC", t.call, func(ctx context.Context) error { return t.Host.DetachNIC(ctx, uuid, mac) })
+}
+
 func (t timedHost) SetFilters(ctx context.Context, uuid string, nics []hypervisor.NIC) error {
 	return t.do(ctx, "SetFilters", t.call, func(ctx context.Context) error {
 		return t.Host.SetFilters(ctx, uuid, nics)

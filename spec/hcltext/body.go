@@ -25,7 +25,7 @@ func (it item) isBlock() bool { return it.value == "" }
 // hidden lists the fields, by JSON name, that are in a block's header, are part of another attribute, or are derived.
 var hidden = map[string]bool{
 	"address": true, "name": true, "secret_url": true, "written": true, "digest": true, "shift": true, "parked": true,
-	"allocation_pool_last": true,
+	"allocation_pool_last": true, "ipv6_allocation_pool_last": true,
 }
 
 // defaults holds the default values that aren't zero. An attribute that has its default is omitted.
@@ -79,9 +79,10 @@ func irregularItems(block reflect.Value, name string, value any) (items []item, 
 		return []item{{name: name, value: "true"}}, true
 	case name == "ignore_changes":
 		return []item{{name: name, value: enclose("[", value.([]string), "]")}}, true
-	case name == "allocation_pool_first":
+	case strings.HasSuffix(name, "allocation_pool_first"):
 		n := block.Interface().(spec.Network)
-		return []item{{name: "allocation_pool", value: "[" + Quote(n.PoolFirst) + ", " + Quote(n.PoolLast) + "]"}}, true
+		pool := formatValue(reflect.ValueOf([]string{value.(string), n.SubnetOf(value.(string)).PoolLast}))
+		return []item{{name: strings.TrimSuffix(name, "_first"), value: pool}}, true
 	}
 	switch v := value.(type) {
 	case spec.Source:

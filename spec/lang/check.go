@@ -57,19 +57,17 @@ func (c *checker) checkGroup(g *spec.ServerGroup) {
 	}
 }
 
-// checkInstance checks an instance's host name, and its fixed addresses against their networks.
+// checkInstance checks an instance's host name, and its NICs against their networks.
 func (c *checker) checkInstance(i *spec.Instance) {
 	c.checkAdopted(i)
 	c.checkDefaultGuestName(i)
 	for n := range i.NICs {
-		if ip := i.NICs[n].FixedIP; ip != "" {
-			c.checkFixedIP(i, &i.NICs[n], ip)
-		}
+		c.checkNIC(i, &i.NICs[n])
 	}
 }
 
-// fixedIPRange returns where the NIC's fixed_ip is written.
-func (c *checker) fixedIPRange(i *spec.Instance, nic *spec.NIC) hcl.Range {
+// nicRange returns where an attribute of the NIC is written.
+func (c *checker) nicRange(i *spec.Instance, nic *spec.NIC, field string) hcl.Range {
 	s := c.block.kind.schema()
 	n := 0
 	for _, it := range c.block.content.blocks {
@@ -77,7 +75,7 @@ func (c *checker) fixedIPRange(i *spec.Instance, nic *spec.NIC) hcl.Range {
 		if info.name != "nic" {
 			continue
 		}
-		if item := it.content.attr(info.schema, "fixed_ip"); item != nil && (it.dynamic != nil || &i.NICs[n] == nic) {
+		if item := it.content.attr(info.schema, field); item != nil && (it.dynamic != nil || &i.NICs[n] == nic) {
 			return item.expr.Range()
 		}
 		if n++; n >= len(i.NICs) {

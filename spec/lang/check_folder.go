@@ -70,6 +70,12 @@ func (ev *evaluator) checkAddresses(s *spec.Spec) {
 			if nic.FixedIP != "" {
 				reserve(i, key{nic.Network, spec.CanonicalIP(nic.FixedIP)}, "fixed_ip")
 			}
+			if nic.FixedIPv6 != "" {
+				reserve(i, key{nic.Network, spec.CanonicalIP(nic.FixedIPv6)}, "fixed_ipv6")
+			}
+			for _, ip := range nic.ExtraIPs {
+				reserve(i, key{nic.Network, spec.CanonicalIP(ip)}, "extra_ips")
+			}
 			if nic.MAC != "" {
 				reserve(i, key{"", nic.MAC}, "mac")
 			}

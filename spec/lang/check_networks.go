@@ -13,19 +13,22 @@ import (
 // warnSharedAddresses warns of networks on one wire that assign the same addresses. Bridges of one name may still be
 // different wires on different hosts, so it is no error.
 func (ev *evaluator) warnSharedAddresses(s *spec.Spec) {
-	type wire struct{ bridge, physical, libvirt string }
+	type wire struct{ bridge, physical, libvirt, device string }
 	type assigned struct {
 		network     *spec.Network
 		first, last netip.Addr
 	}
 	on := map[wire][]assigned{}
+	var subnets []*spec.Network
 	for i := range s.Networks {
-		n := &s.Networks[i]
+		subnets = append(subnets, &s.Networks[i], s.Networks[i].IPv6())
+	}
+	for _, n := range subnets {
 		first, last, err := n.Assignable()
 		if err != nil || last.Less(first) { // The network assigns no addresses.
 			continue
 		}
-		at := wire{n.Bridge, n.PhysicalNetwork, n.LibvirtNetwork}
+		at := wire{n.Bridge, n.PhysicalNetwork, n.LibvirtNetwork, n.Macvtap}
 		for _, o := range on[at] {
 			if first.Compare(o.last) <= 0 && o.first.Compare(last) <= 0 {
 				ev.warnf(ev.attrRange(n.Address, "cidr"), "Addresses assigned twice", "%s and %s (%s) are on the same "+
@@ -44,33 +47,59 @@ func (c *checker) checkNetwork(n *spec.Network) {
 	var ways []string
 	for name, v := range map[string]string{
 		"bridge": n.Bridge, "physical_network": n.PhysicalNetwork, "libvirt_network": n.LibvirtNetwork,
+		"macvtap": n.Macvtap,
 	} {
 		if v != "" {
 			ways = append(ways, name)
 		}
 	}
 	if slices.Sort(ways); len(ways) != 1 {
-		c.ev.errorOnce(c.block.def, "Invalid network",
-			fmt.Sprintf("A network has exactly one of bridge, physical_network and libvirt_network; %s has %s.",
-				n.Address, joinOrNone(ways)))
+		c.ev.errorOnce(c.block.def, "Invalid network", fmt.Sprintf(
+			"A network has exactly one of bridge, physical_network, libvirt_network and macvtap; %s has %s.",
+			n.Address, joinOrNone(ways)))
 	}
+	if n.OpenVSwitch && n.Bridge == "" && n.PhysicalNetwork == "" {
+		c.fail("openvswitch", "Invalid value for openvswitch", "openvswitch goes with bridge or physical_network.")
+	}
+	if n.MacvtapMode != "" && n.Macvtap == "" {
+		c.fail("macvtap_mode", "Invalid value for macvtap_mode", "macvtap_mode goes with macvtap.")
+	}
+	if n.IPv6CIDR != "" && strings.Contains(n.CIDR, ":") {
+		c.fail("cidr", "Invalid value for cidr", "Beside ipv6_cidr, cidr is the IPv4 subnet; this is %s.", n.CIDR)
+		return
+	}
+	c.checkSubnet(n, "")
+	c.checkSubnet(n.IPv6(), "ipv6_")
+	for _, r := range n.Routes {
+		c.checkRoute(n, r)
+	}
+}
+
+// checkSubnet checks the cidr, gateway and allocation_pool of n, whose attributes are written with a prefix.
+func (c *checker) checkSubnet(n *spec.Network, prefix string) {
+	gateway, pool := prefix+"gateway", prefix+"allocation_pool"
 	if n.CIDR == "" {
 		if n.Gateway != "" {
-			c.fail("gateway", "Invalid value for gateway", "A gateway needs a cidr that it is in.")
+			c.fail(gateway, "Invalid value for "+gateway, "A gateway needs %s that it is in.",
+				withArticle(prefix+"cidr"))
 		}
 		if n.PoolFirst != "" {
-			c.fail("allocation_pool", "Invalid value for allocation_pool",
-				"An allocation_pool needs a cidr that it is in.")
+			c.fail(pool, "Invalid value for "+pool, "An %s needs %s that it is in.", pool, withArticle(prefix+"cidr"))
 		}
 		return
 	}
-	cidr := netip.MustParsePrefix(n.CIDR)
-	if n.Gateway != "" {
-		c.checkGateway(n, cidr)
+	if n.Gateway != "" && (prefix == "" || !isLinkLocalRouter(n.Gateway)) {
+		c.checkGateway(n, gateway)
 	}
 	if n.PoolFirst != "" {
-		c.checkAllocationPool(n, cidr)
+		c.checkAllocationPool(n, pool)
 	}
+}
+
+// isLinkLocalRouter reports whether ip is an IPv6 address that is on every link, as routers' usually are.
+func isLinkLocalRouter(ip string) bool {
+	a, err := netip.ParseAddr(ip)
+	return err == nil && a.Is6() && !a.Is4In6() && a.IsLinkLocalUnicast() && a.Zone() == ""
 }
 
 func joinOrNone(words []string) string {
@@ -80,58 +109,101 @@ func joinOrNone(words []string) string {
 	return strings.Join(words, " and ")
 }
 
-func (c *checker) checkGateway(n *spec.Network, cidr netip.Prefix) {
-	gateway, err := netip.ParseAddr(n.Gateway)
-	if err != nil || !cidr.Contains(gateway) {
-		c.fail("gateway", "Invalid value for gateway", "%q isn't an address in %s.", n.Gateway, n.CIDR)
+func (c *checker) checkGateway(n *spec.Network, field string) {
+	if !n.Contains(n.Gateway) {
+		c.fail(field, "Invalid value for "+field, "%q isn't an address in %s.", n.Gateway, n.CIDR)
 		return
 	}
-	alone := spec.Network{CIDR: n.CIDR}
+	gateway, alone := netip.MustParseAddr(n.Gateway), spec.Network{CIDR: n.CIDR}
 	if reserved := alone.Reserved(gateway); reserved != "" && gateway.Is4() {
 		// IPv6 routers do answer on the reserved address.
-		c.warn("gateway", "Not a router's address", "%s is %s: guests reach nothing through it.", gateway, reserved)
+		c.warn(field, "Not a router's address", "%s is %s: guests reach nothing through it.", gateway, reserved)
 	}
 }
 
-func (c *checker) checkAllocationPool(n *spec.Network, cidr netip.Prefix) {
+func (c *checker) checkAllocationPool(n *spec.Network, field string) {
 	first, last := netip.MustParseAddr(n.PoolFirst), netip.MustParseAddr(n.PoolLast)
 	for _, a := range []netip.Addr{first, last} {
-		if !cidr.Contains(a) {
-			c.fail("allocation_pool", "Invalid value for allocation_pool", "%s isn't in %s.", a, n.CIDR)
+		if !n.Contains(a.String()) {
+			c.fail(field, "Invalid value for "+field, "%s isn't in %s.", a, n.CIDR)
 			return
 		}
 	}
 	if last.Less(first) {
-		c.fail("allocation_pool", "Invalid value for allocation_pool",
-			"The first address comes first: %s is behind %s.", first, last)
+		c.fail(field, "Invalid value for "+field, "The first address comes first: %s is behind %s.", first, last)
 		return
 	}
 	// A pool often spans the whole subnet. That is fine: reserved addresses are skipped, like the gateway.
 	if from, to, err := n.Assignable(); err == nil && to.Less(from) {
-		c.warn("allocation_pool", "No address to assign",
+		c.warn(field, "No address to assign",
 			"%s is %s, and the pool has no other: instances get no address there.", first, n.Reserved(first))
 	}
 }
 
-func (c *checker) checkFixedIP(i *spec.Instance, nic *spec.NIC, ip string) {
-	addr, err := netip.ParseAddr(ip)
-	network := lookupElement[spec.Network](c.ev, nic.Network)
-	if err != nil || network == nil {
+// checkRoute checks that guests can reach the router of a static route. With DHCP their IPv4 subnet is unknown.
+func (c *checker) checkRoute(n *spec.Network, r spec.StaticRoute) {
+	var problem string
+	six, subnet := strings.Contains(r.Via, ":"), n.SubnetOf(r.Via)
+	switch {
+	case six != strings.Contains(r.To, ":"):
+		problem = "one is IPv4 and the other IPv6"
+	case six && !strings.Contains(subnet.CIDR, ":"):
+		problem = "the network has no ipv6_cidr"
+	case subnet.CIDR != "" && !subnet.Contains(r.Via) && !isLinkLocalRouter(r.Via):
+		problem = "the router isn't in " + subnet.CIDR
+	default:
 		return
 	}
-	rng := c.fixedIPRange(i, nic)
-	reserved := network.Reserved(addr)
-	cidr, _ := netip.ParsePrefix(network.CIDR) // An invalid one, from a damaged catalog, contains nothing.
+	c.ev.errorOnce(c.block.def, "Invalid route to "+r.To,
+		fmt.Sprintf("Guests on %s can't reach %s via %s: %s.", n.Address, r.To, r.Via, problem))
+}
+
+// checkNIC checks a NIC against its network.
+func (c *checker) checkNIC(i *spec.Instance, nic *spec.NIC) {
+	network := lookupElement[spec.Network](c.ev, nic.Network)
+	if network == nil {
+		return
+	}
+	if nic.FixedIP != "" {
+		c.checkFixedIP(i, nic, "fixed_ip", nic.FixedIP, network)
+	}
+	if nic.FixedIPv6 != "" {
+		c.checkFixedIP(i, nic, "fixed_ipv6", nic.FixedIPv6, network.IPv6())
+	}
+	for _, ip := range nic.ExtraIPs {
+		c.checkFixedIP(i, nic, "extra_ips", ip, network.SubnetOf(ip))
+	}
+	if conflict := i.FilterConflict(*nic, network); conflict != "" {
+		c.ev.errorOnce(c.nicRange(i, nic, "network"), "Traffic can't be filtered", conflict+
+			". Write port_security = false in this nic block to leave it open, or use a Linux bridge.")
+	}
+	if mode := network.Mode(); nic.VLAN != 0 && mode != "" && mode != spec.MacvtapPassthrough {
+		c.ev.errorOnce(c.nicRange(i, nic, "vlan"), "Invalid value for vlan", fmt.Sprintf(
+			"libvirt tags no macvtap in mode %q. Make the VLAN's device on the hosts, and a network with macvtap = %q.",
+			mode, fmt.Sprintf("%s.%d", network.Macvtap, nic.VLAN)))
+	}
+}
+
+// checkFixedIP checks an address that the NIC has in a field against the subnet that it must be in.
+func (c *checker) checkFixedIP(i *spec.Instance, nic *spec.NIC, field, ip string, subnet *spec.Network) {
+	addr, err := netip.ParseAddr(ip)
+	if err != nil {
+		return
+	}
+	rng, summary, reserved := c.nicRange(i, nic, field), "Invalid value for "+field, subnet.Reserved(addr)
 	switch {
-	case network.CIDR == "":
-		c.ev.errorOnce(rng, "Invalid value for fixed_ip",
-			fmt.Sprintf("%s has no cidr, so that %s can't have the address %s in it.", network.Address, i.Address, ip))
-	case !cidr.Contains(addr):
-		c.ev.errorOnce(rng, "Invalid value for fixed_ip",
-			fmt.Sprintf("%s of %s isn't in %s of %s.", ip, i.Address, network.CIDR, network.Address))
-	case ip == network.Gateway:
-		c.ev.errorOnce(rng, "Invalid value for fixed_ip",
-			fmt.Sprintf("%s of %s is the gateway of %s.", ip, i.Address, network.Address))
+	case subnet.CIDR == "":
+		cidr := "cidr"
+		if field != "fixed_ip" && addr.Is6() {
+			cidr = "ipv6_cidr"
+		}
+		c.ev.errorOnce(rng, summary, fmt.Sprintf("%s has no %s, so that %s can't have the address %s in it.",
+			subnet.Address, cidr, i.Address, ip))
+	case !subnet.Contains(ip):
+		c.ev.errorOnce(rng, summary,
+			fmt.Sprintf("%s of %s isn't in %s of %s.", ip, i.Address, subnet.CIDR, subnet.Address))
+	case ip == subnet.Gateway:
+		c.ev.errorOnce(rng, summary, fmt.Sprintf("%s of %s is the gateway of %s.", ip, i.Address, subnet.Address))
 	case reserved != "": // The planner refuses the address unless the guest already has it.
 		c.ev.warnOnce(rng, "Not an address for guests",
 			fmt.Sprintf("%s of %s is %s. A guest that has it keeps it, and no other gets it.", ip, i.Address, reserved))
@@ -157,6 +229,13 @@ func interfaceNameProblem(name string) string {
 func checkBridge(a *arg, n *spec.Network) {
 	if reason := interfaceNameProblem(n.Bridge); reason != "" && n.Bridge != "" { // An empty name counts as omitted.
 		a.invalid("%s", reason)
+	}
+}
+
+func checkMacvtap(a *arg, n *spec.Network) {
+	if interfaceNameProblem(n.Macvtap) != "" && n.Macvtap != "" {
+		a.invalid("Linux calls no network device %q: a name has at most 15 characters, and no slash, colon or space.",
+			n.Macvtap)
 	}
 }
 

@@ -1,13 +1,12 @@
 package lang
 
 import (
-	"net/netip"
 	"time"
 
 	"github.com/novaplan/novaplan/spec"
 )
 
-// This file describes the blocks that instances are built from: flavors, images, networks, server groups and keypairs.
+// This file describes the blocks that instances are built from: flavors, images, server groups and keypairs.
 
 var flavorTable = (&table[spec.Flavor]{
 	kindName: "flavor",
@@ -89,80 +88,6 @@ var imageTable = (&table[spec.Image]{
 	typ:         imageType,
 	value:       imageValue,
 }).build("image")
-
-var networkTable = (&table[spec.Network]{
-	kindName: "network",
-	doc:      "A network that NICs connect to. Set exactly one of `bridge`, `physical_network` and `libvirt_network`.",
-	fields: []field[spec.Network]{
-		nameField(func(n *spec.Network) *string { return &n.Name }),
-		textField("bridge", func(n *spec.Network) *string { return &n.Bridge }).
-			withDoc("a bridge with this name on every host").
-			withCheck(func(a *arg, n *spec.Network) { checkBridge(a, n); checkTenantSegment(a, n) }),
-		textField("physical_network", func(n *spec.Network) *string { return &n.PhysicalNetwork }).
-			withDoc("a key of the hosts' bridge_mappings"),
-		textField("libvirt_network", func(n *spec.Network) *string { return &n.LibvirtNetwork }).
-			withDoc("a network that libvirt has on every host, such as \"default\"").withCheck(checkTenantSegment),
-		textField("cidr", func(n *spec.Network) *string { return &n.CIDR }).
-			withDefaultDoc("no addresses are assigned").withDoc("the subnet").
-			withCheck(func(a *arg, n *spec.Network) { a.checkCIDR(n.CIDR) }),
-		textField("gateway", func(n *spec.Network) *string { return &n.Gateway }).
-			withDoc("the router's address in cidr"),
-		newField("allocation_pool", "list of two addresses", setAllocationPool).
-			withDoc("first and last address to assign"),
-		newField("dns", "list of addresses", setDNS).
-			withDoc("name servers for the guests; these addresses are never assigned automatically"),
-		intField("mtu", 68, 65535, func(n *spec.Network) *int { return &n.MTU }).
-			withDefaultDoc("the bridge's").withDoc("maximum packet size"),
-		sharedField(func(n *spec.Network) *spec.Sharing { return &n.Sharing }),
-	},
-	newValue:    func(b *block) spec.Network { return spec.Network{Source: b.source()} },
-	setIdentity: func(n *spec.Network, a spec.Address, name string) { n.Address, n.Name = a, orDefault(n.Name, name) },
-	check:       (*checker).checkNetwork,
-	typ:         networkType,
-	value:       networkValue,
-}).build("network")
-
-func (a *arg) checkCIDR(s string) {
-	p, err := netip.ParsePrefix(s)
-	switch {
-	case err != nil:
-		a.invalid("%q isn't a subnet: write one such as \"10.20.0.0/16\".", s)
-	case p.Masked() != p:
-		a.invalid("%q has bits behind its mask: the subnet is %q.", s, p.Masked().String())
-	}
-}
-
-func setAllocationPool(a *arg, n *spec.Network) {
-	list, ok := a.textList()
-	if !ok {
-		return
-	}
-	if len(list) != 2 {
-		a.invalid("allocation_pool has two addresses, the first and the last, this has %d.", len(list))
-		return
-	}
-	for _, s := range list {
-		if _, err := netip.ParseAddr(s); err != nil {
-			a.invalid("%q isn't an address.", s)
-			return
-		}
-	}
-	n.PoolFirst, n.PoolLast = list[0], list[1]
-}
-
-func setDNS(a *arg, n *spec.Network) {
-	list, ok := a.textList()
-	if !ok {
-		return
-	}
-	for _, s := range list {
-		if _, err := netip.ParseAddr(s); err != nil {
-			a.invalid("%q isn't an address.", s)
-			return
-		}
-	}
-	n.DNS = list
-}
 
 var updateTable = newBodyTable("update block",
 	intField("max_parallel", 1, 1<<20, func(u *spec.Update) *int { return &u.MaxParallel }).

@@ -3,7 +3,6 @@ package lang
 import (
 	"maps"
 	"net"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,16 +13,27 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
+// maxExtraIPs limits the addresses of a NIC, because they are stored in its domain's metadata.
+const maxExtraIPs = 32
+
 var nicTable = newBodyTable("nic block",
 	refField("network", "network", func(n *spec.NIC) *spec.Address { return &n.Network }).
 		mandatory().withDoc("what it is plugged into"),
 	textField("fixed_ip", func(n *spec.NIC) *string { return &n.FixedIP }).
 		withDefaultDoc("assigned from the network's allocation_pool").withDoc("IP address").
+		withCheck(func(a *arg, n *spec.NIC) { a.checkIP(n.FixedIP) }),
+	textField("fixed_ipv6", func(n *spec.NIC) *string { return &n.FixedIPv6 }).
+		withDefaultDoc("assigned from the network's ipv6_allocation_pool").withDoc("address in its ipv6_cidr").
+		withCheck(func(a *arg, n *spec.NIC) { a.checkIP(n.FixedIPv6) }),
+	addressListField("extra_ips", func(n *spec.NIC) *[]string { return &n.ExtraIPs }).
+		withDoc("up to "+strconv.Itoa(maxExtraIPs)+" further addresses of the NIC, in either subnet").
 		withCheck(func(a *arg, n *spec.NIC) {
-			if _, err := netip.ParseAddr(n.FixedIP); err != nil {
-				a.invalid("%q isn't an address.%s", n.FixedIP, bareAddressHint(n.FixedIP))
+			if len(n.ExtraIPs) > maxExtraIPs {
+				a.invalid("A NIC has at most %d extra_ips, this has %d.", maxExtraIPs, len(n.ExtraIPs))
 			}
 		}),
+	intField("vlan", 1, 4094, func(n *spec.NIC) *int { return &n.VLAN }).
+		withDefaultDoc("untagged").withDoc("VLAN tag, which the host adds and removes"),
 	textField("mac", func(n *spec.NIC) *string { return &n.MAC }).
 		withDefaultDoc("derived from the address and the NIC's name").withDoc("MAC address").
 		withCheck(checkMAC),

@@ -41,6 +41,7 @@ var networkType = cty.Object(map[string]cty.Type{
 	"address": cty.String, "name": cty.String, "bridge": cty.String, "physical_network": cty.String,
 	"libvirt_network": cty.String, "cidr": cty.String, "gateway": cty.String,
 	"allocation_pool": cty.List(cty.String), "dns": cty.List(cty.String), "mtu": cty.Number,
+	"macvtap": cty.String, "ipv6_cidr": cty.String, "ipv6_gateway": cty.String,
 })
 
 var groupType = cty.Object(map[string]cty.Type{
@@ -188,6 +189,9 @@ func networkValue(_ *evaluator, n *spec.Network) cty.Value {
 		"allocation_pool":  stringList(pool),
 		"dns":              stringList(n.DNS),
 		"mtu":              number(n.MTU),
+		"macvtap":          stringOrNull(n.Macvtap),
+		"ipv6_cidr":        stringOrNull(n.IPv6CIDR),
+		"ipv6_gateway":     stringOrNull(n.IPv6Gateway),
 	})
 }
 

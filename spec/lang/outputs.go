@@ -22,6 +22,10 @@ type Decided struct {
 // DecidedNIC holds the addresses assigned to a NIC.
 type DecidedNIC struct {
 	FixedIP, MAC string
+	FixedIPv6    string
+	// Name and Network help to find the NIC's block. Without them, its position does.
+	Name    string
+	Network spec.Address
 }
 
 // OutputValue is an evaluated output.
@@ -59,6 +63,7 @@ var outputTable = (&table[output]{
 
 var nicType = cty.Object(map[string]cty.Type{
 	"name": cty.String, "network": networkType, "fixed_ip": cty.String, "mac": cty.String,
+	"fixed_ipv6": cty.String, "extra_ips": cty.List(cty.String),
 })
 
 var instanceType = cty.Object(map[string]cty.Type{
@@ -322,16 +327,14 @@ func cachedObject[T any](
 func (m *objectBuilder) buildInstance(i *spec.Instance) cty.Value {
 	d := m.decided[i.Address]
 	nics := make([]cty.Value, len(i.NICs))
-	for n, nic := range i.NICs {
-		ip, mac := nic.FixedIP, nic.MAC
-		if n < len(d.NICs) {
-			ip, mac = d.NICs[n].FixedIP, d.NICs[n].MAC
-		}
+	for n, nic := range withDecidedAddresses(i.NICs, d.NICs) {
 		nics[n] = cty.ObjectVal(map[string]cty.Value{
-			"name":     str(nic.Name),
-			"fixed_ip": m.decidedString(ip),
-			"mac":      m.decidedString(mac),
-			"network":  cachedObject(m, nic.Network, m.index.Networks, networkType, networkValue),
+			"name":       str(nic.Name),
+			"fixed_ip":   m.decidedString(nic.FixedIP),
+			"fixed_ipv6": m.decidedString(nic.FixedIPv6),
+			"extra_ips":  stringList(nic.ExtraIPs),
+			"mac":        m.decidedString(nic.MAC),
+			"network":    cachedObject(m, nic.Network, m.index.Networks, networkType, networkValue),
 		})
 	}
 	list := cty.ListValEmpty(nicType)
@@ -354,4 +357,23 @@ func (m *objectBuilder) buildInstance(i *spec.Instance) cty.Value {
 		"flavor":   cachedObject(m, i.Flavor, m.index.Flavors, flavorType, flavorValue),
 		"image":    cachedObject(m, i.Image, m.index.Images, imageType, imageValue),
 	})
+}
+
+// withDecidedAddresses returns the nic blocks with the addresses of the NICs that they stand for.
+func withDecidedAddresses(blocks []spec.NIC, decided []DecidedNIC) []spec.NIC {
+	have := make([]spec.NIC, len(decided))
+	for n, d := range decided {
+		if d.Name == "" && n < len(blocks) {
+			d.Name, d.Network = blocks[n].Name, blocks[n].Network
+		}
+		have[n] = spec.NIC{Name: d.Name, Network: d.Network, MAC: d.MAC, FixedIP: d.FixedIP, FixedIPv6: d.FixedIPv6}
+	}
+	from, _ := spec.PairNICs(blocks, have)
+	nics := slices.Clone(blocks)
+	for n, at := range from {
+		if at >= 0 {
+			nics[n].MAC, nics[n].FixedIP, nics[n].FixedIPv6 = have[at].MAC, have[at].FixedIP, have[at].FixedIPv6
+		}
+	}
+	return nics
 }

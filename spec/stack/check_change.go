@@ -266,6 +266,8 @@ func segmentsOf(n *spec.Network, hosts []spec.Host) []string {
 		return []string{"bridge " + n.Bridge}
 	case n.LibvirtNetwork != "":
 		return []string{"libvirt network " + n.LibvirtNetwork}
+	case n.Macvtap != "":
+		return []string{"device " + n.Macvtap}
 	}
 	segments := []string{"physical network " + n.PhysicalNetwork}
 	for i := range hosts {

@@ -61,6 +61,9 @@ func (c *conflicts) checkTenant(part *spec.Spec) {
 		if n := &part.Networks[i]; n.Bridge != "" || n.LibvirtNetwork != "" {
 			c.add(n.Address, n.Source, "Write physical_network, with a name from the hosts' bridge_mappings.",
 				"%s can't name a bridge or libvirt network: only the host stack can", n.Address)
+		} else if n.Macvtap != "" {
+			c.add(n.Address, n.Source, "Write physical_network, with a name from the hosts' bridge_mappings.",
+				"%s can't name a device of the hosts: only the host stack can", n.Address)
 		}
 	}
 	for _, r := range part.Removed {
@@ -71,6 +74,7 @@ func (c *conflicts) checkTenant(part *spec.Spec) {
 	}
 	for i := range part.Instances {
 		c.checkSpoofing(&part.Instances[i])
+		c.checkTags(&part.Instances[i])
 	}
 }
 
@@ -84,5 +88,16 @@ func (c *conflicts) checkSpoofing(in *spec.Instance) {
 		c.add(in.Address, in.Source, "Remove port_security and allowed_addresses, or use a network of this stack.",
 			"%s can't use other addresses than its own on %s, which is another stack's",
 			in.Address, in.NICs[at].Network)
+	}
+}
+
+// checkTags keeps a tenant's guest out of the other VLANs that a shared network's bridge carries.
+func (c *conflicts) checkTags(in *spec.Instance) {
+	for _, n := range in.NICs {
+		if n.VLAN != 0 && n.Network.Tenant() != in.Address.Tenant() {
+			c.add(in.Address, in.Source, "Remove vlan, or use a network of this stack.",
+				"%s can't choose a VLAN on %s, which is another stack's", in.Address, n.Network)
+			return
+		}
 	}
 }

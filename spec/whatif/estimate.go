@@ -148,7 +148,7 @@ func reasonUnknown(s *spec.Spec, c Change, elements []*spec.Instance) string {
 			return "the block gives each instance values of its own, as with count.index"
 		}
 	}
-	isFixed := func(n spec.NIC) bool { return n.FixedIP != "" || n.MAC != "" }
+	isFixed := func(n spec.NIC) bool { return len(n.FixedIPs()) > 0 || n.MAC != "" }
 	if grows && (len(first.Attach) > 0 || slices.ContainsFunc(first.NICs, isFixed)) {
 		return "each new instance needs volumes or addresses of its own"
 	}

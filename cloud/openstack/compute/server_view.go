@@ -208,16 +208,15 @@ func showAddresses(r *rest.Request, s *cloud.Server) map[string][]rest.Object {
 		return all
 	}
 	for _, nic := range s.Have.NICs {
-		if nic.IP == "" {
-			continue
+		for ip := range nic.IPs {
+			version, network := 4, r.View.NameOf(nic.Network)
+			if strings.Contains(ip, ":") {
+				version = 6
+			}
+			all[network] = append(all[network], rest.Object{
+				"version": version, "addr": ip, "OS-EXT-IPS:type": "fixed", "OS-EXT-IPS-MAC:mac_addr": nic.MAC,
+			})
 		}
-		version, network := 4, r.View.NameOf(nic.Network)
-		if strings.Contains(nic.IP, ":") {
-			version = 6
-		}
-		all[network] = append(all[network], rest.Object{
-			"version": version, "addr": nic.IP, "OS-EXT-IPS:type": "fixed", "OS-EXT-IPS-MAC:mac_addr": nic.MAC,
-		})
 	}
 	return all
 }

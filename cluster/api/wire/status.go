@@ -152,6 +152,8 @@ type NIC struct {
 	Network string `json:"network"`
 	MAC     string `json:"mac"`
 	IP      string `json:"ip,omitempty"`
+	IPv6    string `json:"ipv6,omitempty"` // in the network's ipv6_cidr
+	VLAN    int    `json:"vlan,omitempty"`
 }
 
 // Pending is an approved operation that is not finished.

@@ -85,7 +85,9 @@ func (a *applier) evaluateOutputs(status *wire.Status) []lang.OutputValue {
 		}
 		d := lang.Decided{Host: spec.Address(in.Host), State: in.State, UUID: in.UUID}
 		for _, n := range in.NICs {
-			d.NICs = append(d.NICs, lang.DecidedNIC{FixedIP: n.IP, MAC: n.MAC})
+			d.NICs = append(d.NICs, lang.DecidedNIC{
+				Name: n.Name, Network: spec.Address(n.Network), FixedIP: n.IP, FixedIPv6: n.IPv6, MAC: n.MAC,
+			})
 		}
 		decided[spec.Address(in.Address)] = d
 	}

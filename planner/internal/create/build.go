@@ -115,8 +115,8 @@ func (c *Creator) planCreate(
 func (c *Creator) describe(in *spec.Instance, b *state.Instance) []string {
 	d := []string{"flavor " + c.given.Index.Flavors[in.Flavor].Name}
 	for _, n := range b.NICs {
-		if n.IP != "" {
-			d = append(d, "address "+n.IP)
+		for ip := range n.IPs {
+			d = append(d, "address "+ip)
 		}
 	}
 	if in.State != spec.Running && in.State != "" {

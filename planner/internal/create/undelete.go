@@ -45,7 +45,7 @@ func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
 	c.volumes.UndeleteAttached(in)
 	q := c.picker.Request(in)
 	q.Size, q.Pool, q.Returns, q.Built = trash.Was.Size, trash.Pool, true, c.picker.BuiltAs(trash.Was)
-	q.Filtered = port.WantsFilters(in, trash.Was)
+	q.Filtered = port.WantsFilters(c.given, in, trash.Was)
 	if !trash.Pool.Shared {
 		q.Host = trash.Host
 	}

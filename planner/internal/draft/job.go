@@ -20,6 +20,7 @@ type Job struct {
 	After     []*Job // the jobs that must finish first
 	Dropped   bool   // it cannot run and is left out of the plan
 	RunsFirst bool   // a backup that must precede the other jobs of its instance
+	AfterStop bool   // it would come first, but is easier once its guest has stopped
 }
 
 // WaitFor makes the job start only after another has finished.
@@ -36,7 +37,7 @@ func (j *Job) Vacates() bool { return j.Op.Action == state.Terminate || j.Op.Act
 func (j *Job) MayBoot() bool {
 	switch j.Op.Action {
 	case state.Resize, state.Redefine, state.Attach, state.Detach, state.GrowVolume, state.TakeSnapshot, state.Confirm,
-		state.MoveDisks:
+		state.MoveDisks, state.Rewire:
 		return false
 	}
 	return j.Op.Action != state.Migrate || j.Op.Kind != state.Live

@@ -12,7 +12,7 @@ var refusalCodes = []string{
 	plan.CodeUnsupported, plan.CodeLocked, plan.CodePreventDestroy, plan.CodeSmallerDisk, plan.CodeFlavorTooSmall,
 	plan.CodeVolume, plan.CodeLikelyRename,
 	plan.CodeListShifted,
-	plan.CodeMovedTwice,
+	plan.CodeMovedTwice, plan.CodeAddressTaken, plan.CodeWhichNIC,
 }
 
 // refusalIndex finds refusals by block. It catches up with Draft.Errors on each use.

@@ -41,6 +41,7 @@ func Networks(given *input.Given, out *draft.Draft) {
 		}
 		showNetwork(out, n, diffs, first, guests)
 		refuseTakenGateway(given, out, n, on[n.Address])
+		refuseTakenGateway(given, out, n.IPv6(), on[n.Address])
 	}
 }
 
@@ -66,11 +67,18 @@ func diffNetworks(was, n *spec.Network) (diffs []plan.AttributeChange, first []s
 		{"bridge", was.Bridge, n.Bridge, false},
 		{"physical_network", was.PhysicalNetwork, n.PhysicalNetwork, false},
 		{"libvirt_network", was.LibvirtNetwork, n.LibvirtNetwork, false},
+		{"macvtap", was.Macvtap, n.Macvtap, false},
+		{"macvtap_mode", was.Mode(), n.Mode(), false},
+		{"openvswitch", fmt.Sprint(was.OpenVSwitch), fmt.Sprint(n.OpenVSwitch), false},
 		{"mtu", FormatMTU(was), FormatMTU(n), was.MTU != 0}, // An MTU that was set is on the config drive.
 		{"cidr", spec.CanonicalIP(was.CIDR), spec.CanonicalIP(n.CIDR), true},
 		{"gateway", spec.CanonicalIP(was.Gateway), spec.CanonicalIP(n.Gateway), true},
 		{"dns", formatIPs(was.DNS...), formatIPs(n.DNS...), true},
 		{"allocation_pool", formatAllocationPool(was), formatAllocationPool(n), false},
+		{"ipv6_cidr", spec.CanonicalIP(was.IPv6CIDR), spec.CanonicalIP(n.IPv6CIDR), false}, // Its guests are rewired.
+		{"ipv6_gateway", spec.CanonicalIP(was.IPv6Gateway), spec.CanonicalIP(n.IPv6Gateway), was.IPv6CIDR != ""},
+		{"ipv6_allocation_pool", formatAllocationPool(was.IPv6()), formatAllocationPool(n.IPv6()), false},
+		{"route", formatRoutes(was), formatRoutes(n), true},
 	} {
 		if a.old != a.now {
 			diffs = append(diffs, plan.AttributeChange{Name: a.name, Old: a.old, New: a.now})
@@ -95,6 +103,16 @@ func formatAllocationPool(n *spec.Network) string {
 		return ""
 	}
 	return spec.CanonicalIP(n.PoolFirst) + "-" + spec.CanonicalIP(n.PoolLast)
+}
+
+func formatRoutes(n *spec.Network) string {
+	all := make([]string, len(n.Routes))
+	for i, r := range n.Routes {
+		if all[i] = spec.CanonicalIP(r.To) + " via " + spec.CanonicalIP(r.Via); r.Metric > 0 {
+			all[i] += fmt.Sprint(" metric ", r.Metric)
+		}
+	}
+	return strings.Join(all, ", ")
 }
 
 // formatIPs joins IP addresses in canonical form.
@@ -139,7 +157,7 @@ func showNetwork(
 func refuseTakenGateway(given *input.Given, out *draft.Draft, n *spec.Network, guests []*state.Instance) {
 	for _, in := range guests {
 		for _, nic := range in.NICs {
-			if nic.Network == n.Address && nic.IP != "" && spec.CanonicalIP(nic.IP) == spec.CanonicalIP(n.Gateway) {
+			if nic.Network == n.Address && nic.HasIP(n.Gateway) {
 				out.Fail(plan.Message{Code: plan.CodeAddressTaken, Address: n.Address, Source: n.Source, Blocks: true,
 					Summary: fmt.Sprintf("%s: gateway %s is the address of %s",
 						n.Address, n.Gateway, given.Describe(in.Address)),

@@ -59,7 +59,7 @@ func withoutPlacement(p *plan.Plan) *plan.Plan {
 			in.Host, in.Generation, in.VirtType, in.Arch, in.Machine, in.CPU = "", 0, "", "", "", ""
 			in.NICs = slices.Clone(in.NICs)
 			for i := range in.NICs {
-				in.NICs[i].IP = ""
+				in.NICs[i].IP, in.NICs[i].IPv6 = "", ""
 			}
 			op.Build = &in
 		}
@@ -165,6 +165,9 @@ func (w *hasher) instance(in *state.Instance) {
 	w.count(len(in.NICs))
 	for _, n := range in.NICs {
 		w.strings([]string{n.Name, string(n.Network), n.MAC, n.IP, n.Model})
+		if n.IPv6 != "" || n.Extra != "" || n.VLAN != 0 { // Plans without these keep their digests.
+			w.strings([]string{n.IPv6, n.Extra, strconv.Itoa(n.VLAN)})
+		}
 	}
 	for _, d := range in.AttachedVolumes() {
 		w.strings([]string{"volume", string(d.Volume.Address), d.Volume.UUID, d.Path})

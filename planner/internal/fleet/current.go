@@ -71,6 +71,7 @@ func newCandidate(given *input.Given, h *Host, aggregates []*spec.Aggregate, use
 	}
 	if h.Observed != nil {
 		p.LacksCPU, p.Barred = h.Observed.LacksCPU, unusablePools(h.Observed)
+		p.Devices = h.Observed.Devices
 	}
 	if h.Recorded != nil {
 		p.FailedBuilds = h.Recorded.FailedBuilds

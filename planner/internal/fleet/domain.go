@@ -93,8 +93,8 @@ func PlugDrift(d *observed.Domain, in *state.Instance, networks map[spec.Address
 	for _, nic := range in.NICs {
 		want, known := WantedPlug(networks[nic.Network], h)
 		if was, seen := ActualPlug(d.MACs, d.Plugs, nic.MAC); known && seen && was != want {
-			all = append(all, fmt.Sprintf("%s is plugged into %s, not %s",
-				nic.Name, cmp.Or(was.Source, "something else"), want.Source))
+			is, should := DescribePlugs(was, want)
+			all = append(all, fmt.Sprintf("%s is plugged into %s, not %s", nic.Name, is, should))
 		}
 	}
 	return all
@@ -108,13 +108,25 @@ func WantedPlug(n *spec.Network, h *spec.Host) (observed.Plug, bool) {
 		return observed.Plug{}, false
 	case n.LibvirtNetwork != "":
 		return observed.Plug{Kind: "libvirt", Source: n.LibvirtNetwork}, true
-	case n.Bridge != "":
-		return observed.Plug{Kind: "bridge", Source: n.Bridge}, true
-	case h == nil:
-		return observed.Plug{}, false
+	case n.Macvtap != "":
+		return observed.Plug{Kind: "macvtap", Source: n.Macvtap, Mode: n.Mode()}, true
 	}
-	bridge, ok := h.BridgeMappings[n.PhysicalNetwork]
-	return observed.Plug{Kind: "bridge", Source: bridge}, ok
+	plug := observed.Plug{Kind: "bridge", Source: n.Bridge}
+	if n.OpenVSwitch {
+		plug.Kind = "openvswitch"
+	}
+	if plug.Source == "" && h != nil {
+		plug.Source = h.BridgeMappings[n.PhysicalNetwork]
+	}
+	return plug, plug.Source != ""
+}
+
+// DescribePlugs names two different plugs, with as much detail as tells them apart.
+func DescribePlugs(a, b observed.Plug) (string, string) {
+	if a.Source != b.Source {
+		return cmp.Or(a.Source, "something else"), b.Source
+	}
+	return a.Source + " (" + cmp.Or(a.Mode, a.Kind) + ")", b.Source + " (" + cmp.Or(b.Mode, b.Kind) + ")"
 }
 
 // ActualPlug returns where the NIC with a MAC address is plugged in, or false if that was not observed.

@@ -67,7 +67,7 @@ func (e element) withTraits() element {
 func fixedAddresses(in *spec.Instance) []string {
 	var all []string
 	for _, n := range in.NICs {
-		for _, a := range []string{n.FixedIP, n.MAC} {
+		for _, a := range append(n.FixedIPs(), n.MAC) {
 			if a != "" {
 				all = append(all, string(n.Network)+" "+a)
 			}
@@ -113,7 +113,8 @@ func sameInstance(a, b *spec.Instance) bool {
 }
 
 func sameNIC(a, b spec.NIC) bool {
-	return a.Network == b.Network && a.FixedIP == b.FixedIP && a.MAC == b.MAC
+	return a.Network == b.Network && a.FixedIP == b.FixedIP && a.MAC == b.MAC && a.VLAN == b.VLAN &&
+		a.FixedIPv6 == b.FixedIPv6 && slices.Equal(a.ExtraIPs, b.ExtraIPs)
 }
 
 func sameVolume(a, b *spec.Volume) bool {
@@ -149,6 +150,7 @@ func bodyOf(e *element) string {
 	fmt.Fprintf(&b, " %q", sortedPairs(in.Metadata))
 	for _, n := range in.NICs {
 		fmt.Fprintf(&b, " %q", []string{n.Name, string(n.Network), n.FixedIP, n.MAC, n.Model})
+		fmt.Fprint(&b, n.VLAN, n.FixedIPs())
 	}
 	return b.String()
 }

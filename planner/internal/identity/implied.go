@@ -32,7 +32,9 @@ func impliedMoves(st state.State, base, proposed *spec.Spec) []spec.Moved {
 		return fmt.Sprint(f.VCPUs, f.RAM, f.Disk, f.Ephemeral, f.Swap, f.MaxVCPUs, f.MaxRAM, f.ExtraSpecs)
 	})...)
 	moves = append(moves, renameMoves(proposed, base.Networks, proposed.Networks, func(n *spec.Network) string {
-		return fmt.Sprintf("%q", []string{n.Bridge, n.PhysicalNetwork, n.LibvirtNetwork, n.CIDR, n.Gateway})
+		return fmt.Sprintf("%q", []string{
+			n.Bridge, n.PhysicalNetwork, n.LibvirtNetwork, n.Macvtap, n.CIDR, n.Gateway, n.IPv6CIDR,
+		})
 	})...)
 	moves = append(moves, renameMoves(proposed, base.Keypairs, proposed.Keypairs, func(k *spec.Keypair) string {
 		return k.PublicKey

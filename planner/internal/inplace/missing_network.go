@@ -2,6 +2,7 @@ package inplace
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
@@ -29,12 +30,22 @@ func (u *Updater) firstMissingNetwork(inst *fleet.Instance) *spec.Network {
 		if n == nil || n == u.hasNetwork[i] {
 			continue
 		}
-		if u.future.Hosts[i].Lacks(n) != "" {
+		if u.future.Hosts[i].Lacks(n) == "" {
+			u.hasNetwork[i] = n
+		} else if !u.isLeaving(inst, n) {
 			return n
 		}
-		u.hasNetwork[i] = n
 	}
 	return nil
+}
+
+// isLeaving reports whether this plan is to take an instance off a network, which then needn't exist any more.
+func (u *Updater) isLeaving(inst *fleet.Instance, n *spec.Network) bool {
+	return u.given.AskFor(inst.Address()) == nil && !inst.Want.Ignores("nic") && inst.Want.Locked == "" &&
+		!slices.ContainsFunc(inst.Want.NICs, func(nic spec.NIC) bool {
+			wanted := u.given.Index.Networks[nic.Network]
+			return wanted == nil || wanted == n || u.future.Hosts[inst.Host.Ordinal].Lacks(wanted) != ""
+		})
 }
 
 // NoteMissingNetwork reports whether an instance could not be started on its host because a network or its filters
@@ -111,7 +122,7 @@ func (u *Updater) reportAffected(guests *affectedGuests, m plan.Message) {
 // lacksFilters reports whether an instance needs network filters that its host can't provide. An apply may take its
 // filters away, but a one-off command acts on the guest as it is.
 func (u *Updater) lacksFilters(inst *fleet.Instance) bool {
-	return inst.Host.Gaps().NoFilters && (port.WantsFilters(inst.Want, inst.Have) ||
+	return inst.Host.Gaps().NoFilters && (port.WantsFilters(u.given, inst.Want, inst.Have) ||
 		port.IsFiltered(inst.Have) && u.given.AskFor(inst.Address()) != nil)
 }
 

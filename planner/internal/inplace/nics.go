@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/edits"
@@ -69,9 +68,8 @@ func (u *Updater) plugChanges(inst *fleet.Instance) (diffs []plan.AttributeChang
 		if !known || !seen || was == want {
 			continue
 		}
-		diffs = append(diffs, plan.AttributeChange{
-			Name: nic.Name + " " + want.Kind, Old: cmp.Or(was.Source, "something else"), New: want.Source,
-		})
+		is, should := fleet.DescribePlugs(was, want)
+		diffs = append(diffs, plan.AttributeChange{Name: nic.Name + " " + want.Kind, Old: is, New: should})
 		before, _ := fleet.WantedPlug(old, base.Hosts[inst.Have.Host])
 		// In an edited list of networks, another one may have had this address.
 		atSameAddress, _ := fleet.WantedPlug(base.Networks[nic.Network], base.Hosts[inst.Have.Host])
@@ -126,22 +124,29 @@ func mergeModels(secured, models *state.Instance) *state.Instance {
 	return &both
 }
 
-// warnReplugPending warns that a running guest keeps its old connection until its next start, because the host refused
-// to change it live.
+// warnReplugPending warns that a running guest lacks a NIC or keeps its old connection until its next start, because
+// the host refused to change it live.
 func (u *Updater) warnReplugPending(inst *fleet.Instance) {
-	if len(inst.Domain.LivePlugs) == 0 || !inst.Domain.Power.Active() ||
-		slices.Equal(inst.Domain.LivePlugs, inst.Domain.Plugs) {
+	d := inst.Domain
+	if d.LivePlugs == nil || !d.Power.Active() {
 		return
 	}
-	var still []string
-	for i, was := range inst.Domain.LivePlugs {
-		if i < len(inst.Domain.Plugs) && was != inst.Domain.Plugs[i] {
-			still = append(still,
-				fmt.Sprintf("%s, not %s", cmp.Or(was.Source, "something else"), inst.Domain.Plugs[i].Source))
-		}
+	macs := d.LiveMACs
+	if macs == nil {
+		macs = d.MACs
 	}
-	u.draft.Warn(plan.Message{Code: plan.CodeNextStart, Address: inst.Address(), Source: inst.Source(),
-		Summary: fmt.Sprintf("%s is plugged into %s, until it starts the next time",
-			inst.Address(), strings.Join(still, "; ")),
-		Detail: []string{fmt.Sprintf("`novaplan reboot -hard '%s'` does that now.", inst.Address())}})
+	for _, nic := range inst.Have.NICs {
+		want, defined := fleet.ActualPlug(d.MACs, d.Plugs, nic.MAC)
+		was, plugged := fleet.ActualPlug(macs, d.LivePlugs, nic.MAC)
+		if !defined || plugged && was == want {
+			continue
+		}
+		still := "lacks " + nic.Name
+		if is, should := fleet.DescribePlugs(was, want); plugged {
+			still = fmt.Sprintf("is plugged into %s, not %s", is, should)
+		}
+		u.draft.Warn(plan.Message{Code: plan.CodeNextStart, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s %s, until it starts the next time", inst.Address(), still),
+			Detail:  []string{fmt.Sprintf("`novaplan reboot -hard '%s'` does that now.", inst.Address())}})
+	}
 }

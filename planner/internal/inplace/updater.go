@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/port"
 	"github.com/novaplan/novaplan/planner/internal/schedule"
 	"github.com/novaplan/novaplan/planner/internal/volume"
 	"github.com/novaplan/novaplan/planner/placement"
@@ -25,6 +26,7 @@ type Updater struct {
 	future  *placement.Fleet
 	volumes *volume.Ledger
 	draft   *draft.Draft
+	ports   *port.Allocator
 
 	imageMismatches   map[spec.Address]imageMismatch     // by image; see ReportImageMismatches
 	missingNetworks   map[missingNetwork]*affectedGuests // see ReportMissingNetworks
@@ -42,6 +44,7 @@ func NewUpdater(
 ) *Updater {
 	return &Updater{
 		given: given, hosts: hosts, picker: picker, future: future, volumes: volumes, draft: out,
+		ports:           port.NewAllocator(given, out),
 		imageMismatches: map[spec.Address]imageMismatch{}, hasNetwork: make([]*spec.Network, len(hosts.All)),
 	}
 }
@@ -52,15 +55,17 @@ func NewUpdater(
 // The comparisons share one Redefine job. updateSecurity replaces its Build, so others that set Build must come later
 // and merge with it.
 func (u *Updater) Update(inst *fleet.Instance) {
-	u.refuseUnsupported(inst)
 	u.updateImage(inst)
 	u.ShowSettings(inst)
 	u.warnAboutDisplay(inst)
 	u.updatePower(inst)
 	u.noteResize(inst)
+	rewired := u.rewire(inst)
 	u.updateDefinition(inst)
-	u.updateSecurity(inst)
-	u.updateNICs(inst)
+	if !rewired {
+		u.updateSecurity(inst)
+		u.updateNICs(inst)
+	}
 	u.volumes.DetachUnwanted(inst)
 }
 

@@ -53,7 +53,8 @@ func guestEdits(given *input.Given, was, want *spec.Instance) []string {
 		}
 	}
 	if !slices.EqualFunc(was.NICs, want.NICs, func(a, b spec.NIC) bool {
-		return a.Network == b.Network && a.Model == b.Model && a.MAC == b.MAC && a.FixedIP == b.FixedIP
+		return a.Network == b.Network && a.Model == b.Model && a.MAC == b.MAC && a.VLAN == b.VLAN &&
+			slices.Equal(a.FixedIPs(), b.FixedIPs())
 	}) {
 		names = append(names, "nic")
 	}

@@ -55,6 +55,10 @@ func rankOf(j *draft.Job) int {
 		return 7
 	case j.Op.Action == state.Adopt:
 		return -1
+	case j.AfterStop:
+		return 5
+	case j.Op.Action == state.Rewire:
+		return 0
 	case j.Op.Action == state.Create, j.Op.Action == state.Redefine:
 		return 0
 	case j.Op.Action == state.RestoreDomain, j.Op.Action == state.TakeSnapshot, j.Op.Action == state.Detach:

@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/images"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/port"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -53,6 +54,9 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 	case state.Rebuild:
 		return want == nil || op.Build == nil ||
 			op.Kind != state.FromBackup && len(images.Diff(given, &fleet.Instance{Have: op.Build, Want: want})) > 0
+	case state.Rewire:
+		return want == nil || want.Ignores("nic") || !port.IsWired(given, want, op.Build) ||
+			!port.IsSecurityCurrent(given, want, op.Build) && !want.Ignores("security_groups")
 	case state.Rescue:
 		return want == nil || want.State != spec.Rescued ||
 			want.RescueImage != "" && want.RescueImage != op.Build.Rescue

@@ -3,6 +3,8 @@ package port
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
@@ -28,33 +30,64 @@ func NewAllocator(given *input.Given, out *draft.Draft) *Allocator {
 // Assign gives each NIC of a new instance its MAC and IP address. It also returns the terminations that must first
 // release one of these addresses. On failure it adds an error and returns false.
 func (al *Allocator) Assign(in *spec.Instance) (nics []state.NIC, after []*draft.Job, ok bool) {
+	if RefuseUnfiltered(al.given, al.draft, in) {
+		return nil, nil, false
+	}
 	for i, n := range in.NICs {
-		nic := state.NIC{Name: Name(n, i), Network: n.Network, MAC: n.MAC, Model: n.Model}
+		nic := state.NIC{Name: Name(n, i), Network: n.Network, MAC: n.MAC, Model: n.Model, VLAN: n.VLAN}
 		if nic.MAC == "" {
-			nic.MAC = al.deriveMAC(in.Address, nic.Name)
+			nic.MAC = al.deriveMAC(in.Address, nic.Name, nil)
 		} else if holder := al.holderOfMAC(nic.MAC); holder != "" && holder.Tenant() != in.Address.Tenant() {
-			al.draft.Fail(plan.Message{Code: plan.CodeAddressTaken, Address: in.Address, Source: in.Source,
-				Summary: fmt.Sprintf("%s can't have MAC %s: it belongs to %s",
-					in.Address, nic.MAC, al.given.Describe(holder))})
+			al.reportTakenMAC(in, nic.MAC, holder)
 			return nil, nil, false
 		}
-		network := al.given.Index.Networks[n.Network]
-		if network == nil {
-			nics = append(nics, nic)
-			continue
-		}
-		ip, wait, err := al.assignIP(in, n, network)
-		if err != nil {
-			al.reportUnassigned(in, network, err)
+		wait, ok := al.assignIPs(in, n, &nic, automatic{ip: true, ipv6: true})
+		if !ok {
 			return nil, nil, false
 		}
-		if wait != nil {
-			after = append(after, wait)
-		}
-		nic.IP = ip
-		nics = append(nics, nic)
+		nics, after = append(nics, nic), append(after, wait...)
 	}
 	return nics, after, true
+}
+
+// automatic says in which subnets a NIC gets an address although its block names none.
+type automatic struct{ ip, ipv6 bool }
+
+// assignIPs gives nic the IP addresses that its block asks for and it lacks. It returns the terminations that must
+// first release one of them. On failure it adds an error and returns false.
+func (al *Allocator) assignIPs(
+	in *spec.Instance, n spec.NIC, nic *state.NIC, auto automatic,
+) (after []*draft.Job, ok bool) {
+	network := al.given.Index.Networks[n.Network]
+	if network == nil {
+		return nil, true
+	}
+	a := al.subnetOf(network)
+	assign := func(a *subnet, field, fixed string, at *string) bool {
+		ip, wait, err := al.assignIP(in, a, field, spec.CanonicalIP(fixed))
+		if err != nil {
+			al.reportUnassigned(in, a, err)
+		} else if *at = ip; wait != nil && !slices.Contains(after, wait) {
+			after = append(after, wait)
+		}
+		return err == nil
+	}
+	if nic.IP == "" && (auto.ip || n.FixedIP != "") && !assign(a, "fixed_ip", n.FixedIP, &nic.IP) ||
+		nic.IPv6 == "" && (auto.ipv6 || n.FixedIPv6 != "") && !assign(a.six, "fixed_ipv6", n.FixedIPv6, &nic.IPv6) {
+		return nil, false
+	}
+	for _, ip := range n.ExtraIPs {
+		if !nic.HasIP(ip) && !assign(a.of(ip), "extra_ips", ip, new(string)) {
+			return nil, false
+		}
+	}
+	nic.Extra = ExtraIPs(n)
+	return after, true
+}
+
+func (al *Allocator) reportTakenMAC(in *spec.Instance, mac string, holder spec.Address) {
+	al.draft.Fail(plan.Message{Code: plan.CodeAddressTaken, Address: in.Address, Source: in.Source,
+		Summary: fmt.Sprintf("%s can't have MAC %s: it belongs to %s", in.Address, mac, al.given.Describe(holder))})
 }
 
 // Reassign gives the undeleted instance b its former IP addresses, or new ones where those are taken. On failure it
@@ -71,29 +104,39 @@ func (al *Allocator) Reassign(in *spec.Instance, b *state.Instance) bool {
 			return false
 		}
 		a := al.subnetOf(network)
-		if a.pool == nil || n.IP == "" || a.holders[n.IP] == in.Address {
-			continue
-		}
-		if free, err := a.pool.Take(n.IP); err == nil && free {
-			a.holders[n.IP] = in.Address
-			continue
-		}
-		ip, err := a.pool.Next()
-		if err != nil {
-			al.reportUnassigned(in, network, err)
+		if !al.takeAgain(in, a, &nics[i].IP) || !al.takeAgain(in, a.six, &nics[i].IPv6) {
 			return false
 		}
-		a.holders[ip], nics[i].IP = in.Address, ip
+		nics[i].Extra = strings.Join(slices.DeleteFunc(strings.Fields(n.Extra), func(ip string) bool {
+			a.take(ip, in.Address)
+			return a.of(ip).holders[ip] != in.Address
+		}), " ")
 	}
 	b.NICs = nics
 	return true
 }
 
-// deriveMAC returns an unused MAC address for a new NIC. The first candidate can be taken: a renamed instance keeps the
-// MAC that was derived from its former address.
-func (al *Allocator) deriveMAC(a spec.Address, nic string) string {
+// takeAgain takes a former IP address, or replaces it if another instance has it. On failure it adds an error and
+// returns false.
+func (al *Allocator) takeAgain(in *spec.Instance, a *subnet, ip *string) bool {
+	if a.pool == nil || *ip == "" || a.holders[*ip] == in.Address {
+		return true
+	}
+	if free, err := a.pool.Take(*ip); err != nil || !free {
+		if *ip, err = a.pool.Next(); err != nil {
+			al.reportUnassigned(in, a, err)
+			return false
+		}
+	}
+	a.holders[*ip] = in.Address
+	return true
+}
+
+// deriveMAC returns an unused MAC address for a new NIC, other than those in own. The first candidate can be taken: a
+// renamed instance keeps the MAC that was derived from its former address.
+func (al *Allocator) deriveMAC(a spec.Address, nic string, own []string) string {
 	mac := state.MAC(al.given.ClusterID(), a, nic)
-	for n := 2; al.holderOfMAC(mac) != "" && al.holderOfMAC(mac) != a; n++ {
+	for n := 2; al.holderOfMAC(mac) != "" && al.holderOfMAC(mac) != a || slices.Contains(own, mac); n++ {
 		mac = state.MAC(al.given.ClusterID(), spec.Address(fmt.Sprintf("%s#%d", a, n)), nic)
 	}
 	return mac
@@ -124,31 +167,29 @@ var (
 	errReserved = errors.New("no address for a guest")
 )
 
-// assignIP returns the IP address of one NIC, and the termination that must release it first, if any.
-func (al *Allocator) assignIP(in *spec.Instance, n spec.NIC, network *spec.Network) (string, *draft.Job, error) {
-	a := al.subnetOf(network)
-	n.FixedIP = spec.CanonicalIP(n.FixedIP)
+// assignIP returns an IP address in a subnet, and the termination that must release it first, if any. fixed is the
+// address that an attribute of the block, field, asks for.
+func (al *Allocator) assignIP(in *spec.Instance, a *subnet, field, fixed string) (string, *draft.Job, error) {
 	switch {
 	case a.err != nil:
 		return "", nil, a.err
-	case n.FixedIP != "":
-		if purpose := a.reservedFor(in, n.FixedIP, network); purpose != "" {
-			return "", nil, fmt.Errorf("%w: fixed_ip %s is %s", errReserved, n.FixedIP, purpose)
+	case fixed != "":
+		if purpose := a.reservedFor(in, fixed); purpose != "" {
+			return "", nil, fmt.Errorf("%w: %s %s is %s", errReserved, field, fixed, purpose)
 		}
-		ip := spec.CanonicalIP(n.FixedIP)
-		holder := a.holders[ip]
+		holder := a.holders[fixed]
 		if a.pool == nil || holder == in.Address {
-			return n.FixedIP, nil, nil
+			return fixed, nil, nil
 		}
 		if leaving := al.draft.Terminations[holder]; leaving != nil {
-			a.holders[ip] = in.Address
-			return n.FixedIP, leaving, nil
+			a.holders[fixed] = in.Address
+			return fixed, leaving, nil
 		}
 		if holder == "" {
-			return "", nil, fmt.Errorf("%w: fixed_ip %s is the gateway's, or not in %s",
-				errTaken, n.FixedIP, network.CIDR)
+			return "", nil, fmt.Errorf("%w: %s %s is the gateway's, or not in %s",
+				errTaken, field, fixed, a.network.CIDR)
 		}
-		return "", nil, fmt.Errorf("%w: fixed_ip %s belongs to %s", errTaken, n.FixedIP, al.given.Describe(holder))
+		return "", nil, fmt.Errorf("%w: %s %s belongs to %s", errTaken, field, fixed, al.given.Describe(holder))
 	case a.pool == nil:
 		return "", nil, nil
 	}
@@ -159,14 +200,18 @@ func (al *Allocator) assignIP(in *spec.Instance, n spec.NIC, network *spec.Netwo
 	return ip, nil, err
 }
 
-func (al *Allocator) reportUnassigned(in *spec.Instance, network *spec.Network, err error) {
+func (al *Allocator) reportUnassigned(in *spec.Instance, a *subnet, err error) {
 	m := plan.Message{Code: plan.CodeAddressTaken, Address: in.Address, Source: in.Source,
-		Summary: fmt.Sprintf("%s gets no address on %s: %v", in.Address, network.Name, err)}
+		Summary: fmt.Sprintf("%s gets no address on %s: %v", in.Address, a.network.Name, err)}
 	if errors.Is(err, state.ErrNoAddress) {
+		pool := "allocation_pool"
+		if a.six == nil {
+			pool = "ipv6_allocation_pool"
+		}
 		m.Code = plan.CodeNoAddress
 		m.Detail = []string{
-			fmt.Sprintf("%d addresses of %s are in use. Make its allocation_pool larger, or remove instances.",
-				len(al.subnets[network.Address].holders), network.Address),
+			fmt.Sprintf("%d addresses of %s are in use. Make its %s larger, or remove instances.",
+				len(a.holders), a.network.Address, pool),
 		}
 	}
 	al.draft.Fail(m)

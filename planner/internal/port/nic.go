@@ -1,12 +1,15 @@
 package port
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -21,38 +24,109 @@ func Name(n spec.NIC, i int) string {
 	return "nic" + strconv.Itoa(i)
 }
 
-// InRecordedOrder returns the NICs of a block in the order of the recorded ones. NICs are matched by label, wherever
-// their blocks stand, and the rest in sequence. If the counts differ, the block's order is kept.
-func InRecordedOrder(in *spec.Instance, have []state.NIC) []spec.NIC {
-	inPlace := func(i int) bool { return Name(in.NICs[i], i) == have[i].Name }
-	if len(in.NICs) != len(have) {
-		return in.NICs
-	}
-	first := 0
-	for first < len(have) && inPlace(first) {
-		first++
-	}
-	if first == len(have) {
-		return in.NICs
-	}
-	left := slices.Clone(in.NICs)
-	for i := range left {
-		left[i].Name = Name(left[i], i)
-	}
-	ordered, missing := make([]spec.NIC, len(have)), []int(nil)
-	for i := range have {
-		at := slices.IndexFunc(left, func(n spec.NIC) bool { return n.Name == have[i].Name })
-		if at < 0 {
-			missing = append(missing, i)
-			continue
+// Pair returns the index of the recorded NIC that each nic block stands for; see spec.PairNICs.
+func Pair(in *spec.Instance, have []state.NIC) (from []int, doubt int) {
+	described := make([]spec.NIC, len(have))
+	for i, n := range have {
+		described[i] = spec.NIC{
+			Name: n.Name, Network: n.Network, MAC: n.MAC, Model: n.Model, VLAN: n.VLAN, FixedIP: n.IP,
+			FixedIPv6: n.IPv6, ExtraIPs: strings.Fields(n.Extra), AllowedAddresses: strings.Fields(n.Allowed),
 		}
-		ordered[i] = left[at]
-		left = slices.Delete(left, at, at+1)
+		if n.Open {
+			described[i].PortSecurity = spec.PortSecurityOff
+		}
 	}
-	for n, i := range missing {
-		ordered[i] = left[n]
+	return spec.PairNICs(in.NICs, described)
+}
+
+// InRecordedOrder returns the NICs of a block in the order of the recorded ones. Blocks that stand for none of them
+// fill the gaps. If the counts differ, the block's order is kept.
+func InRecordedOrder(in *spec.Instance, have []state.NIC) []spec.NIC {
+	if len(in.NICs) != len(have) || len(have) == 1 || areInOrder(in, have) {
+		return in.NICs
+	}
+	from, _ := Pair(in, have)
+	ordered, gap := make([]spec.NIC, len(have)), 0
+	for i, n := range in.NICs {
+		for ; from[i] < 0; gap++ {
+			if !slices.Contains(from, gap) {
+				from[i] = gap
+			}
+		}
+		n.Name = Name(n, i)
+		ordered[from[i]] = n
 	}
 	return ordered
+}
+
+// areInOrder is a quick test that each block stands for the recorded NIC at its position.
+func areInOrder(in *spec.Instance, have []state.NIC) bool {
+	for i, n := range in.NICs {
+		if Name(n, i) != have[i].Name || n.Network != have[i].Network || !allows(n.MAC, have[i].MAC) ||
+			!allows(n.FixedIP, have[i].IP) || !allows(n.FixedIPv6, have[i].IPv6) {
+			return false
+		}
+	}
+	return true
+}
+
+// allows reports whether a block that sets an IP or MAC address, or leaves it open, accepts the one that a NIC has.
+func allows(written, has string) bool {
+	return written == "" || strings.EqualFold(written, has) || spec.CanonicalIP(written) == spec.CanonicalIP(has)
+}
+
+// IsWired reports whether an instance has the NICs, networks and addresses of its block. Models and security don't
+// count.
+func IsWired(given *input.Given, in *spec.Instance, have *state.Instance) bool {
+	return in.Ignores("nic") ||
+		slices.EqualFunc(InRecordedOrder(in, have.NICs), have.NICs, func(n spec.NIC, nic state.NIC) bool {
+			return n.Network == nic.Network && n.VLAN == nic.VLAN && allows(n.MAC, nic.MAC) &&
+				allows(n.FixedIP, nic.IP) && allows(n.FixedIPv6, nic.IPv6) && ExtraIPs(n) == nic.Extra &&
+				isIPv6Current(given.Index.Networks[n.Network], nic.IPv6, have.Found == nil)
+		})
+}
+
+// isIPv6Current reports whether a NIC has an address in its network's ipv6_cidr exactly if it should.
+func isIPv6Current(network *spec.Network, ip string, assigned bool) bool {
+	switch {
+	case network == nil:
+		return true
+	case ip == "":
+		return network.IPv6CIDR == "" || !assigned
+	}
+	return network.IPv6().Contains(ip)
+}
+
+// ExtraIPs returns the value of state.NIC.Extra for a block.
+func ExtraIPs(n spec.NIC) string {
+	all := make([]string, len(n.ExtraIPs))
+	for i, ip := range n.ExtraIPs {
+		all[i] = spec.CanonicalIP(ip)
+	}
+	return strings.Join(all, " ")
+}
+
+// RefuseUnfiltered adds an error and returns true if traffic must be filtered on a network that can't do that.
+func RefuseUnfiltered(given *input.Given, out *draft.Draft, in *spec.Instance) bool {
+	for _, n := range in.NICs {
+		network := given.Index.Networks[n.Network]
+		if network == nil {
+			continue
+		}
+		if tenant := in.Address.Tenant(); tenant != "" && tenant != n.Network.Tenant() && network.Unfiltered() != "" {
+			out.Fail(plan.Message{Code: plan.CodeUnsupported, Address: in.Address, Source: in.Source,
+				Summary: fmt.Sprintf("%s can't use %s, which is another stack's: on %s nothing keeps a guest from "+
+					"using others' addresses", in.Address, n.Network, network.Unfiltered()),
+				Detail: []string{"Use a network of this stack, or a shared one on a Linux bridge."}})
+			return true
+		}
+		if conflict := in.FilterConflict(n, network); conflict != "" {
+			out.Fail(plan.Message{Code: plan.CodeUnsupported, Address: in.Address, Source: in.Source, Summary: conflict,
+				Detail: []string{"Write port_security = false in that nic block, or use a network on a Linux bridge."}})
+			return true
+		}
+	}
+	return false
 }
 
 // ApplySecurity copies the security groups and port security of a block into the instance b.
@@ -62,7 +136,7 @@ func ApplySecurity(given *input.Given, in *spec.Instance, b *state.Instance) {
 		return
 	}
 	for i, n := range InRecordedOrder(in, b.NICs) {
-		if nic := withPortSecurity(in, b.NICs[i], n); nic != b.NICs[i] {
+		if nic := withPortSecurity(given, in, b.NICs[i], n); nic != b.NICs[i] {
 			b.NICs = slices.Clone(b.NICs)
 			b.NICs[i] = nic
 		}
@@ -86,7 +160,7 @@ func IsSecurityCurrent(given *input.Given, in *spec.Instance, have *state.Instan
 	}
 	return !s.Unsure && s.Closed == (len(in.SecurityGroups) > 0) && slices.Equal(s.Rules, given.SecurityRules(in)) &&
 		slices.EqualFunc(have.NICs, InRecordedOrder(in, have.NICs), func(nic state.NIC, n spec.NIC) bool {
-			return withPortSecurity(in, nic, n) == nic
+			return withPortSecurity(given, in, nic, n) == nic
 		})
 }
 
@@ -94,22 +168,31 @@ func IsSecurityCurrent(given *input.Given, in *spec.Instance, have *state.Instan
 func IsFiltered(in *state.Instance) bool { return slices.ContainsFunc(in.NICs, in.Guards) }
 
 // WantsFilters reports whether a block gives one of its NICs port security. have is nil for a new instance.
-func WantsFilters(in *spec.Instance, have *state.Instance) bool {
+func WantsFilters(given *input.Given, in *spec.Instance, have *state.Instance) bool {
 	if have != nil && (have.Security == nil && !configuresSecurity(in) || in.Ignores("security_groups")) {
 		return IsFiltered(have) // ReapplySecurity leaves it as it is.
 	}
-	return slices.ContainsFunc(in.NICs, func(n spec.NIC) bool { return n.PortSecurity != spec.PortSecurityOff })
+	return slices.ContainsFunc(in.NICs, func(n spec.NIC) bool {
+		return n.PortSecurity != spec.PortSecurityOff && canFilter(given, n.Network)
+	})
 }
 
 func configuresSecurity(in *spec.Instance) bool {
 	return len(in.SecurityGroups) > 0 || slices.ContainsFunc(in.NICs, spec.NIC.Guarded)
 }
 
-func withPortSecurity(in *spec.Instance, nic state.NIC, n spec.NIC) state.NIC {
+func withPortSecurity(given *input.Given, in *spec.Instance, nic state.NIC, n spec.NIC) state.NIC {
 	// The block may name the tenant's own network while the NIC is still on a shared one.
 	if tenant := in.Address.Tenant(); tenant != "" && nic.Network.Tenant() != tenant {
 		n = spec.NIC{}
 	}
 	nic.Open, nic.Allowed = n.PortSecurity == spec.PortSecurityOff, strings.Join(n.AllowedAddresses, " ")
+	// With security groups, an instance keeps its filter until RefuseUnfiltered is answered.
+	nic.Open = nic.Open || len(in.SecurityGroups) == 0 && !canFilter(given, nic.Network)
 	return nic
+}
+
+func canFilter(given *input.Given, network spec.Address) bool {
+	n := given.Index.Networks[network]
+	return n == nil || n.Unfiltered() == ""
 }

@@ -15,11 +15,32 @@ type subnet struct {
 	holders map[string]spec.Address // the instance that has or will get each IP address
 	users   []*state.Instance       // the instances with an address here that are recorded or being built
 	err     error
+	network *spec.Network
+	six     *subnet // the subnet of the network's ipv6_cidr; nil in that one
+}
+
+func newSubnet(n *spec.Network, expected int) *subnet {
+	a := &subnet{
+		network: n, holders: make(map[string]spec.Address, expected), users: make([]*state.Instance, 0, expected),
+	}
+	a.pool, a.err = state.NewAddressPool(n)
+	return a
+}
+
+// of returns a or a.six, whichever assigns the addresses of ip's family.
+func (a *subnet) of(ip string) *subnet {
+	if a.six.pool != nil && strings.Contains(ip, ":") {
+		return a.six
+	}
+	return a
 }
 
 // take marks an IP address as used. The first holder keeps it.
 func (a *subnet) take(ip string, holder spec.Address) {
-	if a == nil || a.pool == nil {
+	if a == nil {
+		return
+	}
+	if a = a.of(ip); a.pool == nil {
 		return
 	}
 	if free, err := a.pool.Take(ip); err == nil && free {
@@ -32,13 +53,13 @@ func (a *subnet) take(ip string, holder spec.Address) {
 
 // reservedFor names the purpose of an IP address that no guest may have, or returns "". An instance that already has
 // such an address keeps it.
-func (a *subnet) reservedFor(in *spec.Instance, ip string, network *spec.Network) string {
+func (a *subnet) reservedFor(in *spec.Instance, ip string) string {
 	addr, err := netip.ParseAddr(ip)
 	if err != nil {
 		return ""
 	}
-	purpose := network.Reserved(addr)
-	hasIP := func(n state.NIC) bool { return n.Network == network.Address && spec.CanonicalIP(n.IP) == addr.String() }
+	purpose := a.network.Reserved(addr)
+	hasIP := func(n state.NIC) bool { return n.Network == a.network.Address && n.HasIP(ip) }
 	if purpose != "" && slices.ContainsFunc(a.users, func(user *state.Instance) bool {
 		return user.Address == in.Address && slices.ContainsFunc(user.NICs, hasIP)
 	}) {
@@ -57,15 +78,13 @@ func (al *Allocator) subnetOf(n *spec.Network) *subnet {
 	return al.subnets[n.Address]
 }
 
-// loadSubnets marks the addresses that are in use: by the record, by instances being built, by every fixed_ip of the
+// loadSubnets marks the addresses that are in use: by the record, by open and new jobs, by every fixed address of the
 // spec, whether or not its instance exists yet, and by the ports of clients.
 func (al *Allocator) loadSubnets() {
 	for i := range al.given.Spec.Networks {
 		n := &al.given.Spec.Networks[i]
-		expected := al.given.State.Instances.Len() / len(al.given.Spec.Networks)
-		a := &subnet{holders: make(map[string]spec.Address, expected), users: make([]*state.Instance, 0, expected)}
-		a.pool, a.err = state.NewAddressPool(n)
-		al.subnets[n.Address] = a
+		a := newSubnet(n, al.given.State.Instances.Len()/len(al.given.Spec.Networks))
+		a.six, al.subnets[n.Address] = newSubnet(n.IPv6(), 0), a
 	}
 	for _, in := range al.given.State.Instances.All() {
 		al.takeAddressesOf(in)
@@ -83,8 +102,8 @@ func (al *Allocator) loadSubnets() {
 	for i := range al.given.Spec.Instances {
 		in := &al.given.Spec.Instances[i]
 		for _, n := range in.NICs {
-			if n.FixedIP != "" {
-				al.subnets[n.Network].take(n.FixedIP, in.Address)
+			for _, ip := range n.FixedIPs() {
+				al.subnets[n.Network].take(ip, in.Address)
 			}
 		}
 	}
@@ -97,9 +116,13 @@ func (al *Allocator) loadSubnets() {
 
 func (al *Allocator) takeAddressesOf(in *state.Instance) {
 	for _, n := range in.NICs {
-		if a := al.subnets[n.Network]; a != nil && n.IP != "" {
-			a.take(n.IP, in.Address)
-			a.users = append(a.users, in)
+		a := al.subnets[n.Network]
+		if a == nil {
+			continue
+		}
+		for ip := range n.IPs {
+			a.take(ip, in.Address)
+			a.of(ip).users = append(a.of(ip).users, in)
 		}
 	}
 }

@@ -91,7 +91,7 @@ func (pk *Picker) NextHost(op *state.Operation) (spec.Address, *placement.Placem
 	q.Size = op.Size
 	have, recorded := pk.given.State.Instances.Get(string(op.Instance))
 	if recorded {
-		q.Pool, q.Filtered = have.Pool, port.IsFiltered(have) || port.WantsFilters(want, have)
+		q.Pool, q.Filtered = have.Pool, port.IsFiltered(have) || port.WantsFilters(pk.given, want, have)
 	}
 	q.Tried = append(append(q.Tried, op.Tried...), op.To)
 	switch {

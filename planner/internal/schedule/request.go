@@ -40,13 +40,14 @@ func (pk *Picker) Request(in *spec.Instance) *placement.Request {
 	if pk.given.Spec.Scheduler.HasOwn() {
 		r.Stack = cmp.Or(in.Address.Tenant(), pk.given.Spec.Stack, spec.DefaultStack)
 	}
-	r.Volumes, r.Filtered = pk.volumes.Needs(in), pk.given.SupportsSecurity() && port.WantsFilters(in, nil)
+	r.Volumes, r.Filtered = pk.volumes.Needs(in), pk.given.SupportsSecurity() && port.WantsFilters(pk.given, in, nil)
 	for _, n := range in.NICs {
 		if properties := propertiesOf(r.Image); n.Model != "" || properties["hw_vif_model"] != "" {
 			r.Hardware = compat.HardwareOf(properties, in.NICs)
 		}
 		if network := pk.given.Index.Networks[n.Network]; network != nil {
 			r.Networks = append(r.Networks, network)
+			r.Tagged = r.Tagged || placement.NeedsBridgeTags(n.VLAN, network)
 		}
 	}
 	return &r
@@ -76,7 +77,7 @@ func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 	if d := inst.Domain; d != nil && d.SPICE && d.Power.Active() { // It keeps SPICE until its next start.
 		q.SPICE = true
 	}
-	q.Filtered = port.IsFiltered(inst.Have) || port.WantsFilters(inst.Want, inst.Have)
+	q.Filtered = port.IsFiltered(inst.Have) || port.WantsFilters(pk.given, inst.Want, inst.Have)
 	if d := inst.Domain; d != nil && d.Power.Active() && (inst.MoveAsk == nil || !inst.MoveAsk.Cold) {
 		q.LargeQueues = pk.HasLargeQueues(inst.Have.Host)
 	}

@@ -82,6 +82,6 @@ func (l *Locator) RefusePossibleDuplicate(in *spec.Instance) bool {
 func needsAllocatedIP(given *input.Given, in *spec.Instance) bool {
 	return slices.ContainsFunc(in.NICs, func(n spec.NIC) bool {
 		network := given.Index.Networks[n.Network]
-		return n.FixedIP == "" && network != nil && network.CIDR != ""
+		return network != nil && (n.FixedIP == "" && network.CIDR != "" || n.FixedIPv6 == "" && network.IPv6CIDR != "")
 	})
 }

@@ -40,3 +40,27 @@ func testPlugNIC(t *testing.T, s *suite) {
 		t.Errorf("a guest that never booted has %v", reported)
 	}
 }
+
+// testAttachNIC hot-plugs a filtered NIC. A guest without an operating system may never release it.
+func testAttachNIC(t *testing.T, s *suite) {
+	if s.Bridge == "" {
+		t.Skip("there is no bridge")
+	}
+	const mac = "52:54:00:0f:0e:0b"
+	ctx, def := t.Context(), s.newDefinition(t)
+	with := def
+	with.NICs = []hypervisor.NIC{
+		{MAC: mac, Kind: hypervisor.NetworkBridge, Source: s.Bridge, Filter: &hypervisor.Filter{}},
+	}
+	must(t, s.a.DefineDomain(ctx, def))
+	wantErr(t, "attach to what is off", s.a.AttachNIC(ctx, with, mac), hypervisor.ErrState)
+	wantErr(t, "detach from what is off", s.a.DetachNIC(ctx, def.UUID, mac), hypervisor.ErrState)
+	must(t, s.a.StartDomain(ctx, def.UUID))
+	wantErr(t, "detach what it hasn't", s.a.DetachNIC(ctx, def.UUID, mac), hypervisor.ErrNotFound)
+	must(t, s.a.AttachNIC(ctx, with, mac))
+	wantErr(t, "attach again", s.a.AttachNIC(ctx, with, mac), hypervisor.ErrExists)
+	must(t, s.a.DefineDomain(ctx, def)) // The filter is in use, although no definition names it.
+	if got := s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning); len(got.MACs) != 1 || got.MACs[0] != mac {
+		t.Errorf("it has %v, want %s", got.MACs, mac)
+	}
+}

@@ -57,6 +57,7 @@ func Run(t *testing.T, open func(t *testing.T) Fixture) {
 		{"Plug", testAttachDisk},
 		{"PlugMany", testAttachManyDisks},
 		{"PlugNIC", testPlugNIC},
+		{"AttachNIC", testAttachNIC},
 		{"IdlePool", testInactivePool},
 		{"Grow", testGrow},
 		{"Filters", testFilters},

@@ -64,28 +64,28 @@ func (h *host) bindFilters(ctx context.Context, dom golibvirt.Domain, nics []hyp
 	if err != nil {
 		return err
 	}
+	id, keep := uuidText(dom.UUID), map[string]bool{}
 	if state.isActive() {
-		if err := h.updateNICFilters(ctx, dom, nics); err != nil {
+		read := func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) }
+		text, err := query(ctx, h, read)
+		if err == nil {
+			err = h.updateNICFilters(ctx, dom, text, nics)
+		}
+		if err != nil {
 			return err
 		}
-	}
-	keep := map[string]bool{}
-	for _, nic := range nics {
-		if nic.Filter != nil {
-			keep[domainxml.FilterName(uuidText(dom.UUID), nic.MAC)] = true
+		live, _ := domainxml.Decode(text) // It has just been parsed.
+		for _, mac := range live.MACs {   // A NIC that the guest hasn't released still uses its filter.
+			keep[domainxml.FilterName(id, mac)] = true
 		}
 	}
-	if len(keep) < len(nics) {
-		return h.undefineFilters(ctx, uuidText(dom.UUID), keep)
+	for _, nic := range nics {
+		keep[domainxml.FilterName(id, nic.MAC)] = nic.Filter != nil
 	}
-	return nil
+	return h.undefineFilters(ctx, id, keep)
 }
 
-func (h *host) updateNICFilters(ctx context.Context, dom golibvirt.Domain, nics []hypervisor.NIC) error {
-	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
-	if err != nil {
-		return err
-	}
+func (h *host) updateNICFilters(ctx context.Context, dom golibvirt.Domain, text string, nics []hypervisor.NIC) error {
 	changed, err := domainxml.Refilter(text, uuidText(dom.UUID), nics)
 	if err != nil {
 		return err

@@ -60,9 +60,9 @@ func (h *host) listLibvirtNetworks(ctx context.Context, survey *hypervisor.Netwo
 	return nil
 }
 
-// listBridges adds the host's bridges to survey, and clears UnlistedBridges if there can be no others.
+// listBridges adds the host's bridges to survey, and says so if there can be no others.
 func (h *host) listBridges(ctx context.Context, survey *hypervisor.NetworkSurvey) error {
-	listed := 0
+	var devices []string
 	for _, flag := range []golibvirt.ConnectListAllInterfacesFlags{
 		golibvirt.ConnectListInterfacesActive, golibvirt.ConnectListInterfacesInactive,
 	} {
@@ -76,8 +76,8 @@ func (h *host) listBridges(ctx context.Context, survey *hypervisor.NetworkSurvey
 		if err != nil {
 			return err
 		}
-		listed += len(ifaces)
 		for _, iface := range ifaces {
+			devices = append(devices, iface.Name)
 			is, err := h.isBridge(ctx, iface)
 			if err != nil {
 				return err
@@ -90,7 +90,9 @@ func (h *host) listBridges(ctx context.Context, survey *hypervisor.NetworkSurvey
 			}
 		}
 	}
-	survey.UnlistedBridges = listed == 0 || !h.listsAllBridges(ctx) // every host has a loopback interface
+	if len(devices) > 0 && h.listsAllBridges(ctx) { // every host has a loopback interface
+		survey.UnlistedBridges, survey.Devices = false, devices
+	}
 	return nil
 }
 

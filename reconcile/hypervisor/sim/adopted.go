@@ -43,7 +43,9 @@ func (c *conn) InspectDomain(ctx context.Context, uuid string) (hypervisor.Found
 			f.Disks = append(f.Disks, found)
 		}
 		for _, n := range def.NICs {
-			f.NICs = append(f.NICs, hypervisor.FoundNIC{MAC: n.MAC, Type: string(n.Kind), Source: n.Source, Model: n.Model})
+			f.NICs = append(f.NICs, hypervisor.FoundNIC{
+				MAC: n.MAC, Type: string(n.Kind), Source: n.Source, Model: n.Model, Mode: n.Mode, VLAN: n.VLAN,
+			})
 		}
 		return f, nil
 	})

@@ -73,7 +73,7 @@ func hardwareOf(def *hypervisor.Definition) hypervisor.Hardware {
 	}
 	for _, nic := range def.NICs {
 		h.MACs = append(h.MACs, nic.MAC)
-		h.Plugs = append(h.Plugs, hypervisor.NICSource{Kind: nic.Kind, Source: nic.Source})
+		h.Plugs = append(h.Plugs, nic.Plug())
 	}
 	return h
 }

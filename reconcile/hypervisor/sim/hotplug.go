@@ -91,17 +91,69 @@ func (c *conn) PlugNIC(ctx context.Context, uuid string, nic hypervisor.NIC) err
 			return err
 		}
 		live := cloneDefinition(*d.currentDef())
-		i := slices.IndexFunc(live.NICs, func(n hypervisor.NIC) bool { return strings.EqualFold(n.MAC, nic.MAC) })
+		i := nicIndex(live.NICs, nic.MAC)
 		if i < 0 {
 			return fmt.Errorf("%w: no interface %s", hypervisor.ErrNotFound, nic.MAC)
 		}
 		if slices.Contains(c.host.Unplugged, nic.Source) {
 			return fmt.Errorf("%w: there is no %s %s", hypervisor.ErrRefused, nic.Kind, nic.Source)
 		}
-		live.NICs[i].Kind, live.NICs[i].Source = nic.Kind, nic.Source
+		live.NICs[i].Kind, live.NICs[i].Source, live.NICs[i].Mode = nic.Kind, nic.Source, nic.Mode
 		d.Live = &live
 		return nil
 	})
+}
+
+// maxHotNICs is the number of NICs with which a running guest has no free slot left.
+const maxHotNICs = 8
+
+// AttachNIC plugs a NIC into a running domain.
+func (c *conn) AttachNIC(ctx context.Context, def hypervisor.Definition, mac string) error {
+	def = cloneDefinition(def)
+	return c.updateDomain(ctx, "AttachNIC", def.UUID, func(t *txn, d *domain) error {
+		if err := d.requireGuest(); err != nil {
+			return err
+		}
+		live, i := cloneDefinition(*d.currentDef()), nicIndex(def.NICs, mac)
+		switch {
+		case nicIndex(live.NICs, mac) >= 0:
+			return fmt.Errorf("%w: interface %s", hypervisor.ErrExists, mac)
+		case i < 0 || slices.Contains(c.host.Unplugged, def.NICs[i].Source):
+			return fmt.Errorf("%w: there is nothing to plug %s into", hypervisor.ErrRefused, mac)
+		case len(live.NICs) >= maxHotNICs:
+			return fmt.Errorf("%w: for interface %s", hypervisor.ErrNoSlot, mac)
+		}
+		if err := t.w.checkNetworks(def.NICs[i : i+1]); err != nil {
+			return err
+		}
+		live.NICs = append(live.NICs, def.NICs[i])
+		d.Live = &live
+		c.host.setFilters(t, def.UUID, append(slices.Clone(d.Def.NICs), live.NICs...))
+		return nil
+	})
+}
+
+// DetachNIC removes a NIC from a running domain. A guest that is paused or ignores the power button keeps it.
+func (c *conn) DetachNIC(ctx context.Context, uuid, mac string) error {
+	return c.updateDomain(ctx, "DetachNIC", uuid, func(_ *txn, d *domain) error {
+		if err := d.requireGuest(); err != nil {
+			return err
+		}
+		live := cloneDefinition(*d.currentDef())
+		i := nicIndex(live.NICs, mac)
+		if i < 0 {
+			return fmt.Errorf("%w: no interface %s", hypervisor.ErrNotFound, mac)
+		}
+		if !d.Deaf && d.Power != hypervisor.PowerPaused {
+			live.NICs = slices.Delete(live.NICs, i, i+1)
+			d.Live = &live
+		}
+		return nil
+	})
+}
+
+func nicIndex(nics []hypervisor.NIC, mac string) int {
+	return slices.IndexFunc(nics, func(n hypervisor.NIC) bool { return strings.EqualFold(n.MAC, mac) })
 }
 
 // diskIndex returns the index of a file among the domain's current disks, or -1.

@@ -163,7 +163,7 @@ func (w *World) checkDestination(h, dest *host, d *domain, req hypervisor.Migrat
 	if err := dest.checkPlatform(def); err != nil {
 		return 0, err
 	}
-	if err := w.checkMigrateRequest(def, req); err != nil {
+	if err := w.checkMigrateRequest(d, req); err != nil {
 		return 0, err
 	}
 	if err := w.checkMedia(dest, def.Drives, req.Media); err != nil {
@@ -186,8 +186,10 @@ func (w *World) checkDestination(h, dest *host, d *domain, req hypervisor.Migrat
 	return bytes, nil
 }
 
-// checkMigrateRequest checks that the request names only disks and NICs that the guest has.
-func (w *World) checkMigrateRequest(def *hypervisor.Definition, req hypervisor.MigrateRequest) error {
+// checkMigrateRequest checks that the request names only disks and NICs that the guest has. A NIC may wait for its
+// next start.
+func (w *World) checkMigrateRequest(d *domain, req hypervisor.MigrateRequest) error {
+	def := d.currentDef()
 	if err := checkStamp(req.Stamp); err != nil {
 		return err
 	}
@@ -201,7 +203,7 @@ func (w *World) checkMigrateRequest(def *hypervisor.Definition, req hypervisor.M
 		}
 	}
 	for _, nic := range req.NICs {
-		if !slices.ContainsFunc(def.NICs, func(n hypervisor.NIC) bool { return n.MAC == nic.MAC }) {
+		if nicIndex(d.Def.NICs, nic.MAC) < 0 && nicIndex(def.NICs, nic.MAC) < 0 {
 			return fmt.Errorf("%w: it has no NIC %s to plug in", hypervisor.ErrRefused, nic.MAC)
 		}
 	}

@@ -81,6 +81,9 @@ func (f *Folder) addGuest(have *state.Instance, power spec.Power) error {
 		if len(nic.AllowedAddresses) == 0 {
 			nic.AllowedAddresses = nil
 		}
+		if nic.VLAN = n.VLAN; n.Extra != "" {
+			nic.ExtraIPs = strings.Fields(n.Extra)
+		}
 		if n.Open {
 			nic.PortSecurity = spec.PortSecurityOff
 		}

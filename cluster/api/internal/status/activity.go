@@ -57,6 +57,7 @@ var stateDuring = map[state.Action]string{
 	state.Rescue:       "being rescued", state.Unrescue: "ending its rescue",
 	state.Attach: "attaching", state.Detach: "detaching", state.GrowVolume: "growing",
 	state.Shelve: "shelving", state.MoveDisks: "moving disks", state.Adopt: "being adopted",
+	state.Rewire: "rewiring",
 }
 
 // StateDuring returns the state that an instance shows during an action, or "".

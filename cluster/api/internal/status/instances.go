@@ -66,10 +66,10 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 	out.Host, out.HostName, out.UUID, out.Domain, out.Note = string(have.Host), v.hostName(have.Host), have.UUID,
 		have.Domain, have.Why
 	for _, nic := range have.NICs {
-		out.NICs = append(out.NICs, wire.NIC{Name: nic.Name, Network: string(nic.Network), MAC: nic.MAC, IP: nic.IP})
-		if nic.IP != "" {
-			out.Addresses = append(out.Addresses, nic.IP)
-		}
+		out.NICs = append(out.NICs, wire.NIC{
+			Name: nic.Name, Network: string(nic.Network), MAC: nic.MAC, IP: nic.IP, IPv6: nic.IPv6, VLAN: nic.VLAN,
+		})
+		out.Addresses = slices.AppendSeq(out.Addresses, nic.IPs)
 	}
 	out.State, out.Locked = v.observedState(have), lockReason(v.st, have.Address)
 	v.showActualHost(&out, have)

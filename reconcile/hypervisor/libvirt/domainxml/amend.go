@@ -131,26 +131,19 @@ func amendNICs(devices *element, def hypervisor.Definition) (edits []edit, err e
 	}
 	added := ""
 	for _, nic := range def.NICs {
-		card := interfaceElement(nic, "")
-		if nic.Filter != nil {
-			card.Filter = &filterRef{Filter: FilterName(def.UUID, nic.MAC)}
-		}
-		wanted, err := xml.Marshal(struct {
-			XMLName xml.Name `xml:"interface"`
-			netIface
-		}{netIface: card})
+		wanted, err := NICXML(nic, def)
 		if err != nil {
 			return nil, err
 		}
-		want, err := outline(string(wanted))
+		want, err := outline(wanted)
 		if err != nil {
 			return nil, err
 		}
 		if have := byMAC[strings.ToLower(nic.MAC)]; have != nil {
-			edits = append(edits, amendNIC(have, want, string(wanted), nic, FilterName(def.UUID, nic.MAC))...)
+			edits = append(edits, amendNIC(have, want, wanted, nic, FilterName(def.UUID, nic.MAC))...)
 			delete(byMAC, strings.ToLower(nic.MAC))
 		} else {
-			added += string(wanted)
+			added += wanted
 		}
 	}
 	for _, mac := range def.DropMACs {
@@ -169,12 +162,13 @@ func amendNIC(have, want *element, wanted string, nic hypervisor.NIC, ownFilter 
 	tag := func(e *element) string { return e.child("vlan").child("tag").attr("id") }
 	if have.attr("type") != want.attr("type") || slices.ContainsFunc(want.child("source").Attr, func(a xml.Attr) bool {
 		return have.child("source").attr(a.Name.Local) != a.Value
-	}) || have.child("virtualport").attr("type") == "" && want.child("virtualport") != nil {
+	}) || nic.Kind != hypervisor.NetworkLibvirt &&
+		(have.child("virtualport").attr("type") == virtualPortOVS) != (nic.Kind == hypervisor.NetworkOVS) {
 		edits = append(edits, have.set("type", want.attr("type")))
 		take("source")
 		take("virtualport")
 		take("vlan")
-	} else if tag(have) != tag(want) {
+	} else if tag(have) != tag(want) && (nic.VLAN != 0 || !isTrunk(have.child("vlan"))) {
 		take("vlan")
 	}
 	if nic.Model != "" && have.child("model").attr("type") != nic.Model {
@@ -189,3 +183,6 @@ func amendNIC(have, want *element, wanted string, nic hypervisor.NIC, ownFilter 
 	}
 	return edits
 }
+
+// isTrunk reports whether a <vlan> passes tags on to the guest, which no nic block can say.
+func isTrunk(vlan *element) bool { return vlan.attr("trunk") == "yes" || len(vlan.all("tag")) > 1 }

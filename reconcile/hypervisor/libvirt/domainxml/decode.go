@@ -86,6 +86,7 @@ type decodedDomain struct {
 			MAC    address     `xml:"mac"`
 			Source ifaceSource `xml:"source"`
 			Alias  alias       `xml:"alias"`
+			Port   typed       `xml:"virtualport"`
 		} `xml:"interface"`
 		Graphics []typed `xml:"graphics"`
 	} `xml:"devices"`
@@ -133,7 +134,7 @@ func Decode(text string) (Decoded, error) {
 			continue
 		}
 		out.MACs = append(out.MACs, strings.ToLower(iface.MAC.Address))
-		out.Plugs = append(out.Plugs, decodeNICSource(iface.Type, iface.Source))
+		out.Plugs = append(out.Plugs, decodeNICSource(iface.Type, iface.Source, iface.Port))
 	}
 	if doc.Metadata.Stamp != nil {
 		if stamp, err := stampFromAttributes(doc.Metadata.Stamp.Attrs); err == nil && stamp != (hypervisor.Stamp{}) {

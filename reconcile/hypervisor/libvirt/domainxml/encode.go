@@ -1,7 +1,6 @@
 package domainxml
 
 import (
-	"cmp"
 	"encoding/xml"
 	"fmt"
 	"path"
@@ -89,10 +88,10 @@ func validateDefinition(def hypervisor.Definition) error {
 		texts = append(texts, d.Path, d.Serial)
 	}
 	for _, n := range def.NICs {
-		if n.Kind != hypervisor.NetworkBridge && n.Kind != hypervisor.NetworkLibvirt {
-			return fmt.Errorf("nic %s: kind %q: want bridge or libvirt", n.MAC, n.Kind)
+		if ifaceType(n.Kind) == "" {
+			return fmt.Errorf("nic %s: kind %q: want bridge or libvirt, openvswitch or macvtap", n.MAC, n.Kind)
 		}
-		texts = append(texts, n.MAC, n.Source, n.Model)
+		texts = append(texts, n.MAC, n.Source, n.Model, n.Mode)
 	}
 	for _, text := range texts {
 		if err := checkText(text); err != nil {
@@ -178,12 +177,7 @@ func devicesElement(def hypervisor.Definition, host capsxml.Platform) devices {
 		d.Disks = append(d.Disks, diskElement(one, i, def))
 	}
 	for _, nic := range def.NICs {
-		card := interfaceElement(nic, p.getOr("hw_vif_model", ""))
-		card.Driver = p.queues(card.Model.Type, def.VCPUs)
-		if nic.Filter != nil {
-			card.Filter = &filterRef{Filter: FilterName(def.UUID, nic.MAC)}
-		}
-		d.Interfaces = append(d.Interfaces, card)
+		d.Interfaces = append(d.Interfaces, interfaceElement(nic, def))
 	}
 	return d
 }
@@ -293,32 +287,4 @@ func diskSerial(role hypervisor.DiskRole, index int, all []hypervisor.Disk) stri
 		}
 	}
 	return fmt.Sprintf("%s%d", role, number)
-}
-
-func interfaceElement(nic hypervisor.NIC, imageModel string) netIface {
-	out := netIface{
-		Type:   ifaceType(nic.Kind),
-		MAC:    address{Address: nic.MAC},
-		Source: sourceElement(nic),
-		Model:  typed{Type: cmp.Or(nic.Model, imageModel, "virtio")},
-	}
-	if nic.MTU > 0 {
-		out.MTU = &mtu{Size: nic.MTU}
-	}
-	return out
-}
-
-// ifaceType returns libvirt's interface type for a kind of network.
-func ifaceType(kind hypervisor.NetworkKind) string {
-	if kind == hypervisor.NetworkBridge {
-		return "bridge"
-	}
-	return "network"
-}
-
-func sourceElement(nic hypervisor.NIC) ifaceSource {
-	if nic.Kind == hypervisor.NetworkBridge {
-		return ifaceSource{Bridge: nic.Source}
-	}
-	return ifaceSource{Network: nic.Source}
 }

@@ -99,11 +99,18 @@ func TestEncodeGolden(t *testing.T) {
 	arm.Arch, arm.VirtType, arm.Machine = "aarch64", "kvm", "virt-7.2"
 	spice := minimal()
 	spice.SPICE = true
+	wired := minimal()
+	wired.NICs = []hypervisor.NIC{
+		{MAC: "52:54:00:00:00:01", Kind: hypervisor.NetworkOVS, Source: "ovs0", VLAN: 100, MTU: 9000},
+		{MAC: "52:54:00:00:00:02", Kind: hypervisor.NetworkMacvtap, Source: "eno1", Mode: "bridge", MTU: 9000},
+		{MAC: "52:54:00:00:00:03", Kind: hypervisor.NetworkMacvtap, Source: "eno2", Mode: "passthrough", VLAN: 7},
+		{MAC: "52:54:00:00:00:04", Kind: hypervisor.NetworkBridge, Source: "br0", VLAN: 8},
+	}
 	roomy := full()
 	roomy.Most = hypervisor.HotplugLimits{VCPUs: 8, MemoryMiB: 16384}
 	for name, def := range map[string]hypervisor.Definition{
 		"roomy": roomy, "full": full(), "minimal": minimal(), "properties": windows, "aarch64": arm,
-		"rescued": rescued(), "scsi": scsi, "spice": spice,
+		"rescued": rescued(), "scsi": scsi, "spice": spice, "networks": wired,
 		"cdrom-sata": disc("pc-q35-7.2", "sata", "linux"), "cdrom-ide": disc("pc-i440fx-7.2", "virtio", "windows"),
 		"cdrom-scsi": disc("pc-q35-7.2", "virtio", "linux"),
 	} {

@@ -194,8 +194,8 @@ func Refilter(text, domain string, nics []hypervisor.NIC) ([]string, error) {
 	var changed []string
 	for _, nic := range nics {
 		iface, ok := spans.interfaces[strings.ToLower(nic.MAC)]
-		if !ok {
-			continue // the NIC appears at the domain's next start
+		if !ok || iface.unfiltered && nic.Filter != nil && nic.Kind == hypervisor.NetworkBridge {
+			continue // the NIC appears, or moves to its bridge, at the domain's next start
 		}
 		name := FilterName(domain, nic.MAC)
 		ref := ""

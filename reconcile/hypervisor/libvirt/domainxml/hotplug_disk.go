@@ -29,22 +29,26 @@ func DetachXML(file, dev string) string {
 		escape(dev) + `"/></disk>`
 }
 
-// spareSlots is how many disks can be hot-plugged into a guest that was started with a volume. By default libvirt
+// These many devices can be hot-plugged into a guest, or into one that was started with a volume. By default libvirt
 // leaves room for only one.
-const spareSlots = 12
+const (
+	spareSlots            = 4
+	spareSlotsWithVolumes = 12
+)
 
-// pciePorts returns the PCI Express ports of a guest that has volumes. Each hot-plugged disk needs a port, and ports
-// can't be added to a running guest. For other guests, and for machines with a plain PCI bus, libvirt's defaults apply.
+// pciePorts returns the PCI Express ports of a guest. Each hot-plugged disk or NIC needs a port, and ports can't be
+// added to a running guest. For machines with a plain PCI bus, libvirt's defaults apply.
 func pciePorts(def hypervisor.Definition) []controller {
-	express := strings.Contains(def.Machine, "q35") || strings.HasPrefix(def.Machine, "virt")
-	if !express || !slices.ContainsFunc(def.Disks, func(d hypervisor.Disk) bool {
-		return d.Role == hypervisor.DiskVolume
-	}) {
+	if !strings.Contains(def.Machine, "q35") && !strings.HasPrefix(def.Machine, "virt") {
 		return nil
+	}
+	spare := spareSlots
+	if slices.ContainsFunc(def.Disks, func(d hypervisor.Disk) bool { return d.Role == hypervisor.DiskVolume }) {
+		spare = spareSlotsWithVolumes
 	}
 	const others = 4 // USB, the agent's channel, balloon, random numbers
 	ports := []controller{{Type: "pci", Index: "0", Model: "pcie-root"}}
-	for i := range others + len(def.Disks) + len(def.NICs) + spareSlots {
+	for i := range others + len(def.Disks) + len(def.NICs) + spare {
 		ports = append(ports, controller{Type: "pci", Index: strconv.Itoa(i + 1), Model: "pcie-root-port"})
 	}
 	return ports

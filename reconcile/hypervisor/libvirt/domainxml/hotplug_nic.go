@@ -1,22 +1,45 @@
 package domainxml
 
 import (
+	"encoding/xml"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// decodeNICSource returns the bridge or network of an interface. It goes by the type, because the live XML of an
-// interface on a libvirt network also names that network's bridge.
-func decodeNICSource(kind string, source ifaceSource) hypervisor.NICSource {
-	switch kind {
-	case "network":
-		return hypervisor.NICSource{Kind: hypervisor.NetworkLibvirt, Source: source.Network}
-	case "bridge":
-		return hypervisor.NICSource{Kind: hypervisor.NetworkBridge, Source: source.Bridge}
+// NICXML returns the standalone <interface> element that hot-plugs a NIC of a domain.
+func NICXML(nic hypervisor.NIC, def hypervisor.Definition) (string, error) {
+	alone := hypervisor.Definition{Name: "x", VirtType: "qemu", VCPUs: 1, MemoryMiB: 1, NICs: []hypervisor.NIC{nic}}
+	if err := validateDefinition(alone); err != nil {
+		return "", err
 	}
-	return hypervisor.NICSource{}
+	text, err := xml.Marshal(struct {
+		XMLName xml.Name `xml:"interface"`
+		netIface
+	}{netIface: interfaceElement(nic, def)})
+	return string(text), err
+}
+
+// FindNIC returns a domain's <interface> element with a MAC address, or "" if it has none.
+func FindNIC(text, mac string) (string, error) {
+	spans, err := scanSpans(text)
+	if err != nil {
+		return "", fmt.Errorf("domain XML: %w", err)
+	}
+	if iface, ok := spans.interfaces[strings.ToLower(mac)]; ok {
+		return text[iface.whole.start:iface.whole.end], nil
+	}
+	return "", nil
+}
+
+// NICsIn returns those of nics that a domain has. A running one lacks those that wait for its next start.
+func NICsIn(text string, nics []hypervisor.NIC) []hypervisor.NIC {
+	decoded, _ := Decode(text) // Whoever edits the text reports that it is unreadable.
+	return slices.DeleteFunc(slices.Clone(nics), func(nic hypervisor.NIC) bool {
+		return !slices.Contains(decoded.MACs, strings.ToLower(nic.MAC))
+	})
 }
 
 // Replug returns the running domain's <interface> element with nic's MAC, connected to nic's source. The rest of the

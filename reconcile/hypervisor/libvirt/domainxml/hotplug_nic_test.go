@@ -9,7 +9,7 @@ import (
 
 func plugsOf(nics []hypervisor.NIC) (plugs []hypervisor.NICSource) {
 	for _, nic := range nics {
-		plugs = append(plugs, hypervisor.NICSource{Kind: nic.Kind, Source: nic.Source})
+		plugs = append(plugs, nic.Plug())
 	}
 	return plugs
 }
@@ -32,6 +32,10 @@ func TestReplug(t *testing.T) {
 			MAC: "52:54:00:aa:00:02", Kind: hypervisor.NetworkBridge, Source: "br0",
 		},
 			`<interface type="bridge"><mac address="52:54:00:AA:00:02"/><source bridge="br0"/>` + rest},
+		"another device": {hypervisor.NIC{
+			MAC: "52:54:00:00:00:01", Kind: hypervisor.NetworkMacvtap, Source: "eno1", Mode: "vepa",
+		},
+			`<interface type="direct"><mac address="52:54:00:00:00:01"/><source dev="eno1" mode="vepa"/></interface>`},
 		"none of it": {hypervisor.NIC{MAC: "52:54:00:00:00:03"}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

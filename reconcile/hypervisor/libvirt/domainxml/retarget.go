@@ -72,6 +72,7 @@ type ifaceSpans struct {
 	end        int64 // where its end tag starts
 	filter     span  // the whole element
 	filterName string
+	unfiltered bool // it is a macvtap or on Open vSwitch, where libvirt refuses filters
 }
 
 type diskSpans struct {
@@ -117,9 +118,7 @@ func (m *domainSpans) stampEdit(stamp string) edit {
 }
 
 func (i *ifaceSpans) edits(nic hypervisor.NIC) []edit {
-	attr := ifaceType(nic.Kind) // the attribute of <source> has the same name
-	tag := edit{i.tag, `<interface type="` + attr + `">`}
-	source := `<source ` + attr + `="` + escape(nic.Source) + `"/>`
+	tag, source := edit{i.tag, `<interface type="` + ifaceType(nic.Kind) + `">`}, sourceTag(nic)
 	if i.source.isPresent() {
 		return []edit{tag, {i.source, source}}
 	}
@@ -153,7 +152,9 @@ func scanSpans(text string) (*domainSpans, error) {
 			case " domain/ metadata":
 				found.metadata = span{before, after}
 			case " domain/ devices/ interface":
-				iface = &ifaceSpans{tag: span{before, after}}
+				iface = &ifaceSpans{tag: span{before, after}, unfiltered: attribute(t, "type") == "direct"}
+			case " domain/ devices/ interface/ virtualport":
+				iface.unfiltered = true
 			case " domain/ devices/ interface/ mac":
 				iface.mac = attribute(t, "address")
 			case " domain/ devices/ interface/ filterref":

@@ -187,11 +187,21 @@ type netIface struct {
 	Type   string      `xml:"type,attr"`
 	MAC    address     `xml:"mac"`
 	Source ifaceSource `xml:"source"`
+	VLAN   *vlan       `xml:"vlan"`
+	Port   *typed      `xml:"virtualport"`
 	Model  typed       `xml:"model"`
 	Driver *ifaceQueue `xml:"driver"`
 	MTU    *mtu        `xml:"mtu"`
 	Filter *filterRef  `xml:"filterref"`
 	Boot   *bootOrder  `xml:"boot"`
+}
+
+type vlan struct {
+	Tag vlanTag `xml:"tag"`
+}
+
+type vlanTag struct {
+	ID int `xml:"id,attr"`
 }
 
 type filterRef struct {
@@ -209,6 +219,8 @@ type address struct {
 type ifaceSource struct {
 	Bridge  string `xml:"bridge,attr,omitempty"`
 	Network string `xml:"network,attr,omitempty"`
+	Dev     string `xml:"dev,attr,omitempty"`
+	Mode    string `xml:"mode,attr,omitempty"`
 }
 
 type typed struct {

@@ -98,7 +98,9 @@ func Params(req hypervisor.MigrateRequest, live, persistent string) ([]golibvirt
 	req.Renames = slices.DeleteFunc(slices.Clone(req.Renames), func(f hypervisor.DiskRename) bool {
 		return f.From == f.To
 	})
-	destLive, err := destinationXML(req, live)
+	plugged := req
+	plugged.NICs = domainxml.NICsIn(live, req.NICs)
+	destLive, err := destinationXML(plugged, live)
 	if err != nil {
 		return nil, err
 	}

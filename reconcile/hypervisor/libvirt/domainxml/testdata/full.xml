@@ -90,6 +90,22 @@
       <backend model="random">/dev/urandom</backend>
     </rng>
     <controller type="usb" model="qemu-xhci"></controller>
+    <controller type="pci" index="0" model="pcie-root"></controller>
+    <controller type="pci" index="1" model="pcie-root-port"></controller>
+    <controller type="pci" index="2" model="pcie-root-port"></controller>
+    <controller type="pci" index="3" model="pcie-root-port"></controller>
+    <controller type="pci" index="4" model="pcie-root-port"></controller>
+    <controller type="pci" index="5" model="pcie-root-port"></controller>
+    <controller type="pci" index="6" model="pcie-root-port"></controller>
+    <controller type="pci" index="7" model="pcie-root-port"></controller>
+    <controller type="pci" index="8" model="pcie-root-port"></controller>
+    <controller type="pci" index="9" model="pcie-root-port"></controller>
+    <controller type="pci" index="10" model="pcie-root-port"></controller>
+    <controller type="pci" index="11" model="pcie-root-port"></controller>
+    <controller type="pci" index="12" model="pcie-root-port"></controller>
+    <controller type="pci" index="13" model="pcie-root-port"></controller>
+    <controller type="pci" index="14" model="pcie-root-port"></controller>
+    <controller type="pci" index="15" model="pcie-root-port"></controller>
     <panic model="isa"></panic>
   </devices>
 </domain>

@@ -1,0 +1,82 @@
+package state
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// IPs yields all addresses that are assigned to the NIC.
+func (n NIC) IPs(yield func(string) bool) {
+	if n.IP != "" && !yield(n.IP) || n.IPv6 != "" && !yield(n.IPv6) || n.Extra == "" {
+		return
+	}
+	strings.FieldsSeq(n.Extra)(yield)
+}
+
+// HasIP reports whether ip, in any spelling, is assigned to the NIC.
+func (n NIC) HasIP(ip string) bool {
+	for own := range n.IPs {
+		if spec.CanonicalIP(own) == spec.CanonicalIP(ip) {
+			return true
+		}
+	}
+	return false
+}
+
+// IsSameCard reports whether a guest that has the NIC can keep that device to have o. Otherwise it is exchanged, which
+// also tells the guest that it is on another network now.
+func (n NIC) IsSameCard(o NIC) bool {
+	return strings.EqualFold(n.MAC, o.MAC) && n.Network == o.Network && n.VLAN == o.VLAN
+}
+
+// CardsOnlyIn returns the NICs of a that are not the same card as one of b.
+func CardsOnlyIn(a, b []NIC) []NIC {
+	return slices.DeleteFunc(slices.Clone(a), func(n NIC) bool { return slices.ContainsFunc(b, n.IsSameCard) })
+}
+
+// Rewired returns a copy of the instance with the NICs and the traffic filter of other.
+func (in *Instance) Rewired(other *Instance) *Instance {
+	next := *in
+	next.NICs, next.Security = slices.Clone(other.NICs), other.Security
+	return &next
+}
+
+// rewires reports whether one of the operations needs a record that knows Rewire.
+func rewires(ops []Operation) bool {
+	return slices.ContainsFunc(ops, func(op Operation) bool { return op.Action == Rewire })
+}
+
+func (t *transition) prepareRewire(op *Operation) *Refusal {
+	if op.Build == nil || op.Build.Address != op.Instance {
+		return refuse(Invalid, "operation %s: a rewire needs the record of %s", op.ID, op.Instance)
+	}
+	return t.requireLevel(LevelAdoption)
+}
+
+// takenAddress is an IP address that an operation would assign although another instance holds it.
+type takenAddress struct {
+	ip             string
+	network, owner spec.Address
+}
+
+// findTakenAddress returns an address that a create or rewire assigns, and that another instance holds. It ignores the
+// instances that skip selects.
+func (t *transition) findTakenAddress(op *Operation, skip func(spec.Address) bool) (takenAddress, bool) {
+	var had []NIC
+	if in, ok := t.Instances.Get(string(op.Instance)); ok && op.Action == Rewire {
+		had = in.NICs
+	}
+	for _, nic := range op.Build.NICs {
+		for ip := range nic.IPs {
+			if slices.ContainsFunc(had, func(n NIC) bool { return n.Network == nic.Network && n.HasIP(ip) }) {
+				continue
+			}
+			if owner := t.addressOwner(nic.Network, ip, op.Instance, skip); owner != "" {
+				return takenAddress{ip, nic.Network, owner}, true
+			}
+		}
+	}
+	return takenAddress{}, false
+}

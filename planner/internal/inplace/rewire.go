@@ -1,0 +1,202 @@
+package inplace
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/port"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// changeNICs is the action in the messages of refusals.
+const changeNICs = "have its NICs changed"
+
+// rewire plans to add and remove NICs, and to change their networks and addresses. It reports whether it has dealt
+// with the instance's NICs and security, which the job then covers too.
+func (u *Updater) rewire(inst *fleet.Instance) bool {
+	if port.RefuseUnfiltered(u.given, u.draft, inst.Want) {
+		return true
+	}
+	if inst.Domain == nil || port.IsWired(u.given, inst.Want, inst.Have) {
+		return false
+	}
+	from, doubt := port.Pair(inst.Want, inst.Have.NICs)
+	if doubt >= 0 {
+		u.refuseDoubt(inst, doubt)
+		return true
+	}
+	if guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "a change of its NICs") ||
+		guard.RefuseRescued(u.draft, inst, changeNICs) || guard.RefuseUnconfirmed(u.draft, inst, changeNICs) ||
+		u.refuseUnfitHost(inst) {
+		return false
+	}
+	build := u.ports.Rewire(inst.Want, inst.Have, from)
+	if build == nil {
+		return false
+	}
+	unplugged := state.CardsOnlyIn(inst.Have.NICs, build.NICs)
+	if power := inst.Domain.Power; power == observed.PowerSaved || power == observed.PowerPaused && len(unplugged) > 0 {
+		guard.ReportWrongPower(u.draft, inst, changeNICs, "running or stopped")
+		return false
+	}
+	j := u.draft.Act(inst, state.Rewire, plan.ActUpdate,
+		state.Reason{Code: plan.ReasonNetwork, Message: "its NICs changed" + phrase.At(inst.Source())})
+	j.Op.Build, j.Change.Attributes = build, diffNICs(inst.Have, build, from)
+	j.AfterStop = inst.Want.State == spec.Stopped // The guest needn't release anything then.
+	if !inst.Domain.Power.Active() || j.AfterStop {
+		j.Change.Details = []string{"its guest finds them at its next start"}
+	} else {
+		j.Change.Details = describeHotplug(inst.Have, build, unplugged)
+	}
+	u.warnUnconfigured(inst, build, from)
+	return true
+}
+
+// refuseDoubt refuses to guess which of several equal NICs is to go: the other would lose its MAC and address.
+func (u *Updater) refuseDoubt(inst *fleet.Instance, block int) {
+	network := inst.Want.NICs[block].Network
+	m := plan.Message{Code: plan.CodeWhichNIC, Address: inst.Address(), Source: inst.Source(),
+		Summary: fmt.Sprintf("%s has fewer nic blocks on %s than NICs, and they don't say which stays",
+			inst.Address(), network),
+		Detail: []string{"Write the MAC of each NIC that stays into its block. It can go again after the apply."}}
+	for _, n := range inst.Have.NICs {
+		if n.Network == network {
+			m.Detail = append(m.Detail, fmt.Sprintf("  mac = %q # %s", n.MAC, strings.TrimSpace(n.Name+" "+n.IP)))
+		}
+	}
+	u.draft.Fail(m)
+}
+
+// refuseUnfitHost refuses NICs that the instance's host can't connect, and new addresses that a guest on an unread host
+// may have.
+func (u *Updater) refuseUnfitHost(inst *fleet.Instance) bool {
+	if len(u.hosts.Unread) > 0 {
+		u.draft.Fail(plan.Message{Code: plan.CodeUnread, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s can't %s: addresses may be in use on %s, which nobody has read yet",
+				inst.Address(), changeNICs, phrase.List(u.hosts.Unread, phrase.MaxNames))})
+		return true
+	}
+	h, q := u.future.Hosts[inst.Host.Ordinal], u.picker.Request(inst.Want)
+	var lack string
+	for _, n := range q.Networks {
+		lack = cmp.Or(lack, h.Lacks(n))
+	}
+	if q.Tagged && !h.TagsOnBridges() {
+		lack = cmp.Or(lack, placement.NoTagsOnBridges)
+	}
+	if lack == "" {
+		return false
+	}
+	u.draft.Fail(plan.Message{Code: plan.CodeNetworkMissing, Address: inst.Address(), Source: inst.Source(),
+		Summary: fmt.Sprintf("%s can't %s on %s: %s", inst.Address(), changeNICs, inst.Host.Name(), lack),
+		Detail:  []string{"It keeps those that it has. Mend the host or the block, or move it to a host that fits."}})
+	return true
+}
+
+// describeHotplug says what a running guest notices.
+func describeHotplug(have, build *state.Instance, unplugged []state.NIC) []string {
+	var details []string
+	for _, n := range unplugged {
+		details = append(details, n.Name+" is unplugged from the running guest, which must release it: its "+
+			"connections end")
+	}
+	for _, n := range state.CardsOnlyIn(build.NICs, have.NICs) {
+		details = append(details, n.Name+" is plugged into the running guest, or comes with its next start if no "+
+			"slot is free")
+	}
+	if len(details) == 0 {
+		return []string{"the guest keeps running"}
+	}
+	return details
+}
+
+// diffNICs lists the differences of NICs and security. from is the result of port.Pair.
+func diffNICs(have, build *state.Instance, from []int) (diffs []plan.AttributeChange) {
+	const none = "none"
+	for i, n := range have.NICs {
+		if !slices.Contains(from, i) {
+			diffs = append(diffs, plan.AttributeChange{Name: n.Name, Old: describeNIC(n), New: none})
+		}
+	}
+	before, after := *have, *build // with the NICs that stay, in the same order
+	before.NICs, after.NICs = nil, nil
+	for i, now := range build.NICs {
+		if from[i] < 0 {
+			diffs = append(diffs, plan.AttributeChange{Name: now.Name, Old: none, New: describeNIC(now)})
+			continue
+		}
+		was, model := have.NICs[from[i]], "model"
+		before.NICs, after.NICs = append(before.NICs, was), append(after.NICs, now)
+		if was.IsSameCard(now) {
+			model = "model, from its next start"
+		}
+		for _, d := range []plan.AttributeChange{
+			{Name: "network", Old: string(was.Network), New: string(now.Network)},
+			{Name: "vlan", Old: formatVLAN(was), New: formatVLAN(now)}, {Name: "mac", Old: was.MAC, New: now.MAC},
+			{Name: "address", Old: was.IP, New: now.IP}, {Name: "IPv6 address", Old: was.IPv6, New: now.IPv6},
+			{Name: "extra_ips", Old: was.Extra, New: now.Extra}, {Name: model, Old: was.Model, New: now.Model},
+		} {
+			if d.Old != d.New {
+				d.Name, d.Old, d.New = now.Name+" "+d.Name, cmp.Or(d.Old, none), cmp.Or(d.New, none)
+				diffs = append(diffs, d)
+			}
+		}
+	}
+	return append(diffs, diffSecurity(&before, &after)...)
+}
+
+func formatVLAN(n state.NIC) string {
+	if n.VLAN == 0 {
+		return ""
+	}
+	return strconv.Itoa(n.VLAN)
+}
+
+func describeNIC(n state.NIC) string {
+	words := []string{string(n.Network)}
+	if n.VLAN != 0 {
+		words = append(words, "vlan", formatVLAN(n))
+	}
+	return strings.Join(slices.AppendSeq(append(words, n.MAC), n.IPs), " ")
+}
+
+// warnUnconfigured warns that a guest doesn't set up new cards and addresses by itself. cloud-init does that at the
+// first boot only, unless it is told otherwise.
+func (u *Updater) warnUnconfigured(inst *fleet.Instance, build *state.Instance, from []int) {
+	var names, lost []string
+	for i, now := range build.NICs {
+		if from[i] < 0 {
+			names = append(names, now.Name)
+			continue
+		}
+		was := inst.Have.NICs[from[i]]
+		if was.MAC != now.MAC || was.IP != now.IP || was.IPv6 != now.IPv6 || was.Extra != now.Extra {
+			names = append(names, now.Name)
+		}
+		lost = append(lost, slices.DeleteFunc(slices.Collect(was.IPs), now.HasIP)...)
+	}
+	if len(names) == 0 {
+		return
+	}
+	m := plan.Message{Code: plan.CodeFirstBoot, Address: inst.Address(), Source: inst.Source(),
+		Summary: fmt.Sprintf("%s: %s must be set up in the guest", inst.Address(), phrase.List(names, phrase.MaxNames))}
+	if len(lost) > 0 {
+		m.Detail = append(m.Detail, fmt.Sprintf("It loses %s at once; `novaplan console` reaches it without a network.",
+			phrase.List(lost, phrase.MaxNames)))
+	}
+	if inst.Have.Found == nil {
+		m.Detail = append(m.Detail, "Its config drive is rewritten. cloud-init applies that at the next boot if the "+
+			"guest has", "`updates: {network: {when: [boot]}}` in its user data or in /etc/cloud/cloud.cfg.d.")
+	}
+	u.draft.Warn(m)
+}

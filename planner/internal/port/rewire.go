@@ -1,0 +1,91 @@
+package port
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Rewire returns an existing instance with the NICs and the security of its block. from is the result of Pair. A NIC
+// keeps its name, and every address that the block doesn't contradict. On failure it adds an error and returns nil.
+func (al *Allocator) Rewire(in *spec.Instance, have *state.Instance, from []int) *state.Instance {
+	var names, macs []string // those that a new NIC can't get
+	for _, n := range have.NICs {
+		macs = append(macs, n.MAC)
+	}
+	for i, at := range from {
+		if macs = append(macs, strings.ToLower(in.NICs[i].MAC)); at >= 0 {
+			names = append(names, have.NICs[at].Name)
+		}
+	}
+	b := *have
+	b.NICs = make([]state.NIC, len(in.NICs))
+	for i, n := range in.NICs {
+		var was state.NIC
+		if from[i] >= 0 {
+			was = have.NICs[from[i]]
+		} else {
+			was.Name = unusedName(Name(n, i), names)
+			was.MAC, names = al.deriveMAC(in.Address, was.Name, macs), append(names, was.Name)
+		}
+		nic, auto := al.keep(in, n, was)
+		if have.Found != nil { // Without a config drive, its guest wouldn't learn of an address.
+			nic.Model, auto = cmp.Or(n.Model, was.Model), automatic{}
+		}
+		if holder := al.holderOfMAC(nic.MAC); nic.MAC != was.MAC && holder != "" && holder != in.Address {
+			al.reportTakenMAC(in, nic.MAC, holder)
+			return nil
+		}
+		// An address is free for an existing instance only once its holder is gone.
+		if _, ok := al.assignIPs(in, n, &nic, auto); !ok {
+			return nil
+		}
+		b.NICs[i] = nic
+	}
+	ReapplySecurity(al.given, in, &b)
+	return &b
+}
+
+// keep returns the NIC of a block with what it keeps of the one that it was, and says which addresses it needs anew.
+func (al *Allocator) keep(in *spec.Instance, n spec.NIC, was state.NIC) (state.NIC, automatic) {
+	nic := was
+	nic.Network, nic.Model, nic.VLAN = n.Network, n.Model, n.VLAN
+	if !allows(n.MAC, was.MAC) {
+		nic.MAC = strings.ToLower(n.MAC)
+	}
+	if n.Network != was.Network {
+		nic.IP, nic.IPv6, nic.Extra = "", "", ""
+		return nic, automatic{ip: true, ipv6: true}
+	}
+	if !keepsIP(in, n, n.FixedIP, was.IP) {
+		nic.IP = ""
+	}
+	if !keepsIP(in, n, n.FixedIPv6, was.IPv6) || !isIPv6Current(al.given.Index.Networks[n.Network], was.IPv6, false) {
+		nic.IPv6 = ""
+	}
+	// A guest that was made before its network had a cidr goes on with DHCP.
+	return nic, automatic{ip: was.IP != "", ipv6: true}
+}
+
+// keepsIP reports whether a NIC keeps an address, for which its block has written one or nothing. An address that was
+// assigned to it gives way if the instance names it elsewhere.
+func keepsIP(in *spec.Instance, n spec.NIC, written, has string) bool {
+	if written != "" {
+		return allows(written, has)
+	}
+	return !slices.ContainsFunc(in.NICs, func(other spec.NIC) bool {
+		return other.Network == n.Network &&
+			slices.ContainsFunc(other.FixedIPs(), func(ip string) bool { return allows(ip, has) })
+	})
+}
+
+// unusedName returns name, or the first numbered one that is free. NICs keep their names when their blocks shift.
+func unusedName(name string, taken []string) string {
+	for i := 0; slices.Contains(taken, name); i++ {
+		name = Name(spec.NIC{}, i)
+	}
+	return name
+}

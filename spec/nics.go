@@ -1,0 +1,120 @@
+package spec
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// FixedIPs returns all IP addresses that the block names.
+func (n NIC) FixedIPs() []string {
+	var all []string
+	for _, ip := range [...]string{n.FixedIP, n.FixedIPv6} {
+		if ip != "" {
+			all = append(all, ip)
+		}
+	}
+	return append(all, n.ExtraIPs...)
+}
+
+// FilterConflict explains why a network can't filter the traffic of a NIC as its instance asks, or returns "".
+func (in *Instance) FilterConflict(n NIC, network *Network) string {
+	var asked string
+	switch {
+	case network.Unfiltered() == "" || n.PortSecurity == PortSecurityOff:
+		return ""
+	case len(in.SecurityGroups) > 0:
+		asked = "security_groups"
+	case n.PortSecurity == PortSecurityOn:
+		asked = "port_security"
+	case len(n.AllowedAddresses) > 0:
+		asked = "allowed_addresses"
+	default:
+		return ""
+	}
+	return string(network.Address) + " is on " + network.Unfiltered() + ", where libvirt filters no traffic, so " +
+		asked + " of " + string(in.Address) + " would have no effect there"
+}
+
+// PairNICs finds out which of the NICs that a guest has each of its nic blocks stands for. have describes those NICs
+// with all their addresses. from has an index into have for each block, or -1 if the block is new.
+//
+// The position of a block says little, because it changes when another is removed. So a MAC address counts most, then a
+// label, an IP address and the network. doubt is the index of a block that might just as well stand for a NIC that is
+// left over, or -1.
+func PairNICs(blocks, have []NIC) (from []int, doubt int) {
+	p := nicPairing{blocks: blocks, have: have, from: slices.Repeat([]int{-1}, len(blocks))}
+	p.pair(func(i, j int) bool { return blocks[i].MAC != "" && strings.EqualFold(blocks[i].MAC, have[j].MAC) })
+	p.pair(func(i, j int) bool { return p.isLabelled(i) && blocks[i].Name == have[j].Name })
+	p.pair(func(i, j int) bool {
+		return p.sameNetwork(i, j) && (sameIP(blocks[i].FixedIP, have[j].FixedIP) ||
+			sameIP(blocks[i].FixedIPv6, have[j].FixedIPv6))
+	})
+	certain, shrinks := slices.Clone(p.from), len(blocks) < len(have)
+	if shrinks {
+		p.pair(p.isAlike)
+	} else {
+		p.pair(func(i, j int) bool { return i == j && p.sameNetwork(i, j) })
+	}
+	p.pair(p.sameNetwork)
+	p.pair(func(i, j int) bool { return cmp.Or(blocks[i].Name, "nic"+strconv.Itoa(i)) == have[j].Name })
+	p.pair(func(i, j int) bool { return !p.isLabelled(i) && isNumberedNIC(have[j].Name) })
+	for i := range blocks {
+		if shrinks && certain[i] < 0 && p.hasRival(i) {
+			return p.from, i
+		}
+	}
+	return p.from, -1
+}
+
+// nicPairing is one run of PairNICs. In its methods, i is an index of blocks and j one of have.
+type nicPairing struct {
+	blocks, have []NIC
+	from         []int
+}
+
+// pair gives each block that has no NIC yet the first free one that matches.
+func (p nicPairing) pair(matches func(i, j int) bool) {
+	for i := range p.blocks {
+		for j := 0; j < len(p.have) && p.from[i] < 0; j++ {
+			if !slices.Contains(p.from, j) && matches(i, j) {
+				p.from[i] = j
+			}
+		}
+	}
+}
+
+func (p nicPairing) isLabelled(i int) bool {
+	return p.blocks[i].Name != "" && p.blocks[i].Name != "nic"+strconv.Itoa(i)
+}
+
+func (p nicPairing) sameNetwork(i, j int) bool { return p.blocks[i].Network == p.have[j].Network }
+
+// isAlike reports whether the NIC could have been made from the block.
+func (p nicPairing) isAlike(i, j int) bool {
+	b, n := p.blocks[i], p.have[j]
+	return b.Network == n.Network && b.VLAN == n.VLAN && b.Model == n.Model &&
+		p.isLabelled(i) != isNumberedNIC(n.Name) &&
+		(b.PortSecurity == PortSecurityOff) == (n.PortSecurity == PortSecurityOff) &&
+		slices.Equal(b.ExtraIPs, n.ExtraIPs) && slices.Equal(b.AllowedAddresses, n.AllowedAddresses)
+}
+
+// hasRival reports whether a NIC that no block has suits the block as well as its own.
+func (p nicPairing) hasRival(i int) bool {
+	for j := range p.have {
+		if !slices.Contains(p.from, j) && p.sameNetwork(i, j) && (p.isAlike(i, j) || !p.isAlike(i, p.from[i])) {
+			return true
+		}
+	}
+	return false
+}
+
+func sameIP(a, b string) bool { return a != "" && CanonicalIP(a) == CanonicalIP(b) }
+
+// isNumberedNIC reports whether name is one that a block without a label gets.
+func isNumberedNIC(name string) bool {
+	number, ok := strings.CutPrefix(name, "nic")
+	_, err := strconv.Atoi(number)
+	return ok && err == nil
+}
