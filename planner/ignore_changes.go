@@ -18,6 +18,14 @@ var ignorable = []struct {
 	{"state", func(to, from *spec.Instance, _ map[spec.Address]bool) { to.State = from.State }},
 	{"locked", func(to, from *spec.Instance, _ map[spec.Address]bool) { to.Locked = from.Locked }},
 	{"display", func(to, from *spec.Instance, _ map[spec.Address]bool) { to.Display = from.Display }},
+	{"cdrom", func(to, from *spec.Instance, declared map[spec.Address]bool) {
+		if !slices.ContainsFunc(from.CDROMs, func(c spec.CDROM) bool { return c.Image != "" && !declared[c.Image] }) {
+			to.CDROMs = from.CDROMs
+		}
+	}},
+	{"boot_order", func(to, from *spec.Instance, _ map[spec.Address]bool) { to.BootOrder = from.BootOrder }},
+	{"properties", func(to, from *spec.Instance, _ map[spec.Address]bool) { to.Properties = from.Properties }},
+	{"xml_patch", func(to, from *spec.Instance, _ map[spec.Address]bool) { to.XMLPatch = from.XMLPatch }},
 	{"host", func(to, from *spec.Instance, declared map[spec.Address]bool) { copyRef(&to.Host, from.Host, declared) }},
 	{"zone", func(to, from *spec.Instance, declared map[spec.Address]bool) { copyRef(&to.Zone, from.Zone, declared) }},
 	{"group", func(to, from *spec.Instance, declared map[spec.Address]bool) {

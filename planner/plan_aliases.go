@@ -157,6 +157,7 @@ const (
 	ReasonRequested      = plan.ReasonRequested
 	ReasonImageChanged   = plan.ReasonImageChanged
 	ReasonSecurity       = plan.ReasonSecurity
+	ReasonHardware       = plan.ReasonHardware
 	ReasonNetwork        = plan.ReasonNetwork
 	ReasonPrecache       = plan.ReasonPrecache
 )

@@ -25,6 +25,7 @@ type imageScan struct {
 	c       *Controller
 	st      state.State
 	disks   map[string][]string // paths of the disks of recorded instances and of the trash, by PoolKey
+	media   map[string][]string // digests of the media in the drives of recorded instances, by PoolKey
 	backing map[string]bool     // backing files in use, by PoolKey plus path
 	bytes   map[string]int64    // allocated size of each recorded image, by image key
 	listed  map[string]bool     // pools that were listed, by PoolKey
@@ -149,8 +150,8 @@ func (c *Controller) evictImageThrough(ctx context.Context, address spec.Address
 func (c *Controller) scanImages(ctx context.Context, st state.State) (*imageScan, error) {
 	scan := &imageScan{
 		c: c, st: st, disks: map[string][]string{}, backing: map[string]bool{}, bytes: map[string]int64{},
-		listed: map[string]bool{},
-		ours:   map[string]state.CachedImage{},
+		listed: map[string]bool{}, media: map[string][]string{},
+		ours: map[string]state.CachedImage{},
 	}
 	pools := map[string]state.CachedImage{} // host and pool, by PoolKey
 	note := func(host spec.Address, pool state.Pool, disks []state.Disk) {
@@ -164,6 +165,10 @@ func (c *Controller) scanImages(ctx context.Context, st state.State) (*imageScan
 	}
 	for _, in := range st.Instances.All() {
 		note(in.Host, in.Pool, in.Disks)
+		for _, d := range in.Setup.OrNone().Drives {
+			key := state.PoolKey(in.Host, in.Pool)
+			scan.media[key] = append(scan.media[key], d.Medium.Digest)
+		}
 	}
 	for _, trash := range st.Trash.All() {
 		note(trash.Host, trash.Pool, trash.Disks)
@@ -207,6 +212,9 @@ func (s *imageScan) listPool(ctx context.Context, key string, at state.CachedIma
 			image := state.CachedImage{Host: at.Host, Pool: at.Pool, Volume: v.Name}
 			if _, recorded := s.st.Images.Get(image.Key()); recorded {
 				s.bytes[image.Key()] = v.Allocated
+			}
+			if slices.ContainsFunc(s.media[key], func(digest string) bool { return disk.IsCopyOf(v.Name, digest) }) {
+				s.backing[key+v.Path], s.ours[image.Key()] = true, image
 			}
 			if v.BackingPath == "" {
 				continue
@@ -254,7 +262,7 @@ func hasCacheLimit(st state.State) bool {
 	})
 }
 
-// inUse reports whether the scan found an overlay of the image.
+// inUse reports whether the scan found an overlay of the image, or an instance that has it in a drive.
 func (s *imageScan) inUse(image *state.CachedImage) bool {
 	return s.backing[state.PoolKey(image.Host, image.Pool)+imagePath(image)]
 }

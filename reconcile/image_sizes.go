@@ -56,6 +56,9 @@ func imagesToUpload(st state.State, desired *spec.Spec) []*spec.Image {
 		}
 		if !recorded || draining[have.Host] && !have.Pool.Shared {
 			wanted[in.Image] = true
+			for _, drive := range in.CDROMs {
+				wanted[drive.Image] = true
+			}
 		}
 	}
 	var images []*spec.Image

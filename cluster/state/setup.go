@@ -1,6 +1,7 @@
 package state
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/novaplan/novaplan/spec"
@@ -41,10 +42,17 @@ func (s *Setup) OrNone() Setup {
 	return *s
 }
 
+// Equal reports whether two setups ask for the same. Either may be nil.
+func (s *Setup) Equal(other *Setup) bool {
+	a, b := s.OrNone(), other.OrNone()
+	return slices.Equal(a.Drives, b.Drives) && slices.Equal(a.Boot, b.Boot) &&
+		maps.Equal(a.Properties, b.Properties) && slices.Equal(a.Patch, b.Patch)
+}
+
 // WithSetup returns a copy of the instance that has s as its setup.
 func (in *Instance) WithSetup(s *Setup) *Instance {
 	next := *in
-	if next.Setup = s; len(s.Drives)+len(s.Boot)+len(s.Properties)+len(s.Patch) == 0 {
+	if next.Setup = s; s.Equal(nil) {
 		next.Setup = nil
 	}
 	return &next

@@ -44,6 +44,7 @@ const (
 	ReasonRequested      = "requested"        // a command asked for it
 	ReasonImageChanged   = "image-changed"    // it is built from another image
 	ReasonSecurity       = "security-changed" // its traffic filters change
+	ReasonHardware       = "hardware-changed" // CD-ROMs, boot order, properties or the XML patch were edited
 	ReasonNetwork        = "network-changed"  // a network block or a nic block was edited
 	ReasonPrecache       = "precache"         // a pool lacks an image that is to be kept ready
 )

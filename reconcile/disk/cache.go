@@ -80,6 +80,12 @@ func slotNames(digest, format string, n int) (volume, marker string) {
 	return base + "." + format, base + ".ok"
 }
 
+// IsCopyOf reports whether a volume is the raw file of a cached image with the given digest.
+func IsCopyOf(volume, digest string) bool {
+	digits := strings.TrimPrefix(digest, "sha256:")
+	return len(digits) >= 12 && strings.HasPrefix(volume, "np-image-"+digits[:12]) && strings.HasSuffix(volume, ".raw")
+}
+
 // IsFirstUpload reports whether the volume of a cached image is the first that its pool has had of that image.
 func IsFirstUpload(volume string) bool {
 	return !strings.Contains(strings.TrimPrefix(volume, "np-image-"), "-")

@@ -46,7 +46,8 @@ func (c *checker) checkHardware() []planner.Check {
 	firstUser := map[compat.Hardware]spec.Address{}
 	for i := range c.Spec.Instances {
 		in := &c.Spec.Instances[i]
-		if hardware := compat.HardwareOf(properties[in.Image], in.NICs); firstUser[hardware] == "" {
+		all := spec.MergeProperties(properties[in.Image], in.Properties)
+		if hardware := compat.HardwareOf(all, in.NICs); firstUser[hardware] == "" {
 			wanted, firstUser[hardware] = append(wanted, hardware), in.Address
 		}
 	}

@@ -135,7 +135,7 @@ func isDefinedAtDest(ctx context.Context, r *Runner) (bool, error) {
 
 func defineAtDest(ctx context.Context, r *Runner) error {
 	moved := r.migratedInstance()
-	def, err := r.definition(&moved)
+	def, err := r.definitionOn(ctx, &moved)
 	if err == nil && moved.Found != nil && r.op.Kind == state.Cold {
 		err = r.takeSourceDocument(ctx, &def)
 	}

@@ -22,8 +22,8 @@ func createSteps() []Step {
 			Is: checkNotForeign, Do: doNothing},
 		{Name: "fit", Does: "Choose a virtualisation type, machine type and CPU with which the guest can move.",
 			Do: choosePlatformOnce},
-		{Name: "image", Does: "Upload the image to the host's pool, unless it is cached there.", Is: wasDefined,
-			Do: ensureImage},
+		{Name: "image", Does: "Upload the image and any ISOs to the host's pool, unless they are cached there.",
+			Is: wasDefined, Do: ensureImage},
 		{Name: "disks", Does: "Create the root overlay and the ephemeral and swap disks.", Is: wasDefined,
 			Do: createDisks, Undo: deleteCreatedDisks},
 		{Name: "config-drive", Does: "Write the config drive.", Is: wasDefined, Do: createConfigDrive,
@@ -96,9 +96,12 @@ func (r *Runner) pinDigest(image spec.Image) spec.Image {
 }
 
 func ensureImage(ctx context.Context, r *Runner) error {
-	got, err := r.ensureImageOn(ctx, r.inst.Host, r.inst.Image)
-	if err != nil {
-		return err
+	var got Image // The root disk of a blank instance has no backing file.
+	if !r.inst.IsBlank() {
+		var err error
+		if got, err = r.ensureImageOn(ctx, r.inst.Host, r.inst.Image); err != nil {
+			return err
+		}
 	}
 	if got.Uploaded {
 		r.uploaded = &state.CachedImage{Host: r.inst.Host, Pool: r.inst.Pool, Volume: path.Base(got.Path)}
@@ -123,7 +126,8 @@ func ensureImage(ctx context.Context, r *Runner) error {
 	}
 	r.inst.Disks = append(r.inst.Disks, volumes...)
 	r.backing = hypervisor.VolumeSpec{BackingPath: got.Path, BackingFormat: got.Format}
-	return nil
+	_, err := r.loadDrives(ctx, r.inst)
+	return err
 }
 
 // UploadedImage returns the image that a create had to upload, or nil. An undo doesn't delete it, because other
@@ -195,7 +199,7 @@ func isDefined(ctx context.Context, r *Runner) (bool, error) {
 }
 
 func defineDomain(ctx context.Context, r *Runner) error {
-	def, err := r.definition(r.inst)
+	def, err := r.definitionOn(ctx, r.inst)
 	if err != nil {
 		return err
 	}

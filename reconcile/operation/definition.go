@@ -126,10 +126,7 @@ func domainDisks(inst *state.Instance) []hypervisor.Disk {
 }
 
 func (r *Runner) imageProperties(inst *state.Instance) map[string]string {
-	if image := r.wantedImage(inst.Image); image != nil {
-		return image.Properties
-	}
-	return inst.ImageProperties
+	return inst.PropertiesWith(r.wantedImage(inst.Image))
 }
 
 // nics returns the interfaces of inst with the bridges or networks that they use on a host.

@@ -169,6 +169,10 @@ func (r *Runner) sendMigration(ctx context.Context) error {
 	if err := r.ensureRoute(ctx); err != nil {
 		return err
 	}
+	media, err := r.bringMedia(ctx)
+	if err != nil {
+		return err
+	}
 	if r.isAborted() { // The hypervisor would ignore an abort that precedes the migration.
 		return ErrAborted
 	}
@@ -176,6 +180,7 @@ func (r *Runner) sendMigration(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	req.Media = media
 	h, err := r.claimedHost(ctx, r.op.From)
 	if err != nil {
 		return err

@@ -183,7 +183,7 @@ func defineAsBefore(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	def, err := r.definition(before)
+	def, err := r.definitionOn(ctx, before)
 	if err != nil {
 		return err
 	}

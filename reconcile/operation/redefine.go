@@ -8,7 +8,7 @@ import (
 )
 
 // redefineSteps replace the domain's definition. A running guest keeps running and gets the new definition at its next
-// start. Only its stamp and the networks of its NICs change immediately.
+// start. Only its stamp, its media and the networks of its NICs change immediately.
 func redefineSteps() []Step {
 	return []Step{
 		checkDomainStep(),
@@ -16,6 +16,7 @@ func redefineSteps() []Step {
 			Is: hasGeneration, Do: defineDomain},
 		{Name: "stamp", Does: "Write the stamp into the running domain too.", Do: restamp},
 		replugStep(),
+		changeMediaStep(),
 	}
 }
 

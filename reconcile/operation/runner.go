@@ -78,7 +78,9 @@ func NewRunner(env *Env, op state.Operation, kind RunKind, aborted <-chan struct
 	if err != nil {
 		return nil, err
 	}
-	r.inst = inst
+	if r.inst = inst; op.Setup != nil {
+		r.inst = inst.WithSetup(op.Setup)
+	}
 	return r, nil
 }
 
@@ -105,7 +107,7 @@ func workingCopy(st state.State, op state.Operation) (*state.Instance, error) {
 		return rescuedInstance(op, recorded), nil
 	case found && op.Action == state.Revert && op.Build != nil:
 		before := *op.Build
-		before.Generation = recorded.Generation
+		before.Generation, before.Setup = recorded.Generation, recorded.Setup
 		return &before, nil
 	case found && op.Kind == state.RebuildElsewhere: // Its rescue disk and resize copies are lost too.
 		return recorded.OnItsOwn().Confirmed(), nil

@@ -211,6 +211,7 @@ func verifySnapshot(ctx context.Context, r *Runner) error {
 	} else if r.inst.Found != nil {
 		r.snapshot.Properties, err = r.hardwareProperties(ctx)
 	}
+	r.snapshot.Properties = spec.MergeProperties(r.snapshot.Properties, r.inst.Setup.OrNone().Properties)
 	return err
 }
 

@@ -61,6 +61,7 @@ func (c *checker) checkGroup(g *spec.ServerGroup) {
 func (c *checker) checkInstance(i *spec.Instance) {
 	c.checkAdopted(i)
 	c.checkDefaultGuestName(i)
+	c.checkInstallation(i)
 	for n := range i.NICs {
 		c.checkNIC(i, &i.NICs[n])
 	}

@@ -127,7 +127,7 @@ func (ev *evaluator) checkImages(s *spec.Spec) {
 			ev.errorOnce(ev.attrRange(i.Address, "flavor"), "Flavor too small",
 				fmt.Sprintf("%s needs %d MiB of memory, %s has %d MiB.", im.Address, im.MinRAM, f.Address, f.RAM))
 		}
-		if _, err := spec.TopologyOf(im.Properties, f.VCPUs); err != nil {
+		if _, err := spec.TopologyOf(spec.MergeProperties(im.Properties, i.Properties), f.VCPUs); err != nil {
 			ev.errorOnce(ev.attrRange(i.Address, "flavor"), "Flavor doesn't fit the image",
 				fmt.Sprintf("%s for %s: %s.", f.Address, im.Address, err))
 		}

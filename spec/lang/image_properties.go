@@ -90,8 +90,8 @@ func machineTypeProblem(value string) string {
 var imageProperties = map[string]propertyRule{
 	"hw_architecture": {doc: "architecture that the host must support"},
 	"hw_boot_menu":    {oneOf: boolValues, doc: "whether the firmware shows a boot menu"},
-	"hw_cdrom_bus": {oneOf: []string{"sata", "ide", "scsi", "usb"}, doc: "bus of a config drive on a CD-ROM; by " +
-		"default that of the disks, or scsi if they are virtio (sata or ide for Windows)"},
+	"hw_cdrom_bus": {oneOf: []string{"sata", "ide", "scsi", "usb"}, doc: "bus of CD-ROMs; by default " +
+		"that of the disks, or scsi if they are virtio (sata or ide for Windows, and for drives that a PC boots from)"},
 	"hw_cpu_cores":   {number: true, doc: "cores per socket"},
 	"hw_cpu_sockets": {number: true, doc: "number of CPU sockets"},
 	"hw_cpu_threads": {number: true, doc: "threads per core"},

@@ -78,7 +78,7 @@ var lifecycleTable = newBodyTable("lifecycle block",
 var ignorableAttributes = []string{
 	"all", "flavor", "image", "pool", "zone", "host", "group", "keypair", "state", "user_data",
 	"metadata", "config_drive", "nic", "attach", "security_groups", "name", "locked", "same_host", "different_host",
-	"shutdown_timeout", "trash_retention", "display",
+	"shutdown_timeout", "trash_retention", "display", "cdrom", "boot_order", "properties", "xml_patch",
 }
 
 func setIgnoreChanges(a *arg, l *spec.Lifecycle) {
@@ -108,7 +108,7 @@ var instanceTable = (&table[spec.Instance]{
 		refField("flavor", "flavor", func(i *spec.Instance) *spec.Address { return &i.Flavor }).
 			mandatory().withDoc("its size"),
 		refField("image", "image", func(i *spec.Instance) *spec.Address { return &i.Image }).
-			mandatoryWithout("adopt").withDoc("what it boots"),
+			withDefaultDoc("an empty root disk").withDoc("what its root disk is made from"),
 		refField("pool", "pool", func(i *spec.Instance) *spec.Address { return &i.Pool }).
 			withDefaultDoc("the only pool; libvirt's directory when there is none").
 			withDoc("pool for the instance's disks"),
@@ -130,6 +130,7 @@ var instanceTable = (&table[spec.Instance]{
 			func(i *spec.Instance) *spec.Display { return &i.Display }).
 			withDefaultDoc(`"spice" if the image's hw_video_model is qxl, else "vnc"`).
 			withDoc("serves the screen by VNC only, or by SPICE as well; applies from the next start"),
+		bootOrderField, propertiesField,
 		newField("security_groups", "list of references to security_groups", setSecurityGroups).
 			withDefaultDoc("everything passes").withDoc("groups that filter the instance's traffic"),
 		secretField("user_data", func(i *spec.Instance) *spec.Secret { return &i.UserData }).
@@ -175,6 +176,12 @@ var instanceTable = (&table[spec.Instance]{
 		nestBlock(blockInfo{name: "attach", doc: "attaches a volume"},
 			attachTable, nil,
 			func(i *spec.Instance) { i.Attach = nil }, addAttach),
+		nestBlock(blockInfo{name: "cdrom", doc: "a CD-ROM drive"},
+			cdromTable, nil,
+			func(i *spec.Instance) { i.CDROMs = nil }, addCDROM),
+		nestBlock(blockInfo{name: "xml_patch", doc: "one edit of the domain's XML; applies from the next start"},
+			xmlPatchTable, nil,
+			func(i *spec.Instance) { i.XMLPatch = nil }, addXMLEdit),
 		nestBlock(blockInfo{name: "config_drive", max: 1,
 			doc: "the drive from which the guest reads its name, keys, addresses and user data"},
 			configDriveTable, nil,

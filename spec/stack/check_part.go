@@ -75,6 +75,10 @@ func (c *conflicts) checkTenant(part *spec.Spec) {
 	for i := range part.Instances {
 		c.checkSpoofing(&part.Instances[i])
 		c.checkTags(&part.Instances[i])
+		if in := &part.Instances[i]; len(in.XMLPatch) > 0 {
+			c.add(in.Address, in.Source, "It could give a guest any file or device of its host.",
+				"%s can't have an xml_patch: only the host stack can", in.Address)
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/images"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/port"
 	"github.com/novaplan/novaplan/planner/placement"
@@ -37,7 +38,9 @@ func (c *Creator) buildInstance(
 		UserData: in.UserData.HMAC, Stopped: in.State == spec.Stopped,
 		TrashRetention: in.TrashRetention, ShutdownTimeout: in.ShutdownTimeout,
 	}
-	b.TakeImage(q.Image, c.given.State.Level)
+	if !in.IsBlank() {
+		b.TakeImage(q.Image, c.given.State.Level)
+	}
 	if c.given.SupportsSecurity() {
 		port.ApplySecurity(c.given, in, b)
 	}
@@ -63,6 +66,7 @@ func virtType(h *fleet.Host) string {
 func (c *Creator) planCreate(
 	in *spec.Instance, b *state.Instance, h *fleet.Host, after []*draft.Job, explained *placement.Placement,
 ) *draft.Job {
+	b = images.WithWantedSetup(c.given, in, b)
 	reason := state.Reason{Code: plan.ReasonNew, Message: "new in the spec" + phrase.At(in.Source)}
 	last := c.given.Undeletable(in.Address)
 	if last != nil && last.UUID != b.UUID && last.Wanted && !last.Succeeded {
@@ -114,6 +118,17 @@ func (c *Creator) planCreate(
 
 func (c *Creator) describe(in *spec.Instance, b *state.Instance) []string {
 	d := []string{"flavor " + c.given.Index.Flavors[in.Flavor].Name}
+	if b.IsBlank() && b.CreatedAt.IsZero() {
+		d = append(d, "empty disk")
+	}
+	for _, drive := range in.CDROMs {
+		if drive.Image != "" {
+			d = append(d, "cdrom "+drive.Image.Short())
+		}
+	}
+	if len(in.XMLPatch) > 0 {
+		d = append(d, "xml_patch with "+phrase.Count(len(in.XMLPatch), "edit", "edits"))
+	}
 	for _, n := range b.NICs {
 		for ip := range n.IPs {
 			d = append(d, "address "+ip)

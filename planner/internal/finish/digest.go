@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"fmt"
 	"hash"
 	"slices"
 	"strconv"
@@ -125,6 +126,7 @@ func (w *hasher) operation(op *state.Operation) {
 	if op.Action == state.MoveDisks {
 		w.text(op.Pool.Path)
 	}
+	w.setup(op.Setup)
 	if op.Snapshot != nil {
 		w.text(string(op.Snapshot.Address))
 	}
@@ -182,6 +184,7 @@ func (w *hasher) instance(in *state.Instance) {
 	if in.Found != nil {
 		w.text(in.Found.Digest)
 	}
+	w.setup(in.Setup)
 	flags := 0
 	if in.Stopped {
 		flags |= 1
@@ -190,4 +193,17 @@ func (w *hasher) instance(in *state.Instance) {
 		flags |= 2
 	}
 	w.count(flags)
+}
+
+// setup writes nothing for an instance without one, so that older plans keep their digests.
+func (w *hasher) setup(s *state.Setup) {
+	if s == nil {
+		return
+	}
+	w.text(fmt.Sprintf("setup %q %q %q", s.Boot, s.Properties, s.Patch))
+	w.count(len(s.Drives))
+	for _, d := range s.Drives {
+		w.count(d.Slot)
+		w.strings([]string{string(d.Medium.Image), d.Medium.Digest, d.Medium.Source, d.Medium.Checksum})
+	}
 }

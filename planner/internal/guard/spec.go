@@ -26,12 +26,37 @@ func CheckCreatable(given *input.Given, out *draft.Draft, in *spec.Instance) boo
 			Detail:  []string{`Create it with state = "running" or "stopped", and shelve it then.`}})
 		return false
 	}
-	if given.Index.Flavors[in.Flavor] == nil || given.Index.Images[in.Image] == nil {
+	if given.Index.Flavors[in.Flavor] == nil || given.Index.Images[in.Image] == nil && !in.IsBlank() {
 		out.Fail(plan.Message{Code: plan.CodeUnsupported, Address: in.Address, Source: in.Source,
 			Summary: fmt.Sprintf("%s has no flavor or no image", in.Address)})
 		return false
 	}
-	return CheckFlavor(given, out, in)
+	return checkBootable(given, out, in) && CheckFlavor(given, out, in)
+}
+
+// checkBootable reports whether a new instance has something to boot, and a disk to install it on.
+func checkBootable(given *input.Given, out *draft.Draft, in *spec.Instance) bool {
+	if _, shelved := given.State.Shelved.Get(string(in.Address)); shelved || !in.IsBlank() {
+		return true
+	}
+	m := plan.Message{Code: plan.CodeUnsupported, Address: in.Address, Source: in.Source}
+	switch {
+	case !in.HasInstaller():
+		m.Summary = fmt.Sprintf("%s has no image, so its disk would be empty, and it has nothing else to boot",
+			in.Address)
+		m.Detail = []string{"Write image = image.NAME. Or install a system: with cdrom { image = image.NAME } for " +
+			`an ISO, or with boot_order = ["disk", "network"].`}
+		if given.Undeletable(in.Address) != nil {
+			m.Detail = append(m.Detail,
+				fmt.Sprintf("`novaplan undelete '%s'` brings back its disks from the trash.", in.Address))
+		}
+	case given.Index.Flavors[in.Flavor].Disk == 0:
+		m.Summary = fmt.Sprintf("%s has no image, and %s gives its empty disk no size", in.Address, in.Flavor)
+	default:
+		return true
+	}
+	out.Fail(m)
+	return false
 }
 
 // CheckFlavor reports whether an instance's flavor meets the minimum RAM and disk of its image.

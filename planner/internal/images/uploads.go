@@ -69,6 +69,12 @@ func neededCopies(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) map[
 		if j.Approved || j.Dropped || j.Op.Kind == state.FromBackup {
 			continue
 		}
+		setup, at, pool := mediaOf(given, hosts, j)
+		for _, d := range setup.OrNone().Drives {
+			if !d.IsEmpty() {
+				want(d.Medium.Image, at, pool)
+			}
+		}
 		switch j.Op.Action {
 		case state.Rebuild:
 			want(j.Op.Build.Image, hosts.Ordinal(j.Op.From), j.Op.Build.Pool)
@@ -89,6 +95,23 @@ func neededCopies(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) map[
 		}
 	}
 	return wanted
+}
+
+// mediaOf returns the setup, if any, whose media a job needs, and the host and pool where it needs them.
+func mediaOf(given *input.Given, hosts *fleet.Hosts, j *draft.Job) (*state.Setup, int, state.Pool) {
+	switch j.Op.Action {
+	case state.Create:
+		return j.Op.Build.Setup, j.To, j.Op.Build.Pool
+	case state.Redefine, state.Migrate:
+		in, ok := given.State.Instances.Get(string(j.Op.Instance))
+		if ok && j.Op.Action == state.Redefine {
+			return j.Op.Setup, hosts.Ordinal(in.Host), in.Pool
+		}
+		if ok {
+			return in.Setup, j.To, in.Pool
+		}
+	}
+	return nil, -1, state.Pool{}
 }
 
 // dropExistingCopies removes the locations that need no upload: the image was observed there, an instance was built

@@ -14,6 +14,12 @@ import (
 
 // updateImage rebuilds an instance whose image changed.
 func (u *Updater) updateImage(inst *fleet.Instance) {
+	if was, is := inst.Have.IsBlank(), inst.Want.IsBlank(); was || is {
+		if was != is && !inst.Want.Ignores("image") {
+			u.refuseBlankRebuild(inst)
+		}
+		return
+	}
 	image := u.given.Index.Images[inst.Want.Image]
 	if inst.Have.Found != nil || image != nil && u.given.State.Compare(inst.Have, image) == state.SameImage {
 		return

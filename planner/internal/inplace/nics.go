@@ -85,10 +85,7 @@ func (u *Updater) modelChanges(inst *fleet.Instance) (diffs []plan.AttributeChan
 		u.given.State.Level > 0 && u.given.State.Level < state.LevelContent {
 		return nil, nil
 	}
-	usual := "virtio"
-	if image := u.given.Index.Images[inst.Have.Image]; image != nil {
-		usual = cmp.Or(image.Properties["hw_vif_model"], usual)
-	}
+	usual := cmp.Or(inst.Have.PropertiesWith(u.given.Index.Images[inst.Have.Image])["hw_vif_model"], "virtio")
 	for i, n := range port.InRecordedOrder(inst.Want, inst.Have.NICs) {
 		if inst.Have.Found != nil && n.Model == "" { // An adopted guest keeps the model that it has.
 			continue

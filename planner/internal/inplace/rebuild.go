@@ -42,7 +42,7 @@ func (u *Updater) RebuildOnRequest(inst *fleet.Instance, ask *plan.Ask) {
 // planRebuild plans a new root disk and config drive for an instance, which keeps everything else. It returns nil if
 // the rebuild is refused.
 func (u *Updater) planRebuild(inst *fleet.Instance, reason state.Reason, diffs []plan.AttributeChange) *draft.Job {
-	if guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "rebuild") ||
+	if u.refuseBlankRebuild(inst) || guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "rebuild") ||
 		guard.RefuseRescued(u.draft, inst, "be rebuilt") || guard.RefuseUnconfirmed(u.draft, inst, "be rebuilt") ||
 		u.refuseProtectedRoot(inst) {
 		return nil
@@ -102,7 +102,7 @@ func (u *Updater) rebuiltInstance(inst *fleet.Instance) (*state.Instance, bool) 
 	if u.given.Index.Flavors[want.Flavor] != nil && !guard.CheckFlavor(u.given, u.draft, &want) {
 		return nil, false
 	}
-	host, hardware := u.future.Hosts[inst.Host.Ordinal], compat.HardwareOf(image.Properties, want.NICs)
+	host, hardware := u.future.Hosts[inst.Host.Ordinal], compat.HardwareOf(b.PropertiesWith(image), want.NICs)
 	if lack := cmp.Or(placement.Unsupported(host, image), host.MissingHardware(hardware)); lack != "" {
 		u.draft.Fail(plan.Message{Code: plan.CodeNoValidHost, Address: inst.Address(), Source: inst.Source(),
 			Summary: fmt.Sprintf("%s can't be rebuilt on %s: %s", inst.Address(), inst.Host.Name(), lack)})

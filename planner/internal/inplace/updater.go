@@ -66,6 +66,7 @@ func (u *Updater) Update(inst *fleet.Instance) {
 		u.updateSecurity(inst)
 		u.updateNICs(inst)
 	}
+	u.updateSetup(inst)
 	u.volumes.DetachUnwanted(inst)
 }
 

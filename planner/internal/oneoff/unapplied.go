@@ -58,6 +58,18 @@ func guestEdits(given *input.Given, was, want *spec.Instance) []string {
 	}) {
 		names = append(names, "nic")
 	}
+	if !slices.Equal(was.CDROMs, want.CDROMs) {
+		names = append(names, "cdrom")
+	}
+	if !slices.Equal(was.BootOrder, want.BootOrder) {
+		names = append(names, "boot_order")
+	}
+	if !maps.Equal(was.Properties, want.Properties) {
+		names = append(names, "properties")
+	}
+	if !slices.Equal(was.XMLPatch, want.XMLPatch) {
+		names = append(names, "xml_patch")
+	}
 	if was.Display != want.Display {
 		names = append(names, "display")
 	}

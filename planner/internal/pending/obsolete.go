@@ -57,6 +57,8 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 	case state.Rewire:
 		return want == nil || want.Ignores("nic") || !port.IsWired(given, want, op.Build) ||
 			!port.IsSecurityCurrent(given, want, op.Build) && !want.Ignores("security_groups")
+	case state.Redefine:
+		return want == nil || op.Setup != nil && !op.Setup.Equal(images.WantedSetup(given, want, op.Setup))
 	case state.Rescue:
 		return want == nil || want.State != spec.Rescued ||
 			want.RescueImage != "" && want.RescueImage != op.Build.Rescue

@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"cmp"
+	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/compat"
@@ -15,15 +16,19 @@ import (
 type requestKey struct {
 	flavor, image, pool, zone, host, group spec.Address
 	display                                spec.Display
+	properties                             string // the instance's own
 }
 
 // Request returns the requirements that an instance of the spec has of a host.
 func (pk *Picker) Request(in *spec.Instance) *placement.Request {
-	key := requestKey{in.Flavor, in.Image, in.Pool, in.Zone, in.Host, in.Group, in.Display}
+	key := requestKey{in.Flavor, in.Image, in.Pool, in.Zone, in.Host, in.Group, in.Display, ""}
+	if len(in.Properties) > 0 {
+		key.properties = fmt.Sprintf("%q", in.Properties)
+	}
 	proto := pk.templates[key]
 	if proto == nil {
 		proto = &placement.Request{
-			Flavor: pk.given.Index.Flavors[in.Flavor], Image: pk.given.Index.Images[in.Image],
+			Flavor: pk.given.Index.Flavors[in.Flavor], Image: pk.imageOf(in),
 			Size: pk.given.SizeOf(in),
 			Host: in.Host, Pool: pk.given.PoolOf(in), Group: pk.given.Index.Groups[in.Group],
 		}
@@ -58,6 +63,21 @@ func (pk *Picker) CreateRequest(in *spec.Instance) *placement.Request {
 	q := pk.Request(in)
 	q.Machine = propertiesOf(q.Image)["hw_machine_type"]
 	return q
+}
+
+// imageOf returns an instance's image as the filters must see it: with the instance's own properties. It is nil if
+// there is neither.
+func (pk *Picker) imageOf(in *spec.Instance) *spec.Image {
+	image := pk.given.Index.Images[in.Image]
+	if len(in.Properties) == 0 {
+		return image
+	}
+	var merged spec.Image
+	if image != nil {
+		merged = *image
+	}
+	merged.Properties = spec.MergeProperties(merged.Properties, in.Properties)
+	return &merged
 }
 
 func propertiesOf(image *spec.Image) map[string]string {

@@ -65,10 +65,13 @@ func (f *Folder) addGuest(have *state.Instance, power spec.Power) error {
 		Address: have.Address, Name: have.Name, State: power, Flavor: f.flavorOf(have), Pool: f.poolAt(have.Pool),
 		ShutdownTimeout: have.ShutdownTimeout, TrashRetention: have.TrashRetention,
 	}
-	var same bool
-	if in.Image, same = f.imageOf(have); !same {
-		in.Lifecycle.IgnoreChanges = []string{"image"}
+	if same := false; !have.IsBlank() {
+		if in.Image, same = f.imageOf(have); !same {
+			in.Lifecycle.IgnoreChanges = []string{"image"}
+		}
 	}
+	// A tenant has no patch. Its media are left out, because their images may be in no stack any more.
+	in.BootOrder, in.Properties = have.Setup.OrNone().Boot, have.Setup.OrNone().Properties
 	for _, n := range have.NICs {
 		if f.st.Desired.Index.Networks[n.Network] == nil {
 			return &wire.Error{
