@@ -58,6 +58,7 @@ image "i" {
   source = "i.qcow2"
   # image
 }
+image "dvd" { source = "dvd.iso" }
 image "j" { source = "j.qcow2" }
 network "n" {
   bridge = "br0"
@@ -271,6 +272,15 @@ var attributeEdits = map[string]attributeEdit{
 	"instance.trash_retention":       add("instance", `trash_retention = "48h"`),
 	"instance.on_poweroff":           add("instance", `on_poweroff = "leave"`),
 	"instance.display":               add("instance", `display = "spice"`),
+	"instance.boot_order":            add("instance", `boot_order = ["network", "disk"]`),
+	"instance.properties":            add("instance", `properties = { os_type = "windows" }`),
+	"instance.cdrom.image":           add("instance", `cdrom { image = image.dvd }`),
+	"instance.xml_patch.add":         add("instance", "xml_patch {\n add = \"/domain\"\n xml = \"<title/>\"\n}"),
+	"instance.xml_patch.xml":         add("instance", "xml_patch {\n add = \"/domain\"\n xml = \"<pm/>\"\n}"),
+	"instance.xml_patch.replace":     add("instance", "xml_patch {\n replace = \"/domain/cpu\"\n xml = \"<cpu/>\"\n}"),
+	"instance.xml_patch.remove":      add("instance", `xml_patch { remove = "/domain/clock" }`),
+	"instance.xml_patch.set":         add("instance", "xml_patch {\n set = \"/domain/cpu/@a\"\n value = 1\n}"),
+	"instance.xml_patch.value":       add("instance", "xml_patch {\n set = \"/domain/cpu/@a\"\n value = 2\n}"),
 	"instance.on_crash":              add("instance", `on_crash = "leave"`),
 	"instance.on_io_error":           add("instance", `on_io_error = "resume"`),
 	"instance.on_host_loss":          add("instance", `on_host_loss = "rebuild"`),

@@ -58,6 +58,7 @@ func Run(t *testing.T, open func(t *testing.T) Fixture) {
 		{"PlugMany", testAttachManyDisks},
 		{"PlugNIC", testPlugNIC},
 		{"AttachNIC", testAttachNIC},
+		{"Drives", testDrives},
 		{"IdlePool", testInactivePool},
 		{"Grow", testGrow},
 		{"Filters", testFilters},

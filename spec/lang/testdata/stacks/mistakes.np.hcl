@@ -25,3 +25,7 @@ instance "unfit" {
   }
 }
 network "storage" { bridge = "br-storage" }
+instance "patched" {
+  flavor = flavor.large
+  xml_patch { remove = "/domain/devices/rng" }
+}
