@@ -308,13 +308,3 @@ func withArticle(noun string) string {
 	}
 	return "a " + noun
 }
-
-// hasBlock reports whether a nested block of that name is written.
-func (c *content) hasBlock(s *schema, name string) bool {
-	for i := range c.blocks {
-		if s.blocks[c.blocks[i].nested].name == name {
-			return true
-		}
-	}
-	return false
-}

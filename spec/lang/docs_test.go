@@ -48,8 +48,6 @@ func attributeTable(s *schema) string {
 	for _, f := range s.fields {
 		def := f.def
 		switch {
-		case f.unless != "":
-			def = "required without `" + f.unless + "`"
 		case f.required:
 			def = "required"
 		case def == "":

@@ -20,12 +20,6 @@ func (f field[T]) mandatory() field[T] {
 	return f
 }
 
-// mandatoryWithout makes the field required unless a nested block of that name is written.
-func (f field[T]) mandatoryWithout(block string) field[T] {
-	f.required, f.unless = true, block
-	return f
-}
-
 // withDoc sets the field's description, which appears in docs/language.md and in messages.
 func (f field[T]) withDoc(doc string) field[T] {
 	f.doc = doc

@@ -120,14 +120,14 @@ func (c *checker) checkInstallation(i *spec.Instance) {
 func (c *checker) checkAdoptedSetup(i *spec.Instance) {
 	const advice = "An adopted guest keeps the %s that it was found with. Change that with xml_patch, or with virsh."
 	if len(i.CDROMs) > 0 {
-		c.ev.errorOnce(c.blockRange("cdrom", 0), "Not possible with adopt",
+		c.ev.errorOnce(c.blockRange("cdrom", 0), "Not for an adopted guest",
 			"An adopted guest keeps the drives and media that it was found with. Change them with virsh.")
 	}
 	if len(i.BootOrder) > 0 {
-		c.fail("boot_order", "Not possible with adopt", advice, "boot order")
+		c.fail("boot_order", "Not for an adopted guest", advice, "boot order")
 	}
 	if len(i.Properties) > 0 {
-		c.fail("properties", "Not possible with adopt", advice, "hardware")
+		c.fail("properties", "Not for an adopted guest", advice, "hardware")
 	}
 }
 

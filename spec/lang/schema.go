@@ -24,9 +24,8 @@ type schema struct {
 type fieldInfo struct {
 	name, typ, def, doc string
 	required            bool
-	unless              string // a nested block with which a required attribute may be omitted
-	address             bool   // the attribute names blocks and is never evaluated
-	deferred            bool   // the attribute can refer to request and candidate, so the planner evaluates it
+	address             bool // the attribute names blocks and is never evaluated
+	deferred            bool // the attribute can refer to request and candidate, so the planner evaluates it
 }
 
 // blockInfo describes one nested block.

@@ -209,7 +209,7 @@ func (t *table[T]) fillNested(ev *evaluator, c *content, n int, sc scope, dst *T
 func (t *table[T]) checkRequired(ev *evaluator, c *content, block string) {
 	for i := range t.fields {
 		f := &t.fields[i]
-		if !f.required || f.unless != "" && c.hasBlock(t.sch, f.unless) {
+		if !f.required {
 			continue
 		}
 		if c.attr(t.sch, f.name) == nil {

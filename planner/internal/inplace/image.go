@@ -14,7 +14,7 @@ import (
 
 // updateImage rebuilds an instance whose image changed.
 func (u *Updater) updateImage(inst *fleet.Instance) {
-	if was, is := inst.Have.IsBlank(), inst.Want.IsBlank(); was || is {
+	if was, is := inst.Have.IsBlank(), inst.Want.IsBlank(); (was || is) && inst.Have.Found == nil {
 		if was != is && !inst.Want.Ignores("image") {
 			u.refuseBlankRebuild(inst)
 		}

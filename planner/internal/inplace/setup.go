@@ -191,7 +191,7 @@ func (u *Updater) refuseBlankRebuild(inst *fleet.Instance) bool {
 			inst.Address())
 		m.Detail = []string{"Keep its block without image. To install it again, add a cdrom and " +
 			`boot_order = ["cdrom", "disk"].`, "For a guest from an image, add an instance under another name."}
-	case inst.Want.IsBlank() && !inst.Want.Ignores("image") && inst.Have.Found == nil:
+	case inst.Want.IsBlank() && !inst.Want.Ignores("image"):
 		m.Summary = fmt.Sprintf("%s was built from %s, and its block has no image now", inst.Address(), inst.Have.Image)
 		m.Detail = []string{"Put the line back, or list image in lifecycle.ignore_changes.",
 			"For an empty disk, add an instance under another name."}

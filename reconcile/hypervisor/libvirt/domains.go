@@ -89,6 +89,7 @@ func (h *host) definitionXML(
 		if text, err = h.readDefinition(ctx, dom); err != nil {
 			return "", h.failRead(action, err)
 		}
+		def.Patched = domainxml.PatchedIn(text, def)
 		text, err = domainxml.Amend(text, def)
 	default:
 		text, err = amendDocument(def)

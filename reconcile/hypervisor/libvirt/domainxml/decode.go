@@ -129,7 +129,7 @@ func Decode(text string) (Decoded, error) {
 		}, d.Alias.Name)
 	}
 	for _, iface := range doc.Devices.Interfaces {
-		if isPatched(iface.Alias.Name) {
+		if IsPatched(iface.Alias.Name) {
 			out.PatchAliases = append(out.PatchAliases, iface.Alias.Name)
 			continue
 		}
@@ -149,7 +149,7 @@ func (d *Decoded) addDisk(one DiskTarget, alias string) {
 	switch slot, isDrive := driveSlot(alias); {
 	case isDrive:
 		d.Drives = append(d.Drives, hypervisor.Drive{Slot: slot, Path: one.Path})
-	case isPatched(alias):
+	case IsPatched(alias):
 		if d.PatchAliases = append(d.PatchAliases, alias); one.Path != "" {
 			d.PatchedDisks = append(d.PatchedDisks, one.Path)
 		}

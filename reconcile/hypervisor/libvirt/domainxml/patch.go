@@ -15,7 +15,8 @@ import (
 // definition's own, so that they don't count as drift.
 const patchAlias = "ua-np-patch-"
 
-func isPatched(alias string) bool { return strings.HasPrefix(alias, patchAlias) }
+// IsPatched reports whether a device with this alias was added by Patch.
+func IsPatched(alias string) bool { return strings.HasPrefix(alias, patchAlias) }
 
 // Patch returns a domain's XML with the edits of def.Patch.
 //
@@ -23,7 +24,7 @@ func isPatched(alias string) bool { return strings.HasPrefix(alias, patchAlias) 
 // and the edits of def.Patched aren't repeated. Disks and interfaces are known by their alias, and come and go with
 // their edits.
 func Patch(text string, def hypervisor.Definition) (string, error) {
-	p := patcher{text: text, found: len(def.Found) > 0}
+	p := patcher{text: text, found: def.Stamp.Adopted}
 	if p.found {
 		if err := p.removeUnwanted(def.Patch); err != nil {
 			return "", fmt.Errorf("xml_patch: %w", err)
@@ -35,6 +36,15 @@ func Patch(text string, def hypervisor.Definition) (string, error) {
 		}
 	}
 	return p.text, nil
+}
+
+// PatchedIn returns the edits of def that an adopted guest's stored XML has had. If it has def's generation already,
+// an earlier call has defined it, and made them all.
+func PatchedIn(text string, def hypervisor.Definition) []hypervisor.XMLEdit {
+	if was, err := Decode(text); err == nil && was.Stamp != nil && was.Stamp.Generation == def.Stamp.Generation {
+		return def.Patch
+	}
+	return def.Patched
 }
 
 type patcher struct {

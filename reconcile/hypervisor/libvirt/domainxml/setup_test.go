@@ -81,7 +81,7 @@ func TestPatchOfAnAdoptedGuest(t *testing.T) {
 	def := withPatch()
 	stored := strings.Replace(encodePatched(t, def), `<sound model='ich9'/>`,
 		`<sound model="ich9"><address type="pci"/></sound>`, 1)
-	def.Found = []byte("found")
+	def.Stamp.Adopted = true
 	for _, done := range [][]hypervisor.XMLEdit{def.Patch, def.Patch[1:]} {
 		def.Patched = done
 		if again, err := domainxml.Patch(stored, def); err != nil || again != stored {

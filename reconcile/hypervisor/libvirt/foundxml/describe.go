@@ -62,7 +62,7 @@ func describeDisks(root element) []hypervisor.FoundDisk {
 	var disks []hypervisor.FoundDisk
 	first, firstRank := 0, 0
 	for _, e := range root.child("devices").all("disk") {
-		if isEmptyDrive(e) {
+		if isEmptyDrive(e) || isPatched(e) {
 			continue
 		}
 		disk := hypervisor.FoundDisk{
@@ -99,6 +99,9 @@ func bootRank(disk element) int {
 	return unordered
 }
 
+// isPatched reports whether an xml_patch added the device, which therefore isn't the guest's own.
+func isPatched(device element) bool { return domainxml.IsPatched(device.child("alias").attr("name")) }
+
 func diskFormat(disk element) string { return cmp.Or(disk.child("driver").attr("type"), "raw") }
 
 func isRemovable(disk element) bool {
@@ -118,6 +121,9 @@ func sourcePath(disk element) string {
 func describeNICs(root element) []hypervisor.FoundNIC {
 	var nics []hypervisor.FoundNIC
 	for _, e := range root.child("devices").all("interface") {
+		if isPatched(e) {
+			continue
+		}
 		source := e.child("source")
 		nic := hypervisor.FoundNIC{
 			MAC: strings.ToLower(e.child("mac").attr("address")), Type: e.attr("type"),
