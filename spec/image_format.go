@@ -21,7 +21,7 @@ var compressions = map[string]string{".gz": "gz", ".xz": "xz", ".zst": "zst", ".
 func FormatOfName(name string) (format, compression string) {
 	name, compression = cutCompression(name)
 	switch ending := strings.TrimPrefix(path.Ext(name), "."); {
-	case ending == "qcow2", ending == "raw", slices.Contains(foreignFormats, ending):
+	case ending == "qcow2", ending == "raw", ending == FormatISO, slices.Contains(foreignFormats, ending):
 		return ending, compression
 	case ending == "img" && compression != "":
 		return "raw", compression

@@ -134,3 +134,35 @@ func TestNetworkBootAndPatch(t *testing.T) {
 	f.wantInXML(guest, map[string]int{"<rng": 0, "<interface": 2})
 	f.settled()
 }
+
+// TestPatchOfAnAdoptedGuest edits libvirt's own document, which must get each edit once however often it is defined.
+func TestPatchOfAnAdoptedGuest(t *testing.T) {
+	t.Parallel()
+	const guest, uuid, disk = "instance.old", "3a81e791-b43e-4bea-b454-3e42bb188df2", "/srv/shared/old.qcow2"
+	f := newFleet(t, `
+instance "old" {
+  adopt { uuid = "`+uuid+`" }
+  flavor           = flavor.tiny
+  shutdown_timeout = "0s"
+  update { min_healthy_time = "0s" }
+  # patch
+}`)
+	f.lab.Exec("kvm1", "qemu-img", "create", "-f", "qcow2", disk, "128M")
+	f.lab.Exec("kvm1", "sh", "-c", `echo "$0" | virsh create /dev/stdin && virsh dumpxml old | virsh define /dev/stdin`,
+		`<domain type="qemu"><name>old</name><uuid>`+uuid+`</uuid><memory unit="MiB">128</memory>`+
+			`<os><type>hvm</type></os><devices><watchdog model="ib700"/><disk type="file"><driver type="qcow2"/>`+
+			`<source file="`+disk+`"/><target dev="vda"/></disk></devices></domain>`)
+	f.apply()
+	f.edit("instances.np.hcl", "# patch", `xml_patch { remove = "/domain/devices/watchdog" }
+  xml_patch {
+    add = "/domain/devices"
+    xml = <<-EOT
+      <rng model='virtio'><backend model='random'>/dev/urandom</backend></rng>
+      <interface type='bridge'><mac address='52:54:00:00:00:09'/><source bridge='br0'/></interface>
+    EOT
+  }`)
+	f.apply()
+	f.run("reboot", "-hard", guest).ok()
+	f.wantInXML(guest, map[string]int{"<watchdog": 0, "<rng ": 1, "<interface ": 1})
+	f.settled()
+}

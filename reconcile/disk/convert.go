@@ -26,6 +26,9 @@ func poolFormat(image spec.Image) string {
 	if image.IsConverted() {
 		return "qcow2"
 	}
+	if image.Format == spec.FormatISO {
+		return "raw"
+	}
 	return image.Format
 }
 

@@ -26,6 +26,8 @@ func Inspect(r io.ReaderAt, size int64, format string) (virtual int64, err error
 		}
 	case "raw", flatVMDK:
 		virtual, err = (size+sector-1)/sector*sector, inspectRaw(r, head, size)
+	case "iso":
+		virtual, err = (size+sector-1)/sector*sector, inspectISO(r, head)
 	case "ova":
 		return inspectOVA(io.NewSectionReader(r, 0, size), head)
 	default:
@@ -126,6 +128,19 @@ func inspectRaw(r io.ReaderAt, head []byte, size int64) error {
 		if _, err := r.ReadAt(foot, size-sector); err == nil && string(foot) == "conectix" {
 			return errors.New(`not a raw disk, it looks like vhd: its format is "vhd"`)
 		}
+	}
+	return nil
+}
+
+// inspectISO looks for the first volume descriptor of ISO 9660, or for that which announces UDF.
+func inspectISO(r io.ReaderAt, head []byte) error {
+	const at = 16*2048 + 1
+	id := make([]byte, 5)
+	if _, err := r.ReadAt(id, at); err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	if recognise(head).name != "" || string(id) != "CD001" && string(id) != "BEA01" {
+		return contradiction("an ISO", head)
 	}
 	return nil
 }

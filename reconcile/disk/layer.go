@@ -54,7 +54,7 @@ func inspectPacked(r *io.SectionReader, format, compression string) (int64, erro
 		return 0, err
 	}
 	said := compression + "-compressed"
-	if kind := recognise(head).kind; kind == format || kind == "" && format == "raw" {
+	if kind := recognise(head).kind; kind == format || kind == "" && (format == "raw" || format == spec.FormatISO) {
 		return 0, fmt.Errorf("%w: not %s: its compression is %q", ErrFormat, said, spec.Uncompressed)
 	}
 	return 0, fmt.Errorf("%w: %w", ErrFormat, contradiction(said, head))

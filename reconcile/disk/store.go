@@ -187,6 +187,9 @@ func (s *Store) verifyFile(
 		Path: path, Format: image.Format, Size: id.Size, VirtualSize: virtual, Digest: digest,
 		verify: func() error { return id.checkUnchanged(path) },
 	}
+	if image.Format == spec.FormatISO {
+		file.Format = poolFormat(image)
+	}
 	if image.IsCompressed() || image.IsConverted() {
 		file.convert = s.converterOf(file, image)
 	} else if image.Format == "raw" && isLargelyEmpty(f, id.Size) {

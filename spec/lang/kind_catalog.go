@@ -49,7 +49,7 @@ var flavorTable = (&table[spec.Flavor]{
 
 var imageTable = (&table[spec.Image]{
 	kindName: "image",
-	doc:      "A disk image. Root disks are overlays backed by it.",
+	doc:      "A disk image, which backs root disks, or an ISO for CD-ROM drives.",
 	fields: []field[spec.Image]{
 		nameField(func(i *spec.Image) *string { return &i.Name }),
 		urlField("source", func(i *spec.Image) *string { return &i.Location }).
@@ -59,7 +59,7 @@ var imageTable = (&table[spec.Image]{
 			withDefaultDoc("the content that is found first").
 			withDoc("`sha256:<hex>`, `sha512:<hex>`, or the URL of a published list such as SHA256SUMS").
 			withCheck((*arg).readChecksum),
-		enumField("format", []string{"qcow2", "raw", "vmdk", "vdi", "vhd", "vhdx", "ova"}, nil,
+		enumField("format", []string{"qcow2", "raw", "vmdk", "vdi", "vhd", "vhdx", "ova", spec.FormatISO}, nil,
 			func(i *spec.Image) *string { return &i.Format }).
 			withDefaultDoc(`by the file's name, else "qcow2"`).withDoc("file format; never guessed from the content"),
 		enumField("compression", []string{"gz", "xz", "zst", "bz2", spec.Uncompressed}, nil,
