@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -134,15 +135,34 @@ func (r *Runner) bringMedia(ctx context.Context) (renames []hypervisor.DiskRenam
 		if err != nil {
 			return nil, err
 		}
-		from, err := r.findSourceMedium(ctx, d)
-		if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
+		files, err := r.sourceMediumFiles(ctx, d)
+		if err != nil {
 			return nil, err
 		}
-		if err == nil && from.Path != to.Path {
-			renames = append(renames, hypervisor.DiskRename{From: from.Path, To: to.Path})
+		for _, from := range files {
+			if from != to.Path {
+				renames = append(renames, hypervisor.DiskRename{From: from, To: to.Path})
+			}
 		}
 	}
 	return renames, nil
+}
+
+// sourceMediumFiles returns the paths by which the source's definitions may name a drive's medium. A guest whose disks
+// moved to another pool while it ran still has the medium in the old one.
+func (r *Runner) sourceMediumFiles(ctx context.Context, d state.Drive) ([]string, error) {
+	domain, err := r.requireDomain(ctx)
+	if err != nil {
+		return nil, err
+	}
+	files := slices.DeleteFunc(slices.Clone(domain.Files()), func(file string) bool {
+		return !disk.IsCopyOf(path.Base(file), d.Medium.Digest)
+	})
+	cached, err := r.findSourceMedium(ctx, d)
+	if errors.Is(err, hypervisor.ErrNotFound) {
+		return files, nil
+	}
+	return append(files, cached.Path), err
 }
 
 // changeMediaStep puts into a running guest's drives what its new definition has. It has no undo, because the previous
