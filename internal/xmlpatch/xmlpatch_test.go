@@ -31,7 +31,8 @@ func TestApply(t *testing.T) {
 		{Edit{Remove: `/domain/devices/disk[serial="root"]/target/@dev`}, " dev='vda'", ""},
 		{Edit{Remove: "/domain/q:commandline/q:arg[@value='x'][1]"}, "<q:arg value='x'/>", ""},
 		{Edit{Set: "/domain/clock/@offset", Value: `"<&`}, ` offset = "utc"`, ` offset="&#34;&lt;&amp;"`},
-		{Edit{Set: "/domain/devices/disk[target/@dev='vdb']/target/@bus", Value: "x"}, " dev='vdb'", ` bus="x" dev='vdb'`},
+		{Edit{Set: "/domain/devices/disk[target/@dev='vdb']/target/@bus", Value: "x"},
+			" dev='vdb'", ` bus="x" dev='vdb'`},
 		{Edit{Set: "/domain/title", Value: "</title>"}, "a &amp; b", "&lt;/title&gt;"},
 		{Edit{Set: "/domain/devices/hostdev/rom", Value: "x"}, "<rom/>", "<rom>x</rom>"},
 	} {

@@ -175,7 +175,8 @@ func changeMediaStep() Step {
 }
 
 func changeMedia(ctx context.Context, r *Runner) error {
-	wanted, err := r.loadDrives(ctx, r.inst) // A resumed run needs the digests for the record, even if the guest is off.
+	// A resumed run needs the digests for the record, even if the guest is off.
+	wanted, err := r.loadDrives(ctx, r.inst)
 	if err != nil {
 		return err
 	}

@@ -41,11 +41,12 @@ func checkBootable(given *input.Given, out *draft.Draft, in *spec.Instance) bool
 	}
 	m := plan.Message{Code: plan.CodeUnsupported, Address: in.Address, Source: in.Source}
 	switch {
-	case !in.HasInstaller():
+	case !in.HasInstaller() && !slices.Equal(in.BootOrder, []spec.BootDevice{spec.BootDisk}):
 		m.Summary = fmt.Sprintf("%s has no image, so its disk would be empty, and it has nothing else to boot",
 			in.Address)
 		m.Detail = []string{"Write image = image.NAME. Or install a system: with cdrom { image = image.NAME } for " +
-			`an ISO, or with boot_order = ["disk", "network"].`}
+			`an ISO, or with boot_order = ["disk", "network"].`,
+			`If the empty disk is meant, such as to restore a backup onto it, write boot_order = ["disk"].`}
 		if given.Undeletable(in.Address) != nil {
 			m.Detail = append(m.Detail,
 				fmt.Sprintf("`novaplan undelete '%s'` brings back its disks from the trash.", in.Address))

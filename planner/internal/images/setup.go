@@ -52,9 +52,10 @@ func wantedDrives(given *input.Given, in *spec.Instance, have []state.Drive) []s
 	return drives
 }
 
-// WithWantedSetup returns an instance that is created, undeleted or unshelved with the setup of its block.
+// WithWantedSetup returns an instance that is created, undeleted or unshelved with the setup of its block. An
+// adopted one comes back as its document has it, and gets new edits from the next plan.
 func WithWantedSetup(given *input.Given, in *spec.Instance, b *state.Instance) *state.Instance {
-	if b.Setup == nil && !in.HasSetup() {
+	if b.Setup == nil && !in.HasSetup() || b.Found != nil {
 		return b
 	}
 	return b.WithSetup(WantedSetup(given, in, b.Setup))

@@ -31,7 +31,8 @@ func testDrives(t *testing.T, s *suite) {
 	must(t, s.a.DefineDomain(ctx, def))
 	wantErr(t, "eject while off", s.a.ChangeMedium(ctx, def.UUID, hypervisor.Drive{}), hypervisor.ErrState)
 	must(t, s.a.StartDomain(ctx, def.UUID))
-	wantErr(t, "eject from no drive", s.a.ChangeMedium(ctx, def.UUID, hypervisor.Drive{Slot: 2}), hypervisor.ErrNotFound)
+	wantErr(t, "eject from no drive", s.a.ChangeMedium(ctx, def.UUID, hypervisor.Drive{Slot: 2}),
+		hypervisor.ErrNotFound)
 	for _, drive := range []hypervisor.Drive{{Slot: 0}, {Slot: 0}, {Slot: 1, Path: first}, {Slot: 1, Path: second}} {
 		must(t, s.a.ChangeMedium(ctx, def.UUID, drive))
 	}

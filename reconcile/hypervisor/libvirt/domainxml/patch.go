@@ -93,7 +93,8 @@ func (p *patcher) addDevice(a xmlpatch.Addition) (err error) {
 	if _, err := xmlpatch.Select(p.text, devicePath(alias)); err == nil {
 		return nil
 	}
-	a.XML, err = xmlpatch.Apply(a.XML, xmlpatch.Edit{Add: "/" + path.Base(a.Path), XML: `<alias name="` + alias + `"/>`})
+	a.XML, err = xmlpatch.Apply(a.XML,
+		xmlpatch.Edit{Add: "/" + path.Base(a.Path), XML: `<alias name="` + alias + `"/>`})
 	if err == nil {
 		p.text, err = xmlpatch.Apply(p.text, a.Edit)
 	}

@@ -40,9 +40,11 @@ func TestDrivesAndBootOrder(t *testing.T) {
 	def.Boot = []hypervisor.BootDevice{hypervisor.BootCDROM, hypervisor.BootNetwork, hypervisor.BootDisk}
 	text := encodePatched(t, def)
 	wantElements(t, text, "disk[target/@dev='sdf'][target/@bus='sata'][boot/@order='1']",
-		"disk[target/@dev='sde'][boot/@order='2']", "interface[2][boot/@order='4']", "disk[serial='root'][boot/@order='5']")
+		"disk[target/@dev='sde'][boot/@order='2']", "interface[2][boot/@order='4']",
+		"disk[serial='root'][boot/@order='5']")
 
-	text, err := domainxml.RenameMedia(text, []hypervisor.DiskRename{{From: "/gone", To: "/x"}, {From: "/a'b.raw", To: "/c"}})
+	text, err := domainxml.RenameMedia(text,
+		[]hypervisor.DiskRename{{From: "/gone", To: "/x"}, {From: "/a'b.raw", To: "/c"}})
 	got, _ := domainxml.Decode(text)
 	if want := []hypervisor.Drive{{Slot: 1, Path: "/c"}, {Slot: 0}}; err != nil || !slices.Equal(got.Drives, want) ||
 		len(got.Disks) != len(def.Disks) {
