@@ -68,6 +68,34 @@ func TestUnusedImages(t *testing.T) {
 	}
 }
 
+// TestUnusedMedia: an ISO stays while a drive holds it, and is evicted a day after it was ejected.
+func TestUnusedMedia(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, false)
+		l.startController()
+		defer l.kill()
+		tidy := func(after time.Duration, want int) {
+			t.Helper()
+			time.Sleep(after)
+			if err := l.c.Housekeeping(t.Context()); err != nil || len(l.images()) != want {
+				t.Errorf("images %v, want %d: %v", l.images(), want, err)
+			}
+		}
+		l.spec.Images = append(l.spec.Images,
+			spec.Image{Address: "image.dvd", Name: "dvd", Location: "/dvd.iso", Format: spec.FormatISO})
+		l.wantInstances(1)
+		l.spec.Instances[0].Image, l.spec.Instances[0].CDROMs = "", []spec.CDROM{{Image: "image.dvd"}}
+		l.apply()
+		tidy(0, 1)
+		tidy(48*time.Hour, 1)
+		l.wantInstances(1)
+		l.spec.Instances[0].Image = ""
+		l.apply()
+		tidy(23*time.Hour, 1)
+		tidy(2*time.Hour, 0)
+	})
+}
+
 // TestImagesThatAreKept: images that foreign disks or domains use are never evicted, nor are files not known to be
 // ours. On shared storage any host may be the user, including an unreachable one.
 func TestImagesThatAreKept(t *testing.T) {

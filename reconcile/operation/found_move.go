@@ -9,13 +9,14 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// checkFoundStep refuses early what can't work for an adopted guest, before a cold migration shuts it down.
+// checkFoundStep refuses early what can't work for an adopted or patched guest, before a cold migration shuts it
+// down.
 func checkFoundStep() Step {
 	return Step{
 		Name: "room", Does: "For an adopted guest, check that the destination has room for its local disks and no " +
-			"other files with their paths, and that no TPM would stay behind.",
+			"other files with their paths. For it and a patched one, check that no TPM would stay behind.",
 		Is: func(_ context.Context, r *Runner) (bool, error) {
-			return r.inst.Found == nil || r.isCommitted("room"), nil
+			return r.inst.Found == nil && len(r.inst.Setup.OrNone().Patch) == 0 || r.isCommitted("room"), nil
 		},
 		Do: checkFoundMove,
 	}

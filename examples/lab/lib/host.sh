@@ -68,6 +68,8 @@ host_config_qemu() {
   cat <<CONF
 user = "${TRAIT[user]:-root}"
 group = "${TRAIT[user]:-root}"
+swtpm_user = "root"
+swtpm_group = "root"
 dynamic_ownership = 1
 remember_owner = $remember_owner
 security_driver = "none"

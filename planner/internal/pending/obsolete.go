@@ -59,6 +59,13 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 			!port.IsSecurityCurrent(given, want, op.Build) && !want.Ignores("security_groups")
 	case state.Redefine:
 		return want == nil || op.Setup != nil && !op.Setup.Equal(images.WantedSetup(given, want, op.Setup))
+	}
+	return isStateChangeObsolete(op, want)
+}
+
+// isStateChangeObsolete is isObsolete for the operations that change an instance's state, and for all the rest.
+func isStateChangeObsolete(op *state.Operation, want *spec.Instance) bool {
+	switch op.Action {
 	case state.Rescue:
 		return want == nil || want.State != spec.Rescued ||
 			want.RescueImage != "" && want.RescueImage != op.Build.Rescue

@@ -46,10 +46,10 @@ instance "patches" {
 }
 instance "paths" {
   flavor = flavor.small
-  image  = image.linux
+  state  = "shelved"
   xml_patch {
     add = "/domain/devices"
-    xml = "<tpm><backend type='emulator'/></tpm>"
+    xml = "<tpm><backend type='emulator'/></tpm><hostdev/>"
   }
   xml_patch { remove = "/domain/devices/emulator" }
 }
