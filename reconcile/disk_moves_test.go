@@ -20,7 +20,8 @@ import (
 func withOtherPool(power spec.Power) func(*lab) {
 	return func(l *lab) {
 		l.spec.Pools = append(l.spec.Pools, spec.Pool{
-			Address: "pool.other", Name: "other", Type: spec.PoolDir, Path: "/srv/other", Shared: !l.spec.Pools[0].Shared,
+			Address: "pool.other", Name: "other", Type: spec.PoolDir, Path: "/srv/other",
+			Shared: !l.spec.Pools[0].Shared,
 		})
 		l.wantInstances(1)
 		l.setPower(power)
@@ -94,7 +95,8 @@ func TestAdoptedGuestMovesAndComesBack(t *testing.T) {
 				t.Fatalf("%s: after the drain it is %+v", power, d)
 			}
 			if got := l.filesOn("kvm1"); !slices.Equal(got, files) || l.rec.State().Trash.Len() != 2 {
-				t.Errorf("%s: the source has %v, had %v; %d entries in the trash", power, got, files, l.rec.State().Trash.Len())
+				t.Errorf("%s: the source has %v, had %v; %d entries in the trash", power, got, files,
+					l.rec.State().Trash.Len())
 			}
 			l.setMode(1, spec.ModeActive)
 			l.setMode(2, spec.ModeDrain)
@@ -209,7 +211,8 @@ func TestGuestGoesOffWhileItsDisksMove(t *testing.T) {
 			l.must(l.world.OpenDirect("kvm1").DestroyDomain(t.Context(), guest.UUID))
 			time.Sleep(time.Hour) // A parked operation is tried again by then.
 			l.apply()
-			if in, _ := l.vm(0); (in.Phase == state.Frozen) != frozen || frozen && !strings.Contains(in.Why, "went off") {
+			if in, _ := l.vm(0); (in.Phase == state.Frozen) != frozen ||
+				frozen && !strings.Contains(in.Why, "went off") {
 				t.Fatalf("without an answer to %s:\n%s", method, l.dump())
 			}
 			if frozen {

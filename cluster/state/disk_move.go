@@ -141,7 +141,8 @@ func (t *transition) recordDiskMove(op *Operation, moved *Instance) {
 		t.setInstance(&in)
 		if op.Volume == nil {
 			t.trashByPool(op, old, old.TrashRetention, func(d Disk) bool {
-				return d.Role != "config" && !slices.ContainsFunc(in.Disks, func(now Disk) bool { return now.Path == d.Path })
+				return d.Role != "config" &&
+					!slices.ContainsFunc(in.Disks, func(now Disk) bool { return now.Path == d.Path })
 			})
 		}
 	}

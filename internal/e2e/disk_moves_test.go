@@ -84,11 +84,12 @@ func TestDataSurvivesMoves(t *testing.T) {
 	f.settled()
 }
 
-// mixedDisks is a domain without an operating system: an overlay, a raw disk that is named by pool and volume, a disk on
-// shared storage and an ISO file. Its arguments are a name and a digit.
+// mixedDisks is a domain without an operating system: an overlay, a raw disk that is named by pool and volume, a disk
+// on shared storage and an ISO file. Its arguments are a name, a digit and its firmware.
 const mixedDisks = `<domain type='qemu'>
   <name>%[1]s</name><uuid>0a0a0a0a-0000-4000-8000-00000000000%[2]d</uuid>
-  <memory unit='MiB'>32</memory><vcpu>1</vcpu><os><type arch='x86_64' machine='pc'>hvm</type></os>
+  <memory unit='MiB'>32</memory><vcpu>1</vcpu>
+  <os><type arch='x86_64' machine='pc'>hvm</type>%[3]s</os><features><acpi/></features>
   <devices>
     <disk type='file' device='disk'><driver name='qemu' type='qcow2'/>
       <source file='/var/lib/libvirt/old/%[1]s.qcow2'/>
@@ -104,8 +105,12 @@ const mixedDisks = `<domain type='qemu'>
   </devices>
 </domain>`
 
+const idleFirmware = `<loader readonly='yes' type='pflash'>/var/lib/libvirt/old/base.img</loader>
+  <nvram>/var/lib/libvirt/old/idle.fd</nvram>`
+
 const mixedDisksFiles = `set -e; cd /var/lib/libvirt; mkdir -p old extra iso
 head -c 4M /dev/urandom >old/base.img; head -c 1M /dev/urandom >iso/setup.iso
+echo boot entries >old/idle.fd
 for name in busy idle; do
   qemu-img create -q -f qcow2 -F raw -b $PWD/old/base.img old/$name.qcow2 4M
   qemu-io -c 'write -P 7 64k 64k' old/$name.qcow2
@@ -144,7 +149,7 @@ func TestAdoptedDisksMove(t *testing.T) {
 	f.lab.Virsh("kvm1", "pool-create-as", "extra", "dir", "--target", "/var/lib/libvirt/extra")
 	names := []string{"busy", "idle"}
 	for i, name := range names {
-		f.write(name+".xml", fmt.Sprintf(mixedDisks, name, i+1))
+		f.write(name+".xml", fmt.Sprintf(mixedDisks, name, i+1, map[string]string{"idle": idleFirmware}[name]))
 		f.lab.Virsh("kvm1", "define", f.dir+"/"+name+".xml")
 		f.lab.Virsh("kvm1", "autostart", name)
 	}
@@ -152,7 +157,8 @@ func TestAdoptedDisksMove(t *testing.T) {
 	f.apply()
 	check := func(host, pattern string) {
 		t.Helper()
-		f.apply()
+		t.Log(f.apply().stdout)
+		f.lab.Exec(host, "grep", "boot entries", "/var/lib/libvirt/old/idle.fd")
 		for _, name := range names {
 			text := f.lab.Virsh(host, "dumpxml", "--inactive", "--security-info", name)
 			var files []string

@@ -95,7 +95,7 @@ type Ability string
 
 // The abilities that a domain may lack. Every domain can be stopped and started.
 const (
-	CanMove       Ability = "move"           // to another host, in any way; without it there is no live migration either
+	CanMove       Ability = "move"           // to another host, in any way; without it, not live either
 	CanMoveLive   Ability = "migrate live"   // without it, the guest moves only while it is off
 	CanMoveCold   Ability = "move while off" // without it, the guest moves only while it runs
 	CanChangePool Ability = "change pools"   // this takes CanSnapshot too

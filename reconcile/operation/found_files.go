@@ -50,8 +50,8 @@ func (r *Runner) checkDestName(ctx context.Context, d state.Disk) (free bool, er
 	}
 	has, err := r.fileExists(ctx, r.op.To, hypervisorPool(pool), d)
 	if has {
-		return false, fmt.Errorf("%s has a file %s already, which novaplan leaves alone: rename or remove it there, or, "+
-			"if %s sees the same storage, declare that folder as a pool with shared = true",
+		return false, fmt.Errorf("%s has a file %s already, which novaplan leaves alone: rename or remove it there, "+
+			"or, if %s sees the same storage, declare that folder as a pool with shared = true",
 			r.hostName(r.op.To), d.Path, r.hostName(r.op.From))
 	}
 	_, doubted := r.env.doubted.Load(fileKey{r.op.To, d.Path})
@@ -197,7 +197,8 @@ func (r *Runner) checkSameContent(ctx context.Context, from, to place) error {
 // flatCopy returns the temporary file at the source into which an attempt merges the backing chain of disk i.
 func (r *Runner) flatCopy(i int, token string) place {
 	at := r.placeOf(r.op.From, r.inst.Disks[i])
-	at.name = disk.MovedName(r.inst.UUID, hypervisor.DiskRole("flat"+strconv.Itoa(i)), r.inst.Generation+1, token, "qcow2")
+	role := hypervisor.DiskRole("flat" + strconv.Itoa(i))
+	at.name = disk.MovedName(r.inst.UUID, role, r.inst.Generation+1, token, "qcow2")
 	return at
 }
 

@@ -20,8 +20,8 @@ func liveSteps() []Step {
 		separateStorageStep(),
 		checkFoundStep(),
 		routeStep(),
-		{Name: "prepare", Does: "For the local disks, provide the backing image, the config drive and other read-only " +
-			"files at the destination, and create empty files there for the rest.",
+		{Name: "prepare", Does: "For the local disks, provide the backing image, the config drive and other " +
+			"read-only files at the destination, and create empty files there for the rest.",
 			Is: isDestPrepared, Do: prepareDest, Undo: deleteDestFiles},
 		setDestFiltersStep(),
 		autostartStep(),

@@ -20,11 +20,11 @@ func moveDisksSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Check the domain's stamp, or that no domain uses a detached volume, and that the pool " +
 			"has room.", Is: isDecided, Do: checkDiskMove},
-		{Name: "copy", Does: "Copy each disk into a new file, merged with its backing files. A running guest's writes " +
-			"go to both files from then on.", Is: isDecided, Do: copyToPool, Undo: deletePoolCopies},
+		{Name: "copy", Does: "Copy each disk into a new file, merged with its backing files. A running guest's " +
+			"writes go to both files from then on.", Is: isDecided, Do: copyToPool, Undo: deletePoolCopies},
 		{Name: stepDecided, Does: "Record that the copies are complete.", Do: doNothing, Committed: true, Final: true},
-		{Name: "switch", Does: "Make the guest and its definition use each copy. One that has fallen behind is made again.",
-			Do: switchToCopies},
+		{Name: "switch", Does: "Make the guest and its definition use each copy. One that has fallen behind is " +
+			"made again.", Do: switchToCopies},
 		{Name: "stamp", Does: "Write the new disks into the stamp.", Do: stampMovedDisks},
 		{Name: "clean", Does: "Move a volume's label, and delete the old config drive and unfinished copies. The old " +
 			"disks go to the trash.", Do: cleanOldPool},
@@ -46,7 +46,9 @@ func isDecided(_ context.Context, r *Runner) (bool, error) { return r.isCommitte
 // loneVolume returns a volume that no instance has as the only disk of a made-up one.
 func loneVolume(op state.Operation) *state.Instance {
 	v := op.Volume
-	return &state.Instance{Address: v.Address, UUID: v.UUID, Host: op.From, Pool: v.Pool, Disks: []state.Disk{v.DiskFor(nil)}}
+	return &state.Instance{
+		Address: v.Address, UUID: v.UUID, Host: op.From, Pool: v.Pool, Disks: []state.Disk{v.DiskFor(nil)},
+	}
 }
 
 // movingDisks returns the positions of the disks to move. The root disk is last, so that the instance counts as being

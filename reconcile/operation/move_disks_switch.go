@@ -131,7 +131,9 @@ func stampMovedDisks(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	return r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error { return h.SetStamp(ctx, r.inst.UUID, stamp) })
+	return r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error {
+		return h.SetStamp(ctx, r.inst.UUID, stamp)
+	})
 }
 
 func cleanOldPool(ctx context.Context, r *Runner) error {

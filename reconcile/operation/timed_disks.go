@@ -31,5 +31,7 @@ func (t timedHost) ExportDomain(
 }
 
 func (t timedHost) SetAutostart(ctx context.Context, uuid string, on bool) error {
-	return t.do(ctx, "SetAutostart", t.call, func(ctx context.Context) error { return t.Host.SetAutostart(ctx, uuid, on) })
+	return t.do(ctx, "SetAutostart", t.call, func(ctx context.Context) error {
+		return t.Host.SetAutostart(ctx, uuid, on)
+	})
 }

@@ -61,6 +61,9 @@ func (r *relocator) describeEvacuation(m *move) string {
 	case inst.Have.Stopped:
 		detail = "off, with its own disks"
 	}
+	if inst.Have.Found != nil { // Its autostart can't be switched off on a dead host.
+		detail += fmt.Sprintf("; if it has autostart on %s, remove that before libvirt starts there", inst.Host.Name())
+	}
 	if f := r.given.Failures(inst.Address(), state.Migrate); f.Error != "" {
 		detail += fmt.Sprintf("; tried before on %s: %s", r.given.HostName(f.LastHost), f.Error)
 	}

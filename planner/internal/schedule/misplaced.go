@@ -107,7 +107,8 @@ func (pk *Picker) MoveObstacle(inst *fleet.Instance) state.Reason {
 		if v.Host == inst.Have.Host && !pk.volumes.CanTravel() {
 			return state.Reason{
 				Code: plan.CodeVolume,
-				Message: fmt.Sprintf("stays on %s, where %s is in a local pool: detach that first, or upgrade every member",
+				Message: fmt.Sprintf("stays on %s, where %s is in a local pool: detach that first, "+
+					"or upgrade every member",
 					inst.Host.Name(), v.Address),
 			}
 		}

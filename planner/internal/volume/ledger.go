@@ -82,8 +82,8 @@ func (l *Ledger) load() {
 	}
 }
 
-// Reconcile attaches volumes to the kept instances and moves their disks between pools. Then it creates, moves, grows or
-// deletes the unattached volumes.
+// Reconcile attaches volumes to the kept instances and moves their disks between pools. Then it creates, moves, grows
+// or deletes the unattached volumes.
 func (l *Ledger) Reconcile(kept []*fleet.Instance) {
 	if len(l.given.Options.Asks) > 0 {
 		return

@@ -151,7 +151,8 @@ func (l *Ledger) moveUnattached(v *entry) {
 	}
 	if !l.changesPool(v) {
 		reason = state.Reason{
-			Code: plan.ReasonHostDrain, Message: fmt.Sprintf("host %s is draining%s", from.Name(), phrase.At(from.Spec.ModeAt)),
+			Code:    plan.ReasonHostDrain,
+			Message: fmt.Sprintf("host %s is draining%s", from.Name(), phrase.At(from.Spec.ModeAt)),
 		}
 	}
 	switch {

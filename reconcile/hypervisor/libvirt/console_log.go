@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/streamio"
 )
 
 // ConsoleLog implements hypervisor.Console. The log is a file that libvirt writes on the host. libvirt can read files
@@ -47,9 +48,9 @@ func (h *host) ConsoleLog(ctx context.Context, id string, limit int64) ([]byte, 
 	}
 	from := max(0, size-limit)
 	var text bytes.Buffer
-	target := &streamWriter{w: &text}
-	err = h.transfer(ctx, target.done.Load, func(s *session) error {
-		target.onError = func(err error) { s.close(err) }
+	target := streamio.NewWriter(&text, nil)
+	err = h.transfer(ctx, target.Done, func(s *session) error {
+		target.OnError = func(err error) { s.close(err) }
 		return s.stream(func(rpc *golibvirt.Libvirt) error {
 			return rpc.StorageVolDownload(file, target, uint64(from), uint64(size-from), 0)
 		})

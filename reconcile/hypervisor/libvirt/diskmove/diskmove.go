@@ -60,8 +60,8 @@ func (d Domain) repointed(ctx context.Context, text string, files []hypervisor.D
 	return domainxml.Repoint(text, byDevice)
 }
 
-// ForMigration returns the domain's XML as a migration sends it, with passwords. The disks that it takes along are named
-// by their files and have no backing chain, but still have their paths at the source.
+// ForMigration returns the domain's XML as a migration sends it, with passwords. The disks that it takes along are
+// named by their files and have no backing chain, but still have their paths at the source.
 func (d Domain) ForMigration(
 	ctx context.Context, extra golibvirt.DomainXMLFlags, files []hypervisor.DiskRename,
 ) (string, error) {

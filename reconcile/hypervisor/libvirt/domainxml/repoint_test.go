@@ -4,8 +4,9 @@ import "testing"
 
 func TestRepoint(t *testing.T) {
 	const (
-		head, tail = `<domain><devices>`, `<disk type='file'><source file='/c'/><target dev='vdc'/></disk></devices></domain>`
-		before     = `<disk type='volume' device='disk'><source pool='p' volume='a' startupPolicy='optional'/>` +
+		head   = `<domain><devices>`
+		tail   = `<disk type='file'><source file='/c'/><target dev='vdc'/></disk></devices></domain>`
+		before = `<disk type='volume' device='disk'><source pool='p' volume='a' startupPolicy='optional'/>` +
 			`<target dev='vda'/></disk><disk type='file'><source file='/b'><seclabel relabel='no'/></source>` +
 			`<backingStore type='file'><source file='/base'/><backingStore/></backingStore><target dev='vdb'/></disk>`
 		after = `<disk type="file" device="disk"><source file="/p/a &amp; b" startupPolicy="optional"/>` +
