@@ -64,7 +64,7 @@ const (
 	CodeUnconfirmed     = "unconfirmed"       // its last resize awaits confirmation
 	CodeReverted        = "reverted"          // a reverted resize or rebuild is not repeated
 	CodeNoOrder         = "no-order"          // there is no order of steps without overcommitting a host
-	CodeUnsupported     = "unsupported"       // an instance that exists can't get another pool or other networks yet
+	CodeUnsupported     = "unsupported"       // the instance or its host can't have what the block asks for
 	CodeTransition      = "transition"        // its state doesn't allow that
 	CodeLocked          = "locked"            // instance is locked
 	CodePreventDestroy  = "prevent-destroy"   // lifecycle.prevent_destroy

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/bitmap"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/jobstats"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
@@ -134,13 +135,13 @@ func (h *host) awaitCopy(ctx context.Context, poll func(*golibvirt.Libvirt) (boo
 
 // pollBackup reports whether a domain's backup has ended, and why it failed if it did.
 func pollBackup(rpc *golibvirt.Libvirt, dom golibvirt.Domain, progress func(hypervisor.JobProgress)) (bool, error) {
-	running, err := readJobStats(rpc, dom)
+	running, err := jobstats.Read(rpc, dom)
 	if err != nil {
 		return false, err
 	}
-	if running.operation == golibvirt.DomainJobOperationStrBackup {
+	if running.Operation == golibvirt.DomainJobOperationStrBackup {
 		if progress != nil {
-			progress(running.progress)
+			progress(running.Progress)
 		}
 		return false, nil
 	}
@@ -149,10 +150,10 @@ func pollBackup(rpc *golibvirt.Libvirt, dom golibvirt.Domain, progress func(hype
 		return false, err
 	}
 	if golibvirt.DomainJobType(kind) == golibvirt.DomainJobCompleted &&
-		parseJobStats(params).operation == golibvirt.DomainJobOperationStrBackup {
+		jobstats.Parse(params).Operation == golibvirt.DomainJobOperationStrBackup {
 		return true, nil
 	}
-	reason := typedParams(params).text(golibvirt.DomainJobErrmsg)
+	reason := jobstats.Params(params).Text(golibvirt.DomainJobErrmsg)
 	if reason == "" {
 		return false, errCopyEnded
 	}
@@ -187,7 +188,7 @@ func (h *host) EndCopy(ctx context.Context, id string) error {
 		}
 		return h.failRead(action, err)
 	}
-	if running.operation == golibvirt.DomainJobOperationStrBackup {
+	if running.Operation == golibvirt.DomainJobOperationStrBackup {
 		err = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.DomainAbortJob(dom) })
 		if err != nil && !errors.Is(sentinelFor(err, changeCall), hypervisor.ErrState) {
 			return h.failChange(action, err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/foundxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/jobstats"
 )
 
 // ListDomains implements hypervisor.Domains. Four requests fetch the states and flags of all domains. Only the XML is
@@ -133,10 +134,10 @@ func (h *host) readFlags(ctx context.Context, dom golibvirt.Domain) (domainFlags
 }
 
 func stateFromStats(stats golibvirt.DomainStatsRecord) domainState {
-	params := typedParams(stats.Params)
+	params := jobstats.Params(stats.Params)
 	return domainState{
-		state:  golibvirt.DomainState(params.integer(golibvirt.DomainStatsStateState)),
-		reason: int32(params.integer(golibvirt.DomainStatsStateReason)),
+		state:  golibvirt.DomainState(params.Integer(golibvirt.DomainStatsStateState)),
+		reason: int32(params.Integer(golibvirt.DomainStatsStateReason)),
 	}
 }
 
@@ -226,7 +227,7 @@ func (h *host) describeJob(
 	case errors.Is(err, errHeld):
 		domain.Held = true
 	case err == nil:
-		domain.Migrating = job.operation == golibvirt.DomainJobOperationStrMigrationOut
+		domain.Migrating = job.Operation == golibvirt.DomainJobOperationStrMigrationOut
 	case hasErrorCode(err, golibvirt.ErrOperationUnsupported) && waiting, startingUp && !domain.Persistent:
 		domain.Power, domain.PauseReason = hypervisor.PowerIncoming, ""
 	case isNotFound(err), errors.Is(sentinelFor(err, readCall), hypervisor.ErrUnreachable):

@@ -126,8 +126,8 @@ func (h *host) withMigrationProgress(
 			case <-ticker.C:
 			}
 			if running, err := h.readJob(ctx, dom); err == nil &&
-				running.operation == golibvirt.DomainJobOperationStrMigrationOut {
-				progress(running.progress)
+				running.Operation == golibvirt.DomainJobOperationStrMigrationOut {
+				progress(running.Progress)
 			}
 		}
 	}()
@@ -173,9 +173,9 @@ func (h *host) HurryMigration(ctx context.Context, id string, mode hypervisor.Hu
 	switch running, err := h.readJob(ctx, dom); {
 	case err != nil:
 		return h.failRead(action, err)
-	case running.operation != golibvirt.DomainJobOperationStrMigrationOut:
+	case running.Operation != golibvirt.DomainJobOperationStrMigrationOut:
 		return h.failAs(action, hypervisor.ErrState, "none runs")
-	case !running.copyingMemory: // libvirt would discard the new speed and refuse a post-copy
+	case !running.CopyingMemory: // libvirt would discard the new speed and refuse a post-copy
 		return h.failAs(action, hypervisor.ErrState, "it has not come to the memory yet")
 	}
 	if mode == hypervisor.HurryPostCopy {
