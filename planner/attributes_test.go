@@ -313,7 +313,7 @@ var attributeEdits = map[string]attributeEdit{
 
 // testedSeparately are attributes whose changes have tests of their own, or that are no part of a fleet.
 var testedSeparately = regexp.MustCompile(
-	`^(variable|output|check|moved|removed|scheduler|migration)\.|\.(count|for_each)$|^network\.|^instance\.(same_host|different_host)$|^instance\.nic\.model$`)
+	`^(variable|output|module|check|moved|removed|scheduler|migration)\.|\.(count|for_each)$|^network\.|^instance\.(same_host|different_host)$|^instance\.nic\.model$`)
 
 // documentedAttributes reads the tables of docs/language.md, which a test in spec/lang checks against the language.
 func documentedAttributes(t *testing.T) []string {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/adopt"
+	"github.com/novaplan/novaplan/planner/internal/check"
 	"github.com/novaplan/novaplan/planner/internal/create"
 	"github.com/novaplan/novaplan/planner/internal/diff"
 	"github.com/novaplan/novaplan/planner/internal/draft"
@@ -99,6 +100,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	edits.Scheduler(given, out)
 	out.Errors = append(out.Errors, picker.Failures()...)
 	p := finish.Plan(given, hosts, out)
+	check.Run(given, future, out, p)
 	p.Answers, p.Questions = given.Scheduler.Answers(), picker.Questions()
 	return p, picker
 }

@@ -246,4 +246,5 @@ const (
 	CodeUnapplied       = plan.CodeUnapplied
 	CodeNoInstance      = plan.CodeNoInstance
 	CodeScheduler       = plan.CodeScheduler
+	CodeCheck           = plan.CodeCheck
 )

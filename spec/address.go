@@ -11,7 +11,8 @@ import (
 //
 // The canonical form writes a label that is not an identifier as an index (`flavor["m1.small"]`),
 // a count as [n] and a for_each key as ["key"]. The blocks of a tenant stack have its name as a
-// prefix: "shop/instance.web[2]".
+// prefix: "shop/instance.web[2]". A block in a module has the module's address before its own:
+// `module.team["a"].instance.web[2]`.
 type Address string
 
 // NewAddress returns the canonical address of block kind.label without a key.
@@ -63,7 +64,7 @@ func (a Address) Key(key string) Address {
 
 // Kind returns the block type: "instance", "host", ...
 func (a Address) Kind() string {
-	a = a.Local()
+	a = a.Relative()
 	if i := strings.IndexAny(string(a), ".["); i >= 0 {
 		return string(a[:i])
 	}
@@ -91,8 +92,8 @@ func (a Address) Label() string {
 	return p.label
 }
 
-// Short returns the label and key without the kind: "web[2]" for instance.web[2]. Messages use it where no name is
-// available; for a host they use Host.Name ("a1" for host.kvm["a1"]).
+// Short returns the label and key without the kind: "web[2]" for instance.web[2], and "team.web[2]" in module.team.
+// Messages use it where no name is available; for a host they use Host.Name ("a1" for host.kvm["a1"]).
 func (a Address) Short() string {
 	if a == "" { // Most optional references are empty, and building a parse error is expensive.
 		return ""
@@ -100,6 +101,9 @@ func (a Address) Short() string {
 	p, err := a.parse()
 	if err != nil {
 		return string(a)
+	}
+	if p.module != "" {
+		return p.module.Short() + "." + p.label + p.key
 	}
 	return p.label + p.key
 }
@@ -114,22 +118,41 @@ func ParseAddress(s string) (Address, error) {
 }
 
 type addressParts struct {
-	tenant, kind, label, key string // key is in its canonical brackets, or empty
+	tenant, kind, label, key string  // key is in its canonical brackets, or empty
+	module                   Address // canonical, without the tenant
 }
 
-func (p addressParts) block() Address { return NewAddress(p.kind, p.label).In(p.tenant) }
+func (p addressParts) block() Address {
+	return NewAddress(p.kind, p.label).InModule(p.module).In(p.tenant)
+}
+
+// MaxModuleDepth is how deeply modules can be nested.
+const MaxModuleDepth = 16
+
+// cutModules splits the modules off the beginning of s. It leaves those beyond MaxModuleDepth, which then don't parse.
+func cutModules(s string) (module Address, rest string) {
+	for range MaxModuleDepth {
+		name, key, after, ok := cutModuleStep(s)
+		if !ok {
+			break
+		}
+		module, s = Address(modulePrefix+name+key).InModule(module), after
+	}
+	return module, s
+}
 
 func (a Address) parse() (addressParts, error) {
 	bad := func() (addressParts, error) {
 		return addressParts{}, fmt.Errorf("%q is not an address: want kind.label, kind.label[n] or kind.label[\"key\"]",
 			string(a))
 	}
-	s, tenant := string(a.Local()), a.Tenant()
+	module, s := cutModules(string(a.Local()))
+	tenant := a.Tenant()
 	end := strings.IndexAny(s, ".[")
 	if end <= 0 || !isIdentifier(s[:end]) || tenant != "" && CheckTenantName(tenant) != nil {
 		return bad()
 	}
-	p := addressParts{tenant: tenant, kind: s[:end]}
+	p := addressParts{tenant: tenant, module: module, kind: s[:end]}
 	s = s[end:]
 	if s[0] == '.' {
 		s = s[1:]

@@ -15,7 +15,7 @@ type Term struct {
 	Op       Op      `json:"op"`
 	Operands int     `json:"operands,omitempty"`
 	Text     string  `json:"text,omitempty"`
-	Key      string  `json:"key,omitempty"` // the key variable of OpFor, if it has one
+	Key      string  `json:"key,omitempty"` // the key variable of OpFor, if it has one; for OpName see Assert
 	Number   float64 `json:"number,omitempty"`
 }
 
@@ -30,7 +30,7 @@ const (
 	OpFalse    Op = "false"
 	OpNumber   Op = "number"   // Number
 	OpString   Op = "string"   // Text
-	OpName     Op = "name"     // Text is request, candidate or the variable of an OpFor
+	OpName     Op = "name"     // Text is request, candidate, the variable of an OpFor, or a name of an Assert
 	OpList     Op = "list"     // the elements
 	OpMap      Op = "map"      // keys and values in turn
 	OpTemplate Op = "template" // the parts of a string

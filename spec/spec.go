@@ -33,6 +33,7 @@ type Spec struct {
 	Moved          []Moved         `json:"moved,omitempty"`
 	Removed        []Removed       `json:"removed,omitempty"`
 	Quotas         []Quota         `json:"quotas,omitempty"`
+	Checks         []Check         `json:"checks,omitempty"`
 	Scheduler      Scheduler       `json:"scheduler"`
 	Migration      Migration       `json:"migration"`
 }
@@ -279,7 +280,7 @@ func (m Moved) Now(a Address) Address {
 // Was returns the address that a had before the move.
 func (m Moved) Was(a Address) Address { return Moved{From: m.To, To: m.From}.Now(a) }
 
-// Removed asks novaplan to forget an object. The object is destroyed only if Destroy is set.
+// Removed asks novaplan to forget an object, or all objects of a module. They are destroyed only if Destroy is set.
 type Removed struct {
 	From    Address `json:"from"`
 	Destroy bool    `json:"destroy"`

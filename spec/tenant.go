@@ -38,8 +38,10 @@ const (
 	Private Sharing = "private"
 )
 
-// Shares reports whether the block at an address is shared.
-func (s Sharing) Shares(block Address) bool { return s == Shared || s == "" && block.Tenant() == "" }
+// Shares reports whether the block at an address is shared. A block in a module never is.
+func (s Sharing) Shares(block Address) bool {
+	return (s == Shared || s == "" && block.Tenant() == "") && block.Module() == ""
+}
 
 // Quota limits what one stack may have. Only the host stack sets quotas.
 type Quota struct {

@@ -10,5 +10,6 @@ func needsLevelAdoption(s *spec.Spec, ops []Operation) bool {
 	if usesBackupStores(s, ops) || movesDisks(ops) {
 		return true
 	}
-	return s.HasAdoptions() || s.HasInstallations() || s.HasImportedImages()
+	return s.HasAdoptions() || len(s.Checks) > 0 || s.UsesModules() ||
+		s.HasInstallations() || s.HasImportedImages()
 }

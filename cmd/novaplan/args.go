@@ -70,7 +70,7 @@ func cutAddressArg(cmd *cobra.Command, args []string) (spec.Address, []string, e
 
 // resemblesAddress reports whether an argument is meant as the address of an instance or host, rather than as a folder.
 func resemblesAddress(arg string) bool {
-	local := string(spec.Address(arg).Local())
+	local := string(spec.Address(arg).Relative())
 	return strings.HasPrefix(local, "instance.") || strings.HasPrefix(local, "instance[") ||
 		strings.HasPrefix(arg, "host.") || strings.HasPrefix(arg, "host[")
 }

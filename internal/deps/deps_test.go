@@ -150,6 +150,8 @@ var rooms = map[string][]string{
 		inPlanner + "inplace", inPlanner + "input", inPlanner + "phrase", inPlanner + "schedule", "planner/compat"},
 	inPlanner + "tenancy": {"spec", "spec/stack", "cluster/state", "planner/plan", inPlanner + "draft",
 		inPlanner + "fleet", inPlanner + "input", inPlanner + "phrase"},
+	inPlanner + "check": {"spec", "cluster/state", "planner/placement", "planner/plan", inPlanner + "draft",
+		inPlanner + "input", inPlanner + "refs"},
 	"planner": {"spec", "spec/stack", "cluster/state", "planner/observed", "planner/placement", "planner/plan",
 		inPlanner + "adopt",
 		inPlanner + "create", inPlanner + "diff", inPlanner + "draft", inPlanner + "edits", inPlanner + "finish",
@@ -157,7 +159,7 @@ var rooms = map[string][]string{
 		inPlanner + "input", inPlanner + "oneoff", inPlanner + "order", inPlanner + "pending",
 		inPlanner + "phrase", inPlanner + "refs", inPlanner + "relocate", inPlanner + "remove",
 		inPlanner + "schedule", inPlanner + "snapshot", inPlanner + "survey", inPlanner + "target",
-		inPlanner + "tenancy", inPlanner + "volume", "planner/external"},
+		inPlanner + "tenancy", inPlanner + "volume", inPlanner + "check", "planner/external"},
 
 	"reconcile/hypervisor/libvirt/cpuxml":   {},
 	"reconcile/hypervisor/libvirt/capsxml":  {"reconcile/hypervisor", "reconcile/hypervisor/libvirt/cpuxml"},

@@ -132,6 +132,7 @@ const (
 	CodeUnapplied       = "unapplied"         // an instance to reboot or migrate has unapplied edits
 	CodeNoInstance      = "no-instance"       // a command names an instance that doesn't exist
 	CodeScheduler       = "scheduler"         // a filter or weigher of the spec, or its external scheduler, failed
+	CodeCheck           = "check"             // an assertion of a check block is false, or can't be evaluated
 )
 
 // IsDrift reports whether a reason code stands for drift: a change made on a host outside novaplan.

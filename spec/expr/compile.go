@@ -13,6 +13,7 @@ type compiler struct {
 	inputs   []*input
 	locals   []local // parallel to run.locals
 	mistakes []Mistake
+	check    bool // the expression belongs to a check block
 }
 
 // local is a variable of a for expression.
@@ -213,6 +214,9 @@ func (c *compiler) conditional(n *spec.ExprNode) operand {
 
 func (c *compiler) loop(n *spec.ExprNode) operand {
 	over := c.expectCollection(n.Args[0])
+	if over.typ.attrs != nil {
+		c.fail(n, "%s is a single object, where a list or a map is needed", over.text())
+	}
 	key := anything
 	switch over.typ.kind {
 	case kindList:

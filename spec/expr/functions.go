@@ -57,11 +57,18 @@ var functions = map[string]function{
 
 func (c *compiler) call(n *spec.ExprNode) operand {
 	f, known := functions[n.Text]
+	if !known && c.check {
+		f, known = checkFunctions[n.Text]
+	}
 	switch count := len(n.Args); {
 	case n.Text == "try" && count > 0, n.Text == "can" && count == 1:
 		return c.attempt(n)
 	case n.Text == "try", n.Text == "can":
 		return c.fail(n, "write can(VALUE) or try(VALUE, FALLBACK)")
+	case !known && c.check:
+		return c.failUnknown(n, n.Text, CheckFunctionNames(),
+			"the function %s can't be applied to what the planner decides; those that can are %s",
+			show(n.Text), strings.Join(CheckFunctionNames(), ", "))
 	case !known:
 		return c.failUnknown(n, n.Text, FunctionNames(),
 			"the function %s can't be applied to request or candidate; those that can are %s",

@@ -112,6 +112,8 @@ func (c *compiler) failNeverEqual(n *spec.ExprNode, one string, a *typ, other st
 		advice = "; put the number in quotes, or use tonumber"
 	case has(kindString) && has(kindBool):
 		advice = `; compare with "true" or "false" in quotes`
+	case a.kind == b.kind:
+		advice = "; they have different attributes, so compare their .name"
 	case has(kindString) && has(kindMap):
 		advice = "; to compare with a block, write its .name"
 	}

@@ -47,11 +47,14 @@ type Program struct {
 
 // Compile checks an expression and prepares it for evaluation. It returns a program or all the mistakes.
 func Compile(e spec.Expr, purpose Purpose) (*Program, []Mistake) {
+	return (&compiler{}).program(e, purpose)
+}
+
+func (c *compiler) program(e spec.Expr, purpose Purpose) (*Program, []Mistake) {
 	tree, err := e.Tree()
 	if err != nil {
 		return nil, []Mistake{{Problem: err.Error()}}
 	}
-	c := &compiler{}
 	root := c.expect(tree, [...]kind{Condition: kindBool, Weight: kindNumber, Message: kindString}[purpose])
 	if len(c.mistakes) > 0 {
 		return nil, c.mistakes
@@ -129,7 +132,8 @@ func textOfNode(n *spec.ExprNode) string { return shorten(hcltext.ExprNode(n)) }
 type run struct {
 	request   *Request
 	candidate *Candidate
-	locals    []any // the key and the value of each enclosing for
+	outcome   Outcome // instead of those two, in a check
+	locals    []any   // the key and the value of each enclosing for
 	steps     int
 }
 

@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -44,7 +45,7 @@ var unknownFact = &fact{}
 // resolve returns the fact that n names, and the key if n is one entry of a map of strings. f is nil if n is anything
 // else.
 func (c *compiler) resolve(n *spec.ExprNode) (root string, f *fact, key *string) {
-	if n.Op == spec.OpName && c.findLocal(n.Text) < 0 {
+	if n.Op == spec.OpName && c.findLocal(n.Text) < 0 && !c.check {
 		return n.Text, roots[n.Text], nil
 	}
 	if n.Op != spec.OpGet {
@@ -88,6 +89,9 @@ func (c *compiler) findLocal(name string) int {
 
 func (c *compiler) variable(n *spec.ExprNode) operand {
 	at := c.findLocal(n.Text)
+	if at < 0 && c.check {
+		return c.outcome(n)
+	}
 	if at < 0 {
 		return c.fail(n, "nothing is called %s here", show(n.Text))
 	}
@@ -95,12 +99,20 @@ func (c *compiler) variable(n *spec.ExprNode) operand {
 }
 
 // element compiles the choice of an element. A key that a map lacks gives null, and so do a null map and a null key.
+// In a check a missing key is an error, as elsewhere in a spec.
 func (c *compiler) element(n *spec.ExprNode) operand {
 	from, key := c.expectCollection(n.Args[0]), c.expect(n.Args[1], kindAny)
 	if from.typ.kind == kindList && !key.typ.fits(kindNumber) {
 		return c.fail(n, "%s is a list, whose elements have numbers; to look for an element, use contains", from.text())
 	}
-	return operand{typ: from.typ.elements(), code: func(r *run) (any, error) {
+	t := from.typ.elements()
+	if name, attrs := n.Args[1].Text, from.typ.attrs; attrs != nil && n.Args[1].Op == spec.OpString {
+		if t = attrs[name]; t == nil {
+			return c.failUnknown(n, name, sortedKeys(attrs), "%s has no attribute %s; it has %s",
+				from.text(), show(name), strings.Join(sortedKeys(attrs), ", "))
+		}
+	}
+	return operand{typ: t, code: func(r *run) (any, error) {
 		collection, err := r.eval(&from)
 		if err != nil {
 			return nil, err
@@ -118,7 +130,11 @@ func (c *compiler) element(n *spec.ExprNode) operand {
 			if k == nil {
 				return nil, nil
 			}
-			return collection[name], nil
+			v, found := collection[name]
+			if !found && r.outcome != nil {
+				return nil, fmt.Errorf("%s has no key %s", from.text(), show(name))
+			}
+			return v, nil
 		case []any:
 			index, _ := convert(k, kindNumber)
 			if i, ok := index.(float64); ok && i >= 0 && i < float64(len(collection)) && i == math.Trunc(i) {

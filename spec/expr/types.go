@@ -17,8 +17,9 @@ const (
 // typ is what is known about a value before it is evaluated. A value of any type may turn out to be null.
 type typ struct {
 	kind    kind
-	element *typ // of a list or map
-	numeric bool // it is a string that may spell a number, and so may stand for one
+	element *typ            // of a list or map
+	attrs   map[string]*typ // of a map that is an object, whose keys are known
+	numeric bool            // it is a string that may spell a number, and so may stand for one
 }
 
 var (
@@ -39,7 +40,9 @@ func (t *typ) fits(k kind) bool {
 }
 
 // mayEqual reports whether values of two types can be equal.
-func (t *typ) mayEqual(other *typ) bool { return t.isOpen() || other.isOpen() || t.kind == other.kind }
+func (t *typ) mayEqual(other *typ) bool {
+	return t.isOpen() || other.isOpen() || t.kind == other.kind && (t.attrs == nil && other.attrs == nil || t == other)
+}
 
 func (t *typ) isOpen() bool { return t.kind == kindAny || t.kind == kindNull }
 
@@ -59,7 +62,7 @@ func either(types ...*typ) *typ {
 		case t.kind == kindNull:
 		case common.kind == kindNull:
 			common = t
-		case common.kind != t.kind:
+		case !common.mayEqual(t) || common.kind != t.kind:
 			return anything
 		case t.element != nil:
 			common = &typ{kind: t.kind, element: either(common.element, t.element)}

@@ -49,7 +49,7 @@ func Block[T any, B spec.Block[T]](block B, expressions map[string]string) strin
 func Reference(a spec.Address) string {
 	text := string(a.Block().Local())
 	if strings.HasSuffix(text, "]") {
-		text = a.Kind() + "[" + Quote(a.Label()) + "]"
+		text = string(spec.Address(a.Kind() + "[" + Quote(a.Label()) + "]").InModule(a.Module().Local()))
 	}
 	if _, key := KeyOf(a); key != "" {
 		text += "[" + key + "]"

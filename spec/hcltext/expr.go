@@ -29,6 +29,9 @@ func ExprNode(n *spec.ExprNode) string {
 	case spec.OpString:
 		return Quote(n.Text)
 	case spec.OpName:
+		if a, err := spec.ParseAddress(n.Text); err == nil { // A check reads an instance block.
+			return strings.Map(printableOrSpace, string(a.Local()))
+		}
 		return bare(n.Text)
 	case spec.OpList:
 		return "[" + strings.Join(eachText(n.Args), ", ") + "]"

@@ -64,6 +64,9 @@ func tenantsOf(s *spec.Spec) []string {
 	for head := range s.Heads() {
 		names[head.Address.Tenant()] = true
 	}
+	for i := range s.Checks {
+		names[s.Checks[i].Address.Tenant()] = true
+	}
 	for _, m := range s.Moved {
 		names[m.From.Tenant()] = true
 	}
@@ -108,6 +111,8 @@ func (w *writer) writeStack(s *spec.Spec, only spec.Address) {
 	for field, list := range reflect.ValueOf(s).Elem().Fields() {
 		switch {
 		case list.Kind() != reflect.Slice || list.Len() == 0:
+		case field.Name == "Checks":
+			w.writeChecks(s.Checks, only)
 		case list.Index(0).FieldByName("Address").IsValid():
 			w.writeKind(list, only)
 		case only == "" && field.Name == "Quotas":
@@ -156,6 +161,32 @@ func (w *writer) writeQuotas(quotas []spec.Quota) {
 	}
 }
 
+func (w *writer) writeChecks(checks []spec.Check, only spec.Address) {
+	for _, c := range checks {
+		if only != "" && !only.Covers(c.Address) {
+			continue
+		}
+		block := item{name: "check " + Quote(c.Address.Label())}
+		if c.Blocks {
+			block.body = append(block.body, item{name: "on_failure", value: `"block"`})
+		}
+		for _, a := range c.Asserts {
+			block.body = append(block.body, item{name: "assert", body: []item{
+				{name: "condition", value: Expr(a.Condition)}, {name: "error_message", value: Expr(a.Message)},
+			}})
+		}
+		w.writeBlock(withModule(positionOf(c.Source), c.Address), block)
+	}
+}
+
+// withModule adds the module of a block to the comment above it, since the block's header doesn't show it.
+func withModule(position string, a spec.Address) string {
+	if module := a.Module(); module != "" {
+		return strings.TrimSpace(position + " in " + strings.Map(printableOrSpace, string(module.Local())))
+	}
+	return position
+}
+
 func positionOf(source spec.Source) string {
 	if source.File == "" {
 		return ""
@@ -170,7 +201,7 @@ func (w *writer) writeKind(list reflect.Value, only spec.Address) {
 	for _, v := range list.Seq2() {
 		head := v.Addr().Interface().(interface{ Head() spec.Head }).Head()
 		block := head.Address.Block()
-		if only != "" && only != block && only != head.Address {
+		if only != "" && !only.Covers(head.Address) {
 			continue
 		}
 		if block != current {
@@ -195,11 +226,11 @@ func (w *writer) writeElements(elements []element, only spec.Address) {
 	}
 	header, position := first.Address.Kind()+" "+Quote(first.Address.Label()), positionOf(first.source)
 	if first.Address == first.Address.Block() {
-		w.writeBlock(position, item{name: header, body: elements[0].body})
+		w.writeBlock(withModule(position, first.Address), item{name: header, body: elements[0].body})
 		return
 	}
 	if body, ok := repeatedBody(elements); ok && only != first.Address {
-		w.writeBlock(position, item{name: header, body: body})
+		w.writeBlock(withModule(position, first.Address), item{name: header, body: body})
 		return
 	}
 	for _, e := range elements {
@@ -212,6 +243,8 @@ func defaultName(a spec.Address) string {
 	iterator, key := KeyOf(a)
 	key = strings.Trim(key, `"`)
 	switch {
+	case a.Module() != "":
+		return a.DefaultName()
 	case iterator == "":
 		return a.Label()
 	case iterator == EachKey && a.Kind() == "host":

@@ -404,7 +404,7 @@ func (a *arg) referenceHint(k *kindBlocks, s string) string {
 // unquoteHint shows how to write addr as a reference instead of a string. JSON needs an interpolation, since it quotes
 // everything.
 func (a *arg) unquoteHint(addr spec.Address) string {
-	addr = addr.Local()
+	addr = addr.Relative()
 	if strings.HasSuffix(a.expr.Range().Filename, ".json") {
 		return fmt.Sprintf(" Write \"${%s}\".", addr)
 	}

@@ -77,9 +77,11 @@ func (b *block) elementAddress(i int) spec.Address {
 }
 
 // elementName returns the default name of element i: the label followed by the index or key. A host or quota made with
-// for_each is named by its key alone.
+// for_each is named by its key alone. In a module, the name begins with the module's.
 func (b *block) elementName(i int) string {
 	switch {
+	case b.address.Module() != "":
+		return b.elementAddress(i).DefaultName()
 	case b.repeat == byCount:
 		return b.label + "-" + strconv.Itoa(i)
 	case b.repeat == byKey && (b.kind.name() == "host" || b.kind.name() == "quota"):
@@ -96,8 +98,8 @@ func sourceOf(r hcl.Range) spec.Source {
 	return spec.Source{File: r.Filename, Line: r.Start.Line}
 }
 
-// title returns the block's name for messages, as the folder writes it.
-func (b *block) title() string { return string(b.address.Local()) }
+// title returns the block's name for messages, as its own folder writes it.
+func (b *block) title() string { return string(b.address.Relative()) }
 
 // value returns what a reference to the whole block evaluates to.
 func (b *block) value(ev *evaluator) cty.Value {

@@ -44,6 +44,8 @@ var sharedKinds = []string{
 func sharedField[T any](at func(*T) *spec.Sharing) field[T] {
 	return newField("shared", "bool", func(a *arg, dst *T) {
 		switch shared, ok := a.boolean(); {
+		case ok && shared && a.ev.call != nil:
+			a.invalid("A block in a module can't be shared with other stacks. Move it to the spec's own folder.")
 		case ok && shared:
 			*at(dst) = spec.Shared
 		case ok:
@@ -199,7 +201,7 @@ func (k *kindBlocks) visible() []*block {
 // consultCatalog makes the catalog available if it may have blocks of a kind, and reports whether that is so.
 func (ev *evaluator) consultCatalog(k *kindBlocks) bool {
 	name := k.kind.name()
-	if !slices.Contains(sharedKinds, name) || ev.hasHosts() && slices.Contains(hostStackKinds, name) {
+	if ev != ev.root || !slices.Contains(sharedKinds, name) || ev.hasHosts() && slices.Contains(hostStackKinds, name) {
 		return false
 	}
 	if !ev.partial { // Otherwise the missing block is probably in the file that didn't parse.

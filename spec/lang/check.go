@@ -91,15 +91,15 @@ func lookupElement[T any](ev *evaluator, addr spec.Address) *T {
 	if addr == "" {
 		return nil
 	}
-	k := ev.kinds[addr.Kind()]
+	k := ev.root.kinds[addr.Kind()]
 	if k == nil {
 		return nil
 	}
-	blocks := k.byLabel
-	if addr.Tenant() != ev.tenant {
-		blocks = k.shared
+	b := k.shared[addr.Label()]
+	if addr.Tenant() == ev.tenant {
+		b = ev.blockAt(addr)
 	}
-	if b := blocks[addr.Label()]; b != nil && !b.failed {
+	if b != nil && !b.failed {
 		list, _ := b.elements.([]T)
 		if b.repeat == once && len(list) == 1 {
 			return &list[0]

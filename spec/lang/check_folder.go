@@ -86,7 +86,7 @@ func (ev *evaluator) checkAddresses(s *spec.Spec) {
 // nicAttrRange returns the range of the named attribute in the first nic block that sets it, or else the instance's
 // header.
 func (ev *evaluator) nicAttrRange(addr spec.Address, field string) hcl.Range {
-	b := ev.kinds["instance"].byLabel[addr.Label()]
+	b := ev.blockAt(addr)
 	s := b.kind.schema()
 	for _, it := range b.content.blocks {
 		info := s.blocks[it.nested]

@@ -2,6 +2,7 @@ package lang
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
@@ -13,7 +14,7 @@ import (
 type topLevelBlocks struct {
 	novaplan, scheduler, migration     []*block
 	variables, outputs, moved, removed []*block
-	quotas                             []*block
+	quotas, checks                     []*block
 }
 
 // allKinds returns the kinds of blocks that have addresses, in evaluation order: a kind comes before the kinds that
@@ -27,7 +28,6 @@ func allKinds() []kind {
 
 // plannedBlocks are known blocks that this version doesn't have.
 var plannedBlocks = map[string]string{
-	"module": "module blocks", "check": "check blocks",
 	"data": "data blocks", "import": "import blocks",
 	"auto_apply": "auto_apply blocks",
 }
@@ -45,12 +45,15 @@ var unlabelledBlocks = map[string]bool{
 	"novaplan": true, "locals": true, "scheduler": true, "migration": true, "moved": true, "removed": true,
 }
 
+// namedBlocks are the blocks that take a label and aren't among allKinds.
+var namedBlocks = []string{"variable", "output", "quota", "module", "check"}
+
 func topSchema() *hcl.BodySchema {
 	s := &hcl.BodySchema{}
 	for _, k := range allKinds() {
 		s.Blocks = append(s.Blocks, hcl.BlockHeaderSchema{Type: k.name(), LabelNames: []string{"label"}})
 	}
-	for _, name := range []string{"variable", "output", "quota"} {
+	for _, name := range namedBlocks {
 		s.Blocks = append(s.Blocks, hcl.BlockHeaderSchema{Type: name, LabelNames: []string{"name"}})
 	}
 	for _, name := range sortedKeys(unlabelledBlocks) {
@@ -118,11 +121,13 @@ func (c *topLevelBlocks) collectBlock(
 	b := &block{def: def}
 	noLabel := unlabelledBlocks[typ]
 	_, isKind := ev.kinds[typ]
-	if !noLabel && !isKind && typ != "variable" && typ != "output" && typ != "quota" {
+	if !noLabel && !isKind && !slices.Contains(namedBlocks, typ) {
 		ev.errorf(typeRng, "Unsupported block", "There is no block of type %q.%s", typ, didYouMean(typ, blockNames()))
 		return
 	}
 	switch {
+	case ev.refuseInModule(typ, def):
+		return
 	case noLabel && len(labels) > 0:
 		ev.errorf(labelRanges[0], "Too many labels", "A %s block takes no label.", typ)
 		return
@@ -166,6 +171,11 @@ func (c *topLevelBlocks) addBlock(ev *evaluator, typ string, b *block, body hcl.
 	case "quota":
 		read(quotaTable.sch)
 		c.quotas = append(c.quotas, b)
+	case "check":
+		read(checkTable.sch)
+		c.checks = append(c.checks, b)
+	case "module":
+		ev.collectCall(b, body)
 	case "locals":
 		ev.collectLocals(body)
 	default:
@@ -182,7 +192,7 @@ func (c *topLevelBlocks) addBlock(ev *evaluator, typ string, b *block, body hcl.
 
 func (c *topLevelBlocks) registerBlock(ev *evaluator, b *block, k *kindBlocks) {
 	b.kind = k.kind
-	b.address = spec.NewAddress(k.kind.name(), b.label)
+	b.address = spec.NewAddress(k.kind.name(), b.label).InModule(ev.module)
 	if b.label == "" {
 		ev.errorf(b.labelRng, "Invalid label", "A label can't be empty.")
 		return

@@ -46,14 +46,21 @@ func (ev *evaluator) refuseBlockForFact(t hcl.Traversal) bool {
 
 // deferred translates and checks the attribute. It returns nil for a mistake, and for null.
 func (a *arg) deferred(purpose expr.Purpose) spec.Expr {
-	t := &translator{arg: a}
+	return (&translator{arg: a}).compile(purpose, expr.Compile)
+}
+
+// compile translates the whole attribute, and reports the mistakes that check finds in the result.
+func (t *translator) compile(
+	purpose expr.Purpose, check func(spec.Expr, expr.Purpose) (*expr.Program, []expr.Mistake),
+) spec.Expr {
+	a := t.arg
 	if t.translate(a.nativeExpr()); a.failed {
 		return nil
 	}
 	if a.null = len(t.terms) == 1 && t.terms[0].Op == spec.OpNull; a.null {
 		return nil
 	}
-	_, mistakes := expr.Compile(t.terms, purpose)
+	_, mistakes := check(t.terms, purpose)
 	for _, m := range mistakes {
 		detail := "In " + a.name + ", " + m.Problem + "."
 		if m.Unknown != "" {
@@ -90,6 +97,7 @@ type translator struct {
 	arg    *arg
 	terms  spec.Expr
 	ranges []hcl.Range // parallel to terms
+	check  bool        // the attribute belongs to a check block
 	locals []string    // the variables of the enclosing for expressions
 }
 
@@ -114,8 +122,19 @@ func (t *translator) fail(at hcl.Range, detail string) {
 // isDeferred reports whether only the planner can evaluate e.
 func (t *translator) isDeferred(e hcl.Expression) bool {
 	return slices.ContainsFunc(e.Variables(), func(ref hcl.Traversal) bool {
+		if t.check && (ref.RootName() == expr.PlanName || t.arg.ev.isLate(ref)) {
+			return true
+		}
 		return isPlacementFact(ref) || slices.Contains(t.locals, ref.RootName())
 	})
+}
+
+// subject names what only the planner knows, for messages.
+func (t *translator) subject() string {
+	if t.check {
+		return "what the planner decides"
+	}
+	return "request or candidate"
 }
 
 var operators = map[*hclsyntax.Operation]spec.Op{
@@ -128,18 +147,31 @@ var operators = map[*hclsyntax.Operation]spec.Op{
 }
 
 func (t *translator) translate(e hcl.Expression) {
-	if !t.isDeferred(e) {
+	switch splat, isSplat := e.(*hclsyntax.SplatExpr); {
+	case len(t.terms) > spec.MaxExprTerms: // Compiling refuses it.
+	case !t.isDeferred(e):
 		t.evaluate(e)
-		return
+	case isSplat && t.check:
+		t.splat(splat)
+	default:
+		t.translateDeferred(e)
 	}
+}
+
+func (t *translator) translateDeferred(e hcl.Expression) {
 	switch at := e.Range(); e := e.(type) {
 	case *meteredExpr:
+		t.translate(e.Expression)
+	case *measuredPart:
 		t.translate(e.Expression)
 	case *hclsyntax.ParenthesesExpr:
 		t.translate(e.Expression)
 	case *hclsyntax.TemplateWrapExpr:
 		t.translate(e.Wrapped)
 	case *hclsyntax.ScopeTraversalExpr:
+		if t.decided(at, e.Traversal) {
+			return
+		}
 		t.traverse(at, e.Traversal[1:], func() {
 			t.add(e.Traversal[0].SourceRange(), spec.Term{Op: spec.OpName, Text: e.Traversal.RootName()})
 		})
@@ -171,13 +203,13 @@ func (t *translator) translate(e hcl.Expression) {
 		t.translate(e.Wrapped)
 	case *hclsyntax.FunctionCallExpr:
 		if e.ExpandFinal {
-			t.fail(at, "Arguments that depend on request or candidate can't be expanded with ...; list them.")
+			t.fail(at, "Arguments that depend on "+t.subject()+" can't be expanded with ...; list them.")
 		}
 		t.apply(at, spec.Term{Op: spec.OpCall, Text: e.Name}, e.Args...)
 	case *hclsyntax.ForExpr:
 		t.loop(e)
 	default:
-		t.fail(at, "This kind of expression can't be applied to request or candidate. Write [for x in LIST : ...] "+
+		t.fail(at, "This kind of expression can't be applied to "+t.subject()+". Write [for x in LIST : ...] "+
 			"for a splat, and join for a %{ for } directive.")
 	}
 }
@@ -199,8 +231,12 @@ func (t *translator) traverse(at hcl.Range, steps hcl.Traversal, addSource func(
 }
 
 func (t *translator) loop(e *hclsyntax.ForExpr) {
+	if e.KeyExpr != nil && t.check && !e.Group {
+		t.mapLoop(e)
+		return
+	}
 	if e.KeyExpr != nil {
-		t.fail(e.Range(), "A for expression over request or candidate can only make a list: [for x in LIST : ...].")
+		t.fail(e.Range(), "A for expression over "+t.subject()+" can only make a list: [for x in LIST : ...].")
 		return
 	}
 	inner := []hclsyntax.Expression{e.ValExpr}

@@ -16,6 +16,9 @@
 // indexed dynamically and passed through locals. Attributes that only name a block, such as depends_on and those of
 // moved, are read as addresses and never evaluated.
 //
+// A module block gets an evaluator for each of its elements (module.go). Checks are translated for the planner
+// (kind_check.go).
+//
 // A folder can refer to the blocks that other stacks share (catalog.go). One that uses another stack's hosts is a
 // tenant, and its addresses get a prefix (tenant.go).
 package lang

@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/expr"
 )
 
 const docsFile = "../../docs/language.md"
@@ -26,8 +29,9 @@ func documented() map[string]struct {
 		"novaplan": {settingsTable.doc, settingsTable.sch}, "variable": {variableTable.doc, variableTable.sch},
 		"output": {outputTable.doc, outputTable.sch}, "scheduler": {schedulerTable.doc, schedulerTable.sch},
 		"migration": {migrationTable.doc, migrationTable.sch},
-		"quota":     {quotaTable.doc, quotaTable.sch},
-		"moved":     {"", movedTable.sch}, "removed": {"", removedTable.sch},
+		"module":    {moduleTable.doc, moduleTable.sch}, "check": {checkTable.doc, checkTable.sch},
+		"quota": {quotaTable.doc, quotaTable.sch},
+		"moved": {"", movedTable.sch}, "removed": {"", removedTable.sch},
 		"zone": {zoneTable.doc, zoneTable.sch}, "host": {hostTable.doc, hostTable.sch},
 		"aggregate": {aggregateTable.doc, aggregateTable.sch},
 		"pool":      {poolTable.doc, poolTable.sch}, "flavor": {flavorTable.doc, flavorTable.sch},
@@ -93,6 +97,8 @@ func generated(t *testing.T, marker string) string {
 			}
 		}
 		return strings.Join(names, ", ") + ".\n"
+	case "check functions":
+		return "`" + strings.Join(expr.CheckFunctionNames(), "`, `") + "`.\n"
 	case "image properties":
 		b := strings.Builder{}
 		b.WriteString("| property | values | meaning |\n|---|---|---|\n")
@@ -112,9 +118,16 @@ func generated(t *testing.T, marker string) string {
 			"| iterations of all `for` expressions and ranges in a folder | %d |\n"+
 			"| elements of one block's `count` or `for_each` | %d |\n"+
 			"| length of a chain of references | %d |\n"+
-			"| characters in a local value, counting 64 per list or map element | %d |\n",
+			"| characters in a local value, counting 64 per list or map element | %d |\n"+
+			"| modules, counting each element of a `count` or `for_each` | %d |\n"+
+			"| nesting of modules | %d |\n"+
+			"| different folders of modules | %d |\n"+
+			"| bytes in the files of modules, counted once for each use | %d |\n"+
+			"| elements of all blocks in modules | %d |\n"+
+			"| steps of all checks in a plan | %d |\n",
 			l.FileBytes, l.FolderBytes, l.Nesting, l.Operators, l.ForNesting, l.Iterations, l.Elements,
-			l.References, l.Value)
+			l.References, l.Value, l.Modules, spec.MaxModuleDepth, maxModuleFolders, l.FolderBytes, l.Elements,
+			expr.MaxCheckSteps)
 	}
 	t.Fatalf("unknown marker %q", marker)
 	return ""

@@ -8,12 +8,15 @@ import (
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/zclconf/go-cty/cty"
+
+	"github.com/novaplan/novaplan/spec"
 )
 
-// evaluator holds the evaluation state of one call to Load.
-type evaluator struct {
+// session holds the state of one call to Load that the folder and its modules share.
+type session struct {
 	ctx      context.Context
-	dir      string
+	dir      string // the spec's own folder
+	version  string // see Options.Version
 	lim      Limits
 	confined bool // see Options.Confined
 	diags    hcl.Diagnostics
@@ -35,6 +38,29 @@ type evaluator struct {
 	// stopReported is set once the diagnostic about stopped evaluation has been emitted.
 	stopReported bool
 
+	path []pathNode // the nodes being evaluated, outermost first
+	// currentField is the block attribute whose references are being resolved, or nil. Hints use its type.
+	currentField *fieldInfo
+	tenant       string // the prefix of the folder's addresses; "" for the host stack
+	catalog      catalogState
+	files        map[string]*hcl.File // the sources, for inspecting how a value is spelled; see Folder.Files
+
+	root           *evaluator
+	modules        map[spec.Address]*evaluator // the instances of modules
+	moduleMessages map[string][]string         // the details that modules have reported, by place and summary
+	// makeInstance is evaluator.instantiate. Calling that directly would make the tables of blocks, which it reads,
+	// depend on themselves for their initialisation.
+	makeInstance func(*evaluator, *moduleCall)
+	// These count towards the limits.
+	moduleCount, moduleElements int
+	moduleBytes                 int64
+}
+
+// evaluator evaluates the blocks of the spec's own folder, or of one instance of a module.
+type evaluator struct {
+	*session
+	workDir   string // the folder that paths are relative to
+	top       *topLevelBlocks
 	base      *hcl.EvalContext // the functions, and every fully evaluated root name
 	variables map[string]*variable
 	locals    map[string]*local
@@ -42,12 +68,15 @@ type evaluator struct {
 	outputs   []*output
 	quotas    []*block
 	kinds     map[string]*kindBlocks
-	path      []pathNode // the nodes being evaluated, outermost first
-	// currentField is the block attribute whose references are being resolved, or nil. Hints use its type.
-	currentField *fieldInfo
-	tenant       string // the prefix of the folder's addresses; "" for the host stack
-	catalog      catalogState
-	files        map[string]*hcl.File // the sources, for inspecting how a value is spelled; see Folder.Files
+	calls     map[string]*moduleCall
+	callList  []*moduleCall // spec order
+
+	// The rest is set in a module. Its template has a source only.
+	source  *moduleSource
+	module  spec.Address // of the instance
+	parent  *evaluator
+	call    *moduleCall
+	element int // of the call
 }
 
 // kindBlocks holds the blocks of one kind.
@@ -77,9 +106,14 @@ type pathNode struct {
 func (ev *evaluator) cancelled() bool { return ev.ctx.Err() != nil }
 
 func (ev *evaluator) add(d *hcl.Diagnostic) {
-	ev.diags = append(ev.diags, d)
 	if d.Severity == hcl.DiagError {
 		ev.errors++
+	}
+	if ev.call != nil && d.Subject != nil {
+		d = ev.inModule(d)
+	}
+	if d != nil {
+		ev.diags = append(ev.diags, d)
 	}
 }
 
@@ -150,7 +184,7 @@ func (ev *evaluator) reportCycle(name string) {
 
 // evalLocal evaluates a local value, once.
 func (ev *evaluator) evalLocal(l *local) {
-	name := "local." + l.name
+	name := ev.qualify("local." + l.name)
 	switch l.state {
 	case finished:
 		return
@@ -191,11 +225,11 @@ func (ev *evaluator) evalBlock(b *block) {
 	case finished:
 		return
 	case running:
-		ev.reportCycle(b.title())
+		ev.reportCycle(string(b.address.Local()))
 		return
 	}
 	b.state = running
-	if ev.enter(b.title(), b.def) && !ev.cancelled() {
+	if ev.enter(string(b.address.Local()), b.def) && !ev.cancelled() {
 		b.kind.decode(ev, b)
 	} else {
 		b.failed = true
@@ -240,8 +274,14 @@ func (ev *evaluator) rootContext(refs []hcl.Traversal) *hcl.EvalContext {
 // rootValue returns the value of a root name such as "flavor". If some of its blocks aren't evaluated yet, complete is
 // false and the value holds only the blocks that refs name.
 func (ev *evaluator) rootValue(root string, refs []hcl.Traversal) (v cty.Value, complete, known bool) {
-	if root == "local" {
+	switch {
+	case root == "local":
 		return ev.localRoot(refs)
+	case root == "var" && ev.call != nil:
+		v, complete = ev.variableRoot()
+		return v, complete, true
+	case root == spec.ModuleKind:
+		return ev.moduleRoot(refs, (*moduleCall).earlyValue), false, true
 	}
 	k, ok := ev.kinds[root]
 	if !ok || root == "instance" {

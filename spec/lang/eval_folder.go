@@ -12,19 +12,58 @@ import (
 )
 
 // evalFolder evaluates the collected blocks into s and checks the result.
-func (ev *evaluator) evalFolder(c *topLevelBlocks, in *inputs, version string, s *spec.Spec) {
+func (ev *evaluator) evalFolder(c *topLevelBlocks, in *inputs, s *spec.Spec) {
 	ev.declareVariables(c.variables)
 	ev.resolveVariables(in)
+	ev.sortLocals()
+	mayBeTenant := ev.catalog.fetch != nil && !ev.hasHosts()
+	if mayBeTenant {
+		ev.decodeIdentity(c, s)
+		ev.decideTenant(c, s)
+	}
+	if ev.walk((*evaluator).evalBlocks); ev.cancelled() {
+		return
+	}
+	ev.walk(func(in *evaluator) {
+		if in.call != nil {
+			in.finishModule()
+			in.applyDependsOn()
+		}
+	})
+	ev.assembleSpec(s)
+	if !mayBeTenant {
+		ev.decodeIdentity(c, s)
+	}
+	if s.Fleet == "" && s.Tenant {
+		s.Fleet = ev.catalog.spec.Fleet
+	}
+	s.Fleet = cmp.Or(s.Fleet, "default")
+	ev.decodeSettings(c, s)
+	s.Quotas = ev.evalQuotas(c.quotas)
+	ev.declareOutputs(c.outputs)
+	s.Moved, s.Removed = ev.evalHistory()
+	s.Checks = ev.evalChecks()
+	ev.checkOutputs(s)
+	ev.checkFolder(s)
+	ev.checkStack(c, s)
+}
+
+func (ev *evaluator) sortLocals() {
 	slices.SortFunc(ev.localList, func(a, b *local) int {
 		if c := strings.Compare(a.rng.Filename, b.rng.Filename); c != 0 {
 			return c
 		}
 		return a.rng.Start.Byte - b.rng.Start.Byte
 	})
-	mayBeTenant := ev.catalog.fetch != nil && !ev.hasHosts()
-	if mayBeTenant {
-		ev.decodeIdentity(c, version, s)
-		ev.decideTenant(c, s)
+}
+
+// evalBlocks evaluates the values and the blocks with addresses of the folder, or of a module's instance.
+func (ev *evaluator) evalBlocks() {
+	if ev.call != nil {
+		for _, name := range sortedKeys(ev.variables) {
+			ev.evalArgument(ev.variables[name])
+			ev.validateVariable(ev.variables[name])
+		}
 	}
 	for _, l := range ev.localList {
 		ev.evalLocal(l)
@@ -40,22 +79,6 @@ func (ev *evaluator) evalFolder(c *topLevelBlocks, in *inputs, version string, s
 			ev.evalBlock(b)
 		}
 	}
-	ev.assembleSpec(s)
-	if !mayBeTenant {
-		ev.decodeIdentity(c, version, s)
-	}
-	if s.Fleet == "" && s.Tenant {
-		s.Fleet = ev.catalog.spec.Fleet
-	}
-	s.Fleet = cmp.Or(s.Fleet, "default")
-	ev.decodeSettings(c, s)
-	s.Quotas = ev.evalQuotas(c.quotas)
-	ev.declareOutputs(c.outputs)
-	s.Moved = ev.evalMoved(c.moved)
-	s.Removed = ev.evalRemoved(c.removed, s.Moved)
-	ev.checkOutputs(s)
-	ev.checkFolder(s)
-	ev.checkStack(c, s)
 }
 
 // assembleSpec puts the evaluated blocks into spec order.
@@ -76,7 +99,7 @@ func (ev *evaluator) assembleSpec(s *spec.Spec) {
 }
 
 func gatherElements[T any](ev *evaluator, kind string) []T {
-	list := ev.kinds[kind].list
+	list := ev.allBlocks(kind)
 	total := 0
 	for _, b := range list {
 		part, _ := b.elements.([]T)
@@ -100,13 +123,13 @@ func gatherElements[T any](ev *evaluator, kind string) []T {
 }
 
 // decodeIdentity decodes the novaplan block. It leaves an unset fleet empty.
-func (ev *evaluator) decodeIdentity(c *topLevelBlocks, version string, s *spec.Spec) {
+func (ev *evaluator) decodeIdentity(c *topLevelBlocks, s *spec.Spec) {
 	s.Stack = spec.DefaultStack
 	if b := ev.singleBlock(c.novaplan, "novaplan"); b != nil {
 		decodeOne(ev, b, settingsTable, s)
 		if item := b.content.attr(settingsTable.sch, "required_version"); item != nil && s.RequiredVersion != "" {
 			a := arg{ev: ev, item: item, expr: item.expr, rng: item.rng, name: "required_version", refs: item.refs}
-			a.checkVersion(s.RequiredVersion, version)
+			a.checkVersion(s.RequiredVersion, ev.version)
 		}
 	}
 }
@@ -170,7 +193,7 @@ func (ev *evaluator) checkNames(s *spec.Spec) {
 // attrRange returns the range of an attribute of the block at addr, or of the block's header if the attribute is
 // omitted.
 func (ev *evaluator) attrRange(addr spec.Address, field string) hcl.Range {
-	b := ev.kinds[addr.Kind()].byLabel[addr.Label()]
+	b := ev.blockAt(addr)
 	if item := b.content.attr(b.kind.schema(), field); item != nil {
 		return item.expr.Range()
 	}

@@ -55,7 +55,7 @@ func (ev *evaluator) expand(b *block) bool {
 		if b.original == nil || !b.original.expanded {
 			ev.requireContent(b.content, b.kind.schema(), b)
 		}
-		b.expanded = ev.repeatBlock(b)
+		b.expanded = ev.repeatBlock(b) && ev.admitElements(b)
 		b.failed = !b.expanded
 	}
 	return b.expanded

@@ -241,32 +241,38 @@ func (a *arg) addresses() ([]spec.Address, bool) {
 	}
 	var out []spec.Address
 	for _, e := range exprs {
-		t, ok := a.ev.resolveAddress(a, e, "instance")
+		targets, ok := a.ev.resolveInstances(a, e)
 		if !ok {
 			a.failed = true
 			continue
 		}
-		if t.block == a.scope.block &&
-			(t.whole || t.block.repeat == once || a.scope.perKey && t.element == a.scope.key) {
-			hint := " A server_group relates the instances of one block to each other."
-			if a.name == "depends_on" {
-				hint = ""
-			}
-			at := *a // Report on a copy, so that the remaining elements are checked too.
-			at.expr = e
-			at.fail("Refers to itself", "%s of %s names the block itself.%s", a.name, t.block.title(), hint)
-			a.failed = true
-			continue
-		}
-		if !t.whole {
-			out = append(out, t.address())
-			continue
-		}
-		for i := range t.block.size() {
-			out = append(out, t.block.elementAddress(i))
+		for _, t := range targets {
+			out = a.appendTarget(out, t, e)
 		}
 	}
 	return out, !a.failed
+}
+
+// appendTarget appends the addresses of the instances that the expression e names.
+func (a *arg) appendTarget(out []spec.Address, t target, e hcl.Expression) []spec.Address {
+	if t.block == a.scope.block && (t.whole || t.block.repeat == once || a.scope.perKey && t.element == a.scope.key) {
+		hint := " A server_group relates the instances of one block to each other."
+		if a.name == "depends_on" {
+			hint = ""
+		}
+		at := *a // Report on a copy, so that the remaining elements are checked too.
+		at.expr = e
+		at.fail("Refers to itself", "%s of %s names the block itself.%s", a.name, t.block.title(), hint)
+		a.failed = true
+		return out
+	}
+	if !t.whole {
+		return append(out, t.address())
+	}
+	for i := range t.block.size() {
+		out = append(out, t.block.elementAddress(i))
+	}
+	return out
 }
 
 // readKeywords reads a list of bare names, as in ignore_changes.

@@ -77,7 +77,7 @@ type fileReader struct {
 func (r *fileReader) resolve(name string) (string, error) {
 	full := expandHome(name)
 	if !platform.Rooted(full) {
-		full = filepath.Join(r.ev.dir, full)
+		full = filepath.Join(r.ev.workDir, full)
 	}
 	return r.trackPath(name, filepath.Clean(full))
 }
@@ -112,7 +112,12 @@ func (r *fileReader) read(name string) ([]byte, error) {
 	}
 	src, err := r.open(full)
 	if errors.Is(err, fs.ErrNotExist) && !platform.Rooted(expandHome(name)) {
-		return nil, fmt.Errorf("file %q: %w in %s; paths are relative to the folder of the spec", name, err, r.ev.dir)
+		owner := "spec"
+		if r.ev != r.ev.root {
+			owner = "module"
+		}
+		return nil, fmt.Errorf("file %q: %w in %s; paths are relative to the folder of the %s",
+			name, err, r.ev.workDir, owner)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("file %q: %w", name, err)

@@ -29,7 +29,7 @@ func (r *fileReader) fileSet(args []cty.Value, _ cty.Type) (cty.Value, error) {
 	}
 	top, err := os.Stat(root)
 	if err != nil {
-		return cty.NilVal, fmt.Errorf("folder %q: %w in %s", args[0].AsString(), unwrapPathError(err), r.ev.dir)
+		return cty.NilVal, fmt.Errorf("folder %q: %w in %s", args[0].AsString(), unwrapPathError(err), r.ev.workDir)
 	}
 	found := map[string]cty.Value{}
 	for _, pattern := range patterns {

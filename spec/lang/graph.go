@@ -15,8 +15,8 @@ type Graph struct {
 	Edges []GraphEdge
 }
 
-// GraphNode is a block, a variable, a local value or an output. Names are those that the folder writes, without a
-// tenant's prefix. A block that another stack shares has no Source.
+// GraphNode is a block, a variable, a local value or an output; a module is one node. Names are those that the folder
+// writes, without a tenant's prefix. A block that another stack shares has no Source.
 type GraphNode struct {
 	Name   string // "instance.web", "local.hosts", "var.drain"
 	Source spec.Source
@@ -41,6 +41,18 @@ func (f *Folder) Graph() Graph {
 			g.addNode(b.title(), b.def)
 			g.addContent(b.title(), b.content, k.schema())
 		}
+	}
+	for _, call := range f.ev.callList {
+		g.addNode(call.title(), call.def)
+		g.addContent(call.title(), call.content, moduleTable.sch)
+		for _, name := range sortedKeys(call.args) {
+			g.addRefs(call.title(), call.args[name].refs)
+		}
+	}
+	for _, b := range f.ev.top.checks {
+		name := string(spec.NewAddress("check", b.label))
+		g.addNode(name, b.def)
+		g.addContent(name, b.content, checkTable.sch)
 	}
 	for _, b := range f.ev.quotas {
 		g.addNode(b.title(), b.def)
@@ -84,7 +96,7 @@ func (g *graphBuilder) addRefs(from string, refs []hcl.Traversal) {
 		root := t.RootName()
 		name, named := stepName(t, 1)
 		switch k, isKind := g.ev.kinds[root]; {
-		case root == "var" || root == "local":
+		case root == "var" || root == "local" || root == spec.ModuleKind:
 			if named {
 				g.addEdge(from, root+"."+name)
 			}

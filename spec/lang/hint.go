@@ -1,6 +1,7 @@
 package lang
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/hashicorp/hcl/v2"
@@ -43,7 +44,7 @@ func (ev *evaluator) withAttributeHint(d *hcl.Diagnostic) *hcl.Diagnostic {
 		}
 		names, missing = missingAttribute(source, e.Traversal)
 	}
-	hint := suggestFrom(missing, names)
+	hint := cmp.Or(ev.lateOutputHint(missing), suggestFrom(missing, names))
 	if hint == "" && len(names) > 0 && len(names) <= maxListedAttributes {
 		hint = " It has " + joinAnd(names) + "."
 	}

@@ -32,7 +32,7 @@ func (ev *evaluator) unknownNameHint(t hcl.Traversal) string {
 		return " There are no workspaces here: each fleet has a folder or a server of its own, " +
 			"and a variable can tell them apart."
 	case root == "path":
-		return " Paths are relative to the folder of the spec already."
+		return " There are path.module and path.root. Paths are relative to the folder of their file already."
 	case root == "self":
 		return ""
 	case len(t) == 1 && (lower == "true" || lower == "false" || lower == "null"):
@@ -85,7 +85,7 @@ func (ev *evaluator) blockHint(k *kindBlocks, word string) string {
 	var labels []string
 	for _, b := range k.visible() {
 		if b.repeat == byKey && slices.Contains(b.keys, word) {
-			return fmt.Sprintf(" Write %s.", b.address.Local().Key(word))
+			return fmt.Sprintf(" Write %s.", b.address.Relative().Key(word))
 		}
 		labels = append(labels, b.label)
 	}

@@ -48,7 +48,10 @@ func (a *arg) readImageSource(i *spec.Image) {
 	a.checkTenantImage(s)
 	i.Location, i.Written = filepath.Clean(s), filepath.Clean(s)
 	if !platform.Rooted(s) {
-		i.Location = filepath.Join(a.ev.dir, s)
+		i.Location = filepath.Join(a.ev.workDir, s)
+	}
+	if inside, err := filepath.Rel(a.ev.workDir, i.Location); err == nil && filepath.IsLocal(inside) {
+		i.Written = inside // for a module that lies outside the folder
 	}
 	if inside, err := filepath.Rel(a.ev.dir, i.Location); err == nil && filepath.IsLocal(inside) {
 		i.Written, i.Location = inside, textfile.Spelled(i.Location)

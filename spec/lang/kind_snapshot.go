@@ -30,9 +30,12 @@ var snapshotTable = (&table[spec.Snapshot]{
 // outlives its instance. An address with a computed index must exist.
 func setSnapshotInstance(a *arg, s *spec.Snapshot) {
 	if _, diags := hcl.AbsTraversalForExpr(a.expr); diags.HasErrors() {
-		t, ok := a.ev.resolveAddress(a, a.expr, "instance")
-		if a.failed = !ok; ok {
-			s.Instance = t.address()
+		targets, ok := a.ev.resolveInstances(a, a.expr)
+		switch a.failed = !ok; {
+		case ok && len(targets) != 1:
+			a.fail("Invalid address", "A snapshot is made of an instance, this is a module.")
+		case ok:
+			s.Instance = targets[0].address()
 		}
 		return
 	}

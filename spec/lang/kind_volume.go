@@ -102,7 +102,7 @@ func (ev *evaluator) checkVolumes(s *spec.Spec) {
 
 // attachRange returns where the first attach block of an instance is written.
 func (ev *evaluator) attachRange(addr spec.Address) hcl.Range {
-	b := ev.kinds["instance"].byLabel[addr.Label()]
+	b := ev.blockAt(addr)
 	s := b.kind.schema()
 	for _, it := range b.content.blocks {
 		if s.blocks[it.nested].name == "attach" {

@@ -12,6 +12,7 @@ type Limits struct {
 	Iterations  int // total steps of a folder's for expressions and large functions; default 20,000,000
 	Elements    int // elements of one block's count or for_each; default 1,000,000
 	References  int // length of a chain of references; default 2,000
+	Modules     int // instances of modules, at all depths; default 10,000
 	Value       int // characters of one local value, where an element of a list or map counts as 64; default 64 MiB
 }
 
@@ -29,6 +30,7 @@ func (l Limits) withDefaults() Limits {
 	set(&l.Iterations, 20_000_000)
 	set(&l.Elements, 1_000_000)
 	set(&l.References, 2000)
+	set(&l.Modules, 10_000)
 	set(&l.Value, 64<<20)
 	return l
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/hashicorp/hcl/v2/json"
-	"github.com/zclconf/go-cty/cty"
 
 	"github.com/novaplan/novaplan/internal/textfile"
 	"github.com/novaplan/novaplan/spec"
@@ -74,7 +73,9 @@ type loader struct {
 	misnamed   []*misnamedFile       // files whose names resemble those of spec or variable files
 	trialLoads int                   // extra evaluations made with misnamed variable files
 	totalBytes int
-	blocks     topLevelBlocks
+	blocks     *topLevelBlocks
+	sources    map[string]*moduleSource // by folder
+	checkouts  map[string]string        // the folders of git revisions, by repository and ref
 	bodies     equalBodies
 	shared     bool // at least one block shares another's content
 }
@@ -102,10 +103,10 @@ func newLoader(ctx context.Context, dir string, opts Options) *loader {
 	}
 	ld := &loader{
 		opts: opts, dir: abs, files: map[string]*hcl.File{}, saved: map[string][]byte{},
-		correctors: map[string]*corrector{},
+		correctors: map[string]*corrector{}, sources: map[string]*moduleSource{}, checkouts: map[string]string{},
 	}
 	ld.ev = newEvaluator(ctx, abs, opts)
-	ld.ev.files = ld.files
+	ld.ev.files, ld.blocks = ld.files, ld.ev.top
 	return ld
 }
 
@@ -120,10 +121,11 @@ func (ld *loader) loadFolder(dir string) (*Folder, hcl.Diagnostics) {
 				ld.loadFile(name)
 			}
 		}
-		ld.ev.evalFolder(&ld.blocks, in, ld.opts.Version, f.Spec)
+		ld.loadModules(ld.ev, moduleFolder{dir: ld.dir, shown: "."}, nil)
+		ld.ev.evalFolder(ld.blocks, in, f.Spec)
 		ld.findUnreadFiles(f)
-		ld.ev.warnBOMs()
-		ld.ev.warnInvisibleInUserData()
+		ld.ev.walk((*evaluator).warnBOMs)
+		ld.ev.walk((*evaluator).warnInvisibleInUserData)
 	}
 	if err := ctx.Err(); err != nil {
 		ld.ev.add(&hcl.Diagnostic{
@@ -137,24 +139,16 @@ func (ld *loader) loadFolder(dir string) (*Folder, hcl.Diagnostics) {
 }
 
 func newEvaluator(ctx context.Context, dir string, opts Options) *evaluator {
-	ev := &evaluator{
-		ctx:       ctx,
-		dir:       dir,
-		lim:       opts.Limits.withDefaults(),
-		confined:  opts.Confined,
-		seen:      map[string]bool{},
-		reads:     map[string][]byte{},
-		variables: map[string]*variable{},
-		locals:    map[string]*local{},
-		kinds:     map[string]*kindBlocks{},
-		catalog:   catalogState{fetch: opts.Catalog, widened: map[hcl.Range]bool{}},
+	s := &session{
+		ctx: ctx, dir: dir, version: opts.Version, lim: opts.Limits.withDefaults(), confined: opts.Confined,
+		seen: map[string]bool{}, reads: map[string][]byte{},
+		catalog: catalogState{fetch: opts.Catalog, widened: map[hcl.Range]bool{}},
+		modules: map[spec.Address]*evaluator{}, moduleMessages: map[string][]string{},
+		makeInstance: (*evaluator).instantiate,
 	}
-	ev.budget = ev.lim.Iterations
-	for _, k := range allKinds() {
-		ev.kinds[k.name()] = &kindBlocks{kind: k, byLabel: map[string]*block{}}
-	}
-	ev.base = &hcl.EvalContext{Variables: map[string]cty.Value{}, Functions: ev.functions()}
-	return ev
+	s.budget, s.root = s.lim.Iterations, s.newScope(dir)
+	s.root.base.Functions = s.root.functions()
+	return s.root
 }
 
 // listFiles sorts the folder's entries into spec files, variable files and misnamed files. It reports whether there is
@@ -247,7 +241,8 @@ func (ld *loader) errorf(summary, format string, args ...any) {
 }
 
 // Reads returns the folder's dependencies other than its spec and variable files: the absolute path of everything that
-// a function accessed. The value is the file's content, or nil if the path was only tested or listed, or doesn't exist.
+// a function accessed, and of modules' folders and files.
+// The value is the file's content, or nil if the path was only tested or listed, or doesn't exist.
 func (f *Folder) Reads() map[string][]byte { return f.ev.reads }
 
 // Saved returns the spec and variable files as they are on disk, by the names in Files.
@@ -255,8 +250,13 @@ func (f *Folder) Saved() map[string][]byte { return f.saved }
 
 // readFile returns a file's text, within the limits.
 func (ld *loader) readFile(name, path string) ([]byte, bool) {
+	return ld.readText(name, path, ld.opts.Confined && filepath.Dir(path) == ld.dir)
+}
+
+// readText is readFile for a path that must not lead out of the folder if confined is set.
+func (ld *loader) readText(name, path string, confined bool) ([]byte, bool) {
 	read := readLimited
-	if ld.opts.Confined && filepath.Dir(path) == ld.dir {
+	if confined {
 		read = func(path string, limit int) ([]byte, error) { return readConfined(ld.dir, path, limit) }
 	}
 	if content, ok := ld.opts.Overlay[name]; ok {

@@ -23,6 +23,9 @@ func writeFolder(t testing.TB, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range files {
+		if err := os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700); err != nil {
+			t.Fatal(err)
+		}
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -145,23 +148,17 @@ func TestReferenceLoads(t *testing.T) {
 	}
 }
 
-func TestFullReferenceIsOnlyNotSupportedYet(t *testing.T) {
+func TestFullReferenceLoads(t *testing.T) {
 	src, err := os.ReadFile("testdata/reference/full.hcl")
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, diags := load(t, map[string]string{"a.np.hcl": string(src), "ops.pub": "ssh-ed25519 AAAA ops",
-		"web.yaml.tftpl": "${n}"}, Options{Env: referenceEnv})
-	count := 0
-	for _, d := range diags {
-		if d.Severity == hcl.DiagError {
-			if count++; d.Summary != "Not supported yet" {
-				t.Error(diagnosticsText(f, hcl.Diagnostics{d}))
-			}
-		}
-	}
-	if count != 2 {
-		t.Errorf("%d errors, want one for each of module and check", count)
+	f := mustLoad(t, map[string]string{
+		"a.np.hcl": string(src), "ops.pub": "ssh-ed25519 AAAA ops", "web.yaml.tftpl": "${n}",
+		"modules/shop/shop.np.hcl": `variable "network" {}` + "\n" + `server_group "cart" { policy = "affinity" }`,
+	}, Options{Env: referenceEnv})
+	if g := f.Spec.Groups; len(f.Spec.Checks) != 1 || g[len(g)-1].Address != "module.shop.server_group.cart" {
+		t.Errorf("checks %v, groups %v", f.Spec.Checks, g)
 	}
 }
 

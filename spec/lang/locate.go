@@ -10,15 +10,11 @@ import (
 // stages can point to the source. The address is that in the Spec, with a tenant's prefix. Locate returns nil if the
 // folder has no such block.
 func (f *Folder) Locate(address spec.Address, attribute string) *hcl.Range {
-	kind := f.ev.kinds[address.Kind()]
-	if kind == nil || address.Tenant() != f.ev.tenant {
+	b := f.ev.blockAt(address)
+	if b == nil || address.Tenant() != f.ev.tenant {
 		return nil
 	}
-	b := kind.byLabel[address.Label()]
-	if b == nil {
-		return nil
-	}
-	if item := b.content.attr(kind.kind.schema(), attribute); item != nil {
+	if item := b.content.attr(b.kind.schema(), attribute); item != nil {
 		rng := b.translateRange(item.expr.Range())
 		return &rng
 	}

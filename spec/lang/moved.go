@@ -64,41 +64,54 @@ func (ev *evaluator) literalAddress(expr hcl.Expression, attribute string) (spec
 		return "", false
 	}
 	t, diags := hcl.AbsTraversalForExpr(expr)
-	if diags.HasErrors() || len(t) < 2 || len(t) > 3 {
+	if diags.HasErrors() {
 		return bad()
 	}
-	label, ok := stepName(t, 1)
-	if !ok {
-		return bad()
-	}
-	kind := t.RootName()
-	if ev.kinds[kind] == nil {
-		ev.errorOnce(expr.Range(), "Invalid address",
-			fmt.Sprintf("There is no kind of block called %s.%s", kind, didYouMean(kind, sortedKeys(ev.kinds))))
-		return "", false
-	}
-	addr := spec.NewAddress(kind, label).In(ev.tenant)
-	if len(t) == 2 {
-		return addr, true
-	}
-	idx, ok := t[2].(hcl.TraverseIndex)
-	if !ok {
-		return bad()
-	}
-	if idx.Key.Type() == cty.Number {
-		n, _ := idx.Key.AsBigFloat().Int64()
-		if n < 0 {
+	addr, kind := ev.module, t.RootName()
+	for {
+		label, ok := stepName(t, 1)
+		if !ok || kind == spec.ModuleKind && !spec.IsModuleName(label) {
 			return bad()
 		}
-		return addr.Index(int(n)), true
+		if ev.kinds[kind] == nil && kind != spec.ModuleKind {
+			ev.errorOnce(expr.Range(), "Invalid address",
+				fmt.Sprintf("There is no kind of block called %s.%s", kind, didYouMean(kind, sortedKeys(ev.kinds))))
+			return "", false
+		}
+		if addr, t = withLiteralKey(spec.NewAddress(kind, label).InModule(addr), t[2:]); len(t) == 0 {
+			break
+		}
+		next, ok := t[0].(hcl.TraverseAttr)
+		if !ok || kind != spec.ModuleKind {
+			return bad()
+		}
+		kind = next.Name
 	}
-	return addr.Key(idx.Key.AsString()), true
+	if _, err := spec.ParseAddress(string(addr)); err != nil {
+		return bad()
+	}
+	return addr.In(ev.tenant), true
+}
+
+// withLiteralKey adds the first of the steps to an address if that is a number or a string in brackets. It returns the
+// steps that are left.
+func withLiteralKey(addr spec.Address, steps hcl.Traversal) (spec.Address, hcl.Traversal) {
+	if len(steps) == 0 {
+		return addr, steps
+	}
+	switch idx, ok := steps[0].(hcl.TraverseIndex); {
+	case ok && idx.Key.Type() == cty.Number:
+		n, _ := idx.Key.AsBigFloat().Int64()
+		return addr.Index(int(n)), steps[1:]
+	case ok && idx.Key.Type() == cty.String:
+		return addr.Key(idx.Key.AsString()), steps[1:]
+	}
+	return addr, steps
 }
 
 // exists reports whether the spec has the block, and the element, that addr names.
 func (ev *evaluator) exists(addr spec.Address) (blockThere, elementThere bool) {
-	k := ev.kinds[addr.Kind()]
-	b := k.byLabel[addr.Label()]
+	b := ev.blockAt(addr)
 	if b == nil {
 		return false, false
 	}
@@ -117,11 +130,44 @@ func (ev *evaluator) exists(addr spec.Address) (blockThere, elementThere bool) {
 	return true, false
 }
 
-// evalMoved checks the moved blocks and returns them.
-func (ev *evaluator) evalMoved(blocks []*block) []spec.Moved {
-	var out []spec.Moved
-	from, to := map[spec.Address]hcl.Range{}, map[spec.Address]hcl.Range{}
-	for _, b := range blocks {
+// history collects the moved and removed blocks of the folder and its modules.
+type history struct {
+	moves    []spec.Moved
+	modules  []moduleMove
+	from, to map[spec.Address]hcl.Range
+	removals []removal
+}
+
+// removal is a removed block that is yet to be checked against the moves.
+type removal struct {
+	spec.Removed
+	ev *evaluator
+	at hcl.Range
+}
+
+// evalHistory checks the moved and removed blocks and returns them.
+func (ev *evaluator) evalHistory() ([]spec.Moved, []spec.Removed) {
+	h := &history{from: map[spec.Address]hcl.Range{}, to: map[spec.Address]hcl.Range{}}
+	ev.walk(func(in *evaluator) {
+		in.readMoved(h)
+		in.readRemoved(h)
+	})
+	var removed []spec.Address
+	for _, r := range h.removals {
+		if r.From.Kind() != spec.ModuleKind {
+			removed = append(removed, r.From.Block())
+		}
+	}
+	moves := ev.expandModuleMoves(h.moves, h.modules, removed, h.from)
+	if ev.checkChains(moves, h.from, removed); len(ev.callList) > 0 {
+		sortChains(moves)
+	}
+	return moves, checkRemovals(h.removals, moves)
+}
+
+// readMoved checks the moved blocks of ev and adds them to h.
+func (ev *evaluator) readMoved(h *history) {
+	for _, b := range ev.top.moved {
 		var m movedBlock
 		movedTable.fill(ev, b.content, scope{block: b}, &m, allItems)
 		movedTable.checkRequired(ev, b.content, "a moved block")
@@ -130,15 +176,18 @@ func (ev *evaluator) evalMoved(blocks []*block) []spec.Moved {
 		}
 		f, ok1 := ev.literalAddress(m.from, "from")
 		t, ok2 := ev.literalAddress(m.to, "to")
-		if !ok1 || !ok2 || !ev.checkMove(m, f, t, from, to) {
+		if !ok1 || !ok2 || ev.inFailedModule(f) || ev.inFailedModule(t) || !ev.checkMove(m, f, t, h.from, h.to) {
 			continue
 		}
 		if !ev.isShift(f, t) || !isElement(f) { // Moves from earlier edits of a list may remain next to new ones.
-			from[f], to[t] = m.from.Range(), m.to.Range()
+			h.from[f], h.to[t] = m.from.Range(), m.to.Range()
 		}
-		out = append(out, spec.Moved{From: f, To: t, Source: b.source()})
+		if move := (spec.Moved{From: f, To: t, Source: b.source()}); f.Kind() != spec.ModuleKind {
+			h.moves = append(h.moves, move)
+		} else if ev.checkModuleMove(m, f, t) {
+			h.modules = append(h.modules, moduleMove{move, m.from.Range()})
+		}
 	}
-	return ev.checkChains(out, from)
 }
 
 // isShift reports whether a move involves an address that the spec may use for something else: a list element takes
@@ -184,7 +233,7 @@ func hasCountIndex(a spec.Address) bool { return a != a.Block() && !strings.HasS
 
 // becameRepeated reports whether the move is like web to web[0], where f now names the whole repeated block.
 func (ev *evaluator) becameRepeated(f, t spec.Address) bool {
-	b := ev.kinds[f.Kind()].byLabel[f.Label()]
+	b := ev.blockAt(f)
 	return b != nil && f == b.address && t != b.address && t.Block() == b.address && b.repeat != once
 }
 
@@ -193,10 +242,12 @@ func hasKey[K comparable, V any](m map[K]V, k K) bool {
 	return ok
 }
 
-// checkChains follows a -> b -> c, refuses cycles, and wants the end of each chain to exist.
-func (ev *evaluator) checkChains(moves []spec.Moved, from map[spec.Address]hcl.Range) []spec.Moved {
-	next := map[spec.Address]spec.Address{}
+// checkChains follows a -> b -> c, refuses cycles, and wants the end of each chain to exist. In a module it may be
+// removed instead.
+func (ev *evaluator) checkChains(moves []spec.Moved, from map[spec.Address]hcl.Range, removed []spec.Address) {
+	next, starts := map[spec.Address]spec.Address{}, map[spec.Address]bool{}
 	for _, m := range moves {
+		starts[m.From.Block()] = true
 		if !ev.isShift(m.From, m.To) {
 			next[m.From] = m.To
 		}
@@ -220,12 +271,14 @@ func (ev *evaluator) checkChains(moves []spec.Moved, from map[spec.Address]hcl.R
 			}
 			at = n
 		}
+		if at.Module() != "" && (slices.Contains(removed, at) || next[at.Block()] != "" || starts[at]) {
+			continue
+		}
 		if _, there := ev.exists(at); !there && next[at] == "" {
 			ev.errorOnce(from[m.From], "Invalid move",
 				fmt.Sprintf("%s moves to %s, which isn't in the spec.%s", m.From, at, ev.suggestAddress(at)))
 		}
 	}
-	return moves
 }
 
 // isElement reports whether a names an element of a repeated instance or volume block.
@@ -235,17 +288,15 @@ func isElement(a spec.Address) bool {
 
 func (ev *evaluator) suggestAddress(a spec.Address) string {
 	var addresses []string
-	for _, b := range ev.kinds[a.Kind()].list {
-		addresses = append(addresses, b.title())
+	for _, b := range ev.allBlocks(a.Kind()) {
+		addresses = append(addresses, string(b.address.Local()))
 	}
 	return didYouMean(string(a.Block().Local()), addresses)
 }
 
-// evalRemoved checks the removed blocks and returns them.
-func (ev *evaluator) evalRemoved(blocks []*block, moves []spec.Moved) []spec.Removed {
-	var out []spec.Removed
-	seen := map[spec.Address]hcl.Range{}
-	for _, b := range blocks {
+// readRemoved adds the removed blocks of ev to h.
+func (ev *evaluator) readRemoved(h *history) {
+	for _, b := range ev.top.removed {
 		var r removedBlock
 		before := ev.errors
 		removedTable.fill(ev, b.content, scope{block: b}, &r, allItems)
@@ -256,33 +307,41 @@ func (ev *evaluator) evalRemoved(blocks []*block, moves []spec.Moved) []spec.Rem
 		if r.from == nil {
 			continue
 		}
-		f, ok := ev.literalAddress(r.from, "from")
-		if !ok {
-			continue
+		if f, ok := ev.literalAddress(r.from, "from"); ok {
+			h.removals = append(h.removals,
+				removal{spec.Removed{From: f, Destroy: r.destroy, Source: b.source()}, ev, r.from.Range()})
 		}
+	}
+}
+
+// checkRemovals checks the removed blocks and returns them.
+func checkRemovals(removals []removal, moves []spec.Moved) []spec.Removed {
+	var out []spec.Removed
+	seen := map[spec.Address]hcl.Range{}
+	for _, r := range removals {
+		ev, f := r.ev, r.From
 		_, there := ev.exists(f)
 		switch {
 		case there && !isElement(f) && !slices.ContainsFunc(moves, func(m spec.Moved) bool { return m.To == f }):
 			// A list element or the target of a move may stay in the spec, because another object takes over its
 			// address.
-			ev.errorf(r.from.Range(), "Invalid removal", "%s is still in the spec. Delete its block too.", f)
+			ev.errorf(r.at, "Invalid removal", "%s is still in the spec. Delete its block too.", f)
 			continue
 		case slices.ContainsFunc(moves, func(m spec.Moved) bool {
 			return m.From == f && !ev.isShift(f, m.To) && !hasCountIndex(f)
 		}):
-			ev.errorf(r.from.Range(), "Invalid removal", "%s is moved as well as removed.", f)
+			ev.errorf(r.at, "Invalid removal", "%s is moved as well as removed.", f)
 			continue
 		case isElement(f) && slices.ContainsFunc(out, func(o spec.Removed) bool {
-			return o.From == f && o.Destroy == r.destroy
+			return o.From == f && o.Destroy == r.Destroy
 		}):
 			continue // An earlier block removed a previous holder of the address.
 		case hasKey(seen, f):
-			ev.errorf(r.from.Range(), "Invalid removal", "%s is removed twice; the other is at %s.",
-				f, fileLine(seen[f]))
+			ev.errorf(r.at, "Invalid removal", "%s is removed twice; the other is at %s.", f, fileLine(seen[f]))
 			continue
 		}
-		seen[f] = r.from.Range()
-		out = append(out, spec.Removed{From: f, Destroy: r.destroy, Source: b.source()})
+		seen[f] = r.at
+		out = append(out, r.Removed)
 	}
 	return out
 }

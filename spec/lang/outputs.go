@@ -43,6 +43,17 @@ type output struct {
 	sensitive   bool
 	value       attrItem
 	rng         hcl.Range
+	block       *block
+
+	// The rest is used in a module.
+	late   bool
+	state  evalState
+	result cty.Value // of an early output
+}
+
+// arg returns the output's value for evaluation by ev, in ctx if that isn't nil.
+func (o *output) arg(ev *evaluator, ctx *hcl.EvalContext) *arg {
+	return &arg{ev: ev, expr: o.value.expr, rng: o.value.rng, name: "output." + o.name, refs: o.value.refs, ctx: ctx}
 }
 
 var outputTable = (&table[output]{
@@ -72,8 +83,13 @@ var instanceType = cty.Object(map[string]cty.Type{
 	"metadata": cty.Map(cty.String),
 })
 
-// declareOutputs decodes the output blocks and resolves their references.
+// declareOutputs decodes the output blocks of the spec's own folder and resolves their references.
 func (ev *evaluator) declareOutputs(blocks []*block) {
+	ev.outputs = slices.DeleteFunc(ev.collectOutputs(blocks), func(o *output) bool { return !ev.decodeOutput(o) })
+}
+
+// collectOutputs returns the outputs without evaluating anything.
+func (ev *evaluator) collectOutputs(blocks []*block) (all []*output) {
 	seen := map[string]*block{}
 	for _, b := range blocks {
 		if old := seen[b.label]; old != nil {
@@ -81,29 +97,34 @@ func (ev *evaluator) declareOutputs(blocks []*block) {
 			continue
 		}
 		seen[b.label] = b
-		o := &output{name: b.label, rng: b.def}
-		decodeOne(ev, b, outputTable, o)
-		item := b.content.attr(outputTable.sch, "value")
-		if item == nil {
-			continue
+		o := &output{name: b.label, rng: b.def, block: b, result: cty.DynamicVal}
+		if item := b.content.attr(outputTable.sch, "value"); item != nil {
+			o.value = *item
+			o.value.refs = references(item.expr)
 		}
-		o.value = *item
-		o.value.refs = references(item.expr)
-		if ev.requireForOutput(o.value.refs) {
-			ev.outputs = append(ev.outputs, o)
-		}
+		all = append(all, o)
 	}
+	return all
 }
 
-// requireForOutput is require, with instances allowed.
+// decodeOutput decodes an output and resolves its references. It reports whether its value can be evaluated.
+func (ev *evaluator) decodeOutput(o *output) bool {
+	decodeOne(ev, o.block, outputTable, o)
+	return o.value.expr != nil && ev.requireForOutput(o.value.refs)
+}
+
+// requireForOutput is require, with instances and the late outputs of modules allowed.
 func (ev *evaluator) requireForOutput(refs []hcl.Traversal) bool {
 	ok := true
 	for _, t := range refs {
-		if t.RootName() == "instance" {
+		switch t.RootName() {
+		case "instance":
 			ok = ev.requireInstance(t) && ok
-			continue
+		case spec.ModuleKind:
+			ok = ev.requireModule(t, true) && ok
+		default:
+			ok = ev.requireOne(t, nil, nil) && ok
 		}
-		ok = ev.requireOne(t, nil, nil) && ok
 	}
 	return ok
 }
@@ -132,26 +153,17 @@ const maxCheckedElements = 1000
 // name before the apply rather than after it.
 func (ev *evaluator) checkOutputs(s *spec.Spec) {
 	budget := ev.budget
-	var instances cty.Value
-	for _, o := range ev.outputs {
-		ctx := ev.context(o.value.refs).NewChild()
-		ctx.Variables = map[string]cty.Value{}
-		if usesInstances(o.value.refs) {
-			if ev.usesFailedInstances(o.value.refs) {
-				continue // The instance block has reported the error.
+	m := ev.newObjectBuilder(s, nil)
+	m.undecided = true
+	ev.walk(func(in *evaluator) {
+		for _, o := range in.outputs {
+			if in != ev {
+				m.evalLate(in, o)
+			} else if !ev.usesFailedInstances(o.value.refs) { // Otherwise the instance block has reported the error.
+				o.evaluate(o.arg(ev, m.bind(ev, o.value.refs)))
 			}
-			if instances == cty.NilVal {
-				m := objectBuilder{
-					ev: ev, index: spec.NewIndex(ev.withCatalog(s)), cache: map[spec.Address]cty.Value{},
-					undecided: true,
-				}
-				instances = m.buildBlocks()
-			}
-			ctx.Variables["instance"] = instances
 		}
-		a := arg{ev: ev, expr: o.value.expr, rng: o.value.rng, name: "output." + o.name, refs: o.value.refs, ctx: ctx}
-		o.evaluate(&a)
-	}
+	})
 	if ev.budget >= 0 {
 		ev.budget = budget
 	}
@@ -189,16 +201,11 @@ func (f *Folder) Outputs(decided map[spec.Address]Decided) ([]OutputValue, hcl.D
 	kept, errors := ev.diags, ev.errors
 	ev.diags = nil
 	defer func() { ev.diags, ev.errors = kept, errors }()
-	instances := map[string]cty.Value{}
+	clear(ev.moduleMessages)
+	m := ev.newObjectBuilder(f.Spec, decided)
 	var out []OutputValue
 	for _, o := range ev.outputs {
-		if len(instances) == 0 && usesInstances(o.value.refs) {
-			instances["instance"] = f.instancesValue(decided)
-		}
-		ctx := ev.context(o.value.refs).NewChild()
-		ctx.Variables = instances
-		a := arg{ev: ev, expr: o.value.expr, rng: o.value.rng, name: "output." + o.name, refs: o.value.refs, ctx: ctx}
-		if v, ok := o.evaluate(&a); ok {
+		if v, ok := o.evaluate(o.arg(ev, m.bind(ev, o.value.refs))); ok {
 			out = append(out, v)
 		}
 	}
@@ -229,16 +236,21 @@ func (o *output) evaluate(a *arg) (OutputValue, bool) {
 	}, true
 }
 
-// instancesValue returns the value of the root name "instance" in outputs.
-func (f *Folder) instancesValue(decided map[spec.Address]Decided) cty.Value {
-	index := spec.NewIndex(f.ev.withCatalog(f.Spec))
-	for _, d := range decided {
-		if f.ev.tenant != "" && d.Host != "" && index.Hosts[d.Host] == nil {
-			index.Hosts[d.Host] = privateHost(d.Host)
+func (ev *evaluator) newObjectBuilder(s *spec.Spec, decided map[spec.Address]Decided) *objectBuilder {
+	return &objectBuilder{
+		ev: ev, spec: s, decided: decided, cache: map[spec.Address]cty.Value{},
+		instances: map[*evaluator]cty.Value{}, late: map[*output]cty.Value{},
+	}
+}
+
+// buildIndex indexes the spec, which only outputs about instances need.
+func (m *objectBuilder) buildIndex() {
+	m.index = spec.NewIndex(m.ev.withCatalog(m.spec))
+	for _, d := range m.decided {
+		if m.ev.tenant != "" && d.Host != "" && m.index.Hosts[d.Host] == nil {
+			m.index.Hosts[d.Host] = privateHost(d.Host)
 		}
 	}
-	m := objectBuilder{ev: f.ev, index: index, decided: decided, cache: map[spec.Address]cty.Value{}}
-	return m.buildBlocks()
 }
 
 // privateHost returns what a tenant knows of a host that isn't shared: its address, and the default name for that.
@@ -253,10 +265,13 @@ func privateHost(a spec.Address) *spec.Host {
 	return h
 }
 
-// buildBlocks returns an object that holds the instance blocks by label.
-func (m *objectBuilder) buildBlocks() cty.Value {
+// buildBlocks returns an object that holds the instance blocks of the folder or of a module's instance, by label.
+func (m *objectBuilder) buildBlocks(in *evaluator) cty.Value {
+	if m.index == nil {
+		m.buildIndex()
+	}
 	blocks := map[string]cty.Value{}
-	for _, b := range m.ev.kinds["instance"].list {
+	for _, b := range in.kinds["instance"].list {
 		list, ok := b.elements.([]spec.Instance)
 		if !ok {
 			continue
@@ -295,11 +310,15 @@ func (m *objectBuilder) buildBlocks() cty.Value {
 // objectBuilder builds instance objects. It caches the objects of the blocks that they refer to.
 type objectBuilder struct {
 	ev      *evaluator
+	spec    *spec.Spec
 	index   *spec.Index
 	decided map[spec.Address]Decided
 	cache   map[spec.Address]cty.Value
 	// undecided is set before planning. Missing decisions are then unknown rather than null.
 	undecided bool
+
+	instances map[*evaluator]cty.Value // the results of buildBlocks
+	late      map[*output]cty.Value    // the values of modules' late outputs
 }
 
 // decidedString converts a decided string to a value. An empty string is unknown before planning and null afterwards.

@@ -25,23 +25,26 @@ type SavedOutputs struct {
 	Blocks  []savedBlock               `json:"blocks,omitempty"`
 	Tenant  string                     `json:"tenant,omitempty"` // the prefix of the blocks' addresses
 	// Shared holds the blocks of other stacks that outputs can reach other than through Roots.
-	Shared *spec.Spec `json:"shared,omitempty"`
+	Shared  *spec.Spec    `json:"shared,omitempty"`
+	Modules []savedModule `json:"modules,omitempty"` // only if an output reads one
 }
 
 type savedOutput struct {
-	Name        string  `json:"name"`
-	Description string  `json:"description,omitempty"`
-	Text        string  `json:"text,omitempty"` // the source; empty for a sensitive output
-	File        string  `json:"file"`
-	Start       hcl.Pos `json:"start"`
+	Name        string          `json:"name"`
+	Description string          `json:"description,omitempty"`
+	Text        string          `json:"text,omitempty"` // the source; empty for a sensitive output
+	File        string          `json:"file"`
+	Start       hcl.Pos         `json:"start"`
+	Value       json.RawMessage `json:"value,omitempty"` // instead of Text, for an early output of a module
 }
 
 type savedBlock struct {
-	Kind   string     `json:"kind"`
-	Label  string     `json:"label"`
-	Repeat repeatMode `json:"repeat"`
-	Keys   []string   `json:"keys,omitempty"`
-	Count  int        `json:"count,omitempty"`
+	Kind   string      `json:"kind"`
+	Label  string      `json:"label"`
+	Repeat repeatMode  `json:"repeat"`
+	Keys   []string    `json:"keys,omitempty"`
+	Count  int         `json:"count,omitempty"`
+	Source spec.Source `json:"source,omitzero"` // of a module block
 }
 
 // restorableKinds are the kinds of block whose elements outputs look up.
@@ -50,16 +53,28 @@ var restorableKinds = []string{"instance", "zone"}
 // SaveOutputs captures the outputs for RestoreOutputs. An output that depends on a sensitive value is restored as
 // sensitive, even if it isn't declared so.
 func (f *Folder) SaveOutputs() SavedOutputs {
-	s := SavedOutputs{Tenant: f.ev.tenant, Shared: f.sharedForOutputs()}
+	restorable := map[*output]bool{}
+	modules := f.saveModules(restorable)
+	s := f.saveScope(f.ev, restorable)
+	s.Tenant, s.Shared, s.Modules = f.ev.tenant, f.sharedForOutputs(), modules
+	return s
+}
+
+// saveScope captures the outputs of the folder or of a module's instance. It notes in restorable which of them are.
+func (f *Folder) saveScope(ev *evaluator, restorable map[*output]bool) (s SavedOutputs) {
 	roots := map[string]map[string]cty.Value{}
-	for _, o := range f.ev.outputs {
+	for _, o := range ev.outputs {
 		saved := savedOutput{
 			Name: o.name, Description: o.description, File: o.value.rng.Filename, Start: o.value.rng.Start,
 		}
-		if !o.sensitive && f.saveRoots(o, roots) {
+		if ev != f.ev && !o.late {
+			saved.Value = saveValue(o.result)
+		} else if !o.sensitive && ev.hasSavedModules(o, restorable) && ev.saveRoots(o, roots) {
 			saved.Text = f.outputSource(o)
 		}
-		s.Outputs = append(s.Outputs, saved)
+		if restorable[o] = saved.Text != "" || saved.Value != nil; restorable[o] || ev == f.ev {
+			s.Outputs = append(s.Outputs, saved)
+		}
 	}
 	s.Roots = make(map[string]json.RawMessage, len(roots))
 	for name, attrs := range roots {
@@ -70,9 +85,12 @@ func (f *Folder) SaveOutputs() SavedOutputs {
 		s.Roots[name] = raw
 	}
 	for _, kind := range restorableKinds {
-		for _, b := range f.ev.kinds[kind].list {
-			s.Blocks = append(s.Blocks, savedBlock{kind, b.label, b.repeat, b.keys, b.count})
+		for _, b := range ev.kinds[kind].list {
+			s.Blocks = append(s.Blocks, savedBlock{kind, b.label, b.repeat, b.keys, b.count, spec.Source{}})
 		}
+	}
+	for _, c := range ev.callList {
+		s.Blocks = append(s.Blocks, savedBlock{spec.ModuleKind, c.label, c.repeat, c.keys, c.count, sourceOf(c.def)})
 	}
 	return s
 }
@@ -91,7 +109,9 @@ func (f *Folder) sharedForOutputs() *spec.Spec {
 			Keypairs: keepBlocks(c.Keypairs, keep), SecurityGroups: keepBlocks(c.SecurityGroups, keep),
 		}
 	}
-	if !slices.ContainsFunc(ev.outputs, func(o *output) bool { return usesInstances(o.value.refs) }) {
+	if !slices.ContainsFunc(ev.outputs, func(o *output) bool {
+		return usesInstances(o.value.refs) || usesModules(o.value.refs)
+	}) {
 		return nil
 	}
 	used := map[spec.Address]bool{}
@@ -128,16 +148,16 @@ func (f *Folder) outputSource(o *output) string {
 
 // saveRoots adds the values that an output depends on to roots. It returns false if any of them is sensitive or
 // unknown.
-func (f *Folder) saveRoots(o *output, roots map[string]map[string]cty.Value) bool {
-	ctx := f.ev.rootContext(o.value.refs)
+func (ev *evaluator) saveRoots(o *output, roots map[string]map[string]cty.Value) bool {
+	ctx := ev.rootContext(o.value.refs)
 	found := map[string]map[string]cty.Value{}
 	for _, t := range o.value.refs {
 		name := t.RootName()
-		value, ok := f.ev.base.Variables[name]
+		value, ok := ev.base.Variables[name]
 		if v, there := ctx.Variables[name]; there {
 			value, ok = v, true
 		}
-		if !ok || name == "instance" {
+		if !ok || name == "instance" || name == spec.ModuleKind {
 			continue
 		}
 		if value.IsMarked() || !value.IsKnown() || !value.Type().IsObjectType() {
@@ -183,39 +203,53 @@ func RestoreOutputs(ctx context.Context, dir string, s *spec.Spec, saved SavedOu
 	f := &Folder{Dir: dir, Spec: s, Files: map[string]*hcl.File{}, ev: ev}
 	ev.tenant, ev.catalog.spec = saved.Tenant, saved.Shared
 	ev.adoptCatalog()
+	if err := ev.restoreScope(s, saved); err != nil {
+		return nil, err
+	}
+	if err := ev.restoreModules(s, saved.Modules); err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+// restoreScope is the inverse of saveScope.
+func (ev *evaluator) restoreScope(s *spec.Spec, saved SavedOutputs) error {
 	for name, raw := range saved.Roots {
 		v, err := ctyjson.Unmarshal(raw, cty.DynamicPseudoType)
 		if err != nil {
-			return nil, fmt.Errorf("saved outputs: %s: %w", name, err)
+			return fmt.Errorf("saved outputs: %s: %w", name, err)
 		}
 		ev.base.Variables[name] = v
 	}
 	for _, b := range saved.Blocks {
-		kind := ev.kinds[b.Kind]
-		if kind == nil {
-			return nil, fmt.Errorf("saved outputs: no block is a %s", b.Kind)
-		}
-		restored := &block{kind: kind.kind, label: b.Label, address: spec.NewAddress(b.Kind, b.Label).In(ev.tenant),
+		restored := &block{label: b.Label, address: spec.NewAddress(b.Kind, b.Label).InModule(ev.module).In(ev.tenant),
 			repeat: b.Repeat, keys: b.Keys, count: b.Count, state: finished, expanded: true}
 		switch b.Kind {
+		case spec.ModuleKind:
+			ev.restoreCall(restored, b.Source)
+			continue
 		case "instance":
 			restored.elements = elementsOf(restored, s.Instances)
 		case "zone":
 			restored.elements = elementsOf(restored, s.Zones)
+		default:
+			return fmt.Errorf("saved outputs: no block is a %s", b.Kind)
 		}
 		if !restored.hasAllElements() {
-			return nil, fmt.Errorf("saved outputs: %s isn't as it was saved", restored.address)
+			return fmt.Errorf("saved outputs: %s isn't as it was saved", restored.address)
 		}
+		kind := ev.kinds[b.Kind]
+		restored.kind = kind.kind
 		kind.list, kind.byLabel[b.Label] = append(kind.list, restored), restored
 	}
 	for _, o := range saved.Outputs {
 		restored, err := ev.restoreOutput(o)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		ev.outputs = append(ev.outputs, restored)
 	}
-	return f, nil
+	return nil
 }
 
 // hasAllElements reports whether all elements of a restored block are there.
@@ -248,6 +282,13 @@ func elementsOf[T any, B spec.Block[T]](b *block, all []T) []T {
 func (ev *evaluator) restoreOutput(o savedOutput) (*output, error) {
 	rng := hcl.Range{Filename: o.File, Start: o.Start, End: o.Start}
 	restored := &output{name: o.Name, description: o.Description, sensitive: o.Text == "", rng: rng}
+	if restored.state, restored.late = finished, o.Value == nil; !restored.late {
+		var err error
+		if restored.result, err = ctyjson.Unmarshal(o.Value, cty.DynamicPseudoType); err != nil {
+			return nil, fmt.Errorf("saved outputs: %s: %w", o.Name, err)
+		}
+		return restored, nil
+	}
 	var expr hcl.Expression = hcl.StaticExpr(cty.StringVal(""), rng)
 	var diags hcl.Diagnostics
 	switch {

@@ -18,10 +18,7 @@ import (
 var valueRoots = []string{"var", "local", "count", "each"}
 
 // plannedRoots lists the root names that are reserved for features this version doesn't have.
-var plannedRoots = map[string]string{
-	"module": "module blocks", "data": "data blocks",
-	"plan": "what a plan knows", "check": "check blocks",
-}
+var plannedRoots = map[string]string{"data": "data blocks"}
 
 // stepName returns step i of a traversal when it is a name: an attribute or a string index.
 func stepName(t hcl.Traversal, i int) (string, bool) {
@@ -80,7 +77,8 @@ func (ev *evaluator) requireOne(t hcl.Traversal, b *block, iterators []string) b
 	if slices.Contains(iterators, root) {
 		return true
 	}
-	if _, block := ev.kinds[root]; (block || slices.Contains(valueRoots, root)) && ev.refuseShellVariable(t) {
+	_, isBlock := ev.kinds[root]
+	if (isBlock || root == spec.ModuleKind || slices.Contains(valueRoots, root)) && ev.refuseShellVariable(t) {
 		return false
 	}
 	if ev.refuseBlockForFact(t) {
@@ -93,9 +91,20 @@ func (ev *evaluator) requireOne(t hcl.Traversal, b *block, iterators []string) b
 		return ev.requireLocal(t)
 	case "count", "each":
 		return ev.requireRepeat(t, b)
+	case spec.ModuleKind:
+		return ev.requireModule(t, false)
+	case "path":
+		if name, _ := stepName(t, 1); name == "module" || name == "root" {
+			return true
+		}
+	case expr.PlanName:
+		if len(t) > 1 {
+			ev.refError(t, "Not known here", "plan can be read in check blocks only.")
+			return false
+		}
 	case "instance":
-		ev.refError(t, "Not known here", "What the planner decides about instances can be read in output blocks "+
-			"only. same_host, different_host, depends_on and moved take addresses of instances.")
+		ev.refError(t, "Not known here", "What the planner decides about instances can be read in output and "+
+			"check blocks only. same_host, different_host, depends_on and moved take addresses of instances.")
 		return false
 	case expr.RequestName, expr.CandidateName:
 		ev.refError(t, "Not known here", "%s can be read only in the condition and error_message of a filter block, "+
@@ -124,14 +133,18 @@ func (ev *evaluator) reportUnknownRoot(t hcl.Traversal) {
 
 func (ev *evaluator) requireVariable(t hcl.Traversal) bool {
 	name, ok := stepName(t, 1)
-	if !ok {
-		return true // The reference is to var as a whole.
+	if !ok { // The reference is to var as a whole.
+		for _, name := range sortedKeys(ev.variables) {
+			ev.evalArgument(ev.variables[name])
+		}
+		return true
 	}
 	if ev.variables[name] == nil {
 		ev.reportMissing(t.SourceRange(), "Unknown variable",
 			fmt.Sprintf("There is no variable %q.%s", name, didYouMeanIn("var.", name, sortedKeys(ev.variables))))
 		return false
 	}
+	ev.evalArgument(ev.variables[name])
 	return true
 }
 
@@ -237,6 +250,8 @@ func (ev *evaluator) reportUnknownBlock(rng hcl.Range, k *kindBlocks, label stri
 		hint = didYouMean(string(spec.NewAddress(name, label)), addresses)
 	}
 	switch {
+	case hint == "" && ev.call != nil && name != "instance":
+		hint = " A module sees only its own blocks. To use another, declare a variable and pass the block as an argument."
 	case hint == "" && ev.tenant != "" && slices.Contains(sharedKinds, name):
 		hint = " The folder doesn't declare it, and no other stack shares it."
 	case hint == "" && len(k.list) == 0:
@@ -296,19 +311,23 @@ func (ev *evaluator) explainIndexErrors(expr hcl.Expression, diags hcl.Diagnosti
 			continue
 		}
 		for _, t := range expr.Variables() {
-			k := ev.kinds[t.RootName()]
-			if k == nil || len(t) < 3 || !t.SourceRange().Overlaps(*d.Subject) {
+			if len(t) < 3 || !t.SourceRange().Overlaps(*d.Subject) {
 				continue
 			}
 			idx, isIndex := t[2].(hcl.TraverseIndex)
 			label, named := stepName(t, 1)
-			b := k.find(label)
+			var b *block
+			if call := ev.callOf(t); call != nil && call.repeat != once {
+				b = call.block
+			} else if k := ev.kinds[t.RootName()]; k != nil {
+				b = k.find(label)
+			}
 			if !isIndex || !named || b == nil || b.failed {
 				continue
 			}
 			if _, reason := b.findElement(idx.Key); reason != "" {
 				r := t.SourceRange()
-				d.Summary, d.Detail, d.Subject = "Unknown "+k.kind.name(), reason, &r
+				d.Summary, d.Detail, d.Subject = "Unknown "+b.kind.name(), reason, &r
 			}
 		}
 	}
@@ -356,7 +375,7 @@ func (ev *evaluator) resolveAddress(a *arg, expr hcl.Expression, kinds ...string
 	if !ok {
 		return target{}, false
 	}
-	if !b.expanded || b.state != running && b.failed && b.elements == nil {
+	if !ev.expand(b) || b.state != running && b.failed && b.elements == nil {
 		ev.errors++ // The referenced block has reported the error.
 		return target{}, false
 	}
@@ -365,6 +384,21 @@ func (ev *evaluator) resolveAddress(a *arg, expr hcl.Expression, kinds ...string
 	}
 	i, ok := ev.requireElement(b, key, expr.Range())
 	return target{block: b, element: i}, ok
+}
+
+// addressKey evaluates the computed key of an address.
+func (a *arg) addressKey(expr hcl.Expression) (cty.Value, bool) {
+	inner := arg{ev: a.ev, scope: a.scope, expr: expr, rng: a.rng, name: a.name, refs: expr.Variables()}
+	for _, t := range inner.refs {
+		if t.RootName() == spec.ModuleKind && !a.ev.requireModule(t, false) {
+			return cty.DynamicVal, false
+		}
+	}
+	key, ok := inner.plainValue()
+	if ok && inner.null {
+		inner.fail("Invalid address", "The key of an address can't be null.")
+	}
+	return key, ok && !inner.null
 }
 
 // splitAddress returns the traversal kind.label and the key behind it, if any.
@@ -376,9 +410,8 @@ func (ev *evaluator) splitAddress(a *arg, expr hcl.Expression) (hcl.Traversal, c
 	}
 	key := cty.NilVal
 	if ix, ok := expr.(*hclsyntax.IndexExpr); ok { // instance.web[count.index]
-		inner := arg{ev: ev, scope: a.scope, expr: ix.Key, rng: a.rng, name: a.name, refs: ix.Key.Variables()}
-		k, ok := inner.plainValue()
-		if !ok || inner.null {
+		k, ok := a.addressKey(ix.Key)
+		if !ok {
 			return nil, cty.NilVal, false
 		}
 		key, expr = k, ix.Collection

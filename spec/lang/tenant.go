@@ -38,13 +38,19 @@ func (ev *evaluator) decideTenant(c *topLevelBlocks, s *spec.Spec) {
 		return
 	}
 	s.Tenant, ev.tenant = true, s.Stack
+	prefix := func(b *block) {
+		if b.state != waiting {
+			ev.errorOnce(stack, "Invalid value for stack", "The name of a stack without hosts is part of its "+
+				"blocks' addresses, so that the novaplan block can't refer to blocks.")
+		}
+		b.address = b.address.In(ev.tenant)
+	}
+	for _, call := range ev.callList {
+		prefix(call.block)
+	}
 	for _, k := range allKinds() {
 		for _, b := range ev.kinds[k.name()].list {
-			if b.state != waiting {
-				ev.errorOnce(stack, "Invalid value for stack", "The name of a stack without hosts is part of its "+
-					"blocks' addresses, so that the novaplan block can't refer to blocks.")
-			}
-			b.address = b.address.In(ev.tenant)
+			prefix(b)
 		}
 		delete(ev.base.Variables, k.name()) // If the root was evaluated already, it lacks the shared blocks.
 	}

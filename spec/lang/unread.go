@@ -34,8 +34,8 @@ type Beside struct {
 	Unclear bool           // the file is unreadable, so its content is unknown
 }
 
-// Below reports whether the file is in a subfolder of the spec's folder.
-func (b Beside) Below() bool { return filepath.Base(b.File) != b.File }
+// Below reports whether the file is in a subfolder of the folder in which it would be read.
+func (b Beside) Below() bool { return filepath.Dir(b.File) != filepath.Dir(b.Rename) }
 
 // Beside returns the files that appear to be meant as part of the spec but aren't read.
 func (f *Folder) Beside() []Beside { return f.unread }
@@ -72,6 +72,7 @@ func (ld *loader) findUnreadFiles(f *Folder) {
 		}
 	}
 	if ld.ev.errors == 0 {
+		ld.findUnreadInModules(f)
 		ld.searchSubfolders(f)
 	}
 }
@@ -106,7 +107,7 @@ func (ld *loader) checkUnreadSpec(f *Folder, n *misnamedFile, src []byte, readEr
 // undeclaredBlocks returns the addresses in held that the spec doesn't declare.
 func (ld *loader) undeclaredBlocks(held []spec.Address) []spec.Address {
 	return slices.DeleteFunc(slices.Clone(held), func(a spec.Address) bool {
-		return ld.ev.kinds[a.Kind()].byLabel[a.Label()] != nil
+		return ld.ev.blockAt(a) != nil
 	})
 }
 
@@ -148,7 +149,7 @@ func (b Beside) warningText() string {
 func (ld *loader) listBlocks(name string, src []byte) (held []spec.Address, whole bool) {
 	known := map[spec.Address]bool{}
 	add := func(kind, label string) {
-		if a := spec.NewAddress(kind, label); ld.ev.kinds[kind] != nil && !known[a] {
+		if a := spec.NewAddress(kind, label); (ld.ev.kinds[kind] != nil || kind == spec.ModuleKind) && !known[a] {
 			held, known[a] = append(held, a), true
 		}
 	}

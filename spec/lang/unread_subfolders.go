@@ -19,7 +19,7 @@ const (
 
 // searchSubfolders finds spec files in subfolders, which Load doesn't read. The user may have sorted the spec into
 // folders; that causes no warning until a plan removes the blocks in them. A subfolder with hosts or a record is a
-// separate spec and is skipped.
+// separate spec and is skipped, and so is a module's.
 func (ld *loader) searchSubfolders(f *Folder) {
 	folders, files := []string{"."}, 0
 	for i := 0; i < len(folders) && i < maxSubfolders; i++ {
@@ -28,7 +28,7 @@ func (ld *loader) searchSubfolders(f *Folder) {
 			continue
 		}
 		var found []Beside
-		own := false
+		own := ld.sources[filepath.Join(ld.dir, folders[i])] != nil
 		for _, e := range entries {
 			name := filepath.Join(folders[i], e.Name())
 			switch {

@@ -52,7 +52,7 @@ func checkUserData(a *arg, i *spec.Instance) {
 
 // isFile reports whether name is a file inside the spec's folder. It reveals nothing about files outside.
 func (a *arg) isFile(name string) bool {
-	_, err := readConfined(a.ev.dir, filepath.Join(a.ev.dir, name), a.ev.lim.FileBytes)
+	_, err := readConfined(a.ev.dir, filepath.Join(a.ev.workDir, name), a.ev.lim.FileBytes)
 	return err == nil
 }
 

@@ -26,6 +26,7 @@ type variable struct {
 	validations []validation
 	rng         hcl.Range
 
+	state     evalState // in a module, where values are found on demand
 	value     cty.Value
 	valueExpr hcl.Expression // the expression that set the value; nil for a flag or the environment
 	given     bool           // the value was given rather than defaulted
@@ -105,7 +106,7 @@ func setVariableType(a *arg, v *variable) {
 // declareVariables decodes variable blocks.
 func (ev *evaluator) declareVariables(blocks []*block) {
 	for _, b := range blocks {
-		v := variable{name: b.label, typ: cty.DynamicPseudoType, rng: b.def}
+		v := variable{name: b.label, typ: cty.DynamicPseudoType, rng: b.def, value: cty.DynamicVal}
 		if old, ok := ev.variables[b.label]; ok {
 			ev.errorf(b.def, "Duplicate variable", "The variable %q is declared at %s already.",
 				b.label, fileLine(old.rng))
@@ -163,16 +164,23 @@ func (ev *evaluator) resolveVariable(v *variable, in *inputs) {
 			v.subject = v.def.Range()
 		}
 	}
+	ev.assignVariable(v, raw)
+}
+
+// assignVariable converts a value to the variable's type and stores it. The argument of a module may be sensitive.
+func (ev *evaluator) assignVariable(v *variable, raw cty.Value) {
 	val, err := ev.convertVariable(v, raw)
-	if err == nil && hasTooManyDigits(val) {
-		err = errors.New("a number has at most a thousand digits")
+	if err == nil {
+		if plain, _ := val.UnmarkDeep(); hasTooManyDigits(plain) {
+			err = errors.New("a number has at most a thousand digits")
+		}
 	}
 	if v.valueExpr != nil && !v.sensitive {
 		ev.warnNumbers(v.valueExpr, v.typ, 0)
 	}
 	if err != nil {
 		detail := fmt.Sprintf("The variable %q wants %s: %s.", v.name, typeexpr.TypeString(v.typ), err)
-		if v.sensitive {
+		if v.sensitive || raw.ContainsMarked() {
 			detail = fmt.Sprintf("The variable %q wants %s. Its value isn't shown, because it is sensitive.",
 				v.name, typeexpr.TypeString(v.typ))
 		}
@@ -180,7 +188,7 @@ func (ev *evaluator) resolveVariable(v *variable, in *inputs) {
 		return
 	}
 	if v.sensitive {
-		val = val.Mark(sensitiveMark("var." + v.name))
+		val = val.Mark(sensitiveMark(ev.qualify("var." + v.name)))
 	}
 	v.value = val
 }

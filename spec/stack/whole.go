@@ -38,6 +38,7 @@ func Merge(parts []*spec.Spec) *spec.Spec {
 	s.Snapshots = slices.Concat(s.Snapshots, second.Snapshots)
 	s.Instances = slices.Concat(s.Instances, second.Instances)
 	s.Moved, s.Removed = slices.Concat(s.Moved, second.Moved), slices.Concat(s.Removed, second.Removed)
+	s.Checks = slices.Concat(s.Checks, second.Checks)
 	return &s
 }
 
@@ -91,9 +92,11 @@ func splice(settings spec.Spec, others, own *spec.Spec, tenant string) *spec.Spe
 	s.Instances = spliceBlocks(others.Instances, own.Instances, tenant)
 	s.Moved = spliceList(others.Moved, own.Moved, tenant, movedAddress)
 	s.Removed = spliceList(others.Removed, own.Removed, tenant, removedAddress)
+	s.Checks = spliceList(others.Checks, own.Checks, tenant, checkAddress)
 	return s
 }
 
+func checkAddress(c *spec.Check) spec.Address     { return c.Address }
 func movedAddress(m *spec.Moved) spec.Address     { return m.From }
 func removedAddress(r *spec.Removed) spec.Address { return r.From }
 
@@ -130,6 +133,11 @@ func addresses(s *spec.Spec) iter.Seq[spec.Address] {
 	return func(yield func(spec.Address) bool) {
 		for head := range s.Heads() {
 			if !yield(head.Address) {
+				return
+			}
+		}
+		for i := range s.Checks {
+			if !yield(s.Checks[i].Address) {
 				return
 			}
 		}

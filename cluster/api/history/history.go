@@ -13,7 +13,7 @@ import (
 
 // MatchesAddress reports whether address equals filter or belongs to its block. An empty filter matches everything.
 func MatchesAddress(address string, filter spec.Address) bool {
-	return filter == "" || address == string(filter) || spec.Address(address).Block() == filter
+	return filter == "" || filter.Covers(spec.Address(address))
 }
 
 // Approvals maps a request ID to the event that names its approver.

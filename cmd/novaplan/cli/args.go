@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // NormalizeFlags accepts long flags with one dash, as in Terraform: -out=x becomes --out=x. Short flags and everything
@@ -46,6 +48,21 @@ func DirArg(args []string) string {
 
 // RequoteKey restores the quotes that a shell has removed from a key, as in instance.db[standby].
 func RequoteKey(text string) string {
+	modules := ""
+	for { // The keys of modules come first: module.team[a].instance.web.
+		step := moduleStep().FindStringSubmatch(text)
+		if step == nil {
+			return modules + requoteLastKey(text)
+		}
+		modules, text = modules+requoteLastKey(step[1])+".", text[len(step[0]):]
+	}
+}
+
+var moduleStep = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^((?:[\w-]+/)?module\.[\w-]+(?:\[(?:"(?:[^"\\]|\\.)*"|[^"\]]*)\])?)\.`)
+})
+
+func requoteLastKey(text string) string {
 	open := strings.LastIndexByte(text, '[')
 	if open < 0 || !strings.HasSuffix(text, "]") {
 		return text

@@ -3,6 +3,8 @@ package reload
 import (
 	"context"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -27,6 +29,9 @@ type Reader struct {
 	held      bool                 // Last looks half-saved and waits for another save
 	warnings  string               // the warnings that were shown last
 	reads     map[string]watch.Sum // other files that the spec reads, by absolute path
+
+	// The spec files of modules, by their paths from the folder: as last read, and as in the last good spec.
+	modules, goodModules map[string][]byte
 }
 
 // fileVersion identifies a file with a particular content.
@@ -39,7 +44,7 @@ type fileVersion struct {
 // half-saved or has changed again.
 func (r *Reader) Update(ctx context.Context, folder watch.Folder) (*spec.Spec, error) {
 	r.Last = &folder
-	if r.holdIfTruncated(ctx, &folder) {
+	if r.holdIfTruncated(ctx, r.Tracker.files, folder) {
 		return nil, nil
 	}
 	return r.Read(ctx)
@@ -48,7 +53,7 @@ func (r *Reader) Update(ctx context.Context, folder watch.Folder) (*spec.Spec, e
 // holdIfTruncated reports whether a file holds only a prefix of its previous content, as during a save. Such a file may
 // parse, and would remove everything after the cut. The next save confirms it, even with the same text. Content from
 // git is trusted.
-func (r *Reader) holdIfTruncated(ctx context.Context, folder *watch.Folder) bool {
+func (r *Reader) holdIfTruncated(ctx context.Context, good map[string][]byte, folder watch.Folder) bool {
 	r.held = false
 	if folder.Git {
 		return false
@@ -57,7 +62,7 @@ func (r *Reader) holdIfTruncated(ctx context.Context, folder *watch.Folder) bool
 		r.truncated = map[fileVersion]bool{}
 	}
 	var names []string
-	for _, name := range watch.Truncated(r.Tracker.files, folder.Files) {
+	for _, name := range watch.Truncated(good, folder.Files) {
 		d := fileVersion{name, watch.SumOf(folder.Files[name])}
 		if !r.truncated[d] && !watch.Committed(ctx, folder.Dir, name, folder.Files[name]) {
 			names = append(names, name)
@@ -104,14 +109,40 @@ func (r *Reader) Read(ctx context.Context) (*spec.Spec, error) {
 		r.Logf("The spec has mistakes. %s", r.Tracker.UnchangedNote())
 		return nil, nil
 	}
+	modules := *r.Last
+	modules.Files = readModuleFiles(modules.Dir, result.Reads)
+	if r.modules = modules.Files; r.modules == nil || r.holdIfTruncated(ctx, r.goodModules, modules) {
+		return nil, nil
+	}
 	r.warnings = result.Text
 	return s, nil
+}
+
+// readModuleFiles returns the spec files in subfolders that an evaluation has read. It returns nil if one has changed
+// since, which causes another Update.
+func readModuleFiles(dir string, reads map[string]watch.Sum) map[string][]byte {
+	files := map[string][]byte{}
+	for path, sum := range reads {
+		name, err := filepath.Rel(dir, path)
+		if err != nil || !filepath.IsLocal(name) || filepath.Dir(name) == "." || !specdir.IsSpecFile(name) {
+			continue
+		}
+		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+			continue // A function has only asked about it.
+		}
+		if content, err := os.ReadFile(path); err == nil && watch.SumOf(content) == sum {
+			files[filepath.ToSlash(name)] = content
+		} else if watch.SumAt(path) != sum {
+			return nil
+		}
+	}
+	return files
 }
 
 // Accept makes s the last good spec.
 func (r *Reader) Accept(s *spec.Spec) {
 	r.Tracker.accept(s, r.Last.Files)
-	r.truncated = nil
+	r.truncated, r.goodModules = nil, r.modules
 }
 
 // isCurrent reports whether the evaluated files match Last.

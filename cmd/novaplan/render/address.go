@@ -1,9 +1,27 @@
 package render
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+	"sync"
+)
+
+// moduleSteps matches the stack and the modules at the beginning of an address in a module.
+var moduleSteps = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^([\w-]+/)?(module\.[\w-]+(\[(\d+|"([^"\\]|\\.)*")\])?\.)+`)
+})
+
+// withoutModules returns the address as its module writes it.
+func withoutModules(address string) string {
+	if !strings.Contains(address, "module.") {
+		return address
+	}
+	return moduleSteps().ReplaceAllString(address, "")
+}
 
 // kindOf returns the block type of an address.
 func kindOf(address string) string {
+	address = withoutModules(address)
 	if i := strings.IndexAny(address, ".["); i >= 0 {
 		return address[strings.IndexByte(address[:i], '/')+1 : i]
 	}
@@ -19,7 +37,7 @@ func splitAddress(address string) (block, key string) {
 	if strings.HasSuffix(address, `"]`) {
 		open = lastQuotedKey(address)
 	}
-	if open <= 0 || !strings.ContainsAny(address[:open], ".[") {
+	if open <= 0 || !strings.ContainsAny(withoutModules(address[:open]), ".[") {
 		return address, "" // The bracket holds the block's label, not a key.
 	}
 	return address[:open], address[open:]

@@ -15,7 +15,7 @@ import (
 // prefixedAddress matches the beginning of an address with a prefix. An escape sequence of JSON may precede it.
 var prefixedAddress = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(^|\\[nt]|\\u[0-9a-f]{4}|[^\w/.-])([\w-]+)/` +
-		`((?:instance|volume|snapshot|flavor|image|network|server_group|keypair|security_group)[.\[])`)
+		`((?:instance|volume|snapshot|flavor|image|network|server_group|keypair|security_group|module|check)[.\[])`)
 })
 
 // LocalText returns text without the prefix of a tenant's addresses. tenant may be "".

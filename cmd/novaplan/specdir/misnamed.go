@@ -24,7 +24,8 @@ func RefuseMisnamed(p *wire.Plan, files []lang.Beside) {
 		var lost []string
 		for i := range p.Changes {
 			a, action := spec.Address(p.Changes[i].Address), planner.ChangeAction(p.Changes[i].Action)
-			if held[a] || !file.Values && held[a.Block()] || mayLoseDisk(file, a, action) {
+			inModule := slices.ContainsFunc(slices.Collect(a.Modules()), func(m spec.Address) bool { return held[m] })
+			if held[a] || !file.Values && held[a.Block()] || inModule || mayLoseDisk(file, a, action) {
 				lost = append(lost, string(a))
 			}
 		}

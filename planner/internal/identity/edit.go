@@ -153,7 +153,7 @@ func (ed *edit) isRemoved(a spec.Address) bool {
 		if r.Parked != "" {
 			return r.Parked == a
 		}
-		if r.From != a && r.From != a.Block() {
+		if !r.From.Covers(a) {
 			return false
 		}
 		return !ed.wanted[a] || !ed.baseHasRemoved(r)

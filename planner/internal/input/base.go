@@ -51,11 +51,11 @@ func (g *Given) BaseNetwork(a spec.Address) *spec.Network {
 	return base.Index.Networks[a]
 }
 
-// RemovedBlock returns the removed block that names an address or its block, or nil.
+// RemovedBlock returns the removed block that names an address, its block or a module around it, or nil.
 func (g *Given) RemovedBlock(a spec.Address) *spec.Removed {
 	for i := range g.Spec.Removed {
 		r := &g.Spec.Removed[i]
-		if r.Parked == a || r.Parked == "" && (r.From == a || r.From == a.Block()) {
+		if r.Parked == a || r.Parked == "" && r.From.Covers(a) {
 			return r
 		}
 	}

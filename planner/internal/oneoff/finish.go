@@ -129,7 +129,7 @@ func reportMissingBlock(given *input.Given, out *draft.Draft, trash *state.Trash
 		out.Fail(m)
 		return
 	}
-	m.Detail = append(m.Detail, fmt.Sprintf("  instance %q {", a.Short()), "    flavor = "+string(was.Flavor),
+	m.Detail = append(m.Detail, fmt.Sprintf("  instance %q {", a.Label()), "    flavor = "+string(was.Flavor),
 		"    image  = "+string(was.Image))
 	if p := given.PoolAddress(trash.Pool); p != "" {
 		m.Detail = append(m.Detail, "    pool   = "+string(p))

@@ -39,16 +39,9 @@ func Number(a spec.Address) (int, bool) {
 // Key returns the subscript of an address with its brackets, or "" if it has none.
 func Key(a spec.Address) string { return strings.TrimPrefix(string(a), string(a.Block())) }
 
-// DefaultName returns the name of an instance or volume whose block sets none: the label, followed by the index or key.
+// DefaultName returns the name of an instance or volume whose block sets none.
 func DefaultName(a spec.Address) string {
-	name := a.Label()
-	if key := Key(a); key != "" {
-		key = key[1 : len(key)-1]
-		if plain, err := strconv.Unquote(key); err == nil {
-			key = plain
-		}
-		name += "-" + key
-	}
+	name := a.DefaultName()
 	if a.Kind() == "instance" {
 		return spec.GuestName(name)
 	}
@@ -67,7 +60,16 @@ func Select(list []spec.Address) Selection {
 	return s
 }
 
-// HasAny reports whether one of the addresses is selected, by itself or through its block.
+// HasAny reports whether one of the addresses is selected, by itself or through its block or a module.
 func (s Selection) HasAny(names []spec.Address) bool {
-	return len(s) > 0 && slices.ContainsFunc(names, func(a spec.Address) bool { return s[a] || s[a.Block()] })
+	return len(s) > 0 && slices.ContainsFunc(names, s.has)
+}
+
+func (s Selection) has(a spec.Address) bool {
+	for module := range a.Modules() {
+		if s[module] {
+			return true
+		}
+	}
+	return s[a] || s[a.Block()]
 }

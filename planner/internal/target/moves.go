@@ -64,6 +64,29 @@ func selectedMoves(proposed *spec.Spec, with func(spec.Address) bool) []spec.Mov
 	return moves
 }
 
+// selectedRemovals returns the removed blocks for what is taken from proposed. A partly taken block or module gets one
+// for each element, which would otherwise be destroyed instead of forgotten.
+func selectedRemovals(base, proposed *spec.Spec, pick func(spec.Address) bool) (removed []spec.Removed) {
+	for _, r := range proposed.Removed {
+		var some []spec.Removed
+		whole := pick(r.From)
+		for b := range base.Heads() {
+			switch {
+			case b.Address == r.From || !r.From.Covers(b.Address):
+			case pick(b.Address):
+				some = append(some, spec.Removed{From: b.Address, Destroy: r.Destroy, Source: r.Source})
+			default:
+				whole = whole && r.From.Kind() != spec.ModuleKind
+			}
+		}
+		if whole {
+			some = []spec.Removed{r}
+		}
+		removed = append(removed, some...)
+	}
+	return removed
+}
+
 // followMoves returns the instances with their references updated according to the moves.
 func followMoves(instances []spec.Instance, moves []spec.Moved) []spec.Instance {
 	if len(moves) == 0 {

@@ -46,7 +46,7 @@ func Select(base, proposed *spec.Spec, target, exclude []spec.Address) *spec.Spe
 	})...)
 	s.Instances = followMoves(s.Instances, s.Moved)
 	takeSupportingBlocks(&s, base, proposed, with, need)
-	s.Removed = filter(proposed.Removed, func(r *spec.Removed) bool { return pick(r.From) })
+	s.Removed = selectedRemovals(base, proposed, pick)
 	s.Removed = append(s.Removed,
 		alreadyApplied(base.Removed, proposed.Removed, s.Removed, func(a, b spec.Removed) bool {
 			return a.From == b.From && a.Destroy == b.Destroy
@@ -54,6 +54,7 @@ func Select(base, proposed *spec.Spec, target, exclude []spec.Address) *spec.Spe
 	if len(target) == 0 || len(base.Hosts) == 0 {
 		s.Scheduler, s.Migration, s.Quotas = proposed.Scheduler, proposed.Migration, proposed.Quotas
 	}
+	s.Checks = proposed.Checks // A selection is no way around them.
 	s.Instances = shieldUnselected(base, &s, pick)
 	return &s
 }

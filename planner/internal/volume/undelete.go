@@ -146,7 +146,7 @@ func (l *Ledger) reportMissingBlock(a spec.Address, last *state.Trash) {
 		l.draft.Fail(m)
 		return
 	}
-	m.Detail = append(m.Detail, fmt.Sprintf("  volume %q {", strings.TrimPrefix(string(a.Local()), "volume.")),
+	m.Detail = append(m.Detail, fmt.Sprintf("  volume %q {", strings.TrimPrefix(string(a.Relative()), "volume.")),
 		fmt.Sprintf("    size = \"%dMiB\"", last.Volume.MiB()))
 	if p := l.given.PoolAddress(last.Pool); p != "" {
 		m.Detail = append(m.Detail, "    pool = "+string(p))

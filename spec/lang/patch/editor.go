@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -142,6 +143,9 @@ func (e *editor) definition(root, name string) hcl.Expression {
 	var given, written hcl.Expression
 	declared := false
 	for _, file := range slices.Sorted(maps.Keys(e.files)) {
+		if path.Dir(file) != path.Dir(e.block.TypeRange.Filename) { // Each module has names of its own.
+			continue
+		}
 		if !bytes.Contains(e.files[file], []byte(name)) { // This saves parsing most files of a large folder.
 			continue
 		}

@@ -30,22 +30,28 @@ export function duration(seconds) {
 /** Returns the prefix of a tenant's address or short name, such as `shop/`. @param {string} address */
 const prefixOf = (address) => /^[\w-]+\//.exec(address)?.[0] ?? '';
 
-/** Drops the kind of block from an address: `web[0]` for `instance.web[0]`, `shop/web` for `shop/instance.web`. */
-export const short = (address = '') =>
+/** @param {string} address */
+const isInModule = (address) => address.startsWith('module.', prefixOf(address).length);
+
+/**
+ * Drops the kind of block from an address: `web[0]` for `instance.web[0]`, `shop/web` for `shop/instance.web`. An
+ * address in a module stays whole.
+ */
+export const short = (address = '') => isInModule(address) ? address :
   (address.includes('.') ? prefixOf(address) : '') + address.slice(address.indexOf('.') + 1);
 
 /** Is the inverse of `short` for an instance. @param {string} name */
-export const instanceAddress = (name) =>
+export const instanceAddress = (name) => isInModule(name) ? name :
   `${prefixOf(name)}instance.${name.slice(prefixOf(name).length)}`;
 
 /** Names a stack, unless it is the one of a folder that sets none. @param {string} [name] */
 export const stackLabel = (name) => name && name !== 'default' && `stack ${name}`;
 
 /** Names a flavor by its key, if it has one: `small` for `flavor.size["small"]`. */
-export const flavorName = (address = '') => /\["(.+)"\]$/.exec(address)?.[1] ?? short(address);
+export const flavorName = (address = '') => /\["((?:[^"\\]|\\.)+)"\]$/.exec(address)?.[1] ?? short(address);
 
 /** Drops the key from an address. @param {string} address */
-export const blockOf = (address) => address.split('[', 1)[0];
+export const blockOf = (address) => address.replace(/\[(\d+|"([^"\\]|\\.)*")\]$/, '');
 
 /** @param {string} text */
 export const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1);

@@ -72,9 +72,14 @@ func nearestAddress(a spec.Address, known map[spec.Address]bool) spec.Address {
 	return best
 }
 
-// collectAddresses adds every address in s to known, both with and without its index.
+// collectAddresses adds every address in s to known, both with and without its index, and the modules around it.
 func collectAddresses(known map[spec.Address]bool, s *spec.Spec) {
-	note := func(a spec.Address) { known[a], known[a.Block()] = true, true }
+	note := func(a spec.Address) {
+		known[a], known[a.Block()] = true, true
+		for module := range a.Modules() {
+			known[module] = true
+		}
+	}
 	for b := range s.Heads() {
 		note(b.Address)
 	}

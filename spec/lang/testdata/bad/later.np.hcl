@@ -1,5 +1,5 @@
-module "shop" { source = "./shop" }
-check "data" {}
+data "shop" {}
+import {}
 instance "web" {
   flavor = flavor.none
 }
@@ -12,4 +12,4 @@ pool "p" {
   type = "rbd"
   path = "/x"
 }
-output "m" { value = module.shop.x }
+output "m" { value = data.shop.x }
