@@ -75,7 +75,7 @@ func TestChecksReadTheOutcome(t *testing.T) {
 		{4, "active", "${instance.web[0].nic[0].fixed_ip} ${instance.web[3].nic[0].fixed_ip}", "10.0.0.10 10.0.0.13"},
 		{4, "active", "${length(distinct(instance.web[*].host))} ${plan.terminate}", "3 0"},
 		{1, "active", "${{ for i in instance.web : i.name => i.flavor.ram }[\"web-0\"]} ${plan.terminate}", "1024 2"},
-		{0, "active", "${length(flatten(concat([instance.web], [[1]])))}", "1"},
+		{0, "active", "${length(flatten(concat([instance.web], [[1]])))} in all", "1 in all"},
 	} {
 		m := w.plan(checkedSpec(t, c.n, c.mode, "false", c.message), Options{}).Blocked()
 		if m == nil || m.Code != CodeCheck || m.Summary != "check.c failed: "+c.want {

@@ -155,5 +155,12 @@ func (r *Reader) isCurrent(result *specdir.Result) bool {
 	return true
 }
 
+// SpecFiles returns the names of the files in Last and of the spec files of its modules, in order.
+func (r *Reader) SpecFiles() []string {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(r.Last.Files)), maps.Keys(r.goodModules))
+	slices.Sort(names)
+	return names
+}
+
 // ReadPaths returns the absolute paths of the files that the spec reads besides its own.
 func (r *Reader) ReadPaths() []string { return slices.Collect(maps.Keys(r.reads)) }

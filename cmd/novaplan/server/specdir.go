@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"maps"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -225,13 +224,13 @@ func (f *specFolder) sendOffer(s *spec.Spec) {
 // savedAt returns when the folder last changed on this machine. It avoids modification times, which cp -p, rsync -a and
 // tar preserve. For a removed file it uses the time at which that was noticed.
 func (f *specFolder) savedAt() time.Time {
-	names := slices.Sorted(maps.Keys(f.Last.Files))
+	names := f.SpecFiles()
 	if f.names != nil && !slices.Equal(names, f.names) {
 		f.renamed = f.Last.Changed
 	}
 	f.names = names
 	newest := f.renamed
-	for name := range f.Last.Files {
+	for _, name := range names {
 		if at := platform.ChangedAt(filepath.Join(f.dir, name)); at.After(newest) {
 			newest = at
 		}

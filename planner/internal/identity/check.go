@@ -204,9 +204,24 @@ func (c *checker) refuseRename(s rename) {
 	}
 	c.draft.Fail(plan.Message{Code: plan.CodeLikelyRename, Address: s.to, Source: s.source, Blocks: true,
 		Summary: fmt.Sprintf("%s is gone and %s is new, %s: was it renamed?", s.from, s.to, alike),
-		Detail: append(append([]string{"If so, add:", ""}, movedLines(s.from, s.to)...), "",
-			"If the old one is to be destroyed and a new one made, write a removed block in its place, "+
-				"with destroy = true.")})
+		Detail: slices.Concat([]string{"If so, add:", ""}, movedLines(s.from, s.to), moduleAdvice(s.from, s.to),
+			[]string{"", "If the old one is to be destroyed and a new one made, write a removed block in its place, " +
+				"with destroy = true."})})
+}
+
+// moduleAdvice shows the moved block for a whole module, if two addresses differ in their modules only.
+func moduleAdvice(from, to spec.Address) []string {
+	was, is := from.Module(), to.Module()
+	if was == "" || is == "" || from.Relative() != to.Relative() {
+		return nil
+	}
+	for was.Relative() == is.Relative() && was.Module() != "" && is.Module() != "" {
+		was, is = was.Module(), is.Module()
+	}
+	if refs.Key(was) == refs.Key(is) {
+		was, is = was.Block(), is.Block()
+	}
+	return append([]string{"", "If the whole module was renamed, add this instead:", ""}, movedLines(was, is)...)
 }
 
 // refuseAmbiguity refuses renames that cannot be matched, because a guess could give an instance another one's disk.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/planner/internal/refs"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -145,14 +146,27 @@ func bodyOf(e *element) string {
 	}
 	in := e.in
 	var b strings.Builder
-	fmt.Fprintf(&b, "%q %x", []spec.Address{in.Flavor, in.Image, in.Pool, in.Zone, in.Host, in.Group, in.Keypair,
-		spec.Address(in.State)}, in.UserData.HMAC)
+	fmt.Fprintf(&b, "%q %x", []spec.Address{outOfModule(in.Flavor), outOfModule(in.Image), in.Pool, in.Zone, in.Host,
+		outOfModule(in.Group), outOfModule(in.Keypair), spec.Address(in.State)}, in.UserData.HMAC)
 	fmt.Fprintf(&b, " %q", sortedPairs(in.Metadata))
 	for _, n := range in.NICs {
-		fmt.Fprintf(&b, " %q", []string{n.Name, string(n.Network), n.FixedIP, n.MAC, n.Model})
+		fmt.Fprintf(&b, " %q", []string{n.Name, string(outOfModule(n.Network)), n.FixedIP, n.MAC, n.Model})
 		fmt.Fprint(&b, n.VLAN, n.FixedIPs())
 	}
 	return b.String()
+}
+
+// outOfModule returns an address without its modules. The blocks that an instance refers to get other addresses
+// together with it when their module is renamed.
+func outOfModule(a spec.Address) spec.Address { return a.Relative().In(a.Tenant()) }
+
+// placeInModule returns what a renamed module leaves of an address: the keys of its modules, and its own part. It is
+// empty outside of modules.
+func placeInModule(a spec.Address) (place string) {
+	for module := a.Module(); module != ""; module = module.Module() {
+		place += refs.Key(module) + "."
+	}
+	return keyIf(place != "", place+string(a.Relative()))
 }
 
 // sameBody reports whether two elements have the same bodyOf. It does not format unedited instances.

@@ -21,6 +21,10 @@ var clues = []clue{
 	{key: func(e *element, _ bool) string { return keyIf(e.owner != "", e.owner+" "+bodyOf(e)) }, defersTies: true},
 	{key: func(e *element, _ bool) string { return e.owner }},
 	{key: func(e *element, _ bool) string { return fmt.Sprint(e.address.Block(), " ", bodyOf(e)) }},
+	{key: func(e *element, whole bool) string {
+		place := placeInModule(e.address)
+		return keyIf(whole && place != "", place+" "+bodyOf(e))
+	}, defersTies: true},
 	{key: func(e *element, whole bool) string { return keyIf(whole, bodyOf(e)) }, defersTies: true, likenessOnly: true},
 	{key: func(e *element, whole bool) string {
 		return keyIf(whole, refs.Key(e.address)+" "+bodyOf(e))
