@@ -74,7 +74,7 @@ func (v *View) ports(servers []*Server, tenants ...string) (all []*Port) {
 		for _, nic := range nicsOf(s) {
 			p := byMAC[[2]string{s.Address.Tenant(), nic.MAC}]
 			if p == nil {
-				p = &Port{ID: v.DeriveID("port " + s.ID + " " + nic.MAC)}
+				p = &Port{ID: v.portID(s, nic.MAC)}
 				p.Created, p.Tenant = s.Created, s.Address.Tenant()
 			}
 			p.Server, p.Network, p.MAC, p.IP, p.Updated = s, nic.Network, nic.MAC, nic.IP, later(p.Updated, s.Updated)
@@ -186,7 +186,8 @@ func (v *View) reserveIP(n *spec.Network, ip string) (string, error) {
 	taken := v.takenIPs(n.Address, "")
 	for a := last; err == nil && a.IsValid() && !a.Less(first); a = a.Prev() {
 		isDNS := slices.ContainsFunc(n.DNS, func(server string) bool { return spec.CanonicalIP(server) == a.String() })
-		if !taken[a.String()] && n.Reserved(a) == "" && !isDNS {
+		isRouter := slices.ContainsFunc(n.Routes, func(r spec.StaticRoute) bool { return r.Via == a.String() })
+		if !taken[a.String()] && n.Reserved(a) == "" && !isDNS && !isRouter {
 			return a.String(), nil
 		}
 	}
@@ -298,7 +299,7 @@ func (v *View) DeletePort(ctx context.Context, id string) error {
 			return nil, err
 		}
 		if s := port.Server; s != nil && (port.Object == nil || s.Task != TaskDelete) {
-			return nil, Errorf(Conflict, "Port %s is in use: server %s keeps its ports until it is deleted.", id, s.ID).
+			return nil, Errorf(Conflict, "Port %s is in use: detach it from server %s first.", id, s.ID).
 				Because(InUse)
 		}
 		p := port.Object.Edit()

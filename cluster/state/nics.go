@@ -36,6 +36,25 @@ func CardsOnlyIn(a, b []NIC) []NIC {
 	return slices.DeleteFunc(slices.Clone(a), func(n NIC) bool { return slices.ContainsFunc(b, n.IsSameCard) })
 }
 
+// NICBlocks returns a block for each NIC of the instance, which names its MAC. It keeps the fixed addresses of those
+// of blocks that still hold.
+func (in *Instance) NICBlocks(blocks []spec.NIC) []spec.NIC {
+	var all []spec.NIC
+	for _, n := range in.NICs {
+		b := spec.NIC{Name: n.Name, Network: n.Network, MAC: n.MAC, Model: n.Model, VLAN: n.VLAN}
+		b.ExtraIPs = slices.Collect(strings.FieldsSeq(n.Extra))
+		b.AllowedAddresses = slices.Collect(strings.FieldsSeq(n.Allowed))
+		if n.Open {
+			b.PortSecurity = spec.PortSecurityOff
+		}
+		if slices.ContainsFunc(blocks, func(o spec.NIC) bool { return o.Network == n.Network && o.FixedIP == n.IP }) {
+			b.FixedIP = n.IP
+		}
+		all = append(all, b)
+	}
+	return all
+}
+
 // Rewired returns a copy of the instance with the NICs and the traffic filter of other.
 func (in *Instance) Rewired(other *Instance) *Instance {
 	next := *in

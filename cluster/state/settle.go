@@ -90,7 +90,7 @@ func (t *transition) blockAsItIs(b Block, was spec.Power) Block {
 	return b
 }
 
-// instanceAsItIs returns a block with the flavor, image and volumes that its instance has.
+// instanceAsItIs returns a block with the flavor, image, NICs and volumes that its instance has.
 func (t *transition) instanceAsItIs(want spec.Instance, was spec.Power) *spec.Instance {
 	if was != "" {
 		want.State = was
@@ -105,6 +105,11 @@ func (t *transition) instanceAsItIs(want spec.Instance, was spec.Power) *spec.In
 	}
 	if t.WantedImage(have.Image) != nil {
 		want.Image = have.Image
+	}
+	if t.Level >= LevelAdoption && !slices.EqualFunc(want.NICs, have.NICs, func(b spec.NIC, n NIC) bool {
+		return b.MAC == "" || b.MAC == n.MAC
+	}) {
+		want.NICs = have.NICBlocks(want.NICs)
 	}
 	want.Attach = nil
 	for _, d := range have.AttachedVolumes() {

@@ -167,7 +167,7 @@ func TestPorts(t *testing.T) {
 	}
 	u.Do(t, 409, "POST"+serversAPI, bodyOfServer(t, u, withPort))
 	u.Do(t, 409, "DELETE"+neutronAPI+"ports/"+port.ID, "")
-	u.Do(t, 501, "POST"+serversAPI+id+"/os-interface", "{}")
+	u.Do(t, 409, "POST"+serversAPI+id+"/os-interface", `{"interfaceAttachment": {"port_id": "`+port.ID+`"}}`)
 	u.Do(t, 400, "GET"+neutronAPI+"ports?colour=red", "")
 	awaitField(t, u, id, "GET"+neutronAPI+"ports?fixed_ips=ip_address%3D"+ip, "ports", 0, "device_id")
 	awaitField(t, other, "[]", "GET"+neutronAPI+"ports?device_id="+id, "ports")
@@ -241,5 +241,34 @@ func TestNetworkAndVolumeCommands(t *testing.T) {
 	sh.Run("server remove volume vm data")
 	awaitVolume(t, u, volume, "available")
 	sh.Run("volume delete data")
+	removeServer(t, u, id)
+}
+
+// A server gets a second NIC on its network and one from a port, and loses its first.
+func TestAttachInterfaces(t *testing.T) {
+	t.Parallel()
+	u, ctx := cloudtest.Shared(t).NewUser(t, "interfaces"), t.Context()
+	nova, id := gopher(t, u, openstack.NewComputeV2), bootServer(t, u, "")
+	path := serversAPI + id + "/os-interface"
+	pages := orFatal(attachinterfaces.List(nova, id).AllPages(ctx))(t)
+	first := orFatal(attachinterfaces.ExtractInterfaces(pages))(t)[0]
+	port := orFatal(ports.Create(ctx, gopher(t, u, openstack.NewNetworkV2),
+		ports.CreateOpts{NetworkID: first.NetID}).Extract())(t)
+	var added []*attachinterfaces.Interface
+	for _, opts := range []attachinterfaces.CreateOpts{{NetworkID: first.NetID}, {PortID: port.ID}} {
+		nic := orFatal(attachinterfaces.Create(ctx, nova, id, opts).Extract())(t)
+		awaitField(t, u, nic.FixedIPs[0].IPAddress, "GET"+path+"/"+nic.PortID,
+			"interfaceAttachment", "fixed_ips", 0, "ip_address")
+		added = append(added, nic)
+	}
+	if added[1].PortID != port.ID {
+		t.Errorf("port %s became %+v", port.ID, added[1])
+	}
+	u.Do(t, 400, "POST"+path, fmt.Sprintf(`{"interfaceAttachment": {"net_id": %q, "port_id": "x"}}`, first.NetID))
+	u.Do(t, 404, "DELETE"+path+"/x", "")
+	u.Do(t, 202, "DELETE"+path+"/"+first.PortID, "")
+	for i, nic := range added {
+		awaitField(t, u, nic.MACAddr, "GET"+path, "interfaceAttachments", i, "mac_addr")
+	}
 	removeServer(t, u, id)
 }

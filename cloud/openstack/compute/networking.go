@@ -27,7 +27,10 @@ func addNetworkRoutes(s *rest.Service) {
 		}
 		return cloud.Missing("Port", r.PathValue("port"))
 	}))
-	s.Lacks("A server keeps the network interfaces that it was made with.", interfaces)
+	s.Handle("POST "+interfaces, withServer(attachInterface))
+	s.Handle("DELETE "+interfaces+"/{port}", withServer(func(r *rest.Request, s *cloud.Server) error {
+		return accepted(r, r.View.DetachInterface(r.Context(), s.ID, r.PathValue("port")))
+	}))
 
 	s.Handle("GET /v2.1/servers/{id}/os-security-groups", withServer(func(r *rest.Request, s *cloud.Server) error {
 		return listSecurityGroups(r, r.View.SecurityGroupsOf(s))
@@ -44,6 +47,45 @@ func addNetworkRoutes(s *rest.Service) {
 	}))
 	s.Lacks("Security groups are changed through the network service.",
 		"/v2.1/os-security-groups", "/v2.1/os-security-group-rules")
+}
+
+func attachInterface(r *rest.Request, s *cloud.Server) error {
+	var body struct {
+		Attachment struct {
+			Network  string `json:"net_id"`
+			Port     string `json:"port_id"`
+			Tag      string `json:"tag"`
+			FixedIPs []struct {
+				IP string `json:"ip_address"`
+			} `json:"fixed_ips"`
+		} `json:"interfaceAttachment"`
+	}
+	if err := r.Decode(&body); err != nil {
+		return err
+	}
+	a := body.Attachment
+	asked := requestedNetwork{UUID: a.Network, Port: a.Port, Tag: a.Tag}
+	switch networks := r.View.Networks(); {
+	case a.Network != "" && a.Port != "":
+		return invalidField("interfaceAttachment", "it has net_id or port_id, not both")
+	case len(a.FixedIPs) > 1, len(a.FixedIPs) == 1 && a.Network == "":
+		return invalidField("fixed_ips", "it has one address, and goes with net_id")
+	case len(a.FixedIPs) == 1:
+		asked.FixedIP = a.FixedIPs[0].IP
+	case a.Network+a.Port == "" && len(networks) != 1:
+		return invalidField("interfaceAttachment", "it needs net_id or port_id, unless there is one network")
+	case a.Network+a.Port == "":
+		asked.UUID = networks[0].ID
+	}
+	nic, err := asked.nic(r)
+	if err != nil {
+		return err
+	}
+	port, err := r.View.AttachInterface(r.Context(), s.ID, nic)
+	if err != nil {
+		return err
+	}
+	return r.OK(rest.Object{"interfaceAttachment": showInterface(r, port)})
 }
 
 func showInterface(r *rest.Request, p *cloud.Port) rest.Object {
