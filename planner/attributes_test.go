@@ -12,6 +12,9 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
+// backupTo begins a backup block with a place.
+const backupTo = "backup {\n interval = \"24h\"\n folder = \"b\"\n"
+
 // everything is a spec with every kind of block. Comments inside blocks mark where tests insert attributes.
 const everything = `
 novaplan {
@@ -298,6 +301,12 @@ var attributeEdits = map[string]attributeEdit{
 	"instance.config_drive.format":   add("instance", "config_drive {\n format = \"iso9660\"\n}"),
 	"instance.backup.interval":       add("instance", "backup {\n interval = \"24h\"\n}"),
 	"instance.backup.keep":           add("instance", "backup {\n interval = \"24h\"\n keep = 2\n}"),
+	"instance.backup.pool":           add("instance", "backup {\n interval = \"24h\"\n pool = pool.p\n}"),
+	"instance.backup.folder":         add("instance", backupTo+"}"),
+	"instance.backup.full_every":     add("instance", backupTo+"full_every = 2\n}"),
+	"instance.backup.keep_daily":     add("instance", backupTo+"keep_daily = 2\n}"),
+	"instance.backup.keep_weekly":    add("instance", backupTo+"keep_weekly = 2\n}"),
+	"instance.backup.keep_monthly":   add("instance", backupTo+"keep_monthly = 2\n}"),
 	"instance.resize.confirm": add("instance", "resize {\n confirm = \"manual\"\n}").but(
 		"it counts for its next resize"),
 	"instance.resize.window": add("instance", "resize {\n confirm = \"manual\"\n window = \"1h\"\n}").but(

@@ -76,7 +76,7 @@ func (h *host) onBitmaps(ctx context.Context, dom golibvirt.Domain, call func(bi
 // resizeVolumeRef resizes a file that no domain uses, despite bitmaps that a crash has left inconsistent.
 func (h *host) resizeVolumeRef(ctx context.Context, ref golibvirt.StorageVol, file string, bytes int64) error {
 	resize := func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolResize(ref, uint64(bytes), 0) }
-	if err := h.do(ctx, resize); !bitmap.IsInTheWay(err) {
+	if err := h.do(ctx, resize); !reply.IsAboutBitmap(err) {
 		return err
 	}
 	disk := []domainxml.CopierSource{{Path: file, Format: "qcow2"}}

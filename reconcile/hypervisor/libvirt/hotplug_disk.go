@@ -73,7 +73,7 @@ func (h *host) ResizeDisk(ctx context.Context, id, file string, bytes int64) err
 			return err
 		}
 		err := rpc.DomainBlockResize(dom, dev, uint64(bytes), golibvirt.DomainBlockResizeBytes)
-		if bitmap.IsInTheWay(err) && (bitmap.Domain{RPC: rpc, Ref: dom}).DropBroken() == nil {
+		if reply.IsAboutBitmap(err) && (bitmap.Domain{RPC: rpc, Ref: dom}).DropBroken() == nil {
 			err = rpc.DomainBlockResize(dom, dev, uint64(bytes), golibvirt.DomainBlockResizeBytes)
 		}
 		return err

@@ -77,8 +77,8 @@ func (d Domain) Begin(copies []Copy, mark string) error {
 			golibvirt.DomainBackupBeginReuseExternal)
 	}
 	err := begin(markable)
-	if reply.Is(err) && len(proven) < len(markable) && strings.Contains(err.Error(), "bitmap") {
-		// QEMU's words: a file of qcow2 version 2 can't hold one. Nothing has begun then.
+	if reply.IsAboutBitmap(err) && len(proven) < len(markable) {
+		// A file of qcow2 version 2 can't hold one. Nothing has begun then.
 		err = begin(proven)
 	}
 	return err

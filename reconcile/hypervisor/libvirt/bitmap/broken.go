@@ -8,12 +8,6 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// IsInTheWay reports whether QEMU or qemu-img has refused to resize a disk because of one of our bitmaps, which a crash
-// left inconsistent.
-func IsInTheWay(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "Bitmap '"+hypervisor.MarkPrefix)
-}
-
 // DropBroken removes our inconsistent bitmaps from all disks. It asks QEMU itself, because libvirt can't list bitmaps.
 func (d Domain) DropBroken() error {
 	text, err := d.RPC.QEMUDomainMonitorCommand(d.Ref, `{"execute":"query-named-block-nodes"}`, 0)

@@ -25,6 +25,12 @@ func Amend(text string, def hypervisor.Definition) (string, error) {
 	if !strings.EqualFold(was.UUID, def.UUID) {
 		return "", fmt.Errorf("the definition of domain %s has the UUID %q", def.UUID, was.UUID)
 	}
+	if files := renamedVolumes(was, def.Renames); len(files) > 0 {
+		if text, err = Repoint(text, files); err != nil {
+			return "", err
+		}
+		return Amend(text, def)
+	}
 	renames := slices.DeleteFunc(slices.Clone(def.Renames), func(r hypervisor.DiskRename) bool {
 		return slices.Contains(was.Paths(), r.To)
 	})
@@ -65,6 +71,21 @@ func amendSize(root *element, was Decoded, def hypervisor.Definition) (edits []e
 		}
 	}
 	return edits
+}
+
+// renamedVolumes returns, by device name, the new files of renamed disks that the document names by pool and volume. It
+// leaves out a name that two of them have.
+func renamedVolumes(was Decoded, renames []hypervisor.DiskRename) map[string]string {
+	files := map[string]string{}
+	for _, r := range renames {
+		named := slices.DeleteFunc(slices.Clone(was.Disks), func(d DiskTarget) bool {
+			return d.Volume != path.Base(r.From)
+		})
+		if len(named) == 1 && !slices.Contains(was.Paths(), r.From) && !slices.Contains(was.Paths(), r.To) {
+			files[named[0].Dev] = r.To
+		}
+	}
+	return files
 }
 
 // amendFormats gives renamed disks the format of their new files. A raw disk comes back from a backup as qcow2.

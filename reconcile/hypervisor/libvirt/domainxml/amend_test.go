@@ -147,3 +147,19 @@ func FuzzAmend(f *testing.F) {
 		}
 	})
 }
+
+// A restore gives a raw disk a qcow2 file, however the document has named the disk.
+func TestAmendRestoredDisk(t *testing.T) {
+	const id = "0b0b0b0b-0000-4000-8000-000000000001"
+	for kind, source := range map[string]string{"file": `file="/p/a.img"`, "volume": `pool="p" volume="a.img"`} {
+		got, err := Amend(`<domain><uuid>`+id+`</uuid><memory>1024</memory><vcpu>1</vcpu><devices><disk type="`+kind+
+			`"><driver type="raw"/><source `+source+`/><target dev="vda"/></disk></devices></domain>`,
+			hypervisor.Definition{
+				UUID: id, VCPUs: 1, MemoryMiB: 1, Disks: []hypervisor.Disk{{Path: "/p/new", Format: "qcow2"}},
+				Renames: []hypervisor.DiskRename{{From: "/p/a.img", To: "/p/new"}},
+			})
+		if want := `<disk type="file"><driver type="qcow2"/><source file="/p/new"/>`; !strings.Contains(got, want) {
+			t.Errorf("%s: %v in %s", kind, err, got)
+		}
+	}
+}

@@ -1,6 +1,8 @@
 package reply
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -16,6 +18,18 @@ func refusalByQEMU(message string) error {
 		return hypervisor.ErrLocked
 	case strings.Contains(message, "No space left on device"), strings.Contains(message, "Disk quota exceeded"):
 		return hypervisor.ErrNoSpace
+	case strings.Contains(message, "itmap '"+hypervisor.MarkPrefix):
+		return errBitmap
 	}
 	return hypervisor.ErrRefused
+}
+
+// errBitmap is a refusal like any other, except to IsAboutBitmap.
+var errBitmap = fmt.Errorf("%w", hypervisor.ErrRefused)
+
+// IsAboutBitmap reports whether QEMU or qemu-img has refused a call because of one of our dirty bitmaps: a crash has
+// left it inconsistent, or the file can't hold it.
+func IsAboutBitmap(err error) bool {
+	e, ok := From(err)
+	return ok && errors.Is(refusalByQEMU(e.Message), errBitmap)
 }
