@@ -57,7 +57,7 @@ func Declare(b wire.Backup, at Place) (string, error) {
 		sizes += "swap = " + size(g.SwapMiB<<20) + "\n"
 	}
 	instance := "flavor = " + hcltext.Reference(flavor) + "\n" + pool +
-		"state = \"stopped\" # remove this line to start it\n"
+		"boot_order = [\"disk\"]\nstate = \"stopped\" # remove this line to start it\n"
 	if at.Address.Local() == spec.Address(b.Instance).Local() && g.Name != spec.GuestName(label) && !g.Adopted {
 		instance += "name = " + hcltext.Quote(g.Name) + "\n"
 	}
