@@ -17,7 +17,8 @@ import (
 // one in the background. If the process ends in between, raft-wal would refuse every later write, so that rotation is
 // finished here.
 func openLogFiles(dir string, logger hclog.Logger) (*wal.WAL, error) {
-	filer := &tailFiler{SegmentFiler: walsegment.NewFiler(dir, segmentFiles{walfs.New()})}
+	files := &recoveryFiles{VFS: segmentFiles{walfs.New()}}
+	filer := &tailFiler{SegmentFiler: walsegment.NewFiler(dir, files), files: files}
 	open := func() (*wal.WAL, error) {
 		return wal.Open(dir, wal.WithSegmentSize(segmentSize), wal.WithLogger(logger),
 			wal.WithSegmentFiler(filer), wal.WithMetaStore(new(metaStore)))
@@ -42,12 +43,14 @@ func openLogFiles(dir string, logger hclog.Logger) (*wal.WAL, error) {
 // tailFiler remembers the last segment of a log that is being opened.
 type tailFiler struct {
 	types.SegmentFiler
-	info types.SegmentInfo
-	tail types.SegmentWriter // nil if the log has no file yet
+	files *recoveryFiles
+	info  types.SegmentInfo
+	tail  types.SegmentWriter // nil if the log has no file yet
 }
 
 // RecoverTail opens the last segment.
 func (f *tailFiler) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error) {
+	defer f.files.endRecovery()
 	tail, err := f.SegmentFiler.RecoverTail(info)
 	if err == nil {
 		f.info, f.tail = info, tail
