@@ -1,9 +1,7 @@
 package state
 
 import (
-	"cmp"
 	"iter"
-	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/spec"
@@ -142,38 +140,6 @@ func (st State) Exists(a spec.Address) bool {
 	_, instance := st.Instances.Get(string(a))
 	_, shelved := st.Shelved.Get(string(a))
 	return volume || snapshot || instance || shelved
-}
-
-// specOfObjects returns the spec of a stack that the API owns. The oldest blocks come first, so that they get the room.
-func (st State) specOfObjects(tenant string) *spec.Spec {
-	var live []*Object
-	instances := 0
-	for o := range st.ObjectsOf(tenant, "") {
-		if !o.Dormant {
-			live = append(live, o)
-			if o.Block.Instance != nil {
-				instances++
-			}
-		}
-	}
-	slices.SortFunc(live, func(a, b *Object) int {
-		return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.Address, b.Address))
-	})
-	part := &spec.Spec{Stack: tenant, Tenant: true, Instances: slices.Grow([]spec.Instance(nil), instances)}
-	for _, o := range live {
-		o.Block.addTo(part)
-	}
-	isGone := func(a spec.Address) bool {
-		o, ok := st.Objects.Get(string(a))
-		return !ok || o.Dormant
-	}
-	for i := range part.Instances { // Clients may delete a server that the hints of others name.
-		if in := &part.Instances[i]; len(in.SameHost)+len(in.DifferentHost) > 0 {
-			in.SameHost = slices.DeleteFunc(slices.Clone(in.SameHost), isGone)
-			in.DifferentHost = slices.DeleteFunc(slices.Clone(in.DifferentHost), isGone)
-		}
-	}
-	return part
 }
 
 // Subjects returns the addresses of the instance, volume and snapshot that an operation works on. Some are empty.

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
-
-	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // The attributes by which the snapshots that clients ask for are rotated.
@@ -48,6 +46,6 @@ func (t *transition) rotateSeries(made *DiskSnapshot) {
 		}
 	}
 	if t.OwnedByAPI(tenant) && t.sweepObjects(tenant) {
-		t.Desired = NewDesired(stack.Replace(t.Whole(), t.specOfObjects(tenant)))
+		t.Desired = t.desiredWithObjects(tenant)
 	}
 }

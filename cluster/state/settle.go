@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/spec"
-	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // Settle records how the changes of objects ended. It needs LevelClients.
@@ -46,7 +45,7 @@ func (t *transition) settle(c *Settle) *Refusal {
 		t.Objects = t.Objects.With(string(o.Address), &o)
 	}
 	if t.sweepObjects(c.Stack) || changesSpec {
-		t.Desired = NewDesired(stack.Replace(t.Whole(), t.specOfObjects(c.Stack)))
+		t.Desired = t.desiredWithObjects(c.Stack)
 	}
 	t.previousSpec = t.Desired
 	for _, end := range c.Outcomes { // A size that was reverted may be asked for again from now on.

@@ -117,11 +117,11 @@ func (t *transition) want(c *Want) *Refusal {
 
 // putInForce makes the objects of a Want part of the spec, unless they break a rule or a quota.
 func (t *transition) putInForce(c *Want, before State) *Refusal {
-	part := t.specOfObjects(c.Stack)
+	whole, part := t.withObjects(t.Whole(), c.Stack)
 	if refused := t.checkPuts(c, part); refused != nil {
 		return refused
 	}
-	t.previousSpec, t.Desired = t.Desired, NewDesired(stack.Replace(t.Whole(), part))
+	t.previousSpec, t.Desired = t.Desired, NewDesired(whole)
 	for _, p := range c.Puts {
 		t.syncInstance(p.Address)
 	}

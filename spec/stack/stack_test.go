@@ -90,3 +90,25 @@ func TestTenantsShareUnderFreeNamesAndLearnOnlyWhichStackUsesThem(t *testing.T) 
 		}
 	}
 }
+
+func TestReplaceWithInstancesIsReplace(t *testing.T) {
+	fleet := Merge([]*spec.Spec{partWithEverything(""), partWithEverything("b"), partWithEverything("d")})
+	for _, before := range []*spec.Spec{{}, fleet} {
+		for _, tenant := range []string{"a", "b", "c", "d", "e"} {
+			for n := range 3 {
+				rest, want := partWithEverything(tenant), partWithEverything(tenant)
+				rest.Instances, want.Instances = nil, nil
+				var instances []*spec.Instance
+				for i := range n {
+					in := spec.Instance{Address: spec.Address("instance.new").Index(i).In(tenant)}
+					instances, want.Instances = append(instances, &in), append(want.Instances, in)
+				}
+				whole, part := ReplaceWithInstances(before, rest, instances)
+				_ = append(part.Instances, spec.Instance{}) // It must not overwrite the next tenant's.
+				if !reflect.DeepEqual(part, want) || !reflect.DeepEqual(whole, Replace(before, want)) {
+					t.Errorf("%d instances of %s: got %+v in %+v", n, tenant, part, whole)
+				}
+			}
+		}
+	}
+}

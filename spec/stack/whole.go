@@ -22,6 +22,24 @@ func Replace(whole, part *spec.Spec) *spec.Spec {
 	return splice(*part, whole, part, "")
 }
 
+// ReplaceWithInstances is Replace for a tenant's part whose instances are given apart; all must be that tenant's. It
+// also returns the complete part. Both results share one copy of the instances.
+func ReplaceWithInstances(before, rest *spec.Spec, instances []*spec.Instance) (whole, part *spec.Spec) {
+	others := *before
+	others.Instances = nil
+	whole, part = Replace(&others, rest), new(*rest)
+	ahead, behind := around(before.Instances, rest.Stack, func(in *spec.Instance) spec.Address { return in.Address })
+	all := append(slices.Grow([]spec.Instance(nil), len(ahead)+len(instances)+len(behind)), ahead...)
+	for _, in := range instances {
+		all = append(all, *in)
+	}
+	if len(instances) > 0 {
+		part.Instances = slices.Clip(all[len(ahead):])
+	}
+	whole.Instances = append(all, behind...)
+	return whole, part
+}
+
 // Merge returns the whole of one or more parts, which must be sorted by tenant name. It equals the result of calling
 // Replace for each, without copying the whole every time.
 func Merge(parts []*spec.Spec) *spec.Spec {
@@ -106,26 +124,32 @@ func spliceBlocks[T any, B spec.Block[T]](others, own []T, tenant string) []T {
 
 // spliceList puts the tenant's elements of own between the elements of others that sort before and after that tenant.
 func spliceList[T any](others, own []T, tenant string, address func(*T) spec.Address) []T {
-	first, end := 0, len(others)
-	for first < end && address(&others[first]).Tenant() < tenant {
-		first++
-	}
-	for end > first && address(&others[end-1]).Tenant() > tenant {
-		end--
-	}
+	ahead, behind := around(others, tenant, address)
 	n := 0
 	for i := range own {
 		if address(&own[i]).Tenant() == tenant {
 			n++
 		}
 	}
-	list := append(slices.Grow([]T(nil), first+n+len(others)-end), others[:first]...)
+	list := append(slices.Grow([]T(nil), len(ahead)+n+len(behind)), ahead...)
 	for i := range own {
 		if address(&own[i]).Tenant() == tenant {
 			list = append(list, own[i])
 		}
 	}
-	return append(list, others[end:]...)
+	return append(list, behind...)
+}
+
+// around returns the elements of all that sort before and after a tenant's.
+func around[T any](all []T, tenant string, address func(*T) spec.Address) (ahead, behind []T) {
+	first, end := 0, len(all)
+	for first < end && address(&all[first]).Tenant() < tenant {
+		first++
+	}
+	for end > first && address(&all[end-1]).Tenant() > tenant {
+		end--
+	}
+	return all[:first], all[end:]
 }
 
 // addresses yields the addresses of all blocks, and those that moved and removed blocks name.
