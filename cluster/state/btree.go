@@ -183,3 +183,17 @@ func mapOf[V any](edits []edit[V]) Map[V] {
 	}
 	return Map[V]{all.asRoot(), len(all.keys)}
 }
+
+// mapOfKeys builds a map from keys in any order, which it overwrites. A value depends on how often its key is there.
+func mapOfKeys[V any](keys []string, value func(times int) V) Map[V] {
+	slices.Sort(keys)
+	all := &node[V]{keys: keys[:0], values: make([]V, 0, len(keys))}
+	for len(keys) > 0 {
+		times := 1
+		for times < len(keys) && keys[times] == keys[0] {
+			times++
+		}
+		all.keys, all.values, keys = append(all.keys, keys[0]), append(all.values, value(times)), keys[times:]
+	}
+	return Map[V]{all.asRoot(), len(all.keys)}
+}

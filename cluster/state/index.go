@@ -27,7 +27,10 @@ const keySep = "\x00"
 // Reindex returns st with the lookup tables and Host.Used recomputed. A State that did not come from Apply or Restored
 // must be reindexed before Apply.
 func (st State) Reindex() State {
-	t := transition{State: st, batch: &indexBatch{used: UsageOf(st), addresses: map[string]int{}}}
+	n := st.Instances.Len()
+	t := transition{State: st, batch: &indexBatch{
+		used: UsageOf(st), residents: make([]string, 0, n), addresses: make([]string, 0, n),
+	}}
 	t.index = lookupTables{}
 	for _, in := range st.Instances.All() {
 		t.indexInstance(in, 1)
@@ -60,20 +63,12 @@ func (st State) PoolUsed(host spec.Address, pool Pool) int64 {
 type indexBatch struct {
 	used      map[spec.Address]Usage
 	residents []string
-	addresses map[string]int
+	addresses []string // once for each reference
 }
 
 func (b *indexBatch) flush(t *transition) {
-	t.index.residents = t.index.residents.Edit(func(put func(string, struct{}), _ func(string)) {
-		for _, key := range b.residents {
-			put(key, struct{}{})
-		}
-	})
-	t.index.addresses = t.index.addresses.Edit(func(put func(string, int), _ func(string)) {
-		for key, n := range b.addresses {
-			put(key, n)
-		}
-	})
+	t.index.residents = mapOfKeys(b.residents, func(int) struct{} { return struct{}{} })
+	t.index.addresses = mapOfKeys(b.addresses, func(times int) int { return times })
 	t.index.poolUsage = t.index.poolUsage.Edit(func(put func(string, int64), _ func(string)) {
 		for key, n := range PoolUsageOf(t.State) {
 			put(key, n)
@@ -228,7 +223,7 @@ func (t *transition) indexAddresses(owner spec.Address, nics []NIC, sign int) {
 		for ip := range nic.IPs {
 			key := addressKey(nic.Network, ip) + string(owner)
 			if t.batch != nil {
-				t.batch.addresses[key]++
+				t.batch.addresses = append(t.batch.addresses, key)
 				continue
 			}
 			n, _ := t.index.addresses.Get(key)

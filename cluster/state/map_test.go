@@ -100,3 +100,21 @@ func BenchmarkMapChange(b *testing.B) {
 		})
 	}
 }
+
+func TestMapOfKeysCountsThem(t *testing.T) {
+	random := rand.New(rand.NewPCG(3, 4))
+	for _, n := range []int{0, 1, 2, fanout + 1, 3000} {
+		var keys []string
+		plain := map[string]int{}
+		for range n {
+			key := fmt.Sprint(random.IntN(n))
+			keys = append(keys, key)
+			plain[key]++
+		}
+		m := mapOfKeys(keys, func(times int) int { return times })
+		wantYields(t, m.All(), plain, func(string) bool { return true })
+		if m.Len() != len(plain) {
+			t.Errorf("%d keys, want %d", m.Len(), len(plain))
+		}
+	}
+}
