@@ -68,6 +68,9 @@ func Compare(
 func (c *comparison) sortAll() {
 	paired, removed := c.pairWithSpec()
 	for i := range c.given.Spec.Instances {
+		if i%survey.PrefetchBatch == 0 {
+			c.locator.Prefetch(paired, i)
+		}
 		in := &c.given.Spec.Instances[i]
 		if inst := paired[i]; inst != nil {
 			c.sortExisting(inst)
@@ -101,7 +104,7 @@ func (c *comparison) pairWithSpec() (paired, removed []*fleet.Instance) {
 	byBlock := make(map[*spec.Instance]*fleet.Instance, c.given.State.Instances.Len())
 	all := make([]fleet.Instance, 0, c.given.State.Instances.Len())
 	for _, in := range c.given.State.Instances.All() {
-		all = append(all, fleet.Instance{Have: in, Host: c.hosts.Get(in.Host)})
+		all = append(all, fleet.Instance{Have: in, Host: c.hosts.Get(in.Host), Row: len(all)})
 		inst := &all[len(all)-1]
 		switch inst.Want = c.given.Index.Instances[in.Address]; {
 		case inst.Want != nil:
@@ -191,7 +194,7 @@ func (c *comparison) sortExisting(inst *fleet.Instance) {
 // keep puts an instance into Kept, and also into Drains or Moves if it must leave its host.
 func (c *comparison) keep(inst *fleet.Instance) {
 	c.result.Kept = append(c.result.Kept, inst)
-	if c.hosts.IsDraining(inst.Have.Host) && !c.given.IsTenant() {
+	if inst.Host != nil && inst.Host.Mode() == spec.ModeDrain && !c.given.IsTenant() {
 		c.result.Drains[inst.Host.Ordinal] = append(c.result.Drains[inst.Host.Ordinal], inst)
 	} else if reason, misplaced := c.picker.Misplaced(inst); misplaced {
 		inst.MoveReason = reason

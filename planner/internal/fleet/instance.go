@@ -14,6 +14,7 @@ type Instance struct {
 	Want   *spec.Instance  // its block; nil if it left the spec
 	Host   *Host
 	Domain *observed.Domain // its domain on Host; nil if missing or not yet located
+	Row    int              // the position of Have among the recorded instances, if that is known
 
 	MoveReason state.Reason // why it must leave its host, if it must
 	Decidable  bool         // it was located, and the plan may change it

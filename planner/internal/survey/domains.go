@@ -19,10 +19,13 @@ type Locator struct {
 	hosts *fleet.Hosts
 	draft *draft.Draft
 
-	byUUID     map[string][]hostedDomain         // domains of recorded instances
+	rows       []row                             // the recorded instances, in order
+	byUUID     map[string]*row                   // the last of them with each UUID
 	unrecorded map[spec.Address]hostedDomain     // stamped domains that the record lacks, by the address in the stamp
 	endedLives map[string]bool                   // UUIDs of terminated instances; built on first use
 	names      map[*fleet.Host]map[string]string // UUIDs by host and domain name; built per host on first use
+
+	prefetched prefetched
 }
 
 // Domains indexes the domains on all reachable hosts, and reports those with our stamp that the record lacks. The
@@ -30,7 +33,8 @@ type Locator struct {
 func Domains(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) *Locator {
 	l := &Locator{
 		given: given, hosts: hosts, draft: out,
-		byUUID:     make(map[string][]hostedDomain, given.State.Instances.Len()),
+		rows:       make([]row, 0, given.State.Instances.Len()),
+		byUUID:     make(map[string]*row, given.State.Instances.Len()),
 		unrecorded: map[spec.Address]hostedDomain{},
 	}
 	l.indexDomains()
@@ -45,11 +49,31 @@ type hostedDomain struct {
 
 func (s hostedDomain) isActive() bool { return s.domain.Power.Active() }
 
+// row holds the domains that have the UUID of a recorded instance.
+type row struct {
+	instance *state.Instance
+	domains  []hostedDomain
+	room     [1]hostedDomain // Nearly every instance has exactly one domain.
+}
+
+// domainsOf returns the domains that have an instance's UUID. A guess at its position in the record saves the lookup.
+func (l *Locator) domainsOf(in *state.Instance, guess int) []hostedDomain {
+	if guess < len(l.rows) && l.rows[guess].instance == in && len(l.rows[guess].domains) > 0 {
+		return l.rows[guess].domains
+	}
+	if r := l.byUUID[in.UUID]; r != nil {
+		return r.domains
+	}
+	return nil
+}
+
 func (l *Locator) indexDomains() {
-	// Nearly every instance has exactly one domain, so their lists are cut from one array.
-	slots := make([]hostedDomain, l.given.State.Instances.Len())
 	for _, in := range l.given.State.Instances.All() {
-		l.byUUID[in.UUID], slots = slots[:0:1], slots[1:]
+		l.rows = append(l.rows, row{instance: in})
+	}
+	for i := range l.rows {
+		r := &l.rows[i]
+		r.domains, l.byUUID[r.instance.UUID] = r.room[:0], r
 	}
 	for _, h := range l.hosts.All {
 		if !h.Reachable {
@@ -63,9 +87,9 @@ func (l *Locator) indexDomains() {
 
 func (l *Locator) indexDomain(s hostedDomain) {
 	d := s.domain
-	switch others, recorded := l.byUUID[d.UUID]; {
-	case recorded && (d.Cluster == "" || d.Cluster == l.given.State.ClusterID):
-		l.byUUID[d.UUID] = append(others, s)
+	switch recorded := l.byUUID[d.UUID]; {
+	case recorded != nil && (d.Cluster == "" || d.Cluster == l.given.State.ClusterID):
+		recorded.domains = append(recorded.domains, s)
 	case d.Cluster == l.given.State.ClusterID && d.Cluster != "":
 		l.reportUnrecorded(s)
 	case d.Cluster != "":
@@ -106,7 +130,7 @@ func (l *Locator) reportUnrecorded(s hostedDomain) {
 
 // IsRunning reports whether an instance was observed running on its recorded host.
 func (l *Locator) IsRunning(in *state.Instance) bool {
-	return slices.ContainsFunc(l.byUUID[in.UUID], func(s hostedDomain) bool {
+	return slices.ContainsFunc(l.domainsOf(in, 0), func(s hostedDomain) bool {
 		return s.host.Address() == in.Host && s.domain.Power == observed.PowerRunning
 	})
 }

@@ -34,7 +34,7 @@ func (l *Locator) Locate(inst *fleet.Instance) bool {
 func (l *Locator) Find(inst *fleet.Instance) (certain bool) {
 	var here *hostedDomain
 	var others []hostedDomain
-	all := l.byUUID[inst.Have.UUID]
+	all := l.domainsOf(inst.Have, inst.Row)
 	for i, s := range all {
 		if s.domain.Generation > inst.Have.Generation && !l.isMigrationLeftover(inst, s) && !mutant.IgnoreHigher {
 			l.freeze(inst, plan.CodeBehind,
@@ -102,7 +102,7 @@ func (l *Locator) isMigrationLeftover(inst *fleet.Instance, s hostedDomain) bool
 		!fleet.LeftByAbandonedMigration(l.given.State, inst.Have, s.host.Address(), s.domain.Generation) {
 		return false
 	}
-	for _, other := range l.byUUID[inst.Have.UUID] {
+	for _, other := range l.domainsOf(inst.Have, inst.Row) {
 		if other.host == inst.Host {
 			return other.domain.Generation <= inst.Have.Generation
 		}
