@@ -15,12 +15,14 @@ import (
 type host struct {
 	hostState
 	name    string
+	uuid    string
 	target  hypervisor.Target
 	domains map[string]*domain // by UUID
 	names   map[string]string  // UUIDs by name
 	pools   map[string]*pool   // local ones, by path
 	filters map[string]filters // by UUID of the domain
 	listed  listing[hypervisor.Domain]
+	used    listing[hypervisor.Network] // see usedNetworks
 
 	cut         chan struct{} // closed when connections break
 	queue       []func(*txn)  // calls that wait for a hung libvirtd
@@ -42,6 +44,7 @@ type hostState struct {
 func newHost(name string) *host {
 	h := &host{
 		name:    name,
+		uuid:    hostUUID(name),
 		domains: map[string]*domain{},
 		names:   map[string]string{},
 		pools:   map[string]*pool{},
@@ -90,7 +93,7 @@ func (h *host) info() hypervisor.HostInfo {
 		cpu = h.cpu()
 	}
 	return hypervisor.HostInfo{
-		Hostname: h.name, UUID: hostUUID(h.name), Arch: capability("arch", "x86_64"),
+		Hostname: h.name, UUID: h.uuid, Arch: capability("arch", "x86_64"),
 		CPUs: h.target.VCPUs, MemoryMiB: h.target.MemoryMiB,
 		CPUModel: capability("cpu_model", defaultCPU), CPU: cpu,
 		VirtTypes:         virtTypes,
@@ -162,10 +165,8 @@ func (c *conn) Networks(ctx context.Context) ([]hypervisor.Network, error) {
 		if t.w.opts.Networks == nil {
 			found[hypervisor.Network{Kind: hypervisor.NetworkBridge, Name: "br0", Active: true}] = true
 			found[hypervisor.Network{Kind: hypervisor.NetworkLibvirt, Name: "default", Active: true}] = true
-			for _, d := range c.host.domains {
-				for _, nic := range d.Def.NICs {
-					found[hypervisor.Network{Kind: nic.Kind, Name: nic.Source, Active: true}] = true
-				}
+			for _, n := range c.host.used.get(c.host.usedNetworks, func([]hypervisor.Network) {}) {
+				found[n] = true
 			}
 		}
 		maps.DeleteFunc(found, func(n hypervisor.Network, _ bool) bool { return c.host.isUnplugged(n) })

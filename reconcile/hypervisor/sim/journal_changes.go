@@ -26,6 +26,7 @@ func (t *txn) logHost(h *host) { t.logChange("host", h.name, "", h.hostState) }
 // logDomain journals a domain that was changed or removed, and emits an event for it.
 func (t *txn) logDomain(h *host, uuid string) {
 	h.listed.forget()
+	h.used.forget()
 	if d := h.domains[uuid]; d != nil {
 		t.logChange("domain", h.name, uuid, d)
 	} else {

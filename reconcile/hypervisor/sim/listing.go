@@ -39,7 +39,7 @@ func packDomains(domains []hypervisor.Domain) {
 	var texts []*string
 	for i := range domains {
 		d := &domains[i]
-		texts = append(texts, &d.UUID)
+		texts = append(texts, &d.UUID, (*string)(&d.Power))
 		for _, list := range [][]string{d.Disks, d.MACs} {
 			for k := range list {
 				texts = append(texts, &list[k])

@@ -35,3 +35,16 @@ func (w *World) AddNetworks(key any, networks func() []hypervisor.Network) {
 	}
 	w.networks.keys = append(w.networks.keys[max(0, len(w.networks.keys)+1-maxNetworkKeys):], key)
 }
+
+// usedNetworks lists, in any order, the networks that the definitions of the host's domains name.
+func (h *host) usedNetworks() []hypervisor.Network {
+	var used []hypervisor.Network
+	for _, d := range h.domains {
+		for _, nic := range d.Def.NICs {
+			if n := (hypervisor.Network{Kind: nic.Kind, Name: nic.Source, Active: true}); !slices.Contains(used, n) {
+				used = append(used, n)
+			}
+		}
+	}
+	return used
+}
