@@ -3,6 +3,7 @@ package state
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -38,15 +39,24 @@ const (
 // Each chunk is returned once; the manifest lists them in order and may repeat one. The caller fills in the manifest's
 // message and commit.
 func EncodeSpec(s *spec.Spec) (*Revision, []Chunk, error) {
-	w := &chunkWriter{}
-	e := &specEncoder{w: w, sealed: map[string]bool{}}
-	if err := e.encode(s); err != nil {
+	return EncodeSpecWith(s, func(a, b func()) { a(); b() })
+}
+
+// EncodeSpecWith is EncodeSpec in two independent parts. runBoth must run them, and may do so at the same time.
+func EncodeSpecWith(s *spec.Spec, runBoth func(a, b func())) (*Revision, []Chunk, error) {
+	rest, instances := &specEncoder{w: &chunkWriter{}, sealed: map[string]bool{}}, &specEncoder{w: &chunkWriter{}}
+	var restErr, instancesErr error
+	runBoth(
+		func() { restErr = rest.encodeAllButInstances(s) },
+		func() { instancesErr = encodeBlocks(instances, kindInstance, s.Instances) },
+	)
+	if err := errors.Join(restErr, instancesErr); err != nil {
 		return nil, nil, fmt.Errorf("encode revision: %w", err)
 	}
-	w.flush()
-	names := digests(w.chunks)
+	chunks := slices.Concat(rest.w.chunks, instances.w.chunks)
+	names := digests(chunks)
 	digest := digestOf([]byte(strings.Join(names, "\n")))
-	return &Revision{Stack: s.Stack, Tenant: s.Tenant, Digest: digest, Chunks: names}, distinctChunks(w.chunks), nil
+	return &Revision{Stack: s.Stack, Tenant: s.Tenant, Digest: digest, Chunks: names}, distinctChunks(chunks), nil
 }
 
 type specEncoder struct {
@@ -54,7 +64,7 @@ type specEncoder struct {
 	sealed map[string]bool // by HMAC: written already
 }
 
-func (e *specEncoder) encode(s *spec.Spec) error {
+func (e *specEncoder) encodeAllButInstances(s *spec.Spec) error {
 	rest := *s
 	rest.Zones, rest.Hosts, rest.Aggregates, rest.Pools, rest.Flavors = nil, nil, nil, nil, nil
 	rest.Images, rest.Networks, rest.Groups, rest.Keypairs, rest.Snapshots, rest.Instances = nil, nil,
@@ -86,7 +96,6 @@ func (e *specEncoder) encode(s *spec.Spec) error {
 		encodeBlocks(e, kindAggregate, s.Aggregates),
 		encodeBlocks(e, kindHost, s.Hosts),
 		encodeBlocks(e, kindVolume, s.Volumes),
-		encodeBlocks(e, kindInstance, s.Instances),
 	)
 }
 
@@ -282,6 +291,9 @@ func sameField(a, b reflect.Value) bool {
 	case reflect.Map, reflect.Slice:
 		if a.Pointer() == b.Pointer() && a.Len() == b.Len() {
 			return true
+		}
+		if texts, ok := reflect.TypeAssert[map[string]string](a); ok { // such as the labels of each host
+			return a.IsNil() == b.IsNil() && maps.Equal(texts, b.Interface().(map[string]string))
 		}
 	case reflect.Pointer:
 		if a.Pointer() == b.Pointer() {

@@ -83,6 +83,29 @@ func TestEqualSpecsEncodeAlike(t *testing.T) {
 	}
 }
 
+func TestTheTwoPartsOfAnEncodingAreIndependent(t *testing.T) {
+	s := largeSpec(1000)
+	one := &specEncoder{w: &chunkWriter{}, sealed: map[string]bool{}}
+	if err := errors.Join(one.encodeAllButInstances(s), encodeBlocks(one, kindInstance, s.Instances)); err != nil {
+		t.Fatal(err)
+	}
+	got, _, err := EncodeSpecWith(s, func(a, b func()) { b(); a() })
+	if err != nil || !cmp.Equal(got.Chunks, digests(one.w.chunks)) {
+		t.Errorf("got %+v and %v, want the chunks of one writer: %v", got, err, digests(one.w.chunks))
+	}
+}
+
+func TestSameFieldOfMapsIsDeepEqual(t *testing.T) {
+	all := []map[string]string{nil, {}, {}, {"a": ""}, {"b": ""}, {"a": "1"}, {"a": "1"}, {"a": "1", "b": ""}}
+	for _, a := range all {
+		for _, b := range all {
+			if got := sameField(reflect.ValueOf(a), reflect.ValueOf(b)); got != reflect.DeepEqual(a, b) {
+				t.Errorf("%#v and %#v: %v", a, b, got)
+			}
+		}
+	}
+}
+
 func TestAnEditChangesFewChunks(t *testing.T) {
 	const n = 20_000
 	base, chunks := encoded(t, largeSpec(n))

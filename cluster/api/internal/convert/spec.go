@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/novaplan/novaplan/cluster/api/internal/validate"
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -16,7 +17,12 @@ import (
 
 // EncodeSpec returns s in the form that requests carry, which is the record's own chunks. Its secrets must be sealed.
 func EncodeSpec(s *spec.Spec) (*wire.Spec, error) {
-	_, chunks, err := state.EncodeSpec(s)
+	_, chunks, err := state.EncodeSpecWith(s, func(a, b func()) {
+		var other sync.WaitGroup
+		other.Go(a)
+		b()
+		other.Wait()
+	})
 	if err != nil {
 		return nil, fmt.Errorf("encode spec: %w", err)
 	}
