@@ -3,7 +3,6 @@ package lang
 import (
 	"bytes"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
@@ -15,7 +14,7 @@ import (
 )
 
 // heredocPattern splits the text after <<, including the forms that only a shell accepts.
-var heredocPattern = regexp.MustCompile(
+var heredocPattern = lazyPattern(
 	`^([-~]?)([\s\pZ]*)(["'“”‘’\\]?)([\pL_][\pL\pN_-]*)(["'“”‘’]?)([\s\pZ\p{Cf}]*)(.*)$`)
 
 // correctHeredocStart corrects the first << that fails to open a heredoc. Until then the lexer reads the heredoc's text
@@ -29,7 +28,7 @@ func (cr *corrector) correctHeredocStart(tokens hclsyntax.Tokens) bool {
 		}
 		line := b.Range.Start.Line - 1
 		before := bytes.Index(cr.corrected[line], []byte("<<")) + 2
-		parts := heredocPattern.FindSubmatch(cr.corrected[line][before:])
+		parts := heredocPattern().FindSubmatch(cr.corrected[line][before:])
 		if parts == nil {
 			return false
 		}

@@ -33,11 +33,11 @@ var argumentTypes = sync.OnceValue(func() map[string]string {
 	return types
 })
 
-var argumentNamePattern = regexp.MustCompile(`([\pL_][\pL\pN_-]*)\s*=[^=]*$`)
+var argumentNamePattern = lazyPattern(`([\pL_][\pL\pN_-]*)\s*=[^=]*$`)
 
 // argumentOf returns the name of the argument being assigned at the end of a line prefix, or "".
 func argumentOf(before []byte) string {
-	if parts := argumentNamePattern.FindSubmatch(before); parts != nil {
+	if parts := argumentNamePattern().FindSubmatch(before); parts != nil {
 		return string(parts[1])
 	}
 	return ""
@@ -132,4 +132,10 @@ func (cr *corrector) correctCodeFence(line int) bool {
 	}
 	cr.correct(line, 0, len(cr.text[line]), nil, "Not part of the spec", detail)
 	return true
+}
+
+// lazyPattern compiles a pattern when it is first used. Each one with Unicode classes would cost every command a
+// millisecond, and the corrector needs them only after a mistake.
+func lazyPattern(pattern string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
 }

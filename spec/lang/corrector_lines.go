@@ -51,7 +51,7 @@ func findOpenHeredoc(tokens hclsyntax.Tokens) *hclsyntax.Token {
 	return open
 }
 
-var wordCharPattern = regexp.MustCompile(`^[\pL\pN_-]`)
+var wordCharPattern = lazyPattern(`^[\pL\pN_-]`)
 
 func markerOf(start *hclsyntax.Token) string {
 	return strings.TrimSpace(strings.TrimPrefix(strings.TrimPrefix(string(start.Bytes), "<<"), "-"))
@@ -72,7 +72,7 @@ func (cr *corrector) correctHeredocEnd(start *hclsyntax.Token) bool {
 			return cr.correctShellSyntax(hclsyntax.Tokens{*start}, &hcl.Diagnostic{Subject: &start.Range})
 		}
 		tail, ok := strings.CutPrefix(word, marker)
-		if !ok || wordCharPattern.MatchString(tail) {
+		if !ok || wordCharPattern().MatchString(tail) {
 			if !resemblesMarker(word, marker) ||
 				bytes.Contains(bytes.Join(cr.corrected[first+1:line], []byte("\n")), []byte(word)) {
 				continue // The line may end a heredoc of the shell script.
@@ -209,12 +209,12 @@ func isTemplate(seq string) bool {
 }
 
 // assignmentPattern splits a line that assigns an argument, in HCL's or another language's syntax.
-var assignmentPattern = regexp.MustCompile(`^(\s*)("?)([\pL_][\pL\pN_-]*)("?)(\s*)(:=|=>|==|=|:)\s*(\S.*?)?\s*$`)
+var assignmentPattern = lazyPattern(`^(\s*)("?)([\pL_][\pL\pN_-]*)("?)(\s*)(:=|=>|==|=|:)\s*(\S.*?)?\s*$`)
 
 // correctAssignment corrects an assignment that is written in another language's syntax.
 func (cr *corrector) correctAssignment(line int, d *hcl.Diagnostic) bool {
 	s := string(cr.corrected[line])
-	parts := assignmentPattern.FindStringSubmatchIndex(s)
+	parts := assignmentPattern().FindStringSubmatchIndex(s)
 	if parts == nil || parts[14] < 0 {
 		return false
 	}
@@ -272,7 +272,7 @@ func (cr *corrector) correctValue(line, at int, argument, value string, now func
 				right))
 		return true
 	}
-	if needsQuotes(plain) || phrasePattern.MatchString(plain) || suggestSize(plain) != "" {
+	if needsQuotes(plain) || phrasePattern().MatchString(plain) || suggestSize(plain) != "" {
 		cr.correct(line, at, at+len(plain), now(quoteHCL(plain)), "Value without quotes",
 			unquotedValueHint(argument, plain))
 		return true
@@ -317,7 +317,7 @@ func normalizeNumber(s string) string {
 var wordPattern = regexp.MustCompile(`"(?:\\.|[^"\\])*"?|[^\s,\[\](){}"=]+`)
 
 // phrasePattern matches several words without an operator between them.
-var phrasePattern = regexp.MustCompile(`^[\pL][\pL\pN_.-]*( [\pL\pN_.,-]+)+$`)
+var phrasePattern = lazyPattern(`^[\pL][\pL\pN_.-]*( [\pL\pN_.,-]+)+$`)
 
 var unquotedStringPattern = regexp.MustCompile(`^(?:` + strings.Join([]string{
 	`\d+(?:\.\d+)? ?[A-Za-zµ]+(?: ?\d+ ?[A-Za-z]+)*`, // 4GiB, 1d12h, 5 minutes
