@@ -22,7 +22,7 @@ type stranger struct {
 var strangers = []stranger{
 	{"kvm1", "web", true, "--osinfo debian11 --memory 128 --disk /srv/shared/web.qcow2 --autostart --graphics vnc " +
 		"--serial pty,log.file=/var/log/libvirt/qemu/web-serial0.log,log.append=on"},
-	{"kvm1", "db", true, "--osinfo almalinux9 --cpu qemu64 --memory 128 --disk %/db.qcow2 --disk @ --graphics none " +
+	{"kvm1", "db", true, "--osinfo almalinux9 --cpu qemu64 --memory 128 --disk %/db-root.qcow2 --disk @ --graphics none " +
 		"--disk /var/lib/libvirt/data/db.img,size=0.01,format=raw " +
 		"--serial pty,log.file=/var/log/libvirt/qemu/db-serial0.log,log.append=on"},
 	{"kvm1", "win10", true, "--osinfo win10 --machine pc --disk @,bus=sata --disk %/win.iso,device=cdrom " +
@@ -72,7 +72,7 @@ func (f *fleet) makeStrangers() {
 			virsh 'net-start default; pool-define-as images dir --target `+strangerImages+`; pool-start images'`)
 	}
 	f.lab.Exec("kvm1", "sh", "-ec", `cd `+strangerImages+`; cp /srv/shared/base.qcow2 .
-		qemu-img create -f qcow2 -F qcow2 -b $PWD/base.qcow2 db.qcow2 128M
+		qemu-img create -f qcow2 -F qcow2 -b $PWD/base.qcow2 db-root.qcow2 128M
 		cp base.qcow2 /srv/shared/web.qcow2; qemu-img resize /srv/shared/web.qcow2 128M`)
 	var making sync.WaitGroup
 	for _, h := range f.lab.Hosts {

@@ -11,6 +11,7 @@ type Explanation struct {
 	HostName      string    `json:"host_name,omitempty"` // display name of Host
 	Since         string    `json:"since,omitempty"`     // the action that put it on Host, with its reason
 	Locked        string    `json:"locked,omitempty"`    // reason for the lock, if it is locked
+	Limits        []string  `json:"limits,omitempty"`    // what an adopted guest can't do, and why
 	Change        *Change   `json:"change,omitempty"`    // planned change, if any
 	Unplaced      *Unplaced `json:"unplaced,omitempty"`
 	// Placement shows, for an instance that stays, where it would go if it were placed now.

@@ -139,6 +139,7 @@ type Instance struct {
 	Note      string   `json:"note,omitempty"` // why it is frozen, ...
 
 	Image    string            `json:"image,omitempty"`
+	Adopted  bool              `json:"adopted,omitempty"`  // novaplan didn't make it
 	Metadata map[string]string `json:"metadata,omitempty"` // as in the spec
 
 	// GuestAddresses are the addresses that the guest is known to have, whereas Addresses are the assigned ones.

@@ -48,6 +48,9 @@ func (t *explainText) writeHost() {
 	if t.e.Locked != "" {
 		t.line("  %s", lockText(t.e.Locked))
 	}
+	for _, limit := range t.e.Limits {
+		t.line("  %s", limit)
+	}
 }
 
 func (t *explainText) writeChange() {

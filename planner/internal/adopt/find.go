@@ -50,6 +50,9 @@ func (a *adopter) refuseRecorded(in *spec.Instance, was spec.Address) {
 
 func (a *adopter) refuseMissing(in *spec.Instance) {
 	detail := []string{"No new guest is made in its place. Mend the uuid (`virsh domuuid NAME`), or remove the block."}
+	if a.given.State.Mode == state.Sim {
+		detail = []string{"Simulated hosts have none of the real hosts' guests. `novaplan plan` changes nothing either."}
+	}
 	if trash, ok := a.given.State.Trash.Get(in.Adopt.UUID); ok && trash.Was != nil {
 		detail = []string{fmt.Sprintf("It was terminated. `novaplan undelete '%s'` brings it back until %s.",
 			trash.Instance, phrase.Time(trash.Expires))}

@@ -16,6 +16,11 @@ func Explain(found *planner.Explanation, st state.State, desired *spec.Spec) *wi
 		Placement: convert.FromPlacement(found.Placement),
 		Messages:  convert.Each(found.Messages, convert.FromMessage), Names: map[string]string{},
 	}
+	if in, ok := st.Instances.Get(string(found.Address)); ok && in.Found != nil {
+		for _, o := range in.Found.Obstacles {
+			e.Limits = append(e.Limits, o.String())
+		}
+	}
 	for address, h := range st.Hosts.All() {
 		e.Names[address] = h.Name
 	}
@@ -38,7 +43,7 @@ func Explain(found *planner.Explanation, st state.State, desired *spec.Spec) *wi
 func placementReason(st state.State, address spec.Address) string {
 	var last *state.Operation
 	for _, o := range st.Operations.All() {
-		moves := o.Action == state.Create || o.Action == state.Migrate
+		moves := o.Brings() || o.Action == state.Migrate
 		if o.Instance == address && (moves && o.Phase == state.Done || o.Moved()) &&
 			(last == nil || o.Ended.After(last.Ended)) {
 			last = o

@@ -60,7 +60,7 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 		return out
 	}
 	out.Address, out.Name, out.Flavor = string(have.Address), have.Name, string(have.Flavor)
-	out.Image = string(have.Image)
+	out.Image, out.Adopted = string(have.Image), have.Found != nil
 	size := have.Nominal()
 	out.VCPUs, out.MemoryMiB, out.DiskMiB = size.VCPUs, size.MemoryMiB, have.Size.TotalDiskMiB()
 	out.Host, out.HostName, out.UUID, out.Domain, out.Note = string(have.Host), v.hostName(have.Host), have.UUID,
