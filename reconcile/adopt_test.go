@@ -335,3 +335,65 @@ func TestDrainNamesAdoptedGuestThatCannotLeave(t *testing.T) {
 		}
 	})
 }
+
+func TestAdoptedGuestWithBlockDeviceIsNotEvacuated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, true)
+		l.startController()
+		defer l.kill()
+		tied := stranger(1)
+		tied.Disks = []hypervisor.Disk{tied.Disks[0], {Path: "/dev/sdb", Format: "raw", Role: hypervisor.DiskData}}
+		l.wantAdopted(tied)
+		l.apply()
+		l.killHost(1)
+		if p := l.plan(); len(p.Operations) > 0 || !strings.Contains(fmt.Sprint(p.Warnings), "block device /dev/sdb") {
+			t.Errorf("the plan: %+v", p)
+		}
+	})
+}
+
+func TestTemplateOfCloneOnAnotherHostIsKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, true)
+		l.startController()
+		defer l.kill()
+		template, clone, h := stranger(1), stranger(2), l.world.OpenDirect("kvm2")
+		l.wantAdopted(template)
+		l.apply()
+		l.spec.Instances = nil
+		l.apply()
+		pool := l.poolOfFile(clone.Disks[0].Path)
+		_, err := h.EnsurePool(t.Context(), pool)
+		l.must(err)
+		_, err = h.CreateVolume(t.Context(), pool, hypervisor.VolumeSpec{
+			Name: "old2.qcow2", Format: "qcow2", Bytes: 10 << 30, BackingPath: template.Disks[0].Path, BackingFormat: "qcow2",
+		})
+		l.must(errors.Join(err, h.DefineDomain(t.Context(), clone)))
+		time.Sleep(48 * time.Hour)
+		if err := l.c.Housekeeping(t.Context()); err == nil || !l.fileIsThere(template.Disks[0].Path) {
+			t.Errorf("with a clone on kvm2: %v", err)
+		}
+	})
+}
+
+// Its owner boots it from a smaller disk. More memory must not make that disk as large as the one before.
+func TestResizeGrowsNoDiskThatThePlanDidNotName(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		def := stranger(1)
+		l.wantAdopted(def)
+		l.apply()
+		l.spec.Instances[0].State = spec.Stopped
+		l.apply()
+		def.Disks[0].Path = "/srv/vms/small.qcow2"
+		h, pool := l.world.OpenDirect("kvm1"), l.poolOfFile(def.Disks[0].Path)
+		_, err := h.CreateVolume(t.Context(), pool, hypervisor.VolumeSpec{Name: "small.qcow2", Format: "qcow2", Bytes: 1 << 30})
+		l.must(err)
+		l.defineByHand(def)
+		l.spec.Flavors = []spec.Flavor{{Address: "flavor.small", Name: "small", VCPUs: 1, RAM: 2048, Disk: 10240}}
+		l.apply()
+		if v, err := h.GetVolume(t.Context(), pool, "small.qcow2"); err != nil || v.Bytes != 1<<30 ||
+			l.domainOf(def).MemoryMiB != 2048 {
+			t.Errorf("the disk is %+v (%v)\n%s", v, err, l.dump())
+		}
+	})
+}

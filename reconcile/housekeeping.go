@@ -70,12 +70,12 @@ func (c *Controller) deleteTrash(ctx context.Context, st state.State, due []*sta
 	}
 	slices.SortStableFunc(due, func(a, b *state.Trash) int { return cmp.Compare(deletionRank(a), deletionRank(b)) })
 	left := map[string]error{}
-	seen, holder := diskUsersOf(c.LastObservation()), st.Holders()
+	seen, holder, clones := diskUsersOf(c.LastObservation()), st.Holders(), c.newCloneFinder(st)
 	for _, trash := range due {
 		var err error
 		if has := holder(trash); has != "" {
 			err = fmt.Errorf("they are in use again, by %s", has)
-		} else {
+		} else if err = clones.check(ctx, trash); err == nil {
 			err = c.purgeEntry(ctx, st, seen, trash)
 		}
 		if err != nil {
@@ -198,8 +198,9 @@ func (c *Controller) deleteFiles(ctx context.Context, st state.State, address sp
 			return fmt.Errorf("%w: %s on %s", errStillUsed, d.Name, c.hostName(st, address))
 		}
 	}
-	if err := checkFoundFiles(ctx, h, address, trash, domains); err != nil {
-		return err
+	isLocal := func(d state.Disk) bool { return !trash.PoolOf(d).Shared }
+	if address != trash.Host && slices.ContainsFunc(trash.Files(), isLocal) {
+		return fmt.Errorf("some are on %s alone", c.hostName(st, trash.Host)) // Here that name is another file's.
 	}
 	for _, d := range trash.Files() {
 		name, pool := path.Base(d.Path), hypervisor.Pool{Path: trash.PoolOf(d).Dir(), Shared: trash.PoolOf(d).Shared}
@@ -232,32 +233,6 @@ func (c *Controller) deleteFiles(ctx context.Context, st state.State, address sp
 		}
 		c.log.Info("deleted from the trash", "instance", string(trash.Instance), "path", d.Path,
 			"kept", time.Since(trash.At).Round(time.Second))
-	}
-	return nil
-}
-
-// checkFoundFiles fails if files that novaplan didn't make must not be deleted through this host. People clone a
-// machine by laying an overlay on its disk, so another domain's disk may stand on one.
-func checkFoundFiles(
-	ctx context.Context, h hypervisor.Host, host spec.Address, trash *state.Trash, domains []hypervisor.Domain,
-) error {
-	files := trash.Files()
-	if !slices.ContainsFunc(files, func(d state.Disk) bool { return d.Found }) {
-		return nil
-	}
-	if host != trash.Host && slices.ContainsFunc(files, func(d state.Disk) bool { return !trash.PoolOf(d).Shared }) {
-		return fmt.Errorf("some are on %s alone", trash.Host) // Another host's file of that name is another file.
-	}
-	for i := range domains {
-		found, err := h.InspectDomain(ctx, domains[i].UUID)
-		if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
-			return err
-		}
-		for _, d := range found.Disks {
-			if usesAny(d.Backing, trash) {
-				return fmt.Errorf("%w: a disk of %s stands on it", errStillUsed, domains[i].Name)
-			}
-		}
 	}
 	return nil
 }

@@ -211,7 +211,7 @@ func (f *finder) compareDisks(in *state.Instance) {
 		return // The instance changed after the pool was listed.
 	}
 	for _, d := range in.Disks {
-		if _, there := written[d.Path]; !there {
+		if _, there := written[d.Path]; !there && !d.Borrowed && in.PoolOf(d) == in.Pool {
 			f.add(Disk, in.Address, d.Path,
 				fmt.Sprintf("the file of its %s disk is gone: %s", d.Role, path.Base(d.Path)))
 		}

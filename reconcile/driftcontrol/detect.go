@@ -107,7 +107,7 @@ func (c *driftController) detectInventoryChange(st state.State, fresh []observat
 			continue
 		}
 		if observe.HostChanged(recorded, c.env.Hosts.Name(st, obs.address), o) ||
-			recorded.Unread && !planner.Unread(st, obs.address, o) {
+			recorded.Unread && !planner.Unread(st, obs.address, o) || len(planner.Refreshes(st, obs.part.Observed)) > 0 {
 			c.last.inventoryDirty = true
 			return true
 		}

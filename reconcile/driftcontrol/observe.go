@@ -142,7 +142,7 @@ func (c *driftController) newRequest(h *watchedHost, now time.Time) (request obs
 	brief := h.fullDue.After(now)
 	st := c.env.Record.State()
 	request = c.template.get(c.env.Observer, st)
-	request.Hosts, request.Brief = []*spec.Host{h.spec}, brief
+	request.Hosts, request.Brief, request.Adoptions = []*spec.Host{h.spec}, brief, request.Adoptions.In(st)
 	request.Disks, _ = c.disks.lookup(st)
 	if !brief {
 		request.CPUs = c.disks.cpus()

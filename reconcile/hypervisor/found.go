@@ -10,6 +10,8 @@ type DomainInspector interface {
 	// InspectDomain describes a domain, its disks and its limits, or returns ErrNotFound. It needs no claim, and leaves
 	// nothing behind on the host.
 	InspectDomain(ctx context.Context, uuid string) (Found, error)
+	// BackingFiles returns the files on which a domain's disks stand, or ErrNotFound. It only reads.
+	BackingFiles(ctx context.Context, uuid string) ([]string, error)
 }
 
 // StorageSurveyor is implemented by hosts that can describe storage which no spec names. Its calls need no claim, and

@@ -38,6 +38,12 @@ func AdoptionsOf(st state.State, proposed *spec.Spec) Adoptions {
 	})}
 }
 
+// In returns the selection for a later version of the record that has the same spec.
+func (a Adoptions) In(st state.State) Adoptions {
+	a.record = st
+	return a
+}
+
 // recorded returns the instance on a host that a domain is, or nil.
 func (a Adoptions) recorded(host spec.Address, uuid string) *state.Instance {
 	for _, address := range a.record.Residents(host) {

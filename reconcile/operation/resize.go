@@ -94,8 +94,15 @@ func (r *Runner) growDisk(ctx context.Context, d state.Disk) error {
 		return err
 	}
 	v, err := h.GetVolume(ctx, r.pool(), name)
+	disguised := d.Format == "raw" && v.Format != "raw" // The guest has written what looks like an image's header.
+	if disguised {
+		v.Bytes = v.FileBytes
+	}
 	if err != nil || v.Bytes > d.Bytes-mib { // Sizes are recorded in whole MiB.
 		return err
+	}
+	if disguised && r.op.Kind != state.Hot {
+		return fmt.Errorf("%w: libvirt takes this raw disk for %s; grow it with `truncate`", ErrInvalid, v.Format)
 	}
 	if !r.isCommitted(state.StepGrow) {
 		if err := r.commitStep(ctx, state.StepGrow); err != nil {
@@ -135,6 +142,9 @@ type diskSize struct {
 
 func (r *Runner) wantedDiskSizes() []diskSize {
 	s := r.op.Size
+	if r.inst.Found != nil && s.DiskMiB <= r.op.Was.DiskMiB { // Its owner may have given it another root disk.
+		return nil
+	}
 	return []diskSize{
 		{hypervisor.DiskRoot, s.DiskMiB}, {hypervisor.DiskEphemeral, s.EphemeralMiB}, {hypervisor.DiskSwap, s.SwapMiB},
 	}

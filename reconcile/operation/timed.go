@@ -102,6 +102,12 @@ func (t timedHost) InspectDomain(ctx context.Context, uuid string) (hypervisor.F
 	})
 }
 
+func (t timedHost) BackingFiles(ctx context.Context, uuid string) ([]string, error) {
+	return callWithin(ctx, t, "BackingFiles", t.call, func(ctx context.Context) ([]string, error) {
+		return t.Host.BackingFiles(ctx, uuid)
+	})
+}
+
 func (t timedHost) DefineDomain(ctx context.Context, def hypervisor.Definition) error {
 	return t.do(ctx, "DefineDomain", t.call, func(ctx context.Context) error { return t.Host.DefineDomain(ctx, def) })
 }

@@ -149,7 +149,7 @@ func explain(obstacles []hypervisor.Obstacle) (sentences []string) {
 
 // sizeOf returns the size of a guest. A root disk that isn't a file of its own doesn't count.
 func sizeOf(g *discover.Guest) spec.Flavor {
-	want := spec.Flavor{VCPUs: g.Domain.VCPUs, RAM: spec.MiB(g.Domain.MemoryMiB)}
+	want := spec.Flavor{VCPUs: g.Found.VCPUs, RAM: spec.MiB(g.Found.MemoryMiB)} // as at its next start
 	root := slices.IndexFunc(g.Found.Disks, func(d hypervisor.FoundDisk) bool { return !d.CDROM })
 	if root >= 0 && discover.Owns(g.Found.Disks[root]) {
 		want.Disk = spec.MiB((g.Found.Disks[root].Bytes + 1<<20 - 1) >> 20)

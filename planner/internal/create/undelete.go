@@ -46,7 +46,7 @@ func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
 	q := c.picker.Request(in)
 	q.Size, q.Pool, q.Returns, q.Built = trash.Was.Size, trash.Pool, true, c.picker.BuiltAs(trash.Was)
 	q.Filtered = port.WantsFilters(c.given, in, trash.Was)
-	if !trash.Pool.Shared {
+	if !trash.Pool.Shared || trash.Was.Found != nil { // An adopted guest may have left more than disks there.
 		q.Host = trash.Host
 	}
 	at := c.picker.Choose(q)

@@ -1,6 +1,7 @@
 package diff
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -33,11 +34,24 @@ func (c *comparison) sortFenced(inst *fleet.Instance) {
 	case !certain:
 	case inst.Domain != nil && (inst.Domain.Power.Active() || inst.Domain.Held):
 		c.result.alive[inst.Host.Ordinal] = append(c.result.alive[inst.Host.Ordinal], inst)
+	case c.isTiedToHost(inst):
 	case inst.Have.HasLocalData() && inst.Want.OnHostLoss != spec.LossRebuild:
 		c.result.stranded[inst.Host.Ordinal] = append(c.result.stranded[inst.Host.Ordinal], inst)
 	case !c.mayRunUnobserved(inst):
 		c.result.Lost = append(c.result.Lost, inst)
 	}
+}
+
+// isTiedToHost warns and returns true if an adopted guest has more on its host than disks. Elsewhere its block device
+// would be another one, and its TPM blank.
+func (c *comparison) isTiedToHost(inst *fleet.Instance) bool {
+	o := cmp.Or(inst.Have.Lacks(state.CanMove), inst.Have.Lacks(state.CanMoveCold))
+	if o != nil {
+		c.draft.Warn(plan.Message{Code: plan.CodeFenced, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s is not evacuated from %s: %s", inst.Address(), inst.Host.Name(), o.Why),
+			Detail:  []string{`It waits for its host. Set mode = "active" when that is back.`}})
+	}
+	return o != nil
 }
 
 // mayRunUnobserved warns and returns true if a lost instance may be running on another silent host, because an

@@ -62,6 +62,7 @@ func (r *relocator) describeEvacuation(m *move) string {
 		detail = "off, with its own disks"
 	}
 	if inst.Have.Found != nil { // Its autostart can't be switched off on a dead host.
+		detail += ", as it was last seen, without display passwords and UEFI variables"
 		detail += fmt.Sprintf("; if it has autostart on %s, remove that before libvirt starts there", inst.Host.Name())
 	}
 	if f := r.given.Failures(inst.Address(), state.Migrate); f.Error != "" {

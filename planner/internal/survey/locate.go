@@ -127,10 +127,16 @@ func (l *Locator) checkOtherCopy(inst *fleet.Instance, s hostedDomain, here *hos
 			fmt.Sprintf("it is on %s, and recorded on %s", s.host.Name(), inst.Host.Name()))
 		return false
 	}
+	advice := "It is not started by anybody, and removed after the next apply."
+	if s.domain.Cluster == "" {
+		advice = "It has no stamp, so it is left alone. Remove it there with `virsh undefine --keep-nvram`."
+	} else if inst.Have.Found != nil {
+		advice = "It is removed after the next apply. Until then, libvirt starts it with its host if it has autostart."
+	}
 	l.draft.Warn(plan.Message{Code: plan.CodeStaleCopy, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("an old definition of %s is left on %s (domain %s, off)",
 			inst.Address(), s.host.Name(), s.domain.Name),
-		Detail: []string{"It is not started by anybody, and removed after the next apply."}})
+		Detail: []string{advice}})
 	return true
 }
 

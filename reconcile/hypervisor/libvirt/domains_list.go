@@ -203,7 +203,9 @@ func (h *host) describeNext(ctx context.Context, dom golibvirt.Domain, domain *h
 	if err != nil {
 		return err
 	}
-	domain.Stamp = cmp.Or(domain.Stamp, decoded.Stamp)
+	if domain.Stamp == nil || domain.Stamp.Adopted && decoded.Stamp == nil { // It would lose the stamp when it stops.
+		domain.Stamp = decoded.Stamp
+	}
 	domain.Digest = digestIfAdopted(domain, text)
 	next := hypervisor.Hardware{
 		VCPUs: decoded.VCPUs, MemoryMiB: decoded.MemoryMiB, Disks: decoded.Paths(), MACs: decoded.MACs,

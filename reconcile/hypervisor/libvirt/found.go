@@ -33,6 +33,15 @@ func (h *host) InspectDomain(ctx context.Context, id string) (found hypervisor.F
 	return found, h.failRead("inspect domain "+id, err)
 }
 
+// BackingFiles implements hypervisor.DomainInspector.
+func (h *host) BackingFiles(ctx context.Context, id string) (files []string, err error) {
+	dom, err := domainRef(id)
+	if err == nil {
+		files, err = h.inspector().BackingFiles(ctx, dom)
+	}
+	return files, h.failRead("read the disks of domain "+id, err)
+}
+
 // SurveyPools implements hypervisor.StorageSurveyor.
 func (h *host) SurveyPools(ctx context.Context) ([]hypervisor.FoundPool, error) {
 	pools, err := h.inspector().Pools(ctx)

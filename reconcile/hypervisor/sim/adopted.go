@@ -51,6 +51,15 @@ func (c *conn) InspectDomain(ctx context.Context, uuid string) (hypervisor.Found
 	})
 }
 
+// BackingFiles returns the files on which a domain's disks stand.
+func (c *conn) BackingFiles(ctx context.Context, uuid string) (files []string, err error) {
+	found, err := c.InspectDomain(ctx, uuid)
+	for _, d := range found.Disks {
+		files = append(files, d.Backing...)
+	}
+	return files, err
+}
+
 func (c *conn) inspectDisk(disk hypervisor.Disk) hypervisor.FoundDisk {
 	found := hypervisor.FoundDisk{
 		Path: disk.Path, Format: disk.Format, CDROM: disk.CDROM, ReadOnly: disk.ReadOnly,

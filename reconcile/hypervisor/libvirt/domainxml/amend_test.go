@@ -163,3 +163,12 @@ func TestAmendRestoredDisk(t *testing.T) {
 		}
 	}
 }
+
+func TestCloneHasNoStamp(t *testing.T) {
+	text, def := asFound(t, "testdata/found/db-disks.xml")
+	stamped, _ := Amend(text, def)
+	clone := strings.Replace(stamped, "<uuid>"+def.UUID, "<uuid>0a0a0a0a-0000-4000-8000-000000000001", 1)
+	if d, err := Decode(clone); err != nil || d.Stamp != nil || clone == stamped {
+		t.Errorf("its stamp is %+v (%v)", d.Stamp, err)
+	}
+}

@@ -137,7 +137,7 @@ func Decode(text string) (Decoded, error) {
 		out.Plugs = append(out.Plugs, decodeNICSource(iface.Type, iface.Source, iface.Port))
 	}
 	if doc.Metadata.Stamp != nil {
-		if stamp, err := stampFromAttributes(doc.Metadata.Stamp.Attrs); err == nil && stamp != (hypervisor.Stamp{}) {
+		if stamp, err := stampFromAttributes(doc.Metadata.Stamp.Attrs); err == nil && isStampOf(stamp, doc.UUID) {
 			out.Stamp = &stamp
 		}
 	}
@@ -156,6 +156,13 @@ func (d *Decoded) addDisk(one DiskTarget, alias string) {
 	default:
 		d.Disks = append(d.Disks, one)
 	}
+}
+
+// isStampOf reports whether a stamp is the domain's own. virt-clone copies the original's into a domain with another
+// UUID, and earlier releases left an empty one in a forgotten guest.
+func isStampOf(stamp hypervisor.Stamp, uuid string) bool {
+	isCopy := len(stamp.Instance) == len(uuid) && !strings.EqualFold(stamp.Instance, uuid)
+	return stamp != hypervisor.Stamp{} && !isCopy
 }
 
 // Paths returns the disks' files, without empty drives.

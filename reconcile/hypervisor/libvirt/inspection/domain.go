@@ -37,6 +37,22 @@ func (h Host) Domain(ctx context.Context, dom golibvirt.Domain) (hypervisor.Foun
 	return found, err
 }
 
+// BackingFiles returns the files on which the disks of a domain stand, now or from its next start.
+func (h Host) BackingFiles(ctx context.Context, dom golibvirt.Domain) (files []string, err error) {
+	live, err := h.describe(ctx, dom, 0)
+	if err != nil {
+		return nil, err
+	}
+	next, err := h.describe(ctx, dom, golibvirt.DomainXMLInactive)
+	if err == nil {
+		err = h.measureDisks(ctx, dom, &next, nil)
+	}
+	for _, d := range append(live.Disks, next.Disks...) {
+		files = append(files, d.Backing...)
+	}
+	return files, err
+}
+
 // describe reads one of the domain's definitions, with the paths of all its volumes.
 func (h Host) describe(
 	ctx context.Context, dom golibvirt.Domain, flags golibvirt.DomainXMLFlags,
