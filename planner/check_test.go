@@ -100,7 +100,7 @@ func TestChecksBlockOnlyProposals(t *testing.T) {
 			t.Errorf("%s: %+v", name, p.Errors)
 		}
 	}
-	for _, o := range []Options{{}, {AllowPartial: true}, {Target: []spec.Address{"instance.web[0]"}}} {
+	for _, o := range []Options{{}, {AllowPartial: true}, {Unasked: true}, {Target: []spec.Address{"instance.web[0]"}}} {
 		if w.plan(s, o).Blocked() == nil {
 			t.Errorf("%+v gets past the check", o)
 		}

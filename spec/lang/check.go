@@ -95,9 +95,11 @@ func lookupElement[T any](ev *evaluator, addr spec.Address) *T {
 	if k == nil {
 		return nil
 	}
-	b := k.shared[addr.Label()]
+	var b *block
 	if addr.Tenant() == ev.tenant {
 		b = ev.blockAt(addr)
+	} else {
+		b = k.shared[addr.Label()]
 	}
 	if b != nil && !b.failed {
 		list, _ := b.elements.([]T)

@@ -17,8 +17,11 @@ import (
 // Only a proposed spec is checked, and only by its own stack's checks. A check that fails because a host is lost must
 // not keep the controller from repairing, nor hold up another stack, a one-off command or a destroy.
 func Run(given *input.Given, future *placement.Fleet, out *draft.Draft, p *plan.Plan) {
-	if o := given.Options; given.Desired.Proposal == nil || o.Destroy || o.Unasked || len(o.Asks) > 0 {
+	if o := given.Options; given.Desired.Proposal == nil || o.Destroy || len(o.Asks) > 0 {
 		return
+	}
+	if p.Blocked() != nil {
+		return // The plan leaves out what its error is about, so checks would fail for no reason of their own.
 	}
 	facts := &outcome{given: given, future: future, jobs: out.Jobs, summary: p.Summary}
 	stepsLeft := expr.MaxCheckSteps
