@@ -90,7 +90,7 @@ func TestPatchOfAnAdoptedGuest(t *testing.T) {
 			t.Errorf("with %d edits done: %v\n%s", len(done), err, again)
 		}
 	}
-	def.Patched = nil
+	def.Patch = append(def.Patch, hypervisor.XMLEdit{Remove: "/domain/devices/hub"})
 	if _, err := domainxml.Patch(stored, def); !errors.Is(err, xmlpatch.ErrNoMatch) {
 		t.Errorf("a new edit that matches nothing: %v", err)
 	}
