@@ -82,6 +82,13 @@ func TestInstall(t *testing.T) {
 	f.run("migrate", guest).ok()
 	f.wantInXML(guest, map[string]int{drive: 1, medium: 1})
 
+	// Installers end by opening the tray and restarting the machine, which closes it again.
+	in, serial := f.instance(guest), f.serial(guest)
+	f.lab.Virsh(in.HostName, "qemu-monitor-command", in.Domain,
+		`{"execute": "blockdev-open-tray", "arguments": {"id": "ua-np-cdrom0"}}`)
+	f.lab.Virsh(in.HostName, "reset", in.Domain)
+	f.hears(serial, "system runs")
+
 	f.edit("instances.np.hcl", "cdrom { image = image.installer }", "")
 	f.apply().says("ejected")
 	f.wantInXML(guest, map[string]int{drive: 1, medium: 0})

@@ -33,9 +33,11 @@ func testDrives(t *testing.T, s *suite) {
 	must(t, s.a.StartDomain(ctx, def.UUID))
 	wantErr(t, "eject from no drive", s.a.ChangeMedium(ctx, def.UUID, hypervisor.Drive{Slot: 2}),
 		hypervisor.ErrNotFound)
+	must(t, s.a.PauseDomain(ctx, def.UUID)) // Firmware that resets a drive closes its tray, and libvirt isn't told.
 	for _, drive := range []hypervisor.Drive{{Slot: 0}, {Slot: 0}, {Slot: 1, Path: first}, {Slot: 1, Path: second}} {
 		must(t, s.a.ChangeMedium(ctx, def.UUID, drive))
 	}
+	must(t, s.a.ResumeDomain(ctx, def.UUID))
 	wantDrives(s.a, hypervisor.Drive{Slot: 0}, hypervisor.Drive{Slot: 1, Path: second})
 
 	req := s.migrateRequest(t, def)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
@@ -24,18 +23,12 @@ func (h *host) ChangeMedium(ctx context.Context, id string, drive hypervisor.Dri
 	if err != nil {
 		return fmt.Errorf("host %s: %s domain %s: %w", h.name, action, id, err)
 	}
-	for try := 1; ; try++ {
-		err := h.changeDomain(ctx, action, id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
-			return rpc.DomainUpdateDeviceFlags(dom, element,
-				golibvirt.DomainDeviceModifyLive|golibvirt.DomainDeviceModifyForce)
-		})
-		if !errors.Is(err, hypervisor.ErrRefused) || try == 4 {
-			return err
-		}
-		select { // libvirt learns late that a tray has closed, and until then doesn't open it.
-		case <-time.After(time.Duration(try) * 200 * time.Millisecond):
-		case <-ctx.Done():
-			return err
-		}
+	err = h.changeDomain(ctx, action, id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+		return rpc.DomainUpdateDeviceFlags(dom, element,
+			golibvirt.DomainDeviceModifyLive|golibvirt.DomainDeviceModifyForce)
+	})
+	if errors.Is(err, hypervisor.ErrRefused) { // as when a guest reset the drive, and libvirt takes its tray for open
+		return fmt.Errorf("%w: apply again after `novaplan reboot`, or while the guest is stopped", err)
 	}
+	return err
 }
