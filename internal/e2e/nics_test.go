@@ -23,7 +23,7 @@ network "back" {
   cidr      = "10.99.0.0/24"
   ipv6_cidr = "fd99::/64"
 }
-network "tap"  { macvtap = "tapdev0" }
+network "dhcp" { bridge = "br1" }
 network "gone" { macvtap = "nosuch0" }
 
 instance "web" {
@@ -48,8 +48,7 @@ func TestNICsOfARunningGuest(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, "")
 	for _, host := range []string{"kvm1", "kvm2"} {
-		f.lab.Exec(host, "sh", "-ec", "ip link add br1 up type bridge; "+
-			"ip link add tapdev0 up type veth peer name tapdev1; ip link set tapdev1 up")
+		f.lab.Exec(host, "ip", "link", "add", "br1", "up", "type", "bridge")
 	}
 	use := func(networks ...string) {
 		var blocks string
@@ -65,32 +64,32 @@ func TestNICsOfARunningGuest(t *testing.T) {
 	f.hears(f.log(web), "cards")
 	before := f.ticks(web)
 
-	use("lan", "back", "tap")
+	use("lan", "back", "dhcp")
 	f.apply()
-	three := f.hasItsNICs(web, 2)
-	use("back", "tap")
+	three := f.hasItsNICs(web)
+	use("back", "dhcp")
 	f.apply()
-	if two := f.hasItsNICs(web, 1); !slices.Equal(two, three[1:]) {
+	if two := f.hasItsNICs(web); !slices.Equal(two, three[1:]) {
 		t.Errorf("without the first of %+v it has %+v", three, two)
 	}
-	use("lan", "tap")
+	use("lan", "dhcp")
 	f.apply()
-	if changed := f.hasItsNICs(web, 1); changed[0].MAC != three[1].MAC || changed[0].IP != three[0].IP {
+	if changed := f.hasItsNICs(web); changed[0].MAC != three[1].MAC || changed[0].IP != three[0].IP {
 		t.Errorf("back on the first network it has %+v, and had %+v", changed, three)
 	}
 	f.drain("1")
 	f.apply()
 	f.settled()
-	f.hasItsNICs(web, 1)
+	f.hasItsNICs(web)
 	f.ranOn(before)
 
-	use("lan", "tap", "gone")
+	use("lan", "dhcp", "gone")
 	f.run("plan").says("needs the device nosuch0")
 }
 
 // hasItsNICs waits until a guest sees the cards and addresses of its status, and returns its NICs. Its host must have
-// the given number of filters.
-func (f *fleet) hasItsNICs(address string, filters int) []wire.NIC {
+// a filter for each, and no other.
+func (f *fleet) hasItsNICs(address string) []wire.NIC {
 	f.t.Helper()
 	in, serial := f.instance(address), f.serial(address)
 	var macs []string
@@ -100,8 +99,8 @@ func (f *fleet) hasItsNICs(address string, filters int) []wire.NIC {
 	for word, all := range map[string][]string{"cards": macs, "drive": in.Addresses} {
 		f.hears(serial, word+" "+regexp.QuoteMeta(strings.Join(slices.Sorted(slices.Values(all)), " "))+" end")
 	}
-	if list := f.lab.Virsh(in.HostName, "nwfilter-list"); strings.Count(list, " np-") != filters {
-		f.t.Errorf("want %d network filters:\n%s", filters, list)
+	if list := f.lab.Virsh(in.HostName, "nwfilter-list"); strings.Count(list, " np-") != len(macs) {
+		f.t.Errorf("want %d network filters:\n%s", len(macs), list)
 	}
 	return in.NICs
 }

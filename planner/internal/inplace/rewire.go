@@ -106,14 +106,17 @@ func (u *Updater) refuseUnfitHost(inst *fleet.Instance) bool {
 // describeHotplug says what a running guest notices.
 func describeHotplug(have, build *state.Instance, unplugged []state.NIC) []string {
 	var details []string
-	for _, n := range unplugged {
-		details = append(details, n.Name+" is unplugged from the running guest, which must release it: its "+
-			"connections end")
+	note := func(nics []state.NIC, format string) {
+		names := make([]string, len(nics))
+		for i, n := range nics {
+			names[i] = n.Name
+		}
+		if len(names) > 0 {
+			details = append(details, fmt.Sprintf(format, phrase.List(names, phrase.MaxNames)))
+		}
 	}
-	for _, n := range state.CardsOnlyIn(build.NICs, have.NICs) {
-		details = append(details, n.Name+" is plugged into the running guest, or comes with its next start if no "+
-			"slot is free")
-	}
+	note(unplugged, "the running guest must release %s, whose connections end")
+	note(state.CardsOnlyIn(build.NICs, have.NICs), "it gets %s at once, or at its next start if no slot is free")
 	if len(details) == 0 {
 		return []string{"the guest keeps running"}
 	}
