@@ -26,9 +26,8 @@ func TestAdoptFleet(t *testing.T) {
 	for _, h := range f.lab.Hosts {
 		uris = append(uris, h.URI)
 	}
-	t.Log(f.run("init", "-from", strings.Join(uris, ",")).ok().stdout)
-	plan := f.run("plan").ok().says(fmt.Sprintf("%d to adopt", len(before)), "<=", "0 to interrupt")
-	t.Log(plan.stdout)
+	f.run("init", "-from", strings.Join(uris, ",")).ok().says("Can't move: it boots the kernel")
+	f.run("plan").ok().says(fmt.Sprintf("%d to adopt", len(before)), "<=", "0 to interrupt")
 	for _, c := range f.plan().Changes {
 		if c.Action != "adopt" && c.Action != "claim" {
 			t.Errorf("the first plan would %s %s", c.Action, c.Address)
@@ -56,7 +55,7 @@ func TestAdoptFleet(t *testing.T) {
 	resized := map[string]string{"plain": `^<(memory|currentMemory|vcpu) `}
 	f.definitionsDiffer("after a resize, a restart and a migration", before, resized)
 
-	f.editSpec(`(?s)(host "kvm1" \{)`, "$1\n  mode = \"drain\"")
+	f.editSpec(`(?s)(host "kvm1" \{.*?)"active"`, `$1"drain"`)
 	drained := f.apply("-allow-partial")
 	t.Log(drained.stdout, drained.stderr)
 	drained.says("instance.kernel", "instance.tpm")
