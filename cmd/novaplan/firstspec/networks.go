@@ -13,18 +13,22 @@ import (
 
 // plug is what an interface is plugged into, as the arguments of a network block say it.
 type plug struct {
-	argument string // "bridge" or "libvirt_network"
+	argument string // "bridge", "libvirt_network" or "macvtap"
 	source   string
+	ovs      bool   // the bridge is Open vSwitch's
+	mode     string // of a macvtap
 }
 
 // plugOf returns the plug of an interface, or false if no network block can express it.
 func plugOf(nic hypervisor.FoundNIC) (plug, bool) {
 	switch {
-	case nic.Source == "" || nic.OVS || nic.VLAN != 0:
-	case nic.Type == "network":
-		return plug{"libvirt_network", nic.Source}, true
-	case nic.Type == "bridge":
-		return plug{"bridge", nic.Source}, true
+	case nic.Source == "":
+	case nic.Type == "network" && !nic.OVS && nic.VLAN == 0:
+		return plug{argument: "libvirt_network", source: nic.Source}, true
+	case nic.Type == "bridge" && (nic.OVS || nic.VLAN == 0):
+		return plug{argument: "bridge", source: nic.Source, ovs: nic.OVS}, true
+	case nic.Type == "direct" && nic.VLAN == 0 && slices.Contains(spec.MacvtapModes, nic.Mode):
+		return plug{argument: "macvtap", source: nic.Source, mode: nic.Mode}, true
 	}
 	return plug{}, false
 }
@@ -37,17 +41,21 @@ func (p plug) has(nic hypervisor.FoundNIC) bool {
 // listedPlug returns the plug of something that a host has listed.
 func listedPlug(n hypervisor.Network) plug {
 	if n.Kind == hypervisor.NetworkLibvirt {
-		return plug{"libvirt_network", n.Name}
+		return plug{argument: "libvirt_network", source: n.Name}
 	}
-	return plug{"bridge", n.Name}
+	return plug{argument: "bridge", source: n.Name}
 }
 
 // fits reports whether a network block means this plug on a host.
 func (p plug) fits(n *spec.Network, h *spec.Host) bool {
-	if p.argument == "libvirt_network" {
+	switch p.argument {
+	case "libvirt_network":
 		return n.LibvirtNetwork == p.source
+	case "macvtap":
+		return n.Macvtap == p.source && n.Mode() == p.mode
 	}
-	return n.Bridge == p.source || n.PhysicalNetwork != "" && h.BridgeMappings[n.PhysicalNetwork] == p.source
+	return n.OpenVSwitch == p.ovs &&
+		(n.Bridge == p.source || n.PhysicalNetwork != "" && h.BridgeMappings[n.PhysicalNetwork] == p.source)
 }
 
 // hostsWith returns the hosts that list a plug, or have a guest on it. If started is set, it must be usable there.
@@ -72,15 +80,22 @@ func (w *writer) network(p plug, h *discover.Host) *spec.Network {
 			return n
 		}
 	}
-	n := spec.Network{Address: w.labels.take("network", p.source), Bridge: p.source}
-	if p.argument == "libvirt_network" {
-		n.Bridge, n.LibvirtNetwork = "", p.source
+	n := spec.Network{Address: w.labels.take("network", p.source), OpenVSwitch: p.ovs, MacvtapMode: p.mode}
+	body := p.argument + " = " + quote(p.source)
+	switch {
+	case p.argument == "libvirt_network":
+		n.LibvirtNetwork = p.source
+	case p.argument == "macvtap":
+		n.Macvtap, body = p.source, "\n"+body+"\nmacvtap_mode = "+quote(p.mode)+"\n"
+	case p.ovs:
+		n.Bridge, body = p.source, "\n"+body+"\nopenvswitch = true\n"
+	default:
+		n.Bridge = p.source
 	}
 	if w.networks.Len() == 0 {
 		w.networks.comment("Without a cidr, novaplan assigns no addresses: guests keep theirs, and new ones use DHCP.")
 	}
-	w.networks.linef("%s %s = %s }%s", header(n.Address), p.argument, quote(p.source),
-		remark("on "+w.hostList(w.hostsWith(p, false))))
+	w.networks.linef("%s %s }%s", header(n.Address), body, remark("on "+w.hostList(w.hostsWith(p, false))))
 	w.spec.Networks = append(w.spec.Networks, n)
 	return &w.spec.Networks[len(w.spec.Networks)-1]
 }
@@ -97,7 +112,7 @@ func (w *writer) writeCommonNetworks() {
 			w.network(p, first)
 		}
 	}
-	if nat := (plug{"libvirt_network", "default"}); len(w.spec.Networks) == 0 && len(w.hostsWith(nat, false)) > 0 {
+	if nat := (plug{argument: "libvirt_network", source: "default"}); len(w.spec.Networks) == 0 && len(w.hostsWith(nat, false)) > 0 {
 		w.network(nat, first) // Debian doesn't start it, and doctor says how.
 	}
 }
@@ -123,7 +138,10 @@ func (w *writer) nicBlocks(g *discover.Guest, instance spec.Address) (lines []st
 				twins++
 			}
 		}
-		if twins > 1 {
+		if nic.VLAN != 0 {
+			lines = append(lines,
+				fmt.Sprintf("nic {\nnetwork = %s\nmac = %s\nvlan = %d\n}", network, quote(nic.MAC), nic.VLAN))
+		} else if twins > 1 {
 			lines = append(lines, fmt.Sprintf("nic {\nnetwork = %s\nmac = %s\n}", network, quote(nic.MAC)))
 		} else {
 			lines = append(lines, fmt.Sprintf("nic { network = %s }%s", network, remark(nic.MAC)))
@@ -143,7 +161,7 @@ func describeNIC(nic hypervisor.FoundNIC) string {
 func (w *writer) lonelyNetworks(g *discover.Guest) (obstacles []hypervisor.Obstacle) {
 	for _, nic := range g.Found.NICs {
 		p, ok := plugOf(nic)
-		unsure := p.argument != "libvirt_network" && (w.isMapped(p, g.Host) ||
+		unsure := p.argument != "libvirt_network" && (p.ovs || p.mode != "" || w.isMapped(p, g.Host) ||
 			slices.ContainsFunc(w.fleet.Hosts, func(h *discover.Host) bool { return h.Networks.UnlistedBridges }))
 		if ok && !unsure && len(w.fleet.Hosts) > 1 && len(w.hostsWith(p, false)) == 1 {
 			obstacles = append(obstacles, hypervisor.Obstacle{
