@@ -218,6 +218,7 @@ var attributeEdits = map[string]attributeEdit{
 	"image.checksum": add("image", `checksum = "sha256:`+strings.Repeat("ab", 32)+`"`).but(
 		"nobody knows another content of an image that doesn't exist; see TestImageIsItsContent"),
 	"image.format":         add("image", `format = "raw"`).but("a statement about the file: its content is the same"),
+	"image.compression":    add("image", `compression = "gz"`).but("a statement about the file: its content is the same"),
 	"image.min_disk":       add("image", `min_disk = "1GiB"`).but(atCreate),
 	"image.min_ram":        add("image", `min_ram = "512MiB"`).but(atCreate),
 	"image.properties":     add("image", `properties = { hw_disk_bus = "sata" }`),
@@ -322,7 +323,7 @@ var attributeEdits = map[string]attributeEdit{
 
 // testedSeparately are attributes whose changes have tests of their own, or that are no part of a fleet.
 var testedSeparately = regexp.MustCompile(
-	`^(variable|output|module|check|moved|removed|scheduler|migration)\.|\.(count|for_each)$|^network\.|^instance\.(same_host|different_host)$|^instance\.nic\.model$`)
+	`^(variable|output|module|check|moved|removed|scheduler|migration)\.|\.(count|for_each)$|^instance\.adopt\.|^network\.|^instance\.(same_host|different_host)$|^instance\.nic\.model$`)
 
 // documentedAttributes reads the tables of docs/language.md, which a test in spec/lang checks against the language.
 func documentedAttributes(t *testing.T) []string {

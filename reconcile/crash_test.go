@@ -30,6 +30,9 @@ var scenarios = []scenario{
 	{"create", true, func(*lab) {}, func(l *lab) { l.wantInstances(2) }, 2},
 	{"terminate", false, func(l *lab) { l.wantInstances(2) }, func(l *lab) { l.wantInstances(0) }, 0},
 	{"adopt", false, func(l *lab) { l.wantInstances(1) }, func(l *lab) { l.wantAdopted(stranger(1), stranger(2)) }, 3},
+	{"stamp again", false, func(l *lab) { l.wantAdopted(stranger(1)) }, func(l *lab) {
+		l.must(l.world.OpenDirect("kvm1").SetStamp(l.t.Context(), stranger(1).UUID, hypervisor.Stamp{}))
+	}, 1},
 	{"live shared", true, func(l *lab) { l.wantInstances(3) }, func(l *lab) { l.setMode(1, spec.ModeDrain) }, 3},
 	{"live local", false, func(l *lab) { l.wantInstances(3) }, func(l *lab) { l.setMode(1, spec.ModeDrain) }, 3},
 	{"cold shared", true, stoppedGuests, func(l *lab) { l.setMode(1, spec.ModeDrain) }, 0},

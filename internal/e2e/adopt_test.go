@@ -56,9 +56,8 @@ func TestAdoptFleet(t *testing.T) {
 	f.definitionsDiffer("after a resize, a restart and a migration", before, resized)
 
 	f.editSpec(`(?s)(host "kvm1" \{.*?)"active"`, `$1"drain"`)
-	drained := f.apply("-allow-partial")
-	t.Log(drained.stdout, drained.stderr)
-	drained.says("instance.kernel", "instance.tpm")
+	f.run("apply", "-auto-approve", "-allow-partial").exits(1).
+		says("instance.kernel  can't move", "instance.tpm  can't move while off", "11 operations done")
 	same(f, "left on kvm1", strings.Fields(f.lab.Virsh("kvm1", "list", "--all", "--name")), []string{"kernel", "tpm"})
 	f.ranOn(counters)
 	resized["db"] = `backingStore|^<format |^<source file=.*base` // Its copy is flat.
@@ -71,7 +70,8 @@ func TestAdoptFleet(t *testing.T) {
 	}
 
 	f.editBlock("win10", `(?s)^.*$`, "removed {\n  from = instance.win10\n  destroy = false\n}")
-	f.apply("-allow-partial")
+	f.editSpec(`(?s)(host "kvm1" \{.*?)"drain"`, `$1"active"`)
+	f.apply()
 	for _, h := range f.lab.Hosts {
 		if text, _ := f.lab.TryVirsh(h.Name, "dumpxml", "win10"); strings.Contains(text, "novaplan.dev") {
 			t.Errorf("win10 was given back with a stamp:\n%s", text)
