@@ -8,7 +8,6 @@ import (
 
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/complete"
-	"github.com/novaplan/novaplan/cmd/novaplan/onboard"
 	"github.com/novaplan/novaplan/cmd/novaplan/operator"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/tls"
@@ -91,7 +90,7 @@ func addCommands(root *cobra.Command, c *cli.Context) {
 			root.AddCommand(cmd)
 		}
 	}
-	add("spec", onboard.NewInit(c), onboard.NewAdopt(c, addLoaderFlags), newValidate(c), newFmt(c), newGraph(c))
+	add("spec", newInit(c), newAdopt(c), newValidate(c), newFmt(c), newGraph(c))
 	add("fleet", newPlan(c), newApply(c), newDestroy(c), newTakeover(c), newRollback(c), newApprove(c), newWatch(c),
 		newExport(c))
 	add("event", newReboot(c), newMigrate(c), newRebuild(c), newConfirm(c), newRevert(c), newUndelete(c),

@@ -326,7 +326,7 @@ var outside = []struct {
 		api + "document"},
 		"only the API knows what it is built with"},
 	{"github.com/spf13/cobra", []string{"cmd/novaplan", cmd + "cli", cmd + "operator", cmd + "serverkey", cmd + "tls",
-		cmd + "token", cmd + "onboard", cmd + "complete"}, "only the command line knows cobra"},
+		cmd + "token", cmd + "complete"}, "only the command line knows cobra"},
 	{"golang.org/x/sys", []string{"spec/watch"}, "what differs between systems is in internal/platform"},
 	{"net/http", []string{
 		api + "problem", api + "socket", api + "sse", api + "transfer", api + "validate",

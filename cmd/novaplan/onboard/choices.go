@@ -17,8 +17,8 @@ import (
 
 const localURI = "qemu:///system"
 
-// splitHosts returns the hosts in lists that commas or spaces divide, each once.
-func splitHosts(lists ...string) (names []string) {
+// SplitHosts returns the hosts in lists that commas or spaces divide, each once.
+func SplitHosts(lists ...string) (names []string) {
 	for name := range strings.FieldsFuncSeq(strings.Join(lists, ","), func(r rune) bool {
 		return r == ',' || unicode.IsSpace(r)
 	}) {
@@ -48,10 +48,10 @@ func parseZones(values, hosts []string) (map[string]string, error) {
 	zones := map[string]string{}
 	for _, value := range values {
 		zone, members, _ := strings.Cut(value, "=")
-		if zone == "" || len(splitHosts(members)) == 0 {
+		if zone == "" || len(SplitHosts(members)) == 0 {
 			return nil, fmt.Errorf("-zone %s: want ZONE=HOST,HOST", value)
 		}
-		for _, host := range splitHosts(members) {
+		for _, host := range SplitHosts(members) {
 			if !slices.Contains(hosts, host) {
 				return nil, fmt.Errorf("-zone %s: -from doesn't name %s", value, host)
 			}

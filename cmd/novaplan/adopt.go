@@ -1,0 +1,39 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/onboard"
+	"github.com/novaplan/novaplan/cmd/novaplan/planning"
+)
+
+const adoptLong = `Adopt writes instance blocks for guests that novaplan didn't make into a new file of this folder.
+The next apply records and stamps them; nothing else about them changes.
+
+A HOST is one of the folder's, and stands for all its domains. A DOMAIN is a name or a UUID, or HOST/NAME if several
+hosts have that name. Flavors, networks and pools of the folder are used where they fit. Guests that have a block
+already are skipped. Those that must not be adopted are named, with the reason.
+
+It only reads the hosts, and connects to them from this machine, also if the fleet has a server.`
+
+func newAdopt(c *cli.Context) *cobra.Command {
+	var source planning.Source
+	var all, dryRun bool
+	cmd := &cobra.Command{
+		Use:     "adopt HOST...|DOMAIN...",
+		Short:   "Write blocks for guests that novaplan didn't make",
+		Long:    adoptLong,
+		Example: "  novaplan adopt kvm4\n  novaplan adopt mail kvm2/db\n  novaplan adopt -all -dry-run",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if all == (len(args) > 0) {
+				return cli.UsageError(cmd, "adopt wants the names of hosts or domains, or else -all")
+			}
+			return onboard.Adopt(cmd.Context(), c, &source, args, dryRun)
+		},
+	}
+	addLoaderFlags(cmd, &source.Loader)
+	cmd.Flags().BoolVar(&all, "all", false, "the domains of every host")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the blocks, and write no file")
+	return cmd
+}
