@@ -3,7 +3,9 @@ package lang
 import (
 	"cmp"
 	"encoding/hex"
+	"io"
 	"net/url"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -64,12 +66,36 @@ func (a *arg) readImageSource(i *spec.Image) {
 }
 
 // defaultImageFormat takes the format and the compression that a block doesn't state from the name of its file.
-func defaultImageFormat(i *spec.Image) {
+func (ev *evaluator) defaultImageFormat(i *spec.Image) {
 	format, compression := spec.FormatOfName(i.FileName())
+	if i.Format == "" && format != "qcow2" && format+compression != "" && ev.isQcow2(i.Location) {
+		format, compression = "", ""
+	}
 	i.Format, i.Compression = cmp.Or(i.Format, format, "qcow2"), cmp.Or(i.Compression, compression)
 	if compression == "" && !i.IsCompressed() {
 		i.Compression = ""
 	}
+}
+
+// isQcow2 reports whether a local file begins as qcow2 does. That was the default for every name at first, and specs
+// from then must go on working.
+func (ev *evaluator) isQcow2(file string) bool {
+	if ev.confined {
+		if _, err := resolveInside(ev.dir, file); err != nil {
+			return false
+		}
+	}
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	f, err := os.Open(file)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	var magic [4]byte
+	_, err = io.ReadFull(f, magic[:])
+	return err == nil && string(magic[:]) == "QFI\xfb"
 }
 
 // checksumDigits maps the supported checksum algorithms to their number of hex digits.

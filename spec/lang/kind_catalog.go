@@ -61,7 +61,7 @@ var imageTable = (&table[spec.Image]{
 			withCheck((*arg).readChecksum),
 		enumField("format", []string{"qcow2", "raw", "vmdk", "vdi", "vhd", "vhdx", "ova", spec.FormatISO}, nil,
 			func(i *spec.Image) *string { return &i.Format }).
-			withDefaultDoc(`by the file's name, else "qcow2"`).withDoc("file format; never guessed from the content"),
+			withDefaultDoc(`by the file's name, else "qcow2"`).withDoc("file format"),
 		enumField("compression", []string{"gz", "xz", "zst", "bz2", spec.Uncompressed}, nil,
 			func(i *spec.Image) *string { return &i.Compression }).
 			withDefaultDoc("by the file's name").
