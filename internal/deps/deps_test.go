@@ -122,7 +122,7 @@ var rooms = map[string][]string{
 		inPlanner + "estimate",
 		inPlanner + "draft", inPlanner + "fleet", inPlanner + "guard", inPlanner + "input", inPlanner + "phrase"},
 	inPlanner + "pending": {"spec", "cluster/state", "planner/placement", "planner/plan", inPlanner + "draft",
-		inPlanner + "fleet", inPlanner + "images", inPlanner + "input", inPlanner + "survey"},
+		inPlanner + "fleet", inPlanner + "images", inPlanner + "input", inPlanner + "port", inPlanner + "survey"},
 	inPlanner + "remove": {"spec", "cluster/state", "planner/placement", "planner/plan", inPlanner + "draft",
 		inPlanner + "fleet", inPlanner + "guard", inPlanner + "input", inPlanner + "phrase",
 		inPlanner + "snapshot", inPlanner + "volume"},

@@ -67,6 +67,13 @@ func copyOf(t *testing.T, example string) string {
 		t.Fatalf("%s: no files: %v", example, err)
 	}
 	dir := t.TempDir()
+	modules, _ := filepath.Glob(filepath.Join(root, "examples", example, "[^.]*", "*.np.hcl"))
+	for _, file := range modules {
+		from := filepath.Dir(file)
+		if err := os.CopyFS(filepath.Join(dir, filepath.Base(from)), os.DirFS(from)); err != nil && !os.IsExist(err) {
+			t.Fatal(err)
+		}
+	}
 	for _, file := range files {
 		content, err := os.ReadFile(file)
 		if err != nil {
@@ -146,6 +153,7 @@ func TestExamplesPlan(t *testing.T) {
 		"quickstart": "Plan: 5 instances to create",
 		"simulated":  "Plan: 6 instances to create",
 		"scheduler":  "Plan: 5 instances to create",
+		"modules":    "Plan: 5 instances to create",
 		"fleet-12":   "Plan: 40 instances to create",
 		"fleet-1000": "Plan: 10000 instances to create",
 	}

@@ -1,9 +1,12 @@
 package ec2
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
+	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -48,10 +51,23 @@ func accountOf(t *testing.T, u *cloudtest.User) *account {
 func withKey(t *testing.T, u *cloudtest.User, id, secret string) *account {
 	a := &account{t: t, user: u, key: aws.Credentials{AccessKeyID: id, SecretAccessKey: secret}}
 	a.Client = sdk.New(sdk.Options{
-		Region: "anywhere-1", BaseEndpoint: new(u.URL + "/ec2"), HTTPClient: u.Cluster.HTTP, RetryMaxAttempts: 1,
+		Region: "anywhere-1", BaseEndpoint: new(u.URL + "/ec2"), HTTPClient: ownBody{u.Cluster.HTTP}, RetryMaxAttempts: 1,
 		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) { return a.key, nil }),
 	})
 	return a
+}
+
+// ownBody sends a copy of each request's body. The SDK closes its own as soon as the answer begins. If the transport
+// hasn't seen the body's end by then, it closes the connection, and the SDK would need its retries.
+type ownBody struct{ *http.Client }
+
+func (c ownBody) Do(r *http.Request) (*http.Response, error) {
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		return nil, err
+	}
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	return c.Client.Do(r)
 }
 
 type call[I, O any] func(context.Context, *I, ...func(*sdk.Options)) (*O, error)
