@@ -186,8 +186,7 @@ func (v *View) reserveIP(n *spec.Network, ip string) (string, error) {
 	taken := v.takenIPs(n.Address, "")
 	for a := last; err == nil && a.IsValid() && !a.Less(first); a = a.Prev() {
 		isDNS := slices.ContainsFunc(n.DNS, func(server string) bool { return spec.CanonicalIP(server) == a.String() })
-		isRouter := slices.ContainsFunc(n.Routes, func(r spec.StaticRoute) bool { return r.Via == a.String() })
-		if !taken[a.String()] && n.Reserved(a) == "" && !isDNS && !isRouter {
+		if !taken[a.String()] && n.Reserved(a) == "" && !isDNS && !n.RoutesVia(a.String()) {
 			return a.String(), nil
 		}
 	}
@@ -205,7 +204,7 @@ func (v *View) CheckFixedIP(network spec.Address, ip, mac string) error {
 	if subnet, _ := netip.ParsePrefix(n.CIDR); err != nil || !subnet.Contains(address) || n.Reserved(address) != "" {
 		return Errorf(Invalid, "Fixed IP %.60s is not a valid ip address for network %s.", ip, n.Name)
 	}
-	if v.takenIPs(network, mac)[ip] {
+	if v.takenIPs(network, mac)[ip] || network.Tenant() != v.Tenant && n.RoutesVia(ip) {
 		return Errorf(Invalid, "Fixed IP %s is already in use.", ip).Because(InUse)
 	}
 	return nil

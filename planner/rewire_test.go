@@ -142,3 +142,122 @@ func TestGuestsFollowTheIPv6Subnet(t *testing.T) {
 		}
 	}
 }
+
+func TestRewireSaysWhatTheGuestLoses(t *testing.T) {
+	type nics = []spec.NIC
+	open := spec.NIC{Network: "network.n", PortSecurity: spec.PortSecurityOff}
+	fixed := func(n spec.NIC) spec.NIC { n.FixedIP = "10.0.0.50"; return n }
+	ipv6 := func(s *spec.Spec) { s.Networks[0].IPv6CIDR = "fd07::/64" }
+	stop := func(s *spec.Spec) { s.Instances[0].State = spec.Stopped }
+	for name, c := range map[string]struct {
+		from, to   nics
+		change     func(*spec.Spec)
+		interrupts bool
+		says       string
+	}{
+		"added":              {nics{onN}, nics{onN, onDual}, nil, false, ""},
+		"one more address":   {nics{onN}, nics{{Network: "network.n", ExtraIPs: []string{"10.0.0.7"}}}, nil, false, ""},
+		"unplugged":          {nics{onN, onDual}, nics{onN}, nil, true, ""},
+		"unplugged when off": {nics{onN, onDual}, nics{onN}, stop, false, ""},
+		"network":            {nics{open}, nics{{Network: "network.ovs"}}, nil, true, "loses 10.0.0.2 at once"},
+		"address":            {nics{onN}, nics{fixed(onN)}, nil, true, "loses 10.0.0.2 at once"},
+		"unfiltered address": {nics{open}, nics{fixed(open)}, nil, true, "No filter keeps it from using 10.0.0.2"},
+		"IPv6":               {nics{onN}, nics{onN}, ipv6, true, "SLAAC"},
+		"unfiltered IPv6":    {nics{open}, nics{open}, ipv6, false, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newTestFleet(t, withNICs(c.from...))
+			w.converge(withNICs(c.from...))
+			s := withNICs(c.to...)
+			if c.change != nil {
+				c.change(s)
+			}
+			p := w.approve(s, Options{})
+			op := p.Operations[slices.IndexFunc(p.Operations, func(op state.Operation) bool {
+				return op.Action == state.Rewire && op.Instance == "instance.a"
+			})]
+			for _, p := range []*Plan{p, w.replan()} {
+				if slices.ContainsFunc(p.Changes, func(ch Change) bool {
+					return ch.Address == "instance.a" && ch.Interrupts
+				}) != (c.interrupts || s.Instances[0].State == spec.Stopped) || (op.Block != "") != c.interrupts {
+					t.Errorf("block %q, changes %+v", op.Block, p.Changes)
+				}
+			}
+			said := fmt.Sprint(slices.DeleteFunc(p.Warnings, func(m Message) bool { return m.Address != "instance.a" }))
+			for _, word := range []string{"at once", "No filter", "SLAAC"} {
+				if !strings.Contains(said, c.says) || strings.Contains(said, word) != strings.Contains(c.says, word) {
+					t.Fatalf("warnings: %s", said)
+				}
+			}
+		})
+	}
+}
+
+func TestReorderedBlocksChangeNothing(t *testing.T) {
+	five, six := spec.NIC{Network: "network.ovs", VLAN: 5}, spec.NIC{Network: "network.ovs", VLAN: 6}
+	w := newTestFleet(t, withNICs(five, six))
+	w.converge(withNICs(five, six))
+	if p := w.converge(withNICs(six, five)); len(p.Operations) > 0 {
+		t.Errorf("operations: %+v", p.Operations)
+	}
+}
+
+// shopWith returns a tenant with a network of its own, and an instance with the NICs.
+func shopWith(nics ...spec.NIC) *spec.Spec {
+	s := tenantSpec("shop", inst("web", "small"))
+	s.Networks = []spec.Network{{Address: "shop/network.own", PhysicalNetwork: "shop"}}
+	s.Instances[0].NICs, s.Instances[0].Lifecycle.IgnoreChanges = nics, []string{"security_groups"}
+	return s
+}
+
+func TestTenantIsFilteredOnASharedNetworkWhateverItIgnores(t *testing.T) {
+	base := withNICs()
+	base.Hosts[0].BridgeMappings = map[string]string{"shop": "br1"}
+	w := newTestFleet(t, base)
+	w.obs.Hosts["host.h1"].Inventory.Bridges = []string{"br0", "br1"}
+	w.recordHost("host.h1")
+	w.converge(base)
+	for _, own := range []spec.NIC{
+		{Network: "shop/network.own", PortSecurity: spec.PortSecurityOff},
+		{Network: "shop/network.own", AllowedAddresses: []string{"10.0.0.1"}},
+	} {
+		w.converge(shopWith(own))
+		if in, _ := w.st.Instances.Get("shop/instance.web"); !in.NICs[0].Open && in.NICs[0].Allowed == "" {
+			t.Errorf("on its own network: %+v", in.NICs)
+		}
+		w.converge(shopWith(onN))
+		if in, _ := w.st.Instances.Get("shop/instance.web"); !in.Guards(in.NICs[0]) || in.NICs[0].Allowed != "" {
+			t.Errorf("on the shared network: %+v", in.NICs)
+		}
+	}
+}
+
+func TestNetworksBetweenStacks(t *testing.T) {
+	base := withNICs()
+	base.Networks[1].Routes = append(base.Networks[1].Routes, spec.StaticRoute{To: "fd09::/64", Via: "fd00::9"})
+	base.Networks = append(base.Networks,
+		spec.Network{Address: "network.dhcp", Name: "dhcp", Bridge: "br0"},
+		spec.Network{Address: "network.six", Name: "six", Bridge: "br0", IPv6CIDR: "fd06::/64", IPv6Gateway: "fd06::1"})
+	w := newTestFleet(t, base)
+	w.converge(base)
+	w.converge(shopWith(onN))
+	switched, trunk := edit(base, func(s *spec.Spec) { s.Networks = slices.Clone(s.Networks) }), shopWith(onN)
+	switched.Networks[0].OpenVSwitch, trunk.Networks[0].OpenVSwitch = true, true
+	for want, s := range map[string]*spec.Spec{
+		"network.n can't be changed like this": switched,
+		"can't be on Open vSwitch":             trunk,
+		"can't choose a VLAN":                  shopWith(spec.NIC{Network: "shop/network.own", VLAN: 5}),
+		"fixed_ipv6 10.0.0.1 is in no subnet":  shopWith(spec.NIC{Network: "network.n", FixedIPv6: "10.0.0.1"}),
+		"fixed_ipv6 10.1.0.8 is the":           shopWith(spec.NIC{Network: "network.dual", FixedIPv6: "10.1.0.8"}),
+		"fixed_ip fd06::1 is in no subnet":     shopWith(spec.NIC{Network: "network.six", FixedIP: "fd06::1"}),
+		"extra_ips 10.5.0.1 is in no subnet":   shopWith(spec.NIC{Network: "network.dhcp", ExtraIPs: []string{"10.5.0.1"}}),
+		"fixed_ip 10.1.0.1 is a router's":      shopWith(spec.NIC{Network: "network.dual", FixedIP: "10.1.0.1"}),
+		"extra_ips fd00::9 is a router's":      shopWith(spec.NIC{Network: "network.dual", ExtraIPs: []string{"FD00::9"}}),
+	} {
+		if p := w.plan(s, Options{}); len(p.Operations) > 0 || !strings.Contains(fmt.Sprint(p.Errors), want) {
+			t.Errorf("want %q, got %q and %+v", want, subjects(p), p.Errors)
+		}
+	}
+	base.Instances[0].NICs = []spec.NIC{{Network: "network.dual", FixedIP: "10.1.0.1"}}
+	w.converge(base) // The network's own stack may run the router.
+}

@@ -61,6 +61,11 @@ func (n *Network) Contains(ip string) bool {
 	return prefix.Contains(a)
 }
 
+// RoutesVia reports whether ip is the router of one of the network's static routes.
+func (n *Network) RoutesVia(ip string) bool {
+	return slices.ContainsFunc(n.Routes, func(r StaticRoute) bool { return sameIP(ip, r.Via) })
+}
+
 // HasRichNetworks reports whether the spec has Open vSwitch, macvtap, IPv6 beside IPv4, static routes, VLAN tags or
 // several addresses on a NIC.
 func (s *Spec) HasRichNetworks() bool {

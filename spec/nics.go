@@ -41,8 +41,8 @@ func (in *Instance) FilterConflict(n NIC, network *Network) string {
 // with all their addresses. from has an index into have for each block, or -1 if the block is new.
 //
 // The position of a block says little, because it changes when another is removed. So a MAC address counts most, then a
-// label, an IP address and the network. doubt is the index of a block that might just as well stand for a NIC that is
-// left over, or -1.
+// label, an IP address, likeness and the network. doubt is the index of a block that might just as well stand for a NIC
+// that is left over, or -1.
 func PairNICs(blocks, have []NIC) (from []int, doubt int) {
 	p := nicPairing{blocks: blocks, have: have, from: slices.Repeat([]int{-1}, len(blocks))}
 	p.pair(func(i, j int) bool { return blocks[i].MAC != "" && strings.EqualFold(blocks[i].MAC, have[j].MAC) })
@@ -55,6 +55,10 @@ func PairNICs(blocks, have []NIC) (from []int, doubt int) {
 	if shrinks {
 		p.pair(p.isAlike)
 	} else {
+		if len(blocks) > len(have) { // Among as many blocks as NICs, another model or filter is an edit in place.
+			p.pairNearest(func(i, j int) bool { return p.isWiredAlike(i, j) && p.isAlike(i, j) })
+		}
+		p.pairNearest(p.isWiredAlike)
 		p.pair(func(i, j int) bool { return i == j && p.sameNetwork(i, j) })
 	}
 	p.pair(p.sameNetwork)
@@ -85,11 +89,24 @@ func (p nicPairing) pair(matches func(i, j int) bool) {
 	}
 }
 
+// pairNearest is pair that prefers the NIC at the block's own position.
+func (p nicPairing) pairNearest(matches func(i, j int) bool) {
+	p.pair(func(i, j int) bool { return i == j && matches(i, j) })
+	p.pair(matches)
+}
+
 func (p nicPairing) isLabelled(i int) bool {
 	return p.blocks[i].Name != "" && p.blocks[i].Name != "nic"+strconv.Itoa(i)
 }
 
 func (p nicPairing) sameNetwork(i, j int) bool { return p.blocks[i].Network == p.have[j].Network }
+
+// isWiredAlike reports whether the NIC would keep its connection and addresses under the block.
+func (p nicPairing) isWiredAlike(i, j int) bool {
+	b, n := p.blocks[i], p.have[j]
+	return b.Network == n.Network && b.VLAN == n.VLAN && slices.EqualFunc(b.ExtraIPs, n.ExtraIPs, sameIP) &&
+		(b.FixedIP == "" || sameIP(b.FixedIP, n.FixedIP)) && (b.FixedIPv6 == "" || sameIP(b.FixedIPv6, n.FixedIPv6))
+}
 
 // isAlike reports whether the NIC could have been made from the block.
 func (p nicPairing) isAlike(i, j int) bool {
@@ -97,7 +114,7 @@ func (p nicPairing) isAlike(i, j int) bool {
 	return b.Network == n.Network && b.VLAN == n.VLAN && b.Model == n.Model &&
 		p.isLabelled(i) != isNumberedNIC(n.Name) &&
 		(b.PortSecurity == PortSecurityOff) == (n.PortSecurity == PortSecurityOff) &&
-		slices.Equal(b.ExtraIPs, n.ExtraIPs) && slices.Equal(b.AllowedAddresses, n.AllowedAddresses)
+		slices.EqualFunc(b.ExtraIPs, n.ExtraIPs, sameIP) && slices.Equal(b.AllowedAddresses, n.AllowedAddresses)
 }
 
 // hasRival reports whether a NIC that no block has suits the block as well as its own.

@@ -33,7 +33,7 @@ var nicTable = newBodyTable("nic block",
 			}
 		}),
 	intField("vlan", 1, 4094, func(n *spec.NIC) *int { return &n.VLAN }).
-		withDefaultDoc("untagged").withDoc("VLAN tag, which the host adds and removes"),
+		withDefaultDoc("untagged").withDoc("VLAN tag, which the host adds and removes").withCheck(checkTenantTag),
 	textField("mac", func(n *spec.NIC) *string { return &n.MAC }).
 		withDefaultDoc("derived from the address and the NIC's name").withDoc("MAC address").
 		withCheck(checkMAC),

@@ -26,7 +26,8 @@ var networkTable = (&table[spec.Network]{
 		enumField("macvtap_mode", spec.MacvtapModes, nil, func(n *spec.Network) *string { return &n.MacvtapMode }).
 			withDefaultDoc(`"bridge"`).withDoc("libvirt's mode of the macvtap"),
 		boolField("openvswitch", func(n *spec.Network) *bool { return &n.OpenVSwitch }).
-			withDefaultDoc("false").withDoc("the bridge, or that of the physical network, is Open vSwitch's"),
+			withDefaultDoc("false").withDoc("the bridge, or that of the physical network, is Open vSwitch's").
+			withCheck(checkTenantSwitch),
 		textField("cidr", func(n *spec.Network) *string { return &n.CIDR }).
 			withDefaultDoc("no addresses are assigned").withDoc("the subnet").
 			withCheck(func(a *arg, n *spec.Network) { a.checkCIDR(n.CIDR) }),

@@ -3,6 +3,7 @@ package lang
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/zclconf/go-cty/cty"
@@ -23,9 +24,11 @@ type Decided struct {
 type DecidedNIC struct {
 	FixedIP, MAC string
 	FixedIPv6    string
-	// Name and Network help to find the NIC's block. Without them, its position does.
-	Name    string
-	Network spec.Address
+	// The other fields help to find the NIC's block. Without them, its position does.
+	Name     string
+	Network  spec.Address
+	VLAN     int
+	ExtraIPs string // separated by spaces
 }
 
 // OutputValue is an evaluated output.
@@ -386,6 +389,7 @@ func withDecidedAddresses(blocks []spec.NIC, decided []DecidedNIC) []spec.NIC {
 			d.Name, d.Network = blocks[n].Name, blocks[n].Network
 		}
 		have[n] = spec.NIC{Name: d.Name, Network: d.Network, MAC: d.MAC, FixedIP: d.FixedIP, FixedIPv6: d.FixedIPv6}
+		have[n].VLAN, have[n].ExtraIPs = d.VLAN, strings.Fields(d.ExtraIPs)
 	}
 	from, _ := spec.PairNICs(blocks, have)
 	nics := slices.Clone(blocks)

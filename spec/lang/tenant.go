@@ -126,6 +126,22 @@ func checkTenantSegment(a *arg, _ *spec.Network) {
 	}
 }
 
+// checkTenantSwitch refuses Open vSwitch in a tenant: a port without a tag carries all VLANs there.
+func checkTenantSwitch(a *arg, n *spec.Network) {
+	if a.ev.tenant != "" && n.OpenVSwitch {
+		a.invalid("Only the host stack, %q, can set openvswitch. Use a physical network on a Linux bridge.",
+			a.ev.catalog.spec.Stack)
+	}
+}
+
+// checkTenantTag keeps a tenant's guest out of the other VLANs that a bridge carries.
+func checkTenantTag(a *arg, _ *spec.NIC) {
+	if a.ev.tenant != "" {
+		a.invalid("Only the host stack, %q, can set vlan. It can offer a VLAN as a physical network, with a bridge "+
+			"of its own.", a.ev.catalog.spec.Stack)
+	}
+}
+
 // checkTenantRemoval refuses that a tenant forgets an object, which would then use a host outside of any quota.
 func (ev *evaluator) checkTenantRemoval(b *block, r removedBlock) {
 	if ev.tenant != "" && !r.destroy {

@@ -192,6 +192,11 @@ func TestReferencesThatFindNothing(t *testing.T) {
 		{uses, countedCatalog{spec: known}, "The stack has no name, Unknown flavor, Invalid index"},
 		{shopHeader + "host \"h\" { uri = \"sim://h\" }\n" + uses, countedCatalog{spec: known},
 			"Block of the host stack, Unknown flavor, Invalid index"},
+		{shopHeader + "network \"own\" {\nphysical_network = \"shop\"\nopenvswitch = true\n}",
+			countedCatalog{spec: known}, "Invalid value for openvswitch"},
+		{shopHeader + "network \"own\" { physical_network = \"shop\" }\ninstance \"a\" {\nflavor = flavor.large\n" +
+			"image = image.debian\nnic {\nnetwork = network.own\nvlan = 5\n}\n}",
+			countedCatalog{spec: known}, "Invalid value for vlan"},
 		{"novaplan { stack = \"a.b\" }\n" + uses, countedCatalog{spec: known}, "Invalid value for stack"},
 		{"novaplan { stack = server_group.g.name }\nserver_group \"g\" { policy = \"affinity\" }",
 			countedCatalog{spec: known}, "Invalid value for stack"},

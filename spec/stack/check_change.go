@@ -181,7 +181,9 @@ func staysTheSame(a spec.Address, was, is *spec.Index) bool {
 	case "pool":
 		return bothAre(was.Pools[a], is.Pools[a], func(x, y *spec.Pool) bool { return x.Path == y.Path })
 	case "network":
-		return bothAre(was.Networks[a], is.Networks[a], (*spec.Network).SameNet)
+		return bothAre(was.Networks[a], is.Networks[a], func(x, y *spec.Network) bool {
+			return x.SameNet(y) && x.Unfiltered() == y.Unfiltered()
+		})
 	case "flavor":
 		return bothAre(was.Flavors[a], is.Flavors[a], func(x, y *spec.Flavor) bool {
 			return x.VCPUs == y.VCPUs && x.RAM == y.RAM && x.Disk == y.Disk && x.Ephemeral == y.Ephemeral &&

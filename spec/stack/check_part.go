@@ -64,6 +64,9 @@ func (c *conflicts) checkTenant(part *spec.Spec) {
 		} else if n.Macvtap != "" {
 			c.add(n.Address, n.Source, "Write physical_network, with a name from the hosts' bridge_mappings.",
 				"%s can't name a device of the hosts: only the host stack can", n.Address)
+		} else if n.OpenVSwitch {
+			c.add(n.Address, n.Source, "A port without a tag is a trunk there. Use a physical network on a Linux bridge.",
+				"%s can't be on Open vSwitch: only the host stack's networks can", n.Address)
 		}
 	}
 	for _, r := range part.Removed {
@@ -95,12 +98,12 @@ func (c *conflicts) checkSpoofing(in *spec.Instance) {
 	}
 }
 
-// checkTags keeps a tenant's guest out of the other VLANs that a shared network's bridge carries.
+// checkTags keeps a tenant's guest out of the other VLANs that a bridge carries, whoever has the network.
 func (c *conflicts) checkTags(in *spec.Instance) {
 	for _, n := range in.NICs {
-		if n.VLAN != 0 && n.Network.Tenant() != in.Address.Tenant() {
-			c.add(in.Address, in.Source, "Remove vlan, or use a network of this stack.",
-				"%s can't choose a VLAN on %s, which is another stack's", in.Address, n.Network)
+		if n.VLAN != 0 {
+			c.add(in.Address, in.Source, "Remove vlan. The host stack can offer a VLAN as a physical network.",
+				"%s can't choose a VLAN on %s: only the host stack can", in.Address, n.Network)
 			return
 		}
 	}

@@ -155,6 +155,8 @@ type NIC struct {
 	IP      string `json:"ip,omitempty"`
 	IPv6    string `json:"ipv6,omitempty"` // in the network's ipv6_cidr
 	VLAN    int    `json:"vlan,omitempty"`
+	// ExtraIPs has the NIC's further addresses, separated by spaces.
+	ExtraIPs string `json:"extra_ips,omitempty"`
 }
 
 // Pending is an approved operation that is not finished.

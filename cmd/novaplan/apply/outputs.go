@@ -87,6 +87,7 @@ func (a *applier) evaluateOutputs(status *wire.Status) []lang.OutputValue {
 		for _, n := range in.NICs {
 			d.NICs = append(d.NICs, lang.DecidedNIC{
 				Name: n.Name, Network: spec.Address(n.Network), FixedIP: n.IP, FixedIPv6: n.IPv6, MAC: n.MAC,
+				VLAN: n.VLAN, ExtraIPs: n.ExtraIPs,
 			})
 		}
 		decided[spec.Address(in.Address)] = d

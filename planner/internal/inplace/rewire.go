@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
@@ -53,12 +54,16 @@ func (u *Updater) rewire(inst *fleet.Instance) bool {
 		state.Reason{Code: plan.ReasonNetwork, Message: "its NICs changed" + phrase.At(inst.Source())})
 	j.Op.Build, j.Change.Attributes = build, diffNICs(inst.Have, build, from)
 	j.AfterStop = inst.Want.State == spec.Stopped // The guest needn't release anything then.
+	losses := findLosses(inst.Have, build, from)
 	if !inst.Domain.Power.Active() || j.AfterStop {
 		j.Change.Details = []string{"its guest finds them at its next start"}
 	} else {
 		j.Change.Details = describeHotplug(inst.Have, build, unplugged)
+		if len(unplugged) > 0 || len(losses) > 0 {
+			j.Change.Interrupts, j.Op.Block = true, draft.UpdateScope(inst.Want, u.given.Index)
+		}
 	}
-	u.warnUnconfigured(inst, build, from)
+	u.warnUnconfigured(inst, build, from, losses)
 	return true
 }
 
@@ -173,30 +178,60 @@ func describeNIC(n state.NIC) string {
 	return strings.Join(slices.AppendSeq(append(words, n.MAC), n.IPs), " ")
 }
 
-// warnUnconfigured warns that a guest doesn't set up new cards and addresses by itself. cloud-init does that at the
-// first boot only, unless it is told otherwise.
-func (u *Updater) warnUnconfigured(inst *fleet.Instance, build *state.Instance, from []int) {
-	var names, lost []string
+// findLosses returns a sentence for each way in which a guest loses addresses of the NICs that it keeps.
+func findLosses(have, build *state.Instance, from []int) (losses []string) {
+	var lost, unbarred []string
 	for i, now := range build.NICs {
 		if from[i] < 0 {
-			names = append(names, now.Name)
 			continue
 		}
-		was := inst.Have.NICs[from[i]]
-		if was.MAC != now.MAC || was.IP != now.IP || was.IPv6 != now.IPv6 || was.Extra != now.Extra {
+		was := have.NICs[from[i]]
+		stays := was.MAC == now.MAC && was.Network == now.Network // so the guest configures it as before
+		for _, ip := range slices.DeleteFunc(slices.Collect(was.IPs), now.HasIP) {
+			if stays && !port.Bars(build, now, ip) {
+				unbarred = append(unbarred, ip)
+			} else {
+				lost = append(lost, ip)
+			}
+		}
+		for _, family := range []struct {
+			ipv6  bool
+			other string
+		}{{false, "IPv4 addresses: those from DHCP"}, {true, "IPv6 addresses: those from SLAAC or DHCPv6"}} {
+			if stays && !sameIPs(was, now) && !port.LimitsSources(have, was, family.ipv6) &&
+				port.LimitsSources(build, now, family.ipv6) {
+				losses = append(losses,
+					fmt.Sprintf("The filter of %s now passes only its recorded %s stop working.", now.Name, family.other))
+			}
+		}
+	}
+	if len(lost) > 0 {
+		losses = append(losses, fmt.Sprintf("It loses %s at once; `novaplan console` reaches it without a network.",
+			phrase.List(lost, phrase.MaxNames)))
+	}
+	if len(unbarred) > 0 {
+		losses = append(losses, fmt.Sprintf("No filter keeps it from using %s, which another NIC may get: "+
+			"remove that in the guest.", phrase.List(unbarred, phrase.MaxNames)))
+	}
+	return losses
+}
+
+func sameIPs(a, b state.NIC) bool { return a.IP == b.IP && a.IPv6 == b.IPv6 && a.Extra == b.Extra }
+
+// warnUnconfigured warns that a guest doesn't set up new cards and addresses by itself. cloud-init does that at the
+// first boot only, unless it is told otherwise.
+func (u *Updater) warnUnconfigured(inst *fleet.Instance, build *state.Instance, from []int, losses []string) {
+	var names []string
+	for i, now := range build.NICs {
+		if from[i] < 0 || inst.Have.NICs[from[i]].MAC != now.MAC || !sameIPs(inst.Have.NICs[from[i]], now) {
 			names = append(names, now.Name)
 		}
-		lost = append(lost, slices.DeleteFunc(slices.Collect(was.IPs), now.HasIP)...)
 	}
 	if len(names) == 0 {
 		return
 	}
-	m := plan.Message{Code: plan.CodeFirstBoot, Address: inst.Address(), Source: inst.Source(),
+	m := plan.Message{Code: plan.CodeFirstBoot, Address: inst.Address(), Source: inst.Source(), Detail: losses,
 		Summary: fmt.Sprintf("%s: %s must be set up in the guest", inst.Address(), phrase.List(names, phrase.MaxNames))}
-	if len(lost) > 0 {
-		m.Detail = append(m.Detail, fmt.Sprintf("It loses %s at once; `novaplan console` reaches it without a network.",
-			phrase.List(lost, phrase.MaxNames)))
-	}
 	if inst.Have.Found == nil {
 		m.Detail = append(m.Detail, "Its config drive is rewritten. cloud-init applies that at the next boot if the "+
 			"guest has", "`updates: {network: {when: [boot]}}` in its user data or in /etc/cloud/cloud.cfg.d.")

@@ -46,9 +46,6 @@ func (u *Updater) updateSecurity(inst *fleet.Instance) {
 
 // diffSecurity lists the traffic that is newly allowed or no longer allowed.
 func diffSecurity(have, want *state.Instance) []plan.AttributeChange {
-	if have.Security == want.Security {
-		return nil // The block leaves security as it is.
-	}
 	had := have.Security
 	if had == nil {
 		had = &state.Security{}
@@ -66,6 +63,9 @@ func diffSecurity(have, want *state.Instance) []plan.AttributeChange {
 				Name: now.Name + " allowed_addresses", Old: was.Allowed, New: now.Allowed,
 			})
 		}
+	}
+	if have.Security == want.Security {
+		return diffs // The block leaves the rules as they are.
 	}
 	const open, closed = "open", "closed"
 	if had.Closed != want.Security.Closed {

@@ -108,7 +108,9 @@ func (al *Allocator) Reassign(in *spec.Instance, b *state.Instance) bool {
 			return false
 		}
 		nics[i].Extra = strings.Join(slices.DeleteFunc(strings.Fields(n.Extra), func(ip string) bool {
-			a.take(ip, in.Address)
+			if !a.isOthersRouter(in, ip) {
+				a.take(ip, in.Address)
+			}
 			return a.of(ip).holders[ip] != in.Address
 		}), " ")
 	}
@@ -122,7 +124,12 @@ func (al *Allocator) takeAgain(in *spec.Instance, a *subnet, ip *string) bool {
 	if a.pool == nil || *ip == "" || a.holders[*ip] == in.Address {
 		return true
 	}
-	if free, err := a.pool.Take(*ip); err != nil || !free {
+	var free bool
+	var err error
+	if !a.isOthersRouter(in, *ip) {
+		free, err = a.pool.Take(*ip)
+	}
+	if err != nil || !free {
 		if *ip, err = a.pool.Next(); err != nil {
 			al.reportUnassigned(in, a, err)
 			return false
@@ -176,6 +183,10 @@ func (al *Allocator) assignIP(in *spec.Instance, a *subnet, field, fixed string)
 	case fixed != "":
 		if purpose := a.reservedFor(in, fixed); purpose != "" {
 			return "", nil, fmt.Errorf("%w: %s %s is %s", errReserved, field, fixed, purpose)
+		}
+		// A network that assigns nothing takes any fixed_ip. Other addresses would pass the filter unchecked.
+		if a.pool == nil && (field != "fixed_ip" || a.six.pool != nil) {
+			return "", nil, fmt.Errorf("%w: %s %s is in no subnet of its kind", errReserved, field, fixed)
 		}
 		holder := a.holders[fixed]
 		if a.pool == nil || holder == in.Address {

@@ -63,7 +63,8 @@ func InRecordedOrder(in *spec.Instance, have []state.NIC) []spec.NIC {
 func areInOrder(in *spec.Instance, have []state.NIC) bool {
 	for i, n := range in.NICs {
 		if Name(n, i) != have[i].Name || n.Network != have[i].Network || !allows(n.MAC, have[i].MAC) ||
-			!allows(n.FixedIP, have[i].IP) || !allows(n.FixedIPv6, have[i].IPv6) {
+			!allows(n.FixedIP, have[i].IP) || !allows(n.FixedIPv6, have[i].IPv6) ||
+			n.VLAN != have[i].VLAN || ExtraIPs(n) != have[i].Extra {
 			return false
 		}
 	}
@@ -113,7 +114,7 @@ func RefuseUnfiltered(given *input.Given, out *draft.Draft, in *spec.Instance) b
 		if network == nil {
 			continue
 		}
-		if tenant := in.Address.Tenant(); tenant != "" && tenant != n.Network.Tenant() && network.Unfiltered() != "" {
+		if isGuestOn(in, n.Network) && network.Unfiltered() != "" {
 			out.Fail(plan.Message{Code: plan.CodeUnsupported, Address: in.Address, Source: in.Source,
 				Summary: fmt.Sprintf("%s can't use %s, which is another stack's: on %s nothing keeps a guest from "+
 					"using others' addresses", in.Address, n.Network, network.Unfiltered()),
@@ -183,13 +184,19 @@ func configuresSecurity(in *spec.Instance) bool {
 
 func withPortSecurity(given *input.Given, in *spec.Instance, nic state.NIC, n spec.NIC) state.NIC {
 	// The block may name the tenant's own network while the NIC is still on a shared one.
-	if tenant := in.Address.Tenant(); tenant != "" && nic.Network.Tenant() != tenant {
+	if isGuestOn(in, nic.Network) {
 		n = spec.NIC{}
 	}
 	nic.Open, nic.Allowed = n.PortSecurity == spec.PortSecurityOff, strings.Join(n.AllowedAddresses, " ")
 	// With security groups, an instance keeps its filter until RefuseUnfiltered is answered.
 	nic.Open = nic.Open || len(in.SecurityGroups) == 0 && !canFilter(given, nic.Network)
 	return nic
+}
+
+// isGuestOn reports whether the instance is a tenant's, and the network another stack's.
+func isGuestOn(in *spec.Instance, network spec.Address) bool {
+	tenant := in.Address.Tenant()
+	return tenant != "" && tenant != network.Tenant()
 }
 
 func canFilter(given *input.Given, network spec.Address) bool {

@@ -45,9 +45,41 @@ func (al *Allocator) Rewire(in *spec.Instance, have *state.Instance, from []int)
 		}
 		b.NICs[i] = nic
 	}
+	al.secureArrivals(in, have, &b, from)
 	ReapplySecurity(al.given, in, &b)
 	return &b
 }
+
+// secureArrivals gives the NICs of b that are new on their network the port security of their blocks, whatever the
+// instance ignores: what a NIC was allowed on one network says nothing about another.
+func (al *Allocator) secureArrivals(in *spec.Instance, have, b *state.Instance, from []int) {
+	arrives := func(i int) bool { return from[i] < 0 || have.NICs[from[i]].Network != in.NICs[i].Network }
+	for i, n := range in.NICs {
+		if b.Security == nil && arrives(i) && isGuestOn(in, n.Network) {
+			b.Security = &state.Security{}
+		}
+	}
+	for i, n := range in.NICs {
+		if b.Security != nil && (arrives(i) || have.Security == nil) {
+			b.NICs[i] = withPortSecurity(al.given, in, b.NICs[i], n)
+		}
+	}
+}
+
+// LimitsSources reports whether a NIC's filter passes only listed source addresses of IPv6, or else of IPv4. It doesn't
+// for a family in which the guest's addresses are unknown.
+func LimitsSources(in *state.Instance, n state.NIC, ipv6 bool) bool {
+	return in.Guards(n) && (n.IP != "" || ipv6 && n.IPv6 != "") &&
+		slices.ContainsFunc(sources(n), func(ip string) bool { return strings.Contains(ip, ":") == ipv6 })
+}
+
+// Bars reports whether a NIC's filter keeps its guest from sending from ip.
+func Bars(in *state.Instance, n state.NIC, ip string) bool {
+	return LimitsSources(in, n, strings.Contains(ip, ":")) &&
+		!slices.ContainsFunc(sources(n), func(listed string) bool { return allows(listed, ip) })
+}
+
+func sources(n state.NIC) []string { return slices.AppendSeq(strings.Fields(n.Allowed), n.IPs) }
 
 // keep returns the NIC of a block with what it keeps of the one that it was, and says which addresses it needs anew.
 func (al *Allocator) keep(in *spec.Instance, n spec.NIC, was state.NIC) (state.NIC, automatic) {
@@ -57,7 +89,7 @@ func (al *Allocator) keep(in *spec.Instance, n spec.NIC, was state.NIC) (state.N
 		nic.MAC = strings.ToLower(n.MAC)
 	}
 	if n.Network != was.Network {
-		nic.IP, nic.IPv6, nic.Extra = "", "", ""
+		nic.IP, nic.IPv6, nic.Extra, nic.Open, nic.Allowed = "", "", "", false, ""
 		return nic, automatic{ip: true, ipv6: true}
 	}
 	if !keepsIP(in, n, n.FixedIP, was.IP) {

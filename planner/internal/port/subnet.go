@@ -59,6 +59,9 @@ func (a *subnet) reservedFor(in *spec.Instance, ip string) string {
 		return ""
 	}
 	purpose := a.network.Reserved(addr)
+	if purpose == "" && a.isOthersRouter(in, ip) {
+		purpose = "a router's address"
+	}
 	hasIP := func(n state.NIC) bool { return n.Network == a.network.Address && n.HasIP(ip) }
 	if purpose != "" && slices.ContainsFunc(a.users, func(user *state.Instance) bool {
 		return user.Address == in.Address && slices.ContainsFunc(user.NICs, hasIP)
@@ -66,6 +69,11 @@ func (a *subnet) reservedFor(in *spec.Instance, ip string) string {
 		return ""
 	}
 	return purpose
+}
+
+// isOthersRouter reports whether the network routes via ip and is another stack's. Its own stack may run that router.
+func (a *subnet) isOthersRouter(in *spec.Instance, ip string) bool {
+	return a != nil && a.network.RoutesVia(ip) && in.Address.Tenant() != a.network.Address.Tenant()
 }
 
 func (al *Allocator) subnetOf(n *spec.Network) *subnet {
@@ -103,7 +111,9 @@ func (al *Allocator) loadSubnets() {
 		in := &al.given.Spec.Instances[i]
 		for _, n := range in.NICs {
 			for _, ip := range n.FixedIPs() {
-				al.subnets[n.Network].take(ip, in.Address)
+				if a := al.subnets[n.Network]; !a.isOthersRouter(in, ip) {
+					a.take(ip, in.Address)
+				}
 			}
 		}
 	}
