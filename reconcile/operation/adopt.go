@@ -24,10 +24,11 @@ func adoptSteps() []Step {
 	}
 }
 
-// adoptAgainSteps stamp an adopted guest whose stamp is gone.
+// adoptAgainSteps stamp an adopted guest whose stamp is gone. The record has it already, so nothing is undone.
 func adoptAgainSteps() []Step {
-	return []Step{{Name: "stamp", Does: "Write the stamp into the definition and the running domain.", Is: isStamped,
-		Do: restamp}}
+	steps := adoptSteps()[1:]
+	steps[0].Undo = nil
+	return steps
 }
 
 // isStamped reports whether the domain has this instance's stamp. It fails if the domain is gone or has another's.
