@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -146,7 +147,7 @@ func (c *Controller) commitOutcome(
 		}
 		command.Finish = &state.Finish{
 			Operation: op.ID, Epoch: op.Epoch, Build: c.omitIfRecorded(op, o.Build),
-			Snapshot: o.Snapshot, Images: o.Images, Cached: o.Cached,
+			Snapshot: o.Snapshot, Images: o.Images, Cached: o.Cached, Left: o.Left,
 		}
 	case operation.MovedButOff:
 		c.logOutcome(ctx, slog.LevelWarn, op, "it has moved, and is off there", "error", o.Err)
@@ -215,7 +216,9 @@ func (c *Controller) commitRevokedMove(
 	if o.Err != nil {
 		reason += ", off: " + o.Err.Error()
 	}
-	leavesFiles := op.Keep > 0 || moved.Found != nil
+	leavesFiles := slices.ContainsFunc(moved.Disks, func(d state.Disk) bool {
+		return c.rec.State().TrashesAtSource(op, &moved, d)
+	})
 	revoked := state.Command{
 		Revoke: &state.Revoke{Operation: op.ID, Epoch: op.Epoch, Done: true, Moved: leavesFiles, Reason: reason},
 	}

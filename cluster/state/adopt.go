@@ -161,11 +161,12 @@ type Refresh struct {
 	CPU        string `json:"cpu,omitempty"`
 }
 
-// refreshed returns the instance as c describes it, or nil if c is outdated or brings nothing new.
+// refreshed returns the instance as c describes it, or nil if c is outdated, brings nothing new, or names a
+// FormerDisk.
 func (st State) refreshed(c *Refresh) *Instance {
 	in, ok := st.Instances.Get(string(c.Instance))
 	if !ok || in.Found == nil || in.UUID != c.UUID || in.Generation != c.Generation || in.Phase != Active ||
-		st.Busy(in.Address) != nil {
+		st.Busy(in.Address) != nil || st.FormerDisk(in, c.Disks) != "" {
 		return nil
 	}
 	next := st.WithFound(in, new(c.Found), c.Disks)

@@ -62,13 +62,15 @@ func (b *Backup) Replacements(in *Instance, only string) (all []Replacement, err
 	return all, nil
 }
 
-// pair finds a disk of the instance for each of the backup: the same volume, or else the same name. Another instance's
-// remaining volumes and data disks are taken in their order.
+// pair finds a disk of the instance for each of the backup: the same volume, the same file, or else the same name,
+// which for a data disk is only its position. Another instance's remaining volumes and data disks are taken in their
+// order.
 func (b *Backup) pair(in *Instance) []Replacement {
 	pairs, free := make([]Replacement, len(b.Disks)), in.BackedUpDisks()
 	isFurther := func(name string) bool { return name != "root" && name != "ephemeral" }
 	for _, fits := range []func(BackupDisk, NamedDisk) bool{
 		func(from BackupDisk, to NamedDisk) bool { return from.Volume != "" && from.Volume == to.Volume.UUID },
+		func(from BackupDisk, to NamedDisk) bool { return b.UUID == in.UUID && from.Path == to.Path },
 		func(from BackupDisk, to NamedDisk) bool { return from.Name == to.Name },
 		func(from BackupDisk, to NamedDisk) bool {
 			return b.UUID != in.UUID && isFurther(from.Name) && isFurther(to.Name)

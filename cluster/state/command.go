@@ -142,7 +142,8 @@ type Finish struct {
 	Build     *Instance `json:"build,omitempty"` // the instance after the operation
 	// Snapshot is the snapshot that was taken. This field and the following ones need LevelLifecycle.
 	Snapshot *DiskSnapshot `json:"snapshot,omitempty"`
-	// Left lists the disks that a failed operation may have left on a dead host.
+	// Left lists the disks that a failed operation may have left on a dead host, or the copies that a
+	// complete MoveDisks gave up.
 	Left []Disk `json:"left,omitempty"`
 	// Images are the images that a Shelve made of the instance's disks.
 	Images []DiskImage `json:"images,omitempty"`

@@ -129,21 +129,21 @@ func (t *transition) beginDiskMove(op *Operation) {
 	}
 }
 
-// recordDiskMove records the disks that a MoveDisks has ended with, and moves the files that they replace to the
-// trash. A volume without an instance is reported as the only disk of moved.
-func (t *transition) recordDiskMove(op *Operation, moved *Instance) {
+// recordDiskMove records the disks that a MoveDisks has ended with. The files that they replace go to the trash, and
+// so do left, the copies that it gave up. A volume without an instance is reported as the only disk of moved.
+func (t *transition) recordDiskMove(op *Operation, moved *Instance, left []Disk) {
 	if moved == nil {
 		return
 	}
+	isUnused := func(d Disk) bool {
+		return d.Role != "config" && !slices.ContainsFunc(moved.Disks, func(now Disk) bool { return now.Path == d.Path })
+	}
 	if old, ok := t.Instances.Get(string(op.Instance)); ok {
-		in := *old
-		in.Pool, in.Disks = moved.Pool, moved.Disks
+		in, was := *old, *old
+		in.Pool, in.Disks, was.Disks = moved.Pool, moved.Disks, slices.Concat(old.Disks, left)
 		t.setInstance(&in)
 		if op.Volume == nil {
-			t.trashByPool(op, old, old.TrashRetention, func(d Disk) bool {
-				return d.Role != "config" &&
-					!slices.ContainsFunc(in.Disks, func(now Disk) bool { return now.Path == d.Path })
-			})
+			t.trashByPool(op, &was, old.TrashRetention, isUnused)
 		}
 	}
 	if op.Volume == nil {
@@ -151,30 +151,51 @@ func (t *transition) recordDiskMove(op *Operation, moved *Instance) {
 	}
 	v, ok := t.Volumes.Get(string(op.Volume.Address))
 	i := slices.IndexFunc(moved.Disks, func(d Disk) bool { return d.Volume.UUID == op.Volume.UUID })
-	if !ok || i < 0 || moved.Disks[i].Path == v.Path {
+	if !ok || i < 0 {
 		return
 	}
 	// The entry lacks the volume's UUID, by which Holders would take its file for one that is in use.
-	old := &Instance{Address: v.Address, Host: cmp.Or(op.From, v.Host), Disks: []Disk{v.DiskFor(nil)}}
-	t.trashByPool(op, old, v.TrashRetention, func(Disk) bool { return true })
+	old := &Instance{Address: v.Address, Host: cmp.Or(op.From, v.Host), Disks: append([]Disk{v.DiskFor(nil)}, left...)}
+	t.trashByPool(op, old, v.TrashRetention, isUnused)
+	if moved.Disks[i].Path == v.Path {
+		return
+	}
 	t.editVolume(v.Address, func(v *Volume) {
 		v.Host, v.Pool, v.Path = op.cargoHost(), moved.Disks[i].Volume.Pool, moved.Disks[i].Path
 	})
 }
 
-// trashMigrationSource moves the files that a migration has left at its source to the trash. Those that novaplan made
-// are already deleted, unless the operation was to keep them.
+// TrashesAtSource reports whether a migration moves the source's file of a disk to the trash instead of deleting it.
+// Only a config drive that travels keeps an undo's late deletion away from the destination's files.
+func (st State) TrashesAtSource(op *Operation, in *Instance, d Disk) bool {
+	if st.Level < LevelAdoption {
+		return op.Keep > 0 && !d.IsVolume()
+	}
+	return !op.Kind.FromDead() && in.Travels(d) && !d.Borrowed && (op.Keep > 0 || d.Found || d.IsVolume() ||
+		!slices.ContainsFunc(in.Disks, func(c Disk) bool { return c.Role == "config" && in.Travels(c) }))
+}
+
+// trashMigrationSource moves the files that a migration has left at its source to the trash.
 func (t *transition) trashMigrationSource(op *Operation, in *Instance) {
-	if op.Kind.FromDead() || op.Keep == 0 && in.Found == nil {
+	if t.Level < LevelAdoption {
+		if op.Keep > 0 {
+			kept := *in
+			kept.TrashRetention = op.Keep
+			t.trashDisks(op, &kept, in.OwnDisks())
+		}
 		return
 	}
 	retention := op.Keep
-	if in.Found != nil {
-		retention = max(retention, in.TrashRetention)
+	for _, d := range in.Disks {
+		switch {
+		case !t.TrashesAtSource(op, in, d):
+		case d.IsVolume():
+			retention = max(retention, d.Volume.TrashRetention)
+		case in.Found != nil || op.Keep == 0:
+			retention = max(retention, in.TrashRetention)
+		}
 	}
-	t.trashByPool(op, in, retention, func(d Disk) bool {
-		return in.Travels(d) && !d.Borrowed && (d.Found || op.Keep > 0)
-	})
+	t.trashByPool(op, in, retention, func(d Disk) bool { return t.TrashesAtSource(op, in, d) })
 }
 
 // trashByPool moves the chosen disks to the trash while their owner continues to exist, with an entry for each pool.
@@ -212,4 +233,22 @@ func (st State) HasInTrash(host spec.Address, pool Pool, file string) bool {
 		}
 	}
 	return false
+}
+
+// FormerDisk returns the first of disks that the instance has given up to the trash, or "". A definition that reaches
+// its host late can bring such a file back, whose data is out of date.
+func (st State) FormerDisk(in *Instance, disks []Disk) string {
+	for _, d := range disks {
+		isSame := func(other Disk) bool { return other.Path == d.Path }
+		if slices.ContainsFunc(in.Disks, isSame) {
+			continue
+		}
+		for _, trash := range st.Trash.All() {
+			if trash.UUID == in.UUID && (trash.Host == in.Host || trash.Pool.Shared) &&
+				slices.ContainsFunc(trash.Files(), isSame) {
+				return d.Path
+			}
+		}
+	}
+	return ""
 }

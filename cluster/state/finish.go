@@ -104,7 +104,7 @@ func (t *transition) finish(c *Finish) *Refusal {
 		t.trashReplacedDisks(op, found)
 	}
 	if op.Action == MoveDisks {
-		t.recordDiskMove(op, found)
+		t.recordDiskMove(op, found, c.Left)
 	}
 	before, _ := t.Instances.Get(string(op.Instance))
 	t.makeRootRestorable(op, before)

@@ -158,6 +158,9 @@ func (t *transition) recordAttachedVolumes(in *Instance) {
 		if old, ok := t.Volumes.Get(string(next.Address)); ok && old.UUID == next.UUID {
 			next = *old
 		}
+		if t.Level >= LevelAdoption && next.Pool.Dir() != d.Volume.Pool.Dir() { // The record has missed a move.
+			next.Pool = d.Volume.Pool
+		}
 		next.Host, next.Path, next.Instance = in.Host, d.Path, in.Address
 		t.setVolume(&next)
 		t.Trash = t.Trash.Without(next.UUID) // an outdated record may have the volume in the trash

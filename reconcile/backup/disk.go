@@ -110,7 +110,20 @@ func IsListed(files map[string]int64, b *state.Backup) bool {
 			return false
 		}
 	}
-	return files[manifestFile(b.ID)] > 0
+	return HasManifest(files, b.ID)
+}
+
+// HasManifest reports whether a result of Store.List has the manifest of a backup.
+func HasManifest(files map[string]int64, id string) bool { return files[manifestFile(id)] > 0 }
+
+// HasAny reports whether a result of Store.List has any file of a backup, as it has after half a deletion.
+func HasAny(files map[string]int64, b *state.Backup) bool {
+	for n := range b.Disks {
+		if _, ok := files[DiskFile(b.ID, n)]; ok {
+			return true
+		}
+	}
+	return HasManifest(files, b.ID)
 }
 
 // Delete removes the files of a backup with that many disks, also of an incomplete one.

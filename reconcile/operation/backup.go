@@ -72,6 +72,9 @@ func backUp(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
+	if err := r.checkStoreIsThere(ctx, store); err != nil {
+		return err
+	}
 	b, err := r.describeBackup(ctx)
 	if err != nil {
 		return err
@@ -104,6 +107,29 @@ func backUp(ctx context.Context, r *Runner) error {
 		return err
 	}
 	return r.commitBackups(ctx, &state.BackupNews{Put: []state.Backup{b}})
+}
+
+// checkStoreIsThere fails if the store lacks the newest backup that the record has there, as an empty mount point
+// does. That is the instance's own, or else one of its stack. One that is known to be damaged proves nothing.
+func (r *Runner) checkStoreIsThere(ctx context.Context, store backup.Store) error {
+	var newest *state.Backup
+	for _, b := range r.env.Record.State().Backups.All() {
+		switch own := b.UUID == r.inst.UUID; {
+		case !b.Store.Same(r.backupStore()) || b.Instance.Tenant() != r.inst.Address.Tenant():
+		case newest == nil, own && newest.UUID != r.inst.UUID,
+			own == (newest.UUID == r.inst.UUID) && b.At.After(newest.At):
+			newest = b
+		}
+	}
+	if newest == nil || newest.Damage != "" {
+		return nil
+	}
+	files, err := store.List(ctx)
+	if err != nil || backup.HasManifest(files, newest.ID) {
+		return err
+	}
+	return fmt.Errorf("%w: %s lacks the backup %s: mount it; if that backup is really lost, "+
+		"`novaplan backup -verify %[3]s` records that, and backups go on", ErrInvalid, r.backupStore(), newest.ID)
 }
 
 // describeBackup returns what is known of the backup before anything is copied, and checks that there is room.
@@ -290,11 +316,36 @@ func pruneBackups(ctx context.Context, r *Runner) error {
 		if r.env.Record.State().Dependent([]string{b.ID}) != nil {
 			continue
 		}
-		if err := r.deleteBackup(ctx, b.Store, b.ID, len(b.Disks)); err != nil {
+		if err := r.pruneBackup(ctx, b); err != nil {
 			r.warn("the old backup " + b.ID + " stays for now: " + err.Error())
 		} else if err := r.commitBackups(ctx, &state.BackupNews{Drop: []string{b.ID}}); err != nil {
 			return err
 		}
 	}
 	return ctx.Err()
+}
+
+// stepPruningPrefix, followed by an ID, is committed once the files of that backup were seen in their store.
+const stepPruningPrefix = "pruning "
+
+// pruneBackup deletes the files of a backup. It fails if there are none, because the store may not be mounted.
+func (r *Runner) pruneBackup(ctx context.Context, b *state.Backup) error {
+	if !r.isCommitted(stepPruningPrefix + b.ID) {
+		store, err := r.openStore(ctx, b.Store, false)
+		if err != nil {
+			return err
+		}
+		files, err := store.List(ctx)
+		if err != nil {
+			return err
+		}
+		if !backup.HasAny(files, b) {
+			return fmt.Errorf("it is not in %s: mount that, or give it up with `novaplan backup -discard %s`",
+				b.Store, b.ID)
+		}
+		if err := r.commitStep(ctx, stepPruningPrefix+b.ID); err != nil {
+			return err
+		}
+	}
+	return r.deleteBackup(ctx, b.Store, b.ID, len(b.Disks))
 }

@@ -33,7 +33,8 @@ func coldSteps() []Step {
 		{Name: "start", Does: "Verify leadership and start the guest if it was running. If the destination refuses, " +
 			"the guest stays there, stopped.",
 			Is: isRestartedAtDest, Do: startMigrated},
-		{Name: "clean", Does: "Delete the source's local disks, unless they are to be retained or were adopted.",
+		{Name: "clean", Does: "Delete the source's local disks, unless they are to be retained. Volumes, and " +
+			"the disks of a guest that is adopted or has no config drive, go to the trash.",
 			Do: cleanSource},
 	}
 }

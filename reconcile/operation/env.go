@@ -81,6 +81,8 @@ type Env struct {
 	pools     sync.Map // set of poolKey values for which EnsurePool has succeeded
 	exposed   sync.Map // by pool path, the revision in which warnIfExposed last warned
 	doubted   sync.Map // set of fileKey values; see DoubtName
+	deleting  sync.Map // set of operationFile values whose deletion went unanswered
+	released  sync.Map // set of the steps with stepReleasedPrefix, which a revoking operation can't commit
 	borrowed  sync.Map // by fileKey, a *borrowedFile
 }
 

@@ -33,7 +33,7 @@ func (r *Runner) endOnFencedHost(ctx context.Context, seq Sequence) (Outcome, bo
 	case err == nil || !isSilent(err), r.isSwitchInDoubt():
 		return Outcome{}, false
 	case r.isPastFinalStep(seq.Steps):
-		return Outcome{End: Complete, Build: r.result()}, true
+		return Outcome{End: Complete, Build: r.result(), Left: r.givenUpCopies()}, true
 	}
 	return Outcome{
 		End: Undone, Err: fmt.Errorf("%s is said to be off: %w", r.hostName(r.inst.Host), err), Left: r.leftoverFiles(),

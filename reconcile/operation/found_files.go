@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -23,6 +24,7 @@ const (
 	stepMadePrefix     = "made "     // it has created the file
 	stepWholePrefix    = "whole "    // the copy of a borrowed file is complete, and any guest may use it
 	stepDroppingPrefix = "dropping " // a deletion may have been sent
+	stepReleasedPrefix = "released " // its file is gone or was never made: one of that name is somebody else's
 )
 
 func fileStep(prefix string, i int, token string) string {
@@ -42,10 +44,11 @@ type fileKey struct {
 func (w *Env) DoubtName(host spec.Address, file string) { w.doubted.Store(fileKey{host, file}, true) }
 
 // checkDestName reports whether a found disk can keep its path at the destination. It can't if the trash has a file of
-// that name, as it does when a guest comes back. Any other file of that name is somebody else's, and an error.
+// that name, as it does when a guest comes back. Nor can it while another guest with that path is on its way there.
+// Any other file of that name is somebody else's, and an error.
 func (r *Runner) checkDestName(ctx context.Context, d state.Disk) (free bool, err error) {
 	pool := r.inst.PoolOf(d)
-	if r.env.Record.State().HasInTrash(r.op.To, pool, d.Path) {
+	if r.env.Record.State().HasInTrash(r.op.To, pool, d.Path) || len(r.rivalsFor(d)) > 0 {
 		return false, nil
 	}
 	has, err := r.fileExists(ctx, r.op.To, hypervisorPool(pool), d)
@@ -56,6 +59,55 @@ func (r *Runner) checkDestName(ctx context.Context, d state.Disk) (free bool, er
 	}
 	_, doubted := r.env.doubted.Load(fileKey{r.op.To, d.Path})
 	return !doubted, err
+}
+
+// rivalsFor returns the other migrations under way that bring a disk with the path of d to the destination, each with
+// the position of that disk.
+func (r *Runner) rivalsFor(d state.Disk) map[*state.Operation]int {
+	st, rivals := r.env.Record.State(), map[*state.Operation]int{}
+	for _, a := range st.Residents(r.op.To) {
+		in, ok := st.Instances.Get(string(a))
+		if op := st.Busy(a); ok && op != nil && op.ID != r.op.ID && op.Action == state.Migrate && op.To == r.op.To {
+			if i := slices.IndexFunc(in.Disks, func(o state.Disk) bool { return o.Path == d.Path }); i >= 0 {
+				rivals[op] = i
+			}
+		}
+	}
+	return rivals
+}
+
+// isOthersFile reports whether the record says that the destination's file with the path of d is another guest's.
+func (r *Runner) isOthersFile(d state.Disk) bool {
+	for op, i := range r.rivalsFor(d) {
+		if slices.ContainsFunc(op.Steps, func(step string) bool {
+			token, made := strings.CutPrefix(step, fileStep(stepMadePrefix, i, ""))
+			return made && !slices.Contains(op.Steps, fileStep(stepReleasedPrefix, i, token))
+		}) {
+			return true
+		}
+	}
+	st := r.env.Record.State()
+	return slices.ContainsFunc(st.Residents(r.op.To), func(a spec.Address) bool {
+		in, ok := st.Instances.Get(string(a))
+		return ok && in.Host == r.op.To && in.UUID != r.inst.UUID &&
+			slices.ContainsFunc(in.Disks, func(o state.Disk) bool { return o.Path == d.Path })
+	})
+}
+
+// releaseName notes that an attempt has no file under the path of disk i.
+func (r *Runner) releaseName(ctx context.Context, i int, token string) error {
+	step := fileStep(stepReleasedPrefix, i, token)
+	if r.op.Phase == state.Revoking {
+		r.env.released.Store(step, true)
+		return nil
+	}
+	return r.commitOnce(ctx, step)
+}
+
+func (r *Runner) isReleased(i int, token string) bool {
+	step := fileStep(stepReleasedPrefix, i, token)
+	_, known := r.env.released.Load(step)
+	return known || r.isCommitted(step)
 }
 
 // reserveDestNames commits which found disks keep their paths in an attempt. The others get new names.
@@ -77,20 +129,23 @@ func (r *Runner) reserveDestNames(ctx context.Context, token string) error {
 
 // createCopy creates the empty file for disk i at a migration's destination, with the format and size of like.
 func (r *Runner) createCopy(ctx context.Context, i int, to place, like hypervisor.Volume) error {
-	if err := r.createLike(ctx, to, like); err != nil {
-		return err
-	}
-	if token := r.lastAttempt(); r.isCommitted(fileStep(stepFreePrefix, i, token)) {
+	token, err := r.lastAttempt(), r.createLike(ctx, to, like)
+	switch {
+	case !r.isCommitted(fileStep(stepFreePrefix, i, token)):
+	case err == nil:
+		r.env.deleting.Delete(operationFile{r.op.ID, to}) // That deletion has had its effect.
 		return r.commitStep(ctx, fileStep(stepMadePrefix, i, token))
+	case errors.Is(err, hypervisor.ErrExists):
+		return errors.Join(err, r.releaseName(ctx, i, token))
 	}
-	return nil
+	return err
 }
 
 // deleteNamesake deletes the file that an attempt created under the path of disk i. It leaves a file that isn't
 // provably that one: if the creation wasn't committed, only an empty file of the right size is.
 func (r *Runner) deleteNamesake(ctx context.Context, i int, token string) error {
 	d, tokens := r.inst.Disks[i], r.attempts()
-	if r.isCommitted(fileStep(stepWholePrefix, i, token)) ||
+	if r.isCommitted(fileStep(stepWholePrefix, i, token)) || r.isReleased(i, token) || r.isOthersFile(d) ||
 		slices.ContainsFunc(tokens[slices.Index(tokens, token)+1:], func(later string) bool {
 			return r.isCommitted(fileStep(stepFreePrefix, i, later))
 		}) {
@@ -99,6 +154,9 @@ func (r *Runner) deleteNamesake(ctx context.Context, i int, token string) error 
 	at := r.placeOf(r.op.To, d)
 	v, err := r.readFile(ctx, at)
 	if errors.Is(err, hypervisor.ErrNotFound) {
+		if r.isCommitted(fileStep(stepMadePrefix, i, token)) {
+			return r.releaseName(ctx, i, token)
+		}
 		return nil
 	}
 	if err != nil {
@@ -113,7 +171,10 @@ func (r *Runner) deleteNamesake(ctx context.Context, i int, token string) error 
 	} else if err := r.commitStep(ctx, dropping); err != nil {
 		return err
 	}
-	return r.deleteFile(ctx, at.host, at.pool, at.name)
+	if err := r.deleteFile(ctx, at.host, at.pool, at.name); err != nil {
+		return err
+	}
+	return r.releaseName(ctx, i, token)
 }
 
 // provideBorrowed makes sure that the destination has a file that the guest only reads, such as an ISO file. The

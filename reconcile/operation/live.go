@@ -31,7 +31,8 @@ func liveSteps() []Step {
 		{Name: state.StepMoved,
 			Does: "Verify that the domain is on the destination and gone from the source.",
 			Do:   verifyArrival, Committed: true, Final: true},
-		{Name: "clean", Does: "Delete the source's local disks. Those of an adopted guest go to the trash.",
+		{Name: "clean", Does: "Delete the source's local disks. Volumes, and the disks of a guest that is " +
+			"adopted or has no config drive, go to the trash.",
 			Do: cleanSource},
 		deleteSourceFirmwareStep(),
 		deleteSourceFiltersStep(),
@@ -344,6 +345,9 @@ func cleanSource(ctx context.Context, r *Runner) error {
 		return fmt.Errorf("%w: disks of %s are missing on %s; those on %s are kept", ErrFrozen, r.inst.Address,
 			r.hostName(r.op.To), r.hostName(r.op.From))
 	}
+	if err := r.checkNoLateDeletion(); err != nil {
+		return err
+	}
 	if err := r.deleteAttempts(ctx, 1); err != nil {
 		return err
 	}
@@ -355,9 +359,23 @@ func cleanSource(ctx context.Context, r *Runner) error {
 				return err
 			}
 		}
-		if r.isCopied(from) && !from.Found && r.op.Keep == 0 { // The record moves the others to the trash.
+		if r.isCopied(from) && !from.IsVolume() && !r.env.Record.State().TrashesAtSource(&r.op, r.inst, from) {
 			left = append(left, from)
 		}
 	}
 	return r.deleteDisks(ctx, r.op.From, left)
+}
+
+// checkNoLateDeletion freezes a guest that has arrived on a file which an undo has asked its host to delete. After a
+// restart of the controller that is forgotten, and only the trash protects the source's file.
+func (r *Runner) checkNoLateDeletion() error {
+	for _, d := range r.destDisks() {
+		_, sent := r.env.deleting.Load(operationFile{r.op.ID, r.placeOf(r.op.To, d)})
+		if sent && r.isCopied(d) && d.Role != string(hypervisor.DiskConfig) {
+			return fmt.Errorf("%w: %s arrived on %s late, and an unanswered deletion may still hit %s; its files on %s "+
+				"are kept: restart libvirt on %[3]s, check that the file is there, and run `novaplan takeover`",
+				ErrFrozen, r.inst.Address, r.hostName(r.op.To), d.Path, r.hostName(r.op.From))
+		}
+	}
+	return nil
 }

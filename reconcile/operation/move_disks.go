@@ -27,7 +27,7 @@ func moveDisksSteps() []Step {
 			"made again.", Do: switchToCopies},
 		{Name: "stamp", Does: "Write the new disks into the stamp.", Do: stampMovedDisks},
 		{Name: "clean", Does: "Move a volume's label, and delete the old config drive and unfinished copies. The old " +
-			"disks go to the trash.", Do: cleanOldPool},
+			"disks go to the trash, with copies that the guest may have used.", Do: cleanOldPool},
 	}
 }
 
@@ -158,8 +158,11 @@ func (r *Runner) bringCopyInStep(ctx context.Context, i int, active bool) error 
 	if err != nil {
 		return err
 	}
-	if !active || !c.mirrored || !r.isCommitted(fileStep(stepMadePrefix, i, c.token)) ||
-		r.isCommitted(stepSwitchedPrefix+c.token) {
+	if !active || !c.mirrored || !r.isCommitted(fileStep(stepMadePrefix, i, c.token)) || r.mayHaveUsed(c) {
+		if c.mirrored && r.mayHaveUsed(c) {
+			r.warn(fmt.Sprintf("%s was started on %s again, and may have written to %s before, which goes to the trash",
+				r.inst.Address, old.Path, c.Path))
+		}
 		if c, err = r.beginPoolCopy(ctx, i, active); err != nil {
 			return err
 		}
@@ -181,9 +184,7 @@ func (r *Runner) bringCopyInStep(ctx context.Context, i int, active bool) error 
 // beginPoolCopy commits the name of a new copy of disk i. It first frees the room of those that the host was never told
 // to use.
 func (r *Runner) beginPoolCopy(ctx context.Context, i int, mirrored bool) (poolCopy, error) {
-	unused := slices.DeleteFunc(r.poolCopies(i), func(c poolCopy) bool {
-		return r.isCommitted(stepSwitchingPrefix + c.token)
-	})
+	unused := slices.DeleteFunc(r.poolCopies(i), r.mayHaveUsed)
 	if err := r.deleteUnusedCopies(ctx, unused); err != nil {
 		return poolCopy{}, err
 	}

@@ -1,11 +1,16 @@
 package operation
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"path"
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -34,35 +39,98 @@ func (r *Runner) advanceSwitch(ctx context.Context, i int, d *hypervisor.Domain)
 		if err := r.commitOnce(ctx, stepSwitchedPrefix+c.token); err != nil {
 			return false, err
 		}
-		return true, r.repoint(ctx, i, c)
+		return true, r.repoint(ctx, i)
 	case r.op.Instance != "" && !slices.Contains(d.Disks, r.inst.Disks[i].Path):
 		return false, fmt.Errorf("%w: domain %s has neither %s nor its copy %s: give it the one that is current",
 			ErrFrozen, d.Name, r.inst.Disks[i].Path, c.Path)
-	case !d.Power.Active() && (switched || told && !c.mirrored):
-		return false, r.repoint(ctx, i, c)
-	case !d.Power.Active() && told:
+	case !d.Power.Active() && told && c.mirrored && !switched:
 		return false, fmt.Errorf("%w: %s went off while it changed from %s to %s: if the second was written last, "+
 			"put it into domain %s with `virsh edit`; otherwise start that domain by hand",
 			ErrFrozen, r.inst.Address, r.inst.Disks[i].Path, c.Path, d.Name)
+	case !d.Power.Active():
+		return false, r.switchStopped(ctx, d)
+	case told && c.mirrored && !switched && !r.begun[mirrorEnded+c.token]:
+		// Unlike MirrorDisk, a pivot can't begin to overwrite a file that the guest has written to meanwhile.
+		if err = r.pivot(ctx, i, c); errors.Is(err, hypervisor.ErrNotFound) {
+			r.begun[mirrorEnded+c.token], err = true, nil
+		}
+		return false, err
 	}
-	if err := r.bringCopyInStep(ctx, i, d.Power.Active()); err != nil {
+	if err := r.bringCopyInStep(ctx, i, true); err != nil {
 		return false, err
 	}
 	c = r.latestCopy(i)
+	if err := r.commitSwitching(ctx, c); err != nil {
+		return false, err
+	}
+	return false, r.pivot(ctx, i, c)
+}
+
+// mirrorEnded, followed by a token, is in Runner.begun once the host has said that it has no such mirror.
+const mirrorEnded = "ended "
+
+func (r *Runner) commitSwitching(ctx context.Context, c poolCopy) error {
 	if err := r.checkLeader(); err != nil {
-		return false, err
+		return err
 	}
-	if err := r.commitOnce(ctx, stepSwitchingPrefix+c.token); err != nil || !c.mirrored {
-		return false, err
-	}
+	return r.commitOnce(ctx, stepSwitchingPrefix+c.token)
+}
+
+func (r *Runner) pivot(ctx context.Context, i int, c poolCopy) error {
 	h, err := r.claimedHost(ctx, r.inst.Host)
 	if err == nil {
 		err = h.PivotDisk(ctx, r.inst.UUID, r.mirrorOf(i, c))
 	}
 	if err != nil {
-		return false, err
+		return err
 	}
-	return false, r.commitOnce(ctx, stepSwitchedPrefix+c.token)
+	return r.commitOnce(ctx, stepSwitchedPrefix+c.token)
+}
+
+// switchStopped gives a stopped guest the copies of all disks that it still has in the old pool. It uses one
+// definition for all, because an earlier one that arrived late would bring old files back.
+func (r *Runner) switchStopped(ctx context.Context, d *hypervisor.Domain) error {
+	var ready []int
+	for _, i := range r.movingDisks() {
+		switch c := r.latestCopy(i); {
+		case r.op.Instance != "" && !slices.Contains(d.Disks, r.inst.Disks[i].Path):
+			continue
+		case r.isCommitted(stepSwitchedPrefix + c.token):
+		case c.mirrored && r.mayHaveUsed(c): // advanceSwitch freezes when it comes to this disk.
+			continue
+		default:
+			if err := r.bringCopyInStep(ctx, i, false); err != nil {
+				return err
+			}
+		}
+		ready = append(ready, i)
+	}
+	for _, i := range ready {
+		if err := r.commitSwitching(ctx, r.latestCopy(i)); err != nil {
+			return err
+		}
+	}
+	return r.repoint(ctx, ready...)
+}
+
+// mayHaveUsed reports whether the guest may have written to a copy. Such a file is never written again or deleted.
+func (r *Runner) mayHaveUsed(c poolCopy) bool {
+	return r.isCommitted(stepSwitchingPrefix+c.token) || r.isCommitted(stepSwitchedPrefix+c.token)
+}
+
+// givenUpCopies returns the copies that a move has replaced by later ones although the guest may have used them.
+func (r *Runner) givenUpCopies() (left []state.Disk) {
+	if r.op.Action != state.MoveDisks {
+		return nil
+	}
+	for _, i := range r.movingDisks() {
+		for _, c := range r.poolCopies(i) {
+			if c.token != r.latestCopy(i).token && r.mayHaveUsed(c) && c.Role != string(hypervisor.DiskConfig) {
+				left = append(left, c.Disk)
+			}
+		}
+	}
+	return left
 }
 
 func (r *Runner) commitOnce(ctx context.Context, step string) error {
@@ -72,15 +140,19 @@ func (r *Runner) commitOnce(ctx context.Context, step string) error {
 	return r.commitStep(ctx, step)
 }
 
-// repoint makes the persistent definition name c, whichever file of disk i it has.
-func (r *Runner) repoint(ctx context.Context, i int, c poolCopy) error {
+// repoint makes the persistent definition name the latest copies of these disks, whichever of their files it has.
+func (r *Runner) repoint(ctx context.Context, disks ...int) error {
 	if r.op.Instance == "" {
 		return nil
 	}
-	files := []hypervisor.DiskRename{{From: r.inst.Disks[i].Path, To: c.Path}}
-	for _, earlier := range r.poolCopies(i) {
-		if earlier.token != c.token {
-			files = append(files, hypervisor.DiskRename{From: earlier.Path, To: c.Path})
+	var files []hypervisor.DiskRename
+	for _, i := range disks {
+		c := r.latestCopy(i)
+		files = append(files, hypervisor.DiskRename{From: r.inst.Disks[i].Path, To: c.Path})
+		for _, earlier := range r.poolCopies(i) {
+			if earlier.token != c.token {
+				files = append(files, hypervisor.DiskRename{From: earlier.Path, To: c.Path})
+			}
 		}
 	}
 	h, err := r.claimedHost(ctx, r.inst.Host)
@@ -103,9 +175,14 @@ func (r *Runner) withMovedDisks() *state.Instance {
 	if r.op.Volume != nil {
 		return &in
 	}
+	return settledIn(in, r.op.Pool)
+}
+
+// settledIn makes pool the instance's own once all its disks are there. It edits in.Disks in place.
+func settledIn(in state.Instance, pool state.Pool) *state.Instance {
 	before := in
-	if len(before.DisksOutside(r.op.Pool)) == 0 {
-		in.Pool = r.op.Pool
+	if len(before.DisksOutside(pool)) == 0 {
+		in.Pool = pool
 	}
 	for i, d := range in.Disks {
 		if in.Disks[i].Pool = before.PoolOf(d); d.IsVolume() || before.PoolOf(d) == in.Pool {
@@ -113,6 +190,38 @@ func (r *Runner) withMovedDisks() *state.Instance {
 		}
 	}
 	return &in
+}
+
+// WithPoolCopies returns a stamped instance with the copies that its domain, whose disks are files, uses instead of
+// the stamp's disks. A move between pools writes the stamp only after the last switch.
+func WithPoolCopies(in *state.Instance, files []string, poolAt func(dir string) state.Pool) *state.Instance {
+	for i, d := range in.Disks {
+		at := slices.IndexFunc(files, func(file string) bool {
+			return path.Dir(file) != path.Dir(d.Path) && isCopyOf(in, i, path.Base(file))
+		})
+		if at < 0 || slices.Contains(files, d.Path) {
+			continue
+		}
+		next, pool := *in, poolAt(path.Dir(files[at]))
+		next.Disks = slices.Clone(in.Disks)
+		if next.Disks[i].Path = files[at]; d.IsVolume() {
+			next.Disks[i].Volume.Pool, in = pool, &next
+		} else {
+			next.Disks[i].Pool = pool
+			in = settledIn(next, pool)
+		}
+	}
+	return in
+}
+
+// isCopyOf reports whether newName gives a copy of disk i such a name.
+func isCopyOf(in *state.Instance, i int, name string) bool {
+	d := in.Disks[i]
+	if d.Found {
+		token, _, _ := strings.Cut(strings.TrimPrefix(name, "np-"), "-")
+		return name == disk.FoundName(path.Base(d.Path), i, token)
+	}
+	return strings.HasPrefix(name, fmt.Sprintf("np-%s-%s-g", cmp.Or(d.Volume.UUID, in.UUID), d.Role))
 }
 
 // isSwitchInDoubt reports whether the host was told to use a copy, and hasn't been seen to.
@@ -140,7 +249,9 @@ func cleanOldPool(ctx context.Context, r *Runner) error {
 	for _, i := range r.movingDisks() {
 		copies, old := r.poolCopies(i), r.placeOf(r.inst.Host, r.inst.Disks[i])
 		now := copies[len(copies)-1]
-		err := r.deleteUnusedCopies(ctx, copies[:len(copies)-1])
+		err := r.deleteUnusedCopies(ctx, slices.DeleteFunc(copies[:len(copies)-1], func(c poolCopy) bool {
+			return r.mayHaveUsed(c) && c.Role != string(hypervisor.DiskConfig) // The record moves it to the trash.
+		}))
 		switch {
 		case err != nil:
 		case now.IsVolume():

@@ -36,7 +36,8 @@ type Outcome struct {
 	Cached   *state.CachedImage  // the image that was precached
 	// Moved is the instance at its new host, if a migration completed despite an undo or a dead host.
 	Moved *state.Instance
-	// Left lists the files that an undone operation may have left on a dead host.
+	// Left lists the files that an undone operation may have left on a dead host, or the copies that a
+	// complete move between pools gave up.
 	Left []state.Disk
 	// TryOtherHost means that the operation might succeed on another host.
 	TryOtherHost bool
@@ -72,7 +73,9 @@ func (r *Runner) Run(ctx context.Context) Outcome {
 			return r.handleFailure(ctx, seq, i+1, wrapStepError(step.Name, err))
 		}
 	}
-	return r.complete(Outcome{Build: r.result(), Snapshot: r.snapshot, Images: r.images, Cached: r.cached})
+	return r.complete(Outcome{
+		Build: r.result(), Snapshot: r.snapshot, Images: r.images, Cached: r.cached, Left: r.givenUpCopies(),
+	})
 }
 
 // complete sets the End of a run that went through all steps.

@@ -120,6 +120,9 @@ func (r *Runner) deleteFile(ctx context.Context, address spec.Address, pool hype
 		return err
 	}
 	err = h.DeleteVolume(ctx, pool, name)
+	if err != nil && isUnanswered(err) && r.op.Action == state.Migrate {
+		r.env.deleting.Store(operationFile{r.op.ID, place{address, pool, name}}, true)
+	}
 	if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
 		return err
 	}
@@ -130,6 +133,12 @@ func (r *Runner) deleteFile(ctx context.Context, address spec.Address, pool hype
 		return err
 	}
 	return nil
+}
+
+// operationFile is a file as one operation knows it.
+type operationFile struct {
+	operation string
+	place
 }
 
 // checkFileUnused fails if the instance's domain is active on the host and uses the file.
@@ -197,7 +206,8 @@ func (r *Runner) disks(roles ...hypervisor.DiskRole) []state.Disk {
 //
 // The config drive is deleted first and fences the others. Once it is gone, no migration into these files can begin. So
 // if the guest is absent when the next file is checked, it is still absent when that file's deletion takes effect,
-// however late. A guest that arrives earlier loses only its config drive, which can be restored.
+// however late. A guest that arrives earlier loses only its config drive, which can be restored. Without a
+// config drive among the disks there is no fence; see checkNoLateDeletion.
 func (r *Runner) deleteDisks(ctx context.Context, address spec.Address, disks []state.Disk) error {
 	disks = slices.Clone(disks)
 	slices.SortStableFunc(disks, func(a, b state.Disk) int { return deletionRank(a) - deletionRank(b) })

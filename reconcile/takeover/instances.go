@@ -55,6 +55,7 @@ func (t *takeover) collectInstance(s *spec.Host, h hypervisor.Host, d *hyperviso
 		}
 		return nil
 	}
+	inst = operation.WithPoolCopies(inst, d.Disks, t.poolAt)
 	old := t.found[inst.UUID]
 	fresh := &foundInstance{
 		inst: inst, host: h, definitions: 1, running: d.Power == hypervisor.PowerRunning, asRecorded: asRecorded,
@@ -81,6 +82,16 @@ func (t *takeover) collectInstance(s *spec.Host, h hypervisor.Host, d *hyperviso
 		t.found[inst.UUID].raiseGeneration(max(old.inst.Generation, inst.Generation))
 	}
 	return nil
+}
+
+// poolAt returns the pool of a folder, which is shared only if the spec says so.
+func (t *takeover) poolAt(dir string) state.Pool {
+	for _, p := range t.spec.Pools {
+		if spec.CanonicalPath(p.Path) == spec.CanonicalPath(dir) {
+			return state.Pool{Path: p.Path, Shared: p.Shared}
+		}
+	}
+	return state.Pool{Path: dir}
 }
 
 // skipDomain notes that a domain on a host is not taken over.

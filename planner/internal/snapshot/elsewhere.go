@@ -98,6 +98,13 @@ func RestoreOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance
 		refuse(plan.CodeTransition, err.Error())
 		return
 	}
+	for _, r := range replaced {
+		if v := given.Index.Volumes[r.To.Volume.Address]; v != nil && v.Lifecycle.PreventDestroy {
+			refuse(plan.CodePreventDestroy, fmt.Sprintf("%s has prevent_destroy", v.Address),
+				"Apply lifecycle.prevent_destroy = false for the volume, or restore the other disks with -disk.")
+			return
+		}
+	}
 	j := out.Act(inst, state.Rebuild, plan.ActRestoreBackup, draft.AskReason(ask))
 	j.Op.Kind, j.Op.Build = state.FromBackup, new(*inst.Have)
 	j.Op.Backup = &state.BackupJob{IDs: []string{b.ID}, Disk: ask.Disk}

@@ -26,7 +26,37 @@ func (l *Locator) Locate(inst *fleet.Instance) bool {
 				inst.Address())})
 		return false
 	}
-	return !l.refuseHeld(inst)
+	return !l.refuseHeld(inst) && !l.refuseFormerDisk(inst)
+}
+
+// refuseFormerDisk reports an adopted guest whose definition names a file that it has given up.
+func (l *Locator) refuseFormerDisk(inst *fleet.Instance) bool {
+	if inst.Have.Found == nil {
+		return false
+	}
+	var disks []state.Disk
+	for _, file := range inst.Domain.Disks { // A definition that is back to the recorded one isn't inspected.
+		disks = append(disks, state.Disk{Path: file})
+	}
+	if seen := inst.Host.Observed.Inspected[inst.Have.UUID]; seen != nil {
+		disks = append(disks, seen.Disks...)
+	}
+	file := l.given.State.FormerDisk(inst.Have, disks)
+	if file == "" {
+		return false
+	}
+	var current []string
+	for _, d := range inst.Have.Disks {
+		current = append(current, d.Path)
+	}
+	l.draft.Fail(plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
+		Summary: fmt.Sprintf("the definition of %s names %s, which was replaced and is in the trash",
+			inst.Address(), file),
+		Detail: []string{
+			"Its disks are " + phrase.List(current, 8) + ".",
+			"Put them back with `virsh edit`. To use the old file after all, give it another name first.",
+		}})
+	return true
 }
 
 // Find sets the Domain of an instance if it was observed on the recorded host. It returns false if domains on other

@@ -1,0 +1,120 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+func trashedFiles(st State) (files []string) {
+	for _, trash := range st.Trash.All() {
+		for _, d := range trash.Files() {
+			files = append(files, d.Path)
+		}
+	}
+	slices.Sort(files)
+	return files
+}
+
+// exerciseDisks rewires a guest, moves its disk to another pool and host, and backs it up and restores it.
+func exerciseDisks(t *testing.T) *machine {
+	m := machineWithSpec(t, fleet(2, 1))
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelAdoption}})
+	begin := func(op Operation) {
+		c := m.approval(nil, op)
+		c.Approve.Request = op.ID
+		m.must(c)
+		m.must(start(op.ID))
+	}
+	end := func(id string, build *Instance, left ...Disk) {
+		m.must(Command{Finish: &Finish{Operation: id, Epoch: 1, Build: build, Left: left}})
+	}
+	tell := func(id string, news BackupNews) {
+		m.must(Command{Step: &Step{Operation: id, Epoch: 1, Step: "backups", Backups: &news}})
+	}
+	withRoot := func(file string) *Instance {
+		in, _ := m.st.Instances.Get(string(web0))
+		next := *in
+		next.Disks = []Disk{{Role: "root", Path: file, Format: "qcow2", Bytes: 1 << 30}}
+		return &next
+	}
+	for _, host := range []spec.Address{h0, h1} {
+		h := hostOf(m.st, host)
+		inventory := h.Inventory
+		inventory.Pools = append(slices.Clone(inventory.Pools), inventory.Pools[0])
+		inventory.Pools[1].Path = "/q"
+		m.must(Command{SetInventory: &SetInventory{Host: host, Name: h.Name, Inventory: inventory, Claimed: h.Claimed}})
+	}
+	begin(createOp("2-1", web0, h0))
+	end("2-1", nil)
+
+	wired := withRoot("/p/first")
+	wired.NICs = []NIC{{Name: "nic0", Network: "network.lan", MAC: "52:54:00:00:00:01", IP: "10.0.0.2",
+		IPv6: "fd00::2", Extra: "10.0.0.3 10.0.0.4", VLAN: 7}}
+	begin(Operation{ID: "3-1", Action: Rewire, Instance: web0, Build: wired})
+	end("3-1", wired)
+
+	other := Pool{Path: "/q"}
+	begin(Operation{ID: "4-1", Action: MoveDisks, Instance: web0, Pool: other})
+	moved := withRoot("/q/moved")
+	moved.Pool = other
+	end("4-1", moved, Disk{Role: "root", Path: "/q/given-up", Format: "qcow2", Pool: other})
+	begin(migrateOp("5-1", web0, h0, h1))
+	end("5-1", withRoot("/q/migrated"))
+
+	store := FolderStore("daily", "")
+	full := Backup{ID: "full", Instance: web0, UUID: moved.UUID, At: m.now, Store: store, Still: true, Running: true,
+		Guest: BackupGuest{Name: "web-0", Size: small, NICs: wired.NICs, Properties: map[string]string{"a": "b"}},
+		Disks: []BackupDisk{{Name: "root", Path: "/q/migrated", Bytes: 1 << 30, FileBytes: 2, StoredBytes: 1, Digest: "d"}}}
+	next := full
+	next.ID, next.Parent, next.Pinned, next.Guest.Adopted = "next", full.ID, true, true
+	next.Store = BackupStore{Pool: other, Host: h1}
+	next.Disks = []BackupDisk{{Name: "volume.data", Volume: "uuid", Serial: "data", Incremental: true}}
+	begin(Operation{ID: "6-1", Action: TakeSnapshot, Kind: Elsewhere, Instance: web0,
+		Backup: &BackupJob{Store: store, Asked: true}})
+	tell("6-1", BackupNews{Put: []Backup{full, next, {ID: "old", Instance: web0, UUID: moved.UUID}}})
+	end("6-1", nil)
+	begin(Operation{ID: "7-1", Action: TendBackups, Kind: VerifyBackups,
+		Backup: &BackupJob{Subject: next.Address(), IDs: []string{next.ID}}})
+	tell("7-1", BackupNews{Checked: map[string]string{full.ID: "", next.ID: "gone"}, Drop: []string{"old"}})
+	end("7-1", nil)
+	begin(Operation{ID: "8-1", Action: Rebuild, Kind: FromBackup, Instance: web0, Build: withRoot("/q/migrated"),
+		Backup: &BackupJob{IDs: []string{full.ID}, Disk: "root"}})
+	end("8-1", withRoot("/q/restored"))
+
+	if got := fmt.Sprint(trashedFiles(m.st)); got != "[/p/first /q/given-up /q/migrated /q/moved]" ||
+		m.st.Backups.Len() != 2 {
+		t.Errorf("the trash has %s, and there are %d backups", got, m.st.Backups.Len())
+	}
+	return m
+}
+
+func TestDisksMoveAndAreRestored(t *testing.T) { exerciseDisks(t) }
+
+// An older member trashes the source's disks of a migration with Keep whatever their pool is by then: I4.
+func TestKeptSourceBelowLevelAdoption(t *testing.T) {
+	tr := transition{State: State{Level: LevelClients}}
+	tr.trashMigrationSource(&Operation{ID: "1", Action: Migrate, Kind: Cold, Keep: time.Hour}, &Instance{
+		UUID: "u", Pool: Pool{Path: "/p", Shared: true}, Disks: []Disk{
+			{Role: "root", Path: "/p/root"},
+			{Role: DiskVolume, Path: "/v/data", Volume: Attached{Address: "volume.data", UUID: "v", Pool: Pool{Path: "/v"}}},
+		},
+	})
+	if got := trashedFiles(tr.State); !slices.Equal(got, []string{"/p/root"}) {
+		t.Errorf("the trash has %v", got)
+	}
+}
+
+func TestRestoreAfterADataDiskWasRemoved(t *testing.T) {
+	b := Backup{UUID: "u", Disks: []BackupDisk{{Name: "data1", Path: "/a"}, {Name: "data2", Path: "/b"}}}
+	in := &Instance{Address: spec.Address("instance.old"), UUID: "u", Disks: []Disk{{Role: DiskData, Path: "/b"}}}
+	if got, err := b.Replacements(in, "data1"); err == nil {
+		t.Errorf("the removed disk replaces %+v", got)
+	}
+	if got, err := b.Replacements(in, "data2"); err != nil || got[0].To.Path != "/b" {
+		t.Errorf("the remaining disk replaces %+v, %v", got, err)
+	}
+}
