@@ -44,8 +44,8 @@ func exerciseDisks(t *testing.T) *machine {
 	for _, host := range []spec.Address{h0, h1} {
 		h := hostOf(m.st, host)
 		inventory := h.Inventory
-		inventory.Pools = append(slices.Clone(inventory.Pools), inventory.Pools[0])
-		inventory.Pools[1].Path = "/q"
+		inventory.Pools = slices.Insert(slices.Clone(inventory.Pools), 0,
+			PoolInventory{Path: "/q", CapacityMiB: 100_000, AvailableMiB: 100_000})
 		m.must(Command{SetInventory: &SetInventory{Host: host, Name: h.Name, Inventory: inventory, Claimed: h.Claimed}})
 	}
 	begin(createOp("2-1", web0, h0))

@@ -15,6 +15,8 @@ const scribe = `
 volume "data" {
   size = "16MiB"
   pool = pool.local # volume
+
+  trash_retention = "0s"
 }
 
 instance "scribe" {
