@@ -68,7 +68,9 @@ func exerciseDisks(t *testing.T) *machine {
 	store := FolderStore("daily", "")
 	full := Backup{ID: "full", Instance: web0, UUID: moved.UUID, At: m.now, Store: store, Still: true, Running: true,
 		Guest: BackupGuest{Name: "web-0", Size: small, NICs: wired.NICs, Properties: map[string]string{"a": "b"}},
-		Disks: []BackupDisk{{Name: "root", Path: "/q/migrated", Bytes: 1 << 30, FileBytes: 2, StoredBytes: 1, Digest: "d"}}}
+		Disks: []BackupDisk{
+			{Name: "root", Path: "/q/migrated", Bytes: 1 << 30, FileBytes: 2, StoredBytes: 1, Digest: "d"},
+		}}
 	next := full
 	next.ID, next.Parent, next.Pinned, next.Guest.Adopted = "next", full.ID, true, true
 	next.Store = BackupStore{Pool: other, Host: h1}
@@ -100,7 +102,8 @@ func TestKeptSourceBelowLevelAdoption(t *testing.T) {
 	tr.trashMigrationSource(&Operation{ID: "1", Action: Migrate, Kind: Cold, Keep: time.Hour}, &Instance{
 		UUID: "u", Pool: Pool{Path: "/p", Shared: true}, Disks: []Disk{
 			{Role: "root", Path: "/p/root"},
-			{Role: DiskVolume, Path: "/v/data", Volume: Attached{Address: "volume.data", UUID: "v", Pool: Pool{Path: "/v"}}},
+			{Role: DiskVolume, Path: "/v/data",
+				Volume: Attached{Address: "volume.data", UUID: "v", Pool: Pool{Path: "/v"}}},
 		},
 	})
 	if got := trashedFiles(tr.State); !slices.Equal(got, []string{"/p/root"}) {
