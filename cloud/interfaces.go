@@ -13,7 +13,8 @@ import (
 // AttachInterface begins to give the server with an id another NIC: that of a port, or one on a network. It returns
 // the port, which is the server's once the NIC is plugged in.
 func (v *View) AttachInterface(ctx context.Context, server string, asked spec.NIC) (port *Port, err error) {
-	err = v.editNICs(ctx, server, "attach_interface", func(s *Server, in *spec.Instance) (err error) {
+	turn := v.IDOf(asked.Network) // as in CreatePort, which would else choose the same address
+	err = v.editNICs(ctx, turn, server, "attach_interface", func(s *Server, in *spec.Instance) (err error) {
 		if len(in.NICs) >= maxNICs {
 			return Errorf(Invalid, "A server has %d network interfaces at most.", maxNICs)
 		}
@@ -69,7 +70,7 @@ func (v *View) portToAttach(s *Server, nic spec.NIC) (*Port, error) {
 
 // DetachInterface asks the guest of a server to release the NIC of a port. If it doesn't, the port stays attached.
 func (v *View) DetachInterface(ctx context.Context, server, port string) error {
-	return v.editNICs(ctx, server, "detach_interface", func(s *Server, in *spec.Instance) error {
+	return v.editNICs(ctx, server, server, "detach_interface", func(s *Server, in *spec.Instance) error {
 		for _, p := range v.PortsOf(s) {
 			if p.ID == port {
 				in.NICs = slices.DeleteFunc(in.NICs, func(n spec.NIC) bool { return n.MAC == p.MAC })
@@ -81,12 +82,12 @@ func (v *View) DetachInterface(ctx context.Context, server, port string) error {
 }
 
 // editNICs commits an edit of an idle server's NICs. edit gets them with their MACs, by which plans tell them apart.
-func (v *View) editNICs(ctx context.Context, id, action string, edit func(*Server, *spec.Instance) error) error {
+func (v *View) editNICs(ctx context.Context, turn, id, action string, edit func(*Server, *spec.Instance) error) error {
 	if v.State.Level < state.LevelAdoption {
 		return Errorf(Unavailable, "Not every server of the cluster knows this yet: upgrade them all first.")
 	}
 	t := Transition{Action: action, From: onOrOff}
-	return v.editInTurn(ctx, id, func() ([]state.Put, error) {
+	return v.editInTurn(ctx, turn, func() ([]state.Put, error) {
 		s, err := v.Server(id)
 		if err != nil {
 			return nil, err
