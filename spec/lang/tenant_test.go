@@ -195,7 +195,7 @@ func TestReferencesThatFindNothing(t *testing.T) {
 		{shopHeader + "network \"own\" {\nphysical_network = \"shop\"\nopenvswitch = true\n}",
 			countedCatalog{spec: known}, "Invalid value for openvswitch"},
 		{shopHeader + "network \"own\" { physical_network = \"shop\" }\ninstance \"a\" {\nflavor = flavor.large\n" +
-			"image = image.debian\nnic {\nnetwork = network.own\nvlan = 5\n}\n}",
+			"image = image.debian\npool = pool.fast\nnic {\nnetwork = network.own\nvlan = 5\n}\n}",
 			countedCatalog{spec: known}, "Invalid value for vlan"},
 		{"novaplan { stack = \"a.b\" }\n" + uses, countedCatalog{spec: known}, "Invalid value for stack"},
 		{"novaplan { stack = server_group.g.name }\nserver_group \"g\" { policy = \"affinity\" }",
