@@ -397,3 +397,18 @@ func TestResizeGrowsNoDiskThatThePlanDidNotName(t *testing.T) {
 		}
 	})
 }
+
+func TestMistypedRemovedBlockTerminatesNoAdoptedGuest(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantAdopted(stranger(1))
+		l.apply()
+		l.spec.Instances, l.spec.Removed = nil, []spec.Removed{{From: "instance.old_1"}}
+		if p := l.plan(); p.Blocked() == nil || !strings.Contains(p.Blocked().Summary, "keeps no guest") {
+			t.Errorf("not blocked: %+v", p)
+		}
+		l.spec.Removed = nil
+		if p := l.plan(); p.Blocked() != nil || !strings.Contains(fmt.Sprint(p.Warnings), "removed { from = instance.old1 }") {
+			t.Errorf("without a removed block: %+v", p)
+		}
+	})
+}

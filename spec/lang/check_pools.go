@@ -17,6 +17,10 @@ func (ev *evaluator) checkPools(s *spec.Spec) {
 	for i := range s.Instances {
 		in := &s.Instances[i]
 		if in.Pool == "" && in.Adopt == nil { // An adopted guest's disks are where they are.
+			before := before
+			if in.Image == "" && len(in.CDROMs) == 0 && len(in.BootOrder) == 0 {
+				before = " If it is a guest that exists, it needs an adopt block instead."
+			}
 			ev.errorOnce(ev.attrRange(in.Address, "pool"), "Missing pool",
 				fmt.Sprintf(
 					"%s: there are several pools (%s), so this block must say which one its disks go to: pool = %s.%s",

@@ -1,3 +1,5 @@
+//lint:file-ignore ST1005 These errors are the sentences of a diagnostic.
+
 package lang
 
 import (

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"unicode"
+
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/spec"
@@ -68,7 +71,13 @@ var notInLabel = regexp.MustCompile(`[^a-z0-9]+`)
 
 // slug turns any name into one that is both an identifier and a host name, and leaves room for a suffix.
 func slug(name, fallback string) string {
-	name = notInLabel.ReplaceAllString(strings.ToLower(name), "-")
+	name = strings.Map(func(r rune) rune { // "Büro" becomes "buro".
+		if unicode.Is(unicode.Mn, r) {
+			return -1
+		}
+		return unicode.ToLower(r)
+	}, norm.NFD.String(name))
+	name = notInLabel.ReplaceAllString(name, "-")
 	name = cmp.Or(strings.Trim(name[:min(len(name), 48)], "-"), fallback)
 	if name[0] <= '9' {
 		return fallback + "-" + name

@@ -44,6 +44,13 @@ func Adopt(ctx context.Context, c *cli.Context, source *planning.Source, names [
 		return err
 	case len(draft.Files) == 0:
 		report(c, ".", draft)
+		for _, h := range fleet.Hosts {
+			for _, g := range h.Guests {
+				if stamp := g.Domain.Stamp; chosen.guests[g] && stamp != nil {
+					c.Notef("%s is %s already. Its UUID is %s.", g.Domain.Name, stamp.Address, g.Domain.UUID)
+				}
+			}
+		}
 		c.Notef("There is nothing to adopt: no file was written.")
 	case dryRun:
 		_, err = c.Verbatim().Write(draft.Files[0].Text)
@@ -138,7 +145,7 @@ func (chosen selection) addDomain(fleet *discover.Fleet, s *spec.Spec, name stri
 	if !qualified {
 		domain = name
 	}
-	var spellings []string
+	var spellings, alike []string
 	uuids := map[string]bool{}
 	for _, h := range fleet.Hosts {
 		for _, g := range h.Guests {
@@ -146,10 +153,14 @@ func (chosen selection) addDomain(fleet *discover.Fleet, s *spec.Spec, name stri
 			if named && (!qualified || isCalled(s, h, host)) {
 				chosen.guests[g], uuids[g.Domain.UUID] = true, true
 				spellings = append(spellings, h.Target.Name+"/"+domain)
+			} else if strings.EqualFold(g.Domain.Name, domain) {
+				alike = append(alike, h.Target.Name+"/"+g.Domain.Name)
 			}
 		}
 	}
 	switch {
+	case len(uuids) == 0 && len(alike) > 0:
+		return []string{"there is no domain " + name + "; did you mean " + strings.Join(alike, " or ") + "?"}
 	case len(uuids) == 0:
 		return []string{fmt.Sprintf("%s is neither a host of this folder nor a domain on one; "+
 			"a new host needs a block first: host \"NAME\" { uri = \"qemu+ssh://NAME/system\" }", name)}

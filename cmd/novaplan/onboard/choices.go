@@ -53,7 +53,8 @@ func parseZones(values, hosts []string) (map[string]string, error) {
 		}
 		for _, host := range SplitHosts(members) {
 			if !slices.Contains(hosts, host) {
-				return nil, fmt.Errorf("-zone %s: -from doesn't name %s", value, host)
+				return nil, fmt.Errorf("-zone %s: -from doesn't name %s; spell a host as it is there: %s",
+					value, host, strings.Join(hosts, ", "))
 			}
 			if other := zones[host]; other != "" && other != zone {
 				return nil, fmt.Errorf("-zone %s: %s is in zone %s already", value, host, other)

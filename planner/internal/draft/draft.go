@@ -30,6 +30,8 @@ type Draft struct {
 	given    *input.Given
 	tracked  map[spec.Address][]*Job
 	refusals refusalIndex
+
+	ReplacedDisks int // that restores replace, beyond the one that each of their lines stands for
 }
 
 // New returns an empty draft.

@@ -40,6 +40,7 @@ func Plan(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) *plan.Plan {
 	}
 	p.Changes = sortedLines(out)
 	summarize(given, p)
+	p.Summary.LostDisks += out.ReplacedDisks
 	if given.HasTenants() && !given.IsForAllStacks() {
 		p.Digest = digest(withoutPlacement(p))
 	} else {

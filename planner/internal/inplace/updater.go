@@ -113,5 +113,8 @@ func (u *Updater) updateDefinition(inst *fleet.Instance) {
 				Code: plan.ReasonFoundChanged, Message: "found changed on the host: " + strings.Join(diffs, "; "),
 			})
 		j.Change.Details = []string{"no interruption; what differs takes effect at its next start"}
+		if inst.Have.Found != nil {
+			j.Change.Details = []string{"put back as its block says, from its next start; edit the block to keep it"}
+		}
 	}
 }

@@ -2,6 +2,7 @@ package remove
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
@@ -23,6 +24,40 @@ func Instances(
 ) {
 	for _, inst := range removed {
 		removeInstance(given, holds, hosts, future, volumes, out, inst)
+	}
+	if !given.Options.Destroy {
+		reportMistyped(given, out, removed)
+	}
+}
+
+// reportMistyped reports the new removed blocks that are meant to keep a guest and name none, in a plan that terminates
+// one. For an adopted guest that blocks the plan.
+func reportMistyped(given *input.Given, out *draft.Draft, removed []*fleet.Instance) {
+	var ending []spec.Address
+	adopted := false
+	for _, inst := range removed {
+		if a := inst.Have.Address; out.Terminations[a] != nil && given.RemovedBlock(a) == nil {
+			ending, adopted = append(ending, a), adopted || inst.Have.Found != nil
+		}
+	}
+	if len(ending) == 0 {
+		return
+	}
+	for _, r := range given.Spec.Removed {
+		isOld := slices.ContainsFunc(given.Base().Spec.Removed, func(was spec.Removed) bool { return was.From == r.From })
+		names := slices.ContainsFunc(removed, func(inst *fleet.Instance) bool { return r.From.Covers(inst.Have.Address) })
+		if r.Destroy || r.Parked != "" || r.From.Kind() != "instance" || isOld || names {
+			continue
+		}
+		m := plan.Message{Code: plan.CodeNoInstance, Address: r.From, Source: r.Source, Blocks: adopted,
+			Summary: fmt.Sprintf("the removed block for %s keeps no guest, and this plan terminates %s",
+				r.From, phrase.Addresses(ending)),
+			Detail: []string{"If it is meant to keep one of these, mend its address. Otherwise delete it."}}
+		if adopted {
+			out.Fail(m)
+		} else {
+			out.Warn(m)
+		}
 	}
 }
 
@@ -56,6 +91,15 @@ func removeInstance(
 		Reason:     reason,
 		Interrupts: true,
 		Details:    []string{"disks kept in the trash for " + phrase.Duration(inst.Have.TrashRetention)},
+	}
+	if inst.Have.Found != nil {
+		out.Warn(plan.Message{Code: plan.CodeAdopted, Address: inst.Have.Address,
+			Summary: fmt.Sprintf("%s is the adopted domain %s, and is about to be terminated",
+				inst.Have.Address, inst.Have.Domain),
+			Detail: []string{
+				fmt.Sprintf("To keep it, put its block back, with adopt { uuid = %q }.", inst.Have.UUID),
+				fmt.Sprintf("To give it back as it is, write removed { from = %s }.", inst.Have.Address),
+			}})
 	}
 	j := out.Add(&draft.Job{
 		Op: state.Operation{

@@ -86,7 +86,7 @@ func RestoreOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance
 	}
 	b := chooseBackup(given.State, inst.Have, ask.Name)
 	if b == nil {
-		refuse(plan.CodeNoInstance, "there is no backup "+cmp.Or(ask.Name, "of it"), listHint)
+		refuse(plan.CodeNoInstance, "there is no backup "+cmp.Or(ask.Name, "of it that is undamaged"), listHint)
 		return
 	}
 	if _, flaw := given.State.Chain(b); flaw != "" {
@@ -119,6 +119,7 @@ func RestoreOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance
 		fmt.Sprintf("%s as of %s, from %s", phrase.List(names, 8), phrase.Time(b.At), b.ID),
 		"what is replaced goes to the trash for " + phrase.Duration(inst.Have.TrashRetention),
 	}
+	out.ReplacedDisks += len(replaced) - 1
 }
 
 // chooseBackup returns the backup with an ID, or without one the instance's newest that can be restored. An instance
