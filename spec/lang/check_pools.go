@@ -18,7 +18,7 @@ func (ev *evaluator) checkPools(s *spec.Spec) {
 		in := &s.Instances[i]
 		if in.Pool == "" && in.Adopt == nil { // An adopted guest's disks are where they are.
 			before := before
-			if in.Image == "" && len(in.CDROMs) == 0 && len(in.BootOrder) == 0 {
+			if in.Image == "" && len(in.CDROMs) == 0 && len(in.BootOrder) == 0 && in.Address.Tenant() == "" {
 				before = " If it is a guest that exists, it needs an adopt block instead."
 			}
 			ev.errorOnce(ev.attrRange(in.Address, "pool"), "Missing pool",
