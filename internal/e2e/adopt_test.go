@@ -126,7 +126,8 @@ func (f *fleet) editMatch(re *regexp.Regexp, edit func(string) string) {
 func (f *fleet) definitions() map[string][]string {
 	f.t.Helper()
 	all := map[string][]string{}
-	ours := regexp.MustCompile(`<np:stamp [^>]*/>|</?metadata>`)
+	// A live migration, also by virsh, lists the implicit pci-root in another place.
+	ours := regexp.MustCompile(`<np:stamp [^>]*/>|</?metadata>|<controller [^>]*'pci-root'/>`)
 	for _, h := range f.lab.Hosts {
 		var dumps []string
 		for _, name := range strings.Fields(f.lab.Virsh(h.Name, "list", "--all", "--name")) {
