@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"errors"
 	"slices"
 	"testing"
 
@@ -20,6 +21,15 @@ func testBackup(t *testing.T, s *suite) {
 	root, raw := empty(s.createFilledVolume(t, size).Path), s.createFilledVolume(t, size).Path
 	def := s.defineDomain(t, hypervisor.Disk{Path: root, Format: "qcow2", Role: hypervisor.DiskRoot},
 		hypervisor.Disk{Path: raw, Format: "raw", Role: hypervisor.DiskEphemeral})
+	info, err := s.a.HostInfo(ctx)
+	must(t, err)
+	if v := info.LibvirtVersion; v > 0 && v < 7_002_000 { // It has no backup jobs.
+		_, err := s.a.BackUpDisks(ctx, def.UUID, []hypervisor.DiskCopy{{Path: root, To: empty("")}}, first, nil)
+		if !errors.Is(err, hypervisor.ErrUnsupported) {
+			t.Errorf("a backup with libvirt %d: %v, want ErrUnsupported", v, err)
+		}
+		return
+	}
 	backUp := func(since, mark string, want ...bool) string {
 		t.Helper()
 		disks := []hypervisor.DiskCopy{
