@@ -99,9 +99,12 @@ func call[T any](ctx context.Context, c *conn, method string, op func(*txn) (T, 
 
 // wrapError adds the host and method to err. While the journal can't be written, every call has an unknown outcome.
 func (c *conn) wrapError(method string, err error) error {
-	c.world.mu.Lock()
-	broken := c.world.broken
-	c.world.mu.Unlock()
+	var broken error
+	if c.world.journal != nil {
+		c.world.mu.Lock()
+		broken = c.world.broken
+		c.world.mu.Unlock()
+	}
 	switch {
 	case broken != nil:
 		return c.unknownOutcome(method, broken.Error())
@@ -175,7 +178,7 @@ func (c *conn) admit(ctx context.Context, t *txn, method string) (Fault, sendRes
 // deliverAt delivers a call to the host's libvirtd at the given time.
 func (c *conn) deliverAt(t *txn, at time.Time, run func(*txn)) {
 	if at.After(t.now) {
-		t.w.schedule.add(at, func(t *txn) { c.deliver(t, run) })
+		t.w.schedule.Add(at, func(t *txn) { c.deliver(t, run) })
 		return
 	}
 	c.deliver(t, run)

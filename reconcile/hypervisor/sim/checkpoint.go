@@ -4,14 +4,20 @@ import (
 	"bufio"
 	"encoding/gob"
 	"io"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/packed"
 )
 
-// checkpointLine begins a compacted journal. It is followed by a gob stream with one part for each host and a last part
-// for shared state, and then by the lines of later transactions. Gob decodes several times faster than JSON. The line
-// is a change of its own kind, so that versions without checkpoints report that a later version wrote the file.
-const checkpointLine = `[{"k":"checkpoint"}]` + "\n"
+// checkpointLine begins a compacted journal. It is followed by a packed stream with one part for each host and a last
+// part for shared state, and then by the lines of later transactions. The line is a change of its own kind, so that
+// versions that can't read it report that a later version wrote the file.
+const checkpointLine = `[{"k":"packed"}]` + "\n"
 
-// part is the section of a checkpoint for one host, or for the shared state. Its field names are stored.
+// gobCheckpointLine begins the checkpoint of an earlier version, which has the same parts in a gob stream.
+const gobCheckpointLine = `[{"k":"checkpoint"}]` + "\n"
+
+// part is the section of a checkpoint for one host, or for the shared state. Its field names are stored, and so
+// are those of all types in it. If one is removed or renamed, checkpoints in which it has a value can't be read.
 type part struct {
 	Last       bool // marks the part with the shared state
 	Host       string
@@ -45,27 +51,52 @@ func (w *World) writeSnapshot(out io.Writer) error {
 	if _, err := io.WriteString(out, checkpointLine); err != nil {
 		return err
 	}
-	parts := gob.NewEncoder(out)
+	return w.writeParts(packed.NewWriter[part](out).Write)
+}
+
+func (w *World) writeParts(write func(*part) error) error {
 	for _, name := range w.hostNames() {
 		h := w.hosts[name]
 		p := part{Host: name, Record: h.hostState, Domains: h.domains, Filters: h.filters, Pools: poolParts(h.pools)}
-		if err := parts.Encode(&p); err != nil {
+		if err := write(&p); err != nil {
 			return err
 		}
 	}
-	return parts.Encode(&part{Last: true, Pools: poolParts(w.shared), Deletions: w.deletions, Violations: w.violations})
+	return write(&part{Last: true, Pools: poolParts(w.shared), Deletions: w.deletions, Violations: w.violations})
 }
 
-// readCheckpoint reads a checkpoint into an empty world, and leaves the rest of the input unread.
-func (w *World) readCheckpoint(in *bufio.Reader) error {
-	for parts := gob.NewDecoder(in); ; {
+// readCheckpoint reads the checkpoint that a journal of that size begins with, if any, into an empty world. It leaves
+// the rest of the input unread.
+func (w *World) readCheckpoint(in *bufio.Reader, size int64, onHost func(*host)) error {
+	switch {
+	case cutLine(in, checkpointLine):
+		return w.readParts(packed.NewReader[part](in, size).Read, onHost)
+	case cutLine(in, gobCheckpointLine):
+		parts := gob.NewDecoder(in)
+		return w.readParts(func(p *part) error { return parts.Decode(p) }, onHost)
+	}
+	return nil
+}
+
+// cutLine reports whether the input begins with the line, and if so skips it.
+func cutLine(in *bufio.Reader, line string) bool {
+	if start, _ := in.Peek(len(line)); string(start) != line {
+		return false
+	}
+	_, _ = in.Discard(len(line)) // it is in the buffer
+	return true
+}
+
+func (w *World) readParts(read func(*part) error, onHost func(*host)) error {
+	for {
 		var p part
-		if err := parts.Decode(&p); err != nil {
+		if err := read(&p); err != nil {
 			return err
 		}
 		for _, saved := range p.Pools {
 			pool := w.poolOf(p.Host, saved.Path)
 			pool.poolState, pool.volumes = saved.Record, orEmpty(saved.Volumes)
+			pool.recountUsed()
 		}
 		if p.Last {
 			w.deletions, w.violations = p.Deletions, p.Violations
@@ -73,6 +104,13 @@ func (w *World) readCheckpoint(in *bufio.Reader) error {
 		}
 		h := w.host(p.Host)
 		h.hostState, h.domains, h.filters = p.Record, orEmpty(p.Domains), orEmpty(p.Filters)
+		h.names = make(map[string]string, len(h.domains))
+		for uuid, d := range h.domains {
+			h.names[d.Def.Name] = uuid
+		}
+		if onHost != nil {
+			onHost(h)
+		}
 	}
 }
 

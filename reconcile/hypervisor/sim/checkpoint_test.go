@@ -2,11 +2,15 @@ package sim
 
 import (
 	"bytes"
+	"encoding/gob"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -48,6 +52,53 @@ func TestALargeWorldIsLeftAsACheckpoint(t *testing.T) {
 	}
 }
 
+func TestAGobCheckpointIsRead(t *testing.T) {
+	dir := closedWorld(t, 20)
+	w := openDir(t, dir, Options{})
+	want := w.Truth()
+	old := bytes.NewBufferString(`[{"k":"checkpoint"}]` + "\n")
+	parts := gob.NewEncoder(old)
+	must(t, w.writeParts(func(p *part) error { return parts.Encode(p) }))
+	must(t, w.Close())
+	must(t, os.WriteFile(filepath.Join(dir, journalName), old.Bytes(), 0o600))
+	if diff := sameTruth(want, openDir(t, dir, Options{}).Truth()); diff != "" {
+		t.Error(diff)
+	}
+}
+
+// A copy prepares its answers from the checkpoint, before it knows what happened afterwards.
+func TestACopyAnswersLikeItsWorld(t *testing.T) {
+	dir := closedWorld(t, 20)
+	w := openDir(t, dir, Options{})
+	h := w.OpenDirect("kvm1")
+	first, err := h.ListDomains(t.Context())
+	must(t, err)
+	must(t, h.StartDomain(t.Context(), defineGuest(t, h, localPool, "late").UUID))
+	must(t, h.UndefineDomain(t.Context(), first[0].UUID))
+	must(t, h.DeleteVolume(t.Context(), localPool, filepath.Base(first[0].Disks[0])))
+	copied, err := OpenCopy(dir, Options{})
+	must(t, err)
+	defer copied.Close()
+	answers := func(w *World, name string) []any {
+		h := w.OpenDirect(name)
+		domains, err := h.ListDomains(t.Context())
+		must(t, err)
+		volumes, err := h.ListVolumes(t.Context(), localPool)
+		must(t, err)
+		room, err := h.EnsurePool(t.Context(), localPool)
+		must(t, err)
+		return []any{domains, volumes, room, w.hosts[name].names}
+	}
+	for _, name := range []string{"kvm1", "kvm2", "kvm2"} {
+		if diff := cmp.Diff(answers(w, name), answers(copied, name), cmpopts.EquateEmpty()); diff != "" {
+			t.Errorf("%s: %s", name, diff)
+		}
+	}
+	if diff := sameTruth(w.Truth(), copied.Truth()); diff != "" {
+		t.Error(diff)
+	}
+}
+
 func TestASmallWorldStaysText(t *testing.T) {
 	dir := closedWorld(t, 1)
 	must(t, openDir(t, dir, Options{}).Close())
@@ -58,7 +109,7 @@ func TestASmallWorldStaysText(t *testing.T) {
 	}
 }
 
-// Gob leaves zero values out, but a filter that says nothing is not the same as none.
+// A checkpoint leaves zero values out, but a filter that says nothing is not the same as none.
 func TestACheckpointKeepsAnEmptyFilter(t *testing.T) {
 	w := openDir(t, closedWorld(t, 20), Options{})
 	def := defineGuest(t, w.OpenDirect("a1"), localPool, "web")

@@ -41,7 +41,7 @@ func (c *conn) HurryMigration(ctx context.Context, uuid string, mode hypervisor.
 		}
 		left := m.progress(t.now).BytesRemaining
 		m.Ends = t.now.Add(t.w.transferTime(left, t.w.opts.MigrationSpeed))
-		t.w.schedule.add(m.Ends, m.onDue)
+		t.w.schedule.Add(m.Ends, m.onDue)
 		return nil
 	})
 }

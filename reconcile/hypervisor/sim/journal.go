@@ -13,14 +13,16 @@ import (
 	"sync/atomic"
 
 	"github.com/novaplan/novaplan/internal/platform"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/packed"
 )
 
 // journal is an append-only file with one line for each transaction, a JSON array of changes. Only the last line can be
 // torn. The file is compacted when most of it is out of date.
 type journal struct {
-	dir  string
-	lock *os.File
-	sync bool
+	dir    string
+	lock   *os.File
+	sync   bool
+	onHost func(*host) // if set, replay calls it for each host that it has read from a checkpoint
 
 	file          *os.File
 	size          int64        // of the file
@@ -82,7 +84,7 @@ func openJournal(dir string, opts Options) (*journal, error) {
 
 // replay applies the journal to an empty world. A torn last line is dropped, because it was never acknowledged.
 func (j *journal) replay(w *World) error {
-	r := bufio.NewReaderSize(j.file, 1<<20)
+	r := bufio.NewReaderSize(j.file, 64<<10)
 	if err := j.replayCheckpoint(w, r); err != nil {
 		return err
 	}
@@ -110,11 +112,13 @@ func (j *journal) replay(w *World) error {
 
 // replayCheckpoint reads the checkpoint, if the file begins with one.
 func (j *journal) replayCheckpoint(w *World, r *bufio.Reader) error {
-	if start, _ := r.Peek(len(checkpointLine)); string(start) != checkpointLine {
-		return nil
+	info, err := j.file.Stat()
+	if err != nil {
+		return err
 	}
-	_, _ = r.Discard(len(checkpointLine)) // it is in the buffer
-	if err := w.readCheckpoint(r); err != nil {
+	if err := w.readCheckpoint(r, info.Size(), j.onHost); errors.Is(err, packed.ErrUnknownField) {
+		return fmt.Errorf("%s was written by another version of novaplan (%w); use that one", journalName, err)
+	} else if err != nil {
 		return fmt.Errorf("%s is damaged (%w); remove the folder to begin with new hosts", journalName, err)
 	}
 	read, err := j.file.Seek(0, io.SeekCurrent)

@@ -3,7 +3,6 @@ package sim
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 
@@ -52,33 +51,48 @@ func (w *World) applyChange(c change) error {
 	case "host":
 		return decodeReplacing(&w.host(c.Host).hostState, c.Value)
 	case "domain":
-		h := w.host(c.Host)
-		delete(h.domains, c.ID)
-		if c.Value == nil {
-			return nil
-		}
-		d := &domain{}
-		h.domains[c.ID] = d
-		return json.Unmarshal(c.Value, d)
+		return restoreDomain(w.host(c.Host), c)
 	case "filters":
 		return restoreFilters(w.host(c.Host), c)
 	case "pool":
 		return decodeReplacing(&w.poolOf(c.Host, c.ID).poolState, c.Value)
 	case "volume":
-		p := w.poolOf(c.Host, path.Dir(c.ID))
-		delete(p.volumes, path.Base(c.ID))
-		if c.Value == nil {
-			return nil
-		}
-		v := &volume{}
-		p.volumes[path.Base(c.ID)] = v
-		return json.Unmarshal(c.Value, v)
+		return restoreVolume(w.poolOf(c.Host, path.Dir(c.ID)), c)
 	case "violation":
 		return decodeAppending(&w.violations, c.Value)
 	case "deletion":
 		return decodeAppending(&w.deletions, c.Value)
 	}
 	return fmt.Errorf("unknown kind of change: written by a later version?")
+}
+
+func restoreDomain(h *host, c change) error {
+	h.listed.forget()
+	h.removeDomain(c.ID)
+	if c.Value == nil {
+		return nil
+	}
+	d := &domain{}
+	err := json.Unmarshal(c.Value, d)
+	h.domains[c.ID], h.names[d.Def.Name] = d, c.ID
+	return err
+}
+
+func restoreVolume(p *pool, c change) error {
+	name := path.Base(c.ID)
+	p.listed.forget()
+	if old := p.volumes[name]; old != nil {
+		p.used -= old.Allocated
+		delete(p.volumes, name)
+	}
+	if c.Value == nil {
+		return nil
+	}
+	v := &volume{}
+	err := json.Unmarshal(c.Value, v)
+	p.volumes[name] = v
+	p.used += v.Allocated
+	return err
 }
 
 // decodeReplacing decodes into a fresh value. Decoding over the old one would keep the fields that the JSON omits.
@@ -104,37 +118,23 @@ func (w *World) poolOf(host, at string) *pool {
 	return w.host(host).pool(at)
 }
 
-// reindex rebuilds the state that isn't journalled and schedules the work in progress.
-func (w *World) reindex() {
-	domains := 0
-	for _, h := range w.hosts {
-		domains += len(h.domains)
-	}
-	// Each domain has about one entry in these maps, and growing them would take longer than filling them.
-	w.locks, w.runs = make(map[diskLock]lockOwner, domains), make(map[string][]string, domains)
-	w.written = make(map[string]uint64, domains)
-	for _, p := range w.shared {
-		p.recountUsed()
-		w.restoreRunCounts(p)
-	}
+// resume schedules the work that was in progress when the journal ended, and does what has become due.
+func (w *World) resume() {
 	for _, name := range w.hostNames() {
 		h := w.hosts[name]
-		for _, p := range h.pools {
-			p.recountUsed()
-			w.restoreRunCounts(p)
-		}
+		var busy []string
 		for uuid, d := range h.domains {
-			h.names[d.Def.Name] = uuid
+			if d.Moving != nil || !d.ShutdownAt.IsZero() {
+				busy = append(busy, uuid)
+			}
+		}
+		slices.Sort(busy)
+		for _, uuid := range busy {
+			w.restoreActivity(h, uuid, h.domains[uuid])
 		}
 	}
 	// This transaction isn't journalled, because the journal is attached later.
 	t := &txn{w: w, now: now()}
-	for _, name := range w.hostNames() {
-		h := w.hosts[name]
-		for _, uuid := range slices.Sorted(maps.Keys(h.domains)) {
-			w.restoreActivity(t, h, uuid, h.domains[uuid])
-		}
-	}
 	w.runDueTasks(t)
 	for _, f := range t.after {
 		f()
@@ -148,16 +148,10 @@ func (p *pool) recountUsed() {
 	}
 }
 
-// restoreActivity restores a domain's disk locks and its pending shutdown or migration after a replay.
-func (w *World) restoreActivity(t *txn, h *host, uuid string, d *domain) {
-	if d.Power == hypervisor.PowerRunning || d.Power == hypervisor.PowerPaused {
-		for _, lock := range w.locksOf(h, d.currentDef()) {
-			if _, taken := w.locks[lock]; !taken {
-				w.locks[lock] = lockOwner{h.name, uuid}
-			}
-		}
-		w.runs[uuid] = append(w.runs[uuid], h.name)
-	}
+// restoreActivity restores a domain's pending shutdown or migration after a replay.
+func (w *World) restoreActivity(h *host, uuid string, d *domain) {
+	w.guests() // The work will change what the index is made from.
+	h.listed.forget()
 	if !d.ShutdownAt.IsZero() {
 		w.scheduleShutdown(h, uuid, d)
 	}

@@ -12,10 +12,12 @@ import (
 const keepListingAfter = 3
 
 // listing remembers the answer to a call that lists a host's domains or a pool's volumes. A server asks for them again
-// and again, and all simulated hosts answer under one lock. Every change to what is listed must call forget.
+// and again, and all simulated hosts answer under one lock. Every change to what is listed must call forget,
+// also one that is replayed.
 type listing[T any] struct {
 	made  int // how often, since the last change
 	items []T
+	ready []T // the next answer; see prepareListings
 }
 
 func (l *listing[T]) forget() { *l = listing[T]{} }
@@ -23,6 +25,11 @@ func (l *listing[T]) forget() { *l = listing[T]{} }
 // get returns the list that list would. pack prepares a list for being kept. The caller may rearrange the result, but
 // not change what its elements point to.
 func (l *listing[T]) get(list func() []T, pack func([]T)) []T {
+	if items := l.ready; items != nil {
+		l.ready = nil
+		l.made++
+		return items
+	}
 	if l.made < keepListingAfter {
 		items := list()
 		if l.made++; l.made < keepListingAfter {
@@ -32,6 +39,15 @@ func (l *listing[T]) get(list func() []T, pack func([]T)) []T {
 		l.items = items
 	}
 	return slices.Clone(l.items)
+}
+
+// prepareListings makes a host's first answers ahead, while what was just read of it is in the processor's cache. A
+// command loads its copy of the hosts while it still waits for the record; later, its calls would wait for each other.
+func (h *host) prepareListings() {
+	h.listed.ready = h.describeDomains()
+	for _, p := range h.pools {
+		p.listed.ready = p.describeVolumes()
+	}
 }
 
 // packDomains puts the texts that every plan reads side by side, as they would be in a real host's answer.

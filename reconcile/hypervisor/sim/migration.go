@@ -272,7 +272,7 @@ func (m *migration) attach(w *World, d *domain) {
 	d.job, d.Moving = m, &m.migrationState
 	w.migrations[m] = struct{}{}
 	if !m.Ends.IsZero() {
-		w.schedule.add(m.Ends, m.onDue)
+		w.schedule.Add(m.Ends, m.onDue)
 	}
 }
 
@@ -285,7 +285,7 @@ func (m *migration) onDue(t *txn) {
 		return
 	}
 	if m.source.Condition == Hung || m.dest.Condition == Hung {
-		t.w.schedule.add(t.now.Add(hungRetry), m.onDue)
+		t.w.schedule.Add(t.now.Add(hungRetry), m.onDue)
 		return
 	}
 	t.completeMigration(m)

@@ -113,7 +113,7 @@ func (w *World) locksOf(h *host, def *hypervisor.Definition) []diskLock {
 func (w *World) lockDisks(t *txn, h *host, def *hypervisor.Definition) error {
 	locks := w.locksOf(h, def)
 	for _, lock := range locks {
-		if has, taken := w.locks[lock]; taken && has != (lockOwner{h.name, def.UUID}) {
+		if has, taken := w.guests().locks[lock]; taken && has != (lockOwner{h.name, def.UUID}) {
 			t.addViolation(Violation{
 				Kind: DiskTwice, UUID: def.UUID, Hosts: []string{has.host, h.name}, Path: lock.path,
 			})
@@ -122,7 +122,7 @@ func (w *World) lockDisks(t *txn, h *host, def *hypervisor.Definition) error {
 		}
 	}
 	for _, lock := range locks {
-		w.locks[lock] = lockOwner{h.name, def.UUID}
+		w.guests().locks[lock] = lockOwner{h.name, def.UUID}
 	}
 	return nil
 }
@@ -130,8 +130,8 @@ func (w *World) lockDisks(t *txn, h *host, def *hypervisor.Definition) error {
 func (w *World) unlockDisks(h *host, def *hypervisor.Definition) {
 	for _, disk := range def.Disks {
 		for _, lock := range []diskLock{{h.name, path.Clean(disk.Path)}, {"", path.Clean(disk.Path)}} {
-			if w.locks[lock] == (lockOwner{h.name, def.UUID}) {
-				delete(w.locks, lock)
+			if w.guests().locks[lock] == (lockOwner{h.name, def.UUID}) {
+				delete(w.guests().locks, lock)
 			}
 		}
 	}
@@ -177,7 +177,7 @@ func (t *txn) pressPowerButton(h *host, uuid string, d *domain) {
 
 func (w *World) scheduleShutdown(h *host, uuid string, d *domain) {
 	at := d.ShutdownAt
-	w.schedule.add(at, func(t *txn) {
+	w.schedule.Add(at, func(t *txn) {
 		if h.domains[uuid] == d && d.Power == hypervisor.PowerRunning && d.ShutdownAt.Equal(at) {
 			t.powerOff(h, uuid, d, hypervisor.PowerOff)
 		}

@@ -246,7 +246,7 @@ func (c *conn) ResizeVolume(ctx context.Context, want hypervisor.Pool, name stri
 			return none{}, fmt.Errorf("volume %s: %w: can't shrink from %d to %d bytes",
 				name, hypervisor.ErrRefused, v.Bytes, bytes)
 		}
-		if user, ok := t.w.locks[diskLock{p.host, path.Join(p.path, name)}]; ok {
+		if user, ok := t.w.guests().locks[diskLock{p.host, path.Join(p.path, name)}]; ok {
 			return none{}, fmt.Errorf("volume %s: %w: in use by domain %s on %s",
 				name, hypervisor.ErrRefused, user.uuid, user.host)
 		}
@@ -265,7 +265,7 @@ func (c *conn) DeleteVolume(ctx context.Context, want hypervisor.Pool, name stri
 			return none{}, err
 		}
 		file := path.Join(p.path, name)
-		user := t.w.locks[diskLock{p.host, file}]
+		user := t.w.guests().locks[diskLock{p.host, file}]
 		t.addDeletion(Deletion{At: t.now, By: c.name, Host: p.host, Path: file, Bytes: v.Bytes, UsedBy: user.uuid})
 		p.setAllocated(v, 0)
 		delete(p.volumes, name)

@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/schedule"
 )
 
 // Options shape a World. The zero value makes everything instant and faultless.
@@ -77,11 +78,9 @@ type World struct {
 	hosts      map[string]*host
 	shared     map[string]*pool // by path
 	migrations map[*migration]struct{}
-	locks      map[diskLock]lockOwner
-	runs       map[string][]string // hosts on which a guest executes, by UUID
+	index      *guestIndex // see guests
 	networks   addedNetworks
-	written    map[string]uint64 // the latest writeMark.Run of each guest, by UUID
-	schedule   schedule
+	schedule   schedule.Queue[func(*txn)]
 	timer      *time.Timer
 	rules      []*faultRule
 	triggered  map[FaultKind]int
@@ -112,10 +111,8 @@ func New(opts Options) *World {
 		hosts:      map[string]*host{},
 		shared:     map[string]*pool{},
 		migrations: map[*migration]struct{}{},
-		locks:      map[diskLock]lockOwner{},
-		runs:       map[string][]string{},
+		index:      newGuestIndex(0),
 		triggered:  map[FaultKind]int{},
-		written:    map[string]uint64{},
 		random:     rand.New(rand.NewPCG(opts.Seed, opts.Seed)),
 	}
 }
@@ -134,7 +131,8 @@ func Open(dir string, opts Options) (*World, error) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.reindex()
+	w.index = w.indexGuests()
+	w.resume()
 	w.journal = j
 	if err := j.compact(w.writeSnapshot); err != nil {
 		j.close()
@@ -153,12 +151,13 @@ func OpenCopy(dir string, opts Options) (*World, error) {
 	}
 	defer file.Close()
 	w := New(opts)
-	if err := (&journal{file: file}).replay(w); err != nil {
+	w.index = nil
+	if err := (&journal{file: file, onHost: (*host).prepareListings}).replay(w); err != nil {
 		return nil, fmt.Errorf("simulated hosts in %s: %w", dir, err)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.reindex()
+	w.resume()
 	w.resetTimer()
 	return w, nil
 }
@@ -298,17 +297,17 @@ func (w *World) markBroken(err error) {
 // runDueTasks runs all scheduled tasks that are due.
 func (w *World) runDueTasks(t *txn) {
 	for {
-		due, ok := w.schedule.popDue(t.now)
+		due, ok := w.schedule.PopDue(t.now)
 		if !ok {
 			return
 		}
-		due.run(t)
+		due(t)
 	}
 }
 
 // resetTimer sets the timer to the time of the next task.
 func (w *World) resetTimer() {
-	at, ok := w.schedule.nextTime()
+	at, ok := w.schedule.NextTime()
 	if !ok || w.closed {
 		return
 	}

@@ -33,12 +33,12 @@ func (t *txn) markWritten(h *host, def *hypervisor.Definition) {
 	if v == nil {
 		return
 	}
-	last := t.w.written[def.UUID]
+	last := t.w.guests().written[def.UUID]
 	newest := writeMark{def.UUID, last}
 	if last > 0 && v.Written != newest && (v.Written.By == def.UUID || t.w.existsInOtherPool(newest, p)) {
 		t.addViolation(Violation{Kind: OldDisk, UUID: def.UUID, Hosts: []string{h.name}, Path: file})
 	}
-	t.w.written[def.UUID] = last + 1
+	t.w.guests().written[def.UUID] = last + 1
 	v.Written = writeMark{def.UUID, last + 1}
 	v.Content, v.Size = nil, 0 // the uploaded content is overwritten
 	t.logVolume(p, path.Base(file))
@@ -94,13 +94,4 @@ func decodeWriteMark(head []byte) writeMark {
 		return writeMark{}
 	}
 	return writeMark{string(head[writtenByAt : writtenByAt+uuidLength]), binary.BigEndian.Uint64(head[writtenRunAt:])}
-}
-
-// restoreRunCounts rebuilds each guest's latest run from the marks in a pool.
-func (w *World) restoreRunCounts(p *pool) {
-	for _, v := range p.volumes {
-		if v.Written.Run > w.written[v.Written.By] {
-			w.written[v.Written.By] = v.Written.Run
-		}
-	}
 }
