@@ -13,6 +13,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/auth"
 	"github.com/novaplan/novaplan/cluster/api/internal/convert"
+	"github.com/novaplan/novaplan/cluster/api/internal/document"
 	"github.com/novaplan/novaplan/cluster/api/internal/keyusage"
 	"github.com/novaplan/novaplan/cluster/api/internal/overlap"
 	"github.com/novaplan/novaplan/cluster/api/internal/planopts"
@@ -24,7 +25,7 @@ import (
 )
 
 func (h *Handler) registerApplyRoutes() {
-	schema := func(v any) *huma.Schema { return schemaOf(h.huma, v) }
+	schema := func(v any) *huma.Schema { return document.SchemaOf(h.huma, v) }
 	register(h, operators().forStacks(), huma.Operation{
 		OperationID: "apply", Method: http.MethodPost, Path: "/v1/apply", Tags: []string{"apply"},
 		Summary: "Approve a plan that was seen",

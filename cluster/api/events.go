@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/history"
 	"github.com/novaplan/novaplan/cluster/api/internal/budget"
 	"github.com/novaplan/novaplan/cluster/api/internal/convert"
+	"github.com/novaplan/novaplan/cluster/api/internal/document"
 	"github.com/novaplan/novaplan/cluster/api/internal/scope"
 	"github.com/novaplan/novaplan/cluster/api/internal/search"
 	"github.com/novaplan/novaplan/cluster/api/internal/sse"
@@ -33,7 +34,7 @@ func (h *Handler) registerEventRoutes() {
 			"With progress=true the progress of operations " +
 			"comes between, without an id and without promise.",
 		Responses: map[string]*huma.Response{"200": {Description: "Events", Content: map[string]*huma.MediaType{
-			sse.ContentType: {Schema: schemaOf(h.huma, wire.HistoryEvent{})},
+			sse.ContentType: {Schema: document.SchemaOf(h.huma, wire.HistoryEvent{})},
 		}}},
 	}, h.followEvents)
 	register(h, viewers().orStale().forStacks(), huma.Operation{

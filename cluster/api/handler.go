@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"sync"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
@@ -37,6 +38,7 @@ const maxChunkCache = 64 << 20
 // Handler serves the API. It is safe for concurrent use.
 type Handler struct {
 	Ports
+	routed   sync.Once // see needRoutes
 	mux      *http.ServeMux
 	huma     huma.API
 	policies map[string]policy     // by mux pattern; a pattern without a policy isn't served
@@ -80,11 +82,20 @@ func New(ports Ports) *Handler {
 	}
 	h.notes = audit.NewWriter(h.Log, h.commitNote)
 	h.Auth.OnFailed(h.auditFailedLogins)
-	h.huma = humago.New(h.mux, document.Config(h.Identity.Version, transformHumaError))
-	h.decoder = validate.NewDecoder(h.huma.OpenAPI().Components.Schemas)
-	h.registerRoutes()
-	h.finishDocument()
+	if h.Shared {
+		h.needRoutes()
+	}
 	return h
+}
+
+// needRoutes registers the routes at the first call. A local plan sends no request, and so saves that time.
+func (h *Handler) needRoutes() {
+	h.routed.Do(func() {
+		h.huma = humago.New(h.mux, document.Config(h.Identity.Version, transformHumaError))
+		h.decoder = validate.NewDecoder(h.huma.OpenAPI().Components.Schemas)
+		h.registerRoutes()
+		h.finishDocument()
+	})
 }
 
 // registerRoutes registers every route of the API.

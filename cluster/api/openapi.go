@@ -3,10 +3,10 @@ package api
 import (
 	"encoding/json"
 	"fmt"
-	"reflect"
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/novaplan/novaplan/cluster/api/internal/document"
 	"github.com/novaplan/novaplan/cluster/api/internal/upload"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -15,20 +15,11 @@ import (
 // finishDocument adds the error response to every route in the document, and notes which input each route accepts.
 func (h *Handler) finishDocument() {
 	doc := h.huma.OpenAPI()
-	problem := doc.Components.Schemas.Schema(reflect.TypeFor[wire.Problem](), true, "Problem")
-	content := map[string]*huma.MediaType{"application/problem+json": {Schema: problem}}
-	delete(doc.Components.Schemas.Map(), "ErrorModel")
-	delete(doc.Components.Schemas.Map(), "ErrorDetail")
-	for _, item := range doc.Paths {
-		for _, op := range []*huma.Operation{item.Get, item.Put, item.Post, item.Delete, item.Patch} {
-			if op != nil {
-				h.inputs[op.Method+" "+op.Path] = routeInputOf(op)
-				if h.policies[op.Method+" "+op.Path].stackRole != "" {
-					describeStackParameters(op)
-				}
-				op.Responses["4XX"] = &huma.Response{Description: "The request was refused", Content: content}
-				op.Responses["default"] = &huma.Response{Description: "What went wrong", Content: content}
-			}
+	document.AddProblems[wire.Problem](doc)
+	for op := range document.Operations(doc) {
+		h.inputs[op.Method+" "+op.Path] = routeInputOf(op)
+		if h.policies[op.Method+" "+op.Path].stackRole != "" {
+			describeStackParameters(op)
 		}
 	}
 	h.acceptUploads(doc.Paths["/v1/plan"].Post, upload.PlanFields())
@@ -66,6 +57,7 @@ func (h *Handler) acceptUploads(op *huma.Operation, fields []upload.Field) {
 
 // OpenAPI returns the OpenAPI 3.1 document, as JSON.
 func (h *Handler) OpenAPI() ([]byte, error) {
+	h.needRoutes()
 	data, err := json.MarshalIndent(h.huma.OpenAPI(), "", "  ")
 	if err != nil {
 		return nil, fmt.Errorf("openapi: %w", err)
@@ -82,9 +74,3 @@ func Document(version string) ([]byte, error) {
 type emptyPlanner struct{ Planner }
 
 func (emptyPlanner) State() state.State { return state.State{} }
-
-// schemaOf returns a reference to the schema of v's type, for streamed responses whose type huma can't infer.
-func schemaOf(api huma.API, v any) *huma.Schema {
-	t := reflect.TypeOf(v)
-	return api.OpenAPI().Components.Schemas.Schema(t, true, t.Name())
-}

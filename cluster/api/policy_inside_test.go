@@ -16,6 +16,7 @@ import (
 // TestARouteNeedsAPolicy: without one it can't be registered, and what is on the mux all the same isn't served.
 func TestARouteNeedsAPolicy(t *testing.T) {
 	h := New(Ports{Planner: emptyPlanner{}})
+	h.needRoutes()
 	none := func(context.Context, *struct{}) (*struct{}, error) { return nil, nil }
 	for name, tc := range map[string]struct {
 		p      policy
@@ -48,6 +49,7 @@ func TestCallersAreLimited(t *testing.T) {
 	st := state.State{}
 	st.Tokens = st.Tokens.With(id, &state.Token{ID: id, Role: state.Viewer, Hash: hash})
 	h := New(Ports{Planner: emptyPlanner{}, Auth: &auth.Authenticator{Tokens: func() state.State { return st }}})
+	h.needRoutes()
 	h.limits = &auth.Buckets{Burst: 2, Every: time.Hour}
 	var got []int
 	for range 3 {
@@ -77,13 +79,14 @@ func TestRequestIDs(t *testing.T) {
 
 func BenchmarkNew(b *testing.B) {
 	for b.Loop() {
-		New(Ports{Planner: emptyPlanner{}})
+		New(Ports{Planner: emptyPlanner{}}).needRoutes()
 	}
 }
 
 // TestABugInTheMiddleCutsTheAnswerOff: a problem behind half an answer would be taken for a part of it.
 func TestABugInTheMiddleCutsTheAnswerOff(t *testing.T) {
 	h := New(Ports{Planner: emptyPlanner{}})
+	h.needRoutes()
 	for name, tc := range map[string]struct {
 		path string
 		do   http.HandlerFunc

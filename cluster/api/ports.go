@@ -48,7 +48,7 @@ type Ports struct {
 	// Forward sends HTTPS requests to the address that Leader returns, authenticated as this member.
 	Forward http.RoundTripper
 	// Shared is set if many clients use this controller, so a cancellation affects only one request. Otherwise the
-	// controller runs inside a command and executes one apply at a time.
+	// controller runs inside a command and executes one apply at a time, and its routes wait for the first request.
 	Shared bool
 	// RequestMemory is how many bytes the requests in flight may use together. Zero means DefaultRequestMemory.
 	RequestMemory int64

@@ -107,6 +107,7 @@ func (h *Handler) reportPanic(v any, request string) {
 
 // dispatch passes the request to its route or to the leader, or returns the error that refuses it.
 func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request, c *call) error {
+	h.needRoutes()
 	_, pattern := h.mux.Handler(r)
 	p, ok := h.policies[pattern]
 	if !ok {
