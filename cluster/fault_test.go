@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -419,6 +420,38 @@ func TestReadOnlyWritesNothing(t *testing.T) {
 	}
 	if after := listing(t, dir); after != before {
 		t.Errorf("before:\n%s\nafter:\n%s", before, after)
+	}
+}
+
+func TestReadOnlyEndsWhenCancelled(t *testing.T) {
+	dir, _ := writeRecord(t, 3)
+	tmp := t.TempDir()
+	t.Setenv("TMPDIR", tmp)
+	ctx, cancel := context.WithCancel(t.Context())
+	if _, err := ReadOnlyWith(ctx, dir, cancel); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v", err)
+	}
+	if left, err := os.ReadDir(tmp); err != nil || len(left) > 0 {
+		t.Errorf("%v is left: %v", left, err)
+	}
+}
+
+func TestAReaderCanLetWritersInOnceItHasItsCopy(t *testing.T) {
+	dir, want := writeRecord(t, 3)
+	before, _ := LatestChange(dir)
+	st, err := readOnly(t.Context(), dir, func(unlock func()) {
+		unlock()
+		node := open(t, dir, Options{})
+		propose(t, node, inventory(3))
+		if err := node.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	if err != nil || state.Digest(st) != state.Digest(want) {
+		t.Errorf("another state was read: %v", err)
+	}
+	if now, ok := LatestChange(dir); !ok || now == before {
+		t.Error("the change went unnoticed")
 	}
 }
 

@@ -21,7 +21,7 @@ const layoutVersion = 1
 
 const (
 	lockRetry = 10 * time.Millisecond
-	lockWait  = 500 * time.Millisecond // a reader holds the lock only while it copies
+	lockWait  = 500 * time.Millisecond // for a reader, which copies the record or replays it
 )
 
 // folder is the directory in which a node stores the record.

@@ -82,8 +82,11 @@ type watermark struct {
 	committed uint64
 }
 
+// watermarkSuffix follows the name of the log's folder in that of its watermark.
+const watermarkSuffix = ".mark"
+
 func openWatermark(dir string) (*watermark, error) {
-	file, err := os.OpenFile(dir+".mark", os.O_RDWR|os.O_CREATE, 0o600)
+	file, err := os.OpenFile(dir+watermarkSuffix, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}

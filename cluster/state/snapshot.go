@@ -14,6 +14,8 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/novaplan/novaplan/spec"
 )
 
 // A snapshot is a magic line, one byte of format version, and a zstd stream of rows: length (4 bytes, big
@@ -168,7 +170,10 @@ func tableOf[V any](name string, in func(*State) *Map[V]) table {
 }
 
 // Restored is the inverse of Snapshot. An unknown format or field yields ErrNewer, and any other defect ErrCorrupt.
-func Restored(r io.Reader) (State, error) {
+func Restored(r io.Reader) (State, error) { return RestoredWith(r, func(a, b func()) { a(); b() }) }
+
+// RestoredWith is Restored with two independent parts. runBoth must run them, and may do so at the same time.
+func RestoredWith(r io.Reader, runBoth func(a, b func())) (State, error) {
 	start := make([]byte, len(snapshotMagic)+1)
 	if _, err := io.ReadFull(r, start); err != nil || string(start[:len(snapshotMagic)]) != snapshotMagic {
 		return State{}, fmt.Errorf("not a snapshot of a record: %w", ErrCorrupt)
@@ -181,11 +186,11 @@ func Restored(r io.Reader) (State, error) {
 		return State{}, err
 	}
 	defer zr.Close()
-	st, err := readRows(bufio.NewReaderSize(zr, 64<<10))
+	st, err := readRows(zr)
 	if err != nil {
 		return State{}, fmt.Errorf("snapshot: %w", err)
 	}
-	return st.rebuildDerived()
+	return st.rebuildDerived(runBoth)
 }
 
 func readRows(r io.Reader) (State, error) {
@@ -254,16 +259,30 @@ func checkEnd(value []byte, sum hash.Hash) error {
 }
 
 // rebuildDerived rebuilds the data that a snapshot omits: the desired spec and the lookup tables.
-func (st State) rebuildDerived() (State, error) {
-	if st.Revision > 0 {
-		if _, ok := st.RevisionByNumber(st.Revision); !ok {
-			return State{}, fmt.Errorf("revision %d is missing: %w", st.Revision, ErrCorrupt)
-		}
-		wanted, err := st.decodeHeads()
-		if err != nil {
-			return State{}, err
-		}
-		st.Desired = NewDesired(wanted)
+func (st State) rebuildDerived(runBoth func(a, b func())) (State, error) {
+	if st.Revision == 0 {
+		return st.Reindex(), nil
 	}
-	return st.Reindex(), nil
+	if _, ok := st.RevisionByNumber(st.Revision); !ok {
+		return State{}, fmt.Errorf("revision %d is missing: %w", st.Revision, ErrCorrupt)
+	}
+	var (
+		indexed State
+		desired *Desired
+		err     error
+	)
+	runBoth(func() { indexed = st.Reindex() }, func() {
+		var wanted *spec.Spec
+		if wanted, err = st.decodeHeads(); err == nil {
+			desired = NewDesired(wanted)
+		}
+	})
+	if err != nil {
+		return State{}, err
+	}
+	st.Desired, indexed.Desired = desired, desired
+	if indexed.Hosts.Len() > st.Hosts.Len() { // Reindex has added hosts, whose names it takes from the spec.
+		return st.Reindex(), nil
+	}
+	return indexed, nil
 }

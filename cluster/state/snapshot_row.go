@@ -28,51 +28,81 @@ type rowWriter struct {
 }
 
 func (w *rowWriter) write(table, key string, v any) (err error) {
-	const length = 4 // bytes before the row
-	w.data = append(w.data[:0], make([]byte, length)...)
+	w.data = append(w.data[:0], make([]byte, rowLength)...)
 	if w.data, err = w.encoder.append(w.data, rowOf[any]{Table: table, Key: key, Value: v}); err != nil {
 		return err
 	}
-	binary.BigEndian.PutUint32(w.data, uint32(len(w.data)-length))
+	binary.BigEndian.PutUint32(w.data, uint32(len(w.data)-rowLength))
 	_, err = w.w.Write(w.data)
 	return err
 }
 
+// rowReader reads large pieces, and cuts them into rows. Hashing and copying row by row takes longer.
 type rowReader struct {
-	r      io.Reader
-	sum    hash.Hash // of all rows but the end
-	length [4]byte
-	data   []byte
+	r     io.Reader
+	sum   hash.Hash // of all rows before the end, once that was read
+	piece []byte    // begins with rows that were returned and are not hashed yet
+	next  int       // where the next row begins in piece
+	table string    // of the last row
 }
+
+const (
+	rowLength = 4 // bytes before each row
+	rowPiece  = 128 << 10
+)
 
 // read returns the next row, whose value is valid until the next call.
 func (r *rowReader) read() (row, error) {
-	if _, err := io.ReadFull(r.r, r.length[:]); err != nil {
-		return row{}, fmt.Errorf("cut off: %w: %v", ErrCorrupt, err)
+	if err := r.need(rowLength); err != nil {
+		return row{}, err
 	}
-	n := binary.BigEndian.Uint32(r.length[:])
+	n := binary.BigEndian.Uint32(r.piece[r.next:])
 	if n > maxRow {
 		return row{}, fmt.Errorf("a row of %d bytes: %w", n, ErrCorrupt)
 	}
-	r.data = slices.Grow(r.data[:0], int(n))[:n]
-	if _, err := io.ReadFull(r.r, r.data); err != nil {
-		return row{}, fmt.Errorf("cut off: %w: %v", ErrCorrupt, err)
+	size := rowLength + int(n)
+	if err := r.need(size); err != nil {
+		return row{}, err
 	}
-	next, err := decodeRow(r.data)
-	if next.Table != tableEnd {
-		_, _ = r.sum.Write(r.length[:])
-		_, _ = r.sum.Write(r.data)
+	next, err := decodeRow(r.piece[r.next+rowLength:r.next+size], r.table)
+	if next.Table == tableEnd {
+		_, _ = r.sum.Write(r.piece[:r.next])
 	}
+	r.next, r.table = r.next+size, next.Table
 	return next, err
 }
 
+// need makes the piece hold n bytes from the next row on.
+func (r *rowReader) need(n int) error {
+	if len(r.piece)-r.next >= n {
+		return nil
+	}
+	r.dropRead()
+	have := len(r.piece)
+	r.piece = slices.Grow(r.piece, max(n, rowPiece)-have)
+	more, err := io.ReadAtLeast(r.r, r.piece[have:cap(r.piece)], n-have)
+	if r.piece = r.piece[:have+more]; err != nil {
+		return fmt.Errorf("cut off: %w: %v", ErrCorrupt, err)
+	}
+	return nil
+}
+
+// dropRead hashes the rows that were returned, and removes them from the piece.
+func (r *rowReader) dropRead() {
+	_, _ = r.sum.Write(r.piece[:r.next])
+	r.piece, r.next = r.piece[:copy(r.piece, r.piece[r.next:])], 0
+}
+
 // decodeRow splits a row into its parts. Nearly all rows are a map of a key, a table and a value, in this order. Those
-// are parsed by hand, because the library would scan the value twice and copy it.
-func decodeRow(data []byte) (row, error) {
+// are parsed by hand, because the library would scan the value twice and copy it. likely is the probable table.
+func decodeRow(data []byte, likely string) (row, error) {
 	key, rest := cutText(data, "\xa3\x61k")
 	table, rest := cutText(rest, "\x61t")
 	if value, ok := bytes.CutPrefix(rest, []byte("\x61v")); ok {
-		return row{Table: string(table), Key: string(key), Value: value}, nil
+		if likely != string(table) {
+			likely = string(table)
+		}
+		return row{Table: likely, Key: string(key), Value: value}, nil
 	}
 	var next row
 	err := decode(data, &next)

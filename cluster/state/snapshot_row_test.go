@@ -1,8 +1,13 @@
 package state
 
 import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"io"
 	"strings"
 	"testing"
+	"testing/iotest"
 )
 
 func TestRowsWithKeysOfAnyLength(t *testing.T) {
@@ -14,7 +19,7 @@ func TestRowsWithKeysOfAnyLength(t *testing.T) {
 		}
 		for end := range len(data) + 1 {
 			value := 0
-			got, err := decodeRow(data[:end])
+			got, err := decodeRow(data[:end], "host")
 			if err == nil {
 				err = decode(got.Value, &value)
 			}
@@ -22,6 +27,26 @@ func TestRowsWithKeysOfAnyLength(t *testing.T) {
 				whole && (got.Key != key || got.Table != "life" || value != 7) {
 				t.Errorf("%d of %d bytes: %+v, %v", end, len(data), got, err)
 			}
+		}
+	}
+}
+
+func TestRowsOfAnySizeComeInAnyPieces(t *testing.T) {
+	var st State
+	for i, n := range []int{1, rowPiece - 200, 100, 100, 3 * rowPiece, 0, rowPiece} {
+		st.Chunks = st.Chunks.With(fmt.Sprint(i), &Chunk{Data: bytes.Repeat([]byte{byte(i)}, n)})
+	}
+	var rows bytes.Buffer
+	if err := writeRows(st, &rows); err != nil {
+		t.Fatal(err)
+	}
+	sum := sha256.Sum256(rows.Bytes())
+	if err := (&rowWriter{w: &rows}).write(tableEnd, "", sum[:]); err != nil {
+		t.Fatal(err)
+	}
+	for _, pieces := range []func(io.Reader) io.Reader{iotest.OneByteReader, iotest.HalfReader, iotest.DataErrReader} {
+		if got, err := readRows(pieces(bytes.NewReader(rows.Bytes()))); err != nil || Digest(got) != Digest(st) {
+			t.Errorf("another state came back: %v", err)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"encoding/binary"
 	"math"
 	"reflect"
 	"slices"
@@ -37,7 +38,7 @@ func newRowDecoder[V any]() func(data []byte) (V, error) {
 func newValueReader(t reflect.Type) valueReader {
 	switch kind := t.Kind(); {
 	case t == reflect.TypeFor[time.Time]():
-		return readTime
+		return new(recentSecond).read
 	case hasCustomDecoder(t):
 		return readByLibrary
 	case kind == reflect.String:
@@ -89,12 +90,48 @@ func (r *recentTexts) read(data []byte, v reflect.Value) ([]byte, bool) {
 	return rest, true
 }
 
-func readTime(data []byte, v reflect.Value) ([]byte, bool) {
-	text, rest := cutText(data, "")
-	if bytes.HasSuffix(text, []byte("Z")) && v.Addr().Interface().(*time.Time).UnmarshalText(text) == nil {
-		return rest, true
+// recentSecond is the last time of one field, without its fraction. Rows that follow each other were mostly written in
+// the same second.
+type recentSecond struct {
+	text  [len("2006-01-02T15:04:05")]byte
+	at    time.Time // zero before the first row
+	value time.Time // here, so that setting a field allocates nothing
+}
+
+func (r *recentSecond) read(data []byte, v reflect.Value) ([]byte, bool) {
+	major, n, rest, ok := cutHead(data)
+	if !ok || major != cborText || n > uint64(len(rest)) || n <= uint64(len(r.text)) {
+		return readByLibrary(data, v)
 	}
-	return readByLibrary(data, v)
+	second := rest[:len(r.text)]
+	fraction, ok := parseFraction(rest[len(second):n])
+	if ok && (r.at.IsZero() || string(second) != string(r.text[:])) {
+		copy(r.text[:], second)
+		r.at = time.Time{}
+		ok = r.at.UnmarshalText(append(r.text[:], 'Z')) == nil
+	}
+	if !ok {
+		return readByLibrary(data, v)
+	}
+	r.value = r.at.Add(fraction)
+	v.Set(reflect.ValueOf(&r.value).Elem())
+	return rest[n:], true
+}
+
+// parseFraction parses the end of a time in UTC: "Z", or such as ".25Z".
+func parseFraction(text []byte) (fraction time.Duration, ok bool) {
+	text, ok = bytes.CutSuffix(text, []byte("Z"))
+	if !ok || len(text) == 0 {
+		return 0, ok
+	}
+	unit := time.Second
+	for _, digit := range text[1:] {
+		if unit /= 10; digit < '0' || digit > '9' || unit == 0 {
+			return 0, false
+		}
+		fraction += time.Duration(digit-'0') * unit
+	}
+	return fraction, text[0] == '.' && len(text) > 1
 }
 
 func readBool(data []byte, v reflect.Value) ([]byte, bool) {
@@ -151,9 +188,24 @@ const maxQuickElements = 64
 
 // fieldReader reads one field of a struct.
 type fieldReader struct {
-	key   []byte // the field's name, encoded
-	index int
-	read  valueReader // made at the first use, because most fields never occur and a type may contain itself
+	key         []byte // the field's name, encoded
+	start, mask uint64 // the first eight bytes of key, which are compared at once; see wordAt
+	index       int
+	read        valueReader // made at the first use, because most fields never occur and a type may contain itself
+}
+
+// wordAt returns the first eight bytes of data, filled up with zeros. No key contains a zero.
+func wordAt(data []byte) uint64 {
+	if len(data) >= 8 {
+		return binary.LittleEndian.Uint64(data)
+	}
+	var word [8]byte
+	copy(word[:], data)
+	return binary.LittleEndian.Uint64(word[:])
+}
+
+func (f *fieldReader) matchesAfterStart(data []byte) bool {
+	return len(f.key) <= 8 || bytes.HasPrefix(data[8:], f.key[8:])
 }
 
 func newStructReader(t reflect.Type) valueReader {
@@ -166,16 +218,16 @@ func newStructReader(t reflect.Type) valueReader {
 		if !ok || major != cborMap {
 			return nil, false
 		}
-		for i := 0; i < len(fields) && left > 0 && ok; i++ {
+		for i, next := 0, wordAt(rest); i < len(fields) && left > 0 && ok; i++ {
 			f := &fields[i]
-			if !bytes.HasPrefix(rest, f.key) {
+			if next&f.mask != f.start || !f.matchesAfterStart(rest) {
 				continue
 			}
 			if f.read == nil {
 				f.read = newValueReader(t.Field(f.index).Type)
 			}
 			rest, ok = f.read(rest[len(f.key):], v.Field(f.index))
-			left--
+			left, next = left-1, wordAt(rest)
 		}
 		return rest, ok && left == 0
 	}
@@ -190,7 +242,9 @@ func sortedFields(t reflect.Type) (fields []fieldReader, ok bool) {
 		if err != nil || name == "" || name == "-" || !f.IsExported() || f.Tag.Get("cbor") != "" {
 			return nil, false
 		}
-		fields = append(fields, fieldReader{key: key, index: i})
+		fields = append(fields, fieldReader{
+			key: key, start: wordAt(key), mask: wordAt(bytes.Repeat([]byte{0xff}, len(key))), index: i,
+		})
 	}
 	slices.SortFunc(fields, func(a, b fieldReader) int { return bytes.Compare(a.key, b.key) })
 	return fields, true

@@ -111,3 +111,21 @@ func FuzzRowDecoder(f *testing.F) {
 }
 
 func TestCommandDecoderEqualsLibrary(t *testing.T) { checkRows[envelope](t) }
+
+func TestTimesAreReadLikeTheLibrary(t *testing.T) {
+	check := decodesLikeLibrary[time.Time]()
+	for _, second := range []string{
+		"2026-01-02T03:04:05", "2026-01-02T03:04:06", "0001-01-01T00:00:00", "2026-02-30T03:04:05",
+		"2026-01-02T03:04:60", "2026-01-02 03:04:05", "2026-01-02T3:04:05.", "2026-01-02T03:04:05", "",
+	} {
+		for _, end := range []string{
+			"Z", ".5Z", ".000000001Z", ".999999999Z", ".1234567891Z", ".Z", ",5Z", ".5", ".5z", ".x5Z", "5Z", "+01:00", "",
+		} {
+			data, err := encoder.Marshal(second + end)
+			if err != nil {
+				t.Fatal(err)
+			}
+			check(t, data)
+		}
+	}
+}
