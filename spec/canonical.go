@@ -27,13 +27,24 @@ func (s *Spec) Canonical() *Spec {
 		return changed
 	})
 	c.Networks = copyOnEdit(s.Networks, (*Network).canonicalize)
-	c.Instances = copyOnEdit(s.Instances, func(i *Instance) bool {
-		nics := copyOnEdit(i.NICs, (*NIC).canonicalize)
-		changed := len(nics) > 0 && &nics[0] != &i.NICs[0]
-		i.NICs = nics
-		return changed
-	})
+	c.Instances = withCanonicalNICs(s.Instances)
 	return &c
+}
+
+// withCanonicalNICs is like copyOnEdit, without copying each instance only to find it unchanged.
+func withCanonicalNICs(all []Instance) []Instance {
+	fresh, cloned := all, false
+	isOdd := func(n NIC) bool { return n.canonicalize() }
+	for i := range all {
+		if !slices.ContainsFunc(all[i].NICs, isOdd) {
+			continue
+		}
+		if !cloned {
+			fresh, cloned = slices.Clone(all), true
+		}
+		fresh[i].NICs = copyOnEdit(all[i].NICs, (*NIC).canonicalize)
+	}
+	return fresh
 }
 
 // copyOnEdit applies edit to a copy of each element; edit reports whether it changed the element. The result is a new

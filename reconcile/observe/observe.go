@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -75,19 +76,15 @@ func (ob Observer) Observe(ctx context.Context, now time.Time) (*planner.Observe
 	ob = ob.withDefaults()
 	seen := make([]*planner.HostObservation, len(ob.Hosts))
 	pools := make([][]observedPool, len(ob.Hosts))
-	next := make(chan int)
+	var taken atomic.Int64 // A channel would have the workers wait for the goroutine that fills it.
 	var wait sync.WaitGroup
 	for range min(ob.Parallel, len(ob.Hosts)) {
 		wait.Go(func() {
-			for i := range next {
+			for i := int(taken.Add(1)) - 1; i < len(ob.Hosts); i = int(taken.Add(1)) - 1 {
 				seen[i], pools[i] = ob.observeHost(ctx, ob.Hosts[i], now)
 			}
 		})
 	}
-	for i := range ob.Hosts {
-		next <- i
-	}
-	close(next)
 	wait.Wait()
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("look at hosts: %w", err)
