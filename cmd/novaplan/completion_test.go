@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 // The host's URI leads nowhere: completion must not need it.
@@ -33,7 +35,7 @@ instance "db" {
 func TestCompletionInBash(t *testing.T) {
 	const library = "/usr/share/bash-completion/bash_completion"
 	if _, err := os.Stat(library); err != nil {
-		t.Skip("needs bash-completion")
+		tooltest.Missing(t, "bash-completion")
 	}
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "fleet"), 0o700); err != nil {

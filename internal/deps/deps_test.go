@@ -38,6 +38,7 @@ var rooms = map[string][]string{
 	"internal/escape":   {},
 	"internal/mutant":   {},
 	"internal/textfile": {},
+	"internal/tooltest": {},
 	"internal/xmlpatch": {},
 
 	"cluster/state": {"spec", "spec/stack", "internal/mutant"},

@@ -1,8 +1,9 @@
 package docs
 
 import (
-	"os/exec"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 // exports makes the files that docs/importing.md has people fetch from other products.
@@ -15,10 +16,6 @@ touch build.ovf && tar -cf ../imported/build.ova build.ovf build-disk00?.vmdk
 cd ../imported`
 
 func TestImportingGuide(t *testing.T) {
-	for _, program := range []string{"qemu-img", "zstd"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skip("needs " + program)
-		}
-	}
+	tooltest.Need(t, "qemu-img", "zstd")
 	runGuide(t, "importing.md", 9, exports)
 }

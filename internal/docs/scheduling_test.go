@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/novaplan/novaplan/internal/tooltest"
 	"github.com/novaplan/novaplan/planner/external"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/expr"
@@ -26,9 +27,7 @@ func schedulingPage(t *testing.T) string {
 
 // TestSchedulerExample runs the external scheduler of examples/scheduler, and expects what docs/scheduling.md shows.
 func TestSchedulerExample(t *testing.T) {
-	if _, err := exec.LookPath("python3"); err != nil {
-		t.Skip("needs python3")
-	}
+	tooltest.Need(t, "python3")
 	cmd := exec.Command("python3", root+"/examples/scheduler/scheduler.py", "0")
 	out, err := cmd.StdoutPipe()
 	if err == nil {

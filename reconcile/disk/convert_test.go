@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/novaplan/novaplan/internal/tooltest"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -25,11 +26,7 @@ type workshop struct {
 const workshopDisk = 8 * mib
 
 func newWorkshop(t *testing.T) *workshop {
-	for _, program := range []string{"qemu-img", "sh", "tar", "gzip", "xz", "zstd", "bzip2"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skip("needs " + program)
-		}
-	}
+	tooltest.Need(t, "qemu-img", "sh", "tar", "gzip", "xz", "zstd", "bzip2")
 	w := &workshop{t, t.TempDir(), newStore(t)}
 	w.store.opts.MaxBytes = DefaultMaxBytes
 	w.store.freeSpace = func(string) (int64, error) { return 1 << 40, nil }

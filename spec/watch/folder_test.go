@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 // testTimeout ends a test that hangs; no test waits for it.
@@ -253,9 +255,7 @@ func TestIncludedFileAndFolder(t *testing.T) {
 
 // A checkout of hundreds of files is one change: never is a mixture of two branches delivered.
 func TestGitCheckout(t *testing.T) {
-	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip("no git here")
-	}
+	tooltest.Need(t, "git")
 	root := t.TempDir()
 	dir := filepath.Join(root, "fleets", "prod")
 	git := func(args ...string) {
