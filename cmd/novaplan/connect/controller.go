@@ -54,11 +54,13 @@ type Controller struct {
 	ended       chan error         // receives the result of run if that ends unasked
 }
 
-// startReader replays the record and returns a read-only controller for it.
-func startReader(ctx context.Context, loc Location) (*Controller, error) {
-	st, b, err := loadRecordAndHosts(ctx, loc)
-	if err != nil {
-		return nil, err
+// startReader replays the record, unless ahead has, and returns a read-only controller for it.
+func startReader(ctx context.Context, loc Location, ahead *Preload) (_ *Controller, err error) {
+	st, b, ok := ahead.finish(loc)
+	if !ok {
+		if st, b, err = loadRecordAndHosts(ctx, loc); err != nil {
+			return nil, err
+		}
 	}
 	c := newBaseController(reconcile.ReadOnly{At: st}, b, reconcile.Options{}, loc)
 	c.serve(api.Ports{

@@ -9,36 +9,28 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/backend"
-	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/tuning"
 )
 
-// How many bytes of memory one byte of a file takes at least, once it is loaded and planned with.
+// How many bytes of memory one byte of a file takes, once it is loaded and planned with.
 const (
-	snapshotGrowth = 60 // A snapshot is compressed.
+	snapshotGrowth = 100 // A snapshot is compressed.
 	journalGrowth  = 2
 )
 
-// ExpectRecord tells the collector how much memory the record in dir will take, before the spec there is evaluated.
-// Parsing makes much garbage, and collecting it early would take time without lowering the command's peak.
-func ExpectRecord(c *cli.Context, dir string, simulate bool) {
-	loc := Locate(c, dir, simulate, "")
-	if loc.Server != nil {
-		return
+// expectedBytes estimates the memory that a plan will take for the record and its simulated hosts.
+func (l Location) expectedBytes() uint64 {
+	bytes := snapshotGrowth * cluster.SnapshotBytes(l.RecordDir())
+	if l.Simulate {
+		bytes += journalGrowth * backend.SimulationBytes(l.backendConfig(""))
 	}
-	bytes := snapshotGrowth * cluster.SnapshotBytes(loc.RecordDir())
-	if loc.Simulate {
-		bytes += journalGrowth * backend.SimulationBytes(loc.backendConfig(""))
-	}
-	tuning.ExpectHeap(uint64(bytes))
+	return uint64(bytes)
 }
 
-// loadRecordAndHosts replays the record and opens its hosts for reading. Simulated hosts take as long to load as the
-// record, so both load at once. The hosts begin only when the record is fixed: older hosts would show as drift.
+// loadRecordAndHosts replays the record and opens its hosts for reading. Simulated hosts are slow to load too, so
+// both load at once. The hosts begin only when the record is fixed: older hosts would show as drift.
 func loadRecordAndHosts(ctx context.Context, loc Location) (state.State, *backend.Backend, error) {
-	if cluster.Exists(loc.RecordDir()) {
-		defer tuning.ExpectLiveData()()
-	}
+	tuning.ExpectHeap(loc.expectedBytes())
 	var (
 		loading  sync.WaitGroup
 		hosts    *backend.Backend

@@ -42,6 +42,12 @@ func (s *Session) Close() error {
 // replays the record in this process. It retries when the record is locked, because a new owner needs a moment to start
 // serving.
 func OpenReader(ctx context.Context, loc Location) (*Session, error) {
+	return OpenPreloaded(ctx, loc, nil)
+}
+
+// OpenPreloaded is like OpenReader, and uses what ahead has read if that is still the record.
+func OpenPreloaded(ctx context.Context, loc Location, ahead *Preload) (*Session, error) {
+	defer ahead.Stop()
 	if loc.Server != nil {
 		return loc.openServer(ctx)
 	}
@@ -52,7 +58,7 @@ func OpenReader(ctx context.Context, loc Location) (*Session, error) {
 		if s := dialOwner(ctx, loc); s != nil {
 			return s.withRedial(loc), nil
 		}
-		local, err := startReader(ctx, loc)
+		local, err := startReader(ctx, loc, ahead)
 		if err == nil {
 			return local.NewSession(), nil
 		}

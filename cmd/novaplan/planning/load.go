@@ -18,13 +18,14 @@ import (
 
 // Plan loads the spec in dir, opens a read-only session and obtains a plan. On success the caller closes the session.
 func Plan(ctx context.Context, c *cli.Context, dir string, opts *Options, purpose secrets.Purpose) (*Proposal, error) {
-	connect.ExpectRecord(c, dir, opts.Simulate)
-	p, err := Load(ctx, c, dir, &opts.Source, "plan")
+	ahead := connect.StartPreload(ctx, c, dir, opts.Simulate)
+	defer ahead.Stop()
+	p, err := Load(ctx, c, dir, opts.beside(ahead), "plan")
 	if err != nil {
 		return nil, err
 	}
 	opts.NoteTargets(c)
-	if p.Session, err = connect.OpenReader(ctx, p.Location); err != nil {
+	if p.Session, err = connect.OpenPreloaded(ctx, p.Location, ahead); err != nil {
 		return nil, err
 	}
 	return p, p.PlanAndCheck(ctx, c, opts.ToWire(), purpose)
@@ -73,13 +74,16 @@ func OpenWithRequest(ctx context.Context, c *cli.Context, dir string, opts *Sour
 // used instead. The caller closes the session.
 func Open(ctx context.Context, c *cli.Context, dir string, opts *Source, command string) (*Proposal, error) {
 	p := withoutSpec(ctx, c, dir, opts, command)
+	var ahead *connect.Preload
 	var err error
 	if p == nil {
-		if p, err = Load(ctx, c, dir, opts, command); err != nil {
+		ahead = connect.StartPreload(ctx, c, dir, opts.Simulate)
+		defer ahead.Stop()
+		if p, err = Load(ctx, c, dir, opts.beside(ahead), command); err != nil {
 			return nil, err
 		}
 	}
-	if p.Session, err = connect.OpenReader(ctx, p.Location); err != nil {
+	if p.Session, err = connect.OpenPreloaded(ctx, p.Location, ahead); err != nil {
 		return nil, err
 	}
 	if command != "doctor" && p.Location.HasOnlySimulation() {

@@ -66,6 +66,13 @@ func (s *Source) withCatalog(c *cli.Context, dir string) *specdir.Loader {
 	return &l
 }
 
+// beside returns a source for evaluating a spec while ahead reads its record.
+func (s *Source) beside(ahead *connect.Preload) *Source {
+	with := *s
+	with.Background = ahead.AsBackground()
+	return &with
+}
+
 // Locate finds the record of a folder without loading its spec.
 func (s *Source) Locate(c *cli.Context, dir, command string) connect.Location {
 	at := connect.Locate(c, dir, s.Simulate, command)

@@ -2,11 +2,9 @@ package specdir
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/hashicorp/hcl/v2"
 
@@ -18,7 +16,7 @@ import (
 )
 
 // evaluateInProcess evaluates a folder in this process. An evaluation cannot be stopped from outside, so when it
-// exceeds a limit, the process calls report and exits. That is safe because no record is open yet.
+// exceeds a limit, the process calls report and exits. That is safe because no record is open for writing.
 func (l *Loader) evaluateInProcess(
 	ctx context.Context, c *cli.Context, dir string, opts lang.Options, report func(*Result),
 ) (*lang.Folder, hcl.Diagnostics, error) {
@@ -33,10 +31,7 @@ func (l *Loader) evaluateInProcess(
 		}
 		tuning.CollectOften() // The trial only holds for the child's GC setting.
 	}
-	defer tuning.StayBelow(int64(limits.MemoryMiB) << 20)()
-	done := make(chan struct{})
-	defer close(done)
-	go monitorLimits(limits, done, end)
+	defer startMonitor(limits, l.Background, end)()
 	if l.Catalog != nil {
 		opts.Catalog = func() (*spec.Spec, error) { return lookup.get(ctx), nil }
 	}
@@ -70,30 +65,4 @@ func tryInChild(
 // isDescriptorPath reports whether a path stands for an open file of this process, which a child doesn't have.
 func isDescriptorPath(path string) bool {
 	return path == "/dev/stdin" || strings.HasPrefix(path, "/dev/fd/") || strings.HasPrefix(path, "/proc/self/")
-}
-
-// monitorLimits calls end if the process exceeds the limits before done is closed.
-func monitorLimits(limits Limits, done <-chan struct{}, end func(*Result)) {
-	memory := tuning.NewMemoryMeter()
-	began, look := platform.CPUTime(), time.NewTicker(pollInterval)
-	defer look.Stop()
-	for {
-		select {
-		case <-done:
-			return
-		case <-look.C:
-		}
-		reason := ""
-		switch {
-		case memory.Used() > uint64(limits.MemoryMiB)<<20:
-			reason = fmt.Sprintf("%d MiB of memory", limits.MemoryMiB)
-		case platform.CPUTime()-began > limits.cpuTime():
-			reason = fmt.Sprintf("%d s of processor time", limits.CPUSeconds)
-		}
-		if reason != "" {
-			end(limitExceeded("Evaluating a folder is limited to " + reason + ", and this one goes beyond. " +
-				"Look for lists, texts or\nfor expressions that are made of each other. " +
-				"A folder that is as large as that takes -max-memory or -max-cpu."))
-		}
-	}
 }

@@ -25,6 +25,8 @@ type Loader struct {
 	Catalog CatalogFunc
 	// KeepCatalog stores the catalog in the folder, for ReadKeptCatalog.
 	KeepCatalog bool
+	// Background is other work that this process does during an evaluation, or nil.
+	Background *Background
 }
 
 func (l *Loader) effectiveLimits() Limits {

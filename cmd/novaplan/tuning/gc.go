@@ -13,6 +13,7 @@ import (
 // ForCommand tunes a short-lived command, which spends memory to save collection time, up to a quarter of the
 // machine's. GOGC and GOMEMLIMIT in the environment take precedence.
 func ForCommand() {
+	runtime.MemProfileRate = 0 // Only a server can be asked for a heap profile.
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(400)
 	}
@@ -24,6 +25,7 @@ func ForCommand() {
 // ForServer replaces the settings of ForCommand: a server keeps little garbage, and collects it before the kernel would
 // kill the process. GOGC and GOMEMLIMIT in the environment take precedence.
 func ForServer() {
+	runtime.MemProfileRate = heapSampling
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(frugalGC)
 	}
@@ -31,6 +33,9 @@ func ForServer() {
 		debug.SetMemoryLimit(AllowedMemory() / 4 * 3)
 	}
 }
+
+// heapSampling is Go's default for the bytes between two samples of a heap profile.
+const heapSampling = 512 << 10
 
 // The bytes of garbage that a command may accumulate. An apply allocates for minutes, so it collects less often.
 const (
@@ -40,17 +45,25 @@ const (
 	largeHeapGarbage = 544 << 20
 )
 
+// minHeap is the heap that Go's runtime applies GOGC to as long as it has found a smaller one.
+const minHeap = 4 << 20
+
 // garbagePolicy chooses the GOGC after each collection.
 type garbagePolicy struct {
-	allowed uint64 // bytes of garbage that are always allowed
-	peak    uint64 // the largest heap that was allowed so far
+	allowed  uint64 // bytes of garbage that are always allowed
+	peak     uint64 // the largest heap that was allowed so far
+	expected uint64 // see ExpectHeap
 }
 
 // percent returns the GOGC for a heap with the given live bytes. Garbage may reach allowed, or two thirds of the heap
 // up to largeHeapGarbage. It may always reach a third, because collecting would otherwise take most of the time. A heap
 // that has shrunk may fill up to its earlier peak, since the process has taken that memory already.
 func (p *garbagePolicy) percent(live uint64) int {
-	return int(min(400, max(33, 100*(p.raisePeak(live)-live)/max(live, 1))))
+	percent := min(400, max(33, 100*(p.raisePeak(live)-live)/max(live, 1)))
+	if found := max(live, minHeap); p.expected > found {
+		percent = max(percent, 100*(p.expected-found)/found)
+	}
+	return int(percent)
 }
 
 // raisePeak returns the size up to which a heap with the given live bytes may grow.
@@ -63,7 +76,6 @@ func (p *garbagePolicy) raisePeak(live uint64) uint64 {
 var limiter struct {
 	sync.Mutex
 	policy *garbagePolicy // nil unless LimitGarbage is in effect
-	load   uint64         // number of the last collection by ExpectLiveData, which sets GOGC itself after that one
 }
 
 // LimitGarbage adjusts GOGC after each collection, until stop is called. It is for commands that run long enough to
@@ -92,56 +104,26 @@ func adjustPercent(policy *garbagePolicy) {
 	if limiter.policy != policy {
 		return
 	}
-	if limiter.load == 0 || limiter.load != readMetric(collections) {
-		debug.SetGCPercent(policy.percent(readMetric(liveBytes)))
-	}
+	debug.SetGCPercent(policy.percent(readMetric(liveBytes)))
 	runtime.AddCleanup(new(*byte), adjustPercent, policy) // This runs after the next collection.
 }
 
-// ExpectHeap announces that the heap is going to reach that many bytes, so that garbage may fill them until then. It
-// does nothing unless LimitGarbage is in effect.
+// ExpectHeap announces data that is about to be loaded and will stay in use, so that collections would be in vain.
+// There is none until that many bytes, and the usual garbage, have come on top of the present heap. Only the first
+// call counts, and only while LimitGarbage is in effect.
 func ExpectHeap(bytes uint64) {
 	limiter.Lock()
 	defer limiter.Unlock()
-	if policy := limiter.policy; policy != nil {
-		policy.peak = max(policy.peak, min(bytes, uint64(AllowedMemory()/4)))
-	}
-}
-
-// loadGrowth is by what factor the heap may grow while data loads. A record and its simulated hosts take about ten
-// times as much as their spec. There must be a bound, because replaying a long log does make garbage.
-const loadGrowth = 14
-
-// ExpectLiveData announces that most of what is allocated until done is called stays in use, so that collections would
-// be in vain. It collects once, while that is cheap, and then not until the usual garbage has come on top of the data.
-// It does nothing unless LimitGarbage is in effect.
-func ExpectLiveData() (done func()) {
-	limiter.Lock()
-	defer limiter.Unlock()
-	policy := limiter.policy
-	if policy == nil {
-		return func() {}
-	}
-	runtime.GC()
-	load, found := readMetric(collections), max(readMetric(liveBytes), 1)
-	limiter.load = load
-	// GOGC refers to what the last collection found.
-	collectAt := func(heap uint64) { debug.SetGCPercent(int(100 * (heap - found) / found)) }
-	collectAt(max(policy.raisePeak(found), min(loadGrowth*found, uint64(AllowedMemory()/4))))
-	return func() {
-		limiter.Lock()
-		defer limiter.Unlock()
-		if readMetric(collections) == load {
-			collectAt(policy.raisePeak(max(found, readMetric(heapBytes))))
-		}
+	if policy := limiter.policy; policy != nil && policy.expected == 0 && bytes > 0 {
+		policy.expected = min(readMetric(heapBytes)+bytes+policy.allowed, uint64(AllowedMemory()/4))
+		debug.SetGCPercent(policy.percent(readMetric(liveBytes)))
 	}
 }
 
 // The names of the runtime's metrics.
 const (
-	collections = "/gc/cycles/total:gc-cycles"
-	liveBytes   = "/gc/heap/live:bytes" // as of the last collection
-	heapBytes   = "/memory/classes/heap/objects:bytes"
+	liveBytes = "/gc/heap/live:bytes" // as of the last collection
+	heapBytes = "/memory/classes/heap/objects:bytes"
 )
 
 func readMetric(name string) uint64 {

@@ -27,12 +27,23 @@ func TestGarbagePolicy(t *testing.T) {
 	}
 }
 
-func TestNoCollectionWhileLiveDataLoads(t *testing.T) {
+func TestGarbageFillsAnExpectedHeap(t *testing.T) {
+	policy := garbagePolicy{allowed: 16 << 20, expected: 160 << 20}
+	for liveMiB, want := range []int{0: 3900, 16: 900, 80: 100} {
+		if got := policy.percent(uint64(liveMiB) << 20); want != 0 && got != want {
+			t.Errorf("with %d MiB: GOGC=%d, want %d", liveMiB, got, want)
+		}
+	}
+}
+
+func TestNoCollectionUntilAnExpectedHeap(t *testing.T) {
 	if platform.AddressSpaceLimited() {
 		t.Skip("LimitGarbage does nothing under ulimit -v")
 	}
 	t.Setenv("GOGC", "")
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
+	ExpectHeap(1 << 20) // Without a policy it does nothing.
+	runtime.GC()
 	defer LimitGarbage(16 << 20)()
 	var kept [][]byte
 	collectionsWhileAdding := func(mib int) uint64 {
@@ -42,30 +53,15 @@ func TestNoCollectionWhileLiveDataLoads(t *testing.T) {
 		}
 		return readMetric(collections) - before
 	}
-	collectionsWhileAdding(8)
-	done := ExpectLiveData()
-	during := collectionsWhileAdding(48)
-	done()
-	if after := collectionsWhileAdding(8); during+after > 0 {
-		t.Errorf("%d collections while loading, %d right after", during, after)
+	ExpectHeap(128 << 20)
+	ExpectHeap(512 << 20)
+	if n := collectionsWhileAdding(96); n > 0 {
+		t.Errorf("%d collections while loading", n)
 	}
-	if goal := readMetric("/gc/heap/goal:bytes") >> 20; goal > 110 {
+	if goal := readMetric("/gc/heap/goal:bytes") >> 20; goal > 160 {
 		t.Errorf("the next collection is at %d MiB", goal)
-	}
-	defer ExpectLiveData()()
-	if goal := readMetric("/gc/heap/goal:bytes"); goal > (loadGrowth+1)*readMetric(liveBytes) {
-		t.Errorf("a load may grow the heap to %d MiB", goal>>20)
 	}
 	runtime.KeepAlive(kept)
 }
 
-func TestGarbageFillsAnExpectedHeap(t *testing.T) {
-	ExpectHeap(1 << 20) // Without a policy it does nothing.
-	policy := &garbagePolicy{allowed: 16 << 20}
-	setPolicy(policy)
-	defer setPolicy(nil)
-	ExpectHeap(48 << 20)
-	if got := policy.percent(16 << 20); got != 200 {
-		t.Errorf("GOGC=%d, want 200", got)
-	}
-}
+const collections = "/gc/cycles/total:gc-cycles"
