@@ -15,7 +15,7 @@ import (
 // Explain writes why an instance is where it is, what would happen to it, which filter removed which
 // hosts, and how the rest were weighed.
 func Explain(w io.Writer, e *wire.Explanation, o Options) error {
-	t := &explainText{e: e, o: o}
+	t := &explainText{e: inOneLine(e), o: o}
 	t.writeHost()
 	t.writeChange()
 	t.writeMessages()

@@ -23,6 +23,7 @@ type Options struct {
 
 // Plan writes a plan as text: warnings, errors, changes with their reasons, and the summary.
 func Plan(w io.Writer, p *wire.Plan, o Options) error {
+	p = inOneLine(p)
 	t := &planText{p: p, o: o, fleet: newHostIndex(p.Hosts)}
 	t.writeWarnings()
 	t.writeErrors()

@@ -13,6 +13,7 @@ import (
 
 // Status writes the hosts with their usage, the instances, and all pending work.
 func Status(w io.Writer, s *wire.Status, o Options) error {
+	s = inOneLine(s)
 	var b strings.Builder
 	b.WriteString(statusHead(s, o))
 	b.WriteString(activitySection(s))
@@ -53,8 +54,12 @@ func folderSection(s *wire.Status) string {
 	for _, line := range s.Folder.Detail {
 		kept += "\n  " + line
 	}
-	return fmt.Sprintf("What %s says is refused since %s: %s.%s\n",
-		s.Folder.Path, s.Folder.Since.Local().Format("2006-01-02 15:04"), s.Folder.Problem, kept)
+	problem := s.Folder.Problem
+	if !strings.HasSuffix(problem, ".") && !strings.HasSuffix(problem, "?") {
+		problem += "."
+	}
+	return fmt.Sprintf("What %s says is refused since %s: %s%s\n",
+		s.Folder.Path, s.Folder.Since.Local().Format("2006-01-02 15:04"), problem, kept)
 }
 
 // overriddenSection lists the settings in a server's configuration that are not in force.
