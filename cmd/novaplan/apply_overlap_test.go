@@ -40,6 +40,8 @@ func TestOverlappingApplies(t *testing.T) {
 	}{
 		{"like a rename", base + with("a"), base + with("b"), "apply -auto-approve",
 			"Somebody else applied at the same time"},
+		{"like a rename before its plan", base + with("a"), base + with("b") + warning, "apply -auto-approve",
+			"Somebody else applied at the same time"},
 		{"after its plan", base + with("a"), stopped, "apply -auto-approve",
 			"instance.a was just added and would be removed"},
 		{"before its plan", base + with("a"), base + warning, "apply -auto-approve",

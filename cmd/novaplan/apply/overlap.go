@@ -31,6 +31,15 @@ func (a *applier) obtainApproval(ctx context.Context) error {
 	return nil
 }
 
+// hasOverlapped reports whether another apply is known to have overlapped with this command.
+func (a *applier) hasOverlapped(ctx context.Context) bool {
+	if a.p.Plan.Base > a.firstBase || a.p.Session.Local != nil {
+		return a.p.Plan.Base > a.firstBase
+	}
+	others, _ := a.overlappingRevisions(ctx) // The answer only adds a hint.
+	return len(others) > 0
+}
+
 // overlappingRevisions returns the revisions whose applies had not ended when this command started. It compares
 // durations rather than times, because the server has its own clock.
 func (a *applier) overlappingRevisions(ctx context.Context) ([]uint64, error) {
