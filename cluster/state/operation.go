@@ -58,6 +58,15 @@ const (
 	MoveDisks Action = "move-disks"
 )
 
+// Actions returns all actions.
+func Actions() []Action {
+	return []Action{
+		Create, Terminate, Migrate, StartUp, Stop, Pause, Resume, Suspend, Redefine, RestoreDomain, CacheImage,
+		ClaimHost, Unclaim, Forget, Adopt, Reboot, Resize, TakeSnapshot, Rebuild, Rescue, Unrescue, Shelve,
+		Confirm, Revert, Rewire, CreateVolume, DeleteVolume, GrowVolume, Attach, Detach, MoveDisks, TendBackups,
+	}
+}
+
 // ExchangesDisks reports whether an action replaces disks of an instance. The recorded instance keeps its old disks
 // until the operation is done.
 func (a Action) ExchangesDisks() bool {

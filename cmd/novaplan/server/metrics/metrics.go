@@ -71,6 +71,7 @@ func New(sources Sources) (*Registry, error) {
 			Name: prefix + "drift_mended_total", Help: "Differences that were approved to be mended, by kind.",
 		}, []string{"kind"}),
 	}
+	m.startCounters()
 	m.registry.MustRegister(m.elected, m.failed, m.plans, m.calls, m.ended, m.durations, m.observations, m.repaired,
 		&collector{sources},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
