@@ -63,7 +63,7 @@ func run(ctx context.Context, args []string, c *cli.Context) (code int) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	root := newRoot(c)
-	root.SetArgs(cli.NormalizeFlags(args))
+	root.SetArgs(cli.NormalizeFlags(root, args))
 	err := root.ExecuteContext(ctx)
 	return exitCode(ctx, c, err)
 }

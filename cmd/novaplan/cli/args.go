@@ -5,11 +5,40 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
-// NormalizeFlags accepts long flags with one dash, as in Terraform: -out=x becomes --out=x. Short flags and everything
-// after -- are unchanged.
-func NormalizeFlags(args []string) []string {
+// NormalizeFlags accepts long flags with one dash, as in Terraform: -out=x becomes --out=x. Short flags, the values of
+// flags and everything after -- are unchanged.
+func NormalizeFlags(root *cobra.Command, args []string) []string {
+	out := withTwoDashes(args)
+	cmd, _, err := root.Find(out)
+	if err != nil {
+		return out
+	}
+	for i := 0; i+1 < len(out) && out[i] != "--"; i++ {
+		if takesValue(cmd, out[i]) {
+			i++
+			out[i] = args[i]
+		}
+	}
+	return out
+}
+
+// takesValue reports whether arg is a flag of cmd whose value is the next argument.
+func takesValue(cmd *cobra.Command, arg string) bool {
+	var flag *pflag.Flag
+	if name, long := strings.CutPrefix(arg, "--"); long {
+		flag = cmd.Flag(name)
+	} else if len(arg) == 2 && arg[0] == '-' {
+		flag = cmd.Flags().ShorthandLookup(arg[1:])
+	}
+	return flag != nil && flag.NoOptDefVal == ""
+}
+
+func withTwoDashes(args []string) []string {
 	short := shorthands()
 	out := make([]string, len(args))
 	for i, a := range args {

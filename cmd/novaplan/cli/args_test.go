@@ -4,14 +4,26 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
+	"github.com/spf13/cobra"
 )
 
 func TestLongFlagsMayHaveOneDash(t *testing.T) {
-	got := NormalizeFlags(strings.Fields("plan -out=x --json -o wide -owide -h - -var a=-b -- -out"))
-	want := strings.Fields("plan --out=x --json -o wide -owide -h - --var a=-b -- -out")
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("(-want +got):\n%s", diff)
+	root, apply := &cobra.Command{Use: "novaplan"}, &cobra.Command{Use: "apply"}
+	root.AddCommand(apply)
+	root.PersistentFlags().String("stack", "", "")
+	apply.Flags().StringP("message", "m", "", "")
+	apply.Flags().Bool("json", false, "")
+	for given, want := range map[string]string{
+		"apply -out=x --json -o wide -owide":  "apply --out=x --json -o wide -owide",
+		"apply -h - -var a=-b -- -out":        "apply -h - --var a=-b -- -out",
+		"apply -message -3hosts -json -json":  "apply --message -3hosts --json --json",
+		"-stack -odd apply -m -message -json": "--stack -odd apply -m -message --json",
+		"apply -message=x -json -message":     "apply --message=x --json --message",
+		"unknown -json":                       "unknown --json",
+	} {
+		if got := strings.Join(NormalizeFlags(root, strings.Fields(given)), " "); got != want {
+			t.Errorf("%s\nbecame %s\nwant   %s", given, got, want)
+		}
 	}
 }
 

@@ -38,7 +38,7 @@ func (x *Completer) Bash(ctx context.Context, w io.Writer, line, word string, li
 		return nil
 	}
 	words, kept := split(line).all, split(before)
-	x.root.SetArgs(cli.NormalizeFlags(append([]string{cobra.ShellCompNoDescRequestCmd}, words[1:]...)))
+	x.root.SetArgs(append([]string{cobra.ShellCompNoDescRequestCmd}, cli.NormalizeFlags(x.root, words[1:])...))
 	x.root.SetOut(io.Discard)
 	x.root.SetErr(io.Discard)
 	if err := x.root.ExecuteContext(ctx); err != nil {

@@ -111,7 +111,7 @@ func (s *servers) tls(line string) {
 	said := &bytes.Buffer{}
 	args := append(strings.Fields("tls "+line), "-dir", s.certs)
 	cmd := tlscmd.NewCommand(&cli.Context{In: &bytes.Buffer{}, Out: said, Err: said})
-	cmd.SetArgs(cli.NormalizeFlags(args[1:]))
+	cmd.SetArgs(cli.NormalizeFlags(cmd, args[1:]))
 	if err := cmd.ExecuteContext(s.t.Context()); err != nil {
 		s.t.Fatalf("novaplan %s: %v: %s", strings.Join(args, " "), err, said)
 	}
