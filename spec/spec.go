@@ -180,7 +180,7 @@ type Image struct {
 	Digest string `json:"digest,omitempty"`
 	// Checksum is the expected "sha256:<hex>" or "sha512:<hex>". A local file without one is identified by its content.
 	Checksum   string            `json:"checksum,omitempty"`
-	Format     string            `json:"format"` // of the source, such as "qcow2"; never guessed from content
+	Format     string            `json:"format"` // of the source, such as "qcow2"
 	MinDisk    MiB               `json:"min_disk,omitempty"`
 	MinRAM     MiB               `json:"min_ram,omitempty"`
 	Properties map[string]string `json:"properties,omitempty"` // Nova's image properties (hw_architecture, ...)

@@ -17,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
 	"github.com/novaplan/novaplan/reconcile/discover"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Init holds the flags of novaplan init.
@@ -99,6 +100,10 @@ func (o *Init) discover(
 	}
 	if choices.Image, err = chooseImage(o.Image, dir); err != nil {
 		return nil, err
+	}
+	if spec.WithoutLogins(choices.Image) != choices.Image {
+		c.Warnf("The image's login will stand in the spec. Before you commit it, move the login into a variable " +
+			"with sensitive = true.")
 	}
 	var targets []hypervisor.Target
 	for _, name := range names {

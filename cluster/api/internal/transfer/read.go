@@ -56,7 +56,11 @@ func (u *Upload) ReadAll(ctx context.Context, reserved *budget.Reservation, leng
 }
 
 func tooLargeError(subject string, limit int64) error {
-	return &wire.Error{Code: wire.CodeTooLarge, Message: fmt.Sprintf("%s may have %d MiB at most", subject, limit>>20)}
+	size := fmt.Sprintf("%d MiB", limit>>20)
+	if limit < 1<<20 {
+		size = fmt.Sprintf("%d KiB", limit>>10)
+	}
+	return &wire.Error{Code: wire.CodeTooLarge, Message: fmt.Sprintf("%s may have %s at most", subject, size)}
 }
 
 // jsonScanner scans JSON piece by piece, just closely enough to find where values begin.
