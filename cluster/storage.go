@@ -40,7 +40,7 @@ func openWAL(dir string, logger hclog.Logger) (*wal.WAL, *watermark, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	log, err := openSegments(dir, logger)
+	log, err := openSegments(dir, m.index, logger)
 	if err != nil {
 		return nil, nil, errors.Join(err, m.Close())
 	}
@@ -56,14 +56,14 @@ func openWAL(dir string, logger hclog.Logger) (*wal.WAL, *watermark, error) {
 
 // openSegments opens the log files. It turns panics and faults into errors, because the underlying libraries assume
 // intact files and may read beyond the end of a damaged, mapped one.
-func openSegments(dir string, logger hclog.Logger) (log *wal.WAL, err error) {
+func openSegments(dir string, acknowledged uint64, logger hclog.Logger) (log *wal.WAL, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if v := recover(); v != nil {
 			log, err = nil, fmt.Errorf("%w: the log can't be read: %v", state.ErrCorrupt, v)
 		}
 	}()
-	log, err = openLogFiles(dir, logger)
+	log, err = openLogFiles(dir, acknowledged, logger)
 	var system syscall.Errno
 	if err != nil && !errors.As(err, &system) { // not a system error, so the content is at fault
 		err = fmt.Errorf("%w: %v", state.ErrCorrupt, err)

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -11,12 +13,15 @@ import (
 	walfs "github.com/hashicorp/raft-wal/fs"
 	walsegment "github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // openLogFiles opens the log in dir. raft-wal seals a full segment with the write that fills it, and begins the next
 // one in the background. If the process ends in between, raft-wal would refuse every later write, so that rotation is
-// finished here.
-func openLogFiles(dir string, logger hclog.Logger) (*wal.WAL, error) {
+// finished here. It would also refuse them if that write was torn, so then the segment is written anew. A log that
+// lacks an acknowledged entry is left as it is, for those who want to rescue it.
+func openLogFiles(dir string, acknowledged uint64, logger hclog.Logger) (*wal.WAL, error) {
 	files := &recoveryFiles{VFS: segmentFiles{walfs.New()}}
 	filer := &tailFiler{SegmentFiler: walsegment.NewFiler(dir, files), files: files}
 	open := func() (*wal.WAL, error) {
@@ -27,15 +32,20 @@ func openLogFiles(dir string, logger hclog.Logger) (*wal.WAL, error) {
 	if err != nil {
 		return nil, err
 	}
-	sealed, ok := filer.sealedTail()
-	if !ok {
+	if last, err := log.LastIndex(); err != nil || last < acknowledged || !filer.isTailSealed() {
 		return log, nil
 	}
+	sealed, whole := filer.sealedTail()
 	if err := log.Close(); err != nil {
 		return nil, err
 	}
-	if err := finishRotation(dir, sealed); err != nil {
-		return nil, fmt.Errorf("begin the log's next segment: %w", err)
+	if whole {
+		err = finishRotation(dir, sealed)
+	} else {
+		err = rewriteTail(dir, filer.info)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("repair the end of the log: %w", err)
 	}
 	return open()
 }
@@ -58,14 +68,20 @@ func (f *tailFiler) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, er
 	return tail, err
 }
 
-// sealedTail describes the last segment as a sealed one, if its file ends in an index that finds all of its entries.
-// A power cut may have torn that index.
-func (f *tailFiler) sealedTail() (info types.SegmentInfo, ok bool) {
+// isTailSealed reports whether the file of the last segment has at least the beginning of an index.
+func (f *tailFiler) isTailSealed() bool {
 	if f.tail == nil {
-		return info, false
+		return false
 	}
-	sealed, indexStart, err := f.tail.Sealed()
-	if err != nil || !sealed || f.tail.LastIndex() == 0 {
+	sealed, _, err := f.tail.Sealed()
+	return sealed && err == nil
+}
+
+// sealedTail describes the last segment as a sealed one, if its index finds all of its entries. A power cut may have
+// torn that index.
+func (f *tailFiler) sealedTail() (info types.SegmentInfo, ok bool) {
+	_, indexStart, err := f.tail.Sealed()
+	if err != nil || f.tail.LastIndex() == 0 {
 		return info, false
 	}
 	info = f.info
@@ -107,4 +123,48 @@ func finishRotation(dir string, sealed types.SegmentInfo) error {
 		err = meta.CommitState(list)
 	}
 	return errors.Join(err, meta.Close())
+}
+
+// rewriteTail replaces the file of the last segment by one that has only its committed entries.
+func rewriteTail(dir string, info types.SegmentInfo) error {
+	files := segmentFiles{walfs.New()}
+	info.MinIndex = info.BaseIndex // Entries are found by their position, so deleted ones are copied too.
+	entries, err := readTail(walsegment.NewFiler(dir, files), info)
+	if err != nil {
+		return err
+	}
+	work := dir + ".repair"
+	if err := errors.Join(os.RemoveAll(work), os.Mkdir(work, 0o700)); err != nil {
+		return err
+	}
+	defer os.RemoveAll(work)
+	fresh, err := walsegment.NewFiler(work, files).Create(info)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(fresh.Append(entries), fresh.Close()); err != nil { // Append syncs.
+		return err
+	}
+	name := walsegment.FileName(info)
+	if err := platform.Rename(filepath.Join(work, name), filepath.Join(dir, name)); err != nil {
+		return err
+	}
+	return platform.SyncDir(dir)
+}
+
+func readTail(filer types.SegmentFiler, info types.SegmentInfo) (entries []types.LogEntry, err error) {
+	tail, err := filer.RecoverTail(info)
+	if err != nil {
+		return nil, err
+	}
+	defer tail.Close()
+	for i := info.BaseIndex; i <= tail.LastIndex(); i++ {
+		entry, err := tail.GetLog(i)
+		if err != nil {
+			return nil, err
+		}
+		entries = append(entries, types.LogEntry{Index: i, Data: bytes.Clone(entry.Bs)})
+		_ = entry.Close() // It only returns the buffer to a pool.
+	}
+	return entries, nil
 }

@@ -21,7 +21,7 @@ func TestZerosAheadEraseNoEntry(t *testing.T) {
 	dir := t.TempDir()
 	var want [][]byte
 	for len(want)*zerosAhead < 2*segmentSize {
-		log, err := openLogFiles(dir, hclog.NewNullLogger())
+		log, err := openLogFiles(dir, 0, hclog.NewNullLogger())
 		if err != nil {
 			t.Fatal(err)
 		}
