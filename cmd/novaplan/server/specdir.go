@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -221,8 +222,8 @@ func (f *specFolder) sendOffer(s *spec.Spec) {
 	})
 }
 
-// savedAt returns when the folder last changed on this machine. It avoids modification times, which cp -p, rsync -a and
-// tar preserve. For a removed file it uses the time at which that was noticed.
+// savedAt returns when the spec, or a file that it reads, last changed on this machine. It avoids modification times,
+// which cp -p, rsync -a and tar preserve. For a removed spec file it uses the time at which that was noticed.
 func (f *specFolder) savedAt() time.Time {
 	names := f.SpecFiles()
 	if f.names != nil && !slices.Equal(names, f.names) {
@@ -230,8 +231,15 @@ func (f *specFolder) savedAt() time.Time {
 	}
 	f.names = names
 	newest := f.renamed
+	paths := slices.DeleteFunc(f.ReadPaths(), func(path string) bool { // A folder changes with an editor's own files.
+		info, err := os.Stat(path)
+		return err != nil || info.IsDir()
+	})
 	for _, name := range names {
-		if at := platform.ChangedAt(filepath.Join(f.dir, name)); at.After(newest) {
+		paths = append(paths, filepath.Join(f.dir, name))
+	}
+	for _, path := range paths {
+		if at := platform.ChangedAt(path); at.After(newest) {
 			newest = at
 		}
 	}
