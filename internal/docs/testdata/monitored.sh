@@ -62,7 +62,11 @@ wait $!
 
 echo 'spec_dir = "fleet"' >>server.hcl
 NOVAPLAN_SIM_FAULTS='down kvm2' serve
-novaplan reboot -auto-approve -hard 'instance.web[0]'
 mv token novaplan.token
+# The dashboard must show the first operation of its kind, so that comes after a scrape.
+until [[ $(curl -s "http://127.0.0.1:$2/api/v1/query?query=novaplan_operations_total") == *'"value"'* ]]; do
+  sleep 0.1
+done
+novaplan reboot -auto-approve -hard 'instance.web[0]'
 promtool check config prometheus.yml
 curl -sSf --unix-socket data/sock http://localhost/metrics | promtool check metrics
