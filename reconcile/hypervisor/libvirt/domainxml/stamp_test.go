@@ -19,11 +19,12 @@ func xmlText() *rapid.Generator[string] {
 	))
 }
 
+// drawStamp never draws the empty stamp, which is read as none.
 func drawStamp(t *rapid.T) hypervisor.Stamp {
 	return hypervisor.Stamp{
 		Cluster:    xmlText().Draw(t, "cluster"),
 		Address:    xmlText().Draw(t, "address"),
-		Generation: rapid.Uint64().Draw(t, "generation"),
+		Generation: rapid.Uint64Min(1).Draw(t, "generation"),
 		Record:     xmlText().Draw(t, "record"),
 	}
 }
