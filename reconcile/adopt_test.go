@@ -390,6 +390,9 @@ func TestResizeGrowsNoDiskThatThePlanDidNotName(t *testing.T) {
 		l.must(err)
 		l.defineByHand(def)
 		l.spec.Flavors = []spec.Flavor{{Address: "flavor.small", Name: "small", VCPUs: 1, RAM: 2048, Disk: 10240}}
+		if ops := l.plan().Operations; len(ops) != 2 || !slices.Equal(ops[1].After, []string{ops[0].ID}) {
+			t.Errorf("the resize doesn't wait for the stamp: %+v", ops)
+		}
 		l.apply()
 		if v, err := h.GetVolume(t.Context(), pool, "small.qcow2"); err != nil || v.Bytes != 1<<30 ||
 			l.domainOf(def).MemoryMiB != 2048 {

@@ -29,11 +29,11 @@ func Jobs(given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, out *
 	sortTopologically(out)
 }
 
-// chainPerInstance puts the jobs of each instance in sequence: redefine, restore or snapshot, rebuild, move, stop,
-// resize, other power changes, backup.
+// chainPerInstance puts the jobs of each instance in sequence: adopt, redefine, restore or snapshot, rebuild, move,
+// stop, resize, other power changes, backup.
 func chainPerInstance(out *draft.Draft) {
 	last := map[spec.Address]*draft.Job{}
-	for rank := range 8 {
+	for rank := firstRank; rank <= lastRank; rank++ {
 		for _, j := range out.Jobs {
 			if j.Approved || j.Op.Instance == "" || rankOf(j) != rank {
 				continue
@@ -49,12 +49,14 @@ func chainPerInstance(out *draft.Draft) {
 	}
 }
 
+const firstRank, lastRank = -1, 7
+
 func rankOf(j *draft.Job) int {
 	switch {
 	case j.Op.MakesBackup() && !j.RunsFirst:
-		return 7
+		return lastRank
 	case j.Op.Action == state.Adopt:
-		return -1
+		return firstRank
 	case j.AfterStop:
 		return 5
 	case j.Op.Action == state.Rewire:
