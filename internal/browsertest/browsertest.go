@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -18,6 +17,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 // scriptTimeout ends a script that hangs.
@@ -27,10 +28,8 @@ const scriptTimeout = 15 * time.Minute
 // installs them, it fails the test instead. Call it before an expensive setup; Run calls it too.
 func Require(t testing.TB) {
 	t.Helper()
-	if err := Check(); err != nil && os.Getenv("NOVAPLAN_TEST_ALL") != "" {
-		t.Fatal(err)
-	} else if err != nil {
-		t.Skip(err)
+	if err := Check(); err != nil {
+		tooltest.Missing(t, "a browser ("+err.Error()+")", "install-browser")
 	}
 }
 
@@ -39,10 +38,7 @@ func Check() error {
 	_, node := exec.LookPath("node")
 	_, browser := findChromium()
 	_, modules := os.Stat(filepath.Join(webDir(), "node_modules", "playwright-core"))
-	if err := errors.Join(node, browser, modules); err != nil {
-		return fmt.Errorf("browser tests need `make install-browser`: %w", err)
-	}
-	return nil
+	return errors.Join(node, browser, modules)
 }
 
 // Run runs web/test/SCRIPT with Node, in web/, and fails the test if the script fails. The script gets the variables

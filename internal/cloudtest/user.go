@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 // User is a token, and the project that it works in.
@@ -115,10 +117,8 @@ func (u *User) Try(t testing.TB, request, body string, headers ...string) Respon
 func Program(t testing.TB, name, debianPackage string) string {
 	t.Helper()
 	path := "/usr/bin/" + name
-	if _, err := os.Stat(path); err != nil && os.Getenv("NOVAPLAN_TEST_ALL") != "" {
-		t.Fatalf("%v: install %s", err, debianPackage)
-	} else if err != nil {
-		t.Skipf("needs %s: make install-clients", debianPackage)
+	if _, err := os.Stat(path); err != nil {
+		tooltest.Missing(t, debianPackage, "install-clients")
 	}
 	return path
 }

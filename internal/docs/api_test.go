@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 // apiGuide returns the steps of docs/api.md, for a server on a free port.
@@ -40,10 +42,8 @@ func requireTools(t *testing.T, programs ...string) {
 		_, err := exec.LookPath(name)
 		missing = errors.Join(missing, err)
 	}
-	if missing != nil && os.Getenv("NOVAPLAN_TEST_ALL") != "" {
-		t.Fatal(missing)
-	} else if missing != nil {
-		t.Skipf("this test needs `make install-api-tools`: %v", missing)
+	if missing != nil {
+		tooltest.Missing(t, "clients of the API ("+missing.Error()+")", "install-api-tools")
 	}
 }
 

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 // prometheusFolder returns where Debian's prometheus and promtool are.
@@ -21,11 +23,7 @@ func prometheusFolder(t *testing.T) string {
 	t.Helper()
 	out, err := exec.Command(root+"/packaging/testdata/prometheus", "path").Output()
 	if err != nil {
-		end := t.Skip
-		if os.Getenv("NOVAPLAN_TEST_ALL") != "" {
-			end = t.Fatal
-		}
-		end("Prometheus isn't here: make install-tools gets it")
+		tooltest.Missing(t, "Prometheus", "install-tools")
 	}
 	return strings.TrimSpace(string(out))
 }

@@ -13,16 +13,16 @@ func Need(t testing.TB, programs ...string) {
 	t.Helper()
 	for _, program := range programs {
 		if _, err := exec.LookPath(program); err != nil {
-			Missing(t, program)
+			Missing(t, program, "install")
 		}
 	}
 }
 
-// Missing ends a test that lacks something.
-func Missing(t testing.TB, what string) {
+// Missing ends a test that lacks something which a target of the Makefile installs.
+func Missing(t testing.TB, what, target string) {
 	t.Helper()
 	if os.Getenv("NOVAPLAN_TEST_ALL") != "" {
-		t.Fatalf("needs %s, which make install should have installed", what)
+		t.Fatalf("needs %s, which make %s should have installed", what, target)
 	}
-	t.Skipf("needs %s: make install", what)
+	t.Skipf("needs %s: make %s", what, target)
 }
