@@ -48,3 +48,13 @@ func setBlockStyle(n *yaml.Node) {
 		setBlockStyle(child)
 	}
 }
+
+// withEditedJSON returns a copy of v that has passed through edit as JSON, or v itself if that fails.
+func withEditedJSON[T any](v *T, edit func(string) string) *T {
+	edited := new(T)
+	data, err := json.Marshal(v)
+	if err != nil || json.Unmarshal([]byte(edit(string(data))), edited) != nil {
+		return v
+	}
+	return edited
+}

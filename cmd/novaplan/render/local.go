@@ -1,7 +1,6 @@
 package render
 
 import (
-	"encoding/json"
 	"regexp"
 	"strings"
 	"sync"
@@ -40,12 +39,7 @@ func Local[T any](tenant string, v *T) *T {
 	if tenant == "" {
 		return v
 	}
-	local := new(T)
-	data, err := json.Marshal(v)
-	if err != nil || json.Unmarshal([]byte(LocalText(tenant, string(data))), local) != nil {
-		return v
-	}
-	return local
+	return withEditedJSON(v, func(text string) string { return LocalText(tenant, text) })
 }
 
 // LocalPlan is Local for a plan. It keeps the prefix where nothing else tells an old value from the new one, as when a

@@ -1,7 +1,6 @@
 package render
 
 import (
-	"encoding/json"
 	"reflect"
 	"strings"
 )
@@ -12,13 +11,7 @@ func inOneLine[T any](v *T) *T {
 	if !hasLineBreak(reflect.ValueOf(v)) {
 		return v
 	}
-	shown := new(T)
-	data, err := json.Marshal(v)
-	escaped := strings.NewReplacer(`\\`, `\\`, `\n`, `\\n`).Replace(string(data))
-	if err != nil || json.Unmarshal([]byte(escaped), shown) != nil {
-		return v
-	}
-	return shown
+	return withEditedJSON(v, strings.NewReplacer(`\\`, `\\`, `\n`, `\\n`).Replace)
 }
 
 func hasLineBreak(v reflect.Value) bool {
