@@ -33,8 +33,8 @@ func (a *applier) obtainApproval(ctx context.Context) error {
 
 // hasOverlapped reports whether another apply is known to have overlapped with this command.
 func (a *applier) hasOverlapped(ctx context.Context) bool {
-	if a.p.Plan.Base > a.firstBase || a.p.Session.Local != nil {
-		return a.p.Plan.Base > a.firstBase
+	if a.p.Session.Local != nil { // This command has locked the record.
+		return false
 	}
 	others, _ := a.overlappingRevisions(ctx) // The answer only adds a hint.
 	return len(others) > 0
