@@ -1,6 +1,6 @@
 // Package packed stores a series of Go values so that reading them is little more than reading the file. It exists
-// because a plan on simulated hosts begins by loading all of them, and encoding/gob, which copies each text twice,
-// took a quarter of that plan. Begin with NewWriter and NewReader.
+// because a plan on simulated hosts begins by loading all of them, and encoding/gob copies each text twice.
+// Begin with NewWriter and NewReader.
 //
 // A stream is a series of frames, each with the lengths of its two sections: the values, and the contents of their
 // byte slices. The texts and byte slices of a decoded value point into these sections, and keep them in memory.
