@@ -3,18 +3,23 @@ package sim
 import (
 	"bufio"
 	"encoding/gob"
+	"errors"
+	"fmt"
 	"io"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/packed"
 )
 
-// checkpointLine begins a compacted journal. It is followed by a packed stream with one part for each host and a last
-// part for shared state, and then by the lines of later transactions. The line is a change of its own kind, so that
+// checkpointLine begins a compacted journal. It is followed by one part for each host and a last part for shared state
+// (see writeSummarized), and then by the lines of later transactions. The line is a change of its own kind, so that
 // versions that can't read it report that a later version wrote the file.
-const checkpointLine = `[{"k":"packed"}]` + "\n"
+const checkpointLine = `[{"k":"summarized"}]` + "\n"
 
-// gobCheckpointLine begins the checkpoint of an earlier version, which has the same parts in a gob stream.
-const gobCheckpointLine = `[{"k":"checkpoint"}]` + "\n"
+// These lines begin the checkpoints of earlier versions, which have only the parts.
+const (
+	packedCheckpointLine = `[{"k":"packed"}]` + "\n"
+	gobCheckpointLine    = `[{"k":"checkpoint"}]` + "\n"
+)
 
 // part is the section of a checkpoint for one host, or for the shared state. Its field names are stored, and so
 // are those of all types in it. If one is removed or renamed, checkpoints in which it has a value can't be read.
@@ -51,13 +56,12 @@ func (w *World) writeSnapshot(out io.Writer) error {
 	if _, err := io.WriteString(out, checkpointLine); err != nil {
 		return err
 	}
-	return w.writeParts(packed.NewWriter[part](out).Write)
+	return w.writeSummarized(out)
 }
 
 func (w *World) writeParts(write func(*part) error) error {
-	for _, name := range w.hostNames() {
-		h := w.hosts[name]
-		p := part{Host: name, Record: h.hostState, Domains: h.domains, Filters: h.filters, Pools: poolParts(h.pools)}
+	for _, h := range w.completeHosts() {
+		p := part{Host: h.name, Record: h.hostState, Domains: h.domains, Filters: h.filters, Pools: poolParts(h.pools)}
 		if err := write(&p); err != nil {
 			return err
 		}
@@ -65,53 +69,70 @@ func (w *World) writeParts(write func(*part) error) error {
 	return write(&part{Last: true, Pools: poolParts(w.shared), Deletions: w.deletions, Violations: w.violations})
 }
 
-// readCheckpoint reads the checkpoint that a journal of that size begins with, if any, into an empty world. It leaves
-// the rest of the input unread.
-func (w *World) readCheckpoint(in *bufio.Reader, size int64, onHost func(*host)) error {
+// readCheckpoint reads the checkpoint that a journal begins with, if any, into an empty world, and leaves the input
+// at its end. If lazily is set, the input must stay open: hosts are read when they are needed.
+func (w *World) readCheckpoint(in *io.SectionReader, lazily bool) error {
 	switch {
 	case cutLine(in, checkpointLine):
-		return w.readParts(packed.NewReader[part](in, size).Read, onHost)
+		return w.readSummarized(in, lazily)
+	case cutLine(in, packedCheckpointLine):
+		return w.readParts(packed.NewReader[part](in).Read)
 	case cutLine(in, gobCheckpointLine):
-		parts := gob.NewDecoder(in)
-		return w.readParts(func(p *part) error { return parts.Decode(p) }, onHost)
+		buffered := bufio.NewReaderSize(in, 64<<10)
+		parts := gob.NewDecoder(buffered)
+		err := w.readParts(func(p *part) error { return parts.Decode(p) })
+		_, _ = in.Seek(-int64(buffered.Buffered()), io.SeekCurrent) // That much has been read.
+		return err
 	}
 	return nil
 }
 
 // cutLine reports whether the input begins with the line, and if so skips it.
-func cutLine(in *bufio.Reader, line string) bool {
-	if start, _ := in.Peek(len(line)); string(start) != line {
+func cutLine(in *io.SectionReader, line string) bool {
+	start := make([]byte, len(line))
+	if n, _ := in.ReadAt(start, 0); string(start[:n]) != line {
 		return false
 	}
-	_, _ = in.Discard(len(line)) // it is in the buffer
+	_, _ = in.Seek(int64(len(line)), io.SeekStart)
 	return true
 }
 
-func (w *World) readParts(read func(*part) error, onHost func(*host)) error {
+func (w *World) readParts(read func(*part) error) error {
 	for {
 		var p part
 		if err := read(&p); err != nil {
 			return err
 		}
-		for _, saved := range p.Pools {
-			pool := w.poolOf(p.Host, saved.Path)
-			pool.poolState, pool.volumes = saved.Record, orEmpty(saved.Volumes)
-			pool.recountUsed()
-		}
-		if p.Last {
-			w.deletions, w.violations = p.Deletions, p.Violations
+		if w.addPart(&p); p.Last {
 			return nil
 		}
-		h := w.host(p.Host)
-		h.hostState, h.domains, h.filters = p.Record, orEmpty(p.Domains), orEmpty(p.Filters)
-		h.names = make(map[string]string, len(h.domains))
-		for uuid, d := range h.domains {
-			h.names[d.Def.Name] = uuid
-		}
-		if onHost != nil {
-			onHost(h)
-		}
 	}
+}
+
+func (w *World) addPart(p *part) {
+	for _, saved := range p.Pools {
+		pool := w.poolOf(p.Host, saved.Path)
+		pool.poolState, pool.volumes = saved.Record, orEmpty(saved.Volumes)
+		pool.recountUsed()
+	}
+	if p.Last {
+		w.deletions, w.violations = p.Deletions, p.Violations
+		return
+	}
+	h := w.host(p.Host)
+	h.hostState, h.domains, h.filters = p.Record, orEmpty(p.Domains), orEmpty(p.Filters)
+	h.names = make(map[string]string, len(h.domains))
+	for uuid, d := range h.domains {
+		h.names[d.Def.Name] = uuid
+	}
+}
+
+// explainCheckpoint says what to do about an error of reading a checkpoint.
+func explainCheckpoint(err error) error {
+	if errors.Is(err, packed.ErrUnknownField) {
+		return fmt.Errorf("%s was written by another version of novaplan (%w); use that one", journalName, err)
+	}
+	return fmt.Errorf("%s is damaged (%w); remove the folder to begin with new hosts", journalName, err)
 }
 
 func orEmpty[V any](m map[string]V) map[string]V {

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/packed"
 )
 
 // closedWorld returns the folder of a world with ten guests on each host.
@@ -52,21 +53,27 @@ func TestALargeWorldIsLeftAsACheckpoint(t *testing.T) {
 	}
 }
 
-func TestAGobCheckpointIsRead(t *testing.T) {
+func TestEarlierCheckpointsAreRead(t *testing.T) {
 	dir := closedWorld(t, 20)
 	w := openDir(t, dir, Options{})
 	want := w.Truth()
-	old := bytes.NewBufferString(`[{"k":"checkpoint"}]` + "\n")
-	parts := gob.NewEncoder(old)
+	asGob, asPacked := bytes.NewBufferString(`[{"k":"checkpoint"}]`+"\n"), bytes.NewBufferString(`[{"k":"packed"}]`+"\n")
+	parts := gob.NewEncoder(asGob)
 	must(t, w.writeParts(func(p *part) error { return parts.Encode(p) }))
+	must(t, w.writeParts(packed.NewWriter[part](asPacked).Write))
 	must(t, w.Close())
-	must(t, os.WriteFile(filepath.Join(dir, journalName), old.Bytes(), 0o600))
-	if diff := sameTruth(want, openDir(t, dir, Options{}).Truth()); diff != "" {
-		t.Error(diff)
+	for _, old := range []*bytes.Buffer{asGob, asPacked} {
+		old.WriteString(`[{"k":"host","h":"late","v":{"deaf":true}}]` + "\n")
+		must(t, os.WriteFile(filepath.Join(dir, journalName), old.Bytes(), 0o600))
+		w := openDir(t, dir, Options{})
+		if diff := sameTruth(want, w.Truth()); diff != "" || !w.hosts["late"].Deaf {
+			t.Errorf("the line after it was read: %v; %s", w.hosts["late"].Deaf, diff)
+		}
+		must(t, w.Close())
 	}
 }
 
-// A copy prepares its answers from the checkpoint, before it knows what happened afterwards.
+// The checkpoint knows nothing of what happened afterwards.
 func TestACopyAnswersLikeItsWorld(t *testing.T) {
 	dir := closedWorld(t, 20)
 	w := openDir(t, dir, Options{})

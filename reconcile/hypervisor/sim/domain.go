@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/listing"
 )
 
 // domain is one virtual machine on one host. The journal stores the names of its exported fields.
@@ -40,6 +41,9 @@ func (d *domain) currentDef() *hypervisor.Definition {
 	}
 	return &d.Def
 }
+
+// isBusy reports whether work on the domain ends at a later time.
+func (d *domain) isBusy() bool { return d.Moving != nil || !d.ShutdownAt.IsZero() }
 
 func (d *domain) describe() hypervisor.Domain {
 	def := d.currentDef()
@@ -97,7 +101,17 @@ func cloneDefinition(def hypervisor.Definition) hypervisor.Definition {
 // ListDomains returns the host's domains in order of name.
 func (c *conn) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
 	return call(ctx, c, "ListDomains", func(*txn) ([]hypervisor.Domain, error) {
-		return c.host.listed.get(c.host.describeDomains, packDomains), nil
+		return c.host.listed.Get(c.host.describeDomains, listing.PackDomains), nil
+	})
+}
+
+// PeekDomains implements observe.DomainPeeker.
+func (c *conn) PeekDomains(ctx context.Context) ([]hypervisor.Domain, error) {
+	return peekList(ctx, c, "ListDomains", func(*txn) (listSource[hypervisor.Domain], error) {
+		if unread := c.host.unread; unread != nil {
+			return unread.domains, nil
+		}
+		return ready(c.host.listed.Get(c.host.describeDomains, listing.PackDomains)), nil
 	})
 }
 

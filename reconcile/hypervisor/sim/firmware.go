@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/content"
 )
 
 // firmwareFolder holds one file of UEFI variables for each guest. The file is created when the guest first starts on
@@ -27,13 +28,12 @@ func (t *txn) ensureNVRAM(h *host, def *hypervisor.Definition) error {
 		return nil
 	}
 	text := fmt.Sprintf("%s on %s at %s\n", def.UUID, h.name, t.now.UTC())
-	in := &contentBuffer{r: strings.NewReader(text), limit: len(text) + 64, size: int64(len(text))}
-	if err := in.consume(in.size); err != nil {
+	size := int64(len(text))
+	in := content.NewBuffer(strings.NewReader(text), size, len(text)+64)
+	if err := in.Consume(size); err != nil {
 		return err
 	}
-	t.putNVRAM(h, file, &volume{
-		Format: "raw", Bytes: in.size, Size: in.size, Allocated: in.size, Content: in.finish(),
-	})
+	t.putNVRAM(h, file, &volume{Format: "raw", Bytes: size, Size: size, Allocated: size, Content: in.Finish()})
 	return nil
 }
 

@@ -30,16 +30,15 @@ func (w *World) guests() *guestIndex {
 }
 
 func (w *World) indexGuests() *guestIndex {
-	domains := 0
-	for _, h := range w.hosts {
+	hosts, domains := w.completeHosts(), 0
+	for _, h := range hosts {
 		domains += len(h.domains)
 	}
 	x := newGuestIndex(domains)
 	for _, p := range w.shared {
 		x.addRunCounts(p)
 	}
-	for _, name := range w.hostNames() {
-		h := w.hosts[name]
+	for _, h := range hosts {
 		for _, p := range h.pools {
 			x.addRunCounts(p)
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/listing"
 )
 
 // host is one simulated host.
@@ -21,8 +22,9 @@ type host struct {
 	names   map[string]string  // UUIDs by name
 	pools   map[string]*pool   // local ones, by path
 	filters map[string]filters // by UUID of the domain
-	listed  listing[hypervisor.Domain]
-	used    listing[hypervisor.Network] // see usedNetworks
+	listed  listing.Cache[hypervisor.Domain]
+	used    listing.Cache[hypervisor.Network] // see usedNetworks
+	unread  *unreadHost                       // nil once the host is complete
 
 	cut         chan struct{} // closed when connections break
 	queue       []func(*txn)  // calls that wait for a hung libvirtd
@@ -77,7 +79,7 @@ func (h *host) disconnect() {
 
 // HostInfo describes the host by its target's capabilities. The defaults are those of a small modern QEMU host.
 func (c *conn) HostInfo(ctx context.Context) (hypervisor.HostInfo, error) {
-	return call(ctx, c, "HostInfo", func(*txn) (hypervisor.HostInfo, error) { return c.host.info(), nil })
+	return peek(ctx, c, "HostInfo", func(*txn) (hypervisor.HostInfo, error) { return c.host.info(), nil })
 }
 
 func (h *host) info() hypervisor.HostInfo {
@@ -114,18 +116,32 @@ func (c *conn) HostLoad(context.Context) hypervisor.Load {
 	if h.Condition != Up {
 		return hypervisor.Load{}
 	}
-	memory, vcpus := int64(256), 0
+	guests := h.guestLoad()
+	return hypervisor.Load{
+		MemoryMiB: min(256+guests.MemoryMiB, h.target.MemoryMiB),
+		CPU:       min(1, float64(guests.VCPUs)/float64(8*h.target.VCPUs)), HasCPU: true,
+	}
+}
+
+// guestLoad is the memory that a host's guests use, and their running vCPUs.
+type guestLoad struct {
+	MemoryMiB int64
+	VCPUs     int
+}
+
+func (h *host) guestLoad() (load guestLoad) {
+	if h.unread != nil {
+		return h.unread.Load
+	}
 	for _, d := range h.domains {
 		if d.Power.Active() {
-			memory += d.currentDef().MemoryMiB / 2
+			load.MemoryMiB += d.currentDef().MemoryMiB / 2
 		}
 		if d.Power == hypervisor.PowerRunning {
-			vcpus += d.currentDef().VCPUs
+			load.VCPUs += d.currentDef().VCPUs
 		}
 	}
-	return hypervisor.Load{
-		MemoryMiB: min(memory, h.target.MemoryMiB), CPU: min(1, float64(vcpus)/float64(8*h.target.VCPUs)), HasCPU: true,
-	}
+	return load
 }
 
 // parseVersion parses "7.2.0" or "7002000".
@@ -154,7 +170,7 @@ func parseVersion(s string, fallback int) int {
 // Networks lists Options.Networks and the networks from World.AddNetworks. If Options.Networks is nil, it stands for
 // br0, default and every network that the host's domains use.
 func (c *conn) Networks(ctx context.Context) ([]hypervisor.Network, error) {
-	return call(ctx, c, "Networks", func(t *txn) ([]hypervisor.Network, error) {
+	return peek(ctx, c, "Networks", func(t *txn) ([]hypervisor.Network, error) {
 		found := maps.Clone(t.w.networks.present)
 		if found == nil {
 			found = map[hypervisor.Network]bool{}
@@ -165,7 +181,7 @@ func (c *conn) Networks(ctx context.Context) ([]hypervisor.Network, error) {
 		if t.w.opts.Networks == nil {
 			found[hypervisor.Network{Kind: hypervisor.NetworkBridge, Name: "br0", Active: true}] = true
 			found[hypervisor.Network{Kind: hypervisor.NetworkLibvirt, Name: "default", Active: true}] = true
-			for _, n := range c.host.used.get(c.host.usedNetworks, func([]hypervisor.Network) {}) {
+			for _, n := range c.host.used.Get(c.host.usedNetworks, func([]hypervisor.Network) {}) {
 				found[n] = true
 			}
 		}
@@ -207,7 +223,7 @@ func (w *World) reachPeer(h *host, uri string) (*host, error) {
 
 // GetClaim returns the host's claim.
 func (c *conn) GetClaim(ctx context.Context) (hypervisor.Claim, error) {
-	return call(ctx, c, "GetClaim", func(*txn) (hypervisor.Claim, error) {
+	return peek(ctx, c, "GetClaim", func(*txn) (hypervisor.Claim, error) {
 		if c.host.Claim == nil {
 			return hypervisor.Claim{}, fmt.Errorf("claim: %w", hypervisor.ErrNotFound)
 		}

@@ -29,14 +29,11 @@ func (c *conn) VouchPool(want hypervisor.Pool) {
 
 // PeekPool reports an inactive pool without starting it. For other pools it acts like EnsurePool.
 func (c *conn) PeekPool(ctx context.Context, want hypervisor.Pool) (hypervisor.PoolInfo, error) {
-	c.world.mu.Lock()
-	p := c.host.pools[path.Clean(want.Path)]
-	idle := p != nil && p.Idle && !want.Shared
-	c.world.mu.Unlock()
-	if !idle {
-		return c.EnsurePool(ctx, want)
-	}
-	return call(ctx, c, "EnsurePool", func(t *txn) (hypervisor.PoolInfo, error) {
+	return peek(ctx, c, "EnsurePool", func(t *txn) (hypervisor.PoolInfo, error) {
+		p := c.host.pools[path.Clean(want.Path)]
+		if p == nil || !p.Idle || want.Shared {
+			return c.host.ensurePool(t, want)
+		}
 		return hypervisor.PoolInfo{
 			Capacity: t.w.capacity(c.host, p), Available: t.w.freeBytes(c.host, p),
 			Idle: &hypervisor.InactivePool{Name: path.Base(p.path)},
@@ -44,17 +41,19 @@ func (c *conn) PeekPool(ctx context.Context, want hypervisor.Pool) (hypervisor.P
 	})
 }
 
-// PeekVolumes lists the files of a pool without starting it.
+// PeekVolumes implements observe.VolumePeeker.
 func (c *conn) PeekVolumes(ctx context.Context, want hypervisor.Pool) ([]hypervisor.Volume, error) {
-	return call(ctx, c, "ListVolumes", func(t *txn) ([]hypervisor.Volume, error) {
-		if p := c.host.pools[path.Clean(want.Path)]; p != nil && !want.Shared {
-			return p.list(), nil
+	return peekList(ctx, c, "ListVolumes", func(t *txn) (_ listSource[hypervisor.Volume], err error) {
+		p := c.host.pools[path.Clean(want.Path)]
+		if p == nil || want.Shared {
+			if p, err = t.w.findPool(c.host, want); err != nil {
+				return nil, err
+			}
 		}
-		p, err := t.w.findPool(c.host, want)
-		if err != nil {
-			return nil, err
+		if stored := c.host.unread.volumesOf(p); stored != nil {
+			return stored, nil
 		}
-		return p.list(), nil
+		return ready(p.list()), nil
 	})
 }
 

@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 
 	"github.com/novaplan/novaplan/internal/platform"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/packed"
 )
 
 // journal is an append-only file with one line for each transaction, a JSON array of changes. Only the last line can be
@@ -22,7 +21,7 @@ type journal struct {
 	dir    string
 	lock   *os.File
 	sync   bool
-	onHost func(*host) // if set, replay calls it for each host that it has read from a checkpoint
+	lazily bool // replay leaves hosts to be read when they are needed; see summary
 
 	file          *os.File
 	size          int64        // of the file
@@ -84,14 +83,19 @@ func openJournal(dir string, opts Options) (*journal, error) {
 
 // replay applies the journal to an empty world. A torn last line is dropped, because it was never acknowledged.
 func (j *journal) replay(w *World) error {
-	r := bufio.NewReaderSize(j.file, 64<<10)
-	if err := j.replayCheckpoint(w, r); err != nil {
+	info, err := j.file.Stat()
+	if err != nil {
 		return err
 	}
-	for {
+	in := io.NewSectionReader(j.file, 0, info.Size())
+	if err := w.readCheckpoint(in, j.lazily); err != nil {
+		return explainCheckpoint(err)
+	}
+	j.replayed, _ = in.Seek(0, io.SeekCurrent)
+	for r := bufio.NewReaderSize(in, 64<<10); ; {
 		line, err := r.ReadBytes('\n')
 		if errors.Is(err, io.EOF) {
-			return nil
+			return w.broken // A change has needed a host that can't be read.
 		}
 		if err != nil {
 			return err
@@ -108,22 +112,6 @@ func (j *journal) replay(w *World) error {
 		}
 		j.replayed += int64(len(line))
 	}
-}
-
-// replayCheckpoint reads the checkpoint, if the file begins with one.
-func (j *journal) replayCheckpoint(w *World, r *bufio.Reader) error {
-	info, err := j.file.Stat()
-	if err != nil {
-		return err
-	}
-	if err := w.readCheckpoint(r, info.Size(), j.onHost); errors.Is(err, packed.ErrUnknownField) {
-		return fmt.Errorf("%s was written by another version of novaplan (%w); use that one", journalName, err)
-	} else if err != nil {
-		return fmt.Errorf("%s is damaged (%w); remove the folder to begin with new hosts", journalName, err)
-	}
-	read, err := j.file.Seek(0, io.SeekCurrent)
-	j.replayed = read - int64(r.Buffered())
-	return err
 }
 
 // add adds a change to the line of the current transaction.

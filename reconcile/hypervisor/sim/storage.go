@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/listing"
 )
 
 // EmptyDisk is the allocated size of an empty qcow2 file from QEMU, in bytes.
@@ -21,7 +22,7 @@ type pool struct {
 	volumes map[string]*volume
 	used    int64 // sum of Allocated
 	vouched bool  // see VouchPool
-	listed  listing[hypervisor.Volume]
+	listed  listing.Cache[hypervisor.Volume]
 }
 
 // poolState is the journalled state of a pool, other than its volumes.
@@ -121,21 +122,23 @@ func (w *World) freeBytes(h *host, p *pool) int64 {
 func (p *pool) setAllocated(v *volume, allocated int64) {
 	p.used += allocated - v.Allocated
 	v.Allocated = allocated
-	p.listed.forget() // An upload allocates without the journal.
+	p.listed.Forget() // An upload allocates without the journal.
 }
 
 // EnsurePool makes a local pool; a shared one must be mounted.
 func (c *conn) EnsurePool(ctx context.Context, want hypervisor.Pool) (hypervisor.PoolInfo, error) {
-	return call(ctx, c, "EnsurePool", func(t *txn) (hypervisor.PoolInfo, error) {
-		if at := path.Clean(want.Path); !want.Shared && path.IsAbs(at) && c.host.pools[at] == nil {
-			t.logPool(c.host.pool(at))
-		}
-		p, err := t.w.findPool(c.host, want)
-		if err != nil {
-			return hypervisor.PoolInfo{}, err
-		}
-		return hypervisor.PoolInfo{Capacity: t.w.capacity(c.host, p), Available: t.w.freeBytes(c.host, p)}, nil
-	})
+	return call(ctx, c, "EnsurePool", func(t *txn) (hypervisor.PoolInfo, error) { return c.host.ensurePool(t, want) })
+}
+
+func (h *host) ensurePool(t *txn, want hypervisor.Pool) (hypervisor.PoolInfo, error) {
+	if at := path.Clean(want.Path); !want.Shared && path.IsAbs(at) && h.pools[at] == nil {
+		t.logPool(h.pool(at))
+	}
+	p, err := t.w.findPool(h, want)
+	if err != nil {
+		return hypervisor.PoolInfo{}, err
+	}
+	return hypervisor.PoolInfo{Capacity: t.w.capacity(h, p), Available: t.w.freeBytes(h, p)}, nil
 }
 
 // ListVolumes returns the pool's volumes in order of name.
@@ -149,7 +152,9 @@ func (c *conn) ListVolumes(ctx context.Context, want hypervisor.Pool) ([]hypervi
 	})
 }
 
-func (p *pool) list() []hypervisor.Volume { return p.listed.get(p.describeVolumes, packVolumes) }
+func (p *pool) list() []hypervisor.Volume {
+	return p.listed.Get(p.describeVolumes, listing.PackVolumes)
+}
 
 func (p *pool) describeVolumes() []hypervisor.Volume {
 	list := make([]hypervisor.Volume, 0, len(p.volumes))

@@ -80,12 +80,11 @@ func (w *World) Truth() Truth {
 		for uuid, hosts := range w.guests().runs {
 			truth.Runs[uuid] = slices.Sorted(slices.Values(hosts))
 		}
-		for _, name := range w.hostNames() {
-			h := w.hosts[name]
+		for _, h := range w.completeHosts() {
 			truth.Domains = append(truth.Domains, h.truth()...)
 			for _, uuid := range slices.Sorted(maps.Keys(h.filters)) {
 				if h.domains[uuid] == nil {
-					truth.UnusedFilters = append(truth.UnusedFilters, name+" "+uuid)
+					truth.UnusedFilters = append(truth.UnusedFilters, h.name+" "+uuid)
 				}
 			}
 			for _, at := range slices.Sorted(maps.Keys(h.pools)) {

@@ -3,23 +3,17 @@ package sim
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"io"
 	"path"
-	"sync"
 	"time"
 
-	"github.com/klauspost/compress/flate"
-
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/content"
 )
 
 // transferSteps is how often a transfer that takes time reports its progress.
 const transferSteps = 20
-
-// skipBeyond is the size in bytes above which an upload's content is skipped without testing how well it compresses.
-const skipBeyond = 1 << 20
 
 // UploadVolume fills a volume. Content that exceeds Options.KeepContent isn't kept, and isn't even read if r can seek.
 func (c *conn) UploadVolume(
@@ -44,9 +38,9 @@ func (c *conn) upload(
 	if err != nil {
 		return 0, err
 	}
-	in := &contentBuffer{r: r, limit: c.world.opts.KeepContent, size: size}
+	in := content.NewBuffer(r, size, c.world.opts.KeepContent)
 	err = c.transfer(ctx, method, admitted.cut, size, progress, func(n int64) (err error) {
-		if err = in.consume(n); err == nil {
+		if err = in.Consume(n); err == nil {
 			c.world.transact(func(t *txn) { err = into.write(t, n) })
 		}
 		return err
@@ -54,9 +48,9 @@ func (c *conn) upload(
 	if err != nil {
 		return 0, fmt.Errorf("volume %s: %w", name, err)
 	}
-	content := in.finish() // Deflating under the world's lock would hold up all hosts.
+	deflated := in.Finish() // Deflating under the world's lock would hold up all hosts.
 	_, err = call(ctx, c.withoutFaults(), method, func(t *txn) (none, error) {
-		into.finish(t, size, in.head, content)
+		into.finish(t, size, in.Head(), deflated)
 		return none{}, nil
 	})
 	if err == nil && admitted.lost {
@@ -166,13 +160,13 @@ func (o *openVolume) write(t *txn, n int64) error {
 }
 
 // finish marks the content as complete. A qcow2 volume takes its virtual size from its header.
-func (o *openVolume) finish(t *txn, size int64, head, content []byte) {
+func (o *openVolume) finish(t *txn, size int64, head, deflated []byte) {
 	v := o.file
-	v.Incomplete, v.Size, v.Content = false, size, content
+	v.Incomplete, v.Size, v.Content = false, size, deflated
 	if v.Format == "raw" {
 		v.Bytes = max(v.Bytes, size)
-	} else {
-		v.readHeader(head)
+	} else if h, ok := content.ParseHeader(head); ok {
+		v.Bytes, v.BackingPath, v.Written = h.Bytes, h.BackingPath, writeMark{h.WrittenBy, h.WrittenRun}
 	}
 	if o.isLinked() {
 		t.logVolume(o.pool, o.name)
@@ -188,7 +182,7 @@ func (c *conn) DownloadVolume(
 	if admitted.err != nil || admitted.dropped || admitted.lost {
 		return c.admissionError(method, admitted)
 	}
-	content, err := call(ctx, c.withoutFaults(), method, func(t *txn) (*volumeReader, error) {
+	file, err := call(ctx, c.withoutFaults(), method, func(t *txn) (*volumeReader, error) {
 		_, v, err := t.w.findVolume(c.host, want, name)
 		if err != nil {
 			return nil, err
@@ -198,8 +192,8 @@ func (c *conn) DownloadVolume(
 	if err != nil {
 		return err
 	}
-	return c.transfer(ctx, method, admitted.cut, content.size, progress, func(n int64) error {
-		_, err := io.CopyN(w, content, n)
+	return c.transfer(ctx, method, admitted.cut, file.size, progress, func(n int64) error {
+		_, err := io.CopyN(w, file, n)
 		return err
 	})
 }
@@ -213,15 +207,15 @@ type volumeReader struct {
 func (v *volume) reader(name string) (*volumeReader, error) {
 	switch {
 	case v.Content != nil:
-		padded := io.MultiReader(flate.NewReader(bytes.NewReader(v.Content)), zeros{})
-		return &volumeReader{io.LimitReader(padded, v.Size), v.Size}, nil
+		return &volumeReader{content.NewReader(v.Content, v.Size), v.Size}, nil
 	case v.Size > 0:
 		return nil, fmt.Errorf("volume %s: %w: the simulation kept none of its %d bytes",
 			name, hypervisor.ErrUnsupported, v.Size)
 	case v.Format == "raw":
-		return &volumeReader{io.LimitReader(zeros{}, v.Bytes), v.Bytes}, nil
+		return &volumeReader{content.NewReader(nil, v.Bytes), v.Bytes}, nil
 	}
-	return &volumeReader{bytes.NewReader(qcow2Header(v)), qcow2HeadSize}, nil
+	h := content.Header{Bytes: v.Bytes, BackingPath: v.BackingPath, WrittenBy: v.Written.By, WrittenRun: v.Written.Run}
+	return &volumeReader{bytes.NewReader(h.Encode()), content.HeadSize}, nil
 }
 
 // fileBytes is the length of the file.
@@ -232,178 +226,5 @@ func (v *volume) fileBytes() int64 {
 	case v.Format == "raw":
 		return v.Bytes
 	}
-	return qcow2HeadSize
-}
-
-// zeros reads as an endless empty disk.
-type zeros struct{}
-
-func (zeros) Read(p []byte) (int, error) {
-	clear(p)
-	return len(p), nil
-}
-
-// The qcow2 header is big-endian. It has the magic and version, then the offset of the backing file's path at byte 8,
-// the path's length at byte 16, and the virtual size at byte 24.
-const (
-	qcow2Magic    = "QFI\xfb"
-	qcow2HeadSize = 1200 // with room for a path
-	qcow2PathAt   = 104
-)
-
-// readHeader sets the volume's size, backing file and last write from a qcow2 header. It ignores other content.
-func (v *volume) readHeader(head []byte) {
-	if len(head) < 32 || string(head[:4]) != qcow2Magic {
-		return
-	}
-	v.Bytes = int64(binary.BigEndian.Uint64(head[24:]))
-	at, length := binary.BigEndian.Uint64(head[8:]), uint64(binary.BigEndian.Uint32(head[16:]))
-	size := uint64(len(head))
-	if v.BackingPath = ""; at > 0 && at <= size && length <= size-at {
-		v.BackingPath = string(head[at : at+length])
-	}
-	v.Written = decodeWriteMark(head)
-}
-
-// qcow2Header builds the header of a qcow2 file. For a disk that guests write, the header is the only content that is
-// simulated.
-func qcow2Header(v *volume) []byte {
-	head := make([]byte, qcow2HeadSize)
-	copy(head, qcow2Magic)
-	binary.BigEndian.PutUint32(head[4:], 2)
-	binary.BigEndian.PutUint32(head[20:], 16)
-	binary.BigEndian.PutUint64(head[24:], uint64(v.Bytes))
-	if v.BackingPath != "" {
-		binary.BigEndian.PutUint64(head[8:], qcow2PathAt)
-		binary.BigEndian.PutUint32(head[16:], uint32(copy(head[qcow2PathAt:], v.BackingPath)))
-	}
-	v.Written.encode(head)
-	return head
-}
-
-// contentBuffer reads an upload and keeps it, deflated, as long as it is small.
-type contentBuffer struct {
-	r     io.Reader
-	limit int   // limit of the compressed size
-	size  int64 // expected size of the upload
-	head  []byte
-
-	compressor *compressor
-	zeros      int64 // trailing zeros, deflated only if other data follows
-	overflowed bool  // the content is too large to keep
-}
-
-// compressor is a deflater with its input and output buffers.
-type compressor struct {
-	*flate.Writer
-	block    [contentBlock]byte
-	deflated bytes.Buffer
-}
-
-// compressors are reused, because creating one clears more memory than most uploads contain.
-var compressors = sync.Pool{New: func() any {
-	w, _ := flate.NewWriter(nil, flate.BestSpeed) // a valid level never fails
-	return &compressor{Writer: w}
-}}
-
-// consume reads n more bytes.
-func (in *contentBuffer) consume(n int64) error {
-	if in.compressor == nil {
-		in.compressor = compressors.Get().(*compressor)
-		in.compressor.deflated.Reset()
-		in.compressor.Reset(&in.compressor.deflated)
-	}
-	if missing := qcow2HeadSize - int64(len(in.head)); missing > 0 {
-		part := in.compressor.block[:min(missing, n)]
-		if _, err := io.ReadFull(in.r, part); err != nil {
-			return unexpectedEOF(err)
-		}
-		in.head = append(in.head, part...)
-		if _, err := in.compressor.Write(part); err != nil {
-			return err
-		}
-		n -= int64(len(part))
-	}
-	if s, ok := in.r.(io.Seeker); ok && in.size > max(int64(in.limit), skipBeyond) {
-		in.overflowed = true
-		return skip(s, n)
-	}
-	for ; n > 0; n -= contentBlock {
-		block := in.compressor.block[:min(n, contentBlock)]
-		if _, err := io.ReadFull(in.r, block); err != nil {
-			return unexpectedEOF(err)
-		}
-		if err := in.add(block); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// contentBlock is how many bytes of an upload are processed at once.
-const contentBlock = 4 << 10
-
-// add keeps a block. The zeros at the end of a file, which are most of a config drive, cost nothing.
-func (in *contentBuffer) add(block []byte) error {
-	if block[0] == 0 && bytes.Equal(block[1:], block[:len(block)-1]) {
-		in.zeros += int64(len(block))
-		return nil
-	}
-	if _, err := io.CopyN(in, zeros{}, in.zeros); err != nil {
-		return err
-	}
-	in.zeros = 0
-	_, err := in.Write(block)
-	return err
-}
-
-// unexpectedEOF turns io.EOF into io.ErrUnexpectedEOF, because the caller announced more data.
-func unexpectedEOF(err error) error {
-	if err == io.EOF {
-		return io.ErrUnexpectedEOF
-	}
-	return err
-}
-
-// Write compresses p, or discards it once the limit is exceeded.
-func (in *contentBuffer) Write(p []byte) (int, error) {
-	if in.overflowed {
-		return len(p), nil
-	}
-	if in.compressor.deflated.Len() > in.limit {
-		in.overflowed = true
-		return len(p), nil
-	}
-	return in.compressor.Write(p)
-}
-
-// finish ends the upload and returns the deflated content, or nil if it was too large.
-func (in *contentBuffer) finish() []byte {
-	if in.compressor == nil {
-		return nil
-	}
-	p := in.compressor
-	in.compressor = nil
-	defer compressors.Put(p)
-	if err := p.Close(); in.overflowed || err != nil || p.deflated.Len() > in.limit {
-		return nil
-	}
-	return bytes.Clone(p.deflated.Bytes())
-}
-
-// skip moves s by n bytes that must exist.
-func skip(s io.Seeker, n int64) error {
-	at, err := s.Seek(0, io.SeekCurrent)
-	if err != nil {
-		return err
-	}
-	end, err := s.Seek(0, io.SeekEnd)
-	if err != nil {
-		return err
-	}
-	if end-at < n {
-		return io.ErrUnexpectedEOF
-	}
-	_, err = s.Seek(at+n, io.SeekStart)
-	return err
+	return content.HeadSize
 }

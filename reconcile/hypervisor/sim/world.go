@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/schedule"
 )
@@ -88,7 +89,8 @@ type World struct {
 	deletions  []Deletion
 	violations []Violation
 	journal    *journal  // nil for an in-memory world
-	broken     error     // why the journal can't be written
+	source     *os.File  // the journal that a copy reads its hosts from
+	broken     error     // why the journal can't be written, or the source be read
 	lastRepair time.Time // time of the last attempt to repair the journal
 	closed     bool
 }
@@ -149,10 +151,15 @@ func OpenCopy(dir string, opts Options) (*World, error) {
 	if err != nil {
 		return nil, fmt.Errorf("simulated hosts: %w", err)
 	}
-	defer file.Close()
 	w := New(opts)
 	w.index = nil
-	if err := (&journal{file: file, onHost: (*host).prepareListings}).replay(w); err != nil {
+	j := &journal{file: file, lazily: platform.ReplacesOpenFiles} // The other process must be able to compact it.
+	if err = j.replay(w); err == nil && j.lazily {
+		w.source = file
+	} else {
+		_ = file.Close() // It was only read.
+	}
+	if err != nil {
 		return nil, fmt.Errorf("simulated hosts in %s: %w", dir, err)
 	}
 	w.mu.Lock()
@@ -179,6 +186,9 @@ func (w *World) Close() error {
 			h.unsubscribe(s)
 		}
 	}
+	if w.source != nil {
+		return w.source.Close()
+	}
 	if w.journal == nil {
 		return nil
 	}
@@ -197,7 +207,10 @@ func (w *World) Open(_ context.Context, target hypervisor.Target) (hypervisor.Ho
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	h := w.host(name)
+	h := w.hosts[name] // It may stay incomplete.
+	if h == nil {
+		h = w.host(name)
+	}
 	h.setTarget(target)
 	return &conn{world: w, host: h, name: name, closed: make(chan struct{})}, nil
 }
@@ -221,9 +234,10 @@ func hostName(uri string) (string, error) {
 	return u.Host, nil
 }
 
-// host returns the host of that name, with default resources when it is new.
+// host returns the complete host of that name, with default resources when it is new.
 func (w *World) host(name string) *host {
 	if h := w.hosts[name]; h != nil {
+		h.complete()
 		return h
 	}
 	h := newHost(name)

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"encoding/binary"
 	"path"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -66,6 +65,7 @@ func (w *World) existsInOtherPool(file writeMark, except *pool) bool {
 		if h.Condition == Down { // its files count as lost
 			continue
 		}
+		h.complete()
 		for _, p := range h.pools {
 			if has(p) {
 				return true
@@ -73,25 +73,4 @@ func (w *World) existsInOtherPool(file writeMark, except *pool) bool {
 		}
 	}
 	return false
-}
-
-// The offsets of the writeMark in the simulator's qcow2 headers.
-const (
-	writtenRunAt = 40
-	writtenByAt  = 1140
-	uuidLength   = 36
-)
-
-// encode writes the mark into a qcow2 header.
-func (w writeMark) encode(head []byte) {
-	binary.BigEndian.PutUint64(head[writtenRunAt:], w.Run)
-	copy(head[writtenByAt:writtenByAt+uuidLength], w.By)
-}
-
-// decodeWriteMark reads the mark from a qcow2 header. A file that the simulator didn't write has the zero mark.
-func decodeWriteMark(head []byte) writeMark {
-	if len(head) < qcow2HeadSize || head[writtenByAt] == 0 {
-		return writeMark{}
-	}
-	return writeMark{string(head[writtenByAt : writtenByAt+uuidLength]), binary.BigEndian.Uint64(head[writtenRunAt:])}
 }

@@ -2,6 +2,7 @@ package packed
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"math"
 	"strings"
@@ -44,8 +45,12 @@ func stream[T any](t testing.TB, values ...T) []byte {
 	return out.Bytes()
 }
 
+func section(data []byte, size int) *io.SectionReader {
+	return io.NewSectionReader(bytes.NewReader(data), 0, int64(size))
+}
+
 func first[T any](data []byte) (v T, err error) {
-	err = NewReader[T](bytes.NewReader(data), int64(len(data))).Read(&v)
+	err = NewReader[T](section(data, len(data))).Read(&v)
 	return v, err
 }
 
@@ -68,8 +73,9 @@ func TestValuesComeBack(t *testing.T) {
 	})
 	rapid.Check(t, func(rt *rapid.T) {
 		want := append(rapid.SliceOfN(values, 0, 3).Draw(rt, "values"), filled(), sample{})
-		in := bytes.NewBuffer(append(stream(t, want...), "the rest"...))
-		r, got := NewReader[sample](in, int64(in.Len())), make([]sample, len(want))
+		data := append(stream(t, want...), "the rest"...)
+		in := section(data, len(data))
+		r, got := NewReader[sample](in), make([]sample, len(want))
 		for i := range got {
 			if err := r.Read(&got[i]); err != nil {
 				rt.Fatal(err)
@@ -78,10 +84,27 @@ func TestValuesComeBack(t *testing.T) {
 		if diff := cmp.Diff(want, got, cmpopts.IgnoreUnexported(sample{}), cmpopts.EquateEmpty()); diff != "" {
 			rt.Fatal(diff)
 		}
-		if in.String() != "the rest" {
-			rt.Fatalf("%q is left unread", in)
+		if rest, _ := io.ReadAll(in); string(rest) != "the rest" {
+			rt.Fatalf("%q is left unread", rest)
 		}
 	})
+}
+
+func TestASkippedValueCanBeReadLater(t *testing.T) {
+	data := stream(t, filled(), sample{Name: "second"})
+	r := NewReader[sample](section(data, len(data)))
+	var skipped, second sample
+	read, err := r.Skip()
+	if err = errors.Join(err, r.Read(&second), read(&skipped)); err != nil || second.Name != "second" {
+		t.Fatalf("%+v, %v", second, err)
+	}
+	if diff := cmp.Diff(filled(), skipped, cmpopts.IgnoreUnexported(sample{})); diff != "" {
+		t.Error(diff)
+	}
+	other := NewReader[struct{ Name label }](section(data, len(data)))
+	if _, err := other.Skip(); err != nil || other.HasSameFields() || !r.HasSameFields() {
+		t.Errorf("the types are not told apart: %v", err)
+	}
 }
 
 func TestAnAppendLeavesOtherValuesAlone(t *testing.T) {
@@ -112,7 +135,7 @@ func TestACutStreamIsRefused(t *testing.T) {
 	for end := range len(data) {
 		// The size may be that of a file which has shrunk since.
 		for _, size := range []int{end, len(data)} {
-			if err := NewReader[sample](bytes.NewReader(data[:end]), int64(size)).Read(new(sample)); err == nil {
+			if err := NewReader[sample](section(data[:end], size)).Read(new(sample)); err == nil {
 				t.Errorf("%d of %d bytes were read", end, len(data))
 			}
 		}

@@ -1,39 +1,60 @@
 package packed
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"reflect"
 	"slices"
-	"strings"
+	"sync"
 	"time"
 )
 
-// Reader reads the values of a stream. It reads nothing beyond the frame that it is asked for.
+// Reader reads the values of a stream. It reads nothing beyond the frame that it is asked for, so the frames of
+// several streams may take turns in one input.
 type Reader[T any] struct {
-	in     io.LimitedReader
+	in     *io.SectionReader
+	fields []string
 	decode decoder // nil until the fields are read
-	buffer []byte
 }
 
-// NewReader returns a reader of a stream that has at most size bytes. The size keeps a damaged length from being
-// allocated.
-func NewReader[T any](in io.Reader, size int64) *Reader[T] {
-	return &Reader[T]{in: io.LimitedReader{R: in, N: size}, buffer: make([]byte, 32<<10)}
-}
+// NewReader returns a reader of the stream that begins at the position of in.
+func NewReader[T any](in *io.SectionReader) *Reader[T] { return &Reader[T]{in: in} }
 
 // Read decodes the next value into v, which must be zero. The caller must know when the stream ends.
 func (r *Reader[T]) Read(v *T) error {
-	if r.decode == nil {
-		var fields []string
-		if err := r.readFrame(newDecoder(reflect.TypeOf(fields), "", nil), &fields); err != nil {
-			return err
-		}
-		r.decode = newDecoder(reflect.TypeFor[T](), "", fields)
+	read, err := r.Skip()
+	if err != nil {
+		return err
 	}
-	return r.readFrame(r.decode, v)
+	return read(v)
+}
+
+// Skip passes over the next value, and returns a function that reads it later. Several goroutines may call such
+// functions at once, and each any number of times.
+func (r *Reader[T]) Skip() (read func(*T) error, err error) {
+	if r.decode == nil {
+		at, err := r.skipFrame()
+		if err == nil {
+			err = r.readFrame(at, newDecoder(reflect.TypeOf(r.fields), "", nil), &r.fields)
+		}
+		if err != nil {
+			return nil, err
+		}
+		r.decode = newDecoder(reflect.TypeFor[T](), "", r.fields)
+	}
+	at, err := r.skipFrame()
+	return func(v *T) error { return r.readFrame(at, r.decode, v) }, err
+}
+
+// HasSameFields reports whether the stream was written from a type with exactly the fields of T. That is known after
+// the first Read or Skip.
+func (r *Reader[T]) HasSameFields() bool {
+	var own []string
+	newEncoder(reflect.TypeFor[T](), "", &own)
+	return slices.Equal(own, r.fields)
 }
 
 // ErrUnknownField means that a value was written from a type with another field.
@@ -41,27 +62,34 @@ var ErrUnknownField = errors.New("unknown field")
 
 var errDamaged = errors.New("a value is cut off or malformed")
 
-func (r *Reader[T]) readFrame(decode decoder, into any) error {
+// extent is where the sections of a frame are.
+type extent struct{ start, values, blobs int64 }
+
+func (r *Reader[T]) skipFrame() (extent, error) {
 	var lengths [16]byte
-	if _, err := io.ReadFull(&r.in, lengths[:]); err != nil {
-		return err
+	if _, err := io.ReadFull(r.in, lengths[:]); err != nil {
+		return extent{}, err
 	}
+	start, _ := r.in.Seek(0, io.SeekCurrent) // Only a position before the start is an error.
 	values, blobs := binary.BigEndian.Uint64(lengths[:]), binary.BigEndian.Uint64(lengths[8:])
-	if left := uint64(r.in.N); values > left || blobs > left-values {
-		return io.ErrUnexpectedEOF
+	if left := uint64(r.in.Size() - start); values > left || blobs > left-values {
+		return extent{}, io.ErrUnexpectedEOF
 	}
-	var text strings.Builder
-	text.Grow(int(values))
-	if _, err := io.CopyBuffer(&text, io.LimitReader(&r.in, int64(values)), r.buffer); err != nil {
+	_, err := r.in.Seek(int64(values+blobs), io.SeekCurrent)
+	return extent{start, int64(values), int64(blobs)}, err
+}
+
+var buffers = sync.Pool{New: func() any { return new([]byte) }}
+
+func (r *Reader[T]) readFrame(at extent, decode decoder, into any) error {
+	buffer := buffers.Get().(*[]byte)
+	defer buffers.Put(buffer)
+	data := slices.Grow((*buffer)[:0], int(at.values+at.blobs))[:at.values+at.blobs]
+	*buffer = data
+	if n, err := r.in.ReadAt(data, at.start); n < len(data) {
 		return err
 	}
-	if uint64(text.Len()) < values {
-		return io.ErrUnexpectedEOF
-	}
-	c := cursor{values: text.String(), blobs: make([]byte, blobs)}
-	if _, err := io.ReadFull(&r.in, c.blobs); err != nil {
-		return err
-	}
+	c := cursor{values: string(data[:at.values]), blobs: bytes.Clone(data[at.values:])}
 	if decode(&c, reflect.ValueOf(into).Elem()); len(c.values)+len(c.blobs) > 0 {
 		c.fail(errDamaged)
 	}
@@ -176,8 +204,8 @@ func newSliceDecoder(decode decoder) decoder {
 }
 
 func newMapDecoder(t reflect.Type, decode decoder) decoder {
-	key, value := reflect.New(t.Key()).Elem(), reflect.New(t.Elem()).Elem()
 	return func(c *cursor, v reflect.Value) {
+		key, value := reflect.New(t.Key()).Elem(), reflect.New(t.Elem()).Elem()
 		n := c.cutLength()
 		v.Set(reflect.MakeMapWithSize(t, n))
 		for i := 0; i < n && c.err == nil; i++ {
