@@ -16,6 +16,8 @@ type node[V any] struct {
 	keys     []string   // in order; an inner node has the smallest key below each child
 	values   []V        // leaves only
 	children []*node[V] // inner nodes only
+
+	later func() Map[V] // set instead of all those in the root of a map that is built when it is first used
 }
 
 func (n *node[V]) isLeaf() bool { return n.children == nil }
@@ -196,4 +198,41 @@ func mapOfKeys[V any](keys []string, value func(times int) V) Map[V] {
 		all.keys, all.values, keys = append(all.keys, keys[0]), append(all.values, value(times)), keys[times:]
 	}
 	return Map[V]{all.asRoot(), len(all.keys)}
+}
+
+// mapBuilder builds a map from entries that are added in key order, without a list of them all. The zero value is
+// ready for use. Other orders work too, but are slow.
+type mapBuilder[V any] struct {
+	leaves    node[V] // their parent
+	len       int
+	unordered []edit[V] // the entries from the first that was out of order on
+}
+
+func (b *mapBuilder[V]) add(key string, v V) {
+	var leaf *node[V]
+	if n := len(b.leaves.children); n > 0 {
+		leaf = b.leaves.children[n-1]
+	}
+	if b.unordered != nil || leaf != nil && key <= leaf.keys[len(leaf.keys)-1] {
+		b.unordered = append(b.unordered, edit[V]{key: key, value: v})
+		return
+	}
+	if leaf == nil || len(leaf.keys) == fanout {
+		leaf = &node[V]{keys: make([]string, 0, fanout), values: make([]V, 0, fanout)}
+		b.leaves.keys, b.leaves.children = append(b.leaves.keys, key), append(b.leaves.children, leaf)
+	}
+	leaf.keys, leaf.values = append(leaf.keys, key), append(leaf.values, v)
+	b.len++
+}
+
+func (b *mapBuilder[V]) build() Map[V] {
+	all := &node[V]{keys: b.leaves.keys, children: b.leaves.children}
+	if n := len(all.children); n > 1 { // The last leaf may be too small.
+		all = all.replace(n-2, n, all.children[n-2].join(all.children[n-1]))
+	}
+	m := Map[V]{all.asRoot(), b.len}
+	for _, e := range b.unordered {
+		m = m.With(e.key, e.value)
+	}
+	return m
 }

@@ -39,6 +39,10 @@ func cutHead(data []byte) (major byte, argument uint64, rest []byte, ok bool) {
 // skipValue returns what follows the first value of data.
 func skipValue(data []byte) (rest []byte, ok bool) {
 	for left := uint64(1); left > 0; left-- {
+		if len(data) > 0 && data[0]-cborText<<5 < cborOneByte && int(data[0]&0x1f) < len(data) { // Most are short texts.
+			data = data[1+data[0]&0x1f:]
+			continue
+		}
 		major, n, rest, ok := cutHead(data)
 		if !ok || major >= cborBytes && major <= cborMap && n > uint64(len(rest)) {
 			return nil, false

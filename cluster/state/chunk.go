@@ -125,21 +125,27 @@ func digests(chunks []Chunk) []string {
 	return names
 }
 
-// decompress returns the content of each chunk.
-func decompress(chunks []Chunk) ([][]byte, error) {
-	parts := make([][]byte, len(chunks))
-	total := 0
+// decompress returns the content of the chunks in one piece, because a large item spans chunks.
+func decompress(chunks []Chunk) (data []byte, err error) {
+	size := 0
 	for i := range chunks {
-		raw, err := decompressor.DecodeAll(chunks[i].Data, nil)
-		if err != nil {
+		var head zstd.Header
+		if head.Decode(chunks[i].Data) == nil {
+			size += int(min(max(head.FrameContentSize, 256), maxRawChunk)) // A smaller frame doesn't tell.
+		}
+	}
+	data = make([]byte, 0, min(size, maxDecoded))
+	var raw []byte
+	for i := range chunks {
+		if raw, err = decompressor.DecodeAll(chunks[i].Data, raw[:0]); err != nil {
 			return nil, fmt.Errorf("chunk %.12s: %w: %v", chunks[i].Digest, ErrCorrupt, err)
 		}
-		if total += len(raw); total > maxDecoded {
+		if len(data)+len(raw) > maxDecoded {
 			return nil, fmt.Errorf("chunks hold more than %d bytes: %w", maxDecoded, ErrCorrupt)
 		}
-		parts[i] = raw
+		data = append(data, raw...)
 	}
-	return parts, nil
+	return data, nil
 }
 
 // EncodeOperations packs the operations of a plan into chunks for Approve.OperationChunks.
@@ -156,12 +162,12 @@ func EncodeOperations(ops []Operation) ([]Chunk, error) {
 
 // DecodeOperations reads what EncodeOperations wrote.
 func DecodeOperations(chunks ...Chunk) ([]Operation, error) {
-	parts, err := decompress(chunks)
+	data, err := decompress(chunks)
 	if err != nil {
 		return nil, err
 	}
 	// Operations are large, so their list is allocated once.
-	data, count := bytes.Join(parts, nil), 0
+	count := 0
 	for rest, ok := skipValue(data); ok; rest, ok = skipValue(rest) {
 		count++
 	}

@@ -19,6 +19,7 @@ type lookupTables struct {
 	migrated   Map[struct{}] // (instance, id of a finished migration)
 	fetched    Map[string]   // (URL without a checksum, instance built from it): image digest
 	open       int           // operations that have not ended
+	failed     int           // operations that have failed
 	of         tableVersions // the tables that these describe; see isIndexed
 }
 
@@ -28,9 +29,22 @@ const keySep = "\x00"
 // must be reindexed before Apply.
 func (st State) Reindex() State {
 	n := st.Instances.Len()
-	t := transition{State: st, batch: &indexBatch{
-		used: UsageOf(st), residents: make([]string, 0, n), addresses: make([]string, 0, n),
-	}}
+	return st.reindex(&indexBatch{residents: make([]string, 0, n), addresses: make([]string, 0, n)})
+}
+
+// reindexLazily is Reindex, but builds the two tables that have a key for each instance when one is first used.
+func (st State) reindexLazily(once func(func()) func()) State {
+	var whole lookupTables
+	build := once(func() { whole = st.Reindex().index })
+	indexed := st.reindex(&indexBatch{withoutKeys: true})
+	indexed.index.residents = deferredMap(build, &whole.residents)
+	indexed.index.addresses = deferredMap(build, &whole.addresses)
+	return indexed
+}
+
+func (st State) reindex(batch *indexBatch) State {
+	batch.used = UsageOf(st)
+	t := transition{State: st, batch: batch}
 	t.index = lookupTables{}
 	for _, in := range st.Instances.All() {
 		t.indexInstance(in, 1)
@@ -61,9 +75,10 @@ func (st State) PoolUsed(host spec.Address, pool Pool) int64 {
 
 // indexBatch collects index entries during Reindex, so that each table is built in one pass.
 type indexBatch struct {
-	used      map[spec.Address]Usage
-	residents []string
-	addresses []string // once for each reference
+	used        map[spec.Address]Usage
+	residents   []string
+	addresses   []string // once for each reference
+	withoutKeys bool     // leave those two empty
 }
 
 func (b *indexBatch) flush(t *transition) {
@@ -76,6 +91,9 @@ func (b *indexBatch) flush(t *transition) {
 	})
 	delete(b.used, "")
 	for address, used := range b.used {
+		if h, ok := t.Hosts.Get(string(address)); ok && h.Used == used {
+			continue
+		}
 		h := t.hostCopy(address)
 		h.Used = used
 		t.Hosts = t.Hosts.With(string(address), h)
@@ -158,6 +176,9 @@ func (t *transition) indexInstance(in *Instance, sign int) {
 }
 
 func (t *transition) indexOperation(op *Operation, sign int) {
+	if op.Phase == Failed {
+		t.index.failed += sign
+	}
 	if op.Phase.Final() {
 		if op.Action == Migrate {
 			updateIndex(&t.index.migrated, string(op.Instance)+keySep+op.ID, struct{}{}, sign)
@@ -210,6 +231,9 @@ func indexedAlike(a, b *Instance) bool {
 }
 
 func (t *transition) indexResident(host, instance spec.Address, sign int) {
+	if t.batch != nil && t.batch.withoutKeys {
+		return
+	}
 	key := string(host) + keySep + string(instance)
 	if t.batch != nil {
 		t.batch.residents = append(t.batch.residents, key)
@@ -219,6 +243,9 @@ func (t *transition) indexResident(host, instance spec.Address, sign int) {
 }
 
 func (t *transition) indexAddresses(owner spec.Address, nics []NIC, sign int) {
+	if t.batch != nil && t.batch.withoutKeys {
+		return
+	}
 	for _, nic := range nics {
 		for ip := range nic.IPs {
 			key := addressKey(nic.Network, ip) + string(owner)

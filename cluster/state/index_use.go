@@ -35,23 +35,26 @@ func (st State) indexedLike(before *State) State {
 // Open yields the operations that have not ended, in key order.
 func (st State) Open() iter.Seq[*Operation] {
 	return func(yield func(*Operation) bool) {
-		left := st.Operations.Len()
-		if st.isIndexed() {
-			left = st.index.open
+		left := st.index.open
+		if !st.isIndexed() {
+			left = st.Operations.Len()
+		}
+		if left == 0 {
+			return
 		}
 		for _, op := range st.Operations.All() {
-			if left == 0 {
-				return
-			}
 			if op.Phase.Final() {
 				continue
 			}
-			if left--; !yield(op) {
+			if left--; !yield(op) || left == 0 {
 				return
 			}
 		}
 	}
 }
+
+// MayHaveFailures reports whether an operation may be in the phase Failed.
+func (st State) MayHaveFailures() bool { return st.index.failed > 0 || !st.isIndexed() }
 
 // Allocated returns what UsageOf and PoolUsageOf do, except that an unused host or pool may have no entry.
 func (st State) Allocated() (hosts map[spec.Address]Usage, pools map[string]int64) {

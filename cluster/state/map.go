@@ -17,9 +17,25 @@ type Map[V any] struct {
 	len  int
 }
 
+// deferredMap returns a map that stands for *m, which ensure sets when it is first called.
+func deferredMap[V any](ensure func(), m *Map[V]) Map[V] {
+	return Map[V]{root: &node[V]{later: func() Map[V] {
+		ensure()
+		return *m
+	}}}
+}
+
+// built returns m with its nodes. Whatever reads them or the length begins with it.
+func (m Map[V]) built() Map[V] {
+	if m.root != nil && m.root.later != nil {
+		return m.root.later()
+	}
+	return m
+}
+
 // Get returns the value of key and whether there is one.
 func (m Map[V]) Get(key string) (V, bool) {
-	if n := m.root; n != nil {
+	if n := m.built().root; n != nil {
 		for !n.isLeaf() {
 			n = n.children[n.childFor(key)]
 		}
@@ -32,11 +48,11 @@ func (m Map[V]) Get(key string) (V, bool) {
 }
 
 // Len returns the number of keys.
-func (m Map[V]) Len() int { return m.len }
+func (m Map[V]) Len() int { return m.built().len }
 
 // With returns m with key set to v.
 func (m Map[V]) With(key string, v V) Map[V] {
-	if m.root == nil {
+	if m = m.built(); m.root == nil {
 		m.root = &node[V]{}
 	}
 	root, added := m.root.with(key, v)
@@ -51,12 +67,13 @@ func (m Map[V]) Without(key string) Map[V] {
 	if _, ok := m.Get(key); !ok {
 		return m
 	}
+	m = m.built()
 	return Map[V]{m.root.without(key).asRoot(), m.len - 1}
 }
 
 // first returns the smallest key and its value; the map must not be empty.
 func (m Map[V]) first() (string, V) {
-	key := m.root.keys[0]
+	key := m.built().root.keys[0]
 	v, _ := m.Get(key)
 	return key, v
 }
@@ -64,8 +81,8 @@ func (m Map[V]) first() (string, V) {
 // from yields keys and values in key order, beginning with the first key that isn't smaller than start.
 func (m Map[V]) from(start string) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
-		if m.root != nil {
-			m.root.ascend(start, yield)
+		if root := m.built().root; root != nil {
+			root.ascend(start, yield)
 		}
 	}
 }
@@ -95,6 +112,7 @@ func (m Map[V]) Prefix(prefix string) iter.Seq2[string, V] {
 // the other, the cost depends on the number of changes, not on the size of the maps.
 func Changed[V comparable](before, now Map[V]) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
+		before, now := before.built(), now.built()
 		if now.root == nil {
 			return
 		}
@@ -113,7 +131,10 @@ func (m Map[V]) Edit(change func(put func(key string, v V), remove func(key stri
 		func(key string, v V) { edits = append(edits, edit[V]{key, v, len(edits) + 1, true}) },
 		func(key string) { edits = append(edits, edit[V]{key: key, number: len(edits) + 1}) },
 	)
-	if len(edits) <= m.len/4 { // too few to be worth a new tree
+	if len(edits) == 0 {
+		return m
+	}
+	if len(edits) <= m.Len()/4 { // too few to be worth a new tree
 		for _, e := range edits {
 			if e.present {
 				m = m.With(e.key, e.value)

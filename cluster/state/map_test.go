@@ -118,3 +118,28 @@ func TestMapOfKeysCountsThem(t *testing.T) {
 		}
 	}
 }
+
+func TestABuiltMapCanBeChanged(t *testing.T) {
+	for _, n := range []int{0, 1, fanout, fanout + 1, fanout*fanout + 1, 2000} {
+		for _, late := range [][]int{nil, {0}, {n / 2, 5000, 7}} {
+			var b mapBuilder[int]
+			plain := map[string]int{}
+			add := func(i, v int) { b.add(fmt.Sprintf("%04d", i), v); plain[fmt.Sprintf("%04d", i)] = v }
+			for i := range n {
+				add(i, 1)
+			}
+			for _, i := range late {
+				add(i, 2)
+			}
+			m := b.build()
+			wantYields(t, m.All(), plain, func(string) bool { return true })
+			for key, want := range plain {
+				if v, _ := m.Get(key); v != want || m.Len() != len(plain) {
+					t.Fatalf("%d and %v: %s is %d in %d keys", n, late, key, v, m.Len())
+				}
+				m = m.Without(key)
+				delete(plain, key)
+			}
+		}
+	}
+}

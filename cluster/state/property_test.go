@@ -31,6 +31,16 @@ func TestRandomCommandsKeepThePromises(t *testing.T) {
 		if Digest(replayed) != Digest(m.st) {
 			r.Fatal("replaying the log gives another state")
 		}
+		lazy, _ := restoreLazily(t, m.st)
+		if diff := cmp.Diff(indexOf(m.st), indexOf(lazy)); diff != "" || Digest(lazy) != Digest(m.st) {
+			r.Fatalf("a lazy reading gives another state; lookups:\n%s", diff)
+		}
+		next := Entry{Index: m.st.Index + 1, Term: 2, At: m.now, Command: randomCommand(r, m, 2)}
+		lazy, _ = restoreLazily(t, m.st)
+		got, _ := Apply(lazy, next)
+		if want, _ := Apply(m.st, next); Digest(got) != Digest(want) || !slices.Equal(indexOf(got), indexOf(want)) {
+			r.Fatal("a command does something else after a lazy reading")
+		}
 	})
 }
 
@@ -198,7 +208,7 @@ func checkInvariants(r *rapid.T, st, before State, refused *Refusal) {
 
 // indexOf lists the lookup tables.
 func indexOf(st State) []string {
-	all := []string{fmt.Sprint("open ", st.OpenOperations())}
+	all := []string{fmt.Sprint("open ", st.OpenOperations()), fmt.Sprint("failed ", st.index.failed)}
 	for k := range st.index.migrated.All() {
 		all = append(all, "migrated "+k)
 	}

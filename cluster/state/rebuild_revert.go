@@ -149,10 +149,7 @@ func (t *transition) clearTakenBack(op *Operation) {
 // ComesBack returns a function that finds the open operation which restores a trash entry, or nil if there is none.
 func (st State) ComesBack() func(*Trash) *Operation {
 	by := map[string]*Operation{}
-	for _, op := range st.Operations.All() {
-		if op.Phase.Final() {
-			continue
-		}
+	for op := range st.Open() {
 		switch {
 		case op.Kind == Rebuilt:
 			by[op.Trash] = op

@@ -332,7 +332,7 @@ func (st State) SpecOf(rev *Revision) (*spec.Spec, error) {
 // DecodeSpec reads what EncodeSpec wrote, chunks in the order of the manifest. Instances of one
 // block, and those with equal bodies, share their maps and slices.
 func DecodeSpec(chunks ...Chunk) (*spec.Spec, error) {
-	data, err := revisionData(chunks)
+	data, err := decompress(chunks)
 	if err != nil {
 		return nil, err
 	}

@@ -41,7 +41,7 @@ func CountSpecCached(chunks []Chunk, cache ChunkCache) SpecCount {
 			total.add(known.Count)
 			continue
 		}
-		data, err := revisionData(chunks[i : i+1])
+		data, err := decompress(chunks[i : i+1])
 		count, alone := countItems(data)
 		if err != nil || !alone {
 			return CountSpec(chunks)
@@ -66,7 +66,7 @@ func decodeByChunk(cache ChunkCache, chunks []Chunk) (_ *spec.Spec, ok bool) {
 	for i := range chunks {
 		part := cache.Get(chunks[i])
 		if part == nil {
-			data, err := revisionData(chunks[i : i+1])
+			data, err := decompress(chunks[i : i+1])
 			if expanded += int64(len(data)); err != nil || expanded > maxDecoded {
 				return nil, false
 			}

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"bytes"
 	"fmt"
 	"reflect"
 	"slices"
@@ -67,9 +66,9 @@ func TestCachedDecodingOfOddChunks(t *testing.T) {
 	s := largeSpec(3)
 	s.Hosts = nil
 	_, chunks := encoded(t, s)
-	parts, _ := decompress(chunks)
-	data := bytes.Join(parts, nil)
-	first := len(data) - len(parts[len(parts)-1]) // of the instances
+	data, _ := decompress(chunks)
+	instances, _ := decompress(chunks[len(chunks)-1:])
+	first := len(data) - len(instances)
 	for cut := first; cut < len(data); cut++ {
 		var w chunkWriter
 		w.emit(data[:first])

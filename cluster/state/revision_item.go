@@ -22,15 +22,6 @@ type itemOf[V any] struct {
 // item is an item whose block is not decoded yet.
 type item = itemOf[cbor.RawMessage]
 
-// revisionData returns the encoded items of a revision in one piece, because a large item spans chunks.
-func revisionData(chunks []Chunk) ([]byte, error) {
-	parts, err := decompress(chunks)
-	if len(parts) == 1 {
-		return parts[0], nil
-	}
-	return bytes.Join(parts, nil), err
-}
-
 // items yields the items in data. It ends after the first error.
 func items(data []byte) iter.Seq2[item, error] {
 	return func(yield func(item, error) bool) {

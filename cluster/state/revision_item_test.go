@@ -23,7 +23,7 @@ func TestStoredKindsOfBlocks(t *testing.T) {
 	}
 	s.Instances[0].UserData = spec.Secret{HMAC: []byte("mac"), Sealed: []byte("sealed")}
 	_, chunks := encoded(t, s)
-	data, _ := revisionData(chunks)
+	data, _ := decompress(chunks)
 	var kinds []string
 	for next := range items(data) {
 		kinds = append(kinds, next.Kind)
@@ -47,7 +47,7 @@ func TestEqualBodiesAreDecodedOnce(t *testing.T) {
 // FuzzItems compares the fast paths with the library.
 func FuzzItems(f *testing.F) {
 	_, chunks := encoded(f, &spec.Spec{Instances: largeSpec(6).Instances})
-	data, _ := revisionData(chunks)
+	data, _ := decompress(chunks)
 	f.Add(data)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var first cbor.RawMessage

@@ -25,7 +25,7 @@ func (st State) SecretsOf(rev *Revision) ([]spec.Secret, error) {
 
 // decodeSecrets decodes only the items that hold secrets, because a revision may have a hundred thousand instances.
 func decodeSecrets(chunks []Chunk) ([]spec.Secret, error) {
-	data, err := revisionData(chunks)
+	data, err := decompress(chunks)
 	if err != nil {
 		return nil, err
 	}

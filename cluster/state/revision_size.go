@@ -55,7 +55,7 @@ type SpecCount struct {
 
 // CountSpec counts what DecodeSpec would build, without building it. It stops at damage, as DecodeSpec does.
 func CountSpec(chunks []Chunk) SpecCount {
-	data, err := revisionData(chunks)
+	data, err := decompress(chunks)
 	if err != nil {
 		return SpecCount{}
 	}

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"hash"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
@@ -25,6 +24,7 @@ const (
 	snapshotMagic   = "novaplan record\n"
 	snapshotVersion = 1
 	maxRow          = 64 << 20
+	snapshotWindow  = 256 << 10 // Rows resemble their neighbours, and a reader keeps this much in the processor's cache.
 )
 
 type snapshotHead struct {
@@ -52,6 +52,9 @@ type snapshotHead struct {
 const (
 	tableHead = "head"
 	tableEnd  = "end"
+
+	tableOperation = "operation"
+	tableEvent     = "event"
 )
 
 // Snapshot writes all of st to w, a row at a time.
@@ -59,7 +62,8 @@ func Snapshot(st State, w io.Writer) error {
 	if _, err := io.WriteString(w, snapshotMagic+string(rune(snapshotVersion))); err != nil {
 		return err
 	}
-	zw, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest))
+	zw, err := zstd.NewWriter(w,
+		zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(snapshotWindow))
 	if err != nil {
 		return err
 	}
@@ -121,10 +125,10 @@ func tables() []table {
 		tableOf("revision", func(st *State) *Map[*Revision] { return &st.Revisions }),
 		tableOf("host", func(st *State) *Map[*Host] { return &st.Hosts }),
 		tableOf("instance", func(st *State) *Map[*Instance] { return &st.Instances }),
-		tableOf("operation", func(st *State) *Map[*Operation] { return &st.Operations }),
+		tableOf(tableOperation, func(st *State) *Map[*Operation] { return &st.Operations }),
 		tableOf("trash", func(st *State) *Map[*Trash] { return &st.Trash }),
 		tableOf("life", func(st *State) *Map[uint32] { return &st.Lives }),
-		tableOf("event", func(st *State) *Map[*Event] { return &st.History }),
+		tableOf(tableEvent, func(st *State) *Map[*Event] { return &st.History }),
 		tableOf("token", func(st *State) *Map[*Token] { return &st.Tokens }),
 		tableOf("plan", func(st *State) *Map[*PendingPlan] { return &st.Plans }),
 		tableOf("request", func(st *State) *Map[*Request] { return &st.Requests }),
@@ -140,7 +144,7 @@ func tables() []table {
 }
 
 func tableOf[V any](name string, in func(*State) *Map[V]) table {
-	var rows []edit[V]
+	var rows mapBuilder[V]
 	decodeValue := newRowDecoder[V]()
 	return table{
 		name: name,
@@ -157,15 +161,10 @@ func tableOf[V any](name string, in func(*State) *Map[V]) table {
 			if err != nil {
 				return fmt.Errorf("%s %s: %w", name, key, err)
 			}
-			if len(rows) == cap(rows) { // append would grow a long list by quarters, and copy it five times over
-				rows = slices.Grow(rows, len(rows))
-			}
-			rows = append(rows, edit[V]{key: key, value: v, number: len(rows), present: true})
+			rows.add(key, v)
 			return nil
 		},
-		done: func(st *State) {
-			*in(st) = mapOf(rows)
-		},
+		done: func(st *State) { *in(st) = rows.build() },
 	}
 }
 
@@ -174,6 +173,16 @@ func Restored(r io.Reader) (State, error) { return RestoredWith(r, func(a, b fun
 
 // RestoredWith is Restored with two independent parts. runBoth must run them, and may do so at the same time.
 func RestoredWith(r io.Reader, runBoth func(a, b func())) (State, error) {
+	st, err := readSnapshot(r, sha256.New(), func(row) bool { return true })
+	if err != nil {
+		return State{}, err
+	}
+	return st.rebuildDerived(runBoth, State.Reindex)
+}
+
+// readSnapshot decodes the head and the wanted rows, and checks the sum of all. Without a sum it relies on that of
+// zstd, which covers the same bytes and is shorter and faster.
+func readSnapshot(r io.Reader, sum hash.Hash, wanted func(row) bool) (State, error) {
 	start := make([]byte, len(snapshotMagic)+1)
 	if _, err := io.ReadFull(r, start); err != nil || string(start[:len(snapshotMagic)]) != snapshotMagic {
 		return State{}, fmt.Errorf("not a snapshot of a record: %w", ErrCorrupt)
@@ -181,19 +190,19 @@ func RestoredWith(r io.Reader, runBoth func(a, b func())) (State, error) {
 	if v := start[len(snapshotMagic)]; v != snapshotVersion {
 		return State{}, fmt.Errorf("snapshot format %d: %w", v, ErrNewer)
 	}
-	zr, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1))
+	zr, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.IgnoreChecksum(sum != nil))
 	if err != nil {
 		return State{}, err
 	}
 	defer zr.Close()
-	st, err := readRows(zr)
+	st, err := readRows(zr, sum, wanted)
 	if err != nil {
 		return State{}, fmt.Errorf("snapshot: %w", err)
 	}
-	return st.rebuildDerived(runBoth)
+	return st, nil
 }
 
-func readRows(r io.Reader) (State, error) {
+func readRows(r io.Reader, sum hash.Hash, wanted func(row) bool) (State, error) {
 	st := State{}
 	headed := false
 	readers := map[string]func(string, []byte) error{}
@@ -205,26 +214,28 @@ func readRows(r io.Reader) (State, error) {
 	for _, t := range all {
 		readers[t.name] = t.read
 	}
-	sum := sha256.New()
 	for rows := (rowReader{r: r, sum: sum}); ; {
 		next, err := rows.read()
 		if err != nil {
 			return State{}, err
 		}
-		if !headed && next.Table != tableHead {
+		if !headed && next.table != tableHead {
 			return State{}, fmt.Errorf("no head: %w", ErrCorrupt)
 		}
-		if next.Table == tableEnd {
+		if next.table == tableEnd {
 			for _, t := range all {
 				t.done(&st)
 			}
-			return st, checkEnd(next.Value, sum)
+			return st, checkEnd(r, next.value, sum)
 		}
-		read := readers[next.Table]
+		read := readers[next.table]
 		if read == nil {
-			return State{}, fmt.Errorf("table %q: %w", next.Table, ErrNewer)
+			return State{}, fmt.Errorf("table %q: %w", next.table, ErrNewer)
 		}
-		if err := read(next.Key, next.Value); err != nil {
+		if next.table != tableHead && !wanted(next) {
+			continue
+		}
+		if err := read(string(next.key), next.value); err != nil {
 			return State{}, err
 		}
 	}
@@ -247,7 +258,13 @@ func readHead(st *State, data []byte) error {
 	return nil
 }
 
-func checkEnd(value []byte, sum hash.Hash) error {
+func checkEnd(rest io.Reader, value []byte, sum hash.Hash) error {
+	if sum == nil {
+		if _, err := io.Copy(io.Discard, rest); err != nil {
+			return fmt.Errorf("%w: %v", ErrCorrupt, err)
+		}
+		return nil
+	}
 	var want []byte
 	if err := decode(value, &want); err != nil {
 		return err
@@ -259,7 +276,7 @@ func checkEnd(value []byte, sum hash.Hash) error {
 }
 
 // rebuildDerived rebuilds the data that a snapshot omits: the desired spec and the lookup tables.
-func (st State) rebuildDerived(runBoth func(a, b func())) (State, error) {
+func (st State) rebuildDerived(runBoth func(a, b func()), reindex func(State) State) (State, error) {
 	if st.Revision == 0 {
 		return st.Reindex(), nil
 	}
@@ -271,7 +288,7 @@ func (st State) rebuildDerived(runBoth func(a, b func())) (State, error) {
 		desired *Desired
 		err     error
 	)
-	runBoth(func() { indexed = st.Reindex() }, func() {
+	runBoth(func() { indexed = reindex(st) }, func() {
 		var wanted *spec.Spec
 		if wanted, err = st.decodeHeads(); err == nil {
 			desired = NewDesired(wanted)

@@ -18,8 +18,11 @@ type rowOf[V any] struct {
 	Value V      `json:"v"`
 }
 
-// row is a row whose value is not decoded yet.
-type row = rowOf[cbor.RawMessage]
+// row is a row that is not decoded yet.
+type row struct {
+	table      string
+	key, value []byte
+}
 
 type rowWriter struct {
 	w       io.Writer
@@ -40,7 +43,7 @@ func (w *rowWriter) write(table, key string, v any) (err error) {
 // rowReader reads large pieces, and cuts them into rows. Hashing and copying row by row takes longer.
 type rowReader struct {
 	r     io.Reader
-	sum   hash.Hash // of all rows before the end, once that was read
+	sum   hash.Hash // of all rows before the end, once that was read; may be nil
 	piece []byte    // begins with rows that were returned and are not hashed yet
 	next  int       // where the next row begins in piece
 	table string    // of the last row
@@ -51,7 +54,7 @@ const (
 	rowPiece  = 128 << 10
 )
 
-// read returns the next row, whose value is valid until the next call.
+// read returns the next row, which is valid until the next call.
 func (r *rowReader) read() (row, error) {
 	if err := r.need(rowLength); err != nil {
 		return row{}, err
@@ -65,10 +68,10 @@ func (r *rowReader) read() (row, error) {
 		return row{}, err
 	}
 	next, err := decodeRow(r.piece[r.next+rowLength:r.next+size], r.table)
-	if next.Table == tableEnd {
-		_, _ = r.sum.Write(r.piece[:r.next])
+	if next.table == tableEnd {
+		r.hashRead()
 	}
-	r.next, r.table = r.next+size, next.Table
+	r.next, r.table = r.next+size, next.table
 	return next, err
 }
 
@@ -89,8 +92,14 @@ func (r *rowReader) need(n int) error {
 
 // dropRead hashes the rows that were returned, and removes them from the piece.
 func (r *rowReader) dropRead() {
-	_, _ = r.sum.Write(r.piece[:r.next])
+	r.hashRead()
 	r.piece, r.next = r.piece[:copy(r.piece, r.piece[r.next:])], 0
+}
+
+func (r *rowReader) hashRead() {
+	if r.sum != nil {
+		_, _ = r.sum.Write(r.piece[:r.next])
+	}
 }
 
 // decodeRow splits a row into its parts. Nearly all rows are a map of a key, a table and a value, in this order. Those
@@ -102,9 +111,9 @@ func decodeRow(data []byte, likely string) (row, error) {
 		if likely != string(table) {
 			likely = string(table)
 		}
-		return row{Table: likely, Key: string(key), Value: value}, nil
+		return row{likely, key, value}, nil
 	}
-	var next row
+	var next rowOf[cbor.RawMessage]
 	err := decode(data, &next)
-	return next, err
+	return row{next.Table, []byte(next.Key), next.Value}, err
 }

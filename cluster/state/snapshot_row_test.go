@@ -21,10 +21,10 @@ func TestRowsWithKeysOfAnyLength(t *testing.T) {
 			value := 0
 			got, err := decodeRow(data[:end], "host")
 			if err == nil {
-				err = decode(got.Value, &value)
+				err = decode(got.value, &value)
 			}
 			if whole := end == len(data); whole != (err == nil) ||
-				whole && (got.Key != key || got.Table != "life" || value != 7) {
+				whole && (string(got.key) != key || got.table != "life" || value != 7) {
 				t.Errorf("%d of %d bytes: %+v, %v", end, len(data), got, err)
 			}
 		}
@@ -45,7 +45,8 @@ func TestRowsOfAnySizeComeInAnyPieces(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, pieces := range []func(io.Reader) io.Reader{iotest.OneByteReader, iotest.HalfReader, iotest.DataErrReader} {
-		if got, err := readRows(pieces(bytes.NewReader(rows.Bytes()))); err != nil || Digest(got) != Digest(st) {
+		got, err := readRows(pieces(bytes.NewReader(rows.Bytes())), sha256.New(), func(row) bool { return true })
+		if err != nil || Digest(got) != Digest(st) {
 			t.Errorf("another state came back: %v", err)
 		}
 	}

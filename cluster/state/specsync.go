@@ -12,9 +12,11 @@ import (
 // instances that open operations are building.
 func (t *transition) syncWithSpec() {
 	t.imageRefs = nil // the cache is valid for one spec
+	open, blocks := t.Open(), t.Desired.NewInstanceFinder()
 	var changed []*Instance
 	for _, in := range t.Instances.All() {
-		if next, differs := t.syncedInstance(in); differs {
+		want, _ := blocks.Find(in.Address)
+		if next, differs := t.syncedWithBlock(in, want); differs {
 			changed = append(changed, next)
 		}
 	}
@@ -24,8 +26,8 @@ func (t *transition) syncWithSpec() {
 	t.syncVolumes()
 	t.syncShelvedAndTrash()
 	var ops []*Operation
-	for _, op := range t.Operations.All() {
-		if op.Phase.Final() || op.Build == nil {
+	for op := range open {
+		if op.Build == nil {
 			continue
 		}
 		if build, differs := t.syncedInstance(op.Build); differs {
@@ -80,7 +82,10 @@ func (t *transition) syncShelvedAndTrash() {
 
 // syncedInstance returns a copy of in that is updated from the spec, or false if nothing would change.
 func (t *transition) syncedInstance(in *Instance) (*Instance, bool) {
-	want := t.Desired.Index.Instances[in.Address]
+	return t.syncedWithBlock(in, t.Desired.Index.Instances[in.Address])
+}
+
+func (t *transition) syncedWithBlock(in *Instance, want *spec.Instance) (*Instance, bool) {
 	if want == nil {
 		return nil, false
 	}

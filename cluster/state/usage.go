@@ -33,7 +33,7 @@ func (s Size) Usage() Usage {
 // target, the growth of running resizes and rescues, and one I/O operation at each end of a running build or migration.
 // Apply maintains the same values incrementally in Host.Used.
 func UsageOf(st State) map[spec.Address]Usage {
-	used := map[spec.Address]Usage{}
+	used := make(map[spec.Address]Usage, st.Hosts.Len())
 	add := func(host spec.Address, u Usage) { used[host] = used[host].Plus(u) }
 	for _, in := range st.Instances.All() {
 		add(in.Host, in.Size.Usage())
@@ -74,7 +74,7 @@ func (st State) PoolsInUse() []Pool {
 // targets of running migrations that copy local disks, and the growth of running resizes and rescues. Apply maintains
 // the same values incrementally for State.PoolUsed.
 func PoolUsageOf(st State) map[string]int64 {
-	used := map[string]int64{}
+	used := make(map[string]int64, st.Hosts.Len())
 	for _, in := range st.Instances.All() {
 		used[PoolKey(in.Host, in.Pool)] += in.Size.TotalDiskMiB()
 	}

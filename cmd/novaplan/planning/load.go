@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
@@ -18,7 +19,7 @@ import (
 
 // Plan loads the spec in dir, opens a read-only session and obtains a plan. On success the caller closes the session.
 func Plan(ctx context.Context, c *cli.Context, dir string, opts *Options, purpose secrets.Purpose) (*Proposal, error) {
-	ahead := connect.StartPreload(ctx, c, dir, opts.Simulate)
+	ahead := connect.StartPreload(ctx, c, dir, opts.Simulate, cluster.ReadOnlyLazily)
 	defer ahead.Stop()
 	p, err := Load(ctx, c, dir, opts.beside(ahead), "plan")
 	if err != nil {
@@ -77,7 +78,7 @@ func Open(ctx context.Context, c *cli.Context, dir string, opts *Source, command
 	var ahead *connect.Preload
 	var err error
 	if p == nil {
-		ahead = connect.StartPreload(ctx, c, dir, opts.Simulate)
+		ahead = connect.StartPreload(ctx, c, dir, opts.Simulate, cluster.ReadOnly)
 		defer ahead.Stop()
 		if p, err = Load(ctx, c, dir, opts.beside(ahead), command); err != nil {
 			return nil, err
