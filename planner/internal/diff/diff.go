@@ -101,25 +101,24 @@ func (c *comparison) sortAll() {
 // pairWithSpec returns the recorded instances that the spec still has, at the positions of their blocks, and those
 // that left it.
 func (c *comparison) pairWithSpec() (paired, removed []*fleet.Instance) {
-	byBlock := make(map[*spec.Instance]*fleet.Instance, c.given.State.Instances.Len())
+	paired, blocks := make([]*fleet.Instance, len(c.given.Spec.Instances)), c.given.Desired.NewInstanceFinder()
 	all := make([]fleet.Instance, 0, c.given.State.Instances.Len())
 	for _, in := range c.given.State.Instances.All() {
 		all = append(all, fleet.Instance{Have: in, Host: c.hosts.Get(in.Host), Row: len(all)})
 		inst := &all[len(all)-1]
-		switch inst.Want = c.given.Index.Instances[in.Address]; {
-		case inst.Want != nil:
-			byBlock[inst.Want] = inst
+		switch want, position := blocks.Find(in.Address); {
+		case want != nil:
+			inst.Want, paired[position] = want, inst
 		case refs.IsMoved(c.given.Spec, in.Address):
 			c.refuseFailedMove(inst)
 		default:
 			removed = append(removed, inst)
 		}
 	}
-	paired = make([]*fleet.Instance, len(c.given.Spec.Instances))
-	for i := range paired {
-		in := &c.given.Spec.Instances[i]
-		if paired[i] = byBlock[in]; paired[i] == nil && len(c.given.Index.Instances) < len(paired) {
-			paired[i] = byBlock[c.given.Index.Instances[in.Address]] // An address is there twice.
+	if len(c.given.Index.Instances) < len(paired) { // An address is there twice.
+		for i := range paired {
+			_, position := blocks.Find(c.given.Spec.Instances[i].Address)
+			paired[i] = paired[position]
 		}
 	}
 	for _, s := range c.given.State.Shelved.All() {

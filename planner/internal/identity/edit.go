@@ -207,8 +207,8 @@ func recordedAddresses(st state.State) []spec.Address {
 func proposedEdit(st state.State, base, proposed *spec.Spec) *edit {
 	now := addressMapper(proposed)
 	making := map[spec.Address]bool{}
-	for _, op := range st.Operations.All() {
-		if !op.Phase.Final() && (op.Brings() || op.Action == state.CreateVolume) {
+	for op := range st.Open() {
+		if op.Brings() || op.Action == state.CreateVolume {
 			making[op.Subject()] = true
 		}
 	}

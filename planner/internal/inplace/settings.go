@@ -63,25 +63,14 @@ func (u *Updater) baseBlock(inst *fleet.Instance) *spec.Instance {
 	if u.given.Desired.Base == nil {
 		return nil
 	}
-	was := u.findInBase(inst.Have.Address)
+	if u.baseBlocks == nil {
+		u.baseBlocks = u.given.Desired.Base.NewInstanceFinder()
+	}
+	was, _ := u.baseBlocks.Find(inst.Have.Address)
 	if was == inst.Want {
 		return nil
 	}
 	return was
-}
-
-// findInBase looks up a block of the base spec. Most are asked for in their order, and then need no lookup.
-func (u *Updater) findInBase(a spec.Address) *spec.Instance {
-	base := u.given.Desired.Base
-	if blocks := base.Spec.Instances; len(blocks) == len(base.Index.Instances) { // No address is there twice.
-		for i := u.nextBase; i < min(u.nextBase+4, len(blocks)); i++ {
-			if blocks[i].Address == a {
-				u.nextBase = i + 1
-				return &blocks[i]
-			}
-		}
-	}
-	return base.Index.Instances[a]
 }
 
 // settingChanges lists the edited attributes that are only recorded.

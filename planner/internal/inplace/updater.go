@@ -33,8 +33,8 @@ type Updater struct {
 	unverifiedBridges map[*fleet.Host][]string           // likewise
 
 	// Shortcuts for the comparison of many instances, in which reading memory takes most of the time.
-	hasNetwork []*spec.Network // by host ordinal, the last network that the host was found to have
-	nextBase   int             // the position in the base spec at which baseBlock looks first
+	hasNetwork []*spec.Network       // by host ordinal, the last network that the host was found to have
+	baseBlocks *state.InstanceFinder // of the base spec; made on first use
 }
 
 // NewUpdater returns an updater that adds its jobs to out and accounts for the room that they take in future.

@@ -23,7 +23,7 @@ type attempt struct {
 
 // Failures returns the failures of an action on an instance since that action last succeeded.
 func (g *Given) Failures(a spec.Address, action state.Action) Failure {
-	if g.cache.failures == nil {
+	if g.cache.failures == nil && g.State.MayHaveFailures() {
 		g.cache.failures = map[attempt]Failure{}
 		var ended []*state.Operation
 		for _, op := range g.State.Operations.All() {

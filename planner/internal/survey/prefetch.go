@@ -19,6 +19,7 @@ type prefetched struct {
 	block    spec.Instance
 	instance state.Instance
 	domain   observed.Domain
+	gaps     observed.Gaps
 	sum      int
 }
 
@@ -27,6 +28,7 @@ type prefetched struct {
 func (l *Locator) Prefetch(paired []*fleet.Instance, from int) {
 	p := &l.prefetched
 	instances, domains := make([]*state.Instance, 0, PrefetchBatch), make([]*observed.Domain, 0, PrefetchBatch)
+	hosts := make([]*fleet.Host, 0, PrefetchBatch)
 	for _, inst := range batchOf(paired, from) {
 		if inst == nil {
 			continue
@@ -36,11 +38,14 @@ func (l *Locator) Prefetch(paired []*fleet.Instance, from int) {
 			domains = append(domains, found[0].domain)
 		}
 		if inst.Host != nil {
-			p.sum += len(inst.Host.Mode())
+			hosts = append(hosts, inst.Host)
 		}
 	}
 	if len(instances) == 0 {
 		return
+	}
+	for _, h := range hosts {
+		p.readHost(h)
 	}
 	for _, d := range domains {
 		p.domain = *d
@@ -60,6 +65,12 @@ func (l *Locator) Prefetch(paired []*fleet.Instance, from int) {
 
 func batchOf[T any](all []T, from int) []T {
 	return all[min(from, len(all)):min(from+PrefetchBatch, len(all))]
+}
+
+func (p *prefetched) readHost(h *fleet.Host) {
+	if p.gaps = h.Gaps(); h.Spec != nil {
+		p.sum += len(h.Spec.Mode) + len(h.Spec.BridgeMappings)
+	}
 }
 
 func (p *prefetched) readBlocks(blocks []spec.Instance) {
