@@ -54,7 +54,7 @@ func imagesToUpload(st state.State, desired *spec.Spec) []*spec.Image {
 		if in.State == spec.Rescued && in.RescueImage != "" && recorded && !have.Rescued() {
 			wanted[in.RescueImage] = true
 		}
-		if !recorded || draining[have.Host] && !have.Pool.Shared {
+		if !recorded || len(draining) > 0 && draining[have.Host] && !have.Pool.Shared {
 			wanted[in.Image] = true
 			for _, drive := range in.CDROMs {
 				wanted[drive.Image] = true

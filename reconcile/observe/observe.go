@@ -76,12 +76,15 @@ func (ob Observer) Observe(ctx context.Context, now time.Time) (*planner.Observe
 	ob = ob.withDefaults()
 	seen := make([]*planner.HostObservation, len(ob.Hosts))
 	pools := make([][]observedPool, len(ob.Hosts))
+	shares := slices.ContainsFunc(ob.Pools, func(p spec.Pool) bool { return p.Shared })
 	var taken atomic.Int64 // A channel would have the workers wait for the goroutine that fills it.
 	var wait sync.WaitGroup
 	for range min(ob.Parallel, len(ob.Hosts)) {
 		wait.Go(func() {
 			for i := int(taken.Add(1)) - 1; i < len(ob.Hosts); i = int(taken.Add(1)) - 1 {
-				seen[i], pools[i] = ob.observeHost(ctx, ob.Hosts[i], now)
+				if seen[i], pools[i] = ob.observeHost(ctx, ob.Hosts[i], now); !shares {
+					ob.accountPools(ob.Hosts[i].Address, pools[i], seen[i])
+				}
 			}
 		})
 	}
@@ -91,7 +94,9 @@ func (ob Observer) Observe(ctx context.Context, now time.Time) (*planner.Observe
 	}
 	o := &planner.Observed{At: now, Hosts: make(map[spec.Address]*planner.HostObservation, len(ob.Hosts))}
 	for i, h := range ob.Hosts {
-		ob.accountPools(h.Address, pools[i], seen[i])
+		if shares {
+			ob.accountPools(h.Address, pools[i], seen[i])
+		}
 		o.Hosts[h.Address] = seen[i]
 	}
 	o.Written = ob.sharedFileSizes()
@@ -219,11 +224,24 @@ func (ob Observer) readClaim(ctx context.Context, h hypervisor.Host, o *planner.
 	return nil
 }
 
+// DomainPeeker is implemented by hosts that list their domains faster if they leave out what no observation needs: a
+// stamp's fleet, instance, request and record. The caller must not change the list.
+type DomainPeeker interface {
+	PeekDomains(ctx context.Context) ([]hypervisor.Domain, error)
+}
+
+func peekDomains(ctx context.Context, conn hypervisor.Host) ([]hypervisor.Domain, error) {
+	if p, ok := conn.(DomainPeeker); ok {
+		return p.PeekDomains(ctx)
+	}
+	return conn.ListDomains(ctx)
+}
+
 // readDomains lists all domains and sums the resources of the foreign ones.
 func (ob Observer) readDomains(
 	ctx context.Context, h *spec.Host, conn hypervisor.Host, o *planner.HostObservation,
 ) error {
-	domains, err := conn.ListDomains(ctx)
+	domains, err := peekDomains(ctx, conn)
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 // VolumePeeker is implemented by hosts that can list the volumes of a pool without creating or starting it. On other
-// hosts ListVolumes is used.
+// hosts ListVolumes is used. A volume needs only Name, Path, Bytes and Allocated. The caller must not change the list.
 type VolumePeeker interface {
 	PeekVolumes(ctx context.Context, pool hypervisor.Pool) ([]hypervisor.Volume, error)
 }
@@ -165,8 +165,8 @@ func peekVolumes(ctx context.Context, conn hypervisor.Host, pool hypervisor.Pool
 	return conn.ListVolumes(ctx, pool)
 }
 
-// accountPools computes the usage of a host's pools. It runs after all hosts were observed, when the shared listings
-// are complete.
+// accountPools computes the usage of a host's pools. If pools are shared, it must run after all hosts were observed,
+// when the shared listings are complete.
 func (ob Observer) accountPools(address spec.Address, pools []observedPool, o *planner.HostObservation) {
 	recorded := ob.Recorded(address)
 	o.Written = map[string]int64{}
@@ -272,9 +272,11 @@ func cachedImages(volumes []hypervisor.Volume) []string {
 	}
 	var digests []string
 	for i := range volumes {
+		if !strings.HasPrefix(volumes[i].Name, imagePrefix) {
+			continue
+		}
 		base := strings.TrimSuffix(volumes[i].Name, path.Ext(volumes[i].Name))
-		rest, ours := strings.CutPrefix(base, imagePrefix)
-		if ours && len(rest) >= imageDigits && marked[base] && !strings.HasSuffix(volumes[i].Name, imageMarker) {
+		if rest := base[len(imagePrefix):]; len(rest) >= imageDigits && marked[base] && !strings.HasSuffix(volumes[i].Name, imageMarker) {
 			digests = append(digests, rest[:imageDigits])
 		}
 	}

@@ -41,6 +41,9 @@ func (c *RecordCache) RecordedDisks(st state.State) func(spec.Address, spec.Pool
 	defer c.mu.Unlock()
 	c.follow(st)
 	known, find := c.names, RecordedDisks(st)
+	if len(known) == 0 {
+		find = recordedDisksOfFleet(st)
+	}
 	return func(host spec.Address, pool spec.Pool) map[string]bool {
 		key := storageOf(host, state.Pool{Path: pool.Path, Shared: pool.Shared})
 		c.mu.Lock()
@@ -71,8 +74,11 @@ func (c *RecordCache) RecordedCPUs(st state.State) []string {
 
 // follow makes the cache describe st.
 func (c *RecordCache) follow(st state.State) {
-	if c.names == nil {
-		c.names, c.cpus = map[poolOn]map[string]bool{}, map[string]int{}
+	if c.names == nil { // Nothing is known, so nothing is stale.
+		c.names, c.cpus, c.instances = map[poolOn]map[string]bool{}, map[string]int{}, st.Instances
+		for _, in := range st.Instances.All() {
+			c.cpus[in.CPU]++
+		}
 	}
 	stale := map[spec.Address]bool{}
 	count := func(in *state.Instance, n int) {
