@@ -125,27 +125,25 @@ func digests(chunks []Chunk) []string {
 	return names
 }
 
-// decompress returns the content of the chunks in one piece, because a large item spans chunks.
-func decompress(chunks []Chunk) (data []byte, err error) {
-	size := 0
+// decompress returns the content of the chunks in one piece, because a large item spans chunks. It allocates only for
+// what has been decoded: the sizes that chunks claim may be a client's.
+func decompress(chunks []Chunk) ([]byte, error) {
+	parts := make([][]byte, len(chunks))
+	total := 0
 	for i := range chunks {
-		var head zstd.Header
-		if head.Decode(chunks[i].Data) == nil {
-			size += int(min(max(head.FrameContentSize, 256), maxRawChunk)) // A smaller frame doesn't tell.
-		}
-	}
-	data = make([]byte, 0, min(size, maxDecoded))
-	var raw []byte
-	for i := range chunks {
-		if raw, err = decompressor.DecodeAll(chunks[i].Data, raw[:0]); err != nil {
+		raw, err := decompressor.DecodeAll(chunks[i].Data, nil)
+		if err != nil {
 			return nil, fmt.Errorf("chunk %.12s: %w: %v", chunks[i].Digest, ErrCorrupt, err)
 		}
-		if len(data)+len(raw) > maxDecoded {
+		if total += len(raw); total > maxDecoded {
 			return nil, fmt.Errorf("chunks hold more than %d bytes: %w", maxDecoded, ErrCorrupt)
 		}
-		data = append(data, raw...)
+		parts[i] = raw
 	}
-	return data, nil
+	if len(parts) == 1 {
+		return parts[0], nil
+	}
+	return bytes.Join(parts, nil), nil
 }
 
 // EncodeOperations packs the operations of a plan into chunks for Approve.OperationChunks.

@@ -35,5 +35,8 @@ func (f *InstanceFinder) Find(a spec.Address) (block *spec.Instance, position in
 	// The index points into the spec's list, so the distance from its start gives the position.
 	offset := reflect.ValueOf(block).Pointer() - reflect.ValueOf(&f.blocks[0]).Pointer()
 	f.last = int(offset / reflect.TypeFor[spec.Instance]().Size())
+	if f.last < 0 || f.last >= len(f.blocks) || &f.blocks[f.last] != block {
+		panic("state: a spec was changed after NewDesired")
+	}
 	return block, f.last
 }

@@ -10,7 +10,9 @@ import (
 )
 
 func TestTheFinderAgreesWithTheIndex(t *testing.T) {
-	address := rapid.Map(rapid.IntRange(0, 9), func(i int) spec.Address { return spec.Address(fmt.Sprint("instance.i", i)) })
+	address := rapid.Map(rapid.IntRange(0, 9), func(i int) spec.Address {
+		return spec.Address(fmt.Sprint("instance.i", i))
+	})
 	rapid.Check(t, func(r *rapid.T) {
 		s := &spec.Spec{}
 		for _, a := range rapid.SliceOfN(address, 0, 6).Draw(r, "blocks") {

@@ -11,7 +11,7 @@ import (
 //
 // Map has its own B+ tree (btree.go) rather than a library's for two reasons. The tree is pure: no node is modified
 // once it is built, so every version can be read and derived from concurrently, without locks. And Changed needs access
-// to the nodes, to skip the subtrees that two versions share.
+// to the nodes, to skip the subtrees that two versions share. Only the first use of a deferredMap may have to wait.
 type Map[V any] struct {
 	root *node[V]
 	len  int

@@ -132,6 +132,9 @@ func TestABuiltMapCanBeChanged(t *testing.T) {
 				add(i, 2)
 			}
 			m := b.build()
+			if n > fanout {
+				checkShape(t, m.root)
+			}
 			wantYields(t, m.All(), plain, func(string) bool { return true })
 			for key, want := range plain {
 				if v, _ := m.Get(key); v != want || m.Len() != len(plain) {
@@ -142,4 +145,16 @@ func TestABuiltMapCanBeChanged(t *testing.T) {
 			}
 		}
 	}
+}
+
+// checkShape checks the nodes below n, and returns the depth of all its leaves.
+func checkShape(t *testing.T, n *node[int]) (depth int) {
+	for i, child := range n.children {
+		below, size := checkShape(t, child)+1, len(child.keys)
+		if size < fanout/4 || size > fanout || child.keys[0] != n.keys[i] || i > 0 && below != depth {
+			t.Fatalf("the node of %s has %d keys and the depth %d", n.keys[i], size, below)
+		}
+		depth = below
+	}
+	return depth
 }

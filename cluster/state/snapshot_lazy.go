@@ -9,8 +9,7 @@ import (
 // the table of operations are decoded when they are first used, from a second reading of the snapshot: again must give
 // the same bytes as r. once must work like sync.OnceFunc.
 //
-// If the past can't be decoded then, there is no way to say so. The result does without the history and the
-// operations that succeeded, so it must never be stored.
+// Whoever has computed something from the result must then ask State.LateError.
 func RestoredLazily(
 	r io.Reader, again func() io.Reader, runBoth func(a, b func()), once func(func()) func(),
 ) (State, error) {
@@ -22,20 +21,28 @@ func RestoredLazily(
 	if err != nil {
 		return State{}, err
 	}
-	var whole State
+	whole, lateErr := State{}, new(error)
 	readPast := once(func() {
-		var err error
-		whole, err = readSnapshot(again(), nil, func(r row) bool {
+		whole, *lateErr = readSnapshot(again(), nil, func(r row) bool {
 			return r.table == tableOperation || r.table == tableEvent
 		})
-		if err != nil {
-			whole = present
+		if *lateErr != nil {
+			whole = present // The lookup tables refer to its operations.
 		}
 	})
 	st.Operations = deferredMap(readPast, &whole.Operations)
 	st.History = deferredMap(readPast, &whole.History)
-	st.index.of = st.versions()
+	st.index.of, st.lateErr = st.versions(), lateErr
 	return st, nil
+}
+
+// LateError returns an error if a State from RestoredLazily was asked for its past and could not decode it. Its
+// answers were incomplete then. No other goroutine may be using the State.
+func (st State) LateError() error {
+	if st.lateErr == nil {
+		return nil
+	}
+	return *st.lateErr
 }
 
 // isPast reports whether a row is an event, or an operation that leaves no trace in the lookup tables: one that has

@@ -43,7 +43,8 @@ func withPast(phases ...Phase) State {
 		op := &Operation{ID: fmt.Sprint("1-", i), Action: Create, Phase: phase, Error: "\x65phase\x64done\x66action"}
 		st.Operations = st.Operations.With(op.ID, op)
 	}
-	st.Operations = st.Operations.With("2-1", &Operation{ID: "2-1", Action: Migrate, Instance: "instance.a", Phase: Done})
+	move := &Operation{ID: "2-1", Action: Migrate, Instance: "instance.a", Phase: Done}
+	st.Operations = st.Operations.With(move.ID, move)
 	return st.Reindex()
 }
 
@@ -66,9 +67,11 @@ func TestALazyReadingFindsDamage(t *testing.T) {
 	st := withPast(Done, Failed)
 	whole := snapshotOf(t, st)
 	for i := len(snapshotMagic) + 1; i < len(whole); i++ {
-		flipped := bytes.Clone(whole)
-		flipped[i] ^= 0x10
-		for _, data := range [][]byte{flipped, whole[:i]} {
+		damaged := [][]byte{whole[:i]}
+		for _, bit := range []byte{0x04, 0x10} { // The first one is also the flag for a checksum.
+			damaged = append(damaged, slices.Concat(whole[:i], []byte{whole[i] ^ bit}, whole[i+1:]))
+		}
+		for _, data := range damaged {
 			lazy, _, err := readLazily(data)
 			if err == nil && (len(data) < len(whole) || Digest(lazy) != Digest(st)) {
 				t.Errorf("damage at byte %d of %d is not noticed", i, len(data))
@@ -77,7 +80,7 @@ func TestALazyReadingFindsDamage(t *testing.T) {
 	}
 }
 
-func TestALazyReadingDoesWithoutAPastOfALaterVersion(t *testing.T) {
+func TestALazyReadingReportsAPastOfALaterVersion(t *testing.T) {
 	const start = len(snapshotMagic) + 1
 	whole := snapshotOf(t, withPast(Done, Failed))
 	zr, _ := zstd.NewReader(nil)
@@ -87,10 +90,15 @@ func TestALazyReadingDoesWithoutAPastOfALaterVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	renameField := func(times int) []byte {
-		return compressor.EncodeAll(bytes.Replace(rows, []byte("\x67request"), []byte("\x67requezt"), times), whole[:start:start])
+		renamed := bytes.Replace(rows, []byte("\x67request"), []byte("\x67requezt"), times)
+		return compressor.EncodeAll(renamed, whole[:start:start])
 	}
-	if lazy, _, err := readLazily(renameField(1)); err != nil || lazy.Operations.Len() != 2 {
-		t.Errorf("%d operations, %v", lazy.Operations.Len(), err)
+	lazy, _, err := readLazily(renameField(1))
+	if err != nil || lazy.LateError() != nil {
+		t.Fatalf("before the past is needed: %v, %v", err, lazy.LateError())
+	}
+	if lazy.Operations.Get("1-0"); !errors.Is(lazy.LateError(), ErrNewer) {
+		t.Errorf("a past operation with an unknown field: %v", lazy.LateError())
 	}
 	if _, _, err := readLazily(renameField(2)); !errors.Is(err, ErrNewer) {
 		t.Errorf("a failed operation with an unknown field: %v", err)

@@ -12,7 +12,8 @@ import (
 // instances that open operations are building.
 func (t *transition) syncWithSpec() {
 	t.imageRefs = nil // the cache is valid for one spec
-	open, blocks := t.Open(), t.Desired.NewInstanceFinder()
+	open := t.Open()  // Once an instance has changed, this would walk all operations.
+	blocks := t.Desired.NewInstanceFinder()
 	var changed []*Instance
 	for _, in := range t.Instances.All() {
 		want, _ := blocks.Find(in.Address)

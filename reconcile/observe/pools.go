@@ -276,7 +276,8 @@ func cachedImages(volumes []hypervisor.Volume) []string {
 			continue
 		}
 		base := strings.TrimSuffix(volumes[i].Name, path.Ext(volumes[i].Name))
-		if rest := base[len(imagePrefix):]; len(rest) >= imageDigits && marked[base] && !strings.HasSuffix(volumes[i].Name, imageMarker) {
+		rest := base[len(imagePrefix):]
+		if len(rest) >= imageDigits && marked[base] && !strings.HasSuffix(volumes[i].Name, imageMarker) {
 			digests = append(digests, rest[:imageDigits])
 		}
 	}

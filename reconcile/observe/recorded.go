@@ -113,7 +113,7 @@ func appendFiles(paths []string, in *state.Instance) []string {
 	return paths
 }
 
-// addNames overwrites paths. It is a loop of its own for each step, so that the processor waits for many at once.
+// addNames overwrites paths. With two short loops, the waits for memory overlap.
 func addNames(names map[string]bool, paths []string) {
 	for i := range paths {
 		paths[i] = path.Base(paths[i])

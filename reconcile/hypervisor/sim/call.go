@@ -72,7 +72,8 @@ func call[T any](ctx context.Context, c *conn, method string, op func(*txn) (T, 
 	})
 }
 
-// peek is call for an op that can do with the host's summary.
+// peek is call for an op that can do with the host's summary. It must not read the host's domains, filters or volumes,
+// also not by activating a pool, nor change what the summary has: completing the host would undo that.
 func peek[T any](ctx context.Context, c *conn, method string, op func(*txn) (T, error)) (T, error) {
 	var zero T
 	answers := make(chan reply[T], 1)

@@ -12,7 +12,7 @@ const smallWorld = 200
 
 func (w *World) isSmall() bool {
 	n := len(w.hosts)
-	for _, h := range w.hosts {
+	for _, h := range w.completeHosts() {
 		n += len(h.domains)
 	}
 	return n <= smallWorld
@@ -24,18 +24,17 @@ func (w *World) writeLines(out io.Writer) error {
 	each := func(kind, hostName, id string, value any) error {
 		return lines.Encode([]changeOf[any]{{Kind: kind, Host: hostName, ID: id, Value: value}})
 	}
-	for _, name := range w.hostNames() {
-		h := w.hosts[name]
-		if err := each("host", name, "", h.hostState); err != nil {
+	for _, h := range w.completeHosts() {
+		if err := each("host", h.name, "", h.hostState); err != nil {
 			return err
 		}
 		for uuid, d := range h.domains {
-			if err := each("domain", name, uuid, d); err != nil {
+			if err := each("domain", h.name, uuid, d); err != nil {
 				return err
 			}
 		}
 		for uuid, f := range h.filters {
-			if err := each("filters", name, uuid, f); err != nil {
+			if err := each("filters", h.name, uuid, f); err != nil {
 				return err
 			}
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"path"
 	"slices"
@@ -15,11 +14,15 @@ import (
 )
 
 // A checkpoint also stores what an observation asks of each host: a summary, and listings. They are a sixth as large as
-// the host's part, which a copy of a world reads only if a call needs more. They follow from the parts, so those whose
-// fields are another version's are passed over.
+// the host's part, which a copy of a world reads only if a call needs more. They follow from the parts, so those of
+// another version are passed over.
+
+// summaryVersion must be raised when a part gives other summaries or listings than before, with the same fields.
+const summaryVersion = 1
 
 // summary is a host without its domains and volumes.
 type summary struct {
+	Version  int
 	Host     string
 	Record   hostState
 	Busy     bool // work is in progress, so its part must be read
@@ -41,7 +44,8 @@ type listings struct {
 }
 
 func (h *host) summarize() summary {
-	s := summary{Host: h.name, Record: h.hostState, Networks: h.usedNetworks(), Load: h.guestLoad()}
+	s := summary{Version: summaryVersion, Host: h.name, Record: h.hostState}
+	s.Networks, s.Load = h.usedNetworks(), h.guestLoad()
 	for _, d := range h.domains {
 		s.Busy = s.Busy || d.isBusy()
 	}
@@ -103,10 +107,10 @@ func (w *World) readSummarized(in *io.SectionReader, lazily bool) error {
 		if err = cmp.Or(listingsErr, err); err != nil {
 			return err
 		}
-		if i == 0 && !lists.HasSameFields() {
+		if i == 0 && !(lists.HasSameFields() && parts.HasSameFields()) {
 			summaries = nil
 		}
-		if i < len(summaries) && !summaries[i].Busy {
+		if i < len(summaries) && summaries[i].Version == summaryVersion && !summaries[i].Busy {
 			w.addSummarized(&summaries[i], readListings, readPart)
 			continue
 		}
@@ -148,21 +152,16 @@ func (w *World) addSummarized(s *summary, readListings func(*listings) error, re
 	}
 }
 
-func decodeListings(read func(*listings) error, pools int) (listings, error) {
-	var l listings
-	err := read(&l)
-	if err == nil && len(l.Volumes) != pools {
+func decodeListings(read func(*listings) error, pools int) (l listings, err error) {
+	if err = read(&l); err == nil && len(l.Volumes) != pools {
 		err = errors.New("a pool has no listing")
-	}
-	if err != nil {
-		return listings{}, fmt.Errorf("%w: %w", hypervisor.ErrUnknown, explainCheckpoint(err))
 	}
 	for _, volumes := range l.Volumes {
 		for i := range volumes {
 			volumes[i].Name = path.Base(volumes[i].Path)
 		}
 	}
-	return l, nil
+	return l, err
 }
 
 // complete reads what a summary has left out. A failure breaks the world.
@@ -187,10 +186,16 @@ type listSource[T any] func() ([]T, error)
 
 func ready[T any](list []T) listSource[T] { return func() ([]T, error) { return list, nil } }
 
-// peekList is peek for a list.
+// peekList is peek for a list. If the stored one can't be read, it makes it from the host's part.
 func peekList[T any](ctx context.Context, c *conn, method string, op func(*txn) (listSource[T], error)) ([]T, error) {
 	source, err := peek(ctx, c, method, op)
 	if err != nil {
+		return nil, err
+	}
+	if list, err := source(); err == nil {
+		return list, nil
+	}
+	if source, err = call(ctx, c.withoutFaults(), method, op); err != nil {
 		return nil, err
 	}
 	return source()

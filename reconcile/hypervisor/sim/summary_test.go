@@ -2,8 +2,12 @@ package sim
 
 import (
 	"bytes"
+	"encoding/json"
+	"hash/crc32"
+	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -123,15 +127,35 @@ func TestTheSummariesOfAnotherVersionArePassedOver(t *testing.T) {
 	}
 }
 
-func TestAPartThatCannotBeReadIsNoEmptyHost(t *testing.T) {
+func TestAPartOfAnotherVersionIsRefusedAtOnce(t *testing.T) {
 	dir := closedWorld(t, 20)
 	editJournal(t, dir, ".Domains.Def.Name", ".Domains.Def.NAME")
-	w, err := OpenCopy(dir, Options{})
-	if err == nil {
-		defer w.Close()
-		_, err = open(t, w, "kvm1").ListDomains(t.Context())
-	}
-	if err == nil || !strings.Contains(err.Error(), "another version") {
+	if _, err := OpenCopy(dir, Options{}); err == nil || !strings.Contains(err.Error(), "another version") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestWhatCannotBeReadIsNoEmptyHost(t *testing.T) {
+	w, dir, _ := livelyWorld(t, Options{})
+	copied := openCopy(t, dir, Options{})
+	if copied.source == nil {
+		return // All was read.
+	}
+	copied.hosts["kvm1"].unread.listings = func() (listings, error) { return listings{}, io.ErrUnexpectedEOF }
+	wantObserved(t, w, copied, "kvm1")
+	must(t, os.Truncate(filepath.Join(dir, journalName), 100))
+	if _, err := open(t, copied, "kvm2").(*conn).PeekDomains(t.Context()); err == nil ||
+		!strings.Contains(err.Error(), "is damaged") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestOtherSummariesHaveAnotherVersion(t *testing.T) {
+	w, _, _ := livelyWorld(t, Options{})
+	s := w.hosts["kvm1"].summarize()
+	slices.SortFunc(s.Pools, func(a, b poolSummary) int { return strings.Compare(a.Path, b.Path) })
+	stored, err := json.Marshal([]any{s, w.hosts["kvm1"].listAll(s.Pools)})
+	if must(t, err); crc32.ChecksumIEEE(stored) != 0x3991c0ef {
+		t.Errorf("raise summaryVersion unless a field has changed, and then expect %#x here", crc32.ChecksumIEEE(stored))
 	}
 }
