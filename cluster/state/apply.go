@@ -42,7 +42,7 @@ type transition struct {
 
 	previousSpec   *Desired                      // the previous spec, while a new revision replaces it
 	networkRenames map[spec.Address]spec.Address // new network addresses, by their old ones
-	imageRefs      map[imagePair]imageRef        // cached results of imageRefFor
+	imageRefs      *imageRefs
 }
 
 func (t *transition) applyCommand(c Command) *Refusal {

@@ -133,14 +133,26 @@ func (t *transition) imageRefFor(in *Instance, now *spec.Image) imageRef {
 		return in.imageRef()
 	}
 	pair := imagePair{in.imageRef(), now}
-	if i, known := t.imageRefs[pair]; known {
-		return i
-	}
 	if t.imageRefs == nil {
-		t.imageRefs = map[imagePair]imageRef{}
+		t.imageRefs = &imageRefs{known: map[imagePair]imageRef{}}
 	}
-	t.imageRefs[pair] = t.computeImageRef(in, now)
-	return t.imageRefs[pair]
+	c := t.imageRefs
+	if pair != c.last {
+		result, known := c.known[pair]
+		if !known {
+			result = t.computeImageRef(in, now)
+			c.known[pair] = result
+		}
+		c.last, c.lastResult = pair, result
+	}
+	return c.lastResult
+}
+
+// imageRefs caches the results of imageRefFor. Neighbours mostly have the same image, whose texts are long to hash.
+type imageRefs struct {
+	known      map[imagePair]imageRef
+	last       imagePair
+	lastResult imageRef
 }
 
 // imagePair is a recorded image and the wanted one. A fleet has few distinct pairs, and comparing one takes hashing.

@@ -322,6 +322,11 @@ func (st State) SpecOf(rev *Revision) (*spec.Spec, error) {
 	if refused != nil {
 		return nil, fmt.Errorf("revision %d: %w: %v", rev.Number, ErrCorrupt, refused)
 	}
+	if !rev.Tenant && len(st.Tenants()) == 0 { // The record has about as many instances as this spec.
+		if s, ok := decodeChunkwise(chunks, st.Instances.Len()); ok {
+			return s, nil
+		}
+	}
 	s, err := DecodeSpec(chunks...)
 	if err != nil {
 		return nil, fmt.Errorf("revision %d: %w", rev.Number, err)
@@ -342,6 +347,25 @@ func DecodeSpec(chunks ...Chunk) (*spec.Spec, error) {
 		return nil, err
 	}
 	return d.finish(), nil
+}
+
+// decodeChunkwise is DecodeSpec for chunks of the record, without holding their content all at once. instances is a
+// guess. ok is false if an item spans chunks or anything else fails.
+func decodeChunkwise(chunks []Chunk, instances int) (_ *spec.Spec, ok bool) {
+	d := newSpecDecoder()
+	d.spec.Instances = make([]spec.Instance, 0, instances+instances/16)
+	var data []byte
+	for i := range chunks {
+		var err error
+		if data, err = decompressor.DecodeAll(chunks[i].Data, data[:0]); err != nil || readItems(data, d.readers) != nil {
+			return nil, false
+		}
+	}
+	if n := len(d.spec.Instances); n == 0 || n < cap(d.spec.Instances)/4*3 { // A server would keep the spare room.
+		d.spec.Instances = append([]spec.Instance(nil), d.spec.Instances...)
+	}
+	d.spec.Instances = slices.Clip(d.spec.Instances)
+	return d.finish(), true
 }
 
 // specDecoder builds a spec from the items that its readers are given.
