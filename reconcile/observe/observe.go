@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -224,27 +225,18 @@ func (ob Observer) readClaim(ctx context.Context, h hypervisor.Host, o *planner.
 	return nil
 }
 
-// DomainPeeker is implemented by hosts that list their domains faster if they leave out what no observation needs: a
-// stamp's fleet, instance, request and record. The caller must not change the list.
-type DomainPeeker interface {
-	PeekDomains(ctx context.Context) ([]hypervisor.Domain, error)
-}
-
-func peekDomains(ctx context.Context, conn hypervisor.Host) ([]hypervisor.Domain, error) {
-	if p, ok := conn.(DomainPeeker); ok {
-		return p.PeekDomains(ctx)
-	}
-	return conn.ListDomains(ctx)
-}
-
 // readDomains lists all domains and sums the resources of the foreign ones.
 func (ob Observer) readDomains(
 	ctx context.Context, h *spec.Host, conn hypervisor.Host, o *planner.HostObservation,
-) error {
-	domains, err := peekDomains(ctx, conn)
-	if err != nil {
-		return err
-	}
+) (err error) {
+	listErr := withDomains(ctx, conn, func(domains []hypervisor.Domain) {
+		ob.noteDomains(domains, o)
+		err = ob.inspectDomains(ctx, h, conn, domains, o)
+	})
+	return cmp.Or(listErr, err)
+}
+
+func (ob Observer) noteDomains(domains []hypervisor.Domain, o *planner.HostObservation) {
 	o.Domains = make([]planner.Domain, len(domains))
 	for i := range domains {
 		o.Domains[i] = convertDomain(&domains[i])
@@ -252,7 +244,6 @@ func (ob Observer) readDomains(
 			o.Inventory.Foreign = o.Inventory.Foreign.Plus(foreignUsage(&domains[i]))
 		}
 	}
-	return ob.inspectDomains(ctx, h, conn, domains, o)
 }
 
 func convertDomain(d *hypervisor.Domain) planner.Domain {

@@ -17,7 +17,7 @@ import (
 )
 
 // VolumePeeker is implemented by hosts that can list the volumes of a pool without creating or starting it. On other
-// hosts ListVolumes is used. A volume needs only Name, Path, Bytes and Allocated. The caller must not change the list.
+// hosts ListVolumes is used.
 type VolumePeeker interface {
 	PeekVolumes(ctx context.Context, pool hypervisor.Pool) ([]hypervisor.Volume, error)
 }
@@ -138,8 +138,11 @@ func (ob Observer) listFiles(ctx context.Context, conn hypervisor.Host, seen *ob
 		return nil
 	}
 	pool := hypervisor.Pool{Path: at, Shared: seen.pool.Shared}
-	volumes, err := peekVolumes(ctx, conn, pool)
-	files := summarizeFiles(volumes, seen.recordedFiles)
+	var files poolFiles
+	err := withVolumes(ctx, conn, pool, func(all []hypervisor.Volume) { files = summarizeFiles(all, seen.recordedFiles) })
+	if err != nil {
+		files = summarizeFiles(nil, nil)
+	}
 	if seen.pool.Shared {
 		ob.listings.finish(at, files, err)
 	}

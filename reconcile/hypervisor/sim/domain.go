@@ -105,16 +105,6 @@ func (c *conn) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
 	})
 }
 
-// PeekDomains implements observe.DomainPeeker.
-func (c *conn) PeekDomains(ctx context.Context) ([]hypervisor.Domain, error) {
-	return peekList(ctx, c, "ListDomains", func(*txn) (listSource[hypervisor.Domain], error) {
-		if unread := c.host.unread; unread != nil {
-			return unread.domains, nil
-		}
-		return ready(c.host.listed.Get(c.host.describeDomains, listing.PackDomains)), nil
-	})
-}
-
 func (h *host) describeDomains() []hypervisor.Domain {
 	sorted := slices.AppendSeq(make([]*domain, 0, len(h.domains)), maps.Values(h.domains))
 	slices.SortFunc(sorted, func(a, b *domain) int {

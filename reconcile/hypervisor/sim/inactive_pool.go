@@ -41,19 +41,17 @@ func (c *conn) PeekPool(ctx context.Context, want hypervisor.Pool) (hypervisor.P
 	})
 }
 
-// PeekVolumes implements observe.VolumePeeker.
+// PeekVolumes lists the files of a pool without starting it.
 func (c *conn) PeekVolumes(ctx context.Context, want hypervisor.Pool) ([]hypervisor.Volume, error) {
-	return peekList(ctx, c, "ListVolumes", func(t *txn) (_ listSource[hypervisor.Volume], err error) {
-		p := c.host.pools[path.Clean(want.Path)]
-		if p == nil || want.Shared {
-			if p, err = t.w.findPool(c.host, want); err != nil {
-				return nil, err
-			}
+	return call(ctx, c, "ListVolumes", func(t *txn) ([]hypervisor.Volume, error) {
+		if p := c.host.pools[path.Clean(want.Path)]; p != nil && !want.Shared {
+			return p.list(), nil
 		}
-		if stored := c.host.unread.volumesOf(p); stored != nil {
-			return stored, nil
+		p, err := t.w.findPool(c.host, want)
+		if err != nil {
+			return nil, err
 		}
-		return ready(p.list()), nil
+		return p.list(), nil
 	})
 }
 

@@ -34,11 +34,11 @@ func wantObserved(t *testing.T, world, copied *World, name string) {
 		note := func(v any, err error) { answers = append(answers, v, err != nil) }
 		note(c.HostInfo(ctx))
 		note(c.GetClaim(ctx))
-		note(c.PeekDomains(ctx))
+		note(nil, c.LendDomains(ctx, func(all []hypervisor.Domain) { note(slices.Clone(all), nil) }))
 		note(c.Networks(ctx))
-		for _, pool := range []hypervisor.Pool{localPool, sharedPool, {Path: "/idle"}, {Path: "/new"}} {
+		for _, pool := range []hypervisor.Pool{localPool, {Path: "/second"}, {Path: "/idle"}, {Path: "/new"}} {
 			note(c.PeekPool(ctx, pool))
-			note(c.PeekVolumes(ctx, pool))
+			note(nil, c.LendVolumes(ctx, pool, func(all []hypervisor.Volume) { note(slices.Clone(all), nil) }))
 		}
 		return append(answers, c.HostLoad(ctx))
 	}
@@ -60,6 +60,7 @@ func livelyWorld(t *testing.T, opts Options) (w *World, dir string, web hypervis
 	must(t, h.StartDomain(t.Context(), web.UUID))
 	must(t, h.SetClaim(t.Context(), hypervisor.Claim{Cluster: "c"}))
 	defineGuest(t, h, sharedPool, "db")
+	defineGuest(t, h, hypervisor.Pool{Path: "/second"}, "cache")
 	w.SetPoolInactive("kvm1", "/idle", true)
 	must(t, w.Do("down kvm3"))
 	must(t, w.RecreateJournal())
@@ -117,7 +118,7 @@ func editJournal(t *testing.T, dir, old, now string) {
 }
 
 func TestTheSummariesOfAnotherVersionArePassedOver(t *testing.T) {
-	for _, field := range []string{".Load.VCPUs", ".Volumes.Allocated int"} {
+	for _, field := range []string{".Load.VCPUs", ".FileBytes int"} {
 		w, dir, _ := livelyWorld(t, Options{})
 		editJournal(t, dir, field, strings.ToUpper(field))
 		copied := openCopy(t, dir, Options{})
@@ -141,11 +142,11 @@ func TestWhatCannotBeReadIsNoEmptyHost(t *testing.T) {
 	if copied.source == nil {
 		return // All was read.
 	}
-	copied.hosts["kvm1"].unread.listings = func() (listings, error) { return listings{}, io.ErrUnexpectedEOF }
+	copied.hosts["kvm1"].unread.readDomains = func(*[]hypervisor.Domain) error { return io.ErrUnexpectedEOF }
 	wantObserved(t, w, copied, "kvm1")
 	must(t, os.Truncate(filepath.Join(dir, journalName), 100))
-	if _, err := open(t, copied, "kvm2").(*conn).PeekDomains(t.Context()); err == nil ||
-		!strings.Contains(err.Error(), "is damaged") {
+	err := open(t, copied, "kvm2").(*conn).LendDomains(t.Context(), func([]hypervisor.Domain) { t.Error("a list came") })
+	if err == nil || !strings.Contains(err.Error(), "is damaged") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -154,8 +155,9 @@ func TestOtherSummariesHaveAnotherVersion(t *testing.T) {
 	w, _, _ := livelyWorld(t, Options{})
 	s := w.hosts["kvm1"].summarize()
 	slices.SortFunc(s.Pools, func(a, b poolSummary) int { return strings.Compare(a.Path, b.Path) })
-	stored, err := json.Marshal([]any{s, w.hosts["kvm1"].listAll(s.Pools)})
-	if must(t, err); crc32.ChecksumIEEE(stored) != 0x3991c0ef {
+	domains, volumes := w.hosts["kvm1"].listAll()
+	stored, err := json.Marshal([]any{s, domains, volumes})
+	if must(t, err); crc32.ChecksumIEEE(stored) != 0x174845bf {
 		t.Errorf("raise summaryVersion unless a field has changed, and then expect %#x here", crc32.ChecksumIEEE(stored))
 	}
 }
