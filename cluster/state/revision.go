@@ -355,9 +355,10 @@ func decodeChunkwise(chunks []Chunk, instances int) (_ *spec.Spec, ok bool) {
 	d := newSpecDecoder()
 	d.spec.Instances = make([]spec.Instance, 0, instances+instances/16)
 	var data []byte
+	var err error
 	for i := range chunks {
-		var err error
-		if data, err = decompressor.DecodeAll(chunks[i].Data, data[:0]); err != nil || readItems(data, d.readers) != nil {
+		data, err = decompressor.DecodeAll(chunks[i].Data, data[:0])
+		if err != nil || readItems(data, d.readers) != nil {
 			return nil, false
 		}
 	}

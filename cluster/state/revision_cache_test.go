@@ -69,12 +69,16 @@ func TestCachedDecodingOfOddChunks(t *testing.T) {
 	data, _ := decompress(chunks)
 	instances, _ := decompress(chunks[len(chunks)-1:])
 	first := len(data) - len(instances)
+	want, _ := DecodeSpec(chunks...)
 	for cut := first; cut < len(data); cut++ {
 		var w chunkWriter
 		w.emit(data[:first])
 		w.emit(data[first:cut])
 		w.emit(data[cut:])
 		cache.check(t, fmt.Sprint("cut at ", cut), w.chunks)
+		if got, ok := decodeChunkwise(w.chunks, cut%7); ok && !reflect.DeepEqual(got, want) || !ok && cut == first {
+			t.Errorf("cut at %d and read chunk by chunk: %+v", cut, got)
+		}
 		cache.check(t, fmt.Sprint("ended at ", cut), w.chunks[:2])
 	}
 	var w chunkWriter

@@ -139,7 +139,9 @@ func (ob Observer) listFiles(ctx context.Context, conn hypervisor.Host, seen *ob
 	}
 	pool := hypervisor.Pool{Path: at, Shared: seen.pool.Shared}
 	var files poolFiles
-	err := withVolumes(ctx, conn, pool, func(all []hypervisor.Volume) { files = summarizeFiles(all, seen.recordedFiles) })
+	err := withVolumes(ctx, conn, pool, func(volumes []hypervisor.Volume) {
+		files = summarizeFiles(volumes, seen.recordedFiles)
+	})
 	if err != nil {
 		files = summarizeFiles(nil, nil)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/packed"
 )
 
-// A checkpoint also stores what an observation asks of each host: a summary, and two lists. They are a sixth as large as
+// A checkpoint also stores what an observation asks of each host: a summary, and two lists. They are much smaller than
 // the host's part, which a copy of a world reads only if a call needs more. They follow from the parts, so those of
 // another version are passed over.
 
