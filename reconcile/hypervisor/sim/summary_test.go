@@ -155,6 +155,7 @@ func TestOtherSummariesHaveAnotherVersion(t *testing.T) {
 	w, _, _ := livelyWorld(t, Options{})
 	s := w.hosts["kvm1"].summarize()
 	slices.SortFunc(s.Pools, func(a, b poolSummary) int { return strings.Compare(a.Path, b.Path) })
+	slices.SortFunc(s.Networks, func(a, b hypervisor.Network) int { return strings.Compare(a.Name, b.Name) })
 	domains, volumes := w.hosts["kvm1"].listAll()
 	stored, err := json.Marshal([]any{s, domains, volumes})
 	if must(t, err); crc32.ChecksumIEEE(stored) != 0x174845bf {
