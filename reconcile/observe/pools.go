@@ -143,7 +143,7 @@ func (ob Observer) listFiles(ctx context.Context, conn hypervisor.Host, seen *ob
 		files = summarizeFiles(volumes, seen.recordedFiles)
 	})
 	if err != nil {
-		files = summarizeFiles(nil, nil)
+		files = summarizeFiles(nil, nil) // accountPools adds to its map.
 	}
 	if seen.pool.Shared {
 		ob.listings.finish(at, files, err)
