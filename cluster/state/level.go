@@ -10,7 +10,7 @@ import (
 // Level is the highest feature level that this binary supports. Every change to Apply's behaviour is gated by
 // State.Level, which a command raises once all members support it. A proposer must not use a feature above the level in
 // force, because older members would halt.
-const Level uint32 = 8
+const Level uint32 = 9
 
 // The levels.
 const (
@@ -35,6 +35,9 @@ const (
 	// LevelAdoption adds adopted guests, and what such guests are used to: CD-ROMs, changes of NICs, disks that move
 	// between pools, and backups that are kept elsewhere.
 	LevelAdoption uint32 = 8
+	// LevelIdentity adds what tells a file, a disk or a backup from another of the same name, and the operations that
+	// rely on it.
+	LevelIdentity uint32 = 9
 )
 
 // LevelOf returns the level that a record needs to accept a spec and operations. Proposers must check it first, because
