@@ -3,40 +3,69 @@ package sim
 import (
 	"context"
 	"fmt"
-	"path"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// BackUpDisks copies the disks one after the other, as CopyDisk does. A mark stays with its volume, and no copy of the
-// volume has it. The copies lose their writeMark, because a guest goes back to a backup on purpose.
+// BackUpDisks reads the disks and sets the mark at one instant, and then copies them one after the other, as CopyDisk
+// does. A mark stays with its volume, and no copy of the volume has it. The copies lose their writeMark, because a
+// guest goes back to a backup on purpose.
 func (c *conn) BackUpDisks(
 	ctx context.Context, uuid string, disks []hypervisor.DiskCopy, mark string, progress func(hypervisor.JobProgress),
 ) (hypervisor.Copied, error) {
-	for _, d := range disks {
-		if _, err := c.CopyDisk(ctx, uuid, d.Path, d.To, progress); err != nil {
-			return hypervisor.Copied{}, err
+	const method = "BackUpDisks"
+	begun, err := call(ctx, c.withoutFaults(), method, func(t *txn) (b backupInstant, err error) {
+		for i := 0; i < len(disks) && err == nil; i++ {
+			err = b.add(t, c.host, disks[i], mark)
 		}
+		return b, err
+	})
+	for i := 0; i < len(disks) && err == nil; i++ {
+		err = c.copyDisk(ctx, uuid, disks[i].Path, disks[i].To, progress, &begun.data[i])
 	}
-	return call(ctx, c, "BackUpDisks", func(t *txn) (done hypervisor.Copied, err error) {
+	if err != nil {
+		return hypervisor.Copied{}, err
+	}
+	return call(ctx, c, method, func(t *txn) (hypervisor.Copied, error) {
 		for _, d := range disks {
-			from, v := t.w.findDisk(c.host, d.Path)
-			to, made := t.w.findDisk(c.host, d.To)
-			if v == nil || made == nil {
-				return done, fmt.Errorf("%w: %s or its copy is gone", hypervisor.ErrAborted, d.Path)
-			}
-			done.Incremental = append(done.Incremental, slices.Contains(strings.Fields(v.Marks), d.Since))
-			if v.Format == "qcow2" {
-				v.Marks += " " + mark
+			made := t.w.findFile(c.host, d.To)
+			if made.volume == nil || t.w.findFile(c.host, d.Path).volume == nil {
+				return hypervisor.Copied{}, fmt.Errorf("%w: %s or its copy is gone", hypervisor.ErrAborted, d.Path)
 			}
 			made.Written = writeMark{}
-			t.logVolume(from, path.Base(d.Path))
-			t.logVolume(to, path.Base(d.To))
+			t.logVolume(made.pool, made.name)
 		}
-		return done, nil
+		return hypervisor.Copied{Incremental: begun.incremental}, nil
 	})
+}
+
+// backupInstant holds what the copy of each disk of a backup gets.
+type backupInstant struct {
+	data        []Data
+	incremental []bool
+}
+
+// add reads a disk and sets the mark in it.
+func (b *backupInstant) add(t *txn, h *host, d hypervisor.DiskCopy, mark string) error {
+	data, err := t.w.readChain(h, d.Path)
+	if err != nil {
+		return err
+	}
+	f := t.w.findFile(h, d.Path)
+	incremental := slices.Contains(strings.Fields(f.Marks), d.Since)
+	if bitmap, kept := f.Dirty[d.Since]; kept { // The marks of earlier versions have no bitmap.
+		data = data.Only(bitmap)
+	}
+	b.data, b.incremental = append(b.data, data), append(b.incremental, incremental)
+	if f.Format == "qcow2" {
+		f.Marks, f.Dirty = f.Marks+" "+mark, orEmpty(f.Dirty)
+		f.Dirty[mark] = 0
+		t.logVolume(f.pool, f.name)
+	}
+	return nil
 }
 
 // DropMarks removes marks from the volumes of a domain.
@@ -47,11 +76,11 @@ func (c *conn) DropMarks(ctx context.Context, uuid string, marks []string) error
 			return none{}, err
 		}
 		for _, disk := range d.currentDef().Disks {
-			if p, v := t.w.findDisk(c.host, disk.Path); v != nil && v.Marks != "" {
-				v.Marks = strings.Join(slices.DeleteFunc(strings.Fields(v.Marks), func(mark string) bool {
-					return slices.Contains(marks, mark)
-				}), " ")
-				t.logVolume(p, path.Base(disk.Path))
+			if f := t.w.findFile(c.host, disk.Path); f.volume != nil && f.Marks != "" {
+				dropped := func(mark string) bool { return slices.Contains(marks, mark) }
+				f.Marks = strings.Join(slices.DeleteFunc(strings.Fields(f.Marks), dropped), " ")
+				maps.DeleteFunc(f.Dirty, func(mark string, _ uint32) bool { return dropped(mark) })
+				t.logVolume(f.pool, f.name)
 			}
 		}
 		return none{}, nil
@@ -59,17 +88,24 @@ func (c *conn) DropMarks(ctx context.Context, uuid string, marks []string) error
 	return err
 }
 
-// MergeCopies only checks that the files exist and fit, because the simulation has no data of guests.
+// MergeCopies lays the copies over each other.
 func (c *conn) MergeCopies(
 	ctx context.Context, _ string, copies []string, to string, _ func(hypervisor.JobProgress),
 ) error {
 	_, err := call(ctx, c, "MergeCopies", func(t *txn) (none, error) {
-		_, into := t.w.findDisk(c.host, to)
-		for _, file := range copies {
-			if _, v := t.w.findDisk(c.host, file); into == nil || v == nil || v.Incomplete || v.Bytes != into.Bytes {
-				return none{}, fmt.Errorf("%w: %s can't be merged into %s", hypervisor.ErrRefused, file, to)
-			}
+		into := t.w.findFile(c.host, to)
+		if into.volume == nil {
+			return none{}, fmt.Errorf("%w: no volume %s to merge into", hypervisor.ErrRefused, to)
 		}
+		var data Data
+		for _, at := range copies {
+			_, v := t.w.findDisk(c.host, at)
+			if v == nil || v.Incomplete || v.Bytes != into.Bytes {
+				return none{}, fmt.Errorf("%w: %s can't be merged into %s", hypervisor.ErrRefused, at, to)
+			}
+			data = data.Over(v.layer())
+		}
+		t.overwrite(into, data)
 		return none{}, nil
 	})
 	return err

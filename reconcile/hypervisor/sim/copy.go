@@ -13,6 +13,7 @@ import (
 type diskCopy struct {
 	into    *openVolume
 	written writeMark
+	data    Data
 	bytes   int64 // allocated size, including the backing chain
 	power   hypervisor.Power
 }
@@ -21,10 +22,17 @@ type diskCopy struct {
 func (c *conn) CopyDisk(
 	ctx context.Context, uuid, disk, to string, progress func(hypervisor.JobProgress),
 ) (still bool, err error) {
+	return false, c.copyDisk(ctx, uuid, disk, to, progress, nil)
+}
+
+// copyDisk implements CopyDisk. If instead isn't nil, the copy gets those blocks.
+func (c *conn) copyDisk(
+	ctx context.Context, uuid, disk, to string, progress func(hypervisor.JobProgress), instead *Data,
+) error {
 	const method = "CopyDisk"
 	admitted := c.admitTransfer(ctx, method)
 	if admitted.err != nil || admitted.dropped {
-		return false, c.admissionError(method, admitted)
+		return c.admissionError(method, admitted)
 	}
 	copying, err := call(ctx, c.withoutFaults(), method, func(t *txn) (*diskCopy, error) {
 		copying, err := t.beginCopy(c.host, uuid, disk, to)
@@ -34,7 +42,10 @@ func (c *conn) CopyDisk(
 		return copying, nil
 	})
 	if err != nil {
-		return false, err
+		return err
+	}
+	if instead != nil {
+		copying.data = *instead
 	}
 	report := func(done int64) {
 		if progress != nil {
@@ -48,13 +59,13 @@ func (c *conn) CopyDisk(
 		return err
 	})
 	if err != nil {
-		return false, fmt.Errorf("copy of %s: %w", disk, err)
+		return fmt.Errorf("copy of %s: %w", disk, err)
 	}
 	_, err = call(ctx, c.withoutFaults(), method, func(t *txn) (none, error) { return none{}, copying.finish(t, uuid) })
 	if err == nil && admitted.lost {
-		return false, c.unknownOutcome(method, "the answer was lost")
+		return c.unknownOutcome(method, "the answer was lost")
 	}
-	return false, err
+	return err
 }
 
 // beginCopy captures the state of the source disk and opens the target.
@@ -77,6 +88,9 @@ func (t *txn) beginCopy(h *host, uuid, disk, to string) (*diskCopy, error) {
 		return nil, fmt.Errorf("%w: it is being migrated", hypervisor.ErrState)
 	}
 	copying := &diskCopy{written: t.w.lastWriteOf(h, v), power: d.Power}
+	if copying.data, err = t.w.readChain(h, disk); err != nil {
+		return nil, err
+	}
 	for ; v != nil; _, v = t.w.findDisk(h, v.BackingPath) {
 		copying.bytes += v.Allocated
 		if v.BackingPath == "" {
@@ -94,11 +108,8 @@ func (c *diskCopy) finish(t *txn, uuid string) error {
 	if d == nil || c.power.Active() && !d.Power.Active() {
 		return fmt.Errorf("domain %s: %w: it ended before the copy was whole", uuid, hypervisor.ErrAborted)
 	}
-	v := c.into.file
-	v.Incomplete, v.Written = false, c.written
-	if c.into.isLinked() {
-		t.logVolume(c.into.pool, c.into.name)
-	}
+	c.into.Incomplete, c.into.Written = false, c.written
+	t.setData(c.into.file, c.data)
 	return nil
 }
 

@@ -3,7 +3,6 @@ package sim
 import (
 	"context"
 	"fmt"
-	"path"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -54,25 +53,32 @@ func (c *conn) PivotDisk(ctx context.Context, uuid string, m hypervisor.Mirror) 
 			return fmt.Errorf("%w: nothing is mirrored into %s", hypervisor.ErrNotFound, m.To)
 		}
 		delete(d.Mirrors, m.To)
-		t.fill(p, path.Base(m.To), from)
+		t.fill(t.w.findFile(c.host, m.To), c.host, m.From)
 		t.w.unlockDisks(c.host, d.currentDef())
 		d.editLiveDisks(func(disks []hypervisor.Disk) []hypervisor.Disk {
 			return repointed(disks, []hypervisor.DiskRename{{From: m.From, To: m.To}})
 		})
-		if _, root, _ := t.w.rootDisk(c.host, d.Live); root == p && to.Written.By == uuid {
+		if t.w.rootDisk(c.host, d.Live).pool == p && to.Written.By == uuid {
 			t.markWritten(c.host, d.Live) // From now on the old file is out of date.
 		}
 		return t.w.lockDisks(t, c.host, d.Live)
 	})
 }
 
-// fill gives a volume the content of another.
-func (t *txn) fill(p *pool, name string, from *volume) {
-	to := p.volumes[name]
-	p.setAllocated(to, from.Allocated)
-	to.Booted, to.Content, to.Size, to.Incomplete, to.Written = from.Booted, from.Content, from.Size,
-		from.Incomplete, from.Written
-	t.logVolume(p, name)
+// fill gives a volume the content of a disk of a host: only the disk's own blocks if the volume has a backing file, and
+// otherwise those of the whole chain.
+func (t *txn) fill(to file, h *host, disk string) {
+	from := t.w.findFile(h, disk)
+	data := from.layer()
+	to.pool.setAllocated(to.volume, from.Allocated)
+	to.Booted, to.Incomplete, to.Written = from.Booted, from.Incomplete, from.Written
+	if to.Content, to.Size = from.Content, from.Size; from.BackingPath != to.BackingPath || from.Format != to.Format {
+		to.Content, to.Size = nil, 0 // It has a header of its own.
+	}
+	if to.BackingPath == "" {
+		data, _ = t.w.readChain(h, disk) // The blocks of a backing file that was deleted under the guest are lost.
+	}
+	t.setData(to, data)
 }
 
 func repointed(disks []hypervisor.Disk, files []hypervisor.DiskRename) []hypervisor.Disk {

@@ -7,6 +7,11 @@
 // progress, such as a boot, a shutdown or a migration, is stored with its absolute end time, so it also completes while
 // no process runs.
 //
+// # Content
+//
+// A disk has a few blocks, which World.WriteDisk fills and World.ReadDisk and World.ReadFile read. They follow backing
+// chains and every kind of copy; see data.go. outsiders.go and paths.go do what other tools and people do to disks.
+//
 // # Time
 //
 // The world's only clock is package time, so inside a testing/synctest bubble it runs in virtual time.

@@ -41,6 +41,7 @@ type hostState struct {
 	Full      bool              `json:"full,omitempty"`
 	Unmounted []string          `json:"unmounted,omitempty"`
 	Unplugged []string          `json:"unplugged,omitempty"` // names of bridges and networks that are gone
+	Links     map[string]string `json:"links,omitempty"`     // targets of symbolic links, by path
 }
 
 func newHost(name string) *host {

@@ -3,7 +3,6 @@ package sim
 import (
 	"context"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -57,12 +56,11 @@ func (c *conn) ResizeDisk(ctx context.Context, uuid, file string, bytes int64) e
 		if err := d.requireGuest(); err != nil {
 			return err
 		}
-		p, v := t.w.findDisk(c.host, file)
-		if d.diskIndex(file) < 0 || v == nil {
+		f := t.w.findFile(c.host, file)
+		if d.diskIndex(file) < 0 || f.volume == nil {
 			return fmt.Errorf("%w: no disk %s", hypervisor.ErrNotFound, file)
 		}
-		v.Bytes = bytes
-		t.logVolume(p, path.Base(file))
+		t.resize(f, bytes)
 		return nil
 	})
 }

@@ -44,14 +44,14 @@ func (c *conn) PeekPool(ctx context.Context, want hypervisor.Pool) (hypervisor.P
 // PeekVolumes lists the files of a pool without starting it.
 func (c *conn) PeekVolumes(ctx context.Context, want hypervisor.Pool) ([]hypervisor.Volume, error) {
 	return call(ctx, c, "ListVolumes", func(t *txn) ([]hypervisor.Volume, error) {
-		if p := c.host.pools[path.Clean(want.Path)]; p != nil && !want.Shared {
-			return p.list(), nil
+		if p := c.host.pools[c.host.resolve(want.Path)]; p != nil && p.Idle && !want.Shared {
+			return t.w.listAs(c.host, want, p), nil
 		}
 		p, err := t.w.findPool(c.host, want)
 		if err != nil {
 			return nil, err
 		}
-		return p.list(), nil
+		return t.w.listAs(c.host, want, p), nil
 	})
 }
 

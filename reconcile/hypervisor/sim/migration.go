@@ -3,7 +3,6 @@ package sim
 import (
 	"context"
 	"fmt"
-	"path"
 	"slices"
 	"time"
 
@@ -342,14 +341,11 @@ func (t *txn) completeMigration(m *migration) {
 
 // copyDisks fills the overlays that were created empty at the destination.
 func (t *txn) copyDisks(m *migration) {
-	for _, file := range m.CopyDisks {
-		_, from := t.w.findDisk(m.source, file)
-		there := destinationPath(m.Renames, file)
-		p, to := t.w.findDisk(m.dest, there)
-		if from == nil || to == nil || from == to {
-			continue
+	for _, disk := range m.CopyDisks {
+		from, to := t.w.findFile(m.source, disk), t.w.findFile(m.dest, destinationPath(m.Renames, disk))
+		if from.volume != nil && to.volume != nil && from.volume != to.volume {
+			t.fill(to, m.source, disk)
 		}
-		t.fill(p, path.Base(there), from)
 	}
 }
 

@@ -101,8 +101,8 @@ func (w *World) checkNetworks(nics []hypervisor.NIC) error {
 func (w *World) locksOf(h *host, def *hypervisor.Definition) []diskLock {
 	var locks []diskLock
 	for _, disk := range def.Disks {
-		if p, v := w.findDisk(h, disk.Path); v != nil && !disk.ReadOnly {
-			locks = append(locks, diskLock{p.host, path.Clean(disk.Path)})
+		if f := w.findFile(h, disk.Path); f.volume != nil && !disk.ReadOnly {
+			locks = append(locks, f.lock())
 		}
 	}
 	return locks
@@ -129,7 +129,8 @@ func (w *World) lockDisks(t *txn, h *host, def *hypervisor.Definition) error {
 
 func (w *World) unlockDisks(h *host, def *hypervisor.Definition) {
 	for _, disk := range def.Disks {
-		for _, lock := range []diskLock{{h.name, path.Clean(disk.Path)}, {"", path.Clean(disk.Path)}} {
+		at := h.resolve(disk.Path)
+		for _, lock := range []diskLock{{h.name, at}, {"", at}} {
 			if w.guests().locks[lock] == (lockOwner{h.name, def.UUID}) {
 				delete(w.guests().locks, lock)
 			}
@@ -140,14 +141,14 @@ func (w *World) unlockDisks(h *host, def *hypervisor.Definition) {
 // growOverlays adds Options.GuestWrites to each writable qcow2 disk at its first boot.
 func (w *World) growOverlays(t *txn, h *host, def *hypervisor.Definition) {
 	for _, disk := range def.Disks {
-		p, v := w.findDisk(h, disk.Path)
-		if disk.ReadOnly || v == nil || v.Format != "qcow2" || v.Booted {
+		v := w.findFile(h, disk.Path)
+		if disk.ReadOnly || v.volume == nil || v.Format != "qcow2" || v.Booted {
 			continue
 		}
 		v.Booted = true
-		grow := min(w.opts.GuestWrites, v.Bytes-v.Allocated, w.freeBytes(h, p))
-		p.setAllocated(v, v.Allocated+max(grow, 0))
-		t.logVolume(p, path.Base(disk.Path))
+		grow := min(w.opts.GuestWrites, v.Bytes-v.Allocated, w.freeBytes(h, v.pool))
+		v.pool.setAllocated(v.volume, v.Allocated+max(grow, 0))
+		t.logVolume(v.pool, v.name)
 	}
 }
 

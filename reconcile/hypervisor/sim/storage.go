@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/content"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/listing"
 )
 
@@ -29,6 +30,8 @@ type pool struct {
 type poolState struct {
 	Full bool `json:"full,omitempty"`
 	Idle bool `json:"idle,omitempty"` // the local pool is inactive
+	// Covers is set in a shared pool that is mounted over the local ones of its path; see World.ShareFolder.
+	Covers bool `json:"covers,omitempty"`
 }
 
 // volume is one file.
@@ -44,6 +47,9 @@ type volume struct {
 	Booted        bool      `json:"booted,omitempty"`     // a guest has written to it
 	Written       writeMark `json:"written,omitzero"`
 	Marks         string    `json:"marks,omitempty"` // of backups, separated by spaces
+
+	Data  []uint32          `json:"data,omitempty"`  // see layer; only setData changes it
+	Dirty map[string]uint32 `json:"dirty,omitempty"` // bitmaps of the blocks written since each of Marks
 }
 
 func (v *volume) describe(p *pool, name string) hypervisor.Volume {
@@ -76,7 +82,10 @@ func (w *World) sharedPool(at string) *pool {
 // findPool returns a pool as the host sees it. A shared pool exists unless it was unmounted; a local one exists after
 // EnsurePool.
 func (w *World) findPool(h *host, want hypervisor.Pool) (*pool, error) {
-	at := path.Clean(want.Path)
+	at := h.resolve(want.Path)
+	if p := w.shared[at]; p != nil && p.Covers {
+		want.Shared = true
+	}
 	switch {
 	case !path.IsAbs(at):
 		return nil, fmt.Errorf("pool %q: %w: not an absolute path", want.Path, hypervisor.ErrRefused)
@@ -88,19 +97,6 @@ func (w *World) findPool(h *host, want hypervisor.Pool) (*pool, error) {
 		return nil, fmt.Errorf("pool %s: %w: not mounted", at, hypervisor.ErrNotFound)
 	}
 	return w.sharedPool(at), nil
-}
-
-// findDisk returns the file at a path as the host sees it, or nil.
-func (w *World) findDisk(h *host, file string) (*pool, *volume) {
-	dir, name := path.Split(file)
-	dir = path.Clean(dir)
-	if p := h.pools[dir]; p != nil && p.volumes[name] != nil {
-		return p, p.volumes[name]
-	}
-	if p := w.shared[dir]; p != nil && p.volumes[name] != nil && !slices.Contains(h.Unmounted, dir) {
-		return p, p.volumes[name]
-	}
-	return nil, nil
 }
 
 func (w *World) capacity(h *host, p *pool) int64 {
@@ -131,7 +127,7 @@ func (c *conn) EnsurePool(ctx context.Context, want hypervisor.Pool) (hypervisor
 }
 
 func (h *host) ensurePool(t *txn, want hypervisor.Pool) (hypervisor.PoolInfo, error) {
-	if at := path.Clean(want.Path); !want.Shared && path.IsAbs(at) && h.pools[at] == nil {
+	if at := h.resolve(want.Path); !want.Shared && path.IsAbs(at) && h.pools[at] == nil {
 		t.logPool(h.pool(at))
 	}
 	p, err := t.w.findPool(h, want)
@@ -148,7 +144,7 @@ func (c *conn) ListVolumes(ctx context.Context, want hypervisor.Pool) ([]hypervi
 		if err != nil {
 			return nil, err
 		}
-		return p.list(), nil
+		return t.w.listAs(c.host, want, p), nil
 	})
 }
 
@@ -168,24 +164,27 @@ func (p *pool) describeVolumes() []hypervisor.Volume {
 // GetVolume returns one volume.
 func (c *conn) GetVolume(ctx context.Context, want hypervisor.Pool, name string) (hypervisor.Volume, error) {
 	return call(ctx, c, "GetVolume", func(t *txn) (hypervisor.Volume, error) {
-		p, v, err := t.w.findVolume(c.host, want, name)
+		f, err := t.w.findVolume(c.host, want, name)
 		if err != nil {
 			return hypervisor.Volume{}, err
 		}
-		return v.describe(p, name), nil
+		return f.describeAs(want, name), nil
 	})
 }
 
-func (w *World) findVolume(h *host, want hypervisor.Pool, name string) (*pool, *volume, error) {
+func (w *World) findVolume(h *host, want hypervisor.Pool, name string) (file, error) {
 	p, err := w.findPool(h, want)
 	if err != nil {
-		return nil, nil, err
+		return file{}, err
 	}
-	v := p.volumes[name]
-	if v == nil {
-		return nil, nil, fmt.Errorf("volume %s: %w", path.Join(p.path, name), hypervisor.ErrNotFound)
+	f, at := file{p.volumes[name], p, name}, path.Join(p.path, name)
+	if h.Links[at] != "" {
+		f = w.findFile(h, at)
 	}
-	return p, v, nil
+	if f.volume == nil {
+		return file{}, fmt.Errorf("volume %s: %w", at, hypervisor.ErrNotFound)
+	}
+	return f, nil
 }
 
 // CreateVolume creates an empty, thinly provisioned volume.
@@ -203,8 +202,9 @@ func (c *conn) CreateVolume(
 		}
 		p.volumes[spec.Name] = v
 		p.used += v.Allocated
-		t.logVolume(p, spec.Name)
-		return v.describe(p, spec.Name), nil
+		f := file{v, p, spec.Name}
+		t.setData(f, Data{})
+		return f.describeAs(want, spec.Name), nil
 	})
 }
 
@@ -243,38 +243,50 @@ func (w *World) newVolume(h *host, p *pool, spec hypervisor.VolumeSpec) (*volume
 // ResizeVolume grows a volume that no running domain writes.
 func (c *conn) ResizeVolume(ctx context.Context, want hypervisor.Pool, name string, bytes int64) error {
 	_, err := call(ctx, c, "ResizeVolume", func(t *txn) (none, error) {
-		p, v, err := t.w.findVolume(c.host, want, name)
+		f, err := t.w.findVolume(c.host, want, name)
 		if err != nil {
 			return none{}, err
 		}
-		if bytes < v.Bytes {
+		if bytes < f.Bytes {
 			return none{}, fmt.Errorf("volume %s: %w: can't shrink from %d to %d bytes",
-				name, hypervisor.ErrRefused, v.Bytes, bytes)
+				name, hypervisor.ErrRefused, f.Bytes, bytes)
 		}
-		if user, ok := t.w.guests().locks[diskLock{p.host, path.Join(p.path, name)}]; ok {
+		if user, ok := t.w.guests().locks[f.lock()]; ok {
 			return none{}, fmt.Errorf("volume %s: %w: in use by domain %s on %s",
 				name, hypervisor.ErrRefused, user.uuid, user.host)
 		}
-		v.Bytes = bytes
-		t.logVolume(p, name)
+		t.resize(f, bytes)
 		return none{}, nil
 	})
 	return err
 }
 
-// DeleteVolume removes the file even if a running domain uses it, as libvirt does.
+// resize changes the virtual size of a file.
+func (t *txn) resize(f file, bytes int64) {
+	if f.Bytes = bytes; f.Format == "qcow2" && f.Size == content.HeadSize {
+		f.Content, f.Size = nil, 0 // The uploaded header has the old size.
+	}
+	t.setData(f, f.layer())
+}
+
+// DeleteVolume removes the file even if a running domain uses it, as libvirt does. Of a link, it removes only the link.
 func (c *conn) DeleteVolume(ctx context.Context, want hypervisor.Pool, name string) error {
 	_, err := call(ctx, c, "DeleteVolume", func(t *txn) (none, error) {
-		p, v, err := t.w.findVolume(c.host, want, name)
+		f, err := t.w.findVolume(c.host, want, name)
 		if err != nil {
 			return none{}, err
 		}
-		file := path.Join(p.path, name)
-		user := t.w.guests().locks[diskLock{p.host, file}]
-		t.addDeletion(Deletion{At: t.now, By: c.name, Host: p.host, Path: file, Bytes: v.Bytes, UsedBy: user.uuid})
-		p.setAllocated(v, 0)
-		delete(p.volumes, name)
-		t.logVolume(p, name)
+		if link := path.Join(c.host.resolve(want.Path), name); c.host.Links[link] != "" {
+			delete(c.host.Links, link)
+			t.logHost(c.host)
+			return none{}, nil
+		}
+		at := f.lock()
+		user := t.w.guests().locks[at]
+		t.addDeletion(Deletion{At: t.now, By: c.name, Host: at.host, Path: at.path, Bytes: f.Bytes, UsedBy: user.uuid})
+		f.pool.setAllocated(f.volume, 0)
+		delete(f.pool.volumes, name)
+		t.logVolume(f.pool, name)
 		return none{}, nil
 	})
 	return err

@@ -28,6 +28,14 @@ type DomainTruth struct {
 	Filters    map[string]hypervisor.Filter // the NICs' filters, by MAC
 	BootedAt   time.Time                    // when its guest was up; a live migration keeps it
 	Starts     int                          // how often its guest booted; a live migration keeps it
+	Sees       []DiskView                   // its writable disks, in the order that World.WriteDisk counts them
+}
+
+// DiskView is a disk as a guest sees it, or would see it once started.
+type DiskView struct {
+	hypervisor.Disk
+	Data   Data
+	Broken bool // a file of its chain is missing
 }
 
 // DiskTruth is the actual state of one file.
@@ -36,6 +44,7 @@ type DiskTruth struct {
 	Host       string // "" when shared
 	Incomplete bool   // an upload into it did not finish, or not yet
 	Writer     string // UUID of the guest that writes it
+	Layer      Data   // its own blocks, without those of its backing files
 }
 
 // Deletion is a file that was deleted.
@@ -81,7 +90,7 @@ func (w *World) Truth() Truth {
 			truth.Runs[uuid] = slices.Sorted(slices.Values(hosts))
 		}
 		for _, h := range w.completeHosts() {
-			truth.Domains = append(truth.Domains, h.truth()...)
+			truth.Domains = append(truth.Domains, h.truth(w)...)
 			for _, uuid := range slices.Sorted(maps.Keys(h.filters)) {
 				if h.domains[uuid] == nil {
 					truth.UnusedFilters = append(truth.UnusedFilters, h.name+" "+uuid)
@@ -98,17 +107,25 @@ func (w *World) Truth() Truth {
 	return truth
 }
 
-func (h *host) truth() []DomainTruth {
+func (h *host) truth(w *World) []DomainTruth {
 	list := make([]DomainTruth, 0, len(h.domains))
 	for _, d := range h.domains {
 		list = append(list, DomainTruth{
 			Domain: d.describe(), Host: h.name, Definition: cloneDefinition(d.Def),
 			Filters:  filterValues(h.filters[d.Def.UUID]),
-			BootedAt: d.BootedAt, Starts: d.Starts,
+			BootedAt: d.BootedAt, Starts: d.Starts, Sees: w.viewDisks(h, d),
 		})
 	}
 	slices.SortFunc(list, func(a, b DomainTruth) int { return strings.Compare(a.Name, b.Name) })
 	return list
+}
+
+func (w *World) viewDisks(h *host, d *domain) (views []DiskView) {
+	for _, at := range writableDisks(d.currentDef()) {
+		data, err := w.readChain(h, at)
+		views = append(views, DiskView{d.currentDef().Disks[d.diskIndex(at)], data, err != nil})
+	}
+	return views
 }
 
 func (p *pool) truth(w *World) []DiskTruth {
@@ -117,7 +134,7 @@ func (p *pool) truth(w *World) []DiskTruth {
 		v := p.volumes[name]
 		public := v.describe(p, name)
 		list = append(list, DiskTruth{
-			Volume: public, Host: p.host, Incomplete: v.Incomplete,
+			Volume: public, Host: p.host, Incomplete: v.Incomplete, Layer: v.layer(),
 			Writer: w.guests().locks[diskLock{p.host, public.Path}].uuid,
 		})
 	}

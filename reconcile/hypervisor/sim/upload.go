@@ -119,10 +119,8 @@ func (c *conn) transfer(
 // openVolume is a volume that is open for writing. As with an unlinked file, writes continue after the volume is
 // deleted, but are lost; a new volume with the same name is unaffected.
 type openVolume struct {
+	file
 	host *host
-	pool *pool
-	name string
-	file *volume
 	done int64
 
 	before int64 // bytes of the file when it was opened
@@ -130,47 +128,45 @@ type openVolume struct {
 
 // openVolume opens a volume for an upload: from here on its content is incomplete.
 func (t *txn) openVolume(h *host, want hypervisor.Pool, name string, size int64) (*openVolume, error) {
-	p, v, err := t.w.findVolume(h, want, name)
+	f, err := t.w.findVolume(h, want, name)
 	if err != nil {
 		return nil, err
 	}
-	before := v.fileBytes()
-	v.Incomplete, v.Content, v.Size = true, nil, 0
-	t.logVolume(p, name)
-	if grow := size - v.Allocated; grow > t.w.freeBytes(h, p) {
-		return nil, fmt.Errorf("volume %s: %w", path.Join(p.path, name), hypervisor.ErrNoSpace)
+	before := f.fileBytes()
+	f.Incomplete = true
+	t.overwrite(f, Data{})
+	if grow := size - f.Allocated; grow > t.w.freeBytes(h, f.pool) {
+		return nil, fmt.Errorf("volume %s: %w", path.Join(f.pool.path, name), hypervisor.ErrNoSpace)
 	}
-	return &openVolume{host: h, pool: p, name: name, file: v, before: before}, nil
+	return &openVolume{file: f, host: h, before: before}, nil
 }
 
 // isLinked reports whether the volume is still in its pool.
-func (o *openVolume) isLinked() bool { return o.pool.volumes[o.name] == o.file }
+func (o *openVolume) isLinked() bool { return o.pool.volumes[o.name] == o.volume }
 
 // write accounts for n more bytes. They are journalled only when the upload finishes, so an upload that dies with the
 // process leaves an incomplete file of arbitrary size.
 func (o *openVolume) write(t *txn, n int64) error {
 	o.done += n
-	if grow := o.done - o.file.Allocated; o.isLinked() && grow > 0 {
+	if grow := o.done - o.Allocated; o.isLinked() && grow > 0 {
 		if grow > t.w.freeBytes(o.host, o.pool) {
 			return hypervisor.ErrNoSpace
 		}
-		o.pool.setAllocated(o.file, o.done)
+		o.pool.setAllocated(o.volume, o.done)
 	}
 	return nil
 }
 
 // finish marks the content as complete. A qcow2 volume takes its virtual size from its header.
 func (o *openVolume) finish(t *txn, size int64, head, deflated []byte) {
-	v := o.file
+	v := o.volume
 	v.Incomplete, v.Size, v.Content = false, size, deflated
 	if v.Format == "raw" {
 		v.Bytes = max(v.Bytes, size)
 	} else if h, ok := content.ParseHeader(head); ok {
 		v.Bytes, v.BackingPath, v.Written = h.Bytes, h.BackingPath, writeMark{h.WrittenBy, h.WrittenRun}
 	}
-	if o.isLinked() {
-		t.logVolume(o.pool, o.name)
-	}
+	t.setData(o.file, content.ParseData(head))
 }
 
 // DownloadVolume copies a volume's content, if the world has kept it.
@@ -182,18 +178,18 @@ func (c *conn) DownloadVolume(
 	if admitted.err != nil || admitted.dropped || admitted.lost {
 		return c.admissionError(method, admitted)
 	}
-	file, err := call(ctx, c.withoutFaults(), method, func(t *txn) (*volumeReader, error) {
-		_, v, err := t.w.findVolume(c.host, want, name)
+	from, err := call(ctx, c.withoutFaults(), method, func(t *txn) (*volumeReader, error) {
+		f, err := t.w.findVolume(c.host, want, name)
 		if err != nil {
 			return nil, err
 		}
-		return v.reader(name)
+		return f.reader(name)
 	})
 	if err != nil {
 		return err
 	}
-	return c.transfer(ctx, method, admitted.cut, file.size, progress, func(n int64) error {
-		_, err := io.CopyN(w, file, n)
+	return c.transfer(ctx, method, admitted.cut, from.size, progress, func(n int64) error {
+		_, err := io.CopyN(w, from, n)
 		return err
 	})
 }
@@ -212,10 +208,14 @@ func (v *volume) reader(name string) (*volumeReader, error) {
 		return nil, fmt.Errorf("volume %s: %w: the simulation kept none of its %d bytes",
 			name, hypervisor.ErrUnsupported, v.Size)
 	case v.Format == "raw":
-		return &volumeReader{content.NewReader(nil, v.Bytes), v.Bytes}, nil
+		head := make([]byte, content.HeadSize)
+		v.layer().Encode(head)
+		return &volumeReader{io.MultiReader(bytes.NewReader(head), content.NewReader(nil, v.Bytes)), v.Bytes}, nil
 	}
 	h := content.Header{Bytes: v.Bytes, BackingPath: v.BackingPath, WrittenBy: v.Written.By, WrittenRun: v.Written.Run}
-	return &volumeReader{bytes.NewReader(h.Encode()), content.HeadSize}, nil
+	head := h.Encode()
+	v.layer().Encode(head)
+	return &volumeReader{bytes.NewReader(head), content.HeadSize}, nil
 }
 
 // fileBytes is the length of the file.

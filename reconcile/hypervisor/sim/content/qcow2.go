@@ -2,7 +2,7 @@ package content
 
 import "encoding/binary"
 
-// Header is what the simulation keeps in a qcow2 header. For a disk that guests write, it is the only content.
+// Header is what the simulation keeps in a qcow2 header. A disk that guests write has only that and its Data.
 type Header struct {
 	Bytes       int64 // virtual size
 	BackingPath string
