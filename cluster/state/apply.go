@@ -129,6 +129,10 @@ func (t *transition) applyAdminCommand(c Command) *Refusal {
 		return t.takeUp(c.TakeUp)
 	case c.EmptyTrash != nil:
 		return t.emptyTrash(c.EmptyTrash)
+	case c.TrashFile != nil:
+		return t.trashFile(c.TrashFile)
+	case c.IdentifyTrash != nil:
+		return t.identifyTrash(c.IdentifyTrash)
 	}
 	return refuse(Invalid, "an empty command")
 }

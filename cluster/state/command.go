@@ -67,6 +67,9 @@ type Command struct {
 	Reseal   *Reseal   `json:"reseal,omitempty"`
 	// Since LevelAdoption:
 	Refresh *Refresh `json:"refresh,omitempty"`
+	// Since LevelIdentity:
+	TrashFile     *TrashFile     `json:"trash_file,omitempty"`
+	IdentifyTrash *IdentifyTrash `json:"identify_trash,omitempty"`
 }
 
 // Bootstrap initializes a record. It must be the first command and is refused afterwards.
@@ -182,6 +185,9 @@ type Revoke struct {
 	// Moved is set if a migration reached its target nevertheless. The source files that it was to keep go to the
 	// trash.
 	Moved bool `json:"moved,omitempty"`
+	// Resume moves a revoking operation back to running, because its guest runs on the new disks and it is finished
+	// instead. It needs LevelIdentity.
+	Resume bool `json:"resume,omitempty"`
 }
 
 // Freeze marks an instance as frozen because its host cannot be determined. With Thaw it removes the mark.
@@ -194,6 +200,9 @@ type Freeze struct {
 // Purge removes trash entries whose files were deleted. Each must have expired or been named by an EmptyTrash.
 type Purge struct {
 	Trash []string `json:"trash"`
+	// Spared are the paths of files that stay, because they aren't the files that were given up. It needs
+	// LevelIdentity.
+	Spared []string `json:"spared,omitempty"`
 }
 
 // Restore records the instances, snapshots and volumes that a takeover found on hosts.

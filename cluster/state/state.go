@@ -300,6 +300,8 @@ type Trash struct {
 	Purged *Word     `json:"purged,omitempty"` // a user's confirmation to delete it before Expires
 	// Object is the server that a client has deleted. It needs LevelClients.
 	Object *Object `json:"object,omitempty"`
+	// Identities are those of the found disks, whose names may be used again by others. They need LevelIdentity.
+	Identities []FileIdentity `json:"identities,omitempty"`
 }
 
 // Event is one line of the history.

@@ -2,6 +2,7 @@ package state
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -145,7 +146,11 @@ func (t *transition) purge(c *Purge) *Refusal {
 	for _, id := range c.Trash {
 		if trash, ok := t.Trash.Get(id); ok {
 			t.Trash = t.Trash.Without(id)
-			t.addEvent(trash.deletionEvent())
+			e := trash.deletionEvent()
+			if len(c.Spared) > 0 {
+				e.Message += ", except for files that were changed or replaced in the trash: " + strings.Join(c.Spared, ", ")
+			}
+			t.addEvent(e)
 		}
 	}
 	return nil

@@ -73,7 +73,7 @@ func describeEnd(phase Phase) string {
 
 func (t *transition) revoke(c *Revoke) *Refusal {
 	phase := Running
-	if c.Done {
+	if c.Done || c.Resume {
 		phase = Revoking
 	}
 	op, refused := t.claimedOperation(c.Operation, c.Epoch, phase)
@@ -82,7 +82,9 @@ func (t *transition) revoke(c *Revoke) *Refusal {
 	}
 	if !c.Done {
 		next := *op
-		next.Phase, next.Error = Revoking, c.Reason
+		if next.Phase, next.Error = Revoking, c.Reason; c.Resume {
+			next.Phase, next.Error = Running, ""
+		}
 		t.setOperation(&next)
 		return nil
 	}

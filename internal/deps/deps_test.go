@@ -204,7 +204,7 @@ var rooms = map[string][]string{
 	"reconcile/hypervisor/conformance": {"reconcile/hypervisor"},
 	"reconcile/hypervisor/distro":      {"reconcile/hypervisor"},
 	"reconcile/hypervisor/sim":         {"reconcile/hypervisor", "internal/xmlpatch"},
-	"reconcile/disk":                   {"spec", "reconcile/hypervisor"},
+	"reconcile/disk":                   {"spec", "reconcile/hypervisor", "internal/mutant"},
 	"reconcile/operation": {"spec", "cluster/state", "planner", "reconcile/hypervisor", "reconcile/disk",
 		"internal/mutant", "reconcile/backup",
 		"planner/compat", "reconcile/baseline"},

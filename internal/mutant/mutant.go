@@ -8,6 +8,8 @@ const planted = ""
 const (
 	// ActBeforeCommit begins an operation before its start is known to be committed to the record.
 	ActBeforeCommit = planted == "act_before_commit"
+	// ComparePaths takes a file for unused unless a domain names it as a disk, by the very same path.
+	ComparePaths = planted == "compare_paths"
 	// DropGeneration accepts any existing domain of an instance as the one to be defined, regardless of its generation.
 	DropGeneration = planted == "drop_generation"
 	// ForgetInFlight counts a moving instance only on its current host, not on its destination.
@@ -20,4 +22,10 @@ const (
 	PlaceBeforeRevoke = planted == "place_before_revoke"
 	// TrustDeadline assumes that a host that doesn't answer before the deadline holds nothing.
 	TrustDeadline = planted == "trust_deadline"
+	// TrustLocalPool deletes a file of the trash by its path, and asks only the host on which it was given up.
+	TrustLocalPool = planted == "trust_local_pool"
+	// TrustOldCopy takes a complete copy of a disk for current, although its source may have been written since.
+	TrustOldCopy = planted == "trust_old_copy"
+	// UndoDeletesUsedDisk undoes an operation by deleting its new disks, although the guest may have written to them.
+	UndoDeletesUsedDisk = planted == "undo_deletes_used_disk"
 )

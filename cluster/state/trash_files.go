@@ -1,0 +1,96 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// TrashFile moves a file to the trash that an open operation would otherwise delete, because a guest may have written
+// to it or another domain uses it. The command needs LevelIdentity.
+type TrashFile struct {
+	Operation string       `json:"operation"`
+	Epoch     uint64       `json:"epoch"`
+	Host      spec.Address `json:"host"`
+	Pool      Pool         `json:"pool"`
+	Disk      Disk         `json:"disk"`
+	Why       string       `json:"why"` // a clause for the history
+}
+
+// FileIdentity tells a file from another under the same path, and from its own later content.
+type FileIdentity struct {
+	Path     string `json:"path"`
+	Bytes    int64  `json:"bytes"`    // the file's length
+	Modified int64  `json:"modified"` // its mtime in nanoseconds, by the clock of its storage
+}
+
+// IdentifyTrash records the identities of files in the trash. It never replaces one. The command needs LevelIdentity.
+type IdentifyTrash struct {
+	Trash string         `json:"trash"`
+	Files []FileIdentity `json:"files"`
+}
+
+// IdentityOf returns the recorded identity of one of the entry's files.
+func (trash *Trash) IdentityOf(file string) (FileIdentity, bool) {
+	i := slices.IndexFunc(trash.Identities, func(id FileIdentity) bool { return id.Path == file })
+	if i < 0 {
+		return FileIdentity{}, false
+	}
+	return trash.Identities[i], true
+}
+
+func (t *transition) identifyTrash(c *IdentifyTrash) *Refusal {
+	if refused := t.requireLevel(LevelIdentity); refused != nil {
+		return refused
+	}
+	old, ok := t.Trash.Get(c.Trash)
+	if !ok {
+		return nil // It was undeleted or deleted meanwhile.
+	}
+	trash := *old
+	for _, id := range c.Files {
+		if _, known := trash.IdentityOf(id.Path); !known {
+			trash.Identities = append(slices.Clip(trash.Identities), id)
+		}
+	}
+	t.Trash = t.Trash.With(trash.ID, &trash)
+	return nil
+}
+
+func (t *transition) trashFile(c *TrashFile) *Refusal {
+	if refused := t.requireLevel(LevelIdentity); refused != nil {
+		return refused
+	}
+	op, refused := t.claimedOperation(c.Operation, c.Epoch, Running)
+	if refused != nil {
+		op, refused = t.claimedOperation(c.Operation, c.Epoch, Revoking)
+	}
+	host := t.currentAddress(c.Host)
+	if refused != nil || t.HasInTrash(host, c.Pool, c.Disk.Path) {
+		return refused
+	}
+	var owner string
+	var retention time.Duration
+	if in, ok := t.Instances.Get(string(op.Instance)); ok {
+		owner, retention = in.UUID, in.TrashRetention
+	}
+	if op.Volume != nil {
+		retention = max(retention, op.Volume.TrashRetention)
+	}
+	trash := &Trash{
+		Instance: op.Subject(), UUID: owner, Host: host, Pool: c.Pool, Disks: []Disk{c.Disk},
+		Operation: op.ID, At: t.Time, Expires: t.Time.Add(retention),
+	}
+	for n, taken := 1, true; taken; n++ {
+		trash.ID = fmt.Sprintf("%s-%s+%d", owner, op.ID, n)
+		_, taken = t.Trash.Get(trash.ID)
+	}
+	t.Trash = t.Trash.With(trash.ID, trash)
+	t.addEvent(Event{
+		Kind: "trash", Address: op.Subject(), Request: op.Request,
+		Message: fmt.Sprintf("%s on %s goes to the trash: %s", c.Disk.Path, host, c.Why),
+	})
+	return nil
+}
