@@ -10,6 +10,9 @@ type Backups interface {
 	// is otherwise like Domains.CopyDisk. It returns ErrUnsupported if the host can't copy several disks at once.
 	BackUpDisks(ctx context.Context, uuid string, disks []DiskCopy, mark string,
 		progress func(JobProgress)) (Copied, error)
+	// MeasureCopy returns the bytes that the data of a qcow2 volume, without its backing files, takes in a copy. That
+	// is more than Volume.Allocated if the file is compressed. It reads all tables of the file.
+	MeasureCopy(ctx context.Context, pool Pool, name string) (int64, error)
 	// DropMarks removes marks from the disks of a domain, where they exist.
 	DropMarks(ctx context.Context, uuid string, marks []string) error
 	// MergeCopies fills the empty qcow2 volume at the path to with the disk that qcow2 files of its size make up:

@@ -21,6 +21,7 @@ func testStorage(t *testing.T, s *suite) {
 	t.Run("Overlay", s.checkOverlay)
 	t.Run("Shared", s.checkShared)
 	t.Run("Resize", s.checkResize)
+	t.Run("OddSize", s.checkOddSize)
 }
 
 func (s *suite) checkPools(t *testing.T) {
@@ -132,6 +133,16 @@ func (s *suite) checkShared(t *testing.T) {
 	must(t, s.b.DeleteVolume(ctx, s.SharedPool, spec.Name))
 	wantErr(t, "delete what the other host has deleted", s.a.DeleteVolume(ctx, s.SharedPool, spec.Name),
 		hypervisor.ErrNotFound)
+}
+
+func (s *suite) checkOddSize(t *testing.T) {
+	const size = 2*mib + 512
+	for _, format := range []string{"qcow2", "raw"} {
+		spec := hypervisor.VolumeSpec{Name: volumeName("odd." + format), Format: format, Bytes: size}
+		if made := s.createVolume(t, s.a, s.LocalPool, spec); made.Bytes != size {
+			t.Errorf("a %s volume of %d bytes has %d", format, spec.Bytes, made.Bytes)
+		}
+	}
 }
 
 func (s *suite) checkResize(t *testing.T) {

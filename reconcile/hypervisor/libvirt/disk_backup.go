@@ -35,7 +35,9 @@ func (h *host) BackUpDisks(
 			done.Incremental = append(done.Incremental, c.Since != "")
 		}
 		done.Quiesced, err = h.whileQuiesced(ctx, dom, func() error {
-			return h.onBitmaps(ctx, dom, func(d bitmap.Domain) error { return d.Begin(copies, mark) })
+			return h.do(ctx, func(rpc *golibvirt.Libvirt) error { // A frozen guest must not wait for a flush.
+				return bitmap.Domain{RPC: rpc, Ref: dom}.Begin(copies, mark)
+			})
 		})
 		if reply.HasCode(err, golibvirt.ErrOperationUnsupported) {
 			return fmt.Errorf("%w: backups need libvirt 7.2 or later: %s", hypervisor.ErrUnsupported, err)
@@ -70,7 +72,10 @@ func (h *host) MergeCopies(
 }
 
 func (h *host) onBitmaps(ctx context.Context, dom golibvirt.Domain, call func(bitmap.Domain) error) error {
-	return h.do(ctx, func(rpc *golibvirt.Libvirt) error { return call(bitmap.Domain{RPC: rpc, Ref: dom}) })
+	_, err := queryPatiently(ctx, h, func(rpc *golibvirt.Libvirt) (struct{}, error) {
+		return struct{}{}, call(bitmap.Domain{RPC: rpc, Ref: dom})
+	})
+	return err
 }
 
 // resizeVolumeRef resizes a file that no domain uses, despite bitmaps that a crash has left inconsistent.

@@ -17,9 +17,6 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
-// quiesceTimeout limits how long a guest agent may take to quiesce or thaw its file systems.
-const quiesceTimeout = 20 * time.Second
-
 // CopyDisk implements hypervisor.Domains with a backup job in push mode: QEMU copies the disk as it was when the job
 // began, regardless of later writes. A stopped domain has no QEMU, so a paused one is started just for its disk, and
 // ends with the connection. libvirt's own volume cloning is avoided because it blocks all other work in the pool.
@@ -53,37 +50,6 @@ func (h *host) copyActiveDisk(
 	})
 }
 
-// whileQuiesced makes a call with the guest's file systems quiesced if it has an agent, and reports whether they were.
-func (h *host) whileQuiesced(ctx context.Context, dom golibvirt.Domain, call func() error) (bool, error) {
-	if !h.quiesceGuest(ctx, dom) {
-		return false, call()
-	}
-	err := call()
-	return true, errors.Join(h.thawGuest(ctx, dom), err)
-}
-
-// quiesceGuest asks the guest agent to flush and quiesce the file systems, and reports whether it did. Without an agent
-// the call fails at once. An agent that doesn't answer in time may still act later, so it is sent a thaw.
-func (h *host) quiesceGuest(ctx context.Context, dom golibvirt.Domain) bool {
-	err := h.doWithTimeout(ctx, quiesceTimeout, func(rpc *golibvirt.Libvirt) error {
-		_, err := rpc.DomainFsfreeze(dom, nil, 0)
-		return err
-	})
-	var lost *lostError
-	if errors.As(err, &lost) {
-		_ = h.thawGuest(ctx, dom) // the copy proceeds without quiescing
-	}
-	return err == nil
-}
-
-// thawGuest undoes quiesceGuest. It runs even if ctx has ended, because a guest must never stay quiesced.
-func (h *host) thawGuest(ctx context.Context, dom golibvirt.Domain) error {
-	return h.doWithTimeout(context.WithoutCancel(ctx), quiesceTimeout, func(rpc *golibvirt.Libvirt) error {
-		_, err := rpc.DomainFsthaw(dom, nil, 0)
-		return err
-	})
-}
-
 // withCopier calls fn with a temporary, paused domain that has these disks. QEMU's locks on the files keep their guest
 // from starting meanwhile.
 func (h *host) withCopier(
@@ -102,10 +68,7 @@ func (h *host) withCopier(
 		if err != nil {
 			return err
 		}
-		err = fn(dom)
-		// QEMU writes the tables of a qcow2 file when it closes the file, which may be after the job has ended. It must
-		// therefore be stopped gracefully, never killed.
-		return errors.Join(err, s.rpc.DomainDestroyFlags(dom, golibvirt.DomainDestroyGraceful))
+		return errors.Join(fn(dom), stopCopier(ctx, s.rpc, dom))
 	})
 }
 
@@ -122,7 +85,7 @@ func (h *host) awaitCopy(ctx context.Context, poll func(*golibvirt.Libvirt) (boo
 	ticker := time.NewTicker(progressInterval / 5)
 	defer ticker.Stop()
 	for {
-		if done, err := query(ctx, h, poll); done || err != nil {
+		if done, err := queryPatiently(ctx, h, poll); done || err != nil {
 			return err
 		}
 		select {
@@ -171,6 +134,9 @@ func (h *host) EndCopy(ctx context.Context, id string) error {
 	if err != nil {
 		return h.failChange(action, err)
 	}
+	if err := h.thawIfFrozen(ctx, dom); err != nil { // The guest can't wait for the rest.
+		return h.failChange(action, err)
+	}
 	copier := golibvirt.Domain{UUID: golibvirt.UUID(copierID(id))}
 	err = h.do(ctx, func(rpc *golibvirt.Libvirt) error {
 		return rpc.DomainDestroyFlags(copier, golibvirt.DomainDestroyDefault)
@@ -194,10 +160,5 @@ func (h *host) EndCopy(ctx context.Context, id string) error {
 			return h.failChange(action, err)
 		}
 	}
-	mirrorErr := h.endMirrors(ctx, dom)
-	if err := h.thawGuest(ctx, dom); errors.As(err, new(*lostError)) {
-		return h.failChange(action, err)
-	}
-	// Any other answer to the thaw means that there is no agent, or that nothing was frozen.
-	return h.failChange(action, mirrorErr)
+	return h.failChange(action, h.endMirrors(ctx, dom))
 }

@@ -130,8 +130,15 @@ func (h *host) doWithTimeout(ctx context.Context, limit time.Duration, fn func(r
 // query runs one RPC call on the shared connection and returns its result. A result that arrives after the wait has
 // ended is dropped.
 func query[T any](ctx context.Context, h *host, fn func(rpc *golibvirt.Libvirt) (T, error)) (T, error) {
+	return queryWithin(ctx, h, h.opts.CallTimeout, fn)
+}
+
+// queryWithin is query with a time limit of its own.
+func queryWithin[T any](
+	ctx context.Context, h *host, limit time.Duration, fn func(rpc *golibvirt.Libvirt) (T, error),
+) (T, error) {
 	answer := make(chan T, 1)
-	err := h.do(ctx, func(rpc *golibvirt.Libvirt) error {
+	err := h.doWithTimeout(ctx, limit, func(rpc *golibvirt.Libvirt) error {
 		value, err := fn(rpc)
 		if err == nil {
 			answer <- value

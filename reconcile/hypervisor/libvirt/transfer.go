@@ -27,7 +27,7 @@ func (h *host) UploadVolume(
 		return h.failRead(action, err)
 	}
 	source := streamio.NewReader(r, size, progress)
-	err = h.transfer(ctx, source.Done, func(s *session) error {
+	err = h.transfer(ctx, h.awaitingFlush(source), func(s *session) error {
 		err := s.stream(func(rpc *golibvirt.Libvirt) error {
 			return rpc.StorageVolUpload(ref, source, 0, uint64(size), 0)
 		})
@@ -40,6 +40,18 @@ func (h *host) UploadVolume(
 		return fmt.Errorf("host %s: %s: %w", h.name, action, localErr)
 	}
 	return h.failUpload(ctx, action, pool, err)
+}
+
+// awaitingFlush returns the progress of an upload for transfer. Once all is sent, the time counts as progress for
+// flushPatience, because the host may answer only when it has written the file.
+func (h *host) awaitingFlush(source *streamio.Reader) func() int64 {
+	var waited time.Duration
+	return func() int64 {
+		if source.Done() == source.Size && waited < flushPatience {
+			waited += h.opts.TransferIdle // transfer asks once in each such period.
+		}
+		return source.Done() + int64(waited)
+	}
 }
 
 // failUpload is failChange for an upload. It looks whether data that didn't arrive has met a full pool.

@@ -146,9 +146,20 @@ func (h *host) CreateVolume(
 	if err != nil {
 		return hypervisor.Volume{}, h.failRead(action, err)
 	}
+	// libvirt rounds the size of a new qcow2 file up to KiB, and QEMU copies only between disks of equal size. A resize
+	// is exact to the sector.
+	exact := spec.Bytes
+	if spec.Format == "qcow2" && exact > 1<<10 {
+		spec.Bytes -= exact % (1 << 10)
+	}
 	created, err := h.createVolumeXML(ctx, ref, storagexml.EncodeVolume(spec, permissions))
 	if err != nil {
 		return hypervisor.Volume{}, h.failChange(action, h.explainCreateError(ctx, ref, pool, spec.Name, err))
+	}
+	if exact > spec.Bytes {
+		if err := h.resizeVolumeRef(ctx, created, path.Join(pool.Path, spec.Name), exact); err != nil {
+			return hypervisor.Volume{}, h.failChange(action, err)
+		}
 	}
 	volume, err := h.describeVolume(ctx, created)
 	if permissions != nil {

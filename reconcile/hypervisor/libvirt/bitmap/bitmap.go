@@ -81,6 +81,9 @@ func (d Domain) Begin(copies []Copy, mark string) error {
 		// A file of qcow2 version 2 can't hold one. Nothing has begun then.
 		err = begin(proven)
 	}
+	if reply.HasCode(err, golibvirt.ErrOperationUnsupported) && len(markable) > 0 && len(proven) == 0 {
+		err = begin(nil) // Bitmaps need libvirt 7.6 and QEMU 6.1, and full backups only libvirt 7.2.
+	}
 	return err
 }
 

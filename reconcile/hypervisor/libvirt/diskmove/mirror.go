@@ -116,7 +116,8 @@ func (d Domain) Pivot(ctx context.Context, m hypervisor.Mirror) error {
 		case asked, state.ready == "pivot":
 			return false, nil
 		}
-		asked = true
-		return false, rpc.DomainBlockJobAbort(d.Ref, state.dev, golibvirt.DomainBlockJobAbortPivot)
+		err = rpc.DomainBlockJobAbort(d.Ref, state.dev, golibvirt.DomainBlockJobAbortPivot)
+		asked = err == nil // Await repeats a call that has not got the domain's lock.
+		return false, err
 	})
 }

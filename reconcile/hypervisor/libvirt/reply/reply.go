@@ -50,6 +50,7 @@ const (
 	ENOENT       Errno = 2
 	EIO          Errno = 5
 	EACCES       Errno = 13
+	EBUSY        Errno = 16
 	EEXIST       Errno = 17
 	ENOTDIR      Errno = 20
 	EINVAL       Errno = 22

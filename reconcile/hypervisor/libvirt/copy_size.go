@@ -1,0 +1,75 @@
+package libvirt
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"path"
+	"sync/atomic"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// MeasureCopy implements hypervisor.Backups. libvirt doesn't tell whether a file is compressed, so the tables are read.
+func (h *host) MeasureCopy(ctx context.Context, pool hypervisor.Pool, name string) (int64, error) {
+	action := "measure volume " + path.Join(pool.Path, name)
+	ref, err := h.lookupVolume(ctx, pool, name)
+	if err != nil {
+		return 0, h.failRead(action, err)
+	}
+	volume, err := h.describeVolume(ctx, ref)
+	if err != nil {
+		return 0, h.failRead(action, err)
+	}
+	var reads, saved atomic.Int64
+	err = h.transfer(ctx, reads.Load, func(s *session) error {
+		n, err := savedByCompression(func(offset, length uint64) ([]byte, error) {
+			var part bytes.Buffer
+			reads.Add(1)
+			err := s.stream(func(rpc *golibvirt.Libvirt) error {
+				return rpc.StorageVolDownload(ref, &part, offset, length, 0)
+			})
+			return part.Bytes(), err
+		})
+		saved.Store(n)
+		return err
+	})
+	return volume.Allocated + saved.Load(), h.failRead(action, err)
+}
+
+// savedByCompression returns by how many bytes the compressed clusters of a qcow2 file are shorter than their data, or
+// 0 for any other file. read returns less than it is asked for at the end of the file. The format is described in
+// docs/interop/qcow2 of QEMU.
+func savedByCompression(read func(offset, length uint64) ([]byte, error)) (saved int64, err error) {
+	const headerBytes, sector, maxL1Entries = 80, 512, 4 << 20
+	const extendedL2, compressed, offsetMask = 1 << 4, 1 << 62, 0x00ff_ffff_ffff_fe00
+	be := binary.BigEndian
+	head, err := read(0, headerBytes)
+	if err != nil || len(head) < headerBytes || string(head[:4]) != "QFI\xfb" {
+		return 0, err
+	}
+	bits, entries, stride := be.Uint32(head[20:]), be.Uint32(head[36:]), 8
+	if bits < 9 || bits > 21 || entries == 0 || entries > maxL1Entries {
+		return 0, nil
+	}
+	if be.Uint32(head[4:]) >= 3 && be.Uint64(head[72:])&extendedL2 != 0 {
+		stride = 16
+	}
+	l1, err := read(be.Uint64(head[40:]), 8*uint64(entries))
+	for ; err == nil && len(l1) >= 8; l1 = l1[8:] {
+		var l2 []byte
+		if at := be.Uint64(l1) & offsetMask; at != 0 {
+			l2, err = read(at, 1<<bits)
+		}
+		for ; len(l2) >= stride; l2 = l2[stride:] {
+			if entry := be.Uint64(l2); entry&compressed != 0 {
+				// The entry counts the sectors after the first. The first and the last may be shared with others.
+				further := int64(entry >> (70 - bits) & (1<<(bits-8) - 1))
+				saved += max(0, 1<<bits-max(0, further-1)*sector)
+			}
+		}
+	}
+	return saved, err
+}

@@ -1,0 +1,61 @@
+package libvirt
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/jobstats"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/streamio"
+)
+
+func TestCopyOutlastsASlowFlush(t *testing.T) {
+	for name, c := range map[string]struct {
+		flush, lockWait time.Duration
+		fails           bool
+	}{
+		"libvirt holds the lock": {flush: 5 * time.Minute, lockWait: 30 * time.Second},
+		"QEMU doesn't answer":    {flush: 5 * time.Minute, lockWait: 5 * time.Minute},
+		"it never ends":          {flush: 24 * time.Hour, lockWait: 30 * time.Second, fails: true},
+	} {
+		bubble(t, Options{}, func(t *testing.T, f *fakeLibvirtd, h *host) {
+			flushed := time.Now().Add(c.flush)
+			f.handle(procJobStats, func(client *fakeClient, call packet) {
+				if time.Sleep(c.lockWait); time.Now().Before(flushed) { // virtual
+					client.fail(call, uint32(golibvirt.ErrOperationTimeout), "cannot acquire state change lock")
+					return
+				}
+				client.reply(call, xdrInts(uint32(golibvirt.DomainJobNone), 0))
+			})
+			err := h.awaitCopy(t.Context(), func(rpc *golibvirt.Libvirt) (bool, error) {
+				_, err := jobstats.Read(rpc, golibvirt.Domain{})
+				return err == nil, err
+			})
+			if (err != nil) != c.fails {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
+	}
+}
+
+func TestUploadOutlastsASlowFlush(t *testing.T) {
+	for unsent, fails := range map[int64]bool{0: false, 1: true} {
+		bubble(t, Options{}, func(t *testing.T, _ *fakeLibvirtd, h *host) {
+			source := streamio.NewReader(strings.NewReader("x"), unsent, nil)
+			err := h.transfer(t.Context(), h.awaitingFlush(source), func(s *session) error {
+				select {
+				case <-time.After(5 * time.Minute):
+					return nil
+				case <-s.done():
+					return errors.New("closed")
+				}
+			})
+			if (err != nil) != fails {
+				t.Errorf("silence with %d bytes to send: %v", unsent, err)
+			}
+		})
+	}
+}
