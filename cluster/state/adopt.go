@@ -89,6 +89,7 @@ func (st State) WithFound(in *Instance, found *Found, disks []Disk) *Instance {
 			continue
 		case known >= 0:
 			d.Found, d.Pool = in.Disks[known].Found, in.PoolOf(in.Disks[known])
+			d.FirstPath = in.Disks[known].FirstPath
 		default:
 			d.Pool = st.poolAt(path.Dir(d.Path))
 		}

@@ -71,6 +71,10 @@ type Backup struct {
 	Pinned  bool         `json:"pinned,omitempty"`  // no rule prunes it; see pinBackups
 	Checked time.Time    `json:"checked,omitzero"`  // when its files were last read
 	Damage  string       `json:"damage,omitempty"`  // what was wrong with them then
+	// Origin is set if another fleet has made the backup; see State.OriginOf. Its files are never deleted. Copies are
+	// further stores in which a scan has found all its files. Both need LevelIdentity.
+	Origin *BackupOrigin `json:"origin,omitempty"`
+	Copies []BackupStore `json:"copies,omitempty"`
 }
 
 // BackupDisk is one disk in a backup: a compressed qcow2 file.
@@ -81,9 +85,10 @@ type BackupDisk struct {
 	Serial      string `json:"serial,omitempty"` // of the volume
 	Bytes       int64  `json:"bytes"`            // virtual size
 	Incremental bool   `json:"incremental,omitempty"`
-	FileBytes   int64  `json:"file_bytes"`   // of the qcow2 file
-	StoredBytes int64  `json:"stored_bytes"` // after compression
-	Digest      string `json:"digest"`       // "sha256:..." of the compressed file
+	FileBytes   int64  `json:"file_bytes"`           // of the qcow2 file
+	StoredBytes int64  `json:"stored_bytes"`         // after compression
+	Digest      string `json:"digest"`               // "sha256:..." of the compressed file
+	FirstPath   string `json:"first_path,omitempty"` // see Disk.FirstPath
 }
 
 // Continues reports whether two entries are of the same file at the same size. Names of files are never reused.
@@ -104,9 +109,13 @@ type BackupGuest struct {
 type BackupJob struct {
 	Subject spec.Address `json:"subject,omitempty"` // of a TendBackups
 	IDs     []string     `json:"ids,omitempty"`     // the backups to verify or discard, or the one to restore
-	Disk    string       `json:"disk,omitempty"`    // the only disk to restore
-	Store   BackupStore  `json:"store,omitzero"`    // to write to or to scan
+	Disk    string       `json:"disk,omitempty"`    // the only disks to restore; see ParseDiskChoices
+	Store   BackupStore  `json:"store,omitzero"`    // to write to, to scan, or to prefer in a restore
 	Asked   bool         `json:"asked,omitempty"`   // a command wants the backup, not the schedule
+	// Snapshot is what a restore brings back instead of a backup. It needs LevelIdentity.
+	Snapshot *DiskSnapshot `json:"snapshot,omitempty"`
+	// Into says for a RestoreElsewhere which disk of the backup, by its name, goes to which position in Instance.Disks.
+	Into map[string]int `json:"into,omitempty"`
 }
 
 // BackupNews is what a step has made, found out or deleted.

@@ -1,10 +1,8 @@
 package state
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 )
 
 // NamedDisk is a disk of an instance with the name that it has in backups.
@@ -33,63 +31,20 @@ func (in *Instance) BackedUpDisks() (all []NamedDisk) {
 	return all
 }
 
-// Replacement pairs a disk in a backup with the disk of an instance that it replaces.
-type Replacement struct {
-	From BackupDisk
-	To   NamedDisk
+// AsBackup returns the snapshot as a backup of a root disk. It is in no store.
+func (s *DiskSnapshot) AsBackup() *Backup {
+	return &Backup{ID: string(s.Address), Instance: s.Instance, At: s.At, Disks: []BackupDisk{
+		{Name: "root", Path: s.Disk.Path, Bytes: s.Disk.Bytes, FileBytes: s.FileBytes, Digest: s.Digest},
+	}}
 }
 
-// Replacements decides which disks of an instance a restore replaces. only, unless it is "", names one disk of the
-// backup. The error completes "it can't be restored: ".
-func (b *Backup) Replacements(in *Instance, only string) (all []Replacement, err error) {
-	var names []string
-	for _, r := range b.pair(in) {
-		names = append(names, r.From.Name)
-		switch {
-		case only != "" && only != r.From.Name:
-		case r.To.Name == "":
-			return nil, fmt.Errorf("it has no disk for %s: give it one, or restore the others with -disk", r.From.Name)
-		case r.From.Bytes > r.To.Bytes:
-			return nil, fmt.Errorf("%s has %d MiB in the backup, and its %s only %d: make that larger first",
-				r.From.Name, (r.From.Bytes+1<<20-1)>>20, r.To.Name, r.To.Bytes>>20)
-		default:
-			all = append(all, r)
-		}
-	}
-	if len(all) == 0 {
-		return nil, fmt.Errorf("the backup has no disk %q, but %s", only, strings.Join(names, ", "))
-	}
-	return all, nil
-}
-
-// pair finds a disk of the instance for each of the backup: the same volume, the same file, or else the same name,
-// which for a data disk is only its position. Another instance's remaining volumes and data disks are taken in their
-// order.
-func (b *Backup) pair(in *Instance) []Replacement {
-	pairs, free := make([]Replacement, len(b.Disks)), in.BackedUpDisks()
-	isFurther := func(name string) bool { return name != "root" && name != "ephemeral" }
-	for _, fits := range []func(BackupDisk, NamedDisk) bool{
-		func(from BackupDisk, to NamedDisk) bool { return from.Volume != "" && from.Volume == to.Volume.UUID },
-		func(from BackupDisk, to NamedDisk) bool { return b.UUID == in.UUID && from.Path == to.Path },
-		func(from BackupDisk, to NamedDisk) bool { return from.Name == to.Name },
-		func(from BackupDisk, to NamedDisk) bool {
-			return b.UUID != in.UUID && isFurther(from.Name) && isFurther(to.Name)
-		},
-	} {
-		for i, from := range b.Disks {
-			at := slices.IndexFunc(free, func(to NamedDisk) bool { return fits(from, to) })
-			if pairs[i].From = from; pairs[i].To.Name == "" && at >= 0 {
-				pairs[i].To = free[at]
-				free = slices.Delete(free, at, at+1)
-			}
-		}
-	}
-	return pairs
-}
-
-// trashRestoredOver moves the disks that a restore has replaced to the trash. Each gets an entry of its own, because
-// their pools may differ. That of the root disk is the one that a revert looks for.
+// trashRestoredOver moves the disks that a restore or its revert has replaced to the trash. Each gets an entry of its
+// own, because their pools may differ. A revert knows them by their IDs; see Trash.Revertible.
 func (t *transition) trashRestoredOver(op *Operation, in *Instance, old []Disk) {
+	parts := 0
+	if t.Level >= LevelIdentity {
+		parts = len(old)
+	}
 	for i, d := range old {
 		id := in.UUID + "-" + op.ID
 		if d.Role != "root" {
@@ -98,8 +53,40 @@ func (t *transition) trashRestoredOver(op *Operation, in *Instance, old []Disk) 
 		t.Trash = t.Trash.With(id, &Trash{
 			ID: id, Instance: in.Address, UUID: in.UUID, Host: in.Host, Pool: in.PoolOf(d), Disks: []Disk{d},
 			Operation: op.ID, At: t.Time, Expires: t.Time.Add(max(in.TrashRetention, d.Volume.TrashRetention)),
+			Parts: parts,
 		})
 	}
+}
+
+// trashRestoredElsewhere moves to the trash what an instance no longer uses after a restore on another host. The disks
+// with its data can be reverted to, should their host come back.
+func (t *transition) trashRestoredElsewhere(op *Operation, built *Instance) {
+	in, ok := t.Instances.Get(string(op.Instance))
+	if !ok || built == nil || op.Kind != RestoreElsewhere {
+		return
+	}
+	rest, data := *in, []Disk(nil)
+	rest.Disks = nil
+	for _, d := range in.Disks {
+		switch {
+		case slices.ContainsFunc(built.Disks, func(now Disk) bool { return now.Path == d.Path }):
+		case slices.ContainsFunc(in.BackedUpDisks(), func(named NamedDisk) bool { return named.Disk == d }):
+			data = append(data, d)
+		default:
+			rest.Disks = append(rest.Disks, d)
+		}
+	}
+	t.trashRestoredOver(op, in, data)
+	if len(rest.Files()) > 0 {
+		t.trashLeftDisks(op, &rest)
+	}
+}
+
+// restoresWithIdentity reports whether one of the operations is a restore or revert that needs LevelIdentity.
+func restoresWithIdentity(ops []Operation) bool {
+	return slices.ContainsFunc(ops, func(op Operation) bool {
+		return op.Kind == RestoreElsewhere || len(op.Swaps) > 0 || op.Backup != nil && op.Backup.Snapshot != nil
+	})
 }
 
 // recordRestore gives restored volumes their new files.

@@ -73,7 +73,8 @@ func (t *transition) prepareDiskMove(op *Operation) *Refusal {
 // cargoOf returns the room that op takes at cargoHost while it runs. It is computed when op starts, because earlier
 // operations attach, detach and grow disks.
 func (t *transition) cargoOf(op *Operation) (cargo []Cargo) {
-	if op.Action != MoveDisks && (op.Action != Migrate || op.Kind.FromDead() || t.Level < LevelAdoption) {
+	leavesVolumes := op.Kind.FromDead() && op.Kind != RestoreElsewhere
+	if op.Action != MoveDisks && (op.Action != Migrate || leavesVolumes || t.Level < LevelAdoption) {
 		return nil
 	}
 	if op.Volume != nil {

@@ -99,10 +99,11 @@ func (t *transition) finish(c *Finish) *Refusal {
 	if op.Action == Shelve && len(c.Images) == 0 {
 		return refuse(Invalid, "%s: without images nothing would be left of %s", op.ID, op.Instance)
 	}
-	found := t.withCurrentAddresses(c.Build)
+	found := t.withFirstPaths(op, t.withCurrentAddresses(c.Build))
 	if op.Action.ExchangesDisks() {
 		t.trashReplacedDisks(op, found)
 	}
+	t.trashRestoredElsewhere(op, found)
 	if op.Action == MoveDisks {
 		t.recordDiskMove(op, found, c.Left)
 	}

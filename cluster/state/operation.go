@@ -38,7 +38,7 @@ const (
 	Unrescue      Action = "unrescue" // boot from its own root disk again, the fresh one to the trash
 	Shelve        Action = "shelve"   // turn the disks into images in Pool and free the host
 	Confirm       Action = "confirm"  // confirm a resize: the kept disks go to the trash
-	// Revert restores the disks and size from before a resize, or the root disk from before a rebuild.
+	// Revert restores the disks and size from before a resize, or the disks from before a rebuild or restore.
 	Revert Action = "revert"
 
 	// Rewire gives an instance the NICs and the traffic filter of Operation.Build. Until it ends, the instance holds
@@ -92,10 +92,16 @@ const (
 	Cold             Kind = "cold"     // off at both ends
 	Evacuate         Kind = "evacuate" // the source is dead
 	RebuildElsewhere Kind = "rebuild"  // the source and its disks are lost; new disks are built from the image
+	// RestoreElsewhere is a migration whose source is dead, and whose disks come from Operation.Backup. It needs
+	// LevelIdentity.
+	RestoreElsewhere Kind = "restore"
 )
 
 // FromDead reports whether a migration's source is a fenced host.
-func (k Kind) FromDead() bool { return k == Evacuate || k == RebuildElsewhere }
+func (k Kind) FromDead() bool { return k == Evacuate || k.LeavesDisks() }
+
+// LeavesDisks reports whether a migration gives the instance new disks, because its own are on a fenced host.
+func (k Kind) LeavesDisks() bool { return k == RebuildElsewhere || k == RestoreElsewhere }
 
 // Undelete is the kind of a create that restores a terminated instance or a deleted volume from the trash.
 const Undelete Kind = "undelete"
@@ -208,6 +214,8 @@ type Operation struct {
 	Volume *Volume `json:"volume,omitempty"`
 	// Trash is the id of the trash entry whose root disk a revert of a rebuild restores.
 	Trash string `json:"trash,omitempty"`
+	// Swaps, if set, are all the disks that such a revert brings back instead. They need LevelIdentity.
+	Swaps []Swap `json:"swaps,omitempty"`
 
 	Phase    Phase          `json:"phase"`
 	Epoch    uint64         `json:"epoch,omitempty"` // raft term that claimed it

@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Rebuilt is the kind of a revert that undoes a rebuild. It swaps the instance's root disk with the old one in the
-// trash.
+// Rebuilt is the kind of a revert that undoes a rebuild or a restore. It swaps disks of the instance with the old ones
+// in the trash.
 const Rebuilt Kind = "rebuilt"
 
 // BuiltFrom identifies the image that a root disk was built from.
@@ -41,7 +41,7 @@ func (trash *Trash) Replaced() bool {
 
 // makeRootRestorable stores the old instance in the trash entry of a replaced root disk. A revert needs its image.
 func (t *transition) makeRootRestorable(op *Operation, in *Instance) {
-	if t.Level < LevelContent || in == nil || op.Action != Rebuild && op.Kind != Rebuilt {
+	if t.Level < LevelContent || in == nil || op.Action != Rebuild && op.Kind != Rebuilt && op.Kind != RestoreElsewhere {
 		return
 	}
 	old, ok := t.Trash.Get(in.UUID + "-" + op.ID)
@@ -78,6 +78,9 @@ func (t *transition) prepareRebuildRevert(op *Operation) *Refusal {
 	if op.Kind != Rebuilt {
 		return nil
 	}
+	if len(op.Swaps) > 0 {
+		return t.prepareSwaps(op)
+	}
 	if refused := t.requireLevel(LevelContent); refused != nil {
 		return refused
 	}
@@ -89,20 +92,27 @@ func (t *transition) prepareRebuildRevert(op *Operation) *Refusal {
 	return refused
 }
 
-// checkReplacedRoot checks at start time that the root disk to revert to is still available.
-func (t *transition) checkReplacedRoot(op *Operation) *Refusal {
-	if op.Kind != Rebuilt {
-		return nil
+// checkReplacedRoot checks at start time that the disks to revert to are still available.
+func (t *transition) checkReplacedRoot(op *Operation) (refused *Refusal) {
+	switch {
+	case len(op.Swaps) > 0:
+		_, refused = t.findSwaps(op)
+	case op.Kind == Rebuilt:
+		_, refused = t.findReplacedRoot(op)
 	}
-	_, refused := t.findReplacedRoot(op)
 	return refused
 }
 
 // beginRebuildRevert computes the reverted instance at start time, because it may have gained a volume since planning.
 func (t *transition) beginRebuildRevert(op *Operation) {
 	in, _ := t.Instances.Get(string(op.Instance))
+	if op.From, op.Pool = in.Host, in.Pool; len(op.Swaps) > 0 {
+		op.Swaps, _ = t.findSwaps(op)
+		op.Build = t.withSwaps(in, op.Swaps)
+		return
+	}
 	trash, _ := t.Trash.Get(op.Trash)
-	op.From, op.Pool, op.Build = in.Host, in.Pool, in.withRootDisk(trash)
+	op.Build = in.withRootDisk(trash)
 }
 
 // withRootDisk returns a copy of the instance that uses the root disk in trash, grown to the size of the current one.
@@ -123,10 +133,11 @@ func (in *Instance) withRootDisk(trash *Trash) *Instance {
 	return &b
 }
 
-// recordRebuildRevert removes the restored root disk from the trash. It also restores the image properties, because the
+// recordRebuildRevert removes the restored disks from the trash. It also restores the image properties, because the
 // image may have left the spec and the virtual hardware must stay the same.
 func (t *transition) recordRebuildRevert(op *Operation) {
 	trash, kept := t.Trash.Get(op.Trash)
+	t.recordSwaps(op)
 	old, there := t.Instances.Get(string(op.Instance))
 	if !kept || !there {
 		return
@@ -152,7 +163,9 @@ func (st State) ComesBack() func(*Trash) *Operation {
 	for op := range st.Open() {
 		switch {
 		case op.Kind == Rebuilt:
-			by[op.Trash] = op
+			for _, id := range op.RevertedTrash() {
+				by[id] = op
+			}
 		case op.Kind == Undelete && op.Build != nil:
 			by[op.Build.UUID] = op
 		case op.Kind == Undelete && op.Volume != nil:

@@ -57,7 +57,7 @@ func (in *Instance) KeptAllows(op *Operation) bool {
 	case MoveDisks:
 		return op.Volume != nil
 	case Migrate:
-		return in.Pool.Shared || op.Kind == RebuildElsewhere
+		return in.Pool.Shared || op.Kind.LeavesDisks()
 	}
 	return true
 }

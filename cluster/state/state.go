@@ -261,6 +261,9 @@ type Disk struct {
 	// Borrowed is set if a found disk isn't its guest's alone, or isn't a file: an ISO file, a read-only or shareable
 	// disk, a block device. It is never deleted.
 	Borrowed bool `json:"borrowed,omitempty"`
+	// FirstPath is the path that an adopted guest's disk had before a restore or a move first gave it another. A backup
+	// finds the disk by it. It needs LevelIdentity.
+	FirstPath string `json:"first_path,omitempty"`
 }
 
 // NIC is one network interface with its assigned addresses.
@@ -302,6 +305,8 @@ type Trash struct {
 	Object *Object `json:"object,omitempty"`
 	// Identities are those of the found disks, whose names may be used again by others. They need LevelIdentity.
 	Identities []FileIdentity `json:"identities,omitempty"`
+	// Parts is the number of entries that the same restore or revert has made. It needs LevelIdentity.
+	Parts int `json:"parts,omitempty"`
 }
 
 // Event is one line of the history.

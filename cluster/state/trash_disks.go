@@ -19,7 +19,7 @@ func (t *transition) trashReplacedDisks(op *Operation, built *Instance) {
 			old = append(old, d)
 		}
 	}
-	if op.Kind == FromBackup {
+	if op.Kind == FromBackup || len(op.Swaps) > 0 {
 		t.trashRestoredOver(op, in, old)
 		return
 	}

@@ -58,7 +58,7 @@ func (t *transition) findRestorableTrash(uuid string) (*Trash, *Refusal) {
 	switch {
 	case !ok:
 		return nil, refuse(WrongPhase, "the disks of %s are not in the trash any more", uuid)
-	case trash.Was == nil && trash.Volume == nil:
+	case trash.Was == nil && trash.Volume == nil && !trash.Revertible():
 		return nil, refuse(Invalid, "nothing is known of %s but its disks", uuid)
 	case trash.Doubted:
 		return nil, refuse(NotReady, "the record is from an archive: %s may have come back since", trash.Instance)

@@ -1,0 +1,192 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// BackupOrigin is another fleet that has made a backup. It is empty if a scan below LevelIdentity didn't record which.
+type BackupOrigin struct {
+	Fleet   string `json:"fleet,omitempty"`
+	Cluster string `json:"cluster,omitempty"`
+}
+
+// String describes the fleet for people. That of a nil origin is the record's own.
+func (o *BackupOrigin) String() string {
+	switch {
+	case o == nil:
+		return "this fleet"
+	case o.Cluster == "":
+		return "another fleet"
+	}
+	return fmt.Sprintf("fleet %q (cluster %.8s)", o.Fleet, o.Cluster)
+}
+
+// OriginOf returns the fleet that has made a backup, or nil if that is this one.
+func (st State) OriginOf(b *Backup) *BackupOrigin {
+	if b.Origin != nil || !b.Pinned {
+		return b.Origin
+	}
+	if in, ok := st.Instances.Get(string(b.Instance)); ok && in.UUID == b.UUID || st.EndedLives()[b.UUID] {
+		return nil
+	}
+	return &BackupOrigin{}
+}
+
+// StoreAt returns the store that a user names: a folder, or else a pool of s with the host to read it on. The host may
+// be given by its name, and left out if any will do.
+func StoreAt(s *spec.Spec, place string, host spec.Address) (BackupStore, error) {
+	a, err := spec.ParseAddress(place)
+	if err != nil || a.Kind() != "pool" {
+		return FolderStore(place, ""), spec.CheckBackupFolder(place, "")
+	}
+	at := slices.IndexFunc(s.Pools, func(p spec.Pool) bool { return p.Address == a })
+	if at < 0 {
+		return BackupStore{}, fmt.Errorf("there is no %s in the spec that was applied last", a)
+	}
+	pool := Pool{Path: s.Pools[at].Path, Shared: s.Pools[at].Shared}
+	for i := range s.Hosts {
+		h := &s.Hosts[i]
+		if h.Address == host || h.Name == string(host) ||
+			host == "" && (pool.Shared && h.Mode != spec.ModeFenced || len(s.Hosts) == 1) {
+			return BackupStore{Pool: pool, Host: h.Address}, nil
+		}
+	}
+	return BackupStore{}, fmt.Errorf("say with -host on which of the fleet's hosts to read %s", a)
+}
+
+// Places returns the stores that have the backup, the recorded one first.
+func (b *Backup) Places() []BackupStore { return append([]BackupStore{b.Store}, b.Copies...) }
+
+// StoreNear returns the store from which to read the backup: the wanted one if that has a copy.
+func (b *Backup) StoreNear(wanted BackupStore) BackupStore {
+	if slices.ContainsFunc(b.Copies, wanted.Same) {
+		return wanted
+	}
+	return b.Store
+}
+
+// BackupCandidate is what choosing a backup takes into account. Clients make it of a status.
+type BackupCandidate struct {
+	ID       string
+	Instance spec.Address
+	UUID     string
+	At       time.Time
+	Origin   *BackupOrigin // nil for the fleet's own
+	Places   []string      // see BackupStore.String
+	Flaw     string        // why it can't be restored
+}
+
+// BackupQuery says which backup a restore is to bring back.
+type BackupQuery struct {
+	Fleet    string // the name of the fleet that restores
+	Instance spec.Address
+	UUID     string // of the instance; "" if it doesn't exist
+	ID       string // "" for the newest
+	Place    string // "" for any
+}
+
+// ChoiceError says why no backup is chosen.
+type ChoiceError struct {
+	Why     string // a clause
+	Choices []string
+}
+
+// Choose returns the backup that q means, and notes about those that it passes over. Without an ID that is the newest
+// without a flaw, of the only fleet that can be meant.
+func (q BackupQuery) Choose(all []BackupCandidate) (chosen BackupCandidate, notes []string, err *ChoiceError) {
+	all = slices.DeleteFunc(slices.Clone(all), func(b BackupCandidate) bool {
+		return q.ID != "" && b.ID != q.ID || q.ID == "" && b.UUID != q.UUID && b.Instance != q.Instance ||
+			q.Place != "" && !slices.Contains(b.Places, q.Place)
+	})
+	if len(all) == 0 {
+		return chosen, nil, q.notFound()
+	}
+	slices.SortFunc(all, func(a, b BackupCandidate) int { return cmp.Or(b.At.Compare(a.At), cmp.Compare(b.ID, a.ID)) })
+	meant := all
+	if q.ID == "" {
+		if meant, err = q.ofOneFleet(groupByFleet(all)); err != nil {
+			return chosen, nil, err
+		}
+	}
+	isEarlier := func(b BackupCandidate) bool { return b.UUID != q.UUID }
+	if own := slices.DeleteFunc(slices.Clone(meant), isEarlier); len(own) > 0 && len(own) < len(meant) {
+		meant, notes = own, append(notes, "there are also backups of an earlier instance at its address")
+	}
+	for _, b := range meant {
+		if b.Flaw == "" {
+			return b, notes, nil
+		}
+		notes = append(notes, fmt.Sprintf("%s is newer, but %s", b.ID, b.Flaw))
+	}
+	return chosen, nil, &ChoiceError{meant[0].Flaw, []string{
+		"Choose another with -backup, or mend the files and verify them again.",
+	}}
+}
+
+func (q BackupQuery) notFound() *ChoiceError {
+	why := "there is no backup " + cmp.Or(q.ID, "that is called, or is of, "+string(q.Instance))
+	if q.Place != "" {
+		why += " in " + q.Place
+	}
+	return &ChoiceError{why, []string{
+		"`novaplan backup -list` shows what there is, and -scan adds the backups of a folder or pool.",
+	}}
+}
+
+// groupByFleet keeps the order of backups. Where their fleet is unknown, each instance counts as one.
+func groupByFleet(all []BackupCandidate) (groups [][]BackupCandidate) {
+	key := func(b BackupCandidate) string {
+		if b.Origin == nil {
+			return ""
+		}
+		return cmp.Or(b.Origin.Cluster, b.UUID)
+	}
+	for _, b := range all {
+		at := slices.IndexFunc(groups, func(g []BackupCandidate) bool { return key(g[0]) == key(b) })
+		if at < 0 {
+			at, groups = len(groups), append(groups, nil)
+		}
+		groups[at] = append(groups[at], b)
+	}
+	return groups
+}
+
+// ofOneFleet returns the group of this fleet, or else of a lost one with the same name. If the user has named a place
+// that has both, either may be meant. A differently named fleet is taken only for an instance that doesn't exist.
+func (q BackupQuery) ofOneFleet(groups [][]BackupCandidate) ([]BackupCandidate, *ChoiceError) {
+	var own, namesakes [][]BackupCandidate
+	for _, g := range groups {
+		switch origin := g[0].Origin; {
+		case origin == nil:
+			own = append(own, g)
+		case origin.Fleet == q.Fleet && (q.Fleet != "default" || q.Place != "" || q.UUID == ""):
+			namesakes = append(namesakes, g)
+		}
+	}
+	meant := own
+	if len(own) == 0 || q.Place != "" {
+		meant = append(own, namesakes...)
+	}
+	if len(meant) == 0 && q.UUID == "" {
+		meant = groups
+	}
+	if len(meant) == 1 {
+		return meant[0], nil
+	}
+	err := &ChoiceError{Why: strconv.Itoa(len(groups)) + " fleets have backups of " + string(q.Instance),
+		Choices: []string{"Say which to take. The newest of each fleet is:"}}
+	if len(meant) == 0 {
+		err.Why = "this fleet has no backup of it, and another fleet's is taken only by its ID"
+	}
+	for _, g := range groups {
+		b := g[max(0, slices.IndexFunc(g, func(b BackupCandidate) bool { return b.Flaw == "" }))]
+		err.Choices = append(err.Choices, fmt.Sprintf("  -backup %s  of %s", b.ID, b.Origin))
+	}
+	return nil, err
+}
