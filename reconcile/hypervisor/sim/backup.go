@@ -17,6 +17,10 @@ func (c *conn) BackUpDisks(
 	ctx context.Context, uuid string, disks []hypervisor.DiskCopy, mark string, progress func(hypervisor.JobProgress),
 ) (hypervisor.Copied, error) {
 	const method = "BackUpDisks"
+	quiesced, err := c.quiesce(ctx, uuid)
+	if err != nil {
+		return hypervisor.Copied{}, err
+	}
 	begun, err := call(ctx, c.withoutFaults(), method, func(t *txn) (b backupInstant, err error) {
 		for i := 0; i < len(disks) && err == nil; i++ {
 			err = b.add(t, c.host, disks[i], mark)
@@ -38,7 +42,7 @@ func (c *conn) BackUpDisks(
 			made.Written = writeMark{}
 			t.logVolume(made.pool, made.name)
 		}
-		return hypervisor.Copied{Incremental: begun.incremental}, nil
+		return hypervisor.Copied{Quiesced: quiesced, Incremental: begun.incremental}, nil
 	})
 }
 

@@ -18,11 +18,14 @@ type diskCopy struct {
 	power   hypervisor.Power
 }
 
-// CopyDisk copies a disk as it is when the call arrives. It never freezes the guest's file systems.
+// CopyDisk copies a disk as it is when the call arrives, or after Options.Freeze.
 func (c *conn) CopyDisk(
 	ctx context.Context, uuid, disk, to string, progress func(hypervisor.JobProgress),
 ) (still bool, err error) {
-	return false, c.copyDisk(ctx, uuid, disk, to, progress, nil)
+	if still, err = c.quiesce(ctx, uuid); err != nil {
+		return false, err
+	}
+	return still, c.copyDisk(ctx, uuid, disk, to, progress, nil)
 }
 
 // copyDisk implements CopyDisk. If instead isn't nil, the copy gets those blocks.
@@ -124,9 +127,10 @@ func (w *World) lastWriteOf(h *host, v *volume) writeMark {
 	return v.Written
 }
 
-// EndCopy ends the domain's mirrors. Any other simulated copy advances only while its caller waits.
+// EndCopy thaws the guest and ends its mirrors. Any other simulated copy advances only while its caller waits.
 func (c *conn) EndCopy(ctx context.Context, uuid string) error {
 	_, err := call(ctx, c, "EndCopy", func(t *txn) (none, error) {
+		t.thaw(c.host, uuid)
 		if d := c.host.domains[uuid]; d != nil && d.Mirrors != nil {
 			d.Mirrors = nil
 			t.logDomain(c.host, uuid)

@@ -83,6 +83,9 @@ func (w *World) WriteDisk(hostName, uuid string, disk int, value uint32) (data D
 		if d.Power != hypervisor.PowerRunning || w.guests().runs[uuid] == nil {
 			return fmt.Errorf("%w: it is %s", hypervisor.ErrState, d.Power)
 		}
+		if d.Quiesced {
+			return fmt.Errorf("%w: its file systems are frozen", hypervisor.ErrState)
+		}
 		if _, err = w.readChain(h, at); err != nil {
 			return err
 		}

@@ -25,6 +25,7 @@ type domain struct {
 	Pressed    bool      `json:",omitempty"` // the power button was pressed while the guest was paused
 	Deaf       bool      `json:",omitempty"` // the guest ignores the power button
 	Addresses  []string  `json:",omitempty"` // reported by the guest agent
+	Quiesced   bool      `json:",omitempty"` // the guest agent has frozen the file systems
 	Starts     int       // boot count, which a migration preserves
 
 	Autostart bool              `json:",omitempty"`

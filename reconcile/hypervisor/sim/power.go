@@ -234,7 +234,7 @@ func (t *txn) powerOff(h *host, uuid string, d *domain, power hypervisor.Power) 
 	h.disconnectConsole(uuid)
 	h.disconnectViewers(uuid)
 	d.Power, d.Reason, d.Live = power, "", nil
-	d.ShutdownAt, d.Pressed = time.Time{}, false
+	d.ShutdownAt, d.Pressed, d.Quiesced = time.Time{}, false, false
 	if !d.Persistent {
 		h.removeDomain(uuid)
 	}

@@ -28,6 +28,7 @@ type DomainTruth struct {
 	Filters    map[string]hypervisor.Filter // the NICs' filters, by MAC
 	BootedAt   time.Time                    // when its guest was up; a live migration keeps it
 	Starts     int                          // how often its guest booted; a live migration keeps it
+	Quiesced   bool                         // its file systems are frozen
 	Sees       []DiskView                   // its writable disks, in the order that World.WriteDisk counts them
 }
 
@@ -113,7 +114,7 @@ func (h *host) truth(w *World) []DomainTruth {
 		list = append(list, DomainTruth{
 			Domain: d.describe(), Host: h.name, Definition: cloneDefinition(d.Def),
 			Filters:  filterValues(h.filters[d.Def.UUID]),
-			BootedAt: d.BootedAt, Starts: d.Starts, Sees: w.viewDisks(h, d),
+			BootedAt: d.BootedAt, Starts: d.Starts, Quiesced: d.Quiesced, Sees: w.viewDisks(h, d),
 		})
 	}
 	slices.SortFunc(list, func(a, b DomainTruth) int { return strings.Compare(a.Name, b.Name) })

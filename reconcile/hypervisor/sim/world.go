@@ -25,6 +25,7 @@ type Options struct {
 	Start    time.Duration // until StartDomain returns; the domain runs from the start of the call
 	Boot     time.Duration // until the guest reacts to the power button
 	Shutdown time.Duration // from the power button to off
+	Freeze   time.Duration // for which a copy keeps a guest's file systems frozen; with zero, guests have no agent
 
 	// Speeds in bytes/s, before TimeScale. Zero is instant.
 	MigrationSpeed int64 // unless the request's bandwidth is lower
