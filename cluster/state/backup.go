@@ -41,8 +41,12 @@ func (st State) Rotates(s *DiskSnapshot) bool {
 	return want != nil && want.Backup != nil && !want.Backup.Elsewhere() && ok && have.UUID == s.BackupOf
 }
 
-// rotateBackups discards the oldest backups of an instance beyond the number that its backup block keeps.
-func (t *transition) rotateBackups(made *DiskSnapshot) {
+// StepUnsoundPrefix, followed by the path of a scheduled snapshot, is committed by the operation that takes the next
+// one if that file is missing, truncated or out of reach. From LevelIdentity on, such a snapshot displaces no other.
+const StepUnsoundPrefix = "unsound "
+
+// rotateBackups discards the oldest scheduled snapshots of an instance beyond the number that its backup block keeps.
+func (t *transition) rotateBackups(op *Operation, made *DiskSnapshot) {
 	if !t.Rotates(made) {
 		return
 	}
@@ -56,9 +60,16 @@ func (t *transition) rotateBackups(made *DiskSnapshot) {
 	slices.SortFunc(all, func(a, b *DiskSnapshot) int { // the newest first
 		return cmp.Or(b.At.Compare(a.At), strings.Compare(string(b.Address), string(a.Address)))
 	})
-	for _, old := range all[min(len(all), max(1, backup.Keep)):] {
-		// A longer retention would let discarded backups pile up in the trash.
-		t.discardSnapshot(old.Address, min(snapshotRetention, backup.Interval))
+	keep, sound := max(1, backup.Keep), 0
+	for i, s := range all {
+		if t.Level < LevelIdentity || !slices.Contains(op.Steps, StepUnsoundPrefix+s.Disk.Path) {
+			if sound++; sound <= keep {
+				continue
+			}
+		}
+		if i >= keep { // A longer retention would let discarded snapshots pile up in the trash.
+			t.discardSnapshot(s.Address, min(snapshotRetention, backup.Interval))
+		}
 	}
 }
 

@@ -12,10 +12,7 @@ import (
 // names it.
 func (st State) Prunable(made *Backup, rules *spec.Backup) []*Backup {
 	all := st.BackupsOf(made.UUID)
-	subject := slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool {
-		return b.Pinned || b.Instance.Tenant() != made.Instance.Tenant() || b.Store.Folder != made.Store.Folder ||
-			b.Store.Pool.Path != made.Store.Pool.Path
-	})
+	subject := slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool { return !b.CompetesWith(made) })
 	good := slices.DeleteFunc(slices.Clone(subject), func(b *Backup) bool {
 		_, flaw := st.Chain(b)
 		return flaw != ""
@@ -44,6 +41,12 @@ func (st State) Prunable(made *Backup, rules *spec.Backup) []*Backup {
 		}
 	}
 	return slices.DeleteFunc(subject, func(b *Backup) bool { return kept[b.ID] })
+}
+
+// CompetesWith reports whether the rules that apply after made, a backup of the same instance, apply to b.
+func (b *Backup) CompetesWith(made *Backup) bool {
+	return !b.Pinned && b.Instance.Tenant() == made.Instance.Tenant() && b.Store.Folder == made.Store.Folder &&
+		b.Store.Pool.Path == made.Store.Pool.Path
 }
 
 // keptBy applies each rule by itself to backups, which are the newest first. Periods are those of UTC.

@@ -80,7 +80,7 @@ func (t *transition) recordSnapshot(op *Operation, found *DiskSnapshot) {
 	s.Host = t.currentAddress(s.Host)
 	t.discardSnapshot(s.Address, snapshotRetention)
 	t.Snapshots = t.Snapshots.With(string(s.Address), s)
-	t.rotateBackups(s)
+	t.rotateBackups(op, s)
 	t.rotateSeries(s)
 }
 

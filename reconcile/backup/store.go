@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/novaplan/novaplan/internal/durable"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -29,6 +30,8 @@ type Store interface {
 	Get(ctx context.Context, name string, w io.Writer) error
 	// List returns the lengths of the files by name.
 	List(ctx context.Context) (map[string]int64, error)
+	// ModTime returns when a file was last written, or the zero time if the store doesn't tell.
+	ModTime(ctx context.Context, name string) (time.Time, error)
 	// Delete removes a file if it exists.
 	Delete(ctx context.Context, name string) error
 }
@@ -117,6 +120,14 @@ func (s folderStore) List(context.Context) (map[string]int64, error) {
 	return sizes, err
 }
 
+func (s folderStore) ModTime(_ context.Context, name string) (time.Time, error) {
+	info, err := os.Stat(filepath.Join(string(s), name))
+	if err != nil {
+		return time.Time{}, err
+	}
+	return info.ModTime(), nil
+}
+
 func (s folderStore) Delete(_ context.Context, name string) error {
 	for _, file := range []string{name, name + unfinished} {
 		if err := os.Remove(filepath.Join(string(s), file)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -166,6 +177,8 @@ func (s poolStore) List(ctx context.Context) (map[string]int64, error) {
 	}
 	return sizes, err
 }
+
+func (poolStore) ModTime(context.Context, string) (time.Time, error) { return time.Time{}, nil }
 
 func (s poolStore) Delete(ctx context.Context, name string) error {
 	if err := s.host.DeleteVolume(ctx, s.pool, name); !errors.Is(err, hypervisor.ErrNotFound) {

@@ -18,12 +18,14 @@ import (
 func backupSteps() []Step {
 	return []Step{
 		stampRequestStep(),
+		thawStep(),
 		{Name: "backup", Does: "Copy all disks from one instant into temporary files, only the changed blocks where " +
 			"a bitmap is intact. Compress them into the store, read them back, write the manifest and record the " +
 			"backup.",
 			Is: isBackedUp, Do: backUp, Undo: deleteBackupAttempts},
 		{Name: "clean", Does: "Delete the temporary files, and the bitmap of the backup before.", Do: cleanAfterBackup},
-		{Name: "prune", Does: "Delete the backups that the rules no longer keep.", Do: pruneBackups},
+		{Name: "prune", Does: "Look at the files of the backups that the rules keep. Delete the others, unless " +
+			"they have to stand in for broken ones.", Do: pruneBackups},
 	}
 }
 
@@ -79,7 +81,7 @@ func backUp(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	parent, err := r.findParent(ctx, store)
+	parent, err := r.findParent(ctx)
 	if err != nil {
 		return err
 	}
@@ -125,7 +127,7 @@ func (r *Runner) checkStoreIsThere(ctx context.Context, store backup.Store) erro
 		return nil
 	}
 	files, err := store.List(ctx)
-	if err != nil || backup.HasManifest(files, newest.ID) {
+	if err != nil || backup.HasAny(files, newest) {
 		return err
 	}
 	return fmt.Errorf("%w: %s lacks the backup %s: mount it; if that backup is really lost, "+
@@ -165,7 +167,7 @@ func (r *Runner) describeBackup(ctx context.Context) (state.Backup, error) {
 
 // findParent returns the backup that an incremental one may add to, or nil. That is the instance's newest, if its whole
 // chain is in this store, undamaged and shorter than the limit.
-func (r *Runner) findParent(ctx context.Context, store backup.Store) (*state.Backup, error) {
+func (r *Runner) findParent(ctx context.Context) (*state.Backup, error) {
 	st := r.env.Record.State()
 	all, want := st.BackupsOf(r.inst.UUID), r.desired.Index.Instances[r.inst.Address]
 	if len(all) == 0 || want == nil || want.Backup == nil || all[0].Instance.Tenant() != r.inst.Address.Tenant() {
@@ -175,11 +177,14 @@ func (r *Runner) findParent(ctx context.Context, store backup.Store) (*state.Bac
 	if flaw != "" || len(chain) >= want.Backup.ChainLength() {
 		return nil, nil
 	}
-	files, err := store.List(ctx)
-	if err != nil || slices.ContainsFunc(chain, func(b *state.Backup) bool {
-		return !b.Store.Same(r.backupStore()) || !backup.IsListed(files, b)
-	}) {
-		return nil, err
+	inspector := r.newBackupInspector()
+	for _, b := range chain {
+		if !b.Store.Same(r.backupStore()) {
+			return nil, nil
+		}
+		if flaw, err := inspector.findFlaw(ctx, b); flaw != "" || err != nil {
+			return nil, err
+		}
 	}
 	return all[0], nil
 }
@@ -302,50 +307,4 @@ func (r *Runner) dropMarks(ctx context.Context, ids []string) {
 	if err != nil {
 		r.log.Warn("a bitmap that is no longer needed may be left", "error", err)
 	}
-}
-
-// pruneBackups deletes the newest first, and never one that another still stands on. What it fails to delete, the
-// next backup tries again.
-func pruneBackups(ctx context.Context, r *Runner) error {
-	st, made := r.env.Record.State(), r.madeBackup()
-	want := st.Desired.Index.Instances[r.inst.Address]
-	if made == nil || want == nil || !want.Backup.Elsewhere() {
-		return nil
-	}
-	for _, b := range st.Prunable(made, want.Backup) {
-		if r.env.Record.State().Dependent([]string{b.ID}) != nil {
-			continue
-		}
-		if err := r.pruneBackup(ctx, b); err != nil {
-			r.warn("the old backup " + b.ID + " stays for now: " + err.Error())
-		} else if err := r.commitBackups(ctx, &state.BackupNews{Drop: []string{b.ID}}); err != nil {
-			return err
-		}
-	}
-	return ctx.Err()
-}
-
-// stepPruningPrefix, followed by an ID, is committed once the files of that backup were seen in their store.
-const stepPruningPrefix = "pruning "
-
-// pruneBackup deletes the files of a backup. It fails if there are none, because the store may not be mounted.
-func (r *Runner) pruneBackup(ctx context.Context, b *state.Backup) error {
-	if !r.isCommitted(stepPruningPrefix + b.ID) {
-		store, err := r.openStore(ctx, b.Store, false)
-		if err != nil {
-			return err
-		}
-		files, err := store.List(ctx)
-		if err != nil {
-			return err
-		}
-		if !backup.HasAny(files, b) {
-			return fmt.Errorf("it is not in %s: mount that, or give it up with `novaplan backup -discard %s`",
-				b.Store, b.ID)
-		}
-		if err := r.commitStep(ctx, stepPruningPrefix+b.ID); err != nil {
-			return err
-		}
-	}
-	return r.deleteBackup(ctx, b.Store, b.ID, len(b.Disks))
 }

@@ -33,7 +33,7 @@ func checkFoundMove(ctx context.Context, r *Runner) error {
 				ErrInvalid, r.inst.Address)
 		}
 	}
-	needed := map[hypervisor.Pool]int64{}
+	copied := map[hypervisor.Pool][]state.Disk{}
 	for _, d := range r.inst.Disks {
 		if !d.Found || !r.isCopied(d) {
 			continue
@@ -41,31 +41,29 @@ func checkFoundMove(ctx context.Context, r *Runner) error {
 		if _, err := r.checkDestName(ctx, d); err != nil {
 			return err
 		}
-		v, err := r.readFile(ctx, r.placeOf(r.op.From, d))
-		if err != nil {
-			return err
-		}
 		to := r.placeOf(r.op.To, d)
-		needed[to.pool] += v.Allocated
-		if err := r.checkFreeSpace(ctx, to, needed[to.pool]); err != nil {
+		copied[to.pool] = append(copied[to.pool], d)
+		if err := r.checkRoomToMigrate(ctx, to, d, copied[to.pool]); err != nil {
 			return err
 		}
 	}
 	return r.commitStep(ctx, "room")
 }
 
-// checkFreeSpace fails if the pool of a file has fewer bytes free than needed.
-func (r *Runner) checkFreeSpace(ctx context.Context, at place, needed int64) error {
-	h, err := r.claimedHost(ctx, at.host)
+// checkRoomToMigrate fails if the destination lacks room for disks, or the source for the flatCopy of d.
+func (r *Runner) checkRoomToMigrate(ctx context.Context, to place, d state.Disk, disks []state.Disk) error {
+	if r.op.Kind == state.Live {
+		return r.checkRoomToMove(ctx, to, disks, hypervisor.PowerRunning)
+	}
+	from := r.placeOf(r.op.From, d)
+	v, err := r.describeDisk(ctx, from, d)
+	if err == nil && v.BackingPath != "" {
+		err = r.checkRoomForCopies(ctx, from.pool, []state.Disk{d})
+	}
 	if err != nil {
 		return err
 	}
-	pool, err := h.EnsurePool(ctx, at.pool)
-	if err != nil || needed <= pool.Available {
-		return err
-	}
-	return fmt.Errorf("%w: the disks of %s take %d MiB, and %s on %s has %d left", hypervisor.ErrNoSpace,
-		r.inst.Address, needed/mib, at.pool.Path, r.hostName(at.host), pool.Available/mib)
+	return r.checkRoomToMove(ctx, to, disks, hypervisor.PowerOff)
 }
 
 // stepAutostarted is committed before the autostart of an adopted guest is switched off.

@@ -112,7 +112,8 @@ func (r *Runner) movedDomain(ctx context.Context) (*hypervisor.Domain, error) {
 }
 
 func checkDiskMove(ctx context.Context, r *Runner) error {
-	if _, err := r.movedDomain(ctx); err != nil {
+	d, err := r.movedDomain(ctx)
+	if err != nil {
 		return err
 	}
 	if r.op.Instance == "" {
@@ -120,17 +121,14 @@ func checkDiskMove(ctx context.Context, r *Runner) error {
 			return err
 		}
 	}
-	var needed int64
+	var disks []state.Disk
 	for _, i := range r.movingDisks() {
-		v, err := r.readFile(ctx, r.placeOf(r.inst.Host, r.inst.Disks[i]))
-		if err != nil {
-			return err
-		}
 		if r.latestCopy(i).token == "" {
-			needed += v.Allocated
+			disks = append(disks, r.inst.Disks[i])
 		}
 	}
-	return r.checkFreeSpace(ctx, place{host: cmp.Or(r.op.To, r.inst.Host), pool: hypervisorPool(r.op.Pool)}, needed)
+	to := place{host: cmp.Or(r.op.To, r.inst.Host), pool: hypervisorPool(r.op.Pool)}
+	return r.checkRoomToMove(ctx, to, disks, d.Power)
 }
 
 func copyToPool(ctx context.Context, r *Runner) error {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -19,7 +20,25 @@ import (
 
 // snapshotSteps make an image of an instance's root disk without stopping the guest.
 func snapshotSteps() []Step {
-	return append([]Step{stampRequestStep()}, imageSteps()...)
+	return slices.Concat([]Step{stampRequestStep(), thawStep()}, imageSteps(), []Step{{
+		Name: "survey", Do: noteUnsoundSnapshots,
+		Does: "For a scheduled snapshot, look at the files of the earlier ones. A broken one displaces no good one.",
+	}})
+}
+
+// thawStep comes before all that could keep a resumed copy waiting. The undo of the copy thaws too.
+func thawStep() Step {
+	return Step{
+		Name: "thaw", Does: "After an interruption, thaw the guest's file systems and end the copy that was under way.",
+		Is: func(_ context.Context, r *Runner) (bool, error) { return len(r.attempts()) == 0, nil },
+		Do: func(ctx context.Context, r *Runner) error {
+			h, err := r.claimedHost(ctx, r.inst.Host)
+			if err != nil {
+				return err
+			}
+			return h.EndCopy(ctx, r.inst.UUID)
+		},
+	}
 }
 
 // imageSteps copy the root disk, flattened, into a new file. Each attempt has its own file, so late writes and
@@ -73,42 +92,10 @@ func checkRoomForSnapshot(ctx context.Context, r *Runner) error {
 	if len(roots) == 0 {
 		return fmt.Errorf("%w: %s has no root disk", ErrInvalid, r.inst.Address)
 	}
+	if err := deleteSnapshotFiles(ctx, r); err != nil { // An interrupted copy takes room too.
+		return err
+	}
 	return r.checkRoomForCopies(ctx, r.pool(), roots[:1])
-}
-
-// checkRoomForCopies fails if the disks and their backing files need more space than the pool into has free.
-func (r *Runner) checkRoomForCopies(ctx context.Context, into hypervisor.Pool, disks []state.Disk) error {
-	var needed int64
-	for _, d := range disks {
-		pool, seen := hypervisorPool(r.inst.PoolOf(d)), map[string]bool{"": true}
-		for file := d.Path; !seen[file]; {
-			if seen[file] = true; path.Dir(file) != path.Clean(pool.Path) { // An adopted disk stands on any file.
-				pool, _ = splitPoolPath(file)
-			}
-			v, err := r.volumeIn(ctx, pool, file)
-			if err != nil {
-				return err
-			}
-			if needed += v.Allocated; file == d.Path && d.Format == "raw" {
-				break // Its guest decides what it looks like.
-			}
-			file = v.BackingPath
-		}
-	}
-	h, err := r.claimedHost(ctx, r.inst.Host)
-	if err != nil {
-		return err
-	}
-	pool, err := h.EnsurePool(ctx, into)
-	if err != nil {
-		return err
-	}
-	if needed > pool.Available {
-		return fmt.Errorf("%w: %w: a full copy of what %s has takes up to %d MiB, pool %s on %s has %d left",
-			ErrInvalid, hypervisor.ErrNoSpace,
-			r.inst.Address, needed/mib, into.Path, r.hostName(r.inst.Host), pool.Available/mib)
-	}
-	return nil
 }
 
 func copyRoot(ctx context.Context, r *Runner) error {

@@ -255,13 +255,13 @@ func (r *Runner) measureDisks(ctx context.Context) (err error) {
 	return nil
 }
 
-// measureDisk returns the size of a disk as its guest sees it.
+// measureDisk returns the size of a disk as its guest sees it: QEMU rounds the length of a raw file up to a sector.
 func (r *Runner) measureDisk(ctx context.Context, d state.Disk) (int64, error) {
 	v, err := r.volumeIn(ctx, hypervisorPool(r.inst.PoolOf(d)), d.Path)
 	if d.Format == "raw" && v.Format != "raw" { // The guest has written what looks like an image's header.
-		return v.FileBytes, err
+		v.Bytes = v.FileBytes
 	}
-	return v.Bytes, err
+	return (v.Bytes + 511) &^ 511, err
 }
 
 // volumeIn describes a file in a pool of the instance's host.

@@ -46,6 +46,7 @@ func Run(ctx context.Context, env Env, req Request) error {
 		return fmt.Errorf("begin the takeover: %w", err)
 	}
 	t.takeHosts(ctx, gone)
+	t.endAbandonedCopies(ctx)
 	t.skipUnchanged()
 	t.skipBusy()
 	if err := t.commitFindings(ctx, req.By); err != nil {
