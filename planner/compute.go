@@ -26,6 +26,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/survey"
 	"github.com/novaplan/novaplan/planner/internal/tenancy"
 	"github.com/novaplan/novaplan/planner/internal/volume"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Compute decides what has to be done so that the fleet matches st.Desired. It is pure: equal arguments give equal
@@ -39,6 +40,23 @@ func Compute(st state.State, obs *Observed, now time.Time, o Options) *Plan {
 	}
 	p, _ := runPhases(given)
 	return p
+}
+
+// freezeOtherDisks holds the guests that have other disks than recorded. To tell what they miss by that, it plans once
+// more without it.
+func freezeOtherDisks(given *input.Given, holds input.Holds, locator *survey.Locator) []spec.Address {
+	if given.IgnoresOtherDisks {
+		return nil
+	}
+	var unfrozen *Plan
+	return locator.FreezeOtherDisks(holds, func() *Plan {
+		if unfrozen == nil {
+			trial := *given
+			trial.IgnoresOtherDisks = true
+			unfrozen, _ = runPhases(&trial)
+		}
+		return unfrozen
+	})
 }
 
 // runPhases is the pipeline that DESIGN.md draws. It also returns the picker, for Explain.
@@ -57,6 +75,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	locator := survey.Domains(given, hosts, out)
 	pending.MarkInterruptions(given, locator, out)
 	holds = holds.With(identity.Check(given, holds, out))
+	holds = holds.With(freezeOtherDisks(given, holds, locator))
 
 	// Set up the parts that more than one phase uses.
 	volumes := volume.NewLedger(given, holds, hosts, future, out)

@@ -215,6 +215,8 @@ const (
 	CodeIOError         = plan.CodeIOError
 	CodeMigrating       = plan.CodeMigrating
 	CodeHeld            = plan.CodeHeld
+	CodeOtherDisks      = plan.CodeOtherDisks
+	CodeStaysOff        = plan.CodeStaysOff
 	CodeBackingUp       = plan.CodeBackingUp
 	CodeMissing         = plan.CodeMissing
 	CodeSmallerDisk     = plan.CodeSmallerDisk

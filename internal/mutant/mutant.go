@@ -20,6 +20,8 @@ const (
 	LoseEvent = planted == "lose_event"
 	// PlaceBeforeRevoke retries a failed attempt on another host before the attempt is undone.
 	PlaceBeforeRevoke = planted == "place_before_revoke"
+	// RollBackSnapshot takes the recorded files for a guest's disks, although an external snapshot has covered them.
+	RollBackSnapshot = planted == "roll_back_snapshot"
 	// TrustDeadline assumes that a host that doesn't answer before the deadline holds nothing.
 	TrustDeadline = planted == "trust_deadline"
 	// TrustLocalPool deletes a file of the trash by its path, and asks only the host on which it was given up.

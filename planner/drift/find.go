@@ -142,6 +142,12 @@ func (f *finder) compareInstance(in *state.Instance, d *planner.Domain) {
 	if d.Name != in.Domain {
 		f.add(Renamed, in.Address, "", fmt.Sprintf("its domain is called %s, not %s", d.Name, in.Domain))
 	}
+	if others := d.OtherDisks(in); len(others) > 0 {
+		f.add(Disk, in.Address, "other", fmt.Sprintf("it is frozen: its domain %s; `novaplan plan` shows how to go on",
+			others[0]))
+		f.comparePower(in, d)
+		return
+	}
 	diffs := planner.Difference(d, in)
 	if f.State.Desired != nil {
 		diffs = append(diffs, planner.Misplugged(d, in, f.State.Desired.Index.Networks, f.spec)...)

@@ -1,6 +1,9 @@
 package observed
 
-import "github.com/novaplan/novaplan/spec"
+import (
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
 
 // Domain is a libvirt domain, reduced to the facts that decisions need.
 type Domain struct {
@@ -16,8 +19,10 @@ type Domain struct {
 	MemoryMiB   int64
 	MostVCPUs   int // with MostMiB, the limit for a hot resize
 	MostMiB     int64
-	Disks       []string
-	Drives      []int // the slots of its CD-ROM drives; those of the running guest, if it is active
+	Disks       []string // as defined for the next start
+	LiveDisks   []string // the disks of the running guest, if they differ from Disks
+	Backing     []string // the files on which its disks stand; read only if it lacks a recorded disk
+	Drives      []int    // the slots of its CD-ROM drives; those of the running guest, if it is active
 	MACs        []string
 	Plugs       []Plug   // the connection of each NIC in MACs, as defined for the next start
 	LivePlugs   []Plug   // the connections of the running guest, if they differ from Plugs
@@ -28,6 +33,18 @@ type Domain struct {
 	Stack      string
 	Address    spec.Address
 	Generation uint64
+}
+
+// OtherDisks returns the differences between the domain's disks and those of its instance that must not be repaired.
+func (d *Domain) OtherDisks(in *state.Instance) []state.OtherDisk {
+	if d.LiveDisks == nil && in.HasDisks(d.Disks) {
+		return nil
+	}
+	use := state.DisksInUse{Defined: d.Disks, Live: d.LiveDisks, Backing: d.Backing}
+	if use.Live == nil && d.Power.Active() {
+		use.Live = d.Disks
+	}
+	return in.OtherDisks(use)
 }
 
 // Plug is the bridge, libvirt network or device that a NIC is plugged into.

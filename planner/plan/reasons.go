@@ -101,6 +101,8 @@ const (
 	CodeIOError         = "io-error"          // paused by an I/O error
 	CodeMigrating       = "migrating"         // a migration that we did not start
 	CodeHeld            = "held"              // something on the host has the domain's lock
+	CodeOtherDisks      = "other-disks"       // the domain has other disks than recorded, as after an external snapshot
+	CodeStaysOff        = "stays-off"         // a guest that should run is off, and is left so
 	CodeBackingUp       = "backing-up"        // its operations start after the backup in progress
 	CodeMissing         = "missing"           // the domain is gone, but may be on another host
 	CodeSmallerDisk     = "smaller-disk"      // the flavor would shrink a disk

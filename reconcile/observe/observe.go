@@ -233,7 +233,10 @@ func (ob Observer) readDomains(
 		ob.noteDomains(domains, o)
 		err = ob.inspectDomains(ctx, h, conn, domains, o)
 	})
-	return cmp.Or(listErr, err)
+	if err = cmp.Or(listErr, err); err != nil {
+		return err
+	}
+	return ob.readBacking(ctx, conn, o)
 }
 
 func (ob Observer) noteDomains(domains []hypervisor.Domain, o *planner.HostObservation) {
@@ -258,6 +261,9 @@ func convertDomain(d *hypervisor.Domain) planner.Domain {
 	}
 	if n := d.Next; n != nil { // the redefinition of a running guest counts as done once it is defined
 		p.VCPUs, p.MemoryMiB, p.Disks, p.MACs = n.VCPUs, n.MemoryMiB, n.Disks, n.MACs
+		if !slices.Equal(n.Disks, d.Disks) {
+			p.LiveDisks = d.Disks
+		}
 		if !slices.Equal(n.Plugs, d.Plugs) || !slices.Equal(n.MACs, d.MACs) {
 			p.Plugs, p.LivePlugs, p.LiveMACs = convertPlugs(n.Plugs), p.Plugs, append([]string{}, d.MACs...)
 		}

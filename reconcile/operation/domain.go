@@ -29,6 +29,11 @@ func (r *Runner) findDomain(
 	if err := r.checkStamp(d, maxGeneration, address); err != nil {
 		return nil, err
 	}
+	if r.watchesDisks {
+		if err := r.checkDisksInUse(address, &d); err != nil {
+			return nil, err
+		}
+	}
 	return &d, nil
 }
 

@@ -19,6 +19,14 @@ const mediumFormat = "raw"
 // definitionOn is definition with the instance's setup. It first brings the media into the pool on inst's host, and
 // notes their digests in inst.
 func (r *Runner) definitionOn(ctx context.Context, inst *state.Instance) (hypervisor.Definition, error) {
+	def, err := r.definitionWithSetup(ctx, inst)
+	if err != nil {
+		return def, err
+	}
+	return def, r.checkDefinable(ctx, inst)
+}
+
+func (r *Runner) definitionWithSetup(ctx context.Context, inst *state.Instance) (hypervisor.Definition, error) {
 	if inst.Setup == nil {
 		return r.definition(inst)
 	}

@@ -69,7 +69,9 @@ func (r *Runner) Run(ctx context.Context) Outcome {
 		}
 	}
 	for i, step := range seq.Steps {
-		if err := r.runStep(ctx, step); err != nil {
+		r.watchesDisks = r.reliesOnRecordedDisks(seq)
+		err := r.runStep(ctx, step)
+		if r.watchesDisks = false; err != nil {
 			return r.handleFailure(ctx, seq, i+1, wrapStepError(step.Name, err))
 		}
 	}
@@ -179,7 +181,7 @@ func (r *Runner) tryStep(ctx context.Context, s Step) error {
 		return err
 	}
 	err := s.Do(ctx, r)
-	if !errors.Is(err, ErrForeign) { // Any other error may have left an effect.
+	if !errors.Is(err, ErrForeign) && (s.Name != "define" || !errors.Is(err, errOtherDisks)) { // Any other error may have left an effect.
 		r.begun[s.Name] = true
 	}
 	return err

@@ -28,6 +28,7 @@ type Runner struct {
 	fleet        string
 	resumed      bool // an earlier run began the operation, so any step may have taken effect
 	shutdownSent bool // the guest was asked to shut down
+	watchesDisks bool // reading the domain fails if it has other disks than recorded
 
 	// wantedImage looks up an image. Unlike desired, it also knows the snapshots in the record.
 	wantedImage func(spec.Address) *spec.Image

@@ -199,6 +199,17 @@ func (p *Plan) Empty() bool {
 // Blocked reports whether the plan has errors or unplaced instances.
 func (p *Plan) Blocked() bool { return len(p.Errors) > 0 || len(p.Unplaced) > 0 }
 
+// LeftAsTheyAre returns the instances that differ from the spec although the plan has neither a change nor an error
+// for them: those that are frozen, and those that stay off.
+func (p *Plan) LeftAsTheyAre() (addresses []string) {
+	for _, m := range p.Warnings {
+		if m.Code == "other-disks" || m.Code == "stays-off" || m.Code == "frozen" {
+			addresses = append(addresses, m.Address)
+		}
+	}
+	return addresses
+}
+
 // Refused returns the errors that block the whole plan.
 func (p *Plan) Refused() []Message {
 	var out []Message

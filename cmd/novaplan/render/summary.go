@@ -169,6 +169,10 @@ func (t *planText) writeNoChanges() {
 		t.line("No host could be looked at: whether anything has to change is not known.")
 	case t.p.Destroy:
 		t.line("No changes. Nothing that was applied is left to terminate.")
+	case len(t.p.LeftAsTheyAre()) > 0:
+		left := t.p.LeftAsTheyAre()
+		t.line("No changes, but %s not as the spec says: see above (seen %s).",
+			describeLeft(left), Ago(t.observationAge()))
 	case t.o.Chosen:
 		t.line("No changes to what was chosen with -target or -exclude (seen %s). The rest wasn't looked at.",
 			Ago(t.observationAge()))
@@ -176,6 +180,13 @@ func (t *planText) writeNoChanges() {
 		t.line("No changes. The fleet matches the spec (%s, %s, seen %s).",
 			Count(s.Hosts, "host"), Count(s.Instances, "instance"), Ago(t.observationAge()))
 	}
+}
+
+func describeLeft(addresses []string) string {
+	if len(addresses) == 1 {
+		return addresses[0] + " is"
+	}
+	return Count(len(addresses), "instance") + " are"
 }
 
 func pronoun(n int) string {

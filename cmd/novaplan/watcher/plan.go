@@ -161,7 +161,11 @@ func (w *watcher) handlePlan(p *planning.Proposal, cause trigger) {
 		w.applied = p.Spec
 		w.folder.Tracker.ClearVerdict() // A dropped plan no longer matters.
 		w.retry.Reset()
-		w.c.Notef("The fleet matches the spec.")
+		if len(p.Plan.LeftAsTheyAre()) == 0 {
+			w.c.Notef("The fleet matches the spec.")
+		} else {
+			w.showPlan(p)
+		}
 		return
 	}
 	w.showPlan(p)

@@ -23,6 +23,9 @@ type Given struct {
 	Scheduler   *placement.Scheduler // the filters and weighers that the spec selects
 	SharedPools map[string]bool      // whether the spec calls a pool shared, by path
 
+	// IgnoresOtherDisks marks a trial run, whose plan is never carried out; see survey.Locator.FreezeOtherDisks.
+	IgnoresOtherDisks bool
+
 	explained spec.Address // the instance whose placement is explained in full, if any
 	cache     cache
 }

@@ -28,13 +28,21 @@ func Refresh(st state.State, obs *observed.Fleet) (state.State, []state.Refresh)
 	return st, news
 }
 
+// hidesVolume reports whether an adopted guest's definition has another file in place of a volume. If the record
+// followed it, the guest would get the volume a second time.
+func hidesVolume(h *observed.Host, in *state.Instance) bool {
+	at := slices.IndexFunc(h.Domains, func(d observed.Domain) bool { return d.UUID == in.UUID })
+	return at >= 0 &&
+		len(in.OtherDisks(state.DisksInUse{Defined: h.Domains[at].Disks, Backing: h.Domains[at].Backing})) > 0
+}
+
 func refreshesOn(st state.State, host spec.Address, h *observed.Host) (all []state.Refresh) {
 	for _, a := range st.Residents(host) {
 		in, ok := st.Instances.Get(string(a))
 		if !ok || in.Found == nil || in.Host != host {
 			continue
 		}
-		if seen := h.Inspected[in.UUID]; seen != nil && seen.Error == "" {
+		if seen := h.Inspected[in.UUID]; seen != nil && seen.Error == "" && !hidesVolume(h, in) {
 			all = append(all, state.Refresh{
 				Instance: a, UUID: in.UUID, Generation: seen.Generation, Found: seen.Found, Disks: seen.Disks,
 				Machine: seen.Machine, CPU: seen.CPU,

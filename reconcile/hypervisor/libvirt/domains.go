@@ -49,6 +49,11 @@ func (h *host) DefineDomain(ctx context.Context, def hypervisor.Definition) erro
 	if err != nil {
 		return err
 	}
+	if exists && len(def.Patch) > 0 {
+		if err := h.checkOverlaysKept(ctx, action, dom, def.Name, text); err != nil {
+			return err
+		}
+	}
 	err = h.defineFilters(ctx, def.UUID, def.NICs)
 	if err == nil {
 		err = h.defineXML(ctx, text)

@@ -76,7 +76,7 @@ func (h *host) GetDomain(ctx context.Context, id string) (hypervisor.Domain, err
 	if domain == nil {
 		return hypervisor.Domain{}, h.failAs(action, hypervisor.ErrNotFound, "it is a probe")
 	}
-	if (domain.Stamp == nil || domain.Stamp.Adopted) && domain.Persistent && domain.Power.Active() {
+	if domain.Persistent && domain.Power.Active() {
 		if err := h.describeNext(ctx, dom, domain); err != nil {
 			return hypervisor.Domain{}, h.failRead(action, err)
 		}
