@@ -10,8 +10,28 @@ type DomainInspector interface {
 	// InspectDomain describes a domain, its disks and its limits, or returns ErrNotFound. It needs no claim, and leaves
 	// nothing behind on the host.
 	InspectDomain(ctx context.Context, uuid string) (Found, error)
-	// BackingFiles returns the files on which a domain's disks stand, or ErrNotFound. It only reads.
+	// InspectDisks is InspectDomain for a domain that novaplan made. It has only the disks, and those obstacles that
+	// keep a copy of them from being whole.
+	InspectDisks(ctx context.Context, uuid string) (Found, error)
+	// BackingFiles returns every file that a domain uses beside its writable Domain.Disks, now or from its next start:
+	// backing and data files at any depth, firmware, kernels, media, the files of QEMU's own options, of snapshots and
+	// of mirrors. It returns ErrNotFound if the domain doesn't exist. It only reads.
 	BackingFiles(ctx context.Context, uuid string) ([]string, error)
+	// SampleFile returns the FoundDisk.Sample of any file, or ErrNotFound. It only reads.
+	SampleFile(ctx context.Context, path string) (string, error)
+	// CheckArrival returns what this host lacks to run a domain of another host. Each Why follows the host's name:
+	// "lacks the file /x". What the host can't tell is no obstacle. It only reads.
+	CheckArrival(ctx context.Context, a Arrival) ([]Obstacle, error)
+	// TryStart starts a stopped domain paused and ends it again, so that its guest never runs and writes nothing. It
+	// fails as StartDomain would. If its answer is lost, the host still ends the domain.
+	TryStart(ctx context.Context, uuid string) error
+}
+
+// Arrival is a domain that is to come from another host.
+type Arrival struct {
+	UUID     string
+	Document []byte   // Found.Document or Found.Running
+	Brought  []string // the targets of the disks whose files the host needn't have
 }
 
 // StorageSurveyor is implemented by hosts that can describe storage which no spec names. Its calls need no claim, and
@@ -41,6 +61,8 @@ type Found struct {
 	// callers. Digest changes when the definition does, apart from its white space.
 	Document []byte `json:"document"`
 	Digest   string `json:"digest"`
+	// Running is like Document, for what a live migration would send. It is nil if the domain is off.
+	Running []byte `json:"-"`
 
 	Title    string `json:"title,omitempty"`
 	OS       string `json:"os,omitempty"` // as the tool that made it noted, such as "Debian 11"
@@ -71,6 +93,13 @@ type FoundDisk struct {
 	ReadOnly  bool     `json:"read_only,omitempty"`
 	Shareable bool     `json:"shareable,omitempty"` // several domains are meant to write to it
 	Missing   bool     `json:"missing,omitempty"`   // the host has nothing at Path
+
+	// Sample is the length of the file and a checksum of its beginning, or "" if the host can't read it.
+	Sample    string `json:"sample,omitempty"`
+	Snapshots int    `json:"snapshots,omitempty"` // inside the file, whether or not libvirt knows them
+	DataFile  string `json:"data_file,omitempty"` // the external file that holds the data of a qcow2 file
+	// ChainDiffers is set if the definition names other backing files than the headers do.
+	ChainDiffers bool `json:"chain_differs,omitempty"`
 }
 
 // FoundNIC is a network interface of a domain.
@@ -101,7 +130,9 @@ const (
 	CanMoveLive   Ability = "migrate live"   // without it, the guest moves only while it is off
 	CanMoveCold   Ability = "move while off" // without it, the guest moves only while it runs
 	CanChangePool Ability = "change pools"   // this takes CanSnapshot too
-	CanSnapshot   Ability = "snapshot"       // and back up
+	CanMirror     Ability = "change pools live"
+	CanShelve     Ability = "be shelved"
+	CanSnapshot   Ability = "snapshot" // and back up
 	CanSetCPUs    Ability = "change vCPUs"
 	CanSetRAM     Ability = "change memory"
 )

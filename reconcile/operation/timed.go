@@ -108,6 +108,28 @@ func (t timedHost) BackingFiles(ctx context.Context, uuid string) ([]string, err
 	})
 }
 
+func (t timedHost) InspectDisks(ctx context.Context, uuid string) (hypervisor.Found, error) {
+	return callWithin(ctx, t, "InspectDisks", t.call, func(ctx context.Context) (hypervisor.Found, error) {
+		return t.Host.InspectDisks(ctx, uuid)
+	})
+}
+
+func (t timedHost) SampleFile(ctx context.Context, path string) (string, error) {
+	return callWithin(ctx, t, "SampleFile", t.call, func(ctx context.Context) (string, error) {
+		return t.Host.SampleFile(ctx, path)
+	})
+}
+
+func (t timedHost) CheckArrival(ctx context.Context, a hypervisor.Arrival) ([]hypervisor.Obstacle, error) {
+	return callWithin(ctx, t, "CheckArrival", t.call, func(ctx context.Context) ([]hypervisor.Obstacle, error) {
+		return t.Host.CheckArrival(ctx, a)
+	})
+}
+
+func (t timedHost) TryStart(ctx context.Context, uuid string) error {
+	return t.do(ctx, "TryStart", t.call, func(ctx context.Context) error { return t.Host.TryStart(ctx, uuid) })
+}
+
 func (t timedHost) DefineDomain(ctx context.Context, def hypervisor.Definition) error {
 	return t.do(ctx, "DefineDomain", t.call, func(ctx context.Context) error { return t.Host.DefineDomain(ctx, def) })
 }

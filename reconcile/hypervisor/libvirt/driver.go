@@ -76,6 +76,7 @@ type host struct {
 	stop       context.CancelFunc
 	// ownSessions has the sessions of withOwnSession as its keys.
 	ownSessions sync.Map
+	spare       atomic.Pointer[spareSession] // see readHead
 
 	jobQueries pendingJobQueries
 	addresses  addressCache

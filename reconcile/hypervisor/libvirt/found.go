@@ -12,7 +12,7 @@ import (
 var _ hypervisor.StorageSurveyor = (*host)(nil)
 
 func (h *host) inspector() inspection.Host {
-	return inspection.Host{Do: h.do, InFolder: h.inFolder}
+	return inspection.Host{Do: h.do, InFolder: h.inFolder, Head: h.readHead}
 }
 
 // inFolder is withTransientPool for callers that may be many at once.
@@ -40,6 +40,48 @@ func (h *host) BackingFiles(ctx context.Context, id string) (files []string, err
 		files, err = h.inspector().BackingFiles(ctx, dom)
 	}
 	return files, h.failRead("read the disks of domain "+id, err)
+}
+
+// InspectDisks implements hypervisor.DomainInspector.
+func (h *host) InspectDisks(ctx context.Context, id string) (found hypervisor.Found, err error) {
+	dom, err := domainRef(id)
+	if err == nil {
+		found, err = h.inspector().Disks(ctx, dom)
+	}
+	return found, h.failRead("inspect the disks of domain "+id, err)
+}
+
+// SampleFile implements hypervisor.DomainInspector.
+func (h *host) SampleFile(ctx context.Context, file string) (string, error) {
+	sample, err := h.inspector().Sample(ctx, file)
+	return sample, h.failRead("read "+file, err)
+}
+
+// CheckArrival implements hypervisor.DomainInspector.
+func (h *host) CheckArrival(ctx context.Context, a hypervisor.Arrival) ([]hypervisor.Obstacle, error) {
+	lacks, err := h.inspector().CheckArrival(ctx, a)
+	return lacks, h.failRead("look for what domain "+a.UUID+" needs", err)
+}
+
+// TryStart implements hypervisor.DomainInspector. libvirt ends the domain with the connection at the latest.
+func (h *host) TryStart(ctx context.Context, id string) error {
+	const flags = uint32(golibvirt.DomainStartPaused | golibvirt.DomainStartAutodestroy)
+	dom, err := domainRef(id)
+	if err == nil {
+		err = h.withOwnSession(ctx, continueOnCancel, func(s *session) error {
+			_, err := s.rpc.DomainCreateWithFlags(dom, flags)
+			if isBindingTaken(err) {
+				h.deleteStaleBindings(s.rpc)
+				_, err = s.rpc.DomainCreateWithFlags(dom, flags)
+			}
+			if err != nil {
+				return err
+			}
+			// A QEMU that is killed leaves the bitmaps of backups inconsistent.
+			return s.rpc.DomainDestroyFlags(dom, golibvirt.DomainDestroyGraceful)
+		})
+	}
+	return h.failChange("start domain "+id, err)
 }
 
 // SurveyPools implements hypervisor.StorageSurveyor.

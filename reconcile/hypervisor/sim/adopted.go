@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -32,10 +33,12 @@ func (c *conn) InspectDomain(ctx context.Context, uuid string) (hypervisor.Found
 			VirtType: def.VirtType, Arch: def.Arch, Machine: def.Machine, CPU: def.CPU, VCPUs: def.VCPUs,
 			MemoryMiB: def.MemoryMiB,
 		}
-		f.Document, f.Digest = documentOf(*def)
+		if f.Document, f.Digest = documentOf(*def); d.Power.Active() {
+			f.Running = f.Document
+		}
 		for i, disk := range def.Disks {
 			found := c.inspectDisk(disk)
-			if found.Target = "vd" + string(rune('a'+i)); found.Block {
+			if found.Target = targetOf(i); found.Block {
 				f.Obstacles = append(f.Obstacles, hypervisor.Obstacle{
 					Prevents: hypervisor.CanMove, Why: found.Target + " is the block device " + disk.Path,
 				})
@@ -51,13 +54,90 @@ func (c *conn) InspectDomain(ctx context.Context, uuid string) (hypervisor.Found
 	})
 }
 
-// BackingFiles returns the files on which a domain's disks stand.
-func (c *conn) BackingFiles(ctx context.Context, uuid string) (files []string, err error) {
-	found, err := c.InspectDomain(ctx, uuid)
-	for _, d := range found.Disks {
-		files = append(files, d.Backing...)
-	}
-	return files, err
+func targetOf(i int) string { return "vd" + string(rune('a'+i)) }
+
+// InspectDisks describes the disks of a domain. Simulated files hold no snapshots, and have no data files.
+func (c *conn) InspectDisks(ctx context.Context, uuid string) (hypervisor.Found, error) {
+	return call(ctx, c, "InspectDisks", func(*txn) (f hypervisor.Found, err error) {
+		d, err := c.host.findDomain(uuid)
+		if err != nil {
+			return f, err
+		}
+		for i, disk := range d.Def.Disks {
+			f.Disks = append(f.Disks, c.inspectDisk(disk))
+			f.Disks[i].Target = targetOf(i)
+		}
+		return f, nil
+	})
+}
+
+// BackingFiles returns the files that a domain uses beside its writable disks.
+func (c *conn) BackingFiles(ctx context.Context, uuid string) ([]string, error) {
+	return call(ctx, c, "BackingFiles", func(*txn) (files []string, err error) {
+		d, err := c.host.findDomain(uuid)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, nvramPath(&d.Def))
+		for _, disk := range d.Def.Disks {
+			if files = append(files, c.inspectDisk(disk).Backing...); disk.CDROM {
+				files = append(files, disk.Path)
+			}
+		}
+		for _, drive := range d.Def.Drives {
+			files = append(files, drive.Path)
+		}
+		slices.Sort(files)
+		return slices.DeleteFunc(slices.Compact(files), func(file string) bool { return file == "" }), nil
+	})
+}
+
+// SampleFile returns the length of a file.
+func (c *conn) SampleFile(ctx context.Context, path string) (string, error) {
+	return call(ctx, c, "SampleFile", func(*txn) (string, error) {
+		if sample := c.inspectDisk(hypervisor.Disk{Path: path}).Sample; sample != "" {
+			return sample, nil
+		}
+		return "", fmt.Errorf("%s: %w", path, hypervisor.ErrNotFound)
+	})
+}
+
+// CheckArrival looks for the files of the disks that a domain doesn't bring along.
+func (c *conn) CheckArrival(ctx context.Context, a hypervisor.Arrival) ([]hypervisor.Obstacle, error) {
+	return call(ctx, c, "CheckArrival", func(*txn) (lacks []hypervisor.Obstacle, err error) {
+		var def hypervisor.Definition
+		if err := json.Unmarshal(a.Document, &def); err != nil {
+			return nil, fmt.Errorf("%w: the definition: %w", hypervisor.ErrUnsupported, err)
+		}
+		for i, disk := range def.Disks {
+			found := c.inspectDisk(disk)
+			for _, file := range append([]string{disk.Path}, found.Backing...) {
+				if _, v := c.world.findDisk(c.host, file); v == nil && !found.Block &&
+					!slices.Contains(a.Brought, targetOf(i)) {
+					lacks = append(lacks, hypervisor.Obstacle{
+						Prevents: hypervisor.CanMove, Why: "lacks " + file + ", which " + targetOf(i) + " needs",
+						Cure: "put it on shared storage, or copy it there",
+					})
+				}
+			}
+		}
+		return lacks, nil
+	})
+}
+
+// TryStart makes the checks of StartDomain, whose faults apply to it too.
+func (c *conn) TryStart(ctx context.Context, uuid string) error {
+	return c.updateDomain(ctx, "StartDomain", uuid, func(t *txn, d *domain) error {
+		if d.Power.Active() {
+			return fmt.Errorf("%w: it is %s", hypervisor.ErrState, d.Power)
+		}
+		for _, lock := range t.w.locksOf(c.host, &d.Def) {
+			if _, taken := t.w.guests().locks[lock]; taken {
+				return fmt.Errorf("%w: failed to get \"write\" lock on %s", hypervisor.ErrLocked, lock.path)
+			}
+		}
+		return t.w.checkBootable(t, c.host, &d.Def)
+	})
 }
 
 func (c *conn) inspectDisk(disk hypervisor.Disk) hypervisor.FoundDisk {
@@ -67,7 +147,7 @@ func (c *conn) inspectDisk(disk hypervisor.Disk) hypervisor.FoundDisk {
 	}
 	_, v := c.world.findDisk(c.host, disk.Path)
 	if found.Missing = v == nil && !found.Block; v != nil {
-		found.Bytes = v.Bytes
+		found.Bytes, found.Sample = v.Bytes, strconv.FormatInt(v.fileBytes(), 10)
 	}
 	for v != nil && v.BackingPath != "" && !slices.Contains(found.Backing, v.BackingPath) {
 		found.Backing = append(found.Backing, v.BackingPath)

@@ -4,7 +4,6 @@ package foundxml
 
 import (
 	"cmp"
-	"encoding/xml"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,9 +20,9 @@ func Describe(text string) (hypervisor.Found, error) {
 	if err != nil {
 		return hypervisor.Found{}, err
 	}
-	var root element
-	if err := xml.Unmarshal([]byte(text), &root); err != nil {
-		return hypervisor.Found{}, fmt.Errorf("domain XML: %w", err)
+	root, err := parse(text)
+	if err != nil {
+		return hypervisor.Found{}, err
 	}
 	if root.XMLName.Local != "domain" {
 		return hypervisor.Found{}, fmt.Errorf("domain XML: it begins with <%s>", root.XMLName.Local)
@@ -69,6 +68,7 @@ func describeDisks(root element) []hypervisor.FoundDisk {
 			Target: e.child("target").attr("dev"), Path: sourcePath(e), Format: diskFormat(e),
 			Block: e.attr("type") == "block", CDROM: isRemovable(e),
 			ReadOnly: e.has("readonly"), Shareable: e.has("shareable"),
+			DataFile: sourcePath(e.child("source", "dataStore")),
 		}
 		for below := e.child("backingStore"); sourcePath(below) != ""; below = below.child("backingStore") {
 			disk.Backing = append(disk.Backing, sourcePath(below))

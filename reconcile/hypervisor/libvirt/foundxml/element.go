@@ -2,6 +2,7 @@ package foundxml
 
 import (
 	"encoding/xml"
+	"fmt"
 	"strconv"
 	"strings"
 )
@@ -12,6 +13,24 @@ type element struct {
 	Attrs    []xml.Attr `xml:",any,attr"`
 	Text     string     `xml:",chardata"`
 	Children []element  `xml:",any"`
+}
+
+func parse(text string) (root element, err error) {
+	if err := xml.Unmarshal([]byte(text), &root); err != nil {
+		return element{}, fmt.Errorf("domain XML: %w", err)
+	}
+	return root, nil
+}
+
+// walk visits an element and all below it, except the metadata of tools, which mean nothing to libvirt.
+func (e element) walk(visit func(element)) {
+	if e.XMLName.Local == "metadata" {
+		return
+	}
+	visit(e)
+	for _, child := range e.Children {
+		child.walk(visit)
+	}
 }
 
 // all returns the children with a local name.

@@ -26,10 +26,8 @@ func findObstacles(root element) []hypervisor.Obstacle {
 		if device.XMLName.Local == "disk" && !isEmptyDrive(device) {
 			o.checkDisk(device)
 		}
-		if what := hostsOwn(device); what != "" {
-			o.add("it uses "+what+" of its host", "remove that with `virsh edit`", hypervisor.CanMove)
-		}
 	}
+	o = append(o, findTies(root).obstacles...)
 	if kernel := root.child("os", "kernel").text(); kernel != "" {
 		o.add("it boots the kernel "+kernel+" of its host", "install a boot loader on its disk", hypervisor.CanMove)
 	}
@@ -80,6 +78,10 @@ func (o *obstacles) checkDisk(e element) {
 	if e.has("encryption") || source.has("encryption") {
 		o.add(target+" is encrypted with a secret of its host", "encrypt inside the guest instead",
 			hypervisor.CanMove, hypervisor.CanSnapshot)
+	}
+	if source.has("dataStore") { // A restore would put a file without one under that element.
+		o.add("its definition names a data file of "+target, "merge the two with `qemu-img convert`",
+			hypervisor.CanSnapshot)
 	}
 	if e.has("transient") {
 		o.add(target+" discards its changes at power-off", "remove <transient/> with `virsh edit`",

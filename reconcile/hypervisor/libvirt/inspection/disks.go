@@ -5,7 +5,6 @@ import (
 	"errors"
 	"path"
 	"slices"
-	"strings"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
@@ -59,8 +58,9 @@ func (h Host) volumePath(ctx context.Context, pool, volume string) (file string,
 }
 
 // locateVolumes fills in the paths of the disks that a definition names by pool and volume.
-func (h Host) locateVolumes(ctx context.Context, text string, found *hypervisor.Found) error {
-	decoded, err := h.Decode(ctx, text)
+func (h Host) locateVolumes(ctx context.Context, def *definition) error {
+	found := &def.Found
+	decoded, err := h.Decode(ctx, def.text)
 	if err != nil {
 		return err
 	}
@@ -72,9 +72,10 @@ func (h Host) locateVolumes(ctx context.Context, text string, found *hypervisor.
 		disk := &found.Disks[i]
 		switch disk.Path = named.Path; {
 		case disk.Path == "":
-			prevent(found, disk.Target+" is the volume "+named.Volume+" of pool "+named.Pool+", which has no path",
+			def.lostVolumes[disk.Target] = "the volume " + named.Volume + " of pool " + named.Pool
+			prevent(found, disk.Target+" is "+def.lostVolumes[disk.Target]+", which has no path",
 				"see `virsh pool-info`", hypervisor.CanMove, hypervisor.CanSnapshot)
-		case isDevice(disk.Path):
+		case foundxml.IsDevice(disk.Path):
 			disk.Block = true
 			found.Obstacles = append(found.Obstacles, foundxml.BlockDevice(*disk)...)
 		}
@@ -82,21 +83,18 @@ func (h Host) locateVolumes(ctx context.Context, text string, found *hypervisor.
 	return nil
 }
 
-func isDevice(file string) bool {
-	return strings.HasPrefix(file, "/dev/") && !strings.HasPrefix(file, "/dev/shm/")
-}
-
 // measureDisks finds the size and the backing files of each disk. live has the disks of the running guest, if any.
 func (h Host) measureDisks(
-	ctx context.Context, dom golibvirt.Domain, found *hypervisor.Found, live []hypervisor.FoundDisk,
+	ctx context.Context, dom golibvirt.Domain, def *definition, live []hypervisor.FoundDisk,
 ) error {
+	found := &def.Found
 	for i := range found.Disks {
 		disk := &found.Disks[i]
-		if !disk.Block && isDevice(disk.Path) { // QEMU accepts a device in place of a file.
+		if !disk.Block && foundxml.IsDevice(disk.Path) { // QEMU accepts a device in place of a file.
 			disk.Block = true
 			found.Obstacles = append(found.Obstacles, foundxml.BlockDevice(*disk)...)
 		}
-		err := h.measureDisk(ctx, dom, disk, live)
+		err := h.measureDisk(ctx, dom, def, disk, live)
 		refusal, refused := reply.From(err)
 		switch {
 		case err == nil:
@@ -123,64 +121,44 @@ func isMissing(err error) bool {
 }
 
 func (h Host) measureDisk(
-	ctx context.Context, dom golibvirt.Domain, disk *hypervisor.FoundDisk, live []hypervisor.FoundDisk,
-) (err error) {
+	ctx context.Context, dom golibvirt.Domain, def *definition, disk *hypervisor.FoundDisk, live []hypervisor.FoundDisk,
+) error {
 	open := slices.IndexFunc(live, func(d hypervisor.FoundDisk) bool {
 		return d.Target == disk.Target && d.Path == disk.Path
 	})
-	if open >= 0 {
+	isFile := disk.Path != "" && !disk.Block
+	var unread error
+	if isFile {
+		if _, unread = h.readChain(ctx, disk, def.chains[disk.Target]); unread != nil && !isUnreadable(unread) {
+			return unread
+		}
+	}
+	// The domain knows the size of its open disks best. While it is off, it can read some that no pool can.
+	if open < 0 && (live != nil || isFile && (unread == nil || disk.Format != "raw")) {
+		return unread
+	}
+	bytes, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (int64, error) {
+		_, capacity, _, err := rpc.DomainGetBlockInfo(dom, disk.Target, 0)
+		return int64(capacity), err
+	})
+	if reply.Is(err) && isFile {
+		return unread
+	}
+	if disk.Bytes = bytes; open >= 0 && err == nil {
+		checkOpenDisk(&def.Found, disk, unread)
 		disk.Backing = live[open].Backing
 	}
-	isFile := disk.Path != "" && !disk.Block
-	// A folder is scanned only where the domain can't answer. For a running one, it answers about the open disks.
-	if open >= 0 || live == nil && (!isFile || disk.Format == "raw") {
-		disk.Bytes, err = ask(ctx, h, func(rpc *golibvirt.Libvirt) (int64, error) {
-			_, capacity, _, err := rpc.DomainGetBlockInfo(dom, disk.Target, 0)
-			return int64(capacity), err
-		})
-		if !reply.Is(err) || !isFile {
-			return err
-		}
-	}
-	if !isFile {
-		return nil
-	}
-	return h.readChain(ctx, disk)
+	return err
 }
 
-var errBrokenChain = errors.New("a backing file can't be opened")
-
-// maxChain is the depth of backing files at which libvirt gives up too.
-const maxChain = 200
-
-// readChain reads a file's size and its backing files from their headers.
-func (h Host) readChain(ctx context.Context, disk *hypervisor.FoundDisk) error {
-	volume, err := h.readFile(ctx, disk.Path)
-	if err != nil {
-		return err
+// checkOpenDisk names a file that was deleted while the guest has it open. unread is the error of readChain.
+func checkOpenDisk(found *hypervisor.Found, disk *hypervisor.FoundDisk, unread error) {
+	switch {
+	case errors.Is(unread, errBrokenChain):
+		prevent(found, disk.Target+" stands on "+disk.Backing[len(disk.Backing)-1]+", which can't be opened again",
+			"merge it into the disk with `virsh blockpull` before the guest stops", hypervisor.CanMoveCold)
+	case isMissing(unread) && disk.CDROM:
+		prevent(found, disk.Target+" is "+disk.Path+", which doesn't exist any more",
+			"eject it with `virsh change-media --eject --live --config`", hypervisor.CanMove)
 	}
-	if disk.Format == "raw" { // The guest wrote whatever looks like a header.
-		disk.Bytes = volume.FileBytes
-		return nil
-	}
-	disk.Bytes = volume.Bytes
-	if disk.Backing != nil { // The definition's word counts.
-		return nil
-	}
-	for path.IsAbs(volume.BackingPath) {
-		below := path.Clean(volume.BackingPath)
-		loops := below == disk.Path || slices.Contains(disk.Backing, below) || len(disk.Backing) == maxChain
-		if disk.Backing = append(disk.Backing, below); loops {
-			return errBrokenChain
-		}
-		if isDevice(below) {
-			break
-		}
-		if volume, err = h.readFile(ctx, below); isMissing(err) {
-			return errBrokenChain
-		} else if err != nil {
-			return err
-		}
-	}
-	return nil
 }

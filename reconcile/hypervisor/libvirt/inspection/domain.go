@@ -14,58 +14,93 @@ import (
 
 // Domain describes a domain's persistent definition, its disks, and what libvirt would refuse to do with it.
 func (h Host) Domain(ctx context.Context, dom golibvirt.Domain) (hypervisor.Found, error) {
-	// The passwords are read to know which displays have one.
-	found, err := h.describe(ctx, dom, golibvirt.DomainXMLInactive|golibvirt.DomainXMLSecure)
-	if err != nil {
-		return found, err
-	}
-	active, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) { return rpc.DomainIsActive(dom) })
-	var live hypervisor.Found
-	if err == nil && active == 1 {
-		live, err = h.describe(ctx, dom, 0)
-	}
-	if err == nil {
-		err = h.measureDisks(ctx, dom, &found, live.Disks)
-	}
-	if err == nil {
-		err = h.checkSnapshots(ctx, dom, &found)
-	}
-	if err == nil && active == 1 {
-		checkLiveDisks(&found, live.Disks)
-		err = h.tryMigration(ctx, dom, &found)
-	}
-	return found, err
-}
-
-// BackingFiles returns the files on which the disks of a domain stand, now or from its next start.
-func (h Host) BackingFiles(ctx context.Context, dom golibvirt.Domain) (files []string, err error) {
-	live, err := h.describe(ctx, dom, 0)
-	if err != nil {
-		return nil, err
-	}
-	next, err := h.describe(ctx, dom, golibvirt.DomainXMLInactive)
-	if err == nil {
-		err = h.measureDisks(ctx, dom, &next, nil)
-	}
-	for _, d := range append(live.Disks, next.Disks...) {
-		files = append(files, d.Backing...)
-	}
-	return files, err
-}
-
-// describe reads one of the domain's definitions, with the paths of all its volumes.
-func (h Host) describe(
-	ctx context.Context, dom golibvirt.Domain, flags golibvirt.DomainXMLFlags,
-) (hypervisor.Found, error) {
-	text, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, flags) })
+	def, live, err := h.measure(ctx, dom)
 	if err != nil {
 		return hypervisor.Found{}, err
 	}
-	found, err := foundxml.Describe(text)
-	if err != nil {
-		return found, fmt.Errorf("%w: %w", hypervisor.ErrUnsupported, err)
+	found := def.Found
+	if err = h.checkSnapshots(ctx, dom, &found); err != nil || live == nil {
+		return found, err
 	}
-	return found, h.locateVolumes(ctx, text, &found)
+	checkLiveDisks(&found, live.Disks)
+	// This form lacks what libvirt has chosen for this host, such as the address of a display.
+	sent, err := h.read(ctx, dom, golibvirt.DomainXMLMigratable)
+	if err != nil {
+		return found, err
+	}
+	found.Running = sent.Document
+	for _, o := range sent.Obstacles {
+		if (o.Prevents == hypervisor.CanMove || o.Prevents == hypervisor.CanMoveLive) &&
+			!slices.Contains(found.Obstacles, o) {
+			prevent(&found, "as it runs now, "+o.Why, "stop and start it", hypervisor.CanMoveLive)
+		}
+	}
+	return found, h.tryMigration(ctx, dom, &found)
+}
+
+// Disks is hypervisor.DomainInspector.InspectDisks.
+func (h Host) Disks(ctx context.Context, dom golibvirt.Domain) (found hypervisor.Found, err error) {
+	def, _, err := h.measure(ctx, dom)
+	if err != nil {
+		return found, err
+	}
+	found.Disks = def.Disks
+	if found.Obstacles, err = foundxml.HiddenDisks(def.text); err != nil {
+		return found, err
+	}
+	return found, h.checkSnapshots(ctx, dom, &found)
+}
+
+// measure reads the persistent definition with all about its disks, and the live one, which is nil if the domain is off.
+func (h Host) measure(ctx context.Context, dom golibvirt.Domain) (def, live *definition, err error) {
+	// The passwords are read to know which displays have one.
+	if def, err = h.read(ctx, dom, golibvirt.DomainXMLInactive|golibvirt.DomainXMLSecure); err != nil {
+		return nil, nil, err
+	}
+	active, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) { return rpc.DomainIsActive(dom) })
+	if err == nil && active == 1 {
+		live, err = h.read(ctx, dom, 0)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	var open []hypervisor.FoundDisk
+	if live != nil {
+		open = live.Disks
+	}
+	return def, live, h.measureDisks(ctx, dom, def, open)
+}
+
+// definition is what one XML document of a domain says.
+type definition struct {
+	hypervisor.Found
+	text        string
+	chains      map[string]foundxml.Chain // by target
+	lostVolumes map[string]string         // by target: the volumes that have no path on this host, in words
+}
+
+func (h Host) readXML(ctx context.Context, dom golibvirt.Domain, flags golibvirt.DomainXMLFlags) (string, error) {
+	return ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, flags) })
+}
+
+func (h Host) read(ctx context.Context, dom golibvirt.Domain, flags golibvirt.DomainXMLFlags) (*definition, error) {
+	text, err := h.readXML(ctx, dom, flags)
+	if err != nil {
+		return nil, err
+	}
+	return h.describe(ctx, text)
+}
+
+// describe reads a domain's XML, with the paths that its volumes have on this host.
+func (h Host) describe(ctx context.Context, text string) (def *definition, err error) {
+	def = &definition{text: text, lostVolumes: map[string]string{}}
+	if def.Found, err = foundxml.Describe(text); err == nil {
+		def.chains, err = foundxml.Chains(text)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", hypervisor.ErrUnsupported, err)
+	}
+	return def, h.locateVolumes(ctx, def)
 }
 
 func prevent(found *hypervisor.Found, why, cure string, abilities ...hypervisor.Ability) {

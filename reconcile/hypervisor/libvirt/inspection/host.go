@@ -14,6 +14,8 @@ type Host struct {
 	Do func(ctx context.Context, call func(rpc *golibvirt.Libvirt) error) error
 	// InFolder runs fn with a transient pool that has just scanned dir.
 	InFolder func(ctx context.Context, dir string, fn func(golibvirt.StoragePool) error) error
+	// Head returns the first n bytes of a volume's file.
+	Head func(ctx context.Context, volume golibvirt.StorageVol, n int64) ([]byte, error)
 }
 
 // ask makes one call and returns its result. A result that arrives too late is dropped.

@@ -69,18 +69,6 @@ func (h Host) Files(ctx context.Context, dir string) (files []hypervisor.FoundFi
 	return files, err
 }
 
-// readFile describes one file. A pool of the host's own might know it only as it was long ago.
-func (h Host) readFile(ctx context.Context, name string) (file hypervisor.FoundFile, err error) {
-	err = h.InFolder(ctx, path.Dir(name), func(pool golibvirt.StoragePool) error {
-		ref, err := h.lookupVolume(ctx, pool, path.Base(name))
-		if err == nil {
-			file, err = h.readVolume(ctx, ref)
-		}
-		return err
-	})
-	return file, err
-}
-
 func (h Host) readPool(ctx context.Context, ref golibvirt.StoragePool) (storagexml.Pool, error) {
 	text, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.StoragePoolGetXMLDesc(ref, 0) })
 	if err != nil {

@@ -1,0 +1,85 @@
+package foundxml
+
+import (
+	"cmp"
+	"path"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// File is a file that a definition names, by its path or by a pool and a volume.
+type File struct {
+	Path, Pool, Volume string
+	Format             string // "raw" for all but disk images; "" if the definition doesn't say
+}
+
+// Files returns all files that the XML of a domain, or of one of its snapshots, names.
+func Files(text string) (files []File, err error) {
+	root, err := parse(text)
+	plain := func(names ...string) {
+		for _, name := range names {
+			if path.IsAbs(name) {
+				files = append(files, File{Path: name, Format: "raw"})
+			}
+		}
+	}
+	root.walk(func(e element) {
+		if f := sourceOf(e); path.IsAbs(f.Path) || f.Volume != "" {
+			files = append(files, f)
+		}
+		switch e.XMLName.Local {
+		case "os":
+			plain(append(firmwareFiles(e), e.child("nvram").text())...)
+		case "rom", "entry", "memory":
+			plain(e.attr("file"), e.child("source", "path").text())
+		case "property":
+			plain(e.attr("value"))
+		case "domain", "inactiveDomain":
+			for _, opt := range readOptions(e) {
+				for _, name := range opt.paths() {
+					files = append(files, File{Path: name})
+				}
+			}
+		}
+	})
+	return files, err
+}
+
+// sourceOf returns the file of a <disk>, <backingStore>, <dataStore>, <mirror> or the like.
+func sourceOf(e element) File {
+	source := e.child("source")
+	return File{
+		Path: source.attr("file"), Pool: source.attr("pool"), Volume: source.attr("volume"),
+		Format: cmp.Or(e.child("driver").attr("type"), e.child("format").attr("type")),
+	}
+}
+
+// Chain is what a definition says about the files that a disk stands on. It overrides their headers.
+type Chain struct {
+	Files []File // the nearest first; one that isn't a file of the host has no Path
+	Ends  bool   // nothing is below them; otherwise the headers tell the rest
+}
+
+// Chains returns the Chain of each disk in a domain's XML, by target.
+func Chains(text string) (map[string]Chain, error) {
+	root, err := parse(text)
+	chains := map[string]Chain{}
+	for _, disk := range root.child("devices").all("disk") {
+		var chain Chain
+		e := disk
+		for ; e.has("backingStore", "source"); e = e.child("backingStore") {
+			f := sourceOf(e.child("backingStore"))
+			f.Path = sourcePath(e.child("backingStore"))
+			chain.Files = append(chain.Files, f)
+		}
+		chain.Ends = e.has("backingStore")
+		chains[disk.child("target").attr("dev")] = chain
+	}
+	return chains, err
+}
+
+// HiddenDisks returns the obstacles that come with disks which libvirt doesn't know.
+func HiddenDisks(text string) ([]hypervisor.Obstacle, error) {
+	root, err := parse(text)
+	return diskObstacles(readOptions(root)), err
+}
