@@ -215,8 +215,12 @@ func (v *volume) reader(name string) (*volumeReader, error) {
 	h := content.Header{Bytes: v.Bytes, BackingPath: v.BackingPath, WrittenBy: v.Written.By, WrittenRun: v.Written.Run}
 	head := h.Encode()
 	v.layer().Encode(head)
-	return &volumeReader{bytes.NewReader(head), content.HeadSize}, nil
+	size := v.fileBytes()
+	return &volumeReader{io.MultiReader(bytes.NewReader(head), content.NewReader(nil, size-content.HeadSize)), size}, nil
 }
+
+// writtenDisk is the length of a qcow2 file from QEMU after the first write, in bytes.
+const writtenDisk = 384 << 10
 
 // fileBytes is the length of the file.
 func (v *volume) fileBytes() int64 {
@@ -225,6 +229,8 @@ func (v *volume) fileBytes() int64 {
 		return v.Size
 	case v.Format == "raw":
 		return v.Bytes
+	case v.Data != nil:
+		return writtenDisk
 	}
 	return content.HeadSize
 }
