@@ -42,7 +42,9 @@ func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint6
 	if op == nil {
 		return end
 	}
-	if in, ok := c.rec.State().Instances.Get(string(op.Instance)); ok && in.Phase == state.Frozen {
+	in, ok := c.rec.State().Instances.Get(string(op.Instance))
+	adopted := ok && in.Found != nil
+	if ok && in.Phase == state.Frozen {
 		if !c.frozen.TryRLock() {
 			return workerResult{it, endParked, fmt.Errorf("%s is being taken over", op.Instance)}
 		}
@@ -54,7 +56,15 @@ func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint6
 	}
 	for {
 		outcome := c.runOnce(ctx, op, run, aborted)
+		if now, ok := c.rec.State().Operations.Get(op.ID); ok && op.Phase == state.Revoking && now.Phase == state.Running {
+			op = now // It was finished instead of undone.
+		}
 		kind, again, err := c.commitOutcome(ctx, op, outcome)
+		if kind == endFinal && adopted {
+			if err := c.identifyTrash(ctx, op.ID); err != nil {
+				c.log.Warn("files in the trash are not identified yet", "operation", op.ID, "error", err)
+			}
+		}
 		if !again {
 			return workerResult{it, kind, err}
 		}

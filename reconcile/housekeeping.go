@@ -1,16 +1,11 @@
 package reconcile
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"path"
-	"slices"
-	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
@@ -28,8 +23,8 @@ func (c *Controller) Housekeeping(ctx context.Context) error {
 	if errors.Is(err, ErrOldCopy) {
 		return err
 	}
-	// The next two calls read the trash, so they come before it is emptied.
-	noted := c.recordImageUse(ctx)
+	// The next calls read the trash, so they come before it is emptied.
+	noted := errors.Join(c.identifyTrash(ctx, ""), c.recordImageUse(ctx))
 	labels := c.syncLabels(ctx)
 	return errors.Join(err, noted, labels, c.purgeDueTrash(ctx), c.evictImages(ctx))
 }
@@ -62,110 +57,27 @@ func (c *Controller) purgeDueTrash(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// deleteTrash deletes entries of the trash, and returns an error for each one that remains, by ID. Snapshots come last,
-// because they may be backing files of the other entries.
+// deleteTrash deletes entries of the trash, and returns an error for each one that remains or leaves a file, by ID.
 func (c *Controller) deleteTrash(ctx context.Context, st state.State, due []*state.Trash) map[string]error {
 	if len(due) == 0 {
 		return nil
 	}
-	slices.SortStableFunc(due, func(a, b *state.Trash) int { return cmp.Compare(deletionRank(a), deletionRank(b)) })
-	left := map[string]error{}
-	seen, holder, clones := diskUsersOf(c.LastObservation()), st.Holders(), c.newCloneFinder(st)
+	left := c.preparePurge(ctx, st, due).run(ctx)
 	for _, trash := range due {
-		var err error
-		if has := holder(trash); has != "" {
-			err = fmt.Errorf("they are in use again, by %s", has)
-		} else if err = clones.check(ctx, trash); err == nil {
-			err = c.purgeEntry(ctx, st, seen, trash)
+		err := left[trash.ID]
+		// A discarded snapshot waits for the instances that stand on it, and any file for a host that is down.
+		if errors.Is(err, disk.ErrInUse) && trash.Instance.Kind() == "snapshot" ||
+			errors.Is(err, disk.ErrUnread) && errors.Is(err, hypervisor.ErrUnreachable) {
+			err = fmt.Errorf("%w: %w", errKept, err)
+		}
+		if errors.Is(err, errKept) {
+			c.log.Info("trash is kept", "of", string(trash.Instance), "why", err)
 		}
 		if err != nil {
 			left[trash.ID] = fmt.Errorf("disks of %s: %w", trash.Instance, err)
 		}
 	}
 	return left
-}
-
-func deletionRank(trash *state.Trash) int {
-	if slices.ContainsFunc(trash.Disks, func(d state.Disk) bool { return disk.IsSnapshot(path.Base(d.Path)) }) {
-		return 1
-	}
-	return 0
-}
-
-// errKept marks an expected reason to keep an entry of the trash, which housekeeping doesn't report.
-var errKept = errors.New("kept")
-
-// purgeEntry deletes the files of one entry of the trash, and then removes it from the record.
-func (c *Controller) purgeEntry(ctx context.Context, st state.State, seen diskUsers, trash *state.Trash) error {
-	if trash.Doubted || trash.Pool.Shared && !isSurveyed(st) {
-		c.log.Warn("trash is kept: it may have come back since the record was archived", "of", string(trash.Instance),
-			"hint", "novaplan takeover")
-		return fmt.Errorf("%w: it may have come back since the record was archived; `novaplan takeover` finds out",
-			errKept)
-	}
-	var last error
-	for _, address := range c.hostsReaching(st, trash.Host, trash.Pool) {
-		if user := seen.findOnOtherHost(address, trash); user != nil {
-			return fmt.Errorf("%w: %s on %s", errStillUsed, user.name, c.hostName(st, user.host))
-		}
-		last = c.deleteFiles(ctx, st, address, trash)
-		if errors.Is(last, errStillUsed) {
-			return last
-		}
-		if errors.Is(last, disk.ErrInUse) {
-			c.log.Debug("a discarded snapshot is kept", "snapshot", string(trash.Instance), "why", last)
-			return fmt.Errorf("%w: %w", errKept, last)
-		}
-		if last == nil {
-			return commit.One(ctx, c.rec, state.Command{Purge: &state.Purge{Trash: []string{trash.ID}}})
-		}
-	}
-	return last
-}
-
-// errStillUsed means that a domain uses a file in the trash. That can happen with a record restored from an archive,
-// which doesn't know of later undeletes.
-var errStillUsed = errors.New("a domain still has it")
-
-// diskUsers lists the observed domains by the paths of their disks.
-type diskUsers map[string][]diskUser
-
-type diskUser struct {
-	host spec.Address
-	name string
-	seen time.Time
-}
-
-func diskUsersOf(seen *planner.Observed) diskUsers {
-	all := diskUsers{}
-	if seen == nil {
-		return all
-	}
-	for address, h := range seen.Hosts {
-		for i := range h.Domains {
-			for _, file := range h.Domains[i].Disks {
-				all[file] = append(all[file], diskUser{address, h.Domains[i].Name, h.LastSeen})
-			}
-		}
-	}
-	return all
-}
-
-// findOnOtherHost returns a domain that was observed using one of the entry's files after it was trashed, through a
-// shared pool and on a host other than asked. It returns nil if there is none.
-func (u diskUsers) findOnOtherHost(asked spec.Address, trash *state.Trash) *diskUser {
-	for _, d := range trash.Files() {
-		for i, user := range u[d.Path] {
-			if trash.PoolOf(d).Shared && user.host != asked && user.seen.After(trash.At) {
-				return &u[d.Path][i]
-			}
-		}
-	}
-	return nil
-}
-
-func usesAny(disks []string, trash *state.Trash) bool {
-	return slices.ContainsFunc(trash.Files(), func(t state.Disk) bool { return slices.Contains(disks, t.Path) })
 }
 
 // hostsReaching lists the hosts that can reach a pool's files: the given host and, for a shared pool, all others of the
@@ -181,60 +93,6 @@ func (c *Controller) hostsReaching(st state.State, host spec.Address, pool state
 		}
 	}
 	return hosts
-}
-
-// deleteFiles deletes the entry's files through one of our hosts, and verifies that they are gone.
-func (c *Controller) deleteFiles(ctx context.Context, st state.State, address spec.Address, trash *state.Trash) error {
-	h, err := c.openClaimedHost(ctx, st, address)
-	if err != nil {
-		return err
-	}
-	domains, err := h.ListDomains(ctx)
-	if err != nil {
-		return err
-	}
-	for i := range domains {
-		if d := &domains[i]; d.UUID == trash.UUID && trash.ID == trash.UUID || usesAny(d.Files(), trash) {
-			return fmt.Errorf("%w: %s on %s", errStillUsed, d.Name, c.hostName(st, address))
-		}
-	}
-	isLocal := func(d state.Disk) bool { return !trash.PoolOf(d).Shared }
-	if address != trash.Host && slices.ContainsFunc(trash.Files(), isLocal) {
-		return fmt.Errorf("some are on %s alone", c.hostName(st, trash.Host)) // Here that name is another file's.
-	}
-	for _, d := range trash.Files() {
-		name, pool := path.Base(d.Path), hypervisor.Pool{Path: trash.PoolOf(d).Dir(), Shared: trash.PoolOf(d).Shared}
-		if _, err := h.EnsurePool(ctx, pool); err != nil { // An unmounted share would make the files look deleted.
-			return err
-		}
-		if disk.IsSnapshot(name) {
-			user, err := disk.FindOverlay(ctx, h, pool, name)
-			if err == nil && user != "" {
-				err = fmt.Errorf("volume %s: %w: %s stands on it", name, disk.ErrInUse, user)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		if disk.MayBeLabelled(name) {
-			if err := disk.DropLabels(ctx, h, pool, name); err != nil {
-				return err
-			}
-		}
-		if err := h.DeleteVolume(ctx, pool, name); err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
-			c.env.DoubtName(address, d.Path)
-			return err
-		}
-		if _, err := h.GetVolume(ctx, pool, name); !errors.Is(err, hypervisor.ErrNotFound) {
-			if err == nil {
-				err = fmt.Errorf("%s is still there after its deletion", d.Path)
-			}
-			return err
-		}
-		c.log.Info("deleted from the trash", "instance", string(trash.Instance), "path", d.Path,
-			"kept", time.Since(trash.At).Round(time.Second))
-	}
-	return nil
 }
 
 // openClaimedHost opens a host and verifies that it is claimed by this cluster, and not by a later epoch.

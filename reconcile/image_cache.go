@@ -138,7 +138,11 @@ func (c *Controller) evictImageThrough(ctx context.Context, address spec.Address
 	if _, err := h.EnsurePool(ctx, pool); err != nil { // An unmounted share would show no overlays.
 		return err
 	}
-	if err := disk.Evict(ctx, h, pool, image.Volume); err != nil {
+	file := &disk.Target{
+		Through: disk.Viewer{Name: c.hostName(st, address), Host: h}, Pool: pool, Name: image.Volume,
+		Shared: isShared(st, image.Pool),
+	}
+	if err := disk.Evict(ctx, c.fleetGate(ctx, st), file); err != nil {
 		return err
 	}
 	c.log.Info("deleted an unused image", "path", imagePath(image), "unused_since", image.UsedAt)

@@ -118,6 +118,11 @@ func TestImagesThatAreKept(t *testing.T) {
 				var err error
 				switch use {
 				case "silent":
+					l.spec.Instances[0].TrashRetention = 0 // The trash would wait for the host too.
+					l.apply()
+					l.wantInstances(0)
+					l.apply()
+					l.must(l.c.Housekeeping(t.Context()))
 					l.world.SetCondition("kvm2", sim.Cut)
 					defer func() {
 						told := 0
@@ -239,9 +244,11 @@ func TestSilentHostIsToldOf(t *testing.T) {
 		l.startController()
 		defer l.kill()
 		l.wantInstances(1)
+		l.spec.Instances[0].TrashRetention = 0 // The trash would wait for the host too.
 		l.apply()
 		l.wantInstances(0)
 		l.apply()
+		l.must(l.c.Housekeeping(t.Context()))
 		l.world.SetCondition("kvm2", sim.Cut)
 		told := func(want int) {
 			t.Helper()

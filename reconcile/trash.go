@@ -3,7 +3,6 @@ package reconcile
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -152,40 +152,19 @@ func (c *Controller) commitConfirmation(
 func (c *Controller) withoutUsed(
 	ctx context.Context, st state.State, chosen []*state.Trash, kept map[string]string,
 ) []*state.Trash {
-	deleting := map[string]bool{}
-	hosts := map[spec.Address]bool{}
-	seen := c.LastObservation()
-	for _, trash := range chosen {
-		for _, d := range trash.Files() {
-			deleting[d.Path] = true
-		}
-		for _, a := range c.hostsReaching(st, trash.Host, trash.Pool) {
-			if o := seen.Hosts[a]; o != nil && o.Reachable {
-				hosts[a] = true
-			}
-		}
+	if len(chosen) == 0 {
+		return nil
 	}
-	users := map[spec.Address]map[string]string{}
-	var mu sync.Mutex
-	c.forEachHost(slices.Sorted(maps.Keys(hosts)), func(a spec.Address) {
-		on, err := c.fileUsersOn(ctx, st, a)
-		if err != nil {
-			c.log.Warn("a host doesn't say what stands on the files in its pools", "host", string(a), "error", err)
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		users[a] = on
-	})
+	p := c.preparePurge(ctx, st, chosen)
 	return slices.DeleteFunc(chosen, func(trash *state.Trash) bool {
-		for _, a := range c.hostsReaching(st, trash.Host, trash.Pool) {
-			for _, d := range trash.Files() {
-				if user := users[a][d.Path]; user != "" && !deleting[user] {
-					kept[trash.ID] = fmt.Sprintf("%s on %s uses it", user, c.hostName(st, a))
-					return true
-				}
-			}
+		err := p.left[trash.ID]
+		if err == nil {
+			err = p.check(ctx, trash)
 		}
-		return false
+		if errors.Is(err, disk.ErrInUse) {
+			kept[trash.ID] = err.Error()
+		}
+		return errors.Is(err, disk.ErrInUse)
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/durable"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -140,10 +141,10 @@ func (s folderStore) Delete(_ context.Context, name string) error {
 func missing(name string) error { return fmt.Errorf("%w: %s is missing", ErrDamaged, name) }
 
 // InPool returns the store of a pool that is active on a host.
-func InPool(h hypervisor.Storage, pool hypervisor.Pool) Store { return poolStore{h, pool} }
+func InPool(h hypervisor.Host, pool hypervisor.Pool) Store { return poolStore{h, pool} }
 
 type poolStore struct {
-	host hypervisor.Storage
+	host hypervisor.Host
 	pool hypervisor.Pool
 }
 
@@ -181,10 +182,7 @@ func (s poolStore) List(ctx context.Context) (map[string]int64, error) {
 func (poolStore) ModTime(context.Context, string) (time.Time, error) { return time.Time{}, nil }
 
 func (s poolStore) Delete(ctx context.Context, name string) error {
-	if err := s.host.DeleteVolume(ctx, s.pool, name); !errors.Is(err, hypervisor.ErrNotFound) {
-		return err
-	}
-	return nil
+	return disk.Delete(ctx, s.host, s.pool, name)
 }
 
 // counter counts the bytes that are written to it.

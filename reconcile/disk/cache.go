@@ -331,16 +331,7 @@ func (s slot) createMarker(ctx context.Context, size int64) error {
 // deleteVolume deletes the volume of a retired slot unless an overlay uses it. An overlay may have been created just as
 // the image was being evicted.
 func (s slot) deleteVolume(ctx context.Context) error {
-	if _, err := s.host.GetVolume(ctx, s.pool, s.volume); err != nil {
-		if errors.Is(err, hypervisor.ErrNotFound) {
-			return nil
-		}
-		return err
-	}
-	if overlay, err := FindOverlay(ctx, s.host, s.pool, s.volume); err != nil || overlay != "" {
-		return err
-	}
-	if err := s.host.DeleteVolume(ctx, s.pool, s.volume); err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
+	if err := Delete(ctx, s.host, s.pool, s.volume); err != nil && !errors.Is(err, ErrInUse) {
 		return fmt.Errorf("remains of an upload: %w", err)
 	}
 	return nil

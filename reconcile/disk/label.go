@@ -127,7 +127,7 @@ func DropLabels(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool,
 
 func deleteVolumes(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, names []string) error {
 	for _, name := range names {
-		if err := host.DeleteVolume(ctx, pool, name); err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
+		if err := Delete(ctx, host, pool, name); err != nil {
 			return err
 		}
 	}

@@ -88,13 +88,12 @@ func EnsureVolume(
 		}
 		return again, want.check(again)
 	case errors.Is(err, hypervisor.ErrNoSpace):
-		_ = host.DeleteVolume(ctx, pool, want.Name) // report the first error
+		_ = Delete(ctx, host, pool, want.Name) // report the first error
 	}
 	return got, err
 }
 
-// FindOverlay returns the name of a volume whose backing file is the named volume, or "" if there is none. Call it
-// before deleting a backing file: libvirt makes no such check, and every guest using the file would lose its disk.
+// FindOverlay returns the name of a volume whose backing file is the named volume, or "" if there is none.
 func FindOverlay(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, name string) (string, error) {
 	volumes, err := host.ListVolumes(ctx, pool)
 	if err != nil {

@@ -32,6 +32,7 @@ type Host interface {
 	Facts
 	Domains
 	Storage
+	Files
 	Backups
 	Migration
 	DiskMoves
@@ -173,7 +174,7 @@ type Storage interface {
 	DownloadVolume(ctx context.Context, pool Pool, name string, w io.Writer, progress func(int64)) error
 	// ResizeVolume grows a volume that no running domain uses. An attempt to shrink it returns ErrRefused.
 	ResizeVolume(ctx context.Context, pool Pool, name string, bytes int64) error
-	// DeleteVolume removes the file. It returns ErrNotFound if the file doesn't exist.
+	// DeleteVolume removes the file. It returns ErrNotFound if the file doesn't exist. Only disk.Gate calls it.
 	DeleteVolume(ctx context.Context, pool Pool, name string) error
 }
 

@@ -17,12 +17,13 @@ func coldSteps() []Step {
 		{Name: "look", Does: "Check both hosts' claims and read the domain on both.", Is: canMigrateCold,
 			Do: doNothing},
 		separateStorageStep(),
+		sameStorageStep(),
 		checkFoundStep(),
 		wasOnStep(),
 		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
 			Is: isOff, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
 		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},
-		{Name: "copy", Does: "Copy the local disks and verify the copies.",
+		{Name: "copy", Does: "Copy the local disks and verify the copies. Copy again if the guest has written since.",
 			Is: areDisksCopied, Do: copyDisks, Undo: deleteDestFiles, Committed: true},
 		autostartStep(),
 		{Name: "define", Does: "Define the domain on the destination with the next generation.",
@@ -100,34 +101,6 @@ func restartIfWasOn(ctx context.Context, r *Runner) error {
 	return nil
 }
 
-// areDisksCopied reports whether the files of the latest attempt are complete and still exist. An undo that a crash
-// interrupted may have begun to delete them.
-func areDisksCopied(ctx context.Context, r *Runner) (bool, error) {
-	tokens := r.attempts()
-	switch {
-	case !r.needsDestFiles() || r.isCommitted("moved"):
-		return true, nil
-	case len(tokens) == 0:
-		return r.isCommitted("copy"), nil
-	case !r.isCommitted(stepCopiedPrefix + tokens[len(tokens)-1]):
-		return false, nil
-	}
-	return r.disksExist(ctx, r.op.To, r.destDisks())
-}
-
-func copyDisks(ctx context.Context, r *Runner) error {
-	if err := r.prepareBacking(ctx); err != nil {
-		return err
-	}
-	err := r.createDestFiles(ctx, func(i int, to state.Disk) error {
-		return r.copyDisk(ctx, i, r.placeOf(r.op.To, to))
-	})
-	if err != nil {
-		return err
-	}
-	return r.commitStep(ctx, stepCopiedPrefix+r.lastAttempt())
-}
-
 func isDefinedAtDest(ctx context.Context, r *Runner) (bool, error) {
 	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
 	return err == nil && d != nil && (mutant.DropGeneration || d.Stamp.Generation == r.inst.Generation+1) &&
@@ -150,7 +123,8 @@ func defineAtDest(ctx context.Context, r *Runner) error {
 	return h.DefineDomain(ctx, def)
 }
 
-// removeAtDest undoes defineAtDest. It returns errArrived if the source's definition is gone, or may still go.
+// removeAtDest undoes defineAtDest. It returns errArrived if the source's definition is gone or may still go, or if
+// the guest has run at the destination.
 func removeAtDest(ctx context.Context, r *Runner) error {
 	source, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
 	if err != nil {
@@ -173,6 +147,14 @@ func removeAtDest(ctx context.Context, r *Runner) error {
 		case err != nil:
 			return err
 		case there:
+			return errArrived
+		}
+	}
+	if !source.Power.Active() {
+		switch ran, err := r.hasRunAtDest(ctx); {
+		case err != nil && !errors.Is(err, ErrForeign):
+			return err
+		case ran:
 			return errArrived
 		}
 	}
@@ -201,6 +183,11 @@ func leaveSource(ctx context.Context, r *Runner) error {
 	}
 	if d.Power.Active() {
 		return fmt.Errorf("%s runs again on %s", d.Name, r.hostName(r.op.From))
+	}
+	if current, err := r.areCopiesCurrent(ctx); err != nil {
+		return err
+	} else if !current {
+		return fmt.Errorf("%s has run on %s since its disks were copied", d.Name, r.hostName(r.op.From))
 	}
 	h, err := r.claimedHost(ctx, r.op.From)
 	if err != nil {

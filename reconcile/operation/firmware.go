@@ -54,7 +54,7 @@ func copyFirmware(ctx context.Context, r *Runner) error {
 	}
 	pool, name := splitPoolPath(d.NVRAM)
 	// An earlier stay on this host may have left a file.
-	if err := r.deleteFile(ctx, r.op.To, pool, name); err != nil {
+	if err := r.passGate(ctx, place{r.op.To, pool, name}); err != nil {
 		return err
 	}
 	h, err := r.storageHostFor(ctx, r.op.To, pool)
@@ -110,7 +110,7 @@ func (r *Runner) deleteFirmware(ctx context.Context, address, guestHost spec.Add
 	d, err := r.findDomain(ctx, guestHost, maxGeneration)
 	if err == nil && d != nil && d.NVRAM != "" {
 		pool, name := splitPoolPath(d.NVRAM)
-		err = r.deleteFile(ctx, address, pool, name)
+		err = r.passGate(ctx, place{address, pool, name})
 	}
 	if err != nil {
 		r.log.Warn("what a guest's firmware has kept may be left behind", "host", r.hostName(address), "error", err)

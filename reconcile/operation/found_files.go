@@ -162,7 +162,7 @@ func (r *Runner) deleteNamesake(ctx context.Context, i int, token string) error 
 	if err != nil {
 		return err
 	}
-	if !r.isCommitted(fileStep(stepMadePrefix, i, token)) && (v.Allocated > emptyFileBytes || v.Bytes != d.Bytes ||
+	if !r.isCommitted(fileStep(stepMadePrefix, i, token)) && (v.Allocated > emptyFileBytes || v.Bytes>>10 != d.Bytes>>10 ||
 		v.BackingPath != "") {
 		return nil
 	}
@@ -275,6 +275,9 @@ func (r *Runner) copyFlattened(ctx context.Context, i int, to place, like hyperv
 		return err
 	}
 	if err := r.flatten(ctx, r.inst.Disks[i], flat, like); err != nil {
+		return err
+	}
+	if err := r.takeFingerprint(ctx, r.placeOf(r.op.From, r.inst.Disks[i])); err != nil {
 		return err
 	}
 	v, err := r.readFile(ctx, flat)

@@ -2,6 +2,7 @@ package operation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -50,11 +51,15 @@ func watchHealth(ctx context.Context, r *Runner) error {
 			began, seen = time.Now(), n
 		}
 		ran := time.Since(began)
+		fail := func(what string) error {
+			return errors.Join(fmt.Errorf("%w: it came up, and %s before it had run for %s", ErrInvalid, what, minHealthy),
+				r.commitOnce(ctx, stepUnhealthy))
+		}
 		switch {
 		case d.Power != hypervisor.PowerRunning:
-			return fmt.Errorf("%w: it came up, and was %s before it had run for %s", ErrInvalid, d.Power, minHealthy)
+			return fail("was " + string(d.Power))
 		case seen > allowedReboots:
-			return fmt.Errorf("%w: it came up, and rebooted before it had run for %s", ErrInvalid, minHealthy)
+			return fail("rebooted")
 		case ran >= minHealthy:
 			return nil
 		}

@@ -18,6 +18,7 @@ func liveSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Check both hosts' claims and read the domain on both.", Is: canMigrate, Do: doNothing},
 		separateStorageStep(),
+		sameStorageStep(),
 		checkFoundStep(),
 		routeStep(),
 		{Name: "prepare", Does: "For the local disks, provide the backing image, the config drive and other " +

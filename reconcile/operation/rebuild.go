@@ -124,7 +124,7 @@ func (r *Runner) replacementDisk(role hypervisor.DiskRole, format string, bytes 
 	return state.Disk{Role: string(role), Path: path.Join(r.inst.Pool.Path, name), Format: format, Bytes: bytes}
 }
 
-// deleteReplacements deletes the files of all attempts. deleteVolume refuses files that the running domain uses.
+// deleteReplacements deletes the files of all attempts. Those that the guest may have written to go to the trash.
 func deleteReplacements(ctx context.Context, r *Runner) error {
 	for _, token := range r.attempts() {
 		names := []string{
@@ -168,11 +168,15 @@ func (r *Runner) usesReplacements(d *hypervisor.Domain) bool {
 	})
 }
 
-// defineAsBefore gives the domain its old disks back. A guest that is running on the new ones is destroyed first.
+// defineAsBefore gives the domain its old disks back. It returns errArrived if the guest works on the new ones. One that
+// has proved unhealthy there is destroyed first.
 func defineAsBefore(ctx context.Context, r *Runner) error {
 	d, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation)
 	if err != nil || d == nil || !r.isCommitted("define") && !r.usesReplacements(d) {
 		return err
+	}
+	if r.mustFinishExchange(d) {
+		return errArrived
 	}
 	if r.usesReplacements(d) {
 		if err := r.destroyDomain(ctx, r.inst.Host, r.inst.Generation); err != nil {

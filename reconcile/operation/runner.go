@@ -36,6 +36,7 @@ type Runner struct {
 	claimChecked map[spec.Address]bool // hosts whose claim was verified in the current step
 	begun        map[string]bool       // steps whose work may have reached a host
 	hosts        map[spec.Address]hypervisor.Host
+	fingerprints map[place]string // see takeFingerprint
 
 	observed *hypervisor.Domain    // passed from the check of stampRequestStep to its Do
 	route    *hypervisor.Route     // the route of a live migration, once it is found
@@ -64,7 +65,7 @@ func NewRunner(env *Env, op state.Operation, kind RunKind, aborted <-chan struct
 		env: env, times: env.Times.WithDefaults(), aborted: aborted,
 		op: op, desired: st.Desired, cluster: st.ClusterID, fleet: st.Fleet, resumed: kind == ResumedRun,
 		wantedImage: st.WantedImage, claimChecked: map[spec.Address]bool{},
-		begun: map[string]bool{}, hosts: map[spec.Address]hypervisor.Host{},
+		begun: map[string]bool{}, hosts: map[spec.Address]hypervisor.Host{}, fingerprints: map[place]string{},
 	}
 	r.log = env.Log.With("request", op.Request, "operation", op.ID, "action", string(op.Action),
 		"instance", string(op.Instance))

@@ -54,7 +54,8 @@ func (r *Runner) diskImages(token string) []state.Disk {
 	return images
 }
 
-// hasDiskImages reports whether the images of the latest attempt are complete and still exist.
+// hasDiskImages reports whether the images of the latest attempt are complete, still exist, and are no older than
+// the disks.
 func hasDiskImages(ctx context.Context, r *Runner) (bool, error) {
 	tokens := r.attempts()
 	if len(tokens) == 0 || !r.isCommitted(stepCopiedPrefix+tokens[len(tokens)-1]) {
@@ -65,7 +66,11 @@ func hasDiskImages(ctx context.Context, r *Runner) (bool, error) {
 			return false, err
 		}
 	}
-	return true, nil
+	var disks []place
+	for _, d := range r.dataDisks() {
+		disks = append(disks, r.placeOf(r.inst.Host, d))
+	}
+	return r.areUnwritten(ctx, r.lastAttempt(), disks...)
 }
 
 func checkRoomForImages(ctx context.Context, r *Runner) error {
@@ -94,9 +99,15 @@ func createDiskImages(ctx context.Context, r *Runner) error {
 		_, err = h.CopyDisk(ctx, r.inst.UUID, disks[i].Path, into.Path, func(now hypervisor.JobProgress) {
 			r.reportBytes("copying its "+image.Role+" disk", now)
 		})
+		if err == nil {
+			err = r.takeFingerprint(ctx, r.placeOf(r.inst.Host, disks[i]))
+		}
 		if err != nil {
 			return err
 		}
+	}
+	if err := r.commitFingerprints(ctx); err != nil {
+		return err
 	}
 	return r.commitStep(ctx, stepCopiedPrefix+token)
 }

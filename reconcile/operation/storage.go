@@ -97,67 +97,6 @@ func (r *Runner) warnIfExposed(v hypervisor.Volume) {
 		"novaplan doctor says how to mend that"})
 }
 
-// deleteVolume deletes a volume of the instance's pool and verifies that it is gone. It refuses while the instance's
-// domain uses the file on that host. It never sends a deletion for a missing file, because the call might take effect
-// late, when the file exists.
-func (r *Runner) deleteVolume(ctx context.Context, address spec.Address, name string) error {
-	return r.deleteFile(ctx, address, r.pool(), name)
-}
-
-// deleteFile is deleteVolume for any pool.
-func (r *Runner) deleteFile(ctx context.Context, address spec.Address, pool hypervisor.Pool, name string) error {
-	h, err := r.storageHostFor(ctx, address, pool)
-	if err != nil {
-		return err
-	}
-	if _, err := h.GetVolume(ctx, pool, name); err != nil {
-		if errors.Is(err, hypervisor.ErrNotFound) {
-			return nil
-		}
-		return err
-	}
-	if err := r.checkFileUnused(ctx, h, name); err != nil {
-		return err
-	}
-	err = h.DeleteVolume(ctx, pool, name)
-	if err != nil && isUnanswered(err) && r.op.Action == state.Migrate {
-		r.env.deleting.Store(operationFile{r.op.ID, place{address, pool, name}}, true)
-	}
-	if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
-		return err
-	}
-	if _, err := h.GetVolume(ctx, pool, name); !errors.Is(err, hypervisor.ErrNotFound) {
-		if err == nil {
-			err = fmt.Errorf("volume %s is still there after its deletion", name)
-		}
-		return err
-	}
-	return nil
-}
-
-// operationFile is a file as one operation knows it.
-type operationFile struct {
-	operation string
-	place
-}
-
-// checkFileUnused fails if the instance's domain is active on the host and uses the file.
-func (r *Runner) checkFileUnused(ctx context.Context, h hypervisor.Host, name string) error {
-	d, err := h.GetDomain(ctx, r.inst.UUID)
-	if errors.Is(err, hypervisor.ErrNotFound) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	for _, file := range append(slices.Clone(d.Disks), d.NVRAM) {
-		if path.Base(file) == name && d.Power.Active() {
-			return fmt.Errorf("%w: disk %s is in use by %s", ErrFrozen, name, d.Name)
-		}
-	}
-	return nil
-}
-
 // disksExist reports whether all of these disks exist on a host.
 func (r *Runner) disksExist(ctx context.Context, address spec.Address, disks []state.Disk) (bool, error) {
 	for _, d := range disks {
@@ -200,31 +139,6 @@ func (r *Runner) disks(roles ...hypervisor.DiskRole) []state.Disk {
 		}
 	}
 	return disks
-}
-
-// deleteDisks deletes the files of disks on a host.
-//
-// The config drive is deleted first and fences the others. Once it is gone, no migration into these files can begin. So
-// if the guest is absent when the next file is checked, it is still absent when that file's deletion takes effect,
-// however late. A guest that arrives earlier loses only its config drive, which can be restored. Without a
-// config drive among the disks there is no fence; see checkNoLateDeletion.
-func (r *Runner) deleteDisks(ctx context.Context, address spec.Address, disks []state.Disk) error {
-	disks = slices.Clone(disks)
-	slices.SortStableFunc(disks, func(a, b state.Disk) int { return deletionRank(a) - deletionRank(b) })
-	for _, d := range disks {
-		at := r.placeOf(address, d)
-		if err := r.deleteFile(ctx, at.host, at.pool, at.name); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func deletionRank(d state.Disk) int {
-	if d.Role == string(hypervisor.DiskConfig) {
-		return 0
-	}
-	return 1
 }
 
 // withMeasuredDisks wraps a step's check so that it first reads the real sizes of the disks, which a failed resize may

@@ -23,15 +23,20 @@ func (v *volume) layer() (data Data) {
 // setData gives a file its own blocks, and journals it unless it was deleted meanwhile. Every change of a file's
 // content ends here, also one that leaves the blocks as they are.
 func (t *txn) setData(f file, data Data) {
+	t.touch(f.volume)
 	for mark := range f.Dirty {
 		f.Dirty[mark] |= data.Differs(f.layer())
 	}
 	if f.Data = nil; data != (Data{}) {
 		f.Data = data[:]
 	}
-	if f.pool.volumes[f.name] == f.volume {
-		t.logVolume(f.pool, f.name)
+	if f.pool.volumes[f.name] != f.volume {
+		return
 	}
+	if f.Data != nil {
+		f.pool.setAllocated(f.volume, max(f.Allocated, min(writtenDisk, f.fileBytes())))
+	}
+	t.logVolume(f.pool, f.name)
 }
 
 // overwrite is setData for a change in place, after which the file is no longer what was uploaded.

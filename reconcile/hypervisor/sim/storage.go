@@ -50,6 +50,8 @@ type volume struct {
 
 	Data  []uint32          `json:"data,omitempty"`  // see layer; only setData changes it
 	Dirty map[string]uint32 `json:"dirty,omitempty"` // bitmaps of the blocks written since each of Marks
+
+	Modified int64 `json:"modified,omitempty"` // see touch
 }
 
 func (v *volume) describe(p *pool, name string) hypervisor.Volume {
@@ -263,7 +265,7 @@ func (c *conn) ResizeVolume(ctx context.Context, want hypervisor.Pool, name stri
 
 // resize changes the virtual size of a file.
 func (t *txn) resize(f file, bytes int64) {
-	if f.Bytes = bytes; f.Format == "qcow2" && f.Size == content.HeadSize {
+	if f.Bytes = bytes; f.Format == "qcow2" && (f.Size == content.HeadSize || f.Data != nil) {
 		f.Content, f.Size = nil, 0 // The uploaded header has the old size.
 	}
 	t.setData(f, f.layer())

@@ -93,6 +93,7 @@ type World struct {
 	source     *os.File  // the journal that a copy reads its hosts from
 	broken     error     // why the journal can't be written, or the source be read
 	lastRepair time.Time // time of the last attempt to repair the journal
+	lastWrite  int64     // see touch
 	closed     bool
 }
 

@@ -1,0 +1,65 @@
+package deps
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// deleters are the functions that may use each method which deletes files on hosts.
+var deleters = map[string][]string{
+	"DeleteVolume": {
+		"reconcile/disk/gate.go: Delete",
+		"reconcile/operation/timed.go: DeleteVolume", // It only adds a deadline.
+	},
+	"StorageVolDelete": {
+		"reconcile/hypervisor/libvirt/volumes.go: deleteVolumeRef",
+		"reconcile/hypervisor/libvirt/pools_access.go: probePermissions", // It deletes what it has just created.
+	},
+	"deleteVolumeRef": {
+		"reconcile/hypervisor/libvirt/volumes.go: DeleteVolume",
+		"reconcile/hypervisor/libvirt/pools_access.go: withTestFile", // It deletes its own test files.
+	},
+	"StorageVolWipe":        nil,
+	"StorageVolWipePattern": nil,
+}
+
+// Exactly one function deletes files on hosts, so that none goes without a look at its users (I2, I7).
+func TestOneGateDeletes(t *testing.T) {
+	found := map[string][]string{}
+	for _, name := range sourceFiles(t) {
+		// The cloud APIs have a DeleteVolume of their own, which asks for a plan. They can't import a driver.
+		if strings.HasPrefix(name, "cloud/") || strings.HasPrefix(name, "reconcile/hypervisor/conformance/") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), "../../"+name, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, decl := range file.Decls {
+			place := name + ": "
+			if f, ok := decl.(*ast.FuncDecl); ok {
+				place += f.Name.Name
+			}
+			for node := range ast.Preorder(decl) {
+				if use, ok := node.(*ast.SelectorExpr); ok && !isPackage(use.X, "state") {
+					found[use.Sel.Name] = append(found[use.Sel.Name], place)
+				}
+			}
+		}
+	}
+	for method, want := range deleters {
+		got := slices.Compact(slices.Sorted(slices.Values(found[method])))
+		if !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+			t.Errorf("%s is used by %q, want %q: delete through disk.Gate", method, got, want)
+		}
+	}
+}
+
+func isPackage(x ast.Expr, name string) bool {
+	id, ok := x.(*ast.Ident)
+	return ok && id.Name == name
+}

@@ -1,0 +1,126 @@
+package operation
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// areDisksCopied reports whether the files of the latest attempt are complete, still exist, and are no older than the
+// source's. An undo that a crash interrupted may have begun to delete them.
+func areDisksCopied(ctx context.Context, r *Runner) (bool, error) {
+	switch {
+	case !r.needsDestFiles() || r.isCommitted("moved"):
+		return true, nil
+	case len(r.attempts()) == 0:
+		return r.isCommitted("copy"), nil
+	case !r.isCommitted(stepCopiedPrefix + r.lastAttempt()):
+		return false, nil
+	}
+	if exist, err := r.disksExist(ctx, r.op.To, r.destDisks()); err != nil || !exist {
+		return false, err
+	}
+	return r.areCopiesCurrent(ctx)
+}
+
+// areCopiesCurrent reports whether the guest may go on with the copies: its source's disks are as they were copied, or
+// it is active on the copies. In that case any later writes of the source go to the trash.
+func (r *Runner) areCopiesCurrent(ctx context.Context) (bool, error) {
+	if !r.hasCompleteCopy() {
+		return true, nil
+	}
+	unwritten, err := r.areUnwritten(ctx, r.lastAttempt(), r.copiedPlaces(r.op.From, r.inst.Disks)...)
+	if err != nil || unwritten {
+		return unwritten, err
+	}
+	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
+	return err == nil && d != nil && d.Power.Active(), err
+}
+
+func (r *Runner) hasCompleteCopy() bool {
+	return len(r.attempts()) > 0 && r.isCommitted(stepCopiedPrefix+r.lastAttempt())
+}
+
+// copiedPlaces returns where a host has those of the disks that are copied and that the guest writes to.
+func (r *Runner) copiedPlaces(host spec.Address, disks []state.Disk) (all []place) {
+	for _, d := range disks {
+		if r.isCopied(d) && d.Role != string(hypervisor.DiskConfig) {
+			all = append(all, r.placeOf(host, d))
+		}
+	}
+	return all
+}
+
+func copyDisks(ctx context.Context, r *Runner) error {
+	if len(r.attempts()) > 0 { // Nobody may start the guest on the files of an earlier attempt while they go.
+		if err := r.undefineStoppedDest(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.prepareBacking(ctx); err != nil {
+		return err
+	}
+	err := r.createDestFiles(ctx, func(i int, to state.Disk) error {
+		if err := r.takeFingerprint(ctx, r.placeOf(r.op.From, r.inst.Disks[i])); err != nil {
+			return err
+		}
+		if err := r.copyDisk(ctx, i, r.placeOf(r.op.To, to)); err != nil {
+			return err
+		}
+		return r.takeFingerprint(ctx, r.placeOf(r.op.To, to))
+	})
+	if err == nil {
+		err = r.commitFingerprints(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return r.commitStep(ctx, stepCopiedPrefix+r.lastAttempt())
+}
+
+// undefineStoppedDest removes the destination's definition. An adopted guest that has no other keeps it.
+func (r *Runner) undefineStoppedDest(ctx context.Context) error {
+	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
+	if err != nil || d == nil {
+		return err
+	}
+	source, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
+	if err == nil && source == nil && r.inst.Found != nil {
+		err = fmt.Errorf("%w: the disks of %s on %s were written after they were copied to %s, which alone has its "+
+			"domain: copy them there by hand, and start it", ErrFrozen, r.inst.Address, r.hostName(r.op.From),
+			r.hostName(r.op.To))
+	}
+	if err != nil {
+		return err
+	}
+	return r.undefineDomain(ctx, r.op.To)
+}
+
+// hasRunAtDest reports whether somebody has started the guest on the copies, which makes them its newest disks.
+func (r *Runner) hasRunAtDest(ctx context.Context) (bool, error) {
+	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
+	if err != nil || d == nil || d.Power.Active() || !r.hasCompleteCopy() {
+		return err == nil && d != nil && d.Power.Active(), err
+	}
+	unwritten, err := r.areUnwritten(ctx, r.lastAttempt(), r.copiedPlaces(r.op.To, r.destDisks())...)
+	if err != nil || unwritten {
+		return false, err
+	}
+	return areDisksCopied(ctx, r)
+}
+
+// wasWrittenSinceCopy reports whether a file of a cold migration, at either end, may differ from its complete copy.
+func (r *Runner) wasWrittenSinceCopy(ctx context.Context, at place) (bool, error) {
+	for _, token := range slices.Backward(r.attempts()) {
+		files := slices.Concat(r.copiedPlaces(r.op.From, r.inst.Disks), r.copiedPlaces(r.op.To, r.attemptDisks(token)))
+		if slices.Contains(files, at) && r.isCommitted(stepCopiedPrefix+token) {
+			unwritten, err := r.areUnwritten(ctx, token, at)
+			return !unwritten, err
+		}
+	}
+	return at.host == r.op.From, nil
+}

@@ -1,0 +1,168 @@
+package operation
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/mutant"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// deleteVolume is deleteFile for the instance's pool.
+func (r *Runner) deleteVolume(ctx context.Context, address spec.Address, name string) error {
+	return r.deleteFile(ctx, address, r.pool(), name)
+}
+
+// deleteFile gets rid of a file that the operation no longer needs. The file goes to the trash if the guest may have
+// written data to it that is nowhere else, or if the gate keeps it. It fails while the instance's domain is active on
+// the file.
+func (r *Runner) deleteFile(ctx context.Context, address spec.Address, pool hypervisor.Pool, name string) error {
+	at := place{address, pool, name}
+	v, err := r.readFile(ctx, at)
+	if errors.Is(err, hypervisor.ErrNotFound) {
+		return nil
+	}
+	if err != nil || !disk.IsAuxiliary(name) && r.env.Record.State().HasInTrash(address, at.statePool(), at.path()) {
+		return err
+	}
+	written, err := r.mayHoldWrites(ctx, at, v)
+	if err != nil {
+		return err
+	}
+	if written {
+		return r.trashFile(ctx, at, v, "the guest may have written to it")
+	}
+	err = r.passGate(ctx, at)
+	if errors.Is(err, disk.ErrInUse) || errors.Is(err, disk.ErrUnread) && !isUnanswered(err) && ctx.Err() == nil {
+		return r.trashFile(ctx, at, v, err.Error())
+	}
+	return err
+}
+
+// passGate deletes a file, unless the instance's active domain or any other domain of its host uses it.
+func (r *Runner) passGate(ctx context.Context, at place) error {
+	h, err := r.storageHostFor(ctx, at.host, at.pool)
+	if err != nil {
+		return err
+	}
+	f := &disk.Target{Through: disk.Viewer{Name: r.hostName(at.host), Host: h}, Pool: at.pool, Name: at.name}
+	batch := disk.Gate{Owner: r.inst.UUID}.Open(f)
+	if err := batch.Check(ctx, f); err != nil {
+		return err
+	}
+	if err := r.checkFileUnused(ctx, at); err != nil {
+		return err
+	}
+	err = batch.Delete(ctx, f)
+	if err != nil && isUnanswered(err) && r.op.Action == state.Migrate {
+		r.env.deleting.Store(operationFile{r.op.ID, at}, true)
+	}
+	return err
+}
+
+// mayHoldWrites reports whether a file may have data of the guest that no other file has.
+func (r *Runner) mayHoldWrites(ctx context.Context, at place, v hypervisor.Volume) (bool, error) {
+	isFile := func(d state.Disk) bool { return d.Path == at.path() }
+	switch role := disk.RoleOf(at.name); {
+	case disk.IsAuxiliary(at.name), role == hypervisor.DiskConfig, role == "flat":
+		return false, nil
+	case r.op.Action == state.Migrate && r.op.Kind == state.Cold:
+		return r.wasWrittenSinceCopy(ctx, at)
+	case r.op.Action == state.Migrate && r.op.Kind == state.Live:
+		return at.host == r.op.To && r.isCommitted(stepLanded), nil
+	case mutant.UndoDeletesUsedDisk, disk.IsBlank(v):
+		return false, nil
+	case r.op.Action.ExchangesDisks():
+		return r.isCommitted("cut"), nil // Only then is the domain defined with the new disks.
+	case r.op.Action == state.Resize:
+		return slices.ContainsFunc(r.resizedInstance().Disks, isFile), nil
+	case r.op.Kind == state.Unshelve: // It is undone only before the start, or once its disks were compared.
+		return false, nil
+	}
+	return r.op.Action == state.Create || r.op.Action == state.Migrate, nil
+}
+
+// trashFile moves a file to the trash at once. A record that is too old for that leaves the file where it is.
+func (r *Runner) trashFile(ctx context.Context, at place, v hypervisor.Volume, why string) error {
+	if err := r.checkFileUnused(ctx, at); err != nil {
+		return err
+	}
+	if r.env.Record.State().Level < state.LevelIdentity {
+		r.warn(fmt.Sprintf("%s on %s is not deleted: %s", at.path(), r.hostName(at.host), why))
+		return nil
+	}
+	role := disk.RoleOf(at.name)
+	d := state.Disk{
+		Role: cmp.Or(string(role), state.DiskData), Path: at.path(), Format: v.Format, Bytes: v.Bytes, Found: role == "",
+	}
+	err := r.commit(ctx, state.Command{TrashFile: &state.TrashFile{
+		Operation: r.op.ID, Epoch: r.op.Epoch, Host: at.host, Pool: at.statePool(), Disk: d, Why: why,
+	}})
+	if err == nil {
+		r.warn(fmt.Sprintf("%s on %s goes to the trash: %s", at.path(), r.hostName(at.host), why))
+	}
+	return err
+}
+
+func (at place) path() string { return path.Join(at.pool.Path, at.name) }
+
+func (at place) statePool() state.Pool { return state.Pool{Path: at.pool.Path, Shared: at.pool.Shared} }
+
+// operationFile is a file as one operation knows it.
+type operationFile struct {
+	operation string
+	place
+}
+
+// checkFileUnused fails if the instance's domain is active on the file's host and uses the file.
+func (r *Runner) checkFileUnused(ctx context.Context, at place) error {
+	h, err := r.host(ctx, at.host)
+	if err != nil {
+		return err
+	}
+	d, err := h.GetDomain(ctx, r.inst.UUID)
+	if errors.Is(err, hypervisor.ErrNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for _, file := range append(slices.Clone(d.Disks), d.NVRAM) {
+		if path.Base(file) == at.name && d.Power.Active() {
+			return fmt.Errorf("%w: disk %s is in use by %s", ErrFrozen, at.name, d.Name)
+		}
+	}
+	return nil
+}
+
+// deleteDisks deletes the files of disks on a host.
+//
+// The config drive is deleted first and fences the others. Once it is gone, no migration into these files can begin. So
+// if the guest is absent when the next file is checked, it is still absent when that file's deletion takes effect,
+// however late. A guest that arrives earlier loses only its config drive, which can be restored. Without a
+// config drive among the disks there is no fence; see checkNoLateDeletion.
+func (r *Runner) deleteDisks(ctx context.Context, address spec.Address, disks []state.Disk) error {
+	disks = slices.Clone(disks)
+	slices.SortStableFunc(disks, func(a, b state.Disk) int { return deletionRank(a) - deletionRank(b) })
+	for _, d := range disks {
+		at := r.placeOf(address, d)
+		if err := r.deleteFile(ctx, at.host, at.pool, at.name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func deletionRank(d state.Disk) int {
+	if d.Role == string(hypervisor.DiskConfig) {
+		return 0
+	}
+	return 1
+}

@@ -1,0 +1,52 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/mutant"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// stepUnhealthy is committed when a guest has failed the watch of min_healthy_time, which asks for the way back.
+const stepUnhealthy = "unhealthy"
+
+// mustFinishExchange reports whether an exchange of disks is finished instead of undone, because the guest works on its
+// new disks. It may have done so for days, if the operation was interrupted.
+func (r *Runner) mustFinishExchange(d *hypervisor.Domain) bool {
+	return (d.Power.Active() || d.Power == hypervisor.PowerSaved) && r.usesReplacements(d) &&
+		!r.isCommitted(stepUnhealthy) && !mutant.UndoDeletesUsedDisk &&
+		(r.op.Phase != state.Revoking || r.env.Record.State().Level >= state.LevelIdentity)
+}
+
+// finishExchange completes an exchange of disks that was to be undone.
+func (r *Runner) finishExchange(ctx context.Context, seq Sequence, cause error) Outcome {
+	if err := r.runFinalSteps(ctx, seq); ctx.Err() != nil || errors.Is(err, ErrLost) {
+		return Outcome{End: Lost, Err: cause}
+	} else if err != nil {
+		return Outcome{End: Parked, Err: err}
+	}
+	r.warn("it is finished instead of undone, because the guest runs on the new disks: " + cause.Error())
+	return r.complete(Outcome{Build: r.result()})
+}
+
+func (r *Runner) runFinalSteps(ctx context.Context, seq Sequence) error {
+	if r.op.Phase == state.Revoking {
+		err := r.commit(ctx, state.Command{Revoke: &state.Revoke{Operation: r.op.ID, Epoch: r.op.Epoch, Resume: true}})
+		if err != nil {
+			return err
+		}
+		r.op.Phase = state.Running
+	}
+	final := slices.IndexFunc(seq.Steps, func(s Step) bool { return s.Final })
+	// An earlier undo may have given the next start the old disks.
+	steps := []Step{{Name: seq.Steps[final].Name, Do: defineDomain, Committed: true}}
+	for _, s := range append(steps, seq.Steps[final+1:]...) {
+		if err := r.runStep(ctx, s); err != nil {
+			return wrapStepError(s.Name, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,69 @@
+package operation
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/internal/mutant"
+)
+
+// A copy of a stopped guest's disk counts only while the source hasn't been written to. Somebody may start the guest by
+// hand while no controller runs. So an attempt commits the fingerprints of its files, which any write changes.
+
+// stepFingerprintsPrefix is followed by the attempt's token and the fingerprints, separated by spaces.
+const stepFingerprintsPrefix = "fingerprints "
+
+// fingerprint returns a short digest of a file's path, length and time of its last write, or "" if it is missing.
+func (r *Runner) fingerprint(ctx context.Context, at place) (string, error) {
+	h, err := r.host(ctx, at.host)
+	if err != nil {
+		return "", err
+	}
+	infos, err := h.StatFiles(ctx, []string{at.path()})
+	info, exists := infos[at.path()]
+	if !exists {
+		return "", err
+	}
+	sum := sha256.Sum256(fmt.Append(nil, at.path(), " ", info.Bytes, " ", info.Modified))
+	return fmt.Sprintf("%x", sum[:8]), nil
+}
+
+// takeFingerprint remembers the present state of a file for commitFingerprints. Take that of a source before it is
+// streamed, or right after the hypervisor has copied it, which locks the file and may write its metadata.
+func (r *Runner) takeFingerprint(ctx context.Context, at place) (err error) {
+	r.fingerprints[at], err = r.fingerprint(ctx, at)
+	return err
+}
+
+// commitFingerprints commits the fingerprints that the latest attempt has taken.
+func (r *Runner) commitFingerprints(ctx context.Context) error {
+	var all []string
+	for _, fingerprint := range r.fingerprints {
+		all = append(all, fingerprint)
+	}
+	clear(r.fingerprints)
+	slices.Sort(all)
+	return r.commitStep(ctx, stepFingerprintsPrefix+r.lastAttempt()+" "+strings.Join(all, " "))
+}
+
+// areUnwritten reports whether files exist and are as an attempt has committed them.
+func (r *Runner) areUnwritten(ctx context.Context, token string, files ...place) (bool, error) {
+	if mutant.TrustOldCopy {
+		return true, nil
+	}
+	var committed []string
+	for _, step := range r.op.Steps {
+		if list, ok := strings.CutPrefix(step, stepFingerprintsPrefix+token+" "); ok {
+			committed = strings.Fields(list)
+		}
+	}
+	for _, at := range files {
+		if now, err := r.fingerprint(ctx, at); err != nil || !slices.Contains(committed, now) {
+			return false, err
+		}
+	}
+	return true, nil
+}

@@ -1,0 +1,218 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/mutant"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// errKept marks an expected reason to keep an entry of the trash, which housekeeping doesn't report.
+var errKept = errors.New("kept")
+
+// purge deletes entries of the trash, with one look at the hosts for all of them.
+type purge struct {
+	c       *Controller
+	st      state.State
+	entries []*state.Trash // those whose files can be reached
+	files   map[string][]*disk.Target
+	hosts   map[*disk.Target]spec.Address
+	batch   *disk.Batch
+	left    map[string]error // why an entry stays, by ID
+	opened  map[hostPool]disk.Viewer
+}
+
+type hostPool struct {
+	host spec.Address
+	pool hypervisor.Pool
+}
+
+// preparePurge finds a host through which each entry can be deleted.
+func (c *Controller) preparePurge(ctx context.Context, st state.State, due []*state.Trash) *purge {
+	p := &purge{
+		c: c, st: st, files: map[string][]*disk.Target{}, hosts: map[*disk.Target]spec.Address{},
+		left: map[string]error{}, opened: map[hostPool]disk.Viewer{},
+	}
+	var all []*disk.Target
+	holder := st.Holders()
+	for _, trash := range due {
+		if has := holder(trash); has != "" {
+			p.left[trash.ID] = fmt.Errorf("they are %w again, by %s", disk.ErrInUse, has)
+		} else if trash.Doubted || trash.Pool.Shared && !isSurveyed(st) {
+			p.left[trash.ID] = fmt.Errorf("%w: it may have come back since the record was archived; "+
+				"`novaplan takeover` finds out", errKept)
+		} else if err := p.locateFiles(ctx, trash); err != nil {
+			p.left[trash.ID] = err
+		} else {
+			p.entries, all = append(p.entries, trash), append(all, p.files[trash.ID]...)
+		}
+	}
+	p.batch = c.fleetGate(ctx, st).Open(all...)
+	return p
+}
+
+func (p *purge) locateFiles(ctx context.Context, trash *state.Trash) error {
+	for _, d := range trash.Files() {
+		pool := trash.PoolOf(d)
+		f := &disk.Target{
+			Pool: hypervisor.Pool{Path: pool.Dir(), Shared: pool.Shared}, Name: path.Base(d.Path),
+			Shared: isShared(p.st, pool),
+		}
+		if d.Found && !mutant.TrustLocalPool {
+			f.IsSame = func(now hypervisor.FileInfo) bool { return isStillGivenUp(trash, d.Path, now) }
+		}
+		var first error
+		for _, address := range p.c.hostsReaching(p.st, trash.Host, pool) {
+			if f.Through, p.hosts[f] = p.open(ctx, hostPool{address, f.Pool}), address; f.Through.Err == nil {
+				break
+			}
+			if first == nil {
+				first = f.Through.Err
+			}
+		}
+		if f.Through.Err != nil {
+			return first
+		}
+		p.files[trash.ID] = append(p.files[trash.ID], f)
+	}
+	return nil
+}
+
+// open returns one of our hosts with an active pool. An unmounted share would make the files look deleted.
+func (p *purge) open(ctx context.Context, at hostPool) disk.Viewer {
+	v, known := p.opened[at]
+	if !known {
+		v.Name = p.c.hostName(p.st, at.host)
+		if v.Host, v.Err = p.c.openClaimedHost(ctx, p.st, at.host); v.Err == nil {
+			_, v.Err = v.Host.EnsurePool(ctx, at.pool)
+		}
+		p.opened[at] = v
+	}
+	return v
+}
+
+// isShared reports whether a pool is declared shared, or was when a file was given up in it.
+func isShared(st state.State, pool state.Pool) bool {
+	return pool.Shared || st.Desired != nil && !mutant.TrustLocalPool &&
+		slices.ContainsFunc(st.Desired.Spec.Pools, func(now spec.Pool) bool {
+			return now.Shared && spec.CanonicalPath(state.Pool{Path: now.Path}.Dir()) == spec.CanonicalPath(pool.Dir())
+		})
+}
+
+// fleetGate returns a gate that asks every host, apart from those that don't answer and are written off.
+func (c *Controller) fleetGate(ctx context.Context, st state.State) (gate disk.Gate) {
+	seen := c.LastObservation()
+	if mutant.TrustLocalPool || seen == nil {
+		return gate
+	}
+	for _, address := range knownHosts(st) {
+		v, o := disk.Viewer{Name: c.hostName(st, address), Err: hypervisor.ErrUnreachable}, seen.Hosts[address]
+		if o != nil && o.Reachable {
+			v.Host, v.Err = c.hosts.Host(ctx, address)
+			v.Host = operation.Timed(v.Host, c.opts.Times)
+		} else if planner.WrittenOff(st, address) {
+			continue
+		}
+		gate.Viewers = append(gate.Viewers, v)
+	}
+	for _, p := range c.poolsToObserve(st, nil) {
+		gate.Pools = append(gate.Pools, hypervisor.Pool{Path: p.Path, Shared: p.Shared})
+	}
+	return gate
+}
+
+// knownHosts returns the hosts of the spec, and those that have left it but are still recorded.
+func knownHosts(st state.State) (all []spec.Address) {
+	for address := range st.Hosts.All() {
+		all = append(all, spec.Address(address))
+	}
+	if st.Desired != nil {
+		for i := range st.Desired.Spec.Hosts {
+			all = append(all, st.Desired.Spec.Hosts[i].Address)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// check returns the reason why the gate would keep an entry. A file that was replaced is none: the entry ends, and
+// leaves that file alone.
+func (p *purge) check(ctx context.Context, trash *state.Trash) error {
+	for _, f := range p.files[trash.ID] {
+		if err := p.batch.Check(ctx, f); err != nil && !errors.Is(err, disk.ErrReplaced) {
+			return err
+		}
+	}
+	return nil
+}
+
+// run deletes the entries, and returns an error for each one that remains or has left a file, by ID. An entry that
+// another's overlay stands on is tried again after the others.
+func (p *purge) run(ctx context.Context) map[string]error {
+	for waiting, before := p.entries, 0; len(waiting) != before; {
+		before = len(waiting)
+		waiting = slices.DeleteFunc(slices.Clone(waiting), func(trash *state.Trash) bool {
+			err := p.deleteEntry(ctx, trash)
+			if delete(p.left, trash.ID); err != nil {
+				p.left[trash.ID] = err
+			}
+			return !errors.Is(err, disk.ErrInUse)
+		})
+	}
+	return p.left
+}
+
+// deleteEntry deletes the files of one entry, and then removes it from the record.
+func (p *purge) deleteEntry(ctx context.Context, trash *state.Trash) error {
+	if err := p.check(ctx, trash); err != nil {
+		return err
+	}
+	done := &state.Purge{Trash: []string{trash.ID}}
+	var spared error
+	for _, f := range p.files[trash.ID] {
+		switch err := p.deleteFile(ctx, trash, f); {
+		case errors.Is(err, disk.ErrReplaced):
+			spared = errors.Join(spared, fmt.Errorf("%w, so it is left alone and no longer in the trash", err))
+			if p.st.Level >= state.LevelIdentity {
+				done.Spared = append(done.Spared, f.Path())
+			}
+		case err != nil:
+			return err
+		}
+	}
+	return errors.Join(spared, commit.One(ctx, p.c.rec, state.Command{Purge: done}))
+}
+
+func (p *purge) deleteFile(ctx context.Context, trash *state.Trash, f *disk.Target) error {
+	// A batch may take long, in which the host may be taken over or the file brought back.
+	if _, err := p.c.openClaimedHost(ctx, p.st, p.hosts[f]); err != nil {
+		return err
+	}
+	if now, ok := p.c.rec.State().Trash.Get(trash.ID); !ok || !now.At.Equal(trash.At) {
+		return fmt.Errorf("%w: it has left the trash", errKept)
+	}
+	if disk.MayBeLabelled(f.Name) {
+		if err := disk.DropLabels(ctx, f.Through.Host, f.Pool, f.Name); err != nil {
+			return err
+		}
+	}
+	err := p.batch.Delete(ctx, f)
+	if err == nil {
+		p.c.log.Info("deleted from the trash", "instance", string(trash.Instance), "path", f.Path(),
+			"kept", time.Since(trash.At).Round(time.Second))
+	} else {
+		p.c.env.DoubtName(p.hosts[f], f.Path())
+	}
+	return err
+}
