@@ -168,14 +168,18 @@ func (c *Controller) scanImages(ctx context.Context, st state.State) (*imageScan
 		}
 	}
 	for _, in := range st.Instances.All() {
-		note(in.Host, in.Pool, in.Disks)
+		if hasOwnDisk(in.Disks) || len(in.Setup.OrNone().Drives) > 0 {
+			note(in.Host, in.Pool, in.Disks)
+		}
 		for _, d := range in.Setup.OrNone().Drives {
 			key := state.PoolKey(in.Host, in.Pool)
 			scan.media[key] = append(scan.media[key], d.Medium.Digest)
 		}
 	}
 	for _, trash := range st.Trash.All() {
-		note(trash.Host, trash.Pool, trash.Disks)
+		if hasOwnDisk(trash.Disks) {
+			note(trash.Host, trash.Pool, trash.Disks)
+		}
 	}
 	for _, image := range st.Images.All() {
 		if key := state.PoolKey(image.Host, image.Pool); pools[key].Pool.Path == "" {
@@ -189,6 +193,12 @@ func (c *Controller) scanImages(ctx context.Context, st state.State) (*imageScan
 		}
 	}
 	return scan, errors.Join(errs...)
+}
+
+// hasOwnDisk reports whether novaplan has put a disk into the pool of their owner, or is about to. The folder of an
+// adopted guest needn't be a pool of its host at all.
+func hasOwnDisk(disks []state.Disk) bool {
+	return len(disks) == 0 || slices.ContainsFunc(disks, func(d state.Disk) bool { return !d.Found && !d.IsVolume() })
 }
 
 // listPool notes the sizes and backing files of a pool's volumes. It skips hosts that were unreachable in the last

@@ -47,6 +47,7 @@ func Run(t *testing.T, open func(t *testing.T) Fixture) {
 		{"Load", testLoad},
 		{"Unreachable", testUnreachable},
 		{"Storage", testStorage},
+		{"Files", testFiles},
 		{"Transfers", testTransfers},
 		{"Define", testDefine},
 		{"Power", testPower},

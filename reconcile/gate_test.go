@@ -1,0 +1,153 @@
+package reconcile_test
+
+import (
+	"fmt"
+	"path"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// strangerWithOneDisk is a stranger that moves quickly, because no raw file has to be streamed.
+func strangerWithOneDisk() hypervisor.Definition {
+	def := stranger(1)
+	def.Disks = def.Disks[:1]
+	return def
+}
+
+func (l *lab) checkFailedWith(action state.Action, text string) {
+	l.t.Helper()
+	if op := l.lastOperation(action); !strings.Contains(op.Error, text) {
+		l.t.Errorf("want the error %q\n%s", text, l.dump())
+	}
+}
+
+// emptyTrashBothWays lets the trash expire, and purges it too. It returns what was said.
+func (l *lab) emptyTrashBothWays() string {
+	time.Sleep(48 * time.Hour)
+	expired := l.c.Housekeeping(l.t.Context())
+	purged, err := l.purge("default")
+	return fmt.Sprint(expired, purged.Kept, err)
+}
+
+// usesOfAFile are ways in which a foreign domain of kvm1 can use a file of /srv/vms. Each returns that domain.
+var usesOfAFile = map[string]func(w *sim.World, file string) (string, error){
+	"as a disk":         func(w *sim.World, file string) (string, error) { return w.DefineForeign("kvm1", "other", file) },
+	"as a backing file": func(w *sim.World, file string) (string, error) { return w.CloneDisk("kvm1", "other", file) },
+	"with a double slash": func(w *sim.World, file string) (string, error) {
+		return w.DefineForeign("kvm1", "other", "/srv/vms//"+path.Base(file))
+	},
+	"through a link to its folder": func(w *sim.World, file string) (string, error) {
+		w.Link("kvm1", "/mnt/old", "/srv/vms")
+		return w.DefineForeign("kvm1", "other", "/mnt/old/"+path.Base(file))
+	},
+	"as a backing file through a link": func(w *sim.World, file string) (string, error) {
+		w.Link("kvm1", "/templates/golden.qcow2", file)
+		return w.CloneDisk("kvm1", "other", "/templates/golden.qcow2")
+	},
+}
+
+func TestFileThatAnotherDomainUsesStays(t *testing.T) {
+	endings := map[string]func(*lab){
+		"terminated": func(l *lab) { l.spec.Instances = nil },
+		"migrated":   drainFirst,
+	}
+	for how, use := range usesOfAFile {
+		for ending, end := range endings {
+			for _, adopted := range []bool{false, true} {
+				t.Run(fmt.Sprint(how, "/", ending, "/adopted=", adopted), func(t *testing.T) {
+					inLab(t, func(t *testing.T, l *lab) {
+						if adopted {
+							l.wantAdopted(strangerWithOneDisk())
+						} else {
+							l.wantInstances(1)
+						}
+						l.applyOnFirst()
+						in, _ := l.rec.State().Instances.Get(string(l.spec.Instances[0].Address))
+						written := l.workByHand("kvm1", in.UUID, 7)
+						other, err := use(l.world, in.Disks[0].Path)
+						l.must(err)
+						end(l)
+						l.apply()
+						if said := l.emptyTrashBothWays(); !strings.Contains(said, "domain other on kvm1 uses it") {
+							t.Errorf("nothing names the user: %s\n%s", said, l.dump())
+						}
+						if got, err := l.world.ReadDisk("kvm1", other, 0); err != nil || got != written {
+							t.Errorf("the other domain sees %v (%v), want %v", got, err, written)
+						}
+					})
+				})
+			}
+		}
+	}
+}
+
+func TestTrashLeavesAnotherFileOfTheSameName(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		def := stranger(1)
+		l.wantAdopted(def)
+		l.apply()
+		l.spec.Instances = nil
+		l.apply()
+		h, pool := l.world.OpenDirect("kvm1"), l.poolOfFile(def.Disks[0].Path)
+		l.must(h.DeleteVolume(t.Context(), pool, "old1.qcow2"))
+		_, err := h.CreateVolume(t.Context(), pool,
+			hypervisor.VolumeSpec{Name: "old1.qcow2", Format: "qcow2", Bytes: 10 << 30})
+		l.must(err)
+		if said := l.emptyTrashBothWays(); !strings.Contains(said, "was changed or replaced") {
+			t.Errorf("nothing is said of the file: %s", said)
+		}
+		if !l.fileIsThere(def.Disks[0].Path) || l.fileIsThere(def.Disks[1].Path) || l.rec.State().Trash.Len() > 0 {
+			t.Errorf("the new file alone must stay: %+v, in the trash %v", l.world.Truth().Disks, l.trashedFiles())
+		}
+	})
+}
+
+func TestTrashInAFolderThatBecameShared(t *testing.T) {
+	for _, declared := range []bool{false, true} {
+		inLab(t, func(t *testing.T, l *lab) {
+			def := strangerWithOneDisk()
+			l.wantAdopted(def)
+			l.apply()
+			l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.old1"})
+			written := l.workByHand("kvm2", def.UUID, 7)
+			l.world.ShareFolder("/srv/vms")
+			if declared {
+				l.spec.Pools = []spec.Pool{l.spec.Pools[0]}
+				l.spec.Pools[0].Shared = true
+				l.apply()
+			}
+			l.emptyTrashBothWays()
+			l.checkGuestSees("instance.old1", written)
+		})
+	}
+}
+
+func TestSharedTrashWaitsForEveryHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, true)
+		l.startController()
+		defer l.kill()
+		l.wantInstances(1)
+		l.applyOnFirst()
+		root := l.root("instance.vm[0]")
+		l.wantInstances(0)
+		l.apply()
+		l.world.SetCondition("kvm2", sim.Cut)
+		if said := l.emptyTrashBothWays(); !strings.Contains(said, "kvm2 doesn't say") || !l.fileIsThere(root) {
+			t.Errorf("while kvm2 is silent: %s", said)
+		}
+		l.setMode(2, spec.ModeFenced)
+		l.apply()
+		if said := l.emptyTrashBothWays(); l.fileIsThere(root) {
+			t.Errorf("once kvm2 is known to be off: %s", said)
+		}
+	})
+}

@@ -1,0 +1,228 @@
+package reconcile_test
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// These tests leave an operation half done for a while, in which its guest is used.
+
+// interruptBefore approves the lab's plan, and kills the controller before a step. The next one is not started yet.
+func (l *lab) interruptBefore(at string) {
+	l.t.Helper()
+	l.kill()
+	reached := false
+	l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+		if op.Instance != "" && step == at && when == operation.Before {
+			reached = true
+			l.stop()
+		}
+	}
+	l.startController()
+	l.approve()
+	time.Sleep(10 * time.Minute)
+	l.kill()
+	if l.opts.Trace = nil; !reached {
+		l.t.Fatalf("there was no step %q\n%s", at, l.dump())
+	}
+}
+
+// resumeWork starts a controller, and lets it finish what is open.
+func (l *lab) resumeWork() {
+	l.startController()
+	time.Sleep(time.Hour)
+}
+
+// workByHand starts a guest unless it runs, and returns its root disk's data after a write.
+func (l *lab) workByHand(host, uuid string, value uint32) sim.Data {
+	l.t.Helper()
+	_ = l.world.OpenDirect(host).StartDomain(l.t.Context(), uuid)
+	data, err := l.world.WriteDisk(host, uuid, 0, value)
+	l.must(err)
+	return data
+}
+
+func (l *lab) isInTrash(want sim.Data) bool {
+	for _, trash := range l.rec.State().Trash.All() {
+		for _, d := range trash.Files() {
+			if got, err := l.world.ReadFile(l.hostName(trash.Host), d.Path); err == nil && got == want {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// checkGuestSees requires data on the root disk of a guest, on its recorded host.
+func (l *lab) checkGuestSees(address spec.Address, want sim.Data) {
+	l.t.Helper()
+	in, ok := l.rec.State().Instances.Get(string(address))
+	if !ok || l.rec.State().OpenOperations() > 0 {
+		l.t.Fatalf("%s is not settled\n%s", address, l.dump())
+	}
+	if got, err := l.world.ReadDisk(l.hostName(in.Host), in.UUID, 0); err != nil || got != want {
+		l.t.Errorf("%s sees %v (%v), want %v\n%s", address, got, err, want, l.dump())
+	}
+}
+
+var exchangesOfDisks = map[string]func(*lab){
+	"rebuild": func(l *lab) { l.wantInstances(1); l.apply(); l.newImage() },
+	"rescue":  func(l *lab) { l.wantInstances(1); l.apply(); l.rescue() },
+	"restore": func(l *lab) { withBackups(l); l.do(backUp); ask(restoreLatest)(l) },
+}
+
+func TestUndoTrashesTheDiskThatWasUsed(t *testing.T) {
+	for name, begin := range exchangesOfDisks {
+		t.Run(name, func(t *testing.T) {
+			inLab(t, func(t *testing.T, l *lab) {
+				begin(l)
+				l.interruptBefore("booted")
+				in, _ := l.vm(0)
+				host := l.hostName(in.Host)
+				written := l.workByHand(host, in.UUID, 7)
+				l.must(l.world.OpenDirect(host).DestroyDomain(t.Context(), in.UUID))
+				l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain", Times: 1})
+				l.resumeWork()
+				if now, _ := l.vm(0); !slices.Equal(now.Disks, in.Disks) || !l.isInTrash(written) {
+					t.Errorf("the trash has %v\n%s", l.trashedFiles(), l.dump())
+				}
+			})
+		})
+	}
+}
+
+func TestUndoneCreateTrashesTheDiskThatWasUsed(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.interruptBefore("verify")
+		in, _ := l.vm(0)
+		host := l.hostName(in.Host)
+		written := l.workByHand(host, in.UUID, 7)
+		l.must(l.world.OpenDirect(host).DestroyDomain(t.Context(), in.UUID))
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: host, Method: "StartDomain"})
+		l.resumeWork()
+		if !l.isInTrash(written) {
+			t.Errorf("the trash has %v\n%s", l.trashedFiles(), l.dump())
+		}
+	})
+}
+
+func TestGuestOnItsNewDisksIsNotTakenBack(t *testing.T) {
+	for name, begin := range exchangesOfDisks {
+		for trouble, fault := range map[string]sim.Fault{
+			"an error":      {Kind: sim.Fail, Method: "GetClaim", Times: 1},
+			"a silent host": {Kind: sim.Drop}, // The undo fails too, which leaves the operation revoking.
+		} {
+			t.Run(name+" meets "+trouble, func(t *testing.T) {
+				inLab(t, func(t *testing.T, l *lab) {
+					begin(l)
+					l.interruptBefore("booted")
+					in, _ := l.vm(0)
+					written := l.workByHand(l.hostName(in.Host), in.UUID, 7)
+					heal := l.world.Inject(fault)
+					l.resumeWork()
+					heal()
+					time.Sleep(time.Hour)
+					l.checkGuestSees(in.Address, written)
+					l.checkConverged()
+				})
+			})
+		}
+	}
+}
+
+func TestResumedColdMigrationKeepsTheNewestWrites(t *testing.T) {
+	for _, c := range []struct {
+		name         string
+		on           []string // the hosts on which the guest writes, in turn
+		wins         int
+		off, refuses bool
+	}{
+		{name: "running at the source", on: []string{"kvm1"}},
+		{name: "stopped again at the source", on: []string{"kvm1"}, off: true},
+		{name: "running at the destination", on: []string{"kvm2"}, refuses: true},
+		{name: "stopped again at the destination", on: []string{"kvm2"}, off: true, refuses: true},
+		{name: "at both, and stopped", on: []string{"kvm2", "kvm1"}, off: true, wins: 1},
+		{name: "at both, and running at the destination", on: []string{"kvm1", "kvm2"}, wins: 1},
+	} {
+		for kind, address := range map[string]spec.Address{"made": "instance.vm[0]", "adopted": "instance.old1"} {
+			t.Run(kind+" "+c.name, func(t *testing.T) {
+				inLab(t, func(t *testing.T, l *lab) {
+					if kind == "made" {
+						l.wantInstances(1)
+					} else {
+						l.wantAdopted(strangerWithOneDisk())
+					}
+					l.applyOnFirst()
+					in, _ := l.rec.State().Instances.Get(string(address))
+					ask(planner.Ask{Action: planner.AskMigrate, Instance: address, Cold: true})(l)
+					l.interruptBefore("firmware")
+					var written []sim.Data
+					for i, host := range c.on {
+						written = append(written, l.workByHand(host, in.UUID, uint32(7+i)))
+						if c.off || i < len(c.on)-1 {
+							l.must(l.world.OpenDirect(host).DestroyDomain(t.Context(), in.UUID))
+						}
+					}
+					if c.refuses { // An error asks for the undo.
+						l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "GetClaim", Times: 1})
+					}
+					l.resumeWork()
+					l.checkGuestSees(address, written[c.wins])
+					if c.wins > 0 && !l.isInTrash(written[0]) {
+						t.Errorf("the other writes are not in the trash, which has %v", l.trashedFiles())
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestResumedShelveKeepsTheNewestWrites(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.applyOnFirst()
+		in, _ := l.vm(0)
+		l.setPower(spec.Shelved)
+		l.interruptBefore("verify")
+		written := l.workByHand("kvm1", in.UUID, 7)
+		l.resumeWork()
+		l.setPower(spec.Running)
+		l.apply()
+		l.checkGuestSees(in.Address, written)
+	})
+}
+
+// A local folder that is declared shared has an old copy of the guest's disk at the destination.
+func TestMigrationProvesThatAPoolIsShared(t *testing.T) {
+	for _, cold := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t, 2, true)
+			l.startController()
+			defer l.kill()
+			l.wantInstances(1)
+			l.applyOnFirst()
+			in, _ := l.vm(0)
+			written := l.workByHand("kvm1", in.UUID, 7)
+			l.world.Link("kvm2", "/srv/vms", "/srv/unmounted")
+			h, pool := l.world.OpenDirect("kvm2"), hypervisor.Pool{Path: "/srv/vms", Shared: true}
+			for _, d := range append(slices.Clone(in.Disks), state.Disk{Path: l.images()[0], Format: "qcow2"}) {
+				_, err := h.CreateVolume(t.Context(), pool,
+					hypervisor.VolumeSpec{Name: d.Path[len("/srv/vms/"):], Format: d.Format, Bytes: d.Bytes})
+				l.must(err)
+			}
+			l.do(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: cold})
+			l.checkGuestSees(in.Address, written)
+			l.checkFailedWith(state.Migrate, "is not the storage that kvm1 has there")
+		})
+	}
+}
