@@ -43,7 +43,7 @@ func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint6
 		return end
 	}
 	in, ok := c.rec.State().Instances.Get(string(op.Instance))
-	adopted := ok && in.Found != nil
+	adopted := ok && in.Found != nil || op.Build != nil && op.Build.Found != nil
 	if ok && in.Phase == state.Frozen {
 		if !c.frozen.TryRLock() {
 			return workerResult{it, endParked, fmt.Errorf("%s is being taken over", op.Instance)}
@@ -59,11 +59,10 @@ func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint6
 		if now, ok := c.rec.State().Operations.Get(op.ID); ok && op.Phase == state.Revoking && now.Phase == state.Running {
 			op = now // It was finished instead of undone.
 		}
+		before := c.rec.State()
 		kind, again, err := c.commitOutcome(ctx, op, outcome)
 		if kind == endFinal && adopted {
-			if err := c.identifyTrash(ctx, op.ID); err != nil {
-				c.log.Warn("files in the trash are not identified yet", "operation", op.ID, "error", err)
-			}
+			c.identifyFreshTrash(ctx, before, op.ID)
 		}
 		if !again {
 			return workerResult{it, kind, err}

@@ -94,6 +94,7 @@ func TestTrashLeavesAnotherFileOfTheSameName(t *testing.T) {
 		def := stranger(1)
 		l.wantAdopted(def)
 		l.apply()
+		blocks := l.spec.Instances
 		l.spec.Instances = nil
 		l.apply()
 		h, pool := l.world.OpenDirect("kvm1"), l.poolOfFile(def.Disks[0].Path)
@@ -101,6 +102,11 @@ func TestTrashLeavesAnotherFileOfTheSameName(t *testing.T) {
 		_, err := h.CreateVolume(t.Context(), pool,
 			hypervisor.VolumeSpec{Name: "old1.qcow2", Format: "qcow2", Bytes: 10 << 30})
 		l.must(err)
+		l.spec.Instances = blocks
+		l.do(planner.Ask{Action: planner.AskUndelete, Instance: "instance.old1"})
+		l.checkFailedWith(state.Create, "was changed or replaced after it went to the trash")
+		l.spec.Instances = nil
+		l.apply()
 		if said := l.emptyTrashBothWays(); !strings.Contains(said, "was changed or replaced") {
 			t.Errorf("nothing is said of the file: %s", said)
 		}

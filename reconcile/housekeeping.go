@@ -24,7 +24,7 @@ func (c *Controller) Housekeeping(ctx context.Context) error {
 		return err
 	}
 	// The next calls read the trash, so they come before it is emptied.
-	noted := errors.Join(c.identifyTrash(ctx, ""), c.recordImageUse(ctx))
+	noted := errors.Join(c.identifyOlderTrash(ctx), c.recordImageUse(ctx))
 	labels := c.syncLabels(ctx)
 	return errors.Join(err, noted, labels, c.purgeDueTrash(ctx), c.evictImages(ctx))
 }

@@ -116,6 +116,28 @@ func TestUndoneCreateTrashesTheDiskThatWasUsed(t *testing.T) {
 	})
 }
 
+func TestUndoneUndeleteRenewsTheRetention(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.applyOnFirst()
+		in, _ := l.vm(0)
+		l.wantInstances(0)
+		l.apply()
+		l.wantInstances(1)
+		ask(planner.Ask{Action: planner.AskUndelete, Instance: in.Address})(l)
+		l.interruptBefore("verify")
+		time.Sleep(72 * time.Hour)
+		written := l.workByHand("kvm1", in.UUID, 7)
+		l.must(l.world.OpenDirect("kvm1").DestroyDomain(t.Context(), in.UUID))
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain"})
+		l.resumeWork()
+		l.must(l.c.Housekeeping(t.Context()))
+		if !l.isInTrash(written) {
+			t.Errorf("the trash has %v\n%s", l.trashedFiles(), l.dump())
+		}
+	})
+}
+
 func TestGuestOnItsNewDisksIsNotTakenBack(t *testing.T) {
 	for name, begin := range exchangesOfDisks {
 		for trouble, fault := range map[string]sim.Fault{

@@ -25,32 +25,52 @@ func isStillGivenUp(trash *state.Trash, file string, now hypervisor.FileInfo) bo
 	return time.Unix(0, now.Changed).Before(trash.At.Add(clockTolerance))
 }
 
-// identifyTrash records the identities of the found files in the trash that have none. ended is the ID of an operation
-// that has just ended, to which it is limited, or "". A host that doesn't answer is asked again by the next
-// housekeeping.
-func (c *Controller) identifyTrash(ctx context.Context, ended string) error {
-	st, seen := c.rec.State(), c.LastObservation()
+// identifyFreshTrash records the identities of the found files that an operation has just moved to the trash, or has
+// left there after using them. before is the record from before its end.
+func (c *Controller) identifyFreshTrash(ctx context.Context, before state.State, id string) {
+	returning := before.ComesBack()
+	err := c.identifyTrash(ctx, func(trash *state.Trash) []state.FileIdentity {
+		if by := returning(trash); trash.Operation != id && (by == nil || by.ID != id) {
+			return nil
+		}
+		return c.readIdentities(ctx, trash, func(string, hypervisor.FileInfo) bool { return true })
+	})
+	if err != nil {
+		c.log.Warn("files in the trash are not identified yet", "operation", id, "error", err)
+	}
+}
+
+// identifyOlderTrash records the identities that are missing after a crash or an upgrade, or because a host was down.
+func (c *Controller) identifyOlderTrash(ctx context.Context) error {
+	seen := c.LastObservation()
+	return c.identifyTrash(ctx, func(trash *state.Trash) []state.FileIdentity {
+		if o := seen.Hosts[trash.Host]; o == nil || !o.Reachable || trash.Doubted {
+			return nil
+		}
+		return c.readIdentities(ctx, trash, func(file string, now hypervisor.FileInfo) bool {
+			return isStillGivenUp(trash, file, now)
+		})
+	})
+}
+
+func (c *Controller) identifyTrash(ctx context.Context, read func(*state.Trash) []state.FileIdentity) error {
+	st := c.rec.State()
 	if st.Level < state.LevelIdentity {
 		return nil
 	}
 	var commands []state.Command
 	for _, trash := range st.Trash.All() {
-		if ended != "" && trash.Operation != ended || trash.Doubted {
-			continue
-		}
-		if ended == "" && (seen.Hosts[trash.Host] == nil || !seen.Hosts[trash.Host].Reachable) {
-			continue
-		}
-		if files := c.readIdentities(ctx, trash, ended != ""); len(files) > 0 {
+		if files := read(trash); len(files) > 0 {
 			commands = append(commands, state.Command{IdentifyTrash: &state.IdentifyTrash{Trash: trash.ID, Files: files}})
 		}
 	}
 	return commit.All(ctx, c.rec, commands)
 }
 
-// readIdentities reads the identities that an entry lacks. Unless the entry is fresh, it omits the files that have
-// changed since they were given up.
-func (c *Controller) readIdentities(ctx context.Context, trash *state.Trash, fresh bool) (ids []state.FileIdentity) {
+// readIdentities reads the identities that an entry lacks, of those files that isGivenUp accepts.
+func (c *Controller) readIdentities(
+	ctx context.Context, trash *state.Trash, isGivenUp func(string, hypervisor.FileInfo) bool,
+) (ids []state.FileIdentity) {
 	var paths []string
 	for _, d := range trash.Files() {
 		if _, known := trash.IdentityOf(d.Path); d.Found && !known {
@@ -69,7 +89,7 @@ func (c *Controller) readIdentities(ctx context.Context, trash *state.Trash, fre
 		c.log.Info("files in the trash can't be identified yet", "of", string(trash.Instance), "error", err)
 	}
 	for _, file := range paths {
-		if info, exists := infos[file]; exists && (fresh || isStillGivenUp(trash, file, info)) {
+		if info, exists := infos[file]; exists && isGivenUp(file, info) {
 			ids = append(ids, state.FileIdentity{Path: file, Bytes: info.Bytes, Modified: info.Modified})
 		}
 	}

@@ -45,9 +45,11 @@ func (c *Controller) preparePurge(ctx context.Context, st state.State, due []*st
 		left: map[string]error{}, opened: map[hostPool]disk.Viewer{},
 	}
 	var all []*disk.Target
-	holder := st.Holders()
+	holder, returning := st.Holders(), st.ComesBack()
 	for _, trash := range due {
-		if has := holder(trash); has != "" {
+		if returning(trash) != nil {
+			p.left[trash.ID] = fmt.Errorf("%w: it is coming back", errKept)
+		} else if has := holder(trash); has != "" {
 			p.left[trash.ID] = fmt.Errorf("they are %w again, by %s", disk.ErrInUse, has)
 		} else if trash.Doubted || trash.Pool.Shared && !isSurveyed(st) {
 			p.left[trash.ID] = fmt.Errorf("%w: it may have come back since the record was archived; "+

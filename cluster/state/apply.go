@@ -212,6 +212,9 @@ func (t *transition) setOperation(next *Operation) {
 
 // endOperation moves an operation to a final phase. Unless it succeeded, its dependents are withdrawn.
 func (t *transition) endOperation(op Operation, phase Phase, reason string) {
+	if phase != Done {
+		t.renewTrash(&op)
+	}
 	op.Phase, op.Error, op.Ended, op.Build = phase, reason, t.Time, nil
 	t.setOperation(&op)
 	if phase != Done {

@@ -59,6 +59,22 @@ func (t *transition) identifyTrash(c *IdentifyTrash) *Refusal {
 	return nil
 }
 
+// renewTrash starts the retention anew for the entries that a failed undelete or revert was to take from the trash. The
+// guest may have worked on them meanwhile, so they lose their identities too.
+func (t *transition) renewTrash(op *Operation) {
+	if t.Level < LevelIdentity || op.Kind != Undelete && op.Kind != Rebuilt || !op.hasStep("define") && !op.hasStep("cut") {
+		return
+	}
+	returning := t.ComesBack()
+	for id, old := range t.Trash.All() {
+		if by := returning(old); by != nil && by.ID == op.ID {
+			trash := *old
+			trash.Expires, trash.Identities = t.Time.Add(old.Expires.Sub(old.At)), nil
+			t.Trash = t.Trash.With(id, &trash)
+		}
+	}
+}
+
 func (t *transition) trashFile(c *TrashFile) *Refusal {
 	if refused := t.requireLevel(LevelIdentity); refused != nil {
 		return refused

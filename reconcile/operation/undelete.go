@@ -18,7 +18,48 @@ func undeleteSteps() []Step {
 			Is: checkNotForeign, Do: doNothing},
 		{Name: "disks", Does: "Check that all the instance's disks are still in the trash.", Is: hasDataDisks,
 			Do: failDisksMissing},
+		sameFilesStep(),
 	}, bootAgainSteps()...)
+}
+
+// sameFilesStep keeps a guest from coming back on another file that has taken the name of its disk.
+func sameFilesStep() Step {
+	return Step{
+		Name: "same", Does: "For an adopted guest, check that its files in the trash were not changed or replaced.",
+		Is: func(_ context.Context, r *Runner) (bool, error) {
+			return r.inst.Found == nil || r.isCommitted("cut") || r.isCommitted("define"), nil
+		},
+		Do: checkSameFiles,
+	}
+}
+
+func checkSameFiles(ctx context.Context, r *Runner) error {
+	st := r.env.Record.State()
+	returning := st.ComesBack()
+	for _, trash := range st.Trash.All() {
+		if by := returning(trash); by == nil || by.ID != r.op.ID {
+			continue
+		}
+		at := trash.Host
+		if trash.Pool.Shared {
+			at = r.inst.Host
+		}
+		h, err := r.host(ctx, at)
+		if err != nil {
+			return err
+		}
+		for _, id := range trash.Identities {
+			infos, err := h.StatFiles(ctx, []string{id.Path})
+			if err != nil {
+				return err
+			}
+			if now, exists := infos[id.Path]; exists && (now.Bytes != id.Bytes || now.Modified != id.Modified) {
+				return fmt.Errorf("%w: %s on %s was changed or replaced after it went to the trash: if it is the "+
+					"right disk, give it to a domain with virsh, and adopt that", ErrInvalid, id.Path, r.hostName(at))
+			}
+		}
+	}
+	return nil
 }
 
 // bootAgainSteps define and start an undeleted or unshelved instance on existing disks.
