@@ -57,12 +57,19 @@ type Ask struct {
 	Instance spec.Address // an instance or its block; a snapshot for discard; also a volume for undelete
 	Hard     bool         // for reboot: cut the power
 	Cold     bool         // for migrate: shut the guest down first
-	// Name is the name of a new snapshot, which is generated if empty. For revert, it selects the root disk in the
+	// Name is the name of a new snapshot, which is generated if empty. For revert, it selects the disks in the
 	// trash, by default the newest.
 	// For restore, it is the ID of the backup, by default the newest. For scan-backups, it is the folder.
 	Name string
-	Disk string       // for restore: the only disk to bring back
-	Host spec.Address // for migrate: the destination's address or name; "" lets the scheduler choose
+	// Disk lists, for restore, the only disks to bring back, separated by commas. A=B puts the backup's A into B.
+	Disk string
+	// Host is, for migrate, the destination's address or name; "" lets the scheduler choose. For restore and
+	// scan-backups, it has the local pool that is read.
+	Host spec.Address
+	// From is, for restore, the folder or the address of the pool that the backup must be in.
+	From string
+	// Snapshot is, for restore, the name of a snapshot to bring back instead of a backup.
+	Snapshot string
 }
 
 // AskAction is the kind of a one-off command.
@@ -75,7 +82,7 @@ const (
 	AskRebuild AskAction = "rebuild"
 	// AskUndelete restores a terminated instance or a deleted volume that is in the spec again.
 	AskUndelete AskAction = "undelete"
-	// AskConfirm and AskRevert end an unconfirmed resize. If there is none, AskRevert undoes a rebuild.
+	// AskConfirm and AskRevert end an unconfirmed resize. If there is none, AskRevert undoes a rebuild or restore.
 	AskConfirm  AskAction = "confirm"
 	AskRevert   AskAction = "revert"
 	AskSnapshot AskAction = "snapshot"

@@ -21,8 +21,16 @@ type Instance struct {
 	MoveAsk    *plan.Ask    // the command that requests a migration, if any
 	Resize     *Resize      // nil if it keeps its size
 	Rebuilt    bool         // it gets a new root disk and config drive
+	Restore    *Restore     // set if it is to leave a fenced host with the disks of a backup
 	// Shelved is set, and Host is nil, if the instance is shelved.
 	Shelved *state.Shelved
+}
+
+// Restore is the decision about the disks of an instance that is restored on another host.
+type Restore struct {
+	Job     *state.BackupJob
+	Disks   int      // that are replaced
+	Details []string // for its line of the plan
 }
 
 // Address returns the instance's address.

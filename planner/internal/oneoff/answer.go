@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/snapshot"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Answer plans a command for an instance that has a host. For a migration it only sets MoveAsk and MoveReason; package
@@ -62,6 +63,13 @@ func ReportUndecidable(given *input.Given, holds input.Holds, out *draft.Draft, 
 			inst.Address(), ask.Action, guard.DescribeUndecidable(given, holds, out, inst))}
 	if slices.ContainsFunc(out.JobsOf(inst.Address()), func(j *draft.Job) bool { return j.Approved }) {
 		m.Detail = []string{"`novaplan apply` goes on with that, or withdraws what is no longer wanted."}
+	} else if h := inst.Host; ask.Action == plan.AskRestore && h != nil && h.Spec != nil && !h.Reachable &&
+		h.Mode() != spec.ModeFenced {
+		m.Detail = []string{
+			fmt.Sprintf("The guest may still run there. If %s is lost, make sure that it is off,", h.Name()),
+			"write mode = \"fenced\" in its block, and run `novaplan apply`.",
+			fmt.Sprintf("Then `novaplan restore '%s'` brings it back on another host.", inst.Address()),
+		}
 	}
 	out.Fail(m)
 }

@@ -101,7 +101,7 @@ func (pk *Picker) NextHost(op *state.Operation) (spec.Address, *placement.Placem
 		if recorded {
 			q.Built = pk.BuiltAs(have)
 		}
-		if recorded && !op.Kind.FromDead() {
+		if recorded && (!op.Kind.FromDead() || op.Kind == state.RestoreElsewhere) {
 			q.Volumes = pk.volumes.MoveNeeds(want, have)
 		}
 	case op.Kind != "" && op.Build != nil: // The instance returns as it was built.

@@ -91,7 +91,7 @@ func propertiesOf(image *spec.Image) map[string]string {
 func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 	q := pk.Request(inst.Want)
 	q.Size, q.Pool, q.Built, q.Moves = inst.Have.Size, inst.Have.Pool, pk.BuiltAs(inst.Have), true
-	if !inst.IsLostWithHost() {
+	if !inst.IsLostWithHost() || inst.Restore != nil {
 		q.Volumes = pk.volumes.MoveNeeds(inst.Want, inst.Have)
 	}
 	if d := inst.Domain; d != nil && d.SPICE && d.Power.Active() { // It keeps SPICE until its next start.
@@ -112,7 +112,7 @@ func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 
 // Carried returns the local volumes that travel with an instance if it moves.
 func (pk *Picker) Carried(inst *fleet.Instance) []placement.Volume {
-	if inst.IsLostWithHost() {
+	if inst.IsLostWithHost() && inst.Restore == nil {
 		return nil
 	}
 	return pk.volumes.Carried(inst.Have)

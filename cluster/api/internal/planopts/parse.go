@@ -34,7 +34,8 @@ func Parse(o wire.Options) (planner.Options, error) {
 			return opts, err
 		}
 		opts.Asks = append(opts.Asks, planner.Ask{Action: planner.AskAction(ask.Action), Instance: a[0],
-			Name: ask.Name, Disk: ask.Disk, Hard: ask.Hard, Cold: ask.Cold, Host: spec.Address(ask.Host)})
+			Name: ask.Name, Disk: ask.Disk, Hard: ask.Hard, Cold: ask.Cold, Host: spec.Address(ask.Host),
+			From: ask.From, Snapshot: ask.Snapshot})
 	}
 	return opts, nil
 }
@@ -48,11 +49,13 @@ func checkAskFields(ask wire.Ask) error {
 	}{
 		{"hard", ask.Hard, []planner.AskAction{planner.AskReboot}},
 		{"cold", ask.Cold, []planner.AskAction{planner.AskMigrate}},
-		{"host", ask.Host != "", []planner.AskAction{planner.AskMigrate, planner.AskScanBackups}},
+		{"host", ask.Host != "" && ask.From == "", []planner.AskAction{planner.AskMigrate, planner.AskScanBackups}},
 		{"name", ask.Name != "", []planner.AskAction{
 			planner.AskSnapshot, planner.AskRevert, planner.AskRestore, planner.AskScanBackups,
 		}},
 		{"disk", ask.Disk != "", []planner.AskAction{planner.AskRestore}},
+		{"from", ask.From != "", []planner.AskAction{planner.AskRestore}},
+		{"snapshot", ask.Snapshot != "", []planner.AskAction{planner.AskRestore}},
 	} {
 		if field.given && !slices.Contains(field.of, planner.AskAction(ask.Action)) {
 			return &wire.Error{
