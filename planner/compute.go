@@ -103,8 +103,9 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	// Plan the storage work, which depends on where instances will be.
 	snapshot.Reconcile(given, holds, hosts, out)
 	volumes.Reconcile(found.Kept)
-	snapshot.Backups(given, out, found.Kept, backingUp)
+	snapshot.Backups(given, out, onlyChosen(given, found.Kept), backingUp)
 	images.Precache(given, holds, hosts, out)
+	dropUnneededClaims(given, out)
 
 	// Order the jobs and complete the plan.
 	order.Jobs(given, hosts, picker, out)

@@ -33,12 +33,16 @@ func Precache(given *input.Given, holds input.Holds, hosts *fleet.Hosts, out *dr
 	}
 	for i := range given.Spec.Images {
 		image := &given.Spec.Images[i]
-		if image.Precache == nil || !given.Owns(image.Address) {
+		if image.Precache == nil || !given.Owns(image.Address) || given.Excludes(image.Address) {
 			continue
 		}
+		chosen := given.Chooses(image.Address) || given.IsNeeded(image.Address)
 		var jobs []*draft.Job
 		copies := &upload{}
 		for _, h := range hosts.All {
+			if !chosen && !given.Chooses(h.Address()) || given.Excludes(h.Address()) {
+				continue
+			}
 			for _, pool := range PrecachePools(given, holds, image, h) {
 				loc := locationOf(given.ImageContent(image.Address), h.Ordinal, pool)
 				if present[loc] || left <= 0 {

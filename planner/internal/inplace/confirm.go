@@ -18,7 +18,7 @@ import (
 // returns true if nothing more may be planned for the instance.
 func (u *Updater) ExpireResize(inst *fleet.Instance) bool {
 	end, at := EndOfWindow(inst.Want, inst.Have)
-	if inst.Have.Kept == nil || at.After(u.given.Now) || u.given.Leaves(plan.ReasonWindow) {
+	if inst.Have.Kept == nil || at.After(u.given.Now) || u.given.LeavesAt(inst.Address(), plan.ReasonWindow) {
 		return false
 	}
 	reason := state.Reason{Code: plan.ReasonWindow, Message: "nobody has said anything until " + phrase.Time(at)}

@@ -32,7 +32,7 @@ func (u *Updater) updateNICs(inst *fleet.Instance) {
 	}
 	reason := state.Reason{Code: plan.ReasonNetwork, Message: "its network changed"}
 	if !edited {
-		if u.given.Leaves(plan.ReasonFoundChanged) {
+		if u.given.LeavesAt(inst.Address(), plan.ReasonFoundChanged) {
 			return
 		}
 		reason = state.Reason{Code: plan.ReasonFoundChanged, Message: "found plugged in elsewhere on the host"}

@@ -107,7 +107,7 @@ func (u *Updater) updateDefinition(inst *fleet.Instance) {
 		j.Change.Attributes = []plan.AttributeChange{
 			{Name: "address", Old: string(was), New: string(inst.Have.Address)},
 		}
-	case len(diffs) > 0 && !u.given.Leaves(plan.ReasonFoundChanged):
+	case len(diffs) > 0 && !u.given.LeavesAt(inst.Address(), plan.ReasonFoundChanged):
 		j := u.draft.Act(inst, state.Redefine, plan.ActUpdate,
 			state.Reason{
 				Code: plan.ReasonFoundChanged, Message: "found changed on the host: " + strings.Join(diffs, "; "),

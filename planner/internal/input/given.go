@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/refs"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -42,6 +43,9 @@ type cache struct {
 	imageContents map[spec.Address]string
 	snapshotNames map[string][]string // instances, by the snapshot name that is requested for them
 	heads         map[string]uint64   // see state.State.Heads
+
+	targets, excluded refs.Selection
+	aliases           map[spec.Address][]spec.Address // the addresses that the proposal's moved blocks replace
 }
 
 // New returns the input of a planning run. obs may be nil.

@@ -4,7 +4,6 @@ import (
 	"maps"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner/internal/refs"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -21,14 +20,8 @@ func NewHolds(given *Given) Holds {
 	for _, a := range o.Hold {
 		listed[a] = true
 	}
-	// Excluded instances are held too, so that no edit of their host, network or group reaches them.
-	if len(o.Exclude) > 0 && !o.Destroy && !o.EditsOnly {
-		excluded := refs.Select(o.Exclude)
-		for _, in := range given.State.Instances.All() {
-			if excluded.HasAny([]spec.Address{in.Address}) {
-				listed[in.Address] = true
-			}
-		}
+	if given.IsLimited() {
+		holdUnchosen(given, listed)
 	}
 	if given.State.Level >= state.LevelClients {
 		holdUnaskedObjects(given, listed)
