@@ -240,11 +240,12 @@ func (t *transition) recordInstanceChange(op *Operation) {
 		in.Host = op.To
 		in.Generation++
 		t.recordAttachedVolumes(&in)
+		t.TakeOverAutostart(op, &in)
 		if op.Kind != Live {
 			in.releaseHotplugged()
 		}
 	case StartUp, Rescue, Unrescue:
-		in.Stopped = false
+		in.noteStarted()
 	case Stop:
 		in.Stopped = true
 		in.releaseHotplugged()

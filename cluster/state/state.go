@@ -211,6 +211,8 @@ type Instance struct {
 	Setup *Setup `json:"setup,omitempty"`
 	// Found is set if the guest was adopted.
 	Found *Found `json:"found,omitempty"`
+	// Autostart is set if an adopted guest had libvirt's autostart until it moved. It needs LevelIdentity.
+	Autostart bool `json:"autostart,omitempty"`
 }
 
 // Size is the resources that an instance takes on a host.

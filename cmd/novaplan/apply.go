@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
 	"github.com/novaplan/novaplan/cmd/novaplan/tuning"
+	"github.com/novaplan/novaplan/spec"
 )
 
 func newApply(c *cli.Context) *cobra.Command {
@@ -102,5 +103,11 @@ func runRecorded(
 	}
 	noteStackOf(c, flags.Asks)
 	flags.ParallelismSet = cmd.Flags().Changed("parallelism")
+	switch command {
+	case "start":
+		return apply.Power(cmd.Context(), c, dir, flags, command, spec.Running)
+	case "stop":
+		return apply.Power(cmd.Context(), c, dir, flags, command, spec.Stopped)
+	}
 	return apply.Recorded(cmd.Context(), c, dir, from, flags, command)
 }

@@ -38,7 +38,9 @@ func commandHint(name string) string {
 		return `write mode = "drain", "cordon" or "active" in the block of the host, then novaplan apply`
 	case "live-migration", "move", "mv":
 		return "novaplan migrate moves an instance to another host; a moved block gives it another name"
-	case "start", "stop", "pause", "suspend", "resume", "shutdown":
+	case "shutdown", "poweroff":
+		return "novaplan stop ADDRESS shuts a guest down"
+	case "pause", "suspend", "resume":
 		return `write state = "running", "stopped", "paused" or "suspended" in the block of the instance, ` +
 			"then novaplan apply"
 	case "create", "boot", "run", "delete", "rm", "up", "down":

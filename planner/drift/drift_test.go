@@ -20,8 +20,8 @@ func TestPolicies(t *testing.T) {
 	want := map[Kind]state.DriftPolicy{
 		Stopped: "mend", Crashed: "mend", Saved: "mend", Renamed: "mend", Unfinished: "mend", Backup: "mend",
 		Paused: "report", IOError: "report", Running: "report", Redefined: "report", Missing: "report", Claim: "report",
-		Elsewhere: "report",
-		Unknown:   "report", Window: "mend", Disk: "report", Pool: "report", Network: "report", Host: "report",
+		Elsewhere: "report", Autostart: "mend",
+		Unknown: "report", Window: "mend", Disk: "report", Pool: "report", Network: "report", Host: "report",
 	}
 	if diff := cmp.Diff(want, defaults); diff != "" {
 		t.Errorf("defaults (-want +got):\n%s", diff)

@@ -177,6 +177,10 @@ func (f *finder) comparePower(in *state.Instance, d *planner.Domain) {
 	case (want.State == spec.Running || want.State == "" || want.State == spec.Rescued && in.Rescued()) && !in.Stopped:
 		switch d.Power {
 		case planner.PowerOff:
+			if d.MissesAutostart(in, want) {
+				f.add(Autostart, in.Address, "", "it has been off since its host booted")
+				return
+			}
 			f.add(Stopped, in.Address, "", "it is off")
 		case planner.PowerCrashed:
 			f.add(Crashed, in.Address, "", "it crashed")

@@ -17,6 +17,7 @@ type Kind string
 // The kinds of difference.
 const (
 	Stopped    Kind = "stopped"    // a guest that should run is off
+	Autostart  Kind = "autostart"  // an adopted guest that had autostart has been off since its host booted
 	Crashed    Kind = "crashed"    // a guest that should run crashed
 	Saved      Kind = "saved"      // a guest that should run has its memory saved on its host
 	Paused     Kind = "paused"     // a guest that should run has its vCPUs stopped
@@ -51,6 +52,7 @@ type treatment struct {
 // kinds lists every kind, in the order of display.
 var kinds = []treatment{
 	{kind: Stopped, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundStopped}},
+	{kind: Autostart, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundRebooted}},
 	{kind: Crashed, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundCrashed}},
 	{kind: Saved, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundSaved}},
 	{kind: Paused, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundPaused}},

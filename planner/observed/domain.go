@@ -14,6 +14,8 @@ type Domain struct {
 	Persistent  bool
 	Migrating   bool
 	Held        bool // something on the host has its lock; see hypervisor.Domain
+	Autostart   bool // libvirt starts it with its host
+	Unstarted   bool // an adopted guest has been off since its host booted, or since it was defined
 	SPICE       bool // it serves SPICE, or will once it is started
 	VCPUs       int
 	MemoryMiB   int64
@@ -45,6 +47,12 @@ func (d *Domain) OtherDisks(in *state.Instance) []state.OtherDisk {
 		use.Live = d.Disks
 	}
 	return in.OtherDisks(use)
+}
+
+// MissesAutostart reports whether the guest would run if libvirt had started it with its host, and nothing else will
+// start it.
+func (d *Domain) MissesAutostart(in *state.Instance, want *spec.Instance) bool {
+	return d.Unstarted && want.OnPoweroff == spec.OffLeave && in.StartsWithHost()
 }
 
 // Plug is the bridge, libvirt network or device that a NIC is plugged into.

@@ -89,10 +89,12 @@ type Domain struct {
 	// Held is set when a call on the host holds the domain's lock and doesn't release it. The domain can't be changed
 	// then, Migrating is unknown, and Power is the last state that the host knew.
 	Held bool `json:"held,omitempty"`
+	// Unstarted is set if an adopted guest is off, and has not run since it was defined or since the hypervisor started.
+	Unstarted bool `json:"unstarted,omitempty"`
 	// Digest is the Found.Digest of a domain whose stamp says that it is adopted.
 	Digest string `json:"digest,omitempty"`
 	// Next is the hardware that an active domain will have after its next start, if that differs from its current
-	// hardware. GetDomain may omit it.
+	// hardware.
 	Next *Hardware `json:"next,omitempty"`
 }
 

@@ -67,9 +67,24 @@ func (a Adoptions) selects(h *spec.Host, d *hypervisor.Domain, brief bool) (gene
 	if in == nil || in.Found == nil {
 		return 0, !stamped
 	}
-	changed := d.Digest != in.Found.Digest || len(in.Found.Document) == 0
+	changed := d.Digest != in.Found.Digest || len(in.Found.Document) == 0 ||
+		a.tracksAutostart() && (d.Autostart != in.Found.Autostart || in.Found.MovedOff && d.Power.Active())
 	return in.Generation, a.record.Busy(in.Address) == nil &&
 		(changed || !brief && (len(in.Found.Obstacles) > 0 || h.Mode == spec.ModeDrain))
+}
+
+// tracksAutostart reports whether the record can hold what noteAutostart adds. One that has no level yet gets the newest.
+func (a Adoptions) tracksAutostart() bool {
+	return a.record.Level == 0 || a.record.Level >= state.LevelIdentity
+}
+
+// noteAutostart completes an inspection with what tells whether the guest starts with its host.
+func (a Adoptions) noteAutostart(host spec.Address, d *hypervisor.Domain, found *state.Found) {
+	if a.tracksAutostart() {
+		in := a.recorded(host, d.UUID)
+		found.Autostart = d.Autostart
+		found.MovedOff = in != nil && in.Found != nil && in.Found.MovedOff && !d.Power.Active()
+	}
 }
 
 // inspectDomains fills in Inspected. It fails only if the host doesn't respond.
@@ -86,6 +101,7 @@ func (ob Observer) inspectDomains(
 			return err
 		}
 		seen := convertFound(&found)
+		ob.Adoptions.noteAutostart(h.Address, &domains[i], &seen.Found)
 		if seen.Generation = generation; err != nil {
 			seen = &planner.Inspection{Error: err.Error()}
 		}

@@ -12,8 +12,17 @@ func forgetSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Check the domain's stamp, if the domain still exists.",
 			Is: isForgotten, Do: doNothing},
+		{Name: "autostart", Does: "Switch autostart on again if a move has switched it off.", Is: isForgotten,
+			Do: giveAutostartBack},
 		{Name: "unstamp", Does: "Remove the stamp.", Is: isForgotten, Do: unstamp},
 	}
+}
+
+func giveAutostartBack(ctx context.Context, r *Runner) error {
+	if !r.inst.Autostart {
+		return nil
+	}
+	return r.setAutostart(ctx, r.inst.Host, true)
 }
 
 // unstamp removes this instance's stamp from its domain, and leaves any other.

@@ -66,9 +66,6 @@ func (r *Runner) checkRoomToMigrate(ctx context.Context, to place, d state.Disk,
 	return r.checkRoomToMove(ctx, to, disks, hypervisor.PowerOff)
 }
 
-// stepAutostarted is committed before the autostart of an adopted guest is switched off.
-const stepAutostarted = "had autostart"
-
 // autostartStep comes just before an adopted guest is defined on a second host. If its first host booted then, the
 // guest could run on both.
 func autostartStep() Step {
@@ -82,13 +79,13 @@ func autostartStep() Step {
 			return err == nil && (d == nil || !d.Autostart), err
 		},
 		Do: func(ctx context.Context, r *Runner) error {
-			if err := r.commitStep(ctx, stepAutostarted); err != nil {
+			if err := r.commitStep(ctx, state.StepAutostarted); err != nil {
 				return err
 			}
 			return r.setAutostart(ctx, r.op.From, false)
 		},
 		Undo: func(ctx context.Context, r *Runner) error {
-			if !r.isCommitted(stepAutostarted) {
+			if !r.isCommitted(state.StepAutostarted) {
 				return nil
 			}
 			return r.setAutostart(ctx, r.op.From, true)

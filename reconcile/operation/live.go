@@ -277,6 +277,7 @@ func (r *Runner) migratedInstance() state.Instance {
 	moved.Host = r.op.To
 	moved.Generation++
 	moved.Disks = r.destDisks()
+	r.env.Record.State().TakeOverAutostart(&r.op, &moved)
 	return moved
 }
 

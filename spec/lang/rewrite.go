@@ -1,6 +1,7 @@
 package lang
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +13,21 @@ import (
 
 // errProtected means that a file is write-protected, even though its folder may allow replacing it.
 var errProtected = errors.New("it is write-protected, so it stays as it is; chmod u+w lets fmt write it")
+
+// Write replaces the file by After, unless its content is no longer Before.
+func (f Formatted) Write() error {
+	now, err := os.ReadFile(f.Path)
+	if err == nil && !bytes.Equal(now, f.Before) {
+		err = errors.New("it was changed meanwhile")
+	}
+	if err == nil {
+		err = rewriteFile(f.Path, f.Before, f.After)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", f.Path, unwrapPathError(err))
+	}
+	return nil
+}
 
 // rewriteFile replaces the content of a file and preserves its owner, group, mode, attributes and links. It follows a
 // symbolic link. If a new file can preserve all of these, the replacement is atomic; otherwise the file is overwritten.

@@ -200,10 +200,11 @@ func (p *Plan) Empty() bool {
 func (p *Plan) Blocked() bool { return len(p.Errors) > 0 || len(p.Unplaced) > 0 }
 
 // LeftAsTheyAre returns the instances that differ from the spec although the plan has neither a change nor an error
-// for them: those that are frozen, and those that stay off.
+// for them: those that are frozen, missing or off. A fenced host stands for the guests that wait for it.
 func (p *Plan) LeftAsTheyAre() (addresses []string) {
 	for _, m := range p.Warnings {
-		if m.Code == "other-disks" || m.Code == "stays-off" || m.Code == "frozen" {
+		switch m.Code {
+		case "other-disks", "stays-off", "frozen", "missing", "fenced":
 			addresses = append(addresses, m.Address)
 		}
 	}

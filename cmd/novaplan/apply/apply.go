@@ -100,6 +100,11 @@ func (a *applier) attempt(ctx context.Context) (again bool, err error) {
 	if err := a.obtainApproval(ctx); err != nil {
 		return false, err
 	}
+	if a.opts.hasEdits() {
+		if err := a.opts.edits.Write(a.c); err != nil {
+			return false, err
+		}
+	}
 	r, err := a.execute(ctx)
 	if err != nil {
 		return false, err
@@ -131,6 +136,9 @@ func (a *applier) confirm(ctx context.Context) error {
 		return a.confirmPurge(ctx)
 	}
 	question := "Do this?"
+	if a.opts.hasEdits() {
+		question = "Make the edit, and do this?"
+	}
 	if a.command == "destroy" || a.opts.Destroy {
 		question = "Really terminate all of this?"
 		if stack := a.p.Session.Stack; stack != "" {

@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -22,6 +23,8 @@ type Options struct {
 	Purge          bool   // a destroy keeps nothing in the trash
 	confirmed      bool   // this plan is part of a purge that the user has already confirmed
 	ConfirmName    string // the fleet's name, which confirms a purge without a question
+
+	edits *specdir.Edits // are written once the plan is approved; may be nil
 }
 
 // qualifyAsks gives the addresses of one-off events the prefix of the session's stack. All must be of that stack.
@@ -36,6 +39,9 @@ func (o *Options) qualifyAsks(s *connect.Session) error {
 	}
 	return nil
 }
+
+// hasEdits reports whether approving the plan edits the folder.
+func (o *Options) hasEdits() bool { return o.edits != nil && len(o.edits.Lines) > 0 }
 
 // askCovers reports whether ask names the instance or its block.
 func askCovers(address string, ask wire.Ask) bool {

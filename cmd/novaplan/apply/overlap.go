@@ -13,7 +13,8 @@ func (a *applier) obtainApproval(ctx context.Context) error {
 	plan, request := a.p.Plan, a.p.Request
 	a.unattended = nil
 	switch {
-	case a.opts.Purge, !plan.Empty() && !a.opts.AutoApprove && !a.p.Saved && !a.opts.isImplicitlyApproved(plan):
+	case a.opts.hasEdits() && !a.opts.AutoApprove,
+		a.opts.Purge, !plan.Empty() && !a.opts.AutoApprove && !a.p.Saved && !a.opts.isImplicitlyApproved(plan):
 		return a.confirm(ctx)
 	case a.p.Saved, a.opts.confirmed, a.p.Session.Local != nil:
 		return nil

@@ -93,7 +93,7 @@ func describeGuest(g *discover.Guest, host string) string {
 	}
 	sentences += ". " + cmp.Or(strings.Join(disks, ", "), "It has no disk") + "."
 	if g.Domain.Autostart {
-		sentences += " It starts with its host until it is first moved."
+		sentences += " It starts with its host; once it was moved, a server or the next apply sees to that."
 	}
 	return sentences
 }

@@ -16,6 +16,7 @@ type Options struct {
 	Wide     bool   // one row for each change, with all its details
 	Concise  bool   // no details and reasons
 	Chosen   bool   // -target or -exclude limited the plan
+	Asked    bool   // the plan is for one-off events
 	Parallel int    // concurrent migrations, for the summary; 0 if unknown
 	Stack    string // the stack that a status is limited to, if any
 	Confined bool   // the reader was told only the names of hosts

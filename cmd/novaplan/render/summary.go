@@ -170,9 +170,10 @@ func (t *planText) writeNoChanges() {
 	case t.p.Destroy:
 		t.line("No changes. Nothing that was applied is left to terminate.")
 	case len(t.p.LeftAsTheyAre()) > 0:
-		left := t.p.LeftAsTheyAre()
-		t.line("No changes, but %s not as the spec says: see above (seen %s).",
-			describeLeft(left), Ago(t.observationAge()))
+		t.line("No changes, but not every guest is as the spec says: see the warnings above (seen %s).",
+			Ago(t.observationAge()))
+	case t.o.Asked:
+		t.line("No changes: nothing has to be done for that.")
 	case t.o.Chosen:
 		t.line("No changes to what was chosen with -target or -exclude (seen %s). The rest wasn't looked at.",
 			Ago(t.observationAge()))
@@ -180,13 +181,6 @@ func (t *planText) writeNoChanges() {
 		t.line("No changes. The fleet matches the spec (%s, %s, seen %s).",
 			Count(s.Hosts, "host"), Count(s.Instances, "instance"), Ago(t.observationAge()))
 	}
-}
-
-func describeLeft(addresses []string) string {
-	if len(addresses) == 1 {
-		return addresses[0] + " is"
-	}
-	return Count(len(addresses), "instance") + " are"
 }
 
 func pronoun(n int) string {

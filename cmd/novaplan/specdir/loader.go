@@ -21,6 +21,8 @@ type Loader struct {
 	Limits   Limits // zero fields take their defaults
 	// Change makes EvaluateInChild return the spec that the folder would have after it, and set Result.Outcome.
 	Change *whatif.Change
+	// Overlay replaces the content of files in an evaluation in this process; see Edits.
+	Overlay map[string][]byte
 	// Catalog supplies the blocks of other stacks. Without it no folder is a tenant's.
 	Catalog CatalogFunc
 	// KeepCatalog stores the catalog in the folder, for ReadKeptCatalog.
@@ -38,6 +40,7 @@ func (l *Loader) effectiveLimits() Limits {
 
 func (l *Loader) langOptions(c *cli.Context) (lang.Options, error) {
 	o := lang.Options{Vars: map[string]string{}, VarFiles: l.VarFiles, Env: c.Env, Version: c.Build.Release}
+	o.Overlay = l.Overlay
 	for _, v := range l.Vars {
 		name, value, ok := strings.Cut(v, "=")
 		if !ok || name == "" {

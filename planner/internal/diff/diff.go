@@ -169,7 +169,10 @@ func (c *comparison) sortExisting(inst *fleet.Instance) {
 		c.keep(inst)
 		return
 	}
-	if ask := c.given.AskFor(inst.Address()); ask != nil {
+	if ask := c.given.AskFor(inst.Address()); ask != nil && (ask.Action == plan.AskStart || ask.Action == plan.AskStop) {
+		oneoff.Power(c.given, c.draft, inst, ask)
+		return
+	} else if ask != nil {
 		oneoff.Answer(c.given, c.hosts, c.updater, c.draft, inst, ask)
 		if inst.MoveAsk != nil {
 			c.result.Moves = append(c.result.Moves, inst)
@@ -213,7 +216,11 @@ func (c *comparison) sortHostless(in *spec.Instance) {
 // sortShelved puts a shelved instance into Unshelving if the spec wants it back and nothing prevents that.
 func (c *comparison) sortShelved(in *spec.Instance, s *state.Shelved) {
 	if ask := c.given.AskFor(in.Address); ask != nil {
-		c.draft.Fail(plan.Message{Code: plan.CodeTransition, Address: in.Address, Source: in.Source, Blocks: true,
+		code := plan.CodeTransition
+		if ask.Action == plan.AskStart || ask.Action == plan.AskStop {
+			code = plan.CodeOtherState
+		}
+		c.draft.Fail(plan.Message{Code: code, Address: in.Address, Source: in.Source, Blocks: true,
 			Summary: fmt.Sprintf("%s can't %s: it is shelved", in.Address, ask.Action),
 			Detail:  []string{`Write state = "running" and apply that first.`}})
 		return

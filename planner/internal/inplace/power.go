@@ -45,7 +45,8 @@ func (u *Updater) ensureRunning(inst *fleet.Instance) {
 		if u.isStateEdited(inst) && guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "resume") {
 			return
 		}
-		if !u.isStateEdited(inst) && u.given.Leaves(plan.ReasonFoundSaved) {
+		if !u.isStateEdited(inst) && u.given.LeavesAt(inst.Address(), plan.ReasonFoundSaved) {
+			u.warnStaysOff(inst)
 			return
 		}
 		u.draft.Act(inst, state.StartUp, plan.ActResume,
@@ -68,9 +69,30 @@ func (u *Updater) start(inst *fleet.Instance) {
 	if inst.Domain.Power == observed.PowerCrashed {
 		reason = state.Reason{Code: plan.ReasonFoundCrashed, Message: "the guest crashed"}
 	}
-	if !u.staysOff(inst, reason.Code) {
-		u.draft.Act(inst, state.StartUp, plan.ActStart, reason)
+	staysOff := u.staysOff(inst, reason.Code)
+	if inst.Domain.MissesAutostart(inst.Have, inst.Want) {
+		reason = state.Reason{Code: plan.ReasonFoundRebooted, Message: "it had autostart, and its host has booted"}
+		staysOff = u.given.Leaves(reason.Code)
 	}
+	if staysOff || !u.given.Chooses(inst.Address()) {
+		u.warnStaysOff(inst)
+		return
+	}
+	u.draft.Act(inst, state.StartUp, plan.ActStart, reason)
+}
+
+// warnStaysOff tells the user of a guest that should run, and that the plan doesn't start.
+func (u *Updater) warnStaysOff(inst *fleet.Instance) {
+	a := inst.Address()
+	if u.given.Options.Unasked || !u.given.Chooses(a) || u.given.ObjectOf(a) != nil {
+		return
+	}
+	u.draft.Warn(plan.Message{Code: plan.CodeStaysOff, Address: a, Source: inst.Source(),
+		Summary: fmt.Sprintf("%s should run, but is off, and no apply starts it", a),
+		Detail: []string{
+			"`novaplan start ADDRESS` starts it, and `novaplan stop ADDRESS` notes that it is meant to be off.",
+			"Its on_poweroff or on_crash, or else the cluster's drift policy, decides about such guests.",
+		}})
 }
 
 // staysOff reports whether a guest that went off by itself is left off. Its block takes precedence over the cluster's
@@ -100,13 +122,15 @@ func (u *Updater) unpause(inst *fleet.Instance) {
 		return
 	}
 	if inst.Domain.PauseReason == observed.PausedByIOError {
-		u.handleIOError(inst)
+		if u.given.Chooses(inst.Address()) {
+			u.handleIOError(inst)
+		}
 		return
 	}
 	if u.isStateEdited(inst) && guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "resume") {
 		return
 	}
-	if !u.isStateEdited(inst) && u.given.Leaves(plan.ReasonFoundPaused) {
+	if !u.isStateEdited(inst) && u.given.LeavesAt(inst.Address(), plan.ReasonFoundPaused) {
 		return
 	}
 	u.draft.Act(inst, state.Resume, plan.ActResume, u.resumeReason(inst, plan.ReasonFoundPaused, "it was found paused"))
@@ -160,7 +184,7 @@ func (u *Updater) ensureStopped(inst *fleet.Instance) {
 		if inst.Have.Stopped {
 			reason = state.Reason{Code: plan.ReasonFoundRunning, Message: "it was found running and is wanted stopped"}
 		}
-		if u.given.Leaves(reason.Code) {
+		if u.given.LeavesAt(inst.Address(), reason.Code) {
 			return
 		}
 		u.draft.Act(inst, state.Stop, plan.ActStop, reason)

@@ -121,6 +121,9 @@ func forget(given *input.Given, out *draft.Draft, inst *fleet.Instance, keep *sp
 	}
 	reason := state.Reason{Code: plan.ReasonForgotten, Message: "removed without destroying" + phrase.At(keep.Source)}
 	details := []string{"the guest stays as it is, and is nobody's"}
+	if inst.Have.Autostart {
+		details = append(details, "it gets its autostart back")
+	}
 	if inst.Have.Kept != nil {
 		details = append(details,
 			"copies of its disks from before its last resize go to the trash for "+

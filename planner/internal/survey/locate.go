@@ -204,8 +204,15 @@ func (l *Locator) restoreMissing(inst *fleet.Instance) bool {
 			}})
 		return false
 	}
-	if l.given.Leaves(plan.ReasonFoundMissing) ||
-		!l.CheckNameFree(inst.Address(), inst.Source(), inst.Have.Domain, inst.Host) {
+	if l.given.LeavesAt(inst.Address(), plan.ReasonFoundMissing) {
+		if !l.given.Options.Unasked && l.given.Chooses(inst.Address()) {
+			l.draft.Warn(plan.Message{Code: plan.CodeStaysOff, Address: inst.Address(), Source: inst.Source(),
+				Summary: fmt.Sprintf("%s is missing on %s, and the cluster's drift policy ignores that",
+					inst.Address(), inst.Host.Name())})
+		}
+		return false
+	}
+	if !l.CheckNameFree(inst.Address(), inst.Source(), inst.Have.Domain, inst.Host) {
 		return false
 	}
 	l.draft.Act(inst, state.RestoreDomain, plan.ActRestore,

@@ -29,6 +29,7 @@ type domain struct {
 	Starts     int       // boot count, which a migration preserves
 
 	Autostart bool              `json:",omitempty"`
+	Unstarted bool              `json:",omitempty"` // see hypervisor.Domain
 	Mirrors   map[string]mirror `json:",omitempty"` // by the path of the copy
 
 	Moving *migrationState `json:",omitempty"` // the outgoing migration, if any
@@ -66,6 +67,7 @@ func (d *domain) describe() hypervisor.Domain {
 	}
 	if def.Stamp.Adopted {
 		_, out.Digest = documentOf(d.Def)
+		out.Unstarted = d.Unstarted && !d.Power.Active()
 	}
 	return out
 }
@@ -175,7 +177,7 @@ func (h *host) define(t *txn, def hypervisor.Definition) (err error) {
 	d := h.domains[def.UUID]
 	switch {
 	case d == nil:
-		d = &domain{Power: hypervisor.PowerOff, Deaf: h.Deaf}
+		d = &domain{Power: hypervisor.PowerOff, Deaf: h.Deaf, Unstarted: def.Stamp.Adopted}
 		h.domains[def.UUID] = d
 		h.names[def.Name] = def.UUID
 	case d.Def.Name != def.Name:

@@ -234,7 +234,7 @@ func (t *txn) powerOff(h *host, uuid string, d *domain, power hypervisor.Power) 
 	h.disconnectConsole(uuid)
 	h.disconnectViewers(uuid)
 	d.Power, d.Reason, d.Live = power, "", nil
-	d.ShutdownAt, d.Pressed, d.Quiesced = time.Time{}, false, false
+	d.ShutdownAt, d.Pressed, d.Quiesced, d.Unstarted = time.Time{}, false, false, false
 	if !d.Persistent {
 		h.removeDomain(uuid)
 	}
@@ -246,6 +246,10 @@ func (h *host) powerOffAll(t *txn) {
 	for _, uuid := range slices.Sorted(maps.Keys(h.domains)) {
 		if d := h.domains[uuid]; d != nil && d.Power.Active() {
 			t.powerOff(h, uuid, d, hypervisor.PowerOff)
+		}
+		if d := h.domains[uuid]; d != nil && d.Def.Stamp.Adopted {
+			d.Unstarted = true
+			t.logDomain(h, uuid)
 		}
 	}
 }

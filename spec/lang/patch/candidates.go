@@ -2,6 +2,7 @@ package patch
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 
 	"github.com/novaplan/novaplan/spec/hcltext"
+	"github.com/novaplan/novaplan/spec/whatif"
 )
 
 // splice replaces a range of a file.
@@ -29,6 +31,13 @@ func (s splice) applyTo(src []byte) []byte {
 	return slices.Concat(src[:s.at.Start.Byte], []byte(text), src[s.at.End.Byte:])
 }
 
+func (s splice) describe() whatif.Edit {
+	return whatif.Edit{
+		File: s.at.Filename, Line: s.at.Start.Line, Text: s.shown,
+		Instruction: fmt.Sprintf("In %s, line %d, %s:", s.at.Filename, s.at.Start.Line, s.verb),
+	}
+}
+
 func between(file string, start, end hcl.Pos) hcl.Range {
 	return hcl.Range{Filename: file, Start: start, End: end}
 }
@@ -37,14 +46,19 @@ func between(file string, start, end hcl.Pos) hcl.Range {
 // one works with any expression.
 func (e *editor) candidates() []splice {
 	name, value := e.change.Attribute()
-	condition := "" // selects the subject among the hosts of its block
+	return e.candidatesFor(name, value, `"active"`)
+}
+
+// candidatesFor is candidates for any attribute. fallback is its value where it isn't written.
+func (e *editor) candidatesFor(name, value, fallback string) []splice {
+	condition := "" // selects the subject among the elements of its block
 	if iterator, key := hcltext.KeyOf(e.change.Address); iterator != "" {
 		condition = iterator + " == " + key
 	}
 	attribute := e.block.Body.Attributes[name]
 	if attribute == nil {
 		if condition != "" {
-			value = condition + " ? " + value + ` : "active"`
+			value = condition + " ? " + value + " : " + fallback
 		}
 		return []splice{e.addAttribute(name + " = " + value), e.addFirstAttribute(name + " = " + value)}
 	}
@@ -62,7 +76,7 @@ func (e *editor) candidates() []splice {
 					e.replaceLiteral(x.TrueResult, value))
 			}
 		case *hclsyntax.FunctionCallExpr:
-			if x.Name == "contains" && len(x.Args) == 2 && e.change.Mode != "" {
+			if x.Name == "contains" && len(x.Args) == 2 && name != "count" {
 				found = append(found, e.toggleInList(x.Args[0], x.Args[1])...)
 			}
 		}

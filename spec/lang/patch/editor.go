@@ -30,8 +30,17 @@ type editor struct {
 }
 
 func newEditor(base *lang.Folder, c whatif.Change) (*editor, error) {
-	e := &editor{change: c, files: base.Saved(), parsed: map[string]*hclsyntax.Body{}, key: cty.DynamicVal}
 	attribute, _ := c.Attribute()
+	e, err := editorAt(base, c, attribute)
+	if err == nil && c.Mode == "" && e.block.Body.Attributes["for_each"] != nil {
+		return nil, fmt.Errorf("%s has for_each there", c.Address)
+	}
+	return e, err
+}
+
+// editorAt returns an editor for an attribute of the block that defines the subject of c.
+func editorAt(base *lang.Folder, c whatif.Change, attribute string) (*editor, error) {
+	e := &editor{change: c, files: base.Saved(), parsed: map[string]*hclsyntax.Body{}, key: keyOf(c.Address)}
 	at := base.Locate(c.Address, attribute)
 	host := slices.IndexFunc(base.Spec.Hosts, func(h spec.Host) bool { return h.Address == c.Address })
 	if at == nil || c.Mode != "" && host < 0 {
@@ -45,17 +54,21 @@ func newEditor(base *lang.Folder, c whatif.Change) (*editor, error) {
 			e.block = b
 		}
 	}
-	switch {
-	case e.block == nil:
+	if e.block == nil {
 		return nil, fmt.Errorf("%s is JSON or isn't plain UTF-8", at.Filename)
-	case c.Mode == "" && e.block.Body.Attributes["for_each"] != nil:
-		return nil, fmt.Errorf("%s has for_each there", c.Address)
-	}
-	_, key := hcltext.KeyOf(c.Address)
-	if expr, diags := hclsyntax.ParseExpression([]byte(key), "", hcl.InitialPos); !diags.HasErrors() {
-		e.key, _ = expr.Value(nil) // It is a literal.
 	}
 	return e, nil
+}
+
+// keyOf returns the each.key or count.index of an address. It is unknown if there is none.
+func keyOf(a spec.Address) cty.Value {
+	_, key := hcltext.KeyOf(a)
+	expr, diags := hclsyntax.ParseExpression([]byte(key), "", hcl.InitialPos)
+	if diags.HasErrors() {
+		return cty.DynamicVal
+	}
+	value, _ := expr.Value(nil) // It is a literal.
+	return value
 }
 
 // parse returns the body of a file, which is empty unless the file is in native syntax.

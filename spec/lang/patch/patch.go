@@ -1,6 +1,6 @@
 // Package patch finds the edit of a folder's files that brings about a whatif.Change. It guesses candidates from the
 // syntax and evaluates each, so the returned spec is always that of the returned edit. It writes nothing.
-// Begin at Find.
+// Begin at Find, or at SetState for the state of an instance.
 package patch
 
 import (
@@ -91,10 +91,7 @@ func outcomeOfMistakes(diags hcl.Diagnostics) *whatif.Outcome {
 }
 
 func (e *editor) outcomeOf(s splice, edited *spec.Spec) *whatif.Outcome {
-	out := &whatif.Outcome{Certainty: whatif.Exact, Spec: edited, Patch: e.patchOf(s), Edits: []whatif.Edit{{
-		File: s.at.Filename, Line: s.at.Start.Line, Text: s.shown,
-		Instruction: fmt.Sprintf("In %s, line %d, %s:", s.at.Filename, s.at.Start.Line, s.verb),
-	}}}
+	out := &whatif.Outcome{Certainty: whatif.Exact, Spec: edited, Patch: e.patchOf(s), Edits: []whatif.Edit{s.describe()}}
 	if s.overrides {
 		out.Notef("The edit overrides the expression that sets this value now, for %s only.", e.change.Address)
 	}

@@ -1,0 +1,27 @@
+package state
+
+// StepAutostarted is committed before a migration switches off the autostart of an adopted guest.
+const StepAutostarted = "had autostart"
+
+// StartsWithHost reports whether an adopted guest is to be started once its host has booted.
+func (in *Instance) StartsWithHost() bool {
+	return in.Found != nil && !in.Found.MovedOff && (in.Autostart || in.Found.Autostart)
+}
+
+// TakeOverAutostart notes in a copy of an adopted guest that op has moved it, and left libvirt's autostart off.
+func (st State) TakeOverAutostart(op *Operation, in *Instance) {
+	if in.Found == nil || st.Level < LevelIdentity {
+		return
+	}
+	in.Autostart = in.Autostart || op.hasStep(StepAutostarted) || op.Kind.FromDead() && in.Found.Autostart
+	in.Found = new(*in.Found)
+	in.Found.Autostart, in.Found.MovedOff = false, in.Autostart && op.Kind == Cold && !op.hasStep("was-on")
+}
+
+// noteStarted notes in a copy of an instance that it has been started.
+func (in *Instance) noteStarted() {
+	if in.Stopped = false; in.Found != nil && in.Found.MovedOff {
+		in.Found = new(*in.Found)
+		in.Found.MovedOff = false
+	}
+}

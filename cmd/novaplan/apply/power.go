@@ -1,0 +1,73 @@
+package apply
+
+import (
+	"context"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Power starts or stops the instances of opts.Asks. Where the folder in dir or the spec in force wants another state
+// than goal, it edits the folder and applies those instances. For the others it is a one-off event.
+func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, command string, goal spec.Power) error {
+	if opts.AsApplied || !specdir.HasSpec(dir) || opts.Locate(c, dir, command).IsOtherStack(ctx) {
+		return Recorded(ctx, c, dir, wire.From{}, opts, command)
+	}
+	folder, err := opts.Source.Load(ctx, c, dir)
+	if err != nil {
+		c.Notef("To %s what the spec in force allows, whatever the files say: -as-applied.", command)
+		return err
+	}
+	targeted, addresses := *opts, []spec.Address(nil)
+	for _, ask := range opts.Asks {
+		addresses, targeted.Target = append(addresses, spec.Address(ask.Instance)), append(targeted.Target, ask.Instance)
+	}
+	if targeted.edits, err = opts.EditStates(ctx, c, folder, addresses, goal); err != nil {
+		return err
+	}
+	if len(targeted.edits.Lines) == 0 && !needsFolder(previewEvent(ctx, c, dir, opts, command)) {
+		return Recorded(ctx, c, dir, wire.From{}, opts, command)
+	}
+	for _, line := range targeted.edits.Lines {
+		c.Notef("%s", line)
+	}
+	if len(targeted.edits.Lines) > 0 {
+		c.Notef("With that edit, this is the plan:\n")
+	}
+	targeted.Asks, targeted.Overlay = nil, targeted.edits.Overlay
+	if err := Folder(ctx, c, dir, &targeted, command); err != nil {
+		return err
+	}
+	if rest := previewEvent(ctx, c, dir, opts, command); rest != nil && rest.Empty() && !rest.Blocked() {
+		return nil
+	}
+	return Recorded(ctx, c, dir, wire.From{}, opts, command) // An apply leaves some guests as they are.
+}
+
+// previewEvent returns the plan of the one-off events under the spec in force, or nil. Recorded reports what fails here.
+func previewEvent(ctx context.Context, c *cli.Context, dir string, opts *Options, command string) *wire.Plan {
+	s, err := connect.OpenShared(ctx, opts.Locate(c, dir, command), reconcile.Options{Parallelism: opts.Parallelism})
+	if err != nil {
+		return nil
+	}
+	defer s.Close()
+	asked := Options{Options: planning.Options{Asks: slices.Clone(opts.Asks)}}
+	if asked.qualifyAsks(s) != nil {
+		return nil
+	}
+	plan, _ := s.Plan(ctx, wire.PlanRequest{Options: asked.ToWire()})
+	return plan
+}
+
+// needsFolder reports whether an event is refused only because the spec in force wants another state.
+func needsFolder(plan *wire.Plan) bool {
+	return plan != nil &&
+		slices.ContainsFunc(plan.Errors, func(m wire.Message) bool { return m.Code == planner.CodeOtherState })
+}

@@ -1,0 +1,31 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+)
+
+const powerLong = `
+
+If the folder gives an instance another state, the command shows the edit of that word and the plan for that instance,
+as with -target. Once you agree, it writes the edit and applies it. An address may be that of a whole block.`
+
+func newStart(c *cli.Context) *cobra.Command {
+	cmd := newOneOff(c, "start ADDRESS...", "Start guests, and say so in the folder", func(*wire.Ask) {})
+	cmd.Long = `Start boots guests that are off, including those that on_poweroff = "leave" keeps every apply from starting.
+A suspended or paused guest is resumed.` + powerLong
+	cmd.Example = `  novaplan start instance.mail
+  novaplan start 'instance.web[2]' -auto-approve`
+	return cmd
+}
+
+func newStop(c *cli.Context) *cobra.Command {
+	cmd := newOneOff(c, "stop ADDRESS...", "Shut guests down, and say so in the folder", func(*wire.Ask) {})
+	cmd.Long = `Stop shuts guests down. One that doesn't shut down within its shutdown_timeout has its power cut.` +
+		powerLong
+	cmd.Example = `  novaplan stop instance.mail
+  novaplan stop 'instance.web[2]' -auto-approve`
+	return cmd
+}

@@ -1,0 +1,55 @@
+package oneoff
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Power plans to start or stop a guest whose block wants that already. Otherwise the next plan would undo it.
+func Power(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
+	goal, power := spec.Running, inst.Domain.Power
+	if ask.Action == plan.AskStop {
+		goal = spec.Stopped
+	}
+	switch {
+	case cmp.Or(inst.Want.State, spec.Running) != goal:
+		refuseOtherState(given, out, inst, ask, goal)
+	case power == fleet.PowerFor(goal), goal == spec.Stopped && power == observed.PowerCrashed:
+		out.Warn(plan.Message{Code: plan.CodeTransition, Address: inst.Address(),
+			Summary: fmt.Sprintf("%s is %s already", inst.Address(), goal)})
+	case guard.RefuseLocked(out, inst, inst.Want.Locked, string(ask.Action)):
+	case goal == spec.Stopped && power == observed.PowerRunning:
+		out.Act(inst, state.Stop, plan.ActStop, draft.AskReason(ask))
+	case goal == spec.Stopped:
+		guard.ReportWrongPower(out, inst, "be stopped", "running")
+	case power == observed.PowerSaved:
+		out.Act(inst, state.StartUp, plan.ActResume, draft.AskReason(ask))
+	case power == observed.PowerPaused && inst.Domain.PauseReason == "user":
+		out.Act(inst, state.Resume, plan.ActResume, draft.AskReason(ask))
+	case power == observed.PowerPaused: // A write error or a migration has paused it. Plans know what to do then.
+		guard.ReportWrongPower(out, inst, "be started", "off")
+	default:
+		out.Act(inst, state.StartUp, plan.ActStart, draft.AskReason(ask))
+	}
+}
+
+func refuseOtherState(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask, goal spec.Power) {
+	advice := fmt.Sprintf("Run `novaplan %s` in the folder that has its block, or write state = %q there and apply.",
+		ask.Action, goal)
+	if given.ObjectOf(inst.Address()) != nil {
+		advice = fmt.Sprintf("API clients own its stack: %s it with your OpenStack or EC2 client.", ask.Action)
+	}
+	out.Fail(plan.Message{Code: plan.CodeOtherState, Address: inst.Address(), Source: inst.Source(), Blocks: true,
+		Summary: fmt.Sprintf("%s can't %s: the spec in force says state = %q",
+			inst.Address(), ask.Action, cmp.Or(inst.Want.State, spec.Running)),
+		Detail: []string{advice}})
+}

@@ -1,0 +1,117 @@
+package reconcile_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// adoptWithAutostart adopts two guests with one disk each, as init declares them. The first has autostart.
+func (l *lab) adoptWithAutostart() {
+	for n := 1; n <= 2; n++ {
+		def := stranger(n)
+		def.Disks = def.Disks[:1]
+		l.wantAdopted(def)
+		l.spec.Instances[n-1].OnPoweroff, l.spec.Instances[n-1].OnCrash = spec.OffLeave, spec.OffLeave
+	}
+	l.must(l.world.OpenDirect("kvm1").SetAutostart(l.t.Context(), stranger(1).UUID, true))
+	l.apply()
+}
+
+func (l *lab) rebootHost(name string) {
+	l.world.SetCondition(name, sim.Down)
+	l.world.SetCondition(name, sim.Up)
+}
+
+func (l *lab) checkPower(when string, want ...hypervisor.Power) {
+	l.t.Helper()
+	for i, power := range want {
+		if d := l.domainOf(stranger(i + 1)); d.Power != power {
+			l.t.Errorf("%s, %s is %s\n%s", when, d.Name, d.Power, l.dump())
+		}
+	}
+}
+
+func inSharedLab(t *testing.T, test func(*lab)) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, true)
+		l.startController()
+		defer l.kill()
+		test(l)
+	})
+}
+
+func TestAutostartOutlivesAMove(t *testing.T) {
+	const on, off = hypervisor.PowerRunning, hypervisor.PowerOff
+	inSharedLab(t, func(l *lab) {
+		l.adoptWithAutostart()
+		drainFirst(l)
+		for _, ch := range l.plan().Changes {
+			if says := strings.Contains(strings.Join(ch.Details, " "), "autostart"); says != (ch.Address == "instance.old1") {
+				t.Errorf("the plan of the move: %+v", ch)
+			}
+		}
+		l.apply()
+		l.rebootHost("kvm2")
+		l.apply()
+		l.checkPower("after a reboot and an apply", on, off)
+		if p := l.plan(); !strings.Contains(messageOf(p.Warnings, planner.CodeStaysOff), "instance.old2 should run") {
+			t.Errorf("the warnings: %+v", p.Warnings)
+		}
+
+		l.must(l.world.OpenDirect("kvm2").DestroyDomain(t.Context(), stranger(1).UUID))
+		stop := l.startDriftController(driftcontrol.Options{})
+		time.Sleep(time.Hour)
+		l.checkPower("shut down by hand", off, off)
+		l.rebootHost("kvm2")
+		time.Sleep(time.Hour)
+		stop()
+		l.checkPower("after a reboot under a server", on, off)
+		if l.domainOf(stranger(1)).Autostart {
+			t.Error("libvirt's autostart is on while the guest is managed")
+		}
+
+		l.spec.Instances, l.spec.Removed = nil, []spec.Removed{{From: "instance.old1"}, {From: "instance.old2"}}
+		l.apply()
+		if !l.domainOf(stranger(1)).Autostart || l.domainOf(stranger(2)).Autostart {
+			t.Errorf("given back: %+v", l.world.Truth().Domains)
+		}
+	})
+}
+
+func TestAutostartOutlivesAnEvacuation(t *testing.T) {
+	inSharedLab(t, func(l *lab) {
+		l.adoptWithAutostart()
+		l.killHost(1)
+		l.apply()
+		l.rebootHost("kvm2")
+		l.apply()
+		if in := l.instanceOf(stranger(1)); in.Host != "host.kvm2" || l.runningByHost()["kvm2"] != 1 {
+			t.Errorf("it isn't back\n%s", l.dump())
+		}
+	})
+}
+
+// A new definition looks like a domain after a reboot, but a move must not start what somebody has shut down.
+func TestMoveStartsNoGuestThatWasOff(t *testing.T) {
+	inSharedLab(t, func(l *lab) {
+		l.adoptWithAutostart()
+		l.must(l.world.OpenDirect("kvm1").DestroyDomain(t.Context(), stranger(1).UUID))
+		drainFirst(l)
+		l.apply()
+		l.apply()
+		l.checkPower("after the drain", hypervisor.PowerOff)
+		l.do(planner.Ask{Action: planner.AskStart, Instance: "instance.old1"})
+		l.checkPower("after a start", hypervisor.PowerRunning)
+		l.rebootHost("kvm2")
+		l.apply()
+		l.checkPower("after a reboot", hypervisor.PowerRunning)
+	})
+}
