@@ -218,6 +218,7 @@ const (
 	CodeOtherDisks      = plan.CodeOtherDisks
 	CodeStaysOff        = plan.CodeStaysOff
 	CodeBackingUp       = plan.CodeBackingUp
+	CodeBackupFails     = plan.CodeBackupFails
 	CodeMissing         = plan.CodeMissing
 	CodeSmallerDisk     = plan.CodeSmallerDisk
 	CodeFirstBoot       = plan.CodeFirstBoot

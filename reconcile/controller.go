@@ -41,7 +41,8 @@ type Controller struct {
 	orphans      orphanedImages
 	parkedCauses sync.Map // the error with which each open operation was last parked, by its ID
 
-	approving chanMutex // serialises approvals and the work that must not overlap with one
+	approving       chanMutex // serialises approvals and the work that must not overlap with one
+	checkingFolders chanMutex // held while the folders for backups are looked at
 	// frozen is read-locked by each worker on a frozen instance, and write-locked by a takeover.
 	frozen      sync.RWMutex
 	driftStatus atomic.Pointer[drift.Status] // nil unless the drift controller is running
@@ -61,7 +62,7 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	c := &Controller{
 		rec: rec, opts: opts, log: opts.Log, hosts: newConnections(rec, drv), feed: newProgressFeed(),
 		loop:      newLoopStatus(),
-		approving: make(chanMutex, 1),
+		approving: make(chanMutex, 1), checkingFolders: make(chanMutex, 1),
 	}
 	c.env = &operation.Env{
 		Record: rec, Hosts: c.hosts, Images: opts.Images, Judge: recovery.Judge, Endpoint: opts.Endpoint,

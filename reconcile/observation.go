@@ -17,6 +17,7 @@ import (
 func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.Observed, error) {
 	defer c.hosts.hold()()
 	record := c.rec.State()
+	folders := c.checkBackupFolders(ctx, record, desired)
 	if desired.TenantName() != "" {
 		c.simulateNetworks(desired)
 		desired = nil
@@ -30,6 +31,7 @@ func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.
 	if err != nil {
 		return nil, err
 	}
+	seen.BackupFolders = folders
 	for address, h := range seen.Hosts {
 		if h.Reachable {
 			c.hosts.markSeen(address, seen.At)

@@ -31,6 +31,14 @@ type Backup struct {
 // Elsewhere reports whether the backups have a place of their own. b may be nil.
 func (b *Backup) Elsewhere() bool { return b != nil && (b.Pool != "" || b.Folder != "") }
 
+// Noun returns what messages call the copies that the block makes: "backup" or "scheduled snapshot".
+func (b *Backup) Noun() string {
+	if b.Elsewhere() {
+		return "backup"
+	}
+	return "scheduled snapshot"
+}
+
 // ChainLength returns FullEvery or its default.
 func (b *Backup) ChainLength() int { return cmp.Or(b.FullEvery, DefaultFullEvery) }
 

@@ -18,6 +18,8 @@ type Fleet struct {
 	Listed []string
 	// Images describes the images that were queried. A missing entry changes no decision.
 	Images map[spec.Address]Image
+	// BackupFolders says, by instance, why its folder on this controller would fail its next backup.
+	BackupFolders map[spec.Address]string
 }
 
 // Image holds the facts known about an image before it is fetched.

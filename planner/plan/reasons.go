@@ -104,6 +104,7 @@ const (
 	CodeOtherDisks      = "other-disks"       // the domain has other disks than recorded, as after an external snapshot
 	CodeStaysOff        = "stays-off"         // a guest that should run is off, and is left so
 	CodeBackingUp       = "backing-up"        // its operations start after the backup in progress
+	CodeBackupFails     = "backup-fails"      // its next backup or scheduled snapshot would fail
 	CodeMissing         = "missing"           // the domain is gone, but may be on another host
 	CodeSmallerDisk     = "smaller-disk"      // the flavor would shrink a disk
 	CodeFirstBoot       = "first-boot"        // a change that a guest reads at its first boot only

@@ -11,6 +11,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 	"time"
@@ -31,7 +32,7 @@ type Store interface {
 	Get(ctx context.Context, name string, w io.Writer) error
 	// List returns the lengths of the files by name.
 	List(ctx context.Context) (map[string]int64, error)
-	// ModTime returns when a file was last written, or the zero time if the store doesn't tell.
+	// ModTime returns when a file was last written.
 	ModTime(ctx context.Context, name string) (time.Time, error)
 	// Delete removes a file if it exists.
 	Delete(ctx context.Context, name string) error
@@ -49,11 +50,28 @@ type Folders struct {
 // Open returns the store of a folder. With create, it makes a missing one below Root. It never makes another: that may
 // be on a file system that isn't mounted.
 func (f Folders) Open(folder string, create bool) (Store, error) {
+	dir, creatable, err := f.locate(folder)
+	if err != nil {
+		return nil, err
+	}
+	if create && creatable {
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return nil, err
+		}
+	}
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		return nil, noFolder(dir)
+	}
+	return folderStore(dir), nil
+}
+
+// locate returns the path of a folder, and whether it may be made if it is missing: it is below Root, which exists.
+func (f Folders) locate(folder string) (dir string, creatable bool, err error) {
 	root, err := filepath.Abs(f.Root)
 	if f.Root == "" || err != nil {
-		return nil, errors.New("this controller has no folder for backups: set backup_dir in server.hcl")
+		return "", false, errors.New("this controller has no folder for backups: set backup_dir in server.hcl")
 	}
-	dir := filepath.FromSlash(folder)
+	dir = filepath.FromSlash(folder)
 	switch {
 	case f.Simulated:
 		dir = filepath.Join(root, filepath.Clean("/"+strings.ReplaceAll(dir, ":", "")))
@@ -63,17 +81,14 @@ func (f Folders) Open(folder string, create bool) (Store, error) {
 	below, err := filepath.Rel(root, dir)
 	inside := err == nil && filepath.IsLocal(below)
 	if !inside && !f.Anywhere {
-		return nil, fmt.Errorf("folder %s is not below the server's backup_dir", folder)
+		return "", false, fmt.Errorf("folder %s is not below the server's backup_dir: change one of them", folder)
 	}
-	if _, err := os.Stat(root); inside && create && (err == nil || f.Simulated) {
-		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return nil, err
-		}
-	}
-	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-		return nil, fmt.Errorf("the controller has no folder %s: make or mount it", dir)
-	}
-	return folderStore(dir), nil
+	_, err = os.Stat(root)
+	return dir, inside && (err == nil || f.Simulated), nil
+}
+
+func noFolder(dir string) error {
+	return fmt.Errorf("the controller has no folder %s: make or mount it", dir)
 }
 
 type folderStore string
@@ -179,7 +194,11 @@ func (s poolStore) List(ctx context.Context) (map[string]int64, error) {
 	return sizes, err
 }
 
-func (poolStore) ModTime(context.Context, string) (time.Time, error) { return time.Time{}, nil }
+func (s poolStore) ModTime(ctx context.Context, name string) (time.Time, error) {
+	file := path.Join(s.pool.Path, name)
+	infos, err := s.host.StatFiles(ctx, []string{file})
+	return time.Unix(0, infos[file].Modified), err
+}
 
 func (s poolStore) Delete(ctx context.Context, name string) error {
 	return disk.Delete(ctx, s.host, s.pool, name)

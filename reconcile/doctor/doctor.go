@@ -50,6 +50,7 @@ func Run(ctx context.Context, hosts Hosts, req Request) ([]planner.Check, error)
 	checks = append(checks, c.checkConfinement()...)
 	checks = append(checks, c.checkPlatforms(ctx)...)
 	checks = append(checks, c.checkGuestCPUs(ctx)...)
+	checks = append(checks, c.checkBackups(ctx)...)
 	return append(checks, perPair...), nil
 }
 

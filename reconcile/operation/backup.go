@@ -130,8 +130,7 @@ func (r *Runner) checkStoreIsThere(ctx context.Context, store backup.Store) erro
 	if err != nil || backup.HasAny(files, newest) {
 		return err
 	}
-	return fmt.Errorf("%w: %s lacks the backup %s: mount it; if that backup is really lost, "+
-		"`novaplan backup -verify %[3]s` records that, and backups go on", ErrInvalid, r.backupStore(), newest.ID)
+	return fmt.Errorf("%w: %w", ErrInvalid, backup.Unmounted(newest))
 }
 
 // describeBackup returns what is known of the backup before anything is copied, and checks that there is room.

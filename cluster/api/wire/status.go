@@ -26,6 +26,8 @@ type Status struct {
 	Snapshots []DiskSnapshot `json:"snapshots,omitempty"`
 	// Backups are those that are kept in pools and folders of their own, the oldest first.
 	Backups []Backup `json:"backups,omitempty"`
+	// BackupProblems lists why the next backup or scheduled snapshot of instances would fail.
+	BackupProblems []BackupProblem `json:"backup_problems,omitempty"`
 	// Volumes are disks that outlive the instances that they are attached to.
 	Volumes []Volume `json:"volumes,omitempty"`
 	// Folder describes the watched folder, if there is one.
@@ -36,6 +38,12 @@ type Status struct {
 	Keeping *Keeping `json:"keeping,omitempty"`
 	// LeftAlone lists the files that a takeover found and didn't adopt, with reasons and advice.
 	LeftAlone []string `json:"left_alone,omitempty"`
+}
+
+// BackupProblem is what keeps the backup block of an instance from working.
+type BackupProblem struct {
+	Instance string `json:"instance"`
+	Why      string `json:"why" doc:"what is wrong and what to do, for people"`
 }
 
 // Folder is the status of a watched folder.

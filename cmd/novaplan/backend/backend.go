@@ -58,7 +58,7 @@ func Open(conf Config) (*Backend, error) {
 		return nil, err
 	}
 	b := newLibvirt(conf, dir)
-	b.Source, b.Backups = store, conf.Backups
+	b.Source = store
 	b.FetchDigest = func(ctx context.Context, image spec.Image) (string, error) {
 		file, err := store.Fetch(ctx, image, nil)
 		return file.Digest, err
@@ -81,7 +81,7 @@ func OpenReadOnly(conf Config) (*Backend, error) {
 func newLibvirt(conf Config, imageDir string) *Backend {
 	return &Backend{
 		Driver: libvirt.New(libvirt.Options{}), Sizes: &disk.Sizer{Dir: imageDir, Open: conf.unseal},
-		Close: func() error { return nil },
+		Backups: conf.Backups, Close: func() error { return nil },
 	}
 }
 

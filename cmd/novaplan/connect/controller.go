@@ -128,7 +128,7 @@ type Record interface {
 // NewController returns a controller that carries out plans on an open record. Closing its session closes the
 // backend, but not the record.
 func NewController(rec Record, b *backend.Backend, opts reconcile.Options, loc Location) *Controller {
-	opts.Images, opts.Backups = b.Images, b.Backups
+	opts.Images = b.Images
 	c := newBaseController(rec, b, opts, loc)
 	c.serve(api.Ports{
 		Planner: c.Controller, Executor: c, Inspector: c.Controller, Consoles: c.Controller, Record: rec,
@@ -138,7 +138,7 @@ func NewController(rec Record, b *backend.Backend, opts reconcile.Options, loc L
 }
 
 func newBaseController(rec reconcile.Record, b *backend.Backend, opts reconcile.Options, loc Location) *Controller {
-	opts.Log, opts.Sizes = slog.New(slog.DiscardHandler), b.Sizes
+	opts.Log, opts.Sizes, opts.Backups = slog.New(slog.DiscardHandler), b.Sizes, b.Backups
 	st := rec.State()
 	c := &Controller{
 		Controller: reconcile.New(rec, b.Driver, opts), Record: rec, Backend: b, pipe: client.NewPipe(),

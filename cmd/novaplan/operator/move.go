@@ -4,10 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/archive"
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/connect"
@@ -26,6 +30,29 @@ func withdrawArchive(file string, cause error) error {
 		return fmt.Errorf("%w; the folder goes on, so %s must not be used: remove it (%w)", cause, file, err)
 	}
 	return fmt.Errorf("%w; nothing moved, the folder goes on", cause)
+}
+
+// adviseOnBackups says what servers need to go on with the backups in folders, if there are any.
+func adviseOnBackups(st state.State) string {
+	folders := map[string]bool{}
+	if st.Desired != nil {
+		for _, in := range st.Desired.Spec.Instances {
+			if in.Backup != nil && in.Backup.Folder != "" {
+				folders[state.FolderStore(in.Backup.Folder, in.Address.Tenant()).Folder] = true
+			}
+		}
+	}
+	for _, b := range st.Backups.All() {
+		if b.Store.Folder != "" {
+			folders[b.Store.Folder] = true
+		}
+	}
+	if len(folders) == 0 {
+		return ""
+	}
+	return "\nBackups and restores will fail unless server.hcl sets backup_dir, and these folders are below it, with " +
+		"their files:\n  " + strings.Join(slices.Sorted(maps.Keys(folders)), "\n  ") +
+		"\nA relative one is then relative to backup_dir, and no longer to the spec.\n"
 }
 
 func newMove(c *cli.Context) *cobra.Command {
@@ -59,8 +86,8 @@ To take it back before a server was started, remove the file "moved" in .novapla
 				return withdrawArchive(file, err)
 			}
 			_, err = fmt.Fprintf(c.Out,
-				"Moved fleet %s, %s, to %s.\nNext: novaplan server -config server.hcl -restore %s\n",
-				info.Fleet, render.Count(info.Instances, "instance"), file, file)
+				"Moved fleet %s, %s, to %s.\nNext: novaplan server -config server.hcl -restore %s\n%s",
+				info.Fleet, render.Count(info.Instances, "instance"), file, file, adviseOnBackups(node.State()))
 			return err
 		},
 	}

@@ -37,6 +37,7 @@ func Status(w io.Writer, s *wire.Status, o Options) error {
 		b.WriteString(pendingTable(s, o))
 	}
 	b.WriteString(driftSection(s))
+	b.WriteString(backupProblemSection(s))
 	b.WriteString(trashSection(s, o))
 	_, err := io.WriteString(w, b.String())
 	return err

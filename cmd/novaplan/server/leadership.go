@@ -38,6 +38,7 @@ func (s *server) followLeadership(ctx context.Context) error {
 	tasks.Go(func() { s.watchSpec(taskCtx) })
 	tasks.Go(func() { s.tokenUses.Run(taskCtx) })
 	tasks.Go(func() { s.runArchiver(taskCtx) })
+	tasks.Go(func() { s.logBackupProblems(taskCtx) })
 	for {
 		_, lost, err := s.node.Leadership(ctx)
 		if err != nil {

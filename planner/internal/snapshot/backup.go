@@ -33,7 +33,10 @@ type backup struct {
 // jobs of its instance, unless one of them replaces the disk. backingUp is the result of pending.Resume.
 func Backups(given *input.Given, out *draft.Draft, kept []*fleet.Instance, backingUp map[spec.Address]bool) {
 	warnDelayed(out, backingUp)
-	if len(given.Options.Asks) > 0 || given.Leaves(plan.ReasonBackup) {
+	if len(given.Options.Asks) > 0 {
+		return
+	}
+	if warnProblems(given, out); given.Leaves(plan.ReasonBackup) {
 		return
 	}
 	due := dueBackups(given, out, kept)

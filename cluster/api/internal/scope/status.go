@@ -23,6 +23,7 @@ func (s Scope) Status(st state.State, status *wire.Status) {
 	status.Trash = own(s, status.Trash, func(t *wire.Trash) string { return t.Instance })
 	status.Snapshots = own(s, status.Snapshots, func(d *wire.DiskSnapshot) string { return d.Address })
 	status.Backups = own(s, status.Backups, func(b *wire.Backup) string { return b.Instance })
+	status.BackupProblems = own(s, status.BackupProblems, func(p *wire.BackupProblem) string { return p.Instance })
 	status.Volumes = own(s, status.Volumes, func(v *wire.Volume) string { return v.Address })
 	if k := status.Keeping; k != nil {
 		k.Drift = slices.DeleteFunc(k.Drift, func(d wire.Drift) bool {
@@ -42,11 +43,14 @@ func (s Scope) confineStatus(redact func(string) string, status *wire.Status) {
 		FormatVersion: all.FormatVersion, Fleet: all.Fleet, Cluster: all.Cluster, Mode: all.Mode,
 		Revision: all.Revision, AppliedAt: all.AppliedAt, AppliedBy: all.AppliedBy, Owner: all.Owner,
 		Hosts: all.Hosts, Instances: all.Instances, Pending: all.Pending, Waiting: all.Waiting, Trash: all.Trash,
-		Snapshots: all.Snapshots, Backups: all.Backups, Volumes: all.Volumes,
+		Snapshots: all.Snapshots, Backups: all.Backups, BackupProblems: all.BackupProblems, Volumes: all.Volumes,
 	}
 	for i := range status.Backups {
 		b := &status.Backups[i]
 		b.Where, b.Flaw = redact(b.Where), redact(b.Flaw)
+	}
+	for i := range status.BackupProblems {
+		status.BackupProblems[i].Why = redact(status.BackupProblems[i].Why)
 	}
 	if a := all.Activity; a != nil && a.Operations > 0 {
 		status.Activity = &wire.Activity{Command: a.Command, Operations: a.Operations}

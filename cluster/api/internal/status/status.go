@@ -50,6 +50,11 @@ func Build(st state.State, desired *spec.Spec, seen *planner.Observed, opts Opti
 		s.Snapshots = append(s.Snapshots, view.describeSnapshot(one))
 	}
 	s.Backups = describeBackups(st)
+	if seen != nil {
+		for _, p := range planner.BackupProblems(st, desired, seen) {
+			s.BackupProblems = append(s.BackupProblems, wire.BackupProblem{Instance: string(p.Instance), Why: p.Why})
+		}
+	}
 	for _, v := range st.Volumes.All() {
 		s.Volumes = append(s.Volumes, view.describeVolume(v))
 	}

@@ -1,0 +1,21 @@
+package planner
+
+import (
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/snapshot"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// BackupProblem is why the next backup or scheduled snapshot of an instance would fail.
+type BackupProblem = snapshot.Problem
+
+// BackupProblems returns what is known to keep the backup blocks of s from working, in spec order. Plans warn of the
+// same. seen must not be nil.
+func BackupProblems(st state.State, s *spec.Spec, seen *Observed) []BackupProblem {
+	return snapshot.Problems(st, s, seen)
+}
+
+// BackupCopy returns the disks that a backup block of s has QEMU copy, and the pool that needs room for them.
+func BackupCopy(s *spec.Spec, b *spec.Backup, have *state.Instance) ([]state.Disk, state.Pool) {
+	return snapshot.CopyOf(s, b, have)
+}

@@ -1,0 +1,115 @@
+package snapshot
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/compat"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Problem is why the next backup or scheduled snapshot of an instance would fail.
+type Problem struct {
+	Instance spec.Address
+	Host     spec.Address // "" if the cause is on the controller
+	Why      string       // what is wrong, and what to do
+}
+
+// backupJobsSince is the first version of libvirt that copies several disks at one instant.
+const backupJobsSince = 7_002_000
+
+// Problems returns what is known to keep the backup blocks of s from working, in spec order.
+func Problems(st state.State, s *spec.Spec, seen *observed.Fleet) (all []Problem) {
+	for i := range s.Instances {
+		in := &s.Instances[i]
+		if in.Backup == nil {
+			continue
+		}
+		if why := seen.BackupFolders[in.Address]; why != "" && in.Backup.Folder != "" {
+			all = append(all, Problem{Instance: in.Address, Why: why})
+		}
+		have, placed := st.Instances.Get(string(in.Address))
+		if !placed {
+			continue
+		}
+		if o := have.Lacks(state.CanSnapshot); o != nil {
+			all = append(all, Problem{in.Address, have.Host, fmt.Sprintf("it %s", o)})
+		} else if why := findHostProblem(s, in.Backup, have, seen); why != "" {
+			all = append(all, Problem{in.Address, have.Host, why})
+		}
+	}
+	return all
+}
+
+// CopyOf returns the disks that a backup block has QEMU copy, and the pool that it writes them to.
+func CopyOf(s *spec.Spec, b *spec.Backup, have *state.Instance) (disks []state.Disk, into state.Pool) {
+	for _, d := range have.BackedUpDisks() {
+		if b.Elsewhere() || d.Name == "root" {
+			disks = append(disks, d.Disk)
+		}
+	}
+	if at := slices.IndexFunc(s.Pools, func(p spec.Pool) bool { return p.Address == b.Pool }); at >= 0 {
+		return disks, state.Pool{Path: s.Pools[at].Path, Shared: s.Pools[at].Shared}
+	}
+	return disks, have.Pool
+}
+
+// findHostProblem returns why an instance's host can't make its copy, or "". It counts only the room of the disks'
+// own files, so the operation may still find that there is too little.
+func findHostProblem(s *spec.Spec, b *spec.Backup, have *state.Instance, seen *observed.Fleet) string {
+	h := seen.Hosts[have.Host]
+	if h == nil || !h.Reachable {
+		return ""
+	}
+	version, known := compat.ParseVersion(h.Inventory.Capabilities["libvirt_version"])
+	if known && version < backupJobsSince && b.Elsewhere() {
+		return fmt.Sprintf("%s has libvirt %d.%d, and backups need 7.2: upgrade it, or move the instance",
+			have.Host, version/1_000_000, version/1000%1000)
+	}
+	disks, into := CopyOf(s, b, have)
+	for _, p := range h.Idle {
+		if p.Path == into.Dir() && p.Why != "" {
+			return fmt.Sprintf("pool %s on %s %s", p.Path, have.Host, p.Clause())
+		}
+	}
+	var written int64
+	for _, d := range disks {
+		written += max(h.Written[d.Path], seen.Written[d.Path])
+	}
+	for _, p := range h.Inventory.Pools {
+		if p.Path == into.Dir() && p.CapacityMiB > 0 && written > p.AvailableMiB {
+			return fmt.Sprintf("a copy takes at least %s, and pool %s on %s has %s left: free some, or give the "+
+				"backup block another pool",
+				phrase.Bytes(written<<20), p.Path, have.Host, phrase.Bytes(p.AvailableMiB<<20))
+		}
+	}
+	return ""
+}
+
+// warnProblems adds one warning for each cause among the Problems of the stack's instances.
+func warnProblems(given *input.Given, out *draft.Draft) {
+	var causes []string
+	instances := map[string][]spec.Address{}
+	for _, p := range Problems(given.State, given.Spec, given.Observed) {
+		have, placed := given.State.Instances.Get(string(p.Instance))
+		if !given.Owns(p.Instance) || placed && have.Lacks(state.CanSnapshot) != nil { // dueBackups names obstacles.
+			continue
+		}
+		if instances[p.Why] == nil {
+			causes = append(causes, p.Why)
+		}
+		instances[p.Why] = append(instances[p.Why], p.Instance)
+	}
+	for _, why := range causes {
+		first := given.Index.Instances[instances[why][0]]
+		out.Warn(plan.Message{Code: plan.CodeBackupFails, Address: first.Address, Source: first.Source,
+			Summary: fmt.Sprintf("the next %s of %s will fail: %s", first.Backup.Noun(),
+				phrase.Addresses(instances[why]), why)})
+	}
+}

@@ -1,0 +1,67 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/observe"
+	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// checkBackups reports the backup blocks that won't work. Unlike a plan, it measures the room that their copies take.
+func (c *checker) checkBackups(ctx context.Context) (checks []planner.Check) {
+	if c.Observed == nil {
+		return nil
+	}
+	problems := planner.BackupProblems(c.State, c.Spec, c.Observed)
+	var rest []*spec.Instance
+	for i := range c.Spec.Instances {
+		in := &c.Spec.Instances[i]
+		if in.Backup != nil && !slices.ContainsFunc(problems, func(p planner.BackupProblem) bool {
+			return p.Instance == in.Address && p.Host != ""
+		}) {
+			rest = append(rest, in)
+		}
+	}
+	measured := make([]planner.BackupProblem, len(rest))
+	c.forEach(len(rest), func(i int) { measured[i] = c.checkRoomForCopy(ctx, rest[i]) })
+	for _, p := range append(problems, measured...) {
+		if p.Why != "" {
+			checks = append(checks, planner.Check{Host: cmp.Or(p.Host, "controller"), Name: "backup blocks",
+				Status: planner.CheckFailed, Detail: fmt.Sprintf("%s: %s", p.Instance, p.Why)})
+		}
+	}
+	return checks
+}
+
+// checkRoomForCopy returns a problem if the copy of an instance doesn't fit. What it can't read, other checks report.
+func (c *checker) checkRoomForCopy(ctx context.Context, in *spec.Instance) (problem planner.BackupProblem) {
+	have, placed := c.State.Instances.Get(string(in.Address))
+	at := slices.IndexFunc(c.Spec.Hosts, func(s spec.Host) bool { return placed && s.Address == have.Host })
+	if at < 0 || c.info(&c.Spec.Hosts[at]).UUID == "" {
+		return problem
+	}
+	h, err := c.hosts.Connect(ctx, &c.Spec.Hosts[at])
+	if err != nil {
+		return problem
+	}
+	h = operation.Timed(h, operation.Times{Call: c.Timeout})
+	disks, into := planner.BackupCopy(c.Spec, in.Backup, have)
+	pool, err := observe.PeekPool(ctx, h, hypervisor.Pool{Path: into.Dir(), Shared: into.Shared})
+	if err != nil {
+		return problem
+	}
+	open := func(hypervisor.Pool) (hypervisor.Host, error) { return h, nil }
+	needed, err := operation.CopyBytes(ctx, open, have, disks, pool.Available)
+	if err == nil && needed > pool.Available {
+		return planner.BackupProblem{Instance: in.Address, Host: have.Host, Why: fmt.Sprintf(
+			"a copy takes up to %d MiB, and pool %s has %d left: free some, or give the backup block another pool",
+			needed>>20, into.Dir(), pool.Available>>20)}
+	}
+	return problem
+}
