@@ -24,7 +24,7 @@ func (t *transition) checkBackupLimit(op *Operation) *Refusal {
 	}
 	for _, other := range t.Running() {
 		if of, ok := t.Instances.Get(string(other.Instance)); ok && other.backsUp() && of.Host == in.Host {
-			return refuse(LimitReached, "%s is being backed up, and %s does that one at a time", of.Address, in.Host)
+			return refuse(LimitReached, "%s is being copied, and %s does that one at a time", of.Address, in.Host)
 		}
 	}
 	return nil

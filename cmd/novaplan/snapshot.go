@@ -23,8 +23,8 @@ func newSnapshot(c *cli.Context) *cobra.Command {
 it, its file systems are frozen for a moment; without one the copy is what a power cut would leave.
 
 An instance boots from it by image = snapshot.NAME, with a block snapshot "NAME" in the spec, which also keeps it from
-then on. A snapshot that no block keeps stays until -discard. The backups that backup blocks of instances want are
-snapshots too.`
+then on. A snapshot that no block keeps stays until -discard. A backup block without a pool or folder takes
+snapshots on a schedule.`
 	cmd.Example = `  novaplan snapshot -name before_pg17 'instance.db["primary"]'
   novaplan snapshot -list
   novaplan snapshot -discard before_pg17`

@@ -30,9 +30,9 @@ func retentionText(s *wire.DiskSnapshot) string {
 	case s.Kept:
 		return "by its block"
 	case s.Rotated:
-		return "backup, rotated"
+		return "scheduled, rotated"
 	case s.Backup:
-		return "backup, until discarded"
+		return "scheduled, until discarded"
 	}
 	return "until discarded"
 }

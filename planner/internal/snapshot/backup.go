@@ -66,7 +66,7 @@ func warnDelayed(out *draft.Draft, backingUp map[spec.Address]bool) {
 			warned[a] = true
 			out.Warn(plan.Message{
 				Code: plan.CodeBackingUp, Address: a,
-				Summary: fmt.Sprintf("%s is being backed up: what is done to it begins after that", a),
+				Summary: fmt.Sprintf("the disks of %s are being copied: what is done to it begins after that", a),
 			})
 		}
 	}
@@ -91,7 +91,7 @@ func dueBackups(given *input.Given, out *draft.Draft, kept []*fleet.Instance) []
 		}
 		if o := have.Lacks(state.CanSnapshot); o != nil {
 			out.Warn(plan.Message{Code: plan.CodeAdopted, Address: in.Address, Source: in.Source,
-				Summary: fmt.Sprintf("%s gets no backups, it %s", in.Address, o)})
+				Summary: fmt.Sprintf("%s gets no %ss, it %s", in.Address, in.Backup.Noun(), o)})
 			continue
 		}
 		b := &backup{want: in, have: have, last: last[have.UUID]}
@@ -151,7 +151,7 @@ func planBackup(given *input.Given, out *draft.Draft, b *backup, address spec.Ad
 		RunsFirst: slices.ContainsFunc(b.jobs, func(j *draft.Job) bool { return j.Op.Action == state.Rebuild }),
 	}, &plan.Change{
 		Address: b.want.Address, Name: b.want.Address.Short(), Action: plan.ActBackup, From: b.have.Host,
-		Reason: reason, Details: []string{detail},
+		Kind: op.Kind, Reason: reason, Details: []string{detail},
 	})
 }
 
