@@ -134,7 +134,7 @@ func (t *transition) finish(c *Finish) *Refusal {
 		t.clearTakenBack(op)
 	}
 	t.addEvent(Event{
-		Kind: "operation", Address: op.Subject(), Message: describeOperation(op) + ended, Request: op.Request,
+		Kind: "operation", Address: op.Subject(), Message: t.describeOperation(op) + ended, Request: op.Request,
 	})
 	return nil
 }
@@ -186,7 +186,7 @@ func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
 	case CreateVolume, GrowVolume, Attach:
 		t.undoVolumeOperation(op)
 	}
-	message := describeOperation(op) + " " + string(phase) + ": " + reason
+	message := t.describeOperation(op) + " " + string(phase) + ": " + reason
 	t.addEvent(Event{Kind: "operation", Address: op.Subject(), Message: message, Request: op.Request})
 }
 
@@ -364,7 +364,7 @@ func (t *transition) retarget(c *Retarget) *Refusal {
 		t.beginCreate(&next)
 	}
 	t.addEvent(Event{Kind: "operation", Address: op.Subject(), Request: op.Request,
-		Message: fmt.Sprintf("%s failed: %s; trying %s", describeOperation(op), c.Error, c.To)})
+		Message: fmt.Sprintf("%s failed: %s; trying %s", t.describeOperation(op), c.Error, c.To)})
 	return nil
 }
 
@@ -398,7 +398,7 @@ func (t *transition) resetFailedBuilds(host spec.Address) {
 	t.Hosts = t.Hosts.With(string(host), h)
 }
 
-func describeOperation(op *Operation) string {
+func (t *transition) describeOperation(op *Operation) string {
 	switch {
 	case op.Kind.FromDead():
 		return fmt.Sprintf("%s %s -> %s", op.Kind, op.From, op.To)
@@ -406,6 +406,8 @@ func describeOperation(op *Operation) string {
 		return fmt.Sprintf("%s on %s", op.Kind, op.To)
 	case op.Action == Migrate:
 		return fmt.Sprintf("%s-migrate %s -> %s", op.Kind, op.From, op.To)
+	case op.MakesBackup() && op.Kind != Elsewhere && t.Level >= LevelIdentity:
+		return "scheduled snapshot"
 	case op.MakesBackup(), op.Kind == Elsewhere:
 		return "backup"
 	case op.Kind == FromBackup:

@@ -76,11 +76,17 @@ func signOf(c *wire.Change) sign {
 	if !ok {
 		s = sign{"~", c.Action, rankChange}
 	}
+	if isScheduledSnapshot(c) {
+		s = sign{s.text, "snapshot due", s.rank}
+	}
 	if kindOf(c.Address) == "host" && s.rank == rankChange {
 		s.rank = rankSettings
 	}
 	return s
 }
+
+// isScheduledSnapshot reports whether a change is due under a backup block that has no pool or folder.
+func isScheduledSnapshot(c *wire.Change) bool { return c.Action == "backup" && c.Kind == "" }
 
 func (p Palette) sign(s sign) string {
 	padded := (s.text + "   ")[:3]

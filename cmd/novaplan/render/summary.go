@@ -31,7 +31,9 @@ func (t *planText) writeSummary() {
 	count(s.Restart, fmt.Sprintf("%d to restart in place", s.Restart), "")
 	count(t.countContinued(), fmt.Sprintf("%d to continue", t.countContinued()), "")
 	count(t.countRenames(), fmt.Sprintf("%d to rename", t.countRenames()), "")
-	count(t.countBackups(), fmt.Sprintf("%d to back up", t.countBackups()), "")
+	scheduled := t.countScheduledSnapshots()
+	count(t.countBackups()-scheduled, fmt.Sprintf("%d to back up", t.countBackups()-scheduled), "")
+	count(scheduled, fmt.Sprintf("%d to snapshot", scheduled), "")
 	count(s.Rebuild, fmt.Sprintf("%d to rebuild", s.Rebuild), "")
 	count(t.countChanged(), fmt.Sprintf("%d to change", t.countChanged()), "")
 	count(s.Interrupt, "", "0 to interrupt")
@@ -95,7 +97,16 @@ func (t *planText) countChanged() int {
 // countContinued counts unfinished changes that were approved earlier.
 func (t *planText) countContinued() int { return t.countAction("continue") }
 
-// countBackups counts the instances whose backups are due.
+func (t *planText) countScheduledSnapshots() (n int) {
+	for i := range t.p.Changes {
+		if isScheduledSnapshot(&t.p.Changes[i]) {
+			n++
+		}
+	}
+	return n
+}
+
+// countBackups counts the instances whose backups or scheduled snapshots are due.
 func (t *planText) countBackups() int { return t.countAction("backup") }
 
 func (t *planText) countAction(action string) int {
