@@ -146,6 +146,7 @@ func TestAdoptionRefusals(t *testing.T) {
 		"no host has a domain": func(l *lab) { block(l).Adopt = &spec.Adopt{UUID: stranger(9).UUID} },
 		`state = "running"`:    func(l *lab) { block(l).State = spec.Stopped },
 		`ram = "1024MiB"`:      func(l *lab) { l.spec.Flavors = []spec.Flavor{{Address: "flavor.small", VCPUs: 1, RAM: 2048}} },
+		"is not in the spec":   func(l *lab) { block(l).Flavor = "flavor.none" },
 		"host = host.kvm1":     func(l *lab) { block(l).Host = "host.kvm2" },
 		"No interface fits":    func(l *lab) { block(l).NICs[0].MAC = "52:54:00:99:99:99" },
 		`model of nic0`:        func(l *lab) { block(l).NICs[0].Model = "virtio" },
@@ -297,7 +298,7 @@ func TestTerminatedAdoptedGuest(t *testing.T) {
 		l.must(err)
 		l.defineByHand(clone)
 		time.Sleep(48 * time.Hour)
-		if err := l.c.Housekeeping(t.Context()); !strings.Contains(fmt.Sprint(err), "a disk of old2 stands on it") ||
+		if err := l.c.Housekeeping(t.Context()); !strings.Contains(fmt.Sprint(err), "domain old2 on kvm1 uses it") ||
 			!l.fileIsThere(def.Disks[0].Path) {
 			t.Fatalf("with a clone on its disk: %v", err)
 		}

@@ -87,6 +87,10 @@ func (a *adopter) refuse(in *spec.Instance, why string, detail ...string) {
 }
 
 func (a *adopter) adopt(g guest) {
+	if a.given.Index.Flavors[g.block.Flavor] == nil {
+		a.refuse(g.block, fmt.Sprintf("%s is not in the spec", g.block.Flavor))
+		return
+	}
 	b := a.build(g)
 	var mismatches []string
 	b.NICs, mismatches = a.matchNICs(g)
