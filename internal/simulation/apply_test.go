@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -34,6 +35,7 @@ func (s *simulation) pickController() (*member, *reconcile.Controller) {
 func (s *simulation) apply(timeout time.Duration, opts planner.Options) (ids []string, done bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
+	s.followLegacyGuests()
 	parts := s.workload.parts()
 	ids, done = s.applyParts(ctx, parts[:1], opts)
 	more, tenantsDone := s.applyParts(ctx, parts[1:], opts)
@@ -96,10 +98,15 @@ func planAndApprove(
 	return a
 }
 
+// emptyingActions take a guest off a host. An evacuated one boots, and is then paused or suspended as it was before.
+var emptyingActions = []state.Action{state.Migrate, state.RestoreDomain, state.Pause, state.Suspend}
+
 // checkOwnership checks that a stack's apply works on another's instances only to empty a host.
 func (s *simulation) checkOwnership(part *spec.Spec, plan *planner.Plan) {
+	moved := map[spec.Address]bool{}
 	for _, op := range plan.Operations {
-		drains := !part.Tenant && (op.Action == state.Migrate || op.Action == state.RestoreDomain)
+		moved[op.Instance] = moved[op.Instance] || op.Action == state.Migrate || op.Action == state.RestoreDomain
+		drains := !part.Tenant && moved[op.Instance] && slices.Contains(emptyingActions, op.Action)
 		if op.Owner() != part.TenantName() && !drains {
 			s.failf("stack %s would %s %s", part.Stack, op.Action, op.Subject())
 		}

@@ -24,6 +24,7 @@ type ledger struct {
 	trashed    map[string]time.Time       // expiry of trashed disks, by instance UUID
 	kept       map[string]trashedFile     // files in the trash at the last check, by host and path
 	purged     map[string]bool            // IDs of trash entries whose purge was requested
+	trashedBy  map[string]string          // the operation that made a trash entry, by the ID of the entry
 	deletions  int                        // number of the world's deletions already checked
 	guests     map[string]guest           // guests running at the last check, by UUID
 	busy       map[string]time.Time       // time of each instance's last operation, by address
@@ -44,7 +45,7 @@ type guest struct {
 func newLedger() ledger {
 	return ledger{
 		acked: map[uint64]string{}, requests: map[string]uint64{}, digests: map[uint64]digest{},
-		created: map[string]bool{},
+		created: map[string]bool{}, trashedBy: map[string]string{},
 		trashed: map[string]time.Time{}, kept: map[string]trashedFile{}, purged: map[string]bool{},
 		guests: map[string]guest{}, busy: map[string]time.Time{},
 		foreign: map[string]sim.DomainTruth{}, crashes: map[string]time.Time{},
@@ -60,6 +61,7 @@ func (s *simulation) check() {
 	truth := s.world.Truth()
 	st := s.newestRecord()
 	s.updateLedger(st)
+	s.noteCoverage(st)
 	s.checkWorld(truth)
 	s.checkDuplicates(truth)
 	s.checkForeign(truth)
@@ -74,6 +76,7 @@ func (s *simulation) check() {
 		s.checkSpread(truth, st)
 		s.checkQuiet(truth, st)
 	}
+	s.checkContent(sure)
 }
 
 // confirmedRecord returns the newest known record. sure is true if the leader has just been confirmed, so no newer
@@ -104,12 +107,13 @@ func (s *simulation) updateLedger(st state.State) {
 		}
 	}
 	for _, in := range st.Instances.All() {
-		if in.Phase == state.Active {
+		if in.Phase == state.Active && in.Found == nil {
 			s.ledger.created[in.UUID] = true
 		}
 	}
 	for _, tr := range st.Trash.All() {
 		s.ledger.trashed[tr.UUID] = tr.Expires
+		s.ledger.trashedBy[tr.ID] = tr.Operation
 	}
 }
 
@@ -117,7 +121,7 @@ func (s *simulation) updateLedger(st state.State) {
 // while in use (I2), a disk with two writers, or a guest booted from an incomplete disk.
 func (s *simulation) checkWorld(truth sim.Truth) {
 	for _, v := range truth.Violations[s.ledger.violations:] {
-		if s.isExpectedOldDisk(v) {
+		if v.Kind == sim.OldDisk { // A revert causes one too. checkContent tells them apart.
 			continue
 		}
 		s.failf("%s of %s on %v %s", v.Kind, v.UUID, v.Hosts, v.Path)
@@ -172,9 +176,9 @@ func (s *simulation) checkDisks(truth sim.Truth, before, after state.State) {
 			continue
 		}
 		for _, d := range in.Disks {
-			if d.Role != string(hypervisor.DiskConfig) && !at[diskLocation(in.Pool, in.Host)+d.Path] {
-				s.failf("I2: the %s disk of %s is not at %s%s",
-					d.Role, in.Address, diskLocation(in.Pool, in.Host), d.Path)
+			where := s.locate(in.PoolOf(d), in.Host) + d.Path
+			if d.Role != string(hypervisor.DiskConfig) && !at[where] && !strings.Contains(d.Path, overlayPrefix) {
+				s.failf("I2: the %s disk of %s is not at %s", d.Role, in.Address, where)
 			}
 		}
 	}
@@ -208,8 +212,9 @@ func (s *simulation) checkCopies(truth sim.Truth, st state.State) {
 	}
 }
 
-func diskLocation(pool state.Pool, host spec.Address) string {
-	if pool.Shared {
+// locate returns what precedes the path of a file in a pool.
+func (s *simulation) locate(pool state.Pool, host spec.Address) string {
+	if pool.Shared || pool.Path == legacyFolder && s.workload.storage.vmsShared {
 		return ":"
 	}
 	return host.Short() + ":"
@@ -227,6 +232,9 @@ func (s *simulation) checkAcknowledged(st state.State) {
 	}
 }
 
+// digestEvery is the number of steps between comparisons of the records. They are costly, and a difference lasts.
+const digestEvery = 8
+
 // checkMembers checks that members that have applied the same entries have byte-identical records, even after
 // restarting from their logs (I4).
 func (s *simulation) checkMembers() {
@@ -234,12 +242,13 @@ func (s *simulation) checkMembers() {
 		if !m.up() {
 			continue
 		}
-		st := m.node.State()
-		sum := state.Digest(st)
-		if was, ok := s.ledger.digests[st.Index]; ok && was.sum != sum {
-			s.failf("I4: at entry %d member %s has another record than %s had", st.Index, m.id, was.member)
+		if st := m.node.State(); s.counts.Steps%digestEvery == 0 || s.healed {
+			sum := state.Digest(st)
+			if was, ok := s.ledger.digests[st.Index]; ok && was.sum != sum {
+				s.failf("I4: at entry %d member %s has another record than %s had", st.Index, m.id, was.member)
+			}
+			s.ledger.digests[st.Index] = digest{m.id, sum}
 		}
-		s.ledger.digests[st.Index] = digest{m.id, sum}
 		select {
 		case <-m.node.Down():
 			s.failf("member %s is down: %v", m.id, m.node.Err())
@@ -369,6 +378,11 @@ func (s *simulation) checkConverged() {
 		}
 	}
 	s.checkGuests(st, plan)
+	for _, d := range s.world.Truth().Domains {
+		if d.Quiesced {
+			s.failf("I6: the file systems of %s on %s stay frozen", d.Name, d.Host)
+		}
+	}
 	for _, m := range s.members {
 		if m.up() && m.node.State().Index != st.Index {
 			s.failf("I4: member %s is at entry %d in the end, others at %d", m.id, m.node.State().Index, st.Index)

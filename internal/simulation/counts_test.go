@@ -27,6 +27,10 @@ type counts struct {
 	Ahead      int // guests ahead of a restored record, on their recorded hosts
 	PoweredOff int // guests powered off without an event
 	Quiet      int // checks of a guest that had to stay undisturbed
+	Writes     int // of guests to their disks
+	Switches   int // disks that an approved operation gave other data
+	Ambushes   int
+	Outsiders  int // deeds of outsiders
 }
 
 func (c *counts) add(o counts) {
@@ -38,7 +42,8 @@ func (c *counts) add(o counts) {
 		{&c.Applies, &o.Applies},
 		{&c.Operations, &o.Operations}, {&c.Frozen, &o.Frozen}, {&c.Quiet, &o.Quiet}, {&c.Restores, &o.Restores},
 		{&c.Ahead, &o.Ahead},
-		{&c.PoweredOff, &o.PoweredOff},
+		{&c.PoweredOff, &o.PoweredOff}, {&c.Writes, &o.Writes}, {&c.Switches, &o.Switches}, {&c.Ambushes, &o.Ambushes},
+		{&c.Outsiders, &o.Outsiders},
 	} {
 		*f.to += *f.from
 	}
@@ -86,11 +91,12 @@ func (c *counts) String() string {
 		"%s partitions, %s pauses), "+
 		"%s late effects, %s leader changes, %s of them in mid-operation; %s applies acknowledged, "+
 		"%s operations ended, %d instances left frozen for the operator, %d looks at quiet guests, "+
-		"%d old records restored with %d guests ahead of them, %d guests cut in silence",
+		"%d old records restored with %d guests ahead of them, %d guests cut in silence; "+
+		"%d writes, %d disks given other data, %d ambushes, %d deeds of outsiders",
 		c.Hours, c.Steps, per(c.Faults+c.Calls), per(c.Calls), per(c.Hosts), per(c.Kills), per(c.Partitions),
 		per(c.Pauses),
 		per(c.Late), per(c.Leaders), per(c.Midway), per(c.Applies), per(c.Operations), c.Frozen, c.Quiet, c.Restores,
-		c.Ahead, c.PoweredOff)
+		c.Ahead, c.PoweredOff, c.Writes, c.Switches, c.Ambushes, c.Outsiders)
 }
 
 // tally adds the counts kept by the hosts and gates.

@@ -16,8 +16,20 @@ var faultMethods = []string{
 	"SaveDomain", "ResumeDomain", "*",
 }
 
+// storageMethods lists further such calls, which only chores lead to.
+var storageMethods = []string{
+	"CopyDisk", "BackUpDisks", "MergeCopies", "MirrorDisk", "PivotDisk", "RepointDisks", "EndCopy", "AttachDisk",
+	"DetachDisk", "ResizeVolume", "ResizeDisk", "ListVolumes", "InspectDomain", "BackingFiles", "AttachNIC", "DetachNIC",
+	"Thaw",
+}
+
 // injectFaults injects up to two call faults and at most one other fault.
 func (s *simulation) injectFaults() {
+	if s.chorePercent > 0 {
+		if s.springAmbush(); s.random.IntN(8) == 0 {
+			s.layAmbush()
+		}
+	}
 	for range s.random.IntN(3) {
 		s.injectCallFault()
 	}
@@ -57,6 +69,9 @@ const maxLateDelay = 8 * time.Minute
 func (s *simulation) injectCallFault() {
 	kinds := []sim.FaultKind{sim.Fail, sim.Drop, sim.Lose, sim.Late, sim.Late, sim.Late, sim.Delay}
 	kind, method := kinds[s.random.IntN(len(kinds))], faultMethods[s.random.IntN(len(faultMethods))]
+	if s.chorePercent > 0 && s.random.IntN(4) == 0 {
+		method = pick(s, storageMethods)
+	}
 	if kind == sim.Delay && (method == "DeleteVolume" || method == "CreateVolume" || method == "*") {
 		kind = sim.Late // to a caller that stops waiting, a delayed call is a late one
 	}
@@ -248,14 +263,22 @@ func (s *simulation) injectHostFault() {
 	s.startOutageLocked(name, condition, s.randomDuration(5*time.Second, 4*time.Minute))
 }
 
-// startOutageLocked puts a host in a condition for d, or until its next outage. The caller must hold s.mu.
+// startOutageLocked puts a host in a condition for d, or until its next outage. A fenced host stays off. The
+// caller must hold s.mu.
 func (s *simulation) startOutageLocked(host string, condition sim.Condition, d time.Duration) {
+	if host == s.keptOff {
+		return
+	}
 	s.outages[host]++
+	s.conditions[host] = condition
 	outage := s.outages[host]
 	s.world.SetCondition(host, condition)
 	s.scheduleLocked(d, func() {
 		s.mu.Lock()
 		over := s.outages[host] == outage
+		if over {
+			delete(s.conditions, host)
+		}
 		s.mu.Unlock()
 		if over {
 			s.log("%s is up", host)
@@ -264,11 +287,20 @@ func (s *simulation) startOutageLocked(host string, condition sim.Condition, d t
 	})
 }
 
+// isDown reports whether a host is without power.
+func (s *simulation) isDown(host string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return host == s.keptOff || s.conditions[host] == sim.Down
+}
+
 // heal ends all faults.
 func (s *simulation) heal() {
 	s.log("all is healed")
 	s.world.ClearFaults("*")
 	s.cancelTasks()
+	s.unfence()
+	s.healed = true
 	for i := range hostCount {
 		s.world.SetCondition(hostName(i), sim.Up)
 	}
@@ -288,5 +320,6 @@ func (s *simulation) heal() {
 func (s *simulation) cancelTasks() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.pending, s.tripwires = nil, nil
+	s.pending, s.tripwires, s.ambush = nil, nil, nil
+	clear(s.conditions)
 }

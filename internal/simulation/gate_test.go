@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"fmt"
+	"path"
 	"sync"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -14,14 +15,16 @@ type gate struct {
 	driver hypervisor.Driver
 	// done is called after each change on a host. If it returns true, the reply is lost.
 	done func(host, method string) bool
+	// deleting is called before a file is deleted.
+	deleting func(file string)
 
 	mu   sync.Mutex
 	open chan struct{} // closed while calls pass
 	held int           // calls that were held and delivered later
 }
 
-func newGate(driver hypervisor.Driver, done func(host, method string) bool) *gate {
-	g := &gate{driver: driver, done: done, open: make(chan struct{})}
+func newGate(driver hypervisor.Driver, done func(host, method string) bool, deleting func(file string)) *gate {
+	g := &gate{driver: driver, done: done, deleting: deleting, open: make(chan struct{})}
 	close(g.open)
 	return g
 }
@@ -148,6 +151,7 @@ func (h gatedHost) ResumeDomain(ctx context.Context, uuid string) error {
 }
 
 func (h gatedHost) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name string) error {
+	h.gate.deleting(path.Join(pool.Path, name))
 	return h.do(ctx, "DeleteVolume", func(ctx context.Context) error { return h.Host.DeleteVolume(ctx, pool, name) })
 }
 
@@ -163,6 +167,22 @@ func (h gatedHost) Migrate(
 	ctx context.Context, uuid string, req hypervisor.MigrateRequest, progress func(hypervisor.JobProgress),
 ) error {
 	return h.do(ctx, "Migrate", func(ctx context.Context) error { return h.Host.Migrate(ctx, uuid, req, progress) })
+}
+
+func (h gatedHost) AttachDisk(ctx context.Context, uuid string, disk hypervisor.Disk) error {
+	return h.do(ctx, "AttachDisk", func(ctx context.Context) error { return h.Host.AttachDisk(ctx, uuid, disk) })
+}
+
+func (h gatedHost) DetachDisk(ctx context.Context, uuid, file string) error {
+	return h.do(ctx, "DetachDisk", func(ctx context.Context) error { return h.Host.DetachDisk(ctx, uuid, file) })
+}
+
+func (h gatedHost) PivotDisk(ctx context.Context, uuid string, m hypervisor.Mirror) error {
+	return h.do(ctx, "PivotDisk", func(ctx context.Context) error { return h.Host.PivotDisk(ctx, uuid, m) })
+}
+
+func (h gatedHost) RepointDisks(ctx context.Context, uuid string, files []hypervisor.DiskRename) error {
+	return h.do(ctx, "RepointDisks", func(ctx context.Context) error { return h.Host.RepointDisks(ctx, uuid, files) })
 }
 
 func (h gatedHost) SetClaim(ctx context.Context, claim hypervisor.Claim) error {

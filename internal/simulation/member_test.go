@@ -14,7 +14,9 @@ import (
 	"github.com/novaplan/novaplan/cluster/clustertest"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
 // member is one server of the cluster: a node with its log on disk, and a controller that runs while it leads, as in
@@ -88,9 +90,9 @@ func (m *member) lead(ctx context.Context, node *cluster.Node, term uint64, lost
 		}
 	}()
 	for ctx.Err() == nil {
-		c := reconcile.New(node, m.gate, m.sim.options(m))
+		c := reconcile.New(node, m.gate, m.sim.options(ctx, m))
 		m.setController(c, term)
-		err := c.Run(ctx)
+		err := runLoops(ctx, c)
 		m.setController(nil, 0)
 		_ = c.Close()
 		if ctx.Err() == nil {
@@ -101,6 +103,19 @@ func (m *member) lead(ctx context.Context, node *cluster.Node, term uint64, lost
 		case <-time.After(runPause):
 		}
 	}
+}
+
+// runLoops carries out operations and the wishes of clients, until one of the two loops ends.
+func runLoops(ctx context.Context, c *reconcile.Controller) error {
+	ctx, cancel := context.WithCancel(ctx)
+	ended := make(chan error, 1)
+	go func() {
+		defer cancel()
+		ended <- c.RunOwnedStacks(ctx)
+	}()
+	err := c.Run(ctx)
+	cancel()
+	return errors.Join(err, <-ended)
 }
 
 // runPause is the delay before restarting a controller that stopped while its member still leads.
@@ -137,11 +152,15 @@ func (m *member) kill() {
 	}
 }
 
-// options returns the options for a member's controller.
-func (s *simulation) options(m *member) reconcile.Options {
+// options returns the options for a member's controller, which works until ctx ends.
+func (s *simulation) options(ctx context.Context, m *member) reconcile.Options {
 	return reconcile.Options{
 		Images: reconcile.Images{
 			Images: &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})},
+		},
+		Backups: backup.Folders{Root: filepath.Join(s.dir, "backups"), Simulated: true}, // All members mount it.
+		Trace: func(op state.Operation, step string, when operation.TracePoint) {
+			s.stallIfAmbushed(ctx, m, op, step, when)
 		},
 		Endpoint: m.address,
 		Log:      slog.New(&logHandler{sim: s, member: m.id}),
@@ -162,7 +181,7 @@ func (s *simulation) addMembers(n int) {
 		id := string(rune('a' + i))
 		s.members = append(s.members, &member{
 			sim: s, id: id, address: fmt.Sprintf("10.0.0.%d:7300", i+1), dir: filepath.Join(s.dir, id),
-			gate: newGate(s.world, s.silenceIfTripped), approving: make(chan struct{}, 1),
+			gate: newGate(s.world, s.silenceIfTripped, s.noteDeletion), approving: make(chan struct{}, 1),
 		})
 	}
 }

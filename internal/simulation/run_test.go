@@ -30,7 +30,7 @@ func TestSimulation(t *testing.T) {
 	if total == 0 {
 		total = 0.5
 	}
-	all := &report{cells: map[cell]int{}}
+	all := &report{cells: map[cell]int{}, coverage: coverage{}}
 	t.Run("seeds", func(t *testing.T) {
 		for n := first; total > 0; n, total = n+1, total-1 {
 			d := time.Duration(min(total, 1) * float64(time.Hour))
@@ -40,7 +40,7 @@ func TestSimulation(t *testing.T) {
 			})
 		}
 	})
-	t.Logf("%s\n%s", &all.counts, all.table())
+	t.Logf("%s\n%s\n%s", &all.counts, all.coverage, all.table())
 	if shortfall := all.counts.shortfall(); shortfall != "" && !t.Failed() {
 		t.Errorf("too little happened: %s", shortfall)
 	}
@@ -92,15 +92,19 @@ func (s *simulation) writeTranscript() string {
 
 // report aggregates the results of all seeds.
 type report struct {
-	mu     sync.Mutex
-	counts counts
-	cells  map[cell]int
+	mu       sync.Mutex
+	counts   counts
+	cells    map[cell]int
+	coverage coverage
 }
 
 func (r *report) add(s *simulation) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.counts.add(s.counts)
+	for name, n := range s.coverage {
+		r.coverage[name] += n
+	}
 	for c, n := range s.cells() {
 		r.cells[c] += n
 	}

@@ -33,14 +33,23 @@ type simulation struct {
 	workload *workload
 
 	ledger   ledger
+	content  contents
+	clones   []*clone
+	coverage coverage
+	counted  map[string]bool // the IDs in coverage
 	counts   counts
 	requests int
 	serves   bool // members answer the API
 	// editPercent is the percentage of steps that begin by editing the workload.
 	editPercent int
-	newestSeen  state.State // the newest record seen on any member
-	term        uint64      // the highest term that has had a leader
-	midway      bool        // the leader was taken away in the middle of an operation
+	// chorePercent is the percentage of steps with a chore. Without any, the workload has no storage.
+	chorePercent int
+	round        []func()    // the chores that are left of this round
+	healed       bool        // the faults have ended
+	calm         bool        // there are no faults
+	newestSeen   state.State // the newest record seen on any member
+	term         uint64      // the highest term that has had a leader
+	midway       bool        // the leader was taken away in the middle of an operation
 
 	archives []archive
 	archived time.Duration // when the last archive was saved
@@ -49,9 +58,13 @@ type simulation struct {
 	mu           sync.Mutex
 	kinds        map[string]state.Kind // by operation ID
 	tripwires    []*tripwire
-	pending      []task         // scheduled ends of faults
-	outages      map[string]int // number of outages, by host
-	silenced     int            // hosts silenced by a tripwire
+	ambush       *ambush
+	deleting     map[string]time.Time     // when a member last sent a deletion, by file and by folder
+	conditions   map[string]sim.Condition // of the last outage, by host
+	keptOff      string                   // the host that is fenced
+	pending      []task                   // scheduled ends of faults
+	outages      map[string]int           // number of outages, by host
+	silenced     int                      // hosts silenced by a tripwire
 	observations map[observation]int
 	lines        []string // the timestamped transcript
 	failures     []string
@@ -67,11 +80,12 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 	s := &simulation{
 		t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 3)), dir: dir, profile: cluster.WAN, began: time.Now(),
 		network: clustertest.New(), kinds: map[string]state.Kind{}, observations: map[observation]int{},
-		outages: map[string]int{},
-		ledger:  newLedger(), workload: newWorkload(),
+		outages: map[string]int{}, deleting: map[string]time.Time{}, conditions: map[string]sim.Condition{},
+		content: newContents(), coverage: coverage{}, counted: map[string]bool{},
+		ledger: newLedger(), workload: newWorkload(),
 		world: sim.New(sim.Options{
 			Latency: 5 * time.Millisecond, Start: 500 * time.Millisecond, Boot: 10 * time.Second,
-			Shutdown:       4 * time.Second,
+			Shutdown: 4 * time.Second, Freeze: 2 * time.Second,
 			MigrationSpeed: 64 << 20, UploadSpeed: 100 << 20, GuestWrites: 256 << 20, Seed: seed,
 		}),
 	}
@@ -85,6 +99,7 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 	if seed%2 == 0 {
 		s.workload.divide()
 	}
+	s.chorePercent = []int{25, 50, 75, 0}[seed%4]
 	members := 3
 	if seed%5 == 4 {
 		members = 5
@@ -97,12 +112,7 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 func simulate(t *testing.T, seed uint64, d time.Duration) (s *simulation) {
 	synctest.Test(t, func(t *testing.T) {
 		s = newSimulation(t, seed)
-		s.startForeignGuests()
-		for _, m := range s.members {
-			m.start()
-		}
-		s.awaitLeader()
-		s.apply(time.Minute, planner.Options{AllowPartial: true})
+		s.begin()
 		for s.elapsed() < d && !s.failed() {
 			s.step()
 		}
@@ -119,6 +129,22 @@ func simulate(t *testing.T, seed uint64, d time.Duration) (s *simulation) {
 		s.shutDown()
 	})
 	return s
+}
+
+// begin starts the cluster and applies the workload for the first time.
+func (s *simulation) begin() {
+	s.startForeignGuests()
+	if s.chorePercent > 0 {
+		s.workload.addStorage()
+		for range legacyGuests {
+			s.defineLegacyGuest()
+		}
+	}
+	for _, m := range s.members {
+		m.start()
+	}
+	s.awaitLeader()
+	s.apply(time.Minute, planner.Options{AllowPartial: true})
 }
 
 // shutDown kills the remaining members and waits for calls in flight, because the bubble's clock stops once its first
@@ -159,8 +185,12 @@ func (s *simulation) step() {
 	case n < 60:
 		s.purge()
 	}
-	s.reseed(forFaults)
-	s.injectFaults()
+	if s.reseed(forChores); s.random.IntN(100) < s.chorePercent && s.newestRecord().Desired != nil {
+		s.doChore()
+	}
+	if s.reseed(forFaults); !s.calm {
+		s.injectFaults()
+	}
 	s.reseed(forTime)
 	time.Sleep(s.randomDuration(100*time.Millisecond, 14*time.Second))
 	s.countLeaders()
@@ -174,6 +204,7 @@ const (
 	forWorkload = iota
 	forFaults
 	forTime
+	forChores
 )
 
 // reseed starts a new random stream for this step and purpose. The number of earlier draws depends on which member led,
@@ -215,11 +246,15 @@ func (s *simulation) awaitLeader() {
 func (s *simulation) healAndConverge() {
 	s.heal()
 	s.workload.activateAll()
+	s.workload.endSchedules()
 	s.awaitLeader()
 	for round := range 8 {
 		if round >= 3 {
 			s.takeOverFrozen()
 		}
+		s.deleteServers()
+		s.dismissOutsiders()
+		s.settleSwitches()
 		s.applyAndWait()
 		time.Sleep(time.Minute)
 		s.runHousekeeping()

@@ -2,15 +2,11 @@ package simulation
 
 import (
 	"context"
-	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
-	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
 // trashedFile describes a file that was in the trash at the last check.
@@ -22,32 +18,8 @@ type trashedFile struct {
 // rebuildOrRevert requests a rebuild of a random instance, or a revert to its previous root disk, without waiting for
 // the result.
 func (s *simulation) rebuildOrRevert() {
-	m, c := s.pickController()
-	if c == nil {
-		return
-	}
-	var all []*state.Instance
-	for _, in := range s.newestRecord().Instances.All() {
-		all = append(all, in)
-	}
-	if len(all) == 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
-	in := all[s.random.IntN(len(all))]
-	action := []planner.AskAction{planner.AskRebuild, planner.AskRevert, planner.AskRevert}[s.random.IntN(3)]
-	opts := planner.Options{Asks: []planner.Ask{{Action: action, Instance: in.Address}}}
-	plan, _, err := c.Plan(ctx, nil, opts)
-	if err != nil || len(plan.Operations) == 0 || plan.Blocked() != nil {
-		return
-	}
-	s.requests++
-	approved, err := c.Approve(ctx, planner.Approval{
-		Options: opts, Base: plan.Base, Digest: plan.Digest, By: "simulated",
-		Request: fmt.Sprintf("once-%d", s.requests),
-	})
-	s.log("%s was asked to %s %s: stale %t, %v", m.id, action, in.Address, approved.Stale, err)
+	s.askOfAny(planner.Ask{Action: pick(s, []planner.AskAction{planner.AskRebuild, planner.AskRevert, planner.AskRevert})},
+		nil)
 }
 
 // purge requests immediate deletion of a random trash entry. Whatever the reply, the entry may be gone from now on.
@@ -67,6 +39,7 @@ func (s *simulation) purge() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	one := all[s.random.IntN(len(all))]
+	s.noteTrash(st) // The entry may be new.
 	s.ledger.purged[one.ID] = true
 	if one.ID == one.UUID {
 		s.ledger.purged[one.UUID] = true
@@ -95,29 +68,7 @@ func (s *simulation) checkDeletions(truth sim.Truth, st state.State) {
 	s.ledger.kept = map[string]trashedFile{}
 	for _, trash := range st.Trash.All() {
 		for _, d := range trash.Disks {
-			s.ledger.kept[diskLocation(trash.Pool, trash.Host)+d.Path] = trashedFile{trash.ID, trash.Expires}
+			s.ledger.kept[s.locate(trash.PoolOf(d), trash.Host)+d.Path] = trashedFile{trash.ID, trash.Expires}
 		}
 	}
-}
-
-// isExpectedOldDisk reports whether a violation is only a guest running on an older disk after a revert or an undone
-// rebuild.
-func (s *simulation) isExpectedOldDisk(v sim.Violation) bool {
-	return v.Kind == sim.OldDisk && s.wasReverted(v.UUID)
-}
-
-// wasReverted reports whether the record has an operation that returns a guest to an older disk: a revert, or an undone
-// rebuild, whose guest may have run on the new disk while its host was silent.
-func (s *simulation) wasReverted(uuid string) bool {
-	st := s.newestRecord()
-	for _, op := range st.Operations.All() {
-		in, ok := st.Instances.Get(string(op.Instance))
-		undone := op.Action == state.Rebuild && slices.ContainsFunc(op.Steps, func(step string) bool {
-			return strings.HasPrefix(step, operation.UndoingStep)
-		})
-		if (op.Kind == state.Rebuilt || undone) && ok && in.UUID == uuid {
-			return true
-		}
-	}
-	return false
 }

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,6 +36,9 @@ type block struct {
 	power        spec.Power
 	replacements int // counts replacements
 	resize       *spec.Resize
+	backup       *spec.Backup
+	onHostLoss   spec.HostLoss
+	secondNIC    bool
 }
 
 // workload is the fleet's current desired state, which the simulation edits at random.
@@ -45,6 +49,8 @@ type workload struct {
 	edits     int
 	lost      map[spec.Address]bool // temporarily omitted from the spec
 	onTimeout spec.MigrationEnd
+	fenced    string   // the name of a host
+	storage   *storage // may be nil
 }
 
 func newWorkload() *workload {
@@ -115,6 +121,9 @@ func (w *workload) spec() *spec.Spec {
 			Address: spec.NewAddress("host", name), Name: name, URI: "sim://" + name, Mode: w.modes[i],
 			Capacity: &spec.Capacity{VCPUs: hostCPUs, RAM: hostRAM, Disk: hostDisk},
 		})
+		if name == w.fenced {
+			s.Hosts[i].Mode = spec.ModeFenced
+		}
 	}
 	for _, b := range w.blocks {
 		if b.tenant != "" { // A tenant's spec must have a block even when its count is 0.
@@ -123,11 +132,13 @@ func (w *workload) spec() *spec.Spec {
 			})
 		}
 		for i := range b.count {
-			if in := b.instance(i); !w.lost[in.Address] {
-				s.Instances = append(s.Instances, in)
-			}
+			s.Instances = append(s.Instances, b.instance(i))
 		}
 	}
+	if w.storage != nil {
+		w.storage.addTo(s)
+	}
+	s.Instances = slices.DeleteFunc(s.Instances, func(in spec.Instance) bool { return w.lost[in.Address] })
 	return s
 }
 
@@ -136,15 +147,29 @@ func (b *block) address(name string) spec.Address {
 }
 
 func (b *block) instance(i int) spec.Instance {
+	nics := []spec.NIC{{Network: "network.lan"}}
+	if b.secondNIC {
+		nics = append(nics, spec.NIC{Network: "network.back"})
+	}
 	return spec.Instance{
 		Address: b.address(b.name).Index(i), Name: fmt.Sprintf("%s-%d", b.name, i),
 		Flavor: b.flavor, Image: "image.debian", Pool: b.pool, Group: b.group, State: b.power,
-		NICs: []spec.NIC{{Network: "network.lan"}},
+		NICs: nics, Backup: b.backup.Clone(), OnHostLoss: b.onHostLoss,
 		// Unique metadata keeps the planner from suspecting a rename.
 		Metadata:        map[string]string{"n": fmt.Sprint(b.kind, b.replacements, i)},
 		ShutdownTimeout: 30 * time.Second, TrashRetention: retention,
 		Update: &spec.Update{MaxParallel: 2}, Resize: b.resize,
 	}
+}
+
+// otherFlavor has the flavor to which an instance is resized.
+var otherFlavor = map[spec.Address]spec.Address{
+	"flavor.small": "flavor.tall", "flavor.tall": "flavor.small", "flavor.medium": "flavor.medium",
+}
+
+func (b *block) toggleFlavor() string {
+	b.flavor = otherFlavor[b.flavor]
+	return fmt.Sprintf("%s with %s", b.name, b.flavor)
 }
 
 func hostName(i int) string { return fmt.Sprintf("kvm%d", i+1) }
@@ -188,11 +213,7 @@ func (s *simulation) editWorkload() string {
 		}
 		return fmt.Sprintf("%s resized with %+v", b.name, b.resize)
 	case 13, 14:
-		other := map[spec.Address]spec.Address{
-			"flavor.small": "flavor.tall", "flavor.tall": "flavor.small", "flavor.medium": "flavor.medium",
-		}
-		b.flavor = other[b.flavor]
-		return fmt.Sprintf("%s with %s", b.name, b.flavor)
+		return b.toggleFlavor()
 	default:
 		old := b.name
 		b.name = fmt.Sprintf("%s-%d", b.kind, w.edits)

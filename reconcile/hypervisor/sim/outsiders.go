@@ -24,7 +24,8 @@ func (w *World) SnapshotDisks(hostName, uuid, snapshot string) (overlays []hyper
 		}
 		for _, from := range writableDisks(d.currentDef()) {
 			to := strings.TrimSuffix(from, path.Ext(from)) + "." + snapshot
-			if w.findFile(h, from).volume == nil || w.findFile(h, to).volume != nil {
+			taken := slices.ContainsFunc(overlays, func(o hypervisor.DiskRename) bool { return o.To == to })
+			if taken || w.findFile(h, from).volume == nil || w.findFile(h, to).volume != nil {
 				return fmt.Errorf("%w: %s can't get the overlay %s", hypervisor.ErrRefused, from, to)
 			}
 			overlays = append(overlays, hypervisor.DiskRename{From: from, To: to})

@@ -1,0 +1,199 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// chores returns what operators, clients and outsiders do besides editWorkload. A new operation needs an entry here, or
+// TestEveryOperationIsSimulated fails. An entry that is listed twice happens twice as often.
+func (s *simulation) chores() []func() {
+	edit := func(change func() string) func() {
+		return func() {
+			if wanted := change(); wanted != "" {
+				s.log("wanted: %s", wanted)
+				s.apply(s.randomDuration(5*time.Second, 40*time.Second), planner.Options{AllowPartial: true})
+			}
+		}
+	}
+	power := func(p spec.Power) func() { return edit(func() string { return s.editPower(p) }) }
+	ask := func(a planner.Ask) func() { return func() { s.askOfAny(a, nil) } }
+	isResized := func(in *state.Instance) bool { return in.Kept != nil }
+	return []func(){
+		edit(s.editVolume), edit(s.editVolume), edit(s.editVolume), edit(s.editVolume), edit(s.deleteVolume),
+		edit(s.editPool), edit(s.editNICs), edit(s.editHosts), edit(s.fenceHost), edit(s.resizeRevertibly),
+		edit(func() string { return pick(s, s.workload.blocks).toggleFlavor() }),
+		edit(s.dropAdopted), edit(s.editAdoptedPool), s.migrateAdopted, s.migrateAdopted,
+		power(spec.Rescued), power(spec.Shelved), power(spec.Stopped), power(spec.Paused), power(spec.Suspended),
+		ask(planner.Ask{Action: planner.AskReboot}), ask(planner.Ask{Action: planner.AskReboot, Hard: true}),
+		ask(planner.Ask{Action: planner.AskMigrate}), ask(planner.Ask{Action: planner.AskMigrate, Cold: true}),
+		ask(planner.Ask{Action: planner.AskMigrate, Cold: true}), ask(planner.Ask{Action: planner.AskRebuild}),
+		ask(planner.Ask{Action: planner.AskSnapshot}), s.discardSnapshot,
+		func() { s.askOfAny(planner.Ask{Action: planner.AskConfirm}, isResized) },
+		func() { s.askOfAny(planner.Ask{Action: planner.AskRevert}, isResized) },
+		s.backUp, s.backUp, s.backUp, s.restoreBackup, s.restoreBackup, s.restoreBackup,
+		func() { s.tendBackup(planner.AskVerifyBackup) }, func() { s.tendBackup(planner.AskDiscardBackup) },
+		s.scanBackups, s.revertReplacement, s.revertReplacement, s.undelete, s.undelete, s.purge,
+		s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient,
+		s.startByHand, s.undefineByHand, s.unstampByHand, s.snapshotByHand, s.cloneDisk, s.cloneDisk, s.shareFolder,
+	}
+}
+
+// doChore does the next chore. They come in rounds of random order, so that none is left out for long.
+func (s *simulation) doChore() {
+	if len(s.round) == 0 {
+		s.round = s.chores()
+		s.random.Shuffle(len(s.round), func(i, j int) { s.round[i], s.round[j] = s.round[j], s.round[i] })
+	}
+	chore := s.round[0]
+	s.round = s.round[1:]
+	chore()
+}
+
+// pickFrom returns a random value of a table of the record that fits, or nil. A nil fits takes any.
+func pickFrom[T any](s *simulation, table iter.Seq2[string, *T], fits func(*T) bool) *T {
+	var all []*T
+	for _, v := range table {
+		if fits == nil || fits(v) {
+			all = append(all, v)
+		}
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	return pick(s, all)
+}
+
+// ask plans and approves a one-off command, without waiting for the result. Many are refused.
+func (s *simulation) ask(a planner.Ask) { s.askWith(nil, a) }
+
+// askWith is ask with a spec to propose, which may be nil.
+func (s *simulation) askWith(part *spec.Spec, a planner.Ask) {
+	m, c := s.pickController()
+	if c == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	defer cancel()
+	opts := planner.Options{Asks: []planner.Ask{a}, Tenant: a.Instance.Tenant()}
+	plan, _, err := c.Plan(ctx, part, opts)
+	if err == nil && plan.Blocked() != nil {
+		err = fmt.Errorf("refused: %+v", plan.Errors)
+	}
+	var approved planner.Approved
+	if s.requests++; err == nil {
+		approved, err = c.Approve(ctx, planner.Approval{
+			Spec: part, Options: opts, Base: plan.Base, Digest: plan.Digest, By: "simulated",
+			Request: fmt.Sprintf("once-%d", s.requests),
+		})
+	}
+	s.log("%s was asked to %s %s %s %s: %v, stale %t, %v", m.id, a.Action, a.Instance, a.Name, a.Disk,
+		approved.Operations, approved.Stale, err)
+}
+
+// askOfAny asks something of a random instance that fits, other than those of clients. It mostly passes over those
+// that are busy, for which nothing would be planned.
+func (s *simulation) askOfAny(a planner.Ask, fits func(*state.Instance) bool) {
+	anyway := s.random.IntN(8) == 0
+	if in := pickFrom(s, s.newestRecord().Instances.All(), func(in *state.Instance) bool {
+		return in.Address.Tenant() != clientStack && (anyway || s.isIdle(in)) && (fits == nil || fits(in))
+	}); in != nil {
+		a.Instance = in.Address
+		s.ask(a)
+	}
+}
+
+func (s *simulation) discardSnapshot() {
+	if one := pickFrom(s, s.newestRecord().Snapshots.All(), nil); one != nil {
+		s.ask(planner.Ask{Action: planner.AskDiscard, Instance: one.Address})
+	}
+}
+
+func (s *simulation) backUp() {
+	wanted := s.newestRecord().Desired
+	s.askOfAny(planner.Ask{Action: planner.AskBackup}, func(in *state.Instance) bool {
+		return wanted.Index.Instances[in.Address] != nil && wanted.Index.Instances[in.Address].Backup != nil
+	})
+}
+
+// restoreBackup restores a random backup into the instance at its address, sometimes only one disk of it.
+func (s *simulation) restoreBackup() {
+	st := s.newestRecord()
+	b := pickFrom(s, st.Backups.All(), func(b *state.Backup) bool {
+		in, exists := st.Instances.Get(string(b.Instance))
+		return exists && s.isIdle(in)
+	})
+	if b == nil {
+		return
+	}
+	a := planner.Ask{Action: planner.AskRestore, Instance: b.Instance, Name: b.ID}
+	if s.random.IntN(4) == 0 {
+		a.Disk = pick(s, b.Disks).Name
+	}
+	s.ask(a)
+}
+
+func (s *simulation) tendBackup(action planner.AskAction) {
+	if b := pickFrom(s, s.newestRecord().Backups.All(), nil); b != nil {
+		s.ask(planner.Ask{Action: action, Instance: b.Address()})
+	}
+}
+
+func (s *simulation) scanBackups() {
+	s.ask(pick(s, []planner.Ask{
+		{Action: planner.AskScanBackups, Instance: planner.ScannedFolder, Name: "legacy"},
+		{Action: planner.AskScanBackups, Instance: "pool.share"},
+	}))
+}
+
+// revertReplacement takes back a rebuild or a restore.
+func (s *simulation) revertReplacement() {
+	replaced := map[string]bool{}
+	for _, trash := range s.newestRecord().Trash.All() {
+		replaced[trash.UUID] = replaced[trash.UUID] || trash.Was != nil
+	}
+	s.askOfAny(planner.Ask{Action: planner.AskRevert}, func(in *state.Instance) bool { return replaced[in.UUID] })
+}
+
+// undelete gives an instance or a volume in the trash its block again, and brings it back.
+func (s *simulation) undelete() {
+	returns := s.workload.missingBlocks()
+	trash := pickFrom(s, s.newestRecord().Trash.All(), func(t *state.Trash) bool {
+		return t.ID == t.UUID && returns[t.Instance] != nil
+	})
+	if trash == nil {
+		return
+	}
+	returns[trash.Instance]()
+	parts := s.workload.parts()
+	part := parts[slices.IndexFunc(parts, func(p *spec.Spec) bool { return p.TenantName() == trash.Instance.Tenant() })]
+	s.askWith(part, planner.Ask{Action: planner.AskUndelete, Instance: trash.Instance})
+}
+
+// missingBlocks returns, for each address that has left the spec and may return, the edit that brings it back.
+func (w *workload) missingBlocks() map[spec.Address]func() {
+	returns := map[spec.Address]func(){}
+	for _, b := range w.blocks {
+		if b.count < b.maxCount {
+			returns[b.address(b.name).Index(b.count)] = func() { b.count++ }
+		}
+	}
+	for _, v := range w.storage.volumes {
+		if !v.wanted {
+			returns[v.address()] = func() { v.wanted = true }
+		}
+	}
+	for _, g := range w.storage.legacy {
+		if !g.wanted && !g.forgotten {
+			returns[g.address()] = func() { g.wanted, g.power = true, spec.Running }
+		}
+	}
+	return returns
+}

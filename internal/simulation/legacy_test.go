@@ -1,0 +1,131 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// legacyGuests is how many guests that were made by hand exist at a time.
+const legacyGuests = 2
+
+// defineLegacyGuest defines a guest by hand, with a qcow2 and a raw disk, and gives it a block.
+func (s *simulation) defineLegacyGuest() *legacyGuest {
+	w, host := s.workload.storage, hostName(s.random.IntN(hostCount))
+	g := &legacyGuest{name: fmt.Sprint("old", len(w.legacy)), wanted: true, power: spec.Stopped}
+	ctx, h, pool := context.Background(), s.world.OpenDirect(host), hypervisor.Pool{Path: legacyFolder}
+	_, err := h.EnsurePool(ctx, pool)
+	var disks []string
+	for _, file := range []hypervisor.VolumeSpec{
+		{Name: g.name + ".qcow2", Format: "qcow2", Bytes: 1 << 30}, {Name: g.name + "-data.img", Format: "raw", Bytes: 8 << 10},
+	} {
+		if disks = append(disks, legacyFolder+"/"+file.Name); err == nil {
+			_, err = h.CreateVolume(ctx, pool, file)
+		}
+	}
+	if err == nil {
+		g.uuid, err = s.world.DefineForeign(host, g.name, disks...)
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	w.legacy = append(w.legacy, g)
+	return g
+}
+
+// findDomain returns a domain with that UUID, the active one if there are several.
+func findDomain(truth sim.Truth, uuid string) (found sim.DomainTruth, ok bool) {
+	for _, d := range truth.Domains {
+		if d.UUID == uuid && (!ok || d.Power.Active()) {
+			found, ok = d, true
+		}
+	}
+	return found, ok
+}
+
+// followLegacyGuests edits the blocks of the guests that were made by hand, as the errors of a plan would advise. A
+// block describes its guest as it is until that is adopted, and goes if the guest was terminated.
+func (s *simulation) followLegacyGuests() {
+	if s.workload.storage == nil {
+		return
+	}
+	truth, st := s.world.Truth(), s.newestRecord()
+	for _, g := range s.workload.storage.legacy {
+		d, defined := findDomain(truth, g.uuid)
+		if _, recorded := st.Instances.Get(string(g.address())); recorded {
+			g.power = spec.Running
+		} else if g.wanted, g.power, g.pool = g.wanted && defined, spec.Stopped, ""; d.Power.Active() {
+			g.power = spec.Running
+		}
+	}
+}
+
+// existingLegacyGuests returns the guests that were made by hand and still have a domain.
+func (s *simulation) existingLegacyGuests() []*legacyGuest {
+	truth := s.world.Truth()
+	return slices.DeleteFunc(slices.Clone(s.workload.storage.legacy), func(g *legacyGuest) bool {
+		_, defined := findDomain(truth, g.uuid)
+		return !defined
+	})
+}
+
+// adopt gives a block to a guest that lacks one, or else to a new one.
+func (s *simulation) adopt() string {
+	existing := s.existingLegacyGuests()
+	for _, g := range existing {
+		if !g.wanted {
+			g.wanted, g.forgotten = true, false
+			return g.name + " adopted again"
+		}
+	}
+	if len(existing) < legacyGuests {
+		return s.defineLegacyGuest().name + " adopted"
+	}
+	return ""
+}
+
+// pickAdopted returns a random guest that was made by hand, and is in the spec and the record; nil if there is none.
+func (s *simulation) pickAdopted() *legacyGuest {
+	st := s.newestRecord()
+	all := slices.DeleteFunc(slices.Clone(s.workload.storage.legacy), func(g *legacyGuest) bool {
+		_, recorded := st.Instances.Get(string(g.address()))
+		return !g.wanted || !recorded
+	})
+	if len(all) == 0 {
+		return nil
+	}
+	return pick(s, all)
+}
+
+// dropAdopted gives an adopted guest back, or terminates it. Another is adopted a little later.
+func (s *simulation) dropAdopted() string {
+	g := s.pickAdopted()
+	if g == nil {
+		return ""
+	}
+	g.wanted, g.forgotten = false, s.random.IntN(3) > 0
+	s.content.givenBack[g.uuid] = s.content.givenBack[g.uuid] || g.forgotten
+	s.schedule(s.randomDuration(time.Minute, 5*time.Minute), func() { s.log("wanted: %s", s.adopt()) })
+	return fmt.Sprintf("no %s, which is given back: %t", g.name, g.forgotten)
+}
+
+func (s *simulation) editAdoptedPool() string {
+	g := s.pickAdopted()
+	if g == nil {
+		return ""
+	}
+	g.pool = pick(s, []spec.Address{"pool.vms", "pool.vms", "pool.fast"})
+	return fmt.Sprintf("%s in %s", g.name, g.pool)
+}
+
+func (s *simulation) migrateAdopted() {
+	if g := s.pickAdopted(); g != nil {
+		s.ask(planner.Ask{Action: planner.AskMigrate, Instance: g.address(), Cold: s.random.IntN(2) == 0})
+	}
+}

@@ -1,0 +1,300 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+)
+
+// The outsiders are people and tools that work on the hosts without telling novaplan.
+
+// pickDomain returns the domain of a random instance that fits, on its recorded host, which has power.
+func (s *simulation) pickDomain(fits func(*state.Instance, sim.DomainTruth) bool) (sim.DomainTruth, bool) {
+	truth := s.world.Truth()
+	in := pickFrom(s, s.newestRecord().Instances.All(), func(in *state.Instance) bool {
+		d, ok := s.domainOf(truth, in)
+		return ok && fits(in, d)
+	})
+	if in == nil {
+		return sim.DomainTruth{}, false
+	}
+	return s.domainOf(truth, in)
+}
+
+// domainOf returns an instance's domain on its recorded host, unless that host is without power or said to be.
+func (s *simulation) domainOf(truth sim.Truth, in *state.Instance) (sim.DomainTruth, bool) {
+	i := slices.IndexFunc(truth.Domains, func(d sim.DomainTruth) bool {
+		return d.UUID == in.UUID && d.Host == in.Host.Short()
+	})
+	if i < 0 || s.isDown(in.Host.Short()) || s.newestRecord().Desired.Index.Hosts[in.Host].Mode == "fenced" {
+		return sim.DomainTruth{}, false
+	}
+	return truth.Domains[i], true
+}
+
+// startByHand starts a random guest that is off.
+func (s *simulation) startByHand() {
+	if d, ok := s.pickDomain(s.mayStartByHand); ok {
+		s.startDomainByHand(d)
+	}
+}
+
+// mayStartByHand reports whether a careful operator would start a domain. Nothing can protect a guest from one who
+// starts it a second time, or on a definition that a late call has outdated.
+func (s *simulation) mayStartByHand(in *state.Instance, d sim.DomainTruth) bool {
+	op := s.newestRecord().Busy(in.Address)
+	return d.Power == hypervisor.PowerOff && s.world.Truth().Runs[d.UUID] == nil && in.Phase == state.Active &&
+		(op == nil && s.isCurrent(d) || op != nil && !op.Kind.FromDead() && op.Action != state.Create)
+}
+
+func (s *simulation) startDomainByHand(d sim.DomainTruth) {
+	err := s.world.OpenDirect(d.Host).StartDomain(context.Background(), d.UUID)
+	s.log("somebody starts %s on %s: %v", d.Name, d.Host, err)
+	s.counts.Outsiders++
+	s.checkContent(false)
+}
+
+// settleSwitches does what the message of a guest asks for that went off while it changed to another pool: the operator
+// finds the files that were written last, gives them to the domain, and starts it.
+func (s *simulation) settleSwitches() {
+	truth, st := s.world.Truth(), s.newestRecord()
+	for _, in := range st.Instances.All() {
+		d, ok := s.domainOf(truth, in)
+		op := st.Busy(in.Address)
+		if !ok || in.Phase != state.Frozen || op == nil || op.Action != state.MoveDisks || d.Power.Active() {
+			continue
+		}
+		var files []hypervisor.DiskRename
+		for n, id := range identify(d.UUID, d.Sees) {
+			for _, file := range truth.Disks {
+				if disk := s.content.disks[id]; disk != nil && d.Sees[n].Data != disk.now.data &&
+					file.Layer == disk.now.data && path.Dir(file.Path) == op.Pool.Path {
+					files = append(files, hypervisor.DiskRename{From: d.Sees[n].Path, To: file.Path})
+				}
+			}
+		}
+		err := s.world.OpenDirect(d.Host).RepointDisks(context.Background(), d.UUID, files)
+		s.log("the operator gives %s on %s the files %v: %v", d.Name, d.Host, files, err)
+		s.counts.Frozen++
+		s.startDomainByHand(d)
+	}
+}
+
+// isIdle reports whether no operation is open for an instance.
+func (s *simulation) isIdle(in *state.Instance) bool {
+	for op := range s.newestRecord().Open() {
+		if op.Instance == in.Address {
+			return false
+		}
+	}
+	return in.Phase == state.Active
+}
+
+// undefineByHand removes the domain of an idle instance, and leaves its disks.
+func (s *simulation) undefineByHand() {
+	d, ok := s.pickDomain(func(in *state.Instance, d sim.DomainTruth) bool {
+		return s.isIdle(in) && !d.Migrating && in.Address.Tenant() != clientStack &&
+			!slices.ContainsFunc(d.Sees, s.isOverlayOfOutsider) // Only the definition names that.
+	})
+	if !ok {
+		return
+	}
+	ctx, h := context.Background(), s.world.OpenDirect(d.Host)
+	_ = h.DestroyDomain(ctx, d.UUID) // It may be off.
+	s.log("somebody undefines %s on %s: %v", d.Name, d.Host, h.UndefineDomain(ctx, d.UUID))
+	s.ledger.busy[d.Stamp.Address] = time.Now()
+	s.ledger.noteCrash(d.Host)
+	s.counts.Outsiders++
+}
+
+// unstampByHand removes the stamp of an adopted guest, as a tool does that defines it anew.
+func (s *simulation) unstampByHand() {
+	d, ok := s.pickDomain(func(in *state.Instance, _ sim.DomainTruth) bool { return in.Found != nil && s.isIdle(in) })
+	if ok {
+		err := s.world.OpenDirect(d.Host).SetStamp(context.Background(), d.UUID, hypervisor.Stamp{})
+		s.log("somebody removes the stamp of %s on %s: %v", d.Name, d.Host, err)
+		s.ledger.noteCrash(d.Host) // The guest doesn't look like ours for a while.
+		s.counts.Outsiders++
+	}
+}
+
+// overlayPrefix begins the name of an outsider's snapshot.
+const overlayPrefix = "outsider"
+
+func (s *simulation) isOverlayOfOutsider(d sim.DiskView) bool {
+	return strings.HasPrefix(path.Ext(d.Path), "."+overlayPrefix)
+}
+
+// snapshotByHand takes an external snapshot of an idle guest, as backup products do, and commits it later.
+func (s *simulation) snapshotByHand() {
+	d, ok := s.pickDomain(func(in *state.Instance, d sim.DomainTruth) bool {
+		return s.isIdle(in) && d.Power == hypervisor.PowerRunning && !slices.ContainsFunc(d.Sees, s.isOverlayOfOutsider)
+	})
+	if !ok {
+		return
+	}
+	_, err := s.world.SnapshotDisks(d.Host, d.UUID, fmt.Sprint(overlayPrefix, s.counts.Steps))
+	s.log("somebody takes an external snapshot of %s on %s: %v", d.Name, d.Host, err)
+	s.counts.Outsiders++
+	s.schedule(s.randomDuration(time.Minute, 10*time.Minute), s.commitSnapshots)
+}
+
+// commitSnapshots commits the outsiders' overlays of all guests on which nothing works.
+func (s *simulation) commitSnapshots() {
+	truth, st := s.world.Truth(), s.newestRecord()
+	for _, in := range st.Instances.All() {
+		d, ok := s.domainOf(truth, in)
+		for _, view := range d.Sees {
+			if ok && st.Busy(in.Address) == nil && s.isOverlayOfOutsider(view) {
+				s.log("somebody commits %s on %s: %v", view.Path, d.Host, s.world.CommitDisk(d.Host, d.UUID, view.Path))
+			}
+		}
+	}
+	s.rereadClones()
+}
+
+// clone is a domain of an outsider that stands on a file of ours. It stays off, as QEMU's locks demand.
+type clone struct {
+	host, uuid, file string
+	data             sim.Data
+}
+
+// cloneDisk makes a clone of a disk of an idle instance, or of a file that the trash will keep for a while. The clone
+// may name the file in another way.
+func (s *simulation) cloneDisk() {
+	st := s.newestRecord()
+	var files []clone
+	for _, in := range st.Instances.All() {
+		if s.isIdle(in) {
+			files = append(files, clone{host: in.Host.Short(), file: in.BackedUpDisks()[0].Path})
+		}
+	}
+	if s.random.IntN(2) == 0 {
+		files = nil
+	}
+	for _, trash := range st.Trash.All() {
+		if time.Until(trash.Expires) > time.Minute && !s.ledger.purged[trash.ID] && len(trash.Disks) > 0 {
+			files = append(files, clone{host: trash.Host.Short(), file: trash.Disks[0].Path})
+		}
+	}
+	files = slices.DeleteFunc(files, func(c clone) bool { return c.host == "" || s.mayBeDeletedLate(c.file) })
+	if len(files) == 0 {
+		return
+	}
+	c, name := pick(s, files), fmt.Sprint("clone", s.counts.Steps)
+	c.file = s.respell(c.host, c.file, name)
+	var err error
+	if c.uuid, err = s.world.CloneDisk(c.host, name, c.file); err != nil {
+		return
+	}
+	s.log("somebody clones %s on %s", c.file, c.host)
+	s.clones = append(s.clones, &c)
+	s.rereadClones()
+	s.counts.Outsiders++
+	s.schedule(s.randomDuration(5*time.Minute, 20*time.Minute), func() { s.removeClone(&c) })
+}
+
+// respell returns a random path that leads to a file.
+func (s *simulation) respell(host, file, name string) string {
+	dir, base := path.Split(file)
+	link := "/srv/links/" + name
+	switch s.random.IntN(4) {
+	case 0:
+		return dir + "/" + base
+	case 1:
+		s.world.Link(host, link, file)
+		return link
+	case 2:
+		s.world.Link(host, link, dir)
+		return link + "/" + base
+	}
+	return file
+}
+
+func (s *simulation) removeClone(c *clone) {
+	if !slices.Contains(s.clones, c) {
+		return
+	}
+	s.log("somebody removes the clone of %s on %s", c.file, c.host)
+	ctx, h := context.Background(), s.world.OpenDirect(c.host)
+	d, err := h.GetDomain(ctx, c.uuid)
+	if err == nil {
+		err = h.UndefineDomain(ctx, c.uuid)
+	}
+	if err == nil {
+		err = h.DeleteVolume(ctx, hypervisor.Pool{Path: path.Dir(d.Disks[0])}, path.Base(d.Disks[0]))
+	}
+	if err != nil {
+		s.failf("I7: the clone of %s on %s is not as it was: %v", c.file, c.host, err)
+	}
+	s.clones = slices.DeleteFunc(s.clones, func(other *clone) bool { return other == c })
+}
+
+// checkClones checks that each clone still has its data (I7).
+func (s *simulation) checkClones() {
+	for _, c := range s.clones {
+		if data, err := s.world.ReadDisk(c.host, c.uuid, 0); err != nil || data != c.data {
+			s.failf("I7: the clone of %s on %s has lost its data: %v", c.file, c.host, err)
+		}
+	}
+}
+
+// rereadClones accepts what guests and outsiders have just written underneath clones.
+func (s *simulation) rereadClones() {
+	for _, c := range s.clones {
+		if data, err := s.world.ReadDisk(c.host, c.uuid, 0); err == nil {
+			c.data = data
+		}
+	}
+}
+
+// shareFolder puts legacyFolder on shared storage once the trash has an old copy in it, and says so in the spec. It
+// waits until nothing works on the files there.
+func (s *simulation) shareFolder() {
+	w, st := s.workload.storage, s.newestRecord()
+	isOldCopy := func(t *state.Trash) bool { return t.ID != t.UUID && t.Pool.Path == legacyFolder }
+	if w.vmsShared || s.mayBeDeletedLate(legacyFolder) || pickFrom(s, st.Trash.All(), isOldCopy) == nil ||
+		pickFrom(s, st.Instances.All(), func(in *state.Instance) bool { return in.Found != nil && !s.isIdle(in) }) != nil {
+		return
+	}
+	s.log("somebody moves %s to shared storage", legacyFolder)
+	for _, c := range slices.Clone(s.clones) { // Old copies are left behind.
+		s.removeClone(c)
+	}
+	for _, trash := range st.Trash.All() {
+		s.ledger.purged[trash.ID] = s.ledger.purged[trash.ID] || isOldCopy(trash)
+	}
+	s.world.ShareFolder(legacyFolder)
+	w.vmsShared = true
+	s.counts.Outsiders++
+}
+
+// noteDeletion notes that a member sends a call that deletes a file.
+func (s *simulation) noteDeletion(file string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.deleting[file], s.deleting[path.Dir(file)] = time.Now(), time.Now()
+}
+
+// mayBeDeletedLate reports whether a call that deletes a file, or any in a folder, may still be on its way. Nothing can
+// protect an outsider who begins to use that file now.
+func (s *simulation) mayBeDeletedLate(at string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Since(s.deleting[at]) < quietPeriod
+}
+
+// dismissOutsiders makes the outsiders clear up.
+func (s *simulation) dismissOutsiders() {
+	for _, c := range slices.Clone(s.clones) {
+		s.removeClone(c)
+	}
+	s.commitSnapshots()
+}

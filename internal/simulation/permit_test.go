@@ -1,0 +1,217 @@
+package simulation
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+)
+
+// permit is an approved operation that may give a guest other data than it wrote last. It lasts from the start of the
+// operation until the guest is seen without any.
+type permit struct {
+	op     *state.Operation // as last seen
+	guest  string
+	closed bool
+	source string // of a revert: the ID of the operation that it takes back
+
+	before  map[diskID]*branch   // the branch that a disk left first, and returns to if the operation is undone
+	entered map[diskID][]*branch // the branches that the operation has given it
+	reached map[diskID]bool      // the guest has seen the data that the operation promises
+}
+
+// notePermits follows the operations of the record.
+func (s *simulation) notePermits(st state.State) {
+	c := &s.content
+	for id, b := range st.Backups.All() {
+		c.backups[id] = cmp.Or(c.backups[id], b)
+	}
+	for id, op := range st.Operations.All() {
+		if p := c.permits[id]; p != nil {
+			p.op = op
+			continue
+		}
+		in, ok := st.Instances.Get(string(op.Instance))
+		if !ok || op.Started.IsZero() || op.Phase.Final() && op.Ended.Before(c.checked.Add(-quietPeriod)) {
+			continue
+		}
+		p := &permit{
+			op: op, guest: in.UUID,
+			before: map[diskID]*branch{}, entered: map[diskID][]*branch{}, reached: map[diskID]bool{},
+		}
+		p.source = s.findTakenBack(p)
+		c.permits[id] = p
+	}
+}
+
+// findTakenBack returns the operation that a revert takes back: the one that filled its trash entry, or the guest's
+// last resize that kept copies.
+func (s *simulation) findTakenBack(revert *permit) (id string) {
+	if revert.op.Kind == state.Rebuilt {
+		return s.ledger.trashedBy[revert.op.Trash]
+	}
+	for _, p := range s.content.permits {
+		if p.guest == revert.guest && p.op.Kind == state.Keeping && p.op.Phase == state.Done &&
+			state.CompareIDs(p.op.ID, id) > 0 {
+			id = p.op.ID
+		}
+	}
+	return id
+}
+
+// promise returns a test for the data that an operation gives a disk, or nil if it leaves the disk alone.
+func (s *simulation) promise(p *permit, id diskID) func(sim.Data) bool {
+	disk, own := s.content.disks[id], id.owner == p.guest
+	isEmpty := func(data sim.Data) bool { return data == sim.Data{} }
+	switch op := p.op; {
+	case op.Backup != nil && op.Backup.Snapshot != nil:
+		return s.promiseOfSnapshot(op.Backup.Snapshot, id)
+	case op.Kind == state.FromBackup, op.Kind == state.RestoreElsewhere:
+		return s.promiseOfRestore(p, id)
+	case op.Action == state.Rebuild && id.name == string(hypervisor.DiskRoot),
+		op.Action == state.Rescue && id.name == string(hypervisor.DiskRescue),
+		op.Action == state.Create && op.Kind == "" && own, // Another attempt begins anew.
+		op.Kind == state.RebuildElsewhere && own:
+		return isEmpty
+	case op.Kind == state.Rebuilt:
+		wasTrashed := func(data sim.Data) bool {
+			return s.content.trashed[p.source][data] && disk.had(data, time.Time{}, time.Now())
+		}
+		if from := s.content.permits[p.source]; id.name == string(hypervisor.DiskRoot) ||
+			from != nil && from.before[id] != nil && revertsWholeRestores {
+			return wasTrashed
+		}
+	case op.Action == state.Revert && own:
+		if resize := s.content.permits[p.source]; resize != nil {
+			return func(data sim.Data) bool { return disk.had(data, resize.op.Started, resize.op.Ended) }
+		}
+	}
+	return nil
+}
+
+// promiseOfSnapshot is promise for a return to a snapshot: what the root disk held while that was taken.
+func (s *simulation) promiseOfSnapshot(snapshot *state.DiskSnapshot, id diskID) func(sim.Data) bool {
+	if id.name != string(hypervisor.DiskRoot) {
+		return nil
+	}
+	return func(data sim.Data) bool {
+		for _, p := range s.content.permits {
+			if op := p.op; op.Action == state.TakeSnapshot && op.Phase == state.Done &&
+				!snapshot.At.Before(op.Started) && !snapshot.At.After(op.Ended) &&
+				s.content.disks[diskID{p.guest, id.name}].had(data, op.Started, op.Ended) && p.guest == id.owner {
+				return true
+			}
+		}
+		return false
+	}
+}
+
+// promiseOfRestore is promise for a restore: what the same disk held while the backup was made. A volume that the
+// backup doesn't have may get another of its volumes.
+func (s *simulation) promiseOfRestore(p *permit, id diskID) func(sim.Data) bool {
+	b := s.content.backups[p.op.Backup.IDs[0]]
+	if b == nil {
+		return nil
+	}
+	var sources []diskID
+	has := slices.ContainsFunc(b.Disks, func(d state.BackupDisk) bool { return d.Volume == id.owner })
+	for _, d := range b.Disks {
+		switch only := p.op.Backup.Disk; {
+		case only != "" && only != d.Name:
+		case d.Volume == "" && d.Name == id.name:
+			sources = append(sources, diskID{b.UUID, id.name})
+		case d.Volume == id.owner, d.Volume != "" && id.name == string(hypervisor.DiskVolume) && !has:
+			sources = append(sources, diskID{d.Volume, id.name})
+		}
+	}
+	if sources == nil {
+		return nil
+	}
+	p.reached[id] = p.reached[id] || id.owner != p.guest && !has // It may as well be left alone.
+	return func(data sim.Data) bool {
+		return slices.ContainsFunc(sources, func(from diskID) bool {
+			return s.content.disks[from].had(data, b.At, b.Checked)
+		})
+	}
+}
+
+// openPermits returns the open permits of a guest, the newest first.
+func (s *simulation) openPermits(guest string) []*permit {
+	open := slices.DeleteFunc(slices.Collect(maps.Values(s.content.permits)), func(p *permit) bool {
+		return p.closed || p.guest != guest
+	})
+	slices.SortFunc(open, func(a, b *permit) int { return b.op.Started.Compare(a.op.Started) })
+	return open
+}
+
+// followPermits reports whether a guest may see the data on a disk, and makes it the disk's data if so.
+func (s *simulation) followPermits(guest string, id diskID, data sim.Data) bool {
+	disk := s.content.disks[id]
+	for _, p := range s.openPermits(guest) {
+		isPromised := s.promise(p, id)
+		if isPromised == nil {
+			continue
+		}
+		p.reached[id] = p.reached[id] || isPromised(data)
+		if data == disk.now.data {
+			continue
+		}
+		known := p.entered[id]
+		if p.before[id] != nil && p.op.Phase != state.Done {
+			known = append(slices.Clip(known), p.before[id])
+		}
+		if p.op.Action == state.Revert && isPromised(data) {
+			known = slices.Concat(known, disk.former)
+		}
+		if i := slices.IndexFunc(known, func(b *branch) bool { return b.data == data }); i >= 0 {
+			s.switchBranch(p, id, known[i])
+		} else if isPromised(data) {
+			s.switchBranch(p, id, &branch{data: data})
+		}
+	}
+	return data == disk.now.data
+}
+
+// switchBranch makes a disk leave its branch, which must be kept unless the approved plan gave it up.
+func (s *simulation) switchBranch(p *permit, id diskID, to *branch) {
+	disk := s.content.disks[id]
+	if p.before[id] == nil {
+		p.before[id] = disk.now
+	}
+	if to != p.before[id] {
+		p.entered[id] = append(p.entered[id], to)
+	}
+	if p.op.Kind.LeavesDisks() && disk.now == p.before[id] {
+		disk.now.written = false
+	}
+	s.log("operation %s (%s %s) changes the %s from %v to %v", p.op.ID, p.op.Kind, p.op.Action, id, disk.now.data,
+		to.data)
+	disk.former = append(slices.DeleteFunc(disk.former, func(b *branch) bool { return b == to }), disk.now)
+	disk.now = to
+	s.counts.Switches++
+}
+
+// closePermits ends the permits of an idle guest. If the last one that concerns a disk has succeeded, the guest must
+// have got what that promised.
+func (s *simulation) closePermits(guest string, disks []diskID) {
+	open := s.openPermits(guest)
+	for _, id := range disks {
+		i := slices.IndexFunc(open, func(p *permit) bool { return id != diskID{} && s.promise(p, id) != nil })
+		if i < 0 || open[i].op.Phase != state.Done || open[i].op.Action == state.Create {
+			continue
+		}
+		if p := open[i]; !p.reached[id] || p.before[id] == s.content.disks[id].now {
+			s.failf("I2: operation %s (%s %s) has succeeded, but the %s doesn't have the data that it promised",
+				p.op.ID, p.op.Kind, p.op.Action, id)
+		}
+	}
+	for _, p := range open {
+		p.closed = p.op.Phase.Final()
+	}
+}
+
+const revertsWholeRestores = false

@@ -1,0 +1,213 @@
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// storage is the part of the workload that only the seeds with chores have.
+type storage struct {
+	volumes   []*volume
+	legacy    []*legacyGuest
+	backup    *spec.Backup // of those guests
+	precache  bool
+	spareHost bool // the spec has one more host, which takes no guests
+	vmsShared bool // legacyFolder has become shared storage
+}
+
+// volume is a volume block, which belongs to the stack of the instances that it may be attached to.
+type volume struct {
+	name   string
+	of     *block
+	holder int // the index of the instance that has it, or -1
+	wanted bool
+	size   spec.MiB
+	pool   spec.Address
+}
+
+func (v *volume) address() spec.Address { return spec.NewAddress("volume", v.name).In(v.of.tenant) }
+
+// legacyGuest is a guest that somebody made by hand, and that is adopted, given back and terminated.
+type legacyGuest struct {
+	name, uuid string
+	wanted     bool // it has a block
+	forgotten  bool // it has a removed block
+	power      spec.Power
+	pool       spec.Address
+}
+
+func (g *legacyGuest) address() spec.Address { return spec.NewAddress("instance", g.name) }
+
+// legacyFolder has the disks of the guests that were made by hand.
+const legacyFolder = "/srv/vms"
+
+// pools are those between which disks move.
+var pools = []spec.Address{"pool.local", "pool.fast", "pool.share"}
+
+// addStorage gives the workload volumes, backups and a policy for dead hosts.
+func (w *workload) addStorage() {
+	web, app, db := w.blocks[0], w.blocks[1], w.blocks[2]
+	web.onHostLoss = spec.LossRebuild
+	app.maxCount, db.maxCount = 4, 3
+	db.backup = &spec.Backup{Interval: 20 * time.Minute, Keep: 3, FullEvery: 3, Folder: "daily"}
+	web.backup = &spec.Backup{Interval: 30 * time.Minute, Keep: 2, FullEvery: 3, Pool: "pool.share"}
+	w.storage = &storage{volumes: []*volume{
+		{name: "data", of: db, wanted: true, size: 1024, pool: "pool.local"},
+		{name: "logs", of: db, wanted: true, size: 1024, pool: "pool.share"},
+		{name: "files", of: app, wanted: true, size: 1024, pool: "pool.share"},
+	}, backup: &spec.Backup{Interval: time.Hour, Keep: 2, Folder: "legacy"}}
+}
+
+// endSchedules removes what makes work fall due as time passes, so that a plan can stay empty.
+func (w *workload) endSchedules() {
+	if w.storage == nil {
+		return
+	}
+	w.storage.backup = nil
+	for _, b := range w.blocks {
+		b.backup, b.resize = nil, nil
+	}
+}
+
+// addTo adds the blocks of the storage workload to a spec.
+func (w *storage) addTo(s *spec.Spec) {
+	s.Pools = append(s.Pools,
+		spec.Pool{Address: "pool.fast", Name: "fast", Type: spec.PoolDir, Path: "/srv/fast"},
+		spec.Pool{Address: "pool.vms", Name: "vms", Type: spec.PoolDir, Path: legacyFolder, Shared: w.vmsShared})
+	s.Flavors[2].Ephemeral = 1024
+	s.Flavors = append(s.Flavors, spec.Flavor{Address: "flavor.legacy", Name: "legacy", VCPUs: 1, RAM: 512})
+	s.Networks = append(s.Networks,
+		spec.Network{Address: "network.back", Name: "back", Bridge: "br0", CIDR: "10.1.0.0/16"})
+	if w.precache {
+		s.Images[0].Precache = &spec.Precache{Pools: []spec.Address{"pool.fast"}}
+	}
+	if name := hostName(hostCount); w.spareHost {
+		s.Hosts = append(s.Hosts, spec.Host{
+			Address: spec.NewAddress("host", name), Name: name, URI: "sim://" + name, Mode: spec.ModeCordon,
+		})
+	}
+	for _, v := range w.volumes {
+		v.addTo(s)
+	}
+	for _, g := range w.legacy {
+		g.addTo(s, w.backup)
+	}
+}
+
+func (v *volume) addTo(s *spec.Spec) {
+	if !v.wanted {
+		return
+	}
+	s.Volumes = append(s.Volumes,
+		spec.Volume{Address: v.address(), Name: v.name, Size: v.size, Pool: v.pool, TrashRetention: retention})
+	holder := v.of.address(v.of.name).Index(max(v.holder, 0))
+	if i := slices.IndexFunc(s.Instances, func(in spec.Instance) bool { return in.Address == holder }); i >= 0 &&
+		v.holder >= 0 {
+		s.Instances[i].Attach = append(s.Instances[i].Attach, spec.Attach{Volume: v.address()})
+	}
+}
+
+func (g *legacyGuest) addTo(s *spec.Spec, backup *spec.Backup) {
+	if g.forgotten {
+		s.Removed = append(s.Removed, spec.Removed{From: g.address()})
+	}
+	if g.wanted {
+		s.Instances = append(s.Instances, spec.Instance{
+			Address: g.address(), Name: g.name, Adopt: &spec.Adopt{UUID: g.uuid}, Flavor: "flavor.legacy",
+			State: g.power, Pool: g.pool, ShutdownTimeout: 30 * time.Second, TrashRetention: retention,
+			Backup: backup.Clone(),
+		})
+	}
+}
+
+// pick returns a random element of a list that isn't empty.
+func pick[T any](s *simulation, list []T) T { return list[s.random.IntN(len(list))] }
+
+// editVolume attaches, detaches, grows or moves a volume.
+func (s *simulation) editVolume() string {
+	v := pick(s, s.workload.storage.volumes)
+	switch s.random.IntN(4) {
+	case 0:
+		v.size += 512
+	case 1:
+		v.pool = pick(s, pools)
+	default:
+		v.holder = (v.holder+2+s.random.IntN(2))%3 - 1
+	}
+	v.wanted = true
+	return fmt.Sprintf("volume %s of %d MiB in %s at %s[%d]", v.name, v.size, v.pool, v.of.name, v.holder)
+}
+
+func (s *simulation) deleteVolume() string {
+	v := pick(s, s.workload.storage.volumes)
+	v.wanted = false
+	return "no volume " + v.name
+}
+
+func (s *simulation) editPool() string {
+	b := pick(s, s.workload.blocks[:3])
+	b.pool = pick(s, pools)
+	return fmt.Sprintf("%s in %s", b.name, b.pool)
+}
+
+func (s *simulation) editNICs() string {
+	b := pick(s, s.workload.blocks)
+	b.secondNIC = !b.secondNIC
+	return fmt.Sprintf("%s with a second NIC: %t", b.name, b.secondNIC)
+}
+
+// editPower gives a block a power state for a few minutes.
+func (s *simulation) editPower(power spec.Power) string {
+	b := pick(s, s.workload.blocks)
+	b.power = power
+	s.schedule(s.randomDuration(time.Minute, 4*time.Minute), func() { b.power = spec.Running })
+	return fmt.Sprintf("%s %s", b.name, power)
+}
+
+// resizeRevertibly resizes a block so that the resize waits to be confirmed or reverted.
+func (s *simulation) resizeRevertibly() string {
+	b := pick(s, s.workload.blocks[:2])
+	b.resize = &spec.Resize{Confirm: spec.ConfirmManual, Window: 10 * time.Minute, OnExpiry: spec.ConfirmResize}
+	s.schedule(2*time.Minute, func() { b.resize = nil })
+	return b.toggleFlavor() + " until it is confirmed"
+}
+
+func (s *simulation) editHosts() string {
+	w := s.workload.storage
+	w.spareHost, w.precache = !w.spareHost, !w.spareHost
+	return fmt.Sprintf("a spare host and a precached image: %t", w.spareHost)
+}
+
+// fenceHost switches a host off for some minutes, and says so in the spec.
+func (s *simulation) fenceHost() string {
+	i := s.random.IntN(hostCount)
+	name, w := hostName(i), s.workload
+	if w.fenced != "" {
+		return ""
+	}
+	s.ledger.noteCrash(name)
+	s.mu.Lock()
+	s.outages[name]++
+	delete(s.conditions, name)
+	s.keptOff, w.fenced = name, name
+	s.world.SetCondition(name, sim.Down)
+	s.mu.Unlock()
+	s.schedule(s.randomDuration(time.Minute, 5*time.Minute), s.unfence)
+	return name + " is off and fenced"
+}
+
+// unfence switches the fenced host on again, if there is one.
+func (s *simulation) unfence() {
+	s.mu.Lock()
+	name := s.keptOff
+	s.keptOff, s.workload.fenced = "", ""
+	s.mu.Unlock()
+	if name != "" {
+		s.log("%s is on again", name)
+		s.world.SetCondition(name, sim.Up)
+	}
+}
