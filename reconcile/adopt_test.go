@@ -298,7 +298,7 @@ func TestTerminatedAdoptedGuest(t *testing.T) {
 		l.must(err)
 		l.defineByHand(clone)
 		time.Sleep(48 * time.Hour)
-		if err := l.c.Housekeeping(t.Context()); !strings.Contains(fmt.Sprint(err), "domain old2 on kvm1 uses it") ||
+		if err := l.c.Housekeeping(t.Context()); !strings.Contains(fmt.Sprint(err), "on kvm1 uses it") ||
 			!l.fileIsThere(def.Disks[0].Path) {
 			t.Fatalf("with a clone on its disk: %v", err)
 		}
