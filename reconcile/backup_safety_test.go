@@ -59,7 +59,7 @@ func (l *lab) wantKept(b *state.Backup, want bool) {
 func withRules(t *testing.T, rules spec.Backup, test func(*lab)) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
-		l.world = sim.New(sim.Options{Freeze: 10 * time.Second})
+		l.world = sim.New(sim.Options{Freeze: 10 * time.Second, GuestWrites: 2 << 20})
 		l.startController()
 		defer func() { l.kill() }()
 		l.wantInstances(1)

@@ -21,10 +21,16 @@ const oddInstance = `
 pool "a" { path = "/var/lib/libvirt/a" }
 pool "b" { path = "/var/lib/libvirt/b" }
 
+flavor "odd" {
+  vcpus = 1
+  ram   = "128MiB"
+  disk  = "9MiB"
+}
+
 instance "odd" {
   adopt { uuid = "0b0b0b0b-0000-4000-8000-000000000002" }
   state            = "running"
-  flavor           = flavor.tiny
+  flavor           = flavor.odd
   pool             = pool.a
   shutdown_timeout = "1s"
   backup {
