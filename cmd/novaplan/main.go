@@ -18,8 +18,11 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/tuning"
 	"github.com/novaplan/novaplan/internal/escape"
 	"github.com/novaplan/novaplan/internal/platform"
@@ -64,8 +67,24 @@ func run(ctx context.Context, args []string, c *cli.Context) (code int) {
 	defer stop()
 	root := newRoot(c)
 	root.SetArgs(cli.NormalizeFlags(root, args))
-	err := root.ExecuteContext(ctx)
+	cmd, err := root.ExecuteContextC(ctx)
+	defer warnIfMoved(c, cmd, err)
 	return exitCode(ctx, c, err)
+}
+
+// warnIfMoved ends a command by saying that its folder's fleet has moved to servers, unless its error says so. The
+// server and the commands outside the help's groups are about no folder.
+func warnIfMoved(c *cli.Context, cmd *cobra.Command, failure error) {
+	top := cmd
+	for top.HasParent() && top.Parent().HasParent() {
+		top = top.Parent()
+	}
+	if _, said := errors.AsType[*cluster.MovedError](failure); said || top.GroupID == "" || top.Name() == "server" {
+		return
+	}
+	if err := connect.CheckMoved(c, cmd.Flags().Args()); err != nil {
+		c.Warnf("%v", err)
+	}
 }
 
 func exitCode(ctx context.Context, c *cli.Context, err error) int {

@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,7 +52,7 @@ func OpenPreloaded(ctx context.Context, loc Location, ahead *Preload) (*Session,
 	if loc.Server != nil {
 		return loc.openServer(ctx)
 	}
-	if err := loc.checkLocalStack(); err != nil {
+	if err := cmp.Or(loc.checkNotMoved(), loc.checkLocalStack()); err != nil {
 		return nil, err
 	}
 	for tries := 1; ; tries++ {
