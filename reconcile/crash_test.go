@@ -122,6 +122,7 @@ var scenarios = []scenario{
 	{"evacuate what is rescued", true, rescued, func(l *lab) { l.killHost(1) }, 2},
 	{"rebuild elsewhere what is rescued", false, rescued, func(l *lab) { l.expendable(); l.killHost(1) }, 2},
 	{"create with a volume", false, func(*lab) {}, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1) }, 2},
+	{"create with an imported volume", false, func(*lab) {}, func(l *lab) { l.wantInstances(2); l.importVolumes() }, 2},
 	{"attach", false, func(l *lab) { l.wantInstances(2) }, func(l *lab) { l.volumes(1024, 0, 1) }, 2},
 	{"detach", true, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1) }, func(l *lab) { l.volumes(1024) }, 2},
 	{"exchange volumes", true, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1) }, func(l *lab) {

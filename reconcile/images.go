@@ -143,6 +143,11 @@ func (noImages) EnsureFile(
 	return operation.Image{}, errNoImages
 }
 
+// FetchDisk refuses.
+func (noImages) FetchDisk(context.Context, spec.Image, string, operation.Progress) (disk.File, error) {
+	return disk.File{}, errNoImages
+}
+
 // ConfigDrive refuses.
 func (noImages) ConfigDrive(context.Context, *state.Desired, *state.Instance) (*io.SectionReader, error) {
 	return nil, errNoImages

@@ -9,8 +9,11 @@ import (
 // Uncompressed is the Compression of an image whose name wrongly says that it is compressed.
 const Uncompressed = "none"
 
+// FormatOVF is the Format of an image that is the description of a machine, with the files of its disks beside it.
+const FormatOVF = "ovf"
+
 // foreignFormats are the formats of other hypervisors. Each is also the ending of its files' names.
-var foreignFormats = []string{"vmdk", "vdi", "vhd", "vhdx", "ova"}
+var foreignFormats = []string{"vmdk", "vdi", "vhd", "vhdx", "ova", FormatOVF}
 
 // compressions maps the endings of compressed files to values of Image.Compression.
 var compressions = map[string]string{".gz": "gz", ".xz": "xz", ".zst": "zst", ".bz2": "bz2"}
@@ -55,6 +58,9 @@ func (i *Image) FileName() string {
 // IsCompressed reports whether the image's file has to be unpacked.
 func (i *Image) IsCompressed() bool { return i.Compression != "" && i.Compression != Uncompressed }
 
+// IsAppliance reports whether the image is an exported machine, which may have several disks.
+func (i *Image) IsAppliance() bool { return i.Format == "ova" || i.Format == FormatOVF }
+
 // IsConverted reports whether hosts get a qcow2 file that is made from the image's. A compressed raw disk is converted
 // too, because its empty parts would otherwise take room on every host.
 func (i *Image) IsConverted() bool {
@@ -64,4 +70,10 @@ func (i *Image) IsConverted() bool {
 // HasImportedImages reports whether an image has to be unpacked or converted, or says that it needn't.
 func (s *Spec) HasImportedImages() bool {
 	return slices.ContainsFunc(s.Images, func(i Image) bool { return i.Compression != "" || i.IsConverted() })
+}
+
+// ImportsAppliances reports whether an image is an OVF, or a volume is made from an image.
+func (s *Spec) ImportsAppliances() bool {
+	return slices.ContainsFunc(s.Images, func(i Image) bool { return i.Format == FormatOVF }) ||
+		slices.ContainsFunc(s.Volumes, func(v Volume) bool { return v.Image != "" })
 }

@@ -11,6 +11,10 @@ type Volume struct {
 	Pool           Address       `json:"pool,omitempty"` // "": the only pool, or the default directory of the host
 	TrashRetention time.Duration `json:"trash_retention,omitempty"`
 	Lifecycle      Lifecycle     `json:"lifecycle,omitzero"`
+	// Image is what the volume is filled from when it is created; "" leaves it empty.
+	Image Address `json:"image,omitempty"`
+	// Disk selects a disk of an appliance by its number, file name or ID; "" is the one that boots.
+	Disk string `json:"disk,omitempty"`
 }
 
 // Attach gives a volume to an instance. A volume is attached to one instance at most.

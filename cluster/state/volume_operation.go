@@ -23,6 +23,11 @@ func (t *transition) prepareVolumeOperation(op *Operation, c *Approve) *Refusal 
 	case op.Kind == Undelete:
 		return t.prepareVolumeUndelete(op)
 	}
+	if op.Kind == FromImage {
+		if refused := t.requireLevel(LevelIdentity); refused != nil {
+			return refused
+		}
+	}
 	v := *op.Volume
 	lives, _ := t.Lives.Get(string(v.Address))
 	if v.Incarnation <= lives {
@@ -171,6 +176,7 @@ func (t *transition) recordVolumeChange(op *Operation) {
 			return
 		}
 		t.editVolume(address, func(v *Volume) { v.Making, v.CreatedAt = false, t.Time })
+		t.recordFilledFile(op)
 	case DeleteVolume:
 		t.dropVolume(address)
 		t.Trash = t.Trash.With(v.UUID, &Trash{

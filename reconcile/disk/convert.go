@@ -2,6 +2,7 @@ package disk
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,14 +38,21 @@ type conversion struct {
 	store  *Store
 	source File
 	image  spec.Image
+	disk   string // as in spec.Volume
 	// path and format are those of the result.
 	path, format string
 }
 
-// converterOf returns the function for File.convert.
-func (s *Store) converterOf(source File, image spec.Image) converter {
-	name := "converted-" + hashedName(source.Digest+" "+image.Format+" "+image.Compression)
-	c := conversion{store: s, source: source, image: image, path: filepath.Join(s.dir, name+".image")}
+// converterOf returns the function for File.convert, or one like it for another disk of an appliance.
+func (s *Store) converterOf(source File, image spec.Image, disk string) converter {
+	key := source.Digest + " " + image.Format + " " + image.Compression
+	if image.IsAppliance() {
+		key += " disk " + cmp.Or(disk, "1")
+	}
+	c := conversion{
+		store: s, source: source, image: image, disk: disk,
+		path: filepath.Join(s.dir, "converted-"+hashedName(key)+".image"),
+	}
 	if c.format = poolFormat(image); image.Format == "raw" {
 		c.format = "qcow2"
 	}
@@ -135,16 +143,12 @@ func (c conversion) run(ctx context.Context, work string, progress Progress) (st
 		case err != nil:
 			return "", err
 		case l.compression != "":
-			if l, err = c.store.unpack(ctx, l, work, progress); err != nil {
+			if l, err = c.store.unpack(ctx, l.reader(), l.format, l.compression, work, progress); err != nil {
 				return "", err
 			}
-			defer l.file.Close() // at most twice: for an OVA, and for the disk in it
-		case l.format == "ova":
-			m, err := foreign.OVA(l.reader())
-			if err != nil {
-				return "", err
-			}
-			l = layer{l.file, l.offset + m.Offset, m.Size, m.Format, m.Compression}
+			defer l.file.Close()
+		case l.isAppliance():
+			return c.convertDisk(ctx, l, work, progress)
 		case needsQemu:
 			return c.store.toQcow2(ctx, l, virtual, work, progress)
 		default:
@@ -153,15 +157,55 @@ func (c conversion) run(ctx context.Context, work string, progress Progress) (st
 	}
 }
 
-// unpack decompresses a layer into a new, sparse file in the folder work.
-func (s *Store) unpack(ctx context.Context, l layer, work string, progress Progress) (layer, error) {
-	packed := io.TeeReader(l.reader(), &meter{ctx: ctx, total: l.size, progress: progress})
-	r, err := foreign.Decompress(packed, l.compression)
+// ErrBlank means that the disk of an appliance has no file, because it is empty.
+var ErrBlank = errors.New("the disk is blank")
+
+// convertDisk is run for an appliance.
+func (c conversion) convertDisk(ctx context.Context, source layer, work string, progress Progress) (string, error) {
+	a, err := openAppliance(source)
 	if err != nil {
-		return layer{}, fmt.Errorf("%w: %w", ErrFormat, err)
+		return "", err
 	}
-	defer r.Close()
-	f, err := os.CreateTemp(work, "unpacked-")
+	defer a.close()
+	n, err := a.Find(c.disk)
+	if err != nil {
+		return "", err
+	}
+	d := a.Disks[n]
+	if d.Name == "" {
+		return "", ErrBlank
+	}
+	l, err := a.take(ctx, c.store, d, work, progress)
+	if err != nil {
+		return "", err
+	}
+	if filepath.Dir(l.file.Name()) == work && l.file != source.file {
+		defer l.file.Close()
+	}
+	virtual, err := l.inspect()
+	if err != nil {
+		return "", fmt.Errorf("%w (%.80q of the appliance)", err, d.Name)
+	}
+	return c.store.toQcow2(ctx, l, virtual, work, progress)
+}
+
+// unpackedPrefix begins the names of the files that unpack makes.
+const unpackedPrefix = "unpacked-"
+
+// unpack copies a disk into a new, sparse file in the folder work, and decompresses it unless compression is "".
+func (s *Store) unpack(
+	ctx context.Context, packed *io.SectionReader, format, compression, work string, progress Progress,
+) (layer, error) {
+	r := io.TeeReader(packed, &meter{ctx: ctx, total: packed.Size(), progress: progress})
+	if compression != "" {
+		unpacked, err := foreign.Decompress(r, compression)
+		if err != nil {
+			return layer{}, fmt.Errorf("%w: %w", ErrFormat, err)
+		}
+		defer unpacked.Close()
+		r = unpacked
+	}
+	f, err := os.CreateTemp(work, unpackedPrefix)
 	if err != nil {
 		return layer{}, err
 	}
@@ -175,7 +219,7 @@ func (s *Store) unpack(ctx context.Context, l layer, work string, progress Progr
 	if err != nil {
 		return layer{}, errors.Join(err, f.Close())
 	}
-	return layer{file: f, size: w.size, format: l.format}, nil
+	return layer{file: f, size: w.size, format: format}, nil
 }
 
 // sparseWriter writes a file within the store's limits, and leaves holes for zeros.

@@ -13,7 +13,7 @@ import (
 const sector = 512
 
 // Inspect checks that r, which has size bytes, is a self-contained image in the given format, and returns its virtual
-// size. That is 0 for an OVA whose disk is compressed. Its errors wrap ErrFormat.
+// size. Its errors wrap ErrFormat.
 func Inspect(r io.ReaderAt, size int64, format string) (virtual int64, err error) {
 	head, err := readHead(r)
 	if err != nil {
@@ -28,8 +28,6 @@ func Inspect(r io.ReaderAt, size int64, format string) (virtual int64, err error
 		virtual, err = (size+sector-1)/sector*sector, inspectRaw(r, head, size)
 	case "iso":
 		virtual, err = (size+sector-1)/sector*sector, inspectISO(r, head)
-	case "ova":
-		return inspectOVA(io.NewSectionReader(r, 0, size), head)
 	default:
 		virtual, err = inspectForeign(io.NewSectionReader(r, 0, size), head, format)
 	}

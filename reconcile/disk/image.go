@@ -44,7 +44,10 @@ type File struct {
 	mayBeLastCopy bool         // the source may be deleted after the copy, so uploads are read back
 	// convert returns what pools get in place of this file, under the same Digest. It is nil if they get the file.
 	convert converter
-	wasRaw  bool // it is the conversion of a raw disk, which a pool may hold under the same digest
+	// convertDisk returns what makes a qcow2 file of one of its disks. It is nil for such a file and an ISO.
+	convertDisk func(disk string) converter
+	origin      func() Origin // may be nil
+	wasRaw      bool          // it is the conversion of a raw disk, which a pool may hold under the same digest
 }
 
 type converter func(context.Context, Progress) (File, error)
@@ -111,6 +114,8 @@ type Image struct {
 	Digest string // "sha256:<hex>" of its content, or of the file that it was converted from
 	// Uploaded is set if the pool lacked the image until this call, or one that it waited for.
 	Uploaded bool
+	// Origin is set if the image had to be fetched.
+	Origin *Origin
 }
 
 // Images brings images from a source into pools.
@@ -137,6 +142,7 @@ func (i *Images) EnsureImage(
 		}
 	}
 	file, err := i.Source.Fetch(ctx, image, progress)
+	origin := file.origin
 	if err == nil && file.convert != nil {
 		file, err = file.convert(ctx, progress)
 	}
@@ -147,7 +153,41 @@ func (i *Images) EnsureImage(
 	if err != nil {
 		return Image{}, fmt.Errorf("image %s: %w", image.Name, err)
 	}
+	if origin != nil {
+		got.Origin = new(origin())
+	}
 	return got, nil
+}
+
+// FetchDisk returns a disk of an image as a qcow2 file: the one that boots, or that of an appliance which disk selects
+// as in spec.Volume. Errors wrap ErrImage, and ErrBlank for a disk without content.
+func (i *Images) FetchDisk(ctx context.Context, image spec.Image, disk string, progress Progress) (File, error) {
+	file, err := i.Source.Fetch(ctx, image, progress)
+	if err == nil && file.convertDisk != nil {
+		file, err = file.convertDisk(disk)(ctx, progress)
+	}
+	if err == nil && file.Format != "qcow2" {
+		err = fmt.Errorf("%w: an ISO is no disk", ErrFormat)
+	}
+	if err != nil {
+		return File{}, fmt.Errorf("image %s: %w", image.Name, err)
+	}
+	return file, nil
+}
+
+// Fill creates a volume of a new name as a copy of the file that depends on no other, and compares the two.
+func (f File) Fill(
+	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, name string, progress Progress,
+) (hypervisor.Volume, error) {
+	made, err := host.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: name, Format: f.Format, Bytes: f.VirtualSize})
+	if err != nil {
+		return made, err
+	}
+	f.mayBeLastCopy = true
+	if err := (slot{host: host, pool: pool, volume: name}).fillVolume(ctx, f, progress); err != nil {
+		return made, err
+	}
+	return made, f.checkUnchanged()
 }
 
 // Find returns the image of that digest if the pool has it, or else an error that wraps hypervisor.ErrNotFound.

@@ -40,10 +40,21 @@ func sourceLayer(f *os.File, size int64, image spec.Image) layer {
 
 func (l layer) reader() *io.SectionReader { return io.NewSectionReader(l.file, l.offset, l.size) }
 
-// inspect is Inspect for a layer. Of a compressed one it checks only how it is compressed, and returns 0.
+// inspect is Inspect for a layer. Of a compressed one it checks only how it is compressed, and returns 0. Of an
+// appliance it checks all disks, and returns the size of the one that boots.
 func (l layer) inspect() (virtual int64, err error) {
-	return inspectPacked(l.reader(), l.format, l.compression)
+	if !l.isAppliance() || l.compression != "" {
+		return inspectPacked(l.reader(), l.format, l.compression)
+	}
+	a, err := openAppliance(l)
+	if err != nil {
+		return 0, err
+	}
+	defer a.close()
+	return a.inspect()
 }
+
+func (l layer) isAppliance() bool { return (&spec.Image{Format: l.format}).IsAppliance() }
 
 func inspectPacked(r *io.SectionReader, format, compression string) (int64, error) {
 	if compression == "" {
@@ -72,22 +83,6 @@ func inspectForeign(r *io.SectionReader, head []byte, format string) (int64, err
 		return 0, contradiction("a "+format+" file", head)
 	}
 	return read(r)
-}
-
-// inspectOVA is Inspect for the one disk of an OVA.
-func inspectOVA(r *io.SectionReader, head []byte) (int64, error) {
-	if recognise(head).kind != "ova" {
-		return 0, fmt.Errorf("%w: %w", ErrFormat, contradiction("an OVA, which is a tar archive", head))
-	}
-	m, err := foreign.OVA(r)
-	if err != nil {
-		return 0, fmt.Errorf("%w: %w", ErrFormat, err)
-	}
-	virtual, err := inspectPacked(io.NewSectionReader(r, m.Offset, m.Size), m.Format, m.Compression)
-	if err != nil {
-		return 0, fmt.Errorf("%w (%q in the OVA)", err, m.Name)
-	}
-	return virtual, nil
 }
 
 // dataPath returns the file that holds an image's content. That is its location, except for the local descriptor

@@ -142,7 +142,12 @@ func (s *Store) KnownDigest(image spec.Image) string {
 	if err != nil {
 		return ""
 	}
-	digest, _ := s.cachedDigest(id, want)
+	digest, _, _ := identify(image, f, id, func(_ *os.File, id fileVersion) (string, error) {
+		if digest, ok := s.cachedDigest(id, want); ok {
+			return digest, nil
+		}
+		return "", os.ErrNotExist
+	})
 	return digest
 }
 
@@ -168,5 +173,6 @@ func (s *Store) Digest(ctx context.Context, image spec.Image, progress Progress)
 	if err != nil {
 		return "", err
 	}
-	return s.digestOf(ctx, f, id, path, want, progress)
+	digest, _, err := identify(image, f, id, s.digester(ctx, want, progress))
+	return digest, err
 }

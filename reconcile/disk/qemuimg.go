@@ -91,12 +91,22 @@ func (s *Store) toQcow2(ctx context.Context, l layer, virtual int64, work string
 				return "", tooMuch
 			}
 			if err != nil {
-				reason, _, _ := strings.Cut(strings.ReplaceAll(said.String(), name, l.format), "\n")
-				return "", fmt.Errorf("it can't be converted (%w): %.300s", err, reason)
+				return "", fmt.Errorf("it can't be converted (%w): %.1000s", err, l.reword(said.String(), name))
 			}
 			return out.Name(), errors.Join(checkConverted(out, virtual), out.Sync())
 		}
 	}
+}
+
+// reword returns all that qemu-img has said, whose last line may be the remedy, as one line. In place of the name that
+// QEMU was given, it has the file's. A file that novaplan has made or cut out is none that the user could repair.
+func (l layer) reword(said, name string) string {
+	file := l.file.Name()
+	if l.offset > 0 || strings.HasPrefix(filepath.Base(file), unpackedPrefix) {
+		file = "UNPACKED-DISK"
+	}
+	said = strings.NewReplacer(name, file, l.file.Name(), file).Replace(said)
+	return strings.NewReplacer(":\n", ": ", "\n", "; ").Replace(strings.TrimSpace(said))
 }
 
 // checkOutput reports how much qemu-img has written, and fails if that is too much.

@@ -53,8 +53,16 @@ func (s Simulated) Fetch(ctx context.Context, image spec.Image, progress Progres
 	f.open = func() (io.ReadSeekCloser, error) {
 		return nopCloser{io.NewSectionReader(zeroPaddedReader{bytes.NewReader(head)}, 0, f.Size)}, nil
 	}
+	f.convertDisk = func(string) converter { return s.disk }
 	progress.report(f.Size, f.Size)
 	return f, ctx.Err()
+}
+
+// disk returns a disk that fits every volume, because the size of the real one is unknown.
+func (Simulated) disk(ctx context.Context, _ Progress) (File, error) {
+	return File{Format: "qcow2", Size: mib, VirtualSize: mib, open: func() (io.ReadSeekCloser, error) {
+		return nopCloser{io.NewSectionReader(zeroPaddedReader{bytes.NewReader(emptyQcow2(mib))}, 0, mib)}, nil
+	}}, ctx.Err()
 }
 
 // SizeOf returns the size in bytes, which is the same for every image.

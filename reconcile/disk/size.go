@@ -39,6 +39,9 @@ func (s *Sizer) SizeOf(ctx context.Context, image spec.Image) (int64, error) {
 		if err != nil {
 			return 0, err
 		}
+		if image.Format == spec.FormatOVF {
+			return sizeOfAppliance(image)
+		}
 		return sizeOfFile(path)
 	}
 	if want, err := parseChecksum(image.Checksum); err == nil {
@@ -66,6 +69,19 @@ func (s *Sizer) SizeOf(ctx context.Context, image spec.Image) (int64, error) {
 		s.known = map[fetchKey]int64{}
 	}
 	s.known[key] = size
+	return size, nil
+}
+
+// sizeOfAppliance returns the size of the files of the disk that boots.
+func sizeOfAppliance(image spec.Image) (size int64, err error) {
+	a := LocalOrigin(image).Appliance
+	if a == nil {
+		_, err = InspectLocal(image)
+		return 0, err
+	}
+	for _, m := range a.Disks[0].Parts {
+		size += m.Size
+	}
 	return size, nil
 }
 

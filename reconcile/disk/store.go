@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -179,23 +180,40 @@ func (s *Store) verifyFile(
 	if err != nil {
 		return File{}, err
 	}
-	digest, err := s.digestOf(ctx, f, id, path, want, progress)
+	digest, unchanged, err := identify(image, f, id, s.digester(ctx, want, progress))
 	if err != nil {
 		return File{}, err
 	}
-	file := File{
-		Path: path, Format: image.Format, Size: id.Size, VirtualSize: virtual, Digest: digest,
-		verify: func() error { return id.checkUnchanged(path) },
+	file := File{Path: path, Format: image.Format, Size: id.Size, VirtualSize: virtual, Digest: digest, verify: unchanged}
+	file.origin = func() Origin { return originOf(image, cmp.Or(localPath(image), path)) }
+	if image.Format != spec.FormatISO && (image.Format != "qcow2" || image.IsCompressed()) {
+		source := file
+		file.convertDisk = func(disk string) converter { return s.converterOf(source, image, disk) }
 	}
 	if image.Format == spec.FormatISO {
 		file.Format = poolFormat(image)
 	}
 	if image.IsCompressed() || image.IsConverted() {
-		file.convert = s.converterOf(file, image)
+		file.convert = s.converterOf(file, image, "")
 	} else if image.Format == "raw" && isLargelyEmpty(f, id.Size) {
-		file.convert = orAsItIs(file, s.converterOf(file, image))
+		file.convert = orAsItIs(file, s.converterOf(file, image, ""))
 	}
 	return file, nil
+}
+
+// localPath returns the location of an image that is a local file, and otherwise "".
+func localPath(image spec.Image) string {
+	if platform.Rooted(image.Location) {
+		return image.Location
+	}
+	return ""
+}
+
+// digester returns digestOf for identify.
+func (s *Store) digester(ctx context.Context, want checksum, progress Progress) digester {
+	return func(f *os.File, id fileVersion) (string, error) {
+		return s.digestOf(ctx, f, id, f.Name(), want, progress)
+	}
 }
 
 // digestOf returns the digest of an open file. It reads the file only if no digest is cached for it.

@@ -83,7 +83,9 @@ func (r *Runner) ensureImageOn(ctx context.Context, to, address spec.Address) (I
 	if s, ok := r.env.Record.State().Snapshots.Get(string(image.Address)); ok {
 		return r.ensureSnapshotImage(ctx, to, s)
 	}
-	return r.env.Images.EnsureImage(ctx, h, r.pool(), r.pinDigest(*image), r.transferProgress("image "+image.Name))
+	got, err := r.env.Images.EnsureImage(ctx, h, r.pool(), r.pinDigest(*image), r.transferProgress("image "+image.Name))
+	r.warnOfOmissions(image, got)
+	return got, err
 }
 
 // pinDigest pins an image that has a URL but no checksum to the content that other instances got from the same URL,

@@ -55,6 +55,8 @@ type Images interface {
 	EnsureFile(
 		ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file disk.File, progress Progress,
 	) (Image, error)
+	// FetchDisk returns a disk of an image as a qcow2 file; see spec.Volume for which.
+	FetchDisk(ctx context.Context, image spec.Image, which string, progress Progress) (disk.File, error)
 	// ConfigDrive returns the content of the instance's config drive; nil when it has none.
 	ConfigDrive(ctx context.Context, desired *state.Desired, instance *state.Instance) (*io.SectionReader, error)
 }

@@ -68,6 +68,7 @@ func Steps() []Sequence {
 		{Action: state.Suspend, Steps: suspendSteps()},
 		{Action: state.CreateVolume, Steps: createVolumeSteps()},
 		{Action: state.CreateVolume, Kind: state.Undelete, Steps: undeleteVolumeSteps()},
+		{Action: state.CreateVolume, Kind: state.FromImage, Steps: importVolumeSteps()},
 		{Action: state.DeleteVolume, Steps: deleteVolumeSteps()},
 		{Action: state.GrowVolume, Steps: growVolumeSteps()},
 		{Action: state.Attach, Steps: attachSteps()},

@@ -55,6 +55,7 @@ func (c *checker) checkFlavor(f *spec.Flavor) {
 func (c *checker) checkImage(i *spec.Image) {
 	c.ev.defaultImageFormat(i)
 	c.checkISO(i)
+	c.checkOVF(i)
 	if i.MinRAM > 0 && i.MinRAM < 64 {
 		c.warnSize("min_ram", i.MinRAM, 1)
 	}

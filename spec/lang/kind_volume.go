@@ -2,6 +2,7 @@ package lang
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/hcl/v2"
@@ -26,6 +27,11 @@ var volumeTable = (&table[spec.Volume]{
 		refField("pool", "pool", func(v *spec.Volume) *spec.Address { return &v.Pool }).
 			withDefaultDoc("the only pool; libvirt's directory when there is none").
 			withDoc("pool that stores the volume"),
+		refField("image", "image", func(v *spec.Volume) *spec.Address { return &v.Image }).
+			withDefaultDoc("none; it is empty").withDoc("fills the volume when it is created, and never again"),
+		textField("disk", func(v *spec.Volume) *string { return &v.Disk }).
+			withDefaultDoc("1, the one that boots").
+			withDoc("which disk of an OVA or OVF: its number, or the name of its file"),
 		durationField("trash_retention", func(v *spec.Volume) *time.Duration { return &v.TrashRetention }).
 			withDefaultDoc(`"24h"`).withDoc("how long the data is kept after the block is removed"),
 	},
@@ -74,6 +80,7 @@ func addAttach(a *arg, i *spec.Instance, _ string, at spec.Attach) {
 // checkVolumes refuses a volume that is attached to two instances, which would corrupt it, and a volume without a pool
 // if there are several pools.
 func (ev *evaluator) checkVolumes(s *spec.Spec) {
+	ev.checkVolumeImages(s)
 	has := map[spec.Address]spec.Address{}
 	for i := range s.Instances {
 		in := &s.Instances[i]
@@ -96,6 +103,28 @@ func (ev *evaluator) checkVolumes(s *spec.Spec) {
 			ev.errorOnce(ev.attrRange(v.Address, "pool"), "Missing pool",
 				fmt.Sprintf("%s: there are several pools (%s), so this block must say in which one it is: pool = %s.%s",
 					v.Address.Block(), names, first, before))
+		}
+	}
+}
+
+// checkVolumeImages refuses an image or a disk that no volume can be filled from.
+func (ev *evaluator) checkVolumeImages(s *spec.Spec) {
+	for i := range s.Volumes {
+		v := &s.Volumes[i]
+		if v.Image == "" && v.Disk == "" {
+			continue
+		}
+		at := slices.IndexFunc(s.Images, func(image spec.Image) bool { return image.Address == v.Image })
+		switch {
+		case v.Image == "":
+			ev.errorOnce(ev.attrRange(v.Address, "disk"), "Missing image",
+				"disk selects a disk of an image. Say of which: image = image.NAME.")
+		case v.Image.Kind() != "image" || at >= 0 && s.Images[at].Format == spec.FormatISO:
+			ev.errorOnce(ev.attrRange(v.Address, "image"), "Invalid value for image",
+				"A volume is filled from the disk of an image block, not from a snapshot or an ISO.")
+		case at >= 0 && !s.Images[at].IsAppliance() && v.Disk != "" && v.Disk != "1":
+			ev.errorOnce(ev.attrRange(v.Address, "disk"), "Invalid value for disk",
+				fmt.Sprintf("%s is one disk; only an OVA or OVF has several. Leave disk out.", v.Image.Local()))
 		}
 	}
 }

@@ -98,6 +98,7 @@ func (ch *change) checkReferences() {
 	}
 	for _, v := range ch.part.Volumes {
 		refuse(v.Address, v.Source, v.Pool)
+		refuse(v.Address, v.Source, v.Image)
 	}
 	for _, s := range ch.part.Snapshots {
 		refuse(s.Address, s.Source, s.Instance)
@@ -145,6 +146,7 @@ func Users(whole *spec.Spec, tenant string) map[spec.Address][]spec.Address {
 	for i := range whole.Volumes {
 		if v := &whole.Volumes[i]; v.Address.Tenant() != tenant {
 			note(v.Address, v.Pool)
+			note(v.Address, v.Image)
 		}
 	}
 	return users

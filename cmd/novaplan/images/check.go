@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
@@ -26,14 +25,9 @@ import (
 // the apply would only find them halfway through.
 func CheckPlan(ctx context.Context, c *cli.Context, folder *lang.Folder, plan *wire.Plan, mode state.Mode) error {
 	if mode == state.Sim {
-		return c.PrintDiagnostics(folder, checkRebuildSources(folder, plan))
+		return c.PrintDiagnostics(folder, checkRebuildSources(folder, plan).Extend(checkOrigins(folder, plan)))
 	}
-	uploads := map[spec.Address]bool{}
-	for i := range plan.Changes {
-		if ch := &plan.Changes[i]; ch.Action == "upload" {
-			uploads[spec.Address(ch.Address)] = true
-		}
-	}
+	uploads := uploadedImages(folder, plan)
 	var diags hcl.Diagnostics
 	for i := range folder.Spec.Images {
 		if image := &folder.Spec.Images[i]; uploads[image.Address] && IsLocal(image) {
@@ -41,20 +35,32 @@ func CheckPlan(ctx context.Context, c *cli.Context, folder *lang.Folder, plan *w
 		}
 	}
 	if !diags.HasErrors() {
-		diags = diags.Extend(checkFlavorSizes(folder, plan))
+		diags = diags.Extend(checkFlavorSizes(folder, plan)).Extend(checkOrigins(folder, plan))
 	}
 	return c.PrintDiagnostics(folder, diags)
+}
+
+// uploadedImages returns the images that a plan copies to a pool or into a volume.
+func uploadedImages(folder *lang.Folder, plan *wire.Plan) map[spec.Address]bool {
+	sent := map[spec.Address]bool{}
+	for i := range plan.Changes {
+		if ch := &plan.Changes[i]; ch.Action == "upload" || ch.Action == "create-volume" {
+			sent[spec.Address(ch.Address)] = true
+		}
+	}
+	for _, v := range folder.Spec.Volumes {
+		sent[v.Image] = sent[v.Image] || sent[v.Address]
+	}
+	return sent
 }
 
 // CheckConverter prints an error for each image that the plan needs converted if this machine can't do that, and then
 // fails. It is for a controller that runs in this process.
 func CheckConverter(c *cli.Context, folder *lang.Folder, plan *wire.Plan) error {
 	var diags hcl.Diagnostics
+	uploads := uploadedImages(folder, plan)
 	for i := range folder.Spec.Images {
-		image := &folder.Spec.Images[i]
-		if image.IsConverted() && slices.ContainsFunc(plan.Changes, func(ch wire.Change) bool {
-			return ch.Action == "upload" && ch.Address == string(image.Address)
-		}) {
+		if image := &folder.Spec.Images[i]; image.IsConverted() && uploads[image.Address] {
 			_, err := disk.FindConverter()
 			diags = diags.Extend(imageDiagnostic(folder, image, err))
 		}
@@ -139,6 +145,7 @@ func CheckHeaders(folder *lang.Folder) hcl.Diagnostics {
 		if _, err := disk.InspectLocal(*image); !errors.Is(err, fs.ErrNotExist) {
 			diags = diags.Extend(imageDiagnostic(folder, image, err))
 		}
+		diags = diags.Extend(checkOrigin(folder, image, disk.LocalOrigin(*image), func(spec.Address) bool { return true }))
 	}
 	return diags
 }

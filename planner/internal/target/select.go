@@ -31,7 +31,7 @@ func Select(base, proposed *spec.Spec, target, exclude []spec.Address) *spec.Spe
 	}
 	for i := range proposed.Volumes {
 		if v := &proposed.Volumes[i]; pick(v.Address) || need[v.Address] && !known[v.Address] {
-			need[v.Pool] = true
+			need[v.Pool], need[v.Image] = true, true
 		}
 	}
 	of := componentsOf(proposed, pick, not)
@@ -59,7 +59,7 @@ func Select(base, proposed *spec.Spec, target, exclude []spec.Address) *spec.Spe
 	return &s
 }
 
-// takeSupportingBlocks fills s with the blocks other than instances. It adds their zones and pools to need.
+// takeSupportingBlocks fills s with the blocks other than instances. It adds their zones, pools and images to need.
 func takeSupportingBlocks(s, base, proposed *spec.Spec, with func(spec.Address) bool, need map[spec.Address]bool) {
 	s.Hosts = mergeKeepingNeeded(base.Hosts, proposed.Hosts, with, need)
 	s.Volumes = mergeKeepingNeeded(base.Volumes, proposed.Volumes, with, need)
@@ -67,7 +67,7 @@ func takeSupportingBlocks(s, base, proposed *spec.Spec, with func(spec.Address) 
 		need[s.Hosts[i].Zone] = true
 	}
 	for i := range s.Volumes {
-		need[s.Volumes[i].Pool] = true
+		need[s.Volumes[i].Pool], need[s.Volumes[i].Image] = true, true
 	}
 	s.Aggregates = withoutMissingHosts(merge(base.Aggregates, proposed.Aggregates, with), s.Hosts)
 	// An instance that names no pool uses the only one.

@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/images"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -15,6 +16,7 @@ import (
 // reconcileUnattached creates or grows a volume that no instance has. In a local pool, creation waits until an instance
 // determines the host.
 func (l *Ledger) reconcileUnattached(v *entry) {
+	l.warnSourceEdited(v)
 	if v.busy || v.have != nil && v.have.Instance != "" || l.refuseImpossibleEdit(v) || l.holds.Has(v.want.Address) {
 		return
 	}
@@ -63,14 +65,41 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 	}
 	reason := state.Reason{Code: plan.ReasonNew, Message: "new in the spec" + phrase.At(v.want.Source)}
 	detail := fmt.Sprintf("%d MiB in %s", v.want.Size, pool.Dir())
+	op, content := state.Operation{Action: state.CreateVolume, To: h.Address(), Volume: v.have}, ", empty"
+	if v.want.Image != "" {
+		op.Kind, content = state.FromImage, ", from "+describeSource(v.want)
+	}
 	if last := l.trashOf(v); last != nil && !last.Succeeded {
 		reason.Code = plan.ReasonSuccessor
-		detail += ", empty: novaplan undelete would bring back the one that is in the trash until " +
+		detail += content + ": novaplan undelete would bring back the one that is in the trash until " +
 			phrase.Time(last.Expires)
+	} else if v.want.Image != "" {
+		detail += content
 	}
-	l.addJob(v, state.Operation{Action: state.CreateVolume, To: h.Address(), Reason: reason, Volume: v.have},
-		plan.ActCreateVolume, detail)
+	op.Reason = reason
+	l.addJob(v, op, plan.ActCreateVolume, detail)
 	l.future.Hold(h.Ordinal, pool, int64(v.want.Size))
+}
+
+// describeSource names what a volume is filled from.
+func describeSource(v *spec.Volume) string {
+	if v.Disk == "" {
+		return string(v.Image)
+	}
+	return fmt.Sprintf("disk %s of %s", v.Disk, v.Image)
+}
+
+// warnSourceEdited warns if an existing volume is given an image or another disk, which doesn't fill it.
+func (l *Ledger) warnSourceEdited(v *entry) {
+	was := l.given.Base().Index.Volumes[v.want.Address]
+	if _, exists := l.given.State.Volumes.Get(string(v.want.Address)); !exists || was == nil || v.want.Image == "" ||
+		was.Disk == v.want.Disk && images.Same(l.given, was.Image, v.want.Image) {
+		return
+	}
+	l.draft.Warn(plan.Message{Code: plan.CodeVolume, Address: v.want.Address, Source: v.want.Source,
+		Summary: fmt.Sprintf("%s exists and keeps its data: it is not filled from %s",
+			v.want.Address, describeSource(v.want)),
+		Detail: []string{"A volume is filled only when it is created. To import that disk, write a new volume block."}})
 }
 
 // needsGrowth reports whether a volume is wanted larger than it is.

@@ -1,4 +1,4 @@
-// Package foreign reads the headers of other hypervisors' disks, and the archives that they come in.
+// Package foreign reads the headers of other hypervisors' disks, and the appliances (OVA, OVF) that they come in.
 //
 // It converts nothing. Its job is to refuse a file before qemu-img sees it: one that would make QEMU open another file,
 // one that holds only the changes to a parent, and one that is cut off, whose missing end QEMU would read as zeros.

@@ -98,8 +98,6 @@ func FuzzHeaders(f *testing.F) {
 				t.Errorf("a disk of %d bytes", size)
 			}
 		}
-		if m, err := OVA(reader(content)); err == nil && m.Offset+m.Size > int64(len(content)) {
-			t.Errorf("%+v is outside of %d bytes", m, len(content))
-		}
+		ParentName(reader(content))
 	})
 }

@@ -1,0 +1,45 @@
+package state
+
+import (
+	"path"
+	"slices"
+	"strings"
+)
+
+// FromImage is the Kind of a CreateVolume that fills the volume from the image that its block names.
+const FromImage Kind = "from-image"
+
+// StepFilling is committed with the name of a file before an attempt to fill a volume creates it. The volume is the
+// file of the last attempt.
+const StepFilling = "filling "
+
+// FilledFiles returns the names of the files that a CreateVolume has begun to fill, oldest first.
+func (op *Operation) FilledFiles() (names []string) {
+	for _, step := range op.Steps {
+		if name, ok := strings.CutPrefix(step, StepFilling); ok {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// recordFilledFile gives a volume the file that was filled, also in the instances that wait to be built with it.
+func (t *transition) recordFilledFile(op *Operation) {
+	names := op.FilledFiles()
+	if len(names) == 0 {
+		return
+	}
+	file := path.Join(op.Volume.Pool.Dir(), names[len(names)-1])
+	t.editVolume(op.Volume.Address, func(v *Volume) { v.Path = file })
+	for _, old := range slices.Collect(t.Open()) {
+		if old.Build == nil {
+			continue
+		}
+		if i := slices.IndexFunc(old.Build.Disks, func(d Disk) bool { return d.Volume.UUID == op.Volume.UUID }); i >= 0 {
+			next, build := *old, *old.Build
+			build.Disks = slices.Clone(build.Disks)
+			build.Disks[i].Path, next.Build = file, &build
+			t.setOperation(&next)
+		}
+	}
+}

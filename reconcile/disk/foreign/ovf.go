@@ -1,0 +1,172 @@
+package foreign
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Appliance is an exported machine, as its OVF describes it; see DMTF's DSP0243.
+type Appliance struct {
+	Disks            []Disk   // the one that boots, then the others by controller and address
+	Media            []string // the names of its ISOs
+	UEFI, SecureBoot bool
+}
+
+// Disk is a hard disk of an appliance.
+type Disk struct {
+	ID                  string
+	Name                string // of its file; "" if the disk is blank
+	Format, Compression string
+	Capacity            int64    // in bytes; 0 if it isn't stated
+	Parts               []Member // the file, or its chunks
+	Checksum            Checksum // of the chunks together
+
+	chunkSize, size int64
+	rank            []int64 // The disk with the least boots.
+}
+
+var errUnreadable = errors.New("the OVF can't be read")
+
+// maxDisks is the most disks that an appliance may have.
+const maxDisks = 256
+
+// ParseOVF reads a description. The disks have no Parts yet; see [Appliance.Locate].
+func ParseOVF(document []byte) (*Appliance, error) {
+	root, err := parseXML(document)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errUnreadable, err)
+	}
+	a, files := &Appliance{}, map[string]*node{}
+	for _, f := range root.all("File") {
+		files[f.attr("id")] = f
+		if format, _ := spec.FormatOfName(f.attr("href")); format == spec.FormatISO {
+			a.Media = append(a.Media, f.attr("href"))
+		}
+	}
+	var declared []*node
+	for _, section := range root.all("DiskSection") {
+		if declared = append(declared, section.all("Disk")...); len(declared) > maxDisks {
+			return nil, fmt.Errorf("the OVF has more than the limit of %d disks", maxDisks)
+		}
+	}
+	hw := readHardware(root)
+	for _, n := range declared {
+		d, err := readDisk(n, files)
+		if err != nil {
+			return nil, err
+		}
+		if d.Format == spec.FormatISO || hw.isMedium(n) {
+			if !slices.Contains(a.Media, d.Name) {
+				a.Media = append(a.Media, d.Name)
+			}
+			continue
+		}
+		d.rank = hw.rank(n)
+		a.Disks = append(a.Disks, d)
+	}
+	if machines := len(root.all("VirtualSystem")); machines > 1 && len(a.Disks) > 1 {
+		return nil, fmt.Errorf("the OVF describes %d machines, and an image is one: export them one by one, "+
+			"or make a disk's own file the source", machines)
+	}
+	slices.SortStableFunc(a.Disks, func(x, y Disk) int { return slices.Compare(x.rank, y.rank) })
+	a.UEFI, a.SecureBoot = hw.uefi || hw.secureBoot, hw.secureBoot
+	return a, nil
+}
+
+// readDisk reads an entry of the DiskSection.
+func readDisk(n *node, files map[string]*node) (Disk, error) {
+	d := Disk{ID: n.attr("diskId"), Capacity: capacityOf(n)}
+	if n.attr("parentRef") != "" {
+		return d, hasParent("export the machine without its snapshots")
+	}
+	if n.attr("fileRef") == "" {
+		return d, nil
+	}
+	f := files[n.attr("fileRef")]
+	if f == nil {
+		f = fileByHref(files, n.attr("fileRef")) // as oVirt refers to it
+	}
+	if f == nil || f.attr("href") == "" {
+		return d, fmt.Errorf("the OVF names no file for the disk %.80q", d.ID)
+	}
+	d.Name, d.chunkSize, d.size = f.attr("href"), number(f.attr("chunkSize"), 0), number(f.attr("size"), 0)
+	d.Format, d.Compression = spec.FormatOfName(d.Name)
+	d.Format = cmp.Or(d.Format, formatOf(n))
+	if strings.EqualFold(f.attr("compression"), "gzip") {
+		d.Compression = "gz"
+	}
+	return d, nil
+}
+
+func fileByHref(files map[string]*node, href string) *node {
+	for _, f := range files {
+		if f.attr("href") == href {
+			return f
+		}
+	}
+	return nil
+}
+
+// formatOf returns the format that a disk's entry states, or "". oVirt's ovf:format is VMware's whatever the file is.
+func formatOf(n *node) string {
+	if format := map[string]string{"COW": "qcow2", "RAW": "raw"}[n.attr("volume-format")]; format != "" {
+		return format
+	}
+	uri := strings.ToLower(n.attr("format"))
+	for _, known := range [][2]string{
+		{"qcow", "qcow2"}, {"vmdk", "vmdk"}, {"vhdx", "vhdx"}, {"vhd", "vhd"}, {"bb676673", "vhd"}, {"vdi", "vdi"},
+		{"ecma-119", spec.FormatISO}, {"raw", "raw"},
+	} {
+		if strings.Contains(uri, known[0]) {
+			return known[1]
+		}
+	}
+	return ""
+}
+
+var unitPattern = regexp.MustCompile(`^byte\s*\*\s*(2|10)\s*\^\s*(\d{1,2})$`)
+
+// capacityOf returns the size of a disk in bytes, or 0.
+func capacityOf(n *node) int64 {
+	unit := 1.0
+	if m := unitPattern.FindStringSubmatch(n.attr("capacityAllocationUnits")); m != nil {
+		unit = math.Pow(float64(number(m[1], 0)), float64(number(m[2], 0)))
+	}
+	if bytes := float64(number(n.attr("capacity"), 0)) * unit; bytes <= MaxVirtual {
+		return int64(bytes)
+	}
+	return 0
+}
+
+// number returns the value of a text that is a natural number, and otherwise a default.
+func number(text string, otherwise int64) int64 {
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
+		return n
+	}
+	return otherwise
+}
+
+// Find returns the index of a disk, given its number from 1, the name of its file, or its ID. "" is the first.
+func (a *Appliance) Find(which string) (int, error) {
+	n := number(cmp.Or(which, "1"), 0)
+	if n >= 1 && n <= int64(len(a.Disks)) {
+		return int(n - 1), nil
+	}
+	var choices []string
+	for i, d := range a.Disks {
+		if which == d.Name || which == d.ID || d.Name != "" && which == path.Base(d.Name) {
+			return i, nil
+		}
+		choices = append(choices, fmt.Sprintf("%d (%.80s)", i+1, cmp.Or(d.Name, d.ID)))
+	}
+	return 0, fmt.Errorf("it has no disk %q, only %s", which, strings.Join(choices, ", "))
+}

@@ -1,0 +1,119 @@
+package foreign
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"path"
+	"slices"
+	"strings"
+)
+
+// hardware is what an OVF says about a machine's drives and firmware.
+type hardware struct {
+	drives           map[string]*node // by the ID of what is in them
+	items            map[string]*node // by InstanceID
+	bootItems        []string         // InstanceIDs, from VMware's BootOrderSection
+	bootPlaces       []string         // such as "scsi0:1", from VMware's bios.hddOrder
+	buses            []string         // the kinds of controllers, in the order of their first disk
+	uefi, secureBoot bool
+}
+
+// last sorts what has no place in an order behind all that have one.
+const last = math.MaxInt64
+
+func readHardware(root *node) *hardware {
+	hw := &hardware{drives: map[string]*node{}, items: map[string]*node{}}
+	for _, item := range root.all("Item", "StorageItem") {
+		hw.items[item.value("InstanceID", "InstanceId")] = item
+		// ovf:/disk/ID is the standard. VirtualBox writes /disk/ID, and oVirt ovf:disk/ID or GROUP/ID.
+		if resource := item.value("HostResource"); resource != "" {
+			hw.drives[path.Base(resource)] = item
+		}
+	}
+	for _, n := range root.all("BootOrderSection") {
+		hw.bootItems = append(hw.bootItems, n.attr("instanceId"))
+	}
+	for _, n := range root.all("Config", "ExtraConfig") {
+		switch value := strings.ToLower(n.attr("value")); strings.ToLower(n.attr("key")) {
+		case "firmware":
+			hw.uefi = value == "efi"
+		case "bootoptions.efisecurebootenabled", "uefi.secureboot.enabled":
+			hw.secureBoot = value == "true"
+		case "bios.hddorder":
+			hw.bootPlaces = strings.Split(strings.ReplaceAll(value, " ", ""), ",")
+		}
+	}
+	hw.secureBoot = hw.secureBoot && hw.uefi // VMware keeps the setting when the firmware is changed.
+	for _, n := range root.all("Firmware") { // VirtualBox
+		hw.uefi = hw.uefi || strings.HasPrefix(strings.ToUpper(n.attr("type")), "EFI")
+	}
+	for _, n := range root.all("BiosType") { // oVirt
+		kind := strings.TrimSpace(string(n.text))
+		hw.uefi, hw.secureBoot = kind == "2" || kind == "3", kind == "3"
+	}
+	return hw
+}
+
+// driveOf returns the item that holds a disk. That is empty if there is none.
+func (hw *hardware) driveOf(disk *node) *node {
+	return cmp.Or(hw.drives[disk.attr("diskId")], hw.drives[path.Base(disk.attr("fileRef"))], &node{})
+}
+
+// isMedium reports whether a disk lies in a floppy, CD or DVD drive. The numbers are CIM's resource types.
+func (hw *hardware) isMedium(disk *node) bool {
+	return slices.Contains([]string{"14", "15", "16"}, hw.driveOf(disk).value("ResourceType"))
+}
+
+// rank returns the key by which disks are in the order that the firmware tries them. A stated order comes first. Else
+// it is by controller and address, and the kind of controller that has the first disk of the list comes first.
+func (hw *hardware) rank(disk *node) []int64 {
+	drive := hw.driveOf(disk)
+	controller, bus := &node{}, int64(last)
+	if parent := drive.value("Parent"); parent != "" && hw.items[parent] != nil {
+		controller = hw.items[parent]
+	}
+	kind := busOf(controller)
+	if len(drive.children) > 0 {
+		if !slices.Contains(hw.buses, kind) {
+			hw.buses = append(hw.buses, kind)
+		}
+		bus = placeIn(hw.buses, kind)
+	}
+	address, unit := number(controller.value("Address"), 0), number(drive.value("AddressOnParent"), 0)
+	return []int64{
+		lastIf(disk.attr("fileRef") == ""), // A blank disk can't boot.
+		placeIn(hw.bootItems, drive.value("InstanceID", "InstanceId")),
+		placeIn(hw.bootPlaces, fmt.Sprintf("%s%d:%d", kind, address, unit)),
+		cmp.Or(number(drive.value("BootOrder"), 0), last), // oVirt's, like the next; 0 is no place
+		lastIf(disk.attr("boot") != "true"),
+		bus, address, number(controller.value("InstanceID", "InstanceId"), 0), unit,
+	}
+}
+
+// busOf returns VMware's name for the kind of a controller.
+func busOf(controller *node) string {
+	switch subtype := strings.ToLower(controller.value("ResourceSubType")); {
+	case controller.value("ResourceType") == "5":
+		return "ide"
+	case controller.value("ResourceType") == "6":
+		return "scsi"
+	case strings.Contains(subtype, "nvme"):
+		return "nvme"
+	}
+	return "sata"
+}
+
+func placeIn(order []string, name string) int64 {
+	if i := slices.Index(order, name); i >= 0 && name != "" {
+		return int64(i)
+	}
+	return last
+}
+
+func lastIf(condition bool) int64 {
+	if condition {
+		return last
+	}
+	return 0
+}

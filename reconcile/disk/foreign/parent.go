@@ -1,0 +1,38 @@
+package foreign
+
+import (
+	"bytes"
+	"io"
+	"regexp"
+)
+
+// These are offsets of the UUIDs in the header of a VDI.
+const (
+	vdiUUID       = 392
+	vdiParentUUID = 424
+)
+
+var parentHint = regexp.MustCompile(`parentFileNameHint\s*=\s*"([^"]*)"`)
+
+// ParentName returns the path under which a qcow2 file or a vmdk names its parent, or "". It is only for comparing.
+func ParentName(r *io.SectionReader) string {
+	head, err := read(r, 0, min(uint64(r.Size()), 64<<10), "")
+	switch {
+	case err != nil || len(head) < 20:
+	case bytes.HasPrefix(head, []byte("QFI\xfb")):
+		name, _ := read(r, big.Uint64(head[8:]), uint64(min(big.Uint32(head[16:]), 1023)), "")
+		return string(name)
+	case bytes.HasPrefix(head, []byte("KDMV")), head[0] == '#':
+		if m := parentHint.FindSubmatch(head); m != nil {
+			return string(m[1])
+		}
+	}
+	return ""
+}
+
+// IsChildVDI reports whether child is a VDI that holds the changes to the VDI parent.
+func IsChildVDI(child, parent *io.SectionReader) bool {
+	link, errChild := read(child, vdiParentUUID, 16, "")
+	id, errParent := read(parent, vdiUUID, 16, "")
+	return errChild == nil && errParent == nil && bytes.Equal(link, id) && !bytes.Equal(id, make([]byte, 16))
+}

@@ -1,0 +1,108 @@
+package disk
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/reconcile/disk/foreign"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Omission is something that a machine had and that the instances of a spec don't get from its image.
+type Omission struct {
+	Title  string
+	Detail string // what it is and what to do, in full sentences
+	Paste  string // the blocks or lines that Detail refers to; may be empty
+}
+
+// Omissions lists what s leaves behind of the machine that one of its images comes from.
+func (o Origin) Omissions(s *spec.Spec, image *spec.Image) (all []Omission) {
+	if len(o.Newer) > 0 {
+		all = append(all, Omission{Title: "Disk has a newer snapshot", Detail: fmt.Sprintf(
+			"%s is the disk as it was before %s. What the machine has written since is not imported. Merge the "+
+				"snapshots where they come from and copy the disk again, or move them away if the older state is meant.",
+			image.FileName(), strings.Join(o.Newer[:min(len(o.Newer), 4)], ", "))})
+	}
+	if o.Appliance == nil {
+		return all
+	}
+	if left := leftDisks(o.Appliance, s, image); len(left) > 0 {
+		all = append(all, describeDisks(o.Appliance, left, image))
+	}
+	if missing := missingProperties(o.Appliance, s, image); len(missing) > 0 {
+		firmware := "UEFI"
+		if o.Appliance.SecureBoot {
+			firmware += " and Secure Boot"
+		}
+		all = append(all, Omission{Title: "Firmware differs", Paste: strings.Join(missing, "\n"),
+			Detail: fmt.Sprintf("The machine in %s boots with %s, and its instances would not. "+
+				"Add to the properties of %s:", image.FileName(), firmware, image.Address.Local())})
+	}
+	return all
+}
+
+// leftDisks returns the indexes of the disks that are neither the root disk nor in a volume.
+func leftDisks(a *foreign.Appliance, s *spec.Spec, image *spec.Image) (left []int) {
+	for n := 1; n < len(a.Disks); n++ {
+		if !slices.ContainsFunc(s.Volumes, func(v spec.Volume) bool {
+			at, err := a.Find(v.Disk)
+			return v.Image == image.Address && err == nil && at == n
+		}) {
+			left = append(left, n)
+		}
+	}
+	return left
+}
+
+func describeDisks(a *foreign.Appliance, left []int, image *spec.Image) Omission {
+	var names, volumes, attachments []string
+	for _, n := range left {
+		d := a.Disks[n]
+		label := fmt.Sprintf("%s_disk%d", strings.Map(identifierRune, image.Address.Relative().DefaultName()), n+1)
+		size := max(1, (d.Capacity+mib-1)/mib)
+		written := fmt.Sprintf("%dMiB", size)
+		if size%1024 == 0 {
+			written = fmt.Sprintf("%dGiB", size/1024)
+		}
+		names = append(names, fmt.Sprintf("disk %d (%.80s)", n+1, cmp.Or(d.Name, "blank")))
+		volumes = append(volumes, fmt.Sprintf("volume %q {\n  image = %s\n  disk  = %d\n  size  = %q\n}\n",
+			label, image.Address.Relative(), n+1, written))
+		attachments = append(attachments, fmt.Sprintf("# in the instance: attach { volume = volume.%s }", label))
+	}
+	return Omission{Title: "Disk is not imported", Paste: strings.Join(volumes, "") + strings.Join(attachments, "\n"),
+		Detail: fmt.Sprintf("%s has %d disks. Instances boot from %.80s, and no volume has %s. To import the data, add:",
+			image.FileName(), len(a.Disks), a.Disks[0].Name, strings.Join(names, " or "))}
+}
+
+func identifierRune(r rune) rune {
+	if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' {
+		return r
+	}
+	return '_'
+}
+
+// missingProperties returns the lines for the firmware that the image or one of its instances should have. Whoever
+// has written another value has decided.
+func missingProperties(a *foreign.Appliance, s *spec.Spec, image *spec.Image) (lines []string) {
+	lacks := func(name, value string) bool {
+		users, with := 0, 0
+		for i := range s.Instances {
+			if in := &s.Instances[i]; in.Image == image.Address {
+				if users++; strings.HasPrefix(in.Properties[name], value) && in.Properties[name] != "" {
+					with++
+				}
+			}
+		}
+		own := image.Properties[name]
+		return (own == "" || !strings.HasPrefix(own, value)) && (users == 0 || with < users)
+	}
+	if a.UEFI && lacks("hw_firmware_type", "") {
+		lines = append(lines, `hw_firmware_type = "uefi"`)
+	}
+	if a.SecureBoot && lacks("os_secure_boot", "") && lacks("hw_firmware_type", "bios") {
+		lines = append(lines, `os_secure_boot = "required"`)
+	}
+	return lines
+}

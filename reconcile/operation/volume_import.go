@@ -1,0 +1,103 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// importVolumeSteps create a volume from a disk of an image. Each attempt has its own file, so that a late upload
+// can't hit the one that a guest gets. No guest gets it before the operation has ended.
+func importVolumeSteps() []Step {
+	return []Step{
+		{Name: "fill", Does: "Convert the image's disk, upload it into a new file, compare the two, and grow the file " +
+			"to the volume's size.", Do: fillVolume, Undo: deleteFilledFiles, Committed: true, Final: true},
+		{Name: "label", Does: "Write the label that identifies the file if the record is lost.", Do: labelFilledVolume},
+	}
+}
+
+func fillVolume(ctx context.Context, r *Runner) error {
+	if err := deleteFilledFiles(ctx, r); err != nil {
+		return err
+	}
+	v, pool := r.op.Volume, hypervisorPool(r.op.Volume.Pool)
+	file, err := r.fetchVolumeContent(ctx)
+	if err != nil {
+		return err
+	}
+	h, err := r.storageHostFor(ctx, r.op.To, pool)
+	if err != nil {
+		return err
+	}
+	name := disk.MovedName(v.UUID, hypervisor.DiskVolume, 0, newToken(), v.Format)
+	if err := r.commitStep(ctx, state.StepFilling+name); err != nil {
+		return err
+	}
+	var made hypervisor.Volume
+	if file == nil {
+		made, err = disk.EnsureVolume(ctx, h, pool, disk.Volume{Name: name, Format: v.Format, Bytes: v.Bytes})
+	} else {
+		made, err = file.Fill(ctx, h, pool, name, r.transferProgress("filling "+v.Address.Short()))
+	}
+	if r.warnIfExposed(made); err != nil || file == nil || file.VirtualSize == v.Bytes {
+		return err
+	}
+	return h.ResizeVolume(ctx, pool, name, v.Bytes)
+}
+
+// fetchVolumeContent returns the disk that the volume's block names, or nil if that is blank.
+func (r *Runner) fetchVolumeContent(ctx context.Context) (*disk.File, error) {
+	v := r.op.Volume
+	want := r.desired.Index.Volumes[v.Address]
+	if want == nil || r.wantedImage(want.Image) == nil {
+		return nil, fmt.Errorf("%w: the image of %s is not in the spec any more", ErrInvalid, v.Address)
+	}
+	image := r.pinDigest(*r.wantedImage(want.Image))
+	file, err := r.env.Images.FetchDisk(ctx, image, want.Disk, r.transferProgress("image "+image.Name))
+	switch {
+	case errors.Is(err, disk.ErrBlank):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case file.VirtualSize > v.Bytes:
+		return nil, fmt.Errorf("%w: %s has %d MiB, and its disk in %s needs size = \"%dMiB\"",
+			ErrInvalid, v.Address, v.Bytes/mib, want.Image, (file.VirtualSize+mib-1)/mib)
+	}
+	return &file, nil
+}
+
+// deleteFilledFiles deletes the files of all attempts, which no guest has had.
+func deleteFilledFiles(ctx context.Context, r *Runner) error {
+	lone := *r
+	lone.inst = loneVolume(r.op)
+	for _, name := range r.op.FilledFiles() {
+		if err := lone.deleteFile(ctx, r.op.To, hypervisorPool(r.op.Volume.Pool), name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func labelFilledVolume(ctx context.Context, r *Runner) error {
+	v, names := *r.op.Volume, r.op.FilledFiles()
+	v.Path, r.op.Volume = path.Join(v.Pool.Dir(), names[len(names)-1]), &v
+	return labelVolume(ctx, r)
+}
+
+// warnOfOmissions says what an image that has just reached a pool leaves behind of its machine. A plan can't know that
+// for a download, and a server's has no reader.
+func (r *Runner) warnOfOmissions(image *spec.Image, got Image) {
+	if !got.Uploaded || got.Origin == nil {
+		return
+	}
+	for _, o := range got.Origin.Omissions(r.desired.Spec, image) {
+		r.warn(strings.TrimSpace(o.Detail + "\n" + o.Paste))
+	}
+}
