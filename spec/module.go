@@ -69,6 +69,21 @@ func (a Address) Modules() iter.Seq[Address] {
 	}
 }
 
+// HoldsData reports whether the address is of an instance, a volume or a snapshot. These can take over each other's
+// addresses; see Shift.
+func (a Address) HoldsData() bool {
+	kind := a.Kind()
+	return kind == "instance" || kind == "volume" || kind == "snapshot"
+}
+
+// Keyless returns the address without its own key and those of its modules, as all its counterparts have it.
+func (a Address) Keyless() Address {
+	if module := a.Module(); module != "" {
+		return a.Relative().Block().InModule(module.Keyless())
+	}
+	return a.Block()
+}
+
 // Covers reports whether a is other, the block of other, or a module around other.
 func (a Address) Covers(other Address) bool {
 	rest, ok := strings.CutPrefix(string(other), string(a))

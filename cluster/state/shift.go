@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/novaplan/novaplan/spec"
@@ -15,11 +16,14 @@ func hasShifts(s *spec.Spec) bool {
 // applyShifts renames list elements simultaneously, because one element's new address may be another's old one.
 func (t *transition) applyShifts(sp *spec.Spec) {
 	instances, volumes := map[spec.Address]spec.Address{}, map[spec.Address]spec.Address{}
+	snapshots := map[spec.Address]spec.Address{}
 	note := func(from, to spec.Address) {
 		switch {
 		case from == to: // it was parked there before
 		case from.Kind() == "volume":
 			volumes[from] = to
+		case from.Kind() == "snapshot" && t.Level >= LevelIdentity:
+			snapshots[from] = to
 		default:
 			instances[from] = to
 		}
@@ -39,6 +43,36 @@ func (t *transition) applyShifts(sp *spec.Spec) {
 		_, exists := t.Volumes.Get(string(a))
 		return exists
 	}))
+	t.renameSnapshots(t.dropBlockedRenames(snapshots, t.isAddressTaken))
+}
+
+// shiftsSnapshots reports whether snapshots take over each other's addresses, which needs LevelIdentity.
+func shiftsSnapshots(s *spec.Spec) bool {
+	return slices.ContainsFunc(s.Moved, func(m spec.Moved) bool {
+		return m.Shift == spec.ShiftNow && m.From.Kind() == "snapshot"
+	}) || slices.ContainsFunc(s.Removed, func(r spec.Removed) bool { return r.Parked.Kind() == "snapshot" })
+}
+
+// renameSnapshots renames snapshots, and the references to them in instances and operations.
+func (t *transition) renameSnapshots(names map[spec.Address]spec.Address) {
+	if len(names) == 0 {
+		return
+	}
+	now := func(a spec.Address) spec.Address { return cmp.Or(names[a], a) }
+	t.Snapshots = rebuildMap(t.Snapshots, func(s *DiskSnapshot) string {
+		s.Address = now(s.Address)
+		return string(s.Address)
+	})
+	t.Shelved = rebuildMap(t.Shelved, func(s *Shelved) string {
+		s.Instance.Image = now(s.Instance.Image)
+		return string(s.Instance.Address)
+	})
+	t.rewriteTables(func(in *Instance) { in.renameReferences(now) }, func(op *Operation) {
+		if op.Snapshot != nil {
+			op.Snapshot = new(*op.Snapshot)
+			op.Snapshot.Address = now(op.Snapshot.Address)
+		}
+	}, nil)
 }
 
 // renameElements renames instances, including shelved ones, and updates their snapshots.

@@ -44,10 +44,14 @@ func (t *transition) checkShifts(s *spec.Spec) *Refusal {
 	return nil
 }
 
-// isAddressTaken reports whether the record has an instance, a shelved instance or a volume at an address.
+// isAddressTaken reports whether the record has an instance, shelved or not, a volume or a snapshot at an address.
 func (t *transition) isAddressTaken(a spec.Address) bool {
 	if a.Kind() == "volume" {
 		_, there := t.Volumes.Get(string(a))
+		return there
+	}
+	if a.Kind() == "snapshot" && t.Level >= LevelIdentity {
+		_, there := t.Snapshots.Get(string(a))
 		return there
 	}
 	return t.hasInstance(a)

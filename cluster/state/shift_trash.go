@@ -16,15 +16,16 @@ func (t *transition) unparkTrash(sp *spec.Spec) {
 	back := map[spec.Address]spec.Address{}
 	for b := range (&spec.Spec{Instances: sp.Instances, Volumes: sp.Volumes}).Heads() {
 		a := string(b.Address)
-		if !strings.HasSuffix(a, "]") || strings.HasSuffix(a, `"]`) || t.hasInstance(b.Address) {
+		counted := strings.HasSuffix(a, "]") && !strings.HasSuffix(a, `"]`) || t.listOf(b.Address) != b.Address
+		if !counted || t.hasInstance(b.Address) {
 			continue
 		}
 		if _, there := t.Volumes.Get(a); !there {
-			back[b.Address.Block().Key(b.Name)] = b.Address
+			back[t.listOf(b.Address.Block().Key(b.Name))] = b.Address
 		}
 	}
 	for id, trash := range t.Trash.All() {
-		to, ok := back[trash.Instance]
+		to, ok := back[t.listOf(trash.Instance)]
 		if !ok {
 			continue
 		}
@@ -40,4 +41,16 @@ func (t *transition) unparkTrash(sp *spec.Spec) {
 		}
 		t.Trash = t.Trash.With(id, &fresh)
 	}
+}
+
+// listOf returns an address without the count indexes of its modules, which say nothing about whose it is.
+func (t *transition) listOf(a spec.Address) spec.Address {
+	module := a.Module()
+	if module == "" || t.Level < LevelIdentity {
+		return a
+	}
+	if !strings.HasSuffix(string(module), `"]`) {
+		module = module.Block()
+	}
+	return a.Relative().InModule(t.listOf(module))
 }

@@ -194,12 +194,12 @@ func (ev *evaluator) readMoved(h *history) {
 // another's index, or web_new becomes web while web becomes web_old. Such moves are made simultaneously, each from
 // address naming its previous holder. Once made, they have no further effect.
 func (ev *evaluator) isShift(f, t spec.Address) bool {
-	if f == t || f.Kind() != t.Kind() || f.Kind() != "instance" && f.Kind() != "volume" {
+	if f == t || f.Kind() != t.Kind() || !f.HoldsData() {
 		return false
 	}
 	_, fromThere := ev.exists(f)
 	_, toThere := ev.exists(t)
-	return fromThere && toThere || hasCountIndex(f) && (toThere || hasCountIndex(t) && f.Block() == t.Block())
+	return fromThere && toThere || hasCountIndex(f) && (toThere || hasCountIndex(t) && f.Keyless() == t.Keyless())
 }
 
 func (ev *evaluator) checkMove(m movedBlock, f, t spec.Address, from, to map[spec.Address]hcl.Range) bool {
@@ -228,8 +228,11 @@ func (ev *evaluator) checkMove(m movedBlock, f, t spec.Address, from, to map[spe
 	return false
 }
 
-// hasCountIndex reports whether a has a count index. Such an address comes and goes with the length of the list.
-func hasCountIndex(a spec.Address) bool { return a != a.Block() && !strings.HasSuffix(string(a), `"]`) }
+// hasCountIndex reports whether a, or a module around it, has a count index. Such an address comes and goes with the
+// length of the list.
+func hasCountIndex(a spec.Address) bool {
+	return a != a.Block() && !strings.HasSuffix(string(a), `"]`) || a.Module() != "" && hasCountIndex(a.Module())
+}
 
 // becameRepeated reports whether the move is like web to web[0], where f now names the whole repeated block.
 func (ev *evaluator) becameRepeated(f, t spec.Address) bool {
@@ -281,10 +284,8 @@ func (ev *evaluator) checkChains(moves []spec.Moved, from map[spec.Address]hcl.R
 	}
 }
 
-// isElement reports whether a names an element of a repeated instance or volume block.
-func isElement(a spec.Address) bool {
-	return a.Block() != a && (a.Kind() == "instance" || a.Kind() == "volume")
-}
+// isElement reports whether a names an instance, volume or snapshot of a repeated block, or in a module with count.
+func isElement(a spec.Address) bool { return a.HoldsData() && (a.Block() != a || hasCountIndex(a)) }
 
 func (ev *evaluator) suggestAddress(a spec.Address) string {
 	var addresses []string

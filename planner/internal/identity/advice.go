@@ -28,7 +28,7 @@ func (s *shuffle) describe() []string {
 }
 
 func describeFate(a spec.Address) string {
-	if a.Kind() == "volume" {
+	if a.Kind() != "instance" {
 		return "its data goes to the trash"
 	}
 	return "it is terminated"

@@ -37,11 +37,11 @@ func (c *checker) checkProposal() {
 	base := c.given.Desired.Base.Spec
 	exists := existsIn(c.given.State)
 	ed := newEdit(base, c.given.Spec, exists, func(a spec.Address) bool {
-		return c.holds.Lists(a) || !exists(a) && len(c.draft.JobsOf(a)) > 0
+		return c.holds.Lists(a) || !exists(a) && (len(c.draft.JobsOf(a)) > 0 || c.draft.SnapshotJob(a) != nil)
 	})
 	var found []*shuffle
 	var renamed [][]rename
-	all := []*match{ed.instances, ed.volumes, c.matchSnapshots(ed)}
+	all := ed.matches()
 	for _, m := range all {
 		s, renames := m.shuffles()
 		found, renamed = append(found, s...), append(renamed, m.condense(renames))
@@ -79,26 +79,6 @@ func (c *checker) holdRenamed(m *match, renames []rename) {
 			c.hold(a)
 		}
 	}
-}
-
-// matchSnapshots pairs removed and new snapshots by the instance that they were taken of.
-func (c *checker) matchSnapshots(ed *edit) *match {
-	wanted := refs.Declared(&spec.Spec{Snapshots: c.given.Spec.Snapshots})
-	var old, fresh []element
-	for _, s := range ed.base.Snapshots {
-		if _, exists := c.given.State.Snapshots.Get(string(s.Address)); exists && !wanted[s.Address] {
-			old = append(old, element{address: s.Address, name: s.Name, owner: string(s.Instance)})
-		}
-	}
-	for _, s := range c.given.Spec.Snapshots {
-		if _, exists := c.given.State.Snapshots.Get(string(s.Address)); !exists &&
-			c.draft.SnapshotJob(s.Address) == nil {
-			fresh = append(fresh, element{
-				address: s.Address, name: s.Name, source: s.Source, owner: string(ed.instances.oldAddress(s.Instance)),
-			})
-		}
-	}
-	return ed.match(old, fresh)
 }
 
 // refuseShuffles holds the elements of unconfirmed shuffles and reports them in one error.
@@ -185,7 +165,8 @@ func (c *checker) reportDeferred(found []*shuffle) bool {
 // their address.
 func (c *checker) refuseRemovedInSpec(ed *edit, found []*shuffle) {
 	for _, r := range c.given.Spec.Removed {
-		wanted := c.given.Index.Instances[r.From] != nil || c.given.Index.Volumes[r.From] != nil
+		wanted := c.given.Index.Instances[r.From] != nil || c.given.Index.Volumes[r.From] != nil ||
+			slices.ContainsFunc(c.given.Spec.Snapshots, func(s spec.Snapshot) bool { return s.Address == r.From })
 		if !wanted || r.Parked != "" || ed.baseHasRemoved(r) ||
 			slices.ContainsFunc(found, func(s *shuffle) bool { return slices.Contains(s.vacatedAddresses(), r.From) }) {
 			continue
@@ -227,6 +208,10 @@ func moduleAdvice(from, to spec.Address) []string {
 // refuseAmbiguity refuses renames that cannot be matched, because a guess could give an instance another one's disk.
 func (c *checker) refuseAmbiguity(m *match, d ambiguity) {
 	old, fresh := c.holdAndName(m.old, d.old), c.holdAndName(m.fresh, d.fresh)
+	if d.module != "" {
+		c.refuseShortenedModule(m, d)
+		return
+	}
 	if d.shortened {
 		c.refuseShortenedList(m, d)
 		return
@@ -263,6 +248,21 @@ func (c *checker) refuseShortenedList(m *match, d ambiguity) {
 	msg.Detail = append(msg.Detail, "", "Such a block counts once: delete it after the apply. "+
 		"With a name for each machine, none is needed to tell them apart.")
 	c.draft.Fail(msg)
+}
+
+// refuseShortenedModule is refuseShortenedList for the elements of a module.
+func (c *checker) refuseShortenedModule(m *match, d ambiguity) {
+	last := m.old[d.old[len(d.old)-1]].address
+	c.draft.Fail(plan.Message{
+		Code: plan.CodeListShifted, Address: d.module, Source: m.fresh[d.fresh[0]].source, Blocks: true,
+		Summary: fmt.Sprintf(
+			"%s is shorter and the user data or metadata of those that stay changed: nothing tells which machine left",
+			d.module),
+		Detail: []string{
+			fmt.Sprintf("Write a removed block with destroy = true for each that is to go, such as %s,", last),
+			"and a moved block for each that closes up.",
+			"With a name for each machine, none is needed to tell them apart.",
+		}})
 }
 
 // holdAndName holds some elements and returns their addresses for a message. A complete block is named once.

@@ -10,26 +10,35 @@ import (
 
 // edit is a base spec and its successor, with their instances and volumes matched.
 type edit struct {
-	base, next *spec.Spec
-	exists     func(spec.Address) bool // whether the record has the address
-	isExempt   func(spec.Address) bool // whether it is being created or is on hold
-	confirmed  map[spec.Address]bool   // the destinations of the moves that this edit applies
-	wanted     map[spec.Address]bool   // the addresses that base declares
+	base, next   *spec.Spec
+	exists       func(spec.Address) bool // whether the record has the address
+	isExempt     func(spec.Address) bool // whether it is being created or is on hold
+	confirmed    map[spec.Address]bool   // the destinations of the moves that this edit applies
+	wanted       map[spec.Address]bool   // the addresses that base declares
+	modules      moduleMoves
+	takenModules refs.Selection // the targets of modules
 
-	instances, volumes *match
+	instances, volumes, snapshots *match
 }
+
+// matches returns the match of each kind.
+func (ed *edit) matches() []*match { return []*match{ed.instances, ed.volumes, ed.snapshots} }
 
 func newEdit(base, next *spec.Spec, exists, isExempt func(spec.Address) bool) *edit {
 	ed := &edit{
 		base: base, next: next, exists: exists, isExempt: isExempt, confirmed: map[spec.Address]bool{},
-		wanted: map[spec.Address]bool{},
+		wanted: map[spec.Address]bool{}, modules: moduleMoves{},
 	}
 	if len(next.Removed) > 0 {
-		ed.wanted = refs.Declared(&spec.Spec{Instances: base.Instances, Volumes: base.Volumes})
+		ed.wanted = refs.Declared(
+			&spec.Spec{Instances: base.Instances, Volumes: base.Volumes, Snapshots: base.Snapshots})
 	}
 	for _, m := range next.Moved {
 		if m.Shift == spec.ShiftNow { // base has the element under its new address already.
 			ed.confirmed[m.To], ed.wanted[m.From] = true, true
+			if m.From.Kind() == "instance" {
+				ed.modules.noteInstance(m.From, m.To)
+			}
 		}
 	}
 	for _, r := range next.Removed {
@@ -37,15 +46,45 @@ func newEdit(base, next *spec.Spec, exists, isExempt func(spec.Address) bool) *e
 			ed.wanted[r.From] = true
 		}
 	}
-	ed.instances = ed.match(collectElements(ed, base.Instances, next.Instances, sameInstance, ifEdited))
-	volumes := ifEdited
-	if len(ed.instances.old) > 0 { // An unedited volume may have to follow its instance.
-		volumes = always
+	mode := ifEdited
+	if ed.takenModules = ed.modules.targets(); len(ed.takenModules) > 0 {
+		mode = always // An unedited instance may have to follow its module.
 	}
-	old, fresh := collectElements(ed, base.Volumes, next.Volumes, sameVolume, volumes)
+	ed.instances = ed.match(collectElements(ed, base.Instances, next.Instances, sameInstance, mode))
+	if len(ed.instances.old) > 0 { // An unedited volume may have to follow its instance.
+		mode = always
+	}
+	old, fresh := collectElements(ed, base.Volumes, next.Volumes, sameVolume, mode)
 	ed.setOwners(old, fresh)
 	ed.volumes = ed.match(old, fresh)
+	ed.snapshots = ed.matchSnapshots()
 	return ed
+}
+
+// matchSnapshots pairs snapshots by the instance that they were taken of.
+func (ed *edit) matchSnapshots() *match {
+	var old, fresh []element
+	had := map[spec.Address]bool{}
+	for _, s := range ed.base.Snapshots {
+		if had[s.Address] = ed.exists(s.Address); had[s.Address] {
+			old = append(old, element{address: s.Address, name: s.Name, source: s.Source, owner: string(s.Instance)})
+		}
+	}
+	for _, s := range ed.next.Snapshots {
+		if had[s.Address] || !ed.exists(s.Address) {
+			fresh = append(fresh,
+				element{address: s.Address, name: s.Name, source: s.Source, owner: ed.ownerBefore(s.Instance)})
+		}
+	}
+	return ed.match(old, fresh)
+}
+
+// ownerBefore returns the owner of a volume or snapshot that an instance of the new spec has.
+func (ed *edit) ownerBefore(a spec.Address) string {
+	if was := ed.instances.oldAddress(a); was != "" || a == "" {
+		return string(was)
+	}
+	return newOwnerPrefix + string(a)
 }
 
 // collection selects when the elements of one kind are collected for matching.
@@ -125,10 +164,7 @@ func (ed *edit) setOwners(old, fresh []element) {
 		old[i].owner = string(before[old[i].address])
 	}
 	for j := range fresh {
-		a := after[fresh[j].address]
-		if fresh[j].owner = string(ed.instances.oldAddress(a)); fresh[j].owner == "" && a != "" {
-			fresh[j].owner = newOwnerPrefix + string(a)
-		}
+		fresh[j].owner = ed.ownerBefore(after[fresh[j].address])
 	}
 }
 
@@ -167,11 +203,15 @@ func (ed *edit) baseHasRemoved(r spec.Removed) bool {
 	})
 }
 
-// existsIn returns a test for whether the record has an instance, shelved instance or volume at an address.
+// existsIn returns a test for whether the record has an instance, shelved or not, a volume or a snapshot at an address.
 func existsIn(st state.State) func(spec.Address) bool {
 	return func(a spec.Address) bool {
-		if a.Kind() == "volume" {
+		switch a.Kind() {
+		case "volume":
 			_, exists := st.Volumes.Get(string(a))
+			return exists
+		case "snapshot":
+			_, exists := st.Snapshots.Get(string(a))
 			return exists
 		}
 		_, placed := st.Instances.Get(string(a))
@@ -199,6 +239,9 @@ func recordedAddresses(st state.State) []spec.Address {
 	}
 	for _, v := range st.Volumes.All() {
 		all = append(all, v.Address)
+	}
+	for _, s := range st.Snapshots.All() {
+		all = append(all, s.Address)
 	}
 	return all
 }

@@ -56,7 +56,7 @@ func (e element) withTraits() element {
 	for _, at := range in.Attach {
 		volumes = append(volumes, string(at.Volume))
 	}
-	e.shape = string(in.Flavor + in.Image + in.Pool + in.Group)
+	e.shape = string(outOfModule(in.Flavor) + outOfModule(in.Image) + in.Pool + outOfModule(in.Group))
 	e.traits = []string{
 		strings.Join(fixedAddresses(in), " "), strings.Join(volumes, " "), hex.EncodeToString(in.UserData.HMAC),
 	}
@@ -70,7 +70,7 @@ func fixedAddresses(in *spec.Instance) []string {
 	for _, n := range in.NICs {
 		for _, a := range append(n.FixedIPs(), n.MAC) {
 			if a != "" {
-				all = append(all, string(n.Network)+" "+a)
+				all = append(all, string(outOfModule(n.Network))+" "+a)
 			}
 		}
 	}

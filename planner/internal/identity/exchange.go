@@ -23,7 +23,7 @@ type exchange struct {
 func (w *exchange) mark(recorded []spec.Address) {
 	w.moves, w.movedIndex = map[spec.Address]spec.Address{}, map[spec.Address]int{}
 	for i := range w.next.Moved {
-		if m := &w.next.Moved[i]; m.From.Kind() == "instance" || m.From.Kind() == "volume" {
+		if m := &w.next.Moved[i]; m.From.HoldsData() {
 			m.Shift = w.collectMove(i, recorded)
 		}
 	}
@@ -44,9 +44,20 @@ func (w *exchange) mark(recorded []spec.Address) {
 			w.next.Moved = append(w.next.Moved, one)
 		}
 		if i := w.findNewRemoved(to); i >= 0 && w.moves[to] == "" {
-			w.next.Removed[i].Parked = parkingAddress(to.Block(), to.Label(), w.next, w.exists)
+			w.next.Removed[i].Parked = parkingAddress(to.Block(), w.parkingName(to), w.next, w.exists)
 		}
 	}
+}
+
+// parkingName returns the key under which the holder of an address is parked. One of a list keeps its name, by which
+// it can return.
+func (w *exchange) parkingName(a spec.Address) string {
+	for b := range w.base.Heads() {
+		if b.Address == a && isNumbered(a) {
+			return b.Name
+		}
+	}
+	return a.Label()
 }
 
 // collectMove notes the elements that the i-th moved block sends to an address in use, and returns the block's mark.
@@ -67,8 +78,7 @@ func (w *exchange) collectMove(i int, recorded []spec.Address) spec.Shift {
 		if to == from || !w.wanted[from] && !w.exists(to) {
 			continue
 		}
-		_, counted := refs.Number(from)
-		if before && w.had[from] && (w.wanted[from] || counted) {
+		if before && w.had[from] && (w.wanted[from] || isNumbered(from)) {
 			shift = spec.ShiftDone // The block referred to an earlier holder of the address.
 			continue
 		}
@@ -102,7 +112,7 @@ func (w *exchange) dropInfeasible() {
 // decides whether that happens.
 func (w *exchange) movesWithinList(a spec.Address) bool {
 	return slices.ContainsFunc(w.next.Moved, func(m spec.Moved) bool {
-		return m.From == a && m.Shift == spec.ShiftDone && m.From.Block() == m.To.Block()
+		return m.Now(a) != a && m.Shift == spec.ShiftDone && m.From.Keyless() == m.To.Keyless()
 	})
 }
 

@@ -24,7 +24,7 @@ func WithShuffles(st state.State, base, proposed *spec.Spec) *spec.Spec {
 	}
 	ed := proposedEdit(st, base, proposed)
 	var all []*shuffle
-	for _, m := range []*match{ed.instances, ed.volumes} {
+	for _, m := range ed.matches() {
 		found, _ := m.shuffles()
 		all = append(all, found...)
 	}
@@ -126,7 +126,10 @@ func (s *shuffle) markIn(next *spec.Spec, exists func(spec.Address) bool) {
 // parkingAddress returns a free address for a displaced element. It uses the name as the key, which no list with count
 // does.
 func parkingAddress(block spec.Address, name string, next *spec.Spec, exists func(spec.Address) bool) spec.Address {
-	wanted := refs.Declared(&spec.Spec{Instances: next.Instances, Volumes: next.Volumes})
+	wanted := refs.Declared(&spec.Spec{Instances: next.Instances, Volumes: next.Volumes, Snapshots: next.Snapshots})
+	for _, r := range next.Removed {
+		wanted[r.Parked] = true
+	}
 	a := block.Key(name)
 	for n := 2; exists(a) || wanted[a]; n++ {
 		a = block.Key(fmt.Sprintf("%s-%d", name, n))
@@ -139,7 +142,7 @@ func parkingAddress(block spec.Address, name string, next *spec.Spec, exists fun
 func ShuffleExpander(st state.State, base, proposed *spec.Spec) func([]spec.Address) []spec.Address {
 	ed := proposedEdit(st, base, proposed)
 	var all []spec.Address
-	for _, m := range []*match{ed.instances, ed.volumes} {
+	for _, m := range ed.matches() {
 		found, _ := m.shuffles()
 		for _, s := range found {
 			if s.list != "" {

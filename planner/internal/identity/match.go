@@ -19,8 +19,9 @@ const none = -1
 // ambiguity is a set of old and new elements that may correspond, with no evidence of which is which.
 type ambiguity struct {
 	old, fresh []int
-	lookalikes []int // old elements that kept their address but may be part of a rename chain
-	shortened  bool  // the elements are one shortened list; see areIndistinguishable
+	lookalikes []int        // old elements that kept their address but may be part of a rename chain
+	module     spec.Address // the elements are the instances of one shortened module
+	shortened  bool         // the elements are one shortened list; see areIndistinguishable
 }
 
 // match pairs the elements of one kind. Both lists are empty if no identity can have changed.
@@ -42,20 +43,37 @@ func (ed *edit) match(old, fresh []element) *match {
 		}
 	}
 	m.pairByName()
-	edited := m.pairLists()
+	if old[0].in != nil {
+		m.pairModuleLists()
+	} else {
+		m.followOwners()
+	}
+	m.followModules()
+	hasTraits := old[0].in != nil || old[0].volume != nil // A snapshot has only its owner.
+	var edited map[spec.Address]bool
+	if hasTraits {
+		edited = m.pairLists()
+	}
 	for j := range fresh {
 		if i, exists := m.oldAt[fresh[j].address]; exists && !edited[fresh[j].address.Block()] {
 			m.link(j, i)
 		}
 	}
-	m.pairRenameChains()
+	if hasTraits {
+		m.pairRenameChains()
+	}
 	m.pairRenamed()
 	return m
 }
 
-// link pairs the new element j with the old element i, unless one is paired already or the old one is removed.
+// link pairs the new element j with the old element i, unless one is paired already, the old one is removed, or they
+// share the address in a module element that is another one now.
 func (m *match) link(j, i int) {
-	if m.oldOf[j] == none && m.freshOf[i] == none && !m.edit.isRemoved(m.old[i].address) {
+	a := m.old[i].address
+	if a == m.fresh[j].address && !m.edit.confirmed[a] && m.edit.isHandedOver(a) {
+		return
+	}
+	if m.oldOf[j] == none && m.freshOf[i] == none && !m.edit.isRemoved(a) {
 		m.oldOf[j], m.freshOf[i] = i, j
 	}
 }
@@ -70,7 +88,7 @@ func (m *match) pairByName() {
 			m.old[i].address.Block() == m.fresh[j].address.Block() {
 			continue
 		}
-		if a, b := m.old[i].in, m.fresh[j].in; a == nil || a.Image == b.Image {
+		if a, b := m.old[i].in, m.fresh[j].in; a == nil || outOfModule(a.Image) == outOfModule(b.Image) {
 			m.link(j, i)
 		}
 	}

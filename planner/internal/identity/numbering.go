@@ -82,8 +82,12 @@ func numbersIn(name string) []number {
 	return all
 }
 
-// nameWithoutNumber returns the name of an element with its number replaced by "#".
+// nameWithoutNumber returns the name of an element with its number replaced by "#". A name that is derived from the
+// address is no evidence.
 func nameWithoutNumber(e *element, offset int) string {
+	if e.name == refs.DefaultName(e.address) {
+		return ""
+	}
 	at, _ := refs.Number(e.address)
 	for _, n := range numbersIn(e.name) {
 		if n.value == at+offset {

@@ -45,9 +45,9 @@ func addressMapper(s *spec.Spec) func(spec.Address) spec.Address {
 	}
 }
 
-// renameSpec returns s with its instances and volumes, and their references, at their new addresses, so that two
-// revisions can be compared. A name that was derived from the address is derived again if next does so. If nothing
-// moves, it returns s itself.
+// renameSpec returns s with its instances, volumes and snapshots, and their references, at their new addresses, so that
+// two revisions can be compared. A name that was derived from the address is derived again if next does so. If
+// nothing moves, it returns s itself.
 func renameSpec(s *spec.Spec, now func(spec.Address) spec.Address, next *spec.Index) *spec.Spec {
 	moves := false
 	for b := range s.Heads() {
@@ -77,14 +77,18 @@ func renameSpec(s *spec.Spec, now func(spec.Address) spec.Address, next *spec.In
 	for i := range c.Volumes {
 		v := &c.Volumes[i]
 		was := v.Address
-		v.Address, v.Pool = now(was), now(v.Pool)
+		v.Address, v.Pool, v.Image = now(was), now(v.Pool), now(v.Image)
 		if to := next.Volumes[v.Address]; v.Name == refs.DefaultName(was) &&
 			(to == nil || to.Name == refs.DefaultName(v.Address)) {
 			v.Name = refs.DefaultName(v.Address)
 		}
 	}
 	for i := range c.Snapshots {
-		c.Snapshots[i].Instance = now(c.Snapshots[i].Instance)
+		s := &c.Snapshots[i]
+		if s.Name == refs.DefaultName(s.Address) {
+			s.Name = refs.DefaultName(now(s.Address))
+		}
+		s.Address, s.Instance = now(s.Address), now(s.Instance)
 	}
 	return &c
 }

@@ -127,7 +127,8 @@ func (m *match) isDisplaced(i int) bool {
 	if !exists || m.freshOf[i] != none || m.isAmbiguous(old.address) {
 		return false
 	}
-	return m.oldOf[j] != none || !m.edit.isRemoved(old.address) || old.name != m.fresh[j].name
+	return m.oldOf[j] != none || !m.edit.isRemoved(old.address) || old.name != m.fresh[j].name ||
+		m.edit.isHandedOver(old.address)
 }
 
 // isAmbiguous reports whether the old or new holder of an address is part of an ambiguity.
