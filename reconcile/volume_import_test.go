@@ -23,7 +23,7 @@ func TestKilledImportLeavesOneFile(t *testing.T) {
 			var files []string
 			for _, f := range l.world.Truth().Disks {
 				if strings.Contains(f.Path, v.UUID) && path.Ext(f.Path) == ".qcow2" {
-					if files = append(files, f.Path); f.Bytes != v.Bytes || f.BackingPath != "" {
+					if files = append(files, f.Path); f.Bytes != v.Bytes || f.BackingPath != "" || f.Incomplete {
 						l.t.Errorf("%s has %d bytes on %q", f.Path, f.Bytes, f.BackingPath)
 					}
 				}

@@ -35,7 +35,8 @@ func (t *transition) recordFilledFile(op *Operation) {
 		if old.Build == nil {
 			continue
 		}
-		if i := slices.IndexFunc(old.Build.Disks, func(d Disk) bool { return d.Volume.UUID == op.Volume.UUID }); i >= 0 {
+		i := slices.IndexFunc(old.Build.Disks, func(d Disk) bool { return d.Volume.UUID == op.Volume.UUID })
+		if i >= 0 {
 			next, build := *old, *old.Build
 			build.Disks = slices.Clone(build.Disks)
 			build.Disks[i].Path, next.Build = file, &build

@@ -84,3 +84,40 @@ func (f *fleet) shell(script string, args ...string) {
 		f.t.Fatalf("%s: %v: %s", script, err, out)
 	}
 }
+
+const withDataDisk = `
+image "erp" { source = "erp.ovf" }
+
+volume "data" {
+  image = image.erp
+  disk  = 2
+  size  = "16MiB"
+  pool  = pool.local
+}
+
+instance "erp" {
+  image  = image.erp
+  flavor = flavor.tiny
+  pool   = pool.local
+  host   = host.kvm["1"]
+  state  = "stopped"
+  attach { volume = volume.data }
+}
+`
+
+// TestImportedVolume fills a volume from the second disk of an OVF, and checks that the guest has that file.
+func TestImportedVolume(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, withDataDisk)
+	f.shell(`for d in root data; do
+			yes $d | head -c 8M > $d.raw; qemu-img convert -f raw -O vmdk -o subformat=streamOptimized $d.raw $d.vmdk
+		done
+		echo '<Envelope><References><File id="r" href="root.vmdk"/><File id="d" href="data.vmdk"/></References>
+		<DiskSection><Disk fileRef="d"/><Disk fileRef="r" boot="true"/></DiskSection></Envelope>' > erp.ovf`)
+	f.apply()
+	pool, name := f.lab.Host("kvm1").Local.Outside, filepath.Base(f.status().Volumes[0].Path)
+	f.shell(`qemu-img compare -f raw -F qcow2 data.raw "$0/$1"; qemu-img info "$0/$1" | grep -q 'virtual size: 16 MiB'
+		qemu-img compare -f raw -F qcow2 root.raw "$0"/np-image-*.qcow2`, pool, name)
+	f.wantInXML("instance.erp", map[string]int{name + "'/>": 1})
+	f.settled()
+}

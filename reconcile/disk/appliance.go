@@ -19,14 +19,31 @@ import (
 type appliance struct {
 	*foreign.Appliance
 	source layer
+	whole  *io.SectionReader   // the content of source
 	folder *os.Root            // nil for an OVA
 	files  map[string]*os.File // those that are open in the folder, by name
 }
 
 // openAppliance reads the description of an uncompressed OVA or OVF. The caller closes the result.
-func openAppliance(l layer) (a *appliance, err error) {
-	a = &appliance{source: l}
-	head, err := readHead(l.reader())
+func openAppliance(l layer) (*appliance, error) { return readAppliance(l, l.reader()) }
+
+// inspectSoleDisk is Inspect for an OVA. Its caller has no way to say that further disks are left out.
+func inspectSoleDisk(r *io.SectionReader) (int64, error) {
+	a, err := readAppliance(layer{format: "ova"}, r)
+	if err != nil {
+		return 0, err
+	}
+	if len(a.Disks) > 1 {
+		return 0, fmt.Errorf("%w: the OVA holds %d disks, and an image is one: unpack it (tar -xf); %.80q boots",
+			ErrFormat, len(a.Disks), a.Disks[0].Name)
+	}
+	return a.inspect()
+}
+
+// readAppliance is openAppliance for a layer with the content r. That of an OVA needs a file only to take disks out.
+func readAppliance(l layer, r *io.SectionReader) (*appliance, error) {
+	a := &appliance{source: l, whole: r}
+	head, err := readHead(r)
 	switch {
 	case err != nil:
 		return nil, err
@@ -37,7 +54,7 @@ func openAppliance(l layer) (a *appliance, err error) {
 	case recognise(head).kind != "ova":
 		err = contradiction("an OVA, which is a tar archive", head)
 	default:
-		a.Appliance, err = foreign.OVA(l.reader())
+		a.Appliance, err = foreign.OVA(r)
 	}
 	if err != nil {
 		a.close()
@@ -81,7 +98,8 @@ func (a *appliance) openFile(name string) (foreign.Member, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return foreign.Member{}, err
 	case err != nil:
-		return foreign.Member{}, fmt.Errorf("%.80q can't be opened within the OVF's folder: %v", name, errors.Unwrap(err))
+		return foreign.Member{}, fmt.Errorf("%.80q can't be opened within the OVF's folder: %v",
+			name, errors.Unwrap(err))
 	case !info.Mode().IsRegular(): // Opening a pipe would block.
 		return foreign.Member{}, fmt.Errorf("%.80q is no regular file", name)
 	case a.files[name] == nil:
@@ -116,7 +134,11 @@ func (a *appliance) content(d foreign.Disk) *io.SectionReader {
 	var parts joined
 	var size int64
 	for _, m := range d.Parts {
-		parts, size = append(parts, a.part(m).reader()), size+m.Size
+		part := io.NewSectionReader(a.whole, m.Offset, m.Size)
+		if a.folder != nil {
+			part = a.part(m).reader()
+		}
+		parts, size = append(parts, part), size+m.Size
 	}
 	return io.NewSectionReader(parts, 0, size)
 }
@@ -191,7 +213,8 @@ func (a *appliance) verify(ctx context.Context, d foreign.Disk, progress Progres
 		if sum == nil {
 			return nil
 		}
-		if _, err := io.Copy(io.MultiWriter(sum, &meter{ctx: ctx, total: r.Size(), progress: progress}), r); err != nil {
+		read := &meter{ctx: ctx, total: r.Size(), progress: progress}
+		if _, err := io.Copy(io.MultiWriter(sum, read), r); err != nil {
 			return err
 		}
 		if hex.EncodeToString(sum.Sum(nil)) != want.Hex {

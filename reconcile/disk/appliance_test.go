@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -35,11 +36,12 @@ const (
 
 func TestEachDiskOfAnApplianceIsTaken(t *testing.T) {
 	for name, c := range map[string]struct{ file, script, source string }{
-		"ova":         {plainHref, manifest + "touch x.iso; tar -cf a.ova a.ovf a.mf x.iso b.vmdk a.vmdk", "a.ova"},
-		"packed ova":  {plainHref, makeOVA + "gzip a.ova", "a.ova.gz"},
-		"gzip chunks": {plainHref + ` compression="gzip"`, "gzip a.vmdk; mv a.vmdk.gz a.vmdk; " + makeParts + makeOVA, "a.ova"},
-		"ovf":         {`href="my%20disk"`, `mv a.vmdk "my disk"`, "a.ovf"},
-		"ovf chunks":  {plainHref + ` chunkSize="700"`, makeParts + manifest, "a.ovf"},
+		"ova":        {plainHref, manifest + "touch x.iso; tar -cf a.ova a.ovf a.mf x.iso b.vmdk a.vmdk", "a.ova"},
+		"packed ova": {plainHref, makeOVA + "gzip a.ova", "a.ova.gz"},
+		"gzip chunks": {plainHref + ` compression="gzip"`,
+			"gzip a.vmdk; mv a.vmdk.gz a.vmdk; " + makeParts + makeOVA, "a.ova"},
+		"ovf":        {`href="my%20disk"`, `mv a.vmdk "my disk"`, "a.ovf"},
+		"ovf chunks": {plainHref + ` chunkSize="700"`, makeParts + manifest, "a.ovf"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorkshop(t)
@@ -73,7 +75,8 @@ func TestUnusableAppliancesAreRefused(t *testing.T) {
 		`"%2e%2e/a.vmdk", and no file outside`:       {`href="%2e%2e/a.vmdk"`, ""},
 		"within the OVF's folder":                    {plainHref, "mv a.vmdk ..; ln -s ../a.vmdk"},
 		"is no regular file":                         {plainHref, "rm a.vmdk; mkfifo a.vmdk"},
-		`backing file`:                               {`href="a.qcow2"`, "qemu-img create -f qcow2 -F raw -b disk.raw a.qcow2"},
+		`backing file`: {`href="a.qcow2"`,
+			"qemu-img create -f qcow2 -F raw -b disk.raw a.qcow2"},
 	} {
 		w := newWorkshop(t)
 		w.export(c.file)
@@ -91,7 +94,8 @@ func TestDigestsOfAppliances(t *testing.T) {
 	digest := func(name string) string {
 		got, err := w.store.Digest(t.Context(), w.image(name), nil)
 		file, errFetch := w.store.Fetch(t.Context(), w.image(name), nil)
-		if known := w.store.KnownDigest(w.image(name)); err != nil || errFetch != nil || got != file.Digest || got != known {
+		known := w.store.KnownDigest(w.image(name))
+		if err != nil || errFetch != nil || got != file.Digest || got != known {
 			t.Fatalf("%s: %q, %q and %q: %v, %v", name, got, file.Digest, known, err, errFetch)
 		}
 		return got
@@ -141,8 +145,8 @@ func TestNewerSnapshotsAreFound(t *testing.T) {
 			"Snapshots/b.vmdk"},
 		{"to vhdx A.vhdx; touch A_0B1C-77.avhdx A_data_0B1C.avhdx", "A.vhdx", "A_0B1C-77.avhdx"},
 		{linkVDI, "a.vdi", "Snapshots/{1}.vdi"},
-		{"to qcow2 a.qcow2; to qcow2 b.qcow2; qemu-img create -u -f qcow2 -F qcow2 -b /old/a.qcow2 a.snap 8M", "a.qcow2",
-			"a.snap"},
+		{"to qcow2 a.qcow2; to qcow2 b.qcow2; qemu-img create -u -f qcow2 -F qcow2 -b /old/a.qcow2 a.snap 8M",
+			"a.qcow2", "a.snap"},
 	} {
 		w := newWorkshop(t)
 		w.sh(c.script)
@@ -155,13 +159,26 @@ func TestNewerSnapshotsAreFound(t *testing.T) {
 func TestRemedyOfTheConverterIsPassedOn(t *testing.T) {
 	w := newWorkshop(t)
 	// This is the form of what qemu-img says of a VHDX with an open log, which it can't make itself.
-	w.sh(`to vhdx a.vhdx; printf '%s\n' '#!/bin/sh' 'echo "qemu-img: Could not open $7: a log needs to be replayed" >&2' \
+	w.sh(`to vhdx a.vhdx; printf '%s\n' '#!/bin/sh' 'echo "qemu-img: Could not open $7: a log is open" >&2' \
 		'echo "To replay the log, run:" >&2' "echo \"qemu-img check -r all '$PWD/a.vhdx'\" >&2; exit 1" > qemu-img
 		chmod +x qemu-img`)
 	t.Setenv("PATH", w.dir)
 	_, err := w.convert(w.image("a.vhdx"))
-	if want := "run: qemu-img check -r all '" + w.dir + "/a.vhdx'"; err == nil || !strings.HasSuffix(err.Error(), want) ||
-		strings.Contains(err.Error(), "json:") {
+	want := "run: qemu-img check -r all '" + w.dir + "/a.vhdx'"
+	if err == nil || !strings.HasSuffix(err.Error(), want) || strings.Contains(err.Error(), "json:") {
 		t.Errorf("%v, want %s", err, want)
+	}
+}
+
+func TestUploadedOVAHasOneDisk(t *testing.T) {
+	w := newWorkshop(t)
+	w.export(plainHref)
+	w.sh(makeOVA + "tar -cf one.ova a.vmdk")
+	one, two := w.read("one.ova"), w.read("a.ova")
+	if size, err := Inspect(bytes.NewReader(one), int64(len(one)), "ova"); size != workshopDisk || err != nil {
+		t.Errorf("%d bytes, %v", size, err)
+	}
+	if _, err := Inspect(bytes.NewReader(two), int64(len(two)), "ova"); !errors.Is(err, ErrFormat) {
+		t.Errorf("with further disks: %v", err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 const sector = 512
 
 // Inspect checks that r, which has size bytes, is a self-contained image in the given format, and returns its virtual
-// size. Its errors wrap ErrFormat.
+// size. An OVA must have one disk, whose size is 0 if it is compressed. Its errors wrap ErrFormat.
 func Inspect(r io.ReaderAt, size int64, format string) (virtual int64, err error) {
 	head, err := readHead(r)
 	if err != nil {
@@ -28,6 +28,8 @@ func Inspect(r io.ReaderAt, size int64, format string) (virtual int64, err error
 		virtual, err = (size+sector-1)/sector*sector, inspectRaw(r, head, size)
 	case "iso":
 		virtual, err = (size+sector-1)/sector*sector, inspectISO(r, head)
+	case "ova":
+		return inspectSoleDisk(io.NewSectionReader(r, 0, size))
 	default:
 		virtual, err = inspectForeign(io.NewSectionReader(r, 0, size), head, format)
 	}

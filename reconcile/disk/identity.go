@@ -18,7 +18,8 @@ type digester func(f *os.File, id fileVersion) (string, error)
 func identify(image spec.Image, f *os.File, id fileVersion, digestOf digester) (string, func() error, error) {
 	digest, err := digestOf(f, id)
 	unchanged := func() error { return id.checkUnchanged(f.Name()) }
-	if err != nil || !image.IsAppliance() || image.IsCompressed() || image.Location != f.Name() || image.Checksum != "" {
+	if err != nil || !image.IsAppliance() || image.IsCompressed() || image.Location != f.Name() ||
+		image.Checksum != "" {
 		return digest, unchanged, err
 	}
 	a, err := openAppliance(sourceLayer(f, id.Size, image))

@@ -22,7 +22,8 @@ func (o Origin) Omissions(s *spec.Spec, image *spec.Image) (all []Omission) {
 	if len(o.Newer) > 0 {
 		all = append(all, Omission{Title: "Disk has a newer snapshot", Detail: fmt.Sprintf(
 			"%s is the disk as it was before %s. What the machine has written since is not imported. Merge the "+
-				"snapshots where they come from and copy the disk again, or move them away if the older state is meant.",
+				"snapshots where they come from and copy the disk again, or move them away if the older "+
+				"state is meant.",
 			image.FileName(), strings.Join(o.Newer[:min(len(o.Newer), 4)], ", "))})
 	}
 	if o.Appliance == nil {
@@ -72,7 +73,8 @@ func describeDisks(a *foreign.Appliance, left []int, image *spec.Image) Omission
 		attachments = append(attachments, fmt.Sprintf("# in the instance: attach { volume = volume.%s }", label))
 	}
 	return Omission{Title: "Disk is not imported", Paste: strings.Join(volumes, "") + strings.Join(attachments, "\n"),
-		Detail: fmt.Sprintf("%s has %d disks. Instances boot from %.80s, and no volume has %s. To import the data, add:",
+		Detail: fmt.Sprintf("%s has %d disks. Instances boot from %.80s, and no volume has %s. "+
+			"To import the data, add:",
 			image.FileName(), len(a.Disks), a.Disks[0].Name, strings.Join(names, " or "))}
 }
 

@@ -184,7 +184,9 @@ func (s *Store) verifyFile(
 	if err != nil {
 		return File{}, err
 	}
-	file := File{Path: path, Format: image.Format, Size: id.Size, VirtualSize: virtual, Digest: digest, verify: unchanged}
+	file := File{
+		Path: path, Format: image.Format, Size: id.Size, VirtualSize: virtual, Digest: digest, verify: unchanged,
+	}
 	file.origin = func() Origin { return originOf(image, cmp.Or(localPath(image), path)) }
 	if image.Format != spec.FormatISO && (image.Format != "qcow2" || image.IsCompressed()) {
 		source := file

@@ -17,8 +17,8 @@ import (
 // can't hit the one that a guest gets. No guest gets it before the operation has ended.
 func importVolumeSteps() []Step {
 	return []Step{
-		{Name: "fill", Does: "Convert the image's disk, upload it into a new file, compare the two, and grow the file " +
-			"to the volume's size.", Do: fillVolume, Undo: deleteFilledFiles, Committed: true, Final: true},
+		{Name: "fill", Does: "Convert the image's disk, upload it into a new file, compare the two, and grow the " +
+			"file to the volume's size.", Do: fillVolume, Undo: deleteFilledFiles, Committed: true, Final: true},
 		{Name: "label", Does: "Write the label that identifies the file if the record is lost.", Do: labelFilledVolume},
 	}
 }

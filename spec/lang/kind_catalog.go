@@ -59,8 +59,9 @@ var imageTable = (&table[spec.Image]{
 			withDefaultDoc("the content that is found first").
 			withDoc("`sha256:<hex>`, `sha512:<hex>`, or the URL of a published list such as SHA256SUMS").
 			withCheck((*arg).readChecksum),
-		enumField("format", []string{"qcow2", "raw", "vmdk", "vdi", "vhd", "vhdx", "ova", spec.FormatOVF, spec.FormatISO},
-			nil, func(i *spec.Image) *string { return &i.Format }).
+		enumField("format",
+			[]string{"qcow2", "raw", "vmdk", "vdi", "vhd", "vhdx", "ova", spec.FormatOVF, spec.FormatISO}, nil,
+			func(i *spec.Image) *string { return &i.Format }).
 			withDefaultDoc(`by the file's name, else "qcow2"`).withDoc("file format"),
 		enumField("compression", []string{"gz", "xz", "zst", "bz2", spec.Uncompressed}, nil,
 			func(i *spec.Image) *string { return &i.Compression }).

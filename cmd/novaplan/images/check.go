@@ -145,7 +145,8 @@ func CheckHeaders(folder *lang.Folder) hcl.Diagnostics {
 		if _, err := disk.InspectLocal(*image); !errors.Is(err, fs.ErrNotExist) {
 			diags = diags.Extend(imageDiagnostic(folder, image, err))
 		}
-		diags = diags.Extend(checkOrigin(folder, image, disk.LocalOrigin(*image), func(spec.Address) bool { return true }))
+		all := func(spec.Address) bool { return true }
+		diags = diags.Extend(checkOrigin(folder, image, disk.LocalOrigin(*image), all))
 	}
 	return diags
 }

@@ -36,9 +36,11 @@ func checkOrigins(folder *lang.Folder, plan *wire.Plan) hcl.Diagnostics {
 			diags = diags.Extend(checkOrigin(folder, image, origin, func(v spec.Address) bool { return made[v] }))
 			if origin.Appliance != nil && len(origin.Appliance.Media) > 0 {
 				diags = diags.Append(&hcl.Diagnostic{
-					Severity: hcl.DiagWarning, Summary: "ISO is not imported", Subject: folder.Locate(image.Address, "source"),
+					Severity: hcl.DiagWarning, Summary: "ISO is not imported",
+					Subject: folder.Locate(image.Address, "source"),
 					Detail: fmt.Sprintf("The machine had %s in a drive. If it is needed, make that file the source of "+
-						"an image, and give the instance a cdrom block.", strings.Join(origin.Appliance.Media, " and ")),
+						"an image, and give the instance a cdrom block.",
+						strings.Join(origin.Appliance.Media, " and ")),
 				})
 			}
 		}

@@ -85,19 +85,21 @@ var descriptions = map[string]struct{ document, want string }{
 	"secure boot":    {twoDisks(secure + efi), "a.vmdk:vmdk b.vmdk:vmdk uefi secure"},
 	"secure in vain": {twoDisks(secure), "a.vmdk:vmdk b.vmdk:vmdk"},
 	"VirtualBox": {strings.NewReplacer("Item>", "StorageItem>", "rasd:", "sasd:", "ovf:/disk", "/disk").
-		Replace(twoDisks(bFirst + `<vbox:Machine><Firmware type="EFI64"/></vbox:Machine>`)), "b.vmdk:vmdk a.vmdk:vmdk uefi"},
+		Replace(twoDisks(bFirst + `<vbox:Machine><Firmware type="EFI64"/></vbox:Machine>`)),
+		"b.vmdk:vmdk a.vmdk:vmdk uefi"},
 	"disk in a DVD drive": {twoDisks(strings.Replace(inOrder, ">17<", ">15<", 1)), "b.vmdk:vmdk a.vmdk"},
 	"oVirt":               {oVirt, "system:qcow2 g/data:raw uefi secure"},
 	"BOM":                 {"\ufeff" + twoDisks(bFirst), "b.vmdk:vmdk a.vmdk:vmdk"},
 	"UTF-16":              {inUTF16("\ufeff"+twoDisks(bFirst), little), "b.vmdk:vmdk a.vmdk:vmdk"},
 	"UTF-16BE":            {inUTF16(twoDisks(bFirst), big), "b.vmdk:vmdk a.vmdk:vmdk"},
 	"Latin-1":             {twoDisks("<Info>\xe4</Info>"), "a.vmdk:vmdk b.vmdk:vmdk"},
-	"delta":               {strings.Replace(twoDisks(""), `"b" `, `"b" ovf:parentRef="a" `, 1), "holds only the changes"},
-	"two machines":        {twoDisks("<VirtualSystem/>"), "describes 2 machines"},
-	"too deep":            {twoDisks(strings.Repeat("<a>", maxDepth)), "exceeds the limits"},
-	"too many":            {twoDisks(strings.Repeat("<a/>", maxElements)), "exceeds the limits"},
-	"too large":           {twoDisks(strings.Repeat(" ", MaxDescription)), "larger than the limit"},
-	"entity":              {`<!DOCTYPE a [<!ENTITY e SYSTEM "secret">]><a>&e;</a>`, "can't be read"},
+	"delta": {strings.Replace(twoDisks(""), `"b" `, `"b" ovf:parentRef="a" `, 1),
+		"holds only the changes"},
+	"two machines": {twoDisks("<VirtualSystem/>"), "describes 2 machines"},
+	"too deep":     {twoDisks(strings.Repeat("<a>", maxDepth)), "exceeds the limits"},
+	"too many":     {twoDisks(strings.Repeat("<a/>", maxElements)), "exceeds the limits"},
+	"too large":    {twoDisks(strings.Repeat(" ", MaxDescription)), "larger than the limit"},
+	"entity":       {`<!DOCTYPE a [<!ENTITY e SYSTEM "secret">]><a>&e;</a>`, "can't be read"},
 }
 
 func TestOVF(t *testing.T) {
@@ -171,7 +173,8 @@ func FuzzOVF(f *testing.F) {
 		f.Add(c.document[:min(len(c.document), 8<<10)])
 	}
 	f.Fuzz(func(t *testing.T, description string) {
-		for _, content := range [][]byte{pack(description, "a.vmdk.000000000", "b.vmdk", "system"), []byte(description)} {
+		ova := pack(description, "a.vmdk.000000000", "b.vmdk", "system")
+		for _, content := range [][]byte{ova, []byte(description)} {
 			a, err := OVA(reader(content))
 			if err != nil {
 				continue
