@@ -1,9 +1,18 @@
 package reconcile_test
 
 import (
+	"context"
+	"errors"
+	"io"
 	"path"
 	"strings"
 	"testing"
+	"testing/iotest"
+	"testing/synctest"
+
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // importVolumes gives the first two instances a volume each that is filled from the image.
@@ -30,6 +39,36 @@ func TestKilledImportLeavesOneFile(t *testing.T) {
 			}
 			if len(files) != 1 || files[0] != v.Path {
 				l.t.Errorf("%s is %s, and has the files %q", v.Address, v.Path, files)
+			}
+		}
+	})
+}
+
+// unreadableDisks are images whose disks fail once their upload has begun.
+type unreadableDisks struct{ operation.Images }
+
+func (unreadableDisks) FetchDisk(context.Context, spec.Image, string, operation.Progress) (disk.File, error) {
+	open := func() (io.ReadCloser, error) { return io.NopCloser(iotest.ErrReader(errors.New("bad sector"))), nil }
+	return disk.NewStreamedFile("qcow2", 1<<20, 1<<20, "", open, nil), nil
+}
+
+// No guest starts on a half-filled volume, and its file is gone.
+func TestFailedImportLeavesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 3, false)
+		l.opts.Images = unreadableDisks{l.opts.Images}
+		l.startController()
+		defer l.kill()
+		l.wantInstances(2)
+		l.importVolumes()
+		_ = l.c.AwaitOperations(t.Context(), l.approve()) // They fail.
+		truth := l.world.Truth()
+		if n := l.rec.State().Volumes.Len(); n > 0 || l.runningTotal() > 0 || len(truth.Deletions) == 0 {
+			t.Errorf("%d volumes after the deletions %v\n%s", n, truth.Deletions, l.dump())
+		}
+		for _, f := range truth.Disks {
+			if strings.Contains(f.Path, "-volume") {
+				t.Errorf("%s is left", f.Path)
 			}
 		}
 	})
