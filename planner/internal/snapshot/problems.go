@@ -84,9 +84,9 @@ func findHostProblem(s *spec.Spec, b *spec.Backup, have *state.Instance, seen *o
 	}
 	for _, p := range h.Inventory.Pools {
 		if p.Path == into.Dir() && p.CapacityMiB > 0 && written > p.AvailableMiB {
-			return fmt.Sprintf("a copy takes at least %s, and pool %s on %s has %s left: free some, or give the "+
+			return fmt.Sprintf("a copy takes at least %s, and pool %s on %s has %d MiB left: free some, or give the "+
 				"backup block another pool",
-				phrase.Bytes(written<<20), p.Path, have.Host, phrase.Bytes(p.AvailableMiB<<20))
+				phrase.Bytes(written<<20), p.Path, have.Host, p.AvailableMiB)
 		}
 	}
 	return ""
