@@ -187,7 +187,7 @@ var instanceTable = (&table[spec.Instance]{
 			configDriveTable, nil,
 			func(i *spec.Instance) { i.ConfigDrive = spec.ConfigDrive{} },
 			func(_ *arg, i *spec.Instance, _ string, d spec.ConfigDrive) { i.ConfigDrive = d }),
-		nestBlock(blockInfo{name: "backup", max: 1, doc: "schedules backups"},
+		nestBlock(blockInfo{name: "backup", max: 1, doc: "schedules backups, or snapshots of the root disk"},
 			backupTable, newBackup,
 			func(i *spec.Instance) { i.Backup = nil },
 			addBackup),

@@ -16,7 +16,7 @@ var backupTable = newBodyTable("backup block",
 		withCheck(func(a *arg, b *spec.Backup) {
 			if b.Interval < minBackupInterval {
 				a.invalid(
-					"Each backup is a full copy of the disk: the least interval is \"1m\", and \"24h\" a usual one.")
+					"Each time a whole disk may be copied: the least interval is \"1m\", and \"24h\" a usual one.")
 			}
 		}),
 	refField("pool", "pool", func(b *spec.Backup) *spec.Address { return &b.Pool }).
@@ -33,7 +33,7 @@ var backupTable = newBodyTable("backup block",
 		withDoc("one of this many backups is full, the others are incremental"),
 	intField("keep", 1, 1000, func(b *spec.Backup) *int { return &b.Keep }).
 		withDefaultDoc(strconv.Itoa(spec.DefaultBackupsKept)).
-		withDoc("number of backups to keep; the oldest is discarded when a new one is complete"),
+		withDoc("number of backups or snapshots to keep; the oldest is discarded when a new one is complete"),
 	intField("keep_daily", 0, 1000, func(b *spec.Backup) *int { return &b.KeepDaily }).
 		withDefaultDoc("0").withDoc("number of days whose last backup is kept too"),
 	intField("keep_weekly", 0, 1000, func(b *spec.Backup) *int { return &b.KeepWeekly }).
@@ -52,7 +52,7 @@ func addBackup(a *arg, i *spec.Instance, _ string, b spec.Backup) {
 		a.ev.errorOnce(a.rng, "Two places for backups", "A backup block has a pool or a folder, not both.")
 	case !b.Elsewhere() && b.FullEvery+b.KeepDaily+b.KeepWeekly+b.KeepMonthly > 0:
 		a.ev.errorOnce(a.rng, "No place for backups", "full_every, keep_daily, keep_weekly and keep_monthly need "+
-			"a pool or a folder in the backup block. Without one, backups are snapshots of the root disk.")
+			"a pool or a folder in the backup block. Without one, it takes snapshots of the root disk.")
 	default:
 		return
 	}

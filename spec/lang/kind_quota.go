@@ -18,7 +18,7 @@ var quotaTable = (&table[spec.Quota]{
 		sizeLimit(spec.QuotaRAM, 1).withDoc("memory of all instances"),
 		sizeLimit(spec.QuotaDisk, gibibyte).withDoc("disks of all instances, and volumes"),
 		countLimit(spec.QuotaVolumes).withDoc("number of volumes"),
-		countLimit(spec.QuotaSnapshots).withDoc("number of snapshots, including the backups that are kept"),
+		countLimit(spec.QuotaSnapshots).withDoc("number of snapshots, including what `backup` blocks keep"),
 	},
 	newValue:    func(b *block) spec.Quota { return spec.Quota{Source: b.source()} },
 	setIdentity: func(q *spec.Quota, _ spec.Address, name string) { q.Stack = name },
