@@ -21,6 +21,8 @@ type Explanation struct {
 	// would go if it were placed now.
 	Placement *Placement
 	Messages  []Message // errors and warnings about it
+	// Limits says what the guest can't do, and why.
+	Limits []string
 	// Questions is set if answers of the external scheduler are missing; see Plan.Questions.
 	Questions *external.Call
 }
@@ -63,6 +65,9 @@ func Explain(st state.State, obs *Observed, now time.Time, o Options, address sp
 	}
 	if recorded {
 		e.Host = have.Host
+		for _, o := range given.VerdictOn(have).Obstacles {
+			e.Limits = append(e.Limits, o.String())
+		}
 		if e.Placement == nil && want != nil {
 			e.Placement = picker.RankAsNew(have, want)
 		}

@@ -1,6 +1,7 @@
 package reconcile_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -8,19 +9,53 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
-// movesTo2 moves the only instance cold to kvm2, which refuses to start it.
+// movesTo2 moves the only instance cold to kvm2, which passes the trial and then refuses to start it.
 func (l *lab) movesTo2() {
 	l.t.Helper()
 	l.wantInstances(1)
 	l.applyOnFirst()
-	l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "StartDomain"})
+	l.kill()
+	l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+		if op.To == "host.kvm2" && step == "trial" && when == operation.After {
+			l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "StartDomain"})
+		}
+	}
+	l.startController()
 	l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: "instance.vm[0]", Host: "host.kvm2", Cold: true}}
 	l.apply()
 }
 
-// TestDestinationRefusesToStart: if the destination of a cold migration won't start the guest, it is recorded there as
+// TestGuestThatCannotStartThereStays: it runs on its source again, with the disks that it had.
+func TestGuestThatCannotStartThereStays(t *testing.T) {
+	for _, shared := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t, 2, shared)
+			l.startController()
+			defer l.kill()
+			l.wantInstances(1)
+			l.applyOnFirst()
+			before, _ := l.rec.State().Instances.Get("instance.vm[0]")
+			written, err := l.world.WriteDisk("kvm1", before.UUID, 0, 7)
+			l.must(err)
+			l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "StartDomain"})
+			l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: before.Address, Cold: true}}
+			l.apply()
+			l.checkInvariants()
+			l.checkPlanEmpty()
+			after, _ := l.rec.State().Instances.Get("instance.vm[0]")
+			sees, err := l.world.ReadDisk("kvm1", before.UUID, 0)
+			if err != nil || sees != written || !slices.Equal(after.Disks, before.Disks) ||
+				l.runningByHost()["kvm1"] != 1 {
+				t.Errorf("it sees %v, %v\n%s", sees, err, l.dump())
+			}
+		})
+	}
+}
+
+// TestDestinationRefusesToStart: if the destination won't start the guest after the trial, it is recorded there as
 // stopped and the failure is reported. Later plans can start or move it.
 func TestDestinationRefusesToStart(t *testing.T) {
 	for _, shared := range []bool{true, false} {
@@ -63,7 +98,7 @@ func TestDestinationRefusesToStart(t *testing.T) {
 	}
 }
 
-// TestKillWhileDestinationRefuses kills the controller before and after each step of such a migration.
+// TestKillWhileDestinationRefuses kills the controller before and after each step of a migration whose trial fails.
 func TestKillWhileDestinationRefuses(t *testing.T) {
 	for name, shared := range map[string]bool{"shared": true, "local": false} {
 		s := scenario{name, shared, func(l *lab) { l.wantInstances(1); l.applyOnFirst() }, func(l *lab) {

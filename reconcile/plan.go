@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile/consult"
+	"github.com/novaplan/novaplan/reconcile/verdict"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -58,7 +59,12 @@ func (c *Controller) computePlan(
 func (c *Controller) planAndRemember(
 	ctx context.Context, st state.State, seen *planner.Observed, opts planner.Options,
 ) *planner.Plan {
-	plan := consult.Plan(ctx, st, seen, seen.At, opts)
+	defer c.hosts.hold()()
+	plan := verdict.Plan(ctx, c.hosts.connect, st, seen, func(seen *planner.Observed) *planner.Plan {
+		plan := consult.Plan(ctx, st, seen, seen.At, opts)
+		opts.Answers = plan.Answers
+		return plan
+	})
 	c.answers.Keep(consult.PlanID{Tenant: opts.Tenant, Base: plan.Base, Digest: plan.Digest}, plan.Answers)
 	return plan
 }
@@ -139,5 +145,6 @@ func (c *Controller) Explain(
 	if desired != nil {
 		st = planner.Propose(st, desired, planner.Options{})
 	}
-	return consult.Explain(ctx, st, seen, address), nil
+	defer c.hosts.hold()()
+	return consult.Explain(ctx, st, verdict.Explain(ctx, c.hosts.connect, st, seen, address), address), nil
 }

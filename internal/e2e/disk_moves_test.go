@@ -107,7 +107,7 @@ const mixedDisks = `<domain type='qemu'>
   </devices>
 </domain>`
 
-const idleFirmware = `<loader readonly='yes' type='pflash'>/var/lib/libvirt/old/base.img</loader>
+const idleFirmware = `<loader readonly='yes' type='pflash'>/srv/shared/idle.want</loader>
   <nvram>/var/lib/libvirt/old/idle.fd</nvram>`
 
 const mixedDisksFiles = `set -e; cd /var/lib/libvirt; mkdir -p old extra iso

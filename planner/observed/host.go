@@ -18,6 +18,8 @@ type Fleet struct {
 	Listed []string
 	// Images describes the images that were queried. A missing entry changes no decision.
 	Images map[spec.Address]Image
+	// Verdicts holds, by UUID, the guests that were inspected because a plan would move them.
+	Verdicts map[string]*Verdict
 	// BackupFolders says, by instance, why its folder on this controller would fail its next backup.
 	BackupFolders map[spec.Address]string
 }

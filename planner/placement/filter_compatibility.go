@@ -21,6 +21,9 @@ type Built struct {
 // not reject a host: the host itself refuses a guest that it cannot run, and the guest stays where it was.
 func compatibility() Filter {
 	lack := func(f *Fleet, r *Request, i int) string {
+		if reason := r.Barred[f.Hosts[i].Address]; reason != "" {
+			return "the host " + reason
+		}
 		if r.SPICE && f.Hosts[i].LacksSPICE() {
 			return "wants a SPICE display, the host's QEMU has no SPICE"
 		}

@@ -38,6 +38,8 @@ type Request struct {
 	SameHost      []spec.Address // instances
 	DifferentHost []spec.Address
 	Tried         []spec.Address // hosts that failed for this placement
+	// Barred holds the hosts that can't take this very guest, each with the reason.
+	Barred map[spec.Address]string
 }
 
 // Occupant returns the resources that the instance takes once it is placed.
@@ -60,6 +62,7 @@ type facts struct {
 	pool     state.Pool
 	networks string
 	tried    string
+	barred   spec.Address // the instance, if it has hosts of its own to avoid
 	volumes  string
 	built    *Built
 	needs    hostNeeds
@@ -87,6 +90,9 @@ func (r *Request) facts() facts {
 			b.WriteByte(0)
 		}
 		f.networks = b.String()
+	}
+	if len(r.Barred) > 0 {
+		f.barred = r.Instance
 	}
 	for _, h := range r.Tried {
 		f.tried += string(h) + "\x00"

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/verdict"
 )
 
 // Fleet is what was found on some hosts.
@@ -37,6 +38,8 @@ type Guest struct {
 	Domain hypervisor.Domain
 	Found  hypervisor.Found // the zero value if the domain has our stamp, or Err is set
 	Err    error            // why it couldn't be inspected
+	// Unwelcome is set if none of the other hosts can take the guest. That may change without any change to it.
+	Unwelcome []hypervisor.Obstacle
 }
 
 // IsStamped reports whether a fleet of novaplan's has the guest already.
@@ -54,6 +57,7 @@ func Look(ctx context.Context, driver hypervisor.Driver, targets []hypervisor.Ta
 	})
 	fleet := &Fleet{}
 	var surveyors []hypervisor.StorageSurveyor // parallel to fleet.Hosts; nil for a host that is none
+	var destinations []*verdict.Destination
 	for i, h := range hosts {
 		if conns[i] != nil {
 			defer conns[i].Close()
@@ -64,8 +68,10 @@ func Look(ctx context.Context, driver hypervisor.Driver, targets []hypervisor.Ta
 		}
 		surveyor, _ := conns[i].(hypervisor.StorageSurveyor)
 		fleet.Hosts, surveyors = append(fleet.Hosts, h), append(surveyors, surveyor)
+		destinations = append(destinations, &verdict.Destination{Host: conns[i]})
 	}
 	fleet.surveyFolders(ctx, surveyors)
+	fleet.judgeMoves(ctx, destinations)
 	return fleet, ctx.Err()
 }
 

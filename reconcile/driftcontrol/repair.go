@@ -17,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/consult"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/observe"
+	"github.com/novaplan/novaplan/reconcile/verdict"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -152,10 +153,12 @@ func (r *repairRound) computePlan(ctx context.Context, st state.State, opts plan
 	if r.seen.At.After(now) {
 		now = r.seen.At
 	}
-	opts.Answers = r.answers
-	plan := consult.Plan(ctx, st, r.seen, now, opts)
-	r.answers = plan.Answers
-	return plan
+	return verdict.Plan(ctx, r.env.Hosts.Connect, st, r.seen, func(seen *planner.Observed) *planner.Plan {
+		opts.Answers = r.answers
+		plan := consult.Plan(ctx, st, seen, now, opts)
+		r.answers = plan.Answers
+		return plan
+	})
 }
 
 // planAllowedChanges replans until the plan has only changes that may be made automatically. converged is false if it

@@ -32,6 +32,7 @@ type Arrival struct {
 	UUID     string
 	Document []byte   // Found.Document or Found.Running
 	Brought  []string // the targets of the disks whose files the host needn't have
+	Folders  []string // the folders that the move creates if they are missing
 }
 
 // StorageSurveyor is implemented by hosts that can describe storage which no spec names. Its calls need no claim, and

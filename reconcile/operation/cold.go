@@ -29,10 +29,11 @@ func coldSteps() []Step {
 		{Name: "define", Does: "Define the domain on the destination with the next generation.",
 			Is: isDefinedAtDest, Do: defineAtDest, Undo: removeAtDest, Committed: true},
 		copyFirmwareStep(),
+		trialStep(),
 		{Name: state.StepMoved, Does: "Undefine the domain on the source and verify that it is gone.",
 			Do: leaveSource, Committed: true, Final: true},
-		{Name: "start", Does: "Verify leadership and start the guest if it was running. If the destination refuses, " +
-			"the guest stays there, stopped.",
+		{Name: "start", Does: "Verify leadership and start the guest if it was running. If the destination refuses " +
+			"despite the trial, the guest stays there, stopped.",
 			Is: isRestartedAtDest, Do: startMigrated},
 		{Name: "clean", Does: "Delete the source's local disks, unless they are to be retained. Volumes, and " +
 			"the disks of a guest that is adopted or has no config drive, go to the trash.",

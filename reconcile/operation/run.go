@@ -68,6 +68,9 @@ func (r *Runner) Run(ctx context.Context) Outcome {
 			return r.handleFailure(ctx, seq, 0, err)
 		}
 	}
+	if err := r.retryUnanswered(ctx, func() error { return r.checkVerdict(ctx) }); err != nil {
+		return r.handleFailure(ctx, seq, 0, err)
+	}
 	for i, step := range seq.Steps {
 		r.watchesDisks = r.reliesOnRecordedDisks(seq)
 		err := r.runStep(ctx, step)

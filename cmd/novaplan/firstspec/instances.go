@@ -41,7 +41,7 @@ func (w *writer) writeInstances(guests []*discover.Guest) {
 func (w *writer) writeInstance(g *discover.Guest, address spec.Address) {
 	t, host := &w.instances, w.hostOf(g.Host)
 	ties := slices.Concat(g.Found.Obstacles, w.unsaidSharing(g))
-	obstacles := slices.Concat(ties, w.lonelyNetworks(g)) // The planner sees to networks without a pin.
+	obstacles := slices.Concat(ties, w.lonelyNetworks(g), g.Unwelcome) // The planner sees to these without a pin.
 	if g.Domain.Power == hypervisor.PowerSaved {
 		obstacles = append(obstacles, hypervisor.Obstacle{
 			Prevents: hypervisor.CanMove, Why: "its memory is saved on its host", Cure: "resume it",

@@ -30,6 +30,12 @@ func (u *Updater) Shelve(inst *fleet.Instance) {
 		guard.RefuseUnconfirmed(u.draft, inst, "be shelved") {
 		return
 	}
+	if o := u.given.VerdictOn(inst.Have).Obstacles.To(state.AbilitiesFor(state.Shelve, "", false)...); o != nil {
+		refusal := state.Obstacle{Prevents: state.CanShelve, Why: o.Why, Cure: o.Cure}
+		u.draft.Fail(plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s %s", inst.Address(), refusal)})
+		return
+	}
 	const mib = 1 << 20
 	total, image := inst.Have.Size.TotalDiskMiB(), (u.given.Observed.Images[inst.Have.Image].Bytes+mib-1)/mib
 	copies := min(total, u.given.WrittenMiB(inst.Have)+image) // an estimate from the observed sizes

@@ -95,7 +95,7 @@ func (pk *Picker) breaksGroupPolicy(inst *fleet.Instance) (state.Reason, bool) {
 
 // MoveObstacle returns the reason that ties an instance to its host for now, or the zero Reason.
 func (pk *Picker) MoveObstacle(inst *fleet.Instance) state.Reason {
-	if o := inst.Have.Lacks(state.CanMove); o != nil {
+	if o := pk.given.VerdictOn(inst.Have).Obstacles.To(state.CanMove); o != nil {
 		return state.Reason{Code: plan.CodeAdopted, Message: o.String()}
 	}
 	if inst.Have.Kept != nil && !inst.Have.Pool.Shared {

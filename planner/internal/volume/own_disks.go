@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -57,6 +56,22 @@ func (l *Ledger) moveOwnDisks(inst *fleet.Instance) {
 	l.future.Hold(h.Ordinal, pool, mib)
 }
 
+// poolObstacle returns what keeps a volume of an instance, or else its own disks, from being copied whole, or nil.
+func (l *Ledger) poolObstacle(inst *fleet.Instance, volume string) *state.Obstacle {
+	v := l.given.VerdictOn(inst.Have)
+	if volume != "" {
+		v.Obstacles = nil
+		for _, d := range inst.Have.AttachedVolumes() {
+			if string(d.Volume.Address) == volume {
+				v.Obstacles = v.Volumes[d.Path]
+			}
+		}
+	}
+	// The same plan may start the guest first.
+	running := inst.Domain != nil && inst.Domain.Power.Active() || inst.Want.State != spec.Stopped
+	return v.Obstacles.To(state.AbilitiesFor(state.MoveDisks, "", running)...)
+}
+
 // checkMovable reports whether a volume of an instance, or else its own disks, can change pools in this plan. It adds
 // an error if not.
 func (l *Ledger) checkMovable(inst *fleet.Instance, volume string) bool {
@@ -65,17 +80,16 @@ func (l *Ledger) checkMovable(inst *fleet.Instance, volume string) bool {
 	if volume == "" {
 		what = "its disks"
 	}
-	// What keeps a disk from being copied for a snapshot keeps it from being copied at all.
-	switch o := cmp.Or(inst.Have.Lacks(state.CanChangePool), inst.Have.Lacks(state.CanSnapshot)); {
+	switch o := l.poolObstacle(inst, volume); {
 	case inst.Want.State == spec.Suspended, inst.Domain != nil && inst.Domain.Power == observed.PowerSaved &&
 		inst.Want.State != spec.Running && inst.Want.State != "":
 		why = `it is to be suspended; apply state = "running" first`
 	case inst.Want.State == spec.Rescued:
 		why = `it is to be rescued; apply state = "running" first`
-	case volume != "":
-		return true
-	case keeps:
+	case keeps && volume == "":
 		why = "confirm or revert its resize first"
+	case o != nil && o.Prevents == state.CanMirror:
+		why = "it " + o.String() + `; all of it moves once you have applied state = "stopped"`
 	case o != nil:
 		why = "it " + o.String()
 	default:

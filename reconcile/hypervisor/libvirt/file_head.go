@@ -25,7 +25,9 @@ func (h *host) readHead(ctx context.Context, ref golibvirt.StorageVol, n int64) 
 	}
 	var head bytes.Buffer
 	err = s.do(ctx, h.opts.CallTimeout, func(*golibvirt.Libvirt) error {
-		return s.stream(func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolDownload(ref, &head, 0, uint64(n), 0) })
+		return s.stream(func(rpc *golibvirt.Libvirt) error {
+			return rpc.StorageVolDownload(ref, &head, 0, uint64(n), 0)
+		})
 	})
 	drop := func() {
 		s.close(errClosed)

@@ -30,9 +30,9 @@ func TestHiddenFilesAndNeeds(t *testing.T) {
 		return "<disk type='file'><driver type='qcow2'/><source file='@/" + file + "'/>" + below +
 			"<target dev='" + dev + "'/></disk>"
 	}
-	text := `<domain type='qemu' xmlns:qemu='http://libvirt.org/schemas/domain/qemu/1.0'><name>hidden</name><uuid>` + id +
-		`</uuid><memory unit='MiB'>32</memory><os><type arch='x86_64'>hvm</type></os><devices>` +
-		`<emulator>@/qemu</emulator>` +
+	text := `<domain type='qemu' xmlns:qemu='http://libvirt.org/schemas/domain/qemu/1.0'><name>hidden</name>
+		<uuid>` + id + `</uuid><memory unit='MiB'>32</memory><os><type arch='x86_64'>hvm</type></os>
+		<devices><emulator>@/qemu</emulator>` +
 		disk("vda", "top", "base") + disk("vdb", "snap", "") + disk("vdc", "meta", "") + disk("vdd", "plain", "base") +
 		`<disk type='file' device='cdrom'><source file='@/iso'/><target dev='hda'/></disk>
 		<serial type='file'><source path='@/log'/></serial></devices><qemu:commandline>
@@ -86,14 +86,16 @@ func TestHiddenFilesAndNeeds(t *testing.T) {
 	must(t, os.WriteFile(outside+"/hidden.xml", []byte(`<domain type='qemu'><name>hidden</name><uuid>`+id+`</uuid>
 		<memory unit='TiB'>1</memory><memoryBacking><hugepages/></memoryBacking><vcpu cpuset='4000'>1</vcpu>
 		<numatune><memory nodeset='60'/></numatune><os><type arch='x86_64'>hvm</type></os><devices>
-		<disk type='network'><source protocol='rbd' name='p/v'><auth username='u'><secret type='ceph' usage='key'/></auth>
+		<disk type='network'><source protocol='rbd' name='p/v'>
+		<auth username='u'><secret type='ceph' usage='key'/></auth>
 		</source><target dev='vda'/></disk><graphics type='vnc' port='5977'/>
-		<interface type='bridge'><source bridge='br0'/><filterref filter='mine'/></interface></devices></domain>`), 0o644))
+		<interface type='bridge'><source bridge='br0'/><filterref filter='mine'/></interface>
+		</devices></domain>`), 0o644))
 	lab.Virsh(kvm.Name, "define", outside+"/hidden.xml")
 	found, err = host.InspectDomain(ctx, id)
 	must(t, err)
 	want("tuned", whys(host.CheckArrival(ctx, hypervisor.Arrival{UUID: uuid.NewString(), Document: found.Document})),
 		"[lacks 1048576 MiB of free huge pages; lacks the CPU 4000, to which the guest is pinned; "+
-			"lacks the NUMA node 60, to which the guest is pinned; lacks the secret ceph key; lacks the nwfilter mine; "+
-			"has given port 5977 to domain hidden;]")
+			"lacks the NUMA node 60, to which the guest is pinned; lacks the secret ceph key; "+
+			"lacks the nwfilter mine; has given port 5977 to domain hidden;]")
 }

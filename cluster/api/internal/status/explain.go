@@ -14,12 +14,7 @@ func Explain(found *planner.Explanation, st state.State, desired *spec.Spec) *wi
 		FormatVersion: wire.ExplainFormat, Address: string(found.Address), Host: string(found.Host),
 		Since: placementReason(st, found.Address), Locked: lockReason(st, found.Address),
 		Placement: convert.FromPlacement(found.Placement),
-		Messages:  convert.Each(found.Messages, convert.FromMessage), Names: map[string]string{},
-	}
-	if in, ok := st.Instances.Get(string(found.Address)); ok && in.Found != nil {
-		for _, o := range in.Found.Obstacles {
-			e.Limits = append(e.Limits, o.String())
-		}
+		Messages:  convert.Each(found.Messages, convert.FromMessage), Names: map[string]string{}, Limits: found.Limits,
 	}
 	for address, h := range st.Hosts.All() {
 		e.Names[address] = h.Name

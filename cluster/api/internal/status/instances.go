@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -74,6 +75,7 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 	}
 	out.State, out.Locked = v.observedState(have), lockReason(v.st, have.Address)
 	v.showActualHost(&out, have)
+	out.Note = cmp.Or(out.Note, v.drainObstacle(have, out.State))
 	if want != nil && have.Kept != nil && out.Note == "" {
 		action, at := planner.EndOfWindow(want, have)
 		when := "itself at"
@@ -84,6 +86,22 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 			have.Kept.Flavor.Short(), action, when, at.UTC().Format("2006-01-02 15:04"))
 	}
 	return out
+}
+
+// drainObstacle returns what keeps an instance on a draining host, or "".
+func (v *fleetView) drainObstacle(in *state.Instance, actual string) string {
+	if in.Found == nil {
+		return ""
+	}
+	kind := state.Live
+	if actual == string(spec.Stopped) {
+		kind = state.Cold
+	}
+	o := state.Obstacles(in.Found.Obstacles).To(state.AbilitiesFor(state.Migrate, kind, false)...)
+	if h := v.desired.Index.Hosts[in.Host]; o == nil || h == nil || h.Mode != spec.ModeDrain {
+		return ""
+	}
+	return o.String()
 }
 
 // lockReason returns the reason why the spec in force locks an instance, or "" if it doesn't.

@@ -83,8 +83,8 @@ var (
 	// portableOptions take nothing from the host but the files that they name, which QEMU only reads.
 	portableOptions = []string{
 		"-accel", "-acpitable", "-bios", "-boot", "-compat", "-cpu", "-d", "-device", "-fw_cfg", "-global", "-k", "-m",
-		"-M", "-machine", "-msg", "-name", "-nodefaults", "-nographic", "-option-rom", "-overcommit", "-rtc", "-sandbox",
-		"-set", "-smbios", "-smp", "-usb", "-vga",
+		"-M", "-machine", "-msg", "-name", "-nodefaults", "-nographic", "-option-rom", "-overcommit", "-rtc",
+		"-sandbox", "-set", "-smbios", "-smp", "-usb", "-vga",
 	}
 )
 

@@ -54,24 +54,26 @@ func TestWhatTiesAGuestToItsHost(t *testing.T) {
 }
 
 func TestWhatAGuestNeeds(t *testing.T) {
-	for text, want := range map[string]string{
-		device("<graphics type='vnc' port='5905' autoport='no' listen='::'/>"):         "[{display vnc} {unused port 5905}]",
-		device("<graphics type='vnc' port='5905' autoport='yes' listen='localhost'/>"): "[{display vnc}]",
-		device("<graphics type='vnc' listen='10.0.0.5'><listen type='network' network='n'/></graphics>"): "" +
-			"[{display vnc} {network n}]",
-		device("<serial type='file'><source path='/logs/a'/><log file='/dev/null'/></serial>"):    "[{folder /logs}]",
-		device("<channel type='unix'><source path='/run/libvirt/qemu/channel/1-a/b'/></channel>"): "[]",
-		device("<interface type='bridge'><filterref filter='mine'/></interface>"):                 "[{nwfilter mine}]",
-		device("<interface type='bridge'><filterref filter='np-1-2'/></interface>"):               "[]",
-		"<os><loader>/fw/code</loader><nvram template='/fw/vars'>/nv/a</nvram></os>": "" +
-			"[{file /fw/vars} {file /fw/code} {folder /nv}]",
-		"<os firmware='efi'/>": "[{firmware efi}]",
-		"<vcpu cpuset='0-7,^9'/><numatune><memory nodeset='1'/></numatune>":                           "[{CPU 7} {NUMA node 1}]",
-		"<memoryBacking><hugepages><page size='1' unit='G' nodeset='3'/></hugepages></memoryBacking>": "[{huge pages 1048576}]",
-		args("-fw_cfg", "name=opt/a,file=/a.ign", "-no-user-config", "-smbios", "type=1,serial=http://x/"): "" +
-			"[{file /a.ign}]",
-		"<description>/srv</description><metadata><a:b xmlns:a='urn:a' file='/x'/></metadata>": "[]",
+	for _, c := range [][2]string{
+		{device("<graphics type='vnc' port='5905' autoport='no' listen='::'/>"), "[{display vnc} {unused port 5905}]"},
+		{device("<graphics type='vnc' port='5905' autoport='yes' listen='localhost'/>"), "[{display vnc}]"},
+		{device("<graphics type='vnc' listen='10.0.0.5'><listen type='network' network='n'/></graphics>"),
+			"[{display vnc} {network n}]"},
+		{device("<serial type='file'><source path='/logs/a'/><log file='/dev/null'/></serial>"), "[{folder /logs}]"},
+		{device("<channel type='unix'><source path='/run/libvirt/qemu/channel/1-a/b'/></channel>"), "[]"},
+		{device("<interface type='bridge'><filterref filter='mine'/></interface>"), "[{nwfilter mine}]"},
+		{device("<interface type='bridge'><filterref filter='np-1-2'/></interface>"), "[]"},
+		{"<os><loader>/fw/code</loader><nvram template='/fw/vars'>/nv/a</nvram></os>",
+			"[{file /fw/vars} {file /fw/code} {folder /nv}]"},
+		{"<os firmware='efi'/>", "[{firmware efi}]"},
+		{"<vcpu cpuset='0-7,^9'/><numatune><memory nodeset='1'/></numatune>", "[{CPU 7} {NUMA node 1}]"},
+		{"<memoryBacking><hugepages><page size='1' unit='G' nodeset='3'/></hugepages></memoryBacking>",
+			"[{huge pages 1048576}]"},
+		{args("-fw_cfg", "name=opt/a,file=/a.ign", "-no-user-config", "-smbios", "type=1,serial=http://x/"),
+			"[{file /a.ign}]"},
+		{"<description>/srv</description><metadata><a:b xmlns:a='urn:a' file='/x'/></metadata>", "[]"},
 	} {
+		text, want := c[0], c[1]
 		needs, err := foundxml.Needs(domain(text))
 		if found := describe(t, domain(text)); err != nil || fmt.Sprint(needs) != want || found.Obstacles != nil {
 			t.Errorf("%s: needs %v, %v, %v", text, needs, found.Obstacles, err)
@@ -80,9 +82,11 @@ func TestWhatAGuestNeeds(t *testing.T) {
 }
 
 func TestFiles(t *testing.T) {
-	files, err := foundxml.Files("<domainsnapshot><memory file='/mem'/><disks><disk><source file='/over'/></disk></disks>" +
+	files, err := foundxml.Files("<domainsnapshot><memory file='/mem'/>" +
+		"<disks><disk><source file='/over'/></disk></disks>" +
 		domain("<os><loader>/code</loader><nvram>/vars</nvram><initrd>/initrd</initrd></os>"+args("-hdb", "/hdb")+
-			device(`<emulator>/qemu</emulator><disk><source file='/top'><dataStore><source file='/data'/></dataStore></source>
+			device(`<emulator>/qemu</emulator>
+			<disk><source file='/top'><dataStore><source file='/data'/></dataStore></source>
 			<backingStore><source file='/base'/></backingStore><mirror><source file='/mirror'/></mirror></disk>
 			<disk><source pool='p' volume='v'/></disk>`)) + "</domainsnapshot>")
 	var got []string
@@ -90,7 +94,8 @@ func TestFiles(t *testing.T) {
 		got = append(got, f.Path+f.Volume)
 	}
 	slices.Sort(got)
-	if want := "[/base /code /data /hdb /initrd /mem /mirror /over /top /vars v]"; fmt.Sprint(got) != want || err != nil {
+	const want = "[/base /code /data /hdb /initrd /mem /mirror /over /top /vars v]"
+	if fmt.Sprint(got) != want || err != nil {
 		t.Errorf("got %v, %v", got, err)
 	}
 }

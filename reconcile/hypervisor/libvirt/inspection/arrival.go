@@ -33,6 +33,9 @@ func (h Host) CheckArrival(ctx context.Context, a hypervisor.Arrival) ([]hypervi
 	}
 	needs, err := foundxml.Needs(text)
 	for _, n := range needs {
+		if n.Kind == foundxml.NeedFolder && slices.Contains(a.Folders, n.Name) {
+			continue
+		}
 		why, cure, err := h.findNeed(ctx, a.UUID, &guest.Found, n)
 		if err != nil {
 			return nil, err

@@ -51,7 +51,7 @@ func (h Host) Disks(ctx context.Context, dom golibvirt.Domain) (found hypervisor
 	return found, h.checkSnapshots(ctx, dom, &found)
 }
 
-// measure reads the persistent definition with all about its disks, and the live one, which is nil if the domain is off.
+// measure reads the persistent definition with its disks, and the live one, which is nil if the domain is off.
 func (h Host) measure(ctx context.Context, dom golibvirt.Domain) (def, live *definition, err error) {
 	// The passwords are read to know which displays have one.
 	if def, err = h.read(ctx, dom, golibvirt.DomainXMLInactive|golibvirt.DomainXMLSecure); err != nil {

@@ -1,0 +1,48 @@
+package discover
+
+import (
+	"context"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/verdict"
+)
+
+// judgeMoves completes the obstacles of all guests. to is parallel to Hosts.
+func (f *Fleet) judgeMoves(ctx context.Context, to []*verdict.Destination) {
+	forEach(len(f.Hosts), func(i int) {
+		for _, g := range f.Hosts[i].Guests {
+			if g.IsStamped() || g.Err != nil {
+				continue
+			}
+			judged := &verdict.Guest{Domain: g.Domain, Found: g.Found, Adopted: true, Plugged: g.Domain.MACs}
+			judged.IsShared = func(file string) bool {
+				folder := f.FolderOf(file)
+				return folder != nil && len(folder.SharedWith(g.Host)) > 0
+			}
+			g.Found.Obstacles, g.Unwelcome = judged.Obstacles(), f.findRefusal(ctx, judged, i, to)
+		}
+	})
+}
+
+// findRefusal returns the obstacles of one other host if all of them refuse a guest of the host at index own.
+func (f *Fleet) findRefusal(
+	ctx context.Context, g *verdict.Guest, own int, to []*verdict.Destination,
+) (first []hypervisor.Obstacle) {
+	for i, h := range f.Hosts {
+		if i == own {
+			continue
+		}
+		obstacles, _ := g.ObstaclesAt(ctx, to[i], state.Live)
+		if len(obstacles) == 0 {
+			return nil
+		}
+		if first == nil {
+			first = obstacles
+			for k := range first {
+				first[k].Why = "no other host takes it; " + h.Target.Name + " " + first[k].Why
+			}
+		}
+	}
+	return first
+}
