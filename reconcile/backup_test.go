@@ -90,7 +90,7 @@ func TestBackupThatFails(t *testing.T) {
 		if n := len(l.backups(state.Failed)); n < 4 || n > 6 {
 			t.Errorf("tried %d times in half an hour, want about 5: at once, after 1, 2, 4, 8 and 16 minutes", n)
 		}
-		if s, _ := l.c.DriftStatus(); !strings.Contains(strings.Join(s.Waits, ""), "backup of instance.vm[0] failed") {
+		if s, _ := l.c.DriftStatus(); !strings.Contains(strings.Join(s.Waits, ""), "snapshot of instance.vm[0] failed") {
 			t.Errorf("it waits for %q", s.Waits)
 		}
 		in, host := l.vm(0)

@@ -284,8 +284,8 @@ func (r *repairRound) failedBackups(st state.State, out *repairResult) []spec.Ad
 			others = fmt.Sprintf(", and %d more", n)
 		}
 		out.waits = append(out.waits,
-			fmt.Sprintf("the last backup of %s failed%s; it is tried again later, and `novaplan history '%s'` says why",
-				failed[0], others, failed[0]))
+			fmt.Sprintf("the last %s of %s failed%s; it is tried again later, and `novaplan history '%s'` says why",
+				st.Desired.Index.Instances[failed[0]].Backup.Noun(), failed[0], others, failed[0]))
 	}
 	return failed
 }
