@@ -17,7 +17,9 @@ func onlyChosen(given *input.Given, all []*fleet.Instance) []*fleet.Instance {
 	if !given.IsLimited() {
 		return all
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(inst *fleet.Instance) bool { return !given.Chooses(inst.Address()) })
+	return slices.DeleteFunc(slices.Clone(all), func(inst *fleet.Instance) bool {
+		return !given.Chooses(inst.Address())
+	})
 }
 
 // dropUnneededClaims takes out of a limited plan the repairs of lost claims on hosts where nothing else is done. Hosts
@@ -33,7 +35,8 @@ func dropUnneededClaims(given *input.Given, out *draft.Draft) {
 		}
 	}
 	dropped := out.RemoveJobs(func(j *draft.Job) bool {
-		return !j.Approved && j.Op.Reason.Code == plan.ReasonFoundUnclaimed && !given.Chooses(j.Op.To) && !needed[j.Op.To]
+		return !j.Approved && j.Op.Reason.Code == plan.ReasonFoundUnclaimed && !given.Chooses(j.Op.To) &&
+			!needed[j.Op.To]
 	})
 	for _, j := range out.Jobs {
 		j.After = slices.DeleteFunc(j.After, func(before *draft.Job) bool { return slices.Contains(dropped, before) })

@@ -54,7 +54,8 @@ func TestAutostartOutlivesAMove(t *testing.T) {
 		l.adoptWithAutostart()
 		drainFirst(l)
 		for _, ch := range l.plan().Changes {
-			if says := strings.Contains(strings.Join(ch.Details, " "), "autostart"); says != (ch.Address == "instance.old1") {
+			says := strings.Contains(strings.Join(ch.Details, " "), "autostart")
+			if says != (ch.Address == "instance.old1") {
 				t.Errorf("the plan of the move: %+v", ch)
 			}
 		}

@@ -74,9 +74,9 @@ func messageOf(all []planner.Message, code string) string {
 func TestExternalSnapshotBeforeEachStep(t *testing.T) {
 	for _, sc := range scenarios {
 		if !slices.Contains([]string{
-			"live shared", "live local", "cold on request", "cold local", "start", "reboot", "resize", "attach", "detach",
-			"resize while it runs", "resize with a way back", "grow volumes", "other NICs", "other rules", "other pools",
-			"back up", "snapshot", "cold adopted",
+			"live shared", "live local", "cold on request", "cold local", "start", "reboot", "resize", "attach",
+			"detach", "resize while it runs", "resize with a way back", "grow volumes", "other NICs", "other rules",
+			"other pools", "back up", "snapshot", "cold adopted",
 		}, sc.name) {
 			continue
 		}

@@ -23,7 +23,7 @@ type Found struct {
 	Digest    string     `json:"digest"` // of the definition
 	Obstacles []Obstacle `json:"obstacles,omitempty"`
 	// Autostart is set while the domain has libvirt's autostart. MovedOff is set if a guest with Instance.Autostart was
-	// moved while it was off, and wasn't seen running since: its domain looks as after a reboot. Both need LevelIdentity.
+	// moved while it was off, and wasn't seen running since: it looks as after a reboot. Both need LevelIdentity.
 	Autostart bool `json:"autostart,omitempty"`
 	MovedOff  bool `json:"moved_off,omitempty"`
 }

@@ -132,7 +132,8 @@ func (c diskComparison) pairs(files []string) (all []OtherDisk) {
 	for _, d := range c.missing {
 		other, stem := OtherDisk{Recorded: d.Path, Format: d.Format}, path.Base(d.Path)
 		stem = strings.TrimSuffix(stem, path.Ext(stem)) + "."
-		if at := slices.IndexFunc(files, func(f string) bool { return strings.HasPrefix(path.Base(f), stem) }); at >= 0 {
+		at := slices.IndexFunc(files, func(f string) bool { return strings.HasPrefix(path.Base(f), stem) })
+		if at >= 0 {
 			other.Used = files[at]
 			files = slices.Delete(files, at, at+1)
 		} else {

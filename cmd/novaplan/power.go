@@ -14,7 +14,7 @@ as with -target. Once you agree, it writes the edit and applies it. An address m
 
 func newStart(c *cli.Context) *cobra.Command {
 	cmd := newOneOff(c, "start ADDRESS...", "Start guests, and say so in the folder", func(*wire.Ask) {})
-	cmd.Long = `Start boots guests that are off, including those that on_poweroff = "leave" keeps every apply from starting.
+	cmd.Long = `Start boots guests that are off, also those that no apply starts because of on_poweroff = "leave".
 A suspended or paused guest is resumed.` + powerLong
 	cmd.Example = `  novaplan start instance.mail
   novaplan start 'instance.web[2]' -auto-approve`

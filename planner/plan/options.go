@@ -102,7 +102,7 @@ const (
 // AskActions lists all one-off commands.
 var AskActions = []AskAction{
 	AskReboot, AskMigrate, AskRebuild, AskUndelete, AskConfirm, AskRevert, AskSnapshot, AskDiscard,
-	AskBackup, AskRestore, AskVerifyBackup, AskDiscardBackup, AskScanBackups,
+	AskBackup, AskRestore, AskVerifyBackup, AskDiscardBackup, AskScanBackups, AskStart, AskStop,
 }
 
 // ScannedFolder is the address of an AskScanBackups for a folder.

@@ -73,7 +73,7 @@ func (a Adoptions) selects(h *spec.Host, d *hypervisor.Domain, brief bool) (gene
 		(changed || !brief && (len(in.Found.Obstacles) > 0 || h.Mode == spec.ModeDrain))
 }
 
-// tracksAutostart reports whether the record can hold what noteAutostart adds. One that has no level yet gets the newest.
+// tracksAutostart reports whether the record can hold what noteAutostart adds. A new one can.
 func (a Adoptions) tracksAutostart() bool {
 	return a.record.Level == 0 || a.record.Level >= state.LevelIdentity
 }

@@ -19,7 +19,8 @@ func (ob Observer) readBacking(ctx context.Context, conn hypervisor.Host, o *pla
 			continue
 		}
 		var err error
-		if d.Backing, err = conn.BackingFiles(ctx, d.UUID); isUnresponsive(err) && hypervisor.FailedSubdriver(err) == "" {
+		d.Backing, err = conn.BackingFiles(ctx, d.UUID)
+		if isUnresponsive(err) && hypervisor.FailedSubdriver(err) == "" {
 			return err
 		}
 	}

@@ -25,7 +25,7 @@ type Options struct {
 
 // Ask requests a one-off action on an instance, such as a reboot.
 type Ask struct {
-	Action   string `json:"action" enum:"reboot,migrate,rebuild,undelete,confirm,revert,snapshot,discard,backup,restore,verify-backup,discard-backup,scan-backups"`
+	Action   string `json:"action" enum:"reboot,migrate,rebuild,undelete,confirm,revert,snapshot,discard,backup,restore,verify-backup,discard-backup,scan-backups,start,stop"`
 	Instance string `json:"instance" doc:"address of an instance, or of a whole block of them; of a discard that of a snapshot; backup.ID to verify or discard a backup; a pool or backup.folder to scan"`
 	Hard     bool   `json:"hard,omitempty" doc:"of a reboot: cut the power"`
 	Cold     bool   `json:"cold,omitempty" doc:"of a migration: shut the guest down for it"`

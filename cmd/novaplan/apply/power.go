@@ -27,7 +27,8 @@ func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, comma
 	}
 	targeted, addresses := *opts, []spec.Address(nil)
 	for _, ask := range opts.Asks {
-		addresses, targeted.Target = append(addresses, spec.Address(ask.Instance)), append(targeted.Target, ask.Instance)
+		addresses = append(addresses, spec.Address(ask.Instance))
+		targeted.Target = append(targeted.Target, ask.Instance)
 	}
 	if targeted.edits, err = opts.EditStates(ctx, c, folder, addresses, goal); err != nil {
 		return err
@@ -51,7 +52,7 @@ func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, comma
 	return Recorded(ctx, c, dir, wire.From{}, opts, command) // An apply leaves some guests as they are.
 }
 
-// previewEvent returns the plan of the one-off events under the spec in force, or nil. Recorded reports what fails here.
+// previewEvent returns the plan of the one-off events under the spec in force, or nil. Recorded reports failures.
 func previewEvent(ctx context.Context, c *cli.Context, dir string, opts *Options, command string) *wire.Plan {
 	s, err := connect.OpenShared(ctx, opts.Locate(c, dir, command), reconcile.Options{Parallelism: opts.Parallelism})
 	if err != nil {

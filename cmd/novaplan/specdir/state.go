@@ -33,7 +33,7 @@ func (l *Loader) EditStates(
 	for _, a := range addresses {
 		next, edit, err := patch.SetState(ctx, edited, opts, a.In(folder.Spec.TenantName()), state)
 		if err != nil {
-			return nil, fmt.Errorf("the files can't be edited for you: %w; write state = %q for %s, then novaplan apply",
+			return nil, fmt.Errorf("the files can't be edited: %w; write state = %q for %s, then novaplan apply",
 				err, state, a)
 		}
 		if edited = next; edit != nil {

@@ -169,10 +169,7 @@ func (c *comparison) sortExisting(inst *fleet.Instance) {
 		c.keep(inst)
 		return
 	}
-	if ask := c.given.AskFor(inst.Address()); ask != nil && (ask.Action == plan.AskStart || ask.Action == plan.AskStop) {
-		oneoff.Power(c.given, c.draft, inst, ask)
-		return
-	} else if ask != nil {
+	if ask := c.given.AskFor(inst.Address()); ask != nil {
 		oneoff.Answer(c.given, c.hosts, c.updater, c.draft, inst, ask)
 		if inst.MoveAsk != nil {
 			c.result.Moves = append(c.result.Moves, inst)

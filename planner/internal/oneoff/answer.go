@@ -23,12 +23,15 @@ func Answer(
 	given *input.Given, hosts *fleet.Hosts, updater *inplace.Updater, out *draft.Draft, inst *fleet.Instance,
 	ask *plan.Ask,
 ) {
-	if ask.Action != plan.AskUndelete && guard.RefuseRescued(out, inst, string(ask.Action)) {
+	if ask.Action != plan.AskUndelete && ask.Action != plan.AskStart && ask.Action != plan.AskStop &&
+		guard.RefuseRescued(out, inst, string(ask.Action)) {
 		return
 	}
 	switch ask.Action {
 	case plan.AskReboot:
 		planReboot(out, inst, ask)
+	case plan.AskStart, plan.AskStop:
+		planPower(given, out, inst, ask)
 	case plan.AskMigrate:
 		requestMigration(hosts, out, inst, ask)
 	case plan.AskRebuild:

@@ -14,8 +14,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Power plans to start or stop a guest whose block wants that already. Otherwise the next plan would undo it.
-func Power(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
+// planPower plans to start or stop a guest whose block wants that already. Otherwise the next plan would undo it.
+func planPower(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
 	goal, power := spec.Running, inst.Domain.Power
 	if ask.Action == plan.AskStop {
 		goal = spec.Stopped

@@ -176,8 +176,9 @@ func (r *relocator) planMove(m *move, reason state.Reason) {
 	r.draft.Add(j, &plan.Change{
 		Address: m.inst.Address(), Name: m.inst.Address().Short(), Action: action, From: from.Address(),
 		To:   to.Address(),
-		Kind: m.kind, Reason: reason, Interrupts: interrupts, Details: append([]string{r.describeMove(m)}, r.describeAutostart(m)...),
-		Bytes: estimate.MoveBytes(m.inst, m.kind, r.picker.Carried(m.inst)), Placement: m.placement,
+		Kind: m.kind, Reason: reason, Interrupts: interrupts,
+		Details: append([]string{r.describeMove(m)}, r.describeAutostart(m)...),
+		Bytes:   estimate.MoveBytes(m.inst, m.kind, r.picker.Carried(m.inst)), Placement: m.placement,
 	})
 	r.draft.Track(m.inst.Address(), j)
 }
@@ -191,7 +192,9 @@ func (r *relocator) describeAutostart(m *move) []string {
 	case level > 0 && level < state.LevelIdentity:
 		return []string{`its autostart is off from then on; on_poweroff = "restart" has novaplan start it instead`}
 	}
-	return []string{"libvirt's autostart is off from then on: a server or the next apply starts it after its host reboots"}
+	return []string{
+		"libvirt's autostart is off from then on: a server or the next apply starts it after its host reboots",
+	}
 }
 
 // sourceRetention returns how long the files that a move leaves behind are kept.

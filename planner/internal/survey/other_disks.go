@@ -87,8 +87,8 @@ func (w wayOut) describe(others []state.OtherDisk) (lines []string) {
 	for _, o := range others {
 		switch {
 		case o.Used == "":
-			lines = append(lines, fmt.Sprintf("Merge the newest data into %s, and give the domain that disk:", o.Recorded),
-				w.virsh("edit"))
+			lines = append(lines,
+				fmt.Sprintf("Merge the newest data into %s, and give the domain that disk:", o.Recorded), w.virsh("edit"))
 		case o.Recorded == "":
 			lines = append(lines, fmt.Sprintf("If %s is a further disk, detach it, and add a volume instead:", o.Used),
 				w.virsh("detach-disk", o.Used, "--persistent"))
@@ -96,8 +96,8 @@ func (w wayOut) describe(others []state.OtherDisk) (lines []string) {
 			lines = append(lines, fmt.Sprintf("The guest runs on %s. Put that back into its definition:", o.Recorded),
 				w.virsh("edit"))
 		case w.adopted && !slices.Contains(w.domain.Disks, o.Used):
-			lines = append(lines, fmt.Sprintf("The guest runs on %s. Put that into its definition, or to change to %s, "+
-				"stop and start it with virsh:", o.Used, o.Recorded), w.virsh("edit"))
+			lines = append(lines, fmt.Sprintf("The guest runs on %s. Put that into its definition, or to change to "+
+				"%s, stop and start it with virsh:", o.Used, o.Recorded), w.virsh("edit"))
 		default:
 			merges = append(merges, w.merge(o)...)
 		}
@@ -113,15 +113,17 @@ func (w wayOut) describe(others []state.OtherDisk) (lines []string) {
 		merges = slices.Concat([]string{w.virsh("start", "--paused")}, merges, []string{w.virsh(end)})
 	}
 	return slices.Concat(lines,
-		[]string{"Wait for the backup tool that is at work, if any. Or keep all data and go back to the recorded files:"},
+		[]string{"If a backup tool is at work, wait for it. Otherwise go back to the recorded files, with all data:"},
 		merges,
-		[]string{"If `virsh snapshot-list` then shows the snapshot, remove it with `virsh snapshot-delete --metadata`."})
+		[]string{"If `virsh snapshot-list` lists a snapshot, remove it with `virsh snapshot-delete --metadata`."})
 }
 
 // merge returns the commands that bring the content of a used file into the recorded one, and switch to that.
 func (w wayOut) merge(o state.OtherDisk) []string {
 	if slices.Contains(w.domain.Backing, o.Recorded) {
-		return []string{w.virsh("blockcommit", o.Used, "--base", o.Recorded, "--active", "--pivot", "--wait", "--delete")}
+		return []string{
+			w.virsh("blockcommit", o.Used, "--base", o.Recorded, "--active", "--pivot", "--wait", "--delete"),
+		}
 	}
 	return []string{
 		fmt.Sprintf("  mv %s %s  # on %s", shellWord(o.Recorded), shellWord(o.Recorded+".old"), w.host),

@@ -178,7 +178,8 @@ func (h *host) describeDomain(
 	domain.Power, domain.PauseReason = state.power(flags.managedSave[dom.UUID])
 	if !state.isActive() {
 		domain.Digest = digestIfAdopted(domain, text)
-		domain.Unstarted = domain.Digest != "" && golibvirt.DomainShutoffReason(state.reason) == golibvirt.DomainShutoffUnknown
+		domain.Unstarted = domain.Digest != "" &&
+			golibvirt.DomainShutoffReason(state.reason) == golibvirt.DomainShutoffUnknown
 		return domain, nil
 	}
 	return domain, h.describeJob(ctx, dom, state, domain)

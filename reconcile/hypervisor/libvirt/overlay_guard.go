@@ -17,8 +17,8 @@ func (h *host) checkOverlaysKept(ctx context.Context, action string, dom golibvi
 		return h.failRead(action, err)
 	}
 	if overlay, base := droppedOverlay(was, next); overlay != "" {
-		return h.failAs(action, hypervisor.ErrRefused, "its disk %s stands on %s, which xml_patch names: merge it with "+
-			"`virsh blockcommit %s %[1]s --base %[2]s --active --pivot --wait`", overlay, base, name)
+		return h.failAs(action, hypervisor.ErrRefused, "its disk %s stands on %s, which xml_patch names: merge it "+
+			"with `virsh blockcommit %s %[1]s --base %[2]s --active --pivot --wait`", overlay, base, name)
 	}
 	return nil
 }

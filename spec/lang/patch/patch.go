@@ -91,7 +91,9 @@ func outcomeOfMistakes(diags hcl.Diagnostics) *whatif.Outcome {
 }
 
 func (e *editor) outcomeOf(s splice, edited *spec.Spec) *whatif.Outcome {
-	out := &whatif.Outcome{Certainty: whatif.Exact, Spec: edited, Patch: e.patchOf(s), Edits: []whatif.Edit{s.describe()}}
+	out := &whatif.Outcome{
+		Certainty: whatif.Exact, Spec: edited, Patch: e.patchOf(s), Edits: []whatif.Edit{s.describe()},
+	}
 	if s.overrides {
 		out.Notef("The edit overrides the expression that sets this value now, for %s only.", e.change.Address)
 	}

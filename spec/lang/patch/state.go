@@ -41,7 +41,8 @@ func SetState(
 	for _, s := range append(e.callCandidates("state", value), e.candidatesFor("state", value, running)...) {
 		opts.Overlay = maps.Clone(base.Saved())
 		opts.Overlay[s.at.Filename] = s.applyTo(base.Saved()[s.at.Filename])
-		if edited, diags := lang.Load(ctx, base.Dir, opts); !diags.HasErrors() && maps.Equal(statesOf(edited.Spec), want) {
+		edited, diags := lang.Load(ctx, base.Dir, opts)
+		if !diags.HasErrors() && maps.Equal(statesOf(edited.Spec), want) {
 			return edited, new(s.describe()), nil
 		}
 	}

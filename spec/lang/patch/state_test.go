@@ -15,7 +15,8 @@ func TestSetState(t *testing.T) {
 	const member = "variable \"flavor\" {}\nvariable \"image\" {}\nvariable \"power\" { default = \"running\" }\n" +
 		"instance \"vm\" {\n  flavor = var.flavor\n  image = var.image\n  state = "
 	call := func(label, lines string) string {
-		return "module \"" + label + "\" {\n  source = \"./m\"\n  flavor = flavor.s\n  image = image.i\n  " + lines + "\n}\n"
+		return "module \"" + label + "\" {\n  source = \"./m\"\n  flavor = flavor.s\n  image = image.i\n  " +
+			lines + "\n}\n"
 	}
 	const keys = "for_each = toset([\"a\", \"b\"])\n  "
 	for name, c := range map[string]struct {
@@ -25,16 +26,17 @@ func TestSetState(t *testing.T) {
 		want           string // part of the edited file; "" if no edit is possible
 	}{
 		"no state yet": {instance("a", ""), "", "instance.a", spec.Stopped, "  state = \"stopped\"\n}"},
-		"literal":      {instance("a", `state = "stopped" # old`), "", "instance.a", spec.Running, `state = "running" # old`},
-		"whole block":  {instance("a", "count = 2"), "", "instance.a", spec.Stopped, `state = "stopped"`},
+		"literal": {instance("a", `state = "stopped" # old`), "", "instance.a", spec.Running,
+			`state = "running" # old`},
+		"whole block": {instance("a", "count = 2"), "", "instance.a", spec.Stopped, `state = "stopped"`},
 		"element": {instance("a", "count = 2"), "", "instance.a[1]", spec.Stopped,
 			`state = count.index == 1 ? "stopped" : "running"`},
 		"element back": {instance("a", keys+`state = each.key == "b" ? "stopped" : "running"`), "", `instance.a["b"]`,
 			spec.Running, `state = "running"`},
 		"list": {instance("a", keys+`state = contains(var.drain, each.key) ? "stopped" : "running"`), "",
 			`instance.a["b"]`, spec.Stopped, `variable "drain" { default = ["b"] }`},
-		"own variable": {"variable \"p\" { default = \"running\" }\n" + instance("a", "state = var.p"), "", "instance.a",
-			spec.Stopped, `variable "p" { default = "stopped" }`},
+		"own variable": {"variable \"p\" { default = \"running\" }\n" + instance("a", "state = var.p"), "",
+			"instance.a", spec.Stopped, `variable "p" { default = "stopped" }`},
 		"shared variable": {"locals { p = \"running\" }\n" + instance("a", "state = local.p") +
 			instance("b", "state = local.p"), "", "instance.a", spec.Stopped, `  state = "stopped"`},
 		"module argument": {call("x", "") + call("y", ""), "var.power", "module.y.instance.vm", spec.Stopped,
@@ -47,7 +49,8 @@ func TestSetState(t *testing.T) {
 		if err := os.Mkdir(filepath.Join(dir, "m"), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		for file, text := range map[string]string{"f.np.hcl": catalog + one + c.main, "m/m.np.hcl": member + c.inModule + "\n}\n"} {
+		files := map[string]string{"f.np.hcl": catalog + one + c.main, "m/m.np.hcl": member + c.inModule + "\n}\n"}
+		for file, text := range files {
 			if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}
@@ -66,7 +69,8 @@ func TestSetState(t *testing.T) {
 		if text := string(edited.Saved()["f.np.hcl"]); !strings.Contains(text, c.want) {
 			t.Errorf("%s: want %q in\n%s", name, c.want, text)
 		}
-		if _, again, err := patch.SetState(t.Context(), edited, lang.Options{}, c.address, c.state); again != nil || err != nil {
+		_, again, err := patch.SetState(t.Context(), edited, lang.Options{}, c.address, c.state)
+		if again != nil || err != nil {
 			t.Errorf("%s: a second edit: %+v, %v", name, again, err)
 		}
 	}
