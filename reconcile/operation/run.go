@@ -184,7 +184,8 @@ func (r *Runner) tryStep(ctx context.Context, s Step) error {
 		return err
 	}
 	err := s.Do(ctx, r)
-	if !errors.Is(err, ErrForeign) && (s.Name != "define" || !errors.Is(err, errOtherDisks)) { // Any other error may have left an effect.
+	refused := errors.Is(err, ErrForeign) || s.Name == "define" && errors.Is(err, errOtherDisks)
+	if !refused { // Any other error may have left an effect.
 		r.begun[s.Name] = true
 	}
 	return err
