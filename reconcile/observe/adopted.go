@@ -2,12 +2,14 @@ package observe
 
 import (
 	"context"
+	"path"
 	"slices"
 	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/verdict"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -100,7 +102,7 @@ func (ob Observer) inspectDomains(
 		if isUnresponsive(err) && hypervisor.FailedSubdriver(err) == "" {
 			return err
 		}
-		seen := convertFound(&found)
+		seen := ob.convertFound(&found)
 		ob.Adoptions.noteAutostart(h.Address, &domains[i], &seen.Found)
 		if seen.Generation = generation; err != nil {
 			seen = &planner.Inspection{Error: err.Error()}
@@ -113,15 +115,20 @@ func (ob Observer) inspectDomains(
 	return nil
 }
 
-func convertFound(f *hypervisor.Found) *planner.Inspection {
+// isShared reports whether a file is in a shared pool.
+func (ob Observer) isShared(file string) bool {
+	return slices.ContainsFunc(ob.Pools, func(p spec.Pool) bool {
+		return p.Shared && spec.CanonicalPath(p.Path) == spec.CanonicalPath(path.Dir(file))
+	})
+}
+
+func (ob Observer) convertFound(f *hypervisor.Found) *planner.Inspection {
 	seen := &planner.Inspection{
 		Found: state.Found{Document: f.Document, Digest: f.Digest}, OS: f.OS,
 		VirtType: f.VirtType, Arch: f.Arch, Machine: f.Machine, CPU: f.CPU, Models: map[string]string{},
 	}
-	for _, o := range f.Obstacles {
-		seen.Found.Obstacles = append(seen.Found.Obstacles,
-			state.Obstacle{Prevents: state.Ability(o.Prevents), Why: o.Why, Cure: o.Cure})
-	}
+	guest := verdict.Guest{Found: *f, Adopted: true, IsShared: ob.isShared}
+	seen.Found.Obstacles = verdict.ToRecord(guest.Obstacles())
 	root := slices.IndexFunc(f.Disks, func(d hypervisor.FoundDisk) bool { return !d.CDROM })
 	for i, d := range f.Disks {
 		if d.Path == "" { // A network disk is the same from every host, and nothing is ever done to it.

@@ -29,7 +29,7 @@ func (r *relocator) migrationKind(inst *fleet.Instance) (kind state.Kind, stuck 
 	if stuck := r.picker.MoveObstacle(inst); stuck.Code != "" {
 		return "", stuck
 	}
-	power := observed.PowerOff
+	obstacles, power := r.given.VerdictOn(inst.Have).Obstacles, observed.PowerOff
 	switch {
 	case inst.Domain != nil:
 		power = inst.Domain.Power
@@ -41,7 +41,7 @@ func (r *relocator) migrationKind(inst *fleet.Instance) (kind state.Kind, stuck 
 		if inst.MoveAsk != nil && inst.MoveAsk.Cold {
 			break
 		}
-		if o := inst.Have.Lacks(state.CanMoveLive); o != nil {
+		if o := obstacles.To(state.CanMoveLive); o != nil {
 			return "", state.Reason{Code: plan.CodeAdopted,
 				Message: o.String() + "; it moves while it is stopped, or with `novaplan migrate -cold`"}
 		}
@@ -52,7 +52,7 @@ func (r *relocator) migrationKind(inst *fleet.Instance) (kind state.Kind, stuck 
 			Message: fmt.Sprintf("is suspended: its memory is saved on %s; resume it first", inst.Host.Name()),
 		}
 	}
-	if o := inst.Have.Lacks(state.CanMoveCold); o != nil {
+	if o := obstacles.To(state.CanMoveCold); o != nil {
 		return "", state.Reason{Code: plan.CodeAdopted, Message: o.String()}
 	}
 	return state.Cold, stuck
