@@ -74,8 +74,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	survey.ClaimHosts(given, holds, hosts, out)
 	locator := survey.Domains(given, hosts, out)
 	pending.MarkInterruptions(given, locator, out)
-	holds = holds.With(identity.Check(given, holds, out))
-	holds = holds.With(freezeOtherDisks(given, holds, locator))
+	holds = holds.With(identity.Check(given, holds, out)).With(freezeOtherDisks(given, holds, locator))
 
 	// Set up the parts that more than one phase uses.
 	volumes := volume.NewLedger(given, holds, hosts, future, out)
