@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"os"
 	"slices"
 	"strings"
@@ -25,6 +26,20 @@ instance "survivor" {
 }
 `
 
+// interrupter is a standard error that interrupts its command once that has written a text.
+type interrupter struct {
+	said      strings.Builder
+	at        string
+	interrupt func()
+}
+
+func (w *interrupter) Write(p []byte) (int, error) {
+	if w.said.Write(p); strings.Contains(w.said.String(), w.at) {
+		w.interrupt()
+	}
+	return len(p), nil
+}
+
 func TestEveryCommandSaysThatTheFleetMoved(t *testing.T) {
 	const server = "https://alpha.example.org:8440"
 	home, fleet := t.TempDir(), t.TempDir()
@@ -33,9 +48,12 @@ func TestEveryCommandSaysThatTheFleetMoved(t *testing.T) {
 	}
 	t.Chdir(fleet)
 	novaplan := func(args ...string) (code int, stdout, stderr string) {
-		var out, errs strings.Builder
-		code = run(t.Context(), args, &cli.Context{In: strings.NewReader(""), Out: &out, Err: &errs})
-		return code, out.String(), errs.String()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var out strings.Builder
+		errs := &interrupter{at: server, interrupt: cancel} // watch would try again for ever.
+		code = run(ctx, args, &cli.Context{In: strings.NewReader(""), Out: &out, Err: errs})
+		return code, out.String(), errs.said.String()
 	}
 	if err := os.WriteFile("fleet.np.hcl", []byte(movedSpec), 0o600); err != nil {
 		t.Fatal(err)
@@ -47,7 +65,7 @@ func TestEveryCommandSaysThatTheFleetMoved(t *testing.T) {
 	}
 	check := func(args ...string) {
 		_, stdout, stderr := novaplan(args...)
-		if strings.Count(stderr, "moved to the servers at "+server) != 1 {
+		if n := strings.Count(stderr, "moved to the servers at "+server); n == 0 || n > 1 && args[0] != "watch" {
 			t.Errorf("%s doesn't name the servers once: %s", args, stderr)
 		}
 		if strings.Contains(stdout, "survivor") && args[0] != "graph" || strings.Contains(stdout, "No changes") {
