@@ -27,7 +27,7 @@ var actionNames = map[state.Action]string{
 
 var migrationNames = map[state.Kind]string{
 	state.Live: "live-migration", state.Evacuate: "evacuate", state.RebuildElsewhere: "evacuate",
-	state.Unshelve: "unshelve",
+	state.RestoreElsewhere: "evacuate", state.Unshelve: "unshelve",
 }
 
 // tokenInHistory finds the token in the name that the history has for a caller.

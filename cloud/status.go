@@ -52,7 +52,7 @@ var tasksOfActions = map[state.Action]Task{
 // tasksOfKinds take precedence over tasksOfActions.
 var tasksOfKinds = map[state.Kind]Task{
 	state.Hard: TaskRebootHard, state.Cold: TaskResize, state.Unshelve: TaskUnshelve,
-	state.Evacuate: TaskRebuild, state.RebuildElsewhere: TaskRebuild,
+	state.Evacuate: TaskRebuild, state.RebuildElsewhere: TaskRebuild, state.RestoreElsewhere: TaskRebuild,
 }
 
 // statusesOfTasks are the tasks that Nova shows in a server's status.

@@ -49,7 +49,7 @@ func InTrash(st state.State, now time.Time) []TrashItem {
 		if last := w.last[t.Instance]; t.ID == t.UUID && (last == nil || input.TrashedLater(t, last)) {
 			w.last[t.Instance] = t
 		}
-		if last := w.root[t.UUID]; t.Replaced() && !t.Over(now) && (last == nil || input.TrashedLater(t, last)) {
+		if last := w.root[t.UUID]; t.Revertible() && !t.Over(now) && (last == nil || input.TrashedLater(t, last)) {
 			w.root[t.UUID] = t
 		}
 	}
@@ -80,6 +80,8 @@ func describeTrash(t *state.Trash) string {
 		return "root disk, replaced"
 	case t.Replaced():
 		return "root disk from " + t.Was.Image.Short() + ", replaced"
+	case t.Revertible():
+		return t.DiskName() + ", replaced"
 	}
 	roles := make([]string, len(t.Disks))
 	for i, d := range t.Disks {
@@ -94,7 +96,7 @@ type restoreAdvisor struct {
 	now   time.Time
 	alive map[string]spec.Address       // the existing instances, by UUID
 	last  map[spec.Address]*state.Trash // the last life at each address
-	root  map[string]*state.Trash       // the last root disk that was replaced, by UUID
+	root  map[string]*state.Trash       // the last disk that was replaced, by UUID
 }
 
 // commandFor returns the command that restores an entry, or the reason why there is none.
@@ -107,8 +109,8 @@ func (w *restoreAdvisor) commandFor(t *state.Trash) (command, reason string) {
 		return "", "it is being deleted"
 	case t.Doubted:
 		return "", "`novaplan takeover` first"
-	case t.Replaced():
-		return w.commandForRoot(t)
+	case t.Revertible():
+		return w.commandForReplaced(t)
 	case t.ID != t.UUID || t.Was == nil && t.Volume == nil:
 		return "", "only by hand, from its file"
 	case exists || volume || shelved || w.last[t.Instance] != t:
@@ -119,12 +121,12 @@ func (w *restoreAdvisor) commandFor(t *state.Trash) (command, reason string) {
 	return fmt.Sprintf("novaplan undelete '%s'", t.Instance), ""
 }
 
-func (w *restoreAdvisor) commandForRoot(t *state.Trash) (command, reason string) {
+func (w *restoreAdvisor) commandForReplaced(t *state.Trash) (command, reason string) {
 	address, lives := w.alive[t.UUID]
 	switch {
 	case !lives:
 		return "", "when its instance is there again"
-	case w.root[t.UUID] != t:
+	case w.root[t.UUID].Operation != t.Operation:
 		return fmt.Sprintf("novaplan revert -disk %s '%s'", t.Name(), address), ""
 	}
 	return fmt.Sprintf("novaplan revert '%s'", address), ""

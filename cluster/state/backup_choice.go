@@ -91,6 +91,11 @@ type BackupQuery struct {
 	Place    string // "" for any
 }
 
+// Concerns reports whether q may mean the backup with that ID, of the instance with that address and UUID.
+func (q BackupQuery) Concerns(id string, instance spec.Address, uuid string) bool {
+	return id == q.ID || q.ID == "" && (uuid == q.UUID || instance == q.Instance)
+}
+
 // ChoiceError says why no backup is chosen.
 type ChoiceError struct {
 	Why     string // a clause
@@ -101,8 +106,7 @@ type ChoiceError struct {
 // without a flaw, of the only fleet that can be meant.
 func (q BackupQuery) Choose(all []BackupCandidate) (chosen BackupCandidate, notes []string, err *ChoiceError) {
 	all = slices.DeleteFunc(slices.Clone(all), func(b BackupCandidate) bool {
-		return q.ID != "" && b.ID != q.ID || q.ID == "" && b.UUID != q.UUID && b.Instance != q.Instance ||
-			q.Place != "" && !slices.Contains(b.Places, q.Place)
+		return !q.Concerns(b.ID, b.Instance, b.UUID) || q.Place != "" && !slices.Contains(b.Places, q.Place)
 	})
 	if len(all) == 0 {
 		return chosen, nil, q.notFound()

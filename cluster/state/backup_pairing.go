@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -80,7 +81,7 @@ func unpairedError(in *Instance, pairs []Replacement, name string) error {
 	}
 	for _, d := range in.BackedUpDisks() {
 		if !slices.ContainsFunc(pairs, func(r Replacement) bool { return r.To.Name == d.Name }) {
-			choices = append(choices, fmt.Sprintf("-disk %s=%s replaces %s", name, d.Name, d.Path))
+			choices = append(choices, fmt.Sprintf("-disk %s=%s replaces %s", name, d.Name, cmp.Or(d.Path, "that")))
 		}
 	}
 	if len(choices) == 0 {
@@ -151,10 +152,15 @@ func (b *Backup) pair(in *Instance, chosen []DiskChoice) ([]Replacement, error) 
 	p.match(func(from BackupDisk, to NamedDisk) bool {
 		return same && (from.Path == to.Path || cmp.Or(from.FirstPath, from.Path) == to.lineage())
 	})
+	if !same && b.isDeclaredIn(p.free) {
+		p.match(b.isDeclaredAs)
+	}
 	p.match(func(from BackupDisk, to NamedDisk) bool { return from.Name == to.Name && to.Role != DiskData })
 	if same {
 		if p.isInOrder() {
-			p.match(func(from BackupDisk, to NamedDisk) bool { return from.Name == to.Name && to.mayHaveBeen(from.Path) })
+			p.match(func(from BackupDisk, to NamedDisk) bool {
+				return from.Name == to.Name && to.mayHaveBeen(from.Path)
+			})
 		}
 		return p.pairs, nil
 	}
@@ -163,6 +169,22 @@ func (b *Backup) pair(in *Instance, chosen []DiskChoice) ([]Replacement, error) 
 		p.match(func(from BackupDisk, to NamedDisk) bool { return isFurther(from.Name) && isFurther(to.Name) })
 	}
 	return p.pairs, nil
+}
+
+// DeclaredVolumeSuffix ends the label of the volume that a restore declares for the n-th disk of a backup.
+func DeclaredVolumeSuffix(n int) string { return "-disk" + strconv.Itoa(n) }
+
+func (b *Backup) isDeclaredAs(from BackupDisk, to NamedDisk) bool {
+	return isFurther(from.Name) && to.IsVolume() &&
+		strings.HasSuffix(to.Volume.Address.Label(), DeclaredVolumeSuffix(slices.Index(b.Disks, from)))
+}
+
+// isDeclaredIn reports whether disks have a declared volume for each volume and data disk of the backup.
+func (b *Backup) isDeclaredIn(disks []NamedDisk) bool {
+	return !slices.ContainsFunc(b.Disks, func(from BackupDisk) bool {
+		return isFurther(from.Name) &&
+			!slices.ContainsFunc(disks, func(to NamedDisk) bool { return b.isDeclaredAs(from, to) })
+	})
 }
 
 // isFurther reports whether a name is that of a volume or a data disk.

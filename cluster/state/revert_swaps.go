@@ -19,6 +19,18 @@ type Swap struct {
 // Revertible reports whether the entry is one disk that a revert can bring back.
 func (trash *Trash) Revertible() bool { return trash.Replaced() || trash.restoredPosition() >= 0 }
 
+// DiskName describes the disk of a revertible entry for people.
+func (trash *Trash) DiskName() string {
+	switch d := trash.Disks[0]; {
+	case d.IsVolume():
+		return string(d.Volume.Address)
+	case d.Role == DiskData:
+		return "data disk " + d.lineage()
+	default:
+		return d.Role + " disk"
+	}
+}
+
 // restoredPosition returns the position of the entry's disk among those that a restore replaced. It returns
 // -1 for a root disk, and for all other entries. See trashRestoredOver.
 func (trash *Trash) restoredPosition() int {

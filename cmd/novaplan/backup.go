@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -23,6 +24,7 @@ type backupCommand struct {
 	cmd   *cobra.Command
 	flags apply.Options
 	host  string // through which to read a pool
+	level uint32 // of the record, once status was called
 }
 
 func newBackupCommand(c *cli.Context, cmd *cobra.Command) *backupCommand {
@@ -40,8 +42,8 @@ func newBackup(c *cli.Context) *cobra.Command {
 		Long: `Backup copies all disks of an instance, from one instant, to the pool or folder that its backup
 block names. The guest isn't stopped. Where it can, the backup holds only what has changed since the one before.
 
--list, -verify and -discard take IDs of backups, and addresses of instances for all of theirs. novaplan restore brings
-a backup back.`,
+-list, -verify and -discard take IDs of backups, and addresses of instances for all of theirs. -discard never deletes
+those of another fleet. novaplan restore brings a backup back.`,
 		Example: `  novaplan backup instance.db
   novaplan backup -list
   novaplan backup -verify instance.db
@@ -83,13 +85,14 @@ func (b *backupCommand) ask(asks ...wire.Ask) error {
 }
 
 // status returns the status of the stack, without its prefix.
-func (b *backupCommand) status() (*wire.Status, error) {
-	session, err := connect.OpenExisting(b.cmd.Context(), b.flags.Locate(b.c, ".", b.cmd.Name()))
+func (b *backupCommand) status(ctx context.Context) (*wire.Status, error) {
+	session, err := connect.OpenExisting(ctx, b.flags.Locate(b.c, ".", b.cmd.Name()))
 	if err != nil {
 		return nil, err
 	}
 	defer session.Close()
-	s, err := session.Status(b.cmd.Context(), wire.StatusRequest{})
+	b.level = session.Peer.Level
+	s, err := session.Status(ctx, wire.StatusRequest{})
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +100,7 @@ func (b *backupCommand) status() (*wire.Status, error) {
 }
 
 func (b *backupCommand) find(names []string) ([]wire.Backup, error) {
-	s, err := b.status()
+	s, err := b.status(b.cmd.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -137,6 +140,13 @@ func (b *backupCommand) tend(action planner.AskAction, names []string) error {
 	}
 	if len(all) == 0 {
 		return errors.New("there are no backups in pools or folders of their own")
+	}
+	if own := backups.Discardable(all, names); action == planner.AskDiscardBackup && len(own) < len(all) {
+		if len(own) == 0 {
+			return errors.New("these backups are of other fleets, whose files stay; by its ID, the record forgets one")
+		}
+		b.c.Notef("Backups of other fleets are left alone: %d.", len(all)-len(own))
+		all = own
 	}
 	var asks []wire.Ask
 	for _, one := range all {

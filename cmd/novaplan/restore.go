@@ -1,16 +1,18 @@
 package main
 
 import (
-	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/backups"
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/planning"
@@ -20,42 +22,57 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
+// restoreCommand is one restore.
+type restoreCommand struct {
+	*backupCommand
+	request wire.Ask
+	at      backups.Place
+}
+
 func newRestore(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore ADDRESS",
-		Short: "Bring an instance, or one of its disks, back from a backup",
-		Long: `Restore replaces the disks of an instance by those of a backup, by default its newest. A running guest
-is shut down once the new disks are ready, and started on them. The disks from before go to the trash.
+		Short: "Bring an instance, or some of its disks, back from a backup or a snapshot",
+		Long: `Restore replaces the disks of an instance by those of a backup, by default its newest, or its root disk by
+a snapshot. A running guest is shut down once the new disks are ready, and started on them. The disks from before go
+to the trash, from where novaplan revert brings them back.
+
+An instance whose host is fenced comes back on another host, with its UUID and addresses.
 
 If the fleet has no instance of that address, restore writes its blocks into restored-NAME.np.hcl, creates it, and
 leaves it stopped. That also makes a copy beside the original, and brings a guest into a fleet that never knew it.`,
 		Example: `  novaplan restore instance.db
   novaplan restore instance.db -disk volume.data -backup db-20261218T160500Z-k3xq7tmw2a
+  novaplan restore instance.db -snapshot before_pg17
   novaplan restore instance.db_copy -backup db-20261218T160500Z-k3xq7tmw2a
   novaplan restore instance.db -from /mnt/backups`,
 	}
-	b := newBackupCommand(c, cmd)
-	ask := wire.Ask{Action: string(planner.AskRestore)}
+	r := &restoreCommand{backupCommand: newBackupCommand(c, cmd)}
+	r.request.Action = string(planner.AskRestore)
+	ask := &r.request
 	cmd.Flags().StringVar(&ask.Name, "backup", "", "`ID` of the backup; without it, the newest that is undamaged")
-	cmd.Flags().StringVar(&ask.Disk, "disk", "", "`NAME` of the only disk to restore, as backup -list shows it")
-	from := cmd.Flags().String("from", "", "first find backups in `PLACE`: a folder on the controller, or pool.NAME")
+	cmd.Flags().StringVar(&ask.Snapshot, "snapshot", "", "`NAME` of a snapshot to bring back instead of a backup")
+	disks := cmd.Flags().StringArray("disk", nil,
+		"restore only the disk `NAME`, as backup -list shows it; NAME=OTHER puts it into another disk; may be repeated")
+	cmd.Flags().StringVar(&ask.From, "from", "",
+		"take the backup from `PLACE`: a folder on the controller, or pool.NAME")
 	pool := cmd.Flags().String("pool", "", "`NAME` of the pool for an instance that restore declares")
 	network := cmd.Flags().String("network", "", "`NAME` of the network for an instance that restore declares")
 	cmd.RunE = func(_ *cobra.Command, args []string) (err error) {
-		if len(args) != 1 || *from == "" && b.host != "" {
+		switch {
+		case len(args) != 1 || ask.From == "" && r.host != "":
 			return cli.UsageError(cmd, "restore wants one address, such as instance.db; -host goes only with -from")
+		case ask.Snapshot != "" && ask.Name+ask.From+*pool+*network != "":
+			return cli.UsageError(cmd, "-snapshot doesn't go with -backup, -from, -pool or -network")
+		case slices.Contains(*disks, ""):
+			return cli.UsageError(cmd, "-disk wants a name, such as root")
 		}
 		if ask.Instance, err = parseInstanceAddress(cmd, args[0]); err != nil {
 			return err
 		}
-		noteStackOf(c, []wire.Ask{ask})
-		if *from != "" {
-			if err := b.scan(*from); err != nil {
-				return err
-			}
-		}
-		at := backups.Place{Pool: blockAddress("pool", *pool), Network: blockAddress("network", *network)}
-		return b.restore(ask, at)
+		ask.Disk, ask.Host = strings.Join(*disks, ","), r.host
+		r.at = backups.Place{Pool: blockAddress("pool", *pool), Network: blockAddress("network", *network)}
+		return r.run()
 	}
 	return cmd
 }
@@ -68,77 +85,144 @@ func blockAddress(kind, name string) spec.Address {
 	return spec.NewAddress(kind, strings.TrimPrefix(name, kind+"."))
 }
 
-func (b *backupCommand) restore(ask wire.Ask, at backups.Place) (err error) {
-	if at.Status, err = b.status(); err != nil {
-		return err
-	}
-	at.Address = spec.Address(render.LocalText(b.c.Tenant, ask.Instance))
-	if slices.ContainsFunc(at.Status.Instances, func(in wire.Instance) bool {
-		return in.UUID != "" && (in.Address == string(at.Address) || spec.Address(in.Address).Block() == at.Address)
-	}) {
-		if at.Pool != "" || at.Network != "" {
-			return cli.UsageError(b.cmd, ask.Instance+" exists: its block says where it is, not -pool or -network")
-		}
-		return b.ask(ask)
-	}
-	all, err := backups.Select(at.Status.Backups, []string{cmp.Or(ask.Name, string(at.Address))})
-	if err != nil {
-		return err
-	}
-	chosen := all[len(all)-1]
-	for _, one := range all {
-		if one.Flaw == "" {
-			chosen = one
+func (r *restoreCommand) run() (err error) {
+	noteStackOf(r.c, []wire.Ask{r.request})
+	if r.request.From != "" {
+		if err := r.scan(r.request.From); err != nil {
+			return err
 		}
 	}
-	if chosen.Flaw != "" {
-		return fmt.Errorf("%s can't be restored: %s", chosen.ID, chosen.Flaw)
-	}
-	if err := b.declare(chosen, at); err != nil {
+	if r.at.Status, err = r.status(r.cmd.Context()); err != nil {
 		return err
 	}
-	create := b.flags
-	create.Target = []string{ask.Instance}
-	if err := runApply(b.c, b.cmd, ".", &create, "restore"); err != nil {
+	// An older record knows one place for each backup, and its server may not know From.
+	if r.level < state.LevelIdentity {
+		r.request.From, r.request.Host = "", ""
+	}
+	r.at.Address = spec.Address(render.LocalText(r.c.Tenant, r.request.Instance))
+	if !r.isRecorded(r.at.Status) && r.request.Snapshot == "" {
+		return r.createAndRestore()
+	}
+	if err := r.checkPlaceUnnamed(); err != nil {
 		return err
 	}
-	ask.Name = chosen.ID
-	if err := b.ask(ask); err != nil {
-		b.c.Notef("\n%s has no data yet. To try again: novaplan restore '%s' -backup %s",
-			at.Address, at.Address, chosen.ID)
-		return err
+	return r.ask(r.request)
+}
+
+func (r *restoreCommand) isRecorded(s *wire.Status) bool {
+	return slices.ContainsFunc(s.Instances, func(in wire.Instance) bool {
+		return in.UUID != "" && (in.Address == string(r.at.Address) || spec.Address(in.Address).Block() == r.at.Address)
+	})
+}
+
+// checkPlaceUnnamed refuses the flags that only a declared instance heeds.
+func (r *restoreCommand) checkPlaceUnnamed() error {
+	if r.at.Pool != "" || r.at.Network != "" {
+		return cli.UsageError(r.cmd, r.request.Instance+" exists: its block says where it is, not -pool or -network")
 	}
 	return nil
 }
 
-// declare writes the blocks for the instance of a backup, unless the folder has that instance.
-func (b *backupCommand) declare(backup wire.Backup, at backups.Place) error {
-	source := b.flags.Source
-	p, err := planning.Load(b.cmd.Context(), b.c, ".", &source, "restore")
+// createAndRestore restores an instance that the record lacks, and declares it first if the folder lacks it too.
+func (r *restoreCommand) createAndRestore() error {
+	if err := r.load(); err != nil {
+		return err
+	}
+	chosen, notes, err := backups.Choose(r.request, r.at)
 	if err != nil {
 		return err
 	}
-	at.Spec = p.Spec
-	if slices.ContainsFunc(p.Spec.Instances, func(in spec.Instance) bool { return in.Address.Local() == at.Address }) {
-		return nil
+	for _, note := range notes {
+		r.c.Warnf("%s", note)
 	}
-	text, err := backups.Declare(backup, at)
+	file := ""
+	if r.at.Block() == nil {
+		file, err = r.declare(chosen)
+	} else {
+		err = r.checkPlaceUnnamed()
+	}
+	if err == nil {
+		err = r.create(chosen, file)
+	}
 	if err != nil {
+		r.withdraw(file, chosen)
 		return err
 	}
-	name := "restored-" + spec.GuestName(at.Address.Label()) + ".np.hcl"
+	r.request.Name = chosen.ID
+	r.flags.AutoApprove = r.flags.AutoApprove || file != "" // It replaces only the empty disks that were just approved.
+	if err = r.ask(r.request); err != nil {
+		r.noteEmpty(chosen)
+	}
+	return err
+}
+
+func (r *restoreCommand) load() error {
+	source := r.flags.Source
+	p, err := planning.Load(r.cmd.Context(), r.c, ".", &source, "restore")
+	if err == nil {
+		r.at.Spec = p.Spec
+	}
+	return err
+}
+
+// declare writes the blocks for the instance of a backup, and returns the file if it has made one.
+func (r *restoreCommand) declare(backup wire.Backup) (string, error) {
+	text, err := backups.Declare(backup, r.at)
+	if err != nil {
+		return "", err
+	}
+	name := "restored-" + spec.GuestName(r.at.Address.Label()) + ".np.hcl"
 	formatted, diags := lang.Format(name, []byte(text))
 	if diags.HasErrors() {
-		return diags
+		return "", diags
 	}
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
-		return fmt.Errorf("can't declare %s: %w", at.Address, err)
+		return "", fmt.Errorf("can't declare %s: %w", r.at.Address, err)
 	}
 	_, err = f.Write(formatted)
-	if err = errors.Join(err, f.Close()); err == nil {
-		b.c.Notef("Wrote %s. %s is made with empty disks, gets those of the backup, and stays stopped until that file "+
-			"says otherwise.\n", name, at.Address)
+	if err = errors.Join(err, f.Close()); err != nil {
+		return name, err
 	}
-	return err
+	return name, r.load()
+}
+
+// create makes the instance, unless it is plain already that it couldn't take the backup.
+func (r *restoreCommand) create(backup wire.Backup, file string) error {
+	if err := backups.CheckFits(backup, r.request.Disk, r.at); err != nil {
+		return fmt.Errorf("%s can't be restored: %w", r.at.Address, err)
+	}
+	if file != "" {
+		r.c.Notef("Wrote %s. %s is made with empty disks, gets those of %s, a backup of %s, and stays stopped until "+
+			"that file says otherwise.\n", file, r.at.Address, backup.ID, (*state.BackupOrigin)(backup.Origin))
+	}
+	flags := r.flags
+	flags.Target = []string{r.request.Instance}
+	return runApply(r.c, r.cmd, ".", &flags, "restore")
+}
+
+// withdraw removes the file of an instance that was not created, because the next apply would make an empty guest of
+// it. file may be "".
+func (r *restoreCommand) withdraw(file string, backup wire.Backup) {
+	const patience = 10 * time.Second // It clears up after Ctrl-C too.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.cmd.Context()), patience)
+	defer cancel()
+	s, err := r.status(ctx)
+	switch {
+	case err != nil && file != "":
+		r.c.Notef("\n%s stays, because the record can't be read. Remove it, or restore again.", file)
+	case err != nil:
+	case r.isRecorded(s):
+		r.noteEmpty(backup)
+	case file != "":
+		if err := os.Remove(file); err != nil {
+			r.c.Warnf("%v", err)
+		} else {
+			r.c.Notef("\n%s was not created, so %s is removed again.", r.at.Address, file)
+		}
+	}
+}
+
+func (r *restoreCommand) noteEmpty(backup wire.Backup) {
+	r.c.Notef("\n%s has no data yet. To try again: novaplan restore '%[1]s' -backup %s", r.at.Address, backup.ID)
 }

@@ -9,22 +9,23 @@ import (
 
 func newRevert(c *cli.Context) *cobra.Command {
 	var disk string
-	cmd := newOneOff(c, "revert ADDRESS...", "Take rebuilds and resizes back, with what the disks held before",
+	cmd := newOneOff(c, "revert ADDRESS...", "Take rebuilds, restores and resizes back, with the disks from before",
 		func(ask *wire.Ask) {
 			ask.Name = disk
 		})
 	cmd.Long = `Revert brings back what there was before the last change of an instance's disks:
 
-- before a rebuild: the guest boots from its former root disk again, as long as the trash has that (novaplan trash
-  says until when). What it has now goes to the trash instead, so reverting once more undoes it. -disk names an
-  older one.
-- before a resize that nobody has confirmed: the former size, and the disks as they were then.
+- before a rebuild or a restore: every disk and volume that it replaced, as long as the trash has them (novaplan trash
+  says until when). They are copied if the instance has moved since. What it has now goes to the trash instead, so
+  reverting once more undoes it. -disk names an older change.
+- before a resize that nobody has confirmed: the former size, and its own disks as they were then.
 
-What was written since goes to the trash, so this is always asked about. Volumes aren't part of it: they stay as they
-are. Then write the former image or flavor into the block again: the next plan says so as long as it isn't.`
+What was written since goes to the trash, so this is always asked about. Then write the former image or flavor into the
+block again: the next plan says so as long as it isn't.`
 	cmd.Example = `  novaplan revert instance.db
   novaplan trash                          # which disks there are
   novaplan revert -disk 12-3 instance.db`
-	cmd.Flags().StringVar(&disk, "disk", "", "go back to the root disk that novaplan trash lists by this `NAME`")
+	cmd.Flags().StringVar(&disk, "disk", "",
+		"go back to the disks that novaplan trash lists by this `NAME`, or to the one with this ID")
 	return cmd
 }

@@ -238,7 +238,7 @@ var rooms = map[string][]string{
 	cmd + "loop":             {},
 	cmd + "render":           {"cluster/api", "internal/escape"},
 	cmd + "tuning":           {},
-	cmd + "backups":          {"cluster/api", "spec", cmd + "render"},
+	cmd + "backups":          {"cluster/api", "cluster/state", "spec", cmd + "render"},
 	cmd + "archive":          {"cluster", "cluster/state", "internal/durable", cmd + "loop", cmd + "render"},
 	cmd + "cli":              {"cluster/api", "internal/escape", "spec", "spec/lang", cmd + "render"},
 	cmd + "server/forward":   {cmd + "loop"},

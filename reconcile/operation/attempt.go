@@ -7,6 +7,7 @@ import (
 	"errors"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -51,7 +52,9 @@ func (r *Runner) lastAttempt() string {
 }
 
 // isCopied reports whether a migration gives a disk a new file at the destination, and takes the old one away.
-func (r *Runner) isCopied(d state.Disk) bool { return r.inst.Travels(d) && !d.Borrowed }
+func (r *Runner) isCopied(d state.Disk) bool {
+	return r.inst.Travels(d) && !d.Borrowed || r.isRestoredElsewhere(d)
+}
 
 // needsDestFiles reports whether the destination of a migration may lack any file of the guest.
 func (r *Runner) needsDestFiles() bool {
@@ -62,6 +65,8 @@ func (r *Runner) needsDestFiles() bool {
 func (r *Runner) newName(i int, token string) string {
 	d, owner := r.inst.Disks[i], r.inst.UUID
 	switch {
+	case r.inst.Found != nil && !d.IsVolume() && r.op.Kind == state.RestoreElsewhere: // Its format may have changed.
+		d.Role += strconv.Itoa(i)
 	case d.Found:
 		return disk.FoundName(path.Base(d.Path), i, token)
 	case d.IsVolume():

@@ -141,7 +141,7 @@ func (r *Runner) describeBackup(ctx context.Context) (state.Backup, error) {
 		return b, err
 	}
 	b.Running = d.Power != hypervisor.PowerOff
-	b.Guest = state.BackupGuest{Name: r.inst.Name, Size: r.inst.Nominal(), NICs: r.inst.NICs}
+	b.Guest = state.BackupGuest{Name: r.inst.Name, Size: r.inst.Nominal(), NICs: inDeviceOrder(r.inst.NICs, d)}
 	b.Guest.Adopted = r.inst.Found != nil
 	if b.Guest.Properties, err = r.hardwareProperties(ctx); err != nil {
 		return b, err
@@ -155,6 +155,7 @@ func (r *Runner) describeBackup(ctx context.Context) (state.Backup, error) {
 		disks = append(disks, one.Disk)
 		b.Disks = append(b.Disks, state.BackupDisk{
 			Name: one.Name, Path: one.Path, Volume: one.Volume.UUID, Serial: one.Volume.Serial, Bytes: bytes,
+			FirstPath: one.FirstPath,
 		})
 	}
 	if len(disks) == 0 {

@@ -15,15 +15,16 @@ import (
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
-// restoreBackupSteps replace disks of an instance by those of a backup. As in a rebuild, the new files are made while
-// the guest still runs, and the old ones stay intact.
+// restoreBackupSteps replace disks of an instance by those of a backup or a snapshot. As in a rebuild, the new files
+// are made while the guest still runs, and the old ones stay intact.
 func restoreBackupSteps() []Step {
 	return []Step{
 		checkDomainStep(),
 		{Name: "disks", Does: "Upload the files of the backup and of those that it stands on, check them, and merge " +
-			"them into disks under new names.",
+			"them into disks under new names. A snapshot is copied.",
 			Is: hasReplacements, Do: fetchDisks, Undo: deleteFetchedDisks, Committed: true},
 		wasOnStep(),
 		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
@@ -44,6 +45,9 @@ func restoreBackupSteps() []Step {
 
 // restoredChain returns the backup to restore and those that it stands on.
 func (r *Runner) restoredChain() ([]*state.Backup, error) {
+	if s := r.op.Backup.Snapshot; s != nil {
+		return []*state.Backup{s.AsBackup()}, nil
+	}
 	st := r.env.Record.State()
 	named := r.namedBackups(st)
 	if len(named) != 1 {
@@ -57,11 +61,11 @@ func (r *Runner) restoredChain() ([]*state.Backup, error) {
 }
 
 // restoredName returns the name of the file that replaces a disk in an attempt.
-func (r *Runner) restoredName(d state.NamedDisk, token string) string {
+func (r *Runner) restoredName(d state.NamedDisk, token, format string) string {
 	if d.IsVolume() {
-		return disk.MovedName(d.Volume.UUID, hypervisor.DiskVolume, r.inst.Generation, token, "qcow2")
+		return disk.MovedName(d.Volume.UUID, hypervisor.DiskVolume, r.inst.Generation, token, format)
 	}
-	return disk.MovedName(r.inst.UUID, hypervisor.DiskRole(d.Name), r.inst.Generation, token, "qcow2")
+	return disk.MovedName(r.inst.UUID, hypervisor.DiskRole(d.Name), r.inst.Generation, token, format)
 }
 
 // layerName returns the name of the n-th temporary file from which a disk is merged.
@@ -88,7 +92,7 @@ func fetchDisks(ctx context.Context, r *Runner) error {
 	}
 	token, disks := r.attempts()[len(r.attempts())-1], slices.Clone(before.Disks)
 	for _, one := range replaced {
-		pool, name := hypervisorPool(before.PoolOf(one.To.Disk)), r.restoredName(one.To, token)
+		pool, name := hypervisorPool(before.PoolOf(one.To.Disk)), r.restoredName(one.To, token, "qcow2")
 		if err := r.fetchDisk(ctx, chain, one, pool, name); err != nil {
 			return fmt.Errorf("%s: %w", one.From.Name, err)
 		}
@@ -184,27 +188,34 @@ func (r *Runner) mergeLayers(
 	return err
 }
 
-// uploadLayer decompresses a file of a backup into a new volume. Damage is recorded, so that the next restore chooses
-// another backup.
+// uploadLayer decompresses a file of a backup into a new volume. Damage in its recorded store is noted, so that the
+// next restore chooses another backup.
 func (r *Runner) uploadLayer(ctx context.Context, h hypervisor.Host, l layer, pool hypervisor.Pool, name string) error {
-	store, err := r.openStore(ctx, l.Store, false)
-	if err != nil {
-		return err
-	}
 	d := l.Disks[l.n]
 	made, err := h.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: name, Format: "qcow2", Bytes: d.Bytes})
 	if err != nil {
 		return err
 	}
 	r.warnIfExposed(made)
+	if s := r.op.Backup.Snapshot; s != nil {
+		return r.uploadSnapshot(ctx, h, s, pool, name)
+	}
+	where := l.StoreNear(r.op.Backup.Store)
+	store, err := r.openStore(ctx, where, false)
+	if err != nil {
+		return err
+	}
 	progress := r.transferProgress("restoring " + d.Name)
 	err = backup.LoadDisk(ctx, store, backup.DiskFile(l.ID, l.n), d, func(content io.Reader) error {
 		return h.UploadCompared(ctx, pool, name, content, d.FileBytes, func(n int64) { progress(n, d.FileBytes) })
 	})
-	if errors.Is(err, backup.ErrDamaged) {
-		return errors.Join(err, r.noteDamage(ctx, l.ID, err))
+	if !errors.Is(err, backup.ErrDamaged) {
+		return err
 	}
-	return err
+	if where.Same(l.Store) {
+		err = errors.Join(err, r.noteDamage(ctx, l.ID, err))
+	}
+	return fmt.Errorf("%w: in %s: %w", ErrInvalid, where, err)
 }
 
 // deleteFetchedDisks deletes the files of all attempts. deleteFile refuses those that the running domain uses.
@@ -221,18 +232,9 @@ func deleteFetchedDisks(ctx context.Context, r *Runner) error {
 		return err
 	}
 	for _, d := range before.BackedUpDisks() {
-		pool := hypervisorPool(before.PoolOf(d.Disk))
-		if h, err = r.storageHostFor(ctx, r.inst.Host, pool); err != nil {
-			return err
-		}
-		volumes, err := h.ListVolumes(ctx, pool)
-		for _, v := range volumes {
-			if err == nil && slices.ContainsFunc(r.attempts(), func(token string) bool {
-				return strings.HasPrefix(v.Name, r.restoredName(d, token))
-			}) {
-				err = r.deleteFile(ctx, r.inst.Host, pool, v.Name)
-			}
-		}
+		err := r.deleteByPrefix(ctx, r.inst.Host, hypervisorPool(before.PoolOf(d.Disk)), func(token string) string {
+			return strings.TrimSuffix(r.restoredName(d, token, "qcow2"), "qcow2")
+		})
 		if err != nil {
 			return err
 		}
@@ -240,13 +242,39 @@ func deleteFetchedDisks(ctx context.Context, r *Runner) error {
 	return nil
 }
 
+// deleteByPrefix deletes the files of a pool whose names begin with the prefix of one of the attempts.
+func (r *Runner) deleteByPrefix(
+	ctx context.Context, host spec.Address, pool hypervisor.Pool, prefix func(token string) string,
+) error {
+	h, err := r.storageHostFor(ctx, host, pool)
+	if err != nil {
+		return err
+	}
+	volumes, err := h.ListVolumes(ctx, pool)
+	for _, v := range volumes {
+		if err == nil && slices.ContainsFunc(r.attempts(), func(token string) bool {
+			return strings.HasPrefix(v.Name, prefix(token))
+		}) {
+			err = r.deleteFile(ctx, host, pool, v.Name)
+		}
+	}
+	return err
+}
+
 // stepWritingFirmware is committed before a restore makes the file of firmware variables, which is then its own.
 const stepWritingFirmware = "writing firmware"
+
+// restoresFirmware reports whether the restore brings back the root disk of a backup, which its variables go with.
+func (r *Runner) restoresFirmware() bool {
+	chosen := state.ParseDiskChoices(r.op.Backup.Disk)
+	return r.op.Backup.Snapshot == nil &&
+		(chosen == nil || slices.ContainsFunc(chosen, func(c state.DiskChoice) bool { return c.From == "root" }))
+}
 
 // restoreFirmware never replaces variables, because they have no place in the trash.
 func restoreFirmware(ctx context.Context, r *Runner) error {
 	d, err := r.requireDomain(ctx)
-	if err != nil || d.NVRAM == "" || d.Power.Active() || r.op.Backup.Disk != "" && r.op.Backup.Disk != "root" {
+	if err != nil || d.NVRAM == "" || d.Power.Active() || !r.restoresFirmware() {
 		return err
 	}
 	pool, name := splitPoolPath(d.NVRAM)
@@ -280,7 +308,7 @@ func (r *Runner) backedUpFirmware(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	store, err := r.openStore(ctx, chain[0].Store, false)
+	store, err := r.openStore(ctx, chain[0].StoreNear(r.op.Backup.Store), false)
 	if err != nil {
 		return nil, err
 	}
@@ -299,7 +327,7 @@ func relabelVolumes(ctx context.Context, r *Runner) error {
 			continue
 		}
 		v, pool := *old, hypervisorPool(old.Pool)
-		v.Path, v.Format = d.Path, d.Format
+		v.Host, v.Path, v.Format = r.inst.Host, d.Path, d.Format
 		h, err := r.storageHostFor(ctx, r.inst.Host, pool)
 		if err == nil {
 			err = disk.DropLabels(ctx, h, pool, path.Base(old.Path))
@@ -317,7 +345,8 @@ func relabelVolumes(ctx context.Context, r *Runner) error {
 // restoredFiles returns the changes that give an adopted guest's domain the disks of inst during a restore, its revert,
 // or the undo of either.
 func (r *Runner) restoredFiles(inst *state.Instance) (renames []hypervisor.DiskRename) {
-	if inst.Found == nil || r.op.Kind != state.FromBackup && r.op.Kind != state.Rebuilt {
+	if inst.Found == nil || r.op.Kind != state.FromBackup && r.op.Kind != state.Rebuilt &&
+		r.op.Kind != state.RestoreElsewhere {
 		return nil
 	}
 	other := r.inst

@@ -18,11 +18,8 @@ func verifyBackupSteps() []Step {
 }
 
 func discardBackupSteps() []Step {
-	return []Step{{Name: "discard", Does: "Delete the files of the backups, the newest first.", Do: discardBackups}}
-}
-
-func scanBackupSteps() []Step {
-	return []Step{{Name: "scan", Does: "Record the backups whose manifests are in a store.", Do: scanBackups}}
+	return []Step{{Name: "discard", Do: discardBackups,
+		Does: "Delete the files of the backups, the newest first. Those of another fleet are only forgotten."}}
 }
 
 // openStore opens a store of backups, to write to it or only to read. A shared pool is reached through the instance's
@@ -84,11 +81,16 @@ func (r *Runner) namedBackups(st state.State) (all []*state.Backup) {
 	return all
 }
 
+// describeDamage returns what a backup.ErrDamaged says of the files.
+func describeDamage(err error) string {
+	return strings.TrimPrefix(err.Error(), backup.ErrDamaged.Error()+": ")
+}
+
 // noteDamage records the result of reading a backup, and returns an error that says nothing about its files.
 func (r *Runner) noteDamage(ctx context.Context, id string, found error) error {
 	damage := ""
 	if errors.Is(found, backup.ErrDamaged) && ctx.Err() == nil {
-		damage = strings.TrimPrefix(found.Error(), backup.ErrDamaged.Error()+": ")
+		damage = describeDamage(found)
 	} else if found != nil {
 		return found
 	}
@@ -135,8 +137,10 @@ func discardBackups(ctx context.Context, r *Runner) error {
 		return fmt.Errorf("%w: %s stands on %s by now", ErrInvalid, b.ID, b.Parent)
 	}
 	for _, b := range r.namedBackups(st) {
-		// The files of a host that has left the fleet can only be forgotten.
-		if b.Store.Folder == "" && !b.Store.Pool.Shared && r.desired.Index.Hosts[b.Store.Host] == nil {
+		// The files of another fleet, and those of a host that has left this one, can only be forgotten.
+		if origin := st.OriginOf(b); origin != nil {
+			r.warn(fmt.Sprintf("the files of %s stay in %s: they belong to %s", b.ID, b.Store, origin))
+		} else if b.Store.Folder == "" && !b.Store.Pool.Shared && r.desired.Index.Hosts[b.Store.Host] == nil {
 			r.warn(fmt.Sprintf("the files of %s stay in %s, which is not in the spec", b.ID, b.Store))
 		} else if err := r.deleteBackup(ctx, b.Store, b.ID, len(b.Disks)); err != nil {
 			return err
@@ -146,78 +150,4 @@ func discardBackups(ctx context.Context, r *Runner) error {
 		}
 	}
 	return nil
-}
-
-// scanBackups records the backups of a store. One that the record has elsewhere is taken from here only if it is no
-// longer there, because both may be one folder under two names.
-func scanBackups(ctx context.Context, r *Runner) error {
-	where, st := r.op.Backup.Store, r.env.Record.State()
-	store, err := r.openStore(ctx, where, false)
-	if err != nil {
-		return err
-	}
-	files, err := store.List(ctx)
-	if err != nil {
-		return err
-	}
-	ids := backup.IDs(files)
-	if len(ids) == 0 {
-		return fmt.Errorf("%w: there are no backups in %s", ErrInvalid, where)
-	}
-	listed := map[state.BackupStore]map[string]int64{where: files}
-	for _, id := range ids {
-		known, _ := st.Backups.Get(id)
-		if known != nil && (known.Store.Same(where) || r.isStillThere(ctx, known, listed)) {
-			continue
-		}
-		m, err := backup.ReadManifest(ctx, store, id)
-		switch {
-		case errors.Is(err, backup.ErrDamaged):
-			r.warn("a backup is left out, it is " + err.Error())
-		case err != nil:
-			return err
-		case m.Mode != st.Mode:
-			r.warn(fmt.Sprintf("%s is left out: it is of a fleet in mode %.10q", id, m.Mode))
-		default:
-			b := r.scannedBackup(m, known, backup.IsListed(files, &m.Backup))
-			if err := r.commitBackups(ctx, &state.BackupNews{Put: []state.Backup{b}}); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// isStillThere reports whether an undamaged backup is where the record says. listed holds the stores that were listed.
-func (r *Runner) isStillThere(
-	ctx context.Context, b *state.Backup, listed map[state.BackupStore]map[string]int64,
-) bool {
-	if _, ok := listed[b.Store]; !ok {
-		listed[b.Store] = nil
-		if store, err := r.openStore(ctx, b.Store, false); err == nil {
-			listed[b.Store], _ = store.List(ctx) // A store that can't be read has nothing.
-		}
-	}
-	return b.Damage == "" && backup.IsListed(listed[b.Store], b)
-}
-
-// scannedBackup returns the entry for a manifest. known, which may be nil, is the one that the record has.
-func (r *Runner) scannedBackup(m *backup.Manifest, known *state.Backup, complete bool) state.Backup {
-	b := m.Backup
-	b.Store, b.Damage = r.op.Backup.Store, ""
-	if m.Cluster != r.cluster { // A stack of another fleet is not the one that has its name here.
-		b.Instance, b.Pinned = b.Instance.Local(), true
-	}
-	for _, in := range r.env.Record.State().Instances.All() {
-		if in.UUID == b.UUID && in.Address.Tenant() == m.Backup.Instance.Tenant() { // as after a takeover
-			b.Instance, b.Pinned = in.Address, false
-		}
-	}
-	if known != nil {
-		b.Instance, b.Pinned = known.Instance, known.Pinned
-	}
-	if !complete {
-		b.Damage = "one of its files is missing or has another length"
-	}
-	return b
 }

@@ -48,6 +48,14 @@ func (r *Runner) ensureSameImage(ctx context.Context, base hypervisor.Volume) (I
 	if err != nil {
 		return Image{}, err
 	}
+	if got, err := r.findSameImage(ctx, dest, base); !errors.Is(err, hypervisor.ErrNotFound) {
+		return got, err
+	}
+	return r.copyBase(ctx, dest, base)
+}
+
+// findSameImage is ensureSameImage without the copy. It returns ErrNotFound if it would take one.
+func (r *Runner) findSameImage(ctx context.Context, dest hypervisor.Host, base hypervisor.Volume) (Image, error) {
 	if digest := r.inst.ImageDigest; digest != "" {
 		got, err := r.env.Images.Find(ctx, dest, r.pool(), digest, base.Format)
 		if !errors.Is(err, hypervisor.ErrNotFound) {
@@ -63,7 +71,7 @@ func (r *Runner) ensureSameImage(ctx context.Context, base hypervisor.Volume) (I
 			return Image{}, err
 		}
 	}
-	return r.copyBase(ctx, dest, base)
+	return Image{}, hypervisor.ErrNotFound
 }
 
 // mayMatchImage reports whether an image of the spec may have the content that the guest's disk was built from. Only

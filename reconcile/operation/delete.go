@@ -77,12 +77,14 @@ func (r *Runner) mayHoldWrites(ctx context.Context, at place, v hypervisor.Volum
 		return r.wasWrittenSinceCopy(ctx, at)
 	case r.op.Action == state.Migrate && r.op.Kind == state.Live:
 		return at.host == r.op.To && r.isCommitted(stepLanded), nil
-	case mutant.UndoDeletesUsedDisk, disk.IsBlank(v):
+	case mutant.UndoDeletesUsedDisk, disk.IsBlank(v) && r.op.Kind != state.FromBackup && r.op.Kind != state.Rebuilt:
 		return false, nil
 	case r.op.Action.ExchangesDisks():
 		return r.isCommitted("cut"), nil // Only then is the domain defined with the new disks.
 	case r.op.Action == state.Resize:
 		return slices.ContainsFunc(r.resizedInstance().Disks, isFile), nil
+	case r.op.Kind == state.RestoreElsewhere: // It is undone only before the start.
+		return false, nil
 	case r.op.Kind == state.Unshelve: // It is undone only before the start, or once its disks were compared.
 		return false, nil
 	}

@@ -43,11 +43,14 @@ func (r *Runner) endIfDestFenced(ctx context.Context) (Outcome, bool) {
 	if destErr == nil || !isSilent(destErr) {
 		return Outcome{}, false
 	}
+	if r.op.Kind == state.RestoreElsewhere && r.isCommitted(state.StepMoved) { // Its newest disks are there.
+		return Outcome{End: Complete, Build: r.result()}, true
+	}
 	source, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
 	if err != nil && !(isSilent(err) && r.isFenced(r.op.From)) {
 		return Outcome{}, false
 	}
-	if r.op.Kind == state.RebuildElsewhere || source != nil && r.hasNeverLeft(source) {
+	if r.op.Kind.LeavesDisks() || source != nil && r.hasNeverLeft(source) {
 		if err := restartIfWasOn(ctx, r); err != nil && !isUnanswered(err) {
 			return Outcome{}, false
 		}

@@ -159,6 +159,11 @@ func (r *Runner) usesReplacements(d *hypervisor.Domain) bool {
 	case state.Unrescue:
 		return !r.usesRescueDisk(d)
 	case state.Revert:
+		if r.op.Kind == state.Rebuilt {
+			return slices.ContainsFunc(r.oldDisks(), func(old state.Disk) bool {
+				return slices.Contains(d.Disks, old.Path)
+			})
+		}
 		return slices.Contains(d.Disks, r.inst.Disks[0].Path)
 	}
 	return slices.ContainsFunc(d.Disks, func(file string) bool {

@@ -90,6 +90,9 @@ func (r *Runner) writeDestConfigDrive(ctx context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("%w: config drive: %w", ErrInvalid, err)
 	}
+	if content == nil { // The block has none any more, but the domain keeps its drive.
+		return r.createDestVolume(ctx, name, hypervisor.Volume{Format: "raw", Bytes: mib})
+	}
 	if err := r.createDestVolume(ctx, name, hypervisor.Volume{Format: "raw", Bytes: content.Size()}); err != nil {
 		return err
 	}

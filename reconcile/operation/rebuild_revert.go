@@ -5,82 +5,188 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// revertRebuildSteps return an instance to the root disk that a rebuild moved to the trash. Its current root disk goes
-// to the trash once the guest runs on the old one. Until then either disk can be used, because a disk is not written
+// revertRebuildSteps return an instance to the disks that a rebuild or a restore moved to the trash. Its current ones
+// go to the trash once the guest runs on the old ones. Until then either can be used, because a disk is not written
 // while no guest runs on it.
 func revertRebuildSteps() []Step {
 	return []Step{
 		checkDomainStep(),
-		{Name: "disk",
-			Does: "Check that the previous root disk and its backing image are intact. The guest keeps running.",
-			Is:   hasOldRoot, Do: failRootMissing},
+		sameFilesStep(),
+		{Name: "copy", Does: "Copy the previous disks that are in another pool or on another host, and verify the " +
+			"copies. The guest keeps running.",
+			Is: areOldDisksCopied, Do: copyOldDisks, Undo: deleteFetchedDisks},
+		{Name: "disk", Does: "Check that the previous disks and their backing images are intact.",
+			Is: hasOldDisks, Do: doNothing},
 		wasOnStep(),
 		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
 			Is: wasStopped, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
 		{Name: "cut", Does: "Cut the power if the guest is still on, and record that it stopped.", Is: wasStopped,
 			Do: forceOff, Committed: true},
-		{Name: "grow", Does: "Grow the previous disk if the current one is larger.",
-			Is: isRootLargeEnough, Do: growRoot},
-		{Name: "define", Does: "Define the domain with the previous root disk.", Is: isDefined,
+		{Name: "grow", Does: "Grow each previous disk if the current one is larger.", Do: growOldDisks},
+		{Name: "define", Does: "Define the domain with the previous disks.", Is: isDefined,
 			Do: defineDomain, Undo: defineAsBefore, Committed: true},
 		{Name: "start", Does: "Verify leadership and start the guest if it was running.", Is: isRestartedOnReplacements,
 			Do: startGuest},
 		{Name: "booted",
-			Does: "Verify that the guest runs on that disk. The replaced disk goes to the trash.",
+			Does: "Verify that the guest runs on those disks. The replaced ones go to the trash.",
 			Do:   verifyRestarted, Committed: true, Final: true},
+		{Name: "label", Does: "Move the labels of volumes to their previous files.", Do: relabelVolumes},
 	}
 }
 
-// oldRootVolume returns the volume of the root disk that the instance gets back.
-func (r *Runner) oldRootVolume(ctx context.Context) (hypervisor.Host, hypervisor.Volume, error) {
-	h, err := r.storageHost(ctx, r.inst.Host)
-	if err != nil {
-		return nil, hypervisor.Volume{}, err
+// oldDisks returns the disks that the instance gets back.
+func (r *Runner) oldDisks() (disks []state.Disk) {
+	if len(r.op.Swaps) == 0 {
+		return r.disks(hypervisor.DiskRoot)
 	}
-	v, err := h.GetVolume(ctx, r.pool(), path.Base(r.rootDisk().Path))
-	return h, v, err
+	for _, s := range r.op.Swaps {
+		disks = append(disks, r.inst.Disks[s.Disk])
+	}
+	return disks
 }
 
-// rootDisk returns the instance's root disk.
-func (r *Runner) rootDisk() state.Disk {
-	for _, d := range r.disks(hypervisor.DiskRoot) {
-		return d
+// hasOldDisks fails unless the old disks exist, and their backing images too. An image is kept in the same pool as its
+// overlays.
+func hasOldDisks(ctx context.Context, r *Runner) (bool, error) {
+	for _, d := range r.oldDisks() {
+		if _, err := r.readOldDisk(ctx, r.placeOf(r.inst.Host, d), d); err != nil {
+			return false, err
+		}
 	}
-	return state.Disk{}
+	return true, nil
 }
 
-// hasOldRoot reports whether the old root disk exists, and its backing image too. An image is kept in the same pool as
-// its overlays.
-func hasOldRoot(ctx context.Context, r *Runner) (bool, error) {
-	h, v, err := r.oldRootVolume(ctx)
-	if err == nil && v.BackingPath != "" && path.Dir(v.BackingPath) == path.Clean(r.pool().Path) {
-		_, err = h.GetVolume(ctx, r.pool(), path.Base(v.BackingPath))
+// readOldDisk is describeDisk, and also looks for a backing file in the same pool.
+func (r *Runner) readOldDisk(ctx context.Context, at place, d state.Disk) (hypervisor.Volume, error) {
+	v, err := r.describeDisk(ctx, at, d)
+	if err == nil && v.BackingPath != "" && path.Dir(v.BackingPath) == path.Clean(at.pool.Path) {
+		_, err = r.readFile(ctx, place{at.host, at.pool, path.Base(v.BackingPath)})
 	}
 	if errors.Is(err, hypervisor.ErrNotFound) {
-		return false, nil
+		err = fmt.Errorf("%w: %s on %s, or the image that it stands on, is missing: %s stays as it is",
+			ErrInvalid, d.Path, r.hostName(at.host), r.inst.Address)
 	}
-	return err == nil, err
+	return v, err
 }
 
-func failRootMissing(_ context.Context, r *Runner) error {
-	return fmt.Errorf("%w: %s on %s, or the image that it stands on, is missing: %s stays as it is",
-		ErrInvalid, r.rootDisk().Path, r.hostName(r.inst.Host), r.inst.Address)
+func growOldDisks(ctx context.Context, r *Runner) error {
+	for _, d := range r.oldDisks() {
+		at := r.placeOf(r.inst.Host, d)
+		v, err := r.describeDisk(ctx, at, d)
+		if err == nil && v.Bytes <= d.Bytes-mib { // Sizes are recorded in whole MiB.
+			err = r.changeDomain(ctx, at.host, func(h hypervisor.Host) error {
+				return h.ResizeVolume(ctx, at.pool, at.name, d.Bytes)
+			})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-func isRootLargeEnough(ctx context.Context, r *Runner) (bool, error) {
-	_, v, err := r.oldRootVolume(ctx)
-	return err == nil && v.Bytes > r.rootDisk().Bytes-mib, err // Sizes are recorded in whole MiB.
+// stepOldDisksCopied is committed with the paths of the copies that a revert has made.
+const stepOldDisksCopied = "copied"
+
+func areOldDisksCopied(_ context.Context, r *Runner) (bool, error) {
+	return r.isCommitted(stepOldDisksCopied) ||
+		!slices.ContainsFunc(r.op.Swaps, func(s state.Swap) bool { return s.Copy }), nil
 }
 
-func growRoot(ctx context.Context, r *Runner) error {
-	h, v, err := r.oldRootVolume(ctx)
+func copyOldDisks(ctx context.Context, r *Runner) error {
+	if err := deleteFetchedDisks(ctx, r); err != nil {
+		return err
+	}
+	if err := r.beginAttempt(ctx); err != nil {
+		return err
+	}
+	disks := slices.Clone(r.inst.Disks)
+	for _, d := range r.inst.BackedUpDisks() {
+		at := slices.IndexFunc(r.op.Swaps, func(s state.Swap) bool { return s.Copy && s.Disk == d.Index })
+		if at < 0 {
+			continue
+		}
+		to := place{r.inst.Host, hypervisorPool(r.inst.PoolOf(d.Disk)), r.restoredName(d, r.lastAttempt(), d.Format)}
+		if err := r.copyFromTrash(ctx, r.op.Swaps[at].Trash, to); err != nil {
+			return fmt.Errorf("%s: %w", d.Name, err)
+		}
+		disks[d.Index].Path = path.Join(to.pool.Path, to.name)
+	}
+	r.inst.Disks = disks
+	return r.commitStep(ctx, stepOldDisksCopied)
+}
+
+// copyFromTrash copies the disk of an entry to a new file.
+func (r *Runner) copyFromTrash(ctx context.Context, id string, to place) error {
+	trash, ok := r.env.Record.State().Trash.Get(id)
+	if !ok {
+		return fmt.Errorf("%w: it is no longer in the trash", ErrInvalid)
+	}
+	old := trash.Disks[0]
+	from := place{trash.Host, hypervisorPool(trash.Pool), path.Base(old.Path)}
+	if trash.Pool.Shared {
+		from.host = r.inst.Host
+	}
+	v, err := r.readOldDisk(ctx, from, old)
+	switch {
+	case err != nil, v.BackingPath == "":
+	case r.inst.Found != nil: // Only a domain that has the disk can merge its chain.
+		err = fmt.Errorf("%w: %s stands on %s, which only %s has: `novaplan migrate -to %[4]s '%s'`, then revert it",
+			ErrInvalid, old.Path, v.BackingPath, r.hostName(from.host), r.inst.Address)
+	default:
+		err = r.provideOldImage(ctx, place{from.host, from.pool, path.Base(v.BackingPath)})
+	}
 	if err != nil {
 		return err
 	}
-	return h.ResizeVolume(ctx, r.pool(), v.Name, r.rootDisk().Bytes)
+	needed, free, err := r.measureRoomBeside(ctx, to, nil, v.Allocated)
+	if err == nil && needed > free {
+		err = fmt.Errorf("%w: %w: its copy takes %d MiB, pool %s has %d left",
+			ErrInvalid, hypervisor.ErrNoSpace, needed/mib, to.pool.Path, free/mib)
+	}
+	if err == nil {
+		err = r.createLike(ctx, to, v)
+	}
+	if err != nil {
+		return err
+	}
+	return r.streamFile(ctx, from, to, v)
+}
+
+// provideOldImage makes the image that the previous root disk stands on available in the instance's pool.
+func (r *Runner) provideOldImage(ctx context.Context, at place) error {
+	base, err := r.readFile(ctx, at)
+	if err != nil {
+		return err
+	}
+	dest, err := r.storageHost(ctx, r.inst.Host)
+	if err != nil {
+		return err
+	}
+	got, err := r.findSameImage(ctx, dest, base)
+	if errors.Is(err, hypervisor.ErrNotFound) {
+		got, err = r.copyOldImage(ctx, at, base, dest)
+	}
+	r.backing = hypervisor.VolumeSpec{BackingPath: got.Path, BackingFormat: got.Format}
+	return err
+}
+
+func (r *Runner) copyOldImage(
+	ctx context.Context, at place, base hypervisor.Volume, dest hypervisor.Host,
+) (Image, error) {
+	source, err := r.host(ctx, at.host)
+	if err != nil {
+		return Image{}, err
+	}
+	sum, err := r.hashFile(ctx, at)
+	if err != nil {
+		return Image{}, err
+	}
+	return r.sendBase(ctx, dest, source, at.pool, base, sum)
 }

@@ -113,6 +113,8 @@ func workingCopy(st state.State, op state.Operation) (*state.Instance, error) {
 		return &before, nil
 	case found && op.Kind == state.RebuildElsewhere: // Its rescue disk and resize copies are lost too.
 		return recorded.OnItsOwn().Confirmed(), nil
+	case found && op.Kind == state.RestoreElsewhere:
+		return withRestoredFormats(op, recorded), nil
 	case found && (op.Action == state.Attach || op.Action == state.Detach):
 		return withAttachmentChanged(st, op, recorded)
 	case found:

@@ -4,17 +4,26 @@ import "time"
 
 // Backup is a copy of all disks of an instance from one instant, in a pool or a folder of its own.
 type Backup struct {
-	ID       string       `json:"id"`
-	Instance string       `json:"instance" doc:"the instance that it is of, which may be gone or of another fleet"`
-	UUID     string       `json:"uuid" doc:"of that instance"`
-	At       time.Time    `json:"at"`
-	Where    string       `json:"where" doc:"the pool or folder, for people"`
-	Parent   string       `json:"parent,omitempty" doc:"the backup that an incremental one stands on"`
-	How      string       `json:"how" doc:"its consistency, in the words of a snapshot's"`
-	Checked  time.Time    `json:"checked,omitzero" doc:"when its files were last read"`
-	Flaw     string       `json:"flaw,omitempty" doc:"why it can't be restored"`
-	Disks    []BackupDisk `json:"disks"`
-	Guest    BackupGuest  `json:"guest"`
+	ID       string        `json:"id"`
+	Instance string        `json:"instance" doc:"the instance that it is of, which may be gone or of another fleet"`
+	UUID     string        `json:"uuid" doc:"of that instance"`
+	At       time.Time     `json:"at"`
+	Where    string        `json:"where" doc:"the pool or folder, for people"`
+	Parent   string        `json:"parent,omitempty" doc:"the backup that an incremental one stands on"`
+	How      string        `json:"how" doc:"its consistency, in the words of a snapshot's"`
+	Checked  time.Time     `json:"checked,omitzero" doc:"when its files were last read"`
+	Flaw     string        `json:"flaw,omitempty" doc:"why it can't be restored"`
+	Disks    []BackupDisk  `json:"disks"`
+	Guest    BackupGuest   `json:"guest"`
+	Origin   *BackupOrigin `json:"origin,omitempty" doc:"set if another fleet has made it; its files are never deleted"`
+	Copies   []string      `json:"copies,omitempty" doc:"further places in which a scan has found it"`
+	Host     string        `json:"host,omitempty" doc:"the address of the host that has it in a local pool"`
+}
+
+// BackupOrigin is another fleet that has made a backup. It is empty if the record doesn't know which.
+type BackupOrigin struct {
+	Fleet   string `json:"fleet,omitempty"`
+	Cluster string `json:"cluster,omitempty"`
 }
 
 // BackupDisk is one disk in a backup.
@@ -44,4 +53,5 @@ type BackupNIC struct {
 	MAC     string `json:"mac"`
 	IP      string `json:"ip,omitempty"`
 	Model   string `json:"model,omitempty"`
+	VLAN    int    `json:"vlan,omitempty"`
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hcltext"
 )
@@ -25,6 +26,13 @@ type Place struct {
 // sizes. Further disks become volumes.
 func Declare(b wire.Backup, at Place) (string, error) {
 	switch {
+	case at.Address.Module() != "":
+		return "", fmt.Errorf("%s is not in the spec, and only its module can declare it; put that back, or "+
+			"choose a new address: novaplan restore instance.NAME -backup %s", at.Address, b.ID)
+	case slices.ContainsFunc(at.Spec.Instances, func(in spec.Instance) bool {
+		return in.Address.Local().Block() == at.Address
+	}):
+		return "", fmt.Errorf("%s has count or for_each; say which of its instances gets the backup", at.Address)
 	case at.Address != at.Address.Block():
 		return "", fmt.Errorf("%s is not in the spec, and one element of a block can't be declared by itself; "+
 			"choose a new address: novaplan restore instance.NAME -backup %s", at.Address, b.ID)
@@ -47,7 +55,7 @@ func Declare(b wire.Backup, at Place) (string, error) {
 		case "ephemeral":
 			sizes += "ephemeral = " + size(d.Bytes) + "\n"
 		default:
-			volume := spec.NewAddress("volume", fmt.Sprintf("%s-disk%d", label, n))
+			volume := spec.NewAddress("volume", label+state.DeclaredVolumeSuffix(n))
 			volumes += fmt.Sprintf("volume %s { # was %s\n%ssize = %s\n%s}\n\n", hcltext.Quote(volume.Label()),
 				hcltext.Quote(d.Name), at.volumeName(d), size(d.Bytes), pool)
 			attach += "attach { volume = " + hcltext.Reference(volume) + " }\n"
@@ -97,7 +105,7 @@ func properties(all map[string]string) string {
 func (at Place) nics(all []wire.BackupNIC) string {
 	var text strings.Builder
 	for _, n := range all {
-		network := spec.NewAddress("network", spec.Address(n.Network).Label())
+		network := spec.Address(n.Network).Local().Relative()
 		if own := at.Spec.Networks; len(own) == 1 && !at.Spec.Tenant {
 			network = own[0].Address
 		}
@@ -110,6 +118,9 @@ func (at Place) nics(all []wire.BackupNIC) string {
 		}
 		if n.Model != "" {
 			text.WriteString("model = " + hcltext.Quote(n.Model) + "\n")
+		}
+		if n.VLAN != 0 && at.Network == "" && network == spec.Address(n.Network) {
+			fmt.Fprintf(&text, "vlan = %d\n", n.VLAN)
 		}
 		text.WriteString("}\n")
 	}

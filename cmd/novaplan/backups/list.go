@@ -1,5 +1,5 @@
-// Package backups selects and lists the backups of a status, and declares the instance of one in HCL. Begin at [Select]
-// and [Declare].
+// Package backups selects and lists the backups of a status, and declares the instance of one in HCL. Begin at
+// [Select], [Choose] and [Declare].
 package backups
 
 import (
@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -62,8 +63,13 @@ func List(w io.Writer, all []wire.Backup) error {
 			checked = "DAMAGED"
 			flaws += fmt.Sprintf("\n%s can't be restored: %s\n", b.ID, render.Printable(b.Flaw))
 		}
-		t.Row(b.ID, b.Instance, b.At.Local().Format(minute), kind, render.Bytes(stored),
-			render.Printable(strings.Join(disks, ",")), b.Where, checked, b.How)
+		of := b.Instance
+		if b.Origin != nil {
+			of += " of " + (*state.BackupOrigin)(b.Origin).String()
+		}
+		where := strings.Join(append([]string{b.Where}, b.Copies...), ", ")
+		t.Row(b.ID, render.Printable(of), b.At.Local().Format(minute), kind, render.Bytes(stored),
+			render.Printable(strings.Join(disks, ",")), where, checked, b.How)
 	}
 	_, err := io.WriteString(w, t.String()+flaws)
 	return err

@@ -63,7 +63,7 @@ func (l Labels) action(o *wire.Operation) string {
 		text = o.Kind
 	case o.Kind == string(state.Elsewhere):
 		text = "backup"
-	case o.Kind == string(state.FromBackup):
+	case o.Kind == string(state.FromBackup), o.Kind == string(state.RestoreElsewhere):
 		text = "restore"
 	}
 	switch {

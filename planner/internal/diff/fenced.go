@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/oneoff"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -16,7 +17,10 @@ import (
 // sortFenced sorts an instance whose host is declared to be off. Usually the host cannot be observed, and the
 // operator's recorded declaration is enough. If the host answers anyway, the observation wins.
 func (c *comparison) sortFenced(inst *fleet.Instance) {
-	if ask := c.given.AskFor(inst.Address()); ask != nil {
+	if ask := c.given.AskFor(inst.Address()); ask != nil && ask.Action == plan.AskRestore {
+		c.sortRestored(inst, ask)
+		return
+	} else if ask != nil {
 		c.draft.Fail(plan.Message{
 			Code: plan.CodeFenced, Address: inst.Address(), Source: inst.Host.Spec.ModeAt, Blocks: true,
 			Summary: fmt.Sprintf("%s can't %s: its host %s is said to be off (mode = \"fenced\")",
@@ -38,6 +42,34 @@ func (c *comparison) sortFenced(inst *fleet.Instance) {
 	case inst.Have.HasLocalData() && inst.Want.OnHostLoss != spec.LossRebuild:
 		c.result.stranded[inst.Host.Ordinal] = append(c.result.stranded[inst.Host.Ordinal], inst)
 	case !c.mayRunUnobserved(inst):
+		c.result.Lost = append(c.result.Lost, inst)
+	}
+}
+
+// sortRestored puts an instance of a fenced host into Lost if it can be restored on another, and adds an error if not.
+func (c *comparison) sortRestored(inst *fleet.Instance, ask *plan.Ask) {
+	if inst.Have.Phase != state.Active || c.holds.Has(inst.Address()) || c.holds.Has(inst.Have.Host) ||
+		len(c.draft.JobsOf(inst.Address())) > 0 {
+		oneoff.ReportUndecidable(c.given, c.holds, c.draft, inst)
+		return
+	}
+	refuse := func(code, why, advice string) {
+		c.draft.Fail(plan.Message{Code: code, Address: inst.Address(), Source: inst.Source(), Blocks: true,
+			Summary: fmt.Sprintf("%s can't be restored on another host: %s", inst.Address(), why),
+			Detail:  []string{advice}})
+	}
+	switch {
+	case !c.locator.Find(inst):
+		refuse(plan.CodeTransition, "it isn't certain where it is", "`novaplan plan` says more.")
+	case inst.Domain != nil && (inst.Domain.Power.Active() || inst.Domain.Held):
+		refuse(plan.CodeFencedRuns, inst.Host.Name()+" is said to be off, but answers, and it runs there",
+			"Switch that host off, or apply mode = \"active\" to keep it there. Then run `novaplan restore` again.")
+	case c.isTiedToHost(inst):
+		refuse(plan.CodeAdopted, "it needs more of "+inst.Host.Name()+" than its disks",
+			"A new instance can have its data: novaplan restore instance.NAME -backup ID")
+	case c.mayRunUnobserved(inst):
+		refuse(plan.CodeMissing, "it may run on one that doesn't answer", "Bring that host back, or fence it too.")
+	case oneoff.RestoreLost(c.given, c.draft, inst, ask):
 		c.result.Lost = append(c.result.Lost, inst)
 	}
 }
@@ -101,6 +133,7 @@ func reportFencedHost(out *draft.Draft, h *fleet.Host, alive, stranded []*fleet.
 				h.Name(), phrase.Count(len(stranded), "instance waits", "instances wait"), listInstances(stranded)),
 			Detail: []string{
 				"Their disks are there, or they are to be terminated. Set mode = \"active\" when the host is back.",
+				"`novaplan restore ADDRESS` brings one that has a backup back on another host.",
 				"With on_host_loss = \"rebuild\" instances are made anew elsewhere, without their data.",
 			}})
 	}

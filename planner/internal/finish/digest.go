@@ -132,6 +132,12 @@ func (w *hasher) operation(op *state.Operation) {
 	}
 	if job := op.Backup; job != nil {
 		w.strings(append([]string{"backup", job.Disk, job.Store.Folder, job.Store.Pool.Path}, job.IDs...))
+		if job.Snapshot != nil {
+			w.text(job.Snapshot.Disk.Path)
+		}
+	}
+	if len(op.Swaps) > 0 {
+		w.strings(op.RevertedTrash())
 	}
 	if v := op.Volume; v != nil {
 		w.strings([]string{"volume", string(v.Address), v.UUID, v.Serial, string(v.Host), v.Path, v.Format})

@@ -35,9 +35,9 @@ func ReportNotInTrash(given *input.Given, out *draft.Draft, a spec.Address) {
 	}
 	if in, exists := given.State.Instances.Get(string(a)); exists {
 		m.Summary, m.Detail = fmt.Sprintf("%s can't be undeleted: it is there", a), nil
-		if len(given.ReplacedRoots(in.UUID)) > 0 {
+		if len(given.ReplacedDisks(in.UUID)) > 0 {
 			m.Detail = []string{
-				fmt.Sprintf("`novaplan revert '%s'` brings the root disk back that it had before it was rebuilt.", a),
+				fmt.Sprintf("`novaplan revert '%s'` brings back the disks that a rebuild or a restore replaced.", a),
 			}
 		}
 	} else if last := given.LastLife(a); last != nil { // It is in the trash, but cannot be restored.

@@ -89,7 +89,7 @@ func neededCopies(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) map[
 			want(j.Op.Build.Image, j.To, j.Op.Build.Pool)
 		case state.Migrate:
 			in, ok := given.State.Instances.Get(string(j.Op.Instance))
-			if ok && !in.Pool.Shared {
+			if ok && !in.Pool.Shared && j.Op.Kind != state.RestoreElsewhere {
 				want(in.Image, j.To, in.Pool)
 			}
 		}

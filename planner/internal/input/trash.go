@@ -2,6 +2,7 @@ package input
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
@@ -30,12 +31,12 @@ func (g *Given) Undeletable(a spec.Address) *state.Trash {
 	return nil
 }
 
-// ReplacedRoots returns the root disks in the trash that an instance can revert to, newest first.
-func (g *Given) ReplacedRoots(uuid string) []*state.Trash {
+// ReplacedDisks returns the disks in the trash that an instance can revert to, newest first.
+func (g *Given) ReplacedDisks(uuid string) []*state.Trash {
 	if g.cache.replacedRoots == nil {
 		g.cache.replacedRoots = map[string][]*state.Trash{}
 		for _, t := range g.State.Trash.All() {
-			if t.Replaced() && !t.Over(g.Now) {
+			if t.Revertible() && !t.Over(g.Now) {
 				g.cache.replacedRoots[t.UUID] = append(g.cache.replacedRoots[t.UUID], t)
 			}
 		}
@@ -57,8 +58,11 @@ func TrashedLater(a, b *state.Trash) bool {
 
 // NewestFirst is a comparison function that sorts trash entries from the newest to the oldest.
 func NewestFirst(a, b *state.Trash) int {
-	if TrashedLater(a, b) {
+	switch {
+	case TrashedLater(a, b):
 		return -1
+	case TrashedLater(b, a):
+		return 1
 	}
-	return 1
+	return strings.Compare(a.ID, b.ID)
 }

@@ -43,7 +43,11 @@ func (r *relocator) evacuateInstance(inst *fleet.Instance) bool {
 	if r.given.Explains(inst.Address()) {
 		m.placement = r.given.Scheduler.Explain(r.future, q)
 	}
-	r.future.Put(m.to, r.given.Occupant(inst.Have))
+	r.future.Put(m.to, r.occupant(inst))
+	if inst.Restore != nil {
+		r.planRestore(m)
+		return true
+	}
 	r.planMove(m, fencedReason(inst.Host))
 	r.updater.RestoreState(inst)
 	if inst.Resize != nil {
@@ -52,17 +56,33 @@ func (r *relocator) evacuateInstance(inst *fleet.Instance) bool {
 	return true
 }
 
+// planRestore adds the job and the line of a move that takes its disks from a backup.
+func (r *relocator) planRestore(m *move) {
+	m.kind = state.RestoreElsewhere
+	r.planMove(m, fencedReason(m.inst.Host))
+	jobs := r.draft.JobsOf(m.inst.Address())
+	j := jobs[len(jobs)-1]
+	j.Op.Backup, j.Change.Action = m.inst.Restore.Job, plan.ActRestoreBackup
+	j.Change.Details = append(slices.Clip(m.inst.Restore.Details), j.Change.Details...)
+	r.draft.ReplacedDisks += m.inst.Restore.Disks - 1
+}
+
 // describeEvacuation states which disks an evacuated instance will have.
 func (r *relocator) describeEvacuation(m *move) string {
 	inst, detail := m.inst, "boots from its own disks"
 	switch {
+	case m.kind == state.RestoreElsewhere:
+		detail = "defined on " + r.hosts.All[m.to].Name()
 	case m.kind == state.RebuildElsewhere:
 		detail = fmt.Sprintf("new disks from its image: what those on %s hold is lost to it", inst.Host.Name())
 	case inst.Have.Stopped:
 		detail = "off, with its own disks"
 	}
 	if inst.Have.Found != nil { // Its autostart can't be switched off on a dead host.
-		detail += ", as it was last seen, without display passwords and UEFI variables"
+		detail += ", as it was last seen, without display passwords"
+		if m.kind != state.RestoreElsewhere {
+			detail += " and UEFI variables"
+		}
 		detail += fmt.Sprintf("; if it has autostart on %s, remove that before libvirt starts there", inst.Host.Name())
 	}
 	if f := r.given.Failures(inst.Address(), state.Migrate); f.Error != "" {

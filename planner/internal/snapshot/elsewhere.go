@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -11,7 +12,6 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
-	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -65,80 +65,6 @@ func BackUpOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance,
 	}
 }
 
-// RestoreOnRequest plans to replace disks of an instance by those of a backup.
-func RestoreOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
-	if guard.RefuseLocked(out, inst, inst.Want.Locked, "restore") ||
-		guard.RefuseUnconfirmed(out, inst, "be restored") || guard.RefuseObstacle(out, inst, state.CanSnapshot) {
-		return
-	}
-	if !inst.IsRunningOrStopped() {
-		guard.ReportWrongPower(out, inst, "be restored", "running or stopped")
-		return
-	}
-	refuse := func(code, why string, detail ...string) {
-		out.Fail(plan.Message{Code: code, Address: inst.Address(), Source: inst.Source(), Blocks: true,
-			Summary: fmt.Sprintf("%s can't be restored: %s", inst.Address(), why), Detail: detail})
-	}
-	if inst.Want.Lifecycle.PreventDestroy {
-		refuse(plan.CodePreventDestroy, "it has prevent_destroy",
-			"A restore replaces disks. Apply lifecycle.prevent_destroy = false, or restore under another address.")
-		return
-	}
-	b := chooseBackup(given.State, inst.Have, ask.Name)
-	if b == nil {
-		refuse(plan.CodeNoInstance, "there is no backup "+cmp.Or(ask.Name, "of it that is undamaged"), listHint)
-		return
-	}
-	if _, flaw := given.State.Chain(b); flaw != "" {
-		refuse(plan.CodeTransition, flaw, "Choose another with -backup, or mend the files and verify them again.")
-		return
-	}
-	replaced, err := b.Replacements(inst.Have, ask.Disk)
-	if err != nil {
-		refuse(plan.CodeTransition, err.Error())
-		return
-	}
-	for _, r := range replaced {
-		if v := given.Index.Volumes[r.To.Volume.Address]; v != nil && v.Lifecycle.PreventDestroy {
-			refuse(plan.CodePreventDestroy, fmt.Sprintf("%s has prevent_destroy", v.Address),
-				"Apply lifecycle.prevent_destroy = false for the volume, or restore the other disks with -disk.")
-			return
-		}
-	}
-	j := out.Act(inst, state.Rebuild, plan.ActRestoreBackup, draft.AskReason(ask))
-	j.Op.Kind, j.Op.Build = state.FromBackup, new(*inst.Have)
-	j.Op.Backup = &state.BackupJob{IDs: []string{b.ID}, Disk: ask.Disk}
-	j.Change.Interrupts = inst.Domain.Power == observed.PowerRunning
-	var names []string
-	for _, r := range replaced {
-		if names = append(names, r.To.Name); r.To.Name != r.From.Name {
-			names[len(names)-1] += " (from " + r.From.Name + ")"
-		}
-	}
-	j.Change.Details = []string{
-		fmt.Sprintf("%s as of %s, from %s", phrase.List(names, 8), phrase.Time(b.At), b.ID),
-		"what is replaced goes to the trash for " + phrase.Duration(inst.Have.TrashRetention),
-	}
-	out.ReplacedDisks += len(replaced) - 1
-}
-
-// chooseBackup returns the backup with an ID, or without one the instance's newest that can be restored. An instance
-// that has none gets those that were made at its address. Backups of other stacks are never found.
-func chooseBackup(st state.State, in *state.Instance, id string) (best *state.Backup) {
-	for _, b := range st.Backups.All() {
-		switch _, flaw := st.Chain(b); {
-		case b.Instance.Tenant() != in.Address.Tenant():
-		case b.ID == id:
-			return b
-		case id != "" || flaw != "" || b.UUID != in.UUID && b.Instance != in.Address:
-		case best == nil, b.UUID == in.UUID && best.UUID != in.UUID,
-			(b.UUID == in.UUID) == (best.UUID == in.UUID) && b.At.After(best.At):
-			best = b
-		}
-	}
-	return best
-}
-
 // TendOnRequest plans the commands that verify, discard and look for backups.
 func TendOnRequest(given *input.Given, out *draft.Draft) {
 	tend(given, out, plan.AskVerifyBackup, state.VerifyBackups, plan.ActVerifyBackup)
@@ -179,40 +105,42 @@ func tend(given *input.Given, out *draft.Draft, action plan.AskAction, kind stat
 				Detail:  []string{"Discard them together."}})
 			return
 		}
-		change.Details = append(change.Details, "the files are deleted for good")
+		change.Details = append(change.Details, describeDiscard(given.State, job.IDs)...)
 	}
 	addTending(out, kind, job, change)
 }
 
+// describeDiscard says what becomes of the files of discarded backups.
+func describeDiscard(st state.State, ids []string) (details []string) {
+	foreign := slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
+		b, _ := st.Backups.Get(id)
+		return st.OriginOf(b) == nil
+	})
+	if len(foreign) < len(ids) {
+		details = append(details, "the files are deleted for good")
+	}
+	if len(foreign) > 0 {
+		details = append(details, "another fleet's files stay, and only the record forgets "+phrase.List(foreign, 8))
+	}
+	return details
+}
+
 // scan plans to record the backups in a folder or pool. Only the host stack may, because they can be anybody's.
 func scan(given *input.Given, out *draft.Draft, ask *plan.Ask) {
-	job, why := &state.BackupJob{Subject: ask.Instance}, ""
-	switch p := given.Index.Pools[ask.Instance]; {
+	job, err := &state.BackupJob{Subject: ask.Instance}, error(nil)
+	switch {
 	case given.IsTenant() || ask.Instance.Tenant() != "":
-		why = "only the stack with the hosts can look for backups"
+		err = errors.New("only the stack with the hosts can look for backups")
 	case ask.Instance == plan.ScannedFolder:
-		if err := spec.CheckBackupFolder(ask.Name, ""); err != nil {
-			why = err.Error()
-		}
-		job.Store = state.FolderStore(ask.Name, "")
-	case p == nil:
-		why = fmt.Sprintf("there is no %s in the spec that was applied last", ask.Instance)
+		job.Store, err = state.FolderStore(ask.Name, ""), spec.CheckBackupFolder(ask.Name, "")
+	case ask.Instance.Kind() != "pool":
+		err = fmt.Errorf("%s is no pool", ask.Instance)
 	default:
-		job.Store.Pool = state.Pool{Path: p.Path, Shared: p.Shared}
-		for i := range given.Spec.Hosts {
-			h := &given.Spec.Hosts[i]
-			if h.Address == ask.Host || h.Name == string(ask.Host) ||
-				ask.Host == "" && (p.Shared || len(given.Spec.Hosts) == 1) {
-				job.Store.Host = cmp.Or(job.Store.Host, h.Address)
-			}
-		}
-		if job.Store.Host == "" {
-			why = fmt.Sprintf("say with -host on which of the fleet's hosts to read %s", ask.Instance)
-		}
+		job.Store, err = state.StoreAt(given.Spec, string(ask.Instance), ask.Host)
 	}
-	if why != "" {
+	if err != nil {
 		out.Fail(plan.Message{Code: plan.CodeUnsupported, Address: ask.Instance, Blocks: true,
-			Summary: "can't look for backups: " + why})
+			Summary: "can't look for backups: " + err.Error()})
 		return
 	}
 	addTending(out, state.ScanBackups, job, &plan.Change{

@@ -5,6 +5,11 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
 )
 
 func TestChooseBackup(t *testing.T) {
@@ -24,8 +29,11 @@ func TestChooseBackup(t *testing.T) {
 		{"a", "", "good"}, {"a", "old", "old"}, {"new", "", "namesake"}, {"a", "theirs", ""}, {"a", "admins", ""},
 	} {
 		got := ""
-		if b := chooseBackup(st, &state.Instance{Address: "shop/instance.db", UUID: c.uuid}, c.id); b != nil {
-			got = b.ID
+		given := &input.Given{State: st, Index: &spec.Index{}}
+		inst := &fleet.Instance{Have: &state.Instance{Address: "shop/instance.db", UUID: c.uuid}}
+		r := &restorer{given: given, out: draft.New(given), inst: inst, ask: &plan.Ask{Name: c.id}}
+		if r.findBackup() {
+			got = r.source.ID
 		}
 		if got != c.want {
 			t.Errorf("instance %s, asked for %q, gets %q, want %q", c.uuid, c.id, got, c.want)

@@ -19,14 +19,21 @@ func describeBackups(st state.State) (all []wire.Backup) {
 				Properties: g.Properties, Adopted: g.Adopted,
 			},
 		}
+		if one.Origin = (*wire.BackupOrigin)(st.OriginOf(b)); b.Store.Folder == "" && !b.Store.Pool.Shared {
+			one.Host = string(b.Store.Host)
+		}
+		for _, store := range b.Copies {
+			one.Copies = append(one.Copies, store.String())
+		}
 		for _, d := range b.Disks {
 			one.Disks = append(one.Disks, wire.BackupDisk{
 				Name: d.Name, Serial: d.Serial, Bytes: d.Bytes, StoredBytes: d.StoredBytes, Incremental: d.Incremental,
 			})
 		}
 		for _, n := range g.NICs {
-			one.Guest.NICs = append(one.Guest.NICs,
-				wire.BackupNIC{Name: n.Name, Network: string(n.Network), MAC: n.MAC, IP: n.IP, Model: n.Model})
+			one.Guest.NICs = append(one.Guest.NICs, wire.BackupNIC{
+				Name: n.Name, Network: string(n.Network), MAC: n.MAC, IP: n.IP, Model: n.Model, VLAN: n.VLAN,
+			})
 		}
 		all = append(all, one)
 	}

@@ -1,0 +1,14 @@
+package oneoff
+
+import (
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/snapshot"
+	"github.com/novaplan/novaplan/planner/plan"
+)
+
+// RestoreLost answers a restore of an instance on a fenced host, and reports whether it needs another host now.
+func RestoreLost(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) bool {
+	return snapshot.RestoreLost(given, out, inst, ask)
+}

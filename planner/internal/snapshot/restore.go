@@ -1,0 +1,281 @@
+package snapshot
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// restorer decides one restore.
+type restorer struct {
+	given *input.Given
+	out   *draft.Draft
+	inst  *fleet.Instance
+	ask   *plan.Ask
+
+	job      state.BackupJob
+	source   *state.Backup
+	replaced []state.Replacement
+}
+
+// RestoreOnRequest plans to replace disks of an instance by those of a backup or a snapshot.
+func RestoreOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
+	r := &restorer{given: given, out: out, inst: inst, ask: ask}
+	if guard.RefuseLocked(out, inst, inst.Want.Locked, "restore") || guard.RefuseUnconfirmed(out, inst, "be restored") {
+		return
+	}
+	if !inst.IsRunningOrStopped() {
+		guard.ReportWrongPower(out, inst, "be restored", "running or stopped")
+		return
+	}
+	if !r.decide(inst.Have) {
+		return
+	}
+	j := out.Act(inst, state.Rebuild, plan.ActRestoreBackup, draft.AskReason(ask))
+	j.Op.Kind, j.Op.Build, j.Op.Backup = state.FromBackup, new(*inst.Have), &r.job
+	j.Change.Interrupts = inst.Domain.Power == observed.PowerRunning
+	j.Change.Details = append(r.describe(),
+		"what is replaced goes to the trash for "+phrase.Duration(inst.Have.TrashRetention))
+	out.ReplacedDisks += len(r.replaced) - 1
+}
+
+// RestoreLost decides the disks of an instance on a fenced host that is to be restored on another. It sets Restore, or
+// adds an error and returns false. Package relocate finds the host.
+func RestoreLost(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) bool {
+	r := &restorer{given: given, out: out, inst: inst, ask: ask}
+	have := inst.Have.OnItsOwn()
+	if guard.RefuseLocked(out, inst, inst.Want.Locked, "restore") || !r.decide(have) {
+		return false
+	}
+	r.job.Into = map[string]int{}
+	for _, one := range r.replaced {
+		r.job.Into[one.From.Name] = one.To.Index
+	}
+	var empty []string
+	for _, d := range have.BackedUpDisks() {
+		if slices.ContainsFunc(r.replaced, func(one state.Replacement) bool { return one.To.Index == d.Index }) ||
+			!have.Travels(d.Disk) {
+			continue
+		}
+		if !r.mayComeEmpty(have, d) {
+			return false
+		}
+		empty = append(empty, d.Name)
+	}
+	details := r.describe()
+	if len(empty) > 0 {
+		details = append(details, "EMPTY, because the backup lacks it: "+phrase.List(empty, 8))
+	}
+	inst.Restore = &fleet.Restore{Job: &r.job, Disks: len(r.replaced) + len(empty), Details: append(details,
+		fmt.Sprintf("it leaves %s with its UUID and addresses; what it had goes to the trash for %s",
+			inst.Host.Name(), phrase.Duration(have.TrashRetention)))}
+	return true
+}
+
+// mayComeEmpty reports whether an instance may go on without the data of a disk on its dead host, and adds an error if
+// not. That takes a backup without the disk, and a user who has named those that it has.
+func (r *restorer) mayComeEmpty(have *state.Instance, d state.NamedDisk) bool {
+	why := fmt.Sprintf("%s is on %s", d.Name, r.inst.Host.Name())
+	if slices.ContainsFunc(r.source.Disks, func(from state.BackupDisk) bool {
+		pairs, err := r.source.Replacements(have, from.Name)
+		return err == nil && pairs[0].To.Index == d.Index
+	}) || d.Role == "root" {
+		return r.refuse(plan.CodeTransition, why+", so it must be restored too", "Name it with -disk as well.")
+	}
+	if v := r.given.Index.Volumes[d.Volume.Address]; v != nil && v.Lifecycle.PreventDestroy {
+		return r.refuseProtected(v)
+	}
+	if r.ask.Disk != "" {
+		return true
+	}
+	var names []string
+	for _, one := range r.replaced {
+		names = append(names, one.From.Name)
+	}
+	return r.refuse(plan.CodeTransition, why+", and not in "+r.source.ID,
+		"To go on with an empty disk in its place, name the others: -disk "+strings.Join(names, ","))
+}
+
+// refuse adds an error and returns false.
+func (r *restorer) refuse(code, why string, detail ...string) bool {
+	r.out.Fail(plan.Message{Code: code, Address: r.inst.Address(), Source: r.inst.Source(), Blocks: true,
+		Summary: fmt.Sprintf("%s can't be restored: %s", r.inst.Address(), why), Detail: detail})
+	return false
+}
+
+func (r *restorer) refuseProtected(v *spec.Volume) bool {
+	return r.refuse(plan.CodePreventDestroy, fmt.Sprintf("%s has prevent_destroy", v.Address),
+		"Apply lifecycle.prevent_destroy = false for the volume, or restore the other disks with -disk.")
+}
+
+// decide finds the source and pairs its disks with those of have, or adds an error and returns false.
+func (r *restorer) decide(have *state.Instance) bool {
+	if guard.RefuseObstacle(r.out, r.inst, state.CanSnapshot) || !r.checkUnambiguous() {
+		return false
+	}
+	if r.inst.Want.Lifecycle.PreventDestroy {
+		return r.refuse(plan.CodePreventDestroy, "it has prevent_destroy",
+			"A restore replaces disks. Apply lifecycle.prevent_destroy = false, or restore under another address.")
+	}
+	find := r.findBackup
+	if r.ask.Snapshot != "" {
+		find = r.findSnapshot
+	}
+	if !find() {
+		return false
+	}
+	var err error
+	r.job.Disk = r.ask.Disk
+	if r.replaced, err = r.source.Replacements(have, r.ask.Disk); err != nil {
+		return r.refuse(plan.CodeTransition, err.Error())
+	}
+	for _, one := range r.replaced {
+		if v := r.given.Index.Volumes[one.To.Volume.Address]; v != nil && v.Lifecycle.PreventDestroy {
+			return r.refuseProtected(v)
+		}
+	}
+	return true
+}
+
+// checkUnambiguous refuses requests of which only a part could take effect, or that would give several instances the
+// data of one.
+func (r *restorer) checkUnambiguous() bool {
+	a := r.inst.Address()
+	if slices.ContainsFunc(r.given.Options.Asks, func(o plan.Ask) bool {
+		return o.Action == plan.AskRestore && (o.Instance == a || o.Instance == a.Block()) && o != *r.ask
+	}) {
+		return r.refuse(plan.CodeUnsupported, "there are several requests for it",
+			"Name all its disks in one, separated by commas.")
+	}
+	if r.ask.Snapshot != "" && (r.ask.Name != "" || r.ask.From != "") {
+		return r.refuse(plan.CodeUnsupported, "both a snapshot and a backup are named")
+	}
+	if named := cmp.Or(r.ask.Name, r.ask.Snapshot); named != "" && r.ask.Instance != a &&
+		slices.ContainsFunc(r.given.Spec.Instances, func(in spec.Instance) bool {
+			return in.Address != a && in.Address.Block() == r.ask.Instance
+		}) {
+		return r.refuse(plan.CodeUnsupported,
+			fmt.Sprintf("%s is of one instance, and %s has several", named, a.Block()),
+			fmt.Sprintf("Say which gets it: novaplan restore '%s'", a))
+	}
+	return true
+}
+
+// findBackup chooses among the backups of the instance's stack.
+func (r *restorer) findBackup() bool {
+	st, have := r.given.State, r.inst.Have
+	q := state.BackupQuery{Fleet: st.Fleet, Instance: have.Address, UUID: have.UUID, ID: r.ask.Name}
+	if r.ask.From != "" {
+		store, err := state.StoreAt(r.given.Spec, r.ask.From, r.ask.Host)
+		if err != nil {
+			return r.refuse(plan.CodeUnsupported, err.Error())
+		}
+		r.job.Store, q.Place = store, store.String()
+	}
+	var all []state.BackupCandidate
+	for _, b := range st.Backups.All() {
+		if b.Instance.Tenant() == have.Address.Tenant() && q.Concerns(b.ID, b.Instance, b.UUID) {
+			all = append(all, r.candidate(b))
+		}
+	}
+	chosen, notes, err := q.Choose(all)
+	if err != nil {
+		return r.refuse(plan.CodeNoInstance, err.Why, append(err.Choices, r.snapshotHint()...)...)
+	}
+	if len(notes) > 0 {
+		r.out.Warn(plan.Message{Code: plan.CodeTransition, Address: have.Address, Detail: notes,
+			Summary: fmt.Sprintf("%s has other backups than %s; -backup chooses one", have.Address, chosen.ID)})
+	}
+	r.source, _ = st.Backups.Get(chosen.ID)
+	r.job.IDs = []string{chosen.ID}
+	return true
+}
+
+func (r *restorer) candidate(b *state.Backup) state.BackupCandidate {
+	chain, flaw := r.given.State.Chain(b)
+	for _, link := range chain {
+		if at := link.StoreNear(r.job.Store); at.Folder == "" && r.isOff(at.Host, at.Pool) {
+			flaw = cmp.Or(flaw, fmt.Sprintf("%s is on %s, which is fenced", link.ID, r.given.HostName(at.Host)))
+		}
+	}
+	c := state.BackupCandidate{
+		ID: b.ID, Instance: b.Instance, UUID: b.UUID, At: b.At, Origin: r.given.State.OriginOf(b), Flaw: flaw,
+	}
+	for _, store := range b.Places() {
+		c.Places = append(c.Places, store.String())
+	}
+	return c
+}
+
+// isOff reports whether a pool is local to a fenced host.
+func (r *restorer) isOff(host spec.Address, pool state.Pool) bool {
+	h := r.given.Index.Hosts[host]
+	return !pool.Shared && h != nil && h.Mode == spec.ModeFenced
+}
+
+// snapshotHint names the snapshots of the instance, if it has any.
+func (r *restorer) snapshotHint() []string {
+	var names []string
+	for _, s := range r.given.State.Snapshots.All() {
+		if s.Instance == r.inst.Address() {
+			names = append(names, string(s.Address.Local()))
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{"-snapshot brings back one of its snapshots: " + phrase.List(names, 8)}
+}
+
+func (r *restorer) findSnapshot() bool {
+	tenant := r.inst.Address().Tenant()
+	address, err := spec.ParseAddress(r.ask.Snapshot)
+	if err != nil || address.Kind() != "snapshot" {
+		address = spec.NewAddress("snapshot", r.ask.Snapshot)
+	}
+	s, ok := r.given.State.Snapshots.Get(string(address.In(tenant)))
+	switch {
+	case !ok || s.Address.Tenant() != tenant:
+		return r.refuse(plan.CodeNoInstance, "there is no "+string(address), r.snapshotHint()...)
+	case s.Instance != r.inst.Address():
+		return r.refuse(plan.CodeTransition, fmt.Sprintf("%s is of %s", address, s.Instance), r.snapshotHint()...)
+	case r.isOff(s.Host, s.Pool):
+		return r.refuse(plan.CodeFenced, fmt.Sprintf("%s is on %s, which is fenced", address, r.given.HostName(s.Host)))
+	}
+	r.job.Snapshot, r.source = s, s.AsBackup()
+	return true
+}
+
+// describe says which disks come from where.
+func (r *restorer) describe() []string {
+	var names []string
+	for _, one := range r.replaced {
+		if names = append(names, one.To.Name); one.To.Name != one.From.Name {
+			names[len(names)-1] += " (from " + one.From.Name + ")"
+		}
+	}
+	b := r.source
+	text := fmt.Sprintf("%s as of %s, from %s", phrase.List(names, 8), phrase.Time(b.At), b.ID)
+	if r.job.Snapshot != nil {
+		if len(r.inst.Have.BackedUpDisks()) > 1 {
+			text += "; its other disks stay as they are"
+		}
+		return []string{text}
+	}
+	text += " in " + b.StoreNear(r.job.Store).String()
+	if origin := r.given.State.OriginOf(b); origin != nil || b.Instance != r.inst.Address() {
+		text += fmt.Sprintf(", a backup of %s of %s", b.Instance, origin)
+	}
+	return []string{text}
+}

@@ -1,0 +1,189 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// restoreElsewhereSteps bring an instance of a fenced host back on another, with the disks of a backup. It keeps its
+// UUID and addresses. Its old disks are not touched, and go to the trash. The move is committed before the guest
+// starts, so no undo ever meets a disk that it has written to.
+func restoreElsewhereSteps() []Step {
+	return []Step{
+		{Name: "look", Does: "Check that the source is fenced and the destination claimed. If the source answers, " +
+			"check that the guest is off there.",
+			Is: orMoved(canEvacuate), Do: doNothing},
+		{Name: "disks", Does: "Upload and merge the files of the backup into disks under new names on the " +
+			"destination. Create swap and a config drive.",
+			Is: orMoved(areDisksFetched), Do: fetchDisksToDest, Undo: deleteFetchedAtDest},
+		{Name: "define", Does: "Define the domain on the destination with the next generation.",
+			Is: isDefinedAtDest, Do: defineAtDest, Undo: removeEvacuated},
+		{Name: "firmware", Does: "Give a UEFI guest that has no firmware variables those of the backup.",
+			Is: hasMoved, Do: atDest(restoreFirmware)},
+		{Name: "source", Does: "If the source answers by now, undefine the domain there.",
+			Is: orMoved(hasLeftFencedSource), Do: leaveFencedSource},
+		{Name: state.StepMoved, Does: "Check once more that the source is fenced. The old disks go to the trash.",
+			Do:        func(ctx context.Context, r *Runner) error { return r.checkSourceFenced(ctx) },
+			Committed: true, Final: true},
+		{Name: "label", Does: "Label the new files of restored volumes.", Do: atDest(relabelVolumes)},
+		{Name: "start", Does: "Verify leadership and start the guest, unless it should stay off. If it can't be " +
+			"started, it stays there, stopped.",
+			Is: isEvacuated, Do: startRestored},
+	}
+}
+
+func hasMoved(_ context.Context, r *Runner) (bool, error) { return r.isCommitted(state.StepMoved), nil }
+
+// orMoved wraps a step's check so that it also holds once the move is committed.
+func orMoved(is func(context.Context, *Runner) (bool, error)) func(context.Context, *Runner) (bool, error) {
+	return func(ctx context.Context, r *Runner) (bool, error) {
+		if r.isCommitted(state.StepMoved) {
+			return true, nil
+		}
+		return is(ctx, r)
+	}
+}
+
+// atDest wraps work on an instance's own host so that it is done on the migration's destination, with the disks there.
+func atDest(do func(context.Context, *Runner) error) func(context.Context, *Runner) error {
+	return func(ctx context.Context, r *Runner) error {
+		defer func(source *state.Instance) { r.inst = source }(r.inst)
+		r.inst = new(r.migratedInstance())
+		return do(ctx, r)
+	}
+}
+
+// withRestoredFormats returns the working copy for a restore on another host. Its disks have their old paths, and the
+// formats of their new files.
+func withRestoredFormats(op state.Operation, recorded *state.Instance) *state.Instance {
+	c := *recorded.OnItsOwn().Confirmed()
+	for _, i := range op.Backup.Into {
+		c.Disks[i].Format = "qcow2"
+	}
+	return &c
+}
+
+// isRestoredElsewhere reports whether a restore on another host replaces a disk, which may be on shared storage.
+func (r *Runner) isRestoredElsewhere(d state.Disk) bool {
+	if r.op.Kind != state.RestoreElsewhere {
+		return false
+	}
+	for _, i := range r.op.Backup.Into {
+		if r.inst.Disks[i].Path == d.Path || slices.ContainsFunc(r.attempts(), func(token string) bool {
+			return path.Base(d.Path) == r.newName(i, token)
+		}) {
+			return true
+		}
+	}
+	return false
+}
+
+// areDisksFetched reports whether the files of the latest attempt are complete and still exist.
+func areDisksFetched(ctx context.Context, r *Runner) (bool, error) {
+	if len(r.attempts()) == 0 || !r.isCommitted(stepCopiedPrefix+r.lastAttempt()) {
+		return false, nil
+	}
+	return r.disksExist(ctx, r.op.To, r.destDisks())
+}
+
+func fetchDisksToDest(ctx context.Context, r *Runner) error {
+	if err := r.checkKeptFilesAtDest(ctx); err != nil {
+		return err
+	}
+	// The destination would edit a definition of an adopted guest that it still has.
+	if err := r.removeDomain(ctx, r.op.To, r.inst.Generation+1); err != nil {
+		return err
+	}
+	if err := deleteFetchedAtDest(ctx, r); err != nil {
+		return err
+	}
+	chain, err := r.restoredChain()
+	if err != nil {
+		return err
+	}
+	if err := r.beginAttempt(ctx); err != nil {
+		return err
+	}
+	for i, to := range r.destDisks() {
+		if r.isCopied(to) {
+			if err := r.makeDestDisk(ctx, chain, i, to); err != nil {
+				return err
+			}
+		}
+	}
+	return r.commitStep(ctx, stepCopiedPrefix+r.lastAttempt())
+}
+
+// checkKeptFilesAtDest fails if the destination lacks a file that the restore doesn't make, such as an ISO file.
+func (r *Runner) checkKeptFilesAtDest(ctx context.Context) error {
+	for _, d := range r.inst.Disks {
+		if r.isCopied(d) || d.Path == "" {
+			continue
+		}
+		has, err := r.fileExists(ctx, r.op.To, hypervisorPool(r.inst.PoolOf(d)), d)
+		if err != nil {
+			return err
+		}
+		if !has {
+			return fmt.Errorf("%s lacks %s, which %s uses and no backup has: put that file on the other hosts",
+				r.hostName(r.op.To), d.Path, r.inst.Address)
+		}
+	}
+	return nil
+}
+
+// makeDestDisk makes the file of disk i: from the backup if the plan says so, and otherwise empty.
+func (r *Runner) makeDestDisk(ctx context.Context, chain []*state.Backup, i int, to state.Disk) error {
+	at := r.placeOf(r.op.To, to)
+	for _, from := range chain[0].Disks {
+		if into, ok := r.op.Backup.Into[from.Name]; ok && into == i {
+			return atDest(func(ctx context.Context, r *Runner) error {
+				one := state.Replacement{From: from, To: state.NamedDisk{Disk: to}}
+				if err := r.fetchDisk(ctx, chain, one, at.pool, at.name); err != nil {
+					return fmt.Errorf("%s: %w", from.Name, err)
+				}
+				return nil
+			})(ctx, r)
+		}
+	}
+	if to.Role == string(hypervisor.DiskConfig) {
+		return r.writeDestConfigDrive(ctx, at.name)
+	}
+	return r.createLike(ctx, at, hypervisor.Volume{Format: to.Format, Bytes: to.Bytes})
+}
+
+// deleteFetchedAtDest deletes the disks of all attempts, and the layers that they were being merged from.
+func deleteFetchedAtDest(ctx context.Context, r *Runner) error {
+	if len(r.attempts()) == 0 {
+		return nil
+	}
+	err := r.changeDomain(ctx, r.op.To, func(h hypervisor.Host) error { return h.EndCopy(ctx, r.inst.UUID) })
+	for _, i := range slices.Sorted(maps.Values(r.op.Backup.Into)) {
+		if err == nil {
+			err = r.deleteByPrefix(ctx, r.op.To, hypervisorPool(r.inst.PoolOf(r.inst.Disks[i])),
+				func(token string) string { return r.newName(i, token) + "." })
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return deleteDestFiles(ctx, r)
+}
+
+// startRestored starts the guest at the destination, where it now belongs. A refusal ends the operation, because an
+// open one would block all other work on the instance.
+func startRestored(ctx context.Context, r *Runner) error {
+	err := startEvacuated(ctx, r)
+	if err == nil || isUnanswered(err) || errors.Is(err, ErrLost) || ctx.Err() != nil {
+		return err
+	}
+	r.startErr = err
+	return nil
+}
