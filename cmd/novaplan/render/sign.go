@@ -1,6 +1,10 @@
 package render
 
-import "github.com/novaplan/novaplan/cluster/api/wire"
+import (
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+)
 
 // sign is the presentation of an action: a symbol of up to three characters, with ! if the guest is interrupted, a
 // word, and a sort rank.
@@ -86,7 +90,9 @@ func signOf(c *wire.Change) sign {
 }
 
 // isScheduledSnapshot reports whether a change is due under a backup block that has no pool or folder.
-func isScheduledSnapshot(c *wire.Change) bool { return c.Action == "backup" && c.Kind == "" }
+func isScheduledSnapshot(c *wire.Change) bool {
+	return c.Action == "backup" && len(c.Details) > 0 && strings.Contains(c.Details[0], "copy of its root disk")
+}
 
 func (p Palette) sign(s sign) string {
 	padded := (s.text + "   ")[:3]
