@@ -321,7 +321,7 @@ func TestEachActionIsKilled(t *testing.T) {
 	for _, s := range operation.Steps() {
 		left[strings.TrimSpace(fmt.Sprint(s.Kind, " ", s.Action))] = true
 	}
-	for _, s := range slices.Concat(scenarios, shelving) {
+	for _, s := range slices.Concat(scenarios, shelving, restoring) {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLab(t, 3, s.shared)
 			l.startController()

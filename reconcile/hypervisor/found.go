@@ -31,7 +31,7 @@ type DomainInspector interface {
 type Arrival struct {
 	UUID     string
 	Document []byte   // Found.Document or Found.Running
-	Brought  []string // the targets of the disks whose files the host needn't have
+	Brought  []string // the targets or paths of the disks whose files the host needn't have
 	Folders  []string // the folders that the move creates if they are missing
 }
 

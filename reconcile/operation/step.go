@@ -41,6 +41,7 @@ func Steps() []Sequence {
 		{Action: state.Migrate, Kind: state.Cold, Steps: coldSteps()},
 		{Action: state.Migrate, Kind: state.Evacuate, Steps: evacuateSteps()},
 		{Action: state.Migrate, Kind: state.RebuildElsewhere, Steps: rebuildElsewhereSteps()},
+		{Action: state.Migrate, Kind: state.RestoreElsewhere, Steps: restoreElsewhereSteps()},
 		{Action: state.Create, Kind: state.Undelete, Steps: undeleteSteps()},
 		{Action: state.Shelve, Steps: shelveSteps()},
 		{Action: state.Create, Kind: state.Unshelve, Steps: unshelveSteps()},

@@ -93,6 +93,11 @@ func (g *Guest) arrival(way state.Kind) hypervisor.Arrival {
 	if way == state.Cold {
 		a.Folders = append(a.Folders, path.Dir(g.Domain.NVRAM))
 	}
+	if way == state.RestoreElsewhere {
+		for _, file := range g.Restorable {
+			a.Brought, a.Folders = append(a.Brought, file), append(a.Folders, path.Dir(file))
+		}
+	}
 	for _, d := range g.Found.Disks {
 		switch {
 		case d.Path == "":

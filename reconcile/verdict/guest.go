@@ -23,6 +23,8 @@ type Guest struct {
 	IsShared func(file string) bool
 	Volumes  []string // the paths of its attached volumes
 	Plugged  []string // the MACs of the NICs whose networks the caller sees to
+	// Restorable are the paths of the disks of a lost guest that a restore makes anew.
+	Restorable []string
 }
 
 // Inspect reads a recorded instance on its host.
@@ -42,6 +44,9 @@ func Lost(in *state.Instance) *Guest {
 	g := recorded(in)
 	if g.Adopted {
 		g.Found.Document = in.Found.Document
+	}
+	for _, d := range in.BackedUpDisks() {
+		g.Restorable = append(g.Restorable, d.Path)
 	}
 	return g
 }

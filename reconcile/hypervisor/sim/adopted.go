@@ -113,7 +113,7 @@ func (c *conn) CheckArrival(ctx context.Context, a hypervisor.Arrival) ([]hyperv
 			found := c.inspectDisk(disk)
 			for _, file := range append([]string{disk.Path}, found.Backing...) {
 				if _, v := c.world.findDisk(c.host, file); v == nil && !found.Block &&
-					!slices.Contains(a.Brought, targetOf(i)) {
+					!slices.Contains(a.Brought, targetOf(i)) && !slices.Contains(a.Brought, disk.Path) {
 					lacks = append(lacks, hypervisor.Obstacle{
 						Prevents: hypervisor.CanMove, Why: "lacks " + file + ", which " + targetOf(i) + " needs",
 						Cure: "put it on shared storage, or copy it there",

@@ -51,7 +51,7 @@ func (h Host) CheckArrival(ctx context.Context, a hypervisor.Arrival) ([]hypervi
 func (h Host) findDisks(ctx context.Context, guest *definition, brought []string, lacks *hypervisor.Found) error {
 	const cure = "put it on shared storage, or copy it there"
 	for _, disk := range guest.Disks {
-		if slices.Contains(brought, disk.Target) || disk.Block {
+		if slices.Contains(brought, disk.Target) || slices.Contains(brought, disk.Path) || disk.Block {
 			continue
 		}
 		if volume := guest.lostVolumes[disk.Target]; volume != "" {
