@@ -100,6 +100,6 @@ func explainDamage(dir string, err error) error {
 			"(put no old copy of the folder back). When most members are lost at once, "+
 			"see peers.json in docs/server.md", dir, err)
 	}
-	return fmt.Errorf("%s: %w; put a backup of that folder back, or remove raft and version in it and run 'novaplan "+
+	return fmt.Errorf("%s: %w; put a copy of that folder back, or remove raft and version in it and run 'novaplan "+
 		"takeover', which rebuilds the record from the hosts", dir, err)
 }

@@ -224,6 +224,31 @@ func TestResumedShelveKeepsTheNewestWrites(t *testing.T) {
 	})
 }
 
+// An overlay that a merged snapshot has left is no reason to keep a guest from another host.
+func TestOutdatedOverlayDoesNotStopAnEvacuation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, true)
+		l.startController()
+		defer l.kill()
+		l.wantInstances(1)
+		l.applyOnFirst()
+		in, _ := l.vm(0)
+		_, err := l.world.OpenDirect("kvm1").CreateVolume(t.Context(), hypervisor.Pool{Path: "/srv/vms", Shared: true},
+			hypervisor.VolumeSpec{
+				Name: "merged", Format: "qcow2", Bytes: 1 << 30, BackingPath: in.Disks[0].Path, BackingFormat: "qcow2",
+			})
+		l.must(err)
+		time.Sleep(time.Hour)
+		written := l.workByHand("kvm1", in.UUID, 7)
+		l.killHost(1)
+		l.apply()
+		l.checkGuestSees(in.Address, written)
+		if l.runningByHost()["kvm2"] != 1 {
+			t.Errorf("it doesn't run on kvm2\n%s", l.dump())
+		}
+	})
+}
+
 // A local folder that is declared shared has an old copy of the guest's disk at the destination.
 func TestMigrationProvesThatAPoolIsShared(t *testing.T) {
 	for _, cold := range []bool{false, true} {

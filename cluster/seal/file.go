@@ -31,8 +31,8 @@ func Path(clusterID string) (string, error) {
 
 // This advice is added to the error about a damaged key file.
 const (
-	adviceUser   = "put a backup in its place, or remove it and run novaplan takeover, which makes a new one"
-	adviceServer = "copy it again from another server or a backup, to a name beside it first, then rename it"
+	adviceUser   = "put a copy in its place, or remove it and run novaplan takeover, which makes a new one"
+	adviceServer = "copy it again from another server or a saved copy, to a name beside it first, then rename it"
 )
 
 // Load reads a cluster's key, or returns ErrNoKey if there is none. It refuses a file that other users can read.

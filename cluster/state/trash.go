@@ -147,7 +147,7 @@ func (t *transition) purge(c *Purge) *Refusal {
 		if trash, ok := t.Trash.Get(id); ok {
 			t.Trash = t.Trash.Without(id)
 			e := trash.deletionEvent()
-			if len(c.Spared) > 0 {
+			if len(c.Spared) > 0 && t.Level >= LevelIdentity {
 				e.Message += ", except for files that were changed or replaced in the trash: " + strings.Join(c.Spared, ", ")
 			}
 			t.addEvent(e)

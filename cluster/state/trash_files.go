@@ -62,7 +62,8 @@ func (t *transition) identifyTrash(c *IdentifyTrash) *Refusal {
 // renewTrash starts the retention anew for the entries that a failed undelete or revert was to take from the trash. The
 // guest may have worked on them meanwhile, so they lose their identities too.
 func (t *transition) renewTrash(op *Operation) {
-	if t.Level < LevelIdentity || op.Kind != Undelete && op.Kind != Rebuilt || !op.hasStep("define") && !op.hasStep("cut") {
+	mayHaveRun := op.hasStep("define") || op.hasStep("cut")
+	if t.Level < LevelIdentity || op.Kind != Undelete && op.Kind != Rebuilt || !mayHaveRun {
 		return
 	}
 	returning := t.ComesBack()

@@ -72,6 +72,9 @@ func describeEnd(phase Phase) string {
 }
 
 func (t *transition) revoke(c *Revoke) *Refusal {
+	if refused := t.requireLevel(LevelIdentity); c.Resume && refused != nil {
+		return refused
+	}
 	phase := Running
 	if c.Done || c.Resume {
 		phase = Revoking

@@ -112,8 +112,8 @@ func (b *Batch) check(ctx context.Context, f *Target, isGone func(*Target) bool)
 }
 
 // Delete deletes a file of the batch and verifies that it is gone, unless it is in use or no longer the file that was
-// given up. It never sends a deletion for a missing disk, because the call might take effect late, when the file
-// exists.
+// given up. It never sends a deletion for a missing disk or image, because the call might take effect late, when the
+// file exists.
 func (b *Batch) Delete(ctx context.Context, f *Target) error {
 	host, isDisk := f.Through.Host, !IsAuxiliary(f.Name)
 	if isDisk {
@@ -142,7 +142,7 @@ func (b *Batch) lookAgain(ctx context.Context, f *Target) (exists bool, err erro
 	if err := b.check(ctx, f, func(overlay *Target) bool { return b.deleted[overlay] }); err != nil {
 		return false, err
 	}
-	now, err := f.Through.Host.StatFiles(ctx, []string{f.Path()})
+	now, err := b.look.statTargets(ctx, f.Through.Host, f)
 	info, exists := now[f.Path()]
 	if exists && info != b.look.infos[f] && !mutant.ComparePaths {
 		err = fmt.Errorf("%s is %w: something is changing it", f.Path(), ErrInUse)

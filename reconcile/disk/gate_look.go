@@ -19,7 +19,8 @@ type look struct {
 	gate   Gate
 	byName map[string][]*Target
 	byInfo map[hypervisor.FileInfo][]*Target
-	// configDrivesOnly spares the look at backing files, which would make each termination slow.
+	// configDrivesOnly spares the look at backing files and links, which would make each termination slow. A domain
+	// that names a file like a config drive is taken to use it.
 	configDrivesOnly bool
 	ended            time.Time
 
@@ -98,11 +99,7 @@ func (l *look) stat(ctx context.Context, v Viewer, files []*Target) error {
 	if len(files) == 0 {
 		return nil
 	}
-	paths := make([]string, len(files))
-	for i, f := range files {
-		paths[i] = f.Path()
-	}
-	infos, err := v.Host.StatFiles(ctx, paths)
+	infos, err := l.statTargets(ctx, v.Host, files...)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, f := range files {
@@ -111,6 +108,21 @@ func (l *look) stat(ctx context.Context, v Viewer, files []*Target) error {
 		}
 	}
 	return err
+}
+
+// statTargets describes those of the files that exist. Config drives get the zero FileInfo, which takes no scan.
+func (l *look) statTargets(
+	ctx context.Context, h hypervisor.Host, files ...*Target,
+) (map[string]hypervisor.FileInfo, error) {
+	var paths []string
+	infos := map[string]hypervisor.FileInfo{}
+	for _, f := range files {
+		paths, infos[f.Path()] = append(paths, f.Path()), hypervisor.FileInfo{}
+	}
+	if l.configDrivesOnly {
+		return infos, nil
+	}
+	return h.StatFiles(ctx, paths)
 }
 
 // poolsToList returns, by host, the pools to search for overlays. One host lists a shared pool for all.
@@ -156,7 +168,7 @@ func (l *look) findUsers(ctx context.Context, v Viewer, pools []hypervisor.Pool)
 		return l.byName[name] == nil && (l.configDrivesOnly || ownName.MatchString(name))
 	})
 	var infos map[string]hypervisor.FileInfo
-	if len(refs) > 0 && !mutant.ComparePaths {
+	if len(refs) > 0 && !l.configDrivesOnly && !mutant.ComparePaths {
 		paths := make([]string, len(refs))
 		for i, r := range refs {
 			paths[i] = r.path
@@ -188,7 +200,7 @@ func (l *look) noteUsers(v Viewer, refs []reference, infos map[string]hypervisor
 // fileAt returns the file of the batch that a host knows by exactly this path, or nil.
 func (l *look) fileAt(v Viewer, at string) *Target {
 	for _, f := range l.byName[path.Base(at)] {
-		if f.Path() == at && (f.Shared || f.Through.Name == v.Name) {
+		if (f.Path() == at || l.configDrivesOnly) && (f.Shared || f.Through.Name == v.Name) {
 			return f
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
@@ -98,13 +99,38 @@ func (r *Runner) checkNoOverlay(ctx context.Context, recorded, inst *state.Insta
 				return err
 			}
 		}
-		if top := topOverlay(listed[pool], d.Path); top != d.Path {
-			return fmt.Errorf("%w: %s stands on its disk %s, as after an external snapshot. If the guest ran on it, "+
-				"merge it on %s with `qemu-img commit -b %[3]s %[2]s`. Then delete that overlay, and apply again",
+		volumes, err := r.withoutOutdatedOverlays(ctx, inst.Host, listed[pool], d.Path)
+		if err != nil {
+			return err
+		}
+		if top := topOverlay(volumes, d.Path); top != d.Path {
+			return fmt.Errorf("%w: %s stands on its disk %s, as after an external snapshot. If the guest last ran on "+
+				"it, merge it on %s with `qemu-img commit -b %[3]s %[2]s`. Then delete that overlay, and apply again",
 				errOtherDisks, top, d.Path, r.hostName(inst.Host))
 		}
 	}
 	return nil
+}
+
+// withoutOutdatedOverlays omits the overlays of a file that were last written before it. A merged snapshot leaves such
+// an overlay, and merging it again would write old blocks over new ones.
+func (r *Runner) withoutOutdatedOverlays(
+	ctx context.Context, host spec.Address, volumes []hypervisor.Volume, file string,
+) ([]hypervisor.Volume, error) {
+	paths := []string{file}
+	for _, v := range volumes {
+		if v.BackingPath != "" && path.Clean(v.BackingPath) == path.Clean(file) {
+			paths = append(paths, v.Path)
+		}
+	}
+	if len(paths) == 1 {
+		return volumes, nil
+	}
+	infos, err := r.statFiles(ctx, host, paths...)
+	return slices.DeleteFunc(slices.Clone(volumes), func(v hypervisor.Volume) bool {
+		// Taking a snapshot flushes the file just after its overlay was made, so a small lead proves nothing.
+		return slices.Contains(paths[1:], v.Path) && infos[v.Path].Modified+int64(time.Minute) < infos[file].Modified
+	}), err
 }
 
 // topOverlay returns the end of a chain of volumes that stand on a file, or the file itself if none does.

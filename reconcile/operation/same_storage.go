@@ -10,7 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // sameStorageStep proves that the pools which the spec calls shared are one storage. Below a mount point that isn't
@@ -43,29 +45,47 @@ func (r *Runner) sharedPools() map[string]hypervisor.Pool {
 // network file system, a new file decides.
 func checkSameStorage(ctx context.Context, r *Runner) error {
 	pools := r.sharedPools()
-	if len(pools) == 0 || r.isCommitted("moved") {
+	// A revoking migration gets here only to be finished, because its guest has arrived.
+	if len(pools) == 0 || r.isCommitted("moved") || r.op.Phase == state.Revoking {
 		return nil
 	}
 	if err := deleteSharedProbes(ctx, r); err != nil {
 		return err
 	}
 	files := slices.Sorted(maps.Keys(pools))
-	source, dest, err := r.statAtBothEnds(ctx, files)
+	dest, err := r.statFiles(ctx, r.op.To, files...)
 	if err != nil {
 		return err
 	}
-	probed := map[hypervisor.Pool]bool{}
+	source, err := r.statFiles(ctx, r.op.From, files...)
+	if isSilent(err) {
+		return err
+	}
+	proven := map[hypervisor.Pool]bool{}
 	for _, file := range files {
-		there, exists := dest[file]
-		if exists && there == source[file] || probed[pools[file]] {
+		if there, exists := dest[file]; exists && there == source[file] || proven[pools[file]] {
 			continue
 		}
-		probed[pools[file]] = true
-		if same, err := r.probeSharedPool(ctx, pools[file]); err != nil {
+		if err := r.proveShared(ctx, pools[file], file, dest); err != nil {
 			return err
-		} else if same {
-			continue
 		}
+		proven[pools[file]] = true
+	}
+	return nil
+}
+
+// proveShared fails unless the destination sees a new file of the source in a pool. A host whose storage is full or
+// failing must be emptied too, so it is then enough that the guest's writes to file show at the destination, which has
+// seen it as in before.
+func (r *Runner) proveShared(
+	ctx context.Context, pool hypervisor.Pool, file string, before map[string]hypervisor.FileInfo,
+) error {
+	same, err := r.probeSharedPool(ctx, pool)
+	if same && err == nil {
+		return nil
+	}
+	was, exists := before[file]
+	if err == nil {
 		sees := "has another file under the path"
 		if !exists {
 			sees = "doesn't see"
@@ -73,23 +93,23 @@ func checkSameStorage(ctx context.Context, r *Runner) error {
 		return fmt.Errorf("%s %s %s, so %s is not the storage that %s has there: mount it on both, or set "+
 			"shared = false on its pool", r.hostName(r.op.To), sees, file, path.Dir(file), r.hostName(r.op.From))
 	}
-	return nil
+	if exists && !isSilent(err) && r.wait(ctx, probePatience) == nil {
+		if now, _ := r.statFiles(ctx, r.op.To, file); now[file].Modified > was.Modified {
+			return nil
+		}
+	}
+	return fmt.Errorf("it can't be verified that %s and %s see the same %s: %w",
+		r.hostName(r.op.From), r.hostName(r.op.To), file, err)
 }
 
-func (r *Runner) statAtBothEnds(
-	ctx context.Context, files []string,
-) (source, dest map[string]hypervisor.FileInfo, err error) {
-	h, err := r.host(ctx, r.op.From)
-	if err == nil {
-		source, err = h.StatFiles(ctx, files)
+func (r *Runner) statFiles(
+	ctx context.Context, address spec.Address, files ...string,
+) (map[string]hypervisor.FileInfo, error) {
+	h, err := r.host(ctx, address)
+	if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		h, err = r.host(ctx, r.op.To)
-	}
-	if err == nil {
-		dest, err = h.StatFiles(ctx, files)
-	}
-	return source, dest, err
+	return h.StatFiles(ctx, files)
 }
 
 // probeSharedPool reports whether the destination sees a file that the source creates in a pool.

@@ -56,7 +56,7 @@ func (l Labels) action(o *wire.Operation) string {
 		text = "rename"
 	case o.Action == "start" && l.changes[[2]string{o.Instance, "resume"}]: // The guest starts from saved memory.
 		text = "resume"
-	case o.Kind == "keeping", o.Kind == string(state.Rebuilt):
+	case o.Kind == "keeping", o.Kind == "from-image", o.Kind == string(state.Rebuilt):
 		text = o.Action
 	case o.Kind == "evacuate", o.Kind == "rebuild", o.Kind == "undelete", o.Kind == "unshelve",
 		o.Action == string(state.TendBackups):

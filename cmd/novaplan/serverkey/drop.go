@@ -41,14 +41,14 @@ func dropKeys(ctx context.Context, c *cli.Context, file string, key *seal.Key, r
 	}
 	kept := file + ".dropped"
 	if err := seal.WriteFile(kept, key); errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%w: it has keys that were dropped before; put it with the backups, and try again", err)
+		return fmt.Errorf("%w: it has keys that were dropped before; put it with the archives, and try again", err)
 	} else if err != nil {
 		return err
 	}
 	if err := seal.ReplaceFile(file, alone); err != nil {
 		return err
 	}
-	c.Notef("The old keys are in %s, mode 0600: put it with the backups of the record, off the servers.", kept)
+	c.Notef("The old keys are in %s, mode 0600: put it with the archives of the record, off the servers.", kept)
 	return showKeys(c, alone)
 }
 

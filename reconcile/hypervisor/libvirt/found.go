@@ -78,7 +78,7 @@ func (h *host) TryStart(ctx context.Context, id string) error {
 				return err
 			}
 			// A QEMU that is killed leaves the bitmaps of backups inconsistent.
-			return s.rpc.DomainDestroyFlags(dom, golibvirt.DomainDestroyGraceful)
+			return stopCopier(ctx, s.rpc, dom)
 		})
 	}
 	return h.failChange("start domain "+id, err)
