@@ -278,6 +278,12 @@ func TestTerminatedAdoptedGuest(t *testing.T) {
 		blocks := l.spec.Instances
 		l.spec.Instances = nil
 		l.apply()
+		wanted := l.copySpec()
+		p, _, err := l.c.Plan(t.Context(), &wanted,
+			planner.Options{Asks: []planner.Ask{{Action: planner.AskUndelete, Instance: "instance.old1"}}})
+		if err != nil || !strings.Contains(fmt.Sprint(p.Errors), `adopt { uuid = "`+def.UUID+`" }`) {
+			t.Fatalf("without its block: %+v (%v)", p, err)
+		}
 		l.spec.Instances = blocks
 		if p := l.plan(); len(p.Operations) > 0 || !strings.Contains(fmt.Sprint(p.Errors), "novaplan undelete") {
 			t.Fatalf("with its block back: %+v", p)
@@ -292,7 +298,7 @@ func TestTerminatedAdoptedGuest(t *testing.T) {
 		l.spec.Instances = nil
 		l.apply()
 		clone, h := stranger(2), l.world.OpenDirect("kvm1")
-		_, err := h.CreateVolume(t.Context(), l.poolOfFile(clone.Disks[0].Path), hypervisor.VolumeSpec{
+		_, err = h.CreateVolume(t.Context(), l.poolOfFile(clone.Disks[0].Path), hypervisor.VolumeSpec{
 			Name: "old2.qcow2", Format: "qcow2", Bytes: 10 << 30, BackingPath: def.Disks[0].Path, BackingFormat: "qcow2",
 		})
 		l.must(err)

@@ -129,8 +129,12 @@ func reportMissingBlock(given *input.Given, out *draft.Draft, trash *state.Trash
 		out.Fail(m)
 		return
 	}
-	m.Detail = append(m.Detail, fmt.Sprintf("  instance %q {", a.Label()), "    flavor = "+string(was.Flavor),
-		"    image  = "+string(was.Image))
+	m.Detail = append(m.Detail, fmt.Sprintf("  instance %q {", a.Label()), "    flavor = "+string(was.Flavor))
+	if was.Found != nil {
+		m.Detail = append(m.Detail, fmt.Sprintf("    adopt { uuid = %q }", was.UUID))
+	} else if was.Image != "" {
+		m.Detail = append(m.Detail, "    image  = "+string(was.Image))
+	}
 	if p := given.PoolAddress(trash.Pool); p != "" {
 		m.Detail = append(m.Detail, "    pool   = "+string(p))
 	}
