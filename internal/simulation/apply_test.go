@@ -98,8 +98,10 @@ func planAndApprove(
 	return a
 }
 
-// emptyingActions take a guest off a host. An evacuated one boots, and is then paused or suspended as it was before.
-var emptyingActions = []state.Action{state.Migrate, state.RestoreDomain, state.Pause, state.Suspend}
+// emptyingActions take a guest off a host. An evacuated one is then brought to the state that its own stack wants.
+var emptyingActions = []state.Action{
+	state.Migrate, state.RestoreDomain, state.StartUp, state.Pause, state.Suspend, state.Rescue, state.Unrescue,
+}
 
 // checkOwnership checks that a stack's apply works on another's instances only to empty a host.
 func (s *simulation) checkOwnership(part *spec.Spec, plan *planner.Plan) {

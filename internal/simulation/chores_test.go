@@ -28,21 +28,24 @@ func (s *simulation) chores() []func() {
 	isResized := func(in *state.Instance) bool { return in.Kept != nil }
 	return []func(){
 		edit(s.editVolume), edit(s.editVolume), edit(s.editVolume), edit(s.editVolume), edit(s.deleteVolume),
-		edit(s.editPool), edit(s.editNICs), edit(s.editHosts), edit(s.fenceHost), edit(s.resizeRevertibly),
+		edit(s.editPool), edit(s.editNICs), edit(s.editHosts), edit(s.resizeRevertibly),
 		edit(func() string { return pick(s, s.workload.blocks).toggleFlavor() }),
+		func() { edit(s.fenceHost)(); s.restoreFromFencedHost() },
 		edit(s.dropAdopted), edit(s.editAdoptedPool), s.migrateAdopted, s.migrateAdopted,
 		power(spec.Rescued), power(spec.Shelved), power(spec.Stopped), power(spec.Paused), power(spec.Suspended),
 		ask(planner.Ask{Action: planner.AskReboot}), ask(planner.Ask{Action: planner.AskReboot, Hard: true}),
 		ask(planner.Ask{Action: planner.AskMigrate}), ask(planner.Ask{Action: planner.AskMigrate, Cold: true}),
 		ask(planner.Ask{Action: planner.AskMigrate, Cold: true}), ask(planner.Ask{Action: planner.AskRebuild}),
-		ask(planner.Ask{Action: planner.AskSnapshot}), s.discardSnapshot,
+		ask(planner.Ask{Action: planner.AskSnapshot}), s.discardSnapshot, s.restoreSnapshot,
+		ask(planner.Ask{Action: planner.AskStart}), ask(planner.Ask{Action: planner.AskStop}),
 		func() { s.askOfAny(planner.Ask{Action: planner.AskConfirm}, isResized) },
 		func() { s.askOfAny(planner.Ask{Action: planner.AskRevert}, isResized) },
 		s.backUp, s.backUp, s.backUp, s.restoreBackup, s.restoreBackup, s.restoreBackup,
 		func() { s.tendBackup(planner.AskVerifyBackup) }, func() { s.tendBackup(planner.AskDiscardBackup) },
 		s.scanBackups, s.revertReplacement, s.revertReplacement, s.undelete, s.undelete, s.purge,
 		s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient,
-		s.startByHand, s.undefineByHand, s.unstampByHand, s.snapshotByHand, s.cloneDisk, s.cloneDisk, s.shareFolder,
+		s.startByHand, s.undefineByHand, s.unstampByHand, s.snapshotByHand, s.cloneDisk, s.cloneDisk,
+		s.shareFolder, s.shareFolder,
 	}
 }
 
@@ -138,6 +141,20 @@ func (s *simulation) restoreBackup() {
 		a.Disk = pick(s, b.Disks).Name
 	}
 	s.ask(a)
+}
+
+// restoreFromFencedHost restores the newest backup of an instance whose host is fenced.
+func (s *simulation) restoreFromFencedHost() {
+	st := s.newestRecord()
+	s.askOfAny(planner.Ask{Action: planner.AskRestore}, func(in *state.Instance) bool {
+		return in.Host.Short() == s.workload.fenced && !in.Pool.Shared && len(st.BackupsOf(in.UUID)) > 0
+	})
+}
+
+func (s *simulation) restoreSnapshot() {
+	if one := pickFrom(s, s.newestRecord().Snapshots.All(), nil); one != nil {
+		s.ask(planner.Ask{Action: planner.AskRestore, Instance: one.Instance, Snapshot: one.Address.Short()})
+	}
 }
 
 func (s *simulation) tendBackup(action planner.AskAction) {

@@ -180,7 +180,8 @@ func (s *simulation) describeData(data sim.Data) string {
 }
 
 // checkIdleGuests checks the instances without an operation. One that is off must have its data in its recorded disks
-// or, if an outsider has given it an overlay, in those of its definition. Operations that have ended lose their permits.
+// or, if an outsider has added or committed an overlay, in those of its definition. Operations that have ended lose
+// their permits.
 func (s *simulation) checkIdleGuests(truth sim.Truth, st state.State) {
 	busy := busyOwners(st)
 	for _, in := range st.Instances.All() {
@@ -190,7 +191,7 @@ func (s *simulation) checkIdleGuests(truth sim.Truth, st state.State) {
 		views := s.viewRecordedDisks(in)
 		i := slices.IndexFunc(truth.Domains, func(d sim.DomainTruth) bool {
 			return d.UUID == in.UUID && (d.Power.Active() || d.Host == in.Host.Short() && s.isCurrent(d) &&
-				slices.ContainsFunc(d.Sees, s.isOverlayOfOutsider))
+				slices.ContainsFunc(slices.Concat(d.Sees, views), s.isOverlayOfOutsider))
 		})
 		if i >= 0 {
 			views = truth.Domains[i].Sees

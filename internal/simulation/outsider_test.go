@@ -255,13 +255,12 @@ func (s *simulation) rereadClones() {
 	}
 }
 
-// shareFolder puts legacyFolder on shared storage once the trash has an old copy in it, and says so in the spec. It
-// waits until nothing works on the files there.
+// shareFolder puts legacyFolder on shared storage once the trash has an old copy in it, and says so in the spec.
 func (s *simulation) shareFolder() {
 	w, st := s.workload.storage, s.newestRecord()
 	isOldCopy := func(t *state.Trash) bool { return t.ID != t.UUID && t.Pool.Path == legacyFolder }
 	if w.vmsShared || s.mayBeDeletedLate(legacyFolder) || pickFrom(s, st.Trash.All(), isOldCopy) == nil ||
-		pickFrom(s, st.Instances.All(), func(in *state.Instance) bool { return in.Found != nil && !s.isIdle(in) }) != nil {
+		slices.ContainsFunc(w.legacy, s.isUnclearWhereItIs) {
 		return
 	}
 	s.log("somebody moves %s to shared storage", legacyFolder)
@@ -274,6 +273,16 @@ func (s *simulation) shareFolder() {
 	s.world.ShareFolder(legacyFolder)
 	w.vmsShared = true
 	s.counts.Outsiders++
+}
+
+// isUnclearWhereItIs reports whether an outsider can't tell a guest's disks from their old copies, because it is being
+// worked on or has no domain.
+func (s *simulation) isUnclearWhereItIs(g *legacyGuest) bool {
+	st := s.newestRecord()
+	in, recorded := st.Instances.Get(string(g.address()))
+	_, trashed := st.Trash.Get(g.uuid)
+	_, defined := findDomain(s.world.Truth(), g.uuid)
+	return recorded && !s.isIdle(in) || !defined && (recorded || trashed || g.forgotten)
 }
 
 // noteDeletion notes that a member sends a call that deletes a file.

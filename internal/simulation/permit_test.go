@@ -52,7 +52,7 @@ func (s *simulation) notePermits(st state.State) {
 // last resize that kept copies.
 func (s *simulation) findTakenBack(revert *permit) (id string) {
 	if revert.op.Kind == state.Rebuilt {
-		return s.ledger.trashedBy[revert.op.Trash]
+		return s.ledger.trashedBy[revert.op.RevertedTrash()[0]]
 	}
 	for _, p := range s.content.permits {
 		if p.guest == revert.guest && p.op.Kind == state.Keeping && p.op.Phase == state.Done &&
@@ -82,7 +82,7 @@ func (s *simulation) promise(p *permit, id diskID) func(sim.Data) bool {
 			return s.content.trashed[p.source][data] && disk.had(data, time.Time{}, time.Now())
 		}
 		if from := s.content.permits[p.source]; id.name == string(hypervisor.DiskRoot) ||
-			from != nil && from.before[id] != nil && revertsWholeRestores {
+			from != nil && from.before[id] != nil {
 			return wasTrashed
 		}
 	case op.Action == state.Revert && own:
@@ -100,9 +100,9 @@ func (s *simulation) promiseOfSnapshot(snapshot *state.DiskSnapshot, id diskID) 
 	}
 	return func(data sim.Data) bool {
 		for _, p := range s.content.permits {
-			if op := p.op; op.Action == state.TakeSnapshot && op.Phase == state.Done &&
+			if op := p.op; op.Snapshot != nil && op.Phase == state.Done &&
 				!snapshot.At.Before(op.Started) && !snapshot.At.After(op.Ended) &&
-				s.content.disks[diskID{p.guest, id.name}].had(data, op.Started, op.Ended) && p.guest == id.owner {
+				s.content.disks[diskID{p.guest, id.name}].had(data, op.Started, op.Ended) {
 				return true
 			}
 		}
@@ -213,5 +213,3 @@ func (s *simulation) closePermits(guest string, disks []diskID) {
 		p.closed = p.op.Phase.Final()
 	}
 }
-
-const revertsWholeRestores = false

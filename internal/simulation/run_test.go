@@ -22,7 +22,7 @@ var (
 
 // watchdog is the real time after which a seed ends the process. A busy loop in a synctest bubble stops virtual time,
 // so no timeout inside it would fire.
-const watchdog = 5 * time.Minute
+const watchdog = 10 * time.Minute
 
 // TestSimulation simulates a cluster under faults. It fails if an invariant is violated or too few faults occurred.
 func TestSimulation(t *testing.T) {

@@ -27,6 +27,7 @@ type volume struct {
 	wanted bool
 	size   spec.MiB
 	pool   spec.Address
+	image  spec.Address // that it is filled from, if any
 }
 
 func (v *volume) address() spec.Address { return spec.NewAddress("volume", v.name).In(v.of.tenant) }
@@ -58,7 +59,7 @@ func (w *workload) addStorage() {
 	w.storage = &storage{volumes: []*volume{
 		{name: "data", of: db, wanted: true, size: 1024, pool: "pool.local"},
 		{name: "logs", of: db, wanted: true, size: 1024, pool: "pool.share"},
-		{name: "files", of: app, wanted: true, size: 1024, pool: "pool.share"},
+		{name: "files", of: app, wanted: true, size: 1024, pool: "pool.share", image: "image.debian"},
 	}, backup: &spec.Backup{Interval: time.Hour, Keep: 2, Folder: "legacy"}}
 }
 
@@ -102,8 +103,9 @@ func (v *volume) addTo(s *spec.Spec) {
 	if !v.wanted {
 		return
 	}
-	s.Volumes = append(s.Volumes,
-		spec.Volume{Address: v.address(), Name: v.name, Size: v.size, Pool: v.pool, TrashRetention: retention})
+	s.Volumes = append(s.Volumes, spec.Volume{
+		Address: v.address(), Name: v.name, Size: v.size, Pool: v.pool, Image: v.image, TrashRetention: retention,
+	})
 	holder := v.of.address(v.of.name).Index(max(v.holder, 0))
 	if i := slices.IndexFunc(s.Instances, func(in spec.Instance) bool { return in.Address == holder }); i >= 0 &&
 		v.holder >= 0 {

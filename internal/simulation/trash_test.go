@@ -54,7 +54,9 @@ func (s *simulation) checkDeletions(truth sim.Truth, st state.State) {
 	came := map[string]bool{}
 	for _, op := range st.Operations.All() {
 		if op.Kind == state.Rebuilt {
-			came[op.Trash] = true
+			for _, id := range op.RevertedTrash() {
+				came[id] = true
+			}
 		}
 	}
 	for _, d := range truth.Deletions[s.ledger.deletions:] {
