@@ -76,6 +76,11 @@ test-hosts: install-releases ## conformance and mixed fleets on every kind of la
 	NOVAPLAN_TEST_BACKPORTS=1 go test -tags lab -count 1 -p 1 -parallel 1 -vet=off -timeout 45m \
 	  -run 'HostsThatDiffer|MixedFleet' ./reconcile/hypervisor/libvirt ./internal/e2e
 
+.PHONY: test-kills
+KILLS ?= .
+test-kills: install-lab ## kills each operation on disks in each step and compares content, or only KILLS=cold/define; needs root
+	NOVAPLAN_TEST_KILLS=1 go test -tags lab -count 1 -v -parallel 3 -vet=off -timeout 3h -run 'TestKillMatrix/$(KILLS)' ./internal/e2e
+
 check: vet lint check-web ## format, vet, staticcheck; types and lint of the page's scripts
 
 vet:
