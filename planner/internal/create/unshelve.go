@@ -14,6 +14,7 @@ import (
 func (c *Creator) unshelve(inst *fleet.Instance) {
 	in, s := inst.Want, inst.Shelved
 	q := c.picker.MoveRequest(inst)
+	q.Volumes = c.volumes.Needs(in) // Unlike a migration, an unshelve takes no local volume along.
 	q.Tried = c.given.Failures(in.Address, state.Create).Tried
 	at := c.picker.Choose(q)
 	if at < 0 {
