@@ -291,6 +291,9 @@ func (s *simulation) dataInUse(truth sim.Truth, st state.State) map[sim.Data]boo
 	}
 	for _, in := range st.Instances.All() {
 		s.readFiles(used, in.Host.Short(), in.Disks...)
+		if in.Kept != nil { // The guest writes to these in a revert, which may then be undone.
+			s.readFiles(used, in.Host.Short(), in.Kept.Disks...)
+		}
 	}
 	for _, v := range st.Volumes.All() {
 		s.readFiles(used, v.Host.Short(), state.Disk{Path: v.Path})

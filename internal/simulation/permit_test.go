@@ -87,10 +87,23 @@ func (s *simulation) promise(p *permit, id diskID) func(sim.Data) bool {
 		}
 	case op.Action == state.Revert && own:
 		if resize := s.content.permits[p.source]; resize != nil {
-			return func(data sim.Data) bool { return disk.had(data, resize.op.Started, resize.op.Ended) }
+			return func(data sim.Data) bool {
+				return disk.had(data, resize.op.Started, resize.op.Ended) || s.wasWrittenInUndoneRevert(p, id, data)
+			}
 		}
 	}
 	return nil
+}
+
+// wasWrittenInUndoneRevert reports whether the data is what an earlier revert of the same resize left in the kept copy.
+func (s *simulation) wasWrittenInUndoneRevert(revert *permit, id diskID, data sim.Data) bool {
+	for _, p := range s.content.permits {
+		if p != revert && p.op.Action == state.Revert && p.source == revert.source &&
+			slices.ContainsFunc(p.entered[id], func(b *branch) bool { return b.data == data }) {
+			return true
+		}
+	}
+	return false
 }
 
 // promiseOfSnapshot is promise for a return to a snapshot: what the root disk held while that was taken.
