@@ -225,6 +225,29 @@ func TestGuestGoesOffWhileItsDisksMove(t *testing.T) {
 	}
 }
 
+// TestGuestGoesOffWhileItsConfigDriveMoves: both files are the same, so nobody has to tell which is current.
+func TestGuestGoesOffWhileItsConfigDriveMoves(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.spec.Pools = append(l.spec.Pools,
+			spec.Pool{Address: "pool.other", Name: "other", Type: spec.PoolDir, Path: "/srv/other"})
+		l.wantInstances(1)
+		l.applyOnFirst()
+		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "PivotDisk", Times: 1}) // That of the root disk passes.
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "PivotDisk", Err: hypervisor.ErrUnknown})
+		l.spec.Instances[0].Pool = "pool.other"
+		l.apply()
+		l.world.ClearFaults("*")
+		guest := l.world.Truth().Domains[0]
+		if !strings.HasPrefix(guest.Disks[0], "/srv/other") || strings.HasPrefix(guest.Disks[1], "/srv/other") {
+			t.Fatalf("it has %v", guest.Disks)
+		}
+		l.must(l.world.OpenDirect("kvm1").DestroyDomain(t.Context(), guest.UUID))
+		time.Sleep(time.Hour)
+		l.apply()
+		l.checkPlanEmpty()
+	})
+}
+
 // TestHostDiesWhileDisksMove: the evacuated guest gets the files that it was last writing to.
 func TestHostDiesWhileDisksMove(t *testing.T) {
 	for step, folder := range map[string]string{"decided": "/srv/vms", "stamp": "/srv/other"} {

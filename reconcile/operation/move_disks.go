@@ -157,7 +157,7 @@ func (r *Runner) bringCopyInStep(ctx context.Context, i int, active bool) error 
 		return err
 	}
 	if !active || !c.mirrored || !r.isCommitted(fileStep(stepMadePrefix, i, c.token)) || r.mayHaveUsed(c) {
-		if c.mirrored && r.mayHaveUsed(c) {
+		if c.takesWrites() && r.mayHaveUsed(c) {
 			r.warn(fmt.Sprintf("%s was started on %s again, and may have written to %s before, which goes to the trash",
 				r.inst.Address, old.Path, c.Path))
 		}

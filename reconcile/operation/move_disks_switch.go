@@ -43,7 +43,7 @@ func (r *Runner) advanceSwitch(ctx context.Context, i int, d *hypervisor.Domain)
 	case r.op.Instance != "" && !slices.Contains(d.Disks, r.inst.Disks[i].Path):
 		return false, fmt.Errorf("%w: domain %s has neither %s nor its copy %s: give it the one that is current",
 			ErrFrozen, d.Name, r.inst.Disks[i].Path, c.Path)
-	case !d.Power.Active() && told && c.mirrored && !switched:
+	case !d.Power.Active() && told && c.takesWrites() && !switched:
 		return false, fmt.Errorf("%w: %s went off while it changed from %s to %s: if the second was written last, "+
 			"put it into domain %s with `virsh edit`; otherwise start that domain by hand",
 			ErrFrozen, r.inst.Address, r.inst.Disks[i].Path, c.Path, d.Name)
@@ -65,6 +65,9 @@ func (r *Runner) advanceSwitch(ctx context.Context, i int, d *hypervisor.Domain)
 	}
 	return false, r.pivot(ctx, i, c)
 }
+
+// takesWrites reports whether a copy is a mirror that may get ahead of its disk. No guest writes to a config drive.
+func (c poolCopy) takesWrites() bool { return c.mirrored && c.Role != string(hypervisor.DiskConfig) }
 
 // mirrorEnded, followed by a token, is in Runner.begun once the host has said that it has no such mirror.
 const mirrorEnded = "ended "
@@ -96,7 +99,7 @@ func (r *Runner) switchStopped(ctx context.Context, d *hypervisor.Domain) error 
 		case r.op.Instance != "" && !slices.Contains(d.Disks, r.inst.Disks[i].Path):
 			continue
 		case r.isCommitted(stepSwitchedPrefix + c.token):
-		case c.mirrored && r.mayHaveUsed(c): // advanceSwitch freezes when it comes to this disk.
+		case c.takesWrites() && r.mayHaveUsed(c): // advanceSwitch freezes when it comes to this disk.
 			continue
 		default:
 			if err := r.bringCopyInStep(ctx, i, false); err != nil {
