@@ -251,6 +251,8 @@ var attributeEdits = map[string]attributeEdit{
 
 	"volume.name": add("volume",
 		`name = "other"`).but("the guest knows it by a serial that was made when it was attached"),
+	"volume.image":           add("volume", "image = image.j"),
+	"volume.disk":            add("volume", "image = image.j\ndisk = 1"),
 	"volume.size":            swap("size = \"10GiB\"\n  # volume", "size = \"20GiB\""),
 	"volume.pool":            add("volume", `pool = pool.p`).but("it is the only pool"),
 	"volume.trash_retention": add("volume", `trash_retention = "48h"`).but("the record takes it over"),

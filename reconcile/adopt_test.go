@@ -309,6 +309,7 @@ func TestTerminatedAdoptedGuest(t *testing.T) {
 			t.Fatalf("with a clone on its disk: %v", err)
 		}
 		l.must(h.UndefineDomain(t.Context(), clone.UUID))
+		l.must(h.DeleteVolume(t.Context(), l.poolOfFile(clone.Disks[0].Path), "old2.qcow2"))
 		l.passDays(1)
 		if l.fileIsThere(def.Disks[0].Path) || l.fileIsThere(def.Disks[1].Path) || !l.fileIsThere(def.Disks[2].Path) {
 			t.Errorf("its disks must be gone and the ISO file kept: %+v", l.world.Truth().Disks)

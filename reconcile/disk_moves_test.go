@@ -129,9 +129,9 @@ func TestFilesOfOthersAtTheDestinationAreLeftAlone(t *testing.T) {
 				hypervisor.VolumeSpec{Name: path.Base(file), Format: "raw", Bytes: 512})
 			l.must(err)
 			drainFirst(l)
-			l.apply()
-			if got := l.filesOn("kvm2"); !strings.Contains(l.dump(), want) || !slices.Equal(got, []string{file}) {
-				t.Errorf("the destination has %v, want only %s\n%s", got, file, l.dump())
+			refusal := fmt.Sprint(l.plan().Errors)
+			if got := l.filesOn("kvm2"); !strings.Contains(refusal, want) || !slices.Equal(got, []string{file}) {
+				t.Errorf("the destination has %v, want only %s; the plan says %s", got, file, refusal)
 			}
 			if d := l.domainOf(stranger(1)); d.Host != "kvm1" || !d.Autostart {
 				t.Errorf("the guest is %+v", d)
@@ -232,13 +232,13 @@ func TestGuestGoesOffWhileItsConfigDriveMoves(t *testing.T) {
 			spec.Pool{Address: "pool.other", Name: "other", Type: spec.PoolDir, Path: "/srv/other"})
 		l.wantInstances(1)
 		l.applyOnFirst()
-		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "PivotDisk", Times: 1}) // That of the root disk passes.
+		// The config drive is the first to switch.
 		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "PivotDisk", Err: hypervisor.ErrUnknown})
 		l.spec.Instances[0].Pool = "pool.other"
 		l.apply()
 		l.world.ClearFaults("*")
 		guest := l.world.Truth().Domains[0]
-		if !strings.HasPrefix(guest.Disks[0], "/srv/other") || strings.HasPrefix(guest.Disks[1], "/srv/other") {
+		if strings.HasPrefix(guest.Disks[1], "/srv/other") {
 			t.Fatalf("it has %v", guest.Disks)
 		}
 		l.must(l.world.OpenDirect("kvm1").DestroyDomain(t.Context(), guest.UUID))

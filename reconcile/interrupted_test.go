@@ -249,6 +249,48 @@ func TestOutdatedOverlayDoesNotStopAnEvacuation(t *testing.T) {
 	})
 }
 
+func TestSavedMemoryOfAnEvacuatedGuestIsRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, true)
+		l.startController()
+		defer l.kill()
+		l.wantInstances(1)
+		l.applyOnFirst()
+		l.setPower(spec.Suspended)
+		l.apply()
+		l.killHost(1)
+		l.apply()
+		l.world.SetCondition("kvm1", sim.Up)
+		l.passDays(1)
+		if all := l.world.Truth().Domains; len(all) != 1 || all[0].Host != "kvm2" {
+			t.Errorf("the domains are %+v", all)
+		}
+	})
+}
+
+func TestEvacuationEndsAlthoughItsSourceIsBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, true)
+		l.startController()
+		defer func() { l.kill() }()
+		l.wantInstances(1)
+		l.applyOnFirst()
+		l.killHost(1)
+		l.interruptBefore("verify")
+		l.world.SetCondition("kvm1", sim.Up)
+		heal := l.world.Inject(sim.Fault{Kind: sim.Drop, Host: "kvm1", Method: "UndefineDomain"})
+		l.setMode(1, spec.ModeActive)
+		l.startController()
+		l.approve()
+		time.Sleep(10 * time.Minute)
+		heal()
+		time.Sleep(time.Hour)
+		if _, host := l.vm(0); host != 2 || l.rec.State().OpenOperations() > 0 || l.runningTotal() != 1 {
+			t.Error(l.dump())
+		}
+	})
+}
+
 // A local folder that is declared shared has an old copy of the guest's disk at the destination.
 func TestMigrationProvesThatAPoolIsShared(t *testing.T) {
 	for _, cold := range []bool{false, true} {

@@ -113,13 +113,16 @@ func (s *domainSweep) address(d *planner.Domain) spec.Address {
 
 // isStale reports whether a domain on a host is known to be a stale definition.
 func (s *domainSweep) isStale(host spec.Address, d *planner.Domain) bool {
-	if d.Cluster != s.st.ClusterID || d.Power != planner.PowerOff || s.st.Busy(s.address(d)) != nil {
+	// A guest that was evacuated while it was suspended has left its memory too, which is older than its disks.
+	inactive := d.Power == planner.PowerOff || d.Power == planner.PowerSaved
+	if d.Cluster != s.st.ClusterID || !inactive || s.st.Busy(s.address(d)) != nil {
 		return false
 	}
 	if inst := s.recorded[d.UUID]; inst != nil {
 		// A domain of the same generation was left by an abandoned migration that preceded the successful one.
 		given := d.Generation == inst.Generation || planner.LeftByAbandonedMigration(s.st, inst, host, d.Generation)
-		stale := d.Generation < inst.Generation || given && hasDomain(s.seen, inst.Host, inst.UUID)
+		stale := d.Generation < inst.Generation ||
+			given && d.Power == planner.PowerOff && hasDomain(s.seen, inst.Host, inst.UUID)
 		return stale && inst.Host != host && inst.Phase == state.Active
 	}
 	if generation, ok := s.archived[d.UUID]; ok {
@@ -145,7 +148,7 @@ func (c *Controller) undefineStale(
 	if err != nil {
 		return err
 	}
-	if d.Power != hypervisor.PowerOff || d.Stamp == nil || d.Stamp.Cluster != st.ClusterID ||
+	if string(d.Power) != string(seen.Power) || d.Stamp == nil || d.Stamp.Cluster != st.ClusterID ||
 		d.Stamp.Generation != seen.Generation ||
 		c.rec.State().Busy(instance) != nil {
 		return nil

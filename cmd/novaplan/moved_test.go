@@ -1,10 +1,10 @@
 package main
 
 import (
-	"context"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -47,12 +47,17 @@ func TestEveryCommandSaysThatTheFleetMoved(t *testing.T) {
 		t.Setenv(name, home)
 	}
 	t.Chdir(fleet)
+	self, err := os.FindProcess(os.Getpid())
+	if err != nil {
+		t.Fatal(err)
+	}
 	novaplan := func(args ...string) (code int, stdout, stderr string) {
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
 		var out strings.Builder
-		errs := &interrupter{at: server, interrupt: cancel} // watch would try again for ever.
-		code = run(ctx, args, &cli.Context{In: strings.NewReader(""), Out: &out, Err: errs})
+		errs := &interrupter{at: server, interrupt: func() {}}
+		if args[0] == "watch" { // It would try again for ever.
+			errs.interrupt = sync.OnceFunc(func() { _ = self.Signal(os.Interrupt) })
+		}
+		code = run(t.Context(), args, &cli.Context{In: strings.NewReader(""), Out: &out, Err: errs})
 		return code, out.String(), errs.said.String()
 	}
 	if err := os.WriteFile("fleet.np.hcl", []byte(movedSpec), 0o600); err != nil {

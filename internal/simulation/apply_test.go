@@ -98,9 +98,10 @@ func planAndApprove(
 	return a
 }
 
-// emptyingActions take a guest off a host. An evacuated one is then brought to the state that its own stack wants.
+// emptyingActions take a guest off a host. An evacuated one is then brought to the state and size that its own stack wants.
 var emptyingActions = []state.Action{
 	state.Migrate, state.RestoreDomain, state.StartUp, state.Pause, state.Suspend, state.Rescue, state.Unrescue,
+	state.Resize,
 }
 
 // checkOwnership checks that a stack's apply works on another's instances only to empty a host.

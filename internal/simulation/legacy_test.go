@@ -15,6 +15,9 @@ import (
 // legacyGuests is how many guests that were made by hand exist at a time.
 const legacyGuests = 2
 
+// legacyMiB is the memory of those guests, which their blocks name.
+const legacyMiB = 512
+
 // defineLegacyGuest defines a guest by hand, with a qcow2 and a raw disk, and gives it a block.
 func (s *simulation) defineLegacyGuest() *legacyGuest {
 	w, host := s.workload.storage, hostName(s.random.IntN(hostCount))
@@ -62,6 +65,10 @@ func (s *simulation) followLegacyGuests() {
 			g.power = spec.Running
 		} else if g.wanted, g.power, g.pool = g.wanted && defined, spec.Stopped, ""; d.Power.Active() {
 			g.power = spec.Running
+		}
+		if defined && d.Stamp == nil && d.Definition.MemoryMiB != legacyMiB { // It was given back with an edit.
+			d.Definition.MemoryMiB = legacyMiB
+			_ = s.world.OpenDirect(d.Host).DefineDomain(context.Background(), d.Definition)
 		}
 	}
 }

@@ -97,8 +97,14 @@ func hasLeftFencedSource(ctx context.Context, r *Runner) (bool, error) {
 	return err == nil && d == nil, err
 }
 
+// leaveFencedSource removes the source's definition. Once the guest runs at the destination, that is right even if the
+// source is no longer fenced.
 func leaveFencedSource(ctx context.Context, r *Runner) error {
-	if err := r.checkSourceFenced(ctx); err != nil {
+	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
+	if err == nil && (d == nil || !d.Power.Active()) {
+		err = r.checkSourceFenced(ctx)
+	}
+	if err != nil {
 		return err
 	}
 	if err := r.undefineDomain(ctx, r.op.From); err != nil && !isUnanswered(err) {

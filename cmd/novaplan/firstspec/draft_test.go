@@ -104,6 +104,12 @@ func (h *host) InspectDomain(_ context.Context, uuid string) (hypervisor.Found, 
 	return found, err
 }
 
+func (h *host) SampleFile(context.Context, string) (string, error) { return "", hypervisor.ErrNotFound }
+
+func (h *host) CheckArrival(context.Context, hypervisor.Arrival) ([]hypervisor.Obstacle, error) {
+	return nil, nil
+}
+
 func look(t *testing.T, hosts ...*host) *discover.Fleet {
 	d := driver{}
 	var targets []hypervisor.Target
