@@ -61,14 +61,29 @@ func (s *simulation) followLegacyGuests() {
 	truth, st := s.world.Truth(), s.newestRecord()
 	for _, g := range s.workload.storage.legacy {
 		d, defined := findDomain(truth, g.uuid)
-		if _, recorded := st.Instances.Get(string(g.address())); recorded {
+		if _, g.recorded = st.Instances.Get(string(g.address())); g.recorded {
 			g.power = spec.Running
 		} else if g.wanted, g.power, g.pool = g.wanted && defined, spec.Stopped, ""; d.Power.Active() {
 			g.power = spec.Running
 		}
+		if !g.recorded {
+			s.undefineLeftovers(truth, g)
+		}
 		if defined && d.Stamp == nil && d.Definition.MemoryMiB != legacyMiB { // It was given back with an edit.
 			d.Definition.MemoryMiB = legacyMiB
 			_ = s.world.OpenDirect(d.Host).DefineDomain(context.Background(), d.Definition)
+		}
+	}
+}
+
+// undefineLeftovers removes, as a plan asks, the definition that a host has kept which was dead when the guest was given
+// back on another.
+func (s *simulation) undefineLeftovers(truth sim.Truth, g *legacyGuest) {
+	isGivenBack := func(d sim.DomainTruth) bool { return d.UUID == g.uuid && d.Stamp == nil }
+	for _, d := range truth.Domains {
+		if s.healed && d.UUID == g.uuid && d.Stamp != nil && slices.ContainsFunc(truth.Domains, isGivenBack) {
+			err := s.world.OpenDirect(d.Host).UndefineDomain(context.Background(), d.UUID)
+			s.log("the operator undefines %s on %s: %v", d.Name, d.Host, err)
 		}
 	}
 }

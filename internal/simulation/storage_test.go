@@ -36,7 +36,8 @@ func (v *volume) address() spec.Address { return spec.NewAddress("volume", v.nam
 type legacyGuest struct {
 	name, uuid string
 	wanted     bool // it has a block
-	forgotten  bool // it has a removed block
+	forgotten  bool // it has a removed block, for as long as it is recorded
+	recorded   bool
 	power      spec.Power
 	pool       spec.Address
 }
@@ -114,7 +115,7 @@ func (v *volume) addTo(s *spec.Spec) {
 }
 
 func (g *legacyGuest) addTo(s *spec.Spec, backup *spec.Backup) {
-	if g.forgotten {
+	if g.forgotten && g.recorded {
 		s.Removed = append(s.Removed, spec.Removed{From: g.address()})
 	}
 	if g.wanted {

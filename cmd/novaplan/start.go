@@ -20,12 +20,3 @@ A suspended or paused guest is resumed.` + powerLong
   novaplan start 'instance.web[2]' -auto-approve`
 	return cmd
 }
-
-func newStop(c *cli.Context) *cobra.Command {
-	cmd := newOneOff(c, "stop ADDRESS...", "Shut guests down, and say so in the folder", func(*wire.Ask) {})
-	cmd.Long = `Stop shuts guests down. One that doesn't shut down within its shutdown_timeout has its power cut.` +
-		powerLong
-	cmd.Example = `  novaplan stop instance.mail
-  novaplan stop 'instance.web[2]' -auto-approve`
-	return cmd
-}

@@ -1,0 +1,17 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+)
+
+func newStop(c *cli.Context) *cobra.Command {
+	cmd := newOneOff(c, "stop ADDRESS...", "Shut guests down, and say so in the folder", func(*wire.Ask) {})
+	cmd.Long = `Stop shuts guests down. One that doesn't shut down within its shutdown_timeout has its power cut.` +
+		powerLong
+	cmd.Example = `  novaplan stop instance.mail
+  novaplan stop 'instance.web[2]' -auto-approve`
+	return cmd
+}
