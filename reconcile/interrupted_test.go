@@ -224,6 +224,28 @@ func TestResumedShelveKeepsTheNewestWrites(t *testing.T) {
 	})
 }
 
+// The first copy breaks, and its deletion arrives after its retry, a restart of the controller and the second copy.
+func TestLateDeletionMissesTheNextCopy(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		def := strangerWithOneDisk()
+		l.wantAdopted(def)
+		l.apply()
+		written := l.workByHand("kvm1", def.UUID, 7)
+		l.world.Inject(sim.Fault{Kind: sim.Drop, Method: "DownloadVolume", Times: 1})
+		l.world.Inject(sim.Fault{Kind: sim.Late, Method: "DeleteVolume", After: 30 * time.Minute, Times: 1})
+		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DownloadVolume", After: 15 * time.Minute, Times: 1})
+		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.old1", Cold: true})(l)
+		l.approve()
+		time.Sleep(5 * time.Minute)
+		l.kill()
+		l.resumeWork()
+		l.checkGuestSees("instance.old1", written)
+		if in := l.instanceOf(def); in.Host != "host.kvm2" || l.world.TriggeredFaults()[sim.Late] != 1 {
+			t.Errorf("the faults were %v\n%s", l.world.TriggeredFaults(), l.dump())
+		}
+	})
+}
+
 // An overlay that a merged snapshot has left is no reason to keep a guest from another host.
 func TestOutdatedOverlayDoesNotStopAnEvacuation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

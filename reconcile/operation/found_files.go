@@ -27,6 +27,10 @@ const (
 	stepReleasedPrefix = "released " // its file is gone or was never made: one of that name is somebody else's
 )
 
+// stepDoubtedPrefix is followed by the path of a file at the destination, before its deletion is sent a second time.
+// One of the two calls may then arrive when another file has that name.
+const stepDoubtedPrefix = "doubted "
+
 func fileStep(prefix string, i int, token string) string {
 	return prefix + strconv.Itoa(i) + " " + token
 }
@@ -57,8 +61,21 @@ func (r *Runner) checkDestName(ctx context.Context, d state.Disk) (free bool, er
 			"or, if %s sees the same storage, declare that folder as a pool with shared = true",
 			r.hostName(r.op.To), d.Path, r.hostName(r.op.From))
 	}
-	_, doubted := r.env.doubted.Load(fileKey{r.op.To, d.Path})
-	return !doubted, err
+	return !r.isDoubted(d.Path), err
+}
+
+// isDoubted reports whether a deletion of a file may still arrive at the destination. The record knows that of
+// migrations, for as long as it keeps them.
+func (r *Runner) isDoubted(file string) bool {
+	if _, doubted := r.env.doubted.Load(fileKey{r.op.To, file}); doubted {
+		return true
+	}
+	for _, op := range r.env.Record.State().Operations.All() {
+		if op.To == r.op.To && slices.Contains(op.Steps, stepDoubtedPrefix+file) {
+			return true
+		}
+	}
+	return false
 }
 
 // rivalsFor returns the other migrations under way that bring a disk with the path of d to the destination, each with
@@ -166,9 +183,18 @@ func (r *Runner) deleteNamesake(ctx context.Context, i int, token string) error 
 		v.BackingPath != "") {
 		return nil
 	}
-	if dropping := fileStep(stepDroppingPrefix, i, token); r.isCommitted(dropping) || r.op.Phase == state.Revoking {
+	switch dropping := fileStep(stepDroppingPrefix, i, token); {
+	case r.op.Phase == state.Revoking && !d.Borrowed && r.env.Record.State().Level >= state.LevelIdentity:
+		return r.trashFile(ctx, at, v, "its migration was given up") // No step can be committed about a deletion.
+	case r.op.Phase == state.Revoking:
 		r.env.DoubtName(r.op.To, d.Path)
-	} else if err := r.commitStep(ctx, dropping); err != nil {
+	case r.isCommitted(dropping):
+		r.env.DoubtName(r.op.To, d.Path)
+		err = r.commitOnce(ctx, stepDoubtedPrefix+d.Path)
+	default:
+		err = r.commitStep(ctx, dropping)
+	}
+	if err != nil {
 		return err
 	}
 	if err := r.deleteFile(ctx, at.host, at.pool, at.name); err != nil {
