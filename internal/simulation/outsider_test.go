@@ -100,7 +100,7 @@ func (s *simulation) isIdle(in *state.Instance) bool {
 // undefineByHand removes the domain of an idle instance, and leaves its disks.
 func (s *simulation) undefineByHand() {
 	d, ok := s.pickDomain(func(in *state.Instance, d sim.DomainTruth) bool {
-		return s.isIdle(in) && !d.Migrating && in.Address.Tenant() != clientStack &&
+		return s.isIdle(in) && !d.Migrating && d.Stamp != nil && in.Address.Tenant() != clientStack &&
 			!slices.ContainsFunc(d.Sees, s.isOverlayOfOutsider) // Only the definition names that.
 	})
 	if !ok {

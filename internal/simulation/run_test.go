@@ -16,8 +16,9 @@ import (
 )
 
 var (
-	firstSeed = flag.Uint64("seed", 0, "the first seed; 0: NOVAPLAN_SIM_SEED, or 1")
-	hours     = flag.Float64("hours", 0, "cluster-hours to simulate, a seed for each; 0: half of one")
+	firstSeed  = flag.Uint64("seed", 0, "the first seed; 0: NOVAPLAN_SIM_SEED, or 1")
+	hours      = flag.Float64("hours", 0, "cluster-hours to simulate, a seed for each; 0: half of one")
+	withChores = flag.Bool("chores", true, "false leaves out volumes, backups, adopted guests, clients and outsiders")
 )
 
 // watchdog is the real time after which a seed ends the process. A busy loop in a synctest bubble stops virtual time,

@@ -99,7 +99,9 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 	if seed%2 == 0 {
 		s.workload.divide()
 	}
-	s.chorePercent = []int{25, 50, 75, 0}[seed%4]
+	if *withChores {
+		s.chorePercent = []int{25, 50, 75, 0}[seed%4]
+	}
 	members := 3
 	if seed%5 == 4 {
 		members = 5
