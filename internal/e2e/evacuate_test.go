@@ -110,5 +110,6 @@ instance "web" {
 	// A guest that powers off stays off if its block says so.
 	off := f.instance("instance.web")
 	f.lab.Virsh(off.HostName, "destroy", off.Domain)
-	f.settled()
+	f.run("plan", "-detailed-exitcode").ok().says("No changes, but not every guest is as the spec says",
+		"instance.web should run, but is off")
 }
