@@ -57,6 +57,9 @@ func (t *transition) restore(c *Restore) *Refusal {
 		}
 		t.dropStaleShelved(&in)
 		t.setInstance(&in)
+		if t.Level >= LevelIdentity { // The record may have missed a detach.
+			t.releaseVolumes(in.Address)
+		}
 		t.recordAttachedVolumes(&in)
 		t.removeFromTrash(in.Host, in.Pool, in.Files())
 		t.raiseLives(&in)
@@ -106,7 +109,7 @@ func (t *transition) checkRestoredFiles(c *Restore) *Refusal {
 			return refuse(Invalid, "a restored volume needs address, uuid, host and file, not %q, %q, %q, %q",
 				v.Address, v.UUID, v.Host, v.Path)
 		}
-		if old, ok := t.Volumes.Get(string(v.Address)); ok && old.UUID != v.UUID {
+		if old, ok := t.Volumes.Get(string(v.Address)); ok && old.UUID != v.UUID && !t.givesWay(old, v) {
 			return refuse(Invalid, "%s is in the record as %s", v.Address, old.UUID)
 		}
 	}
@@ -116,6 +119,11 @@ func (t *transition) checkRestoredFiles(c *Restore) *Refusal {
 		}
 	}
 	return nil
+}
+
+// givesWay reports whether a found volume replaces a recorded one, as its later file or its later incarnation.
+func (t *transition) givesWay(old, found *Volume) bool {
+	return t.Level >= LevelIdentity && old.Instance == "" && old.Incarnation <= found.Incarnation
 }
 
 // checkRestoredShelved checks that the record has no newer version of a shelved instance that a takeover found.
@@ -157,7 +165,7 @@ func (t *transition) restoreFiles(c *Restore) {
 	}
 	for i := range c.Volumes {
 		v := c.Volumes[i]
-		if _, ok := t.Volumes.Get(string(v.Address)); ok {
+		if old, ok := t.Volumes.Get(string(v.Address)); ok && !t.givesWay(old, &v) {
 			continue // already recorded, for example through its instance
 		}
 		v.Instance, v.CreatedAt = "", t.Time

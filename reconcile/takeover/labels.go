@@ -56,6 +56,7 @@ func (t *takeover) selectLabelled(seen *planner.Observed) state.Restore {
 		newest[a].addTo(&found)
 	}
 	t.noteUnlabelled(found)
+	t.noteLostVolumes(found)
 	return found
 }
 
@@ -207,34 +208,6 @@ func (t *takeover) checkSnapshot(l *foundLabel) (recorded bool, reason string) {
 		return false, "the record has another snapshot of that name"
 	}
 	return false, l.in.checkFile(s.Disk, s.FileBytes)
-}
-
-// checkVolume is checkShelved for a volume.
-func (t *takeover) checkVolume(l *foundLabel) (recorded bool, reason string) {
-	v := l.Volume
-	if has, ok := t.st.Volumes.Get(string(v.Address)); ok {
-		if has.UUID == v.UUID {
-			return true, ""
-		}
-		return false, "the record has another volume of that name"
-	}
-	for _, f := range t.found {
-		for _, d := range f.inst.AttachedVolumes() {
-			switch {
-			case d.Volume.UUID == v.UUID:
-				return true, ""
-			case d.Volume.Address == v.Address:
-				return false, fmt.Sprintf("%s has another volume of that name", f.inst.Address)
-			}
-		}
-	}
-	if domain := t.fileUsers[v.Path]; domain != "" {
-		return false, "domain " + domain + " has it"
-	}
-	if _, ok := l.in.files[path.Base(v.Path)]; !ok {
-		return false, "its file is gone"
-	}
-	return false, ""
 }
 
 // skipLabel notes that the label's files are not taken over, and why.

@@ -1,0 +1,85 @@
+package reconcile_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// A takeover records what has happened to a volume since an archive was saved, whether or not its old file is left.
+func TestArchiveOlderThanAVolume(t *testing.T) {
+	detach := func(l *lab) { l.spec.Instances[0].Attach = nil }
+	move := func(l *lab) { l.spec.Volumes[0].Pool = "pool.other" }
+	remove := func(l *lab) { l.volumes(0) }
+	add := func(l *lab) { l.volumes(1024, 0); detach(l) }
+	for name, c := range map[string]struct{ before, after []func(*lab) }{
+		"detached":           {nil, []func(*lab){detach}},
+		"moved":              {[]func(*lab){detach}, []func(*lab){move}},
+		"moved in use":       {nil, []func(*lab){move}},
+		"moved and detached": {nil, []func(*lab){move, detach}},
+		"made anew":          {[]func(*lab){detach}, []func(*lab){remove, add}},
+		"detached and anew":  {nil, []func(*lab){remove, add}},
+	} {
+		for _, days := range []int{0, 3} {
+			t.Run(fmt.Sprint(name, "/days=", days), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					l := labWithAVolume(t, c.before...)
+					defer func() { l.kill() }()
+					old := l.rec.State()
+					l.applyEach(c.after...)
+					l.must(l.c.Housekeeping(t.Context()))
+					l.passDays(days)
+					want, _ := l.rec.State().Volumes.Get("volume.data[0]")
+					l.kill()
+					l.restore(old)
+					l.takeover()
+					if has, _ := l.rec.State().Volumes.Get("volume.data[0]"); has.UUID != want.UUID ||
+						has.Path != want.Path || has.Instance != want.Instance {
+						t.Errorf("the record has\n%+v, want\n%+v", has, want)
+					}
+					l.checkNothingToDo()
+				})
+			})
+		}
+	}
+}
+
+func TestTakeoverNamesAVolumeWithoutItsFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := labWithAVolume(t)
+		defer func() { l.kill() }()
+		old := l.rec.State()
+		l.applyEach(func(l *lab) { l.volumes(0) })
+		l.passDays(3)
+		l.kill()
+		l.restore(old)
+		if notes := strings.Join(l.takeover(), "\n"); !strings.Contains(notes, "volume.data[0] is in the record, but") {
+			t.Errorf("the notes are %q", notes)
+		}
+		l.apply()
+		l.checkConverged()
+	})
+}
+
+// labWithAVolume returns a running fleet of one instance with a volume, after some edits.
+func labWithAVolume(t *testing.T, edits ...func(*lab)) *lab {
+	l := newLab(t, 2, true)
+	l.spec.Pools = append(l.spec.Pools,
+		spec.Pool{Address: "pool.other", Name: "other", Type: spec.PoolDir, Path: "/srv/other", Shared: true})
+	l.startController()
+	l.wantInstances(1)
+	l.volumes(1024, 0)
+	l.apply()
+	l.applyEach(edits...)
+	return l
+}
+
+func (l *lab) applyEach(edits ...func(*lab)) {
+	for _, edit := range edits {
+		edit(l)
+		l.apply()
+	}
+}
