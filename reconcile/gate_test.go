@@ -157,3 +157,53 @@ func TestSharedTrashWaitsForEveryHost(t *testing.T) {
 		}
 	})
 }
+
+func TestSharedTrashWaitsForAFencedHostWithForeignDomains(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, true)
+		l.startController()
+		defer l.kill()
+		l.wantInstances(1)
+		l.applyOnFirst()
+		root := l.root("instance.vm[0]")
+		_, err := l.world.OpenDirect("kvm2").EnsurePool(t.Context(), hypervisor.Pool{Path: path.Dir(root), Shared: true})
+		l.must(err)
+		l.wantInstances(0)
+		l.apply()
+		_, err = l.world.CloneDisk("kvm2", "other", root)
+		l.must(err)
+		l.apply()
+		l.world.SetCondition("kvm2", sim.Down)
+		l.setMode(2, spec.ModeFenced)
+		l.apply()
+		if said := l.emptyTrashBothWays(); !strings.Contains(said, "kvm2 doesn't say") || !l.fileIsThere(root) {
+			t.Errorf("while kvm2 is fenced: %s", said)
+		}
+		l.spec.Hosts = l.spec.Hosts[:1]
+		l.apply()
+		if said := l.emptyTrashBothWays(); l.fileIsThere(root) {
+			t.Errorf("once kvm2 has left the spec: %s", said)
+		}
+	})
+}
+
+// The first deletion arrives after a new leader has sent a second, and the guest is back on that host.
+func TestLateDeletionOfAPurgeMissesTheReturnedGuest(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		def := strangerWithOneDisk()
+		l.wantAdopted(def)
+		l.apply()
+		l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.old1"})
+		l.world.Inject(sim.Fault{Kind: sim.Late, Host: "kvm1", Method: "DeleteVolume", After: 12 * time.Hour, Times: 1})
+		_, err := l.purge("default")
+		l.must(err)
+		l.kill()
+		l.startController()
+		_, err = l.purge("default")
+		l.must(err)
+		l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.old1"})
+		written := l.workByHand("kvm1", def.UUID, 7)
+		time.Sleep(13 * time.Hour)
+		l.checkGuestSees("instance.old1", written)
+	})
+}

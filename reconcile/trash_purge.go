@@ -112,7 +112,7 @@ func isShared(st state.State, pool state.Pool) bool {
 		})
 }
 
-// fleetGate returns a gate that asks every host, apart from those that don't answer and are written off.
+// fleetGate returns a gate that asks every host, apart from those that don't answer and can't have a use for a file.
 func (c *Controller) fleetGate(ctx context.Context, st state.State) (gate disk.Gate) {
 	seen := c.LastObservation()
 	if mutant.TrustLocalPool || seen == nil {
@@ -123,7 +123,7 @@ func (c *Controller) fleetGate(ctx context.Context, st state.State) (gate disk.G
 		if o != nil && o.Reachable {
 			v.Host, v.Err = c.hosts.Host(ctx, address)
 			v.Host = operation.Timed(v.Host, c.opts.Times)
-		} else if planner.WrittenOff(st, address) {
+		} else if planner.WrittenOff(st, address) && !mayReturnWithForeignDomains(st, address) {
 			continue
 		}
 		gate.Viewers = append(gate.Viewers, v)
@@ -132,6 +132,13 @@ func (c *Controller) fleetGate(ctx context.Context, st state.State) (gate disk.G
 		gate.Pools = append(gate.Pools, hypervisor.Pool{Path: p.Path, Shared: p.Shared})
 	}
 	return gate
+}
+
+// mayReturnWithForeignDomains reports whether a host is still in the spec, and had domains that aren't ours when it was
+// last read. Fencing it says that they are off, not that they are given up.
+func mayReturnWithForeignDomains(st state.State, address spec.Address) bool {
+	h, known := st.Hosts.Get(string(address))
+	return known && !h.Gone && h.Inventory.Foreign.Instances > 0 && st.Desired.Index.Hosts[address] != nil
 }
 
 // knownHosts returns the hosts of the spec, and those that have left it but are still recorded.
@@ -209,12 +216,29 @@ func (p *purge) deleteFile(ctx context.Context, trash *state.Trash, f *disk.Targ
 			return err
 		}
 	}
-	err := p.batch.Delete(ctx, f)
+	err := p.sendDeletion(ctx, f)
 	if err == nil {
 		p.c.log.Info("deleted from the trash", "instance", string(trash.Instance), "path", f.Path(),
 			"kept", time.Since(trash.At).Round(time.Second))
-	} else {
-		p.c.env.DoubtName(p.hosts[f], f.Path())
+	}
+	return err
+}
+
+// sendDeletion deletes a file. The record knows beforehand if its name is an adopted guest's, which may come back.
+func (p *purge) sendDeletion(ctx context.Context, f *disk.Target) error {
+	sent, st := state.Deletion{Host: p.hosts[f], Path: f.Path()}, p.c.rec.State()
+	isFirst := disk.RoleOf(f.Name) == "" && st.Level >= state.LevelIdentity && !st.MayBeDeleted(sent.Host, sent.Path)
+	if isFirst {
+		if err := commit.One(ctx, p.c.rec, state.Command{Deletion: &sent}); err != nil {
+			return err
+		}
+	}
+	err := p.batch.Delete(ctx, f)
+	if err != nil && !errors.Is(err, disk.ErrInUse) && !errors.Is(err, disk.ErrReplaced) {
+		p.c.env.DoubtName(sent.Host, sent.Path)
+	} else if answered := sent; isFirst {
+		answered.Answered = true
+		err = errors.Join(err, commit.One(ctx, p.c.rec, state.Command{Deletion: &answered}))
 	}
 	return err
 }

@@ -133,6 +133,8 @@ func (t *transition) applyAdminCommand(c Command) *Refusal {
 		return t.trashFile(c.TrashFile)
 	case c.IdentifyTrash != nil:
 		return t.identifyTrash(c.IdentifyTrash)
+	case c.Deletion != nil:
+		return t.noteDeletion(c.Deletion)
 	}
 	return refuse(Invalid, "an empty command")
 }

@@ -70,6 +70,7 @@ type Command struct {
 	// Since LevelIdentity:
 	TrashFile     *TrashFile     `json:"trash_file,omitempty"`
 	IdentifyTrash *IdentifyTrash `json:"identify_trash,omitempty"`
+	Deletion      *Deletion      `json:"deletion,omitempty"`
 }
 
 // Bootstrap initializes a record. It must be the first command and is refused afterwards.

@@ -27,10 +27,6 @@ const (
 	stepReleasedPrefix = "released " // its file is gone or was never made: one of that name is somebody else's
 )
 
-// stepDoubtedPrefix is followed by the path of a file at the destination, before its deletion is sent a second time.
-// One of the two calls may then arrive when another file has that name.
-const stepDoubtedPrefix = "doubted "
-
 func fileStep(prefix string, i int, token string) string {
 	return prefix + strconv.Itoa(i) + " " + token
 }
@@ -64,18 +60,19 @@ func (r *Runner) checkDestName(ctx context.Context, d state.Disk) (free bool, er
 	return !r.isDoubted(d.Path), err
 }
 
-// isDoubted reports whether a deletion of a file may still arrive at the destination. The record knows that of
-// migrations, for as long as it keeps them.
+// isDoubted reports whether a deletion of a file may still arrive at the destination. Below state.LevelIdentity, only
+// the process that sent it knows.
 func (r *Runner) isDoubted(file string) bool {
-	if _, doubted := r.env.doubted.Load(fileKey{r.op.To, file}); doubted {
-		return true
+	_, doubted := r.env.doubted.Load(fileKey{r.op.To, file})
+	return doubted || r.env.Record.State().MayBeDeleted(r.op.To, file)
+}
+
+// doubtName precedes a deletion at the destination that may not be the only one for that name.
+func (r *Runner) doubtName(ctx context.Context, file string) error {
+	if r.env.DoubtName(r.op.To, file); r.env.Record.State().Level < state.LevelIdentity {
+		return nil
 	}
-	for _, op := range r.env.Record.State().Operations.All() {
-		if op.To == r.op.To && slices.Contains(op.Steps, stepDoubtedPrefix+file) {
-			return true
-		}
-	}
-	return false
+	return r.commit(ctx, state.Command{Deletion: &state.Deletion{Host: r.op.To, Path: file}})
 }
 
 // rivalsFor returns the other migrations under way that bring a disk with the path of d to the destination, each with
@@ -186,11 +183,8 @@ func (r *Runner) deleteNamesake(ctx context.Context, i int, token string) error 
 	switch dropping := fileStep(stepDroppingPrefix, i, token); {
 	case r.op.Phase == state.Revoking && !d.Borrowed && r.env.Record.State().Level >= state.LevelIdentity:
 		return r.trashFile(ctx, at, v, "its migration was given up") // No step can be committed about a deletion.
-	case r.op.Phase == state.Revoking:
-		r.env.DoubtName(r.op.To, d.Path)
-	case r.isCommitted(dropping):
-		r.env.DoubtName(r.op.To, d.Path)
-		err = r.commitOnce(ctx, stepDoubtedPrefix+d.Path)
+	case r.op.Phase == state.Revoking, r.isCommitted(dropping):
+		err = r.doubtName(ctx, d.Path)
 	default:
 		err = r.commitStep(ctx, dropping)
 	}
@@ -252,7 +246,7 @@ func (r *Runner) copyBorrowed(ctx context.Context, i int, v hypervisor.Volume) e
 		return fmt.Errorf("the read-only disk %s stands on %s: copy both to %s first", d.Path, v.BackingPath,
 			r.hostName(r.op.To))
 	}
-	if _, doubted := r.env.doubted.Load(fileKey{r.op.To, d.Path}); doubted {
+	if r.isDoubted(d.Path) {
 		r.log.Warn("an unanswered deletion may still hit the new copy", "path", d.Path, "host", r.hostName(r.op.To))
 	}
 	if err := r.commitStep(ctx, fileStep(stepFreePrefix, i, token)); err != nil {
