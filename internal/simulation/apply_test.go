@@ -73,6 +73,7 @@ func (s *simulation) applyParts(
 			switch {
 			case a.err != nil:
 				s.log("apply of stack %s on %s: %v", a.part.Stack, m.id, a.err)
+				s.heed(a.plan)
 				done = false
 			case a.approved.Stale:
 				parts = append(parts, a.part)
@@ -84,6 +85,17 @@ func (s *simulation) applyParts(
 		}
 	}
 	return ids, done
+}
+
+// heed follows the advice of a plan, which may be nil. If a volume went to another element while its list got shorter,
+// the planner takes the list for shifted, and the operator makes the two edits one after the other.
+func (s *simulation) heed(plan *planner.Plan) {
+	if plan != nil && s.workload.storage != nil &&
+		slices.ContainsFunc(plan.Errors, func(m planner.Message) bool { return m.Code == planner.CodeListShifted }) {
+		for _, v := range s.workload.storage.volumes {
+			v.holder = -1
+		}
+	}
 }
 
 func planAndApprove(
@@ -168,7 +180,7 @@ func (s *simulation) runHousekeeping() {
 	}
 }
 
-// takeOverFrozen runs a takeover if any instances are still frozen, as an operator would once all hosts are reachable.
+// takeOverFrozen runs a takeover if a plan still asks for one, as an operator would once all hosts are reachable.
 func (s *simulation) takeOverFrozen() {
 	_, c := s.pickController()
 	if c == nil {
@@ -179,6 +191,12 @@ func (s *simulation) takeOverFrozen() {
 	for a, in := range st.Instances.All() {
 		if in.Phase == state.Frozen {
 			s.log("%s is frozen for good: %s; it is %v", a, in.Why, s.describeDomains(in.UUID))
+			frozen++
+		}
+	}
+	for _, d := range s.world.Truth().Domains {
+		if _, recorded := st.Instances.Get(string(spec.NewAddress("instance", d.Name))); !recorded && s.isRestamped(d) {
+			s.log("%s on %s has its stamp back", d.Name, d.Host)
 			frozen++
 		}
 	}

@@ -157,7 +157,7 @@ func (s *simulation) checkKnown(truth sim.Truth, before, after state.State) {
 		}
 	}
 	for _, d := range truth.Domains {
-		if d.Stamp != nil && d.Power == hypervisor.PowerRunning && !known[d.UUID] {
+		if d.Stamp != nil && d.Power == hypervisor.PowerRunning && !known[d.UUID] && !s.isRestamped(d) {
 			s.failf("I1: %s runs on %s, and the record doesn't know it", d.Name, d.Host)
 		}
 	}

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"sync"
@@ -15,15 +16,15 @@ type gate struct {
 	driver hypervisor.Driver
 	// done is called after each change on a host. If it returns true, the reply is lost.
 	done func(host, method string) bool
-	// deleting is called before a file is deleted.
-	deleting func(file string)
+	// deleting is called before a file is deleted, and its result once that has succeeded.
+	deleting func(file string) (answered func())
 
 	mu   sync.Mutex
 	open chan struct{} // closed while calls pass
 	held int           // calls that were held and delivered later
 }
 
-func newGate(driver hypervisor.Driver, done func(host, method string) bool, deleting func(file string)) *gate {
+func newGate(driver hypervisor.Driver, done func(host, method string) bool, deleting func(string) func()) *gate {
 	g := &gate{driver: driver, done: done, deleting: deleting, open: make(chan struct{})}
 	close(g.open)
 	return g
@@ -151,8 +152,12 @@ func (h gatedHost) ResumeDomain(ctx context.Context, uuid string) error {
 }
 
 func (h gatedHost) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name string) error {
-	h.gate.deleting(path.Join(pool.Path, name))
-	return h.do(ctx, "DeleteVolume", func(ctx context.Context) error { return h.Host.DeleteVolume(ctx, pool, name) })
+	answered := h.gate.deleting(path.Join(pool.Path, name))
+	err := h.do(ctx, "DeleteVolume", func(ctx context.Context) error { return h.Host.DeleteVolume(ctx, pool, name) })
+	if err == nil || errors.Is(err, hypervisor.ErrNotFound) {
+		answered()
+	}
+	return err
 }
 
 func (h gatedHost) CreateVolume(

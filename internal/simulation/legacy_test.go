@@ -88,6 +88,11 @@ func (s *simulation) undefineLeftovers(truth sim.Truth, g *legacyGuest) {
 	}
 }
 
+// isRestamped reports whether a guest that was once given back has a stamp. A late call can write that again.
+func (s *simulation) isRestamped(d sim.DomainTruth) bool {
+	return d.Stamp != nil && s.content.givenBack[d.UUID]
+}
+
 // existingLegacyGuests returns the guests that were made by hand and still have a domain.
 func (s *simulation) existingLegacyGuests() []*legacyGuest {
 	truth := s.world.Truth()

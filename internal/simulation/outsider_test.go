@@ -285,11 +285,23 @@ func (s *simulation) isUnclearWhereItIs(g *legacyGuest) bool {
 	return recorded && !s.isIdle(in) || !defined && (recorded || trashed || g.forgotten)
 }
 
-// noteDeletion notes that a member sends a call that deletes a file.
-func (s *simulation) noteDeletion(file string) {
+// deletion is a call that deletes a file, and that has had no answer.
+type deletion struct {
+	file string
+	sent time.Time
+}
+
+// noteDeletion notes that a member sends a call that deletes a file, until answered is called.
+func (s *simulation) noteDeletion(file string) (answered func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.deleting[file], s.deleting[path.Dir(file)] = time.Now(), time.Now()
+	call := &deletion{file, time.Now()}
+	s.deleting = append(s.deleting, call)
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.deleting = slices.DeleteFunc(s.deleting, func(other *deletion) bool { return other == call })
+	}
 }
 
 // mayBeDeletedLate reports whether a call that deletes a file, or any in a folder, may still be on its way. Nothing can
@@ -297,7 +309,9 @@ func (s *simulation) noteDeletion(file string) {
 func (s *simulation) mayBeDeletedLate(at string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return time.Since(s.deleting[at]) < quietPeriod
+	return slices.ContainsFunc(s.deleting, func(call *deletion) bool {
+		return (call.file == at || path.Dir(call.file) == at) && time.Since(call.sent) < quietPeriod
+	})
 }
 
 // dismissOutsiders makes the outsiders clear up.

@@ -104,8 +104,10 @@ func (s *simulation) checkOldRestore() {
 		if s.failed() {
 			return
 		}
+		s.deleteServers()
 		s.removeLostInstances()
 		s.rebuildRecord()
+		s.removeLostVolumes()
 		s.applyAndWait()
 		s.checkBehind(nil)
 	}
@@ -199,10 +201,25 @@ func (s *simulation) removeLostInstances() {
 			lost[in.Address] = true
 		}
 	}
+	s.applyWithout(lost)
+}
+
+// removeLostVolumes applies the spec once without the volumes whose files are gone, as a takeover's note asks.
+func (s *simulation) removeLostVolumes() {
+	lost := map[spec.Address]bool{}
+	for _, v := range s.newestRecord().Volumes.All() {
+		if _, err := s.world.ReadFile(v.Host.Short(), v.Path); err != nil {
+			lost[v.Address] = true
+		}
+	}
+	s.applyWithout(lost)
+}
+
+func (s *simulation) applyWithout(lost map[spec.Address]bool) {
 	if len(lost) == 0 {
 		return
 	}
-	s.log("%d instances of the record are on no host", len(lost))
+	s.log("what the record has is on no host: %v", lost)
 	s.workload.lost = lost
 	s.applyAndWait()
 	s.workload.lost = nil

@@ -59,7 +59,7 @@ type simulation struct {
 	kinds        map[string]state.Kind // by operation ID
 	tripwires    []*tripwire
 	ambush       *ambush
-	deleting     map[string]time.Time     // when a member last sent a deletion, by file and by folder
+	deleting     []*deletion
 	conditions   map[string]sim.Condition // of the last outage, by host
 	keptOff      string                   // the host that is fenced
 	pending      []task                   // scheduled ends of faults
@@ -80,7 +80,7 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 	s := &simulation{
 		t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 3)), dir: dir, profile: cluster.WAN, began: time.Now(),
 		network: clustertest.New(), kinds: map[string]state.Kind{}, observations: map[observation]int{},
-		outages: map[string]int{}, deleting: map[string]time.Time{}, conditions: map[string]sim.Condition{},
+		outages: map[string]int{}, conditions: map[string]sim.Condition{},
 		content: newContents(), coverage: coverage{}, counted: map[string]bool{},
 		ledger: newLedger(), workload: newWorkload(),
 		world: sim.New(sim.Options{

@@ -75,8 +75,8 @@ func (w *workload) endSchedules() {
 	}
 }
 
-// addTo adds the blocks of the storage workload to a spec.
-func (w *storage) addTo(s *spec.Spec) {
+// addTo adds the blocks of the storage workload to a spec, without the lost volumes.
+func (w *storage) addTo(s *spec.Spec, lost map[spec.Address]bool) {
 	s.Pools = append(s.Pools,
 		spec.Pool{Address: "pool.fast", Name: "fast", Type: spec.PoolDir, Path: "/srv/fast"},
 		spec.Pool{Address: "pool.vms", Name: "vms", Type: spec.PoolDir, Path: legacyFolder, Shared: w.vmsShared})
@@ -93,7 +93,9 @@ func (w *storage) addTo(s *spec.Spec) {
 		})
 	}
 	for _, v := range w.volumes {
-		v.addTo(s)
+		if !lost[v.address()] {
+			v.addTo(s)
+		}
 	}
 	for _, g := range w.legacy {
 		g.addTo(s, w.backup)

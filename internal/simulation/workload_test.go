@@ -136,7 +136,7 @@ func (w *workload) spec() *spec.Spec {
 		}
 	}
 	if w.storage != nil {
-		w.storage.addTo(s)
+		w.storage.addTo(s, w.lost)
 	}
 	s.Instances = slices.DeleteFunc(s.Instances, func(in spec.Instance) bool { return w.lost[in.Address] })
 	return s
