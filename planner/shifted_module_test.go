@@ -128,6 +128,51 @@ func TestEditedListsKeepWhatBelongsTogether(t *testing.T) {
 	})
 }
 
+// The second edit needs a moved block that the first had too, from [2] to [1], behind a new one from [1] to [0].
+func TestListShortenedTwiceRepeatsAMove(t *testing.T) {
+	for name, layout := range deskLayouts {
+		t.Run(name, func(t *testing.T) {
+			for _, sign := range []func(*spec.Instance, string){signByName, signByUserData} {
+				all, left := []string{"ann", "bea", "cid", "dan"}, []string{"cid", "dan"}
+				s := desks(all, layout, sign)
+				w := newTestFleet(t, s)
+				w.converge(s)
+				was := w.belongings(all, layout)
+				w.accept(t, desks([]string{"ann", "cid", "dan"}, layout, sign))
+				w.accept(t, desks(left, layout, sign))
+				w.checkConverged()
+				if has := w.belongings(left, layout); has["cid"] != was["cid"] || has["dan"] != was["dan"] {
+					t.Errorf("they had %q and have %q", was, has)
+				}
+			}
+		})
+	}
+}
+
+// A block that was left in the files doesn't give a newcomer the disks of somebody who leaves.
+func TestLeftoverMoveConfirmsNoGuess(t *testing.T) {
+	layout := func(i int, _ string) desk { return desk{vm: deskIn(fmt.Sprintf("module.desk[%d]", i)).vm} }
+	fleet := func(names ...string) *spec.Spec {
+		s := desks(names, layout, signByName)
+		for i := range s.Instances {
+			s.Instances[i].Attach = nil
+		}
+		return s
+	}
+	s := fleet("ann", "bea", "cid", "dan")
+	w := newTestFleet(t, s)
+	w.converge(s)
+	first := fleet("ann", "cid", "dan")
+	w.accept(t, first)
+
+	s = fleet("cid", "eve")
+	s.Moved = append(first.Moved, spec.Moved{From: layout(1, "").vm, To: layout(0, "").vm})
+	s.Removed = []spec.Removed{{From: layout(0, "").vm, Destroy: true}}
+	if m := w.plan(s, Options{}).Blocked(); m == nil || m.Code != CodeLikelyRename {
+		t.Errorf("dan becomes eve: %+v", m)
+	}
+}
+
 // checkInstanceBlocksFallShort checks that a refused spec stays so if only the printed blocks for instances are added.
 func (w *testFleet) checkInstanceBlocksFallShort(t failer, s *spec.Spec) {
 	half := *s

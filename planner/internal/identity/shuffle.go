@@ -66,7 +66,7 @@ func (m *match) shuffles() (found []*shuffle, renamed []rename) {
 			continue
 		}
 		one := rename{from, to, m.old[i].name, now.source, bodyOf(&m.old[i]) == bodyOf(now)}
-		if _, stays := m.freshAt[from]; taken || stays || inside {
+		if _, stays := m.freshAt[from]; taken || stays || inside || m.repeatsMove(i, j) {
 			s := of(now.source, to, from)
 			s.renames = append(s.renames, one)
 		} else {
@@ -87,6 +87,18 @@ func (m *match) shuffles() (found []*shuffle, renamed []rename) {
 		s.condensed = m.condense(s.renames)
 	}
 	return found, renamed
+}
+
+// repeatsMove reports whether the old element i makes the same move to j as an earlier holder of its address. The block
+// for that is marked as done, so only a shuffle can bring it into effect again. Mere likeness is not enough for that,
+// because the block may just have been left in the files.
+func (m *match) repeatsMove(i, j int) bool {
+	old, now := &m.old[i], &m.fresh[j]
+	identified := old.name == now.name || old.owner != "" && old.owner == now.owner ||
+		m.edit.modules.follow(old.address) == now.address
+	return identified && slices.ContainsFunc(m.edit.next.Moved, func(b spec.Moved) bool {
+		return b.Shift == spec.ShiftDone && b.Now(old.address) == now.address
+	})
 }
 
 // subject returns the address that messages name: the list, or else the first element affected.
