@@ -75,7 +75,7 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 	}
 	out.State, out.Locked = v.observedState(have), lockReason(v.st, have.Address)
 	v.showActualHost(&out, have)
-	out.Note = cmp.Or(out.Note, v.drainObstacle(have, out.State))
+	out.Note = cmp.Or(out.Note, v.otherDisksNote(have), v.drainObstacle(have, out.State))
 	if want != nil && have.Kept != nil && out.Note == "" {
 		action, at := planner.EndOfWindow(want, have)
 		when := "itself at"
@@ -86,6 +86,22 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 			have.Kept.Flavor.Short(), action, when, at.UTC().Format("2006-01-02 15:04"))
 	}
 	return out
+}
+
+// otherDisksNote says that an instance is frozen because its domain has other disks than the record, or returns "".
+func (v *fleetView) otherDisksNote(in *state.Instance) string {
+	seen, ok := v.domains[in.UUID]
+	if !ok || seen.host != in.Host {
+		return ""
+	}
+	others := seen.domain.OtherDisks(in)
+	if len(others) == 0 || v.st.Busy(in.Address) != nil {
+		return ""
+	}
+	if seen.domain.Generation < in.Generation && in.IsOwnFile(others[0].Used) {
+		return "" // The observation is from before an operation that replaced the disk.
+	}
+	return "frozen: its domain has other disks than recorded; `novaplan plan` shows how to go on"
 }
 
 // drainObstacle returns what keeps an instance on a draining host, or "".

@@ -61,6 +61,33 @@ func TestStatusTellsWhereAGuestRuns(t *testing.T) {
 	}
 }
 
+func TestExternalSnapshotShowsAsFrozen(t *testing.T) {
+	const root = "/p/np-u-root-2.qcow2"
+	var st state.State
+	st.Instances = st.Instances.With("instance.web", &state.Instance{Address: "instance.web", UUID: "u",
+		Host: "host.kvm1", Phase: state.Active, Generation: 2, Disks: []state.Disk{{Role: "root", Path: root}}})
+	desired := &spec.Spec{Instances: []spec.Instance{{Address: "instance.web", State: spec.Running}}}
+	for name, c := range map[string]struct {
+		disk       string
+		generation uint64
+		frozen     bool
+	}{
+		"as recorded":           {root, 2, false},
+		"on an overlay":         {"/p/np-u-root-2.pre", 2, true},
+		"seen before a rebuild": {"/p/np-u-root.qcow2", 1, false},
+	} {
+		seen := &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{"host.kvm1": {
+			Reachable: true, Domains: []planner.Domain{
+				{UUID: "u", Power: planner.PowerRunning, Disks: []string{c.disk}, Generation: c.generation},
+			},
+		}}}
+		in := Build(st, desired, seen, Options{}).Instances[0]
+		if in.State != "running" || strings.HasPrefix(in.Note, "frozen: ") != c.frozen {
+			t.Errorf("%s: %s, %q", name, in.State, in.Note)
+		}
+	}
+}
+
 // TestOneMachineUnderTwoNames: a host block that has another name in the files is still the host where the guest runs.
 func TestOneMachineUnderTwoNames(t *testing.T) {
 	domains := []planner.Domain{{UUID: "u", Power: planner.PowerRunning, Cluster: "c", Address: "instance.web"}}
