@@ -85,7 +85,7 @@ func TestWaysBack(t *testing.T) {
 		"from an archive":     {state.Trash{ID: "u1", UUID: "u1", Was: in, Doubted: true}, nil, "takeover"},
 		"purged": {state.Trash{ID: "u1", UUID: "u1", Was: in, Purged: &state.Word{}}, nil,
 			"being deleted"},
-		"nothing known but it": {state.Trash{ID: "u1-2-1", UUID: "u1"}, in, "by hand"},
+		"nothing known but it": {state.Trash{ID: "u1-2-1", UUID: "u1"}, in, "by hand, from /p/root.qcow2"},
 	} {
 		trash := c.trash
 		trash.Instance, trash.Disks, trash.At, trash.Expires = "instance.a", root, testTime, kept
@@ -99,5 +99,15 @@ func TestWaysBack(t *testing.T) {
 			(all[0].Back == "") == (all[0].Why == "") {
 			t.Errorf("%s: %+v", name, all)
 		}
+	}
+}
+
+// After a second restore, the disk's first path is that of another entry.
+func TestReplacedDataDiskIsNamedByItsFile(t *testing.T) {
+	var st state.State
+	st.Trash = st.Trash.With("u1-3-1-1", &state.Trash{ID: "u1-3-1-1", UUID: "u1", Operation: "3-1",
+		Disks: []state.Disk{{Role: state.DiskData, Path: "/p/second.qcow2", FirstPath: "/p/first.qcow2"}}})
+	if got := InTrash(st, testTime)[0].What; got != "data disk /p/second.qcow2, replaced" {
+		t.Error(got)
 	}
 }

@@ -80,6 +80,8 @@ func describeTrash(t *state.Trash) string {
 		return "root disk, replaced"
 	case t.Replaced():
 		return "root disk from " + t.Was.Image.Short() + ", replaced"
+	case t.Revertible() && t.Disks[0].Role == state.DiskData:
+		return "data disk " + t.Disks[0].Path + ", replaced"
 	case t.Revertible():
 		return t.DiskName() + ", replaced"
 	}
@@ -88,6 +90,15 @@ func describeTrash(t *state.Trash) string {
 		roles[i] = d.Role
 	}
 	return "old " + strings.Join(roles, ", ")
+}
+
+// describeFiles lists the paths of an entry's files.
+func describeFiles(t *state.Trash) string {
+	paths := make([]string, len(t.Disks))
+	for i, d := range t.Disks {
+		paths[i] = d.Path
+	}
+	return cmp.Or(strings.Join(paths, ", "), "its file")
 }
 
 // restoreAdvisor works out how a trash entry can be restored.
@@ -112,7 +123,7 @@ func (w *restoreAdvisor) commandFor(t *state.Trash) (command, reason string) {
 	case t.Revertible():
 		return w.commandForReplaced(t)
 	case t.ID != t.UUID || t.Was == nil && t.Volume == nil:
-		return "", "only by hand, from its file"
+		return "", "only by hand, from " + describeFiles(t)
 	case exists || volume || shelved || w.last[t.Instance] != t:
 		return "", fmt.Sprintf("there was another %s since", t.Instance)
 	case t.Object == nil && w.st.OwnedByAPI(t.Instance.Tenant()):
