@@ -27,7 +27,7 @@ func TestRevertARebuild(t *testing.T) {
 	f.run("trash").ok().says("root disk from linux, replaced", "novaplan revert 'instance.anew'")
 
 	for _, want := range []string{marker(first), marker(second), marker(first)} {
-		f.run("revert", "-auto-approve", address).ok().says("revert its rebuild")
+		f.run("revert", "-auto-approve", address).ok().says("its root disk is again as on")
 		if now := boots(); marker(now) != want || strings.Contains(now, "boots=1 ") {
 			t.Errorf("it boots with\n%s\nwant marker %s", now, want)
 		}

@@ -29,11 +29,14 @@ func groupChanges(changes []wire.Change, o Options) []*group {
 		c := &changes[i]
 		s := signOf(c)
 		block, key := splitAddress(c.Address)
-		alike := key != "" && !isImageChange(c) || isMove(c) // Each image has its own size.
+		// Each image has its own size, and each restore its own backup.
+		alike := key != "" && !isImageChange(c) && !isRestoreElsewhere(c) || isMove(c)
 		k := groupKey{rank: s.rank, action: c.Action, subject: block, reason: c.Reason.Message, text: attributesText(c)}
 		switch {
 		case isMove(c):
 			k.subject, k.text = c.From, ""
+		case c.Action == "revert-rebuild":
+			k.text += s.word
 		case c.Reason.Code == "new":
 			k.text = flavorOf(c)
 		case renamedFrom(c) != "":
@@ -58,6 +61,11 @@ func groupChanges(changes []wire.Change, o Options) []*group {
 func isMove(c *wire.Change) bool {
 	return c.Action == "live-migrate" || c.Action == "cold-migrate" || c.Action == "evacuate" ||
 		c.Action == "rebuild-elsewhere"
+}
+
+// isRestoreElsewhere reports whether a change restores an instance of a dead host on another.
+func isRestoreElsewhere(c *wire.Change) bool {
+	return c.Action == "restore-backup" && c.To != "" && c.To != c.From
 }
 
 func flavorOf(c *wire.Change) string {

@@ -93,6 +93,8 @@ func (t *planText) writeGroup(g *group, width int) {
 	switch {
 	case isMove(first):
 		t.writeMoves(g, width)
+	case isRestoreElsewhere(first):
+		t.writeRestoreElsewhere(g.sign, first, width)
 	case kindOf(first.Address) == "host":
 		t.writeRow(g.sign, g.label(), width, t.hostsText(g))
 	case renamedFrom(first) != "":
@@ -222,6 +224,20 @@ func (t *planText) writeMoves(g *group, width int) {
 	if rest := g.rows[len(shown):]; len(rest) > 0 {
 		to := t.hostNames(rest, func(c *wire.Change) string { return c.To })
 		t.line("    ... %d more %s, to %s", len(rest), g.sign.word, to)
+	}
+}
+
+// writeRestoreElsewhere writes a row like that of a move. It has so many details that each gets a line.
+func (t *planText) writeRestoreElsewhere(s sign, c *wire.Change, width int) {
+	text := t.fleet.name(c.From) + " -> " + t.fleet.name(c.To) + "  " + s.word
+	t.writeRow(s, c.Address, width, t.withReason(text, c.Reason))
+	if t.o.Concise {
+		return
+	}
+	for _, detail := range c.Details {
+		for clause := range strings.SplitSeq(detail, "; ") {
+			t.line("      %s", clause)
+		}
 	}
 }
 

@@ -51,7 +51,7 @@ var signs = map[string]sign{
 	"adopt":    {"<=", "adopt", rankCreate},
 	"rebuild":  {"-/+", "rebuild", rankTerminate},
 
-	"revert-rebuild": {"-/+", "revert its rebuild", rankTerminate},
+	"revert-rebuild": {"-/+", "", rankTerminate}, // signOf has its words
 
 	"rename":   {"~", "rename", rankChange},
 	"continue": {"~", "continue", rankChange},
@@ -83,6 +83,9 @@ func signOf(c *wire.Change) sign {
 	if isScheduledSnapshot(c) {
 		s = sign{s.text, "snapshot due", s.rank}
 	}
+	if c.Action == "revert-rebuild" {
+		s.word = "revert its " + revertedAction(c)
+	}
 	if kindOf(c.Address) == "host" && s.rank == rankChange {
 		s.rank = rankSettings
 	}
@@ -92,6 +95,16 @@ func signOf(c *wire.Change) sign {
 // isScheduledSnapshot reports whether a change is due under a backup block that has no pool or folder.
 func isScheduledSnapshot(c *wire.Change) bool {
 	return c.Action == "backup" && len(c.Details) > 0 && strings.Contains(c.Details[0], "copy of its root disk")
+}
+
+// revertedAction returns what a revert-rebuild takes back. Its first detail says so, unless the server is older.
+func revertedAction(c *wire.Change) string {
+	for _, action := range []string{"restore", "last revert"} {
+		if len(c.Details) > 0 && strings.Contains(c.Details[0], ", before its "+action+";") {
+			return action
+		}
+	}
+	return "rebuild"
 }
 
 func (p Palette) sign(s sign) string {

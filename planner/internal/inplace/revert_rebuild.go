@@ -17,7 +17,8 @@ import (
 // the trash, so a second revert undoes the first.
 func (u *Updater) revertRebuild(inst *fleet.Instance, ask *plan.Ask) {
 	entries := u.findReplacedDisks(inst, ask.Name)
-	if entries == nil || guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "to take its rebuild back") ||
+	if entries == nil ||
+		guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "to take its "+u.replacedBy(entries[0])+" back") ||
 		guard.RefuseUnconfirmed(u.draft, inst, "go back to another root disk") {
 		return
 	}
@@ -63,9 +64,21 @@ func (u *Updater) describeSwaps(inst *fleet.Instance, entries []*state.Trash, sw
 	if slices.Equal(names, []string{"root"}) {
 		subject = "its root disk is"
 	}
-	return append([]string{fmt.Sprintf("%s again as on %s; what %s now goes to the trash for %s", subject,
-		phrase.Time(entries[0].At), phrase.Plural(len(names), "that holds", "they hold"),
-		phrase.Duration(inst.Have.TrashRetention))}, copies...)
+	return append([]string{fmt.Sprintf("%s again as on %s, before its %s; what %s now goes to the trash for %s",
+		subject, phrase.Time(entries[0].At), u.replacedBy(entries[0]),
+		phrase.Plural(len(names), "that holds", "they hold"), phrase.Duration(inst.Have.TrashRetention))}, copies...)
+}
+
+// replacedBy names what has put a disk into the trash: "rebuild", "restore" or "last revert".
+func (u *Updater) replacedBy(t *state.Trash) string {
+	op, known := u.given.State.Operations.Get(t.Operation)
+	switch {
+	case known && op.Action == state.Revert:
+		return "last revert"
+	case known && op.Backup != nil, t.Parts > 0, !t.Replaced(): // The record forgets old operations.
+		return "restore"
+	}
+	return "rebuild"
 }
 
 func (u *Updater) refuseRevert(inst *fleet.Instance, summary string, detail ...string) {
