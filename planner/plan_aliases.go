@@ -216,6 +216,7 @@ const (
 	CodeMigrating       = plan.CodeMigrating
 	CodeHeld            = plan.CodeHeld
 	CodeOtherDisks      = plan.CodeOtherDisks
+	CodeClone           = plan.CodeClone
 	CodeStaysOff        = plan.CodeStaysOff
 	CodeBackingUp       = plan.CodeBackingUp
 	CodeBackupFails     = plan.CodeBackupFails

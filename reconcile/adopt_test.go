@@ -384,6 +384,36 @@ func TestTemplateOfCloneOnAnotherHostIsKept(t *testing.T) {
 	})
 }
 
+func TestUndeleteWarnsAboutAClone(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		template, clone := stranger(1), stranger(2)
+		l.wantAdopted(template)
+		l.apply()
+		blocks := l.spec.Instances
+		l.spec.Instances = nil
+		l.apply()
+		l.spec.Instances = blocks
+		warning := func() string {
+			p, _, err := l.c.Plan(t.Context(), new(l.copySpec()),
+				planner.Options{Asks: []planner.Ask{{Action: planner.AskUndelete, Instance: "instance.old1"}}})
+			l.must(err)
+			return messageOf(p.Warnings, planner.CodeClone)
+		}
+		if got := warning(); got != "" {
+			t.Errorf("without a clone: %s", got)
+		}
+		base, pool := template.Disks[0].Path, l.poolOfFile(clone.Disks[0].Path)
+		_, err := l.world.OpenDirect("kvm1").CreateVolume(t.Context(), pool, hypervisor.VolumeSpec{
+			Name: "old2.qcow2", Format: "qcow2", Bytes: 10 << 30, BackingPath: base, BackingFormat: "qcow2",
+		})
+		l.must(err)
+		l.defineByHand(clone)
+		if got := warning(); !strings.Contains(got, clone.Name+" on kvm1") || !strings.Contains(got, base) {
+			t.Errorf("with a clone: %q", got)
+		}
+	})
+}
+
 // Its owner boots it from a smaller disk. More memory must not make that disk as large as the one before.
 func TestResizeGrowsNoDiskThatThePlanDidNotName(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {

@@ -23,7 +23,7 @@ type Domain struct {
 	MostMiB     int64
 	Disks       []string // as defined for the next start
 	LiveDisks   []string // the disks of the running guest, if they differ from Disks
-	Backing     []string // the files on which its disks stand; read only if it lacks a recorded disk
+	Backing     []string // the files on which its disks stand; read only if it lacks a recorded disk, or for an undelete
 	Drives      []int    // the slots of its CD-ROM drives; those of the running guest, if it is active
 	MACs        []string
 	Plugs       []Plug   // the connection of each NIC in MACs, as defined for the next start

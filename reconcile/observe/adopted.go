@@ -17,11 +17,14 @@ import (
 type Adoptions struct {
 	record state.State
 	wanted func() map[string]bool // the UUIDs that blocks name
+
+	mayUndelete func() bool // see hasBlockOfTrash
 }
 
 // AdoptionsOf returns the selection for a record and a proposed spec, which may be nil.
 func AdoptionsOf(st state.State, proposed *spec.Spec) Adoptions {
-	return Adoptions{record: st, wanted: sync.OnceValue(func() map[string]bool {
+	mayUndelete := sync.OnceValue(func() bool { return hasBlockOfTrash(st, proposed) })
+	return Adoptions{record: st, mayUndelete: mayUndelete, wanted: sync.OnceValue(func() map[string]bool {
 		all := map[string]bool{}
 		note := func(s *spec.Spec) {
 			for i := range s.Instances {

@@ -61,6 +61,7 @@ func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
 		return false
 	}
 	port.ReapplySecurity(c.given, in, &b)
+	guard.WarnAboutClones(c.given, c.hosts, c.draft, trash, in.Source)
 	c.future.Put(at, q.Occupant())
 	j := c.planCreate(in, &b, c.hosts.All[at], nil, nil)
 	j.Op.Kind, j.Op.Reason = state.Undelete, draft.AskReason(&plan.Ask{Action: plan.AskUndelete})

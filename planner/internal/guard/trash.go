@@ -2,9 +2,11 @@ package guard
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/refs"
@@ -21,6 +23,34 @@ func RefuseDoubted(out *draft.Draft, trash *state.Trash, at spec.Source) bool {
 			Detail: []string{"`novaplan takeover` finds out."}})
 	}
 	return trash.Doubted
+}
+
+// WarnAboutClones warns about each domain that stands on a file of a trash entry which is to be undeleted.
+func WarnAboutClones(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, trash *state.Trash, at spec.Source) {
+	for _, h := range hosts.All {
+		if h.Observed == nil || !trash.Pool.Shared && h.Address() != trash.Host {
+			continue
+		}
+		for i := range h.Observed.Domains {
+			d := &h.Observed.Domains[i]
+			base := slices.IndexFunc(trash.Disks, func(disk state.Disk) bool {
+				return !disk.CDROM && !disk.Borrowed && slices.Contains(d.Backing, disk.Path)
+			})
+			if base < 0 || d.UUID == trash.UUID {
+				continue
+			}
+			clone := "the domain " + d.Name
+			if given.IsTenant() {
+				clone = "another domain"
+			}
+			out.Warn(plan.Message{Code: plan.CodeClone, Address: trash.Instance, Source: at,
+				Summary: fmt.Sprintf("writes to %s will corrupt %s on %s", trash.Instance, clone, h.Name()),
+				Detail: []string{
+					fmt.Sprintf("That has %s as a backing file.", trash.Disks[base].Path),
+					"Give it a disk of its own first: `virsh blockpull` while it runs, or else `qemu-img convert`.",
+				}})
+		}
+	}
 }
 
 // ReportNotInTrash reports why an instance or volume cannot be undeleted.

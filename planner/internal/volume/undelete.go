@@ -78,6 +78,7 @@ func (l *Ledger) undelete(v *entry) {
 			}})
 		return
 	}
+	guard.WarnAboutClones(l.given, l.hosts, l.draft, last, v.want.Source)
 	back := *last.Volume
 	back.Address, back.Host, back.TrashRetention = a, h.Address(), v.want.TrashRetention
 	v.have, v.undeleted = &back, true
