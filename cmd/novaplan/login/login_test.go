@@ -104,3 +104,13 @@ func TestWarningsAreLimited(t *testing.T) {
 		t.Errorf("warnings: %+v", got)
 	}
 }
+
+func TestUndeletedAdoptedGuestGetsNoHint(t *testing.T) {
+	s := &spec.Spec{Instances: []spec.Instance{{Address: "instance.old", Adopt: &spec.Adopt{UUID: "u"}}}}
+	plan := &wire.Plan{Changes: []wire.Change{{Address: "instance.old", Action: "create"}}}
+	var out strings.Builder
+	Find(s, ReadUserData(s), plan).Write(&out, []wire.Instance{{Address: "instance.old", State: "running"}}, "", "")
+	if out.Len() > 0 {
+		t.Error(out.String())
+	}
+}

@@ -59,6 +59,10 @@ func Find(s *spec.Spec, texts UserData, plan *wire.Plan) Ways {
 		if _, created := ways[in.Address]; !created {
 			continue
 		}
+		if in.Adopt != nil { // It is undeleted. Nothing tells whether it has a display, a serial port or SSH.
+			delete(ways, in.Address)
+			continue
+		}
 		k := key{texts[i], in.Image, in.Keypair != ""}
 		way, ok := known[k]
 		if !ok {
