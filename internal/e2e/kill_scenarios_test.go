@@ -263,8 +263,9 @@ func moveScenarios() []killScenario {
 		{name: "cold-new", sequence: "cold migrate", from: "define", user: startsNewDomain,
 			prepare: after(has(made))(cold...)},
 		{name: "cold-adopted", sequence: "cold migrate", prepare: after(has(adopted))(cold...)},
+		// No apply starts an adopted guest that was switched off after its migration.
 		{name: "cold-adopted-off", sequence: "cold migrate", from: "copy", sample: "define", user: switchesItOff,
-			prepare: after(has(adopted))(cold...)},
+			prepare: after(has(adopted))(cold...), then: inTurn(compares, works)},
 		{name: "pool", sequence: "move-disks", sample: "switch", prepare: after(has(made), toShared)("apply")},
 		// The apply that finishes the move leaves it to the next one to stop the guest again.
 		{name: "pool-stopped", sequence: "move-disks", then: applies,

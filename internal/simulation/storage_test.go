@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -187,12 +188,18 @@ func (s *simulation) editHosts() string {
 	return fmt.Sprintf("a spare host and a precached image: %t", w.spareHost)
 }
 
-// fenceHost switches a host off for some minutes, and says so in the spec.
+// fenceHost switches a host off for some minutes, and says so in the spec. Half of the time it looks for one with a
+// guest that must be rebuilt elsewhere.
 func (s *simulation) fenceHost() string {
-	i := s.random.IntN(hostCount)
-	name, w := hostName(i), s.workload
+	name, w, st := hostName(s.random.IntN(hostCount)), s.workload, s.newestRecord()
 	if w.fenced != "" {
 		return ""
+	}
+	if in := pickFrom(s, st.Instances.All(), func(in *state.Instance) bool {
+		want := st.Desired.Index.Instances[in.Address]
+		return want != nil && want.OnHostLoss == spec.LossRebuild && in.HasLocalData()
+	}); in != nil && s.random.IntN(2) == 0 {
+		name = in.Host.Short()
 	}
 	s.ledger.noteCrash(name)
 	s.mu.Lock()
