@@ -80,8 +80,6 @@ func describeTrash(t *state.Trash) string {
 		return "root disk, replaced"
 	case t.Replaced():
 		return "root disk from " + t.Was.Image.Short() + ", replaced"
-	case t.Revertible() && t.Disks[0].Role == state.DiskData:
-		return "data disk " + t.Disks[0].Path + ", replaced"
 	case t.Revertible():
 		return t.DiskName() + ", replaced"
 	}

@@ -179,10 +179,9 @@ func TestSharedTrashWaitsForAFencedHostWithForeignDomains(t *testing.T) {
 		if said := l.emptyTrashBothWays(); !strings.Contains(said, "kvm2 doesn't say") || !l.fileIsThere(root) {
 			t.Errorf("while kvm2 is fenced: %s", said)
 		}
-		l.spec.Hosts = l.spec.Hosts[:1]
-		l.apply()
+		l.declareHostGone("host.kvm2")
 		if said := l.emptyTrashBothWays(); l.fileIsThere(root) {
-			t.Errorf("once kvm2 has left the spec: %s", said)
+			t.Errorf("once kvm2 is gone for good: %s", said)
 		}
 	})
 }

@@ -100,6 +100,54 @@ func TestUndoTrashesTheDiskThatWasUsed(t *testing.T) {
 	}
 }
 
+func TestRestoreOnAHostThatDiesTrashesItsVolumes(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		withBackups(l)
+		l.do(backUp)
+		ask(restoreLatest)(l)
+		l.interruptBefore("booted")
+		in, n := l.vm(0)
+		host := l.hostName(in.Host)
+		written, err := l.world.WriteDisk(host, in.UUID, len(l.world.Truth().Domains[0].Sees)-1, 7)
+		l.must(err)
+		l.world.SetCondition(host, sim.Down)
+		l.startController()
+		l.setMode(n, spec.ModeFenced)
+		l.approve()
+		time.Sleep(time.Hour)
+		if l.checkFailedWith(state.Rebuild, "see `novaplan trash`"); !l.isInTrash(written) {
+			t.Errorf("the trash has %v\n%s", l.trashedFiles(), l.dump())
+		}
+	})
+}
+
+func TestRestoreElsewhereKeepsWhatTheGuestWrote(t *testing.T) {
+	for _, staysOn := range []bool{false, true} {
+		inLab(t, func(t *testing.T, l *lab) {
+			withBackups(l)
+			l.do(backUp)
+			in, n := l.vm(0)
+			l.world.SetCondition(l.hostName(in.Host), sim.Down)
+			l.setMode(n, spec.ModeFenced)
+			l.approve()
+			ask(restoreLatest)(l)
+			l.interruptBefore("source")
+			dest := l.hostName(l.lastOperation(state.Migrate).To)
+			written := l.workByHand(dest, in.UUID, 7)
+			if !staysOn {
+				l.must(l.world.OpenDirect(dest).DestroyDomain(t.Context(), in.UUID))
+				l.world.SetCondition(l.hostName(in.Host), sim.Up)
+				l.workByHand(l.hostName(in.Host), in.UUID, 8)
+			}
+			if l.resumeWork(); staysOn {
+				l.checkGuestSees(in.Address, written)
+			} else if !l.isInTrash(written) {
+				t.Errorf("the trash has %v\n%s", l.trashedFiles(), l.dump())
+			}
+		})
+	}
+}
+
 func TestUndoneCreateTrashesTheDiskThatWasUsed(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		l.wantInstances(1)

@@ -47,6 +47,25 @@ func TestArchiveOlderThanAVolume(t *testing.T) {
 	}
 }
 
+func TestArchiveOlderThanTheRenameOfAVolume(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := labWithAVolume(t, func(l *lab) { l.spec.Instances[0].Attach = nil })
+		defer func() { l.kill() }()
+		old := l.rec.State()
+		l.spec.Moved = []spec.Moved{{From: "volume.data[0]", To: "volume.other"}}
+		l.spec.Volumes[0].Address = "volume.other"
+		l.apply()
+		l.passDays(1)
+		l.kill()
+		l.restore(old)
+		if l.takeover(); l.rec.State().Volumes.Len() != 1 {
+			t.Errorf("one file is %d volumes", l.rec.State().Volumes.Len())
+		}
+		l.apply()
+		l.checkConverged()
+	})
+}
+
 func TestTakeoverNamesAVolumeWithoutItsFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := labWithAVolume(t)

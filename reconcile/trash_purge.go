@@ -125,6 +125,8 @@ func (c *Controller) fleetGate(ctx context.Context, st state.State) (gate disk.G
 			v.Host = operation.Timed(v.Host, c.opts.Times)
 		} else if planner.WrittenOff(st, address) && !mayReturnWithForeignDomains(st, address) {
 			continue
+		} else {
+			v.Err = fmt.Errorf("%w; if it is off for good, run `novaplan takeover -host-gone %s`", v.Err, v.Name)
 		}
 		gate.Viewers = append(gate.Viewers, v)
 	}
@@ -134,11 +136,17 @@ func (c *Controller) fleetGate(ctx context.Context, st state.State) (gate disk.G
 	return gate
 }
 
-// mayReturnWithForeignDomains reports whether a host is still in the spec, and had domains that aren't ours when it was
-// last read. Fencing it says that they are off, not that they are given up.
+// mayReturnWithForeignDomains reports whether a host may come back, and has domains that novaplan didn't make.
+// Fencing it says that they are off, not that they are given up.
 func mayReturnWithForeignDomains(st state.State, address spec.Address) bool {
 	h, known := st.Hosts.Get(string(address))
-	return known && !h.Gone && h.Inventory.Foreign.Instances > 0 && st.Desired.Index.Hosts[address] != nil
+	if !known || h.Gone || !h.Claimed {
+		return false
+	}
+	return h.Inventory.Foreign.Instances > 0 || slices.ContainsFunc(st.Residents(address), func(a spec.Address) bool {
+		in, ok := st.Instances.Get(string(a))
+		return ok && in.Found != nil
+	})
 }
 
 // knownHosts returns the hosts of the spec, and those that have left it but are still recorded.
@@ -227,7 +235,7 @@ func (p *purge) deleteFile(ctx context.Context, trash *state.Trash, f *disk.Targ
 // sendDeletion deletes a file. The record knows beforehand if its name is an adopted guest's, which may come back.
 func (p *purge) sendDeletion(ctx context.Context, f *disk.Target) error {
 	sent, st := state.Deletion{Host: p.hosts[f], Path: f.Path()}, p.c.rec.State()
-	isFirst := disk.RoleOf(f.Name) == "" && st.Level >= state.LevelIdentity && !st.MayBeDeleted(sent.Host, sent.Path)
+	isFirst := f.IsSame != nil && st.Level >= state.LevelIdentity && !st.MayBeDeleted(sent.Host, sent.Path)
 	if isFirst {
 		if err := commit.One(ctx, p.c.rec, state.Command{Deletion: &sent}); err != nil {
 			return err

@@ -181,7 +181,7 @@ func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
 		t.setPhase(op.Instance, Active)
 	case Resize:
 		t.recordPartialResize(op)
-	case Rebuild, Rescue:
+	case Rebuild, Rescue, Revert:
 		t.trashPartialExchange(op)
 	case CreateVolume, GrowVolume, Attach:
 		t.undoVolumeOperation(op)

@@ -25,7 +25,7 @@ func (trash *Trash) DiskName() string {
 	case d.IsVolume():
 		return string(d.Volume.Address)
 	case d.Role == DiskData:
-		return "data disk " + d.lineage()
+		return "data disk " + d.Path
 	default:
 		return d.Role + " disk"
 	}
@@ -40,6 +40,9 @@ func (trash *Trash) restoredPosition() int {
 	}
 	return -1
 }
+
+// StepCopied is committed with the paths of the copies that a revert has made.
+const StepCopied = "copied"
 
 // Swaps pairs revertible entries with the disks that took their places. The error completes "it can't be reverted: ".
 func (in *Instance) Swaps(entries []*Trash) (swaps []Swap, err error) {

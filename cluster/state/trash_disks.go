@@ -38,20 +38,30 @@ func (t *transition) trashDisks(op *Operation, in *Instance, disks []Disk) {
 	})
 }
 
-// trashPartialExchange moves to the trash the new disks that an unfinished rebuild or rescue made on a fenced host. The
-// instance does not use them, and they cannot be deleted now.
+// trashPartialExchange moves to the trash the new disks that an unfinished rebuild, restore, rescue or revert made on a
+// fenced host. The instance does not use them, and they cannot be deleted now.
 func (t *transition) trashPartialExchange(op *Operation) {
 	in, ok := t.Instances.Get(string(op.Instance))
-	if !ok || op.Build == nil || !op.hasStep("disks") {
+	copied := t.Level >= LevelIdentity && op.Kind == Rebuilt && op.hasStep(StepCopied)
+	if !ok || op.Build == nil || !op.hasStep("disks") && !copied {
 		return
 	}
 	if h := t.Desired.host(in.Host); h == nil || h.Mode != spec.ModeFenced {
 		return
 	}
-	made := slices.DeleteFunc(slices.Clone(op.Build.Disks), func(d Disk) bool {
-		return d.IsVolume() || slices.ContainsFunc(in.Disks, func(has Disk) bool { return has.Path == d.Path })
+	isNew := func(d Disk) bool {
+		return !slices.ContainsFunc(in.Disks, func(has Disk) bool { return has.Path == d.Path })
+	}
+	if t.Level < LevelIdentity {
+		t.trashDisks(op, in,
+			slices.DeleteFunc(slices.Clone(op.Build.Disks), func(d Disk) bool { return d.IsVolume() || !isNew(d) }))
+		return
+	}
+	built := *in
+	built.Disks = op.Build.Disks
+	t.trashByPool(op, &built, in.TrashRetention, func(d Disk) bool {
+		return isNew(d) && !t.HasInTrash(in.Host, in.PoolOf(d), d.Path)
 	})
-	t.trashDisks(op, in, made)
 }
 
 // trashStrandedDisks moves to the trash the disks that an operation reports having left on a dead host: the target for

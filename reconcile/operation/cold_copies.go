@@ -56,6 +56,9 @@ func (r *Runner) copiedPlaces(host spec.Address, disks []state.Disk) (all []plac
 }
 
 func copyDisks(ctx context.Context, r *Runner) error {
+	if err := r.stopRevoking(ctx); err != nil { // The source's definition has gone, and the copies are out of date.
+		return err
+	}
 	if len(r.attempts()) > 0 { // Nobody may start the guest on the files of an earlier attempt while they go.
 		if err := r.undefineStoppedDest(ctx); err != nil {
 			return err

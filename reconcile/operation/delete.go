@@ -73,7 +73,7 @@ func (r *Runner) mayHoldWrites(ctx context.Context, at place, v hypervisor.Volum
 	switch role := disk.RoleOf(at.name); {
 	case disk.IsAuxiliary(at.name), role == hypervisor.DiskConfig, role == "flat":
 		return false, nil
-	case r.op.Action == state.Migrate && r.op.Kind == state.Cold:
+	case r.op.Action == state.Migrate && r.op.Kind == state.Cold, r.op.Kind == state.RestoreElsewhere:
 		return r.wasWrittenSinceCopy(ctx, at)
 	case r.op.Action == state.Migrate && r.op.Kind == state.Live:
 		return at.host == r.op.To && r.isCommitted(stepLanded), nil
@@ -83,8 +83,6 @@ func (r *Runner) mayHoldWrites(ctx context.Context, at place, v hypervisor.Volum
 		return r.isCommitted("cut"), nil // Only then is the domain defined with the new disks.
 	case r.op.Action == state.Resize:
 		return slices.ContainsFunc(r.resizedInstance().Disks, isFile), nil
-	case r.op.Kind == state.RestoreElsewhere: // It is undone only before the start.
-		return false, nil
 	case r.op.Kind == state.Unshelve: // It is undone only before the start, or once its disks were compared.
 		return false, nil
 	}

@@ -97,14 +97,19 @@ func hasLeftFencedSource(ctx context.Context, r *Runner) (bool, error) {
 	return err == nil && d == nil, err
 }
 
-// leaveFencedSource removes the source's definition. Once the guest runs at the destination, that is right even if the
-// source is no longer fenced.
-func leaveFencedSource(ctx context.Context, r *Runner) error {
+// checkFencedOrArrived is checkSourceFenced, unless the guest is active at the destination. It belongs there then, even
+// if the source is no longer fenced.
+func checkFencedOrArrived(ctx context.Context, r *Runner) error {
 	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
-	if err == nil && (d == nil || !d.Power.Active()) {
-		err = r.checkSourceFenced(ctx)
+	if err != nil || d != nil && d.Power.Active() {
+		return err
 	}
-	if err != nil {
+	return r.checkSourceFenced(ctx)
+}
+
+// leaveFencedSource removes the source's definition.
+func leaveFencedSource(ctx context.Context, r *Runner) error {
+	if err := checkFencedOrArrived(ctx, r); err != nil {
 		return err
 	}
 	if err := r.undefineDomain(ctx, r.op.From); err != nil && !isUnanswered(err) {

@@ -3,6 +3,7 @@ package operation
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -32,13 +33,24 @@ func (r *Runner) finishExchange(ctx context.Context, seq Sequence, cause error) 
 	return r.complete(Outcome{Build: r.result()})
 }
 
-func (r *Runner) runFinalSteps(ctx context.Context, seq Sequence) error {
-	if r.op.Phase == state.Revoking {
-		err := r.commit(ctx, state.Command{Revoke: &state.Revoke{Operation: r.op.ID, Epoch: r.op.Epoch, Resume: true}})
-		if err != nil {
-			return err
-		}
+// stopRevoking makes an operation that was to be undone go forward again, so that it can commit steps.
+func (r *Runner) stopRevoking(ctx context.Context) error {
+	if r.op.Phase != state.Revoking {
+		return nil
+	}
+	if r.env.Record.State().Level < state.LevelIdentity {
+		return fmt.Errorf("%w: %s can't be undone, and goes on once all members are updated", ErrFrozen, r.op.ID)
+	}
+	err := r.commit(ctx, state.Command{Revoke: &state.Revoke{Operation: r.op.ID, Epoch: r.op.Epoch, Resume: true}})
+	if err == nil {
 		r.op.Phase = state.Running
+	}
+	return err
+}
+
+func (r *Runner) runFinalSteps(ctx context.Context, seq Sequence) error {
+	if err := r.stopRevoking(ctx); err != nil {
+		return err
 	}
 	final := slices.IndexFunc(seq.Steps, func(s Step) bool { return s.Final })
 	// An earlier undo may have given the next start the old disks.

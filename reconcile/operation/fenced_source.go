@@ -35,9 +35,17 @@ func (r *Runner) endOnFencedHost(ctx context.Context, seq Sequence) (Outcome, bo
 	case r.isPastFinalStep(seq.Steps):
 		return Outcome{End: Complete, Build: r.result(), Left: r.givenUpCopies()}, true
 	}
-	return Outcome{
-		End: Undone, Err: fmt.Errorf("%s is said to be off: %w", r.hostName(r.inst.Host), err), Left: r.leftoverFiles(),
-	}, true
+	return r.abandonOnFencedHost(err), true
+}
+
+// abandonOnFencedHost ends an operation without undoing anything on its host.
+func (r *Runner) abandonOnFencedHost(cause error) Outcome {
+	err := fmt.Errorf("%s is said to be off: %w", r.hostName(r.inst.Host), cause)
+	if r.op.Action.ExchangesDisks() && r.isCommitted("cut") {
+		err = fmt.Errorf("%w; the guest keeps the disks that it had before, and lacks what it may have written to "+
+			"others since: see `novaplan trash`", err)
+	}
+	return Outcome{End: Undone, Err: err, Left: r.leftoverFiles()}
 }
 
 // endIfSourceFenced ends a migration whose source is fenced and doesn't answer. No more data can come from there, so

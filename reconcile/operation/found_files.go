@@ -180,16 +180,20 @@ func (r *Runner) deleteNamesake(ctx context.Context, i int, token string) error 
 		v.BackingPath != "") {
 		return nil
 	}
-	switch dropping := fileStep(stepDroppingPrefix, i, token); {
-	case r.op.Phase == state.Revoking && !d.Borrowed && r.env.Record.State().Level >= state.LevelIdentity:
-		return r.trashFile(ctx, at, v, "its migration was given up") // No step can be committed about a deletion.
-	case r.op.Phase == state.Revoking, r.isCommitted(dropping):
+	dropping, revoking := fileStep(stepDroppingPrefix, i, token), r.op.Phase == state.Revoking
+	// While revoking, no step can be committed about a deletion.
+	trashes := revoking && !d.Borrowed && r.env.Record.State().Level >= state.LevelIdentity
+	switch {
+	case r.isCommitted(dropping), revoking && !trashes:
 		err = r.doubtName(ctx, d.Path)
-	default:
+	case !revoking:
 		err = r.commitStep(ctx, dropping)
 	}
 	if err != nil {
 		return err
+	}
+	if trashes {
+		return r.trashFile(ctx, at, v, "its migration was given up")
 	}
 	if err := r.deleteFile(ctx, at.host, at.pool, at.name); err != nil {
 		return err

@@ -91,11 +91,8 @@ func growOldDisks(ctx context.Context, r *Runner) error {
 	return nil
 }
 
-// stepOldDisksCopied is committed with the paths of the copies that a revert has made.
-const stepOldDisksCopied = "copied"
-
 func areOldDisksCopied(_ context.Context, r *Runner) (bool, error) {
-	return r.isCommitted(stepOldDisksCopied) ||
+	return r.isCommitted(state.StepCopied) ||
 		!slices.ContainsFunc(r.op.Swaps, func(s state.Swap) bool { return s.Copy }), nil
 }
 
@@ -119,7 +116,7 @@ func copyOldDisks(ctx context.Context, r *Runner) error {
 		disks[d.Index].Path = path.Join(to.pool.Path, to.name)
 	}
 	r.inst.Disks = disks
-	return r.commitStep(ctx, stepOldDisksCopied)
+	return r.commitStep(ctx, state.StepCopied)
 }
 
 // copyFromTrash copies the disk of an entry to a new file.

@@ -2,7 +2,6 @@ package operation
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -104,15 +103,18 @@ func (r *Runner) growDisk(ctx context.Context, d state.Disk) error {
 	if disguised && r.op.Kind != state.Hot {
 		return fmt.Errorf("%w: libvirt takes this raw disk for %s; grow it with `truncate`", ErrInvalid, v.Format)
 	}
-	if !r.isCommitted(state.StepGrow) {
-		if err := r.commitStep(ctx, state.StepGrow); err != nil {
-			return err
-		}
+	off, err := isOff(ctx, r)
+	if err == nil && !off && r.op.Kind != state.Hot {
+		err = fmt.Errorf("%w: %s runs again: somebody else has started it", ErrInvalid, r.inst.Address)
 	}
-	if r.op.Kind == state.Hot {
-		if off, err := isOff(ctx, r); err != nil || !off {
-			return errors.Join(err, h.ResizeDisk(ctx, r.inst.UUID, d.Path, d.Bytes))
-		}
+	if err == nil {
+		err = r.commitOnce(ctx, state.StepGrow)
+	}
+	if err != nil {
+		return err
+	}
+	if !off {
+		return h.ResizeDisk(ctx, r.inst.UUID, d.Path, d.Bytes)
 	}
 	return h.ResizeVolume(ctx, r.pool(), name, d.Bytes)
 }

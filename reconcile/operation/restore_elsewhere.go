@@ -14,7 +14,7 @@ import (
 
 // restoreElsewhereSteps bring an instance of a fenced host back on another, with the disks of a backup. It keeps its
 // UUID and addresses. Its old disks are not touched, and go to the trash. The move is committed before the guest
-// starts, so no undo ever meets a disk that it has written to.
+// starts, so an undo meets a disk that it has written to only if somebody has started it by hand.
 func restoreElsewhereSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Check that the source is fenced and the destination claimed. If the source answers, " +
@@ -30,8 +30,7 @@ func restoreElsewhereSteps() []Step {
 		{Name: "source", Does: "If the source answers by now, undefine the domain there.",
 			Is: orMoved(hasLeftFencedSource), Do: leaveFencedSource},
 		{Name: state.StepMoved, Does: "Check once more that the source is fenced. The old disks go to the trash.",
-			Do:        func(ctx context.Context, r *Runner) error { return r.checkSourceFenced(ctx) },
-			Committed: true, Final: true},
+			Do: checkFencedOrArrived, Committed: true, Final: true},
 		{Name: "label", Does: "Label the new files of restored volumes.", Do: atDest(relabelVolumes)},
 		{Name: "start", Does: "Verify leadership and start the guest, unless it should stay off. If it can't be " +
 			"started, it stays there, stopped.",
@@ -112,11 +111,18 @@ func fetchDisksToDest(ctx context.Context, r *Runner) error {
 		return err
 	}
 	for i, to := range r.destDisks() {
-		if r.isCopied(to) {
-			if err := r.makeDestDisk(ctx, chain, i, to); err != nil {
-				return err
-			}
+		if !r.isCopied(to) {
+			continue
 		}
+		if err := r.makeDestDisk(ctx, chain, i, to); err != nil {
+			return err
+		}
+		if err := r.takeFingerprint(ctx, r.placeOf(r.op.To, to)); err != nil {
+			return err
+		}
+	}
+	if err := r.commitFingerprints(ctx); err != nil {
+		return err
 	}
 	return r.commitStep(ctx, stepCopiedPrefix+r.lastAttempt())
 }

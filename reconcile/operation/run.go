@@ -239,10 +239,7 @@ func (r *Runner) handleFailure(ctx context.Context, seq Sequence, n int, cause e
 	case r.isPastFinalStep(reached) && r.undoCause() == nil:
 		return Outcome{End: Parked, Err: cause}
 	case isSilent(cause) && r.isOnFencedHost():
-		return Outcome{
-			End: Undone, Err: fmt.Errorf("%s is said to be off: %w", r.hostName(r.inst.Host), cause),
-			Left: r.leftoverFiles(),
-		}
+		return r.abandonOnFencedHost(cause)
 	case !canUndo(reached) && isUnanswered(cause) && r.mayHaveChangedHost(reached):
 		return Outcome{End: Parked, Err: cause}
 	}

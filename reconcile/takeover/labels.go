@@ -44,6 +44,7 @@ func (t *takeover) selectLabelled(seen *planner.Observed) state.Restore {
 		if t.isTrashed(l) {
 			continue
 		}
+		t.useRecordedAddress(l)
 		reason := t.checkOwner(l, seen)
 		if reason == "" {
 			reason = t.keepIfNewest(l, newest)

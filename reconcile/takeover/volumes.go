@@ -8,6 +8,19 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
+// useRecordedAddress gives a label's volume the address that the record has for it, so that a rename doesn't make two
+// volumes of one file.
+func (t *takeover) useRecordedAddress(l *foundLabel) {
+	if l.Volume == nil {
+		return
+	}
+	for _, v := range t.st.Volumes.All() {
+		if v.UUID == l.Volume.UUID {
+			l.Volume.Address = v.Address
+		}
+	}
+}
+
 // checkVolume is checkShelved for a volume.
 func (t *takeover) checkVolume(l *foundLabel) (recorded bool, reason string) {
 	v := l.Volume
