@@ -10,7 +10,8 @@ import (
 const powerLong = `
 
 If the folder gives an instance another state, the command shows the edit of that word and the plan for that instance,
-as with -target. Once you agree, it writes the edit and applies it. An address may be that of a whole block.`
+as with -target. Once you agree, it writes the edit and applies it. An address may be that of a whole block.
+It refuses a plan that would also terminate, rebuild, resize or delete something: run novaplan apply first.`
 
 func newStart(c *cli.Context) *cobra.Command {
 	cmd := newOneOff(c, "start ADDRESS...", "Start guests, and say so in the folder", func(*wire.Ask) {})

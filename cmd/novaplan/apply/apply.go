@@ -92,6 +92,11 @@ func (a *applier) attempt(ctx context.Context) (again bool, err error) {
 		}
 		return false, cli.ExitCode(cli.ExitFailure)
 	}
+	if a.opts.powerOnly {
+		if err := checkPowerOnly(plan, a.command); err != nil {
+			return false, err
+		}
+	}
 	if a.p.Request.From != (wire.From{}) {
 		for _, line := range irreversibleChanges(plan) {
 			a.c.Notef("! %s", line)

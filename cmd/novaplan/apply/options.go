@@ -24,7 +24,8 @@ type Options struct {
 	confirmed      bool   // this plan is part of a purge that the user has already confirmed
 	ConfirmName    string // the fleet's name, which confirms a purge without a question
 
-	edits *specdir.Edits // are written once the plan is approved; may be nil
+	edits     *specdir.Edits // are written once the plan is approved; may be nil
+	powerOnly bool           // the plan is that of a start or stop; see checkPowerOnly
 }
 
 // qualifyAsks gives the addresses of one-off events the prefix of the session's stack. All must be of that stack.

@@ -2,8 +2,10 @@ package apply
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
+	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/connect"
@@ -30,6 +32,9 @@ func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, comma
 		addresses = append(addresses, spec.Address(ask.Instance))
 		targeted.Target = append(targeted.Target, ask.Instance)
 	}
+	if !hasInstances(folder.Spec, addresses) { // Targeting an instance that the folder lacks would terminate it.
+		return Recorded(ctx, c, dir, wire.From{}, opts, command)
+	}
 	if targeted.edits, err = opts.EditStates(ctx, c, folder, addresses, goal); err != nil {
 		return err
 	}
@@ -42,7 +47,7 @@ func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, comma
 	if len(targeted.edits.Lines) > 0 {
 		c.Notef("With that edit, this is the plan:\n")
 	}
-	targeted.Asks, targeted.Overlay = nil, targeted.edits.Overlay
+	targeted.Asks, targeted.Overlay, targeted.powerOnly = nil, targeted.edits.Overlay, true
 	if err := Folder(ctx, c, dir, &targeted, command); err != nil {
 		return err
 	}
@@ -50,6 +55,53 @@ func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, comma
 		return nil
 	}
 	return Recorded(ctx, c, dir, wire.From{}, opts, command) // An apply leaves some guests as they are.
+}
+
+// hasInstances reports whether each address is that of an instance of s, or of its block.
+func hasInstances(s *spec.Spec, addresses []spec.Address) bool {
+	has := map[spec.Address]bool{}
+	for i := range s.Instances {
+		a := s.Instances[i].Address
+		has[a], has[a.Block()] = true, true
+	}
+	return !slices.ContainsFunc(addresses, func(a spec.Address) bool { return !has[a.In(s.TenantName())] })
+}
+
+// checkPowerOnly refuses the plan of a start or stop if unapplied edits of the folder make it do harm.
+func checkPowerOnly(plan *wire.Plan, command string) error {
+	for i := range plan.Changes {
+		if verb := harmOf(&plan.Changes[i]); verb != "" {
+			return &wire.Error{
+				Code:    api.CodeRefused,
+				Message: fmt.Sprintf("%s would also %s %s", command, verb, plan.Changes[i].Address),
+				Detail: []string{"The files here differ from the spec in force in more than the state. " +
+					"Run novaplan apply first, or bring them up to date."},
+			}
+		}
+	}
+	return nil
+}
+
+// harmOf returns the verb for a change that removes, replaces or resizes something, and "" for any other.
+func harmOf(ch *wire.Change) string {
+	switch planner.ChangeAction(ch.Action) {
+	case planner.ActContinue: // It was approved before.
+		return ""
+	case planner.ActTerminate, planner.ActForget, planner.ActDetach:
+		return ch.Action
+	case planner.ActRebuild, planner.ActRebuildElsewhere:
+		return "rebuild"
+	case planner.ActRevert, planner.ActRevertRebuild, planner.ActRestoreBackup:
+		return "replace the disks of"
+	case planner.ActDeleteVolume, planner.ActDiscard:
+		return "delete"
+	case planner.ActGrowVolume:
+		return "resize"
+	}
+	if ch.Reason.Code == planner.ReasonResize { // It shows as an update, a restart or a move.
+		return "resize"
+	}
+	return ""
 }
 
 // previewEvent returns the plan of the one-off events under the spec in force, or nil. Recorded reports failures.
