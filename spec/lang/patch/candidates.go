@@ -20,7 +20,7 @@ type splice struct {
 	text        string    // with Unix line endings
 	public      hcl.Range // the edited value, which isn't secret
 	verb, shown string    // the edit in words, and the text that these introduce
-	overrides   bool      // an expression no longer decides about the subject
+	overrides   string    // the expression that no longer decides about the subject, if any; it may be secret
 }
 
 func (s splice) applyTo(src []byte) []byte {
@@ -82,9 +82,9 @@ func (e *editor) candidatesFor(name, value, fallback string) []splice {
 		}
 		return nil
 	})
-	last := splice{
-		at: attribute.Expr.Range(), text: value, verb: "write", shown: name + " = " + value,
-		overrides: !isLiteral(attribute.Expr),
+	last := splice{at: attribute.Expr.Range(), text: value, verb: "write", shown: name + " = " + value}
+	if !isLiteral(attribute.Expr) {
+		last.overrides = e.source(last.at)
 	}
 	if condition != "" { // Conditionals associate to the right, so the old expression needs no parentheses.
 		last.at.End, last.text = last.at.Start, condition+" ? "+value+" : "

@@ -94,7 +94,7 @@ func (e *editor) outcomeOf(s splice, edited *spec.Spec) *whatif.Outcome {
 	out := &whatif.Outcome{
 		Certainty: whatif.Exact, Spec: edited, Patch: e.patchOf(s), Edits: []whatif.Edit{s.describe()},
 	}
-	if s.overrides {
+	if s.overrides != "" {
 		out.Notef("The edit overrides the expression that sets this value now, for %s only.", e.change.Address)
 	}
 	if out.Patch.Text == "" {

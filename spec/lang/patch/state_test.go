@@ -19,6 +19,8 @@ func TestSetState(t *testing.T) {
 			lines + "\n}\n"
 	}
 	const keys = "for_each = toset([\"a\", \"b\"])\n  "
+	const byDrain = `state = contains(var.drain, each.key) ? "stopped" : "running"`
+	const power = "variable \"p\" { default = \"running\" }\n"
 	for name, c := range map[string]struct {
 		main, inModule string
 		address        spec.Address
@@ -33,9 +35,17 @@ func TestSetState(t *testing.T) {
 			`state = count.index == 1 ? "stopped" : "running"`},
 		"element back": {instance("a", keys+`state = each.key == "b" ? "stopped" : "running"`), "", `instance.a["b"]`,
 			spec.Running, `state = "running"`},
-		"list": {instance("a", keys+`state = contains(var.drain, each.key) ? "stopped" : "running"`), "",
+		"list": {instance("a", keys+byDrain), "",
 			`instance.a["b"]`, spec.Stopped, `variable "drain" { default = ["b"] }`},
-		"own variable": {"variable \"p\" { default = \"running\" }\n" + instance("a", "state = var.p"), "",
+		"list of hosts too": {listed + instance("a", keys+byDrain), "", `instance.a["b"]`, spec.Stopped,
+			`state = each.key == "b" ? "stopped" : contains(`},
+		"variable in a secret": {power + instance("a", "state = var.p") + instance("b", `user_data = "#!${var.p}"`), "",
+			"instance.a", spec.Stopped, `  state = "stopped"`},
+		"variable in a map": {power + instance("a", "state = var.p\n  metadata = { p = var.p }"), "", "instance.a",
+			spec.Stopped, `  state = "stopped"`},
+		"blocks below move": {instance("a", "") + listed + instance("b", ""), "", "instance.a", spec.Stopped,
+			`state = "stopped"`},
+		"own variable": {power + instance("a", "state = var.p"), "",
 			"instance.a", spec.Stopped, `variable "p" { default = "stopped" }`},
 		"shared variable": {"locals { p = \"running\" }\n" + instance("a", "state = local.p") +
 			instance("b", "state = local.p"), "", "instance.a", spec.Stopped, `  state = "stopped"`},
@@ -72,6 +82,27 @@ func TestSetState(t *testing.T) {
 		_, again, err := patch.SetState(t.Context(), edited, lang.Options{}, c.address, c.state)
 		if again != nil || err != nil {
 			t.Errorf("%s: a second edit: %+v, %v", name, again, err)
+		}
+	}
+}
+
+func TestSetStateShowsWhatItOverrides(t *testing.T) {
+	const expression = `var.n == 2 ? "running" : "stopped"`
+	dir, text := t.TempDir(), catalog+one+instance("a", "count = 2\n  state = "+expression)
+	if err := os.WriteFile(filepath.Join(dir, "f.np.hcl"), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	base, diags := lang.Load(t.Context(), dir, lang.Options{})
+	if diags.HasErrors() {
+		t.Fatal(diags)
+	}
+	for address, want := range map[spec.Address]string{
+		"instance.a":    "replace " + expression + ` by: "stopped"`,
+		"instance.a[1]": "put this before " + expression + `: count.index == 1 ? "stopped" : `,
+	} {
+		_, edit, err := patch.SetState(t.Context(), base, lang.Options{}, address, spec.Stopped)
+		if err != nil || !strings.HasSuffix(edit.Instruction+" "+edit.Text, want) {
+			t.Errorf("%s: %+v, %v; want %q", address, edit, err, want)
 		}
 	}
 }
