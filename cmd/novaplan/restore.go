@@ -110,9 +110,11 @@ func (r *restoreCommand) run() (err error) {
 }
 
 func (r *restoreCommand) isRecorded(s *wire.Status) bool {
-	return slices.ContainsFunc(s.Instances, func(in wire.Instance) bool {
-		return in.UUID != "" && (in.Address == string(r.at.Address) || spec.Address(in.Address).Block() == r.at.Address)
-	})
+	return slices.ContainsFunc(s.Instances, func(in wire.Instance) bool { return in.UUID != "" && r.isSubject(in) })
+}
+
+func (r *restoreCommand) isSubject(in wire.Instance) bool {
+	return in.Address == string(r.at.Address) || spec.Address(in.Address).Block() == r.at.Address
 }
 
 // checkPlaceUnnamed refuses the flags that only a declared instance heeds.
@@ -202,7 +204,7 @@ func (r *restoreCommand) create(backup wire.Backup, file string) error {
 }
 
 // withdraw removes the file of an instance that was not created, because the next apply would make an empty guest of
-// it. file may be "".
+// it. A file whose blocks are in force stays, so that the folder still describes the fleet. file may be "".
 func (r *restoreCommand) withdraw(file string, backup wire.Backup) {
 	const patience = 10 * time.Second // It clears up after Ctrl-C too.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.cmd.Context()), patience)
@@ -213,6 +215,10 @@ func (r *restoreCommand) withdraw(file string, backup wire.Backup) {
 		r.c.Notef("\n%s stays, because the record can't be read. Remove it, or restore again.", file)
 	case err != nil:
 	case r.isRecorded(s):
+		r.noteEmpty(backup)
+	case file != "" && slices.ContainsFunc(s.Instances, r.isSubject):
+		r.c.Notef("\n%s was not created, but the spec in force has it, so %s stays. To give up, remove that file "+
+			"and apply.", r.at.Address, file)
 		r.noteEmpty(backup)
 	case file != "":
 		if err := os.Remove(file); err != nil {
