@@ -18,8 +18,8 @@ Nothing is done when one of them has prevent_destroy, or an instance is locked.
 
 Hosts stay claimed as long as the trash has disks on them: a destroy after that deletes these, and the one after it
 gives the hosts back. With -purge all of that is done at once, for a fleet that was a trial: nothing is kept in the
-trash, all snapshots and backups go too, and the hosts are given back. Type the fleet's name to confirm it; -confirm
-says it for scripts.
+trash, all snapshots go too, also scheduled ones, and the hosts are given back. Backups stay. Type the fleet's name to
+confirm it; -confirm says it for scripts.
 
 In a fleet with several stacks all of this is about the folder's stack alone, and its name confirms -purge.`,
 		Example: `  novaplan destroy
