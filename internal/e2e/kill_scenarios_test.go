@@ -352,7 +352,8 @@ func copyScenarios() []killScenario {
 			prepare: after(backedUp(made), goesBack("root", "data"), marks, runs(restore...), works,
 				goesBack("root", "data"))("revert", trialDB)},
 		{name: "restore-adopted", sequence: "backup rebuild", user: switchesItOff,
-			prepare: after(backedUp(adopted), goesBack("root", "data", "extra"))(restore...)},
+			prepare: after(backedUp(adopted), goesBack("root", "data", "extra"))(restore...),
+			then:    inTurn(compares, works)},
 	}
 }
 

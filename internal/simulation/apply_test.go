@@ -157,13 +157,16 @@ func (s *simulation) proposeInvalidSpec() {
 	if err != nil {
 		return
 	}
-	before := s.newestRecord().Revision
-	_, err = c.Approve(ctx, planner.Approval{
+	approved, err := c.Approve(ctx, planner.Approval{
 		Spec: wanted, Base: plan.Base, Digest: plan.Digest, Request: fmt.Sprintf("spoil-%d", s.requests),
 	})
-	s.log("%s was asked for what can't be (%d errors): %v", m.id, len(plan.Errors), err)
-	if plan.Blocked() != nil && (err == nil || s.newestRecord().Revision != before) {
-		s.failf("I9: a spec that can't be made revision %d", s.newestRecord().Revision)
+	s.log("%s was asked for what can't be (%d errors): stale %t, %v", m.id, len(plan.Errors), approved.Stale, err)
+	// The revision alone tells nothing, because the stack of the clients may get one at any time.
+	st := s.newestRecord()
+	isInForce := st.Desired != nil &&
+		slices.ContainsFunc(st.Desired.Spec.Instances, func(in spec.Instance) bool { return in.Flavor == "flavor.none" })
+	if plan.Blocked() != nil && (err == nil && !approved.Stale || isInForce) {
+		s.failf("I9: a spec that can't be made revision %d", st.Revision)
 	}
 }
 

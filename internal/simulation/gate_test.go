@@ -16,16 +16,16 @@ type gate struct {
 	driver hypervisor.Driver
 	// done is called after each change on a host. If it returns true, the reply is lost.
 	done func(host, method string) bool
-	// deleting is called before a file is deleted, and its result once that has succeeded.
-	deleting func(file string) (answered func())
+	// sending is called before a file is deleted or a domain defined, and its result once that has had an answer.
+	sending func(subject string) (answered func())
 
 	mu   sync.Mutex
 	open chan struct{} // closed while calls pass
 	held int           // calls that were held and delivered later
 }
 
-func newGate(driver hypervisor.Driver, done func(host, method string) bool, deleting func(string) func()) *gate {
-	g := &gate{driver: driver, done: done, deleting: deleting, open: make(chan struct{})}
+func newGate(driver hypervisor.Driver, done func(host, method string) bool, sending func(string) func()) *gate {
+	g := &gate{driver: driver, done: done, sending: sending, open: make(chan struct{})}
 	close(g.open)
 	return g
 }
@@ -101,6 +101,16 @@ func (h gatedHost) do(ctx context.Context, method string, call func(context.Cont
 	return err
 }
 
+// doTo is do for a call that outsiders keep clear of. Its subject is the path of a file or the UUID of a domain.
+func (h gatedHost) doTo(ctx context.Context, subject, method string, call func(context.Context) error) error {
+	answered := h.gate.sending(subject)
+	err := h.do(ctx, method, call)
+	if err == nil || errors.Is(err, hypervisor.ErrNotFound) {
+		answered()
+	}
+	return err
+}
+
 // late returns how many calls were held and delivered later.
 func (g *gate) late() int {
 	g.mu.Lock()
@@ -116,7 +126,7 @@ type gatedHost struct {
 }
 
 func (h gatedHost) DefineDomain(ctx context.Context, def hypervisor.Definition) error {
-	return h.do(ctx, "DefineDomain", func(ctx context.Context) error { return h.Host.DefineDomain(ctx, def) })
+	return h.doTo(ctx, def.UUID, "DefineDomain", func(ctx context.Context) error { return h.Host.DefineDomain(ctx, def) })
 }
 
 func (h gatedHost) SetFilters(ctx context.Context, uuid string, nics []hypervisor.NIC) error {
@@ -144,7 +154,7 @@ func (h gatedHost) DestroyDomain(ctx context.Context, uuid string) error {
 }
 
 func (h gatedHost) UndefineDomain(ctx context.Context, uuid string) error {
-	return h.do(ctx, "UndefineDomain", func(ctx context.Context) error { return h.Host.UndefineDomain(ctx, uuid) })
+	return h.doTo(ctx, uuid, "UndefineDomain", func(ctx context.Context) error { return h.Host.UndefineDomain(ctx, uuid) })
 }
 
 func (h gatedHost) ResumeDomain(ctx context.Context, uuid string) error {
@@ -152,12 +162,9 @@ func (h gatedHost) ResumeDomain(ctx context.Context, uuid string) error {
 }
 
 func (h gatedHost) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name string) error {
-	answered := h.gate.deleting(path.Join(pool.Path, name))
-	err := h.do(ctx, "DeleteVolume", func(ctx context.Context) error { return h.Host.DeleteVolume(ctx, pool, name) })
-	if err == nil || errors.Is(err, hypervisor.ErrNotFound) {
-		answered()
-	}
-	return err
+	return h.doTo(ctx, path.Join(pool.Path, name), "DeleteVolume", func(ctx context.Context) error {
+		return h.Host.DeleteVolume(ctx, pool, name)
+	})
 }
 
 func (h gatedHost) CreateVolume(

@@ -181,7 +181,7 @@ func (s *simulation) addMembers(n int) {
 		id := string(rune('a' + i))
 		s.members = append(s.members, &member{
 			sim: s, id: id, address: fmt.Sprintf("10.0.0.%d:7300", i+1), dir: filepath.Join(s.dir, id),
-			gate: newGate(s.world, s.silenceIfTripped, s.noteDeletion), approving: make(chan struct{}, 1),
+			gate: newGate(s.world, s.silenceIfTripped, s.noteCall), approving: make(chan struct{}, 1),
 		})
 	}
 }

@@ -135,7 +135,8 @@ func (s *simulation) isOverlayOfOutsider(d sim.DiskView) bool {
 // snapshotByHand takes an external snapshot of an idle guest, as backup products do, and commits it later.
 func (s *simulation) snapshotByHand() {
 	d, ok := s.pickDomain(func(in *state.Instance, d sim.DomainTruth) bool {
-		return s.isIdle(in) && d.Power == hypervisor.PowerRunning && !slices.ContainsFunc(d.Sees, s.isOverlayOfOutsider)
+		return s.isIdle(in) && d.Power == hypervisor.PowerRunning && !s.mayChangeLate(d.UUID) &&
+			!slices.ContainsFunc(d.Sees, s.isOverlayOfOutsider)
 	})
 	if !ok {
 		return
@@ -184,7 +185,7 @@ func (s *simulation) cloneDisk() {
 			files = append(files, clone{host: trash.Host.Short(), file: trash.Disks[0].Path})
 		}
 	}
-	files = slices.DeleteFunc(files, func(c clone) bool { return c.host == "" || s.mayBeDeletedLate(c.file) })
+	files = slices.DeleteFunc(files, func(c clone) bool { return c.host == "" || s.mayChangeLate(c.file) })
 	if len(files) == 0 {
 		return
 	}
@@ -259,7 +260,7 @@ func (s *simulation) rereadClones() {
 func (s *simulation) shareFolder() {
 	w, st := s.workload.storage, s.newestRecord()
 	isOldCopy := func(t *state.Trash) bool { return t.ID != t.UUID && t.Pool.Path == legacyFolder }
-	if w.vmsShared || s.mayBeDeletedLate(legacyFolder) || pickFrom(s, st.Trash.All(), isOldCopy) == nil ||
+	if w.vmsShared || s.mayChangeLate(legacyFolder) || pickFrom(s, st.Trash.All(), isOldCopy) == nil ||
 		slices.ContainsFunc(w.legacy, s.isUnclearWhereItIs) {
 		return
 	}
@@ -285,32 +286,32 @@ func (s *simulation) isUnclearWhereItIs(g *legacyGuest) bool {
 	return recorded && !s.isIdle(in) || !defined && (recorded || trashed || g.forgotten)
 }
 
-// deletion is a call that deletes a file, and that has had no answer.
-type deletion struct {
-	file string
-	sent time.Time
+// sentCall is a call about a file or a domain that has had no answer.
+type sentCall struct {
+	subject string
+	at      time.Time
 }
 
-// noteDeletion notes that a member sends a call that deletes a file, until answered is called.
-func (s *simulation) noteDeletion(file string) (answered func()) {
+// noteCall notes that a member sends a call that deletes a file or changes a definition, until answered is called.
+func (s *simulation) noteCall(subject string) (answered func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	call := &deletion{file, time.Now()}
-	s.deleting = append(s.deleting, call)
+	call := &sentCall{subject, time.Now()}
+	s.unanswered = append(s.unanswered, call)
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.deleting = slices.DeleteFunc(s.deleting, func(other *deletion) bool { return other == call })
+		s.unanswered = slices.DeleteFunc(s.unanswered, func(other *sentCall) bool { return other == call })
 	}
 }
 
-// mayBeDeletedLate reports whether a call that deletes a file, or any in a folder, may still be on its way. Nothing can
-// protect an outsider who begins to use that file now.
-func (s *simulation) mayBeDeletedLate(at string) bool {
+// mayChangeLate reports whether a call about a domain, a file, or any file in a folder may still be on its way. It
+// would undo what an outsider does now.
+func (s *simulation) mayChangeLate(subject string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.ContainsFunc(s.deleting, func(call *deletion) bool {
-		return (call.file == at || path.Dir(call.file) == at) && time.Since(call.sent) < quietPeriod
+	return slices.ContainsFunc(s.unanswered, func(call *sentCall) bool {
+		return (call.subject == subject || path.Dir(call.subject) == subject) && time.Since(call.at) < quietPeriod
 	})
 }
 

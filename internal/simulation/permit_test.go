@@ -81,8 +81,7 @@ func (s *simulation) promise(p *permit, id diskID) func(sim.Data) bool {
 		wasTrashed := func(data sim.Data) bool {
 			return s.content.trashed[p.source][data] && disk.had(data, time.Time{}, time.Now())
 		}
-		if from := s.content.permits[p.source]; id.name == string(hypervisor.DiskRoot) ||
-			from != nil && from.before[id] != nil {
+		if from := s.content.permits[p.source]; isSwapped(op, id) || from != nil && from.before[id] != nil {
 			return wasTrashed
 		}
 	case op.Action == state.Revert && own:
@@ -93,6 +92,17 @@ func (s *simulation) promise(p *permit, id diskID) func(sim.Data) bool {
 		}
 	}
 	return nil
+}
+
+// isSwapped reports whether the plan of a revert names a disk. One that names none is about the root disk.
+func isSwapped(revert *state.Operation, id diskID) bool {
+	if len(revert.Swaps) == 0 {
+		return id.name == string(hypervisor.DiskRoot)
+	}
+	return slices.ContainsFunc(revert.Swaps, func(swap state.Swap) bool {
+		d := revert.Build.Disks[swap.Disk]
+		return d.Role == id.name && (!d.IsVolume() || d.Volume.UUID == id.owner)
+	})
 }
 
 // wasWrittenInUndoneRevert reports whether the data is what an earlier revert of the same resize left in the kept copy.

@@ -59,7 +59,7 @@ type simulation struct {
 	kinds        map[string]state.Kind // by operation ID
 	tripwires    []*tripwire
 	ambush       *ambush
-	deleting     []*deletion
+	unanswered   []*sentCall
 	conditions   map[string]sim.Condition // of the last outage, by host
 	keptOff      string                   // the host that is fenced
 	pending      []task                   // scheduled ends of faults
