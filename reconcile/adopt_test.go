@@ -453,3 +453,15 @@ func TestMistypedRemovedBlockTerminatesNoAdoptedGuest(t *testing.T) {
 		}
 	})
 }
+
+func TestAdoptedGuestWithoutItsStampIsTerminated(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		def := strangerWithOneDisk()
+		l.wantAdopted(def)
+		l.apply()
+		l.must(l.world.OpenDirect("kvm1").SetStamp(t.Context(), def.UUID, hypervisor.Stamp{}))
+		l.spec.Instances = nil
+		l.apply()
+		l.checkConverged()
+	})
+}

@@ -385,3 +385,20 @@ func TestMigrationProvesThatAPoolIsShared(t *testing.T) {
 		})
 	}
 }
+
+func TestDomainLostBeforeItsMigrationCopiedAnything(t *testing.T) {
+	for _, cold := range []bool{false, true} {
+		inLab(t, func(t *testing.T, l *lab) {
+			l.wantInstances(1)
+			l.applyOnFirst()
+			in, _ := l.vm(0)
+			written := l.workByHand("kvm1", in.UUID, 7)
+			ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: cold})(l)
+			l.interruptBefore("look")
+			l.loseDomains()
+			l.resumeWork()
+			l.apply()
+			l.checkGuestSees(in.Address, written)
+		})
+	}
+}

@@ -113,6 +113,15 @@ func (s *simulation) askOfAny(a planner.Ask, fits func(*state.Instance) bool) {
 	}
 }
 
+// confirmResizes confirms the resizes that wait for that, which would block the next one.
+func (s *simulation) confirmResizes() {
+	for _, in := range s.newestRecord().Instances.All() {
+		if in.Kept != nil {
+			s.ask(planner.Ask{Action: planner.AskConfirm, Instance: in.Address})
+		}
+	}
+}
+
 func (s *simulation) discardSnapshot() {
 	if one := pickFrom(s, s.newestRecord().Snapshots.All(), nil); one != nil {
 		s.ask(planner.Ask{Action: planner.AskDiscard, Instance: one.Address})

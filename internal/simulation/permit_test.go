@@ -16,6 +16,7 @@ import (
 type permit struct {
 	op     *state.Operation // as last seen
 	guest  string
+	disks  []state.Disk // the guest's, when the operation was first seen
 	closed bool
 	source string // of a revert: the ID of the operation that it takes back
 
@@ -40,7 +41,7 @@ func (s *simulation) notePermits(st state.State) {
 			continue
 		}
 		p := &permit{
-			op: op, guest: in.UUID,
+			op: op, guest: in.UUID, disks: in.Disks,
 			before: map[diskID]*branch{}, entered: map[diskID][]*branch{}, reached: map[diskID]bool{},
 		}
 		p.source = s.findTakenBack(p)
@@ -81,7 +82,7 @@ func (s *simulation) promise(p *permit, id diskID) func(sim.Data) bool {
 		wasTrashed := func(data sim.Data) bool {
 			return s.content.trashed[p.source][data] && disk.had(data, time.Time{}, time.Now())
 		}
-		if from := s.content.permits[p.source]; isSwapped(op, id) || from != nil && from.before[id] != nil {
+		if from := s.content.permits[p.source]; p.isSwapped(id) || from != nil && from.before[id] != nil {
 			return wasTrashed
 		}
 	case op.Action == state.Revert && own:
@@ -95,12 +96,12 @@ func (s *simulation) promise(p *permit, id diskID) func(sim.Data) bool {
 }
 
 // isSwapped reports whether the plan of a revert names a disk. One that names none is about the root disk.
-func isSwapped(revert *state.Operation, id diskID) bool {
-	if len(revert.Swaps) == 0 {
+func (p *permit) isSwapped(id diskID) bool {
+	if len(p.op.Swaps) == 0 {
 		return id.name == string(hypervisor.DiskRoot)
 	}
-	return slices.ContainsFunc(revert.Swaps, func(swap state.Swap) bool {
-		d := revert.Build.Disks[swap.Disk]
+	return slices.ContainsFunc(p.op.Swaps, func(swap state.Swap) bool {
+		d := p.disks[min(swap.Disk, len(p.disks)-1)] // A later operation may have detached it by then.
 		return d.Role == id.name && (!d.IsVolume() || d.Volume.UUID == id.owner)
 	})
 }

@@ -257,6 +257,7 @@ func (s *simulation) healAndConverge() {
 		s.deleteServers()
 		s.dismissOutsiders()
 		s.settleSwitches()
+		s.confirmResizes()
 		s.applyAndWait()
 		time.Sleep(time.Minute)
 		s.runHousekeeping()

@@ -128,7 +128,7 @@ func defineAtDest(ctx context.Context, r *Runner) error {
 // the guest has run at the destination.
 func removeAtDest(ctx context.Context, r *Runner) error {
 	source, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
-	if err != nil {
+	if err != nil || source == nil && r.isLostBeforeCopy(ctx) {
 		return err
 	}
 	// leaveSource removes the source's definition only once the destination's has complete disks.

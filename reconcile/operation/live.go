@@ -50,13 +50,17 @@ func canMigrate(ctx context.Context, r *Runner) (bool, error) {
 	if _, err := r.claimedHost(ctx, r.op.From); err != nil {
 		return false, fmt.Errorf("%w: %w", ErrInvalid, err) // No other destination will help.
 	}
-	if _, err := r.findDomain(ctx, r.op.From, r.inst.Generation); err != nil {
+	source, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
+	if err != nil {
 		return false, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	if source == nil && r.isLostBeforeCopy(ctx) {
+		return false, fmt.Errorf("%w: %s has no domain of %s", ErrInvalid, r.hostName(r.op.From), r.inst.Address)
 	}
 	if _, err := r.storageHost(ctx, r.op.To); err != nil {
 		return false, err
 	}
-	_, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
+	_, err = r.findDomain(ctx, r.op.To, r.inst.Generation+1)
 	return err == nil, err
 }
 
@@ -283,6 +287,9 @@ func (r *Runner) migratedInstance() state.Instance {
 
 // undoLiveMigration makes sure that the guest is at the source, and removes its domain at the destination.
 func undoLiveMigration(ctx context.Context, r *Runner) error {
+	if r.isLostBeforeCopy(ctx) {
+		return nil
+	}
 	verdict, err := r.awaitVerdict(ctx)
 	if err != nil {
 		return err
@@ -303,6 +310,17 @@ func undoLiveMigration(ctx context.Context, r *Runner) error {
 	}
 	r.deleteFirmware(ctx, r.op.To, r.op.From, r.inst.Generation)
 	return nil
+}
+
+// isLostBeforeCopy reports whether the domain is at neither end of a migration that has made no file yet. Its disks are
+// then at the source, and a plan finds it missing.
+func (r *Runner) isLostBeforeCopy(ctx context.Context) bool {
+	if !r.inst.NeedsCopy() || len(r.attempts()) > 0 {
+		return false
+	}
+	source, sourceErr := r.findDomain(ctx, r.op.From, r.inst.Generation)
+	dest, destErr := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
+	return source == nil && dest == nil && sourceErr == nil && destErr == nil
 }
 
 // verifyArrival verifies that the guest is only at the destination. It removes a definition that the source kept, from

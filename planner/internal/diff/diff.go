@@ -163,7 +163,7 @@ func (c *comparison) sortExisting(inst *fleet.Instance) {
 		return
 	}
 	inst.Decidable = true
-	c.updater.StampAgain(inst)
+	c.draft.StampAgain(inst, inst.Domain)
 	if c.updater.NoteMissingNetwork(inst) {
 		c.updater.ShowSettings(inst)
 		c.keep(inst)

@@ -6,6 +6,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -71,6 +72,17 @@ func (d *Draft) Act(inst *fleet.Instance, action state.Action, shown plan.Change
 	d.Add(j, ch)
 	d.Track(inst.Address(), j)
 	return j
+}
+
+// StampAgain plans to stamp an adopted guest whose domain, which may be nil, has lost its stamp. That happens when its
+// owner defines it again from a file of their own. No other operation would touch it without.
+func (d *Draft) StampAgain(inst *fleet.Instance, domain *observed.Domain) {
+	if inst.Have.Found == nil || domain == nil || domain.Cluster != "" {
+		return
+	}
+	j := d.Act(inst, state.Adopt, plan.ActAdopt,
+		state.Reason{Code: plan.ReasonAdopted, Message: "its domain was defined anew, without the stamp"})
+	j.Op.Kind, j.Change.To, j.Change.Details = state.Again, inst.Have.Host, []string{"no interruption"}
 }
 
 // Track lists a job under its subject; see JobsOf.

@@ -4,19 +4,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
-	"github.com/novaplan/novaplan/planner/plan"
 )
-
-// StampAgain plans to stamp an adopted guest whose stamp is gone. That happens when its owner defines it again from a
-// file of their own. No other operation would touch it without.
-func (u *Updater) StampAgain(inst *fleet.Instance) {
-	if inst.Have.Found == nil || inst.Domain == nil || inst.Domain.Cluster != "" {
-		return
-	}
-	j := u.draft.Act(inst, state.Adopt, plan.ActAdopt,
-		state.Reason{Code: plan.ReasonAdopted, Message: "its domain was defined anew, without the stamp"})
-	j.Op.Kind, j.Change.To, j.Change.Details = state.Again, inst.Have.Host, []string{"no interruption"}
-}
 
 // refuseAdoptedResize refuses a size that an adopted guest's definition can't be given.
 func (u *Updater) refuseAdoptedResize(inst *fleet.Instance, have, want state.Size) bool {

@@ -93,13 +93,7 @@ func removeInstance(
 		Details:    []string{"disks kept in the trash for " + phrase.Duration(inst.Have.TrashRetention)},
 	}
 	if inst.Have.Found != nil {
-		out.Warn(plan.Message{Code: plan.CodeAdopted, Address: inst.Have.Address,
-			Summary: fmt.Sprintf("%s is the adopted domain %s, and is about to be terminated",
-				inst.Have.Address, inst.Have.Domain),
-			Detail: []string{
-				fmt.Sprintf("To keep it, put its block back, with adopt { uuid = %q }.", inst.Have.UUID),
-				fmt.Sprintf("To give it back as it is, write removed { from = %s }.", inst.Have.Address),
-			}})
+		prepareAdopted(out, inst)
 	}
 	j := out.Add(&draft.Job{
 		Op: state.Operation{
@@ -110,6 +104,24 @@ func removeInstance(
 	out.Terminations[inst.Have.Address] = j
 	volumes.Release(inst.Have, j)
 	future.Terminate(j.From, j.Occupant)
+}
+
+// prepareAdopted warns of the termination of an adopted guest, and gives it its stamp back if that is gone.
+func prepareAdopted(out *draft.Draft, inst *fleet.Instance) {
+	out.Warn(plan.Message{Code: plan.CodeAdopted, Address: inst.Have.Address,
+		Summary: fmt.Sprintf("%s is the adopted domain %s, and is about to be terminated",
+			inst.Have.Address, inst.Have.Domain),
+		Detail: []string{
+			fmt.Sprintf("To keep it, put its block back, with adopt { uuid = %q }.", inst.Have.UUID),
+			fmt.Sprintf("To give it back as it is, write removed { from = %s }.", inst.Have.Address),
+		}})
+	if seen := inst.Host.Observed; seen != nil {
+		for i := range seen.Domains {
+			if seen.Domains[i].UUID == inst.Have.UUID {
+				out.StampAgain(inst, &seen.Domains[i])
+			}
+		}
+	}
 }
 
 func forget(given *input.Given, out *draft.Draft, inst *fleet.Instance, keep *spec.Removed) {
