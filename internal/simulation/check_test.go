@@ -414,11 +414,11 @@ func (s *simulation) checkGuests(st state.State, plan *planner.Plan) {
 	}
 	wanted := s.workload.spec().Instances
 	for i := range wanted {
-		if unplaced[wanted[i].Address] {
+		in, ok := st.Instances.Get(string(wanted[i].Address))
+		if !ok && unplaced[wanted[i].Address] {
 			continue
 		}
-		in, ok := st.Instances.Get(string(wanted[i].Address))
-		if !ok || runs[in.UUID] != in.Host.Short() {
+		if !ok || !unplaced[in.Address] && runs[in.UUID] != in.Host.Short() {
 			s.failf("I6: %s is wanted and doesn't run where the record says: %+v", wanted[i].Address, in)
 			continue
 		}

@@ -321,8 +321,10 @@ func (s *simulation) checkCustody(truth sim.Truth, st state.State, sure bool) {
 		for _, b := range append(slices.Clip(disk.former), disk.now) {
 			switch {
 			case !b.written:
-			case used[b.data]:
-				b.trash = nil
+			case used[b.data]: // An old definition may name a file of the trash until just before it is deleted.
+				if !slices.ContainsFunc(b.trash, isListed) {
+					b.trash = nil
+				}
 			case b.trash != nil && !slices.ContainsFunc(b.trash, isKept):
 				b.written = anywhere[b.data] // It may still be undeleted.
 			case !anywhere[b.data]:

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -84,6 +85,24 @@ func (s *simulation) undefineLeftovers(truth sim.Truth, g *legacyGuest) {
 		if s.healed && d.UUID == g.uuid && d.Stamp != nil && slices.ContainsFunc(truth.Domains, isGivenBack) {
 			err := s.world.OpenDirect(d.Host).UndefineDomain(context.Background(), d.UUID)
 			s.log("the operator undefines %s on %s: %v", d.Name, d.Host, err)
+		}
+	}
+}
+
+// putDisksBack edits the definitions of adopted guests to which a late call has given a former disk, as a plan asks.
+func (s *simulation) putDisksBack() {
+	truth, st := s.world.Truth(), s.newestRecord()
+	for _, in := range st.Instances.All() {
+		d, ok := s.domainOf(truth, in)
+		if !ok || in.Found == nil || !s.isIdle(in) {
+			continue
+		}
+		for i, has := range d.Definition.Disks {
+			if st.FormerDisk(in, []state.Disk{{Path: has.Path}}) != "" {
+				files := []hypervisor.DiskRename{{From: has.Path, To: in.Disks[i].Path}}
+				err := s.world.OpenDirect(d.Host).RepointDisks(context.Background(), d.UUID, files)
+				s.log("the operator gives %s on %s the files %v: %v", d.Name, d.Host, files, err)
+			}
 		}
 	}
 }

@@ -47,11 +47,19 @@ func (s *simulation) startByHand() {
 }
 
 // mayStartByHand reports whether a careful operator would start a domain. Nothing can protect a guest from one who
-// starts it a second time, or on a definition that a late call has outdated.
+// starts it a second time, or on a definition that a late call or an unfinished change of pools has outdated.
 func (s *simulation) mayStartByHand(in *state.Instance, d sim.DomainTruth) bool {
 	op := s.newestRecord().Busy(in.Address)
 	return d.Power == hypervisor.PowerOff && s.world.Truth().Runs[d.UUID] == nil && in.Phase == state.Active &&
-		(op == nil && s.isCurrent(d) || op != nil && !op.Kind.FromDead() && op.Action != state.Create)
+		(op == nil || !op.Kind.FromDead() && op.Action != state.Create) &&
+		(s.isCurrent(d) || op != nil && op.Action != state.MoveDisks) && !hasDetachedVolume(in, d)
+}
+
+func hasDetachedVolume(in *state.Instance, d sim.DomainTruth) bool {
+	return slices.ContainsFunc(identify(d.UUID, d.Sees), func(id diskID) bool {
+		return id.name == string(hypervisor.DiskVolume) &&
+			!slices.ContainsFunc(in.Disks, func(has state.Disk) bool { return has.Volume.UUID == id.owner })
+	})
 }
 
 func (s *simulation) startDomainByHand(d sim.DomainTruth) {

@@ -258,6 +258,7 @@ func (s *simulation) healAndConverge() {
 		s.dismissOutsiders()
 		s.settleSwitches()
 		s.confirmResizes()
+		s.putDisksBack()
 		s.applyAndWait()
 		time.Sleep(time.Minute)
 		s.runHousekeeping()

@@ -18,6 +18,11 @@ func (c *conn) AttachDisk(ctx context.Context, uuid string, disk hypervisor.Disk
 		if d.diskIndex(disk.Path) >= 0 {
 			return fmt.Errorf("%w: disk %s", hypervisor.ErrExists, disk.Path)
 		}
+		if slices.ContainsFunc(d.currentDef().Disks, func(has hypervisor.Disk) bool {
+			return disk.Serial != "" && has.Serial == disk.Serial && has.Slot == disk.Slot
+		}) { // A late call names the target that was free when it was sent.
+			return fmt.Errorf("%w: the target of %s is taken", hypervisor.ErrRefused, disk.Path)
+		}
 		one := hypervisor.Definition{UUID: uuid, Disks: []hypervisor.Disk{disk}}
 		if err := t.w.checkBootable(t, c.host, &one); err != nil {
 			return err
