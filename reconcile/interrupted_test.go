@@ -402,3 +402,42 @@ func TestDomainLostBeforeItsMigrationCopiedAnything(t *testing.T) {
 		})
 	}
 }
+
+func TestAttachToAPausedGuestIsFinished(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.apply()
+		l.setPower(spec.Paused)
+		l.apply()
+		l.volumes(1024, 0)
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "DefineDomain", Times: 1})
+		l.approve()
+		time.Sleep(time.Hour)
+		l.checkVolumes()
+		l.checkNothingToDo()
+	})
+}
+
+// The destination falls silent when the guest runs there, so the rebuild is to be undone, and is finished later.
+func TestRebuildElsewhereThatIsFinishedLateTrashesTheOldDisks(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.expendable()
+		l.applyOnFirst()
+		in, _ := l.vm(0)
+		written := l.workByHand("kvm1", in.UUID, 7)
+		l.world.SetCondition("kvm1", sim.Down)
+		l.setMode(1, spec.ModeFenced)
+		l.interruptBefore("verify")
+		l.world.SetCondition("kvm2", sim.Cut)
+		l.resumeWork()
+		if op := l.lastOperation(state.Migrate); op.Phase != state.Revoking {
+			t.Fatalf("it isn't being undone\n%s", l.dump())
+		}
+		l.world.SetCondition("kvm2", sim.Up)
+		time.Sleep(time.Hour)
+		if !l.isInTrash(written) {
+			t.Errorf("the trash has %v\n%s", l.trashedFiles(), l.dump())
+		}
+	})
+}

@@ -22,7 +22,7 @@ func (r *Runner) mustFinishExchange(d *hypervisor.Domain) bool {
 		(r.op.Phase != state.Revoking || r.env.Record.State().Level >= state.LevelIdentity)
 }
 
-// finishExchange completes an exchange of disks that was to be undone.
+// finishExchange completes an exchange of disks, or an attach, that was to be undone.
 func (r *Runner) finishExchange(ctx context.Context, seq Sequence, cause error) Outcome {
 	if err := r.runFinalSteps(ctx, seq); ctx.Err() != nil || errors.Is(err, ErrLost) {
 		return Outcome{End: Lost, Err: cause}
@@ -52,10 +52,12 @@ func (r *Runner) runFinalSteps(ctx context.Context, seq Sequence) error {
 	if err := r.stopRevoking(ctx); err != nil {
 		return err
 	}
-	final := slices.IndexFunc(seq.Steps, func(s Step) bool { return s.Final })
-	// An earlier undo may have given the next start the old disks.
-	steps := []Step{{Name: seq.Steps[final].Name, Do: defineDomain, Committed: true}}
-	for _, s := range append(steps, seq.Steps[final+1:]...) {
+	steps := seq.Steps
+	if final := slices.IndexFunc(steps, func(s Step) bool { return s.Final }); final >= 0 {
+		// An earlier undo may have given the next start the old disks.
+		steps = append([]Step{{Name: steps[final].Name, Do: defineDomain, Committed: true}}, steps[final+1:]...)
+	}
+	for _, s := range steps {
 		if err := r.runStep(ctx, s); err != nil {
 			return wrapStepError(s.Name, err)
 		}

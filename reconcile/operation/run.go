@@ -299,7 +299,7 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 			clear(unabortable.claimChecked)
 			return s.Undo(ctx, &unabortable)
 		})
-		if errors.Is(err, errArrived) && r.op.Action.ExchangesDisks() {
+		if errors.Is(err, errArrived) && r.op.Action != state.Migrate {
 			return unabortable.finishExchange(ctx, seq, cause)
 		}
 		if errors.Is(err, errArrived) {
@@ -328,6 +328,12 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 // separate migration.
 func (r *Runner) rollForward(ctx context.Context, seq Sequence) Outcome {
 	r.log.Warn("it has arrived already and is finished instead")
+	// Only an ordinary end moves the disks on a dead source to the trash.
+	if r.op.Kind.LeavesDisks() && r.env.Record.State().Level >= state.LevelIdentity {
+		if err := r.stopRevoking(ctx); err != nil {
+			return Outcome{End: Lost, Err: err}
+		}
+	}
 	for _, s := range seq.Steps {
 		if err := r.runStep(ctx, s); err != nil {
 			if ctx.Err() != nil || errors.Is(err, ErrLost) {

@@ -50,7 +50,7 @@ func attachSteps() []Step {
 	return []Step{
 		checkDomainStep(),
 		{Name: "plug", Does: "Hot-plug the volume if the guest is running.", Is: isPlugged, Do: plugVolume,
-			Undo: unplugVolume},
+			Undo: undoPlug},
 		{Name: "define", Does: "Add the volume to the domain's definition.", Is: hasGeneration, Do: defineDomain},
 		{Name: "stamp", Does: "Write the stamp into the running domain too.", Do: restamp},
 	}
@@ -211,6 +211,20 @@ func plugVolume(ctx context.Context, r *Runner) error {
 		return nil
 	}
 	return err
+}
+
+// undoPlug returns errArrived for a paused guest with the volume. It can't release a disk, and nothing would resume it
+// while the operation is open.
+func undoPlug(ctx context.Context, r *Runner) error {
+	d, err := r.requireDomain(ctx)
+	if err != nil {
+		return err
+	}
+	if d.Power == hypervisor.PowerPaused && slices.Contains(d.Disks, r.op.Volume.Path) &&
+		r.env.Record.State().Level >= state.LevelIdentity {
+		return errArrived
+	}
+	return unplugVolume(ctx, r)
 }
 
 // unplugVolume repeats the request until the guest has released the disk. It fails if the guest doesn't, because the
