@@ -59,7 +59,7 @@ test: ## all tests: race detector, simulation, real libvirt hosts
 	$(MAKE) -j2 install build
 	NOVAPLAN_TEST_ALL=1 $(MAKE) test-fast
 	GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 .ci/retest -race -short -vet=off -p 4 -parallel 2 -timeout 20m -- $(CONCURRENT)
-	$(MAKE) sim HOURS=10 CHORES=false
+	NOVAPLAN_SIM_HOURS=10 .ci/retest -count 1 -vet=off -timeout 20m -run 'Simulation$$' -- ./internal/simulation
 	$(MAKE) test-lab
 
 test-fast: ## what needs no root, in a few minutes
@@ -162,9 +162,8 @@ fuzz: ## each fuzz test for a minute
 
 HOURS ?= 10
 SEED  ?= 1
-CHORES ?= true
-sim: ## HOURS cluster-hours of trouble in virtual time, from SEED on; about 10 s each
-	go test ./internal/simulation -count 1 -run 'Simulation$$' -v -timeout 24h -seed $(SEED) -hours $(HOURS) -chores=$(CHORES) | grep --line-buffered -v '^=== '; exit $${PIPESTATUS[0]}
+sim: ## HOURS cluster-hours of trouble in virtual time, from SEED on; about 12 s each
+	go test ./internal/simulation -count 1 -run 'Simulation$$' -v -timeout 24h -seed $(SEED) -hours $(HOURS) | grep --line-buffered -v '^=== '; exit $${PIPESTATUS[0]}
 
 mutants: ## shows that the simulation finds each planted bug
 	internal/simulation/mutants

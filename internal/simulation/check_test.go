@@ -21,7 +21,7 @@ type ledger struct {
 	requests   map[string]uint64          // acknowledged requests, by the revision they made
 	digests    map[uint64]digest          // digests of the record, by log index
 	created    map[string]bool            // instances that were once complete, by UUID
-	trashed    map[string]time.Time       // expiry of trashed disks, by instance UUID
+	trashed    map[string]trashedFile     // the last entry with disks of an instance, by its UUID
 	kept       map[string]trashedFile     // files in the trash at the last check, by host and path
 	purged     map[string]bool            // IDs of trash entries whose purge was requested
 	trashedBy  map[string]string          // the operation that made a trash entry, by the ID of the entry
@@ -46,7 +46,7 @@ func newLedger() ledger {
 	return ledger{
 		acked: map[uint64]string{}, requests: map[string]uint64{}, digests: map[uint64]digest{},
 		created: map[string]bool{}, trashedBy: map[string]string{},
-		trashed: map[string]time.Time{}, kept: map[string]trashedFile{}, purged: map[string]bool{},
+		trashed: map[string]trashedFile{}, kept: map[string]trashedFile{}, purged: map[string]bool{},
 		guests: map[string]guest{}, busy: map[string]time.Time{},
 		foreign: map[string]sim.DomainTruth{}, crashes: map[string]time.Time{},
 	}
@@ -112,7 +112,7 @@ func (s *simulation) updateLedger(st state.State) {
 		}
 	}
 	for _, tr := range st.Trash.All() {
-		s.ledger.trashed[tr.UUID] = tr.Expires
+		s.ledger.trashed[tr.UUID] = trashedFile{tr.ID, tr.Expires}
 		s.ledger.trashedBy[tr.ID] = tr.Operation
 	}
 }
@@ -199,13 +199,13 @@ func (s *simulation) checkCopies(truth sim.Truth, st state.State) {
 		living[in.UUID] = true
 	}
 	for uuid := range s.ledger.created {
-		expires, trashed := s.ledger.trashed[uuid]
+		entry, trashed := s.ledger.trashed[uuid]
 		switch {
 		case roots[uuid] > 0, s.ledger.purged[uuid]:
 		case living[uuid] && !trashed:
 			s.failf("I2: no root disk of %s is left, which lives", uuid)
-		case trashed && s.elapsed() < expires.Sub(s.began):
-			s.failf("I2: no root disk of %s is left, which is kept until %s", uuid, expires.Sub(s.began))
+		case trashed && time.Now().Before(entry.until) && !s.ledger.purged[entry.id]:
+			s.failf("I2: no root disk of %s is left, which is kept until %s", uuid, entry.until.Sub(s.began))
 		case !trashed && !living[uuid]:
 			s.failf("I2: no root disk of %s is left, and nobody terminated it", uuid)
 		}

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -16,9 +17,8 @@ import (
 )
 
 var (
-	firstSeed  = flag.Uint64("seed", 0, "the first seed; 0: NOVAPLAN_SIM_SEED, or 1")
-	hours      = flag.Float64("hours", 0, "cluster-hours to simulate, a seed for each; 0: half of one")
-	withChores = flag.Bool("chores", true, "false leaves out volumes, backups, adopted guests, clients and outsiders")
+	firstSeed = flag.Uint64("seed", 0, "the first seed; 0: NOVAPLAN_SIM_SEED, or 1")
+	hours     = flag.Float64("hours", 0, "cluster-hours to simulate, a seed for each; 0: NOVAPLAN_SIM_HOURS, or 0.5")
 )
 
 // watchdog is the real time after which a seed ends the process. A busy loop in a synctest bubble stops virtual time,
@@ -27,10 +27,7 @@ const watchdog = 10 * time.Minute
 
 // TestSimulation simulates a cluster under faults. It fails if an invariant is violated or too few faults occurred.
 func TestSimulation(t *testing.T) {
-	first, total := seed(t), *hours
-	if total == 0 {
-		total = 0.5
-	}
+	first, total := seed(t), cmp.Or(*hours, float64(numberFromEnv(t, "NOVAPLAN_SIM_HOURS")), 0.5)
 	all := &report{cells: map[cell]int{}, coverage: coverage{}}
 	t.Run("seeds", func(t *testing.T) {
 		for n := first; total > 0; n, total = n+1, total-1 {
@@ -48,18 +45,15 @@ func TestSimulation(t *testing.T) {
 }
 
 // seed returns the first seed to run.
-func seed(t *testing.T) uint64 {
-	if *firstSeed != 0 {
-		return *firstSeed
+func seed(t *testing.T) uint64 { return cmp.Or(*firstSeed, numberFromEnv(t, "NOVAPLAN_SIM_SEED"), 1) }
+
+// numberFromEnv returns the number in an environment variable, or 0 if that is unset.
+func numberFromEnv(t *testing.T, name string) uint64 {
+	n, err := strconv.ParseUint(cmp.Or(os.Getenv(name), "0"), 10, 64)
+	if err != nil {
+		t.Fatalf("%s: %v", name, err)
 	}
-	if text := os.Getenv("NOVAPLAN_SIM_SEED"); text != "" {
-		n, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			t.Fatalf("NOVAPLAN_SIM_SEED: %v", err)
-		}
-		return n
-	}
-	return 1
+	return n
 }
 
 // run simulates one seed under the watchdog.

@@ -99,9 +99,7 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 	if seed%2 == 0 {
 		s.workload.divide()
 	}
-	if *withChores {
-		s.chorePercent = []int{25, 50, 75, 0}[seed%4]
-	}
+	s.chorePercent = []int{25, 50, 75, 0}[seed%4]
 	members := 3
 	if seed%5 == 4 {
 		members = 5

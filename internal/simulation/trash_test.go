@@ -6,6 +6,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
@@ -70,7 +71,9 @@ func (s *simulation) checkDeletions(truth sim.Truth, st state.State) {
 	s.ledger.kept = map[string]trashedFile{}
 	for _, trash := range st.Trash.All() {
 		for _, d := range trash.Disks {
-			s.ledger.kept[s.locate(trash.PoolOf(d), trash.Host)+d.Path] = trashedFile{trash.ID, trash.Expires}
+			if d.Role != string(hypervisor.DiskConfig) { // It has no data of the guest, and a late deletion may hit it.
+				s.ledger.kept[s.locate(trash.PoolOf(d), trash.Host)+d.Path] = trashedFile{trash.ID, trash.Expires}
+			}
 		}
 	}
 }
