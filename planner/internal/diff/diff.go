@@ -163,7 +163,7 @@ func (c *comparison) sortExisting(inst *fleet.Instance) {
 		return
 	}
 	inst.Decidable = true
-	c.draft.StampAgain(inst, inst.Domain)
+	c.draft.StampAgain(inst)
 	if c.updater.NoteMissingNetwork(inst) {
 		c.updater.ShowSettings(inst)
 		c.keep(inst)

@@ -6,7 +6,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
-	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -74,10 +73,10 @@ func (d *Draft) Act(inst *fleet.Instance, action state.Action, shown plan.Change
 	return j
 }
 
-// StampAgain plans to stamp an adopted guest whose domain, which may be nil, has lost its stamp. That happens when its
-// owner defines it again from a file of their own. No other operation would touch it without.
-func (d *Draft) StampAgain(inst *fleet.Instance, domain *observed.Domain) {
-	if inst.Have.Found == nil || domain == nil || domain.Cluster != "" {
+// StampAgain plans to stamp an adopted guest whose stamp is gone. That happens when its owner defines it again from a
+// file of their own. No other operation would touch it without.
+func (d *Draft) StampAgain(inst *fleet.Instance) {
+	if inst.Have.Found == nil || inst.Domain == nil || inst.Domain.Cluster != "" {
 		return
 	}
 	j := d.Act(inst, state.Adopt, plan.ActAdopt,

@@ -118,10 +118,11 @@ func prepareAdopted(out *draft.Draft, inst *fleet.Instance) {
 	if seen := inst.Host.Observed; seen != nil {
 		for i := range seen.Domains {
 			if seen.Domains[i].UUID == inst.Have.UUID {
-				out.StampAgain(inst, &seen.Domains[i])
+				inst.Domain = &seen.Domains[i]
 			}
 		}
 	}
+	out.StampAgain(inst)
 }
 
 func forget(given *input.Given, out *draft.Draft, inst *fleet.Instance, keep *spec.Removed) {
