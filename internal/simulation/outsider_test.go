@@ -193,7 +193,9 @@ func (s *simulation) cloneDisk() {
 			files = append(files, clone{host: trash.Host.Short(), file: trash.Disks[0].Path})
 		}
 	}
-	files = slices.DeleteFunc(files, func(c clone) bool { return c.host == "" || s.mayChangeLate(c.file) })
+	files = slices.DeleteFunc(files, func(c clone) bool { // Its maker deletes an overlay without asking.
+		return c.host == "" || s.mayChangeLate(c.file) || strings.Contains(c.file, overlayPrefix)
+	})
 	if len(files) == 0 {
 		return
 	}
