@@ -157,16 +157,14 @@ func (s *simulation) proposeInvalidSpec() {
 	if err != nil {
 		return
 	}
+	before := s.newestRecord().Head("")
 	approved, err := c.Approve(ctx, planner.Approval{
 		Spec: wanted, Base: plan.Base, Digest: plan.Digest, Request: fmt.Sprintf("spoil-%d", s.requests),
 	})
 	s.log("%s was asked for what can't be (%d errors): stale %t, %v", m.id, len(plan.Errors), approved.Stale, err)
-	// The revision alone tells nothing, because the stack of the clients may get one at any time.
-	st := s.newestRecord()
-	isInForce := st.Desired != nil &&
-		slices.ContainsFunc(st.Desired.Spec.Instances, func(in spec.Instance) bool { return in.Flavor == "flavor.none" })
-	if plan.Blocked() != nil && (err == nil && !approved.Stale || isInForce) {
-		s.failf("I9: a spec that can't be made revision %d", st.Revision)
+	after := s.newestRecord().Head("") // The stack of the clients may get a revision at any time.
+	if plan.Blocked() != nil && (err == nil && !approved.Stale || after > max(before, plan.Base)) {
+		s.failf("I9: a spec that can't be made revision %d", after)
 	}
 }
 
