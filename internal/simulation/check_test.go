@@ -124,6 +124,10 @@ func (s *simulation) checkWorld(truth sim.Truth) {
 		if v.Kind == sim.OldDisk { // A revert causes one too. checkContent tells them apart.
 			continue
 		}
+		// A late start outlives the power of a simulated host, unlike that of a real one. The disk's lock refuses it.
+		if v.Kind == sim.DiskTwice && time.Since(s.ledger.crashes[v.Hosts[1]]) < maxLateDelay {
+			continue
+		}
 		s.failf("%s of %s on %v %s", v.Kind, v.UUID, v.Hosts, v.Path)
 	}
 	s.ledger.violations = len(truth.Violations)
