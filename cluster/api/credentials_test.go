@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -68,12 +67,18 @@ func TestRevokedTokensAreToldNoMore(t *testing.T) {
 			return c.Follow(t.Context(), "first", func(wire.Event) error { return nil })
 		},
 		"a question that waits": func(_ *client.Client, token string, begun func()) error {
-			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet,
-				h.server.URL+"/v1/history?index="+strconv.FormatUint(h.rec.State().Index, 10), nil)
+			// The other cases leave events behind, but never change the instances.
+			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, h.server.URL+"/v1/instances", nil)
 			if err != nil {
 				return err
 			}
 			req.Header.Set("Authorization", "Bearer "+token)
+			first, err := http.DefaultClient.Do(req)
+			if err != nil {
+				return err
+			}
+			first.Body.Close()
+			req.URL.RawQuery = "index=" + first.Header.Get(api.IndexHeader)
 			select {
 			case <-record.waits: // somebody else's
 			default:
