@@ -184,10 +184,15 @@ func (c *conn) admit(ctx context.Context, t *txn, method string) (Fault, sendRes
 	return f, s
 }
 
-// deliverAt delivers a call to the host's libvirtd at the given time.
+// deliverAt delivers a call to the host's libvirtd at the given time, unless the host loses power first.
 func (c *conn) deliverAt(t *txn, at time.Time, run func(*txn)) {
 	if at.After(t.now) {
-		t.w.schedule.Add(at, func(t *txn) { c.deliver(t, run) })
+		boot := c.host.powerLosses
+		t.w.schedule.Add(at, func(t *txn) {
+			if c.direct || c.host.powerLosses == boot {
+				c.deliver(t, run)
+			}
+		})
 		return
 	}
 	c.deliver(t, run)

@@ -142,6 +142,7 @@ func (w *World) SetCondition(name string, c Condition) {
 		switch c {
 		case Down:
 			h.queue = nil
+			h.powerLosses++
 			h.powerOffAll(t)
 			h.disconnect()
 			h.broadcast(t, hypervisor.Event{Kind: hypervisor.EventLost})

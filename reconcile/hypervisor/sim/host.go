@@ -27,7 +27,8 @@ type host struct {
 	unread  *unreadHost                       // nil once the host is complete
 
 	cut         chan struct{} // closed when connections break
-	queue       []func(*txn)  // calls that wait for a hung libvirtd
+	powerLosses int
+	queue       []func(*txn) // calls that wait for a hung libvirtd
 	subscribers map[*subscriber]struct{}
 	consoles    map[string]chan struct{} // closed when another user takes over, by UUID
 	displays    map[string]chan struct{} // closed when the guest stops or leaves, by UUID
