@@ -61,6 +61,7 @@ func (t *takeover) takeHosts(ctx context.Context, gone []spec.Address) {
 		}
 	}
 	t.readRemovedHosts(ctx)
+	t.collectLeftovers(ctx)
 }
 
 // takeHost claims a host and collects its stamped domains and its labels.
@@ -79,13 +80,18 @@ func (t *takeover) takeHost(ctx context.Context, s *spec.Host) error {
 	}
 	for i := range domains {
 		t.seenUUIDs[domains[i].UUID] = true
+		if recorded := t.recorded[domains[i].UUID]; recorded != nil && recorded.Host == s.Address {
+			t.atRecordedHost[recorded.UUID] = true
+		}
 		for _, file := range domains[i].Disks {
 			t.fileUsers[file] = domains[i].Name
 		}
 		if stamp := domains[i].Stamp; stamp != nil && stamp.Cluster != "" && stamp.Fleet == t.fleet {
 			t.noteDomain(s.Address, &domains[i])
-			if err := t.collectInstance(s, h, &domains[i]); err != nil {
-				t.skipDomain(s.Address, fmt.Errorf("%s: domain %s: %w", s.Name, domains[i].Name, err))
+			if t.isLeftover(s.Address, &domains[i]) {
+				t.leftovers = append(t.leftovers, leftover{s, h, &domains[i]})
+			} else {
+				t.collectOrSkip(s, h, &domains[i])
 			}
 		}
 	}

@@ -14,12 +14,12 @@ import (
 // foundInstance is an instance that was found by its stamp.
 type foundInstance struct {
 	inst        *state.Instance
-	host        hypervisor.Host
-	active      []string // hosts where it is active
-	definitions int      // number of hosts that define it
-	running     bool     // it is running, so its location is certain
-	asRecorded  bool     // it is active on its recorded host
-	movedFrom   string   // its recorded host, if it seems to have been moved by hand
+	host        hypervisor.Host // nil if no host has its domain
+	active      []string        // hosts where it is active
+	definitions int             // number of hosts that define it
+	running     bool            // it is running, so its location is certain
+	asRecorded  bool            // it is active on its recorded host
+	movedFrom   string          // its recorded host, if it seems to have been moved by hand
 }
 
 // collectInstance notes the instance in a domain's stamp. Among several domains an active one wins, then the highest
@@ -82,6 +82,12 @@ func (t *takeover) collectInstance(s *spec.Host, h hypervisor.Host, d *hyperviso
 		t.found[inst.UUID].raiseGeneration(max(old.inst.Generation, inst.Generation))
 	}
 	return nil
+}
+
+func (t *takeover) collectOrSkip(s *spec.Host, h hypervisor.Host, d *hypervisor.Domain) {
+	if err := t.collectInstance(s, h, d); err != nil {
+		t.skipDomain(s.Address, fmt.Errorf("%s: domain %s: %w", s.Name, d.Name, err))
+	}
 }
 
 // poolAt returns the pool of a folder, which is shared only if the spec says so.

@@ -40,6 +40,7 @@ func (t *takeover) selectLabelled(seen *planner.Observed) state.Restore {
 		return found
 	}
 	newest := map[spec.Address]*foundLabel{}
+	t.volumes = t.indexVolumes()
 	for _, l := range t.sortedLabels() {
 		if t.isTrashed(l) {
 			continue

@@ -79,12 +79,16 @@ type takeover struct {
 	incomplete map[spec.Address]bool      // hosts with a skipped domain of the fleet, which stay unread
 	survey     state.Survey               // the state of the hosts, to be committed at the end
 
+	leftovers      []leftover
+	atRecordedHost map[string]bool // UUIDs of the recorded instances whose host has their domain
+
 	stuck map[spec.Address]*state.Operation // migrations that froze their instance, by instance address
 
 	former    map[string]bool        // clusters that claimed this fleet's hosts before
 	domains   map[string]*seenDomain // the fleet's domains, by UUID
 	fileUsers map[string]string      // name of the domain that uses each file, by path
 	pools     map[string]*foundPool  // by state.PoolKey
+	volumes   volumeIndex            // made once all hosts are read
 	notes     []string               // history notes about skipped files
 }
 
@@ -92,15 +96,16 @@ func newTakeover(env Env, desired *spec.Spec) *takeover {
 	st := env.Record.State()
 	t := &takeover{
 		Env: env, st: st, spec: desired, fleet: cmp.Or(desired.Fleet, st.Fleet), epoch: env.Record.Term(),
-		stuck:      stuckMigrations(st),
-		found:      map[string]*foundInstance{},
-		recorded:   map[string]*state.Instance{},
-		seenUUIDs:  map[string]bool{},
-		incomplete: map[spec.Address]bool{},
-		former:     map[string]bool{},
-		domains:    map[string]*seenDomain{},
-		fileUsers:  map[string]string{},
-		pools:      map[string]*foundPool{},
+		stuck:          stuckMigrations(st),
+		found:          map[string]*foundInstance{},
+		recorded:       map[string]*state.Instance{},
+		seenUUIDs:      map[string]bool{},
+		incomplete:     map[spec.Address]bool{},
+		atRecordedHost: map[string]bool{},
+		former:         map[string]bool{},
+		domains:        map[string]*seenDomain{},
+		fileUsers:      map[string]string{},
+		pools:          map[string]*foundPool{},
 	}
 	for _, inst := range st.Instances.All() {
 		t.recorded[inst.UUID] = inst
@@ -187,7 +192,7 @@ func (t *takeover) thawCommands() []state.Command {
 func (t *takeover) writeStamps(ctx context.Context) {
 	for _, uuid := range t.sortedUUIDs() {
 		f := t.found[uuid]
-		if f.inst.Phase == state.Frozen {
+		if f.inst.Phase == state.Frozen || f.host == nil {
 			continue
 		}
 		stamp, err := operation.Stamp(state.State{ClusterID: t.st.ClusterID, Fleet: t.fleet}, f.inst, "takeover")

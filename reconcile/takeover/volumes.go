@@ -1,23 +1,75 @@
 package takeover
 
 import (
+	"cmp"
 	"fmt"
 	"path"
-	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
 )
+
+// volumeIndex says what has a volume.
+type volumeIndex struct {
+	addresses map[string]spec.Address // of the recorded volumes, by UUID
+	busy      map[string]bool         // UUIDs of the volumes that an operation works on
+	labelled  map[poolFile]bool
+	// These hold found instances: by their own addresses, and by the UUIDs and addresses of their volumes.
+	instances, byAddress map[spec.Address][]*foundInstance
+	byUUID               map[string][]*foundInstance
+}
+
+type poolFile struct {
+	pool *foundPool
+	path string
+}
+
+func (t *takeover) indexVolumes() volumeIndex {
+	x := volumeIndex{
+		addresses: map[string]spec.Address{}, busy: map[string]bool{}, labelled: map[poolFile]bool{},
+		instances: map[spec.Address][]*foundInstance{}, byAddress: map[spec.Address][]*foundInstance{},
+		byUUID: map[string][]*foundInstance{},
+	}
+	for _, v := range t.st.Volumes.All() {
+		x.addresses[v.UUID] = v.Address
+	}
+	for op := range t.st.Open() {
+		if op.Volume != nil {
+			x.busy[op.Volume.UUID] = true
+		}
+	}
+	for _, p := range t.pools {
+		for _, l := range p.labels {
+			if l.Volume != nil {
+				x.labelled[poolFile{p, l.Volume.Path}] = true
+			}
+		}
+	}
+	for _, f := range t.found {
+		x.instances[f.inst.Address] = append(x.instances[f.inst.Address], f)
+		for _, d := range f.inst.AttachedVolumes() {
+			x.byUUID[d.Volume.UUID] = append(x.byUUID[d.Volume.UUID], f)
+			x.byAddress[d.Volume.Address] = append(x.byAddress[d.Volume.Address], f)
+		}
+	}
+	return x
+}
+
+// firstTaken returns the first of some indexed instances that hasn't been skipped since, or nil.
+func (t *takeover) firstTaken(indexed []*foundInstance) *foundInstance {
+	for _, f := range indexed {
+		if t.found[f.inst.UUID] == f {
+			return f
+		}
+	}
+	return nil
+}
 
 // useRecordedAddress gives a label's volume the address that the record has for it, so that a rename doesn't make two
 // volumes of one file.
 func (t *takeover) useRecordedAddress(l *foundLabel) {
-	if l.Volume == nil {
-		return
-	}
-	for _, v := range t.st.Volumes.All() {
-		if v.UUID == l.Volume.UUID {
-			l.Volume.Address = v.Address
-		}
+	if l.Volume != nil {
+		l.Volume.Address = cmp.Or(t.volumes.addresses[l.Volume.UUID], l.Volume.Address)
 	}
 }
 
@@ -30,15 +82,11 @@ func (t *takeover) checkVolume(l *foundLabel) (recorded bool, reason string) {
 		}
 		return false, "the record has another volume of that name"
 	}
-	for _, f := range t.found {
-		for _, d := range f.inst.AttachedVolumes() {
-			switch {
-			case d.Volume.UUID == v.UUID:
-				return true, ""
-			case d.Volume.Address == v.Address:
-				return false, fmt.Sprintf("%s has another volume of that name", f.inst.Address)
-			}
-		}
+	if t.firstTaken(t.volumes.byUUID[v.UUID]) != nil {
+		return true, ""
+	}
+	if f := t.firstTaken(t.volumes.byAddress[v.Address]); f != nil {
+		return false, fmt.Sprintf("%s has another volume of that name", f.inst.Address)
 	}
 	if domain := t.fileUsers[v.Path]; domain != "" {
 		return false, "domain " + domain + " has it"
@@ -56,36 +104,26 @@ func (t *takeover) replacesRecorded(l *foundLabel, has *state.Volume) bool {
 	if t.st.Level < state.LevelIdentity || pool == nil || l.Volume.Incarnation < has.Incarnation || !t.isDetached(has) {
 		return false
 	}
-	return !slices.ContainsFunc(pool.labels, func(other *foundLabel) bool {
-		return other.Volume != nil && other.Volume.Path == has.Path
-	})
+	return !t.volumes.labelled[poolFile{pool, has.Path}]
 }
 
 // isDetached reports whether neither an instance nor an operation has a recorded volume once the takeover has ended.
 func (t *takeover) isDetached(v *state.Volume) bool {
-	for op := range t.st.Open() {
-		if op.Volume != nil && op.Volume.UUID == v.UUID {
-			return false
-		}
-	}
-	holder, attached := t.st.Instances.Get(string(v.Instance))
-	for _, f := range t.found {
-		if slices.ContainsFunc(f.inst.Disks, func(d state.Disk) bool {
-			return d.Volume.UUID == v.UUID || d.Volume.Address == v.Address
-		}) {
-			return false
-		}
-		attached = attached && f.inst.Address != holder.Address
-	}
-	return !attached && t.fileUsers[v.Path] == ""
+	x := &t.volumes
+	_, attached := t.st.Instances.Get(string(v.Instance))
+	return !x.busy[v.UUID] && t.firstTaken(x.byUUID[v.UUID]) == nil && t.firstTaken(x.byAddress[v.Address]) == nil &&
+		(!attached || t.firstTaken(x.instances[v.Instance]) != nil) && t.fileUsers[v.Path] == ""
 }
 
 // noteLostVolumes adds a note for each recorded volume that has no file, and no successor among those found.
 func (t *takeover) noteLostVolumes(found state.Restore) {
+	succeeded := map[spec.Address]bool{}
+	for i := range found.Volumes {
+		succeeded[found.Volumes[i].Address] = true
+	}
 	for _, v := range t.st.Volumes.All() {
 		pool := t.pools[state.PoolKey(v.Host, v.Pool)]
-		isSuccessor := func(other state.Volume) bool { return other.Address == v.Address }
-		if pool == nil || v.Making || !t.isDetached(v) || slices.ContainsFunc(found.Volumes, isSuccessor) {
+		if pool == nil || v.Making || !t.isDetached(v) || succeeded[v.Address] {
 			continue
 		}
 		if _, exists := pool.files[path.Base(v.Path)]; !exists {
