@@ -465,3 +465,21 @@ func TestAdoptedGuestWithoutItsStampIsTerminated(t *testing.T) {
 		l.checkConverged()
 	})
 }
+
+// A host that was away has a definition from before the guest was given back and adopted again.
+func TestGuestThatIsAdoptedAgainOutranksItsOldDefinitions(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		def := stranger(1)
+		l.wantAdopted(def)
+		l.apply()
+		blocks, old := l.spec.Instances, l.domainOf(def).Definition
+		l.spec.Instances, l.spec.Removed = nil, []spec.Removed{{From: "instance.old1"}}
+		l.apply()
+		l.spec.Instances, l.spec.Removed = blocks, nil
+		l.apply()
+		if old.Stamp.Generation++; l.instanceOf(def).Generation <= old.Stamp.Generation {
+			t.Errorf("an abandoned migration may have left generation %d\n%s", old.Stamp.Generation, l.dump())
+		}
+		l.checkConverged()
+	})
+}

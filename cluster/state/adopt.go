@@ -213,7 +213,19 @@ func (t *transition) prepareAdoption(op *Operation, c *Approve) *Refusal {
 	if op.Build == nil || op.Build.Found == nil || uuid.Validate(op.Build.UUID) != nil || op.Instance.Tenant() != "" {
 		return refuse(Invalid, "operation %s: only the host stack adopts, and only what was found", op.ID)
 	}
-	return t.prepareCreate(op, c)
+	refused := t.prepareCreate(op, c)
+	if last, known := t.Forgotten.Get(op.Build.UUID); known && refused == nil {
+		op.Build.Generation = max(op.Build.Generation, last+2) // An abandoned migration may have defined last+1.
+	}
+	return refused
+}
+
+// noteForgotten keeps the generation of a guest that is given back. If it is adopted again, the definitions that other
+// hosts still have of it must count as older.
+func (t *transition) noteForgotten(in *Instance) {
+	if t.Level >= LevelIdentity {
+		t.Forgotten = t.Forgotten.With(in.UUID, in.Generation)
+	}
 }
 
 // recordAdoption makes an adopted guest active. Its host's inventory still counts it as foreign until the next one is
@@ -223,6 +235,7 @@ func (t *transition) recordAdoption(op *Operation) {
 		return
 	}
 	t.setPhase(op.Instance, Active)
+	t.Forgotten = t.Forgotten.Without(op.Build.UUID)
 	h := t.hostCopy(op.To)
 	foreign := &h.Inventory.Foreign
 	foreign.VCPUs, foreign.MemoryMiB = max(0, foreign.VCPUs-op.Size.VCPUs), max(0, foreign.MemoryMiB-op.Size.MemoryMiB)

@@ -211,6 +211,7 @@ func (t *transition) recordSuccess(op *Operation) {
 	case Forget:
 		if in, ok := t.Instances.Get(string(op.Instance)); ok {
 			t.trashKeptDisks(op, in) // the kept disks do not belong to the forgotten guest
+			t.noteForgotten(in)
 		}
 		t.dropInstance(op.Instance)
 		for _, v := range t.volumesOf(op.Instance) { // the volumes stay with the forgotten guest

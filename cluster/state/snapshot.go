@@ -140,6 +140,7 @@ func tables() []table {
 		tableOf("session", func(st *State) *Map[*Session] { return &st.Sessions }),
 		tableOf("object", func(st *State) *Map[*Object] { return &st.Objects }),
 		tableOf("backup", func(st *State) *Map[*Backup] { return &st.Backups }),
+		tableOf("forgotten", func(st *State) *Map[uint64] { return &st.Forgotten }),
 	}
 }
 

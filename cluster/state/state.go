@@ -44,6 +44,7 @@ type State struct {
 	Backups    Map[*Backup]       // by ID
 	Shelved    Map[*Shelved]      // by instance address
 	Lives      Map[uint32]        // incarnations used so far, by instance address
+	Forgotten  Map[uint64]        // last generations of the guests that were given back, by UUID; from LevelIdentity on
 	History    Map[*Event]        // by sequence, bounded
 	Tokens     Map[*Token]        // by id
 	Sessions   Map[*Session]      // of browsers, and one-time links, by id
