@@ -392,3 +392,23 @@ func TestKeptFromTheBeginning(t *testing.T) {
 		}
 	})
 }
+
+// The guest was started by hand before its block said that it runs, so no start has told the record.
+func TestGuestThatWasStartedByHandIsKeptRunning(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.setPower(spec.Stopped)
+		l.apply()
+		in, host := l.vm(0)
+		l.must(l.openHost(host).StartDomain(t.Context(), in.UUID))
+		l.setPower(spec.Running)
+		l.apply()
+		l.checkConverged()
+		defer l.startDriftController(driftcontrol.Options{})()
+		l.must(l.openHost(host).DestroyDomain(t.Context(), in.UUID))
+		time.Sleep(5 * time.Minute)
+		if l.powerOf(in.UUID) != hypervisor.PowerRunning {
+			t.Errorf("it stays off\n%s", l.dump())
+		}
+	})
+}

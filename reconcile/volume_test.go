@@ -3,7 +3,9 @@ package reconcile_test
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -85,5 +87,33 @@ func TestDestroyWithASharedVolume(t *testing.T) {
 				st.Volumes.Len(), st.Trash.Len(), st.Hosts.Len())
 		}
 		l.checkInvariants()
+	})
+}
+
+func TestVolumeIsAttachedBeforeItsGuestIsSuspended(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.apply()
+		l.volumes(1024, 0)
+		for _, power := range []spec.Power{spec.Suspended, spec.Running} {
+			l.setPower(power)
+			l.apply()
+		}
+		l.checkConverged()
+		l.checkVolumes()
+	})
+}
+
+// The guest would resume with the disk, which may be another's by then.
+func TestGuestThatIsSuspendedAfterThePlanKeepsItsVolume(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.volumes(1024, 0)
+		l.apply()
+		in, host := l.vm(0)
+		l.spec.Instances[0].Attach = nil
+		l.approveThen(func() { l.must(l.openHost(host).SaveDomain(t.Context(), in.UUID)) })
+		time.Sleep(time.Minute)
+		l.checkFailedWith(state.Detach, "is suspended")
 	})
 }

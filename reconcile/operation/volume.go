@@ -49,6 +49,7 @@ func growVolumeSteps() []Step {
 func attachSteps() []Step {
 	return []Step{
 		checkDomainStep(),
+		notSuspendedStep(),
 		{Name: "plug", Does: "Hot-plug the volume if the guest is running.", Is: isPlugged, Do: plugVolume,
 			Undo: undoPlug},
 		{Name: "define", Does: "Add the volume to the domain's definition.", Is: hasGeneration, Do: defineDomain},
@@ -59,11 +60,24 @@ func attachSteps() []Step {
 func detachSteps() []Step {
 	return []Step{
 		checkDomainStep(),
+		notSuspendedStep(),
 		{Name: "unplug", Does: "Ask a running guest to release the volume, and repeat until it does.", Is: isUnplugged,
 			Do: unplugVolume},
 		{Name: "define", Does: "Remove the volume from the domain's definition.", Is: hasGeneration, Do: defineDomain},
 		{Name: "stamp", Does: "Write the stamp into the running domain too.", Do: restamp},
 	}
+}
+
+// notSuspendedStep fails for a guest that was suspended since the plan. It would resume with the devices that it had.
+func notSuspendedStep() Step {
+	return Step{Name: "awake", Does: "Verify that the guest is not suspended.", Do: doNothing,
+		Is: func(ctx context.Context, r *Runner) (bool, error) {
+			p, err := r.power(ctx, r.inst.Host)
+			if err == nil && p == hypervisor.PowerSaved {
+				err = fmt.Errorf("%w: %s is suspended, and resumes with the devices that it had", ErrInvalid, r.inst.Address)
+			}
+			return err == nil, err
+		}}
 }
 
 // withAttachmentChanged returns the instance as it will be once the volume is attached or detached.

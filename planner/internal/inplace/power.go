@@ -53,6 +53,11 @@ func (u *Updater) ensureRunning(inst *fleet.Instance) {
 			u.resumeReason(inst, plan.ReasonFoundSaved, "its memory was found saved on the host"))
 	case observed.PowerPaused:
 		u.unpause(inst)
+	case observed.PowerRunning:
+		if inst.Have.Stopped && !u.given.Options.Unasked { // Otherwise nothing would start it after its next crash.
+			j := u.draft.Act(inst, state.StartUp, plan.ActStart, draft.StateReason(spec.Running))
+			j.Change.Details = []string{"it runs already, but is recorded as stopped"}
+		}
 	}
 }
 

@@ -30,7 +30,7 @@ func Jobs(given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, out *
 }
 
 // chainPerInstance puts the jobs of each instance in sequence: adopt, redefine, restore or snapshot, rebuild, move,
-// stop, resize, other power changes, backup.
+// stop, resize, other changes, pause or suspend, backup.
 func chainPerInstance(out *draft.Draft) {
 	last := map[spec.Address]*draft.Job{}
 	for rank := firstRank; rank <= lastRank; rank++ {
@@ -49,7 +49,7 @@ func chainPerInstance(out *draft.Draft) {
 	}
 }
 
-const firstRank, lastRank = -1, 7
+const firstRank, lastRank = -1, 8
 
 func rankOf(j *draft.Job) int {
 	switch {
@@ -73,6 +73,8 @@ func rankOf(j *draft.Job) int {
 		return 4
 	case j.Op.Action == state.Resize:
 		return 5
+	case j.Op.Action == state.Pause, j.Op.Action == state.Suspend:
+		return 7
 	}
 	return 6
 }
