@@ -75,6 +75,8 @@ func TestDefinitionNamesAMovedDiskAgain(t *testing.T) {
 		l.must(l.world.OpenDirect("kvm1").RepointDisks(t.Context(), def.UUID,
 			[]hypervisor.DiskRename{{From: l.domainOf(def).Disks[1], To: def.Disks[1].Path}}))
 		l.checkRefused(l.plan(), "/data/old1.img, which was replaced")
+		l.spec.Instances, l.spec.Removed = nil, []spec.Removed{{From: "instance.old1"}}
+		l.checkRefused(l.plan(), "/data/old1.img, which was replaced") // Only the record knows its disks.
 	})
 }
 

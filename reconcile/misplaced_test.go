@@ -2,6 +2,7 @@ package reconcile_test
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -446,6 +447,63 @@ func TestDoubtfulIsNotAdopted(t *testing.T) {
 					t.Errorf("it isn't recorded where it is\n%s", l.dump())
 				}
 			})
+		})
+	}
+}
+
+// A domain may be missing because an abandoned migration has moved it, with its disks, to a host that is silent now.
+func TestMissingDomainWaitsForAnAbandonedDestination(t *testing.T) {
+	for _, planned := range []bool{false, true} {
+		inLab(t, func(t *testing.T, l *lab) {
+			l.abandonMigration(sim.Fault{Kind: sim.Fail})
+			l.loseDomains()
+			silence := func() { l.world.SetCondition("kvm2", sim.Cut) }
+			if planned {
+				l.approveThen(silence)
+			} else if silence(); !strings.Contains(fmt.Sprint(l.plan().Warnings), "may be on kvm2") {
+				t.Errorf("the plan: %+v", l.plan())
+			}
+			time.Sleep(10 * time.Minute)
+			if l.runningTotal() > 0 {
+				t.Errorf("planned=%t: it runs on what may be its old disks\n%s", planned, l.dump())
+			}
+			l.world.SetCondition("kvm2", sim.Up)
+			time.Sleep(10 * time.Minute)
+			l.apply()
+			if l.runningByHost()["kvm1"] != 1 {
+				t.Errorf("planned=%t: it isn't restored\n%s", planned, l.dump())
+			}
+		})
+	}
+}
+
+// A definition that reached the destination of an abandoned migration late has the higher generation, and no disks.
+func TestTakeoverIgnoresALateDefinition(t *testing.T) {
+	for _, source := range []sim.Condition{sim.Up, sim.Cut, "without the domain"} {
+		inLab(t, func(t *testing.T, l *lab) {
+			l.abandonMigration(sim.Fault{Kind: sim.Fail})
+			in, _ := l.vm(0)
+			l.must(l.openHost(1).DestroyDomain(t.Context(), in.UUID))
+			late, moved := l.definitionOf(in.UUID), *in
+			moved.Host, moved.Generation = "host.kvm2", in.Generation+1
+			var err error
+			late.Stamp, err = operation.Stamp(l.rec.State(), &moved, "test")
+			l.must(err)
+			l.must(l.openHost(2).DefineDomain(t.Context(), late))
+			if source == "without the domain" {
+				l.must(l.openHost(1).UndefineDomain(t.Context(), in.UUID))
+			} else {
+				l.world.SetCondition("kvm1", source)
+			}
+			_ = l.c.Takeover(t.Context(), &l.spec, nil, "test") // It fails for a silent host.
+			l.world.SetCondition("kvm1", sim.Up)
+			l.must(l.c.Takeover(t.Context(), &l.spec, nil, "test"))
+			l.apply()
+			l.passDays(1)
+			l.checkPlanEmpty()
+			if l.runningByHost()["kvm1"] != 1 {
+				t.Errorf("%s: guests run on %v\n%s", source, l.runningByHost(), l.dump())
+			}
 		})
 	}
 }

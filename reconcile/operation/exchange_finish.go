@@ -22,8 +22,8 @@ func (r *Runner) mustFinishExchange(d *hypervisor.Domain) bool {
 		(r.op.Phase != state.Revoking || r.env.Record.State().Level >= state.LevelIdentity)
 }
 
-// finishExchange completes an exchange of disks, or an attach, that was to be undone.
-func (r *Runner) finishExchange(ctx context.Context, seq Sequence, cause error) Outcome {
+// finishInstead completes an exchange of disks, or an attach, that was to be undone.
+func (r *Runner) finishInstead(ctx context.Context, seq Sequence, cause error) Outcome {
 	if err := r.runFinalSteps(ctx, seq); ctx.Err() != nil || errors.Is(err, ErrLost) {
 		return Outcome{End: Lost, Err: cause}
 	} else if err != nil {

@@ -2,6 +2,7 @@ package operation
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -67,4 +68,39 @@ func (r *Runner) isFromLateMigration(d *hypervisor.Domain, address spec.Address)
 	}
 	return (generation > r.inst.Generation || d.Power == hypervisor.PowerRunning) &&
 		planner.MigratedLate(r.env.Record.State(), r.inst, address, generation) // Otherwise it was moved by hand.
+}
+
+func astrayStep() Step {
+	return Step{Name: "astray", Does: "Verify that no abandoned migration has moved the domain to another host.",
+		Is: checkNotMisplaced, Do: doNothing}
+}
+
+// checkNotMisplaced fails if an abandoned migration took effect late and moved the guest to another host. That can't
+// happen once the source's domain is gone, so one check after its removal is enough. An unresponsive host is skipped
+// only if it is written off: declared off, or released.
+func checkNotMisplaced(ctx context.Context, r *Runner) (bool, error) {
+	for _, address := range planner.AbandonedDestinations(r.env.Record.State(), r.inst) {
+		d, err := r.findDomain(ctx, address, r.inst.Generation+1)
+		if err != nil && isSilent(err) {
+			st := r.env.Record.State()
+			if planner.WrittenOff(st, address) {
+				continue
+			}
+			advice := `mode = "fenced"`
+			if st.Desired == nil || st.Desired.Index.Hosts[address] == nil {
+				advice = fmt.Sprintf("it left the spec: `novaplan takeover -host-gone '%s'`", address)
+			}
+			return false, fmt.Errorf("a migration that was given up may have moved it to %s, which doesn't answer: "+
+				"make it answer, or if it is off, say so (%s): %w",
+				r.hostName(address), advice, err)
+		}
+		if err != nil {
+			return false, err
+		}
+		if d != nil && d.Power.Active() {
+			return false, fmt.Errorf("%w: it is on %s: a migration that was given up has moved it late; plan again",
+				ErrInvalid, r.hostName(address))
+		}
+	}
+	return true, nil
 }

@@ -11,6 +11,7 @@ func restoreSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Check the host's claim, and that no other domain has the instance's UUID.",
 			Is: checkNotForeign, Do: doNothing},
+		astrayStep(),
 		{Name: "disks", Does: "Check that every recorded disk exists.", Is: hasAllDisks, Do: failDisksMissing},
 		{Name: "define", Does: "Define the domain with its stamp.",
 			Is: isDefined, Do: defineDomain, Undo: removeOwnDomain, Committed: true},

@@ -283,7 +283,7 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 	unabortable := *r // An abort asks for the undo, so it must not interrupt it.
 	unabortable.aborted = nil
 	if r.op.Action.ExchangesDisks() && r.isPastFinalStep(seq.Steps) { // An earlier undo has begun to finish it.
-		return unabortable.finishExchange(ctx, seq, cause)
+		return unabortable.finishInstead(ctx, seq, cause)
 	}
 	if unabortable.isCreateOnDeadHost(ctx) {
 		reached = nil
@@ -300,7 +300,7 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 			return s.Undo(ctx, &unabortable)
 		})
 		if errors.Is(err, errArrived) && r.op.Action != state.Migrate {
-			return unabortable.finishExchange(ctx, seq, cause)
+			return unabortable.finishInstead(ctx, seq, cause)
 		}
 		if errors.Is(err, errArrived) {
 			return unabortable.rollForward(ctx, seq)

@@ -46,6 +46,11 @@ type comparison struct {
 	result  *Result
 }
 
+// locate finds an instance's domain, and reports whether more may be decided about it.
+func (c *comparison) locate(inst *fleet.Instance) bool {
+	return c.locator.Locate(inst) && !guard.RefuseFormerDisk(c.given, c.draft, inst)
+}
+
 // Compare sorts the instances of the spec and the record into buckets, and has updater plan the in-place changes.
 func Compare(
 	given *input.Given, holds input.Holds, hosts *fleet.Hosts, locator *survey.Locator, picker *schedule.Picker,
@@ -159,7 +164,7 @@ func (c *comparison) sortExisting(inst *fleet.Instance) {
 		oneoff.ReportUndecidable(c.given, c.holds, c.draft, inst)
 		return
 	}
-	if !c.locator.Locate(inst) {
+	if !c.locate(inst) {
 		return
 	}
 	inst.Decidable = true

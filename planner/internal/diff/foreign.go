@@ -14,7 +14,7 @@ func (c *comparison) sortForeign(inst *fleet.Instance) {
 	case !c.given.Evicts(inst.Address()):
 	case inst.IsLostWithHost():
 		c.sortFenced(inst)
-	case guard.CheckDecidable(c.given, c.holds, c.hosts, c.draft, inst) && c.locator.Locate(inst):
+	case guard.CheckDecidable(c.given, c.holds, c.hosts, c.draft, inst) && c.locate(inst):
 		inst.Decidable = true
 		c.result.Drains[inst.Host.Ordinal] = append(c.result.Drains[inst.Host.Ordinal], inst)
 	}

@@ -6,6 +6,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/plan"
 )
 
@@ -46,4 +48,36 @@ func RefuseAdopted(out *draft.Draft, inst *fleet.Instance, action, why string) b
 			Summary: fmt.Sprintf("%s is adopted and can't %s: %s", inst.Address(), action, why)})
 	}
 	return inst.Have.Found != nil
+}
+
+// RefuseFormerDisk refuses an adopted guest whose definition names a file that it has given up. That blocks a plan that
+// would give the guest back, because only the record knows its disks.
+func RefuseFormerDisk(given *input.Given, out *draft.Draft, inst *fleet.Instance) bool {
+	if inst.Have.Found == nil || inst.Domain == nil {
+		return false
+	}
+	var disks []state.Disk
+	for _, file := range inst.Domain.Disks { // A definition that is back to the recorded one isn't inspected.
+		disks = append(disks, state.Disk{Path: file})
+	}
+	if seen := inst.Host.Observed.Inspected[inst.Have.UUID]; seen != nil {
+		disks = append(disks, seen.Disks...)
+	}
+	file := given.State.FormerDisk(inst.Have, disks)
+	if file == "" {
+		return false
+	}
+	var current []string
+	for _, d := range inst.Have.Disks {
+		current = append(current, fmt.Sprintf("%s (%s)", d.Path, d.Format))
+	}
+	out.Fail(plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
+		Blocks: inst.Want == nil,
+		Summary: fmt.Sprintf("the definition of %s names %s, which was replaced and is in the trash",
+			inst.Address(), file),
+		Detail: []string{
+			"Its disks are " + phrase.List(current, 8) + ".",
+			"Put them back with `virsh edit`. To use the old file after all, give it another name first.",
+		}})
+	return true
 }

@@ -115,14 +115,19 @@ func prepareAdopted(out *draft.Draft, inst *fleet.Instance) {
 			fmt.Sprintf("To keep it, put its block back, with adopt { uuid = %q }.", inst.Have.UUID),
 			fmt.Sprintf("To give it back as it is, write removed { from = %s }.", inst.Have.Address),
 		}})
-	if seen := inst.Host.Observed; seen != nil {
+	findAdopted(inst)
+	out.StampAgain(inst)
+}
+
+// findAdopted sets the Domain of an adopted guest, if its host has that.
+func findAdopted(inst *fleet.Instance) {
+	if seen := inst.Host.Observed; seen != nil && inst.Have.Found != nil {
 		for i := range seen.Domains {
 			if seen.Domains[i].UUID == inst.Have.UUID {
 				inst.Domain = &seen.Domains[i]
 			}
 		}
 	}
-	out.StampAgain(inst)
 }
 
 func forget(given *input.Given, out *draft.Draft, inst *fleet.Instance, keep *spec.Removed) {
@@ -130,6 +135,9 @@ func forget(given *input.Given, out *draft.Draft, inst *fleet.Instance, keep *sp
 		out.Fail(plan.Message{Code: plan.CodeVolume, Address: inst.Have.Address, Source: keep.Source, Blocks: true,
 			Summary: fmt.Sprintf("%s can't be forgotten while it has %s", inst.Have.Address, volumes[0].Volume.Address),
 			Detail:  []string{"Take its attach blocks away and apply that first."}})
+		return
+	}
+	if findAdopted(inst); guard.RefuseFormerDisk(given, out, inst) {
 		return
 	}
 	reason := state.Reason{Code: plan.ReasonForgotten, Message: "removed without destroying" + phrase.At(keep.Source)}

@@ -2,6 +2,7 @@ package survey
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
@@ -9,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Locate sets the Domain of an instance, or plans to restore a missing one. It returns false if nothing more may be
@@ -26,37 +28,7 @@ func (l *Locator) Locate(inst *fleet.Instance) bool {
 				inst.Address())})
 		return false
 	}
-	return !l.refuseHeld(inst) && !l.refuseFormerDisk(inst)
-}
-
-// refuseFormerDisk reports an adopted guest whose definition names a file that it has given up.
-func (l *Locator) refuseFormerDisk(inst *fleet.Instance) bool {
-	if inst.Have.Found == nil {
-		return false
-	}
-	var disks []state.Disk
-	for _, file := range inst.Domain.Disks { // A definition that is back to the recorded one isn't inspected.
-		disks = append(disks, state.Disk{Path: file})
-	}
-	if seen := inst.Host.Observed.Inspected[inst.Have.UUID]; seen != nil {
-		disks = append(disks, seen.Disks...)
-	}
-	file := l.given.State.FormerDisk(inst.Have, disks)
-	if file == "" {
-		return false
-	}
-	var current []string
-	for _, d := range inst.Have.Disks {
-		current = append(current, d.Path)
-	}
-	l.draft.Fail(plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
-		Summary: fmt.Sprintf("the definition of %s names %s, which was replaced and is in the trash",
-			inst.Address(), file),
-		Detail: []string{
-			"Its disks are " + phrase.List(current, 8) + ".",
-			"Put them back with `virsh edit`. To use the old file after all, give it another name first.",
-		}})
-	return true
+	return !l.refuseHeld(inst)
 }
 
 // Find sets the Domain of an instance if it was observed on the recorded host. It returns false if domains on other
@@ -180,8 +152,8 @@ func (l *Locator) freeze(inst *fleet.Instance, code, reason string) {
 }
 
 // restoreMissing plans to define a missing domain again from its disks, and reports whether it did. It does not if the
-// guest might be running on an unobserved host, either from the same shared disks or because the record is outdated.
-// Nor does it restore a former life next to its successor.
+// guest might be on an unobserved host: on the same shared disks, after an abandoned migration, or because the record is
+// outdated. Nor does it restore a former life next to its successor.
 func (l *Locator) restoreMissing(inst *fleet.Instance) bool {
 	if inst.Have.Phase == state.Building {
 		return false
@@ -193,14 +165,21 @@ func (l *Locator) restoreMissing(inst *fleet.Instance) bool {
 			Detail: []string{"The record is older than the hosts: `novaplan takeover` records what is there."}})
 		return false
 	}
-	if unseen := fleet.UnobservedHosts(l.given, l.hosts, inst); len(unseen) > 0 &&
-		(inst.Have.Pool.Shared || l.hosts.Outdated) {
+	unseen := fleet.UnobservedHosts(l.given, l.hosts, inst)
+	if !inst.Have.Pool.Shared && !l.hosts.Outdated {
+		abandoned := fleet.AbandonedDestinations(l.given.State, inst.Have)
+		unseen = slices.DeleteFunc(unseen, func(name string) bool {
+			return !slices.ContainsFunc(abandoned, func(a spec.Address) bool { return l.given.HostName(a) == name })
+		})
+	}
+	if len(unseen) > 0 {
 		l.draft.Warn(plan.Message{Code: plan.CodeMissing, Address: inst.Address(), Source: inst.Source(),
 			Summary: fmt.Sprintf("%s is missing on %s, and may be on %s",
 				inst.Address(), inst.Host.Name(), phrase.List(unseen, 4)),
 			Detail: []string{
 				"It is defined again when these hosts can be looked at: its disks are on shared storage, " +
-					"or the record is older than they are.",
+					"the record is older than they are,",
+				"or a migration there was given up and may have taken effect after all.",
 			}})
 		return false
 	}
