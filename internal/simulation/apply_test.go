@@ -87,13 +87,20 @@ func (s *simulation) applyParts(
 	return ids, done
 }
 
-// heed follows the advice of a plan, which may be nil. If a volume went to another element while its list got shorter,
-// the planner takes the list for shifted, and the operator makes the two edits one after the other.
+// heed follows the advice of a plan, which may be nil. If a volume changes hands while its list changes its length, the
+// planner may take the list for shifted. The operator then makes one edit at a time, and begins by detaching.
 func (s *simulation) heed(plan *planner.Plan) {
-	if plan != nil && s.workload.storage != nil &&
-		slices.ContainsFunc(plan.Errors, func(m planner.Message) bool { return m.Code == planner.CodeListShifted }) {
+	for _, b := range s.workload.blocks {
+		if plan == nil || s.workload.storage == nil || !slices.ContainsFunc(plan.Errors, func(m planner.Message) bool {
+			return m.Code == planner.CodeListShifted && m.Address.Block() == b.address(b.name)
+		}) {
+			continue
+		}
 		for _, v := range s.workload.storage.volumes {
 			v.holder = -1
+		}
+		for s.newestRecord().Desired.Index.Instances[b.address(b.name).Index(b.count)] != nil {
+			b.count++
 		}
 	}
 }

@@ -61,6 +61,7 @@ func (s *simulation) check() {
 	truth := s.world.Truth()
 	st := s.newestRecord()
 	s.updateLedger(st)
+	s.noteLegacyHosts(st)
 	s.noteCoverage(st)
 	s.checkWorld(truth)
 	s.checkDuplicates(truth)
@@ -122,10 +123,6 @@ func (s *simulation) updateLedger(st state.State) {
 func (s *simulation) checkWorld(truth sim.Truth) {
 	for _, v := range truth.Violations[s.ledger.violations:] {
 		if v.Kind == sim.OldDisk { // A revert causes one too. checkContent tells them apart.
-			continue
-		}
-		// A late start outlives the power of a simulated host, unlike that of a real one. The disk's lock refuses it.
-		if v.Kind == sim.DiskTwice && time.Since(s.ledger.crashes[v.Hosts[1]]) < maxLateDelay {
 			continue
 		}
 		s.failf("%s of %s on %v %s", v.Kind, v.UUID, v.Hosts, v.Path)
@@ -262,11 +259,11 @@ func (s *simulation) checkMembers() {
 }
 
 // checkCapacity checks that no host exceeds its capacity (I5), counting incoming migrations. It ignores a guest that is
-// recorded on another host, because a late call moved it, not a plan.
+// recorded on another host, because a late call moved it, not a plan, and one that an outsider made on a full host.
 func (s *simulation) checkCapacity(truth sim.Truth, st state.State) {
 	cpus, ram := map[string]int{}, map[string]int64{}
 	for _, d := range truth.Domains {
-		if !d.Power.Active() || !s.isPlanned(st, d) {
+		if !d.Power.Active() || !s.isPlanned(st, d) || s.isSqueezedIn(d) {
 			continue
 		}
 		cpus[d.Host] += d.VCPUs

@@ -22,7 +22,10 @@ const legacyMiB = 512
 // defineLegacyGuest defines a guest by hand, with a qcow2 and a raw disk, and gives it a block.
 func (s *simulation) defineLegacyGuest() *legacyGuest {
 	w, host := s.workload.storage, hostName(s.random.IntN(hostCount))
-	g := &legacyGuest{name: fmt.Sprint("old", len(w.legacy)), wanted: true, power: spec.Stopped}
+	g := &legacyGuest{name: fmt.Sprint("old", len(w.legacy)), wanted: true, power: spec.Stopped, host: host}
+	if !s.hasRoom(host) {
+		g.crowded = host
+	}
 	ctx, h, pool := context.Background(), s.world.OpenDirect(host), hypervisor.Pool{Path: legacyFolder}
 	_, err := h.EnsurePool(ctx, pool)
 	var disks []string
@@ -41,6 +44,47 @@ func (s *simulation) defineLegacyGuest() *legacyGuest {
 	}
 	w.legacy = append(w.legacy, g)
 	return g
+}
+
+// hasRoom reports whether a host could run one more guest that was made by hand.
+func (s *simulation) hasRoom(host string) bool {
+	st, cpus, ram := s.newestRecord(), 2, int64(2*legacyMiB) // It has a foreign guest of the same size.
+	add := func(size state.Size) { cpus, ram = cpus+size.VCPUs, ram+size.MemoryMiB }
+	for _, in := range st.Instances.All() {
+		if in.Host.Short() == host {
+			add(in.Size)
+		}
+	}
+	for op := range st.Open() {
+		if op.To.Short() == host || op.Action == state.Resize && op.From.Short() == host {
+			add(op.Size)
+		}
+	}
+	for _, g := range s.existingLegacyGuests() {
+		if !g.recorded && g.host == host {
+			add(state.Size{VCPUs: 1, MemoryMiB: legacyMiB})
+		}
+	}
+	return cpus <= hostCPUs && ram <= hostRAM
+}
+
+// isSqueezedIn reports whether an outsider has made a domain on a host that had no room for it.
+func (s *simulation) isSqueezedIn(d sim.DomainTruth) bool {
+	return s.workload.storage != nil && slices.ContainsFunc(s.workload.storage.legacy, func(g *legacyGuest) bool {
+		return g.uuid == d.UUID && g.crowded == d.Host
+	})
+}
+
+// noteLegacyHosts notes where the record has the guests that were made by hand, for when it has given them back.
+func (s *simulation) noteLegacyHosts(st state.State) {
+	if s.workload.storage == nil {
+		return
+	}
+	for _, g := range s.workload.storage.legacy {
+		if in, ok := st.Instances.Get(string(g.address())); ok {
+			g.host = in.Host.Short()
+		}
+	}
 }
 
 // findDomain returns a domain with that UUID, the active one if there are several.
@@ -67,9 +111,7 @@ func (s *simulation) followLegacyGuests() {
 		} else if g.wanted, g.power, g.pool = g.wanted && defined, spec.Stopped, ""; d.Power.Active() {
 			g.power = spec.Running
 		}
-		if !g.recorded {
-			s.undefineLeftovers(truth, g)
-		}
+		s.undefineLeftovers(truth, g)
 		if defined && d.Stamp == nil && d.Definition.MemoryMiB != legacyMiB { // It was given back with an edit.
 			d.Definition.MemoryMiB = legacyMiB
 			_ = s.world.OpenDirect(d.Host).DefineDomain(context.Background(), d.Definition)
@@ -77,12 +119,13 @@ func (s *simulation) followLegacyGuests() {
 	}
 }
 
-// undefineLeftovers removes, as a plan asks, the definition that a host has kept which was dead when the guest was given
-// back on another.
+// undefineLeftovers removes, as a plan asks, the definitions that hosts have kept which were dead when the guest moved
+// or was given back on another.
 func (s *simulation) undefineLeftovers(truth sim.Truth, g *legacyGuest) {
-	isGivenBack := func(d sim.DomainTruth) bool { return d.UUID == g.uuid && d.Stamp == nil }
+	isOwn := func(d sim.DomainTruth) bool { return d.UUID == g.uuid && d.Host == g.host }
 	for _, d := range truth.Domains {
-		if s.healed && d.UUID == g.uuid && d.Stamp != nil && slices.ContainsFunc(truth.Domains, isGivenBack) {
+		if s.healed && d.UUID == g.uuid && d.Host != g.host && !d.Power.Active() && (!g.recorded || d.Stamp == nil) &&
+			slices.ContainsFunc(truth.Domains, isOwn) {
 			err := s.world.OpenDirect(d.Host).UndefineDomain(context.Background(), d.UUID)
 			s.log("the operator undefines %s on %s: %v", d.Name, d.Host, err)
 		}
@@ -99,9 +142,9 @@ func (s *simulation) putDisksBack() {
 		}
 		for i, has := range d.Definition.Disks {
 			if st.FormerDisk(in, []state.Disk{{Path: has.Path}}) != "" {
-				files := []hypervisor.DiskRename{{From: has.Path, To: in.Disks[i].Path}}
-				err := s.world.OpenDirect(d.Host).RepointDisks(context.Background(), d.UUID, files)
-				s.log("the operator gives %s on %s the files %v: %v", d.Name, d.Host, files, err)
+				d.Definition.Disks[i].Path, d.Definition.Disks[i].Format = in.Disks[i].Path, in.Disks[i].Format
+				err := s.world.OpenDirect(d.Host).DefineDomain(context.Background(), d.Definition)
+				s.log("the operator gives %s on %s the file %s: %v", d.Name, d.Host, in.Disks[i].Path, err)
 			}
 		}
 	}

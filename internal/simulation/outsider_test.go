@@ -33,7 +33,8 @@ func (s *simulation) domainOf(truth sim.Truth, in *state.Instance) (sim.DomainTr
 	i := slices.IndexFunc(truth.Domains, func(d sim.DomainTruth) bool {
 		return d.UUID == in.UUID && d.Host == in.Host.Short()
 	})
-	if i < 0 || s.isDown(in.Host.Short()) || s.newestRecord().Desired.Index.Hosts[in.Host].Mode == "fenced" {
+	isFenced := s.newestRecord().Desired.Index.Hosts[in.Host].Mode == "fenced"
+	if i < 0 || s.isDown(in.Host.Short()) || isFenced && !s.healed {
 		return sim.DomainTruth{}, false
 	}
 	return truth.Domains[i], true
@@ -110,7 +111,8 @@ func (s *simulation) isIdle(in *state.Instance) bool {
 func (s *simulation) undefineByHand() {
 	d, ok := s.pickDomain(func(in *state.Instance, d sim.DomainTruth) bool {
 		return s.isIdle(in) && !d.Migrating && d.Stamp != nil && in.Address.Tenant() != clientStack &&
-			!slices.ContainsFunc(d.Sees, s.isOverlayOfOutsider) // Only the definition names that.
+			// Only the definition knows of an overlay that has just come or gone.
+			!slices.ContainsFunc(slices.Concat(d.Sees, s.viewRecordedDisks(in)), s.isOverlayOfOutsider)
 	})
 	if !ok {
 		return
@@ -190,7 +192,8 @@ func (s *simulation) cloneDisk() {
 		files = nil
 	}
 	for _, trash := range st.Trash.All() {
-		if time.Until(trash.Expires) > time.Minute && !s.ledger.purged[trash.ID] && len(trash.Disks) > 0 {
+		if time.Until(trash.Expires) > time.Minute && !s.ledger.purged[trash.ID] && len(trash.Disks) > 0 &&
+			trash.Disks[0].Role != string(hypervisor.DiskConfig) {
 			files = append(files, clone{host: trash.Host.Short(), file: trash.Disks[0].Path})
 		}
 	}
@@ -288,13 +291,14 @@ func (s *simulation) shareFolder() {
 }
 
 // isUnclearWhereItIs reports whether an outsider can't tell a guest's disks from their old copies, because it is being
-// worked on or has no domain.
+// worked on, has no domain, or runs on an overlay.
 func (s *simulation) isUnclearWhereItIs(g *legacyGuest) bool {
 	st := s.newestRecord()
 	in, recorded := st.Instances.Get(string(g.address()))
 	_, trashed := st.Trash.Get(g.uuid)
-	_, defined := findDomain(s.world.Truth(), g.uuid)
-	return recorded && !s.isIdle(in) || !defined && (recorded || trashed || g.forgotten)
+	d, defined := findDomain(s.world.Truth(), g.uuid)
+	return recorded && !s.isIdle(in) || !defined && (recorded || trashed || g.forgotten) ||
+		slices.ContainsFunc(d.Sees, s.isOverlayOfOutsider)
 }
 
 // sentCall is a call about a file or a domain that has had no answer.

@@ -39,6 +39,8 @@ type legacyGuest struct {
 	wanted     bool // it has a block
 	forgotten  bool // it has a removed block, for as long as it is recorded
 	recorded   bool
+	host       string // where it was last recorded, or else made
+	crowded    string // the host on which it was made, if that was full
 	power      spec.Power
 	pool       spec.Address
 }
