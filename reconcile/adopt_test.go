@@ -483,3 +483,29 @@ func TestGuestThatIsAdoptedAgainOutranksItsOldDefinitions(t *testing.T) {
 		l.checkConverged()
 	})
 }
+
+// Its owner defines the guest anew while a migration is interrupted. No plan can stamp it while that is open.
+func TestStampThatIsLostDuringAMigrationComesBack(t *testing.T) {
+	for _, step := range []string{"look", "define", "moved", "start", "clean"} {
+		t.Run(step, func(t *testing.T) {
+			inLab(t, func(t *testing.T, l *lab) {
+				def := stranger(1)
+				def.Disks = def.Disks[:1]
+				l.wantAdopted(def)
+				l.apply()
+				l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: "instance.old1", Cold: true}}
+				l.interruptBefore(step)
+				for _, d := range l.world.Truth().Domains {
+					if d.Host == "kvm1" || step != "moved" {
+						l.must(l.world.OpenDirect(d.Host).SetStamp(t.Context(), d.UUID, hypervisor.Stamp{}))
+					}
+				}
+				l.resumeWork()
+				l.apply()
+				if p := l.plan(); !p.Empty() || len(p.Errors) > 0 || l.runningTotal() != 1 {
+					t.Errorf("%+v %+v\n%s", p.Changes, p.Errors, l.dump())
+				}
+			})
+		})
+	}
+}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // adoptSteps stamp a guest that novaplan didn't make, and change nothing else about it. The record has the instance
@@ -29,6 +30,44 @@ func adoptAgainSteps() []Step {
 	steps := adoptSteps()[1:]
 	steps[0].Undo = nil
 	return steps
+}
+
+// putStampBack stamps an adopted guest whose stamp was lost while an operation is being undone or can only be finished.
+// A plan would do that too, but not before the operation has ended. A failure shows in the steps that follow.
+func (r *Runner) putStampBack(ctx context.Context) {
+	if r.inst == nil || r.inst.Found == nil || r.op.Action == state.Adopt || r.op.Action == state.Forget ||
+		r.op.Action == state.Create || r.op.Kind.FromDead() {
+		return
+	}
+	in, err := r.recordedInstance()
+	if err != nil {
+		return
+	}
+	h, d, err := r.readUnchecked(ctx, in.Host)
+	if errors.Is(err, hypervisor.ErrNotFound) && r.op.Action == state.Migrate {
+		if h, d, err = r.readUnchecked(ctx, r.op.To); !r.usesDestDisks(&d) {
+			return
+		}
+		in = new(r.migratedInstance())
+	}
+	if err != nil || d.Stamp != nil && d.Stamp.Cluster != "" {
+		return
+	}
+	stamp, err := r.stamp(in)
+	if err == nil {
+		err = h.SetStamp(ctx, in.UUID, stamp)
+	}
+	r.log.Warn("its domain has lost the stamp, and gets it back", "error", err)
+}
+
+// readUnchecked reads the domain on one of our hosts, whatever its stamp.
+func (r *Runner) readUnchecked(ctx context.Context, host spec.Address) (hypervisor.Host, hypervisor.Domain, error) {
+	h, err := r.claimedHost(ctx, host)
+	if err != nil {
+		return nil, hypervisor.Domain{}, err
+	}
+	d, err := h.GetDomain(ctx, r.inst.UUID)
+	return h, d, err
 }
 
 // isStamped reports whether the domain has this instance's stamp. It fails if the domain is gone or has another's.

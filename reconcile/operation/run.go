@@ -57,6 +57,9 @@ func (r *Runner) Run(ctx context.Context) Outcome {
 	if o, ended := r.endIfFenced(ctx, seq); ended {
 		return o
 	}
+	if r.undoCause() != nil || r.isPastFinalStep(seq.Steps) {
+		r.putStampBack(ctx)
+	}
 	if cause := r.undoCause(); cause != nil {
 		r.resumed = true
 		o := r.undo(ctx, seq, seq.Steps, cause)
@@ -139,6 +142,7 @@ func (r *Runner) Revoke(ctx context.Context, cause error) Outcome {
 		return o
 	}
 	r.resumed = true
+	r.putStampBack(ctx)
 	return r.undo(ctx, seq, seq.Steps, cause)
 }
 
