@@ -509,3 +509,21 @@ func TestStampThatIsLostDuringAMigrationComesBack(t *testing.T) {
 		})
 	}
 }
+
+// After the move, its owner defines the guest on the source again and works there.
+func TestSourceThatIsDefinedAnewAfterTheMoveIsLeftAlone(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		def := stranger(1)
+		def.Disks = def.Disks[:1]
+		l.wantAdopted(def)
+		l.apply()
+		l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: "instance.old1", Cold: true}}
+		l.interruptBefore("start")
+		l.must(l.world.OpenDirect("kvm1").DefineDomain(t.Context(), def))
+		l.workByHand("kvm1", def.UUID, 7)
+		l.resumeWork()
+		if on := l.runningByHost(); on["kvm1"] != 1 || on["kvm2"] != 0 {
+			t.Errorf("guests run on %v\n%s", on, l.dump())
+		}
+	})
+}

@@ -507,3 +507,15 @@ func TestTakeoverIgnoresALateDefinition(t *testing.T) {
 		})
 	}
 }
+
+func TestResumedRestoreKeepsItsGuestRunning(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.abandonMigration(sim.Fault{Kind: sim.Fail})
+		l.loseDomains()
+		l.interruptBefore("verify")
+		l.world.SetCondition("kvm2", sim.Cut)
+		if l.resumeWork(); l.runningByHost()["kvm1"] != 1 {
+			t.Errorf("it was cut off\n%s", l.dump())
+		}
+	})
+}

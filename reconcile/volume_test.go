@@ -117,3 +117,19 @@ func TestGuestThatIsSuspendedAfterThePlanKeepsItsVolume(t *testing.T) {
 		l.checkFailedWith(state.Detach, "is suspended")
 	})
 }
+
+// The guest resumes with the volume, so the record must not call that free.
+func TestInterruptedAttachToAGuestThatWasSuspendedSince(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.apply()
+		l.volumes(1024, 0)
+		l.interruptBefore("define")
+		in, host := l.vm(0)
+		l.must(l.openHost(host).SaveDomain(t.Context(), in.UUID))
+		l.resumeWork()
+		if op := l.lastOperation(state.Attach); op.Phase != state.Done {
+			t.Errorf("it is %s\n%s", op.Phase, l.dump())
+		}
+	})
+}

@@ -44,8 +44,13 @@ func (r *Runner) putStampBack(ctx context.Context) {
 		return
 	}
 	h, d, err := r.readUnchecked(ctx, in.Host)
-	if errors.Is(err, hypervisor.ErrNotFound) && r.op.Action == state.Migrate {
-		if h, d, err = r.readUnchecked(ctx, r.op.To); !r.usesDestDisks(&d) {
+	// A definition that the source has after the move isn't ours, and may have newer disks than the copies.
+	if r.op.Action == state.Migrate && (r.isCommitted(state.StepMoved) || errors.Is(err, hypervisor.ErrNotFound)) {
+		h, d, err = r.readUnchecked(ctx, r.op.To)
+		wasBrought := r.isCommitted("define") || r.isCommitted(stepLanded) || r.isCommitted(state.StepMoved)
+		if !wasBrought || slices.ContainsFunc(r.destDisks(), func(want state.Disk) bool {
+			return !want.Borrowed && !slices.Contains(d.Disks, want.Path)
+		}) {
 			return
 		}
 		in = new(r.migratedInstance())

@@ -79,6 +79,9 @@ func astrayStep() Step {
 // happen once the source's domain is gone, so one check after its removal is enough. An unresponsive host is skipped
 // only if it is written off: declared off, or released.
 func checkNotMisplaced(ctx context.Context, r *Runner) (bool, error) {
+	if r.isCommitted("define") { // A restore has passed this check, and its guest may run.
+		return true, nil
+	}
 	for _, address := range planner.AbandonedDestinations(r.env.Record.State(), r.inst) {
 		d, err := r.findDomain(ctx, address, r.inst.Generation+1)
 		if err != nil && isSilent(err) {

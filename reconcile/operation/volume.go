@@ -69,11 +69,12 @@ func detachSteps() []Step {
 }
 
 // notSuspendedStep fails for a guest that was suspended since the plan. It would resume with the devices that it had.
+// An attach that was interrupted goes on, because these may include its volume.
 func notSuspendedStep() Step {
 	return Step{Name: "awake", Does: "Verify that the guest is not suspended.", Do: doNothing,
 		Is: func(ctx context.Context, r *Runner) (bool, error) {
 			p, err := r.power(ctx, r.inst.Host)
-			if err == nil && p == hypervisor.PowerSaved {
+			if err == nil && p == hypervisor.PowerSaved && !(r.resumed && r.op.Action == state.Attach) {
 				err = fmt.Errorf("%w: %s is suspended, and resumes with the devices that it had", ErrInvalid, r.inst.Address)
 			}
 			return err == nil, err

@@ -31,6 +31,7 @@ func (t *takeover) collectInstance(s *spec.Host, h hypervisor.Host, d *hyperviso
 		return err
 	}
 	inst.Host, inst.Phase, inst.Why = s.Address, state.Active, ""
+	inst.Stopped = inst.Stopped && !hasGuest(d) // A start writes its stamp before the record knows of it.
 	asRecorded, movedFrom := false, ""
 	if recorded := t.recorded[inst.UUID]; recorded != nil {
 		frozen := recorded.Phase == state.Frozen && t.isFree(recorded.Address)

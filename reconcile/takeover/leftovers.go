@@ -32,7 +32,8 @@ func (t *takeover) isLeftover(host spec.Address, d *hypervisor.Domain) bool {
 func (t *takeover) collectLeftovers(ctx context.Context) {
 	for _, l := range t.leftovers {
 		recorded := t.recorded[l.domain.UUID]
-		if slices.Contains(t.survey.Read, recorded.Host) && (!t.atRecordedHost[recorded.UUID] || t.st.Incomplete) {
+		isKnown := slices.Contains(t.survey.Read, recorded.Host) || slices.Contains(t.survey.Gone, recorded.Host)
+		if isKnown && (!t.atRecordedHost[recorded.UUID] || t.st.Incomplete) {
 			switch moved, err := t.mayHaveMoved(ctx, l, recorded); {
 			case err != nil:
 				t.unread = append(t.unread, l.spec.Name)

@@ -21,6 +21,7 @@ type Job struct {
 	Dropped   bool   // it cannot run and is left out of the plan
 	RunsFirst bool   // a backup that must precede the other jobs of its instance
 	AfterStop bool   // it would come first, but is easier once its guest has stopped
+	Recording bool   // a start that only tells the record that its guest runs
 }
 
 // WaitFor makes the job start only after another has finished.
@@ -40,7 +41,7 @@ func (j *Job) MayBoot() bool {
 		state.MoveDisks, state.Rewire:
 		return false
 	}
-	return j.Op.Action != state.Migrate || j.Op.Kind != state.Live
+	return !j.Recording && (j.Op.Action != state.Migrate || j.Op.Kind != state.Live)
 }
 
 // Interrupts reports whether a running guest always notices an action.

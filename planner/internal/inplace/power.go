@@ -56,7 +56,7 @@ func (u *Updater) ensureRunning(inst *fleet.Instance) {
 	case observed.PowerRunning:
 		if inst.Have.Stopped && !u.given.Options.Unasked { // Otherwise nothing would start it after its next crash.
 			j := u.draft.Act(inst, state.StartUp, plan.ActStart, draft.StateReason(spec.Running))
-			j.Change.Details = []string{"it runs already, but is recorded as stopped"}
+			j.Recording, j.Change.Details = true, []string{"it runs already, but is recorded as stopped"}
 		}
 	}
 }

@@ -180,6 +180,7 @@ func (l *Locator) restoreMissing(inst *fleet.Instance) bool {
 				"It is defined again when these hosts can be looked at: its disks are on shared storage, " +
 					"the record is older than they are,",
 				"or a migration there was given up and may have taken effect after all.",
+				"For a host that is off for good, run `novaplan takeover -host-gone HOST`.",
 			}})
 		return false
 	}
