@@ -90,6 +90,11 @@ func (s *simulation) applyParts(
 // heed follows the advice of a plan, which may be nil. If a volume changes hands while its list changes its length, the
 // planner may take the list for shifted. The operator then makes one edit at a time, and begins by detaching.
 func (s *simulation) heed(plan *planner.Plan) {
+	if plan != nil && slices.ContainsFunc(plan.Errors, func(m planner.Message) bool {
+		return m.Code == planner.CodeMovedTwice
+	}) {
+		s.moveElements()
+	}
 	for _, b := range s.workload.blocks {
 		if plan == nil || s.workload.storage == nil || !slices.ContainsFunc(plan.Errors, func(m planner.Message) bool {
 			return m.Code == planner.CodeListShifted && m.Address.Block() == b.address(b.name)

@@ -330,6 +330,15 @@ func (s *simulation) mayChangeLate(subject string) bool {
 	})
 }
 
+// wasDeletionSent reports whether a deletion of a file that may still be on its way was sent before some time.
+func (s *simulation) wasDeletionSent(file string, before time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.unanswered, func(call *sentCall) bool {
+		return call.subject == file && call.at.Before(before) && time.Since(call.at) < quietPeriod
+	})
+}
+
 // dismissOutsiders makes the outsiders clear up.
 func (s *simulation) dismissOutsiders() {
 	for _, c := range slices.Clone(s.clones) {

@@ -3,6 +3,7 @@ package simulation
 import (
 	"bytes"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -223,6 +224,31 @@ func (s *simulation) applyWithout(lost map[spec.Address]bool) {
 	s.workload.lost = lost
 	s.applyAndWait()
 	s.workload.lost = nil
+}
+
+// moveElements replaces the moved blocks by one for each element whose new address is free. An old record may have an
+// instance that was terminated since, and whose successor was made under the block's new name.
+func (s *simulation) moveElements() {
+	if s.counts.Restores == 0 {
+		return
+	}
+	st, wanted := s.newestRecord(), s.workload.spec().Instances
+	var elements []spec.Moved
+	for _, in := range st.Instances.All() {
+		to := in.Address
+		for _, m := range s.workload.moved {
+			if m.From.Covers(to) {
+				to = m.To + to[len(m.From):]
+			}
+		}
+		_, taken := st.Instances.Get(string(to))
+		if !taken && slices.ContainsFunc(wanted, func(w spec.Instance) bool { return w.Address == to }) &&
+			!slices.ContainsFunc(elements, func(m spec.Moved) bool { return m.To == to }) {
+			elements = append(elements, spec.Moved{From: in.Address, To: to})
+		}
+	}
+	s.log("the operator moves single elements: %v", elements)
+	s.workload.moved = elements
 }
 
 // checkBehind runs the checks that remain valid while the record is behind the hosts.

@@ -71,7 +71,8 @@ func (s *simulation) checkDeletions(truth sim.Truth, st state.State) {
 	s.ledger.kept = map[string]trashedFile{}
 	for _, trash := range st.Trash.All() {
 		for _, d := range trash.Disks {
-			if d.Role != string(hypervisor.DiskConfig) { // It has no data of the guest, and a late deletion may hit it.
+			// A late deletion may hit a config drive, or a copy that an operation failed to delete. Neither has writes.
+			if d.Role != string(hypervisor.DiskConfig) && !s.wasDeletionSent(d.Path, trash.At) {
 				s.ledger.kept[s.locate(trash.PoolOf(d), trash.Host)+d.Path] = trashedFile{trash.ID, trash.Expires}
 			}
 		}
