@@ -269,6 +269,9 @@ func (s *simulation) startOutageLocked(host string, condition sim.Condition, d t
 	if host == s.keptOff {
 		return
 	}
+	if _, isOut := s.conditions[host]; !isOut {
+		s.outSince[host] = time.Now()
+	}
 	s.outages[host]++
 	s.conditions[host] = condition
 	outage := s.outages[host]

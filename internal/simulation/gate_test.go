@@ -17,14 +17,14 @@ type gate struct {
 	// done is called after each change on a host. If it returns true, the reply is lost.
 	done func(host, method string) bool
 	// sending is called before a file is deleted or a domain defined, and its result once that has had an answer.
-	sending func(subject string) (answered func())
+	sending func(host, subject string) (answered func())
 
 	mu   sync.Mutex
 	open chan struct{} // closed while calls pass
 	held int           // calls that were held and delivered later
 }
 
-func newGate(driver hypervisor.Driver, done func(host, method string) bool, sending func(string) func()) *gate {
+func newGate(driver hypervisor.Driver, done func(host, method string) bool, sending func(string, string) func()) *gate {
 	g := &gate{driver: driver, done: done, sending: sending, open: make(chan struct{})}
 	close(g.open)
 	return g
@@ -103,7 +103,7 @@ func (h gatedHost) do(ctx context.Context, method string, call func(context.Cont
 
 // doTo is do for a call that outsiders keep clear of. Its subject is the path of a file or the UUID of a domain.
 func (h gatedHost) doTo(ctx context.Context, subject, method string, call func(context.Context) error) error {
-	answered := h.gate.sending(subject)
+	answered := h.gate.sending(h.name, subject)
 	err := h.do(ctx, method, call)
 	if err == nil || errors.Is(err, hypervisor.ErrNotFound) {
 		answered()

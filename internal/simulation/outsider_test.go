@@ -303,15 +303,22 @@ func (s *simulation) isUnclearWhereItIs(g *legacyGuest) bool {
 
 // sentCall is a call about a file or a domain that has had no answer.
 type sentCall struct {
-	subject string
-	at      time.Time
+	host, subject string
+	at            time.Time
+}
+
+// isOnItsWay reports whether a call may still take effect. A host that hangs keeps it for as long as that lasts. The
+// caller must hold s.mu.
+func (s *simulation) isOnItsWay(call *sentCall) bool {
+	_, isOut := s.conditions[call.host]
+	return time.Since(call.at) < quietPeriod || isOut && s.outSince[call.host].Sub(call.at) < quietPeriod
 }
 
 // noteCall notes that a member sends a call that deletes a file or changes a definition, until answered is called.
-func (s *simulation) noteCall(subject string) (answered func()) {
+func (s *simulation) noteCall(host, subject string) (answered func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	call := &sentCall{subject, time.Now()}
+	call := &sentCall{host, subject, time.Now()}
 	s.unanswered = append(s.unanswered, call)
 	return func() {
 		s.mu.Lock()
@@ -326,7 +333,7 @@ func (s *simulation) mayChangeLate(subject string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.ContainsFunc(s.unanswered, func(call *sentCall) bool {
-		return (call.subject == subject || path.Dir(call.subject) == subject) && time.Since(call.at) < quietPeriod
+		return (call.subject == subject || path.Dir(call.subject) == subject) && s.isOnItsWay(call)
 	})
 }
 
@@ -335,7 +342,7 @@ func (s *simulation) wasDeletionSent(file string, before time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.ContainsFunc(s.unanswered, func(call *sentCall) bool {
-		return call.subject == file && call.at.Before(before) && time.Since(call.at) < quietPeriod
+		return call.subject == file && call.at.Before(before) && s.isOnItsWay(call)
 	})
 }
 

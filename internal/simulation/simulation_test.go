@@ -61,6 +61,7 @@ type simulation struct {
 	ambush       *ambush
 	unanswered   []*sentCall
 	conditions   map[string]sim.Condition // of the last outage, by host
+	outSince     map[string]time.Time     // when the outages in conditions began
 	keptOff      string                   // the host that is fenced
 	pending      []task                   // scheduled ends of faults
 	outages      map[string]int           // number of outages, by host
@@ -80,7 +81,7 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 	s := &simulation{
 		t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 3)), dir: dir, profile: cluster.WAN, began: time.Now(),
 		network: clustertest.New(), kinds: map[string]state.Kind{}, observations: map[observation]int{},
-		outages: map[string]int{}, conditions: map[string]sim.Condition{},
+		outages: map[string]int{}, conditions: map[string]sim.Condition{}, outSince: map[string]time.Time{},
 		content: newContents(), coverage: coverage{}, counted: map[string]bool{},
 		ledger: newLedger(), workload: newWorkload(),
 		world: sim.New(sim.Options{
