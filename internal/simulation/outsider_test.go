@@ -163,6 +163,10 @@ func (s *simulation) commitSnapshots() {
 	truth, st := s.world.Truth(), s.newestRecord()
 	for _, in := range st.Instances.All() {
 		d, ok := s.domainOf(truth, in)
+		if ok && s.healed && s.isIdle(in) && d.Power == hypervisor.PowerSaved &&
+			slices.ContainsFunc(d.Sees, s.isOverlayOfOutsider) { // The plan says to start it first.
+			s.startDomainByHand(d)
+		}
 		for _, view := range d.Sees {
 			if ok && st.Busy(in.Address) == nil && s.isOverlayOfOutsider(view) {
 				s.log("somebody commits %s on %s: %v", view.Path, d.Host, s.world.CommitDisk(d.Host, d.UUID, view.Path))
