@@ -172,3 +172,20 @@ func TestBackupFolderIsNotMounted(t *testing.T) {
 		}
 	})
 }
+
+// The record's document names the former files until the domain is inspected again.
+func TestAdoptedGuestIsLostRightAfterItsDisksMoved(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		withAdoptedOverlay(spec.Running)(l)
+		l.apply()
+		l.spec.Instances[0].Pool = "pool.vms"
+		l.apply()
+		want := l.domainOf(stranger(1)).Disks
+		l.loseDomains()
+		l.apply()
+		l.checkConverged()
+		if got := l.domainOf(stranger(1)).Disks; !slices.Equal(got, want) || got[1] == stranger(1).Disks[1].Path {
+			t.Errorf("it has %v, want %v", got, want)
+		}
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -69,8 +70,8 @@ func (r *Runner) definition(inst *state.Instance) (hypervisor.Definition, error)
 		VirtType: inst.VirtType, Arch: inst.Arch, Machine: inst.Machine, CPU: inst.CPU,
 		VCPUs: size.VCPUs, Topology: hypervisor.Topology(topology), MemoryMiB: size.MemoryMiB,
 		Most: r.hotplugLimits(inst), Disks: domainDisks(inst), NICs: nics, Properties: properties,
-		SPICE: r.servesSPICE(inst, properties), Found: foundDocument(inst), Renames: r.restoredFiles(inst),
-		DropMACs: r.droppedMACs(inst),
+		SPICE: r.servesSPICE(inst, properties), Found: foundDocument(inst),
+		Renames: append(r.restoredFiles(inst), r.formerFiles(inst)...), DropMACs: r.droppedMACs(inst),
 	}, nil
 }
 
@@ -79,6 +80,34 @@ func foundDocument(inst *state.Instance) []byte {
 		return nil
 	}
 	return inst.Found.Document
+}
+
+// formerFiles returns renames from the files that an adopted guest's disks have had to those of inst, if the operation
+// defines it from the record's document. That names the former files until the domain is inspected again.
+func (r *Runner) formerFiles(inst *state.Instance) (renames []hypervisor.DiskRename) {
+	recorded, err := r.recordedInstance()
+	if err != nil || inst.Found == nil ||
+		r.op.Action != state.RestoreDomain && r.op.Action != state.Create && !r.op.Kind.FromDead() {
+		return nil
+	}
+	lineages := map[string][]string{} // the files in the trash, by the first path of their disk
+	for _, trash := range r.env.Record.State().Trash.All() {
+		if trash.UUID == inst.UUID {
+			for _, d := range trash.Files() {
+				first := cmp.Or(d.FirstPath, d.Path)
+				lineages[first] = append(lineages[first], d.Path)
+			}
+		}
+	}
+	for i, d := range recorded.Disks[:min(len(recorded.Disks), len(inst.Disks))] {
+		files := append(lineages[d.FirstPath], d.FirstPath)
+		for _, file := range slices.Compact(slices.Sorted(slices.Values(files))) {
+			if file != "" && file != d.Path && file != inst.Disks[i].Path {
+				renames = append(renames, hypervisor.DiskRename{From: file, To: inst.Disks[i].Path})
+			}
+		}
+	}
+	return renames
 }
 
 // servesSPICE reports whether inst asks for SPICE and its host has it. A guest that is already on a host without SPICE

@@ -109,23 +109,35 @@ func (h *host) definitionXML(
 }
 
 // amendDocument returns the XML of an adopted guest that the host doesn't have. The document may be older than the
-// record, and is refused if it doesn't have the recorded disks.
+// record. It is refused unless it has the recorded disks, after those renames that concern it.
 func amendDocument(def hypervisor.Definition) (string, error) {
 	text, err := foundxml.Unpack(def.Found)
 	if err != nil {
 		return "", fmt.Errorf("the record has no usable definition of this adopted guest: %w", err)
 	}
+	decoded, err := domainxml.Decode(text)
+	if err != nil {
+		return "", err
+	}
+	def.Renames = slices.DeleteFunc(slices.Clone(def.Renames), func(r hypervisor.DiskRename) bool {
+		return !hasDisk(decoded, r.From)
+	})
 	if text, err = domainxml.Amend(text, def); err != nil {
 		return "", err
 	}
-	decoded, err := domainxml.Decode(text)
+	decoded, err = domainxml.Decode(text)
 	for _, d := range def.Disks {
-		isDisk := func(t domainxml.DiskTarget) bool { return t.Path == d.Path || t.Volume == path.Base(d.Path) }
-		if err == nil && !slices.ContainsFunc(decoded.Disks, isDisk) {
+		if err == nil && !hasDisk(decoded, d.Path) {
 			err = fmt.Errorf("the recorded definition of this adopted guest lacks its disk %s", d.Path)
 		}
 	}
 	return text, err
+}
+
+func hasDisk(d domainxml.Decoded, file string) bool {
+	return slices.ContainsFunc(d.Disks, func(t domainxml.DiskTarget) bool {
+		return t.Path == file || t.Volume == path.Base(file)
+	})
 }
 
 // readDefinition returns the persistent XML of a domain, with the passwords of its displays.

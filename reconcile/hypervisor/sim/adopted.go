@@ -184,6 +184,13 @@ func (h *host) amended(want hypervisor.Definition) (hypervisor.Definition, error
 			def.Disks = append(def.Disks, d)
 		}
 	}
+	for _, d := range want.Disks {
+		if h.domains[want.UUID] == nil &&
+			!slices.ContainsFunc(def.Disks, func(has hypervisor.Disk) bool { return has.Path == d.Path }) {
+			return def, fmt.Errorf("domain %s: %w: its recorded definition lacks its disk %s",
+				want.Name, hypervisor.ErrRefused, d.Path)
+		}
+	}
 	def.NICs = slices.DeleteFunc(def.NICs, func(n hypervisor.NIC) bool { return slices.Contains(want.DropMACs, n.MAC) })
 	for _, n := range want.NICs {
 		if at := slices.IndexFunc(def.NICs, func(had hypervisor.NIC) bool { return had.MAC == n.MAC }); at >= 0 {
