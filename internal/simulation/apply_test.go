@@ -87,25 +87,21 @@ func (s *simulation) applyParts(
 	return ids, done
 }
 
-// heed follows the advice of a plan, which may be nil. If a volume changes hands while its list changes its length, the
-// planner may take the list for shifted. The operator then makes one edit at a time, and begins by detaching.
+// heed follows the advice of a plan, which may be nil. If a list gets shorter while its elements change, or a volume
+// goes from one to another, the planner can't tell which is which. The operator then keeps all, and detaches first.
 func (s *simulation) heed(plan *planner.Plan) {
-	if plan != nil && slices.ContainsFunc(plan.Errors, func(m planner.Message) bool {
-		return m.Code == planner.CodeMovedTwice
-	}) {
-		s.moveElements()
+	if plan == nil {
+		return
 	}
-	for _, b := range s.workload.blocks {
-		if plan == nil || s.workload.storage == nil || !slices.ContainsFunc(plan.Errors, func(m planner.Message) bool {
-			return m.Code == planner.CodeListShifted && m.Address.Block() == b.address(b.name)
-		}) {
-			continue
+	for _, m := range plan.Errors {
+		if m.Code == planner.CodeMovedTwice {
+			s.moveElements()
 		}
-		for _, v := range s.workload.storage.volumes {
-			v.holder = -1
-		}
-		for s.newestRecord().Desired.Index.Instances[b.address(b.name).Index(b.count)] != nil {
-			b.count++
+		for _, b := range s.workload.blocks {
+			if m.Code == planner.CodeListShifted && m.Address.Block() == b.address(b.name) {
+				b.count = b.maxCount
+				s.workload.detachVolumes()
+			}
 		}
 	}
 }

@@ -78,6 +78,14 @@ func (w *workload) endSchedules() {
 	}
 }
 
+func (w *workload) detachVolumes() {
+	if w.storage != nil {
+		for _, v := range w.storage.volumes {
+			v.holder = -1
+		}
+	}
+}
+
 // addTo adds the blocks of the storage workload to a spec, without the lost volumes.
 func (w *storage) addTo(s *spec.Spec, lost map[spec.Address]bool) {
 	s.Pools = append(s.Pools,
