@@ -189,3 +189,24 @@ func TestAdoptedGuestIsLostRightAfterItsDisksMoved(t *testing.T) {
 		}
 	})
 }
+
+// A definition from before a rebuild takes effect late. A shelve then stops the guest, fails, and would start it again.
+func TestUndoStartsNoGuestOnAFormerDisk(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.apply()
+		in, host := l.vm(0)
+		old := l.definitionOf(in.UUID)
+		l.do(planner.Ask{Action: planner.AskRebuild, Instance: in.Address})
+		want := l.workByHand(l.hostName(in.Host), in.UUID, 7)
+		l.setPower(spec.Shelved)
+		l.approveThen(func() { l.must(l.openHost(host).DefineDomain(t.Context(), old)) })
+		time.Sleep(10 * time.Minute)
+		if l.lastOperation(state.Shelve).Phase != state.Failed || l.runningTotal() > 0 {
+			t.Fatalf("it runs, or was shelved\n%s", l.dump())
+		}
+		l.setPower(spec.Running)
+		l.apply()
+		l.checkGuestSees(in.Address, want)
+	})
+}

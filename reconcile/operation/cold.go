@@ -97,7 +97,7 @@ func restartIfWasOn(ctx context.Context, r *Runner) error {
 	if err == nil || isUnanswered(err) || errors.Is(err, ErrLost) {
 		return err
 	}
-	r.log.Warn("its host refuses to start the guest again: it stays off", "instance", string(r.inst.Address),
+	r.log.Warn("the guest can't be started again: it stays off", "instance", string(r.inst.Address),
 		"error", err)
 	return nil
 }

@@ -80,6 +80,32 @@ func (r *Runner) checkDefinable(ctx context.Context, inst *state.Instance) error
 	return err
 }
 
+// checkNoFormerDisk fails if the guest would boot from a file that it has given up. A definition that takes effect late
+// brings such a file back.
+func (r *Runner) checkNoFormerDisk(ctx context.Context) error {
+	st := r.env.Record.State()
+	if r.inst.Generation == 1 || st.Trash.Len() == 0 {
+		return nil
+	}
+	h, err := r.host(ctx, r.inst.Host)
+	if err != nil {
+		return err
+	}
+	d, err := h.GetDomain(ctx, r.inst.UUID)
+	if err != nil || d.Power != hypervisor.PowerOff {
+		return err
+	}
+	recorded, err := r.recordedInstance() // An undo starts it on these disks, not on those of the working copy.
+	for _, file := range d.Disks {
+		disks := []state.Disk{{Path: file}}
+		if err == nil && st.FormerDisk(r.inst, disks) != "" && st.FormerDisk(recorded, disks) != "" {
+			return fmt.Errorf("%w: domain %s names %s, which was replaced and is in the trash; plan again",
+				ErrInvalid, d.Name, file)
+		}
+	}
+	return err
+}
+
 // checkNoOverlay fails if a file in its pool stands on a disk that inst keeps from the recorded instance. Without the
 // guest's domain, that is the only trace of an external snapshot.
 func (r *Runner) checkNoOverlay(ctx context.Context, recorded, inst *state.Instance) error {

@@ -159,6 +159,9 @@ func (r *Runner) startDomain(ctx context.Context) error {
 	if err := r.checkLeader(); err != nil {
 		return err
 	}
+	if err := r.checkNoFormerDisk(ctx); err != nil {
+		return err
+	}
 	r.shutdownSent = false
 	return r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error { return h.StartDomain(ctx, r.inst.UUID) })
 }

@@ -29,8 +29,7 @@ func shelveSteps() []Step {
 		{Name: "label", Does: "Write the label that identifies the images if the record is lost.", Do: labelShelved},
 		{Name: "undefine", Does: "Undefine the domain and verify that it is gone.", Is: isGone,
 			Do: removeOwnDomain},
-		{Name: "astray", Does: "Verify that no abandoned migration has moved the domain to another host.",
-			Is: checkNotMisplaced, Do: doNothing},
+		astrayStep(),
 	}
 }
 
