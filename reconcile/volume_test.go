@@ -133,3 +133,18 @@ func TestInterruptedAttachToAGuestThatWasSuspendedSince(t *testing.T) {
 		}
 	})
 }
+
+func TestSharedVolumeBecomesLocalOnNoCordonedHost(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.spec.Pools = append(l.spec.Pools,
+			spec.Pool{Address: "pool.nfs", Name: "nfs", Type: spec.PoolDir, Path: "/srv/nfs", Shared: true})
+		l.spec.Volumes = []spec.Volume{{Address: "volume.data", Name: "data", Size: 1024, Pool: "pool.nfs"}}
+		l.apply()
+		l.setMode(1, spec.ModeCordon)
+		l.spec.Volumes[0].Pool = "pool.vms"
+		l.apply()
+		if v, _ := l.rec.State().Volumes.Get("volume.data"); v.Pool.Shared || v.Host != "host.kvm2" {
+			t.Errorf("it is in %+v on %s\n%s", v.Pool, v.Host, l.dump())
+		}
+	})
+}

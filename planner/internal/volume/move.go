@@ -146,7 +146,8 @@ func (l *Ledger) moveUnattached(v *entry) {
 		return
 	}
 	to, reason := from, poolReason(v.want.Source)
-	if leaves || !l.hasRoom(from, pool, v.have.MiB(), newFile) {
+	isClosed := v.have.Pool.Shared && !pool.Shared && from.Mode() != spec.ModeActive // It would only arrive there.
+	if leaves || isClosed || !l.hasRoom(from, pool, v.have.MiB(), newFile) {
 		to = l.firstHostWithRoom(pool, v.have.MiB(), newFile)
 	}
 	if !l.changesPool(v) {
