@@ -77,6 +77,11 @@ func TestDefinitionNamesAMovedDiskAgain(t *testing.T) {
 		l.checkRefused(l.plan(), "/data/old1.img, which was replaced")
 		l.spec.Instances, l.spec.Removed = nil, []spec.Removed{{From: "instance.old1"}}
 		l.checkRefused(l.plan(), "/data/old1.img, which was replaced") // Only the record knows its disks.
+		in, h := l.instanceOf(def), l.world.OpenDirect("kvm1")
+		l.must(h.StartDomain(t.Context(), def.UUID))
+		l.must(h.RepointDisks(t.Context(), def.UUID,
+			[]hypervisor.DiskRename{{From: def.Disks[1].Path, To: in.Disks[1].Path}}))
+		l.checkRefused(l.plan(), "runs on /data/old1.img, which was replaced")
 	})
 }
 

@@ -50,8 +50,8 @@ func RefuseAdopted(out *draft.Draft, inst *fleet.Instance, action, why string) b
 	return inst.Have.Found != nil
 }
 
-// RefuseFormerDisk refuses an adopted guest whose definition names a file that it has given up. That blocks a plan that
-// would give the guest back, because only the record knows its disks.
+// RefuseFormerDisk refuses an adopted guest that is defined with, or runs on, a file that it has given up. That
+// blocks a plan that would give the guest back, because only the record knows its disks.
 func RefuseFormerDisk(given *input.Given, out *draft.Draft, inst *fleet.Instance) bool {
 	if inst.Have.Found == nil || inst.Domain == nil {
 		return false
@@ -63,7 +63,13 @@ func RefuseFormerDisk(given *input.Given, out *draft.Draft, inst *fleet.Instance
 	if seen := inst.Host.Observed.Inspected[inst.Have.UUID]; seen != nil {
 		disks = append(disks, seen.Disks...)
 	}
-	file := given.State.FormerDisk(inst.Have, disks)
+	file, user := given.State.FormerDisk(inst.Have, disks), "the definition of %s names"
+	if file == "" && inst.Want == nil { // An instance with a block is frozen for this.
+		for _, live := range inst.Domain.LiveDisks {
+			disks = append(disks, state.Disk{Path: live})
+		}
+		file, user = given.State.FormerDisk(inst.Have, disks), "%s runs on"
+	}
 	if file == "" {
 		return false
 	}
@@ -72,12 +78,13 @@ func RefuseFormerDisk(given *input.Given, out *draft.Draft, inst *fleet.Instance
 		current = append(current, fmt.Sprintf("%s (%s)", d.Path, d.Format))
 	}
 	out.Fail(plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
-		Blocks: inst.Want == nil,
-		Summary: fmt.Sprintf("the definition of %s names %s, which was replaced and is in the trash",
-			inst.Address(), file),
+		Blocks:  inst.Want == nil,
+		Summary: fmt.Sprintf(user+" %s, which was replaced and is in the trash", inst.Address(), file),
 		Detail: []string{
 			"Its disks are " + phrase.List(current, 8) + ".",
-			"Put them back with `virsh edit`. To use the old file after all, give it another name first.",
+			"If the guest hasn't run on the old file since, put these back with `virsh edit`.",
+			"Otherwise that file has writes which these lack. To keep it, stop the guest, give the file another name,",
+			"and put that name into the definition.",
 		}})
 	return true
 }
