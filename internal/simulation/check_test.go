@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,7 +22,7 @@ type ledger struct {
 	requests   map[string]uint64          // acknowledged requests, by the revision they made
 	digests    map[uint64]digest          // digests of the record, by log index
 	created    map[string]bool            // instances that were once complete, by UUID
-	trashed    map[string]trashedFile     // the last entry with disks of an instance, by its UUID
+	trashed    map[string]trashedFile     // the last entry with a root disk of an instance, by its UUID
 	kept       map[string]trashedFile     // files in the trash at the last check, by host and path
 	purged     map[string]bool            // IDs of trash entries whose purge was requested
 	trashedBy  map[string]string          // the operation that made a trash entry, by the ID of the entry
@@ -113,7 +114,9 @@ func (s *simulation) updateLedger(st state.State) {
 		}
 	}
 	for _, tr := range st.Trash.All() {
-		s.ledger.trashed[tr.UUID] = trashedFile{tr.ID, tr.Expires}
+		if slices.ContainsFunc(tr.Disks, func(d state.Disk) bool { return strings.Contains(d.Path, tr.UUID+"-root") }) {
+			s.ledger.trashed[tr.UUID] = trashedFile{tr.ID, tr.Expires}
+		}
 		s.ledger.trashedBy[tr.ID] = tr.Operation
 	}
 }
