@@ -441,3 +441,30 @@ func TestRebuildElsewhereThatIsFinishedLateTrashesTheOldDisks(t *testing.T) {
 		}
 	})
 }
+
+func TestGuestThatIsStartedWhileItIsShelvedKeepsItsWrites(t *testing.T) {
+	for _, stopped := range []bool{false, true} {
+		inLab(t, func(t *testing.T, l *lab) {
+			l.wantInstances(1)
+			l.apply()
+			in, host := l.vm(0)
+			var want sim.Data
+			l.kill()
+			l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
+				if step == "undefine" && when == operation.Before {
+					time.Sleep(time.Minute)
+					if want = l.workByHand(l.hostName(in.Host), in.UUID, 7); stopped {
+						l.must(l.openHost(host).DestroyDomain(t.Context(), in.UUID))
+					}
+				}
+			}
+			l.startController()
+			for _, power := range []spec.Power{spec.Shelved, spec.Running} {
+				l.setPower(power)
+				l.apply()
+			}
+			l.checkGuestSees(in.Address, want)
+			l.checkPlanEmpty()
+		})
+	}
+}

@@ -27,10 +27,33 @@ func shelveSteps() []Step {
 		{Name: "verify", Does: "Verify that the images are complete, standalone qcow2 files of the right size, and " +
 			"record their checksums.", Do: verifyDiskImages},
 		{Name: "label", Does: "Write the label that identifies the images if the record is lost.", Do: labelShelved},
-		{Name: "undefine", Does: "Undefine the domain and verify that it is gone.", Is: isGone,
-			Do: removeOwnDomain},
+		{Name: "undefine", Does: "Undefine the domain, unless the guest has run since its disks were copied.",
+			Do: undefineShelved},
 		astrayStep(),
 	}
+}
+
+// undefineShelved removes the domain of a guest whose images are current. It can be started until the domain is gone,
+// so they are checked again then.
+func undefineShelved(ctx context.Context, r *Runner) error {
+	if err := checkImagesCurrent(ctx, r); err != nil {
+		return err
+	}
+	if err := removeOwnDomain(ctx, r); err != nil {
+		return err
+	}
+	return checkImagesCurrent(ctx, r)
+}
+
+func checkImagesCurrent(ctx context.Context, r *Runner) error {
+	current, err := isOff(ctx, r)
+	if err == nil && current {
+		current, err = hasDiskImages(ctx, r)
+	}
+	if err == nil && !current {
+		err = fmt.Errorf("%w: %s was started while its disks were copied; apply again", ErrInvalid, r.inst.Address)
+	}
+	return err
 }
 
 // imagePool returns the pool that receives the disk images.
