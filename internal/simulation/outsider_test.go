@@ -97,6 +97,23 @@ func (s *simulation) settleSwitches() {
 	}
 }
 
+// settleMigrations does what the message of a guest asks for that is off at both ends of a live migration: the operator
+// starts it where its disks are the newest.
+func (s *simulation) settleMigrations() {
+	truth, st := s.world.Truth(), s.newestRecord()
+	for _, in := range st.Instances.All() {
+		if in.Phase != state.Frozen || !strings.Contains(in.Why, "start it by hand where") || truth.Runs[in.UUID] != nil {
+			continue
+		}
+		if i := slices.IndexFunc(truth.Domains, func(d sim.DomainTruth) bool {
+			return d.UUID == in.UUID && s.isCurrent(d)
+		}); i >= 0 {
+			s.counts.Frozen++
+			s.startDomainByHand(truth.Domains[i])
+		}
+	}
+}
+
 // isIdle reports whether no operation is open for an instance.
 func (s *simulation) isIdle(in *state.Instance) bool {
 	for op := range s.newestRecord().Open() {

@@ -256,6 +256,7 @@ func (s *simulation) healAndConverge() {
 		s.deleteServers()
 		s.dismissOutsiders()
 		s.settleSwitches()
+		s.settleMigrations()
 		s.confirmResizes()
 		s.putDisksBack()
 		s.applyAndWait()
