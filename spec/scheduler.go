@@ -23,6 +23,11 @@ type Scheduler struct {
 	External string `json:"external,omitempty"`
 	// ExternalTimeout is how long that program may take for one plan; 0 means DefaultExternalTimeout.
 	ExternalTimeout time.Duration `json:"external_timeout,omitempty"`
+
+	// MakeRoom lets every plan move other guests aside for a drain, an evacuation or a create.
+	MakeRoom  bool       `json:"make_room,omitempty"`
+	Survive   *Survive   `json:"survive,omitempty"`   // nil: not checked
+	Rebalance *Rebalance `json:"rebalance,omitempty"` // nil: only on request
 }
 
 // HasOwn reports whether the policy has anything but built-in filters and weighers.

@@ -135,6 +135,8 @@ func (t *transition) applyAdminCommand(c Command) *Refusal {
 		return t.identifyTrash(c.IdentifyTrash)
 	case c.Deletion != nil:
 		return t.noteDeletion(c.Deletion)
+	case c.SetRoll != nil:
+		return t.setRoll(c.SetRoll)
 	}
 	return refuse(Invalid, "an empty command")
 }
@@ -199,7 +201,7 @@ func (t *transition) dropInstance(address spec.Address) {
 	if !ok {
 		return
 	}
-	t.Instances = t.Instances.Without(string(address))
+	t.Instances, t.Placements = t.Instances.Without(string(address)), t.Placements.Without(old.UUID)
 	t.indexInstance(old, -1)
 }
 
@@ -217,7 +219,7 @@ func (t *transition) endOperation(op Operation, phase Phase, reason string) {
 	if phase != Done {
 		t.renewTrash(&op)
 	}
-	op.Phase, op.Error, op.Ended, op.Build = phase, reason, t.Time, nil
+	op.Phase, op.Error, op.Ended, op.Build, op.Decision = phase, reason, t.Time, nil, nil
 	t.setOperation(&op)
 	if phase != Done {
 		t.cancelDependents(op.ID, phase)

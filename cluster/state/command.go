@@ -71,6 +71,8 @@ type Command struct {
 	TrashFile     *TrashFile     `json:"trash_file,omitempty"`
 	IdentifyTrash *IdentifyTrash `json:"identify_trash,omitempty"`
 	Deletion      *Deletion      `json:"deletion,omitempty"`
+	// Since LevelMaintenance:
+	SetRoll *SetRoll `json:"set_roll,omitempty"`
 }
 
 // Bootstrap initializes a record. It must be the first command and is refused afterwards.
@@ -161,7 +163,8 @@ type Retarget struct {
 	Operation string       `json:"operation"`
 	Epoch     uint64       `json:"epoch"`
 	To        spec.Address `json:"to"`
-	Error     string       `json:"error"` // why the last host failed
+	Error     string       `json:"error"`              // why the last host failed
+	Decision  *Decision    `json:"decision,omitempty"` // how To was chosen; needs LevelMaintenance
 }
 
 // Cancel withdraws pending operations, all when none is named.

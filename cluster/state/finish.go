@@ -191,6 +191,7 @@ func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
 }
 
 func (t *transition) recordSuccess(op *Operation) {
+	t.recordPlacement(op)
 	switch op.Action {
 	case Create:
 		t.setPhase(op.Instance, Active)
@@ -356,7 +357,7 @@ func (t *transition) retarget(c *Retarget) *Refusal {
 			return r
 		}
 	}
-	next.To, next.Attempt, next.Steps = c.To, op.Attempt+1, nil
+	next.To, next.Attempt, next.Steps, next.Decision = c.To, op.Attempt+1, nil, c.Decision
 	next.Tried = append(slices.Clip(op.Tried), op.To)
 	t.setOperation(&next)
 	if op.Action == Create {

@@ -10,7 +10,7 @@ import (
 // Level is the highest feature level that this binary supports. Every change to Apply's behaviour is gated by
 // State.Level, which a command raises once all members support it. A proposer must not use a feature above the level in
 // force, because older members would halt.
-const Level uint32 = 9
+const Level uint32 = 10
 
 // The levels.
 const (
@@ -38,11 +38,16 @@ const (
 	// LevelIdentity adds what tells a file, a disk or a backup from another of the same name, and the operations that
 	// rely on it.
 	LevelIdentity uint32 = 9
+	// LevelMaintenance adds rolls, the scheduler's decisions, and its settings for room, survival and balance.
+	LevelMaintenance uint32 = 10
 )
 
 // LevelOf returns the level that a record needs to accept a spec and operations. Proposers must check it first, because
 // an older member would halt or misinterpret them.
 func LevelOf(s *spec.Spec, ops []Operation) uint32 {
+	if s.Scheduler.HasMaintenance() {
+		return LevelMaintenance
+	}
 	if shiftsSnapshots(s) || s.ImportsAppliances() {
 		return LevelIdentity
 	}

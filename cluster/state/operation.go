@@ -216,6 +216,8 @@ type Operation struct {
 	Trash string `json:"trash,omitempty"`
 	// Swaps, if set, are all the disks that such a revert brings back instead. They need LevelIdentity.
 	Swaps []Swap `json:"swaps,omitempty"`
+	// Decision says how To was chosen. It needs LevelMaintenance, and goes to State.Placements when the operation ends.
+	Decision *Decision `json:"decision,omitempty"`
 
 	Phase    Phase          `json:"phase"`
 	Epoch    uint64         `json:"epoch,omitempty"` // raft term that claimed it

@@ -47,6 +47,8 @@ type snapshotHead struct {
 	Epoch uint64 `json:"epoch,omitempty"`
 	// Since LevelLifecycle:
 	TurnedFrom []time.Time `json:"turned_from,omitempty"`
+	// Since LevelMaintenance:
+	Roll *Roll `json:"roll,omitempty"`
 }
 
 const (
@@ -55,6 +57,7 @@ const (
 
 	tableOperation = "operation"
 	tableEvent     = "event"
+	tablePlacement = "placement"
 )
 
 // Snapshot writes all of st to w, a row at a time.
@@ -97,7 +100,7 @@ func writeRows(st State, out io.Writer) error {
 		Level: st.Level, Mode: st.Mode, ClusterID: st.ClusterID, Fleet: st.Fleet, Index: st.Index, Term: st.Term,
 		Time: st.Time, ClockJump: st.ClockJump, Approvals: st.Approvals, LastEvent: st.LastEvent, Revision: st.Revision,
 		TokensBegun: st.TokensBegun, Incomplete: st.Incomplete, Settings: st.Settings, Epoch: st.Epoch,
-		TurnedFrom: st.TurnedFrom,
+		TurnedFrom: st.TurnedFrom, Roll: st.Roll,
 	}
 	if err := w.write(tableHead, "", h); err != nil {
 		return err
@@ -141,6 +144,7 @@ func tables() []table {
 		tableOf("object", func(st *State) *Map[*Object] { return &st.Objects }),
 		tableOf("backup", func(st *State) *Map[*Backup] { return &st.Backups }),
 		tableOf("forgotten", func(st *State) *Map[uint64] { return &st.Forgotten }),
+		tableOf(tablePlacement, func(st *State) *Map[*Placement] { return &st.Placements }),
 	}
 }
 
@@ -255,7 +259,7 @@ func readHead(st *State, data []byte) error {
 	st.Time, st.ClockJump = h.Time, h.ClockJump
 	st.Approvals, st.LastEvent, st.Revision = h.Approvals, h.LastEvent, h.Revision
 	st.TokensBegun, st.Incomplete, st.Settings = h.TokensBegun, h.Incomplete, h.Settings
-	st.Epoch, st.TurnedFrom = h.Epoch, h.TurnedFrom
+	st.Epoch, st.TurnedFrom, st.Roll = h.Epoch, h.TurnedFrom, h.Roll
 	return nil
 }
 

@@ -5,9 +5,9 @@ import (
 	"io"
 )
 
-// RestoredLazily is RestoredWith for a command that only reads, and mostly needs nothing of the past. The history and
-// the table of operations are decoded when they are first used, from a second reading of the snapshot: again must give
-// the same bytes as r. once must work like sync.OnceFunc.
+// RestoredLazily is RestoredWith for a command that only reads, and mostly needs nothing of the past. The history,
+// placements and operations are decoded when they are first used, from a second reading of the snapshot: again must
+// give the same bytes as r. once must work like sync.OnceFunc.
 //
 // Whoever has computed something from the result must then ask State.LateError.
 func RestoredLazily(
@@ -24,7 +24,7 @@ func RestoredLazily(
 	whole, lateErr := State{}, new(error)
 	readPast := once(func() {
 		whole, *lateErr = readSnapshot(again(), nil, func(r row) bool {
-			return r.table == tableOperation || r.table == tableEvent
+			return r.table == tableOperation || r.table == tableEvent || r.table == tablePlacement
 		})
 		if *lateErr != nil {
 			whole = present // The lookup tables refer to its operations.
@@ -32,6 +32,7 @@ func RestoredLazily(
 	})
 	st.Operations = deferredMap(readPast, &whole.Operations)
 	st.History = deferredMap(readPast, &whole.History)
+	st.Placements = deferredMap(readPast, &whole.Placements)
 	st.index.of, st.lateErr = st.versions(), lateErr
 	return st, nil
 }
@@ -45,11 +46,11 @@ func (st State) LateError() error {
 	return *st.lateErr
 }
 
-// isPast reports whether a row is an event, or an operation that leaves no trace in the lookup tables: one that has
-// succeeded and is no migration.
+// isPast reports whether a row is an event, a placement, or an operation that leaves no trace in the lookup tables: one
+// that has succeeded and is no migration.
 func isPast(r row) bool {
 	if r.table != tableOperation {
-		return r.table == tableEvent
+		return r.table == tableEvent || r.table == tablePlacement
 	}
 	const done, actionKey = "\x65phase\x64" + string(Done), "\x66action"
 	major, fields, rest, ok := cutHead(r.value)

@@ -218,6 +218,9 @@ func (t *transition) checkPlacement(op *Operation, to spec.Address) *Refusal {
 	if wanted.Mode != spec.ModeActive && wanted.Mode != "" {
 		return refuse(NoCapacity, "%s is in mode %s", to, wanted.Mode)
 	}
+	if t.Roll.StageOf(wanted).IsOutOfService() {
+		return refuse(NoCapacity, "%s is being serviced by a roll", to)
+	}
 	if t.Disabled(to) != nil {
 		return refuse(NoCapacity, "%s is disabled through the API", to)
 	}

@@ -51,6 +51,8 @@ type State struct {
 	Plans      Map[*PendingPlan]  // plans that wait for approval, by id
 	Requests   Map[*Request]      // recent requests by log index, bounded
 	Objects    Map[*Object]       // what clients of the API have made, by address
+	Placements Map[*Placement]    // by the UUID of the instance
+	Roll       *Roll              // nil unless one is in progress
 	Settings   Settings
 	// RevokedCertificates is keyed by serial number.
 	RevokedCertificates Map[*RevokedCertificate]

@@ -56,6 +56,9 @@ func (t *transition) restore(c *Restore) *Refusal {
 			in.Phase = Active
 		}
 		t.dropStaleShelved(&in)
+		if old, ok := t.Instances.Get(string(in.Address)); ok && (old.Host != in.Host || old.UUID != in.UUID) {
+			t.Placements = t.Placements.Without(old.UUID)
+		}
 		t.setInstance(&in)
 		if t.Level >= LevelIdentity { // The record may have missed a detach.
 			t.releaseVolumes(in.Address)

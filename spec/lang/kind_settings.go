@@ -82,6 +82,8 @@ var schedulerTable = (&table[spec.Scheduler]{
 		durationField("external_timeout", func(s *spec.Scheduler) *time.Duration { return &s.ExternalTimeout }).
 			withCheck(checkExternalTimeout).withDefaultDoc(`"5s"`).
 			withDoc("how long that program may take for one plan"),
+		boolField("make_room", func(s *spec.Scheduler) *bool { return &s.MakeRoom }).withDefaultDoc("false").
+			withDoc("lets every plan [move other guests aside](maintenance.md#making-room), like `-make-room`"),
 	}, ratioFields(func(s *spec.Scheduler) *spec.Ratios { return &s.Ratios })...),
 	nested: []nestedBlock[spec.Scheduler]{
 		nestBlock(blockInfo{name: "filter", labelled: true, labelRequired: true,
@@ -92,6 +94,15 @@ var schedulerTable = (&table[spec.Scheduler]{
 			doc: "sets the multiplier of a built-in weigher, or defines a [weigher of your own](scheduling.md)"},
 			weigherTable, nil,
 			func(s *spec.Scheduler) { s.Multipliers, s.OwnWeighers = nil, nil }, addWeigher),
+		nestBlock(blockInfo{name: "survive", max: 1, doc: "has every plan check [N+1](capacity.md#checking-n1)"},
+			surviveTable, newSurvive,
+			func(s *spec.Scheduler) { s.Survive = nil },
+			func(_ *arg, s *spec.Scheduler, _ string, v spec.Survive) { s.Survive = &v }),
+		nestBlock(blockInfo{name: "rebalance", max: 1,
+			doc: "has a server or `watch` [rebalance](maintenance.md#rebalancing) unasked"},
+			rebalanceTable, newRebalance,
+			func(s *spec.Scheduler) { s.Rebalance = nil },
+			func(_ *arg, s *spec.Scheduler, _ string, v spec.Rebalance) { s.Rebalance = &v }),
 	},
 }).build("scheduler block")
 
