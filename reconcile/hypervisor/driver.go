@@ -40,9 +40,18 @@ type Host interface {
 	Claims
 	Guests
 	DomainInspector
+	Boots
 
 	// Close closes the connection and ends all pending calls. Domains keep running.
 	Close() error
+}
+
+// Boots tells a reboot of a host from a restart of libvirt, and from a broken connection.
+type Boots interface {
+	// MarkBoot leaves a mark on the host that lasts until it is rebooted. It may be repeated.
+	MarkBoot(ctx context.Context) error
+	// IsBootMarked reports whether MarkBoot was called since the host booted.
+	IsBootMarked(ctx context.Context) (bool, error)
 }
 
 // Facts describes a host and its capabilities.
@@ -51,6 +60,8 @@ type Facts interface {
 	HostInfo(ctx context.Context) (HostInfo, error)
 	// HostLoad reads how much of the host is really in use. It omits the figures that it can't read.
 	HostLoad(ctx context.Context) Load
+	// GuestUse reads what each active domain uses, by UUID.
+	GuestUse(ctx context.Context) (map[string]Use, error)
 	// Networks lists bridges and libvirt networks that NICs could be plugged into.
 	Networks(ctx context.Context) ([]Network, error)
 	// BaselineCPU returns the richest CPU definition that every one of cpus (HostInfo.CPU values)

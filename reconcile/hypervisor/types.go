@@ -1,6 +1,9 @@
 package hypervisor
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // HostInfo holds the facts that a host reports about itself.
 type HostInfo struct {
@@ -26,6 +29,12 @@ type Load struct {
 	MemoryMiB int64   // without caches; 0 if unknown
 	CPU       float64 // the busy share of all CPUs, from 0 to 1, averaged since an earlier call of HostLoad
 	HasCPU    bool    // false if CPU is unknown, as it may be in the first calls
+}
+
+// Use is what the process of a guest really uses.
+type Use struct {
+	MemoryMiB int64         // resident
+	CPUTime   time.Duration // since it started on this host
 }
 
 // Network is a bridge or libvirt network that a NIC can be connected to.

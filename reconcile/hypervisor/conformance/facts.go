@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"testing"
 
@@ -63,6 +64,23 @@ func testLoad(t *testing.T, s *suite) {
 	})
 	if load.CPU > 1 || load.MemoryMiB < 1 || load.MemoryMiB >= info.MemoryMiB {
 		t.Errorf("load %+v of a host with %d MiB", load, info.MemoryMiB)
+	}
+	eventually(t, "a guest that uses memory and processor time", func() bool {
+		all, err := s.a.GuestUse(t.Context())
+		must(t, err)
+		return slices.ContainsFunc(slices.Collect(maps.Values(all)), func(use hypervisor.Use) bool {
+			return use.CPUTime > 0 && use.MemoryMiB > 0 && use.MemoryMiB < info.MemoryMiB
+		})
+	})
+}
+
+func testBootMark(t *testing.T, s *suite) {
+	must(t, s.a.MarkBoot(t.Context()))
+	must(t, s.a.MarkBoot(t.Context()))
+	for host, want := range map[hypervisor.Host]bool{s.a: true, s.b: false} {
+		if marked, err := host.IsBootMarked(t.Context()); err != nil || marked != want {
+			t.Errorf("marked: %t, %v; want %t", marked, err, want)
+		}
 	}
 }
 

@@ -45,6 +45,7 @@ func Run(t *testing.T, open func(t *testing.T) Fixture) {
 	}{
 		{"Facts", testFacts},
 		{"Load", testLoad},
+		{"BootMark", testBootMark},
 		{"Unreachable", testUnreachable},
 		{"Storage", testStorage},
 		{"Files", testFiles},

@@ -85,7 +85,7 @@ func (h *host) measureDirectory(ctx context.Context, dir string) (hypervisor.Poo
 // maxTransientPools is how many transient pools can look at one directory at once.
 const maxTransientPools = 32
 
-// createTransientPool starts a transient pool on dir, which disappears when it is destroyed or libvirtd stops. libvirt
+// createTransientPool starts a transient pool on dir, which lasts until it is destroyed or the host reboots. libvirt
 // refuses a second pool with the same path, so each spells it differently: dir/., dir/./. and so on. The plain path
 // stays free, so that nobody takes this pool for a lasting one.
 func (h *host) createTransientPool(ctx context.Context, dir string) (ref golibvirt.StoragePool, err error) {

@@ -143,6 +143,7 @@ func (w *World) SetCondition(name string, c Condition) {
 		case Down:
 			h.queue = nil
 			h.powerLosses++
+			h.bootMarked = false
 			h.powerOffAll(t)
 			h.disconnect()
 			h.broadcast(t, hypervisor.Event{Kind: hypervisor.EventLost})

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/listing"
@@ -28,6 +29,7 @@ type host struct {
 
 	cut         chan struct{} // closed when connections break
 	powerLosses int
+	bootMarked  bool
 	queue       []func(*txn) // calls that wait for a hung libvirtd
 	subscribers map[*subscriber]struct{}
 	consoles    map[string]chan struct{} // closed when another user takes over, by UUID
@@ -123,6 +125,23 @@ func (c *conn) HostLoad(context.Context) hypervisor.Load {
 		MemoryMiB: min(256+guests.MemoryMiB, h.target.MemoryMiB),
 		CPU:       min(1, float64(guests.VCPUs)/float64(8*h.target.VCPUs)), HasCPU: true,
 	}
+}
+
+// GuestUse makes the same assumptions as HostLoad.
+func (c *conn) GuestUse(ctx context.Context) (map[string]hypervisor.Use, error) {
+	return call(ctx, c, "GuestUse", func(*txn) (map[string]hypervisor.Use, error) {
+		all := map[string]hypervisor.Use{}
+		for id, d := range c.host.domains {
+			use := hypervisor.Use{MemoryMiB: d.currentDef().MemoryMiB / 2}
+			if d.Power == hypervisor.PowerRunning {
+				use.CPUTime = time.Since(d.BootedAt) / 8 * time.Duration(d.currentDef().VCPUs)
+			}
+			if d.Power.Active() {
+				all[id] = use
+			}
+		}
+		return all, nil
+	})
 }
 
 // guestLoad is the memory that a host's guests use, and their running vCPUs.

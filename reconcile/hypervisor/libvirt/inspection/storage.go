@@ -23,7 +23,7 @@ func (h Host) Pools(ctx context.Context) ([]hypervisor.FoundPool, error) {
 	})
 	var pools []hypervisor.FoundPool
 	for _, ref := range refs {
-		if storagexml.IsTemporary(ref.Name) {
+		if storagexml.IsTemporary(ref.Name) || ref.Name == storagexml.BootMark {
 			continue
 		}
 		doc, err := h.readPool(ctx, ref)

@@ -27,3 +27,6 @@ func IsAbandoned(name string, now time.Time) bool {
 	_, err := fmt.Sscanf(name, temporaryFormat, &created, &token)
 	return err == nil && len(token) == 8 && now.Sub(time.Unix(created, 0)) > temporaryLifetime
 }
+
+// BootMark is the name of the transient pool that marks a boot of its host.
+const BootMark = "np-boot-mark"

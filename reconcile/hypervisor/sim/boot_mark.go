@@ -1,0 +1,17 @@
+package sim
+
+import "context"
+
+// MarkBoot sets a mark that goes when the host loses power. It isn't journalled.
+func (c *conn) MarkBoot(ctx context.Context) error {
+	_, err := call(ctx, c, "MarkBoot", func(*txn) (none, error) {
+		c.host.bootMarked = true
+		return none{}, nil
+	})
+	return err
+}
+
+// IsBootMarked implements hypervisor.Boots.
+func (c *conn) IsBootMarked(ctx context.Context) (bool, error) {
+	return call(ctx, c, "IsBootMarked", func(*txn) (bool, error) { return c.host.bootMarked, nil })
+}
