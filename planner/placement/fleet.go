@@ -241,3 +241,6 @@ func (f *Fleet) strandedFollower(r *Request, i int) spec.Address {
 	}
 	return ""
 }
+
+// IsFollowed reports whether the same_host of another instance names this one.
+func (f *Fleet) IsFollowed(a spec.Address) bool { return len(f.hints.sameHostOf[a]) > 0 }

@@ -35,7 +35,8 @@ type Host struct {
 	Limits       state.Effective // its capacity and allocation ratios
 	FailedBuilds int
 
-	used state.Usage // foreign domains included
+	used   state.Usage // foreign domains included
+	closed int         // see Fleet.Close
 }
 
 // DefaultZone is the zone of a host that is in none, as in Nova.

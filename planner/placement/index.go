@@ -35,6 +35,7 @@ const maxOwnClasses = 256
 // NewIndex returns an index of f under the policy s. It follows every later change of f.
 func NewIndex(s *Scheduler, f *Fleet) *Index {
 	x := &Index{scheduler: s, fleet: f, hosts: map[facts][]int32{}, classes: map[classKey]*class{}}
+	x.dynamic = []Filter{notClosed()}
 	for _, flt := range s.filters {
 		if flt.Static {
 			x.static = append(x.static, flt)
@@ -137,6 +138,12 @@ func (x *Index) scan(r *Request, candidates []int32) int {
 			s.weights = append(s.weights, 0)
 		}
 	}
+	return x.heaviest(r)
+}
+
+// heaviest weighs the hosts in the scratch buffer and returns the best one, or -1.
+func (x *Index) heaviest(r *Request) int {
+	s := &x.scratch
 	if len(s.hosts) < 2 {
 		return firstOrNone(s.hosts)
 	}
@@ -145,6 +152,10 @@ func (x *Index) scan(r *Request, candidates []int32) int {
 			s.add(x.fleet, r, &w)
 		}
 	}
+	return s.best()
+}
+
+func (s *scan) best() int {
 	best := 0
 	for k, weight := range s.weights {
 		if weight > s.weights[best] {

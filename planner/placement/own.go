@@ -115,6 +115,11 @@ func (o *ownPolicy) classOf(r *Request) string {
 	return string(o.key)
 }
 
+// readsUsage reports whether a filter is one of the spec's that reads what placements change. o may be nil.
+func (o *ownPolicy) readsUsage(filter string) bool {
+	return o != nil && slices.ContainsFunc(o.rules, func(x *rule) bool { return x.name == filter && !x.fixed })
+}
+
 // prepare turns to a fleet and a request, unless it is there already.
 func (o *ownPolicy) prepare(f *Fleet, r *Request) {
 	if f != o.fleet {
