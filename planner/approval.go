@@ -65,7 +65,7 @@ type Verdict struct {
 // restart, stop, pause, evacuation, forgetting, and the loss of a volume.
 //
 // The cap counts changes to existing instances. It does not count creations, approved operations, repairs of drift or
-// the moves of a drain; otherwise no host could be emptied by editing its mode.
+// the moves that drain or make room; otherwise no host could be emptied by editing its mode.
 //
 // A due backup and the expiry of an unconfirmed resize never need approval, because the instance's block gives it.
 //
@@ -226,7 +226,7 @@ func countsAgainstCap(ch *Change) bool {
 	case ActCreate, ActAdopt, ActContinue, ActUpload, ActStart, ActResume:
 		return false
 	case ActMigrateLive, ActMigrateCold:
-		serves := ch.Reason.Code == ReasonHostDrain || ch.Reason.Code == ReasonHop
+		serves := ch.Reason.Code == ReasonHostDrain || ch.Reason.Code == ReasonHop || ch.Reason.Code == ReasonMakeRoom
 		return !serves || ch.Interrupts
 	}
 	return ch.Interrupts || !plan.IsDrift(ch.Reason.Code)

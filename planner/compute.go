@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -32,14 +33,30 @@ import (
 // Compute decides what has to be done so that the fleet matches st.Desired. It is pure: equal arguments give equal
 // plans, byte for byte. obs may be nil; then nothing was observed, and nothing is decided about existing instances.
 func Compute(st state.State, obs *Observed, now time.Time, o Options) *Plan {
+	st, obs, refusals := assume(st, obs, o)
 	given := input.New(st, obs, now, o)
-	if refusals := tenancy.Refusals(given); len(refusals) > 0 {
+	if refusals = append(refusals, tenancy.Refusals(given)...); len(refusals) > 0 {
 		out := draft.New(given)
 		out.Errors = refusals
 		return finish.Plan(given, fleet.ListHosts(given), out)
 	}
-	p, _ := runPhases(given)
+	if o.IsMaintenance() {
+		return planMaintenance(given)
+	}
+	p, _ := runAndSearch(given)
 	return p
+}
+
+// runAndSearch places instances one by one, as Nova does. Only if that leaves one without a host does it plan again,
+// with a search for all at once.
+func runAndSearch(given *input.Given) (*Plan, *schedule.Picker) {
+	p, picker := runPhases(given)
+	if !slices.ContainsFunc(p.Unplaced, func(u Unplaced) bool { return u.Reason.Code == CodeNoValidHost }) {
+		return p, picker
+	}
+	again := *given
+	again.Searches = true
+	return runPhases(&again)
 }
 
 // freezeOtherDisks holds the guests that have other disks than recorded. To tell what they miss by that, it plans once
@@ -96,8 +113,9 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	updater.ReportImageMismatches()
 
 	// Choose hosts. Existing instances get the room first.
-	relocate.Run(given, holds, hosts, picker, future, updater, out, found)
-	creator.Place(found.Unshelving, admitted)
+	mover := relocate.NewMover(given, holds, hosts, picker, future, out)
+	relocate.Run(mover, updater, found, creator.Requests(found.Unshelving, admitted))
+	creator.Place(found.Unshelving, admitted, mover.MakeRoom)
 
 	// Plan the storage work, which depends on where instances will be.
 	snapshot.Reconcile(given, holds, hosts, out)
@@ -117,9 +135,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	tenancy.CheckCommands(given, out)
 	tenancy.DropForeignMessages(given, out)
 	edits.Scheduler(given, out)
-	out.Errors = append(out.Errors, picker.Failures()...)
-	p := finish.Plan(given, hosts, out)
+	p := finishPlan(given, hosts, picker, future, out)
 	check.Run(given, future, out, p)
-	p.Answers, p.Questions = given.Scheduler.Answers(), picker.Questions()
 	return p, picker
 }

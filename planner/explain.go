@@ -38,7 +38,7 @@ func Explain(st state.State, obs *Observed, now time.Time, o Options, address sp
 	if want == nil && !recorded && !isShelved {
 		return explainFailedServer(st, address)
 	}
-	p, picker := runPhases(given)
+	p, picker := runAndSearch(given)
 	e := &Explanation{Address: address}
 	for i := range p.Changes {
 		if p.Changes[i].Address == address {

@@ -5,13 +5,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/external"
-	"github.com/novaplan/novaplan/planner/internal/draft"
-	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
-	"github.com/novaplan/novaplan/planner/internal/pending"
-	"github.com/novaplan/novaplan/planner/internal/schedule"
-	"github.com/novaplan/novaplan/planner/internal/survey"
-	"github.com/novaplan/novaplan/planner/internal/volume"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -19,8 +13,9 @@ import (
 type Retry struct {
 	Host      spec.Address // "" if there is none, or if there are errors
 	Placement *Placement
-	Errors    []Message      // failures of the spec's own filters and weighers, or of its external scheduler
-	Questions *external.Call // see Plan.Questions
+	Errors    []Message       // failures of the spec's own filters and weighers, or of its external scheduler
+	Questions *external.Call  // see Plan.Questions
+	Decision  *state.Decision // nil if the record can't have one
 }
 
 // NextHost returns the best host for a create or migration that failed, for use in state.Retarget. It leaves out every
@@ -33,15 +28,10 @@ func NextHost(st state.State, obs *Observed, now time.Time, op *state.Operation)
 
 // PlanRetry is NextHost with the answers of an external scheduler.
 func PlanRetry(st state.State, obs *Observed, now time.Time, op *state.Operation, answers external.Answers) Retry {
-	given := input.New(st, obs, now, Options{Unasked: true, Answers: answers})
-	out, holds := draft.New(given), input.NewHolds(given)
-	hosts := survey.Hosts(given, out)
-	future := fleet.Current(given, hosts)
-	pending.Resume(given, holds, hosts, future, out)
-	volumes := volume.NewLedger(given, holds, hosts, future, out)
-	picker := schedule.NewPicker(given, hosts, future, volumes)
+	picker := surveyDecided(input.New(st, obs, now, Options{Unasked: true, Answers: answers, Decisions: true})).picker
 	var r Retry
 	r.Host, r.Placement = picker.NextHost(op)
+	r.Decision = picker.Decision(op.Instance)
 	if r.Errors, r.Questions = picker.Failures(), picker.Questions(); len(r.Errors) > 0 {
 		r.Host = ""
 	}

@@ -74,7 +74,7 @@ type Gaps struct {
 	NoStorage       bool // it can't read or change pools; the inventory has the recorded ones
 }
 
-// Load is the real use of a host, by its guests and everything else on it.
+// Load is the real use of a guest, or of a host by its guests and everything else on it.
 type Load struct {
 	MemoryMiB int64   // without caches; 0 if unknown
 	CPUs      float64 // the average number of busy logical CPUs since an earlier observation

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/planner/external"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -31,6 +32,17 @@ type Options struct {
 	Tenant string
 	// Answers holds what the spec's external scheduler has answered. See Plan.Questions.
 	Answers external.Answers
+
+	MakeRoom bool // other guests may move aside for a drain, an evacuation or a create
+	// Decisions adds to the operations how their hosts were chosen, for the record. It doesn't change the digest.
+	Decisions bool
+	// Lose and Drain name hosts or zones that are assumed to be dead and fenced, or draining; see IsWhatIf.
+	Lose, Drain []spec.Address
+	// Rebalance and Roll ask for that and nothing else. They are for the host stack's spec in force.
+	Rebalance *spec.Rebalance
+	Roll      *RollOptions
+	// Loads holds what each domain was measured to use, by UUID, for a rebalance by load.
+	Loads map[string]observed.Load
 }
 
 // Within returns the options for a tenant, with its prefix on the addresses that have none.

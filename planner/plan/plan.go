@@ -27,6 +27,12 @@ type Plan struct {
 	Answers external.Answers
 	// Questions is set if answers are missing. The plan is then blocked, and is to be computed again with them.
 	Questions *external.Call
+
+	Survival *Survival // set if the spec's survive block was checked
+	Balance  *Balance  // set for a rebalance
+	Waves    []Wave    // set for a new roll
+	// Foreseen holds the migrations that prove the waves, in order. They are judged like Operations, but not approved.
+	Foreseen []state.Operation
 }
 
 // Blocked returns the first error that forbids approving the plan, even in part, or nil.

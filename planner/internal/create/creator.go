@@ -33,6 +33,7 @@ type Creator struct {
 	// rejected caches the explanations for requests that fit nowhere. Creating only takes room, so they stay valid.
 	rejected placement.Rejected
 	machines map[machineKey]string // the results of chooseMachine
+	chosen   map[spec.Address]int  // the results of searchHosts
 }
 
 // New returns a creator that adds its jobs to out and puts their instances into future.
@@ -43,7 +44,7 @@ func New(
 	return &Creator{
 		given: given, holds: holds, hosts: hosts, locator: locator, picker: picker, future: future,
 		volumes: volumes, draft: out,
-		ports: port.NewAllocator(given, out), machines: map[machineKey]string{},
+		ports: port.NewAllocator(given, out), machines: map[machineKey]string{}, chosen: map[spec.Address]int{},
 	}
 }
 
@@ -67,7 +68,8 @@ func (c *Creator) Admit(candidates []*spec.Instance) (admitted []*spec.Instance)
 }
 
 // Place chooses a host for each instance, the shelved ones first, and plans to create it there.
-func (c *Creator) Place(unshelving []*fleet.Instance, admitted []*spec.Instance) {
+func (c *Creator) Place(unshelving []*fleet.Instance, admitted []*spec.Instance, makeRoom RoomMaker) {
+	c.searchHosts(c.Requests(unshelving, admitted), makeRoom)
 	c.rejected = placement.Rejected{} // Moves and terminations have made room since Admit.
 	for _, inst := range unshelving {
 		c.unshelve(inst)
@@ -125,9 +127,8 @@ func orderByHints(creates []*spec.Instance) []*spec.Instance {
 }
 
 func (c *Creator) placeNew(in *spec.Instance) {
-	q := c.picker.CreateRequest(in)
-	q.Tried = c.given.Failures(in.Address, state.Create).Tried
-	at := c.picker.Choose(q)
+	q := c.createRequest(in)
+	at := c.choose(q)
 	if at < 0 {
 		c.reportUnplaced(in, q)
 		return
@@ -137,10 +138,7 @@ func (c *Creator) placeNew(in *spec.Instance) {
 	if !ok {
 		return
 	}
-	var explained *placement.Placement
-	if c.given.Explains(in.Address) {
-		explained = c.given.Scheduler.Explain(c.future, q)
-	}
+	explained := c.picker.ExplainChoice(q, at)
 	c.future.Put(at, q.Occupant())
 	c.planCreate(in, build, h, after, explained)
 }

@@ -13,10 +13,8 @@ import (
 // unshelve chooses a host for a shelved instance and plans to create it there from its images.
 func (c *Creator) unshelve(inst *fleet.Instance) {
 	in, s := inst.Want, inst.Shelved
-	q := c.picker.MoveRequest(inst)
-	q.Volumes = c.volumes.Needs(in) // Unlike a migration, an unshelve takes no local volume along.
-	q.Tried = c.given.Failures(in.Address, state.Create).Tried
-	at := c.picker.Choose(q)
+	q := c.unshelveRequest(inst)
+	at := c.choose(q)
 	if at < 0 {
 		c.reportUnplaced(in, q)
 		return

@@ -21,6 +21,10 @@ type Draft struct {
 	Cancel           []string
 	Discard          []spec.Address
 	Freeze           []state.Freeze
+	Survival         *plan.Survival
+	Balance          *plan.Balance
+	Waves            []plan.Wave
+	Foreseen         []state.Operation
 
 	// Claims holds, for each host, the job on the host itself that arrivals must wait for: usually its claim.
 	Claims map[*fleet.Host]*Job

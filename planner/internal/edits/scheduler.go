@@ -3,10 +3,12 @@ package edits
 import (
 	"cmp"
 	"slices"
+	"strconv"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hcltext"
@@ -39,11 +41,15 @@ type rule struct {
 	settings map[string]string // in HCL, by the names in ruleSettings
 }
 
-var ruleSettings = []string{"condition", "error_message", "value", "external", "external_timeout", "multiplier"}
+var ruleSettings = []string{
+	"condition", "error_message", "value", "external", "external_timeout", "multiplier",
+	"make_room", "loss", "on_failure", "strategy", "by", "max_moves", "interval",
+}
 
 func (r rule) hasSameAddress(other rule) bool { return r.address == other.address }
 
 func rulesOf(s *spec.Scheduler) (rules []rule) {
+	rules = maintenanceRules(s)
 	for _, f := range s.OwnFilters {
 		rules = append(rules, rule{spec.NewAddress("filter", f.Name), map[string]string{
 			"condition": hcltext.Expr(f.Condition), "error_message": hcltext.Expr(f.Message),
@@ -67,6 +73,24 @@ func rulesOf(s *spec.Scheduler) (rules []rule) {
 	return append(rules, rule{spec.NewAddress("scheduler", spec.ExternalName), settings})
 }
 
+func maintenanceRules(s *spec.Scheduler) (rules []rule) {
+	if s.MakeRoom {
+		rules = append(rules, rule{"scheduler.make_room", map[string]string{"make_room": "true"}})
+	}
+	if v := s.Survive; v != nil {
+		rules = append(rules, rule{"scheduler.survive",
+			map[string]string{"loss": string(v.Loss), "on_failure": cmp.Or(v.OnFailure, "warn")}})
+	}
+	if r := s.Rebalance; r != nil {
+		rules = append(rules, rule{"scheduler.rebalance", map[string]string{
+			"strategy": string(cmp.Or(r.Strategy, spec.Spread)), "by": string(cmp.Or(r.By, spec.ByPromise)),
+			"max_moves": strconv.Itoa(r.MaxMoves),
+			"interval":  phrase.Duration(cmp.Or(r.Interval, spec.DefaultRebalanceInterval)),
+		}})
+	}
+	return rules
+}
+
 func showRule(out *draft.Draft, a spec.Address, verb string, was, is map[string]string) {
 	var edits []plan.AttributeChange
 	for _, name := range ruleSettings {
@@ -75,10 +99,13 @@ func showRule(out *draft.Draft, a spec.Address, verb string, was, is map[string]
 				plan.AttributeChange{Name: name, Old: cmp.Or(was[name], "none"), New: cmp.Or(is[name], "none")})
 		}
 	}
+	if a != "scheduler.rebalance" {
+		verb += "; instances stay where they are"
+	}
 	if len(edits) > 0 {
 		out.AddChange(&plan.Change{
 			Address: a, Name: a.Short(), Action: plan.ActUpdate, Attributes: edits,
-			Reason: state.Reason{Code: plan.ReasonSettings, Message: verb + "; instances stay where they are"},
+			Reason: state.Reason{Code: plan.ReasonSettings, Message: verb},
 		})
 	}
 }

@@ -33,6 +33,9 @@ func digest(p *plan.Plan) string {
 	for _, a := range p.Discard {
 		w.text(string(a))
 	}
+	for _, wave := range p.Waves {
+		w.text(fmt.Sprintf("wave %q %q", wave.Hosts, wave.Stops))
+	}
 	return "sha256:" + hex.EncodeToString(w.sum.Sum(nil))
 }
 
@@ -40,7 +43,7 @@ func digest(p *plan.Plan) string {
 // assigned IP addresses, and the live moves that only make room. Its digest stays the same when another stack applies,
 // as long as everything still fits.
 func withoutPlacement(p *plan.Plan) *plan.Plan {
-	bare := &plan.Plan{Cancel: p.Cancel, Discard: p.Discard}
+	bare := &plan.Plan{Cancel: p.Cancel, Discard: p.Discard, Waves: p.Waves}
 	counted := map[spec.Address]bool{} // instances whose live moves are accounted for
 	for i := range p.Operations {
 		if op := &p.Operations[i]; op.Action == state.Resize {

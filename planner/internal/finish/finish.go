@@ -17,6 +17,7 @@ func Plan(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) *plan.Plan {
 	p := &plan.Plan{
 		Base: given.State.Head(given.Options.Tenant), Unplaced: out.Unplaced, Errors: out.Errors,
 		Warnings: out.Warnings, Cancel: out.Cancel, Discard: out.Discard, Freeze: out.Freeze,
+		Survival: out.Survival, Balance: out.Balance, Waves: out.Waves, Foreseen: out.Foreseen,
 	}
 	p.Summary.Unseen = hosts.Unseen
 	p.Summary.Bytes, p.Summary.Seconds = estimate.Total(given, hosts, out)

@@ -26,6 +26,8 @@ type Given struct {
 
 	// IgnoresOtherDisks marks a trial run, whose plan is never carried out; see survey.Locator.FreezeOtherDisks.
 	IgnoresOtherDisks bool
+	// Searches marks the second run of a plan in which placing one by one has left an instance without a host.
+	Searches bool
 
 	explained spec.Address // the instance whose placement is explained in full, if any
 	cache     cache
@@ -87,6 +89,9 @@ func sharedPools(s *spec.Spec) map[string]bool {
 
 // Explains reports whether the placement of an instance is to be explained host by host.
 func (g *Given) Explains(a spec.Address) bool { return g.Options.Explain || a == g.explained }
+
+// MakesRoom reports whether the plan may move other guests aside.
+func (g *Given) MakesRoom() bool { return g.Options.MakeRoom || g.Spec.Scheduler.MakeRoom }
 
 // Leaves reports whether the options leave out the changes with this reason code.
 func (g *Given) Leaves(code string) bool { return slices.Contains(g.Options.Leave, code) }

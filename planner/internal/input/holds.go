@@ -26,6 +26,11 @@ func NewHolds(given *Given) Holds {
 	if given.State.Level >= state.LevelClients {
 		holdUnaskedObjects(given, listed)
 	}
+	for i := 0; given.State.Roll != nil && o.Roll == nil && i < len(given.Spec.Hosts); i++ {
+		if h := &given.Spec.Hosts[i]; h.Mode != spec.ModeFenced && given.IsRolling(h.Address) {
+			listed[h.Address] = true
+		}
+	}
 	return Holds{given, listed}
 }
 

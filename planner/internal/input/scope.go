@@ -61,6 +61,11 @@ func (g *Given) Evicts(a spec.Address) bool {
 	return h != nil && (h.Mode == spec.ModeDrain || h.Mode == spec.ModeFenced)
 }
 
+// IsRolling reports whether a roll has taken a host out of service.
+func (g *Given) IsRolling(host spec.Address) bool {
+	return g.State.Roll != nil && g.State.Roll.StageOf(g.Index.Hosts[host]).IsOutOfService()
+}
+
 // ObjectOf returns the object whose block an instance is, or nil if a folder has the block.
 func (g *Given) ObjectOf(instance spec.Address) *state.Object {
 	if o, ok := g.State.Objects.Get(string(instance)); ok && o.Block.Instance != nil {

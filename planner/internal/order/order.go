@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/schedule"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -17,6 +18,7 @@ func Jobs(given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, out *
 	chainPerInstance(out)
 	startAfterGroupMoves(given, out)
 	applyDependsOn(given, out)
+	waitForRoom(out)
 	s := &simulation{given: given, hosts: hosts, picker: picker, draft: out, tight: map[int]*tightHost{}}
 	if slices.ContainsFunc(out.Jobs, func(j *draft.Job) bool { return j.From >= 0 }) {
 		s.findTightHosts()
@@ -77,6 +79,23 @@ func rankOf(j *draft.Job) int {
 		return 7
 	}
 	return 6
+}
+
+// waitForRoom makes an arrival wait for the guests that were moved off its host beforehand, to make room or by a
+// rebalance. They may be in its way by a rule that the simulation doesn't check, such as different_host.
+func waitForRoom(out *draft.Draft) {
+	gone := map[int][]*draft.Job{}
+	for _, j := range out.Jobs {
+		if j.Approved {
+			continue
+		}
+		for _, before := range gone[j.To] {
+			j.WaitFor(before)
+		}
+		if code := j.Op.Reason.Code; code == plan.ReasonMakeRoom || code == plan.ReasonRebalance {
+			gone[j.From] = append(gone[j.From], j)
+		}
+	}
 }
 
 // startAfterGroupMoves delays the start of an instance until its group has moved, if the group may be split only

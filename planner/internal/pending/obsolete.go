@@ -34,6 +34,9 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 	if want != nil && want.Locked != "" && disturbsGuest(op) && !overridesLock(op) {
 		return true // The instance was locked after the approval.
 	}
+	if op.Reason.Code == plan.ReasonRoll && (op.Action == state.Stop || !given.IsRolling(op.From)) {
+		return want == nil || !given.IsRolling(op.From)
+	}
 	switch op.Action {
 	case state.Create:
 		return want == nil || isBadDestination(given, hosts, op.To, want) ||
@@ -90,7 +93,7 @@ func isStateChangeObsolete(op *state.Operation, want *spec.Instance) bool {
 // overridesLock reports whether an operation runs even if its instance is locked.
 func overridesLock(op *state.Operation) bool {
 	return op.Reason.Code == plan.ReasonHostDrain || op.Reason.Code == plan.ReasonHop ||
-		op.Reason.Code == plan.ReasonWindow ||
+		op.Reason.Code == plan.ReasonWindow || op.Reason.Code == plan.ReasonRoll && op.Action == state.Migrate ||
 		plan.IsDrift(op.Reason.Code)
 }
 
@@ -104,6 +107,8 @@ func isMigrationObsolete(given *input.Given, hosts *fleet.Hosts, op *state.Opera
 	case op.Unit != "" && op.Unit != want.Group: // The instance left the group that is moving.
 		return true
 	case op.Reason.Code == plan.ReasonHostDrain && !hosts.IsDraining(op.From):
+		return true
+	case want.Locked != "" && (op.Reason.Code == plan.ReasonMakeRoom || op.Reason.Code == plan.ReasonRebalance):
 		return true
 	case op.Reason.Code == plan.ReasonHop: // The host of a hop need not match the pin or zone.
 		return false

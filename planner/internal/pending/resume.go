@@ -71,7 +71,7 @@ func resumeOperation(
 		out.Claims[h] = j
 	}
 	j.Change = change
-	if given.Owns(address) || op.Action == state.Migrate && given.Evicts(address) {
+	if given.Owns(address) || op.Action == state.Migrate && given.Evicts(address) || given.Options.IsMaintenance() {
 		out.AddChange(change)
 	}
 	out.Jobs = append(out.Jobs, j)

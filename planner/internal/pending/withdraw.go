@@ -25,7 +25,8 @@ func findWithdrawn(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op
 			// The record withdraws an operation together with one that it waits for, whichever stack it is of.
 			waits := func(id string) bool { return withdrawn[id] || endedUnsuccessfully(given, id) }
 			if op.Phase == state.Pending && !withdrawn[op.ID] && (slices.ContainsFunc(op.After, waits) ||
-				isWithdrawable(given, op) && isGroupMoveBroken(given, op, open, withdrawn)) {
+				isWithdrawable(given, op) &&
+					(isGroupMoveBroken(given, op, open, withdrawn) || isRoomUnwanted(op, open, withdrawn))) {
 				withdrawn[op.ID], changed = true, true
 			}
 		}
@@ -41,17 +42,17 @@ func findWithdrawn(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op
 // operations only if it takes their destination away.
 func isWithdrawable(given *input.Given, op *state.Operation) bool {
 	evicts := op.Reason.Code == plan.ReasonHostDrain || op.Reason.Code == plan.ReasonHostFenced ||
-		op.Reason.Code == plan.ReasonHop
+		op.Reason.Code == plan.ReasonHop || op.Reason.Code == plan.ReasonRoll
 	switch {
 	case op.Phase != state.Pending:
 		return false
 	case given.IsTenant():
 		return op.Owner() == given.Options.Tenant && (!evicts || given.Index.Instances[op.Instance] == nil)
-	case op.Owner() == "" || evicts || given.IsForAllStacks():
+	case op.Owner() == "" || evicts || op.Reason.Code == plan.ReasonMakeRoom || given.IsForAllStacks():
 		return true
 	}
 	to := given.Index.Hosts[op.To]
-	return op.To != "" && (to == nil || to.Mode != spec.ModeActive)
+	return op.To != "" && (to == nil || to.Mode != spec.ModeActive || given.IsRolling(op.To))
 }
 
 // markInfeasible withdraws the pending arrivals and resizes that do not fit even after all remaining departures, and
@@ -96,6 +97,13 @@ func markInfeasible(given *input.Given, hosts *fleet.Hosts, open []*state.Operat
 		f.Put(j.To, j.Occupant)
 	}
 	return found
+}
+
+// isRoomUnwanted reports whether an operation makes room for which none is waiting any more.
+func isRoomUnwanted(op *state.Operation, open []*state.Operation, withdrawn map[string]bool) bool {
+	return op.Reason.Code == plan.ReasonMakeRoom && !slices.ContainsFunc(open, func(other *state.Operation) bool {
+		return !withdrawn[other.ID] && slices.Contains(other.After, op.ID)
+	})
 }
 
 // endedUnsuccessfully reports whether an operation ended without success, so that its dependents would wait forever.

@@ -25,17 +25,19 @@ func (r *relocator) drainHosts() bool {
 			r.undoMoves(found)
 			continue
 		}
-		reason := state.Reason{
-			Code:    plan.ReasonHostDrain,
-			Message: fmt.Sprintf("host %s is draining%s", h.Name(), phrase.At(h.Spec.ModeAt)),
-		}
 		for _, m := range found {
-			r.planMove(m, reason)
+			r.planMove(m, drainReason(h))
 		}
 		r.todo.drains[h.Ordinal] = left
 		progress = progress || len(found) > 0
 	}
 	return progress
+}
+
+func drainReason(h *fleet.Host) state.Reason {
+	return state.Reason{
+		Code: plan.ReasonHostDrain, Message: fmt.Sprintf("host %s is draining%s", h.Name(), phrase.At(h.Spec.ModeAt)),
+	}
 }
 
 func (r *relocator) tryDrain(leaving []*fleet.Instance) (found []*move, left []*fleet.Instance) {
@@ -100,7 +102,7 @@ func (r *relocator) reportFailedDrain(h *fleet.Host, guests int) {
 	var found []*move
 	var left []*fleet.Instance
 	var stuck []*plan.Unplaced
-	for _, inst := range r.todo.drains[h.Ordinal] {
+	for _, inst := range orderBySameHost(r.todo.drains[h.Ordinal]) {
 		moved, ok := r.tryLeave(inst, left)
 		if ok {
 			found = append(found, moved...)
@@ -124,6 +126,11 @@ func (r *relocator) reportFailedDrain(h *fleet.Host, guests int) {
 			m.Detail = append(m.Detail, fmt.Sprintf("    nearest: %s, %s", n.Name, n.Message))
 		}
 	}
+	failed := r.failures[h.Ordinal]
+	if failed != nil && failed.Code == plan.CodeSearchLimit {
+		m.Summary = fmt.Sprintf("%s is not emptied: %s", h.Name(), failed.Summary)
+	}
+	m.Detail = append(m.Detail, failed.sentences()...)
 	if r.given.Options.AllowPartial {
 		m.Code = plan.CodeDrainPartial
 		m.Detail = append(m.Detail, fmt.Sprintf("What fits elsewhere moves; %s stays draining.", h.Name()))

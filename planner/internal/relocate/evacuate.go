@@ -34,26 +34,30 @@ func (r *relocator) evacuateInstance(inst *fleet.Instance) bool {
 	q := r.picker.MoveRequest(inst)
 	q.Tried = r.given.Failures(inst.Address(), state.Migrate).Tried
 	m := &move{inst: inst, kind: state.Evacuate, to: r.picker.Choose(q)}
-	if inst.Have.HasLocalData() {
-		m.kind = state.RebuildElsewhere
-	}
 	if m.to < 0 {
 		return false
 	}
-	if r.given.Explains(inst.Address()) {
-		m.placement = r.given.Scheduler.Explain(r.future, q)
-	}
+	m.placement = r.picker.ExplainChoice(q, m.to)
 	r.future.Put(m.to, r.occupant(inst))
+	r.planEvacuation(m)
+	return true
+}
+
+// planEvacuation adds the jobs of a lost instance that has found a host.
+func (r *relocator) planEvacuation(m *move) {
+	inst := m.inst
 	if inst.Restore != nil {
 		r.planRestore(m)
-		return true
+		return
+	}
+	if inst.Have.HasLocalData() {
+		m.kind = state.RebuildElsewhere
 	}
 	r.planMove(m, fencedReason(inst.Host))
 	r.updater.RestoreState(inst)
 	if inst.Resize != nil {
 		r.todo.resizes = append(r.todo.resizes, inst)
 	}
-	return true
 }
 
 // planRestore adds the job and the line of a move that takes its disks from a backup.
@@ -99,6 +103,15 @@ func fencedReason(h *fleet.Host) state.Reason {
 
 // reportUnevacuated reports the lost instances that fit on no other host.
 func (r *relocator) reportUnevacuated() {
+	if f := r.failures[allLost]; f != nil && len(r.todo.lost) > 0 {
+		if f.Address = r.todo.lost[0].Have.Host; f.Code != "" {
+			r.draft.Warn(f.Message)
+		}
+		if f.advice != "" {
+			r.draft.Warn(plan.Message{Code: plan.CodeMakeRoom, Address: f.Address,
+				Summary: "not every guest of the fenced hosts has a place. " + f.advice})
+		}
+	}
 	for _, inst := range r.todo.lost {
 		u := plan.Unplaced{Address: inst.Address(), Source: inst.Source()}
 		if inst.Want.Host == inst.Have.Host {

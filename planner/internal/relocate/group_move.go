@@ -32,6 +32,7 @@ func (r *relocator) tryGroup(group *affinityGroup, locks lockPolicy) []*move {
 	}
 	var found []*move
 	for _, inst := range lifted {
+		r.picker.NoteDecision(r.picker.MoveRequest(inst), to)
 		r.future.Put(to, r.occupant(inst))
 		if inst.Host.Ordinal != to {
 			kind, _ := r.migrationKind(inst)

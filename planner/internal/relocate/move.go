@@ -58,6 +58,17 @@ func (r *relocator) migrationKind(inst *fleet.Instance) (kind state.Kind, stuck 
 	return state.Cold, stuck
 }
 
+// obstacle returns why an instance can't leave its host whatever room there is, or the zero Reason.
+func (r *relocator) obstacle(inst *fleet.Instance) state.Reason {
+	if _, stuck := r.migrationKind(inst); stuck.Code != "" {
+		return stuck
+	}
+	if pinned, reason := isPinnedToItsHost(inst); pinned || !r.isTiedToGroup(inst) {
+		return reason
+	}
+	return r.tiedReason(inst)
+}
+
 func isPinnedToItsHost(inst *fleet.Instance) (bool, state.Reason) {
 	if inst.Want.Host == "" || inst.Want.Host != inst.Have.Host {
 		return false, state.Reason{}
@@ -79,17 +90,10 @@ func (r *relocator) failedHosts(inst *fleet.Instance) []spec.Address {
 // tryMove moves an instance to another host in the future fleet. If there is none, it leaves the fleet unchanged and
 // returns the reason.
 func (r *relocator) tryMove(inst *fleet.Instance) (*move, *plan.Unplaced) {
-	kind, stuck := r.migrationKind(inst)
-	if stuck.Code != "" {
+	if stuck := r.obstacle(inst); stuck.Code != "" {
 		return nil, &plan.Unplaced{Address: inst.Address(), Source: inst.Source(), Reason: stuck}
 	}
-	if inst.Want.Host == inst.Have.Host {
-		_, reason := isPinnedToItsHost(inst)
-		return nil, &plan.Unplaced{Address: inst.Address(), Source: inst.Source(), Reason: reason}
-	}
-	if r.isTiedToGroup(inst) {
-		return nil, &plan.Unplaced{Address: inst.Address(), Source: inst.Source(), Reason: r.tiedReason(inst)}
-	}
+	kind, _ := r.migrationKind(inst)
 	q := r.picker.MoveRequest(inst)
 	q.Tried = append(q.Tried, r.failedHosts(inst)...)
 	r.beginMove(inst)
@@ -99,9 +103,7 @@ func (r *relocator) tryMove(inst *fleet.Instance) (*move, *plan.Unplaced) {
 		return nil, &plan.Unplaced{Address: inst.Address(), Source: inst.Source(), Placement: p,
 			Reason: state.Reason{Code: plan.CodeNoValidHost, Message: schedule.Summarize(p)}}
 	}
-	if r.given.Explains(inst.Address()) {
-		m.placement = r.given.Scheduler.Explain(r.future, q)
-	}
+	m.placement = r.picker.ExplainChoice(q, m.to)
 	r.future.Put(m.to, r.occupant(inst))
 	return m, nil
 }

@@ -33,27 +33,33 @@ type relocator struct {
 	// rejectedAt.
 	rejected   placement.Rejected
 	rejectedAt int
+
+	// The rest serves the search; see whole.go.
+	mover         *Mover
+	failures      map[int]*failure // by batch.host
+	searchedAt    int              // the number of jobs after the last search
+	dropsHomeless bool
+	lostInTurn    bool // the lost instances that are left are placed one by one
 }
 
 // backlog holds the instances that are still to be dealt with; see diff.Result.
 type backlog struct {
 	moves, resizes, lost []*fleet.Instance
 	drains               map[int][]*fleet.Instance
-	kept                 []*fleet.Instance // may have to follow another instance's move
+	kept                 []*fleet.Instance    // may have to follow another instance's move
+	creates              []*placement.Request // should find room too
 }
 
 // Run plans the moves and resizes that found calls for, and reports those that are impossible.
-func Run(
-	given *input.Given, holds input.Holds, hosts *fleet.Hosts, picker *schedule.Picker, future *placement.Fleet,
-	updater *inplace.Updater, out *draft.Draft, found *diff.Result,
-) {
+func Run(mover *Mover, updater *inplace.Updater, found *diff.Result, creates []*placement.Request) {
 	r := &relocator{
-		given: given, holds: holds, hosts: hosts, picker: picker, future: future, updater: updater, draft: out,
-		groupOf: map[*fleet.Instance]*affinityGroup{},
+		given: mover.given, holds: mover.holds, hosts: mover.hosts, picker: mover.picker, future: mover.future,
+		updater: updater, draft: mover.draft, groupOf: map[*fleet.Instance]*affinityGroup{},
+		mover: mover, failures: map[int]*failure{}, searchedAt: -1,
 	}
 	r.todo = backlog{
 		moves: r.withoutLocked(found.Moves), resizes: slices.Clone(found.Resizes), lost: slices.Clone(found.Lost),
-		drains: maps.Clone(found.Drains), kept: found.Kept,
+		drains: maps.Clone(found.Drains), kept: found.Kept, creates: creates,
 	}
 	r.formGroups(found.Grouped)
 	r.moveAll()
@@ -66,8 +72,9 @@ func (r *relocator) moveAll() {
 	for at, leaving := range r.todo.drains {
 		guests[at] = len(leaving)
 	}
-	for r.evacuate() || r.moveMisplaced() || r.moveGroups() || r.drainHosts() || r.swapMisplaced() ||
-		r.resizeStaying() || r.queueFollowers() {
+	r.evacuateWhole()
+	for r.evacuate() || r.moveMisplaced() || r.moveGroups() || r.drainWhole() || r.drainHosts() || r.swapMisplaced() ||
+		r.resizeStaying() || r.queueFollowers() || r.makeRoom() {
 	}
 	r.resizeRemaining()
 	for _, inst := range r.todo.moves {
@@ -138,9 +145,7 @@ func (r *relocator) trySwap(all []*fleet.Instance) []*move {
 			return nil
 		}
 	}
-	for _, inst := range all {
-		r.future.Remove(inst.Host.Ordinal, r.occupant(inst))
-	}
+	r.lift(all)
 	var found []*move
 	for _, inst := range all {
 		kind, _ := r.migrationKind(inst)
@@ -148,6 +153,7 @@ func (r *relocator) trySwap(all []*fleet.Instance) []*move {
 		if m.to < 0 || m.to == inst.Host.Ordinal {
 			break
 		}
+		r.picker.NoteDecision(r.picker.MoveRequest(inst), m.to)
 		r.future.Put(m.to, r.occupant(inst))
 		found = append(found, m)
 	}

@@ -26,6 +26,10 @@ type Picker struct {
 
 	templates map[requestKey]*placement.Request
 	machines  map[placement.Built]*placement.Built // the results of BuiltAs
+
+	budget       *placement.Budget
+	decisions    map[spec.Address]*state.Decision
+	decisionWork int
 }
 
 // NewPicker returns a picker that follows every later change of future and volumes.
@@ -34,6 +38,7 @@ func NewPicker(given *input.Given, hosts *fleet.Hosts, future *placement.Fleet, 
 		Index: placement.NewIndex(given.Scheduler, future),
 		given: given, hosts: hosts, future: future, volumes: volumes,
 		templates: map[requestKey]*placement.Request{}, machines: map[placement.Built]*placement.Built{},
+		budget: placement.NewBudget(planWork), decisions: map[spec.Address]*state.Decision{},
 	}
 }
 
@@ -45,6 +50,7 @@ func (pk *Picker) Choose(q *placement.Request) int {
 		q.Tried = nil
 		at = pk.Index.Pick(q)
 	}
+	pk.NoteDecision(q, at)
 	return at
 }
 
@@ -117,5 +123,6 @@ func (pk *Picker) NextHost(op *state.Operation) (spec.Address, *placement.Placem
 		}
 	}
 	p := pk.given.Scheduler.Best(pk.future, q)
+	pk.NoteDecision(q, pk.future.Find(p.Host))
 	return p.Host, p
 }

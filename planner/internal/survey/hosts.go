@@ -2,6 +2,7 @@ package survey
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -28,6 +29,7 @@ func Hosts(given *input.Given, out *draft.Draft) *fleet.Hosts {
 	}
 	refuseOldCopy(given, hosts, out)
 	findUnreadHosts(given, hosts, out)
+	warnRolling(given, hosts, out)
 	return hosts
 }
 
@@ -45,6 +47,10 @@ func assessHost(
 		return
 	case !h.Observed.Reachable && h.Mode() == spec.ModeFenced:
 		h.Refusal = "is fenced"
+		return
+	case !h.Observed.Reachable && given.IsRolling(h.Address()):
+		h.Refusal = "doesn't answer"
+		hosts.Unseen++
 		return
 	case h.HasFailedDriver():
 		hosts.Unseen++
@@ -114,7 +120,10 @@ func assessUsability(given *input.Given, out *draft.Draft, h *fleet.Host) {
 			h.Refusal += strings.TrimSuffix(" by "+o.Override.By+": "+o.Override.Reason, ": ")
 		}
 	}
-	if given.IsTenant() && !h.Observed.Claimed && h.Refusal == "" {
+	if given.IsRolling(h.Address()) && h.Refusal == "" {
+		h.Refusal = "is being serviced"
+	}
+	if (given.IsTenant() || given.Options.IsMaintenance()) && !h.Observed.Claimed && h.Refusal == "" {
 		h.Refusal = "is not claimed yet"
 	}
 	if h.Gaps().NoStorage {
@@ -129,6 +138,30 @@ func assessUsability(given *input.Given, out *draft.Draft, h *fleet.Host) {
 		h.Refusal = v
 		out.Warn(plan.Message{Code: plan.CodeHostVerdict, Address: h.Address(), Source: h.Spec.Source,
 			Summary: fmt.Sprintf("nothing is placed on %s: %s", h.Name(), v)})
+	}
+}
+
+// warnRolling names the hosts whose guests the plan leaves to a roll.
+func warnRolling(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
+	roll := given.State.Roll
+	if roll == nil || given.Options.IsMaintenance() {
+		return
+	}
+	var serviced []int
+	for _, h := range hosts.All {
+		if given.IsRolling(h.Address()) && (!given.IsTenant() || slices.ContainsFunc(given.InstancesOn(h.Address()),
+			func(in *state.Instance) bool { return given.Owns(in.Address) })) {
+			serviced = append(serviced, h.Ordinal)
+		}
+	}
+	m := plan.Message{Code: plan.CodeRolling,
+		Summary: fmt.Sprintf("a roll is servicing %s: nothing is placed or changed there", hosts.Names(serviced))}
+	if !given.IsTenant() {
+		m.Detail = []string{fmt.Sprintf("%s began it at %s. If that command has ended, `novaplan roll` continues it, "+
+			"and `novaplan roll -abort` ends it.", roll.By, phrase.Time(roll.Began))}
+	}
+	if len(serviced) > 0 {
+		out.Warn(m)
 	}
 }
 

@@ -1,0 +1,197 @@
+package capacity
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/schedule"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// loss is a host or a zone that may be lost, with the guests that then need a place.
+type loss struct {
+	name     string
+	hosts    []int
+	requests []*placement.Request
+	from     []int // the host of each
+}
+
+// trial tries losses.
+type trial struct {
+	picker   *schedule.Picker
+	future   *placement.Fleet
+	losses   []*loss
+	result   plan.Survival
+	messages []plan.Message
+}
+
+func newTrial(
+	given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, future *placement.Fleet, out *draft.Draft,
+	unit spec.LossUnit,
+) *trial {
+	t := &trial{picker: picker, future: future, result: plan.Survival{Loss: cmp.Or(unit, spec.LoseHost)}}
+	byName, byHost := map[string]*loss{}, make([]*loss, len(hosts.All))
+	for i, h := range hosts.All {
+		name := h.Name()
+		if unit == spec.LoseZone {
+			name = h.Zone
+		}
+		if h.Spec == nil || h.Mode() == spec.ModeFenced {
+			continue
+		}
+		if byName[name] == nil {
+			byName[name] = &loss{name: name}
+			t.losses = append(t.losses, byName[name])
+		}
+		byHost[i], byName[name].hosts = byName[name], append(byName[name].hosts, i)
+	}
+	for k := range given.Spec.Instances {
+		want := &given.Spec.Instances[k]
+		if at := future.Places(want.Address); len(at) > 0 && byHost[at[0]] != nil {
+			if l, q := byHost[at[0]], t.requestOf(given, out, want); q != nil {
+				l.requests, l.from = append(l.requests, q), append(l.from, at[0])
+			}
+		}
+	}
+	t.result.Checked = len(t.losses)
+	return t
+}
+
+// requestOf returns the request of an instance as the plan leaves it, or nil if it can only wait for its host.
+func (t *trial) requestOf(given *input.Given, out *draft.Draft, want *spec.Instance) *placement.Request {
+	have, recorded := given.State.Instances.Get(string(want.Address))
+	if want.Host != "" || want.Zone != "" && t.result.Loss == spec.LoseZone ||
+		recorded && cmp.Or(have.Lacks(state.CanMove), have.Lacks(state.CanMoveCold)) != nil {
+		t.result.Bound++
+		return nil
+	}
+	var q *placement.Request
+	if inst := (&fleet.Instance{Have: have, Want: want}); recorded {
+		q = t.picker.MoveRequest(inst)
+		q.Volumes = t.picker.Carried(inst)
+	} else {
+		q = t.picker.CreateRequest(want)
+		q.Volumes, q.Moves = nil, true
+	}
+	for _, j := range out.JobsOf(want.Address) {
+		if j.Op.Action == state.Resize {
+			q.Size = j.Op.Size
+		}
+	}
+	if (recorded && have.HasLocalData() || !recorded && !q.Pool.Shared) && want.OnHostLoss != spec.LossRebuild ||
+		len(q.Volumes) > 0 {
+		t.result.Local++
+	}
+	return q
+}
+
+// maxExplained limits the losses whose failure is explained.
+const maxExplained = 3
+
+// run tries each loss. It calls visit while the hosts are gone and their guests are at the destinations, which are nil
+// if absorbed is false.
+func (t *trial) run(visit func(l *loss, destinations []int, absorbed bool)) {
+	budget := placement.NewBudget(2 * placement.SearchWork)
+	for k, l := range t.losses {
+		reopen := t.future.Close(l.hosts...)
+		t.future.RemoveAll(l.requests, l.from)
+		part := budget.Part(placement.SearchWork)
+		if budget.IsSpent() { // A few hard losses must not leave the easy ones undecided.
+			part = placement.NewBudget(placement.SearchWork / max(16, len(t.losses)-k))
+		}
+		found := t.picker.Index.Search(l.requests, part)
+		if found.Outcome != placement.Found {
+			t.noteFailure(l, found)
+		}
+		if visit != nil {
+			t.future.PutAll(l.requests, found.Hosts)
+			visit(l, found.Hosts, found.Outcome == placement.Found)
+			t.future.RemoveAll(l.requests, found.Hosts)
+		}
+		t.future.PutAll(l.requests, l.from)
+		reopen()
+	}
+	if more := t.result.Failing[len(t.messages):]; len(more) > 0 {
+		last := &t.messages[len(t.messages)-1]
+		last.Detail = append(last.Detail,
+			"No places were found for the guests of these either: "+phrase.List(more, phrase.MaxNames)+".")
+	}
+}
+
+func (t *trial) noteFailure(l *loss, found placement.Solution) {
+	if t.result.Failing = append(t.result.Failing, l.name); len(t.messages) == maxExplained {
+		return
+	}
+	verdict := "can't be absorbed"
+	if found.Outcome == placement.GaveUp {
+		verdict = "may not be absorbed"
+	}
+	t.messages = append(t.messages, plan.Message{Code: plan.CodeSurvival, Address: t.future.Hosts[l.hosts[0]].Address,
+		Summary: fmt.Sprintf("N+1: the loss of %s %s %s", t.result.Loss, l.name, verdict),
+		Detail:  []string{t.picker.DescribeFailure(l.requests, found).Summary}})
+}
+
+// CheckSurvival checks the survive block against the fleet as a proposed spec or a rebalance leaves it. A tenant is
+// only checked if that could block what it adds.
+func CheckSurvival(
+	given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, future *placement.Fleet, out *draft.Draft,
+) {
+	rule, o := given.Spec.Scheduler.Survive, given.Options
+	if rule == nil || given.Desired.Proposal == nil && o.Rebalance == nil || o.Destroy || len(o.Asks) > 0 {
+		return
+	}
+	blocks := rule.Blocks() && !isExempt(given, hosts, out)
+	if given.IsTenant() && !blocks {
+		return
+	}
+	t := newTrial(given, hosts, picker, future, out, rule.Loss)
+	t.run(nil)
+	if given.IsTenant() {
+		if len(t.messages) > 0 {
+			out.Fail(plan.Message{Code: plan.CodeSurvival, Blocks: true,
+				Summary: fmt.Sprintf("N+1: the fleet would lack the room that it keeps for the loss of a %s",
+					t.result.Loss),
+				Detail: []string{"Ask for less, or ask the fleet's operators for room."}})
+		}
+		return
+	}
+	out.Survival = &t.result
+	for k, m := range t.messages {
+		if m.Source, m.Blocks = given.Spec.Scheduler.Source, blocks; !blocks {
+			out.Warn(m)
+			continue
+		}
+		if k == len(t.messages)-1 {
+			m.Detail = append(m.Detail, `The survive block has on_failure = "block": nothing is done until it holds.`)
+		}
+		out.Fail(m)
+	}
+}
+
+// isExempt reports whether a plan goes ahead although the check fails. The reserve is there to be used when a host is
+// out, and a plan that adds nothing may be on the way to mending it.
+func isExempt(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) bool {
+	has := func(is func(*state.Operation) bool) bool {
+		return slices.ContainsFunc(out.Jobs, func(j *draft.Job) bool { return !j.Approved && !j.Dropped && is(&j.Op) })
+	}
+	switch {
+	case given.Options.IsWhatIf(), given.Options.Rebalance != nil && given.Options.Rebalance.Strategy != spec.Pack,
+		has(func(op *state.Operation) bool { return op.Kind.FromDead() }):
+		return true
+	case has(func(op *state.Operation) bool {
+		return op.Action == state.Create || op.Action == state.Resize || op.Reason.Code == plan.ReasonHostDrain ||
+			op.Reason.Code == plan.ReasonRebalance
+	}):
+		return false
+	}
+	return given.IsTenant() || len(out.Jobs) > 0 || slices.ContainsFunc(hosts.All, (*fleet.Host).IsOutOfReach) ||
+		given.Options.Rebalance != nil
+}

@@ -1,0 +1,80 @@
+package create
+
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// RoomMaker moves other guests aside; see relocate.Mover.MakeRoom.
+type RoomMaker func([]*placement.Request) (hosts []int, advice string)
+
+// Requests returns the requests that Place will search hosts for, or nil if the plan doesn't search.
+func (c *Creator) Requests(unshelving []*fleet.Instance, admitted []*spec.Instance) (rs []*placement.Request) {
+	if !c.given.Searches {
+		return nil
+	}
+	for _, inst := range unshelving {
+		rs = append(rs, c.unshelveRequest(inst))
+	}
+	for _, in := range orderByHints(admitted) {
+		rs = append(rs, c.createRequest(in))
+	}
+	return rs
+}
+
+func (c *Creator) createRequest(in *spec.Instance) *placement.Request {
+	q := c.picker.CreateRequest(in)
+	q.Tried = c.given.Failures(in.Address, state.Create).Tried
+	return q
+}
+
+func (c *Creator) unshelveRequest(inst *fleet.Instance) *placement.Request {
+	q := c.picker.MoveRequest(inst)
+	q.Volumes = c.volumes.Needs(inst.Want) // Unlike a migration, an unshelve takes no local volume along.
+	q.Tried = c.given.Failures(inst.Address(), state.Create).Tried
+	return q
+}
+
+// searchHosts chooses hosts for all requests at once, except those that no host takes even alone. If it finds none, it
+// says why, and the instances are placed one by one.
+func (c *Creator) searchHosts(rs []*placement.Request, makeRoom RoomMaker) {
+	for advised := false; len(rs) > 0; {
+		found := c.picker.Search(rs)
+		if advice := ""; found.Outcome != placement.Found && !advised {
+			if found.Hosts, advice = makeRoom(rs); advice != "" {
+				c.draft.Warn(plan.Message{Code: plan.CodeMakeRoom, Address: rs[0].Instance,
+					Summary: "not every new instance has a host. " + advice})
+				advised = true
+			}
+		}
+		for k, at := range found.Hosts {
+			c.chosen[rs[k].Instance] = at
+		}
+		if found.Hosts != nil {
+			return
+		}
+		if len(found.Homeless) == 0 || found.Outcome == placement.GaveUp {
+			c.draft.Warn(c.picker.DescribeFailure(rs, found))
+			return
+		}
+		for _, k := range found.Homeless {
+			rs[k] = nil
+		}
+		rs = slices.DeleteFunc(rs, func(q *placement.Request) bool { return q == nil })
+	}
+}
+
+// choose returns the host that the search has found for a request, or else the best one, or -1.
+func (c *Creator) choose(q *placement.Request) int {
+	at, searched := c.chosen[q.Instance]
+	if !searched {
+		return c.picker.Choose(q)
+	}
+	c.picker.NoteDecision(q, at)
+	return at
+}

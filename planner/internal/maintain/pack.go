@@ -1,0 +1,75 @@
+package maintain
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// maxPackedLoad is the share of its hardware up to which packing by load fills a host.
+const maxPackedLoad = 0.8
+
+// pack empties as many hosts as it can, those with the fewest guests first. It returns the number of hosts in use.
+func (r *balancer) pack() (before, after float64) {
+	var inUse, empty, candidates []int
+	for _, i := range r.open {
+		n := r.future.Hosts[i].Used().Instances
+		if n == 0 {
+			empty = append(empty, i)
+			continue
+		}
+		if n == len(r.guests[i]) && !slices.ContainsFunc(r.guests[i], func(g *guest) bool { return !g.isFree }) {
+			candidates = append(candidates, i)
+		}
+		inUse = append(inUse, i)
+	}
+	defer r.future.Close(empty...)()
+	most := (len(inUse)*cmp.Or(r.Gain, 100) + 99) / 100
+	var best []int
+	for _, order := range []func(a, b int) int{
+		func(a, b int) int {
+			return cmp.Or(len(r.guests[a])-len(r.guests[b]), cmp.Compare(r.used[a][0], r.used[b][0]))
+		},
+		func(a, b int) int { return cmp.Compare(r.capacity[a][0], r.capacity[b][0]) },
+	} {
+		slices.SortStableFunc(candidates, order)
+		if set := largestSet(candidates, most, func(hosts []int) bool {
+			defer r.undo(0)
+			return r.empty(hosts, r.budget.Part(placement.SearchWork/16))
+		}); len(set) > len(best) {
+			best = set
+		}
+	}
+	r.empty(best, placement.NewBudget(placement.SearchWork))
+	before = float64(len(inUse))
+	r.mendSoftGroups(slices.DeleteFunc(inUse, func(i int) bool { return slices.Contains(best, i) }))
+	return before, before - float64(len(best))
+}
+
+// empty moves all guests off some hosts, and reports whether that worked within the limits, and without harm to the
+// soft groups.
+func (r *balancer) empty(hosts []int, budget *placement.Budget) bool {
+	defer r.future.Close(hosts...)()
+	var leaving []*guest
+	for _, i := range hosts {
+		leaving = append(leaving, r.guests[i]...)
+	}
+	var found placement.Solution
+	rs, lower := r.lift(leaving...)
+	if len(rs) <= r.MaxMoves && r.future.HasRoomInTotal(rs) {
+		found = r.picker.Index.Search(rs, budget)
+	}
+	lower()
+	soft := 0
+	for k, to := range found.Hosts {
+		g := leaving[k]
+		soft += r.softGain(g, to)
+		r.move(g, to, "empties %s", g.Host.Name())
+		if r.By == spec.ByLoad && max(r.share(to, 0), r.share(to, 1)) > maxPackedLoad {
+			return false
+		}
+	}
+	return found.Outcome == placement.Found && soft >= 0
+}

@@ -1,0 +1,255 @@
+package maintain
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// planRoll finds the waves of a new roll, and proves each on the fleet as the earlier ones leave it.
+func (b *board) planRoll() {
+	o := b.given.Options.Roll
+	r := &roller{board: b, makesRoom: b.given.MakesRoom(), unmovable: map[*guest]string{}}
+	hosts, mistakes := fleet.Select(b.given.Spec, o.Hosts)
+	b.draft.Errors = append(b.draft.Errors, mistakes...)
+	for _, h := range b.hosts.All {
+		if len(o.Hosts) == 0 && h.Spec != nil && h.Mode() != spec.ModeFenced {
+			hosts = append(hosts, h.Ordinal)
+		}
+	}
+	r.checkHosts(hosts, o.AllowForeign)
+	if slices.ContainsFunc(b.draft.Jobs, func(j *draft.Job) bool { return !j.Op.Background() }) {
+		b.refuse(plan.CodeTransition, "approved operations are not finished",
+			"Wait for them, or run `novaplan apply`. The waves are proven on a fleet at rest.")
+	}
+	r.findObstacles(hosts)
+	waves := r.fewestWaves(hosts, cmp.Or(o.Max, len(hosts)))
+	r.waiting = hosts
+	for _, wave := range waves {
+		r.showWave(wave)
+	}
+	b.undo(0)
+	r.reportUnmovable(hosts, o.StopUnmovable)
+}
+
+// checkHosts refuses hosts that can't be read, or have running guests about which the plan can't decide.
+func (r *roller) checkHosts(hosts []int, allowForeign bool) {
+	for _, i := range hosts {
+		h := r.hosts.All[i]
+		if h.IsOutOfReach() {
+			r.refuse(plan.CodeHostUnreachable, fmt.Sprintf("%s can't be serviced: it %s", h.Name(), h.Refusal),
+				"Bring it back, or name the hosts that are to be serviced.")
+			continue
+		}
+		running := *h.Observed
+		running.Domains = slices.DeleteFunc(slices.Clone(running.Domains),
+			func(d observed.Domain) bool { return !d.Power.Active() })
+		names := fleet.ForeignDomains(r.given.State, &running)
+		summary := fmt.Sprintf("%s runs guests that aren't novaplan's, and would go down with it: %s",
+			h.Name(), phrase.List(names, phrase.MaxNames))
+		if len(names) > 0 && allowForeign {
+			r.draft.Warn(plan.Message{Code: plan.CodeForeignGuests, Address: h.Address(), Summary: summary})
+		} else if len(names) > 0 {
+			r.refuse(plan.CodeForeignGuests, summary, "Adopt, move or stop them, or accept that with -allow-foreign.")
+		}
+	}
+	for _, inst := range r.mover.Residents() {
+		isOff := inst.Have.Phase == state.Active && (inst.Domain == nil || !inst.Domain.Power.Active())
+		if !inst.Decidable && !isOff && len(r.draft.JobsOf(inst.Address())) == 0 &&
+			slices.Contains(hosts, inst.Host.Ordinal) {
+			r.refuse(plan.CodeTransition,
+				fmt.Sprintf("%s on %s can be neither moved nor stopped now", inst.Address(), inst.Host.Name()),
+				"It is frozen, busy, or not as the record has it. `novaplan plan` says more.")
+		}
+	}
+}
+
+// findObstacles marks the guests of some hosts that can't move whatever room there is, and reports whether it has.
+func (r *roller) findObstacles(hosts []int) bool {
+	return r.markUnmovable(hosts, func(bundle []*guest) string {
+		for _, g := range bundle {
+			if why := r.mover.Obstacle(g.Instance); why != "" && len(bundle) > 1 {
+				return fmt.Sprintf("%s: %s", g.Address(), why)
+			} else if why != "" {
+				return why
+			}
+		}
+		return ""
+	})
+}
+
+// findHomeless is findObstacles for the guests that no other host takes now.
+func (r *roller) findHomeless(hosts []int) bool {
+	return r.markUnmovable(hosts, func(bundle []*guest) string {
+		why := r.whyStuck([]int{bundle[0].host}, bundle)
+		return strings.Join(append([]string{strings.TrimPrefix(why.Summary, string(bundle[0].Address())+" ")},
+			why.Detail...), ". ")
+	})
+}
+
+func (r *roller) markUnmovable(hosts []int, reasonOf func(bundle []*guest) string) (marked bool) {
+	for _, i := range hosts {
+		for _, bundle := range r.bundlesOn(i) {
+			if why := reasonOf(bundle); why != "" {
+				for _, g := range bundle {
+					r.unmovable[g], marked = why, true
+				}
+			}
+		}
+	}
+	return marked
+}
+
+// fewestWaves tries the hosts in several orders, and then with waves of equal size. If hosts are left that it can't
+// empty, it starts again without their homeless guests, or reports them and returns nil.
+func (r *roller) fewestWaves(hosts []int, most int) (best [][]int) {
+	for len(hosts) > 0 && best == nil {
+		var bestOrder []int
+		orders := r.orders(hosts)
+		for _, order := range orders {
+			waves := r.fillWaves(order, most)
+			if len(r.waiting) == 0 && (best == nil || len(waves) < len(best)) {
+				best, bestOrder = waves, order
+			}
+			if r.undo(0); len(best) == (len(hosts)+most-1)/most {
+				break
+			}
+		}
+		if best != nil {
+			if size := (len(hosts) + len(best) - 1) / len(best); size < len(best[0]) {
+				if even := r.fillWaves(bestOrder, size); len(r.waiting) == 0 && len(even) <= len(best) {
+					best = even
+				}
+			}
+		} else if waves := r.fillWaves(orders[0], most); len(r.waiting) == 0 {
+			best = waves
+		} else if !r.findHomeless(r.waiting) {
+			r.refuseWave(r.waiting[:1], "Add room, stop some guests, or name only the other hosts.")
+			hosts = nil
+		}
+		r.undo(0)
+	}
+	return best
+}
+
+// orders returns the hosts with the zones taking turns, and within these the largest first, the emptiest first, and
+// the largest and smallest in turn.
+func (r *roller) orders(hosts []int) (all [][]int) {
+	by := func(key func(*placement.Host) int64) []int {
+		return slices.SortedStableFunc(slices.Values(hosts), func(a, b int) int {
+			return cmp.Compare(key(r.future.Hosts[a]), key(r.future.Hosts[b]))
+		})
+	}
+	largest := by(func(h *placement.Host) int64 { return -h.Limits.AllowedMemoryMiB() })
+	mixed := make([]int, len(hosts))
+	for k := range mixed {
+		mixed[k] = largest[[]int{k / 2, len(hosts) - 1 - k/2}[k%2]]
+	}
+	for _, order := range [][]int{largest, by(func(h *placement.Host) int64 { return h.Used().MemoryMiB }), mixed} {
+		turn, seen := map[int]int{}, map[string]int{}
+		for _, i := range order {
+			seen[r.future.Hosts[i].Zone]++
+			turn[i] = seen[r.future.Hosts[i].Zone]
+		}
+		slices.SortStableFunc(order, func(a, b int) int { return turn[a] - turn[b] })
+		all = append(all, order)
+	}
+	return all
+}
+
+// fillWaves makes each wave as large as it can, and leaves their moves on the board. The hosts that it couldn't empty
+// are left waiting.
+func (r *roller) fillWaves(order []int, most int) (waves [][]int) {
+	for r.waiting = slices.Clone(order); len(r.waiting) > 0; {
+		wave := largestSet(r.waiting, most, func(hosts []int) bool {
+			defer r.undo(len(r.moves))
+			return !r.stopsTooMany(hosts) && r.emptyWave(hosts, r.budget.Part(waveWork(hosts)))
+		})
+		if len(wave) == 0 || !r.passWave(wave) {
+			break
+		}
+		slices.Sort(wave)
+		waves = append(waves, wave)
+	}
+	return waves
+}
+
+// waveWork is the budget for emptying hosts. A wave can do without one more host, but not without its first.
+func waveWork(hosts []int) int {
+	if len(hosts) > 1 {
+		return placement.SearchWork / 16
+	}
+	return placement.SearchWork
+}
+
+// passWave empties the hosts of a wave, which then wait no longer.
+func (r *roller) passWave(wave []int) bool {
+	if !r.emptyWave(wave, placement.NewBudget(waveWork(wave))) {
+		return false
+	}
+	r.waiting = slices.DeleteFunc(slices.Clone(r.waiting), func(i int) bool { return slices.Contains(wave, i) })
+	return true
+}
+
+// showWave passes a wave that was found before, and adds it to the plan.
+func (r *roller) showWave(hosts []int) {
+	before := len(r.moves)
+	r.passWave(hosts)
+	wave := plan.Wave{Moves: len(r.moves) - before}
+	for _, g := range r.stopsOn(hosts) {
+		wave.Stops = append(wave.Stops, g.Address())
+	}
+	for _, i := range hosts {
+		wave.Hosts, wave.Stay = append(wave.Hosts, r.future.Hosts[i].Address), wave.Stay+len(r.guests[i])
+	}
+	wave.Stay -= len(wave.Stops)
+	for _, m := range r.moves[before:] {
+		op := state.Operation{Action: state.Migrate, Kind: state.Cold, Instance: m.guest.Address(),
+			From: r.future.Hosts[m.from].Address, To: r.future.Hosts[m.to].Address}
+		if m.guest.isActive() {
+			op.Kind = state.Live
+		}
+		r.draft.Foreseen = append(r.draft.Foreseen, op)
+	}
+	r.draft.Waves = append(r.draft.Waves, wave)
+}
+
+// reportUnmovable names the running guests that stay on their hosts.
+func (r *roller) reportUnmovable(hosts []int, mayStop bool) {
+	m := plan.Message{Code: plan.CodeUnmovable, Blocks: !mayStop}
+	for _, g := range r.stopsOn(hosts) {
+		m.Detail = append(m.Detail, fmt.Sprintf("%s on %s: %s", g.Address(), g.Host.Name(), r.unmovable[g]))
+		r.checkStoppable(g)
+	}
+	switch m.Summary = phrase.Count(len(m.Detail), "running guest", "running guests") + " can't move"; {
+	case len(m.Detail) == 0:
+	case mayStop:
+		m.Summary += ", and will be stopped and started again"
+		r.draft.Warn(m)
+	default:
+		m.Detail = append(m.Detail, "With -stop-unmovable, each is shut down for its host's wave and started afterwards.")
+		r.draft.Fail(m)
+	}
+}
+
+// checkStoppable refuses a guest that a stop and a start would not bring back as it is.
+func (r *roller) checkStoppable(g *guest) {
+	is := g.StateName()
+	if g.Want.Locked != "" {
+		is = "locked"
+	}
+	if is != string(spec.Running) {
+		r.refuse(plan.CodeUnmovable, fmt.Sprintf("%s can't move, and isn't stopped because it is %s", g.Address(), is),
+			fmt.Sprintf("Change that in its block, or leave %s out.", g.Host.Name()))
+	}
+}

@@ -1,0 +1,106 @@
+package planner
+
+import (
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/capacity"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/finish"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/maintain"
+	"github.com/novaplan/novaplan/planner/internal/order"
+	"github.com/novaplan/novaplan/planner/internal/pending"
+	"github.com/novaplan/novaplan/planner/internal/relocate"
+	"github.com/novaplan/novaplan/planner/internal/schedule"
+	"github.com/novaplan/novaplan/planner/internal/survey"
+	"github.com/novaplan/novaplan/planner/internal/volume"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// The types of maintenance and capacity. Packages [plan] and [observed] describe each.
+type (
+	RollOptions    = plan.RollOptions
+	Wave           = plan.Wave
+	Survival       = plan.Survival
+	Balance        = plan.Balance
+	HostBalance    = plan.HostBalance
+	Capacity       = plan.Capacity
+	FlavorCapacity = plan.FlavorCapacity
+	Load           = observed.Load
+)
+
+// Their reasons and codes.
+const (
+	ReasonMakeRoom  = plan.ReasonMakeRoom
+	ReasonRebalance = plan.ReasonRebalance
+	ReasonRoll      = plan.ReasonRoll
+	CodeNotTogether = plan.CodeNotTogether
+	CodeSearchLimit = plan.CodeSearchLimit
+	CodeMakeRoom    = plan.CodeMakeRoom
+	CodeSurvival    = plan.CodeSurvival
+	CodeUnmovable   = plan.CodeUnmovable
+	CodeRolling     = plan.CodeRolling
+	CodeNoHost      = plan.CodeNoHost
+	CodeGainMissed  = plan.CodeGainMissed
+)
+
+// decided is the fleet as the approved operations will leave it.
+type decided struct {
+	out    *draft.Draft
+	holds  input.Holds
+	hosts  *fleet.Hosts
+	future *placement.Fleet
+	picker *schedule.Picker
+}
+
+func surveyDecided(given *input.Given) decided {
+	d := decided{out: draft.New(given), holds: input.NewHolds(given)}
+	d.hosts = survey.Hosts(given, d.out)
+	d.future = fleet.Current(given, d.hosts)
+	pending.Resume(given, d.holds, d.hosts, d.future, d.out)
+	d.picker = schedule.NewPicker(given, d.hosts, d.future, volume.NewLedger(given, d.holds, d.hosts, d.future, d.out))
+	return d
+}
+
+// planMaintenance is the pipeline of a rebalance or a roll.
+func planMaintenance(given *input.Given) *Plan {
+	d := surveyDecided(given)
+	maintain.Run(given, d.hosts, d.picker, d.future,
+		relocate.NewMover(given, d.holds, d.hosts, d.picker, d.future, d.out), d.out)
+	order.Jobs(given, d.hosts, d.picker, d.out)
+	relocate.WarnQEMUUsers(given, d.hosts, d.out)
+	return finishPlan(given, d.hosts, d.picker, d.future, d.out)
+}
+
+// finishPlan completes a draft whose jobs are in order.
+func finishPlan(
+	given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, future *placement.Fleet, out *draft.Draft,
+) *Plan {
+	picker.AttachDecisions(out.Jobs)
+	capacity.CheckSurvival(given, hosts, picker, future, out)
+	out.Errors = append(out.Errors, picker.Failures()...)
+	p := finish.Plan(given, hosts, out)
+	p.Answers, p.Questions = given.Scheduler.Answers(), picker.Questions()
+	return p
+}
+
+// CapacityOf counts how many more instances of each flavor fit, with their disks in a pool. Without one it takes the
+// pool that most instances use. An external scheduler isn't asked.
+func CapacityOf(st state.State, obs *Observed, pool spec.Address) *Capacity {
+	given := input.New(st, obs, time.Time{}, Options{})
+	d := surveyDecided(given)
+	return capacity.Count(given, d.hosts, d.picker, d.future, d.out, pool)
+}
+
+// Offers lists what a host has of the things that the spec's guests need, such as "network lan" and "pool /srv/vms". If
+// it can't be used at all, problem says why.
+func Offers(st state.State, obs *Observed, host spec.Address) (offers []string, problem string) {
+	given := input.New(st, obs, time.Time{}, Options{})
+	hosts := survey.Hosts(given, draft.New(given))
+	return maintain.Offers(given, hosts.Get(host), fleet.Current(given, hosts))
+}

@@ -1,0 +1,35 @@
+package planner
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// assume returns the record and the observation as they would be if the hosts of o.Drain were draining, and those of
+// o.Lose were dead and fenced.
+func assume(st state.State, obs *Observed, o Options) (state.State, *Observed, []Message) {
+	if !o.IsWhatIf() || st.Desired == nil || obs == nil {
+		return st, obs, nil
+	}
+	s, seen := *st.Desired.Spec, *obs
+	s.Hosts, seen.Hosts = slices.Clone(s.Hosts), maps.Clone(seen.Hosts)
+	drained, mistakes := fleet.Select(&s, o.Drain)
+	lost, more := fleet.Select(&s, o.Lose)
+	for _, i := range drained {
+		s.Hosts[i].Mode, s.Hosts[i].ModeAt = spec.ModeDrain, spec.Source{}
+	}
+	for _, i := range lost {
+		s.Hosts[i].Mode, s.Hosts[i].ModeAt = spec.ModeFenced, spec.Source{}
+		if seen.Hosts != nil {
+			seen.Hosts[s.Hosts[i].Address] = &HostObservation{}
+		}
+	}
+	was := st.Desired
+	st.Desired = state.NewDesired(&s)
+	st.Desired.Base, st.Desired.Unclear, st.Desired.Proposal = was.Base, was.Unclear, was.Proposal
+	return st, &seen, append(mistakes, more...)
+}
