@@ -91,3 +91,7 @@ func (a actionsAdapter) DecideOffer(
 func (a actionsAdapter) Housekeeping(ctx context.Context) error {
 	return a.c.Housekeeping(ctx)
 }
+
+func (a actionsAdapter) Rebalance(ctx context.Context) error {
+	return a.c.rebalanceUnasked(ctx)
+}

@@ -40,6 +40,9 @@ func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.A
 	if err := c.checkLeader(); err != nil {
 		return planner.Approved{}, err
 	}
+	if a.Options.IsWhatIf() {
+		return planner.Approved{}, fmt.Errorf("%w: it only assumes that hosts are lost or draining", ErrBlocked)
+	}
 	c.approving.Lock()
 	defer c.approving.Unlock()
 	before := c.rec.State()
@@ -52,6 +55,10 @@ func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.A
 	if len(a.Options.Answers.Given) == 0 {
 		a.Options.Answers = c.answers.Recall(consult.PlanID{Tenant: a.Tenant(), Base: a.Base, Digest: a.Digest})
 	}
+	if last := c.loads.Load(); last != nil && a.Options.Loads == nil {
+		a.Options.Loads = *last
+	}
+	a.Options.Decisions = true
 	return c.approveLocked(ctx, a, before, func() (*planner.Plan, *planner.Observed, state.State, error) {
 		return c.computePlan(ctx, a.Spec, a.Options)
 	})
@@ -101,6 +108,7 @@ func (c *Controller) approveLocked(ctx context.Context, a planner.Approval, befo
 	}
 	c.loop.wake()
 	c.log.Info("approved", "request", a.Request, "operations", len(plan.Operations), "by", a.By)
+	c.logDecisions(ctx, a.Request, plan)
 	return planner.Approved{
 		Plan: plan, Revision: c.rec.State().Head(a.Tenant()), Operations: c.operationsToFollow(plan),
 	}, nil

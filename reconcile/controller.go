@@ -30,7 +30,8 @@ type Controller struct {
 	loop     *loopStatus
 	recorded observe.RecordCache
 
-	answers consult.Memory // what the external scheduler said about recent plans
+	answers consult.Memory                          // what the external scheduler said about recent plans
+	loads   atomic.Pointer[map[string]planner.Load] // the last measurement; see withLoads
 
 	mu            sync.Mutex
 	seen          *planner.Observed      // the last observation

@@ -87,6 +87,7 @@ func (c *Controller) carry(
 	c.approving.Lock()
 	defer c.approving.Unlock()
 	before := c.rec.State()
+	opts.Decisions = true
 	if p.Plan, p.Observed, p.State, err = c.computePlan(ctx, nil, opts); err != nil || p.Plan.Blocked() != nil {
 		return p, err
 	}

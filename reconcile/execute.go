@@ -257,10 +257,13 @@ func (c *Controller) retarget(ctx context.Context, op *state.Operation, cause er
 			return false
 		}
 		err := commit.One(ctx, c.rec, state.Command{
-			Retarget: &state.Retarget{Operation: op.ID, Epoch: op.Epoch, To: to, Error: cause.Error()},
+			Retarget: &state.Retarget{
+				Operation: op.ID, Epoch: op.Epoch, To: to, Error: cause.Error(), Decision: retry.Decision,
+			},
 		})
 		if err == nil {
 			c.log.Info("trying another host", "request", op.Request, "operation", op.ID, "host", string(to))
+			c.logDecision(op.Request, op.Instance, retry.Decision)
 			return true
 		}
 		if commit.RefusalOf(err) == nil {

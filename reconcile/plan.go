@@ -33,6 +33,10 @@ func (c *Controller) computePlan(
 	opts.Tenant = cmp.Or(opts.Tenant, desired.TenantName())
 	trusted := ifOfTenant(desired, opts.Tenant)
 	opts = c.withIgnoredDrift(opts)
+	opts, err := c.withLoads(ctx, opts)
+	if err != nil {
+		return nil, nil, state.State{}, err
+	}
 	observation := c.startObserving(ctx, trusted)
 	sizes := c.startSizeLookups(ctx, trusted, opts)
 	propose := c.proposeAhead(desired, opts)

@@ -9,7 +9,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
-	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // Submit stores a pending plan in the record until it is approved or dropped, and returns its ID. It replaces the
@@ -22,15 +21,8 @@ func (c *Controller) Submit(ctx context.Context, s planner.Submitted) (string, e
 	if err := planner.CheckNotEmpty(c.rec.State(), s.Spec); err != nil {
 		return "", err
 	}
-	if level := c.rec.State().Level; level < state.LevelContent &&
-		(s.Spec.HasLogins() || s.Spec.HasDisplays() || s.Spec.HasRoutes()) {
-		return "", levelError{level, state.LevelContent}
-	}
-	if level := c.rec.State().Level; level < state.LevelStacks && stack.UsesStacks(s.Spec) {
-		return "", levelError{level, state.LevelStacks}
-	}
-	if level := c.rec.State().Level; level < state.LevelClients && s.Spec.Scheduler.HasOwn() {
-		return "", levelError{level, state.LevelClients}
+	if has, needs := c.rec.State().Level, state.LevelOf(s.Spec, nil); has < needs {
+		return "", levelError{has, needs}
 	}
 	// An approval drops the chunks that nothing refers to yet.
 	c.approving.Lock()

@@ -103,6 +103,7 @@ func (h *Handler) registerRoutes() {
 	h.registerAboutRoutes()
 	h.registerPlanRoutes()
 	h.registerWhatIfRoutes()
+	h.registerMaintenanceRoutes()
 	h.registerApplyRoutes()
 	h.registerStatusRoutes()
 	h.registerListRoutes()

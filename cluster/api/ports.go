@@ -178,6 +178,11 @@ type Parker interface {
 	ParkedCause(id string) error
 }
 
+// Roller is an optional interface of an Executor that takes the steps of rolling maintenance.
+type Roller interface {
+	AdvanceRoll(ctx context.Context, req planner.RollRequest) (planner.RollResult, error)
+}
+
 // Inspector checks hosts and rebuilds a lost record.
 type Inspector interface {
 	Doctor(ctx context.Context, desired *spec.Spec) ([]planner.Check, error)

@@ -19,7 +19,8 @@ func newExplain(c *cli.Context) *cobra.Command {
 		Use:   "explain ADDRESS [DIR]",
 		Short: "Say why an instance is where it is, or where it would go",
 		Long: `Explain shows what put an instance where it is, what the plan does to it, which filter removed which
-hosts and why, which host came closest, and how the others were weighed.`,
+hosts and why, which host came closest, and how the others were weighed. For an instance that stays, that
+is what the scheduler knew when it chose the host; -o wide adds how it would choose now.`,
 		Example: `  novaplan explain 'instance.web[2]'
   novaplan explain 'instance.db["standby"]' -o wide`,
 		Args: func(cmd *cobra.Command, args []string) error {

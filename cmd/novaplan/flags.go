@@ -48,6 +48,13 @@ func addPlanFlags(cmd *cobra.Command, f *planning.Options) {
 		"everything but `ADDRESS` and what can't be without it; again for more")
 	cmd.Flags().BoolVar(&f.AllowPartial, "allow-partial", false,
 		"do what can be done of a drain that can't be completed")
+	if cmd.Name() != "destroy" {
+		addMakeRoomFlag(cmd, &f.MakeRoom)
+	}
+}
+
+func addMakeRoomFlag(cmd *cobra.Command, makeRoom *bool) {
+	cmd.Flags().BoolVar(makeRoom, "make-room", false, "live-migrate other guests aside if that makes everything fit")
 }
 
 // addOutputFlags adds the flags that choose how a plan is shown.

@@ -33,48 +33,62 @@ func newPlan(c *cli.Context) *cobra.Command {
 		Example: `  novaplan plan
   novaplan plan -out fleet.plan && novaplan apply fleet.plan
   novaplan plan -simulate -var 'drain=["b3"]'   # what if, on simulated hosts
+  novaplan plan -lose kvm2 -drain kvm3           # what if, on the fleet as it is
   novaplan plan -detailed-exitcode               # 0 nothing to do, 1 error, 2 changes`,
 		Args: cli.MaxArgs(1, "one folder"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := checkPlanFlags(cmd, &flags); err != nil {
-				return err
-			}
-			defer tuning.LimitGarbage(tuning.PlanGarbage)()
-			purpose := secrets.ForPreview
-			if out != "" {
-				purpose = secrets.ForApply
-			}
-			p, err := planning.Plan(cmd.Context(), c, cli.DirArg(args), &flags, purpose)
-			if err != nil {
-				return err
-			}
-			defer p.Session.Close()
-			if p.KeyLost {
-				secrets.WarnKeyLost(c, p.Session.Peer)
-			}
-			if out != "" {
-				if err := p.Save(out); err != nil {
-					return err
-				}
-			}
-			if err := p.Show(c, &flags); err != nil {
-				return err
-			}
-			if out != "" {
-				c.Notef("\nSaved. To carry out exactly this: novaplan apply %s", out)
-			}
-			switch {
-			case p.Plan.Blocked():
-				return cli.ExitCode(cli.ExitFailure)
-			case detailed && !p.Plan.Empty():
-				return cli.ExitCode(cli.ExitChanges)
-			}
-			return nil
+			return runPlan(c, cmd, cli.DirArg(args), &flags, out, detailed)
 		},
 	}
 	addPlanFlags(cmd, &flags)
 	cmd.Flags().BoolVar(&flags.Destroy, "destroy", false, "plan to terminate everything in the spec")
+	cmd.Flags().StringArrayVar(&flags.Lose, "lose", nil, "as if this `HOST` or zone were dead and fenced; again for more")
+	cmd.Flags().StringArrayVar(&flags.Drain, "drain", nil, "as if this `HOST` or zone were draining; again for more")
 	cmd.Flags().StringVar(&out, "out", "", "save the plan to `FILE`, for apply")
 	cmd.Flags().BoolVar(&detailed, "detailed-exitcode", false, "exit code 0: nothing to do, 1: error, 2: changes")
 	return cmd
+}
+
+func runPlan(c *cli.Context, cmd *cobra.Command, dir string, flags *planning.Options, out string, detailed bool) error {
+	if err := checkPlanFlags(cmd, flags); err != nil {
+		return err
+	}
+	isWhatIf := len(flags.Lose)+len(flags.Drain) > 0
+	if isWhatIf && (out != "" || flags.Destroy) {
+		return cli.UsageError(cmd, "-lose and -drain only ask what would follow, so they go with neither -out nor -destroy")
+	}
+	defer tuning.LimitGarbage(tuning.PlanGarbage)()
+	purpose := secrets.ForPreview
+	if out != "" {
+		purpose = secrets.ForApply
+	}
+	p, err := planning.Plan(cmd.Context(), c, dir, flags, purpose)
+	if err != nil {
+		return err
+	}
+	defer p.Session.Close()
+	if p.KeyLost {
+		secrets.WarnKeyLost(c, p.Session.Peer)
+	}
+	if out != "" {
+		if err := p.Save(out); err != nil {
+			return err
+		}
+	}
+	if err := p.Show(c, flags); err != nil {
+		return err
+	}
+	if out != "" {
+		c.Notef("\nSaved. To carry out exactly this: novaplan apply %s", out)
+	}
+	if isWhatIf {
+		c.Notef("\nThis only assumes that those hosts are lost or draining. Nothing was changed.")
+	}
+	switch {
+	case p.Plan.Blocked():
+		return cli.ExitCode(cli.ExitFailure)
+	case detailed && !p.Plan.Empty():
+		return cli.ExitCode(cli.ExitChanges)
+	}
+	return nil
 }

@@ -92,11 +92,11 @@ func addCommands(root *cobra.Command, c *cli.Context) {
 	}
 	add("spec", newInit(c), newAdopt(c), newValidate(c), newFmt(c), newGraph(c))
 	add("fleet", newPlan(c), newApply(c), newDestroy(c), newTakeover(c), newRollback(c), newApprove(c), newWatch(c),
-		newStart(c), newStop(c), newExport(c))
+		newStart(c), newStop(c), newRebalance(c), newRoll(c), newExport(c))
 	add("event", newReboot(c), newMigrate(c), newRebuild(c), newConfirm(c), newRevert(c), newUndelete(c),
 		newSnapshot(c), newBackup(c), newRestore(c), newTrash(c))
 	add("look", newStatus(c), newExplain(c), newConsole(c), newDoctor(c), newHistory(c), newDiff(c), newEvents(c),
-		newStacks(c), newWeb(c))
+		newCapacity(c), newStacks(c), newWeb(c))
 	add("server", newServer(c), operator.NewCommand(c), tls.NewCommand(c), token.NewCommand(c))
 	root.AddCommand(newVersion(c), newCompletion(c), newMan(root), newOpenAPI(c), newEvaluate(c))
 	addHelp(root)

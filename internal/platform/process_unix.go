@@ -3,9 +3,11 @@
 package platform
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"syscall"
 	"time"
 
@@ -56,4 +58,9 @@ func lowerLimit(resource int, to uint64) error {
 		return fmt.Errorf("setrlimit %d: %w", resource, err)
 	}
 	return nil
+}
+
+// Shell returns a command that has the system's shell run a line.
+func Shell(ctx context.Context, line string) *exec.Cmd {
+	return exec.CommandContext(ctx, "/bin/sh", "-c", line)
 }

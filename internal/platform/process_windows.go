@@ -1,9 +1,12 @@
 package platform
 
 import (
+	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"runtime"
+	"syscall"
 	"time"
 	"unsafe"
 
@@ -88,4 +91,11 @@ func endWithParent() error {
 		os.Exit(1)
 	}()
 	return nil
+}
+
+// Shell returns a command that has the system's shell run a line. cmd.exe doesn't read Go's quoting of arguments.
+func Shell(ctx context.Context, line string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "cmd.exe")
+	cmd.SysProcAttr = &syscall.SysProcAttr{CmdLine: `cmd.exe /d /s /c "` + line + `"`}
+	return cmd
 }

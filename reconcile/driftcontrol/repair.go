@@ -352,6 +352,7 @@ func (r *repairRound) approvePlan(
 			return nil, nil, state.State{}, err
 		}
 		st := r.env.Record.State()
+		opts.Decisions = true
 		now := r.computePlan(ctx, st, opts)
 		now.Freeze = nil // Freezing needs an observation of other hosts.
 		return now, r.env.Observer.Last(), st, nil

@@ -1,6 +1,7 @@
 package driftcontrol
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -19,16 +20,18 @@ type roundState struct {
 	unfinished     []drift.Report
 	next           time.Time // when postponed work becomes due
 	statusDirty    bool      // the status has to be published again
+	rebalanced     time.Time // when the last rebalancing round ended
 }
 
 // roundResult is sent to the main loop when a round ends.
 type roundResult struct {
-	repair *repairResult // nil unless it was a repair round
-	err    error
+	repair     *repairResult // nil unless it was a repair round
+	rebalanced bool
+	err        error
 }
 
 // startDueRound starts a round if one is due and none is running. An offer comes first, then housekeeping, then
-// repairs.
+// repairs, then a rebalance.
 func (c *driftController) startDueRound(ctx context.Context) {
 	now := time.Now()
 	if c.inRound || !c.isRoundDue(now) {
@@ -39,7 +42,7 @@ func (c *driftController) startDueRound(ctx context.Context) {
 		c.startOfferRound(ctx, offer)
 		return
 	}
-	if c.startHousekeeping(ctx, now) {
+	if c.startHousekeeping(ctx, now) || !c.needsRound && c.startRebalance(ctx, now) {
 		return
 	}
 	c.needsRound = false
@@ -93,6 +96,29 @@ func (c *driftController) startHousekeeping(ctx context.Context, now time.Time) 
 	return true
 }
 
+// nextRebalance returns when the spec's rebalance block is due, or the zero time if there is none.
+func (c *driftController) nextRebalance() time.Time {
+	rule := c.env.Record.State().Whole().Scheduler.Rebalance
+	if rule == nil {
+		return time.Time{}
+	}
+	return c.last.rebalanced.Add(max(time.Minute, cmp.Or(rule.Interval, spec.DefaultRebalanceInterval)))
+}
+
+// startRebalance starts a rebalancing round if one is due, and reports whether it did.
+func (c *driftController) startRebalance(ctx context.Context, now time.Time) bool {
+	if at := c.nextRebalance(); at.IsZero() || now.Before(at) {
+		return false
+	}
+	c.startRound(ctx, func() roundResult {
+		if err := c.env.Actions.Rebalance(ctx); err != nil && ctx.Err() == nil {
+			c.env.Log.Warn("can't rebalance", "error", err)
+		}
+		return roundResult{rebalanced: true}
+	})
+	return true
+}
+
 func (c *driftController) startRound(ctx context.Context, do func() roundResult) {
 	c.inRound = true
 	c.workers.Go(func() {
@@ -125,6 +151,7 @@ func (c *driftController) nextRoundAt(now time.Time) time.Time {
 		}
 	}
 	sooner(c.last.next)
+	sooner(c.nextRebalance())
 	if at.Before(c.notBefore) {
 		at = c.notBefore
 	}
@@ -142,13 +169,14 @@ func (c *driftController) hasObservedAll() bool {
 }
 
 // updateCutOff decides whether this controller is cut off, which it assumes when most of its claimed hosts don't
-// answer. Hosts that are fenced or gone don't count.
+// answer. Hosts that are fenced, gone or being serviced don't count.
 func (c *driftController) updateCutOff() {
 	st := c.env.Record.State()
 	total, silent := 0, 0
 	for address, h := range c.hosts {
 		recorded, ok := st.Hosts.Get(string(address))
-		if !ok || !recorded.Claimed || recorded.Gone || h.spec.Mode == spec.ModeFenced {
+		if !ok || !recorded.Claimed || recorded.Gone || h.spec.Mode == spec.ModeFenced ||
+			st.Roll.StageOf(h.spec).IsOutOfService() {
 			continue
 		}
 		total++
@@ -206,6 +234,9 @@ func (c *driftController) finishRound(done roundResult) {
 	c.inRound = false
 	c.last.statusDirty = true
 	now := time.Now()
+	if done.rebalanced {
+		c.last.rebalanced = now
+	}
 	result := done.repair
 	if result == nil {
 		c.needsRound = true // An offer or housekeeping may have left work for a repair round.

@@ -55,6 +55,9 @@ func Explain(
 }
 
 func movesOf(plan *planner.Plan) (moves []*state.Operation) {
+	for i := range plan.Foreseen {
+		moves = append(moves, &plan.Foreseen[i])
+	}
 	for i := range plan.Operations {
 		switch op := &plan.Operations[i]; {
 		case op.Instance == "", op.Kind == state.RebuildElsewhere:

@@ -1,7 +1,9 @@
 package wire
 
+import "time"
+
 // ExplainFormat is the format_version of an explanation.
-const ExplainFormat = "1.0"
+const ExplainFormat = "1.1"
 
 // Explanation says why an instance is where it is and where it could go.
 type Explanation struct {
@@ -18,7 +20,17 @@ type Explanation struct {
 	Placement *Placement `json:"placement,omitempty"`
 	Messages  []Message  `json:"messages,omitempty"` // errors and warnings about it
 	// Names maps the addresses of hosts to their display names.
-	Names map[string]string `json:"names"`
+	Names  map[string]string `json:"names"`
+	Placed *Placed           `json:"placed,omitempty"`
+}
+
+// Placed is how an instance came to its host.
+type Placed struct {
+	At      time.Time `json:"at"`
+	Request string    `json:"request,omitempty"`
+	// Placement is what the scheduler knew then, if that was recorded. It has hosts by their names, and ranks only the
+	// best few.
+	Placement *Placement `json:"placement,omitempty"`
 }
 
 // Check is one line of a doctor's report.

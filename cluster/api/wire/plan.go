@@ -2,7 +2,7 @@ package wire
 
 // PlanFormat is the format_version of a plan: major.minor. A reader refuses a major number that it
 // doesn't know and ignores fields that it doesn't know.
-const PlanFormat = "1.1"
+const PlanFormat = "1.2"
 
 // Plan lists the changes that an apply would make, with their reasons.
 type Plan struct {
@@ -24,6 +24,10 @@ type Plan struct {
 	Summary    Summary     `json:"summary"`
 
 	ExternalAnswers []ExternalAnswer `json:"external_answers,omitempty" doc:"what the external scheduler said"`
+
+	Survival *Survival `json:"survival,omitempty" doc:"the result of the spec's survive block"`
+	Balance  *Balance  `json:"balance,omitempty" doc:"of a rebalance"`
+	Waves    []Wave    `json:"waves,omitempty" doc:"of a new roll"`
 
 	Text string `json:"text,omitempty" doc:"the plan as novaplan plan prints it, if that was requested"`
 
@@ -204,7 +208,7 @@ func (p *Plan) Blocked() bool { return len(p.Errors) > 0 || len(p.Unplaced) > 0 
 func (p *Plan) LeftAsTheyAre() (addresses []string) {
 	for _, m := range p.Warnings {
 		switch m.Code {
-		case "other-disks", "stays-off", "frozen", "missing", "fenced":
+		case "other-disks", "stays-off", "frozen", "missing", "fenced", "rolling":
 			addresses = append(addresses, m.Address)
 		}
 	}

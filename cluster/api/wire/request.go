@@ -21,6 +21,14 @@ type Options struct {
 	EditsOnly    bool     `json:"edits_only,omitempty" doc:"exclude holds back only edits: those guests still leave a draining host"`
 	// Asks are one-off actions that a spec can't express. If there are any, nothing else is planned.
 	Asks []Ask `json:"asks,omitempty"`
+
+	MakeRoom bool `json:"make_room,omitempty" doc:"other guests may move aside for a drain, an evacuation or a create"`
+	// A plan with Lose or Drain can't be applied.
+	Lose  []string `json:"lose,omitempty" doc:"hosts or zones that are assumed to be dead and fenced"`
+	Drain []string `json:"drain,omitempty" doc:"hosts or zones that are assumed to be draining"`
+	// With Rebalance or Roll, nothing else is planned. They are for the spec in force.
+	Rebalance *RebalanceOptions `json:"rebalance,omitempty"`
+	Roll      *RollOptions      `json:"roll,omitempty"`
 }
 
 // Ask requests a one-off action on an instance, such as a reboot.

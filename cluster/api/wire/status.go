@@ -91,6 +91,8 @@ type Host struct {
 	OtherGuests []string `json:"other_guests,omitempty"`
 	// Disabled is set if the host was disabled through OpenStack's API. It then takes no instances, whatever its mode.
 	Disabled *ThroughAPI `json:"disabled,omitempty"`
+	// Roll is the stage of the host in a roll that is in progress.
+	Roll string `json:"roll,omitempty"`
 }
 
 // ThroughAPI says who has set something with an OpenStack client rather than in a folder.

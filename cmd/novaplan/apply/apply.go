@@ -49,6 +49,11 @@ func SavedPlan(ctx context.Context, c *cli.Context, path string, opts *Options, 
 	return (&applier{c: c, p: p, opts: opts, command: command}).run(ctx)
 }
 
+// Approved shows and carries out a plan that is part of something which the user has approved.
+func Approved(ctx context.Context, c *cli.Context, p *planning.Proposal, opts planning.Options, command string) error {
+	return (&applier{c: c, p: p, opts: &Options{Options: opts, AutoApprove: true}, command: command}).run(ctx)
+}
+
 // applier holds the state of one apply, from the plan to the outputs.
 type applier struct {
 	c       *cli.Context

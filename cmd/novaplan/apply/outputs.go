@@ -19,6 +19,9 @@ func (a *applier) showOutputs(ctx context.Context) error {
 	if plan := a.p.Plan; plan.Empty() && len(plan.Errors) > 0 && !a.opts.JSON {
 		return nil // Nothing was done, and outputs would only hide the errors.
 	}
+	if a.opts.Rebalance != nil || a.opts.Roll != nil {
+		return nil // The plan has said where guests go.
+	}
 	status, err := a.fetchStatus(ctx)
 	if err != nil {
 		return err

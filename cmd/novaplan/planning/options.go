@@ -28,6 +28,10 @@ type Options struct {
 	Format          string
 	JSON            bool
 	Asks            []wire.Ask
+	MakeRoom        bool
+	Lose, Drain     []string
+	Rebalance       *wire.RebalanceOptions
+	Roll            *wire.RollOptions
 }
 
 // NoteTargets makes the command one about the stack of its targets if all have a prefix, so that it is refused in
@@ -44,6 +48,7 @@ func (o *Options) NoteTargets(c *cli.Context) {
 func (o *Options) ToWire() wire.Options {
 	return wire.Options{
 		AllowPartial: o.AllowPartial, Target: o.Target, Exclude: o.Exclude, Destroy: o.Destroy, Asks: o.Asks,
+		MakeRoom: o.MakeRoom, Lose: o.Lose, Drain: o.Drain, Rebalance: o.Rebalance, Roll: o.Roll,
 	}
 }
 

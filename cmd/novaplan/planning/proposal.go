@@ -180,7 +180,7 @@ func (p *Proposal) Show(c *cli.Context, opts *Options) error {
 			Palette: c.Palette(c.Out), Wide: opts.Format == "wide", Concise: opts.Concise,
 			Parallel: p.ParallelMigrations(),
 			Chosen:   len(opts.Target)+len(opts.Exclude) > 0,
-			Asked:    len(opts.Asks) > 0,
+			Asked:    len(opts.Asks) > 0 || opts.Roll != nil,
 		})
 	}
 	if err != nil {

@@ -19,7 +19,7 @@ func Explain(w io.Writer, e *wire.Explanation, o Options) error {
 	t.writeHost()
 	t.writeChange()
 	t.writeMessages()
-	t.writePlacement()
+	t.writePlacements()
 	_, err := io.WriteString(w, t.b.String())
 	return err
 }
@@ -87,22 +87,47 @@ func (t *explainText) writeMessages() {
 	}
 }
 
-func (t *explainText) writePlacement() {
-	p := t.e.Placement
-	if p == nil {
-		return
+// writePlacements writes the decision that put the instance on its host. The present fleet is weighed if the plan
+// places the instance, if that decision isn't known, or in the wide format.
+func (t *explainText) writePlacements() {
+	stays := t.e.Host != "" && t.e.Unplaced == nil && (t.e.Change == nil || t.e.Change.To == "")
+	then := t.e.Placed
+	isKnown := then != nil && then.Placement != nil
+	if isKnown && (stays || t.o.Wide) {
+		t.line("\nIt arrived at %s. This is what the scheduler knew when it chose %s.",
+			then.At.Format(minuteFormat), then.Placement.Host)
+		t.writePlacement(then.Placement)
 	}
-	t.line("")
+	switch {
+	case t.e.Placement == nil, stays && isKnown && !t.o.Wide:
+		return
+	case stays && !isKnown:
+		t.line("\nThe record has no decision of the scheduler for it. This is how it would be placed now.")
+	case isKnown && t.o.Wide:
+		t.line("\nThis is how it would be placed now.")
+	default:
+		t.line("")
+	}
+	t.writePlacement(t.e.Placement)
+}
+
+func (t *explainText) writePlacement(p *wire.Placement) {
 	t.line("%s looked at:", Count(p.Candidates, "host"))
+	left := p.Candidates
 	for _, r := range p.Rejections {
+		left -= r.Hosts
 		t.line("  %-32s removed %d", r.Filter, r.Hosts)
 		t.writeReasons(&r)
 	}
-	t.line("  %-32s %d", "left to choose from", len(p.Ranked))
+	t.line("  %-32s %d", "left to choose from", left)
 	if n := p.Nearest; n != nil {
 		t.line("Nearest miss: %s, %s", t.name(n.Host), n.Message)
 	}
 	t.writeRanking(p)
+	if p.Host != "" && (len(p.Ranked) == 0 || p.Ranked[0].Host != p.Host) {
+		t.line("%s wasn't chosen by weight: the instance was placed together with others, or for the reason above.",
+			t.name(p.Host))
+	}
 }
 
 // maxReasons is how many hosts of one filter are listed unless wide.

@@ -35,6 +35,9 @@ func (t *planText) writeErrors() {
 		if len(rest) > 1 {
 			where = "fit on no host"
 		}
+		if slices.ContainsFunc(t.p.Warnings, func(m wire.Message) bool { return m.Code == "search-limit" }) {
+			where = "found no host when placed one by one"
+		}
 		t.line("%s %s %s", t.o.Palette.Bad("Error:"), Count(len(rest), "instance"), where)
 		t.writeUnplaced(rest)
 	}

@@ -28,6 +28,7 @@ func Plan(w io.Writer, p *wire.Plan, o Options) error {
 	t := &planText{p: p, o: o, fleet: newHostIndex(p.Hosts)}
 	t.writeWarnings()
 	t.writeErrors()
+	t.writeBalance()
 	t.writeChanges()
 	t.writeSummary()
 	_, err := io.WriteString(w, t.b.String())

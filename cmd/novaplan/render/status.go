@@ -124,6 +124,9 @@ func hostTable(s *wire.Status, o Options) string {
 		if h.Mode != "active" && h.Mode != "" {
 			state += ", " + h.Mode
 		}
+		if h.Roll != "" {
+			state += ", roll: " + h.Roll
+		}
 		if h.Disabled != nil {
 			state += ", disabled"
 		}

@@ -9,14 +9,22 @@ import (
 // writeSummary writes the last line. It always counts interrupted guests, and never claims that the fleet matches while
 // a host is unobserved.
 func (t *planText) writeSummary() {
-	s := t.p.Summary
-	if t.p.Empty() {
-		t.writeNoChanges()
-		return
-	}
 	if len(t.p.Changes) > 0 {
 		t.b.WriteByte('\n')
 	}
+	t.writeSurvival(t.p.Survival)
+	switch {
+	case len(t.p.Waves) > 0 && !t.p.Blocked():
+		t.writeWaves()
+	case t.p.Empty():
+		t.writeNoChanges()
+	default:
+		t.writeTotals()
+	}
+}
+
+func (t *planText) writeTotals() {
+	s := t.p.Summary
 	var does, zero []string
 	count := func(n int, did, none string) {
 		if n > 0 {
@@ -170,6 +178,8 @@ func (t *planText) writeNoChanges() {
 	switch {
 	case t.p.Blocked():
 		t.line("Nothing can be done until this is put right.")
+	case t.p.Balance != nil:
+		t.line("No changes: no worthwhile move was found.")
 	case s.Unseen > 0 && s.Hosts > s.Unseen:
 		others := "on the other host"
 		if s.Hosts-s.Unseen > 1 {

@@ -264,6 +264,15 @@ func (b *apiBackend) Takeover(ctx context.Context, desired *spec.Spec, gone []sp
 	})
 }
 
+// AdvanceRoll takes one step of a roll.
+func (b *apiBackend) AdvanceRoll(ctx context.Context, req planner.RollRequest) (result planner.RollResult, err error) {
+	err = b.callLeader(ctx, func(ctx context.Context, c *activeController) error {
+		result, err = c.AdvanceRoll(ctx, req)
+		return err
+	})
+	return result, err
+}
+
 // Console connects to a serial port.
 func (b *apiBackend) Console(ctx context.Context, address spec.Address, rw io.ReadWriter, force bool) error {
 	return b.callOnce(ctx, func(ctx context.Context, c *activeController) error {

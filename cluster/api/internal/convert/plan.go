@@ -24,6 +24,9 @@ func FromPlan(p *planner.Plan) *wire.Plan {
 		Summary:       wire.Summary(p.Summary),
 
 		ExternalAnswers: fromAnswers(p.Answers.Given),
+		Survival:        fromSurvival(p.Survival),
+		Balance:         fromBalance(p.Balance),
+		Waves:           fromWaves(p.Waves),
 	}
 }
 

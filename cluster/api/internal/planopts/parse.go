@@ -12,7 +12,10 @@ import (
 // Parse validates the addresses and asks in o and converts it for the planner.
 func Parse(o wire.Options) (planner.Options, error) {
 	opts := planner.Options{AllowPartial: o.AllowPartial, Destroy: o.Destroy, EditsOnly: o.EditsOnly}
-	var err error
+	err := parseMaintenance(o, &opts)
+	if err != nil {
+		return opts, err
+	}
 	if opts.Target, err = ParseAddresses(o.Target); err != nil {
 		return opts, err
 	}

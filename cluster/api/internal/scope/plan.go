@@ -26,6 +26,13 @@ func (s Scope) Options(st state.State, o planner.Options, part *spec.Spec) (plan
 	if part != nil {
 		s.Tenant = part.TenantName()
 	}
+	if (o.IsMaintenance() || o.IsWhatIf()) && (s.Confined || s.Tenant != "") {
+		return o, &wire.Error{Code: wire.CodeForbidden,
+			Message: "a rebalance, a roll and the loss of hosts are about the whole fleet, not about one stack"}
+	}
+	if o.IsMaintenance() && part != nil {
+		return o, &wire.Error{Code: wire.CodeInvalid, Message: "a rebalance or a roll is for the spec in force"}
+	}
 	if o = o.Within(s.Tenant); !s.Confined {
 		return o, nil
 	}
@@ -80,6 +87,10 @@ func (s Scope) Explanation(st state.State, e *wire.Explanation) {
 	r := s.newPlanRedactor(st)
 	e.Since, e.Messages = r.text(e.Since), r.messages(e.Messages)
 	r.placement(e.Placement)
+	if e.Placed != nil {
+		e.Placed.Request = "" // It may be another stack's.
+		r.placement(e.Placed.Placement)
+	}
 	if e.Change != nil {
 		r.change(e.Change)
 	}

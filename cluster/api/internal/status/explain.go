@@ -23,6 +23,11 @@ func Explain(found *planner.Explanation, st state.State, desired *spec.Spec) *wi
 		e.Names[string(desired.Hosts[i].Address)] = desired.Hosts[i].Name
 	}
 	e.HostName = e.Names[e.Host]
+	if in, ok := st.Instances.Get(string(found.Address)); ok {
+		if p, ok := st.Placements.Get(in.UUID); ok {
+			e.Since, e.Placed = string(p.Action)+": "+p.Reason.Message, convert.FromPlaced(p)
+		}
+	}
 	if found.Change != nil {
 		change := convert.FromChange(found.Change)
 		e.Change = &change

@@ -19,6 +19,7 @@ func (v *fleetView) describeHost(h *spec.Host) wire.Host {
 		out.Mode = string(mode)
 	}
 	out.Disabled = convert.FromOverride(v.st.Disabled(h.Address))
+	out.Roll = string(v.st.Roll.StageOf(h))
 	inventory := state.Inventory{}
 	used := state.Usage{}
 	recorded, ok := v.st.Hosts.Get(string(h.Address))

@@ -1,0 +1,25 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+)
+
+// Capacity counts how many more instances of each flavor fit with their disks in a pool; "" is the most used one.
+func (c *Client) Capacity(ctx context.Context, pool string) (*wire.Capacity, error) {
+	return get[wire.Capacity](ctx, c, "/v1/capacity", url.Values{"pool": {pool}})
+}
+
+// Roll returns the progress of the roll. Its version is 0 if there is none.
+func (c *Client) Roll(ctx context.Context) (*wire.Roll, error) {
+	return get[wire.Roll](ctx, c, "/v1/roll", url.Values{})
+}
+
+// AdvanceRoll takes one step of a roll.
+func (c *Client) AdvanceRoll(ctx context.Context, req wire.RollRequest) (*wire.Roll, error) {
+	out := new(wire.Roll)
+	return out, c.call(ctx, http.MethodPost, "/v1/roll", req, out)
+}

@@ -1,0 +1,82 @@
+package convert
+
+import (
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+func fromSurvival(s *planner.Survival) *wire.Survival {
+	if s == nil {
+		return nil
+	}
+	return &wire.Survival{
+		Loss: string(s.Loss), Checked: s.Checked, Failing: append([]string{}, s.Failing...), Bound: s.Bound,
+		Local: s.Local,
+	}
+}
+
+func fromBalance(b *planner.Balance) *wire.Balance {
+	if b == nil {
+		return nil
+	}
+	return &wire.Balance{
+		Strategy: string(b.Strategy), By: string(b.By), Before: b.Before, After: b.After,
+		Hosts: Each(b.Hosts, func(h *planner.HostBalance) wire.HostBalance {
+			return wire.HostBalance{Host: string(h.Host), Before: wire.Share(h.Before), After: wire.Share(h.After)}
+		}),
+	}
+}
+
+func fromWaves(waves []planner.Wave) (all []wire.Wave) {
+	text := func(a *spec.Address) string { return string(*a) }
+	for _, w := range waves {
+		all = append(all, wire.Wave{Hosts: Each(w.Hosts, text), Moves: w.Moves, Stops: Each(w.Stops, text), Stay: w.Stay})
+	}
+	return all
+}
+
+// FromCapacity converts a capacity to wire form.
+func FromCapacity(c *planner.Capacity) *wire.Capacity {
+	return &wire.Capacity{
+		FormatVersion: wire.CapacityFormat, Pool: c.Pool, Survival: *fromSurvival(&c.Survival),
+		Flavors:  Each(c.Flavors, func(f *planner.FlavorCapacity) wire.FlavorCapacity { return wire.FlavorCapacity(*f) }),
+		Warnings: Each(c.Warnings, FromMessage),
+	}
+}
+
+// FromRoll converts the progress of a roll to wire form.
+func FromRoll(result planner.RollResult) wire.Roll {
+	r := result.Roll
+	if r == nil {
+		r = &state.Roll{}
+	}
+	return wire.Roll{
+		Version: r.Version, By: r.By, Began: r.Began, NoReboot: r.NoReboot, NoRebalance: r.NoRebalance,
+		Named: Each(r.Named, func(a *spec.Address) string { return string(*a) }),
+		Hosts: Each(r.Hosts, func(h *state.RollHost) wire.RollHost {
+			return wire.RollHost{
+				Name: h.Host.Name, URI: h.Host.URI, Wave: h.Wave, Stage: string(h.Stage), Waits: result.Waits[h.Host.Name],
+			}
+		}),
+	}
+}
+
+// FromPlaced converts the record of how an instance came to its host.
+func FromPlaced(p *state.Placement) *wire.Placed {
+	out := &wire.Placed{At: p.At, Request: p.Request}
+	if d := p.Decision; d != nil {
+		out.Placement = &wire.Placement{
+			Host: d.Host, Candidates: d.Candidates,
+			Rejections: Each(d.Rejections, func(r *state.Rejection) wire.Rejection {
+				return wire.Rejection{Filter: r.Filter, Hosts: r.Hosts, Example: r.Example}
+			}),
+			Ranked: Each(d.Best, func(h *state.Weighed) wire.RankedHost {
+				return wire.RankedHost{Host: h.Host, Weight: h.Weight,
+					Parts: Each(h.Parts, func(p *state.WeightPart) wire.WeightPart { return wire.WeightPart(*p) })}
+			}),
+		}
+	}
+	return out
+}

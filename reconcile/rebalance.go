@@ -1,0 +1,100 @@
+package reconcile
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// loadWindow is the time over which the processor time of guests is measured.
+const loadWindow = 5 * time.Second
+
+// withLoads measures the guests if the options need that. The controller keeps the figures, so that an approval judges
+// the plan that the user saw.
+func (c *Controller) withLoads(ctx context.Context, opts planner.Options) (planner.Options, error) {
+	if opts.Rebalance == nil || opts.Rebalance.By != spec.ByLoad || opts.Loads != nil {
+		return opts, nil
+	}
+	defer c.hosts.hold()()
+	seen, err := c.Observe(ctx, nil)
+	if err != nil {
+		return opts, err
+	}
+	hosts := c.rec.State().Whole().Hosts
+	parts, failures := make([]map[string]planner.Load, len(hosts)), make([]error, len(hosts))
+	var measuring sync.WaitGroup
+	for i := range hosts {
+		if h := seen.Hosts[hosts[i].Address]; h != nil && h.Reachable {
+			measuring.Go(func() { parts[i], failures[i] = c.measureGuests(ctx, &hosts[i]) })
+		}
+	}
+	measuring.Wait()
+	if err := errors.Join(failures...); err != nil {
+		return opts, fmt.Errorf("measure the load: %w", err)
+	}
+	opts.Loads = map[string]planner.Load{}
+	for _, part := range parts {
+		maps.Copy(opts.Loads, part)
+	}
+	c.loads.Store(&opts.Loads)
+	return opts, nil
+}
+
+func (c *Controller) measureGuests(ctx context.Context, block *spec.Host) (map[string]planner.Load, error) {
+	host, err := c.hosts.connect(ctx, block)
+	if err != nil {
+		return nil, err
+	}
+	before, err := host.GuestUse(ctx)
+	if err != nil {
+		return nil, err
+	}
+	began := time.Now()
+	select {
+	case <-time.After(loadWindow):
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	after, err := host.GuestUse(ctx)
+	loads, window := map[string]planner.Load{}, time.Since(began)
+	for id, use := range after {
+		busy := max(0, use.CPUTime-before[id].CPUTime)
+		loads[id] = planner.Load{MemoryMiB: use.MemoryMiB, CPUs: busy.Seconds() / window.Seconds(), HasCPUs: true}
+	}
+	return loads, err
+}
+
+// rebalanceUnasked makes one round of the spec's rebalance block, provided that the fleet is whole and at rest.
+func (c *Controller) rebalanceUnasked(ctx context.Context) error {
+	st := c.rec.State()
+	rule := st.Whole().Scheduler.Rebalance
+	if rule == nil || rule.MaxMoves <= 0 || st.Roll != nil {
+		return nil
+	}
+	for _, op := range st.Operations.All() { // An earlier leader may have made the last round.
+		if !op.Phase.Final() && !op.Background() || op.Reason.Code == planner.ReasonRebalance &&
+			time.Since(op.Approved) < cmp.Or(rule.Interval, spec.DefaultRebalanceInterval) {
+			return nil
+		}
+	}
+	opts := planner.Options{Rebalance: rule, Unasked: true}
+	plan, _, err := c.Plan(ctx, nil, opts)
+	if err != nil || len(plan.Operations) == 0 || len(plan.Errors) > 0 || plan.Summary.Unseen > 0 {
+		return err
+	}
+	_, err = c.Approve(ctx, planner.Approval{
+		Options: opts, Base: plan.Base, Digest: plan.Digest, By: commit.ByController, Origin: "rebalance",
+		Request: "rebalance-" + uuid.NewString(),
+	})
+	return err
+}
