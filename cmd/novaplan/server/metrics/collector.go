@@ -17,7 +17,10 @@ import (
 )
 
 // collector reads the record and the cluster for each scrape.
-type collector struct{ Sources }
+type collector struct {
+	Sources
+	capacity capacityCache
+}
 
 // Sources are the parts of a server that each scrape reads.
 type Sources struct {
