@@ -18,6 +18,7 @@ declare namespace wire {
     address: string; name: string; uri: string; zone?: string; labels?: Labels;
     mode: string; state: string; error?: string; last_seen?: string; failed_driver?: string; other_guests?: string[];
     instances: number; vcpus: Use; memory_mib: Use; disk_mib: Use; pools?: Pool[]; disabled?: ThroughAPI;
+    roll?: string;
   }
   interface Instance {
     address: string; name: string; host?: string; host_name?: string; addresses?: string[];
@@ -85,12 +86,15 @@ declare namespace wire {
     host: string; weight: number; parts?: { weigher: string; normalized: number; multiplier: number }[];
   }
   interface Placement {
-    candidates: number; ranked?: RankedHost[]; nearest?: { host: string; message: string };
+    host?: string; candidates: number; ranked?: RankedHost[]; nearest?: { host: string; message: string };
     rejections?: { filter: string; hosts: number; example?: string; reasons?: { host: string; message: string }[] }[];
   }
   interface Unplaced { address: string; reason: Reason; placement?: Placement }
+  interface Survival { loss: string; checked: number; failing: string[]; bound: number; local: number }
+  interface FlavorCapacity { flavor: string; zone?: string; now: number; one_host_lost: number; worst_host?: string }
+  interface Capacity { pool: string; flavors: FlavorCapacity[]; survival: Survival; warnings: Message[] }
   interface Plan {
-    base: number; digest: string; text?: string; read_only?: string;
+    base: number; digest: string; text?: string; read_only?: string; survival?: Survival;
     changes: Change[]; unplaced: Unplaced[]; errors: Message[]; warnings: Message[];
     operations: unknown[]; cancel?: string[]; hosts: { address: string; name: string }[];
     summary: { interrupt: number; lost_disks: number; estimate_seconds?: number };
@@ -100,6 +104,7 @@ declare namespace wire {
   interface Applied { request: string; revision: number; operations: unknown[] }
   interface Explanation {
     since?: string; change?: Change; unplaced?: Unplaced; placement?: Placement; messages?: Message[];
+    placed?: { at: string; placement?: Placement };
   }
   interface WhatIf {
     certainty: string; plan?: Plan; patch?: string; command?: string; notes: string[];

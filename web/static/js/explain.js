@@ -4,7 +4,7 @@ import { h } from './dom.js';
 import { count, dotted, number } from './format.js';
 import { messageNotice, unplacedNotice } from './plan.js';
 import { hostName, isTenant } from './store.js';
-import { linkTo, plainTable } from './widgets.js';
+import { ago, linkTo, plainTable } from './widgets.js';
 
 const maxHosts = 5;
 
@@ -12,13 +12,19 @@ const maxHosts = 5;
 const shares = ({ parts = [] }) => dotted(...parts.map(({ weigher, normalized, multiplier }) =>
   normalized * multiplier && `${weigher} ${(normalized * multiplier).toFixed(2)}`));
 
-/** @param {wire.Placement} placement @param {string} [current] the address of the instance's host */
-function ranking({ candidates, ranked = [], rejections = [] }, current) {
-  const best = ranked.filter(({ host }, n) => n < maxHosts || host === current);
+/**
+ * @param {wire.Placement} placement
+ * @param {string} when begins the first sentence
+ * @param {string | undefined} marked the host that stands out
+ * @param {(host: string) => import('./dom.js').Child} label
+ */
+function ranking({ candidates, ranked = [], rejections = [] }, when, marked, label) {
+  const best = ranked.filter(({ host }, n) => n < maxHosts || host === marked);
+  const left = rejections.reduce((n, { hosts }) => n - hosts, candidates);
   return [
-    h('p.soft', `If it were placed now, ${number(ranked.length)} of ${count(candidates, 'host')} could take it.`),
+    h('p.soft', `${when}, ${number(left)} of ${count(candidates, 'host')} could take it.`),
     best.length > 0 && !isTenant() && plainTable(['Best hosts', 'Weight', 'Made of'], best.map((each) => [
-      each.host === current ? h('b', linkTo(each.host), ' (here)') : linkTo(each.host),
+      h(each.host === marked ? 'b' : 'span', label(each.host)),
       each.weight.toFixed(2),
       h('span.soft', shares(each)),
     ])),
@@ -29,12 +35,27 @@ function ranking({ candidates, ranked = [], rejections = [] }, current) {
   ];
 }
 
+/** A recorded decision has hosts by the names that they had then, so they are no links. @param {wire.Placement} then */
+const decision = (then) => h('div',
+  ranking(then, `When the scheduler chose ${then.host}`, then.host,
+    (name) => [name, name === then.host && ' (chosen)']),
+  !isTenant() && then.ranked?.[0]?.host !== then.host && h('p.soft',
+    `${then.host} wasn’t chosen by weight: the instance was placed together with others, or for the reason above.`));
+
+/** @param {wire.Placement} now @param {string} [current] the address of the instance's host */
+const weighing = (now, current) =>
+  ranking(now, 'If it were placed now', current, (host) => [linkTo(host), host === current && ' (here)']);
+
 /** @param {wire.Explanation} explained @param {string} [host] */
-export const explanation = ({ since, change, unplaced, messages, placement }, host) => [
-  since && h('p', `Put there by ${since}.`),
+export const explanation = ({ since, change, unplaced, messages, placement, placed }, host) => [
+  since && h('p', `Put there by ${since}.`, placed && [' It arrived ', ago(placed.at), '.']),
+  placed?.placement && decision(placed.placement),
   change && h('p', `The plan: ${change.action}`, change.to && ` to ${hostName(change.to)}`,
     ` (${change.reason.message}).`),
   unplaced && unplacedNotice(unplaced),
   messages?.map((message) => messageNotice('warn', message)),
-  placement && ranking(placement, host),
+  host && !placed?.placement && h('p.soft', 'The record has no decision of the scheduler for it.'),
+  placement && (placed?.placement && !unplaced && !change?.to
+    ? h('details', h('summary', 'How it would be placed now'), weighing(placement, host))
+    : weighing(placement, host)),
 ];

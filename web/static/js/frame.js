@@ -32,7 +32,7 @@ function navigation(current) {
   const { work, waiting } = store.summary;
   /** @type {Record<string, number>} */
   const counts = { Operations: work.reduce((n, w) => n + w.pending + w.running, 0), Plans: waiting.length };
-  return h('nav', { 'aria-label': 'Views' }, sections.map(({ name, href }) =>
+  return h('nav', { 'aria-label': 'Views' }, sections().map(({ name, href }) =>
     h('a', { href, 'aria-current': name === current && 'page' }, name,
       counts[name] > 0 && h('i', { class: name === 'Plans' && 'warn' }, number(counts[name])))));
 }

@@ -17,6 +17,15 @@ const modes = [
   { mode: 'active', label: 'Plan its return', outcome: 'takes instances again' },
 ];
 
+/** @type {Record<string, string>} */
+const rollStages = {
+  waiting: 'Its wave hasn’t begun.',
+  draining: 'Its running guests are to leave, and it takes no new ones.',
+  empty: 'It may be serviced and rebooted now, and takes no guests.',
+  back: 'It is serviced and healthy. Guests that were stopped for it are to be started.',
+  done: 'It has been serviced.',
+};
+
 /** @param {wire.Host} host */
 const capacity = (host) => h('section.capacity', { 'aria-label': 'Capacity' },
   [memory, vcpus, disk].map((resource) => {
@@ -37,8 +46,10 @@ function warnings(host) {
   const { title, text } = hostItem(host);
   const advice = host.failed_driver ? 'The host is on. novaplan doctor shows how to mend it.' :
     'If you have made sure that it is off, write mode = "fenced" in its block.';
+  const needsAdvice = host.state === 'unreachable' && (host.failed_driver || host.roll !== 'empty');
   return [
-    isFailing(host) && notice('bad', title, [text, host.error, host.state === 'unreachable' && advice]),
+    host.roll && notice('', `In a roll: ${host.roll}`, [rollStages[host.roll]]),
+    isFailing(host) && notice('bad', title, [text, host.error, needsAdvice && advice]),
     host.other_guests &&
       notice('warn', 'Guests that aren’t this fleet’s won’t be moved', [host.other_guests.join(', ')]),
     host.disabled && notice('warn', `Disabled through the API by ${host.disabled.by}`, [host.disabled.reason,

@@ -8,7 +8,7 @@ let going = false;
 /** @param {KeyboardEvent} event @param {import('./app.js').View} view */
 export function handleKey(event, view) {
   const target = /** @type {Element} */ (event.target);
-  const section = going && sections.find(({ name }) => name[0].toLowerCase() === event.key);
+  const section = going && sections().find(({ name }) => name[0].toLowerCase() === event.key);
   going = false;
   if (target.closest('.console-slot, dialog')) return; // a console takes all keys
   const command = event.ctrlKey || event.metaKey;

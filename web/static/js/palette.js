@@ -4,14 +4,15 @@ import { h, memo } from './dom.js';
 import { dotted, short } from './format.js';
 import { href } from './location.js';
 import { hostFields, instanceFields, search } from './search.js';
-import { redrawNow, store } from './store.js';
+import { isTenant, redrawNow, store } from './store.js';
 import { bind } from './widgets.js';
 
 /** @typedef {{name: string, href: string, hint?: string}} Target */
 
-/** @type {Target[]} */
-export const sections = [
+/** Lists the entries of the navigation. @returns {Target[]} */
+export const sections = () => [
   { name: 'Fleet', href: '#/' },
+  ...(isTenant() ? [] : [{ name: 'Capacity', href: '#/capacity' }]),
   { name: 'Operations', href: '#/operations' },
   { name: 'Plans', href: '#/plans' },
   { name: 'Spec', href: '#/spec' },
@@ -30,7 +31,7 @@ export function openPalette() {
 
 /** @param {string} words @param {typeof store.hosts} hosts @param {typeof store.instances} instances */
 function findTargets(words, hosts, instances) {
-  const views = [...sections, { name: 'Hosts', href: '#/hosts' }];
+  const views = [...sections(), { name: 'Hosts', href: '#/hosts' }];
   return [
     ...views.filter(({ name }) => name.toLowerCase().startsWith(words.toLowerCase())),
     ...search([...hosts.values()], words, hostFields).slice(0, most)
@@ -78,5 +79,5 @@ export function palette() {
     h('ul', { id: 'targets', role: 'listbox', 'aria-label': 'Matches' }, targets.map((target, n) => h('li',
       { id: `target-${n}`, role: 'option', 'aria-selected': String(n === selected), onclick: () => close(target) },
       target.name, h('small', target.hint)))),
-    h('p', targets.length ? 'g then f, o, p, s or h: views · / search · j k rows · c console' : 'Nothing matches.'));
+    h('p', targets.length ? 'g then a view’s initial · / search · j k rows · c console' : 'Nothing matches.'));
 }

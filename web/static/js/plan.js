@@ -59,6 +59,19 @@ export function messageNotice(tone, { summary, detail, source }) {
   return notice(tone, [tone === 'bad' ? 'Error: ' : 'Warning: ', summary, where], detail);
 }
 
+/** Gives the verdict on N+1. The reasons of a failure are among the messages. @param {wire.Survival} survival */
+export function survivalNotice({ loss, checked, failing, bound, local }) {
+  const limits = [
+    bound > 0 && `Not counted: ${count(bound, 'guest')} that would wait, being pinned or otherwise bound to a ${loss}.`,
+    local > 0 && `${count(local, 'guest')} with local disks would need a restore from a backup.`,
+  ];
+  if (failing.length) {
+    return notice('warn', `N+1 isn’t assured for ${number(failing.length)} of ${count(checked, loss)}`, limits);
+  }
+  return checked > 0 && notice('', 'N+1 holds',
+    [`The guests of any one lost ${loss} would find a place (${count(checked, loss)} checked).`, ...limits]);
+}
+
 /** @param {wire.Unplaced} unplaced @param {string} [chosen] the address of the host that the user asked for */
 export function unplacedNotice({ address, reason, placement }, chosen) {
   const nearest = placement?.nearest;
@@ -120,6 +133,7 @@ export function planPresenter() {
       dropped.length > 0 && section('No longer in the plan', dropped, 'soft'),
       plan.cancel && h('p.none', `Withdraws ${count(plan.cancel.length, 'operation')} approved earlier.`),
       isEmpty(plan) && !isBlocked(plan) && h('p.none', 'No changes.'),
+      plan.survival && survivalNotice(plan.survival),
       plan.text && h('details', h('summary', 'As novaplan plan prints it'), h('pre.code.printed', plan.text)));
   };
 }

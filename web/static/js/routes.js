@@ -9,12 +9,15 @@ import { instanceView } from './instance.js';
 import { here } from './location.js';
 import { operationsView } from './operations.js';
 import { pendingView, plansView } from './plans.js';
+import { capacityView } from './room.js';
 import { differenceView, rollbackView, specView } from './spec.js';
+import { isTenant } from './store.js';
 import { emptyPage } from './widgets.js';
 
 /** @returns {import('./app.js').View} */
 export function route() {
   const { kind, name, parameters } = here();
+  if (kind === 'capacity' && !isTenant()) return capacityView(parameters);
   switch (kind) {
     case 'hosts': return hostsView();
     case 'host': return hostView(name, parameters);

@@ -54,6 +54,7 @@ test('stacks', async (t) => {
       await sees(who === 'admin' ? '3 instances on 2 hosts' : '2 instances in shop');
       await user.follow('shop/web[0]');
       await sees(/Put there by/);
+      await sees(/When the scheduler chose kvm/);
       await user.press('Reboot');
       await user.press('Reboot shop/web[0]');
       await user.follow('Plan another count');
@@ -71,6 +72,9 @@ test('stacks', async (t) => {
         await user.visit(`#/${view}`);
         await sees(text);
       }
+      await user.visit('#/capacity');
+      await sees(who === 'admin' ? 'One host lost' : 'No such view');
+      assert.equal(await user.page.getByRole('link', { name: 'Capacity' }).count(), who === 'admin' ? 1 : 0);
       user.hadNoErrors();
     });
   }
