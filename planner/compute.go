@@ -41,7 +41,7 @@ func Compute(st state.State, obs *Observed, now time.Time, o Options) *Plan {
 		return finish.Plan(given, fleet.ListHosts(given), out)
 	}
 	if o.IsMaintenance() {
-		return planMaintenance(given)
+		return keepSurvival(given, planMaintenance(given))
 	}
 	p, _ := runAndSearch(given)
 	return p

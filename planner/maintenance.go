@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -75,6 +77,29 @@ func planMaintenance(given *input.Given) *Plan {
 	order.Jobs(given, d.hosts, d.picker, d.out)
 	relocate.WarnQEMUUsers(given, d.hosts, d.out)
 	return finishPlan(given, d.hosts, d.picker, d.future, d.out)
+}
+
+// keepSurvival shortens a rebalance until the fleet survives every loss that it does now, if the survive block blocks
+// or nobody would see its warning.
+func keepSurvival(given *input.Given, p *Plan) *Plan {
+	if p.Survival == nil || len(p.Survival.Failing) == 0 || len(p.Operations) == 0 ||
+		!given.Spec.Scheduler.Survive.Blocks() && !given.Options.Unasked {
+		return p
+	}
+	limited := func(moves int) *Plan {
+		with, rebalance := *given, *given.Options.Rebalance
+		with.Options.Rebalance, rebalance.MaxMoves = &rebalance, cmp.Or(moves, -1)
+		p := planMaintenance(&with)
+		p.Warnings = append(p.Warnings,
+			Message{Code: CodeSurvival, Summary: "further moves are left out, because they would break N+1"})
+		return p
+	}
+	failing := limited(0).Survival.Failing
+	for moves := len(p.Operations) / 2; len(p.Operations) > 0 &&
+		slices.ContainsFunc(p.Survival.Failing, func(name string) bool { return !slices.Contains(failing, name) }); {
+		p, moves = limited(moves), moves/2
+	}
+	return p
 }
 
 // finishPlan completes a draft whose jobs are in order.

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -66,6 +67,9 @@ func (s *rollStep) take(ctx context.Context, req *planner.RollRequest) (event st
 		if len(s.at(state.RollDraining))+len(s.at(state.RollEmpty)) > 0 {
 			return "", &state.Refusal{Code: state.WrongPhase, Message: "not every host of the wave is back"}
 		}
+		if s.each(s.at(state.RollBack), s.whoIsStopped); len(s.waits) > 0 {
+			return "", nil
+		}
 		return s.next(), nil
 	case planner.RollEnd:
 		if event = "roll aborted"; s.roll.IsFinished() {
@@ -106,6 +110,7 @@ func (s *rollStep) begin(ctx context.Context, req *planner.RollRequest) (string,
 
 func (s *rollStep) next() string {
 	advance(s.at(state.RollBack), state.RollDone)
+	s.skipLostHosts()
 	waiting := s.at(state.RollWaiting)
 	if len(waiting) == 0 {
 		return "all waves are done"
@@ -115,8 +120,38 @@ func (s *rollStep) next() string {
 	return fmt.Sprintf("wave %d: %s", n, advance(wave, state.RollDraining))
 }
 
+func (s *rollStep) skipLostHosts() {
+	for k := range s.roll.Hosts {
+		h := &s.roll.Hosts[k]
+		if slices.ContainsFunc(s.st.Whole().Hosts, func(block spec.Host) bool {
+			return (block.URI == h.Host.URI || block.Name == h.Host.Name) && block.Mode != spec.ModeFenced
+		}) {
+			continue
+		}
+		if h.Stage != state.RollDone {
+			h.Stage = state.RollSkipped
+		}
+	}
+}
+
+// whoIsStopped names a guest that the roll has yet to start on a host, or returns "".
+func (s *rollStep) whoIsStopped(_ *state.RollHost, block *spec.Host) string {
+	for _, a := range s.st.Residents(block.Address) {
+		in, _ := s.st.Instances.Get(string(a))
+		if want := s.st.Desired.Index.Instances[a]; in != nil && want != nil && in.Stopped &&
+			cmp.Or(want.State, spec.Running) == spec.Running && slices.Contains(s.roll.Stops, in.UUID) {
+			return fmt.Sprintf("has yet to start %s", a)
+		}
+	}
+	return ""
+}
+
 // resume sends the hosts back to draining that have not rebooted, or all if there is no reboot to go by.
 func (s *rollStep) resume(ctx context.Context) {
+	s.skipLostHosts()
+	if !slices.ContainsFunc(s.roll.Hosts, func(h state.RollHost) bool { return h.Stage.IsOutOfService() }) {
+		s.next()
+	}
 	hosts := s.at(state.RollEmpty)
 	s.checkReboots(ctx, hosts)
 	advance(slices.DeleteFunc(hosts, func(h *state.RollHost) bool {

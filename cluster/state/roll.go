@@ -44,6 +44,7 @@ const (
 	RollEmpty    RollStage = "empty" // the operator may service it
 	RollBack     RollStage = "back"  // it is serviced and healthy; its stopped guests are to be started
 	RollDone     RollStage = "done"
+	RollSkipped  RollStage = "skipped" // it was fenced, or left the spec, before it was done
 )
 
 // IsOutOfService reports whether a host at this stage is the roll's alone.
@@ -66,7 +67,7 @@ func (r *Roll) StageOf(h *spec.Host) RollStage {
 
 // IsFinished reports whether all waves are done.
 func (r *Roll) IsFinished() bool {
-	return !slices.ContainsFunc(r.Hosts, func(h RollHost) bool { return h.Stage != RollDone })
+	return !slices.ContainsFunc(r.Hosts, func(h RollHost) bool { return h.Stage != RollDone && h.Stage != RollSkipped })
 }
 
 // RollTakenOver is the refusal of a command that knows an older version of the roll.

@@ -3,7 +3,6 @@
 package platform
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -60,7 +59,10 @@ func lowerLimit(resource int, to uint64) error {
 	return nil
 }
 
-// Shell returns a command that has the system's shell run a line.
-func Shell(ctx context.Context, line string) *exec.Cmd {
-	return exec.CommandContext(ctx, "/bin/sh", "-c", line)
+// Shell returns a command that has the system's shell run a line. An outer shell keeps a file open, and so its lock,
+// until the line has ended, even if this process ends first. Daemons that the line starts don't inherit it.
+func Shell(line string, held *os.File) *exec.Cmd {
+	cmd := exec.Command("/bin/sh", "-c", `trap : HUP INT TERM; /bin/sh -c "$1" 3>&-; exit $?`, "sh", line)
+	cmd.ExtraFiles = []*os.File{held}
+	return cmd
 }

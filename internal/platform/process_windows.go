@@ -1,7 +1,6 @@
 package platform
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -94,8 +93,9 @@ func endWithParent() error {
 }
 
 // Shell returns a command that has the system's shell run a line. cmd.exe doesn't read Go's quoting of arguments.
-func Shell(ctx context.Context, line string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "cmd.exe")
+// Windows hands no lock to a child.
+func Shell(line string, _ *os.File) *exec.Cmd {
+	cmd := exec.Command("cmd.exe")
 	cmd.SysProcAttr = &syscall.SysProcAttr{CmdLine: `cmd.exe /d /s /c "` + line + `"`}
 	return cmd
 }

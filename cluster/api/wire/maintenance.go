@@ -80,6 +80,6 @@ type RollHost struct {
 	Name  string `json:"name"`
 	URI   string `json:"uri"`
 	Wave  int    `json:"wave"`
-	Stage string `json:"stage" enum:"waiting,draining,empty,back,done"`
+	Stage string `json:"stage" enum:"waiting,draining,empty,back,done,skipped"`
 	Waits string `json:"waits,omitempty" doc:"why this step has not brought it further"`
 }

@@ -2,11 +2,8 @@ package roll
 
 import (
 	"bufio"
-	"cmp"
-	"context"
 	"errors"
 	"io"
-	"net/url"
 	"os/exec"
 	"slices"
 	"sync"
@@ -18,18 +15,13 @@ import (
 
 // runCommand runs the operator's command for a host, and passes each line of its output to show. The host is named
 // only in the environment, never in the text of the command.
-func runCommand(ctx context.Context, command string, env []string, h wire.RollHost, show func(line string)) error {
-	address := ""
-	if uri, err := url.Parse(h.URI); err == nil {
-		address = uri.Hostname()
-	}
+func (d *driver) runCommand(h wire.RollHost, show func(line string)) error {
 	output, input := io.Pipe()
-	cmd := platform.Shell(ctx, command)
-	cmd.Env = append(slices.Clip(env), "HOST="+h.Name, "HOST_ADDRESS="+cmp.Or(address, "localhost"), "HOST_URI="+h.URI)
+	cmd := platform.Shell(d.opts.Command, d.locked)
+	cmd.Env = append(slices.Clip(d.c.Env), "HOST="+h.Name, "HOST_ADDRESS="+addressOf(h.URI), "HOST_URI="+h.URI)
 	cmd.Stdout, cmd.Stderr = input, input
-	cmd.Cancel = func() error { return platform.Terminate(cmd.Process) }
 	cmd.WaitDelay = 5 * time.Second // A process in the background, such as ssh's master, may keep the output open.
-	show("$ " + command)
+	show("$ " + d.opts.Command)
 	var reading sync.WaitGroup
 	reading.Go(func() {
 		for lines := bufio.NewReader(output); ; {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -37,6 +38,7 @@ type driver struct {
 	session *connect.Session
 	roll    *wire.Roll        // as of the last step
 	said    map[string]string // what each host was last said to wait for
+	locked  *os.File          // see lock
 }
 
 // Run begins, continues, shows or aborts a roll.
@@ -53,6 +55,12 @@ func Run(ctx context.Context, c *cli.Context, opts *Options) (err error) {
 		return err
 	}
 	defer d.session.Close()
+	if !opts.DryRun {
+		if d.locked, err = d.lock(ctx); err != nil {
+			return err
+		}
+		defer d.locked.Close()
+	}
 	if d.roll, err = d.session.Roll(ctx); err != nil {
 		return err
 	}
@@ -86,6 +94,13 @@ func (d *driver) begin(ctx context.Context) error {
 	case d.opts.DryRun:
 		return nil
 	}
+	var hosts []string
+	for _, wave := range p.Plan.Waves {
+		hosts = append(hosts, wave.Hosts...)
+	}
+	if err := d.checkCommand(ctx, hosts); err != nil {
+		return err
+	}
 	noReboot := d.opts.NoReboot
 	if d.session.Peer.Mode == string(state.Sim) && !noReboot {
 		d.c.Notef("Simulated hosts don't reboot, so no reboot is waited for.")
@@ -116,6 +131,9 @@ func (d *driver) takeOver(ctx context.Context) error {
 	if !slices.Equal(d.opts.Roll.Hosts, d.roll.Named) && len(d.opts.Roll.Hosts) > 0 {
 		return &wire.Error{Code: wire.CodeInvalid, Message: "that roll was begun for other hosts than these",
 			Detail: []string{"Without hosts, novaplan roll continues it. novaplan roll -abort ends it."}}
+	}
+	if err := d.checkCommand(ctx, names(d.roll.Hosts)); err != nil {
+		return err
 	}
 	d.c.Notef("\nIt keeps the waves that it began with, and the guests that it may stop.")
 	if err := d.confirm(ctx, "Continue it here?"); err != nil {
@@ -165,10 +183,14 @@ func (d *driver) drive(ctx context.Context) error {
 			return err
 		}
 	}
+	for _, h := range d.hostsAt(state.RollSkipped) {
+		d.c.Warnf("%s was skipped, because it is fenced or has left the spec", h.Name)
+	}
+	done := len(d.hostsAt(state.RollDone))
 	if err := d.step(ctx, planner.RollEnd, wire.RollRequest{}); err != nil {
 		return err
 	}
-	d.c.Notef("\nThe roll is done: %s serviced.", render.Count(len(all), "host"))
+	d.c.Notef("\nThe roll is done: %s serviced.", render.Count(done, "host"))
 	return nil
 }
 
@@ -176,32 +198,31 @@ func (d *driver) heading(text string) {
 	fmt.Fprintf(d.c.Out, "\n%s\n", d.c.Palette(d.c.Out).Bold(render.Printable(text)))
 }
 
-// finishWave begins with the hosts that an earlier command has left rebooting.
 func (d *driver) finishWave(ctx context.Context) error {
-	if err := d.awaitReturn(ctx, names(d.hostsAt(state.RollEmpty)), nil); err != nil {
-		return err
+	err := d.awaitEarlier(ctx)
+	if err == nil {
+		if err := d.applyUntil(ctx, state.RollDraining, planner.RollEmpty); err != nil {
+			return err
+		}
+		err = d.service(ctx, d.hostsAt(state.RollEmpty))
 	}
-	if err := d.drain(ctx); err != nil {
-		return err
+	switch {
+	case err == nil:
+		return d.applyUntil(ctx, state.RollBack, planner.RollNext)
+	case ctx.Err() == nil && len(d.hostsAt(state.RollBack)) > 0: // Their guests needn't wait for a host that failed.
+		return cmp.Or(err, d.applyRoll(ctx))
 	}
-	failure := d.service(ctx, d.hostsAt(state.RollEmpty))
-	if ctx.Err() == nil && len(d.hostsAt(state.RollBack)) > 0 { // Their guests needn't wait for a host that failed.
-		failure = cmp.Or(failure, d.applyRoll(ctx))
-	}
-	if failure != nil {
-		return failure
-	}
-	return d.step(ctx, planner.RollNext, wire.RollRequest{})
+	return err
 }
 
-// drain applies plans until the controller finds the draining hosts empty. One is enough, unless other operations were
+// applyUntil applies plans until a step has taken all hosts beyond a stage. One is enough, unless other operations were
 // under way.
-func (d *driver) drain(ctx context.Context) error {
-	for deadline := (time.Time{}); len(d.hostsAt(state.RollDraining)) > 0; {
+func (d *driver) applyUntil(ctx context.Context, stage state.RollStage, step planner.RollStep) error {
+	for deadline := (time.Time{}); len(d.hostsAt(stage)) > 0; {
 		if err := d.applyRoll(ctx); err != nil {
 			return err
 		}
-		if err := d.step(ctx, planner.RollEmpty, wire.RollRequest{}); err != nil {
+		if err := d.step(ctx, step, wire.RollRequest{}); err != nil {
 			return err
 		}
 		if deadline.IsZero() {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -36,19 +35,10 @@ func (d *driver) service(ctx context.Context, hosts []wire.RollHost) error {
 		d.c.Notef("With -simulate the command is not run.")
 		return d.awaitReturn(ctx, names(hosts), nil)
 	}
-	results := make([]error, len(hosts))
-	var running sync.WaitGroup
-	var printing sync.Mutex
-	for k, h := range hosts {
-		running.Go(func() {
-			results[k] = runCommand(ctx, d.opts.Command, d.c.Env, h, func(line string) {
-				printing.Lock()
-				defer printing.Unlock()
-				d.c.Notef("%s | %s", h.Name, line)
-			})
-		})
+	results, err := d.runCommands(ctx, hosts)
+	if err != nil {
+		return err
 	}
-	running.Wait()
 	var serviced []string
 	var failure error
 	cutOff := map[string]error{}
@@ -62,6 +52,34 @@ func (d *driver) service(ctx context.Context, hosts []wire.RollHost) error {
 	return errors.Join(failure, d.awaitReturn(ctx, serviced, cutOff))
 }
 
+// runCommands returns the result for each host. An interrupt ends only the wait: the terminal sends Ctrl-C to the
+// commands itself, and otherwise an upgrade is better left to finish.
+func (d *driver) runCommands(ctx context.Context, hosts []wire.RollHost) ([]error, error) {
+	results, lines, ended := make([]error, len(hosts)), make(chan string), make(chan struct{}, len(hosts))
+	for k, h := range hosts {
+		go func() {
+			results[k] = d.runCommand(h, func(line string) {
+				select {
+				case lines <- h.Name + " | " + line:
+				case <-ctx.Done():
+				}
+			})
+			ended <- struct{}{}
+		}()
+	}
+	for running := len(hosts); running > 0; {
+		select {
+		case line := <-lines:
+			d.c.Notef("%s", line)
+		case <-ended:
+			running--
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return results, nil
+}
+
 func (d *driver) awaitWord(ctx context.Context, hosts []wire.RollHost) error {
 	task := "Service and reboot"
 	if d.roll.NoReboot {
@@ -73,6 +91,25 @@ func (d *driver) awaitWord(ctx context.Context, hosts []wire.RollHost) error {
 		err = cli.ExitCode(cli.ExitFailure)
 	}
 	return err
+}
+
+// awaitEarlier waits for the hosts that an earlier command has left in service. One that turns out not to have rebooted
+// is drained and serviced again.
+func (d *driver) awaitEarlier(ctx context.Context) error {
+	for deadline := time.Now().Add(d.opts.Timeout); len(d.hostsAt(state.RollEmpty)) > 0; {
+		err := d.check(ctx, names(d.hostsAt(state.RollEmpty)), deadline)
+		switch {
+		case err != nil:
+		case slices.ContainsFunc(d.roll.Hosts, func(h wire.RollHost) bool { return h.Waits == planner.NotRebooted }):
+			err = d.step(ctx, planner.RollResume, wire.RollRequest{})
+		default:
+			err = d.pause(ctx, deadline)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // awaitReturn waits until the named hosts are back. cutOff has the errors of commands that a reboot may have ended.

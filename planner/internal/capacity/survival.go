@@ -56,23 +56,45 @@ func newTrial(
 	for k := range given.Spec.Instances {
 		want := &given.Spec.Instances[k]
 		if at := future.Places(want.Address); len(at) > 0 && byHost[at[0]] != nil {
-			if l, q := byHost[at[0]], t.requestOf(given, out, want); q != nil {
-				l.requests, l.from = append(l.requests, q), append(l.from, at[0])
-			}
+			l := byHost[at[0]]
+			l.requests = append(l.requests, t.requestOf(given, out, want))
 		}
+	}
+	for _, l := range t.losses {
+		t.dropBound(given, l)
 	}
 	t.result.Checked = len(t.losses)
 	return t
 }
 
-// requestOf returns the request of an instance as the plan leaves it, or nil if it can only wait for its host.
+// dropBound takes the guests out of a loss that can only wait for their host, with those that must be with them.
+func (t *trial) dropBound(given *input.Given, l *loss) {
+	for _, bundle := range t.future.Bundles(l.requests) {
+		isBound := slices.ContainsFunc(bundle, func(k int) bool {
+			q := l.requests[k]
+			have, recorded := given.State.Instances.Get(string(q.Instance))
+			return q.Host != "" || q.Zone != "" && t.result.Loss == spec.LoseZone ||
+				recorded && cmp.Or(have.Lacks(state.CanMove), have.Lacks(state.CanMoveCold)) != nil
+		})
+		for k := 0; isBound && k < len(bundle); k++ {
+			l.requests[bundle[k]] = nil
+			t.result.Bound++
+		}
+	}
+	l.requests = slices.DeleteFunc(l.requests, func(q *placement.Request) bool { return q == nil })
+	for _, q := range l.requests {
+		l.from = append(l.from, t.future.Places(q.Instance)[0])
+		have, recorded := given.State.Instances.Get(string(q.Instance))
+		isLocal := !q.Pool.Shared || recorded && have.HasLocalData()
+		if isLocal && q.Wanted.OnHostLoss != spec.LossRebuild || len(q.Volumes) > 0 {
+			t.result.Local++
+		}
+	}
+}
+
+// requestOf returns the request of an instance as the plan leaves it.
 func (t *trial) requestOf(given *input.Given, out *draft.Draft, want *spec.Instance) *placement.Request {
 	have, recorded := given.State.Instances.Get(string(want.Address))
-	if want.Host != "" || want.Zone != "" && t.result.Loss == spec.LoseZone ||
-		recorded && cmp.Or(have.Lacks(state.CanMove), have.Lacks(state.CanMoveCold)) != nil {
-		t.result.Bound++
-		return nil
-	}
 	var q *placement.Request
 	if inst := (&fleet.Instance{Have: have, Want: want}); recorded {
 		q = t.picker.MoveRequest(inst)
@@ -85,10 +107,6 @@ func (t *trial) requestOf(given *input.Given, out *draft.Draft, want *spec.Insta
 		if j.Op.Action == state.Resize {
 			q.Size = j.Op.Size
 		}
-	}
-	if (recorded && have.HasLocalData() || !recorded && !q.Pool.Shared) && want.OnHostLoss != spec.LossRebuild ||
-		len(q.Volumes) > 0 {
-		t.result.Local++
 	}
 	return q
 }
@@ -183,15 +201,13 @@ func isExempt(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) bool {
 		return slices.ContainsFunc(out.Jobs, func(j *draft.Job) bool { return !j.Approved && !j.Dropped && is(&j.Op) })
 	}
 	switch {
-	case given.Options.IsWhatIf(), given.Options.Rebalance != nil && given.Options.Rebalance.Strategy != spec.Pack,
+	case given.Options.IsWhatIf(), given.Options.Rebalance != nil, // A rebalance leaves out the moves that harm it.
 		has(func(op *state.Operation) bool { return op.Kind.FromDead() }):
 		return true
 	case has(func(op *state.Operation) bool {
-		return op.Action == state.Create || op.Action == state.Resize || op.Reason.Code == plan.ReasonHostDrain ||
-			op.Reason.Code == plan.ReasonRebalance
+		return op.Action == state.Create || op.Action == state.Resize || op.Reason.Code == plan.ReasonHostDrain
 	}):
 		return false
 	}
-	return given.IsTenant() || len(out.Jobs) > 0 || slices.ContainsFunc(hosts.All, (*fleet.Host).IsOutOfReach) ||
-		given.Options.Rebalance != nil
+	return given.IsTenant() || len(out.Jobs) > 0 || slices.ContainsFunc(hosts.All, (*fleet.Host).IsOutOfReach)
 }

@@ -92,6 +92,9 @@ func (r *roller) findObstacles(hosts []int) bool {
 func (r *roller) findHomeless(hosts []int) bool {
 	return r.markUnmovable(hosts, func(bundle []*guest) string {
 		why := r.whyStuck([]int{bundle[0].host}, bundle)
+		if why.Code != plan.CodeNotTogether {
+			return ""
+		}
 		return strings.Join(append([]string{strings.TrimPrefix(why.Summary, string(bundle[0].Address())+" ")},
 			why.Detail...), ". ")
 	})
@@ -110,36 +113,57 @@ func (r *roller) markUnmovable(hosts []int, reasonOf func(bundle []*guest) strin
 	return marked
 }
 
-// fewestWaves tries the hosts in several orders, and then with waves of equal size. If hosts are left that it can't
-// empty, it starts again without their homeless guests, or reports them and returns nil.
-func (r *roller) fewestWaves(hosts []int, most int) (best [][]int) {
-	for len(hosts) > 0 && best == nil {
-		var bestOrder []int
+// fewestWaves returns the best waves that it finds. If hosts are left that it can't empty, it tries with those first,
+// and then without their homeless guests. Failing that, it reports one and returns nil.
+func (r *roller) fewestWaves(hosts []int, most int) [][]int {
+	for len(hosts) > 0 {
 		orders := r.orders(hosts)
-		for _, order := range orders {
-			waves := r.fillWaves(order, most)
-			if len(r.waiting) == 0 && (best == nil || len(waves) < len(best)) {
-				best, bestOrder = waves, order
-			}
-			if r.undo(0); len(best) == (len(hosts)+most-1)/most {
-				break
-			}
+		waves, stuck := r.bestOf(orders, most)
+		for try := 0; waves == nil && try < maxReorders; try++ {
+			orders = [][]int{slices.Concat(stuck, slices.DeleteFunc(orders[0], func(i int) bool {
+				return slices.Contains(stuck, i)
+			}))}
+			waves, stuck = r.bestOf(orders, most)
 		}
-		if best != nil {
-			if size := (len(hosts) + len(best) - 1) / len(best); size < len(best[0]) {
-				if even := r.fillWaves(bestOrder, size); len(r.waiting) == 0 && len(even) <= len(best) {
-					best = even
-				}
-			}
-		} else if waves := r.fillWaves(orders[0], most); len(r.waiting) == 0 {
-			best = waves
-		} else if !r.findHomeless(r.waiting) {
-			r.refuseWave(r.waiting[:1], "Add room, stop some guests, or name only the other hosts.")
-			hosts = nil
+		if waves != nil {
+			return waves
 		}
-		r.undo(0)
+		if !r.findHomeless(stuck) {
+			r.fillWaves(orders[0], most)
+			r.refuseWave(stuck[:1], "Add room, stop some guests, or name only the other hosts.")
+			r.undo(0)
+			break
+		}
 	}
-	return best
+	return nil
+}
+
+// maxReorders is how often the hosts that were left are put first.
+const maxReorders = 2
+
+// bestOf returns the fewest waves of several orders, of equal size if that takes no more. If no order empties all
+// hosts, it returns those that the last one left.
+func (r *roller) bestOf(orders [][]int, most int) (best [][]int, stuck []int) {
+	defer r.undo(0)
+	var bestOrder []int
+	for _, order := range orders {
+		waves := r.fillWaves(order, most)
+		if len(r.waiting) == 0 && (best == nil || len(waves) < len(best)) {
+			best, bestOrder = waves, order
+		}
+		if r.undo(0); len(best) == (len(order)+most-1)/most {
+			break
+		}
+	}
+	if best == nil {
+		return nil, r.waiting
+	}
+	if size := (len(bestOrder) + len(best) - 1) / len(best); size < len(best[0]) {
+		if even := r.fillWaves(bestOrder, size); len(r.waiting) == 0 && len(even) <= len(best) {
+			best = even
+		}
+	}
+	return best, nil
 }
 
 // orders returns the hosts with the zones taking turns, and within these the largest first, the emptiest first, and

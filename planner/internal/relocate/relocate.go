@@ -72,6 +72,7 @@ func (r *relocator) moveAll() {
 	for at, leaving := range r.todo.drains {
 		guests[at] = len(leaving)
 	}
+	r.placeEverything()
 	r.evacuateWhole()
 	for r.evacuate() || r.moveMisplaced() || r.moveGroups() || r.drainWhole() || r.drainHosts() || r.swapMisplaced() ||
 		r.resizeStaying() || r.queueFollowers() || r.makeRoom() {

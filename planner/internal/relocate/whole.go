@@ -1,6 +1,7 @@
 package relocate
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -23,8 +24,51 @@ type failure struct {
 	advice       string // from Mover.MakeRoom
 }
 
-// placeWhole searches for hosts for all lost and draining instances at once, if possible with room left for the new
-// ones. Failing that, it places as many batches as it can, in order. It reports whether anything moves.
+// placeEverything searches for hosts for all lost and draining instances and those whose pin or zone has changed, if
+// possible with room left for the new ones.
+func (r *relocator) placeEverything() {
+	if !r.given.Searches {
+		return
+	}
+	batches := r.batches()
+	all := slices.DeleteFunc(slices.Clone(r.todo.moves), func(inst *fleet.Instance) bool {
+		_, mustLeave := r.picker.BreaksPinOrZone(inst)
+		return !mustLeave || inst.MoveAsk != nil || r.groupOf[inst] != nil || r.isStuck(inst) ||
+			r.picker.Index.Pick(r.picker.MoveRequest(inst)) < 0
+	})
+	misplaced := len(all)
+	for _, b := range batches {
+		all = append(all, b.instances...)
+	}
+	if len(all) == 0 {
+		return
+	}
+	creates := slices.DeleteFunc(slices.Clone(r.todo.creates), r.isHomeless)
+	var hosts []int
+	if len(creates) > 0 {
+		hosts = r.searchHosts(all, creates, nil)
+	}
+	var failed failure
+	if hosts == nil && misplaced > 0 {
+		hosts = r.searchHosts(all, nil, &failed)
+	}
+	for k := 0; failed.Code == plan.CodeSearchLimit && k < len(batches); k++ {
+		*r.failureOf(batches[k]) = failed
+	}
+	if hosts != nil {
+		r.leave(all, hosts)
+	}
+}
+
+// isHomeless reports whether no host takes a request, wherever those go that it wants to be with.
+func (r *relocator) isHomeless(q *placement.Request) bool {
+	alone := *q
+	alone.SameHost, alone.Tried = nil, nil
+	return r.picker.Index.Pick(&alone) < 0
+}
+
+// placeWhole searches for hosts for all lost and draining instances at once. Failing that, it places as many batches
+// as it can, in order. It reports whether anything moves.
 func (r *relocator) placeWhole() bool {
 	if !r.given.Searches || r.searchedAt == len(r.draft.Jobs) {
 		return false
@@ -36,10 +80,7 @@ func (r *relocator) placeWhole() bool {
 		all = append(all, b.instances...)
 	}
 	var hosts []int
-	if len(all) > 0 && len(r.todo.creates) > 0 {
-		hosts = r.searchHosts(all, r.todo.creates, nil)
-	}
-	if hosts == nil && len(batches) > 1 {
+	if len(batches) > 1 {
 		hosts = r.searchHosts(all, nil, nil)
 	}
 	if hosts == nil {
@@ -142,9 +183,7 @@ func (r *relocator) withoutHomeless(all []*fleet.Instance) []*fleet.Instance {
 	r.lift(all)
 	defer r.putBack(all)
 	return slices.DeleteFunc(slices.Clone(all), func(inst *fleet.Instance) bool {
-		q := r.picker.MoveRequest(inst)
-		q.SameHost = nil
-		return r.picker.Index.Pick(q) < 0
+		return r.isHomeless(r.picker.MoveRequest(inst))
 	})
 }
 
@@ -190,17 +229,18 @@ func (r *relocator) lift(all []*fleet.Instance) {
 	}
 }
 
-// leave plans the moves of lost and draining instances to their hosts, and takes them out of the backlog.
+// leave plans the moves of instances to their hosts, and takes them out of the backlog.
 func (r *relocator) leave(all []*fleet.Instance, hosts []int) {
 	r.lift(all)
 	for k, inst := range all {
 		if m := r.arrive(inst, r.picker.MoveRequest(inst), hosts[k]); inst.IsLostWithHost() {
 			r.planEvacuation(m)
 		} else {
-			r.planMove(m, drainReason(inst.Host))
+			r.planMove(m, cmp.Or(inst.MoveReason, drainReason(inst.Host)))
 		}
 	}
 	r.todo.lost = slices.DeleteFunc(r.todo.lost, r.hasLeft)
+	r.todo.moves = slices.DeleteFunc(r.todo.moves, r.hasLeft)
 	for at, leaving := range r.todo.drains {
 		r.todo.drains[at] = slices.DeleteFunc(slices.Clone(leaving), r.hasLeft)
 	}
