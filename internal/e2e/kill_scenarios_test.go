@@ -243,6 +243,8 @@ func lifeScenarios() []killScenario {
 			prepare: after(shelves)("apply"), then: unshelves},
 		{name: "unshelve", sequence: "unshelve create", sample: "start",
 			prepare: after(shelves, applies, turns("shelved", "running"))("apply")},
+		{name: "unshelve-off", sequence: "unshelve create", from: "define", user: switchesItOff,
+			prepare: after(shelves, applies, turns("shelved", "running"))("apply")},
 	}
 }
 

@@ -83,8 +83,8 @@ func (r *Runner) mayHoldWrites(ctx context.Context, at place, v hypervisor.Volum
 		return r.isCommitted("cut"), nil // Only then is the domain defined with the new disks.
 	case r.op.Action == state.Resize:
 		return slices.ContainsFunc(r.resizedInstance().Disks, isFile), nil
-	case r.op.Kind == state.Unshelve: // It is undone only before the start, or once its disks were compared.
-		return false, nil
+	case r.op.Kind == state.Unshelve:
+		return r.wasImageCopyWritten(ctx, at)
 	}
 	return r.op.Action == state.Create || r.op.Action == state.Migrate, nil
 }

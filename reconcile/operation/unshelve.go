@@ -80,26 +80,60 @@ func (r *Runner) useImagesAsDisks(ctx context.Context, s *state.Shelved) ([]stat
 	return disks, err
 }
 
-// copyImagesToDisks copies the images into the instance's pool under new names. It first deletes the files of earlier
-// attempts, including the config drive, whose name has the same token.
+// copyImagesToDisks copies the images into the instance's pool under new names. It keeps the complete copies of an
+// earlier run, which may have defined the domain on them. Otherwise it first deletes the files of earlier attempts,
+// including the config drive, whose name has the same token.
 func (r *Runner) copyImagesToDisks(ctx context.Context, s *state.Shelved) ([]state.Disk, error) {
+	if len(r.attempts()) > 0 && r.isCommitted(stepCopiedPrefix+r.lastAttempt()) {
+		disks := r.imageCopies(s)
+		if there, err := r.disksExist(ctx, r.inst.Host, disks); err != nil || there {
+			return disks, err
+		}
+	}
 	if err := errors.Join(deleteRecreatedConfigDrives(ctx, r), deleteImageCopies(ctx, r)); err != nil {
 		return nil, err
 	}
 	if err := r.beginAttempt(ctx); err != nil {
 		return nil, err
 	}
-	tokens := r.attempts()
-	var disks []state.Disk
-	for _, image := range s.Images {
-		d := image.Disk
-		d.Path = path.Join(r.inst.Pool.Path, r.imageCopyName(d.Role, tokens[len(tokens)-1]))
-		if err := r.copyImage(ctx, s, image, path.Base(d.Path)); err != nil {
+	disks := r.imageCopies(s)
+	for i, image := range s.Images {
+		at := place{r.inst.Host, r.pool(), path.Base(disks[i].Path)}
+		if err := r.copyImage(ctx, s, image, at.name); err != nil {
 			return nil, err
 		}
+		if err := r.takeFingerprint(ctx, at); err != nil {
+			return nil, err
+		}
+	}
+	if err := r.commitFingerprints(ctx); err != nil {
+		return nil, err
+	}
+	return disks, r.commitStep(ctx, stepCopiedPrefix+r.lastAttempt())
+}
+
+// imageCopies returns the disks of the latest attempt, in the order of the images.
+func (r *Runner) imageCopies(s *state.Shelved) (disks []state.Disk) {
+	for _, image := range s.Images {
+		d := image.Disk
+		d.Path = path.Join(r.inst.Pool.Path, r.imageCopyName(d.Role, r.lastAttempt()))
 		disks = append(disks, d)
 	}
-	return disks, nil
+	return disks
+}
+
+// wasImageCopyWritten reports whether the copy of an image has changed since it was complete.
+func (r *Runner) wasImageCopyWritten(ctx context.Context, at place) (bool, error) {
+	if r.isCommitted("define") && r.undoCause() != nil { // startUnshelved has compared its content.
+		return false, nil
+	}
+	for _, token := range r.attempts() {
+		if at.name == r.imageCopyName(string(disk.RoleOf(at.name)), token) && r.isCommitted(stepCopiedPrefix+token) {
+			unwritten, err := r.areUnwritten(ctx, token, at)
+			return !unwritten, err
+		}
+	}
+	return false, nil
 }
 
 func (r *Runner) imageCopyName(role, token string) string {
