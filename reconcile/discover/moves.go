@@ -16,6 +16,7 @@ func (f *Fleet) judgeMoves(ctx context.Context, to []*verdict.Destination) {
 				continue
 			}
 			judged := &verdict.Guest{Domain: g.Domain, Found: g.Found, Adopted: true, Plugged: g.Domain.MACs}
+			judged.Source = to[i].Host
 			judged.IsShared = func(file string) bool {
 				folder := f.FolderOf(file)
 				return folder != nil && len(folder.SharedWith(g.Host)) > 0

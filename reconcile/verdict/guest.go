@@ -19,6 +19,8 @@ type Guest struct {
 	Domain  hypervisor.Domain // only its UUID, name and NVRAM count
 	Found   hypervisor.Found
 	Adopted bool // or about to be
+	// Source is the host that it is on, or nil if that is dead.
+	Source hypervisor.Host
 	// IsShared reports whether other hosts see a file, so that a migration doesn't copy it.
 	IsShared func(file string) bool
 	Volumes  []string // the paths of its attached volumes
@@ -33,6 +35,7 @@ func Inspect(ctx context.Context, h hypervisor.Host, in *state.Instance) (g *Gue
 		g.Found, err = h.InspectDisks(ctx, in.UUID)
 		return g, err
 	}
+	g.Source = h
 	if g.Found, err = h.InspectDomain(ctx, in.UUID); err == nil {
 		g.Domain, err = h.GetDomain(ctx, in.UUID)
 	}

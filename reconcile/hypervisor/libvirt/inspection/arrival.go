@@ -49,7 +49,7 @@ func (h Host) CheckArrival(ctx context.Context, a hypervisor.Arrival) ([]hypervi
 
 // findDisks looks for the files of the disks that a guest doesn't bring along.
 func (h Host) findDisks(ctx context.Context, guest *definition, brought []string, lacks *hypervisor.Found) error {
-	const cure = "put it on shared storage, or copy it there"
+	const cure = "put it on shared storage, or copy it there with `cp -p` or `rsync -t`"
 	for _, disk := range guest.Disks {
 		if slices.Contains(brought, disk.Target) || slices.Contains(brought, disk.Path) || disk.Block {
 			continue
