@@ -23,6 +23,7 @@ type OtherDisk struct {
 	Recorded string // the recorded file that the domain lacks, or "" if Used is an additional disk
 	Format   string // of Recorded
 	Used     string // the file that the domain has instead, or "" if it has none
+	Overlaid bool   // a disk of the domain stands on a recorded one, so the name of Used proves nothing
 }
 
 // String returns the difference as a clause about the domain.
@@ -52,40 +53,47 @@ func (in *Instance) HasDisks(files []string) bool {
 // OtherDisks returns the differences for which an instance must be left alone; those of the running guest come first.
 //
 // A disk that was merely detached is none, and neither is a file of ours in the definition, which a late call leaves
-// there. The record follows the definition of an adopted guest, except for its volumes.
+// there, unless it stands on a recorded disk. The record follows the definition of an adopted guest, except for its
+// volumes.
 func (in *Instance) OtherDisks(use DisksInUse) []OtherDisk {
 	if mutant.RollBackSnapshot {
 		return nil
 	}
 	adopted := in.Found != nil
 	if len(use.Live) > 0 && !(adopted && slices.Equal(use.Live, use.Defined)) {
-		switch c := in.compareDisks(use.Live); {
+		switch c := in.compareDisks(use.Live, use.Backing); {
 		case c.lacksRoot && !adopted:
 			return c.pairs(append(c.foreign, c.own...))
-		case len(c.missing) > 0 && len(c.foreign) > 0:
+		case c.overlaid, len(c.missing) > 0 && len(c.foreign) > 0:
 			return c.pairs(c.foreign)
 		}
 	}
 	if len(use.Defined) == 0 {
 		return nil
 	}
-	c := in.compareDisks(use.Defined)
-	if adopted && c.hidesVolume(use.Backing) || !adopted && (len(c.foreign) > 0 || c.lacksRoot && len(c.own) == 0) {
+	c := in.compareDisks(use.Defined, use.Backing)
+	if adopted && c.hidesVolume(use.Backing) ||
+		!adopted && (c.overlaid || len(c.foreign) > 0 || c.lacksRoot && len(c.own) == 0) {
 		return c.pairs(c.foreign)
 	}
 	return nil
 }
 
-// ownFileName matches the names of disks and volumes as package disk builds them, and captures UUID and role.
+// ownFileName matches the names of disks and volumes as package disk builds them, and captures UUID, role and
+// attempt.
 var ownFileName = regexp.MustCompile(`^np-(.+?)-(root|ephemeral|swap|rescue|config|volume|data|disk)\d*` +
-	`(-\d+|-g\d+-[a-z2-7]{10})?\.(qcow2|img|raw)$`)
+	`(-\d{1,3}|-g\d+-[a-z2-7]{10})?\.(qcow2|img|raw)$`)
 
 // IsOwnFile reports whether novaplan made a file as a disk of the instance, or as a volume. It never gives two files
 // one name, so a file with the name of a recorded one is somebody else's copy.
 func (in *Instance) IsOwnFile(file string) bool {
 	name := path.Base(file)
 	parts := ownFileName.FindStringSubmatch(name)
-	return parts != nil && (parts[1] == in.UUID || parts[2] == DiskVolume) &&
+	if parts == nil {
+		return false
+	}
+	isVolume := parts[2] == DiskVolume && (parts[3] == "" || strings.HasPrefix(parts[3], "-g"))
+	return (parts[1] == in.UUID || isVolume) &&
 		!slices.ContainsFunc(in.Disks, func(d Disk) bool { return d.Path != file && path.Base(d.Path) == name })
 }
 
@@ -94,12 +102,14 @@ type diskComparison struct {
 	missing      []Disk   // in the order of their devices
 	foreign, own []string // the files that aren't recorded; see Instance.IsOwnFile
 	lacksRoot    bool
+	overlaid     bool // a missing disk is a backing file, which novaplan never makes of one
 }
 
-func (in *Instance) compareDisks(files []string) (c diskComparison) {
+func (in *Instance) compareDisks(files, backing []string) (c diskComparison) {
 	for _, d := range in.Disks {
 		if !d.CDROM && d.Role != "config" && !slices.Contains(files, d.Path) {
 			c.missing, c.lacksRoot = append(c.missing, d), c.lacksRoot || d.Role == "root"
+			c.overlaid = c.overlaid || slices.Contains(backing, d.Path)
 		}
 	}
 	slices.SortStableFunc(c.missing, func(a, b Disk) int { return cmp.Compare(a.Volume.Slot, b.Volume.Slot) })
@@ -107,7 +117,7 @@ func (in *Instance) compareDisks(files []string) (c diskComparison) {
 		switch {
 		case slices.ContainsFunc(in.Disks, func(d Disk) bool { return d.Path == file }):
 		case strings.EqualFold(path.Ext(file), ".iso"):
-		case in.IsOwnFile(file):
+		case in.IsOwnFile(file) && !c.overlaid:
 			c.own = append(c.own, file)
 		default:
 			c.foreign = append(c.foreign, file)
@@ -130,7 +140,7 @@ func (c diskComparison) pairs(files []string) (all []OtherDisk) {
 	files = slices.Clone(files)
 	var unnamed []int
 	for _, d := range c.missing {
-		other, stem := OtherDisk{Recorded: d.Path, Format: d.Format}, path.Base(d.Path)
+		other, stem := OtherDisk{Recorded: d.Path, Format: d.Format, Overlaid: c.overlaid}, path.Base(d.Path)
 		stem = strings.TrimSuffix(stem, path.Ext(stem)) + "."
 		at := slices.IndexFunc(files, func(f string) bool { return strings.HasPrefix(path.Base(f), stem) })
 		if at >= 0 {

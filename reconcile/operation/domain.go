@@ -30,7 +30,7 @@ func (r *Runner) findDomain(
 		return nil, err
 	}
 	if r.watchesDisks {
-		if err := r.checkDisksInUse(address, &d); err != nil {
+		if err := r.checkDisksInUse(ctx, address, &d); err != nil {
 			return nil, err
 		}
 	}

@@ -2,10 +2,9 @@ package operation
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"path"
 	"slices"
-	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
@@ -32,7 +31,7 @@ func (r *Runner) reliesOnRecordedDisks(seq Sequence) bool {
 
 // checkDisksInUse fails if a domain on the instance's recorded host has other disks than the record and this operation
 // give it.
-func (r *Runner) checkDisksInUse(address spec.Address, d *hypervisor.Domain) error {
+func (r *Runner) checkDisksInUse(ctx context.Context, address spec.Address, d *hypervisor.Domain) error {
 	in, ok := r.env.Record.State().Instances.Get(string(r.op.Instance))
 	if !ok || in.Host != address || d.Next == nil && in.HasDisks(d.Disks) {
 		return nil
@@ -44,20 +43,47 @@ func (r *Runner) checkDisksInUse(address spec.Address, d *hypervisor.Domain) err
 	if d.Next != nil {
 		use.Defined = d.Next.Disks
 	}
+	var err error
+	if use.Backing, err = r.readBackingIfReplaced(ctx, in, use); err != nil {
+		return err
+	}
 	others := in.OtherDisks(use)
 	if len(others) == 0 && in.Found != nil && r.watchesDisks && slices.Contains(takeDisksAsRecorded, r.op.Action) {
-		others = in.OtherDisks(state.DisksInUse{Live: d.Disks}) // The record follows it only between operations.
+		// The record follows it only between operations.
+		others = in.OtherDisks(state.DisksInUse{Live: d.Disks, Backing: use.Backing})
 	}
 	for _, o := range others {
-		isOurs := in.IsOwnFile(o.Used) || slices.ContainsFunc(r.inst.Disks, func(d state.Disk) bool {
+		isOurs := in.IsOwnFile(o.Used) && !o.Overlaid || slices.ContainsFunc(r.inst.Disks, func(d state.Disk) bool {
 			return d.Path == o.Used
 		})
-		if !isOurs && (o.Used != "" || len(others) == 1) {
+		if !isOurs && (o.Used != "" || o.Overlaid || len(others) == 1) {
 			return fmt.Errorf("%w: domain %s on %s %s; `novaplan plan` shows how to go on",
 				errOtherDisks, d.Name, r.hostName(address), o)
 		}
 	}
 	return nil
+}
+
+// readBackingIfReplaced returns the backing files of an instance's domain if that has a file which neither the record
+// nor this operation gives it.
+func (r *Runner) readBackingIfReplaced(
+	ctx context.Context, in *state.Instance, use state.DisksInUse,
+) ([]string, error) {
+	known := slices.Concat(in.Disks, r.inst.Disks)
+	if !slices.ContainsFunc(slices.Concat(use.Defined, use.Live), func(file string) bool {
+		return !slices.ContainsFunc(known, func(d state.Disk) bool { return d.Path == file })
+	}) {
+		return nil, nil
+	}
+	h, err := r.host(ctx, in.Host)
+	if err != nil {
+		return nil, err
+	}
+	files, err := h.BackingFiles(ctx, in.UUID)
+	if errors.Is(err, hypervisor.ErrNotFound) { // A migration has taken the domain away meanwhile.
+		err = nil
+	}
+	return files, err
 }
 
 // takeDisksAsRecorded are the actions that copy, grow or trash an adopted guest's own disks, and give it no others on
@@ -73,7 +99,7 @@ func (r *Runner) checkDefinable(ctx context.Context, inst *state.Instance) error
 	d, err := r.findDomain(ctx, in.Host, max(in.Generation, inst.Generation))
 	switch {
 	case d != nil:
-		return r.checkDisksInUse(in.Host, d)
+		return r.checkDisksInUse(ctx, in.Host, d)
 	case r.op.Kind.FromDead() && (err == nil || isSilent(err)), r.op.Action == state.RestoreDomain && err == nil:
 		return r.checkNoOverlay(ctx, in, inst)
 	}
@@ -104,71 +130,4 @@ func (r *Runner) checkNoFormerDisk(ctx context.Context) error {
 		}
 	}
 	return err
-}
-
-// checkNoOverlay fails if a file in its pool stands on a disk that inst keeps from the recorded instance. Without the
-// guest's domain, that is the only trace of an external snapshot.
-func (r *Runner) checkNoOverlay(ctx context.Context, recorded, inst *state.Instance) error {
-	listed := map[hypervisor.Pool][]hypervisor.Volume{}
-	for _, d := range inst.Disks {
-		if d.Borrowed || d.Role == string(hypervisor.DiskConfig) ||
-			!slices.ContainsFunc(recorded.Disks, func(had state.Disk) bool { return had.Path == d.Path }) {
-			continue
-		}
-		pool := hypervisorPool(inst.PoolOf(d))
-		if _, known := listed[pool]; !known {
-			h, err := r.storageHostFor(ctx, inst.Host, pool)
-			if err == nil {
-				listed[pool], err = h.ListVolumes(ctx, pool)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		volumes, err := r.withoutOutdatedOverlays(ctx, inst.Host, listed[pool], d.Path)
-		if err != nil {
-			return err
-		}
-		if top := topOverlay(volumes, d.Path); top != d.Path {
-			return fmt.Errorf("%w: %s stands on its disk %s, as after an external snapshot. If the guest last ran on "+
-				"it, merge it on %s with `qemu-img commit -b %[3]s %[2]s`. Then delete that overlay, and apply again",
-				errOtherDisks, top, d.Path, r.hostName(inst.Host))
-		}
-	}
-	return nil
-}
-
-// withoutOutdatedOverlays omits the overlays of a file that were last written before it. A merged snapshot leaves such
-// an overlay, and merging it again would write old blocks over new ones.
-func (r *Runner) withoutOutdatedOverlays(
-	ctx context.Context, host spec.Address, volumes []hypervisor.Volume, file string,
-) ([]hypervisor.Volume, error) {
-	paths := []string{file}
-	for _, v := range volumes {
-		if v.BackingPath != "" && path.Clean(v.BackingPath) == path.Clean(file) {
-			paths = append(paths, v.Path)
-		}
-	}
-	if len(paths) == 1 {
-		return volumes, nil
-	}
-	infos, err := r.statFiles(ctx, host, paths...)
-	return slices.DeleteFunc(slices.Clone(volumes), func(v hypervisor.Volume) bool {
-		// Taking a snapshot flushes the file just after its overlay was made, so a small lead proves nothing.
-		return slices.Contains(paths[1:], v.Path) && infos[v.Path].Modified+int64(time.Minute) < infos[file].Modified
-	}), err
-}
-
-// topOverlay returns the end of a chain of volumes that stand on a file, or the file itself if none does.
-func topOverlay(volumes []hypervisor.Volume, file string) string {
-	for range volumes { // Headers can form a loop.
-		at := slices.IndexFunc(volumes, func(v hypervisor.Volume) bool {
-			return v.BackingPath != "" && path.Clean(v.BackingPath) == path.Clean(file)
-		})
-		if at < 0 {
-			break
-		}
-		file = volumes[at].Path
-	}
-	return file
 }

@@ -37,7 +37,7 @@ func (l *Locator) FreezeOtherDisks(holds input.Holds, unfrozen func() *plan.Plan
 func (l *Locator) isExempt(in *state.Instance, others []state.OtherDisk) bool {
 	if l.given.State.Busy(in.Address) != nil {
 		return in.Phase != state.Frozen || !slices.ContainsFunc(others, func(o state.OtherDisk) bool {
-			return o.Used != "" && !in.IsOwnFile(o.Used)
+			return o.Overlaid || o.Used != "" && !in.IsOwnFile(o.Used)
 		})
 	}
 	block := l.given.RemovedBlock(in.Address)

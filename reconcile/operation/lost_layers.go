@@ -1,0 +1,120 @@
+package operation
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// checkNoOverlay fails if the guest may last have run on another layer of a disk that inst keeps from the recorded
+// instance. Without the guest's domain, the files in its pool are the only trace of an external snapshot or its merge.
+func (r *Runner) checkNoOverlay(ctx context.Context, recorded, inst *state.Instance) error {
+	listed := map[hypervisor.Pool][]hypervisor.Volume{}
+	for _, d := range inst.Disks {
+		if d.Borrowed || d.Role == string(hypervisor.DiskConfig) ||
+			!slices.ContainsFunc(recorded.Disks, func(had state.Disk) bool { return had.Path == d.Path }) {
+			continue
+		}
+		pool := hypervisorPool(inst.PoolOf(d))
+		if _, known := listed[pool]; !known {
+			h, err := r.storageHostFor(ctx, inst.Host, pool)
+			if err == nil {
+				listed[pool], err = h.ListVolumes(ctx, pool)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		err := r.checkLayersAbove(ctx, inst.Host, listed[pool], d.Path)
+		if err == nil && recorded.Found != nil { // The record follows the overlays of no other guest.
+			err = r.checkLayersBelow(ctx, inst.Host, listed[pool], d.Path)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkLayersAbove fails if a volume stands on a file, at any height, unless it was last written before the file. A
+// merged snapshot leaves such an overlay, and merging it again would write old blocks over new ones.
+func (r *Runner) checkLayersAbove(ctx context.Context, host spec.Address, all []hypervisor.Volume, file string) error {
+	layers := []string{file} // Each comes after the one that it stands on.
+	for i := 0; i < len(layers); i++ {
+		for _, v := range all {
+			if path.Clean(v.BackingPath) == path.Clean(layers[i]) && !slices.Contains(layers, v.Path) {
+				layers = append(layers, v.Path)
+			}
+		}
+	}
+	if len(layers) == 1 {
+		return nil
+	}
+	infos, err := r.statFiles(ctx, host, layers...)
+	if err != nil {
+		return err
+	}
+	top := file
+	for _, layer := range layers[1:] {
+		lead := infos[top].Modified - infos[layer].Modified
+		// Taking a snapshot flushes the file just after its overlay was made, so a small lead proves nothing.
+		if lead < 0 || lead <= int64(time.Minute) && slices.Contains(layersBelow(all, layer), path.Clean(top)) {
+			top = layer
+		}
+	}
+	if top == file {
+		return nil
+	}
+	return fmt.Errorf("%w: %s stands on its disk %s, as after an external snapshot. If the guest last ran on "+
+		"it, merge it on %s with `qemu-img commit -b %[3]s %[2]s`. Then delete that overlay, and apply again",
+		errOtherDisks, top, file, r.hostName(host))
+}
+
+// emptyOverlayBytes is the most that a qcow2 file without data takes.
+const emptyOverlayBytes = 4 * 64 << 10
+
+// checkLayersBelow fails if a backing file was written after the overlay on it, whose blocks would then hide newer
+// ones. An empty overlay hides nothing.
+func (r *Runner) checkLayersBelow(ctx context.Context, host spec.Address, all []hypervisor.Volume, file string) error {
+	layers := append([]string{file}, layersBelow(all, file)...)
+	for len(layers) > 1 && slices.ContainsFunc(all, func(v hypervisor.Volume) bool {
+		return v.Path == layers[0] && max(v.FileBytes, v.Allocated) <= emptyOverlayBytes
+	}) {
+		layers = layers[1:]
+	}
+	if len(layers) == 1 {
+		return nil
+	}
+	infos, err := r.statFiles(ctx, host, layers...)
+	if err != nil {
+		return err
+	}
+	for _, base := range layers[1:] {
+		if infos[base].Modified > infos[layers[0]].Modified {
+			return fmt.Errorf("%w: %s was written after its overlay %s, as when a snapshot is merged. If the guest "+
+				"last ran on the overlay, `touch` that on %s. Otherwise move the overlay aside, and make an empty "+
+				"one with `qemu-img create -f qcow2 -F FORMAT -b %[2]s %[3]s`. Then apply again",
+				errOtherDisks, base, layers[0], r.hostName(host))
+		}
+	}
+	return nil
+}
+
+// layersBelow returns the files on which a file stands, the nearest first, as far as the volumes tell.
+func layersBelow(all []hypervisor.Volume, file string) (below []string) {
+	for range all { // Headers can form a loop.
+		at := slices.IndexFunc(all, func(v hypervisor.Volume) bool { return path.Clean(v.Path) == path.Clean(file) })
+		if at < 0 || !path.IsAbs(all[at].BackingPath) {
+			break
+		}
+		file = path.Clean(all[at].BackingPath)
+		below = append(below, file)
+	}
+	return below
+}
