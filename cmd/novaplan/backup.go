@@ -91,7 +91,9 @@ func (b *backupCommand) status(ctx context.Context) (*wire.Status, error) {
 		return nil, err
 	}
 	defer session.Close()
-	b.level = session.Peer.Level
+	if b.level = session.Peer.Level; session.Local != nil {
+		b.level = session.Local.Record.State().Level
+	}
 	s, err := session.Status(ctx, wire.StatusRequest{})
 	if err != nil {
 		return nil, err

@@ -96,8 +96,9 @@ func (r *restoreCommand) run() (err error) {
 		return err
 	}
 	// An older record knows one place for each backup, and its server may not know From.
-	if r.level < state.LevelIdentity {
-		r.request.From, r.request.Host = "", ""
+	if r.request.From != "" && r.level < state.LevelIdentity {
+		return fmt.Errorf("-from needs level %d of the record, which is at level %d: upgrade all members, or choose "+
+			"with -backup among those that `novaplan backup -list` shows", state.LevelIdentity, r.level)
 	}
 	r.at.Address = spec.Address(render.LocalText(r.c.Tenant, r.request.Instance))
 	if !r.isRecorded(r.at.Status) && r.request.Snapshot == "" {

@@ -37,6 +37,9 @@ func Choose(ask wire.Ask, at Place) (wire.Backup, []string, error) {
 		}) {
 			c.Flaw = fmt.Sprintf("%s is on %s, which is fenced", b.ID, b.Host)
 		}
+		if c.Flaw == "" && q.Place != "" && q.Concerns(c.ID, c.Instance, c.UUID) {
+			c.Flaw = findGap(at.Status.Backups, b, q.Place)
+		}
 		all = append(all, c)
 	}
 	chosen, notes, err := q.Choose(all)
@@ -48,6 +51,20 @@ func Choose(ask wire.Ask, at Place) (wire.Backup, []string, error) {
 	}
 	i := slices.IndexFunc(at.Status.Backups, func(b wire.Backup) bool { return b.ID == chosen.ID })
 	return at.Status.Backups[i], notes, nil
+}
+
+// findGap returns the flaw of a backup that adds to one which a place lacks, or "".
+func findGap(all []wire.Backup, b wire.Backup, place string) string {
+	for range all { // Manifests can form a loop.
+		at := slices.IndexFunc(all, func(parent wire.Backup) bool { return parent.ID == b.Parent })
+		if at < 0 {
+			break
+		}
+		if b = all[at]; b.Where != place && !slices.Contains(b.Copies, place) {
+			return fmt.Sprintf("it adds to %s, which is not in %s", b.ID, place)
+		}
+	}
+	return ""
 }
 
 // Block returns the instance that the folder has at the address, or nil.

@@ -205,6 +205,9 @@ func (r *restorer) findBackup() bool {
 func (r *restorer) candidate(b *state.Backup) state.BackupCandidate {
 	chain, flaw := r.given.State.Chain(b)
 	for _, link := range chain {
+		if r.ask.From != "" && !slices.ContainsFunc(link.Places(), r.job.Store.Same) {
+			flaw = cmp.Or(flaw, fmt.Sprintf("it adds to %s, which is not in %s", link.ID, r.job.Store))
+		}
 		if at := link.StoreNear(r.job.Store); at.Folder == "" && r.isOff(at.Host, at.Pool) {
 			flaw = cmp.Or(flaw, fmt.Sprintf("%s is on %s, which is fenced", link.ID, r.given.HostName(at.Host)))
 		}
