@@ -138,7 +138,7 @@ func (p *pairing) choose(chosen []DiskChoice) error {
 
 // pair finds for each disk of the backup the one that it came from: the same volume or file, or else the one with the
 // same name. That of a data disk is only its position, and counts only if no disk has come or gone. Another instance's
-// remaining volumes and data disks are taken in their order, if it has as many.
+// remaining data disks are taken in their order, if it has as many. Volumes never are, since their names differ.
 func (b *Backup) pair(in *Instance, chosen []DiskChoice) ([]Replacement, error) {
 	p := pairing{free: in.BackedUpDisks()}
 	for _, d := range b.Disks {
@@ -166,7 +166,9 @@ func (b *Backup) pair(in *Instance, chosen []DiskChoice) ([]Replacement, error) 
 	}
 	p.match(func(from BackupDisk, to NamedDisk) bool { return from.Serial != "" && from.Serial == to.Volume.Serial })
 	if p.hasEquallyManyLeft() {
-		p.match(func(from BackupDisk, to NamedDisk) bool { return isFurther(from.Name) && isFurther(to.Name) })
+		p.match(func(from BackupDisk, to NamedDisk) bool {
+			return strings.HasPrefix(from.Name, DiskData) && to.Role == DiskData
+		})
 	}
 	return p.pairs, nil
 }

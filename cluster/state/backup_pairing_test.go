@@ -56,3 +56,18 @@ func TestKeysOfVolumesAreNotSplit(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func TestUnrelatedVolumeIsReplacedOnlyOnRequest(t *testing.T) {
+	in := withDataDisks("v")
+	in.Disks = append(in.Disks,
+		Disk{Role: DiskVolume, Path: "/p/l", Volume: Attached{Address: "volume.logs", UUID: "l"}})
+	for _, name := range []string{"volume.data", "data1"} {
+		b, choice := &Backup{UUID: "u", Disks: []BackupDisk{{Name: "root"}, {Name: name}}}, name+"=volume.logs"
+		if _, err := b.Replacements(in, ""); err == nil || !strings.Contains(err.Error(), "-disk "+choice) {
+			t.Errorf("%s: %v", name, err)
+		}
+		if all, err := b.Replacements(in, "root,"+choice); err != nil || len(all) != 2 {
+			t.Errorf("%s: %v, %v", choice, all, err)
+		}
+	}
+}
