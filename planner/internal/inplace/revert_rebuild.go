@@ -27,7 +27,7 @@ func (u *Updater) revertRebuild(inst *fleet.Instance, ask *plan.Ask) {
 		return
 	}
 	swaps := u.findSwaps(inst, entries)
-	if swaps == nil {
+	if swaps == nil || u.refuseProtectedDisks(inst, entries, swaps) {
 		return
 	}
 	j := u.draft.Act(inst, state.Revert, plan.ActRevertRebuild, draft.AskReason(ask))
@@ -48,6 +48,34 @@ func (u *Updater) revertRebuild(inst *fleet.Instance, ask *plan.Ask) {
 		state.PoolKey(first.Host, first.Pool) != state.PoolKey(inst.Have.Host, inst.Have.Pool) {
 		j.Op.Swaps = swaps
 	}
+}
+
+// refuseProtectedDisks refuses a revert that would move the current data of an instance or volume with prevent_destroy
+// to the trash.
+func (u *Updater) refuseProtectedDisks(inst *fleet.Instance, entries []*state.Trash, swaps []state.Swap) bool {
+	var protected []string
+	var others []*state.Trash
+	for i, s := range swaps {
+		if v := u.given.Index.Volumes[inst.Have.Disks[s.Disk].Volume.Address]; v != nil && v.Lifecycle.PreventDestroy {
+			protected = append(protected, string(v.Address))
+		} else {
+			others = append(others, entries[i])
+		}
+	}
+	if inst.Want.Lifecycle.PreventDestroy {
+		protected, others = append(protected, string(inst.Address())), nil
+	}
+	if len(protected) == 0 {
+		return false
+	}
+	u.draft.Fail(plan.Message{
+		Code: plan.CodePreventDestroy, Address: inst.Address(), Source: inst.Source(), Blocks: true,
+		Summary: fmt.Sprintf("%s can't be reverted: %s %s prevent_destroy",
+			inst.Address(), phrase.List(protected, 8), phrase.Plural(len(protected), "has", "have")),
+		Detail: append([]string{"A revert replaces disks. Apply lifecycle.prevent_destroy = false first."},
+			singleReverts(inst, others)...),
+	})
+	return true
 }
 
 func (u *Updater) describeSwaps(inst *fleet.Instance, entries []*state.Trash, swaps []state.Swap) []string {
