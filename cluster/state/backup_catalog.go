@@ -135,10 +135,11 @@ func (b *Backup) Address() spec.Address {
 	return spec.NewAddress("backup", b.ID).In(b.Instance.Tenant())
 }
 
-// BackupsOf returns the backups of the instance with a UUID, the newest first.
+// BackupsOf returns the backups of the instance with a UUID, the newest first. It omits those of other fleets, where an
+// adopted guest may have the same UUID.
 func (st State) BackupsOf(uuid string) (all []*Backup) {
 	for _, b := range st.Backups.All() {
-		if b.UUID == uuid {
+		if b.UUID == uuid && b.Origin == nil {
 			all = append(all, b)
 		}
 	}

@@ -129,10 +129,11 @@ func (s *backupScan) withOrigin(m *backup.Manifest, known *state.Backup) state.B
 	if m.Cluster == s.cluster || known != nil && !known.Pinned {
 		return b
 	}
-	// A takeover gives the fleet another cluster. An adopted guest keeps its UUID in any fleet.
+	// A takeover gives the fleet another cluster. An adopted guest keeps its UUID in any fleet, so only a name that
+	// somebody has chosen tells that the fleet is the same.
 	for _, in := range st.Instances.All() {
 		if in.UUID == b.UUID && in.Address.Tenant() == m.Backup.Instance.Tenant() &&
-			(in.Found == nil || m.Fleet == s.fleet) {
+			(in.Found == nil || m.Fleet == s.fleet && s.fleet != "default") {
 			b.Instance, b.Pinned, b.Origin = in.Address, b.Pinned && b.Origin == nil, nil
 			return b
 		}

@@ -207,7 +207,7 @@ func lastBackups(st state.State) map[string]time.Time {
 		}
 	}
 	for _, b := range st.Backups.All() {
-		if _, flaw := st.Chain(b); flaw == "" && b.At.After(last[b.UUID]) {
+		if _, flaw := st.Chain(b); flaw == "" && b.Origin == nil && b.At.After(last[b.UUID]) {
 			last[b.UUID] = b.At
 		}
 	}
