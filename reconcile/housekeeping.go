@@ -44,7 +44,7 @@ func (c *Controller) purgeDueTrash(ctx context.Context) error {
 	st := c.rec.State()
 	var due []*state.Trash
 	for _, trash := range st.Trash.All() {
-		if trash.Purged != nil || refused == nil && trash.Over(st.Time) {
+		if trash.Purged != nil || refused == nil && trash.Over(st.Time) && !st.AwaitsHost(trash) {
 			due = append(due, trash)
 		}
 	}

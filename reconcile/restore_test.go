@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
@@ -221,6 +222,9 @@ func TestRestoreWhenTheHostIsDead(t *testing.T) {
 		l.checkConvergedOnOldDisks()
 		if before.HasLocalData() {
 			l.checkAskRefused(revertLatest, "kvm1, which is out of reach")
+			time.Sleep(72 * time.Hour) // The retention counts from the end of the fence.
+			l.world.SetCondition("kvm1", sim.Up)
+			l.passDays(1)
 		}
 
 		l.world.SetCondition("kvm1", sim.Up)

@@ -3,6 +3,8 @@ package state
 import (
 	"slices"
 	"strconv"
+
+	"github.com/novaplan/novaplan/spec"
 )
 
 // NamedDisk is a disk of an instance with the name that it has in backups.
@@ -52,7 +54,7 @@ func (t *transition) trashRestoredOver(op *Operation, in *Instance, old []Disk) 
 		}
 		t.Trash = t.Trash.With(id, &Trash{
 			ID: id, Instance: in.Address, UUID: in.UUID, Host: in.Host, Pool: in.PoolOf(d), Disks: []Disk{d},
-			Operation: op.ID, At: t.Time, Expires: t.Time.Add(max(in.TrashRetention, d.Volume.TrashRetention)),
+			Operation: op.ID, At: t.Time, Expires: t.Time.Add(max(in.TrashRetention, t.volumeRetention(d))),
 			Parts: parts,
 		})
 	}
@@ -79,6 +81,30 @@ func (t *transition) trashRestoredElsewhere(op *Operation, built *Instance) {
 	t.trashRestoredOver(op, in, data)
 	if len(rest.Files()) > 0 {
 		t.trashLeftDisks(op, &rest)
+	}
+}
+
+// AwaitsHost reports whether an entry outlasts its retention, because a revert can't fetch it from its fenced host.
+// Only entries of LevelIdentity do.
+func (st State) AwaitsHost(trash *Trash) bool {
+	if trash.Parts == 0 || trash.Pool.Shared || trash.Purged != nil || st.Desired == nil {
+		return false
+	}
+	h := st.Desired.host(trash.Host)
+	in, exists := st.Instances.Get(string(trash.Instance))
+	return h != nil && h.Mode == spec.ModeFenced && exists && in.UUID == trash.UUID
+}
+
+// renewAwaitingTrash starts the retention anew for the entries whose host is no longer fenced.
+func (t *transition) renewAwaitingTrash(before State) {
+	for id, old := range before.Trash.All() {
+		if !before.AwaitsHost(old) {
+			continue
+		}
+		if trash, ok := t.Trash.Get(id); ok && !t.AwaitsHost(trash) && t.Desired.host(trash.Host) != nil {
+			in, _ := before.Instances.Get(string(old.Instance))
+			t.extendRetention(new(*trash), max(in.TrashRetention, t.volumeRetention(trash.Disks[0])))
+		}
 	}
 }
 

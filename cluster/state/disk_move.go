@@ -191,7 +191,7 @@ func (t *transition) trashMigrationSource(op *Operation, in *Instance) {
 		switch {
 		case !t.TrashesAtSource(op, in, d):
 		case d.IsVolume():
-			retention = max(retention, d.Volume.TrashRetention)
+			retention = max(retention, t.volumeRetention(d))
 		case in.Found != nil || op.Keep == 0:
 			retention = max(retention, in.TrashRetention)
 		}

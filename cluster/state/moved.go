@@ -33,6 +33,7 @@ func (st State) Propose(sp *spec.Spec) State {
 		t.followBlocks(sp)
 	}
 	t.syncWithSpec()
+	t.renewAwaitingTrash(st)
 	t.rememberDepartedHosts()
 	return t.indexedLike(&st)
 }

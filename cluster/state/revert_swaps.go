@@ -126,7 +126,7 @@ func (t *transition) prepareSwaps(op *Operation) *Refusal {
 	for _, s := range swaps {
 		in, _ := t.Instances.Get(string(op.Instance))
 		trash, _ := t.Trash.Get(s.Trash)
-		t.extendRetention(new(*trash), max(in.TrashRetention, trash.Disks[0].Volume.TrashRetention))
+		t.extendRetention(new(*trash), max(in.TrashRetention, t.volumeRetention(trash.Disks[0])))
 	}
 	return refused
 }

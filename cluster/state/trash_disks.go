@@ -59,7 +59,8 @@ func (t *transition) trashPartialExchange(op *Operation) {
 	}
 	built := *in
 	built.Disks = op.Build.Disks
-	t.trashByPool(op, &built, in.TrashRetention, func(d Disk) bool {
+	made := slices.DeleteFunc(slices.Clone(built.Disks), func(d Disk) bool { return !isNew(d) })
+	t.trashByPool(op, &built, t.retentionOf(&built, made...), func(d Disk) bool {
 		return isNew(d) && !t.HasInTrash(in.Host, in.PoolOf(d), d.Path)
 	})
 }

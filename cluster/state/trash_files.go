@@ -3,6 +3,7 @@ package state
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/spec"
@@ -91,7 +92,7 @@ func (t *transition) trashFile(c *TrashFile) *Refusal {
 	var owner string
 	var retention time.Duration
 	if in, ok := t.Instances.Get(string(op.Instance)); ok {
-		owner, retention = in.UUID, in.TrashRetention
+		owner, retention = in.UUID, t.retentionOf(in, c.Disk)
 	}
 	if op.Volume != nil {
 		retention = max(retention, op.Volume.TrashRetention)
@@ -110,4 +111,27 @@ func (t *transition) trashFile(c *TrashFile) *Refusal {
 		Message: fmt.Sprintf("%s on %s goes to the trash: %s", c.Disk.Path, host, c.Why),
 	})
 	return nil
+}
+
+// retentionOf returns how long the trash keeps files that were made for the instance. That of a volume has the volume's
+// UUID in its name, and stays at least as long as the volume would.
+func (t *transition) retentionOf(in *Instance, files ...Disk) time.Duration {
+	retention := in.TrashRetention
+	for _, d := range in.AttachedVolumes() {
+		if slices.ContainsFunc(files, func(f Disk) bool {
+			return f.Path == d.Path || strings.Contains(f.Path, "/np-"+d.Volume.UUID+"-")
+		}) {
+			retention = max(retention, t.volumeRetention(d))
+		}
+	}
+	return retention
+}
+
+// volumeRetention returns the retention of the volume that a disk is, or 0. The disk knows only the one that the volume
+// had when it was attached.
+func (t *transition) volumeRetention(d Disk) time.Duration {
+	if v, ok := t.Volumes.Get(string(d.Volume.Address)); ok && v.UUID == d.Volume.UUID && t.Level >= LevelIdentity {
+		return v.TrashRetention
+	}
+	return d.Volume.TrashRetention
 }
