@@ -74,6 +74,7 @@ func TestUnusableAppliancesAreRefused(t *testing.T) {
 		`"/a.vmdk", and no file outside`:             {`href="/a.vmdk"`, ""},
 		`"%2e%2e/a.vmdk", and no file outside`:       {`href="%2e%2e/a.vmdk"`, ""},
 		"within the OVF's folder":                    {plainHref, "mv a.vmdk ..; ln -s ../a.vmdk"},
+		"is cut off: it has":                         {`href="disk.raw" size="99999999999"`, ""},
 		"is no regular file":                         {plainHref, "rm a.vmdk; mkfifo a.vmdk"},
 		`backing file`: {`href="a.qcow2"`,
 			"qemu-img create -f qcow2 -F raw -b disk.raw a.qcow2"},
@@ -180,5 +181,14 @@ func TestUploadedOVAHasOneDisk(t *testing.T) {
 	}
 	if _, err := Inspect(bytes.NewReader(two), int64(len(two)), "ova"); !errors.Is(err, ErrFormat) {
 		t.Errorf("with further disks: %v", err)
+	}
+}
+
+func TestSnapshotBesideADiskOfAnOVFIsFound(t *testing.T) {
+	w := newWorkshop(t)
+	w.export(plainHref)
+	w.sh("touch a-000001.vmdk; qemu-img create -f qcow2 -F vmdk -b b.vmdk top.qcow2")
+	if got := LocalOrigin(w.image("a.ovf")).Newer; !slices.Equal(got, []string{"a-000001.vmdk", "top.qcow2"}) {
+		t.Errorf("newer are %q", got)
 	}
 }

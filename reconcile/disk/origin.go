@@ -32,7 +32,7 @@ func originOf(image spec.Image, path string) (o Origin) {
 		case image.IsAppliance():
 			if a, err := openAppliance(sourceLayer(f, r.Size(), image)); err == nil {
 				_, _ = a.inspect() // for the capacities
-				o.Appliance = a.Appliance
+				o.Appliance, o.Newer = a.Appliance, a.findNewer(filepath.Dir(path))
 				a.close()
 			}
 		case image.Format != spec.FormatISO && path == image.Location:
@@ -40,6 +40,19 @@ func originOf(image spec.Image, path string) (o Origin) {
 		}
 	})
 	return o
+}
+
+// findNewer returns the snapshots and overlays beside the disks of an OVF in dir.
+func (a *appliance) findNewer(dir string) (newer []string) {
+	for _, d := range a.Disks {
+		if a.folder == nil || d.Name == "" {
+			continue
+		}
+		for _, name := range findNewer(filepath.Join(dir, d.Name), a.content(d)) {
+			newer = append(newer, filepath.Join(filepath.Dir(d.Name), name))
+		}
+	}
+	return newer
 }
 
 // withFile calls read with a regular file, if that can be opened.

@@ -101,6 +101,9 @@ func readDisk(n *node, files map[string]*node) (Disk, error) {
 	d.Name, d.chunkSize, d.size = f.attr("href"), number(f.attr("chunkSize"), 0), number(f.attr("size"), 0)
 	d.Format, d.Compression = spec.FormatOfName(d.Name)
 	d.Format = cmp.Or(d.Format, formatOf(n))
+	if n.attr("volume-format") == "COW" { // oVirt may state the size of the volume that it has exported.
+		d.size = 0
+	}
 	if strings.EqualFold(f.attr("compression"), "gzip") {
 		d.Compression = "gz"
 	}

@@ -89,6 +89,9 @@ func (d *Disk) locate(find Files) error {
 		whole, err := find(d.Name)
 		if d.Parts = []Member{whole}; errors.Is(err, fs.ErrNotExist) {
 			err = d.locateChunks(find)
+		} else if err == nil && whole.Size < d.size {
+			return fmt.Errorf("%.80q is cut off: it has %d bytes, and the OVF says %d; copy or download it again, "+
+				"or correct ovf:size if the file was changed on purpose", d.Name, whole.Size, d.size)
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
 			return err
