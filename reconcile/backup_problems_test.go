@@ -22,6 +22,7 @@ func TestFailingBackupsAreForeseen(t *testing.T) {
 			l.spec.Hosts[0].Capabilities = map[string]string{"libvirt_version": "7000000"}
 			l.apply()
 		},
+		"it is frozen":                     func(l *lab) { l.snapshotByHand(l.only()) },
 		"pool /srv/vms on host.kvm1 has 0": func(l *lab) { l.world.SetPoolFull("kvm1", "", true) },
 	} {
 		withRules(t, spec.Backup{Keep: 1, Folder: "daily"}, func(l *lab) {

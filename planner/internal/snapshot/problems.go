@@ -40,11 +40,28 @@ func Problems(st state.State, s *spec.Spec, seen *observed.Fleet) (all []Problem
 		}
 		if o := have.Lacks(state.CanSnapshot); o != nil {
 			all = append(all, Problem{in.Address, have.Host, fmt.Sprintf("it %s", o)})
+		} else if others := findOtherDisks(st, have, seen); len(others) > 0 {
+			all = append(all, Problem{in.Address, have.Host,
+				fmt.Sprintf("it is frozen, because its domain %s: `novaplan plan` shows how to go on", others[0])})
 		} else if why := findHostProblem(s, in.Backup, have, seen); why != "" {
 			all = append(all, Problem{in.Address, have.Host, why})
 		}
 	}
 	return all
+}
+
+// findOtherDisks returns the differences that freeze an instance, unless an operation may be causing them.
+func findOtherDisks(st state.State, have *state.Instance, seen *observed.Fleet) []state.OtherDisk {
+	h := seen.Hosts[have.Host]
+	if h == nil || !h.Reachable || st.Busy(have.Address) != nil && have.Phase != state.Frozen {
+		return nil
+	}
+	for i := range h.Domains {
+		if d := &h.Domains[i]; d.UUID == have.UUID && d.Generation >= have.Generation {
+			return d.OtherDisks(have)
+		}
+	}
+	return nil
 }
 
 // CopyOf returns the disks that a backup block has QEMU copy, and the pool that it writes them to.
