@@ -148,3 +148,27 @@ func TestSharedVolumeBecomesLocalOnNoCordonedHost(t *testing.T) {
 		}
 	})
 }
+
+// The create names the volume's file, so the guest would work on one that is in the trash.
+func TestVolumeStaysUntilAPendingCreateHasIt(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.spec.Pools = append(l.spec.Pools,
+			spec.Pool{Address: "pool.nfs", Name: "nfs", Type: spec.PoolDir, Path: "/srv/nfs", Shared: true})
+		l.spec.Volumes = []spec.Volume{{Address: "volume.data", Name: "data", Size: 1024, Pool: "pool.nfs"}}
+		l.apply()
+		l.wantInstances(1)
+		l.spec.Instances[0].Attach = []spec.Attach{{Volume: "volume.data"}}
+		l.approveThen(func() {
+			l.spec.Volumes[0].Pool = "pool.vms"
+			for _, op := range l.plan().Operations {
+				if op.Action == state.MoveDisks {
+					t.Errorf("the plan moves %s", op.Subject())
+				}
+			}
+		})
+		time.Sleep(time.Hour)
+		l.apply()
+		l.checkConverged()
+		l.checkVolumes()
+	})
+}

@@ -121,3 +121,32 @@ func TestRestoreAfterADataDiskWasRemoved(t *testing.T) {
 		t.Errorf("the remaining disk replaces %+v, %v", got, err)
 	}
 }
+
+func TestNoGuestGetsTheFileThatAVolumeLeaves(t *testing.T) {
+	m := machineWithSpec(t, fleet(1, 2))
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelIdentity}})
+	approve := func(ops ...Operation) {
+		c := m.approval(nil, ops...)
+		c.Approve.Request = ops[0].ID
+		m.must(c)
+	}
+	v := Volume{Address: "volume.data", UUID: "ee0b6198-f527-5b41-bd29-8e0634112d26", Incarnation: 1,
+		Pool: Pool{Path: hostOf(m.st, h0).Inventory.Pools[0].Path}, Path: "/p/old", Bytes: 1 << 30}
+	approve(Operation{ID: "2-1", Action: CreateVolume, To: h0, Volume: &v}, createOp("2-2", web0, h0))
+	m.run("2-1")
+	m.run("2-2")
+
+	create := createOp("3-1", web1, h0)
+	create.Build.Disks = []Disk{v.DiskFor(nil)}
+	approve(create, Operation{ID: "3-2", Action: Attach, Instance: web0, From: h0, Volume: &v},
+		Operation{ID: "3-3", Action: MoveDisks, From: h0, To: h0, Pool: v.Pool, Volume: &v})
+	m.must(start("3-3"))
+	m.mustRefuse(NotReady, start("3-1"))
+	m.mustRefuse(NotReady, start("3-2"))
+
+	moved := v.DiskFor(nil)
+	moved.Path = "/p/new"
+	m.must(Command{Finish: &Finish{Operation: "3-3", Epoch: 1, Build: &Instance{Disks: []Disk{moved}}}})
+	m.mustRefuse(WrongPhase, start("3-1"))
+	m.must(start("3-2")) // An attach reads the file's name from the record.
+}

@@ -85,7 +85,7 @@ func (t *transition) checkVolume(op *Operation) *Refusal {
 		}
 	case Attach:
 		in, _ := t.Instances.Get(string(op.Instance))
-		return checkAttach(v, op.Instance, in.Host)
+		return t.checkAttach(v, op.Instance, in.Host)
 	case Detach:
 		if v.Instance != op.Instance {
 			return refuse(WrongPhase, "%s isn't attached to %s", v.Address, op.Instance)
@@ -95,10 +95,12 @@ func (t *transition) checkVolume(op *Operation) *Refusal {
 }
 
 // checkAttach checks that a volume is ready, attached to no other instance and reachable from host.
-func checkAttach(v *Volume, instance, host spec.Address) *Refusal {
+func (t *transition) checkAttach(v *Volume, instance, host spec.Address) *Refusal {
 	switch {
 	case v.Making:
 		return refuse(NotReady, "%s is being made", v.Address)
+	case t.Level >= LevelIdentity && t.Busy(v.Address) != nil:
+		return refuse(NotReady, "%s waits for the %s of %s", instance, t.Busy(v.Address).Action, v.Address)
 	case v.Instance != "" && v.Instance != instance:
 		return refuse(NotReady, "%s is attached to %s", v.Address, v.Instance)
 	case !v.Pool.Shared && v.Host != host:
@@ -117,8 +119,11 @@ func (t *transition) checkInitialVolumes(op *Operation, to spec.Address) *Refusa
 		if !ok || v.UUID != d.Volume.UUID {
 			return refuse(WrongPhase, "%s is not in the record as %s", d.Volume.Address, d.Volume.UUID)
 		}
-		if refused := checkAttach(v, op.Instance, to); refused != nil {
+		if refused := t.checkAttach(v, op.Instance, to); refused != nil {
 			return refused
+		}
+		if t.Level >= LevelIdentity && v.Path != d.Path {
+			return refuse(WrongPhase, "%s has moved to %s, which the plan didn't know", v.Address, v.Path)
 		}
 	}
 	return nil

@@ -65,6 +65,9 @@ func (l *Ledger) load() {
 		v.have = have
 	}
 	for _, j := range l.draft.Jobs {
+		if j.Approved && j.Op.Action == state.Create && j.Op.Phase == state.Pending && j.Op.Build != nil {
+			l.reserveFor(j.Op.Build)
+		}
 		if !j.Approved || j.Op.Volume == nil {
 			continue
 		}
@@ -77,6 +80,16 @@ func (l *Ledger) load() {
 		case state.CreateVolume:
 			v.have = j.Op.Volume
 		case state.DeleteVolume, state.Attach, state.Detach, state.MoveDisks:
+			v.busy = true
+		}
+	}
+}
+
+// reserveFor keeps this plan away from the volumes of an instance that waits to be created. The record calls them
+// unattached until then, but the create already names their files.
+func (l *Ledger) reserveFor(in *state.Instance) {
+	for _, d := range in.AttachedVolumes() {
+		if v := l.entries[d.Volume.Address]; v != nil {
 			v.busy = true
 		}
 	}
