@@ -82,7 +82,15 @@ func (s *simulation) settleSwitches() {
 			continue
 		}
 		var files []hypervisor.DiskRename
+		recorded := s.viewRecordedDisks(in)
 		for n, id := range identify(d.UUID, d.Sees) {
+			if disk := s.content.disks[id]; disk != nil && d.Sees[n].Data != disk.now.data {
+				i := slices.IndexFunc(recorded, func(old sim.DiskView) bool { return old.Data == disk.now.data })
+				if i >= 0 {
+					files = append(files, hypervisor.DiskRename{From: d.Sees[n].Path, To: recorded[i].Path})
+					continue
+				}
+			}
 			for _, file := range truth.Disks {
 				if disk := s.content.disks[id]; disk != nil && d.Sees[n].Data != disk.now.data &&
 					file.Layer == disk.now.data && path.Dir(file.Path) == op.Pool.Path {

@@ -40,13 +40,17 @@ func (r *Runner) takeFingerprint(ctx context.Context, at place) (err error) {
 
 // commitFingerprints commits the fingerprints that the latest attempt has taken.
 func (r *Runner) commitFingerprints(ctx context.Context) error {
+	return r.commitFingerprintsOf(ctx, r.lastAttempt())
+}
+
+func (r *Runner) commitFingerprintsOf(ctx context.Context, token string) error {
 	var all []string
 	for _, fingerprint := range r.fingerprints {
 		all = append(all, fingerprint)
 	}
 	clear(r.fingerprints)
 	slices.Sort(all)
-	return r.commitStep(ctx, stepFingerprintsPrefix+r.lastAttempt()+" "+strings.Join(all, " "))
+	return r.commitStep(ctx, stepFingerprintsPrefix+token+" "+strings.Join(all, " "))
 }
 
 // areUnwritten reports whether files exist and are as an attempt has committed them.

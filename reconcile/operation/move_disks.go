@@ -145,11 +145,13 @@ func copyToPool(ctx context.Context, r *Runner) error {
 }
 
 // bringCopyInStep makes the latest copy of disk i equal to the disk, or begins a new one. A copy of a stopped guest's
-// disk is trusted only by the run that made it, because somebody may have started the guest in between.
+// disk is trusted only by the run that made it, and only while the disk is unwritten: somebody may start the guest.
 func (r *Runner) bringCopyInStep(ctx context.Context, i int, active bool) error {
 	c, old := r.latestCopy(i), r.inst.Disks[i]
 	if !active && r.begun[stepCopiedPrefix+c.token] {
-		return nil
+		if outdated, err := r.isCopyOutdated(ctx, i, c); err != nil || !outdated {
+			return err
+		}
 	}
 	from := r.placeOf(r.inst.Host, old)
 	v, err := r.describeDisk(ctx, from, old)
@@ -165,18 +167,44 @@ func (r *Runner) bringCopyInStep(ctx context.Context, i int, active bool) error 
 			return err
 		}
 	}
-	switch to := r.copyPlace(c); {
-	case active:
+	if active {
 		return r.mirror(ctx, i, c, v)
-	case v.BackingPath != "":
-		err = r.flatten(ctx, old, to, v)
-	default:
-		if err = r.createLike(ctx, to, v); err == nil {
-			err = r.streamFile(ctx, from, to, v)
-		}
+	}
+	if err = r.copyStoppedDisk(ctx, old, r.copyPlace(c), v); err == nil {
+		err = r.commitFingerprintsOf(ctx, c.token)
 	}
 	r.begun[stepCopiedPrefix+c.token] = err == nil
 	return err
+}
+
+// copyStoppedDisk copies a disk that nothing uses, and takes its fingerprint.
+func (r *Runner) copyStoppedDisk(ctx context.Context, old state.Disk, to place, v hypervisor.Volume) error {
+	from := r.placeOf(r.inst.Host, old)
+	if v.BackingPath != "" {
+		if err := r.flatten(ctx, old, to, v); err != nil {
+			return err
+		}
+		return r.takeFingerprint(ctx, from)
+	}
+	if err := r.takeFingerprint(ctx, from); err != nil {
+		return err
+	}
+	if err := r.createLike(ctx, to, v); err != nil {
+		return err
+	}
+	return r.streamFile(ctx, from, to, v)
+}
+
+// isCopyOutdated reports whether disk i is known to have been written since c was made. A mirror has no fingerprint,
+// and neither has a copy that an older version made.
+func (r *Runner) isCopyOutdated(ctx context.Context, i int, c poolCopy) (bool, error) {
+	if c.Role == string(hypervisor.DiskConfig) || !slices.ContainsFunc(r.op.Steps, func(step string) bool {
+		return strings.HasPrefix(step, stepFingerprintsPrefix+c.token+" ")
+	}) {
+		return false, nil
+	}
+	unwritten, err := r.areUnwritten(ctx, c.token, r.placeOf(r.inst.Host, r.inst.Disks[i]))
+	return err == nil && !unwritten, err
 }
 
 // beginPoolCopy commits the name of a new copy of disk i. It first frees the room of those that the host was never told

@@ -36,6 +36,11 @@ func (r *Runner) advanceSwitch(ctx context.Context, i int, d *hypervisor.Domain)
 	told, switched := r.isCommitted(stepSwitchingPrefix+c.token), r.isCommitted(stepSwitchedPrefix+c.token)
 	switch {
 	case slices.Contains(d.Disks, c.Path), r.op.Instance == "" && told:
+		if !switched && r.op.Instance != "" && !d.Power.Active() {
+			if err := r.checkCopyCurrent(ctx, i, c, d); err != nil {
+				return false, err
+			}
+		}
 		if err := r.commitOnce(ctx, stepSwitchedPrefix+c.token); err != nil {
 			return false, err
 		}
@@ -64,6 +69,17 @@ func (r *Runner) advanceSwitch(ctx context.Context, i int, d *hypervisor.Domain)
 		return false, err
 	}
 	return false, r.pivot(ctx, i, c)
+}
+
+// checkCopyCurrent freezes a stopped guest whose definition names a copy that lacks some of its writes. The guest was
+// started while that definition was on its way, and may have used both files by now.
+func (r *Runner) checkCopyCurrent(ctx context.Context, i int, c poolCopy, d *hypervisor.Domain) error {
+	if outdated, err := r.isCopyOutdated(ctx, i, c); err != nil || !outdated {
+		return err
+	}
+	return fmt.Errorf("%w: %s was written after it was copied to %s: to keep those writes, put the first back into "+
+		"domain %s with `virsh edit`; otherwise start that domain by hand",
+		ErrFrozen, r.inst.Disks[i].Path, c.Path, d.Name)
 }
 
 // takesWrites reports whether a copy is a mirror that may get ahead of its disk. No guest writes to a config drive.
