@@ -316,7 +316,7 @@ func undoLate(t *testing.T, keep bool) {
 	time.Sleep(time.Hour)
 	l.apply()
 	l.checkPlanEmpty()
-	if op, _ := l.rec.State().Operations.Get(ids[0]); op.Phase != state.Revoked {
+	if op, _ := l.rec.State().Operations.Get(ids[0]); op.Phase != state.Done {
 		t.Errorf("it is %s: %s", op.Phase, op.Error)
 	}
 	if on := l.runningByHost(); on["kvm2"] != 1 || l.runningTotal() != 1 || (l.rec.State().Trash.Len() > 0) != keep {

@@ -37,8 +37,24 @@ func (r *Runner) areCopiesCurrent(ctx context.Context) (bool, error) {
 	if err != nil || unwritten {
 		return unwritten, err
 	}
+	if cleaned, err := r.wasCleanedWhileRevoking(ctx); err != nil || cleaned {
+		return cleaned, err
+	}
 	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
 	return err == nil && d != nil && d.Power.Active(), err
+}
+
+// wasCleanedWhileRevoking reports whether an earlier run has begun to delete the source's disks. Below LevelIdentity,
+// a migration that is finished instead of undone can't commit that it got so far.
+func (r *Runner) wasCleanedWhileRevoking(ctx context.Context) (bool, error) {
+	if r.op.Phase != state.Revoking {
+		return false, nil
+	}
+	if d, err := r.findDomain(ctx, r.op.From, r.inst.Generation); err != nil || d != nil {
+		return false, err
+	}
+	exist, err := r.disksExist(ctx, r.op.From, r.inst.Disks)
+	return err == nil && !exist, err
 }
 
 func (r *Runner) hasCompleteCopy() bool {

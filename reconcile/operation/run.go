@@ -332,8 +332,9 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 // separate migration.
 func (r *Runner) rollForward(ctx context.Context, seq Sequence) Outcome {
 	r.log.Warn("it has arrived already and is finished instead")
-	// Only an ordinary end moves the disks on a dead source to the trash.
-	if r.op.Kind.LeavesDisks() && r.env.Record.State().Level >= state.LevelIdentity {
+	// Only an ordinary end moves the disks on a dead source to the trash. A cold migration has to commit that the
+	// guest has moved before it deletes the source's disks.
+	if (r.op.Kind.LeavesDisks() || r.op.Kind == state.Cold) && r.env.Record.State().Level >= state.LevelIdentity {
 		if err := r.stopRevoking(ctx); err != nil {
 			return Outcome{End: Lost, Err: err}
 		}

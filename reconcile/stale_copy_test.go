@@ -1,0 +1,130 @@
+package reconcile_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// These tests ask whether the copy of a stopped guest's disk or its original is the one to keep.
+
+// stoppedGuest returns a guest on kvm1 that is off, and what it has written.
+func (l *lab) stoppedGuest() (*state.Instance, sim.Data) {
+	l.spec.Pools = append(l.spec.Pools, spec.Pool{Address: "pool.b", Name: "b", Type: spec.PoolDir, Path: "/srv/b"})
+	l.wantInstances(1)
+	l.setPower(spec.Stopped)
+	l.applyOnFirst()
+	in, _ := l.vm(0)
+	return in, l.workAndStop(in, 7)
+}
+
+func (l *lab) workAndStop(in *state.Instance, value uint32) sim.Data {
+	time.Sleep(time.Second)
+	data := l.workByHand("kvm1", in.UUID, value)
+	l.must(l.openHost(1).DestroyDomain(l.t.Context(), in.UUID))
+	return data
+}
+
+// startWithHook starts a controller that calls hook the first time that it gets to a point.
+func (l *lab) startWithHook(at string, point operation.TracePoint, hook func()) {
+	called := false
+	l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
+		if step == at && when == point && !called {
+			called = true
+			hook()
+		}
+	}
+	l.startController()
+}
+
+// revokeWhileLeaving leaves a cold migration to be undone whose call to undefine the source has met a fault. No
+// controller runs afterwards.
+func (l *lab) revokeWhileLeaving(in *state.Instance, fault sim.FaultKind) {
+	l.kill()
+	l.startWithHook(state.StepMoved, operation.Before, func() {
+		l.world.Inject(sim.Fault{Kind: fault, Method: "UndefineDomain", Times: 1})
+		time.AfterFunc(150*time.Millisecond, func() { l.world.SetCondition("kvm1", sim.Cut) })
+	})
+	ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+	l.approve()
+	time.Sleep(10 * time.Minute)
+	if l.lastOperation(state.Migrate).Phase != state.Revoking {
+		l.t.Fatalf("it isn't being undone\n%s", l.dump())
+	}
+	l.kill()
+	l.world.SetCondition("kvm1", sim.Up)
+}
+
+// Once the source's disks are deleted, they must not be taken for ones that have changed since they were copied.
+func TestColdMigrationThatIsFinishedLateSurvivesACrash(t *testing.T) {
+	for _, level := range []uint32{state.LevelAdoption, state.Level} {
+		inLab(t, func(t *testing.T, l *lab) {
+			l.kill()
+			l.rec = cluster.NewMemoryFrom(state.State{}, time.Now)
+			_, err := l.rec.Propose(t.Context(), state.Command{Bootstrap: &state.Bootstrap{
+				ClusterID: "11111111-1111-4111-8111-111111111111", Fleet: "default", Mode: state.Sim, Level: level,
+			}})
+			l.must(err)
+			l.startController()
+			in, want := l.stoppedGuest()
+			l.revokeWhileLeaving(in, sim.Lose)
+			l.startWithHook("clean", operation.After, func() { l.stop() })
+			time.Sleep(time.Hour)
+			l.kill()
+			l.resumeWork()
+			l.checkGuestSees(in.Address, want)
+		})
+	}
+}
+
+func TestGuestThatIsStartedWhileItsMigrationIsFinishedLate(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		in, want := l.stoppedGuest()
+		l.revokeWhileLeaving(in, sim.Drop)
+		l.startWithHook("was-on", operation.Before, func() { want = l.workByHand("kvm1", in.UUID, 8) })
+		time.Sleep(time.Hour)
+		l.checkGuestSees(in.Address, want)
+	})
+}
+
+func TestGuestThatRunsBrieflyWhileItChangesPoolsKeepsItsWrites(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		in, want := l.stoppedGuest()
+		l.kill()
+		l.startWithHook("switch", operation.Before, func() { want = l.workAndStop(in, 8) })
+		l.spec.Instances[0].Pool = "pool.b"
+		l.apply()
+		l.checkGuestSees(in.Address, want)
+	})
+}
+
+func TestLateSwitchToAnOutdatedCopyFreezesTheGuest(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		in, _ := l.stoppedGuest()
+		l.kill()
+		l.world.Inject(sim.Fault{Kind: sim.Late, Method: "RepointDisks", After: time.Hour, Times: 1})
+		l.startWithHook("switch", operation.Before, func() { time.AfterFunc(150*time.Millisecond, l.stop) })
+		l.spec.Instances[0].Pool = "pool.b"
+		l.approve()
+		time.Sleep(10 * time.Minute)
+		l.kill()
+		want := l.workAndStop(in, 8)
+		time.Sleep(time.Hour)
+		l.resumeWork()
+		if now, _ := l.vm(0); !strings.Contains(now.Why, "after it was copied") {
+			t.Fatalf("it isn't frozen\n%s", l.dump())
+		}
+		back := hypervisor.DiskRename{From: l.definitionOf(in.UUID).Disks[0].Path, To: in.Disks[0].Path}
+		l.must(l.openHost(1).RepointDisks(t.Context(), in.UUID, []hypervisor.DiskRename{back}))
+		time.Sleep(time.Hour)
+		l.checkGuestSees(in.Address, want)
+	})
+}
