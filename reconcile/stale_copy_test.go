@@ -128,3 +128,20 @@ func TestLateSwitchToAnOutdatedCopyFreezesTheGuest(t *testing.T) {
 		l.checkGuestSees(in.Address, want)
 	})
 }
+
+// Neither host has a definition while the disks are copied again.
+func TestColdMigrationThatCopiesAgainSurvivesACrash(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		in, _ := l.stoppedGuest()
+		l.revokeWhileLeaving(in, sim.Drop)
+		want := l.workAndStop(in, 8)
+		l.must(l.openHost(1).UndefineDomain(t.Context(), in.UUID)) // The call arrives after all.
+		l.startWithHook("copy", operation.After, func() { l.stop() })
+		time.Sleep(time.Hour)
+		l.kill()
+		l.resumeWork()
+		l.apply()
+		l.checkGuestSees(in.Address, want)
+		l.checkPlanEmpty()
+	})
+}

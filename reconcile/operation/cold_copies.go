@@ -143,3 +143,19 @@ func (r *Runner) wasWrittenSinceCopy(ctx context.Context, at place) (bool, error
 	}
 	return at.host == r.op.From, nil
 }
+
+// isCopyingAgain reports whether a cold migration may have removed both definitions itself: the source's to leave it,
+// and the destination's to replace outdated copies. The source must still have the disks.
+func (r *Runner) isCopyingAgain(ctx context.Context) bool {
+	if r.op.Kind != state.Cold || !r.isCommitted(stepLeaving) || r.isCommitted(state.StepMoved) {
+		return false
+	}
+	if exist, err := r.disksExist(ctx, r.op.From, r.inst.Disks); err != nil || !exist {
+		return false
+	}
+	if len(r.attempts()) > 1 {
+		return true
+	}
+	current, err := r.areCopiesCurrent(ctx)
+	return err == nil && !current
+}

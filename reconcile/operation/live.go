@@ -312,10 +312,10 @@ func undoLiveMigration(ctx context.Context, r *Runner) error {
 	return nil
 }
 
-// isLostBeforeCopy reports whether the domain is at neither end of a migration that has made no file yet. Its disks are
-// then at the source, and a plan finds it missing.
+// isLostBeforeCopy reports whether the domain is at neither end of a migration that has made no file yet, or is
+// copying again. Its disks are then at the source, and a plan finds it missing.
 func (r *Runner) isLostBeforeCopy(ctx context.Context) bool {
-	if !r.inst.NeedsCopy() || len(r.attempts()) > 0 {
+	if !r.inst.NeedsCopy() || len(r.attempts()) > 0 && !r.isCopyingAgain(ctx) {
 		return false
 	}
 	source, sourceErr := r.findDomain(ctx, r.op.From, r.inst.Generation)
