@@ -1,6 +1,7 @@
 package reconcile_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -144,4 +145,34 @@ func TestColdMigrationThatCopiesAgainSurvivesACrash(t *testing.T) {
 		l.checkGuestSees(in.Address, want)
 		l.checkPlanEmpty()
 	})
+}
+
+func TestOldDefinitionOfAGuestThatWasGivenBackIsNotAdopted(t *testing.T) {
+	for said, hideGuest := range map[string]func(*lab, string){
+		"a guest that is on kvm2": func(l *lab, _ string) { l.world.SetCondition("kvm2", sim.Down) },
+		"is in the trash":         func(l *lab, id string) { l.must(l.openHost(2).UndefineDomain(l.t.Context(), id)) },
+	} {
+		inLab(t, func(t *testing.T, l *lab) {
+			def := strangerWithOneDisk()
+			l.wantAdopted(def)
+			blocks, old := l.spec.Instances, l.domainOf(def).Definition
+			l.apply()
+			l.setPower(spec.Stopped)
+			l.apply()
+			l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.old1", Cold: true})
+			l.spec.Instances, l.spec.Removed = nil, []spec.Removed{{From: "instance.old1"}}
+			l.apply()
+			l.must(l.openHost(1).DefineDomain(t.Context(), old))
+			hideGuest(l, def.UUID)
+			l.spec.Instances, l.spec.Removed = blocks, nil
+			if p := l.plan(); len(p.Operations) > 0 || !strings.Contains(fmt.Sprint(p.Errors), said) {
+				t.Errorf("%d operations, and the errors %v lack %q", len(p.Operations), p.Errors, said)
+			}
+			l.workByHand("kvm1", def.UUID, 7)
+			l.setPower(spec.Running)
+			if p := l.plan(); len(p.Operations) != 1 {
+				t.Errorf("it isn't adopted once it runs: %v", p.Errors)
+			}
+		})
+	}
 }

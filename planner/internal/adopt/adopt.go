@@ -94,7 +94,7 @@ func (a *adopter) adopt(g guest) {
 	b := a.build(g)
 	var mismatches []string
 	b.NICs, mismatches = a.matchNICs(g)
-	if a.refuseDisks(g, b) {
+	if a.refuseDisks(g, b) || a.refuseLeftover(g, b) {
 		return
 	}
 	if mismatches = append(a.compare(g, b), mismatches...); len(mismatches) > 0 {

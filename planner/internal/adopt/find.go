@@ -57,13 +57,7 @@ func (a *adopter) refuseMissing(in *spec.Instance) {
 		detail = []string{fmt.Sprintf("It was terminated. `novaplan undelete '%s'` brings it back until %s.",
 			trash.Instance, phrase.Time(trash.Expires))}
 	}
-	var unseen []string
-	for _, h := range a.hosts.All {
-		if !h.Reachable {
-			unseen = append(unseen, h.Name())
-		}
-	}
-	if len(unseen) > 0 {
+	if unseen := a.unseenHosts(); len(unseen) > 0 {
 		detail = append(detail, "Not looked at: "+phrase.List(unseen, 4)+".")
 	}
 	a.refuse(in, "no host has a domain with the UUID "+in.Adopt.UUID, detail...)
