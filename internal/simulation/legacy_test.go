@@ -143,6 +143,9 @@ func (s *simulation) putDisksBack() {
 		for i, has := range d.Definition.Disks {
 			if st.FormerDisk(in, []state.Disk{{Path: has.Path}}) != "" {
 				d.Definition.Disks[i].Path, d.Definition.Disks[i].Format = in.Disks[i].Path, in.Disks[i].Format
+				if d.Definition.Stamp.Adopted { // The host amends such a definition, and changes paths only by renames.
+					d.Definition.Renames = []hypervisor.DiskRename{{From: has.Path, To: in.Disks[i].Path}}
+				}
 				err := s.world.OpenDirect(d.Host).DefineDomain(context.Background(), d.Definition)
 				s.log("the operator gives %s on %s the file %s: %v", d.Name, d.Host, in.Disks[i].Path, err)
 			}
