@@ -176,3 +176,33 @@ func TestOldDefinitionOfAGuestThatWasGivenBackIsNotAdopted(t *testing.T) {
 		})
 	}
 }
+
+// A migration gives each host that it tries the same generation, and the first may get its definition late.
+func TestTakeoverOfAFrozenGuestIgnoresADefinitionWithoutDisks(t *testing.T) {
+	for _, recorded := range []sim.Condition{sim.Up, sim.Cut, "without the domain"} {
+		inLab(t, func(t *testing.T, l *lab) {
+			in, want := l.stoppedGuest()
+			late, tried := l.definitionOf(in.UUID), *in
+			l.do(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})
+			tried.Generation++
+			var err error
+			late.Stamp, err = operation.Stamp(l.rec.State(), &tried, "test")
+			l.must(err)
+			l.must(l.openHost(1).DefineDomain(t.Context(), late))
+			_, err = l.rec.Propose(t.Context(), state.Command{Freeze: &state.Freeze{Instance: in.Address, Why: "test"}})
+			l.must(err)
+			if recorded == "without the domain" {
+				l.must(l.openHost(2).UndefineDomain(t.Context(), in.UUID))
+			} else {
+				l.world.SetCondition("kvm2", recorded)
+			}
+			_ = l.c.Takeover(t.Context(), &l.spec, nil, "test") // It fails for a silent host.
+			l.world.SetCondition("kvm2", sim.Up)
+			l.must(l.c.Takeover(t.Context(), &l.spec, nil, "test"))
+			l.apply()
+			l.passDays(1)
+			l.checkGuestSees(in.Address, want)
+			l.checkPlanEmpty()
+		})
+	}
+}

@@ -14,7 +14,8 @@ import (
 )
 
 // leftover is an inactive definition at the destination of an abandoned migration. It has a higher generation than the
-// record, but may only have arrived late, after its disks were deleted.
+// record, but may only have arrived late, after its disks were deleted. For a frozen instance, an inactive definition
+// on another host that is no newer than the record is one too: all hosts that a migration tries get one generation.
 type leftover struct {
 	spec   *spec.Host
 	host   hypervisor.Host
@@ -23,7 +24,11 @@ type leftover struct {
 
 func (t *takeover) isLeftover(host spec.Address, d *hypervisor.Domain) bool {
 	recorded := t.recorded[d.UUID]
-	return recorded != nil && d.Power == hypervisor.PowerOff &&
+	if recorded == nil || d.Power != hypervisor.PowerOff || host == recorded.Host {
+		return false
+	}
+	isFrozen := recorded.Phase == state.Frozen && !recorded.Abandoned && t.st.Busy(recorded.Address) == nil
+	return isFrozen && d.Stamp.Generation <= recorded.Generation ||
 		planner.LeftByAbandonedMigration(t.st, recorded, host, d.Stamp.Generation)
 }
 
