@@ -206,3 +206,27 @@ func TestTakeoverOfAFrozenGuestIgnoresADefinitionWithoutDisks(t *testing.T) {
 		})
 	}
 }
+
+// The definition of an earlier attempt reaches the destination after the source's has gone. Its files were deleted.
+func TestColdMigrationReplacesALateDefinition(t *testing.T) {
+	for _, takesOver := range []bool{false, true} {
+		inLab(t, func(t *testing.T, l *lab) {
+			in, want := l.stoppedGuest()
+			l.revokeWhileLeaving(in, sim.Lose)
+			late, earlier := l.definitionOf(in.UUID), *in
+			earlier.Generation++
+			late.Disks[0].Path = in.Disks[0].Path
+			var err error
+			late.Stamp, err = operation.Stamp(l.rec.State(), &earlier, "test")
+			l.must(err)
+			l.must(l.openHost(2).DefineDomain(t.Context(), late))
+			heal := l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "DefineDomain"})
+			if l.resumeWork(); takesOver {
+				_ = l.c.Takeover(t.Context(), &l.spec, nil, "test") // It says that it leaves the guest alone.
+			}
+			heal()
+			time.Sleep(time.Hour)
+			l.checkGuestSees(in.Address, want)
+		})
+	}
+}

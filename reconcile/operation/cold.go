@@ -137,7 +137,7 @@ func removeAtDest(ctx context.Context, r *Runner) error {
 		if err != nil {
 			return err
 		}
-		if there {
+		if there || r.hasOutdatedDest(ctx) {
 			return errArrived
 		}
 		return fmt.Errorf("%w: %s is gone from %s already", ErrFrozen, r.inst.Address, r.hostName(r.op.From))
@@ -160,6 +160,16 @@ func removeAtDest(ctx context.Context, r *Runner) error {
 		}
 	}
 	return r.removeDomain(ctx, r.op.To, r.inst.Generation+1)
+}
+
+// hasOutdatedDest reports whether a stopped domain is at the destination of a cold migration that was leaving its
+// source. The caller has found it to differ from the wanted one: an earlier definition arrived late, and is replaced.
+func (r *Runner) hasOutdatedDest(ctx context.Context) bool {
+	if r.op.Kind != state.Cold || !r.isCommitted(stepLeaving) {
+		return false
+	}
+	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
+	return err == nil && d != nil && d.Power == hypervisor.PowerOff
 }
 
 // leaveSource commits these steps. If the answer to removing the source's definition is lost, the outcome is unknown.

@@ -79,3 +79,19 @@ func (t *takeover) mayHaveMoved(ctx context.Context, l leftover, recorded *state
 	})
 	return wasLive || t.st.FormerDisk(&state.Instance{UUID: recorded.UUID, Host: l.spec.Address}, disks) == "", nil
 }
+
+// hasDisks reports whether the instance's host is known to have its disks. A definition that arrived late may name
+// files that were deleted.
+func (f *foundInstance) hasDisks(ctx context.Context) bool {
+	var files []string
+	for _, d := range f.inst.Disks {
+		if d.Role != string(hypervisor.DiskConfig) && !d.Borrowed && f.inst.Travels(d) {
+			files = append(files, d.Path)
+		}
+	}
+	infos, err := f.host.StatFiles(ctx, files)
+	return err == nil && !slices.ContainsFunc(files, func(file string) bool {
+		_, exists := infos[file]
+		return !exists
+	})
+}

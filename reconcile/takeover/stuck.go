@@ -49,13 +49,13 @@ func (t *takeover) isFree(instance spec.Address) bool {
 
 // skipBusy skips instances with an operation in progress, which will locate them itself. That includes stuck
 // migrations, unless all hosts were read and it is certain which disk is the newest.
-func (t *takeover) skipBusy() {
+func (t *takeover) skipBusy(ctx context.Context) {
 	if !t.hasReadAllHosts() {
 		t.stuck = nil
 	}
 	for _, address := range slices.Sorted(maps.Keys(t.stuck)) {
 		in, _ := t.st.Instances.Get(string(address))
-		if op := t.stuck[address]; in.NeedsCopy() && !t.found[in.UUID].hasNewestDisk(op) {
+		if op := t.stuck[address]; in.NeedsCopy() && !t.found[in.UUID].hasNewestDisk(ctx, op) {
 			delete(t.stuck, address)
 			delete(t.found, in.UUID)
 			t.skipDomain(in.Host,
@@ -77,8 +77,8 @@ func (t *takeover) skipBusy() {
 // hasNewestDisk reports whether the instance of a migration between local pools was found with its newest disk: it is
 // active, or is defined on a single host other than the source. A guest that is off and only at the source may have run
 // at the destination in between.
-func (f *foundInstance) hasNewestDisk(op *state.Operation) bool {
-	return f != nil && (len(f.active) > 0 || f.definitions == 1 && f.inst.Host != op.From)
+func (f *foundInstance) hasNewestDisk(ctx context.Context, op *state.Operation) bool {
+	return f != nil && (len(f.active) > 0 || f.definitions == 1 && f.inst.Host != op.From && f.hasDisks(ctx))
 }
 
 // revokeStuckCommands returns the commands that end the stuck migrations, whose instances have now been located.

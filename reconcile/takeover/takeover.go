@@ -48,7 +48,7 @@ func Run(ctx context.Context, env Env, req Request) error {
 	t.takeHosts(ctx, gone)
 	t.endAbandonedCopies(ctx)
 	t.skipUnchanged()
-	t.skipBusy()
+	t.skipBusy(ctx)
 	if err := t.commitFindings(ctx, req.By); err != nil {
 		return err
 	}
