@@ -14,7 +14,8 @@ import (
 )
 
 // leftover is an inactive definition at the destination of an abandoned migration. It has a higher generation than the
-// record, but may only have arrived late, after its disks were deleted.
+// record, but may only have arrived late, after its disks were deleted. For a frozen instance, an inactive definition
+// on another host that is no newer than the record is one too: all hosts that a migration tries get one generation.
 type leftover struct {
 	spec   *spec.Host
 	host   hypervisor.Host
@@ -23,7 +24,11 @@ type leftover struct {
 
 func (t *takeover) isLeftover(host spec.Address, d *hypervisor.Domain) bool {
 	recorded := t.recorded[d.UUID]
-	return recorded != nil && d.Power == hypervisor.PowerOff &&
+	if recorded == nil || d.Power != hypervisor.PowerOff || host == recorded.Host {
+		return false
+	}
+	isFrozen := recorded.Phase == state.Frozen && !recorded.Abandoned && t.st.Busy(recorded.Address) == nil
+	return isFrozen && d.Stamp.Generation <= recorded.Generation ||
 		planner.LeftByAbandonedMigration(t.st, recorded, host, d.Stamp.Generation)
 }
 
@@ -73,4 +78,20 @@ func (t *takeover) mayHaveMoved(ctx context.Context, l leftover, recorded *state
 		return op.Kind == state.Live && (op.To == l.spec.Address || slices.Contains(op.Tried, l.spec.Address))
 	})
 	return wasLive || t.st.FormerDisk(&state.Instance{UUID: recorded.UUID, Host: l.spec.Address}, disks) == "", nil
+}
+
+// hasDisks reports whether the instance's host is known to have its disks. A definition that arrived late may name
+// files that were deleted.
+func (f *foundInstance) hasDisks(ctx context.Context) bool {
+	var files []string
+	for _, d := range f.inst.Disks {
+		if d.Role != string(hypervisor.DiskConfig) && !d.Borrowed && f.inst.Travels(d) {
+			files = append(files, d.Path)
+		}
+	}
+	infos, err := f.host.StatFiles(ctx, files)
+	return err == nil && !slices.ContainsFunc(files, func(file string) bool {
+		_, exists := infos[file]
+		return !exists
+	})
 }
