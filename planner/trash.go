@@ -49,7 +49,8 @@ func InTrash(st state.State, now time.Time) []TrashItem {
 		if last := w.last[t.Instance]; t.ID == t.UUID && (last == nil || input.TrashedLater(t, last)) {
 			w.last[t.Instance] = t
 		}
-		if last := w.root[t.UUID]; t.Revertible() && !t.Over(now) && (last == nil || input.TrashedLater(t, last)) {
+		if last := w.root[t.UUID]; t.Revertible() && (!t.Over(now) || st.AwaitsHost(t)) &&
+			(last == nil || input.TrashedLater(t, last)) {
 			w.root[t.UUID] = t
 		}
 	}
@@ -114,7 +115,7 @@ func (w *restoreAdvisor) commandFor(t *state.Trash) (command, reason string) {
 	_, volume := w.st.Volumes.Get(string(t.Instance))
 	_, shelved := w.st.Shelved.Get(string(t.Instance))
 	switch {
-	case t.Over(w.now):
+	case t.Over(w.now) && !w.st.AwaitsHost(t):
 		return "", "it is being deleted"
 	case t.Doubted:
 		return "", "`novaplan takeover` first"

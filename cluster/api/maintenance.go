@@ -49,7 +49,7 @@ func (h *Handler) countCapacity(ctx context.Context, req *capacityInput) (*out[*
 	}
 	err := callOf(ctx).reserved.GrowForPlan(ctx, st, nil, nil)
 	seen := h.LastObservation()
-	if err == nil && (seen == nil || !req.Cached) {
+	if err == nil && (seen == nil || !req.Cached || len(seen.Hosts) < len(st.Whole().Hosts)) {
 		seen, err = h.Planner.Observe(ctx, nil)
 	}
 	if err != nil {

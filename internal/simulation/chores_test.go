@@ -46,6 +46,7 @@ func (s *simulation) chores() []func() {
 		s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient,
 		s.startByHand, s.undefineByHand, s.unstampByHand, s.snapshotByHand, s.cloneDisk, s.cloneDisk,
 		s.shareFolder, s.shareFolder,
+		s.rebalance, func() { s.apply(40*time.Second, planner.Options{AllowPartial: true, MakeRoom: true}) },
 	}
 }
 
@@ -103,6 +104,20 @@ func (s *simulation) askWith(part *spec.Spec, a planner.Ask) {
 	}
 	s.log("%s was asked to %s %s %s %s: %v, stale %t, %v", m.id, a.Action, a.Instance, a.Name, a.Disk,
 		approved.Operations, approved.Stale, err)
+}
+
+// rebalance spreads or packs the fleet, without waiting for the result.
+func (s *simulation) rebalance() {
+	m, c := s.pickController()
+	if c == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	defer cancel()
+	s.requests++
+	wanted := &spec.Rebalance{Strategy: pick(s, []spec.Strategy{spec.Spread, spec.Pack})}
+	a := planAndApprove(ctx, c, nil, planner.Options{Rebalance: wanted}, fmt.Sprintf("once-%d", s.requests))
+	s.log("%s was asked to %s: %v, stale %t, %v", m.id, wanted.Strategy, a.approved.Operations, a.approved.Stale, a.err)
 }
 
 // askOfAny asks something of a random instance that fits, other than those of clients. It mostly passes over those

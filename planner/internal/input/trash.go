@@ -36,7 +36,7 @@ func (g *Given) ReplacedDisks(uuid string) []*state.Trash {
 	if g.cache.replacedRoots == nil {
 		g.cache.replacedRoots = map[string][]*state.Trash{}
 		for _, t := range g.State.Trash.All() {
-			if t.Revertible() && !t.Over(g.Now) {
+			if t.Revertible() && (!t.Over(g.Now) || g.State.AwaitsHost(t)) {
 				g.cache.replacedRoots[t.UUID] = append(g.cache.replacedRoots[t.UUID], t)
 			}
 		}
