@@ -22,7 +22,8 @@ type board struct {
 	future *placement.Fleet
 	mover  *relocate.Mover
 	draft  *draft.Draft
-	budget *placement.Budget
+	budget *placement.Budget // for what a plan needs
+	extra  *placement.Budget // for what only makes it better
 
 	guests [][]*guest // by host, in order of address
 	moves  []move
@@ -49,7 +50,8 @@ func Run(
 ) {
 	b := &board{
 		given: given, hosts: hosts, picker: picker, future: future, mover: mover, draft: out,
-		budget: placement.NewBudget(32 * placement.SearchWork), guests: make([][]*guest, len(hosts.All)),
+		budget: placement.NewBudget(32 * placement.SearchWork), extra: placement.NewBudget(2 * placement.SearchWork),
+		guests: make([][]*guest, len(hosts.All)),
 	}
 	for _, inst := range mover.Residents() {
 		if at := inst.Host.Ordinal; inst.Decidable && len(out.JobsOf(inst.Address())) == 0 {
@@ -126,21 +128,29 @@ func (b *board) lift(guests ...*guest) (rs []*placement.Request, lower func()) {
 	return rs, func() { b.future.PutAll(rs, hosts) }
 }
 
-// maxMisses is how many hosts may fail to join a set that already has some, before largestSet stops.
-const maxMisses = 24
+// patience bounds the trials in which one more host fails to join a set. Each counts with the size of the set, because
+// a larger one costs more to try, and gains less by a host.
+const patience = 96
 
 // largestSet returns up to most of the candidates, early ones first, that can be emptied together. It adds them in runs
 // that double for as long as they fit, so a set of hundreds needs few trials.
 func largestSet(candidates []int, most int, canEmpty func([]int) bool) (set []int) {
-	for run, misses := 1, 0; len(candidates) > 0 && len(set) < most && misses < maxMisses; {
-		run = min(run, len(candidates), most-len(set))
+	const firstRun = 16
+	failed := 0 // the next so many candidates are known not to join together
+	for run, missed := firstRun, 0; len(candidates) > 0 && len(set) < most && missed < patience; {
+		if run = min(run, len(candidates), most-len(set)); failed > 0 {
+			run = (failed + 1) / 2
+		}
 		switch more := slices.Concat(set, candidates[:run]); {
-		case canEmpty(more):
-			set, candidates, run = more, candidates[run:], 2*run
+		case run != failed && canEmpty(more):
+			set, candidates, failed, run = more, candidates[run:], max(0, failed-run), 2*run
 		case run > 1:
-			run /= 2
+			failed = run
 		default:
-			candidates, misses = candidates[1:], misses+min(1, len(set))
+			if len(set) > 0 && canEmpty(candidates[:1]) { // Otherwise it says nothing about the room that is left.
+				missed += max(4, len(set))
+			}
+			candidates, failed = candidates[1:], 0
 		}
 	}
 	return set

@@ -37,7 +37,7 @@ func (r *balancer) pack() (before, after float64) {
 		slices.SortStableFunc(candidates, order)
 		if set := largestSet(candidates, most, func(hosts []int) bool {
 			defer r.undo(0)
-			return r.empty(hosts, r.budget.Part(placement.SearchWork/16))
+			return r.empty(hosts, r.extra.Part(placement.SearchWork/16))
 		}); len(set) > len(best) {
 			best = set
 		}

@@ -141,6 +141,9 @@ func (r *roller) fewestWaves(hosts []int, most int) [][]int {
 // maxReorders is how often the hosts that were left are put first.
 const maxReorders = 2
 
+// manyHosts is the size beyond which the first order that works is taken. Large waves differ little by order.
+const manyHosts = 100
+
 // bestOf returns the fewest waves of several orders, of equal size if that takes no more. If no order empties all
 // hosts, it returns those that the last one left.
 func (r *roller) bestOf(orders [][]int, most int) (best [][]int, stuck []int) {
@@ -151,7 +154,7 @@ func (r *roller) bestOf(orders [][]int, most int) (best [][]int, stuck []int) {
 		if len(r.waiting) == 0 && (best == nil || len(waves) < len(best)) {
 			best, bestOrder = waves, order
 		}
-		if r.undo(0); len(best) == (len(order)+most-1)/most {
+		if r.undo(0); best != nil && (len(best) <= max(2, (len(order)+most-1)/most) || len(order) > manyHosts) {
 			break
 		}
 	}
@@ -197,7 +200,11 @@ func (r *roller) fillWaves(order []int, most int) (waves [][]int) {
 	for r.waiting = slices.Clone(order); len(r.waiting) > 0; {
 		wave := largestSet(r.waiting, most, func(hosts []int) bool {
 			defer r.undo(len(r.moves))
-			return !r.stopsTooMany(hosts) && r.emptyWave(hosts, r.budget.Part(waveWork(hosts)))
+			budget := r.extra
+			if len(hosts) == 1 {
+				budget = r.budget
+			}
+			return !r.stopsTooMany(hosts) && r.emptyWave(hosts, budget.Part(waveWork(hosts)))
 		})
 		if len(wave) == 0 || !r.passWave(wave) {
 			break
