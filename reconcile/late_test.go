@@ -410,3 +410,21 @@ func TestMigrationComesLate(t *testing.T) {
 		}
 	}
 }
+
+// A config drive in the trash is still on the host, so it wouldn't keep a late migration out.
+func TestUndoneMigrationDeletesItsConfigDriveAfterARefusal(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.applyOnFirst()
+		l.kill()
+		l.world.Inject(sim.Fault{Kind: sim.Break, Method: "Migrate"})
+		l.startWithHook("migrate", operation.Before, func() {
+			l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "ListDomains", Host: "kvm2", Times: 1})
+		})
+		l.setMode(1, spec.ModeDrain)
+		l.tryToApply(time.Hour)
+		if op := l.lastOperation(state.Migrate); op.Phase == state.Revoking || l.rec.State().Trash.Len() > 0 {
+			t.Errorf("the migration is %s, with %d in the trash\n%s", op.Phase, l.rec.State().Trash.Len(), l.dump())
+		}
+	})
+}

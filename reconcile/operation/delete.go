@@ -40,10 +40,19 @@ func (r *Runner) deleteFile(ctx context.Context, address spec.Address, pool hype
 		return r.trashFile(ctx, at, v, "the guest may have written to it")
 	}
 	err = r.passGate(ctx, at)
+	if errors.Is(err, disk.ErrUnread) && r.isFence(at) {
+		return err // In the trash it would still let a late migration begin.
+	}
 	if errors.Is(err, disk.ErrInUse) || errors.Is(err, disk.ErrUnread) && !isUnanswered(err) && ctx.Err() == nil {
 		return r.trashFile(ctx, at, v, err.Error())
 	}
 	return err
+}
+
+// isFence reports whether a file is the config drive at the destination of a live migration; see deleteDisks.
+func (r *Runner) isFence(at place) bool {
+	return r.op.Action == state.Migrate && r.op.Kind == state.Live && at.host == r.op.To &&
+		disk.RoleOf(at.name) == hypervisor.DiskConfig
 }
 
 // passGate deletes a file, unless the instance's active domain or any other domain of its host uses it.
