@@ -26,13 +26,15 @@ bin/novaplan: $(SOURCES)
 deb: build ## the Debian package of novaplan and its server, in bin/
 	packaging/build-deb bin/novaplan $(VERSION) bin
 
-.PHONY: release test-platforms install-emulators FORCE
+.PHONY: release compile-platforms test-platforms install-emulators FORCE
 PLATFORMS ?= linux_amd64 linux_arm64 darwin_arm64 darwin_amd64 windows_amd64
 TARGET     = GOOS=$(word 1,$(subst _, ,$*)) GOARCH=$(word 2,$(subst _, ,$*))
 
 release: $(PLATFORMS:%=bin/cross/%) ## archives for Linux, macOS and Windows with SHA256SUMS, in bin/release/
 	rm -rf bin/release
 	packaging/build-release $(VERSION) bin/release $^
+
+compile-platforms: bin/cross/darwin_arm64 bin/cross/windows_amd64 ## compiles for each other system and processor
 
 bin/cross/%: FORCE
 	$(TARGET) go build -ldflags '$(LDFLAGS)' -o $@/ ./cmd/novaplan
