@@ -56,6 +56,13 @@ func TestSurvivalBlocksOnlyWhatTakesTheReserve(t *testing.T) {
 	w.converge(edit(fenced, func(s *spec.Spec) { s.Instances = slices.Delete(s.Instances, 1, 2) }))
 }
 
+func TestAssumedLossCountsTheGuestsThatStay(t *testing.T) {
+	w, s := filledFleet(t, []int{8, 8}, []int{2}, []int{2})
+	s = edit(s, func(s *spec.Spec) { s.Scheduler.Survive = &spec.Survive{} })
+	lose := []spec.Address{s.Hosts[0].Address, s.Hosts[1].Address}
+	wantMessage(t, w.plan(s, Options{Lose: lose}), "the loss of host h1 can't be absorbed")
+}
+
 func TestSurvivalOfAZone(t *testing.T) {
 	w, s := filledFleet(t, []int{8}, []int{8}, []int{4})
 	s = edit(s, func(s *spec.Spec) {

@@ -87,7 +87,8 @@ func blockAddress(kind, name string) spec.Address {
 
 func (r *restoreCommand) run() (err error) {
 	noteStackOf(r.c, []wire.Ask{r.request})
-	if r.request.From != "" {
+	r.at.Address = spec.Address(render.LocalText(r.c.Tenant, r.request.Instance))
+	if r.request.From != "" && !r.isUnderWay() {
 		if err := r.scan(r.request.From); err != nil {
 			return err
 		}
@@ -100,7 +101,6 @@ func (r *restoreCommand) run() (err error) {
 		return fmt.Errorf("-from needs level %d of the record, which is at level %d: upgrade all members, or choose "+
 			"with -backup among those that `novaplan backup -list` shows", state.LevelIdentity, r.level)
 	}
-	r.at.Address = spec.Address(render.LocalText(r.c.Tenant, r.request.Instance))
 	if !r.isRecorded(r.at.Status) && r.request.Snapshot == "" {
 		return r.createAndRestore()
 	}
@@ -108,6 +108,17 @@ func (r *restoreCommand) run() (err error) {
 		return err
 	}
 	return r.ask(r.request)
+}
+
+// isUnderWay reports whether the instance has an unfinished restore. A scan would finish it unnoticed, and after a second
+// one, revert would bring back the backup instead of the guest's data.
+func (r *restoreCommand) isUnderWay() bool {
+	s, err := r.status(r.cmd.Context()) // The scan reports a record that can't be read.
+	return err == nil && slices.ContainsFunc(s.Pending, func(op wire.Pending) bool {
+		kind := state.Kind(op.Kind)
+		return (kind == state.FromBackup || kind == state.RestoreElsewhere) &&
+			r.isSubject(wire.Instance{Address: op.Instance})
+	})
 }
 
 func (r *restoreCommand) isRecorded(s *wire.Status) bool {

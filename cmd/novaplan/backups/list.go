@@ -67,7 +67,10 @@ func List(w io.Writer, all []wire.Backup) error {
 		if b.Origin != nil {
 			of += " of " + (*state.BackupOrigin)(b.Origin).String()
 		}
-		where := strings.Join(append([]string{b.Where}, b.Copies...), ", ")
+		where := b.Where
+		if len(b.Copies) > 0 {
+			where += " (unchecked copies: " + strings.Join(b.Copies, ", ") + ")"
+		}
 		t.Row(b.ID, render.Printable(of), b.At.Local().Format(minute), kind, render.Bytes(stored),
 			render.Printable(strings.Join(disks, ",")), where, checked, b.How)
 	}

@@ -44,7 +44,8 @@ func newTrial(
 		if unit == spec.LoseZone {
 			name = h.Zone
 		}
-		if h.Spec == nil || h.Mode() == spec.ModeFenced {
+		// Guests that would wait on a host that is assumed lost still need room for their restore.
+		if h.Spec == nil || h.Mode() == spec.ModeFenced && len(given.Options.Lose) == 0 {
 			continue
 		}
 		if byName[name] == nil {

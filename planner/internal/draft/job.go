@@ -107,3 +107,14 @@ func hasSpace(f *placement.Fleet, at int, j *Job) bool {
 	}
 	return f.Hosts[at].Limits.FitsPool(o.Size, o.Pool, room, p.Used()) == nil
 }
+
+// Noun returns what users call the job. That is its action, except for those that are only built on one.
+func (j *Job) Noun() string {
+	switch j.Op.Kind {
+	case state.FromBackup, state.RestoreElsewhere:
+		return string(plan.AskRestore)
+	case state.Elsewhere:
+		return string(plan.AskBackup)
+	}
+	return string(j.Op.Action)
+}

@@ -34,7 +34,7 @@ func CheckDecidable(
 func DescribeUndecidable(given *input.Given, holds input.Holds, out *draft.Draft, inst *fleet.Instance) string {
 	for _, j := range out.JobsOf(inst.Address()) {
 		if j.Approved {
-			return fmt.Sprintf("has a %s under way", j.Op.Action)
+			return fmt.Sprintf("has a %s under way", j.Noun())
 		}
 	}
 	host := given.HostName(inst.Have.Host)

@@ -64,7 +64,11 @@ func ReportUndecidable(given *input.Given, holds input.Holds, out *draft.Draft, 
 	m := plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s: no %s now, it %s",
 			inst.Address(), ask.Action, guard.DescribeUndecidable(given, holds, out, inst))}
-	if slices.ContainsFunc(out.JobsOf(inst.Address()), func(j *draft.Job) bool { return j.Approved }) {
+	jobs := out.JobsOf(inst.Address())
+	if slices.ContainsFunc(jobs, func(j *draft.Job) bool { return j.Approved && j.Noun() == string(ask.Action) }) {
+		m.Detail = []string{fmt.Sprintf("This plan goes on with that one. Afterwards, repeat the command only if you "+
+			"want a second %s.", ask.Action)}
+	} else if slices.ContainsFunc(jobs, func(j *draft.Job) bool { return j.Approved }) {
 		m.Detail = []string{"`novaplan apply` goes on with that, or withdraws what is no longer wanted."}
 	} else if h := inst.Host; ask.Action == plan.AskRestore && h != nil && h.Spec != nil && !h.Reachable &&
 		h.Mode() != spec.ModeFenced {

@@ -62,7 +62,7 @@ func resumeOperation(
 	change := &plan.Change{
 		Address: address, Name: address.Short(), Action: plan.ActContinue, From: op.From, To: op.To, Kind: op.Kind,
 		Reason: state.Reason{
-			Code: plan.ReasonApproved, Message: fmt.Sprintf("%s, %s: %s", op.Action, op.Phase, op.Reason.Message),
+			Code: plan.ReasonApproved, Message: fmt.Sprintf("%s, %s: %s", j.Noun(), op.Phase, op.Reason.Message),
 		},
 		Operations: []string{op.ID},
 	}

@@ -116,7 +116,7 @@ func (l *Locator) reportUnrecorded(s hostedDomain) {
 		l.draft.Warn(plan.Message{Code: plan.CodeStaleCopy, Address: d.Address,
 			Summary: fmt.Sprintf("a definition of a former %s is left on %s (domain %s, off)",
 				d.Address, s.host.Name(), d.Name),
-			Detail: []string{"It came there late and is removed after the next apply."}})
+			Detail: []string{"It came there late and is removed after the next apply.", sweptByServer}})
 		return
 	}
 	l.unrecorded[d.Address] = s

@@ -112,6 +112,8 @@ func (l *Locator) isMigrationLeftover(inst *fleet.Instance, s hostedDomain) bool
 	return false
 }
 
+const sweptByServer = "A server does that in its housekeeping instead, about every ten minutes."
+
 // checkOtherCopy reports whether a domain on another host is harmless. Only an old definition that is not running is.
 func (l *Locator) checkOtherCopy(inst *fleet.Instance, s hostedDomain, here *hostedDomain) bool {
 	switch {
@@ -129,16 +131,17 @@ func (l *Locator) checkOtherCopy(inst *fleet.Instance, s hostedDomain, here *hos
 			fmt.Sprintf("it is on %s, and recorded on %s", s.host.Name(), inst.Host.Name()))
 		return false
 	}
-	advice := "It is not started by anybody, and removed after the next apply."
+	advice := []string{"It is not started by anybody, and removed after the next apply.", sweptByServer}
 	if s.domain.Cluster == "" {
-		advice = "It has no stamp, so it is left alone. Remove it there with `virsh undefine --keep-nvram`."
+		advice = []string{"It has no stamp, so it is left alone. Remove it there with `virsh undefine --keep-nvram`."}
 	} else if inst.Have.Found != nil {
-		advice = "It is removed after the next apply. Until then, libvirt starts it with its host if it has autostart."
+		advice[0] = "It is removed after the next apply. Until then, libvirt starts it with its host " +
+			"if it has autostart."
 	}
 	l.draft.Warn(plan.Message{Code: plan.CodeStaleCopy, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("an old definition of %s is left on %s (domain %s, off)",
 			inst.Address(), s.host.Name(), s.domain.Name),
-		Detail: []string{advice}})
+		Detail: advice})
 	return true
 }
 
