@@ -190,22 +190,35 @@ func (s *simulation) checkIdleGuests(truth sim.Truth, st state.State) {
 		}
 		views := s.viewRecordedDisks(in)
 		i := slices.IndexFunc(truth.Domains, func(d sim.DomainTruth) bool {
-			return d.UUID == in.UUID && (d.Power.Active() || d.Host == in.Host.Short() && s.isCurrent(d) &&
+			return d.UUID == in.UUID && (d.Power.Active() || d.Host == in.Host.Short() && s.isCurrent(d.UUID, d.Sees) &&
 				slices.ContainsFunc(slices.Concat(d.Sees, views), s.isOverlayOfOutsider))
 		})
 		if i >= 0 {
 			views = truth.Domains[i].Sees
 		} else {
+			views = s.viewThroughOverlay(truth, in, views)
 			s.checkView(in.UUID, fmt.Sprintf("%s, which is off,", in.Address), views)
 		}
 		s.closePermits(in.UUID, identify(in.UUID, views))
 	}
 }
 
-// isCurrent reports whether a domain sees what its guest wrote last.
-func (s *simulation) isCurrent(d sim.DomainTruth) bool {
-	for n, id := range identify(d.UUID, d.Sees) {
-		if disk := s.content.disks[id]; disk != nil && (d.Sees[n].Broken || d.Sees[n].Data != disk.now.data) {
+// viewThroughOverlay returns what a guest's definition sees through an outsider's overlay, if its recorded disks lack
+// its last writes too. An undone rebuild on another host brings it back to that definition.
+func (s *simulation) viewThroughOverlay(truth sim.Truth, in *state.Instance, recorded []sim.DiskView) []sim.DiskView {
+	for _, d := range truth.Domains {
+		if d.UUID == in.UUID && d.Host == in.Host.Short() && slices.ContainsFunc(d.Sees, s.isOverlayOfOutsider) &&
+			!s.isCurrent(in.UUID, recorded) {
+			return d.Sees
+		}
+	}
+	return recorded
+}
+
+// isCurrent reports whether disks have what their guest wrote last.
+func (s *simulation) isCurrent(guest string, views []sim.DiskView) bool {
+	for n, id := range identify(guest, views) {
+		if disk := s.content.disks[id]; disk != nil && (views[n].Broken || views[n].Data != disk.now.data) {
 			return false
 		}
 	}

@@ -54,7 +54,7 @@ func (s *simulation) mayStartByHand(in *state.Instance, d sim.DomainTruth) bool 
 	op := s.newestRecord().Busy(in.Address)
 	return d.Power == hypervisor.PowerOff && s.world.Truth().Runs[d.UUID] == nil && in.Phase == state.Active &&
 		(op == nil || !op.Kind.FromDead() && op.Action != state.Create && op.Action != state.Rewire) &&
-		(s.isCurrent(d) || op != nil && op.Action.ExchangesDisks()) && !hasDetachedVolume(in, d)
+		(s.isCurrent(d.UUID, d.Sees) || op != nil && op.Action.ExchangesDisks()) && !hasDetachedVolume(in, d)
 }
 
 func hasDetachedVolume(in *state.Instance, d sim.DomainTruth) bool {
@@ -114,7 +114,7 @@ func (s *simulation) settleMigrations() {
 			continue
 		}
 		if i := slices.IndexFunc(truth.Domains, func(d sim.DomainTruth) bool {
-			return d.UUID == in.UUID && s.isCurrent(d)
+			return d.UUID == in.UUID && s.isCurrent(d.UUID, d.Sees)
 		}); i >= 0 {
 			s.counts.Frozen++
 			s.startDomainByHand(truth.Domains[i])
