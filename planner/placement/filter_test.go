@@ -70,7 +70,8 @@ func TestFilters(t *testing.T) {
 		change func(h *Host, f *Fleet)
 		why    string // "": passes
 	}{
-		{"retry", &Request{Tried: []spec.Address{"host.h"}}, nil, "was tried for this placement and failed"},
+		{"retry", &Request{Tried: []spec.Address{"host.h"}}, nil,
+			"is to be left, or was tried for this placement and failed"},
 		{"retry", &Request{Tried: []spec.Address{"host.other"}}, nil, ""},
 		{"availability_zone", &Request{}, nil, ""},
 		{"availability_zone", &Request{Zone: "nova"}, nil, ""},

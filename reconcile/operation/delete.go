@@ -41,7 +41,7 @@ func (r *Runner) deleteFile(ctx context.Context, address spec.Address, pool hype
 	}
 	err = r.passGate(ctx, at)
 	if errors.Is(err, disk.ErrUnread) && r.isFence(at) {
-		return err // In the trash it would still let a late migration begin.
+		return r.passGate(ctx, at) // Ask again: in the trash it would still let a late migration begin.
 	}
 	if errors.Is(err, disk.ErrInUse) || errors.Is(err, disk.ErrUnread) && !isUnanswered(err) && ctx.Err() == nil {
 		return r.trashFile(ctx, at, v, err.Error())

@@ -150,10 +150,8 @@ func hintUnapplied(ctx context.Context, c *cli.Context, p *planning.Proposal) {
 	if p.Plan == nil || !p.Plan.Blocked() || p.Location.IsOtherStack(ctx) {
 		return
 	}
-	if len(p.Plan.Operations) > 0 { // What has run since may be what stood in the way.
-		if again, err := p.Session.Plan(ctx, p.Request); err != nil || !again.Blocked() {
-			return
-		}
+	if again, err := p.Session.Plan(ctx, p.Request); err != nil || !again.Blocked() {
+		return // What stood in the way has ended since.
 	}
 	// This process has a record open.
 	_, files, err := (&planning.Source{Simulate: p.Location.Simulate}).EvaluateInChild(ctx, c, p.Location.Dir)
