@@ -7,7 +7,7 @@ var descRollHosts = gauge("roll_hosts", "Hosts of the roll in progress, by stage
 func collectRoll(roll *state.Roll, set setter) {
 	stages := map[state.RollStage]int{
 		state.RollWaiting: 0, state.RollDraining: 0, state.RollEmpty: 0, state.RollBack: 0, state.RollDone: 0,
-state.RollSkipped: 0,
+		state.RollSkipped: 0,
 	}
 	if roll != nil {
 		for i := range roll.Hosts {
