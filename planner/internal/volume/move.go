@@ -146,7 +146,7 @@ func (l *Ledger) moveUnattached(v *entry) {
 		return
 	}
 	to, reason := from, poolReason(v.want.Source)
-	isClosed := v.have.Pool.Shared && !pool.Shared && from.Mode() != spec.ModeActive // It would only arrive there.
+	isClosed := v.have.Pool.Shared && !pool.Shared && (from.Spec == nil || from.Refusal != "") // It would only arrive there.
 	if leaves || isClosed || !l.hasRoom(from, pool, v.have.MiB(), newFile) {
 		to = l.firstHostWithRoom(pool, v.have.MiB(), newFile)
 	}
@@ -159,6 +159,11 @@ func (l *Ledger) moveUnattached(v *entry) {
 	switch {
 	case to != nil:
 		l.move(v, "", to, reason)
+	case isClosed:
+		l.draft.Fail(plan.Message{Code: plan.CodeVolume, Address: v.want.Address, Source: v.want.Source,
+			Summary: fmt.Sprintf("%s can't move to %s: no active host that answers has %d MiB left there",
+				v.want.Address, pool.Dir(), v.have.MiB()),
+			Detail: guard.KeepPoolAdvice(l.given, v.have.Pool)})
 	case l.changesPool(v):
 		l.move(v, "", from, reason)
 	default:
