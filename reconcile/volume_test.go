@@ -141,7 +141,10 @@ func TestSharedVolumeBecomesLocalOnNoCordonedHost(t *testing.T) {
 		l.spec.Volumes = []spec.Volume{{Address: "volume.data", Name: "data", Size: 1024, Pool: "pool.nfs"}}
 		l.apply()
 		l.setMode(1, spec.ModeCordon)
+		l.setMode(2, spec.ModeCordon)
 		l.spec.Volumes[0].Pool = "pool.vms"
+		l.tryToApply(time.Hour)
+		l.setMode(2, spec.ModeActive)
 		l.apply()
 		if v, _ := l.rec.State().Volumes.Get("volume.data"); v.Pool.Shared || v.Host != "host.kvm2" {
 			t.Errorf("it is in %+v on %s\n%s", v.Pool, v.Host, l.dump())
