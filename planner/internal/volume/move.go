@@ -146,7 +146,8 @@ func (l *Ledger) moveUnattached(v *entry) {
 		return
 	}
 	to, reason := from, poolReason(v.want.Source)
-	isClosed := v.have.Pool.Shared && !pool.Shared && (from.Spec == nil || from.Refusal != "") // It would only arrive there.
+	// A shared volume would only arrive on the host that reads it.
+	isClosed := v.have.Pool.Shared && !pool.Shared && (from.Spec == nil || from.Refusal != "")
 	if leaves || isClosed || !l.hasRoom(from, pool, v.have.MiB(), newFile) {
 		to = l.firstHostWithRoom(pool, v.have.MiB(), newFile)
 	}
