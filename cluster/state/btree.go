@@ -10,20 +10,92 @@ import (
 // expensive.
 const fanout = 24
 
-// node is a node of an immutable B+ tree. It is never empty, and all leaves have the same depth. Nodes share their
-// slices, so nothing is ever written or appended to one of them.
-type node[V any] struct {
-	keys     []string   // in order; an inner node has the smallest key below each child
-	values   []V        // leaves only
-	children []*node[V] // inner nodes only
-
-	later func() Map[V] // set instead of all those in the root of a map that is built when it is first used
+// tree is an immutable B+ tree. It has no type parameter, because each package that imports State would compile it anew
+// for every table.
+type tree struct {
+	root *node
+	len  int
 }
 
-func (n *node[V]) isLeaf() bool { return n.children == nil }
+// built returns t with its nodes. Whatever reads them or the length begins with it.
+func (t tree) built() tree {
+	if t.root != nil && t.root.later != nil {
+		return t.root.later()
+	}
+	return t
+}
+
+func (t tree) get(key string) (any, bool) {
+	if n := t.built().root; n != nil {
+		for !n.isLeaf() {
+			n = n.children[n.childFor(key)]
+		}
+		if i, found := slices.BinarySearch(n.keys, key); found {
+			return n.values[i], true
+		}
+	}
+	return nil, false
+}
+
+func (t tree) with(key string, v any) tree {
+	if t = t.built(); t.root == nil {
+		t.root = &node{}
+	}
+	root, added := t.root.with(key, v)
+	if added {
+		t.len++
+	}
+	return tree{root.asRoot(), t.len}
+}
+
+func (t tree) without(key string) tree {
+	if _, found := t.get(key); !found {
+		return t
+	}
+	t = t.built()
+	return tree{t.root.without(key).asRoot(), t.len - 1}
+}
+
+// ascend yields the entries whose keys are at least start, in key order.
+func (t tree) ascend(start string, yield func(string, any) bool) {
+	if root := t.built().root; root != nil {
+		root.ascend(start, yield)
+	}
+}
+
+// edited applies a batch of changes, rebuilding the tree once if there are many.
+func (t tree) edited(edits []edit) tree {
+	if len(edits) == 0 || len(edits) <= t.built().len/4 {
+		for _, e := range edits {
+			if e.present {
+				t = t.with(e.key, e.value)
+			} else {
+				t = t.without(e.key)
+			}
+		}
+		return t
+	}
+	t.ascend("", func(key string, v any) bool {
+		edits = append(edits, edit{key: key, value: v, present: true})
+		return true
+	})
+	return treeOf(edits)
+}
+
+// node is a node of a tree. It is never empty, and all leaves have the same depth. Nodes share their
+// slices, so nothing is ever written or appended to one of them.
+type node struct {
+	keys     []string // in order; an inner node has the smallest key below each child
+	values   []any    // leaves only
+	children []*node  // inner nodes only
+
+	later func() tree // set instead of all those in the root of a map that is built when it is first used
+}
+
+func (n *node) isLeaf() bool { return n.children == nil }
 
 // childFor returns the position of the child below which key is, or would be.
-func (n *node[V]) childFor(key string) int {
+func (n *node) childFor(key string) int {
 	i, found := slices.BinarySearch(n.keys, key)
 	if found || i == 0 {
 		return i
@@ -32,7 +104,7 @@ func (n *node[V]) childFor(key string) int {
 }
 
 // with returns n with key set to v, and whether the key is new. The caller splits a result that is too large.
-func (n *node[V]) with(key string, v V) (*node[V], bool) {
+func (n *node) with(key string, v any) (*node, bool) {
 	if !n.isLeaf() {
 		i := n.childFor(key)
 		child, added := n.children[i].with(key, v)
@@ -40,16 +112,16 @@ func (n *node[V]) with(key string, v V) (*node[V], bool) {
 	}
 	i, found := slices.BinarySearch(n.keys, key)
 	if found {
-		return &node[V]{keys: n.keys, values: spliced(n.values, i, i+1, v)}, false
+		return &node{keys: n.keys, values: spliced(n.values, i, i+1, v)}, false
 	}
-	return &node[V]{keys: spliced(n.keys, i, i, key), values: spliced(n.values, i, i, v)}, true
+	return &node{keys: spliced(n.keys, i, i, key), values: spliced(n.values, i, i, v)}, true
 }
 
 // without returns n without a key that it has. The caller merges a result that is too small with its neighbour.
-func (n *node[V]) without(key string) *node[V] {
+func (n *node) without(key string) *node {
 	i := n.childFor(key)
 	if n.isLeaf() {
-		return &node[V]{keys: spliced(n.keys, i, i+1), values: spliced(n.values, i, i+1)}
+		return &node{keys: spliced(n.keys, i, i+1), values: spliced(n.values, i, i+1)}
 	}
 	switch child := n.children[i].without(key); {
 	case len(child.keys) >= fanout/4:
@@ -62,10 +134,10 @@ func (n *node[V]) without(key string) *node[V] {
 }
 
 // replace returns n with child in place of children[i:j], in two halves if it is too large.
-func (n *node[V]) replace(i, j int, child *node[V]) *node[V] {
+func (n *node) replace(i, j int, child *node) *node {
 	if len(child.keys) > fanout {
 		halves := child.split(2)
-		return &node[V]{
+		return &node{
 			keys: spliced(n.keys, i, j, halves.keys...), children: spliced(n.children, i, j, halves.children...),
 		}
 	}
@@ -73,11 +145,11 @@ func (n *node[V]) replace(i, j int, child *node[V]) *node[V] {
 	if j > i+1 || keys[i] != child.keys[0] {
 		keys = spliced(keys, i, j, child.keys[0])
 	}
-	return &node[V]{keys: keys, children: spliced(n.children, i, j, child)}
+	return &node{keys: keys, children: spliced(n.children, i, j, child)}
 }
 
-func (n *node[V]) join(right *node[V]) *node[V] {
-	both := &node[V]{keys: slices.Concat(n.keys, right.keys)}
+func (n *node) join(right *node) *node {
+	both := &node{keys: slices.Concat(n.keys, right.keys)}
 	if n.isLeaf() {
 		both.values = slices.Concat(n.values, right.values)
 	} else {
@@ -88,11 +160,11 @@ func (n *node[V]) join(right *node[V]) *node[V] {
 
 // split divides the content of n evenly and returns the parent of the parts. The parts are copies, because a part that
 // shared the memory of n would keep the old values of all others alive.
-func (n *node[V]) split(parts int) *node[V] {
-	parent := &node[V]{keys: make([]string, parts), children: make([]*node[V], parts)}
+func (n *node) split(parts int) *node {
+	parent := &node{keys: make([]string, parts), children: make([]*node, parts)}
 	for p := range parts {
 		i, j := p*len(n.keys)/parts, (p+1)*len(n.keys)/parts
-		part := &node[V]{keys: slices.Clone(n.keys[i:j])}
+		part := &node{keys: slices.Clone(n.keys[i:j])}
 		if n.isLeaf() {
 			part.values = slices.Clone(n.values[i:j])
 		} else {
@@ -104,7 +176,7 @@ func (n *node[V]) split(parts int) *node[V] {
 }
 
 // asRoot turns a node of any size into a valid tree. An empty tree is nil.
-func (n *node[V]) asRoot() *node[V] {
+func (n *node) asRoot() *node {
 	for len(n.keys) > fanout {
 		n = n.split((len(n.keys) + fanout - 1) / fanout)
 	}
@@ -118,7 +190,7 @@ func (n *node[V]) asRoot() *node[V] {
 }
 
 // ascend yields the entries below n whose keys are at least start. It returns false if yield stopped the iteration.
-func (n *node[V]) ascend(start string, yield func(string, V) bool) bool {
+func (n *node) ascend(start string, yield func(string, any) bool) bool {
 	if n.isLeaf() {
 		for i, _ := slices.BinarySearch(n.keys, start); i < len(n.keys); i++ {
 			if !yield(n.keys[i], n.values[i]) {
@@ -137,7 +209,7 @@ func (n *node[V]) ascend(start string, yield func(string, V) bool) bool {
 }
 
 // ascendUnshared yields the entries of the leaves below n that are not shared with the tree other.
-func (n *node[V]) ascendUnshared(other *node[V], yield func(string, V) bool) bool {
+func (n *node) ascendUnshared(other *node, yield func(string, any) bool) bool {
 	if other.contains(n) {
 		return true
 	}
@@ -153,7 +225,7 @@ func (n *node[V]) ascendUnshared(other *node[V], yield func(string, V) bool) boo
 }
 
 // contains reports whether part is a node of the tree n, by pointer identity.
-func (n *node[V]) contains(part *node[V]) bool {
+func (n *node) contains(part *node) bool {
 	for n != nil && n != part && !n.isLeaf() {
 		n = n.children[n.childFor(part.keys[0])]
 	}
@@ -167,29 +239,29 @@ func spliced[T any](s []T, i, j int, v ...T) []T {
 }
 
 // edit sets a key or removes it. Of several edits of one key, the one with the highest number counts.
-type edit[V any] struct {
+type edit struct {
 	key     string
-	value   V
+	value   any
 	number  int
 	present bool
 }
 
-// mapOf builds a map from edits in any order.
-func mapOf[V any](edits []edit[V]) Map[V] {
-	slices.SortFunc(edits, func(a, b edit[V]) int { return cmp.Or(strings.Compare(a.key, b.key), a.number-b.number) })
-	all := &node[V]{keys: make([]string, 0, len(edits)), values: make([]V, 0, len(edits))}
+// treeOf builds a tree from edits in any order.
+func treeOf(edits []edit) tree {
+	slices.SortFunc(edits, func(a, b edit) int { return cmp.Or(strings.Compare(a.key, b.key), a.number-b.number) })
+	all := &node{keys: make([]string, 0, len(edits)), values: make([]any, 0, len(edits))}
 	for i, e := range edits {
 		if e.present && (i+1 == len(edits) || edits[i+1].key != e.key) {
 			all.keys, all.values = append(all.keys, e.key), append(all.values, e.value)
 		}
 	}
-	return Map[V]{all.asRoot(), len(all.keys)}
+	return tree{all.asRoot(), len(all.keys)}
 }
 
 // mapOfKeys builds a map from keys in any order, which it overwrites. A value depends on how often its key is there.
 func mapOfKeys[V any](keys []string, value func(times int) V) Map[V] {
 	slices.Sort(keys)
-	all := &node[V]{keys: keys[:0], values: make([]V, 0, len(keys))}
+	all := &node{keys: keys[:0], values: make([]any, 0, len(keys))}
 	for len(keys) > 0 {
 		times := 1
 		for times < len(keys) && keys[times] == keys[0] {
@@ -197,28 +269,28 @@ func mapOfKeys[V any](keys []string, value func(times int) V) Map[V] {
 		}
 		all.keys, all.values, keys = append(all.keys, keys[0]), append(all.values, value(times)), keys[times:]
 	}
-	return Map[V]{all.asRoot(), len(all.keys)}
+	return Map[V]{tree{all.asRoot(), len(all.keys)}}
 }
 
 // mapBuilder builds a map from entries that are added in key order, without a list of them all. The zero value is
 // ready for use. Other orders work too, but are slow.
 type mapBuilder[V any] struct {
-	leaves    node[V] // their parent
+	leaves    node // their parent
 	len       int
-	unordered []edit[V] // the entries from the first that was out of order on
+	unordered []edit // the entries from the first that was out of order on
 }
 
 func (b *mapBuilder[V]) add(key string, v V) {
-	var leaf *node[V]
+	var leaf *node
 	if n := len(b.leaves.children); n > 0 {
 		leaf = b.leaves.children[n-1]
 	}
 	if b.unordered != nil || leaf != nil && key <= leaf.keys[len(leaf.keys)-1] {
-		b.unordered = append(b.unordered, edit[V]{key: key, value: v})
+		b.unordered = append(b.unordered, edit{key: key, value: v})
 		return
 	}
 	if leaf == nil || len(leaf.keys) == fanout {
-		leaf = &node[V]{keys: make([]string, 0, fanout), values: make([]V, 0, fanout)}
+		leaf = &node{keys: make([]string, 0, fanout), values: make([]any, 0, fanout)}
 		b.leaves.keys, b.leaves.children = append(b.leaves.keys, key), append(b.leaves.children, leaf)
 	}
 	leaf.keys, leaf.values = append(leaf.keys, key), append(leaf.values, v)
@@ -226,13 +298,13 @@ func (b *mapBuilder[V]) add(key string, v V) {
 }
 
 func (b *mapBuilder[V]) build() Map[V] {
-	all := &node[V]{keys: b.leaves.keys, children: b.leaves.children}
+	all := &node{keys: b.leaves.keys, children: b.leaves.children}
 	if n := len(all.children); n > 1 { // The last leaf may be too small.
 		all = all.replace(n-2, n, all.children[n-2].join(all.children[n-1]))
 	}
-	m := Map[V]{all.asRoot(), b.len}
+	m := tree{all.asRoot(), b.len}
 	for _, e := range b.unordered {
-		m = m.With(e.key, e.value)
+		m = m.with(e.key, e.value)
 	}
-	return m
+	return Map[V]{m}
 }

@@ -11,14 +11,14 @@ import (
 
 // tableVersions identifies the versions of the tables from which the lookup tables are derived.
 type tableVersions struct {
-	hosts      *node[*Host]
-	instances  *node[*Instance]
-	operations *node[*Operation]
-	volumes    *node[*Volume]
+	hosts      *node
+	instances  *node
+	operations *node
+	volumes    *node
 }
 
 func (st *State) versions() tableVersions {
-	return tableVersions{st.Hosts.root, st.Instances.root, st.Operations.root, st.Volumes.root}
+	return tableVersions{st.Hosts.tree.root, st.Instances.tree.root, st.Operations.tree.root, st.Volumes.tree.root}
 }
 
 // isIndexed reports whether the lookup tables describe st.

@@ -37,7 +37,7 @@ func TestMapAgreesWithAPlainOne(t *testing.T) {
 		key := fmt.Sprint(random.IntN(300))
 		wantYields(t, m.All(), plain, func(string) bool { return true })
 		wantYields(t, before.All(), plainBefore, func(string) bool { return true })
-		wantYields(t, m.from(key), plain, func(k string) bool { return k >= key })
+		wantYields(t, entriesFrom(m, key, ""), plain, func(k string) bool { return k >= key })
 		wantYields(t, m.Prefix(key), plain, func(k string) bool { return strings.HasPrefix(k, key) })
 		wantYields(t, Changed(before, m), plain, func(k string) bool {
 			v, ok := plainBefore[k]
@@ -48,7 +48,7 @@ func TestMapAgreesWithAPlainOne(t *testing.T) {
 		}
 	}
 	for _, want := range slices.Sorted(maps.Keys(plain)) {
-		if key, v := m.first(); key != want || v != plain[want] {
+		if key, v := firstEntry(m); key != want || v != plain[want] {
 			t.Fatalf("the first is %s=%d, want %s=%d", key, v, want, plain[want])
 		}
 		m = m.Without(want)
@@ -83,7 +83,7 @@ func numbered(n int) Map[int] {
 func TestFindingAChangeReadsOneLeaf(t *testing.T) {
 	before := numbered(20_000)
 	read := 0
-	before.With("1-777", 0).root.ascendUnshared(before.root, func(string, int) bool { read++; return true })
+	before.With("1-777", 0).tree.root.ascendUnshared(before.tree.root, func(string, any) bool { read++; return true })
 	if read == 0 || read > fanout {
 		t.Errorf("%d values were read", read)
 	}
@@ -133,7 +133,7 @@ func TestABuiltMapCanBeChanged(t *testing.T) {
 			}
 			m := b.build()
 			if n > fanout {
-				checkShape(t, m.root)
+				checkShape(t, m.tree.root)
 			}
 			wantYields(t, m.All(), plain, func(string) bool { return true })
 			for key, want := range plain {
@@ -148,7 +148,7 @@ func TestABuiltMapCanBeChanged(t *testing.T) {
 }
 
 // checkShape checks the nodes below n, and returns the depth of all its leaves.
-func checkShape(t *testing.T, n *node[int]) (depth int) {
+func checkShape(t *testing.T, n *node) (depth int) {
 	for i, child := range n.children {
 		below, size := checkShape(t, child)+1, len(child.keys)
 		if size < fanout/4 || size > fanout || child.keys[0] != n.keys[i] || i > 0 && below != depth {

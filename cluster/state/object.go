@@ -130,7 +130,8 @@ func (st State) IsVacant(tenant string) bool {
 		}
 	}
 	prefix := tenant + "/"
-	return !st.Instances.hasPrefix(prefix) && !st.Shelved.hasPrefix(prefix) && !st.Volumes.hasPrefix(prefix)
+	return !hasKeyWithPrefix(st.Instances, prefix) && !hasKeyWithPrefix(st.Shelved, prefix) &&
+		!hasKeyWithPrefix(st.Volumes, prefix)
 }
 
 // Exists reports whether the record has an instance, volume or snapshot at an address.

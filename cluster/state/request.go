@@ -68,7 +68,7 @@ func (t *transition) rememberRequest(c *Approve) {
 	})
 	before := t.Time.Add(-keepRequests)
 	for t.Requests.Len() > 0 {
-		key, oldest := t.Requests.first()
+		key, oldest := firstEntry(t.Requests)
 		if t.Requests.Len() <= maxRequests && !oldest.At.Before(before) {
 			return
 		}

@@ -165,7 +165,7 @@ func (t *transition) discardShelved(address spec.Address) {
 
 // moveShelved applies a moved block to shelved instances and their references.
 func (t *transition) moveShelved(m spec.Moved) {
-	if t.Shelved.Len() == 0 || m.From.Kind() == "instance" && !t.Shelved.hasPrefix(string(m.From)) {
+	if t.Shelved.Len() == 0 || m.From.Kind() == "instance" && !hasKeyWithPrefix(t.Shelved, string(m.From)) {
 		return
 	}
 	t.Shelved = rebuildMap(t.Shelved, func(s *Shelved) string {
