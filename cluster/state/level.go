@@ -10,7 +10,7 @@ import (
 // Level is the highest feature level that this binary supports. Every change to Apply's behaviour is gated by
 // State.Level, which a command raises once all members support it. A proposer must not use a feature above the level in
 // force, because older members would halt.
-const Level uint32 = 10
+const Level uint32 = 11
 
 // The levels.
 const (
@@ -40,6 +40,9 @@ const (
 	LevelIdentity uint32 = 9
 	// LevelMaintenance adds rolls, the scheduler's decisions, and its settings for room, survival and balance.
 	LevelMaintenance uint32 = 10
+	// LevelTeams adds what keeps tenants apart: limits on all that they store, the fleet's consent, and stricter and
+	// richer filters. It also adds logins through OpenID Connect.
+	LevelTeams uint32 = 11
 )
 
 // LevelOf returns the level that a record needs to accept a spec and operations. Proposers must check it first, because
