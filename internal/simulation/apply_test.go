@@ -97,6 +97,11 @@ func (s *simulation) heed(plan *planner.Plan) {
 		if m.Code == planner.CodeMovedTwice {
 			s.moveElements()
 		}
+		if m.Code == planner.CodeLikelyRename && s.workload.storage != nil {
+			for _, v := range s.workload.storage.volumes { // One is deleted first, and the other made later.
+				v.wanted = v.wanted && v.address() != m.Address
+			}
+		}
 		for _, b := range s.workload.blocks {
 			if m.Code == planner.CodeListShifted && m.Address.Block() == b.address(b.name) {
 				b.count = b.maxCount

@@ -307,6 +307,11 @@ func (s *simulation) shareFolder() {
 		slices.ContainsFunc(w.legacy, s.isUnclearWhereItIs) {
 		return
 	}
+	for _, trash := range st.Trash.All() {
+		if trash.ID == trash.UUID && trash.Pool.Path == legacyFolder {
+			return // No domain tells the disks of a terminated guest from their old copies.
+		}
+	}
 	s.log("somebody moves %s to shared storage", legacyFolder)
 	for _, c := range slices.Clone(s.clones) { // Old copies are left behind.
 		s.removeClone(c)
@@ -320,14 +325,15 @@ func (s *simulation) shareFolder() {
 }
 
 // isUnclearWhereItIs reports whether an outsider can't tell a guest's disks from their old copies, because it is being
-// worked on, has no domain, or runs on an overlay.
+// worked on, has no domain or several, or runs on an overlay.
 func (s *simulation) isUnclearWhereItIs(g *legacyGuest) bool {
 	st := s.newestRecord()
 	in, recorded := st.Instances.Get(string(g.address()))
-	_, trashed := st.Trash.Get(g.uuid)
-	d, defined := findDomain(s.world.Truth(), g.uuid)
-	return recorded && !s.isIdle(in) || !defined && (recorded || trashed || g.forgotten) ||
-		slices.ContainsFunc(d.Sees, s.isOverlayOfOutsider)
+	truth := s.world.Truth()
+	d, defined := findDomain(truth, g.uuid)
+	isTwin := func(other sim.DomainTruth) bool { return other.UUID == g.uuid && other.Host != d.Host }
+	return recorded && !s.isIdle(in) || !defined && (recorded || g.forgotten) ||
+		slices.ContainsFunc(truth.Domains, isTwin) || slices.ContainsFunc(d.Sees, s.isOverlayOfOutsider)
 }
 
 // sentCall is a call about a file or a domain that has had no answer.
