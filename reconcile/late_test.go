@@ -236,26 +236,9 @@ func TestRenamedWhileCreated(t *testing.T) {
 func TestOffAtBothEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
-		l.world = sim.New(sim.Options{MigrationSpeed: 8 << 20})
-		l.startController()
 		defer l.kill()
-		l.wantInstances(1)
-		l.apply()
-		before := l.world.Truth().Domains[0].Definition
-		l.setMode(1, spec.ModeDrain)
-		l.approve()
-		time.Sleep(time.Minute)
-		both := func(c sim.Condition) {
-			l.world.SetCondition("kvm1", c)
-			l.world.SetCondition("kvm2", c)
-			time.Sleep(time.Hour)
-		}
-		both(sim.Cut)
-		if err := l.world.OpenDirect("kvm1").DefineDomain(t.Context(), before); err != nil {
-			t.Fatal(err)
-		}
-		both(sim.Down)
-		both(sim.Up)
+		l.arriveUnseenAndLosePower(t)
+		l.setBothHosts(sim.Up)
 		in, _ := l.rec.State().Instances.Get("instance.vm[0]")
 		if in.Phase != state.Frozen || !strings.Contains(in.Why, "by hand") || l.runningTotal() != 0 {
 			t.Fatalf("it is %s: %s; guests run on %v\n%s", in.Phase, in.Why, l.runningByHost(), l.dump())
@@ -274,6 +257,58 @@ func TestOffAtBothEnds(t *testing.T) {
 			t.Errorf("guests run on %v\n%s", l.runningByHost(), l.dump())
 		}
 	})
+}
+
+// TestOffBesideAFencedEnd: as above, but only one of the hosts comes back, and the other is fenced. That doesn't tell
+// which disks are the newest either.
+func TestOffBesideAFencedEnd(t *testing.T) {
+	for alive, fenced := range map[string]int{"kvm1": 2, "kvm2": 1} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t, 2, false)
+			defer l.kill()
+			l.arriveUnseenAndLosePower(t)
+			l.world.SetCondition(alive, sim.Up)
+			l.setMode(1, spec.ModeActive)
+			l.setMode(fenced, spec.ModeFenced)
+			l.approve()
+			time.Sleep(time.Hour)
+			in, _ := l.rec.State().Instances.Get("instance.vm[0]")
+			if in.Phase != state.Frozen || !strings.Contains(in.Why, "by hand on "+alive) || l.runningTotal() != 0 {
+				t.Fatalf("it is %s: %s; guests run on %v\n%s", in.Phase, in.Why, l.runningByHost(), l.dump())
+			}
+			if err := l.world.OpenDirect(alive).StartDomain(t.Context(), in.UUID); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Hour)
+			in, _ = l.rec.State().Instances.Get("instance.vm[0]")
+			if in.Phase != state.Active || l.hostName(in.Host) != alive || l.runningByHost()[alive] != 1 {
+				t.Errorf("it is %s on %s; guests run on %v\n%s", in.Phase, in.Host, l.runningByHost(), l.dump())
+			}
+		})
+	}
+}
+
+// arriveUnseenAndLosePower leaves a guest defined at both ends of its live migration, with both hosts down.
+func (l *lab) arriveUnseenAndLosePower(t *testing.T) {
+	l.world = sim.New(sim.Options{MigrationSpeed: 8 << 20})
+	l.startController()
+	l.wantInstances(1)
+	l.apply()
+	before := l.world.Truth().Domains[0].Definition
+	l.setMode(1, spec.ModeDrain)
+	l.approve()
+	time.Sleep(time.Minute)
+	l.setBothHosts(sim.Cut)
+	if err := l.world.OpenDirect("kvm1").DefineDomain(t.Context(), before); err != nil {
+		t.Fatal(err)
+	}
+	l.setBothHosts(sim.Down)
+}
+
+func (l *lab) setBothHosts(c sim.Condition) {
+	l.world.SetCondition("kvm1", c)
+	l.world.SetCondition("kvm2", c)
+	time.Sleep(time.Hour)
 }
 
 // TestLandedGuestGoesOnThere: a guest was seen to run at the destination of its migration. Then its host loses its

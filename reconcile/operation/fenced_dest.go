@@ -50,6 +50,9 @@ func (r *Runner) endIfDestFenced(ctx context.Context) (Outcome, bool) {
 	if err != nil && !(isSilent(err) && r.isFenced(r.op.From)) {
 		return Outcome{}, false
 	}
+	if source != nil && r.hasNeverLeft(source) && r.mayHaveLandedUnseen(source) {
+		return r.freezeBesideFencedHost(r.op.From, r.op.To), true
+	}
 	if r.op.Kind.LeavesDisks() || source != nil && r.hasNeverLeft(source) {
 		if err := restartIfWasOn(ctx, r); err != nil && !isUnanswered(err) {
 			return Outcome{}, false

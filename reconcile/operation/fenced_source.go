@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // endIfFenced ends an operation that would otherwise wait for a fenced host. It reports false if the operation has to
@@ -49,8 +50,8 @@ func (r *Runner) abandonOnFencedHost(cause error) Outcome {
 }
 
 // endIfSourceFenced ends a migration whose source is fenced and doesn't answer. No more data can come from there, so
-// the destination decides the outcome. A guest that runs there, or was seen running there, has arrived. Otherwise the
-// destination is cleaned up and the instance stays recorded on the dead host.
+// the destination decides the outcome. A guest that runs there, or was seen running there, has arrived. One that may
+// have run there is frozen. Otherwise the destination is cleaned up and the instance stays recorded on the dead host.
 //
 // It reports false if the source answers or the migration no longer needs it.
 func (r *Runner) endIfSourceFenced(ctx context.Context) (Outcome, bool) {
@@ -73,6 +74,9 @@ func (r *Runner) endIfSourceFenced(ctx context.Context) (Outcome, bool) {
 		moved := r.migratedInstance()
 		return Outcome{End: Complete, Build: r.result(), Moved: &moved}, true
 	}
+	if d != nil && d.Stamp.Generation == r.inst.Generation+1 && r.mayHaveLandedUnseen(d) {
+		return r.freezeBesideFencedHost(r.op.To, r.op.From), true
+	}
 	cause := fmt.Errorf("%s died on the way: %w", r.hostName(r.op.From), sourceErr)
 	if err := r.removeDomain(ctx, r.op.To, r.inst.Generation+1); err != nil {
 		return Outcome{End: Parked, Err: err, Frozen: true, Revoking: true}, true
@@ -81,6 +85,20 @@ func (r *Runner) endIfSourceFenced(ctx context.Context) (Outcome, bool) {
 		return Outcome{End: Parked, Err: err, Frozen: true, Revoking: true}, true
 	}
 	return Outcome{End: Undone, Err: cause}, true
+}
+
+// mayHaveLandedUnseen reports whether the domain at one end of a live migration leaves open which end has the newest
+// disks. It is off, so the guest may have run at the destination while nobody could look.
+func (r *Runner) mayHaveLandedUnseen(d *hypervisor.Domain) bool {
+	return r.op.Kind == state.Live && r.inst.NeedsCopy() && len(r.attempts()) > 0 && endStateOf(*d) == Off
+}
+
+// freezeBesideFencedHost leaves the choice between two copies of the disks to the operator.
+func (r *Runner) freezeBesideFencedHost(alive, fenced spec.Address) Outcome {
+	err := fmt.Errorf("%w: %s is off on %s, and the fenced host %s may have newer disks of it: bring that host back, "+
+		"or start the guest by hand on %[3]s to go on with the disks there",
+		ErrFrozen, r.inst.Address, r.hostName(alive), r.hostName(fenced))
+	return Outcome{End: Parked, Err: err, Frozen: true, Revoking: r.op.Phase == state.Revoking}
 }
 
 // isCreateOnDeadHost reports whether a create can't be undone because its host is fenced and doesn't answer. Nothing
