@@ -66,7 +66,8 @@ func (v *View) ActionsOn(s *Server) (all []*Action) {
 		}
 	}
 	for _, e := range v.State.History.All() {
-		if a := byRequest[e.Request]; a != nil && a.User == "" {
+		a := byRequest[e.Request]
+		if a != nil && a.User == "" && (e.Owner() == "" || e.Owner() == s.Address.Tenant()) {
 			if found := tokenInHistory.FindStringSubmatch(e.By); found != nil {
 				a.User = found[1]
 			}

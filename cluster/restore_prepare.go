@@ -116,12 +116,12 @@ func descendsFrom(now, st state.State) bool {
 	if now.ClusterID != st.ClusterID || now.LastEvent < st.LastEvent {
 		return false
 	}
-	if st.LastEvent < now.OldestEvent() {
-		return true
-	}
 	was, _ := st.Event(st.LastEvent)
 	is, ok := now.Event(st.LastEvent)
-	return ok && was != nil && is.Index == was.Index && is.At.Equal(was.At) && is.Message == was.Message
+	if !ok {
+		return true
+	}
+	return was != nil && is.Index == was.Index && is.At.Equal(was.At) && is.Message == was.Message
 }
 
 // rewriteSpool replaces the content of file with a snapshot of st, rewinds the file and returns its size.

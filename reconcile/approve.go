@@ -46,10 +46,10 @@ func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.A
 	c.approving.Lock()
 	defer c.approving.Unlock()
 	before := c.rec.State()
-	if first, ok := before.RequestByID(a.Request); ok && first.Digest == a.Digest && first.Tenant == a.Tenant() {
+	if first, ok := before.RequestOf(a.Tenant(), a.Request); ok && first.Digest == a.Digest {
 		c.loop.wake()
 		return planner.Approved{
-			Repeated: true, Revision: first.Revision, Operations: before.OperationsOf(a.Request),
+			Repeated: true, Revision: first.Revision, Operations: before.CausedBy(first),
 		}, nil
 	}
 	if len(a.Options.Answers.Given) == 0 {

@@ -97,7 +97,7 @@ func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamR
 		return nil, err
 	}
 	h.auditApproval(&approval, &approved, req.Body.Message)
-	h.requests.put(approval.Request, approved.Operations)
+	h.requests.put(approval.Tenant()+"/"+approval.Request, approved.Operations)
 	handed = true
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
 		defer h.applies.End()
@@ -153,6 +153,9 @@ func (h *Handler) stalePlanError(ctx context.Context, plan *planner.Plan, a *pla
 	return p
 }
 
+// maxTenantMessage limits the text that each revision of a tenant keeps, in bytes.
+const maxTenantMessage = 16 << 10
+
 func (h *Handler) buildApproval(ctx context.Context, in *applyInput) (planner.Approval, error) {
 	req := &in.Body
 	opts, err := planopts.Parse(req.Options)
@@ -173,6 +176,9 @@ func (h *Handler) buildApproval(ctx context.Context, in *applyInput) (planner.Ap
 		return a, &wire.Error{
 			Code: CodeInvalid, Message: "a request id has up to 64 letters, digits, dots, dashes and underscores",
 		}
+	}
+	if c.scope.Confined && len(a.Message)+len(a.Commit) > maxTenantMessage {
+		return a, &wire.Error{Code: CodeInvalid, Message: "the message of an apply has 16 KiB at most"}
 	}
 	// A pending plan keeps its own commit, because it didn't come from the approver's folder.
 	if p, ok := h.Planner.State().Plans.Get(req.From.Pending); ok {

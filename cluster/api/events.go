@@ -79,7 +79,8 @@ func (h *Handler) followEvents(ctx context.Context, req *eventsInput) (*huma.Str
 				st.LastEvent),
 		}
 	}
-	if err := CheckResumable(after, st.OldestEvent(), st.LastEvent); err != nil {
+	oldest, _ := st.HistoryOf(scopeOf(ctx).Includes)
+	if err := CheckResumable(after, oldest, st.LastEvent); err != nil {
 		return nil, err
 	}
 	var progress <-chan planner.Progress
@@ -137,7 +138,7 @@ func (h *Handler) streamHistory(ctx context.Context, s *sse.Stream, after uint64
 			s.Fail(err)
 			return
 		}
-		if oldest := st.OldestEvent(); after+1 < oldest { // history is compacted faster than the client reads
+		if oldest, _ := st.HistoryOf(scopeOf(ctx).Includes); after+1 < oldest { // the client reads too slowly
 			s.Fail(compactedError(after, oldest))
 			return
 		}
@@ -210,10 +211,11 @@ func (h *Handler) listHistory(ctx context.Context, st state.State, req *historyI
 	}
 	searching := address != "" || req.Words != ""
 	start := st.OldestEvent() - 1 // A search reads everything, because an approval may be much older than its events.
-	if !searching && !sc.Selected && last > uint64(limit) {
-		start = max(start, last-uint64(limit)-1) // One extra event shows that there are more.
+	gapless, rows := st.HistoryOf(sc.Includes)
+	if !searching && !sc.Selected && last >= gapless+uint64(limit) {
+		start, rows = last-uint64(limit)-1, limit+1 // One extra event shows that there are more.
 	}
-	if err := callOf(ctx).reserved.GrowForWork(ctx, int64(last-min(start, last))*budget.CostOfRow); err != nil {
+	if err := callOf(ctx).reserved.GrowForWork(ctx, int64(rows)*budget.CostOfRow); err != nil {
 		return wire.History{}, err
 	}
 	found := readHistory(sc, st, start, last)
@@ -231,7 +233,8 @@ func (h *Handler) listHistory(ctx context.Context, st state.State, req *historyI
 
 // readHistory returns the events that follow the one numbered after, up to and including last.
 func readHistory(sc scope.Scope, st state.State, after, last uint64) wire.History {
-	found := wire.History{Events: []wire.HistoryEvent{}, Oldest: st.OldestEvent(), Newest: st.LastEvent}
+	found := wire.History{Events: []wire.HistoryEvent{}, Newest: st.LastEvent}
+	found.Oldest, _ = st.HistoryOf(sc.Includes)
 	events := sc.History()
 	for e := range st.EventsAfter(after) {
 		if e.Seq > last {

@@ -29,16 +29,20 @@ func (h *Handler) followRequest(ctx context.Context, req *followInput) (*huma.St
 	}
 	progress := h.followProgress(ctx)
 	st := h.Planner.State()
-	ids, ok := h.requests.get(req.Request)
+	sc := scopeOf(ctx)
+	r, known := sc.Request(st, req.Request)
+	tenant := sc.Tenant
+	if known {
+		tenant = r.Tenant
+	}
+	ids, ok := h.requests.get(tenant + "/" + req.Request)
 	if !ok {
-		ids = st.OperationsOf(req.Request)
+		if ids, ok = st.OperationsOf(req.Request), known; known {
+			ids = st.CausedBy(r)
+		}
 		slices.SortFunc(ids, state.CompareIDs)
-		_, ok = st.RequestByID(req.Request)
 	}
-	if sc := scopeOf(ctx); sc.Confined {
-		r, known := st.RequestByID(req.Request)
-		ids, ok = sc.Operations(st, ids), known && r.Tenant == sc.Tenant
-	}
+	ids = sc.Operations(st, ids)
 	if !ok && len(ids) == 0 {
 		return nil, &wire.Error{Code: CodeNotFound, Message: "nobody knows a request " + req.Request + " any more"}
 	}

@@ -103,7 +103,7 @@ func (t *transition) putAccessKey(c *PutAccessKey) *Refusal {
 	}
 	t.setAccessKey(token, c.ID, AccessKey{ID: c.ID, Secret: c.Secret, Stack: c.Stack, Created: t.Time, By: c.By})
 	t.addEvent(Event{
-		Kind: "token", By: c.By, Request: c.Request, From: c.From,
+		Kind: "token", By: c.By, Request: c.Request, From: c.From, Tenant: t.tenantFromLevelTeams(token.Tenant),
 		Message: "access key " + c.ID + " of " + token.Name + " created, for stack " + c.Stack,
 	})
 	return nil
@@ -119,7 +119,7 @@ func (t *transition) revokeAccessKey(c *RevokeAccessKey) *Refusal {
 	}
 	t.setAccessKey(token, c.ID)
 	t.addEvent(Event{
-		Kind: "token", By: c.By, Request: c.Request, From: c.From,
+		Kind: "token", By: c.By, Request: c.Request, From: c.From, Tenant: t.tenantFromLevelTeams(token.Tenant),
 		Message: "access key " + c.ID + " of " + token.Name + " revoked",
 	})
 	return nil

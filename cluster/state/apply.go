@@ -12,8 +12,7 @@ import (
 // Limits on how much history the record keeps.
 const (
 	MaxRevisions        = 100
-	maxEventsMain       = 1000           // at LevelMain
-	maxEvents           = 10_000         // from LevelServed on; event streams resume from the history
+	maxFinished         = 10_000         // operations of a tenant
 	keepFinished        = 24 * time.Hour // the next Approve drops operations that ended earlier
 	purgeDelayAfterJump = 24 * time.Hour // how long purges wait after a clock jump
 )
@@ -162,26 +161,11 @@ func (t *transition) raiseLevel(c *RaiseLevel) *Refusal {
 	}
 	t.initEpoch(c.Level)
 	t.initTokenTracking(c.Level)
+	t.initHistoryParts(c.Level)
 	t.Level = c.Level
 	t.addEvent(Event{Kind: "record", Message: fmt.Sprintf("level %d", c.Level)})
 	return nil
 }
-
-// addEvent appends an event to the history, and drops the oldest one if the history is full.
-func (t *transition) addEvent(e Event) {
-	t.LastEvent++
-	e.Seq, e.At, e.Index = t.LastEvent, t.Time, t.Index
-	t.History = t.History.With(eventKey(e.Seq), &e)
-	most := uint64(maxEvents)
-	if t.Level < LevelServed {
-		most = maxEventsMain
-	}
-	if e.Seq > most {
-		t.History = t.History.Without(eventKey(e.Seq - most))
-	}
-}
-
-func eventKey(seq uint64) string { return fmt.Sprintf("%020d", seq) }
 
 // setInstance adds or replaces an instance and updates the lookup tables.
 func (t *transition) setInstance(next *Instance) {

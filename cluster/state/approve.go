@@ -57,7 +57,10 @@ func (t *transition) approve(c *Approve) (refused *Refusal) {
 		t.supersedePlans(c.Stack, fmt.Sprintf("revision %d", t.Revision))
 	}
 	t.Approvals++
-	t.pruneOperations()
+	t.pruneOperations(t.tenantFromLevelTeams(c.TenantName()))
+	if refused := t.checkLives(t.tenantFromLevelTeams(c.TenantName()), ops); refused != nil {
+		return refused
+	}
 	if refused := t.addPending(c, ops); refused != nil {
 		return refused
 	}
@@ -293,13 +296,27 @@ func (t *transition) checkAddressConflicts(ops []Operation) *Refusal {
 	return nil
 }
 
-// pruneOperations drops operations that ended more than keepFinished ago and have no pending dependents.
-func (t *transition) pruneOperations() {
+// pruneOperations drops operations that ended more than keepFinished ago, or are beyond a tenant's
+// maxFinished, and have no pending dependents.
+func (t *transition) pruneOperations(tenant string) {
 	before := t.Time.Add(-keepFinished)
 	var old []string
+	var recent []*Operation // of the tenant
 	for id, op := range t.Operations.All() {
-		if op.Phase.Final() && op.Ended.Before(before) && !t.hasDependents(id) {
+		switch {
+		case !op.Phase.Final():
+		case op.Ended.Before(before) && !t.hasDependents(id):
 			old = append(old, id)
+		case tenant != "" && op.Owner() == tenant:
+			recent = append(recent, op)
+		}
+	}
+	if len(recent) > maxFinished {
+		slices.SortStableFunc(recent, func(a, b *Operation) int { return a.Ended.Compare(b.Ended) })
+		for _, op := range recent[:len(recent)-maxFinished] {
+			if !t.hasDependents(op.ID) {
+				old = append(old, op.ID)
+			}
 		}
 	}
 	old = t.exceptManualCancels(old)

@@ -122,7 +122,7 @@ var golden = map[string]func(*testing.T) *machine{
 	"level1.log": exerciseMain, "level2.log": exerciseServed, "level3.log": exerciseEpochs,
 	"level4.log": exerciseLifecycle, "level6.log": exerciseStacks, "level7.log": exerciseClients,
 	"level7-export.log": exerciseExport, "level8.log": exerciseAdoption, "level8-disks.log": exerciseDisks,
-	"level9.log": exerciseIdentity, "level10.log": exerciseMaintenance,
+	"level9.log": exerciseIdentity, "level10.log": exerciseMaintenance, "level11.log": exerciseTenantBounds,
 }
 
 // TestGoldenLog replays logs that released binaries wrote: I4. Their digests must never change; new behaviour is gated

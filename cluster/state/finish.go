@@ -133,9 +133,7 @@ func (t *transition) finish(c *Finish) *Refusal {
 		t.pinBackups(op.Instance)
 		t.clearTakenBack(op)
 	}
-	t.addEvent(Event{
-		Kind: "operation", Address: op.Subject(), Message: t.describeOperation(op) + ended, Request: op.Request,
-	})
+	t.addOperationEvent(op, t.describeOperation(op)+ended)
 	return nil
 }
 
@@ -187,7 +185,7 @@ func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
 		t.undoVolumeOperation(op)
 	}
 	message := t.describeOperation(op) + " " + string(phase) + ": " + reason
-	t.addEvent(Event{Kind: "operation", Address: op.Subject(), Message: message, Request: op.Request})
+	t.addOperationEvent(op, message)
 }
 
 func (t *transition) recordSuccess(op *Operation) {
@@ -365,8 +363,7 @@ func (t *transition) retarget(c *Retarget) *Refusal {
 		t.countFailedBuild(op.To)
 		t.beginCreate(&next)
 	}
-	t.addEvent(Event{Kind: "operation", Address: op.Subject(), Request: op.Request,
-		Message: fmt.Sprintf("%s failed: %s; trying %s", t.describeOperation(op), c.Error, c.To)})
+	t.addOperationEvent(op, fmt.Sprintf("%s failed: %s; trying %s", t.describeOperation(op), c.Error, c.To))
 	return nil
 }
 

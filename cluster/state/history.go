@@ -1,6 +1,111 @@
 package state
 
-import "iter"
+import (
+	"fmt"
+	"iter"
+	"strings"
+)
+
+// Limits on the history.
+const (
+	maxEventsMain = 1000    // at LevelMain
+	maxEvents     = 10_000  // from LevelServed on, and for each HistoryPart from LevelTeams on
+	maxEventText  = 2 << 10 // bytes of the message of a tenant's event, from LevelTeams on
+)
+
+// HistoryPart counts events that only push out each other. A stack has two parts: what is done to it, and who had
+// access to it. So no stack shortens the history of another, and no viewer that of the changes to its own.
+type HistoryPart struct {
+	Tenant  string `json:"tenant,omitempty"`
+	Kept    int    `json:"kept"`
+	Dropped uint64 `json:"dropped,omitempty"` // the number of the newest event that is gone
+}
+
+// isAccess reports whether an event is of a kind that needs no right to change anything.
+func (e *Event) isAccess() bool { return e.Kind == "token" || e.Kind == "login" || e.Kind == "console" }
+
+// addEvent appends an event to the history, and drops the oldest one of its part if that is full.
+func (t *transition) addEvent(e Event) {
+	t.LastEvent++
+	e.Seq, e.At, e.Index = t.LastEvent, t.Time, t.Index
+	if len(e.Message) > maxEventText && t.tenantFromLevelTeams(e.Owner()) != "" {
+		e.Message = strings.ToValidUTF8(e.Message[:maxEventText], "") + "..."
+	}
+	t.History = t.History.With(eventKey(e.Seq), &e)
+	switch {
+	case t.Level >= LevelTeams:
+		t.countEvent(&e)
+	case t.Level >= LevelServed && e.Seq > maxEvents:
+		t.History = t.History.Without(eventKey(e.Seq - maxEvents))
+	case t.Level < LevelServed && e.Seq > maxEventsMain:
+		t.History = t.History.Without(eventKey(e.Seq - maxEventsMain))
+	}
+}
+
+// addOperationEvent adds an event about an operation. One that copies a tenant's image to a host is that tenant's.
+func (t *transition) addOperationEvent(op *Operation, message string) {
+	e := Event{Kind: "operation", Address: op.Subject(), Message: message, Request: op.Request}
+	if op.Action == CacheImage {
+		e.Tenant = t.tenantFromLevelTeams(op.Owner())
+	}
+	t.addEvent(e)
+}
+
+// countEvent counts an event in its part, and keeps that within its limit.
+func (t *transition) countEvent(e *Event) {
+	part := HistoryPart{Tenant: e.Owner()}
+	key := part.Tenant + "/changes"
+	if e.isAccess() {
+		key = part.Tenant + "/access"
+	}
+	if known, ok := t.HistoryParts.Get(key); ok {
+		part = *known
+	}
+	if part.Kept < maxEvents {
+		part.Kept++
+	} else {
+		for old := range t.EventsAfter(part.Dropped) {
+			if old.isAccess() == e.isAccess() && old.Owner() == part.Tenant {
+				t.History, part.Dropped = t.History.Without(eventKey(old.Seq)), old.Seq
+				break
+			}
+		}
+	}
+	t.HistoryParts = t.HistoryParts.With(key, &part)
+}
+
+// initHistoryParts counts the events that there are when the record reaches LevelTeams.
+func (t *transition) initHistoryParts(level uint32) {
+	if t.Level < LevelTeams && level >= LevelTeams {
+		for _, e := range t.History.All() {
+			t.countEvent(e)
+		}
+	}
+}
+
+// tenantFromLevelTeams returns tenant, or "" below LevelTeams, where all stacks share the fleet's limits.
+func (t *transition) tenantFromLevelTeams(tenant string) string {
+	if t.Level < LevelTeams {
+		return ""
+	}
+	return tenant
+}
+
+func eventKey(seq uint64) string { return fmt.Sprintf("%020d", seq) }
+
+// HistoryOf describes the events of the stacks that includes selects: none is missing from the number first on, and at
+// most kept are there.
+func (st State) HistoryOf(includes func(tenant string) bool) (first uint64, kept int) {
+	first, kept = st.OldestEvent(), st.History.Len()
+	for _, part := range st.HistoryParts.All() {
+		if includes(part.Tenant) {
+			first = max(first, part.Dropped+1)
+		} else {
+			kept -= part.Kept
+		}
+	}
+	return first, kept
+}
 
 // OldestEvent returns the sequence number of the oldest kept event, or of the next event if the history is empty.
 func (st State) OldestEvent() uint64 {

@@ -56,7 +56,7 @@ func (t *transition) noteImages(c *NoteImages) *Refusal {
 				detail = "is gone, though it is to be kept ready"
 			}
 			t.addEvent(Event{
-				Kind: "image", Address: image.Host,
+				Kind: "image", Address: image.Host, Tenant: t.tenantFromLevelTeams(image.Image.Tenant()),
 				Message: fmt.Sprintf("cached image %s/%s %s", image.Pool.Dir(), image.Volume, detail),
 			})
 		}

@@ -1,6 +1,10 @@
 package state
 
-import "github.com/novaplan/novaplan/spec"
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/spec"
+)
 
 // EndedLives returns the UUIDs of all incarnations that no longer have a host, such as terminated instances and
 // unfinished creates. A shut-off domain with such a UUID is an orphan left by a late call.
@@ -27,4 +31,27 @@ func (t *transition) recordIncarnation(in *Instance) {
 	if lives, _ := t.Lives.Get(string(in.Address)); lives < in.Incarnation || t.Level < LevelServed {
 		t.Lives = t.Lives.With(string(in.Address), in.Incarnation)
 	}
+}
+
+// maxLives is how many instances and volumes a tenant can ever make. The record counts each for good, so that no UUID
+// is used twice.
+const maxLives = 1_000_000
+
+// checkLives refuses to make further instances or volumes for a tenant that has reached maxLives.
+func (t *transition) checkLives(tenant string, ops []Operation) *Refusal {
+	beginsLife := func(op Operation) bool {
+		return (op.Action == Create || op.Action == CreateVolume) && op.Kind != Undelete && op.Kind != Unshelve
+	}
+	if tenant == "" || !slices.ContainsFunc(ops, beginsLife) {
+		return nil
+	}
+	total := 0
+	for _, n := range t.Lives.Prefix(tenant + "/") {
+		total += int(n)
+	}
+	if total >= maxLives {
+		return refuse(LimitReached, "stack %s has made %d instances and volumes, which is the limit: "+
+			"make further ones in a new stack", tenant, total)
+	}
+	return nil
 }

@@ -14,7 +14,7 @@ type lookupTables struct {
 	dependents Map[struct{}] // (dependency, pending operation)
 	addresses  Map[int]      // (network, ip, instance): reference count, including pending creates and open rewires
 	poolUsage  Map[int64]    // PoolKey: MiB allocated
-	requests   Map[string]   // id of a request: its key in Requests
+	requests   Map[string]   // (id of a request, tenant): its key in Requests
 	attached   Map[struct{}] // (instance, attached volume)
 	migrated   Map[struct{}] // (instance, id of a finished migration)
 	fetched    Map[string]   // (URL without a checksum, instance built from it): image digest
@@ -59,7 +59,7 @@ func (st State) reindex(batch *indexBatch) State {
 		t.indexVolume(v, 1)
 	}
 	for key, r := range st.Requests.All() {
-		t.index.requests = t.index.requests.With(r.ID, key)
+		t.index.requests = t.index.requests.With(requestKey(r.Tenant, r.ID), key)
 	}
 	t.batch.flush(&t)
 	t.index.of = t.versions()

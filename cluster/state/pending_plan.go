@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// MaxPendingPlans bounds the number of pending plans. Each stack has at most one.
+// MaxPendingPlans bounds the number of pending plans below LevelTeams. Each stack has at most one.
 const MaxPendingPlans = 100
 
 // PendingPlan is a spec that waits for approval because its changes exceed the auto-apply settings. Its operations are
@@ -55,7 +55,7 @@ func (t *transition) submitPlan(c *SubmitPlan) *Refusal {
 		return refused
 	}
 	t.supersedePlans(plan.Manifest.Stack, "plan "+plan.ID)
-	if t.Plans.Len() >= MaxPendingPlans {
+	if t.Plans.Len() >= MaxPendingPlans && t.Level < LevelTeams {
 		return refuse(LimitReached, "%d plans wait for approval", t.Plans.Len())
 	}
 	plan.At, plan.Manifest.Number = t.Time, 0

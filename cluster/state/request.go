@@ -7,7 +7,7 @@ import (
 
 // Limits on remembered requests.
 const (
-	maxRequests  = 1000
+	maxRequests  = 1000           // of each stack, from LevelTeams on
 	keepRequests = 24 * time.Hour // of replicated time
 )
 
@@ -21,9 +21,23 @@ type Request struct {
 	Tenant   string    `json:"tenant,omitempty"`
 }
 
-// RequestByID returns a request that took effect lately.
+// Caused reports whether the request has approved an operation. Stacks may use the same id.
+func (r *Request) Caused(op *Operation) bool { return op.Request == r.ID && op.Approved.Equal(r.At) }
+
+func requestKey(tenant, id string) string { return id + keySep + tenant }
+
+// RequestByID returns a request that took effect lately. If several stacks have used the id, the host stack comes
+// first.
 func (st State) RequestByID(id string) (*Request, bool) {
-	key, ok := st.index.requests.Get(id)
+	for _, key := range st.index.requests.Prefix(id + keySep) {
+		return st.Requests.Get(key)
+	}
+	return nil, false
+}
+
+// RequestOf returns a request of one stack that took effect lately.
+func (st State) RequestOf(tenant, id string) (*Request, bool) {
+	key, ok := st.index.requests.Get(requestKey(tenant, id))
 	if !ok {
 		return nil, false
 	}
@@ -41,12 +55,25 @@ func (st State) OperationsOf(request string) []string {
 	return ids
 }
 
+// CausedBy is OperationsOf, without those of other stacks' requests of the same id.
+func (st State) CausedBy(r *Request) (ids []string) {
+	for id, op := range st.Operations.All() {
+		if r.Caused(op) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // findOriginalRequest returns the request that an approval repeats, or nil if the approval is new.
 func (t *transition) findOriginalRequest(c *Approve) (*Request, *Refusal) {
 	if t.Level < LevelServed || c.Request == "" {
 		return nil, nil
 	}
 	first, ok := t.RequestByID(c.Request)
+	if t.Level >= LevelTeams {
+		first, ok = t.RequestOf(c.TenantName(), c.Request)
+	}
 	if !ok {
 		return nil, nil
 	}
@@ -66,19 +93,30 @@ func (t *transition) rememberRequest(c *Approve) {
 		ID: c.Request, Digest: c.PlanDigest, At: t.Time, Index: t.Index, Revision: t.Head(c.TenantName()),
 		Tenant: c.TenantName(),
 	})
+	competes := func(r *Request) bool { return t.Level < LevelTeams || r.Tenant == c.TenantName() }
+	excess := -maxRequests
+	for _, r := range t.Requests.All() {
+		if competes(r) {
+			excess++
+		}
+	}
 	before := t.Time.Add(-keepRequests)
-	for t.Requests.Len() > 0 {
-		key, oldest := firstEntry(t.Requests)
-		if t.Requests.Len() <= maxRequests && !oldest.At.Before(before) {
+	for key, r := range t.Requests.All() {
+		switch expired := r.At.Before(before); {
+		case !expired && excess <= 0:
 			return
+		case competes(r):
+			excess--
+		case !expired:
+			continue
 		}
 		t.Requests = t.Requests.Without(key)
-		t.index.requests = t.index.requests.Without(oldest.ID)
+		t.index.requests = t.index.requests.Without(requestKey(r.Tenant, r.ID))
 	}
 }
 
 func (t *transition) setRequest(r *Request) {
 	key := fmt.Sprintf("%020d", r.Index)
 	t.Requests = t.Requests.With(key, r)
-	t.index.requests = t.index.requests.With(r.ID, key)
+	t.index.requests = t.index.requests.With(requestKey(r.Tenant, r.ID), key)
 }

@@ -9,7 +9,9 @@ import (
 
 // Limits on sessions and links.
 const (
-	maxSessions = 10_000 // including links
+	maxSessions = 10_000 // including links; from LevelTeams on, of those for the whole fleet
+	// maxTenantSessions applies separately to a tenant's clients and browsers. One more ends the oldest.
+	maxTenantSessions = 1000
 	// maxSessionsPerOwner applies separately to clients, logins, console sessions and the links to each. One more ends
 	// the oldest.
 	maxSessionsPerOwner = 256
@@ -128,14 +130,11 @@ func (t *transition) createSession(c *CreateSession) *Refusal {
 	}
 	t.Sessions = t.Sessions.Without(c.Redeem).Without(c.Replace)
 	t.pruneSessions()
-	t.evictOldestSession(maxSessionsPerOwner, s.isLike)
-	if s.Client {
-		t.evictOldestSession(maxClientSessions, func(other *Session) bool { return other.Client })
-	}
+	hasRoom := t.makeRoomForSession(&s)
 	switch {
 	case !t.isSessionLive(&s, t.Time):
 		return refuse(WrongPhase, "the credential, session or instance behind this request has just ended")
-	case t.Sessions.Len() >= maxSessions:
+	case !hasRoom:
 		return refuse(LimitReached, "there are %d sessions and links: wait until some expire, "+
 			"or revoke the tokens that they came from", t.Sessions.Len())
 	}
@@ -176,6 +175,28 @@ func (s *Session) isLike(other *Session) bool {
 	a, b := &s.Owner, &other.Owner
 	return a.Token == b.Token && a.Serial == b.Serial && a.Name == b.Name &&
 		s.Link == other.Link && s.Client == other.Client && (s.Console.Address == "") == (other.Console.Address == "")
+}
+
+// makeRoomForSession ends the sessions that s takes the place of, and reports whether it fits then.
+func (t *transition) makeRoomForSession(s *Session) bool {
+	tenant := t.tenantFromLevelTeams(s.Owner.Tenant)
+	competes := func(other *Session) bool { return t.tenantFromLevelTeams(other.Owner.Tenant) == tenant }
+	isSameKind := func(other *Session) bool { return competes(other) && other.Client == s.Client }
+	t.evictOldestSession(maxSessionsPerOwner, s.isLike)
+	if tenant != "" {
+		t.evictOldestSession(maxTenantSessions, isSameKind)
+		return true
+	}
+	if s.Client {
+		t.evictOldestSession(maxClientSessions, isSameKind)
+	}
+	count := 0
+	for _, other := range t.Sessions.All() {
+		if competes(other) {
+			count++
+		}
+	}
+	return count < maxSessions
 }
 
 // evictOldestSession makes room for one more if the sessions that count are at the limit. Refusing instead would lock

@@ -145,6 +145,7 @@ func tables() []table {
 		tableOf("backup", func(st *State) *Map[*Backup] { return &st.Backups }),
 		tableOf("forgotten", func(st *State) *Map[uint64] { return &st.Forgotten }),
 		tableOf(tablePlacement, func(st *State) *Map[*Placement] { return &st.Placements }),
+		tableOf("history_part", func(st *State) *Map[*HistoryPart] { return &st.HistoryParts }),
 	}
 }
 

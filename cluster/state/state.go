@@ -54,6 +54,8 @@ type State struct {
 	Placements Map[*Placement]    // by the UUID of the instance
 	Roll       *Roll              // nil unless one is in progress
 	Settings   Settings
+	// HistoryParts is keyed by tenant and part. It is kept from LevelTeams on.
+	HistoryParts Map[*HistoryPart]
 	// RevokedCertificates is keyed by serial number.
 	RevokedCertificates Map[*RevokedCertificate]
 	// TokensBegun is set once the first token exists. No bootstrap token can be created after that.

@@ -6,26 +6,33 @@ import (
 	"slices"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
 )
+
+// ToWire returns an event as the API shows it.
+func ToWire(e *state.Event) wire.HistoryEvent { return convert.FromEvent(e) }
 
 // MatchesAddress reports whether address equals filter or belongs to its block. An empty filter matches everything.
 func MatchesAddress(address string, filter spec.Address) bool {
 	return filter == "" || filter.Covers(spec.Address(address))
 }
 
-// Approvals maps a request ID to the event that names its approver.
+// Approvals maps a stack and request ID to the event that names its approver.
 type Approvals map[string]wire.HistoryEvent
 
-// Attribute fills in the approver of an event that lacks one, from an earlier event of the same request.
+// Attribute fills in the approver of an event that lacks one, from an earlier event of the same request of
+// its stack, or else of the fleet.
 func (a Approvals) Attribute(e *wire.HistoryEvent) {
 	if e.Request != "" && e.By != "" {
-		a[e.Request] = *e
+		a[e.Stack+"/"+e.Request] = *e
 	}
-	if by, ok := a[e.Request]; ok && e.By == "" {
-		e.By, e.From = by.By, by.From
+	for _, stack := range []string{e.Stack, ""} {
+		if by, ok := a[stack+"/"+e.Request]; ok && e.By == "" {
+			e.By, e.From = by.By, by.From
+		}
 	}
 }
 

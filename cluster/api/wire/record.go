@@ -13,12 +13,13 @@ type HistoryEvent struct {
 	By      string    `json:"by,omitempty"`
 	Request string    `json:"request,omitempty"`
 	From    string    `json:"from,omitempty" doc:"where By was"`
+	Stack   string    `json:"stack,omitempty" doc:"the tenant whose history it belongs to; none: the fleet's"`
 }
 
 // History is a part of the history, oldest first.
 type History struct {
 	Events []HistoryEvent `json:"events"`
-	Oldest uint64         `json:"oldest" doc:"number of the oldest event that is kept; 0: there is none"`
+	Oldest uint64         `json:"oldest" doc:"number from which on all events are kept; 0: there is none"`
 	Newest uint64         `json:"newest"`
 	More   bool           `json:"more,omitempty" doc:"the limit left out older events; get them with before"`
 	// Renames are the moved blocks that came into force, oldest first. Earlier events keep the old address.

@@ -19,8 +19,8 @@ const (
 	attemptTimeout = 30 * time.Second // limit for one attempt, after which the current leader is tried
 )
 
-// A note is only logged, not queued, if the queue is this long. Background notes get less room, so that failed logins
-// can't crowd out an admin's actions.
+// A note is only logged, not queued, if so many of its stack wait. Background notes get less room, so that failed
+// logins can't crowd out an admin's actions.
 const (
 	maxQueued     = 256
 	MaxBackground = 16
@@ -70,8 +70,13 @@ func (w *Writer) enqueue(n state.Note, limit int) (written <-chan struct{}) {
 	next := &queuedNote{Note: n, at: time.Now(), written: make(chan struct{})}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.queue) >= limit {
-		w.log.Warn("not written into the history: too much is", "kind", n.Kind, "request", n.Request)
+	for _, waiting := range w.queue {
+		if waiting.Tenant == n.Tenant {
+			limit--
+		}
+	}
+	if limit <= 0 {
+		w.log.Warn("not written into the history: too many notes wait", "kind", n.Kind, "request", n.Request)
 		close(next.written)
 		return next.written
 	}

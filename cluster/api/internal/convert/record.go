@@ -37,7 +37,7 @@ func FromEvent(e *state.Event) wire.HistoryEvent {
 	return wire.HistoryEvent{
 		Seq: e.Seq, At: e.At, Index: e.Index, Kind: e.Kind, Address: string(e.Address),
 		Message: lead + spec.WithoutLogins(e.Message), // older versions recorded logins in URLs
-		By:      e.By, Request: e.Request, From: e.From,
+		By:      e.By, Request: e.Request, From: e.From, Stack: e.Owner(),
 	}
 }
 

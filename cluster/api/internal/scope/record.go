@@ -54,13 +54,24 @@ func (s Scope) Operations(st state.State, ids []string) []string {
 	})
 }
 
+// Request returns the request that the caller means by an id: that of its stack, or else any that it may know of.
+func (s Scope) Request(st state.State, id string) (*state.Request, bool) {
+	if r, known := st.RequestOf(s.Tenant, id); known || s.Confined {
+		return r, known
+	}
+	return st.RequestByID(id)
+}
+
 // Cancellable returns the pending operations of a request that the caller may withdraw. A tenant can't stop what the
-// fleet does to its guests, not even by reusing the id of a request that the record has forgotten.
+// fleet does to its guests by using the same id.
 func (s Scope) Cancellable(st state.State, request string) (ids []string) {
-	r, known := st.RequestByID(request)
+	r, known := s.Request(st, request)
+	fleets, shared := st.RequestOf("", request)
 	for id, o := range st.Operations.All() {
-		if o.Request == request && o.Phase == state.Pending &&
-			(!s.Confined || known && r.Tenant == s.Tenant && o.Owner() == s.Tenant && !o.Approved.Before(r.At)) {
+		if o.Request != request || o.Phase != state.Pending || known && !r.Caused(o) {
+			continue
+		}
+		if !s.Confined || known && o.Owner() == s.Tenant && !(shared && fleets.Caused(o)) {
 			ids = append(ids, id)
 		}
 	}
@@ -102,12 +113,13 @@ func (s Scope) LastEvent(st state.State) uint64 {
 	if !s.Selected {
 		return st.LastEvent
 	}
-	for seq := st.LastEvent; seq >= st.OldestEvent(); seq-- {
-		if e, ok := st.Event(seq); ok && e.Owner() == s.Tenant {
-			return seq
+	var last uint64
+	for e := range st.EventsAfter(0) {
+		if e.Owner() == s.Tenant {
+			last = e.Seq
 		}
 	}
-	return 0
+	return last
 }
 
 // History converts the events of a scope, which it must be given in order. A tenant doesn't see the approval of a drain
