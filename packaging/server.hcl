@@ -31,4 +31,5 @@ data_dir = "/var/lib/novaplan"
 
 log {
   level = "info"
+  # audit_syslog = "/dev/log"
 }

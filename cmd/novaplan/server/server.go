@@ -82,6 +82,9 @@ func (s *server) open(ctx context.Context) error {
 	if err := platform.MkdirPrivate(s.conf.DataDir); err != nil {
 		return fmt.Errorf("data_dir: %w", err)
 	}
+	if err := s.checkAuditLogs(); err != nil {
+		return err
+	}
 	if err := s.openPort(); err != nil {
 		return err
 	}
@@ -186,6 +189,7 @@ func (s *server) runUntilStopped(ctx context.Context) error {
 	running.Go(func() { ended <- s.followLeadership(work) })
 	running.Go(func() { s.notify.feedWatchdog(work, s.isAlive) })
 	running.Go(func() { s.disconnectRevoked(work) })
+	running.Go(func() { s.writeAuditLogs(work) })
 	running.Go(func() { s.pollKeys(work) })
 	running.Go(func() { s.uploads.Run(work) })
 	for {

@@ -41,24 +41,26 @@ const (
 
 // Config is the content of server.hcl, with defaults filled in.
 type Config struct {
-	Name       string // the member's name; with TLS, the one in the certificate
-	Fleet      string
-	Mode       state.Mode
-	DataDir    string
-	Address    string
-	Advertise  string
-	Expect     int
-	RetryJoin  []string
-	Profile    cluster.Profile
-	TLS        *pki.Files // nil without TLS
-	SecretsKey string     // the key file; DataDir/secrets.key by default
-	SpecDir    string
-	BackupDir  string // has the folders that backup blocks name; "" allows none
-	SimDir     string // the folder of simulated hosts, which members on one machine share
-	Metrics    string
-	LogLevel   slog.Level
-	LogJSON    bool
-	Grace      time.Duration
+	Name        string // the member's name; with TLS, the one in the certificate
+	Fleet       string
+	Mode        state.Mode
+	DataDir     string
+	Address     string
+	Advertise   string
+	Expect      int
+	RetryJoin   []string
+	Profile     cluster.Profile
+	TLS         *pki.Files // nil without TLS
+	SecretsKey  string     // the key file; DataDir/secrets.key by default
+	SpecDir     string
+	BackupDir   string // has the folders that backup blocks name; "" allows none
+	SimDir      string // the folder of simulated hosts, which members on one machine share
+	Metrics     string
+	LogLevel    slog.Level
+	LogJSON     bool
+	AuditFile   string
+	AuditSyslog string // a socket
+	Grace       time.Duration
 	// RequestMemory is in bytes. If it is 0, RequestBudget derives it from the machine.
 	RequestMemory int64
 	UploadQuota   *int64 // in bytes; see UploadLimit

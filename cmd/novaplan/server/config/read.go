@@ -183,6 +183,8 @@ func tlsAttributes() []attribute {
 
 func logAttributes() []attribute {
 	return []attribute{
+		{"audit_file", cty.String, setPath(func(c *Config) *string { return &c.AuditFile })},
+		{"audit_syslog", cty.String, setPath(func(c *Config) *string { return &c.AuditSyslog })},
 		{"level", cty.String, func(r *reader, v cty.Value) error {
 			if err := r.c.LogLevel.UnmarshalText([]byte(v.AsString())); err != nil || r.c.LogLevel < slog.LevelDebug ||
 				r.c.LogLevel > slog.LevelError {
