@@ -91,7 +91,7 @@ func revocationsSince(st, now state.State) []state.Command {
 	wentOn := descendsFrom(now, st)
 	for id, token := range st.Tokens.All() {
 		present, kept := now.Tokens.Get(id)
-		forgotten := !kept && wentOn && token.Created.Before(now.Time.Add(-state.KeepDead))
+		forgotten := !kept && wentOn && (token.Person != "" || token.Created.Before(now.Time.Add(-state.KeepDead)))
 		if token.Revoked.IsZero() && (forgotten || kept && !present.Revoked.IsZero()) {
 			by := "restore"
 			if kept {

@@ -141,6 +141,13 @@ func TestOutdatedRevokesForgottenTokens(t *testing.T) {
 	older := apply(state.State{}, 0, bootstrap("00000000-0000-5000-8000-000000000001"), token("t1"))
 	newer := apply(older, day, token("t2"))
 	revoked := apply(newer, 2*day, state.Command{RevokeToken: &state.RevokeToken{ID: "t1"}})
+	login := func(id string) state.Command {
+		c := token(id)
+		c.CreateToken.Person, c.CreateToken.Expires = "ann", at.Add(day)
+		return c
+	}
+	loggedIn := apply(older, 0, login("l1"), login("l2"))
+	loggedOut := apply(loggedIn, time.Hour, state.Command{RevokeToken: &state.RevokeToken{ID: "l1"}}, login("l3"))
 	back, err := prepareRestored(older, &newer)
 	if err != nil {
 		t.Fatal(err)
@@ -150,6 +157,7 @@ func TestOutdatedRevokesForgottenTokens(t *testing.T) {
 		want    map[string]bool // whether each token is accepted
 		whole   bool
 	}{
+		"login":     {loggedIn, loggedOut, map[string]bool{"l1": false, "l2": true}, true},
 		"forgotten": {newer, apply(revoked, 40*day, token("t3")), map[string]bool{"t1": false, "t2": true}, true},
 		"made between two archives, the older of which was restored": {newer, apply(back, 40*day, token("t3")),
 			map[string]bool{"t1": true, "t2": true}, true},

@@ -42,6 +42,7 @@ type Credential struct {
 	Serial  string    `json:"serial,omitempty"` // the serial number of a certificate
 	Expires time.Time `json:"expires,omitzero"` // no session lasts longer; zero means no limit
 	Tenant  string    `json:"tenant,omitempty"` // see Token.Tenant
+	Person  string    `json:"person,omitempty"` // see Token.Person
 }
 
 // ConsoleScope names one console of one instance.
@@ -173,7 +174,8 @@ func (t *transition) pruneSessions() {
 // isLike reports whether two sessions have the same owner and purpose.
 func (s *Session) isLike(other *Session) bool {
 	a, b := &s.Owner, &other.Owner
-	return a.Token == b.Token && a.Serial == b.Serial && a.Name == b.Name &&
+	samePerson := a.Person != "" && a.Person == b.Person
+	return (samePerson || a.Token == b.Token && a.Serial == b.Serial && a.Name == b.Name) &&
 		s.Link == other.Link && s.Client == other.Client && (s.Console.Address == "") == (other.Console.Address == "")
 }
 

@@ -59,6 +59,8 @@ type Token struct {
 	Tenant string `json:"tenant,omitempty"`
 	// Keys are its access keys, the oldest first. They need LevelClients.
 	Keys []AccessKey `json:"keys,omitempty"`
+	// Person identifies who got the token by single sign-on, which makes it a login. It needs LevelTeams.
+	Person string `json:"person,omitempty"`
 }
 
 // Live reports whether the token is valid at the later of the replicated time and the caller's time, now.
@@ -82,6 +84,7 @@ type CreateToken struct {
 	Request   string    `json:"request,omitempty"`
 	From      string    `json:"from,omitempty"`
 	Tenant    string    `json:"tenant,omitempty"` // needs LevelStacks
+	Person    string    `json:"person,omitempty"` // needs LevelTeams
 }
 
 // RevokeToken invalidates a token immediately.
@@ -96,9 +99,12 @@ func (t *transition) createToken(c *CreateToken) *Refusal {
 	if refused := t.checkToken(c); refused != nil {
 		return refused
 	}
+	if c.Person != "" {
+		return t.createLogin(c)
+	}
 	t.pruneTokens()
-	if t.Tokens.Len() >= maxTokens {
-		return refuse(LimitReached, "there are %d tokens, revoke some", t.Tokens.Len())
+	if n := t.Tokens.Len() - t.countLogins(); n >= maxTokens {
+		return refuse(LimitReached, "there are %d tokens, revoke some", n)
 	}
 	token := &Token{ID: c.ID, Name: c.Name, Role: c.Role, Hash: c.Hash, Created: t.Time, By: c.By, Tenant: c.Tenant}
 	if !c.Expires.IsZero() {
@@ -152,10 +158,14 @@ func (t *transition) revokeToken(c *RevokeToken) *Refusal {
 	token := *old
 	token.Revoked, token.RevokedBy = t.Time, c.By
 	t.Tokens = t.Tokens.With(c.ID, &token)
-	t.addEvent(Event{
+	e := Event{
 		Kind: "token", By: c.By, Request: c.Request, From: c.From,
 		Message: "token " + c.ID + " of " + old.Name + " revoked",
-	})
+	}
+	if old.Person != "" { // People who log out must not shorten the history of the fleet.
+		e.Kind, e.Tenant = "login", old.Tenant
+	}
+	t.addEvent(e)
 	return nil
 }
 
