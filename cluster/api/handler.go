@@ -22,6 +22,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/internal/status"
 	"github.com/novaplan/novaplan/cluster/api/internal/transfer"
 	"github.com/novaplan/novaplan/cluster/api/internal/validate"
+	"github.com/novaplan/novaplan/cluster/api/sso"
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
@@ -47,6 +48,8 @@ type Handler struct {
 	limits   *auth.Buckets
 	logins   *auth.Buckets
 	visits   *auth.Buckets
+	signOns  *auth.Buckets
+	tickets  sso.Tickets
 	budget   *budget.Budget
 	chunks   *convert.ChunkCache // nil unless the handler is Shared
 	trials   *budget.Queue
@@ -73,6 +76,7 @@ func New(ports Ports) *Handler {
 		limits:   &auth.Buckets{Burst: requestBurst, Every: requestEvery},
 		logins:   &auth.Buckets{Burst: viewerLoginBurst, Every: viewerLoginEvery},
 		visits:   &auth.Buckets{Burst: linkVisitBurst, Every: linkVisitEvery},
+		signOns:  &auth.Buckets{Burst: signOnBurst, Every: signOnEvery},
 		trials:   budget.NewQueue("what-if requests"),
 		uploads:  budget.NewQueue("uploads"),
 	}
@@ -118,6 +122,7 @@ func (h *Handler) registerRoutes() {
 	h.registerTokenRoutes()
 	h.registerAccessKeyRoutes()
 	h.registerSessionRoutes()
+	h.registerLoginRoutes()
 	h.registerMemberRoutes()
 	h.registerNoteRoutes()
 	h.registerCertificateRoutes()

@@ -46,6 +46,7 @@ var policies = map[string]string{
 	"POST /v1/export": "operator", "POST /v1/export/hand-over": "operator", "POST /v1/trash/undelete": "operator",
 
 	"POST /v1/session": "anyone", "GET /v1/session": "viewer", "DELETE /v1/session": "viewer",
+	"GET /v1/login": "anyone", "POST /v1/login/begin": "anyone", "POST /v1/login": "anyone",
 	"POST /v1/links": "viewer", "GET /v1/sessions": "admin", "DELETE /v1/sessions/{id}": "admin",
 }
 
@@ -116,6 +117,8 @@ func TestPoliciesAreKept(t *testing.T) {
 			_ = resp.Body.Close()
 			want := http.StatusForbidden
 			switch {
+			case strings.HasPrefix(route, "POST /v1/login"): // this server has no identity provider
+				want = http.StatusNotFound
 			case may && route != "POST /v1/session": // anyone may try to log in, but this request has no credential
 				want = http.StatusOK
 			case role == "anyone":

@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/auth"
 	"github.com/novaplan/novaplan/cluster/api/internal/budget"
 	"github.com/novaplan/novaplan/cluster/api/internal/keyusage"
+	"github.com/novaplan/novaplan/cluster/api/sso"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
@@ -54,6 +55,8 @@ type Ports struct {
 	RequestMemory int64
 	// Page configures the sessions and links of browsers.
 	Page Page
+	// SignOn is the identity provider through which people log in. It may be nil.
+	SignOn *sso.Provider
 
 	// Folder returns the status of the watched folder, or nil if none is watched. It may be nil.
 	Folder func() *wire.Folder

@@ -114,7 +114,7 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request, c *call) erro
 		return h.noRouteError(r, c)
 	}
 	if err := h.admit(r, p, c); err != nil {
-		return err
+		return h.suggestLogin(err)
 	}
 	c.stale = p.stale && r.URL.Query().Get("stale") == "true"
 	leader, leads := h.Leader()

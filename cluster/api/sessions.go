@@ -65,6 +65,7 @@ func (h *Handler) registerSessionRoutes() {
 	register(h, sessionHolders().forStacks(), huma.Operation{
 		OperationID: "log-out", Method: http.MethodDelete, Path: "/v1/session", Tags: []string{"sessions"},
 		Summary: "End the session, with its streams, consoles and links", DefaultStatus: http.StatusOK,
+		Description: "Sent with the token of a single sign-on, it revokes that token.",
 	}, h.logOut)
 	register(h, viewers().forStacks(), huma.Operation{
 		OperationID: "create-link", Method: http.MethodPost, Path: "/v1/links", Tags: []string{"sessions"},
@@ -127,6 +128,14 @@ func (h *Handler) logIn(ctx context.Context, req *in[wire.SessionRequest]) (*out
 		return nil, err
 	}
 	s, text := auth.NewSession()
+	return h.startSessionOf(ctx, owner, s, text)
+}
+
+// startSessionOf logs the browser in as owner, with the new session s.
+func (h *Handler) startSessionOf(
+	ctx context.Context, owner auth.Caller, s state.Session, text string,
+) (*out[wire.Session], error) {
+	c := callOf(ctx)
 	s.Owner = owner.Credential()
 	note := c.sessionNote(state.ConsoleScope{}, "logged in as "+string(owner.Role)+", session "+s.ID)
 	note.By, note.Tenant = owner.String(), owner.Tenant
@@ -172,6 +181,13 @@ func (h *Handler) commitSession(ctx context.Context, command *state.CreateSessio
 
 func (h *Handler) logOut(ctx context.Context, req *logOutInput) (*out[struct{}], error) {
 	c := callOf(ctx)
+	if who := c.caller; who.Person != "" && req.Address == "" && (who.Session == "" || who.Session == who.ID) {
+		done, err := h.revokeToken(ctx, &idInput{ID: who.ID})
+		if err == nil {
+			h.Auth.DeleteCookie(c.header, who)
+		}
+		return done, err
+	}
 	if c.caller.Session == "" || req.Address != "" && !c.caller.IsConsoleOnly() {
 		return &out[struct{}]{}, nil
 	}

@@ -152,7 +152,7 @@ func (h *Handler) fromToken(t *state.Token) wire.Token {
 	return wire.Token{
 		ID: t.ID, Name: t.Name, Role: string(t.Role), Created: t.Created, Expires: t.Expires, Revoked: t.Revoked,
 		By: t.By, RevokedBy: t.RevokedBy, Live: t.Live(h.Planner.State().Time, time.Now()),
-		LastUsed: t.Used, IdleSince: h.Planner.State().IdleSince(t), Stack: t.Tenant,
+		LastUsed: t.Used, IdleSince: h.Planner.State().IdleSince(t), Stack: t.Tenant, Person: t.Person,
 	}
 }
 

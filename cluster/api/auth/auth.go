@@ -142,7 +142,7 @@ func (a *Authenticator) HolderOf(ctx context.Context, token *state.Token, from s
 	}
 	return Caller{
 		Kind: ByToken, Name: token.Name, ID: token.ID, Role: token.Role, From: from, Expires: token.Expires,
-		Tenant: token.Tenant,
+		Tenant: token.Tenant, Person: token.Person,
 	}
 }
 

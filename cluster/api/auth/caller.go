@@ -29,6 +29,8 @@ type Caller struct {
 	From string     `json:"from,omitempty"` // address or socket
 	// Tenant is the only stack that the caller may see and change. It is empty for the whole fleet.
 	Tenant string `json:"tenant,omitempty"`
+	// Person is set if the token came from single sign-on. It is the same for all logins of one person.
+	Person string `json:"person,omitempty"`
 	// Expires is when the session or else the credential ends. Zero means never.
 	Expires time.Time `json:"expires,omitzero"`
 	// Session is the id of the browser's session. Kind, Name and ID then describe the credential that it came from.
@@ -56,7 +58,9 @@ func (c Caller) IsConsoleOnly() bool { return c.Console.Address != "" }
 func (c Caller) String() string {
 	switch {
 	case c.IsConsoleOnly():
-		return "link of " + Caller{Kind: c.Kind, Name: c.Name, ID: c.ID}.String()
+		return "link of " + Caller{Kind: c.Kind, Name: c.Name, ID: c.ID, Person: c.Person}.String()
+	case c.Person != "":
+		return "person " + c.Name + " (" + tokenPrefix + c.ID + ")"
 	case c.Kind == ByToken:
 		return string(c.Kind) + " " + c.Name + " (" + tokenPrefix + c.ID + ")"
 	case c.Name == "":
@@ -69,6 +73,9 @@ func (c Caller) String() string {
 func (c Caller) Key() string {
 	if c.IsConsoleOnly() { // the guest of a link must not use up its maker's share
 		return "session " + c.Session
+	}
+	if c.Person != "" { // another login brings no further share
+		return "person " + c.Person + " " + c.Tenant
 	}
 	if c.Kind == Nobody {
 		return string(c.Kind) + " " + sourceOf(c.From)

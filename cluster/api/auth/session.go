@@ -24,14 +24,19 @@ var (
 func NewSession() (s state.Session, text string) {
 	id := make([]byte, idBytes)
 	_, _ = rand.Read(id) // never fails, see crypto/rand
+	return NewSessionWithID(hex.EncodeToString(id))
+}
+
+// NewSessionWithID is NewSession for a given id.
+func NewSessionWithID(id string) (s state.Session, text string) {
 	secret := rand.Text()
-	s = state.Session{ID: hex.EncodeToString(id), Hash: hashOf(secret)}
+	s = state.Session{ID: id, Hash: hashOf(secret)}
 	return s, s.ID + "_" + secret
 }
 
 // Credential returns the owner of the sessions and links that c makes. They can't outlast c.
 func (c Caller) Credential() state.Credential {
-	owner := state.Credential{Name: c.Name, Role: c.Role, Expires: c.Expires, Tenant: c.Tenant}
+	owner := state.Credential{Name: c.Name, Role: c.Role, Expires: c.Expires, Tenant: c.Tenant, Person: c.Person}
 	if c.Kind == ByToken {
 		owner.Token = c.ID
 	} else {
@@ -42,7 +47,7 @@ func (c Caller) Credential() state.Credential {
 
 // OwnerOf returns the caller from whose credential a session or link was made.
 func OwnerOf(s *state.Session) Caller {
-	c := Caller{Kind: Unix, Name: s.Owner.Name, Role: s.Owner.Role, Tenant: s.Owner.Tenant}
+	c := Caller{Kind: Unix, Name: s.Owner.Name, Role: s.Owner.Role, Tenant: s.Owner.Tenant, Person: s.Owner.Person}
 	switch {
 	case s.Owner.Token != "":
 		c.Kind, c.ID = ByToken, s.Owner.Token

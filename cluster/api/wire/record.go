@@ -128,6 +128,7 @@ type Token struct {
 	LastUsed  time.Time `json:"last_used,omitzero" doc:"at any member, to within an hour; absent: no use is known"`
 	IdleSince time.Time `json:"idle_since,omitzero" doc:"since when no use is known; absent: uses aren't recorded yet"`
 	Stack     string    `json:"stack,omitempty" doc:"the only stack that it sees and changes; absent: the whole fleet"`
+	Person    string    `json:"person,omitempty" doc:"of a single sign-on: the same for all logins of one person"`
 }
 
 // Tokens lists the tokens in the record.

@@ -19,6 +19,7 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/auth"
+	"github.com/novaplan/novaplan/cluster/api/sso"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/connect"
@@ -240,6 +241,7 @@ func (s *server) serveAPI() {
 		Verify: s.node.Verify, LastContact: s.node.LastContact, IsCatchingUp: s.node.Behind, Forward: s.http.forward,
 		Shared: true, Log: s.log, Folder: s.folderStatus, DriftStatus: s.backend.Standing,
 		OverriddenSettings: s.overriddenSettings, RequestMemory: s.conf.RequestBudget(), Page: s.pageConfig(),
+		SignOn: sso.New(s.conf.OIDC),
 		Identity: wire.Identity{
 			Version: s.cli.Build.Version, PID: os.Getpid(), Command: "server", Mode: string(st.Mode),
 			Cluster: st.ClusterID,

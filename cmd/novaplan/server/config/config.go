@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api"
+	"github.com/novaplan/novaplan/cluster/api/sso"
 	"github.com/novaplan/novaplan/cluster/pki"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/archive"
@@ -72,6 +73,7 @@ type Config struct {
 	InstanceMetrics string
 	// Page has public_url, console_ttl and session_lifetime. The API supplies their defaults.
 	Page api.Page
+	OIDC *sso.Config // nil without single sign-on
 
 	ranges map[string]hcl.Range // the source range of each attribute that is set
 }

@@ -204,7 +204,9 @@ func logAttributes() []attribute {
 
 func (r *reader) read(body hcl.Body) {
 	schema := schemaOf(serverAttributes())
-	schema.Blocks = []hcl.BlockHeaderSchema{{Type: "tls"}, {Type: "log"}, {Type: "settings"}, {Type: "archive"}}
+	schema.Blocks = []hcl.BlockHeaderSchema{
+		{Type: "tls"}, {Type: "log"}, {Type: "settings"}, {Type: "archive"}, {Type: "oidc"},
+	}
 	content := r.readBody(body, schema, serverAttributes())
 	seen := map[string]bool{}
 	for _, block := range content.Blocks {
@@ -217,6 +219,9 @@ func (r *reader) read(body hcl.Body) {
 		switch block.Type {
 		case "archive":
 			r.readArchive(block)
+			continue
+		case "oidc":
+			r.readOIDC(block)
 			continue
 		case "log":
 			r.readBody(block.Body, schemaOf(logAttributes()), logAttributes())
