@@ -48,7 +48,7 @@ func Server(c *cli.Context) *client.Remote {
 		return nil
 	}
 	return &client.Remote{
-		Addresses: list, Token: tokenFromEnv(c), CACert: c.Getenv(envCACert),
+		Addresses: list, Token: chooseToken(c, list), CACert: c.Getenv(envCACert),
 		ClientCert: c.Getenv(envClientCert), ClientKey: c.Getenv(envClientKey),
 		Waiting: func(reason error) { c.Notef("Waiting for the server: %v.", reason) },
 	}
@@ -78,13 +78,13 @@ func openRemote(ctx context.Context, server *client.Remote) (*Session, error) {
 	id, err := c.Identity(wait)
 	if err != nil {
 		c.Close()
-		return nil, explainDialError(err, server)
+		return nil, ExplainDialError(err, server)
 	}
 	return &Session{Client: c, Peer: id, Remote: true}, nil
 }
 
-// explainDialError adds advice to an error from connecting to a server.
-func explainDialError(err error, server *client.Remote) error {
+// ExplainDialError adds advice to an error from connecting to a server.
+func ExplainDialError(err error, server *client.Remote) error {
 	var e *wire.Error
 	if errors.As(err, &e) {
 		return err

@@ -16,7 +16,7 @@ func TestAddressWithoutAPort(t *testing.T) {
 		"[fd00::1]":      "[fd00::1]:8440",
 		"127.0.0.1:8440": "", "https://alpha:8440": "", "data/sock": "", "unix:sock": "",
 	} {
-		err := explainDialError(syscall.ECONNREFUSED, &client.Remote{Addresses: []string{address}})
+		err := ExplainDialError(syscall.ECONNREFUSED, &client.Remote{Addresses: []string{address}})
 		var e *wire.Error
 		if !errors.As(err, &e) {
 			t.Fatal(err)

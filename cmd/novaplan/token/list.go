@@ -66,6 +66,9 @@ func tokenTable(tokens []wire.Token, long time.Duration) string {
 	table.Row("ID", "NAME", "ROLE", "STACK", "CREATED", "EXPIRES", "STATE", "LAST USED", "NOTE")
 	for _, t := range tokens {
 		var notes []string
+		if t.Person != "" {
+			notes = append(notes, "single sign-on")
+		}
 		if t.Live && t.Expires.IsZero() {
 			notes = append(notes, "never ends")
 		}
