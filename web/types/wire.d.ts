@@ -3,6 +3,9 @@ declare namespace wire {
   type Labels = Record<string, string>;
   interface Reason { code: string; message: string }
   interface Source { file?: string; line?: number }
+  interface SignOn { provider?: string }
+  interface Grant { role: string; stack?: string }
+  interface Login { status: string; choices?: Grant[]; ticket?: string }
   interface Session { name: string; role: string; stack?: string; expires?: string }
 
   interface Use {

@@ -2,7 +2,8 @@
 
 import { call, post } from './api.js';
 import { h } from './dom.js';
-import { Command } from './request.js';
+import { Command, Query } from './request.js';
+import { beginSignOn, choice, choose } from './signon.js';
 import { bind, button, emptyPage, focus, problemNotice, submit } from './widgets.js';
 
 /** Ends the session. Loading the page again leaves nothing of the fleet in memory. */
@@ -21,16 +22,24 @@ export function loginView(done, problem) {
   const login = new Command();
   login.problem = problem;
   const send = (/** @type {object} */ credentials) => login.run(() => post('session', credentials).then(done));
-  const render = () => emptyPage('Log in',
+  /** @type {Query<wire.SignOn>} */
+  const signOn = new Query(() => call('GET', 'login'));
+  const roles = () => emptyPage('Log in as',
+    h('div.login', choice?.choices?.map(({ role, stack = '' }) => button(
+      `${role} of ${stack ? `stack ${stack}` : 'the whole fleet'}`, () => login.run(() => choose(stack).then(done))))),
+    h('p.meta', 'To change it later, log out and in again.'));
+  const ways = (/** @type {string | undefined} */ provider) => emptyPage('Log in',
     problemNotice(login.problem),
-    h('form.login', { onsubmit: submit(() => send({ token: token.trim() })) },
+    provider && h('div.login', { key: 'provider' },
+      button(`Log in with ${provider}`, () => login.run(beginSignOn), { class: 'go' })),
+    h('form.login', { key: 'token', onsubmit: submit(() => send({ token: token.trim() })) },
       h('label', 'Token', h('input', {
         ...bind(token, (value) => (token = value)),
         type: 'password', autocomplete: 'current-password', placeholder: 'np_…', required: true, mount: focus,
       })),
-      h('button.go', 'Log in')),
+      h('button', { class: !provider && 'go' }, 'Log in')),
     location.protocol === 'https:' && button('Use this browser’s certificate', () => send({})),
     h('p.meta', h('code', 'novaplan web'), ' prints a link that logs you in. An admin makes tokens with ',
       h('code', 'novaplan token create'), '.'));
-  return { title: 'Log in', render };
+  return { title: 'Log in', render: () => (choice ? roles() : ways(signOn.once().value?.provider)) };
 }

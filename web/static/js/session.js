@@ -4,6 +4,7 @@
 import { asProblem, call, post } from './api.js';
 import { backOff, followFleet } from './live.js';
 import { here } from './location.js';
+import { finishSignOn } from './signon.js';
 import { redraw, store } from './store.js';
 
 /** Redeems the login link in the address, if there is one, and returns its refusal. */
@@ -43,5 +44,5 @@ export async function followSession() {
   return true;
 }
 
-export const linkRefusal = redeemLink();
+export const linkRefusal = finishSignOn().then(redeemLink, asProblem);
 export const firstSession = linkRefusal.then(followSession);

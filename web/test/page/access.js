@@ -4,32 +4,12 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 
 import { launch, User } from './browser.js';
-import { Server } from './server.js';
-
-async function startCluster(t) {
-  const servers = [await Server.create(t), await Server.create(t)];
-  const [first] = servers;
-  await first.run('tls', 'ca', 'create');
-  await first.run('tls', 'cert', 'create', '-client', 'carol', '-role', 'operator');
-  for (const [n, server] of servers.entries()) {
-    await first.run('tls', 'cert', 'create', '-server', `s${n}`);
-    server.configure(`
-      bootstrap_expect = 2
-      retry_join       = ${JSON.stringify(servers.map(({ address }) => address))}
-      timeouts         = "wan" # a busy machine must not cause elections
-      tls {
-        ca   = "${first.path('ca.pem')}"
-        cert = "${first.path(`server-s${n}.pem`)}"
-        key  = "${first.path(`server-s${n}-key.pem`)}"
-      }`);
-  }
-  await Promise.all(servers.map((server) => server.start()));
-  return servers;
-}
+import { startCluster } from './server.js';
 
 test('access', async (t) => {
   const browser = await launch(t);
   const [server, other] = await startCluster(t);
+  await server.run('tls', 'cert', 'create', '-client', 'carol', '-role', 'operator');
   const user = await User.open(browser, server, { ignoreHTTPSErrors: true });
   const { page } = user;
 

@@ -26,7 +26,7 @@ export async function until(check) {
   throw new Error(`never true: ${check}`, { cause });
 }
 
-async function freeAddress() {
+export async function freeAddress() {
   const listener = createServer().listen(0, '127.0.0.1');
   await once(listener, 'listening');
   const { port } = listener.address();
@@ -81,9 +81,13 @@ export class Server {
 
   /** Runs a command as the admin, and returns its output. */
   async run(...args) {
-    const env = { ...this.#env, NOVAPLAN_ADDR: this.path('data/sock') };
-    const options = { cwd: this.dir, env, maxBuffer: 1 << 26 };
-    return (await promisify(execFile)('setpriv', [...novaplan, ...args], options)).stdout.trim();
+    return (await this.runWith({ NOVAPLAN_ADDR: this.path('data/sock') }, ...args)).stdout.trim();
+  }
+
+  /** Runs a command with further variables. The promise has its process as `child`. */
+  runWith(env, ...args) {
+    const options = { cwd: this.dir, env: { ...this.#env, ...env }, maxBuffer: 1 << 26 };
+    return promisify(execFile)('setpriv', [...novaplan, ...args], options);
   }
 
   async json(...args) {
@@ -102,4 +106,26 @@ export class Server {
     writeFileSync(this.path('next'), text);
     renameSync(this.path('next'), this.path('spec/main.np.hcl'));
   }
+}
+
+/** Starts two members with TLS. `settingsOf` returns further settings for each. */
+export async function startCluster(t, settingsOf = () => '') {
+  const servers = [await Server.create(t), await Server.create(t)];
+  const [first] = servers;
+  await first.run('tls', 'ca', 'create');
+  for (const [n, server] of servers.entries()) {
+    await first.run('tls', 'cert', 'create', '-server', `s${n}`);
+    server.configure(`
+      bootstrap_expect = 2
+      retry_join       = ${JSON.stringify(servers.map(({ address }) => address))}
+      timeouts         = "wan" # a busy machine must not cause elections
+      tls {
+        ca   = "${first.path('ca.pem')}"
+        cert = "${first.path(`server-s${n}.pem`)}"
+        key  = "${first.path(`server-s${n}-key.pem`)}"
+      }
+      ${settingsOf(server)}`);
+  }
+  await Promise.all(servers.map((server) => server.start()));
+  return servers;
 }
