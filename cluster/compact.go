@@ -18,7 +18,7 @@ const (
 
 // compactLog writes snapshots when they are due.
 func (m *member) compactLog() {
-	last := time.Now()
+	last, most := time.Now(), m.node.raft.ReloadableConfig().TrailingLogs
 	for {
 		select {
 		case <-m.ctx.Done():
@@ -31,6 +31,9 @@ func (m *member) compactLog() {
 			continue
 		}
 		written := m.node.store.written.Load()
+		conf := m.node.raft.ReloadableConfig()
+		conf.TrailingLogs = min(most, entriesToKeep(m.node.entriesSinceSnapshot(), written))
+		_ = m.node.raft.ReloadConfig(conf) // any number is valid
 		err := m.node.await(m.node.raft.Snapshot())
 		if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 			m.log.Warn("write a snapshot", "error", err)
@@ -39,6 +42,14 @@ func (m *member) compactLog() {
 		m.node.store.written.Add(-written)
 		last = time.Now()
 	}
+}
+
+// maxTrailingBytes is about how much of the log stays behind a snapshot. Large specs would make that gigabytes.
+const maxTrailingBytes = 256 << 20
+
+// entriesToKeep returns how many entries fit into maxTrailingBytes, judging by the number and size of the last ones.
+func entriesToKeep(entries, bytes uint64) uint64 {
+	return maxTrailingBytes / max(1, bytes/max(1, entries))
 }
 
 // scaleThreshold lets the log of an embedded node grow to twice as many entries as the record has rows before raft
