@@ -125,7 +125,7 @@ func (s *simulation) undefineLeftovers(truth sim.Truth, g *legacyGuest) {
 	isOwn := func(d sim.DomainTruth) bool { return d.UUID == g.uuid && d.Host == g.host }
 	for _, d := range truth.Domains {
 		if s.healed && d.UUID == g.uuid && d.Host != g.host && !d.Power.Active() && (!g.recorded || d.Stamp == nil) &&
-			slices.ContainsFunc(truth.Domains, isOwn) {
+			(g.recorded || slices.ContainsFunc(truth.Domains, isOwn)) {
 			err := s.world.OpenDirect(d.Host).UndefineDomain(context.Background(), d.UUID)
 			s.log("the operator undefines %s on %s: %v", d.Name, d.Host, err)
 		}

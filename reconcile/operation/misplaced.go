@@ -2,6 +2,7 @@ package operation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -96,6 +97,10 @@ func checkNotMisplaced(ctx context.Context, r *Runner) (bool, error) {
 			return false, fmt.Errorf("a migration that was given up may have moved it to %s, which doesn't answer: "+
 				"make it answer, or if it is off, say so (%s): %w",
 				r.hostName(address), advice, err)
+		}
+		if errors.Is(err, ErrForeign) {
+			return false, fmt.Errorf("%w; if it is off and only an old definition, remove it there with "+
+				"`virsh undefine --keep-nvram %s` and apply again", err, r.inst.UUID)
 		}
 		if err != nil {
 			return false, err
