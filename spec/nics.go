@@ -53,10 +53,14 @@ func PairNICs(blocks, have []NIC) (from []int, doubt int) {
 	})
 	certain, shrinks := slices.Clone(p.from), len(blocks) < len(have)
 	if shrinks {
-		p.pair(p.isAlike)
+		for least := alikeInAll; least > alikeInNetwork; least-- {
+			p.pair(func(i, j int) bool { return p.likeness(i, j) >= least })
+		}
 	} else {
 		if len(blocks) > len(have) { // Among as many blocks as NICs, another model or filter is an edit in place.
-			p.pairNearest(func(i, j int) bool { return p.isWiredAlike(i, j) && p.isAlike(i, j) })
+			for _, least := range [...]int{alikeInAll, alikeInCard} {
+				p.pairNearest(func(i, j int) bool { return p.isWiredAlike(i, j) && p.likeness(i, j) >= least })
+			}
 		}
 		p.pairNearest(p.isWiredAlike)
 		p.pair(func(i, j int) bool { return i == j && p.sameNetwork(i, j) })
@@ -108,19 +112,39 @@ func (p nicPairing) isWiredAlike(i, j int) bool {
 		(b.FixedIP == "" || sameIP(b.FixedIP, n.FixedIP)) && (b.FixedIPv6 == "" || sameIP(b.FixedIPv6, n.FixedIPv6))
 }
 
-// isAlike reports whether the NIC could have been made from the block.
-func (p nicPairing) isAlike(i, j int) bool {
-	b, n := p.blocks[i], p.have[j]
-	return b.Network == n.Network && b.VLAN == n.VLAN && b.Model == n.Model &&
-		p.isLabelled(i) != isNumberedNIC(n.Name) &&
-		(b.PortSecurity == PortSecurityOff) == (n.PortSecurity == PortSecurityOff) &&
-		slices.EqualFunc(b.ExtraIPs, n.ExtraIPs, sameIP) && slices.Equal(b.AllowedAddresses, n.AllowedAddresses)
+// The degrees of likeness. Each includes those before it. The filter comes last, because a NIC may have another than
+// its block says: it has none on Open vSwitch, and its instance may ignore changes.
+const (
+	unlike = iota
+	alikeInNetwork
+	alikeInVLAN
+	alikeInAddresses
+	alikeInCard
+	alikeInAll
+)
+
+// likeness says how much the NIC resembles one that is made from the block.
+func (p nicPairing) likeness(i, j int) int {
+	switch b, n := p.blocks[i], p.have[j]; {
+	case b.Network != n.Network:
+		return unlike
+	case b.VLAN != n.VLAN:
+		return alikeInNetwork
+	case !slices.EqualFunc(b.ExtraIPs, n.ExtraIPs, sameIP):
+		return alikeInVLAN
+	case b.Model != n.Model || p.isLabelled(i) == isNumberedNIC(n.Name):
+		return alikeInAddresses
+	case (b.PortSecurity == PortSecurityOff) != (n.PortSecurity == PortSecurityOff) ||
+		!slices.Equal(b.AllowedAddresses, n.AllowedAddresses):
+		return alikeInCard
+	}
+	return alikeInAll
 }
 
 // hasRival reports whether a NIC that no block has suits the block as well as its own.
 func (p nicPairing) hasRival(i int) bool {
 	for j := range p.have {
-		if !slices.Contains(p.from, j) && p.sameNetwork(i, j) && (p.isAlike(i, j) || !p.isAlike(i, p.from[i])) {
+		if !slices.Contains(p.from, j) && p.sameNetwork(i, j) && p.likeness(i, j) >= p.likeness(i, p.from[i]) {
 			return true
 		}
 	}

@@ -15,6 +15,8 @@ func TestPairNICs(t *testing.T) {
 	fixed, extra := NIC{Network: "network.a", FixedIP: "10.0.0.50"}, NIC{Network: "network.a", ExtraIPs: []string{"fd::7"}}
 	open1, extra1 := a1, a1
 	open1.PortSecurity, extra1.ExtraIPs = PortSecurityOff, []string{"FD::7"}
+	openTagged := open1
+	openTagged.VLAN = 5
 	for name, tc := range map[string]struct {
 		blocks, have []NIC
 		want         []int // nil: in doubt
@@ -31,6 +33,8 @@ func TestPairNICs(t *testing.T) {
 		"told by MAC":          {[]NIC{{Network: "network.a", MAC: "52:54:00:00:00:0A"}}, []NIC{a0, a1}, []int{1}},
 		"told by address":      {[]NIC{{Network: "network.a", FixedIP: "10.0.0.3"}}, []NIC{a0, a1}, []int{1}},
 		"told by VLAN":         {[]NIC{{Network: "network.a", VLAN: 5}}, []NIC{a0, tagged}, []int{1}},
+		"by VLAN, unfiltered":  {[]NIC{five}, []NIC{open1, openTagged}, []int{1}},
+		"alike, unfiltered":    {[]NIC{five}, []NIC{openTagged, openTagged}, nil},
 		"told by label":        {[]NIC{{Name: "back", Network: "network.a"}}, []NIC{a0, back}, []int{1}},
 		"the labelled goes":    {[]NIC{a}, []NIC{back, a1}, []int{1}},
 		"a tag in front":       {[]NIC{five, a}, []NIC{a0}, []int{-1, 0}},
