@@ -37,16 +37,20 @@ func (i Images) ConfigDrive(
 		return nil, fmt.Errorf("user data of %s: %w", inst.Address, err)
 	}
 	drive := disk.ConfigDrive{
-		ConfigDrive: want.ConfigDrive, InstanceID: inst.UUID, Hostname: inst.Name, UserData: []byte(userData),
-		Metadata: want.Metadata,
+		ConfigDrive: want.ConfigDrive, InstanceID: inst.UUID, Hostname: spec.ValidGuestName(inst.Name),
+		UserData: []byte(userData), Metadata: want.Metadata,
 	}
 	if key := desired.Index.Keypairs[want.Keypair]; key != nil {
 		drive.PublicKeys, drive.KeyName = []string{key.PublicKey}, key.Name
 	}
+	isWindows := want.IsWindows(desired.Index.Images[want.Image])
 	for _, n := range inst.NICs {
 		nic, err := guestNIC(n, desired.Index.Networks[n.Network])
 		if err != nil {
 			return nil, fmt.Errorf("interface %s of %s: %w", n.Name, inst.Address, err)
+		}
+		if isWindows {
+			nic = nic.ForCloudbaseInit()
 		}
 		drive.NICs = append(drive.NICs, nic)
 	}

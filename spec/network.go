@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 )
 
 // StaticRoute is a route that the guests of a network get.
@@ -64,6 +65,44 @@ func (n *Network) Contains(ip string) bool {
 // RoutesVia reports whether ip is the router of one of the network's static routes.
 func (n *Network) RoutesVia(ip string) bool {
 	return slices.ContainsFunc(n.Routes, func(r StaticRoute) bool { return sameIP(ip, r.Via) })
+}
+
+// Routers returns the gateways, and the routers of static routes.
+func (n *Network) Routers() []string {
+	all := []string{n.Gateway, n.IPv6Gateway}
+	for _, r := range n.Routes {
+		all = append(all, r.Via)
+	}
+	return slices.DeleteFunc(all, func(ip string) bool { return ip == "" })
+}
+
+// NeedsOnLink reports whether a guest in a subnet reaches a router only if it is told that the router is on its link.
+func NeedsOnLink(subnet netip.Prefix, router netip.Addr) bool {
+	return subnet.IsValid() && !subnet.Contains(router) && (router.Is4() || !router.IsLinkLocalUnicast())
+}
+
+// HasRouterOutside reports whether NeedsOnLink holds for one of the network's routers.
+func (n *Network) HasRouterOutside() bool {
+	return slices.ContainsFunc(n.Routers(), func(ip string) bool {
+		subnet, _ := netip.ParsePrefix(n.SubnetOf(ip).CIDR)
+		router, err := netip.ParseAddr(ip)
+		return err == nil && NeedsOnLink(subnet, router)
+	})
+}
+
+// NeedsGuestMulticast reports whether hosts must follow the multicast groups that guests join. A macvtap passes no
+// others, and IPv6 finds neighbours through them.
+func (n *Network) NeedsGuestMulticast() bool {
+	return n.Macvtap != "" && (n.IPv6CIDR != "" || strings.Contains(n.CIDR, ":"))
+}
+
+// HasLinkSettings reports whether a network is isolated, or may have a router outside its subnets.
+func (s *Spec) HasLinkSettings() bool {
+	return slices.ContainsFunc(s.Networks, func(n Network) bool {
+		subnet, _ := netip.ParsePrefix(n.CIDR)
+		six, _ := netip.ParsePrefix(n.IPv6CIDR)
+		return n.OnLink || n.Isolated || (subnet.IsSingleIP() || six.IsSingleIP()) && n.HasRouterOutside()
+	})
 }
 
 // HasRichNetworks reports whether the spec has Open vSwitch, macvtap, IPv6 beside IPv4, static routes, VLAN tags or

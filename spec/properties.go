@@ -1,5 +1,7 @@
 package spec
 
+import "strings"
+
 // Reach is the effect that changing an image property has on instances already built from the image.
 type Reach int
 
@@ -37,3 +39,16 @@ var propertyReaches = map[string]Reach{
 
 // PropertyReach returns the effect of changing the named image property.
 func PropertyReach(name string) Reach { return propertyReaches[name] }
+
+// Property returns a property of the instance, or else of its image, which may be nil.
+func (in *Instance) Property(image *Image, name string) string {
+	if value, ok := in.Properties[name]; ok || image == nil {
+		return value
+	}
+	return image.Properties[name]
+}
+
+// IsWindows reports whether the properties of the instance or its image, which may be nil, say that it runs Windows.
+func (in *Instance) IsWindows(image *Image) bool {
+	return strings.EqualFold(in.Property(image, "os_type"), "windows")
+}

@@ -219,6 +219,9 @@ type Network struct {
 	IPv6PoolLast  string `json:"ipv6_allocation_pool_last,omitempty"`
 
 	Routes []StaticRoute `json:"route,omitempty"`
+
+	OnLink   bool `json:"on_link,omitempty"`  // its routers may be outside its subnets
+	Isolated bool `json:"isolated,omitempty"` // it shares its wire with no other block, and no host is reached there
 }
 
 // Policy is the placement rule of a server group. The values are Nova's.

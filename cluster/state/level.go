@@ -48,6 +48,9 @@ const (
 // LevelOf returns the level that a record needs to accept a spec and operations. Proposers must check it first, because
 // an older member would halt or misinterpret them.
 func LevelOf(s *spec.Spec, ops []Operation) uint32 {
+	if s.HasLinkSettings() {
+		return LevelTeams
+	}
 	if s.Scheduler.HasMaintenance() {
 		return LevelMaintenance
 	}

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+
+	"github.com/novaplan/novaplan/spec"
 )
 
 // networkConfig is the file network-config, which says the same twice. cloud-init 22.2 and later read only Network,
@@ -80,7 +82,7 @@ type guestSubnet struct {
 	routes  []Route
 }
 
-// subnets returns the NIC's addresses. The first of each family has that family's routes, the default route first.
+// subnets returns the NIC's addresses. The first of each family has that family's routes.
 func (n GuestNIC) subnets() []guestSubnet {
 	all := []guestSubnet{{address: n.Address}}
 	for _, address := range n.More {
@@ -94,11 +96,36 @@ func (n GuestNIC) subnets() []guestSubnet {
 	}
 	for _, r := range append(routes, n.Routes...) {
 		at := slices.IndexFunc(all, func(s guestSubnet) bool { return s.address.Addr().Is6() == r.Via.Is6() })
-		if at >= 0 {
-			all[at].routes = append(all[at].routes, r)
+		if at < 0 {
+			continue
 		}
+		// Of cloud-init's renderers only netplan's passes on-link on. The others need a route to the router.
+		direct := Route{To: netip.PrefixFrom(r.Via, r.Via.BitLen()), Via: netip.PrefixFrom(r.Via, 0).Masked().Addr()}
+		if all[at].needsOnLink(r) && !slices.Contains(all[at].routes, direct) {
+			all[at].routes = append(all[at].routes, direct)
+		}
+		all[at].routes = append(all[at].routes, r)
 	}
 	return all
+}
+
+func (s guestSubnet) needsOnLink(r Route) bool {
+	return !r.Via.IsUnspecified() && spec.NeedsOnLink(s.address, r.Via)
+}
+
+// ForCloudbaseInit returns the NIC without what would cost a Windows guest its address. cloudbase-init deletes all
+// addresses and routes of a family before it sets one, and fails on a gateway outside the subnet.
+func (n GuestNIC) ForCloudbaseInit() GuestNIC {
+	six := slices.IndexFunc(n.More, func(p netip.Prefix) bool { return p.Addr().Is6() })
+	if six < 0 || n.Address.Addr().Is6() {
+		n.More = nil
+	} else if n.More = n.More[six : six+1]; spec.NeedsOnLink(n.More[0], n.Gateway6) {
+		n.Gateway6 = netip.Addr{}
+	}
+	if spec.NeedsOnLink(n.Address, n.Gateway) {
+		n.Gateway = netip.Addr{}
+	}
+	return n
 }
 
 type networkV2 struct {
@@ -128,6 +155,8 @@ type route struct {
 	To     string `json:"to"`
 	Via    string `json:"via"`
 	Metric int    `json:"metric,omitempty"`
+	OnLink bool   `json:"on-link,omitempty"`
+	Scope  string `json:"scope,omitempty"`
 }
 
 type nameservers struct {
@@ -216,7 +245,11 @@ func (n GuestNIC) ethernet() (ethernet, error) {
 			e.Addresses = append(e.Addresses, part.address.String())
 		}
 		for _, r := range part.routes { // Every renderer understands "0.0.0.0/0", unlike "default".
-			e.Routes = append(e.Routes, route{r.To.String(), r.Via.String(), r.Metric})
+			out := route{To: r.To.String(), Via: r.Via.String(), Metric: r.Metric, OnLink: part.needsOnLink(r)}
+			if r.Via.IsUnspecified() {
+				out.Scope = "link" // Linux looks for a router only among such routes.
+			}
+			e.Routes = append(e.Routes, out)
 		}
 	}
 	if len(n.DNS) > 0 {

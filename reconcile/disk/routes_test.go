@@ -103,7 +103,10 @@ func TestRoutesOfBothFamilies(t *testing.T) {
 	}}}
 	var config networkConfig
 	readJSON(t, drive, noCloudLabel, "network-config", &config)
-	want := []route{{"0.0.0.0/0", "10.0.0.1", 0}, {"10.9.0.0/16", "10.0.0.9", 50}, {"::/0", "fe80::1", 0}}
+	want := []route{
+		{To: "0.0.0.0/0", Via: "10.0.0.1"}, {To: "10.9.0.0/16", Via: "10.0.0.9", Metric: 50},
+		{To: "::/0", Via: "fe80::1"},
+	}
 	if diff := cmp.Diff(want, config.Network.Ethernets["nic0"].Routes); diff != "" {
 		t.Errorf("version 2 (-want +got):\n%s", diff)
 	}
@@ -117,5 +120,36 @@ func TestRoutesOfBothFamilies(t *testing.T) {
 	got := openStackRoutes(t, drive)
 	if !slices.Equal(got, []string{"nic0 10.0.0.1", "nic0 10.0.0.9", "nic0 fe80::1"}) {
 		t.Errorf("OpenStack's: %v", got)
+	}
+}
+
+func TestRouterOutsideTheSubnet(t *testing.T) {
+	prefix, router := netip.MustParsePrefix, netip.MustParseAddr("198.51.100.254")
+	drive := ConfigDrive{InstanceID: "i", NICs: []GuestNIC{{
+		Name: "nic0", MAC: "52:54:00:00:00:01", Address: prefix("203.0.113.8/32"), Gateway: router,
+		Routes: []Route{{To: prefix("10.9.0.0/16"), Via: router}},
+	}}}
+	var config networkConfig
+	readJSON(t, drive, noCloudLabel, "network-config", &config)
+	if diff := cmp.Diff([]route{
+		{To: "198.51.100.254/32", Via: "0.0.0.0", Scope: "link"},
+		{To: "0.0.0.0/0", Via: "198.51.100.254", OnLink: true},
+		{To: "10.9.0.0/16", Via: "198.51.100.254", OnLink: true},
+	}, config.Network.Ethernets["nic0"].Routes); diff != "" {
+		t.Errorf("version 2 (-want +got):\n%s", diff)
+	}
+	if got := openStackRoutes(t, drive); len(got) != 3 || got[0] != "nic0 0.0.0.0" {
+		t.Errorf("OpenStack's: %v", got)
+	}
+}
+
+func TestCloudbaseInitGetsOneAddressOfEachFamily(t *testing.T) {
+	prefix, addr := netip.MustParsePrefix, netip.MustParseAddr
+	n := GuestNIC{
+		Address: prefix("10.0.0.5/24"), Gateway: addr("10.0.0.1"), Gateway6: addr("fd09::1"),
+		More: []netip.Prefix{prefix("fd00::5/64"), prefix("10.0.0.6/24"), prefix("fd00::6/64")},
+	}.ForCloudbaseInit()
+	if fmt.Sprint(n.Address, n.Gateway, n.More) != "10.0.0.5/24 10.0.0.1 [fd00::5/64]" || n.Gateway6.IsValid() {
+		t.Errorf("%+v", n)
 	}
 }

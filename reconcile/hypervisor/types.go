@@ -238,6 +238,9 @@ type NIC struct {
 	Filter *Filter     `json:"filter,omitempty"` // nil lets all traffic pass
 	Mode   string      `json:"mode,omitempty"`   // of a macvtap
 	VLAN   int         `json:"vlan,omitempty"`   // 0 is untagged
+
+	// GuestMulticast makes a macvtap pass the multicast groups that the guest joins.
+	GuestMulticast bool `json:"guest_multicast,omitempty"`
 }
 
 // Plug returns what the NIC is connected to.

@@ -183,7 +183,7 @@ func (r *Runner) nics(inst *state.Instance, host spec.Address) ([]hypervisor.NIC
 		}
 		nics = append(nics, hypervisor.NIC{
 			MAC: n.MAC, Kind: kind, Source: source, Model: n.Model, MTU: network.MTU, Filter: filter,
-			Mode: network.Mode(), VLAN: n.VLAN,
+			Mode: network.Mode(), VLAN: n.VLAN, GuestMulticast: network.NeedsGuestMulticast(),
 		})
 	}
 	return nics, nil

@@ -3,6 +3,7 @@ package lang
 import (
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -25,14 +26,14 @@ func (ev *evaluator) warnSharedAddresses(s *spec.Spec) {
 	}
 	for _, n := range subnets {
 		first, last, err := n.Assignable()
-		if err != nil || last.Less(first) { // The network assigns no addresses.
+		if err != nil || last.Less(first) || n.Isolated { // It competes for no addresses.
 			continue
 		}
 		at := wire{n.Bridge, n.PhysicalNetwork, n.LibvirtNetwork, n.Macvtap}
 		for _, o := range on[at] {
 			if first.Compare(o.last) <= 0 && o.first.Compare(last) <= 0 {
 				ev.warnf(ev.attrRange(n.Address, "cidr"), "Addresses assigned twice", "%s and %s (%s) are on the same "+
-					"wire and assign the same addresses: two guests may get one. "+
+					"wire and assign the same addresses: what one gives out, the other lacks. "+
 					"Give each an allocation_pool of its own.",
 					n.Address, o.network.Address, fileLine(ev.attrRange(o.network.Address, "cidr")))
 				break
@@ -88,7 +89,7 @@ func (c *checker) checkSubnet(n *spec.Network, prefix string) {
 		}
 		return
 	}
-	if n.Gateway != "" && (prefix == "" || !isLinkLocalRouter(n.Gateway)) {
+	if n.Gateway != "" {
 		c.checkGateway(n, gateway)
 	}
 	if n.PoolFirst != "" {
@@ -96,10 +97,21 @@ func (c *checker) checkSubnet(n *spec.Network, prefix string) {
 	}
 }
 
-// isLinkLocalRouter reports whether ip is an IPv6 address that is on every link, as routers' usually are.
-func isLinkLocalRouter(ip string) bool {
-	a, err := netip.ParseAddr(ip)
-	return err == nil && a.Is6() && !a.Is4In6() && a.IsLinkLocalUnicast() && a.Zone() == ""
+// reachesRouter reports whether guests in the cidr of n can use a router. If not, hint may say what to write.
+func reachesRouter(n *spec.Network, ip string) (ok bool, hint string) {
+	subnet, _ := netip.ParsePrefix(n.CIDR)
+	switch a, err := netip.ParseAddr(ip); {
+	case err != nil:
+		return false, bareAddressHint(ip)
+	case subnet.Contains(a):
+		return true, ""
+	case a.Is4() != subnet.Addr().Is4() || a.Is4In6() || a.Zone() != "",
+		!a.IsGlobalUnicast() && !a.IsLinkLocalUnicast():
+		return false, ""
+	case spec.NeedsOnLink(subnet, a) && !n.OnLink && !subnet.IsSingleIP():
+		return false, " If the router is on the guests' link all the same, write on_link = true."
+	}
+	return true, ""
 }
 
 func joinOrNone(words []string) string {
@@ -110,8 +122,8 @@ func joinOrNone(words []string) string {
 }
 
 func (c *checker) checkGateway(n *spec.Network, field string) {
-	if !n.Contains(n.Gateway) {
-		c.fail(field, "Invalid value for "+field, "%q isn't an address in %s.", n.Gateway, n.CIDR)
+	if ok, hint := reachesRouter(n, n.Gateway); !ok {
+		c.fail(field, "Invalid value for "+field, "%q isn't an address in %s.%s", n.Gateway, n.CIDR, hint)
 		return
 	}
 	gateway, alone := netip.MustParseAddr(n.Gateway), spec.Network{CIDR: n.CIDR}
@@ -144,18 +156,19 @@ func (c *checker) checkAllocationPool(n *spec.Network, field string) {
 func (c *checker) checkRoute(n *spec.Network, r spec.StaticRoute) {
 	var problem string
 	six, subnet := strings.Contains(r.Via, ":"), n.SubnetOf(r.Via)
+	reached, hint := reachesRouter(subnet, r.Via)
 	switch {
 	case six != strings.Contains(r.To, ":"):
-		problem = "one is IPv4 and the other IPv6"
+		problem = "one is IPv4 and the other IPv6."
 	case six && !strings.Contains(subnet.CIDR, ":"):
-		problem = "the network has no ipv6_cidr"
-	case subnet.CIDR != "" && !subnet.Contains(r.Via) && !isLinkLocalRouter(r.Via):
-		problem = "the router isn't in " + subnet.CIDR
+		problem = "the network has no ipv6_cidr."
+	case subnet.CIDR != "" && !reached:
+		problem = "the router isn't in " + subnet.CIDR + "." + hint
 	default:
 		return
 	}
 	c.ev.errorOnce(c.block.def, "Invalid route to "+r.To,
-		fmt.Sprintf("Guests on %s can't reach %s via %s: %s.", n.Address, r.To, r.Via, problem))
+		fmt.Sprintf("Guests on %s can't reach %s via %s: %s", n.Address, r.To, r.Via, problem))
 }
 
 // checkNIC checks a NIC against its network.
@@ -173,6 +186,7 @@ func (c *checker) checkNIC(i *spec.Instance, nic *spec.NIC) {
 	for _, ip := range nic.ExtraIPs {
 		c.checkFixedIP(i, nic, "extra_ips", ip, network.SubnetOf(ip))
 	}
+	c.warnUnusableInGuest(i, nic, network)
 	if conflict := i.FilterConflict(*nic, network); conflict != "" {
 		c.ev.errorOnce(c.nicRange(i, nic, "network"), "Traffic can't be filtered", conflict+
 			". Write port_security = false in this nic block to leave it open, or use a Linux bridge.")
@@ -248,10 +262,31 @@ func checkBridgeMappings(a *arg, h *spec.Host) {
 	}
 }
 
-// bareAddressHint suggests the bare address if s has a prefix length, and returns "" otherwise.
+// leadingZeros matches the zeros that pad a number in an IPv4 address or subnet.
+var leadingZeros = regexp.MustCompile(`(^|[./])0+([0-9])`)
+
+const zerosHint = " Write %q, without leading zeros: some programs read them as octal."
+
+// bareAddressHint suggests the bare address if s has a prefix length, leading zeros or spaces, or returns "".
 func bareAddressHint(s string) string {
-	if p, err := netip.ParsePrefix(s); err == nil {
-		return fmt.Sprintf(" Write %q: the length is the network's.", p.Addr())
+	bare, _, hasLength := strings.Cut(strings.TrimSpace(s), "/")
+	unpadded := leadingZeros.ReplaceAllString(bare, "$1$2")
+	switch a, err := netip.ParseAddr(unpadded); {
+	case err != nil:
+		return ""
+	case unpadded != bare:
+		return fmt.Sprintf(zerosHint, a)
+	case hasLength:
+		return fmt.Sprintf(" Write %q: the length is the network's.", a)
+	default:
+		return fmt.Sprintf(" Write %q, without the spaces.", a)
+	}
+}
+
+// subnetHint suggests the valid form of a subnet that has leading zeros, or returns "".
+func subnetHint(s string) string {
+	if p, err := netip.ParsePrefix(leadingZeros.ReplaceAllString(s, "$1$2")); err == nil {
+		return fmt.Sprintf(zerosHint, p.Masked())
 	}
 	return ""
 }

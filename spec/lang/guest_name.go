@@ -8,12 +8,6 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// The length limits of a host name are Linux's HOST_NAME_MAX and the label length of RFC 1035.
-const (
-	maxGuestName  = 64
-	maxGuestLabel = 63
-)
-
 // checkGuestName refuses a name that a guest can't have as its host name.
 func (a *arg) checkGuestName(s string) {
 	switch {
@@ -32,19 +26,19 @@ func (a *arg) checkGuestName(s string) {
 // is valid.
 func guestNameProblem(s string) string {
 	labels := strings.Split(s, ".")
-	long := slices.IndexFunc(labels, func(l string) bool { return len(l) > maxGuestLabel })
+	long := slices.IndexFunc(labels, func(l string) bool { return len(l) > spec.MaxGuestLabel })
 	edge := slices.IndexFunc(labels, func(l string) bool { return l != strings.Trim(l, "-") })
 	switch {
 	case slices.Contains(labels, ""):
 		return fmt.Sprintf("A guest's host name can't have two dots in a row, this is %q.", s)
 	case edge >= 0:
 		return fmt.Sprintf("No part of a guest's host name begins or ends with -, this is %q.", s)
-	case len(s) > maxGuestName:
+	case len(s) > spec.MaxGuestName:
 		return fmt.Sprintf("The guest's host name has at most %d characters, as Linux has it, this has %d.",
-			maxGuestName, len(s))
+			spec.MaxGuestName, len(s))
 	case long >= 0:
 		return fmt.Sprintf("The guest's host name has at most %d characters between two dots, this has %d: %q.",
-			maxGuestLabel, len(labels[long]), labels[long])
+			spec.MaxGuestLabel, len(labels[long]), labels[long])
 	}
 	return ""
 }
@@ -54,6 +48,7 @@ func guestNameProblem(s string) string {
 func (c *checker) checkDefaultGuestName(i *spec.Instance) {
 	if reason := guestNameProblem(i.Name); reason != "" {
 		c.warn("name", "Not a host name",
-			"%s is called by its label and key. %s Give it a name of its own: name = \"...\".", i.Address, reason)
+			"%s is called by its label and key. %s A new guest is told %q instead. "+
+				"Give it a name of its own: name = \"...\".", i.Address, reason, spec.ValidGuestName(i.Name))
 	}
 }

@@ -29,13 +29,17 @@ var networkTable = (&table[spec.Network]{
 			withDefaultDoc("false").withDoc("the bridge, or that of the physical network, is Open vSwitch's").
 			withCheck(checkTenantSwitch),
 		textField("cidr", func(n *spec.Network) *string { return &n.CIDR }).
-			withDefaultDoc("no addresses are assigned").withDoc("the subnet").
+			withDefaultDoc("no addresses are assigned").withDoc("the subnet; an IPv6 one makes a network without IPv4").
 			withCheck(func(a *arg, n *spec.Network) { a.checkCIDR(n.CIDR) }),
 		textField("gateway", func(n *spec.Network) *string { return &n.Gateway }).
-			withDoc("the router's address in cidr"),
+			withDoc("the router's address in cidr, or its link-local IPv6 one"),
+		boolField("on_link", func(n *spec.Network) *bool { return &n.OnLink }).
+			withDefaultDoc("false").withDoc("gateways and routers may be outside the subnet, as with any /32 or /128"),
+		boolField("isolated", func(n *spec.Network) *bool { return &n.Isolated }).
+			withDefaultDoc("false").withDoc("a wire of its own, which may repeat other networks' and hosts' addresses"),
 		newField("allocation_pool", "list of two addresses", func(a *arg, n *spec.Network) {
 			a.readAllocationPool(&n.PoolFirst, &n.PoolLast)
-		}).withDoc("first and last address to assign"),
+		}).withDoc("first and last address to assign; other stacks get no others"),
 		textField("ipv6_cidr", func(n *spec.Network) *string { return &n.IPv6CIDR }).
 			withDoc("an IPv6 subnet beside IPv4; every NIC gets an address in it too").withCheck(checkIPv6CIDR),
 		textField("ipv6_gateway", func(n *spec.Network) *string { return &n.IPv6Gateway }).
@@ -81,7 +85,7 @@ func (a *arg) checkCIDR(s string) {
 	p, err := netip.ParsePrefix(s)
 	switch {
 	case err != nil:
-		a.invalid("%q isn't a subnet: write one such as \"10.20.0.0/16\".", s)
+		a.invalid("%q isn't a subnet: write one such as \"10.20.0.0/16\".%s", s, subnetHint(s))
 	case p.Masked() != p:
 		a.invalid("%q has bits behind its mask: the subnet is %q.", s, p.Masked().String())
 	}

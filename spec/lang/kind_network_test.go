@@ -45,6 +45,16 @@ func TestNetworkMistakes(t *testing.T) {
 		{dualStack + `route {;to = "10.9.0.0/16";via = "fd00::1";}`, "", "", "one is IPv4"},
 		{dualStack + `route {;to = "0.0.0.0/0";via = "10.0.0.1";}`, "", "", "default route"},
 		{dualStack + `route {;to = "x";via = "10.0.0.1";}`, "", "", "isn't a subnet"},
+		{`bridge = "br0";cidr = "fd00::/64";gateway = "fe80::1"`, "", "", ""},
+		{`bridge = "br0";cidr = "10.0.0.8/32";gateway = "10.9.0.1"`, "", "", ""},
+		{dualStack + `on_link = true;gateway = "10.9.0.1";ipv6_gateway = "fd09::1"`, "", "", ""},
+		{dualStack + `on_link = true;route {;to = "10.9.0.0/16";via = "10.1.0.1";}`, "", "", ""},
+		{dualStack + `gateway = "10.9.0.1"`, "", "", "write on_link = true"},
+		{dualStack + `on_link = true;gateway = "fe80::1"`, "", "", "isn't an address in"},
+		{dualStack + `on_link = true;gateway = "224.0.0.1"`, "", "", "isn't an address in"},
+		{dualStack + `gateway = "10.0.0.1/24"`, "", "", `Write "10.0.0.1": the length`},
+		{dualStack, `fixed_ip = "010.000.0.015"`, "", `Write "10.0.0.15", without leading zeros`},
+		{`bridge = "br0";cidr = "10.01.0.0/24"`, "", "", `Write "10.1.0.0/24", without leading zeros`},
 		{dualStack, "vlan = 4095", "", "from 1 to 4094"},
 		{dualStack, `fixed_ipv6 = "10.0.0.5"`, "", "isn't in fd00::/64"},
 		{`bridge = "br0"`, `fixed_ipv6 = "fd00::5"`, "", "has no ipv6_cidr"},
@@ -69,7 +79,44 @@ func TestOutputsOfShiftedNICs(t *testing.T) {
 		{Name: "nic0", Network: "network.a", FixedIP: "10.0.0.2"},
 		{Name: "nic1", Network: "network.b", FixedIP: "10.1.0.2", FixedIPv6: "fd00::2"},
 	})
-	if got[0].FixedIP != "10.1.0.2" || got[0].FixedIPv6 != "fd00::2" || got[1].FixedIP != "10.0.0.2" {
+	if got[0].FixedIP != "10.1.0.2" || got[0].FixedIPv6 != "fd00::2" || got[1].FixedIP != "10.0.0.2" ||
+		got[0].Name != "nic1" {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestNetworkSettingsThatGuestsIgnore(t *testing.T) {
+	const windows, tap = `properties = { os_type = "windows" }`, `macvtap = "eno1";ipv6_cidr = "fd00::/64"`
+	for _, c := range []struct{ network, nic, instance, says string }{
+		{dualStack, `extra_ips = ["10.0.0.7"]`, "", ""},
+		{dualStack, `extra_ips = ["10.0.0.7"]`, windows, "Windows doesn't set up extra_ips"},
+		{dualStack + `on_link = true;gateway = "10.9.0.1"`, "", windows, "Windows doesn't set up these routes"},
+		{tap, "", windows, ""},
+		{tap, `model = "e1000"`, "", "IPv6 on macvtap needs virtio"},
+	} {
+		_, diags := load(t, networked(c.network, c.nic, c.instance), Options{})
+		var got string
+		for _, d := range diags {
+			if strings.Contains(d.Summary, "Windows") || strings.Contains(d.Summary, "macvtap") {
+				got += d.Summary
+			}
+		}
+		if got != c.says || diags.HasErrors() {
+			t.Errorf("%+v: got %v", c, diags)
+		}
+	}
+}
+
+func TestGuestsAreToldValidHostNames(t *testing.T) {
+	long, seen := strings.Repeat("a", 53), map[string]bool{}
+	for _, name := range []string{
+		"web", "a..b", "c-.d", long + "-123456789", long + "-1234567890", long + "-1234567891", long + ".1234567890",
+		long + ".12345678901",
+	} {
+		got := spec.ValidGuestName(name)
+		if guestNameProblem(got) != "" || seen[got] || guestNameProblem(name) == "" && got != name {
+			t.Errorf("%s becomes %s", name, got)
+		}
+		seen[got] = true
 	}
 }

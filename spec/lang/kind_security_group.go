@@ -210,7 +210,7 @@ var allowedAddressesField = newField("allowed_addresses", "list of addresses", f
 	}
 	for _, s := range list {
 		if _, err := netip.ParseAddr(s); err != nil {
-			a.invalid("%q isn't an address.", s)
+			a.invalid("%q isn't an address.%s", s, bareAddressHint(s))
 			return
 		}
 	}

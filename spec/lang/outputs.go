@@ -381,7 +381,7 @@ func (m *objectBuilder) buildInstance(i *spec.Instance) cty.Value {
 	})
 }
 
-// withDecidedAddresses returns the nic blocks with the addresses of the NICs that they stand for.
+// withDecidedAddresses returns the nic blocks with the names and addresses of the NICs that they stand for.
 func withDecidedAddresses(blocks []spec.NIC, decided []DecidedNIC) []spec.NIC {
 	have := make([]spec.NIC, len(decided))
 	for n, d := range decided {
@@ -395,6 +395,7 @@ func withDecidedAddresses(blocks []spec.NIC, decided []DecidedNIC) []spec.NIC {
 	nics := slices.Clone(blocks)
 	for n, at := range from {
 		if at >= 0 {
+			nics[n].Name = have[at].Name
 			nics[n].MAC, nics[n].FixedIP, nics[n].FixedIPv6 = have[at].MAC, have[at].FixedIP, have[at].FixedIPv6
 		}
 	}

@@ -78,6 +78,8 @@ func diffNetworks(was, n *spec.Network) (diffs []plan.AttributeChange, first []s
 		{"ipv6_cidr", spec.CanonicalIP(was.IPv6CIDR), spec.CanonicalIP(n.IPv6CIDR), false}, // Its guests are rewired.
 		{"ipv6_gateway", spec.CanonicalIP(was.IPv6Gateway), spec.CanonicalIP(n.IPv6Gateway), was.IPv6CIDR != ""},
 		{"ipv6_allocation_pool", formatAllocationPool(was.IPv6()), formatAllocationPool(n.IPv6()), false},
+		{"on_link", fmt.Sprint(was.OnLink), fmt.Sprint(n.OnLink), false},
+		{"isolated", fmt.Sprint(was.Isolated), fmt.Sprint(n.Isolated), false},
 		{"route", formatRoutes(was), formatRoutes(n), true},
 	} {
 		if a.old != a.now {

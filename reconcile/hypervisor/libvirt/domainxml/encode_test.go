@@ -102,7 +102,8 @@ func TestEncodeGolden(t *testing.T) {
 	wired := minimal()
 	wired.NICs = []hypervisor.NIC{
 		{MAC: "52:54:00:00:00:01", Kind: hypervisor.NetworkOVS, Source: "ovs0", VLAN: 100, MTU: 9000},
-		{MAC: "52:54:00:00:00:02", Kind: hypervisor.NetworkMacvtap, Source: "eno1", Mode: "bridge", MTU: 9000},
+		{MAC: "52:54:00:00:00:02", Kind: hypervisor.NetworkMacvtap, Source: "eno1", Mode: "bridge", MTU: 9000,
+			GuestMulticast: true},
 		{MAC: "52:54:00:00:00:03", Kind: hypervisor.NetworkMacvtap, Source: "eno2", Mode: "passthrough", VLAN: 7},
 		{MAC: "52:54:00:00:00:04", Kind: hypervisor.NetworkBridge, Source: "br0", VLAN: 8},
 	}

@@ -36,6 +36,11 @@ func TestReplug(t *testing.T) {
 			MAC: "52:54:00:00:00:01", Kind: hypervisor.NetworkMacvtap, Source: "eno1", Mode: "vepa",
 		},
 			`<interface type="direct"><mac address="52:54:00:00:00:01"/><source dev="eno1" mode="vepa"/></interface>`},
+		"macvtap with IPv6": {hypervisor.NIC{
+			MAC: "52:54:00:00:00:01", Kind: hypervisor.NetworkMacvtap, Source: "eno1", Mode: "vepa",
+			GuestMulticast: true,
+		}, `<interface type="direct" trustGuestRxFilters="yes"><mac address="52:54:00:00:00:01"/>` +
+			`<source dev="eno1" mode="vepa"/></interface>`},
 		"none of it": {hypervisor.NIC{MAC: "52:54:00:00:00:03"}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

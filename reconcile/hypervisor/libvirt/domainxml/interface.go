@@ -22,6 +22,9 @@ func interfaceElement(nic hypervisor.NIC, def hypervisor.Definition) netIface {
 	if nic.Kind == hypervisor.NetworkOVS {
 		out.Port = &typed{Type: virtualPortOVS}
 	}
+	if nic.GuestMulticast {
+		out.Trust = "yes"
+	}
 	if nic.VLAN > 0 {
 		out.VLAN = &vlan{Tag: vlanTag{ID: nic.VLAN}}
 	}

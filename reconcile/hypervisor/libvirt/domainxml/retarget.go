@@ -67,6 +67,7 @@ type ifaceSpans struct {
 	tag    span // the start tag
 	source span // the whole element
 	mac    string
+	trusts bool // it has trustGuestRxFilters
 
 	whole      span
 	end        int64 // where its end tag starts
@@ -119,6 +120,9 @@ func (m *domainSpans) stampEdit(stamp string) edit {
 
 func (i *ifaceSpans) edits(nic hypervisor.NIC) []edit {
 	tag, source := edit{i.tag, `<interface type="` + ifaceType(nic.Kind) + `">`}, sourceTag(nic)
+	if nic.Kind == hypervisor.NetworkMacvtap && (i.trusts || nic.GuestMulticast) {
+		tag.text = `<interface type="direct" trustGuestRxFilters="yes">`
+	}
 	if i.source.isPresent() {
 		return []edit{tag, {i.source, source}}
 	}
@@ -153,6 +157,7 @@ func scanSpans(text string) (*domainSpans, error) {
 				found.metadata = span{before, after}
 			case " domain/ devices/ interface":
 				iface = &ifaceSpans{tag: span{before, after}, unfiltered: attribute(t, "type") == "direct"}
+				iface.trusts = attribute(t, "trustGuestRxFilters") == "yes"
 			case " domain/ devices/ interface/ virtualport":
 				iface.unfiltered = true
 			case " domain/ devices/ interface/ mac":

@@ -185,6 +185,7 @@ type bootOrder struct {
 
 type netIface struct {
 	Type   string      `xml:"type,attr"`
+	Trust  string      `xml:"trustGuestRxFilters,attr,omitempty"`
 	MAC    address     `xml:"mac"`
 	Source ifaceSource `xml:"source"`
 	VLAN   *vlan       `xml:"vlan"`

@@ -31,7 +31,7 @@
       <model type="virtio"></model>
       <mtu size="9000"></mtu>
     </interface>
-    <interface type="direct">
+    <interface type="direct" trustGuestRxFilters="yes">
       <mac address="52:54:00:00:00:02"></mac>
       <source dev="eno1" mode="bridge"></source>
       <model type="virtio"></model>
