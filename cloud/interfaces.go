@@ -44,7 +44,7 @@ func (v *View) newPortOf(s *Server, nic *spec.NIC) (_ *Port, err error) {
 		return nil, Missing("Network", v.IDOf(nic.Network))
 	}
 	nic.MAC = state.MAC(v.State.ClusterID, s.Address, fmt.Sprint(nic.Name, "@", s.Object.Version))
-	nic.FixedIP, err = v.reserveIP(network, spec.CanonicalIP(nic.FixedIP))
+	nic.FixedIP, err = v.reserveIP(s.Address.Tenant(), network, spec.CanonicalIP(nic.FixedIP))
 	return &Port{ID: v.portID(s, nic.MAC), Network: nic.Network, MAC: nic.MAC, IP: nic.FixedIP}, err
 }
 
@@ -64,6 +64,9 @@ func (v *View) portToAttach(s *Server, nic spec.NIC) (*Port, error) {
 	}
 	if port.SecurityGroups != nil && !isSameSet(port.SecurityGroups, idsOfGroups(v.SecurityGroupsOf(s))) {
 		return nil, Errorf(Invalid, "All ports of a server must have the same security groups.")
+	}
+	if n := v.State.Desired.Index.Networks[port.Network]; n != nil && port.IP != "" {
+		return port, v.checkAddressRules(port.Tenant, n, port.IP) // The pool may have shrunk since the port was made.
 	}
 	return port, nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -144,7 +145,7 @@ func (v *View) CreatePort(ctx context.Context, network, ip string, e PortEdit) (
 		if err != nil {
 			return nil, err
 		}
-		address, err := v.reserveIP(n.Block, spec.CanonicalIP(ip))
+		address, err := v.reserveIP(v.Tenant, n.Block, spec.CanonicalIP(ip))
 		if err != nil {
 			return nil, err
 		}
@@ -175,18 +176,17 @@ func (e PortEdit) applyTo(p *state.Put, groups []SecurityGroup) error {
 
 // reserveIP checks the address of a new port, or chooses one. It takes the highest that is free, because a plan that is
 // being computed meanwhile takes the lowest.
-func (v *View) reserveIP(n *spec.Network, ip string) (string, error) {
+func (v *View) reserveIP(tenant string, n *spec.Network, ip string) (string, error) {
 	switch {
 	case ip != "" && n.CIDR == "":
 		return "", Errorf(Invalid, "Network %s has no subnet.", n.Name)
 	case ip != "" || n.CIDR == "":
-		return ip, v.CheckFixedIP(n.Address, ip, "")
+		return ip, v.checkFixedIP(tenant, n.Address, ip, "")
 	}
 	first, last, err := n.Assignable()
-	taken := v.takenIPs(n.Address, "")
+	taken, rules := v.takenIPs(n.Address, ""), v.addressRules()
 	for a := last; err == nil && a.IsValid() && !a.Less(first); a = a.Prev() {
-		isDNS := slices.ContainsFunc(n.DNS, func(server string) bool { return spec.CanonicalIP(server) == a.String() })
-		if !taken[a.String()] && n.Reserved(a) == "" && !isDNS && !n.RoutesVia(a.String()) {
+		if !taken[a.String()] && n.Reserved(a) == "" && rules.IsSpare(newUse(tenant, n, a.String())) {
 			return a.String(), nil
 		}
 	}
@@ -196,6 +196,11 @@ func (v *View) reserveIP(n *spec.Network, ip string) (string, error) {
 // CheckFixedIP refuses an address that a new NIC on the network can't have. An empty one passes. mac is the NIC's if it
 // is made from a port.
 func (v *View) CheckFixedIP(network spec.Address, ip, mac string) error {
+	return v.checkFixedIP(v.Tenant, network, ip, mac)
+}
+
+// checkFixedIP is CheckFixedIP for a project that needn't be the caller's.
+func (v *View) checkFixedIP(tenant string, network spec.Address, ip, mac string) error {
 	n := v.State.Desired.Index.Networks[network]
 	if ip == "" || n == nil {
 		return nil
@@ -204,10 +209,30 @@ func (v *View) CheckFixedIP(network spec.Address, ip, mac string) error {
 	if subnet, _ := netip.ParsePrefix(n.CIDR); err != nil || !subnet.Contains(address) || n.Reserved(address) != "" {
 		return Errorf(Invalid, "Fixed IP %.60s is not a valid ip address for network %s.", ip, n.Name)
 	}
-	if v.takenIPs(network, mac)[ip] || network.Tenant() != v.Tenant && n.RoutesVia(ip) {
+	if err := v.checkAddressRules(tenant, n, ip); err != nil {
+		return err
+	}
+	if v.takenIPs(network, mac)[ip] {
 		return Errorf(Invalid, "Fixed IP %s is already in use.", ip).Because(InUse)
 	}
 	return nil
+}
+
+// checkAddressRules refuses an address that a plan would refuse although it is free on its network.
+func (v *View) checkAddressRules(tenant string, n *spec.Network, ip string) error {
+	if o := v.addressRules().Check(newUse(tenant, n, ip)); o != nil {
+		return Errorf(Invalid, "Fixed IP %s is %s. %s", ip, o.Is, o.Advice)
+	}
+	return nil
+}
+
+func (v *View) addressRules() *planner.AddressRules {
+	return planner.NewAddressRules(v.State, v.Spec(), v.Observed)
+}
+
+// newUse describes an address for a port that a project doesn't have yet.
+func newUse(tenant string, n *spec.Network, ip string) planner.AddressUse {
+	return planner.AddressUse{Holder: spec.NewAddress(state.PortKind, "new").In(tenant), Network: n, IP: ip}
 }
 
 // takenIPs returns the addresses on a network that instances have or want, and those of ports other than that of mac.

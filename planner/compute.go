@@ -20,6 +20,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/oneoff"
 	"github.com/novaplan/novaplan/planner/internal/order"
 	"github.com/novaplan/novaplan/planner/internal/pending"
+	"github.com/novaplan/novaplan/planner/internal/port"
 	"github.com/novaplan/novaplan/planner/internal/relocate"
 	"github.com/novaplan/novaplan/planner/internal/remove"
 	"github.com/novaplan/novaplan/planner/internal/schedule"
@@ -105,6 +106,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	admitted := creator.Admit(adopt.Plan(given, holds, hosts, future, out, found.New))
 	updater.ReportMissingNetworks()
 	edits.Networks(given, out)
+	port.WarnForbidden(given, out)
 	edits.Pools(given, hosts, out)
 	oneoff.Finish(given, volumes, out)
 	diff.ReportFenced(given, hosts, out, found)

@@ -27,6 +27,9 @@ type IdlePool = observed.IdlePool
 // Domain is a libvirt domain, reduced to the facts that decisions need. See [observed.Domain].
 type Domain = observed.Domain
 
+// Link is a bridge or device of a host, with its addresses. See [observed.Link].
+type Link = observed.Link
+
 // Plug is the bridge or libvirt network that a NIC is plugged into. See [observed.Plug].
 type Plug = observed.Plug
 

@@ -318,6 +318,7 @@ func TestBadServersAreRefused(t *testing.T) {
 		{`"metadata": {"": "x"}`, "2.1", 400, "badRequest", "Metadata key"},
 		{onLAN + `"192.0.2.1"}]`, "2.1", 400, "badRequest", "not a valid ip address"},
 		{onLAN + `"10.20.0.1"}]`, "2.1", 400, "badRequest", "not a valid ip address"},
+		{onLAN + `"10.20.128.53"}]`, "2.1", 400, "badRequest", "of a name server"},
 		{`"min_count": 3, "max_count": 2`, "2.1", 400, "badRequest", "min_count"},
 		{`"min_count": 3`, "2.1", 403, "forbidden", "Quota exceeded"},
 		{`"min_count": 501`, "2.1", 400, "badRequest", "500 servers at most"},

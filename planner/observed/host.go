@@ -45,6 +45,8 @@ type Host struct {
 	// Devices names the network devices, among which are bridges of Open vSwitch. It is nil if they are unknown. They
 	// come and go with guests and containers, so they are never recorded.
 	Devices []string
+	// Links lists the devices with a libvirt network or a known address. They are never recorded.
+	Links []Link
 	// ClaimEpoch is the raft term that wrote our claim.
 	ClaimEpoch uint64
 	Domains    []Domain // all of them, in order of name
@@ -85,4 +87,11 @@ type Load struct {
 type CachedImage struct {
 	Pool   string // path
 	Digest string // the first hex digits of the SHA-256 of its content
+}
+
+// Link is a bridge or device of a host, with what libvirt tells about it.
+type Link struct {
+	Device    string
+	Network   string   // the libvirt network that uses it, if any
+	Addresses []string // the host's own IP addresses there
 }

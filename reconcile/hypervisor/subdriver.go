@@ -60,6 +60,8 @@ type NetworkSurvey struct {
 	Unavailable     []Subdriver // which of the interface, network and nwfilter subdrivers don't answer
 	// Devices names the host's network devices, among which are bridges of Open vSwitch. It is nil if they are unknown.
 	Devices []string
+	// Links lists the devices with an active libvirt network or a known address.
+	Links []Link
 }
 
 // CheckSubdriver is Modular.CheckSubdriver for any host.
@@ -77,4 +79,11 @@ func SurveyNetworks(ctx context.Context, h Host) (NetworkSurvey, error) {
 	}
 	networks, err := h.Networks(ctx)
 	return NetworkSurvey{Networks: networks}, err
+}
+
+// Link is a bridge or device of a host, with what libvirt tells about it.
+type Link struct {
+	Device    string
+	Network   string   // the libvirt network that uses it, if any
+	Addresses []string // the host's own IP addresses there
 }

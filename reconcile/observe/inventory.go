@@ -40,6 +40,9 @@ func (ob Observer) readInventory(
 			inv.Networks = append(inv.Networks, n.Name)
 		}
 	}
+	for _, link := range survey.Links {
+		o.Links = append(o.Links, planner.Link(link))
+	}
 	slices.Sort(inv.Bridges)
 	slices.Sort(inv.Networks)
 	if recorded := ob.Recorded(h.Address); recorded != nil {

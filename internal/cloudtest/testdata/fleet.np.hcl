@@ -55,6 +55,7 @@ network "lan" {
   bridge  = "br0"
   cidr    = "10.20.0.0/16"
   gateway = "10.20.0.1"
+  dns     = ["10.20.128.53"]
 }
 
 quota "limited" {

@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/port"
 	"github.com/novaplan/novaplan/planner/internal/refs"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -114,6 +115,8 @@ func (o *outcome) planned(a spec.Address) (will state.Instance) {
 	for _, j := range o.jobsOf[a] {
 		if j.Op.Action == state.Create && j.Op.Build != nil {
 			will = *j.Op.Build
+		} else if j.Op.Action == state.Rewire {
+			will.NICs = j.Op.Build.NICs
 		}
 		if j.To >= 0 {
 			will.Host = o.future.Hosts[j.To].Address
@@ -127,15 +130,15 @@ func (o *outcome) planned(a spec.Address) (will state.Instance) {
 func (o *outcome) instance(in *spec.Instance) object {
 	will, index := o.planned(in.Address), o.given.Index
 	nics := make([]any, len(in.NICs))
+	from, _ := port.Pair(in, will.NICs)
 	for i, n := range in.NICs {
 		nic := object{
 			"name": n.Name, "fixed_ip": orNull(n.FixedIP), "mac": orNull(n.MAC),
 			"network": named(index.Networks[n.Network]),
 		}
-		for _, have := range will.NICs {
-			if have.Name == n.Name && have.Network == n.Network {
-				nic["fixed_ip"], nic["mac"] = orNull(n.FixedIP, have.IP), orNull(n.MAC, have.MAC)
-			}
+		if at := from[i]; at >= 0 && will.NICs[at].Network == n.Network {
+			have := will.NICs[at]
+			nic["name"], nic["fixed_ip"], nic["mac"] = have.Name, orNull(n.FixedIP, have.IP), orNull(n.MAC, have.MAC)
 		}
 		nics[i] = nic
 	}

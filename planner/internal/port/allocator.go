@@ -3,6 +3,7 @@ package port
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -19,6 +20,7 @@ type Allocator struct {
 	draft *draft.Draft
 
 	subnets map[spec.Address]*subnet // by network; built on first use
+	rules   *Rules                   // built with subnets
 	macs    map[string]spec.Address  // instances by MAC address; built on first use
 }
 
@@ -64,7 +66,7 @@ func (al *Allocator) assignIPs(
 	}
 	a := al.subnetOf(network)
 	assign := func(a *subnet, field, fixed string, at *string) bool {
-		ip, wait, err := al.assignIP(in, a, field, spec.CanonicalIP(fixed))
+		ip, wait, err := al.assignIP(a, field, Use{in.Address, network, n.VLAN, spec.CanonicalIP(fixed)})
 		if err != nil {
 			al.reportUnassigned(in, a, err)
 		} else if *at = ip; wait != nil && !slices.Contains(after, wait) {
@@ -104,39 +106,50 @@ func (al *Allocator) Reassign(in *spec.Instance, b *state.Instance) bool {
 			return false
 		}
 		a := al.subnetOf(network)
-		if !al.takeAgain(in, a, &nics[i].IP) || !al.takeAgain(in, a.six, &nics[i].IPv6) {
-			return false
+		use := func(ip string) Use { return Use{in.Address, network, n.VLAN, canonical(ip)} }
+		for _, former := range []struct {
+			subnet *subnet
+			ip     *string
+		}{{a, &nics[i].IP}, {a.six, &nics[i].IPv6}} {
+			if former.subnet.pool == nil || *former.ip == "" || al.takeAgain(a, use(*former.ip)) {
+				continue
+			}
+			var err error
+			if *former.ip, err = al.takeNext(former.subnet, use("")); err != nil {
+				al.reportUnassigned(in, former.subnet, err)
+				return false
+			}
 		}
 		nics[i].Extra = strings.Join(slices.DeleteFunc(strings.Fields(n.Extra), func(ip string) bool {
-			if !a.isOthersRouter(in, ip) {
-				a.take(ip, in.Address)
-			}
-			return a.of(ip).holders[ip] != in.Address
+			return !al.takeAgain(a, use(ip))
 		}), " ")
 	}
 	b.NICs = nics
 	return true
 }
 
-// takeAgain takes a former IP address, or replaces it if another instance has it. On failure it adds an error and
-// returns false.
-func (al *Allocator) takeAgain(in *spec.Instance, a *subnet, ip *string) bool {
-	if a.pool == nil || *ip == "" || a.holders[*ip] == in.Address {
-		return true
+// takeAgain takes a former IP address, and reports whether that was possible.
+func (al *Allocator) takeAgain(a *subnet, u Use) bool {
+	if al.rules.Check(u) != nil {
+		return false
 	}
-	var free bool
-	var err error
-	if !a.isOthersRouter(in, *ip) {
-		free, err = a.pool.Take(*ip)
+	if a.take(u.IP, u.Holder); a.of(u.IP).holders[u.IP] != u.Holder {
+		return false
 	}
-	if err != nil || !free {
-		if *ip, err = a.pool.Next(); err != nil {
-			al.reportUnassigned(in, a, err)
-			return false
+	al.rules.note(u)
+	return true
+}
+
+// takeNext takes the lowest spare address of a subnet for u, which has none yet.
+func (al *Allocator) takeNext(a *subnet, u Use) (_ string, err error) {
+	for u.IP == "" || !al.rules.IsSpare(u) {
+		if u.IP, err = a.pool.Next(); err != nil {
+			return "", err
 		}
 	}
-	a.holders[*ip] = in.Address
-	return true
+	a.holders[u.IP] = u.Holder
+	al.rules.note(u)
+	return u.IP, nil
 }
 
 // deriveMAC returns an unused MAC address for a new NIC, other than those in own. The first candidate can be taken: a
@@ -174,46 +187,58 @@ var (
 	errReserved = errors.New("no address for a guest")
 )
 
-// assignIP returns an IP address in a subnet, and the termination that must release it first, if any. fixed is the
-// address that an attribute of the block, field, asks for.
-func (al *Allocator) assignIP(in *spec.Instance, a *subnet, field, fixed string) (string, *draft.Job, error) {
+// assignIP returns an IP address in a subnet, and the termination that must release it first, if any. u.IP is the
+// address that an attribute of the block, field, asks for, or "".
+func (al *Allocator) assignIP(a *subnet, field string, u Use) (string, *draft.Job, error) {
 	switch {
 	case a.err != nil:
 		return "", nil, a.err
-	case fixed != "":
-		if purpose := a.reservedFor(in, fixed); purpose != "" {
-			return "", nil, fmt.Errorf("%w: %s %s is %s", errReserved, field, fixed, purpose)
-		}
-		// A network that assigns nothing takes any fixed_ip. Other addresses would pass the filter unchecked.
-		if a.pool == nil && (field != "fixed_ip" || a.six.pool != nil) {
-			return "", nil, fmt.Errorf("%w: %s %s is in no subnet of its kind", errReserved, field, fixed)
-		}
-		holder := a.holders[fixed]
-		if a.pool == nil || holder == in.Address {
-			return fixed, nil, nil
-		}
-		if leaving := al.draft.Terminations[holder]; leaving != nil {
-			a.holders[fixed] = in.Address
-			return fixed, leaving, nil
-		}
-		if holder == "" {
-			return "", nil, fmt.Errorf("%w: %s %s is the gateway's, or not in %s",
-				errTaken, field, fixed, a.network.CIDR)
-		}
-		return "", nil, fmt.Errorf("%w: %s %s belongs to %s", errTaken, field, fixed, al.given.Describe(holder))
+	case u.IP != "":
+		leaving, err := al.takeFixed(a, field, u)
+		return u.IP, leaving, err
 	case a.pool == nil:
 		return "", nil, nil
 	}
-	ip, err := a.pool.Next()
-	if err == nil {
-		a.holders[ip] = in.Address
-	}
+	ip, err := al.takeNext(a, u)
 	return ip, nil, err
+}
+
+// takeFixed is assignIP for an address that the block names.
+func (al *Allocator) takeFixed(a *subnet, field string, u Use) (leaving *draft.Job, err error) {
+	addr, _ := netip.ParseAddr(u.IP) // An invalid one is in no subnet.
+	if purpose := a.network.Reserved(addr); purpose != "" && !a.isHeld(u) {
+		return nil, fmt.Errorf("%w: %s %s is %s", errReserved, field, u.IP, purpose)
+	}
+	// A network that assigns nothing takes any fixed_ip. Other addresses would pass the filter unchecked.
+	if a.pool == nil && (field != "fixed_ip" || a.six.pool != nil) {
+		return nil, fmt.Errorf("%w: %s %s is in no subnet of its kind", errReserved, field, u.IP)
+	}
+	if o := al.rules.Check(u); o != nil && !a.isHeld(u) {
+		if leaving = al.draft.Terminations[o.holder]; leaving == nil {
+			return nil, fmt.Errorf("%s %s is %w%s", field, u.IP, o, o.byWhom(al.given))
+		}
+	}
+	switch holder := a.holders[u.IP]; {
+	case a.pool == nil || holder == u.Holder:
+	case al.draft.Terminations[holder] != nil:
+		a.holders[u.IP], leaving = u.Holder, al.draft.Terminations[holder]
+	case holder == "":
+		return nil, fmt.Errorf("%w: %s %s is the gateway's, or not in %s", errTaken, field, u.IP, a.network.CIDR)
+	default:
+		return nil, fmt.Errorf("%w: %s %s belongs to %s", errTaken, field, u.IP, al.given.Describe(holder))
+	}
+	if leaving != nil {
+		al.rules.inherit(u)
+	}
+	return leaving, nil
 }
 
 func (al *Allocator) reportUnassigned(in *spec.Instance, a *subnet, err error) {
 	m := plan.Message{Code: plan.CodeAddressTaken, Address: in.Address, Source: in.Source,
 		Summary: fmt.Sprintf("%s gets no address on %s: %v", in.Address, a.network.Name, err)}
+	if o, ok := errors.AsType[*Obstacle](err); ok {
+		m.Detail = []string{o.Advice}
+	}
 	if errors.Is(err, state.ErrNoAddress) {
 		pool := "allocation_pool"
 		if a.six == nil {

@@ -98,6 +98,17 @@ func (al *Allocator) keep(in *spec.Instance, n spec.NIC, was state.NIC) (state.N
 	if !keepsIP(in, n, n.FixedIPv6, was.IPv6) || !isIPv6Current(al.given.Index.Networks[n.Network], was.IPv6, false) {
 		nic.IPv6 = ""
 	}
+	if network := al.given.Index.Networks[n.Network]; network != nil && n.VLAN != was.VLAN {
+		al.subnetOf(network) // In its new VLAN, another guest may have one of its addresses.
+		isTaken := func(ip string) bool {
+			u := Use{in.Address, network, n.VLAN, canonical(ip)}
+			defer al.rules.note(u)
+			return al.rules.Check(u) != nil
+		}
+		for _, ips := range [...]*string{&nic.IP, &nic.IPv6, &nic.Extra} {
+			*ips = strings.Join(slices.DeleteFunc(strings.Fields(*ips), isTaken), " ")
+		}
+	}
 	// A guest that was made before its network had a cidr goes on with DHCP.
 	return nic, automatic{ip: was.IP != "", ipv6: true}
 }

@@ -1,7 +1,6 @@
 package port
 
 import (
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -44,36 +43,24 @@ func (a *subnet) take(ip string, holder spec.Address) {
 		return
 	}
 	if free, err := a.pool.Take(ip); err == nil && free {
-		if strings.Contains(ip, ":") { // A valid IPv4 address has only one spelling.
-			ip = spec.CanonicalIP(ip)
-		}
-		a.holders[ip] = holder
+		a.holders[canonical(ip)] = holder
 	}
 }
 
-// reservedFor names the purpose of an IP address that no guest may have, or returns "". An instance that already has
-// such an address keeps it.
-func (a *subnet) reservedFor(in *spec.Instance, ip string) string {
-	addr, err := netip.ParseAddr(ip)
-	if err != nil {
-		return ""
+// canonical is a quicker spec.CanonicalIP: a valid IPv4 address has only one spelling.
+func canonical(ip string) string {
+	if strings.Contains(ip, ":") {
+		return spec.CanonicalIP(ip)
 	}
-	purpose := a.network.Reserved(addr)
-	if purpose == "" && a.isOthersRouter(in, ip) {
-		purpose = "a router's address"
-	}
-	hasIP := func(n state.NIC) bool { return n.Network == a.network.Address && n.HasIP(ip) }
-	if purpose != "" && slices.ContainsFunc(a.users, func(user *state.Instance) bool {
-		return user.Address == in.Address && slices.ContainsFunc(user.NICs, hasIP)
-	}) {
-		return ""
-	}
-	return purpose
+	return ip
 }
 
-// isOthersRouter reports whether the network routes via ip and is another stack's. Its own stack may run that router.
-func (a *subnet) isOthersRouter(in *spec.Instance, ip string) bool {
-	return a != nil && a.network.RoutesVia(ip) && in.Address.Tenant() != a.network.Address.Tenant()
+// isHeld reports whether the instance has the address already. It keeps one that no guest would get anew.
+func (a *subnet) isHeld(u Use) bool {
+	hasIP := func(n state.NIC) bool { return n.Network == a.network.Address && n.VLAN == u.VLAN && n.HasIP(u.IP) }
+	return slices.ContainsFunc(a.users, func(user *state.Instance) bool {
+		return user.Address == u.Holder && slices.ContainsFunc(user.NICs, hasIP)
+	})
 }
 
 func (al *Allocator) subnetOf(n *spec.Network) *subnet {
@@ -89,6 +76,7 @@ func (al *Allocator) subnetOf(n *spec.Network) *subnet {
 // loadSubnets marks the addresses that are in use: by the record, by open and new jobs, by every fixed address of the
 // spec, whether or not its instance exists yet, and by the ports of clients.
 func (al *Allocator) loadSubnets() {
+	al.rules = NewRules(al.given.State, al.given.Spec, al.given.Observed)
 	for i := range al.given.Spec.Networks {
 		n := &al.given.Spec.Networks[i]
 		a := newSubnet(n, al.given.State.Instances.Len()/len(al.given.Spec.Networks))
@@ -105,13 +93,15 @@ func (al *Allocator) loadSubnets() {
 	for _, j := range al.draft.Jobs {
 		if j.Op.Build != nil {
 			al.takeAddressesOf(j.Op.Build)
+			al.rules.note(al.rules.usesOf(nil, j.Op.Build)...)
 		}
 	}
 	for i := range al.given.Spec.Instances {
 		in := &al.given.Spec.Instances[i]
 		for _, n := range in.NICs {
 			for _, ip := range n.FixedIPs() {
-				if a := al.subnets[n.Network]; !a.isOthersRouter(in, ip) {
+				a := al.subnets[n.Network]
+				if a != nil && al.rules.checkStack(Use{in.Address, a.network, n.VLAN, canonical(ip)}) == nil {
 					a.take(ip, in.Address)
 				}
 			}

@@ -55,9 +55,51 @@ func (h *host) listLibvirtNetworks(ctx context.Context, survey *hypervisor.Netwo
 			survey.Networks = append(survey.Networks, hypervisor.Network{
 				Kind: hypervisor.NetworkLibvirt, Name: net.Name, Active: flag == golibvirt.ConnectListNetworksActive,
 			})
+			if flag == golibvirt.ConnectListNetworksActive {
+				if err := h.readNetworkLink(ctx, net, survey); err != nil {
+					return err
+				}
+			}
 		}
 	}
 	return nil
+}
+
+// readNetworkLink adds the bridge of a libvirt network to survey, with the host's addresses there.
+func (h *host) readNetworkLink(ctx context.Context, net golibvirt.Network, survey *hypervisor.NetworkSurvey) error {
+	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.NetworkGetXMLDesc(net, 0) })
+	if reply.Is(err) {
+		return nil // It has just gone, or this user may not read it.
+	}
+	if err != nil {
+		return err
+	}
+	var doc struct {
+		Bridge struct {
+			Name string `xml:"name,attr"`
+		} `xml:"bridge"`
+		IPs ipElements `xml:"ip"`
+	}
+	if err := xml.Unmarshal([]byte(text), &doc); err != nil {
+		return fmt.Errorf("network %s: %w", net.Name, err)
+	}
+	if doc.Bridge.Name != "" {
+		survey.Links = append(survey.Links,
+			hypervisor.Link{Device: doc.Bridge.Name, Network: net.Name, Addresses: doc.IPs.addresses()})
+	}
+	return nil
+}
+
+// ipElements are the <ip> elements of a network or an interface.
+type ipElements []struct {
+	Address string `xml:"address,attr"`
+}
+
+func (ips ipElements) addresses() (all []string) {
+	for _, ip := range ips {
+		all = append(all, ip.Address)
+	}
+	return all
 }
 
 // listBridges adds the host's bridges to survey, and says so if there can be no others.
@@ -78,7 +120,7 @@ func (h *host) listBridges(ctx context.Context, survey *hypervisor.NetworkSurvey
 		}
 		for _, iface := range ifaces {
 			devices = append(devices, iface.Name)
-			is, err := h.isBridge(ctx, iface)
+			is, err := h.readInterface(ctx, iface, survey)
 			if err != nil {
 				return err
 			}
@@ -118,9 +160,11 @@ func (h *host) listsAllBridges(ctx context.Context) bool {
 	return usesUdev
 }
 
-// isBridge reports whether an interface is a bridge, or may be one. libvirt fails to describe a bridge whose port
-// vanishes meanwhile.
-func (h *host) isBridge(ctx context.Context, iface golibvirt.Interface) (bool, error) {
+// readInterface adds an interface's addresses to survey; only netcf tells them. It reports whether the interface is a
+// bridge, or may be one: libvirt fails to describe a bridge whose port vanishes meanwhile.
+func (h *host) readInterface(
+	ctx context.Context, iface golibvirt.Interface, survey *hypervisor.NetworkSurvey,
+) (isBridge bool, err error) {
 	if iface.Name == "lo" {
 		return false, nil
 	}
@@ -134,10 +178,14 @@ func (h *host) isBridge(ctx context.Context, iface golibvirt.Interface) (bool, e
 		return false, err
 	}
 	var doc struct {
-		Type string `xml:"type,attr"`
+		Type string     `xml:"type,attr"`
+		IPs  ipElements `xml:"protocol>ip"`
 	}
 	if err := xml.Unmarshal([]byte(text), &doc); err != nil {
 		return false, fmt.Errorf("interface %s: %w", iface.Name, err)
+	}
+	if len(doc.IPs) > 0 {
+		survey.Links = append(survey.Links, hypervisor.Link{Device: iface.Name, Addresses: doc.IPs.addresses()})
 	}
 	return doc.Type == "bridge", nil
 }

@@ -98,6 +98,17 @@ func TestGermanModularHosts(t *testing.T) {
 		wantError(t, "add a filter", kvm2.DefineDomain(ctx, def), hypervisor.ErrUnsupported)
 	})
 
+	t.Run("addresses on a libvirt network", func(t *testing.T) {
+		definition := "<network><name>inside</name><bridge name='virbr50'/><dns enable='no'/>" +
+			"<ip address='192.168.150.1' prefix='24'/></network>"
+		must(t, os.WriteFile(lab.Shared.Outside+"/net.xml", []byte(definition), 0o600))
+		lab.ForTest(t).Exec("kvm1", "virsh", "net-create", lab.Shared.Inside+"/net.xml")
+		survey, err := hypervisor.SurveyNetworks(ctx, kvm1)
+		if err != nil || !strings.Contains(fmt.Sprint(survey.Links), "{virbr50 inside [192.168.150.1]}") {
+			t.Errorf("got %+v, %v", survey.Links, err)
+		}
+	})
+
 	t.Run("bridges", func(t *testing.T) {
 		for host, unlisted := range map[hypervisor.Host]bool{kvm1: false, kvm2: true} {
 			if survey, err := hypervisor.SurveyNetworks(ctx, host); err != nil || survey.UnlistedBridges != unlisted {

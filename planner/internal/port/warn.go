@@ -1,0 +1,66 @@
+package port
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// maxListed is how many addresses of one network a warning names.
+const maxListed = 5
+
+// WarnForbidden warns of addresses that guests keep although the Rules would refuse them now. Both the guest's stack
+// and the network's are told.
+func WarnForbidden(given *input.Given, out *draft.Draft) {
+	rules, rewired := NewRules(given.State, given.Spec, given.Observed), map[spec.Address]*state.Instance{}
+	for _, j := range out.Jobs {
+		if j.Op.Action == state.Rewire {
+			rewired[j.Op.Instance] = j.Op.Build
+		}
+	}
+	found, advice := map[spec.Address][]string{}, map[spec.Address][]string{}
+	var uses []Use
+	for _, in := range given.State.Instances.All() {
+		if build := rewired[in.Address]; build != nil {
+			in = build
+		}
+		uses = rules.usesOf(uses[:0], in)
+		for _, u := range uses {
+			on := u.Network.Address
+			if !given.Owns(u.Holder) && !given.Owns(on) || out.Terminations[u.Holder] != nil {
+				continue
+			}
+			if o := rules.Check(u); o != nil {
+				found[on] = append(found[on],
+					fmt.Sprintf("%s of %s is %s%s.", u.IP, given.Describe(u.Holder), o.Is, o.byWhom(given)))
+				if !slices.Contains(advice[on], o.Advice) {
+					advice[on] = append(advice[on], o.Advice)
+				}
+			}
+		}
+	}
+	for i := range given.Spec.Networks {
+		on := given.Spec.Networks[i].Address
+		lines := found[on]
+		if more := len(lines) - maxListed; more > 0 {
+			lines = append(lines[:maxListed], fmt.Sprintf("And %d more.", more))
+		}
+		if len(lines) > 0 {
+			out.Warn(plan.Message{Code: plan.CodeAddressTaken, Address: on, Detail: append(lines, advice[on]...),
+				Summary: fmt.Sprintf("guests on %s keep addresses that new ones would be refused", on)})
+		}
+	}
+}
+
+// byWhom returns what a plan may add to o.Is about the holder of the address.
+func (o *Obstacle) byWhom(given *input.Given) string {
+	if o.holder == "" {
+		return ""
+	}
+	return ", by " + given.Describe(o.holder)
+}

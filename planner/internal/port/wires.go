@@ -1,0 +1,108 @@
+package port
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// wires knows which network blocks lead to the same bridge or device, and which addresses the hosts have there.
+type wires struct {
+	hosts     []spec.Host
+	seen      *observed.Fleet
+	reachedAt map[string]bool          // the names and addresses in host blocks
+	owners    map[string][]hostLink    // by IP address
+	connected map[[2]spec.Address]bool // the results of connect that took a look at all hosts
+}
+
+type hostLink struct {
+	host *spec.Host
+	link observed.Link
+}
+
+// uriHost matches a URI up to its host, which is the first group if it is in brackets, and else the second.
+var uriHost = regexp.MustCompile(`^[^/]*//(?:[^/?]*@)?(?:\[([^]]*)]|([^:/?]*))`)
+
+func newWires(hosts []spec.Host, seen *observed.Fleet) *wires {
+	w := &wires{
+		hosts: hosts, seen: seen, reachedAt: map[string]bool{}, owners: map[string][]hostLink{},
+		connected: map[[2]spec.Address]bool{},
+	}
+	for i := range hosts {
+		h := &hosts[i]
+		w.reachedAt[canonical(h.InboundAddress)] = true
+		for _, uri := range [...]string{h.URI, h.PeerURI} {
+			if m := uriHost.FindStringSubmatch(uri); m != nil {
+				w.reachedAt[canonical(m[1]+m[2])] = true
+			}
+		}
+		for _, link := range w.linksOf(h) {
+			for _, ip := range link.Addresses {
+				w.owners[canonical(ip)] = append(w.owners[canonical(ip)], hostLink{h, link})
+			}
+		}
+	}
+	return w
+}
+
+func (w *wires) linksOf(h *spec.Host) []observed.Link {
+	if seen := w.seen.Hosts[h.Address]; seen != nil {
+		return seen.Links
+	}
+	return nil
+}
+
+// device returns the bridge or device of a network on a host, or "" if it has none or that is unknown.
+func (w *wires) device(n *spec.Network, h *spec.Host) string {
+	for _, link := range w.linksOf(h) {
+		if link.Network != "" && link.Network == n.LibvirtNetwork {
+			return link.Device
+		}
+	}
+	return cmp.Or(n.Bridge, n.Macvtap, h.BridgeMappings[n.PhysicalNetwork])
+}
+
+// connect reports whether the guests of two networks are on one wire on any host.
+func (w *wires) connect(a, b *spec.Network) bool {
+	switch {
+	case a.Address == b.Address:
+		return true
+	case a.Isolated || b.Isolated:
+		return false
+	case a.PhysicalNetwork == b.PhysicalNetwork && a.LibvirtNetwork == b.LibvirtNetwork:
+		return cmp.Or(a.Bridge, a.Macvtap) == cmp.Or(b.Bridge, b.Macvtap)
+	}
+	pair := [2]spec.Address{a.Address, b.Address}
+	is, known := w.connected[pair]
+	for i := 0; i < len(w.hosts) && !known && !is; i++ {
+		device := w.device(a, &w.hosts[i])
+		is = device != "" && device == w.device(b, &w.hosts[i])
+	}
+	w.connected[pair] = is
+	return is
+}
+
+// checkHosts keeps guests from the hosts' addresses. libvirt seldom tells those of a bridge, so an address in a host
+// block counts on every network of the host stack. A tenant's network must not reveal it.
+func (w *wires) checkHosts(u Use) *Obstacle {
+	const is = "a host's own address"
+	n := u.Network
+	isOnWire := func(l hostLink) bool { return l.link.Device == w.device(n, l.host) }
+	switch {
+	case u.VLAN == 0 && slices.ContainsFunc(w.owners[u.IP], isOnWire):
+		return &Obstacle{Is: is, Advice: "Give the NIC another fixed address. If the host is the router of " +
+			string(n.Address) + ", write its address as the gateway."}
+	case w.reachedAt[u.IP] && n.Address.Tenant() == "" && !n.Isolated:
+		return &Obstacle{Is: is, Advice: adviseIsolated(n)}
+	}
+	return nil
+}
+
+func adviseIsolated(n *spec.Network) string {
+	return fmt.Sprintf("Give the NIC another fixed address. If %s is in truth a wire of its own, "+
+		"write isolated = true in its block.", n.Address)
+}
