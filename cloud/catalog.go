@@ -110,11 +110,14 @@ func ItemOf[T any, B spec.Block[T]](v *View, block *T) Item[T] {
 		item.Created = v.appliedAt(head.Address.Tenant())
 		item.Updated = item.Created
 	}
+	item.Name = v.qualify(head.Address, item.Name)
 	return item
 }
 
 // NameOf returns the name that clients know a block by, or "" for the empty address.
-func (v *View) NameOf(a spec.Address) string {
+func (v *View) NameOf(a spec.Address) string { return v.qualify(a, v.plainNameOf(a)) }
+
+func (v *View) plainNameOf(a spec.Address) string {
 	if o, ok := v.State.Objects.Get(string(a)); ok {
 		return o.Name
 	}

@@ -193,7 +193,7 @@ func (v *View) ImageAt(a spec.Address) *Image {
 		image.setFromObject(image.Object)
 	}
 	if image.Shared {
-		image.Visibility = VisibilityPublic
+		image.Name, image.Visibility = v.qualify(a, image.Name), VisibilityPublic
 	}
 	return image
 }

@@ -185,18 +185,15 @@ func (v *View) imageFor(id string, flavor *spec.Flavor) (Item[spec.Image], error
 	return image, err
 }
 
-// PoolFor returns the pool with a name. Without a name it returns the pool named "default", or else the first shared
-// one, or else the first.
+// PoolFor returns the pool with a name, or the fleet's default pool for "".
 func (v *View) PoolFor(name string) (spec.Address, error) {
+	if name == "" {
+		return v.Spec().DefaultPool(), nil
+	}
 	pools := v.Spec().Pools
-	at := slices.IndexFunc(pools, func(p spec.Pool) bool { return p.Name == cmp.Or(name, "default") })
-	switch {
-	case at < 0 && name != "":
+	at := slices.IndexFunc(pools, func(p spec.Pool) bool { return p.Name == name })
+	if at < 0 {
 		return "", Missing("Pool", name)
-	case len(pools) == 0:
-		return "", nil
-	case at < 0:
-		at = max(0, slices.IndexFunc(pools, func(p spec.Pool) bool { return p.Shared }))
 	}
 	return pools[at].Address, nil
 }
@@ -254,10 +251,12 @@ func (v *View) setHints(l *Launch, in *spec.Instance) error {
 // setNICs sets the network interfaces. It refuses a fixed address that can't be had, which would fail only later.
 func (v *View) setNICs(l *Launch, in *spec.Instance) error {
 	in.NICs = slices.Clone(l.NICs)
-	if networks := v.Networks(); l.NICs == nil && len(networks) > 1 {
+	if networks := v.DefaultNetworks(); l.NICs == nil && len(networks) > 1 {
 		return Errorf(Conflict, "Multiple possible networks found, use a Network ID to be more specific.")
 	} else if l.NICs == nil && len(networks) == 1 {
 		in.NICs = []spec.NIC{{Network: networks[0].Address}}
+	} else if l.NICs == nil && len(v.Networks()) > 0 {
+		return Errorf(Conflict, "Only networks of other projects were found, use a Network ID to choose one.")
 	}
 	if len(in.NICs) > maxNICs {
 		return Errorf(Invalid, "A server has %d network interfaces at most.", maxNICs)

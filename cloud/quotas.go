@@ -11,7 +11,7 @@ import (
 )
 
 // Unlimited is the limit of a resource that has none.
-const Unlimited = -1
+const Unlimited = spec.Unlimited
 
 // Quota is the limits and the usage of a project.
 type Quota struct {
@@ -19,10 +19,19 @@ type Quota struct {
 }
 
 // DefaultQuota returns the quota of an empty project that nobody has set limits for.
-func DefaultQuota() Quota {
-	return Quota{
-		Limits: map[spec.Resource]int64{state.QuotaMetadata: MaxMetadataItems}, Used: map[spec.Resource]int64{},
+func (v *View) DefaultQuota() Quota { return v.limitsOf(spec.AllTenants) }
+
+// limitsOf returns a project's quota without its usage.
+func (v *View) limitsOf(project string) Quota {
+	limits := map[spec.Resource]int64{state.QuotaMetadata: MaxMetadataItems}
+	if o := v.State.ClientQuota(project); o != nil {
+		maps.Copy(limits, o.Override.Limits)
 	}
+	maps.DeleteFunc(limits, func(r spec.Resource, _ int64) bool { return slices.Contains(spec.Resources, r) })
+	if inForce := v.State.QuotaOf(project); inForce != nil {
+		maps.Copy(limits, inForce.Limits)
+	}
+	return Quota{Limits: limits, Used: map[spec.Resource]int64{}}
 }
 
 // Limit returns the limit of a resource, or Unlimited.
@@ -36,14 +45,7 @@ func (q Quota) Limit(r spec.Resource) int64 {
 // QuotaOf returns the quota of a tenant's project. A folder's quota block decides all the resources that it could
 // state.
 func (v *View) QuotaOf(tenant string) Quota {
-	q, project := DefaultQuota(), v.ProjectOf(tenant)
-	if o := v.State.ClientQuota(project); o != nil {
-		maps.Copy(q.Limits, o.Override.Limits)
-	}
-	if block := v.Spec().QuotaOf(project); block != nil {
-		maps.DeleteFunc(q.Limits, func(r spec.Resource, _ int64) bool { return slices.Contains(spec.Resources, r) })
-		maps.Copy(q.Limits, block.Limits)
-	}
+	q := v.limitsOf(v.ProjectOf(tenant))
 	maps.Copy(q.Used, v.State.QuotaUsage(nil)[tenant])
 	q.Used[state.QuotaKeypairs] = countOwn(ofAllProjects(v, v.Spec().Keypairs), tenant)
 	q.Used[state.QuotaGroups] = countOwn(ofAllProjects(v, v.Spec().Groups), tenant)
@@ -67,6 +69,8 @@ func (v *View) SetQuota(ctx context.Context, tenant string, limits map[spec.Reso
 				return Errorf(Invalid, "Quota limit for %s must be from 0 to %d.", r, MaxMetadataItems)
 			case slices.Contains(spec.Resources, r) && v.Spec().QuotaOf(v.ProjectOf(tenant)) != nil:
 				return v.quotaInFolder(tenant)
+			case limit == Unlimited && slices.Contains(spec.Resources, r) && v.State.Level >= state.LevelTeams:
+				own[r] = Unlimited
 			case limit == Unlimited:
 				delete(own, r)
 			case limit < now.Used[r] && !force:
@@ -80,13 +84,13 @@ func (v *View) SetQuota(ctx context.Context, tenant string, limits map[spec.Reso
 	})
 }
 
-// ResetQuota removes the limits that clients have set for a tenant's project.
-func (v *View) ResetQuota(ctx context.Context, tenant string) error {
+// ResetQuota removes the limits that clients have set for a tenant's project: those named, or else all.
+func (v *View) ResetQuota(ctx context.Context, tenant string, only ...spec.Resource) error {
 	return v.editQuota(ctx, tenant, func(own map[spec.Resource]int64) error {
 		if len(own) == 0 && v.Spec().QuotaOf(v.ProjectOf(tenant)) != nil {
 			return v.quotaInFolder(tenant)
 		}
-		clear(own)
+		maps.DeleteFunc(own, func(r spec.Resource, _ int64) bool { return only == nil || slices.Contains(only, r) })
 		return nil
 	})
 }
@@ -119,7 +123,7 @@ func (v *View) editQuota(ctx context.Context, tenant string, edit func(map[spec.
 			p.Action += fmt.Sprintf(" %s=%d", r, limits[r])
 		}
 		if p.Delete {
-			p.Action += " no limits"
+			p.Action += " the defaults"
 		}
 		return []state.Put{p}, nil
 	})

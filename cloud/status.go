@@ -26,16 +26,16 @@ const (
 	TaskResume     Task = "resuming"
 	TaskReboot     Task = "rebooting"
 	TaskRebootHard Task = "rebooting_hard"
-	TaskRebuild    Task = "rebuilding"
-	TaskResize     Task = "resize_migrating" // also a cold migration
+	TaskRebuild    Task = state.TaskRebuild
+	TaskResize     Task = state.TaskResize // also a cold migration
 	TaskRevert     Task = "resize_reverting"
 	TaskConfirm    Task = "resize_confirming"
 	TaskMigrate    Task = "migrating"
-	TaskRescue     Task = "rescuing"
+	TaskRescue     Task = state.TaskRescue
 	TaskUnrescue   Task = "unrescuing"
-	TaskShelve     Task = "shelving"
+	TaskShelve     Task = state.TaskShelve
 	TaskUnshelve   Task = "unshelving"
-	TaskSnapshot   Task = "image_snapshot"
+	TaskSnapshot   Task = state.TaskSnapshot
 	// TaskUpdate is for work that Nova has no task state for, such as attaching a volume. A Server never has it.
 	TaskUpdate Task = "updating"
 )

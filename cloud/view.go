@@ -60,8 +60,9 @@ type View struct {
 	State    state.State
 	Observed *planner.Observed // never nil
 
-	recent map[spec.Address]*state.Operation // see operationOn
-	heads  map[string]uint64
+	recent   map[spec.Address]*state.Operation // see operationOn
+	heads    map[string]uint64
+	prefixed map[spec.Address]bool // see qualify
 }
 
 // View returns the view of an authenticated caller. project is a stack's name, or "" for DefaultProject.
@@ -88,12 +89,15 @@ func DefaultProject(caller auth.Caller) string {
 	if caller.Tenant != "" {
 		return caller.Tenant
 	}
-	return "admin"
+	return adminProject
 }
+
+const adminProject = "admin"
 
 // Refresh moves the view to the newest version of the record.
 func (v *View) Refresh() {
 	v.State, v.Observed, v.recent, v.heads = v.Record.State(), v.Controller.LastObservation(), nil, nil
+	v.prefixed = nil
 	if v.Observed == nil {
 		v.Observed = &planner.Observed{}
 	}

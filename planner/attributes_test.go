@@ -159,6 +159,18 @@ var attributeEdits = map[string]attributeEdit{
 	"quota.volumes":         add("quota", `volumes = 4`),
 	"quota.snapshots":       add("quota", `snapshots = 4`),
 
+	"quota.addresses":           add("quota", `addresses = 4`),
+	"quota.trash":               add("quota", `trash = "8GiB"`),
+	"quota.spec_size":           add("quota", `spec_size = "unlimited"`),
+	"quota.max_retention":       add("quota", `max_retention = "720h"`),
+	"quota.max_timeout":         add("quota", `max_timeout = "1h"`),
+	"quota.min_backup_interval": add("quota", `min_backup_interval = "5m"`),
+	"quota.share":               add("quota", `share = true`),
+	"quota.backup_folders":      add("quota", `backup_folders = true`),
+	"quota.hold_hosts":          add("quota", `hold_hosts = true`),
+	"quota.pools":               add("quota", `pools = [pool.p]`),
+	"quota.physical_networks":   add("quota", `physical_networks = ["a"]`),
+
 	"zone.name": add("zone", `name = "other"`).but(people),
 	"host.name": add("host", `name = "kvm1"`).but(people),
 	"host.uri": swap("sim://h1",

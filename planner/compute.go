@@ -44,8 +44,11 @@ func Compute(st state.State, obs *Observed, now time.Time, o Options) *Plan {
 	if o.IsMaintenance() {
 		return keepSurvival(given, planMaintenance(given))
 	}
-	p, _ := runAndSearch(given)
-	return p
+	compute := func(given *input.Given) *Plan {
+		p, _ := runAndSearch(given)
+		return p
+	}
+	return tenancy.Overrule(given, compute(given), compute)
 }
 
 // runAndSearch places instances one by one, as Nova does. Only if that leaves one without a host does it plan again,
@@ -135,6 +138,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	tenancy.ShowEdits(given, out)
 	tenancy.WarnShared(given, out)
 	tenancy.CheckCommands(given, out)
+	tenancy.Review(given, out)
 	tenancy.DropForeignMessages(given, out)
 	edits.Scheduler(given, out)
 	p := finishPlan(given, hosts, picker, future, out)

@@ -225,6 +225,8 @@ const (
 	CodeFirstBoot       = plan.CodeFirstBoot
 	CodePoolShared      = plan.CodePoolShared
 	CodeStackConflict   = plan.CodeStackConflict
+	CodeBorrowed        = plan.CodeBorrowed
+	CodeOverruled       = plan.CodeOverruled
 	CodeQuota           = plan.CodeQuota
 	CodeSharedChanged   = plan.CodeSharedChanged
 	CodeOtherStack      = plan.CodeOtherStack

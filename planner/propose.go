@@ -21,8 +21,14 @@ func Propose(st state.State, proposed *spec.Spec, o Options) state.State {
 		proposed, o = st.Part(o.Tenant), Options{Tenant: o.Tenant}
 	}
 	next := proposeWhole(withoutOtherMoves(st, o.Tenant), proposed, o)
-	proposal.Conflicts = append(proposal.Conflicts, st.Conflicts(next.Part(o.Tenant))...)
-	if len(next.Quotas()) > 0 {
+	part := next.Part(o.Tenant)
+	proposal.Conflicts = append(proposal.Conflicts, st.Conflicts(part)...)
+	proposal.Refused, proposal.Tolerated = st.CheckConsent(part)
+	if refused := st.CheckSpecSize(part); refused != nil && !o.Destroy {
+		proposal.Refused = append(proposal.Refused, stack.Conflict{Summary: refused.Message,
+			Advice: "Shorten its user data and other texts. Quotas are set in the folder that has the hosts."})
+	}
+	if o.Tenant != "" || next.HasQuotas() {
 		proposal.Before = st.QuotaUsage(nil)
 	}
 	next.Desired.Proposal = proposal

@@ -213,6 +213,7 @@ func shopWith(nics ...spec.NIC) *spec.Spec {
 func TestTenantIsFilteredOnASharedNetworkWhateverItIgnores(t *testing.T) {
 	base := withNICs()
 	base.Hosts[0].BridgeMappings = map[string]string{"shop": "br1"}
+	base.Quotas = []spec.Quota{{Stack: "shop", PhysicalNetworks: []string{"shop"}}}
 	w := newTestFleet(t, base)
 	w.obs.Hosts["host.h1"].Inventory.Bridges = []string{"br0", "br1"}
 	w.recordHost("host.h1")
@@ -238,6 +239,7 @@ func TestNetworksBetweenStacks(t *testing.T) {
 	base.Networks = append(base.Networks,
 		spec.Network{Address: "network.dhcp", Name: "dhcp", Bridge: "br0"},
 		spec.Network{Address: "network.six", Name: "six", Bridge: "br0", IPv6CIDR: "fd06::/64", IPv6Gateway: "fd06::1"})
+	base.Quotas = []spec.Quota{{Stack: "shop", PhysicalNetworks: []string{"shop"}}}
 	w := newTestFleet(t, base)
 	w.converge(base)
 	w.converge(shopWith(onN))

@@ -45,6 +45,7 @@ func tenantSpec(name string, instances ...spec.Instance) *spec.Spec {
 // sharedFleet has instance.db in the host stack, and two instance.web in each of the tenants ci and shop.
 func sharedFleet(t *testing.T) (w *testFleet, base, shop *spec.Spec) {
 	base, shop = fleetSpec(3, inst("db", "small")), tenantSpec("shop", many("web", "two", 2)...)
+	base.Quotas = []spec.Quota{{Stack: "shop", PhysicalNetworks: []string{"shop"}}}
 	w = newTestFleet(t, base)
 	w.converge(base)
 	w.converge(shop)

@@ -119,6 +119,9 @@ func (c *Controller) approveLocked(ctx context.Context, a planner.Approval, befo
 func (c *Controller) prepareApproval(
 	ctx context.Context, a planner.Approval, plan *planner.Plan, proposed state.State,
 ) (*state.Approve, error) {
+	if err := commit.All(ctx, c.rec, c.rec.State().ChunkSweep()); err != nil {
+		return nil, fmt.Errorf("approve: %w", err)
+	}
 	part := proposed.Part(a.Tenant())
 	command := &state.Approve{
 		Base: a.Base, PlanDigest: plan.Digest, Cancel: plan.Cancel, Discard: plan.Discard, By: a.By, Request: a.Request,

@@ -24,9 +24,15 @@ func (c *Controller) Submit(ctx context.Context, s planner.Submitted) (string, e
 	if has, needs := c.rec.State().Level, state.LevelOf(s.Spec, nil); has < needs {
 		return "", levelError{has, needs}
 	}
+	if refused := c.rec.State().CheckSpecSize(s.Spec); refused != nil {
+		return "", refused
+	}
 	// An approval drops the chunks that nothing refers to yet.
 	c.approving.Lock()
 	defer c.approving.Unlock()
+	if err := commit.All(ctx, c.rec, c.rec.State().ChunkSweep()); err != nil {
+		return "", fmt.Errorf("submit: %w", err)
+	}
 	manifest, chunks, err := state.EncodeSpec(compatibleSpec(c.rec.State(), s.Spec))
 	if err != nil {
 		return "", fmt.Errorf("submit: %w", err)

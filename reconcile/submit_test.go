@@ -1,12 +1,15 @@
 package reconcile_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // A plan that waits is approved by its id, is replaced by a newer one of the stack, and is dropped when it is no longer
@@ -66,6 +69,20 @@ func TestSubmittedPlanWaits(t *testing.T) {
 		}
 		if n := l.rec.State().Plans.Len(); n != 0 {
 			t.Errorf("%d plans wait after they were dropped", n)
+		}
+	})
+}
+
+func TestOversizedPlanIsNotStored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, true)
+		l.startController()
+		defer l.kill()
+		large := &spec.Spec{Stack: "shop", Tenant: true,
+			Keypairs: []spec.Keypair{{Address: "shop/keypair.k", PublicKey: strings.Repeat("x", 4<<20)}}}
+		_, err := l.c.Submit(t.Context(), planner.Submitted{Approval: planner.Approval{Spec: large}})
+		if n := l.rec.State().Chunks.Len(); n > 0 || !strings.Contains(fmt.Sprint(err), "spec_size") {
+			t.Errorf("%d chunks, %v", n, err)
 		}
 	})
 }

@@ -42,36 +42,3 @@ const (
 func (s Sharing) Shares(block Address) bool {
 	return (s == Shared || s == "" && block.Tenant() == "") && block.Module() == ""
 }
-
-// Quota limits what one stack may have. Only the host stack sets quotas.
-type Quota struct {
-	Stack  string             `json:"stack"`
-	Source Source             `json:"source,omitzero"`
-	Limits map[Resource]int64 `json:"limits,omitempty"` // a resource that is absent is unlimited
-}
-
-// Resource is something that a quota limits.
-type Resource string
-
-// The resources. RAM and disk are counted in MiB.
-const (
-	QuotaInstances Resource = "instances"
-	QuotaVCPUs     Resource = "vcpus"
-	QuotaRAM       Resource = "ram"
-	QuotaDisk      Resource = "disk" // of instances and volumes
-	QuotaVolumes   Resource = "volumes"
-	QuotaSnapshots Resource = "snapshots" // including the backups that are kept
-)
-
-// Resources lists all resources, in the order in which they are shown.
-var Resources = []Resource{QuotaInstances, QuotaVCPUs, QuotaRAM, QuotaDisk, QuotaVolumes, QuotaSnapshots}
-
-// QuotaOf returns the quota of the stack with that name, or nil.
-func (s *Spec) QuotaOf(stack string) *Quota {
-	for i := range s.Quotas {
-		if s.Quotas[i].Stack == stack {
-			return &s.Quotas[i]
-		}
-	}
-	return nil
-}

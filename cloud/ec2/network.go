@@ -12,7 +12,8 @@ import (
 )
 
 // defaultNetwork returns the only network, or the one named "default".
-func (r *request) defaultNetwork(all cloud.Items[spec.Network]) (cloud.Item[spec.Network], bool) {
+func (r *request) defaultNetwork() (cloud.Item[spec.Network], bool) {
+	all := r.DefaultNetworks()
 	if len(all) == 1 {
 		return all[0], true
 	}
@@ -29,7 +30,7 @@ var subnetListing = listing{kind: subnets, set: "subnetSet", ids: "SubnetId", fi
 // describeSubnets shows the networks. They span all zones, and so have none.
 func (r *request) describeSubnets(ctx context.Context) (fields, error) {
 	all := r.Networks()
-	standard, _ := r.defaultNetwork(all)
+	standard, _ := r.defaultNetwork()
 	var rows []row
 	for _, n := range all {
 		rows = append(rows, rowOf(subnets.id(n.ID), n.Name, fields{

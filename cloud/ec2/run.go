@@ -181,7 +181,7 @@ func (r *request) setInterfaces(l *cloud.Launch) error {
 	slices.SortStableFunc(given, func(a, b params) int { return a.count("DeviceIndex") - b.count("DeviceIndex") })
 	l.NICs = []spec.NIC{}
 	for _, nic := range given {
-		network, ok := r.defaultNetwork(networks)
+		network, ok := r.defaultNetwork()
 		if id := nic.get("SubnetId"); id != "" {
 			var err error
 			if network, err = find(subnets, networks, id); err != nil {

@@ -13,6 +13,10 @@ import (
 
 // putChunk stores a chunk after checking its size and digest.
 func (t *transition) putChunk(c *PutChunk) *Refusal {
+	if c.Sweep && t.Level >= LevelTeams {
+		t.dropChunks(t.allChunks())
+		return nil
+	}
 	if len(c.Data) > MaxChunk {
 		return refuse(Invalid, "chunk %.12s has %d bytes, the most is %d", c.Digest, len(c.Data), MaxChunk)
 	}
@@ -371,28 +375,42 @@ func (t *transition) hasDependents(id string) bool {
 // pruneChunks drops the chunks that no kept revision or pending plan refers to. An approval without a new revision
 // drops only its own operation chunks, because another proposer may be about to refer to the others.
 func (t *transition) pruneChunks(c *Approve) {
+	if c.Manifest == nil {
+		t.dropChunks(c.OperationChunks)
+	} else {
+		t.dropChunks(t.allChunks())
+	}
+}
+
+// dropChunks drops those of the chunks that are not used.
+func (t *transition) dropChunks(digests []string) {
+	used := t.usedChunks()
+	for _, d := range digests {
+		if !used[d] {
+			t.Chunks = t.Chunks.Without(d)
+		}
+	}
+}
+
+func (st State) allChunks() (digests []string) {
+	for d := range st.Chunks.All() {
+		digests = append(digests, d)
+	}
+	return digests
+}
+
+// usedChunks returns the digests that a kept revision or a pending plan refers to.
+func (st State) usedChunks() map[string]bool {
 	used := map[string]bool{}
-	for _, rev := range t.Revisions.All() {
+	for _, rev := range st.Revisions.All() {
 		for _, d := range rev.Chunks {
 			used[d] = true
 		}
 	}
-	for _, p := range t.Plans.All() {
+	for _, p := range st.Plans.All() {
 		for _, d := range p.Manifest.Chunks {
 			used[d] = true
 		}
 	}
-	var unused []string
-	if c.Manifest == nil {
-		unused = slices.DeleteFunc(slices.Clone(c.OperationChunks), func(d string) bool { return used[d] })
-	} else {
-		for d := range t.Chunks.All() {
-			if !used[d] {
-				unused = append(unused, d)
-			}
-		}
-	}
-	for _, d := range unused {
-		t.Chunks = t.Chunks.Without(d)
-	}
+	return used
 }

@@ -37,6 +37,9 @@ type chunkWriter struct {
 	chunks []Chunk
 	buf    []byte
 
+	bytes      int  // written so far, before compression
+	onlyCounts bool // no chunks are made
+
 	encoder             valueEncoder
 	encoded, compressed []byte // scratch space
 }
@@ -103,6 +106,9 @@ func (w *chunkWriter) flush() {
 }
 
 func (w *chunkWriter) emit(raw []byte) {
+	if w.bytes += len(raw); w.onlyCounts {
+		return
+	}
 	// The compressor reserves room for the whole input, and a chunk may be kept for long.
 	w.compressed = compressor.EncodeAll(raw, w.compressed[:0])
 	data := bytes.Clone(w.compressed)

@@ -87,6 +87,8 @@ type Bootstrap struct {
 type PutChunk struct {
 	Digest string `json:"digest"`
 	Data   []byte `json:"data"`
+	// Sweep drops the chunks that nothing refers to, instead of storing one. It needs LevelTeams.
+	Sweep bool `json:"sweep,omitempty"`
 }
 
 // Approve makes a new revision the desired one and commits its operations as pending. It is refused

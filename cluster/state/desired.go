@@ -29,6 +29,8 @@ type Proposal struct {
 	Tenant    string
 	Conflicts []stack.Conflict
 	Before    QuotaUsage // without the proposal; nil if there are no quotas
+	// Refused is what the quota doesn't allow, and Tolerated what it doesn't allow but the stack has already.
+	Refused, Tolerated []stack.Conflict
 }
 
 // NewDesired indexes s, which must not change afterwards.

@@ -218,6 +218,8 @@ type Operation struct {
 	Swaps []Swap `json:"swaps,omitempty"`
 	// Decision says how To was chosen. It needs LevelMaintenance, and goes to State.Placements when the operation ends.
 	Decision *Decision `json:"decision,omitempty"`
+	// Overrules is set if a drain needs the operation although a tenant's block speaks against it. It needs LevelTeams.
+	Overrules bool `json:"overrules,omitempty"`
 
 	Phase    Phase          `json:"phase"`
 	Epoch    uint64         `json:"epoch,omitempty"` // raft term that claimed it

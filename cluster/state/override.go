@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"iter"
 	"maps"
 	"slices"
@@ -119,9 +120,11 @@ func (st State) ClientQuota(stack string) *Object {
 	return nil
 }
 
-// Quotas returns the quotas in force: the folder's, and what clients have set for the stacks that it has none for.
+// Quotas returns the quotas that name a stack: the folder's, and what clients have set where it has none.
 func (st State) Quotas() []spec.Quota {
-	all := slices.Clip(st.Whole().Quotas)
+	all := slices.DeleteFunc(slices.Clone(st.Whole().Quotas), func(q spec.Quota) bool {
+		return q.Stack == spec.AllTenants
+	})
 	for o := range st.Overrides(KindQuota) {
 		if st.Whole().QuotaOf(o.Name) == nil {
 			all = append(all, spec.Quota{Stack: o.Name, Limits: o.Override.Limits})
@@ -130,15 +133,31 @@ func (st State) Quotas() []spec.Quota {
 	return all
 }
 
-// QuotaOf returns the quota in force for the stack with that name, or nil.
+// HasQuotas reports whether any stack has a quota in force.
+func (st State) HasQuotas() bool {
+	return len(st.Quotas()) > 0 || st.Level >= LevelTeams && len(st.Tenants()) > 0
+}
+
+// QuotaOf returns the quota in force for the stack with that name, or nil. From LevelTeams on every tenant has one.
 func (st State) QuotaOf(stack string) *spec.Quota {
-	if q := st.Whole().QuotaOf(stack); q != nil {
-		return q
+	whole := st.Whole()
+	q := whole.QuotaOf(stack)
+	if q == nil {
+		if o := st.ClientQuota(stack); o != nil {
+			q = &spec.Quota{Stack: stack, Limits: o.Override.Limits}
+		}
 	}
-	if o := st.ClientQuota(stack); o != nil {
-		return &spec.Quota{Stack: stack, Limits: o.Override.Limits}
+	switch {
+	case st.Level >= LevelTeams && stack != "" && stack != cmp.Or(whole.Stack, spec.DefaultStack):
+		q = q.Over(whole.QuotaOf(spec.AllTenants)).WithDefaults()
+	case q == nil:
+		return nil
+	default:
+		q = q.Over(nil)
 	}
-	return nil
+	q.Stack = stack
+	maps.DeleteFunc(q.Limits, func(_ spec.Resource, n int64) bool { return n == spec.Unlimited })
+	return q
 }
 
 // maxOverrides bounds the objects of each kind that have an Override.
@@ -150,7 +169,7 @@ func (t *transition) override(c *Want) *Refusal {
 		return refuse(Invalid, "%d objects without a stack", len(c.Puts))
 	}
 	p := c.Puts[0]
-	if refused := checkOverride(p); refused != nil {
+	if refused := t.checkOverride(p); refused != nil {
 		return refused
 	}
 	o := Object{Address: p.Address, ID: p.ID, User: p.User, Created: t.Time}
@@ -178,11 +197,12 @@ func (t *transition) override(c *Want) *Refusal {
 	return nil
 }
 
-func checkOverride(p Put) *Refusal {
+func (t *transition) checkOverride(p Put) *Refusal {
+	isBad := func(n int64) bool { return n < 0 && (n != spec.Unlimited || t.Level < LevelTeams) }
 	kind := p.Address.Kind()
 	if !slices.Contains([]string{KindService, KindAggregate, KindQuota}, kind) || p.Override == nil ||
 		p.Block != (Block{}) || p.Task != "" || kind == KindService && len(p.Override.Hosts) != 1 ||
-		slices.ContainsFunc(slices.Collect(maps.Values(p.Override.Limits)), func(n int64) bool { return n < 0 }) {
+		slices.ContainsFunc(slices.Collect(maps.Values(p.Override.Limits)), isBad) {
 		return refuse(Invalid, "%s is not a setting of the fleet", p.Address)
 	}
 	return checkPut("", p)

@@ -1,9 +1,12 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -40,6 +43,8 @@ func (st State) QuotaUsage(planned []Operation) QuotaUsage {
 	st.countInstances(u, open)
 	st.countVolumes(u, open)
 	st.countSnapshots(u, open)
+	st.countAddresses(u)
+	st.countTrash(u)
 	return u
 }
 
@@ -144,6 +149,51 @@ func (st State) countSnapshots(u QuotaUsage, open []Operation) {
 	}
 }
 
+// countAddresses counts what tenants take of other stacks' networks. A NIC's addresses of both families count as one.
+func (st State) countAddresses(u QuotaUsage) {
+	type lease struct {
+		network spec.Address
+		ip      string
+	}
+	counts, fixed := map[spec.Address]int{}, map[lease]bool{}
+	isForeign := func(a, network spec.Address) bool { return a.Tenant() != "" && a.Tenant() != network.Tenant() }
+	for i := range st.Desired.Spec.Instances {
+		in := &st.Desired.Spec.Instances[i]
+		for _, n := range in.NICs {
+			if isForeign(in.Address, n.Network) {
+				counts[in.Address] += 1 + len(n.ExtraIPs)
+				fixed[lease{n.Network, n.FixedIP}] = true
+			}
+		}
+	}
+	note := func(in *Instance) {
+		has := 0
+		for _, n := range in.NICs {
+			if isForeign(in.Address, n.Network) {
+				has += 1 + len(strings.Fields(n.Extra))
+			}
+		}
+		if has > 0 && has > counts[in.Address] {
+			counts[in.Address] = has
+		}
+	}
+	for _, in := range st.Instances.All() {
+		note(in)
+	}
+	for _, s := range st.Shelved.All() {
+		note(&s.Instance)
+	}
+	for _, o := range st.Objects.All() {
+		port := lease{spec.Address(o.Attributes[PortNetwork]), o.Attributes[PortIP]}
+		if port.ip != "" && o.Address.Kind() == PortKind && isForeign(o.Address, port.network) && !fixed[port] {
+			counts[o.Address] = 1
+		}
+	}
+	for a, n := range counts {
+		u.add(a, spec.QuotaAddresses, int64(n))
+	}
+}
+
 // Excess is a resource of which a stack would use more than its quota allows.
 type Excess struct {
 	Quota               *spec.Quota
@@ -154,13 +204,12 @@ type Excess struct {
 // Exceeded lists the limits in force that after exceeds. It leaves out usage that has not grown since before, so that
 // a stack whose quota was lowered can still be changed.
 func (st State) Exceeded(before, after QuotaUsage) (found []Excess) {
-	quotas := st.Quotas()
-	for i := range quotas {
-		q := &quotas[i]
-		tenant := tenantName(q.Stack, q.Stack != st.Whole().Stack)
+	for _, tenant := range slices.Sorted(maps.Keys(after)) {
+		q := st.QuotaOf(cmp.Or(tenant, st.Whole().Stack))
 		for _, r := range spec.Resources {
 			used, wanted := before[tenant][r], after[tenant][r]
-			if limit, limited := q.Limits[r]; limited && wanted > limit && wanted > used {
+			// Nothing is refused for going to the trash; see CheckTrash.
+			if limit, limited := q.Limit(r); limited && wanted > limit && wanted > used && r != spec.QuotaTrash {
 				found = append(found, Excess{Quota: q, Resource: r, Used: used, Wanted: wanted, Limit: limit})
 			}
 		}
@@ -170,10 +219,19 @@ func (st State) Exceeded(before, after QuotaUsage) (found []Excess) {
 
 // checkQuotas refuses an approval that takes a stack beyond its quota.
 func (t *transition) checkQuotas(before State) *Refusal {
-	if len(t.Quotas()) == 0 {
+	if !t.HasQuotas() {
 		return nil
 	}
-	found := t.Exceeded(before.QuotaUsage(nil), t.QuotaUsage(nil))
+	return t.checkGrowth(before)
+}
+
+// checkGrowth is checkQuotas for a fleet that is known to have one. It counts twice only if a stack is beyond a limit.
+func (t *transition) checkGrowth(before State) *Refusal {
+	after := t.QuotaUsage(nil)
+	found := t.Exceeded(nil, after)
+	if len(found) > 0 {
+		found = t.Exceeded(before.QuotaUsage(nil), after)
+	}
 	if len(found) == 0 {
 		return nil
 	}

@@ -152,13 +152,16 @@ func (t *transition) checkStack(c *Approve, part *spec.Spec) *Refusal {
 	if found := append(stack.CheckPart(part), t.Conflicts(part)...); len(found) > 0 {
 		return refuse(Invalid, "%s", found[0].Summary)
 	}
+	if refused, _ := t.CheckConsent(part); len(refused) > 0 {
+		return refuse(OverQuota, "%s", refused[0].Summary)
+	}
 	if part.Tenant && t.Head(part.Stack) == 0 && len(t.Tenants()) >= maxTenants {
 		return refuse(LimitReached, "a fleet has %d stacks at most", maxTenants)
 	}
 	return nil
 }
 
-// pruneRevisions keeps the newest MaxRevisions of a stack.
+// pruneRevisions keeps the newest MaxRevisions of a stack, or fewer if they are large.
 func (t *transition) pruneRevisions(tenant string) {
 	var own []string
 	for key, rev := range t.Revisions.All() {
@@ -166,7 +169,7 @@ func (t *transition) pruneRevisions(tenant string) {
 			own = append(own, key)
 		}
 	}
-	for _, key := range own[:max(0, len(own)-MaxRevisions)] {
+	for _, key := range own[:max(0, len(own)-t.revisionsKept(tenant, own))] {
 		t.Revisions = t.Revisions.Without(key)
 	}
 }

@@ -288,7 +288,7 @@ func (t *transition) isFilterEnabled(filter string) bool {
 func (t *transition) checkGroupPolicy(op *Operation, to spec.Address) *Refusal {
 	instance := op.Instance
 	group := t.Desired.Group(instance)
-	if group == nil {
+	if group == nil || op.Overrules {
 		return nil
 	}
 	switch group.Policy {

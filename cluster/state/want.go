@@ -94,6 +94,9 @@ func (t *transition) want(c *Want) *Refusal {
 			return refused
 		}
 	}
+	if refused := t.checkWantedDisks(c); refused != nil {
+		return refused
+	}
 	var userData spec.Secret
 	for _, p := range c.Puts {
 		if in := p.Block.Instance; in != nil && len(in.UserData.Sealed) > 0 {
@@ -110,6 +113,9 @@ func (t *transition) want(c *Want) *Refusal {
 		return refused
 	}
 	if !t.sweepObjects(c.Stack) && !changesSpec {
+		if t.Level >= LevelTeams { // A port takes an address.
+			return t.checkGrowth(before)
+		}
 		return nil
 	}
 	return t.putInForce(c, before)
@@ -128,7 +134,7 @@ func (t *transition) putInForce(c *Want, before State) *Refusal {
 	if refused := t.checkClientQuota(c, before); refused != nil || t.QuotaOf(c.Stack) == nil {
 		return refused
 	}
-	return t.checkQuotas(before)
+	return t.checkGrowth(before)
 }
 
 // giveToAPI makes the API the owner of a vacant stack. The revision that says so has no blocks.

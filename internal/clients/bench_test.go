@@ -49,6 +49,10 @@ func BenchmarkCreateServers(b *testing.B) {
 }
 
 const manyHosts = `
+quota "shop" {
+  instances = "unlimited"
+  vcpus     = "unlimited"
+}
 host "more" {
   count = %d
   uri   = "sim://more-${count.index}"

@@ -91,7 +91,7 @@ func TestQuotasAndUsage(t *testing.T) {
 	admin.says(400, "already used", put, `{"quota_set": {"cores": 1}}`)
 	admin.do(200, put, `{"quota_set": {"cores": 1, "force": true}}`)
 	q, err := quotasets.GetDetail(t.Context(), client, project).Extract()
-	if err != nil || q.Cores.Limit != 1 || q.Cores.InUse != 2 || q.RAM.Limit != -1 {
+	if err != nil || q.Cores.Limit != 1 || q.Cores.InUse != 2 || q.RAM.Limit != 16<<20 {
 		t.Errorf("the quota: %v, %+v", err, q)
 	}
 	if l, err := limits.Get(t.Context(), client, nil).Extract(); err != nil || l.Absolute.TotalRAMUsed != 1024 {

@@ -91,6 +91,8 @@ func TestQuotaOfVolumes(t *testing.T) {
 	admin.Do(t, 200, "PUT"+quota, `{"quota_set": {"gigabytes": 2}}`)
 	awaitField(t, u, "2", "GET"+quota, "quota_set", "gigabytes")
 	u.Do(t, 413, "POST"+volumesAPI, `{"volume": {"size": 3}}`)
+	admin.Do(t, 200, "PUT"+quota, `{"quota_set": {"gigabytes": -1}}`)
+	awaitField(t, u, "-1", "GET"+quota, "quota_set", "gigabytes")
 	admin.Do(t, 200, "DELETE"+quota, "")
-	awaitField(t, u, "-1", "GET /volume/v3/limits", "limits", "absolute", "maxTotalVolumeGigabytes")
+	awaitField(t, u, "102400", "GET /volume/v3/limits", "limits", "absolute", "maxTotalVolumeGigabytes")
 }

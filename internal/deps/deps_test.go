@@ -76,7 +76,7 @@ var rooms = map[string][]string{
 	api + "validate": {"cluster/api"},
 
 	"cloud/uploads": {"spec", "cluster/state", "reconcile/disk", "internal/durable"},
-	"cloud": {"spec", "spec/lang", "cluster/state", "cluster/api", "planner", "planner/plan",
+	"cloud": {"spec", "spec/lang", "spec/stack", "cluster/state", "cluster/api", "planner", "planner/plan",
 		"cloud/uploads", "reconcile/disk"},
 	"cloud/ec2":            {"spec", "cluster/state", "cluster/api", "planner", "planner/plan", "cloud"},
 	"cloud/openstack/rest": {"cloud", "cluster/api"},

@@ -114,6 +114,11 @@ func (w *workload) spec() *spec.Spec {
 		},
 		Scheduler: spec.Scheduler{Ratios: spec.Ratios{CPU: 1, RAM: 1, Disk: 1}},
 		Migration: spec.Migration{OnTimeout: w.onTimeout},
+		// The invariants expect the policies of groups to hold throughout, so no drain overrules them.
+		Quotas: []spec.Quota{{Stack: spec.AllTenants, Pools: []spec.Address{"pool.local"},
+			Limits: map[spec.Resource]int64{
+				spec.QuotaHoldHosts: 1, spec.QuotaBackupFolders: 1, spec.QuotaMinBackupInterval: 0,
+			}}},
 	}
 	for i := range hostCount {
 		name := hostName(i)

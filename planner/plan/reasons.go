@@ -112,6 +112,8 @@ const (
 	CodePoolShared      = "pool-shared"       // the shared attribute of a pool with disks was edited
 	CodeStackConflict   = "stack-conflict"    // the spec would harm another stack, or uses what isn't shared
 	CodeQuota           = "quota"             // the stack would exceed its quota
+	CodeBorrowed        = "borrowed"          // a reference has found a block of another tenant
+	CodeOverruled       = "overruled"         // a drain moves a tenant's guest against its block
 	CodeSharedChanged   = "shared-changed"    // an edit reaches the guests of other stacks
 	CodeOtherStack      = "other-stack"       // a folder of another stack would destroy this one's instances
 	CodeEmptyFleet      = "empty-fleet"       // instances, but no host

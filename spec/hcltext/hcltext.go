@@ -147,15 +147,19 @@ func (w *writer) writeUnlabelled(kind string, v reflect.Value) {
 func (w *writer) writeQuotas(quotas []spec.Quota) {
 	for _, q := range quotas {
 		block := item{name: "quota " + Quote(q.Stack)}
-		for _, r := range spec.Resources {
-			limit, set := q.Limits[r]
-			value := reflect.ValueOf(limit)
-			if r == spec.QuotaRAM || r == spec.QuotaDisk {
-				value = reflect.ValueOf(spec.MiB(limit))
+		add := func(name string, value any) {
+			block.body = append(block.body, item{name: name, value: formatValue(reflect.ValueOf(value))})
+		}
+		for _, r := range slices.Concat(spec.Resources, spec.Terms) {
+			if limit, set := q.Limits[r]; set {
+				add(string(r), r.Value(limit))
 			}
-			if set {
-				block.body = append(block.body, item{name: string(r), value: formatValue(value)})
-			}
+		}
+		if len(q.Pools) > 0 {
+			add("pools", q.Pools)
+		}
+		if len(q.PhysicalNetworks) > 0 {
+			add("physical_networks", q.PhysicalNetworks)
 		}
 		w.writeBlock(positionOf(q.Source), block)
 	}

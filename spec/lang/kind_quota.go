@@ -3,6 +3,9 @@ package lang
 import (
 	"fmt"
 	"maps"
+	"time"
+
+	"github.com/zclconf/go-cty/cty"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -10,39 +13,81 @@ import (
 // quotaTable describes quota blocks. They can be repeated like blocks with addresses, but nothing refers to them.
 var quotaTable = (&table[spec.Quota]{
 	kindName: "quota",
-	doc: "Limits what the stack named by the label may have. With `for_each`, the keys name the stacks. Only the " +
-		"host stack's folder has quotas.",
+	doc: "Says what the stack named by the label may have and do; `\"*\"` stands for every tenant. With `for_each`, " +
+		"the keys name the stacks. Only the host stack's folder has quotas.",
 	fields: []field[spec.Quota]{
-		countLimit(spec.QuotaInstances).withDoc("number of instances"),
-		countLimit(spec.QuotaVCPUs).withDoc("virtual CPUs of all instances"),
-		sizeLimit(spec.QuotaRAM, 1).withDoc("memory of all instances"),
-		sizeLimit(spec.QuotaDisk, gibibyte).withDoc("disks of all instances, and volumes"),
-		countLimit(spec.QuotaVolumes).withDoc("number of volumes"),
-		countLimit(spec.QuotaSnapshots).withDoc("number of snapshots, including what `backup` blocks keep"),
+		countLimit(spec.QuotaInstances).withDefaultDoc("1000").withDoc("number of instances"),
+		countLimit(spec.QuotaVCPUs).withDefaultDoc("4000").withDoc("virtual CPUs of all instances"),
+		sizeLimit(spec.QuotaRAM, 1).withDefaultDoc("16 TiB").withDoc("memory of all instances"),
+		sizeLimit(spec.QuotaDisk, gibibyte).withDefaultDoc("100 TiB").withDoc("disks of all instances, and volumes"),
+		countLimit(spec.QuotaVolumes).withDefaultDoc("1000").withDoc("number of volumes"),
+		countLimit(spec.QuotaSnapshots).withDefaultDoc("10000").
+			withDoc("number of snapshots, including what `backup` blocks keep"),
+		countLimit(spec.QuotaAddresses).withDefaultDoc("4 times `instances`").
+			withDoc("NICs, `extra_ips` and reserved ports on other stacks' networks"),
+		sizeLimit(spec.QuotaTrash, gibibyte).withDefaultDoc("3 times `disk`").
+			withDoc("disks in the trash, above which the stack gets no new ones"),
+		sizeLimit(spec.QuotaSpecSize, 1).withDefaultDoc("4 MiB").withDoc("the evaluated spec of a tenant's folder"),
+		durationLimit(spec.QuotaMaxRetention).withDefaultDoc("7 days").
+			withDoc("longest `trash_retention`, and `window` of a resize"),
+		durationLimit(spec.QuotaMaxTimeout).withDefaultDoc("10 minutes").
+			withDoc("longest `shutdown_timeout` and `min_healthy_time`"),
+		durationLimit(spec.QuotaMinBackupInterval).withDefaultDoc("1 hour").withDoc("shortest `interval` of a backup"),
+		permission(spec.QuotaShare).withDoc("whether the tenant may share blocks"),
+		permission(spec.QuotaBackupFolders).withDoc("whether its backups may go to a `folder` on the servers"),
+		permission(spec.QuotaHoldHosts).withDoc("whether its guests may keep a host from being drained"),
+		refsField("pools", "pool", func(q *spec.Quota) *[]spec.Address { return &q.Pools }).
+			withDefaultDoc("none").withDoc("pools for its disks and backups, beside the default pool"),
+		newField("physical_networks", "list of strings", func(a *arg, q *spec.Quota) {
+			q.PhysicalNetworks, _ = a.textList()
+		}).withDefaultDoc("none").withDoc("keys of `bridge_mappings` on which it may have networks"),
 	},
 	newValue:    func(b *block) spec.Quota { return spec.Quota{Source: b.source()} },
 	setIdentity: func(q *spec.Quota, _ spec.Address, name string) { q.Stack = name },
 }).build("quota")
 
 func countLimit(r spec.Resource) field[spec.Quota] {
-	return limitField(r, intField(string(r), 0, 1<<30, func(n *int) *int { return n }))
+	return limitField(r, 1, intField(string(r), 0, 1<<30, func(n *int) *int { return n }))
 }
 
 func sizeLimit(r spec.Resource, unit spec.MiB) field[spec.Quota] {
-	return limitField(r, sizeField(string(r), unit, 0, func(m *spec.MiB) *spec.MiB { return m }))
+	return limitField(r, 1, sizeField(string(r), unit, 0, func(m *spec.MiB) *spec.MiB { return m }))
 }
 
-// limitField stores what inner reads as the limit of a resource.
-func limitField[N int | spec.MiB](r spec.Resource, inner field[N]) field[spec.Quota] {
+func durationLimit(r spec.Resource) field[spec.Quota] {
+	return limitField(r, time.Second, durationField(string(r), func(d *time.Duration) *time.Duration { return d }))
+}
+
+func permission(r spec.Resource) field[spec.Quota] {
+	return newField(string(r), "bool", func(a *arg, q *spec.Quota) {
+		if given, ok := a.boolean(); ok && given {
+			setLimit(q, r, 1)
+		} else if ok {
+			setLimit(q, r, 0)
+		}
+	}).withDefaultDoc("false")
+}
+
+// limitField stores "unlimited", or what inner reads, as the limit of a resource.
+func limitField[N ~int | ~int64](r spec.Resource, unit N, inner field[N]) field[spec.Quota] {
 	return newField(inner.name, inner.typ, func(a *arg, q *spec.Quota) {
-		n := N(-1)
-		if inner.set(a, &n); n < 0 {
+		v, ok := a.plainValue()
+		if !ok {
 			return
 		}
-		limits := map[spec.Resource]int64{r: int64(n)} // The elements of a block share the map that they start with.
-		maps.Copy(limits, q.Limits)
-		q.Limits = limits
-	}).withDefaultDoc("no limit")
+		n := N(-1)
+		if v.RawEquals(cty.StringVal("unlimited")) {
+			setLimit(q, r, spec.Unlimited)
+		} else if inner.set(a, &n); n >= 0 {
+			setLimit(q, r, int64(n/unit))
+		}
+	})
+}
+
+func setLimit(q *spec.Quota, r spec.Resource, n int64) {
+	limits := map[spec.Resource]int64{r: n} // The elements of a block share the map that they start with.
+	maps.Copy(limits, q.Limits)
+	q.Limits = limits
 }
 
 // evalQuotas checks the quota blocks and returns their elements.
@@ -60,7 +105,7 @@ func (ev *evaluator) evalQuotas(blocks []*block) []spec.Quota {
 		quotas, _ := b.elements.([]spec.Quota)
 		for i, q := range quotas {
 			switch old := seen[q.Stack]; {
-			case !isSettingName(q.Stack):
+			case !isSettingName(q.Stack) && q.Stack != spec.AllTenants:
 				ev.errorOnce(b.def, "Invalid quota", fmt.Sprintf(
 					"%q can't be the name of a stack, which has letters, digits, -, _ and ., at most 63.", q.Stack))
 			case old != nil:

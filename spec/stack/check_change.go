@@ -306,11 +306,8 @@ func (ch *change) checkMACs() {
 // checkDiskSizes refuses, under a disk quota, new root disks that are as large as their image. That size is known only
 // once the disk exists.
 func (ch *change) checkDiskSizes() {
-	q := ch.after.QuotaOf(ch.tenant)
-	if q == nil {
-		return
-	}
-	if _, limited := q.Limits[spec.QuotaDisk]; !limited {
+	q := ch.after.QuotaOf(ch.tenant).Over(ch.after.QuotaOf(spec.AllTenants))
+	if _, limited := q.Limit(spec.QuotaDisk); !limited || ch.tenant == "" {
 		return
 	}
 	is, had := indexShareable(ch.after), map[[3]spec.Address]bool{}

@@ -65,7 +65,7 @@ func attachInterface(r *rest.Request, s *cloud.Server) error {
 	}
 	a := body.Attachment
 	asked := requestedNetwork{UUID: a.Network, Port: a.Port, Tag: a.Tag}
-	switch networks := r.View.Networks(); {
+	switch networks := r.View.DefaultNetworks(); {
 	case a.Network != "" && a.Port != "":
 		return invalidField("interfaceAttachment", "it has net_id or port_id, not both")
 	case len(a.FixedIPs) > 1, len(a.FixedIPs) == 1 && a.Network == "":

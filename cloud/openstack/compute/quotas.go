@@ -46,7 +46,7 @@ func addQuotaRoutes(s *rest.Service) {
 		return r.OK(rest.Object{"quota_set": quotaSet(r, r.PathValue("project"), r.View.QuotaOf(tenant))})
 	}))
 	s.Handle("GET"+path+"/defaults", func(r *rest.Request) error {
-		return r.OK(rest.Object{"quota_set": quotaSet(r, r.PathValue("project"), cloud.DefaultQuota())})
+		return r.OK(rest.Object{"quota_set": quotaSet(r, r.PathValue("project"), r.View.DefaultQuota())})
 	})
 	s.Handle("GET"+path+"/detail", withProject(showQuotaDetail))
 	s.Handle("PUT"+path, forAdmins(withProject(updateQuota)))
@@ -60,7 +60,7 @@ func addQuotaRoutes(s *rest.Service) {
 		return r.Reply(http.StatusAccepted, nil)
 	})))
 	s.Handle("GET /v2.1/os-quota-class-sets/{class}", func(r *rest.Request) error {
-		return r.OK(rest.Object{"quota_class_set": quotaSet(r, r.PathValue("class"), cloud.DefaultQuota())})
+		return r.OK(rest.Object{"quota_class_set": quotaSet(r, r.PathValue("class"), r.View.DefaultQuota())})
 	})
 	s.Handle("PUT /v2.1/os-quota-class-sets/{class}", forAdmins(func(*rest.Request) error {
 		return cloud.Errorf(cloud.NotImplemented, "There are no default quotas: set the quota of each project.")

@@ -13,11 +13,10 @@ func addQuotaRoutes(s *rest.Service) {
 	const path = " /v3/os-quota-sets/{project}"
 	s.Handle("GET /v3/limits", showLimits)
 	s.Handle("GET"+path, inProject(showQuota))
-	s.Handle("GET"+path+"/defaults", func(r *rest.Request) error { return replyWithQuota(r, cloud.DefaultQuota()) })
+	s.Handle("GET"+path+"/defaults", func(r *rest.Request) error { return replyWithQuota(r, r.View.DefaultQuota()) })
 	s.Handle("PUT"+path, inProject(updateQuota))
 	s.Handle("DELETE"+path, inProject(func(r *rest.Request, tenant string) error {
-		none := map[spec.Resource]int64{spec.QuotaVolumes: cloud.Unlimited, spec.QuotaDisk: cloud.Unlimited}
-		if err := r.View.SetQuota(r.Context(), tenant, none, false); err != nil {
+		if err := r.View.ResetQuota(r.Context(), tenant, spec.QuotaVolumes, spec.QuotaDisk); err != nil {
 			return err
 		}
 		return r.OK(nil)

@@ -3,6 +3,7 @@ package render
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -49,8 +50,10 @@ func Stacks(w io.Writer, all *wire.Stacks) error {
 // resourceAmount writes sizes exactly, as a quota block does.
 func resourceAmount(resource string, n int64) string {
 	switch {
-	case resource != "ram" && resource != "disk", n == 0:
+	case !slices.Contains([]string{"ram", "disk", "trash", "spec_size"}, resource), n == 0:
 		return fmt.Sprint(n)
+	case n%(1<<20) == 0:
+		return fmt.Sprintf("%dTiB", n>>20)
 	case n%1024 == 0:
 		return fmt.Sprintf("%dGiB", n/1024)
 	}

@@ -47,8 +47,11 @@ instance "dns" {
   nic { network = network.lan }
 }
 
-quota "teams" {
-  for_each  = toset(["shop", "lab", "data"])
+quota "*" { # for every team
   instances = 4
   ram       = "24GiB"
+}
+
+quota "data" {
+  share = true
 }

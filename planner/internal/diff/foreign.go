@@ -16,6 +16,9 @@ func (c *comparison) sortForeign(inst *fleet.Instance) {
 		c.sortFenced(inst)
 	case guard.CheckDecidable(c.given, c.holds, c.hosts, c.draft, inst) && c.locate(inst):
 		inst.Decidable = true
+		if _, overruled := c.given.Overruled[inst.Address()]; overruled {
+			c.updater.Release(inst)
+		}
 		c.result.Drains[inst.Host.Ordinal] = append(c.result.Drains[inst.Host.Ordinal], inst)
 	}
 }

@@ -76,7 +76,7 @@ func Fits(given *input.Given, f *placement.Fleet, at int, j *Job) bool {
 	}
 	g := given.Index.Groups[occ.Group]
 	switch {
-	case g == nil:
+	case g == nil, j.Op.Overrules:
 		return true
 	case g.Policy == spec.AntiAffinity:
 		return f.Members(g.Address, at) < max(1, g.MaxServerPerHost)

@@ -27,6 +27,10 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 	if op.Action == state.CacheImage || op.Action == state.TendBackups {
 		return op.Action == state.CacheImage && isPrecacheObsolete(given, holds, hosts, op)
 	}
+	if op.Overrules {
+		return given.Index.Instances[op.Instance] == nil ||
+			op.Action == state.Migrate && isMigrationObsolete(given, hosts, op, &spec.Instance{Group: op.Unit})
+	}
 	if have, ok := given.State.Instances.Get(string(op.Instance)); ok && !have.KeptAllows(op) {
 		return true
 	}

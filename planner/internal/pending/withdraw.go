@@ -117,7 +117,7 @@ func endedUnsuccessfully(given *input.Given, id string) bool {
 func isGroupMoveBroken(
 	given *input.Given, op *state.Operation, open []*state.Operation, withdrawn map[string]bool,
 ) bool {
-	if op.Unit == "" {
+	if op.Unit == "" || op.Overrules {
 		return false
 	}
 	g := given.Index.Groups[op.Unit]

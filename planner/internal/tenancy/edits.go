@@ -1,6 +1,8 @@
 package tenancy
 
 import (
+	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -45,23 +47,27 @@ func ShowEdits(given *input.Given, out *draft.Draft) {
 // showQuota adds the line of a quota whose limits differ. Either version may be nil.
 func showQuota(out *draft.Draft, stack string, was, is *spec.Quota) {
 	var edits []plan.AttributeChange
-	for _, r := range spec.Resources {
-		if old, now := describeLimit(was, r), describeLimit(is, r); old != now {
-			edits = append(edits, plan.AttributeChange{Name: string(r), Old: old, New: now})
+	add := func(name, old, now string) {
+		if old != now {
+			edits = append(edits, plan.AttributeChange{Name: name, Old: old, New: now})
 		}
 	}
+	was, is = was.Over(nil), is.Over(nil)
+	for _, r := range slices.Concat(spec.Resources, spec.Terms) {
+		add(string(r), describeLimit(was, r), describeLimit(is, r))
+	}
+	add("pools", fmt.Sprint(was.Pools), fmt.Sprint(is.Pools))
+	add("physical_networks", fmt.Sprint(was.PhysicalNetworks), fmt.Sprint(is.PhysicalNetworks))
 	if len(edits) > 0 {
 		show(out, spec.NewAddress("quota", stack), "what exists stays as it is", edits)
 	}
 }
 
 func describeLimit(q *spec.Quota, r spec.Resource) string {
-	if q != nil {
-		if limit, limited := q.Limits[r]; limited {
-			return amount(r, limit)
-		}
+	if limit, set := q.Limits[r]; set {
+		return amount(r, limit)
 	}
-	return "unlimited"
+	return "default"
 }
 
 func show(out *draft.Draft, a spec.Address, why string, edits []plan.AttributeChange) {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
@@ -37,6 +38,10 @@ func Refusals(given *input.Given) (all []plan.Message) {
 		}
 		all = append(all, m)
 	}
+	for _, c := range proposal.Refused {
+		all = append(all, plan.Message{Code: plan.CodeQuota, Address: c.Address, Source: c.Source, Summary: c.Summary,
+			Detail: []string{c.Advice}, Blocks: true})
+	}
 	if proposal.Before != nil {
 		over := given.State.Exceeded(proposal.Before, given.State.QuotaUsage(nil))
 		all = append(describeExcess(given.State, over), all...)
@@ -46,7 +51,7 @@ func Refusals(given *input.Given) (all []plan.Message) {
 
 // CheckCommands blocks one-off commands beyond a quota. Snapshots and undeleted guests take what no spec asks for.
 func CheckCommands(given *input.Given, out *draft.Draft) {
-	if len(given.Options.Asks) == 0 || len(given.State.Quotas()) == 0 {
+	if len(given.Options.Asks) == 0 || !given.State.HasQuotas() {
 		return
 	}
 	var planned []state.Operation
@@ -71,7 +76,7 @@ func describeExcess(st state.State, over []state.Excess) (all []plan.Message) {
 			e.Resource, amount(e.Resource, e.Wanted), amount(e.Resource, e.Limit), amount(e.Resource, e.Used)))
 		if i == len(over)-1 || over[i+1].Quota != e.Quota {
 			origin := "Quotas are set in the folder that has the hosts."
-			if st.Whole().QuotaOf(e.Quota.Stack) == nil {
+			if st.Whole().QuotaOf(e.Quota.Stack) == nil && st.ClientQuota(e.Quota.Stack) != nil {
 				origin = "This quota was set through the API, with `openstack quota set`."
 			}
 			m.Detail = append(m.Detail, "What is to go or shrink counts until it has: apply that first. "+origin)
@@ -81,13 +86,17 @@ func describeExcess(st state.State, over []state.Excess) (all []plan.Message) {
 }
 
 func amount(r spec.Resource, n int64) string {
-	switch {
-	case r != spec.QuotaRAM && r != spec.QuotaDisk:
-		return fmt.Sprint(n)
-	case n%1024 == 0:
-		return fmt.Sprintf("%d GiB", n/1024)
+	switch value := r.Value(n).(type) {
+	case time.Duration:
+		return phrase.Duration(value)
+	case spec.MiB:
+		if n%1024 == 0 {
+			return fmt.Sprintf("%d GiB", n/1024)
+		}
+		return fmt.Sprintf("%d MiB", n)
+	default:
+		return fmt.Sprint(value)
 	}
-	return fmt.Sprintf("%d MiB", n)
 }
 
 // WarnShared names the users of shared blocks whose edits will reach them. The plan itself leaves their guests alone.

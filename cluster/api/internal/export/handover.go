@@ -34,9 +34,16 @@ func (f *Folder) HandOver(
 	if err != nil {
 		return err
 	}
+	// What clients have made may exceed spec_size, but the names of its files must not add much.
+	if refused := f.st.CheckSpecSize(read); refused != nil && state.MeasureSpec(read) > state.MeasureSpec(f.Spec)+1 {
+		return refused
+	}
+	puts := f.st.ChunkSweep()
 	for _, chunk := range chunks {
-		put := &state.PutChunk{Digest: chunk.Digest, Data: chunk.Data}
-		if err := propose(ctx, state.Command{PutChunk: put}); err != nil {
+		puts = append(puts, state.Command{PutChunk: &state.PutChunk{Digest: chunk.Digest, Data: chunk.Data}})
+	}
+	for _, put := range puts {
+		if err := propose(ctx, put); err != nil {
 			return err
 		}
 	}

@@ -126,6 +126,9 @@ func (s Scope) Stacks(st state.State) wire.Stacks {
 		}
 		for _, r := range spec.Resources {
 			use := wire.StackUse{Resource: string(r), Used: usage[tenant][r]}
+			if r == spec.QuotaSpecSize {
+				use.Used = st.SpecSize(heads[tenant])
+			}
 			if limit, ok := quota.Limits[r]; ok {
 				use.Limit = &limit
 			}

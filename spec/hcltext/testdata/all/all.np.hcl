@@ -25,6 +25,18 @@ quota "shop" {
   disk      = 20
 }
 quota "lab" {}
+quota "*" {
+  addresses           = 4
+  trash               = "8GiB"
+  spec_size           = "unlimited"
+  max_retention       = "720h"
+  max_timeout         = "1h"
+  min_backup_interval = "5m"
+  share               = true
+  backup_folders      = true
+  hold_hosts          = true
+  physical_networks   = ["a"]
+}
 zone "z" { shared = true }
 host "a" {
   shared = false

@@ -1,0 +1,56 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/stack"
+)
+
+// CheckConsent compares a folder's spec with its quota and the spec in force; see stack.CheckConsent.
+func (st State) CheckConsent(part *spec.Spec) (refused, kept []stack.Conflict) {
+	q := st.QuotaOf(part.TenantName())
+	if q == nil || st.Level < LevelTeams {
+		return nil, nil
+	}
+	return stack.CheckConsent(q, st.Whole().DefaultPool(), st.Part(part.Stack), part)
+}
+
+// checkWantedDisks refuses a Want that asks for disks in a pool without consent, or while the trash is full. It leaves
+// sharing alone, which clients can ask for only with a credential of the fleet.
+func (st State) checkWantedDisks(c *Want) *Refusal {
+	q := st.QuotaOf(c.Stack)
+	if q == nil || st.Level < LevelTeams {
+		return nil
+	}
+	var before, after spec.Spec
+	for _, p := range c.Puts {
+		if p.Delete || p.Task == TaskRestore || p.Block.Instance == nil && p.Block.Volume == nil {
+			continue
+		}
+		p.Block.addTo(&after)
+		if old, ok := st.Objects.Get(string(p.Address)); ok {
+			old.Block.addTo(&before)
+		}
+	}
+	if refused, _ := stack.CheckConsent(q, st.Whole().DefaultPool(), &before, &after); len(refused) > 0 {
+		return refuse(OverQuota, "%s", refused[0].Summary)
+	}
+	if slices.ContainsFunc(c.Puts, Put.makesDisks) {
+		return st.CheckTrash(c.Stack)
+	}
+	return nil
+}
+
+// hasTerms reports whether a quota has anything that needs LevelTeams.
+func hasTerms(q spec.Quota) bool {
+	older := []spec.Resource{
+		spec.QuotaInstances, spec.QuotaVCPUs, spec.QuotaRAM, spec.QuotaDisk, spec.QuotaVolumes, spec.QuotaSnapshots,
+	}
+	for r, n := range q.Limits {
+		if n == spec.Unlimited || !slices.Contains(older, r) {
+			return true
+		}
+	}
+	return q.Stack == spec.AllTenants || len(q.Pools)+len(q.PhysicalNetworks) > 0
+}

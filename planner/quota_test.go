@@ -1,0 +1,218 @@
+package planner
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+type limits = map[spec.Resource]int64
+
+// withQuota applies the host stack with other quotas, and returns that spec.
+func (w *testFleet) withQuota(base *spec.Spec, quotas ...spec.Quota) *spec.Spec {
+	base = edit(base, func(s *spec.Spec) { s.Quotas = quotas })
+	w.converge(base)
+	return base
+}
+
+func wantOverQuota(t *testing.T, p *Plan, text string) {
+	t.Helper()
+	if m := p.Blocked(); m == nil || m.Code != CodeQuota || !strings.Contains(fmt.Sprint(m.Summary, m.Detail), text) {
+		t.Errorf("want a refusal with %q, got %+v", text, p.Errors)
+	}
+}
+
+func warnsOf(p *Plan, text string) bool {
+	return slices.ContainsFunc(p.Warnings, func(m Message) bool { return strings.Contains(m.Summary, text) })
+}
+
+func TestDefaultQuota(t *testing.T) {
+	w, base, shop := sharedFleet(t)
+	wantOverQuota(t, w.plan(tenantSpec("new", many("web", "small", 1001)...), Options{}), "1001 wanted, 1000 allowed")
+	base = w.withQuota(base, spec.Quota{Stack: "*", Limits: limits{spec.QuotaInstances: 1}},
+		spec.Quota{Stack: "shop", Limits: limits{spec.QuotaVolumes: 1}},
+		spec.Quota{Stack: "ci", Limits: limits{spec.QuotaInstances: spec.Unlimited}})
+	wantOverQuota(t, w.plan(tenantSpec("shop", many("web", "two", 3)...), Options{}), "3 wanted, 1 allowed")
+	if p := w.converge(shop); !warnsOf(p, "over its quota of instances") {
+		t.Errorf("%+v", p.Warnings)
+	}
+	w.converge(tenantSpec("ci", many("web", "small", 3)...))
+	w.converge(edit(base, func(s *spec.Spec) { s.Instances = append(s.Instances, inst("more", "small")) }))
+}
+
+func TestQuotaOfAddresses(t *testing.T) {
+	w, base, shop := sharedFleet(t)
+	w.withQuota(base, spec.Quota{Stack: "shop", Limits: limits{spec.QuotaInstances: 2}})
+	for i := range 7 {
+		nic := &shop.Instances[0].NICs[0]
+		nic.ExtraIPs = append(nic.ExtraIPs, fmt.Sprint("10.0.9.", i))
+	}
+	wantOverQuota(t, w.plan(shop, Options{}), "addresses: 9 wanted, 8 allowed, 2 in use")
+}
+
+func TestConsent(t *testing.T) {
+	const long = 1000 * time.Hour
+	all := spec.Quota{Stack: "*", Pools: []spec.Address{"pool.q"}, PhysicalNetworks: []string{"n0", "n1"}}
+	all.Limits = limits{
+		spec.QuotaShare: 1, spec.QuotaBackupFolders: 1, spec.QuotaMinBackupInterval: 60,
+		spec.QuotaMaxRetention: spec.Unlimited, spec.QuotaMaxTimeout: spec.Unlimited,
+	}
+	backup := func(b spec.Backup) func(*spec.Spec, int) {
+		return func(s *spec.Spec, i int) { s.Instances[i].Backup = &b }
+	}
+	for text, ask := range map[string]func(s *spec.Spec, i int){
+		"share = true": func(s *spec.Spec, i int) {
+			s.Keypairs = append(s.Keypairs,
+				spec.Keypair{Address: spec.Address("shop/keypair.k").Index(i), Sharing: spec.Shared})
+		},
+		"physical_networks = [": func(s *spec.Spec, i int) {
+			s.Networks = append(s.Networks,
+				spec.Network{Address: spec.Address("shop/network.own").Index(i), PhysicalNetwork: fmt.Sprint("n", i)})
+		},
+		"pools = [pool.q]":      func(s *spec.Spec, i int) { s.Instances[i].Pool = "pool.q" },
+		"backups in pool.q":     backup(spec.Backup{Interval: long, Keep: 1, Pool: "pool.q"}),
+		"backup_folders = true": backup(spec.Backup{Interval: long, Keep: 1, Folder: "daily"}),
+		"min_backup_interval":   backup(spec.Backup{Interval: time.Minute, Keep: 1}),
+		"max_retention above":   func(s *spec.Spec, i int) { s.Instances[i].TrashRetention = long },
+		"max_timeout above":     func(s *spec.Spec, i int) { s.Instances[i].ShutdownTimeout = long },
+		"min_healthy_time": func(s *spec.Spec, i int) {
+			s.Instances[i].Update = &spec.Update{MinHealthyTime: long}
+		},
+		"resize window": func(s *spec.Spec, i int) {
+			s.Instances[i].Resize = &spec.Resize{Confirm: spec.ConfirmManual, Window: long}
+		},
+	} {
+		base, shop := fleetSpec(2), tenantSpec("shop", many("web", "small", 2)...)
+		base.Pools = append(base.Pools, spec.Pool{Address: "pool.q", Name: "q", Type: spec.PoolDir, Path: "/q"})
+		shop.Instances[0].Pool, shop.Instances[1].Pool = "pool.p", "pool.p"
+		w := newTestFleet(t, base)
+		w.converge(base)
+		ask(shop, 0)
+		wantOverQuota(t, w.plan(shop, Options{}), text)
+		w.withQuota(base, all)
+		w.approve(shop, Options{})
+		w.approve(base, Options{})
+		if p := w.approve(shop, Options{}); p.Blocked() != nil || !warnsOf(p, text) {
+			t.Errorf("%s, which the stack has already: %+v, %+v", text, p.Errors, p.Warnings)
+		}
+		ask(shop, 1)
+		wantOverQuota(t, w.plan(shop, Options{}), text)
+	}
+}
+
+func TestBorrowedBlockIsAnnounced(t *testing.T) {
+	w, base, shop := sharedFleet(t)
+	w.withQuota(base, spec.Quota{Stack: "shop", Limits: limits{spec.QuotaShare: 1}})
+	shop.Keypairs = []spec.Keypair{{Address: "shop/keypair.ops", Sharing: spec.Shared}}
+	w.converge(shop)
+	lab := tenantSpec("lab", inst("a", "small"))
+	lab.Instances[0].Keypair = "shop/keypair.ops"
+	for _, want := range []bool{true, false} {
+		if p := w.converge(lab); warnsOf(p, "keypair.ops of stack shop") != want {
+			t.Errorf("want a warning: %t, got %+v", want, p.Warnings)
+		}
+	}
+}
+
+func TestFullTrashRefusesOnlyNewDisks(t *testing.T) {
+	w, base, _ := sharedFleet(t)
+	w.withQuota(base, spec.Quota{Stack: "lab", Limits: limits{spec.QuotaTrash: 100}})
+	lab := tenantSpec("lab", inst("a", "small"))
+	withVolumes := func(names ...string) *spec.Spec {
+		return edit(lab, func(s *spec.Spec) {
+			for _, name := range names {
+				s.Volumes = append(s.Volumes, spec.Volume{
+					Address: spec.NewAddress("volume", name).In("lab"), Name: name, Size: 128,
+					TrashRetention: time.Hour,
+				})
+			}
+		})
+	}
+	w.converge(withVolumes("x", "y"))
+	w.converge(withVolumes("x"))
+	wantOverQuota(t, w.plan(withVolumes("x", "z"), Options{}), "128 MiB in the trash")
+	snapshot := Options{Tenant: "lab", Asks: []Ask{{Action: AskSnapshot, Instance: "instance.a"}}}
+	wantOverQuota(t, Compute(w.st, w.obs, w.now(), snapshot), "trash purge")
+	if w.converge(lab); w.st.Trash.Len() != 2 {
+		t.Errorf("the trash has %d entries", w.st.Trash.Len())
+	}
+	undelete := Options{Asks: []Ask{{Action: AskUndelete, Instance: "volume.x"}}}
+	if p := w.plan(withVolumes("x"), undelete); p.Blocked() != nil {
+		t.Errorf("an undelete: %+v", p.Errors)
+	}
+	w.converge(tenantSpec("ci", many("web", "small", 3)...))
+}
+
+func TestQuotaOfSpecSize(t *testing.T) {
+	w, base, shop := sharedFleet(t)
+	shop.Keypairs = []spec.Keypair{{Address: "shop/keypair.k", PublicKey: strings.Repeat("x", 4<<20)}}
+	wantOverQuota(t, w.plan(shop, Options{}), "5 MiB, and its quota of spec_size is 4 MiB")
+	w.withQuota(base, spec.Quota{Stack: "shop", Limits: limits{spec.QuotaSpecSize: 5}})
+	w.converge(shop)
+	w.withQuota(base)
+	w.converge(edit(shop, func(s *spec.Spec) { s.Instances[0].State = spec.Stopped }))
+}
+
+func TestDrainOverrulesTenants(t *testing.T) {
+	group := func(policy spec.Policy) func(*spec.Spec) {
+		return func(s *spec.Spec) {
+			s.Groups = []spec.ServerGroup{{Address: "shop/server_group.g", Name: "g", Policy: policy}}
+			s.Instances[0].Group, s.Instances[1].Group = s.Groups[0].Address, s.Groups[0].Address
+		}
+	}
+	for name, hold := range map[string]func(*spec.Spec){
+		"host":          func(s *spec.Spec) { s.Instances[0].Host = "host.h1" },
+		"zone":          func(s *spec.Spec) { s.Instances[0].Zone = "zone.az1" },
+		"affinity":      group(spec.Affinity),
+		"anti-affinity": group(spec.AntiAffinity),
+		"apart":         func(s *spec.Spec) { s.Instances[0].DifferentHost = []spec.Address{s.Instances[1].Address} },
+		"suspended":     func(s *spec.Spec) { s.Instances[0].State = spec.Suspended },
+		"rescued":       func(s *spec.Spec) { s.Instances[0].State = spec.Rescued },
+		"unconfirmed": func(s *spec.Spec) {
+			s.Instances[0].Flavor = "flavor.two"
+			s.Instances[0].Resize = &spec.Resize{Confirm: spec.ConfirmManual, Window: time.Hour}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			base, shop := fleetSpec(2), tenantSpec("shop", many("web", "small", 2)...)
+			base.Pools[0].Shared, base.Hosts[0].Zone = false, "zone.az1"
+			w := newTestFleet(t, base)
+			w.converge(base)
+			if name != "affinity" { // A running group isn't brought together.
+				w.converge(shop)
+			}
+			hold(shop)
+			w.converge(shop)
+			shop.Instances[0].Locked = "mine"
+			w.converge(shop)
+			from := w.at("shop/instance.web[0]")
+			drained := edit(base, func(s *spec.Spec) { spec.NewIndex(s).Hosts[from].Mode = spec.ModeDrain })
+			for _, hopeless := range []func(*spec.Spec){
+				func(s *spec.Spec) { s.Quotas = []spec.Quota{{Stack: "shop", Limits: limits{spec.QuotaHoldHosts: 1}}} },
+				func(s *spec.Spec) { s.Hosts[0].Mode, s.Hosts[1].Mode = spec.ModeDrain, spec.ModeDrain },
+			} {
+				if p := w.plan(edit(drained, hopeless), Options{}); len(p.Errors) == 0 || len(p.Operations) > 0 {
+					t.Errorf("a drain that can't succeed: %q, %+v", subjects(p), p.Errors)
+				}
+			}
+			if p := w.approve(drained, Options{}); len(p.Errors) > 0 || !warnsOf(p, "against the wishes") {
+				t.Fatalf("%+v, %+v", p.Errors, p.Warnings)
+			}
+			for _, o := range []Options{{Tenant: "shop"}, {Unasked: true}} {
+				if p := Compute(w.st, w.obs, w.now(), o); len(p.Cancel) > 0 {
+					t.Errorf("%+v withdraws %q", o, p.Cancel)
+				}
+			}
+			if w.run(); len(w.st.Residents(from)) > 0 {
+				t.Errorf("%s keeps %s", from, w.st.Residents(from))
+			}
+			w.converge(base)
+			shop.Instances[0].Locked = ""
+			w.converge(shop)
+		})
+	}
+}
