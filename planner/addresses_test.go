@@ -54,7 +54,7 @@ func (w *testFleet) wantAddressKept(t *testing.T, s *spec.Spec, says string) {
 
 func TestTenantGetsAddressesOfThePoolOnly(t *testing.T) {
 	w, old := newTestFleet(t, withNICs()), shopWith(spec.NIC{Network: "network.dual", FixedIP: "10.1.0.50"})
-	w.converge(withNICs())
+	w.withQuota(withNICs(), spec.Quota{Stack: "shop", PhysicalNetworks: []string{"shop"}})
 	w.converge(old)
 	base := withNICs(spec.NIC{Network: "network.dual", FixedIP: "10.1.0.60"}) // Its own stack has no limit.
 	n := &base.Networks[1]
