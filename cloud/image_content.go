@@ -33,7 +33,7 @@ func (v *View) UploadImage(ctx context.Context, id string, content io.Reader, si
 	if err := cmp.Or(checkQueued(image, ImageQueued), v.requireRoomForBlocks(image.Address.Tenant())); err != nil {
 		return err
 	}
-	upload, err := v.Uploads.Begin(image.Address, v.uploadedBytes(image.Address), size)
+	upload, err := v.Uploads.Begin(image.Address, v.storedBytes(image.Address), size)
 	if err != nil {
 		return v.errorOfUpload(image, err)
 	}
@@ -65,7 +65,7 @@ func (v *View) keepUpload(ctx context.Context, image *Image, upload *uploads.Upl
 		return err
 	}
 	// Of two uploads that end together, at least the second sees the other here.
-	if v.uploadedBytes(image.Address)+upload.Size > v.Uploads.Quota {
+	if v.storedBytes(image.Address)+upload.Size > v.Uploads.Quota {
 		return uploads.ErrQuota
 	}
 	if err := upload.Keep(ctx); errors.Is(err, uploads.ErrNoSpace) {
@@ -94,25 +94,33 @@ func setUpload(p *state.Put, u *uploads.Upload) {
 	}
 }
 
-// uploadedBytes returns the size of the files that the other images of an image's stack keep on the servers. A deleted
-// image counts for as long as servers use it.
-func (v *View) uploadedBytes(image spec.Address) (total int64) {
+// storedBytes returns what the other images of an image's stack have used of its quota on the servers.
+func (v *View) storedBytes(image spec.Address) int64 {
+	total := UploadedBytes(v.State, v.Uploads, image.Tenant(), image)
+	if v.Downloads != nil {
+		total += v.Downloads.Used(image.Tenant())
+	}
+	return total
+}
+
+// UploadedBytes returns the size of a stack's uploads, except for that of one image. A deleted image counts for as long
+// as servers use it.
+func UploadedBytes(st state.State, store *uploads.Store, tenant string, except spec.Address) (total int64) {
 	sizes := map[string]int64{}
 	note := func(a spec.Address, digest string) {
-		if digest == "" || a == image || a.Tenant() != image.Tenant() {
+		if digest == "" || a == except || a.Tenant() != tenant {
 			return
 		}
 		var recorded int64 // This member may have yet to fetch the file.
-		if o, ok := v.State.Objects.Get(string(a)); ok {
+		if o, ok := st.Objects.Get(string(a)); ok {
 			recorded, _ = strconv.ParseInt(o.Attributes[attrSize], 10, 64)
 		}
-		sizes[digest] = max(sizes[digest], recorded, v.Uploads.Size(digest))
+		sizes[digest] = max(sizes[digest], recorded, store.Size(digest))
 	}
-	for o := range v.State.ObjectsOf(image.Tenant(), "image") {
+	for o := range st.ObjectsOf(tenant, "image") {
 		note(o.Address, o.Attributes[uploads.Attribute])
 	}
-	for i := range v.Spec().Images {
-		block := &v.Spec().Images[i]
+	for _, block := range st.Whole().Images {
 		note(block.Address, spec.UploadDigest(block.Location))
 	}
 	for _, size := range sizes {
@@ -125,9 +133,9 @@ func (v *View) uploadedBytes(image spec.Address) (total int64) {
 func (v *View) errorOfUpload(image *Image, err error) error {
 	switch {
 	case errors.Is(err, uploads.ErrQuota):
-		return Errorf(TooLarge, "Quota exceeded: the uploaded images of a project may have %d MiB together "+
+		return Errorf(TooLarge, "Quota exceeded: the images of a project may have %d MiB together "+
 			"(upload_quota of the servers), and its others have %d MiB.",
-			v.Uploads.Quota>>20, v.uploadedBytes(image.Address)>>20).Because(OverQuota)
+			v.Uploads.Quota>>20, v.storedBytes(image.Address)>>20).Because(OverQuota)
 	case errors.Is(err, uploads.ErrNoSpace):
 		return Errorf(TooLarge, "The servers have no room for the image: %d MiB of their disks must stay free.",
 			uploads.KeepFree>>20)

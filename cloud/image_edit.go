@@ -264,6 +264,11 @@ func (v *View) ImportImage(ctx context.Context, id, source string) error {
 		if err := checkQueued(image, ImageQueued); err != nil {
 			return err
 		}
+		if v.Downloads != nil && image.Address.Tenant() != "" {
+			if err := v.Downloads.Sources.Check(u.String()); err != nil {
+				return Errorf(Invalid, "The image can't be imported: %v.", err)
+			}
+		}
 		setUpload(p, &uploads.Upload{}) // A leader may have died during one.
 		return v.setSource(p, image, u.String())
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/auth"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -27,6 +28,7 @@ type Cloud struct {
 
 	Uploads     *uploads.Store
 	ImageReader ImageReader
+	Downloads   *disk.Tenants // may be nil
 
 	turns [64]sync.Mutex // see editInTurn
 }

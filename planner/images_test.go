@@ -195,7 +195,7 @@ func TestImageOnItsWayIsNotShownAgain(t *testing.T) {
 
 // An image observed in a pool isn't copied there again, even if no recorded instance there uses it.
 func TestImageThatWasSeenIsNotShown(t *testing.T) {
-	ones, twos := strings.Repeat("1", 12), strings.Repeat("2", 12)
+	ones, twos := strings.Repeat("1", 64), strings.Repeat("1", 63)+"2"
 	for name, c := range map[string]struct {
 		checksum string
 		built    string // digest that an instance on h1 was built from; "": there is none

@@ -238,6 +238,7 @@ const (
 	CodeHoldsSnapshots  = plan.CodeHoldsSnapshots
 	CodeVolume          = plan.CodeVolume
 	CodeImageNewer      = plan.CodeImageNewer
+	CodeImageSource     = plan.CodeImageSource
 	CodeImageUnknown    = plan.CodeImageUnknown
 	CodeDisplay         = plan.CodeDisplay
 	CodeProperties      = plan.CodeProperties

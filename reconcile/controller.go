@@ -40,7 +40,8 @@ type Controller struct {
 
 	aborts       aborts
 	orphans      orphanedImages
-	parkedCauses sync.Map // the error with which each open operation was last parked, by its ID
+	uploaded     orphanedImages // tenants' copies, which must be recorded however briefly they were used
+	parkedCauses sync.Map       // the error with which each open operation was last parked, by its ID
 
 	approving       chanMutex // serialises approvals and the work that must not overlap with one
 	checkingFolders chanMutex // held while the folders for backups are looked at
@@ -68,6 +69,7 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	c.env = &operation.Env{
 		Record: rec, Hosts: c.hosts, Images: opts.Images, Judge: recovery.Judge, Endpoint: opts.Endpoint,
 		Log: opts.Log, Report: c.feed.send, Trace: opts.Trace, Times: opts.Times, Backups: opts.Backups,
+		Uploaded: c.uploaded.add,
 	}
 	return c
 }

@@ -32,6 +32,7 @@ const (
 	endImpossible                // the record will never let it start
 	endParked                    // a host doesn't answer
 	endLost                      // this process no longer leads
+	endFetched                   // its images were fetched, and it has yet to start
 )
 
 // executeOperation starts an operation in the record, runs it, and commits its end. Workers call it.
@@ -55,7 +56,7 @@ func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint6
 		run = operation.ResumedRun
 	}
 	for {
-		outcome := c.runOnce(ctx, op, run, aborted)
+		outcome := c.runOnce(withoutSlowFetches(ctx, it), op, run, aborted)
 		if now, ok := c.rec.State().Operations.Get(op.ID); ok && op.Phase == state.Revoking && now.Phase == state.Running {
 			op = now // It was finished instead of undone.
 		}

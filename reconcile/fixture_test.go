@@ -46,6 +46,9 @@ type lab struct {
 	kept map[string]bool // disks of resizes that could be reverted: a guest may go back to them
 }
 
+// debianFile begins the names of the cached copies of the lab's image.
+var debianFile = "np-image-" + strings.Repeat("0", 64)
+
 // newLab makes hosts kvm1..kvmN with one pool.
 func newLab(t testing.TB, hosts int, shared bool) *lab {
 	t.Helper()

@@ -51,7 +51,7 @@ func (c *Controller) recordImageUse(ctx context.Context) error {
 			used = append(used, *known)
 		}
 	}
-	used = append(used, c.orphans.unrecorded(st)...)
+	used = slices.Concat(used, c.orphans.unrecorded(st), c.uploaded.unrecorded(st))
 	commands := imageUseCommands(used)
 	if gone := scan.missingPrecached(); len(gone) > 0 {
 		commands = append(commands, state.Command{NoteImages: &state.NoteImages{Gone: gone}})
@@ -77,7 +77,8 @@ func imageUseCommands(used []state.CachedImage) []state.Command {
 // need them. Any overlay keeps its image, whether the overlay is ours or not.
 func (c *Controller) evictImages(ctx context.Context) error {
 	st := c.rec.State()
-	orphans := c.orphans.take(st)
+	c.uploaded.forgetRecorded(st)
+	orphans := append(c.orphans.take(st), abandonedImages(st)...)
 	if st.Images.Len() == 0 || !isSurveyed(st) || len(st.IdleImages())+len(orphans) == 0 && !hasCacheLimit(st) {
 		return nil
 	}
@@ -127,7 +128,7 @@ func (c *Controller) evictImageThrough(ctx context.Context, address spec.Address
 	defer c.approving.Unlock()
 	st := c.rec.State()
 	if now, there := st.Images.Get(image.Key()); !isSurveyed(st) || !there || now.UsedAt.After(image.UsedAt) ||
-		!st.Evictable(now) {
+		!st.Evictable(now) && !slices.Contains(abandonedImages(st), now) {
 		return nil
 	}
 	h, err := c.openClaimedHost(ctx, st, address)

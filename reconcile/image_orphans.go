@@ -52,3 +52,13 @@ func (o *orphanedImages) take(st state.State) (images []*state.CachedImage) {
 	}
 	return images
 }
+
+// forgetRecorded removes the images that the record has.
+func (o *orphanedImages) forgetRecorded(st state.State) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	maps.DeleteFunc(o.byKey, func(key string, _ *state.CachedImage) bool {
+		_, recorded := st.Images.Get(key)
+		return recorded
+	})
+}

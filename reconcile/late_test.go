@@ -113,7 +113,7 @@ func TestMoveOntoAnotherFile(t *testing.T) {
 			if _, err := there.EnsurePool(t.Context(), pool); err != nil {
 				t.Fatal(err)
 			}
-			given := hypervisor.VolumeSpec{Name: "np-image-000000000000.ok", Format: "raw", Bytes: 1024} // retired
+			given := hypervisor.VolumeSpec{Name: debianFile + ".ok", Format: "raw", Bytes: 1024} // retired
 			if _, err := there.CreateVolume(t.Context(), pool, given); err != nil {
 				t.Fatal(err)
 			}
@@ -122,7 +122,7 @@ func TestMoveOntoAnotherFile(t *testing.T) {
 			l.apply()
 			l.checkConverged()
 			for _, d := range l.world.Truth().Disks {
-				if strings.Contains(d.Path, "-root-") && d.BackingPath != "/srv/vms/np-image-000000000000-1.qcow2" {
+				if strings.Contains(d.Path, "-root-") && d.BackingPath != "/srv/vms/"+debianFile+"-1.qcow2" {
 					t.Errorf("%s:%s stands on %q", d.Host, d.Path, d.BackingPath)
 				}
 			}

@@ -19,7 +19,8 @@ type loop struct {
 	epoch    uint64
 	queue    *queue
 	results  chan workerResult
-	idle     chan *item // idle workers receive their next operation here
+	idle     chan *item    // idle workers receive their next operation here
+	lookups  chan struct{} // bounds the prefetches that are asking a host
 	workers  int
 	scanned  uint64
 	lastScan time.Time
@@ -37,6 +38,7 @@ func (c *Controller) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	l := &loop{c: c, epoch: c.rec.Term(), queue: newQueue(), results: make(chan workerResult), idle: make(chan *item)}
+	l.lookups = make(chan struct{}, c.opts.Parallelism)
 	defer close(l.idle)
 	retry := time.NewTicker(c.opts.Retry)
 	defer retry.Stop()
@@ -100,6 +102,7 @@ func (l *loop) scan() {
 		l.reportEnd(op)
 	}
 	l.queue.retryOnNewRevision(st.Desired)
+	l.queue.cancelOutdatedPrefetches(st)
 	l.scanned, l.lastScan = st.Index, time.Now()
 }
 
@@ -114,6 +117,9 @@ func (l *loop) startReady(ctx context.Context) {
 			if !l.resolveStall(ctx) {
 				return
 			}
+			continue
+		}
+		if l.startPrefetch(ctx, it) {
 			continue
 		}
 		if l.workers < l.queue.running {
@@ -148,7 +154,9 @@ func (l *loop) resolveStall(ctx context.Context) bool {
 		return false
 	}
 	for id := range q.held {
-		l.withdraw(ctx, id, state.Unstartable+": "+q.items[id].refusal)
+		if !q.isFetchingFor(q.items[id].op) {
+			l.withdraw(ctx, id, state.Unstartable+": "+q.items[id].refusal)
+		}
 	}
 	l.scan()
 	l.stalled = true
@@ -173,7 +181,7 @@ func (l *loop) withdraw(ctx context.Context, id, reason string) {
 
 // publishStatus publishes the loop's state for AwaitOperations.
 func (l *loop) publishStatus() {
-	idle := l.queue.running == 0 && (l.queue.ready.Len() == 0 || l.c.isHalted())
+	idle := l.queue.running == 0 && (l.queue.ready.Len()+len(l.queue.fetching) == 0 || l.c.isHalted())
 	l.c.loop.set(loopState{idle: idle, scanned: l.scanned})
 }
 
@@ -196,6 +204,8 @@ func (l *loop) handleResult(ctx context.Context, e workerResult) error {
 		// The obstacle may have gone since the refusal, so one refusal proves nothing. Only a refusal in the retry that
 		// resolveStall starts, with nothing running, is conclusive.
 		l.stalled = stalled
+	case endFetched:
+		l.queue.endPrefetch(e.item)
 	case endImpossible:
 		l.queue.freeSlot(e.item)
 		l.withdraw(ctx, e.item.op.ID, e.err.Error())
@@ -225,8 +235,7 @@ func (l *loop) reportEnd(op *state.Operation) {
 
 // waitForWorkers waits until all running operations have returned.
 func (l *loop) waitForWorkers() {
-	for l.queue.running > 0 {
+	for range l.queue.running + len(l.queue.fetching) {
 		<-l.results
-		l.queue.running--
 	}
 }

@@ -115,7 +115,7 @@ func TestAnotherImageIsNotFetched(t *testing.T) {
 			}
 		}
 		if len(moves) != 1 || moves[0].Started.IsZero() || moves[0].Phase != state.Failed ||
-			!strings.Contains(moves[0].Error, "DownloadVolume: volume np-image-000000000000.qcow2") {
+			!strings.Contains(moves[0].Error, "DownloadVolume: volume "+debianFile+".qcow2") {
 			t.Errorf("it wasn't tried to copy what its disk stands on\n%s", l.dump())
 		}
 	})

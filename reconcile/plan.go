@@ -56,7 +56,11 @@ func (c *Controller) computePlan(
 	if err := planner.CheckNotEmpty(st, proposed.Part(opts.Tenant)); err != nil && !opts.Destroy {
 		return nil, nil, proposed, err
 	}
-	return c.planAndRemember(ctx, proposed, seen, opts), seen, proposed, nil
+	plan := c.planAndRemember(ctx, proposed, seen, opts)
+	if !opts.Destroy {
+		c.checkImageSources(st, trusted, plan)
+	}
+	return plan, seen, proposed, nil
 }
 
 // planAndRemember computes a plan, and keeps the external scheduler's answers for its approval.

@@ -34,6 +34,10 @@ type Sizes interface {
 type Options struct {
 	Images operation.Images // if nil, the controller can only observe and plan
 	Sizes  Sizes            // if nil, plans show no image sizes
+	// Prefetch gets images ready before their operations start. If it is nil, that is a step of those.
+	Prefetch operation.Prefetcher
+	// CheckSource, if not nil, refuses the URLs that tenants may not use.
+	CheckSource func(url string) error
 	// Backups are the folders of this process that may keep backups.
 	Backups backup.Folders
 	// Contents returns the SHA-256 of an image of an offered spec, fetching the image if necessary. If it is nil,

@@ -82,7 +82,7 @@ func TestDriftControllerPrecaches(t *testing.T) {
 			t.Errorf("%d hosts have it\n%s", n, l.dump())
 		}
 		pool := hypervisor.Pool{Path: "/srv/vms"}
-		for _, name := range []string{"np-image-000000000000.ok", "np-image-000000000000.qcow2"} {
+		for _, name := range []string{debianFile + ".ok", debianFile + ".qcow2"} {
 			if err := l.openHost(3).DeleteVolume(t.Context(), pool, name); err != nil {
 				t.Fatal(err)
 			}
@@ -116,7 +116,7 @@ func TestImageCacheLimit(t *testing.T) {
 		}
 		var size int64
 		for _, d := range l.world.Truth().Disks {
-			if strings.HasSuffix(d.Path, "np-image-111111111111.qcow2") {
+			if strings.HasSuffix(d.Path, "np-image-"+strings.Repeat("1", 64)+".qcow2") {
 				size = d.Allocated
 			}
 		}

@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"container/heap"
+	"context"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
@@ -18,6 +19,7 @@ type queue struct {
 	running    int
 	interrupts map[spec.Address]int // running operations, by the block whose update limit applies
 	parked     map[string]*item
+	fetching   map[*item]context.CancelFunc
 	// lines holds, by block, the operations that wait their turn under the update limit. The first in a line becomes
 	// ready whenever another operation of its block starts, ends or is dropped, so a block with a line always has one
 	// that is ready or running.
@@ -35,6 +37,9 @@ type item struct {
 	resumed bool           // an earlier epoch began it, or it was parked
 	wanted  *state.Desired // the spec in force when it was last tried
 	refusal string         // reason for the last refusal
+	// fetched holds the results of its prefetch by image. It is nil before that.
+	fetched map[spec.Address]error
+	images  []*spec.Image // as they were when the prefetch began
 
 	approval, position uint64 // parsed from the ID once, because the heap compares them many times
 }
@@ -47,14 +52,15 @@ const (
 	held                  // refused by the record for now
 	inLine                // waits under its block's update limit
 	running
-	parked // waits for an unresponsive host
+	parked   // waits for an unresponsive host
+	fetching // waits for its images
 )
 
 func newQueue() *queue {
 	return &queue{
 		items: map[string]*item{}, dependents: map[string][]string{},
 		refused: map[spec.Address]map[string]bool{}, held: map[string]bool{}, interrupts: map[spec.Address]int{},
-		parked: map[string]*item{}, lines: map[spec.Address]*readyHeap{},
+		parked: map[string]*item{}, lines: map[spec.Address]*readyHeap{}, fetching: map[*item]context.CancelFunc{},
 	}
 }
 
@@ -287,6 +293,9 @@ func (q *queue) unhold(id string) {
 // drop removes an operation that ended without a worker running it.
 func (q *queue) drop(id string) {
 	it := q.items[id]
+	if cancel := q.fetching[it]; cancel != nil {
+		cancel()
+	}
 	delete(q.parked, id)
 	delete(q.held, id)
 	for _, key := range contentionKeys(it.op) {

@@ -42,6 +42,16 @@ func (i *Image) Content() string {
 	return i.Digest
 }
 
+// CacheKey returns the name by which pools know the content of an image or snapshot: its whole digest and, for a
+// tenant, a hash of the stack's name. Naming a digest therefore neither reads nor fills another stack's copy.
+func CacheKey(image Address, digest string) string {
+	if image.Tenant() == "" {
+		return digest
+	}
+	sum := sha256.Sum256([]byte(image.Tenant()))
+	return digest + "_" + hex.EncodeToString(sum[:16])
+}
+
 // SameContent reports whether two images are known to have the same content.
 func (i *Image) SameContent(other *Image) bool {
 	return i.Content() != "" && strings.EqualFold(i.Content(), other.Content()) ||

@@ -105,13 +105,18 @@ func Open(opts Options) (*Store, error) {
 		return nil, fmt.Errorf("uploaded images: %w", err)
 	}
 	s.floor, _ = strconv.ParseUint(string(text), 10, 64) // 0 before the first file
-	entries, _ := os.ReadDir(s.Dir)                      // none before the first file
+	RemovePartials(s.Dir)
+	return s, nil
+}
+
+// RemovePartials removes what a crash has left in the folder of a store that is not open.
+func RemovePartials(dir string) {
+	entries, _ := os.ReadDir(dir) // none before the first file
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), partialPrefix) { // what a crash left behind
-			_ = os.Remove(filepath.Join(s.Dir, e.Name()))
+		if strings.HasPrefix(e.Name(), partialPrefix) {
+			_ = os.Remove(filepath.Join(dir, e.Name()))
 		}
 	}
-	return s, nil
 }
 
 // isDigest reports whether a text is a digest, and therefore safe in the name of a file.

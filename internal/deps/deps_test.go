@@ -260,7 +260,7 @@ var rooms = map[string][]string{
 	cmd + "secrets":  {"cluster/api", "cluster/seal", "spec", cmd + "cli"},
 	cmd + "server/config": {"cluster", "cluster/api", "cluster/pki", "cluster/seal", "cluster/state",
 		"internal/textfile", "planner", "reconcile/driftcontrol", "spec/lang", cmd + "archive", cmd + "render",
-		cmd + "tuning"},
+		cmd + "tuning", "reconcile/disk"},
 	cmd + "server/metrics": {"cluster", "cluster/api", "cluster/pki", "cluster/state",
 		"cluster/transport", "planner", "reconcile", "reconcile/driftcontrol", "spec", cmd + "archive",
 		cmd + "server/tokenuse"},

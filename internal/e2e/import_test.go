@@ -70,7 +70,7 @@ func TestImportedImages(t *testing.T) {
 	f.edit("instances.np.hcl", `host.kvm["1"]`+"\n  nic", `host.kvm["2"]`+"\n  nic")
 	f.apply()
 	f.ranOn(before)
-	f.shell(`name=np-image-$(sha256sum appliance.ova | cut -c-12).qcow2
+	f.shell(`name=np-image-$(sha256sum appliance.ova | cut -c-64).qcow2
 		qemu-img compare -U -s -f qcow2 -F qcow2 "$0/$name" "$1/$name"`,
 		f.lab.Host("kvm1").Local.Outside, f.lab.Host("kvm2").Local.Outside)
 }

@@ -142,7 +142,7 @@ func (f *fleet) burn(host string) {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	name := fmt.Sprintf("np-image-%x", sha256.Sum256(image))[:len("np-image-")+12] + ".ok"
+	name := fmt.Sprintf("np-image-%x.ok", sha256.Sum256(image))
 	if err := os.WriteFile(filepath.Join(f.lab.Host(host).Local.Outside, name), make([]byte, 1024), 0o600); err != nil {
 		f.t.Fatal(err)
 	}

@@ -86,7 +86,7 @@ type Load struct {
 // CachedImage is an image in a pool of a host.
 type CachedImage struct {
 	Pool   string // path
-	Digest string // the first hex digits of the SHA-256 of its content
+	Digest string // its spec.CacheKey without "sha256:"
 }
 
 // Link is a bridge or device of a host, with what libvirt tells about it.

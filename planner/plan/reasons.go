@@ -124,6 +124,7 @@ const (
 	CodeHoldsSnapshots  = "holds-snapshots"   // a host left the spec with snapshots on it that are wanted
 	CodeVolume          = "volume"            // a volume can't be as it is wanted, or not yet
 	CodeImageNewer      = "image-newer"       // an image has newer content than its instances
+	CodeImageSource     = "image-source"      // the servers don't fetch from a tenant's URL
 	CodeImageUnknown    = "image-unknown"     // an image can't be compared with that of its instances
 	CodeDisplay         = "display"           // a guest doesn't get the display of its block at once
 	CodeProperties      = "image-properties"  // edited image properties reach existing guests later

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Cache uploads images into pools, once each. It is safe for concurrent use; several processes may
@@ -17,6 +18,7 @@ import (
 type Cache struct {
 	opts    CacheOptions
 	flights flightGroup[cacheKey, Image]
+	turns   turns[cacheKey] // by pool and tenant
 }
 
 // CacheOptions configures a Cache. The zero value selects the defaults.
@@ -72,18 +74,12 @@ const (
 )
 
 // slotNames returns the names of the volume and the marker of an image's n-th slot.
-func slotNames(digest, format string, n int) (volume, marker string) {
-	base := "np-image-" + strings.TrimPrefix(digest, "sha256:")[:12]
+func slotNames(key, format string, n int) (volume, marker string) {
+	base := "np-image-" + strings.TrimPrefix(key, "sha256:")
 	if n > 0 {
 		base += "-" + strconv.Itoa(n)
 	}
 	return base + "." + format, base + ".ok"
-}
-
-// IsCopyOf reports whether a volume is the raw file of a cached image with the given digest.
-func IsCopyOf(volume, digest string) bool {
-	digits := strings.TrimPrefix(digest, "sha256:")
-	return len(digits) >= 12 && strings.HasPrefix(volume, "np-image-"+digits[:12]) && strings.HasSuffix(volume, ".raw")
 }
 
 // IsFirstUpload reports whether the volume of a cached image is the first that its pool has had of that image.
@@ -91,9 +87,10 @@ func IsFirstUpload(volume string) bool {
 	return !strings.Contains(strings.TrimPrefix(volume, "np-image-"), "-")
 }
 
-func newSlot(host hypervisor.Host, pool hypervisor.Pool, digest, format string, n int) slot {
+func newSlot(host hypervisor.Host, pool hypervisor.Pool, key, format string, n int) slot {
+	digest, _, _ := strings.Cut(key, "_")
 	s := slot{host: host, pool: pool, digest: digest}
-	s.volume, s.marker = slotNames(digest, format, n)
+	s.volume, s.marker = slotNames(key, format, n)
 	return s
 }
 
@@ -133,13 +130,13 @@ func (s slot) observe(ctx context.Context) (slotState, hypervisor.Volume, error)
 
 // Lookup returns the image if the pool has a complete copy, or else an error that wraps hypervisor.ErrNotFound.
 func (c *Cache) Lookup(
-	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, digest, format string,
+	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, key, format string,
 ) (Image, error) {
-	if len(digest) < len("sha256:")+12 {
-		return Image{}, fmt.Errorf("%w: digest %q", ErrImage, digest)
+	if len(key) < len("sha256:")+12 {
+		return Image{}, fmt.Errorf("%w: digest %q", ErrImage, key)
 	}
 	for n := 0; ; n++ {
-		s := newSlot(host, pool, digest, format, n)
+		s := newSlot(host, pool, key, format, n)
 		state, v, err := s.observe(ctx)
 		switch {
 		case err != nil:
@@ -161,11 +158,18 @@ func (s slot) image(v hypervisor.Volume) Image {
 func (c *Cache) EnsureImage(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file File, progress Progress,
 ) (Image, error) {
-	key := cacheKey{host, pool.Path, file.Digest, file.Format}
+	key := cacheKey{host, pool.Path, spec.CacheKey(file.Of, file.Digest), file.Format}
 	if pool.Shared {
 		key.host = nil
 	}
 	return c.flights.do(ctx, key, progress, func(ctx context.Context, progress Progress) (Image, error) {
+		if file.poolQuota != nil { // One upload at a time, so that each counts the ones before it.
+			done, err := c.turns.take(ctx, cacheKey{host: key.host, path: key.path, digest: OwnerOf(file.Of)})
+			if err != nil {
+				return Image{}, err
+			}
+			defer done()
+		}
 		return c.ensure(ctx, host, pool, file, progress)
 	})
 }
@@ -180,7 +184,7 @@ func (c *Cache) ensure(
 	}
 	uploads, filled := 0, -1 // filled is the slot into which this call has uploaded
 	for n := 0; ; {
-		s := newSlot(host, pool, file.Digest, file.Format, n)
+		s := newSlot(host, pool, spec.CacheKey(file.Of, file.Digest), file.Format, n)
 		state, v, err := s.observe(ctx)
 		switch {
 		case err != nil:
@@ -264,8 +268,11 @@ func (c *Cache) awaitUpload(ctx context.Context, s slot) error {
 // upload creates the volume, fills it and marks the slot complete. ErrExists means that another process has taken or
 // retired the slot meanwhile.
 func (s slot) upload(ctx context.Context, file File, progress Progress) error {
-	spec := hypervisor.VolumeSpec{Name: s.volume, Format: file.Format, Bytes: file.VirtualSize}
-	if _, err := s.host.CreateVolume(ctx, s.pool, spec); err != nil {
+	if err := checkShare(ctx, s.host, s.pool, file); err != nil {
+		return err
+	}
+	volume := hypervisor.VolumeSpec{Name: s.volume, Format: file.Format, Bytes: file.VirtualSize}
+	if _, err := s.host.CreateVolume(ctx, s.pool, volume); err != nil {
 		if errors.Is(err, hypervisor.ErrNoSpace) || isRefusal(err) && s.hasUnmarkedVolume(ctx) {
 			s.abandonUpload(ctx)
 		}

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -42,10 +43,28 @@ func (s *Store) PublishedChecksum(ctx context.Context, list, location string) (s
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", shown, err)
 	}
-	if raw, err := json.Marshal(sum); err == nil {
+	if raw, err := json.Marshal(sum); err == nil && s.mayRemember(cachePath) {
 		_ = writeAtomically(cachePath, raw) // only needed as a fallback
 	}
 	return sum, nil
+}
+
+// mayRemember reports whether the answer of a list may be kept at a path. Any plan can ask for one, so a tenant's is
+// kept only for an image that is in force, and only the last.
+func (s *Store) mayRemember(path string) bool {
+	if s.tenant == "" {
+		return true
+	}
+	for _, other := range entriesLike(s.dir, "published-*.json") {
+		if other != path {
+			_ = os.Remove(other) // The next answer tries again.
+		}
+	}
+	images, _ := s.opts.Tenants.Wanted()
+	return slices.ContainsFunc(images, func(image spec.Image) bool {
+		image.Checksum = ""
+		return s.opts.Tenants.imageFolder(image) == s.dir
+	})
 }
 
 func (s *Store) fetchChecksumList(ctx context.Context, address string) (string, error) {

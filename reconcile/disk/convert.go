@@ -51,14 +51,15 @@ func (s *Store) converterOf(source File, image spec.Image, disk string) converte
 	}
 	c := conversion{
 		store: s, source: source, image: image, disk: disk,
-		path: filepath.Join(s.dir, "converted-"+hashedName(key)+".image"),
+		path: filepath.Join(s.dir, convertedPrefix+hashedName(key)+".image"),
 	}
 	if c.format = poolFormat(image); image.Format == "raw" {
 		c.format = "qcow2"
 	}
 	return func(ctx context.Context, progress Progress) (File, error) {
-		file, err := s.flights.do(ctx, fetchKey{location: c.path, format: "converted"}, progress, c.ensure)
-		return file, imageError(ctx, image, err)
+		key := fetchKey{location: c.path, format: "converted", block: keyOf(image).block, storedOnly: s.refusal != nil}
+		file, err := s.flights.do(ctx, key, progress, c.ensure)
+		return file, imageError(ctx, image, cmp.Or(err, s.checkDisk(file.VirtualSize)))
 	}
 }
 
@@ -68,6 +69,12 @@ func (c conversion) ensure(ctx context.Context, progress Progress) (File, error)
 	if file, err := c.result(); !errors.Is(err, os.ErrNotExist) {
 		return file, err
 	}
+	writing, done, err := c.store.beginWrite(ctx)
+	if err != nil {
+		return File{}, err
+	}
+	defer done()
+	c.store = writing
 	lock, err := c.store.lockPartial(ctx, c.path+".lock")
 	if err != nil {
 		return File{}, err
@@ -139,7 +146,7 @@ func (c conversion) run(ctx context.Context, work string, progress Progress) (st
 	defer f.Close()
 	for l := sourceLayer(f, c.source.Size, c.image); ; {
 		virtual, err := l.inspect()
-		switch {
+		switch err = cmp.Or(err, c.store.checkDisk(virtual)); {
 		case err != nil:
 			return "", err
 		case l.compression != "":
@@ -216,9 +223,13 @@ func (s *Store) unpack(
 	if errors.Is(err, foreign.ErrUnpack) {
 		err = fmt.Errorf("%w: %w", ErrFormat, err)
 	}
+	if err == nil && (format == spec.FormatISO || format == "qcow2") { // It may be kept, holes and all.
+		err = s.checkQuota(w.size)
+	}
 	if err != nil {
 		return layer{}, errors.Join(err, f.Close())
 	}
+	s.room.used += w.written
 	return layer{file: f, size: w.size, format: format}, nil
 }
 
@@ -228,6 +239,7 @@ type sparseWriter struct {
 	store         *Store
 	file          *os.File
 	size, checked int64 // bytes taken, and how many of them had been when the free space was last read
+	written       int64 // bytes that are no holes
 }
 
 // holeSize is the smallest run of zeros that isn't written, in bytes.
@@ -244,13 +256,14 @@ func (w *sparseWriter) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0; {
 		part := rest[:min(len(rest), holeSize-int(w.size%holeSize))]
 		if bytes.Count(part, []byte{0}) < len(part) {
+			w.written += int64(len(part))
 			if _, err := w.file.WriteAt(part, w.size); err != nil {
 				return len(p) - len(rest), err
 			}
 		}
 		w.size, rest = w.size+int64(len(part)), rest[len(part):]
 	}
-	return len(p), nil
+	return len(p), cmp.Or(w.store.checkFile(w.size), w.store.checkQuota(w.written))
 }
 
 // checkRoom fails if a file that a conversion writes has grown too large, or the store's file system too full.
@@ -262,5 +275,5 @@ func (s *Store) checkRoom(size int64) error {
 	if free, err := s.freeSpace(s.dir); err == nil && free < keepFree {
 		return fmt.Errorf("no space left in %s to convert the image: %d MiB must stay free", s.dir, keepFree/mib)
 	}
-	return nil
+	return s.checkReserve(0)
 }

@@ -25,11 +25,11 @@ func (s *Store) download(ctx context.Context, url string, want checksum, progres
 	if _, err := os.Stat(path); err == nil {
 		return path, nil
 	}
-	partial, err := s.lockPartial(ctx, strings.TrimSuffix(path, ".image")+".partial")
+	s, partial, done, err := s.beginDownload(ctx, strings.TrimSuffix(path, ".image")+".partial")
 	if err != nil {
 		return "", err
 	}
-	defer partial.Close()
+	defer done()
 	if _, err := os.Stat(path); err == nil { // another process was quicker
 		return path, nil
 	}
@@ -46,8 +46,9 @@ func (s *Store) download(ctx context.Context, url string, want checksum, progres
 			err = s.commitDownload(ctx, partial, path, want)
 		}
 	}
-	if errors.Is(err, ErrChecksum) || errors.Is(err, ErrTooLarge) {
-		_ = os.Remove(partial.Name()) // resuming it can never succeed
+	if errors.Is(err, ErrChecksum) || errors.Is(err, ErrTooLarge) || errors.Is(err, errReserve) ||
+		platform.IsErrno(err, syscall.ENOSPC) {
+		_ = os.Remove(partial.Name()) // resuming it can't succeed
 	}
 	if platform.IsErrno(err, syscall.ENOSPC) {
 		err = fmt.Errorf("no space left in %s for the image: %w", s.dir, err)
@@ -107,6 +108,12 @@ const (
 func (s *Store) downloadWithRetries(
 	ctx context.Context, url string, partial *os.File, mode retryMode, progress Progress,
 ) (resumed bool, err error) {
+	if s.tenant != "" {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, downloadTimeout,
+			fmt.Errorf("downloading it took longer than the limit of %v", downloadTimeout))
+		defer cancel()
+	}
 	backoff := s.opts.Backoff
 	failures, furthest := 0, int64(-1)
 	for {
@@ -145,7 +152,9 @@ type transientError struct{ error }
 
 func (t transientError) Unwrap() error { return t.error }
 
-func isTransient(err error) bool { return errors.As(err, new(transientError)) }
+func isTransient(err error) bool {
+	return errors.As(err, new(transientError)) && !errors.Is(err, ErrSource)
+}
 
 // downloadRange requests the content from the offset have onwards, and appends it to partial.
 func (s *Store) downloadRange(ctx context.Context, url string, partial *os.File, have int64, progress Progress) error {
@@ -176,7 +185,7 @@ func (s *Store) downloadRange(ctx context.Context, url string, partial *os.File,
 		progress.report(done, total)
 	}}
 	body := &bodyReader{r: io.LimitReader(resp.Body, s.opts.MaxBytes-have+1)}
-	got, err := io.Copy(io.MultiWriter(partial, meter), body)
+	got, err := io.Copy(io.MultiWriter(&downloadGuard{s, have}, partial, meter), body)
 	switch {
 	case body.err != nil:
 		return transientError{requestError(ctx, body.err)}
@@ -249,7 +258,7 @@ func (s *Store) checkResponse(resp *http.Response, partial *os.File, have int64)
 	if total > s.opts.MaxBytes {
 		return 0, 0, s.tooLargeError(total)
 	}
-	return at, total, nil
+	return at, total, s.checkDownload(total, max(0, total-at))
 }
 
 // parseContentRange reads "bytes FIRST-LAST/SIZE"; an unknown size is 0.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -38,7 +39,10 @@ type File struct {
 	Size        int64  // bytes of the content
 	VirtualSize int64  // size of the disk as the guest sees it; 0 while that is hidden by compression
 	Digest      string // "sha256:<hex>" of the content
+	// Of is the image or snapshot whose stack owns the copies in pools.
+	Of spec.Address
 
+	poolQuota     *int64 // the bytes that its stack's copies may have in a pool; nil for no limit
 	open          func() (io.ReadSeekCloser, error)
 	verify        func() error // fails if the content may have changed since it was verified
 	mayBeLastCopy bool         // the source may be deleted after the copy, so uploads are read back
@@ -132,19 +136,14 @@ type Images struct {
 func (i *Images) EnsureImage(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, image spec.Image, progress Progress,
 ) (Image, error) {
-	if digest := image.Content(); digest != "" {
-		got, err := i.Cache.Lookup(ctx, host, pool, digest, poolFormat(image))
-		if errors.Is(err, hypervisor.ErrNotFound) && image.Format == "raw" && !image.IsConverted() {
-			got, err = i.Cache.Lookup(ctx, host, pool, digest, "qcow2") // See sparse.go.
-		}
-		if !errors.Is(err, hypervisor.ErrNotFound) {
-			return got, err
-		}
+	if got, err := i.Lookup(ctx, host, pool, image); !errors.Is(err, hypervisor.ErrNotFound) {
+		return got, err
 	}
-	file, err := i.Source.Fetch(ctx, image, progress)
-	origin := file.origin
-	if err == nil && file.convert != nil {
-		file, err = file.convert(ctx, progress)
+	file, err := i.Prepare(ctx, image, progress)
+	if errors.Is(err, ErrImage) {
+		if got, ok := i.Cache.findVerified(ctx, host, pool, image); ok {
+			return got, nil
+		}
 	}
 	if err != nil {
 		return Image{}, fmt.Errorf("image %s: %w", image.Name, err)
@@ -153,10 +152,39 @@ func (i *Images) EnsureImage(
 	if err != nil {
 		return Image{}, fmt.Errorf("image %s: %w", image.Name, err)
 	}
-	if origin != nil {
-		got.Origin = new(origin())
+	if file.origin != nil {
+		got.Origin = new(file.origin())
 	}
 	return got, nil
+}
+
+// Lookup returns the image if the pool has it, or else an error that wraps hypervisor.ErrNotFound.
+func (i *Images) Lookup(
+	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, image spec.Image,
+) (Image, error) {
+	if image.Content() == "" {
+		return Image{}, hypervisor.ErrNotFound
+	}
+	if strings.ContainsAny(image.Content(), "_-/") || ShortKey(image.Content()) == image.Content() {
+		return Image{}, fmt.Errorf("%w: digest %q", ErrImage, image.Content()) // It could be another's key.
+	}
+	key := spec.CacheKey(image.Address, image.Content())
+	got, err := i.Cache.Lookup(ctx, host, pool, key, poolFormat(image))
+	if errors.Is(err, hypervisor.ErrNotFound) && image.Format == "raw" && !image.IsConverted() {
+		return i.Cache.Lookup(ctx, host, pool, key, "qcow2") // See sparse.go.
+	}
+	return got, err
+}
+
+// Prepare returns the file that pools get of an image.
+func (i *Images) Prepare(ctx context.Context, image spec.Image, progress Progress) (File, error) {
+	source, err := i.Source.Fetch(ctx, image, progress)
+	file := source
+	if err == nil && source.convert != nil {
+		file, err = source.convert(ctx, progress)
+	}
+	file.Of, file.origin, file.poolQuota = image.Address, source.origin, source.poolQuota
+	return file, err
 }
 
 // FetchDisk returns a disk of an image as a qcow2 file: the one that boots, or that of an appliance which disk selects
@@ -190,11 +218,11 @@ func (f File) Fill(
 	return made, f.checkUnchanged()
 }
 
-// Find returns the image of that digest if the pool has it, or else an error that wraps hypervisor.ErrNotFound.
+// Find returns the image of that key if the pool has it, or else an error that wraps hypervisor.ErrNotFound.
 func (i *Images) Find(
-	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, digest, format string,
+	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, key, format string,
 ) (Image, error) {
-	return i.Cache.Lookup(ctx, host, pool, digest, format)
+	return i.Cache.Lookup(ctx, host, pool, key, format)
 }
 
 // EnsureFile is EnsureImage for content that needn't be fetched.

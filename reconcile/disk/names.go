@@ -9,7 +9,7 @@ import (
 
 // ownName matches the names that novaplan gives to disks and images, and captures a disk's role. It doesn't match what
 // other tools derive from them, such as "-clone.qcow2" or the name of an external snapshot.
-var ownName = regexp.MustCompile(`^np-(?:image-[0-9a-f]+(?:-\d+)?|` +
+var ownName = regexp.MustCompile(`^np-(?:image-[0-9a-f_]+(?:-\d+)?|` +
 	`[0-9a-f-]{36}-([a-z]+)\d*(?:-\d+|(?:-g\d+)?-[a-z2-7]{10})?)\.(?:qcow2|img|raw)$`)
 
 // RoleOf returns the role in the name of a disk that novaplan has made, or "" for any other name.

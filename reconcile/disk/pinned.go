@@ -18,6 +18,7 @@ import (
 
 // fetchPinned fetches an image from a URL without a checksum.
 func (s *Store) fetchPinned(ctx context.Context, image spec.Image, progress Progress) (File, error) {
+	s.adoptPin(image)
 	digest := image.Digest
 	if digest == "" {
 		digest = s.pinnedDigest(image)
@@ -46,11 +47,11 @@ func (s *Store) fetchPinned(ctx context.Context, image spec.Image, progress Prog
 
 // downloadAndPin downloads a URL for the first time, stores the file under its digest, and pins the URL to that digest.
 func (s *Store) downloadAndPin(ctx context.Context, image spec.Image, progress Progress) (digest string, err error) {
-	partial, err := s.lockPartial(ctx, s.pinPath(image, ".partial"))
+	s, partial, done, err := s.beginDownload(ctx, s.pinPath(image, ".partial"))
 	if err != nil {
 		return "", err
 	}
-	defer partial.Close()
+	defer done()
 	if digest = s.pinnedDigest(image); digest != "" { // another process was quicker
 		return digest, nil
 	}
@@ -119,6 +120,7 @@ func (s *Store) KnownDigest(image spec.Image) string {
 	if digest := image.Content(); digest != "" {
 		return digest
 	}
+	s = s.For(image)
 	want, err := parseChecksum(image.Checksum)
 	if err != nil && image.Checksum != "" {
 		return ""

@@ -2,6 +2,7 @@ package disk
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -116,7 +117,7 @@ func (s *Store) checkOutput(out *os.File, progress Progress) error {
 		return err
 	}
 	progress.report(info.Size(), 0)
-	return s.checkRoom(info.Size())
+	return cmp.Or(s.checkRoom(info.Size()), s.checkFile(info.Size()), s.checkQuota(info.Size()))
 }
 
 // checkConverted fails unless a result has the size that the source's header states. Disks on one conversion must fit

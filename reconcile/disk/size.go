@@ -34,6 +34,9 @@ func (s *Sizer) SizeOf(ctx context.Context, image spec.Image) (int64, error) {
 	if image.IsUpload() {
 		return 0, nil // Finding the file may mean fetching it from another server, which a plan must not wait for.
 	}
+	if image.Address.Tenant() != "" {
+		return 0, nil // All approvals would wait for the tenant's web server, and a viewer could send it requests.
+	}
 	if !spec.IsURL(image.Location) {
 		path, err := dataPath(image)
 		if err != nil {

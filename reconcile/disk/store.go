@@ -24,9 +24,15 @@ import (
 type Store struct {
 	dir     string
 	opts    StoreOptions
-	flights flightGroup[fetchKey, File]
+	flights *flightGroup[fetchKey, File]
 	// freeSpace is platform.FreeSpace outside tests.
 	freeSpace func(dir string) (int64, error)
+
+	// The rest is set in the copies that work on one image; see For, Fetch and beginWrite.
+	tenant    string
+	allowance Allowance
+	refusal   error // why nothing may be downloaded or converted; see StoredOnly
+	room      room
 }
 
 // StoreOptions configures a Store. The zero value selects the defaults.
@@ -39,6 +45,7 @@ type StoreOptions struct {
 	// Open decrypts a sealed URL. It may be nil if no URL is sealed.
 	Open    func(spec.Secret) (string, error)
 	Uploads Uploads
+	Tenants *Tenants // nil outside a server
 }
 
 // Uploads returns the path of the file that a client has uploaded with a digest. It is nil outside a server.
@@ -56,10 +63,18 @@ func (u Uploads) find(ctx context.Context, image spec.Image) (string, error) {
 const DefaultMaxBytes = 256 << 30
 
 // fetchKey identifies fetches that can share their result.
-type fetchKey struct{ location, checksum, digest, format, compression string }
+type fetchKey struct {
+	location, checksum, digest, format, compression string
+	block                                           spec.Address // of a tenant, whose login and limits are its own
+	storedOnly                                      bool
+}
 
 func keyOf(image spec.Image) fetchKey {
-	return fetchKey{image.Location, image.Checksum, image.Digest, image.Format, image.Compression}
+	key := fetchKey{image.Location, image.Checksum, image.Digest, image.Format, image.Compression, "", false}
+	if image.Address.Tenant() != "" {
+		key.block = image.Address
+	}
+	return key
 }
 
 // NewStore returns the store in dir. If the folder is missing, it is created with access for its owner only.
@@ -82,22 +97,31 @@ func NewStore(dir string, opts StoreOptions) (*Store, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("image store: %w", err)
 	}
-	return &Store{dir: dir, opts: opts, freeSpace: platform.FreeSpace}, nil
+	return &Store{dir: dir, opts: opts, freeSpace: platform.FreeSpace, flights: &flightGroup[fetchKey, File]{}}, nil
 }
 
 // Fetch returns the image's content, which is a complete and verified download or the local file itself. Concurrent
 // callers share one download. Errors wrap ErrImage unless ctx ended.
 func (s *Store) Fetch(ctx context.Context, image spec.Image, progress Progress) (File, error) {
-	file, err := s.flights.do(ctx, keyOf(image), progress, func(ctx context.Context, progress Progress) (File, error) {
-		return s.fetch(ctx, image, progress)
+	own, key := *s.For(image), keyOf(image)
+	own.refusal = refusalIn(ctx, image.Address)
+	key.storedOnly = own.refusal != nil
+	file, err := s.flights.do(ctx, key, progress, func(ctx context.Context, progress Progress) (File, error) {
+		if own.tenant == "" {
+			return own.fetch(ctx, image, progress)
+		}
+		own.allowance = s.opts.Tenants.Allowance(image.Address)
+		file, err := own.fetch(ctx, image, progress)
+		file.poolQuota = &own.allowance.Disk
+		return file, cmp.Or(err, own.checkDisk(file.VirtualSize))
 	})
 	return file, imageError(ctx, image, err)
 }
 
 // imageError names the image in err, and makes it an ErrImage unless ctx ended.
 func imageError(ctx context.Context, image spec.Image, err error) error {
-	if err == nil {
-		return nil
+	if err == nil || errors.Is(err, ErrImage) && errors.Is(err, refusalIn(ctx, image.Address)) { // That names it.
+		return err
 	}
 	if ctx.Err() == nil && !errors.Is(err, ErrImage) {
 		err = fmt.Errorf("%w: %w", ErrImage, err)
@@ -149,7 +173,7 @@ func (s *Store) fetchUpload(ctx context.Context, image spec.Image, want checksum
 
 // verifyLocal verifies a local image without copying it.
 func (s *Store) verifyLocal(ctx context.Context, image spec.Image, want checksum, progress Progress) (File, error) {
-	if !platform.Rooted(image.Location) {
+	if !platform.Rooted(image.Location) || s.tenant != "" {
 		return File{}, fmt.Errorf("%w: neither an http(s) URL nor an absolute path", ErrImage)
 	}
 	path, err := dataPath(image)
@@ -345,6 +369,9 @@ func checksumText(c checksum) string {
 
 // writeAtomically writes a small file atomically.
 func writeAtomically(path string, content []byte) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
 	if err != nil {
 		return err

@@ -262,12 +262,11 @@ func suppressJitter(recorded *state.PoolInventory, seen state.PoolInventory) sta
 const (
 	imagePrefix          = "np-image-"
 	imageMarker          = ".ok"
-	imageDigits          = 12
 	abandonedMarkerBytes = 1024 // size in bytes of a marker that declares its image abandoned
 )
 
-// cachedImages returns the sorted digest prefixes of the complete images in a pool. An image is complete if it has a
-// marker that doesn't declare it abandoned.
+// cachedImages returns the sorted keys, without "sha256:", of the complete images in a pool. An image is complete
+// if it has a marker that doesn't declare it abandoned.
 func cachedImages(volumes []hypervisor.Volume) []string {
 	marked := map[string]bool{}
 	for i := range volumes {
@@ -281,9 +280,9 @@ func cachedImages(volumes []hypervisor.Volume) []string {
 			continue
 		}
 		base := strings.TrimSuffix(volumes[i].Name, path.Ext(volumes[i].Name))
-		rest := base[len(imagePrefix):]
-		if len(rest) >= imageDigits && marked[base] && !strings.HasSuffix(volumes[i].Name, imageMarker) {
-			digests = append(digests, rest[:imageDigits])
+		key, _, _ := strings.Cut(base[len(imagePrefix):], "-")
+		if marked[base] && !strings.HasSuffix(volumes[i].Name, imageMarker) {
+			digests = append(digests, key)
 		}
 	}
 	slices.Sort(digests)

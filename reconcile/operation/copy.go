@@ -51,13 +51,13 @@ func (r *Runner) ensureSameImage(ctx context.Context, base hypervisor.Volume) (I
 	if got, err := r.findSameImage(ctx, dest, base); !errors.Is(err, hypervisor.ErrNotFound) {
 		return got, err
 	}
-	return r.copyBase(ctx, dest, base)
+	return r.copyBase(ctx, dest, base, r.inst.Image)
 }
 
 // findSameImage is ensureSameImage without the copy. It returns ErrNotFound if it would take one.
 func (r *Runner) findSameImage(ctx context.Context, dest hypervisor.Host, base hypervisor.Volume) (Image, error) {
 	if digest := r.inst.ImageDigest; digest != "" {
-		got, err := r.env.Images.Find(ctx, dest, r.pool(), digest, base.Format)
+		got, err := r.env.Images.Find(ctx, dest, r.pool(), spec.CacheKey(r.inst.Image, digest), base.Format)
 		if !errors.Is(err, hypervisor.ErrNotFound) {
 			return got, err
 		}
@@ -85,7 +85,9 @@ func (r *Runner) mayMatchImage(image *spec.Image) bool {
 
 // copyBase copies a backing file from the source's pool. It reads the file twice, because the copy's name depends on
 // the content.
-func (r *Runner) copyBase(ctx context.Context, dest hypervisor.Host, base hypervisor.Volume) (Image, error) {
+func (r *Runner) copyBase(
+	ctx context.Context, dest hypervisor.Host, base hypervisor.Volume, of spec.Address,
+) (Image, error) {
 	source, err := r.storageHost(ctx, r.op.From)
 	if err != nil {
 		return Image{}, err
@@ -95,12 +97,13 @@ func (r *Runner) copyBase(ctx context.Context, dest hypervisor.Host, base hyperv
 		return Image{}, err
 	}
 	base.FileBytes = size
-	return r.sendBase(ctx, dest, source, r.pool(), base, sum)
+	return r.sendBase(ctx, dest, source, r.pool(), base, sum, of)
 }
 
-// sendBase copies a file with a known checksum into the destination's image cache.
+// sendBase copies a file with a known checksum into the destination's image cache, as a copy of the image of.
 func (r *Runner) sendBase(
 	ctx context.Context, dest, source hypervisor.Host, from hypervisor.Pool, base hypervisor.Volume, sum []byte,
+	of spec.Address,
 ) (Image, error) {
 	sent := sha256.New()
 	open := func() (io.ReadCloser, error) {
@@ -113,6 +116,7 @@ func (r *Runner) sendBase(
 	}
 	check := func() error { return compareChecksums(base.Name, sent.Sum(nil), sum) }
 	file := disk.NewStreamedFile(base.Format, base.FileBytes, base.Bytes, fmt.Sprintf("sha256:%x", sum), open, check)
+	file.Of = of
 	return r.env.Images.EnsureFile(ctx, dest, r.pool(), file, r.transferProgress("copying "+base.Name))
 }
 

@@ -70,7 +70,12 @@ func choosePlatformOnce(ctx context.Context, r *Runner) error {
 
 // ensureImageOn makes an image of the spec available in the instance's pool on a host. A snapshot is taken from its
 // recorded location.
-func (r *Runner) ensureImageOn(ctx context.Context, to, address spec.Address) (Image, error) {
+func (r *Runner) ensureImageOn(ctx context.Context, to, address spec.Address) (got Image, err error) {
+	defer func() {
+		if got.Uploaded && address.Tenant() != "" && r.env.Uploaded != nil {
+			r.env.Uploaded(&state.CachedImage{Host: to, Pool: r.inst.Pool, Volume: path.Base(got.Path)})
+		}
+	}()
 	image := r.wantedImage(address)
 	if image == nil {
 		return Image{}, fmt.Errorf("%w: %s, the image of %s, is not in the spec any more",
@@ -83,7 +88,7 @@ func (r *Runner) ensureImageOn(ctx context.Context, to, address spec.Address) (I
 	if s, ok := r.env.Record.State().Snapshots.Get(string(image.Address)); ok {
 		return r.ensureSnapshotImage(ctx, to, s)
 	}
-	got, err := r.env.Images.EnsureImage(ctx, h, r.pool(), r.pinDigest(*image), r.transferProgress("image "+image.Name))
+	got, err = r.env.Images.EnsureImage(ctx, h, r.pool(), r.pinDigest(*image), r.transferProgress("image "+image.Name))
 	r.warnOfOmissions(image, got)
 	return got, err
 }

@@ -49,8 +49,8 @@ type Images interface {
 	EnsureImage(
 		ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, image spec.Image, progress Progress,
 	) (Image, error)
-	// Find returns the image of that digest if the pool has it, or else hypervisor.ErrNotFound.
-	Find(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, digest, format string) (Image, error)
+	// Find returns the image of that spec.CacheKey if the pool has it, or else hypervisor.ErrNotFound.
+	Find(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, key, format string) (Image, error)
 	// EnsureFile is EnsureImage for content that needn't be fetched.
 	EnsureFile(
 		ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file disk.File, progress Progress,
@@ -77,6 +77,8 @@ type Env struct {
 	// Trace, if not nil, is called before and after each step. Tests use it to inject crashes.
 	Trace func(op state.Operation, step string, when TracePoint)
 	Times Times
+	// Uploaded, if not nil, is told of each image of a tenant that a pool has got.
+	Uploaded func(*state.CachedImage)
 
 	baselines baselineCache
 	routes    routeCache

@@ -82,7 +82,7 @@ func (r *Runner) ensureMedium(ctx context.Context, to spec.Address, d state.Driv
 		return Image{}, err
 	}
 	if d.Medium.Digest != "" {
-		got, err := r.env.Images.Find(ctx, h, r.pool(), d.Medium.Digest, mediumFormat)
+		got, err := r.findMedium(ctx, h, to, d)
 		if !errors.Is(err, hypervisor.ErrNotFound) {
 			return got, err
 		}
@@ -93,11 +93,29 @@ func (r *Runner) ensureMedium(ctx context.Context, to spec.Address, d state.Driv
 		if there, lookErr := r.findSourceMedium(ctx, d); lookErr == nil {
 			got, err = r.copyBase(ctx, h, hypervisor.Volume{
 				Name: path.Base(there.Path), Format: mediumFormat, Bytes: there.Bytes,
-			})
+			}, d.Medium.Image)
 		}
 	}
 	if err == nil && got.Uploaded && r.uploaded == nil && r.op.Action == state.Create {
 		r.uploaded = &state.CachedImage{Host: to, Pool: r.inst.Pool, Volume: path.Base(got.Path)}
+	}
+	return got, err
+}
+
+// findMedium returns a drive's medium if the pool on a host has it. A guest that has had it there since an earlier
+// version keeps that version's file.
+func (r *Runner) findMedium(ctx context.Context, h hypervisor.Host, at spec.Address, d state.Drive) (Image, error) {
+	got, err := r.env.Images.Find(ctx, h, r.pool(), spec.CacheKey(d.Medium.Image, d.Medium.Digest), mediumFormat)
+	in, recorded := r.env.Record.State().Instances.Get(string(r.inst.Address))
+	if !errors.Is(err, hypervisor.ErrNotFound) || !recorded || in.Phase == state.Building ||
+		state.PoolKey(in.Host, in.Pool) != state.PoolKey(at, r.inst.Pool) {
+		return got, err
+	}
+	for _, had := range in.Setup.OrNone().Drives {
+		if had.Medium.Digest == d.Medium.Digest {
+			got, err = r.env.Images.Find(ctx, h, r.pool(), disk.ShortKey(d.Medium.Digest), mediumFormat)
+			got.Digest = d.Medium.Digest
+		}
 	}
 	return got, err
 }
@@ -129,7 +147,7 @@ func (r *Runner) findSourceMedium(ctx context.Context, d state.Drive) (Image, er
 	if err != nil {
 		return Image{}, err
 	}
-	return r.env.Images.Find(ctx, source, r.pool(), d.Medium.Digest, mediumFormat)
+	return r.findMedium(ctx, source, r.op.From, d)
 }
 
 // bringMedia makes the media available at the destination of a live migration, which copies no read-only file. It

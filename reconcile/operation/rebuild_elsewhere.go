@@ -32,16 +32,16 @@ func rebuildElsewhereSteps() []Step {
 	}
 }
 
-// currentImage returns the image to rebuild from: the spec's, unless the instance ignores changes of its image.
-func (r *Runner) currentImage() *spec.Image {
-	if want := r.desired.Index.Instances[r.inst.Address]; want != nil && !want.Ignores("image") {
-		return r.wantedImage(want.Image)
+// currentImageOf returns the image to rebuild from: the spec's, unless the instance ignores changes of its image.
+func currentImageOf(desired *state.Desired, in *state.Instance) spec.Address {
+	if want := desired.Index.Instances[in.Address]; want != nil && !want.Ignores("image") {
+		return want.Image
 	}
-	return r.wantedImage(r.inst.Image)
+	return in.Image
 }
 
 func ensureDestImage(ctx context.Context, r *Runner) error {
-	image := r.currentImage()
+	image := r.wantedImage(currentImageOf(r.desired, r.inst))
 	if image == nil {
 		return fmt.Errorf("%w: the image of %s is not in the spec any more", ErrInvalid, r.inst.Address)
 	}

@@ -185,5 +185,5 @@ func (r *Runner) copyOldImage(
 	if err != nil {
 		return Image{}, err
 	}
-	return r.sendBase(ctx, dest, source, at.pool, base, sum)
+	return r.sendBase(ctx, dest, source, at.pool, base, sum, r.inst.Image)
 }

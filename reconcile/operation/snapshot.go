@@ -272,7 +272,7 @@ func (r *Runner) ensureSnapshotImage(ctx context.Context, to spec.Address, s *st
 		}
 		return image, err
 	}
-	got, err := r.env.Images.Find(ctx, h, r.pool(), s.Digest, s.Disk.Format)
+	got, err := r.env.Images.Find(ctx, h, r.pool(), spec.CacheKey(s.Address, s.Digest), s.Disk.Format)
 	if !errors.Is(err, hypervisor.ErrNotFound) {
 		return got, err
 	}
@@ -295,5 +295,5 @@ func (r *Runner) ensureSnapshotImage(ctx context.Context, to spec.Address, s *st
 	file := hypervisor.Volume{
 		Name: path.Base(s.Disk.Path), Format: s.Disk.Format, Bytes: s.Disk.Bytes, FileBytes: s.FileBytes,
 	}
-	return r.sendBase(ctx, h, source, pool, file, sum)
+	return r.sendBase(ctx, h, source, pool, file, sum, s.Address)
 }

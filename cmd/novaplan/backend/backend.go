@@ -23,6 +23,8 @@ type Backend struct {
 	Images operation.Images
 	Sizes  reconcile.Sizes
 	Source disk.Source // where Images gets them; nil for a read-only backend of real hosts
+	// Prefetch is nil for read-only and simulated backends.
+	Prefetch operation.Prefetcher
 	// Backups are the folders that may keep backups.
 	Backups backup.Folders
 	// FetchDigest fetches an image and returns its digest. It is nil for read-only and simulated backends.
@@ -41,6 +43,7 @@ type Config struct {
 	ImageDir  string               // the image store; empty for the user's cache folder
 	KeyFile   string               // the secrets key; empty for the user's key of this cluster
 	Uploads   disk.Uploads         // nil outside a server
+	Tenants   *disk.Tenants        // likewise
 	Backups   backup.Folders       // of real hosts
 }
 
@@ -53,7 +56,7 @@ func Open(conf Config) (*Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	store, err := disk.NewStore(dir, disk.StoreOptions{Open: conf.unseal, Uploads: conf.Uploads})
+	store, err := disk.NewStore(dir, disk.StoreOptions{Open: conf.unseal, Uploads: conf.Uploads, Tenants: conf.Tenants})
 	if err != nil {
 		return nil, err
 	}
@@ -63,9 +66,8 @@ func Open(conf Config) (*Backend, error) {
 		file, err := store.Fetch(ctx, image, nil)
 		return file.Digest, err
 	}
-	b.Images = reconcile.Images{
-		Open: conf.unseal, Images: &disk.Images{Source: store, Cache: disk.NewCache(disk.CacheOptions{})},
-	}
+	cached := &disk.Images{Source: store, Cache: disk.NewCache(disk.CacheOptions{})}
+	b.Images, b.Prefetch = reconcile.Images{Open: conf.unseal, Images: cached}, cached
 	return b, nil
 }
 

@@ -91,7 +91,7 @@ func (id *Identifier) resolveChecksum(ctx context.Context, image *spec.Image, mo
 	if id.Store == nil {
 		return errors.New("there is no folder to keep checksums in: set HOME or XDG_CACHE_HOME")
 	}
-	sum, err := id.Store.PublishedChecksum(ctx, list, image.Location)
+	sum, err := id.Store.For(*image).PublishedChecksum(ctx, list, image.Location)
 	image.Checksum = sum
 	return err
 }

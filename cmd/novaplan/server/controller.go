@@ -111,7 +111,7 @@ func (s *controllerSlot) swap(next *activeController) (old *activeController) {
 // newActiveController returns a controller over a node.
 func newActiveController(node *cluster.Node, b *backend.Backend, opts reconcile.Options, role role) *activeController {
 	opts.Images, opts.Sizes, opts.Contents = b.Images, b.Sizes, b.FetchDigest
-	opts.Backups = b.Backups
+	opts.Backups, opts.Prefetch = b.Backups, b.Prefetch
 	s := &activeController{
 		Controller: reconcile.New(node, b.Driver, opts), backend: b, role: role, aborted: make(chan struct{}),
 	}

@@ -18,7 +18,7 @@ import (
 func (s *server) withDoors(h *api.Handler) http.Handler {
 	c := &cloud.Cloud{
 		Record: s.node, Controller: s.backend, Sealer: s.sealer, Opener: s.sealer, Uploads: s.uploads,
-		ImageReader: s.backend,
+		ImageReader: s.backend, Downloads: s.images,
 	}
 	doors := map[string]http.Handler{
 		"compute":  h.Open(compute.New(c)),

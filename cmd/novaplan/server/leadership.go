@@ -171,7 +171,7 @@ func (s *server) runController(ctx context.Context, active *activeController) er
 }
 
 func (s *server) controllerOptions() reconcile.Options {
-	return reconcile.Options{Log: s.log, Endpoint: s.port.Address()}
+	return reconcile.Options{Log: s.log, Endpoint: s.port.Address(), CheckSource: s.images.Sources.Check}
 }
 
 // finishOperations halts the controller and gives running operations the grace period to end. The rest is left to the

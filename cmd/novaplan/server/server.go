@@ -24,6 +24,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/server/tokenuse"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/reconcile/backup"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
@@ -48,6 +49,7 @@ type server struct {
 	http        *httpServers
 	sealer      *sealer
 	uploads     *uploads.Store
+	images      *disk.Tenants
 	// keyNames holds the IDs of the secrets keys, as last read by pollKeys.
 	keyNames atomic.Pointer[[]string]
 
@@ -88,6 +90,7 @@ func (s *server) open(ctx context.Context) error {
 	if err := s.openPort(); err != nil {
 		return err
 	}
+	s.makeRoom()
 	node, err := cluster.Open(ctx, s.conf.DataDir, cluster.Options{
 		Membership: &cluster.Membership{
 			ID: s.conf.Name, Network: s.port, Profile: s.conf.Profile, BootstrapExpect: s.conf.Expect,
@@ -106,6 +109,7 @@ func (s *server) open(ctx context.Context) error {
 		s.archiver = archive.NewScheduler(*a, node, s.conf.Name, s.log)
 	}
 	s.refuseRevoked()
+	s.images = s.newTenantImages()
 	if s.uploads, err = s.openUploads(); err != nil {
 		return err
 	}
@@ -160,7 +164,7 @@ func explainDataDirError(err error) error {
 func (s *server) backendConfig() backend.Config {
 	return backend.Config{
 		ClusterID: s.node.State().ClusterID, Mode: s.conf.Mode, SimDir: s.conf.SimDir,
-		ImageDir: s.conf.ImageDir(), KeyFile: s.conf.SecretsKey, Uploads: s.uploads.Path,
+		ImageDir: s.conf.ImageDir(), KeyFile: s.conf.SecretsKey, Uploads: s.uploads.Path, Tenants: s.images,
 		Backups: backup.Folders{Root: s.conf.BackupDir},
 	}
 }
@@ -192,6 +196,7 @@ func (s *server) runUntilStopped(ctx context.Context) error {
 	running.Go(func() { s.writeAuditLogs(work) })
 	running.Go(func() { s.pollKeys(work) })
 	running.Go(func() { s.uploads.Run(work) })
+	running.Go(func() { s.sweepImages(work) })
 	for {
 		select {
 		case <-hangup:

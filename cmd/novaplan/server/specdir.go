@@ -139,9 +139,10 @@ func (f *specFolder) run(ctx context.Context) {
 	}
 }
 
-// newImageIdentifier returns an identifier that uses the server's image store.
-func newImageIdentifier(conf *config.Config, log *slog.Logger) *images.Identifier {
-	store, err := disk.NewStore(conf.ImageDir(), disk.StoreOptions{})
+// newImageIdentifier returns an identifier that uses the server's image store. tenants is nil for spec_dir, which
+// the server's own operator writes.
+func newImageIdentifier(conf *config.Config, tenants *disk.Tenants, log *slog.Logger) *images.Identifier {
+	store, err := disk.NewStore(conf.ImageDir(), disk.StoreOptions{Tenants: tenants})
 	if err != nil {
 		log.Warn("the content of images can't be remembered", "error", err)
 		return &images.Identifier{}
@@ -165,7 +166,7 @@ func (f *specFolder) prepare(ctx context.Context, s *spec.Spec) (*spec.Spec, err
 	if err := checkFleet(f.conf, s); err != nil {
 		return nil, err
 	}
-	if err := newImageIdentifier(f.conf, f.log).Identify(ctx, s, f.conf.Mode); err != nil {
+	if err := newImageIdentifier(f.conf, nil, f.log).Identify(ctx, s, f.conf.Mode); err != nil {
 		return nil, err
 	}
 	return f.seal(s)

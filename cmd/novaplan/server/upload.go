@@ -40,7 +40,7 @@ func (s *server) evaluateUpload(ctx context.Context, u api.Upload) (*api.Evaluat
 	}
 	if u.MayFetch && s.conf.Mode == state.Real {
 		out.Refine = func(ctx context.Context, p *wire.Plan) (*spec.Spec, error) {
-			if !newImageIdentifier(s.conf, s.log).FetchUnknown(ctx, plain, plain.Images, p) {
+			if !newImageIdentifier(s.conf, s.images, s.log).FetchUnknown(ctx, plain, plain.Images, p) {
 				return nil, nil
 			}
 			return s.sealer.sealSpec(plain)
@@ -71,7 +71,7 @@ func (s *server) identifyUploaded(
 	if len(mistakes) > 0 {
 		return mistakes
 	}
-	failed := newImageIdentifier(s.conf, s.log).IdentifyEach(ctx, plain, s.conf.Mode)
+	failed := newImageIdentifier(s.conf, s.images, s.log).IdentifyEach(ctx, plain, s.conf.Mode)
 	for i := range plain.Images {
 		if err := failed[plain.Images[i].Address]; err != nil {
 			mistakes = append(mistakes,

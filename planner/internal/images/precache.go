@@ -12,8 +12,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// precachesAtOnce limits the precache operations that the drift controller has open. No cached image is deleted while
-// one is open, so the rest waits for a later plan.
+// precachesAtOnce limits the precache operations that the drift controller has open for a stack. No cached image is
+// deleted while one is open, so the rest waits for a later plan.
 const precachesAtOnce = 4
 
 // Precache plans to copy images to the pools in which the spec wants them ready. No other job waits for these.
@@ -22,12 +22,12 @@ func Precache(given *input.Given, holds input.Holds, hosts *fleet.Hosts, out *dr
 		return
 	}
 	present := precachedCopies(given, hosts, out)
-	left := math.MaxInt
+	most, open := math.MaxInt, map[string]int{}
 	if given.Options.Unasked {
-		left = precachesAtOnce
+		most = precachesAtOnce
 		for _, j := range out.Jobs {
 			if j.Op.Action == state.CacheImage {
-				left--
+				open[j.Op.Image.Tenant()]++
 			}
 		}
 	}
@@ -44,12 +44,12 @@ func Precache(given *input.Given, holds input.Holds, hosts *fleet.Hosts, out *dr
 				continue
 			}
 			for _, pool := range PrecachePools(given, holds, image, h) {
-				loc := locationOf(given.ImageContent(image.Address), h.Ordinal, pool)
-				if present[loc] || left <= 0 {
+				loc := locationOf(keyOf(given, image.Address), h.Ordinal, pool)
+				if present[loc] || open[image.Address.Tenant()] >= most {
 					continue
 				}
 				present[loc] = true
-				left--
+				open[image.Address.Tenant()]++
 				copies.add(loc)
 				jobs = append(jobs, newPrecacheJob(out, image, h, pool))
 			}
@@ -110,14 +110,15 @@ func precachedCopies(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) m
 			continue
 		}
 		for _, cached := range given.State.Images.All() {
-			if cached.Of(image) && (hosts.Get(cached.Host) != nil || cached.Pool.Shared) {
-				present[locationOf(given.ImageContent(image.Address), hosts.Ordinal(cached.Host), cached.Pool)] = true
+			if cached.Of(image) && cached.Image.Tenant() == image.Address.Tenant() &&
+				(hosts.Get(cached.Host) != nil || cached.Pool.Shared) {
+				present[locationOf(keyOf(given, image.Address), hosts.Ordinal(cached.Host), cached.Pool)] = true
 			}
 		}
 	}
 	for _, j := range out.Jobs {
 		if j.Op.Action == state.CacheImage {
-			present[locationOf(given.ImageContent(j.Op.Image), hosts.Ordinal(j.Op.To), j.Op.Pool)] = true
+			present[locationOf(keyOf(given, j.Op.Image), hosts.Ordinal(j.Op.To), j.Op.Pool)] = true
 		}
 	}
 	return present

@@ -16,9 +16,14 @@ import (
 
 // location identifies a copy of an image, in a shared pool or in a local pool of one host.
 type location struct {
-	content string // its digest, or the address of an image whose content isn't known
+	content string // see keyOf
 	host    int    // the host's ordinal, or -1 for a shared pool
 	path    string
+}
+
+// keyOf returns an image's key in pools. Its address stands in for a digest that isn't known.
+func keyOf(given *input.Given, image spec.Address) string {
+	return spec.CacheKey(image, given.ImageContent(image))
 }
 
 func locationOf(content string, host int, pool state.Pool) location {
@@ -60,7 +65,7 @@ func ShowUploads(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 func neededCopies(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) map[location]spec.Address {
 	wanted := map[location]spec.Address{}
 	want := func(image spec.Address, host int, pool state.Pool) {
-		loc := locationOf(given.ImageContent(image), host, pool)
+		loc := locationOf(keyOf(given, image), host, pool)
 		if first, ok := wanted[loc]; !ok || image < first {
 			wanted[loc] = image
 		}
@@ -122,7 +127,7 @@ func dropExistingCopies(given *input.Given, hosts *fleet.Hosts, out *draft.Draft
 	}
 	for _, in := range given.State.Instances.All() {
 		if h := hosts.Get(in.Host); h != nil && in.Phase != state.Building && in.ImageDigest != "" {
-			delete(wanted, locationOf(in.ImageDigest, h.Ordinal, in.Pool))
+			delete(wanted, locationOf(spec.CacheKey(in.Image, in.ImageDigest), h.Ordinal, in.Pool))
 		}
 	}
 	for loc := range precachedCopies(given, hosts, out) {
@@ -130,34 +135,21 @@ func dropExistingCopies(given *input.Given, hosts *fleet.Hosts, out *draft.Draft
 	}
 	for _, j := range out.Jobs {
 		if j.Approved && j.To >= 0 && j.Op.Action == state.Create && j.Op.Build != nil {
-			delete(wanted, locationOf(given.ImageContent(j.Op.Build.Image), j.To, j.Op.Build.Pool))
+			delete(wanted, locationOf(keyOf(given, j.Op.Build.Image), j.To, j.Op.Build.Pool))
 		}
 	}
 }
 
-// fileNameDigits is the number of hex digits of an image's SHA-256 in the name of its file.
-const fileNameDigits = 12
-
-// observedCopies returns the locations at which an image of known content was observed.
+// observedCopies returns the locations at which an image was observed.
 func observedCopies(given *input.Given, hosts *fleet.Hosts) []location {
-	digests := map[string]string{} // by the prefix that file names have
-	for i := range given.Spec.Images {
-		content := given.ImageContent(given.Spec.Images[i].Address)
-		if digits, known := strings.CutPrefix(content, "sha256:"); known {
-			digests[digits[:min(len(digits), fileNameDigits)]] = content
-		}
-	}
 	var present []location
 	for _, h := range hosts.All {
 		if !h.Reachable {
 			continue
 		}
 		for _, cached := range h.Observed.Images {
-			if content := digests[cached.Digest[:min(len(cached.Digest), fileNameDigits)]]; content != "" {
-				present = append(present,
-					locationOf(content, h.Ordinal,
-						state.Pool{Path: cached.Pool, Shared: given.SharedPools[cached.Pool]}))
-			}
+			pool := state.Pool{Path: cached.Pool, Shared: given.SharedPools[cached.Pool]}
+			present = append(present, locationOf("sha256:"+cached.Digest, h.Ordinal, pool))
 		}
 	}
 	return present

@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/pki"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/archive"
+	"github.com/novaplan/novaplan/reconcile/disk"
 )
 
 // The defaults of a server.
@@ -65,6 +66,8 @@ type Config struct {
 	// RequestMemory is in bytes. If it is 0, RequestBudget derives it from the machine.
 	RequestMemory int64
 	UploadQuota   *int64 // in bytes; see UploadLimit
+	// ImageSources says where tenants' URLs are fetched from. It is nil for the default.
+	ImageSources []disk.SourceRule
 	// ObserveInterval is the time between two full observations of a host, with 10% jitter.
 	ObserveInterval time.Duration
 	Settings        *state.Settings   // initial settings for a record that has none; nil for the defaults

@@ -163,6 +163,7 @@ func serverAttributes() []attribute {
 		}},
 		{"request_memory", cty.String, setRequestMemory},
 		{"upload_quota", cty.String, setUploadQuota},
+		{"image_sources", cty.List(cty.String), setImageSources},
 		{"grace", cty.String, setDuration(0, func(c *Config) *time.Duration { return &c.Grace })},
 		{"look_interval", cty.String,
 			setDuration(MinObserveInterval, func(c *Config) *time.Duration { return &c.ObserveInterval })},

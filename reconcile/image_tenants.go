@@ -1,0 +1,139 @@
+package reconcile
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// checkImageSources adds an error for each new URL of a tenant that the server doesn't fetch from, and a warning for
+// each that is in force.
+func (c *Controller) checkImageSources(st state.State, desired *spec.Spec, plan *planner.Plan) {
+	if c.opts.CheckSource == nil || desired.TenantName() == "" {
+		return
+	}
+	inForce := map[string]bool{}
+	for _, image := range st.Whole().Images {
+		if image.Address.Tenant() == desired.TenantName() {
+			inForce[image.Location] = true
+		}
+	}
+	for _, image := range desired.Images {
+		if !spec.IsURL(image.Location) {
+			continue
+		}
+		err := c.opts.CheckSource(image.Location)
+		if err == nil {
+			continue
+		}
+		m := planner.Message{
+			Code: planner.CodeImageSource, Address: image.Address, Source: image.Source,
+			Blocks:  !inForce[image.Location],
+			Summary: fmt.Sprintf("%s can't be fetched: %v", image.Address, err),
+			Detail:  []string{"Put the image elsewhere, or ask an admin to allow this place."},
+		}
+		if m.Blocks {
+			plan.Errors = append(plan.Errors, m)
+		} else {
+			plan.Warnings = append(plan.Warnings, m)
+		}
+	}
+}
+
+// ImageAllowance returns the limits of a tenant's image. stored is what its uploads leave of upload_quota.
+func ImageAllowance(st state.State, image spec.Address, stored int64) disk.Allowance {
+	a := disk.Allowance{Stored: stored, Disk: disk.Unlimited, Usable: disk.Unlimited}
+	if q := st.QuotaOf(image.Tenant()); q != nil {
+		if limit, ok := q.Limits[spec.QuotaDisk]; ok && limit >= 0 {
+			a.Disk = min(limit, disk.Unlimited>>20) << 20
+		}
+	}
+	if largest := largestDiskFrom(st, image); largest > 0 {
+		a.Usable = largest << 20
+	}
+	return a
+}
+
+// largestDiskFrom returns the MiB of the largest disk that is made from an image, or 0 if no disk bounds the image.
+func largestDiskFrom(st state.State, address spec.Address) int64 {
+	image := st.WantedImage(address)
+	if image == nil || image.Precache != nil || image.IsAppliance() || image.Format == spec.FormatISO {
+		return 0
+	}
+	var sizes []int64 // 0 is a disk that takes the image's size
+	note := func(root, rescue spec.Address, size int64) {
+		if rescue == address {
+			sizes = append(sizes, 0)
+		} else if root == address {
+			sizes = append(sizes, size)
+		}
+	}
+	for i := range st.Desired.Spec.Instances {
+		in := &st.Desired.Spec.Instances[i]
+		if flavor := st.Desired.Index.Flavors[in.Flavor]; flavor != nil {
+			note(in.Image, in.RescueImage, int64(flavor.Disk))
+		}
+	}
+	for i := range st.Desired.Spec.Volumes {
+		note(st.Desired.Spec.Volumes[i].Image, "", int64(st.Desired.Spec.Volumes[i].Size))
+	}
+	for _, in := range st.Instances.All() {
+		note(in.Image, in.Rescue, in.Size.DiskMiB)
+	}
+	for op := range st.Open() {
+		if op.Build != nil {
+			note(op.Build.Image, op.Build.Rescue, op.Build.Size.DiskMiB)
+		}
+	}
+	if len(sizes) == 0 || slices.Contains(sizes, 0) {
+		return 0
+	}
+	return slices.Max(sizes)
+}
+
+// abandonedImages returns tenants' cached images that no block is known to name. They count against a quota, so they
+// wait neither for the pool's retention nor for the operations of other stacks.
+func abandonedImages(st state.State) (images []*state.CachedImage) {
+	for _, image := range st.Images.All() {
+		if _, owner := disk.KeyOf(image.Volume); owner != "" {
+			images = append(images, image)
+		}
+	}
+	if len(images) == 0 {
+		return nil
+	}
+	kept := map[string]bool{} // keys, and the owners whose images an open operation may use
+	for _, image := range st.Whole().Images {
+		if digest := cmp.Or(image.Content(), st.FetchedFrom(image.Location, image.Address.Tenant())); digest != "" {
+			kept[spec.CacheKey(image.Address, digest)] = true
+		}
+	}
+	for _, s := range st.Snapshots.All() {
+		kept[spec.CacheKey(s.Address, s.Digest)] = true
+	}
+	for op := range st.Open() {
+		blocks := append(operation.ImagesToFetch(st, op), op.Instance, op.Image)
+		if in, ok := st.Instances.Get(string(op.Instance)); ok {
+			blocks = append(blocks, in.Image)
+			for _, d := range in.Setup.OrNone().Drives {
+				blocks = append(blocks, d.Medium.Image)
+			}
+		}
+		for _, block := range blocks {
+			kept[disk.OwnerOf(block)] = true
+		}
+	}
+	return slices.DeleteFunc(images, func(image *state.CachedImage) bool {
+		digest, owner := disk.KeyOf(image.Volume)
+		return kept[owner] || kept[digest+owner] || st.Precached(image) &&
+			slices.ContainsFunc(st.Whole().Images, func(block spec.Image) bool {
+				return image.Of(&block) && disk.OwnerOf(block.Address) == owner
+			})
+	})
+}
