@@ -124,6 +124,16 @@ func (m Machine) Dial(ctx context.Context, network, address string) (conn net.Co
 	return conn, errors.Join(failed, err)
 }
 
+// InNetwork calls do in the host's network namespace. The sockets that it opens stay there.
+func (h Host) InNetwork(do func() error) error {
+	return onDisposableThread(func() error {
+		if err := enterNetns(h.Netns); err != nil {
+			return err
+		}
+		return do()
+	})
+}
+
 // onDisposableThread calls do on an OS thread that exits afterwards. It avoids the main thread: if that entered a
 // machine's namespace, the whole process would appear to run there and be killed with the lab.
 func onDisposableThread(do func() error) error {

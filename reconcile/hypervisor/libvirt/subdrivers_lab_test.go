@@ -30,6 +30,8 @@ func TestGermanModularHosts(t *testing.T) {
 
 	t.Run("stale filter bindings", func(t *testing.T) { testStaleBindings(t, lab.ForTest(t), kvm1) })
 
+	t.Run("filtered frames", func(t *testing.T) { testFilteredFrames(t, lab.ForTest(t), kvm1) })
+
 	t.Run("locked disk", func(t *testing.T) {
 		_, err := kvm1.EnsurePool(ctx, pool)
 		must(t, err)

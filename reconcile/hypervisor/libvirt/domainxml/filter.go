@@ -1,6 +1,7 @@
 package domainxml
 
 import (
+	"cmp"
 	"encoding/xml"
 	"fmt"
 	"net/netip"
@@ -48,14 +49,19 @@ type filterMatch struct {
 
 // These are the priorities of the rules. Lower values are evaluated first.
 const (
-	priorityMAC     = -900
-	priorityAddress = -800
-	priorityForged  = -700
-	priorityIP      = -600
-	priorityOther   = -500
-	priorityNetwork = 100
-	priorityRules   = 200
-	priorityRest    = 900
+	priorityMAC           = -900
+	priorityServices      = -880
+	priorityNumbered      = -860
+	priorityOtherNumbers  = -840
+	priorityAddress       = -800
+	priorityForged        = -700
+	priorityIP            = -600
+	priorityOther         = -500
+	priorityNetwork       = 100
+	priorityRules         = 200
+	priorityNamedRest     = 300
+	priorityNumberedRules = 400
+	priorityRest          = 900
 )
 
 // FilterXML returns the network filter for a NIC whose Filter is set. libvirt also identifies filters by UUID, so the
@@ -66,6 +72,10 @@ func FilterXML(domain string, nic hypervisor.NIC) (string, error) {
 		Name: name, Chain: "root", UUID: uuid.NewSHA1(uuid.NameSpaceURL, []byte(Namespace+"#"+name)).String(),
 	}
 	f.addAntiSpoofing(nic)
+	if nic.Filter.Strict {
+		f.restrictServices(nic.Filter)
+		f.restrictEthertypes(nic.Filter)
+	}
 	if nic.Filter.Closed {
 		f.allowInfrastructure()
 		for _, r := range nic.Filter.Rules {
@@ -73,6 +83,7 @@ func FilterXML(domain string, nic hypervisor.NIC) (string, error) {
 				return "", fmt.Errorf("filter of nic %s: %w", nic.MAC, err)
 			}
 		}
+		f.restrictNumbers(nic.Filter)
 		f.add("drop", "inout", priorityRest, "all")
 		f.add("drop", "inout", priorityRest, "all-ipv6")
 	}
@@ -156,17 +167,6 @@ func (f *networkFilter) allowInfrastructure() {
 
 // allowRule accepts the connections that match r, and their replies.
 func (f *networkFilter) allowRule(r hypervisor.FilterRule) error {
-	protocol, direction, side := r.Protocol, "in", "src"
-	if protocol == "" {
-		protocol = "all"
-	}
-	if r.IPv6 && protocol != "icmpv6" {
-		protocol += "-ipv6"
-	}
-	if r.Out {
-		direction, side = "out", "dst"
-	}
-	var attrs []string
 	if r.Peer != "" {
 		peer, err := netip.ParsePrefix(r.Peer)
 		if err != nil {
@@ -175,13 +175,59 @@ func (f *networkFilter) allowRule(r hypervisor.FilterRule) error {
 		if peer.Addr().Is6() != r.IPv6 {
 			return fmt.Errorf("%s is of the other family", r.Peer)
 		}
-		attrs = append(attrs, side+"ipaddr", peer.Addr().String(), side+"ipmask", strconv.Itoa(peer.Bits()))
 	}
+	direction, attrs := matchPeer(r)
 	if r.FirstPort > 0 {
 		attrs = append(attrs, "dstportstart", strconv.Itoa(r.FirstPort), "dstportend", strconv.Itoa(r.LastPort))
 	}
-	f.add("accept", direction, priorityRules, protocol, attrs...)
+	switch {
+	case r.ICMPType != "":
+		f.allowICMPType(r)
+	case isNumbered(r): // See restrictNumbers.
+		f.add("accept", direction, priorityNumberedRules, statefulElement("all", r), attrs...)
+	default:
+		f.add("accept", direction, priorityRules, statefulElement(cmp.Or(r.Protocol, "all"), r), attrs...)
+	}
 	return nil
+}
+
+// matchPeer returns the direction of a rule, and the attributes that match its other side.
+func matchPeer(r hypervisor.FilterRule) (direction string, attrs []string) {
+	direction, side := "in", "src"
+	if r.Out {
+		direction, side = "out", "dst"
+	}
+	if address, bits, ok := strings.Cut(r.Peer, "/"); ok {
+		attrs = []string{side + "ipaddr", address, side + "ipmask", bits}
+	}
+	return direction, attrs
+}
+
+// statefulElement returns libvirt's name for a protocol in the IP family of a rule.
+func statefulElement(protocol string, r hypervisor.FilterRule) string {
+	if r.IPv6 && protocol != "icmpv6" {
+		return protocol + "-ipv6"
+	}
+	return protocol
+}
+
+// icmpReplies has the type of the reply to each request that connection tracking follows.
+var icmpReplies = map[string]string{
+	"icmp/8": "0", "icmp/13": "14", "icmp/15": "16", "icmp/17": "18", "icmpv6/128": "129", "icmpv6/139": "140",
+}
+
+// allowICMPType accepts one type of message. Most types open no connection, and libvirt adds no rule for replies.
+func (f *networkFilter) allowICMPType(r hypervisor.FilterRule) {
+	direction, attrs := matchPeer(r)
+	if attrs = append(attrs, "type", r.ICMPType); r.ICMPCode != "" {
+		attrs = append(attrs, "code", r.ICMPCode)
+	}
+	f.add("accept", direction, priorityRules, r.Protocol, attrs...).StateMatch = "false"
+	if reply, ok := icmpReplies[r.Protocol+"/"+r.ICMPType]; ok {
+		r.Out = !r.Out
+		direction, attrs = matchPeer(r)
+		f.add("accept", direction, priorityRules, r.Protocol, append(attrs, "type", reply, "state", "ESTABLISHED")...)
+	}
 }
 
 // Refilter returns an updated <interface> element for each interface of a running domain whose filter reference doesn't
