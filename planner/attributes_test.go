@@ -89,6 +89,14 @@ security_group "web" {
     ports    = [443]
     # egress
   }
+  ingress {
+    protocol  = "icmp"
+    icmp_type = 80
+  }
+  egress {
+    protocol  = "icmp"
+    icmp_type = 43
+  }
   # security_group
 }
 snapshot "s" {
@@ -257,6 +265,17 @@ var attributeEdits = map[string]attributeEdit{
 	"security_group.egress.ports":        swap("[443]", "[444]"),
 	"security_group.egress.cidr_blocks":  add("egress", `cidr_blocks = ["10.0.0.0/8"]`),
 
+	"security_group.ingress.self":            add("ingress", "self = true"),
+	"security_group.ingress.security_groups": add("ingress", "security_groups = [security_group.web]"),
+	"security_group.ingress.ip_version":      add("ingress", "ip_version = 4"),
+	"security_group.ingress.icmp_type":       swap("icmp_type = 80", "icmp_type = 1"),
+	"security_group.ingress.icmp_code":       swap("icmp_type = 80", "icmp_type = 80\nicmp_code = 1"),
+	"security_group.egress.self":             add("egress", "self = true"),
+	"security_group.egress.security_groups":  add("egress", "security_groups = [security_group.web]"),
+	"security_group.egress.ip_version":       add("egress", "ip_version = 4"),
+	"security_group.egress.icmp_type":        swap("icmp_type = 43", "icmp_type = 1"),
+	"security_group.egress.icmp_code":        swap("icmp_type = 43", "icmp_type = 43\nicmp_code = 1"),
+
 	"snapshot.name": add("snapshot", `name = "other"`).but(people),
 	"snapshot.instance": swap("instance = instance.a",
 		"instance = instance.b").but("a snapshot stays what it was made of; a new one is a new block"),
@@ -311,6 +330,7 @@ var attributeEdits = map[string]attributeEdit{
 	"instance.nic.mac":               add("nic", `mac = "52:54:00:12:34:56"`),
 	"instance.nic.port_security":     add("nic", `port_security = false`),
 	"instance.nic.allowed_addresses": add("nic", `allowed_addresses = ["10.0.0.100"]`),
+	"instance.nic.allow":             add("nic", `allow = ["dhcp_server"]`),
 	"instance.attach.volume":         swap("volume = volume.v", "volume = volume.w"),
 	"instance.config_drive.type":     add("instance", "config_drive {\n type = \"configdrive-2\"\n}"),
 	"instance.config_drive.format":   add("instance", "config_drive {\n format = \"iso9660\"\n}"),

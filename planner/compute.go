@@ -121,6 +121,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	mover := relocate.NewMover(given, holds, hosts, picker, future, out)
 	relocate.Run(mover, updater, found, creator.Requests(found.Unshelving, admitted))
 	creator.Place(found.Unshelving, admitted, mover.MakeRoom)
+	updater.CompleteFilters(found.Kept)
 
 	// Plan the storage work, which depends on where instances will be.
 	snapshot.Reconcile(given, holds, hosts, out)

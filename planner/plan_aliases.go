@@ -247,6 +247,7 @@ const (
 	CodeOutsideCIDR     = plan.CodeOutsideCIDR
 	CodePausedRuns      = plan.CodePausedRuns
 	CodeWhichNIC        = plan.CodeWhichNIC
+	CodeFilter          = plan.CodeFilter
 	CodeNextStart       = plan.CodeNextStart
 	CodePoolIdle        = plan.CodePoolIdle
 	CodePoolUsers       = plan.CodePoolUsers

@@ -76,7 +76,10 @@ func TestRewireIsRefused(t *testing.T) {
 		"one of two alike": {nil, nil, CodeWhichNIC, "# nic1 10.0.0.3"},
 		"taken address": {[]spec.NIC{{Network: "network.n", ExtraIPs: []string{"10.0.0.9"}}}, nil, CodeAddressTaken,
 			"extra_ips 10.0.0.9 belongs to instance.b"},
-		"tag on a bridge": {[]spec.NIC{{Network: "network.n", VLAN: 5}}, nil, CodeNetworkMissing, "needs libvirt 11"},
+		"tag on a bridge": {[]spec.NIC{{Network: "network.n", VLAN: 5}}, nil, CodeFilter, "vlan-tagged=1"},
+		"tag on an old host": {[]spec.NIC{{Network: "network.n", VLAN: 5}},
+			func(_ *testFleet, s *spec.Spec) { s.Networks[0].VLANFiltering = true },
+			CodeNetworkMissing, "needs libvirt 11"},
 		"no such device": {[]spec.NIC{{Network: "network.tap"}}, func(w *testFleet, _ *spec.Spec) {
 			w.obs.Hosts["host.h1"].Devices = []string{"lo", "eno1"}
 		}, CodeNetworkMissing, "device eno9"},

@@ -44,6 +44,43 @@ func TestARuleReachesItsGuestsAfterAFault(t *testing.T) {
 	})
 }
 
+func TestServersFollowTheMembersOfAGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newClientLab(t, 3, false)
+		l.lead()
+		defer l.crash()
+		group := l.view().SecurityGroups()[0].ID
+		l.must(l.view().AddRules(t.Context(), group, []cloud.Rule{{
+			SecurityRule: spec.SecurityRule{Direction: spec.Ingress, CIDR: "0.0.0.0/0"},
+			Remote:       cloud.RemoteGroup{ID: group},
+		}}))
+		id := l.launch("flavor.small")
+		first := l.becomes(id, "ACTIVE")
+		wantPeers := func(want ...string) {
+			t.Helper()
+			l.becomes(id, "ACTIVE")
+			var got []string
+			for _, d := range l.world.Truth().Domains {
+				for _, r := range d.Filters[first.Have.NICs[0].MAC].Rules {
+					if !r.Out {
+						got = append(got, r.Peer)
+					}
+				}
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("its host admits %v, want %v\n%s", got, want, l.dump())
+			}
+		}
+		l.world.SetCondition(first.Host.Name, sim.Cut)
+		second := l.launch("flavor.small")
+		l.becomes(second, "ACTIVE")
+		l.world.SetCondition(first.Host.Name, sim.Up)
+		wantPeers("10.0.0.1/32", "10.0.0.2/32")
+		l.must(l.view().Delete(t.Context(), second))
+		wantPeers("10.0.0.1/32")
+	})
+}
+
 func TestAPlanLeavesTheAddressOfAPort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newClientLab(t, 1, false)

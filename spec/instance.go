@@ -118,10 +118,11 @@ type NIC struct {
 
 	PortSecurity     PortSecurity `json:"port_security,omitempty"`
 	AllowedAddresses []string     `json:"allowed_addresses,omitempty"` // additional source addresses
+	Allow            []string     `json:"allow,omitempty"`             // some of Allowances, sorted
 }
 
-// Guarded reports whether the NIC sets port_security or allowed_addresses explicitly.
-func (n NIC) Guarded() bool { return n.PortSecurity != "" || len(n.AllowedAddresses) > 0 }
+// Guarded reports whether the NIC sets port_security, allowed_addresses or allow explicitly.
+func (n NIC) Guarded() bool { return n.PortSecurity != "" || len(n.AllowedAddresses)+len(n.Allow) > 0 }
 
 // PortSecurity selects whether a NIC's traffic is filtered by the instance's security groups and against spoofed
 // addresses.

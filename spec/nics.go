@@ -135,7 +135,7 @@ func (p nicPairing) likeness(i, j int) int {
 	case b.Model != n.Model || p.isLabelled(i) == isNumberedNIC(n.Name):
 		return alikeInAddresses
 	case (b.PortSecurity == PortSecurityOff) != (n.PortSecurity == PortSecurityOff) ||
-		!slices.Equal(b.AllowedAddresses, n.AllowedAddresses):
+		!slices.Equal(b.AllowedAddresses, n.AllowedAddresses) || !slices.Equal(b.Allow, n.Allow):
 		return alikeInCard
 	}
 	return alikeInAll

@@ -2,7 +2,9 @@ package spec
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -32,14 +34,99 @@ const (
 // SecurityRule allows one kind of traffic.
 type SecurityRule struct {
 	Direction Direction `json:"direction"`
-	Protocol  string    `json:"protocol,omitempty"`   // one of Protocols; "" is any
+	Protocol  string    `json:"protocol,omitempty"`   // one of Protocols, or the number of another; "" is any
 	FirstPort int       `json:"first_port,omitempty"` // destination port; 0: any port
 	LastPort  int       `json:"last_port,omitempty"`
 	CIDR      string    `json:"cidr,omitempty"` // remote subnet; "" is anywhere
+	ICMP      string    `json:"icmp,omitempty"` // see FormatICMP; "" is any message
+	// Group narrows the remote side to the members of a security group. CIDR then selects only an IP version.
+	Group Address `json:"group,omitempty"`
 }
 
-// Protocols lists the protocols that a rule can name.
+// RenameRemoteGroups changes the groups that the rules name, in a copy of the rules.
+func (g *SecurityGroup) RenameRemoteGroups(now func(Address) Address) {
+	g.Rules = copyOnEdit(g.Rules, func(r *SecurityRule) bool {
+		was := r.Group
+		if was != "" {
+			r.Group = now(was)
+		}
+		return r.Group != was
+	})
+}
+
+// RemoteGroups yields the group of each rule that names one.
+func (g *SecurityGroup) RemoteGroups(yield func(Address) bool) {
+	for i := range g.Rules {
+		if a := g.Rules[i].Group; a != "" && !yield(a) {
+			return
+		}
+	}
+}
+
+// Protocols lists the protocols that a rule holds by name.
 var Protocols = []string{"tcp", "udp", "sctp", "icmp", "icmpv6", "esp", "ah"}
+
+// protocolNumbers has IANA's numbers by the names that Neutron knows.
+var protocolNumbers = map[string]uint64{
+	"icmp": 1, "igmp": 2, "ipip": 4, "tcp": 6, "egp": 8, "udp": 17, "dccp": 33, "ipv6-encap": 41, "rsvp": 46,
+	"gre": 47, "esp": 50, "ah": 51, "icmpv6": 58, "ipv6-icmp": 58, "ospf": 89, "vrrp": 112, "pgm": 113, "sctp": 132,
+	"udplite": 136,
+}
+
+// ProtocolNames lists the names that ParseProtocol knows.
+func ProtocolNames() []string { return slices.Sorted(maps.Keys(protocolNumbers)) }
+
+// ParseProtocol returns the value of SecurityRule.Protocol for a name, or for a number from 1 to 255.
+func ParseProtocol(s string) (protocol string, ok bool) {
+	number, err := strconv.ParseUint(s, 10, 8)
+	if err != nil {
+		number = protocolNumbers[s]
+	}
+	for _, name := range Protocols {
+		if protocolNumbers[name] == number {
+			return name, true
+		}
+	}
+	return strconv.FormatUint(number, 10), number != 0
+}
+
+// IsNumbered reports whether the rule's protocol is a number.
+func (r SecurityRule) IsNumbered() bool { return r.Protocol != "" && r.Protocol[0] <= '9' }
+
+// IsICMP reports whether a protocol has ICMP's types and codes.
+func IsICMP(protocol string) bool { return protocol == "icmp" || protocol == "icmpv6" }
+
+// AnyICMP stands for all types or codes of ICMP, as in EC2.
+const AnyICMP = -1
+
+// FormatICMP returns the value of SecurityRule.ICMP: "8" for a type, or "3/4" with a code.
+func FormatICMP(typ, code int) (string, error) {
+	switch {
+	case min(typ, code) < AnyICMP || typ > 254 || code > 255: // iptables takes type 255 for any.
+		return "", errors.New("an ICMP type is from 0 to 254, and a code from 0 to 255")
+	case typ == AnyICMP && code != AnyICMP:
+		return "", errors.New("an ICMP code needs a type")
+	case typ == AnyICMP:
+		return "", nil
+	case code == AnyICMP:
+		return strconv.Itoa(typ), nil
+	}
+	return fmt.Sprintf("%d/%d", typ, code), nil
+}
+
+// TypeAndCode is the inverse of FormatICMP.
+func (r SecurityRule) TypeAndCode() (typ, code int) {
+	typ, code = AnyICMP, AnyICMP
+	_, _ = fmt.Sscanf(r.ICMP, "%d/%d", &typ, &code) // Either may be missing.
+	return typ, code
+}
+
+// FitsVersionOf reports whether the rule's protocol and subnet go with the IP version of a subnet or address.
+func (r SecurityRule) FitsVersionOf(subnet string) bool {
+	ipv6 := strings.Contains(subnet, ":")
+	return (r.CIDR == "" || strings.Contains(r.CIDR, ":") == ipv6) &&
+		(!IsICMP(r.Protocol) || (r.Protocol == "icmpv6") == ipv6)
+}
 
 // HasPorts reports whether a protocol has port numbers.
 func HasPorts(protocol string) bool {
@@ -58,8 +145,14 @@ func (r SecurityRule) String() string {
 			s += "-" + strconv.Itoa(r.LastPort)
 		}
 	}
+	if r.ICMP != "" {
+		s += "/" + r.ICMP
+	}
 	if r.CIDR != "" {
 		s += " " + r.CIDR
+	}
+	if r.Group != "" {
+		s += " group " + string(r.Group)
 	}
 	return s
 }
@@ -67,14 +160,21 @@ func (r SecurityRule) String() string {
 // ParseSecurityRule is the inverse of [SecurityRule.String].
 func ParseSecurityRule(s string) (SecurityRule, error) {
 	wrong := fmt.Errorf("%q is no rule of a security group", s)
+	s, group, _ := strings.Cut(s, " group ")
 	words := strings.Fields(s)
 	if len(words) < 2 || len(words) > 3 {
 		return SecurityRule{}, wrong
 	}
-	r := SecurityRule{Direction: Direction(words[0])}
+	r := SecurityRule{Direction: Direction(words[0]), Group: Address(group)}
 	protocol, ports, hasPorts := strings.Cut(words[1], "/")
 	if protocol != anyProtocol {
 		r.Protocol = protocol
+	}
+	if hasPorts && IsICMP(protocol) {
+		r.ICMP, hasPorts = ports, false
+		if text, _ := FormatICMP(r.TypeAndCode()); text != ports || text == "" {
+			return SecurityRule{}, wrong
+		}
 	}
 	if hasPorts {
 		var err error
@@ -88,7 +188,8 @@ func ParseSecurityRule(s string) (SecurityRule, error) {
 			return SecurityRule{}, fmt.Errorf("%w: %w", wrong, err)
 		}
 	}
-	known := r.Protocol == "" || slices.Contains(Protocols, r.Protocol)
+	canonical, known := ParseProtocol(protocol)
+	known = protocol == anyProtocol || known && canonical == protocol
 	if r.Direction != Ingress && r.Direction != Egress || !known || hasPorts && !HasPorts(r.Protocol) {
 		return SecurityRule{}, wrong
 	}

@@ -4,7 +4,10 @@ import "testing"
 
 func TestSecurityRulesReadBack(t *testing.T) {
 	for text, want := range map[string]SecurityRule{
-		"egress any":   {Direction: Egress},
+		"egress any":      {Direction: Egress},
+		"egress icmp/3/0": {Direction: Egress, Protocol: "icmp", ICMP: "3/0"},
+		`egress 112 group security_group.a["x y"]`: {Direction: Egress, Protocol: "112",
+			Group: `security_group.a["x y"]`},
 		"ingress icmp": {Direction: Ingress, Protocol: "icmp"},
 		"ingress tcp/443 10.0.0.0/8": {Direction: Ingress, Protocol: "tcp", FirstPort: 443, LastPort: 443,
 			CIDR: "10.0.0.0/8"},
@@ -19,7 +22,8 @@ func TestSecurityRulesReadBack(t *testing.T) {
 		}
 	}
 	for _, text := range []string{
-		"", "ingress", "in tcp/80", "ingress tpc", "ingress tcp/0", "ingress tcp/9-8", "ingress icmp/8",
+		"", "ingress", "in tcp/80", "ingress tpc", "ingress tcp/0", "ingress tcp/9-8", "ingress icmp/255",
+		"ingress icmp/8x", "ingress 6", "ingress 256", "ingress 112/1",
 		"ingress tcp/80 10.0.0.0", "ingress tcp/80 10.0.0.0/8 x",
 	} {
 		if r, err := ParseSecurityRule(text); err == nil {

@@ -212,6 +212,10 @@ type Network struct {
 	Macvtap     string `json:"macvtap,omitempty"`      // the hosts' device on which each NIC gets a macvtap
 	MacvtapMode string `json:"macvtap_mode,omitempty"` // one of MacvtapModes; "" is the first
 
+	StrictFilters bool     `json:"strict_filters,omitempty"` // NICs that predate NIC.Allow are held to it too
+	TrustedStacks []string `json:"trusted_stacks,omitempty"` // other tenants whose NICs may have Allow
+	VLANFiltering bool     `json:"vlan_filtering,omitempty"` // the hosts' bridges and kernels are set up for NIC.VLAN
+
 	// These describe an IPv6 subnet beside CIDR; see Network.IPv6.
 	IPv6CIDR      string `json:"ipv6_cidr,omitempty"`
 	IPv6Gateway   string `json:"ipv6_gateway,omitempty"`

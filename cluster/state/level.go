@@ -48,7 +48,7 @@ const (
 // LevelOf returns the level that a record needs to accept a spec and operations. Proposers must check it first, because
 // an older member would halt or misinterpret them.
 func LevelOf(s *spec.Spec, ops []Operation) uint32 {
-	if s.HasLinkSettings() || slices.ContainsFunc(s.Quotas, hasTerms) {
+	if s.HasLinkSettings() || s.HasRichFilters() || slices.ContainsFunc(s.Quotas, hasTerms) {
 		return LevelTeams
 	}
 	if s.Scheduler.HasMaintenance() {

@@ -44,6 +44,7 @@ func (in *Instance) NICBlocks(blocks []spec.NIC) []spec.NIC {
 		b := spec.NIC{Name: n.Name, Network: n.Network, MAC: n.MAC, Model: n.Model, VLAN: n.VLAN}
 		b.ExtraIPs = slices.Collect(strings.FieldsSeq(n.Extra))
 		b.AllowedAddresses = slices.Collect(strings.FieldsSeq(n.Allowed))
+		b.Allow = slices.Collect(strings.FieldsSeq(n.Allow))
 		if n.Open {
 			b.PortSecurity = spec.PortSecurityOff
 		}

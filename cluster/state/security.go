@@ -7,6 +7,8 @@ type Security struct {
 	Rules  []string `json:"rules,omitempty"` // see spec.SecurityRule; sorted
 	// Unsure is set while a change to this filter has started but not succeeded, so the host may have a different one.
 	Unsure bool `json:"unsure,omitempty"`
+	// MemberRules are further rules, which stand for those that name a group; see Membership.
+	MemberRules []string `json:"member_rules,omitempty"`
 }
 
 // Guards reports whether the instance's traffic filter applies to a NIC.
@@ -20,6 +22,7 @@ func (in *Instance) Secured(other *Instance) *Instance {
 		for _, n := range other.NICs {
 			if n.MAC == next.NICs[i].MAC {
 				next.NICs[i].Open, next.NICs[i].Allowed, next.NICs[i].Model = n.Open, n.Allowed, n.Model
+				next.NICs[i].Strict, next.NICs[i].Allow = n.Strict, n.Allow
 			}
 		}
 	}

@@ -288,6 +288,9 @@ type NIC struct {
 	IPv6    string `json:"ipv6,omitempty"`  // in the network's ipv6_cidr
 	Extra   string `json:"extra,omitempty"` // further assigned addresses, separated by spaces
 	VLAN    int    `json:"vlan,omitempty"`
+	// Strict is set if the filter drops all of spec.Allowances that Allow doesn't list, separated by spaces.
+	Strict bool   `json:"strict,omitempty"`
+	Allow  string `json:"allow,omitempty"`
 }
 
 // Trash is one entry of the trash: the disks of a terminated instance, replaced disks or a deleted volume, kept until

@@ -133,6 +133,7 @@ const (
 	CodeOutsideCIDR     = "outside-cidr"      // an IP address is no longer within its network
 	CodePausedRuns      = "paused-runs"       // a paused guest runs for an instant
 	CodeWhichNIC        = "which-nic"         // one of several equal NICs is to be removed
+	CodeFilter          = "filter"            // a traffic filter is refused, too large, or may not hold
 	CodeNextStart       = "next-start"        // a change takes effect at the guest's next start
 	CodePoolIdle        = "pool-idle"         // a pool isn't started, or its storage may be missing or is unusable
 	CodePoolUsers       = "pool-users"        // a guest with shared disks moves to a host whose QEMU is another user

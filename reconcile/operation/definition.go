@@ -11,6 +11,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
+// roomyStamp is the size up to which the record in a stamp includes member rules. Drivers take 16 KiB.
+const roomyStamp = 12 << 10
+
 // Stamp returns the metadata to write into an instance's domain. It includes the whole instance, so that a lost record
 // can be rebuilt from the hosts.
 func Stamp(st state.State, inst *state.Instance, request string) (hypervisor.Stamp, error) {
@@ -19,6 +22,11 @@ func Stamp(st state.State, inst *state.Instance, request string) (hypervisor.Sta
 		inst.Found = &state.Found{Digest: inst.Found.Digest}
 	}
 	record, err := json.Marshal(inst)
+	if s := inst.Security; len(record) > roomyStamp && s != nil && len(s.MemberRules) > 0 {
+		inst = new(*inst) // After a takeover, the first plan finds the members again.
+		inst.Security = &state.Security{Closed: s.Closed, Rules: s.Rules, Unsure: true}
+		record, err = json.Marshal(inst)
+	}
 	if err != nil {
 		return hypervisor.Stamp{}, fmt.Errorf("stamp of %s: %w", inst.Address, err)
 	}

@@ -18,15 +18,23 @@ func filterOf(inst *state.Instance, n state.NIC) (*hypervisor.Filter, error) {
 	if !inst.Guards(n) {
 		return nil, nil
 	}
-	f := &hypervisor.Filter{Closed: inst.Security.Closed}
+	allows := func(what string) bool { return slices.Contains(strings.Fields(n.Allow), what) }
+	f := &hypervisor.Filter{
+		Closed: inst.Security.Closed, Strict: n.Strict, DHCPServer: allows(spec.AllowDHCPServer),
+		Router: allows(spec.AllowRouterAdvertisements), VLANTags: allows(spec.AllowVLANTags),
+		NonIP: allows(spec.AllowNonIP),
+	}
 	if n.IP != "" || n.IPv6 != "" { // Otherwise the guest's addresses are unknown.
 		f.Addresses = append(slices.Collect(n.IPs), strings.Fields(n.Allowed)...)
 	}
 	if n.IP == "" { // An IPv4 address in the list would bar the one that it gets from DHCP.
 		f.Addresses = slices.DeleteFunc(f.Addresses, func(ip string) bool { return !strings.Contains(ip, ":") })
 	}
-	for _, text := range inst.Security.Rules {
+	for _, text := range slices.Concat(inst.Security.Rules, inst.Security.MemberRules) {
 		r, err := spec.ParseSecurityRule(text)
+		if r.Group != "" { // It would admit everybody.
+			err = fmt.Errorf("the rule %q lacks the addresses of its members", text)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("%w: %s: %w", ErrInvalid, inst.Address, err)
 		}
@@ -41,6 +49,7 @@ func filterRules(r spec.SecurityRule) []hypervisor.FilterRule {
 		Out: r.Direction == spec.Egress, Protocol: r.Protocol, FirstPort: r.FirstPort,
 		LastPort: r.LastPort, Peer: r.CIDR,
 	}
+	one.ICMPType, one.ICMPCode, _ = strings.Cut(r.ICMP, "/")
 	six := one
 	six.IPv6 = true
 	switch peer, err := netip.ParsePrefix(r.CIDR); {

@@ -55,6 +55,7 @@ type loop struct {
 	Env
 	objects state.Map[*state.Object] // as last read
 	open    map[spec.Address]*entry
+	stale   map[spec.Address]staleFilter
 }
 
 // Run carries out changes until ctx ends. The controller's own loop must run too, to execute the operations.
@@ -69,6 +70,9 @@ func Run(ctx context.Context, env Env) error {
 			if err := l.advance(ctx, tenant, due[tenant]); err != nil && ctx.Err() == nil {
 				l.Log.Warn("can't carry out what clients want", "stack", tenant, "error", err)
 			}
+		}
+		if at := l.refreshMembers(ctx); next.IsZero() || !at.IsZero() && at.Before(next) {
+			next = at
 		}
 		// A large fleet takes long to plan. Resting as long leaves half the time to everything else.
 		if err := wait(ctx, nil, time.Now().Add(max(minRest, time.Since(begun)))); err != nil {

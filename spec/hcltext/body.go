@@ -103,7 +103,7 @@ func irregularItems(block reflect.Value, name string, value any) (items []item, 
 			}
 		}
 	case []spec.SecurityRule:
-		items = ruleBlocks(v)
+		items = ruleBlocks(block.Interface().(spec.SecurityGroup).Address, v)
 	case []spec.Filter:
 		for _, f := range v {
 			items = append(items, item{name: "filter " + Quote(f.Name), body: bodyOf(reflect.ValueOf(f))})
@@ -125,7 +125,7 @@ func irregularItems(block reflect.Value, name string, value any) (items []item, 
 	return items, true
 }
 
-func ruleBlocks(rules []spec.SecurityRule) (blocks []item) {
+func ruleBlocks(group spec.Address, rules []spec.SecurityRule) (blocks []item) {
 	for _, r := range rules {
 		var body []item
 		if r.Protocol != "" {
@@ -136,7 +136,21 @@ func ruleBlocks(rules []spec.SecurityRule) (blocks []item) {
 		} else if r.FirstPort > 0 {
 			body = append(body, item{name: "ports", value: fmt.Sprintf("[%d]", r.FirstPort)})
 		}
-		if r.CIDR != "" {
+		typ, code := r.TypeAndCode()
+		if typ != spec.AnyICMP {
+			body = append(body, item{name: "icmp_type", value: strconv.Itoa(typ)})
+		}
+		if code != spec.AnyICMP {
+			body = append(body, item{name: "icmp_code", value: strconv.Itoa(code)})
+		}
+		if r.Group != "" && r.Group == group {
+			body = append(body, item{name: "self", value: "true"})
+		} else if r.Group != "" {
+			body = append(body, item{name: "security_groups", value: "[" + formatValue(reflect.ValueOf(r.Group)) + "]"})
+		}
+		if version := map[string]string{"0.0.0.0/0": "4", "::/0": "6"}[r.CIDR]; r.Group != "" && version != "" {
+			body = append(body, item{name: "ip_version", value: version})
+		} else if r.CIDR != "" {
 			body = append(body, item{name: "cidr_blocks", value: "[" + Quote(r.CIDR) + "]"})
 		}
 		blocks = append(blocks, item{name: string(r.Direction), body: body})

@@ -300,7 +300,7 @@ func (ev *evaluator) rootValue(root string, refs []hcl.Traversal) (v cty.Value, 
 		}
 		if label, ok := stepName(t, 1); ok {
 			if b := k.find(label); b != nil {
-				attrs[label] = b.value(ev)
+				attrs[label] = b.valueSoFar(ev)
 			}
 		}
 	}

@@ -92,7 +92,7 @@ func (ev *evaluator) assembleSpec(s *spec.Spec) {
 	s.Networks = gatherElements[spec.Network](ev, "network")
 	s.Groups = gatherElements[spec.ServerGroup](ev, "server_group")
 	s.Keypairs = gatherElements[spec.Keypair](ev, "keypair")
-	s.SecurityGroups = gatherElements[spec.SecurityGroup](ev, "security_group")
+	s.SecurityGroups = resolveSelf(gatherElements[spec.SecurityGroup](ev, "security_group"))
 	s.Snapshots = gatherElements[spec.Snapshot](ev, "snapshot")
 	s.Volumes = gatherElements[spec.Volume](ev, "volume")
 	s.Instances = gatherElements[spec.Instance](ev, "instance")

@@ -46,6 +46,7 @@ var nicTable = newBodyTable("nic block",
 			}
 		}),
 	portSecurityField, allowedAddressesField,
+	allowField,
 )
 
 func checkMAC(a *arg, n *spec.NIC) {

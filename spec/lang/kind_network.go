@@ -51,6 +51,13 @@ var networkTable = (&table[spec.Network]{
 			withDoc("name servers for the guests; these addresses are never assigned automatically"),
 		intField("mtu", 68, 65535, func(n *spec.Network) *int { return &n.MTU }).
 			withDefaultDoc("the bridge's").withDoc("maximum packet size"),
+		boolField("vlan_filtering", func(n *spec.Network) *bool { return &n.VLANFiltering }).
+			withDefaultDoc("false").
+			withDoc("states that every host is [set up for VLANs](networks.md#vlans-on-a-linux-bridge)"),
+		boolField("strict_filters", func(n *spec.Network) *bool { return &n.StrictFilters }).
+			withDefaultDoc("false").
+			withDoc("gives older NICs the [filter of new ones](operations.md#what-a-guest-may-send)"),
+		trustedStacksField,
 		sharedField(func(n *spec.Network) *spec.Sharing { return &n.Sharing }),
 	},
 	nested: []nestedBlock[spec.Network]{

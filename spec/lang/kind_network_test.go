@@ -55,6 +55,7 @@ func TestNetworkMistakes(t *testing.T) {
 		{dualStack + `gateway = "10.0.0.1/24"`, "", "", `Write "10.0.0.1": the length`},
 		{dualStack, `fixed_ip = "010.000.0.015"`, "", `Write "10.0.0.15", without leading zeros`},
 		{`bridge = "br0";cidr = "10.01.0.0/24"`, "", "", `Write "10.1.0.0/24", without leading zeros`},
+		{dualStack, `allow = ["dhcp"]`, "", "allow takes dhcp_server"},
 		{dualStack, "vlan = 4095", "", "from 1 to 4094"},
 		{dualStack, `fixed_ipv6 = "10.0.0.5"`, "", "isn't in fd00::/64"},
 		{`bridge = "br0"`, `fixed_ipv6 = "fd00::5"`, "", "has no ipv6_cidr"},

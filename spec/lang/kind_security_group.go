@@ -42,26 +42,41 @@ var securityGroupTable = (&table[spec.SecurityGroup]{
 	},
 }).build("security_group")
 
-// ruleBlock is an ingress or egress block: a rule for each range of ports and each subnet.
+// ruleBlock is an ingress or egress block: a rule for each range of ports and each subnet or group.
 type ruleBlock struct {
-	protocol string
-	ports    []spec.SecurityRule // only the port fields are set
-	cidrs    []string
-	failed   bool // an error in the block was already reported
+	protocol                      string
+	ports                         []spec.SecurityRule // only the port fields are set
+	cidrs                         []string            // nil if not written, like groups
+	groups                        []spec.Address
+	icmpType, icmpCode, ipVersion int
+	failed                        bool // an error in the block was already reported
 }
 
 // newRuleBlock allows everything: one rule for all ports, from anywhere.
 func newRuleBlock() ruleBlock {
-	return ruleBlock{ports: []spec.SecurityRule{{}}, cidrs: []string{""}}
+	return ruleBlock{ports: []spec.SecurityRule{{}}, icmpType: spec.AnyICMP, icmpCode: spec.AnyICMP}
 }
 
+// remoteGroupsType is the type of the attribute in which isSingleGroup counts.
+const remoteGroupsType = "list of references to remote security_groups"
+
 var ruleTable = newBodyTable("rule",
-	trackFailure(enumField("protocol", spec.Protocols, nil, func(r *ruleBlock) *string { return &r.protocol })).
-		withDefaultDoc("any").withDoc("IP protocol"),
+	trackFailure(newField("protocol", "name or number", setProtocol)).
+		withDefaultDoc("any").withDoc("IP protocol: 1 to 255, or "+joinOr(spec.ProtocolNames())),
 	trackFailure(newField("ports", `list of ports and ranges: [80, "8000-8099"]`, setPorts)).
 		withDefaultDoc("any").withDoc("destination ports"),
 	trackFailure(newField("cidr_blocks", "list of subnets and addresses", setCIDRBlocks)).
 		withDefaultDoc("anywhere, by IPv4 and IPv6").withDoc("remote addresses; an empty list matches nothing"),
+	trackFailure(newField("security_groups", remoteGroupsType, setRemoteGroups)).
+		withDoc("the members of these groups are remote addresses, beside any cidr_blocks"),
+	trackFailure(newField("self", "bool", setSelf)).
+		withDoc("the same for the members of this group; false alone matches nothing"),
+	trackFailure(intField("ip_version", 4, 6, func(r *ruleBlock) *int { return &r.ipVersion })).
+		withDefaultDoc("both").withDoc("4 or 6"),
+	trackFailure(intField("icmp_type", 0, 254, func(r *ruleBlock) *int { return &r.icmpType })).
+		withDefaultDoc("any").withDoc("type of icmp or icmpv6"),
+	trackFailure(intField("icmp_code", 0, 255, func(r *ruleBlock) *int { return &r.icmpCode })).
+		withDefaultDoc("any").withDoc("code within icmp_type"),
 )
 
 // trackFailure makes a field set ruleBlock.failed on an error, which suppresses follow-up errors.
@@ -85,29 +100,125 @@ func ruleBlocks(d spec.Direction, doc string) nestedBlock[spec.SecurityGroup] {
 			if b.failed {
 				return
 			}
-			if b.ports[0].FirstPort != 0 && !spec.HasPorts(b.protocol) {
-				problem := "Any protocol is allowed here, and ports belong to one"
-				if b.protocol != "" {
-					problem = b.protocol + " has no ports"
-				}
-				a.ev.errorOnce(a.rng, "Invalid "+string(d),
-					problem+`: write protocol = "tcp" or "udp", or leave out ports.`)
+			if problem := b.findProblem(); problem != "" {
+				a.ev.errorOnce(a.rng, "Invalid "+string(d), problem)
 				return
 			}
-			for _, cidr := range b.cidrs {
-				if family := ipVersion(cidr); b.protocol == "icmp" && family == 6 ||
-					b.protocol == "icmpv6" && family == 4 {
-					a.ev.errorOnce(a.rng, "Invalid "+string(d),
-						fmt.Sprintf("%s doesn't go with %s: icmp is of IPv4, icmpv6 of IPv6.", b.protocol, cidr))
-					return
-				}
+			icmp, _ := spec.FormatICMP(b.icmpType, b.icmpCode) // Both are in range.
+			for _, r := range b.remotes() {
 				for _, p := range b.ports {
-					g.Rules = append(g.Rules, spec.SecurityRule{
-						Direction: d, Protocol: b.protocol, FirstPort: p.FirstPort, LastPort: p.LastPort, CIDR: cidr,
-					})
+					r.Direction, r.Protocol, r.ICMP = d, b.protocol, icmp
+					r.FirstPort, r.LastPort = p.FirstPort, p.LastPort
+					g.Rules = append(g.Rules, r)
 				}
 			}
 		})
+}
+
+// findProblem explains why the attributes of the block don't go together, or returns "".
+func (b *ruleBlock) findProblem() string {
+	const portsAdvice = `: write protocol = "tcp" or "udp", or leave out ports.`
+	remotes := b.remotes()
+	switch hasPorts := b.ports[0].FirstPort != 0; {
+	case hasPorts && b.protocol == "":
+		return "Any protocol is allowed here, and ports belong to one" + portsAdvice
+	case hasPorts && !spec.HasPorts(b.protocol):
+		return b.protocol + " has no ports" + portsAdvice
+	case b.icmpType == spec.AnyICMP && b.icmpCode != spec.AnyICMP:
+		return "icmp_code needs the icmp_type that it belongs to."
+	case b.icmpType != spec.AnyICMP && !spec.IsICMP(b.protocol):
+		return `icmp_type needs protocol = "icmp" or "icmpv6".`
+	case b.ipVersion == 5:
+		return "ip_version is 4 or 6."
+	case len(remotes)*len(b.ports) > spec.MaxFilterEntries:
+		return fmt.Sprintf("This makes %d rules, and an instance can have %d: take larger subnets and ranges of ports.",
+			len(remotes)*len(b.ports), maxSecurityRules)
+	}
+	for _, r := range remotes {
+		if r.CIDR != "" && !(spec.SecurityRule{Protocol: b.protocol}).FitsVersionOf(r.CIDR) {
+			return fmt.Sprintf("%s doesn't go with %s: icmp is of IPv4, icmpv6 of IPv6.", b.protocol, r.CIDR)
+		}
+		if b.ipVersion != 0 && b.ipVersion != ipVersion(r.CIDR) {
+			return fmt.Sprintf("%s isn't of IPv%d: leave out ip_version.", r.CIDR, b.ipVersion)
+		}
+	}
+	return ""
+}
+
+// remotes returns a rule for each remote side, with no other field set.
+func (b *ruleBlock) remotes() (all []spec.SecurityRule) {
+	anywhere := map[int]string{4: "0.0.0.0/0", 6: "::/0"}[b.ipVersion]
+	if b.cidrs == nil && b.groups == nil {
+		return []spec.SecurityRule{{CIDR: anywhere}}
+	}
+	for _, cidr := range b.cidrs {
+		all = append(all, spec.SecurityRule{CIDR: cidr})
+	}
+	for _, group := range b.groups {
+		all = append(all, spec.SecurityRule{CIDR: anywhere, Group: group})
+	}
+	return all
+}
+
+// ownGroup stands for a rule's own group until resolveSelf, because the elements of a block share their rules.
+const ownGroup spec.Address = "self"
+
+// setSelf names a remote side even if it is false, so that turning it off doesn't open the rule to everybody.
+func setSelf(a *arg, b *ruleBlock) {
+	if on, ok := a.boolean(); on && ok {
+		b.addGroups(ownGroup)
+	} else if ok {
+		b.addGroups()
+	}
+}
+
+func setRemoteGroups(a *arg, b *ruleBlock) {
+	if groups, ok := a.references("security_group"); ok {
+		b.addGroups(groups...)
+	}
+}
+
+func (b *ruleBlock) addGroups(more ...spec.Address) {
+	b.groups = append(append([]spec.Address{}, b.groups...), more...)
+}
+
+func resolveSelf(groups []spec.SecurityGroup) []spec.SecurityGroup {
+	for i := range groups {
+		groups[i].RenameRemoteGroups(func(a spec.Address) spec.Address {
+			if a == ownGroup {
+				return groups[i].Address
+			}
+			return a
+		})
+	}
+	return groups
+}
+
+// isSingleGroup reports whether b is a security group that isn't evaluated yet, but whose address is known. Rules
+// refer to such a group by that alone, so that two groups can name each other.
+func (b *block) isSingleGroup() bool {
+	return b.kind.name() == "security_group" && b.state != finished && b.repetition() == once
+}
+
+// valueSoFar is the value of b, or a stand-in with its address if it isSingleGroup.
+func (b *block) valueSoFar(ev *evaluator) cty.Value {
+	if !b.isSingleGroup() {
+		return b.value(ev)
+	}
+	return cty.ObjectVal(map[string]cty.Value{
+		"address": str(b.address), "name": cty.NullVal(cty.String), "description": cty.NullVal(cty.String),
+	})
+}
+
+func setProtocol(a *arg, b *ruleBlock) {
+	text, ok := a.text()
+	if !ok {
+		return
+	}
+	if b.protocol, ok = spec.ParseProtocol(text); !ok {
+		a.invalid(`protocol is a name such as "tcp" or a number from 1 to 255, this is %q.%s Leave it out for all.`,
+			text, didYouMean(text, spec.ProtocolNames()))
+	}
 }
 
 // ipVersion returns the IP version of cidr, 4 or 6, or 0 if cidr is empty.
@@ -217,8 +328,30 @@ var allowedAddressesField = newField("allowed_addresses", "list of addresses", f
 	n.AllowedAddresses = list
 }).withDoc("additional source addresses, such as a virtual IP that moves between instances")
 
+var allowField = newField("allow", "list of strings", func(a *arg, n *spec.NIC) {
+	list, _ := a.textList()
+	for _, s := range list {
+		if !slices.Contains(spec.Allowances, s) {
+			a.invalid("allow takes %s, this is %q.%s", joinAnd(spec.Allowances), s, didYouMean(s, spec.Allowances))
+			return
+		}
+	}
+	n.Allow = slices.Compact(slices.Sorted(slices.Values(list)))
+}).withDoc("what the guest may send despite port_security: " + joinAnd(spec.Allowances))
+
+var trustedStacksField = newField("trusted_stacks", "list of stack names", func(a *arg, n *spec.Network) {
+	list, _ := a.textList()
+	for _, s := range list {
+		if err := spec.CheckTenantName(s); err != nil {
+			a.invalid("%s.", err)
+			return
+		}
+	}
+	n.TrustedStacks = slices.Compact(slices.Sorted(slices.Values(list)))
+}).withDoc("other stacks whose NICs may have allow on this network")
+
 // maxSecurityRules limits the rules of an instance, because they are stored in its domain's metadata.
-const maxSecurityRules = 150
+const maxSecurityRules = spec.MaxRules
 
 // checkSecurity refuses more rules than an instance can have.
 func (ev *evaluator) checkSecurity(s *spec.Spec) {

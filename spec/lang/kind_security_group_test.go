@@ -24,6 +24,22 @@ func TestSecurityGroupRules(t *testing.T) {
 		}},
 		{"egress closes the rest", `egress { protocol = "udp" }`, []string{"egress udp"}},
 		{"an empty list is nowhere", `egress { cidr_blocks = [] }`, nil},
+		{"names and numbers", "egress { protocol = \"vrrp\" }\negress { protocol = 6 }",
+			[]string{"egress 112", "egress tcp"}},
+		{"ICMP", "egress {\nprotocol = 1\nicmp_type = 0\nicmp_code = 0\n}", []string{"egress icmp/0/0"}},
+		{"self", "count = 2\negress {\nself = true\nip_version = 6\n}",
+			[]string{"egress any ::/0 group security_group.a[0]"}},
+		{"no group is nowhere", "egress { self = false }\negress { security_groups = [] }", nil},
+		{"each other", `egress { security_groups = [security_group.a, security_group.b, security_group.c[1]] }
+		}
+		security_group "b" {
+			ingress { security_groups = [security_group.a] }
+		}
+		security_group "c" {
+			count = 2`, []string{
+			"egress any group security_group.a", "egress any group security_group.b",
+			"egress any group security_group.c[1]",
+		}},
 		{"dynamic", `dynamic "ingress" {
 			for_each = { tcp = 22, udp = 53 }
 			content {

@@ -210,6 +210,9 @@ func (ev *evaluator) requireBlock(t hcl.Traversal, k *kindBlocks) bool {
 	if !ok {
 		return false
 	}
+	if f := ev.currentField; f != nil && f.typ == remoteGroupsType && len(t) == 2 && b.isSingleGroup() {
+		return true
+	}
 	ev.evalBlock(b)
 	if b.failed || len(t) < 3 {
 		return true

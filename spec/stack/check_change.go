@@ -96,6 +96,11 @@ func (ch *change) checkReferences() {
 			refuse(in.Address, in.Source, to)
 		}
 	}
+	for _, g := range ch.part.SecurityGroups {
+		for to := range g.RemoteGroups {
+			refuse(g.Address, g.Source, to)
+		}
+	}
 	for _, v := range ch.part.Volumes {
 		refuse(v.Address, v.Source, v.Pool)
 		refuse(v.Address, v.Source, v.Image)
@@ -128,7 +133,7 @@ func (ch *change) checkBlocksInUse() {
 	}
 }
 
-// Users returns, for each block of a stack that other stacks refer to, the instances and volumes that do.
+// Users returns, for each block of a stack that other stacks refer to, the blocks that do.
 func Users(whole *spec.Spec, tenant string) map[spec.Address][]spec.Address {
 	users := map[spec.Address][]spec.Address{}
 	note := func(user, to spec.Address) {
@@ -147,6 +152,13 @@ func Users(whole *spec.Spec, tenant string) map[spec.Address][]spec.Address {
 		if v := &whole.Volumes[i]; v.Address.Tenant() != tenant {
 			note(v.Address, v.Pool)
 			note(v.Address, v.Image)
+		}
+	}
+	for _, g := range whole.SecurityGroups {
+		for to := range g.RemoteGroups {
+			if g.Address.Tenant() != tenant {
+				note(g.Address, to)
+			}
 		}
 	}
 	return users

@@ -57,7 +57,8 @@ func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
 	b := *trash.Was
 	b.Host, b.Disks, b.Stopped = c.hosts.All[at].Address(), trash.Disks, in.State == spec.Stopped
 	b.TrashRetention, b.ShutdownTimeout = in.TrashRetention, in.ShutdownTimeout
-	if !c.locator.CheckNameFree(in.Address, in.Source, b.Domain, c.hosts.All[at]) || !c.ports.Reassign(in, &b) {
+	if !c.locator.CheckNameFree(in.Address, in.Source, b.Domain, c.hosts.All[at]) ||
+		port.RefuseLargeFilters(c.given, c.draft, in) || !c.ports.Reassign(in, &b) {
 		return false
 	}
 	port.ReapplySecurity(c.given, in, &b)

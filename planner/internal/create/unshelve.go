@@ -13,6 +13,9 @@ import (
 // unshelve chooses a host for a shelved instance and plans to create it there from its images.
 func (c *Creator) unshelve(inst *fleet.Instance) {
 	in, s := inst.Want, inst.Shelved
+	if port.RefuseLargeFilters(c.given, c.draft, in) {
+		return
+	}
 	q := c.unshelveRequest(inst)
 	at := c.choose(q)
 	if at < 0 {

@@ -184,10 +184,13 @@ func (w *hasher) instance(in *state.Instance) {
 		w.strings([]string{"volume", string(d.Volume.Address), d.Volume.UUID, d.Path})
 		w.number(int64(d.Volume.Slot))
 	}
-	if s := in.Security; s != nil {
+	if s := in.Security; s != nil { // MemberRules are left out: they follow from the addresses that are assigned.
 		w.strings(append([]string{"security", strconv.FormatBool(s.Closed)}, s.Rules...))
 		for _, n := range in.NICs {
 			w.strings([]string{strconv.FormatBool(n.Open), n.Allowed})
+			if n.Allow != "" {
+				w.text(n.Allow)
+			}
 		}
 	}
 	if in.Found != nil {

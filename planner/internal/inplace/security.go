@@ -58,6 +58,10 @@ func diffSecurity(have, want *state.Instance) []plan.AttributeChange {
 				Name: now.Name + " port_security", Old: fmt.Sprint(a), New: fmt.Sprint(b),
 			})
 		}
+		if a, b := describeAllow(was), describeAllow(now); a != b && want.Guards(now) &&
+			(have.Guards(was) || now.Allow != "") {
+			diffs = append(diffs, plan.AttributeChange{Name: now.Name + " allow", Old: a, New: b})
+		}
 		if !sameAddresses(was.Allowed, now.Allowed) {
 			diffs = append(diffs, plan.AttributeChange{
 				Name: now.Name + " allowed_addresses", Old: was.Allowed, New: now.Allowed,
@@ -67,21 +71,29 @@ func diffSecurity(have, want *state.Instance) []plan.AttributeChange {
 	if have.Security == want.Security {
 		return diffs // The block leaves the rules as they are.
 	}
-	const open, closed = "open", "closed"
 	if had.Closed != want.Security.Closed {
 		diffs = append(diffs, plan.AttributeChange{
 			Name: "passes", Old: describeAllowed(had), New: describeAllowed(want.Security),
 		})
 	} else {
-		rules, recorded := want.Security.Rules, canonicalRules(had.Rules)
-		diffs = append(diffs,
-			truncateRules(
-				append(rulesOnlyIn(rules, recorded, closed, open), rulesOnlyIn(recorded, rules, open, closed)...))...)
+		diffs = append(diffs, diffRules(canonicalRules(had.Rules), want.Security.Rules)...)
 	}
 	if len(diffs) == 0 && had.Unsure {
 		diffs = []plan.AttributeChange{{Name: "security_groups", Old: "not known", New: "as written"}}
 	}
 	return diffs
+}
+
+func describeAllow(n state.NIC) string {
+	if !n.Strict {
+		return "all"
+	}
+	return cmp.Or(n.Allow, "none")
+}
+
+func diffRules(had, want []string) []plan.AttributeChange {
+	const open, closed = "open", "closed"
+	return truncateRules(append(rulesOnlyIn(want, had, closed, open), rulesOnlyIn(had, want, open, closed)...))
 }
 
 // maxRules is the number of rules that a plan lists in full.

@@ -90,7 +90,13 @@ func (g *Given) SupportsSecurity() bool {
 	return g.State.Level == 0 || g.State.Level >= state.LevelLifecycle
 }
 
-// SecurityRules returns the rules of all security groups of an instance, sorted and without duplicates.
+// SupportsStrictFilters reports whether every member of the cluster understands state.NIC.Strict.
+func (g *Given) SupportsStrictFilters() bool {
+	return g.State.Level == 0 || g.State.Level >= state.LevelTeams
+}
+
+// SecurityRules returns the rules of all security groups of an instance, sorted and without duplicates. It leaves
+// those that name a group to state.Membership.
 func (g *Given) SecurityRules(in *spec.Instance) []string {
 	if len(in.SecurityGroups) == 0 {
 		return nil
@@ -106,7 +112,9 @@ func (g *Given) SecurityRules(in *spec.Instance) []string {
 	for _, a := range in.SecurityGroups {
 		if group := g.Index.SecurityGroups[a]; group != nil {
 			for _, r := range group.Rules {
-				rules = append(rules, r.String())
+				if r.Group == "" {
+					rules = append(rules, r.String())
+				}
 			}
 		}
 	}

@@ -31,6 +31,7 @@ func Pair(in *spec.Instance, have []state.NIC) (from []int, doubt int) {
 		described[i] = spec.NIC{
 			Name: n.Name, Network: n.Network, MAC: n.MAC, Model: n.Model, VLAN: n.VLAN, FixedIP: n.IP,
 			FixedIPv6: n.IPv6, ExtraIPs: strings.Fields(n.Extra), AllowedAddresses: strings.Fields(n.Allowed),
+			Allow: strings.Fields(n.Allow),
 		}
 		if n.Open {
 			described[i].PortSecurity = spec.PortSecurityOff
@@ -107,7 +108,8 @@ func ExtraIPs(n spec.NIC) string {
 	return strings.Join(all, " ")
 }
 
-// RefuseUnfiltered adds an error and returns true if traffic must be filtered on a network that can't do that.
+// RefuseUnfiltered adds an error and returns true if traffic must be filtered on a network that can't do that, or
+// if the block asks for a filter that it can't have.
 func RefuseUnfiltered(given *input.Given, out *draft.Draft, in *spec.Instance) bool {
 	for _, n := range in.NICs {
 		network := given.Index.Networks[n.Network]
@@ -126,18 +128,24 @@ func RefuseUnfiltered(given *input.Given, out *draft.Draft, in *spec.Instance) b
 				Detail: []string{"Write port_security = false in that nic block, or use a network on a Linux bridge."}})
 			return true
 		}
+		if refuseTag(given, out, in, n, network) || refuseAllow(given, out, in, n) {
+			return true
+		}
 	}
-	return false
+	return RefuseLargeFilters(given, out, in)
 }
 
 // ApplySecurity copies the security groups and port security of a block into the instance b.
 func ApplySecurity(given *input.Given, in *spec.Instance, b *state.Instance) {
+	isFirst := b.Security == nil
 	b.Security = &state.Security{Closed: len(in.SecurityGroups) > 0, Rules: given.SecurityRules(in)}
 	if len(in.NICs) != len(b.NICs) {
 		return
 	}
 	for i, n := range InRecordedOrder(in, b.NICs) {
-		if nic := withPortSecurity(given, in, b.NICs[i], n); nic != b.NICs[i] {
+		nic := b.NICs[i]
+		nic.Open = nic.Open || isFirst
+		if nic = withPortSecurity(given, in, nic, n); nic != b.NICs[i] {
 			b.NICs = slices.Clone(b.NICs)
 			b.NICs[i] = nic
 		}
@@ -182,15 +190,21 @@ func configuresSecurity(in *spec.Instance) bool {
 	return len(in.SecurityGroups) > 0 || slices.ContainsFunc(in.NICs, spec.NIC.Guarded)
 }
 
+// withPortSecurity returns a NIC with the settings of its block. One that was Open gets a new filter, which is strict.
 func withPortSecurity(given *input.Given, in *spec.Instance, nic state.NIC, n spec.NIC) state.NIC {
 	// The block may name the tenant's own network while the NIC is still on a shared one.
 	if isGuestOn(in, nic.Network) {
-		n = spec.NIC{}
+		n = spec.NIC{Allow: n.Allow}
 	}
+	nic.Strict = nic.Strict || (nic.Open || len(n.Allow) > 0) && given.SupportsStrictFilters()
+	nic.Allow = strings.Join(n.Allow, " ")
 	nic.Open, nic.Allowed = n.PortSecurity == spec.PortSecurityOff, strings.Join(n.AllowedAddresses, " ")
 	// With security groups, an instance keeps its filter until RefuseUnfiltered is answered.
 	nic.Open = nic.Open || len(in.SecurityGroups) == 0 && !canFilter(given, nic.Network)
-	return nic
+	if nic.Open {
+		nic.Strict, nic.Allow = false, ""
+	}
+	return confineNIC(given, in, nic)
 }
 
 // isGuestOn reports whether the instance is a tenant's, and the network another stack's.

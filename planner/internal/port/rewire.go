@@ -61,6 +61,7 @@ func (al *Allocator) secureArrivals(in *spec.Instance, have, b *state.Instance, 
 	}
 	for i, n := range in.NICs {
 		if b.Security != nil && (arrives(i) || have.Security == nil) {
+			b.NICs[i].Open = true // It has had no filter there.
 			b.NICs[i] = withPortSecurity(al.given, in, b.NICs[i], n)
 		}
 	}

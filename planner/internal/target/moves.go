@@ -100,12 +100,17 @@ func followMoves(instances []spec.Instance, moves []spec.Moved) []spec.Instance 
 		in.CDROMs = slices.Clone(in.CDROMs)
 		in.Backup = in.Backup.Clone()
 		for _, a := range in.References() {
-			for _, m := range moves {
-				if m.Shift == "" {
-					*a = m.Now(*a)
-				}
-			}
+			*a = afterMoves(*a, moves)
 		}
 	}
 	return out
+}
+
+func afterMoves(a spec.Address, moves []spec.Moved) spec.Address {
+	for _, m := range moves {
+		if m.Shift == "" {
+			a = m.Now(a)
+		}
+	}
+	return a
 }

@@ -80,7 +80,16 @@ func takeSupportingBlocks(s, base, proposed *spec.Spec, with func(spec.Address) 
 	s.Groups = mergeKeepingNeeded(base.Groups, proposed.Groups, with, need)
 	s.Snapshots = mergeKeepingNeeded(base.Snapshots, proposed.Snapshots, with, need)
 	s.Keypairs = mergeKeepingNeeded(base.Keypairs, proposed.Keypairs, with, need)
-	s.SecurityGroups = mergeKeepingNeeded(base.SecurityGroups, proposed.SecurityGroups, with, need)
+	for more := true; more; { // A group needs those that its rules name.
+		more = false
+		s.SecurityGroups = slices.Clone(mergeKeepingNeeded(base.SecurityGroups, proposed.SecurityGroups, with, need))
+		for i := range s.SecurityGroups {
+			s.SecurityGroups[i].RenameRemoteGroups(func(a spec.Address) spec.Address { return afterMoves(a, s.Moved) })
+			for a := range s.SecurityGroups[i].RemoteGroups {
+				more, need[a] = more || !need[a], true
+			}
+		}
+	}
 }
 
 // isSelected reports whether a block with these addresses is targeted and not excluded. Without targets, every block is

@@ -70,6 +70,10 @@ func randomBlocks(f *fleet, r *rand.Rand) map[string][]spec.Address {
 				{Direction: spec.Ingress, Protocol: "tcp", FirstPort: 22, LastPort: 22 + i%2, CIDR: "10.0.0.0/8"},
 				{Direction: spec.Egress}, {Direction: spec.Ingress, Protocol: "icmp"},
 			}[:r.IntN(4)]
+			for _, remote := range append([]spec.Address{a}, made[a.Kind()]...) {
+				b.SecurityGroup.Rules = append(b.SecurityGroup.Rules,
+					spec.SecurityRule{Direction: spec.Ingress, Protocol: "112", CIDR: "0.0.0.0/0", Group: remote})
+			}
 		}
 		f.want(p)
 		made[a.Kind()] = append(made[a.Kind()], a)
@@ -152,7 +156,9 @@ func TestRoundTrip(t *testing.T) {
 func guestsOf(st state.State) map[string]string {
 	all := map[string]string{}
 	for _, in := range st.Instances.All() {
-		all[in.UUID] = fmt.Sprint(in.Host, in.Domain, in.Size, in.NICs, in.Security, in.ImageDigest, len(in.Disks))
+		rules := slices.Sorted(slices.Values(slices.Concat(in.Security.Rules, in.Security.MemberRules)))
+		all[in.UUID] = fmt.Sprint(in.Host, in.Domain, in.Size, in.NICs, in.Security.Closed, in.Security.Unsure, rules,
+			in.ImageDigest, len(in.Disks))
 	}
 	return all
 }

@@ -87,6 +87,7 @@ func (f *Folder) addGuest(have *state.Instance, power spec.Power) error {
 		if nic.VLAN = n.VLAN; n.Extra != "" {
 			nic.ExtraIPs = strings.Fields(n.Extra)
 		}
+		nic.Allow = slices.Collect(strings.FieldsSeq(n.Allow))
 		if n.Open {
 			nic.PortSecurity = spec.PortSecurityOff
 		}
@@ -170,10 +171,18 @@ func (f *Folder) imageOf(have *state.Instance) (a spec.Address, same bool) {
 
 // groupsOf returns a security group with the rules that a guest has.
 func (f *Folder) groupsOf(have *state.Instance) ([]spec.Address, error) {
-	a, isNew := f.standIn("security_group", have.Name, have.Security.Rules)
+	rules := slices.Concat(have.Security.Rules, have.Security.MemberRules)
+	if len(rules) > spec.MaxRules {
+		rules = have.Security.Rules
+	}
+	if len(have.Security.MemberRules) > 0 {
+		f.warn(have.Address, "Its rules named security groups, which are lost. Their members' addresses stand in "+
+			"for them, unless there are too many.")
+	}
+	a, isNew := f.standIn("security_group", have.Name, rules)
 	if isNew {
 		group := spec.SecurityGroup{Address: a}
-		for _, text := range have.Security.Rules {
+		for _, text := range rules {
 			rule, err := spec.ParseSecurityRule(text)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", have.Address, err)

@@ -78,8 +78,11 @@ func (f *Folder) Means(read *spec.Spec) bool {
 		slices.Equal(referencesOf(f.Spec), referencesOf(read))
 }
 
-// referencesOf returns the full addresses that instances refer to. Their text doesn't say which stack has a block.
+// referencesOf returns the full addresses that blocks refer to. Their text doesn't say which stack has a block.
 func referencesOf(s *spec.Spec) (all []spec.Address) {
+	for i := range s.SecurityGroups {
+		all = slices.AppendSeq(all, s.SecurityGroups[i].RemoteGroups)
+	}
 	for i := range s.Instances {
 		for _, a := range s.Instances[i].References() {
 			all = append(all, *a)

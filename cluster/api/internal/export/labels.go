@@ -82,6 +82,7 @@ func (f *Folder) relabel() {
 	}
 	for i := range s.SecurityGroups {
 		identify(&s.SecurityGroups[i].Address, &s.SecurityGroups[i].Name)
+		s.SecurityGroups[i].RenameRemoteGroups(func(a spec.Address) spec.Address { return cmp.Or(now[a], a) })
 	}
 	for i := range s.Volumes {
 		identify(&s.Volumes[i].Address, &s.Volumes[i].Name)

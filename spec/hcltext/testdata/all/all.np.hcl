@@ -70,6 +70,14 @@ security_group "web" {
 }
 security_group "closed" {
   egress { cidr_blocks = [] }
+  ingress {
+    protocol        = "icmp"
+    icmp_type       = 3
+    icmp_code       = 0
+    ip_version      = 4
+    self            = true
+    security_groups = [security_group.web]
+  }
 }
 volume "data" {
   count = 2

@@ -40,3 +40,10 @@ instance "all" {
   image           = image.linux
   security_groups = [security_group.many]
 }
+security_group "rich" {
+  ingress { protocol = 256 }
+  ingress { icmp_type = 8 }
+  ingress { icmp_code = 0 }
+  ingress { ip_version = 5 }
+  ingress { security_groups = [security_group.nobody] }
+}
