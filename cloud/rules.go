@@ -21,7 +21,13 @@ const (
 type Rule struct {
 	spec.SecurityRule
 	RuleNote
-	ID string
+	ID     string
+	Remote RemoteGroup // set if Group is
+}
+
+// RemoteGroup is the group that a rule names. AddRules needs only its ID.
+type RemoteGroup struct {
+	ID, Name string
 }
 
 // RuleNote is what a client has said about a rule and expects to read again, although no host needs it.
@@ -54,7 +60,13 @@ func Anywhere(ipv6 bool) string {
 }
 
 // noteKey returns the attribute of a group's object that has the note on a rule.
-func noteKey(r spec.SecurityRule) string { return "rule " + r.String() }
+func noteKey(r Rule) string { return "rule " + r.Key() }
+
+// Key identifies a rule within its group. It has the id of the remote group, whose address changes with an export.
+func (r Rule) Key() string {
+	r.Group = spec.Address(r.Remote.ID)
+	return r.String()
+}
 
 // RulesOf returns the rules of a group. One that a folder has written for both IP versions counts as two.
 func (v *View) RulesOf(g SecurityGroup) (all []Rule) {
@@ -66,8 +78,12 @@ func (v *View) RulesOf(g SecurityGroup) (all []Rule) {
 			if seen[r.SecurityRule] || r.Protocol == "icmp" && r.IsIPv6() || r.Protocol == "icmpv6" && !r.IsIPv6() {
 				continue
 			}
-			_ = json.Unmarshal([]byte(g.Attribute(noteKey(r.SecurityRule))), &r.RuleNote) // Most have no note.
-			seen[r.SecurityRule], r.ID = true, v.DeriveID(g.ID+" "+r.String())
+			if block := v.State.Desired.Index.SecurityGroups[r.Group]; block != nil {
+				remote := ItemOf(v, block)
+				r.Remote = RemoteGroup{remote.ID, remote.Name}
+			}
+			_ = json.Unmarshal([]byte(g.Attribute(noteKey(r))), &r.RuleNote) // Most have no note.
+			seen[r.SecurityRule], r.ID = true, v.DeriveID(g.ID+" "+r.Key())
 			all = append(all, r)
 		}
 	}
@@ -88,27 +104,87 @@ func (v *View) Rule(id string) (Rule, SecurityGroup, error) {
 
 // AddRules adds rules to a group, all or none, and sets their ids. They reach its servers afterwards.
 func (v *View) AddRules(ctx context.Context, group string, rules []Rule) error {
-	return v.editGroup(ctx, group, func(g SecurityGroup, p *state.Put) error {
-		block := p.Block.SecurityGroup
-		for i := range rules {
-			r := &rules[i]
-			if r.ID = v.DeriveID(g.ID + " " + r.String()); slices.Contains(block.Rules, r.SecurityRule) {
-				return Errorf(Conflict, "Security group rule already exists. Rule id is %s.", r.ID).Because(Duplicate)
-			}
-			if _, err := spec.ParseSecurityRule(r.String()); err != nil {
-				return Errorf(Invalid, "%s", Sentences(err.Error()))
-			}
-			if block.Rules = append(block.Rules, r.SecurityRule); len(block.Rules) > MaxRules {
-				return checkRuleCount(len(block.Rules))
-			}
-			if r.RuleNote != (RuleNote{}) {
-				note, _ := json.Marshal(r.RuleNote) // strings always encode
-				SetAttribute(p, noteKey(r.SecurityRule), string(note))
+	if v.State.Level < state.LevelTeams &&
+		slices.ContainsFunc(rules, func(r Rule) bool { return r.IsRich() || r.Remote.ID != "" }) {
+		return Errorf(Conflict, "Remote groups, ICMP types and protocol numbers need all servers upgraded.")
+	}
+	return v.editGroupWith(ctx, group, func(g SecurityGroup, p *state.Put) ([]state.Put, error) {
+		remotes, err := v.resolveRemotes(g, rules)
+		if err != nil {
+			return nil, err
+		}
+		return v.putsOfImplied(remotes), v.appendRules(g, p, rules)
+	})
+}
+
+// resolveRemotes sets the Group of the new rules of g, and returns the other groups that they name.
+func (v *View) resolveRemotes(g SecurityGroup, rules []Rule) (others []SecurityGroup, err error) {
+	own := *v
+	own.Tenant = g.Address.Tenant()
+	all := own.SecurityGroups()
+	for i := range rules {
+		if rules[i].Remote.ID == "" {
+			continue
+		}
+		remote, err := all.Find("Security group", rules[i].Remote.ID)
+		if err != nil {
+			return nil, err
+		}
+		if rules[i].Group = remote.Address; remote.ID != g.ID {
+			others = append(others, remote)
+		}
+	}
+	return others, nil
+}
+
+// GroupsNaming returns the other groups of g's project whose rules name it.
+func (v *View) GroupsNaming(g SecurityGroup) []SecurityGroup {
+	return slices.DeleteFunc(v.AllSecurityGroups(), func(other SecurityGroup) bool {
+		return other.ID == g.ID || other.Address.Tenant() != g.Address.Tenant() ||
+			!slices.Contains(slices.Collect(other.Block.RemoteGroups), g.Address)
+	})
+}
+
+// putsWithoutRemote returns the edits that remove the rules which name g from the other groups of its project.
+func (v *View) putsWithoutRemote(g SecurityGroup) (all []state.Put, err error) {
+	for _, other := range v.GroupsNaming(g) {
+		p, err := v.putOfGroup(other)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range v.RulesOf(other) {
+			if r.Group == g.Address {
+				SetAttribute(&p, noteKey(r), "")
 			}
 		}
-		p.Action, p.Task = "add_rule", string(TaskUpdate)
-		return checkRuleCount(v.mostRulesWith(g) + len(rules))
-	})
+		block := p.Block.SecurityGroup
+		block.Rules = slices.DeleteFunc(block.Rules, func(r spec.SecurityRule) bool { return r.Group == g.Address })
+		p.Action, p.Task = "delete_rule", string(TaskUpdate)
+		all = append(all, p)
+	}
+	return all, nil
+}
+
+func (v *View) appendRules(g SecurityGroup, p *state.Put, rules []Rule) error {
+	block := p.Block.SecurityGroup
+	for i := range rules {
+		r := &rules[i]
+		if r.ID = v.DeriveID(g.ID + " " + r.Key()); slices.Contains(block.Rules, r.SecurityRule) {
+			return Errorf(Conflict, "Security group rule already exists. Rule id is %s.", r.ID).Because(Duplicate)
+		}
+		if _, err := spec.ParseSecurityRule(r.String()); err != nil {
+			return Errorf(Invalid, "%s", Sentences(err.Error()))
+		}
+		if block.Rules = append(block.Rules, r.SecurityRule); len(block.Rules) > MaxRules {
+			return checkRuleCount(len(block.Rules))
+		}
+		if r.RuleNote != (RuleNote{}) {
+			note, _ := json.Marshal(r.RuleNote) // strings always encode
+			SetAttribute(p, noteKey(*r), string(note))
+		}
+	}
+	p.Action, p.Task = "add_rule", string(TaskUpdate)
+	return checkRuleCount(v.mostRulesWith(g) + len(rules))
 }
 
 // mostRulesWith returns the largest number of rules that a server with a group has.
@@ -136,7 +212,7 @@ func (v *View) DeleteRule(ctx context.Context, id string) error {
 			return Missing("Security group rule", id)
 		}
 		block.Rules, p.Action, p.Task = slices.Delete(block.Rules, at, at+1), "delete_rule", string(TaskUpdate)
-		SetAttribute(p, noteKey(r.SecurityRule), "")
+		SetAttribute(p, noteKey(r), "")
 		return nil
 	})
 }

@@ -17,7 +17,7 @@ const (
 	// DefaultGroup is the name of the group that a server gets if it names none.
 	DefaultGroup = "default"
 	// MaxRules is how many rules the groups of a server can have together, as in a folder.
-	MaxRules = 150
+	MaxRules = spec.MaxRules
 )
 
 // newSecurityBlock returns a group that, like a new one in Neutron, allows all outgoing traffic.
@@ -116,16 +116,24 @@ func (v *View) CreateSecurityGroup(ctx context.Context, name, description string
 }
 
 func (v *View) editGroup(ctx context.Context, id string, edit func(SecurityGroup, *state.Put) error) error {
+	return v.editGroupWith(ctx, id, func(g SecurityGroup, p *state.Put) ([]state.Put, error) { return nil, edit(g, p) })
+}
+
+// editGroupWith is editGroup for an edit that returns other objects to commit with the group.
+func (v *View) editGroupWith(
+	ctx context.Context, id string, edit func(SecurityGroup, *state.Put) ([]state.Put, error),
+) error {
 	return v.editInTurn(ctx, id, func() ([]state.Put, error) {
 		g, err := v.SecurityGroup(id)
 		if err != nil {
 			return nil, err
 		}
 		p, err := v.putOfGroup(g)
-		if err == nil {
-			err = edit(g, &p)
+		if err != nil {
+			return nil, err
 		}
-		return []state.Put{p}, err
+		more, err := edit(g, &p)
+		return append(more, p), err
 	})
 }
 
@@ -144,19 +152,20 @@ func (v *View) RelabelSecurityGroup(ctx context.Context, id string, name, descri
 	})
 }
 
-// DeleteSecurityGroup deletes a group that no server or port has. As in Neutron, only admins delete the default one.
+// DeleteSecurityGroup deletes a group that no server or port has. As in Neutron, only admins delete the default one,
+// and the rules that name the group go with it.
 func (v *View) DeleteSecurityGroup(ctx context.Context, id string) error {
-	return v.editGroup(ctx, id, func(g SecurityGroup, p *state.Put) error {
+	return v.editGroupWith(ctx, id, func(g SecurityGroup, p *state.Put) ([]state.Put, error) {
 		ports := v.portsOf(g.Address.Tenant())
 		inUse := len(v.membersOf(g.Address)) > 0 || slices.ContainsFunc(ports, func(p *Port) bool {
 			return slices.Contains(p.SecurityGroups, g.ID)
 		})
 		if p.Delete, p.Action = true, "delete"; inUse {
-			return Errorf(Conflict, "Security Group %s in use.", id).Because(InUse)
+			return nil, Errorf(Conflict, "Security Group %s in use.", id).Because(InUse)
 		} else if g.Name == DefaultGroup && !v.IsAdmin() {
-			return Errorf(Conflict, "Insufficient rights for removing default security group.")
+			return nil, Errorf(Conflict, "Insufficient rights for removing default security group.")
 		}
-		return nil
+		return v.putsWithoutRemote(g)
 	})
 }
 

@@ -21,7 +21,9 @@ const (
 	ofRules    = `GroupId GroupName IpProtocol FromPort ToPort CidrIp IpPermissions.N.IpProtocol
 		IpPermissions.N.FromPort IpPermissions.N.ToPort IpPermissions.N.IpRanges.N.CidrIp
 		IpPermissions.N.IpRanges.N.Description IpPermissions.N.Ipv6Ranges.N.CidrIpv6
-		IpPermissions.N.Ipv6Ranges.N.Description`
+		IpPermissions.N.Ipv6Ranges.N.Description IpPermissions.N.Groups.N.GroupId IpPermissions.N.Groups.N.GroupName
+		IpPermissions.N.Groups.N.UserId IpPermissions.N.Groups.N.Description SourceSecurityGroupName
+		SourceSecurityGroupOwnerId`
 )
 
 // ofRunInstances has many parameters with a single value, because Terraform spells out EC2's defaults.

@@ -30,27 +30,37 @@ func (r *request) describeSecurityGroups(ctx context.Context) (fields, error) {
 		rows = append(rows, rowOf(groups.id(g.ID), g.Name, fields{
 			"groupId", groups.id(g.ID), "groupName", g.Name, "groupDescription", alwaysText(g.Block.Description),
 			"ownerId", r.accountOf(g.Address.Tenant()), "vpcId", r.vpc(),
-			"ipPermissions", permissions(rules, spec.Ingress), "ipPermissionsEgress", permissions(rules, spec.Egress),
+			"ipPermissions", r.permissions(rules, spec.Ingress),
+			"ipPermissionsEgress", r.permissions(rules, spec.Egress),
 			"tagSet", tagSet(r.ownTags(g.Object)),
 		}))
 	}
 	return r.answer(ctx, groupListing, rows)
 }
 
-// permissions describes the rules of a direction. Those that differ only in their subnets are one permission.
-func permissions(rules []cloud.Rule, direction spec.Direction) (all []fields) {
+// permissions describes the rules of a direction. Those that differ only in their remote sides are one permission.
+func (r *request) permissions(rules []cloud.Rule, direction spec.Direction) (all []fields) {
 	var order []spec.SecurityRule
 	ranges := map[spec.SecurityRule][2][]fields{}
+	pairs, paired := map[spec.SecurityRule][]fields{}, map[spec.SecurityRule]bool{}
 	for _, rule := range rules {
 		key := rule.SecurityRule
-		if key.CIDR = ""; key.Direction != direction {
+		if key.CIDR, key.Group = "", ""; key.Direction != direction {
 			continue
 		}
 		both, seen := ranges[key]
 		if !seen {
 			order = append(order, key)
 		}
-		if rule.IsIPv6() {
+		if rule.Group != "" {
+			if rule.CIDR = ""; !paired[rule.SecurityRule] { // One pair stands for both IP versions.
+				pairs[key] = append(pairs[key], fields{
+					"groupId", groups.id(rule.Remote.ID), "userId", r.accountOf(rule.Group.Tenant()),
+					"description", rule.Description,
+				})
+			}
+			paired[rule.SecurityRule] = true
+		} else if rule.IsIPv6() {
 			both[1] = append(both[1], fields{"cidrIpv6", rule.CIDR, "description", rule.Description})
 		} else {
 			both[0] = append(both[0], fields{"cidrIp", rule.CIDR, "description", rule.Description})
@@ -58,7 +68,7 @@ func permissions(rules []cloud.Rule, direction spec.Direction) (all []fields) {
 		ranges[key] = both
 	}
 	for _, key := range order {
-		all = append(all, append(portsOf(key), "groups", []fields{}, "ipRanges", ranges[key][0],
+		all = append(all, append(portsOf(key), "groups", pairs[key], "ipRanges", ranges[key][0],
 			"ipv6Ranges", ranges[key][1], "prefixListIds", []fields{}))
 	}
 	return all
@@ -69,8 +79,10 @@ func portsOf(rule spec.SecurityRule) fields {
 	switch {
 	case rule.Protocol == "":
 		return fields{"ipProtocol", "-1"}
+	case rule.IsNumbered():
+		return fields{"ipProtocol", rule.Protocol}
 	case !spec.HasPorts(rule.Protocol):
-		from, to = -1, -1
+		from, to = rule.TypeAndCode()
 	case from == 0:
 		to = lastPort
 	}
@@ -131,19 +143,58 @@ func (r *request) deleteSecurityGroup(ctx context.Context) (fields, error) {
 		return nil, err
 	} else if g.Name == cloud.DefaultGroup {
 		return nil, fail("CannotDelete", "The default security group can't be deleted.")
+	} else if others := r.GroupsNaming(g); len(others) > 0 {
+		return nil, fail("DependencyViolation", "A rule of %s names the security group.", groups.id(others[0].ID))
 	}
 	return succeeded(r.DeleteSecurityGroup(ctx, g.ID))
 }
 
-// protocolNumbers are the other spellings of protocols. The empty name stands for all.
-var protocolNumbers = map[string]string{
-	"-1": "", "all": "", "1": "icmp", "6": "tcp", "17": "udp", "50": "esp", "51": "ah", "58": "icmpv6", "132": "sctp",
+// readRules returns the group of a request and its rules, with the ids of their remote groups.
+func (r *request) readRules(direction spec.Direction) (cloud.SecurityGroup, []cloud.Rule, error) {
+	g, err := r.ownGroup()
+	rules, wrong := parseRules(r.params, direction)
+	err = cmp.Or(err, wrong)
+	all := r.SecurityGroups()
+	for i := 0; i < len(rules) && err == nil; i++ {
+		var remote cloud.SecurityGroup
+		if named := rules[i].Remote; named.ID != "" {
+			remote, err = find(groups, all, named.ID)
+		} else if named.Name != "" {
+			remote, err = findNamed(r, groups, all, named.Name)
+		}
+		rules[i].Remote.ID = remote.ID
+	}
+	return g, rules, err
+}
+
+// parseRemoteGroups returns a rule for each group of a permission and each IP version. Remote is as written.
+func parseRemoteGroups(permission params, base spec.SecurityRule) (rules []cloud.Rule, err error) {
+	for _, pair := range permission.structs("Groups") {
+		rule := cloud.Rule{SecurityRule: base, RuleNote: cloud.RuleNote{Description: pair.get("Description")}}
+		rule.Remote = cloud.RemoteGroup{ID: pair.get("GroupId"), Name: pair.get("GroupName")}
+		if rule.Remote == (cloud.RemoteGroup{}) {
+			return nil, fail("MissingParameter", "Each group of a permission needs a GroupId or GroupName.")
+		} else if err := cloud.CheckLabels("", rule.Description); err != nil {
+			return nil, err
+		}
+		for _, ipv6 := range []bool{false, true} {
+			if rule.CIDR = cloud.Anywhere(ipv6); base.FitsVersionOf(rule.CIDR) {
+				rules = append(rules, rule)
+			}
+		}
+	}
+	return rules, nil
 }
 
 // parseRules reads the rules of a request, which has a list of permissions or the fields of one.
 func parseRules(p params, direction spec.Direction) (rules []cloud.Rule, err error) {
 	given := p.structs("IpPermissions")
-	if p.get("IpProtocol")+p.get("CidrIp") != "" {
+	if name := p.get("SourceSecurityGroupName"); name != "" {
+		one := params{"FromPort": p["FromPort"], "ToPort": p["ToPort"], "Groups.1.GroupName": name}
+		one["IpProtocol"] = cmp.Or(p.get("IpProtocol"), "-1")
+		given = append(given, one)
+	}
+	if p.get("CidrIp") != "" || p.get("IpProtocol") != "" && p.get("SourceSecurityGroupName") == "" {
 		given = append(given, params{
 			"IpProtocol": p["IpProtocol"], "FromPort": p["FromPort"], "ToPort": p["ToPort"],
 			"IpRanges.1.CidrIp": p["CidrIp"],
@@ -154,9 +205,15 @@ func parseRules(p params, direction spec.Direction) (rules []cloud.Rule, err err
 		if err != nil {
 			return nil, err
 		}
+		rule.Direction = direction
+		ofGroups, err := parseRemoteGroups(permission, rule)
+		if err != nil {
+			return nil, err
+		}
+		rules = append(rules, ofGroups...)
 		ranges := append(permission.structs("IpRanges"), permission.structs("Ipv6Ranges")...)
-		if len(ranges) == 0 {
-			return nil, fail("MissingParameter", "Each permission needs a range of addresses.")
+		if len(ranges)+len(ofGroups) == 0 {
+			return nil, fail("MissingParameter", "Each permission needs a range of addresses or a group.")
 		}
 		for _, one := range ranges {
 			text := cmp.Or(one.get("CidrIp"), one.get("CidrIpv6"))
@@ -167,7 +224,7 @@ func parseRules(p params, direction spec.Direction) (rules []cloud.Rule, err err
 			if err := cloud.CheckLabels("", one.get("Description")); err != nil {
 				return nil, err
 			}
-			rule.Direction, rule.CIDR = direction, subnet.Masked().String()
+			rule.CIDR = subnet.Masked().String()
 			rules = append(rules, cloud.Rule{
 				SecurityRule: rule, RuleNote: cloud.RuleNote{Description: one.get("Description")},
 			})
@@ -181,17 +238,24 @@ func parseRules(p params, direction spec.Direction) (rules []cloud.Rule, err err
 
 // parsePorts reads the protocol and the ports of a permission.
 func parsePorts(p params) (rule spec.SecurityRule, err error) {
-	name, known := protocolNumbers[p.get("IpProtocol")]
-	if rule.Protocol = name; !known {
-		rule.Protocol = p.get("IpProtocol")
+	name := p.get("IpProtocol")
+	if name == "-1" || name == "all" {
+		return rule, nil
 	}
+	protocol, known := spec.ParseProtocol(name)
+	rule.Protocol = protocol
 	from, noFrom := strconv.Atoi(p.get("FromPort"))
 	to, noTo := strconv.Atoi(p.get("ToPort"))
 	switch {
-	case !known && !slices.Contains(spec.Protocols, rule.Protocol):
-		err = invalidValue("IpProtocol", rule.Protocol, "It is not a protocol that rules can name here.")
-	case (rule.Protocol == "icmp" || rule.Protocol == "icmpv6") && noFrom == nil && from != -1:
-		err = fail("UnsupportedOperation", "A rule allows all types of ICMP or none: give -1 as the ports.")
+	case !known:
+		err = invalidValue("IpProtocol", name, "Expected the name of a protocol, a number from 1 to 255, or -1.")
+	case spec.IsICMP(protocol):
+		typ, noType := strconv.Atoi(cmp.Or(p.get("FromPort"), "-1"))
+		code, noCode := strconv.Atoi(cmp.Or(p.get("ToPort"), "-1"))
+		if rule.ICMP, err = spec.FormatICMP(typ, code); cmp.Or(err, noType, noCode) != nil {
+			err = invalidValue("FromPort and ToPort", p.get("FromPort")+"-"+p.get("ToPort"),
+				"Expected an ICMP type and code, or -1 for all.")
+		}
 	case !spec.HasPorts(rule.Protocol):
 	case noFrom != nil || noTo != nil || from < 0 || from > to || to < 1 || to > lastPort:
 		err = invalidValue("FromPort and ToPort", p.get("FromPort")+"-"+p.get("ToPort"), "Expected a range of ports.")
@@ -204,9 +268,8 @@ func parsePorts(p params) (rule spec.SecurityRule, err error) {
 // authorize returns the action that adds rules of a direction.
 func authorize(direction spec.Direction) func(*request, context.Context) (fields, error) {
 	return func(r *request, ctx context.Context) (fields, error) {
-		g, err := r.ownGroup()
-		rules, wrong := parseRules(r.params, direction)
-		if err = cmp.Or(err, wrong); err != nil {
+		g, rules, err := r.readRules(direction)
+		if err != nil {
 			return nil, err
 		}
 		err = codes{
@@ -219,22 +282,27 @@ func authorize(direction spec.Direction) func(*request, context.Context) (fields
 // revoke returns the action that removes rules of a direction. All of them must exist.
 func revoke(direction spec.Direction) func(*request, context.Context) (fields, error) {
 	return func(r *request, ctx context.Context) (fields, error) {
-		g, err := r.ownGroup()
-		rules, wrong := parseRules(r.params, direction)
-		if err = cmp.Or(err, wrong); err != nil {
+		g, rules, err := r.readRules(direction)
+		if err != nil {
 			return nil, err
 		}
 		has := r.RulesOf(g)
 		var ids []string
 		for _, rule := range rules {
-			at := slices.IndexFunc(has, func(other cloud.Rule) bool { return other.SecurityRule == rule.SecurityRule })
-			if at < 0 {
-				return nil, fail("InvalidPermission.NotFound", "The security group has no rule %q.", rule.String())
-			} else if !slices.Contains(ids, has[at].ID) {
-				ids = append(ids, has[at].ID)
+			found := false
+			for _, other := range has {
+				if rule.Remote.ID != "" { // A group stands for whichever IP versions it has rules for.
+					rule.CIDR = other.CIDR
+				}
+				if other.Key() == rule.Key() {
+					found, ids = true, append(ids, other.ID)
+				}
+			}
+			if !found {
+				return nil, fail("InvalidPermission.NotFound", "The security group has no rule %q.", rule.Key())
 			}
 		}
-		for _, id := range ids {
+		for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 			if err := r.DeleteRule(ctx, id); err != nil {
 				return nil, err
 			}

@@ -101,13 +101,29 @@ func TestSecurityGroupsAndRules(t *testing.T) {
 		`"protocol": "6", "port_range_min": 80, "port_range_max": 80`:   409,
 		`"protocol": "tcp", "port_range_min": 81, "port_range_max": 80`: 400,
 		`"port_range_min": 80, "port_range_max": 80`:                    400,
-		`"protocol": "icmp", "port_range_min": 8`:                       501,
-		`"protocol": "vrrp"`: 400, `"remote_ip_prefix": "::/0"`: 400, `"remote_ip_prefix": "10.0.0.0/8 x"`: 400,
-		`"remote_group_id": "` + g.ID + `"`: 501, `"ethertype": "IPv6", "protocol": "icmp"`: 201,
+		`"protocol": "icmp", "port_range_min": 8`:                       201,
+		`"protocol": "icmp", "port_range_max": 0`:                       400,
+		`"protocol": "vrrp"`:                                            201,
+		`"remote_ip_prefix": "::/0"`:                                    400, `"remote_ip_prefix": "10.0.0.0/8 x"`: 400,
+		`"remote_group_id": "` + g.ID + `"`: 201, `"ethertype": "IPv6", "protocol": "icmp"`: 201,
 	} {
 		u.Do(t, status, "POST"+neutronAPI+"security-group-rules",
 			`{"security_group_rule": {"security_group_id": "`+g.ID+`", "direction": "ingress", `+fields+`}}`)
 	}
+	remote := orFatal(groups.Create(ctx, neutron, groups.CreateOpts{Name: "remote"}).Extract())(t)
+	naming := func(id string) string {
+		return fmt.Sprintf(`{"security_group_rule": {"security_group_id": %q, "direction": "ingress",
+			"protocol": "icmp", "port_range_min": 3, "port_range_max": 4, "remote_group_id": %q}}`, g.ID, id)
+	}
+	foreign := other.Do(t, 201, "POST"+neutronAPI+"security-groups", `{"security_group": {"name": "foreign"}}`)
+	u.Do(t, 404, "POST"+neutronAPI+"security-group-rules", naming(foreign.Text("security_group", "id")))
+	made := u.Do(t, 201, "POST"+neutronAPI+"security-group-rules", naming(remote.ID)).Text("security_group_rule", "id")
+	if r := orFatal(rules.Get(ctx, neutron, made).Extract())(t); r.RemoteGroupID != remote.ID ||
+		r.RemoteIPPrefix != "" || r.PortRangeMin != 3 || r.PortRangeMax != 4 {
+		t.Errorf("the rule reads %+v", r)
+	}
+	u.Do(t, 204, "DELETE"+neutronAPI+"security-groups/"+remote.ID, "")
+	u.Do(t, 404, "GET"+neutronAPI+"security-group-rules/"+made, "")
 	var many []string
 	for port := range 150 {
 		many = append(many, fmt.Sprintf(`{"security_group_id": %q, "direction": "egress", "protocol": "udp",

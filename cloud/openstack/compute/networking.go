@@ -115,13 +115,18 @@ func showSecurityGroup(r *rest.Request, g cloud.SecurityGroup) rest.Object {
 		}
 		from, to := rule.FirstPort, rule.LastPort
 		if !spec.HasPorts(rule.Protocol) {
-			from, to = -1, -1
+			from, to = rule.TypeAndCode()
 		} else if from == 0 {
 			from, to = 1, 65535
 		}
+		subnet, group := rest.Object{"cidr": rule.CIDR}, rest.Object{}
+		if rule.Group != "" {
+			subnet = rest.Object{}
+			group = rest.Object{"name": rule.Remote.Name, "tenant_id": r.View.ProjectID(rule.Group.Tenant())}
+		}
 		rules = append(rules, rest.Object{
 			"id": rule.ID, "parent_group_id": g.ID, "ip_protocol": rest.OrNull(rule.Protocol), "from_port": from,
-			"to_port": to, "ip_range": rest.Object{"cidr": rule.CIDR}, "group": rest.Object{},
+			"to_port": to, "ip_range": subnet, "group": group,
 		})
 	}
 	return rest.Object{

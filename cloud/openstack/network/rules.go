@@ -30,13 +30,20 @@ func showRules(r *rest.Request, g cloud.SecurityGroup, all []cloud.Rule) []rest.
 			"id": rule.ID, "security_group_id": g.ID, "description": rule.Description, "direction": rule.Direction,
 			"ethertype": "IPv4", "protocol": rest.OrNull(protocol), "port_range_min": nil, "port_range_max": nil,
 			"remote_ip_prefix": rest.OrNull(rule.Subnet()), "normalized_cidr": rest.OrNull(rule.Subnet()),
-			"remote_group_id": nil, "remote_address_group_id": nil,
+			"remote_group_id": rest.OrNull(rule.Remote.ID), "remote_address_group_id": nil,
 		}
 		if rule.IsIPv6() {
 			o["ethertype"] = "IPv6"
 		}
 		if rule.FirstPort > 0 {
 			o["port_range_min"], o["port_range_max"] = rule.FirstPort, rule.LastPort
+		}
+		typ, code := rule.TypeAndCode()
+		if typ != spec.AnyICMP {
+			o["port_range_min"] = typ
+		}
+		if code != spec.AnyICMP {
+			o["port_range_max"] = code
 		}
 		return standard(r, g.Address.Tenant(), g.Created, g.Created, o)
 	})
@@ -57,13 +64,6 @@ type newRule struct {
 	AddressGroup string    `json:"remote_address_group_id"`
 }
 
-// protocols has the protocols that hosts can filter, by Neutron's names and by IANA's numbers.
-var protocols = map[string]string{
-	"": "", "any": "", "0": "", "tcp": "tcp", "6": "tcp", "udp": "udp", "17": "udp", "sctp": "sctp", "132": "sctp",
-	"icmp": "icmp", "1": "icmp", "ipv6-icmp": "icmpv6", "icmpv6": "icmpv6", "58": "icmpv6",
-	"esp": "esp", "50": "esp", "ah": "ah", "51": "ah",
-}
-
 func (n *newRule) parse() (rule cloud.Rule, err error) {
 	rule.Direction, rule.Description = spec.Direction(n.Direction), n.Description
 	ipv6 := strings.EqualFold(n.Ethertype, "IPv6")
@@ -74,9 +74,12 @@ func (n *newRule) parse() (rule cloud.Rule, err error) {
 		return rule, cloud.Errorf(cloud.Invalid, "Invalid input for direction: it is ingress or egress.")
 	case !ipv6 && n.Ethertype != "" && !strings.EqualFold(n.Ethertype, "IPv4"):
 		return rule, cloud.Errorf(cloud.Invalid, "Invalid input for ethertype: it is IPv4 or IPv6.")
-	case n.RemoteGroup+n.AddressGroup != "":
-		return rule, cloud.Errorf(cloud.NotImplemented, "A rule can't name a remote group. Use remote_ip_prefix.")
+	case n.AddressGroup != "":
+		return rule, cloud.Errorf(cloud.NotImplemented, "A rule can't name an address group. Use remote_ip_prefix.")
+	case n.RemoteGroup != "" && n.Subnet != "":
+		return rule, cloud.Errorf(cloud.Invalid, "Only remote_ip_prefix or remote_group_id may be provided.")
 	}
+	rule.Remote.ID = n.RemoteGroup
 	err = cmp.Or(
 		n.setProtocol(&rule, ipv6), n.setPorts(&rule), n.setSubnet(&rule, ipv6), cloud.CheckLabels("", n.Description))
 	return rule, err
@@ -84,20 +87,22 @@ func (n *newRule) parse() (rule cloud.Rule, err error) {
 
 func (n *newRule) setProtocol(rule *cloud.Rule, ipv6 bool) error {
 	spelling := strings.ToLower(string(n.Protocol))
-	protocol, known := protocols[spelling]
+	protocol, known := spec.ParseProtocol(spelling)
 	switch {
+	case spelling == "" || spelling == "any" || spelling == "0":
+		protocol = ""
 	case !known:
-		return cloud.Errorf(cloud.Invalid, "Security group rule protocol %.40q not supported. Use one of %s, or none.",
-			spelling, strings.Join(spec.Protocols, ", "))
+		return cloud.Errorf(cloud.Invalid, "Security group rule protocol %.40q not supported. Use one of %s, "+
+			"a number up to 255, or none.", spelling, strings.Join(spec.ProtocolNames(), ", "))
 	case protocol == "icmpv6" && !ipv6:
 		return cloud.Errorf(cloud.Invalid, "Invalid ethertype IPv4 for protocol %s.", spelling)
 	case protocol == "icmp" && ipv6: // Neutron does the same.
 		protocol = "icmpv6"
 	}
-	if _, err := strconv.Atoi(spelling); err == nil {
+	rule.Protocol = protocol
+	if _, err := strconv.Atoi(spelling); err == nil || rule.IsNumbered() {
 		rule.Spelling = spelling
 	}
-	rule.Protocol = protocol
 	return nil
 }
 
@@ -106,8 +111,13 @@ func (n *newRule) setPorts(rule *cloud.Rule) error {
 	switch {
 	case n.First == nil && n.Last == nil:
 		return nil
-	case strings.HasPrefix(rule.Protocol, "icmp"):
-		return cloud.Errorf(cloud.NotImplemented, "A rule can't name an ICMP type or code: it allows all of them.")
+	case spec.IsICMP(rule.Protocol):
+		all := new(rest.Int(spec.AnyICMP))
+		icmp, err := spec.FormatICMP(int(*cmp.Or(n.First, all)), int(*cmp.Or(n.Last, all)))
+		if rule.ICMP = icmp; err != nil {
+			return cloud.Errorf(cloud.Invalid, "Invalid port_range_min (type) or port_range_max (code): %v.", err)
+		}
+		return nil
 	case !spec.HasPorts(rule.Protocol):
 		return cloud.Errorf(cloud.Invalid, "Must also specify protocol tcp, udp or sctp if port range is given.")
 	case n.First == nil || n.Last == nil || *n.First < 1 || *n.First > *n.Last || *n.Last > lastPort:

@@ -78,8 +78,8 @@ func TestSecurityGroups(t *testing.T) {
 	allow := &sdk.AuthorizeSecurityGroupIngressInput{GroupId: id, IpPermissions: ssh}
 	must(t, a.AuthorizeSecurityGroupIngress, allow)
 	refused(t, "InvalidPermission.Duplicate", a.AuthorizeSecurityGroupIngress, allow)
-	refused(t, "UnsupportedOperation: ICMP", a.AuthorizeSecurityGroupIngress, &sdk.AuthorizeSecurityGroupIngressInput{
-		GroupName: new("web"), IpProtocol: new("icmp"), FromPort: new(int32(8)), CidrIp: new("0.0.0.0/0"),
+	refused(t, "InvalidParameterValue", a.AuthorizeSecurityGroupIngress, &sdk.AuthorizeSecurityGroupIngressInput{
+		GroupName: new("web"), IpProtocol: new("icmp"), FromPort: new(int32(300)), CidrIp: new("0.0.0.0/0"),
 	})
 	describe := func() types.SecurityGroup {
 		return must(t, a.DescribeSecurityGroups,
@@ -98,6 +98,20 @@ func TestSecurityGroups(t *testing.T) {
 	forbid := &sdk.RevokeSecurityGroupIngressInput{GroupId: id, IpPermissions: ssh}
 	must(t, a.RevokeSecurityGroupIngress, forbid)
 	refused(t, "InvalidPermission.NotFound", a.RevokeSecurityGroupIngress, forbid)
+	remote := must(t, a.CreateSecurityGroup,
+		&sdk.CreateSecurityGroupInput{GroupName: new("remote"), Description: new("back")}).GroupId
+	pairs := []types.UserIdGroupPair{{GroupId: remote}, {GroupName: new("default")}}
+	allow.IpPermissions = []types.IpPermission{
+		{IpProtocol: new("112"), UserIdGroupPairs: pairs},
+		{IpProtocol: new("icmp"), FromPort: new(int32(8)), ToPort: new(int32(-1)), UserIdGroupPairs: pairs},
+	}
+	must(t, a.AuthorizeSecurityGroupIngress, allow)
+	forbid.IpPermissions = describe().IpPermissions
+	vrrp, ping := forbid.IpPermissions[0], forbid.IpPermissions[1]
+	equal(t, "rules with groups", fmt.Sprintln(*vrrp.IpProtocol, len(vrrp.UserIdGroupPairs), len(vrrp.IpRanges),
+		*ping.FromPort, *ping.ToPort, *ping.UserIdGroupPairs[0].GroupId), "112 2 0 8 -1 "+*remote+"\n")
+	refused(t, "DependencyViolation", a.DeleteSecurityGroup, &sdk.DeleteSecurityGroupInput{GroupId: remote})
+	must(t, a.RevokeSecurityGroupIngress, forbid)
 	g = describe()
 	equal(t, "rules", len(g.IpPermissions)+len(g.IpPermissionsEgress), 0)
 	refused(t, "DependencyViolation", a.DeleteSecurityGroup, &sdk.DeleteSecurityGroupInput{GroupId: id})
