@@ -135,6 +135,14 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	relocate.WarnQEMUUsers(given, hosts, out)
 	relocate.WarnPaused(out, found)
 	images.ShowUploads(given, hosts, out)
+	reviewStack(given, out)
+	p := finishPlan(given, hosts, picker, future, out)
+	check.Run(given, future, out, p)
+	return p, picker
+}
+
+// reviewStack adds the lines and messages about the stack as a whole, and drops those that it may not see.
+func reviewStack(given *input.Given, out *draft.Draft) {
 	edits.Stack(given, out)
 	tenancy.ShowEdits(given, out)
 	tenancy.WarnShared(given, out)
@@ -142,7 +150,4 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	tenancy.Review(given, out)
 	tenancy.DropForeignMessages(given, out)
 	edits.Scheduler(given, out)
-	p := finishPlan(given, hosts, picker, future, out)
-	check.Run(given, future, out, p)
-	return p, picker
 }
