@@ -211,9 +211,9 @@ func (h *Handler) listHistory(ctx context.Context, st state.State, req *historyI
 	}
 	searching := address != "" || req.Words != ""
 	start := st.OldestEvent() - 1 // A search reads everything, because an approval may be much older than its events.
-	gapless, rows := st.HistoryOf(sc.Includes)
-	if !searching && !sc.Selected && last >= gapless+uint64(limit) {
-		start, rows = last-uint64(limit)-1, limit+1 // One extra event shows that there are more.
+	_, rows := st.HistoryOf(sc.Includes)
+	if !searching && !sc.Selected {
+		start, rows = history.StartOfNewest(st, last, limit+1), min(rows, limit+1) // One extra event shows that there are more.
 	}
 	if err := callOf(ctx).reserved.GrowForWork(ctx, int64(rows)*budget.CostOfRow); err != nil {
 		return wire.History{}, err

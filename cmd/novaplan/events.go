@@ -79,7 +79,13 @@ func runEvents(ctx context.Context, c *cli.Context, s *connect.Session, filter s
 			Detail: []string{"Without -f, novaplan events shows what happened."},
 		}
 	}
-	h, err := s.History(ctx, allEvents)
+	var h *wire.History
+	var err error
+	if flags.after >= 0 {
+		h, err = history.ReadAfter(ctx, s.HistoryBefore, uint64(flags.after))
+	} else {
+		h, err = history.ReadNewest(ctx, s.HistoryBefore, filter, flags.limit)
+	}
 	if err != nil {
 		return err
 	}

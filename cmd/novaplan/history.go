@@ -93,7 +93,7 @@ func openEvents(ctx context.Context, c *cli.Context, at connect.Location, a spec
 func fetchEvents(
 	ctx context.Context, c *cli.Context, s *connect.Session, filter spec.Address, limit int,
 ) (*wire.History, error) {
-	h, err := s.History(ctx, allEvents) // An approval may be much older than its events.
+	h, err := history.ReadNewest(ctx, s.HistoryBefore, filter, limit)
 	if err != nil {
 		return nil, err
 	}
@@ -148,6 +148,3 @@ func eventText(e *wire.HistoryEvent) string {
 	}
 	return render.Printable(e.Message)
 }
-
-// allEvents is a limit large enough for every event that the record keeps.
-const allEvents = 10_000

@@ -85,6 +85,15 @@ func (c *Client) History(ctx context.Context, limit int) (*wire.History, error) 
 	return out, c.call(ctx, http.MethodGet, "/v1/history?limit="+strconv.Itoa(limit), nil, out)
 }
 
+// HistoryBefore returns the newest events with a lower number than before. For 0 it is History.
+func (c *Client) HistoryBefore(ctx context.Context, before uint64, limit int) (*wire.History, error) {
+	if before == 0 {
+		return c.History(ctx, limit)
+	}
+	out := new(wire.History)
+	return out, c.call(ctx, http.MethodGet, fmt.Sprintf("/v1/history?before=%d&limit=%d", before, limit), nil, out)
+}
+
 // Revisions returns the revisions that the record keeps.
 func (c *Client) Revisions(ctx context.Context) (*wire.Revisions, error) {
 	out := new(wire.Revisions)

@@ -15,6 +15,25 @@ import (
 // ToWire returns an event as the API shows it.
 func ToWire(e *state.Event) wire.HistoryEvent { return convert.FromEvent(e) }
 
+// StartOfNewest returns the number after which count events are kept up to last, or 0 if there are fewer.
+func StartOfNewest(st state.State, last uint64, count int) uint64 {
+	for span := uint64(count); ; span *= 2 { // Each stack drops its own events, so the numbers have gaps.
+		var kept []uint64
+		for e := range st.EventsAfter(last - min(span, last)) {
+			if e.Seq > last {
+				break
+			}
+			kept = append(kept, e.Seq)
+		}
+		if len(kept) >= count {
+			return kept[len(kept)-count] - 1
+		}
+		if span >= last {
+			return 0
+		}
+	}
+}
+
 // MatchesAddress reports whether address equals filter or belongs to its block. An empty filter matches everything.
 func MatchesAddress(address string, filter spec.Address) bool {
 	return filter == "" || filter.Covers(spec.Address(address))
