@@ -7,6 +7,7 @@ import (
 	"iter"
 	"log/slog"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/history"
@@ -16,6 +17,10 @@ import (
 
 // interval is the time between two looks at the record.
 const interval = 250 * time.Millisecond
+
+// maxMessage keeps a line within one datagram, even if every byte is escaped. A line that syslog can't take would hold
+// up all later ones.
+const maxMessage = 16 << 10
 
 // Follower writes each event of a record to a sink as a line of JSON, in order and at least once.
 type Follower struct {
@@ -91,6 +96,9 @@ func lastEventAt(st state.State, index uint64) (seq uint64) {
 func linesAfter(st state.State, after uint64) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		put := func(e wire.HistoryEvent) bool {
+			if len(e.Message) > maxMessage {
+				e.Message = strings.ToValidUTF8(e.Message[:maxMessage], "") + "..."
+			}
 			line, _ := json.Marshal(e) // Strings, numbers and the record's times always encode.
 			return yield(append(line, '\n'))
 		}

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -79,11 +80,12 @@ func TestEachEventIsOneMessageOfSyslog(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer daemon.Close()
-	if err := Syslog(socket)(linesAfter(withEvents(state.State{}, "a", "b"), 0)); err != nil {
+	st := withEvents(state.State{}, strings.Repeat("a", 1<<20), "b")
+	if err := Syslog(socket)(linesAfter(st, 0)); err != nil {
 		t.Fatal(err)
 	}
-	for _, message := range []string{"a", "b"} {
-		packet := make([]byte, 1024)
+	for _, message := range []string{`a+\.{3}`, "b"} {
+		packet := make([]byte, 2*maxMessage)
 		n, _, err := daemon.ReadFrom(packet)
 		want := regexp.MustCompile(`^<86>.{15} novaplan-audit: \{.*"message":"` + message + `","stack":"shop"\}\n$`)
 		if err != nil || !want.Match(packet[:n]) {
