@@ -100,10 +100,11 @@ func (h *fixture) written(st state.State, n int) bool {
 // TestCompactedEvents: what is gone is said to be gone, never left out.
 func TestCompactedEvents(t *testing.T) {
 	h := newFixture(t)
-	for n := 0; h.rec.State().OldestEvent() < 3; n++ {
+	var oldest uint64
+	for n := 0; oldest < 3; n++ {
 		h.note(n)
+		oldest, _ = h.rec.State().HistoryOf(func(string) bool { return true })
 	}
-	oldest := h.rec.State().OldestEvent()
 	status, body := h.raw(state.Viewer, http.MethodGet, "/v1/events?index=1", nil, nil)
 	if status != http.StatusGone {
 		t.Errorf("%d %s", status, body)
