@@ -64,6 +64,11 @@ func (h *Handler) submitPlan(ctx context.Context, req *in[wire.SubmitRequest]) (
 	if req.Body.Spec == nil {
 		return nil, &wire.Error{Code: CodeInvalid, Message: "a plan that is to wait brings its spec"}
 	}
+	if scopeOf(ctx).Confined && hasTooMuchText(&req.Body) {
+		return nil, &wire.Error{
+			Code: CodeInvalid, Message: "the message of a plan has 16 KiB at most, and its other texts 256 KiB",
+		}
+	}
 	desired, err := h.decodeRequestSpec(ctx, req.Body.Spec)
 	if err == nil {
 		err = keyusage.CheckSpec(h.Keys, desired)
@@ -80,6 +85,18 @@ func (h *Handler) submitPlan(ctx context.Context, req *in[wire.SubmitRequest]) (
 		Summary: r.Summary, Why: r.Why, Folder: r.Folder,
 	})
 	return &out[wire.Submitted]{Body: wire.Submitted{ID: id}}, err
+}
+
+// maxTenantPlanText limits the description that a tenant's pending plan keeps, in bytes.
+const maxTenantPlanText = 256 << 10
+
+// hasTooMuchText reports whether a plan exceeds a tenant's limits. Its message goes into the revision.
+func hasTooMuchText(r *wire.SubmitRequest) bool {
+	size := len(r.Digest) + len(r.Summary) + len(r.Folder)
+	for _, clause := range r.Why {
+		size += len(clause) + 1
+	}
+	return size > maxTenantPlanText || len(r.Message)+len(r.Commit) > maxTenantMessage
 }
 
 type dropInput struct {

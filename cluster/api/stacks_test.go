@@ -252,6 +252,24 @@ func TestATenantSeesAndChangesNothingElse(t *testing.T) {
 	}
 }
 
+func TestATenantStoresNoLongTexts(t *testing.T) {
+	h, _ := newStacks(t)
+	own, long := h.encoded(tenant("shop", 1)), strings.Repeat("x", 17<<10)
+	for route, bodies := range map[string][]any{
+		"POST /v1/apply": {wire.ApplyRequest{Spec: own, Digest: "d", Message: long}},
+		"POST /v1/plans": {
+			wire.SubmitRequest{Spec: own, Digest: "d", Message: long, Why: []string{}},
+			wire.SubmitRequest{Spec: own, Digest: "d", Why: slices.Repeat([]string{long}, 16)},
+		},
+	} {
+		for _, body := range bodies {
+			if status, text := h.ask(shopOperator, route, body); status != 400 || !strings.Contains(text, "KiB") {
+				t.Errorf("%s: %d %.200s", route, status, text)
+			}
+		}
+	}
+}
+
 func TestATenantSeesWhatADrainDoesToItsGuests(t *testing.T) {
 	h, _ := newStacks(t)
 	guest, _ := h.rec.State().Instances.Get("shop/instance.vm[0]")
