@@ -88,6 +88,9 @@ func (t *transition) clampFutureTimes() {
 		past(&op.Approved, &op.Started, &op.Ended)
 		return op.ID
 	})
+	if t.Level >= LevelTeams { // Request.Caused compares these times with those of the operations.
+		t.Requests = rebuildMap(t.Requests, func(r *Request) string { past(&r.At); return r.key() })
+	}
 	t.Revisions = rebuildMap(t.Revisions, func(r *Revision) string { past(&r.At); return revisionKey(r.Number) })
 	t.Snapshots = rebuildMap(t.Snapshots, func(s *DiskSnapshot) string { past(&s.At); return string(s.Address) })
 	t.Backups = rebuildMap(t.Backups, func(b *Backup) string { past(&b.At, &b.Checked); return b.ID })

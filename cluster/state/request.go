@@ -24,6 +24,9 @@ type Request struct {
 // Caused reports whether the request has approved an operation. Stacks may use the same id.
 func (r *Request) Caused(op *Operation) bool { return op.Request == r.ID && op.Approved.Equal(r.At) }
 
+// key returns the key of r in State.Requests.
+func (r *Request) key() string { return fmt.Sprintf("%020d", r.Index) }
+
 func requestKey(tenant, id string) string { return id + keySep + tenant }
 
 // RequestByID returns a request that took effect lately. If several stacks have used the id, the host stack comes
@@ -116,7 +119,7 @@ func (t *transition) rememberRequest(c *Approve) {
 }
 
 func (t *transition) setRequest(r *Request) {
-	key := fmt.Sprintf("%020d", r.Index)
+	key := r.key()
 	t.Requests = t.Requests.With(key, r)
 	t.index.requests = t.index.requests.With(requestKey(r.Tenant, r.ID), key)
 }

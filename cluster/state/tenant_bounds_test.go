@@ -79,6 +79,16 @@ func TestRequestIDsAreEachStacksOwn(t *testing.T) {
 	}
 }
 
+func TestARequestKeepsItsOperationsWhenTheClockGoesBack(t *testing.T) {
+	m := machineWithTeams(t)
+	m.must(m.requestOf("shop", "deploy", actionOp("9-1", Reboot, web0.In("shop"))))
+	m.now = m.now.Add(-2 * MaxClockJump)
+	m.must(Command{Note: &Note{Kind: "test"}})
+	if r, _ := m.st.RequestOf("shop", "deploy"); len(m.st.CausedBy(r)) != 1 {
+		t.Errorf("%+v has lost its operation", r)
+	}
+}
+
 func TestEachStackCanHaveAPendingPlan(t *testing.T) {
 	m := machineWithTeams(t)
 	const stacks = MaxPendingPlans + 1
