@@ -17,7 +17,7 @@ import (
 
 // EncodeSpec returns s in the form that requests carry, which is the record's own chunks. Its secrets must be sealed.
 func EncodeSpec(s *spec.Spec) (*wire.Spec, error) {
-	_, chunks, err := state.EncodeSpecWith(s, func(a, b func()) {
+	manifest, chunks, err := state.EncodeSpecWith(s, func(a, b func()) {
 		var other sync.WaitGroup
 		other.Go(a)
 		b()
@@ -26,7 +26,12 @@ func EncodeSpec(s *spec.Spec) (*wire.Spec, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode spec: %w", err)
 	}
-	return &wire.Spec{Chunks: Each(chunks, func(c *state.Chunk) wire.Chunk { return wire.Chunk(*c) })}, nil
+	// A request has no manifest, so it repeats equal chunks.
+	byDigest := make(map[string]wire.Chunk, len(chunks))
+	for _, c := range chunks {
+		byDigest[c.Digest] = wire.Chunk(c)
+	}
+	return &wire.Spec{Chunks: Each(manifest.Chunks, func(digest *string) wire.Chunk { return byDigest[*digest] })}, nil
 }
 
 // DecodeSpec is the inverse of EncodeSpec. It rejects anything that EncodeSpec never writes: no chunks, a chunk that
