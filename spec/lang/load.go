@@ -122,10 +122,12 @@ func (ld *loader) loadFolder(dir string) (*Folder, hcl.Diagnostics) {
 			}
 		}
 		ld.loadModules(ld.ev, moduleFolder{dir: ld.dir, shown: "."}, nil)
-		ld.ev.evalFolder(ld.blocks, in, f.Spec)
-		ld.findUnreadFiles(f)
-		ld.ev.walk((*evaluator).warnBOMs)
-		ld.ev.walk((*evaluator).warnInvisibleInUserData)
+		if !ld.ev.stopReported {
+			ld.ev.evalFolder(ld.blocks, in, f.Spec)
+			ld.findUnreadFiles(f)
+			ld.ev.walk((*evaluator).warnBOMs)
+			ld.ev.walk((*evaluator).warnInvisibleInUserData)
+		}
 	}
 	if err := ctx.Err(); err != nil {
 		ld.ev.add(&hcl.Diagnostic{
@@ -272,6 +274,7 @@ func (ld *loader) readText(name, path string, confined bool) ([]byte, bool) {
 	if ld.totalBytes += len(src); ld.totalBytes > ld.ev.lim.FolderBytes {
 		ld.errorf("Limit exceeded", "The files of the folder are limited to %s in all; %s goes beyond.",
 			bytesText(ld.ev.lim.FolderBytes), name)
+		ld.ev.stopEvaluating()
 		return nil, false
 	}
 	text, _, err := textfile.Decode(src)
@@ -367,6 +370,7 @@ func (ld *loader) reportLimit(name string, src []byte, exceeded *limitError) {
 	rng.End = rng.Start
 	rng.End.Byte, rng.End.Column = rng.End.Byte+1, rng.End.Column+1
 	ld.ev.errorf(rng, "Limit exceeded", "To keep a file from taking the program down, %s.", exceeded)
+	ld.ev.stopEvaluating()
 }
 
 func positionOf(src []byte, offset int) hcl.Pos {

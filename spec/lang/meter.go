@@ -79,6 +79,9 @@ func (ev *evaluator) evaluate(expr hcl.Expression, ctx *hcl.EvalContext) (v cty.
 	return v, diags
 }
 
+// stopEvaluating makes all further expressions unknown. It follows the report of a limit that the text itself exceeds.
+func (ev *evaluator) stopEvaluating() { ev.budget, ev.stopReported = -1, true }
+
 func (ev *evaluator) abortCause() error {
 	if ev.budget < 0 {
 		return ev.spendStep()
@@ -121,6 +124,7 @@ func (w *meterWalker) Enter(node hclsyntax.Node) hcl.Diagnostics {
 	}
 	if w.depth++; w.depth == w.ev.lim.ForNesting+1 {
 		w.ev.errorf(f.Range(), "Limit exceeded", "for expressions can be nested %d deep.", w.ev.lim.ForNesting)
+		w.ev.stopEvaluating()
 	}
 	// Tree walkers don't know meteredExpr and see only its children. The parentheses keep a bare reference visible to
 	// them.

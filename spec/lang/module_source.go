@@ -47,7 +47,7 @@ func (ld *loader) loadModules(ev *evaluator, from moduleFolder, callers []module
 	callers = append(slices.Clip(callers), from)
 	for _, call := range ev.callList {
 		item := call.content.attr(moduleTable.sch, "source")
-		if item == nil || ev.cancelled() {
+		if item == nil || ev.cancelled() || ev.stopReported {
 			continue
 		}
 		at := item.expr.Range()
