@@ -70,6 +70,9 @@ type Ports struct {
 	TryInFolder func(context.Context, whatif.Change) (FolderTrial, error)
 	// EvaluateUpload evaluates the files of a request, within limits and without access to any others. It may be nil.
 	EvaluateUpload func(context.Context, Upload) (*Evaluated, error)
+	// CheckEvaluated returns the errors that the language finds in a spec that came evaluated. catalog has what stacks
+	// share, or is nil. The port may be nil if only the controller's own user can reach it.
+	CheckEvaluated func(ctx context.Context, s, catalog *spec.Spec) []wire.Diagnostic
 	// FolderSpec returns the last valid spec of the watched folder, sealed, or nil if there is none. It may be nil.
 	FolderSpec func() (*spec.Spec, error)
 	// FolderDiffers reports whether that spec differs from the one in force. It is called often, and may be nil.

@@ -24,7 +24,13 @@ func (h *Handler) decodeRequestSpec(ctx context.Context, s *wire.Spec) (*spec.Sp
 	if err != nil {
 		return nil, validate.Reject(validate.Mistakes{"body.spec: " + err.Error()})
 	}
-	return decoded, scopeOf(ctx).CheckSpec(decoded)
+	if err := scopeOf(ctx).CheckSpec(decoded); err != nil || h.CheckEvaluated == nil {
+		return decoded, err
+	}
+	if mistakes := h.CheckEvaluated(ctx, decoded, Catalog(h.Planner.State())); len(mistakes) > 0 {
+		return nil, diagnosticsError(mistakes)
+	}
+	return decoded, nil
 }
 
 // resolveSpec returns the spec that a request refers to: its own, a kept revision's, a pending plan's, or nil for the

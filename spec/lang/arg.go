@@ -364,6 +364,9 @@ func (a *arg) referenceValue(v cty.Value, kind string) (spec.Address, bool) {
 		a.fail("Wrong type", "%s wants a reference to %s, this is null.", a.name, withArticle(kind))
 		return "", false
 	}
+	if a.ev.replay != nil {
+		return a.replayedReference(spec.Address(v.AsString()), kind)
+	}
 	k := a.ev.kinds[kind]
 	if v.Type().Equals(k.kind.objectType()) {
 		return spec.Address(v.GetAttr("address").AsString()), true

@@ -100,3 +100,11 @@ host "racked" {
 }
 `, 0)
 }
+
+func BenchmarkCheck100k(b *testing.B) {
+	f := mustLoad(b, oneFile(benchHead+countBlock(100_000)), Options{})
+	b.ReportAllocs()
+	for b.Loop() {
+		wantAccepted(b, f)
+	}
+}

@@ -44,7 +44,7 @@ var sharedKinds = []string{
 func sharedField[T any](at func(*T) *spec.Sharing) field[T] {
 	return newField("shared", "bool", func(a *arg, dst *T) {
 		switch shared, ok := a.boolean(); {
-		case ok && shared && a.ev.call != nil:
+		case ok && shared && (a.ev.call != nil || a.ev.replay != nil && a.ev.replay.current.Module() != ""):
 			a.invalid("A block in a module can't be shared with other stacks. Move it to the spec's own folder.")
 		case ok && shared:
 			*at(dst) = spec.Shared

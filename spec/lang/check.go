@@ -91,6 +91,11 @@ func lookupElement[T any](ev *evaluator, addr spec.Address) *T {
 	if addr == "" {
 		return nil
 	}
+	if ev.replay != nil {
+		ev.abortIfCancelled()
+		element, _ := ev.replay.elements[addr].(*T)
+		return element
+	}
 	k := ev.root.kinds[addr.Kind()]
 	if k == nil {
 		return nil

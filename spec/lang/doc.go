@@ -19,6 +19,8 @@
 // A module block gets an evaluator for each of its elements (module.go). Checks are translated for the planner
 // (kind_check.go).
 //
+// [Check] applies the same tables and rules to a spec that arrives evaluated (replay.go).
+//
 // A folder can refer to the blocks that other stacks share (catalog.go). One that uses another stack's hosts is a
 // tenant, and its addresses get a prefix (tenant.go).
 package lang

@@ -37,6 +37,7 @@ type session struct {
 	measured      map[hcl.Expression]bool
 	// stopReported is set once the diagnostic about stopped evaluation has been emitted.
 	stopReported bool
+	replay       *replay // set in Check only
 
 	path []pathNode // the nodes being evaluated, outermost first
 	// currentField is the block attribute whose references are being resolved, or nil. Hints use its type.
@@ -108,6 +109,10 @@ func (ev *evaluator) cancelled() bool { return ev.ctx.Err() != nil }
 func (ev *evaluator) add(d *hcl.Diagnostic) {
 	if d.Severity == hcl.DiagError {
 		ev.errors++
+	}
+	if ev.replay != nil {
+		ev.addReplayed(d)
+		return
 	}
 	if ev.call != nil && d.Subject != nil {
 		d = ev.inModule(d)

@@ -70,6 +70,7 @@ func FuzzLoad(f *testing.F) {
 		folder.Graph().DOT()
 		if !diags.HasErrors() {
 			folder.Outputs(nil)
+			wantAccepted(t, folder)
 		}
 	})
 }

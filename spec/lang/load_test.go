@@ -35,7 +35,11 @@ func writeFolder(t testing.TB, files map[string]string) string {
 
 func load(t testing.TB, files map[string]string, opts Options) (*Folder, hcl.Diagnostics) {
 	t.Helper()
-	return Load(context.Background(), writeFolder(t, files), opts)
+	f, diags := Load(context.Background(), writeFolder(t, files), opts)
+	if !diags.HasErrors() {
+		wantAccepted(t, f)
+	}
+	return f, diags
 }
 
 func diagnosticsText(f *Folder, diags hcl.Diagnostics) string {

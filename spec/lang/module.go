@@ -229,6 +229,9 @@ func (ev *evaluator) allBlocks(kind string) (all []*block) {
 
 // blockAt returns the block of the folder or of a module that has an address or element, or nil.
 func (s *session) blockAt(a spec.Address) *block {
+	if s.replay != nil {
+		return s.replayedBlock(a)
+	}
 	owner := s.root
 	if module := a.Module(); module != "" {
 		if owner = s.modules[module]; owner == nil {

@@ -17,6 +17,9 @@ type kind interface {
 	// objectType and object return the type and the value of a reference to element i of b.
 	objectType() cty.Type
 	object(ev *evaluator, b *block, i int) cty.Value
+	// index makes the elements of an evaluated spec known by their addresses, and replay checks them.
+	index(ev *evaluator, s *spec.Spec)
+	replay(ev *evaluator, s *spec.Spec)
 }
 
 // field is one attribute of T and how it is read.

@@ -27,6 +27,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/secrets"
 	"github.com/novaplan/novaplan/cmd/novaplan/server/config"
 	"github.com/novaplan/novaplan/cmd/novaplan/server/forward"
+	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
 	"github.com/novaplan/novaplan/web"
 )
 
@@ -234,6 +235,7 @@ func (s *server) serveAPI() {
 		Keys: secrets.Keyring(s.sealer.loadKey), Auth: s.http.auth,
 		LastObservation: s.backend.LastObservation, PlanText: connect.PlanText, TryInFolder: s.tryInFolder,
 		FolderSpec: s.folderSpec, FolderDiffers: s.folderDiffers, EvaluateUpload: s.evaluateUpload,
+		CheckEvaluated: specdir.CheckEvaluated,
 		Leader: func() (string, bool) {
 			id, address := s.node.Leader()
 			return address, id == s.conf.Name

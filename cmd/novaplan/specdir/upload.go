@@ -9,6 +9,7 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -63,6 +64,16 @@ func EvaluateUpload(ctx context.Context, scratch, version string, u api.Upload) 
 		}
 	}
 	return result, s, nil
+}
+
+// checkTime limits CheckEvaluated. A million instances take seconds.
+const checkTime = time.Minute
+
+// CheckEvaluated implements api.Ports.CheckEvaluated. It needs no child process, because it evaluates no expression.
+func CheckEvaluated(ctx context.Context, s, catalog *spec.Spec) []wire.Diagnostic {
+	ctx, cancel := context.WithTimeout(ctx, checkTime)
+	defer cancel()
+	return (&Result{Diagnostics: lang.ToJSON(lang.Check(ctx, s, catalog), nil)}).WireDiagnostics()
 }
 
 // makeFolderIn creates a private folder and returns its absolute path.
