@@ -85,7 +85,8 @@ var kindsOfCodes = map[string]Kind{
 	wire.CodeForbidden: Forbidden, wire.CodeNotFound: NotFound, wire.CodeTooSlow: TooSlow, wire.CodeTooLarge: TooLarge,
 	wire.CodeTooMany: TooMany, wire.CodeRefused: Conflict, wire.CodeStale: Conflict, wire.CodeBusy: Conflict,
 	wire.CodeOverloaded: Unavailable, wire.CodeNoLeader: Unavailable, wire.CodeUnavailable: Unavailable,
-	wire.CodeOldMember: Unavailable, wire.CodeCanceled: Unavailable,
+	wire.CodeOldMember: Unavailable, wire.CodeCanceled: Unavailable, wire.CodeConflict: Conflict,
+	wire.CodeReadOnly: Conflict, wire.CodeWrongMethod: WrongMethod,
 }
 
 // AsError returns any error as an Error.
@@ -97,6 +98,9 @@ func AsError(err error) *Error {
 		return errorOfRefusal(refused)
 	}
 	known := api.AsError(err)
+	if known.Code == wire.CodeOverQuota {
+		return errorOfRefusal(&state.Refusal{Code: state.OverQuota, Message: known.Message})
+	}
 	kind, ok := kindsOfCodes[known.Code]
 	if !ok {
 		kind = Internal

@@ -19,8 +19,8 @@ var (
 	ErrMode     = errors.New("the record is of another mode")    // real or sim
 	// the folder stays in use; delete the archive
 	ErrMoveNotMarked = errors.New("the folder could not be marked as moved")
-	ErrLevel         = error(levelError{})                                // upgrade all members first
-	ErrTooLarge      = errors.New("the command is too large for the log") // use chunks
+	ErrLevel         = error(levelError{}) // upgrade all members first
+	ErrTooLarge      = error(sizeError{})  // use chunks
 	// ErrNoLeader is returned in an error that also matches ErrNotLeader and names the missing members.
 	ErrNoLeader   = error(leadershipError{"the cluster has no leader", false})
 	ErrWrongOwner = errors.New("the folder is somebody else's") // embedded, or of another member
@@ -39,6 +39,15 @@ func (e leadershipError) Error() string { return e.text }
 
 // LeaderKnown reports whether there is another leader to ask.
 func (e leadershipError) LeaderKnown() bool { return e.leaderKnown }
+
+// sizeError is the error for a command that no log entry can hold.
+type sizeError struct{}
+
+// Error implements error.
+func (sizeError) Error() string { return "the command is too large for the log" }
+
+// TooLarge lets other packages recognize the error without importing this one.
+func (sizeError) TooLarge() bool { return true }
 
 // levelError is an error that upgrading all members resolves.
 type levelError struct{}

@@ -41,7 +41,9 @@ func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.A
 		return planner.Approved{}, err
 	}
 	if a.Options.IsWhatIf() {
-		return planner.Approved{}, fmt.Errorf("%w: it only assumes that hosts are lost or draining", ErrBlocked)
+		return planner.Approved{}, blockedError{
+			planner.Message{Summary: "it only assumes that hosts are lost or draining"},
+		}
 	}
 	c.approving.Lock()
 	defer c.approving.Unlock()
@@ -76,10 +78,10 @@ func (c *Controller) approveLocked(ctx context.Context, a planner.Approval, befo
 		return stale, nil
 	}
 	if blocker := plan.Blocked(); blocker != nil {
-		return planner.Approved{}, fmt.Errorf("%w: %s", ErrBlocked, blocker.Summary)
+		return planner.Approved{}, blockedError{*blocker}
 	}
 	if proposed.Desired == nil { // The record was rebuilt from its hosts.
-		return planner.Approved{}, fmt.Errorf("%w: nothing was applied yet", ErrBlocked)
+		return planner.Approved{}, blockedError{planner.Message{Summary: "nothing was applied yet"}}
 	}
 	if level := state.LevelOf(proposed.Part(a.Tenant()), plan.Operations); level > before.Level {
 		return planner.Approved{}, levelError{before.Level, level}

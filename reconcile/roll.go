@@ -87,7 +87,7 @@ func (s *rollStep) begin(ctx context.Context, req *planner.RollRequest) (string,
 	case err != nil:
 		return "", err
 	case plan.Blocked() != nil:
-		return "", fmt.Errorf("%w: %s", ErrBlocked, plan.Blocked().Summary)
+		return "", blockedError{*plan.Blocked()}
 	case plan.Digest != req.Digest || len(plan.Waves) == 0:
 		return "", &state.Refusal{Code: state.Stale, Message: "the fleet has changed since the waves were planned"}
 	}

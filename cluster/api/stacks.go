@@ -59,7 +59,7 @@ func (h *Handler) redactError(ctx context.Context, err error) error {
 	if err == nil || !scopeOf(ctx).Confined {
 		return err
 	}
-	if e := AsError(err); e.Code == CodeFailed || e.Code == CodeRefused {
+	if e := AsError(err); e.Code == CodeFailed || e.Code == CodeRefused || e.Code == CodeOverQuota {
 		return scopeOf(ctx).RedactError(h.Planner.State(), e)
 	}
 	return err

@@ -2,7 +2,6 @@ package takeover
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -30,8 +29,8 @@ func (e Env) lockFrozen(ctx context.Context) (unlock func(), err error) {
 	until := time.Now().Add(2 * times.Patience)
 	for !e.Frozen.TryLock() {
 		if time.Now().After(until) {
-			return nil, errors.New(
-				"something is still being done to a frozen instance (novaplan status): try again when it is over")
+			return nil, &state.Refusal{Code: state.WrongPhase, Message: "something is still being done to a frozen " +
+				"instance (novaplan status): try again when it is over"}
 		}
 		select {
 		case <-ctx.Done():

@@ -39,7 +39,7 @@ func Run(ctx context.Context, env Env, req Request) error {
 		defer unlock()
 	}
 	if len(desired.Hosts) == 0 {
-		return errors.New("there is no host in the spec to take over")
+		return &state.Refusal{Code: state.Invalid, Message: "there is no host in the spec to take over"}
 	}
 	t := newTakeover(env, desired)
 	if err := t.commitStart(ctx, req.By); err != nil {

@@ -2,10 +2,12 @@ package server
 
 import (
 	"context"
+	"errors"
 	"io"
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 )
 
 // memberAPI implements the API's calls about members and archives.
@@ -55,4 +57,13 @@ func (m *memberAPI) Save(ctx context.Context, w io.Writer) (wire.Snapshot, error
 }
 
 // Restore replaces the record with an archive.
-func (m *memberAPI) Restore(ctx context.Context, r io.Reader) error { return m.node.Restore(ctx, r) }
+func (m *memberAPI) Restore(ctx context.Context, r io.Reader) error {
+	err := m.node.Restore(ctx, r)
+	switch {
+	case errors.Is(err, state.ErrCorrupt):
+		return &wire.Error{Code: wire.CodeInvalid, Message: err.Error()}
+	case errors.Is(err, state.ErrNewer), errors.Is(err, cluster.ErrMode):
+		return &wire.Error{Code: wire.CodeRefused, Message: err.Error()}
+	}
+	return err
+}

@@ -108,6 +108,9 @@ func (r *request) runChild(ctx context.Context) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(input) > maxRequest {
+		return r.exceededResult("its variables and the shared blocks are limited to %d MiB", maxRequest>>20), nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, r.Limits.wallTime())
 	defer cancel()
 	child := r.command(ctx)

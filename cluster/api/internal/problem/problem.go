@@ -34,7 +34,14 @@ func AsError(err error) *wire.Error {
 	var refused *state.Refusal
 	var notLeader NotLeaderError
 	var old oldMemberError
+	var blocked blockedError
 	switch {
+	case errors.As(err, &blocked) && blocked.Blocker().Code == planner.CodeQuota:
+		e.Code, e.Detail = wire.CodeOverQuota, blocked.Blocker().Detail
+	case errors.As(err, &blocked):
+		e.Code = wire.CodeRefused
+	case errors.As(err, new(tooLargeError)):
+		e.Code = wire.CodeTooLarge
 	case errors.As(err, &refused) && refused.Code == state.Unknown:
 		e.Code = wire.CodeNotFound
 	case errors.As(err, &refused) && refused.Code == state.OverQuota:
@@ -136,6 +143,18 @@ func FromHuma(model *huma.ErrorModel, request string) *wire.Problem {
 type oldMemberError interface {
 	error
 	MemberTooOld() bool
+}
+
+// blockedError is implemented by the error with which a controller refuses a plan that has a blocking error.
+type blockedError interface {
+	error
+	Blocker() planner.Message
+}
+
+// tooLargeError is implemented by the error that the record returns for a command beyond the size of a log entry.
+type tooLargeError interface {
+	error
+	TooLarge() bool
 }
 
 // NoLeader returns the error for a request that no leader can serve. The cause err may be nil.

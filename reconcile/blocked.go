@@ -1,0 +1,15 @@
+package reconcile
+
+import "github.com/novaplan/novaplan/planner"
+
+// blockedError is ErrBlocked with its reason.
+type blockedError struct{ why planner.Message }
+
+// Error gives the summary of the reason.
+func (e blockedError) Error() string { return ErrBlocked.Error() + ": " + e.why.Summary }
+
+// Unwrap returns ErrBlocked.
+func (blockedError) Unwrap() error { return ErrBlocked }
+
+// Blocker lets callers recognise the error without importing this package.
+func (e blockedError) Blocker() planner.Message { return e.why }
