@@ -27,8 +27,9 @@ type Door interface {
 
 // Visit is one request to a door. It lends the door the API's logins and limits.
 type Visit struct {
-	h *Handler
-	c *call
+	h   *Handler
+	c   *call
+	end func() // set by Admit
 }
 
 // Open returns the handler of a door. A follower forwards every request as it came, because only the door knows how
@@ -41,7 +42,7 @@ func (h *Handler) Open(d Door) http.Handler {
 		if r.Method == http.MethodPut && r.Header.Get("Content-Type") == "application/octet-stream" {
 			c.upload.ExpectImage()
 		}
-		v, seen := &Visit{h, c}, &trackingWriter{ResponseWriter: w, status: http.StatusOK}
+		v, seen := &Visit{h: h, c: c}, &trackingWriter{ResponseWriter: w, status: http.StatusOK}
 		defer c.upload.Drain()
 		defer func() {
 			if value := recover(); value != nil {
@@ -84,13 +85,18 @@ func (v *Visit) serve(d Door, w http.ResponseWriter, r *http.Request) error {
 	if err := h.Verify(r.Context()); err != nil {
 		return problem.NoLeader(err)
 	}
-	defer func() {
-		if c.reserved != nil {
-			c.reserved.Release()
-		}
-	}()
+	defer v.release()
 	c.header.Set("Cache-Control", "no-store") // Shared caches don't know that X-Auth-Token is a credential.
 	return d.Serve(w, r.WithContext(context.WithValue(r.Context(), callKey{}, c)), v)
+}
+
+// release returns what Admit has taken from the budget, if anything.
+func (v *Visit) release() {
+	if v.end != nil {
+		v.end()
+		v.c.reserved.Release()
+		v.end = nil
+	}
 }
 
 // RequestID returns the id that the log and the record have for the request, in OpenStack's form.
@@ -149,10 +155,15 @@ func (v *Visit) Admit(caller auth.Caller) error {
 	if err := checkCredentials(caller, v.h.Planner.State()); err != nil {
 		return err
 	}
-	if wait, ok := v.h.limits.Take(caller.Key()); !ok {
+	if wait, ok := v.h.limits.Take(caller.Account()); !ok {
 		return problem.TryLater(CodeTooMany, wait, "too many requests of "+caller.String())
 	}
-	v.c.caller, v.c.reserved = caller, v.h.budget.Reserve(caller)
+	v.release()
+	end, err := v.h.budget.Open(caller)
+	if err != nil {
+		return err
+	}
+	v.c.caller, v.c.reserved, v.end = caller, v.h.budget.Reserve(caller), end
 	return nil
 }
 

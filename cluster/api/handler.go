@@ -63,6 +63,9 @@ type Handler struct {
 	overlaps overlap.Tracker
 	notes    *audit.Writer
 	viewers  presence.Tracker
+
+	// stackUploads runs two at a time, so that one stack's slow folders make nobody else wait.
+	stackUploads *budget.Queue
 }
 
 // New returns a handler that serves the API from the given ports.
@@ -77,10 +80,10 @@ func New(ports Ports) *Handler {
 		logins:   &auth.Buckets{Burst: viewerLoginBurst, Every: viewerLoginEvery},
 		visits:   &auth.Buckets{Burst: linkVisitBurst, Every: linkVisitEvery},
 		signOns:  &auth.Buckets{Burst: signOnBurst, Every: signOnEvery},
-		trials:   budget.NewQueue("what-if requests"),
-		uploads:  budget.NewQueue("uploads"),
+		trials:   budget.NewQueue("what-if requests", 1),
+		uploads:  budget.NewQueue("uploads", 1),
 	}
-	h.budget = budget.New(h.RequestMemory)
+	h.budget, h.stackUploads = budget.New(h.RequestMemory), budget.NewQueue("uploads", 2)
 	if h.Shared {
 		h.chunks = convert.NewChunkCache(min(h.RequestMemory/16, maxChunkCache))
 	}

@@ -116,6 +116,11 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request, c *call) erro
 	if err := h.admit(r, p, c); err != nil {
 		return h.suggestLogin(err)
 	}
+	end, err := h.budget.Open(c.caller)
+	if err != nil {
+		return err
+	}
+	defer end()
 	c.stale = p.stale && r.URL.Query().Get("stale") == "true"
 	leader, leads := h.Leader()
 	if !leads && !p.anyMember && !c.stale {
@@ -200,7 +205,7 @@ func (h *Handler) admit(r *http.Request, p policy, c *call) error {
 	if caller.Kind == auth.Local {
 		return nil
 	}
-	if wait, ok := h.limits.Take(caller.Key()); !ok {
+	if wait, ok := h.limits.Take(caller.Account()); !ok {
 		return problem.TryLater(CodeTooMany, wait, "too many requests of "+caller.String())
 	}
 	return nil

@@ -99,7 +99,7 @@ func parseChange(ctx context.Context, req *wire.WhatIfRequest) (whatif.Change, e
 // because each evaluation of a folder may use all the memory of its limits.
 func (h *Handler) tryWithinBudget(ctx context.Context, change whatif.Change) (FolderTrial, error) {
 	c := callOf(ctx)
-	leave, err := h.trials.Enter(ctx, c.caller.Key())
+	leave, err := h.trials.Enter(ctx, c.caller.Account())
 	if err != nil {
 		return FolderTrial{}, err
 	}

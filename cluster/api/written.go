@@ -40,7 +40,8 @@ type Evaluated struct {
 	Refine func(context.Context, *wire.Plan) (*spec.Spec, error)
 }
 
-// The bounds of the memory for evaluating an upload, in bytes. Between them it gets a quarter of the request budget.
+// The bounds of the memory for evaluating an upload, in bytes. Between them it gets a quarter of the request budget,
+// or half of a stack's part.
 const (
 	minEvaluationMemory = 128 << 20
 	maxEvaluationMemory = 2 << 30
@@ -86,16 +87,20 @@ func (h *Handler) resolveWritten(ctx context.Context, req *wire.PlanRequest) (*E
 	return result, err
 }
 
-// evaluateWithinBudget evaluates uploads one at a time. The request holds the memory of the evaluation while that runs,
+// evaluateWithinBudget evaluates an upload in its turn. The request holds the memory of the evaluation while that runs,
 // and then the memory for planning its result.
 func (h *Handler) evaluateWithinBudget(ctx context.Context, u Upload) (*Evaluated, error) {
 	c := callOf(ctx)
 	c.reserved.EndTurn() // The request at the head of the queue may need it.
-	leave, err := h.uploads.Enter(ctx, c.caller.Key())
+	queue, memory := h.uploads, h.RequestMemory/4
+	if c.caller.Tenant != "" {
+		queue, memory = h.stackUploads, budget.OfStack(h.RequestMemory)/2
+	}
+	leave, err := queue.Enter(ctx, c.caller.Account())
 	if err != nil {
 		return nil, err
 	}
-	memory, held := min(h.RequestMemory/4, maxEvaluationMemory), c.reserved.Held()
+	memory, held := min(memory, maxEvaluationMemory), c.reserved.Held()
 	ended := false
 	end := func() {
 		if !ended {

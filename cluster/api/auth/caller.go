@@ -69,7 +69,7 @@ func (c Caller) String() string {
 	return string(c.Kind) + " " + c.Name
 }
 
-// Key identifies the caller for rate and memory limits.
+// Key identifies the caller among those who send requests.
 func (c Caller) Key() string {
 	if c.IsConsoleOnly() { // the guest of a link must not use up its maker's share
 		return "session " + c.Session
@@ -81,4 +81,16 @@ func (c Caller) Key() string {
 		return string(c.Kind) + " " + sourceOf(c.From)
 	}
 	return string(c.Kind) + " " + c.Name + " " + c.ID
+}
+
+// Account identifies who is charged for a request. All credentials of a stack have one account, and all its console
+// links another, so that a team gains nothing by making more of them.
+func (c Caller) Account() string {
+	switch {
+	case c.Tenant == "":
+		return c.Key()
+	case c.IsConsoleOnly():
+		return "links of stack " + c.Tenant
+	}
+	return "stack " + c.Tenant
 }

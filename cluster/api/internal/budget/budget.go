@@ -30,8 +30,9 @@ type Budget struct {
 
 	mu               sync.Mutex
 	viewers, writers share
-	callers          map[string]int64         // bytes held, by auth.Caller.Key
+	callers          map[string]int64         // bytes held, by auth.Caller.Account
 	computing        map[string]chan struct{} // by caller that has or awaits a turn; closed when the turn ends
+	open             map[string]int           // requests in flight, by the account of a stack
 	writerRefused    time.Time                // when an operator was last refused because viewers held the memory
 }
 
@@ -49,7 +50,7 @@ func New(total int64) *Budget {
 		total:   total,
 		viewers: share{name: "viewers", limit: total / 2, turns: make(chan struct{}, turns)},
 		writers: share{name: "operators and admins", limit: total, turns: make(chan struct{}, turns)},
-		callers: map[string]int64{}, computing: map[string]chan struct{}{},
+		callers: map[string]int64{}, computing: map[string]chan struct{}{}, open: map[string]int{},
 	}
 }
 
@@ -71,6 +72,7 @@ type Reservation struct {
 	share   *share
 	caller  auth.Caller
 	held    int64
+	queued  bool // it is the one request of its account that has or awaits a turn
 	hasTurn bool
 }
 
@@ -141,7 +143,7 @@ func (r *Reservation) Release() {
 }
 
 func (r *Reservation) add(bytes int64) {
-	key, callers := r.caller.Key(), r.budget.callers
+	key, callers := r.caller.Account(), r.budget.callers
 	r.held += bytes
 	r.share.used += bytes
 	if callers[key] += bytes; callers[key] == 0 {
@@ -152,7 +154,7 @@ func (r *Reservation) add(bytes int64) {
 // checkLimits returns an error if the reservation can't grow by bytes. The budget must be locked.
 func (r *Reservation) checkLimits(bytes int64) error {
 	b, wanted := r.budget, r.held+bytes
-	others := b.callers[r.caller.Key()] - r.held // held by this caller's other requests
+	others := b.callers[r.caller.Account()] - r.held // held by this caller's other requests
 	ofAll, ofShare, ofCaller := b.total, r.share.limit, r.share.limit-r.share.limit/16
 	small := r.share.limit / 32
 	if wanted > small {
@@ -161,10 +163,13 @@ func (r *Reservation) checkLimits(bytes int64) error {
 			ofCaller = r.share.limit / 2
 		}
 	}
+	if r.caller.Tenant != "" {
+		ofCaller = min(ofCaller, r.limit())
+	}
 	switch {
 	case bytes == 0:
 		return nil
-	case wanted > limitForLarge(r.share.limit):
+	case wanted > limitForLarge(r.limit()):
 		return r.tooLargeError(wanted)
 	case others+wanted > ofCaller:
 		return problem.TryLater(wire.CodeTooMany, busyPause,
@@ -183,10 +188,14 @@ func (r *Reservation) checkLimits(bytes int64) error {
 }
 
 func (r *Reservation) tooLargeError(wanted int64) error {
+	whose := r.share.name
+	if r.caller.Tenant != "" {
+		whose = "a stack"
+	}
 	return &wire.Error{
 		Code: wire.CodeTooLarge,
 		Message: fmt.Sprintf("this request would take %s of the server's memory or more; one of %s may take %s",
-			mebibytes(wanted), r.share.name, mebibytes(limitForLarge(r.share.limit))),
+			mebibytes(wanted), whose, mebibytes(limitForLarge(r.limit()))),
 		Detail: []string{"Nothing was changed. If it is meant to be so large, raise request_memory in server.hcl."},
 	}
 }

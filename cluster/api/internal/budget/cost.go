@@ -33,7 +33,7 @@ func (r *Reservation) GrowForWork(ctx context.Context, bytes int64) error {
 	if r == nil {
 		return nil
 	}
-	limit := max(0, r.share.limit/4*3-r.held)
+	limit := max(0, r.limit()/4*3-r.held)
 	if err := r.Grow(min(bytes, limit)); err != nil {
 		return err
 	}
@@ -51,6 +51,12 @@ func costOfFleet(st state.State) int64 {
 func (r *Reservation) GrowForPlan(ctx context.Context, st state.State, s *wire.Spec, known *convert.ChunkCache) error {
 	if r == nil {
 		return nil
+	}
+	// A spec's size says little about the time for planning it, so even the small plans of a stack take turns.
+	if r.caller.Tenant != "" && (s != nil || costOfFleet(st) >= smallFleet) {
+		if err := r.awaitOwnRequests(ctx); err != nil {
+			return err
+		}
 	}
 	before := r.held
 	if s != nil {

@@ -8,16 +8,18 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// Queue runs requests of one kind one at a time. A caller has at most one place in it, so that many requests of one
+// Queue runs requests of one kind a few at a time. A caller has at most one place in it, so that many requests of one
 // caller delay another caller by only one. It is safe for concurrent use.
 type Queue struct {
 	name    string
-	running chan struct{} // has an element while a request runs
+	running chan struct{} // has an element for each request that runs
 	callers sync.Map      // by caller, a channel that is closed when its request leaves
 }
 
-// NewQueue returns a queue. Refusals call its requests by name, a plural.
-func NewQueue(name string) *Queue { return &Queue{name: name, running: make(chan struct{}, 1)} }
+// NewQueue returns a queue that runs width requests at a time. Refusals call its requests by name, a plural.
+func NewQueue(name string, width int) *Queue {
+	return &Queue{name: name, running: make(chan struct{}, width)}
+}
 
 // Enter waits until the caller's request may run, for at most turnWait. The request must call leave when it is done.
 func (q *Queue) Enter(ctx context.Context, caller string) (leave func(), err error) {

@@ -9,7 +9,7 @@ import (
 
 func TestQueueIsFairAndBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := NewQueue("trials")
+		q := NewQueue("trials", 1)
 		entered := make(chan string, 4)
 		for _, caller := range []string{"a", "a", "a", "b"} {
 			go func() {
