@@ -96,7 +96,7 @@ func findGetter(t reflect.Type, name string) getter {
 		}
 	}
 	if t == reflect.TypeFor[spec.Quota]() {
-		return getWith(func(q *spec.Quota) any { return q.Limits[spec.Resource(name)] })
+		return getWith(func(q *spec.Quota) any { return spec.Resource(name).Value(q.Limits[spec.Resource(name)]) })
 	}
 	return nil
 }
