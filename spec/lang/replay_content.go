@@ -43,15 +43,27 @@ var storedForms = map[string]getter{
 	"Network.ipv6_allocation_pool": getWith(func(n *spec.Network) any {
 		return listUnlessEmpty(n.IPv6PoolFirst, n.IPv6PoolLast)
 	}),
-	"Migration.auto_converge":  getWith(func(m *spec.Migration) any { return new(!m.NoAutoConverge) }),
-	"SecurityGroup.ingress":    getWith(func(g *spec.SecurityGroup) any { return rulesToward(g, spec.Ingress) }),
-	"SecurityGroup.egress":     getWith(func(g *spec.SecurityGroup) any { return rulesToward(g, spec.Egress) }),
-	"SecurityRule.cidr_blocks": getWith(func(r *spec.SecurityRule) any { return listUnlessEmpty(r.CIDR) }),
+	"Migration.auto_converge": getWith(func(m *spec.Migration) any { return new(!m.NoAutoConverge) }),
+	"SecurityGroup.ingress":   getWith(func(g *spec.SecurityGroup) any { return rulesToward(g, spec.Ingress) }),
+	"SecurityGroup.egress":    getWith(func(g *spec.SecurityGroup) any { return rulesToward(g, spec.Egress) }),
+	"SecurityRule.cidr_blocks": getWith(func(r *spec.SecurityRule) any {
+		return writtenIf(r.CIDR != "" && r.Group == "", []string{r.CIDR})
+	}),
+	"SecurityRule.ip_version": getWith(func(r *spec.SecurityRule) any {
+		return writtenIf(r.CIDR != "" && r.Group != "", ipVersion(r.CIDR))
+	}),
+	"SecurityRule.security_groups": getWith(func(r *spec.SecurityRule) any { return listUnlessEmpty(string(r.Group)) }),
+	"SecurityRule.self":            getWith(func(*spec.SecurityRule) any { return nil }), // It is among the groups.
+	"SecurityRule.icmp_type": getWith(func(r *spec.SecurityRule) any {
+		typ, _, _ := strings.Cut(r.ICMP, "/")
+		return writtenIf(r.ICMP != "", typ)
+	}),
+	"SecurityRule.icmp_code": getWith(func(r *spec.SecurityRule) any {
+		_, code, found := strings.Cut(r.ICMP, "/")
+		return writtenIf(found, code)
+	}),
 	"SecurityRule.ports": getWith(func(r *spec.SecurityRule) any {
-		if r.FirstPort == 0 && r.LastPort == 0 {
-			return nil
-		}
-		return []string{fmt.Sprintf("%d-%d", r.FirstPort, r.LastPort)}
+		return writtenIf(r.FirstPort != 0 || r.LastPort != 0, []string{fmt.Sprintf("%d-%d", r.FirstPort, r.LastPort)})
 	}),
 	"Weigher.multiplier": getWith(func(w *spec.Weigher) any { return &w.Multiplier }),
 	"Scheduler.weigher": getWith(func(s *spec.Scheduler) any {
@@ -66,6 +78,13 @@ var storedForms = map[string]getter{
 // getWith returns a getter for a T. A zero value counts as omitted, unless get returns a pointer to it.
 func getWith[T any](get func(*T) any) getter {
 	return func(v reflect.Value) reflect.Value { return reflect.ValueOf(get(v.Addr().Interface().(*T))) }
+}
+
+func writtenIf[T any](written bool, value T) *T {
+	if !written {
+		return nil
+	}
+	return &value
 }
 
 func listUnlessEmpty(texts ...string) []string {

@@ -27,7 +27,7 @@ func TestCheckAcceptsExamples(t *testing.T) {
 	fleet, _ := Load(t.Context(), "../../examples/stacks/fleet", Options{})
 	whole, valid := fleet.Spec, 0
 	opts := Options{Env: referenceEnv, Catalog: func() (*spec.Spec, error) { return stack.Catalog(whole), nil }}
-	for _, root := range []string{"../../examples", "testdata/reference"} {
+	for _, root := range []string{"../../examples", "testdata/reference", "../hcltext/testdata"} {
 		_ = filepath.WalkDir(root, func(dir string, e fs.DirEntry, err error) error {
 			if err != nil || !e.IsDir() {
 				return err
@@ -91,6 +91,9 @@ func TestCheckRefuses(t *testing.T) {
 		"direction of a rule":    func() { rules(1, spec.SecurityRule{Direction: "up"}) },
 		"value for ports":        func() { rules(1, spec.SecurityRule{Direction: spec.Egress, LastPort: 1}) },
 		"value for cidr":         func() { rules(1, spec.SecurityRule{Direction: spec.Egress, CIDR: "10.0.0.1"}) },
+		"value for icmp_type":    func() { rules(1, spec.SecurityRule{Direction: spec.Egress, ICMP: "256"}) },
+		"flavor.b":               func() { rules(1, spec.SecurityRule{Direction: spec.Egress, Group: "flavor.b"}) },
+		"pool.none":              func() { s.Quotas = []spec.Quota{{Stack: "a", Pools: []spec.Address{"pool.none"}}} },
 		"this is -100":           func() { in.Backup = &spec.Backup{Interval: time.Hour, Keep: -100} },
 		"this value of keep":     func() { in.Backup = &spec.Backup{Interval: time.Hour} },
 		`"interval" is required`: func() { in.Backup = &spec.Backup{Keep: 1} },
