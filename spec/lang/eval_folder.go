@@ -159,7 +159,9 @@ func (ev *evaluator) checkFolder(s *spec.Spec) {
 	ev.checkHosts(s)
 	ev.checkAddresses(s)
 	ev.checkAdoptions(s)
-	ev.warnSharedAddresses(s)
+	if ev.replay == nil { // A replay has no warnings, and this one takes quadratic time.
+		ev.warnSharedAddresses(s)
+	}
 	all := ev.withCatalog(s)
 	ev.checkPools(all)
 	ev.checkVolumes(all)
