@@ -2,10 +2,13 @@ package planner
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/port"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -115,10 +118,49 @@ func TestATenantServesOnlyWhileItIsTrusted(t *testing.T) {
 	w.converge(trusting)
 	w.converge(shop)
 	w.wantFilter("shop/instance.a", "true [dhcp_server] []")
-	w.approve(base, Options{})
+	if p := w.approve(base, Options{}); !strings.Contains(messageText(p.Warnings, CodeFilter), "1 older guest") {
+		t.Errorf("the owner isn't told that it still serves: %+v", p.Warnings)
+	}
 	p := Compute(w.st, w.obs, w.st.Time, Options{Unasked: true})
 	if shown(p) != "nic0 allow: dhcp_server -> none" || len(p.Errors) > 0 {
 		t.Errorf("%s, %+v", shown(p), p.Errors)
+	}
+	stuck := edit(shop, func(s *spec.Spec) { s.Instances[0].State, s.Instances[0].Locked = spec.Shelved, "mine" })
+	if p := w.plan(stuck, Options{}); !strings.Contains(shown(p), "dhcp_server -> none") {
+		t.Errorf("a guest that can't be shelved goes on serving: %s", shown(p))
+	}
+}
+
+func TestAnUnfilteredTenantIsConfinedOnAllNICs(t *testing.T) {
+	w := newTestFleet(t, withNICs())
+	w.converge(withNICs())
+	b := port.Confine(input.New(w.st, w.obs, w.now(), Options{}), &spec.Instance{Address: "shop/instance.a"},
+		&state.Instance{NICs: []state.NIC{{Network: "network.n"}, {Network: "network.n"}}})
+	if !b.Guards(b.NICs[0]) || !b.Guards(b.NICs[1]) {
+		t.Errorf("%+v", b.NICs)
+	}
+}
+
+func TestATenantsMembersAreBounded(t *testing.T) {
+	var adjacent []string
+	for i := range 1000 {
+		adjacent = append(adjacent, fmt.Sprintf("10.9.%d.%d", i/256, i%256))
+	}
+	build := &state.Instance{NICs: []state.NIC{{Allowed: strings.Join(adjacent, " ")}}}
+	ops := slices.Values([]*state.Operation{{Action: state.Create, Instance: "shop/instance.a", Build: build}})
+	for groups, want := range map[int]bool{50: false, 51: true} {
+		s := &spec.Spec{Instances: []spec.Instance{{Address: "shop/instance.a"}}}
+		in := &s.Instances[0]
+		for i := range groups {
+			a := spec.Address("shop/security_group.g").Index(i)
+			in.SecurityGroups = append(in.SecurityGroups, a)
+			s.SecurityGroups = append(s.SecurityGroups,
+				spec.SecurityGroup{Address: a, Rules: []spec.SecurityRule{{Direction: spec.Ingress, Group: a}}})
+		}
+		members := state.State{}.Membership(&state.Desired{Spec: s, Index: spec.NewIndex(s)}, ops)
+		if rules, exceeded := members.RulesOf(in); exceeded != want || len(rules) != 6 {
+			t.Errorf("%d groups: %q, exceeded: %t", groups, rules, exceeded)
+		}
 	}
 }
 

@@ -20,7 +20,13 @@ type Membership struct {
 	members map[groupInStack][]netip.Addr
 	subnets map[groupInStack][]netip.Prefix // what the stack's instances admit
 	rules   map[string][]string             // by stack and list of groups
+	counted map[string]int                  // the addresses in members, by stack
+	cut     map[groupInStack]bool           // members lacks some, because of maxMemberAddresses
 }
+
+// maxMemberAddresses limits a tenant's addresses in the groups that rules name, where each counts once for each group.
+// A small spec can make that product huge, and the plans of all stacks compute it.
+const maxMemberAddresses = 50_000
 
 type groupInStack struct {
 	group  spec.Address
@@ -35,6 +41,13 @@ func (s State) Membership(desired *Desired, ops iter.Seq[*Operation]) *Membershi
 	}
 	m.groups, m.members = desired.Index.SecurityGroups, map[groupInStack][]netip.Addr{}
 	m.subnets, m.rules = map[groupInStack][]netip.Prefix{}, map[string][]string{}
+	m.counted, m.cut = map[string]int{}, map[groupInStack]bool{}
+	named := map[spec.Address]bool{}
+	for i := range desired.Spec.SecurityGroups {
+		for a := range desired.Spec.SecurityGroups[i].RemoteGroups {
+			named[a] = true
+		}
+	}
 	future := map[spec.Address][]NIC{}
 	for op := range ops {
 		if op.SetsFilters() {
@@ -50,7 +63,9 @@ func (s State) Membership(desired *Desired, ops iter.Seq[*Operation]) *Membershi
 			nics = have.NICs
 		}
 		for _, group := range in.SecurityGroups {
-			m.add(groupInStack{group, in.Address.Tenant()}, nics)
+			if named[group] {
+				m.add(groupInStack{group, in.Address.Tenant()}, nics)
+			}
 		}
 	}
 	return m
@@ -63,9 +78,14 @@ func (op *Operation) SetsFilters() bool {
 
 func (m *Membership) add(to groupInStack, nics []NIC) {
 	for _, n := range nics {
+		if to.tenant != "" && m.counted[to.tenant] >= maxMemberAddresses {
+			m.cut[to] = true
+			return
+		}
 		for _, text := range slices.AppendSeq(strings.Fields(n.Allowed), n.IPs) {
 			if ip, err := netip.ParseAddr(text); err == nil {
 				m.members[to] = append(m.members[to], ip)
+				m.counted[to.tenant]++
 			}
 		}
 	}
@@ -85,26 +105,56 @@ func (m *Membership) RulesOf(in *spec.Instance) (rules []string, exceeded bool) 
 	}
 	entries, perRule := in.FilterEntries(m.groups)
 	room := min(len(rules), spec.MaxMemberRules, max(0, spec.MaxFilterEntries-entries)/max(1, perRule))
-	return rules[:room:room], room < len(rules)
+	return rules[:room:room], room < len(rules) || len(m.cut) > 0 && m.namesCutGroup(in)
+}
+
+func (m *Membership) namesCutGroup(in *spec.Instance) bool {
+	for _, a := range in.SecurityGroups {
+		for g := range cmp.Or(m.groups[a], &spec.SecurityGroup{}).RemoteGroups {
+			if m.cut[groupInStack{g, in.Address.Tenant()}] || m.cut[groupInStack{g, g.Tenant()}] {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // expand returns the set of an instance's member rules. It stops at the first beyond the limit.
 func (m *Membership) expand(in *spec.Instance) map[string]bool {
 	rules := map[string]bool{}
+	admitted := map[spec.SecurityRule]map[netip.Prefix]bool{} // Groups overlap, and formatting a rule is slow.
 	for _, a := range in.SecurityGroups {
 		for _, r := range cmp.Or(m.groups[a], &spec.SecurityGroup{}).Rules {
-			for _, subnet := range m.subnetsOf(groupInStack{r.Group, in.Address.Tenant()}) {
-				one := r
-				if one.Group, one.CIDR = "", subnet.String(); r.FitsVersionOf(one.CIDR) {
-					rules[one.String()] = true
+			subnets := subnetsFitting(r, m.subnetsOf(groupInStack{r.Group, in.Address.Tenant()}))
+			if r.Group, r.CIDR = "", ""; admitted[r] == nil {
+				admitted[r] = map[netip.Prefix]bool{}
+			}
+			seen := admitted[r]
+			for _, subnet := range subnets {
+				if seen[subnet] {
+					continue
 				}
-				if len(rules) > spec.MaxMemberRules {
+				seen[subnet], r.CIDR = true, subnet.String()
+				if rules[r.String()] = true; len(rules) > spec.MaxMemberRules {
 					return rules
 				}
 			}
 		}
 	}
 	return rules
+}
+
+// subnetsFitting returns those of the sorted subnets that have an IP version of the rule.
+func subnetsFitting(r spec.SecurityRule, subnets []netip.Prefix) []netip.Prefix {
+	firstIPv6, _ := slices.BinarySearchFunc(subnets, netip.IPv6Unspecified(),
+		func(p netip.Prefix, ip netip.Addr) int { return p.Addr().Compare(ip) })
+	if !r.FitsVersionOf("::") {
+		subnets = subnets[:firstIPv6]
+	}
+	if !r.FitsVersionOf("0.0.0.0") {
+		subnets = subnets[firstIPv6:]
+	}
+	return subnets
 }
 
 func (m *Membership) subnetsOf(g groupInStack) []netip.Prefix {

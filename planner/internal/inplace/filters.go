@@ -41,7 +41,11 @@ func (u *Updater) CompleteFilters(kept []*fleet.Instance) {
 			j.Change.Attributes = append(j.Change.Attributes, diffRules(memberRules(have), memberRules(j.Op.Build))...)
 		}
 	}
-	for _, inst := range kept {
+	// A guest that can't be shelved keeps running, so its filters must not fall behind.
+	staying := slices.DeleteFunc(u.toShelve, func(inst *fleet.Instance) bool {
+		return len(u.draft.JobsOf(inst.Address())) > 0
+	})
+	for _, inst := range append(slices.Clip(kept), staying...) {
 		if inst.Decidable && inst.Domain != nil && len(u.given.Options.Asks) == 0 && u.given.Owns(inst.Address()) &&
 			!slices.ContainsFunc(u.draft.JobsOf(inst.Address()), setsFilters) {
 			u.refreshFilters(members, inst)
@@ -114,34 +118,39 @@ func memberRules(in *state.Instance) []string {
 	return in.Security.MemberRules
 }
 
-// warnLaxFilters tells the owner of a network about guests whose filters predate the strict ones.
+// warnLaxFilters tells the owner of a network about guests whose filters predate the strict ones, or the network's
+// settings. Their stack can delay the change, for example by cancelling it.
 func warnLaxFilters(given *input.Given, out *draft.Draft) {
 	if !given.SupportsStrictFilters() || len(given.Options.Asks) > 0 {
 		return
 	}
-	lax := map[spec.Address][]string{}
+	lax, older := map[spec.Address][]string{}, map[spec.Address]bool{}
 	for _, in := range given.State.Instances.All() {
 		for _, nic := range in.NICs {
-			if !nic.Strict && in.Guards(nic) && given.Owns(nic.Network) && given.Index.Instances[in.Address] != nil {
+			if nic.Strict && nic.Allow == "" || !given.Owns(nic.Network) || !port.IsLax(given, in, nic) {
+				continue
+			}
+			network := given.Index.Networks[nic.Network]
+			if network == nil {
+				continue
+			}
+			needsSetting := !nic.Strict && in.Guards(nic) && !network.StrictFilters
+			if !given.Owns(in.Address) || needsSetting && given.Index.Instances[in.Address] != nil {
 				lax[nic.Network] = append(lax[nic.Network], string(in.Address))
+				older[nic.Network] = older[nic.Network] || needsSetting
 			}
 		}
 	}
 	for _, a := range slices.Sorted(maps.Keys(lax)) {
-		network, advice := given.Index.Networks[a], "Write allow in the nic blocks of those that should, and "+
-			"strict_filters = true in the network. No guest restarts."
-		if network == nil {
-			continue
+		advice := "strict_filters and trusted_stacks reach other stacks when the servers repair drift, or with their " +
+			"next apply."
+		if older[a] {
+			advice = "Write allow in the nic blocks of those that should, and strict_filters = true in the network. " +
+				"No guest restarts."
 		}
-		guests := slices.Compact(lax[a])
-		if network.StrictFilters {
-			guests = slices.DeleteFunc(guests, func(in string) bool { return given.Owns(spec.Address(in)) })
-			advice = "strict_filters reaches other stacks when the servers repair drift, or with their next apply."
-		}
-		if len(guests) > 0 {
-			out.Warn(plan.Message{Code: plan.CodeFilter, Address: a, Source: network.Source, Detail: []string{advice},
-				Summary: fmt.Sprintf("%s on %s may still answer DHCP, advertise routes or send VLAN tags",
-					phrase.Count(len(guests), "older guest", "older guests"), a)})
-		}
+		out.Warn(plan.Message{Code: plan.CodeFilter, Address: a, Source: given.Index.Networks[a].Source,
+			Summary: fmt.Sprintf("%s on %s may still answer DHCP, advertise routes or send VLAN tags",
+				phrase.Count(len(slices.Compact(lax[a])), "older guest", "older guests"), a),
+			Detail: []string{advice}})
 	}
 }

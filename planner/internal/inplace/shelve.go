@@ -19,6 +19,7 @@ func (u *Updater) Shelve(inst *fleet.Instance) {
 	if inst.Domain == nil || inst.Domain.Migrating || inst.Domain.Power == observed.PowerIncoming {
 		return // The domain must first be restored, or finish migrating.
 	}
+	u.toShelve = append(u.toShelve, inst)
 	if guard.RefuseRescued(u.draft, inst, "be shelved") {
 		return
 	}

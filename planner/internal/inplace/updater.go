@@ -31,6 +31,7 @@ type Updater struct {
 	imageMismatches   map[spec.Address]imageMismatch     // by image; see ReportImageMismatches
 	missingNetworks   map[missingNetwork]*affectedGuests // see ReportMissingNetworks
 	unverifiedBridges map[*fleet.Host][]string           // likewise
+	toShelve          []*fleet.Instance                  // see CompleteFilters
 
 	// Shortcuts for the comparison of many instances, in which reading memory takes most of the time.
 	hasNetwork []*spec.Network       // by host ordinal, the last network that the host was found to have

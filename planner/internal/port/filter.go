@@ -15,7 +15,8 @@ import (
 // Confine returns b with what the owners of its networks require of its filters, whatever its block says or ignores.
 // It returns b itself if nothing is lacking.
 func Confine(given *input.Given, in *spec.Instance, b *state.Instance) *state.Instance {
-	for i, nic := range b.NICs {
+	for i := range b.NICs {
+		nic := b.NICs[i] // b may have been replaced.
 		nic.Open = !b.Guards(nic)
 		confined := confineNIC(given, in, nic)
 		if confined == nic {
@@ -36,8 +37,8 @@ func Confine(given *input.Given, in *spec.Instance, b *state.Instance) *state.In
 
 func confineNIC(given *input.Given, in *spec.Instance, nic state.NIC) state.NIC {
 	if nic.Strict && !nic.Open && nic.Allow == "" {
-		return nic
-	} // The common case needs no look at the network.
+		return nic // The common case needs no look at the network.
+	}
 	network := given.Index.Networks[nic.Network]
 	if network == nil || network.Unfiltered() != "" || !given.SupportsStrictFilters() {
 		return nic
@@ -50,6 +51,12 @@ func confineNIC(given *input.Given, in *spec.Instance, nic state.NIC) state.NIC 
 	}
 	nic.Strict = nic.Strict || network.StrictFilters && !nic.Open
 	return nic
+}
+
+// IsLax reports whether a recorded NIC predates strict filters, or may send more than its network allows.
+func IsLax(given *input.Given, in *state.Instance, nic state.NIC) bool {
+	nic.Open = !in.Guards(nic)
+	return !nic.Open && !nic.Strict || confineNIC(given, &spec.Instance{Address: in.Address}, nic) != nic
 }
 
 func isTrustedOn(in *spec.Instance, network *spec.Network) bool {
