@@ -62,7 +62,7 @@ type Verdict struct {
 // Judge decides whether p may be approved automatically. It is pure, and reads nothing but p.
 //
 // Under AutoSafe, a change needs manual approval if it is irreversible or a guest notices it: termination, rebuild,
-// restart, stop, pause, evacuation, forgetting, and the loss of a volume.
+// restart, stop, pause, evacuation, forgetting, the loss of a volume, and a move against a tenant's block.
 //
 // The cap counts changes to existing instances. It does not count creations, approved operations, repairs of drift or
 // the moves that drain or make room; otherwise no host could be emptied by editing its mode.
@@ -135,6 +135,9 @@ func describeUnsafe(p *Plan) []string {
 	}
 	if n := countActions(p, ActDeleteVolume); n > 0 {
 		reasons = append(reasons, phrase.Count(n, "volume", "volumes")+" would be deleted")
+	}
+	if slices.ContainsFunc(p.Warnings, func(m Message) bool { return m.Code == CodeOverruled }) {
+		reasons = append(reasons, "a drain would overrule the block of a tenant")
 	}
 	if n := countActions(p, ActDetach); n > 0 {
 		reasons = append(reasons, phrase.Count(n, "volume", "volumes")+" would be detached")

@@ -199,8 +199,14 @@ func TestDrainOverrulesTenants(t *testing.T) {
 					t.Errorf("a drain that can't succeed: %q, %+v", subjects(p), p.Errors)
 				}
 			}
+			if Judge(w.plan(drained, Options{}), Policy{}).Auto {
+				t.Error("the drain needs no approval")
+			}
 			if p := w.approve(drained, Options{}); len(p.Errors) > 0 || !warnsOf(p, "against the wishes") {
 				t.Fatalf("%+v, %+v", p.Errors, p.Warnings)
+			}
+			if p := w.plan(base, Options{}); len(p.Cancel) != len(w.pending()) {
+				t.Errorf("taking the drain back withdraws %q of %q", p.Cancel, w.pending())
 			}
 			for _, o := range []Options{{Tenant: "shop"}, {Unasked: true}} {
 				if p := Compute(w.st, w.obs, w.now(), o); len(p.Cancel) > 0 {
@@ -214,5 +220,21 @@ func TestDrainOverrulesTenants(t *testing.T) {
 			shop.Instances[0].Locked = ""
 			w.converge(shop)
 		})
+	}
+}
+
+func TestDrainTellsWhatTenantsHaveDoneMeanwhile(t *testing.T) {
+	w, base, shop := sharedFleet(t)
+	from := w.at("shop/instance.web[0]")
+	drained := edit(base, func(s *spec.Spec) { spec.NewIndex(s).Hosts[from].Mode = spec.ModeDrain })
+	seen := w.plan(drained, Options{})
+	shop.Instances[0].Host = from
+	if w.converge(shop); w.plan(drained, Options{}).Digest == seen.Digest {
+		t.Error("the approval of an ordinary drain would overrule the pin")
+	}
+	shop.Instances[0].State = spec.Stopped
+	w.approve(shop, Options{})
+	if p := w.plan(drained, Options{}); !warnsOf(p, "shop/instance.web[0] stays on") {
+		t.Errorf("a busy guest is passed over in silence: %+v", p.Warnings)
 	}
 }

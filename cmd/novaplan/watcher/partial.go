@@ -98,5 +98,8 @@ func toPlannerPlan(p *wire.Plan) planner.Plan {
 	for _, m := range p.Errors {
 		plan.Errors = append(plan.Errors, planner.Message{Summary: m.Summary, Blocks: m.Blocks})
 	}
+	for _, m := range p.Warnings {
+		plan.Warnings = append(plan.Warnings, planner.Message{Code: m.Code})
+	}
 	return plan
 }

@@ -118,3 +118,8 @@ func (j *Job) Noun() string {
 	}
 	return string(j.Op.Action)
 }
+
+// Releases reports whether an operation ends a state that keeps a tenant's guest on a draining host.
+func Releases(op *state.Operation) bool {
+	return op.Overrules && op.Action != state.Migrate && op.Action != state.Suspend
+}

@@ -129,6 +129,9 @@ func (w *hasher) operation(op *state.Operation) {
 	if op.Action == state.MoveDisks {
 		w.text(op.Pool.Path)
 	}
+	if op.Overrules {
+		w.text("overrules")
+	}
 	w.setup(op.Setup)
 	if op.Snapshot != nil {
 		w.text(string(op.Snapshot.Address))

@@ -67,7 +67,7 @@ func rankOf(j *draft.Job) int {
 		return 0
 	case j.Op.Action == state.RestoreDomain, j.Op.Action == state.TakeSnapshot, j.Op.Action == state.Detach:
 		return 1
-	case j.Op.Action == state.Rebuild, j.Op.Overrules && j.Op.Action != state.Migrate && j.Op.Action != state.Suspend:
+	case j.Op.Action == state.Rebuild, draft.Releases(&j.Op):
 		return 2
 	case j.Op.Action == state.Migrate:
 		return 3

@@ -26,7 +26,7 @@ func findWithdrawn(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op
 			waits := func(id string) bool { return withdrawn[id] || endedUnsuccessfully(given, id) }
 			if op.Phase == state.Pending && !withdrawn[op.ID] && (slices.ContainsFunc(op.After, waits) ||
 				isWithdrawable(given, op) &&
-					(isGroupMoveBroken(given, op, open, withdrawn) || isRoomUnwanted(op, open, withdrawn))) {
+					(isGroupMoveBroken(given, op, open, withdrawn) || isUnawaited(op, open, withdrawn))) {
 				withdrawn[op.ID], changed = true, true
 			}
 		}
@@ -99,9 +99,10 @@ func markInfeasible(given *input.Given, hosts *fleet.Hosts, open []*state.Operat
 	return found
 }
 
-// isRoomUnwanted reports whether an operation makes room for which none is waiting any more.
-func isRoomUnwanted(op *state.Operation, open []*state.Operation, withdrawn map[string]bool) bool {
-	return op.Reason.Code == plan.ReasonMakeRoom && !slices.ContainsFunc(open, func(other *state.Operation) bool {
+// isUnawaited reports whether an operation only prepares for others, of which none is waiting any more.
+func isUnawaited(op *state.Operation, open []*state.Operation, withdrawn map[string]bool) bool {
+	prepares := op.Reason.Code == plan.ReasonMakeRoom || draft.Releases(op)
+	return prepares && !slices.ContainsFunc(open, func(other *state.Operation) bool {
 		return !withdrawn[other.ID] && slices.Contains(other.After, op.ID)
 	})
 }
