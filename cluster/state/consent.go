@@ -2,6 +2,7 @@ package state
 
 import (
 	"slices"
+	"time"
 
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/stack"
@@ -53,4 +54,18 @@ func hasTerms(q spec.Quota) bool {
 		}
 	}
 	return q.Stack == spec.AllTenants || len(q.Pools)+len(q.PhysicalNetworks) > 0
+}
+
+// CapTimeout returns how long an operation may wait for a guest whose block asks for d. On a draining host, max_timeout
+// binds even a block that is older. The built-in default doesn't, so that an upgrade cuts no shutdown short.
+func (st State) CapTimeout(in *Instance, d time.Duration) time.Duration {
+	tenant, whole := in.Address.Tenant(), st.Whole()
+	if h := st.Desired.host(in.Host); tenant == "" || h == nil || h.Mode != spec.ModeDrain {
+		return d
+	}
+	written := whole.QuotaOf(tenant).Over(whole.QuotaOf(spec.AllTenants))
+	if seconds, limited := written.Limit(spec.QuotaMaxTimeout); limited && !written.Allows(spec.QuotaHoldHosts) {
+		return min(d, max(spec.DefaultShutdownTimeout, time.Duration(seconds)*time.Second))
+	}
+	return d
 }

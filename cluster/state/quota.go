@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -28,6 +29,13 @@ func (u QuotaUsage) add(owner spec.Address, r spec.Resource, n int64) {
 
 // QuotaUsage returns the usage of all stacks, as if the operations in planned were approved too.
 func (st State) QuotaUsage(planned []Operation) QuotaUsage {
+	u := st.usageUnder("", planned)
+	st.countTrash(u)
+	return u
+}
+
+// usageUnder counts all but the trash, for the stacks whose addresses begin with prefix.
+func (st State) usageUnder(prefix string, planned []Operation) QuotaUsage {
 	u := QuotaUsage{}
 	if wanted := st.Wanted(); wanted != nil {
 		st.Desired = wanted
@@ -40,15 +48,28 @@ func (st State) QuotaUsage(planned []Operation) QuotaUsage {
 			open = append(open, *op)
 		}
 	}
-	st.countInstances(u, open)
-	st.countVolumes(u, open)
-	st.countSnapshots(u, open)
-	st.countAddresses(u)
-	st.countTrash(u)
+	st.countInstances(u, prefix, open)
+	st.countVolumes(u, prefix, open)
+	st.countSnapshots(u, prefix, open)
+	st.countAddresses(u, prefix)
+	maps.DeleteFunc(u, func(tenant string, _ map[spec.Resource]int64) bool {
+		return !strings.HasPrefix(tenant+"/", prefix) // These were counted only in part.
+	})
 	return u
 }
 
-func (st State) countInstances(u QuotaUsage, open []Operation) {
+// wantedUnder yields the instances of the spec whose addresses begin with prefix.
+func (st State) wantedUnder(prefix string) iter.Seq[*spec.Instance] {
+	return func(yield func(*spec.Instance) bool) {
+		for i := range st.Desired.Spec.Instances {
+			if in := &st.Desired.Spec.Instances[i]; strings.HasPrefix(string(in.Address), prefix) && !yield(in) {
+				return
+			}
+		}
+	}
+}
+
+func (st State) countInstances(u QuotaUsage, prefix string, open []Operation) {
 	sizes := map[spec.Address]Size{}
 	note := func(a spec.Address, s Size) {
 		known := sizes[a]
@@ -58,11 +79,10 @@ func (st State) countInstances(u QuotaUsage, open []Operation) {
 			EphemeralMiB: max(known.EphemeralMiB, s.EphemeralMiB), SwapMiB: max(known.SwapMiB, s.SwapMiB),
 		}
 	}
-	for i := range st.Desired.Spec.Instances {
-		in := &st.Desired.Spec.Instances[i]
+	for in := range st.wantedUnder(prefix) {
 		note(in.Address, st.Desired.SizeOf(in))
 	}
-	for _, in := range st.Instances.All() {
+	for _, in := range st.Instances.Prefix(prefix) {
 		note(in.Address, in.Size)
 		if in.Kept != nil {
 			note(in.Address, in.Kept.Size)
@@ -73,7 +93,7 @@ func (st State) countInstances(u QuotaUsage, open []Operation) {
 			note(op.Instance, op.Build.Size)
 		}
 	}
-	for _, s := range st.Shelved.All() {
+	for _, s := range st.Shelved.Prefix(prefix) {
 		note(s.Instance.Address, s.Instance.Size)
 	}
 	for a, s := range sizes {
@@ -86,12 +106,14 @@ func (st State) countInstances(u QuotaUsage, open []Operation) {
 	}
 }
 
-func (st State) countVolumes(u QuotaUsage, open []Operation) {
+func (st State) countVolumes(u QuotaUsage, prefix string, open []Operation) {
 	sizes := map[spec.Address]int64{}
 	for _, v := range st.Desired.Spec.Volumes {
-		sizes[v.Address] = int64(v.Size)
+		if strings.HasPrefix(string(v.Address), prefix) {
+			sizes[v.Address] = int64(v.Size)
+		}
 	}
-	for _, v := range st.Volumes.All() {
+	for _, v := range st.Volumes.Prefix(prefix) {
 		sizes[v.Address] = max(sizes[v.Address], v.Bytes>>20)
 	}
 	for i := range open {
@@ -106,19 +128,19 @@ func (st State) countVolumes(u QuotaUsage, open []Operation) {
 }
 
 // countSnapshots counts the backups of an instance as the number that it keeps, so that making one needs no room.
-func (st State) countSnapshots(u QuotaUsage, open []Operation) {
+func (st State) countSnapshots(u QuotaUsage, prefix string, open []Operation) {
 	snapshots, backups := map[spec.Address]bool{}, map[string]int{}
 	for _, s := range st.Desired.Spec.Snapshots {
 		snapshots[s.Address] = true
 	}
-	for _, s := range st.Snapshots.All() {
+	for _, s := range st.Snapshots.Prefix(prefix) {
 		if s.BackupOf != "" {
 			backups[s.BackupOf]++
 		}
 		snapshots[s.Address] = true
 	}
 	for _, b := range st.Backups.All() {
-		if !st.prunes(b) {
+		if strings.HasPrefix(string(b.Instance), prefix) && !st.prunes(b) {
 			u.add(b.Instance, spec.QuotaSnapshots, 1)
 		}
 	}
@@ -130,8 +152,7 @@ func (st State) countSnapshots(u QuotaUsage, open []Operation) {
 	for a := range snapshots {
 		u.add(a, spec.QuotaSnapshots, 1)
 	}
-	for i := range st.Desired.Spec.Instances {
-		in := &st.Desired.Spec.Instances[i]
+	for in := range st.wantedUnder(prefix) {
 		if in.Backup == nil {
 			continue
 		}
@@ -150,15 +171,14 @@ func (st State) countSnapshots(u QuotaUsage, open []Operation) {
 }
 
 // countAddresses counts what tenants take of other stacks' networks. A NIC's addresses of both families count as one.
-func (st State) countAddresses(u QuotaUsage) {
+func (st State) countAddresses(u QuotaUsage, prefix string) {
 	type lease struct {
 		network spec.Address
 		ip      string
 	}
 	counts, fixed := map[spec.Address]int{}, map[lease]bool{}
 	isForeign := func(a, network spec.Address) bool { return a.Tenant() != "" && a.Tenant() != network.Tenant() }
-	for i := range st.Desired.Spec.Instances {
-		in := &st.Desired.Spec.Instances[i]
+	for in := range st.wantedUnder(prefix) {
 		for _, n := range in.NICs {
 			if isForeign(in.Address, n.Network) {
 				counts[in.Address] += 1 + len(n.ExtraIPs)
@@ -177,13 +197,13 @@ func (st State) countAddresses(u QuotaUsage) {
 			counts[in.Address] = has
 		}
 	}
-	for _, in := range st.Instances.All() {
+	for _, in := range st.Instances.Prefix(prefix) {
 		note(in)
 	}
-	for _, s := range st.Shelved.All() {
+	for _, s := range st.Shelved.Prefix(prefix) {
 		note(&s.Instance)
 	}
-	for _, o := range st.Objects.All() {
+	for _, o := range st.Objects.Prefix(prefix) {
 		port := lease{spec.Address(o.Attributes[PortNetwork]), o.Attributes[PortIP]}
 		if port.ip != "" && o.Address.Kind() == PortKind && isForeign(o.Address, port.network) && !fixed[port] {
 			counts[o.Address] = 1
@@ -222,15 +242,15 @@ func (t *transition) checkQuotas(before State) *Refusal {
 	if !t.HasQuotas() {
 		return nil
 	}
-	return t.checkGrowth(before)
+	return t.checkGrowth(before, "")
 }
 
-// checkGrowth is checkQuotas for a fleet that is known to have one. It counts twice only if a stack is beyond a limit.
-func (t *transition) checkGrowth(before State) *Refusal {
-	after := t.QuotaUsage(nil)
+// checkGrowth is checkQuotas for the stacks under a prefix. It counts twice only if a stack is beyond a limit.
+func (t *transition) checkGrowth(before State, prefix string) *Refusal {
+	after := t.usageUnder(prefix, nil)
 	found := t.Exceeded(nil, after)
 	if len(found) > 0 {
-		found = t.Exceeded(before.QuotaUsage(nil), after)
+		found = t.Exceeded(before.usageUnder(prefix, nil), after)
 	}
 	if len(found) == 0 {
 		return nil

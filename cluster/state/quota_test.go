@@ -67,3 +67,61 @@ func TestClientsAreBoundLikeFolders(t *testing.T) {
 		}
 	}
 }
+
+func TestObjectBytesAreBounded(t *testing.T) {
+	m := machineWithQuota(t, map[spec.Resource]int64{spec.QuotaSpecSize: 1})
+	large := func(tenant string, from, to int) Command {
+		var puts []Put
+		data := spec.Secret{HMAC: []byte("h"), Sealed: make([]byte, 64_000)}
+		for i := from; i < to; i++ {
+			p := newServer(spec.NewAddress("instance", fmt.Sprint("s", i)).In(tenant))
+			p.Block.Instance.UserData, puts = data, append(puts, p)
+		}
+		c := wantOf(puts...)
+		c.Want.ShareUserData()
+		return c
+	}
+	m.must(large("shop", 0, 262))
+	m.mustRefuse(OverQuota, large("shop", 262, 263))
+	m.must(large("shop2", 0, 1))
+	if u := m.st.usageUnder("shop/", nil); len(u) != 1 || u["shop"][spec.QuotaInstances] != 262 {
+		t.Errorf("the usage of one stack: %v", u)
+	}
+
+	o, _ := m.st.Objects.Get("shop/instance.s0")
+	remove := o.Edit()
+	remove.Delete = true
+	m.must(wantOf(remove))
+	st := m.st
+	st.Trash = st.Trash.With(o.ID, &Trash{Instance: o.Address, Object: o, Expires: st.Time.Add(time.Hour)})
+	entry := Entry{Index: st.Index + 1, Term: st.Term, At: m.now, Command: large("shop", 262, 263)}
+	if _, r := Apply(st, entry); r.Refused == nil {
+		t.Error("a server in the trash takes no room")
+	}
+	m.must(entry.Command)
+}
+
+func TestDrainCapsTimeouts(t *testing.T) {
+	type limits = map[spec.Resource]int64
+	for _, c := range []struct {
+		instance, host spec.Address
+		limits         limits
+		want           time.Duration
+	}{
+		{serverA, "host.draining", limits{spec.QuotaMaxTimeout: 120}, 2 * time.Minute},
+		{serverA, "host.draining", limits{spec.QuotaMaxTimeout: 0}, spec.DefaultShutdownTimeout},
+		{serverA, "host.draining", limits{spec.QuotaMaxTimeout: 120, spec.QuotaHoldHosts: 1}, time.Hour},
+		{serverA, "host.draining", nil, time.Hour},
+		{serverA, "host.active", limits{spec.QuotaMaxTimeout: 120}, time.Hour},
+		{"instance.db", "host.draining", limits{spec.QuotaMaxTimeout: 120}, time.Hour},
+	} {
+		var st State
+		st.Desired = NewDesired(&spec.Spec{
+			Hosts:  []spec.Host{{Address: "host.draining", Mode: spec.ModeDrain}, {Address: "host.active"}},
+			Quotas: []spec.Quota{{Stack: spec.AllTenants, Limits: c.limits}},
+		})
+		if got := st.CapTimeout(&Instance{Address: c.instance, Host: c.host}, time.Hour); got != c.want {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -109,12 +110,12 @@ func (t *transition) want(c *Want) *Refusal {
 			return refused
 		}
 	}
-	if refused := t.checkObjectCounts(c); refused != nil {
+	if refused := cmp.Or(t.checkObjectCounts(c), t.checkObjectBytes(c, before)); refused != nil {
 		return refused
 	}
 	if !t.sweepObjects(c.Stack) && !changesSpec {
 		if t.Level >= LevelTeams { // A port takes an address.
-			return t.checkGrowth(before)
+			return t.checkGrowth(before, c.Stack+"/")
 		}
 		return nil
 	}
@@ -134,7 +135,10 @@ func (t *transition) putInForce(c *Want, before State) *Refusal {
 	if refused := t.checkClientQuota(c, before); refused != nil || t.QuotaOf(c.Stack) == nil {
 		return refused
 	}
-	return t.checkGrowth(before)
+	if t.Level < LevelTeams {
+		return t.checkGrowth(before, "")
+	}
+	return t.checkGrowth(before, c.Stack+"/")
 }
 
 // giveToAPI makes the API the owner of a vacant stack. The revision that says so has no blocks.

@@ -42,7 +42,8 @@ func watchHealth(ctx context.Context, r *Runner) error {
 			reboots.Add(1)
 		}
 	})
-	for began, seen, minHealthy := time.Now(), int32(0), r.desired.HealthyTime(r.op.Block); ; {
+	for began, seen := time.Now(), int32(0); ; {
+		minHealthy := r.env.Record.State().CapTimeout(r.inst, r.desired.HealthyTime(r.op.Block))
 		d, err := r.requireDomain(ctx)
 		if err != nil {
 			return err

@@ -17,7 +17,6 @@ import (
 func (r *Runner) shutdown(ctx context.Context) error {
 	r.report(planner.Progress{Step: "waiting for shutdown"})
 	began := time.Now()
-	deadline := began.Add(r.inst.ShutdownTimeout)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	changed := r.watchDomain(ctx, r.inst.Host)
@@ -27,6 +26,7 @@ func (r *Runner) shutdown(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		deadline := began.Add(r.shutdownTimeout())
 		if p != hypervisor.PowerRunning || !time.Now().Before(deadline) {
 			return nil // The guest is off, can't react to the button, or is out of time.
 		}
@@ -41,6 +41,12 @@ func (r *Runner) shutdown(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// shutdownTimeout returns how long the guest may take to shut down or release a device. A drain can shorten that at
+// any time.
+func (r *Runner) shutdownTimeout() time.Duration {
+	return r.env.Record.State().CapTimeout(r.inst, r.inst.ShutdownTimeout)
 }
 
 // watchDomain returns a channel that receives a hint when the instance's domain may have changed. Hints can be lost,
@@ -82,7 +88,7 @@ func (r *Runner) watchDomainEvents(
 // exactly this, so it gets no note.
 func forceOff(ctx context.Context, r *Runner) error {
 	if r.op.Kind != state.Hard && r.op.Phase != state.Revoking && !r.isCommitted(state.StepForced) {
-		r.log.Warn("it didn't shut down in time: its power is cut", "after", r.inst.ShutdownTimeout)
+		r.log.Warn("it didn't shut down in time: its power is cut", "after", r.shutdownTimeout())
 		if err := r.commitStep(ctx, state.StepForced); err != nil {
 			return err
 		}

@@ -172,7 +172,6 @@ func hasMAC(d *hypervisor.Domain, n state.NIC) bool {
 // unplugNICs repeats the requests until a running guest has released the NICs, and fails if that takes too long.
 func (r *Runner) unplugNICs(ctx context.Context, nics []state.NIC) error {
 	began := time.Now()
-	deadline := began.Add(max(r.inst.ShutdownTimeout, r.times.Off))
 	var asked time.Time
 	for {
 		d, err := r.requireDomain(ctx)
@@ -185,7 +184,7 @@ func (r *Runner) unplugNICs(ctx context.Context, nics []state.NIC) error {
 			return fmt.Errorf("%w of its NICs while it is suspended", errKeepsNIC)
 		case !d.Power.Active() || len(kept) == 0:
 			return nil
-		case time.Now().After(deadline):
+		case time.Since(began) > max(r.shutdownTimeout(), r.times.Off):
 			return fmt.Errorf(`%w of %s: is it still booting, or without PCI hot-plug? It keeps its NICs. `+
 				`Try again, or apply the change together with state = "stopped"`, errKeepsNIC, kept[0].Name)
 		case time.Since(asked) >= r.times.Resend:

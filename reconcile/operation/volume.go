@@ -246,13 +246,12 @@ func undoPlug(ctx context.Context, r *Runner) error {
 // guest may still write to it.
 func unplugVolume(ctx context.Context, r *Runner) error {
 	began := time.Now()
-	deadline := began.Add(max(r.inst.ShutdownTimeout, r.times.Off))
 	var asked time.Time
 	for {
 		if gone, err := isUnplugged(ctx, r); err != nil || gone {
 			return err
 		}
-		if time.Now().After(deadline) {
+		if time.Since(began) > max(r.shutdownTimeout(), r.times.Off) {
 			return fmt.Errorf("the guest doesn't let go of %s: is it mounted or still booting? It keeps it",
 				r.op.Volume.Address)
 		}

@@ -63,7 +63,7 @@ func addQuotaRoutes(s *rest.Service) {
 		return r.OK(rest.Object{"quota_class_set": quotaSet(r, r.PathValue("class"), r.View.DefaultQuota())})
 	})
 	s.Handle("PUT /v2.1/os-quota-class-sets/{class}", forAdmins(func(*rest.Request) error {
-		return cloud.Errorf(cloud.NotImplemented, "There are no default quotas: set the quota of each project.")
+		return cloud.Errorf(cloud.NotImplemented, `Set default quotas with quota "*" in the folder that has the hosts.`)
 	}))
 	s.Handle("GET /v2.1/limits", showLimits)
 }
