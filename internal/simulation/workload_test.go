@@ -114,10 +114,9 @@ func (w *workload) spec() *spec.Spec {
 		},
 		Scheduler: spec.Scheduler{Ratios: spec.Ratios{CPU: 1, RAM: 1, Disk: 1}},
 		Migration: spec.Migration{OnTimeout: w.onTimeout},
-		// The invariants expect the policies of groups to hold throughout, so no drain overrules them.
-		Quotas: []spec.Quota{{Stack: spec.AllTenants, Pools: []spec.Address{"pool.local"},
+		Quotas: []spec.Quota{{Stack: spec.AllTenants,
 			Limits: map[spec.Resource]int64{
-				spec.QuotaHoldHosts: 1, spec.QuotaBackupFolders: 1, spec.QuotaMinBackupInterval: 0,
+				spec.QuotaBackupFolders: 1, spec.QuotaMinBackupInterval: 0,
 			}}},
 	}
 	for i := range hostCount {
@@ -142,6 +141,9 @@ func (w *workload) spec() *spec.Spec {
 	}
 	if w.storage != nil {
 		w.storage.addTo(s, w.lost)
+	}
+	for _, p := range s.Pools {
+		s.Quotas[0].Pools = append(s.Quotas[0].Pools, p.Address)
 	}
 	s.Instances = slices.DeleteFunc(s.Instances, func(in spec.Instance) bool { return w.lost[in.Address] })
 	return s
