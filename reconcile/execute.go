@@ -56,7 +56,7 @@ func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint6
 		run = operation.ResumedRun
 	}
 	for {
-		outcome := c.runOnce(withoutSlowFetches(ctx, it), op, run, aborted)
+		outcome := c.runOnce(withoutSlowFetches(ctx, it, op), op, run, aborted)
 		if now, ok := c.rec.State().Operations.Get(op.ID); ok && op.Phase == state.Revoking && now.Phase == state.Running {
 			op = now // It was finished instead of undone.
 		}

@@ -8,11 +8,14 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -111,11 +114,7 @@ func (e earlierImages) EnsureImage(
 	ctx context.Context, h hypervisor.Host, pool hypervisor.Pool, image spec.Image, _ disk.Progress,
 ) (disk.Image, error) {
 	file, _ := e.Prepare(ctx, image, nil)
-	digest := file.Digest
-	file.Digest = disk.ShortKey(digest)
-	got, err := e.EnsureFile(ctx, h, pool, file, nil)
-	got.Digest = digest
-	return got, err
+	return e.EnsureFile(ctx, h, pool, file, nil)
 }
 
 func TestGuestsKeepImagesWithShortNames(t *testing.T) {
@@ -142,6 +141,107 @@ func TestGuestsKeepImagesWithShortNames(t *testing.T) {
 		l.setMode(1, spec.ModeDrain)
 		if l.apply(); l.runningByHost()["kvm2"] != 1 {
 			t.Errorf("it has not moved\n%s", l.dump())
+		}
+	})
+}
+
+func (e earlierImages) EnsureFile(
+	ctx context.Context, h hypervisor.Host, pool hypervisor.Pool, file disk.File, _ disk.Progress,
+) (disk.Image, error) {
+	digest := file.Digest
+	file.Digest, file.Of = disk.ShortKey(digest), ""
+	got, err := e.Images.EnsureFile(ctx, h, pool, file, nil)
+	got.Digest = digest
+	return got, err
+}
+
+type goneSource struct{}
+
+func (goneSource) Fetch(context.Context, spec.Image, disk.Progress) (disk.File, error) {
+	return disk.File{}, disk.ErrImage
+}
+
+// restartWith starts another controller, which has its images from a source.
+func (l *lab) restartWith(source disk.Source) {
+	l.kill()
+	images := &disk.Images{Source: source, Cache: disk.NewCache(disk.CacheOptions{})}
+	l.opts.Images, l.opts.Prefetch = reconcile.Images{Images: images}, images
+	l.startController()
+}
+
+func TestShortNameStandsInForALostSource(t *testing.T) {
+	for _, c := range []struct {
+		format, stack string
+		before, want  int // guests; without any, the image is precached
+	}{
+		{"vmdk", "red", 1, 2}, {"vmdk", "red", 0, 2}, {"vmdk", "blue", 1, 1}, {"vmdk", "blue", 0, 0},
+		{"qcow2", "red", 1, 1}, // It can be compared, and has another digest.
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t, 1, false)
+			l.opts.Images.(reconcile.Images).Images.Source = disk.Simulated{Size: 1 << 20}
+			l.opts.Images = earlierImages{l.opts.Images.(reconcile.Images)}
+			l.startController()
+			defer l.kill()
+			l.apply()
+			build := func(stack string, n int) {
+				l.wantOwnImage(stack, "os", n)
+				l.spec.Images[0].Format, l.spec.Images[0].Checksum = c.format, "sha256:"+strings.Repeat("1", 64)
+				if c.before > 0 {
+					l.spec.Images[0].Precache = nil
+				}
+				l.apply()
+			}
+			build("red", c.before)
+			l.restartWith(goneSource{})
+			if build(c.stack, 2); l.runningTotal() != c.want {
+				t.Errorf("%+v\n%s", c, l.dump())
+			}
+		})
+	}
+}
+
+func TestShortNameStandsInForASnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, false)
+		l.opts.Images.(reconcile.Images).Images.Source = disk.Simulated{Size: 1 << 20}
+		l.opts.Images = earlierImages{l.opts.Images.(reconcile.Images)}
+		l.startController()
+		defer l.kill()
+		l.wantInstances(1)
+		l.applyOnFirst()
+		l.do(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm[0]"})
+		snapshot := l.lastOperation(state.TakeSnapshot).Snapshot.Address
+		build := func(n int) {
+			l.wantInstances(n)
+			for i := 1; i < n; i++ {
+				l.spec.Instances[i].Image, l.spec.Instances[i].Host = snapshot, "host.kvm2"
+			}
+			l.apply()
+		}
+		build(2)
+		l.restartWith(goneSource{})
+		l.world.SetCondition("kvm1", sim.Down)
+		if build(3); l.runningByHost()["kvm2"] != 2 || len(l.images()) > 2 {
+			t.Errorf("%v\n%s", l.images(), l.dump())
+		}
+	})
+}
+
+func TestResumedBuildGivesUpOnASlowImage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, false)
+		l.opts.Images.(reconcile.Images).Images.Source = &slowSource{} // Without a prefetch, the build starts.
+		l.startController()
+		defer l.kill()
+		l.apply()
+		l.wantOwnImage("red", "slow", 1)
+		l.approve()
+		time.Sleep(time.Minute)
+		l.restartWith(&slowSource{})
+		time.Sleep(6 * time.Minute)
+		if op := l.lastOperation(state.Create); !op.Phase.Final() || !strings.Contains(op.Error, "apply again") {
+			t.Error(l.dump())
 		}
 	})
 }

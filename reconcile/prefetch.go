@@ -97,10 +97,11 @@ func (q *queue) isFetchingFor(op *state.Operation) bool {
 var errNotFetched = errors.New("the server doesn't have it at hand: apply again to have it fetched")
 
 // withoutSlowFetches returns the context for an operation's run. In it a failed prefetch is not repeated, and no
-// tenant's web server is waited for. An operation that another leader began has had no prefetch, and may fetch.
-func withoutSlowFetches(ctx context.Context, it *item) context.Context {
-	if it.fetched == nil {
-		return ctx
+// tenant's web server is waited for. A build that has gone on to another host, and an operation that another leader
+// began, have had no prefetch for where they are. They may fetch, but not for long, because they hold a place.
+func withoutSlowFetches(ctx context.Context, it *item, op *state.Operation) context.Context {
+	if it.fetched == nil || op.Action == state.Create && len(op.Tried) > 0 {
+		return disk.WithShortWait(ctx)
 	}
 	return disk.StoredOnly(ctx, func(image spec.Address) error {
 		if err := it.fetched[image]; err != nil || image.Tenant() == "" {

@@ -161,7 +161,7 @@ func (i *Images) EnsureImage(
 // Lookup returns the image if the pool has it, or else an error that wraps hypervisor.ErrNotFound.
 func (i *Images) Lookup(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, image spec.Image,
-) (Image, error) {
+) (got Image, err error) {
 	if image.Content() == "" {
 		return Image{}, hypervisor.ErrNotFound
 	}
@@ -169,27 +169,40 @@ func (i *Images) Lookup(
 		return Image{}, fmt.Errorf("%w: digest %q", ErrImage, image.Content()) // It could be another's key.
 	}
 	key := spec.CacheKey(image.Address, image.Content())
-	got, err := i.Cache.Lookup(ctx, host, pool, key, poolFormat(image))
-	if errors.Is(err, hypervisor.ErrNotFound) && image.Format == "raw" && !image.IsConverted() {
-		return i.Cache.Lookup(ctx, host, pool, key, "qcow2") // See sparse.go.
+	for _, format := range PoolFormats(image) {
+		if got, err = i.Cache.Lookup(ctx, host, pool, key, format); !errors.Is(err, hypervisor.ErrNotFound) {
+			break
+		}
 	}
 	return got, err
 }
 
+// PoolFormats returns the formats in which a pool may hold an image.
+func PoolFormats(image spec.Image) []string {
+	if image.Format == "raw" && !image.IsConverted() {
+		return []string{"raw", "qcow2"} // See sparse.go.
+	}
+	return []string{poolFormat(image)}
+}
+
 // Prepare returns the file that pools get of an image.
 func (i *Images) Prepare(ctx context.Context, image spec.Image, progress Progress) (File, error) {
+	ctx, cancel := limitWait(ctx, image.Address)
+	defer cancel()
 	source, err := i.Source.Fetch(ctx, image, progress)
 	file := source
 	if err == nil && source.convert != nil {
 		file, err = source.convert(ctx, progress)
 	}
 	file.Of, file.origin, file.poolQuota = image.Address, source.origin, source.poolQuota
-	return file, err
+	return file, orTooSlow(ctx, err)
 }
 
 // FetchDisk returns a disk of an image as a qcow2 file: the one that boots, or that of an appliance which disk selects
 // as in spec.Volume. Errors wrap ErrImage, and ErrBlank for a disk without content.
 func (i *Images) FetchDisk(ctx context.Context, image spec.Image, disk string, progress Progress) (File, error) {
+	ctx, cancel := limitWait(ctx, image.Address)
+	defer cancel()
 	file, err := i.Source.Fetch(ctx, image, progress)
 	if err == nil && file.convertDisk != nil {
 		file, err = file.convertDisk(disk)(ctx, progress)
@@ -198,7 +211,7 @@ func (i *Images) FetchDisk(ctx context.Context, image spec.Image, disk string, p
 		err = fmt.Errorf("%w: an ISO is no disk", ErrFormat)
 	}
 	if err != nil {
-		return File{}, fmt.Errorf("image %s: %w", image.Name, err)
+		return File{}, fmt.Errorf("image %s: %w", image.Name, orTooSlow(ctx, err))
 	}
 	return file, nil
 }

@@ -40,6 +40,34 @@ func refusalIn(ctx context.Context, image spec.Address) error {
 	return nil
 }
 
+type shortWaitKey struct{}
+
+const shortWait = 5 * time.Minute
+
+var errTooSlow = fmt.Errorf("%w: an operation that has started waits only %v for it: apply again", ErrImage, shortWait)
+
+// WithShortWait returns a context in which Images gives up on a tenant's image that takes more than a few minutes to
+// download and convert.
+func WithShortWait(ctx context.Context) context.Context {
+	return context.WithValue(ctx, shortWaitKey{}, true)
+}
+
+// limitWait applies WithShortWait to the work on one image.
+func limitWait(ctx context.Context, image spec.Address) (context.Context, context.CancelFunc) {
+	if ctx.Value(shortWaitKey{}) == nil || image.Tenant() == "" {
+		return ctx, func() {}
+	}
+	return context.WithTimeoutCause(ctx, shortWait, errTooSlow)
+}
+
+// orTooSlow replaces an error that limitWait has caused.
+func orTooSlow(ctx context.Context, err error) error {
+	if err != nil && errors.Is(context.Cause(ctx), errTooSlow) {
+		return errTooSlow
+	}
+	return err
+}
+
 // beginWrite waits for the tenant's turn, and returns a store that knows its room. The caller must call done.
 func (s *Store) beginWrite(ctx context.Context) (writing *Store, done func(), err error) {
 	own, t := *s, s.opts.Tenants

@@ -26,6 +26,8 @@ type Tenants struct {
 	Allowance func(image spec.Address) Allowance
 	// Wanted returns the images of all stacks, and the time of the record that has them.
 	Wanted func() ([]spec.Image, time.Time)
+	// Started is when the server started, or zero if it downloads nothing.
+	Started time.Time
 
 	turns turns[string] // by a tenant's folder
 }
@@ -104,8 +106,33 @@ func (s *Store) adoptPin(image spec.Image) {
 	}
 }
 
+// adoptDownloads brings tenants the downloads with a checksum that an earlier version has left in the common folder,
+// because their URLs may be gone. It ends for good once the record is up to date, or else naming a checksum would open
+// any file there.
+func (t *Tenants) adoptDownloads() {
+	ended := filepath.Join(t.Dir, "stacks-separated")
+	if _, err := os.Stat(ended); err == nil || t.Started.IsZero() {
+		return
+	}
+	images, asOf := t.Wanted()
+	for _, image := range images {
+		sum, err := parseChecksum(image.Checksum)
+		if err != nil || image.Address.Tenant() == "" {
+			continue
+		}
+		old, dir := downloadPath(t.Dir, sum), t.imageFolder(image)
+		if info, err := os.Stat(old); err == nil && info.ModTime().Before(t.Started) && os.MkdirAll(dir, 0o700) == nil {
+			_ = os.Link(old, downloadPath(dir, sum)) // or else it is downloaded again
+		}
+	}
+	if asOf.After(t.Started) {
+		_ = writeAtomically(ended, nil) // The next sweep tries again.
+	}
+}
+
 // Sweep removes the files of images that their tenants no longer have. It returns false if it has skipped a busy one.
 func (t *Tenants) Sweep() (complete bool) {
+	t.adoptDownloads()
 	complete = true
 	folders := entriesLike(t.Dir, tenantPrefix+"*")
 	if len(folders) == 0 {

@@ -225,3 +225,19 @@ func TestMakeRoomOnAFullDisk(t *testing.T) {
 		t.Errorf("%v stay", left)
 	}
 }
+
+func TestDownloadOfAnEarlierVersionStays(t *testing.T) {
+	s, srv := newTenantStore(t), serve(t, testImage())
+	red, blue := s.image("red", srv.URL), s.image("blue", srv.URL)
+	red.Checksum, blue.Checksum = sha256Of(testImage()), sha256Of(testImage())
+	s.store.opts.Tenants = nil
+	wantKind(t, "before", s.prepare(red), nil)
+	s.store.opts.Tenants, srv.status, s.Started = s.Tenants, http.StatusNotFound, time.Now().Add(time.Minute)
+	s.Sweep() // The record has yet to be replayed.
+	s.wanted, s.asOf = []spec.Image{red}, s.Started.Add(time.Second)
+	s.Sweep()
+	s.wanted = append(s.wanted, blue)
+	s.Sweep()
+	wantKind(t, "after", s.prepare(red), nil)
+	s.wantRefusal(blue, "404")
+}

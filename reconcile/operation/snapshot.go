@@ -276,6 +276,18 @@ func (r *Runner) ensureSnapshotImage(ctx context.Context, to spec.Address, s *st
 	if !errors.Is(err, hypervisor.ErrNotFound) {
 		return got, err
 	}
+	if got, err = r.sendSnapshot(ctx, h, to, s); err != nil {
+		if earlier, ok := r.findEarlierSnapshot(ctx, h, to, s); ok {
+			return earlier, nil
+		}
+	}
+	return got, err
+}
+
+// sendSnapshot copies a snapshot into the image cache of the instance's pool on a host.
+func (r *Runner) sendSnapshot(
+	ctx context.Context, h hypervisor.Host, to spec.Address, s *state.DiskSnapshot,
+) (Image, error) {
 	from := s.Host
 	if s.Pool.Shared {
 		from = to // Every host can reach a shared pool.

@@ -40,7 +40,7 @@ func (s *server) makeRoom() {
 
 // newTenantImages returns the limits on the images of tenants.
 func (s *server) newTenantImages() *disk.Tenants {
-	return &disk.Tenants{
+	t := &disk.Tenants{
 		Dir: s.conf.ImageDir(), Reserve: uploads.KeepFree,
 		Sources: &disk.Sources{Rules: s.conf.ImageSources, Fleet: s.fleetNames},
 		Allowance: func(image spec.Address) disk.Allowance {
@@ -53,6 +53,10 @@ func (s *server) newTenantImages() *disk.Tenants {
 			return st.Whole().Images, st.Time
 		},
 	}
+	if s.conf.Mode == state.Real {
+		t.Started = time.Now()
+	}
+	return t
 }
 
 // fleetNames returns the names and addresses of the hosts, the members and this machine.
