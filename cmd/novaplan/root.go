@@ -98,7 +98,7 @@ func addCommands(root *cobra.Command, c *cli.Context) {
 	add("look", newStatus(c), newExplain(c), newConsole(c), newDoctor(c), newHistory(c), newDiff(c), newEvents(c),
 		newCapacity(c), newStacks(c), newWeb(c))
 	add("server", newServer(c), operator.NewCommand(c), tls.NewCommand(c), token.NewCommand(c),
-		token.NewLogin(c), token.NewLogout(c))
+		newLogin(c), newLogout(c))
 	root.AddCommand(newVersion(c), newCompletion(c), newMan(root), newOpenAPI(c), newEvaluate(c))
 	addHelp(root)
 }

@@ -1,4 +1,4 @@
-package token
+package main
 
 import (
 	"context"
@@ -16,8 +16,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 )
 
-// NewLogin returns the login command.
-func NewLogin(c *cli.Context) *cobra.Command {
+func newLogin(c *cli.Context) *cobra.Command {
 	var fleet, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "login",
@@ -53,7 +52,7 @@ it asks which you want, unless -stack or -fleet says so.`,
 				c.Warnf("%s is set. Commands use this login only once you unset it.", name)
 			}
 			_, err = fmt.Fprintf(c.Out, "Logged in as %s, %s, until %s.\n",
-				t.Name, wire.Grant{Role: t.Role, Stack: t.Stack}, expiryText(&t.Token))
+				t.Name, wire.Grant{Role: t.Role, Stack: t.Stack}, t.Expires.Local().Format(render.TimeFormat))
 			return err
 		},
 	}

@@ -1,4 +1,4 @@
-package token
+package main
 
 import (
 	"context"
@@ -12,8 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/connect"
 )
 
-// NewLogout returns the logout command.
-func NewLogout(c *cli.Context) *cobra.Command {
+func newLogout(c *cli.Context) *cobra.Command {
 	return &cobra.Command{
 		Use:     "logout",
 		Short:   "Revoke and forget the token that login has saved",
