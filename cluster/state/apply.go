@@ -209,6 +209,7 @@ func (t *transition) endOperation(op Operation, phase Phase, reason string) {
 		t.cancelDependents(op.ID, phase)
 	} else if t.Objects.Len() > 0 {
 		t.clearAsk(&op)
+		t.clearRescue(&op)
 	}
 }
 

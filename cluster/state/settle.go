@@ -129,6 +129,21 @@ func (t *transition) clearAsk(op *Operation) {
 	t.Objects = t.Objects.With(string(o.Address), &o)
 }
 
+// clearRescue edits the block of a client's server whose rescue a drain has ended. Otherwise the next change of that
+// server, or of its security group, would reboot it into the rescue image.
+func (t *transition) clearRescue(op *Operation) {
+	old, ok := t.Objects.Get(string(op.Instance))
+	if !ok || op.Action != Unrescue || !op.Overrules || old.Block.Instance == nil ||
+		old.Block.Instance.State != spec.Rescued {
+		return
+	}
+	o := *old
+	o.Block.Instance, o.Version, o.Updated = new(*old.Block.Instance), t.Index, t.Time
+	o.Block.Instance.State = spec.Running
+	t.Objects = t.Objects.With(string(o.Address), &o)
+	t.Desired = t.desiredWithObjects(o.Address.Tenant())
+}
+
 // sweepObjects takes the deleted objects of a stack out of the spec once nothing refers to them, and out of the record
 // once they have left the hosts too. It reports whether the spec has changed.
 func (t *transition) sweepObjects(tenant string) (changesSpec bool) {
