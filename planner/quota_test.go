@@ -104,6 +104,25 @@ func TestConsent(t *testing.T) {
 	}
 }
 
+func TestPrecacheNeedsConsentForPools(t *testing.T) {
+	base, shop := fleetSpec(1), tenantSpec("shop")
+	base.Pools = append(base.Pools, spec.Pool{Address: "pool.q", Name: "q", Type: spec.PoolDir, Path: "/q"})
+	shop.Images = []spec.Image{{Address: "shop/image.own", Name: "own", Location: "https://example.com/own.raw",
+		Precache: &spec.Precache{Pools: []spec.Address{"pool.q"}}}}
+	w := newTestFleet(t, base)
+	w.addPool("/q")
+	w.converge(base)
+	wantOverQuota(t, w.plan(shop, Options{}), "is precached in pool.q")
+	shop.Images[0].Precache.Pools = nil
+	if p := w.plan(shop, Options{}); len(p.Operations) != 1 || p.Operations[0].Pool.Path == "/q" {
+		t.Errorf("without consent: %+v, %+v", p.Operations, p.Errors)
+	}
+	w.withQuota(base, spec.Quota{Stack: "shop", Pools: []spec.Address{"pool.q"}})
+	if p := w.plan(shop, Options{}); len(p.Operations) != 2 {
+		t.Errorf("with consent: %+v, %+v", p.Operations, p.Errors)
+	}
+}
+
 func TestBorrowedBlockIsAnnounced(t *testing.T) {
 	w, base, shop := sharedFleet(t)
 	w.withQuota(base, spec.Quota{Stack: "shop", Limits: limits{spec.QuotaShare: 1}})

@@ -79,6 +79,13 @@ func findBreaches(q *spec.Quota, pool spec.Address, s *spec.Spec) []breach {
 		f.address, f.source = g.Address, g.Source
 		f.checkUpdate(g.Update)
 	}
+	for _, image := range s.Images {
+		if f.address, f.source = image.Address, image.Source; image.Precache != nil {
+			for _, pool := range image.Precache.Pools {
+				f.checkPool("is precached in", pool)
+			}
+		}
+	}
 	for _, v := range s.Volumes {
 		f.address, f.source = v.Address, v.Source
 		f.checkPool("is in", v.Pool)

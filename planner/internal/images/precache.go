@@ -2,6 +2,7 @@ package images
 
 import (
 	"math"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
@@ -94,11 +95,19 @@ func PrecachePools(given *input.Given, holds input.Holds, image *spec.Image, h *
 	for i := range given.Spec.Pools {
 		p := &given.Spec.Pools[i]
 		pool := state.Pool{Path: p.Path, Shared: p.Shared}
-		if image.Precache.Has(h.Address(), p.Address) && h.HasPool(pool) {
+		if image.Precache.Has(h.Address(), p.Address) && h.HasPool(pool) && mayPrecacheIn(given, image, p.Address) {
 			pools = append(pools, pool)
 		}
 	}
 	return pools
+}
+
+// mayPrecacheIn keeps a tenant's precache block without pools to those that its quota allows. Pools that the block
+// names were checked when it was applied.
+func mayPrecacheIn(given *input.Given, image *spec.Image, pool spec.Address) bool {
+	tenant := image.Address.Tenant()
+	return tenant == "" || image.Precache.Pools != nil || given.State.Level < state.LevelTeams ||
+		pool == given.Spec.DefaultPool() || slices.Contains(given.State.QuotaOf(tenant).Pools, pool)
 }
 
 // precachedCopies returns the locations that have the current version of a precached image, or are about to.
