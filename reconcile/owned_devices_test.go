@@ -121,7 +121,7 @@ func TestALocalVolumeStaysWithItsFirstHost(t *testing.T) {
 		l.must(l.view().AttachVolume(ctx, first, cloud.Attachment{Volume: vol.ID}))
 		l.volumeBecomes(vol.ID, cloud.VolumeInUse, 2)
 
-		l.must(l.view().ExtendVolume(ctx, vol.ID, cloud.MaxVolumeGiB))
+		l.must(l.view().ExtendVolume(ctx, vol.ID, 100_000)) // within the quota, but more than the pool has
 		if l.volumeBecomes(vol.ID, cloud.VolumeInUse, 2).Fault == nil {
 			t.Error("nothing says why it didn't grow")
 		}

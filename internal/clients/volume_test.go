@@ -67,11 +67,14 @@ func TestVolumesThatCantBeMade(t *testing.T) {
 	for fields, status := range map[string]int{
 		`"name": "a"`: 400, `"size": 0`: 400, `"size": 2000000`: 400, `"size": 1, "colour": "red"`: 400,
 		`"size": 1, "volume_type": "gold"`: 404, `"size": 1, "availability_zone": "moon"`: 400,
-		`"size": 1, "imageRef": "debian"`: 501,
+		`"size": 1, "imageRef": "debian"`: 501, `"size": 1000000`: 413,
 	} {
 		u.Do(t, status, "POST"+volumesAPI, `{"volume": {`+fields+`}}`)
 	}
 	u.Do(t, 406, "GET"+volumesAPI, "", "OpenStack-API-Version", "volume 3.71")
+	quota := " /volume/v3/os-quota-sets/" + u.Do(t, 200, "GET /identity/v3/projects", "").Text("projects", 0, "id")
+	cloudtest.Shared(t).NewAdmin(t, "no-disks-admin").Do(t, 200, "PUT"+quota, `{"quota_set": {"gigabytes": -1}}`)
+	awaitField(t, u, "-1", "GET"+quota, "quota_set", "gigabytes")
 	id := u.Do(t, 202, "POST"+volumesAPI, `{"volume": {"size": 1000000}}`).Text("volume", "id")
 	awaitVolume(t, u, id, "error")
 	r := u.Do(t, 200, "GET"+volumesAPI+id, "")
