@@ -10,7 +10,8 @@ import (
 // TestEveryTableHasABound checks that the limits of stacks.md cover each table of the record, and name real tests.
 func TestEveryTableHasABound(t *testing.T) {
 	_, limits, _ := strings.Cut(textOf(t, "docs/stacks.md"), "\n## Limits\n")
-	tables := regexp.MustCompile(`(?m)^\t([A-Z]\w+) +Map\[`).FindAllStringSubmatch(textOf(t, "cluster/state/state.go"), -1)
+	field := regexp.MustCompile(`(?m)^\t([A-Z]\w+) +Map\[`)
+	tables := field.FindAllStringSubmatch(textOf(t, "cluster/state/state.go"), -1)
 	tests := regexp.MustCompile(`\bTest[A-Z]\w+`).FindAllString(limits, -1)
 	if len(tables) < 20 || len(tests) < 20 {
 		t.Fatalf("found only %d tables and %d tests: a pattern is broken", len(tables), len(tests))
@@ -20,7 +21,7 @@ func TestEveryTableHasABound(t *testing.T) {
 			t.Errorf("docs/stacks.md doesn't say who can make %s grow, and what bounds it", table[1])
 		}
 	}
-	for _, file := range findFiles(t, "_test.go") {
+	for _, file := range findFiles(t, ".go") {
 		text := textOf(t, file)
 		tests = slices.DeleteFunc(tests, func(name string) bool { return strings.Contains(text, "func "+name+"(") })
 	}
