@@ -5,7 +5,7 @@ SHELL   := /bin/bash
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 COMMIT  := $(shell git rev-parse --short HEAD 2>/dev/null)
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
-SOURCES := $(wildcard $(shell git ls-files -co --exclude-standard "*.go" go.mod go.sum web/static 2>/dev/null))
+SOURCES := $(wildcard $(shell git ls-files -co --exclude-standard "*.go" go.mod go.sum internal/server/web/static 2>/dev/null))
 # One way to compile for everything but the race detector: what one step has built, the next needn't.
 export CGO_ENABLED := 0
 export GOFLAGS     := $(filter-out -trimpath,$(shell go env GOFLAGS)) -trimpath
@@ -93,11 +93,11 @@ lint:
 	go tool staticcheck -tags lab ./...
 
 .PHONY: check-web install-node install-browser
-check-web: web/node_modules/.package-lock.json
-	cd web && npm run --silent check
+check-web: internal/server/web/node_modules/.package-lock.json
+	cd internal/server/web && npm run --silent check
 
-web/node_modules/.package-lock.json: web/package-lock.json | install-node
-	cd web && npm ci
+internal/server/web/node_modules/.package-lock.json: internal/server/web/package-lock.json | install-node
+	cd internal/server/web && npm ci
 
 .PHONY: install-api-tools
 install-api-tools: examples/api/node_modules/.package-lock.json
@@ -112,7 +112,7 @@ install-node:
 	  apt-get install -qy --no-install-recommends nodejs npm; }
 
 # The tests put certificates into the browser as people do, with openssl and the tools of NSS.
-install-browser: web/node_modules/.package-lock.json
+install-browser: internal/server/web/node_modules/.package-lock.json
 	@hash chromium certutil openssl 2>/dev/null || { apt-get update -q && DEBIAN_FRONTEND=noninteractive \
 	  apt-get install -qy --no-install-recommends chromium fonts-dejavu-core libnss3-tools openssl; }
 

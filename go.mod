@@ -115,4 +115,4 @@ require (
 
 tool honnef.co/go/tools/cmd/staticcheck
 
-ignore ./web/node_modules
+ignore ./internal/server/web/node_modules

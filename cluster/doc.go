@@ -6,7 +6,7 @@
 //	.novaplan/
 //	    version    the layout of this folder
 //	    lock       flock of the process that has the record open, its pid inside
-//	    sock       where that process serves others (cluster/api)
+//	    sock       where that process serves others (internal/server/api)
 //	    moved      present if the record was moved to servers; the folder is then no longer written
 //	    raft/      log segments (wal), the watermark of the last acknowledged entry, snapshots
 //

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/novaplan/novaplan/cloud"
+	"github.com/novaplan/novaplan/internal/server/cloud"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 

@@ -3,9 +3,9 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/novaplan/novaplan/cmd/novaplan/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/onboard"
-	"github.com/novaplan/novaplan/cmd/novaplan/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/onboard"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 )
 
 const adoptLong = `Adopt writes instance blocks for guests that novaplan didn't make into a new file of this folder.

@@ -8,11 +8,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/cmd/novaplan/apply"
-	"github.com/novaplan/novaplan/cmd/novaplan/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/connect"
-	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
-	"github.com/novaplan/novaplan/cmd/novaplan/tuning"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/apply"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/tuning"
 	"github.com/novaplan/novaplan/spec"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/api/client"
-	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/fixture"
 )
 

@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/cmd/novaplan/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/console"
-	"github.com/novaplan/novaplan/cmd/novaplan/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/console"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 )
 
 // consoleFlags are the flags of console.

@@ -5,10 +5,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/novaplan/novaplan/cmd/novaplan/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/planning"
-	"github.com/novaplan/novaplan/cmd/novaplan/render"
-	"github.com/novaplan/novaplan/cmd/novaplan/secrets"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
 )
 
 func newGraph(c *cli.Context) *cobra.Command {

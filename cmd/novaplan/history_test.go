@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/novaplan/novaplan/cluster/api/history"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/server/api/history"
 	"github.com/novaplan/novaplan/spec"
 )
 

@@ -3,8 +3,8 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/novaplan/novaplan/cmd/novaplan/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/onboard"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/onboard"
 )
 
 const initLong = `Init writes a first spec into a folder that has none, and never overwrites a file.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/cmd/novaplan/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/connect"
-	"github.com/novaplan/novaplan/cmd/novaplan/render"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 )
 
 func newLogin(c *cli.Context) *cobra.Command {

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 )
 
 func TestNoPanicReachesAUser(t *testing.T) {

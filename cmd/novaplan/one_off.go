@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/cmd/novaplan/apply"
-	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/apply"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 )
 
 // newOneOff returns a command for a one-off event: an action on instances that is in the history but in no spec. fill

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/novaplan/novaplan/cmd/novaplan/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/server/config"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/config"
 )
 
 // TestTheServiceLeavesRemovedMembers checks that the packaged service doesn't restart after a removed member's exit

@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/cmd/novaplan/apply"
-	"github.com/novaplan/novaplan/cmd/novaplan/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/apply"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 )
 
 const rebalanceLong = `Rebalance live-migrates guests so that all hosts are equally full, or with -strategy pack so that

@@ -6,12 +6,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/novaplan/novaplan/cmd/novaplan/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/complete"
-	"github.com/novaplan/novaplan/cmd/novaplan/operator"
-	"github.com/novaplan/novaplan/cmd/novaplan/render"
-	"github.com/novaplan/novaplan/cmd/novaplan/tls"
-	"github.com/novaplan/novaplan/cmd/novaplan/token"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/complete"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/operator"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/tls"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/token"
 )
 
 const rootLong = `novaplan plans and builds fleets of virtual machines on libvirt hosts.

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 )
 
 // TestCommandsAreFoundByName: each command is in the file of its name, here or in the package of its name.

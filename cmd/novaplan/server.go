@@ -7,11 +7,11 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/spf13/cobra"
 
-	"github.com/novaplan/novaplan/cmd/novaplan/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/server"
-	"github.com/novaplan/novaplan/cmd/novaplan/server/config"
-	"github.com/novaplan/novaplan/cmd/novaplan/serverkey"
-	"github.com/novaplan/novaplan/cmd/novaplan/tuning"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/server"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/config"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/serverkey"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/tuning"
 	"github.com/novaplan/novaplan/spec/lang"
 )
 

@@ -5,12 +5,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/novaplan/novaplan/cmd/novaplan/apply"
-	"github.com/novaplan/novaplan/cmd/novaplan/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/connect"
-	"github.com/novaplan/novaplan/cmd/novaplan/operator"
-	"github.com/novaplan/novaplan/cmd/novaplan/server/config"
-	"github.com/novaplan/novaplan/cmd/novaplan/watcher"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/apply"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/operator"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/config"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/watcher"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/spec/watch"

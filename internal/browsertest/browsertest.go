@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package browsertest runs the scripts of web/test, which drive Chromium, from Go tests that have set up the servers.
+// Package browsertest runs the scripts of internal/server/web/test, which drive Chromium, from Go tests that have set up the servers.
 // Begin at Run.
 package browsertest
 
@@ -24,7 +24,7 @@ import (
 // scriptTimeout ends a script that hangs.
 const scriptTimeout = 15 * time.Minute
 
-// Require skips the test if Node, Chromium or the tools of web/package.json are missing. Under `make test`, which
+// Require skips the test if Node, Chromium or the tools of internal/server/web/package.json are missing. Under `make test`, which
 // installs them, it fails the test instead. Call it before an expensive setup; Run calls it too.
 func Require(t testing.TB) {
 	t.Helper()
@@ -76,7 +76,7 @@ func RunVia(t testing.TB, prefix []string, script string, env ...string) {
 	runtime.LockOSThread() // Pdeathsig fires when the starting thread ends
 	defer runtime.UnlockOSThread()
 	if err := cmd.Run(); err != nil {
-		t.Fatalf("web/test/%s: %v", script, errors.Join(err, ctx.Err()))
+		t.Fatalf("internal/server/web/test/%s: %v", script, errors.Join(err, ctx.Err()))
 	}
 }
 
@@ -90,7 +90,7 @@ func webDir() string {
 			break
 		}
 	}
-	return filepath.Join(dir, "web")
+	return filepath.Join(dir, "internal/server/web")
 }
 
 // trackScripts lists the scripts' folders, so that `go test` doesn't reuse a cached result after a script changed.

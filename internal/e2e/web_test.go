@@ -29,7 +29,7 @@ instance "desktop" {
 }
 `
 
-// TestWeb uses the page and the consoles in Chromium; web/test/lab.js has the steps. They begin with both guests on
+// TestWeb uses the page and the consoles in Chromium; internal/server/web/test/lab.js has the steps. They begin with both guests on
 // kvm1 and alpha as the leader, and the browser talks only to gamma.
 func TestWeb(t *testing.T) {
 	browsertest.Require(t)

@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/novaplan/novaplan/cluster/api"
-	"github.com/novaplan/novaplan/cluster/api/auth"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api"
+	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec"

@@ -6,9 +6,9 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/novaplan/novaplan/cloud"
-	"github.com/novaplan/novaplan/cluster/api/auth"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api/auth"
+	"github.com/novaplan/novaplan/internal/server/cloud"
 	"github.com/novaplan/novaplan/spec"
 )
 

@@ -10,11 +10,11 @@ import (
 	"testing/fstest"
 
 	"github.com/novaplan/novaplan/cluster"
-	"github.com/novaplan/novaplan/cluster/api"
-	"github.com/novaplan/novaplan/cluster/api/auth"
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api"
+	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"

@@ -1,0 +1,176 @@
+package apply
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
+	"github.com/novaplan/novaplan/reconcile"
+)
+
+// Folder plans the spec in dir, shows the plan, asks for approval and carries it out.
+func Folder(ctx context.Context, c *cli.Context, dir string, opts *Options, command string) error {
+	p, err := planning.Load(ctx, c, dir, &opts.Source, command)
+	if err != nil {
+		return err
+	}
+	opts.NoteTargets(c)
+	p.Session, err = connect.OpenWriter(ctx, p.Location, cluster.Options{Fleet: p.Spec.Fleet},
+		reconcile.Options{Parallelism: opts.Parallelism})
+	if err != nil {
+		return err
+	}
+	if err := opts.qualifyAsks(p.Session); err != nil {
+		_ = p.Session.Close()
+		return err
+	}
+	if err := p.PlanAndCheck(ctx, c, opts.ToWire(), secrets.ForApply); err != nil {
+		return err // The session is closed already.
+	}
+	defer p.Session.Close()
+	return (&applier{c: c, p: p, opts: opts, command: command}).run(ctx)
+}
+
+// SavedPlan carries out the saved plan at path, or nothing if that is stale.
+func SavedPlan(ctx context.Context, c *cli.Context, path string, opts *Options, command string) error {
+	p, err := planning.OpenSaved(ctx, c, path, reconcile.Options{Parallelism: opts.Parallelism}, command)
+	if err != nil {
+		return err
+	}
+	defer p.Session.Close()
+	return (&applier{c: c, p: p, opts: opts, command: command}).run(ctx)
+}
+
+// Approved shows and carries out a plan that is part of something which the user has approved.
+func Approved(ctx context.Context, c *cli.Context, p *planning.Proposal, opts planning.Options, command string) error {
+	return (&applier{c: c, p: p, opts: &Options{Options: opts, AutoApprove: true}, command: command}).run(ctx)
+}
+
+// applier holds the state of one apply, from the plan to the outputs.
+type applier struct {
+	c       *cli.Context
+	p       *planning.Proposal
+	opts    *Options
+	command string
+
+	firstBase  uint64           // the revision that the first plan was made against
+	unattended *wire.Unattended // nil if the user approved, or if no other apply overlapped
+}
+
+// maxAttempts limits how often a stale plan is replaced and shown again.
+const maxAttempts = 20
+
+func (a *applier) run(ctx context.Context) error {
+	a.firstBase = a.p.Plan.Base
+	for range maxAttempts {
+		again, err := a.attempt(ctx)
+		if !again {
+			return err
+		}
+	}
+	return errors.New("the fleet changes faster than it can be planned; try again when it is quiet")
+}
+
+// attempt shows the plan, obtains approval and carries it out. It returns true if the plan was stale.
+func (a *applier) attempt(ctx context.Context) (again bool, err error) {
+	if a.opts.Purge {
+		a.p.Plan = withoutTrashWarnings(a.p.Plan)
+	}
+	plan := a.p.Plan
+	if err := a.showPlan(); err != nil {
+		return false, err
+	}
+	// A spec that is blocked entirely is not recorded either, so the last good one stays in force.
+	if len(plan.Refused()) > 0 || plan.Blocked() && plan.Empty() {
+		a.c.Notef("\nNothing was done.")
+		if a.hasOverlapped(ctx) {
+			a.c.Notef("Somebody else applied at the same time (novaplan history). Get that change into your files " +
+				"first:\nanything that is gone from the spec may only be missing from your copy.")
+		}
+		return false, cli.ExitCode(cli.ExitFailure)
+	}
+	if a.opts.powerOnly {
+		if err := checkPowerOnly(plan, a.command); err != nil {
+			return false, err
+		}
+	}
+	if a.p.Request.From != (wire.From{}) {
+		for _, line := range irreversibleChanges(plan) {
+			a.c.Notef("! %s", line)
+		}
+	}
+	if err := a.obtainApproval(ctx); err != nil {
+		return false, err
+	}
+	if a.opts.hasEdits() {
+		if err := a.opts.edits.Write(a.c); err != nil {
+			return false, err
+		}
+	}
+	r, err := a.execute(ctx)
+	if err != nil {
+		return false, err
+	}
+	if r.Stale != nil && r.Interrupted {
+		return false, context.Canceled
+	}
+	if r.Stale != nil {
+		return a.handleStale(r.Stale)
+	}
+	if err := a.finish(ctx, r); err != nil || !a.opts.Purge {
+		return false, err
+	}
+	return false, a.purgeAll(ctx)
+}
+
+func (a *applier) showPlan() error {
+	if a.opts.JSON {
+		return json.NewEncoder(a.c.Out).Encode(wire.Event{
+			FormatVersion: wire.EventFormat, Type: wire.EventPlan, At: time.Now().UTC(), Plan: a.p.Plan,
+		})
+	}
+	return a.p.Show(a.c, &a.opts.Options)
+}
+
+// confirm asks the user to approve the plan that was shown.
+func (a *applier) confirm(ctx context.Context) error {
+	if a.opts.Purge {
+		return a.confirmPurge(ctx)
+	}
+	question := "Do this?"
+	if a.opts.hasEdits() {
+		question = "Make the edit, and do this?"
+	}
+	if a.command == "destroy" || a.opts.Destroy {
+		question = "Really terminate all of this?"
+		if stack := a.p.Session.Stack; stack != "" {
+			question = "Really terminate all of this in stack " + stack + "?"
+		}
+	}
+	return a.c.Confirm(ctx, "\n%s", question)
+}
+
+// handleStale switches to the current plan. A saved plan fails instead, because the user approved exactly that one.
+func (a *applier) handleStale(plan *wire.Plan) (again bool, err error) {
+	if a.p.Saved {
+		e := &wire.Error{
+			Code: "stale", Message: "the saved plan is stale: the fleet or its record changed since it was made",
+			Detail: []string{"Nothing was changed. Plan again, and look at what is different now."},
+		}
+		return false, e
+	}
+	if a.p.Folder != nil && !a.p.Request.Options.Destroy {
+		specdir.RefuseMisnamed(plan, a.p.Folder.Beside())
+	}
+	a.c.Notef("\nThe fleet changed meanwhile and nothing was done yet. This is the plan now:\n")
+	a.p.Plan = plan
+	return true, nil
+}

@@ -1,0 +1,121 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/api/client"
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/execution"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/progress"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/tuning"
+	"github.com/novaplan/novaplan/internal/platform"
+)
+
+// execute approves the plan and follows it to its end. Meanwhile Ctrl-C does not end the process but goes to an
+// execution.Interrupter. A closed terminal counts as the first Ctrl-C.
+func (a *applier) execute(ctx context.Context) (execution.Outcome, error) {
+	var out execution.Outcome
+	work, leave := context.WithCancel(context.WithoutCancel(ctx))
+	defer leave()
+	signals, stopSignals := cli.NotifyInterrupts()
+	defer stopSignals()
+
+	request := a.p.ApplyRequest(a.opts.Message, a.p.GitCommit())
+	request.Unattended = a.unattended
+	stop := execution.Interrupter{CLI: a.c, Session: a.p.Session, Request: request.Request, Leave: leave}
+	show := a.newReporter()
+	defer show.Close()
+	done, approved := make(chan error, 1), make(chan struct{}, 1)
+	retrying, stopRetrying := context.WithCancel(work)
+	defer stopRetrying()
+	go func() {
+		var err error
+		out, err = execution.Submit(client.RetryUntil(work, retrying.Done()), a.p.Session, request,
+			func(e wire.Event) error {
+				if e.Type == wire.EventApproved {
+					approved <- struct{}{}
+				}
+				return show.Report(e)
+			})
+		done <- err
+	}()
+	pressed := cli.Interrupts(0)
+	for {
+		select {
+		case err := <-done:
+			out.Interrupted = pressed > 0
+			if errors.Is(err, execution.ErrControllerGone) {
+				err = fmt.Errorf("%w; the next apply goes on with it", err)
+			}
+			return out, err
+		case <-approved:
+			if pressed > 0 && a.p.Session.Local == nil { // The signal came before there was anything to withdraw.
+				stop.Interrupt(work, 1)
+			}
+		case s := <-signals:
+			stopRetrying()
+			// A closed laptop must not withdraw work from a server.
+			if s == platform.Hangup && a.p.Session.Local == nil {
+				pressed.Add(s)
+				leave()
+			} else if pressed.Add(s) {
+				stop.Interrupt(work, pressed)
+			}
+		}
+	}
+}
+
+// finish runs housekeeping, prints the summary and the outputs, and returns the exit status.
+func (a *applier) finish(ctx context.Context, r execution.Outcome) error {
+	ctx = context.WithoutCancel(ctx)
+	// Housekeeping and the status each list the whole fleet, when the heap is at its largest anyway.
+	defer tuning.StopGrowing()()
+	if local := a.p.Session.Local; local != nil && !r.Interrupted {
+		if err := local.Housekeeping(ctx); err != nil {
+			a.c.Warnf("clearing up: %v", err)
+		}
+	}
+	if !a.opts.JSON {
+		r.Summarize(a.c, a.p.Session, a.p.Plan)
+	}
+	a.hintRevert(r)
+	if err := a.showOutputs(ctx); err != nil {
+		return err
+	}
+	switch {
+	case r.Interrupted:
+		return cli.ExitCode(cli.ExitInterrupted)
+	case len(r.Result.Failed)+len(r.Result.Left) > 0 || a.p.Plan.Blocked():
+		return cli.ExitCode(cli.ExitFailure)
+	}
+	return nil
+}
+
+// hintRevert prints how to restore root disks that were just replaced, since this is when users notice missing data.
+func (a *applier) hintRevert(r execution.Outcome) {
+	var rebuilt []string
+	for i := range a.p.Plan.Changes {
+		if ch := &a.p.Plan.Changes[i]; ch.Action == "rebuild" {
+			rebuilt = append(rebuilt, ch.Address)
+		}
+	}
+	if len(rebuilt) == 0 || r.Result.Done == 0 || a.opts.JSON {
+		return
+	}
+	address := rebuilt[0]
+	if len(rebuilt) > 1 {
+		address = "ADDRESS"
+	}
+	a.c.Notef("What was on replaced root disks is kept for a while: novaplan revert '%s' brings it back, "+
+		"novaplan trash says until when.", address)
+}
+
+func (a *applier) newReporter() progress.Reporter {
+	if a.opts.JSON {
+		return progress.NewJSON(a.c.Out)
+	}
+	return progress.NewText(a.c, a.p.Plan)
+}

@@ -1,0 +1,90 @@
+package apply
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Options control how a plan is approved and carried out.
+type Options struct {
+	planning.Options
+	AutoApprove    bool
+	Parallelism    int
+	ParallelismSet bool // Parallelism was given explicitly
+	Message        string
+	AsApplied      bool   // a one-off event uses the last applied spec and ignores the files
+	Purge          bool   // a destroy keeps nothing in the trash
+	confirmed      bool   // this plan is part of a purge that the user has already confirmed
+	ConfirmName    string // the fleet's name, which confirms a purge without a question
+
+	edits     *specdir.Edits // are written once the plan is approved; may be nil
+	powerOnly bool           // the plan is that of a start or stop; see checkPowerOnly
+}
+
+// qualifyAsks gives the addresses of one-off events the prefix of the session's stack. All must be of that stack.
+func (o *Options) qualifyAsks(s *connect.Session) error {
+	for i := range o.Asks {
+		ask := &o.Asks[i]
+		ask.Instance = s.Qualify(ask.Instance)
+		if spec.Address(ask.Instance).Tenant() != s.Tenant {
+			kind, name := s.Scope()
+			return fmt.Errorf("%s is not of %s %s; one command is about one stack", ask.Instance, kind, name)
+		}
+	}
+	return nil
+}
+
+// hasEdits reports whether approving the plan edits the folder.
+func (o *Options) hasEdits() bool { return o.edits != nil && len(o.edits.Lines) > 0 }
+
+// askCovers reports whether ask names the instance or its block.
+func askCovers(address string, ask wire.Ask) bool {
+	return ask.Instance == address || ask.Instance == string(spec.Address(address).Block())
+}
+
+// isImplicitlyApproved reports whether the plan touches only instances that the user named individually, so that no
+// question is needed. That does not apply if disk contents are lost or part of the plan is blocked.
+func (o *Options) isImplicitlyApproved(plan *wire.Plan) bool {
+	if plan.Blocked() && !o.AllowPartial {
+		return false
+	}
+	touched := map[string]bool{}
+	for i := range plan.Changes {
+		if a := plan.Changes[i].Address; spec.Address(a).Kind() == "instance" &&
+			(plan.Changes[i].Action != "continue" || plan.Changes[i].Interrupts) {
+			touched[a] = true
+		}
+	}
+	for _, ask := range o.Asks {
+		if ask.Action == "discard-backup" {
+			return false
+		}
+		if ask.Action != "rebuild" && ask.Action != "revert" && ask.Action != "restore" {
+			delete(touched, ask.Instance)
+		}
+	}
+	return len(o.Asks) > 0 && len(touched) == 0
+}
+
+// filterInstances returns the instances that the one-off events name, or all of them if there are no events.
+func (o *Options) filterInstances(instances []wire.Instance) []wire.Instance {
+	if len(o.Asks) == 0 {
+		return instances
+	}
+	return slices.DeleteFunc(slices.Clone(instances), func(in wire.Instance) bool {
+		return !slices.ContainsFunc(o.Asks, func(ask wire.Ask) bool { return askCovers(in.Address, ask) })
+	})
+}
+
+// WarnParallelism warns that -parallelism has no effect because another process, worker, carries out the plan.
+func WarnParallelism(c *cli.Context, worker string) {
+	c.Notef("Warning: -parallelism has no effect here: %s does the work, as many operations at once as the spec's "+
+		"migration and update blocks allow", worker)
+}

@@ -1,0 +1,127 @@
+package apply
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/lang"
+)
+
+// showOutputs prints the hosts and addresses of the instances, the spec's outputs, and how to log in.
+func (a *applier) showOutputs(ctx context.Context) error {
+	if plan := a.p.Plan; plan.Empty() && len(plan.Errors) > 0 && !a.opts.JSON {
+		return nil // Nothing was done, and outputs would only hide the errors.
+	}
+	if a.opts.Rebalance != nil || a.opts.Roll != nil {
+		return nil // The plan has said where guests go.
+	}
+	status, err := a.fetchStatus(ctx)
+	if err != nil {
+		return err
+	}
+	var values []lang.OutputValue
+	if !a.p.Request.Options.Destroy { // After a destroy, outputs have nothing to refer to.
+		values = a.evaluateOutputs(status)
+	}
+	if a.opts.JSON {
+		e := wire.Event{
+			Type: wire.EventOutputs, At: time.Now().UTC(), Status: status, Outputs: map[string]json.RawMessage{},
+		}
+		for _, v := range values {
+			if !v.Sensitive {
+				e.Outputs[v.Name] = v.JSON
+			}
+		}
+		return json.NewEncoder(a.c.Out).Encode(e)
+	}
+	if shown := a.opts.filterInstances(status.Instances); len(shown) > 0 && !a.p.Plan.Empty() && !a.opts.Concise {
+		fmt.Fprintln(a.c.Out)
+		if err := render.Addresses(a.c.Out, *render.Local(a.c.Tenant, &shown)); err != nil {
+			return err
+		}
+	}
+	if len(values) > 0 {
+		fmt.Fprintln(a.c.Out, "\nOutputs:")
+	}
+	for _, v := range values {
+		fmt.Fprintf(a.c.Out, "  %s = %s\n", v.Name, formatOutput(v))
+	}
+	a.p.Logins.Write(a.c.Out, status.Instances, a.c.Tenant, a.otherFolder())
+	return nil
+}
+
+// otherFolder returns the folder with the record if commands won't find that by themselves, and otherwise "".
+func (a *applier) otherFolder() string {
+	dir, _ := filepath.Abs(a.p.Location.Dir) // Without a working directory, the folder is named.
+	if here, _ := filepath.Abs("."); a.p.Session.Remote || dir == here && here != "" {
+		return ""
+	}
+	return a.p.Location.Dir
+}
+
+// fetchStatus returns the fleet's status. It calls a local controller directly, because memory use peaks at the end of
+// a large apply.
+func (a *applier) fetchStatus(ctx context.Context) (*wire.Status, error) {
+	if local := a.p.Session.Local; local != nil {
+		return local.Handler.FleetStatus(ctx)
+	}
+	return a.p.Session.Status(ctx, wire.StatusRequest{})
+}
+
+// evaluateOutputs computes the outputs from the current status. A spec that comes from the record has none.
+func (a *applier) evaluateOutputs(status *wire.Status) []lang.OutputValue {
+	if a.p.Folder == nil {
+		return nil
+	}
+	decided := make(map[spec.Address]lang.Decided, len(status.Instances))
+	for i := range status.Instances {
+		in := &status.Instances[i]
+		if in.Host == "" {
+			continue
+		}
+		d := lang.Decided{Host: spec.Address(in.Host), State: in.State, UUID: in.UUID}
+		for _, n := range in.NICs {
+			d.NICs = append(d.NICs, lang.DecidedNIC{
+				Name: n.Name, Network: spec.Address(n.Network), FixedIP: n.IP, FixedIPv6: n.IPv6, MAC: n.MAC,
+				VLAN: n.VLAN, ExtraIPs: n.ExtraIPs,
+			})
+		}
+		decided[spec.Address(in.Address)] = d
+	}
+	values, diags := a.p.Folder.Outputs(decided)
+	switch {
+	case diags.HasErrors() && slices.ContainsFunc(a.p.Spec.Instances, func(in spec.Instance) bool {
+		return decided[in.Address].Host == ""
+	}):
+		a.c.Notef("\nOutputs that need what isn't there are left out.") // Their errors would hide the cause.
+	default:
+		_ = a.c.PrintDiagnostics(a.p.Folder, diags) // Errors in outputs do not fail an apply that is done.
+	}
+	return values
+}
+
+// formatOutput formats an output value as text.
+func formatOutput(v lang.OutputValue) string {
+	if v.Sensitive {
+		return "(sensitive)"
+	}
+	var value any
+	if json.Unmarshal(v.JSON, &value) != nil {
+		return string(v.JSON)
+	}
+	switch value.(type) {
+	case map[string]any, []any:
+		text, err := json.MarshalIndent(value, "  ", "  ")
+		if err == nil {
+			return string(text)
+		}
+	}
+	return string(v.JSON)
+}

@@ -1,0 +1,112 @@
+package apply
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/planner"
+)
+
+// withoutTrashWarnings returns the plan without warnings about hosts that hold trash, since a purge deletes that next.
+func withoutTrashWarnings(p *wire.Plan) *wire.Plan {
+	shown := *p
+	shown.Warnings = slices.DeleteFunc(slices.Clone(p.Warnings), func(m wire.Message) bool {
+		return m.Code == planner.CodeHostHoldsTrash
+	})
+	return &shown
+}
+
+// confirmPurge asks for the name of the fleet or stack before everything is deleted permanently.
+func (a *applier) confirmPurge(ctx context.Context) error {
+	// Check the level now; the purge itself would only fail after everything is terminated.
+	if level := a.p.Session.Peer.Level; a.p.Session.Local == nil && level < state.LevelContent {
+		return fmt.Errorf("-purge: not every member of the cluster can do that yet (the record is at level %d, "+
+			"this needs level %d): update them first", level, state.LevelContent)
+	}
+	s, err := a.p.Session.Status(ctx, wire.StatusRequest{})
+	if err != nil {
+		return err
+	}
+	kind, name := a.p.Session.Scope()
+	warning := fmt.Sprintf("All of %s %s is deleted for good: %s, %s, %s, and %s in the trash. "+
+		"Nothing brings that back.", kind, name,
+		render.Count(a.p.Plan.Summary.Existing, "instance"), render.Count(len(s.Volumes), "volume"),
+		render.Count(len(s.Snapshots), "snapshot"),
+		render.Count(len(s.Trash), "thing"))
+	return a.c.ConfirmName(ctx, name, a.opts.ConfirmName, warning)
+}
+
+// purgeAll discards all snapshots, empties the trash and releases the hosts.
+func (a *applier) purgeAll(ctx context.Context) error {
+	s, err := a.p.Session.Status(ctx, wire.StatusRequest{})
+	if err != nil {
+		return err
+	}
+	var asks []wire.Ask
+	for i := range s.Snapshots {
+		asks = append(asks, wire.Ask{Action: "discard", Instance: s.Snapshots[i].Address})
+	}
+	if len(asks) > 0 {
+		if err := a.applyFollowUp(ctx, wire.PlanRequest{Options: wire.Options{Asks: asks}}); err != nil {
+			return err
+		}
+	}
+	all, err := a.p.Session.Trash(ctx)
+	if err != nil {
+		return err
+	}
+	if len(all.Trash) > 0 {
+		_, name := a.p.Session.Scope()
+		if err := PurgeTrash(ctx, a.c, a.p.Session, all.Trash, name); err != nil {
+			return err
+		}
+	}
+	return a.applyFollowUp(ctx, a.p.Request)
+}
+
+// applyFollowUp plans and carries out a further part of a confirmed purge, without asking again.
+func (a *applier) applyFollowUp(ctx context.Context, request wire.PlanRequest) error {
+	p, opts := *a.p, *a.opts
+	opts.Purge, opts.AutoApprove, opts.confirmed = false, true, true
+	if p.Session.Stack != "" {
+		p.Folder = nil // Its outputs have nothing left to refer to.
+	}
+	var err error
+	if p.Plan, err = p.Session.Plan(ctx, request); err != nil || p.Plan.Empty() && !p.Plan.Blocked() {
+		return err
+	}
+	p.Request = request
+	return (&applier{c: a.c, p: &p, opts: &opts, command: a.command}).run(ctx)
+}
+
+// PurgeTrash deletes entries of the trash and prints the result. name is the confirmation that the user typed.
+func PurgeTrash(ctx context.Context, c *cli.Context, s *connect.Session, entries []wire.Waste, name string) error {
+	request := wire.PurgeRequest{Confirmed: name, By: cli.UserAtHost()}
+	bytes := map[string]int64{}
+	for i := range entries {
+		request.Trash = append(request.Trash, entries[i].ID)
+		bytes[entries[i].ID] = entries[i].Bytes
+	}
+	done, err := s.Purge(ctx, request)
+	if err != nil {
+		return err
+	}
+	var freed int64
+	for _, id := range done.Deleted {
+		freed += bytes[id]
+	}
+	c.Notef("%s deleted, %s are free again.", render.Count(len(done.Deleted), "thing"), render.Bytes(freed))
+	for _, kept := range done.Kept {
+		c.Warnf("Still there: %s: %s", kept.Address, kept.Why)
+	}
+	if len(done.Kept) > 0 {
+		return cli.ExitCode(cli.ExitFailure)
+	}
+	return nil
+}

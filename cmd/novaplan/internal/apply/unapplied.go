@@ -1,0 +1,170 @@
+package apply
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
+	"github.com/novaplan/novaplan/internal/server/api"
+	"github.com/novaplan/novaplan/planner"
+)
+
+// loadForRebuild loads the folder for a rebuild. It returns nil for other commands, with -as-applied, and if dir has no
+// spec.
+func loadForRebuild(
+	ctx context.Context, c *cli.Context, dir string, opts *Options, command string,
+) (*planning.Proposal, error) {
+	if command != "rebuild" || opts.AsApplied || !specdir.HasSpec(dir) ||
+		opts.Locate(c, dir, command).IsOtherStack(ctx) {
+		return nil, nil
+	}
+	p, err := planning.Load(ctx, c, dir, &opts.Source, command)
+	if err != nil {
+		c.Notef("A rebuild tells its guest what the files say. To go by the spec that was applied last instead: " +
+			"-as-applied.")
+		return nil, err
+	}
+	return p, nil
+}
+
+// printRebuildSource prints, before the question, which spec the new disks are built from.
+func printRebuildSource(ctx context.Context, c *cli.Context, p *planning.Proposal, opts *Options) error {
+	if opts.JSON {
+		return nil
+	}
+	if p.Folder != nil {
+		c.Notef("New disks are built, and their guests told, as the files here say. " +
+			"Whatever else is different in them waits for novaplan apply.")
+		return nil
+	}
+	s, err := p.Session.Status(ctx, wire.StatusRequest{})
+	if err == nil {
+		c.Notef("New disks are built, and their guests told, as it was applied last: revision %d.", s.Revision)
+	}
+	return err
+}
+
+// checkAgainstFiles refuses a one-off event that the spec in force allows but the unapplied files do not. Either the
+// next apply would undo the event, or the user has just forbidden it.
+func checkAgainstFiles(ctx context.Context, c *cli.Context, p *planning.Proposal, opts *Options) error {
+	if opts.AsApplied || p.Folder != nil || p.Plan.Empty() || !specdir.HasSpec(p.Location.Dir) ||
+		p.Location.IsOtherStack(ctx) {
+		return nil
+	}
+	current := loadCurrentFiles(ctx, c, p, opts)
+	if current == nil {
+		return nil
+	}
+	current.Request.Options = p.Request.Options
+	current.Request.Options.Asks = pinDestinations(p.Request.Options.Asks, p.Plan)
+	plan, err := p.Session.Plan(ctx, current.Request)
+	if err != nil {
+		return err
+	}
+	for i := range p.Plan.Changes {
+		address := p.Plan.Changes[i].Address
+		if slices.ContainsFunc(plan.Changes, func(ch wire.Change) bool { return ch.Address == address }) {
+			continue
+		}
+		if reason := findObjection(plan, address); reason != "" {
+			return &wire.Error{
+				Code:    api.CodeRefused,
+				Message: "the files here are against it, though they were not applied yet: " + reason,
+				Detail: []string{
+					"novaplan apply first, or take the change back. -as-applied goes by the spec that was " +
+						"applied last.",
+				},
+			}
+		}
+	}
+	for _, m := range plan.Warnings {
+		if m.Code == planner.CodeUnapplied {
+			c.Notef("This goes by the spec that was applied last: %s. See novaplan plan.", m.Summary)
+		}
+	}
+	return nil
+}
+
+// loadCurrentFiles returns a proposal for the files in the folder, or nil if they are unusable. Mistakes in them must
+// not prevent an urgent reboot.
+func loadCurrentFiles(ctx context.Context, c *cli.Context, p *planning.Proposal, opts *Options) *planning.Proposal {
+	_, files, err := opts.EvaluateInChild(ctx, c, p.Location.Dir) // This process has a record open.
+	if err != nil || files == nil {
+		c.Notef("The files here have mistakes (novaplan validate shows them): " +
+			"this goes by the spec that was applied last.")
+		return nil
+	}
+	current, err := p.WithSpec(ctx, c, files)
+	if err != nil {
+		return nil // The folder may belong to another fleet.
+	}
+	return current
+}
+
+// pinDestinations returns the asks with each migration fixed to the host that the plan chose.
+func pinDestinations(asks []wire.Ask, plan *wire.Plan) []wire.Ask {
+	var out []wire.Ask
+	for _, ask := range asks {
+		if ask.Action != "migrate" {
+			out = append(out, ask)
+			continue
+		}
+		for i := range plan.Changes {
+			if ch := &plan.Changes[i]; ch.To != "" && askCovers(ch.Address, ask) {
+				one := ask
+				one.Instance, one.Host = ch.Address, ch.To
+				out = append(out, one)
+			}
+		}
+	}
+	return out
+}
+
+// findObjection returns the plan's reason for not acting on an instance, or "". A missing block is no objection to a
+// one-off event.
+func findObjection(plan *wire.Plan, address string) string {
+	for _, m := range plan.Errors {
+		if m.Address == address && m.Code != "no-instance" {
+			return m.Summary
+		}
+	}
+	for _, u := range plan.Unplaced {
+		switch {
+		case u.Address != address:
+		case u.Placement != nil && u.Placement.Nearest != nil:
+			return fmt.Sprintf("%s can't be on %s: %s", address, u.Placement.Nearest.Name, u.Placement.Nearest.Message)
+		default:
+			return fmt.Sprintf("%s %s", address, u.Reason.Message)
+		}
+	}
+	return ""
+}
+
+// hintUnapplied prints a hint if a blocked one-off event would be allowed once the files are applied. It prints nothing
+// if the files are missing or unusable.
+func hintUnapplied(ctx context.Context, c *cli.Context, p *planning.Proposal) {
+	if p.Plan == nil || !p.Plan.Blocked() || p.Location.IsOtherStack(ctx) {
+		return
+	}
+	if again, err := p.Session.Plan(ctx, p.Request); err != nil || !again.Blocked() {
+		return // What stood in the way has ended since.
+	}
+	// This process has a record open.
+	_, files, err := (&planning.Source{Simulate: p.Location.Simulate}).EvaluateInChild(ctx, c, p.Location.Dir)
+	if err != nil || files == nil {
+		return
+	}
+	current, err := p.WithSpec(ctx, c, files)
+	if err != nil {
+		return
+	}
+	current.Request.Options = p.Request.Options
+	if plan, err := p.Session.Plan(ctx, current.Request); err == nil && !plan.Blocked() {
+		c.Notef("This goes by the spec that was applied last. By what the files say now it can be done: " +
+			"novaplan apply first.")
+	}
+}

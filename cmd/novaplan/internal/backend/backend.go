@@ -1,0 +1,111 @@
+package backend
+
+import (
+	"context"
+
+	"github.com/novaplan/novaplan/cluster/seal"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/images"
+	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/backup"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Backend gives a controller access to hosts and images, either real ones through libvirt or simulated ones. A
+// simulated backend contains no libvirt driver.
+type Backend struct {
+	Driver hypervisor.Driver
+	Images operation.Images
+	Sizes  reconcile.Sizes
+	Source disk.Source // where Images gets them; nil for a read-only backend of real hosts
+	// Prefetch is nil for read-only and simulated backends.
+	Prefetch operation.Prefetcher
+	// Backups are the folders that may keep backups.
+	Backups backup.Folders
+	// FetchDigest fetches an image and returns its digest. It is nil for read-only and simulated backends.
+	FetchDigest func(context.Context, spec.Image) (string, error)
+	Close       func() error
+	// RestoreFiles rewrites the files of simulated hosts after they were removed. It is nil for real hosts.
+	RestoreFiles func() error
+}
+
+// Config says which hosts to open and where their local files are.
+type Config struct {
+	ClusterID string
+	Mode      state.Mode
+	SimDir    string               // the folder that holds the simulated hosts
+	Networks  []hypervisor.Network // the networks that simulated hosts have
+	ImageDir  string               // the image store; empty for the user's cache folder
+	KeyFile   string               // the secrets key; empty for the user's key of this cluster
+	Uploads   disk.Uploads         // nil outside a server
+	Tenants   *disk.Tenants        // likewise
+	Backups   backup.Folders       // of real hosts
+}
+
+// Open opens a backend for a controller that carries out plans.
+func Open(conf Config) (*Backend, error) {
+	if conf.Mode == state.Sim {
+		return openSimulation(conf, sim.Open)
+	}
+	dir, err := conf.imageDir()
+	if err != nil {
+		return nil, err
+	}
+	store, err := disk.NewStore(dir, disk.StoreOptions{Open: conf.unseal, Uploads: conf.Uploads, Tenants: conf.Tenants})
+	if err != nil {
+		return nil, err
+	}
+	b := newLibvirt(conf, dir)
+	b.Source = store
+	b.FetchDigest = func(ctx context.Context, image spec.Image) (string, error) {
+		file, err := store.Fetch(ctx, image, nil)
+		return file.Digest, err
+	}
+	cached := &disk.Images{Source: store, Cache: disk.NewCache(disk.CacheOptions{})}
+	b.Images, b.Prefetch = reconcile.Images{Open: conf.unseal, Images: cached}, cached
+	return b, nil
+}
+
+// OpenReadOnly opens a backend for a controller that only observes and plans.
+func OpenReadOnly(conf Config) (*Backend, error) {
+	if conf.Mode == state.Sim {
+		return openSimulation(conf, copySimulation)
+	}
+	dir, _ := conf.imageDir() // Planning works without an image store.
+	return newLibvirt(conf, dir), nil
+}
+
+func newLibvirt(conf Config, imageDir string) *Backend {
+	return &Backend{
+		Driver: libvirt.New(libvirt.Options{}), Sizes: &disk.Sizer{Dir: imageDir, Open: conf.unseal},
+		Backups: conf.Backups, Close: func() error { return nil },
+	}
+}
+
+func (c Config) imageDir() (string, error) {
+	if c.ImageDir != "" {
+		return c.ImageDir, nil
+	}
+	return images.CacheDir()
+}
+
+// unseal returns the text of a secret. It reads the key on every call, because the key may have been rotated.
+func (c Config) unseal(s spec.Secret) (string, error) {
+	key, err := c.loadKey()
+	if err != nil {
+		return "", err
+	}
+	return key.Open(s)
+}
+
+func (c Config) loadKey() (*seal.Key, error) {
+	if c.KeyFile != "" {
+		return seal.LoadFile(c.KeyFile)
+	}
+	return seal.Load(c.ClusterID)
+}

@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/hashicorp/hcl/v2"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/escape"
+	"github.com/novaplan/novaplan/spec/lang"
+)
+
+// PrintDiagnostics prints diagnostics with their source snippets. It returns an ExitCode if they contain an error.
+func (c *Context) PrintDiagnostics(folder *lang.Folder, diags hcl.Diagnostics) error {
+	if len(diags) == 0 {
+		return nil
+	}
+	var files map[string]*hcl.File
+	if folder != nil {
+		files, diags = folder.Files, LocalDiagnostics(folder, diags)
+	}
+	opts := lang.TextOptions{Color: c.Palette(c.Err).Enabled(), Width: c.Width()}
+	var text strings.Builder
+	_ = lang.WriteText(&text, diags, files, opts) // Writing to a Builder cannot fail.
+	if _, err := fmt.Fprint(c.Err, escape.Trust(text.String())); err != nil {
+		return err
+	}
+	if diags.HasErrors() {
+		return ExitCode(ExitFailure)
+	}
+	return nil
+}
+
+// LocalDiagnostics returns the diagnostics of a tenant's folder with addresses as that folder writes them.
+func LocalDiagnostics(folder *lang.Folder, diags hcl.Diagnostics) hcl.Diagnostics {
+	tenant := folder.Spec.TenantName()
+	if tenant == "" {
+		return diags
+	}
+	local := make(hcl.Diagnostics, len(diags))
+	for i, d := range diags {
+		own := *d
+		own.Summary, own.Detail = render.LocalText(tenant, d.Summary), render.LocalText(tenant, d.Detail)
+		local[i] = &own
+	}
+	return local
+}

@@ -1,0 +1,81 @@
+package firstspec
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/reconcile/discover"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// dnsName returns the name by which the user reaches a host, or else the one that it gives itself, split at its dots.
+func dnsName(h *discover.Host) []string {
+	name := h.Info.Hostname
+	if uri, err := url.Parse(h.Target.URI); err == nil && uri.Hostname() != "" {
+		if _, err := netip.ParseAddr(uri.Hostname()); err != nil && !strings.HasPrefix(name, uri.Hostname()+".") {
+			name = uri.Hostname()
+		}
+	}
+	return strings.Split(name, ".")
+}
+
+// zonesByName finds zones in names like kvm1.fra.example.org and kvm2.ams.example.org.
+func zonesByName(hosts []*discover.Host) map[string]string {
+	zones := map[string]string{}
+	for _, h := range hosts {
+		name := dnsName(h)
+		if len(name) < 3 || !slices.Equal(name[2:], dnsName(hosts[0])[2:]) {
+			return nil
+		}
+		zones[h.Target.Name] = name[1]
+	}
+	if len(slices.Compact(slices.Sorted(maps.Values(zones)))) < 2 {
+		return nil
+	}
+	return zones
+}
+
+func (w *writer) writeHosts(zones map[string]string) {
+	t, origin := &w.hosts, "from -zone"
+	t.comment("What `novaplan init` found on the hosts. This file is yours now: init never writes to it again.")
+	t.linef("")
+	if len(zones) == 0 {
+		zones, origin = zonesByName(w.fleet.Hosts), "from the hosts' DNS names"
+	}
+	addresses := map[string]spec.Address{}
+	for _, name := range slices.Compact(slices.Sorted(maps.Values(zones))) {
+		addresses[name] = w.labels.take("zone", name)
+		t.linef("%s}%s", header(addresses[name]), remark(origin))
+	}
+	for i, h := range w.fleet.Hosts {
+		address := w.labels.take("host", dnsName(h)[0])
+		w.spec.Hosts = append(w.spec.Hosts, spec.Host{Address: address, Name: address.Label()})
+		if i > 0 || len(zones) > 0 {
+			t.linef("")
+		}
+		t.comment(describeHost(h))
+		t.linef("%s\nuri = %s", header(address), quote(h.Target.URI))
+		if zone := zones[h.Target.Name]; zone != "" {
+			t.linef("zone = %s", addresses[zone])
+		}
+		t.linef(`mode = "active" # "drain" moves its guests away`)
+		t.linef("}")
+	}
+}
+
+func describeHost(h *discover.Host) string {
+	version := func(n int) string { return fmt.Sprintf("%d.%d", n/1e6, n/1e3%1e3) }
+	info, kvm := h.Info, "with KVM"
+	if !slices.Contains(info.VirtTypes, "kvm") {
+		kvm = "without KVM, so its guests are emulated"
+	}
+	return fmt.Sprintf("%s reports %s (%s), %s of memory, libvirt %s and QEMU %s %s.", info.Hostname,
+		render.Count(info.CPUs, "CPU"), cmp.Or(info.CPUModel, info.Arch), render.MiB(info.MemoryMiB),
+		version(info.LibvirtVersion), version(info.HypervisorVersion), kvm)
+}

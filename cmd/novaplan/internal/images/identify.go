@@ -1,0 +1,188 @@
+package images
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/charmbracelet/x/term"
+	"github.com/hashicorp/hcl/v2"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/escape"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/lang"
+)
+
+// Identifier determines the digests and checksums of images. The zero value works without a store.
+type Identifier struct {
+	Store *disk.Store // remembers digests; may be nil
+	// newProgress returns a progress callback for one file, and a function that ends the display. It may be nil.
+	newProgress func(what string) (disk.Progress, func())
+	warn        func(about spec.Address, err error) // reports a failed download; may be nil
+}
+
+// NewIdentifier returns an identifier that uses the user's image cache, and prints progress and warnings.
+func NewIdentifier(c *cli.Context) *Identifier {
+	result := &Identifier{
+		newProgress: func(label string) (disk.Progress, func()) { return showProgress(c, label) },
+		warn:        func(image spec.Address, err error) { c.Warnf("%s: %v", image, err) },
+	}
+	if dir, err := CacheDir(); err == nil {
+		result.Store, _ = disk.NewStore(dir, disk.StoreOptions{}) // Apply reports a broken store.
+	}
+	return result
+}
+
+// IdentifyEach fills in the digests that need no image download, and resolves checksums from published lists. An
+// unknown digest stays empty. The only errors are unusable lists, returned by image address.
+func (id *Identifier) IdentifyEach(ctx context.Context, s *spec.Spec, mode state.Mode) map[spec.Address]error {
+	errs := map[spec.Address]error{}
+	for i := range s.Images {
+		image := &s.Images[i]
+		if spec.IsURL(image.Checksum) {
+			if err := id.resolveChecksum(ctx, image, mode); err != nil {
+				errs[image.Address] = err
+				continue
+			}
+		}
+		if id.Store == nil || image.Content() != "" {
+			continue
+		}
+		if image.Digest = id.Store.KnownDigest(*image); image.Digest == "" && !spec.IsURL(image.Location) {
+			label := fmt.Sprintf("Reading %s once, to know it by its content", image.Location)
+			progress, done := id.startProgress(label)
+			// A broken or missing file is reported when a plan needs it.
+			image.Digest, _ = id.Store.Digest(ctx, *image, progress)
+			done()
+		}
+	}
+	return errs
+}
+
+// Identify fills in the digests and checksums that can be determined without downloading images. It returns the first
+// error; IdentifyFolder reports all of them with their source lines.
+func (id *Identifier) Identify(ctx context.Context, s *spec.Spec, mode state.Mode) error {
+	errs := id.IdentifyEach(ctx, s, mode)
+	for i := range s.Images {
+		if err := errs[s.Images[i].Address]; err != nil {
+			return fmt.Errorf("%s: %w", s.Images[i].Address, err)
+		}
+	}
+	return ctx.Err()
+}
+
+// resolveChecksum replaces the URL of a checksum list with the image's entry in it. Simulated images get no checksum.
+func (id *Identifier) resolveChecksum(ctx context.Context, image *spec.Image, mode state.Mode) error {
+	list := image.Checksum
+	image.Written, image.Checksum = image.Wording(), ""
+	if mode == state.Sim {
+		return nil
+	}
+	if id.Store == nil {
+		return errors.New("there is no folder to keep checksums in: set HOME or XDG_CACHE_HOME")
+	}
+	sum, err := id.Store.For(*image).PublishedChecksum(ctx, list, image.Location)
+	image.Checksum = sum
+	return err
+}
+
+func (id *Identifier) startProgress(label string) (disk.Progress, func()) {
+	if id.newProgress == nil {
+		return nil, func() {}
+	}
+	return id.newProgress(label)
+}
+
+// progressDelay is how long a file is read before progress is shown.
+const progressDelay = time.Second
+
+// showProgress returns a callback that shows a percentage on a terminal, or a single message otherwise, and a function
+// that clears it.
+func showProgress(c *cli.Context, label string) (disk.Progress, func()) {
+	begun, shown, width := time.Now(), time.Time{}, 0
+	f, ok := escape.Raw(c.Err).(interface{ Fd() uintptr })
+	tty := ok && term.IsTerminal(f.Fd())
+	return func(done, total int64) {
+			now := time.Now()
+			switch {
+			case now.Sub(begun) < progressDelay || now.Sub(shown) < progressDelay/4:
+			case !tty && shown.IsZero():
+				shown = now
+				c.Notef("%s.", label)
+			case tty && total > 0:
+				shown = now
+				line := fmt.Sprintf("%s: %d %%", escape.Line(label), done*100/total)
+				width = max(width, len(line))
+				fmt.Fprintf(escape.Raw(c.Err), "\r%s", line)
+			}
+		}, func() {
+			if width > 0 {
+				fmt.Fprintf(escape.Raw(c.Err), "\r%s\r", strings.Repeat(" ", width))
+			}
+		}
+}
+
+// IdentifyFolder identifies the images of s, and prints a diagnostic for each unusable checksum list.
+func IdentifyFolder(ctx context.Context, c *cli.Context, folder *lang.Folder, s *spec.Spec, mode state.Mode) error {
+	errs := NewIdentifier(c).IdentifyEach(ctx, s, mode)
+	var diags hcl.Diagnostics
+	for i := range s.Images {
+		if err := errs[s.Images[i].Address]; err != nil {
+			diags = diags.Append(&hcl.Diagnostic{Severity: hcl.DiagError, Summary: "No checksum to be had",
+				Detail: render.WithoutPath(err).Error() + ".", Subject: folder.Locate(s.Images[i].Address, "checksum")})
+		}
+	}
+	return errors.Join(ctx.Err(), c.PrintDiagnostics(folder, diags))
+}
+
+// FetchUnknown downloads the images that the plan could not compare with those of existing instances, and reports
+// whether it learned a digest. Downloads are kept for the apply. unsealed holds the images of s with their logins in
+// plain text.
+func (id *Identifier) FetchUnknown(ctx context.Context, s *spec.Spec, unsealed []spec.Image, plan *wire.Plan) bool {
+	result := false
+	for i := range s.Images {
+		image := &s.Images[i]
+		if id.Store == nil || !spec.IsURL(image.Location) || image.Content() != "" ||
+			!reportsUnknown(plan, image.Address) {
+			continue
+		}
+		progress, done := id.startProgress("Fetching " + spec.WithoutLogins(image.Location) + " to compare it")
+		file, err := id.Store.Fetch(ctx, unsealed[i], progress)
+		done()
+		switch {
+		case err == nil:
+			image.Digest, result = file.Digest, true
+		case id.warn != nil:
+			id.warn(image.Address, err)
+		}
+	}
+	return result
+}
+
+func reportsUnknown(plan *wire.Plan, image spec.Address) bool {
+	for _, m := range plan.Errors {
+		if m.Code == planner.CodeImageUnknown && m.Address == string(image) {
+			return true
+		}
+	}
+	return false
+}
+
+// CacheDir returns the image store in the user's cache folder, which all spec folders share.
+func CacheDir() (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", fmt.Errorf("image cache: %w (set XDG_CACHE_HOME)", err)
+	}
+	return filepath.Join(cache, "novaplan", "images"), nil
+}

@@ -1,0 +1,171 @@
+package onboard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/firstspec"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
+	"github.com/novaplan/novaplan/reconcile/discover"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/lang"
+)
+
+// Adopt writes blocks for the named hosts' or domains' guests, or for all without names. dryRun prints them instead.
+func Adopt(ctx context.Context, c *cli.Context, source *planning.Source, names []string, dryRun bool) error {
+	if !specdir.HasSpec(".") {
+		return errors.New("this folder has no spec; novaplan init -from HOST,HOST writes one, with the hosts' guests")
+	}
+	folder, err := source.Load(ctx, c, ".")
+	if err != nil {
+		return err
+	}
+	fleet, err := lookAtFolder(ctx, c, folder.Spec)
+	if err != nil {
+		return err
+	}
+	chosen, err := choose(c, fleet, folder.Spec, names)
+	if err != nil {
+		return err
+	}
+	draft, err := firstspec.Add(fleet, describeBlocks(folder), func(g *discover.Guest) bool {
+		return len(names) == 0 || chosen.guests[g] || chosen.hosts[g.Host]
+	})
+	switch {
+	case err != nil:
+		return err
+	case len(draft.Files) == 0:
+		report(c, ".", draft)
+		for _, h := range fleet.Hosts {
+			for _, g := range h.Guests {
+				if stamp := g.Domain.Stamp; chosen.guests[g] && stamp != nil {
+					c.Notef("%s is %s already. Its UUID is %s.", g.Domain.Name, stamp.Address, g.Domain.UUID)
+				}
+			}
+		}
+		c.Notef("There is nothing to adopt: no file was written.")
+	case dryRun:
+		_, err = c.Verbatim().Write(draft.Files[0].Text)
+		warn(c, draft)
+	default:
+		if err = writeNew(".", draft.Files); err == nil {
+			report(c, ".", draft)
+			sayNext(c, ".", draft)
+		}
+	}
+	if err == nil && len(draft.LeftAlone) > 0 && len(chosen.hosts) == 0 && len(names) > 0 {
+		return cli.ExitCode(cli.ExitFailure) // Each of them was asked for by name.
+	}
+	return err
+}
+
+// lookAtFolder reads all hosts of a spec: another host may have the same domain, or its disk.
+func lookAtFolder(ctx context.Context, c *cli.Context, s *spec.Spec) (*discover.Fleet, error) {
+	switch {
+	case s.Tenant:
+		return nil, planning.HostStackOnlyError("adopt", s.Stack)
+	case s.Simulated():
+		return nil, errors.New("this folder's hosts are simulated, and have no guests but novaplan's")
+	}
+	var targets []hypervisor.Target
+	for _, h := range s.Hosts {
+		if h.Mode != spec.ModeFenced {
+			targets = append(targets, hypervisor.Target{Name: h.Name, URI: h.URI, VirtType: h.VirtType})
+		}
+	}
+	if len(targets) == 0 {
+		return nil, errors.New("this folder has no host to look at; write a host block with its uri")
+	}
+	return look(ctx, c, targets)
+}
+
+func describeBlocks(folder *lang.Folder) firstspec.Folder {
+	to := firstspec.Folder{Spec: folder.Spec, File: "adopted" + lang.SpecSuffix}
+	for _, node := range folder.Graph().Nodes {
+		to.Blocks = append(to.Blocks, spec.Address(node.Name))
+	}
+	for n := 2; ; n++ {
+		if _, err := os.Lstat(filepath.Join(folder.Dir, to.File)); err != nil {
+			return to
+		}
+		to.File = fmt.Sprintf("adopted-%d%s", n, lang.SpecSuffix)
+	}
+}
+
+// selection is what the arguments name.
+type selection struct {
+	hosts  map[*discover.Host]bool
+	guests map[*discover.Guest]bool
+}
+
+// choose resolves the arguments, and reports all that are wrong at once. No names stand for all hosts.
+func choose(c *cli.Context, fleet *discover.Fleet, s *spec.Spec, names []string) (selection, error) {
+	chosen := selection{map[*discover.Host]bool{}, map[*discover.Guest]bool{}}
+	var problems []string
+	for _, h := range fleet.Silent {
+		if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return isCalled(s, h, name) }) {
+			problems = append(problems, describeSilence(h))
+		} else {
+			c.Warnf("%s", describeSilence(h))
+		}
+	}
+	for _, name := range names {
+		called := func(h *discover.Host) bool { return isCalled(s, h, name) }
+		if i := slices.IndexFunc(fleet.Hosts, called); i >= 0 {
+			chosen.hosts[fleet.Hosts[i]] = true
+		} else if !slices.ContainsFunc(fleet.Silent, called) {
+			problems = append(problems, chosen.addDomain(fleet, s, name)...)
+		}
+	}
+	if len(problems) > 0 {
+		return chosen, errors.New("no file was written:\n  " + strings.Join(problems, "\n  "))
+	}
+	return chosen, nil
+}
+
+// isCalled reports whether name is a host's name, address or URI.
+func isCalled(s *spec.Spec, h *discover.Host, name string) bool {
+	return slices.ContainsFunc(s.Hosts, func(block spec.Host) bool {
+		return block.Name == h.Target.Name &&
+			(name == block.Name || cli.RequoteKey(name) == string(block.Address) || uriOf(name) == block.URI)
+	})
+}
+
+// addDomain adds the domain that an argument names, or returns the problem with it.
+func (chosen selection) addDomain(fleet *discover.Fleet, s *spec.Spec, name string) (problems []string) {
+	host, domain, qualified := strings.Cut(name, "/") // libvirt allows no slash in a name.
+	if !qualified {
+		domain = name
+	}
+	var spellings, alike []string
+	uuids := map[string]bool{}
+	for _, h := range fleet.Hosts {
+		for _, g := range h.Guests {
+			named := g.Domain.Name == domain || strings.EqualFold(g.Domain.UUID, domain)
+			if named && (!qualified || isCalled(s, h, host)) {
+				chosen.guests[g], uuids[g.Domain.UUID] = true, true
+				spellings = append(spellings, h.Target.Name+"/"+domain)
+			} else if strings.EqualFold(g.Domain.Name, domain) {
+				alike = append(alike, h.Target.Name+"/"+g.Domain.Name)
+			}
+		}
+	}
+	switch {
+	case len(uuids) == 0 && len(alike) > 0:
+		return []string{"there is no domain " + name + "; did you mean " + strings.Join(alike, " or ") + "?"}
+	case len(uuids) == 0:
+		return []string{fmt.Sprintf("%s is neither a host of this folder nor a domain on one; "+
+			"a new host needs a block first: host \"NAME\" { uri = \"qemu+ssh://NAME/system\" }", name)}
+	case len(uuids) > 1:
+		return []string{"several domains are called " + name + "; say which: " + strings.Join(spellings, ", ")}
+	}
+	return nil
+}

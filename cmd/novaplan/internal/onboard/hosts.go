@@ -1,0 +1,54 @@
+package onboard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/backend"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/reconcile/discover"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
+)
+
+func look(ctx context.Context, c *cli.Context, targets []hypervisor.Target) (*discover.Fleet, error) {
+	b, err := backend.OpenReadOnly(backend.Config{Mode: state.Real})
+	if err != nil {
+		return nil, err
+	}
+	defer b.Close()
+	c.Notef("Looking at %s...", render.Count(len(targets), "host"))
+	return discover.Look(ctx, b.Driver, targets)
+}
+
+func describeSilence(h *discover.Host) string {
+	if !errors.Is(h.Err, hypervisor.ErrUnreachable) {
+		return h.Err.Error()
+	}
+	return fmt.Sprintf("%s doesn't answer: %s; try virsh -c %s version",
+		h.Target.Name, hypervisor.UnreachableReason(h.Err), distro.Quote(h.Target.URI))
+}
+
+// checkHosts runs doctor on the folder, and prints what is wrong.
+func checkHosts(ctx context.Context, c *cli.Context, dir string) error {
+	c.Notef("\nChecking the hosts...")
+	p, err := planning.OpenWithRequest(ctx, c, dir, &planning.Source{}, "doctor")
+	if err != nil {
+		return err
+	}
+	defer p.Session.Close()
+	r, err := p.Session.Doctor(ctx, wire.DoctorRequest{Spec: p.Request.Spec})
+	if err != nil {
+		return err
+	}
+	names := map[string]string{}
+	for _, h := range p.Spec.Hosts {
+		names[string(h.Address)] = h.Name
+	}
+	return render.DoctorProblems(c.Out, r, names, render.Options{Palette: c.Palette(c.Out)})
+}

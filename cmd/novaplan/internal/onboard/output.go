@@ -1,0 +1,95 @@
+package onboard
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/firstspec"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
+)
+
+// writeNew writes all files or none, and never replaces one.
+func writeNew(dir string, files []firstspec.File) error {
+	if err := os.MkdirAll(dir, 0o777); err != nil {
+		return fmt.Errorf("%s: %w", dir, render.WithoutPath(err))
+	}
+	var made []string
+	for _, file := range files {
+		path := filepath.Join(dir, file.Name)
+		f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+		if err == nil {
+			made = append(made, path)
+			_, err = f.Write(file.Text)
+			err = errors.Join(err, f.Close())
+		}
+		if err != nil {
+			for _, own := range made {
+				_ = os.Remove(own) // The error to report is that of the write.
+			}
+			return fmt.Errorf("%s: %w; nothing was written", path, render.WithoutPath(err))
+		}
+	}
+	return nil
+}
+
+// report says what was written, what novaplan can do with each guest, and which it leaves alone.
+func report(c *cli.Context, dir string, d *firstspec.Draft) {
+	var paragraphs []string
+	if len(d.Adoptions) > 0 {
+		var t render.Table
+		t.Row("GUEST", "HOST", "STATE", "NOVAPLAN CAN")
+		for _, a := range d.Adoptions {
+			t.Row(string(a.Address), a.Host, string(a.State), a.Can)
+		}
+		paragraphs = append(paragraphs, t.String())
+	}
+	for _, a := range d.Adoptions {
+		paragraphs = append(paragraphs, indented(string(a.Address), a.Notes)...)
+	}
+	paragraphs = append(paragraphs, indented("Left alone", d.LeftAlone)...)
+	var paths []string
+	for _, file := range d.Files {
+		paths = append(paths, filepath.Join(dir, file.Name))
+	}
+	if len(paths) > 0 {
+		paragraphs = append(paragraphs, "Wrote "+strings.Join(paths, " and ")+".\n")
+	}
+	fmt.Fprint(c.Out, strings.Join(paragraphs, "\n"))
+	warn(c, d)
+}
+
+func warn(c *cli.Context, d *firstspec.Draft) {
+	for _, warning := range d.Warnings {
+		c.Warnf("%s", warning)
+	}
+}
+
+// indented returns a paragraph of lines under a heading, or none if there are no lines.
+func indented(heading string, lines []string) []string {
+	if len(lines) == 0 {
+		return nil
+	}
+	paragraph := heading + ":\n"
+	for _, line := range lines {
+		paragraph += "  " + render.Printable(line) + "\n"
+	}
+	return []string{paragraph}
+}
+
+func sayNext(c *cli.Context, dir string, d *firstspec.Draft) {
+	in := " " + distro.Quote(dir)
+	if dir == "." {
+		in = ""
+	}
+	effect := "creates " + string(d.Created)
+	if len(d.Adoptions) > 0 {
+		effect = "adopts " + render.Count(len(d.Adoptions), "guest") + " without an interruption"
+	}
+	fmt.Fprintf(c.Out, "\nNext: `novaplan plan%s` shows what would be done, and `novaplan apply%[1]s` %s.\n",
+		in, effect)
+}

@@ -1,0 +1,32 @@
+package operator
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+)
+
+// NewCommand returns the operator command with its subcommands.
+func NewCommand(c *cli.Context) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "operator",
+		Short: "Keep the servers: members, snapshots, settings, what to send with a bug report",
+		Long: `Operator looks after the servers themselves. It asks the server that -addr or NOVAPLAN_ADDR names, or the
+one on this machine through its socket, and needs the role admin for whatever changes something.`,
+		Example: `  novaplan operator raft list-peers
+  novaplan operator snapshot save fleet.snapshot
+  novaplan operator debug`,
+		Args: cli.NoSubcommand,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	raft := &cobra.Command{
+		Use: "raft", Short: "The members that keep the record", Args: cli.NoSubcommand, RunE: cmd.RunE,
+	}
+	raft.AddCommand(newListPeers(c), newRemovePeer(c), newTransferLeader(c))
+	snapshot := &cobra.Command{
+		Use: "snapshot", Short: "The record as a checksummed file", Args: cli.NoSubcommand, RunE: cmd.RunE,
+	}
+	snapshot.AddCommand(newSnapshotSave(c), newSnapshotRestore(c), newSnapshotInspect(c), newSnapshotDrill(c))
+	cmd.AddCommand(raft, snapshot, newSettings(c), newMove(c), newDebug(c))
+	return cmd
+}

@@ -1,0 +1,126 @@
+package planning
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/images"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
+	"github.com/novaplan/novaplan/internal/server/api"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Plan loads the spec in dir, opens a read-only session and obtains a plan. On success the caller closes the session.
+func Plan(ctx context.Context, c *cli.Context, dir string, opts *Options, purpose secrets.Purpose) (*Proposal, error) {
+	ahead := connect.StartPreload(ctx, c, dir, opts.Simulate, cluster.ReadOnlyLazily)
+	defer ahead.Stop()
+	p, err := Load(ctx, c, dir, opts.beside(ahead), "plan")
+	if err != nil {
+		return nil, err
+	}
+	opts.NoteTargets(c)
+	if p.Session, err = connect.OpenPreloaded(ctx, p.Location, ahead); err != nil {
+		return nil, err
+	}
+	return p, p.PlanAndCheck(ctx, c, opts.ToWire(), purpose)
+}
+
+// Load evaluates the spec in dir, locates its record and identifies its images. The proposal has no session yet.
+func Load(ctx context.Context, c *cli.Context, dir string, opts *Source, command string) (*Proposal, error) {
+	folder, err := opts.Load(ctx, c, dir)
+	if err != nil {
+		return nil, err
+	}
+	if folder.Spec.Tenant && (command == "doctor" || command == "takeover") {
+		return nil, HostStackOnlyError(command, folder.Spec.Stack)
+	}
+	p := &Proposal{
+		Folder: folder, Spec: folder.Spec, Location: connect.LocateSpec(c, dir, folder.Spec, opts.Simulate, command),
+	}
+	switch command {
+	case "status", "explain", "doctor", "console":
+		return p, nil // These commands need no image digests.
+	case "export": // The server compares the spec with its own, which knows the content of its images.
+		return p, nil
+	case "takeover": // An unreachable checksum list must not prevent recovering a record.
+		if err := images.NewIdentifier(c).Identify(ctx, p.Spec, p.Location.Mode()); err != nil {
+			c.Warnf("%v", err)
+		}
+		return p, ctx.Err()
+	}
+	return p, images.IdentifyFolder(ctx, c, folder, p.Spec, p.Location.Mode())
+}
+
+// OpenWithRequest is like Open, and also puts the sealed spec, if there is one, into the request.
+func OpenWithRequest(ctx context.Context, c *cli.Context, dir string, opts *Source, command string) (*Proposal, error) {
+	p, err := Open(ctx, c, dir, opts, command)
+	if err != nil || p.Folder == nil {
+		return p, err
+	}
+	if err := p.PrepareRequest(ctx, secrets.ForPreview); err != nil {
+		_ = p.Session.Close()
+		return nil, err
+	}
+	return p, nil
+}
+
+// Open loads the spec in dir and opens a read-only session. With a server the spec is optional; the one in force is
+// used instead. The caller closes the session.
+func Open(ctx context.Context, c *cli.Context, dir string, opts *Source, command string) (*Proposal, error) {
+	p := withoutSpec(ctx, c, dir, opts, command)
+	var ahead *connect.Preload
+	var err error
+	if p == nil {
+		ahead = connect.StartPreload(ctx, c, dir, opts.Simulate, cluster.ReadOnly)
+		defer ahead.Stop()
+		if p, err = Load(ctx, c, dir, opts.beside(ahead), command); err != nil {
+			return nil, err
+		}
+	}
+	if p.Session, err = connect.OpenPreloaded(ctx, p.Location, ahead); err != nil {
+		return nil, err
+	}
+	if command != "doctor" && p.Location.HasOnlySimulation() {
+		c.Notef("Only a simulation was applied from here: -simulate shows it.")
+	}
+	return p, nil
+}
+
+// withoutSpec returns a proposal that uses a server's spec in force. It returns nil unless a server is named, and dir
+// is the working directory and has no spec, or the command is about another stack than dir's.
+func withoutSpec(ctx context.Context, c *cli.Context, dir string, opts *Source, command string) *Proposal {
+	if connect.Server(c) == nil || opts.Simulate {
+		return nil
+	}
+	p := &Proposal{Spec: &spec.Spec{}, Location: opts.Locate(c, dir, command)}
+	if p.Location.IsOtherStack(ctx) {
+		return p
+	}
+	if dir != "." {
+		return nil
+	}
+	files, err := os.ReadDir(dir)
+	if err != nil || slices.ContainsFunc(files, func(f os.DirEntry) bool { return specdir.IsSpecFile(f.Name()) }) {
+		return nil
+	}
+	return p
+}
+
+// HostStackOnlyError is the error for a command about hosts that a tenant has run.
+func HostStackOnlyError(command, tenant string) error {
+	e := &wire.Error{
+		Code: api.CodeInvalid, Message: fmt.Sprintf("%s is about the hosts, and stack %s has none", command, tenant),
+		Detail: []string{"Run it in the folder that has the hosts."},
+	}
+	if command == "takeover" {
+		e.Detail = append(e.Detail, "That finds the guests of all stacks. Afterwards, apply this folder again.")
+	}
+	return e
+}

@@ -1,0 +1,113 @@
+package secrets
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/seal"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/internal/server/api"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Purpose is the use of a sealed spec. It decides how a missing key is handled.
+type Purpose int
+
+const (
+	ForPreview  Purpose = iota // nothing is stored, so a temporary key will do
+	ForApply                   // the cluster's key is required; the first secret creates it
+	ForTakeover                // a lost key is replaced with a new one
+)
+
+// Seal seals every secret of s in place. It reports whether the cluster's key is lost, meaning that the record has
+// secrets but the key is not on this machine.
+func Seal(s *spec.Spec, id wire.Identity, purpose Purpose) (lost bool, err error) {
+	if !InSpec(s) {
+		return false, nil
+	}
+	key, err := seal.Load(id.Cluster)
+	if errors.Is(err, seal.ErrNoKey) {
+		lost = id.Secrets
+		switch {
+		case lost && purpose == ForApply:
+			return true, keyLostError(id.Cluster)
+		case purpose == ForPreview:
+			key, err = seal.NewKey(), nil
+		default:
+			key, err = seal.LoadOrCreate(id.Cluster)
+		}
+	}
+	if err != nil {
+		return lost, err
+	}
+	seal.Spec(key, s)
+	return lost, nil
+}
+
+func keyLostError(cluster string) error {
+	path, err := seal.Path(cluster)
+	if err != nil {
+		return err
+	}
+	return &wire.Error{
+		Code: api.CodeFailed, Message: "the key of this cluster's secrets is missing: " + path,
+		Detail: []string{
+			"Copy it from where this fleet was applied last (mode 0600). If it is lost, " +
+				"novaplan takeover makes a new one",
+			"and seals the secrets of the spec with it. Nothing was changed.",
+		},
+	}
+}
+
+// WarnKeyLost warns that all secrets appear changed because the key is missing.
+func WarnKeyLost(c *cli.Context, id wire.Identity) {
+	path, err := seal.Path(id.Cluster)
+	if err != nil {
+		return
+	}
+	fmt.Fprintf(c.Err, "%s the key of this cluster's secrets is missing: %s\n", c.Palette(c.Err).Warn("Warning:"), path)
+	fmt.Fprintln(c.Err, "  All secrets in the spec look changed, and apply will refuse. "+
+		"Copy the key from where this fleet was applied last;")
+	fmt.Fprintln(c.Err, "  if it is lost, novaplan takeover makes a new one.")
+	fmt.Fprintln(c.Err)
+}
+
+// InSpec reports whether s has secrets: user data, fence options or image logins.
+func InSpec(s *spec.Spec) bool {
+	for i := range s.Instances {
+		if !s.Instances[i].UserData.IsZero() {
+			return true
+		}
+	}
+	for i := range s.Hosts {
+		if f := s.Hosts[i].Fence; f != nil && len(f.Options) > 0 {
+			return true
+		}
+	}
+	return s.HasLogins()
+}
+
+// Keyring finds out which keys sealed secrets. It loads the keys on every call, because they may have been rotated.
+type Keyring func() (*seal.Key, error)
+
+// SealedBy names the key of each secret.
+func (read Keyring) SealedBy(secrets []spec.Secret) ([]string, error) {
+	if len(secrets) == 0 {
+		return nil, nil // The key may not exist yet.
+	}
+	key, err := read()
+	if err != nil {
+		return nil, err
+	}
+	ids := make([]string, len(secrets))
+	for i := range secrets {
+		ids[i] = key.SealedBy(secrets[i])
+	}
+	return ids, nil
+}
+
+// UnsealedLoginsWarning is the warning for servers that cannot seal image logins yet.
+const UnsealedLoginsWarning = "logins in the URLs of images are recorded unsealed until all servers are upgraded " +
+	"and have a " +
+	"secrets_key"

@@ -1,0 +1,65 @@
+package specdir
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/lang"
+	"github.com/novaplan/novaplan/spec/lang/patch"
+)
+
+// Edits are changes to the files of a folder that are not written yet.
+type Edits struct {
+	Overlay map[string][]byte // all files as they would be, for Loader.Overlay
+	Lines   []string          // each edit in words
+	files   []lang.Formatted
+}
+
+// EditStates finds the edits that give instances a state. folder is one that l has loaded.
+func (l *Loader) EditStates(
+	ctx context.Context, c *cli.Context, folder *lang.Folder, addresses []spec.Address, state spec.Power,
+) (*Edits, error) {
+	opts, err := l.langOptions(c)
+	if err != nil {
+		return nil, err
+	}
+	edits, edited := &Edits{}, folder
+	for _, a := range addresses {
+		next, edit, err := patch.SetState(ctx, edited, opts, a.In(folder.Spec.TenantName()), state)
+		if err != nil {
+			return nil, fmt.Errorf("the files can't be edited: %w; write state = %q for %s, then novaplan apply",
+				err, state, a)
+		}
+		if edited = next; edit != nil {
+			edits.Lines = append(edits.Lines, edit.Instruction+" "+edit.Text)
+		}
+	}
+	edits.Overlay = edited.Saved()
+	for _, name := range slices.Sorted(maps.Keys(edits.Overlay)) {
+		file := lang.Formatted{Path: name, Before: folder.Saved()[name], After: edits.Overlay[name]}
+		if !filepath.IsAbs(name) {
+			file.Path = filepath.Join(folder.Dir, name)
+		}
+		if !bytes.Equal(file.Before, file.After) {
+			edits.files = append(edits.files, file)
+		}
+	}
+	return edits, nil
+}
+
+// Write writes the edited files. A second call does nothing.
+func (e *Edits) Write(c *cli.Context) error {
+	for ; len(e.files) > 0; e.files = e.files[1:] {
+		if err := e.files[0].Write(); err != nil {
+			return err
+		}
+		c.Notef("Edited %s.", filepath.Base(e.files[0].Path))
+	}
+	return nil
+}

@@ -1,0 +1,105 @@
+package watcher
+
+import (
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// applySafePart applies the part of a plan that needs no approval, if it can be separated. The rest is planned again
+// afterwards. It reports whether it started anything.
+func (w *watcher) applySafePart(p *planning.Proposal) bool {
+	whole := toPlannerPlan(p.Plan)
+	held := planner.Withheld(&whole, w.opts.policy(), w.appliedSpec(), p.Spec)
+	if len(held) == 0 {
+		return false
+	}
+	part := *p
+	part.Request.Options.Exclude, part.Request.Options.EditsOnly = nil, true
+	for _, a := range held {
+		part.Request.Options.Exclude = append(part.Request.Options.Exclude, string(a))
+	}
+	var err error
+	if part.Plan, err = w.session.Plan(w.base, part.Request); err != nil {
+		return false // The user can still approve the whole plan.
+	}
+	begun := len(part.Plan.Operations)+len(part.Plan.Cancel) == 0 && w.active != nil
+	if part.Plan.Empty() || begun || len(part.Plan.Refused()) > 0 || !judge(part.Plan, w.opts.policy()).Auto {
+		return false
+	}
+	if len(part.Plan.Operations)+len(part.Plan.Cancel) == 0 { // Only the record changes; avoid repeating that.
+		changes := strings.Join(deferredChanges(part.Plan, &wire.Plan{}), "\n")
+		if changes == w.recordOnlyChanges {
+			return false
+		}
+		w.recordOnlyChanges = changes
+	}
+	w.c.Notef("The rest goes ahead; this waits until it is done, and then for an answer: %s.",
+		strings.Join(deferredChanges(p.Plan, part.Plan), ", "))
+	w.showPlan(&part) // Placements may differ without the capacity that the rest would free.
+	w.startApply(&part)
+	return true
+}
+
+// appliedSpec returns the spec in force, or nil if this process does not know it.
+func (w *watcher) appliedSpec() *spec.Spec {
+	if w.session.Local == nil {
+		return w.applied
+	}
+	if desired := w.session.Local.Record.State().Desired; desired != nil {
+		return desired.Spec
+	}
+	return nil
+}
+
+// deferredChanges names the first few changes that are in whole but not in part.
+func deferredChanges(whole, part *wire.Plan) (names []string) {
+	const most = 5
+	goes := map[string]bool{}
+	for i := range part.Changes {
+		goes[part.Changes[i].Address] = true
+	}
+	for i := range whole.Changes {
+		ch := &whole.Changes[i]
+		switch {
+		case goes[ch.Address]:
+		case len(names) == most:
+			return append(names, "and more")
+		default:
+			names = append(names, ch.Action+" "+ch.Address)
+		}
+	}
+	return names
+}
+
+// judge calls planner.Judge for a plan from the API.
+func judge(p *wire.Plan, policy planner.Policy) planner.Verdict {
+	plan := toPlannerPlan(p)
+	return planner.Judge(&plan, policy)
+}
+
+// toPlannerPlan converts the fields that planner.Judge reads.
+func toPlannerPlan(p *wire.Plan) planner.Plan {
+	plan := planner.Plan{Summary: planner.Summary(p.Summary), Cancel: p.Cancel}
+	for i := range p.Changes {
+		c := &p.Changes[i]
+		change := planner.Change{
+			Address: spec.Address(c.Address), Action: planner.ChangeAction(c.Action), Interrupts: c.Interrupts,
+		}
+		change.Reason.Code = c.Reason.Code
+		plan.Changes = append(plan.Changes, change)
+		if change.Action == planner.ActDiscard {
+			plan.Discard = append(plan.Discard, change.Address)
+		}
+	}
+	for _, m := range p.Errors {
+		plan.Errors = append(plan.Errors, planner.Message{Summary: m.Summary, Blocks: m.Blocks})
+	}
+	for _, m := range p.Warnings {
+		plan.Warnings = append(plan.Warnings, planner.Message{Code: m.Code})
+	}
+	return plan
+}

@@ -1,0 +1,202 @@
+package watcher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/seal"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/images"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/reload"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/watch"
+)
+
+// trigger is the reason why a plan is computed.
+type trigger int
+
+const (
+	newSpec trigger = iota // a spec was saved, or its plan went stale before it was approved
+	recheck                // nothing was saved since the last plan
+)
+
+// handleSave handles new content of the folder.
+func (w *watcher) handleSave(ctx context.Context, folder watch.Folder) {
+	w.retry.Reset()
+	w.recordOnlyChanges = ""
+	s, err := w.folder.Update(ctx, folder)
+	w.handleSpec(ctx, s, err)
+}
+
+// handleSpec accepts and plans a spec that was read, or reports err. A nil spec means that there is nothing new.
+func (w *watcher) handleSpec(ctx context.Context, s *spec.Spec, err error) {
+	if err == nil && s != nil {
+		was := w.recordFiles
+		w.checkRecordFiles(ctx) // The save may have replaced the whole folder.
+		if err = w.missingRecordError(); err != nil && w.recordFiles != was {
+			return // checkRecordFiles has reported it.
+		}
+	}
+	if err == nil && s != nil {
+		err = w.ensureSession(ctx, s)
+	}
+	switch {
+	case err != nil:
+		w.handleError(err)
+	case s != nil:
+		w.folder.Accept(s)
+		w.replan(ctx, newSpec)
+	}
+}
+
+// ensureSession identifies the images of s, and opens a session for its record unless a suitable one is open.
+func (w *watcher) ensureSession(ctx context.Context, s *spec.Spec) error {
+	loc := connect.LocateSpec(w.c, w.dir, s, w.opts.Simulate, "watch")
+	if err := images.NewIdentifier(w.c).Identify(ctx, s, loc.Mode()); err != nil {
+		return err
+	}
+	loc.FolderStatus = func() *wire.Folder { return w.folder.Tracker.Status().ToWire(w.dir) }
+	switch {
+	case w.session == nil:
+	case loc.Stack() != w.location.Stack() && (s.Tenant || w.session.Stack != ""):
+		return &wire.Error{Code: wire.CodeInvalid, Message: fmt.Sprintf(
+			"the folder was of stack %s and is of stack %s now; if that is meant, start novaplan watch again",
+			w.location.Stack(), loc.Stack())}
+	case loc.Simulate != w.location.Simulate:
+		return fmt.Errorf("the hosts were %s ones and are %s ones now; that is another fleet, "+
+			"with a record of its own: start novaplan watch again",
+			w.location.Mode(), loc.Mode())
+	case w.active == nil && !slices.Equal(loc.Networks, w.location.Networks):
+		// Simulated hosts get their networks when they are opened.
+		w.closeSession()
+	default:
+		return nil
+	}
+	if err := w.rewriteIfRemoved(loc); err != nil {
+		return err
+	}
+	var err error
+	if w.session, err = w.openSession(ctx, loc); err != nil {
+		return err
+	}
+	w.location = loc
+	return nil
+}
+
+// handleError reports an error, and schedules a retry unless it is permanent.
+func (w *watcher) handleError(err error) {
+	if errors.Is(err, context.Canceled) {
+		return // Ctrl-C
+	}
+	w.folder.Tracker.Refuse(reload.DescribeError(err))
+	w.c.PrintError(err)
+	if reload.IsPermanent(err) {
+		w.c.Notef("%s", w.folder.Tracker.UnchangedNote())
+		return
+	}
+	w.c.Notef("%s The next try is in %v, or at the next save.", w.folder.Tracker.UnchangedNote(), w.retry.Schedule())
+}
+
+// handleRetry reads the folder or plans again after a failure.
+func (w *watcher) handleRetry(ctx context.Context) {
+	switch {
+	case w.folder.CanRetry():
+		s, err := w.folder.Read(ctx)
+		w.handleSpec(ctx, s, err)
+	case w.folder.Tracker.LastGood != nil && w.session != nil && w.active == nil && w.pending == nil:
+		w.replan(ctx, recheck)
+	}
+}
+
+// replan computes and handles a plan for the last good spec.
+func (w *watcher) replan(ctx context.Context, cause trigger) {
+	err := w.missingRecordError()
+	var p *planning.Proposal
+	if err == nil {
+		p, err = w.computePlan(ctx)
+	}
+	if err != nil {
+		w.handleError(err)
+		return
+	}
+	w.handlePlan(p, cause)
+}
+
+func (w *watcher) computePlan(ctx context.Context) (*planning.Proposal, error) {
+	// Seal a copy, because the key may have changed by the next plan.
+	p := &planning.Proposal{Session: w.session, Spec: seal.CloneSpec(w.folder.Tracker.LastGood), Location: w.location}
+	err := p.PrepareRequest(ctx, secrets.ForApply)
+	if err == nil {
+		p.Plan, err = p.ComputePlan(ctx)
+	}
+	if err == nil && !p.Location.Simulate &&
+		images.NewIdentifier(w.c).FetchUnknown(ctx, p.Spec, w.folder.Tracker.LastGood.Images, p.Plan) {
+		if err = p.PrepareRequest(ctx, secrets.ForApply); err == nil {
+			p.Plan, err = p.ComputePlan(ctx)
+		}
+	}
+	if err == nil {
+		specdir.RefuseMisnamed(p.Plan, w.folder.Misnamed)
+	}
+	return p, err
+}
+
+// handlePlan shows a plan, and then applies it, applies its safe part, asks for approval or refuses it.
+func (w *watcher) handlePlan(p *planning.Proposal, cause trigger) {
+	w.planCount++
+	if w.active != nil && len(p.Plan.Operations)+len(p.Plan.Cancel) == 0 && sameSpec(p, w.active.p) {
+		return // This spec is being applied already.
+	}
+	if cause == recheck && w.pending != nil && w.pending.Plan.Base == p.Plan.Base &&
+		w.pending.Plan.Digest == p.Plan.Digest {
+		return // This plan was shown and is pending.
+	}
+	if cause == recheck && p.Plan.Empty() && !p.Plan.Blocked() {
+		w.applied = p.Spec
+		w.folder.Tracker.ClearVerdict() // A dropped plan no longer matters.
+		w.retry.Reset()
+		if len(p.Plan.LeftAsTheyAre()) == 0 {
+			w.c.Notef("The fleet matches the spec.")
+		} else {
+			w.showPlan(p)
+		}
+		return
+	}
+	w.showPlan(p)
+	verdict := judge(p.Plan, w.opts.policy())
+	switch {
+	case len(p.Plan.Refused()) > 0, p.Plan.Blocked() && p.Plan.Empty():
+		// A spec that is blocked entirely is not recorded, so the last good one stays in force.
+		w.withdrawPending(context.WithoutCancel(w.base), "what was saved since can't be done")
+		w.folder.Tracker.Refuse(reload.DescribeRefusal(p.Plan))
+		w.c.Notef("Nothing was done.")
+	case cause == recheck && w.retry.HasFailed():
+		w.c.Notef("Tried again in %v, or at the next save.", w.retry.Schedule())
+	case verdict.Auto:
+		w.startApply(p)
+	case w.applySafePart(p):
+	default:
+		w.requestApproval(p, verdict)
+	}
+}
+
+func sameSpec(a, b *planning.Proposal) bool {
+	return slices.EqualFunc(a.Request.Spec.Chunks, b.Request.Spec.Chunks, func(x, y wire.Chunk) bool {
+		return x.Digest == y.Digest
+	})
+}
+
+func (w *watcher) showPlan(p *planning.Proposal) {
+	if err := p.Show(w.c, &planning.Options{}); err != nil {
+		w.c.PrintError(err)
+	}
+	if n := len(p.Plan.Cancel); n > 0 {
+		w.c.Notef("Withdrawn: %d of the operations that were approved before and not begun.", n)
+	}
+}

@@ -1,0 +1,265 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api/auth"
+	"github.com/novaplan/novaplan/internal/server/api/convert"
+	"github.com/novaplan/novaplan/internal/server/api/document"
+	"github.com/novaplan/novaplan/internal/server/api/keyusage"
+	"github.com/novaplan/novaplan/internal/server/api/overlap"
+	"github.com/novaplan/novaplan/internal/server/api/planopts"
+	"github.com/novaplan/novaplan/internal/server/api/problem"
+	"github.com/novaplan/novaplan/internal/server/api/sse"
+	"github.com/novaplan/novaplan/planner"
+)
+
+func (h *Handler) registerApplyRoutes() {
+	schema := func(v any) *huma.Schema { return document.SchemaOf(h.huma, v) }
+	register(h, operators().forStacks(), huma.Operation{
+		OperationID: "apply", Method: http.MethodPost, Path: "/v1/apply", Tags: []string{"apply"},
+		Summary: "Approve a plan that was seen",
+		Description: "The work goes on when the client goes away. With Accept: text/event-stream the answer is what " +
+			"happens, until " +
+			"nothing of it is under way any more. When the plan would be another one now, " +
+			"nothing is approved and the problem " +
+			"(or the event stale) holds the new plan. A repeated Idempotency-Key is answered with what became of " +
+			"the first.",
+		MaxBodyBytes: maxSpecBody, SkipValidateBody: true,
+		Responses: map[string]*huma.Response{"200": {Description: "It is approved", Content: map[string]*huma.MediaType{
+			"application/json":  {Schema: schema(wire.Applied{})},
+			"text/event-stream": {Schema: schema(wire.Event{})},
+		}}},
+	}, h.applyPlan)
+	register(h, viewers().forStacks(), huma.Operation{
+		OperationID: "follow", Method: http.MethodGet, Path: "/v1/requests/{request}/events", Tags: []string{"apply"},
+		Summary: "What happens to the operations of a request, until nothing of it is under way any more",
+		Responses: map[string]*huma.Response{"200": {Description: "Events", Content: map[string]*huma.MediaType{
+			"text/event-stream": {Schema: schema(wire.Event{})},
+		}}},
+	}, h.followRequest)
+	register(h, operators().forStacks(), huma.Operation{
+		OperationID: "cancel", Method: http.MethodPost, Path: "/v1/cancel", Tags: []string{"apply"},
+		Summary:          "Start nothing further of a request; what runs is finished",
+		SkipValidateBody: true,
+	}, h.cancel)
+}
+
+type applyInput struct {
+	Accept string `header:"Accept"`
+	Key    string `header:"Idempotency-Key" maxLength:"64"`
+	Body   wire.ApplyRequest
+}
+
+// applyPlan approves a plan and reports its outcome. The controller owns the work, so it continues if the client
+// disconnects.
+func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamResponse, error) {
+	if h.Executor == nil {
+		return nil, h.readOnlyError()
+	}
+	approval, err := h.buildApproval(ctx, req)
+	if err == nil {
+		err = overlap.Check(h.Planner.State(), &approval, req.Body.Unattended)
+	}
+	if err != nil {
+		return nil, err
+	}
+	limit := 0
+	if !h.Shared {
+		limit = 1
+	}
+	if !h.applies.Begin(time.Now(), limit) {
+		return nil, &wire.Error{Code: CodeBusy, Message: "another apply is running"}
+	}
+	streams := strings.Contains(req.Accept, sse.ContentType)
+	handed := false // true once the response body is responsible for ending the apply
+	defer func() {
+		if !handed {
+			h.applies.End()
+		}
+	}()
+	progress := h.followProgress(ctx) // subscribe before Approve, so that no progress is missed
+	approved, err := h.Executor.Approve(context.WithoutCancel(ctx), approval)
+	if err != nil || approved.Stale && !streams {
+		if err == nil {
+			err = h.stalePlanError(ctx, approved.Plan, &approval)
+		}
+		return nil, err
+	}
+	h.auditApproval(&approval, &approved, req.Body.Message)
+	h.requests.put(approval.Tenant()+"/"+approval.Request, approved.Operations)
+	handed = true
+	return &huma.StreamResponse{Body: func(hc huma.Context) {
+		defer h.applies.End()
+		_, w := humago.Unwrap(hc)
+		if !streams {
+			writeJSON(w, wire.Applied{
+				Request: approval.Request, Revision: approved.Revision,
+				Operations: h.lookUpOperations(ctx, approved.Operations),
+				Repeated:   approved.Repeated,
+			})
+			return
+		}
+		h.streamApply(ctx, sse.NewStream(w), &approval, &approved, progress)
+	}}, nil
+}
+
+// streamApply streams the outcome of an approval, then the progress of its operations until they have ended.
+func (h *Handler) streamApply(
+	ctx context.Context, s *sse.Stream, a *planner.Approval, approved *planner.Approved,
+	progress <-chan planner.Progress,
+) {
+	endApply := func() {}
+	if !approved.Stale && approved.Revision > a.Base {
+		endApply = h.overlaps.Begin(h.Planner.State(), approved.Revision)
+		defer endApply()
+	}
+	if approved.Stale {
+		s.Send(wire.Event{
+			FormatVersion: wire.EventFormat, Type: wire.EventStale,
+			Plan: h.wirePlan(ctx, approved.Plan, nil, a.Spec, a.Options),
+		})
+		return
+	}
+	s.Send(wire.Event{
+		FormatVersion: wire.EventFormat, Type: wire.EventApproved,
+		Revision: approved.Revision, Operations: h.lookUpOperations(ctx, approved.Operations),
+	})
+	// The work may take hours, and following it needs neither the spec nor the plan.
+	a.Spec, approved.Plan = nil, nil
+	callOf(ctx).reserved.Release()
+	if h.streamProgress(ctx, s, approved.Operations, progress) {
+		endApply() // before the client gets the result and can start its next command
+		h.sendResult(ctx, s, approved.Operations)
+	}
+}
+
+func (h *Handler) stalePlanError(ctx context.Context, plan *planner.Plan, a *planner.Approval) error {
+	p := problem.From(&wire.Error{
+		Code: CodeStale, Message: "the fleet or its record changed since the plan was made",
+		Detail: []string{"Nothing was changed. The plan as it is now comes with this answer."},
+	}, requestIDOf(ctx))
+	p.Plan = h.wirePlan(ctx, plan, nil, a.Spec, a.Options)
+	return p
+}
+
+// maxTenantMessage limits the text that each revision of a tenant keeps, in bytes.
+const maxTenantMessage = 16 << 10
+
+func (h *Handler) buildApproval(ctx context.Context, in *applyInput) (planner.Approval, error) {
+	req := &in.Body
+	opts, err := planopts.Parse(req.Options)
+	if err = cmp.Or(err, scopeOf(ctx).TakeAnswers(req.ExternalAnswers, &opts)); err != nil {
+		return planner.Approval{}, err
+	}
+	c := callOf(ctx)
+	a := planner.Approval{
+		Options: opts, Base: req.Base, Digest: req.Digest, By: c.actor(req.By), Origin: c.caller.From,
+		Message: req.Message, Commit: req.Commit, Pending: req.From.Pending,
+	}
+	for _, id := range []string{in.Key, req.Request, c.requestID} {
+		if a.Request == "" {
+			a.Request = id
+		}
+	}
+	if !isValidRequestID(a.Request) {
+		return a, &wire.Error{
+			Code: CodeInvalid, Message: "a request id has up to 64 letters, digits, dots, dashes and underscores",
+		}
+	}
+	if c.scope.Confined && len(a.Message)+len(a.Commit) > maxTenantMessage {
+		return a, &wire.Error{Code: CodeInvalid, Message: "the message of an apply has 16 KiB at most"}
+	}
+	// A pending plan keeps its own commit, because it didn't come from the approver's folder.
+	if p, ok := h.Planner.State().Plans.Get(req.From.Pending); ok {
+		a.Message, a.Commit = joinMessages(p.Manifest.Message, a.Message), p.Manifest.Commit
+	}
+	if a.Spec, err = h.resolveApplySpec(ctx, req); err == nil {
+		a.Options, err = c.scope.Options(h.Planner.State(), opts, a.Spec)
+	}
+	req.Spec = nil                   // or it would stay in memory for as long as the work is followed
+	if err == nil && !opts.Destroy { // destroying needs no secrets
+		err = keyusage.CheckSpec(h.Keys, a.Spec)
+	}
+	return a, err
+}
+
+// joinMessages returns the message of a pending plan's revision: its author's, followed by its approver's.
+func joinMessages(author, approver string) string {
+	if author == "" || approver == "" || author == approver {
+		return cmp.Or(author, approver)
+	}
+	return author + " (approved: " + approver + ")"
+}
+
+func (h *Handler) lookUpOperations(ctx context.Context, ids []string) []wire.Operation {
+	st := h.Planner.State()
+	redact := scopeOf(ctx).Redactor(st)
+	out := make([]wire.Operation, 0, len(ids))
+	for _, id := range scopeOf(ctx).Operations(st, ids) {
+		if o, ok := st.Operations.Get(id); ok {
+			one := convert.FromOperation(o)
+			one.Error = redact(one.Error)
+			out = append(out, one)
+		}
+	}
+	return out
+}
+
+// cancel keeps further operations from starting: those of one request on a shared controller, and all of them on a
+// controller that runs inside a command.
+func (h *Handler) cancel(ctx context.Context, req *in[wire.CancelRequest]) (*out[struct{}], error) {
+	if h.Executor == nil {
+		return nil, h.readOnlyError()
+	}
+	c := callOf(ctx)
+	if h.Shared || c.scope.Confined || c.caller.Kind != auth.Local && req.Body.Request != "" {
+		return &out[struct{}]{}, h.cancelPending(ctx, req.Body.Request)
+	}
+	if req.Body.Abort {
+		h.Executor.Abort()
+	} else {
+		h.Executor.Halt()
+	}
+	return respond(struct{}{})
+}
+
+// cancelPending cancels the operations of a request that haven't started.
+func (h *Handler) cancelPending(ctx context.Context, request string) error {
+	if h.Record == nil || request == "" {
+		return &wire.Error{Code: CodeInvalid, Message: "whose operations? Name the request"}
+	}
+	c := callOf(ctx)
+	command := state.Cancel{Reason: state.CancelledByHand + " by " + c.caller.String(), By: c.caller.String()}
+	if h.Record.State().Level >= state.LevelServed {
+		command.Request, command.From = c.requestID, c.caller.From
+	}
+	return Withdraw(ctx, h.Record, command, func(st state.State) []string { return c.scope.Cancellable(st, request) })
+}
+
+// Withdraw commits command for the pending operations that choose returns, if any. The record refuses the whole command
+// if one of them has started meanwhile, so Withdraw then chooses again.
+func Withdraw(ctx context.Context, rec Record, command state.Cancel, choose func(state.State) []string) error {
+	for ids := choose(rec.State()); len(ids) > 0; {
+		attempt := command
+		attempt.Operations = ids
+		r, err := rec.Propose(ctx, state.Command{Cancel: &attempt})
+		if err != nil || r.Refused == nil {
+			return err
+		}
+		if ids = choose(rec.State()); slices.Equal(ids, attempt.Operations) {
+			return r.Refused
+		}
+	}
+	return nil
+}

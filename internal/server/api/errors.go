@@ -1,0 +1,67 @@
+package api
+
+import (
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api/auth"
+	"github.com/novaplan/novaplan/internal/server/api/problem"
+	"github.com/novaplan/novaplan/internal/server/api/scope"
+)
+
+// The error codes, which package wire defines and documents.
+const (
+	CodeInvalid      = wire.CodeInvalid
+	CodeNotFound     = wire.CodeNotFound
+	CodeReadOnly     = wire.CodeReadOnly
+	CodeBusy         = wire.CodeBusy
+	CodeRefused      = wire.CodeRefused
+	CodeOverQuota    = wire.CodeOverQuota
+	CodeStale        = wire.CodeStale
+	CodeConflict     = wire.CodeConflict
+	CodeNoKey        = wire.CodeNoKey
+	CodeOldMember    = wire.CodeOldMember
+	CodeUnauthorized = wire.CodeUnauthorized
+	CodeForbidden    = wire.CodeForbidden
+	CodeWrongMethod  = wire.CodeWrongMethod
+	CodeTooMany      = wire.CodeTooMany
+	CodeTooLarge     = wire.CodeTooLarge
+	CodeTooSlow      = wire.CodeTooSlow
+	CodeOverloaded   = wire.CodeOverloaded
+	CodeNoLeader     = wire.CodeNoLeader
+	CodeUnavailable  = wire.CodeUnavailable
+	CodeCompacted    = wire.CodeCompacted
+	CodeCanceled     = wire.CodeCanceled
+	CodeFailed       = wire.CodeFailed
+	CodeBug          = wire.CodeBug
+)
+
+// AsError returns err in wire form, with the code that fits its type.
+func AsError(err error) *wire.Error { return problem.AsError(err) }
+
+// Redactor returns a function that takes what a stack's credential may not learn out of a host's error.
+func Redactor(caller auth.Caller, st state.State) func(string) string {
+	return scope.Of(caller).Redactor(st)
+}
+
+// SetRetryAfter adds Retry-After to a response header if err carries a time to wait.
+func SetRetryAfter(header http.Header, err error) { problem.SetRetryAfter(header, err) }
+
+// transformHumaError gives huma's own validation errors the form of all other problems.
+func transformHumaError(ctx huma.Context, _ string, v any) (any, error) {
+	if model, ok := v.(*huma.ErrorModel); ok {
+		return problem.FromHuma(model, requestIDOf(ctx.Context())), nil
+	}
+	return v, nil
+}
+
+func (h *Handler) readOnlyError() *wire.Error {
+	reason := h.ReadOnly
+	if reason == "" {
+		reason = "this command only reads"
+	}
+	return &wire.Error{Code: CodeReadOnly, Message: reason}
+}

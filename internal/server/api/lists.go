@@ -1,0 +1,162 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api/budget"
+	"github.com/novaplan/novaplan/internal/server/api/convert"
+	"github.com/novaplan/novaplan/internal/server/api/listing"
+	"github.com/novaplan/novaplan/internal/server/api/scope"
+	"github.com/novaplan/novaplan/internal/server/api/search"
+	"github.com/novaplan/novaplan/internal/server/api/status"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// registerListRoutes registers the routes that list hosts, instances, volumes and images, or describe one of them.
+func (h *Handler) registerListRoutes() {
+	get := func(name, summary string) huma.Operation {
+		return huma.Operation{
+			OperationID: name, Method: http.MethodGet, Path: "/v1/" + name, Tags: []string{"look"}, Summary: summary,
+		}
+	}
+	p := viewers().orStale().forStacks()
+	register(h, p, get("hosts", "Hosts, with what is used of them"), blocking(h, h.listHosts))
+	register(h, p, get("host", "One host as last observed"), polling(h, h.getHost))
+	register(h, p, get("instances", "Instances: where they are, what they do, their addresses"),
+		blocking(h, h.listInstances))
+	register(h, p, get("instance", "One instance as last observed, with its disks and snapshots"),
+		polling(h, h.getInstance))
+	register(h, p, get("volumes", "Volumes, and what they are attached to"), blocking(h, listVolumes))
+	register(h, p, get("volume", "One volume"), blocking(h, getVolume))
+	register(h, p, get("images", "The images of the spec in force"), blocking(h, listImages))
+	register(h, p, get("image", "One image"), blocking(h, getImage))
+}
+
+// ListParams are the query parameters of every list. The type is exported for the same reason as ReadParams.
+type ListParams struct {
+	ReadParams
+	Name  string `query:"name" maxLength:"1024" doc:"only those of this name"`
+	Limit int    `query:"limit" minimum:"0" doc:"matches to return; 0: all"`
+	Next  string `query:"next" maxLength:"2048" doc:"the next of the previous page"`
+}
+
+func (p *ListParams) query(ctx context.Context) listing.Query {
+	return listing.Query{Visible: scopeOf(ctx).Sees, Name: p.Name, Limit: p.Limit, Next: p.Next}
+}
+
+type hostsInput struct {
+	ListParams
+	State string `query:"state" maxLength:"64" doc:"only those in this state, such as unreachable"`
+	Zone  string `query:"zone" maxLength:"1024" doc:"only those in the zone of this name"`
+}
+
+func (h *Handler) listHosts(ctx context.Context, _ state.State, req *hostsInput) (wire.Hosts, error) {
+	s, err := h.observeWithinBudget(ctx)
+	if err != nil {
+		return wire.Hosts{}, err
+	}
+	q := req.query(ctx)
+	q.State, q.Zone = req.State, req.Zone
+	page, err := listing.Select(s.Hosts, q, listing.OfHost)
+	return wire.Hosts{Hosts: page.Rows, Total: page.Total, Next: page.Next}, err
+}
+
+type instancesInput struct {
+	ListParams
+	Host   string `query:"host" maxLength:"1024" doc:"only those on the host of this name or address"`
+	State  string `query:"state" maxLength:"64" doc:"only those in this state, such as running"`
+	Zone   string `query:"zone" maxLength:"1024" doc:"only those in the zone of this name"`
+	Words  string `query:"q" maxLength:"256" doc:"words that must all match, such as: web state:stopped -host:kvm1"`
+	Offset int    `query:"offset" minimum:"0" doc:"matches to skip"`
+}
+
+func (h *Handler) listInstances(ctx context.Context, _ state.State, req *instancesInput) (wire.Instances, error) {
+	s, err := h.observeWithinBudget(ctx)
+	if err != nil {
+		return wire.Instances{}, err
+	}
+	words, q := search.Parse(req.Words), req.query(ctx)
+	q.Host, q.State, q.Zone, q.Offset = req.Host, req.State, req.Zone, req.Offset
+	found := slices.DeleteFunc(s.Instances, func(one wire.Instance) bool { return !words.MatchesInstance(&one) })
+	page, err := listing.Select(found, q, listing.OfInstances(s.Hosts))
+	return wire.Instances{Instances: page.Rows, Total: page.Total, Next: page.Next}, err
+}
+
+type volumesInput struct {
+	ListParams
+	Host  string `query:"host" maxLength:"1024" doc:"only those on the host of this name or address"`
+	State string `query:"state" enum:"attached,detached,absent" doc:"only those in this state"`
+	Zone  string `query:"zone" maxLength:"1024" doc:"only those in the zone of this name"`
+}
+
+func listVolumes(ctx context.Context, st state.State, req *volumesInput) (wire.Volumes, error) {
+	if err := reserveRows(ctx, st.Volumes.Len()); err != nil {
+		return wire.Volumes{}, err
+	}
+	q := req.query(ctx)
+	q.Host, q.State, q.Zone = req.Host, req.State, req.Zone
+	page, err := listing.Select(status.Volumes(st), q, listing.OfVolume)
+	return wire.Volumes{Volumes: page.Rows, Total: page.Total, Next: page.Next}, err
+}
+
+func listImages(ctx context.Context, st state.State, req *ListParams) (wire.Images, error) {
+	if err := reserveRows(ctx, len(convert.SpecInForce(st).Images)); err != nil {
+		return wire.Images{}, err
+	}
+	page, err := listing.Select(status.Images(st), req.query(ctx), listing.OfImage)
+	return wire.Images{Images: page.Rows, Total: page.Total, Next: page.Next}, err
+}
+
+// addressInput names one object. The address is a query parameter because it may contain slashes, brackets and quotes.
+type addressInput struct {
+	ReadParams
+	Address string `query:"address" required:"true" maxLength:"1024" doc:"such as instance.web[0] or host.kvm1"`
+}
+
+// findOne returns the object that a request names. It reserves memory for the number of rows that find looks through.
+func findOne[T any](ctx context.Context, req *addressInput, rows int, find func(spec.Address) (T, bool)) (T, error) {
+	var none T
+	address, err := parseOptionalAddress(ctx, req.Address)
+	if err == nil {
+		err = reserveRows(ctx, rows)
+	}
+	if err != nil {
+		return none, err
+	}
+	if scopeOf(ctx).Sees(address) {
+		if found, ok := find(address); ok {
+			return found, nil
+		}
+	}
+	return none, scope.NotFound(address)
+}
+
+func reserveRows(ctx context.Context, rows int) error {
+	return callOf(ctx).reserved.GrowForWork(ctx, int64(rows)*budget.CostOfRow)
+}
+
+func (h *Handler) getHost(ctx context.Context, st state.State, req *addressInput) (wire.Host, error) {
+	return findOne(ctx, req, st.Instances.Len(), func(address spec.Address) (wire.Host, bool) {
+		seen, _ := h.lastObserved()
+		host, ok := status.Host(st, seen, address, status.Options{Continuous: h.Shared || h.driftStatus() != nil})
+		return scopeOf(ctx).Host(host), ok
+	})
+}
+
+func getVolume(ctx context.Context, st state.State, req *addressInput) (wire.VolumeDetail, error) {
+	return findOne(ctx, req, st.Volumes.Len(), func(address spec.Address) (wire.VolumeDetail, bool) {
+		return listing.Find(status.Volumes(st), address, listing.OfVolume)
+	})
+}
+
+func getImage(ctx context.Context, st state.State, req *addressInput) (wire.Image, error) {
+	return findOne(ctx, req, len(convert.SpecInForce(st).Images), func(address spec.Address) (wire.Image, bool) {
+		return listing.Find(status.Images(st), address, listing.OfImage)
+	})
+}

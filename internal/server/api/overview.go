@@ -1,0 +1,143 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api/budget"
+	"github.com/novaplan/novaplan/internal/server/api/convert"
+	"github.com/novaplan/novaplan/internal/server/api/overview"
+	"github.com/novaplan/novaplan/internal/server/api/scope"
+	"github.com/novaplan/novaplan/internal/server/api/status"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// registerOverviewRoutes registers the routes that respond from the last observation, without waiting for any host.
+func (h *Handler) registerOverviewRoutes() {
+	register(h, viewers().orStale().forStacks(), huma.Operation{
+		OperationID: "overview", Method: http.MethodGet, Path: "/v1/overview", Tags: []string{"look"},
+		Summary: "The fleet as last observed; with since, wait for changes and get only those",
+	}, h.getOverview)
+}
+
+type overviewInput struct {
+	Since string `query:"since" maxLength:"64" doc:"the cursor of the previous response"`
+	Wait  string `query:"wait" doc:"how long to wait with since, such as 30s; at most 10m"`
+	Stale bool   `query:"stale" doc:"whichever member answers, from what it knows"`
+}
+
+// overviewPoll is how often a waiting request checks for a new version.
+const overviewPoll = 100 * time.Millisecond
+
+func (h *Handler) getOverview(ctx context.Context, req *overviewInput) (*out[*wire.Overview], error) {
+	wait, err := parseWait(req.Wait)
+	if err != nil {
+		return nil, err
+	}
+	c, deadline := callOf(ctx), time.Now().Add(wait)
+	for {
+		st := h.Planner.State()
+		if err := checkCredentials(c.caller, st); err != nil {
+			return nil, err
+		}
+		if _, leads := h.Leader(); !leads && !c.stale { // Only the leader observes the hosts.
+			return nil, &wire.Error{Code: CodeUnavailable, Message: "this member doesn't lead any more: ask again"}
+		}
+		v := h.overview.Of(c.scope, h.buildOverview).Current(st.Index, req.Since)
+		if v.Cursor() != req.Since || !time.Now().Before(deadline) {
+			if err := c.reserved.GrowForWork(ctx, int64(v.Rows())*budget.CostOfRow); err != nil {
+				return nil, err
+			}
+			h.setFreshnessHeaders(c)
+			c.header.Del(IndexHeader) // A version may be older than the record.
+			return respond(v.Since(req.Since))
+		}
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(overviewPoll):
+		}
+	}
+}
+
+// buildOverview builds a full overview from the record and the last observation.
+func (h *Handler) buildOverview(sc scope.Scope) *wire.Overview {
+	st := h.Planner.State()
+	seen, reported := h.lastObserved()
+	s := h.buildStatus(sc, st, convert.SpecInForce(st), seen, reported)
+	hideObservationLag(s, st, time.Now())
+	o := overview.FromStatus(s, sc.Narrow(st))
+	o.Summary.LastEvent = sc.LastEvent(st)
+	o.Summary.Unapplied = !sc.Confined && h.FolderDiffers != nil && h.FolderDiffers(st)
+	return o
+}
+
+// lastObserved returns the last observation of the hosts, which is never nil, and the addresses that guests reported.
+func (h *Handler) lastObserved() (*planner.Observed, map[string][]planner.GuestAddress) {
+	seen := h.LastObservation()
+	guests, ok := h.Planner.(Guests)
+	if seen == nil || !ok {
+		return cmp.Or(seen, &planner.Observed{}), nil
+	}
+	return seen, h.guests.Get(func() map[string][]planner.GuestAddress {
+		return guests.GuestAddresses(context.Background()) // It has its own timeout, and serves all callers.
+	})
+}
+
+// observationLag is how long after an operation the last observation may still show the state before it.
+const observationLag = 10 * time.Second
+
+// hideObservationLag shows an operation that has just ended as still running, if its instance was not yet observed on
+// its recorded host. A new guest would otherwise appear as missing, and a migrated one as moved behind novaplan's back.
+func hideObservationLag(s *wire.Status, st state.State, now time.Time) {
+	recent := map[string]string{}
+	for _, o := range st.Operations.All() {
+		if o.Phase == state.Done && now.Sub(o.Ended) < observationLag {
+			recent[string(o.Instance)] = cmp.Or(status.StateDuring(o.Action), "unknown")
+		}
+	}
+	for i := range s.Instances {
+		in := &s.Instances[i]
+		if word := recent[in.Address]; word != "" {
+			if have, ok := st.Instances.Get(in.Address); ok &&
+				(in.State == "missing" || in.Host != string(have.Host)) {
+				in.State, in.Note = word, have.Why
+			}
+		}
+	}
+}
+
+func (h *Handler) getInstance(ctx context.Context, st state.State, req *addressInput) (*wire.InstanceDetail, error) {
+	seen, reported := h.lastObserved()
+	detail, err := findOne(ctx, req, st.Instances.Len(), func(address spec.Address) (*wire.InstanceDetail, bool) {
+		found := status.Detail(st, seen, address, status.Options{Continuous: h.Shared || h.driftStatus() != nil})
+		return found, found != nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	s := &wire.Status{Instances: []wire.Instance{detail.Instance}}
+	status.AddGuestAddresses(s, reported)
+	if h.Executor != nil {
+		h.applies.AddActivity(s, st, h.Identity)
+	}
+	hideObservationLag(s, st, time.Now())
+	detail.Instance = s.Instances[0]
+	detail.Note = scopeOf(ctx).Redactor(st)(detail.Note)
+	return detail, nil
+}
+
+// parseOptionalAddress returns the full form of an address in a request. An empty one stays empty.
+func parseOptionalAddress(ctx context.Context, text string) (spec.Address, error) {
+	if text == "" {
+		return "", nil
+	}
+	return scopeOf(ctx).ParseAddress(text)
+}

@@ -1,0 +1,138 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"sync"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api/convert"
+	"github.com/novaplan/novaplan/internal/server/api/problem"
+	"github.com/novaplan/novaplan/internal/server/api/scope"
+	"github.com/novaplan/novaplan/internal/server/api/status"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+func (h *Handler) registerStatusRoutes() {
+	register(h, viewers().forStacks(), huma.Operation{
+		OperationID: "status", Method: http.MethodPost, Path: "/v1/status", Tags: []string{"look"},
+		Summary:      "What is there, beside what a spec wants; hosts are looked at",
+		MaxBodyBytes: maxSpecBody, SkipValidateBody: true,
+	}, func(ctx context.Context, req *in[wire.StatusRequest]) (*out[*wire.Status], error) {
+		desired, err := h.decodeRequestSpec(ctx, req.Body.Spec)
+		if err != nil {
+			return nil, err
+		}
+		s, err := h.observeStatus(ctx, desired)
+		return &out[*wire.Status]{Body: s}, err
+	})
+	register(h, viewers().orStale().forStacks(), huma.Operation{
+		OperationID: "get-status", Method: http.MethodGet, Path: "/v1/status", Tags: []string{"look"},
+		Summary: "What is there, beside the spec in force",
+	}, h.getStatus)
+}
+
+// FleetStatus is GET /v1/status for an in-process caller, without the cost of encoding all instances.
+func (h *Handler) FleetStatus(ctx context.Context) (*wire.Status, error) {
+	s, err := h.observeStatus(ctx, nil)
+	if err != nil {
+		return nil, problem.AsError(err)
+	}
+	return s, nil
+}
+
+// observeStatus observes the hosts and builds the status. A stale request is served from the record alone.
+func (h *Handler) observeStatus(ctx context.Context, desired *spec.Spec) (*wire.Status, error) {
+	seen := &planner.Observed{}
+	var reported map[string][]planner.GuestAddress
+	if !callOf(ctx).stale {
+		var err error
+		guests := h.queryGuestAddresses(ctx)
+		defer guests()
+		if seen, err = h.Planner.Observe(ctx, desired); err != nil {
+			return nil, err
+		}
+		reported = guests()
+	}
+	st := h.Planner.State().HostsAs(desired)
+	return h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, desired), seen, reported), nil
+}
+
+// buildStatus joins the record, a spec and an observation, and adds the status of this controller.
+func (h *Handler) buildStatus(
+	sc scope.Scope, st state.State, desired *spec.Spec, seen *planner.Observed,
+	reported map[string][]planner.GuestAddress,
+) *wire.Status {
+	drift := h.driftStatus()
+	s := status.Build(st, desired, seen, status.Options{Continuous: h.Shared || drift != nil, Narrow: sc.Narrow})
+	status.AddGuestAddresses(s, reported)
+	if h.Executor != nil {
+		h.applies.AddActivity(s, sc.Narrow(st), h.Identity)
+	}
+	s.Keeping = drift
+	if h.Folder != nil {
+		s.Folder = h.Folder()
+	}
+	if h.OverriddenSettings != nil {
+		s.Unheeded = h.OverriddenSettings()
+	}
+	sc.Status(st, s)
+	return s
+}
+
+// getStatus is about the whole fleet, so any change of the record ends its wait.
+func (h *Handler) getStatus(ctx context.Context, req *ReadParams) (*out[*wire.Status], error) {
+	if _, err := h.awaitRecord(ctx, req); err != nil {
+		return nil, err
+	}
+	s, err := h.observeWithinBudget(ctx)
+	return &out[*wire.Status]{Body: s}, err
+}
+
+// observeWithinBudget is observeStatus for the spec in force, in a request that has reserved no memory for it yet.
+func (h *Handler) observeWithinBudget(ctx context.Context) (*wire.Status, error) {
+	if err := h.reservePlan(ctx, nil); err != nil {
+		return nil, err
+	}
+	return h.observeStatus(ctx, nil)
+}
+
+// queryGuestAddresses queries the guests in the background. The returned function waits for the result and may be
+// called repeatedly.
+func (h *Handler) queryGuestAddresses(ctx context.Context) (answers func() map[string][]planner.GuestAddress) {
+	guests, ok := h.Planner.(Guests)
+	if !ok {
+		return func() map[string][]planner.GuestAddress { return nil }
+	}
+	reported := make(chan map[string][]planner.GuestAddress, 1)
+	go func() { reported <- guests.GuestAddresses(ctx) }()
+	return sync.OnceValue(func() map[string][]planner.GuestAddress { return <-reported })
+}
+
+// driftStatus returns the findings of the drift controller, or nil if none runs here.
+func (h *Handler) driftStatus() *wire.Keeping {
+	if h.DriftStatus == nil {
+		return nil
+	}
+	s, ok := h.DriftStatus()
+	if !ok {
+		return nil
+	}
+	out := &wire.Keeping{At: s.At, CutOff: s.CutOff, Waits: s.Waits, Drift: []wire.Drift{}}
+	for i := range s.Reports {
+		out.Drift = append(out.Drift, convert.FromDriftReport(&s.Reports[i]))
+	}
+	return out
+}
+
+// Census lists hosts and instances for metrics, from an earlier observation.
+type Census = status.Census
+
+// NewCensus joins the record with an observation of its hosts.
+func NewCensus(st state.State, observed *planner.Observed) Census {
+	return status.NewCensus(st, observed)
+}

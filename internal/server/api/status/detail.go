@@ -1,0 +1,74 @@
+package status
+
+import (
+	"cmp"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api/convert"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Detail describes one instance with its disks. It returns nil if neither the spec in force nor the record has it.
+func Detail(st state.State, seen *planner.Observed, address spec.Address, opts Options) *wire.InstanceDetail {
+	v := newFleetView(st, convert.SpecInForce(st), seen)
+	v.opts = opts
+	out := &wire.InstanceDetail{Block: string(address.Block()), Disks: []wire.Disk{}, Snapshots: []wire.DiskSnapshot{}}
+	want := v.desired.Index.Instances[address]
+	have, placed := st.Instances.Get(string(address))
+	switch shelved, isShelved := st.Shelved.Get(string(address)); {
+	case placed:
+		out.Instance, out.Created = v.describeInstance(want, have), have.CreatedAt
+		out.Disks = convert.Each(have.Disks, func(d *state.Disk) wire.Disk { return v.describeDisk(have, d) })
+	case isShelved:
+		out.Instance, out.Created = v.describeShelved(want, shelved), shelved.Instance.CreatedAt
+	case want != nil:
+		out.Instance = v.describeInstance(want, nil)
+	default:
+		o, ok := st.Objects.Get(string(address))
+		if !ok || !isFailed(st, o) {
+			return nil
+		}
+		out.Instance = v.describeFailed(o)
+	}
+	if want != nil {
+		out.Group, out.Source = string(want.Group), wire.Source(want.Source)
+	}
+	if host := v.desired.Index.Hosts[spec.Address(out.Host)]; host != nil {
+		out.Zone = v.zones[host.Zone]
+	}
+	for block := address.Block(); v.desired.Index.Instances[block.Index(out.Count)] != nil; {
+		out.Count++
+	}
+	for _, s := range st.Snapshots.All() {
+		if s.Instance == address {
+			out.Snapshots = append(out.Snapshots, v.describeSnapshot(s))
+		}
+	}
+	return out
+}
+
+func (v *fleetView) describeDisk(in *state.Instance, d *state.Disk) wire.Disk {
+	pool := in.Pool
+	if d.Role == state.DiskVolume {
+		pool = d.Volume.Pool
+	}
+	out := wire.Disk{
+		Role: d.Role, Path: d.Path, Format: d.Format, Pool: pool.Dir(), Shared: pool.Shared,
+		SizeMiB: (d.Bytes + 1<<20 - 1) >> 20, Volume: string(d.Volume.Address),
+	}
+	for _, p := range v.desired.Spec.Pools {
+		if p.Path == out.Pool {
+			out.PoolName = cmp.Or(out.PoolName, p.Name)
+		}
+	}
+	written := v.observed.Written
+	if host := v.observed.Hosts[in.Host]; host != nil && !pool.Shared {
+		written = host.Written
+	}
+	if size, ok := written[d.Path]; ok {
+		out.WrittenMiB = &size
+	}
+	return out
+}

@@ -1,0 +1,108 @@
+package status
+
+import (
+	"math"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api/convert"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+func (v *fleetView) describeHost(h *spec.Host) wire.Host {
+	out := wire.Host{
+		Address: string(h.Address), Name: h.Name, Zone: v.zones[h.Zone], Mode: string(h.Mode), Wanted: string(h.Mode),
+		URI: h.URI, State: "unknown", Labels: withoutLogins(h.Labels),
+	}
+	if mode, ok := v.modes[h.Address]; ok {
+		out.Mode = string(mode)
+	}
+	out.Disabled = convert.FromOverride(v.st.Disabled(h.Address))
+	out.Roll = string(v.st.Roll.StageOf(h))
+	inventory := state.Inventory{}
+	used := state.Usage{}
+	recorded, ok := v.st.Hosts.Get(string(h.Address))
+	if ok {
+		inventory, used = recorded.Inventory, recorded.Used
+	}
+	out.Unread = planner.Unread(v.st, h.Address, v.observed.Hosts[h.Address])
+	if out.Mode == string(spec.ModeDrain) || out.Wanted == string(spec.ModeDrain) {
+		out.OtherGuests = planner.ForeignDomains(v.st, v.observed.Hosts[h.Address])
+	}
+	if o := v.observed.Hosts[h.Address]; o != nil {
+		out.LastSeen, out.Error, out.FailedDriver = o.LastSeen, o.Error, o.FailedDriver
+		out.State = hostState(o, v.st.ClusterID)
+		if o.Reachable {
+			inventory = o.Inventory
+		}
+	}
+	limits := state.Limits(v.desired, h.Address, &inventory)
+	out.Instances = used.Instances
+	out.VCPUs = wire.Use{
+		Used: int64(used.VCPUs), Foreign: int64(inventory.Foreign.VCPUs),
+		Total: int64(limits.VCPUs), Limit: limits.AllowedVCPUs(), Ratio: limits.Ratios.CPU,
+	}
+	out.Memory = wire.Use{
+		Used: used.MemoryMiB, Foreign: inventory.Foreign.MemoryMiB,
+		Total: limits.MemoryMiB, Limit: limits.AllowedMemoryMiB(), Ratio: limits.Ratios.RAM,
+	}
+	out.VCPUs.Load, out.Memory.Load = describeLoad(v.observed.Hosts[h.Address])
+	out.Pools = v.describePools(h, &inventory, limits.Ratios.Disk)
+	out.Disk = wire.Use{Used: used.DiskMiB, Total: limits.DiskMiB, Ratio: limits.Ratios.Disk}
+	out.VCPUs.Reserved, out.Memory.Reserved = int64(h.ReservedCPUs), int64(h.ReservedMemory)
+	out.Disk.Reserved = int64(h.ReservedDisk)
+	for _, p := range out.Pools {
+		out.Disk.Foreign += p.Other
+		out.Disk.Limit += p.Limit
+	}
+	out.Disk.Limit += out.Disk.Foreign
+	if len(out.Pools) == 0 { // the host was never observed
+		out.Disk.Limit = limits.AllowedDiskMiB()
+	}
+	return out
+}
+
+// describeLoad returns the busy CPUs, to two decimals, and the used MiB of a host. Each is nil if it is unknown.
+func describeLoad(o *planner.HostObservation) (cpus, memory *float64) {
+	if o == nil || !o.Reachable {
+		return nil, nil
+	}
+	if o.Load.HasCPUs {
+		busy := math.Round(o.Load.CPUs*100) / 100
+		cpus = &busy
+	}
+	if o.Load.MemoryMiB > 0 {
+		used := float64(o.Load.MemoryMiB)
+		memory = &used
+	}
+	return cpus, memory
+}
+
+// describePools returns the size of each pool of a host and how much of it is allocated.
+func (v *fleetView) describePools(h *spec.Host, inventory *state.Inventory, ratio float64) []wire.Pool {
+	var pools []wire.Pool
+	for i := range inventory.Pools {
+		seen := &inventory.Pools[i]
+		pool := state.Pool{Path: seen.Path, Shared: v.shared[seen.Path]}
+		room := state.RoomOf(v.desired, h.Address, inventory, pool)
+		pools = append(pools, wire.Pool{
+			Path: pool.Dir(), Shared: pool.Shared, Size: room.SizeMiB, Free: seen.AvailableMiB,
+			Promised: v.st.PoolUsed(h.Address, pool), Written: seen.WrittenMiB, Other: seen.OtherMiB,
+			Limit: room.AllowedMiB(ratio),
+		})
+	}
+	return pools
+}
+
+func hostState(o *planner.HostObservation, cluster string) string {
+	switch {
+	case !o.Reachable:
+		return "unreachable"
+	case o.Inventory.Owner != "" && o.Inventory.Owner != cluster:
+		return "foreign"
+	case !o.Claimed:
+		return "unclaimed"
+	}
+	return "up"
+}

@@ -1,0 +1,77 @@
+package status
+
+import (
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api/convert"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Options describe the controller that reports a status.
+type Options struct {
+	// Continuous is set if the controller does due work by itself, without waiting for an apply.
+	Continuous bool
+	// Narrow selects the revisions, operations and pending plans that Build shows. If it is nil, Build shows all.
+	Narrow func(state.State) state.State
+}
+
+// Build joins the record, a spec and an observation into a status.
+func Build(st state.State, desired *spec.Spec, seen *planner.Observed, opts Options) *wire.Status {
+	view := newFleetView(st, desired, seen)
+	view.opts = opts
+	if opts.Narrow != nil {
+		st = opts.Narrow(st)
+	}
+	s := &wire.Status{
+		FormatVersion: wire.StatusFormat, Fleet: st.Fleet, Cluster: st.ClusterID, Mode: string(st.Mode),
+		Revision: st.Revision,
+		Hosts:    []wire.Host{}, Instances: []wire.Instance{}, Pending: []wire.Pending{}, Trash: []wire.Trash{},
+	}
+	for _, r := range st.Revisions.All() {
+		if r.Number == st.Revision {
+			s.AppliedAt, s.AppliedBy = r.At, r.By
+		}
+	}
+	for i := range desired.Hosts {
+		s.Hosts = append(s.Hosts, view.describeHost(&desired.Hosts[i]))
+	}
+	s.Instances = view.describeInstances()
+	for _, o := range st.Operations.All() {
+		if !o.Phase.Final() {
+			s.Pending = append(s.Pending,
+				wire.Pending{Operation: convert.FromOperation(o), Reason: wire.Reason(o.Reason), Started: o.Started})
+		}
+	}
+	for _, p := range st.Plans.All() {
+		s.Waiting = append(s.Waiting, convert.FromPendingPlan(p))
+	}
+	for _, one := range st.Snapshots.All() {
+		s.Snapshots = append(s.Snapshots, view.describeSnapshot(one))
+	}
+	s.Backups = describeBackups(st)
+	if seen != nil {
+		for _, p := range planner.BackupProblems(st, desired, seen) {
+			s.BackupProblems = append(s.BackupProblems, wire.BackupProblem{Instance: string(p.Instance), Why: p.Why})
+		}
+	}
+	for _, v := range st.Volumes.All() {
+		s.Volumes = append(s.Volumes, view.describeVolume(v))
+	}
+	for _, t := range st.Trash.All() {
+		trash := wire.Trash{Instance: string(t.Instance), Host: string(t.Host), Expires: t.Expires, Disks: []string{}}
+		for _, d := range t.Disks {
+			trash.Disks = append(trash.Disks, d.Path)
+		}
+		s.Trash = append(s.Trash, trash)
+	}
+	return s
+}
+
+func (v *fleetView) describeSnapshot(s *state.DiskSnapshot) wire.DiskSnapshot {
+	return wire.DiskSnapshot{
+		Address: string(s.Address), Instance: string(s.Instance), Host: string(s.Host), Path: s.Disk.Path,
+		DiskMiB: int64(s.Image().MinDisk), At: s.At, How: describeConsistency(s.Still, s.Running),
+		Kept: v.desired.Index.Images[s.Address] != nil, Backup: s.BackupOf != "", Rotated: v.st.Rotates(s),
+	}
+}

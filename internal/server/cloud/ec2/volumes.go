@@ -1,0 +1,227 @@
+package ec2
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/novaplan/novaplan/internal/server/cloud"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// attrVolumeType is the type that a client has named, and expects to read again. All volumes are alike here.
+const attrVolumeType = "ec2:volume_type"
+
+// volumeStates are the state of a volume and that of its attachment.
+var volumeStates = map[cloud.VolumeStatus][2]string{
+	cloud.VolumeCreating: {"creating"}, cloud.VolumeAvailable: {"available"}, cloud.VolumeDeleting: {"deleting"},
+	cloud.VolumeAttaching: {"in-use", "attaching"}, cloud.VolumeInUse: {"in-use", "attached"},
+	cloud.VolumeDetaching: {"in-use", "detaching"}, cloud.VolumeError: {"error"}, cloud.VolumeErrorDeleting: {"error"},
+}
+
+func statesOfVolume(vol *cloud.Volume) (own, attachment string) {
+	status := vol.Status
+	if status == cloud.VolumeExtending && vol.Server != nil {
+		status = cloud.VolumeInUse
+	}
+	return cmp.Or(volumeStates[status][0], "available"), cmp.Or(volumeStates[status][1], "attaching")
+}
+
+// volume returns the account's volume that the parameter VolumeId names.
+func (r *request) volume() (*cloud.Volume, error) {
+	if err := r.need("VolumeId"); err != nil {
+		return nil, err
+	}
+	for _, vol := range r.Volumes() {
+		if volumes.id(vol.ID) == r.get("VolumeId") {
+			return vol, nil
+		}
+	}
+	return nil, volumes.missing(r.get("VolumeId"))
+}
+
+func tagsOfVolume(vol *cloud.Volume) map[string]string {
+	return withName(tagsOfObject(vol.Object), vol.Name, "")
+}
+
+// deviceOf returns the name that the client has asked for. As in EC2, the guest may have another.
+func deviceOf(vol *cloud.Volume) string { return cmp.Or(vol.Attribute(cloud.AttrDevice), vol.Device) }
+
+func attachmentFields(vol *cloud.Volume, instanceID, status string) fields {
+	return fields{
+		"volumeId", volumes.id(vol.ID), "instanceId", instanceID, "device", deviceOf(vol), "status", status,
+		"attachTime", vol.Updated, "deleteOnTermination", vol.Doomed,
+	}
+}
+
+// devicesOf describes the volumes of a server. Its root disk is none.
+func (r *request) devicesOf(s *cloud.Server) (all []fields) {
+	for _, vol := range r.VolumesOf(s) {
+		_, status := statesOfVolume(vol)
+		all = append(all, fields{"deviceName", deviceOf(vol), "ebs", fields{
+			"volumeId", volumes.id(vol.ID), "status", status, "attachTime", vol.Updated,
+			"deleteOnTermination", vol.Doomed,
+		}})
+	}
+	return all
+}
+
+func (r *request) volumeFields(vol *cloud.Volume) fields {
+	status, attached := statesOfVolume(vol)
+	zone := vol.Attribute(cloud.AttrZone)
+	var attachments []fields
+	if s := vol.Server; s != nil {
+		attachments = []fields{attachmentFields(vol, instances.id(s.ID), attached)}
+		if zone == "" && s.Host != nil {
+			zone = r.ZoneOf(s.Host)
+		}
+	}
+	return fields{
+		"volumeId", volumes.id(vol.ID), "size", vol.GiB, "availabilityZone", zone, "status", status,
+		"createTime", vol.Created, "volumeType", cmp.Or(vol.Attribute(attrVolumeType), "standard"),
+		"snapshotId", alwaysText(""), "encrypted", false, "multiAttachEnabled", false, "attachmentSet", attachments,
+		"tagSet", tagSet(tagsOfVolume(vol)),
+	}
+}
+
+var volumeListing = listing{kind: volumes, set: "volumeSet", ids: "VolumeId", filters: map[string]string{
+	"volume-id": "volumeId", "size": "size", "status": "status", "availability-zone": "availabilityZone",
+	"create-time": "createTime", "volume-type": "volumeType", "encrypted": "encrypted", "snapshot-id": "snapshotId",
+	"attachment.instance-id": "attachmentSet.instanceId", "attachment.device": "attachmentSet.device",
+	"attachment.status":                "attachmentSet.status",
+	"attachment.delete-on-termination": "attachmentSet.deleteOnTermination",
+}}
+
+func (r *request) describeVolumes(ctx context.Context) (fields, error) {
+	var rows []row
+	for _, vol := range r.Volumes() {
+		rows = append(rows, row{id: volumes.id(vol.ID), describe: func() fields { return r.volumeFields(vol) }})
+	}
+	return r.answer(ctx, volumeListing, rows)
+}
+
+// newVolume returns a request for a volume with tags.
+func newVolume(gib int, volumeType string, tags map[string]string) (*cloud.NewVolume, error) {
+	name, tags, err := takeName(tags, "")
+	n := &cloud.NewVolume{Name: name, GiB: int64(gib), Attributes: withTags(nil, tags)}
+	if !slices.Contains([]string{"", "standard", "gp2", "gp3", "st1", "sc1"}, volumeType) {
+		return nil, invalidValue("VolumeType", volumeType, "No volume has provisioned IOPS here.")
+	} else if volumeType != "" {
+		n.Attributes[attrVolumeType] = volumeType
+	}
+	return n, err
+}
+
+func (r *request) createVolume(ctx context.Context) (fields, error) {
+	tags, err := r.newTags(volumes)
+	if err = cmp.Or(r.need("Size", "AvailabilityZone"), err); err != nil {
+		return nil, err
+	}
+	zone := r.get("AvailabilityZone")
+	if !slices.Contains(r.zoneNames(), zone) {
+		return nil, fail("InvalidZone.NotFound", "The zone '%.80s' does not exist.", zone)
+	}
+	n, err := newVolume(r.count("Size"), r.get("VolumeType"), tags)
+	if err != nil {
+		return nil, err
+	}
+	attributes, before, done, err := r.once("volume")
+	defer done()
+	if err != nil {
+		return nil, err
+	}
+	var vol *cloud.Volume
+	if n.Attributes[cloud.AttrZone] = zone; len(before) > 0 {
+		vol, err = r.Volume(before[0].ID)
+	} else {
+		maps.Copy(n.Attributes, attributes)
+		vol, err = r.CreateVolume(ctx, *n)
+	}
+	if err != nil {
+		return nil, codes{cloud.OverQuota: "VolumeLimitExceeded"}.apply(err)
+	}
+	return r.volumeFields(vol), nil
+}
+
+// setVolumes adds the new volumes of a launch. A mapping of the root disk must describe it as the type makes it.
+func (r *request) setVolumes(l *cloud.Launch, flavor *spec.Flavor) error {
+	tags, err := r.newTags(volumes, instances.resource)
+	if err != nil {
+		return err
+	}
+	var seen []string
+	for _, m := range r.structs("BlockDeviceMapping") {
+		device, gib := m.get("DeviceName"), m.count("Ebs.VolumeSize")
+		doomed := !m.has("Ebs.DeleteOnTermination") || m.flag("Ebs.DeleteOnTermination")
+		switch {
+		case device == rootDevice && (!doomed || gib != 0 && spec.MiB(gib)<<10 != flavor.Disk):
+			return fail("InvalidBlockDeviceMapping",
+				"The root disk has the size that the instance type gives it, and ends with its instance.")
+		case device == rootDevice:
+			continue
+		case device == "" || gib == 0 || slices.Contains(seen, device):
+			return fail("InvalidBlockDeviceMapping", "Each volume needs a DeviceName of its own, and Ebs.VolumeSize.")
+		}
+		n, err := newVolume(gib, m.get("Ebs.VolumeType"), tags)
+		if err != nil {
+			return err
+		}
+		seen = append(seen, device)
+		l.Volumes = append(l.Volumes, cloud.Attachment{New: n, Doomed: doomed, Device: device})
+	}
+	return nil
+}
+
+var volumeCodes = codes{cloud.InUse: "VolumeInUse", cloud.WrongState: "IncorrectState"}
+
+func (r *request) attachVolume(ctx context.Context) (fields, error) {
+	vol, err := r.volume()
+	s, unfit := r.server("InstanceId")
+	if err = cmp.Or(r.need("Device"), err, unfit); err != nil {
+		return nil, err
+	}
+	device := r.get("Device")
+	if device == rootDevice || slices.ContainsFunc(r.VolumesOf(s), func(other *cloud.Volume) bool {
+		return other.ID != vol.ID && deviceOf(other) == device
+	}) {
+		return nil, invalidValue("Device", device, "The attachment point is already in use.")
+	}
+	if err := r.awaitUnseenWork(ctx, s); err != nil {
+		return nil, err
+	}
+	if err := r.AttachVolume(ctx, s.ID, cloud.Attachment{Volume: vol.ID, Device: device}); err != nil {
+		return nil, volumeCodes.apply(err)
+	}
+	if vol, err = r.volume(); err != nil {
+		return nil, err
+	}
+	return attachmentFields(vol, instances.id(s.ID), "attaching"), nil
+}
+
+func (r *request) detachVolume(ctx context.Context) (fields, error) {
+	vol, err := r.volume()
+	if err != nil {
+		return nil, err
+	} else if vol.Server == nil {
+		return nil, fail("IncorrectState", "Volume '%s' is not attached.", r.get("VolumeId"))
+	}
+	id := instances.id(vol.Server.ID)
+	if cmp.Or(r.get("InstanceId"), id) != id || cmp.Or(r.get("Device"), deviceOf(vol)) != deviceOf(vol) {
+		return nil, fail("InvalidAttachment.NotFound", "Volume '%s' is attached to %s as %s.",
+			r.get("VolumeId"), id, deviceOf(vol))
+	}
+	if err := r.awaitUnseenWork(ctx, vol.Server); err != nil {
+		return nil, err
+	}
+	err = r.DetachVolume(ctx, vol.Server.ID, vol.ID)
+	return attachmentFields(vol, id, "detaching"), codes{cloud.InUse: "IncorrectState"}.apply(err)
+}
+
+func (r *request) deleteVolume(ctx context.Context) (fields, error) {
+	vol, err := r.volume()
+	if err != nil {
+		return nil, err
+	}
+	return succeeded(volumeCodes.apply(r.DeleteVolume(ctx, vol.ID)))
+}

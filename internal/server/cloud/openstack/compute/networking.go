@@ -1,0 +1,152 @@
+package compute
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+
+	"github.com/novaplan/novaplan/internal/server/cloud"
+	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// lastProxyVersion is the last microversion in which Nova answers for Neutron.
+const lastProxyVersion = 35
+
+func addNetworkRoutes(s *rest.Service) {
+	const interfaces = "/v2.1/servers/{id}/os-interface"
+	s.Handle("GET "+interfaces, withServer(func(r *rest.Request, s *cloud.Server) error {
+		show := func(p *cloud.Port) rest.Object { return showInterface(r, p) }
+		return r.OK(rest.Object{"interfaceAttachments": rest.Map(r.View.PortsOf(s), show)})
+	}))
+	s.Handle("GET "+interfaces+"/{port}", withServer(func(r *rest.Request, s *cloud.Server) error {
+		for _, p := range r.View.PortsOf(s) {
+			if p.ID == r.PathValue("port") {
+				return r.OK(rest.Object{"interfaceAttachment": showInterface(r, p)})
+			}
+		}
+		return cloud.Missing("Port", r.PathValue("port"))
+	}))
+	s.Handle("POST "+interfaces, withServer(attachInterface))
+	s.Handle("DELETE "+interfaces+"/{port}", withServer(func(r *rest.Request, s *cloud.Server) error {
+		return accepted(r, r.View.DetachInterface(r.Context(), s.ID, r.PathValue("port")))
+	}))
+
+	s.Handle("GET /v2.1/servers/{id}/os-security-groups", withServer(func(r *rest.Request, s *cloud.Server) error {
+		return listSecurityGroups(r, r.View.SecurityGroupsOf(s))
+	}))
+	s.Handle("GET /v2.1/os-security-groups", between(minVersion, lastProxyVersion, func(r *rest.Request) error {
+		return listSecurityGroups(r, r.View.SecurityGroups())
+	}))
+	s.Handle("GET /v2.1/os-security-groups/{id}", between(minVersion, lastProxyVersion, func(r *rest.Request) error {
+		g, err := r.View.SecurityGroup(r.PathValue("id"))
+		if err != nil {
+			return err
+		}
+		return r.OK(rest.Object{"security_group": showSecurityGroup(r, g)})
+	}))
+	s.Lacks("Security groups are changed through the network service.",
+		"/v2.1/os-security-groups", "/v2.1/os-security-group-rules")
+}
+
+func attachInterface(r *rest.Request, s *cloud.Server) error {
+	var body struct {
+		Attachment struct {
+			Network  string `json:"net_id"`
+			Port     string `json:"port_id"`
+			Tag      string `json:"tag"`
+			FixedIPs []struct {
+				IP string `json:"ip_address"`
+			} `json:"fixed_ips"`
+		} `json:"interfaceAttachment"`
+	}
+	if err := r.Decode(&body); err != nil {
+		return err
+	}
+	a := body.Attachment
+	asked := requestedNetwork{UUID: a.Network, Port: a.Port, Tag: a.Tag}
+	switch networks := r.View.DefaultNetworks(); {
+	case a.Network != "" && a.Port != "":
+		return invalidField("interfaceAttachment", "it has net_id or port_id, not both")
+	case len(a.FixedIPs) > 1, len(a.FixedIPs) == 1 && a.Network == "":
+		return invalidField("fixed_ips", "it has one address, and goes with net_id")
+	case len(a.FixedIPs) == 1:
+		asked.FixedIP = a.FixedIPs[0].IP
+	case a.Network+a.Port == "" && len(networks) != 1:
+		return invalidField("interfaceAttachment", "it needs net_id or port_id, unless there is one network")
+	case a.Network+a.Port == "":
+		asked.UUID = networks[0].ID
+	}
+	nic, err := asked.nic(r)
+	if err != nil {
+		return err
+	}
+	port, err := r.View.AttachInterface(r.Context(), s.ID, nic)
+	if err != nil {
+		return err
+	}
+	return r.OK(rest.Object{"interfaceAttachment": showInterface(r, port)})
+}
+
+func showInterface(r *rest.Request, p *cloud.Port) rest.Object {
+	addresses := []rest.Object{}
+	if p.IP != "" {
+		addresses = append(addresses, rest.Object{"ip_address": p.IP, "subnet_id": r.View.SubnetID(p.Network)})
+	}
+	o := rest.Object{
+		"port_id": p.ID, "net_id": r.View.IDOf(p.Network), "mac_addr": p.MAC, "fixed_ips": addresses,
+		"port_state": p.Status(),
+	}
+	addSince(r, o, 70, "tag", nil)
+	return o
+}
+
+func listSecurityGroups(r *rest.Request, all []cloud.SecurityGroup) error {
+	return rest.List(r, "security_groups", all, func(g cloud.SecurityGroup) string { return g.ID },
+		func(g cloud.SecurityGroup) rest.Object { return showSecurityGroup(r, g) })
+}
+
+// showSecurityGroup returns a group in Nova's form, which knows only incoming traffic.
+func showSecurityGroup(r *rest.Request, g cloud.SecurityGroup) rest.Object {
+	rules := []rest.Object{}
+	for _, rule := range r.View.RulesOf(g) {
+		if rule.Direction != spec.Ingress {
+			continue
+		}
+		from, to := rule.FirstPort, rule.LastPort
+		if !spec.HasPorts(rule.Protocol) {
+			from, to = rule.TypeAndCode()
+		} else if from == 0 {
+			from, to = 1, 65535
+		}
+		subnet, group := rest.Object{"cidr": rule.CIDR}, rest.Object{}
+		if rule.Group != "" {
+			subnet = rest.Object{}
+			group = rest.Object{"name": rule.Remote.Name, "tenant_id": r.View.ProjectID(rule.Group.Tenant())}
+		}
+		rules = append(rules, rest.Object{
+			"id": rule.ID, "parent_group_id": g.ID, "ip_protocol": rest.OrNull(rule.Protocol), "from_port": from,
+			"to_port": to, "ip_range": subnet, "group": group,
+		})
+	}
+	return rest.Object{
+		"id": g.ID, "name": g.Name, "description": g.Block.Description, "rules": rules,
+		"tenant_id": r.View.ProjectID(g.Address.Tenant()),
+	}
+}
+
+// regroup returns the action that adds or removes a security group.
+func regroup(edit func(v *cloud.View, ctx context.Context, server, group string) error) serverAction {
+	return func(r *rest.Request, s *cloud.Server, argument json.RawMessage) error {
+		var body struct {
+			Name string `json:"name"`
+		}
+		if err := rest.Unmarshal(argument, &body); err != nil {
+			return err
+		}
+		if strings.TrimSpace(body.Name) == "" {
+			return cloud.Errorf(cloud.Invalid, "Security group name cannot be empty")
+		}
+		return accepted(r, edit(r.View, r.Context(), s.ID, body.Name))
+	}
+}

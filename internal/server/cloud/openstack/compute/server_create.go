@@ -1,0 +1,235 @@
+package compute
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/json"
+	"net/http"
+	"path"
+	"strings"
+
+	"github.com/novaplan/novaplan/internal/server/cloud"
+	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// createRequest is the body of POST /servers.
+type createRequest struct {
+	Server     *newServer      `json:"server"`
+	Hints      *schedulerHints `json:"os:scheduler_hints"`
+	OlderHints *schedulerHints `json:"OS-SCH-HNT:scheduler_hints"`
+}
+
+type newServer struct {
+	serverLabels
+	firstBoot
+	FlavorRef      rest.Text       `json:"flavorRef"`
+	Networks       json.RawMessage `json:"networks"`
+	SecurityGroups []struct {
+		Name string `json:"name"`
+	} `json:"security_groups"`
+	Zone               string         `json:"availability_zone"`
+	Host               string         `json:"host"`
+	HypervisorHostname string         `json:"hypervisor_hostname"`
+	MinCount           *rest.Int      `json:"min_count"`
+	MaxCount           *rest.Int      `json:"max_count"`
+	ReturnReservation  rest.Bool      `json:"return_reservation_id"`
+	ConfigDrive        rest.Bool      `json:"config_drive"` // There is always one.
+	Tags               []string       `json:"tags"`
+	BlockDevices       []blockDevice  `json:"block_device_mapping_v2"`
+	OldBlockDevices    []legacyDevice `json:"block_device_mapping"`
+}
+
+// firstBoot are the fields that a guest's first boot depends on. Create and rebuild take them.
+type firstBoot struct {
+	ImageRef     string            `json:"imageRef"`
+	AdminPass    string            `json:"adminPass"`
+	KeyName      rest.Optional     `json:"key_name"`
+	UserData     rest.Optional     `json:"user_data"`
+	Metadata     map[string]string `json:"metadata"`
+	Personality  []json.RawMessage `json:"personality"`
+	Certificates []string          `json:"trusted_image_certificates"`
+}
+
+// check refuses what novaplan doesn't have, and decodes the user data.
+func (b *firstBoot) check() error {
+	switch {
+	case len(b.Personality) > 0:
+		return cloud.Errorf(cloud.NotImplemented, "Files can't be injected. Use write_files in the user data.")
+	case len(b.Certificates) > 0:
+		return cloud.Errorf(cloud.NotImplemented, "Images are verified by their checksums, not by certificates.")
+	case b.UserData.Value == nil:
+		return nil
+	}
+	data, err := base64.StdEncoding.DecodeString(*b.UserData.Value)
+	if err != nil {
+		return invalidField("user_data", "it must be in base64")
+	}
+	*b.UserData.Value = string(data)
+	return nil
+}
+
+// password returns what Nova answers as adminPass. Like a Nova without inject_password, novaplan sets none.
+func (b *firstBoot) password() string { return cmp.Or(b.AdminPass, rand.Text()[:12]) }
+
+// schedulerHints are the hints that have a filter here.
+type schedulerHints struct {
+	Group         string `json:"group"`
+	SameHost      idList `json:"same_host"`
+	DifferentHost idList `json:"different_host"`
+}
+
+// idList is one id, or a list of them.
+type idList []string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (l *idList) UnmarshalJSON(data []byte) error {
+	var one string
+	if json.Unmarshal(data, &one) == nil && one != "" {
+		*l = idList{one}
+		return nil
+	}
+	return json.Unmarshal(data, (*[]string)(l))
+}
+
+// idOfRef returns the id in a reference, which may be a link.
+func idOfRef(ref string) string {
+	if strings.Contains(ref, "://") {
+		return path.Base(ref)
+	}
+	return ref
+}
+
+func createServer(r *rest.Request) error {
+	var body createRequest
+	if err := r.Decode(&body); err != nil || body.Server == nil {
+		return cmp.Or(err, rest.Required("server"))
+	}
+	launch, err := body.launch(r)
+	if err != nil {
+		return err
+	}
+	made, err := r.View.Launch(r.Context(), launch)
+	if err != nil {
+		return err
+	}
+	s := made[0]
+	if body.Server.ReturnReservation {
+		return r.Reply(http.StatusAccepted, rest.Object{"reservation_id": s.Attribute(cloud.AttrReservation)})
+	}
+	r.W.Header().Set("Location", r.Link("/v2.1/servers/"+s.ID))
+	return r.Reply(http.StatusAccepted, rest.Object{"server": rest.Object{
+		"id": s.ID, "links": links(r, "servers", s.ID), "adminPass": body.Server.password(),
+		"OS-DCF:diskConfig": cmp.Or(s.Attribute(attrDiskConfig), "MANUAL"),
+		"security_groups": rest.Map(s.Block().SecurityGroups, func(a spec.Address) rest.Object {
+			return rest.Object{"name": r.View.NameOf(a)}
+		}),
+	}})
+}
+
+// launch checks the request and translates it.
+func (body *createRequest) launch(r *rest.Request) (l cloud.Launch, err error) {
+	s, hints := body.Server, cmp.Or(body.Hints, body.OlderHints, &schedulerHints{})
+	if err := cmp.Or(s.checkFields(r), s.check(), checkTags(s.Tags)); err != nil {
+		return l, err
+	}
+	text := func(p *string) string { return *cmp.Or(p, new(string)) }
+	count := func(p *rest.Int) int { return int(*cmp.Or(p, new(rest.Int))) }
+	l = cloud.Launch{
+		Name: *s.Name, Hostname: text(s.Hostname), Min: count(s.MinCount), Max: count(s.MaxCount),
+		Flavor: idOfRef(string(s.FlavorRef)), Image: idOfRef(s.ImageRef),
+		Keypair: text(s.KeyName.Value), UserData: text(s.UserData.Value), Metadata: s.Metadata,
+		Group: hints.Group, SameHost: hints.SameHost, DifferentHost: hints.DifferentHost,
+	}
+	place := append(strings.SplitN(s.Zone, ":", 3), "", "") // ZONE:HOST:NODE
+	l.Zone, l.Host = place[0], cmp.Or(s.Host, s.HypervisorHostname, place[1], place[2])
+	for _, group := range s.SecurityGroups {
+		l.SecurityGroups = append(l.SecurityGroups, group.Name)
+	}
+	if l.Attributes, err = s.attributes(r); err != nil {
+		return l, err
+	}
+	if len(s.Tags) > 0 {
+		l.Attributes[attrTags] = joinTags(s.Tags)
+	}
+	if err := s.setBlockDevices(&l); err != nil {
+		return l, cloud.AsInvalid(err)
+	}
+	if l.Image == "" {
+		return l, cloud.Errorf(cloud.Invalid, "Missing imageRef attribute")
+	}
+	l.NICs, err = s.nics(r)
+	return l, cloud.AsInvalid(err)
+}
+
+// checkFields refuses fields that are missing, or that the microversion doesn't have.
+func (s *newServer) checkFields(r *rest.Request) error {
+	switch {
+	case s.Name == nil:
+		return rest.Required("name")
+	case s.FlavorRef == "":
+		return rest.Required("flavorRef")
+	case s.Networks == nil && r.Version >= 37:
+		return rest.Required("networks")
+	case s.MinCount != nil && *s.MinCount < 1, s.MaxCount != nil && *s.MaxCount < 1:
+		return invalidField("min_count", "it and max_count are at least 1")
+	}
+	return cmp.Or(
+		requireVersion(r, "tags", 52, s.Tags != nil),
+		requireVersion(r, "host", 74, s.Host+s.HypervisorHostname != ""),
+	)
+}
+
+// requestedNetwork is one element of a new server's networks.
+type requestedNetwork struct {
+	UUID    string `json:"uuid"`
+	FixedIP string `json:"fixed_ip"`
+	Port    string `json:"port"`
+	Tag     string `json:"tag"`
+}
+
+// nics returns cloud.Launch.NICs.
+func (s *newServer) nics(r *rest.Request) ([]spec.NIC, error) {
+	var word string
+	if s.Networks == nil {
+		return nil, nil
+	} else if json.Unmarshal(s.Networks, &word) == nil {
+		switch {
+		case r.Version >= 37 && word == "auto":
+			return nil, nil
+		case r.Version >= 37 && word == "none":
+			return []spec.NIC{}, nil
+		}
+		return nil, invalidField("networks", `it is a list or, from microversion 2.37 on, "auto" or "none"`)
+	}
+	var requested []requestedNetwork
+	if err := rest.Unmarshal(s.Networks, &requested); err != nil {
+		return nil, err
+	}
+	var nics []spec.NIC
+	for _, n := range requested {
+		nic, err := n.nic(r)
+		if err != nil {
+			return nil, err
+		}
+		nics = append(nics, nic)
+	}
+	return nics, nil
+}
+
+func (n requestedNetwork) nic(r *rest.Request) (spec.NIC, error) {
+	if n.Tag != "" {
+		return spec.NIC{}, errDeviceTags
+	}
+	if n.Port != "" {
+		if n.FixedIP != "" {
+			return spec.NIC{}, invalidField("networks", "a port has its address already, and takes no fixed_ip")
+		}
+		return r.View.NICOfPort(n.Port)
+	}
+	network, err := r.View.Networks().Find("Network", n.UUID)
+	return spec.NIC{Network: network.Address, FixedIP: n.FixedIP}, err
+}
+
+var errDeviceTags = cloud.Errorf(cloud.NotImplemented, "Devices can't have tags.")

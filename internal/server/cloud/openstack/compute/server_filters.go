@@ -1,0 +1,197 @@
+package compute
+
+import (
+	"cmp"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/novaplan/novaplan/internal/server/cloud"
+	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
+)
+
+// serverField returns one field of a server as text, to filter or to sort by.
+type serverField func(*rest.Request, *cloud.Server) string
+
+// serverFields are the fields that a list's query may compare for equality, and sort by.
+var serverFields = map[string]serverField{
+	"uuid":        func(_ *rest.Request, s *cloud.Server) string { return s.ID },
+	"status":      func(_ *rest.Request, s *cloud.Server) string { return s.Status() },
+	"vm_state":    func(_ *rest.Request, s *cloud.Server) string { return s.VMState() },
+	"task_state":  func(_ *rest.Request, s *cloud.Server) string { return string(s.Task) },
+	"power_state": func(_ *rest.Request, s *cloud.Server) string { return strconv.Itoa(powerStates[s.Power]) },
+	"user_id":     func(_ *rest.Request, s *cloud.Server) string { return s.User() },
+	"locked": func(_ *rest.Request, s *cloud.Server) string {
+		return strconv.FormatBool(s.Block().Locked != "")
+	},
+	"reservation_id":    func(_ *rest.Request, s *cloud.Server) string { return s.Attribute(cloud.AttrReservation) },
+	"flavor":            func(r *rest.Request, s *cloud.Server) string { return r.View.IDOf(s.Flavor()) },
+	"image":             func(r *rest.Request, s *cloud.Server) string { return r.View.IDOf(s.Image()) },
+	"key_name":          func(r *rest.Request, s *cloud.Server) string { return r.View.NameOf(s.Block().Keypair) },
+	"project_id":        func(r *rest.Request, s *cloud.Server) string { return r.View.ProjectID(s.Address.Tenant()) },
+	"config_drive":      func(*rest.Request, *cloud.Server) string { return "true" },
+	"host":              func(_ *rest.Request, s *cloud.Server) string { return hostOfServer(s) },
+	"availability_zone": zoneOfServer,
+}
+
+// serverTexts are the fields that a list's query matches with a regular expression, and may sort by.
+var serverTexts = map[string]serverField{
+	"name":        func(_ *rest.Request, s *cloud.Server) string { return s.Name },
+	"description": func(_ *rest.Request, s *cloud.Server) string { return s.Attribute(cloud.AttrDescription) },
+	"hostname":    func(_ *rest.Request, s *cloud.Server) string { return s.Block().Name },
+}
+
+// fieldAliases are the names that Nova's database has for some fields.
+var fieldAliases = map[string]string{
+	"display_name": "name", "display_description": "description", "tenant_id": "project_id", "node": "host",
+	"image_ref": "image", "instance_type_id": "flavor", "id": "uuid",
+}
+
+// notFilters are the parameters of a list that select no server by a field.
+var notFilters = []string{"limit", "marker", "sort_key", "sort_dir", "all_tenants", "all_projects"}
+
+type serverTest func(*cloud.Server) bool
+
+// selectServers returns the servers that a list's query asks for, in its order.
+func selectServers(r *rest.Request) ([]*cloud.Server, error) {
+	query := r.URL.Query()
+	var tests []serverTest
+	for _, key := range slices.Sorted(maps.Keys(query)) {
+		test, err := serverTestFor(r, cmp.Or(fieldAliases[key], key), query[key])
+		if err != nil {
+			return nil, err
+		}
+		if test != nil {
+			tests = append(tests, test)
+		}
+	}
+	list := r.View.Servers
+	if r.Flag("all_tenants") || r.Flag("all_projects") {
+		if err := r.View.RequireAdmin("list the servers of all projects"); err != nil {
+			return nil, err
+		}
+		list = r.View.AllServers
+	}
+	if err := r.Visit.Reserve(r.Context(), int64(len(r.View.Spec().Instances))*costOfServer); err != nil {
+		return nil, err
+	}
+	all := slices.DeleteFunc(list(), func(s *cloud.Server) bool {
+		return slices.ContainsFunc(tests, func(test serverTest) bool { return !test(s) })
+	})
+	return all, sortServers(r, all, query["sort_key"], query["sort_dir"])
+}
+
+// costOfServer is the memory that one server takes in a list before it is paged, in bytes.
+const costOfServer = 512
+
+// serverTestFor returns the test for one parameter of the query, or nil if it has none.
+func serverTestFor(r *rest.Request, key string, values []string) (serverTest, error) {
+	last := values[len(values)-1]
+	switch {
+	case slices.Contains(notFilters, key), key == "host" && !r.View.IsAdmin():
+		return nil, nil
+	case serverFields[key] != nil:
+		return func(s *cloud.Server) bool {
+			have := serverFields[key](r, s)
+			return slices.ContainsFunc(values, func(want string) bool { return strings.EqualFold(have, want) })
+		}, nil
+	case serverTexts[key] != nil, key == "ip", key == "ip6":
+		return regexpTest(r, key, last)
+	case key == "changes-since" || key == "changes-before":
+		at, err := rest.ParseTime(key, last)
+		return func(s *cloud.Server) bool { return s.Updated.Before(at) == (key == "changes-before") }, err
+	case key == "deleted" || key == "soft_deleted": // Deleted servers are not kept.
+		deleted := r.Flag(key)
+		return func(*cloud.Server) bool { return !deleted }, nil
+	case strings.TrimSuffix(strings.TrimPrefix(key, "not-"), "-any") == "tags":
+		return tagTest(key, strings.Split(strings.Join(values, ","), ",")), nil
+	case r.Version >= 75:
+		return nil, cloud.Errorf(cloud.Invalid, "Invalid input for query parameters: %.40q was unexpected.", key)
+	}
+	return nil, nil
+}
+
+// maxPattern bounds the time that a regular expression may take for each server.
+const maxPattern = 1024
+
+func regexpTest(r *rest.Request, key, pattern string) (serverTest, error) {
+	if len(pattern) > maxPattern {
+		return nil, invalidField(key, "it is too long")
+	}
+	re, err := regexp.Compile(pattern)
+	if err != nil { // Clients look names up with this, and a name such as "a(b" is no expression.
+		re = regexp.MustCompile(regexp.QuoteMeta(strings.ToValidUTF8(pattern, "?")))
+	}
+	return func(s *cloud.Server) bool {
+		if text := serverTexts[key]; text != nil {
+			return text(r, s) == pattern || re.MatchString(text(r, s))
+		}
+		for _, addresses := range showAddresses(r, s) {
+			if slices.ContainsFunc(addresses, func(a rest.Object) bool { return re.MatchString(a["addr"].(string)) }) {
+				return true
+			}
+		}
+		return false
+	}, nil
+}
+
+// tagTest returns the test for tags, tags-any, not-tags or not-tags-any.
+func tagTest(key string, wanted []string) serverTest {
+	return func(s *cloud.Server) bool {
+		have, n := tagsOf(s), 0
+		for _, tag := range wanted {
+			if slices.Contains(have, tag) {
+				n++
+			}
+		}
+		matches := n == len(wanted) || n > 0 && strings.HasSuffix(key, "-any")
+		return matches != strings.HasPrefix(key, "not-")
+	}
+}
+
+// sortServers orders servers that come newest first. A key without a direction has the first one, or else "desc".
+func sortServers(r *rest.Request, all []*cloud.Server, keys, directions []string) error {
+	if len(keys) == 0 {
+		keys = []string{"created_at"}
+	}
+	if len(directions) > len(keys) || len(keys) > len(serverFields) {
+		return cloud.Errorf(cloud.Invalid, "Invalid input: there are too many sort keys or directions.")
+	}
+	for i, key := range slices.Backward(keys) {
+		compare, err := serverOrder(r, cmp.Or(fieldAliases[key], key))
+		if err != nil {
+			return err
+		}
+		direction := "desc"
+		if i < len(directions) {
+			direction = directions[i]
+		} else if len(directions) > 0 {
+			direction = directions[0]
+		}
+		sign, ok := map[string]int{"asc": 1, "desc": -1}[strings.ToLower(direction)]
+		if !ok {
+			return invalidField("sort_dir", "it is asc or desc")
+		}
+		slices.SortStableFunc(all, func(a, b *cloud.Server) int { return sign * compare(a, b) })
+	}
+	return nil
+}
+
+func serverOrder(r *rest.Request, key string) (func(a, b *cloud.Server) int, error) {
+	field := serverFields[key]
+	switch {
+	case key == "created_at" || key == "launched_at":
+		return func(a, b *cloud.Server) int { return a.Created.Compare(b.Created) }, nil
+	case key == "updated_at":
+		return func(a, b *cloud.Server) int { return a.Updated.Compare(b.Updated) }, nil
+	case key == "host" && !r.View.IsAdmin():
+		return nil, r.View.RequireAdmin("sort by host")
+	case serverTexts[key] != nil:
+		field = serverTexts[key]
+	case field == nil:
+		return nil, cloud.Errorf(cloud.Invalid, "Invalid input for query parameters sort_key: %.40q is no key.", key)
+	}
+	return func(a, b *cloud.Server) int { return cmp.Compare(field(r, a), field(r, b)) }, nil
+}
