@@ -8,7 +8,6 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/guestaddr"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
 
@@ -22,7 +21,7 @@ type addressCache struct {
 	session   *session
 	idleTimer *time.Timer // closes the session
 
-	known guestaddr.Table
+	known addressTable
 }
 
 // GuestAddresses implements hypervisor.Guests.
@@ -40,7 +39,7 @@ func (h *host) GuestAddresses(ctx context.Context, uuids []string) (map[string][
 	case <-done:
 	case <-ctx.Done():
 	}
-	return h.addresses.known.Lookup(uuids), nil
+	return h.addresses.known.lookup(uuids), nil
 }
 
 // connect returns the session for address queries, and opens one if necessary.
@@ -57,7 +56,7 @@ func (c *addressCache) connect(ctx context.Context, h *host) (*session, error) {
 	}
 	stop := context.AfterFunc(h.background, func() { s.close(errClosed) })
 	c.session = s
-	c.known.Reset()
+	c.known.reset()
 	c.idleTimer = time.AfterFunc(addressSessionIdle, func() {
 		stop()
 		s.close(errClosed)
@@ -74,17 +73,17 @@ func (c *addressCache) refresh(ctx context.Context, s *session, uuids []string) 
 			golibvirt.DomainInterfaceAddressesSrcLease, golibvirt.DomainInterfaceAddressesSrcArp,
 		} {
 			if seen, err := s.rpc.DomainInterfaceAddresses(dom, uint32(source), 0); err == nil {
-				found = append(found, guestaddr.Parse(seen, source)...)
+				found = append(found, parseAddresses(seen, source)...)
 			}
 		}
-		c.known.SetFromHost(id, found)
+		c.known.setFromHost(id, found)
 	})
-	c.forEachDomain(ctx, s, c.known.SortSlowLast(uuids), func(id string, dom golibvirt.Domain) {
-		if !c.known.BeginAgentQuery(id) {
+	c.forEachDomain(ctx, s, c.known.sortSlowLast(uuids), func(id string, dom golibvirt.Domain) {
+		if !c.known.beginAgentQuery(id) {
 			return
 		}
 		seen, err := s.rpc.DomainInterfaceAddresses(dom, uint32(golibvirt.DomainInterfaceAddressesSrcAgent), 0)
-		c.known.EndAgentQuery(id, guestaddr.Parse(seen, golibvirt.DomainInterfaceAddressesSrcAgent), err)
+		c.known.endAgentQuery(id, parseAddresses(seen, golibvirt.DomainInterfaceAddressesSrcAgent), err)
 		if hypervisor.FailedSubdriver(s.classify(err)) != "" {
 			s.close(err) // It has no heartbeat that would find it stale.
 		}

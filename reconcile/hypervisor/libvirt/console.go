@@ -9,7 +9,6 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/streamio"
 )
 
 // OpenConsole implements hypervisor.Console. It returns nil when the guest stops or rw reaches EOF, and ctx's error
@@ -24,14 +23,14 @@ func (h *host) OpenConsole(ctx context.Context, id string, rw io.ReadWriter, for
 	if force {
 		flags |= golibvirt.DomainConsoleForce
 	}
-	screen := streamio.NewWriter(rw, nil)
+	screen := newStreamWriter(rw, nil)
 	err = h.withOwnSession(ctx, closeOnCancel, func(s *session) error {
-		screen.OnError = func(err error) { s.close(err) }
+		screen.onError = func(err error) { s.close(err) }
 		return s.stream(func(rpc *golibvirt.Libvirt) error {
 			return rpc.DomainOpenConsoleBidirectional(dom, nil, rw, screen, uint32(flags))
 		})
 	})
-	switch localErr := screen.Failure(); {
+	switch localErr := screen.failure(); {
 	case localErr != nil:
 		return fmt.Errorf("host %s: %s: %w", h.name, action, localErr)
 	case ctx.Err() != nil:

@@ -9,7 +9,6 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/streamio"
 )
 
 // ConsoleLog implements hypervisor.Console. The log is a file that libvirt writes on the host. libvirt can read files
@@ -30,9 +29,7 @@ func (h *host) ConsoleLog(ctx context.Context, id string, limit int64) ([]byte, 
 		return nil, h.failRead(action, err)
 	}
 	defer h.destroyTransientPool(ctx, pool)
-	file, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
-		return rpc.StorageVolLookupByName(pool, path.Base(log))
-	})
+	file, err := h.lookupInPool(ctx, pool, path.Base(log))
 	if isNotFound(err) {
 		return nil, nil
 	}
@@ -48,9 +45,9 @@ func (h *host) ConsoleLog(ctx context.Context, id string, limit int64) ([]byte, 
 	}
 	from := max(0, size-limit)
 	var text bytes.Buffer
-	target := streamio.NewWriter(&text, nil)
-	err = h.transfer(ctx, target.Done, func(s *session) error {
-		target.OnError = func(err error) { s.close(err) }
+	target := newStreamWriter(&text, nil)
+	err = h.transfer(ctx, target.transferred, func(s *session) error {
+		target.onError = func(err error) { s.close(err) }
 		return s.stream(func(rpc *golibvirt.Libvirt) error {
 			return rpc.StorageVolDownload(file, target, uint64(from), uint64(size-from), 0)
 		})

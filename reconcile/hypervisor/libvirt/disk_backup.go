@@ -10,7 +10,6 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/bitmap"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
@@ -23,26 +22,26 @@ func (h *host) BackUpDisks(
 	for _, d := range disks {
 		paths = append(paths, d.Path)
 	}
-	err = h.withOpenDisks(ctx, "back up", id, paths, func(dom golibvirt.Domain, open []bitmap.Disk) error {
-		copies := make([]bitmap.Copy, len(open))
+	err = h.withOpenDisks(ctx, "back up", id, paths, func(dom golibvirt.Domain, open []openDisk) error {
+		copies := make([]backupCopy, len(open))
 		for i := range open {
-			copies[i] = bitmap.Copy{Disk: open[i], To: disks[i].To, Since: disks[i].Since}
+			copies[i] = backupCopy{openDisk: open[i], to: disks[i].To, since: disks[i].Since}
 		}
-		if err := h.onBitmaps(ctx, dom, func(d bitmap.Domain) error { return d.Vet(copies) }); err != nil {
+		if err := h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.vet(copies) }); err != nil {
 			return err
 		}
 		for _, c := range copies {
-			done.Incremental = append(done.Incremental, c.Since != "")
+			done.Incremental = append(done.Incremental, c.since != "")
 		}
 		done.Quiesced, err = h.whileQuiesced(ctx, dom, func() error {
 			return h.do(ctx, func(rpc *golibvirt.Libvirt) error { // A frozen guest must not wait for a flush.
-				return bitmap.Domain{RPC: rpc, Ref: dom}.Begin(copies, mark)
+				return bitmaps{rpc: rpc, dom: dom}.begin(copies, mark)
 			})
 		})
 		if reply.HasCode(err, golibvirt.ErrOperationUnsupported) {
 			return fmt.Errorf("%w: backups need libvirt 7.2 or later: %s", hypervisor.ErrUnsupported, err)
 		}
-		if forgotten := h.onBitmaps(ctx, dom, bitmap.Domain.Forget); err != nil || forgotten != nil {
+		if forgotten := h.onBitmaps(ctx, dom, bitmaps.forget); err != nil || forgotten != nil {
 			return errors.Join(err, forgotten)
 		}
 		return h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) { return pollBackup(rpc, dom, progress) })
@@ -52,9 +51,9 @@ func (h *host) BackUpDisks(
 
 // DropMarks implements hypervisor.Backups.
 func (h *host) DropMarks(ctx context.Context, id string, marks []string) error {
-	return h.withOpenDisks(ctx, "drop bitmaps of", id, nil, func(dom golibvirt.Domain, open []bitmap.Disk) (err error) {
+	return h.withOpenDisks(ctx, "drop bitmaps of", id, nil, func(dom golibvirt.Domain, open []openDisk) (err error) {
 		for _, mark := range marks {
-			err = errors.Join(err, h.onBitmaps(ctx, dom, func(d bitmap.Domain) error { return d.Drop(open, mark) }))
+			err = errors.Join(err, h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.drop(open, mark) }))
 		}
 		return err
 	})
@@ -71,9 +70,9 @@ func (h *host) MergeCopies(
 	}))
 }
 
-func (h *host) onBitmaps(ctx context.Context, dom golibvirt.Domain, call func(bitmap.Domain) error) error {
+func (h *host) onBitmaps(ctx context.Context, dom golibvirt.Domain, call func(bitmaps) error) error {
 	_, err := queryPatiently(ctx, h, func(rpc *golibvirt.Libvirt) (struct{}, error) {
-		return struct{}{}, call(bitmap.Domain{RPC: rpc, Ref: dom})
+		return struct{}{}, call(bitmaps{rpc: rpc, dom: dom})
 	})
 	return err
 }
@@ -86,7 +85,7 @@ func (h *host) resizeVolumeRef(ctx context.Context, ref golibvirt.StorageVol, fi
 	}
 	disk := []domainxml.CopierSource{{Path: file, Format: "qcow2"}}
 	err := h.withCopier(ctx, uuid.New(), disk, func(dom golibvirt.Domain) error {
-		return h.onBitmaps(ctx, dom, bitmap.Domain.DropBroken)
+		return h.onBitmaps(ctx, dom, bitmaps.dropBroken)
 	})
 	if err != nil {
 		return err
@@ -97,7 +96,7 @@ func (h *host) resizeVolumeRef(ctx context.Context, ref golibvirt.StorageVol, fi
 // withOpenDisks calls fn with an active domain that has the disks at paths, in that order: the domain itself, or a
 // temporary one if it is off. Without paths it takes all disks that can hold a bitmap.
 func (h *host) withOpenDisks(
-	ctx context.Context, verb, id string, paths []string, fn func(golibvirt.Domain, []bitmap.Disk) error,
+	ctx context.Context, verb, id string, paths []string, fn func(golibvirt.Domain, []openDisk) error,
 ) error {
 	action := verb + " domain " + id
 	dom, err := domainRef(id)
@@ -108,35 +107,35 @@ func (h *host) withOpenDisks(
 	if err != nil {
 		return h.failRead(action, err)
 	}
-	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
+	text, err := h.readXML(ctx, dom, 0)
 	if err != nil {
 		return h.failRead(action, err)
 	}
-	decoded, err := h.inspector().Decode(ctx, text)
+	decoded, err := h.decodeDomain(ctx, text)
 	if err != nil {
 		return h.failRead(action, err)
 	}
-	all, err := bitmap.Disks(text, decoded)
+	all, err := parseOpenDisks(text, decoded)
 	if err != nil {
 		return h.failRead(action, err)
 	}
-	var disks []bitmap.Disk
+	var disks []openDisk
 	for _, path := range paths {
-		at := slices.IndexFunc(all, func(d bitmap.Disk) bool { return d.Path == path })
+		at := slices.IndexFunc(all, func(d openDisk) bool { return d.Path == path })
 		if at < 0 {
 			return h.failAs(action, hypervisor.ErrNotFound, "it has no disk %s", path)
 		}
 		disks = append(disks, all[at])
 	}
 	if paths == nil {
-		disks = slices.DeleteFunc(all, func(d bitmap.Disk) bool { return !d.Markable() })
+		disks = slices.DeleteFunc(all, func(d openDisk) bool { return !d.isMarkable() })
 	}
 	if state.isActive() {
 		return h.failChange(action, fn(dom, disks))
 	}
 	var sources []domainxml.CopierSource
 	for i := range disks {
-		disks[i].Dev, sources = domainxml.CopierDisk(i), append(sources, disks[i].CopierSource)
+		disks[i].dev, sources = domainxml.CopierDisk(i), append(sources, disks[i].CopierSource)
 	}
 	return h.failChange(action, h.withCopier(ctx, copierID(id), sources, func(copier golibvirt.Domain) error {
 		return fn(copier, disks)

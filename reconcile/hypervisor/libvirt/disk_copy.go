@@ -10,9 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/bitmap"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/jobstats"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
@@ -24,8 +22,8 @@ func (h *host) CopyDisk(
 	ctx context.Context, id, disk, to string, progress func(hypervisor.JobProgress),
 ) (quiesced bool, err error) {
 	err = h.withOpenDisks(ctx, "copy disk "+disk+" of", id, []string{disk},
-		func(dom golibvirt.Domain, open []bitmap.Disk) (err error) {
-			quiesced, err = h.copyActiveDisk(ctx, dom, open[0].Dev, to, progress)
+		func(dom golibvirt.Domain, open []openDisk) (err error) {
+			quiesced, err = h.copyActiveDisk(ctx, dom, open[0].dev, to, progress)
 			return err
 		})
 	return quiesced, err
@@ -98,13 +96,13 @@ func (h *host) awaitCopy(ctx context.Context, poll func(*golibvirt.Libvirt) (boo
 
 // pollBackup reports whether a domain's backup has ended, and why it failed if it did.
 func pollBackup(rpc *golibvirt.Libvirt, dom golibvirt.Domain, progress func(hypervisor.JobProgress)) (bool, error) {
-	running, err := jobstats.Read(rpc, dom)
+	running, err := readJobStats(rpc, dom)
 	if err != nil {
 		return false, err
 	}
-	if running.Operation == golibvirt.DomainJobOperationStrBackup {
+	if running.operation == golibvirt.DomainJobOperationStrBackup {
 		if progress != nil {
-			progress(running.Progress)
+			progress(running.progress)
 		}
 		return false, nil
 	}
@@ -113,10 +111,10 @@ func pollBackup(rpc *golibvirt.Libvirt, dom golibvirt.Domain, progress func(hype
 		return false, err
 	}
 	if golibvirt.DomainJobType(kind) == golibvirt.DomainJobCompleted &&
-		jobstats.Parse(params).Operation == golibvirt.DomainJobOperationStrBackup {
+		parseJob(params).operation == golibvirt.DomainJobOperationStrBackup {
 		return true, nil
 	}
-	reason := jobstats.Params(params).Text(golibvirt.DomainJobErrmsg)
+	reason := typedParams(params).text(golibvirt.DomainJobErrmsg)
 	if reason == "" {
 		return false, errCopyEnded
 	}
@@ -144,7 +142,7 @@ func (h *host) EndCopy(ctx context.Context, id string) error {
 	if err != nil && !isNotFound(err) {
 		return h.failChange(action, err)
 	}
-	if err := h.onBitmaps(ctx, dom, bitmap.Domain.Forget); errors.As(err, new(*lostError)) {
+	if err := h.onBitmaps(ctx, dom, bitmaps.forget); errors.As(err, new(*lostError)) {
 		return h.failChange(action, err)
 	}
 	running, err := h.readJob(ctx, dom)
@@ -154,7 +152,7 @@ func (h *host) EndCopy(ctx context.Context, id string) error {
 		}
 		return h.failRead(action, err)
 	}
-	if running.Operation == golibvirt.DomainJobOperationStrBackup {
+	if running.operation == golibvirt.DomainJobOperationStrBackup {
 		err = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.DomainAbortJob(dom) })
 		if err != nil && !errors.Is(sentinelFor(err, changeCall), hypervisor.ErrState) {
 			return h.failChange(action, err)

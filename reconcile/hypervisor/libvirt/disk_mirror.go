@@ -72,7 +72,7 @@ func (h *host) finishMirror(ctx context.Context, dom golibvirt.Domain, dev strin
 
 // endMirrors ends the copies of mirrorDisk, which never end by themselves.
 func (h *host) endMirrors(ctx context.Context, dom golibvirt.Domain) error {
-	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
+	text, err := h.readXML(ctx, dom, 0)
 	if err != nil {
 		return err
 	}

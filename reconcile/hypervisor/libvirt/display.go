@@ -7,8 +7,6 @@ import (
 	"io"
 	"net"
 
-	golibvirt "github.com/digitalocean/go-libvirt"
-
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
@@ -46,7 +44,7 @@ func (h *host) displayPort(ctx context.Context, id string, protocol hypervisor.D
 	if err != nil {
 		return 0, err
 	}
-	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
+	text, err := h.readXML(ctx, dom, 0)
 	if err != nil {
 		return 0, err
 	}

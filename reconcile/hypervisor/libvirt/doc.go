@@ -14,6 +14,9 @@
 //     session. Each transfer, migration, managed save and console has its own session, because the protocol delivers
 //     replies in sequence and one slow reader would stall all others.
 //
+// Files that share a prefix share a subject: found_* inspect domains and storage that novaplan didn't make, without
+// lasting changes, and route_* find the route for a migration's data by experiment.
+//
 // errors.go maps every error to a sentinel of the port. A call that was never sent is ErrUnreachable, a change that was
 // sent but not answered is ErrUnknown, and package reply interprets libvirt's own errors.
 package libvirt

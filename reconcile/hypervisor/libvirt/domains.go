@@ -140,11 +140,13 @@ func hasDisk(d domainxml.Decoded, file string) bool {
 	})
 }
 
+func (h *host) readXML(ctx context.Context, dom golibvirt.Domain, flags golibvirt.DomainXMLFlags) (string, error) {
+	return query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, flags) })
+}
+
 // readDefinition returns the persistent XML of a domain, with the passwords of its displays.
 func (h *host) readDefinition(ctx context.Context, dom golibvirt.Domain) (string, error) {
-	return query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
-		return rpc.DomainGetXMLDesc(dom, golibvirt.DomainXMLInactive|golibvirt.DomainXMLSecure)
-	})
+	return h.readXML(ctx, dom, golibvirt.DomainXMLInactive|golibvirt.DomainXMLSecure)
 }
 
 func (h *host) defineXML(ctx context.Context, text string) error {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/foundxml"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/jobstats"
 )
 
 // ListDomains implements hypervisor.Domains. Four requests fetch the states and flags of all domains. Only the XML is
@@ -134,10 +133,10 @@ func (h *host) readFlags(ctx context.Context, dom golibvirt.Domain) (domainFlags
 }
 
 func stateFromStats(stats golibvirt.DomainStatsRecord) domainState {
-	params := jobstats.Params(stats.Params)
+	params := typedParams(stats.Params)
 	return domainState{
-		state:  golibvirt.DomainState(params.Integer(golibvirt.DomainStatsStateState)),
-		reason: int32(params.Integer(golibvirt.DomainStatsStateReason)),
+		state:  golibvirt.DomainState(params.integer(golibvirt.DomainStatsStateState)),
+		reason: int32(params.integer(golibvirt.DomainStatsStateReason)),
 	}
 }
 
@@ -145,11 +144,11 @@ func stateFromStats(stats golibvirt.DomainStatsRecord) domainState {
 func (h *host) describeDomain(
 	ctx context.Context, dom golibvirt.Domain, state domainState, flags domainFlags,
 ) (*hypervisor.Domain, error) {
-	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
+	text, err := h.readXML(ctx, dom, 0)
 	if err != nil {
 		return nil, err
 	}
-	decoded, err := h.inspector().Decode(ctx, text)
+	decoded, err := h.decodeDomain(ctx, text)
 	if err != nil {
 		return nil, err
 	}
@@ -195,13 +194,11 @@ func digestIfAdopted(domain *hypervisor.Domain, definition string) string {
 // describeNext adds what a running domain's persistent definition says: other hardware than the live one has, and a
 // stamp that the live one lacks. A guest that returns from a managed save has the metadata of the day it was saved.
 func (h *host) describeNext(ctx context.Context, dom golibvirt.Domain, domain *hypervisor.Domain) error {
-	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
-		return rpc.DomainGetXMLDesc(dom, golibvirt.DomainXMLInactive)
-	})
+	text, err := h.readXML(ctx, dom, golibvirt.DomainXMLInactive)
 	if err != nil {
 		return err
 	}
-	decoded, err := h.inspector().Decode(ctx, text)
+	decoded, err := h.decodeDomain(ctx, text)
 	if err != nil {
 		return err
 	}
@@ -231,7 +228,7 @@ func (h *host) describeJob(
 	case errors.Is(err, errHeld):
 		domain.Held = true
 	case err == nil:
-		domain.Migrating = job.Operation == golibvirt.DomainJobOperationStrMigrationOut
+		domain.Migrating = job.operation == golibvirt.DomainJobOperationStrMigrationOut
 	case hasErrorCode(err, golibvirt.ErrOperationUnsupported) && waiting, startingUp && !domain.Persistent:
 		domain.Power, domain.PauseReason = hypervisor.PowerIncoming, ""
 	case isNotFound(err), errors.Is(sentinelFor(err, readCall), hypervisor.ErrUnreachable):

@@ -13,8 +13,6 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/eventhub"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/hostload"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
 
@@ -56,7 +54,7 @@ func (d *Driver) Open(_ context.Context, target hypervisor.Target) (hypervisor.H
 	}
 	h.opts.Logger = h.opts.Logger.With("host", target.Name)
 	h.background, h.stop = context.WithCancel(context.Background())
-	h.events = eventhub.New()
+	h.events = newEventHub()
 	h.supervisor = startSupervisor(endpoint, h.opts, h.onSession)
 	return h, nil
 }
@@ -69,7 +67,7 @@ type host struct {
 	opts     Options
 
 	supervisor *supervisor
-	events     *eventhub.Hub
+	events     *eventHub
 
 	// background ends with Close. Work that outlives the call that started it runs under this context.
 	background context.Context
@@ -80,7 +78,7 @@ type host struct {
 
 	jobQueries pendingJobQueries
 	addresses  addressCache
-	cpuMeter   hostload.CPUMeter
+	cpuMeter   cpuMeter
 	bindingsMu sync.Mutex                       // held while deleting stale filter bindings
 	platform   atomic.Pointer[capsxml.Platform] // as of the last HostInfo
 
@@ -100,7 +98,7 @@ func (h *host) Close() error {
 		own.(*session).close(errClosed) // the program may exit next, and must not cut a stream off
 	}
 	h.supervisor.close()
-	h.events.Close()
+	h.events.close()
 	return nil
 }
 

@@ -117,7 +117,7 @@ func TestEventsEndWithTheirContext(t *testing.T) {
 		for range first { // closed
 		}
 		synctest.Wait()
-		h.events.Publish(hypervisor.Event{Kind: hypervisor.EventDomain, UUID: testID})
+		h.events.publish(hypervisor.Event{Kind: hypervisor.EventDomain, UUID: testID})
 		if got := drain(second); count(got, hypervisor.EventDomain) != 1 {
 			t.Errorf("the other subscriber got %v", got)
 		}

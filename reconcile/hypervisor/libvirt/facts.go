@@ -9,7 +9,6 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/hostload"
 )
 
 // HostInfo implements hypervisor.Facts. CPU is empty on a host without KVM. LockManager is always empty, because
@@ -81,7 +80,7 @@ func (h *host) readNode(ctx context.Context, info *hypervisor.HostInfo) error {
 // readTotalMemory returns the kernel's MemTotal in KiB. NodeGetInfo sums the NUMA cells instead, which omits hot-added
 // memory and fluctuates while memory is being added.
 func (h *host) readTotalMemory(ctx context.Context) (int64, error) {
-	stats, err := query(ctx, h, hostload.ReadMemory)
+	stats, err := query(ctx, h, readMemoryStats)
 	return int64(stats[golibvirt.NodeMemoryStatsTotal]), err
 }
 

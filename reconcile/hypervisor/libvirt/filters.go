@@ -66,8 +66,7 @@ func (h *host) bindFilters(ctx context.Context, dom golibvirt.Domain, nics []hyp
 	}
 	id, keep := uuidText(dom.UUID), map[string]bool{}
 	if state.isActive() {
-		read := func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) }
-		text, err := query(ctx, h, read)
+		text, err := h.readXML(ctx, dom, 0)
 		if err == nil {
 			err = h.updateNICFilters(ctx, dom, text, nics)
 		}

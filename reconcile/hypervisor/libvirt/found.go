@@ -6,14 +6,9 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/inspection"
 )
 
 var _ hypervisor.StorageSurveyor = (*host)(nil)
-
-func (h *host) inspector() inspection.Host {
-	return inspection.Host{Do: h.do, InFolder: h.inFolder, Head: h.readHead}
-}
 
 // inFolder is withTransientPool for callers that may be many at once.
 func (h *host) inFolder(ctx context.Context, dir string, fn func(golibvirt.StoragePool) error) error {
@@ -28,7 +23,7 @@ func (h *host) inFolder(ctx context.Context, dir string, fn func(golibvirt.Stora
 func (h *host) InspectDomain(ctx context.Context, id string) (found hypervisor.Found, err error) {
 	dom, err := domainRef(id)
 	if err == nil {
-		found, err = h.inspector().Domain(ctx, dom)
+		found, err = h.inspectDomain(ctx, dom)
 	}
 	return found, h.failRead("inspect domain "+id, err)
 }
@@ -37,7 +32,7 @@ func (h *host) InspectDomain(ctx context.Context, id string) (found hypervisor.F
 func (h *host) BackingFiles(ctx context.Context, id string) (files []string, err error) {
 	dom, err := domainRef(id)
 	if err == nil {
-		files, err = h.inspector().BackingFiles(ctx, dom)
+		files, err = h.backingFiles(ctx, dom)
 	}
 	return files, h.failRead("read the disks of domain "+id, err)
 }
@@ -46,20 +41,14 @@ func (h *host) BackingFiles(ctx context.Context, id string) (files []string, err
 func (h *host) InspectDisks(ctx context.Context, id string) (found hypervisor.Found, err error) {
 	dom, err := domainRef(id)
 	if err == nil {
-		found, err = h.inspector().Disks(ctx, dom)
+		found, err = h.inspectDisks(ctx, dom)
 	}
 	return found, h.failRead("inspect the disks of domain "+id, err)
 }
 
-// SampleFile implements hypervisor.DomainInspector.
-func (h *host) SampleFile(ctx context.Context, file string) (string, error) {
-	sample, err := h.inspector().Sample(ctx, file)
-	return sample, h.failRead("read "+file, err)
-}
-
 // CheckArrival implements hypervisor.DomainInspector.
 func (h *host) CheckArrival(ctx context.Context, a hypervisor.Arrival) ([]hypervisor.Obstacle, error) {
-	lacks, err := h.inspector().CheckArrival(ctx, a)
+	lacks, err := h.checkArrival(ctx, a)
 	return lacks, h.failRead("look for what domain "+a.UUID+" needs", err)
 }
 
@@ -86,12 +75,6 @@ func (h *host) TryStart(ctx context.Context, id string) error {
 
 // SurveyPools implements hypervisor.StorageSurveyor.
 func (h *host) SurveyPools(ctx context.Context) ([]hypervisor.FoundPool, error) {
-	pools, err := h.inspector().Pools(ctx)
+	pools, err := h.surveyPools(ctx)
 	return pools, h.failRead("list pools", err)
-}
-
-// SurveyFolder implements hypervisor.StorageSurveyor.
-func (h *host) SurveyFolder(ctx context.Context, dir string) ([]hypervisor.FoundFile, error) {
-	files, err := h.inspector().Files(ctx, dir)
-	return files, h.failRead("look into "+dir, err)
 }

@@ -7,7 +7,6 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/bitmap"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
@@ -73,7 +72,7 @@ func (h *host) ResizeDisk(ctx context.Context, id, file string, bytes int64) err
 			return err
 		}
 		err := rpc.DomainBlockResize(dom, dev, uint64(bytes), golibvirt.DomainBlockResizeBytes)
-		if reply.IsAboutBitmap(err) && (bitmap.Domain{RPC: rpc, Ref: dom}).DropBroken() == nil {
+		if reply.IsAboutBitmap(err) && (bitmaps{rpc: rpc, dom: dom}).dropBroken() == nil {
 			err = rpc.DomainBlockResize(dom, dev, uint64(bytes), golibvirt.DomainBlockResizeBytes)
 		}
 		return err
@@ -93,7 +92,7 @@ func (h *host) readLiveXML(ctx context.Context, action, id string) (string, erro
 	if !state.isActive() {
 		return "", h.failAs(action, hypervisor.ErrState, "it is off")
 	}
-	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
+	text, err := h.readXML(ctx, dom, 0)
 	if err != nil {
 		return "", h.failRead(action, err)
 	}
@@ -106,7 +105,7 @@ func (h *host) findLiveDisk(ctx context.Context, action, id, file string) (strin
 	if err != nil {
 		return "", err
 	}
-	decoded, err := h.inspector().Decode(ctx, text)
+	decoded, err := h.decodeDomain(ctx, text)
 	if err != nil {
 		return "", h.failRead(action, err)
 	}

@@ -93,7 +93,7 @@ func (h *host) readLiveNIC(ctx context.Context, action, id string, pick func(str
 	if !state.isActive() {
 		return "", h.failAs(action, hypervisor.ErrState, "it is off")
 	}
-	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
+	text, err := h.readXML(ctx, dom, 0)
 	if err == nil {
 		text, err = pick(text)
 	}

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
-
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/jobstats"
 )
 
 // errHeld means that libvirt could not report a domain's job, because another call holds the domain's lock.
@@ -50,22 +48,22 @@ func (q *pendingJobQueries) end(id golibvirt.UUID) {
 
 // tryReadJob is readJob with a short timeout, so that one locked domain doesn't make its whole host appear dead. It
 // returns errHeld if the domain is locked.
-func (h *host) tryReadJob(ctx context.Context, dom golibvirt.Domain) (jobstats.Job, error) {
+func (h *host) tryReadJob(ctx context.Context, dom golibvirt.Domain) (domainJob, error) {
 	short, cancel := context.WithTimeout(ctx, h.opts.JobTimeout)
 	defer cancel()
-	found, err := query(short, h, func(rpc *golibvirt.Libvirt) (jobstats.Job, error) {
+	found, err := query(short, h, func(rpc *golibvirt.Libvirt) (domainJob, error) {
 		if !h.jobQueries.begin(dom.UUID, h.opts.JobTimeout) {
-			return jobstats.Job{}, errHeld
+			return domainJob{}, errHeld
 		}
 		defer h.jobQueries.end(dom.UUID)
-		return jobstats.Read(rpc, dom)
+		return readJobStats(rpc, dom)
 	})
 	var lost *lostError
 	switch {
 	case errors.Is(err, errHeld), hasErrorCode(err, golibvirt.ErrOperationTimeout):
-		return jobstats.Job{}, errHeld
+		return domainJob{}, errHeld
 	case errors.As(err, &lost) && ctx.Err() == nil && short.Err() != nil:
-		return jobstats.Job{}, errHeld
+		return domainJob{}, errHeld
 	}
 	return found, err
 }

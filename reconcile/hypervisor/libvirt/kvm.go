@@ -11,7 +11,6 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/kvmprobe"
 )
 
 // ProbeKVM implements hypervisor.Facts.
@@ -21,42 +20,42 @@ func (h *host) ProbeKVM(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", h.failRead(action, err)
 	}
-	return kvmprobe.Judge(ctx, func(virtType string, budget time.Duration) (kvmprobe.Outcome, error) {
-		ctx, cancel := context.WithTimeout(ctx, kvmprobe.MaxWait+h.opts.CallTimeout)
+	return judgeKVM(ctx, func(virtType string, budget time.Duration) (testGuestOutcome, error) {
+		ctx, cancel := context.WithTimeout(ctx, testGuestTimeout+h.opts.CallTimeout)
 		defer cancel()
-		var got kvmprobe.Outcome
+		var got testGuestOutcome
 		err := h.withOwnSession(ctx, closeOnCancel, func(s *session) (err error) {
 			got, err = runTestGuest(ctx, s.rpc, p, virtType, budget)
 			return err
 		})
 		if err != nil {
-			return kvmprobe.Outcome{}, h.failRead(action, err)
+			return testGuestOutcome{}, h.failRead(action, err)
 		}
 		return got, nil
 	})
 }
 
-// runTestGuest is a kvmprobe.Run. The guest is transient and ends with the connection, so a crash leaves nothing. Its
+// runTestGuest is a testGuestRun. The guest is transient and ends with the connection, so a crash leaves nothing. Its
 // name and UUID are fixed, so that log files and security profiles don't pile up.
 func runTestGuest(
 	ctx context.Context, rpc *golibvirt.Libvirt, p *capsxml.Platform, virtType string, budget time.Duration,
-) (kvmprobe.Outcome, error) {
+) (testGuestOutcome, error) {
 	text := domainxml.TestGuestXML(virtType, uuid.NewSHA1(poolNamespace, []byte("test guest")).String(), *p)
 	dom, err := rpc.DomainCreateXML(text, golibvirt.DomainStartPaused|golibvirt.DomainStartAutodestroy)
 	switch {
 	case hasErrorCode(err, golibvirt.ErrOperationInvalid):
-		return kvmprobe.Outcome{Busy: true}, nil
+		return testGuestOutcome{busy: true}, nil
 	case errors.As(err, new(golibvirt.Error)):
-		return kvmprobe.Outcome{Fault: "doesn't start: " + err.Error()}, nil
+		return testGuestOutcome{fault: "doesn't start: " + err.Error()}, nil
 	case err != nil:
-		return kvmprobe.Outcome{}, err
+		return testGuestOutcome{}, err
 	}
 	if p.Arch != "x86_64" { // Other architectures have no built-in firmware to run.
-		return kvmprobe.Outcome{}, rpc.DomainDestroy(dom)
+		return testGuestOutcome{}, rpc.DomainDestroy(dom)
 	}
 	events, err := rpc.LifecycleEvents(ctx)
 	if err != nil {
-		return kvmprobe.Outcome{}, err
+		return testGuestOutcome{}, err
 	}
 	stopped := make(chan golibvirt.DomainEventStoppedDetailType, 1)
 	go func() {
@@ -73,7 +72,7 @@ func runTestGuest(
 func watchTestGuest(
 	rpc *golibvirt.Libvirt, dom golibvirt.Domain, stopped <-chan golibvirt.DomainEventStoppedDetailType,
 	budget time.Duration,
-) (got kvmprobe.Outcome, err error) {
+) (got testGuestOutcome, err error) {
 	_, _, _, _, before, err := rpc.DomainGetInfo(dom)
 	if err == nil {
 		err = rpc.DomainResume(dom)
@@ -81,28 +80,28 @@ func watchTestGuest(
 	if err != nil {
 		return got, err
 	}
-	deadline, pausedPolls := time.After(kvmprobe.MaxWait), 0
-	for got.Fault == "" {
+	deadline, pausedPolls := time.After(testGuestTimeout), 0
+	for got.fault == "" {
 		select {
 		case how := <-stopped:
 			if how == golibvirt.DomainEventStoppedFailed || how == golibvirt.DomainEventStoppedCrashed {
-				got.Fault = "crashes"
+				got.fault = "crashes"
 			}
 			return got, nil
 		case <-deadline:
-			got.Fault = "hangs in its firmware"
-		case <-time.After(kvmprobe.Poll):
+			got.fault = "hangs in its firmware"
+		case <-time.After(testGuestPoll):
 		}
 		state, _, _, _, now, err := rpc.DomainGetInfo(dom)
 		if err != nil && !errors.As(err, new(golibvirt.Error)) { // After a refusal, the event is on its way.
 			return got, err
 		}
-		if got.CPUTime = max(got.CPUTime, time.Duration(now)-time.Duration(before)); got.CPUTime > budget {
-			got.Fault = fmt.Sprintf("is still in its firmware after %.1f s of CPU time", got.CPUTime.Seconds())
+		if got.cpuTime = max(got.cpuTime, time.Duration(now)-time.Duration(before)); got.cpuTime > budget {
+			got.fault = fmt.Sprintf("is still in its firmware after %.1f s of CPU time", got.cpuTime.Seconds())
 		}
 		if state == uint8(golibvirt.DomainPaused) { // QEMU also pauses for a moment when it shuts down.
-			if pausedPolls++; time.Duration(pausedPolls)*kvmprobe.Poll > time.Second {
-				got.Fault = "is halted by an internal error"
+			if pausedPolls++; time.Duration(pausedPolls)*testGuestPoll > time.Second {
+				got.fault = "is halted by an internal error"
 			}
 		}
 	}

@@ -3,24 +3,23 @@ package libvirt
 import (
 	"cmp"
 	"context"
+	"sync"
 	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/hostload"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/jobstats"
 )
 
 // HostLoad implements hypervisor.Facts.
 func (h *host) HostLoad(ctx context.Context) hypervisor.Load {
 	var load hypervisor.Load
-	if stats, err := query(ctx, h, hostload.ReadMemory); err == nil {
-		load.MemoryMiB = hostload.UsedMemoryMiB(stats)
+	if stats, err := query(ctx, h, readMemoryStats); err == nil {
+		load.MemoryMiB = usedMemoryMiB(stats)
 	}
-	if stats, err := query(ctx, h, hostload.ReadCPU); err == nil {
-		load.CPU, load.HasCPU = h.cpuMeter.Update(time.Now(), stats)
+	if stats, err := query(ctx, h, readCPUStats); err == nil {
+		load.CPU, load.HasCPU = h.cpuMeter.update(time.Now(), stats)
 	}
 	return load
 }
@@ -33,8 +32,8 @@ func (h *host) GuestUse(ctx context.Context) (map[string]hypervisor.Use, error) 
 	})
 	use := make(map[string]hypervisor.Use, len(records))
 	for _, r := range records {
-		stats := jobstats.Params(r.Params)
-		cpuTime := uint64(stats.Integer("cpu.time"))
+		stats := typedParams(r.Params)
+		cpuTime := uint64(stats.integer("cpu.time"))
 		if cpuTime == 0 { // Without cgroups, older releases have it only here.
 			cpuTime, _ = query(ctx, h, func(rpc *golibvirt.Libvirt) (uint64, error) {
 				_, _, _, _, cpuTime, err := rpc.DomainGetInfo(r.Dom)
@@ -42,9 +41,82 @@ func (h *host) GuestUse(ctx context.Context) (map[string]hypervisor.Use, error) 
 			})
 		}
 		use[uuid.UUID(r.Dom.UUID).String()] = hypervisor.Use{
-			MemoryMiB: cmp.Or(stats.Integer("balloon.rss"), stats.Integer("balloon.current")) >> 10,
+			MemoryMiB: cmp.Or(stats.integer("balloon.rss"), stats.integer("balloon.current")) >> 10,
 			CPUTime:   time.Duration(cpuTime),
 		}
 	}
 	return use, h.failRead("read the use of guests", err)
+}
+
+// nodeStats holds the fields of a host's statistics by libvirt's names.
+type nodeStats map[string]uint64
+
+// readMemoryStats returns figures from the kernel's meminfo, in KiB. The first call asks how many there are.
+func readMemoryStats(rpc *golibvirt.Libvirt) (nodeStats, error) {
+	const all = int32(golibvirt.NodeMemoryStatsAllCells)
+	_, count, err := rpc.NodeGetMemoryStats(0, all, 0)
+	if err != nil {
+		return nil, err
+	}
+	fields, _, err := rpc.NodeGetMemoryStats(count, all, 0)
+	stats := nodeStats{}
+	for _, f := range fields {
+		stats[f.Field] = f.Value
+	}
+	return stats, err
+}
+
+// readCPUStats returns the nanoseconds that all CPUs together have spent in each state since the host booted.
+func readCPUStats(rpc *golibvirt.Libvirt) (nodeStats, error) {
+	const all = int32(golibvirt.NodeCPUStatsAllCpus)
+	_, count, err := rpc.NodeGetCPUStats(all, 0, 0)
+	if err != nil {
+		return nil, err
+	}
+	fields, _, err := rpc.NodeGetCPUStats(all, count, 0)
+	stats := nodeStats{}
+	for _, f := range fields {
+		stats[f.Field] = f.Value
+	}
+	return stats, err
+}
+
+// usedMemoryMiB returns the memory that is neither free nor a cache, or 0 if the figures don't add up.
+func usedMemoryMiB(stats nodeStats) int64 {
+	spare := stats["free"] + stats["buffers"] + stats["cached"]
+	if spare == 0 || spare > stats["total"] {
+		return 0
+	}
+	return int64((stats["total"] - spare) >> 10)
+}
+
+// minCPUInterval is the shortest time over which CPU use is measured. The kernel counts in ticks of 10 ms, and a
+// shorter interval would mostly show the observation itself.
+const minCPUInterval = time.Second
+
+// cpuMeter turns a host's cumulative CPU times into the busy share between two readings.
+type cpuMeter struct {
+	mu          sync.Mutex
+	at          time.Time // of the reading that began the current interval
+	busy, total uint64
+	share       float64 // of the last complete interval
+	known       bool
+}
+
+// update takes a reading and returns the latest share. There is none after the first reading, or after a reboot has
+// reset the counters.
+func (m *cpuMeter) update(now time.Time, stats nodeStats) (share float64, known bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if now.Sub(m.at) < minCPUInterval {
+		return m.share, m.known
+	}
+	busy := stats["kernel"] + stats["user"] // The time in guests is part of user.
+	total := busy + stats["idle"] + stats["iowait"]
+	m.share, m.known = 0, m.total > 0 && total > m.total && busy >= m.busy
+	if m.known {
+		m.share = min(1, float64(busy-m.busy)/float64(total-m.total))
+	}
+	m.at, m.busy, m.total = now, busy, total
+	return m.share, m.known
 }

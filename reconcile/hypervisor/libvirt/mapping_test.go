@@ -10,7 +10,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/jobstats"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
 
@@ -83,26 +82,26 @@ func TestJobOf(t *testing.T) {
 	param := func(name string, value any) golibvirt.TypedParam {
 		return golibvirt.TypedParam{Field: name, Value: golibvirt.TypedParamValue{I: value}}
 	}
-	got := jobstats.Parse(jobstats.Params{
+	got := parseJob(typedParams{
 		param("operation", int32(5)), param("data_total", uint64(100)), param("data_processed", uint64(60)),
 		param("data_remaining", uint64(40)), param("memory_bps", uint64(7)), param("disk_bps", uint64(3)),
 		param("memory_dirty_rate", uint64(2)), param("memory_page_size", uint64(4096)),
 		param("time_elapsed", uint64(1500)), param("downtime", uint64(24)), param("memory_total", uint64(90)),
 	})
-	want := jobstats.Job{Operation: golibvirt.DomainJobOperationStrMigrationOut, CopyingMemory: true}
-	want.Progress = hypervisor.JobProgress{
+	want := domainJob{operation: golibvirt.DomainJobOperationStrMigrationOut, copyingMemory: true}
+	want.progress = hypervisor.JobProgress{
 		BytesTotal: 100, BytesDone: 60, BytesRemaining: 40, BytesPerSecond: 10, DirtyRate: 8192, ElapsedMs: 1500,
 		DowntimeMs: 24,
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}
-	got = jobstats.Parse(jobstats.Params{ // as libvirt tells of a backup
+	got = parseJob(typedParams{ // as libvirt tells of a backup
 		param("operation", int32(9)), param("time_elapsed", uint64(2000)),
 		param("disk_total", uint64(100)), param("disk_processed", uint64(60)), param("disk_remaining", uint64(40)),
 	})
-	want = jobstats.Job{Operation: golibvirt.DomainJobOperationStrBackup}
-	want.Progress = hypervisor.JobProgress{
+	want = domainJob{operation: golibvirt.DomainJobOperationStrBackup}
+	want.progress = hypervisor.JobProgress{
 		BytesTotal: 100, BytesDone: 60, BytesRemaining: 40, BytesPerSecond: 30, ElapsedMs: 2000,
 	}
 	if diff := cmp.Diff(want, got); diff != "" {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/migration"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
@@ -64,12 +63,12 @@ type migrationArgs struct {
 func (h *host) prepareMigration(
 	ctx context.Context, dom golibvirt.Domain, req hypervisor.MigrateRequest,
 ) (migrationArgs, error) {
-	args := migrationArgs{peer: migration.PeerURI(req.Dest)}
-	peer, err := migration.ParsePeer(args.peer)
+	args := migrationArgs{peer: peerURIOf(req.Dest)}
+	peer, err := parsePeer(args.peer)
 	if err != nil {
 		return args, fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
 	}
-	live, err := h.diskMover(dom).ForMigration(ctx, 0, req.Renames)
+	live, err := h.readMigratableXML(ctx, dom, 0, req.Renames)
 	if err != nil {
 		return args, err
 	}
@@ -77,12 +76,12 @@ func (h *host) prepareMigration(
 	if err != nil {
 		return args, err
 	}
-	args.flags = migration.Flags(req, source, peer)
-	persistent, err := h.diskMover(dom).ForMigration(ctx, golibvirt.DomainXMLInactive, req.Renames)
+	args.flags = migrationFlags(req, source, peer)
+	persistent, err := h.readMigratableXML(ctx, dom, golibvirt.DomainXMLInactive, req.Renames)
 	if err != nil {
 		return args, err
 	}
-	if args.params, err = migration.Params(req, live, persistent); err != nil {
+	if args.params, err = migrationParams(req, live, persistent); err != nil {
 		return args, fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
 	}
 	if req.MaxDowntimeMs <= 0 {
@@ -94,16 +93,16 @@ func (h *host) prepareMigration(
 }
 
 // readMigrationSource returns what runs the domain with the given live XML.
-func (h *host) readMigrationSource(ctx context.Context, live string) (migration.Source, error) {
+func (h *host) readMigrationSource(ctx context.Context, live string) (migrationSource, error) {
 	decoded, err := domainxml.Decode(live)
 	if err != nil {
-		return migration.Source{}, err
+		return migrationSource{}, err
 	}
 	platform, err := h.readPlatform(ctx)
 	if err != nil {
-		return migration.Source{}, err
+		return migrationSource{}, err
 	}
-	return migration.Source{VirtType: decoded.VirtType, QEMU: platform.QEMU}, nil
+	return migrationSource{virtType: decoded.VirtType, qemu: platform.QEMU}, nil
 }
 
 // withMigrationProgress runs fn, and meanwhile polls the migration over the shared connection and reports its progress.
@@ -126,8 +125,8 @@ func (h *host) withMigrationProgress(
 			case <-ticker.C:
 			}
 			if running, err := h.readJob(ctx, dom); err == nil &&
-				running.Operation == golibvirt.DomainJobOperationStrMigrationOut {
-				progress(running.Progress)
+				running.operation == golibvirt.DomainJobOperationStrMigrationOut {
+				progress(running.progress)
 			}
 		}
 	}()
@@ -173,9 +172,9 @@ func (h *host) HurryMigration(ctx context.Context, id string, mode hypervisor.Hu
 	switch running, err := h.readJob(ctx, dom); {
 	case err != nil:
 		return h.failRead(action, err)
-	case running.Operation != golibvirt.DomainJobOperationStrMigrationOut:
+	case running.operation != golibvirt.DomainJobOperationStrMigrationOut:
 		return h.failAs(action, hypervisor.ErrState, "none runs")
-	case !running.CopyingMemory: // libvirt would discard the new speed and refuse a post-copy
+	case !running.copyingMemory: // libvirt would discard the new speed and refuse a post-copy
 		return h.failAs(action, hypervisor.ErrState, "it has not come to the memory yet")
 	}
 	if mode == hypervisor.HurryPostCopy {

@@ -11,7 +11,6 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/migration"
 )
 
 // CheckPeer implements hypervisor.Facts. libvirt has no call that only logs in to a peer, so this starts a migration
@@ -24,11 +23,11 @@ import (
 // removed by the next check of the same peer.
 func (h *host) CheckPeer(ctx context.Context, peerURI string) error {
 	action := "log in to " + peerURI
-	if _, err := migration.ParsePeer(peerURI); err != nil {
+	if _, err := parsePeer(peerURI); err != nil {
 		return h.failAs(action, hypervisor.ErrRefused, "%v", err)
 	}
 	id := uuid.NewSHA1(poolNamespace, []byte("probe "+peerURI))
-	dom := golibvirt.Domain{Name: migration.ProbePrefix + id.String()[:8], UUID: golibvirt.UUID(id), ID: -1}
+	dom := golibvirt.Domain{Name: probePrefix + id.String()[:8], UUID: golibvirt.UUID(id), ID: -1}
 	if err := h.defineXML(ctx, domainxml.ProbeXML(dom.Name, id.String())); err != nil {
 		return h.failRead(action, err)
 	}
@@ -47,7 +46,7 @@ func (h *host) CheckPeer(ctx context.Context, peerURI string) error {
 func migrateProbe(s *session, dom golibvirt.Domain, peerURI string) error {
 	another := domainxml.ProbeXML(dom.Name, uuid.NewSHA1(uuid.UUID(dom.UUID), []byte("another")).String())
 	_, err := s.rpc.DomainMigratePerform3Params(dom, golibvirt.OptString{peerURI},
-		[]golibvirt.TypedParam{migration.TextParam(golibvirt.MigrateParamDestXML, another)}, nil,
+		[]golibvirt.TypedParam{textParam(golibvirt.MigrateParamDestXML, another)}, nil,
 		golibvirt.MigratePeer2peer|golibvirt.MigrateOffline|golibvirt.MigratePersistDest)
 	switch {
 	case hasErrorCode(err, golibvirt.ErrConfigUnsupported):
@@ -75,8 +74,8 @@ func (h *host) FindRoute(ctx context.Context, req hypervisor.RouteRequest) (hype
 	defer dest.close(errClosed)
 	found := make(chan hypervisor.Route, 1)
 	err = h.withOwnSession(ctx, continueOnCancel, func(s *session) error {
-		ends := migration.Ends{Source: s.rpc, Dest: dest.rpc, Patience: h.opts.DialTimeout}
-		route, err := migration.FindRoute(ends, req)
+		ends := routeEnds{source: s.rpc, dest: dest.rpc, patience: h.opts.DialTimeout}
+		route, err := findRoute(ends, req)
 		found <- route
 		return err
 	})

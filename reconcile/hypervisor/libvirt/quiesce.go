@@ -111,7 +111,7 @@ func (h *host) isAgentConnected(ctx context.Context, dom golibvirt.Domain) bool 
 			State string `xml:"state,attr"`
 		} `xml:"devices>channel>target"`
 	}
-	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
+	text, err := h.readXML(ctx, dom, 0)
 	if err != nil || xml.Unmarshal([]byte(text), &doc) != nil {
 		return false
 	}

@@ -7,9 +7,6 @@ import (
 	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
-
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/jobstats"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/streamio"
 )
 
 func TestCopyOutlastsASlowFlush(t *testing.T) {
@@ -31,7 +28,7 @@ func TestCopyOutlastsASlowFlush(t *testing.T) {
 				client.reply(call, xdrInts(uint32(golibvirt.DomainJobNone), 0))
 			})
 			err := h.awaitCopy(t.Context(), func(rpc *golibvirt.Libvirt) (bool, error) {
-				_, err := jobstats.Read(rpc, golibvirt.Domain{})
+				_, err := readJobStats(rpc, golibvirt.Domain{})
 				return err == nil, err
 			})
 			if (err != nil) != c.fails {
@@ -44,7 +41,7 @@ func TestCopyOutlastsASlowFlush(t *testing.T) {
 func TestUploadOutlastsASlowFlush(t *testing.T) {
 	for unsent, fails := range map[int64]bool{0: false, 1: true} {
 		bubble(t, Options{}, func(t *testing.T, _ *fakeLibvirtd, h *host) {
-			source := streamio.NewReader(strings.NewReader("x"), unsent, nil)
+			source := newStreamReader(strings.NewReader("x"), unsent, nil)
 			err := h.transfer(t.Context(), h.awaitingFlush(source), func(s *session) error {
 				select {
 				case <-time.After(5 * time.Minute):

@@ -13,7 +13,6 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/streamio"
 )
 
 // UploadVolume implements hypervisor.Storage. A Read of r that is blocked when ctx ends outlives the call and its data
@@ -26,17 +25,17 @@ func (h *host) UploadVolume(
 	if err != nil {
 		return h.failRead(action, err)
 	}
-	source := streamio.NewReader(r, size, progress)
+	source := newStreamReader(r, size, progress)
 	err = h.transfer(ctx, h.awaitingFlush(source), func(s *session) error {
 		err := s.stream(func(rpc *golibvirt.Libvirt) error {
 			return rpc.StorageVolUpload(ref, source, 0, uint64(size), 0)
 		})
-		if err = cmp.Or(err, source.Failure()); err != nil {
+		if err = cmp.Or(err, source.failure()); err != nil {
 			return err
 		}
 		return checkTail(s, source, ref)
 	})
-	if localErr := source.Failure(); localErr != nil {
+	if localErr := source.failure(); localErr != nil {
 		return fmt.Errorf("host %s: %s: %w", h.name, action, localErr)
 	}
 	return h.failUpload(ctx, action, pool, err)
@@ -44,13 +43,13 @@ func (h *host) UploadVolume(
 
 // awaitingFlush returns the progress of an upload for transfer. Once all is sent, the time counts as progress for
 // flushPatience, because the host may answer only when it has written the file.
-func (h *host) awaitingFlush(source *streamio.Reader) func() int64 {
+func (h *host) awaitingFlush(source *streamReader) func() int64 {
 	var waited time.Duration
 	return func() int64 {
-		if source.Done() == source.Size && waited < flushPatience {
+		if source.transferred() == source.size && waited < flushPatience {
 			waited += h.opts.TransferIdle // transfer asks once in each such period.
 		}
-		return source.Done() + int64(waited)
+		return source.transferred() + int64(waited)
 	}
 }
 
@@ -78,12 +77,12 @@ func (h *host) DownloadVolume(
 	if err != nil {
 		return h.failRead(action, err)
 	}
-	target := streamio.NewWriter(w, progress)
-	err = h.transfer(ctx, target.Done, func(s *session) error {
-		target.OnError = func(err error) { s.close(err) }
+	target := newStreamWriter(w, progress)
+	err = h.transfer(ctx, target.transferred, func(s *session) error {
+		target.onError = func(err error) { s.close(err) }
 		return s.stream(func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolDownload(ref, target, 0, 0, 0) })
 	})
-	if localErr := target.Failure(); localErr != nil {
+	if localErr := target.failure(); localErr != nil {
 		return fmt.Errorf("host %s: %s: %w", h.name, action, localErr)
 	}
 	return h.failRead(action, err)
@@ -119,15 +118,15 @@ func (h *host) transfer(ctx context.Context, moved func() int64, fn func(s *sess
 
 // checkTail reads the end of an upload back. libvirt stops at the first write that fails, but reports that only in
 // answer to more data: if all had been received by then, the upload seems to succeed.
-func checkTail(s *session, u *streamio.Reader, ref golibvirt.StorageVol) error {
-	if len(u.Tail) == 0 {
+func checkTail(s *session, u *streamReader, ref golibvirt.StorageVol) error {
+	if len(u.tail) == 0 {
 		return nil
 	}
 	var stored bytes.Buffer
 	err := s.stream(func(rpc *golibvirt.Libvirt) error {
-		return rpc.StorageVolDownload(ref, &stored, uint64(u.TailAt), uint64(len(u.Tail)), 0)
+		return rpc.StorageVolDownload(ref, &stored, uint64(u.tailAt), uint64(len(u.tail)), 0)
 	})
-	if err == nil && !bytes.Equal(stored.Bytes(), u.Tail) {
+	if err == nil && !bytes.Equal(stored.Bytes(), u.tail) {
 		err = fmt.Errorf("%w: its end is missing", errReadBackDiffers)
 	}
 	return err

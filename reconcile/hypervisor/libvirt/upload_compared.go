@@ -15,7 +15,6 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/streamio"
 )
 
 // UploadCompared sends a volume in parts. Each part is as large as all earlier parts together, within these limits in
@@ -51,7 +50,7 @@ func (h *host) UploadCompared(
 	}
 	u := newComparedUpload(h, ref, r, size, progress)
 	err = u.run(ctx)
-	if localErr := u.source.Failure(); localErr != nil {
+	if localErr := u.source.failure(); localErr != nil {
 		return fmt.Errorf("host %s: %s: %w", h.name, action, localErr)
 	}
 	return h.failUpload(ctx, action, pool, err)
@@ -61,7 +60,7 @@ func (h *host) UploadCompared(
 type comparedUpload struct {
 	h         *host
 	ref       golibvirt.StorageVol
-	source    *streamio.Reader
+	source    *streamReader
 	unlimited io.Reader       // the reader beneath source, without its size limit
 	bytesRead atomic.Int64    // bytes read back
 	parts     chan uploadPart // parts to read back; never closed, as an abandoned goroutine may still use it
@@ -71,7 +70,7 @@ type comparedUpload struct {
 func newComparedUpload(
 	h *host, ref golibvirt.StorageVol, r io.Reader, size int64, progress func(int64),
 ) *comparedUpload {
-	source := streamio.NewReader(r, size, progress)
+	source := newStreamReader(r, size, progress)
 	return &comparedUpload{
 		h: h, ref: ref, source: source, unlimited: r, parts: make(chan uploadPart), seed: maphash.MakeSeed(),
 	}
@@ -95,12 +94,12 @@ func (u *comparedUpload) run(ctx context.Context) error {
 }
 
 // bytesMoved counts the bytes of both directions, because either may be waiting for the other.
-func (u *comparedUpload) bytesMoved() int64 { return u.source.Done() + u.bytesRead.Load() }
+func (u *comparedUpload) bytesMoved() int64 { return u.source.transferred() + u.bytesRead.Load() }
 
 func (u *comparedUpload) send(ctx context.Context, s *session) error {
 	for p := (uploadPart{}); !p.last; p.offset += p.size {
-		p.size = min(max(minPartSize, min(p.offset, maxPartSize)), u.source.Size-p.offset)
-		p.last = p.offset+p.size == u.source.Size
+		p.size = min(max(minPartSize, min(p.offset, maxPartSize)), u.source.size-p.offset)
+		p.last = p.offset+p.size == u.source.size
 		// A fast non-cryptographic hash is enough, because the author of the content doesn't know the seed.
 		var sum maphash.Hash
 		sum.SetSeed(u.seed)
@@ -122,11 +121,11 @@ func (u *comparedUpload) checkSourceEnded() error {
 	n, err := io.CopyN(io.Discard, u.unlimited, 1)
 	switch {
 	case n > 0:
-		err = fmt.Errorf("%w: %d bytes", errSourceTooLong, u.source.Size)
+		err = fmt.Errorf("%w: %d bytes", errSourceTooLong, u.source.size)
 	case errors.Is(err, io.EOF):
 		return nil
 	}
-	u.source.Fail(err)
+	u.source.fail(err)
 	return err
 }
 
@@ -138,7 +137,7 @@ func (u *comparedUpload) sendPart(ctx context.Context, s *session, p uploadPart,
 			return rpc.StorageVolUpload(u.ref, content, uint64(p.offset), uint64(p.size), 0)
 		})
 		if !reply.HasCode(err, golibvirt.ErrOperationInvalid) || time.Since(began) > busyTimeout {
-			return cmp.Or(err, u.source.Failure())
+			return cmp.Or(err, u.source.failure())
 		}
 		select {
 		case <-time.After(busyRetryInterval / 10):

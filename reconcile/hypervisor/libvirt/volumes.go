@@ -50,8 +50,14 @@ func (h *host) lookupVolume(ctx context.Context, pool hypervisor.Pool, name stri
 	if err != nil {
 		return golibvirt.StorageVol{}, err
 	}
+	return h.lookupInPool(ctx, ref, name)
+}
+
+func (h *host) lookupInPool(
+	ctx context.Context, pool golibvirt.StoragePool, name string,
+) (golibvirt.StorageVol, error) {
 	return query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
-		return rpc.StorageVolLookupByName(ref, name)
+		return rpc.StorageVolLookupByName(pool, name)
 	})
 }
 

@@ -1,4 +1,4 @@
-package inspection
+package libvirt
 
 import (
 	"bytes"
@@ -20,8 +20,8 @@ import (
 // headBytes covers the header of a qcow2 file, and the descriptor of an ISO file with its dates.
 const headBytes = 64 << 10
 
-// image is a file together with what its first bytes say. libvirt shows neither snapshots nor a data file.
-type image struct {
+// imageFile is a file together with what its first bytes say. libvirt shows neither snapshots nor a data file.
+type imageFile struct {
 	hypervisor.FoundFile
 	head          []byte
 	backingFormat string
@@ -30,31 +30,31 @@ type image struct {
 }
 
 // sample returns the hypervisor.FoundDisk.Sample of the file.
-func (f *image) sample() string { return fmt.Sprintf("%d %x", f.FileBytes, sha256.Sum256(f.head)) }
+func (f *imageFile) sample() string { return fmt.Sprintf("%d %x", f.FileBytes, sha256.Sum256(f.head)) }
 
-// Sample is hypervisor.DomainInspector.SampleFile.
-func (h Host) Sample(ctx context.Context, name string) (string, error) {
+// SampleFile implements hypervisor.DomainInspector.
+func (h *host) SampleFile(ctx context.Context, name string) (string, error) {
 	f, err := h.readImage(ctx, name, "raw")
-	if isMissing(err) {
+	if isFileMissing(err) {
 		err = fmt.Errorf("%w: %w", hypervisor.ErrNotFound, err)
 	}
-	return f.sample(), err
+	return f.sample(), h.failRead("read "+name, err)
 }
 
 // readImage describes one file of a format, which is "" if it is unknown. The header of a raw file is never believed,
 // because a guest wrote it.
-func (h Host) readImage(ctx context.Context, name, format string) (f image, err error) {
+func (h *host) readImage(ctx context.Context, name, format string) (f imageFile, err error) {
 	if foundxml.IsDevice(name) { // A scan would open all devices of the folder, a watchdog among them.
 		return f, fmt.Errorf("%s: %w: it is no file", name, hypervisor.ErrNotFound)
 	}
 	read := func(ref golibvirt.StorageVol) (err error) {
-		if f.FoundFile, err = h.readVolume(ctx, ref); err == nil && f.FileBytes > 0 {
-			f.head, err = h.Head(ctx, ref, min(headBytes, f.FileBytes))
+		if f.FoundFile, err = h.readFoundFile(ctx, ref); err == nil && f.FileBytes > 0 {
+			f.head, err = h.readHead(ctx, ref, min(headBytes, f.FileBytes))
 		}
 		return err
 	}
 	// A pool of the host's own saves a scan of the folder. It knows the present size, but maybe an old header.
-	ref, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
+	ref, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
 		return rpc.StorageVolLookupByPath(name)
 	})
 	known := err == nil && !storagexml.IsTemporary(ref.Pool)
@@ -62,8 +62,8 @@ func (h Host) readImage(ctx context.Context, name, format string) (f image, err 
 		err = read(ref)
 	}
 	if reply.Is(err) || err == nil && !known {
-		err = h.InFolder(ctx, path.Dir(name), func(pool golibvirt.StoragePool) error {
-			ref, err := h.lookupVolume(ctx, pool, path.Base(name))
+		err = h.inFolder(ctx, path.Dir(name), func(pool golibvirt.StoragePool) error {
+			ref, err := h.lookupInPool(ctx, pool, path.Base(name))
 			if err != nil {
 				return err
 			}
@@ -98,7 +98,7 @@ func isQcow2(head []byte) bool {
 }
 
 // readQcow2 fills in what the header says. Names in it are relative to dir.
-func (f *image) readQcow2(dir string) {
+func (f *imageFile) readQcow2(dir string) {
 	be := binary.BigEndian
 	text := func(at, n uint64) string {
 		if size := uint64(len(f.head)); at > size || n > size-at {
@@ -107,7 +107,7 @@ func (f *image) readQcow2(dir string) {
 		return string(f.head[at : at+n])
 	}
 	f.Bytes, f.snapshots = int64(be.Uint64(f.head[24:])), int(be.Uint32(f.head[60:]))
-	f.BackingPath = resolve(dir, text(be.Uint64(f.head[8:]), uint64(be.Uint32(f.head[16:]))))
+	f.BackingPath = resolveHeaderName(dir, text(be.Uint64(f.head[8:]), uint64(be.Uint32(f.head[16:]))))
 	at := uint64(qcow2V2HeaderBytes)
 	if be.Uint32(f.head[4:]) >= 3 {
 		if at = uint64(be.Uint32(f.head[100:])); be.Uint64(f.head[72:])&featureDataFile != 0 {
@@ -120,14 +120,14 @@ func (f *image) readQcow2(dir string) {
 		case kind == extensionFormat:
 			f.backingFormat = value
 		case kind == extensionDataFile && f.dataFile != "" && value != "":
-			f.dataFile = resolve(dir, value)
+			f.dataFile = resolveHeaderName(dir, value)
 		}
 		at += 8 + (n+7)&^7
 	}
 }
 
-// resolve makes a name in a header absolute, unless it begins with a protocol, as in "nbd:" or "json:".
-func resolve(dir, name string) string {
+// resolveHeaderName makes a name in a header absolute, unless it begins with a protocol, as in "nbd:" or "json:".
+func resolveHeaderName(dir, name string) string {
 	switch first, _, _ := strings.Cut(name, "/"); {
 	case name == "", strings.Contains(first, ":"):
 		return name

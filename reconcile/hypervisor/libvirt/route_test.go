@@ -1,4 +1,4 @@
-package migration
+package libvirt
 
 import "testing"
 
@@ -7,7 +7,7 @@ func TestLoopbackPeers(t *testing.T) {
 		"localhost": true, "LocalHost.localdomain": true, "kvm2.localhost": true, "127.0.1.1": true, "[::1]": true,
 		"kvm2": false, "localhosting.example": false, "192.0.2.1": false, "[2001:db8::1]": false,
 	} {
-		peer, err := ParsePeer("qemu+ssh://" + host + ":2222/system")
+		peer, err := parsePeer("qemu+ssh://" + host + ":2222/system")
 		if got := isLoopback(peer.Host); err != nil || got != want {
 			t.Errorf("%s: got %t, %v, want %t", host, got, err, want)
 		}

@@ -1,4 +1,4 @@
-package guestaddr
+package libvirt
 
 import (
 	"net/netip"
@@ -19,8 +19,9 @@ const maxGuestAddresses = 32
 // agentAnswerTTL is how long an agent's answer takes precedence over the host's leases and ARP table.
 const agentAnswerTTL = time.Minute
 
-// Table holds the addresses of one host's guests. Call Reset before its first use. It is safe for concurrent use.
-type Table struct {
+// addressTable holds the addresses of one host's guests. Call reset before its first use. It is safe for concurrent
+// use.
+type addressTable struct {
 	mu      sync.Mutex
 	entries map[string]addressEntry // by UUID
 }
@@ -33,15 +34,15 @@ type addressEntry struct {
 	slow       bool // the agent didn't answer the last query in time
 }
 
-// Reset empties the table.
-func (t *Table) Reset() {
+// reset empties the table.
+func (t *addressTable) reset() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.entries = map[string]addressEntry{}
 }
 
-// SetFromHost records what the host knows of a guest, unless its agent has answered recently.
-func (t *Table) SetFromHost(id string, found []hypervisor.GuestAddress) {
+// setFromHost records what the host knows of a guest, unless its agent has answered recently.
+func (t *addressTable) setFromHost(id string, found []hypervisor.GuestAddress) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if entry := t.entries[id]; entry.answeredAt.IsZero() || time.Since(entry.answeredAt) > agentAnswerTTL {
@@ -50,8 +51,8 @@ func (t *Table) SetFromHost(id string, found []hypervisor.GuestAddress) {
 	}
 }
 
-// SortSlowLast returns a copy of uuids in which the guests with slow agents come last.
-func (t *Table) SortSlowLast(uuids []string) []string {
+// sortSlowLast returns a copy of uuids in which the guests with slow agents come last.
+func (t *addressTable) sortSlowLast(uuids []string) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	ordered := slices.Clone(uuids)
@@ -67,8 +68,8 @@ func (t *Table) SortSlowLast(uuids []string) []string {
 	return ordered
 }
 
-// BeginAgentQuery marks a guest's agent as being queried. It returns false if the previous query is still pending.
-func (t *Table) BeginAgentQuery(id string) bool {
+// beginAgentQuery marks a guest's agent as being queried. It returns false if the previous query is still pending.
+func (t *addressTable) beginAgentQuery(id string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	entry := t.entries[id]
@@ -80,8 +81,8 @@ func (t *Table) BeginAgentQuery(id string) bool {
 	return true
 }
 
-// EndAgentQuery records an agent's answer, or libvirt's error.
-func (t *Table) EndAgentQuery(id string, found []hypervisor.GuestAddress, err error) {
+// endAgentQuery records an agent's answer, or libvirt's error.
+func (t *addressTable) endAgentQuery(id string, found []hypervisor.GuestAddress, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	entry := t.entries[id]
@@ -93,8 +94,8 @@ func (t *Table) EndAgentQuery(id string, found []hypervisor.GuestAddress, err er
 	t.entries[id] = entry
 }
 
-// Lookup returns the known addresses of the guests, by UUID.
-func (t *Table) Lookup(uuids []string) map[string][]hypervisor.GuestAddress {
+// lookup returns the known addresses of the guests, by UUID.
+func (t *addressTable) lookup(uuids []string) map[string][]hypervisor.GuestAddress {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	addresses := map[string][]hypervisor.GuestAddress{}
@@ -106,8 +107,9 @@ func (t *Table) Lookup(uuids []string) map[string][]hypervisor.GuestAddress {
 	return addresses
 }
 
-// Parse returns the distinct valid addresses of the interfaces. The input may come from a guest and can't be trusted.
-func Parse(
+// parseAddresses returns the distinct valid addresses of the interfaces. The input may come from a guest and can't be
+// trusted.
+func parseAddresses(
 	interfaces []golibvirt.DomainInterface, source golibvirt.DomainInterfaceAddressesSource,
 ) []hypervisor.GuestAddress {
 	from := map[golibvirt.DomainInterfaceAddressesSource]hypervisor.AddressSource{

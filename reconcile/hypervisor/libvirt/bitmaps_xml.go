@@ -1,4 +1,4 @@
-package bitmap
+package libvirt
 
 import (
 	"encoding/xml"
@@ -7,18 +7,18 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
-// Disk is a disk of a domain.
-type Disk struct {
-	Dev string
+// openDisk is a disk of a domain.
+type openDisk struct {
+	dev string
 	domainxml.CopierSource
 }
 
-// Markable reports whether the disk may be able to hold a bitmap.
-func (d Disk) Markable() bool { return d.Format == "qcow2" && !d.ReadOnly }
+// isMarkable reports whether the disk may be able to hold a bitmap.
+func (d openDisk) isMarkable() bool { return d.Format == "qcow2" && !d.ReadOnly }
 
-// Disks returns the disks in a domain's XML that are files or block devices, without CD-ROMs. decoded, which is
-// of the same text, has their paths.
-func Disks(text string, decoded domainxml.Decoded) ([]Disk, error) {
+// parseOpenDisks returns the disks in a domain's XML that are files or block devices, without CD-ROMs. decoded, which
+// is of the same text, has their paths.
+func parseOpenDisks(text string, decoded domainxml.Decoded) ([]openDisk, error) {
 	var doc struct {
 		Disks []struct {
 			Device   string    `xml:"device,attr"`
@@ -32,11 +32,11 @@ func Disks(text string, decoded domainxml.Decoded) ([]Disk, error) {
 	if err := xml.Unmarshal([]byte(text), &doc); err != nil {
 		return nil, fmt.Errorf("domain XML: %w", err)
 	}
-	var all []Disk
+	var all []openDisk
 	for _, d := range doc.Disks {
 		for _, known := range decoded.Disks {
 			if known.Dev == d.Target.Dev && known.Path != "" && d.Device != "cdrom" && d.Device != "floppy" {
-				all = append(all, Disk{known.Dev, domainxml.CopierSource{
+				all = append(all, openDisk{known.Dev, domainxml.CopierSource{
 					Path: known.Path, Format: d.Driver.Type, ReadOnly: d.ReadOnly != nil,
 				}})
 			}
@@ -49,7 +49,7 @@ type driverXML struct {
 	Type string `xml:"type,attr"`
 }
 
-func encodeBackup(copies []Copy) string {
+func encodeBackup(copies []backupCopy) string {
 	type diskXML struct {
 		Name   string    `xml:"name,attr"`
 		Backup string    `xml:"backup,attr"`
@@ -67,8 +67,8 @@ func encodeBackup(copies []Copy) string {
 		Disks   []diskXML `xml:"disks>disk"`
 	}{Mode: "push"}
 	for _, c := range copies {
-		d := diskXML{Name: c.Dev, Backup: "yes", Type: "file", Mode: "full", Since: c.Since, Driver: driverXML{"qcow2"}}
-		if d.Target.File = c.To; c.Since != "" {
+		d := diskXML{Name: c.dev, Backup: "yes", Type: "file", Mode: "full", Since: c.since, Driver: driverXML{"qcow2"}}
+		if d.Target.File = c.to; c.since != "" {
 			d.Mode = "incremental"
 		}
 		doc.Disks = append(doc.Disks, d)

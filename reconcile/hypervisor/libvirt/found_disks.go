@@ -1,4 +1,4 @@
-package inspection
+package libvirt
 
 import (
 	"context"
@@ -14,9 +14,9 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
-// Decode is domainxml.Decode with the paths of the disks that are named by pool and volume. A path stays empty if the
-// host doesn't have the pool, or the volume is no file or device.
-func (h Host) Decode(ctx context.Context, text string) (domainxml.Decoded, error) {
+// decodeDomain is domainxml.Decode with the paths of the disks that are named by pool and volume. A path stays empty if
+// the host doesn't have the pool, or the volume is no file or device.
+func (h *host) decodeDomain(ctx context.Context, text string) (domainxml.Decoded, error) {
 	decoded, err := domainxml.Decode(text)
 	for i, disk := range decoded.Disks {
 		if disk.Volume != "" && err == nil {
@@ -26,31 +26,31 @@ func (h Host) Decode(ctx context.Context, text string) (domainxml.Decoded, error
 	return decoded, err
 }
 
-func (h Host) volumePath(ctx context.Context, pool, volume string) (file string, err error) {
+func (h *host) volumePath(ctx context.Context, pool, volume string) (file string, err error) {
 	defer func() {
 		// A host without a storage daemon can still list its domains.
 		if reply.Is(err) || hypervisor.FailedSubdriver(err) == hypervisor.SubdriverStorage {
 			file, err = "", nil
 		}
 	}()
-	ref, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
+	ref, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
 		return rpc.StoragePoolLookupByName(pool)
 	})
 	if err != nil {
 		return "", err
 	}
-	doc, err := h.readPool(ctx, ref)
+	doc, err := h.readPoolXML(ctx, ref)
 	if err != nil {
 		return "", err
 	}
 	if isFolder(doc) || doc.Type == "logical" { // This holds also while the pool is inactive.
 		return path.Join(doc.Path, volume), nil
 	}
-	vol, err := h.lookupVolume(ctx, ref, volume)
+	vol, err := h.lookupInPool(ctx, ref, volume)
 	if err != nil {
 		return "", err
 	}
-	file, err = ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.StorageVolGetPath(vol) })
+	file, err = query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.StorageVolGetPath(vol) })
 	if !path.IsAbs(file) {
 		file = ""
 	}
@@ -58,9 +58,9 @@ func (h Host) volumePath(ctx context.Context, pool, volume string) (file string,
 }
 
 // locateVolumes fills in the paths of the disks that a definition names by pool and volume.
-func (h Host) locateVolumes(ctx context.Context, def *definition) error {
+func (h *host) locateVolumes(ctx context.Context, def *foundDefinition) error {
 	found := &def.Found
-	decoded, err := h.Decode(ctx, def.text)
+	decoded, err := h.decodeDomain(ctx, def.text)
 	if err != nil {
 		return err
 	}
@@ -84,8 +84,8 @@ func (h Host) locateVolumes(ctx context.Context, def *definition) error {
 }
 
 // measureDisks finds the size and the backing files of each disk. live has the disks of the running guest, if any.
-func (h Host) measureDisks(
-	ctx context.Context, dom golibvirt.Domain, def *definition, live []hypervisor.FoundDisk,
+func (h *host) measureDisks(
+	ctx context.Context, dom golibvirt.Domain, def *foundDefinition, live []hypervisor.FoundDisk,
 ) error {
 	found := &def.Found
 	for i := range found.Disks {
@@ -98,7 +98,7 @@ func (h Host) measureDisks(
 		refusal, refused := reply.From(err)
 		switch {
 		case err == nil:
-		case isMissing(err):
+		case isFileMissing(err):
 			disk.Missing = true
 			prevent(found, disk.Target+" is "+disk.Path+", which doesn't exist",
 				"bring it back, or remove the disk with `virsh edit`", hypervisor.CanMove, hypervisor.CanSnapshot)
@@ -115,13 +115,14 @@ func (h Host) measureDisks(
 	return nil
 }
 
-func isMissing(err error) bool {
+func isFileMissing(err error) bool {
 	return errors.Is(err, hypervisor.ErrNotFound) || reply.HasErrno(err, reply.ENOENT, reply.ENOTDIR) ||
 		reply.HasCode(err, golibvirt.ErrNoStorageVol)
 }
 
-func (h Host) measureDisk(
-	ctx context.Context, dom golibvirt.Domain, def *definition, disk *hypervisor.FoundDisk, live []hypervisor.FoundDisk,
+func (h *host) measureDisk(
+	ctx context.Context, dom golibvirt.Domain, def *foundDefinition, disk *hypervisor.FoundDisk,
+	live []hypervisor.FoundDisk,
 ) error {
 	open := slices.IndexFunc(live, func(d hypervisor.FoundDisk) bool {
 		return d.Target == disk.Target && d.Path == disk.Path
@@ -137,7 +138,7 @@ func (h Host) measureDisk(
 	if open < 0 && (live != nil || isFile && (unread == nil || disk.Format != "raw")) {
 		return unread
 	}
-	bytes, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (int64, error) {
+	bytes, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (int64, error) {
 		_, capacity, _, err := rpc.DomainGetBlockInfo(dom, disk.Target, 0)
 		return int64(capacity), err
 	})
@@ -157,7 +158,7 @@ func checkOpenDisk(found *hypervisor.Found, disk *hypervisor.FoundDisk, unread e
 	case errors.Is(unread, errBrokenChain):
 		prevent(found, disk.Target+" stands on "+disk.Backing[len(disk.Backing)-1]+", which can't be opened again",
 			"merge it into the disk with `virsh blockpull` before the guest stops", hypervisor.CanMoveCold)
-	case isMissing(unread) && disk.CDROM:
+	case isFileMissing(unread) && disk.CDROM:
 		prevent(found, disk.Target+" is "+disk.Path+", which doesn't exist any more",
 			"eject it with `virsh change-media --eject --live --config`", hypervisor.CanMove)
 	}

@@ -1,4 +1,4 @@
-package inspection
+package libvirt
 
 import (
 	"cmp"
@@ -15,9 +15,9 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
-// Pools returns the pools that are folders, active or not, in order of name.
-func (h Host) Pools(ctx context.Context) ([]hypervisor.FoundPool, error) {
-	refs, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StoragePool, error) {
+// surveyPools returns the pools that are folders, active or not, in order of name.
+func (h *host) surveyPools(ctx context.Context) ([]hypervisor.FoundPool, error) {
+	refs, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StoragePool, error) {
 		refs, _, err := rpc.ConnectListAllStoragePools(1, 0)
 		return refs, err
 	})
@@ -26,7 +26,7 @@ func (h Host) Pools(ctx context.Context) ([]hypervisor.FoundPool, error) {
 		if storagexml.IsTemporary(ref.Name) || ref.Name == storagexml.BootMark {
 			continue
 		}
-		doc, err := h.readPool(ctx, ref)
+		doc, err := h.readPoolXML(ctx, ref)
 		if err != nil {
 			return nil, err
 		}
@@ -46,16 +46,16 @@ func isFolder(pool storagexml.Pool) bool {
 	return slices.Contains([]string{"dir", "fs", "netfs", "vstorage"}, pool.Type)
 }
 
-// Files returns the files of a folder in order of name.
-func (h Host) Files(ctx context.Context, dir string) (files []hypervisor.FoundFile, err error) {
-	err = h.InFolder(ctx, dir, func(pool golibvirt.StoragePool) error {
-		refs, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StorageVol, error) {
+// SurveyFolder implements hypervisor.StorageSurveyor.
+func (h *host) SurveyFolder(ctx context.Context, dir string) (files []hypervisor.FoundFile, err error) {
+	err = h.inFolder(ctx, dir, func(pool golibvirt.StoragePool) error {
+		refs, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StorageVol, error) {
 			refs, _, err := rpc.StoragePoolListAllVolumes(pool, 1, 0)
 			return refs, err
 		})
 		for _, ref := range refs {
-			switch file, err := h.readVolume(ctx, ref); {
-			case isMissing(err): // gone since the scan
+			switch file, err := h.readFoundFile(ctx, ref); {
+			case isFileMissing(err): // gone since the scan
 			case err != nil:
 				return err
 			case file.Format != "dir":
@@ -66,25 +66,11 @@ func (h Host) Files(ctx context.Context, dir string) (files []hypervisor.FoundFi
 		return err
 	})
 	slices.SortFunc(files, func(a, b hypervisor.FoundFile) int { return cmp.Compare(a.Name, b.Name) })
-	return files, err
+	return files, h.failRead("look into "+dir, err)
 }
 
-func (h Host) readPool(ctx context.Context, ref golibvirt.StoragePool) (storagexml.Pool, error) {
-	text, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.StoragePoolGetXMLDesc(ref, 0) })
-	if err != nil {
-		return storagexml.Pool{}, err
-	}
-	return storagexml.DecodePool(text)
-}
-
-func (h Host) lookupVolume(ctx context.Context, pool golibvirt.StoragePool, name string) (golibvirt.StorageVol, error) {
-	return ask(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
-		return rpc.StorageVolLookupByName(pool, name)
-	})
-}
-
-func (h Host) readVolume(ctx context.Context, ref golibvirt.StorageVol) (file hypervisor.FoundFile, err error) {
-	text, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.StorageVolGetXMLDesc(ref, 0) })
+func (h *host) readFoundFile(ctx context.Context, ref golibvirt.StorageVol) (file hypervisor.FoundFile, err error) {
+	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.StorageVolGetXMLDesc(ref, 0) })
 	if err != nil {
 		return file, err
 	}

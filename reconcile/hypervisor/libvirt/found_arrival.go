@@ -1,4 +1,4 @@
-package inspection
+package libvirt
 
 import (
 	"context"
@@ -17,13 +17,13 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
-// CheckArrival is hypervisor.DomainInspector.CheckArrival.
-func (h Host) CheckArrival(ctx context.Context, a hypervisor.Arrival) ([]hypervisor.Obstacle, error) {
+// checkArrival is hypervisor.DomainInspector.CheckArrival.
+func (h *host) checkArrival(ctx context.Context, a hypervisor.Arrival) ([]hypervisor.Obstacle, error) {
 	text, err := foundxml.Unpack(a.Document)
 	if err != nil {
 		return nil, fmt.Errorf("%w: the definition: %w", hypervisor.ErrUnsupported, err)
 	}
-	guest, err := h.describe(ctx, text)
+	guest, err := h.describeFound(ctx, text)
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +48,7 @@ func (h Host) CheckArrival(ctx context.Context, a hypervisor.Arrival) ([]hypervi
 }
 
 // findDisks looks for the files of the disks that a guest doesn't bring along.
-func (h Host) findDisks(ctx context.Context, guest *definition, brought []string, lacks *hypervisor.Found) error {
+func (h *host) findDisks(ctx context.Context, guest *foundDefinition, brought []string, lacks *hypervisor.Found) error {
 	const cure = "put it on shared storage, or copy it there with `cp -p` or `rsync -t`"
 	for _, disk := range guest.Disks {
 		if slices.Contains(brought, disk.Target) || slices.Contains(brought, disk.Path) || disk.Block {
@@ -62,7 +62,7 @@ func (h Host) findDisks(ctx context.Context, guest *definition, brought []string
 		}
 		files, err := h.readChain(ctx, &disk, guest.chains[disk.Target])
 		for _, file := range files {
-			if _, err := h.readImage(ctx, file, "raw"); isMissing(err) && !foundxml.IsDevice(file) {
+			if _, err := h.readImage(ctx, file, "raw"); isFileMissing(err) && !foundxml.IsDevice(file) {
 				prevent(lacks, "lacks "+file+", the data file of "+disk.Target, cure, hypervisor.CanMove)
 			}
 		}
@@ -70,7 +70,7 @@ func (h Host) findDisks(ctx context.Context, guest *definition, brought []string
 		case errors.Is(err, errBrokenChain):
 			prevent(lacks, "lacks "+disk.Backing[len(disk.Backing)-1]+", on which "+disk.Target+" stands", cure,
 				hypervisor.CanMove)
-		case isMissing(err):
+		case isFileMissing(err):
 			prevent(lacks, "lacks "+disk.Path+", which is "+disk.Target, cure, hypervisor.CanMove)
 		case err != nil && !isUnreadable(err):
 			return err
@@ -80,19 +80,19 @@ func (h Host) findDisks(ctx context.Context, guest *definition, brought []string
 }
 
 // findNeed returns how the host falls short of a need, or "" if it doesn't or can't tell.
-func (h Host) findNeed(
+func (h *host) findNeed(
 	ctx context.Context, id string, guest *hypervisor.Found, n foundxml.Need,
 ) (why, cure string, err error) {
 	lacks := false
 	switch n.Kind {
 	case foundxml.NeedFile:
 		_, err = h.readImage(ctx, n.Name, "raw")
-		lacks = isMissing(err) && !foundxml.IsDevice(n.Name)
+		lacks = isFileMissing(err) && !foundxml.IsDevice(n.Name)
 	case foundxml.NeedFolder:
-		err = h.InFolder(ctx, n.Name, func(golibvirt.StoragePool) error { return nil })
-		lacks = isMissing(err)
+		err = h.inFolder(ctx, n.Name, func(golibvirt.StoragePool) error { return nil })
+		lacks = isFileMissing(err)
 	case foundxml.NeedFilter, foundxml.NeedNetwork, foundxml.NeedSecret:
-		err = h.Do(ctx, func(rpc *golibvirt.Libvirt) error { return lookUp(rpc, n) })
+		err = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return lookUpNeed(rpc, n) })
 		lacks = reply.HasCode(err, golibvirt.ErrNoNwfilter, golibvirt.ErrNoNetwork, golibvirt.ErrNoSecret)
 	case foundxml.NeedEmulator, foundxml.NeedFirmware, foundxml.NeedDisplay:
 		lacks, err = h.lacksInQEMU(ctx, guest, n)
@@ -126,7 +126,7 @@ func (h Host) findNeed(
 	return "", "", err
 }
 
-func lookUp(rpc *golibvirt.Libvirt, n foundxml.Need) (err error) {
+func lookUpNeed(rpc *golibvirt.Libvirt, n foundxml.Need) (err error) {
 	kind, usage, byUsage := strings.Cut(n.Name, " ")
 	switch id, _ := uuid.Parse(n.Name); {
 	case n.Kind == foundxml.NeedFilter:
@@ -144,14 +144,14 @@ func lookUp(rpc *golibvirt.Libvirt, n foundxml.Need) (err error) {
 }
 
 // lacksInQEMU asks for an emulator, or for what the host's usual one offers to a machine like the guest's.
-func (h Host) lacksInQEMU(ctx context.Context, guest *hypervisor.Found, n foundxml.Need) (bool, error) {
+func (h *host) lacksInQEMU(ctx context.Context, guest *hypervisor.Found, n foundxml.Need) (bool, error) {
 	var emulator, machine golibvirt.OptString
 	if n.Kind == foundxml.NeedEmulator {
 		emulator = golibvirt.OptString{n.Name}
 	} else {
 		machine = golibvirt.OptString{guest.Machine}
 	}
-	text, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
+	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
 		return rpc.ConnectGetDomainCapabilities(emulator, golibvirt.OptString{guest.Arch}, machine,
 			golibvirt.OptString{guest.VirtType}, 0)
 	})
@@ -166,8 +166,8 @@ func (h Host) lacksInQEMU(ctx context.Context, guest *hypervisor.Found, n foundx
 }
 
 // findHolder returns the name of a domain other than id that has something for itself, or "".
-func (h Host) findHolder(ctx context.Context, id, what string) (string, error) {
-	domains, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.Domain, error) {
+func (h *host) findHolder(ctx context.Context, id, what string) (string, error) {
+	domains, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.Domain, error) {
 		domains, _, err := rpc.ConnectListAllDomains(1, 0)
 		return domains, err
 	})
@@ -183,8 +183,8 @@ func (h Host) findHolder(ctx context.Context, id, what string) (string, error) {
 	return "", err
 }
 
-func (h Host) readMachine(ctx context.Context) (capsxml.Machine, error) {
-	text, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.ConnectGetCapabilities() })
+func (h *host) readMachine(ctx context.Context) (capsxml.Machine, error) {
+	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.ConnectGetCapabilities() })
 	if err != nil {
 		return capsxml.Machine{}, err
 	}
@@ -192,13 +192,13 @@ func (h Host) readMachine(ctx context.Context) (capsxml.Machine, error) {
 }
 
 // lacksHugePages reports whether too few huge pages of a size in KiB are free. Size "0" is any.
-func (h Host) lacksHugePages(ctx context.Context, memoryMiB int64, size string) (bool, error) {
+func (h *host) lacksHugePages(ctx context.Context, memoryMiB int64, size string) (bool, error) {
 	machine, err := h.readMachine(ctx)
 	for _, kib := range machine.HugePageKiB {
 		if size != "0" && size != strconv.Itoa(int(kib)) {
 			continue
 		}
-		counts, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) ([]uint64, error) {
+		counts, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]uint64, error) {
 			return rpc.NodeGetFreePages([]uint32{kib}, -1, 1, 0) // -1 sums up all NUMA nodes.
 		})
 		if err != nil || len(counts) == 0 || int64(counts[0])*int64(kib) >= memoryMiB<<10 {

@@ -1,4 +1,4 @@
-package eventhub
+package libvirt
 
 import (
 	"context"
@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// Hub distributes events to any number of subscribers.
-type Hub struct {
+// eventHub distributes events to any number of subscribers.
+type eventHub struct {
 	mu          sync.Mutex
 	subscribers map[*subscriber]struct{}
 	subscribed  bool
@@ -16,14 +16,14 @@ type Hub struct {
 	closeOnce   sync.Once
 }
 
-// New returns a hub without subscribers.
-func New() *Hub {
-	return &Hub{subscribers: map[*subscriber]struct{}{}, closed: make(chan struct{})}
+// newEventHub returns a hub without subscribers.
+func newEventHub() *eventHub {
+	return &eventHub{subscribers: map[*subscriber]struct{}{}, closed: make(chan struct{})}
 }
 
-// Subscribe returns a channel that is closed when ctx or the hub ends, and reports whether this is the first
+// subscribe returns a channel that is closed when ctx or the hub ends, and reports whether this is the first
 // subscription.
-func (b *Hub) Subscribe(ctx context.Context) (<-chan hypervisor.Event, bool) {
+func (b *eventHub) subscribe(ctx context.Context) (<-chan hypervisor.Event, bool) {
 	s := &subscriber{wake: make(chan struct{}, 1), out: make(chan hypervisor.Event)}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -39,15 +39,15 @@ func (b *Hub) Subscribe(ctx context.Context) (<-chan hypervisor.Event, bool) {
 	return s.out, first
 }
 
-// WasSubscribed reports whether the hub has ever had a subscriber.
-func (b *Hub) WasSubscribed() bool {
+// wasSubscribed reports whether the hub has ever had a subscriber.
+func (b *eventHub) wasSubscribed() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.subscribed
 }
 
-// Publish queues an event for all subscribers without blocking.
-func (b *Hub) Publish(event hypervisor.Event) {
+// publish queues an event for all subscribers without blocking.
+func (b *eventHub) publish(event hypervisor.Event) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for s := range b.subscribers {
@@ -55,8 +55,8 @@ func (b *Hub) Publish(event hypervisor.Event) {
 	}
 }
 
-// Close ends all subscriptions.
-func (b *Hub) Close() { b.closeOnce.Do(func() { close(b.closed) }) }
+// close ends all subscriptions.
+func (b *eventHub) close() { b.closeOnce.Do(func() { close(b.closed) }) }
 
 // subscriber queues the events for one receiver and merges duplicates.
 type subscriber struct {

@@ -1,4 +1,4 @@
-package inspection
+package libvirt
 
 import (
 	"context"
@@ -20,7 +20,7 @@ const maxChain = 200
 
 // readChain reads a disk's file and those below it, as QEMU would open them: where the definition names a backing
 // file, its word counts. It returns the data files of all of them.
-func (h Host) readChain(
+func (h *host) readChain(
 	ctx context.Context, disk *hypervisor.FoundDisk, defined foundxml.Chain,
 ) (dataFiles []string, err error) {
 	f, err := h.readImage(ctx, disk.Path, disk.Format)
@@ -57,7 +57,7 @@ func (h Host) readChain(
 		if foundxml.IsDevice(below.Path) {
 			return dataFiles, nil
 		}
-		if f, err = h.readImage(ctx, below.Path, below.Format); isMissing(err) {
+		if f, err = h.readImage(ctx, below.Path, below.Format); isFileMissing(err) {
 			return dataFiles, errBrokenChain
 		} else if err != nil {
 			return dataFiles, err
@@ -66,7 +66,7 @@ func (h Host) readChain(
 }
 
 // isOneFile reports whether two paths are known to lead to the same file.
-func (h Host) isOneFile(ctx context.Context, a, b string) bool {
+func (h *host) isOneFile(ctx context.Context, a, b string) bool {
 	if path.Clean(a) == path.Clean(b) || !path.IsAbs(a) {
 		return path.IsAbs(a)
 	}
@@ -75,8 +75,8 @@ func (h Host) isOneFile(ctx context.Context, a, b string) bool {
 	return errA == nil && errB == nil && x.Changed.Equal(y.Changed) && x.sample() == y.sample()
 }
 
-// BackingFiles is hypervisor.DomainInspector.BackingFiles.
-func (h Host) BackingFiles(ctx context.Context, dom golibvirt.Domain) ([]string, error) {
+// backingFiles is hypervisor.DomainInspector.BackingFiles.
+func (h *host) backingFiles(ctx context.Context, dom golibvirt.Domain) ([]string, error) {
 	texts, err := h.readDefinitions(ctx, dom)
 	if err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func (h Host) BackingFiles(ctx context.Context, dom golibvirt.Domain) ([]string,
 			return nil, err
 		}
 	}
-	now, err := h.describe(ctx, texts[0])
+	now, err := h.describeFound(ctx, texts[0])
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +108,7 @@ func (h Host) BackingFiles(ctx context.Context, dom golibvirt.Domain) ([]string,
 }
 
 // appendImage appends a file, and all that its headers lead to. What libvirt can't read leads nowhere.
-func (h Host) appendImage(ctx context.Context, used []string, f foundxml.File) (_ []string, err error) {
+func (h *host) appendImage(ctx context.Context, used []string, f foundxml.File) (_ []string, err error) {
 	if f.Volume != "" {
 		if f.Path, err = h.volumePath(ctx, f.Pool, f.Volume); f.Path == "" {
 			return used, err
@@ -127,12 +127,12 @@ func (h Host) appendImage(ctx context.Context, used []string, f foundxml.File) (
 
 // isUnreadable reports whether a host has answered that it can't read a file.
 func isUnreadable(err error) bool {
-	return isMissing(err) || errors.Is(err, errBrokenChain) ||
+	return isFileMissing(err) || errors.Is(err, errBrokenChain) ||
 		reply.Is(err) && !reply.HasCode(err, golibvirt.ErrNoDomain, golibvirt.ErrOperationTimeout)
 }
 
 // readDefinitions returns the XML of a domain as it is now, as it will start next, and of each of its snapshots.
-func (h Host) readDefinitions(ctx context.Context, dom golibvirt.Domain) (texts []string, err error) {
+func (h *host) readDefinitions(ctx context.Context, dom golibvirt.Domain) (texts []string, err error) {
 	for _, flags := range []golibvirt.DomainXMLFlags{0, golibvirt.DomainXMLInactive} {
 		text, err := h.readXML(ctx, dom, flags)
 		if err != nil {
@@ -140,12 +140,12 @@ func (h Host) readDefinitions(ctx context.Context, dom golibvirt.Domain) (texts 
 		}
 		texts = append(texts, text)
 	}
-	snapshots, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.DomainSnapshot, error) {
+	snapshots, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.DomainSnapshot, error) {
 		snapshots, _, err := rpc.DomainListAllSnapshots(dom, 1, 0)
 		return snapshots, err
 	})
 	for _, snapshot := range snapshots {
-		text, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
+		text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
 			return rpc.DomainSnapshotGetXMLDesc(snapshot, 0)
 		})
 		if err != nil {

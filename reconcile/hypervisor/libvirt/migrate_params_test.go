@@ -1,4 +1,4 @@
-package migration
+package libvirt
 
 import (
 	"fmt"
@@ -31,7 +31,7 @@ func TestMigrateFlags(t *testing.T) {
 		"tls":    {hypervisor.MigrateRequest{}, "tls", always | golibvirt.MigrateTLS, golibvirt.MigrateUnsafe},
 	}
 	for name, c := range cases {
-		got := Flags(c.req, Source{VirtType: "kvm"}, dial.Endpoint{Transport: c.login})
+		got := migrationFlags(c.req, migrationSource{virtType: "kvm"}, dial.Endpoint{Transport: c.login})
 		if got&c.with != c.with || got&c.not != 0 {
 			t.Errorf("%s: flags %#x", name, got)
 		}
@@ -39,22 +39,22 @@ func TestMigrateFlags(t *testing.T) {
 }
 
 func TestOnlyGuestsThatCouldLoseWritesArePaused(t *testing.T) {
-	old := Source{VirtType: "qemu", QEMU: 7_002_022}
+	old := migrationSource{virtType: "qemu", qemu: 7_002_022}
 	cases := map[string]struct {
 		req    hypervisor.MigrateRequest
-		source Source
+		source migrationSource
 		live   bool
 	}{
 		"emulated":         {source: old},
-		"last affected":    {source: Source{VirtType: "qemu", QEMU: 8_002_010}},
-		"fixed":            {source: Source{VirtType: "qemu", QEMU: 9_000_000}, live: true},
-		"kvm":              {source: Source{VirtType: "kvm", QEMU: old.QEMU}, live: true},
+		"last affected":    {source: migrationSource{virtType: "qemu", qemu: 8_002_010}},
+		"fixed":            {source: migrationSource{virtType: "qemu", qemu: 9_000_000}, live: true},
+		"kvm":              {source: migrationSource{virtType: "kvm", qemu: old.qemu}, live: true},
 		"limited speed":    {req: hypervisor.MigrateRequest{BandwidthMiBps: 16}, source: old},
 		"limited downtime": {req: hypervisor.MigrateRequest{MaxDowntimeMs: 500}, source: old, live: true},
 		"post-copy":        {req: hypervisor.MigrateRequest{PostCopy: true}, source: old, live: true},
 	}
 	for name, c := range cases {
-		if live := Flags(c.req, c.source, dial.Endpoint{})&golibvirt.MigrateLive != 0; live != c.live {
+		if live := migrationFlags(c.req, c.source, dial.Endpoint{})&golibvirt.MigrateLive != 0; live != c.live {
 			t.Errorf("%s: live is %t", name, live)
 		}
 	}
@@ -63,7 +63,7 @@ func TestOnlyGuestsThatCouldLoseWritesArePaused(t *testing.T) {
 func TestMigrateParams(t *testing.T) {
 	const text = `<domain><metadata/><devices><disk><source file="/a"/><target dev="vda"/></disk>` +
 		`<disk><source file="/b"/><target dev="vdb"/></disk></devices></domain>`
-	params, err := Params(hypervisor.MigrateRequest{
+	params, err := migrationParams(hypervisor.MigrateRequest{
 		Stamp: hypervisor.Stamp{Generation: 8}, CopyDisks: []string{"/b", "/a"}, BandwidthMiBps: 30, Address: "fd00::2",
 	}, text, text)
 	if err != nil {
@@ -87,10 +87,10 @@ func TestMigrateParams(t *testing.T) {
 }
 
 func TestPeerMustMeanTheSameElsewhere(t *testing.T) {
-	if _, err := ParsePeer("qemu:///system"); err == nil || !strings.Contains(err.Error(), "peer_uri") {
+	if _, err := parsePeer("qemu:///system"); err == nil || !strings.Contains(err.Error(), "peer_uri") {
 		t.Errorf("got %v", err)
 	}
-	if _, err := ParsePeer("qemu+tcp://kvm2/system"); err != nil {
+	if _, err := parsePeer("qemu+tcp://kvm2/system"); err != nil {
 		t.Error(err)
 	}
 }

@@ -1,4 +1,4 @@
-package eventhub
+package libvirt
 
 import (
 	"context"
@@ -17,7 +17,7 @@ func TestARebootIsNoOtherChange(t *testing.T) {
 		hypervisor.EventDomain: &golibvirt.DomainEventCallbackLifecycleMsg{},
 		"":                     "something else",
 	} {
-		if _, kind := Translate(event); kind != want {
+		if _, kind := translateEvent(event); kind != want {
 			t.Errorf("%T is %q, want %q", event, kind, want)
 		}
 	}
@@ -25,11 +25,11 @@ func TestARebootIsNoOtherChange(t *testing.T) {
 
 func TestEndedSubscriberIsForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		hub := New()
-		defer hub.Close()
+		hub := newEventHub()
+		defer hub.close()
 		ctx, cancel := context.WithCancel(t.Context())
-		hub.Subscribe(ctx)
-		hub.Subscribe(t.Context())
+		hub.subscribe(ctx)
+		hub.subscribe(t.Context())
 		cancel()
 		synctest.Wait()
 		hub.mu.Lock()

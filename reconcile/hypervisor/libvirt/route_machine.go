@@ -1,4 +1,4 @@
-package migration
+package libvirt
 
 import (
 	"encoding/xml"
@@ -11,8 +11,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// platform is the part of a host's capabilities that shapes a probe.
-type platform struct {
+// probePlatform is the part of a host's capabilities that shapes a probe.
+type probePlatform struct {
 	UUID   string `xml:"host>uuid"`
 	Arch   string `xml:"host>cpu>arch"`
 	Guests []struct {
@@ -21,7 +21,7 @@ type platform struct {
 	} `xml:"guest>arch"`
 }
 
-func readPlatform(rpc *golibvirt.Libvirt) (p platform, err error) {
+func readProbePlatform(rpc *golibvirt.Libvirt) (p probePlatform, err error) {
 	text, err := rpc.ConnectGetCapabilities()
 	if err == nil {
 		err = xml.Unmarshal([]byte(text), &p)
@@ -30,7 +30,7 @@ func readPlatform(rpc *golibvirt.Libvirt) (p platform, err error) {
 }
 
 // machines returns the versions of the machine type that the host's guests get by default.
-func (p platform) machines() (names []string) {
+func (p probePlatform) machines() (names []string) {
 	for _, guest := range p.Guests {
 		for _, name := range guest.Machines {
 			if guest.Arch == p.Arch && (strings.HasPrefix(name, "pc-q35-") || strings.HasPrefix(name, "virt-")) {
@@ -42,7 +42,7 @@ func (p platform) machines() (names []string) {
 }
 
 // commonMachine returns a machine type that both hosts know. Any will do, but always the same.
-func commonMachine(source, dest platform) (string, error) {
+func commonMachine(source, dest probePlatform) (string, error) {
 	there := dest.machines()
 	common := slices.DeleteFunc(source.machines(), func(name string) bool { return !slices.Contains(there, name) })
 	if len(common) == 0 {

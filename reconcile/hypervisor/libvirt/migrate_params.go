@@ -1,4 +1,4 @@
-package migration
+package libvirt
 
 import (
 	"cmp"
@@ -14,11 +14,11 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
-// PeerURI returns the URI by which other hosts log in to a host.
-func PeerURI(dest hypervisor.Target) string { return cmp.Or(dest.PeerURI, dest.URI) }
+// peerURIOf returns the URI by which other hosts log in to a host.
+func peerURIOf(dest hypervisor.Target) string { return cmp.Or(dest.PeerURI, dest.URI) }
 
-// ParsePeer parses the URI of a peer. It refuses unix sockets, which another host would resolve to itself.
-func ParsePeer(uri string) (dial.Endpoint, error) {
+// parsePeer parses the URI of a peer. It refuses unix sockets, which another host would resolve to itself.
+func parsePeer(uri string) (dial.Endpoint, error) {
 	e, err := dial.ParseURI(uri)
 	if err == nil && e.Transport == dial.TransportUnix {
 		err = fmt.Errorf("%s can't be reached from another host: set the destination's peer_uri", uri)
@@ -26,24 +26,26 @@ func ParsePeer(uri string) (dial.Endpoint, error) {
 	return e, err
 }
 
-// Source describes what runs a guest before its migration.
-type Source struct {
-	VirtType string // of the domain
-	QEMU     int    // the version installed on the host
+// migrationSource describes what runs a guest before its migration.
+type migrationSource struct {
+	virtType string // of the domain
+	qemu     int    // the version installed on the host
 }
 
 // mustPause reports whether a guest has to be paused while its memory is copied, because it could lose writes
 // otherwise. A request that limits the downtime or allows post-copy needs a running guest, and takes that risk.
-func mustPause(req hypervisor.MigrateRequest, source Source) bool {
-	return hypervisor.LosesWrites(source.VirtType, source.QEMU) && req.MaxDowntimeMs <= 0 && !req.PostCopy
+func mustPause(req hypervisor.MigrateRequest, source migrationSource) bool {
+	return hypervisor.LosesWrites(source.virtType, source.qemu) && req.MaxDowntimeMs <= 0 && !req.PostCopy
 }
 
-// Flags returns libvirt's flags for a request. Migrations are peer to peer, so that the death of a controller
+// migrationFlags returns libvirt's flags for a request. Migrations are peer to peer, so that the death of a controller
 // strands no guest. MigrateUnsafe is set only if the spec declares the storage shared, which libvirt can't detect for a
 // plain directory.
 //
 // Without MigrateLive, libvirt pauses the guest once its disks are copied, and resumes it on whichever host it ends up.
-func Flags(req hypervisor.MigrateRequest, source Source, peer dial.Endpoint) golibvirt.DomainMigrateFlags {
+func migrationFlags(
+	req hypervisor.MigrateRequest, source migrationSource, peer dial.Endpoint,
+) golibvirt.DomainMigrateFlags {
 	flags := golibvirt.MigratePeer2peer | golibvirt.MigratePersistDest | golibvirt.MigrateUndefineSource |
 		golibvirt.MigrateChangeProtection | golibvirt.MigrateAbortOnError
 	if !mustPause(req, source) {
@@ -80,7 +82,7 @@ func uriParam(address string) golibvirt.TypedParam {
 	if strings.Contains(address, ":") {
 		address = "[" + address + "]"
 	}
-	return TextParam(golibvirt.MigrateParamURI, (&url.URL{Scheme: "tcp", Host: address}).String())
+	return textParam(golibvirt.MigrateParamURI, (&url.URL{Scheme: "tcp", Host: address}).String())
 }
 
 // noViewerRelocation is a graphics URI that keeps libvirt from redirecting SPICE viewers, which it does only for the
@@ -88,8 +90,8 @@ func uriParam(address string) golibvirt.TypedParam {
 // For a tunnelled viewer that is its own machine, where the port may belong to another guest.
 const noViewerRelocation = "vnc://localhost"
 
-// Params returns libvirt's parameters for a request, given the domain's live and persistent XML.
-func Params(req hypervisor.MigrateRequest, live, persistent string) ([]golibvirt.TypedParam, error) {
+// migrationParams returns libvirt's parameters for a request, given the domain's live and persistent XML.
+func migrationParams(req hypervisor.MigrateRequest, live, persistent string) ([]golibvirt.TypedParam, error) {
 	live, err := domainxml.DropGeneratedLabels(live, persistent)
 	if err != nil {
 		return nil, err
@@ -109,11 +111,11 @@ func Params(req hypervisor.MigrateRequest, live, persistent string) ([]golibvirt
 		return nil, err
 	}
 	params := []golibvirt.TypedParam{
-		TextParam(golibvirt.MigrateParamDestXML, destLive),
-		TextParam(golibvirt.MigrateParamPersistXML, destPersistent),
+		textParam(golibvirt.MigrateParamDestXML, destLive),
+		textParam(golibvirt.MigrateParamPersistXML, destPersistent),
 	}
 	if decoded, err := domainxml.Decode(live); err == nil && decoded.SPICE {
-		params = append(params, TextParam(golibvirt.MigrateParamGraphicsURI, noViewerRelocation))
+		params = append(params, textParam(golibvirt.MigrateParamGraphicsURI, noViewerRelocation))
 	}
 	if req.Address != "" {
 		params = append(params, uriParam(req.Address))
@@ -129,7 +131,7 @@ func Params(req hypervisor.MigrateRequest, live, persistent string) ([]golibvirt
 	}
 	devices, err := diskDevices(live, req.CopyDisks)
 	for _, dev := range devices {
-		params = append(params, TextParam(golibvirt.MigrateParamMigrateDisks, dev))
+		params = append(params, textParam(golibvirt.MigrateParamMigrateDisks, dev))
 	}
 	return params, err
 }
@@ -164,7 +166,7 @@ func diskDevices(text string, paths []string) ([]string, error) {
 	return devices, nil
 }
 
-// TextParam returns a parameter of type string.
-func TextParam(name, value string) golibvirt.TypedParam {
+// textParam returns a parameter of type string.
+func textParam(name, value string) golibvirt.TypedParam {
 	return golibvirt.TypedParam{Field: name, Value: *golibvirt.NewTypedParamValueString(value)}
 }

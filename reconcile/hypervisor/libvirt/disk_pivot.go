@@ -1,4 +1,4 @@
-package diskmove
+package libvirt
 
 import (
 	"context"
@@ -48,37 +48,39 @@ func parseMirror(text, to string) (state mirrorState, err error) {
 	return state, err
 }
 
-func (d Domain) readMirror(rpc *golibvirt.Libvirt, to string) (mirrorState, error) {
-	text, err := rpc.DomainGetXMLDesc(d.Ref, 0)
+func readMirror(rpc *golibvirt.Libvirt, dom golibvirt.Domain, to string) (mirrorState, error) {
+	text, err := rpc.DomainGetXMLDesc(dom, 0)
 	if err != nil {
 		return mirrorState{}, err
 	}
 	return parseMirror(text, to)
 }
 
-// Mirror is hypervisor.DiskMoves.MirrorDisk for an active domain. libvirt copies a disk of a persistent domain only as
-// a transient job, which ends with the guest's process and leaves the old file in force.
-func (d Domain) Mirror(ctx context.Context, m hypervisor.Mirror, progress func(hypervisor.JobProgress)) error {
-	text, err := d.readXML(ctx, 0)
+// syncMirror is hypervisor.DiskMoves.MirrorDisk for an active domain. libvirt copies a disk of a persistent domain only
+// as a transient job, which ends with the guest's process and leaves the old file in force.
+func (h *host) syncMirror(
+	ctx context.Context, dom golibvirt.Domain, m hypervisor.Mirror, progress func(hypervisor.JobProgress),
+) error {
+	text, err := h.readXML(ctx, dom, 0)
 	if err != nil {
 		return err
 	}
 	state, err := parseMirror(text, m.To)
 	if err == nil && state.dev == "" && !state.pivoted {
-		err = d.beginMirror(ctx, text, m)
+		err = h.beginMirror(ctx, dom, text, m)
 	}
 	if err != nil {
 		return err
 	}
-	return d.Await(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
-		state, err := d.readMirror(rpc, m.To)
+	return h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
+		state, err := readMirror(rpc, dom, m.To)
 		switch {
 		case err != nil, state.pivoted, state.ready == "yes", state.ready == "pivot":
 			return true, err
 		case state.dev == "":
 			return false, fmt.Errorf("%w: the copy ended before it was whole: is its pool full?", hypervisor.ErrAborted)
 		}
-		_, _, _, done, total, err := rpc.DomainGetBlockJobInfo(d.Ref, state.dev, 0)
+		_, _, _, done, total, err := rpc.DomainGetBlockJobInfo(dom, state.dev, 0)
 		if err == nil && progress != nil {
 			progress(hypervisor.JobProgress{
 				BytesTotal: int64(total), BytesDone: int64(done), BytesRemaining: int64(total - done),
@@ -88,8 +90,8 @@ func (d Domain) Mirror(ctx context.Context, m hypervisor.Mirror, progress func(h
 	})
 }
 
-func (d Domain) beginMirror(ctx context.Context, live string, m hypervisor.Mirror) error {
-	decoded, err := d.Decode(ctx, live)
+func (h *host) beginMirror(ctx context.Context, dom golibvirt.Domain, live string, m hypervisor.Mirror) error {
+	decoded, err := h.decodeDomain(ctx, live)
 	if err != nil {
 		return err
 	}
@@ -98,16 +100,16 @@ func (d Domain) beginMirror(ctx context.Context, live string, m hypervisor.Mirro
 		return fmt.Errorf("%w: it has no such disk", hypervisor.ErrNotFound)
 	}
 	flags := golibvirt.DomainBlockCopyReuseExt | golibvirt.DomainBlockCopyTransientJob
-	return d.Do(ctx, func(rpc *golibvirt.Libvirt) error {
-		return rpc.DomainBlockCopy(d.Ref, decoded.Disks[i].Dev, storagexml.EncodeMirror(m.To, m.Format), nil, flags)
+	return h.do(ctx, func(rpc *golibvirt.Libvirt) error {
+		return rpc.DomainBlockCopy(dom, decoded.Disks[i].Dev, storagexml.EncodeMirror(m.To, m.Format), nil, flags)
 	})
 }
 
-// Pivot is hypervisor.DiskMoves.PivotDisk.
-func (d Domain) Pivot(ctx context.Context, m hypervisor.Mirror) error {
+// pivotDisk is hypervisor.DiskMoves.PivotDisk.
+func (h *host) pivotDisk(ctx context.Context, dom golibvirt.Domain, m hypervisor.Mirror) error {
 	asked := false
-	return d.Await(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
-		state, err := d.readMirror(rpc, m.To)
+	return h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
+		state, err := readMirror(rpc, dom, m.To)
 		switch {
 		case err != nil, state.pivoted:
 			return true, err
@@ -116,8 +118,8 @@ func (d Domain) Pivot(ctx context.Context, m hypervisor.Mirror) error {
 		case asked, state.ready == "pivot":
 			return false, nil
 		}
-		err = rpc.DomainBlockJobAbort(d.Ref, state.dev, golibvirt.DomainBlockJobAbortPivot)
-		asked = err == nil // Await repeats a call that has not got the domain's lock.
+		err = rpc.DomainBlockJobAbort(dom, state.dev, golibvirt.DomainBlockJobAbortPivot)
+		asked = err == nil // awaitCopy repeats a call that has not got the domain's lock.
 		return false, err
 	})
 }

@@ -1,4 +1,4 @@
-package inspection
+package libvirt
 
 import (
 	"context"
@@ -12,9 +12,9 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
-// Domain describes a domain's persistent definition, its disks, and what libvirt would refuse to do with it.
-func (h Host) Domain(ctx context.Context, dom golibvirt.Domain) (hypervisor.Found, error) {
-	def, live, err := h.measure(ctx, dom)
+// inspectDomain describes a domain's persistent definition, its disks, and what libvirt would refuse to do with it.
+func (h *host) inspectDomain(ctx context.Context, dom golibvirt.Domain) (hypervisor.Found, error) {
+	def, live, err := h.measureDomain(ctx, dom)
 	if err != nil {
 		return hypervisor.Found{}, err
 	}
@@ -24,7 +24,7 @@ func (h Host) Domain(ctx context.Context, dom golibvirt.Domain) (hypervisor.Foun
 	}
 	checkLiveDisks(&found, live.Disks)
 	// This form lacks what libvirt has chosen for this host, such as the address of a display.
-	sent, err := h.read(ctx, dom, golibvirt.DomainXMLMigratable)
+	sent, err := h.readFound(ctx, dom, golibvirt.DomainXMLMigratable)
 	if err != nil {
 		return found, err
 	}
@@ -38,9 +38,9 @@ func (h Host) Domain(ctx context.Context, dom golibvirt.Domain) (hypervisor.Foun
 	return found, h.tryMigration(ctx, dom, &found)
 }
 
-// Disks is hypervisor.DomainInspector.InspectDisks.
-func (h Host) Disks(ctx context.Context, dom golibvirt.Domain) (found hypervisor.Found, err error) {
-	def, _, err := h.measure(ctx, dom)
+// inspectDisks is hypervisor.DomainInspector.InspectDisks.
+func (h *host) inspectDisks(ctx context.Context, dom golibvirt.Domain) (found hypervisor.Found, err error) {
+	def, _, err := h.measureDomain(ctx, dom)
 	if err != nil {
 		return found, err
 	}
@@ -51,15 +51,15 @@ func (h Host) Disks(ctx context.Context, dom golibvirt.Domain) (found hypervisor
 	return found, h.checkSnapshots(ctx, dom, &found)
 }
 
-// measure reads the persistent definition with its disks, and the live one, which is nil if the domain is off.
-func (h Host) measure(ctx context.Context, dom golibvirt.Domain) (def, live *definition, err error) {
+// measureDomain reads the persistent definition with its disks, and the live one, which is nil if the domain is off.
+func (h *host) measureDomain(ctx context.Context, dom golibvirt.Domain) (def, live *foundDefinition, err error) {
 	// The passwords are read to know which displays have one.
-	if def, err = h.read(ctx, dom, golibvirt.DomainXMLInactive|golibvirt.DomainXMLSecure); err != nil {
+	if def, err = h.readFound(ctx, dom, golibvirt.DomainXMLInactive|golibvirt.DomainXMLSecure); err != nil {
 		return nil, nil, err
 	}
-	active, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) { return rpc.DomainIsActive(dom) })
+	active, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) { return rpc.DomainIsActive(dom) })
 	if err == nil && active == 1 {
-		live, err = h.read(ctx, dom, 0)
+		live, err = h.readFound(ctx, dom, 0)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -71,29 +71,27 @@ func (h Host) measure(ctx context.Context, dom golibvirt.Domain) (def, live *def
 	return def, live, h.measureDisks(ctx, dom, def, open)
 }
 
-// definition is what one XML document of a domain says.
-type definition struct {
+// foundDefinition is what one XML document of a domain says.
+type foundDefinition struct {
 	hypervisor.Found
 	text        string
 	chains      map[string]foundxml.Chain // by target
 	lostVolumes map[string]string         // by target: the volumes that have no path on this host, in words
 }
 
-func (h Host) readXML(ctx context.Context, dom golibvirt.Domain, flags golibvirt.DomainXMLFlags) (string, error) {
-	return ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, flags) })
-}
-
-func (h Host) read(ctx context.Context, dom golibvirt.Domain, flags golibvirt.DomainXMLFlags) (*definition, error) {
+func (h *host) readFound(
+	ctx context.Context, dom golibvirt.Domain, flags golibvirt.DomainXMLFlags,
+) (*foundDefinition, error) {
 	text, err := h.readXML(ctx, dom, flags)
 	if err != nil {
 		return nil, err
 	}
-	return h.describe(ctx, text)
+	return h.describeFound(ctx, text)
 }
 
-// describe reads a domain's XML, with the paths that its volumes have on this host.
-func (h Host) describe(ctx context.Context, text string) (def *definition, err error) {
-	def = &definition{text: text, lostVolumes: map[string]string{}}
+// describeFound reads a domain's XML, with the paths that its volumes have on this host.
+func (h *host) describeFound(ctx context.Context, text string) (def *foundDefinition, err error) {
+	def = &foundDefinition{text: text, lostVolumes: map[string]string{}}
 	if def.Found, err = foundxml.Describe(text); err == nil {
 		def.chains, err = foundxml.Chains(text)
 	}
@@ -109,8 +107,8 @@ func prevent(found *hypervisor.Found, why, cure string, abilities ...hypervisor.
 	}
 }
 
-func (h Host) checkSnapshots(ctx context.Context, dom golibvirt.Domain, found *hypervisor.Found) error {
-	count, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) { return rpc.DomainSnapshotNum(dom, 0) })
+func (h *host) checkSnapshots(ctx context.Context, dom golibvirt.Domain, found *hypervisor.Found) error {
+	count, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) { return rpc.DomainSnapshotNum(dom, 0) })
 	if count > 0 {
 		prevent(found, fmt.Sprintf("libvirt keeps snapshots of it (%d)", count),
 			"delete them with `virsh snapshot-delete`", hypervisor.CanMove, hypervisor.CanChangePool)
@@ -131,13 +129,13 @@ func checkLiveDisks(found *hypervisor.Found, live []hypervisor.FoundDisk) {
 
 // tryMigration lets libvirt begin a migration, which checks the source and leaves no job. It finds what the XML
 // doesn't show, such as a device that QEMU can't migrate.
-func (h Host) tryMigration(ctx context.Context, dom golibvirt.Domain, found *hypervisor.Found) error {
+func (h *host) tryMigration(ctx context.Context, dom golibvirt.Domain, found *hypervisor.Found) error {
 	if slices.ContainsFunc(found.Obstacles, func(o hypervisor.Obstacle) bool {
 		return o.Prevents == hypervisor.CanMove || o.Prevents == hypervisor.CanMoveLive
 	}) {
 		return nil
 	}
-	control, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (uint32, error) {
+	control, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (uint32, error) {
 		state, _, _, err := rpc.DomainGetControlInfo(dom, 0)
 		return state, err
 	})
@@ -146,7 +144,7 @@ func (h Host) tryMigration(ctx context.Context, dom golibvirt.Domain, found *hyp
 	}
 	// Disks that aren't shared are copied, so their safety is no question here.
 	const flags = golibvirt.MigrateLive | golibvirt.MigratePersistDest | golibvirt.MigrateUnsafe
-	err = h.Do(ctx, func(rpc *golibvirt.Libvirt) error {
+	err = h.do(ctx, func(rpc *golibvirt.Libvirt) error {
 		_, _, err := rpc.DomainMigrateBegin3Params(dom, nil, uint32(flags))
 		return err
 	})

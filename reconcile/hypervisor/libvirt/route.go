@@ -1,4 +1,4 @@
-package migration
+package libvirt
 
 import (
 	"errors"
@@ -12,13 +12,13 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
-// FindRoute implements [hypervisor.Migration.FindRoute] on connections that serve nothing else.
-func FindRoute(ends Ends, req hypervisor.RouteRequest) (hypervisor.Route, error) {
-	peer, err := ParsePeer(PeerURI(req.Dest))
+// findRoute implements [hypervisor.Migration.FindRoute] on connections that serve nothing else.
+func findRoute(ends routeEnds, req hypervisor.RouteRequest) (hypervisor.Route, error) {
+	peer, err := parsePeer(peerURIOf(req.Dest))
 	if err != nil {
 		return hypervisor.Route{Address: req.Address}, fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
 	}
-	destroyOrphans(ends.Source)
+	destroyOrphanedProbes(ends.source)
 	p, err := newProber(ends)
 	if err != nil {
 		return hypervisor.Route{Address: req.Address}, err

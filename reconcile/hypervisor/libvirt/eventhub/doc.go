@@ -1,2 +1,0 @@
-// Package eventhub translates libvirt's events and distributes them to subscribers. Start with Hub.
-package eventhub

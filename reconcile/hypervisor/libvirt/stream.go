@@ -1,0 +1,112 @@
+package libvirt
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+)
+
+// streamEnd is the local end of a libvirt stream. It counts bytes, and keeps its own errors apart from the host's.
+type streamEnd struct {
+	done     atomic.Int64
+	progress func(int64)
+
+	mu  sync.Mutex
+	err error
+}
+
+// transferred returns how many bytes have passed.
+func (e *streamEnd) transferred() int64 { return e.done.Load() }
+
+func (e *streamEnd) add(n int) {
+	done := e.done.Add(int64(n))
+	if e.progress != nil && n > 0 {
+		e.progress(done)
+	}
+}
+
+// fail notes an error, unless there was one before.
+func (e *streamEnd) fail(err error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.err == nil {
+		e.err = err
+	}
+}
+
+// failure returns the first error at this end of the stream, or nil.
+func (e *streamEnd) failure() error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.err
+}
+
+// streamReader reads the source of an upload, and fails if it has fewer bytes than announced.
+type streamReader struct {
+	streamEnd
+	r    io.Reader
+	size int64
+	// tail holds the last bytes that aren't all zero, which begin at tailAt.
+	tail   []byte
+	tailAt int64
+}
+
+// tailBytes is the longest that streamReader.tail gets.
+const tailBytes = 512
+
+// newStreamReader returns a reader of the first size bytes of r. progress may be nil.
+func newStreamReader(r io.Reader, size int64, progress func(int64)) *streamReader {
+	return &streamReader{streamEnd: streamEnd{progress: progress}, r: io.LimitReader(r, size), size: size}
+}
+
+// Read implements io.Reader.
+func (u *streamReader) Read(p []byte) (int, error) {
+	n, err := u.r.Read(p)
+	if last := len(bytes.TrimRight(p[:n], "\x00")); last > 0 {
+		begin := max(0, last-tailBytes)
+		u.tail, u.tailAt = append(u.tail[:0], p[begin:last]...), u.transferred()+int64(begin)
+	}
+	u.add(n)
+	switch {
+	case err == nil:
+	case !errors.Is(err, io.EOF):
+		u.fail(err)
+	case u.transferred() < u.size:
+		err = fmt.Errorf("the source ended after %d of %d bytes: %w", u.transferred(), u.size, io.ErrUnexpectedEOF)
+		u.fail(err)
+	}
+	return n, err
+}
+
+// streamWriter receives a stream from a host. It never returns an error, because the RPC library would deadlock on its
+// own lock. A failed write calls onError, which must close the connection, and the remaining data is dropped.
+type streamWriter struct {
+	streamEnd
+	w       io.Writer
+	onError func(error)
+}
+
+// newStreamWriter returns a writer to w. progress may be nil.
+func newStreamWriter(w io.Writer, progress func(int64)) *streamWriter {
+	return &streamWriter{streamEnd: streamEnd{progress: progress}, w: w}
+}
+
+// Write implements io.Writer.
+func (t *streamWriter) Write(p []byte) (int, error) {
+	if t.failure() != nil {
+		return len(p), nil
+	}
+	n, err := t.w.Write(p)
+	t.add(n)
+	if err == nil && n < len(p) {
+		err = io.ErrShortWrite
+	}
+	if err != nil {
+		t.fail(err)
+		t.onError(err)
+	}
+	return len(p), nil
+}
