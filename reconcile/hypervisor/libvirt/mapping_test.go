@@ -93,7 +93,7 @@ func TestJobOf(t *testing.T) {
 		BytesTotal: 100, BytesDone: 60, BytesRemaining: 40, BytesPerSecond: 10, DirtyRate: 8192, ElapsedMs: 1500,
 		DowntimeMs: 24,
 	}
-	if diff := cmp.Diff(want, got); diff != "" {
+	if diff := cmp.Diff(want, got, cmp.AllowUnexported(domainJob{})); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}
 	got = parseJob(typedParams{ // as libvirt tells of a backup
@@ -104,7 +104,7 @@ func TestJobOf(t *testing.T) {
 	want.progress = hypervisor.JobProgress{
 		BytesTotal: 100, BytesDone: 60, BytesRemaining: 40, BytesPerSecond: 30, ElapsedMs: 2000,
 	}
-	if diff := cmp.Diff(want, got); diff != "" {
+	if diff := cmp.Diff(want, got, cmp.AllowUnexported(domainJob{})); diff != "" {
 		t.Errorf("a backup: -want +got:\n%s", diff)
 	}
 }
