@@ -1,5 +1,8 @@
-// Package xmlpatch edits an XML document by path and keeps all its other bytes. It also has the rules for edits of a
-// libvirt domain, which the language and the drivers share. It is pure.
+// Package xmlpatch reads and edits XML documents, and keeps every byte that it isn't asked to change. It is pure.
+//
+// [Parse] returns the tree of a document. Code changes it by collecting a [Splice] for each change, and passing them to
+// [Element.Document]. Users change it by path, with an [Edit]. The language and the drivers share the rules for edits
+// of a libvirt domain; see [CheckForDomain].
 //
 // Edits and paths follow RFC 5261 in a small form. A path begins at the root, and must select exactly one element:
 //

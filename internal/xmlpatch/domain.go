@@ -73,18 +73,18 @@ func CheckForDomain(e Edit) error {
 		at = path.Dir(at)
 	}
 	for _, n := range p.elements {
-		if err := checkNewElement(at+"/"+n.name, n, e.Add != ""); err != nil {
+		if err := checkNewElement(at+"/"+n.qualified, n, e.Add != ""); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func checkNewElement(at string, n *node, added bool) error {
+func checkNewElement(at string, n *Element, added bool) error {
 	has := func(name string) bool { return len(step{name: name}.match(n)) > 0 }
 	switch {
 	case added && (at == DiskPath || at == InterfacePath) && has("alias"):
-		return fmt.Errorf("an added %s can't have an alias: novaplan gives it one, to tell it from its own", n.name)
+		return fmt.Errorf("an added %s can't have an alias: novaplan gives it one, to tell it from its own", n.Local)
 	case added && at == InterfacePath && !has("mac"):
 		return errors.New("an added interface needs <mac address='...'/>, or it would get another at every start")
 	case added && (at == DiskPath || at == InterfacePath):
@@ -145,9 +145,9 @@ func CheckReachable(e Edit, earlier []Edit) error {
 		b, _ := before.parse() // An invalid one has no elements.
 		for _, n := range b.elements {
 			if b.Add != "" {
-				added[b.names()+"/"+n.name] = true
+				added[b.names()+"/"+n.qualified] = true
 			} else {
-				added[path.Dir(b.names())+"/"+n.name] = true
+				added[path.Dir(b.names())+"/"+n.qualified] = true
 			}
 		}
 	}

@@ -1,7 +1,6 @@
 package xmlpatch
 
 import (
-	"encoding/xml"
 	"errors"
 	"fmt"
 	"strings"
@@ -39,7 +38,7 @@ func (e Edit) Action() (action, path string) {
 type parsed struct {
 	Edit
 	selector
-	elements []*node // of XML
+	elements []*Element // of XML
 }
 
 func (e Edit) parse() (p parsed, err error) {
@@ -77,12 +76,12 @@ func isUnwritable(r rune) bool {
 	return unicode.IsControl(r) && r != '\n' && r != '\t' || r == 0xfffe || r == 0xffff
 }
 
-func parseElements(text string, single bool) ([]*node, error) {
-	top, err := parse(text)
+func parseElements(text string, single bool) ([]*Element, error) {
+	top, err := parseStrictly(text)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("xml isn't well-formed: %w", err)
-	case len(top.children) == 0 || strings.TrimSpace(top.text) != "":
+	case len(top.children) == 0 || top.Text() != "":
 		return nil, errors.New("xml must be elements, such as <sound model='ich9'/>, with no text around them")
 	case single && len(top.children) > 1:
 		return nil, fmt.Errorf("replace takes one element, and xml has %d", len(top.children))
@@ -93,18 +92,18 @@ func parseElements(text string, single bool) ([]*node, error) {
 }
 
 // checkPrefixes fails if a prefix is used without its declaration. declared lists those in scope, between spaces.
-func checkPrefixes(n *node, declared string) error {
-	names := []string{n.name}
-	for _, a := range n.attrs {
-		if prefix, ok := strings.CutPrefix(a.name, "xmlns:"); ok {
+func checkPrefixes(n *Element, declared string) error {
+	names := []string{n.qualified}
+	for _, a := range n.Attrs {
+		if prefix, ok := strings.CutPrefix(a.qualified, "xmlns:"); ok {
 			declared += prefix + " "
 		}
-		names = append(names, a.name)
+		names = append(names, a.qualified)
 	}
 	for _, name := range names {
 		if prefix, _, ok := strings.Cut(name, ":"); ok && !strings.Contains(declared, " "+prefix+" ") {
 			return fmt.Errorf("xml uses the prefix %s without declaring it: add xmlns:%s='...' to <%s>",
-				prefix, prefix, n.name)
+				prefix, prefix, n.qualified)
 		}
 	}
 	for _, child := range n.children {
@@ -127,19 +126,19 @@ func Apply(document string, e Edit) (string, error) {
 	}
 	switch {
 	case p.attribute != "":
-		return p.editAttribute(document, n)
+		return p.editAttribute(n)
 	case e.Add != "":
-		return replaceContent(document, n, n.endTag, strings.TrimSpace(e.XML)), nil
+		return n.Document(n.Append(strings.TrimSpace(e.XML))), nil
 	case e.Set == "":
-		return document[:n.start] + strings.TrimSpace(e.XML) + document[n.end:], nil
+		return n.Document(n.Replace(strings.TrimSpace(e.XML))), nil
 	case len(n.children) > 0:
 		return "", fmt.Errorf("%s has elements in it, not text: use replace", e.Set)
 	}
-	return replaceContent(document, n, n.inner, escape(e.Value)), nil
+	return n.Document(n.SetText(e.Value)), nil
 }
 
-func (s selector) findIn(document string) (*node, error) {
-	top, err := parse(document)
+func (s selector) findIn(document string) (*Element, error) {
+	top, err := parseStrictly(document)
 	if err != nil {
 		return nil, fmt.Errorf("the document isn't well-formed: %w", err)
 	}
@@ -153,39 +152,23 @@ func Select(document, path string) (string, error) {
 		return "", err
 	}
 	n, err := s.findIn(document)
-	if err != nil {
-		return "", err
-	}
-	return document[n.start:n.end], nil
+	return n.XML(), err
 }
 
-// replaceContent replaces the content of n from an offset on.
-func replaceContent(document string, n *node, from int, content string) string {
-	if n.isEmptyTag() {
-		return document[:n.end-len("/>")] + ">" + content + "</" + n.name + ">" + document[n.end:]
-	}
-	return document[:from] + content + document[n.endTag:]
-}
-
-func (p parsed) editAttribute(document string, n *node) (string, error) {
+func (p parsed) editAttribute(n *Element) (string, error) {
 	var text string
 	if p.Set != "" {
-		text = " " + p.attribute + `="` + escape(p.Value) + `"`
+		text = " " + p.attribute + `="` + Escape(p.Value) + `"`
 	}
-	switch a := n.attribute(p.attribute); {
-	case a != nil:
-		return document[:a.start] + text + document[a.end:], nil
+	switch _, i := n.lookUp(p.attribute); {
+	case i >= 0:
+		at := attributePattern.FindAllStringIndex(n.document[n.start:n.inner], -1)[i]
+		return n.Document(Splice{n.start + at[0], n.start + at[1], text}), nil
 	case p.Set == "":
 		return "", fmt.Errorf("%s %w", p.Remove, ErrNoMatch)
 	}
-	at := n.start + len("<") + len(n.name)
-	return document[:at] + text + document[at:], nil
-}
-
-func escape(text string) string {
-	var out strings.Builder
-	_ = xml.EscapeText(&out, []byte(text)) // A builder doesn't fail.
-	return out.String()
+	at := n.start + len("<") + len(n.qualified)
+	return n.Document(Splice{at, at, text}), nil
 }
 
 // Addition is an edit that adds one element.
@@ -202,7 +185,7 @@ func (e Edit) Additions() ([]Addition, error) {
 	}
 	var all []Addition
 	for _, n := range p.elements {
-		all = append(all, Addition{Edit{Add: e.Add, XML: e.XML[n.start:n.end]}, p.names() + "/" + n.name})
+		all = append(all, Addition{Edit{Add: e.Add, XML: n.XML()}, p.names() + "/" + n.qualified})
 	}
 	return all, nil
 }

@@ -84,10 +84,10 @@ func (s selector) names() string {
 }
 
 // find returns the one element that the path leads to.
-func (s selector) find(top *node) (*node, error) {
-	found := []*node{top}
+func (s selector) find(top *Element) (*Element, error) {
+	found := []*Element{top}
 	for _, one := range s.steps {
-		var next []*node
+		var next []*Element
 		for _, parent := range found {
 			next = append(next, one.match(parent)...)
 		}
@@ -103,11 +103,11 @@ func (s selector) find(top *node) (*node, error) {
 	return found[0], nil
 }
 
-func (s step) match(parent *node) []*node {
-	found := slices.DeleteFunc(slices.Clone(parent.children), func(n *node) bool { return n.name != s.name })
+func (s step) match(parent *Element) []*Element {
+	found := slices.DeleteFunc(slices.Clone(parent.children), func(n *Element) bool { return n.qualified != s.name })
 	for _, c := range s.conditions {
 		if c.position == 0 {
-			found = slices.DeleteFunc(found, func(n *node) bool { return !c.holds(n) })
+			found = slices.DeleteFunc(found, func(n *Element) bool { return !c.holds(n) })
 		} else {
 			found = found[min(c.position-1, len(found)):min(c.position, len(found))]
 		}
@@ -115,25 +115,25 @@ func (s step) match(parent *node) []*node {
 	return found
 }
 
-func (c condition) holds(n *node) bool {
-	compare := func(n *node) bool {
+func (c condition) holds(n *Element) bool {
+	compare := func(n *Element) bool {
 		if c.attribute == "" {
-			return strings.TrimSpace(n.text) == c.value
+			return n.Text() == c.value
 		}
-		a := n.attribute(c.attribute)
-		return a != nil && a.value == c.value
+		value, i := n.lookUp(c.attribute)
+		return i >= 0 && value == c.value
 	}
 	if c.child == "" {
 		return compare(n)
 	}
-	return slices.ContainsFunc(n.children, func(child *node) bool { return child.name == c.child && compare(child) })
+	return slices.ContainsFunc(n.children, func(e *Element) bool { return e.qualified == c.child && compare(e) })
 }
 
 // describeChildren says what parent has instead of the element that was looked for.
-func describeChildren(parent *node, wanted string) string {
+func describeChildren(parent *Element, wanted string) string {
 	var names []string
 	for _, child := range parent.children {
-		names = append(names, child.name)
+		names = append(names, child.qualified)
 	}
 	switch slices.Sort(names); {
 	case slices.Contains(names, wanted):

@@ -17,35 +17,35 @@ func (a Addition) IsIn(document string) bool {
 	return err == nil && parent.hasChildLike(p.elements[0])
 }
 
-func (n *node) hasChildLike(want *node) bool {
-	return slices.ContainsFunc(n.children, func(child *node) bool { return child.covers(want) })
+func (e *Element) hasChildLike(want *Element) bool {
+	return slices.ContainsFunc(e.children, func(child *Element) bool { return child.covers(want) })
 }
 
-// covers reports whether n says all that want says.
-func (n *node) covers(want *node) bool {
-	if n.name != want.name {
+// covers reports whether e says all that want says.
+func (e *Element) covers(want *Element) bool {
+	if e.qualified != want.qualified {
 		return false
 	}
-	if text := strings.TrimSpace(want.text); text != "" && n.measure(n.text) != want.measure(text) {
+	if text := want.Text(); text != "" && e.measure(e.Text()) != want.measure(text) {
 		return false
 	}
-	for _, a := range want.attrs {
-		if isNamespace(a.name) || a.name == "unit" && unitOf(want) > 0 { // libvirt moves the one, converts the other.
-			continue
+	for _, a := range want.Attrs {
+		if isNamespace(a.qualified) || a.qualified == "unit" && unitOf(want) > 0 {
+			continue // libvirt moves the one, converts the other.
 		}
-		has := n.attribute(a.name)
-		if has == nil || normal(has.value) != normal(a.value) && n.measure(has.value) != want.measure(a.value) {
+		has, i := e.lookUp(a.qualified)
+		if i < 0 || normal(has) != normal(a.Value) && e.measure(has) != want.measure(a.Value) {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(want.children, func(child *node) bool { return !n.hasChildLike(child) })
+	return !slices.ContainsFunc(want.children, func(child *Element) bool { return !e.hasChildLike(child) })
 }
 
-// measure returns a value of n in a form that can be compared: in bytes, if it is a number and n has a unit.
-func (n *node) measure(value string) string {
+// measure returns a value of e in a form that can be compared: in bytes, if it is a number and e has a unit.
+func (e *Element) measure(value string) string {
 	value = normal(value)
-	if number, err := strconv.ParseUint(value, 10, 64); err == nil && unitOf(n) > 0 {
-		return strconv.FormatUint(number*unitOf(n), 10)
+	if number, err := strconv.ParseUint(value, 10, 64); err == nil && unitOf(e) > 0 {
+		return strconv.FormatUint(number*unitOf(e), 10)
 	}
 	return value
 }
@@ -69,9 +69,4 @@ var units = map[string]uint64{
 }
 
 // unitOf returns the bytes in the unit of size that an element names, or 0.
-func unitOf(n *node) uint64 {
-	if a := n.attribute("unit"); a != nil {
-		return units[strings.ToLower(a.value)]
-	}
-	return 0
-}
+func unitOf(e *Element) uint64 { return units[strings.ToLower(e.Attr("unit"))] }

@@ -1,112 +1,117 @@
 package xmlpatch
 
 import (
-	"encoding/xml"
-	"errors"
-	"fmt"
-	"io"
-	"regexp"
 	"slices"
 	"strings"
 )
 
-// node is an element with its position in the text. An empty-element tag has inner == endTag == end.
-type node struct {
-	name                      string // with its prefix
-	attrs                     []attribute
-	text                      string // its own character data
-	children                  []*node
+// Element is an XML element with its position in its document. A nil *Element is an absent one: the methods that read
+// accept it, so lookups can be chained.
+type Element struct {
+	Name
+	Attrs []Attribute
+
+	children []*Element
+	text     []byte            // its own character data
+	spaces   map[string]string // the namespaces in scope, by prefix
+	document string
+	// An empty-element tag has inner == endTag == end.
 	start, inner, endTag, end int
 }
 
-// attribute has the position of the white space before it, its name and its quoted value.
-type attribute struct {
-	name, value string
-	start, end  int
+// Name is the name of an element or an attribute.
+type Name struct {
+	Space     string // the namespace, or the prefix if that isn't declared
+	Local     string
+	qualified string // as written, with its prefix
 }
 
-func (n *node) attribute(name string) *attribute {
-	if i := slices.IndexFunc(n.attrs, func(a attribute) bool { return a.name == name }); i >= 0 {
-		return &n.attrs[i]
+// Attribute is an attribute or the declaration of a namespace.
+type Attribute struct {
+	Name
+	Value string
+}
+
+// Is reports whether the element has a name. As in XPath, "disk" is in no namespace, and "*:disk" is in any.
+func (e *Element) Is(name string) bool {
+	local, anySpace := strings.CutPrefix(name, "*:")
+	return e != nil && e.Local == local && (anySpace || e.Space == "")
+}
+
+// Children returns the child elements. The caller must not change the slice.
+func (e *Element) Children() []*Element {
+	if e == nil {
+		return nil
 	}
-	return nil
+	return e.children
 }
 
-func (n *node) isEmptyTag() bool { return n.endTag == n.end }
-
-// maxNesting bounds the recursion over any document. It is libxml2's limit.
-const maxNesting = 256
-
-// parse returns a nameless node whose children are the elements at the top of text.
-func parse(text string) (*node, error) {
-	dec := xml.NewDecoder(strings.NewReader(text))
-	open := []*node{{}}
-	for {
-		before, in := int(dec.InputOffset()), open[len(open)-1]
-		token, err := dec.RawToken()
-		switch {
-		case errors.Is(err, io.EOF) && len(open) > 1:
-			return nil, fmt.Errorf("<%s> isn't closed", in.name)
-		case errors.Is(err, io.EOF):
-			return in, nil
-		case err != nil:
-			return nil, err
-		}
-		after := int(dec.InputOffset())
-		switch t := token.(type) {
-		case xml.StartElement:
-			n, err := newNode(t, text[before:after], before)
-			if err != nil {
-				return nil, err
-			}
-			if in.children, open = append(in.children, n), append(open, n); len(open) > maxNesting {
-				return nil, fmt.Errorf("elements are nested more than %d deep", maxNesting)
-			}
-		case xml.EndElement:
-			if len(open) == 1 || in.name != qualified(t.Name) {
-				return nil, fmt.Errorf("</%s> closes nothing that is open there", qualified(t.Name))
-			}
-			in.endTag, in.end, open = before, after, open[:len(open)-1]
-		case xml.CharData:
-			in.text += string(t)
-		case xml.Directive, xml.ProcInst:
-			return nil, errors.New("declarations such as <?xml?> and <!DOCTYPE> aren't possible")
+// All returns the children with a name; see [Element.Is].
+func (e *Element) All(name string) (found []*Element) {
+	for _, child := range e.Children() {
+		if child.Is(name) {
+			found = append(found, child)
 		}
 	}
+	return found
 }
 
-// attributePattern finds the attributes in a start tag that the decoder has accepted, which doesn't give positions.
-var attributePattern = regexp.MustCompile(`\s+[^\s=]+\s*=\s*("[^"]*"|'[^']*')`)
-
-func newNode(t xml.StartElement, tag string, at int) (*node, error) {
-	n := &node{name: qualified(t.Name), start: at, inner: at + len(tag)}
-	spans := attributePattern.FindAllStringIndex(tag, -1)
-	if len(spans) != len(t.Attr) {
-		return nil, fmt.Errorf("the attributes of <%s> need spaces between them", n.name)
-	}
-	for i, a := range t.Attr {
-		if n.attribute(qualified(a.Name)) != nil {
-			return nil, fmt.Errorf("<%s> has the attribute %s twice", n.name, qualified(a.Name))
+// Child follows the first child of each name, and returns nil if one is missing.
+func (e *Element) Child(names ...string) *Element {
+	for _, name := range names {
+		i := slices.IndexFunc(e.Children(), func(child *Element) bool { return child.Is(name) })
+		if i < 0 {
+			return nil
 		}
-		n.attrs = append(n.attrs, attribute{qualified(a.Name), a.Value, at + spans[i][0], at + spans[i][1]})
+		e = e.children[i]
 	}
-	return n, nil
+	return e
 }
 
-func qualified(name xml.Name) string {
-	if name.Space == "" {
-		return name.Local
+// Has reports whether Child finds an element.
+func (e *Element) Has(names ...string) bool { return e.Child(names...) != nil }
+
+// Walk visits the element and its descendants in document order. It skips an element's children if visit returns false.
+func (e *Element) Walk(visit func(*Element) bool) {
+	if e != nil && visit(e) {
+		for _, child := range e.children {
+			child.Walk(visit)
+		}
 	}
-	return name.Space + ":" + name.Local
 }
 
-func isNamespace(attribute string) bool {
-	return attribute == "xmlns" || strings.HasPrefix(attribute, "xmlns:")
+// Attr returns the value of an attribute, or "".
+func (e *Element) Attr(name string) string {
+	value, _ := e.lookUp(name)
+	return value
 }
 
-// depth returns the number of levels of elements below n.
-func (n *node) depth() (levels int) {
-	for _, child := range n.children {
+// lookUp returns the value and the index of an attribute. The index is -1 if the attribute is missing.
+func (e *Element) lookUp(name string) (value string, index int) {
+	if e != nil {
+		for i, a := range e.Attrs {
+			if a.qualified == name {
+				return a.Value, i
+			}
+		}
+	}
+	return "", -1
+}
+
+// Text returns the element's own character data, without white space around it.
+func (e *Element) Text() string {
+	if e == nil {
+		return ""
+	}
+	return strings.TrimSpace(string(e.text))
+}
+
+// HasEndTag reports whether the element is written as <a></a>, and not as <a/>.
+func (e *Element) HasEndTag() bool { return e != nil && e.endTag < e.end }
+
+// depth returns the number of levels of elements below e.
+func (e *Element) depth() (levels int) {
+	for _, child := range e.children {
 		levels = max(levels, 1+child.depth())
 	}
 	return levels

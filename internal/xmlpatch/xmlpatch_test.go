@@ -145,7 +145,7 @@ func FuzzApply(f *testing.F) {
 			if err != nil {
 				continue
 			}
-			if _, err := parse(got); err != nil && !strings.Contains(err.Error(), "nested") {
+			if _, err := parseStrictly(got); err != nil && !strings.Contains(err.Error(), "nested") {
 				t.Errorf("%+v leaves %q: %v", e, got, err)
 			}
 		}

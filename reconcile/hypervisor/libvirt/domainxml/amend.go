@@ -1,7 +1,6 @@
 package domainxml
 
 import (
-	"encoding/xml"
 	"errors"
 	"fmt"
 	"path"
@@ -9,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -37,37 +37,37 @@ func Amend(text string, def hypervisor.Definition) (string, error) {
 	if text, err = Retarget(text, def.Stamp, nil, renames); err != nil {
 		return "", err
 	}
-	root, err := outline(text)
+	root, err := parseDomain(text)
 	if err != nil {
-		return "", fmt.Errorf("domain XML: %w", err)
+		return "", err
 	}
-	devices := root.child("devices")
-	if root.child("memory") == nil || root.child("vcpu") == nil || devices == nil || !devices.content.isPresent() {
+	devices := root.Child("devices")
+	if !root.Has("memory") || !root.Has("vcpu") || !devices.HasEndTag() {
 		return "", errors.New("domain XML: no memory, vCPUs or devices")
 	}
 	volumes, err := amendVolumes(devices, def)
 	if err != nil {
 		return "", err
 	}
-	nics, err := amendNICs(devices, def)
+	nics, err := amendNICs(root, def)
 	if err != nil {
 		return "", err
 	}
-	return applyEdits(text, slices.Concat(amendSize(root, was, def), amendFormats(devices, def), volumes, nics)), nil
+	return root.Document(slices.Concat(amendSize(root, was, def), amendFormats(devices, def), volumes, nics)...), nil
 }
 
 // amendSize keeps a balloon and spare vCPUs as long as the size stays, and spare vCPUs as long as there are enough.
-func amendSize(root *element, was Decoded, def hypervisor.Definition) (edits []edit) {
+func amendSize(root *xmlpatch.Element, was Decoded, def hypervisor.Definition) (edits []xmlpatch.Splice) {
 	for _, name := range []string{"memory", "currentMemory"} {
-		if e := root.child(name); e != nil && e.content.isPresent() && def.MemoryMiB != was.MemoryMiB {
-			edits = append(edits, e.set("unit", "KiB"), edit{e.content, strconv.FormatInt(def.MemoryMiB<<10, 10)})
+		if e := root.Child(name); e.HasEndTag() && def.MemoryMiB != was.MemoryMiB {
+			edits = append(edits, e.UpdateAttr("unit", "KiB"), e.SetText(strconv.FormatInt(def.MemoryMiB<<10, 10)))
 		}
 	}
-	vcpu, count := root.child("vcpu"), strconv.Itoa(def.VCPUs)
+	vcpu, count := root.Child("vcpu"), strconv.Itoa(def.VCPUs)
 	if def.VCPUs != was.VCPUs {
-		edits = append(edits, vcpu.set("current", count))
-		if def.VCPUs > was.Most.VCPUs && vcpu.content.isPresent() {
-			edits = append(edits, edit{vcpu.content, count})
+		edits = append(edits, vcpu.UpdateAttr("current", count))
+		if def.VCPUs > was.Most.VCPUs && vcpu.HasEndTag() {
+			edits = append(edits, vcpu.SetText(count))
 		}
 	}
 	return edits
@@ -89,13 +89,13 @@ func renamedVolumes(was Decoded, renames []hypervisor.DiskRename) map[string]str
 }
 
 // amendFormats gives renamed disks the format of their new files. A raw disk comes back from a backup as qcow2.
-func amendFormats(devices *element, def hypervisor.Definition) (edits []edit) {
-	for _, e := range devices.all("disk") {
-		file, driver := e.child("source").attr("file"), e.child("driver")
+func amendFormats(devices *xmlpatch.Element, def hypervisor.Definition) (edits []xmlpatch.Splice) {
+	for _, e := range devices.All("disk") {
+		file, driver := e.Child("source").Attr("file"), e.Child("driver")
 		at := slices.IndexFunc(def.Disks, func(d hypervisor.Disk) bool { return d.Path == file })
-		if at >= 0 && driver != nil && driver.attr("type") != def.Disks[at].Format &&
+		if at >= 0 && driver != nil && driver.Attr("type") != def.Disks[at].Format &&
 			slices.ContainsFunc(def.Renames, func(r hypervisor.DiskRename) bool { return r.To == file }) {
-			edits = append(edits, driver.set("type", def.Disks[at].Format))
+			edits = append(edits, driver.UpdateAttr("type", def.Disks[at].Format))
 		}
 	}
 	return edits
@@ -108,14 +108,14 @@ func isVolumeFile(file string) bool {
 }
 
 // amendVolumes adds the volumes that the domain lacks, and removes those that it has lost.
-func amendVolumes(devices *element, def hypervisor.Definition) (edits []edit, err error) {
+func amendVolumes(devices *xmlpatch.Element, def hypervisor.Definition) (edits []xmlpatch.Splice, err error) {
 	var kept []DiskTarget
-	for _, e := range devices.all("disk") {
-		file := e.child("source").attr("file")
+	for _, e := range devices.All("disk") {
+		file := e.Child("source").Attr("file")
 		if isVolumeFile(file) && !slices.ContainsFunc(def.Disks, func(d hypervisor.Disk) bool { return d.Path == file }) {
-			edits = append(edits, edit{e.whole, ""})
+			edits = append(edits, e.Replace(""))
 		} else {
-			kept = append(kept, DiskTarget{Path: file, Dev: e.child("target").attr("dev")})
+			kept = append(kept, DiskTarget{Path: file, Dev: e.Child("target").Attr("dev")})
 		}
 	}
 	added := ""
@@ -130,7 +130,7 @@ func amendVolumes(devices *element, def hypervisor.Definition) (edits []edit, er
 		}
 		added, kept = added+one, append(kept, DiskTarget{Path: d.Path, Dev: slotDevice(d.Slot)})
 	}
-	return append(edits, devices.add(added)), nil
+	return append(edits, devices.Append(added)), nil
 }
 
 // FreeSlot returns the first slot from slot on whose name none of the disks has. Only the disks of an adopted guest can
@@ -145,23 +145,20 @@ func FreeSlot(slot int, disks []DiskTarget) int {
 func slotDevice(slot int) string { return "vd" + string(rune('a'+slot)) }
 
 // amendNICs adds, changes and removes the interfaces that def names, and leaves the others alone.
-func amendNICs(devices *element, def hypervisor.Definition) (edits []edit, err error) {
-	byMAC := map[string]*element{}
-	for _, e := range devices.all("interface") {
-		byMAC[strings.ToLower(e.child("mac").attr("address"))] = e
-	}
+func amendNICs(root *xmlpatch.Element, def hypervisor.Definition) (edits []xmlpatch.Splice, err error) {
+	devices, byMAC := root.Child("devices"), interfacesByMAC(root)
 	added := ""
 	for _, nic := range def.NICs {
 		wanted, err := NICXML(nic, def)
 		if err != nil {
 			return nil, err
 		}
-		want, err := outline(wanted)
+		want, err := xmlpatch.Parse(wanted)
 		if err != nil {
 			return nil, err
 		}
 		if have := byMAC[strings.ToLower(nic.MAC)]; have != nil {
-			edits = append(edits, amendNIC(have, want, wanted, nic, FilterName(def.UUID, nic.MAC))...)
+			edits = append(edits, amendNIC(have, want, nic, FilterName(def.UUID, nic.MAC))...)
 			delete(byMAC, strings.ToLower(nic.MAC))
 		} else {
 			added += wanted
@@ -169,41 +166,44 @@ func amendNICs(devices *element, def hypervisor.Definition) (edits []edit, err e
 	}
 	for _, mac := range def.DropMACs {
 		if e := byMAC[strings.ToLower(mac)]; e != nil {
-			edits = append(edits, edit{e.whole, ""})
+			edits = append(edits, e.Replace(""))
 			delete(byMAC, strings.ToLower(mac))
 		}
 	}
-	return append(edits, devices.add(added)), nil
+	return append(edits, devices.Append(added)), nil
 }
 
-// amendNIC returns the edits that make the interface have like want, whose text is wanted. What nic doesn't state
-// stays: a port group, a boot order, the address on the bus, another's filter.
-func amendNIC(have, want *element, wanted string, nic hypervisor.NIC, ownFilter string) (edits []edit) {
-	take := func(name string) { edits = append(edits, have.put(name, want.child(name).in(wanted))) }
-	tag := func(e *element) string { return e.child("vlan").child("tag").attr("id") }
-	if have.attr("type") != want.attr("type") || slices.ContainsFunc(want.child("source").Attr, func(a xml.Attr) bool {
-		return have.child("source").attr(a.Name.Local) != a.Value
-	}) || nic.Kind != hypervisor.NetworkLibvirt &&
-		(have.child("virtualport").attr("type") == virtualPortOVS) != (nic.Kind == hypervisor.NetworkOVS) {
-		edits = append(edits, have.set("type", want.attr("type")))
+// amendNIC returns the edits that make the interface have like want. What nic doesn't state stays: a port group, a
+// boot order, the address on the bus, another's filter.
+func amendNIC(have, want *xmlpatch.Element, nic hypervisor.NIC, ownFilter string) (edits []xmlpatch.Splice) {
+	take := func(name string) { edits = append(edits, have.Put(name, want.Child(name).XML())) }
+	tag := func(e *xmlpatch.Element) string { return e.Child("vlan").Child("tag").Attr("id") }
+	otherSource := slices.ContainsFunc(want.Child("source").Attrs, func(a xmlpatch.Attribute) bool {
+		return have.Child("source").Attr(a.Local) != a.Value
+	})
+	if have.Attr("type") != want.Attr("type") || otherSource || nic.Kind != hypervisor.NetworkLibvirt &&
+		(have.Child("virtualport").Attr("type") == virtualPortOVS) != (nic.Kind == hypervisor.NetworkOVS) {
+		edits = append(edits, have.UpdateAttr("type", want.Attr("type")))
 		take("source")
 		take("virtualport")
 		take("vlan")
-	} else if tag(have) != tag(want) && (nic.VLAN != 0 || !isTrunk(have.child("vlan"))) {
+	} else if tag(have) != tag(want) && (nic.VLAN != 0 || !isTrunk(have.Child("vlan"))) {
 		take("vlan")
 	}
-	if nic.Model != "" && have.child("model").attr("type") != nic.Model {
+	if nic.Model != "" && have.Child("model").Attr("type") != nic.Model {
 		take("model")
 		take("driver") // Its queues and offloads are those of the old model.
 	}
-	if nic.MTU > 0 && have.child("mtu").attr("size") != strconv.Itoa(nic.MTU) {
+	if nic.MTU > 0 && have.Child("mtu").Attr("size") != strconv.Itoa(nic.MTU) {
 		take("mtu")
 	}
-	if (have.child("filterref").attr("filter") == ownFilter) != (nic.Filter != nil) {
+	if (have.Child("filterref").Attr("filter") == ownFilter) != (nic.Filter != nil) {
 		take("filterref")
 	}
 	return edits
 }
 
 // isTrunk reports whether a <vlan> passes tags on to the guest, which no nic block can say.
-func isTrunk(vlan *element) bool { return vlan.attr("trunk") == "yes" || len(vlan.all("tag")) > 1 }
+func isTrunk(vlan *xmlpatch.Element) bool {
+	return vlan.Attr("trunk") == "yes" || len(vlan.All("tag")) > 1
+}

@@ -7,5 +7,5 @@
 // image property may already set the element.
 //
 // Existing domains are never round-tripped through structs, which would drop every element that the structs lack. Edits
-// replace only the bytes that must change.
+// replace only the bytes that must change, which they find in the tree of package xmlpatch.
 package domainxml

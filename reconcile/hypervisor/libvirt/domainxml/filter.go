@@ -233,29 +233,28 @@ func (f *networkFilter) allowICMPType(r hypervisor.FilterRule) {
 // Refilter returns an updated <interface> element for each interface of a running domain whose filter reference doesn't
 // match its NIC. A foreign filter is kept if the NIC has no filter.
 func Refilter(text, domain string, nics []hypervisor.NIC) ([]string, error) {
-	spans, err := scanSpans(text)
+	root, err := parseDomain(text)
 	if err != nil {
-		return nil, fmt.Errorf("domain XML: %w", err)
+		return nil, err
 	}
 	var changed []string
+	interfaces := interfacesByMAC(root)
 	for _, nic := range nics {
-		iface, ok := spans.interfaces[strings.ToLower(nic.MAC)]
-		if !ok || iface.unfiltered && nic.Filter != nil && nic.Kind == hypervisor.NetworkBridge {
+		iface := interfaces[strings.ToLower(nic.MAC)]
+		// libvirt refuses filters on a macvtap and on Open vSwitch.
+		unfiltered := iface.Attr("type") == "direct" || iface.Has("virtualport")
+		if iface == nil || unfiltered && nic.Filter != nil && nic.Kind == hypervisor.NetworkBridge {
 			continue // the NIC appears, or moves to its bridge, at the domain's next start
 		}
-		name := FilterName(domain, nic.MAC)
+		name, current := FilterName(domain, nic.MAC), iface.Child("filterref").Attr("filter")
 		ref := ""
 		switch {
-		case nic.Filter == nil && iface.filterName != name, nic.Filter != nil && iface.filterName == name:
+		case nic.Filter == nil && current != name, nic.Filter != nil && current == name:
 			continue
 		case nic.Filter != nil:
 			ref = `<filterref filter="` + name + `"/>`
 		}
-		at := iface.filter
-		if !at.isPresent() {
-			at = span{iface.end, iface.end}
-		}
-		changed = append(changed, text[iface.whole.start:at.start]+ref+text[at.end:iface.whole.end])
+		changed = append(changed, iface.XML(iface.Put("filterref", ref)))
 	}
 	return changed, nil
 }

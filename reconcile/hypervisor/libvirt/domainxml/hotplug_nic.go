@@ -2,7 +2,6 @@ package domainxml
 
 import (
 	"encoding/xml"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -24,14 +23,8 @@ func NICXML(nic hypervisor.NIC, def hypervisor.Definition) (string, error) {
 
 // FindNIC returns a domain's <interface> element with a MAC address, or "" if it has none.
 func FindNIC(text, mac string) (string, error) {
-	spans, err := scanSpans(text)
-	if err != nil {
-		return "", fmt.Errorf("domain XML: %w", err)
-	}
-	if iface, ok := spans.interfaces[strings.ToLower(mac)]; ok {
-		return text[iface.whole.start:iface.whole.end], nil
-	}
-	return "", nil
+	root, err := parseDomain(text)
+	return interfacesByMAC(root)[strings.ToLower(mac)].XML(), err
 }
 
 // NICsIn returns those of nics that a domain has. A running one lacks those that wait for its next start.
@@ -45,18 +38,10 @@ func NICsIn(text string, nics []hypervisor.NIC) []hypervisor.NIC {
 // Replug returns the running domain's <interface> element with nic's MAC, connected to nic's source. The rest of the
 // element is kept, because libvirt refuses other changes. It returns "" if the domain has no such interface.
 func Replug(text string, nic hypervisor.NIC) (string, error) {
-	spans, err := scanSpans(text)
-	if err != nil {
-		return "", fmt.Errorf("domain XML: %w", err)
+	root, err := parseDomain(text)
+	iface := interfacesByMAC(root)[strings.ToLower(nic.MAC)]
+	if iface == nil {
+		return "", err
 	}
-	iface, ok := spans.interfaces[strings.ToLower(nic.MAC)]
-	if !ok {
-		return "", nil
-	}
-	edits := iface.edits(nic)
-	for i := range edits {
-		edits[i].start -= iface.whole.start
-		edits[i].end -= iface.whole.start
-	}
-	return applyEdits(text[iface.whole.start:iface.whole.end], edits), nil
+	return iface.XML(connectNIC(iface, nic)...), nil
 }

@@ -1,12 +1,11 @@
 package domainxml
 
 import (
-	"encoding/xml"
+	"cmp"
 	"errors"
-	"fmt"
-	"io"
-	"slices"
 	"strings"
+
+	"github.com/novaplan/novaplan/internal/xmlpatch"
 )
 
 // DropGeneratedLabels returns a running domain's XML without the SELinux or AppArmor labels that libvirt added when it
@@ -16,51 +15,38 @@ func DropGeneratedLabels(live, persistent string) (string, error) {
 	if !strings.Contains(live, "<seclabel") {
 		return live, nil
 	}
-	labels, liveErr := scanLabels(live)
-	written, err := scanLabels(persistent)
+	root, liveErr := parseDomain(live)
+	stored, err := parseDomain(cmp.Or(persistent, "<domain/>"))
 	if err = errors.Join(liveErr, err); err != nil {
-		return "", fmt.Errorf("domain XML: %w", err)
+		return "", err
 	}
-	var edits []edit
-	for _, label := range labels {
-		sameModel := func(w securityLabel) bool { return w.model == label.model || w.model == "" }
-		if label.mayBeGenerated && !slices.ContainsFunc(written, sameModel) {
-			edits = append(edits, edit{label.span, ""})
+	written := map[string]bool{} // by model
+	for _, label := range findLabels(stored) {
+		written[label.Attr("model")] = true
+	}
+	var edits []xmlpatch.Splice
+	for _, label := range findLabels(root) {
+		if mayBeGenerated(label) && !written[label.Attr("model")] && !written[""] {
+			edits = append(edits, label.Replace(""))
 		}
 	}
-	return applyEdits(live, edits), nil
+	return root.Document(edits...), nil
 }
 
-// securityLabel is a <seclabel> of a domain or of one of its devices.
-type securityLabel struct {
-	span
-	model          string
-	mayBeGenerated bool
+// findLabels returns the <seclabel> elements of a domain and its devices.
+func findLabels(root *xmlpatch.Element) (labels []*xmlpatch.Element) {
+	root.Walk(func(e *xmlpatch.Element) bool {
+		if e.Is("seclabel") {
+			labels = append(labels, e)
+		}
+		return !e.Is("seclabel")
+	})
+	return labels
 }
 
-func scanLabels(text string) (labels []securityLabel, _ error) {
-	dec := xml.NewDecoder(strings.NewReader(text))
-	for {
-		start := dec.InputOffset()
-		token, err := dec.Token()
-		if errors.Is(err, io.EOF) {
-			return labels, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		tag, ok := token.(xml.StartElement)
-		if !ok || tag.Name != (xml.Name{Local: "seclabel"}) {
-			continue
-		}
-		if err := dec.Skip(); err != nil {
-			return nil, err
-		}
-		// libvirt notes with labelskip that a disk is on a file system without labels, such as NFS.
-		model, kind := attribute(tag, "model"), attribute(tag, "type")
-		generated := kind == "dynamic" || kind == "none" || attribute(tag, "labelskip") == "yes"
-		labels = append(labels, securityLabel{
-			span{start, dec.InputOffset()}, model, generated && (model == "selinux" || model == "apparmor"),
-		})
-	}
+func mayBeGenerated(label *xmlpatch.Element) bool {
+	// libvirt notes with labelskip that a disk is on a file system without labels, such as NFS.
+	model, kind := label.Attr("model"), label.Attr("type")
+	return (model == "selinux" || model == "apparmor") &&
+		(kind == "dynamic" || kind == "none" || label.Attr("labelskip") == "yes")
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -108,20 +109,13 @@ func checkText(text string) error {
 	return nil
 }
 
-// escape escapes text for use in an attribute or a text node.
-func escape(text string) string {
-	var out strings.Builder
-	if err := xml.EscapeText(&out, []byte(text)); err != nil {
-		return "" // a Builder never fails
-	}
-	return out.String()
-}
+func escape(text string) string { return xmlpatch.Escape(text) }
 
 // WithoutStamp returns a domain's XML without the stamp, and whether it had one.
 func WithoutStamp(text string) (string, bool) {
-	spans, err := scanSpans(text)
-	if err != nil || !spans.stamp.isPresent() {
-		return text, false
+	root, _ := parseDomain(text) // Malformed XML has no stamp.
+	if stamp := findStamp(root); stamp != nil {
+		return root.Document(stamp.Replace("")), true
 	}
-	return applyEdits(text, []edit{{spans.stamp, ""}}), true
+	return text, false
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -15,9 +16,9 @@ type option struct {
 	value string
 }
 
-func readOptions(root element) (options []option) {
-	for _, arg := range root.child("commandline").all("arg") {
-		text := arg.attr("value")
+func readOptions(root *xmlpatch.Element) (options []option) {
+	for _, arg := range root.Child("*:commandline").All("*:arg") {
+		text := arg.Attr("value")
 		switch last := len(options) - 1; {
 		case strings.HasPrefix(text, "-"):
 			options = append(options, option{name: "-" + strings.TrimLeft(text, "-")})
@@ -130,7 +131,7 @@ func diskObstacles(options []option) (o obstacles) {
 	return o
 }
 
-func (t *ties) checkCommandLine(root element) {
+func (t *ties) checkCommandLine(root *xmlpatch.Element) {
 	options := readOptions(root)
 	t.obstacles = append(t.obstacles, diskObstacles(options)...)
 	for _, opt := range options {
@@ -145,7 +146,7 @@ func (t *ties) checkCommandLine(root element) {
 				", which may not work on another host")
 		}
 	}
-	for _, env := range root.child("commandline").all("env") {
+	for _, env := range root.Child("*:commandline").All("*:env") {
 		t.checkPaths(env)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/cpuxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
@@ -24,53 +25,49 @@ func Describe(text string) (hypervisor.Found, error) {
 	if err != nil {
 		return hypervisor.Found{}, err
 	}
-	if root.XMLName.Local != "domain" {
-		return hypervisor.Found{}, fmt.Errorf("domain XML: it begins with <%s>", root.XMLName.Local)
+	if root.Local != "domain" {
+		return hypervisor.Found{}, fmt.Errorf("domain XML: it begins with <%s>", root.Local)
 	}
-	document, err := pack(text)
-	if err != nil {
-		return hypervisor.Found{}, fmt.Errorf("domain XML: %w", err)
-	}
-	osType := root.child("os", "type")
+	osType := root.Child("os", "type")
 	return hypervisor.Found{
-		Document: document, Digest: digest(root),
-		Title: root.child("title").text(), OS: osName(root.child("metadata", "libosinfo", "os").attr("id")),
-		VirtType: decoded.VirtType, Arch: osType.attr("arch"), Machine: osType.attr("machine"),
-		CPU: describeCPU(root.child("cpu")), VCPUs: decoded.VCPUs, MemoryMiB: decoded.MemoryMiB,
+		Document: pack(root), Digest: digest(root),
+		Title: root.Child("title").Text(), OS: osName(root.Child("metadata", "*:libosinfo", "*:os").Attr("id")),
+		VirtType: decoded.VirtType, Arch: osType.Attr("arch"), Machine: osType.Attr("machine"),
+		CPU: describeCPU(root.Child("cpu")), VCPUs: decoded.VCPUs, MemoryMiB: decoded.MemoryMiB,
 		Disks: describeDisks(root), NICs: describeNICs(root),
 		Managers: findManagers(root), Obstacles: findObstacles(root),
 	}, nil
 }
 
 // describeCPU returns the named model that a domain asks for, or "" if it takes whatever its host has.
-func describeCPU(e element) string {
-	cpu := cpuxml.CPU{Model: e.child("model").text(), Vendor: e.child("vendor").text()}
-	if cpu.Model == "" || cmp.Or(e.attr("mode"), "custom") != "custom" {
+func describeCPU(e *xmlpatch.Element) string {
+	cpu := cpuxml.CPU{Model: e.Child("model").Text(), Vendor: e.Child("vendor").Text()}
+	if cpu.Model == "" || cmp.Or(e.Attr("mode"), "custom") != "custom" {
 		return ""
 	}
-	for _, f := range e.all("feature") {
-		if policy := cmp.Or(f.attr("policy"), "require"); policy != "optional" {
-			cpu.Features = append(cpu.Features, cpuxml.Feature{Policy: policy, Name: f.attr("name")})
+	for _, f := range e.All("feature") {
+		if policy := cmp.Or(f.Attr("policy"), "require"); policy != "optional" {
+			cpu.Features = append(cpu.Features, cpuxml.Feature{Policy: policy, Name: f.Attr("name")})
 		}
 	}
 	return cpu.Migratable().String()
 }
 
 // describeDisks returns the disks and inserted media in the definition's order, except that the root disk is first.
-func describeDisks(root element) []hypervisor.FoundDisk {
+func describeDisks(root *xmlpatch.Element) []hypervisor.FoundDisk {
 	var disks []hypervisor.FoundDisk
 	first, firstRank := 0, 0
-	for _, e := range root.child("devices").all("disk") {
+	for _, e := range root.Child("devices").All("disk") {
 		if isEmptyDrive(e) || isPatched(e) {
 			continue
 		}
 		disk := hypervisor.FoundDisk{
-			Target: e.child("target").attr("dev"), Path: sourcePath(e), Format: diskFormat(e),
-			Block: e.attr("type") == "block", CDROM: isRemovable(e),
-			ReadOnly: e.has("readonly"), Shareable: e.has("shareable"),
-			DataFile: sourcePath(e.child("source", "dataStore")),
+			Target: e.Child("target").Attr("dev"), Path: sourcePath(e), Format: diskFormat(e),
+			Block: e.Attr("type") == "block", CDROM: isRemovable(e),
+			ReadOnly: e.Has("readonly"), Shareable: e.Has("shareable"),
+			DataFile: sourcePath(e.Child("source", "dataStore")),
 		}
-		for below := e.child("backingStore"); sourcePath(below) != ""; below = below.child("backingStore") {
+		for below := e.Child("backingStore"); sourcePath(below) != ""; below = below.Child("backingStore") {
 			disk.Backing = append(disk.Backing, sourcePath(below))
 		}
 		if rank := bootRank(e); len(disks) == 0 || rank < firstRank {
@@ -86,55 +83,59 @@ func describeDisks(root element) []hypervisor.FoundDisk {
 }
 
 // bootRank is lowest for the disk that holds the guest's system. An installer's CD-ROM may boot before it.
-func bootRank(disk element) int {
+func bootRank(disk *xmlpatch.Element) int {
 	const unordered = 1 << 20
-	switch order := disk.child("boot").number("order"); {
+	switch order := number(disk.Child("boot"), "order"); {
 	case isRemovable(disk):
 		return unordered + 2
 	case order > 0:
 		return min(order, unordered-1)
-	case disk.has("readonly"):
+	case disk.Has("readonly"):
 		return unordered + 1
 	}
 	return unordered
 }
 
 // isPatched reports whether an xml_patch added the device, which therefore isn't the guest's own.
-func isPatched(device element) bool { return domainxml.IsPatched(device.child("alias").attr("name")) }
-
-func diskFormat(disk element) string { return cmp.Or(disk.child("driver").attr("type"), "raw") }
-
-func isRemovable(disk element) bool {
-	return disk.attr("device") == "cdrom" || disk.attr("device") == "floppy"
+func isPatched(device *xmlpatch.Element) bool {
+	return domainxml.IsPatched(device.Child("alias").Attr("name"))
 }
 
-func isEmptyDrive(disk element) bool {
-	source := disk.child("source")
+func diskFormat(disk *xmlpatch.Element) string {
+	return cmp.Or(disk.Child("driver").Attr("type"), "raw")
+}
+
+func isRemovable(disk *xmlpatch.Element) bool {
+	return disk.Attr("device") == "cdrom" || disk.Attr("device") == "floppy"
+}
+
+func isEmptyDrive(disk *xmlpatch.Element) bool {
+	source := disk.Child("source")
 	return isRemovable(disk) &&
-		cmp.Or(sourcePath(disk), source.attr("volume"), source.attr("protocol"), source.attr("dir")) == ""
+		cmp.Or(sourcePath(disk), source.Attr("volume"), source.Attr("protocol"), source.Attr("dir")) == ""
 }
 
-func sourcePath(disk element) string {
-	return cmp.Or(disk.child("source").attr("file"), disk.child("source").attr("dev"))
+func sourcePath(disk *xmlpatch.Element) string {
+	return cmp.Or(disk.Child("source").Attr("file"), disk.Child("source").Attr("dev"))
 }
 
-func describeNICs(root element) []hypervisor.FoundNIC {
+func describeNICs(root *xmlpatch.Element) []hypervisor.FoundNIC {
 	var nics []hypervisor.FoundNIC
-	for _, e := range root.child("devices").all("interface") {
+	for _, e := range root.Child("devices").All("interface") {
 		if isPatched(e) {
 			continue
 		}
-		source := e.child("source")
+		source := e.Child("source")
 		nic := hypervisor.FoundNIC{
-			MAC: strings.ToLower(e.child("mac").attr("address")), Type: e.attr("type"),
-			Source: cmp.Or(source.attr("network"), source.attr("bridge"), source.attr("dev")),
-			Model:  e.child("model").attr("type"), OVS: e.child("virtualport").attr("type") == "openvswitch",
+			MAC: strings.ToLower(e.Child("mac").Attr("address")), Type: e.Attr("type"),
+			Source: cmp.Or(source.Attr("network"), source.Attr("bridge"), source.Attr("dev")),
+			Model:  e.Child("model").Attr("type"), OVS: e.Child("virtualport").Attr("type") == "openvswitch",
 		}
 		if nic.Type == "direct" {
-			nic.Mode = cmp.Or(source.attr("mode"), "vepa")
+			nic.Mode = cmp.Or(source.Attr("mode"), "vepa")
 		}
-		if vlan := e.child("vlan"); vlan.attr("trunk") != "yes" && len(vlan.all("tag")) == 1 {
-			nic.VLAN = vlan.child("tag").number("id")
+		if vlan := e.Child("vlan"); vlan.Attr("trunk") != "yes" && len(vlan.All("tag")) == 1 {
+			nic.VLAN = number(vlan.Child("tag"), "id")
 		}
 		nics = append(nics, nic)
 	}

@@ -5,45 +5,35 @@ import (
 	"compress/gzip"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/xml"
-	"errors"
 	"fmt"
 	"html"
 	"io"
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
 // pack returns a domain's XML without our stamp and without passwords, compressed. All other bytes are kept.
-func pack(text string) ([]byte, error) {
+func pack(root *xmlpatch.Element) []byte {
+	var edits []xmlpatch.Splice
+	root.Walk(func(e *xmlpatch.Element) bool {
+		switch {
+		case isOurs(e), e.Is("cookies"): // Cookies log in to the server of a network disk.
+			edits = append(edits, e.Replace(""))
+		case e.Is("graphics") && e.Attr("passwd") != "":
+			edits = append(edits, e.Replace(withoutPassword(e)))
+		default:
+			return true
+		}
+		return false
+	})
 	var packed bytes.Buffer
 	out := gzip.NewWriter(&packed)
-	dec := xml.NewDecoder(strings.NewReader(text))
-	for {
-		from := dec.InputOffset()
-		token, err := dec.Token()
-		if errors.Is(err, io.EOF) {
-			err = out.Close()
-			return packed.Bytes(), err
-		}
-		if err != nil {
-			return nil, err
-		}
-		piece := text[from:dec.InputOffset()]
-		if start, ok := token.(xml.StartElement); ok && isPrivate(start) {
-			var e element
-			if err := dec.DecodeElement(&e, &start); err != nil {
-				return nil, err
-			}
-			piece = ""
-			if start.Name.Local == "graphics" {
-				piece = withoutPassword(e).String()
-			}
-		}
-		_, _ = io.WriteString(out, piece) // A bytes.Buffer never fails.
-	}
+	_, _ = io.WriteString(out, root.Document(edits...)) // A bytes.Buffer never fails.
+	_ = out.Close()
+	return packed.Bytes()
 }
 
 // maxDocument is the size of the largest definition. libvirt's protocol carries no longer text.
@@ -64,63 +54,57 @@ func Unpack(document []byte) (string, error) {
 
 // Digest returns the Found.Digest of a domain's XML, or "" if that is malformed.
 func Digest(text string) string {
-	var root element
-	if xml.Unmarshal([]byte(text), &root) != nil {
+	root, err := xmlpatch.Parse(text)
+	if err != nil {
 		return ""
 	}
 	return digest(root)
 }
 
-// isPrivate reports whether an element is ours or holds a secret. Cookies log in to the server of a network disk.
-func isPrivate(start xml.StartElement) bool {
-	return start.Name.Space == domainxml.Namespace || start.Name == xml.Name{Local: "cookies"} ||
-		start.Name == xml.Name{Local: "graphics"} && element{Attrs: start.Attr}.attr("passwd") != ""
-}
+func isOurs(e *xmlpatch.Element) bool { return e.Space == domainxml.Namespace }
 
 // withoutPassword returns a display that has no password and that only its host can reach. A guest that is defined
 // from the document must not show its screen to the whole network.
-func withoutPassword(graphics element) element {
-	graphics.Attrs = slices.DeleteFunc(graphics.Attrs, func(a xml.Attr) bool {
-		return slices.Contains([]string{"passwd", "passwdValidTo", "connected", "listen", "socket"}, a.Name.Local)
+func withoutPassword(graphics *xmlpatch.Element) string {
+	attrs := slices.DeleteFunc(slices.Clone(graphics.Attrs), func(a xmlpatch.Attribute) bool {
+		return slices.Contains([]string{"passwd", "passwdValidTo", "connected", "listen", "socket"}, a.Local)
 	})
-	graphics.Attrs = append(graphics.Attrs, xml.Attr{Name: xml.Name{Local: "listen"}, Value: "127.0.0.1"})
-	graphics.Children = slices.DeleteFunc(graphics.Children, func(e element) bool {
-		return e.XMLName.Local == "listen"
-	})
-	return graphics
+	attrs = append(attrs, xmlpatch.Attribute{Name: xmlpatch.Name{Local: "listen"}, Value: "127.0.0.1"})
+	isListen := func(e *xmlpatch.Element) bool { return e.Is("listen") }
+	return formatElement("graphics", attrs, slices.DeleteFunc(slices.Clone(graphics.Children()), isListen))
 }
 
-// String writes an element that has neither text nor namespaces.
-func (e element) String() string {
+// formatElement writes an element that has neither text nor namespaces.
+func formatElement(name string, attrs []xmlpatch.Attribute, children []*xmlpatch.Element) string {
 	var b strings.Builder
-	b.WriteString("<" + e.XMLName.Local)
-	for _, a := range e.Attrs {
-		fmt.Fprintf(&b, " %s='%s'", a.Name.Local, html.EscapeString(a.Value))
+	b.WriteString("<" + name)
+	for _, a := range attrs {
+		fmt.Fprintf(&b, " %s='%s'", a.Local, html.EscapeString(a.Value))
 	}
 	b.WriteString(">")
-	for _, child := range e.Children {
-		b.WriteString(child.String())
+	for _, child := range children {
+		b.WriteString(formatElement(child.Local, child.Attrs, child.Children()))
 	}
-	return b.String() + "</" + e.XMLName.Local + ">"
+	return b.String() + "</" + name + ">"
 }
 
-// digest identifies a definition apart from white space, quotes, prefixes, secrets and our stamp.
-func digest(root element) string {
+// digest identifies a definition apart from white space, quotes, prefixes, secrets and our stamp. Records store it,
+// so it must never change.
+func digest(root *xmlpatch.Element) string {
 	sum := sha256.New()
 	writeCanonical(sum, root)
 	return hex.EncodeToString(sum.Sum(nil))
 }
 
-func writeCanonical(w io.Writer, e element) {
-	isOurs := func(e element) bool { return e.XMLName.Space == domainxml.Namespace }
-	children := slices.DeleteFunc(slices.Clone(e.Children), isOurs)
-	if e.XMLName.Local == "cookies" || e.XMLName.Local == "metadata" && len(children) == 0 {
+func writeCanonical(w io.Writer, e *xmlpatch.Element) {
+	children := slices.DeleteFunc(slices.Clone(e.Children()), isOurs)
+	if e.Local == "cookies" || e.Local == "metadata" && len(children) == 0 {
 		return // libvirt adds <metadata> for the stamp.
 	}
-	fmt.Fprintf(w, "(%q %q %q", e.XMLName.Space, e.XMLName.Local, strings.Fields(e.Text))
+	fmt.Fprintf(w, "(%q %q %q", e.Space, e.Local, strings.Fields(e.Text()))
 	for _, a := range e.Attrs {
-		if a.Name.Space != "xmlns" && a.Name.Local != "xmlns" && a.Name.Local != "passwd" {
-			fmt.Fprintf(w, " %q=%q", a.Name.Local, a.Value)
+		if a.Space != "xmlns" && a.Local != "xmlns" && a.Local != "passwd" {
+			fmt.Fprintf(w, " %q=%q", a.Local, a.Value)
 		}
 	}
 	for _, child := range children {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"path"
 
+	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -23,17 +24,17 @@ func Files(text string) (files []File, err error) {
 			}
 		}
 	}
-	root.walk(func(e element) {
+	walkSettings(root, func(e *xmlpatch.Element) {
 		if f := sourceOf(e); path.IsAbs(f.Path) || f.Volume != "" {
 			files = append(files, f)
 		}
-		switch e.XMLName.Local {
+		switch e.Local {
 		case "os":
-			plain(append(firmwareFiles(e), e.child("nvram").text())...)
+			plain(append(firmwareFiles(e), e.Child("nvram").Text())...)
 		case "rom", "entry", "memory":
-			plain(e.attr("file"), e.child("source", "path").text())
+			plain(e.Attr("file"), e.Child("source", "path").Text())
 		case "property":
-			plain(e.attr("value"))
+			plain(e.Attr("value"))
 		case "domain", "inactiveDomain":
 			for _, opt := range readOptions(e) {
 				for _, name := range opt.paths() {
@@ -46,11 +47,11 @@ func Files(text string) (files []File, err error) {
 }
 
 // sourceOf returns the file of a <disk>, <backingStore>, <dataStore>, <mirror> or the like.
-func sourceOf(e element) File {
-	source := e.child("source")
+func sourceOf(e *xmlpatch.Element) File {
+	source := e.Child("source")
 	return File{
-		Path: source.attr("file"), Pool: source.attr("pool"), Volume: source.attr("volume"),
-		Format: cmp.Or(e.child("driver").attr("type"), e.child("format").attr("type")),
+		Path: source.Attr("file"), Pool: source.Attr("pool"), Volume: source.Attr("volume"),
+		Format: cmp.Or(e.Child("driver").Attr("type"), e.Child("format").Attr("type")),
 	}
 }
 
@@ -64,16 +65,16 @@ type Chain struct {
 func Chains(text string) (map[string]Chain, error) {
 	root, err := parse(text)
 	chains := map[string]Chain{}
-	for _, disk := range root.child("devices").all("disk") {
+	for _, disk := range root.Child("devices").All("disk") {
 		var chain Chain
 		e := disk
-		for ; e.has("backingStore", "source"); e = e.child("backingStore") {
-			f := sourceOf(e.child("backingStore"))
-			f.Path = sourcePath(e.child("backingStore"))
+		for ; e.Has("backingStore", "source"); e = e.Child("backingStore") {
+			f := sourceOf(e.Child("backingStore"))
+			f.Path = sourcePath(e.Child("backingStore"))
 			chain.Files = append(chain.Files, f)
 		}
-		chain.Ends = e.has("backingStore")
-		chains[disk.child("target").attr("dev")] = chain
+		chain.Ends = e.Has("backingStore")
+		chains[disk.Child("target").Attr("dev")] = chain
 	}
 	return chains, err
 }

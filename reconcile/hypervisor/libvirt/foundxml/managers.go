@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
@@ -47,22 +48,22 @@ var (
 	novaName       = regexp.MustCompile(`^instance-[0-9a-f]{8}$`)
 )
 
-func findManagers(root element) []hypervisor.Manager {
+func findManagers(root *xmlpatch.Element) []hypervisor.Manager {
 	var found []hypervisor.Manager
 	add := func(m hypervisor.Manager) {
 		if m.Name != "" && !slices.Contains(found, m) {
 			found = append(found, m)
 		}
 	}
-	for _, mark := range root.child("metadata").Children {
+	for _, mark := range root.Child("metadata").Children() {
 		add(managerOf(mark))
 	}
-	switch name := root.child("name").text(); {
+	switch name := root.Child("name").Text(); {
 	case cloudStackName.MatchString(name):
 		add(platform("CloudStack"))
 	case novaName.MatchString(name):
 		add(platform("OpenStack Nova"))
-	case strings.Contains(root.child("description").text(), "Vagrantfile"):
+	case strings.Contains(root.Child("description").Text(), "Vagrantfile"):
 		add(hypervisor.Manager{
 			Name: "Vagrant", Advice: "delete its folder in .vagrant/machines, or `vagrant destroy` can still delete it",
 		})
@@ -71,9 +72,9 @@ func findManagers(root element) []hypervisor.Manager {
 }
 
 // managerOf returns the tool that wrote a child of <metadata>, or the zero value if that tool doesn't mind.
-func managerOf(mark element) hypervisor.Manager {
-	space := mark.XMLName.Space
-	if strings.HasPrefix(space, cockpit) && mark.child("has_install_phase").text() == "true" {
+func managerOf(mark *xmlpatch.Element) hypervisor.Manager {
+	space := mark.Space
+	if strings.HasPrefix(space, cockpit) && mark.Child("*:has_install_phase").Text() == "true" {
 		return hypervisor.Manager{Name: "Cockpit", Forbids: true, Advice: "finish its installation in Cockpit first"}
 	}
 	for _, known := range marks {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/cpuxml"
 )
@@ -20,20 +21,20 @@ func (o *obstacles) add(why, cure string, prevents ...hypervisor.Ability) {
 	}
 }
 
-func findObstacles(root element) []hypervisor.Obstacle {
+func findObstacles(root *xmlpatch.Element) []hypervisor.Obstacle {
 	var o obstacles
-	for _, device := range root.child("devices").Children {
-		if device.XMLName.Local == "disk" && !isEmptyDrive(device) {
+	for _, device := range root.Child("devices").Children() {
+		if device.Local == "disk" && !isEmptyDrive(device) {
 			o.checkDisk(device)
 		}
 	}
 	o = append(o, findTies(root).obstacles...)
-	if kernel := root.child("os", "kernel").text(); kernel != "" {
+	if kernel := root.Child("os", "kernel").Text(); kernel != "" {
 		o.add("it boots the kernel "+kernel+" of its host", "install a boot loader on its disk", hypervisor.CanMove)
 	}
-	o.checkTPM(root.child("devices", "tpm", "backend"))
+	o.checkTPM(root.Child("devices", "tpm", "backend"))
 	o.checkCPU(root)
-	if root.has("launchSecurity") {
+	if root.Has("launchSecurity") {
 		o.add("its memory is encrypted", "", hypervisor.CanMoveLive)
 	}
 	return o
@@ -51,9 +52,9 @@ func BlockDevice(disk hypervisor.FoundDisk) []hypervisor.Obstacle {
 	return o
 }
 
-func (o *obstacles) checkDisk(e element) {
-	target, source := e.child("target").attr("dev"), e.child("source")
-	switch kind := e.attr("type"); kind {
+func (o *obstacles) checkDisk(e *xmlpatch.Element) {
+	target, source := e.Child("target").Attr("dev"), e.Child("source")
+	switch kind := e.Attr("type"); kind {
 	case "file", "volume":
 		if format := diskFormat(e); format != "raw" && format != "qcow2" {
 			o.add(target+" has the format "+format, "convert it to qcow2 with `qemu-img convert`",
@@ -64,71 +65,71 @@ func (o *obstacles) checkDisk(e element) {
 		*o = append(*o, BlockDevice(disk)...)
 	case "network":
 		if !isRemovable(e) {
-			o.add(target+" is served by "+source.attr("protocol"), "take snapshots on that storage",
+			o.add(target+" is served by "+source.Attr("protocol"), "take snapshots on that storage",
 				hypervisor.CanSnapshot)
 		}
 	default:
 		o.add(target+" is a disk of type "+kind+" that only its host has", "copy it into a file",
 			hypervisor.CanMove, hypervisor.CanSnapshot)
 	}
-	if e.has("shareable") && !e.has("readonly") {
+	if e.Has("shareable") && !e.Has("readonly") {
 		o.add(target+" is shareable with other guests", "remove <shareable/> with `virsh edit` if no other uses it",
 			hypervisor.CanMove, hypervisor.CanSnapshot)
 	}
-	if e.has("encryption") || source.has("encryption") {
+	if e.Has("encryption") || source.Has("encryption") {
 		o.add(target+" is encrypted with a secret of its host", "encrypt inside the guest instead",
 			hypervisor.CanMove, hypervisor.CanSnapshot)
 	}
-	if source.has("dataStore") { // A restore would put a file without one under that element.
+	if source.Has("dataStore") { // A restore would put a file without one under that element.
 		o.add("its definition names a data file of "+target, "merge the two with `qemu-img convert`",
 			hypervisor.CanSnapshot)
 	}
-	if e.has("transient") {
+	if e.Has("transient") {
 		o.add(target+" discards its changes at power-off", "remove <transient/> with `virsh edit`",
 			hypervisor.CanMoveLive)
 	}
 }
 
 // hostsOwn names what a device takes from its host that no other host can be relied on to have, or returns "".
-func hostsOwn(device element) string {
-	kind, source := device.attr("type"), device.child("source")
-	switch device.XMLName.Local {
+func hostsOwn(device *xmlpatch.Element) string {
+	kind, source := device.Attr("type"), device.Child("source")
+	switch device.Local {
 	case "hostdev":
 		return describeHostDevice(kind, source)
 	case "filesystem":
-		return "the folder " + cmp.Or(source.attr("dir"), source.attr("socket"), source.attr("file"),
-			source.attr("name"))
+		return "the folder " + cmp.Or(source.Attr("dir"), source.Attr("socket"), source.Attr("file"),
+			source.Attr("name"))
 	case "interface":
 		if slices.Contains([]string{"hostdev", "vdpa", "vhostuser"}, kind) {
 			return "a network device (" + kind + ")"
 		}
 	case "serial", "parallel", "console", "channel":
 		if kind == "dev" {
-			return "the port " + source.attr("path")
+			return "the port " + source.Attr("path")
 		}
 	case "input":
 		if kind == "evdev" || kind == "passthrough" {
-			return "the input device " + cmp.Or(source.attr("dev"), source.attr("evdev"))
+			return "the input device " + cmp.Or(source.Attr("dev"), source.Attr("evdev"))
 		}
 	case "memory":
-		if source.has("path") {
-			return "the persistent memory " + source.child("path").text()
+		if source.Has("path") {
+			return "the persistent memory " + source.Child("path").Text()
 		}
 	case "shmem":
-		return "the shared memory " + device.attr("name")
+		return "the shared memory " + device.Attr("name")
 	}
 	return ""
 }
 
-func describeHostDevice(kind string, source element) string {
-	at := source.child("address")
+func describeHostDevice(kind string, source *xmlpatch.Element) string {
+	at := source.Child("address")
 	switch {
 	case kind == "pci":
-		return fmt.Sprintf("the PCI device %s:%s.%s", digits(at.attr("bus")), digits(at.attr("slot")),
-			digits(at.attr("function")))
-	case kind == "usb" && source.has("vendor"):
-		return fmt.Sprintf("the USB device %s:%s", digits(source.child("vendor").attr("id")),
-			digits(source.child("product").attr("id")))
+		return fmt.Sprintf("the PCI device %s:%s.%s", digits(at.Attr("bus")), digits(at.Attr("slot")),
+			digits(at.Attr("function")))
+	case kind == "usb" && source.Has("vendor"):
+		return fmt.Sprintf("the USB device %s:%s", digits(source.Child("vendor").Attr("id")),
+			digits(source.Child("product").Attr("id")))
 	}
 	return "a device (" + kind + ")"
 }
@@ -136,39 +137,39 @@ func describeHostDevice(kind string, source element) string {
 // digits drops the prefix of a hexadecimal number, as lspci and lsusb do.
 func digits(hex string) string { return hex[min(2, len(hex)):] }
 
-func (o *obstacles) checkTPM(backend element) {
-	switch kind := backend.attr("type"); {
+func (o *obstacles) checkTPM(backend *xmlpatch.Element) {
+	switch kind := backend.Attr("type"); {
 	case kind == "":
 	case kind != "emulator":
 		o.add("it uses a TPM of its host", "give it an emulated one", hypervisor.CanMove)
-	case backend.has("encryption"):
+	case backend.Has("encryption"):
 		o.add("its TPM is encrypted with a secret of its host", "", hypervisor.CanMove)
 	default:
 		o.add("the state of its TPM travels only in a live migration", "move it while it runs", hypervisor.CanMoveCold)
 	}
 }
 
-func (o *obstacles) checkCPU(root element) {
-	cpu := root.child("cpu")
-	if cpu.attr("migratable") == "off" {
+func (o *obstacles) checkCPU(root *xmlpatch.Element) {
+	cpu := root.Child("cpu")
+	if cpu.Attr("migratable") == "off" {
 		o.add("its CPU is marked as not migratable", "set migratable='on' with `virsh edit`, then stop and start it",
 			hypervisor.CanMoveLive)
 	}
-	if cpu.has("numa", "cell") {
+	if cpu.Has("numa", "cell") {
 		o.add("its memory and vCPUs are divided into NUMA cells", "remove <numa> with `virsh edit`",
 			hypervisor.CanSetRAM, hypervisor.CanSetCPUs)
 	}
-	if cpu.has("topology") {
+	if cpu.Has("topology") {
 		o.add("its vCPUs have a fixed topology", "remove <topology> with `virsh edit`", hypervisor.CanSetCPUs)
 	}
-	if root.has("vcpus", "vcpu") {
+	if root.Has("vcpus", "vcpu") {
 		o.add("its vCPUs are listed one by one", "remove <vcpus> with `virsh edit`", hypervisor.CanSetCPUs)
 	}
-	hasFrequency := slices.ContainsFunc(root.child("clock").all("timer"), func(timer element) bool {
-		return timer.attr("name") == "tsc" && timer.attr("frequency") != ""
+	hasFrequency := slices.ContainsFunc(root.Child("clock").All("timer"), func(timer *xmlpatch.Element) bool {
+		return timer.Attr("name") == "tsc" && timer.Attr("frequency") != ""
 	})
-	for _, f := range cpu.all("feature") {
-		if f.attr("name") == cpuxml.InvariantTSC && f.attr("policy") == "require" && !hasFrequency {
+	for _, f := range cpu.All("feature") {
+		if f.Attr("name") == cpuxml.InvariantTSC && f.Attr("policy") == "require" && !hasFrequency {
 			o.add("its CPU has the feature invtsc", "remove that with `virsh edit`, then stop and start it",
 				hypervisor.CanMoveLive)
 		}

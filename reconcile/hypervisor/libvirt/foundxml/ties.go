@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -86,13 +87,13 @@ var (
 	}
 )
 
-func findTies(root element) *ties {
+func findTies(root *xmlpatch.Element) *ties {
 	t := &ties{}
-	for _, e := range root.Children {
-		switch name := e.XMLName.Local; name {
+	for _, e := range root.Children() {
+		switch name := e.Local; name {
 		case "title", "description", "metadata":
 		case "devices":
-			for _, device := range e.Children {
+			for _, device := range e.Children() {
 				t.checkDevice(device)
 			}
 		case "os":
@@ -102,15 +103,15 @@ func findTies(root element) *ties {
 		case "vcpu", "cputune", "numatune", "memoryBacking":
 			t.checkTuning(e)
 		case "sysinfo":
-			for _, entry := range e.all("entry") {
-				t.need(NeedFile, entry.attr("file"))
+			for _, entry := range e.All("entry") {
+				t.need(NeedFile, entry.Attr("file"))
 			}
 		case "seclabel":
-			if e.attr("type") == "static" {
-				t.need(NeedSecurity, e.attr("model"))
+			if e.Attr("type") == "static" {
+				t.need(NeedSecurity, e.Attr("model"))
 			}
 		case "resource":
-			if partition := e.child("partition").text(); partition != "" && partition != "/machine" {
+			if partition := e.Child("partition").Text(); partition != "" && partition != "/machine" {
 				t.tie("it runs in the partition " + partition + " of its host")
 			}
 		default:
@@ -120,24 +121,24 @@ func findTies(root element) *ties {
 	return t
 }
 
-func (t *ties) checkListed(e element, portable []string) {
-	if slices.Contains(portable, e.XMLName.Local) {
+func (t *ties) checkListed(e *xmlpatch.Element, portable []string) {
+	if slices.Contains(portable, e.Local) {
 		t.checkPaths(e)
 	} else {
-		t.tie("it has <" + e.XMLName.Local + ">, which may not work on another host")
+		t.tie("it has <" + e.Local + ">, which may not work on another host")
 	}
 }
 
 // checkPaths makes an obstacle of every path in an element.
-func (t *ties) checkPaths(top element) {
-	top.walk(func(e element) {
-		values := []string{e.text()}
+func (t *ties) checkPaths(top *xmlpatch.Element) {
+	walkSettings(top, func(e *xmlpatch.Element) {
+		values := []string{e.Text()}
 		for _, a := range e.Attrs {
 			values = append(values, strings.TrimPrefix(a.Value, "unix:"))
 		}
 		for _, value := range values {
-			if name := top.XMLName.Local; path.IsAbs(value) {
-				if top.XMLName.Space != "" {
+			if name := top.Local; path.IsAbs(value) {
+				if top.Space != "" {
 					name = "qemu:" + name
 				}
 				t.tie("its <" + name + "> names " + value + " of its host")
@@ -146,29 +147,29 @@ func (t *ties) checkPaths(top element) {
 	})
 }
 
-func (t *ties) checkOS(os element) {
-	if os.attr("firmware") == "efi" && os.child("loader").text() == "" {
+func (t *ties) checkOS(os *xmlpatch.Element) {
+	if os.Attr("firmware") == "efi" && os.Child("loader").Text() == "" {
 		t.need(NeedFirmware, "efi")
 	}
 	for _, file := range firmwareFiles(os) {
 		t.need(NeedFile, file)
 	}
-	nvram := os.child("nvram")
-	if file := cmp.Or(nvram.text(), nvram.child("source").attr("file")); file != "" {
+	nvram := os.Child("nvram")
+	if file := cmp.Or(nvram.Text(), nvram.Child("source").Attr("file")); file != "" {
 		t.needFolderOf(file)
-	} else if nvram.attr("type") == "block" {
-		t.tie("its UEFI variables are on the block device " + nvram.child("source").attr("dev"))
+	} else if nvram.Attr("type") == "block" {
+		t.tie("its UEFI variables are on the block device " + nvram.Child("source").Attr("dev"))
 	}
 }
 
 // firmwareFiles returns the files that a domain only reads to boot. Some may be "".
-func firmwareFiles(os element) []string {
-	files := []string{os.child("nvram").attr("template")}
+func firmwareFiles(os *xmlpatch.Element) []string {
+	files := []string{os.Child("nvram").Attr("template")}
 	for _, name := range []string{"loader", "kernel", "initrd", "dtb", "shim"} {
-		files = append(files, os.child(name).text())
+		files = append(files, os.Child(name).Text())
 	}
-	for _, table := range os.child("acpi").all("table") {
-		files = append(files, table.text())
+	for _, table := range os.Child("acpi").All("table") {
+		files = append(files, table.Text())
 	}
 	return files
 }
@@ -190,21 +191,21 @@ func IsDevice(file string) bool {
 		strings.HasPrefix(file, "/proc/") || strings.HasPrefix(file, "/sys/")
 }
 
-func (t *ties) checkTuning(top element) {
-	top.walk(func(e element) {
-		t.need(NeedCPU, highest(e.attr("cpuset")))
-		if top.XMLName.Local == "numatune" { // Elsewhere, nodeset names cells of the guest.
-			t.need(NeedNode, highest(e.attr("nodeset")))
+func (t *ties) checkTuning(top *xmlpatch.Element) {
+	walkSettings(top, func(e *xmlpatch.Element) {
+		t.need(NeedCPU, highest(e.Attr("cpuset")))
+		if top.Local == "numatune" { // Elsewhere, nodeset names cells of the guest.
+			t.need(NeedNode, highest(e.Attr("nodeset")))
 		}
-		switch name := e.XMLName.Local; {
+		switch name := e.Local; {
 		case name == "cachetune", name == "memorytune":
 			t.tie("its <" + name + "> reserves a part of its host's processor")
-		case name == "hugepages" && !e.has("page"):
+		case name == "hugepages" && !e.Has("page"):
 			t.need(NeedHugePages, "0")
 		case name == "hugepages":
-			page := e.child("page")
-			shift := map[byte]int{'M': 10, 'G': 20}[strings.ToUpper(page.attr("unit") + "K")[0]]
-			t.need(NeedHugePages, strconv.Itoa(page.number("size")<<shift))
+			page := e.Child("page")
+			shift := map[byte]int{'M': 10, 'G': 20}[strings.ToUpper(page.Attr("unit") + "K")[0]]
+			t.need(NeedHugePages, strconv.Itoa(number(page, "size")<<shift))
 		}
 	})
 }
