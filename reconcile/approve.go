@@ -9,7 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile/consult"
+	"github.com/novaplan/novaplan/reconcile/extscheduler"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/spec"
@@ -55,7 +55,7 @@ func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.A
 		}, nil
 	}
 	if len(a.Options.Answers.Given) == 0 {
-		a.Options.Answers = c.answers.Recall(consult.PlanID{Tenant: a.Tenant(), Base: a.Base, Digest: a.Digest})
+		a.Options.Answers = c.answers.Recall(extscheduler.PlanID{Tenant: a.Tenant(), Base: a.Base, Digest: a.Digest})
 	}
 	if last := c.loads.Load(); last != nil && a.Options.Loads == nil {
 		a.Options.Loads = *last

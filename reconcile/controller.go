@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
-	"github.com/novaplan/novaplan/reconcile/consult"
+	"github.com/novaplan/novaplan/reconcile/extscheduler"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -30,7 +30,7 @@ type Controller struct {
 	loop     *loopStatus
 	recorded observe.RecordCache
 
-	answers consult.Memory                          // what the external scheduler said about recent plans
+	answers extscheduler.Memory                     // what the external scheduler said about recent plans
 	loads   atomic.Pointer[map[string]planner.Load] // the last measurement; see withLoads
 
 	mu            sync.Mutex

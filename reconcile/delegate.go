@@ -6,10 +6,10 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/reconcile/apistack"
 	"github.com/novaplan/novaplan/reconcile/doctor"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
-	"github.com/novaplan/novaplan/reconcile/owned"
 	"github.com/novaplan/novaplan/reconcile/takeover"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -77,13 +77,13 @@ func (c *Controller) RunOwnedStacks(ctx context.Context) error {
 	if err := c.checkLeader(); err != nil {
 		return err
 	}
-	return owned.Run(ctx, owned.Env{Record: c.rec, Carry: c.carry, Log: c.log})
+	return apistack.Run(ctx, apistack.Env{Record: c.rec, Carry: c.carry, Log: c.log})
 }
 
-// carry implements owned.Env.Carry. Nobody reviews the plan, so it is computed only once.
+// carry implements apistack.Env.Carry. Nobody reviews the plan, so it is computed only once.
 func (c *Controller) carry(
-	ctx context.Context, opts planner.Options, edit func(owned.Planned),
-) (p owned.Planned, err error) {
+	ctx context.Context, opts planner.Options, edit func(apistack.Planned),
+) (p apistack.Planned, err error) {
 	c.approving.Lock()
 	defer c.approving.Unlock()
 	before := c.rec.State()

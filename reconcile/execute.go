@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile/consult"
+	"github.com/novaplan/novaplan/reconcile/extscheduler"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
 )
@@ -249,7 +249,7 @@ func (c *Controller) retarget(ctx context.Context, op *state.Operation, cause er
 	}
 	tried := *op
 	for range c.opts.Attempts {
-		retry := consult.Retry(ctx, c.rec.State(), seen, time.Now().UTC(), &tried)
+		retry := extscheduler.Retry(ctx, c.rec.State(), seen, time.Now().UTC(), &tried)
 		for _, m := range retry.Errors {
 			c.log.Warn("no other host is tried", "request", op.Request, "operation", op.ID, "why", m.Summary)
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
-	"github.com/novaplan/novaplan/reconcile/consult"
+	"github.com/novaplan/novaplan/reconcile/extscheduler"
 	"github.com/novaplan/novaplan/reconcile/verdict"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -69,11 +69,11 @@ func (c *Controller) planAndRemember(
 ) *planner.Plan {
 	defer c.hosts.hold()()
 	plan := verdict.Plan(ctx, c.hosts.connect, st, seen, func(seen *planner.Observed) *planner.Plan {
-		plan := consult.Plan(ctx, st, seen, seen.At, opts)
+		plan := extscheduler.Plan(ctx, st, seen, seen.At, opts)
 		opts.Answers = plan.Answers
 		return plan
 	})
-	c.answers.Keep(consult.PlanID{Tenant: opts.Tenant, Base: plan.Base, Digest: plan.Digest}, plan.Answers)
+	c.answers.Keep(extscheduler.PlanID{Tenant: opts.Tenant, Base: plan.Base, Digest: plan.Digest}, plan.Answers)
 	return plan
 }
 
@@ -154,5 +154,5 @@ func (c *Controller) Explain(
 		st = planner.Propose(st, desired, planner.Options{})
 	}
 	defer c.hosts.hold()()
-	return consult.Explain(ctx, st, verdict.Explain(ctx, c.hosts.connect, st, seen, address), address), nil
+	return extscheduler.Explain(ctx, st, verdict.Explain(ctx, c.hosts.connect, st, seen, address), address), nil
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/planner/external"
-	"github.com/novaplan/novaplan/reconcile/consult"
+	"github.com/novaplan/novaplan/reconcile/extscheduler"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/reconcile/verdict"
@@ -155,7 +155,7 @@ func (r *repairRound) computePlan(ctx context.Context, st state.State, opts plan
 	}
 	return verdict.Plan(ctx, r.env.Hosts.Connect, st, r.seen, func(seen *planner.Observed) *planner.Plan {
 		opts.Answers = r.answers
-		plan := consult.Plan(ctx, st, seen, now, opts)
+		plan := extscheduler.Plan(ctx, st, seen, now, opts)
 		r.answers = plan.Answers
 		return plan
 	})

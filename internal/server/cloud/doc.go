@@ -3,6 +3,6 @@
 // at [Cloud.View].
 //
 // A project is a stack. What clients make is a state.Object of a stack that the API owns. A request commits the object
-// and returns; package reconcile/owned does the work. A folder's stack can be read and takes one-off commands, and
+// and returns; package reconcile/apistack does the work. A folder's stack can be read and takes one-off commands, and
 // every other change to it is refused with the place where to make it.
 package cloud

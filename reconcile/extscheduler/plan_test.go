@@ -1,4 +1,4 @@
-package consult
+package extscheduler
 
 import (
 	"encoding/json"

@@ -1,7 +1,7 @@
-// Package consult runs the planner together with the spec's external scheduler. The planner is pure and only lists its
-// questions; this package asks them over HTTP and plans again with the answers. Without an external scheduler, or with
-// nothing to place, it plans once and calls nobody.
-package consult
+// Package extscheduler runs the planner together with the spec's external scheduler. The planner is pure and only lists
+// its questions; this package asks them over HTTP and plans again with the answers. Without an external scheduler, or
+// with nothing to place, it plans once and calls nobody.
+package extscheduler
 
 import (
 	"context"

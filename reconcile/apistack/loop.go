@@ -1,4 +1,4 @@
-package owned
+package apistack
 
 import (
 	"context"

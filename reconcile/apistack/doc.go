@@ -1,4 +1,4 @@
-// Package owned carries out what OpenStack and EC2 clients want of the stacks that the API owns. Begin at [Run].
+// Package apistack carries out what OpenStack and EC2 clients want of the stacks that the API owns. Begin at [Run].
 //
 // A request only commits an object with a state.Change. This package plans for all such objects of a stack at once, and
 // approves the plan: the client's request was the approval. Every other instance is on hold meanwhile, so a request
@@ -7,4 +7,4 @@
 //
 // A change is settled when a plan has nothing more to do for it. It fails when an operation fails or the plan refuses
 // it, and the record then takes it back. It waits, with a growing delay, while its host can't be read.
-package owned
+package apistack
