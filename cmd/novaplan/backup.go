@@ -10,7 +10,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/apply"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/backups"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
@@ -109,7 +108,7 @@ func (b *backupCommand) find(names []string) ([]wire.Backup, error) {
 	for i := range names {
 		names[i] = render.LocalText(b.c.Tenant, cli.RequoteKey(strings.TrimSuffix(names[i], "[*]")))
 	}
-	return backups.Select(s.Backups, names)
+	return selectBackups(s.Backups, names)
 }
 
 func (b *backupCommand) backUp(args []string) error {
@@ -132,7 +131,7 @@ func (b *backupCommand) list(names []string) error {
 	case b.flags.JSON:
 		return render.WriteJSON(b.c.Out, append([]wire.Backup{}, all...))
 	}
-	return backups.List(b.c.Out, all)
+	return listBackups(b.c.Out, all)
 }
 
 func (b *backupCommand) tend(action planner.AskAction, names []string) error {
@@ -143,7 +142,7 @@ func (b *backupCommand) tend(action planner.AskAction, names []string) error {
 	if len(all) == 0 {
 		return errors.New("there are no backups in pools or folders of their own")
 	}
-	if own := backups.Discardable(all, names); action == planner.AskDiscardBackup && len(own) < len(all) {
+	if own := discardableBackups(all, names); action == planner.AskDiscardBackup && len(own) < len(all) {
 		if len(own) == 0 {
 			return errors.New("these backups are of other fleets, whose files stay; by its ID, the record forgets one")
 		}
@@ -152,7 +151,7 @@ func (b *backupCommand) tend(action planner.AskAction, names []string) error {
 	}
 	var asks []wire.Ask
 	for _, one := range all {
-		asks = append(asks, wire.Ask{Action: string(action), Instance: string(backups.Address(one))})
+		asks = append(asks, wire.Ask{Action: string(action), Instance: string(backupAddress(one))})
 	}
 	return b.ask(asks...)
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/complete"
 )
 
 // shells lists the shells that have a completion script.
@@ -50,7 +49,7 @@ the package bash-completion. Instances and hosts are completed from the spec in 
 			}
 			err := write(c.Out, cmd.Root(), args[0])
 			if err == nil && args[0] == "bash" {
-				_, err = io.WriteString(c.Out, complete.BashScript)
+				_, err = io.WriteString(c.Out, bashScript)
 			}
 			return err
 		},

@@ -1,10 +1,22 @@
 package main
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
 	"github.com/spf13/cobra"
 
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/apply"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/export"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
+	"github.com/novaplan/novaplan/internal/server/api"
 )
 
 func newExport(c *cli.Context) *cobra.Command {
@@ -32,9 +44,100 @@ that has found guests without a spec, export writes a folder from what is known 
 			if args[0] == "" || c.Stack != "" && c.Stack != args[0] {
 				return cli.UsageError(cmd, "export wants the name of one stack")
 			}
-			return export.Run(cmd.Context(), c, args[0], args[len(args)-1], filesOnly)
+			return runExport(cmd.Context(), c, args[0], args[len(args)-1], filesOnly)
 		},
 	}
 	cmd.Flags().BoolVar(&filesOnly, "files-only", false, "only write the folder; the stack stays with its clients")
 	return cmd
+}
+
+// runExport writes a stack into the new folder dir. Unless filesOnly is set, it then hands the stack to that folder.
+func runExport(ctx context.Context, c *cli.Context, stack, dir string, filesOnly bool) error {
+	if _, err := os.Lstat(dir); err == nil {
+		return &wire.Error{
+			Code: api.CodeInvalid, Message: dir + " exists, and an export overwrites nothing",
+			Detail: []string{fmt.Sprintf("Name a new folder: novaplan export %s DIR", stack)},
+		}
+	}
+	var exported *wire.Export
+	err := connect.WithServer(ctx, c, func(s *connect.Session) (err error) {
+		if err = s.CheckStacks(); err == nil {
+			exported, err = s.ForStack(stack).Export(ctx)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err := writeExportFolder(dir, exported.Files); err != nil {
+		return fmt.Errorf("write %s: %w", dir, err)
+	}
+	fmt.Fprintf(c.Out, "Wrote stack %s to %s: %s.\n", stack, dir, render.Count(len(exported.Files), "file"))
+	for _, note := range exported.Notes {
+		c.Warnf("%s", render.Printable(note))
+	}
+	if slices.ContainsFunc(exported.Files, func(f wire.ExportFile) bool { return f.Secret }) {
+		c.Notef("The files in user-data are not sealed. Look for secrets in them before you commit them.")
+	}
+	if filesOnly {
+		c.Notef("The stack was not handed over, so this folder can't be applied while clients own it.")
+		return nil
+	}
+	return handOver(ctx, c, dir, exported)
+}
+
+// handOver evaluates the folder from the disk, and gives the stack to it.
+func handOver(ctx context.Context, c *cli.Context, dir string, exported *wire.Export) error {
+	p, err := planning.OpenWithRequest(ctx, c, dir, &planning.Source{}, "export")
+	if err != nil {
+		c.Notef("The stack was not handed over.")
+		return err
+	}
+	defer p.Session.Close()
+	done, err := p.Session.HandOver(ctx,
+		wire.HandOverRequest{Version: exported.Version, Spec: p.Request.Spec, By: cli.UserAtHost()})
+	if err != nil {
+		// The answer may have been lost, or be that to a repetition, so the files stay whatever it says.
+		c.Notef("%s is kept. If novaplan stacks says that clients own the stack, remove it and export again.", dir)
+		return err
+	}
+	fmt.Fprintf(c.Out, "The folder owns the stack now, as revision %d. Clients can still read it.\n", done.Revision)
+	if err := restamp(ctx, c, p); err != nil {
+		c.Warnf("run novaplan plan in %s: %v", dir, err)
+	}
+	return nil
+}
+
+// restamp writes the new addresses into the stamps on the domains, so that the first plan is empty. It leaves whatever
+// needs more than that, such as a crashed guest, to the user's own apply.
+func restamp(ctx context.Context, c *cli.Context, p *planning.Proposal) error {
+	if err := p.PlanAndCheck(ctx, c, wire.Options{}, secrets.ForApply); err != nil || p.Plan.Empty() {
+		return err
+	}
+	var rest error
+	if others := notRenamed(p.Plan); len(others) > 0 {
+		rest = fmt.Errorf("there is work left on %s", render.Count(len(others), "block"))
+		if err := p.PlanAndCheck(ctx, c, wire.Options{Exclude: others}, secrets.ForApply); err != nil {
+			return errors.Join(rest, err)
+		}
+	}
+	if p.Plan.Blocked() || len(notRenamed(p.Plan)) > 0 {
+		return errors.New("not every guest is as its block says")
+	}
+	request := p.ApplyRequest("the addresses of the export", "")
+	outcome, err := apply.Submit(ctx, p.Session, request, func(wire.Event) error { return nil })
+	if err == nil && (outcome.Stale != nil || len(outcome.Result.Failed)+len(outcome.Result.Left) > 0) {
+		err = errors.New("some domains are still stamped with their old addresses")
+	}
+	return errors.Join(rest, err)
+}
+
+// notRenamed returns the addresses for which a plan has anything but a new address.
+func notRenamed(p *wire.Plan) (addresses []string) {
+	for i := range p.Changes {
+		if p.Changes[i].Action != "rename" {
+			addresses = append(addresses, p.Changes[i].Address)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(addresses)))
 }

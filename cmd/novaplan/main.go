@@ -1,8 +1,8 @@
 // Command novaplan plans and builds fleets of virtual machines from files.
 //
-// Each subcommand is in the file of its name; operator, tls and token, which have many subcommands of their own, are
-// packages. addCommands in root.go registers them all. A subcommand parses its flags and leaves the work to the
-// packages below this one: typically it loads a folder (specdir), opens a session with a controller (connect), obtains
+// Each subcommand is in the file of its name; only operator, which opens the record itself, is a
+// package. addCommands in root.go registers them all. A subcommand parses its flags and leaves the work to the
+// packages below internal: typically it loads a folder (specdir), opens a session with a controller (connect), obtains
 // a plan (planning), carries it out (apply) and prints the result (render). The long-running commands are in watcher
 // and server. A subcommand that only lists hosts or instances can begin with fetchStatus.
 package main

@@ -13,7 +13,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/backups"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
@@ -26,7 +25,7 @@ import (
 type restoreCommand struct {
 	*backupCommand
 	request wire.Ask
-	at      backups.Place
+	at      restoreTarget
 }
 
 func newRestore(c *cli.Context) *cobra.Command {
@@ -71,7 +70,7 @@ leaves it stopped. That also makes a copy beside the original, and brings a gues
 			return err
 		}
 		ask.Disk, ask.Host = strings.Join(*disks, ","), r.host
-		r.at = backups.Place{Pool: blockAddress("pool", *pool), Network: blockAddress("network", *network)}
+		r.at = restoreTarget{Pool: blockAddress("pool", *pool), Network: blockAddress("network", *network)}
 		return r.run()
 	}
 	return cmd
@@ -110,8 +109,8 @@ func (r *restoreCommand) run() (err error) {
 	return r.ask(r.request)
 }
 
-// isUnderWay reports whether the instance has an unfinished restore. A scan would finish it unnoticed, and after a second
-// one, revert would bring back the backup instead of the guest's data.
+// isUnderWay reports whether the instance has an unfinished restore. A scan would finish it unnoticed, and after a
+// second one, revert would bring back the backup instead of the guest's data.
 func (r *restoreCommand) isUnderWay() bool {
 	s, err := r.status(r.cmd.Context()) // The scan reports a record that can't be read.
 	return err == nil && slices.ContainsFunc(s.Pending, func(op wire.Pending) bool {
@@ -142,7 +141,7 @@ func (r *restoreCommand) createAndRestore() error {
 	if err := r.load(); err != nil {
 		return err
 	}
-	chosen, notes, err := backups.Choose(r.request, r.at)
+	chosen, notes, err := chooseBackup(r.request, r.at)
 	if err != nil {
 		return err
 	}
@@ -181,7 +180,7 @@ func (r *restoreCommand) load() error {
 
 // declare writes the blocks for the instance of a backup, and returns the file if it has made one.
 func (r *restoreCommand) declare(backup wire.Backup) (string, error) {
-	text, err := backups.Declare(backup, r.at)
+	text, err := declareInstance(backup, r.at)
 	if err != nil {
 		return "", err
 	}
@@ -203,7 +202,7 @@ func (r *restoreCommand) declare(backup wire.Backup) (string, error) {
 
 // create makes the instance, unless it is plain already that it couldn't take the backup.
 func (r *restoreCommand) create(backup wire.Backup, file string) error {
-	if err := backups.CheckFits(backup, r.request.Disk, r.at); err != nil {
+	if err := checkBackupFits(backup, r.request.Disk, r.at); err != nil {
 		return fmt.Errorf("%s can't be restored: %w", r.at.Address, err)
 	}
 	if file != "" {

@@ -7,11 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/complete"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/operator"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/tls"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/token"
 )
 
 const rootLong = `novaplan plans and builds fleets of virtual machines on libvirt hosts.
@@ -31,7 +28,7 @@ func newRoot(c *cli.Context) *cobra.Command {
 }
 
 // newCommands returns the tree of commands, and what completes their arguments.
-func newCommands(c *cli.Context) (*cobra.Command, *complete.Completer) {
+func newCommands(c *cli.Context) (*cobra.Command, *completer) {
 	var chdir string
 	root := &cobra.Command{
 		Use:                        "novaplan",
@@ -72,7 +69,7 @@ func newCommands(c *cli.Context) (*cobra.Command, *complete.Completer) {
 	addCommands(root, c)
 	root.Version = version // This adds -version, as in Terraform.
 	root.SetVersionTemplate("novaplan {{.Version}}\n")
-	return root, complete.Attach(c, root)
+	return root, attachCompleter(c, root)
 }
 
 // addCommands registers every subcommand, in the groups that the help shows.
@@ -97,7 +94,7 @@ func addCommands(root *cobra.Command, c *cli.Context) {
 		newSnapshot(c), newBackup(c), newRestore(c), newTrash(c))
 	add("look", newStatus(c), newExplain(c), newConsole(c), newDoctor(c), newHistory(c), newDiff(c), newEvents(c),
 		newCapacity(c), newStacks(c), newWeb(c))
-	add("server", newServer(c), operator.NewCommand(c), tls.NewCommand(c), token.NewCommand(c),
+	add("server", newServer(c), operator.NewCommand(c), newTLS(c), newToken(c),
 		newLogin(c), newLogout(c))
 	root.AddCommand(newVersion(c), newCompletion(c), newMan(root), newOpenAPI(c), newEvaluate(c))
 	addHelp(root)

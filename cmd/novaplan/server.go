@@ -10,7 +10,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/server"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/config"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/serverkey"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/tuning"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -54,7 +53,7 @@ func newServer(c *cli.Context) *cobra.Command {
 			return server.Run(cmd.Context(), c, conf, file, restore)
 		},
 	}
-	cmd.AddCommand(serverkey.NewCommand(c))
+	cmd.AddCommand(newServerKey(c))
 	cmd.Flags().StringVar(&file, "config", config.DefaultPath, "configuration `FILE`")
 	cmd.Flags().StringVar(&restore,
 		"restore", "", "begin the cluster with a saved record, `FILE`; the other members join this one")

@@ -15,17 +15,12 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
-	"github.com/novaplan/novaplan/internal/server/api/document"
-	"github.com/novaplan/novaplan/internal/server/api/keyusage"
-	"github.com/novaplan/novaplan/internal/server/api/overlap"
-	"github.com/novaplan/novaplan/internal/server/api/planopts"
 	"github.com/novaplan/novaplan/internal/server/api/problem"
-	"github.com/novaplan/novaplan/internal/server/api/sse"
 	"github.com/novaplan/novaplan/planner"
 )
 
 func (h *Handler) registerApplyRoutes() {
-	schema := func(v any) *huma.Schema { return document.SchemaOf(h.huma, v) }
+	schema := func(v any) *huma.Schema { return schemaOf(h.huma, v) }
 	register(h, operators().forStacks(), huma.Operation{
 		OperationID: "apply", Method: http.MethodPost, Path: "/v1/apply", Tags: []string{"apply"},
 		Summary: "Approve a plan that was seen",
@@ -69,7 +64,7 @@ func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamR
 	}
 	approval, err := h.buildApproval(ctx, req)
 	if err == nil {
-		err = overlap.Check(h.Planner.State(), &approval, req.Body.Unattended)
+		err = checkOverlap(h.Planner.State(), &approval, req.Body.Unattended)
 	}
 	if err != nil {
 		return nil, err
@@ -81,7 +76,7 @@ func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamR
 	if !h.applies.Begin(time.Now(), limit) {
 		return nil, &wire.Error{Code: CodeBusy, Message: "another apply is running"}
 	}
-	streams := strings.Contains(req.Accept, sse.ContentType)
+	streams := strings.Contains(req.Accept, sseContentType)
 	handed := false // true once the response body is responsible for ending the apply
 	defer func() {
 		if !handed {
@@ -110,13 +105,13 @@ func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamR
 			})
 			return
 		}
-		h.streamApply(ctx, sse.NewStream(w), &approval, &approved, progress)
+		h.streamApply(ctx, newSSEStream(w), &approval, &approved, progress)
 	}}, nil
 }
 
 // streamApply streams the outcome of an approval, then the progress of its operations until they have ended.
 func (h *Handler) streamApply(
-	ctx context.Context, s *sse.Stream, a *planner.Approval, approved *planner.Approved,
+	ctx context.Context, s *sseStream, a *planner.Approval, approved *planner.Approved,
 	progress <-chan planner.Progress,
 ) {
 	endApply := func() {}
@@ -158,7 +153,7 @@ const maxTenantMessage = 16 << 10
 
 func (h *Handler) buildApproval(ctx context.Context, in *applyInput) (planner.Approval, error) {
 	req := &in.Body
-	opts, err := planopts.Parse(req.Options)
+	opts, err := parsePlanOptions(req.Options)
 	if err = cmp.Or(err, scopeOf(ctx).TakeAnswers(req.ExternalAnswers, &opts)); err != nil {
 		return planner.Approval{}, err
 	}
@@ -189,7 +184,7 @@ func (h *Handler) buildApproval(ctx context.Context, in *applyInput) (planner.Ap
 	}
 	req.Spec = nil                   // or it would stay in memory for as long as the work is followed
 	if err == nil && !opts.Destroy { // destroying needs no secrets
-		err = keyusage.CheckSpec(h.Keys, a.Spec)
+		err = checkSealedSecrets(h.Keys, a.Spec)
 	}
 	return a, err
 }

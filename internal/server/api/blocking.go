@@ -9,7 +9,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/server/api/answers"
 )
 
 // ReadParams are the query parameters of every GET that reads the record. The type is exported because huma ignores the
@@ -112,7 +111,7 @@ func awaitAnswer[I readInput, T any](
 		if err != nil && AsError(err).Code != CodeNotFound {
 			return nil, err
 		}
-		if sum := answers.SumOf(body); watch.IsNews(st.Index, sum) || waiting.Err() != nil {
+		if sum := sumOfAnswer(body); watch.IsNews(st.Index, sum) || waiting.Err() != nil {
 			watch.Deliver(st.Index, sum)
 			return &out[T]{Body: body}, err
 		}

@@ -18,7 +18,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/server/api/presence"
 	"github.com/novaplan/novaplan/internal/server/api/problem"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -61,7 +60,7 @@ func (h *Handler) openConsole(ctx context.Context, req *consoleInput) (*huma.Str
 			return nil, fmt.Errorf("console of %s: %w", instance.Address, err)
 		}
 	}
-	console := presence.Console{Address: string(instance.Address), Kind: req.Kind}
+	console := consoleKey{Address: string(instance.Address), Kind: req.Kind}
 	visitor := visitorOf(ctx, "")
 	if req.Kind != kindSPICE || h.viewers.Announce(console, visitor) { // SPICE connects once for each channel
 		h.audit(ctx, state.Note{Kind: "console", Address: instance.Address, Message: "console opened"})
@@ -98,8 +97,8 @@ func (h *Handler) findConsoleInstance(ctx context.Context, text string) (*state.
 	return instance, nil
 }
 
-func visitorOf(ctx context.Context, window string) presence.Visitor {
-	return presence.Visitor{Name: callOf(ctx).caller.String(), Window: window}
+func visitorOf(ctx context.Context, window string) consoleUser {
+	return consoleUser{Name: callOf(ctx).caller.String(), Window: window}
 }
 
 // attachConsole copies between rw and the requested console until either ends.
@@ -119,7 +118,7 @@ func (h *Handler) attachConsole(ctx context.Context, address spec.Address, req *
 // serveDisplay connects the client to a display and names the other viewers in a header. A client counts as a viewer
 // only once it sends data; until then it may just be probing for a display.
 func (h *Handler) serveDisplay(
-	ctx context.Context, w http.ResponseWriter, console presence.Console, req *consoleInput,
+	ctx context.Context, w http.ResponseWriter, console consoleKey, req *consoleInput,
 ) {
 	h.upgradeConnection(ctx, w, func(ctx context.Context, stream *consoleStream) error {
 		stream.onInput = sync.OnceFunc(func() {
@@ -131,7 +130,7 @@ func (h *Handler) serveDisplay(
 			return nil // an error text would corrupt the display's stream
 		}
 		return err
-	}, formatViewersHeader(h.viewers.Status(console, presence.Visitor{}).Others))
+	}, formatViewersHeader(h.viewers.Status(console, consoleUser{}).Others))
 }
 
 // formatViewersHeader returns the header line that names a display's viewers, or "" if there are none.

@@ -15,8 +15,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
-	"github.com/novaplan/novaplan/internal/server/api/presence"
-	"github.com/novaplan/novaplan/internal/server/api/socket"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -62,7 +60,7 @@ func (h *Handler) listConsoles(ctx context.Context, req *consolesInput) (*out[wi
 	if req.Kind == "" {
 		kinds = h.findConsoleKinds(ctx, instance.Address)
 	}
-	var visitor presence.Visitor
+	var visitor consoleUser
 	if req.Viewer != "" {
 		visitor = visitorOf(ctx, req.Viewer)
 	}
@@ -71,7 +69,7 @@ func (h *Handler) listConsoles(ctx context.Context, req *consolesInput) (*out[wi
 		list.Host = host.Name
 	}
 	for _, kind := range kinds {
-		seen := h.viewers.Status(presence.Console{Address: string(instance.Address), Kind: kind}, visitor)
+		seen := h.viewers.Status(consoleKey{Address: string(instance.Address), Kind: kind}, visitor)
 		console := wire.ConsoleStatus{Kind: kind, Viewers: seen.Others, Connected: seen.Connected}
 		if seen.Err != nil {
 			console.Error = h.redactError(ctx, seen.Err).Error()
@@ -112,7 +110,7 @@ func (h *Handler) openConsoleSocket(ctx context.Context, req *consoleSocketInput
 		r, w := humago.Unwrap(hc)
 		ctx, cancel := h.watchCredentials(context.WithoutCancel(ctx))
 		defer cancel()
-		socket.Serve(ctx, w, r, func(ctx context.Context, rw io.ReadWriter) error {
+		serveWebSocket(ctx, w, r, func(ctx context.Context, rw io.ReadWriter) error {
 			return h.redactError(ctx, h.serveConsoleSocket(ctx, instance.Address, req, rw))
 		})
 	}}, nil
@@ -123,7 +121,7 @@ func (h *Handler) openConsoleSocket(ctx context.Context, req *consoleSocketInput
 func (h *Handler) serveConsoleSocket(
 	ctx context.Context, address spec.Address, req *consoleSocketInput, rw io.ReadWriter,
 ) (err error) {
-	console, visitor := presence.Console{Address: string(address), Kind: req.Kind}, visitorOf(ctx, req.Viewer)
+	console, visitor := consoleKey{Address: string(address), Kind: req.Kind}, visitorOf(ctx, req.Viewer)
 	seen := h.viewers.Status(console, visitor)
 	if req.Kind != kindVNC && !req.Force && len(seen.Others) > 0 {
 		return &wire.Error{Code: CodeBusy, Message: strings.Join(seen.Others, ", ") + " has this console open"}
@@ -149,7 +147,7 @@ func (h *Handler) serveConsoleSocket(
 }
 
 // admitConsoleSocket applies the limits of a browser's session. The socket counts until release is called.
-func (h *Handler) admitConsoleSocket(caller auth.Caller, seen presence.Status) (release func(), err error) {
+func (h *Handler) admitConsoleSocket(caller auth.Caller, seen presenceStatus) (release func(), err error) {
 	if caller.Session == "" {
 		return func() {}, nil
 	}

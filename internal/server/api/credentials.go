@@ -7,7 +7,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
-	"github.com/novaplan/novaplan/internal/server/api/sse"
 )
 
 // checkCredentials returns an error if the caller's session or token has ended, or the certificate was revoked. The
@@ -44,7 +43,7 @@ func (h *Handler) watchCredentials(ctx context.Context) (during context.Context,
 		return during, end
 	}
 	go func() {
-		beat := time.NewTicker(sse.KeepAlive)
+		beat := time.NewTicker(sseKeepAlive)
 		defer beat.Stop()
 		for {
 			changes := h.recordChanges() // before State, so that no change is missed

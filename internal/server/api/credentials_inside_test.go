@@ -9,7 +9,6 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
-	"github.com/novaplan/novaplan/internal/server/api/sse"
 )
 
 // recordOnlyPlanner is a planner that knows the record and nothing else.
@@ -26,7 +25,7 @@ func TestTokensEndInTheMiddle(t *testing.T) {
 		kind  auth.Kind
 		lasts time.Duration
 	}{
-		"a token":       {auth.ByToken, time.Minute + sse.KeepAlive/2},
+		"a token":       {auth.ByToken, time.Minute + sseKeepAlive/2},
 		"a certificate": {auth.Certificate, time.Hour},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -47,7 +46,7 @@ func TestTokensEndInTheMiddle(t *testing.T) {
 				case <-during.Done():
 				case <-time.After(time.Hour):
 				}
-				if took := time.Since(begun); took < test.lasts-sse.KeepAlive || took > test.lasts+sse.KeepAlive {
+				if took := time.Since(begun); took < test.lasts-sseKeepAlive || took > test.lasts+sseKeepAlive {
 					t.Errorf("it lasted %v, want about %v", took, test.lasts)
 				}
 			})

@@ -25,15 +25,11 @@
 // A route is refused to the credentials of a stack unless its policy has forStacks. It must then limit all that it
 // shows and changes to scopeOf, and have its requests in tenantRoutes in stacks_test.go.
 //
-// # Packages in internal
+// # Subpackages
 //
-// Logic that doesn't need the Handler belongs in one of these:
-//
+//   - Callers: auth (credentials), sso (the identity provider), scope (the stack that a request is limited to).
 //   - HTTP: problem (errors), validate (bodies and queries), budget (memory), transfer (deadlines, gzip),
-//     sse (streams), upload (specs as files).
-//   - Responses: convert (wire types), status (the fleet's status), overview (its changes), search,
-//     specdiff (differences of specs), listing (filters and pages), answers (what ends a blocking query).
-//   - Checks before a plan or an apply: planopts (options), overlap (simultaneous applies), keyusage (secrets).
-//   - History: audit.
-//   - Stacks: scope (what a request is about, and what its caller may know).
+//     upload (specs as files).
+//   - Responses: convert (wire types), status (the fleet's status), overview (its changes), history (events),
+//     specdiff (differences of specs), export (a stack as a folder).
 package api

@@ -16,11 +16,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/budget"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
-	"github.com/novaplan/novaplan/internal/server/api/document"
 	"github.com/novaplan/novaplan/internal/server/api/history"
 	"github.com/novaplan/novaplan/internal/server/api/scope"
-	"github.com/novaplan/novaplan/internal/server/api/search"
-	"github.com/novaplan/novaplan/internal/server/api/sse"
 	"github.com/novaplan/novaplan/planner"
 )
 
@@ -34,7 +31,7 @@ func (h *Handler) registerEventRoutes() {
 			"With progress=true the progress of operations " +
 			"comes between, without an id and without promise.",
 		Responses: map[string]*huma.Response{"200": {Description: "Events", Content: map[string]*huma.MediaType{
-			sse.ContentType: {Schema: document.SchemaOf(h.huma, wire.HistoryEvent{})},
+			sseContentType: {Schema: schemaOf(h.huma, wire.HistoryEvent{})},
 		}}},
 	}, h.followEvents)
 	register(h, viewers().orStale().forStacks(), huma.Operation{
@@ -89,7 +86,7 @@ func (h *Handler) followEvents(ctx context.Context, req *eventsInput) (*huma.Str
 	}
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
 		_, w := humago.Unwrap(hc)
-		h.streamHistory(ctx, sse.NewStream(w), after, progress)
+		h.streamHistory(ctx, newSSEStream(w), after, progress)
 	}}, nil
 }
 
@@ -125,8 +122,8 @@ func historyReplacedError(after, newest uint64) error {
 }
 
 // streamHistory sends every event after the given one, in order and once, while the caller's credentials stay valid.
-func (h *Handler) streamHistory(ctx context.Context, s *sse.Stream, after uint64, progress <-chan planner.Progress) {
-	beat := time.NewTicker(sse.KeepAlive)
+func (h *Handler) streamHistory(ctx context.Context, s *sseStream, after uint64, progress <-chan planner.Progress) {
+	beat := time.NewTicker(sseKeepAlive)
 	defer beat.Stop()
 	s.Ping() // shows the client that the stream is open
 	var last *state.Event
@@ -223,7 +220,7 @@ func (h *Handler) listHistory(ctx context.Context, st state.State, req *historyI
 		history.Attribute(found.Events)
 		found.Events = history.Filter(&found, address)
 	}
-	query := search.Parse(req.Words)
+	query := parseSearch(req.Words)
 	found.Events = slices.DeleteFunc(found.Events, func(e wire.HistoryEvent) bool {
 		return e.Seq <= req.After || !query.MatchesEvent(&e)
 	})

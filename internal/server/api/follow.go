@@ -13,7 +13,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/internal/server/api/problem"
-	"github.com/novaplan/novaplan/internal/server/api/sse"
 	"github.com/novaplan/novaplan/planner"
 )
 
@@ -48,7 +47,7 @@ func (h *Handler) followRequest(ctx context.Context, req *followInput) (*huma.St
 	}
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
 		_, w := humago.Unwrap(hc)
-		s := sse.NewStream(w)
+		s := newSSEStream(w)
 		for _, o := range h.lookUpOperations(ctx, ids) {
 			if state.Phase(o.Phase).Final() {
 				s.PutFinished(&wire.Event{Operation: &o})
@@ -69,7 +68,7 @@ func (h *Handler) followProgress(ctx context.Context) <-chan planner.Progress {
 // streamProgress streams progress until the operations can't change any more or the caller's credentials become
 // invalid. It reports whether the stream should end with sendResult.
 func (h *Handler) streamProgress(
-	ctx context.Context, s *sse.Stream, ids []string, progress <-chan planner.Progress,
+	ctx context.Context, s *sseStream, ids []string, progress <-chan planner.Progress,
 ) bool {
 	ours := make(map[string]bool, len(ids))
 	for _, id := range ids {
@@ -77,9 +76,9 @@ func (h *Handler) streamProgress(
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- h.Executor.AwaitOperations(ctx, ids) }()
-	beat := time.NewTicker(sse.KeepAlive)
+	beat := time.NewTicker(sseKeepAlive)
 	defer beat.Stop()
-	var waiting sse.Batch
+	var waiting progressBatch
 	for {
 		var changes <-chan struct{}
 		// The command in this process can't be locked out, so it needn't wake up for every entry of the log.
@@ -100,7 +99,7 @@ func (h *Handler) streamProgress(
 			if ours[p.Operation.ID] {
 				waiting.Add(&p)
 			}
-			if len(ids) < sse.BatchThreshold {
+			if len(ids) < batchThreshold {
 				waiting.SendTo(s)
 			}
 		case <-waiting.Due():
@@ -124,7 +123,7 @@ func (h *Handler) streamProgress(
 
 // sendResult sends the overall result, preceded by the end of each operation that wasn't reported yet. Progress may be
 // dropped in transit, so the ends are taken from the record.
-func (h *Handler) sendResult(ctx context.Context, s *sse.Stream, ids []string) {
+func (h *Handler) sendResult(ctx context.Context, s *sseStream, ids []string) {
 	result := wire.Result{Failed: []wire.Operation{}, Left: []wire.Operation{}}
 	for _, o := range h.lookUpOperations(ctx, ids) {
 		switch state.Phase(o.Phase) {

@@ -10,15 +10,10 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/server/api/answers"
-	"github.com/novaplan/novaplan/internal/server/api/audit"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/internal/server/api/budget"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
-	"github.com/novaplan/novaplan/internal/server/api/document"
-	"github.com/novaplan/novaplan/internal/server/api/overlap"
 	"github.com/novaplan/novaplan/internal/server/api/overview"
-	"github.com/novaplan/novaplan/internal/server/api/presence"
 	"github.com/novaplan/novaplan/internal/server/api/scope"
 	"github.com/novaplan/novaplan/internal/server/api/sso"
 	"github.com/novaplan/novaplan/internal/server/api/status"
@@ -58,11 +53,11 @@ type Handler struct {
 	requests *requestOperations
 	overview overview.Feeds[scope.Scope]
 	guests   overview.GuestCache
-	answers  answers.Memory
+	answers  answerMemory
 	applies  status.Applies
-	overlaps overlap.Tracker
-	notes    *audit.Writer
-	viewers  presence.Tracker
+	overlaps overlapTracker
+	notes    *noteWriter
+	viewers  presenceTracker
 
 	// stackUploads runs two at a time, so that one stack's slow folders make nobody else wait.
 	stackUploads *budget.Queue
@@ -87,7 +82,7 @@ func New(ports Ports) *Handler {
 	if h.Shared {
 		h.chunks = convert.NewChunkCache(min(h.RequestMemory/16, maxChunkCache))
 	}
-	h.notes = audit.NewWriter(h.Log, h.commitNote)
+	h.notes = newNoteWriter(h.Log, h.commitNote)
 	h.Auth.OnFailed(h.auditFailedLogins)
 	if h.Shared {
 		h.needRoutes()
@@ -98,7 +93,7 @@ func New(ports Ports) *Handler {
 // needRoutes registers the routes at the first call. A local plan sends no request, and so saves that time.
 func (h *Handler) needRoutes() {
 	h.routed.Do(func() {
-		h.huma = humago.New(h.mux, document.Config(h.Identity.Version, transformHumaError))
+		h.huma = humago.New(h.mux, documentConfig(h.Identity.Version, transformHumaError))
 		h.decoder = validate.NewDecoder(h.huma.OpenAPI().Components.Schemas)
 		h.registerRoutes()
 		h.finishDocument()

@@ -10,7 +10,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
-	"github.com/novaplan/novaplan/internal/server/api/planopts"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -73,7 +72,7 @@ func (h *Handler) takeover(ctx context.Context, req *in[wire.TakeoverRequest]) (
 // parseGoneHosts parses the addresses of hosts that the user declares permanently lost. They may be in neither the spec
 // nor the record any more, so only the form of the addresses can be checked.
 func parseGoneHosts(named []string) ([]spec.Address, error) {
-	gone, err := planopts.ParseAddresses(named)
+	gone, err := parseAddresses(named)
 	for _, a := range gone {
 		if a.Kind() != "host" {
 			return nil, &wire.Error{

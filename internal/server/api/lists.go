@@ -11,9 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/budget"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
-	"github.com/novaplan/novaplan/internal/server/api/listing"
 	"github.com/novaplan/novaplan/internal/server/api/scope"
-	"github.com/novaplan/novaplan/internal/server/api/search"
 	"github.com/novaplan/novaplan/internal/server/api/status"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -46,8 +44,8 @@ type ListParams struct {
 	Next  string `query:"next" maxLength:"2048" doc:"the next of the previous page"`
 }
 
-func (p *ListParams) query(ctx context.Context) listing.Query {
-	return listing.Query{Visible: scopeOf(ctx).Sees, Name: p.Name, Limit: p.Limit, Next: p.Next}
+func (p *ListParams) query(ctx context.Context) listQuery {
+	return listQuery{Visible: scopeOf(ctx).Sees, Name: p.Name, Limit: p.Limit, Next: p.Next}
 }
 
 type hostsInput struct {
@@ -63,7 +61,7 @@ func (h *Handler) listHosts(ctx context.Context, _ state.State, req *hostsInput)
 	}
 	q := req.query(ctx)
 	q.State, q.Zone = req.State, req.Zone
-	page, err := listing.Select(s.Hosts, q, listing.OfHost)
+	page, err := selectRows(s.Hosts, q, hostFacts)
 	return wire.Hosts{Hosts: page.Rows, Total: page.Total, Next: page.Next}, err
 }
 
@@ -81,10 +79,10 @@ func (h *Handler) listInstances(ctx context.Context, _ state.State, req *instanc
 	if err != nil {
 		return wire.Instances{}, err
 	}
-	words, q := search.Parse(req.Words), req.query(ctx)
+	words, q := parseSearch(req.Words), req.query(ctx)
 	q.Host, q.State, q.Zone, q.Offset = req.Host, req.State, req.Zone, req.Offset
 	found := slices.DeleteFunc(s.Instances, func(one wire.Instance) bool { return !words.MatchesInstance(&one) })
-	page, err := listing.Select(found, q, listing.OfInstances(s.Hosts))
+	page, err := selectRows(found, q, instanceFacts(s.Hosts))
 	return wire.Instances{Instances: page.Rows, Total: page.Total, Next: page.Next}, err
 }
 
@@ -101,7 +99,7 @@ func listVolumes(ctx context.Context, st state.State, req *volumesInput) (wire.V
 	}
 	q := req.query(ctx)
 	q.Host, q.State, q.Zone = req.Host, req.State, req.Zone
-	page, err := listing.Select(status.Volumes(st), q, listing.OfVolume)
+	page, err := selectRows(status.Volumes(st), q, volumeFacts)
 	return wire.Volumes{Volumes: page.Rows, Total: page.Total, Next: page.Next}, err
 }
 
@@ -109,7 +107,7 @@ func listImages(ctx context.Context, st state.State, req *ListParams) (wire.Imag
 	if err := reserveRows(ctx, len(convert.SpecInForce(st).Images)); err != nil {
 		return wire.Images{}, err
 	}
-	page, err := listing.Select(status.Images(st), req.query(ctx), listing.OfImage)
+	page, err := selectRows(status.Images(st), req.query(ctx), imageFacts)
 	return wire.Images{Images: page.Rows, Total: page.Total, Next: page.Next}, err
 }
 
@@ -151,12 +149,12 @@ func (h *Handler) getHost(ctx context.Context, st state.State, req *addressInput
 
 func getVolume(ctx context.Context, st state.State, req *addressInput) (wire.VolumeDetail, error) {
 	return findOne(ctx, req, st.Volumes.Len(), func(address spec.Address) (wire.VolumeDetail, bool) {
-		return listing.Find(status.Volumes(st), address, listing.OfVolume)
+		return findRow(status.Volumes(st), address, volumeFacts)
 	})
 }
 
 func getImage(ctx context.Context, st state.State, req *addressInput) (wire.Image, error) {
 	return findOne(ctx, req, len(convert.SpecInForce(st).Images), func(address spec.Address) (wire.Image, bool) {
-		return listing.Find(status.Images(st), address, listing.OfImage)
+		return findRow(status.Images(st), address, imageFacts)
 	})
 }

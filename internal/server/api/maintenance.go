@@ -11,7 +11,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
-	"github.com/novaplan/novaplan/internal/server/api/planopts"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -70,7 +69,7 @@ func (h *Handler) advanceRoll(ctx context.Context, req *in[wire.RollRequest]) (*
 	}
 	err := h.requireLevel(ctx, state.LevelMaintenance)
 	if err == nil && body.Options != nil {
-		step.Options, err = planopts.Parse(*body.Options)
+		step.Options, err = parsePlanOptions(*body.Options)
 	}
 	if err != nil {
 		return nil, err

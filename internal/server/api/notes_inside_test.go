@@ -18,7 +18,6 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/server/api/audit"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 )
 
@@ -81,7 +80,7 @@ func TestNotesOutliveAnElection(t *testing.T) {
 		ctx, cancel := context.WithCancel(asAlice(t))
 		h.audit(ctx, state.Note{Kind: "member", Message: "member beta removed"})
 		cancel() // the caller has an answer, and hangs up
-		if waited := time.Since(begun); waited > audit.MaxWait {
+		if waited := time.Since(begun); waited > maxNoteWait {
 			t.Errorf("the caller waited %v", waited)
 		}
 		at := time.Now()
@@ -127,13 +126,13 @@ func TestNotesThatNobodyTakes(t *testing.T) {
 func TestFailedLoginsPushNothingOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, history, _ := handlerLeadingFrom(time.Now().Add(time.Hour))
-		for i := range 2 * audit.MaxBackground {
+		for i := range 2 * maxBackgroundNotes {
 			h.auditFailedLogins(fmt.Sprint("10.0.0.", i), "wrong", 1)
 		}
 		h.audit(asAlice(t), state.Note{Kind: "member", Message: "member beta removed"})
 		h.Close(t.Context())
 		got := history()
-		if last := got[len(got)-1]; len(got) != audit.MaxBackground+1 ||
+		if last := got[len(got)-1]; len(got) != maxBackgroundNotes+1 ||
 			!strings.HasPrefix(last, "certificate alice: member beta removed") {
 			t.Errorf("%d lines, the last is %q", len(got), last)
 		}

@@ -3,20 +3,22 @@ package api
 import (
 	"encoding/json"
 	"fmt"
+	"iter"
+	"reflect"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/server/api/document"
+	"github.com/novaplan/novaplan/internal/server/api/transfer"
 	"github.com/novaplan/novaplan/internal/server/api/upload"
 )
 
 // finishDocument adds the error response to every route in the document, and notes which input each route accepts.
 func (h *Handler) finishDocument() {
 	doc := h.huma.OpenAPI()
-	document.AddProblems[wire.Problem](doc)
-	for op := range document.Operations(doc) {
+	addProblems(doc)
+	for op := range documentedOperations(doc) {
 		h.inputs[op.Method+" "+op.Path] = routeInputOf(op)
 		if h.policies[op.Method+" "+op.Path].stackRole != "" {
 			describeStackParameters(op)
@@ -74,3 +76,80 @@ func Document(version string) ([]byte, error) {
 type emptyPlanner struct{ Planner }
 
 func (emptyPlanner) State() state.State { return state.State{} }
+
+// documentConfig returns huma's configuration, with the head of the OpenAPI document. The routes add the rest.
+func documentConfig(version string, transform huma.Transformer) huma.Config {
+	registry := huma.NewMapRegistry("#/components/schemas/", nameSchema)
+	// Unmarshal does nothing, because the API decodes requests itself.
+	format := huma.Format{Marshal: transfer.MarshalResponse, Unmarshal: func([]byte, any) error { return nil }}
+	return huma.Config{
+		OpenAPI: &huma.OpenAPI{
+			OpenAPI: "3.1.0",
+			Info: &huma.Info{
+				Title: "novaplan", Version: version,
+				License: &huma.License{Name: "Apache-2.0", Identifier: "Apache-2.0"},
+				Description: "What the command line uses, and nothing else. " +
+					"Errors are problem+json with the diagnostics that " +
+					"the command line shows. GET routes wait for news with index= (the X-Novaplan-Index of the " +
+					"answer before) and wait=; " +
+					"with stale=true any member answers from what it knows, and says how old that may be.",
+			},
+			Servers:  []*huma.Server{{URL: "/", Description: "The member that serves this document"}},
+			Security: securityRequirements(),
+			Components: &huma.Components{
+				Schemas: registry,
+				SecuritySchemes: map[string]*huma.SecurityScheme{
+					"token":       {Type: "http", Scheme: "bearer", BearerFormat: "np_<id>_<secret>"},
+					"certificate": {Type: "mutualTLS"},
+				},
+			},
+		},
+		Formats:       map[string]huma.Format{"application/json": format, "json": format},
+		DefaultFormat: "application/json",
+		Transformers:  []huma.Transformer{transform},
+	}
+}
+
+// nameSchema names the component of a type. An empty struct would otherwise be named after its Go syntax.
+func nameSchema(t reflect.Type, hint string) string {
+	if t == reflect.TypeFor[struct{}]() {
+		return "Empty"
+	}
+	return huma.DefaultSchemaNamer(t, hint)
+}
+
+// securityRequirements returns the security requirements of a route with a role: one of them must be met.
+func securityRequirements() []map[string][]string {
+	return []map[string][]string{{"token": {}}, {"certificate": {}}}
+}
+
+// documentedOperations yields the routes of a document.
+func documentedOperations(doc *huma.OpenAPI) iter.Seq[*huma.Operation] {
+	return func(yield func(*huma.Operation) bool) {
+		for _, item := range doc.Paths {
+			for _, op := range []*huma.Operation{item.Get, item.Put, item.Post, item.Delete, item.Patch} {
+				if op != nil && !yield(op) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// addProblems describes the errors of every route as a Problem, instead of huma's own model.
+func addProblems(doc *huma.OpenAPI) {
+	problem := doc.Components.Schemas.Schema(reflect.TypeFor[wire.Problem](), true, "Problem")
+	content := map[string]*huma.MediaType{"application/problem+json": {Schema: problem}}
+	delete(doc.Components.Schemas.Map(), "ErrorModel")
+	delete(doc.Components.Schemas.Map(), "ErrorDetail")
+	for op := range documentedOperations(doc) {
+		op.Responses["4XX"] = &huma.Response{Description: "The request was refused", Content: content}
+		op.Responses["default"] = &huma.Response{Description: "What went wrong", Content: content}
+	}
+}
+
+// schemaOf returns a reference to the schema of v's type, for streamed responses whose type huma can't infer.
+func schemaOf(api huma.API, v any) *huma.Schema {
+	t := reflect.TypeOf(v)
+	return api.OpenAPI().Components.Schemas.Schema(t, true, t.Name())
+}

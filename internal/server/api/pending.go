@@ -10,7 +10,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
-	"github.com/novaplan/novaplan/internal/server/api/keyusage"
 	"github.com/novaplan/novaplan/planner"
 )
 
@@ -71,7 +70,7 @@ func (h *Handler) submitPlan(ctx context.Context, req *in[wire.SubmitRequest]) (
 	}
 	desired, err := h.decodeRequestSpec(ctx, req.Body.Spec)
 	if err == nil {
-		err = keyusage.CheckSpec(h.Keys, desired)
+		err = checkSealedSecrets(h.Keys, desired)
 	}
 	if err != nil {
 		return nil, err

@@ -11,8 +11,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
-	"github.com/novaplan/novaplan/internal/server/api/keyusage"
-	"github.com/novaplan/novaplan/internal/server/api/planopts"
 	"github.com/novaplan/novaplan/internal/server/api/scope"
 	"github.com/novaplan/novaplan/internal/server/api/status"
 	"github.com/novaplan/novaplan/planner"
@@ -100,15 +98,15 @@ func (h *Handler) addPlanText(plan *wire.Plan, desired *spec.Spec, opts PlanText
 // of desired must be sealed; nil stands for the spec in force.
 func (h *Handler) PlanSpec(ctx context.Context, desired *spec.Spec, options wire.Options) (*wire.Plan, error) {
 	st := h.Planner.State()
-	opts, err := planopts.Parse(options)
+	opts, err := parsePlanOptions(options)
 	if err == nil {
 		opts, err = scopeOf(ctx).Options(st, opts, desired)
 	}
 	if err == nil && len(opts.Asks) == 0 { // the subject of an ask may be in the trash, so the planner checks it
-		err = planopts.CheckTargets(opts, desired, planopts.Selectable(st, opts))
+		err = checkTargets(opts, desired, selectableBlocks(st, opts))
 	}
 	if err == nil && h.Shared && !opts.Destroy { // a local read-only command without the key seals with a temporary one
-		err = keyusage.CheckSpec(h.Keys, desired)
+		err = checkSealedSecrets(h.Keys, desired)
 	}
 	if err != nil {
 		return nil, err
@@ -192,4 +190,4 @@ func (h *Handler) explain(ctx context.Context, req *in[wire.ExplainRequest]) (*o
 }
 
 // Options validates the options of a request and converts them for the planner.
-func Options(o wire.Options) (planner.Options, error) { return planopts.Parse(o) }
+func Options(o wire.Options) (planner.Options, error) { return parsePlanOptions(o) }

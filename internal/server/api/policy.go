@@ -10,7 +10,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
-	"github.com/novaplan/novaplan/internal/server/api/document"
 	"github.com/novaplan/novaplan/internal/server/api/problem"
 )
 
@@ -121,7 +120,7 @@ func register[I, O any](h *Handler, p policy, op huma.Operation, do func(context
 	if p.stackRole != "" {
 		op.Extensions[stackPolicyExtension] = string(p.stackRole)
 	}
-	op.Security = document.Credentials()
+	op.Security = securityRequirements()
 	if p.anyone {
 		op.Security = []map[string][]string{{}} // The empty requirement overrides the document's.
 	}

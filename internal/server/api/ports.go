@@ -11,7 +11,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/internal/server/api/budget"
-	"github.com/novaplan/novaplan/internal/server/api/keyusage"
 	"github.com/novaplan/novaplan/internal/server/api/sso"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
@@ -143,8 +142,11 @@ type Members interface {
 	Restore(ctx context.Context, r io.Reader) error
 }
 
-// Keys identifies the keys that secrets were sealed with.
-type Keys = keyusage.Keys
+// Keys identifies the keys that secrets were sealed with. It never reveals a secret.
+type Keys interface {
+	// SealedBy returns the name of each secret's key, or "" for a secret that no available key opens.
+	SealedBy(secrets []spec.Secret) ([]string, error)
+}
 
 // Sealer seals secrets with the cluster's key.
 type Sealer interface {

@@ -7,7 +7,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/internal/server/api/keyusage"
 )
 
 func (h *Handler) registerSecretRoutes() {
@@ -21,7 +20,7 @@ func (h *Handler) countSecrets(context.Context, *struct{}) (*out[wire.SecretKeys
 	if h.Keys == nil {
 		return nil, h.readOnlyError()
 	}
-	counts, err := keyusage.Count(h.Keys, h.Planner.State())
+	counts, err := countKeyUsage(h.Keys, h.Planner.State())
 	if err != nil {
 		return nil, err
 	}

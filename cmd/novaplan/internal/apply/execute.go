@@ -8,16 +8,15 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/execution"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/progress"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/tuning"
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // execute approves the plan and follows it to its end. Meanwhile Ctrl-C does not end the process but goes to an
-// execution.Interrupter. A closed terminal counts as the first Ctrl-C.
-func (a *applier) execute(ctx context.Context) (execution.Outcome, error) {
-	var out execution.Outcome
+// Interrupter. A closed terminal counts as the first Ctrl-C.
+func (a *applier) execute(ctx context.Context) (Outcome, error) {
+	var out Outcome
 	work, leave := context.WithCancel(context.WithoutCancel(ctx))
 	defer leave()
 	signals, stopSignals := cli.NotifyInterrupts()
@@ -25,7 +24,7 @@ func (a *applier) execute(ctx context.Context) (execution.Outcome, error) {
 
 	request := a.p.ApplyRequest(a.opts.Message, a.p.GitCommit())
 	request.Unattended = a.unattended
-	stop := execution.Interrupter{CLI: a.c, Session: a.p.Session, Request: request.Request, Leave: leave}
+	stop := Interrupter{CLI: a.c, Session: a.p.Session, Request: request.Request, Leave: leave}
 	show := a.newReporter()
 	defer show.Close()
 	done, approved := make(chan error, 1), make(chan struct{}, 1)
@@ -33,7 +32,7 @@ func (a *applier) execute(ctx context.Context) (execution.Outcome, error) {
 	defer stopRetrying()
 	go func() {
 		var err error
-		out, err = execution.Submit(client.RetryUntil(work, retrying.Done()), a.p.Session, request,
+		out, err = Submit(client.RetryUntil(work, retrying.Done()), a.p.Session, request,
 			func(e wire.Event) error {
 				if e.Type == wire.EventApproved {
 					approved <- struct{}{}
@@ -47,7 +46,7 @@ func (a *applier) execute(ctx context.Context) (execution.Outcome, error) {
 		select {
 		case err := <-done:
 			out.Interrupted = pressed > 0
-			if errors.Is(err, execution.ErrControllerGone) {
+			if errors.Is(err, ErrControllerGone) {
 				err = fmt.Errorf("%w; the next apply goes on with it", err)
 			}
 			return out, err
@@ -69,7 +68,7 @@ func (a *applier) execute(ctx context.Context) (execution.Outcome, error) {
 }
 
 // finish runs housekeeping, prints the summary and the outputs, and returns the exit status.
-func (a *applier) finish(ctx context.Context, r execution.Outcome) error {
+func (a *applier) finish(ctx context.Context, r Outcome) error {
 	ctx = context.WithoutCancel(ctx)
 	// Housekeeping and the status each list the whole fleet, when the heap is at its largest anyway.
 	defer tuning.StopGrowing()()
@@ -95,7 +94,7 @@ func (a *applier) finish(ctx context.Context, r execution.Outcome) error {
 }
 
 // hintRevert prints how to restore root disks that were just replaced, since this is when users notice missing data.
-func (a *applier) hintRevert(r execution.Outcome) {
+func (a *applier) hintRevert(r Outcome) {
 	var rebuilt []string
 	for i := range a.p.Plan.Changes {
 		if ch := &a.p.Plan.Changes[i]; ch.Action == "rebuild" {

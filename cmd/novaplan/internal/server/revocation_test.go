@@ -21,13 +21,13 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/pki"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cluster/transport"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/fixture"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/config"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/forward"
-	tlscmd "github.com/novaplan/novaplan/cmd/novaplan/internal/tls"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 )
 
@@ -37,6 +37,7 @@ type servers struct {
 	certs     string // the folder of certificates
 	addresses []string
 	admin     *client.Client
+	ca        *pki.Authority
 }
 
 var serverNames = []string{"alpha", "beta", "gamma"}
@@ -44,7 +45,7 @@ var serverNames = []string{"alpha", "beta", "gamma"}
 func newServers(t *testing.T) *servers {
 	t.Helper()
 	s := &servers{t: t, certs: t.TempDir()}
-	s.tls("ca create")
+	s.createAuthority()
 	var sockets []net.Listener
 	for range serverNames {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -58,7 +59,7 @@ func newServers(t *testing.T) *servers {
 	var running sync.WaitGroup
 	t.Cleanup(func() { stop(); running.Wait() })
 	for i, name := range serverNames {
-		s.tls("cert create -server " + name)
+		s.issue(pki.Request{Name: name, Role: pki.Server})
 		log := fixture.NewLog()
 		c := &cli.Context{In: &bytes.Buffer{}, Out: io.Discard, Err: log}
 		path := filepath.Join(t.TempDir(), "server.hcl")
@@ -83,7 +84,7 @@ func newServers(t *testing.T) *servers {
 			}
 		})
 	}
-	s.tls("cert create -client alice -role admin")
+	s.issue(pki.Request{Name: "alice", Role: pki.Admin})
 	s.admin = s.client(client.Remote{
 		ClientCert: s.file("client-alice.pem"), ClientKey: s.file("client-alice-key.pem"), Addresses: s.addresses,
 	})
@@ -105,15 +106,31 @@ func (s *servers) in(t *testing.T) *servers {
 	return &sub
 }
 
-// tls makes certificates.
-func (s *servers) tls(line string) {
+func (s *servers) createAuthority() {
 	s.t.Helper()
-	said := &bytes.Buffer{}
-	args := append(strings.Fields("tls "+line), "-dir", s.certs)
-	cmd := tlscmd.NewCommand(&cli.Context{In: &bytes.Buffer{}, Out: said, Err: said})
-	cmd.SetArgs(cli.NormalizeFlags(cmd, args[1:]))
-	if err := cmd.ExecuteContext(s.t.Context()); err != nil {
-		s.t.Fatalf("novaplan %s: %v: %s", strings.Join(args, " "), err, said)
+	var err error
+	if s.ca, err = pki.NewAuthority("default", nil, time.Now(), pki.AuthorityLife); err == nil {
+		err = s.ca.WriteNew(s.file("ca.pem"), s.file("ca-key.pem"))
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// issue writes a certificate and its key, named as by "novaplan tls cert create".
+func (s *servers) issue(req pki.Request) {
+	s.t.Helper()
+	name := "client-" + req.Name
+	if req.Role == pki.Server {
+		name, req.IPs = "server-"+req.Name, []net.IP{net.IPv4(127, 0, 0, 1)}
+	}
+	req.Life = pki.CertificateLife
+	pair, err := s.ca.Issue(req, time.Now())
+	if err == nil {
+		err = pair.WriteNew(s.file(name+".pem"), s.file(name+"-key.pem"))
+	}
+	if err != nil {
+		s.t.Fatal(err)
 	}
 }
 
@@ -229,7 +246,7 @@ func TestRevocation(t *testing.T) {
 
 func (s *servers) revokesClient() {
 	t := s.t
-	s.tls("cert create -client mallory -role viewer")
+	s.issue(pki.Request{Name: "mallory", Role: pki.Viewer})
 	var streams, connections []<-chan struct{}
 	for _, address := range s.addresses {
 		streams = append(streams, s.follow(address, "client-mallory", ""))
@@ -340,9 +357,16 @@ func (s *servers) revokesMember() {
 // revoke revokes a certificate and waits until that is committed.
 func (s *servers) revoke(certificate string) {
 	s.t.Helper()
-	r, err := tlscmd.ReadRevocation(s.file(certificate+".pem"), "")
+	certs, err := pki.ReadCertificates(s.file(certificate + ".pem"))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	id, err := pki.FromCertificate(certs[0])
 	if err == nil {
-		err = s.admin.RevokeCertificate(s.t.Context(), r)
+		err = s.admin.RevokeCertificate(s.t.Context(), wire.Revocation{
+			Serial: state.SerialForm(pki.Serial(certs[0])), Name: id.Name, Role: string(id.Role),
+			Expires: certs[0].NotAfter,
+		})
 	}
 	if err != nil {
 		s.t.Fatal(err)
@@ -353,9 +377,9 @@ func (s *servers) revoke(certificate string) {
 // connection.
 func TestRequestsOfARevokedCertificate(t *testing.T) {
 	s := &servers{t: t, certs: t.TempDir()}
-	s.tls("ca create")
-	s.tls("cert create -server alpha")
-	s.tls("cert create -client mallory -role viewer")
+	s.createAuthority()
+	s.issue(pki.Request{Name: "alpha", Role: pki.Server})
+	s.issue(pki.Request{Name: "mallory", Role: pki.Viewer})
 	reloader, err := pki.Open(pki.Files{CA: s.file("ca.pem"), Cert: s.file("server-alpha.pem"),
 		Key: s.file("server-alpha-key.pem")}, nil, nil)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/pki"
 )
 
 const hostStackText = `
@@ -43,7 +44,7 @@ func TestCertificateOfAStack(t *testing.T) {
 	t.Parallel()
 	s := newServers(t)
 	s.until("the hosts are applied", func() error { return s.upload(s.admin, hostStackText+instanceText) })
-	s.tls("cert create -client bob -role operator -stack shop")
+	s.issue(pki.Request{Name: "bob", Role: pki.Operator, Stack: "shop"})
 	for _, address := range s.addresses {
 		bob := s.client(client.Remote{
 			ClientCert: s.file("client-bob.pem"), ClientKey: s.file("client-bob-key.pem"), Addresses: []string{address},

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/apply"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/execution"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/platform"
@@ -22,7 +22,7 @@ type activeApply struct {
 	id     string // the ID of the apply request
 	cancel context.CancelFunc
 	done   chan struct{}
-	out    execution.Outcome
+	out    apply.Outcome
 	err    error
 
 	withdrawn atomic.Bool // the user has asked a server to start nothing more
@@ -78,7 +78,7 @@ func (w *watcher) interruptApply(s os.Signal, pressed cli.Interrupts, leave func
 		return
 	}
 	w.active.withdrawn.Store(session.Local == nil)
-	execution.Interrupter{CLI: w.c, Session: session, Request: w.active.id, Leave: leave}.Interrupt(w.base, pressed)
+	apply.Interrupter{CLI: w.c, Session: session, Request: w.active.id, Leave: leave}.Interrupt(w.base, pressed)
 }
 
 // busyRetryDelay is the delay between attempts while another apply is in the way. A detached apply ends at once.
@@ -98,7 +98,7 @@ func (a *activeApply) follow(
 		return show(e)
 	}
 	for {
-		a.out, a.err = execution.Submit(ctx, a.p.Session, request, report)
+		a.out, a.err = apply.Submit(ctx, a.p.Session, request, report)
 		var failed *wire.Error
 		if !errors.As(a.err, &failed) || failed.Code != api.CodeBusy {
 			return

@@ -1,0 +1,147 @@
+package main
+
+import (
+	"context"
+	"os"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// completionKinds selects what is offered.
+type completionKinds int
+
+const (
+	completeInstances completionKinds = 1 << iota
+	completeHosts
+	completeHostNames
+)
+
+// completer completes the arguments and flags of one tree of commands. It only evaluates the folder, and never waits
+// for a record, a server or a host.
+type completer struct {
+	c       *cli.Context
+	root    *cobra.Command
+	offered []string // by the last completion
+}
+
+// attachCompleter gives all commands their completions. It goes by their help: ADDRESS in a command's usage line stands
+// for an instance, and HOST there or as a flag's value for the name of a host.
+func attachCompleter(c *cli.Context, root *cobra.Command) *completer {
+	x := &completer{c: c, root: root}
+	x.attach(root)
+	return x
+}
+
+func (x *completer) attach(cmd *cobra.Command) {
+	for _, sub := range cmd.Commands() {
+		x.attach(sub)
+	}
+	_, usage, _ := strings.Cut(cmd.Use, " ")
+	switch first, _, _ := strings.Cut(usage, " "); {
+	case strings.HasPrefix(first, "ADDRESS"):
+		cmd.ValidArgsFunction = x.arguments(usage, completeInstances)
+	case first == "[ADDRESS]":
+		cmd.ValidArgsFunction = x.arguments(usage, completeInstances|completeHosts)
+	case strings.HasPrefix(strings.TrimPrefix(first, "["), "HOST"):
+		cmd.ValidArgsFunction = x.arguments(usage, completeHostNames)
+	}
+	register := func(f *pflag.Flag) {
+		want := completeHostNames
+		if f.Name == "target" || f.Name == "exclude" {
+			want = completeInstances | completeHosts
+		} else if !strings.Contains(f.Usage, "`HOST`") {
+			return
+		}
+		// It fails only for a flag that has a completion already.
+		_ = cmd.RegisterFlagCompletionFunc(f.Name,
+			func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+				dir := "."
+				if strings.HasPrefix(usage, "[DIR") {
+					dir = cli.DirArg(args)
+				}
+				return x.offer(cmd, dir, want, typed, nil), cobra.ShellCompDirectiveNoFileComp
+			})
+	}
+	cmd.Flags().VisitAll(register)
+	cmd.PersistentFlags().VisitAll(register)
+}
+
+// arguments returns the completion for a command whose first argument, or all of them, name something.
+func (x *completer) arguments(usage string, want completionKinds) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 0 && !strings.Contains(usage, "...") {
+			return nil, cobra.ShellCompDirectiveDefault
+		}
+		found := x.offer(cmd, ".", want, typed, args)
+		if len(found) == 0 && strings.HasPrefix(usage, "[ADDRESS]") {
+			return nil, cobra.ShellCompDirectiveFilterDirs
+		}
+		return found, cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+// offer returns the names that begin with what was typed, except those that are given already.
+func (x *completer) offer(cmd *cobra.Command, dir string, want completionKinds, typed string, given []string) []string {
+	names := slices.DeleteFunc(namesIn(x.load(cmd, dir), want), func(name string) bool {
+		return slices.Contains(given, name) || strings.ContainsFunc(name, unicode.IsControl)
+	})
+	x.offered = matching(names, typed)
+	if words := splitBashLine(typed); len(x.offered) == 0 && len(words.all) == 1 { // Some shells pass on quotes as they are.
+		x.offered = matching(names, words.all[0])
+	}
+	return x.offered
+}
+
+// matching returns the names that begin with typed. The shell takes the quotes out of instance.db["a, so such a name is
+// offered without them, which commands accept too.
+func matching(names []string, typed string) (found []string) {
+	for _, name := range names {
+		if strings.HasPrefix(name, typed) {
+			found = append(found, name)
+		} else if bare := strings.ReplaceAll(name, `"`, ""); strings.HasPrefix(bare, typed) &&
+			cli.RequoteKey(bare) == name {
+			found = append(found, bare)
+		}
+	}
+	return found
+}
+
+// load evaluates a folder with the variables on the command line. Of a folder with mistakes it returns what is left.
+func (x *completer) load(cmd *cobra.Command, dir string) *spec.Spec {
+	if chdir, _ := cmd.Flags().GetString("chdir"); chdir != "" && os.Chdir(chdir) != nil {
+		return &spec.Spec{}
+	}
+	loader := specdir.Loader{
+		Catalog: func(context.Context) (*spec.Spec, error) { return specdir.ReadKeptCatalog(dir).Spec, nil },
+	}
+	loader.Vars, _ = cmd.Flags().GetStringArray("var") // Not every command has these flags.
+	loader.VarFiles, _ = cmd.Flags().GetStringArray("var-file")
+	folder, _, err := loader.Evaluate(cmd.Context(), x.c, dir)
+	if err != nil || folder == nil || folder.Spec == nil {
+		return &spec.Spec{}
+	}
+	return folder.Spec
+}
+
+func namesIn(s *spec.Spec, want completionKinds) (names []string) {
+	for i := 0; want&completeInstances != 0 && i < len(s.Instances); i++ {
+		names = append(names, string(s.Instances[i].Address.Local()))
+	}
+	for i := range s.Hosts {
+		if want&completeHosts != 0 {
+			names = append(names, string(s.Hosts[i].Address))
+		}
+		if want&completeHostNames != 0 {
+			names = append(names, s.Hosts[i].Name)
+		}
+	}
+	return names
+}

@@ -1,0 +1,52 @@
+package apply
+
+import (
+	"context"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
+)
+
+// Interrupter turns Ctrl-C into cancellations while a plan is being carried out.
+type Interrupter struct {
+	CLI     *cli.Context
+	Session *connect.Session
+	Request string // the ID of the apply request to cancel, as in wire.CancelRequest
+	Leave   func() // stops following the operations
+}
+
+// Interrupt reacts to the count-th signal. With a controller in this process, the first stops starting operations, the
+// second aborts the running ones, and the third leaves.
+func (i Interrupter) Interrupt(ctx context.Context, count cli.Interrupts) {
+	if i.Session.Local == nil {
+		i.interruptRemote(ctx, count)
+		return
+	}
+	switch count {
+	case 1:
+		i.CLI.Notef("Interrupted: what runs is finished, nothing else is begun. Ctrl-C again aborts it.")
+	case 2:
+		i.CLI.Notef("Aborting what runs. Ctrl-C again leaves at once; the next apply clears up.")
+	default:
+		i.Leave()
+		return
+	}
+	if err := i.Session.Cancel(ctx, wire.CancelRequest{Abort: count > 1, Request: i.Request}); err != nil {
+		i.CLI.PrintError(err)
+	}
+}
+
+// interruptRemote withdraws pending operations from a server or watcher. Running operations continue, because that
+// controller is shared with other commands.
+func (i Interrupter) interruptRemote(ctx context.Context, count cli.Interrupts) {
+	if count > 1 {
+		i.CLI.Notef("Leaving. What runs goes on there; novaplan events -f shows it.")
+		i.Leave()
+		return
+	}
+	i.CLI.Notef("Interrupted: what runs is finished, the rest is withdrawn. Ctrl-C again leaves at once.")
+	if err := i.Session.Cancel(ctx, wire.CancelRequest{Request: i.Request}); err != nil {
+		i.CLI.PrintError(err)
+	}
+}

@@ -1,3 +1,0 @@
-// Package token implements "novaplan token": creating, listing and revoking API tokens. NewCommand lists the
-// subcommands.
-package token

@@ -1,0 +1,128 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hcltext"
+)
+
+// restoreTarget is the fleet that the instance of a backup is declared in, and the user's choices there.
+type restoreTarget struct {
+	Spec    *spec.Spec   // of the folder
+	Status  *wire.Status // tells which MAC addresses and serial numbers are taken
+	Address spec.Address // the instance gets
+	Pool    spec.Address // for all disks; may be "" unless the folder has several
+	Network spec.Address // for all NICs; "" for those that they had
+}
+
+// declareInstance returns the blocks of an instance that can take the disks of a backup: stopped, with empty disks of
+// the right sizes. Further disks become volumes.
+func declareInstance(b wire.Backup, at restoreTarget) (string, error) {
+	switch {
+	case at.Address.Module() != "":
+		return "", fmt.Errorf("%s is not in the spec, and only its module can declare it; put that back, or "+
+			"choose a new address: novaplan restore instance.NAME -backup %s", at.Address, b.ID)
+	case slices.ContainsFunc(at.Spec.Instances, func(in spec.Instance) bool {
+		return in.Address.Local().Block() == at.Address
+	}):
+		return "", fmt.Errorf("%s has count or for_each; say which of its instances gets the backup", at.Address)
+	case at.Address != at.Address.Block():
+		return "", fmt.Errorf("%s is not in the spec, and one element of a block can't be declared by itself; "+
+			"choose a new address: novaplan restore instance.NAME -backup %s", at.Address, b.ID)
+	case at.Pool == "" && len(at.Spec.Pools) > 1:
+		return "", fmt.Errorf("there are several pools; say which gets the disks, as in -pool %s",
+			at.Spec.Pools[0].Address.Local())
+	}
+	label, g := at.Address.Label(), b.Guest
+	pool := ""
+	if at.Pool != "" {
+		pool = "pool = " + hcltext.Reference(at.Pool) + "\n"
+	}
+	flavor := spec.NewAddress("flavor", label+"-restored")
+	sizes := fmt.Sprintf("vcpus = %d\nram = %s\n", g.VCPUs, sizeLiteral(g.MemoryMiB<<20))
+	var volumes, attach string
+	for n, d := range b.Disks {
+		switch d.Name {
+		case "root":
+			sizes += "disk = " + sizeLiteral(d.Bytes) + "\n"
+		case "ephemeral":
+			sizes += "ephemeral = " + sizeLiteral(d.Bytes) + "\n"
+		default:
+			volume := spec.NewAddress("volume", label+state.DeclaredVolumeSuffix(n))
+			volumes += fmt.Sprintf("volume %s { # was %s\n%ssize = %s\n%s}\n\n", hcltext.Quote(volume.Label()),
+				hcltext.Quote(d.Name), at.volumeName(d), sizeLiteral(d.Bytes), pool)
+			attach += "attach { volume = " + hcltext.Reference(volume) + " }\n"
+		}
+	}
+	if g.SwapMiB > 0 {
+		sizes += "swap = " + sizeLiteral(g.SwapMiB<<20) + "\n"
+	}
+	instance := "flavor = " + hcltext.Reference(flavor) + "\n" + pool +
+		"boot_order = [\"disk\"]\nstate = \"stopped\" # remove this line to start it\n"
+	if at.Address.Local() == spec.Address(b.Instance).Local() && g.Name != spec.GuestName(label) && !g.Adopted {
+		instance += "name = " + hcltext.Quote(g.Name) + "\n"
+	}
+	instance += propertiesLiteral(g.Properties) + at.nics(g.NICs) + attach
+	return fmt.Sprintf("# Written by novaplan restore for the backup %s.\n\nflavor %s {\n%s}\n\n%sinstance %s {\n%s}\n",
+		hcltext.Quote(b.ID), hcltext.Quote(flavor.Label()), sizes, volumes, hcltext.Quote(label), instance), nil
+}
+
+// sizeLiteral rounds up to whole MiB.
+func sizeLiteral(bytes int64) string {
+	mib := (bytes + 1<<20 - 1) >> 20
+	if mib%1024 == 0 {
+		return fmt.Sprintf(`"%dGiB"`, mib/1024)
+	}
+	return fmt.Sprintf(`"%dMiB"`, mib)
+}
+
+// volumeName keeps the serial number by which the guest finds a volume, unless the stack has a volume with it.
+func (at restoreTarget) volumeName(d wire.BackupDisk) string {
+	if d.Serial == "" || slices.ContainsFunc(at.Spec.Volumes, func(v spec.Volume) bool { return v.Name == d.Serial }) {
+		return ""
+	}
+	return "name = " + hcltext.Quote(d.Serial) + "\n"
+}
+
+func propertiesLiteral(all map[string]string) string {
+	if len(all) == 0 {
+		return ""
+	}
+	text := "properties = {\n"
+	for _, key := range slices.Sorted(maps.Keys(all)) {
+		text += hcltext.Quote(key) + " = " + hcltext.Quote(all[key]) + "\n"
+	}
+	return text + "}\n"
+}
+
+func (at restoreTarget) nics(all []wire.BackupNIC) string {
+	var text strings.Builder
+	for _, n := range all {
+		network := spec.Address(n.Network).Local().Relative()
+		if own := at.Spec.Networks; len(own) == 1 && !at.Spec.Tenant {
+			network = own[0].Address
+		}
+		fmt.Fprintf(&text, "nic { # was on %s\nnetwork = %s\n", hcltext.Quote(strings.TrimSpace(n.Network+" "+n.IP)),
+			hcltext.Reference(cmp.Or(at.Network, network)))
+		if !slices.ContainsFunc(at.Status.Instances, func(in wire.Instance) bool {
+			return slices.ContainsFunc(in.NICs, func(other wire.NIC) bool { return other.MAC == n.MAC })
+		}) {
+			text.WriteString("mac = " + hcltext.Quote(n.MAC) + "\n")
+		}
+		if n.Model != "" {
+			text.WriteString("model = " + hcltext.Quote(n.Model) + "\n")
+		}
+		if n.VLAN != 0 && at.Network == "" && network == spec.Address(n.Network) {
+			fmt.Fprintf(&text, "vlan = %d\n", n.VLAN)
+		}
+		text.WriteString("}\n")
+	}
+	return text.String()
+}

@@ -1,0 +1,124 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/novaplan/novaplan/cluster/seal"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+)
+
+const rotateLong = `Rotate changes the key of secrets, in steps, so that every server can open what another one sealed
+at any moment:
+
+  1. rotate -add adds a new key that only opens. Copy the file to all servers.
+  2. When all have it, rotate -use lets it seal; the old one opens only. Copy the file to all servers, then
+     novaplan apply seals every secret of the spec anew. Every stack must be applied, each from its folder.
+  3. rotate -drop removes the old keys, as soon as nothing in force and no pending plan needs them, and no server in
+     contact seals with one: the record is asked, a server's (-addr, NOVAPLAN_ADDR) or that of a folder (-dir).
+     FILE.dropped keeps what was there. Copy the file to all servers.
+
+A copy counts when the server has read it: at once where secrets_key names a file in place, after a restart where it is
+a credential of systemd's (${credentials}), which are copied when the service starts. A single server takes -add -use at
+once.
+
+Without -compare no secret looks changed, because they are compared by the old key's HMAC still: whoever has the old key
+can go on testing guesses of a secret against the record, also after -drop. If the old key was stolen, use -add
+-compare: all secrets look changed once. Guests are left alone; a plan shows their user data as changed and warns that
+they read it at first boot only. A stolen key opened all that it had sealed: change those secrets too.`
+
+// rotateFlags are the flags of rotate.
+type rotateFlags struct {
+	add, use, drop, compare, force bool
+	dir                            string
+}
+
+func newKeyRotate(c *cli.Context) *cobra.Command {
+	var r rotateFlags
+	cmd := &cobra.Command{
+		Use:   "rotate -add|-use|-drop FILE",
+		Short: "Change the key of secrets, in three steps",
+		Long:  rotateLong,
+		Example: `  novaplan server key rotate -add secrets.key
+  novaplan server key rotate -use secrets.key
+  novaplan server key rotate -drop secrets.key -addr https://alpha.example.org:8440`,
+		Args: cli.OneArg("the file of the key"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if reason := r.problem(); reason != "" {
+				return cli.UsageError(cmd, reason)
+			}
+			key, err := seal.LoadFile(args[0])
+			if err != nil {
+				return err
+			}
+			if r.drop {
+				return dropKeys(cmd.Context(), c, args[0], key, &r)
+			}
+			return rotateKey(c, args[0], key, &r)
+		},
+	}
+	cmd.Flags().BoolVar(&r.add, "add", false, "add a new key, which only opens until it is used")
+	cmd.Flags().BoolVar(&r.use, "use", false, "seal with the key that was added; the old one opens only")
+	cmd.Flags().BoolVar(&r.drop, "drop", false, "remove the old keys: what they sealed can't be read any more")
+	cmd.Flags().BoolVar(&r.compare, "compare", false,
+		"with -add: compare secrets by the new key too, from -use on; all look changed once")
+	cmd.Flags().BoolVar(&r.force, "force", false, "with -drop: don't ask the record what needs the old keys")
+	cmd.Flags().StringVar(&r.dir, "dir", "", "with -drop: the record is that of this `folder`, not a server's")
+	return cmd
+}
+
+// problem describes an invalid combination of flags, or returns "".
+func (r *rotateFlags) problem() string {
+	switch {
+	case !r.add && !r.use && !r.drop:
+		return "say which step: -add a new key, -use it, -drop the old ones"
+	case r.drop && (r.add || r.use):
+		return "-drop is a step of its own: what the old keys sealed has to be sealed anew before"
+	case r.compare && !r.add:
+		return "-compare goes with -add"
+	case !r.drop && (r.force || r.dir != ""):
+		return "-force and -dir go with -drop"
+	case r.force && r.dir != "":
+		return "-dir names a record to ask, and -force doesn't ask"
+	}
+	return ""
+}
+
+// rotateKey performs the -add step, the -use step, or both.
+func rotateKey(c *cli.Context, file string, key *seal.Key, r *rotateFlags) (err error) {
+	if r.add {
+		addNext := key.WithNext
+		if r.compare {
+			addNext = key.WithIndependentNext
+		}
+		if key, err = addNext(); errors.Is(err, seal.ErrAdded) {
+			return fmt.Errorf("%s: %w: copy it to all servers, then rotate -use", file, err)
+		}
+	}
+	newHMAC := key.NextChangesComparison()
+	if r.use {
+		if key, err = key.WithNextActive(); errors.Is(err, seal.ErrNotAdded) {
+			return fmt.Errorf("%s: %w: rotate -add, and copy it to all servers first", file, err)
+		}
+	}
+	if err := seal.ReplaceFile(file, key); err != nil {
+		return err
+	}
+	if err := showKeys(c, key); err != nil {
+		return err
+	}
+	if newHMAC && r.use {
+		c.Notef("All secrets look changed in the next plan; no guest is touched for it.")
+	}
+	if !r.use {
+		c.Notef("Next: copy it to all servers; restart those that have it as a credential; "+
+			"then novaplan server key rotate -use %s", file)
+		return nil
+	}
+	c.Notef("Next: copy it to all servers; restart those that have it as a credential; novaplan apply, " +
+		"for each folder of specs;")
+	c.Notef("then novaplan server key rotate -drop %s", file)
+	return nil
+}

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+)
+
+const caBrowserFile = "ca-browser.crt"
+
+func newCABrowser(c *cli.Context) *cobra.Command {
+	var flags certFlags
+	var domains []string
+	var networks []*net.IPNet
+	cmd := &cobra.Command{
+		Use:   "browser",
+		Short: "Write the authority's certificate in a form that browsers accept: " + caBrowserFile,
+		Long: `Browser writes ca-browser.crt, which people import as an authority so that their browser trusts the
+servers. Browsers don't understand how ca.pem is tied to its fleet, and reject the servers if it is imported instead.
+Servers and their certificates stay as they are.
+
+The file is valid for TLS only. If domains limit it, here or in ca.pem, it covers no IP addresses but loopback and
+those of -network. Browsers then reject a server whose certificate has any other address, even if called by name.
+
+To log in with a client certificate, pack it with its key, and import that file under "Your certificates":
+
+  openssl pkcs12 -export -in client-alice.pem -inkey client-alice-key.pem -out alice.p12`,
+		Example: "  novaplan tls ca browser -domain example.org -network 192.0.2.0/24",
+		Args:    cli.MaxArgs(0, "no arguments"),
+		RunE: func(*cobra.Command, []string) error {
+			authority, err := flags.loadAuthority()
+			if err != nil {
+				return err
+			}
+			cert, err := authority.BrowserCertificate(domains, networks)
+			if err != nil {
+				return err
+			}
+			path := filepath.Join(flags.dir, caBrowserFile)
+			if err := os.WriteFile(path, cert, 0o644); err != nil {
+				return err
+			}
+			if len(domains)+len(authority.Cert.PermittedDNSDomains) == 0 {
+				c.Warnf("browsers will trust the holder of %s for every web site: limit that with -domain", caKeyFile)
+			} else if len(networks) == 0 {
+				c.Notef("If the servers' certificates were made with -ip, browsers need -network for those addresses.")
+			}
+			_, err = fmt.Fprintf(c.Out, "%s  import it into browsers as an authority\n", path)
+			return err
+		},
+	}
+	cmd.Flags().StringVar(&flags.dir, "dir", ".", "write to, and find the authority in, `DIR`")
+	flags.addAuthority(cmd)
+	cmd.Flags().StringArrayVar(&domains, "domain", nil, "trust names in this `DOMAIN` only; again for more")
+	cmd.Flags().Func("network", "trust IP addresses in this `CIDR` only; again for more", func(text string) error {
+		_, network, err := net.ParseCIDR(text)
+		if err != nil {
+			return errors.New("want a network such as 192.0.2.0/24, or 192.0.2.7/32 for one address")
+		}
+		networks = append(networks, network)
+		return nil
+	})
+	return cmd
+}

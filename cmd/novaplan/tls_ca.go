@@ -1,0 +1,51 @@
+package main
+
+import (
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/novaplan/novaplan/cluster/pki"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+)
+
+// The files of the authority.
+const (
+	caFile    = "ca.pem"
+	caKeyFile = "ca-key.pem"
+)
+
+func newCACreate(c *cli.Context) *cobra.Command {
+	var flags pemFlags
+	var fleet string
+	var domains []string
+	cmd := &cobra.Command{
+		Use:   "create",
+		Short: "Make the authority of a fleet: ca.pem and ca-key.pem",
+		Long: `Create makes the authority of a fleet. Its certificates are worth nothing in other fleets. With -domain
+it can only sign servers' names in these domains, so that whoever steals its key can impersonate nothing else.`,
+		Example: `  novaplan tls ca create
+  novaplan tls ca create -fleet berlin -domain example.org -dir /root/novaplan-ca`,
+		Args: cli.MaxArgs(0, "no arguments"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			life, err := flags.lifetime(cmd)
+			if err != nil {
+				return err
+			}
+			authority, err := pki.NewAuthority(fleet, domains, time.Now(), life)
+			if err != nil {
+				return err
+			}
+			if err := flags.write(c, authority.Pair, caFile, caKeyFile); err != nil {
+				return err
+			}
+			c.Notef("Next: novaplan tls cert create -server NAME -dns NAME -ip ADDRESS, once for each server. "+
+				"Keep %s away from servers.", caKeyFile)
+			return nil
+		},
+	}
+	flags.add(cmd, pki.AuthorityLife)
+	cmd.Flags().StringVar(&fleet, "fleet", "default", "`NAME` of the fleet, as in novaplan { fleet }")
+	cmd.Flags().StringArrayVar(&domains, "domain", nil, "sign names in this `DOMAIN` only; again for more")
+	return cmd
+}

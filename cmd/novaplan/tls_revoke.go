@@ -1,0 +1,111 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/pki"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+)
+
+func newCertRevoke(c *cli.Context) *cobra.Command {
+	var name string
+	cmd := &cobra.Command{
+		Use:   "revoke FILE|SERIAL",
+		Short: "Revoke a certificate at once, at all servers",
+		Long: `Revoke ends a certificate before its time: of a laptop that was lost, of somebody who left, of a server
+that was broken into. Every server refuses it as soon as it has the news, and ends its connections. It can't be taken
+back: make a new certificate. The serial number is in novaplan tls cert show. Remove a server for good with novaplan
+operator raft remove-peer first.
+
+Clients never hear of it: who stole a server's certificate can still pass for a server towards them, until it ends.
+Change the authority then, as docs/server.md says (Changing keys).`,
+		Example: `  novaplan tls cert revoke client-alice.pem
+  novaplan tls cert revoke 3f9a1c2b7d10 -name alice`,
+		Args: cli.OneArg("the file of a certificate, or its serial number"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			revoked, err := readRevocation(args[0], name)
+			if err != nil {
+				return cli.UsageError(cmd, err.Error())
+			}
+			return connect.WithServer(cmd.Context(), c, func(s *connect.Session) error {
+				if err := s.RevokeCertificate(cmd.Context(), revoked); err != nil {
+					return err
+				}
+				_, err := fmt.Fprintf(c.Out, "Certificate %s is revoked.\n", revoked.Serial)
+				return err
+			})
+		},
+	}
+	cmd.Flags().StringVar(&name, "name", "", "whom it is for, when only the serial number is known")
+	return cmd
+}
+
+// readRevocation builds a revocation from a certificate file, or from a serial number and a name.
+func readRevocation(fileOrSerial, name string) (wire.Revocation, error) {
+	if _, err := os.Stat(fileOrSerial); err == nil {
+		certs, err := pki.ReadCertificates(fileOrSerial)
+		if err != nil {
+			return wire.Revocation{}, err
+		}
+		if certs[0].IsCA {
+			return wire.Revocation{}, fmt.Errorf("%s is an authority: to replace it, see docs/server.md, Changing keys",
+				fileOrSerial)
+		}
+		id, err := pki.FromCertificate(certs[0])
+		if err != nil {
+			return wire.Revocation{}, fmt.Errorf("%s: %w", fileOrSerial, err)
+		}
+		return wire.Revocation{
+			Serial: state.SerialForm(pki.Serial(certs[0])), Name: id.Name, Role: string(id.Role),
+			Expires: certs[0].NotAfter,
+		}, nil
+	}
+	serial := state.SerialForm(fileOrSerial)
+	if serial == "" {
+		return wire.Revocation{}, fmt.Errorf("%s is neither a file nor a serial number, which is hexadecimal",
+			fileOrSerial)
+	}
+	return wire.Revocation{Serial: serial, Name: name}, nil
+}
+
+func newCertRevoked(c *cli.Context) *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "revoked",
+		Short: "List the certificates that were revoked",
+		Args:  cli.MaxArgs(0, "no argument"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return connect.WithServer(cmd.Context(), c, func(s *connect.Session) error {
+				list, err := s.RevokedCertificates(cmd.Context())
+				if err != nil {
+					return err
+				}
+				if asJSON {
+					return render.WriteJSON(c.Out, list)
+				}
+				var table render.Table
+				table.Row("SERIAL", "NAME", "ROLE", "REVOKED", "BY", "UNTIL")
+				for _, r := range list.Certificates {
+					until := "not known"
+					if !r.Expires.IsZero() {
+						until = r.Expires.UTC().Format(time.DateOnly)
+					}
+					table.Row(r.Serial, render.Printable(r.Name), r.Role, r.Revoked.Local().Format(render.TimeFormat),
+						render.Printable(r.By), until)
+				}
+				_, err = fmt.Fprint(c.Out, table.String())
+				return err
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "as one JSON document")
+	return cmd
+}
