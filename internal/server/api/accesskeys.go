@@ -47,11 +47,11 @@ func (h *Handler) accessKeys(c *call) AccessKeys {
 }
 
 // AccessKeys returns the access keys as the admitted caller may manage them.
-func (v *Visit) AccessKeys() AccessKeys { return v.h.accessKeys(v.c) }
+func (x *Exchange) AccessKeys() AccessKeys { return x.h.accessKeys(x.c) }
 
-// AdmitHolder is Admit for a caller whose signature has proved an access key of the token.
-func (v *Visit) AdmitHolder(ctx context.Context, token *state.Token) error {
-	return v.Admit(v.h.Auth.HolderOf(ctx, token, v.c.caller.From))
+// AdmitSigner is Admit for a caller whose signature has proved an access key of the token.
+func (x *Exchange) AdmitSigner(ctx context.Context, token *state.Token) error {
+	return x.Admit(x.h.Auth.HolderOf(ctx, token, x.c.caller.From))
 }
 
 // accessSecretBytes makes a secret of 40 hex digits, which is the length that tools expect.

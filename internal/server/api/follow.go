@@ -144,8 +144,8 @@ func (h *Handler) sendResult(ctx context.Context, s *sseStream, ids []string) {
 // withParkedCause gives a parked operation its cause as the error. The record doesn't have it, and the progress that
 // carries it may have been dropped, sent before the client came, or still be on its way.
 func (h *Handler) withParkedCause(ctx context.Context, o wire.Operation) wire.Operation {
-	if parker, ok := h.Executor.(Parker); ok && !state.Phase(o.Phase).Final() {
-		if cause := parker.ParkedCause(o.ID); cause != nil {
+	if parked, ok := h.Executor.(ParkedOperations); ok && !state.Phase(o.Phase).Final() {
+		if cause := parked.ParkedCause(o.ID); cause != nil {
 			o.Error = h.redactError(ctx, cause).Error()
 		}
 	}

@@ -26,7 +26,7 @@ func (h *Handler) forwardToLeader(w http.ResponseWriter, r *http.Request, leader
 		FlushInterval: -1, // pass events on without buffering
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(&url.URL{Scheme: "https", Host: leader})
-			if c.door { // The leader checks the credentials, and a signature covers the host's name.
+			if c.frontend { // The leader checks the credentials, and a signature covers the host's name.
 				p.Out.Host = r.Host
 			} else {
 				p.Out.Header.Del("Authorization")

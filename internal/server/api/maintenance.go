@@ -58,7 +58,7 @@ func (h *Handler) countCapacity(ctx context.Context, req *capacityInput) (*out[*
 }
 
 func (h *Handler) advanceRoll(ctx context.Context, req *in[wire.RollRequest]) (*out[wire.Roll], error) {
-	roller, ok := h.Executor.(Roller)
+	roller, ok := h.Executor.(RollingMaintenance)
 	if !ok {
 		return nil, h.readOnlyError()
 	}

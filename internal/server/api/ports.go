@@ -180,14 +180,14 @@ type Executor interface {
 	Abort()
 }
 
-// Parker is an optional interface of an Executor that sets operations aside to retry them later.
-type Parker interface {
+// ParkedOperations is an optional interface of an Executor that sets operations aside to retry them later.
+type ParkedOperations interface {
 	// ParkedCause returns the error with which an open operation was last set aside, or nil.
 	ParkedCause(id string) error
 }
 
-// Roller is an optional interface of an Executor that takes the steps of rolling maintenance.
-type Roller interface {
+// RollingMaintenance is an optional interface of an Executor that takes the steps of rolling maintenance.
+type RollingMaintenance interface {
 	AdvanceRoll(ctx context.Context, req planner.RollRequest) (planner.RollResult, error)
 }
 

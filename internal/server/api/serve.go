@@ -48,7 +48,7 @@ type call struct {
 	requestID string
 	request   *http.Request
 	stale     bool
-	door      bool        // the request is for a Door
+	frontend  bool        // the request is for a Frontend
 	header    http.Header // of the response
 
 	upload   *transfer.Upload

@@ -18,7 +18,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Cloud is the fleet behind the doors. It is safe for concurrent use.
+// Cloud is the fleet behind the frontends. It is safe for concurrent use.
 type Cloud struct {
 	Record     api.Record
 	Controller Controller

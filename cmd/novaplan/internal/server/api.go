@@ -151,7 +151,7 @@ func (b *apiBackend) AwaitOperations(ctx context.Context, ids []string) error {
 	})
 }
 
-// ParkedCause implements api.Parker.
+// ParkedCause implements api.ParkedOperations.
 func (b *apiBackend) ParkedCause(id string) error {
 	if active := b.controllers.leading(); active != nil {
 		return active.ParkedCause(id)

@@ -45,7 +45,7 @@ type httpServers struct {
 	servers []*http.Server
 	serving sync.WaitGroup
 	handler atomic.Pointer[api.Handler] // nil until the cluster has a record
-	routes  http.Handler                // handler and the doors; set before handler
+	routes  http.Handler                // handler and the frontends; set before handler
 	auth    *auth.Authenticator
 	forward *forward.Transport
 }
@@ -83,8 +83,8 @@ func (s *server) openHTTP() (*httpServers, error) {
 	return w, nil
 }
 
-// withPage adds the files of the web page to a handler. Developers set NOVAPLAN_WEB_DIR to internal/server/web/static to see their
-// edits without building again.
+// withPage adds the files of the web page to a handler. Developers set NOVAPLAN_WEB_DIR to internal/server/web/static
+// to see their edits without building again.
 func (s *server) withPage(next http.Handler) http.Handler {
 	dir := os.Getenv("NOVAPLAN_WEB_DIR")
 	if dir == "" {
@@ -250,7 +250,7 @@ func (s *server) serveAPI() {
 			Fleet:   st.Fleet,
 		},
 	})
-	s.http.routes = s.withDoors(h)
+	s.http.routes = s.withFrontends(h)
 	s.http.handler.Store(h)
 }
 

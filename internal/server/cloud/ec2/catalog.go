@@ -50,7 +50,7 @@ var regionListing = listing{
 // describeRegions shows the only region under the name that the client has for it.
 func (r *request) describeRegions(ctx context.Context) (fields, error) {
 	return r.answer(ctx, regionListing, []row{rowOf("", r.region, fields{
-		"regionName", r.region, "regionEndpoint", r.visit.BaseURL() + "/ec2/", "optInStatus", "opt-in-not-required",
+		"regionName", r.region, "regionEndpoint", r.exchange.BaseURL() + "/ec2/", "optInStatus", "opt-in-not-required",
 	})})
 }
 

@@ -59,7 +59,7 @@ func (r *request) page(ctx context.Context, l listing, rows []row) (items []fiel
 	if err != nil {
 		return nil, "", err
 	}
-	if err := r.visit.Reserve(ctx, int64(min(size, len(rows)))*rowBytes); err != nil {
+	if err := r.exchange.Reserve(ctx, int64(min(size, len(rows)))*rowBytes); err != nil {
 		return nil, "", err
 	}
 	slices.SortFunc(rows, func(a, b row) int { return cmp.Compare(a.key(), b.key()) })

@@ -25,7 +25,7 @@ const lockReason = "termination protection"
 
 // takeTurn waits until no other request of the account works with the key, and refreshes the view.
 func (r *request) takeTurn(key string) (done func()) {
-	turn := &r.door.turns[crc32.ChecksumIEEE([]byte(r.Tenant+key))%uint32(len(r.door.turns))]
+	turn := &r.frontend.turns[crc32.ChecksumIEEE([]byte(r.Tenant+key))%uint32(len(r.frontend.turns))]
 	turn.Lock()
 	r.Refresh()
 	return turn.Unlock

@@ -24,7 +24,7 @@ func consoleLink(r *rest.Request, s *cloud.Server, protocol, kind string) (strin
 	if s.Power != spec.Running && s.Power != spec.Paused && s.Power != spec.Rescued {
 		return "", cloud.Errorf(cloud.Conflict, "Instance %s is not ready", s.ID)
 	}
-	return r.Visit.ConsoleLink(r.Context(), s.Have, protocol)
+	return r.Exchange.ConsoleLink(r.Context(), s.Have, protocol)
 }
 
 func createRemoteConsole(r *rest.Request, s *cloud.Server) error {

@@ -74,7 +74,7 @@ func selectServers(r *rest.Request) ([]*cloud.Server, error) {
 		}
 		list = r.View.AllServers
 	}
-	if err := r.Visit.Reserve(r.Context(), int64(len(r.View.Spec().Instances))*costOfServer); err != nil {
+	if err := r.Exchange.Reserve(r.Context(), int64(len(r.View.Spec().Instances))*costOfServer); err != nil {
 		return nil, err
 	}
 	all := slices.DeleteFunc(list(), func(s *cloud.Server) bool {

@@ -34,7 +34,7 @@ func listInstanceActions(r *rest.Request, s *cloud.Server) error {
 		return showAction(r, s, a)
 	})}
 	if next != "" {
-		body["links"] = []rest.Object{{"rel": "next", "href": r.Visit.BaseURL() + r.URL.EscapedPath() + "?" + next}}
+		body["links"] = []rest.Object{{"rel": "next", "href": r.Exchange.BaseURL() + r.URL.EscapedPath() + "?" + next}}
 	}
 	return r.OK(body)
 }

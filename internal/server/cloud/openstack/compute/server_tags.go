@@ -95,7 +95,7 @@ func addTag(r *rest.Request, s *cloud.Server) error {
 	if err := editTags(r, s, func(tags []string) []string { return append(tags, r.PathValue("tag")) }); err != nil {
 		return err
 	}
-	r.W.Header().Set("Location", r.Visit.BaseURL()+r.URL.EscapedPath())
+	r.W.Header().Set("Location", r.Exchange.BaseURL()+r.URL.EscapedPath())
 	return r.Reply(http.StatusCreated, nil)
 }
 

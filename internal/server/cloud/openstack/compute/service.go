@@ -68,7 +68,7 @@ func prepare(r *rest.Request) error {
 	}
 	header := r.W.Header()
 	header.Set("Vary", versionHeader+", "+legacyVersionHeader)
-	header.Set("X-Compute-Request-Id", r.Visit.RequestID())
+	header.Set("X-Compute-Request-Id", r.Exchange.RequestID())
 	var err error
 	if r.Version, err = requestedVersion(r.Header); err != nil {
 		return err

@@ -51,6 +51,6 @@ func snapshot(r *rest.Request, s *cloud.Server, n cloud.NewSnapshot) error {
 	if r.Version >= 45 {
 		return r.Reply(http.StatusAccepted, rest.Object{"image_id": id})
 	}
-	r.W.Header().Set("Location", r.Visit.BaseURL()+"/image/v2/images/"+id)
+	r.W.Header().Set("Location", r.Exchange.BaseURL()+"/image/v2/images/"+id)
 	return r.Reply(http.StatusAccepted, nil)
 }

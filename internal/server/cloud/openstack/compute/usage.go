@@ -87,7 +87,7 @@ func replyUsage(r *rest.Request, key string, of func(tenant string) bool) error 
 		if all, next, err = rest.Page(r, all, func(l lifetime) string { return l.id }); err != nil {
 			return err
 		} else if next != "" {
-			body[key+"_links"] = []rest.Object{{"rel": "next", "href": r.Visit.BaseURL() + r.URL.Path + "?" + next}}
+			body[key+"_links"] = []rest.Object{{"rel": "next", "href": r.Exchange.BaseURL() + r.URL.Path + "?" + next}}
 		}
 	}
 	byTenant := map[string][]lifetime{}

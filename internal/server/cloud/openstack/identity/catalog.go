@@ -26,7 +26,7 @@ func (s service) id(v *cloud.View) string { return hexID(v, "service "+s.kind) }
 
 // endpoints returns the service's address for a view's project, once for each interface.
 func (s service) endpoints(r *rest.Request, v *cloud.View) []rest.Object {
-	url := r.Visit.BaseURL() + s.path
+	url := r.Exchange.BaseURL() + s.path
 	if strings.HasSuffix(url, "/") {
 		url += v.ProjectID(v.Tenant)
 	}

@@ -69,10 +69,10 @@ func list(r *rest.Request, key string, all []rest.Object) error {
 			return false
 		})
 	}
-	if err := r.Visit.Reserve(r.Context(), int64(len(all))*costOfEntry); err != nil {
+	if err := r.Exchange.Reserve(r.Context(), int64(len(all))*costOfEntry); err != nil {
 		return err
 	}
-	links := rest.Object{"self": r.Visit.BaseURL() + r.URL.RequestURI(), "next": nil, "previous": nil}
+	links := rest.Object{"self": r.Exchange.BaseURL() + r.URL.RequestURI(), "next": nil, "previous": nil}
 	return r.OK(rest.Object{key: all, "links": links})
 }
 

@@ -28,7 +28,7 @@ func addEC2Routes(s *rest.Service) {
 	s.Handle("DELETE "+path+"/{access}", func(r *rest.Request) error {
 		key, err := namedKey(r)
 		if err == nil {
-			err = r.Visit.AccessKeys().Revoke(r.Context(), key.ID)
+			err = r.Exchange.AccessKeys().Revoke(r.Context(), key.ID)
 		}
 		if err != nil {
 			return err
@@ -50,7 +50,7 @@ func createCredential(r *rest.Request) error {
 	if err != nil {
 		return err
 	}
-	key, err := r.Visit.AccessKeys().Create(r.Context(), r.Cloud.Sealer,
+	key, err := r.Exchange.AccessKeys().Create(r.Context(), r.Cloud.Sealer,
 		wire.AccessKeyRequest{Token: tokenOfPath(r), Stack: r.View.ProjectOf(tenant)})
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func createCredential(r *rest.Request) error {
 }
 
 func keysOfUser(r *rest.Request) []wire.AccessKey {
-	return slices.DeleteFunc(r.Visit.AccessKeys().List().Keys, func(k wire.AccessKey) bool {
+	return slices.DeleteFunc(r.Exchange.AccessKeys().List().Keys, func(k wire.AccessKey) bool {
 		return k.Token != tokenOfPath(r)
 	})
 }

@@ -56,7 +56,7 @@ func logIn(r *rest.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := r.Visit.Admit(caller); err != nil {
+	if err := r.Exchange.Admit(caller); err != nil {
 		return err
 	}
 	t := token{method: request.Auth.Identity.Methods[0]}
@@ -64,7 +64,7 @@ func logIn(r *rest.Request) error {
 		return err
 	}
 	var text string
-	if t.view.Caller, text, err = r.Visit.Login(r.Context(), lifetime); err != nil {
+	if t.view.Caller, text, err = r.Exchange.Login(r.Context(), lifetime); err != nil {
 		return err
 	}
 	if t.scope == "" {
@@ -85,7 +85,7 @@ func (l *login) verify(r *rest.Request) (auth.Caller, error) {
 		return verifySecret(r, id.Credential.named, id.Credential.Secret)
 	case "token":
 		credential, _, _ := rest.SplitToken(id.Token.ID)
-		return r.Visit.VerifyToken(r.Context(), credential)
+		return r.Exchange.VerifyToken(r.Context(), credential)
 	}
 	return auth.Caller{}, cloud.Errorf(cloud.Unauthorized,
 		"Attempted to authenticate with an unsupported method. Use one of password, token and application_credential.")
@@ -110,9 +110,9 @@ func verifySecret(r *rest.Request, user named, secret string) (auth.Caller, erro
 		}
 		secret = userPrefix + id + "_" + secret
 	}
-	caller, err := r.Visit.VerifyToken(r.Context(), secret)
+	caller, err := r.Exchange.VerifyToken(r.Context(), secret)
 	if err == nil && caller.ID != id && caller.Name != name {
-		caller, err = auth.Caller{}, r.Visit.RefuseLogin(caller.String()+" was sent as the password of another user")
+		caller, err = auth.Caller{}, r.Exchange.RefuseLogin(caller.String()+" was sent as the password of another user")
 	}
 	if err != nil && cloud.AsError(err).Kind == cloud.Unauthorized {
 		err = cloud.Errorf(cloud.Unauthorized, "The user or the password is wrong. "+
@@ -133,7 +133,7 @@ func checkDomain(d *named) error {
 // resolveScope returns the admitted caller's view of the project that a login asks for, or else the other scope that it
 // asks for. Without any the caller gets its default project, as in Keystone.
 func resolveScope(r *rest.Request, raw json.RawMessage) (v *cloud.View, scope string, err error) {
-	if v, err = r.Cloud.View(r.Visit.Caller(), "", r.Visit.RequestID()); err != nil || len(raw) == 0 {
+	if v, err = r.Cloud.View(r.Exchange.Caller(), "", r.Exchange.RequestID()); err != nil || len(raw) == 0 {
 		return v, "", err
 	}
 	var s struct {

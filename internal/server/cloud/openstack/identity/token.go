@@ -83,7 +83,7 @@ func subjectOf(r *rest.Request) (token, error) {
 	if credential == "" {
 		return token{}, unknown
 	}
-	caller, err := r.Visit.VerifyToken(r.Context(), credential)
+	caller, err := r.Exchange.VerifyToken(r.Context(), credential)
 	if err != nil {
 		return token{}, unknown
 	}
@@ -112,7 +112,7 @@ func revokeToken(r *rest.Request) error {
 	if t.view.Caller.Session == "" {
 		return cloud.Errorf(cloud.Forbidden, "This is no login but a token of novaplan: use `novaplan token revoke`.")
 	}
-	if err := r.Visit.Logout(r.Context(), t.view.Caller.Session); err != nil {
+	if err := r.Exchange.Logout(r.Context(), t.view.Caller.Session); err != nil {
 		return err
 	}
 	return r.Reply(http.StatusNoContent, nil)

@@ -40,7 +40,7 @@ func upload(r *rest.Request) error {
 		}
 		size = int64(n)
 	}
-	return noContent(r, r.View.UploadImage(r.Context(), r.PathValue("id"), r.Visit.Body(), size))
+	return noContent(r, r.View.UploadImage(r.Context(), r.PathValue("id"), r.Exchange.Body(), size))
 }
 
 func download(r *rest.Request) error {
@@ -51,7 +51,7 @@ func download(r *rest.Request) error {
 	if err := r.View.CheckDownload(image); err != nil || image.Block == nil {
 		return noContent(r, err)
 	}
-	if err := r.Visit.Reserve(r.Context(), costOfDownload); err != nil {
+	if err := r.Exchange.Reserve(r.Context(), costOfDownload); err != nil {
 		return err
 	}
 	if image.Snapshot != nil {
@@ -66,7 +66,7 @@ func download(r *rest.Request) error {
 	if image.MD5 != "" && r.Header.Get("Range") == "" {
 		r.W.Header().Set("Content-MD5", image.MD5) // in hex, as Glance has it
 	}
-	http.ServeContent(r.Visit.Paced(r.W), r.Request, "", time.Time{}, content)
+	http.ServeContent(r.Exchange.Paced(r.W), r.Request, "", time.Time{}, content)
 	return nil
 }
 
@@ -75,7 +75,7 @@ func downloadSnapshot(r *rest.Request, image *cloud.Image) error {
 	w := &lateWriter{begin: func() io.Writer {
 		r.W.Header().Set("Content-Type", octetStream)
 		r.W.Header().Set("Content-Length", strconv.FormatInt(image.Size, 10))
-		return r.Visit.Paced(r.W)
+		return r.Exchange.Paced(r.W)
 	}}
 	err := r.View.ReadSnapshot(r.Context(), image, w)
 	if err != nil && w.to != nil {

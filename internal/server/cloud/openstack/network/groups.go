@@ -42,7 +42,7 @@ func groupsFor(r *rest.Request) ([]cloud.SecurityGroup, error) {
 	for _, g := range all {
 		elements += len(g.Block.Rules)
 	}
-	return all, r.Visit.Reserve(r.Context(), int64(elements)*costOfElement)
+	return all, r.Exchange.Reserve(r.Context(), int64(elements)*costOfElement)
 }
 
 func showGroup(r *rest.Request, g cloud.SecurityGroup) rest.Object {

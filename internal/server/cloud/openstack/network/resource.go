@@ -156,7 +156,7 @@ const costOfElement = 3 << 10
 
 // showAll converts a list that grows with the fleet.
 func showAll[T any](r *rest.Request, all []T, show func(*rest.Request, T) rest.Object) ([]rest.Object, error) {
-	if err := r.Visit.Reserve(r.Context(), int64(len(all))*costOfElement); err != nil {
+	if err := r.Exchange.Reserve(r.Context(), int64(len(all))*costOfElement); err != nil {
 		return nil, err
 	}
 	return rest.Map(all, func(element T) rest.Object { return show(r, element) }), nil

@@ -22,7 +22,7 @@ func (r *Request) Decode(v any) error {
 	if r.View == nil {
 		limit = maxLoginBody
 	}
-	data, err := r.Visit.ReadBody(r.Context(), limit)
+	data, err := r.Exchange.ReadBody(r.Context(), limit)
 	if err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ func Page[T any](r *Request, all []T, id func(T) string) (page []T, next string,
 		query.Set("marker", id(page[limit-1]))
 		next = query.Encode()
 	}
-	return page, next, r.Visit.Reserve(r.Context(), int64(len(page))*costOfItem)
+	return page, next, r.Exchange.Reserve(r.Context(), int64(len(page))*costOfItem)
 }
 
 // List answers with a page of items under a key, and with the link to the next page under key_links.
@@ -49,7 +49,7 @@ func List[T any](r *Request, key string, all []T, id func(T) string, show func(T
 	}
 	body := Object{key: Map(page, show)}
 	if next != "" {
-		body[key+"_links"] = []Object{{"rel": "next", "href": r.Visit.BaseURL() + r.URL.EscapedPath() + "?" + next}}
+		body[key+"_links"] = []Object{{"rel": "next", "href": r.Exchange.BaseURL() + r.URL.EscapedPath() + "?" + next}}
 	}
 	return r.OK(body)
 }

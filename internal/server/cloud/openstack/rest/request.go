@@ -19,10 +19,10 @@ type Object = map[string]any
 // Request is one request to a service.
 type Request struct {
 	*http.Request
-	W     http.ResponseWriter
-	Visit *api.Visit
-	Cloud *cloud.Cloud
-	View  *cloud.View // nil until Authenticate
+	W        http.ResponseWriter
+	Exchange *api.Exchange
+	Cloud    *cloud.Cloud
+	View     *cloud.View // nil until Authenticate
 	// Version is the minor number of the microversion, for a service whose Prepare sets it.
 	Version int
 
@@ -46,19 +46,19 @@ func (r *Request) Authenticate(token string) error {
 		return cloud.Errorf(cloud.Unauthorized, "The request you have made requires authentication.")
 	}
 	credential, project, _ := SplitToken(token)
-	caller, err := r.Visit.VerifyToken(r.Context(), credential)
+	caller, err := r.Exchange.VerifyToken(r.Context(), credential)
 	if err != nil {
 		return err
 	}
-	if err := r.Visit.Admit(caller); err != nil {
+	if err := r.Exchange.Admit(caller); err != nil {
 		return err
 	}
-	r.View, err = r.Cloud.View(r.Visit.Caller(), project, r.Visit.RequestID())
+	r.View, err = r.Cloud.View(r.Exchange.Caller(), project, r.Exchange.RequestID())
 	return err
 }
 
 // Link returns the absolute URL of a path of the service, such as "/v2.1/servers".
-func (r *Request) Link(path string) string { return r.Visit.BaseURL() + r.root + path }
+func (r *Request) Link(path string) string { return r.Exchange.BaseURL() + r.root + path }
 
 // Reply writes the answer, with a body unless that is nil. It returns nil.
 func (r *Request) Reply(status int, body any) error {
@@ -67,7 +67,7 @@ func (r *Request) Reply(status int, body any) error {
 		return nil
 	}
 	r.W.Header().Set("Content-Type", "application/json")
-	w := r.Visit.Paced(r.W)
+	w := r.Exchange.Paced(r.W)
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(body) // fails only if the client has disconnected
 	return nil

@@ -13,7 +13,7 @@ import (
 // Handler answers a request. If it returns an error, it has written nothing.
 type Handler func(r *Request) error
 
-// Service is one of OpenStack's services, below one path of the server. It implements api.Door.
+// Service is one of OpenStack's services, below one path of the server. It implements api.Frontend.
 type Service struct {
 	Cloud *cloud.Cloud
 	Root  string // such as "/compute"
@@ -75,11 +75,11 @@ func (discard) Header() http.Header         { return http.Header{} }
 func (discard) Write(p []byte) (int, error) { return len(p), nil }
 func (discard) WriteHeader(int)             {}
 
-// Serve implements api.Door.
-func (s *Service) Serve(w http.ResponseWriter, r *http.Request, visit *api.Visit) error {
+// Serve implements api.Frontend.
+func (s *Service) Serve(w http.ResponseWriter, r *http.Request, exchange *api.Exchange) error {
 	r = r.Clone(r.Context())
-	request := &Request{Request: r, W: w, Visit: visit, Cloud: s.Cloud, root: s.Root}
-	w.Header().Set(requestHeader, visit.RequestID())
+	request := &Request{Request: r, W: w, Exchange: exchange, Cloud: s.Cloud, root: s.Root}
+	w.Header().Set(requestHeader, exchange.RequestID())
 	if s.Prepare != nil {
 		if err := s.Prepare(request); err != nil {
 			return err
@@ -113,16 +113,16 @@ func (s *Service) noRoute(r *Request) error {
 
 const requestHeader = "X-Openstack-Request-Id"
 
-// Refuse implements api.Door. Every service answers 401 as Keystone does.
-func (s *Service) Refuse(w http.ResponseWriter, _ *http.Request, visit *api.Visit, err error) {
+// Refuse implements api.Frontend. Every service answers 401 as Keystone does.
+func (s *Service) Refuse(w http.ResponseWriter, _ *http.Request, exchange *api.Exchange, err error) {
 	e := new(*cloud.AsError(err))
-	e.Message = s.Cloud.Redact(visit.Caller(), e.Message)
+	e.Message = s.Cloud.Redact(exchange.Caller(), e.Message)
 	body := s.ErrorBody(e)
 	if e.Kind == cloud.Unauthorized {
-		w.Header().Set("Www-Authenticate", `Keystone uri="`+visit.BaseURL()+`/identity"`)
+		w.Header().Set("Www-Authenticate", `Keystone uri="`+exchange.BaseURL()+`/identity"`)
 		body = KeystoneError(e)
 	}
-	w.Header().Set(requestHeader, visit.RequestID())
+	w.Header().Set(requestHeader, exchange.RequestID())
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(int(e.Kind))
 	_ = json.NewEncoder(w).Encode(body) // fails only if the client has disconnected

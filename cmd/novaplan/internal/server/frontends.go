@@ -14,27 +14,27 @@ import (
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/volume"
 )
 
-// withDoors returns the API together with the protocols of OpenStack and EC2, each below its path.
-func (s *server) withDoors(h *api.Handler) http.Handler {
+// withFrontends returns the API together with the protocols of OpenStack and EC2, each below its path.
+func (s *server) withFrontends(h *api.Handler) http.Handler {
 	c := &cloud.Cloud{
 		Record: s.node, Controller: s.backend, Sealer: s.sealer, Opener: s.sealer, Uploads: s.uploads,
 		ImageReader: s.backend, Downloads: s.images,
 	}
-	doors := map[string]http.Handler{
-		"compute":  h.Open(compute.New(c)),
-		"image":    h.Open(image.New(c)),
-		"identity": h.Open(identity.New(c)),
-		"network":  h.Open(network.New(c)),
-		"volume":   h.Open(volume.New(c)),
-		"ec2":      h.Open(ec2.New(c)),
+	frontends := map[string]http.Handler{
+		"compute":  h.Mount(compute.New(c)),
+		"image":    h.Mount(image.New(c)),
+		"identity": h.Mount(identity.New(c)),
+		"network":  h.Mount(network.New(c)),
+		"volume":   h.Mount(volume.New(c)),
+		"ec2":      h.Mount(ec2.New(c)),
 		"v3": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { // Keystone's path on a port of its own
 			http.Error(w, "OpenStack's auth_url ends in /identity/v3 here", http.StatusNotFound)
 		}),
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		first, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
-		if door := doors[first]; door != nil {
-			door.ServeHTTP(w, r)
+		if frontend := frontends[first]; frontend != nil {
+			frontend.ServeHTTP(w, r)
 		} else {
 			h.ServeHTTP(w, r)
 		}
