@@ -94,7 +94,8 @@ func (x *completer) offer(cmd *cobra.Command, dir string, want completionKinds, 
 		return slices.Contains(given, name) || strings.ContainsFunc(name, unicode.IsControl)
 	})
 	x.offered = matching(names, typed)
-	if words := splitBashLine(typed); len(x.offered) == 0 && len(words.all) == 1 { // Some shells pass on quotes as they are.
+	// Some shells pass on quotes as they are.
+	if words := splitBashLine(typed); len(x.offered) == 0 && len(words.all) == 1 {
 		x.offered = matching(names, words.all[0])
 	}
 	return x.offered

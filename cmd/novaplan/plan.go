@@ -55,7 +55,8 @@ func runPlan(c *cli.Context, cmd *cobra.Command, dir string, flags *planning.Opt
 	}
 	isWhatIf := len(flags.Lose)+len(flags.Drain) > 0
 	if isWhatIf && (out != "" || flags.Destroy) {
-		return cli.UsageError(cmd, "-lose and -drain only ask what would follow, so they go with neither -out nor -destroy")
+		return cli.UsageError(cmd,
+			"-lose and -drain only ask what would follow, so they go with neither -out nor -destroy")
 	}
 	defer tuning.LimitGarbage(tuning.PlanGarbage)()
 	purpose := secrets.ForPreview

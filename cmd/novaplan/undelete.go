@@ -65,7 +65,9 @@ A server that an OpenStack or EC2 client has deleted needs no block, and comes b
 
 // undeleteServers restores servers if the command is about a stack that the API owns, and otherwise returns false. Like
 // a client's request it only begins the work.
-func undeleteServers(ctx context.Context, c *cli.Context, at connect.Location, addresses []string) (done bool, err error) {
+func undeleteServers(
+	ctx context.Context, c *cli.Context, at connect.Location, addresses []string,
+) (done bool, err error) {
 	if at.Server == nil || specdir.HasSpec(at.Dir) && !at.IsOtherStack(ctx) {
 		return false, nil
 	}

@@ -210,7 +210,8 @@ func (h *Handler) listHistory(ctx context.Context, st state.State, req *historyI
 	start := st.OldestEvent() - 1 // A search reads everything, because an approval may be much older than its events.
 	_, rows := st.HistoryOf(sc.Includes)
 	if !searching && !sc.Selected {
-		start, rows = history.StartOfNewest(st, last, limit+1), min(rows, limit+1) // One extra event shows that there are more.
+		// One extra event shows that there are more.
+		start, rows = history.StartOfNewest(st, last, limit+1), min(rows, limit+1)
 	}
 	if err := callOf(ctx).reserved.GrowForWork(ctx, int64(rows)*budget.CostOfRow); err != nil {
 		return wire.History{}, err

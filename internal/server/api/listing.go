@@ -53,7 +53,9 @@ func selectRows[T any](rows []T, q listQuery, factsOf func(*T) rowFacts) (listPa
 	}
 	page := listPage[T]{Total: len(matches)}
 	if q.Next != "" {
-		matches = slices.DeleteFunc(matches, func(m match) bool { return compareNaturally(m.address, string(after)) <= 0 })
+		matches = slices.DeleteFunc(matches, func(m match) bool {
+			return compareNaturally(m.address, string(after)) <= 0
+		})
 	}
 	if q.Next != "" || q.Offset > 0 || q.Limit > 0 {
 		slices.SortFunc(matches, func(a, b match) int { return compareNaturally(a.address, b.address) })

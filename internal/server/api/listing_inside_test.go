@@ -50,8 +50,10 @@ func TestPagesSurviveChanges(t *testing.T) {
 
 func TestHiddenRowsLeaveNoTrace(t *testing.T) {
 	rows := []rowFacts{{Address: "instance.a"}, {Address: "instance.b"}, {Address: "instance.c"}}
-	page, err := selectRows(rows, listQuery{Limit: 1, Visible: func(a spec.Address) bool { return a == "instance.b" }}, itself)
-	if err != nil || page.Total != 1 || page.Next != "" || !slices.Equal(rowAddresses(page.Rows), []string{"instance.b"}) {
+	page, err := selectRows(rows,
+		listQuery{Limit: 1, Visible: func(a spec.Address) bool { return a == "instance.b" }}, itself)
+	if err != nil || page.Total != 1 || page.Next != "" ||
+		!slices.Equal(rowAddresses(page.Rows), []string{"instance.b"}) {
 		t.Errorf("%+v, %v", page, err)
 	}
 }

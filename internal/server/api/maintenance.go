@@ -40,9 +40,13 @@ type capacityInput struct {
 func (h *Handler) countCapacity(ctx context.Context, req *capacityInput) (*out[*wire.Capacity], error) {
 	st, pool := h.Planner.State(), spec.Address("")
 	if pools := st.Whole().Pools; req.Pool != "" {
-		at := slices.IndexFunc(pools, func(p spec.Pool) bool { return p.Name == req.Pool || string(p.Address) == req.Pool })
+		at := slices.IndexFunc(pools, func(p spec.Pool) bool {
+			return p.Name == req.Pool || string(p.Address) == req.Pool
+		})
 		if at < 0 {
-			return nil, &wire.Error{Code: CodeNotFound, Message: fmt.Sprintf("the spec in force has no pool %q", req.Pool)}
+			return nil, &wire.Error{
+				Code: CodeNotFound, Message: fmt.Sprintf("the spec in force has no pool %q", req.Pool),
+			}
 		}
 		pool = pools[at].Address
 	}
@@ -75,7 +79,9 @@ func (h *Handler) advanceRoll(ctx context.Context, req *in[wire.RollRequest]) (*
 		return nil, err
 	}
 	if step.Step == planner.RollBegin && (step.Options.Roll == nil || step.Options.IsWhatIf()) {
-		return nil, &wire.Error{Code: CodeInvalid, Message: "begin needs the options and the digest of a plan with waves"}
+		return nil, &wire.Error{
+			Code: CodeInvalid, Message: "begin needs the options and the digest of a plan with waves",
+		}
 	}
 	result, err := roller.AdvanceRoll(ctx, step)
 	if err != nil {

@@ -69,7 +69,9 @@ func TestOnlyClientsThatAnswerPingsStay(t *testing.T) {
 }
 
 func TestLongErrorFitsTheCloseFrame(t *testing.T) {
-	conn := dialWebSocket(t, func(context.Context, io.ReadWriter) error { return errors.New("x" + strings.Repeat("ü", 99)) })
+	conn := dialWebSocket(t, func(context.Context, io.ReadWriter) error {
+		return errors.New("x" + strings.Repeat("ü", 99))
+	})
 	_, _, err := conn.Read(t.Context())
 	var closed websocket.CloseError
 	if !errors.As(err, &closed) || closed.Code != 4500 || !utf8.ValidString(closed.Reason) ||

@@ -112,7 +112,8 @@ func (w *writer) writeCommonNetworks() {
 			w.network(p, first)
 		}
 	}
-	if nat := (plug{argument: "libvirt_network", source: "default"}); len(w.spec.Networks) == 0 && len(w.hostsWith(nat, false)) > 0 {
+	nat := plug{argument: "libvirt_network", source: "default"}
+	if len(w.spec.Networks) == 0 && len(w.hostsWith(nat, false)) > 0 {
 		w.network(nat, first) // Debian doesn't start it, and doctor says how.
 	}
 }

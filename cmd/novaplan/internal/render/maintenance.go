@@ -83,7 +83,8 @@ func (t *planText) writeSurvival(s *wire.Survival) {
 			Count(s.Bound, "guest"), s.Loss)
 	}
 	if s.Local > 0 {
-		t.line("  %s with local disks would have room, but would need a restore from a backup.", Count(s.Local, "guest"))
+		t.line("  %s with local disks would have room, but would need a restore from a backup.",
+			Count(s.Local, "guest"))
 	}
 }
 
@@ -95,7 +96,8 @@ func Capacity(w io.Writer, c *wire.Capacity, o Options) error {
 	var table Table
 	table.Row("FLAVOR", "ZONE", "NOW", "ONE HOST LOST", "WORST LOSS")
 	for _, f := range c.Flavors {
-		table.Row(f.Flavor, cmp.Or(f.Zone, "(all)"), fmt.Sprint(f.Now), fmt.Sprint(f.OneHostLost), cmp.Or(f.WorstHost, "-"))
+		table.Row(f.Flavor, cmp.Or(f.Zone, "(all)"), fmt.Sprint(f.Now), fmt.Sprint(f.OneHostLost),
+			cmp.Or(f.WorstHost, "-"))
 	}
 	t.line("%s\nEach row is how many more fit if no others are added, with their disks in %s.", table.String(), c.Pool)
 	t.writeSurvival(&c.Survival)

@@ -40,7 +40,9 @@ func (d *driver) checkCommand(ctx context.Context, hosts []string) error {
 			(slices.Contains(hosts, h.Name) || slices.Contains(hosts, h.Address)) {
 			return &wire.Error{Code: wire.CodeInvalid,
 				Message: fmt.Sprintf("%s has no HOST_ADDRESS of its own: its URI is %s", h.Name, h.URI),
-				Detail:  []string{"The command could reach another machine. Use $HOST, with an entry in ~/.ssh/config."}}
+				Detail: []string{
+					"The command could reach another machine. Use $HOST, with an entry in ~/.ssh/config.",
+				}}
 		}
 	}
 	return nil

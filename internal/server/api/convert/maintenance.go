@@ -32,7 +32,9 @@ func fromBalance(b *planner.Balance) *wire.Balance {
 func fromWaves(waves []planner.Wave) (all []wire.Wave) {
 	text := func(a *spec.Address) string { return string(*a) }
 	for _, w := range waves {
-		all = append(all, wire.Wave{Hosts: Each(w.Hosts, text), Moves: w.Moves, Stops: Each(w.Stops, text), Stay: w.Stay})
+		all = append(all, wire.Wave{
+			Hosts: Each(w.Hosts, text), Moves: w.Moves, Stops: Each(w.Stops, text), Stay: w.Stay,
+		})
 	}
 	return all
 }
@@ -41,7 +43,9 @@ func fromWaves(waves []planner.Wave) (all []wire.Wave) {
 func FromCapacity(c *planner.Capacity) *wire.Capacity {
 	return &wire.Capacity{
 		FormatVersion: wire.CapacityFormat, Pool: c.Pool, Survival: *fromSurvival(&c.Survival),
-		Flavors:  Each(c.Flavors, func(f *planner.FlavorCapacity) wire.FlavorCapacity { return wire.FlavorCapacity(*f) }),
+		Flavors: Each(c.Flavors, func(f *planner.FlavorCapacity) wire.FlavorCapacity {
+			return wire.FlavorCapacity(*f)
+		}),
 		Warnings: Each(c.Warnings, FromMessage),
 	}
 }
@@ -57,7 +61,8 @@ func FromRoll(result planner.RollResult) wire.Roll {
 		Named: Each(r.Named, func(a *spec.Address) string { return string(*a) }),
 		Hosts: Each(r.Hosts, func(h *state.RollHost) wire.RollHost {
 			return wire.RollHost{
-				Name: h.Host.Name, URI: h.Host.URI, Wave: h.Wave, Stage: string(h.Stage), Waits: result.Waits[h.Host.Name],
+				Name: h.Host.Name, URI: h.Host.URI, Wave: h.Wave, Stage: string(h.Stage),
+				Waits: result.Waits[h.Host.Name],
 			}
 		}),
 	}

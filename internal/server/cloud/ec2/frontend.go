@@ -55,7 +55,8 @@ func (fe *Frontend) Serve(w http.ResponseWriter, in *http.Request, exchange *api
 		return err
 	}
 	setHeaders(w, exchange)
-	writeDocument(exchange.Paced(w), name+"Response", namespace, append(fields{"requestId", requestID(exchange)}, answer...))
+	writeDocument(exchange.Paced(w), name+"Response", namespace,
+		append(fields{"requestId", requestID(exchange)}, answer...))
 	return nil
 }
 
