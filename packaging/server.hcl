@@ -1,5 +1,5 @@
 # The novaplan server. As it stands: one server, for this machine only, in plain text on loopback. See
-# /usr/share/doc/novaplan/server.md, and check with: novaplan server -check
+# /usr/share/doc/novaplan/server-configuration.md, and check with: novaplan server -check
 
 data_dir = "/var/lib/novaplan"
 

@@ -26,7 +26,7 @@ back: make a new certificate. The serial number is in novaplan tls cert show. Re
 operator raft remove-peer first.
 
 Clients never hear of it: who stole a server's certificate can still pass for a server towards them, until it ends.
-Change the authority then, as docs/server.md says (Changing keys).`,
+Change the authority then, as docs/key-rotation.md says.`,
 		Example: `  novaplan tls cert revoke client-alice.pem
   novaplan tls cert revoke 3f9a1c2b7d10 -name alice`,
 		Args: cli.OneArg("the file of a certificate, or its serial number"),
@@ -56,7 +56,7 @@ func readRevocation(fileOrSerial, name string) (wire.Revocation, error) {
 			return wire.Revocation{}, err
 		}
 		if certs[0].IsCA {
-			return wire.Revocation{}, fmt.Errorf("%s is an authority: to replace it, see docs/server.md, Changing keys",
+			return wire.Revocation{}, fmt.Errorf("%s is an authority: to replace it, see docs/key-rotation.md",
 				fileOrSerial)
 		}
 		id, err := pki.FromCertificate(certs[0])

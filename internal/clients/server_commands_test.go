@@ -7,7 +7,7 @@ import (
 	"github.com/novaplan/novaplan/internal/cloudtest"
 )
 
-// TestServerCommands runs the commands of docs/nova.md that are about a server alone, by the server's name.
+// TestServerCommands runs the commands of docs/nova-equivalents.md that are about a server alone, by the server's name.
 func TestServerCommands(t *testing.T) {
 	t.Parallel()
 	n := newNova(t, cloudtest.Shared(t).NewAdmin(t, "commands"))

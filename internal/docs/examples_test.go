@@ -87,10 +87,15 @@ func TestOperationExamples(t *testing.T) {
 	}
 }
 
-// TestOperationExamplesListed holds the list of examples against what each says of itself, and has the page about
-// operations lead to each.
+// TestOperationExamplesListed holds the list of examples against what each says of itself, and has the manual
+// lead to each.
 func TestOperationExamplesListed(t *testing.T) {
-	list, page := read(t, operations+"/README.md"), read(t, root+"/docs/operations.md")
+	list, manual := read(t, operations+"/README.md"), ""
+	for _, page := range findFiles(t, ".md") {
+		if strings.HasPrefix(page, "docs/") {
+			manual += textOf(t, page)
+		}
+	}
 	about := regexp.MustCompile(`(?m)\A#!/bin/bash\n# (.+)\n# Nova: (.+)\n`)
 	for _, name := range operationExamples(t) {
 		says := about.FindStringSubmatch(read(t, filepath.Join(operations, name)))
@@ -101,8 +106,8 @@ func TestOperationExamplesListed(t *testing.T) {
 		if row := fmt.Sprintf("| [%s](%s) | %s | %s |\n", name, name, says[1], says[2]); !strings.Contains(list, row) {
 			t.Errorf("examples/operations/README.md lacks\n%s", row)
 		}
-		if !strings.Contains(page, "(../examples/operations/"+name+")") {
-			t.Errorf("docs/operations.md doesn't link to the example %s", name)
+		if !strings.Contains(manual, "(../examples/operations/"+name+")") {
+			t.Errorf("the manual doesn't link to the example %s", name)
 		}
 	}
 }

@@ -19,5 +19,5 @@ cd ../imported`
 
 func TestImportingGuide(t *testing.T) {
 	tooltest.Need(t, "qemu-img", "zstd")
-	runGuide(t, "importing.md", 7, exports)
+	runGuide(t, "importing.md", 5, exports)
 }

@@ -27,7 +27,7 @@ func findFiles(t *testing.T, extension string) (files []string) {
 		case entry.IsDir() && (name == "bin" || entry.Name() == "node_modules" || name == "internal/server/web/static/vendor" ||
 			strings.HasPrefix(entry.Name(), ".")):
 			return fs.SkipDir
-		case path.Ext(name) == extension:
+		case entry.Type().IsRegular() && path.Ext(name) == extension:
 			files = append(files, name)
 		}
 		return nil
@@ -73,22 +73,31 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-func TestReadmeLinksEveryPage(t *testing.T) {
-	text := readme(t)
+func TestIndexLinksEveryPage(t *testing.T) {
+	const index = "docs/README.md"
+	text := textOf(t, index)
 	for _, page := range findFiles(t, ".md") {
-		if path.Dir(page) == "docs" && !strings.Contains(text, "]("+page+")") {
-			t.Errorf("the README does not link to %s", page)
+		if path.Dir(page) == "docs" && page != index && !strings.Contains(text, "]("+path.Base(page)+")") {
+			t.Errorf("%s does not link to %s", index, page)
 		}
 	}
 }
 
-// TestPagesNamedInCode checks that the pages to which messages, help texts and comments refer exist.
+// TestPagesNamedInCode checks that the pages exist to which messages, help texts, comments, scripts, alert rules and
+// packaged files refer.
 func TestPagesNamedInCode(t *testing.T) {
-	pageName := regexp.MustCompile(`docs/[a-z-]+\.md`)
-	for _, file := range findFiles(t, ".go") {
-		for _, page := range pageName.FindAllString(textOf(t, file), -1) {
-			if _, err := os.Stat(path.Join(root, page)); err != nil {
-				t.Errorf("%s names %s: %v", file, page, err)
+	pageName := regexp.MustCompile(`(docs/|doc/novaplan/|see )([a-z0-9-]+\.md)`)
+	for _, extension := range []string{"", ".go", ".hcl", ".js", ".md", ".mjs", ".py", ".service", ".sh", ".yml"} {
+		for _, file := range findFiles(t, extension) {
+			for line := range strings.Lines(textOf(t, file)) {
+				if !strings.Contains(line, ".md") {
+					continue
+				}
+				for _, match := range pageName.FindAllStringSubmatch(line, -1) {
+					if _, err := os.Stat(path.Join(root, "docs", match[2])); err != nil {
+						t.Errorf("%s names %s: %v", file, match[2], err)
+					}
+				}
 			}
 		}
 	}

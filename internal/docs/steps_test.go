@@ -1,66 +1,65 @@
 package docs
 
 import (
-	"flag"
 	"fmt"
-	"os"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
-
-	"github.com/google/go-cmp/cmp"
 
 	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
-var update = flag.Bool("update", false, "regenerate the tables in docs/steps.md")
-
-const stepsBegin = "<!-- What follows is written by: go test ./internal/docs -run OperationSteps -update -->\n"
-
-// TestOperationSteps checks the tables in docs/steps.md against the code.
-func TestOperationSteps(t *testing.T) {
-	const path = "../../docs/steps.md"
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	before, have, found := strings.Cut(string(text), stepsBegin)
-	if !found {
-		t.Fatalf("%s has no line %s", path, stepsBegin)
-	}
-	want := stepTables()
-	if *update {
-		if err := os.WriteFile(path, []byte(before+stepsBegin+want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	if diff := cmp.Diff(have, want); diff != "" {
-		t.Errorf("the steps have changed, see the line above them (-doc +code):\n%s", diff)
-	}
-}
-
-func stepTables() string {
+// TestGeneratedSteps checks docs/operation-steps.md against the code.
+func TestGeneratedSteps(t *testing.T) {
 	var b strings.Builder
+	common := commonSteps()
+	b.WriteString("\n## Common steps\n\n")
+	for _, name := range slices.Sorted(maps.Keys(common)) {
+		fmt.Fprintf(&b, "- `%s`: %s\n", name, common[name])
+	}
 	for _, seq := range operation.Steps() {
-		fmt.Fprintf(&b, "\n## %s\n\n| step | action | undone | committed |\n|---|---|---|---|\n",
-			strings.TrimSpace(string(seq.Kind)+" "+string(seq.Action)))
+		var order []string
+		own := ""
 		for _, s := range seq.Steps {
-			fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", s.Name, s.Does, mark(s.Undo != nil, "yes"), commitment(s))
+			order = append(order, "`"+s.Name+"`"+stepMarks(s))
+			if s.Does != common[s.Name] {
+				own += fmt.Sprintf("\n- `%s`: %s", s.Name, s.Does)
+			}
+		}
+		fmt.Fprintf(&b, "\n## %s\n\n%s\n", strings.TrimSpace(string(seq.Kind)+" "+string(seq.Action)),
+			strings.TrimSpace(strings.Join(order, ", ")+".\n"+own))
+	}
+	checkGenerated(t, "docs/operation-steps.md", b.String())
+}
+
+// commonSteps returns the most frequent description of each step name, if several operations share it.
+func commonSteps() map[string]string {
+	type described struct{ name, does string }
+	uses, common := map[described]int{}, map[string]string{}
+	for _, seq := range operation.Steps() {
+		for _, s := range seq.Steps {
+			uses[described{s.Name, s.Does}]++
+			if uses[described{s.Name, s.Does}] > max(1, uses[described{s.Name, common[s.Name]}]) {
+				common[s.Name] = s.Does
+			}
 		}
 	}
-	return b.String()
+	return common
 }
 
-func commitment(s operation.Step) string {
+func stepMarks(s operation.Step) string {
+	var marks []string
+	if s.Undo != nil {
+		marks = append(marks, "undone")
+	}
 	if s.Final {
-		return "yes, final"
+		marks = append(marks, "final")
+	} else if s.Committed {
+		marks = append(marks, "committed")
 	}
-	return mark(s.Committed, "yes")
-}
-
-func mark(is bool, word string) string {
-	if is {
-		return word
+	if marks == nil {
+		return ""
 	}
-	return ""
+	return " (" + strings.Join(marks, ", ") + ")"
 }

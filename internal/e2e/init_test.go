@@ -60,15 +60,14 @@ func TestFirstFiveMinutes(t *testing.T) {
 	f.run("adopt", "-all").ok().says("nothing to adopt")
 }
 
-// TestInitFindsSharedFolders checks what real hosts say of their files, and that doctor's advice is printed.
-func TestInitFindsSharedFolders(t *testing.T) {
-	t.Parallel()
-	f := &fleet{t: t, lab: labtest.Up(t, 2), dir: t.TempDir(), config: t.TempDir()}
-	kvm1, kvm2 := f.lab.Hosts[0], f.lab.Hosts[1]
-	f.defineBare("kvm1", "define", "roamer", f.lab.Shared)
+// initFindsSharedFolders checks what real hosts say of their files, and that doctor's advice is printed.
+// It needs a lab whose only guest runs on shared storage, and leaves no other behind.
+func (f *fleet) initFindsSharedFolders() {
+	t, kvm1, kvm2 := f.t, f.lab.Hosts[0], f.lab.Hosts[1]
 	f.defineBare("kvm1", "define", "namesake", kvm1.Local)
 	f.defineBare("kvm2", "define", "namesake", kvm2.Local)
-	f.lab.Virsh("kvm1", "start", "roamer")
+	defer f.lab.Virsh("kvm1", "undefine", "namesake")
+	defer f.lab.Virsh("kvm2", "undefine", "namesake")
 	// Hosts can't reach each other by these sockets.
 	t.Log(f.run("init", "-from", kvm1.UnixURI()+","+kvm2.UnixURI()).ok().
 		says("instance.namesake-kvm2", "adopts 3 guests", "kvm1 -> kvm2: migration", "set peer_uri").stdout)

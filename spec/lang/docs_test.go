@@ -50,6 +50,9 @@ func attributeTable(s *schema) string {
 		b.WriteString("| argument | type | default | meaning |\n|---|---|---|---|\n")
 	}
 	for _, f := range s.fields {
+		if f.name == "count" || f.name == "for_each" {
+			continue // The page describes these once, for all blocks.
+		}
 		def := f.def
 		switch {
 		case f.required:

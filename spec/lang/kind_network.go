@@ -56,7 +56,7 @@ var networkTable = (&table[spec.Network]{
 			withDoc("states that every host is [set up for VLANs](networks.md#vlans-on-a-linux-bridge)"),
 		boolField("strict_filters", func(n *spec.Network) *bool { return &n.StrictFilters }).
 			withDefaultDoc("false").
-			withDoc("gives older NICs the [filter of new ones](operations.md#what-a-guest-may-send)"),
+			withDoc("gives older NICs the [filter of new ones](security-groups.md#what-a-guest-may-send)"),
 		trustedStacksField,
 		sharedField(func(n *spec.Network) *spec.Sharing { return &n.Sharing }),
 	},
