@@ -1,4 +1,4 @@
-// Package deps holds the import policy of novaplan as a test: which room may import which. It parses
-// every file in process, so that a cached result never hides a broken rule. Change the policy with the
-// house, never to make a build pass. Other tests here limit sizes, and forbid decisions on the text of a host's errors.
+// Package deps tests the structure of the module: the order of its layers (layers_test.go), the purity of its core,
+// the sizes of functions and files, the one function that deletes disks, and that nothing decides by the text of a
+// host's error. The tests parse the files in process, so that a cached result never hides a broken rule.
 package deps

@@ -3,9 +3,7 @@ package deps
 import (
 	"go/ast"
 	"go/parser"
-	"go/token"
 	"slices"
-	"strings"
 	"testing"
 )
 
@@ -32,14 +30,10 @@ func TestOneGateDeletes(t *testing.T) {
 	found := map[string][]string{}
 	for _, name := range sourceFiles(t) {
 		// The cloud APIs have a DeleteVolume of their own, which asks for a plan. They can't import a driver.
-		if strings.HasPrefix(name, "cloud/") || strings.HasPrefix(name, "reconcile/hypervisor/conformance/") {
+		if under(name, "internal/server/cloud") || under(name, "reconcile/hypervisor/conformance") {
 			continue
 		}
-		file, err := parser.ParseFile(token.NewFileSet(), "../../"+name, nil, parser.SkipObjectResolution)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, decl := range file.Decls {
+		for _, decl := range parse(t, name, parser.SkipObjectResolution).Decls {
 			place := name + ": "
 			if f, ok := decl.(*ast.FuncDecl); ok {
 				place += f.Name.Name

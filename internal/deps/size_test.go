@@ -7,8 +7,11 @@ import (
 	"testing"
 )
 
-// maxFunctionLines is the length beyond which a function is split. Tests don't count.
-const maxFunctionLines = 60
+// The lengths beyond which a function or a file is split. Tests don't count.
+const (
+	maxFunctionLines = 60
+	maxFileLines     = 500
+)
 
 func TestSizes(t *testing.T) {
 	for _, name := range sourceFiles(t) {
@@ -18,6 +21,9 @@ func TestSizes(t *testing.T) {
 			t.Fatal(err)
 		}
 		text := set.File(file.Pos())
+		if text.LineCount() > maxFileLines {
+			t.Errorf("%s has %d lines, the limit is %d", name, text.LineCount(), maxFileLines)
+		}
 		for _, decl := range file.Decls {
 			length := text.Line(decl.End()) - text.Line(decl.Pos()) + 1
 			if f, ok := decl.(*ast.FuncDecl); ok && length > maxFunctionLines {
