@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/durable"
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
@@ -83,28 +84,11 @@ func (f folder) create() error {
 		if _, err := os.Stat(f.path(name)); err == nil {
 			continue
 		}
-		if err := writeFile(f.path(name), content); err != nil {
+		if err := durable.WriteFile(f.path(name), []byte(content)); err != nil {
 			return f.explainWriteError(err)
 		}
 	}
 	return nil
-}
-
-// writeFile writes a file atomically. After a nil result, the file survives a power loss.
-func writeFile(path, content string) error {
-	tmp, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(tmp.Name())
-	_, err = tmp.WriteString(content)
-	if err := errors.Join(err, tmp.Sync(), tmp.Close()); err != nil {
-		return err
-	}
-	if err := platform.Rename(tmp.Name(), path); err != nil {
-		return err
-	}
-	return platform.SyncDir(filepath.Dir(path))
 }
 
 // explainWriteError wraps err in ErrReadOnly or ErrDiskFull where one of them applies.

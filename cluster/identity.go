@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/durable"
 )
 
 // identity is a member's persistent state outside the log, stored in the file "member".
@@ -46,7 +47,7 @@ func (f folder) writeIdentity(id identity) error {
 	if err != nil {
 		return err
 	}
-	if err := writeFile(f.identityPath(), string(data)+"\n"); err != nil {
+	if err := durable.WriteFile(f.identityPath(), append(data, '\n')); err != nil {
 		return f.explainWriteError(err)
 	}
 	return nil

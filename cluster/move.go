@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/durable"
 )
 
 // movedMarker is the content of the file "moved", which names the servers that the record was moved to.
@@ -37,7 +39,7 @@ func (f folder) markMoved(endpoint string, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	if err := writeFile(f.movedPath(), string(data)+"\n"); err != nil {
+	if err := durable.WriteFile(f.movedPath(), append(data, '\n')); err != nil {
 		return f.explainWriteError(err)
 	}
 	return nil

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 
+	"github.com/novaplan/novaplan/internal/durable"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/textfile"
 )
@@ -38,42 +38,38 @@ func (p Pair) WriteNew(certFile, keyFile string) error {
 			return fmt.Errorf("%s: %w", path, ErrExists)
 		}
 	}
-	return p.write(certFile, keyFile, linkNew)
+	return p.write(certFile, keyFile, installNew)
 }
 
 // Overwrite is like WriteNew, but replaces existing files.
 func (p Pair) Overwrite(certFile, keyFile string) error {
-	return p.write(certFile, keyFile, platform.Rename)
+	return p.write(certFile, keyFile, durable.Install)
 }
 
-// write writes both files under temporary names, and calls publish to give each its final name.
-func (p Pair) write(certFile, keyFile string, publish func(tmp, path string) error) error {
+// write writes both files under temporary names, and calls install to give each its final name.
+func (p Pair) write(certFile, keyFile string, install func(*os.File, string) error) error {
 	key, err := x509.MarshalPKCS8PrivateKey(p.Key)
 	if err != nil {
 		return err
 	}
-	if err := writeFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: pemKey, Bytes: key}), 0o600, publish); err != nil {
+	if err := writeFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: pemKey, Bytes: key}), 0o600, install); err != nil {
 		return err
 	}
-	return writeFile(certFile, pem.EncodeToMemory(&pem.Block{Type: pemCert, Bytes: p.Cert.Raw}), 0o644, publish)
+	return writeFile(certFile, pem.EncodeToMemory(&pem.Block{Type: pemCert, Bytes: p.Cert.Raw}), 0o644, install)
 }
 
-func writeFile(path string, data []byte, mode fs.FileMode, publish func(tmp, path string) error) error {
-	tmp, err := platform.CreatePrivate(filepath.Dir(path), ".new-*") // mode 0600
-	if err != nil {
-		return err
-	}
-	defer os.Remove(tmp.Name())
-	_, err = tmp.Write(data)
-	if err := errors.Join(err, tmp.Chmod(mode), tmp.Sync(), tmp.Close()); err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	return publish(tmp.Name(), path)
+func writeFile(path string, data []byte, mode fs.FileMode, install func(*os.File, string) error) error {
+	return durable.WriteFileWith(path, data, func(f *os.File, path string) error {
+		if err := f.Chmod(mode); err != nil {
+			return fmt.Errorf("%s: %w", path, err)
+		}
+		return install(f, path)
+	})
 }
 
-// linkNew gives tmp the name path. Unlike a rename, it never replaces a file.
-func linkNew(tmp, path string) error {
-	err := os.Link(tmp, path)
+// installNew is durable.InstallNew with ErrExists.
+func installNew(f *os.File, path string) error {
+	err := durable.InstallNew(f, path)
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("%s: %w", path, ErrExists)
 	}

@@ -37,8 +37,8 @@ func (x *completer) Bash(ctx context.Context, w io.Writer, line, word string, li
 	if !ok {
 		return nil
 	}
-	bashWords, kept := splitBashLine(line).all, splitBashLine(before)
-	x.root.SetArgs(append([]string{cobra.ShellCompNoDescRequestCmd}, cli.NormalizeFlags(x.root, bashWords[1:])...))
+	words, kept := splitBashLine(line).all, splitBashLine(before)
+	x.root.SetArgs(append([]string{cobra.ShellCompNoDescRequestCmd}, cli.NormalizeFlags(x.root, words[1:])...))
 	x.root.SetOut(io.Discard)
 	x.root.SetErr(io.Discard)
 	if err := x.root.ExecuteContext(ctx); err != nil {

@@ -48,3 +48,20 @@ func TestInstall(t *testing.T) {
 		t.Errorf("into a folder that isn't there: %v", err)
 	}
 }
+
+func TestWriteFileLeavesNoTemporaryFile(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "file")
+	if err := errors.Join(WriteFileWith(path, []byte("one"), InstallNew), WriteFile(path, []byte("two"))); err != nil {
+		t.Fatal(err)
+	}
+	if err := WriteFileWith(path, []byte("three"), InstallNew); !errors.Is(err, fs.ErrExist) {
+		t.Errorf("over an existing file: %v", err)
+	}
+	if got, err := os.ReadFile(path); string(got) != "two" {
+		t.Errorf("the file has %q, %v", got, err)
+	}
+	if entries, err := os.ReadDir(dir); len(entries) != 1 {
+		t.Errorf("the folder has %v, %v", entries, err)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/novaplan/novaplan/internal/durable"
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
@@ -53,16 +54,12 @@ func rewriteFile(path string, old, data []byte) error {
 
 // replaceFile atomically replaces path by a new file with the same owner and mode.
 func replaceFile(path string, data []byte) error {
-	tmp, err := os.CreateTemp(filepath.Dir(path), ".fmt-*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(tmp.Name())
-	_, err = tmp.Write(data)
-	if err = errors.Join(err, platform.CopyAccess(tmp, path), tmp.Sync(), tmp.Close()); err != nil {
-		return err
-	}
-	return platform.Rename(tmp.Name(), path)
+	return durable.WriteFileWith(path, data, func(f *os.File, path string) error {
+		if err := platform.CopyAccess(f, path); err != nil {
+			return err
+		}
+		return durable.Install(f, path)
+	})
 }
 
 // writeInPlace overwrites a file, and puts the old content back when that fails.

@@ -59,15 +59,7 @@ func writePrivate(path, text string) error {
 	if err := platform.MkdirPrivate(filepath.Dir(path)); err != nil {
 		return err
 	}
-	f, err := platform.CreatePrivate(filepath.Dir(path), ".new-*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	if _, err := f.WriteString(text); err != nil {
-		return errors.Join(err, f.Close())
-	}
-	return durable.Install(f, path)
+	return durable.WriteFile(path, []byte(text))
 }
 
 // Remove forgets the token.

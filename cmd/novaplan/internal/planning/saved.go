@@ -18,7 +18,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/login"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/internal/durable"
-	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec/lang"
@@ -74,18 +73,10 @@ func replaceFile(path string, content []byte) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("%s is no file", path)
 	}
-	f, err := platform.CreatePrivate(filepath.Dir(path), "."+filepath.Base(path)+".*") // with mode 0600
-	if err != nil {
+	if err := durable.WriteFile(path, content); err != nil {
 		return fmt.Errorf("%s: %w", path, render.WithoutPath(err))
 	}
-	if _, err = f.Write(content); err == nil {
-		err = durable.Install(f, path)
-	}
-	if err != nil {
-		_ = f.Close() // The first error is the one to report.
-		_ = os.Remove(f.Name())
-	}
-	return err
+	return nil
 }
 
 // planFileHeader is the first line: the format, and a checksum of the rest.

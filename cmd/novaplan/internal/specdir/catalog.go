@@ -11,7 +11,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/durable"
-	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -90,25 +89,9 @@ func writeKeptCatalog(dir, stack string, catalog *spec.Spec) error {
 	}
 	ignore := filepath.Join(filepath.Dir(path), ".gitignore")
 	if _, err := os.Lstat(ignore); err != nil {
-		if err := replaceFile(ignore, []byte("*\n")); err != nil {
+		if err := durable.WriteFile(ignore, []byte("*\n")); err != nil {
 			return err
 		}
 	}
-	return replaceFile(path, data)
-}
-
-// replaceFile writes a file atomically.
-func replaceFile(path string, content []byte) error {
-	f, err := platform.CreatePrivate(filepath.Dir(path), filepath.Base(path)+".*")
-	if err != nil {
-		return err
-	}
-	if _, err = f.Write(content); err == nil {
-		err = durable.Install(f, path)
-	}
-	if err != nil {
-		_ = f.Close() // The first error is the one to report.
-		_ = os.Remove(f.Name())
-	}
-	return err
+	return durable.WriteFile(path, data)
 }
