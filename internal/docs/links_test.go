@@ -24,7 +24,7 @@ func findFiles(t *testing.T, extension string) (files []string) {
 		switch {
 		case err != nil || name == ".":
 			return err
-		case entry.IsDir() && (name == "bin" || entry.Name() == "node_modules" || name == "internal/server/web/static/vendor" ||
+		case entry.IsDir() && (name == "bin" || entry.Name() == "node_modules" || entry.Name() == "third_party" ||
 			strings.HasPrefix(entry.Name(), ".")):
 			return fs.SkipDir
 		case entry.Type().IsRegular() && path.Ext(name) == extension:

@@ -7,7 +7,7 @@ const markup = ['innerHTML', 'outerHTML', 'insertAdjacentHTML'].map((property) =
 }));
 
 export default [
-  { ignores: ['static/vendor/'] },
+  { ignores: ['static/third_party/'] },
   js.configs.recommended,
   {
     languageOptions: { globals: globals.browser },

@@ -21,9 +21,10 @@ type file struct {
 	gzipped     []byte
 }
 
-// readFile returns nil if there is no such file.
+// readFile returns nil if there is no such file. A folder named vendor in a URL is stored as third_party, because Go
+// leaves vendor folders out of the module that go install downloads, and noVNC imports from such a folder.
 func readFile(static fs.FS, name string) *file {
-	plain, err := fs.ReadFile(static, name)
+	plain, err := fs.ReadFile(static, strings.ReplaceAll(name, "vendor/", "third_party/"))
 	if err != nil {
 		return nil
 	}

@@ -3,6 +3,7 @@ package web
 import (
 	"compress/gzip"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -57,5 +58,22 @@ func TestCompressionAndRevalidation(t *testing.T) {
 		if changed := serve(h, "GET /a.js", header).Code; unchanged != 304 || changed != 200 {
 			t.Errorf("%q: %d before a change, %d after", accept, unchanged, changed)
 		}
+	}
+}
+
+func TestLibrariesAreServedAsVendorButNotStoredSo(t *testing.T) {
+	for _, path := range []string{"/vendor/novnc/core/rfb.js", "/vendor/novnc/vendor/pako/lib/zlib/inflate.js"} {
+		if w := serve(Handler(teapot), "GET "+path, nil); w.Code != http.StatusOK {
+			t.Errorf("%s: status %d", path, w.Code)
+		}
+	}
+	err := fs.WalkDir(embedded, ".", func(path string, _ fs.DirEntry, err error) error {
+		if strings.HasSuffix(path, "/vendor") {
+			t.Errorf("go install would leave out %s: name it third_party", path)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }
