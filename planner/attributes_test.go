@@ -416,7 +416,7 @@ func TestNothingWrittenIsIgnored(t *testing.T) {
 		}
 		e, ok := attributeEdits[name]
 		if !ok {
-			t.Errorf("%s: nobody has said what becomes of a change of it", name)
+			t.Errorf("%s: add an example of an edit to attributeEdits", name)
 			continue
 		}
 		t.Run(name, func(t *testing.T) {

@@ -11,9 +11,6 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TendBackups is the action of the kinds VerifyBackups, DiscardBackups and ScanBackups. It concerns no instance.
-const TendBackups Action = "backups"
-
 // The kinds of operations that have a BackupJob.
 const (
 	Elsewhere      Kind = "elsewhere" // of a TakeSnapshot: all disks are copied to a BackupStore

@@ -55,10 +55,6 @@ func (in *Instance) MiBOutside(pool Pool) (mib int64) {
 	return mib
 }
 
-func movesDisks(ops []Operation) bool {
-	return slices.ContainsFunc(ops, func(op Operation) bool { return op.Action == MoveDisks })
-}
-
 // prepareDiskMove validates a MoveDisks.
 func (t *transition) prepareDiskMove(op *Operation) *Refusal {
 	if refused := t.requireLevel(LevelAdoption); refused != nil {

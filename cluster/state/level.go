@@ -3,6 +3,7 @@ package state
 import (
 	"slices"
 
+	"github.com/novaplan/novaplan/internal/attribute"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/stack"
 )
@@ -48,71 +49,52 @@ const (
 // LevelOf returns the level that a record needs to accept a spec and operations. Proposers must check it first, because
 // an older member would halt or misinterpret them.
 func LevelOf(s *spec.Spec, ops []Operation) uint32 {
-	if s.HasLinkSettings() || s.HasRichFilters() || slices.ContainsFunc(s.Quotas, hasTerms) {
-		return LevelTeams
-	}
-	if s.Scheduler.HasMaintenance() {
-		return LevelMaintenance
-	}
-	if shiftsSnapshots(s) || s.ImportsAppliances() {
-		return LevelIdentity
-	}
-	if restoresWithIdentity(ops) {
-		return LevelIdentity
-	}
-	if needsLevelAdoption(s, ops) {
-		return LevelAdoption
-	}
-	if s.Scheduler.HasOwn() {
-		return LevelClients
-	}
-	if stack.UsesStacks(s) {
-		return LevelStacks
-	}
-	for i := range ops {
-		if ops[i].Kind == Rebuilt {
-			return LevelContent
-		}
-	}
-	if hasShifts(s) || s.HasLogins() || s.HasDisplays() || s.HasRoutes() {
-		return LevelContent
-	}
-	// Attachments need no check of their own, because they require volumes.
-	if len(s.Snapshots) > 0 || len(s.Volumes) > 0 || len(s.SecurityGroups) > 0 || s.Migration.Hard() {
-		return LevelLifecycle
-	}
-	for i := range s.Pools {
-		if s.Pools[i].ImageRetention != 0 || s.Pools[i].ImageCacheLimit != 0 {
-			return LevelLifecycle
-		}
-	}
-	for i := range s.Images {
-		if s.Images[i].Precache != nil {
-			return LevelLifecycle
-		}
-	}
+	level := levelOfFeatures(s, ops)
 	for i := range s.Instances {
-		in := &s.Instances[i]
-		if in.OnHostLoss != "" || in.OnPoweroff != "" || in.OnCrash != "" || in.OnIOError != "" ||
-			in.RescueImage != "" || in.Backup != nil || in.Resize != nil ||
-			in.ConfigDrive != (spec.ConfigDrive{}) ||
-			in.State == spec.Rescued || in.State == spec.Shelved || slices.ContainsFunc(in.NICs, spec.NIC.Guarded) {
-			return LevelLifecycle
-		}
+		level = max(level, attribute.Level(&s.Instances[i]))
 	}
 	for i := range ops {
-		if lifecycleActions[ops[i].Action] || ops[i].Kind.FromDead() || ops[i].Kind.Returns() {
-			return LevelLifecycle
-		}
+		level = max(level, ops[i].Action.traits().level, ops[i].Kind.level())
+	}
+	return level
+}
+
+// levelOfFeatures is LevelOf for the features that the tables of attributes and actions don't cover.
+func levelOfFeatures(s *spec.Spec, ops []Operation) uint32 {
+	isISO := func(i spec.Image) bool { return i.Format == spec.FormatISO }
+	isPrecached := func(i spec.Image) bool { return i.Precache != nil }
+	limitsCache := func(p spec.Pool) bool { return p.ImageRetention != 0 || p.ImageCacheLimit != 0 }
+	switch {
+	case s.HasLinkSettings(), s.HasRichFilters(), slices.ContainsFunc(s.Quotas, hasTerms):
+		return LevelTeams
+	case s.Scheduler.HasMaintenance():
+		return LevelMaintenance
+	case shiftsSnapshots(s), s.ImportsAppliances(), restoresWithIdentity(ops):
+		return LevelIdentity
+	case s.HasRichNetworks(), usesBackupStores(s, ops), len(s.Checks) > 0, s.UsesModules(), s.HasImportedImages(),
+		slices.ContainsFunc(s.Images, isISO):
+		return LevelAdoption
+	case s.Scheduler.HasOwn():
+		return LevelClients
+	case stack.UsesStacks(s):
+		return LevelStacks
+	case hasShifts(s), s.HasLogins(), s.HasRoutes():
+		return LevelContent
+	case len(s.Snapshots) > 0, len(s.Volumes) > 0, len(s.SecurityGroups) > 0, s.Migration.Hard(),
+		slices.ContainsFunc(s.Pools, limitsCache), slices.ContainsFunc(s.Images, isPrecached):
+		return LevelLifecycle
 	}
 	return LevelMain
 }
 
-// lifecycleActions are the actions that need LevelLifecycle.
-var lifecycleActions = map[Action]bool{
-	Reboot: true, Resize: true, Rebuild: true, Rescue: true, Unrescue: true, TakeSnapshot: true, CreateVolume: true,
-	DeleteVolume: true, GrowVolume: true, Attach: true, Detach: true,
-	Shelve: true, Confirm: true, Revert: true, CacheImage: true,
+func (k Kind) level() uint32 {
+	switch {
+	case k == Rebuilt:
+		return LevelContent
+	case k.FromDead(), k.Returns():
+		return LevelLifecycle
+	}
+	return LevelMain
 }
 
 // requireServed refuses a command if the record is below LevelServed.

@@ -63,11 +63,6 @@ func (in *Instance) Rewired(other *Instance) *Instance {
 	return &next
 }
 
-// rewires reports whether one of the operations needs a record that knows Rewire.
-func rewires(ops []Operation) bool {
-	return slices.ContainsFunc(ops, func(op Operation) bool { return op.Action == Rewire })
-}
-
 func (t *transition) prepareRewire(op *Operation) *Refusal {
 	if op.Build == nil || op.Build.Address != op.Instance {
 		return refuse(Invalid, "operation %s: a rewire needs the record of %s", op.ID, op.Instance)

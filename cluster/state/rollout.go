@@ -2,18 +2,15 @@ package state
 
 import "fmt"
 
-// rollingActions are applied to a block a few instances at a time. The first failure stops the rollout.
-var rollingActions = map[Action]bool{Reboot: true, Resize: true, Rebuild: true}
-
 // stopRollout withdraws the pending rolling operations of a block after one has failed. They count as cancelled by
 // hand, so that no controller retries them automatically.
 func (t *transition) stopRollout(failed *Operation) {
-	if t.Level < LevelLifecycle || failed.Block == "" || !rollingActions[failed.Action] {
+	if t.Level < LevelLifecycle || failed.Block == "" || !failed.Action.isRolling() {
 		return
 	}
 	var rest []string
 	for id, op := range t.Operations.All() {
-		if op.Phase == Pending && op.Block == failed.Block && rollingActions[op.Action] &&
+		if op.Phase == Pending && op.Block == failed.Block && op.Action.isRolling() &&
 			op.Owner() == failed.Owner() {
 			rest = append(rest, id)
 		}

@@ -109,7 +109,7 @@ func checkAsFound(ctx context.Context, r *Runner) error {
 // the recorded ones. After an external snapshot, the recorded file would be yesterday's.
 func (r *Runner) checkFoundDisks(ctx context.Context) error {
 	if r.inst == nil || r.inst.Found == nil || len(r.op.Steps) > 0 || r.op.Kind.FromDead() ||
-		slices.Contains(leaveDisksAlone, r.op.Action) {
+		r.op.Action.IgnoresDisks() {
 		return nil
 	}
 	d, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation+1)
@@ -134,10 +134,4 @@ func (r *Runner) checkFoundDisks(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// leaveDisksAlone are the actions for which it doesn't matter which disks of its own a guest has.
-var leaveDisksAlone = []state.Action{
-	state.Adopt, state.Forget, state.Create, state.RestoreDomain, state.Redefine, state.StartUp, state.Stop, state.Reboot,
-	state.Pause, state.Resume, state.Suspend, state.Attach, state.Detach, state.GrowVolume,
 }

@@ -48,7 +48,7 @@ func (r *Runner) checkDisksInUse(ctx context.Context, address spec.Address, d *h
 		return err
 	}
 	others := in.OtherDisks(use)
-	if len(others) == 0 && in.Found != nil && r.watchesDisks && slices.Contains(takeDisksAsRecorded, r.op.Action) {
+	if len(others) == 0 && in.Found != nil && r.watchesDisks && r.op.Action.UsesRecordedDisks() {
 		// The record follows it only between operations.
 		others = in.OtherDisks(state.DisksInUse{Live: d.Disks, Backing: use.Backing})
 	}
@@ -85,10 +85,6 @@ func (r *Runner) readBackingIfReplaced(
 	}
 	return files, err
 }
-
-// takeDisksAsRecorded are the actions that copy, grow or trash an adopted guest's own disks, and give it no others on
-// its host.
-var takeDisksAsRecorded = []state.Action{state.Migrate, state.Terminate, state.TakeSnapshot, state.Resize}
 
 // checkDefinable fails if defining inst, on any host, would take the guest off the files that it has been writing to.
 func (r *Runner) checkDefinable(ctx context.Context, inst *state.Instance) error {

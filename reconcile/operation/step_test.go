@@ -36,6 +36,11 @@ func TestSequencesAreWellFormed(t *testing.T) {
 
 // TestEveryActionHasASequence: every action that the planner can emit has steps.
 func TestEveryActionHasASequence(t *testing.T) {
+	for _, a := range state.Actions() {
+		if !slices.ContainsFunc(Steps(), func(s Sequence) bool { return s.Action == a }) {
+			t.Errorf("the action %s needs its steps in step.go", a)
+		}
+	}
 	for _, op := range []state.Operation{
 		{Action: state.Create}, {Action: state.Terminate}, {Action: state.Migrate, Kind: state.Live},
 		{Action: state.Migrate, Kind: state.Cold}, {Action: state.Migrate, Kind: state.Evacuate},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"reflect"
 	"regexp"
 	"strings"
 	"testing"
@@ -186,11 +187,15 @@ func TestEveryArgumentIsDescribed(t *testing.T) {
 	for name, d := range documented() {
 		walk(name, d.schema)
 	}
-	for _, w := range ignorableAttributes {
-		_, isField := instanceTable.sch.index[w]
-		_, isBlock := instanceTable.sch.nested[w]
-		if w != "all" && !isField && !isBlock {
-			t.Errorf("ignore_changes can name %s, which an instance doesn't have", w)
+}
+
+func TestEveryFieldOfAnInstanceCanBeWritten(t *testing.T) {
+	for f := range reflect.TypeFor[spec.Instance]().Fields() {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		_, isField := instanceTable.sch.index[name]
+		_, isBlock := instanceTable.sch.nested[strings.Replace(name, "nics", "nic", 1)]
+		if name != "address" && name != "source" && !isField && !isBlock {
+			t.Errorf("spec.Instance.%s needs a row named %q in instanceTable", f.Name, name)
 		}
 	}
 }

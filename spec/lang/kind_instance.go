@@ -10,6 +10,7 @@ import (
 
 	"github.com/zclconf/go-cty/cty"
 
+	"github.com/novaplan/novaplan/internal/attribute"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -74,23 +75,16 @@ var lifecycleTable = newBodyTable("lifecycle block",
 		withDoc("attributes whose changes are ignored, or `all`"),
 )
 
-// ignorableAttributes lists the instance attributes that ignore_changes may name. Deriving it from instanceTable would
-// be an initialisation cycle.
-var ignorableAttributes = []string{
-	"all", "flavor", "image", "pool", "zone", "host", "group", "keypair", "state", "user_data",
-	"metadata", "config_drive", "nic", "attach", "security_groups", "name", "locked", "same_host", "different_host",
-	"shutdown_timeout", "trash_retention", "display", "cdrom", "boot_order", "properties", "xml_patch",
-}
-
 func setIgnoreChanges(a *arg, l *spec.Lifecycle) {
 	words, ok := readKeywords(a)
 	if !ok {
 		return
 	}
+	ignorable := attribute.Ignorable()
 	for _, w := range words {
-		if !slices.Contains(ignorableAttributes, w) {
+		if !slices.Contains(ignorable, w) {
 			a.invalid("ignore_changes names attributes of the instance: %s. There is no %q.%s",
-				joinOr(ignorableAttributes), w, didYouMean(w, ignorableAttributes))
+				joinOr(ignorable), w, didYouMean(w, ignorable))
 			return
 		}
 	}

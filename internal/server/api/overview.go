@@ -100,7 +100,7 @@ func hideObservationLag(s *wire.Status, st state.State, now time.Time) {
 	recent := map[string]string{}
 	for _, o := range st.Operations.All() {
 		if o.Phase == state.Done && now.Sub(o.Ended) < observationLag {
-			recent[string(o.Instance)] = cmp.Or(status.StateDuring(o.Action), "unknown")
+			recent[string(o.Instance)] = cmp.Or(o.Action.Activity(), "unknown")
 		}
 	}
 	for i := range s.Instances {

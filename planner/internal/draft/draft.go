@@ -68,7 +68,7 @@ func (d *Draft) Act(inst *fleet.Instance, action state.Action, shown plan.Change
 		Op:   state.Operation{Action: action, Instance: inst.Address(), From: inst.Have.Host, Reason: reason},
 		From: -1, To: -1, Occupant: d.given.Occupant(inst.Have),
 	}
-	if Interrupts(action) {
+	if action.Interrupts() {
 		ch.Interrupts = true
 		j.Op.Block = UpdateScope(inst.Want, d.given.Index)
 	}

@@ -44,16 +44,6 @@ func (j *Job) MayBoot() bool {
 	return !j.Recording && (j.Op.Action != state.Migrate || j.Op.Kind != state.Live)
 }
 
-// Interrupts reports whether a running guest always notices an action.
-func Interrupts(action state.Action) bool {
-	switch action {
-	case state.Stop, state.Pause, state.Suspend, state.Reboot, state.Rebuild, state.Rescue, state.Unrescue,
-		state.Shelve, state.Revert:
-		return true
-	}
-	return false
-}
-
 // UpdateScope returns the block whose update limit an interruption of the instance counts against: its server group if
 // that sets a limit, and its own block otherwise.
 func UpdateScope(in *spec.Instance, index *spec.Index) spec.Address {

@@ -1,10 +1,10 @@
 package edits
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/attribute"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -12,7 +12,7 @@ import (
 // FirstBoot names the edited attributes that a guest reads only at its first boot. Keypairs are compared by key: a
 // renamed keypair is no edit, but a new key under the same name is.
 func FirstBoot(given *input.Given, was, want *spec.Instance) []string {
-	names := diffFirstBoot(was, want)
+	names := attribute.Edited(attribute.FirstBoot, was, want)
 	at := slices.Index(names, "keypair")
 	oldKey := publicKeyOf(given.Desired.Base, given.BaseAddress(was.Keypair))
 	newKey := publicKeyOf(given.Desired, want.Keypair)
@@ -30,24 +30,4 @@ func publicKeyOf(d *state.Desired, keypair spec.Address) string {
 		return k.PublicKey
 	}
 	return string(keypair)
-}
-
-// diffFirstBoot is FirstBoot with keypairs compared by address.
-func diffFirstBoot(was, want *spec.Instance) []string {
-	var names []string
-	for _, attr := range []struct {
-		name  string
-		equal bool
-	}{
-		{"user_data", slices.Equal(was.UserData.HMAC, want.UserData.HMAC)},
-		{"metadata", maps.Equal(was.Metadata, want.Metadata)},
-		{"keypair", was.Keypair == want.Keypair},
-		{"config_drive", was.ConfigDrive.Explicit() == want.ConfigDrive.Explicit()},
-		{"name", was.Name == want.Name},
-	} {
-		if !attr.equal && !want.Ignores(attr.name) {
-			names = append(names, attr.name)
-		}
-	}
-	return names
 }

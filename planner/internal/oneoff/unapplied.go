@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/attribute"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/edits"
 	"github.com/novaplan/novaplan/planner/internal/input"
@@ -52,28 +53,7 @@ func guestEdits(given *input.Given, was, want *spec.Instance) []string {
 			names = append(names, "image")
 		}
 	}
-	if !slices.EqualFunc(was.NICs, want.NICs, func(a, b spec.NIC) bool {
-		return a.Network == b.Network && a.Model == b.Model && a.MAC == b.MAC && a.VLAN == b.VLAN &&
-			slices.Equal(a.FixedIPs(), b.FixedIPs())
-	}) {
-		names = append(names, "nic")
-	}
-	if !slices.Equal(was.CDROMs, want.CDROMs) {
-		names = append(names, "cdrom")
-	}
-	if !slices.Equal(was.BootOrder, want.BootOrder) {
-		names = append(names, "boot_order")
-	}
-	if !maps.Equal(was.Properties, want.Properties) {
-		names = append(names, "properties")
-	}
-	if !slices.Equal(was.XMLPatch, want.XMLPatch) {
-		names = append(names, "xml_patch")
-	}
-	if was.Display != want.Display {
-		names = append(names, "display")
-	}
-	return slices.DeleteFunc(names, want.Ignores)
+	return append(slices.DeleteFunc(names, want.Ignores), attribute.Edited(attribute.Hardware, was, want)...)
 }
 
 func equalFlavors(a, b *spec.Flavor) bool {

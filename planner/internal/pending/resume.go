@@ -170,6 +170,6 @@ func MarkInterruptions(given *input.Given, locator *survey.Locator, out *draft.D
 
 // disturbsGuest reports whether a running guest notices an operation.
 func disturbsGuest(op *state.Operation) bool {
-	return draft.Interrupts(op.Action) || op.Action == state.Resize && op.Kind != state.Hot ||
+	return op.Action.Interrupts() || op.Action == state.Resize && op.Kind != state.Hot ||
 		op.Action == state.Migrate && op.Kind == state.Cold || op.Action == state.Rewire && op.Block != ""
 }

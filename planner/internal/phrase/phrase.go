@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/attribute"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -77,16 +78,7 @@ func Bytes(n int64) string {
 }
 
 // Duration formats a duration without trailing zero units: 24h rather than 24h0m0s.
-func Duration(d time.Duration) string {
-	s := d.String()
-	if strings.HasSuffix(s, "m0s") {
-		s = strings.TrimSuffix(s, "0s")
-	}
-	if strings.HasSuffix(s, "h0m") {
-		s = strings.TrimSuffix(s, "0m")
-	}
-	return s
-}
+func Duration(d time.Duration) string { return attribute.Format(d) }
 
 // Age formats a duration in whole hours, or in whole minutes if it is shorter: 26h, 15m.
 func Age(d time.Duration) string {

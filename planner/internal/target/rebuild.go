@@ -3,6 +3,7 @@ package target
 import (
 	"slices"
 
+	"github.com/novaplan/novaplan/internal/attribute"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -51,9 +52,8 @@ func pickDeclared[T any](named map[spec.Address]bool, declared map[spec.Address]
 // withRebuildAttributes returns in with the attributes that a rebuild applies, and any added protection, taken from
 // want.
 func withRebuildAttributes(in spec.Instance, want *spec.Instance) spec.Instance {
-	in.Name, in.Image, in.Keypair, in.UserData, in.Metadata, in.ConfigDrive = want.Name, want.Image, want.Keypair,
-		want.UserData, want.Metadata, want.ConfigDrive
-	in.Source = want.Source
+	attribute.Copy(attribute.FirstBoot, &in, want)
+	in.Image, in.Source = want.Image, want.Source
 	if want.Locked != "" {
 		in.Locked = want.Locked
 	}

@@ -45,24 +45,6 @@ func (a *Applies) startedAt() time.Time {
 	return a.since
 }
 
-// stateDuring is the state that an instance shows during an operation. The state of its domain would mislead: a guest
-// that is being created is paused for a moment, although no user paused it.
-var stateDuring = map[state.Action]string{
-	state.Create: "creating", state.Terminate: "terminating", state.Migrate: "migrating",
-	state.StartUp: "starting", state.Stop: "stopping", state.Pause: "pausing", state.Resume: "resuming",
-	state.Suspend: "suspending", state.RestoreDomain: "restoring", state.Reboot: "rebooting",
-	state.Resize: "resizing", state.Revert: "being reverted",
-	state.TakeSnapshot: "being copied",
-	state.Rebuild:      "rebuilding",
-	state.Rescue:       "being rescued", state.Unrescue: "ending its rescue",
-	state.Attach: "attaching", state.Detach: "detaching", state.GrowVolume: "growing",
-	state.Shelve: "shelving", state.MoveDisks: "moving disks", state.Adopt: "being adopted",
-	state.Rewire: "rewiring",
-}
-
-// StateDuring returns the state that an instance shows during an action, or "".
-func StateDuring(action state.Action) string { return stateDuring[action] }
-
 // AddActivity adds the work in progress to the status of the controller that executes it.
 func (a *Applies) AddActivity(s *wire.Status, st state.State, id wire.Identity) {
 	n := 0
@@ -72,7 +54,7 @@ func (a *Applies) AddActivity(s *wire.Status, st state.State, id wire.Identity) 
 			continue
 		}
 		n++
-		if word := stateDuring[o.Action]; word != "" {
+		if word := o.Action.Activity(); word != "" {
 			doing[string(o.Instance)] = word
 		}
 	}

@@ -1,0 +1,162 @@
+package state
+
+// Action is what an operation does.
+type Action string
+
+// The actions. Each has a row in actionTable, and its steps in reconcile/operation.
+const (
+	Create        Action = "create"    // build and start (or leave off) at To
+	Terminate     Action = "terminate" // stop, undefine, disks to the trash, at From
+	Migrate       Action = "migrate"   // From -> To, Kind says how
+	StartUp       Action = "start"     // boot a shut-off guest, with regenerated XML
+	Stop          Action = "stop"      // ACPI, then hard
+	Pause         Action = "pause"
+	Resume        Action = "resume"
+	Suspend       Action = "suspend"  // managed save
+	Redefine      Action = "redefine" // correct the definition without interrupting the guest
+	RestoreDomain Action = "restore"  // define and start a missing domain from the recorded disks
+	CacheImage    Action = "cache"    // precache Image in Pool on To
+	ClaimHost     Action = "claim"    // claim the host To
+	Unclaim       Action = "unclaim"  // release the host From, which left the spec
+	Forget        Action = "forget"   // drop the instance and its stamp, but leave the guest alone
+	Adopt         Action = "adopt"    // record and stamp a guest that is on To already
+	Reboot        Action = "reboot"   // Kind says how
+	Resize        Action = "resize"   // change the size on the same host
+	TakeSnapshot  Action = "snapshot" // make an image of the root disk, where the instance is
+	Rebuild       Action = "rebuild"  // a new root disk from the image, the old one to the trash
+	Rescue        Action = "rescue"   // boot from a fresh disk, its own root disk second
+	Unrescue      Action = "unrescue" // boot from its own root disk again, the fresh one to the trash
+	Shelve        Action = "shelve"   // turn the disks into images in Pool and free the host
+	Confirm       Action = "confirm"  // confirm a resize: the kept disks go to the trash
+	// Revert restores the disks and size from before a resize, or the disks from before a rebuild or restore.
+	Revert Action = "revert"
+
+	// Rewire gives an instance the NICs and the traffic filter of Operation.Build. Until it ends, the instance holds
+	// both its old and its new addresses.
+	Rewire Action = "rewire"
+
+	// For volume actions, Operation.Volume is the resulting volume and Operation.Instance the instance that has or gets
+	// it.
+	CreateVolume Action = "create-volume" // at To
+	DeleteVolume Action = "delete-volume" // its file goes to the trash
+	GrowVolume   Action = "grow-volume"
+	Attach       Action = "attach"
+	Detach       Action = "detach"
+
+	// MoveDisks moves Operation.Volume, or else the instance's own disks, to Operation.Pool. A volume that no instance
+	// has goes from From to To, which may be the same host.
+	MoveDisks Action = "move-disks"
+
+	// TendBackups is the action of the kinds VerifyBackups, DiscardBackups and ScanBackups. It concerns no instance.
+	TendBackups Action = "backups"
+)
+
+// actionTraits is a row of actionTable. The methods of Action explain the columns.
+type actionTraits struct {
+	action     Action
+	level      uint32 // the level that introduced it
+	domain     domainEffect
+	interrupts interruption
+	rolling    rollingUpdate
+	disks      diskUse
+	activity   string
+}
+
+// Each column has a type of its own, so that a value can't land in the wrong one.
+type (
+	domainEffect  int
+	interruption  bool
+	rollingUpdate bool
+	diskUse       int
+)
+
+const (
+	noRedefinition domainEffect = iota
+	redefines
+	exchangesDisks // and redefines
+
+	checksDisks       diskUse = iota // an adopted guest's disks are compared with the record first
+	usesRecordedDisks                // likewise, and again when the domain is read
+	ignoresDisks
+
+	interrupts interruption  = true
+	rolling    rollingUpdate = true
+)
+
+// actionTable has a row for each action. The rows have no keys, so that the compiler asks for every column.
+var actionTable = []actionTraits{
+	{Create, LevelMain, noRedefinition, !interrupts, !rolling, ignoresDisks, "creating"},
+	{Terminate, LevelMain, noRedefinition, !interrupts, !rolling, usesRecordedDisks, "terminating"},
+	{Migrate, LevelMain, noRedefinition, !interrupts, !rolling, usesRecordedDisks, "migrating"},
+	{StartUp, LevelMain, noRedefinition, !interrupts, !rolling, ignoresDisks, "starting"},
+	{Stop, LevelMain, noRedefinition, interrupts, !rolling, ignoresDisks, "stopping"},
+	{Pause, LevelMain, noRedefinition, interrupts, !rolling, ignoresDisks, "pausing"},
+	{Resume, LevelMain, noRedefinition, !interrupts, !rolling, ignoresDisks, "resuming"},
+	{Suspend, LevelMain, noRedefinition, interrupts, !rolling, ignoresDisks, "suspending"},
+	{Redefine, LevelMain, redefines, !interrupts, !rolling, ignoresDisks, ""},
+	{RestoreDomain, LevelMain, redefines, !interrupts, !rolling, ignoresDisks, "restoring"},
+	{CacheImage, LevelLifecycle, noRedefinition, !interrupts, !rolling, checksDisks, ""},
+	{ClaimHost, LevelMain, noRedefinition, !interrupts, !rolling, checksDisks, ""},
+	{Unclaim, LevelMain, noRedefinition, !interrupts, !rolling, checksDisks, ""},
+	{Forget, LevelMain, noRedefinition, !interrupts, !rolling, ignoresDisks, ""},
+	{Adopt, LevelMain, noRedefinition, !interrupts, !rolling, ignoresDisks, "being adopted"},
+	{Reboot, LevelLifecycle, noRedefinition, interrupts, rolling, ignoresDisks, "rebooting"},
+	{Resize, LevelLifecycle, redefines, !interrupts, rolling, usesRecordedDisks, "resizing"},
+	{TakeSnapshot, LevelLifecycle, noRedefinition, !interrupts, !rolling, usesRecordedDisks, "being copied"},
+	{Rebuild, LevelLifecycle, exchangesDisks, interrupts, rolling, checksDisks, "rebuilding"},
+	{Rescue, LevelLifecycle, exchangesDisks, interrupts, !rolling, checksDisks, "being rescued"},
+	{Unrescue, LevelLifecycle, exchangesDisks, interrupts, !rolling, checksDisks, "ending its rescue"},
+	{Shelve, LevelLifecycle, noRedefinition, interrupts, !rolling, checksDisks, "shelving"},
+	{Confirm, LevelLifecycle, redefines, !interrupts, !rolling, checksDisks, ""},
+	{Revert, LevelLifecycle, exchangesDisks, interrupts, !rolling, checksDisks, "being reverted"},
+	{Rewire, LevelAdoption, redefines, !interrupts, !rolling, checksDisks, "rewiring"},
+	{CreateVolume, LevelLifecycle, noRedefinition, !interrupts, !rolling, checksDisks, ""},
+	{DeleteVolume, LevelLifecycle, noRedefinition, !interrupts, !rolling, checksDisks, ""},
+	{GrowVolume, LevelLifecycle, noRedefinition, !interrupts, !rolling, ignoresDisks, "growing"},
+	{Attach, LevelLifecycle, noRedefinition, !interrupts, !rolling, ignoresDisks, "attaching"},
+	{Detach, LevelLifecycle, noRedefinition, !interrupts, !rolling, ignoresDisks, "detaching"},
+	{MoveDisks, LevelAdoption, redefines, !interrupts, !rolling, checksDisks, "moving disks"},
+	{TendBackups, LevelMain, noRedefinition, !interrupts, !rolling, checksDisks, ""}, // Operation.Backup needs a higher level.
+}
+
+// Actions returns all actions.
+func Actions() (all []Action) {
+	for _, row := range actionTable {
+		all = append(all, row.action)
+	}
+	return all
+}
+
+// traits returns the action's row, which is zero for an unknown action.
+func (a Action) traits() actionTraits {
+	for i := range actionTable {
+		if actionTable[i].action == a {
+			return actionTable[i]
+		}
+	}
+	return actionTraits{}
+}
+
+// Redefines reports whether an action redefines an instance's domain on the same host, which raises its generation.
+func (a Action) Redefines() bool { return a.traits().domain != noRedefinition }
+
+// ExchangesDisks reports whether an action replaces disks of an instance. The recorded instance keeps its old disks
+// until the operation is done.
+func (a Action) ExchangesDisks() bool { return a.traits().domain == exchangesDisks }
+
+// Interrupts reports whether every kind of an action interrupts a running guest that remains in the spec.
+func (a Action) Interrupts() bool { return bool(a.traits().interrupts) }
+
+// isRolling reports whether an action is applied to a block a few instances at a time, until the first failure.
+func (a Action) isRolling() bool { return bool(a.traits().rolling) }
+
+// IgnoresDisks reports whether an action works whichever disks of its own an adopted guest has.
+func (a Action) IgnoresDisks() bool { return a.traits().disks == ignoresDisks }
+
+// UsesRecordedDisks reports whether an action copies, grows or trashes an adopted guest's own disks, and gives it no
+// others on its host.
+func (a Action) UsesRecordedDisks() bool { return a.traits().disks == usesRecordedDisks }
+
+// Activity returns the state that an instance shows during an action, or "" for the state of its domain. That state
+// can mislead: a guest that is being created is paused for a moment, although no user paused it.
+func (a Action) Activity() string { return a.traits().activity }

@@ -1,0 +1,98 @@
+package attribute
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// block shortens the rows.
+type block = spec.Instance
+
+// table has a row for each field of spec.Instance, in the order in which plans list edits. The rows have no keys, so
+// that the compiler asks for every column.
+var table = []row{
+	{"flavor", 1, Planned, checkByName, value(func(b *block) *spec.Address { return &b.Flavor })},
+	{"image", 1, Planned, checkByName, value(func(b *block) *spec.Address { return &b.Image })},
+	{"adopt", 8, Planned, notIgnorable, nested(func(b *block) **spec.Adopt { return &b.Adopt })},
+	{"pool", 1, Planned, checkByName, value(func(b *block) *spec.Address { return &b.Pool })},
+	{"zone", 1, Planned, keepByName, value(func(b *block) *spec.Address { return &b.Zone })},
+	{"host", 1, Planned, keepByName, value(func(b *block) *spec.Address { return &b.Host })},
+	{"group", 1, Planned, keepByName, value(func(b *block) *spec.Address { return &b.Group })},
+	{"same_host", 1, Planned, keepByName, list(func(b *block) *[]spec.Address { return &b.SameHost })},
+	{"different_host", 1, Planned, keepByName, list(func(b *block) *[]spec.Address { return &b.DifferentHost })},
+	{"depends_on", 1, Planned, keepWithAll, list(func(b *block) *[]spec.Address { return &b.DependsOn })},
+	{"resize", 4, Planned, keepWithAll, nested(func(b *block) **spec.Resize { return &b.Resize })},
+	{"state", 4, Planned, keepByName, value(func(b *block) *spec.Power { return &b.State }).
+		withLevelIf(func(b *block) bool { return b.State == spec.Rescued || b.State == spec.Shelved })},
+	// These two need no level of their own, because the blocks that they refer to have one.
+	{"attach", 1, Planned, checkByName, list(func(b *block) *[]spec.Attach { return &b.Attach })},
+	{"security_groups", 1, Planned, checkByName, list(func(b *block) *[]spec.Address { return &b.SecurityGroups })},
+
+	{"nic", 4, Planned | Hardware, checkByName, compared(func(b *block) *[]spec.NIC { return &b.NICs }, sameNICs).
+		withLevelIf(func(b *block) bool { return slices.ContainsFunc(b.NICs, spec.NIC.Guarded) })},
+	{"cdrom", 8, Planned | Hardware, keepByName, list(func(b *block) *[]spec.CDROM { return &b.CDROMs })},
+	{"boot_order", 8, Planned | Hardware, keepByName, list(func(b *block) *[]spec.BootDevice { return &b.BootOrder })},
+	{"properties", 8, Planned | Hardware, keepByName,
+		textMap(func(b *block) *map[string]string { return &b.Properties })},
+	{"xml_patch", 8, Planned | Hardware, keepByName, list(func(b *block) *[]spec.XMLEdit { return &b.XMLPatch })},
+
+	{"user_data", 1, FirstBoot, checkByName, compared(func(b *block) *spec.Secret { return &b.UserData }, sameSecret)},
+	{"metadata", 1, FirstBoot, checkByName, textMap(func(b *block) *map[string]string { return &b.Metadata })},
+	{"keypair", 1, FirstBoot, checkByName, value(func(b *block) *spec.Address { return &b.Keypair })},
+	{"config_drive", 4, FirstBoot, checkByName,
+		compared(func(b *block) *spec.ConfigDrive { return &b.ConfigDrive }, sameDrive).
+			withLevelIf(func(b *block) bool { return b.ConfigDrive != spec.ConfigDrive{} })},
+	{"name", 1, FirstBoot, checkByName, value(func(b *block) *string { return &b.Name })},
+
+	{"trash_retention", 1, Setting, checkByName, value(func(b *block) *time.Duration { return &b.TrashRetention })},
+	{"shutdown_timeout", 1, Setting, checkByName, value(func(b *block) *time.Duration { return &b.ShutdownTimeout })},
+	{"on_poweroff", 4, Setting, keepWithAll, value(func(b *block) *spec.WhenOff { return &b.OnPoweroff })},
+	{"on_crash", 4, Setting, keepWithAll, value(func(b *block) *spec.WhenOff { return &b.OnCrash })},
+	{"on_io_error", 4, Setting, keepWithAll, value(func(b *block) *spec.WhenStalled { return &b.OnIOError })},
+	{"on_host_loss", 4, Setting, keepWithAll, value(func(b *block) *spec.HostLoss { return &b.OnHostLoss })},
+	{"display", 5, Setting | Hardware, keepByName, value(func(b *block) *spec.Display { return &b.Display })},
+	{"locked", 1, Setting, keepByName, value(func(b *block) *string { return &b.Locked })},
+	{"rescue_image", 4, Setting, keepWithAll, value(func(b *block) *spec.Address { return &b.RescueImage })},
+	{"update", 1, Setting, keepWithAll, nested(func(b *block) **spec.Update { return &b.Update }).withLines(
+		line{".max_parallel", func(b *block) any { return b.Update.Interruptions() }},
+		line{".min_healthy_time", healthyTime})},
+	{"backup", 4, Setting, keepWithAll, nested(func(b *block) **spec.Backup { return &b.Backup }).
+		withLines(line{"", describeBackup})},
+	{"lifecycle", 1, Setting, notIgnorable,
+		value(func(b *block) *bool { return &b.Lifecycle.PreventDestroy }).
+			withLines(line{".prevent_destroy", func(b *block) any { return b.Lifecycle.PreventDestroy }})},
+}
+
+func sameSecret(a, b spec.Secret) bool     { return slices.Equal(a.HMAC, b.HMAC) }
+func sameDrive(a, b spec.ConfigDrive) bool { return a.Explicit() == b.Explicit() }
+
+// sameNICs compares NICs as a guest sees them, without their traffic filters.
+func sameNICs(a, b []spec.NIC) bool {
+	return slices.EqualFunc(a, b, func(a, b spec.NIC) bool {
+		return a.Network == b.Network && a.Model == b.Model && a.MAC == b.MAC && a.VLAN == b.VLAN &&
+			slices.Equal(a.FixedIPs(), b.FixedIPs())
+	})
+}
+
+func healthyTime(in *block) any {
+	if in.Update == nil {
+		return time.Duration(0)
+	}
+	return in.Update.MinHealthyTime
+}
+
+func describeBackup(in *block) any {
+	b := in.Backup
+	if b == nil {
+		return ""
+	}
+	text := fmt.Sprintf("every %s, %d kept", Format(b.Interval), b.Keep)
+	if b.Elsewhere() {
+		text += fmt.Sprintf(" (and %d daily, %d weekly, %d monthly) in %s%s, one of %d full",
+			b.KeepDaily, b.KeepWeekly, b.KeepMonthly, b.Pool, b.Folder, b.ChainLength())
+	}
+	return text
+}

@@ -1,0 +1,48 @@
+package attribute
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/novaplan/novaplan/internal/filltest"
+	"github.com/novaplan/novaplan/spec"
+)
+
+func TestEveryFieldHasOneRow(t *testing.T) {
+	for f := range reflect.TypeFor[spec.Instance]().Fields() {
+		if f.Name == "Address" || f.Name == "Source" {
+			continue
+		}
+		var in spec.Instance
+		filled := filltest.Fill(reflect.ValueOf(&in).Elem().FieldByIndex(f.Index).Addr().Interface())
+		name, omit, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if name == "nics" {
+			name = "nic"
+		}
+		rows := editedRows(^Effect(0), new(spec.Instance), &in)
+		if len(rows) != 1 || rows[0].name != name {
+			t.Errorf("spec.Instance.%s needs exactly one row in table.go, named %q", f.Name, name)
+			continue
+		}
+		if omit == "" && !slices.Contains([]string{"name", "flavor", "image", "state"}, name) {
+			t.Errorf("spec.Instance.%s must be omitted when zero, so that existing specs keep their digests", f.Name)
+		}
+		namesPeers := slices.Contains([]string{"same_host", "different_host", "depends_on"}, name)
+		if filled[reflect.TypeFor[spec.Address]()] > 0 && !namesPeers && !rows[0].dangles(&in, nil) {
+			t.Errorf("spec.Instance.References lacks %s", f.Name)
+		}
+	}
+}
+
+// A member that knows only an earlier level could not read a new attribute.
+func TestEarlierLevelsAreClosed(t *testing.T) {
+	for level, want := range []int{1: 20, 4: 10, 5: 1, 8: 5, 10: 0} {
+		rows := slices.DeleteFunc(slices.Clone(table), func(r row) bool { return int(r.level) != level })
+		if len(rows) != want {
+			t.Errorf("level %d has %d attributes, want %d: a new one needs an unreleased state.Level",
+				level, len(rows), want)
+		}
+	}
+}
