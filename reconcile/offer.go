@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -213,25 +212,10 @@ func isOnlyResealed(st state.State, s *spec.Spec) bool {
 
 // withoutCiphertext returns a copy of s whose secrets keep only the HMACs by which they are compared.
 func withoutCiphertext(s *spec.Spec) *spec.Spec {
-	bare := *s
-	bare.Instances, bare.Hosts = slices.Clone(s.Instances), slices.Clone(s.Hosts)
-	for i := range bare.Instances {
-		bare.Instances[i].UserData.Sealed = nil
-	}
-	bare.Images = slices.Clone(s.Images)
-	for i := range bare.Images {
-		bare.Images[i].SecretURL.Sealed = nil
-	}
-	for i := range bare.Hosts {
-		if f := bare.Hosts[i].Fence; f != nil {
-			fence := spec.Fence{Agent: f.Agent, Options: map[string]spec.Secret{}}
-			for name, secret := range f.Options {
-				fence.Options[name] = spec.Secret{HMAC: secret.HMAC}
-			}
-			bare.Hosts[i].Fence = &fence
-		}
-	}
-	return &bare
+	return s.MapSecrets(func(secret spec.Secret) spec.Secret {
+		secret.Sealed = nil
+		return secret
+	})
 }
 
 // describeOutdated returns an explanation if another spec was applied after the offer's folder was saved, and ""

@@ -1,5 +1,12 @@
 package spec
 
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+)
+
 // Secret is a value that only the executor may read. Before it is sealed it holds the plain text;
 // the proposer seals it before anything leaves the process, and from then on it is compared by HMAC.
 //
@@ -27,4 +34,46 @@ func (s Secret) String() string {
 		return ""
 	}
 	return "(sensitive)"
+}
+
+// Secrets returns the secrets of s in a fixed order, each as often as it occurs.
+func (s *Spec) Secrets() (all []Secret) {
+	s.MapSecrets(func(secret Secret) Secret {
+		all = append(all, secret)
+		return secret
+	})
+	return all
+}
+
+// MapSecrets returns a copy of s in which f has replaced every secret. It doesn't modify s, and shares the lists that
+// stay the same with it. A new secret must be added here, and to SecretsOf in cluster/state.
+func (s *Spec) MapSecrets(f func(Secret) Secret) *Spec {
+	replace := func(at *Secret) (changed bool) {
+		was := *at
+		*at = f(was)
+		return at.plain != was.plain || at.set != was.set || !bytes.Equal(at.HMAC, was.HMAC) ||
+			!bytes.Equal(at.Sealed, was.Sealed)
+	}
+	c := *s
+	c.Instances = copyOnEdit(s.Instances, func(i *Instance) bool {
+		return !i.UserData.IsZero() && replace(&i.UserData)
+	})
+	fences := map[*Fence]*Fence{} // Hosts that share a fence share its copy.
+	c.Hosts = copyOnEdit(s.Hosts, func(h *Host) (changed bool) {
+		if h.Fence == nil {
+			return false
+		}
+		fence := *h.Fence
+		fence.Options = maps.Clone(fence.Options)
+		for _, name := range slices.Sorted(maps.Keys(fence.Options)) {
+			secret := fence.Options[name]
+			changed = replace(&secret) || changed
+			fence.Options[name] = secret
+		}
+		fences[h.Fence] = cmp.Or(fences[h.Fence], &fence)
+		h.Fence = fences[h.Fence]
+		return changed
+	})
+	c.Images = copyOnEdit(s.Images, func(i *Image) bool { return !i.SecretURL.IsZero() && replace(&i.SecretURL) })
+	return &c
 }

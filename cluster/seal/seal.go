@@ -18,7 +18,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"golang.org/x/crypto/chacha20poly1305"
@@ -119,8 +118,7 @@ func (k *Key) open(s spec.Secret) (plain, id string, err error) {
 	return "", "", ErrOpen
 }
 
-// Spec seals every unsealed secret of s. It modifies s.Instances and s.Hosts directly, but copies shared images and
-// fences before changing them.
+// Spec seals every unsealed secret of s. It copies the lists of blocks before it changes them.
 func Spec(k *Key, s *spec.Spec) {
 	sealed := map[string]spec.Secret{}
 	SpecFunc(s, func(plain string) spec.Secret {
@@ -145,61 +143,28 @@ func CloneSpec(s *spec.Spec) *spec.Spec {
 func UnsealedTexts(s *spec.Spec) []string {
 	var texts []string
 	known := map[string]bool{}
-	note := func(secret spec.Secret) {
+	for _, secret := range s.Secrets() {
 		plain, set := secret.Plain()
 		if set && len(secret.HMAC) == 0 && !known[plain] {
 			known[plain] = true
 			texts = append(texts, plain)
 		}
 	}
-	for i := range s.Instances {
-		note(s.Instances[i].UserData)
-	}
-	for i := range s.Hosts {
-		if f := s.Hosts[i].Fence; f != nil {
-			for _, name := range slices.Sorted(maps.Keys(f.Options)) {
-				note(f.Options[name])
-			}
-		}
-	}
-	for i := range s.Images {
-		note(s.Images[i].SecretURL)
-	}
 	return texts
 }
 
 // SpecFunc is like Spec, but seals each text with sealText.
 func SpecFunc(s *spec.Spec, sealText func(plain string) spec.Secret) {
-	seal := func(secret spec.Secret) spec.Secret {
+	*s = *s.MapSecrets(func(secret spec.Secret) spec.Secret {
 		plain, set := secret.Plain()
 		if !set || len(secret.HMAC) > 0 {
 			return secret
 		}
 		return sealText(plain)
-	}
-	for i := range s.Instances {
-		s.Instances[i].UserData = seal(s.Instances[i].UserData)
-	}
+	})
 	s.Images = slices.Clone(s.Images) // copies of s share them
 	for i := range s.Images {
-		image := &s.Images[i]
-		image.SecretURL = seal(image.SecretURL)
-		image.Checksum = spec.WithoutLogins(image.Checksum) // only the folder's reader fetches checksum lists
-	}
-	fences := map[*spec.Fence]*spec.Fence{}
-	for i := range s.Hosts {
-		old := s.Hosts[i].Fence
-		if old == nil {
-			continue
-		}
-		if fences[old] == nil {
-			fresh := &spec.Fence{Agent: old.Agent, Options: maps.Clone(old.Options)}
-			for name, secret := range fresh.Options {
-				fresh.Options[name] = seal(secret)
-			}
-			fences[old] = fresh
-		}
-		s.Hosts[i].Fence = fences[old]
+		s.Images[i].Checksum = spec.WithoutLogins(s.Images[i].Checksum) // only the folder's reader fetches the lists
 	}
 }
 

@@ -2,8 +2,6 @@ package state
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -51,17 +49,5 @@ func decodeSecrets(chunks []Chunk) ([]spec.Secret, error) {
 			}
 		}
 	}
-	for i := range images {
-		if url := images[i].SecretURL; !url.IsZero() {
-			secrets = append(secrets, url)
-		}
-	}
-	for i := range hosts {
-		if f := hosts[i].Fence; f != nil {
-			for _, name := range slices.Sorted(maps.Keys(f.Options)) {
-				secrets = append(secrets, f.Options[name])
-			}
-		}
-	}
-	return secrets, nil
+	return append(secrets, (&spec.Spec{Hosts: hosts, Images: images}).Secrets()...), nil
 }

@@ -45,23 +45,10 @@ func checkSealedSecrets(ring Keys, s *spec.Spec) error {
 func sealedSecrets(s *spec.Spec) []spec.Secret {
 	known := map[string]bool{}
 	var secrets []spec.Secret
-	note := func(one spec.Secret) {
+	for _, one := range s.Secrets() {
 		if id := string(one.HMAC) + string(one.Sealed); len(one.Sealed) > 0 && !known[id] {
 			known[id] = true
 			secrets = append(secrets, one)
-		}
-	}
-	for i := range s.Instances {
-		note(s.Instances[i].UserData)
-	}
-	for i := range s.Images {
-		note(s.Images[i].SecretURL)
-	}
-	for i := range s.Hosts {
-		if f := s.Hosts[i].Fence; f != nil {
-			for _, one := range f.Options {
-				note(one)
-			}
 		}
 	}
 	return secrets

@@ -74,19 +74,7 @@ func WarnKeyLost(c *cli.Context, id wire.Identity) {
 }
 
 // InSpec reports whether s has secrets: user data, fence options or image logins.
-func InSpec(s *spec.Spec) bool {
-	for i := range s.Instances {
-		if !s.Instances[i].UserData.IsZero() {
-			return true
-		}
-	}
-	for i := range s.Hosts {
-		if f := s.Hosts[i].Fence; f != nil && len(f.Options) > 0 {
-			return true
-		}
-	}
-	return s.HasLogins()
-}
+func InSpec(s *spec.Spec) bool { return len(s.Secrets()) > 0 }
 
 // Keyring finds out which keys sealed secrets. It loads the keys on every call, because they may have been rotated.
 type Keyring func() (*seal.Key, error)

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"path/filepath"
 	"sync"
 
@@ -122,7 +121,7 @@ func (r *request) evaluateWith(ctx context.Context, opts lang.Options) (*Result,
 			return result, nil
 		}
 	}
-	mapSecrets(s, exposeSecret)
+	*s = *s.MapSecrets(exposeSecret)
 	result.Spec, err = api.EncodeSpec(s)
 	return result, err
 }
@@ -168,23 +167,4 @@ func restoreSecret(s spec.Secret) spec.Secret {
 		return s
 	}
 	return spec.NewSecret(string(s.Sealed))
-}
-
-// mapSecrets replaces every secret of s with the result of f. Fence blocks may be shared, so they are copied.
-func mapSecrets(s *spec.Spec, f func(spec.Secret) spec.Secret) {
-	for i := range s.Instances {
-		s.Instances[i].UserData = f(s.Instances[i].UserData)
-	}
-	for i := range s.Images {
-		s.Images[i].SecretURL = f(s.Images[i].SecretURL)
-	}
-	for i := range s.Hosts {
-		if old := s.Hosts[i].Fence; old != nil {
-			fresh := &spec.Fence{Agent: old.Agent, Options: maps.Clone(old.Options)}
-			for name, secret := range fresh.Options {
-				fresh.Options[name] = f(secret)
-			}
-			s.Hosts[i].Fence = fresh
-		}
-	}
 }

@@ -48,7 +48,7 @@ func (l *Loader) EvaluateInChild(ctx context.Context, c *cli.Context, dir string
 func (r *Result) decodeSpec() (*spec.Spec, error) {
 	s, err := api.DecodeSpec(r.Spec)
 	if err == nil {
-		mapSecrets(s, restoreSecret)
+		*s = *s.MapSecrets(restoreSecret)
 	}
 	return s, err
 }
