@@ -43,7 +43,7 @@ func (c *Controller) startSizeLookups(
 func imagesToUpload(st state.State, desired *spec.Spec) []*spec.Image {
 	draining := map[spec.Address]bool{}
 	for i := range desired.Hosts {
-		if h := &desired.Hosts[i]; h.Mode == spec.ModeDrain {
+		if h := &desired.Hosts[i]; st.ModeOf(h) == spec.ModeDrain {
 			draining[h.Address] = true
 		}
 	}

@@ -124,7 +124,7 @@ func (s *rollStep) skipLostHosts() {
 	for k := range s.roll.Hosts {
 		h := &s.roll.Hosts[k]
 		if slices.ContainsFunc(s.st.Whole().Hosts, func(block spec.Host) bool {
-			return (block.URI == h.Host.URI || block.Name == h.Host.Name) && block.Mode != spec.ModeFenced
+			return (block.URI == h.Host.URI || block.Name == h.Host.Name) && s.st.ModeOf(&block) != spec.ModeFenced
 		}) {
 			continue
 		}

@@ -38,9 +38,15 @@ func (st State) OriginOf(b *Backup) *BackupOrigin {
 	return &BackupOrigin{}
 }
 
-// StoreAt returns the store that a user names: a folder, or else a pool of s with the host to read it on. The host may
-// be given by its name, and left out if any will do.
+// StoreAt is [State.StoreAt] for a caller that has only the spec.
 func StoreAt(s *spec.Spec, place string, host spec.Address) (BackupStore, error) {
+	return State{Desired: &Desired{Spec: s}}.StoreAt(place, host)
+}
+
+// StoreAt returns the store that a user names: a folder, or else a pool with the host to read it on. The host may be
+// given by its name, and left out if any will do.
+func (st State) StoreAt(place string, host spec.Address) (BackupStore, error) {
+	s := st.Whole()
 	a, err := spec.ParseAddress(place)
 	if err != nil || a.Kind() != "pool" {
 		return FolderStore(place, ""), spec.CheckBackupFolder(place, "")
@@ -53,7 +59,7 @@ func StoreAt(s *spec.Spec, place string, host spec.Address) (BackupStore, error)
 	for i := range s.Hosts {
 		h := &s.Hosts[i]
 		if h.Address == host || h.Name == string(host) ||
-			host == "" && (pool.Shared && h.Mode != spec.ModeFenced || len(s.Hosts) == 1) {
+			host == "" && (pool.Shared && st.ModeOf(h) != spec.ModeFenced || len(s.Hosts) == 1) {
 			return BackupStore{Pool: pool, Host: h.Address}, nil
 		}
 	}

@@ -90,9 +90,8 @@ func (st State) AwaitsHost(trash *Trash) bool {
 	if trash.Parts == 0 || trash.Pool.Shared || trash.Purged != nil || st.Desired == nil {
 		return false
 	}
-	h := st.Desired.host(trash.Host)
 	in, exists := st.Instances.Get(string(trash.Instance))
-	return h != nil && h.Mode == spec.ModeFenced && exists && in.UUID == trash.UUID
+	return st.HostMode(trash.Host) == spec.ModeFenced && exists && in.UUID == trash.UUID
 }
 
 // renewAwaitingTrash starts the retention anew for the entries whose host is no longer fenced.

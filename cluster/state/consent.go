@@ -60,7 +60,7 @@ func hasTerms(q spec.Quota) bool {
 // binds even a block that is older. The built-in default doesn't, so that an upgrade cuts no shutdown short.
 func (st State) CapTimeout(in *Instance, d time.Duration) time.Duration {
 	tenant, whole := in.Address.Tenant(), st.Whole()
-	if h := st.Desired.host(in.Host); tenant == "" || h == nil || h.Mode != spec.ModeDrain {
+	if tenant == "" || st.HostMode(in.Host) != spec.ModeDrain {
 		return d
 	}
 	written := whole.QuotaOf(tenant).Over(whole.QuotaOf(spec.AllTenants))

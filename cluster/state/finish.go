@@ -308,8 +308,7 @@ func (t *transition) trashLeftDisks(op *Operation, in *Instance) {
 // deleted now. Disks that it was to undelete or unshelve stay where they were.
 func (t *transition) trashPartialCreate(op *Operation) {
 	in, ok := t.Instances.Get(string(op.Instance))
-	h := t.Desired.host(op.To)
-	if !ok || t.Level < LevelLifecycle || h == nil || h.Mode != spec.ModeFenced {
+	if !ok || t.Level < LevelLifecycle || t.HostMode(op.To) != spec.ModeFenced {
 		return
 	}
 	made := *in

@@ -1,10 +1,26 @@
 package state
 
 import (
+	"cmp"
 	"reflect"
 
 	"github.com/novaplan/novaplan/spec"
 )
+
+// HostMode returns the mode of a host of st.Desired, or "" if it has no such host. In the state that a plan is computed
+// from, that includes the proposal and the assumptions of a what-if plan.
+func (st State) HostMode(address spec.Address) spec.Mode { return st.ModeOf(st.Desired.host(address)) }
+
+// ModeOf is HostMode for a block, which may be nil or belong to a proposed spec. All decisions about a host's mode go
+// through it, so that the planner, the record and the executor agree.
+//
+// A client's override (Disabled) and a roll (Roll.StageOf) also keep instances off a host, but don't change its mode.
+func (st State) ModeOf(h *spec.Host) spec.Mode {
+	if h == nil {
+		return ""
+	}
+	return cmp.Or(h.Mode, spec.ModeActive)
+}
 
 // setInventory records a host's inventory and raises its version if it changed. A host that is new to an incomplete
 // record becomes unread, because an inventory does not reveal which guests it holds.

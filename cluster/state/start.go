@@ -177,7 +177,7 @@ func (t *transition) checkSourceFenced(op *Operation) *Refusal {
 	if !op.Kind.FromDead() {
 		return nil
 	}
-	if h := t.Desired.host(op.From); h == nil || h.Mode != spec.ModeFenced {
+	if t.HostMode(op.From) != spec.ModeFenced {
 		return refuse(WrongPhase, "%s isn't said to be off any more: %s is not evacuated", op.From, op.Instance)
 	}
 	return nil
@@ -215,8 +215,8 @@ func (t *transition) checkPlacement(op *Operation, to spec.Address) *Refusal {
 	if wanted == nil {
 		return refuse(NoCapacity, "%s is not in the spec", to)
 	}
-	if wanted.Mode != spec.ModeActive && wanted.Mode != "" {
-		return refuse(NoCapacity, "%s is in mode %s", to, wanted.Mode)
+	if mode := t.ModeOf(wanted); mode != spec.ModeActive {
+		return refuse(NoCapacity, "%s is in mode %s", to, mode)
 	}
 	if t.Roll.StageOf(wanted).IsOutOfService() {
 		return refuse(NoCapacity, "%s is being serviced by a roll", to)

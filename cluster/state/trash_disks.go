@@ -46,7 +46,7 @@ func (t *transition) trashPartialExchange(op *Operation) {
 	if !ok || op.Build == nil || !op.hasStep("disks") && !copied {
 		return
 	}
-	if h := t.Desired.host(in.Host); h == nil || h.Mode != spec.ModeFenced {
+	if t.HostMode(in.Host) != spec.ModeFenced {
 		return
 	}
 	isNew := func(d Disk) bool {

@@ -25,7 +25,7 @@ var messageReaders = map[string]string{
 
 // libvirt translates its messages, so neither the driver nor its callers may inspect them.
 func TestNoDecisionOnMessages(t *testing.T) {
-	loader := newLoader(t)
+	loader := newLoader(t, module+"reconcile", module+"reconcile", module+"reconcile/hypervisor/libvirt/...")
 	plants := "testdata/messages.go"
 	loader.check(t, "planted", []string{plants})
 	found, used := map[int]bool{}, map[string]bool{}
@@ -55,7 +55,7 @@ func TestNoDecisionOnMessages(t *testing.T) {
 	}
 }
 
-// loader type-checks the packages below reconcile from source, and takes all others from the compiler.
+// loader type-checks some packages from source, and takes all others from the compiler.
 type loader struct {
 	fset     *token.FileSet
 	info     *types.Info
@@ -64,11 +64,12 @@ type loader struct {
 	compiled types.Importer
 }
 
-func newLoader(t *testing.T) *loader {
+// newLoader loads the packages that match the patterns, and their dependencies. It reads those below root from source.
+func newLoader(t *testing.T, root string, patterns ...string) *loader {
 	sourceFiles(t) // Reading the directories makes a new file invalidate the cached result.
 	list := exec.Command("go", "list", "-deps", "-export", "-f",
-		`{{.ImportPath}}|{{.Export}}|{{.Dir}}|{{join .GoFiles "|"}}`,
-		module+"reconcile", module+"reconcile/hypervisor/libvirt/...")
+		`{{.ImportPath}}|{{.Export}}|{{.Dir}}|{{join .GoFiles "|"}}`)
+	list.Args = append(list.Args, patterns...)
 	list.Stderr = os.Stderr
 	out, err := list.Output()
 	if err != nil {
@@ -86,7 +87,7 @@ func newLoader(t *testing.T) *loader {
 		fields := strings.Split(strings.TrimSpace(line), "|")
 		path, dir, names := fields[0], fields[2], fields[3:]
 		exports[path] = fields[1]
-		if under(path, module+"reconcile") {
+		if under(path, root) {
 			for i := range names {
 				names[i] = filepath.Join(dir, names[i])
 			}

@@ -181,8 +181,8 @@ func isComplete(p Planned, o *state.Object) bool {
 
 // isInSight reports whether a plan could look at an instance, and change it.
 func isInSight(p Planned, have *state.Instance) bool {
-	host, block := p.Observed.Hosts[have.Host], p.State.Desired.Index.Hosts[have.Host]
-	return have.Phase == state.Active && block != nil && block.Mode != spec.ModeFenced &&
+	host, mode := p.Observed.Hosts[have.Host], p.State.HostMode(have.Host)
+	return have.Phase == state.Active && mode != "" && mode != spec.ModeFenced &&
 		host != nil && host.Reachable && slices.ContainsFunc(host.Domains, func(d planner.Domain) bool {
 		return d.UUID == have.UUID && !d.Migrating && !d.Held
 	})

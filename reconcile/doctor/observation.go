@@ -26,7 +26,7 @@ func (c *checker) checkObservation(s *spec.Host) []planner.Check {
 		}
 		checks = append(checks, newCheck(s, "pool "+p.Path, status, p.Clause(), fix))
 	}
-	if names := planner.ForeignDomains(c.State, seen); len(names) > 0 && s.Mode == spec.ModeDrain {
+	if names := planner.ForeignDomains(c.State, seen); len(names) > 0 && c.State.ModeOf(s) == spec.ModeDrain {
 		checks = append(checks, newCheck(s, "drain", planner.CheckWarning,
 			"guests that aren't novaplan's stay: "+strings.Join(names, ", "),
 			"virsh -c "+distro.Quote(s.URI)+" list --all"))

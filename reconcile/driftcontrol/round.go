@@ -175,7 +175,7 @@ func (c *driftController) updateCutOff() {
 	total, silent := 0, 0
 	for address, h := range c.hosts {
 		recorded, ok := st.Hosts.Get(string(address))
-		if !ok || !recorded.Claimed || recorded.Gone || h.spec.Mode == spec.ModeFenced ||
+		if !ok || !recorded.Claimed || recorded.Gone || st.ModeOf(h.spec) == spec.ModeFenced ||
 			st.Roll.StageOf(h.spec).IsOutOfService() {
 			continue
 		}

@@ -75,7 +75,7 @@ func (a Adoptions) selects(h *spec.Host, d *hypervisor.Domain, brief bool) (gene
 	changed := d.Digest != in.Found.Digest || len(in.Found.Document) == 0 ||
 		a.tracksAutostart() && (d.Autostart != in.Found.Autostart || in.Found.MovedOff && d.Power.Active())
 	return in.Generation, a.record.Busy(in.Address) == nil &&
-		(changed || !brief && (len(in.Found.Obstacles) > 0 || h.Mode == spec.ModeDrain))
+		(changed || !brief && (len(in.Found.Obstacles) > 0 || a.record.ModeOf(h) == spec.ModeDrain))
 }
 
 // tracksAutostart reports whether the record can hold what noteAutostart adds. A new one can.

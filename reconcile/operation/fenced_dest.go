@@ -13,8 +13,7 @@ import (
 
 // isFenced reports whether the spec now in force declares that the host is off.
 func (r *Runner) isFenced(address spec.Address) bool {
-	h := r.env.Record.State().Desired.Index.Hosts[address]
-	return h != nil && h.Mode == spec.ModeFenced
+	return r.env.Record.State().HostMode(address) == spec.ModeFenced
 }
 
 // wasFencedSinceStart reports whether one of the operation's hosts was fenced after this run began. The next run
@@ -25,8 +24,8 @@ func (r *Runner) wasFencedSinceStart() bool {
 		hosts = append(hosts, r.inst.Host)
 	}
 	return slices.ContainsFunc(hosts, func(a spec.Address) bool {
-		then := r.desired.Index.Hosts[a]
-		return then != nil && then.Mode != spec.ModeFenced && r.isFenced(a)
+		then := r.modeAtStart(a)
+		return then != "" && then != spec.ModeFenced && r.isFenced(a)
 	})
 }
 

@@ -32,6 +32,7 @@ type Runner struct {
 
 	// wantedImage looks up an image. Unlike desired, it also knows the snapshots in the record.
 	wantedImage func(spec.Address) *spec.Image
+	modeAtStart func(spec.Address) spec.Mode // of a host, when this run began
 
 	claimChecked map[spec.Address]bool // hosts whose claim was verified in the current step
 	begun        map[string]bool       // steps whose work may have reached a host
@@ -64,7 +65,7 @@ func NewRunner(env *Env, op state.Operation, kind RunKind, aborted <-chan struct
 	r := &Runner{
 		env: env, times: env.Times.WithDefaults(), aborted: aborted,
 		op: op, desired: st.Desired, cluster: st.ClusterID, fleet: st.Fleet, resumed: kind == ResumedRun,
-		wantedImage: st.WantedImage, claimChecked: map[spec.Address]bool{},
+		wantedImage: st.WantedImage, modeAtStart: st.HostMode, claimChecked: map[spec.Address]bool{},
 		begun: map[string]bool{}, hosts: map[spec.Address]hypervisor.Host{}, fingerprints: map[place]string{},
 	}
 	r.log = env.Log.With("request", op.Request, "operation", op.ID, "action", string(op.Action),

@@ -14,6 +14,7 @@ import (
 // Host is a host as clients see it: Nova's hypervisor and its compute service in one.
 type Host struct {
 	*spec.Host
+	Mode     spec.Mode // see state.State.ModeOf
 	ZoneName string
 	Up       bool
 	LastSeen time.Time
@@ -37,7 +38,7 @@ func (v *View) Hosts() []*Host {
 
 // HostOf returns the host of a block.
 func (v *View) HostOf(block *spec.Host) *Host {
-	h := &Host{Host: block, ZoneName: v.ZoneOf(block)}
+	h := &Host{Host: block, Mode: v.State.ModeOf(block), ZoneName: v.ZoneOf(block)}
 	if recorded, ok := v.State.Hosts.Get(string(h.Address)); ok {
 		h.Inventory, h.Used = recorded.Inventory, recorded.Used
 	}
@@ -59,7 +60,7 @@ func (v *View) HostOf(block *spec.Host) *Host {
 	return h
 }
 
-func (h *Host) isHeldByFolder() bool { return h.Mode != spec.ModeActive && h.Mode != "" }
+func (h *Host) isHeldByFolder() bool { return h.Mode != spec.ModeActive }
 
 // Capability returns one of the host's capabilities, as its block states it or else as it reports it.
 func (h *Host) Capability(name string) string {
@@ -86,7 +87,7 @@ func (v *View) SetHostEnabled(ctx context.Context, name string, enabled bool, re
 			return nil, err
 		}
 		if enabled && v.HostOf(block).isHeldByFolder() {
-			return nil, v.InFolder(block, fmt.Sprintf("enable %s, whose mode is %q", name, block.Mode))
+			return nil, v.InFolder(block, fmt.Sprintf("enable %s, whose mode is %q", name, v.State.ModeOf(block)))
 		}
 		p := v.NewUniqueObject("", state.KindService, name)
 		if o := v.State.Disabled(block.Address); o != nil {

@@ -58,7 +58,8 @@ func (o *outcome) hosts() object {
 			continue
 		}
 		v, used := o.host(h.Address).(object), h.Used()
-		v["mode"], v["vcpus"], v["ram"] = string(block.Mode), float64(h.Limits.VCPUs), float64(h.Limits.MemoryMiB)
+		v["mode"] = string(o.given.State.ModeOf(block))
+		v["vcpus"], v["ram"] = float64(h.Limits.VCPUs), float64(h.Limits.MemoryMiB)
 		v["used_vcpus"], v["used_ram"] = float64(used.VCPUs), float64(used.MemoryMiB)
 		v["instances"] = float64(used.Instances)
 		all[h.Name] = v

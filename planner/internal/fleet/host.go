@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -18,6 +19,8 @@ type Host struct {
 	Reachable bool           // it answers, is the expected machine, and belongs to no other cluster
 	Refusal   string         // why nothing is placed on it, or ""
 	Zone      string
+
+	mode spec.Mode
 }
 
 // Address returns the address of the host's block.
@@ -69,13 +72,8 @@ func (h *Host) Gaps() observed.Gaps {
 // HasFailedDriver reports whether the host is on, but can't be read because a driver of libvirt doesn't work.
 func (h *Host) HasFailedDriver() bool { return h.Observed != nil && h.Observed.FailedDriver != "" }
 
-// Mode returns the mode that the spec sets, which is active by default.
-func (h *Host) Mode() spec.Mode {
-	if h.Spec == nil || h.Spec.Mode == "" {
-		return spec.ModeActive
-	}
-	return h.Spec.Mode
-}
+// Mode returns the host's mode; see state.State.ModeOf. A host that left the spec counts as active.
+func (h *Host) Mode() spec.Mode { return cmp.Or(h.mode, spec.ModeActive) }
 
 // IsOutOfReach reports whether nothing can be done to the host's guests. Refusal gives the reason.
 func (h *Host) IsOutOfReach() bool { return !h.Reachable || h.Mode() == spec.ModeFenced }

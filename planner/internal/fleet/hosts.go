@@ -26,6 +26,7 @@ func ListHosts(given *input.Given) *Hosts {
 	hs := &Hosts{byAddress: make(map[spec.Address]*Host, len(given.Spec.Hosts))}
 	add := func(h *Host) {
 		h.Ordinal, h.Observed = len(hs.All), given.Observed.Hosts[h.Address()]
+		h.mode = given.State.ModeOf(h.Spec)
 		hs.All = append(hs.All, h)
 		hs.byAddress[h.Address()] = h
 	}

@@ -52,10 +52,8 @@ func IsWrittenOff(st state.State, address spec.Address) bool {
 	if known && recorded.Gone {
 		return true
 	}
-	if st.Desired != nil {
-		if h := st.Desired.Index.Hosts[address]; h != nil {
-			return h.Mode == spec.ModeFenced
-		}
+	if mode := st.HostMode(address); mode != "" {
+		return mode == spec.ModeFenced
 	}
 	// An unread host may be ours although the record has no claim for it.
 	return !known || !recorded.Claimed && !recorded.Unread

@@ -57,8 +57,8 @@ func (g *Given) Evicts(a spec.Address) bool {
 	if !ok {
 		return false
 	}
-	h := g.Index.Hosts[in.Host]
-	return h != nil && (h.Mode == spec.ModeDrain || h.Mode == spec.ModeFenced)
+	mode := g.State.HostMode(in.Host)
+	return mode == spec.ModeDrain || mode == spec.ModeFenced
 }
 
 // IsRolling reports whether a roll has taken a host out of service.

@@ -51,8 +51,7 @@ func isWithdrawable(given *input.Given, op *state.Operation) bool {
 	case op.Owner() == "" || evicts || op.Reason.Code == plan.ReasonMakeRoom || given.IsForAllStacks():
 		return true
 	}
-	to := given.Index.Hosts[op.To]
-	return op.To != "" && (to == nil || to.Mode != spec.ModeActive || given.IsRolling(op.To))
+	return op.To != "" && (given.State.HostMode(op.To) != spec.ModeActive || given.IsRolling(op.To))
 }
 
 // markInfeasible withdraws the pending arrivals and resizes that do not fit even after all remaining departures, and

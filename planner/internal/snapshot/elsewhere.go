@@ -136,7 +136,7 @@ func scan(given *input.Given, out *draft.Draft, ask *plan.Ask) {
 	case ask.Instance.Kind() != "pool":
 		err = fmt.Errorf("%s is no pool", ask.Instance)
 	default:
-		job.Store, err = state.StoreAt(given.Spec, string(ask.Instance), ask.Host)
+		job.Store, err = given.State.StoreAt(string(ask.Instance), ask.Host)
 	}
 	if err != nil {
 		out.Fail(plan.Message{Code: plan.CodeUnsupported, Address: ask.Instance, Blocks: true,

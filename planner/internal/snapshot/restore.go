@@ -177,7 +177,7 @@ func (r *restorer) findBackup() bool {
 	st, have := r.given.State, r.inst.Have
 	q := state.BackupQuery{Fleet: st.Fleet, Instance: have.Address, UUID: have.UUID, ID: r.ask.Name}
 	if r.ask.From != "" {
-		store, err := state.StoreAt(r.given.Spec, r.ask.From, r.ask.Host)
+		store, err := r.given.State.StoreAt(r.ask.From, r.ask.Host)
 		if err != nil {
 			return r.refuse(plan.CodeUnsupported, err.Error())
 		}
@@ -223,8 +223,7 @@ func (r *restorer) candidate(b *state.Backup) state.BackupCandidate {
 
 // isOff reports whether a pool is local to a fenced host.
 func (r *restorer) isOff(host spec.Address, pool state.Pool) bool {
-	h := r.given.Index.Hosts[host]
-	return !pool.Shared && h != nil && h.Mode == spec.ModeFenced
+	return !pool.Shared && r.given.State.HostMode(host) == spec.ModeFenced
 }
 
 // snapshotHint names the snapshots of the instance, if it has any.

@@ -57,7 +57,7 @@ func Overrule(given *input.Given, p *plan.Plan, compute func(*input.Given) *plan
 
 func mayOverrule(given *input.Given, a spec.Address) bool {
 	have, _ := given.State.Instances.Get(string(a))
-	return !given.Owns(a) && given.Evicts(a) && given.Index.Hosts[have.Host].Mode == spec.ModeDrain &&
+	return !given.Owns(a) && given.Evicts(a) && given.State.HostMode(have.Host) == spec.ModeDrain &&
 		!given.State.QuotaOf(a.Tenant()).Allows(spec.QuotaHoldHosts)
 }
 

@@ -51,9 +51,8 @@ func (d *drill) checkHosts(ctx context.Context) drillCheck {
 func unusableHosts(st state.State, seen *planner.Observed) (lines []string) {
 	for address, h := range seen.Hosts {
 		recorded, known := st.Hosts.Get(string(address))
-		want := st.Desired.Index.Hosts[address]
 		switch owner := h.Inventory.Owner; {
-		case known && recorded.Gone, want != nil && want.Mode == spec.ModeFenced:
+		case known && recorded.Gone, st.HostMode(address) == spec.ModeFenced:
 		case !h.Reachable:
 			lines = append(lines, fmt.Sprintf("%s doesn't answer: %s", address, h.Error))
 		case owner != "" && owner != st.ClusterID:

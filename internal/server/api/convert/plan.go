@@ -125,7 +125,7 @@ func PlanHosts(desired *spec.Spec, seen *planner.Observed, st state.State) []wir
 		h := &desired.Hosts[i]
 		listed[h.Address] = true
 		out = append(out, planHost(wire.PlanHost{
-			Address: string(h.Address), Name: h.Name, Zone: zones[h.Zone], Mode: string(h.Mode),
+			Address: string(h.Address), Name: h.Name, Zone: zones[h.Zone], Mode: string(st.ModeOf(h)),
 		}, seen, st))
 	}
 	for address, h := range st.Hosts.All() {

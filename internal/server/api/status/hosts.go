@@ -11,11 +11,12 @@ import (
 )
 
 func (v *fleetView) describeHost(h *spec.Host) wire.Host {
+	wanted := string(v.st.ModeOf(h))
 	out := wire.Host{
-		Address: string(h.Address), Name: h.Name, Zone: v.zones[h.Zone], Mode: string(h.Mode), Wanted: string(h.Mode),
+		Address: string(h.Address), Name: h.Name, Zone: v.zones[h.Zone], Mode: wanted, Wanted: wanted,
 		URI: h.URI, State: "unknown", Labels: withoutLogins(h.Labels),
 	}
-	if mode, ok := v.modes[h.Address]; ok {
+	if mode := v.st.HostMode(h.Address); mode != "" {
 		out.Mode = string(mode)
 	}
 	out.Disabled = convert.FromOverride(v.st.Disabled(h.Address))

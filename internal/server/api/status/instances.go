@@ -114,7 +114,7 @@ func (v *fleetView) drainObstacle(in *state.Instance, actual string) string {
 		kind = state.Cold
 	}
 	o := state.Obstacles(in.Found.Obstacles).To(state.AbilitiesFor(state.Migrate, kind, false)...)
-	if h := v.desired.Index.Hosts[in.Host]; o == nil || h == nil || h.Mode != spec.ModeDrain {
+	if o == nil || v.st.ModeOf(v.desired.Index.Hosts[in.Host]) != spec.ModeDrain {
 		return ""
 	}
 	return o.String()

@@ -15,10 +15,9 @@ type fleetView struct {
 	desired    *state.Desired
 	observed   *planner.Observed
 	zones      map[spec.Address]string
-	domains    map[string]domainOnHost    // by UUID
-	duplicates map[string][]spec.Address  // by UUID, the hosts of each guest that runs on more than one
-	modes      map[spec.Address]spec.Mode // host modes in the spec in force
-	shared     map[string]bool            // paths of pools that hosts share
+	domains    map[string]domainOnHost   // by UUID
+	duplicates map[string][]spec.Address // by UUID, the hosts of each guest that runs on more than one
+	shared     map[string]bool           // paths of pools that hosts share
 	opts       Options
 }
 
@@ -30,7 +29,7 @@ type domainOnHost struct {
 func newFleetView(st state.State, desired *spec.Spec, seen *planner.Observed) *fleetView {
 	v := &fleetView{
 		st: st, desired: st.Desired, observed: seen,
-		zones: convert.ZoneNames(desired), domains: map[string]domainOnHost{}, modes: map[spec.Address]spec.Mode{},
+		zones: convert.ZoneNames(desired), domains: map[string]domainOnHost{},
 		shared:     map[string]bool{},
 		duplicates: map[string][]spec.Address{},
 	}
@@ -39,9 +38,6 @@ func newFleetView(st state.State, desired *spec.Spec, seen *planner.Observed) *f
 	}
 	for i := range desired.Pools {
 		v.shared[desired.Pools[i].Path] = desired.Pools[i].Shared
-	}
-	for _, h := range convert.SpecInForce(st).Hosts {
-		v.modes[h.Address] = h.Mode
 	}
 	for address, o := range seen.Hosts {
 		for i := range o.Domains {

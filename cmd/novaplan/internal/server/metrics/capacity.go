@@ -49,7 +49,7 @@ func (c *capacityCache) get(st state.State, seen *planner.Observed) *planner.Cap
 	for i := range hosts {
 		if h := seen.Hosts[hosts[i].Address]; h != nil {
 			reachable[i] = h.Reachable
-		} else if hosts[i].Mode != spec.ModeFenced { // A fenced host has no room, whatever it would answer.
+		} else if st.ModeOf(&hosts[i]) != spec.ModeFenced { // A fenced host has no room, whatever it would answer.
 			return nil
 		}
 	}

@@ -158,7 +158,7 @@ func (c *collector) collectHostUse(st state.State, set setter) {
 		for i := range st.Desired.Spec.Hosts {
 			h := &st.Desired.Spec.Hosts[i]
 			names[h.Address] = h.Name
-			modes[h.Mode]++
+			modes[st.ModeOf(h)]++
 		}
 	}
 	for mode, n := range modes {

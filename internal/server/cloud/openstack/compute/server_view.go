@@ -139,9 +139,9 @@ func hostStatus(r *rest.Request, s *cloud.Server) string {
 	switch {
 	case s.Host == nil:
 		return ""
-	case s.Host.Mode == spec.ModeFenced:
+	case r.View.State.ModeOf(s.Host) == spec.ModeFenced:
 		return "DOWN"
-	case s.Host.Mode != spec.ModeActive || r.View.State.Disabled(s.Host.Address) != nil:
+	case r.View.State.ModeOf(s.Host) != spec.ModeActive || r.View.State.Disabled(s.Host.Address) != nil:
 		return "MAINTENANCE"
 	}
 	if seen := r.View.Observed.Hosts[s.Host.Address]; seen != nil && seen.Reachable {

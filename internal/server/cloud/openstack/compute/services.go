@@ -22,6 +22,7 @@ type novaService struct {
 	reason                 string
 	seen                   time.Time
 	block                  *spec.Host // nil unless it is a compute service
+	fenced                 bool
 }
 
 func addServiceRoutes(s *rest.Service) {
@@ -52,6 +53,7 @@ func serviceOf(v *cloud.View, h *cloud.Host) novaService {
 	return novaService{
 		id: v.DeriveID(computeBinary + " " + h.Name), binary: computeBinary, host: h.Name, zone: h.ZoneName,
 		up: h.Up, disabled: h.Disabled, reason: h.DisabledReason, seen: h.LastSeen, block: h.Host,
+		fenced: h.Mode == spec.ModeFenced,
 	}
 }
 
@@ -93,14 +95,12 @@ func (s novaService) state() string {
 	return "down"
 }
 
-func (s novaService) isFenced() bool { return s.block != nil && s.block.Mode == spec.ModeFenced }
-
 func serviceObject(r *rest.Request, s novaService) rest.Object {
 	o := rest.Object{
 		"id": idByVersion(r, s.id), "binary": s.binary, "host": s.host, "zone": s.zone, "status": s.status(),
 		"state": s.state(), "updated_at": rest.MicroTime(s.seen), "disabled_reason": rest.OrNull(s.reason),
 	}
-	addSince(r, o, 11, "forced_down", s.isFenced())
+	addSince(r, o, 11, "forced_down", s.fenced)
 	return o
 }
 
@@ -147,7 +147,7 @@ func (c serviceChange) apply(r *rest.Request, s novaService) (novaService, error
 		return s, invalidField("status", "it is enabled or disabled")
 	case c.Reason != "" && c.Status != "disabled":
 		return s, invalidField("disabled_reason", "it needs the status disabled")
-	case c.ForcedDown != nil && bool(*c.ForcedDown) != s.isFenced():
+	case c.ForcedDown != nil && bool(*c.ForcedDown) != s.fenced:
 		return s, r.View.InFolder(s.block, `say whether a host is off, with mode = "fenced"`)
 	case c.Status == "":
 		return s, nil
