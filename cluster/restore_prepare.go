@@ -37,7 +37,7 @@ func prepareRestored(st state.State, now *state.State) (state.State, error) {
 		if now.ClusterID == st.ClusterID && level >= state.LevelEpochs {
 			// The user knows that this cluster has worked since the archive, so its epochs must not count as a
 			// conflict.
-			commands = append(commands, state.Command{TakeUp: &state.TakeUp{Epoch: now.WorkedIn()}})
+			commands = append(commands, state.Command{TakeUp: &state.BeginEpoch{Epoch: now.WorkedIn()}})
 		}
 	}
 	return applyOffline(st, level, term, commands)

@@ -189,7 +189,7 @@ func TestOutdatedKnowsThePresentEpoch(t *testing.T) {
 	work := func() state.State {
 		t.Helper()
 		m.Depose()
-		if r, err := m.Propose(t.Context(), state.Command{TakeUp: &state.TakeUp{Epoch: m.Term()}}); err != nil ||
+		if r, err := m.Propose(t.Context(), state.Command{TakeUp: &state.BeginEpoch{Epoch: m.Term()}}); err != nil ||
 			r.Refused != nil {
 			t.Fatal(err, r.Refused)
 		}

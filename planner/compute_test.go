@@ -135,7 +135,7 @@ func (w *testFleet) finish(id string) {
 	op, _ := w.st.Operations.Get(id)
 	before, _ := w.st.Instances.Get(string(op.Instance))
 	finish := &state.Finish{Operation: id, Epoch: 1}
-	if op.Kind == state.Keeping {
+	if op.Kind == state.Revertible {
 		build := *before
 		build.Kept = &state.Kept{
 			Flavor: before.Flavor, Size: before.Size, Spare: before.Spare,

@@ -11,7 +11,7 @@ import (
 
 // Behind reports whether the record is an old copy. It returns the hosts, in no order, that were claimed in a later
 // epoch than any in the record, and the latest such epoch. An epoch is committed before its first claim is written
-// (state.TakeUp), so an intact record knows every epoch that its hosts have seen.
+// (state.BeginEpoch), so an intact record knows every epoch that its hosts have seen.
 func Behind(st state.State, obs *Observed) (hosts []spec.Address, epoch uint64) {
 	return fleet.HostsAhead(st, obs)
 }

@@ -198,7 +198,7 @@ func TestOtherSnapshotIsAnotherImage(t *testing.T) {
 	built := state.Instance{
 		Image: "snapshot.a", ImageSource: spec.SnapshotLocation, ImageChecksum: sum("1"), ImageDigest: sum("1"),
 	}
-	for want, image := range map[state.Likeness]spec.Image{
+	for want, image := range map[state.ImageMatch]spec.Image{
 		state.SameImage:  {Address: "snapshot.renamed", Location: spec.SnapshotLocation, Checksum: sum("1")},
 		state.OtherImage: {Address: "snapshot.b", Location: spec.SnapshotLocation, Checksum: sum("2")},
 	} {

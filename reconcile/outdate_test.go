@@ -71,7 +71,7 @@ func (l *lab) restore(old state.State) {
 	worked := l.rec.State().WorkedIn()
 	l.useOldRecord(old)
 	l.mustCommit(state.Command{Outdate: &state.Outdate{Why: "restored", Incomplete: true}})
-	l.mustCommit(state.Command{TakeUp: &state.TakeUp{Epoch: worked}})
+	l.mustCommit(state.Command{TakeUp: &state.BeginEpoch{Epoch: worked}})
 	l.startController()
 }
 

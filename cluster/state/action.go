@@ -116,7 +116,8 @@ var actionTable = []actionTraits{
 	{Attach, LevelLifecycle, noRedefinition, !interrupts, !rolling, ignoresDisks, "attaching"},
 	{Detach, LevelLifecycle, noRedefinition, !interrupts, !rolling, ignoresDisks, "detaching"},
 	{MoveDisks, LevelAdoption, redefines, !interrupts, !rolling, checksDisks, "moving disks"},
-	{TendBackups, LevelMain, noRedefinition, !interrupts, !rolling, checksDisks, ""}, // Operation.Backup needs a higher level.
+	// levelOfFeatures raises the level of this one.
+	{TendBackups, LevelMain, noRedefinition, !interrupts, !rolling, checksDisks, ""},
 }
 
 // Actions returns all actions.

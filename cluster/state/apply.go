@@ -82,7 +82,7 @@ func (t *transition) applyCommand(c Command) *Refusal {
 	case c.RaiseLevel != nil:
 		return t.raiseLevel(c.RaiseLevel)
 	case c.Want != nil:
-		return t.want(c.Want)
+		return t.putObjects(c.Want)
 	case c.Settle != nil:
 		return t.settle(c.Settle)
 	case c.HandOver != nil:
@@ -125,7 +125,7 @@ func (t *transition) applyAdminCommand(c Command) *Refusal {
 	case c.Outdate != nil:
 		return t.outdate(c.Outdate)
 	case c.TakeUp != nil:
-		return t.takeUp(c.TakeUp)
+		return t.beginEpoch(c.TakeUp)
 	case c.EmptyTrash != nil:
 		return t.emptyTrash(c.EmptyTrash)
 	case c.TrashFile != nil:

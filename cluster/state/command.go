@@ -49,7 +49,7 @@ type Command struct {
 	RevokeCertificate *RevokeCertificate `json:"revoke_certificate,omitempty"`
 	Outdate           *Outdate           `json:"outdate,omitempty"`
 	// Since LevelEpochs:
-	TakeUp *TakeUp `json:"take_up,omitempty"`
+	TakeUp *BeginEpoch `json:"take_up,omitempty"`
 	// Since LevelContent:
 	EmptyTrash *EmptyTrash `json:"empty_trash,omitempty"`
 	UseTokens  *UseTokens  `json:"use_tokens,omitempty"`
@@ -57,8 +57,8 @@ type Command struct {
 	CreateSession *CreateSession `json:"create_session,omitempty"`
 	EndSession    *EndSession    `json:"end_session,omitempty"`
 	// Since LevelClients:
-	Want   *Want   `json:"want,omitempty"`
-	Settle *Settle `json:"settle,omitempty"`
+	Want   *PutObjects `json:"want,omitempty"`
+	Settle *Settle     `json:"settle,omitempty"`
 
 	PutAccessKey    *PutAccessKey    `json:"put_access_key,omitempty"`
 	RevokeAccessKey *RevokeAccessKey `json:"revoke_access_key,omitempty"`

@@ -17,9 +17,9 @@ func (st State) CheckConsent(part *spec.Spec) (refused, kept []stack.Conflict) {
 	return stack.CheckConsent(q, st.Whole().DefaultPool(), st.Part(part.Stack), part)
 }
 
-// checkWantedDisks refuses a Want that asks for disks in a pool without consent, or while the trash is full. It leaves
-// sharing alone, which clients can ask for only with a credential of the fleet.
-func (st State) checkWantedDisks(c *Want) *Refusal {
+// checkWantedDisks refuses a PutObjects that asks for disks in a pool without consent, or while the trash is full. It
+// leaves sharing alone, which clients can ask for only with a credential of the fleet.
+func (st State) checkWantedDisks(c *PutObjects) *Refusal {
 	q := st.QuotaOf(c.Stack)
 	if q == nil || st.Level < LevelTeams {
 		return nil

@@ -9,8 +9,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Cargo is room that a running operation takes in a pool, for disks that are still recorded elsewhere.
-type Cargo struct {
+// PoolReservation is room that a running operation takes in a pool, for disks that are still recorded elsewhere.
+type PoolReservation struct {
 	Pool Pool  `json:"pool"`
 	MiB  int64 `json:"mib"`
 }
@@ -66,38 +66,39 @@ func (t *transition) prepareDiskMove(op *Operation) *Refusal {
 	return nil
 }
 
-// cargoOf returns the room that op takes at cargoHost while it runs. It is computed when op starts, because earlier
-// operations attach, detach and grow disks.
-func (t *transition) cargoOf(op *Operation) (cargo []Cargo) {
+// reservationsOf returns the room that op takes at reservationHost while it runs. It is computed when op starts,
+// because earlier operations attach, detach and grow disks.
+func (t *transition) reservationsOf(op *Operation) (all []PoolReservation) {
 	leavesVolumes := op.Kind.FromDead() && op.Kind != RestoreElsewhere
 	if op.Action != MoveDisks && (op.Action != Migrate || leavesVolumes || t.Level < LevelAdoption) {
 		return nil
 	}
 	if op.Volume != nil {
-		return []Cargo{{op.Pool, op.Volume.MiB()}}
+		return []PoolReservation{{op.Pool, op.Volume.MiB()}}
 	}
 	in, _ := t.Instances.Get(string(op.Instance))
 	if op.Action == MoveDisks {
-		return []Cargo{{op.Pool, in.MiBOutside(op.Pool)}}
+		return []PoolReservation{{op.Pool, in.MiBOutside(op.Pool)}}
 	}
 	for _, d := range in.AttachedVolumes() {
 		if !in.Travels(d) {
 			continue
 		}
-		if i := slices.IndexFunc(cargo, func(c Cargo) bool { return c.Pool == d.Volume.Pool }); i >= 0 {
-			cargo[i].MiB += d.MiB()
+		if i := slices.IndexFunc(all, func(c PoolReservation) bool { return c.Pool == d.Volume.Pool }); i >= 0 {
+			all[i].MiB += d.MiB()
 		} else {
-			cargo = append(cargo, Cargo{d.Volume.Pool, d.MiB()})
+			all = append(all, PoolReservation{d.Volume.Pool, d.MiB()})
 		}
 	}
-	return cargo
+	return all
 }
 
-func (o *Operation) cargoHost() spec.Address { return cmp.Or(o.To, o.From) }
+func (o *Operation) reservationHost() spec.Address { return cmp.Or(o.To, o.From) }
 
-// checkCargo checks that the cargo of op fits the host to. A migration's own disks may need room in the same pool.
-func (t *transition) checkCargo(op *Operation, to spec.Address) *Refusal {
-	for _, c := range t.cargoOf(op) {
+// checkReservations checks that the cargo of op fits the host to. A migration's own disks may need room in the same
+// pool.
+func (t *transition) checkReservations(op *Operation, to spec.Address) *Refusal {
+	for _, c := range t.reservationsOf(op) {
 		if op.Action == Migrate && c.Pool.Dir() == op.Pool.Dir() {
 			c.MiB += op.Size.TotalDiskMiB()
 		}
@@ -158,7 +159,7 @@ func (t *transition) recordDiskMove(op *Operation, moved *Instance, left []Disk)
 		return
 	}
 	t.editVolume(v.Address, func(v *Volume) {
-		v.Host, v.Pool, v.Path = op.cargoHost(), moved.Disks[i].Volume.Pool, moved.Disks[i].Path
+		v.Host, v.Pool, v.Path = op.reservationHost(), moved.Disks[i].Volume.Pool, moved.Disks[i].Path
 	})
 }
 

@@ -1,15 +1,15 @@
 package state
 
-// TakeUp records that an epoch starts working on hosts. It is committed before any host's claim carries that epoch, so
-// an up-to-date record knows every epoch that its hosts have seen. Ordinary commands do not change State.Epoch, so the
-// hosts expose an old copy of a record even after tokens, notes, settings or approvals were written to it.
+// BeginEpoch records that an epoch starts working on hosts. It is committed before any host's claim carries that epoch,
+// so an up-to-date record knows every epoch that its hosts have seen. Ordinary commands do not change State.Epoch, so
+// the hosts expose an old copy of a record even after tokens, notes, settings or approvals were written to it.
 //
 // An epoch is the raft term of a leader. A future term is refused as WrongEpoch.
-type TakeUp struct {
+type BeginEpoch struct {
 	Epoch uint64 `json:"epoch"`
 }
 
-func (t *transition) takeUp(c *TakeUp) *Refusal {
+func (t *transition) beginEpoch(c *BeginEpoch) *Refusal {
 	if refused := t.requireLevel(LevelEpochs); refused != nil {
 		return refused
 	}

@@ -31,7 +31,7 @@ func TestEpochsBeginWithTheLastTerm(t *testing.T) {
 	if got := m.st.WorkedIn(); got != 4 {
 		t.Errorf("before anybody says who worked: epoch %d, want that of the last entry", got)
 	}
-	if r := m.applyTerm(Command{TakeUp: &TakeUp{Epoch: 4}}, 4); r == nil || r.Code != NotReady {
+	if r := m.applyTerm(Command{TakeUp: &BeginEpoch{Epoch: 4}}, 4); r == nil || r.Code != NotReady {
 		t.Errorf("members of before would not know it: %v", r)
 	}
 	m.inTerm(7, Command{RaiseLevel: &RaiseLevel{Level: LevelEpochs}})
@@ -63,7 +63,7 @@ func TestEpochMovesOnlyWithWork(t *testing.T) {
 			term += uint64(rapid.IntRange(0, 3).Draw(r, "elections"))
 			if rapid.Bool().Draw(r, "work") {
 				epoch := uint64(rapid.IntRange(0, int(term)+2).Draw(r, "epoch"))
-				refused := m.applyTerm(Command{TakeUp: &TakeUp{Epoch: epoch}}, term)
+				refused := m.applyTerm(Command{TakeUp: &BeginEpoch{Epoch: epoch}}, term)
 				if early := epoch > term; early != (refused != nil) || early && refused.Code != WrongEpoch {
 					r.Fatalf("epoch %d in term %d: %v", epoch, term, refused)
 				} else if !early {
@@ -86,12 +86,12 @@ func exerciseEpochs(t *testing.T) *machine {
 	m.inTerm(2, m.approval(nil, createOp("1-1", web0, h0)))
 	m.inTerm(4, Command{RaiseLevel: &RaiseLevel{Level: LevelEpochs}})
 	m.inTerm(5, Command{Start: &Start{Operation: "1-1", Epoch: 5}})
-	m.inTerm(5, Command{TakeUp: &TakeUp{Epoch: 5}})
-	if r := m.applyTerm(Command{TakeUp: &TakeUp{Epoch: 6}}, 5); r == nil || r.Code != WrongEpoch {
+	m.inTerm(5, Command{TakeUp: &BeginEpoch{Epoch: 5}})
+	if r := m.applyTerm(Command{TakeUp: &BeginEpoch{Epoch: 6}}, 5); r == nil || r.Code != WrongEpoch {
 		t.Fatal(r)
 	}
 	m.inTerm(6, Command{Finish: &Finish{Operation: "1-1", Epoch: 5}})
-	m.inTerm(7, Command{TakeUp: &TakeUp{Epoch: 3}})
+	m.inTerm(7, Command{TakeUp: &BeginEpoch{Epoch: 3}})
 	m.inTerm(8, Command{Note: &Note{Kind: "login", Message: "refused", From: "192.0.2.9"}})
 	return m
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Likeness is the result of comparing the image that an instance was built from with an image of the spec.
-type Likeness int
+// ImageMatch is the result of comparing the image that an instance was built from with an image of the spec.
+type ImageMatch int
 
 const (
 	// SameImage means that the content is equal, or that it is unknown and the spec's wording is unchanged.
-	SameImage Likeness = iota
+	SameImage ImageMatch = iota
 	// OtherImage means that the spec now names an image with different content.
 	OtherImage
 	// NewerImage means that the wording is unchanged but the file's content has changed.
@@ -26,7 +26,7 @@ const (
 // Compare determines whether an instance was built from image. Content decides, regardless of the image's location or
 // block name. The wording in the spec counts only if the content is unknown, which is usual on simulated hosts, where
 // most images do not exist.
-func (st State) Compare(in *Instance, image *spec.Image) Likeness {
+func (st State) Compare(in *Instance, image *spec.Image) ImageMatch {
 	same, known := in.compareImageContent(image, st.Mode)
 	if same {
 		return SameImage
@@ -181,7 +181,7 @@ func (t *transition) computeImageRef(in *Instance, now *spec.Image) imageRef {
 
 // compareAcrossRename is Compare with one exception: an image whose file was overwritten and which is now renamed stays
 // a NewerImage, provided that its content is the same as in the previous revision.
-func (t *transition) compareAcrossRename(in *Instance, image *spec.Image) Likeness {
+func (t *transition) compareAcrossRename(in *Instance, image *spec.Image) ImageMatch {
 	likeness := t.Compare(in, image)
 	if likeness != OtherImage || t.previousSpec == nil {
 		return likeness

@@ -210,7 +210,7 @@ func (t *transition) indexOperation(op *Operation, sign int) {
 		}
 		t.addPoolUsage(op.From, op.Pool, op.growth(), sign)
 		for _, c := range op.Cargo {
-			t.addPoolMiB(op.cargoHost(), c.Pool, int64(sign)*c.MiB)
+			t.addPoolMiB(op.reservationHost(), c.Pool, int64(sign)*c.MiB)
 		}
 	}
 }

@@ -20,7 +20,7 @@ const (
 	// LevelServed adds server features: tokens, pending plans, settings, idempotent requests, revoked certificates, and
 	// the author and origin of events. It also adds Operation.Unit, Host.Unread and the table of cached images.
 	LevelServed uint32 = 2
-	// LevelEpochs adds State.Epoch (see TakeUp) and Host.Gone.
+	// LevelEpochs adds State.Epoch (see BeginEpoch) and Host.Gone.
 	LevelEpochs uint32 = 3
 	// LevelLifecycle adds Nova's instance actions beyond power and migration, such as reboot, resize and shelve.
 	// LevelOf determines whether a spec or operations need it.

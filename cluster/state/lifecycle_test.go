@@ -159,7 +159,7 @@ func (m *machine) exerciseInstances() {
 	m.wantPhase("later", Cancelled)
 	for _, end := range []Action{Revert, Confirm} {
 		id := string(end)
-		m.take(nil, resize("resize-"+id, Keeping))
+		m.take(nil, resize("resize-"+id, Revertible))
 		m.must(start("resize-" + id))
 		kept := record(web0)
 		kept.Kept = &Kept{

@@ -37,8 +37,8 @@ const Undelete Kind = "undelete"
 // Unshelve is the kind of a create that restores a shelved instance from its images.
 const Unshelve Kind = "unshelve"
 
-// Keeping is the kind of a resize that keeps copies of the old disks until it is confirmed or reverted.
-const Keeping Kind = "keeping"
+// Revertible is the kind of a resize that keeps copies of the old disks until it is confirmed or reverted.
+const Revertible Kind = "keeping"
 
 // Hot is the kind of a resize during which the guest keeps running. No resource may shrink, and the domain must have
 // room to grow.
@@ -130,8 +130,8 @@ type Operation struct {
 	Keep time.Duration `json:"keep,omitempty"`
 	// Setup, if set, is the setup that a Redefine gives the instance.
 	Setup *Setup `json:"setup,omitempty"`
-	// Cargo is set when the operation starts; see Cargo.
-	Cargo []Cargo `json:"cargo,omitempty"`
+	// Cargo is set when the operation starts.
+	Cargo []PoolReservation `json:"cargo,omitempty"`
 	// Image is the image that a CacheImage precaches.
 	Image spec.Address `json:"image,omitempty"`
 	// Snapshot is the snapshot that a TakeSnapshot creates.

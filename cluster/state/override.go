@@ -163,8 +163,8 @@ func (st State) QuotaOf(stack string) *spec.Quota {
 // maxOverrides bounds the objects of each kind that have an Override.
 const maxOverrides = 5000
 
-// override is want for the objects without a tenant.
-func (t *transition) override(c *Want) *Refusal {
+// override is putObjects for the objects without a tenant.
+func (t *transition) override(c *PutObjects) *Refusal {
 	if len(c.Puts) != 1 {
 		return refuse(Invalid, "%d objects without a stack", len(c.Puts))
 	}
@@ -237,8 +237,8 @@ func (st State) CountObjects(tenant, kind string) (n int) {
 	return n
 }
 
-// checkClientQuota refuses a Want that takes its stack beyond a limit which only clients set.
-func (t *transition) checkClientQuota(c *Want, before State) *Refusal {
+// checkClientQuota refuses a PutObjects that takes its stack beyond a limit which only clients set.
+func (t *transition) checkClientQuota(c *PutObjects, before State) *Refusal {
 	quota := t.ClientQuota(c.Stack)
 	if quota == nil {
 		return nil

@@ -24,7 +24,7 @@ func (m *machine) setting(kind, name string, o Override) Command {
 	if old, ok := m.st.Objects.Get(string(p.Address)); ok {
 		p.Version = old.Version
 	}
-	return Command{Want: &Want{Puts: []Put{p}, By: "ann"}}
+	return Command{Want: &PutObjects{Puts: []Put{p}, By: "ann"}}
 }
 
 func (m *machine) disabling(host spec.Address) Command {
@@ -54,7 +54,7 @@ func TestDisabledHostStartsNothingUntilItIsEnabled(t *testing.T) {
 func TestDisablingHasAClientsServerPlacedAgain(t *testing.T) {
 	m := machineWithOverrides(t, fleet(2, 0))
 	a := spec.Address("shop/instance.a")
-	m.must(Command{Want: &Want{Stack: "shop", Puts: []Put{{
+	m.must(Command{Want: &PutObjects{Stack: "shop", Puts: []Put{{
 		Address: a, ID: "a", Task: "scheduling",
 		Block: Block{Instance: &spec.Instance{Address: a, State: spec.Running}},
 	}}}})

@@ -12,9 +12,9 @@ const (
 	entryBytes = 64
 )
 
-// checkObjectBytes refuses a Want that makes a stack's objects grow beyond their room. Servers that could not be made
-// or are in the trash count too, because the record keeps their user data.
-func (t *transition) checkObjectBytes(c *Want, before State) *Refusal {
+// checkObjectBytes refuses a PutObjects that makes a stack's objects grow beyond their room. Servers that could not be
+// made or are in the trash count too, because the record keeps their user data.
+func (t *transition) checkObjectBytes(c *PutObjects, before State) *Refusal {
 	limit, limited := t.QuotaOf(c.Stack).Limit(spec.QuotaSpecSize)
 	if !limited || t.Level < LevelTeams {
 		return nil

@@ -32,7 +32,7 @@ func (t *transition) start(c *Start) *Refusal {
 		return r
 	}
 	next.Phase, next.Started, next.Attempt = Running, t.Time, op.Attempt+1
-	next.Cargo = t.cargoOf(op)
+	next.Cargo = t.reservationsOf(op)
 	switch op.Action {
 	case MoveDisks:
 		t.beginDiskMove(&next)
@@ -204,7 +204,7 @@ func (t *transition) checkTarget(op *Operation) *Refusal {
 		}
 		return t.checkMigrationLimits(op, op.To)
 	case MoveDisks:
-		return t.checkCargo(op, t.diskMoveHost(op))
+		return t.checkReservations(op, t.diskMoveHost(op))
 	}
 	return nil
 }
@@ -241,7 +241,7 @@ func (t *transition) checkPlacement(op *Operation, to spec.Address) *Refusal {
 	if r := t.checkDiskSpace(op, to, limits); r != nil {
 		return r
 	}
-	if r := t.checkCargo(op, to); r != nil {
+	if r := t.checkReservations(op, to); r != nil {
 		return r
 	}
 	if h.Used.IOOps >= limits.MaxIOOps {

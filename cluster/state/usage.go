@@ -90,7 +90,7 @@ func PoolUsageOf(st State) map[string]int64 {
 		}
 		for _, c := range op.Cargo {
 			if c.MiB != 0 && (op.Phase == Running || op.Phase == Revoking) {
-				used[PoolKey(op.cargoHost(), c.Pool)] += c.MiB
+				used[PoolKey(op.reservationHost(), c.Pool)] += c.MiB
 			}
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 // Limits on objects.
 const (
-	MaxPuts = 1000 // in one Want
+	MaxPuts = 1000 // in one PutObjects
 	// MaxObjects is how many instances, volumes and ports a stack may have of each, and MaxSmallObjects how many of
 	// every other kind.
 	MaxObjects      = 20_000
@@ -20,9 +20,9 @@ const (
 	MaxObjectText   = 64 << 10 // bytes of an object's name and attributes together
 )
 
-// Want makes, edits or deletes objects of one tenant, all or none. It needs LevelClients. Unlike Approve it adds no
-// revision, which would encode the whole spec for each request and push all others out of the record.
-type Want struct {
+// PutObjects makes, edits or deletes objects of one tenant, all or none. It needs LevelClients. Unlike Approve it adds
+// no revision, which would encode the whole spec for each request and push all others out of the record.
+type PutObjects struct {
 	Stack   string `json:"stack"`
 	Puts    []Put  `json:"puts"`
 	By      string `json:"by,omitempty"`
@@ -33,13 +33,14 @@ type Want struct {
 // Put is the new content of one object.
 type Put struct {
 	Address spec.Address `json:"address"`
-	// Version is that of the object which the edit is based on, or 0 for a new one. Any other makes the Want stale.
+	// Version is that of the object which the edit is based on, or 0 for a new one. Any other makes the PutObjects
+	// stale.
 	Version    uint64            `json:"version,omitempty"`
 	ID         string            `json:"id,omitempty"`   // of a new object
 	User       string            `json:"user,omitempty"` // of a new object
 	Name       string            `json:"name,omitempty"`
 	Block      Block             `json:"block,omitzero"`
-	Override   *Override         `json:"override,omitempty"` // only in a Want without a stack
+	Override   *Override         `json:"override,omitempty"` // only in a PutObjects without a stack
 	Attributes map[string]string `json:"attributes,omitempty"`
 	// Task names the work on hosts that the edit asks for, if any. It, Was and Ask become the object's Change.
 	Task   string     `json:"task,omitempty"`
@@ -50,7 +51,7 @@ type Put struct {
 	Action string `json:"action,omitempty"`
 }
 
-// EventWant is the kind of the events that a Want adds. Their message is Put.Action.
+// EventWant is the kind of the events that a PutObjects adds. Their message is Put.Action.
 const EventWant = "want"
 
 // Edit returns a Put that leaves the object as it is. Its maps and its block must be copied before they are changed.
@@ -63,7 +64,7 @@ func (o *Object) Edit() Put {
 
 // ShareUserData leaves the sealed text only in the first of several instances with equal user data, so that a
 // thousand of them fit into a log entry. Apply gives it to the others.
-func (c *Want) ShareUserData() {
+func (c *PutObjects) ShareUserData() {
 	var last []byte
 	for i := range c.Puts {
 		if in := c.Puts[i].Block.Instance; in != nil && len(last) > 0 && bytes.Equal(in.UserData.HMAC, last) {
@@ -75,7 +76,7 @@ func (c *Want) ShareUserData() {
 	}
 }
 
-func (t *transition) want(c *Want) *Refusal {
+func (t *transition) putObjects(c *PutObjects) *Refusal {
 	if refused := t.requireLevel(LevelClients); refused != nil {
 		return refused
 	}
@@ -122,8 +123,8 @@ func (t *transition) want(c *Want) *Refusal {
 	return t.putInForce(c, before)
 }
 
-// putInForce makes the objects of a Want part of the spec, unless they break a rule or a quota.
-func (t *transition) putInForce(c *Want, before State) *Refusal {
+// putInForce makes the objects of a PutObjects part of the spec, unless they break a rule or a quota.
+func (t *transition) putInForce(c *PutObjects, before State) *Refusal {
 	whole, part := t.withObjects(t.Whole(), c.Stack)
 	if refused := t.checkPuts(c, part); refused != nil {
 		return refused
@@ -142,7 +143,7 @@ func (t *transition) putInForce(c *Want, before State) *Refusal {
 }
 
 // giveToAPI makes the API the owner of a vacant stack. The revision that says so has no blocks.
-func (t *transition) giveToAPI(c *Want) *Refusal {
+func (t *transition) giveToAPI(c *PutObjects) *Refusal {
 	if t.OwnedByAPI(c.Stack) {
 		return nil
 	}
@@ -169,7 +170,7 @@ func (t *transition) giveToAPI(c *Want) *Refusal {
 }
 
 // putObject stores one object.
-func (t *transition) putObject(c *Want, p Put) *Refusal {
+func (t *transition) putObject(c *PutObjects, p Put) *Refusal {
 	if refused := checkPut(c.Stack, p); refused != nil {
 		return refused
 	}
@@ -222,7 +223,7 @@ func checkPut(tenant string, p Put) *Refusal {
 }
 
 // checkObjectCounts refuses new objects beyond the limit of their kind.
-func (t *transition) checkObjectCounts(c *Want) *Refusal {
+func (t *transition) checkObjectCounts(c *PutObjects) *Refusal {
 	counted := map[string]bool{}
 	for _, p := range c.Puts {
 		kind := p.Address.Kind()
@@ -244,8 +245,8 @@ func (t *transition) checkObjectCounts(c *Want) *Refusal {
 	return nil
 }
 
-// checkPuts checks the blocks that a Want writes, as part of the stack's new spec.
-func (t *transition) checkPuts(c *Want, part *spec.Spec) *Refusal {
+// checkPuts checks the blocks that a PutObjects writes, as part of the stack's new spec.
+func (t *transition) checkPuts(c *PutObjects, part *spec.Spec) *Refusal {
 	written := *part
 	written.Instances = nil
 	catalog := false

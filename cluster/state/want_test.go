@@ -22,7 +22,7 @@ func newServer(a spec.Address) Put {
 }
 
 func wantOf(puts ...Put) Command {
-	return Command{Want: &Want{Stack: puts[0].Address.Tenant(), Puts: puts, By: "ann", Request: "req"}}
+	return Command{Want: &PutObjects{Stack: puts[0].Address.Tenant(), Puts: puts, By: "ann", Request: "req"}}
 }
 
 func (m *machine) object(a spec.Address) *Object {
@@ -236,7 +236,7 @@ func TestBadWantsChangeNothing(t *testing.T) {
 	edited := func(edit func(*Put, *spec.Instance)) Command {
 		p := newServer(serverA)
 		edit(&p, p.Block.Instance)
-		return Command{Want: &Want{Stack: "shop", Puts: []Put{newServer(serverB), p}}}
+		return Command{Want: &PutObjects{Stack: "shop", Puts: []Put{newServer(serverB), p}}}
 	}
 	for name, c := range map[string]Command{
 		"another stack's address": edited(func(p *Put, _ *spec.Instance) { *p = newServer("lab/instance.a") }),

@@ -46,7 +46,7 @@ novaplan trash purge deletes them before their time.`,
 			}
 			if host != "" {
 				others := trashHosts(all.Trash)
-				all.Trash = slices.DeleteFunc(all.Trash, func(w wire.Waste) bool { return !isOnHost(&w, host) })
+				all.Trash = slices.DeleteFunc(all.Trash, func(w wire.TrashItem) bool { return !isOnHost(&w, host) })
 				if len(all.Trash) == 0 && len(others) > 0 && !asJSON {
 					c.Notef("Nothing in the trash is on %s. What there is, is on %s.", host, strings.Join(others, ", "))
 					return nil
@@ -113,13 +113,13 @@ What something still stands on is kept. What is on a host that doesn't answer is
 type trashSelector struct{ name, host string }
 
 // match returns the selected entries, and the name that the user must type to purge them.
-func (s trashSelector) match(session *connect.Session, all []wire.Waste) ([]wire.Waste, string) {
+func (s trashSelector) match(session *connect.Session, all []wire.TrashItem) ([]wire.TrashItem, string) {
 	if s.name == "" && s.host == "" {
 		_, name := session.Scope()
 		return all, name
 	}
 	name, address := "", session.Qualify(cli.RequoteKey(strings.TrimSuffix(s.name, "[*]")))
-	some := slices.DeleteFunc(slices.Clone(all), func(one wire.Waste) bool {
+	some := slices.DeleteFunc(slices.Clone(all), func(one wire.TrashItem) bool {
 		switch {
 		case s.host != "":
 			if !isOnHost(&one, s.host) {
@@ -139,7 +139,7 @@ func (s trashSelector) match(session *connect.Session, all []wire.Waste) ([]wire
 }
 
 // trashHosts names the hosts that have something in the trash.
-func trashHosts(all []wire.Waste) []string {
+func trashHosts(all []wire.TrashItem) []string {
 	var names []string
 	for i := range all {
 		names = append(names, all[i].HostName)
@@ -148,7 +148,7 @@ func trashHosts(all []wire.Waste) []string {
 	return slices.Compact(names)
 }
 
-func isOnHost(w *wire.Waste, host string) bool {
+func isOnHost(w *wire.TrashItem, host string) bool {
 	return w.HostName == host || w.Host == cli.RequoteKey(host)
 }
 
@@ -166,7 +166,7 @@ func runPurge(ctx context.Context, c *cli.Context, s *connect.Session, w trashSe
 		}
 		return cli.ExitCode(cli.ExitFailure)
 	}
-	if err := render.Trash(c.Out, render.Local(c.Tenant, &wire.Wastes{Trash: entries})); err != nil {
+	if err := render.Trash(c.Out, render.Local(c.Tenant, &wire.TrashItems{Trash: entries})); err != nil {
 		return err
 	}
 	if err := c.ConfirmName(ctx, name, confirmed, fmt.Sprintf("%s deleted now. Nothing brings that back.",

@@ -106,7 +106,7 @@ func undeleteServers(
 }
 
 // findServer returns the id of the trash entry that restores an address.
-func findServer(trash []wire.Waste, address string) (string, error) {
+func findServer(trash []wire.TrashItem, address string) (string, error) {
 	e := &wire.Error{Code: api.CodeNotFound, Message: address + " is not in the trash"}
 	for _, one := range trash {
 		if one.Address == address && one.Back != "" {

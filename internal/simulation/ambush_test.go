@@ -37,7 +37,7 @@ func (s *simulation) layAmbush() {
 func (s *simulation) stallIfAmbushed(
 	ctx context.Context, m *member, op state.Operation, step string, when operation.TracePoint,
 ) {
-	if when != operation.After || !op.Action.ExchangesDisks() && op.Kind != state.Keeping &&
+	if when != operation.After || !op.Action.ExchangesDisks() && op.Kind != state.Revertible &&
 		!slices.Contains([]state.Action{state.Migrate, state.MoveDisks, state.Shelve}, op.Action) {
 		return
 	}

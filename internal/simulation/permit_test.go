@@ -56,7 +56,7 @@ func (s *simulation) findTakenBack(revert *permit) (id string) {
 		return s.ledger.trashedBy[revert.op.RevertedTrash()[0]]
 	}
 	for _, p := range s.content.permits {
-		if p.guest == revert.guest && p.op.Kind == state.Keeping && p.op.Phase == state.Done &&
+		if p.guest == revert.guest && p.op.Kind == state.Revertible && p.op.Phase == state.Done &&
 			state.CompareIDs(p.op.ID, id) > 0 {
 			id = p.op.ID
 		}

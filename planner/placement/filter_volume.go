@@ -15,11 +15,11 @@ type Volume struct {
 	MiB     int64 // the space needed to create it or to bring it along; 0 if it stays where it is
 }
 
-// Luggage is the local volumes that travel with an instance.
-type Luggage struct{ Volumes []Volume }
+// CarriedVolumes is the local volumes that travel with an instance.
+type CarriedVolumes struct{ Volumes []Volume }
 
 // Fits reports whether a host has room for the volumes beside the disks of o. No luggage fits everywhere.
-func (l *Luggage) Fits(h *Host, o Occupant) bool {
+func (l *CarriedVolumes) Fits(h *Host, o Occupant) bool {
 	if l == nil {
 		return true
 	}

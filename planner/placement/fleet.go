@@ -54,8 +54,8 @@ type Occupant struct {
 	Group    spec.Address // "" for none
 	Size     state.Size
 	Pool     state.Pool
-	TrashMiB int64    // the pool space that its disks still take after termination
-	Luggage  *Luggage // set only for a migration
+	TrashMiB int64           // the pool space that its disks still take after termination
+	Luggage  *CarriedVolumes // set only for a migration
 }
 
 // Put takes room for o on host i.

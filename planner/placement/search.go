@@ -82,7 +82,7 @@ func (x *Index) Accepts(r *Request, i int) bool {
 func (r *Request) Footprint() Occupant {
 	o := r.Occupant()
 	if len(r.Volumes) > 0 {
-		o.Luggage = &Luggage{Volumes: r.Volumes}
+		o.Luggage = &CarriedVolumes{Volumes: r.Volumes}
 	}
 	return o
 }

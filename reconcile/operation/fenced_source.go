@@ -139,7 +139,7 @@ func (r *Runner) leftoverFiles() []state.Disk {
 			for _, root := range r.disks(hypervisor.DiskRoot) {
 				left = append(left, r.snapshotFile(root, token))
 			}
-		case r.op.Action == state.Shelve, r.op.Kind == state.Keeping:
+		case r.op.Action == state.Shelve, r.op.Kind == state.Revertible:
 			left = append(left, r.diskImages(token)...)
 		}
 	}

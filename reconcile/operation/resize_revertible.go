@@ -46,7 +46,7 @@ func hasRevertCopies(ctx context.Context, r *Runner) (bool, error) {
 // time with that of the operation's end; the time set here is for the stamp.
 func (r *Runner) revertPoint() *state.Kept {
 	tokens := r.attempts()
-	if r.op.Kind != state.Keeping || !r.isCommitted("kept") {
+	if r.op.Kind != state.Revertible || !r.isCommitted("kept") {
 		return nil
 	}
 	return &state.Kept{

@@ -223,7 +223,7 @@ func (r *Runner) commitEpoch(ctx context.Context) error {
 	if r.env.Record.State().WorkedIn() >= r.op.Epoch {
 		return nil
 	}
-	return r.commit(ctx, state.Command{TakeUp: &state.TakeUp{Epoch: r.op.Epoch}})
+	return r.commit(ctx, state.Command{TakeUp: &state.BeginEpoch{Epoch: r.op.Epoch}})
 }
 
 // checkSameMachine fails if another machine has replaced the recorded one. It would have neither the guests nor the

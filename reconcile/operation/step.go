@@ -51,7 +51,7 @@ func Steps() []Sequence {
 		{Action: state.Reboot, Kind: state.Hard, Steps: hardRebootSteps()},
 		{Action: state.Resize, Steps: resizeSteps()},
 		{Action: state.Resize, Kind: state.Hot, Steps: hotResizeSteps()},
-		{Action: state.Resize, Kind: state.Keeping, Steps: revertibleResizeSteps()},
+		{Action: state.Resize, Kind: state.Revertible, Steps: revertibleResizeSteps()},
 		{Action: state.Confirm, Steps: confirmSteps()},
 		{Action: state.Revert, Steps: revertSteps()},
 		{Action: state.Revert, Kind: state.Rebuilt, Steps: revertRebuildSteps()},

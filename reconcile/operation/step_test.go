@@ -48,7 +48,7 @@ func TestEveryActionHasASequence(t *testing.T) {
 		{Action: state.StartUp}, {Action: state.Stop},
 		{Action: state.Pause}, {Action: state.Resume}, {Action: state.Suspend}, {Action: state.Redefine},
 		{Action: state.Reboot, Kind: state.Soft}, {Action: state.Reboot, Kind: state.Hard},
-		{Action: state.Resize}, {Action: state.Resize, Kind: state.Hot}, {Action: state.Resize, Kind: state.Keeping},
+		{Action: state.Resize}, {Action: state.Resize, Kind: state.Hot}, {Action: state.Resize, Kind: state.Revertible},
 		{Action: state.Confirm}, {Action: state.Revert}, {Action: state.Rebuild}, {Action: state.Rescue},
 		{Action: state.Unrescue},
 		{Action: state.Shelve}, {Action: state.Create, Kind: state.Unshelve}, {Action: state.TakeSnapshot},

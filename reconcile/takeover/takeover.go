@@ -125,7 +125,7 @@ func (t *takeover) commitStart(ctx context.Context, by string) error {
 	if t.Record.State().WorkedIn() >= t.epoch {
 		return nil
 	}
-	return commit.One(ctx, t.Record, state.Command{TakeUp: &state.TakeUp{Epoch: t.epoch}})
+	return commit.One(ctx, t.Record, state.Command{TakeUp: &state.BeginEpoch{Epoch: t.epoch}})
 }
 
 // commitFindings commits the hosts' inventories, and the instances and labelled files that were found.

@@ -58,7 +58,7 @@ type Folder struct {
 
 	ev     *evaluator
 	saved  map[string][]byte
-	unread []Beside
+	unread []UnreadFile
 }
 
 type loader struct {

@@ -250,7 +250,7 @@ func (ld *loader) findUnreadInModules(f *Folder) {
 				src, _, _ = textfile.Decode(src) // Text that can't be decoded has no blocks.
 			}
 			held, _ := ld.listBlocks(n.name, src)
-			b := Beside{
+			b := UnreadFile{
 				File: path.Join(source.shown, n.name), Rename: path.Join(source.shown, suggestedFileName(n, src)),
 			}
 			_, err = os.Lstat(filepath.Join(dir, path.Base(b.Rename)))

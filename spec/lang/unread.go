@@ -20,9 +20,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Beside describes a file that appears to be meant as part of the spec but isn't read, because it is misnamed or lies
-// in a subfolder.
-type Beside struct {
+// UnreadFile describes a file that appears to be meant as part of the spec but isn't read, because it is misnamed or
+// lies in a subfolder.
+type UnreadFile struct {
 	File, Rename string // the actual name, and a name under which the file would be read
 	Taken        bool   // a file named Rename exists too
 	// Blocks lists the blocks that the spec would gain if the file were read, either because the file declares them or
@@ -35,13 +35,13 @@ type Beside struct {
 }
 
 // Below reports whether the file is in a subfolder of the folder in which it would be read.
-func (b Beside) Below() bool { return filepath.Dir(b.File) != filepath.Dir(b.Rename) }
+func (b UnreadFile) Below() bool { return filepath.Dir(b.File) != filepath.Dir(b.Rename) }
 
 // Beside returns the files that appear to be meant as part of the spec but aren't read.
-func (f *Folder) Beside() []Beside { return f.unread }
+func (f *Folder) Beside() []UnreadFile { return f.unread }
 
 // Shown returns the file's name for messages. The name is quoted if it has surrounding spaces or invisible characters.
-func (b Beside) Shown() string {
+func (b UnreadFile) Shown() string {
 	if strings.TrimSpace(b.File) != b.File ||
 		strings.ContainsFunc(b.File, func(r rune) bool { return unicode.Is(unicode.Cf, r) }) {
 		return strconv.QuoteToASCII(b.File)
@@ -93,7 +93,7 @@ func isJSON(src []byte) bool { return bytes.HasPrefix(bytes.TrimSpace(src), []by
 
 // checkUnreadSpec warns of a misnamed spec file, unless it only repeats blocks of the spec.
 func (ld *loader) checkUnreadSpec(f *Folder, n *misnamedFile, src []byte, readErr error) {
-	b := Beside{File: n.name, Rename: n.rename, Taken: ld.isNameTaken(n)}
+	b := UnreadFile{File: n.name, Rename: n.rename, Taken: ld.isNameTaken(n)}
 	held, whole := ld.listBlocks(n.name, src)
 	b.Blocks = ld.undeclaredBlocks(held)
 	if len(b.Blocks) == 0 && (!n.certain || readErr == nil && whole && (b.Taken || len(held) > 0)) {
@@ -125,7 +125,7 @@ func sameFile(a, b string) bool {
 // maxListedBlocks is how many blocks of a file a message names.
 const maxListedBlocks = 5
 
-func (b Beside) warningText() string {
+func (b UnreadFile) warningText() string {
 	holds := ""
 	if n := len(b.Blocks); n > 0 && !b.Values {
 		var names []string

@@ -27,7 +27,7 @@ func (ld *loader) searchSubfolders(f *Folder) {
 		if err != nil {
 			continue
 		}
-		var found []Beside
+		var found []UnreadFile
 		own := ld.sources[filepath.Join(ld.dir, folders[i])] != nil
 		for _, e := range entries {
 			name := filepath.Join(folders[i], e.Name())
@@ -46,14 +46,15 @@ func (ld *loader) searchSubfolders(f *Folder) {
 			}
 		}
 		if !own {
-			f.unread = append(f.unread, slices.DeleteFunc(found, func(b Beside) bool { return len(b.Blocks) == 0 })...)
+			found = slices.DeleteFunc(found, func(b UnreadFile) bool { return len(b.Blocks) == 0 })
+			f.unread = append(f.unread, found...)
 		}
 	}
 }
 
 // inspectSubfolderFile describes a spec file in a subfolder and reports whether it declares its own hosts.
-func (ld *loader) inspectSubfolderFile(name string) (b Beside, own bool) {
-	b = Beside{File: name, Rename: filepath.Base(name)}
+func (ld *loader) inspectSubfolderFile(name string) (b UnreadFile, own bool) {
+	b = UnreadFile{File: name, Rename: filepath.Base(name)}
 	src, err := readConfined(ld.dir, filepath.Join(ld.dir, name), ld.ev.lim.FileBytes)
 	if err == nil {
 		src, _, err = textfile.Decode(src)

@@ -16,7 +16,7 @@ func (ld *loader) checkUnreadVars(f *Folder, n *misnamedFile, src []byte, readEr
 	if n.forVarFile && len(ld.opts.VarFiles) > 0 {
 		return // The user chose a different -var-file.
 	}
-	b := Beside{File: n.name, Rename: n.rename, Taken: ld.isNameTaken(n), Values: true, Chosen: n.forVarFile}
+	b := UnreadFile{File: n.name, Rename: n.rename, Taken: ld.isNameTaken(n), Values: true, Chosen: n.forVarFile}
 	used, lacking := false, false
 	file, diags := parseUnread(n.name, src, ld.ev.lim)
 	if file != nil && file.Body != nil {
@@ -43,7 +43,7 @@ func (ld *loader) checkUnreadVars(f *Folder, n *misnamedFile, src []byte, readEr
 
 // compareWithVars loads the folder with the variable file b, and notes in b which blocks appear and which images
 // change.
-func (ld *loader) compareWithVars(f *Folder, b *Beside) {
+func (ld *loader) compareWithVars(f *Folder, b *UnreadFile) {
 	opts := ld.opts
 	opts.extraVarFile = b.File
 	with, diags := Load(ld.ev.ctx, ld.dir, opts)

@@ -2,8 +2,8 @@ package wire
 
 import "time"
 
-// Keeping is the status of the drift controller.
-type Keeping struct {
+// DriftStatus is the status of the drift controller.
+type DriftStatus struct {
 	At time.Time `json:"at,omitzero"`
 	// CutOff is set if the controller considers itself cut off from the hosts and so does nothing. It gives the reason.
 	CutOff string `json:"cut_off,omitempty"`

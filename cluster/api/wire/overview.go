@@ -24,7 +24,7 @@ type FleetSummary struct {
 	Waiting   []PendingPlan `json:"waiting"`
 	Folder    *Folder       `json:"folder,omitempty"`
 	Unapplied bool          `json:"unapplied,omitempty" doc:"the folder's last valid spec isn't the one in force"`
-	Keeping   *Keeping      `json:"keeping,omitempty" doc:"lists the first 100 differences"`
+	Keeping   *DriftStatus  `json:"keeping,omitempty" doc:"lists the first 100 differences"`
 	Drifts    int           `json:"drifts" doc:"number of all differences"`
 	Work      []Work        `json:"work" doc:"requests with unfinished operations, oldest first"`
 }

@@ -33,9 +33,9 @@ type Status struct {
 	// Folder describes the watched folder, if there is one.
 	Folder *Folder `json:"folder,omitempty"`
 	// Unheeded lists the settings in the responding server's configuration that the record overrides.
-	Unheeded []Unheeded `json:"unheeded_settings,omitempty"`
+	Unheeded []OverriddenSetting `json:"unheeded_settings,omitempty"`
 	// Keeping holds the findings of the drift controller, if one runs.
-	Keeping *Keeping `json:"keeping,omitempty"`
+	Keeping *DriftStatus `json:"keeping,omitempty"`
 	// LeftAlone lists the files that a takeover found and didn't adopt, with reasons and advice.
 	LeftAlone []string `json:"left_alone,omitempty"`
 }
@@ -57,8 +57,8 @@ type Folder struct {
 	Refused int       `json:"refused"`          // how often it was refused
 }
 
-// Unheeded is a setting whose value in a server's configuration differs from the record's.
-type Unheeded struct {
+// OverriddenSetting is a setting whose value in a server's configuration differs from the record's.
+type OverriddenSetting struct {
 	Name       string `json:"name"` // as in the configuration; "drift KIND" for a kind of drift
 	InForce    string `json:"in_force"`
 	Configured string `json:"configured"`

@@ -2,13 +2,13 @@ package wire
 
 import "time"
 
-// Wastes lists the items in the trash.
-type Wastes struct {
-	Trash []Waste `json:"trash"`
+// TrashItems lists the items in the trash.
+type TrashItems struct {
+	Trash []TrashItem `json:"trash"`
 }
 
-// Waste is an item in the trash: an instance's terminated or replaced disks, a snapshot, or a volume.
-type Waste struct {
+// TrashItem is an item in the trash: an instance's terminated or replaced disks, a snapshot, or a volume.
+type TrashItem struct {
 	ID       string    `json:"id"`
 	Name     string    `json:"name"`    // short name, after the operation that trashed it
 	Address  string    `json:"address"` // the instance, volume or snapshot that it belonged to

@@ -83,7 +83,7 @@ func (h *Handler) undeleteServer(ctx context.Context, req *in[wire.UndeleteReque
 	if refused != nil {
 		return nil, refused
 	}
-	return &out[struct{}]{}, h.propose(ctx, state.Command{Want: &state.Want{
+	return &out[struct{}]{}, h.propose(ctx, state.Command{Want: &state.PutObjects{
 		Stack: put.Address.Tenant(), Puts: []state.Put{put}, By: c.actor(req.Body.By), Request: c.requestID,
 		From: c.caller.From,
 	}})

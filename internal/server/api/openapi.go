@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"iter"
@@ -110,12 +111,17 @@ func documentConfig(version string, transform huma.Transformer) huma.Config {
 	}
 }
 
-// nameSchema names the component of a type. An empty struct would otherwise be named after its Go syntax.
+// nameSchema names the component of a type. An empty struct would otherwise be named after its Go syntax. Renamed
+// types keep their first names, which generated clients use.
 func nameSchema(t reflect.Type, hint string) string {
 	if t == reflect.TypeFor[struct{}]() {
 		return "Empty"
 	}
-	return huma.DefaultSchemaNamer(t, hint)
+	name := huma.DefaultSchemaNamer(t, hint)
+	first := map[string]string{
+		"TrashItem": "Waste", "TrashItems": "Wastes", "DriftStatus": "Keeping", "OverriddenSetting": "Unheeded",
+	}
+	return cmp.Or(first[name], name)
 }
 
 // securityRequirements returns the security requirements of a route with a role: one of them must be met.

@@ -60,7 +60,7 @@ type Ports struct {
 	// Folder returns the status of the watched folder, or nil if none is watched. It may be nil.
 	Folder func() *wire.Folder
 	// OverriddenSettings returns the settings in this member's configuration that the record overrides. It may be nil.
-	OverriddenSettings func() []wire.Unheeded
+	OverriddenSettings func() []wire.OverriddenSetting
 	// DriftStatus returns the findings of the drift controller, or false if none runs here. It may be nil.
 	DriftStatus func() (drift.Status, bool)
 	// LastObservation returns the hosts as last observed, or nil if this member doesn't observe them. It may be nil.

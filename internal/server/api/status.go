@@ -114,7 +114,7 @@ func (h *Handler) queryGuestAddresses(ctx context.Context) (answers func() map[s
 }
 
 // driftStatus returns the findings of the drift controller, or nil if none runs here.
-func (h *Handler) driftStatus() *wire.Keeping {
+func (h *Handler) driftStatus() *wire.DriftStatus {
 	if h.DriftStatus == nil {
 		return nil
 	}
@@ -122,7 +122,7 @@ func (h *Handler) driftStatus() *wire.Keeping {
 	if !ok {
 		return nil
 	}
-	out := &wire.Keeping{At: s.At, CutOff: s.CutOff, Waits: s.Waits, Drift: []wire.Drift{}}
+	out := &wire.DriftStatus{At: s.At, CutOff: s.CutOff, Waits: s.Waits, Drift: []wire.Drift{}}
 	for i := range s.Reports {
 		out.Drift = append(out.Drift, convert.FromDriftReport(&s.Reports[i]))
 	}

@@ -28,7 +28,7 @@ func (h *Handler) registerTrashRoutes() {
 	}, h.purgeTrash)
 }
 
-func (h *Handler) listTrash(ctx context.Context, _ *struct{}) (*out[wire.Wastes], error) {
+func (h *Handler) listTrash(ctx context.Context, _ *struct{}) (*out[wire.TrashItems], error) {
 	port, ok := h.Planner.(Trash)
 	if !ok {
 		return nil, h.readOnlyError()
@@ -42,15 +42,15 @@ func (h *Handler) listTrash(ctx context.Context, _ *struct{}) (*out[wire.Wastes]
 	for i := range listed {
 		listed[i].Why = redact(listed[i].Why)
 	}
-	return respond(wire.Wastes{Trash: listed})
+	return respond(wire.TrashItems{Trash: listed})
 }
 
-func (h *Handler) fromWaste(w *planner.TrashItem) wire.Waste {
+func (h *Handler) fromWaste(w *planner.TrashItem) wire.TrashItem {
 	files := make([]string, len(w.Disks))
 	for i, d := range w.Disks {
 		files[i] = d.Path
 	}
-	return wire.Waste{
+	return wire.TrashItem{
 		ID: w.ID, Name: w.Name(), Address: string(w.Instance), What: w.What, Host: string(w.Host),
 		HostName: h.hostName(w.Host), Shared: w.Pool.Shared,
 		Files: files, Bytes: w.Bytes, Since: w.At, Expires: w.Expires, Back: w.Back, Why: w.Why,

@@ -35,7 +35,7 @@ func (v *View) Edit(ctx context.Context, decide func() ([]state.Put, error)) err
 		if err != nil || len(puts) == 0 {
 			return err
 		}
-		want := &state.Want{
+		want := &state.PutObjects{
 			Stack: puts[0].Address.Tenant(), Puts: puts, By: v.Caller.String(), Request: v.Request, From: v.Caller.From,
 		}
 		if want.Stack == "" && puts[0].Override == nil {
@@ -58,7 +58,7 @@ func (v *View) Edit(ctx context.Context, decide func() ([]state.Put, error)) err
 // maxWant is the largest command that is proposed, in bytes. The log takes 512 KiB.
 const maxWant = 500 << 10
 
-func fitsLog(want *state.Want) bool {
+func fitsLog(want *state.PutObjects) bool {
 	data, _ := state.EncodeCommand(state.Entry{Command: state.Command{Want: want}}) // Propose reports an error.
 	return len(data) <= maxWant
 }

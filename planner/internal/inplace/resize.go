@@ -97,7 +97,7 @@ func (u *Updater) PlanResize(inst *fleet.Instance, at int) {
 		op.Block = draft.UpdateScope(inst.Want, u.given.Index)
 	}
 	if inst.Want.KeepsOld() {
-		op.Kind = state.Keeping
+		op.Kind = state.Revertible
 		j.Change.Details = append(j.Change.Details, "copies of its disks are kept until you confirm or revert it")
 	}
 }

@@ -133,7 +133,7 @@ func isBadDestination(given *input.Given, hosts *fleet.Hosts, to spec.Address, w
 // isResizeObsolete reports whether a pending resize leads to a size that is no longer wanted.
 func isResizeObsolete(given *input.Given, op *state.Operation, want *spec.Instance) bool {
 	have, ok := given.State.Instances.Get(string(op.Instance))
-	if !ok || want == nil || want.Flavor != op.Flavor || want.KeepsOld() != (op.Kind == state.Keeping) ||
+	if !ok || want == nil || want.Flavor != op.Flavor || want.KeepsOld() != (op.Kind == state.Revertible) ||
 		given.Index.Flavors[want.Flavor] == nil {
 		return true
 	}

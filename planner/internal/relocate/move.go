@@ -112,7 +112,7 @@ func (r *relocator) tryMove(inst *fleet.Instance) (*move, *plan.Unplaced) {
 func (r *relocator) occupant(inst *fleet.Instance) placement.Occupant {
 	o := r.given.Occupant(inst.Have)
 	if carried := r.picker.Carried(inst); len(carried) > 0 {
-		o.Luggage = &placement.Luggage{Volumes: carried}
+		o.Luggage = &placement.CarriedVolumes{Volumes: carried}
 	}
 	return o
 }

@@ -86,7 +86,7 @@ func (a *applier) applyFollowUp(ctx context.Context, request wire.PlanRequest) e
 }
 
 // PurgeTrash deletes entries of the trash and prints the result. name is the confirmation that the user typed.
-func PurgeTrash(ctx context.Context, c *cli.Context, s *connect.Session, entries []wire.Waste, name string) error {
+func PurgeTrash(ctx context.Context, c *cli.Context, s *connect.Session, entries []wire.TrashItem, name string) error {
 	request := wire.PurgeRequest{Confirmed: name, By: cli.UserAtHost()}
 	bytes := map[string]int64{}
 	for i := range entries {

@@ -25,7 +25,7 @@ type Reader struct {
 	Tracker   Tracker
 	Last      *watch.Folder        // the folder's latest stable content, if any
 	truncated map[fileVersion]bool // versions seen truncated since the last good spec
-	Misnamed  []lang.Beside        // files that were meant for the spec but are not read
+	Misnamed  []lang.UnreadFile    // files that were meant for the spec but are not read
 	held      bool                 // Last looks half-saved and waits for another save
 	warnings  string               // the warnings that were shown last
 	reads     map[string]watch.Sum // other files that the spec reads, by absolute path

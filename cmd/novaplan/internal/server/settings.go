@@ -95,7 +95,7 @@ func (s *server) seedSettings(ctx context.Context) error {
 }
 
 // overriddenSettings returns the configured settings that differ from those in force.
-func (s *server) overriddenSettings() []wire.Unheeded {
+func (s *server) overriddenSettings() []wire.OverriddenSetting {
 	now := s.node.State().Settings
 	if s.conf.Settings == nil || isUnset(now) {
 		return nil // There are none, or they are about to be seeded.
@@ -103,10 +103,10 @@ func (s *server) overriddenSettings() []wire.Unheeded {
 	return diffSettings(now, *s.conf.Settings)
 }
 
-func diffSettings(now, want state.Settings) (all []wire.Unheeded) {
+func diffSettings(now, want state.Settings) (all []wire.OverriddenSetting) {
 	differ := func(name, inForce, configured string) {
 		if inForce != configured {
-			all = append(all, wire.Unheeded{Name: name, InForce: inForce, Configured: configured})
+			all = append(all, wire.OverriddenSetting{Name: name, InForce: inForce, Configured: configured})
 		}
 	}
 	count, percent := now.Cap()

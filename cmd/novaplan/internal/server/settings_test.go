@@ -115,7 +115,7 @@ func TestDiffSettings(t *testing.T) {
 		AutoApply: state.ApplyNone, CapCount: 2, CapPercent: 5,
 		Drift: map[string]state.DriftPolicy{"stopped": state.DriftMend},
 	}
-	if diff := cmp.Diff([]wire.Unheeded{
+	if diff := cmp.Diff([]wire.OverriddenSetting{
 		{Name: "auto_apply", InForce: "none", Configured: "safe"},
 		{Name: "drift paused", InForce: "report", Configured: "mend"},
 	}, diffSettings(now, want)); diff != "" { // stopped guests are repaired by default

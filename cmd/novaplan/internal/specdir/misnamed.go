@@ -15,7 +15,7 @@ const codeMisnamed = "misnamed-file"
 
 // RefuseMisnamed adds an error to the plan for each misnamed file that holds something the plan removes. A user who
 // saves a file as web.np.hcl.txt does not want its instances terminated.
-func RefuseMisnamed(p *wire.Plan, files []lang.Beside) {
+func RefuseMisnamed(p *wire.Plan, files []lang.UnreadFile) {
 	for _, file := range files {
 		held := map[spec.Address]bool{}
 		for _, a := range file.Blocks {
@@ -40,7 +40,7 @@ func RefuseMisnamed(p *wire.Plan, files []lang.Beside) {
 }
 
 // mayLoseDisk reports whether an action destroys a disk that the file might have preserved.
-func mayLoseDisk(file lang.Beside, a spec.Address, action planner.ChangeAction) bool {
+func mayLoseDisk(file lang.UnreadFile, a spec.Address, action planner.ChangeAction) bool {
 	switch action {
 	case planner.ActTerminate, planner.ActDeleteVolume:
 		return file.Unclear
@@ -50,7 +50,7 @@ func mayLoseDisk(file lang.Beside, a spec.Address, action planner.ChangeAction) 
 	return false
 }
 
-func misnamedSummary(file lang.Beside, lost []string) string {
+func misnamedSummary(file lang.UnreadFile, lost []string) string {
 	subject := lost[0]
 	if len(lost) > 1 {
 		subject += fmt.Sprintf(" and %d more", len(lost)-1)
@@ -68,7 +68,7 @@ func misnamedSummary(file lang.Beside, lost []string) string {
 	return fmt.Sprintf("%s isn't read, %s, and holds %s", file.Shown(), reason, subject)
 }
 
-func misnamedDetail(file lang.Beside) []string {
+func misnamedDetail(file lang.UnreadFile) []string {
 	right := fmt.Sprintf("Call the file %s.", file.Rename)
 	switch {
 	case file.Taken:
@@ -86,7 +86,7 @@ func misnamedDetail(file lang.Beside) []string {
 }
 
 // MisnamedCheck returns the check of RefuseMisnamed for the planner's own plan type.
-func MisnamedCheck(files []lang.Beside) func(*planner.Plan) []planner.Message {
+func MisnamedCheck(files []lang.UnreadFile) func(*planner.Plan) []planner.Message {
 	return func(p *planner.Plan) (found []planner.Message) {
 		var seen wire.Plan
 		for i := range p.Changes {

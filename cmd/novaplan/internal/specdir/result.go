@@ -29,7 +29,7 @@ type Result struct {
 	Files map[string]watch.Sum `json:"files"`
 	Reads map[string]watch.Sum `json:"reads,omitempty"`
 	// Misnamed lists files that were evidently meant for the spec but are not read.
-	Misnamed []lang.Beside `json:"beside,omitempty"`
+	Misnamed []lang.UnreadFile `json:"beside,omitempty"`
 	// Outcome describes the edit for Loader.Change. If a valid folder can't be edited, Obstacle gives the reason.
 	Outcome  *whatif.Outcome `json:"outcome,omitempty"`
 	Obstacle string          `json:"obstacle,omitempty"`

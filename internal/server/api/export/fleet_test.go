@@ -206,7 +206,7 @@ func (f *fleet) server(name string) state.Put {
 }
 
 func (f *fleet) commit(puts ...state.Put) error {
-	return f.propose(f.t.Context(), state.Command{Want: &state.Want{Stack: "shop", Puts: puts}})
+	return f.propose(f.t.Context(), state.Command{Want: &state.PutObjects{Stack: "shop", Puts: puts}})
 }
 
 func (f *fleet) want(puts ...state.Put) {

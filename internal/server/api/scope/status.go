@@ -56,7 +56,7 @@ func (s Scope) confineStatus(redact func(string) string, status *wire.Status) {
 		status.Activity = &wire.Activity{Command: a.Command, Operations: a.Operations}
 	}
 	if k := all.Keeping; k != nil {
-		status.Keeping = &wire.Keeping{At: k.At, Drift: k.Drift}
+		status.Keeping = &wire.DriftStatus{At: k.At, Drift: k.Drift}
 		for i := range k.Drift {
 			k.Drift[i].Message = redact(k.Drift[i].Message)
 		}

@@ -1,0 +1,31 @@
+package state
+
+// Word is the former name of [PurgeConfirmation].
+//
+// Deprecated: Use [PurgeConfirmation].
+type Word = PurgeConfirmation
+
+// Cargo is the former name of [PoolReservation].
+//
+// Deprecated: Use [PoolReservation].
+type Cargo = PoolReservation
+
+// Likeness is the former name of [ImageMatch].
+//
+// Deprecated: Use [ImageMatch].
+type Likeness = ImageMatch
+
+// TakeUp is the former name of [BeginEpoch].
+//
+// Deprecated: Use [BeginEpoch].
+type TakeUp = BeginEpoch
+
+// Want is the former name of [PutObjects].
+//
+// Deprecated: Use [PutObjects].
+type Want = PutObjects
+
+// Keeping is the former name of [Revertible].
+//
+// Deprecated: Use [Revertible].
+const Keeping = Revertible

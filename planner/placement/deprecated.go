@@ -1,0 +1,6 @@
+package placement
+
+// Luggage is the former name of [CarriedVolumes].
+//
+// Deprecated: Use [CarriedVolumes].
+type Luggage = CarriedVolumes

@@ -1,0 +1,6 @@
+package lang
+
+// Beside is the former name of [UnreadFile].
+//
+// Deprecated: Use [UnreadFile].
+type Beside = UnreadFile
