@@ -11,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -66,7 +67,7 @@ func TestRollingRestartStopsAtTheFirstFailure(t *testing.T) {
 		"it goes off": func(ctx context.Context, h hypervisor.Host, id string) error {
 			return h.DestroyDomain(ctx, id)
 		},
-		"it reboots": func(ctx context.Context, h hypervisor.Host, id string) error { return h.RebootDomain(ctx, id) },
+		"it reboots": sim.RebootGuest,
 		"it stands still for a moment": func(ctx context.Context, h hypervisor.Host, id string) error {
 			time.AfterFunc(time.Minute, func() { _ = h.ResumeDomain(ctx, id) })
 			return h.PauseDomain(ctx, id)

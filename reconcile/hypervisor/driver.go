@@ -123,8 +123,6 @@ type Domains interface {
 	StartDomain(ctx context.Context, uuid string) error
 	// ShutdownDomain presses the ACPI power button and returns at once. It returns ErrState if the domain is off.
 	ShutdownDomain(ctx context.Context, uuid string) error
-	// RebootDomain asks the guest to restart, by ACPI or agent, and returns at once.
-	RebootDomain(ctx context.Context, uuid string) error
 	// DestroyDomain cuts the power and keeps the definition and disks. It returns ErrState if the domain is off.
 	DestroyDomain(ctx context.Context, uuid string) error
 	// PauseDomain stops the vCPUs and ResumeDomain restarts them. Both return ErrState if there is nothing to do.

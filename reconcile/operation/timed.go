@@ -15,11 +15,12 @@ func Timed(host hypervisor.Host, times Times) hypervisor.Host { return timedWith
 // timedWithLog is Timed, and also logs each call. The attributes of log identify the request.
 func timedWithLog(host hypervisor.Host, times Times, log *slog.Logger) hypervisor.Host {
 	times = times.WithDefaults()
-	return timedHost{Host: host, call: times.Call, slow: times.Slow, log: log}
+	return timedHost{host: host, call: times.Call, slow: times.Slow, log: log}
 }
 
+// timedHost doesn't embed the host, so that a new method of hypervisor.Host can't lack a deadline unnoticed.
 type timedHost struct {
-	hypervisor.Host
+	host       hypervisor.Host
 	call, slow time.Duration
 	log        *slog.Logger // nil disables logging
 }
@@ -49,176 +50,176 @@ func (t timedHost) do(ctx context.Context, name string, d time.Duration, f func(
 }
 
 func (t timedHost) HostInfo(ctx context.Context) (hypervisor.HostInfo, error) {
-	return callWithin(ctx, t, "HostInfo", t.call, t.Host.HostInfo)
+	return callWithin(ctx, t, "HostInfo", t.call, t.host.HostInfo)
 }
 
 func (t timedHost) CheckSubdriver(ctx context.Context, subdriver hypervisor.Subdriver) error {
 	return t.do(ctx, "CheckSubdriver", t.call, func(ctx context.Context) error {
-		return hypervisor.CheckSubdriver(ctx, t.Host, subdriver)
+		return hypervisor.CheckSubdriver(ctx, t.host, subdriver)
 	})
 }
 
 func (t timedHost) SurveyNetworks(ctx context.Context) (hypervisor.NetworkSurvey, error) {
 	return callWithin(ctx, t, "SurveyNetworks", t.call, func(ctx context.Context) (hypervisor.NetworkSurvey, error) {
-		return hypervisor.SurveyNetworks(ctx, t.Host)
+		return hypervisor.SurveyNetworks(ctx, t.host)
 	})
 }
 
 func (t timedHost) Networks(ctx context.Context) ([]hypervisor.Network, error) {
-	return callWithin(ctx, t, "Networks", t.call, t.Host.Networks)
+	return callWithin(ctx, t, "Networks", t.call, t.host.Networks)
 }
 
 func (t timedHost) BaselineCPU(ctx context.Context, cpus []string) (string, error) {
 	return callWithin(ctx, t, "BaselineCPU", t.call, func(ctx context.Context) (string, error) {
-		return t.Host.BaselineCPU(ctx, cpus)
+		return t.host.BaselineCPU(ctx, cpus)
 	})
 }
 
 func (t timedHost) ExpandCPU(ctx context.Context, cpu string) (string, error) {
 	return callWithin(ctx, t, "ExpandCPU", t.call, func(ctx context.Context) (string, error) {
-		return t.Host.ExpandCPU(ctx, cpu)
+		return t.host.ExpandCPU(ctx, cpu)
 	})
 }
 
 func (t timedHost) CompareCPU(ctx context.Context, cpu string) (string, error) {
 	return callWithin(ctx, t, "CompareCPU", t.call, func(ctx context.Context) (string, error) {
-		return t.Host.CompareCPU(ctx, cpu)
+		return t.host.CompareCPU(ctx, cpu)
 	})
 }
 
 func (t timedHost) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
-	return callWithin(ctx, t, "ListDomains", t.call, t.Host.ListDomains)
+	return callWithin(ctx, t, "ListDomains", t.call, t.host.ListDomains)
 }
 
 func (t timedHost) GetDomain(ctx context.Context, uuid string) (hypervisor.Domain, error) {
 	return callWithin(ctx, t, "GetDomain", t.call, func(ctx context.Context) (hypervisor.Domain, error) {
-		return t.Host.GetDomain(ctx, uuid)
+		return t.host.GetDomain(ctx, uuid)
 	})
 }
 
 func (t timedHost) InspectDomain(ctx context.Context, uuid string) (hypervisor.Found, error) {
 	return callWithin(ctx, t, "InspectDomain", t.call, func(ctx context.Context) (hypervisor.Found, error) {
-		return t.Host.InspectDomain(ctx, uuid)
+		return t.host.InspectDomain(ctx, uuid)
 	})
 }
 
 func (t timedHost) BackingFiles(ctx context.Context, uuid string) ([]string, error) {
 	return callWithin(ctx, t, "BackingFiles", t.call, func(ctx context.Context) ([]string, error) {
-		return t.Host.BackingFiles(ctx, uuid)
+		return t.host.BackingFiles(ctx, uuid)
 	})
 }
 
 func (t timedHost) InspectDisks(ctx context.Context, uuid string) (hypervisor.Found, error) {
 	return callWithin(ctx, t, "InspectDisks", t.call, func(ctx context.Context) (hypervisor.Found, error) {
-		return t.Host.InspectDisks(ctx, uuid)
+		return t.host.InspectDisks(ctx, uuid)
 	})
 }
 
 func (t timedHost) SampleFile(ctx context.Context, path string) (string, error) {
 	return callWithin(ctx, t, "SampleFile", t.call, func(ctx context.Context) (string, error) {
-		return t.Host.SampleFile(ctx, path)
+		return t.host.SampleFile(ctx, path)
 	})
 }
 
 func (t timedHost) CheckArrival(ctx context.Context, a hypervisor.Arrival) ([]hypervisor.Obstacle, error) {
 	return callWithin(ctx, t, "CheckArrival", t.call, func(ctx context.Context) ([]hypervisor.Obstacle, error) {
-		return t.Host.CheckArrival(ctx, a)
+		return t.host.CheckArrival(ctx, a)
 	})
 }
 
 func (t timedHost) TryStart(ctx context.Context, uuid string) error {
-	return t.do(ctx, "TryStart", t.call, func(ctx context.Context) error { return t.Host.TryStart(ctx, uuid) })
+	return t.do(ctx, "TryStart", t.call, func(ctx context.Context) error { return t.host.TryStart(ctx, uuid) })
 }
 
 func (t timedHost) DefineDomain(ctx context.Context, def hypervisor.Definition) error {
-	return t.do(ctx, "DefineDomain", t.call, func(ctx context.Context) error { return t.Host.DefineDomain(ctx, def) })
+	return t.do(ctx, "DefineDomain", t.call, func(ctx context.Context) error { return t.host.DefineDomain(ctx, def) })
 }
 
 func (t timedHost) SetStamp(ctx context.Context, uuid string, stamp hypervisor.Stamp) error {
-	return t.do(ctx, "SetStamp", t.call, func(ctx context.Context) error { return t.Host.SetStamp(ctx, uuid, stamp) })
+	return t.do(ctx, "SetStamp", t.call, func(ctx context.Context) error { return t.host.SetStamp(ctx, uuid, stamp) })
 }
 
 func (t timedHost) StartDomain(ctx context.Context, uuid string) error {
-	return t.do(ctx, "StartDomain", t.call, func(ctx context.Context) error { return t.Host.StartDomain(ctx, uuid) })
+	return t.do(ctx, "StartDomain", t.call, func(ctx context.Context) error { return t.host.StartDomain(ctx, uuid) })
 }
 
 func (t timedHost) ShutdownDomain(ctx context.Context, uuid string) error {
 	return t.do(ctx, "ShutdownDomain", t.call, func(ctx context.Context) error {
-		return t.Host.ShutdownDomain(ctx, uuid)
+		return t.host.ShutdownDomain(ctx, uuid)
 	})
 }
 
 func (t timedHost) DestroyDomain(ctx context.Context, uuid string) error {
 	return t.do(ctx, "DestroyDomain", t.call, func(ctx context.Context) error {
-		return t.Host.DestroyDomain(ctx, uuid)
+		return t.host.DestroyDomain(ctx, uuid)
 	})
 }
 
 func (t timedHost) PauseDomain(ctx context.Context, uuid string) error {
-	return t.do(ctx, "PauseDomain", t.call, func(ctx context.Context) error { return t.Host.PauseDomain(ctx, uuid) })
+	return t.do(ctx, "PauseDomain", t.call, func(ctx context.Context) error { return t.host.PauseDomain(ctx, uuid) })
 }
 
 func (t timedHost) ResumeDomain(ctx context.Context, uuid string) error {
-	return t.do(ctx, "ResumeDomain", t.call, func(ctx context.Context) error { return t.Host.ResumeDomain(ctx, uuid) })
+	return t.do(ctx, "ResumeDomain", t.call, func(ctx context.Context) error { return t.host.ResumeDomain(ctx, uuid) })
 }
 
 func (t timedHost) SaveDomain(ctx context.Context, uuid string) error {
-	return t.do(ctx, "SaveDomain", t.slow, func(ctx context.Context) error { return t.Host.SaveDomain(ctx, uuid) })
+	return t.do(ctx, "SaveDomain", t.slow, func(ctx context.Context) error { return t.host.SaveDomain(ctx, uuid) })
 }
 
 func (t timedHost) UndefineDomain(ctx context.Context, uuid string) error {
 	return t.do(ctx, "UndefineDomain", t.call, func(ctx context.Context) error {
-		return t.Host.UndefineDomain(ctx, uuid)
+		return t.host.UndefineDomain(ctx, uuid)
 	})
 }
 
 func (t timedHost) DropMarks(ctx context.Context, uuid string, marks []string) error {
-	return t.do(ctx, "DropMarks", t.call, func(ctx context.Context) error { return t.Host.DropMarks(ctx, uuid, marks) })
+	return t.do(ctx, "DropMarks", t.call, func(ctx context.Context) error { return t.host.DropMarks(ctx, uuid, marks) })
 }
 
 func (t timedHost) EndCopy(ctx context.Context, uuid string) error {
-	return t.do(ctx, "EndCopy", t.call, func(ctx context.Context) error { return t.Host.EndCopy(ctx, uuid) })
+	return t.do(ctx, "EndCopy", t.call, func(ctx context.Context) error { return t.host.EndCopy(ctx, uuid) })
 }
 
 func (t timedHost) AttachDisk(ctx context.Context, uuid string, disk hypervisor.Disk) error {
 	return t.do(ctx, "AttachDisk", t.call, func(ctx context.Context) error {
-		return t.Host.AttachDisk(ctx, uuid, disk)
+		return t.host.AttachDisk(ctx, uuid, disk)
 	})
 }
 
 func (t timedHost) DetachDisk(ctx context.Context, uuid, path string) error {
 	return t.do(ctx, "DetachDisk", t.call, func(ctx context.Context) error {
-		return t.Host.DetachDisk(ctx, uuid, path)
+		return t.host.DetachDisk(ctx, uuid, path)
 	})
 }
 
 func (t timedHost) ResizeDisk(ctx context.Context, uuid, path string, bytes int64) error {
 	return t.do(ctx, "ResizeDisk", t.call, func(ctx context.Context) error {
-		return t.Host.ResizeDisk(ctx, uuid, path, bytes)
+		return t.host.ResizeDisk(ctx, uuid, path, bytes)
 	})
 }
 
 func (t timedHost) GrowDomain(ctx context.Context, uuid string, vcpus int, memoryMiB int64) error {
 	return t.do(ctx, "GrowDomain", t.call, func(ctx context.Context) error {
-		return t.Host.GrowDomain(ctx, uuid, vcpus, memoryMiB)
+		return t.host.GrowDomain(ctx, uuid, vcpus, memoryMiB)
 	})
 }
 
 func (t timedHost) EnsurePool(ctx context.Context, pool hypervisor.Pool) (hypervisor.PoolInfo, error) {
 	return callWithin(ctx, t, "EnsurePool", t.call, func(ctx context.Context) (hypervisor.PoolInfo, error) {
-		return t.Host.EnsurePool(ctx, pool)
+		return t.host.EnsurePool(ctx, pool)
 	})
 }
 
 func (t timedHost) ListVolumes(ctx context.Context, pool hypervisor.Pool) ([]hypervisor.Volume, error) {
 	return callWithin(ctx, t, "ListVolumes", t.call, func(ctx context.Context) ([]hypervisor.Volume, error) {
-		return t.Host.ListVolumes(ctx, pool)
+		return t.host.ListVolumes(ctx, pool)
 	})
 }
 
 func (t timedHost) GetVolume(ctx context.Context, pool hypervisor.Pool, name string) (hypervisor.Volume, error) {
 	return callWithin(ctx, t, "GetVolume", t.call, func(ctx context.Context) (hypervisor.Volume, error) {
-		return t.Host.GetVolume(ctx, pool, name)
+		return t.host.GetVolume(ctx, pool, name)
 	})
 }
 
@@ -226,64 +227,64 @@ func (t timedHost) CreateVolume(
 	ctx context.Context, pool hypervisor.Pool, spec hypervisor.VolumeSpec,
 ) (hypervisor.Volume, error) {
 	return callWithin(ctx, t, "CreateVolume", t.call, func(ctx context.Context) (hypervisor.Volume, error) {
-		return t.Host.CreateVolume(ctx, pool, spec)
+		return t.host.CreateVolume(ctx, pool, spec)
 	})
 }
 
 func (t timedHost) ResizeVolume(ctx context.Context, pool hypervisor.Pool, name string, bytes int64) error {
 	return t.do(ctx, "ResizeVolume", t.call, func(ctx context.Context) error {
-		return t.Host.ResizeVolume(ctx, pool, name, bytes)
+		return t.host.ResizeVolume(ctx, pool, name, bytes)
 	})
 }
 
 func (t timedHost) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name string) error {
 	return t.do(ctx, "DeleteVolume", t.call, func(ctx context.Context) error {
-		return t.Host.DeleteVolume(ctx, pool, name)
+		return t.host.DeleteVolume(ctx, pool, name)
 	})
 }
 
 func (t timedHost) AbortMigration(ctx context.Context, uuid string) error {
 	return t.do(ctx, "AbortMigration", t.call, func(ctx context.Context) error {
-		return t.Host.AbortMigration(ctx, uuid)
+		return t.host.AbortMigration(ctx, uuid)
 	})
 }
 
 // FindRoute may have to wait out several addresses that don't answer.
 func (t timedHost) FindRoute(ctx context.Context, req hypervisor.RouteRequest) (hypervisor.Route, error) {
 	return callWithin(ctx, t, "FindRoute", 2*t.call, func(ctx context.Context) (hypervisor.Route, error) {
-		return t.Host.FindRoute(ctx, req)
+		return t.host.FindRoute(ctx, req)
 	})
 }
 
 func (t timedHost) HurryMigration(ctx context.Context, uuid string, mode hypervisor.HurryMode) error {
 	return t.do(ctx, "HurryMigration", t.call, func(ctx context.Context) error {
-		return t.Host.HurryMigration(ctx, uuid, mode)
+		return t.host.HurryMigration(ctx, uuid, mode)
 	})
 }
 
 func (t timedHost) GetJob(ctx context.Context, uuid string) (hypervisor.JobProgress, error) {
 	return callWithin(ctx, t, "GetJob", t.call, func(ctx context.Context) (hypervisor.JobProgress, error) {
-		return t.Host.GetJob(ctx, uuid)
+		return t.host.GetJob(ctx, uuid)
 	})
 }
 
 func (t timedHost) GetClaim(ctx context.Context) (hypervisor.Claim, error) {
-	return callWithin(ctx, t, "GetClaim", t.call, t.Host.GetClaim)
+	return callWithin(ctx, t, "GetClaim", t.call, t.host.GetClaim)
 }
 
 func (t timedHost) SetClaim(ctx context.Context, claim hypervisor.Claim) error {
-	return t.do(ctx, "SetClaim", t.call, func(ctx context.Context) error { return t.Host.SetClaim(ctx, claim) })
+	return t.do(ctx, "SetClaim", t.call, func(ctx context.Context) error { return t.host.SetClaim(ctx, claim) })
 }
 
 func (t timedHost) ReleaseClaim(ctx context.Context, clusterID string) error {
 	return t.do(ctx, "ReleaseClaim", t.call, func(ctx context.Context) error {
-		return t.Host.ReleaseClaim(ctx, clusterID)
+		return t.host.ReleaseClaim(ctx, clusterID)
 	})
 }
 
 // PeekPool forwards an optional driver method, which reads a pool's size without creating the pool.
 func (t timedHost) PeekPool(ctx context.Context, pool hypervisor.Pool) (hypervisor.PoolInfo, error) {
-	peeker, ok := t.Host.(interface {
+	peeker, ok := t.host.(interface {
 		PeekPool(context.Context, hypervisor.Pool) (hypervisor.PoolInfo, error)
 	})
 	if !ok {
@@ -295,29 +296,29 @@ func (t timedHost) PeekPool(ctx context.Context, pool hypervisor.Pool) (hypervis
 }
 
 func (t timedHost) PlugNIC(ctx context.Context, uuid string, nic hypervisor.NIC) error {
-	return t.do(ctx, "PlugNIC", t.call, func(ctx context.Context) error { return t.Host.PlugNIC(ctx, uuid, nic) })
+	return t.do(ctx, "PlugNIC", t.call, func(ctx context.Context) error { return t.host.PlugNIC(ctx, uuid, nic) })
 }
 
 func (t timedHost) ChangeMedium(ctx context.Context, uuid string, drive hypervisor.Drive) error {
 	return t.do(ctx, "ChangeMedium", t.call, func(ctx context.Context) error {
-		return t.Host.ChangeMedium(ctx, uuid, drive)
+		return t.host.ChangeMedium(ctx, uuid, drive)
 	})
 }
 
 func (t timedHost) AttachNIC(ctx context.Context, def hypervisor.Definition, mac string) error {
-	return t.do(ctx, "AttachNIC", t.call, func(ctx context.Context) error { return t.Host.AttachNIC(ctx, def, mac) })
+	return t.do(ctx, "AttachNIC", t.call, func(ctx context.Context) error { return t.host.AttachNIC(ctx, def, mac) })
 }
 
 func (t timedHost) DetachNIC(ctx context.Context, uuid, mac string) error {
-	return t.do(ctx, "DetachNIC", t.call, func(ctx context.Context) error { return t.Host.DetachNIC(ctx, uuid, mac) })
+	return t.do(ctx, "DetachNIC", t.call, func(ctx context.Context) error { return t.host.DetachNIC(ctx, uuid, mac) })
 }
 
 func (t timedHost) SetFilters(ctx context.Context, uuid string, nics []hypervisor.NIC) error {
 	return t.do(ctx, "SetFilters", t.call, func(ctx context.Context) error {
-		return t.Host.SetFilters(ctx, uuid, nics)
+		return t.host.SetFilters(ctx, uuid, nics)
 	})
 }
 
 func (t timedHost) DropFilters(ctx context.Context, uuid string) error {
-	return t.do(ctx, "DropFilters", t.call, func(ctx context.Context) error { return t.Host.DropFilters(ctx, uuid) })
+	return t.do(ctx, "DropFilters", t.call, func(ctx context.Context) error { return t.host.DropFilters(ctx, uuid) })
 }

@@ -9,16 +9,16 @@ import (
 func (t timedHost) MirrorDisk(
 	ctx context.Context, uuid string, m hypervisor.Mirror, progress func(hypervisor.JobProgress),
 ) error {
-	return t.doUnbounded("MirrorDisk", func() error { return t.Host.MirrorDisk(ctx, uuid, m, progress) })
+	return t.doUnbounded("MirrorDisk", func() error { return t.host.MirrorDisk(ctx, uuid, m, progress) })
 }
 
 func (t timedHost) PivotDisk(ctx context.Context, uuid string, m hypervisor.Mirror) error {
-	return t.do(ctx, "PivotDisk", t.slow, func(ctx context.Context) error { return t.Host.PivotDisk(ctx, uuid, m) })
+	return t.do(ctx, "PivotDisk", t.slow, func(ctx context.Context) error { return t.host.PivotDisk(ctx, uuid, m) })
 }
 
 func (t timedHost) RepointDisks(ctx context.Context, uuid string, files []hypervisor.DiskRename) error {
 	return t.do(ctx, "RepointDisks", t.call, func(ctx context.Context) error {
-		return t.Host.RepointDisks(ctx, uuid, files)
+		return t.host.RepointDisks(ctx, uuid, files)
 	})
 }
 
@@ -26,12 +26,18 @@ func (t timedHost) ExportDomain(
 	ctx context.Context, uuid string, files []hypervisor.DiskRename,
 ) (hypervisor.Exported, error) {
 	return callWithin(ctx, t, "ExportDomain", t.call, func(ctx context.Context) (hypervisor.Exported, error) {
-		return t.Host.ExportDomain(ctx, uuid, files)
+		return t.host.ExportDomain(ctx, uuid, files)
 	})
 }
 
 func (t timedHost) SetAutostart(ctx context.Context, uuid string, on bool) error {
 	return t.do(ctx, "SetAutostart", t.call, func(ctx context.Context) error {
-		return t.Host.SetAutostart(ctx, uuid, on)
+		return t.host.SetAutostart(ctx, uuid, on)
+	})
+}
+
+func (t timedHost) StatFiles(ctx context.Context, paths []string) (map[string]hypervisor.FileInfo, error) {
+	return callWithin(ctx, t, "StatFiles", t.call, func(ctx context.Context) (map[string]hypervisor.FileInfo, error) {
+		return t.host.StatFiles(ctx, paths)
 	})
 }

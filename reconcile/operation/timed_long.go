@@ -20,14 +20,14 @@ func (t timedHost) doUnbounded(name string, f func() error) error {
 func (t timedHost) Migrate(
 	ctx context.Context, uuid string, req hypervisor.MigrateRequest, progress func(hypervisor.JobProgress),
 ) error {
-	return t.doUnbounded("Migrate", func() error { return t.Host.Migrate(ctx, uuid, req, progress) })
+	return t.doUnbounded("Migrate", func() error { return t.host.Migrate(ctx, uuid, req, progress) })
 }
 
 func (t timedHost) CopyDisk(
 	ctx context.Context, uuid, disk, to string, progress func(hypervisor.JobProgress),
 ) (still bool, err error) {
 	err = t.doUnbounded("CopyDisk", func() (err error) {
-		still, err = t.Host.CopyDisk(ctx, uuid, disk, to, progress)
+		still, err = t.host.CopyDisk(ctx, uuid, disk, to, progress)
 		return err
 	})
 	return still, err
@@ -37,7 +37,7 @@ func (t timedHost) BackUpDisks(
 	ctx context.Context, uuid string, disks []hypervisor.DiskCopy, mark string, progress func(hypervisor.JobProgress),
 ) (done hypervisor.Copied, err error) {
 	err = t.doUnbounded("BackUpDisks", func() (err error) {
-		done, err = t.Host.BackUpDisks(ctx, uuid, disks, mark, progress)
+		done, err = t.host.BackUpDisks(ctx, uuid, disks, mark, progress)
 		return err
 	})
 	return done, err
@@ -46,14 +46,14 @@ func (t timedHost) BackUpDisks(
 func (t timedHost) MergeCopies(
 	ctx context.Context, uuid string, copies []string, to string, progress func(hypervisor.JobProgress),
 ) error {
-	return t.doUnbounded("MergeCopies", func() error { return t.Host.MergeCopies(ctx, uuid, copies, to, progress) })
+	return t.doUnbounded("MergeCopies", func() error { return t.host.MergeCopies(ctx, uuid, copies, to, progress) })
 }
 
 func (t timedHost) UploadVolume(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
 	return t.doUnbounded("UploadVolume", func() error {
-		return t.Host.UploadVolume(ctx, pool, name, r, size, progress)
+		return t.host.UploadVolume(ctx, pool, name, r, size, progress)
 	})
 }
 
@@ -61,12 +61,12 @@ func (t timedHost) UploadCompared(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
 	return t.doUnbounded("UploadCompared", func() error {
-		return t.Host.UploadCompared(ctx, pool, name, r, size, progress)
+		return t.host.UploadCompared(ctx, pool, name, r, size, progress)
 	})
 }
 
 func (t timedHost) DownloadVolume(
 	ctx context.Context, pool hypervisor.Pool, name string, w io.Writer, progress func(int64),
 ) error {
-	return t.doUnbounded("DownloadVolume", func() error { return t.Host.DownloadVolume(ctx, pool, name, w, progress) })
+	return t.doUnbounded("DownloadVolume", func() error { return t.host.DownloadVolume(ctx, pool, name, w, progress) })
 }

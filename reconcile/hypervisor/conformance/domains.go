@@ -83,7 +83,6 @@ func testPower(t *testing.T, s *suite) {
 	def := s.defineDomain(t)
 	id := def.UUID
 	wantErr(t, "shut down what is off", s.a.ShutdownDomain(ctx, id), hypervisor.ErrState)
-	wantErr(t, "reboot what is off", s.a.RebootDomain(ctx, id), hypervisor.ErrState)
 	wantErr(t, "destroy what is off", s.a.DestroyDomain(ctx, id), hypervisor.ErrState)
 	wantErr(t, "pause what is off", s.a.PauseDomain(ctx, id), hypervisor.ErrState)
 	wantErr(t, "resume what is off", s.a.ResumeDomain(ctx, id), hypervisor.ErrState)
@@ -113,9 +112,8 @@ func testPower(t *testing.T, s *suite) {
 	}
 	gone := uuid.NewString()
 	calls := map[string]func(context.Context, string) error{
-		"start": s.a.StartDomain, "shut down": s.a.ShutdownDomain, "reboot": s.a.RebootDomain,
-		"destroy": s.a.DestroyDomain,
-		"pause":   s.a.PauseDomain, "resume": s.a.ResumeDomain, "save": s.a.SaveDomain, "undefine": s.a.UndefineDomain,
+		"start": s.a.StartDomain, "shut down": s.a.ShutdownDomain, "destroy": s.a.DestroyDomain,
+		"pause": s.a.PauseDomain, "resume": s.a.ResumeDomain, "save": s.a.SaveDomain, "undefine": s.a.UndefineDomain,
 	}
 	for name, call := range calls {
 		wantErr(t, name+" what isn't there", call(ctx, gone), hypervisor.ErrNotFound)

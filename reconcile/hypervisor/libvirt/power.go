@@ -92,13 +92,6 @@ func (h *host) ShutdownDomain(ctx context.Context, id string) error {
 	})
 }
 
-// RebootDomain implements hypervisor.Domains.
-func (h *host) RebootDomain(ctx context.Context, id string) error {
-	return h.changeDomain(ctx, "reboot", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
-		return rpc.DomainReboot(dom, golibvirt.DomainRebootDefault)
-	})
-}
-
 // DestroyDomain implements hypervisor.Domains.
 func (h *host) DestroyDomain(ctx context.Context, id string) error {
 	return h.changeDomain(ctx, "destroy", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {

@@ -200,9 +200,10 @@ func (d *domain) requireGuest() error {
 	return nil
 }
 
-// RebootDomain restarts the guest.
-func (c *conn) RebootDomain(ctx context.Context, uuid string) error {
-	return c.updateDomain(ctx, "RebootDomain", uuid, func(t *txn, d *domain) error {
+// RebootGuest makes a guest restart itself. The host must be one that a World has opened.
+func RebootGuest(ctx context.Context, host hypervisor.Host, uuid string) error {
+	c := host.(*conn)
+	return c.updateDomain(ctx, "RebootGuest", uuid, func(t *txn, d *domain) error {
 		if err := d.requireGuest(); err != nil {
 			return err
 		}

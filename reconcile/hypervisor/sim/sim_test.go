@@ -204,7 +204,7 @@ func TestStateErrors(t *testing.T) {
 	calls := map[string]func() error{
 		"start":    func() error { return h.StartDomain(ctx, id) },
 		"shutdown": func() error { return h.ShutdownDomain(ctx, id) },
-		"reboot":   func() error { return h.RebootDomain(ctx, id) },
+		"reboot":   func() error { return RebootGuest(ctx, h, id) },
 		"destroy":  func() error { return h.DestroyDomain(ctx, id) },
 		"pause":    func() error { return h.PauseDomain(ctx, id) },
 		"resume":   func() error { return h.ResumeDomain(ctx, id) },
