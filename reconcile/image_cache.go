@@ -11,7 +11,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
-	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -135,7 +134,7 @@ func (c *Controller) evictImageThrough(ctx context.Context, address spec.Address
 	if err != nil {
 		return err
 	}
-	pool := hypervisor.Pool{Path: image.Pool.Dir(), Shared: image.Pool.Shared}
+	pool := disk.HostPool(image.Pool)
 	if _, err := h.EnsurePool(ctx, pool); err != nil { // An unmounted share would show no overlays.
 		return err
 	}
@@ -216,8 +215,7 @@ func (s *imageScan) listPool(ctx context.Context, key string, at state.CachedIma
 			last = err
 			continue
 		}
-		volumes, err := operation.Timed(h, s.c.opts.Times).ListVolumes(ctx,
-			hypervisor.Pool{Path: at.Pool.Dir(), Shared: at.Pool.Shared})
+		volumes, err := operation.Timed(h, s.c.opts.Times).ListVolumes(ctx, disk.HostPool(at.Pool))
 		if last = err; err != nil {
 			continue
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -103,7 +104,7 @@ func (c *Controller) fileUsersOn(ctx context.Context, st state.State, address sp
 	h = operation.Timed(h, c.opts.Times)
 	users := map[string]string{}
 	for _, p := range c.poolsToObserve(st, nil) {
-		volumes, err := h.ListVolumes(ctx, hypervisor.Pool{Path: p.Path, Shared: p.Shared})
+		volumes, err := h.ListVolumes(ctx, disk.HostPool(state.NewPool(p)))
 		if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
 			return nil, err
 		}

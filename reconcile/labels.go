@@ -86,7 +86,7 @@ func (c *Controller) syncPoolLabels(ctx context.Context, st state.State, p *pool
 			last = err
 			continue
 		}
-		volumes, err := h.ListVolumes(ctx, hypervisor.Pool{Path: p.pool.Dir(), Shared: p.pool.Shared})
+		volumes, err := h.ListVolumes(ctx, disk.HostPool(p.pool))
 		if last = err; err == nil {
 			return c.writeLabels(ctx, h, p, volumes)
 		}
@@ -108,7 +108,7 @@ func (c *Controller) writeLabels(
 			files[name] = true
 		}
 	}
-	pool := hypervisor.Pool{Path: p.pool.Dir(), Shared: p.pool.Shared}
+	pool := disk.HostPool(p.pool)
 	var errs []error
 	for _, l := range p.want {
 		image := l.Files()[0]

@@ -12,7 +12,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
-	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -71,8 +70,7 @@ func (c *Controller) sizesInTrash(ctx context.Context, st state.State) map[strin
 			return
 		}
 		for _, trash := range at[a] {
-			volumes, err := operation.Timed(h, c.opts.Times).ListVolumes(ctx,
-				hypervisor.Pool{Path: trash.Pool.Dir(), Shared: trash.Pool.Shared})
+			volumes, err := operation.Timed(h, c.opts.Times).ListVolumes(ctx, disk.HostPool(trash.Pool))
 			if err != nil {
 				continue // The virtual size is shown instead.
 			}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"time"
 
@@ -67,10 +66,7 @@ func (c *Controller) preparePurge(ctx context.Context, st state.State, due []*st
 func (p *purge) locateFiles(ctx context.Context, trash *state.Trash) error {
 	for _, d := range trash.Files() {
 		pool := trash.PoolOf(d)
-		f := &disk.Target{
-			Pool: hypervisor.Pool{Path: pool.Dir(), Shared: pool.Shared}, Name: path.Base(d.Path),
-			Shared: isShared(p.st, pool),
-		}
+		f := &disk.Target{Pool: disk.HostPool(pool), Name: disk.NameOf(d.Path), Shared: isShared(p.st, pool)}
 		if d.Found && !mutant.TrustLocalPool {
 			f.IsSame = func(now hypervisor.FileInfo) bool { return isStillGivenUp(trash, d.Path, now) }
 		}
@@ -131,7 +127,7 @@ func (c *Controller) fleetGate(ctx context.Context, st state.State) (gate disk.G
 		gate.Viewers = append(gate.Viewers, v)
 	}
 	for _, p := range c.poolsToObserve(st, nil) {
-		gate.Pools = append(gate.Pools, hypervisor.Pool{Path: p.Path, Shared: p.Shared})
+		gate.Pools = append(gate.Pools, disk.HostPool(state.NewPool(p)))
 	}
 	return gate
 }

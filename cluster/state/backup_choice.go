@@ -55,7 +55,7 @@ func (st State) StoreAt(place string, host spec.Address) (BackupStore, error) {
 	if at < 0 {
 		return BackupStore{}, fmt.Errorf("there is no %s in the spec that was applied last", a)
 	}
-	pool := Pool{Path: s.Pools[at].Path, Shared: s.Pools[at].Shared}
+	pool := NewPool(s.Pools[at])
 	for i := range s.Hosts {
 		h := &s.Hosts[i]
 		if h.Address == host || h.Name == string(host) ||

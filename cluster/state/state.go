@@ -240,8 +240,17 @@ func (s Size) ownDiskMiB() int64 { return s.DiskMiB + s.EphemeralMiB + s.SwapMiB
 
 // Pool is where an instance's disks are.
 type Pool struct {
-	Path   string `json:"path"`
-	Shared bool   `json:"shared,omitempty"`
+	Path   string        `json:"path"`
+	Shared bool          `json:"shared,omitempty"`
+	Type   spec.PoolType `json:"type,omitempty"` // empty for a directory; any other type needs a feature level
+}
+
+// NewPool returns a pool of the spec as the record stores it.
+func NewPool(p spec.Pool) Pool {
+	if p.Type == spec.PoolDir {
+		p.Type = ""
+	}
+	return Pool{Path: p.Path, Shared: p.Shared, Type: p.Type}
 }
 
 // DefaultPool is where disks are when the spec names no pool: libvirt's own directory, local to each host.

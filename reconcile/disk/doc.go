@@ -1,6 +1,8 @@
 // Package disk provides the images, overlays and config drives that domains use. Start with Images.EnsureImage,
 // EnsureVolume and Images.OpenDrive.
 //
+// Operations name a volume by a Ref. The type of its pool selects the Backend that creates, grows and transfers it.
+//
 // An image passes through two caches. The Store, on the controller, fetches it once, verifies its checksum and format,
 // and exposes only complete files. The Cache uploads it once into each pool, and then creates a marker volume to show
 // that the upload is complete. A volume without a marker is an upload that is in progress or was abandoned. Overlays

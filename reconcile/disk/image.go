@@ -220,7 +220,7 @@ func (i *Images) FetchDisk(ctx context.Context, image spec.Image, disk string, p
 func (f File) Fill(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, name string, progress Progress,
 ) (hypervisor.Volume, error) {
-	made, err := host.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: name, Format: f.Format, Bytes: f.VirtualSize})
+	made, err := backendOf(pool).Create(ctx, host, pool, Volume{Name: name, Format: f.Format, Bytes: f.VirtualSize})
 	if err != nil {
 		return made, err
 	}

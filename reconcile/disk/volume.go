@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// Volume describes a disk of an instance for EnsureVolume.
+// Volume describes a disk to create.
 type Volume struct {
 	Name   string // see VolumeName
 	Format string // "qcow2" or "raw"
@@ -49,6 +49,11 @@ func SnapshotName(uuid, token string) string {
 	return fmt.Sprintf("np-%s-%s%s.qcow2", uuid, snapshotInfix, token)
 }
 
+// ScratchName returns the name of the temporary copy of the n-th disk in a backup.
+func ScratchName(uuid, token string, n int) string {
+	return fmt.Sprintf("np-%s-scratch-%s-%d.qcow2", uuid, token, n)
+}
+
 const snapshotInfix = "snapshot-"
 
 // IsSnapshot reports whether a volume has the name of a copy of an instance's root disk.
@@ -75,10 +80,7 @@ func EnsureVolume(
 	if !errors.Is(err, hypervisor.ErrNotFound) {
 		return hypervisor.Volume{}, err
 	}
-	got, err = host.CreateVolume(ctx, pool, hypervisor.VolumeSpec{
-		Name: want.Name, Format: want.Format, Bytes: want.Bytes,
-		BackingPath: want.Backing.Path, BackingFormat: want.Backing.Format,
-	})
+	got, err = backendOf(pool).Create(ctx, host, pool, want)
 	switch {
 	case errors.Is(err, hypervisor.ErrExists), errors.Is(err, hypervisor.ErrUnknown):
 		// This call or an earlier one may have succeeded without a reply, so read the volume again.

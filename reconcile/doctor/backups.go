@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -52,7 +53,7 @@ func (c *checker) checkRoomForCopy(ctx context.Context, in *spec.Instance) (prob
 	}
 	h = operation.Timed(h, operation.Times{Call: c.Timeout})
 	disks, into := planner.BackupCopy(c.Spec, in.Backup, have)
-	pool, err := observe.PeekPool(ctx, h, hypervisor.Pool{Path: into.Dir(), Shared: into.Shared})
+	pool, err := observe.PeekPool(ctx, h, disk.HostPool(into))
 	if err != nil {
 		return problem
 	}

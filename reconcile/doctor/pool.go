@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/reconcile/observe"
@@ -14,7 +16,7 @@ import (
 
 func (c *checker) checkPool(ctx context.Context, s *spec.Host, h hypervisor.Host, p *spec.Pool) planner.Check {
 	name := "pool " + p.Path
-	info, err := observe.PeekPool(ctx, h, hypervisor.Pool{Path: p.Path, Shared: p.Shared})
+	info, err := observe.PeekPool(ctx, h, disk.HostPool(state.NewPool(*p)))
 	switch {
 	case errors.Is(err, hypervisor.ErrNotFound) && p.Shared:
 		return newCheck(s, name, planner.CheckFailed, "the directory is missing: is the share mounted?",

@@ -246,10 +246,11 @@ type NIC struct {
 // Plug returns what the NIC is connected to.
 func (n NIC) Plug() NICSource { return NICSource{Kind: n.Kind, Source: n.Source, Mode: n.Mode} }
 
-// Pool identifies a directory for disks on a host.
+// Pool identifies storage for disks on a host.
 type Pool struct {
 	Path   string `json:"path"`
 	Shared bool   `json:"shared,omitempty"`
+	Type   string `json:"type,omitempty"` // empty for a directory
 }
 
 // PoolInfo is the size of a pool in bytes.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -27,7 +28,7 @@ func (ob Observer) checkPoolMounted(
 		recordedFiles: s.recordedFiles, before: recordedPool(ob.Recorded(address), s.pool.Path),
 	}
 	if !e.isConclusive() {
-		files, err := peekVolumes(ctx, conn, hypervisor.Pool{Path: s.pool.Path, Shared: s.pool.Shared})
+		files, err := peekVolumes(ctx, conn, disk.HostPool(state.NewPool(*s.pool)))
 		if isUnresponsive(err) {
 			return err
 		}
@@ -51,7 +52,7 @@ func (ob Observer) checkPoolMounted(
 	if idle := s.info.Idle; idle != nil {
 		s.idle.Name = idle.Name
 		if s.doubt == "" {
-			conn.VouchPool(hypervisor.Pool{Path: s.pool.Path, Shared: s.pool.Shared})
+			conn.VouchPool(disk.HostPool(state.NewPool(*s.pool)))
 		}
 		if idle.Mounts && e.before != nil { // such a pool reports its size only once it is started
 			s.info.Capacity, s.info.Available = e.before.CapacityMiB<<20, e.before.AvailableMiB<<20

@@ -11,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
@@ -89,7 +90,7 @@ func (ob Observer) readPools(
 	var pools []observedPool
 	for i := range ob.Pools {
 		p := &ob.Pools[i]
-		info, err := PeekPool(ctx, conn, hypervisor.Pool{Path: p.Path, Shared: p.Shared})
+		info, err := PeekPool(ctx, conn, disk.HostPool(state.NewPool(*p)))
 		if refusal, ok := errors.AsType[*hypervisor.PoolError](err); ok {
 			pools = append(pools, faultyPool(p, refusal.Fault, advice))
 			continue
@@ -137,7 +138,7 @@ func (ob Observer) listFiles(ctx context.Context, conn hypervisor.Host, seen *ob
 	if seen.pool.Shared && !ob.listings.begin(at) {
 		return nil
 	}
-	pool := hypervisor.Pool{Path: at, Shared: seen.pool.Shared}
+	pool := disk.HostPool(state.NewPool(*seen.pool))
 	var files poolFiles
 	err := withVolumes(ctx, conn, pool, func(volumes []hypervisor.Volume) {
 		files = summarizeFiles(volumes, seen.recordedFiles)

@@ -56,7 +56,7 @@ func recordedDisks(
 	})
 	volumes := sync.OnceValue(func() fileNames { return volumeFiles(st) })
 	return func(host spec.Address, pool spec.Pool) map[string]bool {
-		asked := state.Pool{Path: pool.Path, Shared: pool.Shared}
+		asked := state.NewPool(pool)
 		key := state.PoolKey(host, asked)
 		if pool.Shared {
 			return shared()[key]

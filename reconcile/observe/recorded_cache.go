@@ -45,7 +45,7 @@ func (c *RecordCache) RecordedDisks(st state.State) func(spec.Address, spec.Pool
 		find = recordedDisksOfFleet(st)
 	}
 	return func(host spec.Address, pool spec.Pool) map[string]bool {
-		key := storageOf(host, state.Pool{Path: pool.Path, Shared: pool.Shared})
+		key := storageOf(host, state.NewPool(pool))
 		c.mu.Lock()
 		names, ok := known[key]
 		c.mu.Unlock()

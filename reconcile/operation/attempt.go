@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -68,7 +67,7 @@ func (r *Runner) newName(i int, token string) string {
 	case r.inst.Found != nil && !d.IsVolume() && r.op.Kind == state.RestoreElsewhere: // Its format may have changed.
 		d.Role += strconv.Itoa(i)
 	case d.Found:
-		return disk.FoundName(path.Base(d.Path), i, token)
+		return disk.FoundName(disk.NameOf(d.Path), i, token)
 	case d.IsVolume():
 		owner = d.Volume.UUID
 	}
@@ -125,7 +124,7 @@ func (r *Runner) attemptDisks(token string) []state.Disk {
 	disks := slices.Clone(r.inst.Disks)
 	for i, d := range disks {
 		if r.isCopied(d) && !r.isCommitted(fileStep(stepFreePrefix, i, token)) {
-			disks[i].Path = path.Join(r.inst.PoolOf(d).Dir(), r.newName(i, token))
+			disks[i].Path = r.refOf(r.op.To, d).Sibling(r.newName(i, token)).Path()
 		}
 	}
 	return disks
@@ -157,7 +156,7 @@ func (r *Runner) deleteAttempts(ctx context.Context, keep int) error {
 		if err := r.deleteDisks(ctx, r.op.To, named); err != nil {
 			return err
 		}
-		if err := r.deleteVolume(ctx, r.op.To, r.probeName(token)); err != nil {
+		if err := r.deleteFile(ctx, r.inPool(r.op.To, r.probeName(token))); err != nil {
 			return err
 		}
 	}
@@ -171,7 +170,7 @@ func (r *Runner) repairConfigDrive(ctx context.Context) error {
 		if to.Role != string(hypervisor.DiskConfig) || !r.isCopied(to) {
 			continue
 		}
-		if err := r.repairCopy(ctx, i, r.placeOf(r.op.To, to)); err != nil {
+		if err := r.repairCopy(ctx, i, r.refOf(r.op.To, to)); err != nil {
 			return err
 		}
 	}
@@ -180,14 +179,14 @@ func (r *Runner) repairConfigDrive(ctx context.Context) error {
 
 // repairCopy makes a file at the destination equal to the source's. The domain already refers to the file by name, so
 // it is rewritten under that name, as an exception to the rule that names are not reused.
-func (r *Runner) repairCopy(ctx context.Context, i int, to place) error {
+func (r *Runner) repairCopy(ctx context.Context, i int, to disk.Ref) error {
 	if _, err := r.readFile(ctx, to); err != nil {
 		if errors.Is(err, hypervisor.ErrNotFound) {
 			err = r.copyDisk(ctx, i, to)
 		}
 		return err
 	}
-	from := r.placeOf(r.op.From, r.inst.Disks[i])
+	from := r.refOf(r.op.From, r.inst.Disks[i])
 	v, err := r.readFile(ctx, from)
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		return nil // The source's file is deleted only after the comparison.
@@ -203,6 +202,6 @@ func (r *Runner) repairCopy(ctx context.Context, i int, to place) error {
 	if err != nil || bytes.Equal(got, want) {
 		return err
 	}
-	r.log.Warn("a half-written config drive is written again", "volume", to.name, "host", r.hostName(to.host))
+	r.log.Warn("a half-written config drive is written again", "volume", to.Name, "host", r.hostName(to.Host))
 	return r.streamFile(ctx, from, to, v)
 }

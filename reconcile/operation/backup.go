@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"path"
 	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/backup"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -57,13 +57,14 @@ func (r *Runner) backupStore() state.BackupStore {
 // scratchPool returns the pool of the temporary files. If it can be helped, that is not one that guests write to.
 func (r *Runner) scratchPool() hypervisor.Pool {
 	if where := r.op.Backup.Store; where.Folder == "" {
-		return hypervisorPool(where.Pool)
+		return disk.HostPool(where.Pool)
 	}
 	return r.pool()
 }
 
-func (r *Runner) scratchName(token string, n int) string {
-	return fmt.Sprintf("np-%s-scratch-%s-%d.qcow2", r.inst.UUID, token, n)
+// scratchRef refers to an attempt's temporary copy of the n-th disk.
+func (r *Runner) scratchRef(token string, n int) disk.Ref {
+	return disk.Named(r.inst.Host, r.scratchPool(), disk.ScratchName(r.inst.UUID, token, n))
 }
 
 func backUp(ctx context.Context, r *Runner) error {
@@ -197,8 +198,7 @@ func (r *Runner) copyToScratch(ctx context.Context, b, parent *state.Backup, tok
 	}
 	copies := make([]hypervisor.DiskCopy, len(b.Disks))
 	for n, d := range b.Disks {
-		into, err := h.CreateVolume(ctx, r.scratchPool(),
-			hypervisor.VolumeSpec{Name: r.scratchName(token, n), Format: "qcow2", Bytes: d.Bytes})
+		into, err := r.scratchRef(token, n).Create(ctx, h, disk.CopyFormat, d.Bytes)
 		if err != nil {
 			return err
 		}
@@ -231,18 +231,19 @@ func (r *Runner) saveScratch(ctx context.Context, store backup.Store, b *state.B
 	}
 	for n := range b.Disks {
 		d, progress := &b.Disks[n], r.transferProgress("compressing "+b.Disks[n].Name)
-		v, err := h.GetVolume(ctx, r.scratchPool(), r.scratchName(token, n))
+		at := r.scratchRef(token, n)
+		v, err := at.Get(ctx, h)
 		if err != nil {
 			return err
 		}
 		err = backup.SaveDisk(ctx, store, backup.DiskFile(b.ID, n), d, func(w io.Writer) error {
-			return h.DownloadVolume(ctx, r.scratchPool(), v.Name, w, func(done int64) { progress(done, v.FileBytes) })
+			return at.Download(ctx, h, w, func(done int64) { progress(done, v.FileBytes) })
 		})
 		if err != nil {
 			return err
 		}
 		if d.FileBytes != v.FileBytes {
-			return fmt.Errorf("%d of the %d bytes of %s have arrived", d.FileBytes, v.FileBytes, path.Base(v.Path))
+			return fmt.Errorf("%d of the %d bytes of %s have arrived", d.FileBytes, v.FileBytes, at.Name)
 		}
 	}
 	return nil
@@ -251,7 +252,7 @@ func (r *Runner) saveScratch(ctx context.Context, store backup.Store, b *state.B
 // scratchFiles returns the temporary files of an attempt.
 func (r *Runner) scratchFiles(token string) (names []string) {
 	for n := range r.inst.BackedUpDisks() {
-		names = append(names, r.scratchName(token, n))
+		names = append(names, r.scratchRef(token, n).Name)
 	}
 	return names
 }

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/backup"
+	"github.com/novaplan/novaplan/reconcile/disk"
 )
 
 // pruneBackups deletes the newest first, and never one that another still stands on. What it fails to delete, the
@@ -133,9 +133,9 @@ func noteUnsoundSnapshots(ctx context.Context, r *Runner) error {
 		if s.BackupOf != r.inst.UUID || !st.Rotates(s) {
 			continue
 		}
-		at := place{s.Host, hypervisorPool(s.Pool), path.Base(s.Disk.Path)}
+		at := disk.At(s.Host, s.Pool, s.Disk.Path)
 		if s.Pool.Shared {
-			at.host = r.inst.Host
+			at.Host = r.inst.Host
 		}
 		v, err := r.readFile(ctx, at)
 		if err == nil && s.FileBytes != 0 && v.FileBytes != s.FileBytes {

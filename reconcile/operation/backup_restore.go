@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -68,8 +67,10 @@ func (r *Runner) restoredName(d state.NamedDisk, token, format string) string {
 	return disk.MovedName(r.inst.UUID, hypervisor.DiskRole(d.Name), r.inst.Generation, token, format)
 }
 
-// layerName returns the name of the n-th temporary file from which a disk is merged.
-func layerName(restored string, n int) string { return restored + "." + strconv.Itoa(n) + ".layer" }
+// layerRef refers to the n-th temporary file from which a disk is merged.
+func layerRef(restored disk.Ref, n int) disk.Ref {
+	return restored.Sibling(restored.Name + "." + strconv.Itoa(n) + ".layer")
+}
 
 func fetchDisks(ctx context.Context, r *Runner) error {
 	if err := deleteFetchedDisks(ctx, r); err != nil {
@@ -92,11 +93,12 @@ func fetchDisks(ctx context.Context, r *Runner) error {
 	}
 	token, disks := r.attempts()[len(r.attempts())-1], slices.Clone(before.Disks)
 	for _, one := range replaced {
-		pool, name := hypervisorPool(before.PoolOf(one.To.Disk)), r.restoredName(one.To, token, "qcow2")
-		if err := r.fetchDisk(ctx, chain, one, pool, name); err != nil {
+		name := r.restoredName(one.To, token, disk.CopyFormat)
+		at := disk.Named(r.inst.Host, disk.HostPool(before.PoolOf(one.To.Disk)), name)
+		if err := r.fetchDisk(ctx, chain, one, at); err != nil {
 			return fmt.Errorf("%s: %w", one.From.Name, err)
 		}
-		disks[one.To.Index].Path, disks[one.To.Index].Format = path.Join(pool.Path, name), "qcow2"
+		disks[one.To.Index].Path, disks[one.To.Index].Format = at.Path(), disk.CopyFormat
 	}
 	r.inst.Disks = disks
 	return nil
@@ -123,27 +125,25 @@ func layersOf(chain []*state.Backup, d state.BackupDisk) (all []layer, err error
 }
 
 // fetchDisk makes the file that replaces one disk.
-func (r *Runner) fetchDisk(
-	ctx context.Context, chain []*state.Backup, one state.Replacement, pool hypervisor.Pool, name string,
-) error {
+func (r *Runner) fetchDisk(ctx context.Context, chain []*state.Backup, one state.Replacement, at disk.Ref) error {
 	layers, err := layersOf(chain, one.From)
 	if err != nil {
 		return err
 	}
-	h, err := r.storageHostFor(ctx, r.inst.Host, pool)
+	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 	if err != nil {
 		return err
 	}
-	if err := checkRoomForLayers(ctx, h, pool, layers); err != nil {
+	if err := checkRoomForLayers(ctx, h, at.Pool, layers); err != nil {
 		return err
 	}
 	if len(layers) == 1 {
-		err = r.uploadLayer(ctx, h, layers[0], pool, name)
+		err = r.uploadLayer(ctx, h, layers[0], at)
 	} else {
-		err = r.mergeLayers(ctx, h, layers, pool, name)
+		err = r.mergeLayers(ctx, h, layers, at)
 	}
 	if err == nil && one.To.Bytes > one.From.Bytes {
-		err = h.ResizeVolume(ctx, pool, name, one.To.Bytes)
+		err = at.Grow(ctx, h, one.To.Bytes)
 	}
 	return err
 }
@@ -164,18 +164,15 @@ func checkRoomForLayers(ctx context.Context, h hypervisor.Host, pool hypervisor.
 	return err
 }
 
-func (r *Runner) mergeLayers(
-	ctx context.Context, h hypervisor.Host, layers []layer, pool hypervisor.Pool, name string,
-) error {
+func (r *Runner) mergeLayers(ctx context.Context, h hypervisor.Host, layers []layer, at disk.Ref) error {
 	var files []string
 	for n, l := range layers {
-		if err := r.uploadLayer(ctx, h, l, pool, layerName(name, n)); err != nil {
+		if err := r.uploadLayer(ctx, h, l, layerRef(at, n)); err != nil {
 			return err
 		}
-		files = append(files, path.Join(pool.Path, layerName(name, n)))
+		files = append(files, layerRef(at, n).Path())
 	}
-	into, err := h.CreateVolume(ctx, pool,
-		hypervisor.VolumeSpec{Name: name, Format: "qcow2", Bytes: layers[0].Disks[layers[0].n].Bytes})
+	into, err := at.Create(ctx, h, disk.CopyFormat, layers[0].Disks[layers[0].n].Bytes)
 	if err != nil {
 		return err
 	}
@@ -183,22 +180,22 @@ func (r *Runner) mergeLayers(
 		r.reportBytes("merging", now)
 	})
 	for n := 0; n < len(layers) && err == nil; n++ {
-		err = r.deleteFile(ctx, r.inst.Host, pool, layerName(name, n))
+		err = r.deleteFile(ctx, layerRef(at, n))
 	}
 	return err
 }
 
 // uploadLayer decompresses a file of a backup into a new volume. Damage in its recorded store is noted, so that the
 // next restore chooses another backup.
-func (r *Runner) uploadLayer(ctx context.Context, h hypervisor.Host, l layer, pool hypervisor.Pool, name string) error {
+func (r *Runner) uploadLayer(ctx context.Context, h hypervisor.Host, l layer, at disk.Ref) error {
 	d := l.Disks[l.n]
-	made, err := h.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: name, Format: "qcow2", Bytes: d.Bytes})
+	made, err := at.Create(ctx, h, disk.CopyFormat, d.Bytes)
 	if err != nil {
 		return err
 	}
 	r.warnIfExposed(made)
 	if s := r.op.Backup.Snapshot; s != nil {
-		return r.uploadSnapshot(ctx, h, s, pool, name)
+		return r.uploadSnapshot(ctx, h, s, at)
 	}
 	where := l.StoreNear(r.op.Backup.Store)
 	store, err := r.openStore(ctx, where, false)
@@ -207,7 +204,7 @@ func (r *Runner) uploadLayer(ctx context.Context, h hypervisor.Host, l layer, po
 	}
 	progress := r.transferProgress("restoring " + d.Name)
 	err = backup.LoadDisk(ctx, store, backup.DiskFile(l.ID, l.n), d, func(content io.Reader) error {
-		return h.UploadCompared(ctx, pool, name, content, d.FileBytes, func(n int64) { progress(n, d.FileBytes) })
+		return at.Upload(ctx, h, content, d.FileBytes, func(n int64) { progress(n, d.FileBytes) })
 	})
 	if !errors.Is(err, backup.ErrDamaged) {
 		return err
@@ -232,8 +229,8 @@ func deleteFetchedDisks(ctx context.Context, r *Runner) error {
 		return err
 	}
 	for _, d := range before.BackedUpDisks() {
-		err := r.deleteByPrefix(ctx, r.inst.Host, hypervisorPool(before.PoolOf(d.Disk)), func(token string) string {
-			return strings.TrimSuffix(r.restoredName(d, token, "qcow2"), "qcow2")
+		err := r.deleteByPrefix(ctx, r.inst.Host, disk.HostPool(before.PoolOf(d.Disk)), func(token string) string {
+			return disk.TrimExtension(r.restoredName(d, token, disk.CopyFormat)) + "."
 		})
 		if err != nil {
 			return err
@@ -255,7 +252,7 @@ func (r *Runner) deleteByPrefix(
 		if err == nil && slices.ContainsFunc(r.attempts(), func(token string) bool {
 			return strings.HasPrefix(v.Name, prefix(token))
 		}) {
-			err = r.deleteFile(ctx, host, pool, v.Name)
+			err = r.deleteFile(ctx, disk.Named(host, pool, v.Name))
 		}
 	}
 	return err
@@ -277,8 +274,8 @@ func restoreFirmware(ctx context.Context, r *Runner) error {
 	if err != nil || d.NVRAM == "" || d.Power.Active() || !r.restoresFirmware() {
 		return err
 	}
-	pool, name := splitPoolPath(d.NVRAM)
-	exists, err := r.fileExists(ctx, r.inst.Host, pool, state.Disk{Path: d.NVRAM})
+	at := disk.FileAt(r.inst.Host, d.NVRAM)
+	exists, err := r.fileExists(ctx, at)
 	if err != nil || exists && !r.isCommitted(stepWritingFirmware) {
 		return err
 	}
@@ -286,21 +283,21 @@ func restoreFirmware(ctx context.Context, r *Runner) error {
 	if err != nil || len(nvram) == 0 {
 		return err
 	}
-	if bytes.HasPrefix(nvram, []byte(qcow2Magic)) != (path.Ext(name) == ".qcow2") {
+	if !disk.FitsNVRAM(at.Name, nvram) {
 		r.warn("its UEFI variables are not restored: this host keeps them in another format")
 		return nil
 	}
 	if err := r.commitStep(ctx, stepWritingFirmware); err != nil {
 		return err
 	}
-	h, err := r.storageHostFor(ctx, r.inst.Host, pool)
+	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 	if err == nil && !exists {
-		_, err = h.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: int64(len(nvram))})
+		_, err = at.Create(ctx, h, disk.FileFormat, int64(len(nvram)))
 	}
 	if err != nil {
 		return err
 	}
-	return h.UploadCompared(ctx, pool, name, bytes.NewReader(nvram), int64(len(nvram)), nil)
+	return at.Upload(ctx, h, bytes.NewReader(nvram), int64(len(nvram)), nil)
 }
 
 func (r *Runner) backedUpFirmware(ctx context.Context) ([]byte, error) {
@@ -326,11 +323,11 @@ func relabelVolumes(ctx context.Context, r *Runner) error {
 		if !ok || old.Path == d.Path {
 			continue
 		}
-		v, pool := *old, hypervisorPool(old.Pool)
+		v, pool := *old, disk.HostPool(old.Pool)
 		v.Host, v.Path, v.Format = r.inst.Host, d.Path, d.Format
 		h, err := r.storageHostFor(ctx, r.inst.Host, pool)
 		if err == nil {
-			err = disk.DropLabels(ctx, h, pool, path.Base(old.Path))
+			err = disk.DropLabels(ctx, h, pool, disk.NameOf(old.Path))
 		}
 		if err == nil {
 			err = VolumeLabel(st, &v).Write(ctx, h, pool)

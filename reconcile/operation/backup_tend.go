@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/backup"
+	"github.com/novaplan/novaplan/reconcile/disk"
 )
 
 func verifyBackupSteps() []Step {
@@ -35,7 +36,7 @@ func (r *Runner) openStore(ctx context.Context, where state.BackupStore, write b
 	if where.Pool.Shared && r.inst != nil {
 		where.Host = r.inst.Host
 	}
-	pool := hypervisorPool(where.Pool)
+	pool := disk.HostPool(where.Pool)
 	h, err := r.storageHostFor(ctx, where.Host, pool)
 	for i := 0; err != nil && pool.Shared && r.inst == nil && i < len(r.desired.Spec.Hosts); i++ {
 		h, err = r.storageHostFor(ctx, r.desired.Spec.Hosts[i].Address, pool)

@@ -3,9 +3,9 @@ package operation
 import (
 	"context"
 	"fmt"
-	"path"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 )
 
 // cacheSteps precache an image on a host. They have no undo: the next user of the image finds a complete upload, and
@@ -21,7 +21,7 @@ func cacheImage(ctx context.Context, r *Runner) error {
 	if image == nil {
 		return fmt.Errorf("%w: %s is not in the spec any more", ErrInvalid, r.op.Image)
 	}
-	pool := hypervisorPool(r.op.Pool)
+	pool := disk.HostPool(r.op.Pool)
 	h, err := r.storageHostFor(ctx, r.op.To, pool)
 	if err != nil {
 		return err
@@ -30,7 +30,7 @@ func cacheImage(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	r.cached = &state.CachedImage{Host: r.op.To, Pool: r.op.Pool, Volume: path.Base(got.Path),
+	r.cached = &state.CachedImage{Host: r.op.To, Pool: r.op.Pool, Volume: disk.NameOf(got.Path),
 		Image: image.Address, Source: image.Location, Checksum: image.Checksum}
 	if r.env.Record.State().Level >= state.LevelContent {
 		r.cached.Digest = got.Digest

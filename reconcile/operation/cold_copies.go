@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -33,7 +34,7 @@ func (r *Runner) areCopiesCurrent(ctx context.Context) (bool, error) {
 	if !r.hasCompleteCopy() {
 		return true, nil
 	}
-	unwritten, err := r.areUnwritten(ctx, r.lastAttempt(), r.copiedPlaces(r.op.From, r.inst.Disks)...)
+	unwritten, err := r.areUnwritten(ctx, r.lastAttempt(), r.copiedRefs(r.op.From, r.inst.Disks)...)
 	if err != nil || unwritten {
 		return unwritten, err
 	}
@@ -61,11 +62,11 @@ func (r *Runner) hasCompleteCopy() bool {
 	return len(r.attempts()) > 0 && r.isCommitted(stepCopiedPrefix+r.lastAttempt())
 }
 
-// copiedPlaces returns where a host has those of the disks that are copied and that the guest writes to.
-func (r *Runner) copiedPlaces(host spec.Address, disks []state.Disk) (all []place) {
+// copiedRefs returns where a host has those of the disks that are copied and that the guest writes to.
+func (r *Runner) copiedRefs(host spec.Address, disks []state.Disk) (all []disk.Ref) {
 	for _, d := range disks {
 		if r.isCopied(d) && d.Role != string(hypervisor.DiskConfig) {
-			all = append(all, r.placeOf(host, d))
+			all = append(all, r.refOf(host, d))
 		}
 	}
 	return all
@@ -84,13 +85,13 @@ func copyDisks(ctx context.Context, r *Runner) error {
 		return err
 	}
 	err := r.createDestFiles(ctx, func(i int, to state.Disk) error {
-		if err := r.takeFingerprint(ctx, r.placeOf(r.op.From, r.inst.Disks[i])); err != nil {
+		if err := r.takeFingerprint(ctx, r.refOf(r.op.From, r.inst.Disks[i])); err != nil {
 			return err
 		}
-		if err := r.copyDisk(ctx, i, r.placeOf(r.op.To, to)); err != nil {
+		if err := r.copyDisk(ctx, i, r.refOf(r.op.To, to)); err != nil {
 			return err
 		}
-		return r.takeFingerprint(ctx, r.placeOf(r.op.To, to))
+		return r.takeFingerprint(ctx, r.refOf(r.op.To, to))
 	})
 	if err == nil {
 		err = r.commitFingerprints(ctx)
@@ -125,7 +126,7 @@ func (r *Runner) hasRunAtDest(ctx context.Context) (bool, error) {
 	if err != nil || d == nil || d.Power.Active() || !r.hasCompleteCopy() {
 		return err == nil && d != nil && d.Power.Active(), err
 	}
-	unwritten, err := r.areUnwritten(ctx, r.lastAttempt(), r.copiedPlaces(r.op.To, r.destDisks())...)
+	unwritten, err := r.areUnwritten(ctx, r.lastAttempt(), r.copiedRefs(r.op.To, r.destDisks())...)
 	if err != nil || unwritten {
 		return false, err
 	}
@@ -133,15 +134,15 @@ func (r *Runner) hasRunAtDest(ctx context.Context) (bool, error) {
 }
 
 // wasWrittenSinceCopy reports whether a file of a cold migration, at either end, may differ from its complete copy.
-func (r *Runner) wasWrittenSinceCopy(ctx context.Context, at place) (bool, error) {
+func (r *Runner) wasWrittenSinceCopy(ctx context.Context, at disk.Ref) (bool, error) {
 	for _, token := range slices.Backward(r.attempts()) {
-		files := slices.Concat(r.copiedPlaces(r.op.From, r.inst.Disks), r.copiedPlaces(r.op.To, r.attemptDisks(token)))
+		files := slices.Concat(r.copiedRefs(r.op.From, r.inst.Disks), r.copiedRefs(r.op.To, r.attemptDisks(token)))
 		if slices.Contains(files, at) && r.isCommitted(stepCopiedPrefix+token) {
 			unwritten, err := r.areUnwritten(ctx, token, at)
 			return !unwritten, err
 		}
 	}
-	return at.host == r.op.From, nil
+	return at.Host == r.op.From, nil
 }
 
 // isCopyingAgain reports whether a cold migration may have removed both definitions itself: the source's to leave it,

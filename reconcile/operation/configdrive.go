@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -51,12 +50,12 @@ func rewriteConfigDrive(ctx context.Context, r *Runner) error {
 	if content == nil {
 		return nil
 	}
-	pool := hypervisorPool(r.inst.PoolOf(drive))
-	h, err := r.storageHostFor(ctx, r.inst.Host, pool)
+	at := r.refOf(r.inst.Host, drive)
+	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 	if err != nil {
 		return err
 	}
-	err = h.UploadVolume(ctx, pool, path.Base(drive.Path), content, content.Size(), nil)
+	err = at.WriteFile(ctx, h, content)
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		return fmt.Errorf("%w: config drive: %w", ErrInvalid, err)
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -21,15 +20,19 @@ func (r *Runner) prepareBacking(ctx context.Context) error {
 	if len(roots) == 0 || r.inst.Found != nil || !r.isCopied(roots[0]) { // A found disk is copied flat.
 		return nil
 	}
+	at := r.homeRef(r.op.From, roots[0])
+	if !disk.TraitsOf(at.Pool).Overlays {
+		return nil
+	}
 	source, err := r.storageHost(ctx, r.op.From)
 	if err != nil {
 		return err
 	}
-	root, err := source.GetVolume(ctx, r.pool(), path.Base(roots[0].Path))
+	root, err := at.Get(ctx, source)
 	if err != nil || root.BackingPath == "" {
 		return err
 	}
-	base, err := source.GetVolume(ctx, r.pool(), path.Base(root.BackingPath))
+	base, err := at.Sibling(disk.NameOf(root.BackingPath)).Get(ctx, source)
 	if err != nil {
 		return fmt.Errorf("backing file of %s: %w", root.Name, err)
 	}
@@ -37,7 +40,7 @@ func (r *Runner) prepareBacking(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.backing = hypervisor.VolumeSpec{BackingPath: got.Path, BackingFormat: got.Format}
+	r.backing = got
 	return nil
 }
 
@@ -92,23 +95,24 @@ func (r *Runner) copyBase(
 	if err != nil {
 		return Image{}, err
 	}
-	sum, size, err := r.hashVolume(ctx, source, base.Name, "reading "+base.Name)
+	from := r.inPool(r.op.From, base.Name)
+	sum, size, err := r.hashVolume(ctx, source, from, "reading "+base.Name)
 	if err != nil {
 		return Image{}, err
 	}
 	base.FileBytes = size
-	return r.sendBase(ctx, dest, source, r.pool(), base, sum, of)
+	return r.sendBase(ctx, dest, source, from, base, sum, of)
 }
 
 // sendBase copies a file with a known checksum into the destination's image cache, as a copy of the image of.
 func (r *Runner) sendBase(
-	ctx context.Context, dest, source hypervisor.Host, from hypervisor.Pool, base hypervisor.Volume, sum []byte,
+	ctx context.Context, dest, source hypervisor.Host, from disk.Ref, base hypervisor.Volume, sum []byte,
 	of spec.Address,
 ) (Image, error) {
 	sent := sha256.New()
 	open := func() (io.ReadCloser, error) {
 		sent.Reset()
-		d := startDownload(ctx, source, from, base.Name)
+		d := startDownload(ctx, source, from)
 		return struct {
 			io.Reader
 			io.Closer
@@ -128,16 +132,10 @@ func compareChecksums(name string, got, want []byte) error {
 	return fmt.Errorf("the copy of %s differs: sha256 %x, not %x", name, got, want)
 }
 
-// createDestVolume creates an empty volume at the destination with the format and size of like. The name must never
-// have been used before.
-func (r *Runner) createDestVolume(ctx context.Context, name string, like hypervisor.Volume) error {
-	return r.createLike(ctx, place{r.op.To, r.pool(), name}, like)
-}
-
 // copyDisk copies disk i from the migration's source to a new file at its destination, and verifies the copy.
-func (r *Runner) copyDisk(ctx context.Context, i int, to place) error {
+func (r *Runner) copyDisk(ctx context.Context, i int, to disk.Ref) error {
 	d := r.inst.Disks[i]
-	from := r.placeOf(r.op.From, d)
+	from := r.refOf(r.op.From, d)
 	v, err := r.describeDisk(ctx, from, d)
 	if err != nil {
 		return err
@@ -152,11 +150,13 @@ func (r *Runner) copyDisk(ctx context.Context, i int, to place) error {
 }
 
 // hashVolume reads a whole volume and returns its SHA-256 and its length in bytes.
-func (r *Runner) hashVolume(ctx context.Context, h hypervisor.Host, name, activity string) ([]byte, int64, error) {
+func (r *Runner) hashVolume(
+	ctx context.Context, h hypervisor.Host, at disk.Ref, activity string,
+) ([]byte, int64, error) {
 	sum := sha256.New()
 	count := &countingWriter{Writer: sum}
 	progress := r.transferProgress(activity)
-	if err := h.DownloadVolume(ctx, r.pool(), name, count, func(n int64) { progress(n, 0) }); err != nil {
+	if err := at.Download(ctx, h, count, func(n int64) { progress(n, 0) }); err != nil {
 		return nil, 0, err
 	}
 	return sum.Sum(nil), count.n, nil
@@ -181,13 +181,13 @@ type download struct {
 	err    error // valid once done is closed
 }
 
-func startDownload(ctx context.Context, h hypervisor.Host, pool hypervisor.Pool, name string) *download {
+func startDownload(ctx context.Context, h hypervisor.Host, at disk.Ref) *download {
 	ctx, cancel := context.WithCancel(ctx)
 	reader, writer := io.Pipe()
 	d := &download{PipeReader: reader, cancel: cancel, done: make(chan struct{})}
 	go func() {
 		defer close(d.done)
-		d.err = h.DownloadVolume(ctx, pool, name, writer, nil)
+		d.err = at.Download(ctx, h, writer, nil)
 		writer.CloseWithError(d.err)
 	}()
 	return d

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -73,7 +72,7 @@ func choosePlatformOnce(ctx context.Context, r *Runner) error {
 func (r *Runner) ensureImageOn(ctx context.Context, to, address spec.Address) (got Image, err error) {
 	defer func() {
 		if got.Uploaded && address.Tenant() != "" && r.env.Uploaded != nil {
-			r.env.Uploaded(&state.CachedImage{Host: to, Pool: r.inst.Pool, Volume: path.Base(got.Path)})
+			r.env.Uploaded(&state.CachedImage{Host: to, Pool: r.inst.Pool, Volume: disk.NameOf(got.Path)})
 		}
 	}()
 	image := r.wantedImage(address)
@@ -116,7 +115,7 @@ func ensureImage(ctx context.Context, r *Runner) error {
 		}
 	}
 	if got.Uploaded {
-		r.uploaded = &state.CachedImage{Host: r.inst.Host, Pool: r.inst.Pool, Volume: path.Base(got.Path)}
+		r.uploaded = &state.CachedImage{Host: r.inst.Host, Pool: r.inst.Pool, Volume: disk.NameOf(got.Path)}
 	}
 	r.inst.ImageDigest = got.Digest
 	root := r.inst.Size.DiskMiB * mib
@@ -129,15 +128,15 @@ func ensureImage(ctx context.Context, r *Runner) error {
 			(got.Bytes+mib-1)/mib, r.inst.Flavor.Short(), r.inst.Size.DiskMiB)
 	}
 	volumes := r.inst.AttachedVolumes()
-	r.inst.Disks = []state.Disk{r.newDisk(hypervisor.DiskRoot, "qcow2", root)}
+	r.inst.Disks = []state.Disk{r.newDisk(hypervisor.DiskRoot, root)}
 	if n := r.inst.Size.EphemeralMiB; n > 0 {
-		r.inst.Disks = append(r.inst.Disks, r.newDisk(hypervisor.DiskEphemeral, "qcow2", n*mib))
+		r.inst.Disks = append(r.inst.Disks, r.newDisk(hypervisor.DiskEphemeral, n*mib))
 	}
 	if n := r.inst.Size.SwapMiB; n > 0 {
-		r.inst.Disks = append(r.inst.Disks, r.newDisk(hypervisor.DiskSwap, "qcow2", n*mib))
+		r.inst.Disks = append(r.inst.Disks, r.newDisk(hypervisor.DiskSwap, n*mib))
 	}
 	r.inst.Disks = append(r.inst.Disks, volumes...)
-	r.backing = hypervisor.VolumeSpec{BackingPath: got.Path, BackingFormat: got.Format}
+	r.backing = got
 	_, err := r.loadDrives(ctx, r.inst)
 	return err
 }
@@ -148,12 +147,12 @@ func (r *Runner) UploadedImage() *state.CachedImage { return r.uploaded }
 
 func createDisks(ctx context.Context, r *Runner) error {
 	for _, d := range r.disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap) {
-		v := hypervisor.VolumeSpec{Name: path.Base(d.Path), Format: d.Format, Bytes: d.Bytes}
+		var image Image
 		if d.Role == string(hypervisor.DiskRoot) {
-			v.BackingPath, v.BackingFormat = r.backing.BackingPath, r.backing.BackingFormat
+			image = r.backing
 		}
-		if err := r.ensureVolume(ctx, r.inst.Host, v); err != nil {
-			return fmt.Errorf("disk %s: %w", v.Name, err)
+		if err := r.ensureVolume(ctx, d, image); err != nil {
+			return fmt.Errorf("disk %s: %w", disk.NameOf(d.Path), err)
 		}
 	}
 	return nil
@@ -162,8 +161,7 @@ func createDisks(ctx context.Context, r *Runner) error {
 // deleteCreatedDisks deletes the disks that this create may have made on this host, whether recorded or not.
 func deleteCreatedDisks(ctx context.Context, r *Runner) error {
 	for _, role := range []hypervisor.DiskRole{hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap} {
-		if err := r.deleteVolume(ctx, r.inst.Host,
-			disk.VolumeName(r.inst.UUID, role, len(r.op.Tried), "qcow2")); err != nil {
+		if err := r.deleteDisk(ctx, r.newDisk(role, 0)); err != nil {
 			return err
 		}
 	}
@@ -178,7 +176,7 @@ func createConfigDrive(ctx context.Context, r *Runner) error {
 	if content == nil {
 		return nil
 	}
-	drive := r.newDisk(hypervisor.DiskConfig, "raw", content.Size())
+	drive := r.newDisk(hypervisor.DiskConfig, content.Size())
 	if err := r.writeVolume(ctx, drive, content); err != nil {
 		return fmt.Errorf("config drive: %w", err)
 	}
@@ -188,20 +186,19 @@ func createConfigDrive(ctx context.Context, r *Runner) error {
 
 // writeVolume creates a volume of the instance with the given content, overwriting whatever an earlier run wrote.
 func (r *Runner) writeVolume(ctx context.Context, d state.Disk, content *io.SectionReader) error {
-	name := path.Base(d.Path)
-	v := hypervisor.VolumeSpec{Name: name, Format: d.Format, Bytes: d.Bytes}
-	if err := r.ensureVolume(ctx, r.inst.Host, v); err != nil {
+	if err := r.ensureVolume(ctx, d, Image{}); err != nil {
 		return err
 	}
-	h, err := r.storageHost(ctx, r.inst.Host)
+	at := r.refOf(r.inst.Host, d)
+	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 	if err != nil {
 		return err
 	}
-	return h.UploadVolume(ctx, r.pool(), name, content, content.Size(), nil)
+	return at.WriteFile(ctx, h, content)
 }
 
 func deleteConfigDrive(ctx context.Context, r *Runner) error {
-	return r.deleteVolume(ctx, r.inst.Host, disk.VolumeName(r.inst.UUID, hypervisor.DiskConfig, len(r.op.Tried), "raw"))
+	return r.deleteDisk(ctx, r.newDisk(hypervisor.DiskConfig, 0))
 }
 
 func isDefined(ctx context.Context, r *Runner) (bool, error) {

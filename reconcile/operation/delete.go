@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -15,21 +14,21 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// deleteVolume is deleteFile for the instance's pool.
-func (r *Runner) deleteVolume(ctx context.Context, address spec.Address, name string) error {
-	return r.deleteFile(ctx, address, r.pool(), name)
+// deleteDisk is deleteFile for a disk that was created on the instance's host.
+func (r *Runner) deleteDisk(ctx context.Context, d state.Disk) error {
+	return r.deleteFile(ctx, r.homeRef(r.inst.Host, d))
 }
 
 // deleteFile gets rid of a file that the operation no longer needs. The file goes to the trash if the guest may have
 // written data to it that is nowhere else, or if the gate keeps it. It fails while the instance's domain is active on
 // the file.
-func (r *Runner) deleteFile(ctx context.Context, address spec.Address, pool hypervisor.Pool, name string) error {
-	at := place{address, pool, name}
+func (r *Runner) deleteFile(ctx context.Context, at disk.Ref) error {
 	v, err := r.readFile(ctx, at)
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		return nil
 	}
-	if err != nil || !disk.IsAuxiliary(name) && r.env.Record.State().HasInTrash(address, at.statePool(), at.path()) {
+	if err != nil ||
+		!disk.IsAuxiliary(at.Name) && r.env.Record.State().HasInTrash(at.Host, at.RecordedPool(), at.Path()) {
 		return err
 	}
 	written, err := r.mayHoldWrites(ctx, at, v)
@@ -50,18 +49,18 @@ func (r *Runner) deleteFile(ctx context.Context, address spec.Address, pool hype
 }
 
 // isFence reports whether a file is the config drive at the destination of a live migration; see deleteDisks.
-func (r *Runner) isFence(at place) bool {
-	return r.op.Action == state.Migrate && r.op.Kind == state.Live && at.host == r.op.To &&
-		disk.RoleOf(at.name) == hypervisor.DiskConfig
+func (r *Runner) isFence(at disk.Ref) bool {
+	return r.op.Action == state.Migrate && r.op.Kind == state.Live && at.Host == r.op.To &&
+		disk.RoleOf(at.Name) == hypervisor.DiskConfig
 }
 
 // passGate deletes a file, unless the instance's active domain or any other domain of its host uses it.
-func (r *Runner) passGate(ctx context.Context, at place) error {
-	h, err := r.storageHostFor(ctx, at.host, at.pool)
+func (r *Runner) passGate(ctx context.Context, at disk.Ref) error {
+	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 	if err != nil {
 		return err
 	}
-	f := &disk.Target{Through: disk.Viewer{Name: r.hostName(at.host), Host: h}, Pool: at.pool, Name: at.name}
+	f := &disk.Target{Through: disk.Viewer{Name: r.hostName(at.Host), Host: h}, Pool: at.Pool, Name: at.Name}
 	batch := disk.Gate{Owner: r.inst.UUID}.Open(f)
 	if err := batch.Check(ctx, f); err != nil {
 		return err
@@ -77,15 +76,15 @@ func (r *Runner) passGate(ctx context.Context, at place) error {
 }
 
 // mayHoldWrites reports whether a file may have data of the guest that no other file has.
-func (r *Runner) mayHoldWrites(ctx context.Context, at place, v hypervisor.Volume) (bool, error) {
-	isFile := func(d state.Disk) bool { return d.Path == at.path() }
-	switch role := disk.RoleOf(at.name); {
-	case disk.IsAuxiliary(at.name), role == hypervisor.DiskConfig, role == "flat":
+func (r *Runner) mayHoldWrites(ctx context.Context, at disk.Ref, v hypervisor.Volume) (bool, error) {
+	isFile := func(d state.Disk) bool { return d.Path == at.Path() }
+	switch role := disk.RoleOf(at.Name); {
+	case disk.IsAuxiliary(at.Name), role == hypervisor.DiskConfig, role == "flat":
 		return false, nil
 	case r.op.Action == state.Migrate && r.op.Kind == state.Cold, r.op.Kind == state.RestoreElsewhere:
 		return r.wasWrittenSinceCopy(ctx, at)
 	case r.op.Action == state.Migrate && r.op.Kind == state.Live:
-		return at.host == r.op.To && r.isCommitted(stepLanded), nil
+		return at.Host == r.op.To && r.isCommitted(stepLanded), nil
 	case mutant.UndoDeletesUsedDisk, disk.IsBlank(v) && r.op.Kind != state.FromBackup && r.op.Kind != state.Rebuilt:
 		return false, nil
 	case r.op.Action.ExchangesDisks():
@@ -99,40 +98,37 @@ func (r *Runner) mayHoldWrites(ctx context.Context, at place, v hypervisor.Volum
 }
 
 // trashFile moves a file to the trash at once. A record that is too old for that leaves the file where it is.
-func (r *Runner) trashFile(ctx context.Context, at place, v hypervisor.Volume, why string) error {
+func (r *Runner) trashFile(ctx context.Context, at disk.Ref, v hypervisor.Volume, why string) error {
 	if err := r.checkFileUnused(ctx, at); err != nil {
 		return err
 	}
 	if r.env.Record.State().Level < state.LevelIdentity {
-		r.warn(fmt.Sprintf("%s on %s is not deleted: %s", at.path(), r.hostName(at.host), why))
+		r.warn(fmt.Sprintf("%s on %s is not deleted: %s", at.Path(), r.hostName(at.Host), why))
 		return nil
 	}
-	role := disk.RoleOf(at.name)
+	role := disk.RoleOf(at.Name)
 	d := state.Disk{
-		Role: cmp.Or(string(role), state.DiskData), Path: at.path(), Format: v.Format, Bytes: v.Bytes, Found: role == "",
+		Role: cmp.Or(string(role), state.DiskData), Path: at.Path(), Format: v.Format, Bytes: v.Bytes,
+		Found: role == "",
 	}
 	err := r.commit(ctx, state.Command{TrashFile: &state.TrashFile{
-		Operation: r.op.ID, Epoch: r.op.Epoch, Host: at.host, Pool: at.statePool(), Disk: d, Why: why,
+		Operation: r.op.ID, Epoch: r.op.Epoch, Host: at.Host, Pool: at.RecordedPool(), Disk: d, Why: why,
 	}})
 	if err == nil {
-		r.warn(fmt.Sprintf("%s on %s goes to the trash: %s", at.path(), r.hostName(at.host), why))
+		r.warn(fmt.Sprintf("%s on %s goes to the trash: %s", at.Path(), r.hostName(at.Host), why))
 	}
 	return err
 }
 
-func (at place) path() string { return path.Join(at.pool.Path, at.name) }
-
-func (at place) statePool() state.Pool { return state.Pool{Path: at.pool.Path, Shared: at.pool.Shared} }
-
 // operationFile is a file as one operation knows it.
 type operationFile struct {
 	operation string
-	place
+	file      disk.Ref
 }
 
 // checkFileUnused fails if the instance's domain is active on the file's host and uses the file.
-func (r *Runner) checkFileUnused(ctx context.Context, at place) error {
-	h, err := r.host(ctx, at.host)
+func (r *Runner) checkFileUnused(ctx context.Context, at disk.Ref) error {
+	h, err := r.host(ctx, at.Host)
 	if err != nil {
 		return err
 	}
@@ -144,8 +140,8 @@ func (r *Runner) checkFileUnused(ctx context.Context, at place) error {
 		return err
 	}
 	for _, file := range append(slices.Clone(d.Disks), d.NVRAM) {
-		if path.Base(file) == at.name && d.Power.Active() {
-			return fmt.Errorf("%w: disk %s is in use by %s", ErrFrozen, at.name, d.Name)
+		if disk.NameOf(file) == at.Name && d.Power.Active() {
+			return fmt.Errorf("%w: disk %s is in use by %s", ErrFrozen, at.Name, d.Name)
 		}
 	}
 	return nil
@@ -161,8 +157,7 @@ func (r *Runner) deleteDisks(ctx context.Context, address spec.Address, disks []
 	disks = slices.Clone(disks)
 	slices.SortStableFunc(disks, func(a, b state.Disk) int { return deletionRank(a) - deletionRank(b) })
 	for _, d := range disks {
-		at := r.placeOf(address, d)
-		if err := r.deleteFile(ctx, at.host, at.pool, at.name); err != nil {
+		if err := r.deleteFile(ctx, r.refOf(address, d)); err != nil {
 			return err
 		}
 	}

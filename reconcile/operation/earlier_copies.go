@@ -3,7 +3,6 @@ package operation
 import (
 	"context"
 	"fmt"
-	"path"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -22,7 +21,7 @@ func (r *Runner) findEarlierImage(
 	for _, format := range disk.PoolFormats(image) {
 		got, err := r.env.Images.Find(ctx, h, r.pool(), disk.ShortKey(image.Content()), format)
 		got.Digest = image.Content()
-		converted := image.IsCompressed() || format == "qcow2" && image.Format != format
+		converted := image.IsCompressed() || format == disk.CopyFormat && image.Format != format
 		if err == nil && r.isUsedBy(ctx, h, at, got, image.Address.Tenant()) &&
 			(converted || r.hasDigest(ctx, at, got)) {
 			return got, true
@@ -41,7 +40,7 @@ func (r *Runner) findEarlierSnapshot(
 }
 
 func (r *Runner) hasDigest(ctx context.Context, at spec.Address, file Image) bool {
-	sum, err := r.hashFile(ctx, place{at, r.pool(), path.Base(file.Path)})
+	sum, err := r.hashFile(ctx, disk.At(at, r.inst.Pool, file.Path))
 	return err == nil && fmt.Sprintf("sha256:%x", sum) == file.Digest
 }
 
@@ -49,7 +48,7 @@ func (r *Runner) hasDigest(ctx context.Context, at spec.Address, file Image) boo
 // alone proves nothing, because its spec can name any.
 func (r *Runner) isUsedBy(ctx context.Context, h hypervisor.Host, at spec.Address, file Image, tenant string) bool {
 	st := r.env.Record.State()
-	here := state.CachedImage{Host: at, Pool: r.inst.Pool, Volume: path.Base(file.Path)}
+	here := state.CachedImage{Host: at, Pool: r.inst.Pool, Volume: disk.NameOf(file.Path)}
 	if c, ok := st.Images.Get(here.Key()); ok && c.Digest == file.Digest && c.Image.Tenant() == tenant {
 		return true
 	}
@@ -59,10 +58,10 @@ func (r *Runner) isUsedBy(ctx context.Context, h hypervisor.Host, at spec.Addres
 			continue
 		}
 		for _, d := range in.Disks {
-			if d.Role != string(hypervisor.DiskRoot) || d.Format != "qcow2" { // A guest can forge a raw disk's header.
+			if d.Role != string(hypervisor.DiskRoot) || !disk.HasHeader(d.Format) {
 				continue
 			}
-			if v, err := h.GetVolume(ctx, r.pool(), path.Base(d.Path)); err == nil && v.BackingPath == file.Path {
+			if v, err := r.homeRef(at, d).Get(ctx, h); err == nil && v.BackingPath == file.Path {
 				return true
 			}
 		}

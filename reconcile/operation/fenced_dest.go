@@ -3,10 +3,10 @@ package operation
 import (
 	"context"
 	"fmt"
-	"path"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -86,7 +86,7 @@ func (r *Runner) attemptedDisks() []state.Disk {
 		}
 		if !r.isCommitted("apart") {
 			disks = append(disks, state.Disk{
-				Role: string(roleProbe), Path: path.Join(r.inst.Pool.Path, r.probeName(token)), Format: "raw",
+				Role: string(roleProbe), Path: r.inPool(r.op.To, r.probeName(token)).Path(), Format: disk.FileFormat,
 			})
 		}
 	}

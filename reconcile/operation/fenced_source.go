@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"path"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -132,7 +132,8 @@ func (r *Runner) leftoverFiles() []state.Disk {
 		case r.op.Kind == state.Elsewhere:
 			for _, name := range r.scratchFiles(token) {
 				if r.scratchPool() == r.pool() { // The trash would look for them in no other pool.
-					left = append(left, state.Disk{Role: "scratch", Path: path.Join(r.pool().Path, name), Format: "qcow2"})
+					at := r.inPool(r.inst.Host, name)
+					left = append(left, state.Disk{Role: "scratch", Path: at.Path(), Format: disk.CopyFormat})
 				}
 			}
 		case r.op.Action == state.TakeSnapshot:

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/internal/mutant"
+	"github.com/novaplan/novaplan/reconcile/disk"
 )
 
 // A copy of a stopped guest's disk counts only while the source hasn't been written to. Somebody may start the guest by
@@ -17,23 +18,23 @@ import (
 const stepFingerprintsPrefix = "fingerprints "
 
 // fingerprint returns a short digest of a file's path, length and time of its last write, or "" if it is missing.
-func (r *Runner) fingerprint(ctx context.Context, at place) (string, error) {
-	h, err := r.host(ctx, at.host)
+func (r *Runner) fingerprint(ctx context.Context, at disk.Ref) (string, error) {
+	h, err := r.host(ctx, at.Host)
 	if err != nil {
 		return "", err
 	}
-	infos, err := h.StatFiles(ctx, []string{at.path()})
-	info, exists := infos[at.path()]
+	infos, err := h.StatFiles(ctx, []string{at.Path()})
+	info, exists := infos[at.Path()]
 	if !exists {
 		return "", err
 	}
-	sum := sha256.Sum256(fmt.Append(nil, at.path(), " ", info.Bytes, " ", info.Modified))
+	sum := sha256.Sum256(fmt.Append(nil, at.Path(), " ", info.Bytes, " ", info.Modified))
 	return fmt.Sprintf("%x", sum[:8]), nil
 }
 
 // takeFingerprint remembers the present state of a file for commitFingerprints. Take that of a source before it is
 // streamed, or right after the hypervisor has copied it, which locks the file and may write its metadata.
-func (r *Runner) takeFingerprint(ctx context.Context, at place) (err error) {
+func (r *Runner) takeFingerprint(ctx context.Context, at disk.Ref) (err error) {
 	r.fingerprints[at], err = r.fingerprint(ctx, at)
 	return err
 }
@@ -54,7 +55,7 @@ func (r *Runner) commitFingerprintsOf(ctx context.Context, token string) error {
 }
 
 // areUnwritten reports whether files exist and are as an attempt has committed them.
-func (r *Runner) areUnwritten(ctx context.Context, token string, files ...place) (bool, error) {
+func (r *Runner) areUnwritten(ctx context.Context, token string, files ...disk.Ref) (bool, error) {
 	if mutant.TrustOldCopy {
 		return true, nil
 	}

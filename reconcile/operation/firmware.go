@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -29,9 +29,6 @@ func isFirmwareCopied(ctx context.Context, r *Runner) (bool, error) {
 	return err == nil && (d == nil || d.NVRAM == ""), err
 }
 
-// qcow2Magic begins an NVRAM file where the firmware is packaged as qcow2. libvirt names such a file accordingly.
-const qcow2Magic = "QFI\xfb"
-
 func copyFirmware(ctx context.Context, r *Runner) error {
 	nvram, err := r.readFirmware(ctx, r.op.From, r.inst.Generation)
 	if err != nil || nvram == nil { // A guest that was never started has no NVRAM file.
@@ -41,7 +38,7 @@ func copyFirmware(ctx context.Context, r *Runner) error {
 	if err != nil || d == nil || d.NVRAM == "" { // There is no NVRAM if the image now asks for BIOS.
 		return err
 	}
-	if bytes.HasPrefix(nvram, []byte(qcow2Magic)) != (path.Ext(d.NVRAM) == ".qcow2") {
+	if !disk.FitsNVRAM(d.NVRAM, nvram) {
 		return fmt.Errorf(
 			"%s and %s keep UEFI variables in different formats (raw and qcow2), so the guest would lose "+
 				"its boot entries: move it to a host of the same distribution", r.hostName(r.op.From),
@@ -52,20 +49,19 @@ func copyFirmware(ctx context.Context, r *Runner) error {
 			return err
 		}
 	}
-	pool, name := splitPoolPath(d.NVRAM)
+	at := disk.FileAt(r.op.To, d.NVRAM)
 	// An earlier stay on this host may have left a file.
-	if err := r.passGate(ctx, place{r.op.To, pool, name}); err != nil {
+	if err := r.passGate(ctx, at); err != nil {
 		return err
 	}
-	h, err := r.storageHostFor(ctx, r.op.To, pool)
+	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 	if err != nil {
 		return err
 	}
-	if _, err := h.CreateVolume(ctx, pool,
-		hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: int64(len(nvram))}); err != nil {
+	if _, err := at.Create(ctx, h, disk.FileFormat, int64(len(nvram))); err != nil {
 		return err
 	}
-	return h.UploadCompared(ctx, pool, name, bytes.NewReader(nvram), int64(len(nvram)), nil)
+	return at.Upload(ctx, h, bytes.NewReader(nvram), int64(len(nvram)), nil)
 }
 
 // hasFoundFirmware reports whether the destination has the variables of the adopted guest d already, as it does if they
@@ -109,8 +105,7 @@ func (r *Runner) deleteFirmware(ctx context.Context, address, guestHost spec.Add
 	}
 	d, err := r.findDomain(ctx, guestHost, maxGeneration)
 	if err == nil && d != nil && d.NVRAM != "" {
-		pool, name := splitPoolPath(d.NVRAM)
-		err = r.passGate(ctx, place{address, pool, name})
+		err = r.passGate(ctx, disk.FileAt(address, d.NVRAM))
 	}
 	if err != nil {
 		r.log.Warn("what a guest's firmware has kept may be left behind", "host", r.hostName(address), "error", err)
@@ -123,20 +118,15 @@ func (r *Runner) readFirmware(ctx context.Context, address spec.Address, maxGene
 	if err != nil || d == nil || d.NVRAM == "" {
 		return nil, err
 	}
-	pool, name := splitPoolPath(d.NVRAM)
-	h, err := r.storageHostFor(ctx, address, pool)
+	at := disk.FileAt(address, d.NVRAM)
+	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 	if err != nil {
 		return nil, err
 	}
 	var nvram bytes.Buffer
-	err = h.DownloadVolume(ctx, pool, name, &nvram, nil)
+	err = at.Download(ctx, h, &nvram, nil)
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		return nil, nil
 	}
 	return nvram.Bytes(), err
-}
-
-// splitPoolPath splits a path into a pool and a volume name, because hosts give access to files only through pools.
-func splitPoolPath(file string) (hypervisor.Pool, string) {
-	return hypervisor.Pool{Path: path.Dir(file)}, path.Base(file)
 }

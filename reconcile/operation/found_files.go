@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -51,7 +50,7 @@ func (r *Runner) checkDestName(ctx context.Context, d state.Disk) (free bool, er
 	if r.env.Record.State().HasInTrash(r.op.To, pool, d.Path) || len(r.rivalsFor(d)) > 0 {
 		return false, nil
 	}
-	has, err := r.fileExists(ctx, r.op.To, hypervisorPool(pool), d)
+	has, err := r.fileExists(ctx, disk.At(r.op.To, pool, d.Path))
 	if has {
 		return false, fmt.Errorf("%s has a file %s already, which novaplan leaves alone: rename or remove it there, "+
 			"or, if %s sees the same storage, declare that folder as a pool with shared = true",
@@ -142,7 +141,7 @@ func (r *Runner) reserveDestNames(ctx context.Context, token string) error {
 }
 
 // createCopy creates the empty file for disk i at a migration's destination, with the format and size of like.
-func (r *Runner) createCopy(ctx context.Context, i int, to place, like hypervisor.Volume) error {
+func (r *Runner) createCopy(ctx context.Context, i int, to disk.Ref, like hypervisor.Volume) error {
 	token, err := r.lastAttempt(), r.createLike(ctx, to, like)
 	switch {
 	case !r.isCommitted(fileStep(stepFreePrefix, i, token)):
@@ -165,7 +164,7 @@ func (r *Runner) deleteNamesake(ctx context.Context, i int, token string) error 
 		}) {
 		return nil
 	}
-	at := r.placeOf(r.op.To, d)
+	at := r.refOf(r.op.To, d)
 	v, err := r.readFile(ctx, at)
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		if r.isCommitted(fileStep(stepMadePrefix, i, token)) {
@@ -195,7 +194,7 @@ func (r *Runner) deleteNamesake(ctx context.Context, i int, token string) error 
 	if trashes {
 		return r.trashFile(ctx, at, v, "its migration was given up")
 	}
-	if err := r.deleteFile(ctx, at.host, at.pool, at.name); err != nil {
+	if err := r.deleteFile(ctx, at); err != nil {
 		return err
 	}
 	return r.releaseName(ctx, i, token)
@@ -213,7 +212,7 @@ func (r *Runner) provideBorrowed(ctx context.Context, i int) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	from, to := r.placeOf(r.op.From, d), r.placeOf(r.op.To, d)
+	from, to := r.refOf(r.op.From, d), r.refOf(r.op.To, d)
 	v, err := r.describeDisk(ctx, from, d)
 	if err != nil {
 		return fmt.Errorf("%s, which %s reads: %w", d.Path, r.inst.Address, err)
@@ -256,17 +255,17 @@ func (r *Runner) copyBorrowed(ctx context.Context, i int, v hypervisor.Volume) e
 	if err := r.commitStep(ctx, fileStep(stepFreePrefix, i, token)); err != nil {
 		return err
 	}
-	to := r.placeOf(r.op.To, d)
+	to := r.refOf(r.op.To, d)
 	if err := r.createCopy(ctx, i, to, v); err != nil {
 		return err
 	}
-	if err := r.streamFile(ctx, r.placeOf(r.op.From, d), to, v); err != nil {
+	if err := r.streamFile(ctx, r.refOf(r.op.From, d), to, v); err != nil {
 		return err
 	}
 	return r.commitStep(ctx, fileStep(stepWholePrefix, i, token))
 }
 
-func (r *Runner) checkSameContent(ctx context.Context, from, to place) error {
+func (r *Runner) checkSameContent(ctx context.Context, from, to disk.Ref) error {
 	want, err := r.hashFile(ctx, from)
 	if err != nil {
 		return err
@@ -276,14 +275,14 @@ func (r *Runner) checkSameContent(ctx context.Context, from, to place) error {
 		return err
 	}
 	return fmt.Errorf("%s has another file %s than %s, which novaplan leaves alone: make them equal, or take it "+
-		"out of the guest", r.hostName(to.host), path.Join(to.pool.Path, to.name), r.hostName(from.host))
+		"out of the guest", r.hostName(to.Host), to.Path(), r.hostName(from.Host))
 }
 
 // flatCopy returns the temporary file at the source into which an attempt merges the backing chain of disk i.
-func (r *Runner) flatCopy(i int, token string) place {
-	at := r.placeOf(r.op.From, r.inst.Disks[i])
+func (r *Runner) flatCopy(i int, token string) disk.Ref {
+	at := r.refOf(r.op.From, r.inst.Disks[i])
 	role := hypervisor.DiskRole("flat" + strconv.Itoa(i))
-	at.name = disk.MovedName(r.inst.UUID, role, r.inst.Generation+1, token, "qcow2")
+	at.Name = disk.MovedName(r.inst.UUID, role, r.inst.Generation+1, token, disk.CopyFormat)
 	return at
 }
 
@@ -292,7 +291,7 @@ const stepFlatPrefix = "flat "
 
 // copyFlattened copies a found disk of a stopped guest together with its backing files, which the destination lacks
 // and which other guests may stand on.
-func (r *Runner) copyFlattened(ctx context.Context, i int, to place, like hypervisor.Volume) error {
+func (r *Runner) copyFlattened(ctx context.Context, i int, to disk.Ref, like hypervisor.Volume) error {
 	token := r.lastAttempt()
 	flat := r.flatCopy(i, token)
 	if err := r.commitStep(ctx, fileStep(stepFlatPrefix, i, token)); err != nil {
@@ -301,7 +300,7 @@ func (r *Runner) copyFlattened(ctx context.Context, i int, to place, like hyperv
 	if err := r.flatten(ctx, r.inst.Disks[i], flat, like); err != nil {
 		return err
 	}
-	if err := r.takeFingerprint(ctx, r.placeOf(r.op.From, r.inst.Disks[i])); err != nil {
+	if err := r.takeFingerprint(ctx, r.refOf(r.op.From, r.inst.Disks[i])); err != nil {
 		return err
 	}
 	v, err := r.readFile(ctx, flat)
@@ -314,21 +313,21 @@ func (r *Runner) copyFlattened(ctx context.Context, i int, to place, like hyperv
 	if err := r.streamFile(ctx, flat, to, v); err != nil {
 		return err
 	}
-	return r.deleteFile(ctx, flat.host, flat.pool, flat.name)
+	return r.deleteFile(ctx, flat)
 }
 
 // flatten has a host merge a disk of a stopped guest and its backing files into a new qcow2 file.
-func (r *Runner) flatten(ctx context.Context, d state.Disk, into place, like hypervisor.Volume) error {
+func (r *Runner) flatten(ctx context.Context, d state.Disk, into disk.Ref, like hypervisor.Volume) error {
 	like.BackingPath = ""
 	if err := r.createLike(ctx, into, like); err != nil {
 		return err
 	}
-	h, err := r.claimedHost(ctx, into.host)
+	h, err := r.claimedHost(ctx, into.Host)
 	if err != nil {
 		return err
 	}
-	_, err = h.CopyDisk(ctx, r.inst.UUID, d.Path, path.Join(into.pool.Path, into.name),
-		func(now hypervisor.JobProgress) { r.reportBytes("merging "+path.Base(d.Path), now) })
+	_, err = h.CopyDisk(ctx, r.inst.UUID, d.Path, into.Path(),
+		func(now hypervisor.JobProgress) { r.reportBytes("merging "+disk.NameOf(d.Path), now) })
 	return err
 }
 
@@ -342,5 +341,5 @@ func (r *Runner) deleteFlatCopy(ctx context.Context, i int, token string) error 
 		return err
 	}
 	flat := r.flatCopy(i, token)
-	return r.deleteFile(ctx, flat.host, flat.pool, flat.name)
+	return r.deleteFile(ctx, flat)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -41,9 +42,9 @@ func checkFoundMove(ctx context.Context, r *Runner) error {
 		if _, err := r.checkDestName(ctx, d); err != nil {
 			return err
 		}
-		to := r.placeOf(r.op.To, d)
-		copied[to.pool] = append(copied[to.pool], d)
-		if err := r.checkRoomToMigrate(ctx, to, d, copied[to.pool]); err != nil {
+		to := r.refOf(r.op.To, d)
+		copied[to.Pool] = append(copied[to.Pool], d)
+		if err := r.checkRoomToMigrate(ctx, to, d, copied[to.Pool]); err != nil {
 			return err
 		}
 	}
@@ -51,14 +52,14 @@ func checkFoundMove(ctx context.Context, r *Runner) error {
 }
 
 // checkRoomToMigrate fails if the destination lacks room for disks, or the source for the flatCopy of d.
-func (r *Runner) checkRoomToMigrate(ctx context.Context, to place, d state.Disk, disks []state.Disk) error {
+func (r *Runner) checkRoomToMigrate(ctx context.Context, to disk.Ref, d state.Disk, disks []state.Disk) error {
 	if r.op.Kind == state.Live {
 		return r.checkRoomToMove(ctx, to, disks, hypervisor.PowerRunning)
 	}
-	from := r.placeOf(r.op.From, d)
+	from := r.refOf(r.op.From, d)
 	v, err := r.describeDisk(ctx, from, d)
 	if err == nil && v.BackingPath != "" {
-		err = r.checkRoomForCopies(ctx, from.pool, []state.Disk{d})
+		err = r.checkRoomForCopies(ctx, from.Pool, []state.Disk{d})
 	}
 	if err != nil {
 		return err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"path"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -64,15 +63,15 @@ func VolumeLabel(st state.State, v *state.Volume) Label {
 func (l Label) Files() []string {
 	var names []string
 	if l.Snapshot != nil {
-		names = append(names, path.Base(l.Snapshot.Disk.Path))
+		names = append(names, disk.NameOf(l.Snapshot.Disk.Path))
 	}
 	if l.Shelved != nil {
 		for _, image := range l.Shelved.Images {
-			names = append(names, path.Base(image.Disk.Path))
+			names = append(names, disk.NameOf(image.Disk.Path))
 		}
 	}
 	if l.Volume != nil {
-		names = append(names, path.Base(l.Volume.Path))
+		names = append(names, disk.NameOf(l.Volume.Path))
 	}
 	return names
 }

@@ -40,11 +40,11 @@ func (r *Runner) writeLabel(ctx context.Context, pool hypervisor.Pool, l Label) 
 func labelVolume(ctx context.Context, r *Runner) error {
 	v := *r.op.Volume
 	v.Host = r.op.To
-	h, err := r.storageHostFor(ctx, v.Host, hypervisorPool(v.Pool))
+	h, err := r.storageHostFor(ctx, v.Host, disk.HostPool(v.Pool))
 	if err != nil {
 		return err
 	}
-	return VolumeLabel(r.env.Record.State(), &v).Write(ctx, h, hypervisorPool(v.Pool))
+	return VolumeLabel(r.env.Record.State(), &v).Write(ctx, h, disk.HostPool(v.Pool))
 }
 
 // labelReturning marks the images' label as Returning, before anything can write to the images or their copies. From
@@ -53,7 +53,7 @@ func labelReturning(ctx context.Context, r *Runner) error {
 	return r.withImageHost(ctx, func(h hypervisor.Host, s *state.Shelved) error {
 		l := ShelvedLabel(r.env.Record.State(), s)
 		l.Returning = true
-		return l.Write(ctx, h, hypervisorPool(s.Pool))
+		return l.Write(ctx, h, disk.HostPool(s.Pool))
 	})
 }
 
@@ -61,7 +61,7 @@ func labelReturning(ctx context.Context, r *Runner) error {
 // the next housekeeping deletes the label, because the images are in the trash by then.
 func deleteShelvedLabel(ctx context.Context, r *Runner) error {
 	err := r.withImageHost(ctx, func(h hypervisor.Host, s *state.Shelved) error {
-		return disk.DropLabels(ctx, h, hypervisorPool(s.Pool), Label{Shelved: s}.Files()[0])
+		return disk.DropLabels(ctx, h, disk.HostPool(s.Pool), Label{Shelved: s}.Files()[0])
 	})
 	if s, ok := r.env.Record.State().Shelved.Get(string(r.op.Instance)); err != nil && ok && !s.InReach(r.inst.Host) {
 		r.log.Warn("the label of its images stays for now", "error", err)

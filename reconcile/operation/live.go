@@ -86,13 +86,13 @@ func prepareDest(ctx context.Context, r *Runner) error {
 	return r.createDestFiles(ctx, func(i int, to state.Disk) error {
 		from := r.inst.Disks[i]
 		if from.Role == string(hypervisor.DiskConfig) {
-			return r.copyDisk(ctx, i, r.placeOf(r.op.To, to))
+			return r.copyDisk(ctx, i, r.refOf(r.op.To, to))
 		}
-		v, err := r.describeDisk(ctx, r.placeOf(r.op.From, from), from)
+		v, err := r.describeDisk(ctx, r.refOf(r.op.From, from), from)
 		if err != nil {
 			return err
 		}
-		return r.createCopy(ctx, i, r.placeOf(r.op.To, to), v)
+		return r.createCopy(ctx, i, r.refOf(r.op.To, to), v)
 	})
 }
 
@@ -375,7 +375,7 @@ func cleanSource(ctx context.Context, r *Runner) error {
 	for i, to := range r.destDisks() {
 		from := r.inst.Disks[i]
 		if from.IsVolume() && r.isCopied(from) {
-			if err := r.moveLabel(ctx, r.placeOf(r.op.From, from), r.op.To, to); err != nil {
+			if err := r.moveLabel(ctx, r.refOf(r.op.From, from), r.op.To, to); err != nil {
 				return err
 			}
 		}
@@ -390,7 +390,7 @@ func cleanSource(ctx context.Context, r *Runner) error {
 // restart of the controller that is forgotten, and only the trash protects the source's file.
 func (r *Runner) checkNoLateDeletion() error {
 	for _, d := range r.destDisks() {
-		_, sent := r.env.deleting.Load(operationFile{r.op.ID, r.placeOf(r.op.To, d)})
+		_, sent := r.env.deleting.Load(operationFile{r.op.ID, r.refOf(r.op.To, d)})
 		if sent && r.isCopied(d) && d.Role != string(hypervisor.DiskConfig) {
 			return fmt.Errorf("%w: %s arrived on %s late, and an unanswered deletion may still hit %s; its files on %s "+
 				"are kept: restart libvirt on %[3]s, check that the file is there, and run `novaplan takeover`",

@@ -3,11 +3,11 @@ package operation
 import (
 	"context"
 	"fmt"
-	"path"
 	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -21,7 +21,10 @@ func (r *Runner) checkNoOverlay(ctx context.Context, recorded, inst *state.Insta
 			!slices.ContainsFunc(recorded.Disks, func(had state.Disk) bool { return had.Path == d.Path }) {
 			continue
 		}
-		pool := hypervisorPool(inst.PoolOf(d))
+		pool := disk.HostPool(inst.PoolOf(d))
+		if !disk.TraitsOf(pool).Overlays {
+			continue
+		}
 		if _, known := listed[pool]; !known {
 			h, err := r.storageHostFor(ctx, inst.Host, pool)
 			if err == nil {
@@ -45,14 +48,7 @@ func (r *Runner) checkNoOverlay(ctx context.Context, recorded, inst *state.Insta
 // checkLayersAbove fails if a volume stands on a file, at any height, unless it was last written before the file. A
 // merged snapshot leaves such an overlay, and merging it again would write old blocks over new ones.
 func (r *Runner) checkLayersAbove(ctx context.Context, host spec.Address, all []hypervisor.Volume, file string) error {
-	layers := []string{file} // Each comes after the one that it stands on.
-	for i := 0; i < len(layers); i++ {
-		for _, v := range all {
-			if path.Clean(v.BackingPath) == path.Clean(layers[i]) && !slices.Contains(layers, v.Path) {
-				layers = append(layers, v.Path)
-			}
-		}
-	}
+	layers := append([]string{file}, disk.LayersAbove(all, file)...)
 	if len(layers) == 1 {
 		return nil
 	}
@@ -64,7 +60,7 @@ func (r *Runner) checkLayersAbove(ctx context.Context, host spec.Address, all []
 	for _, layer := range layers[1:] {
 		lead := infos[top].Modified - infos[layer].Modified
 		// Taking a snapshot flushes the file just after its overlay was made, so a small lead proves nothing.
-		if lead < 0 || lead <= int64(time.Minute) && slices.Contains(layersBelow(all, layer), path.Clean(top)) {
+		if lead < 0 || lead <= int64(time.Minute) && disk.IsBackedBy(all, layer, top) {
 			top = layer
 		}
 	}
@@ -82,7 +78,7 @@ const emptyOverlayBytes = 4 * 64 << 10
 // checkLayersBelow fails if a backing file was written after the overlay on it, whose blocks would then hide newer
 // ones. An empty overlay hides nothing.
 func (r *Runner) checkLayersBelow(ctx context.Context, host spec.Address, all []hypervisor.Volume, file string) error {
-	layers := append([]string{file}, layersBelow(all, file)...)
+	layers := append([]string{file}, disk.LayersBelow(all, file)...)
 	for len(layers) > 1 && slices.ContainsFunc(all, func(v hypervisor.Volume) bool {
 		return v.Path == layers[0] && max(v.FileBytes, v.Allocated) <= emptyOverlayBytes
 	}) {
@@ -104,17 +100,4 @@ func (r *Runner) checkLayersBelow(ctx context.Context, host spec.Address, all []
 		}
 	}
 	return nil
-}
-
-// layersBelow returns the files on which a file stands, the nearest first, as far as the volumes tell.
-func layersBelow(all []hypervisor.Volume, file string) (below []string) {
-	for range all { // Headers can form a loop.
-		at := slices.IndexFunc(all, func(v hypervisor.Volume) bool { return path.Clean(v.Path) == path.Clean(file) })
-		if at < 0 || !path.IsAbs(all[at].BackingPath) {
-			break
-		}
-		file = path.Clean(all[at].BackingPath)
-		below = append(below, file)
-	}
-	return below
 }

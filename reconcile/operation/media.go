@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -14,7 +13,7 @@ import (
 )
 
 // mediumFormat is the format in which hosts keep ISOs.
-const mediumFormat = "raw"
+const mediumFormat = disk.FileFormat
 
 // definitionOn is definition with the instance's setup. It first brings the media into the pool on inst's host, and
 // notes their digests in inst.
@@ -92,12 +91,12 @@ func (r *Runner) ensureMedium(ctx context.Context, to spec.Address, d state.Driv
 	if errors.Is(err, ErrImage) && r.op.Action == state.Migrate && !r.op.Kind.FromDead() {
 		if there, lookErr := r.findSourceMedium(ctx, d); lookErr == nil {
 			got, err = r.copyBase(ctx, h, hypervisor.Volume{
-				Name: path.Base(there.Path), Format: mediumFormat, Bytes: there.Bytes,
+				Name: disk.NameOf(there.Path), Format: mediumFormat, Bytes: there.Bytes,
 			}, d.Medium.Image)
 		}
 	}
 	if err == nil && got.Uploaded && r.uploaded == nil && r.op.Action == state.Create {
-		r.uploaded = &state.CachedImage{Host: to, Pool: r.inst.Pool, Volume: path.Base(got.Path)}
+		r.uploaded = &state.CachedImage{Host: to, Pool: r.inst.Pool, Volume: disk.NameOf(got.Path)}
 	}
 	return got, err
 }
@@ -182,7 +181,7 @@ func (r *Runner) sourceMediumFiles(ctx context.Context, d state.Drive) ([]string
 		return nil, err
 	}
 	files := slices.DeleteFunc(slices.Clone(domain.Files()), func(file string) bool {
-		return !disk.IsCopyOf(path.Base(file), d.Medium.Digest)
+		return !disk.IsCopyOf(disk.NameOf(file), d.Medium.Digest)
 	})
 	cached, err := r.findSourceMedium(ctx, d)
 	if errors.Is(err, hypervisor.ErrNotFound) {

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -78,7 +78,8 @@ func (r *Runner) poolCopies(i int) (copies []poolCopy) {
 				continue
 			}
 			c := poolCopy{Disk: r.inst.Disks[i], token: token, mirrored: prefix == stepMirrorPrefix}
-			if c.Path = path.Join(r.op.Pool.Dir(), r.newName(i, token)); c.IsVolume() {
+			c.Path = disk.Named(r.inst.Host, disk.HostPool(r.op.Pool), r.newName(i, token)).Path()
+			if c.IsVolume() {
 				c.Volume.Pool = r.op.Pool
 			} else {
 				c.Pool = r.op.Pool
@@ -97,7 +98,7 @@ func (r *Runner) latestCopy(i int) poolCopy {
 	return poolCopy{}
 }
 
-func (r *Runner) copyPlace(c poolCopy) place { return r.placeOf(cmp.Or(r.op.To, r.inst.Host), c.Disk) }
+func (r *Runner) copyRef(c poolCopy) disk.Ref { return r.refOf(cmp.Or(r.op.To, r.inst.Host), c.Disk) }
 
 // movedDomain returns the domain whose disks move. For a volume without an instance it is off and has no disks.
 func (r *Runner) movedDomain(ctx context.Context) (*hypervisor.Domain, error) {
@@ -127,7 +128,7 @@ func checkDiskMove(ctx context.Context, r *Runner) error {
 			disks = append(disks, r.inst.Disks[i])
 		}
 	}
-	to := place{host: cmp.Or(r.op.To, r.inst.Host), pool: hypervisorPool(r.op.Pool)}
+	to := disk.Ref{Host: cmp.Or(r.op.To, r.inst.Host), Pool: disk.HostPool(r.op.Pool)}
 	return r.checkRoomToMove(ctx, to, disks, d.Power)
 }
 
@@ -153,7 +154,7 @@ func (r *Runner) bringCopyInStep(ctx context.Context, i int, active bool) error 
 			return err
 		}
 	}
-	from := r.placeOf(r.inst.Host, old)
+	from := r.refOf(r.inst.Host, old)
 	v, err := r.describeDisk(ctx, from, old)
 	if err != nil {
 		return err
@@ -170,7 +171,7 @@ func (r *Runner) bringCopyInStep(ctx context.Context, i int, active bool) error 
 	if active {
 		return r.mirror(ctx, i, c, v)
 	}
-	if err = r.copyStoppedDisk(ctx, old, r.copyPlace(c), v); err == nil {
+	if err = r.copyStoppedDisk(ctx, old, r.copyRef(c), v); err == nil {
 		err = r.commitFingerprintsOf(ctx, c.token)
 	}
 	r.begun[stepCopiedPrefix+c.token] = err == nil
@@ -178,8 +179,8 @@ func (r *Runner) bringCopyInStep(ctx context.Context, i int, active bool) error 
 }
 
 // copyStoppedDisk copies a disk that nothing uses, and takes its fingerprint.
-func (r *Runner) copyStoppedDisk(ctx context.Context, old state.Disk, to place, v hypervisor.Volume) error {
-	from := r.placeOf(r.inst.Host, old)
+func (r *Runner) copyStoppedDisk(ctx context.Context, old state.Disk, to disk.Ref, v hypervisor.Volume) error {
+	from := r.refOf(r.inst.Host, old)
 	if v.BackingPath != "" {
 		if err := r.flatten(ctx, old, to, v); err != nil {
 			return err
@@ -203,7 +204,7 @@ func (r *Runner) isCopyOutdated(ctx context.Context, i int, c poolCopy) (bool, e
 	}) {
 		return false, nil
 	}
-	unwritten, err := r.areUnwritten(ctx, c.token, r.placeOf(r.inst.Host, r.inst.Disks[i]))
+	unwritten, err := r.areUnwritten(ctx, c.token, r.refOf(r.inst.Host, r.inst.Disks[i]))
 	return err == nil && !unwritten, err
 }
 
@@ -224,7 +225,7 @@ func (r *Runner) beginPoolCopy(ctx context.Context, i int, mirrored bool) (poolC
 
 func (r *Runner) mirror(ctx context.Context, i int, c poolCopy, like hypervisor.Volume) error {
 	if made := fileStep(stepMadePrefix, i, c.token); !r.isCommitted(made) {
-		if err := r.createLike(ctx, r.copyPlace(c), like); err != nil {
+		if err := r.createLike(ctx, r.copyRef(c), like); err != nil {
 			return err
 		}
 		if err := r.commitStep(ctx, made); err != nil {
@@ -264,8 +265,8 @@ func (r *Runner) deleteUnusedCopies(ctx context.Context, copies []poolCopy) erro
 		}
 	}
 	for _, c := range copies {
-		at := r.copyPlace(c)
-		if err := r.deleteFile(ctx, at.host, at.pool, at.name); err != nil {
+		at := r.copyRef(c)
+		if err := r.deleteFile(ctx, at); err != nil {
 			return err
 		}
 	}

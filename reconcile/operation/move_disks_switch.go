@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -216,12 +215,12 @@ func settledIn(in state.Instance, pool state.Pool) *state.Instance {
 func WithPoolCopies(in *state.Instance, files []string, poolAt func(dir string) state.Pool) *state.Instance {
 	for i, d := range in.Disks {
 		at := slices.IndexFunc(files, func(file string) bool {
-			return path.Dir(file) != path.Dir(d.Path) && isCopyOf(in, i, path.Base(file))
+			return disk.PoolPathOf(file) != disk.PoolPathOf(d.Path) && isCopyOf(in, i, disk.NameOf(file))
 		})
 		if at < 0 || slices.Contains(files, d.Path) {
 			continue
 		}
-		next, pool := *in, poolAt(path.Dir(files[at]))
+		next, pool := *in, poolAt(disk.PoolPathOf(files[at]))
 		next.Disks = slices.Clone(in.Disks)
 		if next.Disks[i].Path = files[at]; d.IsVolume() {
 			next.Disks[i].Volume.Pool, in = pool, &next
@@ -238,7 +237,7 @@ func isCopyOf(in *state.Instance, i int, name string) bool {
 	d := in.Disks[i]
 	if d.Found {
 		token, _, _ := strings.Cut(strings.TrimPrefix(name, "np-"), "-")
-		return name == disk.FoundName(path.Base(d.Path), i, token)
+		return name == disk.FoundName(disk.NameOf(d.Path), i, token)
 	}
 	return strings.HasPrefix(name, fmt.Sprintf("np-%s-%s-g", cmp.Or(d.Volume.UUID, in.UUID), d.Role))
 }
@@ -266,7 +265,7 @@ func stampMovedDisks(ctx context.Context, r *Runner) error {
 
 func cleanOldPool(ctx context.Context, r *Runner) error {
 	for _, i := range r.movingDisks() {
-		copies, old := r.poolCopies(i), r.placeOf(r.inst.Host, r.inst.Disks[i])
+		copies, old := r.poolCopies(i), r.refOf(r.inst.Host, r.inst.Disks[i])
 		now := copies[len(copies)-1]
 		err := r.deleteUnusedCopies(ctx, slices.DeleteFunc(copies[:len(copies)-1], func(c poolCopy) bool {
 			return r.mayHaveUsed(c) && c.Role != string(hypervisor.DiskConfig) // The record moves it to the trash.
@@ -274,9 +273,9 @@ func cleanOldPool(ctx context.Context, r *Runner) error {
 		switch {
 		case err != nil:
 		case now.IsVolume():
-			err = r.moveLabel(ctx, old, r.copyPlace(now).host, now.Disk)
+			err = r.moveLabel(ctx, old, r.copyRef(now).Host, now.Disk)
 		case now.Role == string(hypervisor.DiskConfig): // It holds secrets, and nothing to come back to.
-			err = r.deleteFile(ctx, old.host, old.pool, old.name)
+			err = r.deleteFile(ctx, old)
 		}
 		if err != nil {
 			return err

@@ -73,7 +73,7 @@ func (r *Runner) HasImage(ctx context.Context, from Prefetcher, address spec.Add
 			}
 		}
 	}
-	_, err = from.Lookup(ctx, h, hypervisorPool(pool), r.pinDigest(*image))
+	_, err = from.Lookup(ctx, h, disk.HostPool(pool), r.pinDigest(*image))
 	return err == nil
 }
 

@@ -3,7 +3,6 @@ package operation
 import (
 	"context"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -53,7 +52,7 @@ func ensureRebuildImage(ctx context.Context, r *Runner) error {
 			(got.Bytes+mib-1)/mib, r.inst.Address, have)
 	}
 	r.inst.ImageDigest = got.Digest
-	r.backing = hypervisor.VolumeSpec{BackingPath: got.Path, BackingFormat: got.Format}
+	r.backing = got
 	return nil
 }
 
@@ -66,11 +65,9 @@ func (r *Runner) createOverlay(ctx context.Context, role hypervisor.DiskRole, si
 	if err := r.beginAttempt(ctx); err != nil {
 		return state.Disk{}, err
 	}
-	d := r.replacementDisk(role, "qcow2", size*mib)
-	v := hypervisor.VolumeSpec{Name: path.Base(d.Path), Format: d.Format, Bytes: d.Bytes,
-		BackingPath: r.backing.BackingPath, BackingFormat: r.backing.BackingFormat}
-	if err := r.ensureVolume(ctx, r.inst.Host, v); err != nil {
-		return state.Disk{}, fmt.Errorf("disk %s: %w", v.Name, err)
+	d := r.attemptDisk(role, r.lastAttempt(), size*mib)
+	if err := r.ensureVolume(ctx, d, r.backing); err != nil {
+		return state.Disk{}, fmt.Errorf("disk %s: %w", disk.NameOf(d.Path), err)
 	}
 	return d, nil
 }
@@ -86,7 +83,7 @@ func createReplacements(ctx context.Context, r *Runner) error {
 	}
 	fresh := []state.Disk{root}
 	if content != nil {
-		drive := r.replacementDisk(hypervisor.DiskConfig, "raw", content.Size())
+		drive := r.attemptDisk(hypervisor.DiskConfig, r.lastAttempt(), content.Size())
 		if err := r.writeVolume(ctx, drive, content); err != nil {
 			return fmt.Errorf("config drive: %w", err)
 		}
@@ -117,25 +114,15 @@ func replaceDisks(have, fresh []state.Disk) []state.Disk {
 	return append(disks, fresh...)
 }
 
-// replacementDisk describes a disk that the latest attempt creates.
-func (r *Runner) replacementDisk(role hypervisor.DiskRole, format string, bytes int64) state.Disk {
-	tokens := r.attempts()
-	name := disk.MovedName(r.inst.UUID, role, r.inst.Generation, tokens[len(tokens)-1], format)
-	return state.Disk{Role: string(role), Path: path.Join(r.inst.Pool.Path, name), Format: format, Bytes: bytes}
-}
-
 // deleteReplacements deletes the files of all attempts. Those that the guest may have written to go to the trash.
 func deleteReplacements(ctx context.Context, r *Runner) error {
+	roles := []hypervisor.DiskRole{hypervisor.DiskConfig, hypervisor.DiskRoot}
+	if r.op.Action == state.Rescue {
+		roles = []hypervisor.DiskRole{hypervisor.DiskRescue}
+	}
 	for _, token := range r.attempts() {
-		names := []string{
-			disk.MovedName(r.inst.UUID, hypervisor.DiskConfig, r.inst.Generation, token, "raw"),
-			disk.MovedName(r.inst.UUID, hypervisor.DiskRoot, r.inst.Generation, token, "qcow2"),
-		}
-		if r.op.Action == state.Rescue {
-			names = []string{disk.MovedName(r.inst.UUID, hypervisor.DiskRescue, r.inst.Generation, token, "qcow2")}
-		}
-		for _, name := range names {
-			if err := r.deleteVolume(ctx, r.inst.Host, name); err != nil {
+		for _, role := range roles {
+			if err := r.deleteDisk(ctx, r.attemptDisk(role, token, 0)); err != nil {
 				return err
 			}
 		}
@@ -168,7 +155,7 @@ func (r *Runner) usesReplacements(d *hypervisor.Domain) bool {
 	}
 	return slices.ContainsFunc(d.Disks, func(file string) bool {
 		return slices.ContainsFunc(r.attempts(), func(token string) bool {
-			return strings.Contains(path.Base(file), "-"+token+".")
+			return strings.Contains(disk.NameOf(file), "-"+token+".")
 		})
 	})
 }
@@ -237,7 +224,7 @@ func deleteOldConfigDrive(ctx context.Context, r *Runner) error {
 	}
 	for _, d := range before.Disks {
 		if d.Role == string(hypervisor.DiskConfig) && !slices.Contains(r.inst.Disks, d) {
-			if err := r.deleteVolume(ctx, r.inst.Host, path.Base(d.Path)); err != nil {
+			if err := r.deleteDisk(ctx, d); err != nil {
 				return err
 			}
 		}

@@ -3,9 +3,9 @@ package operation
 import (
 	"context"
 	"fmt"
-	"path"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -57,7 +57,7 @@ func ensureDestImage(ctx context.Context, r *Runner) error {
 	}
 	r.inst.TakeImage(image, r.env.Record.State().Level)
 	r.inst.ImageDigest = got.Digest
-	r.backing = hypervisor.VolumeSpec{BackingPath: got.Path, BackingFormat: got.Format}
+	r.backing = got
 	return nil
 }
 
@@ -76,31 +76,32 @@ func createFreshDisks(ctx context.Context, r *Runner) error {
 		like := hypervisor.Volume{Format: to.Format, Bytes: to.Bytes}
 		switch hypervisor.DiskRole(to.Role) {
 		case hypervisor.DiskConfig:
-			return r.writeDestConfigDrive(ctx, path.Base(to.Path))
+			return r.writeDestConfigDrive(ctx, to)
 		case hypervisor.DiskRoot:
-			like.BackingPath = r.backing.BackingPath
+			like.BackingPath = r.backing.Path
 		}
-		return r.createDestVolume(ctx, path.Base(to.Path), like)
+		return r.createLike(ctx, r.homeRef(r.op.To, to), like)
 	})
 }
 
 // writeDestConfigDrive writes the config drive at the destination.
-func (r *Runner) writeDestConfigDrive(ctx context.Context, name string) error {
+func (r *Runner) writeDestConfigDrive(ctx context.Context, drive state.Disk) error {
+	at := r.homeRef(r.op.To, drive)
 	content, err := r.env.Images.ConfigDrive(ctx, r.desired, r.inst)
 	if err != nil {
 		return fmt.Errorf("%w: config drive: %w", ErrInvalid, err)
 	}
 	if content == nil { // The block has none any more, but the domain keeps its drive.
-		return r.createDestVolume(ctx, name, hypervisor.Volume{Format: "raw", Bytes: mib})
+		return r.createLike(ctx, at, hypervisor.Volume{Format: disk.FileFormat, Bytes: mib})
 	}
-	if err := r.createDestVolume(ctx, name, hypervisor.Volume{Format: "raw", Bytes: content.Size()}); err != nil {
+	if err := r.createLike(ctx, at, hypervisor.Volume{Format: disk.FileFormat, Bytes: content.Size()}); err != nil {
 		return err
 	}
-	h, err := r.storageHost(ctx, r.op.To)
+	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 	if err != nil {
 		return err
 	}
-	return h.UploadVolume(ctx, r.pool(), name, content, content.Size(), nil)
+	return at.WriteFile(ctx, h, content)
 }
 
 // deleteFreshDisks deletes the new disks, provided that no domain uses them.

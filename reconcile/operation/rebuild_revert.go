@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -55,7 +55,7 @@ func (r *Runner) oldDisks() (disks []state.Disk) {
 // overlays.
 func hasOldDisks(ctx context.Context, r *Runner) (bool, error) {
 	for _, d := range r.oldDisks() {
-		if _, err := r.readOldDisk(ctx, r.placeOf(r.inst.Host, d), d); err != nil {
+		if _, err := r.readOldDisk(ctx, r.refOf(r.inst.Host, d), d); err != nil {
 			return false, err
 		}
 	}
@@ -63,25 +63,25 @@ func hasOldDisks(ctx context.Context, r *Runner) (bool, error) {
 }
 
 // readOldDisk is describeDisk, and also looks for a backing file in the same pool.
-func (r *Runner) readOldDisk(ctx context.Context, at place, d state.Disk) (hypervisor.Volume, error) {
+func (r *Runner) readOldDisk(ctx context.Context, at disk.Ref, d state.Disk) (hypervisor.Volume, error) {
 	v, err := r.describeDisk(ctx, at, d)
-	if err == nil && v.BackingPath != "" && path.Dir(v.BackingPath) == path.Clean(at.pool.Path) {
-		_, err = r.readFile(ctx, place{at.host, at.pool, path.Base(v.BackingPath)})
+	if err == nil && v.BackingPath != "" && at.Backing(v).Pool == at.Pool {
+		_, err = r.readFile(ctx, at.Backing(v))
 	}
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		err = fmt.Errorf("%w: %s on %s, or the image that it stands on, is missing: %s stays as it is",
-			ErrInvalid, d.Path, r.hostName(at.host), r.inst.Address)
+			ErrInvalid, d.Path, r.hostName(at.Host), r.inst.Address)
 	}
 	return v, err
 }
 
 func growOldDisks(ctx context.Context, r *Runner) error {
 	for _, d := range r.oldDisks() {
-		at := r.placeOf(r.inst.Host, d)
+		at := r.refOf(r.inst.Host, d)
 		v, err := r.describeDisk(ctx, at, d)
 		if err == nil && v.Bytes <= d.Bytes-mib { // Sizes are recorded in whole MiB.
-			err = r.changeDomain(ctx, at.host, func(h hypervisor.Host) error {
-				return h.ResizeVolume(ctx, at.pool, at.name, d.Bytes)
+			err = r.changeDomain(ctx, at.Host, func(h hypervisor.Host) error {
+				return at.Grow(ctx, h, d.Bytes)
 			})
 		}
 		if err != nil {
@@ -109,35 +109,35 @@ func copyOldDisks(ctx context.Context, r *Runner) error {
 		if at < 0 {
 			continue
 		}
-		to := place{r.inst.Host, hypervisorPool(r.inst.PoolOf(d.Disk)), r.restoredName(d, r.lastAttempt(), d.Format)}
+		to := r.refOf(r.inst.Host, d.Disk).Sibling(r.restoredName(d, r.lastAttempt(), d.Format))
 		if err := r.copyFromTrash(ctx, r.op.Swaps[at].Trash, to); err != nil {
 			return fmt.Errorf("%s: %w", d.Name, err)
 		}
-		disks[d.Index].Path = path.Join(to.pool.Path, to.name)
+		disks[d.Index].Path = to.Path()
 	}
 	r.inst.Disks = disks
 	return r.commitStep(ctx, state.StepCopied)
 }
 
 // copyFromTrash copies the disk of an entry to a new file.
-func (r *Runner) copyFromTrash(ctx context.Context, id string, to place) error {
+func (r *Runner) copyFromTrash(ctx context.Context, id string, to disk.Ref) error {
 	trash, ok := r.env.Record.State().Trash.Get(id)
 	if !ok {
 		return fmt.Errorf("%w: it is no longer in the trash", ErrInvalid)
 	}
 	old := trash.Disks[0]
-	from := place{trash.Host, hypervisorPool(trash.Pool), path.Base(old.Path)}
+	from := disk.At(trash.Host, trash.Pool, old.Path)
 	if trash.Pool.Shared {
-		from.host = r.inst.Host
+		from.Host = r.inst.Host
 	}
 	v, err := r.readOldDisk(ctx, from, old)
 	switch {
 	case err != nil, v.BackingPath == "":
 	case r.inst.Found != nil: // Only a domain that has the disk can merge its chain.
 		err = fmt.Errorf("%w: %s stands on %s, which only %s has: `novaplan migrate -to %[4]s '%s'`, then revert it",
-			ErrInvalid, old.Path, v.BackingPath, r.hostName(from.host), r.inst.Address)
+			ErrInvalid, old.Path, v.BackingPath, r.hostName(from.Host), r.inst.Address)
 	default:
-		err = r.provideOldImage(ctx, place{from.host, from.pool, path.Base(v.BackingPath)})
+		err = r.provideOldImage(ctx, from.Sibling(disk.NameOf(v.BackingPath)))
 	}
 	if err != nil {
 		return err
@@ -145,7 +145,7 @@ func (r *Runner) copyFromTrash(ctx context.Context, id string, to place) error {
 	needed, free, err := r.measureRoomBeside(ctx, to, nil, v.Allocated)
 	if err == nil && needed > free {
 		err = fmt.Errorf("%w: %w: its copy takes %d MiB, pool %s has %d left",
-			ErrInvalid, hypervisor.ErrNoSpace, needed/mib, to.pool.Path, free/mib)
+			ErrInvalid, hypervisor.ErrNoSpace, needed/mib, to.Pool.Path, free/mib)
 	}
 	if err == nil {
 		err = r.createLike(ctx, to, v)
@@ -157,7 +157,7 @@ func (r *Runner) copyFromTrash(ctx context.Context, id string, to place) error {
 }
 
 // provideOldImage makes the image that the previous root disk stands on available in the instance's pool.
-func (r *Runner) provideOldImage(ctx context.Context, at place) error {
+func (r *Runner) provideOldImage(ctx context.Context, at disk.Ref) error {
 	base, err := r.readFile(ctx, at)
 	if err != nil {
 		return err
@@ -170,14 +170,14 @@ func (r *Runner) provideOldImage(ctx context.Context, at place) error {
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		got, err = r.copyOldImage(ctx, at, base, dest)
 	}
-	r.backing = hypervisor.VolumeSpec{BackingPath: got.Path, BackingFormat: got.Format}
+	r.backing = got
 	return err
 }
 
 func (r *Runner) copyOldImage(
-	ctx context.Context, at place, base hypervisor.Volume, dest hypervisor.Host,
+	ctx context.Context, at disk.Ref, base hypervisor.Volume, dest hypervisor.Host,
 ) (Image, error) {
-	source, err := r.host(ctx, at.host)
+	source, err := r.host(ctx, at.Host)
 	if err != nil {
 		return Image{}, err
 	}
@@ -185,5 +185,5 @@ func (r *Runner) copyOldImage(
 	if err != nil {
 		return Image{}, err
 	}
-	return r.sendBase(ctx, dest, source, at.pool, base, sum, r.inst.Image)
+	return r.sendBase(ctx, dest, source, at, base, sum, r.inst.Image)
 }

@@ -58,7 +58,7 @@ func ensureRescueImage(ctx context.Context, r *Runner) error {
 		}
 	}
 	r.inst.Size.RescueMiB = size
-	r.backing = hypervisor.VolumeSpec{BackingPath: got.Path, BackingFormat: got.Format}
+	r.backing = got
 	return nil
 }
 

@@ -3,7 +3,6 @@ package operation
 import (
 	"context"
 	"fmt"
-	"path"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -76,7 +75,7 @@ func growDisks(ctx context.Context, r *Runner) error {
 			continue
 		}
 		if err := r.growDisk(ctx, d); err != nil {
-			return fmt.Errorf("disk %s: %w", path.Base(d.Path), err)
+			return fmt.Errorf("disk %s: %w", disk.NameOf(d.Path), err)
 		}
 	}
 	return nil
@@ -84,24 +83,21 @@ func growDisks(ctx context.Context, r *Runner) error {
 
 // growDisk grows a disk to the size of d, or creates it if the instance didn't have it.
 func (r *Runner) growDisk(ctx context.Context, d state.Disk) error {
-	name := path.Base(d.Path)
 	if !slices.ContainsFunc(r.inst.Disks, func(had state.Disk) bool { return had.Path == d.Path }) {
-		return r.ensureVolume(ctx, r.inst.Host, hypervisor.VolumeSpec{Name: name, Format: d.Format, Bytes: d.Bytes})
+		return r.ensureVolume(ctx, d, Image{})
 	}
-	h, err := r.storageHost(ctx, r.inst.Host)
+	at := r.homeRef(r.inst.Host, d)
+	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 	if err != nil {
 		return err
 	}
-	v, err := h.GetVolume(ctx, r.pool(), name)
-	disguised := d.Format == "raw" && v.Format != "raw" // The guest has written what looks like an image's header.
-	if disguised {
-		v.Bytes = v.FileBytes
-	}
+	seen, err := at.Get(ctx, h)
+	v := disk.Unmask(seen, d.Format)
 	if err != nil || v.Bytes > d.Bytes-mib { // Sizes are recorded in whole MiB.
 		return err
 	}
-	if disguised && r.op.Kind != state.Hot {
-		return fmt.Errorf("%w: libvirt takes this raw disk for %s; grow it with `truncate`", ErrInvalid, v.Format)
+	if seen.Format != v.Format && r.op.Kind != state.Hot {
+		return fmt.Errorf("%w: libvirt takes this raw disk for %s; grow it with `truncate`", ErrInvalid, seen.Format)
 	}
 	off, err := isOff(ctx, r)
 	if err == nil && !off && r.op.Kind != state.Hot {
@@ -116,7 +112,7 @@ func (r *Runner) growDisk(ctx context.Context, d state.Disk) error {
 	if !off {
 		return h.ResizeDisk(ctx, r.inst.UUID, d.Path, d.Bytes)
 	}
-	return h.ResizeVolume(ctx, r.pool(), name, d.Bytes)
+	return at.Grow(ctx, h, d.Bytes)
 }
 
 // resizedInstance returns the instance with its new size.
@@ -131,7 +127,8 @@ func (r *Runner) resizedInstance() *state.Instance {
 		case at >= 0 && want.mib*mib-inst.Disks[at].Bytes >= mib:
 			inst.Disks[at].Bytes = want.mib * mib
 		case at < 0 && want.mib > 0 && len(r.attempts()) > 0:
-			inst.Disks = slices.Insert(inst.Disks, configDriveIndex(inst.Disks), r.addedDisk(want.role, want.mib*mib))
+			added := r.attemptDisk(want.role, r.lastAttempt(), want.mib*mib)
+			inst.Disks = slices.Insert(inst.Disks, configDriveIndex(inst.Disks), added)
 		}
 	}
 	return &inst
@@ -159,13 +156,6 @@ func (r *Runner) needsNewDisks() bool {
 	})
 }
 
-// addedDisk describes a disk that the resize adds, under a name that was never used.
-func (r *Runner) addedDisk(role hypervisor.DiskRole, bytes int64) state.Disk {
-	tokens := r.attempts()
-	name := disk.MovedName(r.inst.UUID, role, r.inst.Generation, tokens[len(tokens)-1], "qcow2")
-	return state.Disk{Role: string(role), Path: path.Join(r.inst.Pool.Path, name), Format: "qcow2", Bytes: bytes}
-}
-
 // configDriveIndex returns the index of the config drive, or len(disks). Adding a disk there preserves the positions of
 // the disks before it.
 func configDriveIndex(disks []state.Disk) int {
@@ -184,7 +174,7 @@ func deleteAddedDisks(ctx context.Context, r *Runner) error {
 		if slices.ContainsFunc(r.inst.Disks, func(had state.Disk) bool { return had.Path == d.Path }) {
 			continue
 		}
-		if err := r.deleteVolume(ctx, r.inst.Host, path.Base(d.Path)); err != nil {
+		if err := r.deleteDisk(ctx, d); err != nil {
 			return err
 		}
 	}

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -64,7 +64,7 @@ func atDest(do func(context.Context, *Runner) error) func(context.Context, *Runn
 func withRestoredFormats(op state.Operation, recorded *state.Instance) *state.Instance {
 	c := *recorded.OnItsOwn().Confirmed()
 	for _, i := range op.Backup.Into {
-		c.Disks[i].Format = "qcow2"
+		c.Disks[i].Format = disk.CopyFormat
 	}
 	return &c
 }
@@ -76,7 +76,7 @@ func (r *Runner) isRestoredElsewhere(d state.Disk) bool {
 	}
 	for _, i := range r.op.Backup.Into {
 		if r.inst.Disks[i].Path == d.Path || slices.ContainsFunc(r.attempts(), func(token string) bool {
-			return path.Base(d.Path) == r.newName(i, token)
+			return disk.NameOf(d.Path) == r.newName(i, token)
 		}) {
 			return true
 		}
@@ -117,7 +117,7 @@ func fetchDisksToDest(ctx context.Context, r *Runner) error {
 		if err := r.makeDestDisk(ctx, chain, i, to); err != nil {
 			return err
 		}
-		if err := r.takeFingerprint(ctx, r.placeOf(r.op.To, to)); err != nil {
+		if err := r.takeFingerprint(ctx, r.refOf(r.op.To, to)); err != nil {
 			return err
 		}
 	}
@@ -133,7 +133,7 @@ func (r *Runner) checkKeptFilesAtDest(ctx context.Context) error {
 		if r.isCopied(d) || d.Path == "" {
 			continue
 		}
-		has, err := r.fileExists(ctx, r.op.To, hypervisorPool(r.inst.PoolOf(d)), d)
+		has, err := r.fileExists(ctx, r.refOf(r.op.To, d))
 		if err != nil {
 			return err
 		}
@@ -147,12 +147,12 @@ func (r *Runner) checkKeptFilesAtDest(ctx context.Context) error {
 
 // makeDestDisk makes the file of disk i: from the backup if the plan says so, and otherwise empty.
 func (r *Runner) makeDestDisk(ctx context.Context, chain []*state.Backup, i int, to state.Disk) error {
-	at := r.placeOf(r.op.To, to)
+	at := r.refOf(r.op.To, to)
 	for _, from := range chain[0].Disks {
 		if into, ok := r.op.Backup.Into[from.Name]; ok && into == i {
 			return atDest(func(ctx context.Context, r *Runner) error {
 				one := state.Replacement{From: from, To: state.NamedDisk{Disk: to}}
-				if err := r.fetchDisk(ctx, chain, one, at.pool, at.name); err != nil {
+				if err := r.fetchDisk(ctx, chain, one, at); err != nil {
 					return fmt.Errorf("%s: %w", from.Name, err)
 				}
 				return nil
@@ -160,7 +160,7 @@ func (r *Runner) makeDestDisk(ctx context.Context, chain []*state.Backup, i int,
 		}
 	}
 	if to.Role == string(hypervisor.DiskConfig) {
-		return r.writeDestConfigDrive(ctx, at.name)
+		return r.writeDestConfigDrive(ctx, to)
 	}
 	return r.createLike(ctx, at, hypervisor.Volume{Format: to.Format, Bytes: to.Bytes})
 }
@@ -173,7 +173,7 @@ func deleteFetchedAtDest(ctx context.Context, r *Runner) error {
 	err := r.changeDomain(ctx, r.op.To, func(h hypervisor.Host) error { return h.EndCopy(ctx, r.inst.UUID) })
 	for _, i := range slices.Sorted(maps.Values(r.op.Backup.Into)) {
 		if err == nil {
-			err = r.deleteByPrefix(ctx, r.op.To, hypervisorPool(r.inst.PoolOf(r.inst.Disks[i])),
+			err = r.deleteByPrefix(ctx, r.op.To, disk.HostPool(r.inst.PoolOf(r.inst.Disks[i])),
 				func(token string) string { return r.newName(i, token) + "." })
 		}
 	}

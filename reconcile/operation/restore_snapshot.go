@@ -6,20 +6,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // uploadSnapshot fills a new volume with the file of a snapshot. The guest gets a copy and no overlay, so the snapshot
 // can be discarded afterwards.
-func (r *Runner) uploadSnapshot(
-	ctx context.Context, h hypervisor.Host, s *state.DiskSnapshot, pool hypervisor.Pool, name string,
-) error {
-	from := place{s.Host, hypervisorPool(s.Pool), path.Base(s.Disk.Path)}
+func (r *Runner) uploadSnapshot(ctx context.Context, h hypervisor.Host, s *state.DiskSnapshot, at disk.Ref) error {
+	from := disk.At(s.Host, s.Pool, s.Disk.Path)
 	if s.Pool.Shared {
-		from.host = r.inst.Host
+		from.Host = r.inst.Host
 	}
 	_, err := r.readFile(ctx, from)
 	if errors.Is(err, hypervisor.ErrNotFound) {
@@ -28,14 +26,14 @@ func (r *Runner) uploadSnapshot(
 	if err != nil {
 		return err
 	}
-	source, err := r.host(ctx, from.host)
+	source, err := r.host(ctx, from.Host)
 	if err != nil {
 		return err
 	}
-	d := startDownload(ctx, source, from.pool, from.name)
+	d := startDownload(ctx, source, from)
 	defer d.Close()
 	sum, progress := sha256.New(), r.transferProgress("restoring "+s.Address.Short())
-	err = h.UploadCompared(ctx, pool, name, io.TeeReader(d, sum), s.FileBytes,
+	err = at.Upload(ctx, h, io.TeeReader(d, sum), s.FileBytes,
 		func(n int64) { progress(n, s.FileBytes) })
 	if err != nil {
 		return errors.Join(d.failure(), err)

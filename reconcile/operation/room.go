@@ -3,10 +3,9 @@ package operation
 import (
 	"context"
 	"fmt"
-	"path"
-	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -19,24 +18,22 @@ func CopyBytes(ctx context.Context, open OpenPool, in *state.Instance, disks []s
 	var full, needed int64
 	files := make([]hypervisor.Volume, len(disks))
 	for i, d := range disks {
-		pool := hypervisorPool(in.PoolOf(d))
-		h, err := open(pool)
+		at := disk.At(in.Host, in.PoolOf(d), d.Path)
+		h, err := open(at.Pool)
 		if err == nil {
-			files[i], err = h.GetVolume(ctx, pool, path.Base(d.Path))
+			files[i], err = at.Get(ctx, h)
 		}
 		if err != nil {
 			return 0, err
 		}
-		if v := &files[i]; d.Format == "raw" && v.Format != "raw" { // Its guest decides what it looks like.
-			v.Format, v.Bytes, v.BackingPath = "raw", v.FileBytes, ""
-		}
+		files[i] = disk.Unmask(files[i], d.Format)
 		full += fullCopyBytes(files[i])
 	}
 	if full <= free {
 		return full, nil
 	}
 	for i, v := range files {
-		bytes, err := measureChain(ctx, open, hypervisorPool(in.PoolOf(disks[i])), v)
+		bytes, err := measureChain(ctx, open, disk.At(in.Host, in.PoolOf(disks[i]), disks[i].Path), v)
 		if err != nil {
 			return 0, err
 		}
@@ -49,26 +46,23 @@ func CopyBytes(ctx context.Context, open OpenPool, in *state.Instance, disks []s
 func fullCopyBytes(v hypervisor.Volume) int64 { return v.Bytes + v.Bytes/4096 + emptyFileBytes }
 
 // measureChain adds up the data of v and its backing files, as far as those are files that the host can describe.
-func measureChain(ctx context.Context, open OpenPool, pool hypervisor.Pool, v hypervisor.Volume) (int64, error) {
+func measureChain(ctx context.Context, open OpenPool, at disk.Ref, v hypervisor.Volume) (int64, error) {
 	var sum int64
-	h, err := open(pool)
+	h, err := open(at.Pool)
 	for seen := map[string]bool{}; err == nil; {
 		bytes := v.Allocated
-		if v.Format == "qcow2" {
-			if bytes, err = h.MeasureCopy(ctx, pool, v.Name); err != nil {
+		if disk.HasHeader(v.Format) {
+			if bytes, err = h.MeasureCopy(ctx, at.Pool, v.Name); err != nil {
 				return 0, err
 			}
 		}
 		sum += bytes
-		file := v.BackingPath
-		if seen[file] || !path.IsAbs(file) || strings.HasPrefix(file, "/dev/") {
+		if seen[v.BackingPath] || !disk.HasBackingFile(v) {
 			break
 		}
-		if seen[file] = true; path.Dir(file) != path.Clean(pool.Path) { // An adopted disk stands on any file.
-			pool, _ = splitPoolPath(file)
-		}
-		if h, err = open(pool); err == nil {
-			v, err = h.GetVolume(ctx, pool, path.Base(file))
+		seen[v.BackingPath], at = true, at.Backing(v)
+		if h, err = open(at.Pool); err == nil {
+			v, err = at.Get(ctx, h)
 		}
 		if err != nil && !isUnanswered(err) {
 			return sum, nil
@@ -79,7 +73,7 @@ func measureChain(ctx context.Context, open OpenPool, pool hypervisor.Pool, v hy
 
 // checkRoomForCopies fails if QEMU's copies of the disks don't fit into a pool of the instance's host.
 func (r *Runner) checkRoomForCopies(ctx context.Context, into hypervisor.Pool, disks []state.Disk) error {
-	needed, free, err := r.measureRoomBeside(ctx, place{host: r.inst.Host, pool: into}, disks, 0)
+	needed, free, err := r.measureRoomBeside(ctx, disk.Ref{Host: r.inst.Host, Pool: into}, disks, 0)
 	if err != nil || needed <= free {
 		return err
 	}
@@ -89,11 +83,11 @@ func (r *Runner) checkRoomForCopies(ctx context.Context, into hypervisor.Pool, d
 
 // checkRoomToMove fails if disks don't fit into the pool of at. Those of a running guest and those with a backing file
 // are copied by QEMU, and the others byte for byte.
-func (r *Runner) checkRoomToMove(ctx context.Context, at place, disks []state.Disk, power hypervisor.Power) error {
+func (r *Runner) checkRoomToMove(ctx context.Context, at disk.Ref, disks []state.Disk, power hypervisor.Power) error {
 	var verbatim int64
 	var merged []state.Disk
 	for _, d := range disks {
-		v, err := r.describeDisk(ctx, r.placeOf(r.inst.Host, d), d)
+		v, err := r.describeDisk(ctx, r.refOf(r.inst.Host, d), d)
 		if err != nil {
 			return err
 		}
@@ -108,19 +102,19 @@ func (r *Runner) checkRoomToMove(ctx context.Context, at place, disks []state.Di
 		return err
 	}
 	return fmt.Errorf("%w: the disks of %s take %d MiB, and %s on %s has %d left", hypervisor.ErrNoSpace,
-		r.inst.Address, needed/mib, at.pool.Path, r.hostName(at.host), free/mib)
+		r.inst.Address, needed/mib, at.Pool.Path, r.hostName(at.Host), free/mib)
 }
 
 // measureRoomBeside returns the bytes that QEMU's copies of disks need together with other files, and those that the
 // pool of at has free.
 func (r *Runner) measureRoomBeside(
-	ctx context.Context, at place, disks []state.Disk, other int64,
+	ctx context.Context, at disk.Ref, disks []state.Disk, other int64,
 ) (needed, free int64, err error) {
-	h, err := r.claimedHost(ctx, at.host)
+	h, err := r.claimedHost(ctx, at.Host)
 	if err != nil {
 		return 0, 0, err
 	}
-	pool, err := h.EnsurePool(ctx, at.pool)
+	pool, err := h.EnsurePool(ctx, at.Pool)
 	if err != nil {
 		return 0, 0, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -37,16 +38,16 @@ type Runner struct {
 	claimChecked map[spec.Address]bool // hosts whose claim was verified in the current step
 	begun        map[string]bool       // steps whose work may have reached a host
 	hosts        map[spec.Address]hypervisor.Host
-	fingerprints map[place]string // see takeFingerprint
+	fingerprints map[disk.Ref]string // see takeFingerprint
 
-	observed *hypervisor.Domain    // passed from the check of stampRequestStep to its Do
-	route    *hypervisor.Route     // the route of a live migration, once it is found
-	startErr error                 // the error with which a cold migration's destination refused the start
-	snapshot *state.DiskSnapshot   // the verified snapshot of the root disk
-	images   []state.DiskImage     // the verified images of a shelved instance's disks
-	cached   *state.CachedImage    // the image that was precached
-	uploaded *state.CachedImage    // the image that a create had to upload
-	backing  hypervisor.VolumeSpec // the backing file for a new root disk
+	observed *hypervisor.Domain  // passed from the check of stampRequestStep to its Do
+	route    *hypervisor.Route   // the route of a live migration, once it is found
+	startErr error               // the error with which a cold migration's destination refused the start
+	snapshot *state.DiskSnapshot // the verified snapshot of the root disk
+	images   []state.DiskImage   // the verified images of a shelved instance's disks
+	cached   *state.CachedImage  // the image that was precached
+	uploaded *state.CachedImage  // the image that a create had to upload
+	backing  Image               // the backing file for a new root disk
 }
 
 // RunKind says whether an earlier run may have worked on an operation.
@@ -66,7 +67,7 @@ func NewRunner(env *Env, op state.Operation, kind RunKind, aborted <-chan struct
 		env: env, times: env.Times.WithDefaults(), aborted: aborted,
 		op: op, desired: st.Desired, cluster: st.ClusterID, fleet: st.Fleet, resumed: kind == ResumedRun,
 		wantedImage: st.WantedImage, modeAtStart: st.HostMode, claimChecked: map[spec.Address]bool{},
-		begun: map[string]bool{}, hosts: map[spec.Address]hypervisor.Host{}, fingerprints: map[place]string{},
+		begun: map[string]bool{}, hosts: map[spec.Address]hypervisor.Host{}, fingerprints: map[disk.Ref]string{},
 	}
 	r.log = env.Log.With("request", op.Request, "operation", op.ID, "action", string(op.Action),
 		"instance", string(op.Instance))
@@ -342,5 +343,5 @@ func (r *Runner) hostName(address spec.Address) string {
 
 // pool returns the pool of the instance's disks.
 func (r *Runner) pool() hypervisor.Pool {
-	return hypervisorPool(r.inst.Pool)
+	return disk.HostPool(r.inst.Pool)
 }

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -35,7 +35,7 @@ func (r *Runner) sharedPools() map[string]hypervisor.Pool {
 	pools := map[string]hypervisor.Pool{}
 	for _, d := range r.inst.Disks {
 		if pool := r.inst.PoolOf(d); pool.Shared && !d.Borrowed && d.Role != string(hypervisor.DiskConfig) {
-			pools[d.Path] = hypervisorPool(pool)
+			pools[d.Path] = disk.HostPool(pool)
 		}
 	}
 	return pools
@@ -91,7 +91,7 @@ func (r *Runner) proveShared(
 			sees = "doesn't see"
 		}
 		return fmt.Errorf("%s %s %s, so %s is not the storage that %s has there: mount it on both, or set "+
-			"shared = false on its pool", r.hostName(r.op.To), sees, file, path.Dir(file), r.hostName(r.op.From))
+			"shared = false on its pool", r.hostName(r.op.To), sees, file, disk.PoolPathOf(file), r.hostName(r.op.From))
 	}
 	if exists && !isSilent(err) && r.wait(ctx, probePatience) == nil {
 		if now, _ := r.statFiles(ctx, r.op.To, file); now[file].Modified > was.Modified {
@@ -118,14 +118,14 @@ func (r *Runner) probeSharedPool(ctx context.Context, pool hypervisor.Pool) (boo
 	if err := r.commitStep(ctx, stepProbePrefix+token); err != nil {
 		return false, err
 	}
-	probe := r.probeName(token)
+	probe := disk.Named(r.op.From, pool, r.probeName(token))
 	source, err := r.storageHostFor(ctx, r.op.From, pool)
 	if err == nil {
-		_, err = source.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: probe, Format: "raw", Bytes: 512})
+		_, err = probe.Create(ctx, source, disk.FileFormat, 512)
 	}
 	seen := false
 	for began := time.Now(); err == nil && !seen && time.Since(began) < probePatience; {
-		_, err = r.readFile(ctx, place{r.op.To, pool, probe})
+		_, err = r.readFile(ctx, disk.Named(r.op.To, pool, probe.Name))
 		if seen = err == nil; errors.Is(err, hypervisor.ErrNotFound) {
 			err = r.wait(ctx, r.times.Poll)
 		}
@@ -133,7 +133,7 @@ func (r *Runner) probeSharedPool(ctx context.Context, pool hypervisor.Pool) (boo
 	if err != nil {
 		return false, err
 	}
-	return seen, r.deleteFile(ctx, r.op.From, pool, probe)
+	return seen, r.deleteFile(ctx, probe)
 }
 
 func deleteSharedProbes(ctx context.Context, r *Runner) error {
@@ -143,7 +143,7 @@ func deleteSharedProbes(ctx context.Context, r *Runner) error {
 			continue
 		}
 		for _, pool := range r.sharedPools() {
-			if err := r.deleteFile(ctx, r.op.From, pool, r.probeName(token)); err != nil {
+			if err := r.deleteFile(ctx, disk.Named(r.op.From, pool, r.probeName(token))); err != nil {
 				return err
 			}
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -35,7 +34,7 @@ func isStorageSeparate(ctx context.Context, r *Runner) (bool, error) {
 		return false, err
 	}
 	for _, d := range r.inst.OwnDisks() {
-		_, err := h.GetVolume(ctx, r.pool(), path.Base(d.Path))
+		_, err := r.homeRef(r.op.To, d).Get(ctx, h)
 		if !errors.Is(err, hypervisor.ErrNotFound) {
 			return false, err
 		}
@@ -62,34 +61,31 @@ func probeSeparateStorage(ctx context.Context, r *Runner) error {
 	if err := r.beginAttempt(ctx); err != nil {
 		return err
 	}
-	tokens := r.attempts()
-	probe := r.probeName(tokens[len(tokens)-1])
-	if _, err := dest.CreateVolume(ctx, r.pool(),
-		hypervisor.VolumeSpec{Name: probe, Format: "raw", Bytes: 512}); err != nil {
+	probe := r.inPool(r.op.To, r.probeName(r.lastAttempt()))
+	if _, err := probe.Create(ctx, dest, disk.FileFormat, 512); err != nil {
 		return err
 	}
-	_, err = source.GetVolume(ctx, r.pool(), probe)
+	_, err = r.inPool(r.op.From, probe.Name).Get(ctx, source)
 	if err == nil {
-		return errors.Join(r.sameStorageError(), r.deleteVolume(ctx, r.op.To, probe))
+		return errors.Join(r.sameStorageError(), r.deleteFile(ctx, probe))
 	}
 	if !errors.Is(err, hypervisor.ErrNotFound) {
 		return err
 	}
-	return r.deleteVolume(ctx, r.op.To, probe)
+	return r.deleteFile(ctx, probe)
 }
 
 // checkFilesDiffer fails if a file at the destination is indistinguishable from the source's.
 func (r *Runner) checkFilesDiffer(ctx context.Context, source, dest hypervisor.Host) error {
 	for _, d := range r.inst.OwnDisks() {
-		name := path.Base(d.Path)
-		there, err := dest.GetVolume(ctx, r.pool(), name)
+		there, err := r.homeRef(r.op.To, d).Get(ctx, dest)
 		if errors.Is(err, hypervisor.ErrNotFound) {
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		here, err := source.GetVolume(ctx, r.pool(), name)
+		here, err := r.homeRef(r.op.From, d).Get(ctx, source)
 		if err != nil {
 			return err
 		}
@@ -107,5 +103,5 @@ func (r *Runner) sameStorageError() error {
 }
 
 func (r *Runner) probeName(token string) string {
-	return disk.MovedName(r.inst.UUID, roleProbe, r.inst.Generation+1, token, "raw")
+	return disk.MovedName(r.inst.UUID, roleProbe, r.inst.Generation+1, token, disk.FileFormat)
 }

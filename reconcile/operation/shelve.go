@@ -3,7 +3,6 @@ package operation
 import (
 	"context"
 	"fmt"
-	"path"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -57,7 +56,7 @@ func checkImagesCurrent(ctx context.Context, r *Runner) error {
 }
 
 // imagePool returns the pool that receives the disk images.
-func (r *Runner) imagePool() hypervisor.Pool { return hypervisorPool(r.op.Pool) }
+func (r *Runner) imagePool() hypervisor.Pool { return disk.HostPool(r.op.Pool) }
 
 // dataDisks returns the disks whose content must be kept: the instance's own, except the config drive, which can be
 // regenerated.
@@ -70,8 +69,7 @@ func (r *Runner) diskImages(token string) []state.Disk {
 	images := r.dataDisks()
 	for i := range images {
 		d := &images[i]
-		d.Path = path.Join(r.imagePool().Path,
-			disk.MovedName(r.inst.UUID, hypervisor.DiskRole(d.Role), r.inst.Generation, token, "qcow2"))
+		d.Path = disk.Named(r.inst.Host, r.imagePool(), r.imageCopyName(d.Role, token)).Path()
 	}
 	return images
 }
@@ -84,13 +82,13 @@ func hasDiskImages(ctx context.Context, r *Runner) (bool, error) {
 		return false, nil
 	}
 	for _, image := range r.diskImages(tokens[len(tokens)-1]) {
-		if has, err := r.fileExists(ctx, r.inst.Host, r.imagePool(), image); err != nil || !has {
+		if has, err := r.fileExists(ctx, disk.At(r.inst.Host, r.op.Pool, image.Path)); err != nil || !has {
 			return false, err
 		}
 	}
-	var disks []place
+	var disks []disk.Ref
 	for _, d := range r.dataDisks() {
-		disks = append(disks, r.placeOf(r.inst.Host, d))
+		disks = append(disks, r.refOf(r.inst.Host, d))
 	}
 	return r.areUnwritten(ctx, r.lastAttempt(), disks...)
 }
@@ -113,8 +111,7 @@ func createDiskImages(ctx context.Context, r *Runner) error {
 	tokens := r.attempts()
 	token, disks := tokens[len(tokens)-1], r.dataDisks()
 	for i, image := range r.diskImages(token) {
-		into, err := h.CreateVolume(ctx, r.imagePool(),
-			hypervisor.VolumeSpec{Name: path.Base(image.Path), Format: image.Format, Bytes: image.Bytes})
+		into, err := disk.At(r.inst.Host, r.op.Pool, image.Path).Create(ctx, h, image.Format, image.Bytes)
 		if err != nil {
 			return err
 		}
@@ -122,7 +119,7 @@ func createDiskImages(ctx context.Context, r *Runner) error {
 			r.reportBytes("copying its "+image.Role+" disk", now)
 		})
 		if err == nil {
-			err = r.takeFingerprint(ctx, r.placeOf(r.inst.Host, disks[i]))
+			err = r.takeFingerprint(ctx, r.refOf(r.inst.Host, disks[i]))
 		}
 		if err != nil {
 			return err
@@ -137,7 +134,7 @@ func createDiskImages(ctx context.Context, r *Runner) error {
 func deleteDiskImages(ctx context.Context, r *Runner) error {
 	return r.deleteCopies(ctx, r.imagePool(), func(token string) (names []string) {
 		for _, image := range r.diskImages(token) {
-			names = append(names, path.Base(image.Path))
+			names = append(names, disk.NameOf(image.Path))
 		}
 		return names
 	})

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
 	"slices"
 	"strings"
 
@@ -73,8 +72,8 @@ func (r *Runner) latestSnapshotFile() (state.Disk, bool) {
 }
 
 func (r *Runner) snapshotFile(root state.Disk, token string) state.Disk {
-	name := disk.SnapshotName(r.inst.UUID, token)
-	return state.Disk{Role: root.Role, Path: path.Join(r.inst.Pool.Path, name), Format: "qcow2", Bytes: root.Bytes}
+	at := r.inPool(r.inst.Host, disk.SnapshotName(r.inst.UUID, token))
+	return state.Disk{Role: root.Role, Path: at.Path(), Format: disk.CopyFormat, Bytes: root.Bytes}
 }
 
 // isRootCopied reports whether the file of the latest attempt is complete and still exists.
@@ -112,8 +111,7 @@ func copyRoot(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	into, err := h.CreateVolume(ctx, r.pool(),
-		hypervisor.VolumeSpec{Name: path.Base(image.Path), Format: image.Format, Bytes: image.Bytes})
+	into, err := r.refOf(r.inst.Host, image).Create(ctx, h, image.Format, image.Bytes)
 	if err != nil {
 		return err
 	}
@@ -173,7 +171,7 @@ func (r *Runner) deleteCopies(ctx context.Context, pool hypervisor.Pool, names f
 		return err
 	}
 	for _, name := range files {
-		if err := r.deleteFile(ctx, r.inst.Host, pool, name); err != nil {
+		if err := r.deleteFile(ctx, disk.Named(r.inst.Host, pool, name)); err != nil {
 			return err
 		}
 	}
@@ -235,15 +233,15 @@ func (r *Runner) verifyCopy(ctx context.Context, pool hypervisor.Pool, image sta
 	if err != nil {
 		return state.DiskImage{}, err
 	}
-	name := path.Base(image.Path)
-	v, err := h.GetVolume(ctx, pool, name)
+	at := disk.Named(r.inst.Host, pool, disk.NameOf(image.Path))
+	v, err := at.Get(ctx, h)
 	if err != nil {
 		return state.DiskImage{}, err
 	}
 	sum, head := sha256.New(), &disk.HeaderWriter{}
 	read := &countingWriter{Writer: io.MultiWriter(sum, head)}
 	progress := r.transferProgress("verifying the copy")
-	if err := h.DownloadVolume(ctx, pool, name, read, func(n int64) { progress(n, v.FileBytes) }); err != nil {
+	if err := at.Download(ctx, h, read, func(n int64) { progress(n, v.FileBytes) }); err != nil {
 		return state.DiskImage{}, err
 	}
 	size, err := head.Inspect()
@@ -266,7 +264,7 @@ func (r *Runner) ensureSnapshotImage(ctx context.Context, to spec.Address, s *st
 	}
 	image := Image{Path: s.Disk.Path, Format: s.Disk.Format, Bytes: s.Disk.Bytes, Digest: s.Digest}
 	if state.PoolKey(s.Host, s.Pool) == state.PoolKey(to, r.inst.Pool) {
-		_, err := h.GetVolume(ctx, r.pool(), path.Base(s.Disk.Path))
+		_, err := disk.At(to, r.inst.Pool, s.Disk.Path).Get(ctx, h)
 		if errors.Is(err, hypervisor.ErrNotFound) {
 			err = fmt.Errorf("%w: the file of %s is gone: %w", ErrImage, s.Address, err)
 		}
@@ -296,16 +294,14 @@ func (r *Runner) sendSnapshot(
 	if err != nil {
 		return Image{}, err
 	}
-	pool := hypervisorPool(s.Pool)
-	if _, err := source.EnsurePool(ctx, pool); err != nil {
+	at := disk.At(from, s.Pool, s.Disk.Path)
+	if _, err := source.EnsurePool(ctx, at.Pool); err != nil {
 		return Image{}, fmt.Errorf("%s is on %s: %w", s.Address, r.hostName(from), err)
 	}
 	sum, err := hex.DecodeString(strings.TrimPrefix(s.Digest, "sha256:"))
 	if err != nil {
 		return Image{}, fmt.Errorf("%w: checksum of %s: %w", ErrImage, s.Address, err)
 	}
-	file := hypervisor.Volume{
-		Name: path.Base(s.Disk.Path), Format: s.Disk.Format, Bytes: s.Disk.Bytes, FileBytes: s.FileBytes,
-	}
-	return r.sendBase(ctx, h, source, pool, file, sum, s.Address)
+	file := hypervisor.Volume{Name: at.Name, Format: s.Disk.Format, Bytes: s.Disk.Bytes, FileBytes: s.FileBytes}
+	return r.sendBase(ctx, h, source, at, file, sum, s.Address)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -15,14 +14,6 @@ import (
 )
 
 const mib = 1 << 20
-
-// newDisk describes a disk to create. Its name is derived only here; afterwards the recorded path is used. Each host
-// that a create is tried on gets different names, so a late deletion hits only the file that it was meant for, even in
-// a shared pool.
-func (r *Runner) newDisk(role hypervisor.DiskRole, format string, bytes int64) state.Disk {
-	name := disk.VolumeName(r.inst.UUID, role, len(r.op.Tried), format)
-	return state.Disk{Role: string(role), Path: path.Join(r.inst.Pool.Path, name), Format: format, Bytes: bytes}
-}
 
 // poolKey names a pool on a host.
 type poolKey struct {
@@ -55,30 +46,28 @@ func (r *Runner) storageHostFor(
 	return h, nil
 }
 
-// ensureVolume creates an empty volume or overlay in the instance's pool, unless it exists.
+// ensureVolume creates a new disk of the instance unless it exists: a clone of an image, or blank for the zero Image.
 //
 // An existing volume with other parameters was left half-made by a hypervisor crash. It holds no data and is recreated.
 // If the outcome of its deletion is unknown, or an earlier run may have sent one, ensureVolume fails instead, because a
 // late deletion would hit the new volume.
-func (r *Runner) ensureVolume(ctx context.Context, address spec.Address, v hypervisor.VolumeSpec) error {
-	h, err := r.storageHost(ctx, address)
+func (r *Runner) ensureVolume(ctx context.Context, d state.Disk, image Image) error {
+	at := r.refOf(r.inst.Host, d)
+	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 	if err != nil {
 		return err
 	}
-	want := disk.Volume{
-		Name: v.Name, Format: v.Format, Bytes: v.Bytes,
-		Backing: disk.Image{Path: v.BackingPath, Format: v.BackingFormat},
-	}
-	made, err := disk.EnsureVolume(ctx, h, r.pool(), want)
+	want := disk.Volume{Name: at.Name, Format: d.Format, Bytes: d.Bytes, Backing: image}
+	made, err := disk.EnsureVolume(ctx, h, at.Pool, want)
 	r.warnIfExposed(made)
 	if !errors.Is(err, hypervisor.ErrExists) || r.resumed {
 		return err
 	}
-	r.log.Warn("a half-made volume is made again", "volume", v.Name, "error", err)
-	if dropped := r.deleteVolume(ctx, address, v.Name); dropped != nil {
+	r.log.Warn("a half-made volume is made again", "volume", at.Name, "error", err)
+	if dropped := r.deleteFile(ctx, at); dropped != nil {
 		return fmt.Errorf("%w; it can't be made again: %w", err, asDefinite(dropped))
 	}
-	_, err = disk.EnsureVolume(ctx, h, r.pool(), want)
+	_, err = disk.EnsureVolume(ctx, h, at.Pool, want)
 	return err
 }
 
@@ -87,7 +76,7 @@ func (r *Runner) warnIfExposed(v hypervisor.Volume) {
 	if !v.Exposed {
 		return
 	}
-	dir := path.Dir(v.Path)
+	dir := disk.PoolPathOf(v.Path)
 	if last, _ := r.env.exposed.Swap(dir, r.op.Revision); last == r.op.Revision {
 		return
 	}
@@ -103,22 +92,20 @@ func (r *Runner) disksExist(ctx context.Context, address spec.Address, disks []s
 		if d.Borrowed { // It may be in no pool. The start fails if it is missing.
 			continue
 		}
-		if has, err := r.fileExists(ctx, address, hypervisorPool(r.inst.PoolOf(d)), d); err != nil || !has {
+		if has, err := r.fileExists(ctx, r.refOf(address, d)); err != nil || !has {
 			return false, err
 		}
 	}
 	return true, nil
 }
 
-// fileExists reports whether a disk exists in a pool on a host.
-func (r *Runner) fileExists(
-	ctx context.Context, address spec.Address, pool hypervisor.Pool, d state.Disk,
-) (bool, error) {
-	h, err := r.storageHostFor(ctx, address, pool)
+// fileExists reports whether a volume exists. A missing pool is an error.
+func (r *Runner) fileExists(ctx context.Context, at disk.Ref) (bool, error) {
+	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 	if err != nil {
 		return false, err
 	}
-	_, err = h.GetVolume(ctx, pool, path.Base(d.Path))
+	_, err = at.Get(ctx, h)
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		return false, nil
 	}
@@ -171,18 +158,6 @@ func (r *Runner) measureDisks(ctx context.Context) (err error) {
 
 // measureDisk returns the size of a disk as its guest sees it: QEMU rounds the length of a raw file up to a sector.
 func (r *Runner) measureDisk(ctx context.Context, d state.Disk) (int64, error) {
-	v, err := r.volumeIn(ctx, hypervisorPool(r.inst.PoolOf(d)), d.Path)
-	if d.Format == "raw" && v.Format != "raw" { // The guest has written what looks like an image's header.
-		v.Bytes = v.FileBytes
-	}
+	v, err := r.describeDisk(ctx, r.refOf(r.inst.Host, d), d)
 	return (v.Bytes + 511) &^ 511, err
-}
-
-// volumeIn describes a file in a pool of the instance's host.
-func (r *Runner) volumeIn(ctx context.Context, pool hypervisor.Pool, file string) (hypervisor.Volume, error) {
-	h, err := r.storageHostFor(ctx, r.inst.Host, pool)
-	if err != nil {
-		return hypervisor.Volume{}, err
-	}
-	return h.GetVolume(ctx, pool, path.Base(file))
 }

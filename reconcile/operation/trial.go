@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -61,9 +62,9 @@ func (r *Runner) tryStart(ctx context.Context, host spec.Address) error {
 	if err != nil {
 		return err
 	}
-	files := r.copiedPlaces(host, r.inst.Disks)
+	files := r.copiedRefs(host, r.inst.Disks)
 	if host == r.op.To {
-		files = r.copiedPlaces(host, r.destDisks())
+		files = r.copiedRefs(host, r.destDisks())
 	}
 	unwritten := false
 	if r.hasCompleteCopy() {
@@ -84,7 +85,7 @@ func (r *Runner) tryStart(ctx context.Context, host spec.Address) error {
 }
 
 // renewFingerprints adds the present fingerprints of files to those of the latest attempt, unless the guest is active.
-func (r *Runner) renewFingerprints(ctx context.Context, host spec.Address, files []place) error {
+func (r *Runner) renewFingerprints(ctx context.Context, host spec.Address, files []disk.Ref) error {
 	prefix, last := stepFingerprintsPrefix+r.lastAttempt()+" ", ""
 	for _, step := range r.op.Steps {
 		if strings.HasPrefix(step, prefix) {

@@ -3,10 +3,7 @@ package operation
 import (
 	"context"
 	"fmt"
-	"path"
 
-	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -80,15 +77,6 @@ func hasDataDisks(ctx context.Context, r *Runner) (bool, error) {
 		r.disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap, hypervisor.DiskData))
 }
 
-// attemptConfigDrive describes the config drive of the given attempt. It needs a new name, because a late deletion may
-// still hit the old one.
-func (r *Runner) attemptConfigDrive(token string, bytes int64) state.Disk {
-	name := disk.MovedName(r.inst.UUID, hypervisor.DiskConfig, r.inst.Generation, token, "raw")
-	return state.Disk{
-		Role: string(hypervisor.DiskConfig), Path: path.Join(r.inst.Pool.Path, name), Format: "raw", Bytes: bytes,
-	}
-}
-
 func recreateConfigDrive(ctx context.Context, r *Runner) error {
 	if r.inst.Found != nil {
 		return nil
@@ -105,8 +93,7 @@ func recreateConfigDrive(ctx context.Context, r *Runner) error {
 			return err
 		}
 	}
-	tokens := r.attempts()
-	drive := r.attemptConfigDrive(tokens[len(tokens)-1], content.Size())
+	drive := r.attemptDisk(hypervisor.DiskConfig, r.lastAttempt(), content.Size())
 	if err := r.writeVolume(ctx, drive, content); err != nil {
 		return fmt.Errorf("config drive: %w", err)
 	}
@@ -116,7 +103,7 @@ func recreateConfigDrive(ctx context.Context, r *Runner) error {
 
 func deleteRecreatedConfigDrives(ctx context.Context, r *Runner) error {
 	for _, token := range r.attempts() {
-		if err := r.deleteVolume(ctx, r.inst.Host, path.Base(r.attemptConfigDrive(token, 0).Path)); err != nil {
+		if err := r.deleteDisk(ctx, r.attemptDisk(hypervisor.DiskConfig, token, 0)); err != nil {
 			return err
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -98,8 +97,8 @@ func (r *Runner) copyImagesToDisks(ctx context.Context, s *state.Shelved) ([]sta
 	}
 	disks := r.imageCopies(s)
 	for i, image := range s.Images {
-		at := place{r.inst.Host, r.pool(), path.Base(disks[i].Path)}
-		if err := r.copyImage(ctx, s, image, at.name); err != nil {
+		at := r.homeRef(r.inst.Host, disks[i])
+		if err := r.copyImage(ctx, s, image, at); err != nil {
 			return nil, err
 		}
 		if err := r.takeFingerprint(ctx, at); err != nil {
@@ -116,19 +115,19 @@ func (r *Runner) copyImagesToDisks(ctx context.Context, s *state.Shelved) ([]sta
 func (r *Runner) imageCopies(s *state.Shelved) (disks []state.Disk) {
 	for _, image := range s.Images {
 		d := image.Disk
-		d.Path = path.Join(r.inst.Pool.Path, r.imageCopyName(d.Role, r.lastAttempt()))
+		d.Path = r.inPool(r.inst.Host, r.imageCopyName(d.Role, r.lastAttempt())).Path()
 		disks = append(disks, d)
 	}
 	return disks
 }
 
 // wasImageCopyWritten reports whether the copy of an image has changed since it was complete.
-func (r *Runner) wasImageCopyWritten(ctx context.Context, at place) (bool, error) {
+func (r *Runner) wasImageCopyWritten(ctx context.Context, at disk.Ref) (bool, error) {
 	if r.isCommitted("define") && r.undoCause() != nil { // startUnshelved has compared its content.
 		return false, nil
 	}
 	for _, token := range r.attempts() {
-		if at.name == r.imageCopyName(string(disk.RoleOf(at.name)), token) && r.isCommitted(stepCopiedPrefix+token) {
+		if at.Name == r.imageCopyName(string(disk.RoleOf(at.Name)), token) && r.isCommitted(stepCopiedPrefix+token) {
 			unwritten, err := r.areUnwritten(ctx, token, at)
 			return !unwritten, err
 		}
@@ -137,14 +136,14 @@ func (r *Runner) wasImageCopyWritten(ctx context.Context, at place) (bool, error
 }
 
 func (r *Runner) imageCopyName(role, token string) string {
-	return disk.MovedName(r.inst.UUID, hypervisor.DiskRole(role), r.inst.Generation, token, "qcow2")
+	return disk.MovedName(r.inst.UUID, hypervisor.DiskRole(role), r.inst.Generation, token, disk.CopyFormat)
 }
 
 // deleteImageCopies deletes the copies of all attempts, never the images themselves.
 func deleteImageCopies(ctx context.Context, r *Runner) error {
 	for _, token := range r.attempts() {
 		for _, role := range []hypervisor.DiskRole{hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap} {
-			if err := r.deleteVolume(ctx, r.inst.Host, r.imageCopyName(string(role), token)); err != nil {
+			if err := r.deleteFile(ctx, r.inPool(r.inst.Host, r.imageCopyName(string(role), token))); err != nil {
 				return err
 			}
 		}
@@ -158,7 +157,7 @@ func (r *Runner) imageHost(ctx context.Context, s *state.Shelved) (hypervisor.Ho
 	if s.Pool.Shared {
 		from = r.inst.Host // Every host can reach a shared pool.
 	}
-	h, err := r.storageHostFor(ctx, from, hypervisorPool(s.Pool))
+	h, err := r.storageHostFor(ctx, from, disk.HostPool(s.Pool))
 	if err != nil {
 		return nil, fmt.Errorf("the images of %s are on %s: %w", r.inst.Address, r.hostName(from), err)
 	}
@@ -166,12 +165,13 @@ func (r *Runner) imageHost(ctx context.Context, s *state.Shelved) (hypervisor.Ho
 }
 
 // copyImage copies one image to a new file on the instance's host, through this process, and verifies the copy.
-func (r *Runner) copyImage(ctx context.Context, s *state.Shelved, image state.DiskImage, to string) error {
+func (r *Runner) copyImage(ctx context.Context, s *state.Shelved, image state.DiskImage, to disk.Ref) error {
 	source, err := r.imageHost(ctx, s)
 	if err != nil {
 		return err
 	}
-	v, err := source.GetVolume(ctx, hypervisorPool(s.Pool), path.Base(image.Disk.Path))
+	from := disk.At(s.Host, s.Pool, image.Disk.Path)
+	v, err := from.Get(ctx, source)
 	if err != nil {
 		return err
 	}
@@ -179,14 +179,13 @@ func (r *Runner) copyImage(ctx context.Context, s *state.Shelved, image state.Di
 	if err != nil {
 		return err
 	}
-	if _, err := dest.CreateVolume(ctx, r.pool(),
-		hypervisor.VolumeSpec{Name: to, Format: v.Format, Bytes: v.Bytes}); err != nil {
+	if _, err := to.Create(ctx, dest, v.Format, v.Bytes); err != nil {
 		return err
 	}
-	d := startDownload(ctx, source, hypervisorPool(s.Pool), v.Name)
+	d := startDownload(ctx, source, from)
 	defer d.Close()
 	sent, progress := sha256.New(), r.transferProgress("copying "+v.Name)
-	if err := dest.UploadCompared(ctx, r.pool(), to, io.TeeReader(d, sent), v.FileBytes, func(n int64) {
+	if err := to.Upload(ctx, dest, io.TeeReader(d, sent), v.FileBytes, func(n int64) {
 		progress(n, v.FileBytes)
 	}); err != nil {
 		return errors.Join(d.failure(), err)

@@ -4,9 +4,9 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"path"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -79,8 +79,8 @@ func (r *Runner) disksMatchImages(ctx context.Context) (bool, error) {
 			return false, err
 		}
 		for _, d := range r.disks(hypervisor.DiskRole(image.Disk.Role)) {
-			name := path.Base(d.Path)
-			sum, _, err := r.hashVolume(ctx, h, name, "looking for changes of "+name)
+			at := r.homeRef(r.inst.Host, d)
+			sum, _, err := r.hashVolume(ctx, h, at, "looking for changes of "+at.Name)
 			if err != nil || fmt.Sprintf("sha256:%x", sum) != was {
 				return false, err
 			}
@@ -100,6 +100,6 @@ func (r *Runner) imageDigest(ctx context.Context, s *state.Shelved, image state.
 		return "", err
 	}
 	sum := sha256.New()
-	err = h.DownloadVolume(ctx, hypervisorPool(s.Pool), path.Base(image.Disk.Path), sum, nil)
+	err = disk.At(s.Host, s.Pool, image.Disk.Path).Download(ctx, h, sum, nil)
 	return fmt.Sprintf("sha256:%x", sum.Sum(nil)), err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"time"
 
@@ -109,25 +108,21 @@ func withCurrentFile(st state.State, planned *state.Volume) *state.Volume {
 	return &v
 }
 
-func hypervisorPool(p state.Pool) hypervisor.Pool {
-	return hypervisor.Pool{Path: p.Dir(), Shared: p.Shared}
-}
-
 func createVolume(ctx context.Context, r *Runner) error {
 	v := r.op.Volume
-	h, err := r.storageHostFor(ctx, r.op.To, hypervisorPool(v.Pool))
+	h, err := r.storageHostFor(ctx, r.op.To, disk.HostPool(v.Pool))
 	if err != nil {
 		return err
 	}
-	made, err := disk.EnsureVolume(ctx, h, hypervisorPool(v.Pool),
-		disk.Volume{Name: path.Base(v.Path), Format: v.Format, Bytes: v.Bytes})
+	made, err := disk.EnsureVolume(ctx, h, disk.HostPool(v.Pool),
+		disk.Volume{Name: disk.NameOf(v.Path), Format: v.Format, Bytes: v.Bytes})
 	r.warnIfExposed(made)
 	return err
 }
 
 func volumeExists(ctx context.Context, r *Runner) (bool, error) {
 	v := r.op.Volume
-	return r.fileExists(ctx, r.op.To, hypervisorPool(v.Pool), state.Disk{Path: v.Path})
+	return r.fileExists(ctx, disk.At(r.op.To, v.Pool, v.Path))
 }
 
 func failVolumeMissing(_ context.Context, r *Runner) error {
@@ -154,11 +149,11 @@ func checkVolumeUnused(ctx context.Context, r *Runner) error {
 
 func hasGrown(ctx context.Context, r *Runner) (bool, error) {
 	v := r.op.Volume
-	h, err := r.storageHostFor(ctx, r.volumeHost(), hypervisorPool(v.Pool))
+	h, err := r.storageHostFor(ctx, r.volumeHost(), disk.HostPool(v.Pool))
 	if err != nil {
 		return false, err
 	}
-	got, err := h.GetVolume(ctx, hypervisorPool(v.Pool), path.Base(v.Path))
+	got, err := disk.At(r.volumeHost(), v.Pool, v.Path).Get(ctx, h)
 	return err == nil && got.Bytes >= v.Bytes, err
 }
 
@@ -173,7 +168,7 @@ func (r *Runner) volumeHost() spec.Address {
 
 func growVolume(ctx context.Context, r *Runner) error {
 	v := r.op.Volume
-	h, err := r.storageHostFor(ctx, r.volumeHost(), hypervisorPool(v.Pool))
+	h, err := r.storageHostFor(ctx, r.volumeHost(), disk.HostPool(v.Pool))
 	if err != nil {
 		return err
 	}
@@ -189,7 +184,7 @@ func growVolume(ctx context.Context, r *Runner) error {
 			return h.ResizeDisk(ctx, r.inst.UUID, v.Path, v.Bytes)
 		}
 	}
-	return h.ResizeVolume(ctx, hypervisorPool(v.Pool), path.Base(v.Path), v.Bytes)
+	return disk.At(r.volumeHost(), v.Pool, v.Path).Grow(ctx, h, v.Bytes)
 }
 
 // attachmentState reports whether the domain is active and whether it has the volume.
@@ -217,7 +212,7 @@ func plugVolume(ctx context.Context, r *Runner) error {
 	if i < 0 {
 		return fmt.Errorf("%w: %s has no path", ErrInvalid, r.op.Volume.Address)
 	}
-	h, err := r.storageHostFor(ctx, r.inst.Host, hypervisorPool(r.op.Volume.Pool))
+	h, err := r.storageHostFor(ctx, r.inst.Host, disk.HostPool(r.op.Volume.Pool))
 	if err != nil {
 		return err
 	}

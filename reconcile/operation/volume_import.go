@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -27,7 +26,7 @@ func fillVolume(ctx context.Context, r *Runner) error {
 	if err := deleteFilledFiles(ctx, r); err != nil {
 		return err
 	}
-	v, pool := r.op.Volume, hypervisorPool(r.op.Volume.Pool)
+	v, pool := r.op.Volume, disk.HostPool(r.op.Volume.Pool)
 	file, err := r.fetchVolumeContent(ctx)
 	if err != nil {
 		return err
@@ -49,7 +48,7 @@ func fillVolume(ctx context.Context, r *Runner) error {
 	if r.warnIfExposed(made); err != nil || file == nil || file.VirtualSize == v.Bytes {
 		return err
 	}
-	return h.ResizeVolume(ctx, pool, name, v.Bytes)
+	return disk.Named(r.op.To, pool, name).Grow(ctx, h, v.Bytes)
 }
 
 // fetchVolumeContent returns the disk that the volume's block names, or nil if that is blank.
@@ -78,7 +77,7 @@ func deleteFilledFiles(ctx context.Context, r *Runner) error {
 	lone := *r
 	lone.inst = loneVolume(r.op)
 	for _, name := range r.op.FilledFiles() {
-		if err := lone.deleteFile(ctx, r.op.To, hypervisorPool(r.op.Volume.Pool), name); err != nil {
+		if err := lone.deleteFile(ctx, disk.Named(r.op.To, disk.HostPool(r.op.Volume.Pool), name)); err != nil {
 			return err
 		}
 	}
@@ -87,7 +86,7 @@ func deleteFilledFiles(ctx context.Context, r *Runner) error {
 
 func labelFilledVolume(ctx context.Context, r *Runner) error {
 	v, names := *r.op.Volume, r.op.FilledFiles()
-	v.Path, r.op.Volume = path.Join(v.Pool.Dir(), names[len(names)-1]), &v
+	v.Path, r.op.Volume = disk.Named(r.op.To, disk.HostPool(v.Pool), names[len(names)-1]).Path(), &v
 	return labelVolume(ctx, r)
 }
 

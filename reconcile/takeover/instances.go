@@ -95,7 +95,7 @@ func (t *takeover) collectOrSkip(s *spec.Host, h hypervisor.Host, d *hypervisor.
 func (t *takeover) poolAt(dir string) state.Pool {
 	for _, p := range t.spec.Pools {
 		if spec.CanonicalPath(p.Path) == spec.CanonicalPath(dir) {
-			return state.Pool{Path: p.Path, Shared: p.Shared}
+			return state.NewPool(p)
 		}
 	}
 	return state.Pool{Path: dir}

@@ -40,7 +40,7 @@ func (t *takeover) readPools(ctx context.Context, host spec.Address, h hyperviso
 		if t.pools[key] != nil || slices.Contains(t.survey.Pools, key) {
 			continue
 		}
-		port := hypervisor.Pool{Path: p.Dir(), Shared: p.Shared}
+		port := disk.HostPool(p)
 		volumes, err := h.ListVolumes(ctx, port)
 		switch {
 		case errors.Is(err, hypervisor.ErrNotFound):
@@ -73,7 +73,7 @@ func (t *takeover) readPools(ctx context.Context, host spec.Address, h hyperviso
 func (t *takeover) poolsOf(host spec.Address) []state.Pool {
 	var pools []state.Pool
 	for _, p := range t.Hosts.Pools(t.st, t.spec) {
-		pools = append(pools, state.Pool{Path: p.Path, Shared: p.Shared})
+		pools = append(pools, state.NewPool(p))
 	}
 	for _, trash := range t.st.Trash.All() {
 		if trash.Doubted && (trash.Pool.Shared || trash.Host == host) && !slices.Contains(pools, trash.Pool) {

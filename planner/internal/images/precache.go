@@ -94,7 +94,7 @@ func PrecachePools(given *input.Given, holds input.Holds, image *spec.Image, h *
 	var pools []state.Pool
 	for i := range given.Spec.Pools {
 		p := &given.Spec.Pools[i]
-		pool := state.Pool{Path: p.Path, Shared: p.Shared}
+		pool := state.NewPool(*p)
 		if image.Precache.Has(h.Address(), p.Address) && h.HasPool(pool) && mayPrecacheIn(given, image, p.Address) {
 			pools = append(pools, pool)
 		}

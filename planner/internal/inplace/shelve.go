@@ -67,7 +67,7 @@ func (u *Updater) chooseShelfPool(inst *fleet.Instance, imagesMiB int64) (pool s
 	var pools []state.Pool
 	for i := range u.given.Spec.Pools {
 		if p := &u.given.Spec.Pools[i]; p.Shared && !inst.Have.Pool.Shared {
-			pools = append(pools, state.Pool{Path: p.Path, Shared: true})
+			pools = append(pools, state.NewPool(*p))
 		}
 	}
 	lacks := ""
@@ -75,7 +75,7 @@ func (u *Updater) chooseShelfPool(inst *fleet.Instance, imagesMiB int64) (pool s
 		room := at.Pool(p)
 		lack := at.Limits.FitsPool(state.Size{DiskMiB: imagesMiB}, p, room.Room, room.Used())
 		if lack == nil {
-			return state.Pool{Path: p.Dir(), Shared: p.Shared}, true
+			return state.Pool{Path: p.Dir(), Shared: p.Shared, Type: p.Type}, true
 		}
 		lacks = cmp.Or(lacks, lack.Error())
 	}

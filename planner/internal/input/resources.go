@@ -22,7 +22,7 @@ func (g *Given) PoolOf(in *spec.Instance) state.Pool {
 	if p == nil {
 		return state.Pool{}
 	}
-	return state.Pool{Path: p.Path, Shared: p.Shared}
+	return state.NewPool(*p)
 }
 
 // PoolAddress returns the address of the block that declares a recorded pool, or "".

@@ -24,7 +24,7 @@ const listHint = "`novaplan backup -list` shows what there is, and -scan adds th
 func storeOf(given *input.Given, out *draft.Draft, in *spec.Instance) (state.BackupStore, bool) {
 	b, tenant := in.Backup, in.Address.Tenant()
 	if p := given.Index.Pools[b.Pool]; p != nil {
-		return state.BackupStore{Pool: state.Pool{Path: p.Path, Shared: p.Shared}}, true
+		return state.BackupStore{Pool: state.NewPool(*p)}, true
 	}
 	err := spec.CheckBackupFolder(b.Folder, tenant) // A spec may come through the API, unchecked by the language.
 	if b.Pool != "" {

@@ -72,7 +72,7 @@ func CopyOf(s *spec.Spec, b *spec.Backup, have *state.Instance) (disks []state.D
 		}
 	}
 	if at := slices.IndexFunc(s.Pools, func(p spec.Pool) bool { return p.Address == b.Pool }); at >= 0 {
-		return disks, state.Pool{Path: s.Pools[at].Path, Shared: s.Pools[at].Shared}
+		return disks, state.NewPool(s.Pools[at])
 	}
 	return disks, have.Pool
 }

@@ -54,10 +54,11 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 	lives, _ := l.given.State.Lives.Get(string(address))
 	id := state.InstanceUUID(l.given.ClusterID(), address, lives+1)
 	pool := l.declaredPool(v.want)
+	format := pool.Type.Traits().Format
 	v.have = &state.Volume{
 		Address: address, Stack: l.given.StackOf(address), UUID: id, Incarnation: lives + 1,
 		Serial: state.VolumeSerial(v.want.Name, id),
-		Host:   h.Address(), Pool: pool, Path: path.Join(pool.Dir(), "np-"+id+"-volume.qcow2"), Format: "qcow2",
+		Host:   h.Address(), Pool: pool, Path: path.Join(pool.Dir(), "np-"+id+"-volume."+format), Format: format,
 		Bytes: int64(v.want.Size) << 20, TrashRetention: v.want.TrashRetention,
 	}
 	if l.draft.Claims[h] != nil {

@@ -1,0 +1,121 @@
+package operation
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// refOf returns where a host has, or would have, a disk of the instance.
+func (r *Runner) refOf(host spec.Address, d state.Disk) disk.Ref {
+	return disk.At(host, r.inst.PoolOf(d), d.Path)
+}
+
+// homeRef is refOf in the pool where disks of its role are created, whichever pool the record has for d.
+func (r *Runner) homeRef(host spec.Address, d state.Disk) disk.Ref {
+	pool, _ := r.poolFor(hypervisor.DiskRole(d.Role))
+	return disk.At(host, pool, d.Path)
+}
+
+// inPool refers to a volume in the instance's pool on a host.
+func (r *Runner) inPool(host spec.Address, name string) disk.Ref {
+	return disk.Named(host, r.pool(), name)
+}
+
+func (r *Runner) readFile(ctx context.Context, at disk.Ref) (hypervisor.Volume, error) {
+	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
+	if err != nil {
+		return hypervisor.Volume{}, err
+	}
+	return at.Get(ctx, h)
+}
+
+// describeDisk is readFile for the file of d, whose guest may have forged a header; see disk.Unmask.
+func (r *Runner) describeDisk(ctx context.Context, at disk.Ref, d state.Disk) (hypervisor.Volume, error) {
+	v, err := r.readFile(ctx, at)
+	return disk.Unmask(v, d.Format), err
+}
+
+// createLike creates an empty file with the format and size of like. If that is an overlay, the file stands on the
+// image that prepareBacking has provided, or on none.
+func (r *Runner) createLike(ctx context.Context, at disk.Ref, like hypervisor.Volume) error {
+	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
+	if err != nil {
+		return err
+	}
+	var image Image
+	if like.BackingPath != "" {
+		image = r.backing
+	}
+	made, err := at.Clone(ctx, h, image, like.Format, like.Bytes)
+	r.warnIfExposed(made)
+	return err
+}
+
+// streamFile streams the file v into another through this process, and verifies the copy. Nothing may be writing to
+// it. An overlay is rebased onto the destination's image, which may have a different name.
+func (r *Runner) streamFile(ctx context.Context, from, to disk.Ref, v hypervisor.Volume) error {
+	source, err := r.storageHostFor(ctx, from.Host, from.Pool)
+	if err != nil {
+		return err
+	}
+	dest, err := r.storageHostFor(ctx, to.Host, to.Pool)
+	if err != nil {
+		return err
+	}
+	d := startDownload(ctx, source, from)
+	defer d.Close()
+	var content io.Reader = d
+	if v.BackingPath != "" && v.BackingPath != r.backing.Path {
+		rebased, err := disk.Rebase(d, v.BackingPath, r.backing.Path)
+		if err != nil {
+			return fmt.Errorf("%s on %s: %w", v.Name, r.hostName(from.Host), err)
+		}
+		content = rebased
+	}
+	progress := r.transferProgress("copying " + v.Name)
+	err = to.Upload(ctx, dest, content, v.FileBytes, func(n int64) { progress(n, v.FileBytes) })
+	if err != nil {
+		return errors.Join(d.failure(), err)
+	}
+	return nil
+}
+
+// hashFile reads a whole file and returns its SHA-256.
+func (r *Runner) hashFile(ctx context.Context, at disk.Ref) ([]byte, error) {
+	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
+	if err != nil {
+		return nil, err
+	}
+	sum, progress := sha256.New(), r.transferProgress("comparing "+at.Name)
+	err = at.Download(ctx, h, sum, func(n int64) { progress(n, 0) })
+	return sum.Sum(nil), err
+}
+
+// moveLabel labels the file that a volume has on a host, and deletes the label of the file that it had before.
+func (r *Runner) moveLabel(ctx context.Context, old disk.Ref, host spec.Address, now state.Disk) error {
+	st := r.env.Record.State()
+	if recorded, ok := st.Volumes.Get(string(now.Volume.Address)); ok && recorded.UUID == now.Volume.UUID {
+		v, at := *recorded, r.refOf(host, now)
+		v.Host, v.Pool, v.Path = host, now.Volume.Pool, now.Path
+		h, err := r.storageHostFor(ctx, host, at.Pool)
+		if err == nil {
+			err = VolumeLabel(st, &v).Write(ctx, h, at.Pool)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	h, err := r.storageHostFor(ctx, old.Host, old.Pool)
+	if err != nil {
+		return err
+	}
+	return disk.DropLabels(ctx, h, old.Pool, old.Name)
+}
