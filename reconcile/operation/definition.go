@@ -146,16 +146,16 @@ func (r *Runner) hotplugLimits(inst *state.Instance) hypervisor.HotplugLimits {
 func domainDisks(inst *state.Instance) []hypervisor.Disk {
 	disks := make([]hypervisor.Disk, 0, len(inst.Disks))
 	for _, d := range append(inst.OwnDisks(), inst.AttachedVolumes()...) {
-		role := hypervisor.DiskRole(d.Role)
+		role, poolType := hypervisor.DiskRole(d.Role), string(inst.PoolOf(d).Type)
 		if d.IsVolume() {
 			disks = append(disks, hypervisor.Disk{
-				Path: d.Path, Format: d.Format, Role: role, Shared: d.Volume.Pool.Shared,
+				Path: d.Path, PoolType: poolType, Format: d.Format, Role: role, Shared: d.Volume.Pool.Shared,
 				Slot: d.Volume.Slot, Serial: d.Volume.Serial,
 			})
 			continue
 		}
 		disks = append(disks, hypervisor.Disk{
-			Path: d.Path, Format: d.Format, Role: role,
+			Path: d.Path, PoolType: poolType, Format: d.Format, Role: role,
 			ReadOnly: role == hypervisor.DiskConfig, CDROM: d.CDROM, Shared: inst.Pool.Shared,
 		})
 	}

@@ -79,8 +79,8 @@ func validateDefinition(def hypervisor.Definition) error {
 	}
 	texts := []string{def.Name, def.Machine, def.Arch}
 	for _, d := range def.Disks {
-		if !path.IsAbs(d.Path) {
-			return fmt.Errorf("disk %q: want an absolute path", d.Path)
+		if _, _, err := encodeSource(d); err != nil {
+			return err
 		}
 		if d.Format != "qcow2" && d.Format != "raw" {
 			return fmt.Errorf("disk %s: format %q: want qcow2 or raw", d.Path, d.Format)
@@ -215,11 +215,12 @@ func diskElement(d hypervisor.Disk, index int, def hypervisor.Definition) disk {
 	case d.Role == hypervisor.DiskVolume: // volumes need a bus that supports hot-plugging
 		bus, serial = "virtio", d.Serial
 	}
+	kind, source, _ := encodeSource(d) // validateDefinition has checked it.
 	out := disk{
-		Type:   "file",
+		Type:   kind,
 		Device: device,
 		Driver: diskDriver{Name: "qemu", Type: d.Format},
-		Source: diskSource{File: d.Path},
+		Source: source,
 		Target: diskTarget{Dev: busPrefix(bus) + name, Bus: bus},
 		Serial: serial,
 	}
@@ -237,6 +238,17 @@ func diskElement(d hypervisor.Disk, index int, def hypervisor.Definition) disk {
 		out.Boot = &bootOrder{Order: 1}
 	}
 	return out
+}
+
+// encodeSource returns the type attribute and the source of a disk's element, which depend on the type of its pool.
+func encodeSource(d hypervisor.Disk) (kind string, source diskSource, err error) {
+	switch {
+	case d.PoolType != "":
+		return "", source, fmt.Errorf("disk %s: pool type %q is not supported", d.Path, d.PoolType)
+	case !path.IsAbs(d.Path):
+		return "", source, fmt.Errorf("disk %q: want an absolute path", d.Path)
+	}
+	return "file", diskSource{File: d.Path}, nil
 }
 
 // bootDiskIndex returns the index of the boot disk, which is the rescue disk if there is one and otherwise the root
