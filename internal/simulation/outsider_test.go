@@ -325,14 +325,14 @@ func (s *simulation) shareFolder() {
 }
 
 // isUnclearWhereItIs reports whether an outsider can't tell a guest's disks from their old copies, because it is being
-// worked on, has no domain or several, or runs on an overlay.
+// worked on, has no domain, has one on a host that it has left, or runs on an overlay.
 func (s *simulation) isUnclearWhereItIs(g *legacyGuest) bool {
 	st := s.newestRecord()
 	in, recorded := st.Instances.Get(string(g.address()))
 	truth := s.world.Truth()
 	d, defined := findDomain(truth, g.uuid)
 	isTwin := func(other sim.DomainTruth) bool { return other.UUID == g.uuid && other.Host != d.Host }
-	return recorded && !s.isIdle(in) || !defined && (recorded || g.forgotten) ||
+	return recorded && (!s.isIdle(in) || in.Host.Short() != d.Host) || !defined && (recorded || g.forgotten) ||
 		slices.ContainsFunc(truth.Domains, isTwin) || slices.ContainsFunc(d.Sees, s.isOverlayOfOutsider)
 }
 
