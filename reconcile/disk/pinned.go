@@ -66,6 +66,9 @@ func (s *Store) downloadAndPin(ctx context.Context, image spec.Image, progress P
 
 func (s *Store) commitAndPin(ctx context.Context, image spec.Image, partial *os.File) (string, error) {
 	size, err := partial.Seek(0, io.SeekEnd)
+	if err == nil { // A mirror's error page must not become what the URL stands for.
+		_, err = sourceLayer(partial, size, image).inspect()
+	}
 	if err == nil {
 		_, err = partial.Seek(0, io.SeekStart)
 	}

@@ -45,6 +45,20 @@ func TestFirstDownloadCounts(t *testing.T) {
 	}
 }
 
+func TestRefusedDownloadIsNotPinned(t *testing.T) {
+	srv, s := serve(t, []byte("<html>Please log in</html>")), newStore(t)
+	srv.cutAfter = 0
+	image := spec.Image{Location: srv.URL, Format: "qcow2"}
+	_, err := s.Fetch(t.Context(), image, nil)
+	if files, _ := os.ReadDir(s.dir); !errors.Is(err, ErrFormat) || len(files) > 0 {
+		t.Errorf("%v, and the store has %v", err, files)
+	}
+	srv.content = testImage()
+	if got, err := s.Fetch(t.Context(), image, nil); err != nil || got.Digest != sha256Of(testImage()) {
+		t.Errorf("once the mirror has the image: %+v, %v", got, err)
+	}
+}
+
 // TestUnnamedDownloadIsNeverPiecedTogether: without a checksum, a resumed download could mix two files undetected.
 func TestUnnamedDownloadIsNeverPiecedTogether(t *testing.T) {
 	srv := serve(t, testImage())
