@@ -214,7 +214,9 @@ func TestDrainOverrulesTenants(t *testing.T) {
 				func(s *spec.Spec) { s.Quotas = []spec.Quota{{Stack: "shop", Limits: limits{spec.QuotaHoldHosts: 1}}} },
 				func(s *spec.Spec) { s.Hosts[0].Mode, s.Hosts[1].Mode = spec.ModeDrain, spec.ModeDrain },
 			} {
-				if p := w.plan(edit(drained, hopeless), Options{}); len(p.Errors) == 0 || len(p.Operations) > 0 {
+				s := edit(drained, hopeless)
+				if p := w.plan(s, Options{}); len(p.Errors) == 0 || len(p.Operations) > 0 ||
+					strings.Contains(fmt.Sprint(p.Errors), "hold_hosts") != (s.Quotas != nil) {
 					t.Errorf("a drain that can't succeed: %q, %+v", subjects(p), p.Errors)
 				}
 			}
@@ -235,8 +237,12 @@ func TestDrainOverrulesTenants(t *testing.T) {
 			if w.run(); len(w.st.Residents(from)) > 0 {
 				t.Errorf("%s keeps %s", from, w.st.Residents(from))
 			}
-			w.converge(base)
 			shop.Instances[0].Locked = ""
+			if p := w.plan(shop, Options{}); (name == "host" || name == "zone") &&
+				(len(p.Unplaced)+len(p.Errors) > 0 || !warnsOf(p, "is out of service")) {
+				t.Errorf("the tenant's plan during the drain: %+v, %+v, %+v", p.Unplaced, p.Errors, p.Warnings)
+			}
+			w.converge(base)
 			w.converge(shop)
 		})
 	}

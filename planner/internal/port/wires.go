@@ -104,5 +104,5 @@ func (w *wires) checkHosts(u Use) *Obstacle {
 
 func adviseIsolated(n *spec.Network) string {
 	return fmt.Sprintf("Give the NIC another fixed address. If %s is in truth a wire of its own, "+
-		"write isolated = true in its block.", n.Address)
+		"its block needs isolated = true.", n.Address)
 }

@@ -131,6 +131,7 @@ func (r *relocator) reportFailedDrain(h *fleet.Host, guests int) {
 		m.Summary = fmt.Sprintf("%s is not emptied: %s", h.Name(), failed.Summary)
 	}
 	m.Detail = append(m.Detail, failed.sentences()...)
+	m.Detail = append(m.Detail, r.describeHolders(stuck)...)
 	if r.given.Options.AllowPartial {
 		m.Code = plan.CodeDrainPartial
 		m.Detail = append(m.Detail, fmt.Sprintf("What fits elsewhere moves; %s stays draining.", h.Name()))
@@ -140,6 +141,20 @@ func (r *relocator) reportFailedDrain(h *fleet.Host, guests int) {
 	m.Detail = append(m.Detail,
 		fmt.Sprintf("Nothing on %s will move. Make room, change what the guests ask for, or -allow-partial.", h.Name()))
 	r.draft.Fail(m)
+}
+
+// describeHolders names the tenants of stuck guests that a drain may not overrule.
+func (r *relocator) describeHolders(stuck []*plan.Unplaced) (lines []string) {
+	st, told := r.given.State, map[string]bool{"": true}
+	for _, u := range stuck {
+		if tenant := u.Address.Tenant(); !told[tenant] && st.Level >= state.LevelTeams &&
+			st.QuotaOf(tenant).Allows(spec.QuotaHoldHosts) {
+			told[tenant] = true
+			lines = append(lines, fmt.Sprintf("Stack %s has hold_hosts = true in its quota. "+
+				"A drain overrules only the pins of stacks without that.", tenant))
+		}
+	}
+	return lines
 }
 
 // explainStuck returns the reason why an instance finds no other host.

@@ -1,6 +1,8 @@
 package relocate
 
 import (
+	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/schedule"
 	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -172,9 +175,34 @@ func (r *relocator) trySwap(all []*fleet.Instance) []*move {
 
 // reportUnmoved reports an instance that should move and cannot.
 func (r *relocator) reportUnmoved(inst *fleet.Instance) {
+	if r.awaitsHost(inst) {
+		r.draft.Warn(plan.Message{Code: plan.CodeOverruled, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s stays on %s while %s is out of service",
+				inst.Address(), inst.Host.Name(), cmp.Or(inst.Want.Host, inst.Want.Zone)),
+			Detail: []string{"It moves there once the fleet's operators have ended the drain."}})
+		return
+	}
 	_, u := r.tryMove(inst)
 	u.Reason.Message += " (" + inst.MoveReason.Message + ")"
 	r.draft.AddUnplaced(*u)
+}
+
+// awaitsHost reports whether a tenant's instance names a host or zone that is wholly out of service. The tenant can't
+// change that, so it must not fail the tenant's applies.
+func (r *relocator) awaitsHost(inst *fleet.Instance) (found bool) {
+	want := inst.Want
+	if !r.given.IsTenant() || inst.MoveAsk != nil || want.Host == "" && want.Zone == "" {
+		return false
+	}
+	for _, h := range r.hosts.All {
+		if h.Spec != nil && (h.Address() == want.Host || want.Host == "" && h.Spec.Zone == want.Zone) {
+			if h.Spec.Mode == spec.ModeActive {
+				return false
+			}
+			found = true
+		}
+	}
+	return found
 }
 
 // queueFollowers queues the instances whose same_host or different_host was broken by the moves so far, and reports

@@ -79,7 +79,10 @@ func describeExcess(st state.State, over []state.Excess) (all []plan.Message) {
 			if st.Whole().QuotaOf(e.Quota.Stack) == nil && st.ClientQuota(e.Quota.Stack) != nil {
 				origin = "This quota was set through the API, with `openstack quota set`."
 			}
-			m.Detail = append(m.Detail, "What is to go or shrink counts until it has: apply that first. "+origin)
+			if e.Used > 0 {
+				origin = "Removals free quota only once they are done: apply them first. " + origin
+			}
+			m.Detail = append(m.Detail, origin)
 		}
 	}
 	return all
