@@ -257,6 +257,9 @@ func (ev *evaluator) reportUnknownBlock(rng hcl.Range, k *kindBlocks, label stri
 		hint = " A module sees only its own blocks. To use another, declare a variable and pass the block as an argument."
 	case hint == "" && ev.tenant != "" && slices.Contains(sharedKinds, name):
 		hint = " The folder doesn't declare it, and no other stack shares it."
+	case hint == "" && len(k.list)+len(ev.kinds["host"].list) == 0 && slices.Contains(sharedKinds, name):
+		hint = fmt.Sprintf(" The folder has no %s block. To use a fleet's, name your stack: novaplan { stack = \"NAME\" }.",
+			name)
 	case hint == "" && len(k.list) == 0:
 		hint = fmt.Sprintf(" The folder has no %s block.", name)
 	}

@@ -129,7 +129,11 @@ func (r planRedactor) messages(all []wire.Message) []wire.Message {
 			continue
 		}
 		if !r.isForeign(m) {
-			m.Summary, m.Detail = r.text(m.Summary), redactAll(r.text, m.Detail)
+			text := r.text
+			if m.Code == planner.CodeAddressTaken { // It quotes the tenant's own input, which must not turn into a host.
+				text = r.scope.Redactor(state.State{})
+			}
+			m.Summary, m.Detail = text(m.Summary), redactAll(text, m.Detail)
 			continue
 		}
 		subject := "a block of another stack"

@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -26,6 +27,16 @@ func TestRedactor(t *testing.T) {
 		if got := redact(text); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestPlanKeepsARequestedAddress(t *testing.T) {
+	const summary = "fixed_ip 10.0.0.1 is a host's own address"
+	hosts := []spec.Host{{Address: "host.a", Name: "a", URI: "qemu+ssh://10.0.0.1/system"}}
+	got := shop.newPlanRedactor(state.State{Desired: state.NewDesired(&spec.Spec{Hosts: hosts})}).messages(
+		[]wire.Message{{Address: "shop/instance.a", Code: planner.CodeAddressTaken, Summary: summary}})
+	if got[0].Summary != summary {
+		t.Error(got[0].Summary)
 	}
 }
 
