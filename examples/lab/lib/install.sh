@@ -2,7 +2,7 @@
 # The Debian packages a lab needs, and the ones that build its guest.
 
 LAB_PACKAGES=(libvirt-daemon-system libvirt-clients qemu-system-x86 ovmf qemu-utils iproute2 openssh-client
-  util-linux tini busybox-static cpio dosfstools gzip mtools syslinux xz-utils
+  util-linux tini binutils busybox-static cpio dosfstools gzip lz4 mtools syslinux xz-utils
   mmdebstrap debian-archive-keyring libvirt-l10n libfaketime bindfs fuse3 e2fsprogs python3 xorriso virtinst swtpm swtpm-tools)
 
 # Debian 12 has SPICE in QEMU's common package; later releases have a package for it.
