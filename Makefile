@@ -13,7 +13,7 @@ export GOFLAGS     := $(filter-out -trimpath,$(shell go env GOFLAGS)) -trimpath
 PACKAGES   = $(patsubst github.com/novaplan/novaplan%,.%,$(shell go list ./...))
 CONCURRENT = $(filter $(PACKAGES),$(shell grep -rlE --include='*.go' '^\s+go |\.Go\b' . | xargs -n1 dirname | sort -u))
 
-.PHONY: build deb demo demo-down test test-fast test-lab check vet lint install install-lab install-tools bench bench-parts bench-hosts fuzz sim mutants clean help
+.PHONY: build deb demo demo-down test test-fast test-unit test-race test-lab check vet lint install install-lab install-tools bench bench-parts bench-hosts fuzz sim mutants clean help
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*## ' Makefile | sed -E 's/:.*## /\t/' | expand -t 14
@@ -26,15 +26,22 @@ bin/novaplan: $(SOURCES)
 deb: build ## the Debian package of novaplan and its server, in bin/
 	packaging/build-deb bin/novaplan $(VERSION) bin
 
-.PHONY: release compile-platforms test-platforms install-emulators FORCE
+.PHONY: release archives compile-platforms test-platforms install-emulators FORCE
 PLATFORMS ?= linux_amd64 linux_arm64 darwin_arm64 darwin_amd64 windows_amd64
+NATIVE     = $(shell go env GOOS GOARCH | paste -sd_)
 TARGET     = GOOS=$(word 1,$(subst _, ,$*)) GOARCH=$(word 2,$(subst _, ,$*))
 
-release: $(PLATFORMS:%=bin/cross/%) ## archives for Linux, macOS and Windows with SHA256SUMS, in bin/release/
+release: test-platforms archives ## tests the builds for other platforms under emulation, then packs the archives
+
+archives: $(PLATFORMS:%=bin/cross/%) ## archives for Linux, macOS and Windows with SHA256SUMS, in bin/release/
 	rm -rf bin/release
 	packaging/build-release $(VERSION) bin/release $^
 
-compile-platforms: bin/cross/darwin_arm64 bin/cross/windows_amd64 ## compiles for each other system and processor
+compile-platforms: build $(addprefix compile/,$(filter-out $(NATIVE),$(PLATFORMS))) ## compiles and links for every platform
+
+# Nobody runs the result, so it isn't optimised.
+compile/%: FORCE
+	$(TARGET) GOGC=400 go build -gcflags 'all=-N -l -dwarf=false' -ldflags '-s -w' -o /dev/null ./cmd/novaplan
 
 bin/cross/%: FORCE
 	$(TARGET) go build -ldflags '$(LDFLAGS)' -o $@/ ./cmd/novaplan
@@ -55,28 +62,42 @@ demo: build ## the main job on three libvirt hosts of this machine (simulated wi
 demo-down: ## end the demo's hosts and guests, leave the machine as it was
 	@examples/demo down
 
-# All tests, then those of what starts goroutines under the race detector. It is slow: with -short, long tests take some of their cases
-# there. Each process would end a second late unless told otherwise. `make check` looks at the code, so tests needn't.
-test: ## all tests: race detector, simulation, real libvirt hosts
-	$(MAKE) -j2 install build
-	NOVAPLAN_TEST_ALL=1 $(MAKE) test-fast
-	GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 .ci/retest -race -short -vet=off -p 4 -parallel 2 -timeout 20m -- $(CONCURRENT)
-	NOVAPLAN_SIM_HOURS=10 .ci/retest -count 1 -vet=off -timeout 20m -run 'Simulation$$' -- ./internal/simulation
-	$(MAKE) test-lab
+# gotest prints every skipped test, and repeats only tests with emulated guests. `make check` runs vet, so tests needn't.
+GOTEST = NOVAPLAN_TEST_ALL=1 go run ./internal/tooltest/gotest -vet=off
 
-test-fast: ## what needs no root, in a few minutes
-	.ci/retest -vet=off -timeout 20m -- ./...
+test: ## all tests: browser, real clients, simulation, race detector, real libvirt hosts
+	@for stage in install build test-unit test-race test-lab; do \
+	  TIMEFORMAT="=== $$stage took %0lR"; time $(MAKE) --no-print-directory $$stage || exit; done; \
+	echo "=== make test took $$((SECONDS / 60))m$$((SECONDS % 60))s; test-hosts, test-kills and bench-hosts are separate"
 
-# The tests of the hypervisor's driver mostly wait, those of the whole program keep both cores busy: two packages at a time.
+test-fast: ## a sample that needs no root and no other programs, in a few minutes
+	GOGC=400 go test -vet=off -p 3 ./...
+
+# Many tests wait for servers, so more packages run than there are cores.
+test-unit: ## all tests that need no root, with ten hours of the simulation; after `make install`
+	GOGC=400 NOVAPLAN_SIM_HOURS=10 $(GOTEST) -p 3 -timeout 20m -- ./...
+
+# With -short, long tests take some of their cases. The servers of internal/clients are built without the detector, and
+# TestGrowthIsLimited only evaluates huge values. Each process would end a second late unless told otherwise.
+test-race: ## the packages that start goroutines, under the race detector
+	GOGC=300 GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 $(GOTEST) -race -short -p 4 -parallel 2 -timeout 20m \
+	  -skip '^TestGrowthIsLimited$$' -- $(filter-out ./internal/clients,$(CONCURRENT))
+
+# The lab's tests are selected by name, or the other tests of their packages would run again.
+LAB_FILES    = $(shell git grep -l --untracked '^//go:build lab' '*_test.go')
+LAB_TESTS    = $(shell sed -nE 's/^func (Test\w*).*/\1/p' $(LAB_FILES) | paste -sd'|')
+LAB_PACKAGES = $(addprefix ./,$(sort $(dir $(LAB_FILES))))
+RARE_HOSTS   = ^Test(ConformanceOfOtherReleases|MixedFleet|ProcessorsOfThreeReleases|EmulatedGuestsMoveBetweenReleases)$$
+
 test-lab: build ## tests on real libvirt hosts with guests that boot; needs root
 	@if [ "$$(id -u)" -ne 0 ]; then echo "make test-lab: needs root for network namespaces (sudo make test-lab)" >&2; exit 1; fi
-	@$(MAKE) --no-print-directory install-releases
-	.ci/retest -tags lab -count 1 -p 2 -parallel 3 -vet=off -timeout 60m -- $$(grep -rl --include='*_test.go' '^//go:build lab' . | xargs -n1 dirname | sort -u)
+	@$(MAKE) --no-print-directory install-releases install-browser install-clients
+	@$(GOTEST) -tags lab -count 1 -p 3 -parallel 4 -timeout 60m -run '^($(LAB_TESTS))$$' -skip '$(RARE_HOSTS)' -- $(LAB_PACKAGES)
 
 .PHONY: test-hosts
-test-hosts: install-releases ## conformance and mixed fleets on every kind of lab host, Debian's backports too; needs root
-	NOVAPLAN_TEST_BACKPORTS=1 go test -tags lab -count 1 -p 1 -parallel 1 -vet=off -timeout 45m \
-	  -run 'HostsThatDiffer|MixedFleet' ./reconcile/hypervisor/libvirt ./internal/e2e
+BACKPORTS ?= 1
+test-hosts: install-releases ## conformance and mixed fleets on other Debian releases, without backports if BACKPORTS is empty; needs root
+	NOVAPLAN_TEST_BACKPORTS=$(BACKPORTS) $(GOTEST) -tags lab -count 1 -p 3 -parallel 1 -timeout 45m -run '$(RARE_HOSTS)' -- $(LAB_PACKAGES)
 
 .PHONY: test-kills
 KILLS ?= .
@@ -113,8 +134,8 @@ install-node:
 
 # The tests put certificates into the browser as people do, with openssl and the tools of NSS.
 install-browser: internal/server/web/node_modules/.package-lock.json
-	@hash chromium certutil openssl 2>/dev/null || { apt-get update -q && DEBIAN_FRONTEND=noninteractive \
-	  apt-get install -qy --no-install-recommends chromium fonts-dejavu-core libnss3-tools openssl; }
+	@hash chromium chromium-headless-shell certutil openssl 2>/dev/null || { apt-get update -q && DEBIAN_FRONTEND=noninteractive \
+	  apt-get install -qy --no-install-recommends chromium chromium-headless-shell fonts-dejavu-core libnss3-tools openssl; }
 
 install: # one after the other: there is one lock on the machine's packages
 	@$(MAKE) --no-print-directory install-lab
@@ -144,7 +165,7 @@ install-tools:
 	command -v xz >/dev/null || missing="$$missing xz-utils"; command -v bzip2 >/dev/null || missing="$$missing bzip2"; command -v qemu-img >/dev/null || missing="$$missing qemu-utils"; \
 	command -v spicy-screenshot >/dev/null || missing="$$missing spice-client-gtk"; \
 	if [ -n "$$missing" ]; then apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends $$missing; fi
-	@reconcile/disk/testdata/cloud-init fetch || echo "cloud-init can't be had: a test of config drives is skipped" >&2
+	@reconcile/disk/testdata/cloud-init fetch
 	@packaging/testdata/prometheus fetch
 
 bench: build install-tools ## whole commands at three sizes, and other schedulers; writes the table of docs/performance.md

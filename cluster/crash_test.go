@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/tooltest"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -41,7 +42,7 @@ func child(dir string) {
 func TestKillNineLosesNothingAcknowledged(t *testing.T) {
 	dir := newDir(t)
 	rounds := 25
-	if testing.Short() {
+	if tooltest.Sampling() {
 		rounds = 3
 	}
 	seed := rand.Uint64()

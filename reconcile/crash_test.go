@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -340,11 +341,11 @@ func TestEachActionIsKilled(t *testing.T) {
 	}
 }
 
-// killAtEach runs a scenario once per step boundary (one in eight with -short), kills the controller there, and calls
+// killAtEach runs a scenario once per step boundary (one in eight in a sample), kills the controller there, and calls
 // check at the end.
 func killAtEach(t *testing.T, s scenario, check func(*lab)) {
 	apart := 1
-	if testing.Short() {
+	if tooltest.Sampling() {
 		apart = 8
 	}
 	n := 0

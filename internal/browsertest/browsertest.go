@@ -24,10 +24,11 @@ import (
 // scriptTimeout ends a script that hangs.
 const scriptTimeout = 15 * time.Minute
 
-// Require skips the test if Node, Chromium or the tools of internal/server/web/package.json are missing. Under `make test`, which
-// installs them, it fails the test instead. Call it before an expensive setup; Run calls it too.
+// Require marks the test as slow, and fails it if Node, Chromium or the tools of the page's package.json are missing.
+// Call it before an expensive setup; Run calls it too.
 func Require(t testing.TB) {
 	t.Helper()
+	tooltest.Slow(t)
 	if err := Check(); err != nil {
 		tooltest.Missing(t, "a browser ("+err.Error()+")", "install-browser")
 	}
@@ -42,8 +43,8 @@ func Check() error {
 }
 
 // Run runs web/test/SCRIPT with Node, in web/, and fails the test if the script fails. The script gets the variables
-// of env ("NAME=value") in addition to those of this process, and CHROMIUM, the path of the browser. Its output goes
-// to the test's log.
+// of env ("NAME=value") in addition to those of this process, and the browser's paths in CHROMIUM and HEADLESS_SHELL.
+// Its output goes to the test's log.
 //
 // If the test process is killed, the kernel kills Node, and Chromium exits because its control pipe is closed.
 func Run(t testing.TB, script string, env ...string) {
@@ -65,10 +66,13 @@ func RunVia(t testing.TB, prefix []string, script string, env ...string) {
 	defer cancel()
 
 	browser, _ := findChromium() // Require has found it
+	// The headless shell has Chromium's engine without its windows, and needs about half the processor time.
+	shell, _ := exec.LookPath(cmp.Or(os.Getenv("CHROMIUM"), "chromium-headless-shell"))
 	line := append(slices.Clone(prefix), "node", "--test-reporter=spec", filepath.Join("test", script))
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
 	cmd.Dir = webDir()
-	cmd.Env = append(append(cmd.Environ(), "CHROMIUM="+browser, "TMPDIR="+temp), env...)
+	cmd.Env = append(append(cmd.Environ(), "CHROMIUM="+browser, "HEADLESS_SHELL="+cmp.Or(shell, browser),
+		"TMPDIR="+temp), env...)
 	cmd.Stdout = t.Output()
 	cmd.Stderr = cmd.Stdout
 	cmd.WaitDelay = 10 * time.Second

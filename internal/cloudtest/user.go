@@ -113,9 +113,10 @@ func (u *User) Try(t testing.TB, request, body string, headers ...string) Respon
 	return Response{Status: answer.StatusCode, Header: answer.Header, Body: data}
 }
 
-// Program returns the path of a program that Debian installs. Without it the test is skipped, except in `make test`.
+// Program returns the path of a client that Debian installs. Those start slowly, so the test counts as slow.
 func Program(t testing.TB, name, debianPackage string) string {
 	t.Helper()
+	tooltest.Slow(t)
 	path := "/usr/bin/" + name
 	if _, err := os.Stat(path); err != nil {
 		tooltest.Missing(t, debianPackage, "install-clients")

@@ -77,6 +77,7 @@ func TestAPIGuide(t *testing.T) {
 }
 
 func TestOpenAPIPassesValidators(t *testing.T) {
+	tooltest.Slow(t)
 	t.Parallel()
 	dir := nodeProject(t)
 	shell(t, dir, "REDOCLY_TELEMETRY=off REDOCLY_SUPPRESS_UPDATE_NOTICE=true "+
@@ -86,6 +87,7 @@ func TestOpenAPIPassesValidators(t *testing.T) {
 
 // TestGeneratedClient generates types from the OpenAPI document, checks the example against them, and runs it.
 func TestGeneratedClient(t *testing.T) {
+	tooltest.Slow(t)
 	t.Parallel()
 	dir := nodeProject(t)
 	shell(t, dir, "node_modules/.bin/openapi-typescript openapi.json -o schema.d.ts && node_modules/.bin/tsc")

@@ -89,6 +89,7 @@ func dashboardQueries(t *testing.T) (queries []string) {
 }
 
 func TestAlertRules(t *testing.T) {
+	tooltest.Slow(t)
 	t.Parallel()
 	tool := prometheusFolder(t) + "/promtool"
 	shell(t, root+"/packaging/prometheus",
@@ -159,6 +160,7 @@ func monitored(t *testing.T, guide string) prometheus {
 // TestMonitoringGuide has Prometheus scrape a server that has lost a host. The figures must be right, every panel must
 // show something, and the only alert must be about that host.
 func TestMonitoringGuide(t *testing.T) {
+	tooltest.Slow(t)
 	t.Parallel()
 	guide := textOf(t, "docs/monitoring.md")
 	p := monitored(t, guide)

@@ -17,6 +17,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 // Dir holds the two paths of a folder: on the hosts and on this machine.
@@ -82,7 +84,26 @@ func Up(t testing.TB, hosts int, options ...Option) *Lab {
 		t.Fatal(err)
 	}
 	lab.t = t
+	lab.noteGuestsOnFailure()
 	return lab
+}
+
+// noteGuestsOnFailure allows make test to repeat the test, if it fails after it has started an emulated guest.
+func (l *Lab) noteGuestsOnFailure() {
+	began := time.Now()
+	isNew := func(path string) bool {
+		info, err := os.Stat(path)
+		return err == nil && info.ModTime().After(began)
+	}
+	hadGuests := func(h Host) bool {
+		logs, _ := filepath.Glob(filepath.Join(h.Logs.Outside, "*.log")) // the pattern is valid
+		return slices.ContainsFunc(logs, isNew)
+	}
+	l.t.Cleanup(func() {
+		if l.t.Failed() && l.VirtType == "qemu" && slices.ContainsFunc(l.Hosts, hadGuests) {
+			l.t.Log(tooltest.HadGuests)
+		}
+	})
 }
 
 func newName() string {

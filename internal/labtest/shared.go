@@ -48,6 +48,7 @@ func (s *Shared) Get(t testing.TB) *Lab {
 	}
 	bound := lab.ForTest(t)
 	bound.Heal()
+	bound.noteGuestsOnFailure()
 	return bound
 }
 

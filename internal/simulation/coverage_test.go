@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest"
 	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
@@ -72,6 +73,7 @@ func (c coverage) String() string {
 // TestEveryOperationIsSimulated does the simulation's edits and chores without faults, until every kind of every action
 // has succeeded.
 func TestEveryOperationIsSimulated(t *testing.T) {
+	tooltest.Slow(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimulation(t, 1)

@@ -1,5 +1,5 @@
-// Package tooltest lets a test say which programs it needs. Without them it is skipped, except in make test, which has
-// installed them.
+// Package tooltest lets a test say that it is slow or needs a program. A plain go test may then skip it, but make test
+// doesn't: it installs the programs and sets NOVAPLAN_TEST_ALL.
 package tooltest
 
 import (
@@ -7,6 +7,22 @@ import (
 	"os/exec"
 	"testing"
 )
+
+// HadGuests is logged by a failed test that ran emulated guests. The command gotest repeats only such tests.
+const HadGuests = "this test ran emulated guests"
+
+func runsAll() bool { return os.Getenv("NOVAPLAN_TEST_ALL") != "" }
+
+// Sampling reports whether a long test should take only some of its cases: in a plain go test, and with -short.
+func Sampling() bool { return testing.Short() || !runsAll() }
+
+// Slow skips a test that takes many seconds, such as one with a browser, unless NOVAPLAN_TEST_ALL is set.
+func Slow(t testing.TB) {
+	t.Helper()
+	if !runsAll() {
+		t.Skip("slow: make test-unit runs it, as does NOVAPLAN_TEST_ALL=1")
+	}
+}
 
 // Need ends the test unless all the programs are on the path.
 func Need(t testing.TB, programs ...string) {
@@ -21,7 +37,7 @@ func Need(t testing.TB, programs ...string) {
 // Missing ends a test that lacks something which a target of the Makefile installs.
 func Missing(t testing.TB, what, target string) {
 	t.Helper()
-	if os.Getenv("NOVAPLAN_TEST_ALL") != "" {
+	if runsAll() {
 		t.Fatalf("needs %s, which make %s should have installed", what, target)
 	}
 	t.Skipf("needs %s: make %s", what, target)

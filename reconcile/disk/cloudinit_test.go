@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 // TestCloudInitFindsTheNICs: whatever a release of cloud-init configures must be the name that a NIC really has. Only
@@ -38,8 +40,12 @@ func TestCloudInitFindsTheNICs(t *testing.T) {
 	} {
 		t.Run("release="+release, func(t *testing.T) {
 			t.Setenv("RELEASE", release)
-			if testing.Short() || exec.CommandContext(t.Context(), "testdata/cloud-init", "--version").Run() != nil {
-				t.Skip("it needs time and cloud-init, which make install-tools gets")
+			if testing.Short() {
+				t.Skip("it starts Python")
+			}
+			tooltest.Slow(t)
+			if exec.CommandContext(t.Context(), "testdata/cloud-init", "--version").Run() != nil {
+				tooltest.Missing(t, "cloud-init", "install-tools")
 			}
 			out := cloudInit(t, "boot", dir,
 				"enp1s0=52:54:00:aa:bb:01", "enp2s0=52:54:00:aa:bb:02", "enp3s0=52:54:00:aa:bb:03")

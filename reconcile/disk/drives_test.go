@@ -16,6 +16,7 @@ import (
 	"github.com/diskfs/go-diskfs/filesystem/fat12"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/novaplan/novaplan/internal/tooltest"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -160,8 +161,9 @@ func TestCloudInitTakesIt(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it starts Python five times")
 	}
+	tooltest.Slow(t)
 	if exec.CommandContext(t.Context(), "testdata/cloud-init", "--version").Run() != nil {
-		t.Skip("there is no cloud-init: make install-tools gets it")
+		tooltest.Missing(t, "cloud-init", "install-tools")
 	}
 	for _, kind := range driveKinds {
 		if kind.Format == spec.VFAT {

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 const goodKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIB/st0jfhbVU+O8d8f7Q9ZgaF5DEdgoISdGRq3Fj9MPd me@laptop"
@@ -58,9 +60,7 @@ func TestPublicKeys(t *testing.T) {
 // TestKeysAsOpenSSHHasThem checks that ssh-keygen, if installed, can read every key that is accepted without a
 // diagnostic.
 func TestKeysAsOpenSSHHasThem(t *testing.T) {
-	if _, err := exec.LookPath("ssh-keygen"); err != nil {
-		t.Skip("there is no ssh-keygen")
-	}
+	tooltest.Need(t, "ssh-keygen")
 	public, _, _ := ed25519.GenerateKey(rand.Reader)
 	key, err := ssh.NewPublicKey(public)
 	if err != nil {

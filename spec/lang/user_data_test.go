@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/hcl/v2"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 const multipart = "Content-Type: multipart/mixed; boundary=\"b\"\nMIME-Version: 1.0\n\n--b\nContent-Type: " +
@@ -133,7 +135,7 @@ func TestUserDataAsCloudInitHasIt(t *testing.T) {
 	packages := filepath.Join(cmp.Or(os.Getenv("NOVAPLAN_LAB_ROOT"), "/var/tmp/novaplan-lab"),
 		"cloud-init/usr/lib/python3/dist-packages")
 	if _, err := os.Stat(packages); err != nil {
-		t.Skip("there is no cloud-init")
+		tooltest.Missing(t, "cloud-init", "install-tools")
 	}
 	var texts []string
 	for _, tc := range forCloudInit {

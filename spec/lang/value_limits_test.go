@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 // TestGrowthIsLimited: a small spec that would expand to a huge value is rejected before allocation, with the limit's
 // name.
 func TestGrowthIsLimited(t *testing.T) {
+	tooltest.Slow(t)
 	double := func(first, next string) string {
 		var b strings.Builder
 		fmt.Fprintf(&b, "locals {\n  a0 = %s\n", first)

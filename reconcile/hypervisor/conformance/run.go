@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -37,8 +38,8 @@ type Fixture struct {
 	StopPool func(t *testing.T, path string)
 }
 
-// Run runs the suite. open is called once for each group of checks.
-func Run(t *testing.T, open func(t *testing.T) Fixture) {
+// Run runs the suite, or only the named groups. open is called once for each group of checks.
+func Run(t *testing.T, open func(t *testing.T) Fixture, only ...string) {
 	groups := []struct {
 		name string
 		run  func(*testing.T, *suite)
@@ -80,6 +81,9 @@ func Run(t *testing.T, open func(t *testing.T) Fixture) {
 	}
 	routes := map[string]hypervisor.Route{}
 	for _, group := range groups {
+		if len(only) > 0 && !slices.Contains(only, group.name) {
+			continue
+		}
 		t.Run(group.name, func(t *testing.T) { group.run(t, newSuite(t, open(t), routes)) })
 	}
 }

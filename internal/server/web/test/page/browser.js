@@ -14,7 +14,7 @@ const narrow = { landscape: { width: 740, height: 360 }, upright: { width: 360, 
 /** Starts a browser that is closed when test t ends, and that resolves no name but loopback's. */
 export async function launch(t) {
   const args = ['--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1', '--disable-gpu'];
-  const browser = await chromium.launch({ executablePath: process.env.CHROMIUM, args });
+  const browser = await chromium.launch({ executablePath: process.env.HEADLESS_SHELL, args });
   t.after(() => browser.close());
   return browser;
 }
