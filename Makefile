@@ -64,6 +64,8 @@ demo-down: ## end the demo's hosts and guests, leave the machine as it was
 
 # gotest prints every skipped test, and repeats only tests with emulated guests. `make check` runs vet, so tests needn't.
 GOTEST = NOVAPLAN_TEST_ALL=1 go run ./internal/tooltest/gotest -vet=off
+# These packages start first, so that no core is idle at the end.
+LONGEST = ./cmd/novaplan ./reconcile ./internal/simulation
 
 test: ## all tests: browser, real clients, simulation, race detector, real libvirt hosts
 	@for stage in install build test-unit test-race test-lab; do \
@@ -71,17 +73,17 @@ test: ## all tests: browser, real clients, simulation, race detector, real libvi
 	echo "=== make test took $$((SECONDS / 60))m$$((SECONDS % 60))s; test-hosts, test-kills and bench-hosts are separate"
 
 test-fast: ## a sample that needs no root and no other programs, in a few minutes
-	GOGC=400 go test -vet=off -p 3 ./...
+	GOGC=400 go test -vet=off -p 3 $(LONGEST) ./...
 
 # Many tests wait for servers, so more packages run than there are cores.
 test-unit: ## all tests that need no root, with ten hours of the simulation; after `make install`
-	GOGC=400 NOVAPLAN_SIM_HOURS=10 $(GOTEST) -p 3 -timeout 20m -- ./...
+	GOGC=400 NOVAPLAN_SIM_HOURS=10 $(GOTEST) -p 3 -timeout 20m -- $(LONGEST) ./...
 
 # With -short, long tests take some of their cases. The servers of internal/clients are built without the detector, and
 # TestGrowthIsLimited only evaluates huge values. Each process would end a second late unless told otherwise.
 test-race: ## the packages that start goroutines, under the race detector
 	GOGC=300 GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 $(GOTEST) -race -short -p 4 -parallel 2 -timeout 20m \
-	  -skip '^TestGrowthIsLimited$$' -- $(filter-out ./internal/clients,$(CONCURRENT))
+	  -skip '^TestGrowthIsLimited$$' -- $(LONGEST) $(filter-out ./internal/clients,$(CONCURRENT))
 
 # The lab's tests are selected by name, or the other tests of their packages would run again.
 LAB_FILES    = $(shell git grep -l --untracked '^//go:build lab' '*_test.go')
