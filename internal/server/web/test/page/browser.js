@@ -56,7 +56,7 @@ export class User {
   }
 
   press(name) {
-    return this.button(name).click();
+    return this.button(name).click().catch((error) => this.#fail(error.message));
   }
 
   follow(name) {
@@ -67,13 +67,15 @@ export class User {
     for (const key of keys) await this.page.keyboard.press(key);
   }
 
-  async sees(text, within = 'body') {
-    try {
-      await this.page.locator(within).getByText(text).filter({ visible: true }).first().waitFor();
-    } catch {
-      const shown = (await this.page.innerText('body')).replace(/\n+/g, ' | ').slice(0, 1500);
-      assert.fail(`no ${text} in ${within} of ${this.page.url()}: ${shown}\n${[...new Set(this.#errors)].join('\n')}`);
-    }
+  sees(text, within = 'body') {
+    return this.page.locator(within).getByText(text).filter({ visible: true }).first().waitFor()
+      .catch(() => this.#fail(`no ${text} in ${within}`));
+  }
+
+  /** Fails with the page's text and errors. */
+  async #fail(problem) {
+    const shown = (await this.page.innerText('body')).replace(/\n+/g, ' | ').slice(0, 1500);
+    assert.fail(`${problem} at ${this.page.url()}: ${shown}\n${[...new Set(this.#errors)].join('\n')}`);
   }
 
   /** Fails on any error since the last call, except the failed requests that the test has caused. */
