@@ -25,9 +25,6 @@ func OpenMovable(path string) (*os.File, error) {
 // Rename renames a file, replacing any file of the new name.
 func Rename(from, to string) error { return os.Rename(from, to) }
 
-// ReplacesOpenFiles says whether a file can be replaced while another process has it open.
-const ReplacesOpenFiles = true
-
 // Swap replaces the open file old, at path, with the open file next, and returns the file to append to. The caller must
 // not use old or next afterwards.
 func Swap(old, next *os.File, path string) (*os.File, error) {

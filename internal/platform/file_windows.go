@@ -57,9 +57,6 @@ func Rename(from, to string) error {
 	}
 }
 
-// ReplacesOpenFiles says whether a file can be replaced while another process has it open.
-const ReplacesOpenFiles = false
-
 // Swap replaces the open file old, at path, with the open file next, and returns the file to append to. It closes both,
 // because Windows cannot replace an open file.
 func Swap(old, next *os.File, path string) (*os.File, error) {

@@ -1,7 +1,6 @@
 package observe
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -228,12 +227,13 @@ func (ob Observer) readClaim(ctx context.Context, h hypervisor.Host, o *planner.
 // readDomains lists all domains and sums the resources of the foreign ones.
 func (ob Observer) readDomains(
 	ctx context.Context, h *spec.Host, conn hypervisor.Host, o *planner.HostObservation,
-) (err error) {
-	listErr := withDomains(ctx, conn, func(domains []hypervisor.Domain) {
-		ob.noteDomains(domains, o)
-		err = ob.inspectDomains(ctx, h, conn, domains, o)
-	})
-	if err = cmp.Or(listErr, err); err != nil {
+) error {
+	domains, err := conn.ListDomains(ctx)
+	if err != nil {
+		return err
+	}
+	ob.noteDomains(domains, o)
+	if err := ob.inspectDomains(ctx, h, conn, domains, o); err != nil {
 		return err
 	}
 	return ob.readBacking(ctx, conn, o)

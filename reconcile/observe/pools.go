@@ -139,13 +139,8 @@ func (ob Observer) listFiles(ctx context.Context, conn hypervisor.Host, seen *ob
 		return nil
 	}
 	pool := disk.HostPool(state.NewPool(*seen.pool))
-	var files poolFiles
-	err := withVolumes(ctx, conn, pool, func(volumes []hypervisor.Volume) {
-		files = summarizeFiles(volumes, seen.recordedFiles)
-	})
-	if err != nil {
-		files = summarizeFiles(nil, nil) // accountPools adds to its map.
-	}
+	volumes, err := peekVolumes(ctx, conn, pool)
+	files := summarizeFiles(volumes, seen.recordedFiles)
 	if seen.pool.Shared {
 		ob.listings.finish(at, files, err)
 	}

@@ -132,7 +132,7 @@ func (c *conn) TryStart(ctx context.Context, uuid string) error {
 			return fmt.Errorf("%w: it is %s", hypervisor.ErrState, d.Power)
 		}
 		for _, lock := range t.w.locksOf(c.host, &d.Def) {
-			if _, taken := t.w.guests().locks[lock]; taken {
+			if _, taken := t.w.guests.locks[lock]; taken {
 				return fmt.Errorf("%w: failed to get \"write\" lock on %s", hypervisor.ErrLocked, lock.path)
 			}
 		}

@@ -66,15 +66,6 @@ type reply[T any] struct {
 // call sends op to the host and waits for its result. op runs within one transaction, possibly long after the caller
 // has returned, so it must use only data that it captured by value.
 func call[T any](ctx context.Context, c *conn, method string, op func(*txn) (T, error)) (T, error) {
-	return peek(ctx, c, method, func(t *txn) (T, error) {
-		c.host.complete()
-		return op(t)
-	})
-}
-
-// peek is call for an op that can do with the host's summary. It must not read the host's domains, filters or volumes,
-// also not by activating a pool, nor change what the summary has: completing the host would undo that.
-func peek[T any](ctx context.Context, c *conn, method string, op func(*txn) (T, error)) (T, error) {
 	var zero T
 	answers := make(chan reply[T], 1)
 	sent := c.send(ctx, method, func(t *txn) {
@@ -109,7 +100,7 @@ func peek[T any](ctx context.Context, c *conn, method string, op func(*txn) (T, 
 // wrapError adds the host and method to err. While the world is broken, every call has an unknown outcome.
 func (c *conn) wrapError(method string, err error) error {
 	var broken error
-	if c.world.journal != nil || c.world.source != nil {
+	if c.world.journal != nil {
 		c.world.mu.Lock()
 		broken = c.world.broken
 		c.world.mu.Unlock()

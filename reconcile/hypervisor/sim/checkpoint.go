@@ -6,23 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-
-	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/packed"
 )
 
-// checkpointLine begins a compacted journal. It is followed by one part for each host and a last part for shared state
-// (see writeSummarized), and then by the lines of later transactions. The line is a change of its own kind, so that
-// versions that can't read it report that a later version wrote the file.
-const checkpointLine = `[{"k":"summarized"}]` + "\n"
-
-// These lines begin the checkpoints of earlier versions, which have only the parts.
-const (
-	packedCheckpointLine = `[{"k":"packed"}]` + "\n"
-	gobCheckpointLine    = `[{"k":"checkpoint"}]` + "\n"
-)
+// checkpointLine begins a compacted journal. It is followed by a gob stream with one part for each host and a last part
+// for shared state, and then by the lines of later transactions. The line is a change of its own kind, so that versions
+// that can't read it report that a later version wrote the file.
+const checkpointLine = `[{"k":"checkpoint"}]` + "\n"
 
 // part is the section of a checkpoint for one host, or for the shared state. Its field names are stored, and so
-// are those of all types in it. If one is removed or renamed, checkpoints in which it has a value can't be read.
+// are those of all types in it.
 type part struct {
 	Last       bool // marks the part with the shared state
 	Host       string
@@ -53,14 +45,15 @@ func (w *World) writeSnapshot(out io.Writer) error {
 	if w.isSmall() {
 		return w.writeLines(out)
 	}
+	return w.writeCheckpoint(out)
+}
+
+func (w *World) writeCheckpoint(out io.Writer) error {
 	if _, err := io.WriteString(out, checkpointLine); err != nil {
 		return err
 	}
-	return w.writeSummarized(out)
-}
-
-func (w *World) writeParts(write func(*part) error) error {
-	for _, h := range w.completeHosts() {
+	write := gob.NewEncoder(out).Encode
+	for _, h := range w.sortedHosts() {
 		p := part{Host: h.name, Record: h.hostState, Domains: h.domains, Filters: h.filters, Pools: poolParts(h.pools)}
 		if err := write(&p); err != nil {
 			return err
@@ -70,30 +63,26 @@ func (w *World) writeParts(write func(*part) error) error {
 }
 
 // readCheckpoint reads the checkpoint that a journal begins with, if any, into an empty world, and leaves the input
-// at its end. If lazily is set, the input must stay open: hosts are read when they are needed.
-func (w *World) readCheckpoint(in *io.SectionReader, lazily bool) error {
+// at its end.
+func (w *World) readCheckpoint(in *bufio.Reader) error {
 	switch {
 	case cutLine(in, checkpointLine):
-		return w.readSummarized(in, lazily)
-	case cutLine(in, packedCheckpointLine):
-		return w.readParts(packed.NewReader[part](in).Read)
-	case cutLine(in, gobCheckpointLine):
-		buffered := bufio.NewReaderSize(in, 64<<10)
-		parts := gob.NewDecoder(buffered)
-		err := w.readParts(func(p *part) error { return parts.Decode(p) })
-		_, _ = in.Seek(-int64(buffered.Buffered()), io.SeekCurrent) // That much has been read.
-		return err
+		parts := gob.NewDecoder(in)
+		return w.readParts(func(p *part) error { return parts.Decode(p) })
+	case cutLine(in, packedLine):
+		return w.readParts((&packedReader{in: in}).readPart)
+	case cutLine(in, summarizedLine):
+		return w.readParts((&packedReader{in: in}).readSummarizedPart)
 	}
 	return nil
 }
 
 // cutLine reports whether the input begins with the line, and if so skips it.
-func cutLine(in *io.SectionReader, line string) bool {
-	start := make([]byte, len(line))
-	if n, _ := in.ReadAt(start, 0); string(start[:n]) != line {
+func cutLine(in *bufio.Reader, line string) bool {
+	if start, _ := in.Peek(len(line)); string(start) != line {
 		return false
 	}
-	_, _ = in.Seek(int64(len(line)), io.SeekStart)
+	_, _ = in.Discard(len(line)) // The line is in the buffer.
 	return true
 }
 
@@ -129,7 +118,7 @@ func (w *World) addPart(p *part) {
 
 // explainCheckpoint says what to do about an error of reading a checkpoint.
 func explainCheckpoint(err error) error {
-	if errors.Is(err, packed.ErrUnknownField) {
+	if errors.Is(err, errUnknownField) {
 		return fmt.Errorf("%s was written by another version of novaplan (%w); use that one", journalName, err)
 	}
 	return fmt.Errorf("%s is damaged (%w); remove the folder to begin with new hosts", journalName, err)

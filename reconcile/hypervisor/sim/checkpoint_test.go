@@ -2,7 +2,6 @@ package sim
 
 import (
 	"bytes"
-	"encoding/gob"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,7 +12,6 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/packed"
 )
 
 // closedWorld returns the folder of a world with ten guests on each host.
@@ -53,23 +51,23 @@ func TestALargeWorldIsLeftAsACheckpoint(t *testing.T) {
 	}
 }
 
-func TestEarlierCheckpointsAreRead(t *testing.T) {
+func TestACopyCanBeChanged(t *testing.T) {
 	dir := closedWorld(t, 20)
 	w := openDir(t, dir, Options{})
-	want := w.Truth()
-	asGob, asPacked := bytes.NewBufferString(`[{"k":"checkpoint"}]`+"\n"), bytes.NewBufferString(`[{"k":"packed"}]`+"\n")
-	parts := gob.NewEncoder(asGob)
-	must(t, w.writeParts(func(p *part) error { return parts.Encode(p) }))
-	must(t, w.writeParts(packed.NewWriter[part](asPacked).Write))
-	must(t, w.Close())
-	for _, old := range []*bytes.Buffer{asGob, asPacked} {
-		old.WriteString(`[{"k":"host","h":"late","v":{"deaf":true}}]` + "\n")
-		must(t, os.WriteFile(filepath.Join(dir, journalName), old.Bytes(), 0o600))
-		w := openDir(t, dir, Options{})
-		if diff := sameTruth(want, w.Truth()); diff != "" || !w.hosts["late"].Deaf {
-			t.Errorf("the line after it was read: %v; %s", w.hosts["late"].Deaf, diff)
-		}
-		must(t, w.Close())
+	must(t, w.OpenDirect("kvm1").StartDomain(t.Context(), guestID("vm10")))
+	must(t, w.Do("down kvm3"))
+	must(t, w.RecreateJournal())
+	copied, err := OpenCopy(dir, Options{})
+	must(t, err)
+	defer copied.Close()
+	for _, w := range []*World{w, copied} {
+		h := open(t, w, "kvm1")
+		must(t, h.DestroyDomain(t.Context(), guestID("vm10")))
+		addDisk(t, h, localPool, "extra")
+		must(t, w.Do("up kvm3"))
+	}
+	if diff := sameTruth(w.Truth(), copied.Truth()); diff != "" {
+		t.Error(diff)
 	}
 }
 

@@ -5,11 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/content"
 )
-
-// Data is what guests have written to a disk: one value for each block, or 0 for a block that was never written.
-type Data = content.Data
 
 // maxChain is the length beyond which a backing chain must be a loop.
 const maxChain = 200
@@ -85,7 +81,7 @@ func (w *World) WriteDisk(hostName, uuid string, disk int, value uint32) (data D
 		if err != nil {
 			return err
 		}
-		if d.Power != hypervisor.PowerRunning || w.guests().runs[uuid] == nil {
+		if d.Power != hypervisor.PowerRunning || w.guests.runs[uuid] == nil {
 			return fmt.Errorf("%w: it is %s", hypervisor.ErrState, d.Power)
 		}
 		if d.Quiesced {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/listing"
 )
 
 // domain is one virtual machine on one host. The journal stores the names of its exported fields.
@@ -104,7 +103,7 @@ func cloneDefinition(def hypervisor.Definition) hypervisor.Definition {
 // ListDomains returns the host's domains in order of name.
 func (c *conn) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
 	return call(ctx, c, "ListDomains", func(*txn) ([]hypervisor.Domain, error) {
-		return c.host.listed.Get(c.host.describeDomains, listing.PackDomains), nil
+		return c.host.describeDomains(), nil
 	})
 }
 

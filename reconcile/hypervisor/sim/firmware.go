@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/content"
 )
 
 // firmwareFolder holds one file of UEFI variables for each guest. The file is created when the guest first starts on
@@ -29,7 +28,7 @@ func (t *txn) ensureNVRAM(h *host, def *hypervisor.Definition) error {
 	}
 	text := fmt.Sprintf("%s on %s at %s\n", def.UUID, h.name, t.now.UTC())
 	size := int64(len(text))
-	in := content.NewBuffer(strings.NewReader(text), size, len(text)+64)
+	in := newUploadBuffer(strings.NewReader(text), size, len(text)+64)
 	if err := in.Consume(size); err != nil {
 		return err
 	}

@@ -14,31 +14,16 @@ type guestIndex struct {
 	written map[string]uint64   // the latest writeMark.Run of each guest, by UUID
 }
 
-func newGuestIndex(domains int) *guestIndex {
-	return &guestIndex{
-		locks: make(map[diskLock]lockOwner, domains), runs: make(map[string][]string, domains),
-		written: make(map[string]uint64, domains),
-	}
-}
-
-// guests returns the index. A copy of a world builds it at the first use, because most copies are only looked at.
-func (w *World) guests() *guestIndex {
-	if w.index == nil {
-		w.index = w.indexGuests()
-	}
-	return w.index
+func newGuestIndex() *guestIndex {
+	return &guestIndex{locks: map[diskLock]lockOwner{}, runs: map[string][]string{}, written: map[string]uint64{}}
 }
 
 func (w *World) indexGuests() *guestIndex {
-	hosts, domains := w.completeHosts(), 0
-	for _, h := range hosts {
-		domains += len(h.domains)
-	}
-	x := newGuestIndex(domains)
+	x := newGuestIndex()
 	for _, p := range w.shared {
 		x.addRunCounts(p)
 	}
-	for _, h := range hosts {
+	for _, h := range w.sortedHosts() {
 		for _, p := range h.pools {
 			x.addRunCounts(p)
 		}

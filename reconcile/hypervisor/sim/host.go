@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/listing"
 )
 
 // host is one simulated host.
@@ -23,9 +22,6 @@ type host struct {
 	names   map[string]string  // UUIDs by name
 	pools   map[string]*pool   // local ones, by path
 	filters map[string]filters // by UUID of the domain
-	listed  listing.Cache[hypervisor.Domain]
-	used    listing.Cache[hypervisor.Network] // see usedNetworks
-	unread  *unreadHost                       // nil once the host is complete
 
 	cut         chan struct{} // closed when connections break
 	powerLosses int
@@ -83,7 +79,7 @@ func (h *host) disconnect() {
 
 // HostInfo describes the host by its target's capabilities. The defaults are those of a small modern QEMU host.
 func (c *conn) HostInfo(ctx context.Context) (hypervisor.HostInfo, error) {
-	return peek(ctx, c, "HostInfo", func(*txn) (hypervisor.HostInfo, error) { return c.host.info(), nil })
+	return call(ctx, c, "HostInfo", func(*txn) (hypervisor.HostInfo, error) { return c.host.info(), nil })
 }
 
 func (h *host) info() hypervisor.HostInfo {
@@ -151,9 +147,6 @@ type guestLoad struct {
 }
 
 func (h *host) guestLoad() (load guestLoad) {
-	if h.unread != nil {
-		return h.unread.Load
-	}
 	for _, d := range h.domains {
 		if d.Power.Active() {
 			load.MemoryMiB += d.currentDef().MemoryMiB / 2
@@ -191,7 +184,7 @@ func parseVersion(s string, fallback int) int {
 // Networks lists Options.Networks and the networks from World.AddNetworks. If Options.Networks is nil, it stands for
 // br0, default and every network that the host's domains use.
 func (c *conn) Networks(ctx context.Context) ([]hypervisor.Network, error) {
-	return peek(ctx, c, "Networks", func(t *txn) ([]hypervisor.Network, error) {
+	return call(ctx, c, "Networks", func(t *txn) ([]hypervisor.Network, error) {
 		found := maps.Clone(t.w.networks.present)
 		if found == nil {
 			found = map[hypervisor.Network]bool{}
@@ -202,7 +195,7 @@ func (c *conn) Networks(ctx context.Context) ([]hypervisor.Network, error) {
 		if t.w.opts.Networks == nil {
 			found[hypervisor.Network{Kind: hypervisor.NetworkBridge, Name: "br0", Active: true}] = true
 			found[hypervisor.Network{Kind: hypervisor.NetworkLibvirt, Name: "default", Active: true}] = true
-			for _, n := range c.host.used.Get(c.host.usedNetworks, func([]hypervisor.Network) {}) {
+			for _, n := range c.host.usedNetworks() {
 				found[n] = true
 			}
 		}
@@ -244,7 +237,7 @@ func (w *World) reachPeer(h *host, uri string) (*host, error) {
 
 // GetClaim returns the host's claim.
 func (c *conn) GetClaim(ctx context.Context) (hypervisor.Claim, error) {
-	return peek(ctx, c, "GetClaim", func(*txn) (hypervisor.Claim, error) {
+	return call(ctx, c, "GetClaim", func(*txn) (hypervisor.Claim, error) {
 		if c.host.Claim == nil {
 			return hypervisor.Claim{}, fmt.Errorf("claim: %w", hypervisor.ErrNotFound)
 		}

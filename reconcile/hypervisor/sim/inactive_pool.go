@@ -29,7 +29,7 @@ func (c *conn) VouchPool(want hypervisor.Pool) {
 
 // PeekPool reports an inactive pool without starting it. For other pools it acts like EnsurePool.
 func (c *conn) PeekPool(ctx context.Context, want hypervisor.Pool) (hypervisor.PoolInfo, error) {
-	return peek(ctx, c, "EnsurePool", func(t *txn) (hypervisor.PoolInfo, error) {
+	return call(ctx, c, "EnsurePool", func(t *txn) (hypervisor.PoolInfo, error) {
 		p := c.host.pools[path.Clean(want.Path)]
 		if p == nil || !p.Idle || want.Shared {
 			return c.host.ensurePool(t, want)

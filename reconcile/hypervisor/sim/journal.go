@@ -18,10 +18,9 @@ import (
 // journal is an append-only file with one line for each transaction, a JSON array of changes. Only the last line can be
 // torn. The file is compacted when most of it is out of date.
 type journal struct {
-	dir    string
-	lock   *os.File
-	sync   bool
-	lazily bool // replay leaves hosts to be read when they are needed; see summary
+	dir  string
+	lock *os.File
+	sync bool
 
 	file          *os.File
 	size          int64        // of the file
@@ -88,14 +87,16 @@ func (j *journal) replay(w *World) error {
 		return err
 	}
 	in := io.NewSectionReader(j.file, 0, info.Size())
-	if err := w.readCheckpoint(in, j.lazily); err != nil {
+	r := bufio.NewReaderSize(in, 64<<10)
+	if err := w.readCheckpoint(r); err != nil {
 		return explainCheckpoint(err)
 	}
-	j.replayed, _ = in.Seek(0, io.SeekCurrent)
-	for r := bufio.NewReaderSize(in, 64<<10); ; {
+	read, _ := in.Seek(0, io.SeekCurrent)
+	j.replayed = read - int64(r.Buffered())
+	for {
 		line, err := r.ReadBytes('\n')
 		if errors.Is(err, io.EOF) {
-			return w.broken // A change has needed a host that can't be read.
+			return nil
 		}
 		if err != nil {
 			return err

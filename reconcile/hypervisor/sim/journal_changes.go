@@ -24,8 +24,6 @@ func (t *txn) logHost(h *host) { t.logChange("host", h.name, "", h.hostState) }
 
 // logDomain journals a domain that was changed or removed, and emits an event for it.
 func (t *txn) logDomain(h *host, uuid string) {
-	h.listed.Forget()
-	h.used.Forget()
 	if d := h.domains[uuid]; d != nil {
 		t.logChange("domain", h.name, uuid, d)
 	} else {
@@ -37,7 +35,6 @@ func (t *txn) logDomain(h *host, uuid string) {
 func (t *txn) logPool(p *pool) { t.logChange("pool", p.host, p.path, p.poolState) }
 
 func (t *txn) logVolume(p *pool, name string) {
-	p.listed.Forget()
 	if v := p.volumes[name]; v != nil {
 		t.logChange("volume", p.host, path.Join(p.path, name), v)
 	} else {
@@ -67,7 +64,6 @@ func (w *World) applyChange(c change) error {
 }
 
 func restoreDomain(h *host, c change) error {
-	h.listed.Forget()
 	h.removeDomain(c.ID)
 	if c.Value == nil {
 		return nil
@@ -80,7 +76,6 @@ func restoreDomain(h *host, c change) error {
 
 func restoreVolume(p *pool, c change) error {
 	name := path.Base(c.ID)
-	p.listed.Forget()
 	if old := p.volumes[name]; old != nil {
 		p.used -= old.Allocated
 		delete(p.volumes, name)
@@ -118,10 +113,11 @@ func (w *World) poolOf(host, at string) *pool {
 	return w.host(host).pool(at)
 }
 
-// resume schedules the work that was in progress when the journal ended, and does what has become due.
+// resume indexes a replayed world, schedules the work that was in progress when the journal ended, and runs the tasks
+// that have become due.
 func (w *World) resume() {
-	for _, name := range w.hostNames() {
-		h := w.hosts[name] // One with such work is complete.
+	w.guests = w.indexGuests()
+	for _, h := range w.sortedHosts() {
 		var busy []string
 		for uuid, d := range h.domains {
 			if d.isBusy() {
@@ -150,8 +146,6 @@ func (p *pool) recountUsed() {
 
 // restoreActivity restores a domain's pending shutdown or migration after a replay.
 func (w *World) restoreActivity(h *host, uuid string, d *domain) {
-	w.guests() // The work will change what the index is made from.
-	h.listed.Forget()
 	if !d.ShutdownAt.IsZero() {
 		w.scheduleShutdown(h, uuid, d)
 	}

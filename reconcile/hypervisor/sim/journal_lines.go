@@ -12,7 +12,7 @@ const smallWorld = 200
 
 func (w *World) isSmall() bool {
 	n := len(w.hosts)
-	for _, h := range w.completeHosts() {
+	for _, h := range w.hosts {
 		n += len(h.domains)
 	}
 	return n <= smallWorld
@@ -24,7 +24,7 @@ func (w *World) writeLines(out io.Writer) error {
 	each := func(kind, hostName, id string, value any) error {
 		return lines.Encode([]changeOf[any]{{Kind: kind, Host: hostName, ID: id, Value: value}})
 	}
-	for _, h := range w.completeHosts() {
+	for _, h := range w.sortedHosts() {
 		if err := each("host", h.name, "", h.hostState); err != nil {
 			return err
 		}

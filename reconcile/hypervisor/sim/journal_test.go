@@ -251,7 +251,6 @@ func TestAnyHistoryIsReplayed(t *testing.T) {
 		hosts := []hypervisor.Host{open(t, w, "a1"), open(t, w, "b1")}
 		for range rapid.IntRange(1, 40).Draw(rt, "steps") {
 			randomStep(rt, t, w, hosts)
-			checkListings(rt, w)
 		}
 		again := reopen(t, w, Options{GuestWrites: 1 << 20})
 		if diff := sameTruth(w.Truth(), again.Truth()); diff != "" {

@@ -38,9 +38,6 @@ func (w *World) AddNetworks(key any, networks func() []hypervisor.Network) {
 
 // usedNetworks lists, in any order, the networks that the definitions of the host's domains name.
 func (h *host) usedNetworks() []hypervisor.Network {
-	if h.unread != nil {
-		return h.unread.Networks
-	}
 	var used []hypervisor.Network
 	for _, d := range h.domains {
 		for _, nic := range d.Def.NICs {

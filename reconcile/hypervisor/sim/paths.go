@@ -109,13 +109,13 @@ func (w *World) ShareFolder(dir string) {
 		shared := w.sharedPool(dir)
 		shared.Covers = true
 		t.logPool(shared)
-		for _, h := range w.completeHosts() {
+		for _, h := range w.sortedHosts() {
 			if p := h.pools[dir]; p != nil {
 				t.gatherFiles(h, p, shared)
 			}
 		}
 		shared.recountUsed()
-		w.index = w.indexGuests()
+		w.guests = w.indexGuests()
 	})
 }
 

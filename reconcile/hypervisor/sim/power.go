@@ -113,7 +113,7 @@ func (w *World) locksOf(h *host, def *hypervisor.Definition) []diskLock {
 func (w *World) lockDisks(t *txn, h *host, def *hypervisor.Definition) error {
 	locks := w.locksOf(h, def)
 	for _, lock := range locks {
-		if has, taken := w.guests().locks[lock]; taken && has != (lockOwner{h.name, def.UUID}) {
+		if has, taken := w.guests.locks[lock]; taken && has != (lockOwner{h.name, def.UUID}) {
 			t.addViolation(Violation{
 				Kind: DiskTwice, UUID: def.UUID, Hosts: []string{has.host, h.name}, Path: lock.path,
 			})
@@ -122,7 +122,7 @@ func (w *World) lockDisks(t *txn, h *host, def *hypervisor.Definition) error {
 		}
 	}
 	for _, lock := range locks {
-		w.guests().locks[lock] = lockOwner{h.name, def.UUID}
+		w.guests.locks[lock] = lockOwner{h.name, def.UUID}
 	}
 	return nil
 }
@@ -131,8 +131,8 @@ func (w *World) unlockDisks(h *host, def *hypervisor.Definition) {
 	for _, disk := range def.Disks {
 		at := h.resolve(disk.Path)
 		for _, lock := range []diskLock{{h.name, at}, {"", at}} {
-			if w.guests().locks[lock] == (lockOwner{h.name, def.UUID}) {
-				delete(w.guests().locks, lock)
+			if w.guests.locks[lock] == (lockOwner{h.name, def.UUID}) {
+				delete(w.guests.locks, lock)
 			}
 		}
 	}

@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/content"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/listing"
 )
 
 // EmptyDisk is the allocated size of an empty qcow2 file from QEMU, in bytes.
@@ -23,7 +21,6 @@ type pool struct {
 	volumes map[string]*volume
 	used    int64 // sum of Allocated
 	vouched bool  // see VouchPool
-	listed  listing.Cache[hypervisor.Volume]
 }
 
 // poolState is the journalled state of a pool, other than its volumes.
@@ -120,7 +117,6 @@ func (w *World) freeBytes(h *host, p *pool) int64 {
 func (p *pool) setAllocated(v *volume, allocated int64) {
 	p.used += allocated - v.Allocated
 	v.Allocated = allocated
-	p.listed.Forget() // An upload allocates without the journal.
 }
 
 // EnsurePool makes a local pool; a shared one must be mounted.
@@ -151,10 +147,6 @@ func (c *conn) ListVolumes(ctx context.Context, want hypervisor.Pool) ([]hypervi
 }
 
 func (p *pool) list() []hypervisor.Volume {
-	return p.listed.Get(p.describeVolumes, listing.PackVolumes)
-}
-
-func (p *pool) describeVolumes() []hypervisor.Volume {
 	list := make([]hypervisor.Volume, 0, len(p.volumes))
 	for name, v := range p.volumes {
 		list = append(list, v.describe(p, name))
@@ -253,7 +245,7 @@ func (c *conn) ResizeVolume(ctx context.Context, want hypervisor.Pool, name stri
 			return none{}, fmt.Errorf("volume %s: %w: can't shrink from %d to %d bytes",
 				name, hypervisor.ErrRefused, f.Bytes, bytes)
 		}
-		if user, ok := t.w.guests().locks[f.lock()]; ok {
+		if user, ok := t.w.guests.locks[f.lock()]; ok {
 			return none{}, fmt.Errorf("volume %s: %w: in use by domain %s on %s",
 				name, hypervisor.ErrRefused, user.uuid, user.host)
 		}
@@ -265,7 +257,7 @@ func (c *conn) ResizeVolume(ctx context.Context, want hypervisor.Pool, name stri
 
 // resize changes the virtual size of a file.
 func (t *txn) resize(f file, bytes int64) {
-	if f.Bytes = bytes; f.Format == "qcow2" && (f.Size == content.HeadSize || f.Data != nil) {
+	if f.Bytes = bytes; f.Format == "qcow2" && (f.Size == headSize || f.Data != nil) {
 		f.Content, f.Size = nil, 0 // The uploaded header has the old size.
 	}
 	t.setData(f, f.layer())
@@ -284,7 +276,7 @@ func (c *conn) DeleteVolume(ctx context.Context, want hypervisor.Pool, name stri
 			return none{}, nil
 		}
 		at := f.lock()
-		user := t.w.guests().locks[at]
+		user := t.w.guests.locks[at]
 		t.addDeletion(Deletion{At: t.now, By: c.name, Host: at.host, Path: at.path, Bytes: f.Bytes, UsedBy: user.uuid})
 		f.pool.setAllocated(f.volume, 0)
 		delete(f.pool.volumes, name)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/content"
 )
 
 func TestPools(t *testing.T) {
@@ -149,7 +148,7 @@ func TestUploadAndDownload(t *testing.T) {
 func TestUploadReadsTheHeaderAndSkipsTheRest(t *testing.T) {
 	a, ctx := open(t, New(Options{}), "a1"), t.Context()
 	newVolume(t, a, "qcow2")
-	image := append(content.Header{Bytes: 5 * gib}.Encode(), make([]byte, 4<<20)...)
+	image := append(qcow2Header{Bytes: 5 * gib}.Encode(), make([]byte, 4<<20)...)
 	must(t, a.UploadVolume(ctx, localPool, "v", bytes.NewReader(image), int64(len(image)), nil))
 	if v, _ := a.GetVolume(ctx, localPool, "v"); v.Bytes != 5*gib || v.Allocated != int64(len(image)) {
 		t.Errorf("volume %+v", v)

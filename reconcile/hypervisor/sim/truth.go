@@ -84,13 +84,13 @@ func (w *World) Truth() Truth {
 	var truth Truth
 	w.transact(func(t *txn) {
 		truth = Truth{
-			At: t.now, Runs: make(map[string][]string, len(w.guests().runs)),
+			At: t.now, Runs: make(map[string][]string, len(w.guests.runs)),
 			Deletions: slices.Clone(w.deletions), Violations: slices.Clone(w.violations),
 		}
-		for uuid, hosts := range w.guests().runs {
+		for uuid, hosts := range w.guests.runs {
 			truth.Runs[uuid] = slices.Sorted(slices.Values(hosts))
 		}
-		for _, h := range w.completeHosts() {
+		for _, h := range w.sortedHosts() {
 			truth.Domains = append(truth.Domains, h.truth(w)...)
 			for _, uuid := range slices.Sorted(maps.Keys(h.filters)) {
 				if h.domains[uuid] == nil {
@@ -136,7 +136,7 @@ func (p *pool) truth(w *World) []DiskTruth {
 		public := v.describe(p, name)
 		list = append(list, DiskTruth{
 			Volume: public, Host: p.host, Incomplete: v.Incomplete, Layer: v.layer(),
-			Writer: w.guests().locks[diskLock{p.host, public.Path}].uuid,
+			Writer: w.guests.locks[diskLock{p.host, public.Path}].uuid,
 		})
 	}
 	return list
@@ -144,12 +144,12 @@ func (p *pool) truth(w *World) []DiskTruth {
 
 // markRunning notes that a guest runs on h. It is a violation if the guest also runs on another host.
 func (t *txn) markRunning(h *host, uuid string) {
-	hosts := t.w.guests().runs[uuid]
+	hosts := t.w.guests.runs[uuid]
 	if slices.Contains(hosts, h.name) {
 		return
 	}
 	hosts = append(hosts, h.name)
-	t.w.guests().runs[uuid] = hosts
+	t.w.guests.runs[uuid] = hosts
 	if len(hosts) > 1 {
 		t.addViolation(Violation{Kind: DoubleRun, UUID: uuid, Hosts: slices.Clone(hosts)})
 	}
@@ -157,12 +157,12 @@ func (t *txn) markRunning(h *host, uuid string) {
 
 // markStopped notes that a guest no longer runs on h.
 func (t *txn) markStopped(h *host, uuid string) {
-	hosts := slices.DeleteFunc(t.w.guests().runs[uuid], func(name string) bool { return name == h.name })
+	hosts := slices.DeleteFunc(t.w.guests.runs[uuid], func(name string) bool { return name == h.name })
 	if len(hosts) == 0 {
-		delete(t.w.guests().runs, uuid)
+		delete(t.w.guests.runs, uuid)
 		return
 	}
-	t.w.guests().runs[uuid] = hosts
+	t.w.guests.runs[uuid] = hosts
 }
 
 func (t *txn) addViolation(v Violation) {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/content"
 )
 
 // transferSteps is how often a transfer that takes time reports its progress.
@@ -38,7 +37,7 @@ func (c *conn) upload(
 	if err != nil {
 		return 0, err
 	}
-	in := content.NewBuffer(r, size, c.world.opts.KeepContent)
+	in := newUploadBuffer(r, size, c.world.opts.KeepContent)
 	err = c.transfer(ctx, method, admitted.cut, size, progress, func(n int64) (err error) {
 		if err = in.Consume(n); err == nil {
 			c.world.transact(func(t *txn) { err = into.write(t, n) })
@@ -163,10 +162,10 @@ func (o *openVolume) finish(t *txn, size int64, head, deflated []byte) {
 	v.Incomplete, v.Size, v.Content = false, size, deflated
 	if v.Format == "raw" {
 		v.Bytes = max(v.Bytes, size)
-	} else if h, ok := content.ParseHeader(head); ok {
+	} else if h, ok := parseQcow2Header(head); ok {
 		v.Bytes, v.BackingPath, v.Written = h.Bytes, h.BackingPath, writeMark{h.WrittenBy, h.WrittenRun}
 	}
-	t.setData(o.file, content.ParseData(head))
+	t.setData(o.file, parseData(head))
 }
 
 // DownloadVolume copies a volume's content, if the world has kept it.
@@ -203,20 +202,20 @@ type volumeReader struct {
 func (v *volume) reader(name string) (*volumeReader, error) {
 	switch {
 	case v.Content != nil:
-		return &volumeReader{content.NewReader(v.Content, v.Size), v.Size}, nil
+		return &volumeReader{newContentReader(v.Content, v.Size), v.Size}, nil
 	case v.Size > 0:
 		return nil, fmt.Errorf("volume %s: %w: the simulation kept none of its %d bytes",
 			name, hypervisor.ErrUnsupported, v.Size)
 	case v.Format == "raw":
-		head := make([]byte, content.HeadSize)
+		head := make([]byte, headSize)
 		v.layer().Encode(head)
-		return &volumeReader{io.MultiReader(bytes.NewReader(head), content.NewReader(nil, v.Bytes)), v.Bytes}, nil
+		return &volumeReader{io.MultiReader(bytes.NewReader(head), newContentReader(nil, v.Bytes)), v.Bytes}, nil
 	}
-	h := content.Header{Bytes: v.Bytes, BackingPath: v.BackingPath, WrittenBy: v.Written.By, WrittenRun: v.Written.Run}
+	h := qcow2Header{Bytes: v.Bytes, BackingPath: v.BackingPath, WrittenBy: v.Written.By, WrittenRun: v.Written.Run}
 	head := h.Encode()
 	v.layer().Encode(head)
 	size := v.fileBytes()
-	return &volumeReader{io.MultiReader(bytes.NewReader(head), content.NewReader(nil, size-content.HeadSize)), size}, nil
+	return &volumeReader{io.MultiReader(bytes.NewReader(head), newContentReader(nil, size-headSize)), size}, nil
 }
 
 // writtenDisk is the length of a qcow2 file from QEMU after the first write, in bytes.
@@ -232,5 +231,5 @@ func (v *volume) fileBytes() int64 {
 	case v.Data != nil:
 		return writtenDisk
 	}
-	return content.HeadSize
+	return headSize
 }

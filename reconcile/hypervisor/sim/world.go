@@ -3,19 +3,19 @@ package sim
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/google/uuid"
 
-	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/sim/schedule"
 )
 
 // Options shape a World. The zero value makes everything instant and faultless.
@@ -80,9 +80,9 @@ type World struct {
 	hosts      map[string]*host
 	shared     map[string]*pool // by path
 	migrations map[*migration]struct{}
-	index      *guestIndex // see guests
+	guests     *guestIndex
 	networks   addedNetworks
-	schedule   schedule.Queue[func(*txn)]
+	schedule   taskQueue
 	timer      *time.Timer
 	rules      []*faultRule
 	triggered  map[FaultKind]int
@@ -90,8 +90,7 @@ type World struct {
 	deletions  []Deletion
 	violations []Violation
 	journal    *journal  // nil for an in-memory world
-	source     *os.File  // the journal that a copy reads its hosts from
-	broken     error     // why the journal can't be written, or the source be read
+	broken     error     // why the journal can't be written
 	lastRepair time.Time // time of the last attempt to repair the journal
 	lastWrite  int64     // see touch
 	closed     bool
@@ -115,7 +114,7 @@ func New(opts Options) *World {
 		hosts:      map[string]*host{},
 		shared:     map[string]*pool{},
 		migrations: map[*migration]struct{}{},
-		index:      newGuestIndex(0),
+		guests:     newGuestIndex(),
 		triggered:  map[FaultKind]int{},
 		random:     rand.New(rand.NewPCG(opts.Seed, opts.Seed)),
 	}
@@ -135,7 +134,6 @@ func Open(dir string, opts Options) (*World, error) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.index = w.indexGuests()
 	w.resume()
 	w.journal = j
 	if err := j.compact(w.writeSnapshot); err != nil {
@@ -153,15 +151,9 @@ func OpenCopy(dir string, opts Options) (*World, error) {
 	if err != nil {
 		return nil, fmt.Errorf("simulated hosts: %w", err)
 	}
+	defer file.Close()
 	w := New(opts)
-	w.index = nil
-	j := &journal{file: file, lazily: platform.ReplacesOpenFiles} // The other process must be able to compact it.
-	if err = j.replay(w); err == nil && j.lazily {
-		w.source = file
-	} else {
-		_ = file.Close() // It was only read.
-	}
-	if err != nil {
+	if err := (&journal{file: file}).replay(w); err != nil {
 		return nil, fmt.Errorf("simulated hosts in %s: %w", dir, err)
 	}
 	w.mu.Lock()
@@ -188,9 +180,6 @@ func (w *World) Close() error {
 			h.unsubscribe(s)
 		}
 	}
-	if w.source != nil {
-		return w.source.Close()
-	}
 	if w.journal == nil {
 		return nil
 	}
@@ -209,10 +198,7 @@ func (w *World) Open(_ context.Context, target hypervisor.Target) (hypervisor.Ho
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	h := w.hosts[name] // It may stay incomplete.
-	if h == nil {
-		h = w.host(name)
-	}
+	h := w.host(name)
 	h.setTarget(target)
 	return &conn{world: w, host: h, name: name, closed: make(chan struct{})}, nil
 }
@@ -236,10 +222,9 @@ func hostName(uri string) (string, error) {
 	return u.Host, nil
 }
 
-// host returns the complete host of that name, with default resources when it is new.
+// host returns the host of that name, with default resources when it is new.
 func (w *World) host(name string) *host {
 	if h := w.hosts[name]; h != nil {
-		h.complete()
 		return h
 	}
 	h := newHost(name)
@@ -348,13 +333,8 @@ func (w *World) transferTime(bytes, speed int64) time.Duration {
 	return w.scaled(time.Duration(float64(bytes) / float64(speed) * float64(time.Second)))
 }
 
-func (w *World) hostNames() []string {
-	names := make([]string, 0, len(w.hosts))
-	for name := range w.hosts {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
+func (w *World) sortedHosts() []*host {
+	return slices.SortedFunc(maps.Values(w.hosts), func(a, b *host) int { return strings.Compare(a.name, b.name) })
 }
 
 // now returns the wall-clock time without a monotonic reading, so that end times compare across restarts.

@@ -27,12 +27,12 @@ func (t *txn) markWritten(h *host, def *hypervisor.Definition) {
 	if v.volume == nil {
 		return
 	}
-	last := t.w.guests().written[def.UUID]
+	last := t.w.guests.written[def.UUID]
 	newest := writeMark{def.UUID, last}
 	if last > 0 && v.Written != newest && (v.Written.By == def.UUID || t.w.existsInOtherPool(newest, v.pool)) {
 		t.addViolation(Violation{Kind: OldDisk, UUID: def.UUID, Hosts: []string{h.name}, Path: v.lock().path})
 	}
-	t.w.guests().written[def.UUID] = last + 1
+	t.w.guests.written[def.UUID] = last + 1
 	v.Written = writeMark{def.UUID, last + 1}
 	t.overwrite(v, v.layer())
 }
@@ -59,7 +59,6 @@ func (w *World) existsInOtherPool(file writeMark, except *pool) bool {
 		if h.Condition == Down { // its files count as lost
 			continue
 		}
-		h.complete()
 		for _, p := range h.pools {
 			if has(p) {
 				return true

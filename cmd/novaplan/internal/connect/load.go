@@ -15,7 +15,7 @@ import (
 // How many bytes of memory one byte of a file takes, once it is loaded and planned with.
 const (
 	snapshotGrowth = 100 // A snapshot is compressed.
-	journalGrowth  = 1
+	journalGrowth  = 2
 )
 
 // expectedBytes estimates the memory that a plan will take for the record and its simulated hosts.

@@ -1,9 +1,9 @@
-package content
+package sim
 
 import "encoding/binary"
 
-// Header is what the simulation keeps in a qcow2 header. A disk that guests write has only that and its Data.
-type Header struct {
+// qcow2Header is what the simulation keeps in a qcow2 header. A disk that guests write has only that and its Data.
+type qcow2Header struct {
 	Bytes       int64 // virtual size
 	BackingPath string
 	WrittenBy   string // the UUID of the guest that wrote last, or "" if the simulation didn't write the file
@@ -20,8 +20,8 @@ const (
 	uuidLength   = 36
 )
 
-// ParseHeader returns false for other content than qcow2.
-func ParseHeader(head []byte) (h Header, ok bool) {
+// parseQcow2Header returns false for other content than qcow2.
+func parseQcow2Header(head []byte) (h qcow2Header, ok bool) {
 	if len(head) < 32 || string(head[:4]) != qcow2Magic {
 		return h, false
 	}
@@ -30,16 +30,16 @@ func ParseHeader(head []byte) (h Header, ok bool) {
 	if size := uint64(len(head)); at > 0 && at <= size && length <= size-at {
 		h.BackingPath = string(head[at : at+length])
 	}
-	if len(head) >= HeadSize && head[writtenByAt] != 0 {
+	if len(head) >= headSize && head[writtenByAt] != 0 {
 		h.WrittenBy = string(head[writtenByAt : writtenByAt+uuidLength])
 		h.WrittenRun = binary.BigEndian.Uint64(head[writtenRunAt:])
 	}
 	return h, true
 }
 
-// Encode returns HeadSize bytes.
-func (h Header) Encode() []byte {
-	head := make([]byte, HeadSize)
+// Encode returns headSize bytes.
+func (h qcow2Header) Encode() []byte {
+	head := make([]byte, headSize)
 	copy(head, qcow2Magic)
 	binary.BigEndian.PutUint32(head[4:], 2)
 	binary.BigEndian.PutUint32(head[20:], 16)

@@ -1,16 +1,16 @@
-package content
+package sim
 
 import "encoding/binary"
 
-// Blocks is the number of blocks of a simulated disk.
-const Blocks = 8
+// diskBlocks is the number of blocks of a simulated disk.
+const diskBlocks = 8
 
 // Data holds a value for each block of a disk. 0 stands for a block that was never written.
-type Data [Blocks]uint32
+type Data [diskBlocks]uint32
 
 // With returns the data after a value was written. The value determines its block.
 func (d Data) With(value uint32) Data {
-	d[value%Blocks] = value
+	d[value%diskBlocks] = value
 	return d
 }
 
@@ -48,10 +48,10 @@ func (d Data) Only(bitmap uint32) Data {
 const (
 	dataAt      = 48
 	dataMagic   = "simulated blocks"
-	dataMagicAt = HeadSize - len(dataMagic)
+	dataMagicAt = headSize - len(dataMagic)
 )
 
-// Encode writes the blocks into the first HeadSize bytes of a file.
+// Encode writes the blocks into the first headSize bytes of a file.
 func (d Data) Encode(head []byte) {
 	if d == (Data{}) {
 		return
@@ -62,9 +62,9 @@ func (d Data) Encode(head []byte) {
 	copy(head[dataMagicAt:], dataMagic)
 }
 
-// ParseData returns the blocks in the head of a file. A file that no simulated guest wrote has none.
-func ParseData(head []byte) (d Data) {
-	if len(head) < HeadSize || string(head[dataMagicAt:HeadSize]) != dataMagic {
+// parseData returns the blocks in the head of a file. A file that no simulated guest wrote has none.
+func parseData(head []byte) (d Data) {
+	if len(head) < headSize || string(head[dataMagicAt:headSize]) != dataMagic {
 		return d
 	}
 	for i := range d {

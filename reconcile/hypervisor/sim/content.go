@@ -1,6 +1,4 @@
-// Package content keeps the files of simulated volumes: small ones deflated, and of large ones only the head. Begin
-// with NewBuffer.
-package content
+package sim
 
 import (
 	"bytes"
@@ -10,14 +8,14 @@ import (
 	"github.com/klauspost/compress/flate"
 )
 
-// HeadSize is the length of a qcow2 header with room for a path.
-const HeadSize = 1200
+// headSize is the length of a qcow2 header with room for a path.
+const headSize = 1200
 
 // skipBeyond is the size in bytes above which an upload's content is skipped without testing how well it compresses.
 const skipBeyond = 1 << 20
 
-// NewReader reads a file of that size from what Buffer.Finish returned. Without content, the file has only zeros.
-func NewReader(deflated []byte, size int64) io.Reader {
+// newContentReader reads a file of that size from the result of uploadBuffer.Finish, followed by zeros.
+func newContentReader(deflated []byte, size int64) io.Reader {
 	if deflated == nil {
 		return io.LimitReader(zeros{}, size)
 	}
@@ -32,8 +30,8 @@ func (zeros) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Buffer reads an upload and keeps it, deflated, as long as it is small.
-type Buffer struct {
+// uploadBuffer reads an upload and keeps it, deflated, as long as it is small.
+type uploadBuffer struct {
 	r     io.Reader
 	limit int    // limit of the compressed size
 	size  int64  // expected size of the upload
@@ -44,18 +42,18 @@ type Buffer struct {
 	overflowed bool  // the content is too large to keep
 }
 
-// NewBuffer returns a buffer for size bytes of r. limit is how many compressed bytes it keeps.
-func NewBuffer(r io.Reader, size int64, limit int) *Buffer {
-	return &Buffer{r: r, limit: limit, size: size}
+// newUploadBuffer returns a buffer for size bytes of r. limit is how many compressed bytes it keeps.
+func newUploadBuffer(r io.Reader, size int64, limit int) *uploadBuffer {
+	return &uploadBuffer{r: r, limit: limit, size: size}
 }
 
-// Head returns the first HeadSize bytes that were consumed, also of content that isn't kept.
-func (in *Buffer) Head() []byte { return in.head }
+// Head returns the first headSize bytes that were consumed, also of content that isn't kept.
+func (in *uploadBuffer) Head() []byte { return in.head }
 
 // compressor is a deflater with its input and output buffers.
 type compressor struct {
 	*flate.Writer
-	block    [blockSize]byte
+	block    [uploadBlockSize]byte
 	deflated bytes.Buffer
 }
 
@@ -66,13 +64,13 @@ var compressors = sync.Pool{New: func() any {
 }}
 
 // Consume reads n more bytes.
-func (in *Buffer) Consume(n int64) error {
+func (in *uploadBuffer) Consume(n int64) error {
 	if in.compressor == nil {
 		in.compressor = compressors.Get().(*compressor)
 		in.compressor.deflated.Reset()
 		in.compressor.Reset(&in.compressor.deflated)
 	}
-	if missing := HeadSize - int64(len(in.head)); missing > 0 {
+	if missing := headSize - int64(len(in.head)); missing > 0 {
 		part := in.compressor.block[:min(missing, n)]
 		if _, err := io.ReadFull(in.r, part); err != nil {
 			return unexpectedEOF(err)
@@ -87,8 +85,8 @@ func (in *Buffer) Consume(n int64) error {
 		in.overflowed = true
 		return skip(s, n)
 	}
-	for ; n > 0; n -= blockSize {
-		block := in.compressor.block[:min(n, blockSize)]
+	for ; n > 0; n -= uploadBlockSize {
+		block := in.compressor.block[:min(n, uploadBlockSize)]
 		if _, err := io.ReadFull(in.r, block); err != nil {
 			return unexpectedEOF(err)
 		}
@@ -99,11 +97,11 @@ func (in *Buffer) Consume(n int64) error {
 	return nil
 }
 
-// blockSize is how many bytes of an upload are processed at once.
-const blockSize = 4 << 10
+// uploadBlockSize is how many bytes of an upload are processed at once.
+const uploadBlockSize = 4 << 10
 
 // add keeps a block. The zeros at the end of a file, which are most of a config drive, cost nothing.
-func (in *Buffer) add(block []byte) error {
+func (in *uploadBuffer) add(block []byte) error {
 	if block[0] == 0 && bytes.Equal(block[1:], block[:len(block)-1]) {
 		in.zeros += int64(len(block))
 		return nil
@@ -125,7 +123,7 @@ func unexpectedEOF(err error) error {
 }
 
 // Write compresses p, or discards it once the limit is exceeded.
-func (in *Buffer) Write(p []byte) (int, error) {
+func (in *uploadBuffer) Write(p []byte) (int, error) {
 	if in.overflowed {
 		return len(p), nil
 	}
@@ -137,7 +135,7 @@ func (in *Buffer) Write(p []byte) (int, error) {
 }
 
 // Finish ends the upload and returns the deflated content, or nil if it was too large.
-func (in *Buffer) Finish() []byte {
+func (in *uploadBuffer) Finish() []byte {
 	if in.compressor == nil {
 		return nil
 	}
