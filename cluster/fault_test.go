@@ -441,7 +441,7 @@ func TestReadOnlyEndsWhenCancelled(t *testing.T) {
 func TestAReaderCanLetWritersInOnceItHasItsCopy(t *testing.T) {
 	dir, want := writeRecord(t, 3)
 	before, _ := LatestChange(dir)
-	st, err := readOnly(t.Context(), dir, false, func(unlock func()) {
+	st, err := readOnly(t.Context(), dir, func(unlock func()) {
 		unlock()
 		node := open(t, dir, Options{})
 		propose(t, node, inventory(3))

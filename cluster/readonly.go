@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -24,22 +23,17 @@ import (
 // Errors: ErrNoRecord, *LockedError while another process has the record open (query that process at Socket),
 // state.ErrNewer, state.ErrCorrupt, and that of ctx.
 func ReadOnly(ctx context.Context, dir string) (state.State, error) {
-	return readOnly(ctx, dir, false, func(unlock func()) { unlock() })
-}
-
-// ReadOnlyLazily is like ReadOnly, for a State that is planned with and never stored; see state.RestoredLazily.
-func ReadOnlyLazily(ctx context.Context, dir string) (state.State, error) {
-	return readOnly(ctx, dir, true, func(unlock func()) { unlock() })
+	return readOnly(ctx, dir, func(unlock func()) { unlock() })
 }
 
 // ReadOnlyWith is like ReadOnly, and calls fixed as soon as the result can no longer change, before the slow part.
 // Whatever the caller reads from then on is at least as new as the record, and writers are kept out until the result is
 // there. Some errors come before that call.
 func ReadOnlyWith(ctx context.Context, dir string, fixed func()) (state.State, error) {
-	return readOnly(ctx, dir, false, func(func()) { fixed() })
+	return readOnly(ctx, dir, func(func()) { fixed() })
 }
 
-func readOnly(ctx context.Context, dir string, lazily bool, copied func(unlock func())) (state.State, error) {
+func readOnly(ctx context.Context, dir string, copied func(unlock func())) (state.State, error) {
 	f := folder(dir)
 	if err := f.checkVersion(); err != nil {
 		return state.State{}, err
@@ -59,7 +53,7 @@ func readOnly(ctx context.Context, dir string, lazily bool, copied func(unlock f
 		return state.State{}, fmt.Errorf("read record: %w", err)
 	}
 	defer os.RemoveAll(tmp)
-	st, err := f.replay(ctx, tmp, lazily, func() { copied(unlock) })
+	st, err := f.replay(ctx, tmp, func() { copied(unlock) })
 	if err != nil && ctx.Err() != nil {
 		return state.State{}, ctx.Err()
 	}
@@ -76,7 +70,7 @@ func readOnly(ctx context.Context, dir string, lazily bool, copied func(unlock f
 }
 
 // replay works on a copy, because the log repairs its torn tail when it is opened.
-func (f folder) replay(ctx context.Context, tmp string, lazily bool, fixed func()) (state.State, error) {
+func (f folder) replay(ctx context.Context, tmp string, fixed func()) (state.State, error) {
 	copied := filepath.Join(tmp, "raft")
 	err := copyTree(copied, f.path("raft"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -100,11 +94,7 @@ func (f folder) replay(ctx context.Context, tmp string, lazily bool, fixed func(
 	if err != nil {
 		return state.State{}, err
 	}
-	restore := restoreWhole
-	if last, err := log.LastIndex(); err == nil && lazily {
-		restore = restoreLazilyAt(last)
-	}
-	st, from, err := loadNewestSnapshot(ctx, snapshots, restore)
+	st, from, err := loadNewestSnapshot(ctx, snapshots)
 	if err != nil {
 		return state.State{}, err
 	}
@@ -161,7 +151,7 @@ func copyFile(to, from string) error {
 }
 
 // loadNewestSnapshot decodes the newest intact snapshot and returns it with the index of its last entry.
-func loadNewestSnapshot(ctx context.Context, store raft.SnapshotStore, restore restorer) (state.State, uint64, error) {
+func loadNewestSnapshot(ctx context.Context, store raft.SnapshotStore) (state.State, uint64, error) {
 	metas, err := store.List()
 	if err != nil {
 		return state.State{}, 0, err
@@ -171,7 +161,7 @@ func loadNewestSnapshot(ctx context.Context, store raft.SnapshotStore, restore r
 		_, r, err := store.Open(meta.ID)
 		if err == nil {
 			var st state.State
-			st, err = restore(ctx, r, meta)
+			st, err = state.RestoredWith(cancellableReader{r, ctx.Err}, runBoth)
 			err = errors.Join(err, r.Close())
 			if err == nil {
 				return st, meta.Index, nil
@@ -185,29 +175,6 @@ func loadNewestSnapshot(ctx context.Context, store raft.SnapshotStore, restore r
 		}
 	}
 	return state.State{}, 0, first
-}
-
-// restorer decodes a snapshot.
-type restorer = func(context.Context, io.Reader, *raft.SnapshotMeta) (state.State, error)
-
-func restoreWhole(ctx context.Context, r io.Reader, _ *raft.SnapshotMeta) (state.State, error) {
-	return state.RestoredWith(cancellableReader{r, ctx.Err}, runBoth)
-}
-
-// restoreLazilyAt is lazy only about a snapshot that has the last entry. Applying a later one would need all tables.
-func restoreLazilyAt(last uint64) restorer {
-	return func(ctx context.Context, r io.Reader, meta *raft.SnapshotMeta) (state.State, error) {
-		if meta.Index < last {
-			return restoreWhole(ctx, r, meta)
-		}
-		const trusted = 64 << 20 // No checksum covers the size.
-		data := bytes.NewBuffer(make([]byte, 0, max(0, min(meta.Size, trusted))+bytes.MinRead))
-		if _, err := data.ReadFrom(r); err != nil {
-			return state.State{}, err
-		}
-		again := func() io.Reader { return bytes.NewReader(data.Bytes()) }
-		return state.RestoredLazily(cancellableReader{again(), ctx.Err}, again, runBoth, sync.OnceFunc)
-	}
 }
 
 // runBoth runs a and b at the same time. A panic of either reaches the caller, who removes temporary files and reports
@@ -252,7 +219,7 @@ func (n *Node) loadRecord(
 	if err != nil {
 		return false, err
 	}
-	st, from, err := loadNewestSnapshot(context.Background(), snapshots, restoreWhole)
+	st, from, err := loadNewestSnapshot(context.Background(), snapshots)
 	if err != nil {
 		return false, err
 	}

@@ -17,16 +17,8 @@ type tree struct {
 	len  int
 }
 
-// built returns t with its nodes. Whatever reads them or the length begins with it.
-func (t tree) built() tree {
-	if t.root != nil && t.root.later != nil {
-		return t.root.later()
-	}
-	return t
-}
-
 func (t tree) get(key string) (any, bool) {
-	if n := t.built().root; n != nil {
+	if n := t.root; n != nil {
 		for !n.isLeaf() {
 			n = n.children[n.childFor(key)]
 		}
@@ -38,7 +30,7 @@ func (t tree) get(key string) (any, bool) {
 }
 
 func (t tree) with(key string, v any) tree {
-	if t = t.built(); t.root == nil {
+	if t.root == nil {
 		t.root = &node{}
 	}
 	root, added := t.root.with(key, v)
@@ -52,20 +44,19 @@ func (t tree) without(key string) tree {
 	if _, found := t.get(key); !found {
 		return t
 	}
-	t = t.built()
 	return tree{t.root.without(key).asRoot(), t.len - 1}
 }
 
 // ascend yields the entries whose keys are at least start, in key order.
 func (t tree) ascend(start string, yield func(string, any) bool) {
-	if root := t.built().root; root != nil {
-		root.ascend(start, yield)
+	if t.root != nil {
+		t.root.ascend(start, yield)
 	}
 }
 
 // edited applies a batch of changes, rebuilding the tree once if there are many.
 func (t tree) edited(edits []edit) tree {
-	if len(edits) == 0 || len(edits) <= t.built().len/4 {
+	if len(edits) == 0 || len(edits) <= t.len/4 {
 		for _, e := range edits {
 			if e.present {
 				t = t.with(e.key, e.value)
@@ -88,8 +79,6 @@ type node struct {
 	keys     []string // in order; an inner node has the smallest key below each child
 	values   []any    // leaves only
 	children []*node  // inner nodes only
-
-	later func() tree // set instead of all those in the root of a map that is built when it is first used
 }
 
 func (n *node) isLeaf() bool { return n.children == nil }

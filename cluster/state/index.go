@@ -29,21 +29,7 @@ const keySep = "\x00"
 // must be reindexed before Apply.
 func (st State) Reindex() State {
 	n := st.Instances.Len()
-	return st.reindex(&indexBatch{residents: make([]string, 0, n), addresses: make([]string, 0, n)})
-}
-
-// reindexLazily is Reindex, but builds the two tables that have a key for each instance when one is first used.
-func (st State) reindexLazily(once func(func()) func()) State {
-	var whole lookupTables
-	build := once(func() { whole = st.Reindex().index })
-	indexed := st.reindex(&indexBatch{withoutKeys: true})
-	indexed.index.residents = deferredMap(build, &whole.residents)
-	indexed.index.addresses = deferredMap(build, &whole.addresses)
-	return indexed
-}
-
-func (st State) reindex(batch *indexBatch) State {
-	batch.used = UsageOf(st)
+	batch := &indexBatch{used: UsageOf(st), residents: make([]string, 0, n), addresses: make([]string, 0, n)}
 	t := transition{State: st, batch: batch}
 	t.index = lookupTables{}
 	for _, in := range st.Instances.All() {
@@ -75,10 +61,9 @@ func (st State) PoolUsed(host spec.Address, pool Pool) int64 {
 
 // indexBatch collects index entries during Reindex, so that each table is built in one pass.
 type indexBatch struct {
-	used        map[spec.Address]Usage
-	residents   []string
-	addresses   []string // once for each reference
-	withoutKeys bool     // leave those two empty
+	used      map[spec.Address]Usage
+	residents []string
+	addresses []string // once for each reference
 }
 
 func (b *indexBatch) flush(t *transition) {
@@ -231,9 +216,6 @@ func indexedAlike(a, b *Instance) bool {
 }
 
 func (t *transition) indexResident(host, instance spec.Address, sign int) {
-	if t.batch != nil && t.batch.withoutKeys {
-		return
-	}
 	key := string(host) + keySep + string(instance)
 	if t.batch != nil {
 		t.batch.residents = append(t.batch.residents, key)
@@ -243,9 +225,6 @@ func (t *transition) indexResident(host, instance spec.Address, sign int) {
 }
 
 func (t *transition) indexAddresses(owner spec.Address, nics []NIC, sign int) {
-	if t.batch != nil && t.batch.withoutKeys {
-		return
-	}
 	for _, nic := range nics {
 		for ip := range nic.IPs {
 			key := addressKey(nic.Network, ip) + string(owner)

@@ -10,16 +10,8 @@ import (
 //
 // Map has its own B+ tree (btree.go) rather than a library's for two reasons. The tree is pure: no node is modified
 // once it is built, so every version can be read and derived from concurrently, without locks. And Changed needs access
-// to the nodes, to skip the subtrees that two versions share. Only the first use of a deferredMap may have to wait.
+// to the nodes, to skip the subtrees that two versions share.
 type Map[V any] struct{ tree tree }
-
-// deferredMap returns a map that stands for *m, which ensure sets when it is first called.
-func deferredMap[V any](ensure func(), m *Map[V]) Map[V] {
-	return Map[V]{tree{root: &node{later: func() tree {
-		ensure()
-		return m.tree
-	}}}}
-}
 
 // Get returns the value of key and whether there is one.
 func (m Map[V]) Get(key string) (V, bool) {
@@ -29,7 +21,7 @@ func (m Map[V]) Get(key string) (V, bool) {
 }
 
 // Len returns the number of keys.
-func (m Map[V]) Len() int { return m.tree.built().len }
+func (m Map[V]) Len() int { return m.tree.len }
 
 // With returns m with key set to v.
 func (m Map[V]) With(key string, v V) Map[V] { return Map[V]{m.tree.with(key, v)} }
@@ -56,7 +48,7 @@ func entriesFrom[V any](m Map[V], start, prefix string) iter.Seq2[string, V] {
 
 // firstEntry returns the smallest key and its value; the map must not be empty.
 func firstEntry[V any](m Map[V]) (string, V) {
-	key := m.tree.built().root.keys[0]
+	key := m.tree.root.keys[0]
 	v, _ := m.Get(key)
 	return key, v
 }
@@ -72,12 +64,11 @@ func hasKeyWithPrefix[V any](m Map[V], prefix string) bool {
 // the other, the cost depends on the number of changes, not on the size of the maps.
 func Changed[V comparable](before, now Map[V]) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
-		before, now := before.tree.built(), now.tree.built()
-		if now.root == nil {
+		if now.tree.root == nil {
 			return
 		}
-		now.root.ascendUnshared(before.root, func(key string, stored any) bool {
-			old, ok := before.get(key)
+		now.tree.root.ascendUnshared(before.tree.root, func(key string, stored any) bool {
+			old, ok := before.tree.get(key)
 			v, _ := stored.(V)
 			return ok && old == stored || yield(key, v)
 		})

@@ -31,15 +31,17 @@ func TestRandomCommandsKeepThePromises(t *testing.T) {
 		if Digest(replayed) != Digest(m.st) {
 			r.Fatal("replaying the log gives another state")
 		}
-		lazy, _ := restoreLazily(t, m.st)
-		if diff := cmp.Diff(indexOf(m.st), indexOf(lazy)); diff != "" || Digest(lazy) != Digest(m.st) {
-			r.Fatalf("a lazy reading gives another state; lookups:\n%s", diff)
+		restored, err := Restored(bytes.NewReader(snapshotOf(t, m.st)))
+		if err != nil {
+			r.Fatal(err)
+		}
+		if diff := cmp.Diff(indexOf(m.st), indexOf(restored)); diff != "" || Digest(restored) != Digest(m.st) {
+			r.Fatalf("restoring a snapshot gives another state; lookups:\n%s", diff)
 		}
 		next := Entry{Index: m.st.Index + 1, Term: 2, At: m.now, Command: randomCommand(r, m, 2)}
-		lazy, _ = restoreLazily(t, m.st)
-		got, _ := Apply(lazy, next)
+		got, _ := Apply(restored, next)
 		if want, _ := Apply(m.st, next); Digest(got) != Digest(want) || !slices.Equal(indexOf(got), indexOf(want)) {
-			r.Fatal("a command does something else after a lazy reading")
+			r.Fatal("a command does something else after restoring a snapshot")
 		}
 	})
 }

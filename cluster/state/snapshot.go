@@ -54,10 +54,6 @@ type snapshotHead struct {
 const (
 	tableHead = "head"
 	tableEnd  = "end"
-
-	tableOperation = "operation"
-	tableEvent     = "event"
-	tablePlacement = "placement"
 )
 
 // Snapshot writes all of st to w, a row at a time.
@@ -128,10 +124,10 @@ func tables() []table {
 		tableOf("revision", func(st *State) *Map[*Revision] { return &st.Revisions }),
 		tableOf("host", func(st *State) *Map[*Host] { return &st.Hosts }),
 		tableOf("instance", func(st *State) *Map[*Instance] { return &st.Instances }),
-		tableOf(tableOperation, func(st *State) *Map[*Operation] { return &st.Operations }),
+		tableOf("operation", func(st *State) *Map[*Operation] { return &st.Operations }),
 		tableOf("trash", func(st *State) *Map[*Trash] { return &st.Trash }),
 		tableOf("life", func(st *State) *Map[uint32] { return &st.Lives }),
-		tableOf(tableEvent, func(st *State) *Map[*Event] { return &st.History }),
+		tableOf("event", func(st *State) *Map[*Event] { return &st.History }),
 		tableOf("token", func(st *State) *Map[*Token] { return &st.Tokens }),
 		tableOf("plan", func(st *State) *Map[*PendingPlan] { return &st.Plans }),
 		tableOf("request", func(st *State) *Map[*Request] { return &st.Requests }),
@@ -144,7 +140,7 @@ func tables() []table {
 		tableOf("object", func(st *State) *Map[*Object] { return &st.Objects }),
 		tableOf("backup", func(st *State) *Map[*Backup] { return &st.Backups }),
 		tableOf("forgotten", func(st *State) *Map[uint64] { return &st.Forgotten }),
-		tableOf(tablePlacement, func(st *State) *Map[*Placement] { return &st.Placements }),
+		tableOf("placement", func(st *State) *Map[*Placement] { return &st.Placements }),
 		tableOf("history_part", func(st *State) *Map[*HistoryPart] { return &st.HistoryParts }),
 	}
 }
@@ -179,16 +175,15 @@ func Restored(r io.Reader) (State, error) { return RestoredWith(r, func(a, b fun
 
 // RestoredWith is Restored with two independent parts. runBoth must run them, and may do so at the same time.
 func RestoredWith(r io.Reader, runBoth func(a, b func())) (State, error) {
-	st, err := readSnapshot(r, sha256.New(), func(row) bool { return true })
+	st, err := readSnapshot(r)
 	if err != nil {
 		return State{}, err
 	}
-	return st.rebuildDerived(runBoth, State.Reindex)
+	return st.rebuildDerived(runBoth)
 }
 
-// readSnapshot decodes the head and the wanted rows, and checks the sum of all. Without a sum it relies on that of
-// zstd, which covers the same bytes and is shorter and faster.
-func readSnapshot(r io.Reader, sum hash.Hash, wanted func(row) bool) (State, error) {
+// readSnapshot decodes the rows and checks their SHA-256, which makes the checksum of zstd redundant.
+func readSnapshot(r io.Reader) (State, error) {
 	start := make([]byte, len(snapshotMagic)+1)
 	if _, err := io.ReadFull(r, start); err != nil || string(start[:len(snapshotMagic)]) != snapshotMagic {
 		return State{}, fmt.Errorf("not a snapshot of a record: %w", ErrCorrupt)
@@ -196,20 +191,20 @@ func readSnapshot(r io.Reader, sum hash.Hash, wanted func(row) bool) (State, err
 	if v := start[len(snapshotMagic)]; v != snapshotVersion {
 		return State{}, fmt.Errorf("snapshot format %d: %w", v, ErrNewer)
 	}
-	zr, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.IgnoreChecksum(sum != nil))
+	zr, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.IgnoreChecksum(true))
 	if err != nil {
 		return State{}, err
 	}
 	defer zr.Close()
-	st, err := readRows(zr, sum, wanted)
+	st, err := readRows(zr)
 	if err != nil {
 		return State{}, fmt.Errorf("snapshot: %w", err)
 	}
 	return st, nil
 }
 
-func readRows(r io.Reader, sum hash.Hash, wanted func(row) bool) (State, error) {
-	st := State{}
+func readRows(r io.Reader) (State, error) {
+	st, sum := State{}, sha256.New()
 	headed := false
 	readers := map[string]func(string, []byte) error{}
 	readers[tableHead] = func(_ string, data []byte) error {
@@ -232,14 +227,11 @@ func readRows(r io.Reader, sum hash.Hash, wanted func(row) bool) (State, error) 
 			for _, t := range all {
 				t.done(&st)
 			}
-			return st, checkEnd(r, next.value, sum)
+			return st, checkEnd(next.value, sum)
 		}
 		read := readers[next.table]
 		if read == nil {
 			return State{}, fmt.Errorf("table %q: %w", next.table, ErrNewer)
-		}
-		if next.table != tableHead && !wanted(next) {
-			continue
 		}
 		if err := read(string(next.key), next.value); err != nil {
 			return State{}, err
@@ -264,13 +256,7 @@ func readHead(st *State, data []byte) error {
 	return nil
 }
 
-func checkEnd(rest io.Reader, value []byte, sum hash.Hash) error {
-	if sum == nil {
-		if _, err := io.Copy(io.Discard, rest); err != nil {
-			return fmt.Errorf("%w: %v", ErrCorrupt, err)
-		}
-		return nil
-	}
+func checkEnd(value []byte, sum hash.Hash) error {
 	var want []byte
 	if err := decode(value, &want); err != nil {
 		return err
@@ -282,7 +268,7 @@ func checkEnd(rest io.Reader, value []byte, sum hash.Hash) error {
 }
 
 // rebuildDerived rebuilds the data that a snapshot omits: the desired spec and the lookup tables.
-func (st State) rebuildDerived(runBoth func(a, b func()), reindex func(State) State) (State, error) {
+func (st State) rebuildDerived(runBoth func(a, b func())) (State, error) {
 	if st.Revision == 0 {
 		return st.Reindex(), nil
 	}
@@ -294,7 +280,7 @@ func (st State) rebuildDerived(runBoth func(a, b func()), reindex func(State) St
 		desired *Desired
 		err     error
 	)
-	runBoth(func() { indexed = reindex(st) }, func() {
+	runBoth(func() { indexed = st.Reindex() }, func() {
 		var wanted *spec.Spec
 		if wanted, err = st.decodeHeads(); err == nil {
 			desired = NewDesired(wanted)

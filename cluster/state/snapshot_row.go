@@ -43,7 +43,7 @@ func (w *rowWriter) write(table, key string, v any) (err error) {
 // rowReader reads large pieces, and cuts them into rows. Hashing and copying row by row takes longer.
 type rowReader struct {
 	r     io.Reader
-	sum   hash.Hash // of all rows before the end, once that was read; may be nil
+	sum   hash.Hash // of all rows before the end, once that was read
 	piece []byte    // begins with rows that were returned and are not hashed yet
 	next  int       // where the next row begins in piece
 	table string    // of the last row
@@ -96,11 +96,7 @@ func (r *rowReader) dropRead() {
 	r.piece, r.next = r.piece[:copy(r.piece, r.piece[r.next:])], 0
 }
 
-func (r *rowReader) hashRead() {
-	if r.sum != nil {
-		_, _ = r.sum.Write(r.piece[:r.next])
-	}
-}
+func (r *rowReader) hashRead() { _, _ = r.sum.Write(r.piece[:r.next]) }
 
 // decodeRow splits a row into its parts. Nearly all rows are a map of a key, a table and a value, in this order. Those
 // are parsed by hand, because the library would scan the value twice and copy it. likely is the probable table.

@@ -45,7 +45,7 @@ func TestRowsOfAnySizeComeInAnyPieces(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, pieces := range []func(io.Reader) io.Reader{iotest.OneByteReader, iotest.HalfReader, iotest.DataErrReader} {
-		got, err := readRows(pieces(bytes.NewReader(rows.Bytes())), sha256.New(), func(row) bool { return true })
+		got, err := readRows(pieces(bytes.NewReader(rows.Bytes())))
 		if err != nil || Digest(got) != Digest(st) {
 			t.Errorf("another state came back: %v", err)
 		}

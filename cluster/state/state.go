@@ -65,8 +65,7 @@ type State struct {
 	Incomplete bool
 	Desired    *Desired // the revisions in force, decoded and merged; never nil after the first
 
-	index   lookupTables // maintained by Apply, rebuilt by Reindex, never stored
-	lateErr *error       // see LateError
+	index lookupTables // maintained by Apply, rebuilt by Reindex, never stored
 }
 
 // Revision is one approved version of a stack's spec: a manifest of content-addressed chunks.

@@ -28,12 +28,9 @@ type Preload struct {
 	result atomic.Pointer[state.State]
 }
 
-// RecordReader returns the record in a folder.
-type RecordReader func(ctx context.Context, dir string) (state.State, error)
-
 // StartPreload begins to read the record that the spec in dir probably belongs to. It returns nil if there is none, or
-// if memory is short. read is cluster.ReadOnly or cluster.ReadOnlyLazily. The caller must call Stop.
-func StartPreload(ctx context.Context, c *cli.Context, dir string, simulate bool, read RecordReader) *Preload {
+// if memory is short. The caller must call Stop.
+func StartPreload(ctx context.Context, c *cli.Context, dir string, simulate bool) *Preload {
 	loc := Locate(c, dir, simulate, "")
 	if loc.Server != nil {
 		return nil
@@ -46,17 +43,17 @@ func StartPreload(ctx context.Context, c *cli.Context, dir string, simulate bool
 	ctx, cancel := context.WithCancel(ctx)
 	p := &Preload{dir: loc.RecordDir(), change: change, bytes: bytes, cancel: cancel, done: make(chan struct{})}
 	tuning.ExpectHeap(bytes)
-	go p.run(ctx, read)
+	go p.run(ctx)
 	return p
 }
 
-func (p *Preload) run(ctx context.Context, read RecordReader) {
+func (p *Preload) run(ctx context.Context) {
 	defer close(p.done)
 	defer func(began time.Time) {
 		p.took = time.Since(began)
 		_ = recover() // The second reading panics too, in the goroutine that reports it as a bug.
 	}(time.Now())
-	if st, err := read(ctx, p.dir); err == nil {
+	if st, err := cluster.ReadOnly(ctx, p.dir); err == nil {
 		p.result.Store(&st)
 	}
 }

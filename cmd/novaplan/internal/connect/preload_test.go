@@ -27,7 +27,7 @@ func mustPreload(t *testing.T, loc Location) *Preload {
 	if platform.AddressSpaceLimited() {
 		t.Skip("nothing is read ahead under ulimit -v")
 	}
-	ahead := StartPreload(t.Context(), &cli.Context{}, loc.Dir, false, cluster.ReadOnlyLazily)
+	ahead := StartPreload(t.Context(), &cli.Context{}, loc.Dir, false)
 	if ahead == nil {
 		t.Fatal("nothing is read ahead")
 	}

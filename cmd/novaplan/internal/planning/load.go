@@ -6,7 +6,6 @@ import (
 	"os"
 	"slices"
 
-	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
@@ -19,7 +18,7 @@ import (
 
 // Plan loads the spec in dir, opens a read-only session and obtains a plan. On success the caller closes the session.
 func Plan(ctx context.Context, c *cli.Context, dir string, opts *Options, purpose secrets.Purpose) (*Proposal, error) {
-	ahead := connect.StartPreload(ctx, c, dir, opts.Simulate, cluster.ReadOnlyLazily)
+	ahead := connect.StartPreload(ctx, c, dir, opts.Simulate)
 	defer ahead.Stop()
 	p, err := Load(ctx, c, dir, opts.beside(ahead), "plan")
 	if err != nil {
@@ -78,7 +77,7 @@ func Open(ctx context.Context, c *cli.Context, dir string, opts *Source, command
 	var ahead *connect.Preload
 	var err error
 	if p == nil {
-		ahead = connect.StartPreload(ctx, c, dir, opts.Simulate, cluster.ReadOnly)
+		ahead = connect.StartPreload(ctx, c, dir, opts.Simulate)
 		defer ahead.Stop()
 		if p, err = Load(ctx, c, dir, opts.beside(ahead), command); err != nil {
 			return nil, err

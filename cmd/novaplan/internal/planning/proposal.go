@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
-	"fmt"
 	"path/filepath"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -101,9 +100,6 @@ func (p *Proposal) ComputePlan(ctx context.Context) (*wire.Plan, error) {
 		return p.Session.Plan(ctx, p.Request)
 	}
 	plan, err := p.Session.Local.Handler.PlanSpec(ctx, p.Spec, p.Request.Options)
-	if late := p.Session.Local.Record.State().LateError(); late != nil {
-		return nil, fmt.Errorf("%s: %w", p.Location.RecordDir(), late)
-	}
 	if err != nil && ctx.Err() == nil {
 		return nil, api.AsError(err)
 	}
