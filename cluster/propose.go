@@ -114,19 +114,14 @@ type clock struct {
 	now  func() time.Time
 	mu   sync.Mutex
 	last time.Time
-
-	encoding sync.Mutex
-	encoder  state.CommandEncoder
 }
 
 // encode turns commands into timestamped log entries.
 func (c *clock) encode(commands []state.Command) ([][]byte, error) {
 	at, stepped := c.read()
-	c.encoding.Lock()
-	defer c.encoding.Unlock()
 	entries := make([][]byte, len(commands))
 	for i, command := range commands {
-		data, err := c.encoder.Encode(state.Entry{At: at, ClockStepped: stepped && i == 0, Command: command})
+		data, err := state.EncodeCommand(state.Entry{At: at, ClockStepped: stepped && i == 0, Command: command})
 		if err != nil {
 			return nil, err
 		}

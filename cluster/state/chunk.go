@@ -40,8 +40,7 @@ type chunkWriter struct {
 	bytes      int  // written so far, before compression
 	onlyCounts bool // no chunks are made
 
-	encoder             valueEncoder
-	encoded, compressed []byte // scratch space
+	compressed []byte // scratch space
 }
 
 // compressor and decompressor are shared, because building their tables costs more than encoding a small revision. They
@@ -76,8 +75,8 @@ func (w *chunkWriter) add(key string, item any) error {
 // tryAdd writes an item that may depend on earlier items of the current chunk. If the item does not fit, tryAdd ends
 // the chunk and does not add the item.
 func (w *chunkWriter) tryAdd(key string, item any) (added bool, err error) {
-	data, err := w.encoder.append(w.encoded[:0], item)
-	if w.encoded = data; err != nil {
+	data, err := encoder.Marshal(item)
+	if err != nil {
 		return false, err
 	}
 	if !w.atChunkStart() && len(w.buf)+len(data) > maxRawChunk {

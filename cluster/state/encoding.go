@@ -35,18 +35,9 @@ type envelope struct {
 
 // EncodeCommand returns the bytes of a log entry: its time, its clock mark and its command. Equal
 // entries give equal bytes.
-func EncodeCommand(e Entry) ([]byte, error) { return new(CommandEncoder).Encode(e) }
-
-// CommandEncoder is EncodeCommand for many entries. The zero value is ready for use by one goroutine.
-type CommandEncoder struct {
-	encoder valueEncoder
-	scratch [4 << 10]byte // enough for most commands
-}
-
-// Encode is like EncodeCommand.
-func (c *CommandEncoder) Encode(e Entry) ([]byte, error) {
+func EncodeCommand(e Entry) ([]byte, error) {
 	env := envelope{At: e.At.UTC().Round(0), ClockStepped: e.ClockStepped, Command: e.Command}
-	body, err := c.encoder.append(c.scratch[:0], &env)
+	body, err := encoder.Marshal(&env)
 	if err != nil {
 		return nil, fmt.Errorf("encode command: %w", err)
 	}

@@ -25,18 +25,18 @@ type row struct {
 }
 
 type rowWriter struct {
-	w       io.Writer
-	encoder valueEncoder
-	data    []byte
+	w    io.Writer
+	data bytes.Buffer
 }
 
-func (w *rowWriter) write(table, key string, v any) (err error) {
-	w.data = append(w.data[:0], make([]byte, rowLength)...)
-	if w.data, err = w.encoder.append(w.data, rowOf[any]{Table: table, Key: key, Value: v}); err != nil {
+func (w *rowWriter) write(table, key string, v any) error {
+	w.data.Reset()
+	w.data.Write(make([]byte, rowLength))
+	if err := encoder.MarshalToBuffer(rowOf[any]{Table: table, Key: key, Value: v}, &w.data); err != nil {
 		return err
 	}
-	binary.BigEndian.PutUint32(w.data, uint32(len(w.data)-rowLength))
-	_, err = w.w.Write(w.data)
+	binary.BigEndian.PutUint32(w.data.Bytes(), uint32(w.data.Len()-rowLength))
+	_, err := w.data.WriteTo(w.w)
 	return err
 }
 
