@@ -1,42 +1,26 @@
 package state
 
-import (
-	"reflect"
+import "github.com/novaplan/novaplan/spec"
 
-	"github.com/novaplan/novaplan/spec"
-)
-
-// InstanceFinder looks up the instances of a spec for a walk over many. A walk mostly comes to neighbouring blocks, so
-// it tries those first: in a large fleet, each lookup in the index waits for memory three times.
+// InstanceFinder looks up the instances of a spec together with their positions.
 type InstanceFinder struct {
-	blocks []spec.Instance
-	index  map[spec.Address]*spec.Instance
-	last   int
+	blocks    []spec.Instance
+	positions map[spec.Address]int
 }
 
-// NewInstanceFinder returns a finder for one goroutine.
+// NewInstanceFinder indexes the instances. A caller that needs no positions uses d.Index instead.
 func (d *Desired) NewInstanceFinder() *InstanceFinder {
-	return &InstanceFinder{blocks: d.Spec.Instances, index: d.Index.Instances}
+	f := &InstanceFinder{d.Spec.Instances, make(map[spec.Address]int, len(d.Spec.Instances))}
+	for i := range f.blocks {
+		f.positions[f.blocks[i].Address] = i
+	}
+	return f
 }
 
-// Find returns what the index has for an address, and its position in the spec. If it has none, that is nil and -1.
+// Find returns the instance with an address and its position in the spec, or nil and -1.
 func (f *InstanceFinder) Find(a spec.Address) (block *spec.Instance, position int) {
-	if len(f.blocks) == len(f.index) { // No address is there twice.
-		for i := f.last; i < min(f.last+2, len(f.blocks)); i++ {
-			if f.blocks[i].Address == a {
-				f.last = i
-				return &f.blocks[i], i
-			}
-		}
+	if i, ok := f.positions[a]; ok {
+		return &f.blocks[i], i
 	}
-	if block = f.index[a]; block == nil {
-		return nil, -1
-	}
-	// The index points into the spec's list, so the distance from its start gives the position.
-	offset := reflect.ValueOf(block).Pointer() - reflect.ValueOf(&f.blocks[0]).Pointer()
-	f.last = int(offset / reflect.TypeFor[spec.Instance]().Size())
-	if f.last < 0 || f.last >= len(f.blocks) || &f.blocks[f.last] != block {
-		panic("state: a spec was changed after NewDesired")
-	}
-	return block, f.last
+	return nil, -1
 }

@@ -13,10 +13,9 @@ import (
 func (t *transition) syncWithSpec() {
 	t.imageRefs = nil // the cache is valid for one spec
 	open := t.Open()  // Once an instance has changed, this would walk all operations.
-	blocks := t.Desired.NewInstanceFinder()
 	var changed []*Instance
 	for _, in := range t.Instances.All() {
-		want, _ := blocks.Find(in.Address)
+		want := t.Desired.Index.Instances[in.Address]
 		if next, differs := t.syncedWithBlock(in, want); differs {
 			changed = append(changed, next)
 		}

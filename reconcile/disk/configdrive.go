@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
-	"sync"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -120,27 +119,13 @@ func appendJSON(files []driveFile, more []jsonFile) ([]driveFile, error) {
 
 // encodeJSON returns indented JSON, which is also valid YAML.
 func encodeJSON(v any) ([]byte, error) {
-	e := jsonEncoders.Get().(*jsonEncoder)
-	defer jsonEncoders.Put(e)
-	e.out.Reset()
-	err := e.Encode(v)
-	return bytes.Clone(e.out.Bytes()), err
-}
-
-// jsonEncoder is an encoder with its output.
-type jsonEncoder struct {
-	*json.Encoder
-	out bytes.Buffer
-}
-
-// jsonEncoders are reused, because a new one grows two buffers for each file.
-var jsonEncoders = sync.Pool{New: func() any {
-	e := new(jsonEncoder)
-	e.Encoder = json.NewEncoder(&e.out)
+	var out bytes.Buffer
+	e := json.NewEncoder(&out)
 	e.SetEscapeHTML(false)
 	e.SetIndent("", "  ")
-	return e
-}}
+	err := e.Encode(v)
+	return out.Bytes(), err
+}
 
 // metaData is the file meta-data.
 type metaData struct {

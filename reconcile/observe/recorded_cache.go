@@ -41,9 +41,6 @@ func (c *RecordCache) RecordedDisks(st state.State) func(spec.Address, spec.Pool
 	defer c.mu.Unlock()
 	c.follow(st)
 	known, find := c.names, RecordedDisks(st)
-	if len(known) == 0 {
-		find = recordedDisksOfFleet(st)
-	}
 	return func(host spec.Address, pool spec.Pool) map[string]bool {
 		key := storageOf(host, state.NewPool(pool))
 		c.mu.Lock()

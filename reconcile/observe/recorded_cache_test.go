@@ -71,9 +71,6 @@ func TestRecordCacheEqualsTheWalk(t *testing.T) {
 				if got, want := disks(host, pool), RecordedDisks(st)(host, pool); !maps.Equal(got, want) {
 					t.Fatalf("step %d, %s on %s: %v, want %v", step, pool.Path, host, got, want)
 				}
-				if got, want := recordedDisksOfFleet(st)(host, pool), disks(host, pool); !maps.Equal(got, want) {
-					t.Fatalf("step %d, %s on %s, by one walk: %v, want %v", step, pool.Path, host, got, want)
-				}
 			}
 		}
 	}

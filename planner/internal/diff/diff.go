@@ -73,9 +73,6 @@ func Compare(
 func (c *comparison) sortAll() {
 	paired, removed := c.pairWithSpec()
 	for i := range c.given.Spec.Instances {
-		if i%survey.PrefetchBatch == 0 {
-			c.locator.Prefetch(paired, i)
-		}
 		in := &c.given.Spec.Instances[i]
 		if inst := paired[i]; inst != nil {
 			c.sortExisting(inst)

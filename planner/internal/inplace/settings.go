@@ -66,10 +66,7 @@ func (u *Updater) baseBlock(inst *fleet.Instance) *spec.Instance {
 	if u.given.Desired.Base == nil {
 		return nil
 	}
-	if u.baseBlocks == nil {
-		u.baseBlocks = u.given.Desired.Base.NewInstanceFinder()
-	}
-	was, _ := u.baseBlocks.Find(inst.Have.Address)
+	was := u.given.Desired.Base.Index.Instances[inst.Have.Address]
 	if was == inst.Want {
 		return nil
 	}

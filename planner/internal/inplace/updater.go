@@ -34,8 +34,7 @@ type Updater struct {
 	toShelve          []*fleet.Instance                  // see CompleteFilters
 
 	// Shortcuts for the comparison of many instances, in which reading memory takes most of the time.
-	hasNetwork []*spec.Network       // by host ordinal, the last network that the host was found to have
-	baseBlocks *state.InstanceFinder // of the base spec; made on first use
+	hasNetwork []*spec.Network // by host ordinal, the last network that the host was found to have
 }
 
 // NewUpdater returns an updater that adds its jobs to out and accounts for the room that they take in future.

@@ -24,8 +24,6 @@ type Locator struct {
 	unrecorded map[spec.Address]hostedDomain     // stamped domains that the record lacks, by the address in the stamp
 	endedLives map[string]bool                   // UUIDs of terminated instances; built on first use
 	names      map[*fleet.Host]map[string]string // UUIDs by host and domain name; built per host on first use
-
-	prefetched prefetched
 }
 
 // Domains indexes the domains on all reachable hosts, and reports those with our stamp that the record lacks. The
