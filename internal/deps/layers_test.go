@@ -12,7 +12,7 @@ import (
 // layers orders the module from the top down. A package may import only from later lines, so the folders of one line
 // are independent. A folder includes its subfolders, unless they are listed themselves. Tests may import anything.
 var layers = []string{
-	"examples internal/{browsertest,clients,cloudtest,deps,docs,e2e,labtest,simulation} cluster/clustertest",
+	"examples internal/{browsertest,clients,cloudtest,deps,docs,e2e,filltest,labtest,simulation} cluster/clustertest",
 	"cmd/novaplan cmd/novaplan/internal/fixture internal/tooltest reconcile/hypervisor/conformance",
 	"cmd/novaplan/internal/{onboard,operator,roll,server,watcher}",
 	"cmd/novaplan/internal/{apply,firstspec,reload}",
