@@ -104,7 +104,7 @@ func useInstalled(t *testing.T, binary string) {
 	write("fleet.np.hcl", fleet)
 	expect("apply -auto-approve", "operations done")
 	write("fleet.np.hcl", strings.Replace(fleet, `"active"`, `each.key == "a" ? "drain" : "active"`, 1))
-	expect("apply -auto-approve", "to migrate")
+	expect("apply -auto-approve", " live); 0 to interrupt")
 	expect("plan", "No changes")
 
 	expect("tls ca create", "ca.pem")

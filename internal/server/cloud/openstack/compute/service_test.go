@@ -71,6 +71,7 @@ func adminRequest() (r *rest.Request) {
 	handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "/probe", nil))
 	r.View = &cloud.View{Cloud: s.Cloud, Observed: &planner.Observed{}}
 	r.View.Caller.Role = state.Admin
+	r.View.State.ClusterID = "00000000-0000-4000-8000-000000000001"
 	r.View.State.Desired = &state.Desired{Spec: &spec.Spec{}, Index: spec.NewIndex(&spec.Spec{})}
 	return r
 }
