@@ -14,8 +14,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// storageLiteral matches the import of a path package, a disk format, and a file name that ends in one.
-var storageLiteral = regexp.MustCompile(`^(path|path/filepath|(\S*\.)?(qcow2|raw|img))$`)
+// formatLiteral matches a disk format, and a file name that ends in one.
+var formatLiteral = regexp.MustCompile(`^(\S*\.)?(qcow2|raw|img)$`)
 
 // volumeCalls are the methods of a host that a disk.Ref calls on behalf of operations.
 var volumeCalls = []string{
@@ -47,8 +47,10 @@ func TestOperationsLeaveStorageToBackends(t *testing.T) {
 
 func assumesDirectory(node ast.Node) bool {
 	switch n := node.(type) {
+	case *ast.ImportSpec:
+		return strings.HasPrefix(n.Path.Value, `"path`)
 	case *ast.BasicLit:
-		return storageLiteral.MatchString(strings.Trim(n.Value, "\"`"))
+		return formatLiteral.MatchString(strings.Trim(n.Value, "\"`"))
 	case *ast.BinaryExpr:
 		text, ok := n.Y.(*ast.BasicLit)
 		return ok && n.Op == token.ADD && text.Value == `"/"`
