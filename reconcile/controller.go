@@ -12,7 +12,6 @@ import (
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile/extscheduler"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/reconcile/recovery"
 	"github.com/novaplan/novaplan/spec"
@@ -21,14 +20,13 @@ import (
 
 // Controller observes hosts, computes and approves plans, and executes their operations. It is safe for concurrent use.
 type Controller struct {
-	rec      Record
-	opts     Options
-	log      *slog.Logger
-	hosts    *connections
-	env      *operation.Env
-	feed     *progressFeed
-	loop     *loopStatus
-	recorded observe.RecordCache
+	rec   Record
+	opts  Options
+	log   *slog.Logger
+	hosts *connections
+	env   *operation.Env
+	feed  *progressFeed
+	loop  *loopStatus
 
 	answers extscheduler.Memory                     // what the external scheduler said about recent plans
 	loads   atomic.Pointer[map[string]planner.Load] // the last measurement; see withLoads

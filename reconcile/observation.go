@@ -25,7 +25,7 @@ func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.
 	st := record.HostsAs(desired)
 	request := c.newObserveRequest(st, desired)
 	request.Hosts = c.hostsToObserve(st, desired)
-	request.Disks, request.CPUs = c.recorded.RecordedDisks(st), c.recorded.RecordedCPUs(st)
+	request.Disks, request.CPUs = observe.RecordedDisks(st), observe.RecordedCPUs(st)
 	renamed := st.Desired != record.Desired // The hosts have other addresses than in the record.
 	seen, err := request.Observe(ctx, time.Now().UTC())
 	if err != nil {
