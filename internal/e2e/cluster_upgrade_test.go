@@ -208,26 +208,26 @@ func (u *upgrade) until(what string, so func(context.Context) error) {
 	}
 }
 
-// edits keeps editing and applying the spec in the background. The returned function stops it and returns the number of
-// edits.
-func (u *upgrade) edits(binary string) (end func() int) {
+// edits keeps editing and applying the spec in the background. A receive from applied waits until the present apply
+// has ended.
+func (u *upgrade) edits(binary string) (applied chan struct{}, end func()) {
 	var running sync.WaitGroup
-	stop, edits := make(chan struct{}), 0
+	stop, applied := make(chan struct{}), make(chan struct{})
 	running.Go(func() {
-		for {
+		for edits := 0; ; edits++ {
 			select {
 			case <-stop:
 				return
+			case applied <- struct{}{}:
 			default:
 			}
 			u.write("fleet.np.hcl", fmt.Sprintf(upgradeFleet, 1+edits%4))
 			if out, err := u.run(binary, "apply", "-auto-approve"); err != nil {
 				u.t.Errorf("apply %d: %v: %s", edits, err, out)
 			}
-			edits++
 		}
 	})
-	return func() int { close(stop); running.Wait(); return edits }
+	return applied, func() { close(stop); running.Wait() }
 }
 
 const upgradeFleet = `
@@ -263,7 +263,7 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	levels := []uint32{state.LevelMain, state.LevelMain, state.LevelMain}
 	u.levels(levels...)
-	end := u.edits(now.path)
+	applied, end := u.edits(now.path)
 	for i, name := range upgraded {
 		_, err := u.api.CreateToken(t.Context(), wire.TokenRequest{Name: "ci", Role: "viewer"})
 		if e := new(wire.Error); !errors.As(err, &e) || e.Code != "old-member" ||
@@ -274,14 +274,13 @@ func TestRollingUpgrade(t *testing.T) {
 		u.serve(now.path, name)
 		levels[i] = state.Level
 		u.levels(levels...)
+		<-applied
 	}
 	u.until("tokens are made", func(ctx context.Context) error {
 		_, err := u.api.CreateToken(ctx, wire.TokenRequest{Name: "ci", Role: "viewer"})
 		return err
 	})
-	if edits := end(); edits < len(upgraded) {
-		t.Errorf("%d edits were applied meanwhile", edits)
-	}
+	end()
 	if out, err := u.run(now.path, "plan"); err != nil || !strings.Contains(out, "No changes.") {
 		t.Errorf("the plan afterwards: %v: %s", err, out)
 	}
