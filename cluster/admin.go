@@ -147,7 +147,7 @@ func (n *Node) RemoveMember(ctx context.Context, id string) error {
 		}
 		if id == n.member.ID {
 			if err := n.transferToAnyVoter(ctx); err != nil {
-				return fmt.Errorf("nobody can take over from %s: %w", id, err)
+				return fmt.Errorf("no member can take over from %s: %w", id, err)
 			}
 			return n.explainNotLeader(raft.ErrNotLeader)
 		}

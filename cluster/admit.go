@@ -125,7 +125,7 @@ func (m *member) addToConfiguration(ctx context.Context, from status) (refused s
 		case s.ID != from.ID && s.Address != from.Address:
 			continue
 		}
-		m.log.Info("removing what came before", "member", s.ID, "address", s.Address, "newcomer", from.ID)
+		m.log.Info("removing the earlier member", "member", s.ID, "address", s.Address, "newcomer", from.ID)
 		if err := n.awaitContext(ctx, n.raft.RemoveServer(raft.ServerID(s.ID), 0, m.rpcTimeout)); err != nil {
 			return "", err
 		}

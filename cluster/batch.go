@@ -44,8 +44,8 @@ func (q *proposalQueue) add(p *proposal) (start bool) {
 	return start
 }
 
-// answer releases the callers of a batch. Busy callers propose again at once, so it then waits briefly until all of
-// them have joined those that are waiting. A caller that is alone is never delayed.
+// answer releases the callers of a batch. Busy callers propose again at once, so it then waits briefly until their new
+// proposals are queued. A caller that is alone is never delayed.
 func (q *proposalQueue) answer(batch []*proposal) {
 	full := make(chan struct{})
 	q.mu.Lock()

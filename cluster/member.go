@@ -149,7 +149,7 @@ func (m *member) bindToGroup(group string) error {
 	var promised error
 	err := m.updateIdentity(func(id *identity) {
 		if id.Group != "" && id.Group != group {
-			promised = fmt.Errorf("member %q has promised to begin another cluster; if that never came to be, "+
+			promised = fmt.Errorf("member %q has promised to begin another cluster; if that cluster never formed, "+
 				"remove %s there", m.ID, m.node.dir)
 			return
 		}

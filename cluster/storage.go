@@ -82,7 +82,7 @@ type watermark struct {
 	committed uint64
 }
 
-// watermarkSuffix follows the name of the log's folder in that of its watermark.
+// watermarkSuffix is appended to the name of the log's folder to name its watermark.
 const watermarkSuffix = ".mark"
 
 func openWatermark(dir string) (*watermark, error) {

@@ -184,8 +184,8 @@ func TestAGroupStaysAsAWhole(t *testing.T) {
 				return s
 			},
 			want: []string{
-				"instance.db[0]  goes only with the whole of group db, and instance.db[1] has a domain whose lock " +
-					"something holds on h1",
+				"instance.db[0]  goes only with the whole of group db, and instance.db[1] has a domain that is " +
+					"locked on h1",
 			},
 		},
 	} {

@@ -97,7 +97,7 @@ func Judge(p *Plan, policy Policy) Verdict {
 			phrase.Count(changed, "instance", "instances"), phrase.Count(n, "volume", "volumes"), limit))
 	}
 	if n := countEnded(p); len(reasons) == 0 && n > 0 && n >= of {
-		reasons = append(reasons, "no instance that there is would be left")
+		reasons = append(reasons, "no existing instance would be left")
 	}
 	return Verdict{Auto: len(reasons) == 0, Why: reasons}
 }
@@ -144,7 +144,7 @@ func describeUnsafe(p *Plan) []string {
 	}
 	if names := successors(p); len(names) > 0 {
 		reasons = append(reasons,
-			phrase.List(names, 4)+" would begin empty, though the trash has what was there (novaplan undelete)")
+			phrase.List(names, 4)+" would begin empty, though the trash has the old data (novaplan undelete)")
 	}
 	snapshots := 0
 	for _, a := range p.Discard {

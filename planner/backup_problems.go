@@ -9,8 +9,8 @@ import (
 // BackupProblem is why the next backup or scheduled snapshot of an instance would fail.
 type BackupProblem = snapshot.Problem
 
-// BackupProblems returns what is known to keep the backup blocks of s from working, in spec order. Plans warn of the
-// same. seen must not be nil.
+// BackupProblems returns the known reasons why the backups of s will fail, in spec order. Plans warn of the same. seen
+// must not be nil.
 func BackupProblems(st state.State, s *spec.Spec, seen *Observed) []BackupProblem {
 	return snapshot.Problems(st, s, seen)
 }

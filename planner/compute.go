@@ -63,8 +63,8 @@ func runAndSearch(given *input.Given) (*Plan, *schedule.Picker) {
 	return runPhases(&again)
 }
 
-// freezeOtherDisks holds the guests that have other disks than recorded. To tell what they miss by that, it plans once
-// more without it.
+// freezeOtherDisks holds the guests that have other disks than recorded. To report the changes that freezing holds
+// back, it plans once more without freezing.
 func freezeOtherDisks(given *input.Given, holds input.Holds, locator *survey.Locator) []spec.Address {
 	if given.IgnoresOtherDisks {
 		return nil
@@ -87,7 +87,7 @@ func freezeOtherDisks(given *input.Given, holds input.Holds, locator *survey.Loc
 func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	out, holds := draft.New(given), input.NewHolds(given)
 
-	// Establish what exists and what is already decided.
+	// Establish the current fleet and the approved operations.
 	hosts := survey.Hosts(given, out)
 	tenancy.RestateHostProblems(given, hosts, out)
 	future := fleet.Current(given, hosts)
@@ -141,7 +141,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	return p, picker
 }
 
-// reviewStack adds the lines and messages about the stack as a whole, and drops those that it may not see.
+// reviewStack adds the lines and messages about the stack as a whole, and drops messages that the stack may not see.
 func reviewStack(given *input.Given, out *draft.Draft) {
 	edits.Stack(given, out)
 	tenancy.ShowEdits(given, out)

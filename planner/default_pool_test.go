@@ -91,8 +91,8 @@ func TestPoolIsCalledShared(t *testing.T) {
 		says   string
 		blocks bool
 	}{
-		{false, 1 << 20, "pool.p is called shared now: every host must have what is in it: instance.a", false},
-		{true, 1 << 20, "pool.p isn't called shared any more: what is in it counts as its own host's: instance.a",
+		{false, 1 << 20, "pool.p is marked as shared now: every host must see its disks: instance.a", false},
+		{true, 1 << 20, "pool.p is no longer marked as shared: its disks count as local: instance.a",
 			false},
 		{false, 1 << 19, "pool.p can't be shared: on h1 it has 524288 MiB, and on h2 it has 1048576 MiB", true},
 	} {

@@ -89,7 +89,7 @@ func TestWhatIsNotEvacuated(t *testing.T) {
 	}{
 		"it runs there": {func(w *testFleet, _ *spec.Spec) {
 			w.obs.Hosts["host.h1"].Reachable, w.obs.Hosts["host.h1"].Domains[0].Power = true, PowerRunning
-		}, CodeFencedRuns, "h1 is said to be off"},
+		}, CodeFencedRuns, "h1 is marked as fenced"},
 		"local disk": {func(_ *testFleet, s *spec.Spec) {
 			s.Pools = slices.Clone(s.Pools)
 			s.Pools[0].Shared = false

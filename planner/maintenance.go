@@ -122,8 +122,8 @@ func CapacityOf(st state.State, obs *Observed, pool spec.Address) *Capacity {
 	return capacity.Count(given, d.hosts, d.picker, d.future, d.out, pool)
 }
 
-// Offers lists what a host has of the things that the spec's guests need, such as "network lan" and "pool /srv/vms". If
-// it can't be used at all, problem says why.
+// Offers lists the resources of a host that the spec's guests need, such as "network lan" and "pool /srv/vms". If it
+// can't be used at all, problem says why.
 func Offers(st state.State, obs *Observed, host spec.Address) (offers []string, problem string) {
 	given := input.New(st, obs, time.Time{}, Options{})
 	hosts := survey.Hosts(given, draft.New(given))

@@ -2,7 +2,7 @@ package planner
 
 import "github.com/novaplan/novaplan/cluster/state"
 
-// RollStep is what the command that drives a roll asks the controller to do.
+// RollStep is a request from the roll command to the controller.
 type RollStep string
 
 // The steps. Between them the command applies plans with RollOptions.Continue, and has the hosts serviced.

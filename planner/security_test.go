@@ -44,8 +44,10 @@ func TestSecurityGroupsChangeUnderTheGuest(t *testing.T) {
 		from, to *spec.Spec
 		want     string
 	}{
-		"first group": {plain, secure(plain, "ingress tcp/80"), "passes: everything -> egress any, ingress tcp/80"},
-		"no group":    {secure(plain, "ingress tcp/80"), plain, "passes: egress any, ingress tcp/80 -> everything"},
+		"first group": {plain, secure(plain, "ingress tcp/80"),
+			"passes: all traffic (no security group) -> only traffic matching egress any, ingress tcp/80"},
+		"no group": {secure(plain, "ingress tcp/80"), plain,
+			"passes: only traffic matching egress any, ingress tcp/80 -> all traffic (no security group)"},
 		"another rule": {secure(plain, "ingress tcp/80"), secure(plain, "ingress tcp/443"),
 			"ingress tcp/443: closed -> open; ingress tcp/80: open -> closed"},
 		"other order": {secure(plain, "ingress tcp/80", "ingress icmp"),
@@ -93,7 +95,8 @@ func TestGuestsOfBeforeStayUnguarded(t *testing.T) {
 	}{
 		"nothing written": {s, ""},
 		"guarded":         {guarded(s, spec.PortSecurityOn), "nic0 port_security: false -> true"},
-		"in a group":      {secure(s), "nic0 port_security: false -> true; passes: everything -> egress any"},
+		"in a group": {secure(s), "nic0 port_security: false -> true; " +
+			"passes: all traffic (no security group) -> only traffic matching egress any"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newTestFleet(t, s)

@@ -27,7 +27,7 @@ type levelError struct{ has, needs uint32 }
 
 // Error names both levels.
 func (e levelError) Error() string {
-	return fmt.Sprintf("not every member knows this yet: the record is at level %d, this needs level %d",
+	return fmt.Sprintf("not every member supports this yet: the record is at level %d, this needs level %d",
 		e.has, e.needs)
 }
 

@@ -28,7 +28,7 @@ type Controller struct {
 	feed  *progressFeed
 	loop  *loopStatus
 
-	answers extscheduler.Memory                     // what the external scheduler said about recent plans
+	answers extscheduler.Memory                     // the external scheduler's answers for recent plans
 	loads   atomic.Pointer[map[string]planner.Load] // the last measurement; see withLoads
 
 	mu            sync.Mutex

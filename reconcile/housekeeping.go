@@ -39,7 +39,7 @@ func (c *Controller) purgeDueTrash(ctx context.Context) error {
 		return err
 	}
 	if refused != nil {
-		c.log.Info("nothing is deleted but what somebody confirmed", "why", refused.Message)
+		c.log.Info("only confirmed purges are carried out", "why", refused.Message)
 	}
 	st := c.rec.State()
 	var due []*state.Trash
@@ -65,7 +65,7 @@ func (c *Controller) deleteTrash(ctx context.Context, st state.State, due []*sta
 	left := c.preparePurge(ctx, st, due).run(ctx)
 	for _, trash := range due {
 		err := left[trash.ID]
-		// A discarded snapshot waits for the instances that stand on it, and any file for a host that is down.
+		// A discarded snapshot waits for the instances that it backs, and any file for a host that is down.
 		if errors.Is(err, disk.ErrInUse) && trash.Instance.Kind() == "snapshot" ||
 			errors.Is(err, disk.ErrUnread) && errors.Is(err, hypervisor.ErrUnreachable) {
 			err = fmt.Errorf("%w: %w", errKept, err)

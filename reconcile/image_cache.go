@@ -162,7 +162,7 @@ func (c *Controller) scanImages(ctx context.Context, st state.State) (*imageScan
 		key := state.PoolKey(host, pool)
 		pools[key] = state.CachedImage{Host: host, Pool: pool}
 		for _, d := range disks {
-			if !d.Found { // What an adopted disk stands on is none of our images.
+			if !d.Found { // An adopted disk's backing file is not a cached image.
 				scan.disks[key] = append(scan.disks[key], d.Path)
 			}
 		}

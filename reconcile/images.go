@@ -65,7 +65,7 @@ func (i Images) openSecret(s spec.Secret) (string, error) {
 		return plain, nil
 	}
 	if i.Open == nil {
-		return "", errors.New("no key is wired")
+		return "", errors.New("no secrets key is configured")
 	}
 	return i.Open(s)
 }
@@ -126,7 +126,7 @@ func addAddresses(nic *disk.GuestNIC, n state.NIC, network *spec.Network) error 
 // noImages is the default for Options.Images. A controller with it can only observe and plan.
 type noImages struct{}
 
-var errNoImages = fmt.Errorf("%w: no image source is wired", operation.ErrImage)
+var errNoImages = fmt.Errorf("%w: no image source is configured", operation.ErrImage)
 
 // EnsureImage refuses.
 func (noImages) EnsureImage(

@@ -79,7 +79,7 @@ func TestEvacuationFindsALayerAboveAnOutdatedOne(t *testing.T) {
 		l.makeLayer("kvm1", "/srv/vms/top", "/srv/vms/mid")
 		l.killHost(1)
 		l.apply()
-		l.checkFailedWith(state.Migrate, "/srv/vms/top stands on its disk")
+		l.checkFailedWith(state.Migrate, "/srv/vms/top is an overlay on its disk")
 	})
 }
 

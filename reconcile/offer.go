@@ -237,7 +237,7 @@ func (c *Controller) dropSuperseded(ctx context.Context, o driftcontrol.Offer) e
 	st := c.rec.State()
 	for id, p := range st.Plans.All() {
 		if p.From == o.Folder && p.Manifest.Stack == o.Spec.Stack {
-			if err := c.Drop(ctx, id, "the folder says what is in force again", o.By); err != nil {
+			if err := c.Drop(ctx, id, "the folder matches the spec in force again", o.By); err != nil {
 				return err
 			}
 		}

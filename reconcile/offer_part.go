@@ -38,7 +38,7 @@ func (c *Controller) approvePart(
 	a.Message += partialSuffix
 	approved, err := c.Approve(ctx, a)
 	if err == nil && !approved.Stale {
-		c.log.Info("a part of what was offered goes ahead", "folder", a.Origin, "revision", approved.Revision,
+		c.log.Info("a part of the offered spec is applied", "folder", a.Origin, "revision", approved.Revision,
 			"without", held)
 	}
 	return err == nil, err

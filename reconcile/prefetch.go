@@ -94,7 +94,7 @@ func (q *queue) isFetchingFor(op *state.Operation) bool {
 	return false
 }
 
-var errNotFetched = errors.New("the server doesn't have it at hand: apply again to have it fetched")
+var errNotFetched = errors.New("the server has no cached copy: apply again to have it fetched")
 
 // withoutSlowFetches returns the context for an operation's run. In it a failed prefetch is not repeated, and no
 // tenant's web server is waited for. A build that has gone on to another host, and an operation that another leader

@@ -168,8 +168,7 @@ func (q *queue) freeSlot(it *item) {
 	q.advanceLine(it.op.Block)
 }
 
-// done removes a finished operation and unblocks those that waited for it. It returns the dependents that ended with
-// it.
+// done removes a finished operation and unblocks its dependents. It returns the dependents that ended with it.
 func (q *queue) done(st state.State, it *item) []*state.Operation {
 	q.freeSlot(it)
 	q.release(it)

@@ -193,8 +193,8 @@ func (s *rollStep) release(ctx context.Context) (string, error) {
 	return advance(hosts, state.RollEmpty), nil
 }
 
-// whyOccupied says what a reboot of a host would cut off, or returns "". The record is older than the observation, so
-// a guest that arrives in between is in one of the two.
+// whyOccupied names an operation or guest that a reboot of a host would interrupt, or returns "". The record is older
+// than the observation, so a guest that arrives in between is in one of the two.
 func (s *rollStep) whyOccupied(host spec.Address, seen *planner.Observed) string {
 	for op := range s.st.Open() {
 		in, _ := s.st.Instances.Get(string(op.Instance))
@@ -255,7 +255,7 @@ func (s *rollStep) checkReboots(ctx context.Context, hosts []*state.RollHost) []
 	})
 }
 
-// each asks for all hosts at once what they wait for, notes that, and returns those that wait for nothing.
+// each calls wait for all hosts concurrently, notes their reasons for waiting, and returns the ready hosts.
 func (s *rollStep) each(hosts []*state.RollHost, wait func(*state.RollHost, *spec.Host) string) (ready []*state.RollHost) {
 	answers := make([]string, len(hosts))
 	var asking sync.WaitGroup

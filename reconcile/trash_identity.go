@@ -16,7 +16,7 @@ import (
 // clockTolerance is how far the clock of a host's storage may be ahead of the record's.
 const clockTolerance = time.Minute
 
-// isStillGivenUp reports whether a found file is the one that an entry of the trash was given, with the same content.
+// isStillGivenUp reports whether a file is unchanged since it went to the trash.
 // Without a recorded identity, the file must not have changed in any way since.
 func isStillGivenUp(trash *state.Trash, file string, now hypervisor.FileInfo) bool {
 	if id, known := trash.IdentityOf(file); known {

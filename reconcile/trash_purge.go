@@ -171,7 +171,7 @@ func (p *purge) check(ctx context.Context, trash *state.Trash) error {
 }
 
 // run deletes the entries, and returns an error for each one that remains or has left a file, by ID. An entry that
-// another's overlay stands on is tried again after the others.
+// backs another entry's overlay is tried again after the others.
 func (p *purge) run(ctx context.Context) map[string]error {
 	for waiting, before := p.entries, 0; len(waiting) != before; {
 		before = len(waiting)

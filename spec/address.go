@@ -7,7 +7,7 @@ import (
 )
 
 // Address names one block instance of a spec: "instance.web[2]", `instance.db["primary"]`,
-// `flavor["m1.small"]`. It is the identity of what it names: it never depends on a host.
+// `flavor["m1.small"]`. It is the object's identity, and never depends on a host.
 //
 // The canonical form writes a label that is not an identifier as an index (`flavor["m1.small"]`),
 // a count as [n] and a for_each key as ["key"]. The blocks of a tenant stack have its name as a

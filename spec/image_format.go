@@ -41,7 +41,7 @@ func cutCompression(name string) (rest, compression string) {
 	return name, compression
 }
 
-// IsFlatVMDK reports whether a name is that of the data of an ESXi disk, which has no header.
+// IsFlatVMDK reports whether name denotes the data file of an ESXi disk, which has no header.
 func IsFlatVMDK(name string) bool {
 	name, _ = cutCompression(name)
 	return strings.HasSuffix(name, "-flat.vmdk")

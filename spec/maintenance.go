@@ -11,7 +11,7 @@ type Survive struct {
 // Blocks reports whether a failure of the check stops a plan.
 func (s *Survive) Blocks() bool { return s.OnFailure == "block" }
 
-// LossUnit is what a fleet may lose at once.
+// LossUnit is the failure domain that a fleet must survive.
 type LossUnit string
 
 // The units of loss.
@@ -44,7 +44,7 @@ const (
 	Pack   Strategy = "pack"   // as many hosts as possible are empty
 )
 
-// Measure is what rebalancing counts of a guest.
+// Measure is the metric by which rebalancing weighs a guest.
 type Measure string
 
 // The measures.

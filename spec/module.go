@@ -76,7 +76,7 @@ func (a Address) HoldsData() bool {
 	return kind == "instance" || kind == "volume" || kind == "snapshot"
 }
 
-// Keyless returns the address without its own key and those of its modules, as all its counterparts have it.
+// Keyless returns the address without any count or for_each keys, including its modules' keys.
 func (a Address) Keyless() Address {
 	if module := a.Module(); module != "" {
 		return a.Relative().Block().InModule(module.Keyless())

@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// Quota says what one stack may have and do. Only the host stack sets quotas.
+// Quota holds one stack's limits and permissions. Only the host stack sets quotas.
 type Quota struct {
 	Stack  string `json:"stack"` // or AllTenants
 	Source Source `json:"source,omitzero"`
 	// Limits has the Resources and Terms that are set. In a quota in force, one that is absent is unlimited.
 	Limits map[Resource]int64 `json:"limits,omitempty"`
-	// Pools are those that a tenant may use beside the default one; see Spec.DefaultPool.
+	// Pools lists the pools that a tenant may use beside the default pool; see Spec.DefaultPool.
 	Pools []Address `json:"pools,omitempty"`
 	// PhysicalNetworks are those on which a tenant may have a network.
 	PhysicalNetworks []string `json:"physical_networks,omitempty"`

@@ -11,9 +11,9 @@ type Volume struct {
 	Pool           Address       `json:"pool,omitempty"` // "": the only pool, or the default directory of the host
 	TrashRetention time.Duration `json:"trash_retention,omitempty"`
 	Lifecycle      Lifecycle     `json:"lifecycle,omitzero"`
-	// Image is what the volume is filled from when it is created; "" leaves it empty.
+	// Image fills the volume when it is created; "" leaves it empty.
 	Image Address `json:"image,omitempty"`
-	// Disk selects a disk of an appliance by its number, file name or ID; "" is the one that boots.
+	// Disk selects a disk of an appliance by its number, file name or ID; "" is the boot disk.
 	Disk string `json:"disk,omitempty"`
 }
 

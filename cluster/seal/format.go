@@ -94,7 +94,7 @@ func parseHexKey(text string) (*Key, error) {
 // parseCompareKey sets the comparison key from the remaining words of a line.
 func (k *Key) parseCompareKey(words []string) error {
 	if len(words) != 1 {
-		return errors.New("what secrets are compared by isn't there")
+		return errors.New("the key for comparing secrets is missing")
 	}
 	compare, err := hex.DecodeString(words[0])
 	if err != nil || len(compare) != KeyBytes {

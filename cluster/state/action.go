@@ -1,6 +1,6 @@
 package state
 
-// Action is what an operation does.
+// Action is the type of an operation.
 type Action string
 
 // The actions. Each has a row in actionTable, and its steps in reconcile/operation.

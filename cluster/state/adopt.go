@@ -10,13 +10,13 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// DiskData is the role of every disk of an adopted guest but the one that it boots from.
+// DiskData is the role of every disk of an adopted guest but its boot disk.
 const DiskData = "data"
 
 // Again is the kind of an Adopt that only stamps a recorded guest, whose definition somebody has replaced.
 const Again Kind = "again"
 
-// Found is what the record keeps of an adopted guest's domain. Its definition on the host is the authority.
+// Found is the recorded definition of an adopted guest's domain. Its definition on the host is the authority.
 type Found struct {
 	// Document is that definition, opaque and without passwords. It is used only if the host has lost the domain.
 	Document  []byte     `json:"document,omitempty"`
@@ -81,8 +81,8 @@ func (in *Instance) PoolOf(d Disk) Pool {
 	return in.Pool
 }
 
-// WithFound returns a copy of an adopted guest with the disks that its domain has now. Volumes, and what the record
-// knows of a disk beyond its size, are kept.
+// WithFound returns a copy of an adopted guest with the disks that its domain has now. Volumes are kept, and so are a
+// disk's recorded attributes other than its size.
 func (st State) WithFound(in *Instance, found *Found, disks []Disk) *Instance {
 	next := *in
 	next.Found, next.Disks = found, nil
@@ -153,8 +153,8 @@ func (t *transition) syncedDisks(disks []Disk) (synced []Disk) {
 	return synced
 }
 
-// Refresh records what has become of an adopted guest's definition. People go on editing it with other tools, and an
-// external snapshot even changes the path of a disk. It needs LevelAdoption.
+// Refresh records the current definition of an adopted guest. People go on editing it with other tools, and an external
+// snapshot even changes the path of a disk. It needs LevelAdoption.
 type Refresh struct {
 	Instance spec.Address `json:"instance"`
 	UUID     string       `json:"uuid"`

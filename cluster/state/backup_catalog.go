@@ -93,7 +93,7 @@ func (d BackupDisk) Continues(earlier BackupDisk) bool {
 	return d.Path == earlier.Path && d.Bytes == earlier.Bytes
 }
 
-// BackupGuest is what it takes to declare the instance of a backup in another fleet.
+// BackupGuest holds the settings needed to declare the instance of a backup in another fleet.
 type BackupGuest struct {
 	Name       string            `json:"name"`
 	Size       Size              `json:"size"`
@@ -102,7 +102,7 @@ type BackupGuest struct {
 	Adopted    bool              `json:"adopted,omitempty"`
 }
 
-// BackupJob is what an operation does with backups.
+// BackupJob holds the parameters of an operation on backups.
 type BackupJob struct {
 	Subject spec.Address `json:"subject,omitempty"` // of a TendBackups
 	IDs     []string     `json:"ids,omitempty"`     // the backups to verify or discard, or the one to restore
@@ -115,7 +115,7 @@ type BackupJob struct {
 	Into map[string]int `json:"into,omitempty"`
 }
 
-// BackupNews is what a step has made, found out or deleted.
+// BackupNews lists the backups that a step has added, verified or deleted.
 type BackupNews struct {
 	Put     []Backup          `json:"put,omitempty"`
 	Checked map[string]string `json:"checked,omitempty"` // the damage by ID; "" for none
@@ -144,8 +144,8 @@ func (st State) BackupsOf(uuid string) (all []*Backup) {
 	return all
 }
 
-// Chain returns a backup and those that it stands on, ending with a full one. If it can't be restored, flaw says why,
-// and the chain is as long as it is known.
+// Chain returns a backup and its ancestors, ending with a full backup. If it can't be restored, flaw says why, and the
+// chain is as long as it is known.
 func (st State) Chain(b *Backup) (chain []*Backup, flaw string) {
 	for {
 		if chain = append(chain, b); b.Damage != "" && flaw == "" {
@@ -163,7 +163,7 @@ func (st State) Chain(b *Backup) (chain []*Backup, flaw string) {
 	}
 }
 
-// Dependent returns a backup that stands on one of ids and is not among them, or nil.
+// Dependent returns a backup outside ids whose parent is in ids, or nil.
 func (st State) Dependent(ids []string) *Backup {
 	for _, b := range st.Backups.All() {
 		if b.Parent != "" && slices.Contains(ids, b.Parent) && !slices.Contains(ids, b.ID) {

@@ -77,7 +77,7 @@ func (b *Backup) StoreNear(wanted BackupStore) BackupStore {
 	return b.Store
 }
 
-// BackupCandidate is what choosing a backup takes into account. Clients make it of a status.
+// BackupCandidate holds the attributes by which a backup is chosen. Clients make it of a status.
 type BackupCandidate struct {
 	ID       string
 	Instance spec.Address
@@ -108,7 +108,7 @@ type ChoiceError struct {
 	Choices []string
 }
 
-// Choose returns the backup that q means, and notes about those that it passes over. Without an ID that is the newest
+// Choose returns the backup that q selects, and notes about skipped candidates. Without an ID that is the newest
 // without a flaw, of the only fleet that can be meant.
 func (q BackupQuery) Choose(all []BackupCandidate) (chosen BackupCandidate, notes []string, err *ChoiceError) {
 	all = slices.DeleteFunc(slices.Clone(all), func(b BackupCandidate) bool {

@@ -93,7 +93,7 @@ func unpairedError(in *Instance, pairs []Replacement, name string) error {
 	return fmt.Errorf("it has no disk for %s: %s", name, strings.Join(choices, "; "))
 }
 
-// pairing holds the disks of a backup, and those of an instance that none of them replaces yet.
+// pairing holds the disks of a backup, and the instance's disks that are still unmatched.
 type pairing struct {
 	pairs []Replacement
 	free  []NamedDisk
@@ -136,9 +136,9 @@ func (p *pairing) choose(chosen []DiskChoice) error {
 	return nil
 }
 
-// pair finds for each disk of the backup the one that it came from: the same volume or file, or else the one with the
-// same name. That of a data disk is only its position, and counts only if no disk has come or gone. Another instance's
-// remaining data disks are taken in their order, if it has as many. Volumes never are, since their names differ.
+// pair matches each disk of the backup to a disk of the instance: by volume or file, or else by name. That of a data
+// disk is only its position, and counts only if no disk has come or gone. Another instance's remaining data disks are
+// taken in their order, if it has as many. Volumes never are, since their names differ.
 func (b *Backup) pair(in *Instance, chosen []DiskChoice) ([]Replacement, error) {
 	p := pairing{free: in.BackedUpDisks()}
 	for _, d := range b.Disks {
@@ -189,7 +189,7 @@ func (b *Backup) isDeclaredIn(disks []NamedDisk) bool {
 	})
 }
 
-// isFurther reports whether a name is that of a volume or a data disk.
+// isFurther reports whether name denotes a volume or a data disk.
 func isFurther(name string) bool { return name != "root" && name != "ephemeral" }
 
 // hasEquallyManyLeft reports whether as many volumes and data disks are unpaired as are free.
@@ -228,7 +228,7 @@ func (p *pairing) isInOrder() bool {
 	return surplus == 0
 }
 
-// lineage returns what identifies an adopted guest's disk through restores and moves.
+// lineage returns the path that identifies an adopted guest's disk through restores and moves.
 func (d *Disk) lineage() string { return cmp.Or(d.FirstPath, d.Path) }
 
 // mayHaveBeen reports whether the disk may have had another path before FirstPath was recorded. It then has a name that
@@ -238,7 +238,7 @@ func (d *Disk) mayHaveBeen(file string) bool {
 	return strings.HasPrefix(name, "np-") || name == path.Base(file)
 }
 
-// withFirstPaths returns what an operation reports of an adopted guest, with FirstPath set where it changed a path.
+// withFirstPaths returns an operation's record of an adopted guest, with FirstPath set on disks whose path changed.
 func (t *transition) withFirstPaths(op *Operation, found *Instance) *Instance {
 	old, ok := t.Instances.Get(string(op.Instance))
 	if t.Level < LevelIdentity || !ok || found == nil || old.Found == nil || len(old.Disks) != len(found.Disks) {

@@ -8,8 +8,8 @@ import (
 )
 
 // Prunable returns the backups that the rules no longer keep now that made exists, the newest first. Only those of its
-// instance in the same folder or pool are considered. A backup stays while a kept one stands on it, or an operation
-// names it.
+// instance in the same folder or pool are considered. A backup stays while it is an ancestor of a kept backup, or an
+// operation names it.
 func (st State) Prunable(made *Backup, rules *spec.Backup) []*Backup {
 	all := st.BackupsOf(made.UUID)
 	subject := slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool { return !b.CompetesWith(made) })

@@ -60,8 +60,8 @@ func (t *transition) trashRestoredOver(op *Operation, in *Instance, old []Disk) 
 	}
 }
 
-// trashRestoredElsewhere moves to the trash what an instance no longer uses after a restore on another host. The disks
-// with its data can be reverted to, should their host come back.
+// trashRestoredElsewhere moves to the trash the disks that an instance no longer uses after a restore on another host.
+// The disks with its data can be reverted to, should their host come back.
 func (t *transition) trashRestoredElsewhere(op *Operation, built *Instance) {
 	in, ok := t.Instances.Get(string(op.Instance))
 	if !ok || built == nil || op.Kind != RestoreElsewhere {

@@ -36,7 +36,7 @@ func cutHead(data []byte) (major byte, argument uint64, rest []byte, ok bool) {
 	return major, argument, rest[width:], true
 }
 
-// skipValue returns what follows the first value of data.
+// skipValue returns the bytes after the first value of data.
 func skipValue(data []byte) (rest []byte, ok bool) {
 	for left := uint64(1); left > 0; left-- {
 		if len(data) > 0 && data[0]-cborText<<5 < cborOneByte && int(data[0]&0x1f) < len(data) { // Most are short texts.

@@ -117,7 +117,7 @@ func (t *transition) diskMoveHost(op *Operation) spec.Address {
 	return op.To
 }
 
-// beginDiskMove fills in what earlier operations may have changed since the plan: the host, and the volume's file.
+// beginDiskMove refreshes the host and the volume's file, which earlier operations may have changed since the plan.
 func (t *transition) beginDiskMove(op *Operation) {
 	if op.Instance != "" {
 		op.From = t.diskMoveHost(op)

@@ -93,7 +93,7 @@ func (t *transition) discardSnapshot(address spec.Address, retention time.Durati
 	t.copyImageProperties(map[spec.Address]*spec.Image{address: s.Image()})
 	t.Snapshots = t.Snapshots.Without(string(address))
 	if o, ok := t.Objects.Get(string(address)); ok && o.Block == (Block{}) && o.Change == nil {
-		t.Objects = t.Objects.Without(string(address)) // It only held what a client said about the snapshot.
+		t.Objects = t.Objects.Without(string(address)) // It only held the client's attributes.
 	}
 	id := InstanceUUID(t.ClusterID, spec.Address(s.Disk.Path), 0) // file names are never reused
 	t.Trash = t.Trash.With(id, &Trash{

@@ -39,7 +39,7 @@ func (t *transition) step(c *Step) *Refusal {
 		if op.Action == Rescue && found != nil { // the size of the rescue disk is known by now
 			next.Size.RescueMiB = max(op.Size.RescueMiB, found.Size.RescueMiB)
 		}
-		if next.Size == op.Size { // Of what a step changes, the lookup tables depend on nothing else.
+		if next.Size == op.Size { // Size is the only indexed field that a step changes.
 			t.Operations = t.Operations.With(next.ID, &next)
 		} else {
 			t.setOperation(&next)

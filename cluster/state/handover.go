@@ -98,7 +98,7 @@ func (t *transition) checkHandOver(c *HandOver) (*spec.Spec, *Refusal) {
 	return wanted, nil
 }
 
-// releaseObjects takes the blocks from a stack's objects. It drops those that had one which the folder leaves out.
+// releaseObjects takes the blocks from a stack's objects. It drops the objects whose block the folder leaves out.
 func (t *transition) releaseObjects(wanted *spec.Spec) {
 	kept := declaredBlocks(wanted)
 	for _, m := range wanted.Moved {

@@ -13,8 +13,8 @@ const (
 	maxEventText  = 2 << 10 // bytes of the message of a tenant's event, from LevelTeams on
 )
 
-// HistoryPart counts events that only push out each other. A stack has two parts: what is done to it, and who had
-// access to it. So no stack shortens the history of another, and no viewer that of the changes to its own.
+// HistoryPart counts events that only push out each other. A stack has two parts: change events and access events. So
+// no stack can push out another's events, and no viewer can push out its own stack's change events.
 type HistoryPart struct {
 	Tenant  string `json:"tenant,omitempty"`
 	Kept    int    `json:"kept"`

@@ -226,7 +226,7 @@ func (t *transition) preserveImageRename(old, found *Instance) {
 type Contents map[string]string
 
 // KnownContents returns the digests of one stack's images, known from the spec in force and from recorded instances.
-// What another stack claims about a URL must not count: it could slip in its own image, or learn a private one.
+// Another stack's digest for a URL must not count: that stack could slip in its own image, or learn a private one.
 func (st State) KnownContents(tenant string) Contents {
 	known := Contents{}
 	note := func(source, wording, checksum, digest string) {

@@ -29,7 +29,7 @@ func (c *CachedImage) Key() string { return PoolKey(c.Host, c.Pool) + keySep + c
 // NoteImages records the result of observing the image caches.
 type NoteImages struct {
 	Used []CachedImage `json:"used,omitempty"` // images that currently back a disk
-	Gone []string      `json:"gone,omitempty"` // keys of those that were deleted
+	Gone []string      `json:"gone,omitempty"` // keys of the deleted images
 }
 
 func (t *transition) noteImages(c *NoteImages) *Refusal {

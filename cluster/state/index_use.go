@@ -6,8 +6,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// The methods of this file answer from the lookup tables what would otherwise take a walk over the whole record. A
-// State whose tables were filled by hand has no valid lookup tables, and gets the walk.
+// The methods of this file use the lookup tables instead of scanning the whole record. A State whose tables were filled
+// by hand has no valid lookup tables, and gets the walk.
 
 // tableVersions identifies the versions of the tables from which the lookup tables are derived.
 type tableVersions struct {
@@ -56,7 +56,7 @@ func (st State) Open() iter.Seq[*Operation] {
 // MayHaveFailures reports whether an operation may be in the phase Failed.
 func (st State) MayHaveFailures() bool { return st.index.failed > 0 || !st.isIndexed() }
 
-// Allocated returns what UsageOf and PoolUsageOf do, except that an unused host or pool may have no entry.
+// Allocated returns the results of UsageOf and PoolUsageOf, except that an unused host or pool may have no entry.
 func (st State) Allocated() (hosts map[spec.Address]Usage, pools map[string]int64) {
 	if !st.isIndexed() {
 		return UsageOf(st), PoolUsageOf(st)

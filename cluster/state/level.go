@@ -33,16 +33,16 @@ const (
 	// LevelClients adds what OpenStack and EC2 clients need: stacks that the API owns, and access keys. It also adds
 	// filters, weighers and external schedulers that a spec defines.
 	LevelClients uint32 = 7
-	// LevelAdoption adds adopted guests, and what such guests are used to: CD-ROMs, changes of NICs, disks that move
+	// LevelAdoption adds adopted guests and the features that they need: CD-ROMs, changes of NICs, disks that move
 	// between pools, and backups that are kept elsewhere.
 	LevelAdoption uint32 = 8
-	// LevelIdentity adds what tells a file, a disk or a backup from another of the same name, and the operations that
-	// rely on it.
+	// LevelIdentity adds identities that distinguish files, disks or backups of the same name, and the operations that
+	// rely on them.
 	LevelIdentity uint32 = 9
 	// LevelMaintenance adds rolls, the scheduler's decisions, and its settings for room, survival and balance.
 	LevelMaintenance uint32 = 10
-	// LevelTeams adds what keeps tenants apart: limits on all that they store, the fleet's consent, and stricter and
-	// richer filters. It also adds logins through OpenID Connect.
+	// LevelTeams adds tenant isolation: storage limits, the fleet's consent, and stricter and richer filters. It also
+	// adds logins through OpenID Connect.
 	LevelTeams uint32 = 11
 )
 

@@ -21,7 +21,7 @@ type Object struct {
 	Block Block `json:"block,omitzero"`
 	// Override is set instead, for an object that has no tenant.
 	Override *Override `json:"override,omitempty"`
-	// Attributes hold what clients store and no plan depends on, such as descriptions and tags.
+	// Attributes hold client data that no plan depends on, such as descriptions and tags.
 	Attributes map[string]string `json:"attributes,omitempty"`
 	User       string            `json:"user,omitempty"` // the id of the token that made it
 	Created    time.Time         `json:"created"`
@@ -70,7 +70,7 @@ func appendBlock[T any](list *[]T, block *T) {
 
 // Change is work on hosts that an edit of an object asks for.
 type Change struct {
-	Task    string     `json:"task"` // what clients are told meanwhile, such as Nova's "powering-off"
+	Task    string     `json:"task"` // the task state for clients, such as Nova's "powering-off"
 	Request string     `json:"request,omitempty"`
 	Was     spec.Power `json:"was,omitempty"` // the state of the instance before, to which a failure returns
 	// Ask is a one-off command, such as a rebuild, that has to be done before anything else. It is cleared once it is.

@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec/stack"
 )
 
-// A folder outlives the record, but objects go back in time with an archive. What clients have done since must not be
-// undone, nor what they asked for then be done a second time.
+// A folder outlives the record, but objects go back in time with an archive. Clients' later changes must not be undone,
+// nor their earlier requests be repeated.
 
 // abandonAsks ends the changes that begin with a one-off command, such as a rebuild.
 func (t *transition) abandonAsks(reason string) {

@@ -46,7 +46,7 @@ func (st State) ObjectSecrets() iter.Seq[spec.Secret] {
 	}
 }
 
-// reseal leaves the versions of the objects alone: what they want is the same, so no plan and no edit becomes stale.
+// reseal leaves the versions of the objects alone: their content is the same, so no plan and no edit becomes stale.
 func (t *transition) reseal(c *Reseal) *Refusal {
 	if refused := t.requireLevel(LevelClients); refused != nil {
 		return refused

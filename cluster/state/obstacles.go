@@ -2,7 +2,7 @@ package state
 
 import "slices"
 
-// Any guest may lack these abilities, because of what is inside its disks' files.
+// Any guest may lack these abilities, because of the content of its disk files.
 const (
 	CanMirror Ability = "change pools live"
 	CanShelve Ability = "be shelved"
@@ -21,14 +21,15 @@ func (all Obstacles) To(abilities ...Ability) *Obstacle {
 	return nil
 }
 
-// AbilitiesFor returns what a guest must be able to do for an operation. running matters only for a move between pools.
+// AbilitiesFor returns the abilities that an operation requires of a guest. running matters only for a move between
+// pools.
 func AbilitiesFor(action Action, kind Kind, running bool) []Ability {
 	switch {
 	case action == Migrate && kind == Live:
 		return []Ability{CanMove, CanMoveLive}
 	case action == Migrate && kind != RebuildElsewhere:
 		return []Ability{CanMove, CanMoveCold}
-	case action == MoveDisks && running: // What keeps a disk from being copied for a snapshot does so for a move too.
+	case action == MoveDisks && running: // An obstacle to a snapshot's copy also blocks a move.
 		return []Ability{CanChangePool, CanSnapshot, CanMirror}
 	case action == MoveDisks:
 		return []Ability{CanChangePool, CanSnapshot}

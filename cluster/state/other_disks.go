@@ -23,7 +23,7 @@ type OtherDisk struct {
 	Recorded string // the recorded file that the domain lacks, or "" if Used is an additional disk
 	Format   string // of Recorded
 	Used     string // the file that the domain has instead, or "" if it has none
-	Overlaid bool   // a disk of the domain stands on a recorded one, so the name of Used proves nothing
+	Overlaid bool   // a disk of the domain is an overlay on a recorded one, so the name of Used proves nothing
 }
 
 // String returns the difference as a clause about the domain.
@@ -126,8 +126,8 @@ func (in *Instance) compareDisks(files, backing []string) (c diskComparison) {
 	return c
 }
 
-// hidesVolume reports whether another file may have taken the place of a volume: a disk stands on the volume, or there
-// are more new files than the guest has lost disks of its own.
+// hidesVolume reports whether another file may have replaced a volume: a disk is an overlay on the volume, or there are
+// more new files than the guest has lost disks of its own.
 func (c diskComparison) hidesVolume(backing []string) bool {
 	volumes := slices.DeleteFunc(slices.Clone(c.missing), func(d Disk) bool { return !d.IsVolume() })
 	return len(volumes) > 0 && len(c.foreign) > len(c.missing)-len(volumes) ||

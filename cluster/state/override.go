@@ -20,10 +20,10 @@ const (
 	KindQuota     = "api_quota"     // of the stack that Object.Name names
 )
 
-// Override is what an admin has set beside the host stack's folder.
+// Override is a setting that an admin has made outside the host stack's folder.
 type Override struct {
 	By       string                  `json:"by,omitempty"`       // who has changed it last; Apply sets it
-	Hosts    []HostRef               `json:"hosts,omitempty"`    // the disabled one, or those of an aggregate
+	Hosts    []HostRef               `json:"hosts,omitempty"`    // the disabled host, or an aggregate's members
 	Reason   string                  `json:"reason,omitempty"`   // why the host is disabled
 	Metadata map[string]string       `json:"metadata,omitempty"` // of an aggregate
 	Limits   map[spec.Resource]int64 `json:"limits,omitempty"`   // of a quota
@@ -120,7 +120,7 @@ func (st State) ClientQuota(stack string) *Object {
 	return nil
 }
 
-// Quotas returns the quotas that name a stack: the folder's, and what clients have set where it has none.
+// Quotas returns the quotas that name a stack: the folder's, or else the ones set through the API.
 func (st State) Quotas() []spec.Quota {
 	all := slices.DeleteFunc(slices.Clone(st.Whole().Quotas), func(q spec.Quota) bool {
 		return q.Stack == spec.AllTenants

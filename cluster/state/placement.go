@@ -16,7 +16,8 @@ type Placement struct {
 	Decision *Decision    `json:"decision,omitempty"` // nil if none was recorded
 }
 
-// Decision is what the scheduler knew when it chose a host. Hosts have the names that they had then.
+// Decision holds the filter results and weights by which the scheduler chose a host. Hosts have the names that they had
+// then.
 type Decision struct {
 	Host       string      `json:"host"`
 	Candidates int         `json:"candidates"`

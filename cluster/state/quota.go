@@ -14,8 +14,9 @@ import (
 
 // QuotaUsage is how much of each resource the stacks use, by tenant name.
 //
-// For each object it counts the largest of what the spec wants, what the record has, and what an operation or a revert
-// may bring back. A quota therefore holds however operations end: as in Nova, room is free once the guest is gone.
+// For each object it counts the largest of its desired size, its recorded size, and any size that an operation or a
+// revert may bring back. A quota therefore holds however operations end: as in Nova, room is free once the guest is
+// gone.
 type QuotaUsage map[string]map[spec.Resource]int64
 
 func (u QuotaUsage) add(owner spec.Address, r spec.Resource, n int64) {
@@ -170,7 +171,8 @@ func (st State) countSnapshots(u QuotaUsage, prefix string, open []Operation) {
 	}
 }
 
-// countAddresses counts what tenants take of other stacks' networks. A NIC's addresses of both families count as one.
+// countAddresses counts the addresses that tenants use on other stacks' networks. A NIC's addresses of both families
+// count as one.
 func (st State) countAddresses(u QuotaUsage, prefix string) {
 	type lease struct {
 		network spec.Address

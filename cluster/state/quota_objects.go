@@ -8,7 +8,7 @@ const (
 	// objectRoom is how many times its spec_size a tenant's objects may take. Unlike the elements of a block, they
 	// have nothing in common.
 	objectRoom = 16
-	// entryBytes is what an entry of a list or map counts, beside its text.
+	// entryBytes is the overhead charged for an entry of a list or map, beside its text.
 	entryBytes = 64
 )
 

@@ -132,7 +132,7 @@ func (t *transition) prepareSwaps(op *Operation) *Refusal {
 }
 
 // withSwaps returns a copy of the instance with the disks from the trash, grown to the sizes of the current ones. The
-// operation gives those that it copies their paths.
+// operation sets the paths of copied disks.
 func (t *transition) withSwaps(in *Instance, swaps []Swap) *Instance {
 	b := new(*in)
 	disks := slices.Clone(in.Disks)
@@ -152,8 +152,8 @@ func (t *transition) withSwaps(in *Instance, swaps []Swap) *Instance {
 	return b
 }
 
-// recordSwaps takes the disks that a revert has brought back out of the trash. The originals of those that it copied
-// expire there, but can't be reverted to again.
+// recordSwaps takes the disks that a revert has brought back out of the trash. The originals of copied disks expire
+// there, but can't be reverted to again.
 func (t *transition) recordSwaps(op *Operation) {
 	for _, s := range op.Swaps {
 		trash, ok := t.Trash.Get(s.Trash)

@@ -110,7 +110,7 @@ func decodeInstances(data []byte, layout *blockLayout, bodies instanceBodies) (*
 	}})
 }
 
-// joinInstances does for decoded chunks what blockReader does for their items.
+// joinInstances is the equivalent of blockReader for decoded chunks.
 func joinInstances(all []spec.Instance, chunks []*DecodedChunk, layout *blockLayout) []spec.Instance {
 	n := 0
 	for _, c := range chunks {

@@ -30,7 +30,7 @@ type RollHost struct {
 	Host  HostRef   `json:"host"`
 	Wave  int       `json:"wave"` // from 1
 	Stage RollStage `json:"stage"`
-	// Had lists what the host offered to guests before it was serviced, and must offer again: "bridge br0".
+	// Had lists the resources that the host offered before it was serviced, and must offer again: "bridge br0".
 	Had []string `json:"had,omitempty"`
 }
 

@@ -7,7 +7,7 @@ type Security struct {
 	Rules  []string `json:"rules,omitempty"` // see spec.SecurityRule; sorted
 	// Unsure is set while a change to this filter has started but not succeeded, so the host may have a different one.
 	Unsure bool `json:"unsure,omitempty"`
-	// MemberRules are further rules, which stand for those that name a group; see Membership.
+	// MemberRules are the expansion of the rules that name a group; see Membership.
 	MemberRules []string `json:"member_rules,omitempty"`
 }
 

@@ -13,8 +13,8 @@ const (
 	AttrProtected = "protected" // if it is set, the image can't be deleted
 )
 
-// rotateSeries deletes the oldest snapshots of a series beyond the rotation of the one that was just made. That happens
-// only now, so that a backup which fails costs none of the earlier ones.
+// rotateSeries deletes the oldest snapshots of a series beyond the newest snapshot's rotation count. That happens only
+// now, so that a backup which fails costs none of the earlier ones.
 func (t *transition) rotateSeries(made *DiskSnapshot) {
 	newest, ok := t.Objects.Get(string(made.Address))
 	if !ok || newest.Deleted || newest.Attributes[AttrSeries] == "" {

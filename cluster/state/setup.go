@@ -61,8 +61,8 @@ func (in *Instance) WithSetup(s *Setup) *Instance {
 // IsBlank reports whether the instance began with an empty root disk.
 func (in *Instance) IsBlank() bool { return in.Image == "" && in.Found == nil }
 
-// PropertiesWith returns the properties that shape the instance's hardware. image is the one that it was built from,
-// or nil if the spec has none.
+// PropertiesWith returns the properties that shape the instance's hardware. image is its source image, or nil if the
+// spec has none.
 func (in *Instance) PropertiesWith(image *spec.Image) map[string]string {
 	inherited := in.ImageProperties
 	if image != nil {

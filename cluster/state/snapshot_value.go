@@ -183,7 +183,7 @@ func newSliceReader(t reflect.Type) valueReader {
 	}
 }
 
-// maxQuickElements bounds what a damaged length can allocate. The library checks the data first.
+// maxQuickElements bounds the allocation that a damaged length can cause. The library checks the data first.
 const maxQuickElements = 64
 
 // fieldReader reads one field of a struct.

@@ -50,7 +50,7 @@ type State struct {
 	Sessions   Map[*Session]      // of browsers, and one-time links, by id
 	Plans      Map[*PendingPlan]  // plans that wait for approval, by id
 	Requests   Map[*Request]      // recent requests by log index, bounded
-	Objects    Map[*Object]       // what clients of the API have made, by address
+	Objects    Map[*Object]       // the objects of API clients, by address
 	Placements Map[*Placement]    // by the UUID of the instance
 	Roll       *Roll              // nil unless one is in progress
 	Settings   Settings

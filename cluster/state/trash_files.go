@@ -127,8 +127,8 @@ func (t *transition) retentionOf(in *Instance, files ...Disk) time.Duration {
 	return retention
 }
 
-// volumeRetention returns the retention of the volume that a disk is, or 0. The disk knows only the one that the volume
-// had when it was attached.
+// volumeRetention returns the retention of the volume that a disk is, or 0. The disk has only the retention from when
+// the volume was attached.
 func (t *transition) volumeRetention(d Disk) time.Duration {
 	if v, ok := t.Volumes.Get(string(d.Volume.Address)); ok && v.UUID == d.Volume.UUID && t.Level >= LevelIdentity {
 		return v.TrashRetention

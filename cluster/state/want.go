@@ -33,7 +33,7 @@ type PutObjects struct {
 // Put is the new content of one object.
 type Put struct {
 	Address spec.Address `json:"address"`
-	// Version is that of the object which the edit is based on, or 0 for a new one. Any other makes the PutObjects
+	// Version is the object version on which the edit is based, or 0 for a new object. Any other makes the PutObjects
 	// stale.
 	Version    uint64            `json:"version,omitempty"`
 	ID         string            `json:"id,omitempty"`   // of a new object

@@ -64,7 +64,7 @@ func (p *Port) admit(conn net.Conn) {
 	release, first := p.limiter.acquire(conn.RemoteAddr())
 	if release == nil {
 		if first {
-			p.opts.Log.Warn("too many connections say nothing: new ones are refused",
+			p.opts.Log.Warn("too many connections send no data: new ones are refused",
 				"from", conn.RemoteAddr().String())
 		}
 		p.count(func(s *Stats) *uint64 { return &s.Refused })
@@ -152,7 +152,7 @@ func (p *Port) route(ctx context.Context, raw *trackedConn) error {
 		return preferContextError(ctx, ctx.Err())
 	}
 	if !to.deliver(ctx, conn) {
-		return fmt.Errorf("protocol %q: nobody takes connections", to.protocol)
+		return fmt.Errorf("protocol %q: no listener accepts connections", to.protocol)
 	}
 	return nil
 }
@@ -212,7 +212,7 @@ func (p *Port) routePlain(conn net.Conn) (net.Conn, *listener, error) {
 	switch first[0] {
 	case tlsHandshakeStart:
 		return conn, nil,
-			errors.New("somebody spoke TLS, and this server has no certificate: give it one, or call it with http://")
+			errors.New("a client used TLS, and this server has no certificate: give it one, or call it with http://")
 	case preambleStart:
 	default:
 		return &peekedConn{conn, r}, p.api, nil

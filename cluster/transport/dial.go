@@ -53,7 +53,8 @@ func (p *Port) dial(ctx context.Context, address, protocol string) (_ net.Conn, 
 		secure := tls.Client(raw, p.opts.Certs.DialMemberConfig(protocol))
 		if err := secure.HandshakeContext(ctx); isHangUp(err) {
 			return nil, fmt.Errorf(
-				"it hung up when it was greeted: is it a server without a certificate, or another program? (%w)", err)
+				"it hung up during the TLS handshake: is it a server without a certificate, or another program? (%w)",
+				err)
 		} else if err != nil {
 			return nil, err
 		}

@@ -329,7 +329,7 @@ func TestDialSaysWhatIsWrong(t *testing.T) {
 			raftProtocol, "another authority"},
 		"a client's certificate": {open(t, Options{Certs: f.issueCerts(pki.Admin, "alice")}), alpha.Address(),
 			raftProtocol, "refuses our certificate"},
-		"TLS to plain":         {beta, plain.Address(), raftProtocol, "hung up when it was greeted"},
+		"TLS to plain":         {beta, plain.Address(), raftProtocol, "hung up during the TLS handshake"},
 		"plain to TLS":         {plain, alpha.Address(), raftProtocol, "wants TLS"},
 		"plain, and not there": {plain, plain.Address(), raftProtocol, "isn't ready for this protocol"},
 		"plain to elsewhere":   {plain, "192.0.2.1:8440", raftProtocol, "can do without TLS"},

@@ -17,7 +17,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// backupCommand holds what backup and restore have in common.
+// backupCommand holds the state shared by backup and restore.
 type backupCommand struct {
 	c     *cli.Context
 	cmd   *cobra.Command

@@ -52,7 +52,7 @@ func commandHint(name string) string {
 	case "resize":
 		return "write another flavor in the block of the instance, then novaplan apply"
 	case "resize-confirm":
-		return "novaplan confirm ADDRESS keeps what a resize has made"
+		return "novaplan confirm ADDRESS makes a resize permanent"
 	case "resize-revert":
 		return "novaplan revert ADDRESS takes a resize back"
 	case "taint":

@@ -15,7 +15,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// completionKinds selects what is offered.
+// completionKinds selects the kinds of names to complete.
 type completionKinds int
 
 const (
@@ -88,7 +88,7 @@ func (x *completer) arguments(usage string, want completionKinds) cobra.Completi
 	}
 }
 
-// offer returns the names that begin with what was typed, except those that are given already.
+// offer returns the names with the prefix typed, except names that are given already.
 func (x *completer) offer(cmd *cobra.Command, dir string, want completionKinds, typed string, given []string) []string {
 	names := slices.DeleteFunc(namesIn(x.load(cmd, dir), want), func(name string) bool {
 		return slices.Contains(given, name) || strings.ContainsFunc(name, unicode.IsControl)
@@ -115,7 +115,8 @@ func matching(names []string, typed string) (found []string) {
 	return found
 }
 
-// load evaluates a folder with the variables on the command line. Of a folder with mistakes it returns what is left.
+// load evaluates a folder with the variables on the command line. For a folder with mistakes it returns the partial
+// spec.
 func (x *completer) load(cmd *cobra.Command, dir string) *spec.Spec {
 	if chdir, _ := cmd.Flags().GetString("chdir"); chdir != "" && os.Chdir(chdir) != nil {
 		return &spec.Spec{}

@@ -8,7 +8,7 @@ import (
 )
 
 func newConfirm(c *cli.Context) *cobra.Command {
-	cmd := newOneOff(c, "confirm ADDRESS...", "Keep what resizes have made of instances", func(*wire.Ask) {})
+	cmd := newOneOff(c, "confirm ADDRESS...", "Make resizes permanent", func(*wire.Ask) {})
 	cmd.Long = `Confirm ends the time in which a resize can be reverted: copies of the disks as they were before it go
 to the trash. There are such copies when the instance has a block resize { confirm = "manual" }; novaplan status says
 which resizes wait, and until when.`

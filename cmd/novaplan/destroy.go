@@ -49,7 +49,7 @@ In a fleet with several stacks all of this is about the folder's stack alone, an
 	return cmd
 }
 
-// purgedKind returns what -purge would end, as far as the folder tells.
+// purgedKind returns the scope of -purge, "stack" or "fleet", judging by the folder.
 func purgedKind(c *cli.Context, cmd *cobra.Command, args []string, flags *apply.Options) string {
 	if flags.FindStack(cmd.Context(), c, cli.DirArg(args)).Hostless {
 		return "stack"

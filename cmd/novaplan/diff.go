@@ -15,7 +15,7 @@ func newDiff(c *cli.Context) *cobra.Command {
 	var simulate, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "diff REVISION REVISION [DIR]",
-		Short: "Show what two revisions of the spec say differently",
+		Short: "Show the differences between two revisions of the spec",
 		Long: `Diff compares two kept revisions block by block and attribute by attribute. Of a secret it only says that
 it changed.`,
 		Example: "  novaplan diff 11 12",

@@ -19,6 +19,6 @@ func newEvaluate(c *cli.Context) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&dir,
-		"dir", "", "the `DIR` of the spec, for who looks at processes; what counts is the request on standard input")
+		"dir", "", "the `DIR` of the spec, only for process listings; the request is read from standard input")
 	return cmd
 }

@@ -32,7 +32,7 @@ func newEvents(c *cli.Context) *cobra.Command {
 	var simulate bool
 	cmd := &cobra.Command{
 		Use:   "events [ADDRESS] [DIR]",
-		Short: "Show what happened, and with -f what happens",
+		Short: "Show past events, and with -f follow new ones",
 		Long: `Events lists what happened, a line each, the newest last: revisions, operations, hosts, logins. With -f
 it then shows new events until Ctrl-C; that needs a server, or an apply or watch that is running on the folder. With an
 address it shows only what is about that instance or host.
@@ -61,10 +61,10 @@ leader changes.`,
 	}
 	addSimulationFlag(cmd.Flags(), &simulate)
 	cmd.Flags().BoolVar(&c.AllStacks, "all", false, "of all stacks, not only the folder's or the credential's")
-	cmd.Flags().BoolVarP(&flags.follow, "follow", "f", false, "go on with what happens, until Ctrl-C")
+	cmd.Flags().BoolVarP(&flags.follow, "follow", "f", false, "follow new events until Ctrl-C")
 	cmd.Flags().Int64Var(&flags.after, "after", -1, "all after the event with this `NUMBER`")
 	cmd.Flags().IntVar(&flags.limit, "limit", 100,
-		"without -after: the newest so many; 0: only what happens from now on")
+		"without -after: number of newest events; 0: only what happens from now on")
 	cmd.Flags().BoolVar(&flags.progress, "progress", false, "follow, and say how far operations are")
 	cmd.Flags().BoolVar(&flags.json, "json", false, "one JSON object a line")
 	return cmd

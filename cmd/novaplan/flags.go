@@ -17,9 +17,9 @@ import (
 // addLoaderFlags adds the flags of every command that evaluates a spec.
 func addLoaderFlags(cmd *cobra.Command, f *specdir.Loader) {
 	cmd.Flags().StringArrayVar(&f.Vars, "var", nil,
-		"value of a variable, as `NAME=VALUE`; again for more (also NOVAPLAN_VAR_name)")
+		"value of a variable, as `NAME=VALUE`; repeatable (also NOVAPLAN_VAR_name)")
 	cmd.Flags().StringArrayVar(&f.VarFiles, "var-file", nil,
-		"`FILE` of values of variables; again for more, the last one wins")
+		"`FILE` of values of variables; repeatable, the last one wins")
 	cmd.Flags().IntVar(&f.Limits.MemoryMiB, "max-memory", specdir.DefaultLimits.MemoryMiB,
 		"memory for evaluating the spec, in MiB")
 	cmd.Flags().IntVar(&f.Limits.CPUSeconds, "max-cpu", specdir.DefaultLimits.CPUSeconds,
@@ -43,11 +43,11 @@ func addSourceFlags(cmd *cobra.Command, f *planning.Source) {
 func addPlanFlags(cmd *cobra.Command, f *planning.Options) {
 	addSourceFlags(cmd, &f.Source)
 	addOutputFlags(cmd, f)
-	cmd.Flags().StringArrayVar(&f.Target, "target", nil, "only `ADDRESS` and what it needs; again for more")
+	cmd.Flags().StringArrayVar(&f.Target, "target", nil, "only `ADDRESS` and its dependencies; repeatable")
 	cmd.Flags().StringArrayVar(&f.Exclude, "exclude", nil,
-		"everything but `ADDRESS` and what can't be without it; again for more")
+		"everything but `ADDRESS` and its dependents; repeatable")
 	cmd.Flags().BoolVar(&f.AllowPartial, "allow-partial", false,
-		"do what can be done of a drain that can't be completed")
+		"plan the feasible moves of a drain that can't be completed")
 	if cmd.Name() != "destroy" {
 		addMakeRoomFlag(cmd, &f.MakeRoom)
 	}
@@ -105,7 +105,7 @@ func addApprovalFlags(cmd *cobra.Command, f *apply.Options) {
 func addRecordedFlags(cmd *cobra.Command, f *apply.Options) {
 	addSimulationFlag(cmd.Flags(), &f.Simulate)
 	cmd.Flags().BoolVar(&f.AllowPartial, "allow-partial", false,
-		"do what can be done, also of a drain, without asking because of the rest")
+		"apply the feasible changes, also of a drain, even if others are blocked")
 	addOutputFlags(cmd, &f.Options)
 	addApprovalFlags(cmd, f)
 }

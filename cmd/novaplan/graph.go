@@ -16,7 +16,7 @@ func newGraph(c *cli.Context) *cobra.Command {
 	var operations bool
 	cmd := &cobra.Command{
 		Use:   "graph [DIR]",
-		Short: "Draw what refers to what, in DOT",
+		Short: "Draw the references between blocks, in DOT",
 		Long: "Graph writes the blocks of the spec and their references, or with -plan the operations of the plan " +
 			"and their order,\nfor Graphviz.",
 		Example: `  novaplan graph | dot -Tsvg > spec.svg

@@ -72,13 +72,13 @@ func newHistory(c *cli.Context) *cobra.Command {
 	}
 	addSimulationFlag(cmd.Flags(), &simulate)
 	cmd.Flags().BoolVar(&c.AllStacks, "all", false, "every event, not only revisions, and of all stacks")
-	cmd.Flags().IntVar(&limit, "limit", 100, "the newest so many")
+	cmd.Flags().IntVar(&limit, "limit", 100, "number of newest entries to show")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "as one JSON document")
 	return cmd
 }
 
 // openEvents opens a session for the events about an address, which may be empty. The address says which stack is
-// meant, even with -all. What happened to a host concerns the guests of all stacks.
+// meant, even with -all. A host's events concern the guests of all stacks.
 func openEvents(ctx context.Context, c *cli.Context, at connect.Location, a spec.Address) (*connect.Session, error) {
 	c.NoteAddress(string(a))
 	c.AllStacks = c.AllStacks && a == ""

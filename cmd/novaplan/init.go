@@ -37,7 +37,7 @@ func newInit(c *cli.Context) *cobra.Command {
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVar(&o.From, "from", nil, "`HOSTS` to look at: names, URIs or local, with commas between them")
-	flags.StringArrayVar(&o.Zones, "zone", nil, "puts hosts of -from into a zone, as `ZONE=HOST,HOST`; again for more")
+	flags.StringArrayVar(&o.Zones, "zone", nil, "puts hosts of -from into a zone, as `ZONE=HOST,HOST`; repeatable")
 	flags.StringVar(&o.Image, "image", "", "`FILE` or URL of the cloud image for new instances")
 	flags.BoolVar(&o.Simulate, "simulate", false, "write simulated hosts: nothing real is touched")
 	flags.BoolVar(&o.NoDoctor, "no-doctor", false, "don't check the hosts afterwards")

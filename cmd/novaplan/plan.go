@@ -42,8 +42,8 @@ func newPlan(c *cli.Context) *cobra.Command {
 	}
 	addPlanFlags(cmd, &flags)
 	cmd.Flags().BoolVar(&flags.Destroy, "destroy", false, "plan to terminate everything in the spec")
-	cmd.Flags().StringArrayVar(&flags.Lose, "lose", nil, "as if this `HOST` or zone were dead and fenced; again for more")
-	cmd.Flags().StringArrayVar(&flags.Drain, "drain", nil, "as if this `HOST` or zone were draining; again for more")
+	cmd.Flags().StringArrayVar(&flags.Lose, "lose", nil, "as if this `HOST` or zone were dead and fenced; repeatable")
+	cmd.Flags().StringArrayVar(&flags.Drain, "drain", nil, "as if this `HOST` or zone were draining; repeatable")
 	cmd.Flags().StringVar(&out, "out", "", "save the plan to `FILE`, for apply")
 	cmd.Flags().BoolVar(&detailed, "detailed-exitcode", false, "exit code 0: nothing to do, 1: error, 2: changes")
 	return cmd

@@ -11,8 +11,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// chooseBackup returns the backup that a request means for an instance that doesn't exist, by the planner's rules, and
-// notes about those that it passes over.
+// chooseBackup selects the backup for an instance that doesn't exist, by the planner's rules, and returns notes about
+// skipped candidates.
 func chooseBackup(ask wire.Ask, at restoreTarget) (wire.Backup, []string, error) {
 	q := state.BackupQuery{Fleet: at.Status.Fleet, Instance: at.Address, ID: ask.Name}
 	if ask.From != "" {

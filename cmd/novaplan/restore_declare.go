@@ -19,7 +19,7 @@ type restoreTarget struct {
 	Status  *wire.Status // tells which MAC addresses and serial numbers are taken
 	Address spec.Address // the instance gets
 	Pool    spec.Address // for all disks; may be "" unless the folder has several
-	Network spec.Address // for all NICs; "" for those that they had
+	Network spec.Address // for all NICs; "" keeps their original networks
 }
 
 // declareInstance returns the blocks of an instance that can take the disks of a backup: stopped, with empty disks of

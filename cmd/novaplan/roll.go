@@ -32,7 +32,7 @@ func newRoll(c *cli.Context) *cobra.Command {
 		Long:  rollLong,
 		Example: `  novaplan roll -run 'ssh root@$HOST_ADDRESS "apt upgrade -y && reboot"'
   novaplan roll -max 4 -dry-run    # only show the waves, or how far a roll has come
-  novaplan roll kvm2               # empty kvm2, and wait for your word`,
+  novaplan roll kvm2               # empty kvm2, and wait for your confirmation`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case flags.JSON && !flags.DryRun:

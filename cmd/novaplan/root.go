@@ -27,7 +27,7 @@ func newRoot(c *cli.Context) *cobra.Command {
 	return root
 }
 
-// newCommands returns the tree of commands, and what completes their arguments.
+// newCommands returns the tree of commands, and the completer for their arguments.
 func newCommands(c *cli.Context) (*cobra.Command, *completer) {
 	var chdir string
 	root := &cobra.Command{

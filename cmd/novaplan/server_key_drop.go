@@ -52,7 +52,7 @@ func dropKeys(ctx context.Context, c *cli.Context, file string, key *seal.Key, r
 	return showKeys(c, alone)
 }
 
-// keyUse is what a record knows about the use of keys.
+// keyUse describes which keys a record's secrets and members use.
 type keyUse struct {
 	held       *wire.SecretKeys
 	members    []wire.Member
@@ -79,7 +79,7 @@ func fetchKeyUse(ctx context.Context, c *cli.Context, dir string) (use keyUse, e
 	}
 	if err != nil {
 		return use, &wire.Error{
-			Code: api.CodeFailed, Message: "nobody says whether the old keys are needed",
+			Code: api.CodeFailed, Message: "no record is available to check whether the old keys are needed",
 			Detail: []string{
 				err.Error(), "Nothing was changed. Name a server (-addr) or a folder with a record (-dir); " +
 					"-force drops them without asking.",
@@ -128,7 +128,7 @@ func checkDrop(stays *seal.Key, use keyUse) error {
 		}
 		name := "key " + k.ID
 		if k.ID == "" {
-			name = "a key that isn't there where the record is"
+			name = "a key that the controller lacks"
 		}
 		needed = append(needed, fmt.Sprintf("Sealed with %s: %s in force, %d in pending plans.",
 			name, render.Count(k.InForce, "secret"), k.Waiting))

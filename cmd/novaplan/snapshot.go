@@ -15,7 +15,7 @@ import (
 func newSnapshot(c *cli.Context) *cobra.Command {
 	var name string
 	var list, discard bool
-	cmd := newOneOff(c, "snapshot ADDRESS...", "Make images of root disks while their guests go on",
+	cmd := newOneOff(c, "snapshot ADDRESS...", "Make images of root disks while their guests keep running",
 		func(ask *wire.Ask) {
 			ask.Name = name
 		})

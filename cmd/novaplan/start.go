@@ -14,7 +14,7 @@ as with -target. Once you agree, it writes the edit and applies it. An address m
 It refuses a plan that would also terminate, rebuild, resize or delete something: run novaplan apply first.`
 
 func newStart(c *cli.Context) *cobra.Command {
-	cmd := newOneOff(c, "start ADDRESS...", "Start guests, and say so in the folder", func(*wire.Ask) {})
+	cmd := newOneOff(c, "start ADDRESS...", "Start guests, and update their state in the spec", func(*wire.Ask) {})
 	cmd.Long = `Start boots guests that are off, also those that no apply starts because of on_poweroff = "leave".
 A suspended or paused guest is resumed.` + powerLong
 	cmd.Example = `  novaplan start instance.mail

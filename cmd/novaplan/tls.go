@@ -17,7 +17,7 @@ import (
 func newTLS(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tls",
-		Short: "Certificates for servers and for who calls them",
+		Short: "Certificates for servers and their clients",
 		Long: `TLS makes the certificates of a fleet's servers. One authority signs them all: keep ca-key.pem where only
 you can read it, not on the servers. Each server gets ca.pem, its own certificate and its own key; people and programs
 get ca.pem and a token, or a certificate with a role.`,

@@ -57,8 +57,8 @@ To log in with a client certificate, pack it with its key, and import that file 
 	}
 	cmd.Flags().StringVar(&flags.dir, "dir", ".", "write to, and find the authority in, `DIR`")
 	flags.addAuthority(cmd)
-	cmd.Flags().StringArrayVar(&domains, "domain", nil, "trust names in this `DOMAIN` only; again for more")
-	cmd.Flags().Func("network", "trust IP addresses in this `CIDR` only; again for more", func(text string) error {
+	cmd.Flags().StringArrayVar(&domains, "domain", nil, "trust names in this `DOMAIN` only; repeatable")
+	cmd.Flags().Func("network", "trust IP addresses in this `CIDR` only; repeatable", func(text string) error {
 		_, network, err := net.ParseCIDR(text)
 		if err != nil {
 			return errors.New("want a network such as 192.0.2.0/24, or 192.0.2.7/32 for one address")

@@ -46,6 +46,6 @@ it can only sign servers' names in these domains, so that whoever steals its key
 	}
 	flags.add(cmd, pki.AuthorityLife)
 	cmd.Flags().StringVar(&fleet, "fleet", "default", "`NAME` of the fleet, as in novaplan { fleet }")
-	cmd.Flags().StringArrayVar(&domains, "domain", nil, "sign names in this `DOMAIN` only; again for more")
+	cmd.Flags().StringArrayVar(&domains, "domain", nil, "sign names in this `DOMAIN` only; repeatable")
 	return cmd
 }

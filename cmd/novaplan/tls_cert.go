@@ -62,8 +62,8 @@ tokens and members. To renew one, create it again with -force: servers read it w
 	cmd.Flags().StringVar(&flags.client, "client", "", "for the person or program `NAME`")
 	cmd.Flags().StringVar(&flags.role, "role", "", "of a client: viewer, operator or admin")
 	cmd.Flags().StringVar(&flags.stack, "stack", "", "of a viewer or operator: the only stack that it sees and changes")
-	cmd.Flags().StringArrayVar(&flags.dns, "dns", nil, "`NAME` that clients call the server by; again for more")
-	cmd.Flags().StringArrayVar(&flags.ips, "ip", nil, "`ADDRESS` that clients call the server by; again for more")
+	cmd.Flags().StringArrayVar(&flags.dns, "dns", nil, "`NAME` that clients call the server by; repeatable")
+	cmd.Flags().StringArrayVar(&flags.ips, "ip", nil, "`ADDRESS` that clients call the server by; repeatable")
 	flags.addAuthority(cmd)
 	return cmd
 }

@@ -100,7 +100,7 @@ func newTokenCreate(c *cli.Context) *cobra.Command {
 	cmd.Flags().StringVar(&req.Name, "name", "", "whose it is, for the history")
 	cmd.Flags().StringVar(&req.Stack, "stack", "", "of a viewer or operator: the only stack that it sees and changes")
 	cmd.Flags().Var((*config.Period)(&expires), "expires",
-		"how long it lets anybody in, such as 30d; never or 0: until it is revoked (default: "+
+		"how long it is valid, such as 30d; never or 0: until it is revoked (default: "+
 			"the setting token-lifetime)")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "as one JSON document")
 	return cmd

@@ -75,7 +75,7 @@ func newPurge(c *cli.Context, simulate *bool, host *string) *cobra.Command {
 is on one host, or everything. Nothing brings it back. To confirm that, type the name of what goes: the address, the
 host, or the fleet. The history keeps who did.
 
-What something still stands on is kept. What is on a host that doesn't answer is deleted as soon as it does.`,
+Backing files that are in use are kept. What is on a host that doesn't answer is deleted as soon as it does.`,
 		Example: `  novaplan trash purge instance.db
   novaplan trash purge -host kvm2
   novaplan trash purge -all -confirm shop    # for scripts: the fleet's name`,
@@ -105,7 +105,7 @@ What something still stands on is kept. What is on a host that doesn't answer is
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "everything in the trash of the fleet, or of one of several stacks")
-	cmd.Flags().StringVar(&confirmed, "confirm", "", "the `NAME` of what goes, instead of asking for it")
+	cmd.Flags().StringVar(&confirmed, "confirm", "", "the `NAME` that confirms the deletion, instead of a prompt")
 	return cmd
 }
 

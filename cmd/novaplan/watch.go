@@ -59,9 +59,9 @@ isn't as recorded is said, and mended as far as that goes without a question. Wi
 	addSourceFlags(cmd, &flags.Source)
 	f := cmd.Flags()
 	f.StringVar(&flags.AutoApply, "auto-apply", string(planner.AutoSafe),
-		"what goes without a question: all, safe or none")
+		"which changes need no approval: all, safe or none")
 	f.IntVar(&flags.MaxChanges, "max-changes", planner.DefaultCapCount,
-		"instances that may be changed without a question")
+		"instances that may be changed without approval")
 	f.Float64Var(&flags.MaxPercent, "max-percent", 100*planner.DefaultCapShare,
 		"the same, as a share of all instances; the larger one counts")
 	addParallelismFlag(cmd, &flags.Parallelism)

@@ -20,7 +20,7 @@ const (
 	InterfacePath = "/domain/devices/interface"
 )
 
-// reserved lists the parts of a domain that no edit may touch, nor replace or remove together with what holds them.
+// reserved lists the parts of a domain that no edit may touch, nor replace or remove through an ancestor.
 // Conditions in a path are not considered, so the verdict is the same for every document.
 var reserved = []struct {
 	below, names, why string

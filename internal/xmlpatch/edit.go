@@ -21,7 +21,7 @@ type Edit struct {
 // MaxDepth limits the levels of elements in an edit's XML.
 const MaxDepth = 16
 
-// Action returns the name of what the edit does, in lower case, and its path.
+// Action returns the edit's verb, in lower case, and its path.
 func (e Edit) Action() (action, path string) {
 	switch {
 	case e.Add != "":

@@ -19,7 +19,7 @@ const UEFI = "hw_firmware_type=uefi"
 // a guest that takes the defaults.
 type Hardware string
 
-// HardwareOf returns what a guest with these image properties and NICs asks for.
+// HardwareOf returns the virtual hardware that these image properties and NICs require.
 func HardwareOf(properties map[string]string, nics []spec.NIC) Hardware {
 	var entries []string
 	add := func(name, value string) {

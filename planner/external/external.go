@@ -41,7 +41,7 @@ type Answer struct {
 	Weights map[string]float64 `json:"weights,omitempty"` // by host name
 }
 
-// Answers is what the planner knows of an external scheduler.
+// Answers holds an external scheduler's responses, or its failure.
 type Answers struct {
 	Given []Answer
 	// Failure says why there will be no further answers, or is "". No host then takes an instance that lacks one.

@@ -40,7 +40,7 @@ type Host struct {
 	// FailedDriver names the driver of libvirt without which the host can't be read. If it is set, the host is not
 	// Reachable but is certainly on.
 	FailedDriver string
-	// Gaps lists what a reachable host can't do or tell.
+	// Gaps lists the capabilities that a reachable host lacks.
 	Gaps Gaps
 	// Devices names the network devices, among which are bridges of Open vSwitch. It is nil if they are unknown. They
 	// come and go with guests and containers, so they are never recorded.
@@ -89,7 +89,7 @@ type CachedImage struct {
 	Digest string // its spec.CacheKey without "sha256:"
 }
 
-// Link is a bridge or device of a host, with what libvirt tells about it.
+// Link is a bridge or device of a host, as libvirt reports it.
 type Link struct {
 	Device    string
 	Network   string   // the libvirt network that uses it, if any

@@ -11,7 +11,7 @@ type Inspection struct {
 	Found                        state.Found
 	OS                           string
 	VirtType, Arch, Machine, CPU string
-	Disks                        []state.Disk      // without their pools; the one that it boots from is first
+	Disks                        []state.Disk      // without their pools; the boot disk is first
 	Missing                      []string          // paths of disks that aren't there
 	Models                       map[string]string // of its NICs, by MAC
 	VLANs                        map[string]int    // the tag of each NIC, by MAC

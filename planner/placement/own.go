@@ -22,11 +22,11 @@ type ownPolicy struct {
 	failures []Failure
 	steps    int // taken by all evaluations
 
-	request *Request // the one that facts and the rules' rows are for
+	request *Request // the request of facts and of the rules' rows
 	facts   expr.Request
 	key     []byte
 
-	fleet *Fleet // the one that hosts and the rules' host classes are for
+	fleet *Fleet // the fleet of hosts and of the rules' host classes
 	hosts []expr.Candidate
 }
 
@@ -115,7 +115,7 @@ func (o *ownPolicy) classOf(r *Request) string {
 	return string(o.key)
 }
 
-// readsUsage reports whether a filter is one of the spec's that reads what placements change. o may be nil.
+// readsUsage reports whether a filter is one of the spec's and depends on host usage. o may be nil.
 func (o *ownPolicy) readsUsage(filter string) bool {
 	return o != nil && slices.ContainsFunc(o.rules, func(x *rule) bool { return x.name == filter && !x.fixed })
 }

@@ -20,7 +20,7 @@ type oracle struct {
 	failure string
 
 	audience *external.Audience // nil until a host is judged
-	class    string             // that of the policy's request
+	class    string             // the class of the policy's request
 	current  *verdicts          // those for class; nil until they are looked up
 	byClass  map[string]*verdicts
 
@@ -129,8 +129,8 @@ func (s *Scheduler) Answers() external.Answers {
 	return a
 }
 
-// Questions returns what the external scheduler has yet to answer, in the order in which it came up. Placements made
-// without these answers are void.
+// Questions returns the open questions for the external scheduler, oldest first. Placements made without these answers
+// are void.
 func (s *Scheduler) Questions() []external.Question {
 	if s.own == nil || s.own.external == nil {
 		return nil

@@ -37,7 +37,7 @@ type rule struct {
 	hostClass []int // by ordinal
 	classes   int
 	rows      map[string][]result // by class of request, then of host
-	row       []result            // that of the policy's request
+	row       []result            // the class of the policy's request
 }
 
 // result is the outcome of an evaluation. The zero value means that there was none yet.
@@ -89,7 +89,7 @@ func (x *rule) classifyHosts(hosts []expr.Candidate) {
 	x.classes, x.rows = len(numbers), map[string][]result{}
 }
 
-// turnTo selects the results for a request, and appends to key what the rule reads of it.
+// turnTo selects the results for a request, and appends to key the request attributes that the rule reads.
 func (x *rule) turnTo(key []byte, r *expr.Request) []byte {
 	start := len(key)
 	key = x.program.AppendRequestKey(key, r)

@@ -48,7 +48,7 @@ type Wave struct {
 type Survival struct {
 	Loss    spec.LossUnit
 	Checked int      // hosts or zones
-	Failing []string // the names of those for whose guests no places were found
+	Failing []string // the names of the hosts or zones whose guests could not be placed
 	Bound   int      // guests that aren't counted, because they are bound to their host or zone
 	Local   int      // guests that are counted, but would need a backup because their disks are local
 }
@@ -87,7 +87,7 @@ type FlavorCapacity struct {
 	Flavor string
 	Zone   string // "" for the whole fleet
 	Now    int
-	// OneHostLost is what fits after the guests of WorstHost have gone elsewhere. It is 0 if they don't all fit.
+	// OneHostLost is the number that fit after WorstHost is evacuated. It is 0 if they don't all fit.
 	OneHostLost int
 	WorstHost   string
 }

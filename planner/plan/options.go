@@ -11,7 +11,7 @@ import (
 // Options shape one plan. They are part of what is approved.
 type Options struct {
 	AllowPartial bool           // carry out the possible changes even if others are impossible
-	Target       []spec.Address // take only these blocks, and those that they need, from the proposed spec
+	Target       []spec.Address // take only these blocks and their dependencies from the proposed spec
 	Exclude      []spec.Address // leave these blocks as they are
 	// EditsOnly limits Exclude to the edits of its blocks. Their guests still leave a draining host.
 	EditsOnly bool
@@ -30,7 +30,7 @@ type Options struct {
 	// Tenant is the stack that the plan is for, or "" for the host stack. A proposed spec implies it. Addresses in the
 	// other options may leave out its prefix.
 	Tenant string
-	// Answers holds what the spec's external scheduler has answered. See Plan.Questions.
+	// Answers holds the responses of the spec's external scheduler. See Plan.Questions.
 	Answers external.Answers
 
 	MakeRoom bool // other guests may move aside for a drain, an evacuation or a create
@@ -41,7 +41,7 @@ type Options struct {
 	// Rebalance and Roll ask for that and nothing else. They are for the host stack's spec in force.
 	Rebalance *spec.Rebalance
 	Roll      *RollOptions
-	// Loads holds what each domain was measured to use, by UUID, for a rebalance by load.
+	// Loads holds the measured load of each domain, by UUID, for a rebalance by load.
 	Loads map[string]observed.Load
 }
 

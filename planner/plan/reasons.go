@@ -102,7 +102,7 @@ const (
 	CodeMigrating       = "migrating"         // a migration that we did not start
 	CodeHeld            = "held"              // something on the host has the domain's lock
 	CodeOtherDisks      = "other-disks"       // the domain has other disks than recorded, as after an external snapshot
-	CodeClone           = "clone"             // another domain stands on a file that is to be undeleted
+	CodeClone           = "clone"             // a file that is to be undeleted backs another domain's disk
 	CodeStaysOff        = "stays-off"         // a guest that should run is off, and is left so
 	CodeBackingUp       = "backing-up"        // its operations start after the backup in progress
 	CodeBackupFails     = "backup-fails"      // its next backup or scheduled snapshot would fail

@@ -53,7 +53,7 @@ func (l *loop) plan(ctx context.Context, batch []*state.Object, opts planner.Opt
 	outcomes := judge(p, batch)
 	switch blocker := p.Plan.Blocked(); {
 	case blocker != nil && len(outcomes) == 0:
-		l.Log.Warn("what clients want has to wait", "stack", opts.Tenant, "why", blocker.Summary)
+		l.Log.Warn("the requests of API clients have to wait", "stack", opts.Tenant, "why", blocker.Summary)
 	case blocker != nil && blocker.Code == planner.CodeScheduler:
 		l.Log.Error("the scheduler failed", "stack", opts.Tenant, "why", blocker.Summary, "detail", blocker.Detail)
 		fallthrough
@@ -78,8 +78,8 @@ func (l *loop) settle(ctx context.Context, tenant string, outcomes []state.Outco
 // outcomesAtOnce keeps a log entry small, even if every outcome explains a fault.
 const outcomesAtOnce = 200
 
-// holdsFor returns what a plan for the batch must leave alone: all other instances, and the changes of others. An
-// instance takes part if the batch has its volume, its snapshot or one of its security groups.
+// holdsFor returns the addresses that a plan for the batch must leave alone: all other instances, and the changes of
+// others. An instance takes part if the batch has its volume, its snapshot or one of its security groups.
 func holdsFor(st state.State, tenant string, batch []*state.Object) (hold []spec.Address) {
 	inBatch, related := map[spec.Address]bool{}, map[spec.Address]bool{}
 	for _, o := range batch {

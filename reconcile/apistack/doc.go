@@ -1,4 +1,5 @@
-// Package apistack carries out what OpenStack and EC2 clients want of the stacks that the API owns. Begin at [Run].
+// Package apistack carries out the requests of OpenStack and EC2 clients in the stacks that the API owns. Begin at
+// [Run].
 //
 // A request only commits an object with a state.Change. This package plans for all such objects of a stack at once, and
 // approves the plan: the client's request was the approval. Every other instance is on hold meanwhile, so a request

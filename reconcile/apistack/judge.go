@@ -36,7 +36,7 @@ func failureOf(st state.State, o *state.Object) (fault *state.Fault) {
 	return fault
 }
 
-// judge returns the outcomes of the changes that a plan ends: those that it refuses, and those that are complete.
+// judge returns the outcomes of the changes that a plan refuses or finds complete.
 func judge(p Planned, batch []*state.Object) (outcomes []state.Outcome) {
 	planned, refusals := p.State.InWork(), refusalsOf(p.Plan)
 	for i := range p.Plan.Operations {

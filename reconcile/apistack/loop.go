@@ -27,7 +27,7 @@ type Record interface {
 	Changes() <-chan struct{}
 }
 
-// Planned is a plan with what it was computed from.
+// Planned is a plan with its inputs.
 type Planned struct {
 	Plan     *planner.Plan
 	State    state.State
@@ -35,7 +35,7 @@ type Planned struct {
 	Approved bool // false if the plan was blocked or became stale
 }
 
-// Env is what the loop works with.
+// Env holds the loop's dependencies.
 type Env struct {
 	Record Record
 	// Carry computes a plan for the spec in force, passes it to edit, and approves it unless it is blocked.
@@ -68,7 +68,7 @@ func Run(ctx context.Context, env Env) error {
 		due, next := l.due(st, begun)
 		for _, tenant := range slices.Sorted(maps.Keys(due)) {
 			if err := l.advance(ctx, tenant, due[tenant]); err != nil && ctx.Err() == nil {
-				l.Log.Warn("can't carry out what clients want", "stack", tenant, "error", err)
+				l.Log.Warn("can't carry out the requests of API clients", "stack", tenant, "error", err)
 			}
 		}
 		if at := l.refreshMembers(ctx); next.IsZero() || !at.IsZero() && at.Before(next) {

@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Faults returns, for those of the instances whose folder would fail their next backup, why and what to do. It writes
+// Faults returns the problem and its remedy for each instance whose next backup to a folder would fail. It writes
 // nothing.
 func (f Folders) Faults(st state.State, instances []*spec.Instance) map[spec.Address]string {
 	type key struct{ folder, tenant, uuid string }

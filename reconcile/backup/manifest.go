@@ -120,7 +120,7 @@ func parseManifest(text []byte) (*Manifest, error) {
 	return &m, checkEntry(&m.Backup)
 }
 
-// checkEntry refuses what the record and the names of files must never get from a store.
+// checkEntry validates an entry from a store before it reaches the record or a file name.
 func checkEntry(b *state.Backup) error {
 	address, err := spec.ParseAddress(string(b.Instance))
 	entry, _ := json.Marshal(b)
@@ -134,7 +134,7 @@ func checkEntry(b *state.Backup) error {
 	case len(b.Disks) == 0 || slices.ContainsFunc(b.Disks, func(d state.BackupDisk) bool {
 		return d.Name == "" || d.Bytes <= 0 || d.FileBytes <= 0 || d.Incremental && b.Parent == ""
 	}):
-		return errors.New("its disks make no sense")
+		return errors.New("its list of disks is invalid")
 	}
 	return nil
 }

@@ -21,12 +21,12 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// ErrDamaged means that a file of a backup is missing, or is not what was written.
+// ErrDamaged means that a file of a backup is missing or corrupt.
 var ErrDamaged = errors.New("damaged")
 
 // Store is a flat collection of files.
 type Store interface {
-	// Put makes a file, whose name is never used again, of what write writes. It may call write twice.
+	// Put creates a file from the output of write. Its name is never used again. It may call write twice.
 	Put(ctx context.Context, name string, write func(io.Writer) error) error
 	// Get copies a file to w. It returns ErrDamaged if there is none.
 	Get(ctx context.Context, name string, w io.Writer) error
@@ -214,7 +214,7 @@ func (c *counter) Write(p []byte) (int, error) {
 
 var errReaderLeft = errors.New("more data than was expected")
 
-// pipe connects a producer to a consumer, and returns the error of the one that failed first.
+// pipe connects a producer to a consumer, and returns the first error.
 func pipe(produce func(io.Writer) error, consume func(io.Reader) error) error {
 	r, w := io.Pipe()
 	produced := make(chan error, 1)

@@ -1,8 +1,8 @@
 // Package baseline finds the CPU with which a new guest can move among hosts that differ. Begin at [CPU].
 //
-// Only the newest libvirt understands the descriptions of all processors, so it computes what they have in common. It
-// may name models and features that older ones don't know, so each host that can't take the result restates it in its
-// own terms, the oldest last.
+// Only the newest libvirt understands the descriptions of all processors, so it computes their baseline. It may name
+// models and features that older ones don't know, so each host that can't take the result restates it in its own terms,
+// the oldest last.
 package baseline
 
 import (
@@ -144,7 +144,7 @@ func (req Request) connectAny(ctx context.Context, hosts []spec.Address) hypervi
 	return nil
 }
 
-// intersect returns what the first CPU has in common with the others, leaving out those that the host refuses.
+// intersect returns the baseline of the first CPU and the others, skipping CPUs that the host refuses.
 func intersect(ctx context.Context, host hypervisor.Facts, cpus []string) (string, error) {
 	if common, err := host.BaselineCPU(ctx, cpus); err == nil || isLost(err) {
 		return common, err

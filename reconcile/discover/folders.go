@@ -13,7 +13,7 @@ import (
 // Folder is a path at which some host has a pool or a guest's disk.
 type Folder struct {
 	Path   string
-	Guests []*Guest // those that write to a disk in it
+	Guests []*Guest // the guests with a writable disk in the folder
 	Views  []*View  // parallel to Fleet.Hosts
 }
 

@@ -14,14 +14,14 @@ import (
 	"github.com/novaplan/novaplan/reconcile/verdict"
 )
 
-// Fleet is what was found on some hosts.
+// Fleet is the result of discovery on some hosts.
 type Fleet struct {
 	Hosts   []*Host   // those that answered, in the order of their targets
 	Silent  []*Host   // the others
 	Folders []*Folder // those of pools and of guests' disks, in order of path
 }
 
-// Host is a host and what it has.
+// Host is a host with its networks, pools and guests.
 type Host struct {
 	Target   hypervisor.Target
 	Err      error // why it couldn't be read

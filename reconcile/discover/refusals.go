@@ -66,10 +66,10 @@ func (j *judge) refuse(g *Guest) string {
 			hosts = append(hosts, twin.Host.Target.Name)
 		}
 		return "its UUID is defined on " + strings.Join(hosts, " and ") + ", as under Pacemaker; " +
-			"take it out of that tool's care, and undefine it on all hosts but one"
+			"remove it from that tool, and undefine it on all hosts but one"
 	case !d.Persistent:
 		return fmt.Sprintf("it is transient, and gone when it stops; "+
-			"`virsh dumpxml --security-info %s | virsh define /dev/stdin` makes it last", d.UUID)
+			"`virsh dumpxml --security-info %s | virsh define /dev/stdin` makes it persistent", d.UUID)
 	case g.Err != nil:
 		return "it can't be inspected: " + g.Err.Error()
 	}

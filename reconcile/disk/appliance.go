@@ -21,7 +21,7 @@ type appliance struct {
 	source layer
 	whole  *io.SectionReader   // the content of source
 	folder *os.Root            // nil for an OVA
-	files  map[string]*os.File // those that are open in the folder, by name
+	files  map[string]*os.File // the folder's open files, by name
 }
 
 // openAppliance reads the description of an uncompressed OVA or OVF. The caller closes the result.
@@ -181,7 +181,7 @@ func (a *appliance) packing(d foreign.Disk) (format, compression string) {
 	return format, compression
 }
 
-// inspect checks the headers of all disks, corrects their capacities, and returns that of the one that boots. That is 0
+// inspect checks the headers of all disks, corrects their capacities, and returns the boot disk's capacity. That is 0
 // if compression hides it.
 func (a *appliance) inspect() (boot int64, err error) {
 	for i := len(a.Disks) - 1; i >= 0; i-- {

@@ -36,7 +36,7 @@ func Evict(ctx context.Context, gate Gate, file *Target) error {
 		return fmt.Errorf("burn %s: %w", s.marker, err)
 	}
 	if state, _, err = s.observe(ctx); err != nil || state != slotRetired {
-		return errors.Join(err, fmt.Errorf("volume %s: its marker could not be burnt", volume))
+		return errors.Join(err, fmt.Errorf("volume %s: its marker could not be invalidated", volume))
 	}
 	return gate.Open(file).Delete(ctx, file)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// look is what the hosts said about the files of a batch.
+// look holds the hosts' reports about the files of a batch.
 type look struct {
 	gate   Gate
 	byName map[string][]*Target

@@ -48,7 +48,7 @@ type File struct {
 	mayBeLastCopy bool         // the source may be deleted after the copy, so uploads are read back
 	// convert returns what pools get in place of this file, under the same Digest. It is nil if they get the file.
 	convert converter
-	// convertDisk returns what makes a qcow2 file of one of its disks. It is nil for such a file and an ISO.
+	// convertDisk returns the qcow2 converter for one of its disks. It is nil for such a file and an ISO.
 	convertDisk func(disk string) converter
 	origin      func() Origin // may be nil
 	wasRaw      bool          // it is the conversion of a raw disk, which a pool may hold under the same digest
@@ -89,7 +89,7 @@ func (s *stream) Read(p []byte) (int, error) {
 // Seek succeeds only for the start of the stream, and only before the first Read.
 func (s *stream) Seek(offset int64, whence int) (int64, error) {
 	if offset != 0 || whence != io.SeekStart || s.read {
-		return 0, errors.New("a stream can't be sought")
+		return 0, errors.New("a stream doesn't support seeking")
 	}
 	return 0, nil
 }
@@ -198,8 +198,8 @@ func (i *Images) Prepare(ctx context.Context, image spec.Image, progress Progres
 	return file, orTooSlow(ctx, err)
 }
 
-// FetchDisk returns a disk of an image as a qcow2 file: the one that boots, or that of an appliance which disk selects
-// as in spec.Volume. Errors wrap ErrImage, and ErrBlank for a disk without content.
+// FetchDisk returns a disk of an image as a qcow2 file: the boot disk, or the appliance disk that disk selects as in
+// spec.Volume. Errors wrap ErrImage, and ErrBlank for a disk without content.
 func (i *Images) FetchDisk(ctx context.Context, image spec.Image, disk string, progress Progress) (File, error) {
 	ctx, cancel := limitWait(ctx, image.Address)
 	defer cancel()

@@ -40,8 +40,8 @@ func sourceLayer(f *os.File, size int64, image spec.Image) layer {
 
 func (l layer) reader() *io.SectionReader { return io.NewSectionReader(l.file, l.offset, l.size) }
 
-// inspect is Inspect for a layer. Of a compressed one it checks only how it is compressed, and returns 0. Of an
-// appliance it checks all disks, and returns the size of the one that boots.
+// inspect is Inspect for a layer. Of a compressed one it checks only how it is compressed, and returns 0. For an
+// appliance it checks all disks, and returns the boot disk's size.
 func (l layer) inspect() (virtual int64, err error) {
 	if !l.isAppliance() || l.compression != "" {
 		return inspectPacked(l.reader(), l.format, l.compression)

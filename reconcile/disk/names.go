@@ -23,7 +23,7 @@ func RoleOf(name string) hypervisor.DiskRole {
 // auxiliaryName matches labels, the files of backups, and the temporary files of backups, restores and probes.
 var auxiliaryName = regexp.MustCompile(`^np-(?:.*\.(?:label|layer)|backup-.*|[0-9a-f-]{36}-(?:scratch|probe)-.*)$`)
 
-// IsAuxiliary reports whether a name is that of a file which novaplan has made and which is no disk or image.
+// IsAuxiliary reports whether name denotes a file of novaplan's other than a disk or image.
 func IsAuxiliary(name string) bool { return auxiliaryName.MatchString(name) }
 
 // blankBytes is the length of a new qcow2 file, rounded up to its four clusters. The first write adds two more.

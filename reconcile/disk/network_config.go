@@ -113,8 +113,9 @@ func (s guestSubnet) needsOnLink(r Route) bool {
 	return !r.Via.IsUnspecified() && spec.NeedsOnLink(s.address, r.Via)
 }
 
-// ForCloudbaseInit returns the NIC without what would cost a Windows guest its address. cloudbase-init deletes all
-// addresses and routes of a family before it sets one, and fails on a gateway outside the subnet.
+// ForCloudbaseInit returns the NIC without the extra addresses and gateways that break a Windows guest's setup.
+// cloudbase-init deletes all addresses and routes of a family before it sets one, and fails on a gateway outside the
+// subnet.
 func (n GuestNIC) ForCloudbaseInit() GuestNIC {
 	six := slices.IndexFunc(n.More, func(p netip.Prefix) bool { return p.Addr().Is6() })
 	if six < 0 || n.Address.Addr().Is6() {

@@ -13,11 +13,11 @@ import (
 // Omission is something that a machine had and that the instances of a spec don't get from its image.
 type Omission struct {
 	Title  string
-	Detail string // what it is and what to do, in full sentences
+	Detail string // the omission and its remedy, in full sentences
 	Paste  string // the blocks or lines that Detail refers to; may be empty
 }
 
-// Omissions lists what s leaves behind of the machine that one of its images comes from.
+// Omissions lists the parts of an image's source machine that s doesn't import.
 func (o Origin) Omissions(s *spec.Spec, image *spec.Image) (all []Omission) {
 	if len(o.Newer) > 0 {
 		all = append(all, Omission{Title: "Disk has a newer snapshot", Detail: fmt.Sprintf(

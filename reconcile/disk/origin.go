@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Origin is what the files of an image say about the machine that they come from.
+// Origin describes the machine that an image was exported from.
 type Origin struct {
 	Appliance *foreign.Appliance // nil unless the image is one whose description could be read
 	Newer     []string           // the files beside it that hold later changes to its disk
@@ -67,7 +67,7 @@ func withFile(path string, read func(*os.File, *io.SectionReader)) {
 	}
 }
 
-// snapshotEnding matches what VMware and Hyper-V append to the name of a disk to name its snapshots.
+// snapshotEnding matches the suffixes with which VMware and Hyper-V name a disk's snapshots.
 var snapshotEnding = map[string]*regexp.Regexp{
 	".vmdk": regexp.MustCompile(`^-\d{6}(-delta|-sesparse)?\.vmdk$`),
 	".vhdx": regexp.MustCompile(`^_[-0-9a-f]+\.avhdx$`),

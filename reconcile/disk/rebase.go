@@ -45,7 +45,7 @@ func replaceBacking(head []byte, from, to string) error {
 		return errors.New("it names no backing file")
 	}
 	if have := string(head[at : at+length]); have != from {
-		return fmt.Errorf("it stands on %q, not on %q", have, from)
+		return fmt.Errorf("its backing file is %q, not %q", have, from)
 	}
 	room := max(length, uint64(len(to)))
 	if len(to) > qcow2MaxPath || room > size-at || len(bytes.Trim(head[at+length:at+room], "\x00")) > 0 {

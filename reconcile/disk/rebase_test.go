@@ -53,7 +53,7 @@ func TestRebaseRefuses(t *testing.T) {
 		to   string
 		want string
 	}{
-		"another file":     {overlayOn("/srv/other.qcow2", 200), "/x", "not on"},
+		"another file":     {overlayOn("/srv/other.qcow2", 200), "/x", "its backing file is"},
 		"none":             {overlayOn("", 0), "/x", "no backing file"},
 		"too long":         {overlayOn(from, 200), strings.Repeat("x", 400), "no room"},
 		"something behind": {crowded, from + "2", "no room"},

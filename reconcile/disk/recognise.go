@@ -47,7 +47,7 @@ func recognise(head []byte) signature {
 	return signature{}
 }
 
-// contradiction is the error for a file that isn't what it is said to be.
+// contradiction is the error for a file whose content doesn't match its declared format.
 func contradiction(said string, head []byte) error {
 	switch like := recognise(head).name; {
 	case like != "":

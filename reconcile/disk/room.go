@@ -18,7 +18,7 @@ var errReserve = errors.New("no space left on the server for the image")
 // downloadTimeout limits a tenant's download, like its uploads.
 const downloadTimeout = 6 * time.Hour
 
-// room is what a server's store had when a download or conversion began, in bytes.
+// room is the usage of a server's store when a download or conversion began, in bytes.
 type room struct {
 	reserve         int64
 	used, downloads int64 // by the tenant's other files
@@ -89,7 +89,7 @@ func (s *Store) beginWrite(ctx context.Context) (writing *Store, done func(), er
 			return nil, nil, err
 		}
 	}
-	// On a small disk, images get half of what they could take.
+	// On a small disk, images get half of the available space.
 	own.room.reserve = t.Reserve
 	if free, err := s.freeSpace(t.Dir); err == nil && free < 2*t.Reserve {
 		all, _ := measure(t.Dir)

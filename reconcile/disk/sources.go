@@ -50,7 +50,7 @@ func ParseSourceRule(text string) (rule SourceRule, err error) {
 	return rule, nil
 }
 
-// parsePort returns 0 for what is no port.
+// parsePort returns 0 for an invalid port.
 func parsePort(text string) uint16 {
 	n, err := strconv.ParseUint(text, 10, 16)
 	if err != nil {

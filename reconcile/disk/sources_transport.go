@@ -131,7 +131,7 @@ func (s *Sources) splitFleet() (ips []netip.Addr, names []string) {
 	return ips, names
 }
 
-// resolveFleet returns all addresses of Fleet. A name that doesn't resolve keeps those that it had.
+// resolveFleet returns all addresses of Fleet. A name that doesn't resolve keeps its previous addresses.
 func (s *Sources) resolveFleet() []netip.Addr {
 	ips, names := s.splitFleet()
 	known := func(name string) resolution {

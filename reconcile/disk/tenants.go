@@ -16,8 +16,8 @@ import (
 
 // Tenants keeps the images of a server's tenants apart and within their limits. All stores of the server share it.
 //
-// Each tenant has a folder in the store, and each of its images one in that. A tenant therefore gets only what it has
-// fetched itself, whichever digest it names. It writes one file at a time, so its room is known beforehand.
+// Each tenant has a folder in the store, and each of its images one in that. A tenant therefore gets only its own
+// downloads, whichever digest it names. It writes one file at a time, so its room is known beforehand.
 type Tenants struct {
 	Dir     string // of the store
 	Sources *Sources
@@ -37,7 +37,7 @@ const Unlimited int64 = math.MaxInt64 / 8
 
 // Allowance holds the limits of a tenant's image, in bytes.
 type Allowance struct {
-	Stored int64 // what the tenant's uploads leave of upload_quota
+	Stored int64 // upload_quota less the tenant's uploads
 	Disk   int64 // the tenant's disk quota
 	Usable int64 // the largest disk that is to be made from the image
 }
@@ -45,7 +45,7 @@ type Allowance struct {
 const (
 	tenantPrefix    = "stack-"
 	convertedPrefix = "converted-"
-	blockBytes      = 4096 // what a folder or a small file counts as
+	blockBytes      = 4096 // the size charged for a folder or a small file
 )
 
 func (t *Tenants) folder(tenant string) string {
@@ -182,8 +182,8 @@ func entriesLike(dir, pattern string) []string {
 // startRoom is the free space, in bytes, with which a server can open its record and go on writing.
 const startRoom = 64 * mib
 
-// MakeRoom removes what interrupted conversions have left in a store that nobody is using. While the file system is
-// full it removes images too, first those that are easiest to replace. It returns the latter.
+// MakeRoom removes the work files of interrupted conversions from an idle store. While the file system is full it
+// removes images too, first those that are easiest to replace. It returns the latter.
 func MakeRoom(dir string, freeSpace func(string) (int64, error)) (removed []string) {
 	for _, work := range append(entriesLike(dir, "*.work"), entriesLike(dir, "*/*/*.work")...) {
 		_ = os.RemoveAll(work) // The next conversion tries again.

@@ -99,7 +99,7 @@ func EnsureVolume(
 func FindOverlay(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, name string) (string, error) {
 	volumes, err := host.ListVolumes(ctx, pool)
 	if err != nil {
-		return "", fmt.Errorf("what stands on %s: %w", name, err)
+		return "", fmt.Errorf("find the overlays of %s: %w", name, err)
 	}
 	for _, v := range volumes {
 		if v.BackingPath == path.Join(pool.Path, name) {

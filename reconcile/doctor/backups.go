@@ -40,7 +40,7 @@ func (c *checker) checkBackups(ctx context.Context) (checks []planner.Check) {
 	return checks
 }
 
-// checkRoomForCopy returns a problem if the copy of an instance doesn't fit. What it can't read, other checks report.
+// checkRoomForCopy returns a problem if the copy of an instance doesn't fit. Other checks report read errors.
 func (c *checker) checkRoomForCopy(ctx context.Context, in *spec.Instance) (problem planner.BackupProblem) {
 	have, placed := c.State.Instances.Get(string(in.Address))
 	at := slices.IndexFunc(c.Spec.Hosts, func(s spec.Host) bool { return placed && s.Address == have.Host })

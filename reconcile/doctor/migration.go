@@ -79,7 +79,7 @@ func (c *checker) checkMigration(ctx context.Context, from, to *spec.Host) plann
 	case proven:
 		p.Detail, p.Fix = failure.Error(), c.routeFix(from, to, failure)
 	case err != nil:
-		p.Detail = "the login works, but the way of the data is untested: " + err.Error()
+		p.Detail = "the login works, but the data connection is untested: " + err.Error()
 	case route.NoPostCopy:
 		p.Detail = describeRoute(uri, route) + "; no post-copy, so a guest is paused at the timeout"
 		p.Fix = "on " + to.Name + ": echo vm.unprivileged_userfaultfd=1 > /etc/sysctl.d/60-post-copy.conf && " +

@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// checkPolicies reports what SELinux or AppArmor has against a host's pools. It only warns, because an operator may
+// checkPolicies reports the SELinux or AppArmor rules that block a host's pools. It only warns, because an operator may
 // have changed the policy: whether a pool has failed is up to the checks that were done before.
 func (c *checker) checkPolicies(ctx context.Context, s *spec.Host, done []planner.Check) (checks []planner.Check) {
 	for _, dir := range c.poolPaths(s) {

@@ -17,7 +17,7 @@ type Options struct {
 	Housekeeping time.Duration // time between housekeeping rounds
 	Parallel     int           // number of hosts that are observed at once
 
-	// Policy returns what may be approved automatically. By default the record's settings decide.
+	// Policy returns the policy for automatic approval. By default the record's settings decide.
 	Policy func() planner.Policy
 	// Offers, if not nil, supplies the specs of a watched folder.
 	Offers *SpecQueue

@@ -214,7 +214,7 @@ func (r *repairRound) planAndApprove(ctx context.Context, out *repairResult) err
 	}
 	switch verdict := planner.Judge(plan, r.policy); {
 	case !converged:
-		out.waits = append(out.waits, "what may be mended can't be told from what may not: apply")
+		out.waits = append(out.waits, "automatic repairs can't be separated from other changes: run novaplan apply")
 		return nil
 	case len(plan.Operations) == 0:
 		return nil

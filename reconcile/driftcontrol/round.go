@@ -62,7 +62,7 @@ func (c *driftController) startOfferRound(ctx context.Context, offer Offer) {
 		switch {
 		case err != nil:
 			c.opts.Offers.requeueFailed(offer, time.Now())
-			c.env.Log.Warn("can't deal with what was offered", "folder", offer.Folder, "error", err)
+			c.env.Log.Warn("can't process the offered spec", "folder", offer.Folder, "error", err)
 		case len(out.Refused) > 0:
 			c.opts.Offers.requeueRefused(offer, version)
 		case out.Waiting != "":
@@ -186,7 +186,7 @@ func (c *driftController) updateCutOff() {
 	}
 	reason := ""
 	if total > 1 && 2*silent > total {
-		reason = fmt.Sprintf("%d of %d hosts don't answer: this controller is taken to be the one that is cut off, "+
+		reason = fmt.Sprintf("%d of %d hosts don't answer: this controller assumes that it is cut off, "+
 			"and does nothing", silent, total)
 	}
 	switch {
@@ -251,7 +251,7 @@ func (c *driftController) finishRound(done roundResult) {
 	}
 	c.notBefore = now.Add(max(minRest, restFactor*result.computing))
 	if done.err != nil {
-		c.env.Log.Warn("can't keep the fleet", "error", done.err)
+		c.env.Log.Warn("drift control failed", "error", done.err)
 		c.needsRound = true
 		c.last.inventoryDirty = c.last.inventoryDirty || result.inventoryDirty
 		c.notBefore = now.Add(max(c.opts.Interval/restFactor, minRest))

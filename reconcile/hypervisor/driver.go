@@ -60,7 +60,7 @@ type Facts interface {
 	HostInfo(ctx context.Context) (HostInfo, error)
 	// HostLoad reads how much of the host is really in use. It omits the figures that it can't read.
 	HostLoad(ctx context.Context) Load
-	// GuestUse reads what each active domain uses, by UUID.
+	// GuestUse reads the resource usage of each active domain, by UUID.
 	GuestUse(ctx context.Context) (map[string]Use, error)
 	// Networks lists bridges and libvirt networks that NICs could be plugged into.
 	Networks(ctx context.Context) ([]Network, error)
@@ -195,7 +195,7 @@ type Migration interface {
 	// the caller must observe both hosts. Ending ctx does not abort the migration, and results in ErrUnknown.
 	Migrate(ctx context.Context, uuid string, req MigrateRequest, progress func(JobProgress)) error
 	// FindRoute tests the way that a migration's data would take from this host, without touching any guest. Without an
-	// address in the request, it tries the one that the destination advertises. If that is merely its host name and
+	// address in the request, it tries the destination's advertised address. If that is merely its host name and
 	// doesn't work, it tries the host of the peer URI. A *RouteError proves that migrations fail. After any other error
 	// the test was inconclusive, and the route is the best guess.
 	FindRoute(ctx context.Context, req RouteRequest) (Route, error)

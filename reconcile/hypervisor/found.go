@@ -19,8 +19,8 @@ type DomainInspector interface {
 	BackingFiles(ctx context.Context, uuid string) ([]string, error)
 	// SampleFile returns the FoundDisk.Sample of any file, or ErrNotFound. It only reads.
 	SampleFile(ctx context.Context, path string) (string, error)
-	// CheckArrival returns what this host lacks to run a domain of another host. Each Why follows the host's name:
-	// "lacks the file /x". What the host can't tell is no obstacle. It only reads.
+	// CheckArrival returns the obstacles to running another host's domain on this host. Each Why follows the host's
+	// name: "lacks the file /x". A requirement that the host can't check is no obstacle. It only reads.
 	CheckArrival(ctx context.Context, a Arrival) ([]Obstacle, error)
 	// TryStart starts a stopped domain paused and ends it again, so that its guest never runs and writes nothing. It
 	// fails as StartDomain would. If its answer is lost, the host still ends the domain.
@@ -62,7 +62,7 @@ type Found struct {
 	// callers. Digest changes when the definition does, apart from its white space.
 	Document []byte `json:"document"`
 	Digest   string `json:"digest"`
-	// Running is like Document, for what a live migration would send. It is nil if the domain is off.
+	// Running is like Document, but is the XML that a live migration would send. It is nil if the domain is off.
 	Running []byte `json:"-"`
 
 	Title    string `json:"title,omitempty"`
@@ -75,7 +75,7 @@ type Found struct {
 	VCPUs     int    `json:"vcpus"`
 	MemoryMiB int64  `json:"memory_mib"`
 
-	Disks     []FoundDisk `json:"disks,omitempty"` // the one that it boots from is first; empty drives are left out
+	Disks     []FoundDisk `json:"disks,omitempty"` // the boot disk is first; empty drives are left out
 	NICs      []FoundNIC  `json:"nics,omitempty"`
 	Managers  []Manager   `json:"managers,omitempty"`
 	Obstacles []Obstacle  `json:"obstacles,omitempty"`
@@ -142,5 +142,5 @@ const (
 type Obstacle struct {
 	Prevents Ability `json:"prevents"`
 	Why      string  `json:"why"`            // a clause: "vdd is the block device /dev/loop0"
-	Cure     string  `json:"cure,omitempty"` // what would lift it
+	Cure     string  `json:"cure,omitempty"` // the remedy
 }

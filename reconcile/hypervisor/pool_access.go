@@ -41,6 +41,6 @@ type PoolAccess struct {
 // PoolChecker is implemented by hosts whose storage has permissions.
 type PoolChecker interface {
 	// CheckPool creates test files as for a guest, has QEMU write to them, and removes them. It returns ErrNotFound
-	// if the folder has yet to be created or mounted. After an error, the result holds what was found until then.
+	// if the folder has yet to be created or mounted. After an error, the result is partial.
 	CheckPool(ctx context.Context, pool Pool) (PoolAccess, error)
 }

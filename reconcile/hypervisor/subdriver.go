@@ -53,7 +53,7 @@ type Modular interface {
 	SurveyNetworks(ctx context.Context) (NetworkSurvey, error)
 }
 
-// NetworkSurvey is what a host can tell about its networking.
+// NetworkSurvey describes a host's networks and devices.
 type NetworkSurvey struct {
 	Networks        []Network
 	UnlistedBridges bool        // the host may have bridges that Networks lacks
@@ -81,7 +81,7 @@ func SurveyNetworks(ctx context.Context, h Host) (NetworkSurvey, error) {
 	return NetworkSurvey{Networks: networks}, err
 }
 
-// Link is a bridge or device of a host, with what libvirt tells about it.
+// Link is a bridge or device of a host, as libvirt reports it.
 type Link struct {
 	Device    string
 	Network   string   // the libvirt network that uses it, if any

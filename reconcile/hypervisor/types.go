@@ -31,7 +31,7 @@ type Load struct {
 	HasCPU    bool    // false if CPU is unknown, as it may be in the first calls
 }
 
-// Use is what the process of a guest really uses.
+// Use is the measured resource usage of a guest's process.
 type Use struct {
 	MemoryMiB int64         // resident
 	CPUTime   time.Duration // since it started on this host

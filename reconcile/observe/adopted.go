@@ -78,12 +78,12 @@ func (a Adoptions) selects(h *spec.Host, d *hypervisor.Domain, brief bool) (gene
 		(changed || !brief && (len(in.Found.Obstacles) > 0 || a.record.ModeOf(h) == spec.ModeDrain))
 }
 
-// tracksAutostart reports whether the record can hold what noteAutostart adds. A new one can.
+// tracksAutostart reports whether the record's level supports the fields that noteAutostart sets. A new one can.
 func (a Adoptions) tracksAutostart() bool {
 	return a.record.Level == 0 || a.record.Level >= state.LevelIdentity
 }
 
-// noteAutostart completes an inspection with what tells whether the guest starts with its host.
+// noteAutostart adds the guest's autostart flags to an inspection.
 func (a Adoptions) noteAutostart(host spec.Address, d *hypervisor.Domain, found *state.Found) {
 	if a.tracksAutostart() {
 		in := a.recorded(host, d.UUID)

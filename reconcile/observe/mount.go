@@ -110,9 +110,9 @@ func (e *mountEvidence) reasonForDoubt() string {
 
 func describeMissingFiles(n int) string {
 	if n == 1 {
-		return "the one file that the record has there isn't"
+		return "the only recorded file isn't"
 	}
-	return fmt.Sprintf("none of the %d files that the record has there is", n)
+	return fmt.Sprintf("none of the %d recorded files is", n)
 }
 
 // hasOwnFile reports whether the pool holds a recorded file or, if none is recorded, a cached image.

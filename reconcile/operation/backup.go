@@ -134,7 +134,7 @@ func (r *Runner) checkStoreIsThere(ctx context.Context, store backup.Store) erro
 	return fmt.Errorf("%w: %w", ErrInvalid, backup.Unmounted(newest))
 }
 
-// describeBackup returns what is known of the backup before anything is copied, and checks that there is room.
+// describeBackup returns the backup's metadata before anything is copied, and checks that there is room.
 func (r *Runner) describeBackup(ctx context.Context) (state.Backup, error) {
 	b := state.Backup{Instance: r.inst.Address, UUID: r.inst.UUID, Store: r.backupStore()}
 	d, err := r.requireDomain(ctx)

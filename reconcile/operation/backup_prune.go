@@ -11,8 +11,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 )
 
-// pruneBackups deletes the newest first, and never one that another still stands on. What it fails to delete, the
-// next backup tries again.
+// pruneBackups deletes the newest first, and never the parent of a remaining backup. The next backup retries failed
+// deletions.
 func pruneBackups(ctx context.Context, r *Runner) error {
 	st, made := r.env.Record.State(), r.madeBackup()
 	want := st.Desired.Index.Instances[r.inst.Address]

@@ -22,7 +22,7 @@ import (
 func restoreBackupSteps() []Step {
 	return []Step{
 		checkDomainStep(),
-		{Name: "disks", Does: "Upload the files of the backup and of those that it stands on, check them, and merge " +
+		{Name: "disks", Does: "Upload the files of the backup and of its parents, check them, and merge " +
 			"them into disks under new names. A snapshot is copied.",
 			Is: hasReplacements, Do: fetchDisks, Undo: deleteFetchedDisks, Committed: true},
 		wasOnStep(),
@@ -42,7 +42,7 @@ func restoreBackupSteps() []Step {
 	}
 }
 
-// restoredChain returns the backup to restore and those that it stands on.
+// restoredChain returns the backup to restore and its ancestors.
 func (r *Runner) restoredChain() ([]*state.Backup, error) {
 	if s := r.op.Backup.Snapshot; s != nil {
 		return []*state.Backup{s.AsBackup()}, nil
@@ -121,7 +121,7 @@ func layersOf(chain []*state.Backup, d state.BackupDisk) (all []layer, err error
 			return all, nil
 		}
 	}
-	return nil, fmt.Errorf("%w: no full copy of it is among the backups that %s stands on", ErrInvalid, chain[0].ID)
+	return nil, fmt.Errorf("%w: no full copy of it is in the chain of %s", ErrInvalid, chain[0].ID)
 }
 
 // fetchDisk makes the file that replaces one disk.

@@ -138,7 +138,7 @@ func (s *backupScan) withOrigin(m *backup.Manifest, known *state.Backup) state.B
 			return b
 		}
 	}
-	if known == nil { // A stack of another fleet is not the one that has its name here.
+	if known == nil { // Another fleet's stack is unrelated to a local stack of the same name.
 		b.Instance, b.Pinned = b.Instance.Local(), true
 	}
 	if st.Level >= state.LevelIdentity {

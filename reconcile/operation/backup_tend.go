@@ -15,7 +15,7 @@ import (
 
 func verifyBackupSteps() []Step {
 	return []Step{{Name: "verify", Do: verifyBackups,
-		Does: "Read all files of the backups and of those that they stand on, and record which are damaged."}}
+		Does: "Read all files of the backups and of their parents, and record which are damaged."}}
 }
 
 func discardBackupSteps() []Step {
@@ -82,7 +82,7 @@ func (r *Runner) namedBackups(st state.State) (all []*state.Backup) {
 	return all
 }
 
-// describeDamage returns what a backup.ErrDamaged says of the files.
+// describeDamage returns the message of a backup.ErrDamaged without its prefix.
 func describeDamage(err error) string {
 	return strings.TrimPrefix(err.Error(), backup.ErrDamaged.Error()+": ")
 }
@@ -135,10 +135,10 @@ func verifyBackups(ctx context.Context, r *Runner) error {
 func discardBackups(ctx context.Context, r *Runner) error {
 	st := r.env.Record.State()
 	if b := st.Dependent(r.op.Backup.IDs); b != nil {
-		return fmt.Errorf("%w: %s stands on %s by now", ErrInvalid, b.ID, b.Parent)
+		return fmt.Errorf("%w: %s depends on %s by now", ErrInvalid, b.ID, b.Parent)
 	}
 	for _, b := range r.namedBackups(st) {
-		// The files of another fleet, and those of a host that has left this one, can only be forgotten.
+		// Files of another fleet, or on a host that has left this fleet, can only be forgotten.
 		if origin := st.OriginOf(b); origin != nil {
 			r.warn(fmt.Sprintf("the files of %s stay in %s: they belong to %s", b.ID, b.Store, origin))
 		} else if b.Store.Folder == "" && !b.Store.Pool.Shared && r.desired.Index.Hosts[b.Store.Host] == nil {

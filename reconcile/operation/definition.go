@@ -90,8 +90,9 @@ func foundDocument(inst *state.Instance) []byte {
 	return inst.Found.Document
 }
 
-// formerFiles returns renames from the files that an adopted guest's disks have had to those of inst, if the operation
-// defines it from the record's document. That names the former files until the domain is inspected again.
+// formerFiles returns renames from the former paths of an adopted guest's disks to their paths in inst, if the
+// operation defines the guest from the record's document. That names the former files until the domain is inspected
+// again.
 func (r *Runner) formerFiles(inst *state.Instance) (renames []hypervisor.DiskRename) {
 	recorded, err := r.recordedInstance()
 	if err != nil || inst.Found == nil ||

@@ -52,7 +52,7 @@ func canEvacuate(ctx context.Context, r *Runner) (bool, error) {
 // checkSourceFenced fails if the source is no longer fenced, or answers and may be running the guest.
 func (r *Runner) checkSourceFenced(ctx context.Context) error {
 	if !r.isFenced(r.op.From) {
-		return fmt.Errorf("%w: %s isn't said to be off any more", ErrInvalid, r.hostName(r.op.From))
+		return fmt.Errorf("%w: %s is no longer marked as fenced", ErrInvalid, r.hostName(r.op.From))
 	}
 	d, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
 	switch {
@@ -61,7 +61,7 @@ func (r *Runner) checkSourceFenced(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	case d != nil && (d.Power.Active() || d.Held):
-		return fmt.Errorf("%w: %s is said to be off, but answers, and %s runs there",
+		return fmt.Errorf("%w: %s is marked as fenced, but answers, and %s runs there",
 			ErrInvalid, r.hostName(r.op.From), d.Name)
 	}
 	return nil

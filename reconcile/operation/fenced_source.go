@@ -41,7 +41,7 @@ func (r *Runner) endOnFencedHost(ctx context.Context, seq Sequence) (Outcome, bo
 
 // abandonOnFencedHost ends an operation without undoing anything on its host.
 func (r *Runner) abandonOnFencedHost(cause error) Outcome {
-	err := fmt.Errorf("%s is said to be off: %w", r.hostName(r.inst.Host), cause)
+	err := fmt.Errorf("%s is marked as fenced: %w", r.hostName(r.inst.Host), cause)
 	if r.op.Action.ExchangesDisks() && r.isCommitted("cut") {
 		err = fmt.Errorf("%w; the guest keeps the disks that it had before, and lacks what it may have written to "+
 			"others since: see `novaplan trash`", err)

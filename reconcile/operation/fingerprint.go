@@ -32,7 +32,7 @@ func (r *Runner) fingerprint(ctx context.Context, at disk.Ref) (string, error) {
 	return fmt.Sprintf("%x", sum[:8]), nil
 }
 
-// takeFingerprint remembers the present state of a file for commitFingerprints. Take that of a source before it is
+// takeFingerprint remembers the present state of a file for commitFingerprints. Fingerprint a source before it is
 // streamed, or right after the hypervisor has copied it, which locks the file and may write its metadata.
 func (r *Runner) takeFingerprint(ctx context.Context, at disk.Ref) (err error) {
 	r.fingerprints[at], err = r.fingerprint(ctx, at)

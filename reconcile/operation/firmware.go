@@ -108,7 +108,7 @@ func (r *Runner) deleteFirmware(ctx context.Context, address, guestHost spec.Add
 		err = r.passGate(ctx, disk.FileAt(address, d.NVRAM))
 	}
 	if err != nil {
-		r.log.Warn("what a guest's firmware has kept may be left behind", "host", r.hostName(address), "error", err)
+		r.log.Warn("a guest's UEFI variables may be left behind", "host", r.hostName(address), "error", err)
 	}
 }
 

@@ -246,7 +246,7 @@ type comparison struct {
 func (r *Runner) copyBorrowed(ctx context.Context, i int, v hypervisor.Volume) error {
 	d, token := r.inst.Disks[i], r.lastAttempt()
 	if v.BackingPath != "" {
-		return fmt.Errorf("the read-only disk %s stands on %s: copy both to %s first", d.Path, v.BackingPath,
+		return fmt.Errorf("the read-only disk %s has the backing file %s: copy both to %s first", d.Path, v.BackingPath,
 			r.hostName(r.op.To))
 	}
 	if r.isDoubted(d.Path) {
@@ -289,8 +289,8 @@ func (r *Runner) flatCopy(i int, token string) disk.Ref {
 // stepFlatPrefix is committed like stepFreePrefix, before a flatCopy is created.
 const stepFlatPrefix = "flat "
 
-// copyFlattened copies a found disk of a stopped guest together with its backing files, which the destination lacks
-// and which other guests may stand on.
+// copyFlattened copies a found disk of a stopped guest together with its backing files, which the destination lacks and
+// which other guests may share.
 func (r *Runner) copyFlattened(ctx context.Context, i int, to disk.Ref, like hypervisor.Volume) error {
 	token := r.lastAttempt()
 	flat := r.flatCopy(i, token)

@@ -45,8 +45,8 @@ func (r *Runner) checkNoOverlay(ctx context.Context, recorded, inst *state.Insta
 	return nil
 }
 
-// checkLayersAbove fails if a volume stands on a file, at any height, unless it was last written before the file. A
-// merged snapshot leaves such an overlay, and merging it again would write old blocks over new ones.
+// checkLayersAbove fails if a volume has file in its backing chain, unless the volume was last written before the file.
+// A merged snapshot leaves such an overlay, and merging it again would write old blocks over new ones.
 func (r *Runner) checkLayersAbove(ctx context.Context, host spec.Address, all []hypervisor.Volume, file string) error {
 	layers := append([]string{file}, disk.LayersAbove(all, file)...)
 	if len(layers) == 1 {
@@ -67,7 +67,7 @@ func (r *Runner) checkLayersAbove(ctx context.Context, host spec.Address, all []
 	if top == file {
 		return nil
 	}
-	return fmt.Errorf("%w: %s stands on its disk %s, as after an external snapshot. If the guest last ran on "+
+	return fmt.Errorf("%w: %s is an overlay on its disk %s, as after an external snapshot. If the guest last ran on "+
 		"it, merge it on %s with `qemu-img commit -b %[3]s %[2]s`. Then delete that overlay, and apply again",
 		errOtherDisks, top, file, r.hostName(host))
 }

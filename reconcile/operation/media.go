@@ -190,8 +190,8 @@ func (r *Runner) sourceMediumFiles(ctx context.Context, d state.Drive) ([]string
 	return append(files, cached.Path), err
 }
 
-// changeMediaStep puts into a running guest's drives what its new definition has. It has no undo, because the previous
-// definition is gone by then.
+// changeMediaStep inserts the media of the new definition into a running guest's drives. It has no undo, because the
+// previous definition is gone by then.
 func changeMediaStep() Step {
 	return Step{
 		Name: "media", Does: "Eject and insert the media of a running guest. Drives come and go at its next start.",

@@ -182,7 +182,7 @@ func (r *Runner) checkRunning(ctx context.Context) error {
 		return nil
 	}
 	if d.Held {
-		return fmt.Errorf("%s was started, and libvirt doesn't let go of it", d.Name)
+		return fmt.Errorf("%s was started, and libvirt still holds its lock", d.Name)
 	}
 	return fmt.Errorf("%s was started but is %s %s", d.Name, d.Power, d.PauseReason)
 }

@@ -69,7 +69,7 @@ func (r *Runner) readOldDisk(ctx context.Context, at disk.Ref, d state.Disk) (hy
 		_, err = r.readFile(ctx, at.Backing(v))
 	}
 	if errors.Is(err, hypervisor.ErrNotFound) {
-		err = fmt.Errorf("%w: %s on %s, or the image that it stands on, is missing: %s stays as it is",
+		err = fmt.Errorf("%w: %s on %s, or its backing image, is missing: %s stays as it is",
 			ErrInvalid, d.Path, r.hostName(at.Host), r.inst.Address)
 	}
 	return v, err
@@ -134,7 +134,8 @@ func (r *Runner) copyFromTrash(ctx context.Context, id string, to disk.Ref) erro
 	switch {
 	case err != nil, v.BackingPath == "":
 	case r.inst.Found != nil: // Only a domain that has the disk can merge its chain.
-		err = fmt.Errorf("%w: %s stands on %s, which only %s has: `novaplan migrate -to %[4]s '%s'`, then revert it",
+		err = fmt.Errorf("%w: %s has the backing file %s, which only %s has: "+
+			"`novaplan migrate -to %[4]s '%s'`, then revert it",
 			ErrInvalid, old.Path, v.BackingPath, r.hostName(from.Host), r.inst.Address)
 	default:
 		err = r.provideOldImage(ctx, from.Sibling(disk.NameOf(v.BackingPath)))
@@ -156,7 +157,7 @@ func (r *Runner) copyFromTrash(ctx context.Context, id string, to disk.Ref) erro
 	return r.streamFile(ctx, from, to, v)
 }
 
-// provideOldImage makes the image that the previous root disk stands on available in the instance's pool.
+// provideOldImage makes the previous root disk's backing image available in the instance's pool.
 func (r *Runner) provideOldImage(ctx context.Context, at disk.Ref) error {
 	base, err := r.readFile(ctx, at)
 	if err != nil {

@@ -43,8 +43,8 @@ func (r *Runner) describeDisk(ctx context.Context, at disk.Ref, d state.Disk) (h
 	return disk.Unmask(v, d.Format), err
 }
 
-// createLike creates an empty file with the format and size of like. If that is an overlay, the file stands on the
-// image that prepareBacking has provided, or on none.
+// createLike creates an empty file with the format and size of like. If that is an overlay, the file is backed by the
+// image that prepareBacking has provided, if any.
 func (r *Runner) createLike(ctx context.Context, at disk.Ref, like hypervisor.Volume) error {
 	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 	if err != nil {

@@ -54,8 +54,8 @@ func asBeforeRewire(do func(context.Context, *Runner) error) func(context.Contex
 	}
 }
 
-// exchangedNICs returns the NICs that the guest loses and those that it gets. The operation's Build is read from the
-// record, where renames of networks reach it and the instance alike.
+// exchangedNICs returns the NICs to remove and the NICs to add. The operation's Build is read from the record, where
+// renames of networks reach it and the instance alike.
 func (r *Runner) exchangedNICs() (old, fresh []state.NIC, err error) {
 	st := r.env.Record.State()
 	op, ok := st.Operations.Get(r.op.ID)
@@ -115,7 +115,7 @@ func (r *Runner) droppedMACs(inst *state.Instance) (macs []string) {
 	return macs
 }
 
-// plugOldNICs gives the guest back what it has released. What the host refuses comes back with the next start.
+// plugOldNICs plugs the released NICs back in. A NIC that the host refuses comes back with the next start.
 func plugOldNICs(ctx context.Context, r *Runner) error {
 	old, _, err := r.exchangedNICs()
 	if err != nil {

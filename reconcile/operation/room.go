@@ -42,7 +42,7 @@ func CopyBytes(ctx context.Context, open OpenPool, in *state.Instance, disks []s
 	return needed, nil
 }
 
-// fullCopyBytes returns what a qcow2 file with the size of v takes when it is full, with its tables.
+// fullCopyBytes returns the file size of a fully allocated qcow2 copy of v, with its tables.
 func fullCopyBytes(v hypervisor.Volume) int64 { return v.Bytes + v.Bytes/4096 + emptyFileBytes }
 
 // measureChain adds up the data of v and its backing files, as far as those are files that the host can describe.

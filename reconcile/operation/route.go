@@ -34,7 +34,7 @@ func routeStep() Step {
 	}
 }
 
-// RouteRequest returns what the spec demands of migrations to a host.
+// RouteRequest returns the spec's requirements for migrations to a host.
 func RouteRequest(settings *spec.Migration, to *spec.Host) hypervisor.RouteRequest {
 	return hypervisor.RouteRequest{
 		Dest:    hypervisor.Target{Name: to.Name, URI: to.URI, PeerURI: to.PeerURI},
@@ -52,7 +52,7 @@ func encryptionOf(settings *spec.Migration) hypervisor.Encryption {
 	return hypervisor.EncryptLikeLogin
 }
 
-// ensureRoute sets r.route, and tells the user where it differs from what they would expect.
+// ensureRoute sets r.route, and warns if the route deviates from the settings.
 func (r *Runner) ensureRoute(ctx context.Context) error {
 	if r.route != nil {
 		return nil

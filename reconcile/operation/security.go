@@ -27,7 +27,7 @@ func filterOf(inst *state.Instance, n state.NIC) (*hypervisor.Filter, error) {
 	if n.IP != "" || n.IPv6 != "" { // Otherwise the guest's addresses are unknown.
 		f.Addresses = append(slices.Collect(n.IPs), strings.Fields(n.Allowed)...)
 	}
-	if n.IP == "" { // An IPv4 address in the list would bar the one that it gets from DHCP.
+	if n.IP == "" { // An IPv4 address in the list would block the guest's DHCP address.
 		f.Addresses = slices.DeleteFunc(f.Addresses, func(ip string) bool { return !strings.Contains(ip, ":") })
 	}
 	for _, text := range slices.Concat(inst.Security.Rules, inst.Security.MemberRules) {

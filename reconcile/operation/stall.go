@@ -102,7 +102,7 @@ func (r *Runner) applyTimeoutAction(ctx context.Context, h hypervisor.Host, s *s
 		return
 	}
 	s.mustHurry = true
-	effect := "its guest stands still until the rest is copied"
+	effect := "its guest is paused until the rest is copied"
 	if r.allowsPostCopy() {
 		effect = "its guest goes on at the destination and fetches the rest"
 	}

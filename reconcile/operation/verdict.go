@@ -20,7 +20,7 @@ func (r *Runner) checkVerdict(ctx context.Context) error {
 	g, err := r.inspectGuest(ctx)
 	switch {
 	case errors.Is(err, hypervisor.ErrNotFound), hypervisor.FailedSubdriver(err) != "":
-		return nil // The steps say what that means.
+		return nil // The steps handle this case.
 	case err != nil && r.op.Action == state.Migrate && !r.inst.NeedsCopy():
 		return nil // Nothing is copied, so nothing can be lost. A host with failing storage must still be emptied.
 	case err != nil:

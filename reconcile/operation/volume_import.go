@@ -90,7 +90,7 @@ func labelFilledVolume(ctx context.Context, r *Runner) error {
 	return labelVolume(ctx, r)
 }
 
-// warnOfOmissions says what an image that has just reached a pool leaves behind of its machine. A plan can't know that
+// warnOfOmissions warns of the parts of a newly uploaded image's machine that are not imported. A plan can't know that
 // for a download, and a server's has no reader.
 func (r *Runner) warnOfOmissions(image *spec.Image, got Image) {
 	if !got.Uploaded || got.Origin == nil {

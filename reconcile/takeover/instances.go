@@ -120,7 +120,7 @@ func (t *takeover) skipSuccessors() {
 			t.skipDomain(in.Host, fmt.Errorf("domain %s is stamped as %s, which is %s in the record: it was left alone",
 				in.Domain, in.Address, other.Domain))
 		default:
-			t.Log.Warn("a later life takes the place of one that is on no host", "instance", string(in.Address),
+			t.Log.Warn("a later incarnation replaces one that is on no host", "instance", string(in.Address),
 				"former", other.UUID, "uuid", uuid)
 		}
 	}

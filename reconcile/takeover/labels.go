@@ -174,7 +174,7 @@ func (t *takeover) checkSuperseded(in *state.Instance) string {
 	}
 	for _, f := range t.found {
 		if f.inst.Address == in.Address {
-			return fmt.Sprintf("domain %s is another life of it", f.inst.Domain)
+			return fmt.Sprintf("domain %s is another incarnation of it", f.inst.Domain)
 		}
 	}
 	return ""

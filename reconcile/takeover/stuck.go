@@ -29,7 +29,7 @@ func (e Env) lockFrozen(ctx context.Context) (unlock func(), err error) {
 	until := time.Now().Add(2 * times.Patience)
 	for !e.Frozen.TryLock() {
 		if time.Now().After(until) {
-			return nil, &state.Refusal{Code: state.WrongPhase, Message: "something is still being done to a frozen " +
+			return nil, &state.Refusal{Code: state.WrongPhase, Message: "an operation is still under way on a frozen " +
 				"instance (novaplan status): try again when it is over"}
 		}
 		select {

@@ -42,8 +42,8 @@ func (t *takeover) noteUnlabelled(found state.Restore) {
 			fmt.Sprintf("in %s nothing has %s%s: disks of terminated instances, or snapshots, volumes and "+
 				"shelved instances from before novaplan wrote labels beside them; "+
 				"to use one again copy it away and name "+
-				"it in an image block; delete what nobody needs and nothing "+
-				"stands on (qemu-img info)", t.describePool(p), strings.Join(names, ", "), more))
+				"it in an image block; delete those that are neither needed "+
+				"nor backing files (qemu-img info)", t.describePool(p), strings.Join(names, ", "), more))
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// volumeIndex says what has a volume.
+// volumeIndex finds the records, operations, labels and instances that refer to a volume.
 type volumeIndex struct {
 	addresses map[string]spec.Address // of the recorded volumes, by UUID
 	busy      map[string]bool         // UUIDs of the volumes that an operation works on

@@ -54,8 +54,8 @@ func (r *refusals) add(why, cure string) {
 	*r = append(*r, hypervisor.Obstacle{Prevents: hypervisor.CanMove, Why: why, Cure: cure})
 }
 
-// ObstaclesAt returns what keeps the guest from moving to a host in one way. Each Why follows the host's name. A guest
-// that novaplan made has none: its names are unique, and the planner knows what it needs.
+// ObstaclesAt returns the obstacles to one kind of migration of the guest to a host. Each Why follows the host's name.
+// A guest that novaplan made has none: its names are unique, and the planner knows what it needs.
 func (g *Guest) ObstaclesAt(ctx context.Context, to *Destination, way state.Kind) ([]hypervisor.Obstacle, error) {
 	if !g.Adopted || len(g.Found.Document) == 0 {
 		return nil, nil
@@ -135,7 +135,7 @@ func (g *Guest) checkFiles(ctx context.Context, to *Destination, all *refusals) 
 		sample, err := to.Host.SampleFile(ctx, d.Path)
 		switch missing := errors.Is(err, hypervisor.ErrNotFound); {
 		case missing && !isOwn(d) && len(d.Backing) > 0:
-			all.add("lacks the read-only disk "+d.Path+", which stands on "+d.Backing[0], "copy both there")
+			all.add("lacks the read-only disk "+d.Path+", which has the backing file "+d.Backing[0], "copy both there")
 		case missing, isKnown(d.Path): // Another migration may have begun meanwhile.
 		case err != nil:
 			return err

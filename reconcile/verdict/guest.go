@@ -133,7 +133,7 @@ func describeSnapshots(d hypervisor.FoundDisk) string {
 	return fmt.Sprintf("%s has snapshots inside %s (%d)", d.Target, d.Path, d.Snapshots)
 }
 
-// NotInCopies describes what a backup or snapshot of the guest leaves out although it holds all that the guest sees.
+// NotInCopies describes the internal disk snapshots that a backup or snapshot of the guest omits.
 func (g *Guest) NotInCopies() (clauses []string) {
 	for _, d := range g.Found.Disks {
 		if d.Snapshots > 0 && isOwn(d) {

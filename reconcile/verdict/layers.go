@@ -44,7 +44,7 @@ func (g *Guest) checkLayers(ctx context.Context, to *Destination, all *refusals)
 	return nil
 }
 
-// statOn returns what each host in turn says of a file, or nil if one of them lacks it.
+// statOn returns a file's metadata on each host, or nil if a host lacks the file.
 func statOn(ctx context.Context, file string, hosts ...hypervisor.Host) (all []hypervisor.FileInfo, _ error) {
 	for _, h := range hosts {
 		infos, err := h.StatFiles(ctx, []string{file})

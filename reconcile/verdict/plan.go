@@ -81,7 +81,7 @@ type judge struct {
 	news         bool // a verdict has got an obstacle that the last plan didn't know
 }
 
-// guestCase is what is known about one guest.
+// guestCase holds one guest's record and its verdict so far.
 type guestCase struct {
 	*Guest
 	in      *state.Instance
@@ -132,7 +132,7 @@ func (j *judge) refusesAny(ctx context.Context, moves []*state.Operation) bool {
 	return j.news
 }
 
-// byHost calls do for all items, those of one host in turn.
+// byHost calls do for all items: concurrently across hosts, and sequentially within a host.
 func byHost[T any](items []T, hostOf func(T) spec.Address, do func(T)) {
 	groups := map[spec.Address][]T{}
 	for _, item := range items {

@@ -119,7 +119,7 @@ func (p *Program) Inputs(r *Request, c *Candidate) string {
 type operand struct {
 	node     *spec.ExprNode
 	typ      *typ
-	needed   kind // what its place in the expression needs
+	needed   kind // the type that its context requires
 	code     func(*run) (any, error)
 	constant bool
 }
@@ -147,7 +147,7 @@ func (r *run) spend(steps int) error {
 // bytesPerStep makes long strings cost about as much as the time that they take.
 const bytesPerStep = 16
 
-// eval returns the value of an operand, converted to what its place needs.
+// eval returns the value of an operand, converted to the type that its context requires.
 func (r *run) eval(o *operand) (any, error) {
 	if err := r.spend(1); err != nil {
 		return nil, err

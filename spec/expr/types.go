@@ -14,7 +14,7 @@ const (
 	kindMap    kind = "a map"
 )
 
-// typ is what is known about a value before it is evaluated. A value of any type may turn out to be null.
+// typ is the static type of a value. A value of any type may turn out to be null.
 type typ struct {
 	kind    kind
 	element *typ            // of a list or map

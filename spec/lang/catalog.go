@@ -20,7 +20,7 @@ import (
 // For a tenant, a whole kind such as flavor includes them. For the host stack it doesn't, because its folder must
 // evaluate alike whether or not the catalog was fetched. It borrows a block only where a reference would fail.
 
-// catalogState holds what an evaluation knows of Options.Catalog.
+// catalogState caches Options.Catalog for one evaluation.
 type catalogState struct {
 	fetch   func() (*spec.Spec, error)
 	spec    *spec.Spec // nil if none is known
@@ -54,7 +54,7 @@ func sharedField[T any](at func(*T) *spec.Sharing) field[T] {
 	}).withDefaultDoc("true in the host stack, else false").withDoc("whether other stacks may refer to it")
 }
 
-// Catalog returns what Options.Catalog returned, or nil if the folder didn't need it. It has the blocks that Spec
+// Catalog returns the result of Options.Catalog, or nil if the folder didn't need it. It has the blocks that Spec
 // refers to but doesn't contain.
 func (f *Folder) Catalog() *spec.Spec { return f.ev.catalog.spec }
 
@@ -187,7 +187,7 @@ func (k *kindBlocks) find(label string) *block {
 	return k.shared[label]
 }
 
-// visible returns the folder's own blocks, and then those of the catalog that they don't hide.
+// visible returns the folder's own blocks, and then the catalog's blocks that they don't shadow.
 func (k *kindBlocks) visible() []*block {
 	list := slices.Clip(k.list)
 	for _, label := range sortedKeys(k.shared) {

@@ -232,10 +232,10 @@ func interfaceNameProblem(name string) string {
 	case name == "" || name == "." || name == "..":
 		return fmt.Sprintf("%q can't be the name of a bridge.", name)
 	case len(name) > limit:
-		return fmt.Sprintf("Linux calls no bridge %q: a name has at most %d characters, this has %d.",
+		return fmt.Sprintf("Linux allows no bridge named %q: a name has at most %d characters, this has %d.",
 			name, limit, len(name))
 	case strings.ContainsAny(name, "/:") || strings.ContainsFunc(name, unicode.IsSpace):
-		return fmt.Sprintf("Linux calls no bridge %q: a name has no slash, colon or space.", name)
+		return fmt.Sprintf("Linux allows no bridge named %q: a name has no slash, colon or space.", name)
 	}
 	return ""
 }
@@ -248,8 +248,8 @@ func checkBridge(a *arg, n *spec.Network) {
 
 func checkMacvtap(a *arg, n *spec.Network) {
 	if interfaceNameProblem(n.Macvtap) != "" && n.Macvtap != "" {
-		a.invalid("Linux calls no network device %q: a name has at most 15 characters, and no slash, colon or space.",
-			n.Macvtap)
+		a.invalid("Linux allows no network device named %q: a name has at most 15 characters, and no "+
+			"slash, colon or space.", n.Macvtap)
 	}
 }
 

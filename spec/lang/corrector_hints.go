@@ -104,8 +104,8 @@ func (cr *corrector) correctConflicts() {
 		switch ours, end := bytes.HasPrefix(line, []byte("<<<<<<< ")), bytes.HasPrefix(line, []byte(">>>>>>> ")); {
 		case ours && first:
 			first = false
-			cr.correct(i, 0, len(line), nil, "Unresolved conflict", "git left this mark where two versions don't fit "+
-				"together. Keep what is right of both, and remove the lines with <<<<<<<, ======= and >>>>>>>.")
+			cr.correct(i, 0, len(line), nil, "Unresolved conflict", "This is a git conflict marker. Resolve the "+
+				"conflict, and remove the lines with <<<<<<<, ======= and >>>>>>>.")
 			continue
 		case ours:
 		case end:

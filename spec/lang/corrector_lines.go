@@ -137,7 +137,7 @@ func (cr *corrector) correctShellSyntax(tokens hclsyntax.Tokens, d *hcl.Diagnost
 // shellHint explains how to escape a shell sequence in a string.
 func shellHint(word string) string {
 	return fmt.Sprintf("%s is no template of novaplan's. If the guest's shell or another program is to read it, "+
-		"write %s%s, here and wherever the text has the like.", word, word[:1], word)
+		"write %s%s, here and in similar places.", word, word[:1], word)
 }
 
 // templateShellHint returns advice for the first line of a template that has an unescaped shell sequence, or "".

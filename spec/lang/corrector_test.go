@@ -161,7 +161,7 @@ func TestCommonSyntaxMistakes(t *testing.T) {
 		"  nic { network = 'lan' }": "write network.lan.",
 		// Stray markup and merge conflicts.
 		"```hcl\n  locked = true\n```":                                          "This line is Markdown's",
-		"<<<<<<< HEAD\n  name = \"a\"\n=======\n  name = \"b\"\n>>>>>>> theirs": "git left this mark",
+		"<<<<<<< HEAD\n  name = \"a\"\n=======\n  name = \"b\"\n>>>>>>> theirs": "git conflict marker",
 	} {
 		t.Run(lines, func(t *testing.T) {
 			f, diags := load(t, map[string]string{"a.np.hcl": webInstance(lines)}, Options{})

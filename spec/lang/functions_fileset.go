@@ -67,7 +67,7 @@ func expandBraces(pattern string) ([]string, error) {
 			done = append(done, next)
 		case to < 0:
 			return nil, fmt.Errorf(
-				"%q has a brace without its other one; a brace that is meant as such is written \\\\{", pattern)
+				"%q has an unmatched brace; a literal brace is written \\\\{", pattern)
 		}
 		for _, choice := range choices {
 			todo = append(todo, next[:from]+choice+next[to:])

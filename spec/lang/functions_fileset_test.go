@@ -81,8 +81,8 @@ func TestFileSet(t *testing.T) {
 		`fileexists("vms")`:                           `"vms" is a folder, not a file`,
 		`fileset("../broken", "*.yaml")`:              `"i.yaml": no such file or directory`,
 		`fileset("gone", "*.yaml")`:                   `folder "gone": no such file or directory`,
-		`fileset("vms", "*.{yaml")`:                   "has a brace without its other one",
-		`fileset("vms", "*.yaml}")`:                   "has a brace without its other one",
+		`fileset("vms", "*.{yaml")`:                   "has an unmatched brace",
+		`fileset("vms", "*.yaml}")`:                   "has an unmatched brace",
 		`fileset("vms", "[a")`:                        "is no pattern",
 		`fileset("vms", "` + many("{a,b}", 12) + `")`: "limited to 1000 alternatives",
 	} {

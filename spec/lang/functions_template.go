@@ -89,7 +89,7 @@ func (r *fileReader) parseTemplate(name string, src []byte) (hclsyntax.Expressio
 	if number := findInterpolatedNumber(expr); number != nil {
 		n := numberText(number.Val.AsBigFloat())
 		return nil, fmt.Errorf("template %q, line %d: ${%s} is the number %s here. "+
-			"If the guest's shell is to read it, write $${%s}, here and wherever the text has the like",
+			"If the guest's shell is to read it, write $${%s}, here and in similar places",
 			name, number.SrcRange.Start.Line, n, n, n)
 	}
 	before := r.ev.errors

@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// This file has what an instance needs to get its system from an installer instead of an image.
+// This file holds the attributes and checks for instances that are installed rather than built from an image.
 
 var cdromTable = newBodyTable("cdrom block",
 	refField("image", "image", func(c *spec.CDROM) *spec.Address { return &c.Image }).
@@ -34,7 +34,7 @@ func addCDROM(a *arg, i *spec.Instance, _ string, c spec.CDROM) {
 
 var bootDevices = []string{string(spec.BootDisk), string(spec.BootCDROM), string(spec.BootNetwork)}
 
-// bootSynonyms maps what other tools call the devices.
+// bootSynonyms maps other tools' names for boot devices to ours.
 var bootSynonyms = map[string]string{"hd": "disk", "pxe": "network", "dvd": "cdrom", "iso": "cdrom", "net": "network"}
 
 var bootOrderField = newField("boot_order", `list of "disk", "cdrom" and "network"`, setBootOrder).
@@ -131,8 +131,8 @@ func (c *checker) checkAdoptedSetup(i *spec.Instance) {
 	}
 }
 
-// checkBlank refuses what needs an image. Whether the instance has something to boot is for the plan to say, because
-// one that is installed needs nothing but its disk.
+// checkBlank refuses settings that need an image. Whether the instance has something to boot is for the plan to say,
+// because one that is installed needs nothing but its disk.
 func (c *checker) checkBlank(i *spec.Instance, flavor *spec.Flavor) {
 	if flavor != nil && flavor.Disk == 0 {
 		c.fail("flavor", "Missing image or disk size", "Without image, the root disk is empty and has the size that "+
@@ -161,7 +161,7 @@ func (c *checker) checkBootOrder(i *spec.Instance) {
 	}
 }
 
-// checkOwnProperties checks an instance's properties together with those that they leave of its image's.
+// checkOwnProperties checks an instance's properties, merged over its image's.
 func (c *checker) checkOwnProperties(i *spec.Instance, image *spec.Image, flavor *spec.Flavor) {
 	all := i.Properties
 	if len(all) == 0 {

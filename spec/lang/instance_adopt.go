@@ -33,7 +33,7 @@ func checkUUID(a *arg, adopt *spec.Adopt) {
 	adopt.UUID = strings.Join(parts[1:], "-")
 }
 
-// checkAdopted refuses what can't take effect for an adopted guest, and sets the defaults that leave it as it was.
+// checkAdopted refuses attributes that can't apply to an adopted guest, and sets defaults that leave it unchanged.
 func (c *checker) checkAdopted(i *spec.Instance) {
 	if i.Adopt == nil {
 		return

@@ -107,12 +107,12 @@ func invisibleCharWarning(s string) string {
 		if r == '\u200b' || r == '\ufeff' || r == '\u2060' || r == '\u200e' || r == '\u200f' ||
 			r != ' ' && unicode.Is(unicode.Zs, r) {
 			return fmt.Sprintf("%s has a character in it that looks like a space or like nothing, %U, "+
-				"and is another text with it. It often comes from a web page or a chat: write it anew.",
+				"which makes it a different string. It often comes from a web page or a chat: write it anew.",
 				strconv.QuoteToASCII(s), r)
 		}
 	}
 	if strings.TrimSpace(s) != s && !strings.Contains(s, "\n") {
-		return fmt.Sprintf("%q begins or ends with a space, and is another text with it.", s)
+		return fmt.Sprintf("%q begins or ends with a space, which makes it a different string.", s)
 	}
 	return ""
 }

@@ -20,7 +20,7 @@ var assertTable = newBodyTable("assert block",
 	})).mandatory().withDoc("what should be true once the plan is carried out"),
 	addressOnly(newField("error_message", "string", func(a *arg, dst *spec.Assert) {
 		dst.Message = a.assertion(expr.Message)
-	})).mandatory().withDoc("what to tell when it isn't"),
+	})).mandatory().withDoc("the message if the condition is false"),
 )
 
 var checkTable = (&table[spec.Check]{

@@ -94,7 +94,7 @@ func (a *arg) checkCIDR(s string) {
 	case err != nil:
 		a.invalid("%q isn't a subnet: write one such as \"10.20.0.0/16\".%s", s, subnetHint(s))
 	case p.Masked() != p:
-		a.invalid("%q has bits behind its mask: the subnet is %q.", s, p.Masked().String())
+		a.invalid("%q has host bits set: the subnet is %q.", s, p.Masked().String())
 	}
 }
 

@@ -30,7 +30,7 @@ func TestNetworkMistakes(t *testing.T) {
 		{`macvtap = "eno1";macvtap_mode = "passthrough"`, "vlan = 5", "", ""},
 		{`macvtap = "eno1";route {;to = "10.9.0.0/16";via = "10.0.0.9";}`, "", "", ""},
 		{`macvtap = "eno1";bridge = "br0"`, "", "", "has bridge and macvtap"},
-		{`macvtap = "a/b"`, "", "", "calls no network device"},
+		{`macvtap = "a/b"`, "", "", "allows no network device"},
 		{`bridge = "br0";macvtap_mode = "vepa"`, "", "", "goes with macvtap"},
 		{`macvtap = "eno1";openvswitch = true`, "", "", "goes with bridge"},
 		{`macvtap = "eno1"`, "vlan = 5", "", `macvtap = "eno1.5"`},

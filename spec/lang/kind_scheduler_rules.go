@@ -33,7 +33,7 @@ var weigherTable = newBodyTable("weigher block",
 		withDoc("defines the weigher: how much a `candidate` is preferred for the `request`"),
 	newField("multiplier", "number", setMultiplier).
 		withDefaultDoc("1 with a `value`, else required").
-		withDoc("what its normalised weight counts; negative turns it around"),
+		withDoc("what its normalised weight counts; negative inverts it"),
 )
 
 func setMultiplier(a *arg, w *weigherBlock) {

@@ -15,7 +15,7 @@ var snapshotTable = (&table[spec.Snapshot]{
 	fields: []field[spec.Snapshot]{
 		nameField(func(s *spec.Snapshot) *string { return &s.Name }),
 		addressOnly(newField("instance", "address of an instance", setSnapshotInstance)).
-			mandatory().withDoc("of which it is made; once it is, that may be gone"),
+			mandatory().withDoc("the source instance, which may be removed afterwards"),
 	},
 	newValue:    func(b *block) spec.Snapshot { return spec.Snapshot{Source: b.source()} },
 	setIdentity: func(s *spec.Snapshot, a spec.Address, name string) { s.Address, s.Name = a, orDefault(s.Name, name) },

@@ -77,7 +77,7 @@ func (ev *evaluator) checkShellArguments(t *hclsyntax.TemplateExpr) {
 	}
 	n := numberText(number.Val.AsBigFloat())
 	detail := fmt.Sprintf("${%s} is the number %s here. If the guest's shell or another program is to read it, "+
-		"write $${%s}, here and wherever the text has the like.", n, n, n)
+		"write $${%s}, here and in similar places.", n, n, n)
 	severity := hcl.DiagWarning
 	if t.SrcRange.End.Line > t.SrcRange.Start.Line {
 		severity = hcl.DiagError
@@ -119,6 +119,6 @@ func (ev *evaluator) checkJSONShellArguments(name string, src []byte) {
 	ev.add(&hcl.Diagnostic{
 		Severity: severity, Summary: "A number in a text", Subject: &rng, Detail: "${ with a number is that number. " +
 			"If the guest's shell or another program is to read it, write $${, " +
-			"here and wherever the text has the like.",
+			"here and in similar places.",
 	})
 }

@@ -39,9 +39,9 @@ type Options struct {
 	Confined bool // refuse paths and links that lead out of the folder, except VarFiles
 	// Overlay replaces the content of spec and variable files that are in the folder, by name.
 	Overlay map[string][]byte
-	// Catalog returns what the fleet's stacks share, as made by stack.Catalog. It may be nil, or return nil, if that
-	// isn't known. Load calls it at most once, and only for a folder that names its stack and has no hosts, or that
-	// refers to a block that it doesn't declare. Load doesn't modify the result.
+	// Catalog returns the fleet's shared blocks, as made by stack.Catalog. It may be nil, or return nil, if that isn't
+	// known. Load calls it at most once, and only for a folder that names its stack and has no hosts, or that refers to
+	// a block that it doesn't declare. Load doesn't modify the result.
 	Catalog func() (*spec.Spec, error)
 
 	extraVarFile string // a misnamed file in the folder to read as an automatic variable file

@@ -271,7 +271,7 @@ func (ev *evaluator) inModule(d *hcl.Diagnostic) *hcl.Diagnostic {
 	return &with
 }
 
-// finishModule evaluates what the blocks of a module's instance haven't needed, so that its mistakes show too.
+// finishModule evaluates the unreferenced parts of a module's instance, so that their mistakes show too.
 func (ev *evaluator) finishModule() {
 	for _, o := range ev.outputs {
 		ev.evalOutput(o)

@@ -13,7 +13,7 @@ import (
 
 // An address, unlike a reference, can reach into a module: module.team[0].instance.web.
 
-// beginsWithModule reports whether an address is that of a module or of a block in one.
+// beginsWithModule reports whether an address names a module or a block in one.
 func beginsWithModule(expr hcl.Expression) bool {
 	switch e := expr.(type) {
 	case *hclsyntax.IndexExpr:
@@ -142,8 +142,8 @@ func (ev *evaluator) checkModuleMove(m movedBlock, f, t spec.Address) bool {
 	return true
 }
 
-// expandModuleMoves adds a move for each block that a moved module brings along: those of the spec, those that are
-// removed, and those that move on. A moved block that names one of them has precedence.
+// expandModuleMoves adds a move for each block of a moved module, whether the block is declared, removed or moved
+// again. A moved block that names one of them has precedence.
 func (ev *evaluator) expandModuleMoves(
 	moves []spec.Moved, whole []moduleMove, removed []spec.Address, from map[spec.Address]hcl.Range,
 ) []spec.Moved {
@@ -192,7 +192,7 @@ func leadsOn(whole []moduleMove, a spec.Address) bool {
 	return false // The moves form a circle.
 }
 
-// sortChains orders moves so that each comes before those that continue it, because the record makes them in turn.
+// sortChains orders each chain of moves from first to last, because the record applies them in turn.
 // Within one folder that order is the author's, but a chain through modules has no order of its own.
 func sortChains(moves []spec.Moved) {
 	next := map[spec.Address]spec.Address{}

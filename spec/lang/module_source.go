@@ -32,7 +32,7 @@ type moduleSource struct {
 	moduleFolder
 	bodies   []hcl.Body
 	bytes    int
-	depth    int // 1, plus that of the deepest module that it uses
+	depth    int // 1 more than its deepest child module
 	misnamed []*misnamedFile
 	// template has the module's blocks, and is never evaluated. It reports the mistakes that don't depend on a call.
 	template *evaluator

@@ -256,7 +256,7 @@ func (m *objectBuilder) buildIndex() {
 	}
 }
 
-// privateHost returns what a tenant knows of a host that isn't shared: its address, and the default name for that.
+// privateHost returns a tenant's view of a host that isn't shared: its address and default name.
 func privateHost(a spec.Address) *spec.Host {
 	h := &spec.Host{Address: a, Name: a.Label(), Mode: spec.ModeActive}
 	switch key, repeat := elementKey(a); repeat {

@@ -101,7 +101,7 @@ func (f *Folder) sharedForOutputs() *spec.Spec {
 	if !ev.catalog.adopted || len(ev.outputs) == 0 {
 		return nil
 	}
-	if ev.tenant == "" { // The saved roots lack what the host stack borrows.
+	if ev.tenant == "" { // The saved roots lack the blocks that the host stack borrows.
 		keep := func(a spec.Address) bool { return a.Tenant() != "" && !ev.declares(a) }
 		return &spec.Spec{
 			Flavors: keepBlocks(c.Flavors, keep), Images: keepBlocks(c.Images, keep),

@@ -24,8 +24,8 @@ func usesModules(refs []hcl.Traversal) bool {
 	return slices.ContainsFunc(refs, func(t hcl.Traversal) bool { return t.RootName() == spec.ModuleKind })
 }
 
-// saveModules captures the instances of all modules, each after the one that uses it. It notes in saved which outputs
-// can be restored.
+// saveModules captures the instances of all modules, each after its parent. It notes in saved which outputs can be
+// restored.
 func (f *Folder) saveModules(saved map[*output]bool) []savedModule {
 	if !slices.ContainsFunc(f.ev.outputs, func(o *output) bool { return usesModules(o.value.refs) }) {
 		return nil

@@ -83,7 +83,7 @@ func publicKeyProblem(line string) string {
 		return "It is a DSA key, which OpenSSH has refused since 7.0. Make another one: ssh-keygen -t ed25519."
 	}
 	if words := strings.Fields(line); len(words) > 1 {
-		content, _ := base64.StdEncoding.DecodeString(words[1]) // What is damaged is reported below.
+		content, _ := base64.StdEncoding.DecodeString(words[1]) // A damaged key is reported below.
 		if key, err := ssh.ParsePublicKey(content); err == nil && key.Type() != words[0] {
 			return fmt.Sprintf("It says that it is of type %s, and its content is of type %s. "+
 				"Copy the whole line again.", words[0], key.Type())

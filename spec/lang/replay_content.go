@@ -29,7 +29,7 @@ var storedNames = map[string]string{
 	"disk_allocation_ratio": "ratios.disk",
 }
 
-// storedForms has the getters of what is stored in another form than it is written, by type and name.
+// storedForms has the getters of attributes whose stored form differs from the written one, by type and name.
 var storedForms = map[string]getter{
 	"Instance.name": getWith(func(i *spec.Instance) any {
 		if guestNameProblem(i.Name) != "" && i.Name == spec.GuestName(i.Address.DefaultName()) {

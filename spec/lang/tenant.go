@@ -58,7 +58,7 @@ func (ev *evaluator) decideTenant(c *topLevelBlocks, s *spec.Spec) {
 	ev.adoptCatalog()
 }
 
-// checkStack reports what doesn't go with the folder's place in the fleet.
+// checkStack reports conflicts with the folder's role as host stack or tenant.
 func (ev *evaluator) checkStack(c *topLevelBlocks, s *spec.Spec) {
 	switch catalog := ev.catalog.spec; {
 	case s.Tenant:

@@ -138,8 +138,8 @@ func (b UnreadFile) warningText() string {
 		holds = " It holds " + joinAnd(names) + "."
 	}
 	if b.Taken {
-		return fmt.Sprintf("%s isn't read, because of its name.%s %s is there too: keep in it what is right of both, "+
-			"and remove the other one.", b.Shown(), holds, b.Rename)
+		return fmt.Sprintf("%s isn't read, because of its name.%s %s is there too: merge both into it, and remove "+
+			"the other one.", b.Shown(), holds, b.Rename)
 	}
 	return fmt.Sprintf("%s isn't read, because of its name.%s If it belongs to the spec, call it %s; if not, "+
 		"move it elsewhere.", b.Shown(), holds, b.Rename)

@@ -90,7 +90,7 @@ func TestUnreadFiles(t *testing.T) {
 		"Notepad, saved as Unicode": {map[string]string{"a.np.hcl": zone,
 			"web.np.hcl.txt": "\xff\xfez\x00o\x00n\x00e\x00 \x00\"\x00b\x00\"\x00{\x00}\x00"}, "It holds zone.b."},
 		"a second download": {map[string]string{"a.np.hcl": zone, "a.np (1).hcl": zone + "zone \"b\" {}\n"},
-			"a.np.hcl is there too: keep in it what is right of both"},
+			"a.np.hcl is there too: merge both into it"},
 		"a copy that says the same": {map[string]string{"a.np.hcl": zone, "a.np - Copy.hcl": zone}, ""},
 		"variables": {map[string]string{"a.np.hcl": zone, "a.auto.npvars.txt": "x = 1\n"},
 			"call it a.auto.npvars"},

@@ -32,8 +32,7 @@ func checkUserData(a *arg, i *spec.Instance) {
 	}
 	reason := userDataProblem(text)
 	if reason == "" && hasConflictMarkers([]byte(text)) {
-		reason = "It has the marks that git leaves where two versions don't fit together: <<<<<<< and >>>>>>>. " +
-			"Keep what is right of both."
+		reason = "It has git conflict markers: <<<<<<< and >>>>>>>. Resolve the conflict."
 	}
 	if name := strings.TrimSpace(text); reason != "" && len(a.refs) == 0 && !strings.ContainsAny(name, "\n{") &&
 		a.isFile(name) {
@@ -166,17 +165,17 @@ func cloudConfigProblem(text string) string {
 			reason, _, _ = strings.Cut(reason, ":")
 		}
 		if strings.Contains(reason, "anchor") {
-			return "It isn't YAML, so that cloud-init does nothing of it: a value that begins with * names an anchor " +
-				"that there isn't. Put the value in quotes."
+			return "It isn't YAML, so that cloud-init ignores it: a value that begins with * names an " +
+				"undefined anchor. Put the value in quotes."
 		}
 		if strings.ContainsAny(reason, "'\"`") {
 			reason = "the reader of YAML gives up"
 		}
-		return fmt.Sprintf("It isn't YAML, so that cloud-init does nothing of it: %s. Look at the indentation there; "+
+		return fmt.Sprintf("It isn't YAML, so that cloud-init ignores it: %s. Look at the indentation there; "+
 			"it has spaces and no tabs.", reason)
 	case len(doc.Content) > 0 && doc.Content[0].Kind != yaml.MappingNode && doc.Content[0].Tag != "!!null":
 		return "After #cloud-config come keys with their values, such as packages: [nginx]; this is something else, " +
-			"and cloud-init does nothing of it."
+			"and cloud-init ignores it."
 	}
 	return ""
 }

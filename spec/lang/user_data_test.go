@@ -92,7 +92,7 @@ func TestUserDataWrittenInItsLine(t *testing.T) {
 	for line, want := range map[string]string{
 		`user_data = "echo hello"`: "user_data is in line 18. cloud-init knows",
 		`user_data = "setup.sh"`:   `Write file("setup.sh") for what is in it`,
-		"user_data = <<EOT\n#!/bin/sh\n<<<<<<< HEAD\na\n=======\nb\n>>>>>>> theirs\nEOT": "the marks that git leaves",
+		"user_data = <<EOT\n#!/bin/sh\n<<<<<<< HEAD\na\n=======\nb\n>>>>>>> theirs\nEOT": "git conflict markers",
 	} {
 		f, diags := load(t, map[string]string{"a.np.hcl": baseSpec + inInstance(line), "setup.sh": "#!/bin/sh\n"},
 			Options{})

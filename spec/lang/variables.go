@@ -49,7 +49,7 @@ var validationTable = newBodyTable("validation block",
 	exprField("condition", "bool", func(v *validation) *attrItem { return &v.condition }).
 		mandatory().withDoc("what must be true of the value"),
 	exprField("error_message", "string", func(v *validation) *attrItem { return &v.message }).
-		mandatory().withDoc("what to tell when it isn't"),
+		mandatory().withDoc("the message if the condition is false"),
 )
 
 var variableTable = (&table[variable]{

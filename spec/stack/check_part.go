@@ -22,8 +22,8 @@ func (c *conflicts) add(a spec.Address, at spec.Source, advice, format string, a
 	*c = append(*c, Conflict{Address: a, Source: at, Summary: fmt.Sprintf(format, args...), Advice: advice})
 }
 
-// CheckPart returns what is wrong with a part by itself. The language reports these mistakes too, but a spec may come
-// from any client of the API.
+// CheckPart returns the conflicts within a part, regardless of other stacks. The language reports these mistakes too,
+// but a spec may come from any client of the API.
 func CheckPart(part *spec.Spec) []Conflict {
 	var c conflicts
 	tenant := part.TenantName()

@@ -9,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// CheckConsent returns what a tenant's part has although its quota doesn't allow it. As many cases of each kind as
+// CheckConsent returns the settings in a tenant's part that its quota doesn't allow. As many cases of each kind as
 // before has are kept, even under other addresses, and the rest is refused. pool is the fleet's default pool.
 func CheckConsent(q *spec.Quota, pool spec.Address, before, part *spec.Spec) (refused, kept []Conflict) {
 	wanted := findBreaches(q, pool, part)

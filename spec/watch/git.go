@@ -22,7 +22,7 @@ func (ds *diskScanner) checkGitLock() string {
 	if _, err := os.Lstat(lock); err != nil {
 		return ""
 	}
-	return fmt.Sprintf("git is at work: %s stands. If no git runs any more, remove it.", lock)
+	return fmt.Sprintf("git is at work: %s exists. If no git runs any more, remove it.", lock)
 }
 
 // findGitDir returns the git directory of the work tree rooted at dir, or "" if dir isn't such a root. In a linked work

@@ -18,7 +18,7 @@ type indexEntry struct {
 
 const indexStatBytes = 40
 
-var errUnknownIndex = errors.New("not an index that is known here")
+var errUnknownIndex = errors.New("unknown format of git's index")
 
 // findInIndex returns the index entry for path, or nil if there is none. It reads versions 2 to 4; see
 // gitformat-index(5).

@@ -282,7 +282,7 @@ func (c *Client) RestoreSnapshot(ctx context.Context, archive []byte) error {
 		}
 		return err
 	}
-	return errors.New("no member takes the snapshot: none leads")
+	return errors.New("no member takes the snapshot: there is no leader")
 }
 
 // Console connects to an instance's serial port, beginning with up to back bytes of earlier output. With force it

@@ -152,7 +152,7 @@ func (f *requestStream) connect(ctx context.Context) (*http.Response, error) {
 }
 
 // errLastEvent stops reading after the last event of a request.
-var errLastEvent = errors.New("everything was told")
+var errLastEvent = errors.New("all events were delivered")
 
 // readConnection reads the events of one connection. An error means that the connection failed, unless f.done is set.
 func (f *requestStream) readConnection(resp *http.Response) error {

@@ -32,7 +32,7 @@ type HistoryQuery struct {
 	Address string // an instance, a host or a block, also under its earlier addresses
 	Words   string
 	Before  uint64 // only events with a lower number
-	Limit   int    // the newest so many; 0 means 100
+	Limit   int    // number of newest events; 0 means 100
 }
 
 // SearchHistory returns the newest events that match q, oldest first.

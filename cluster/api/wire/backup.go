@@ -9,8 +9,8 @@ type Backup struct {
 	UUID     string        `json:"uuid" doc:"of that instance"`
 	At       time.Time     `json:"at"`
 	Where    string        `json:"where" doc:"the pool or folder, for people"`
-	Parent   string        `json:"parent,omitempty" doc:"the backup that an incremental one stands on"`
-	How      string        `json:"how" doc:"its consistency, in the words of a snapshot's"`
+	Parent   string        `json:"parent,omitempty" doc:"the parent of an incremental backup"`
+	How      string        `json:"how" doc:"its consistency, with the same values as for a snapshot"`
 	Checked  time.Time     `json:"checked,omitzero" doc:"when its files were last read"`
 	Flaw     string        `json:"flaw,omitempty" doc:"why it can't be restored"`
 	Disks    []BackupDisk  `json:"disks"`
@@ -35,14 +35,14 @@ type BackupDisk struct {
 	Incremental bool   `json:"incremental,omitempty"`
 }
 
-// BackupGuest is what it takes to declare the instance of a backup.
+// BackupGuest holds the settings needed to declare the instance of a backup.
 type BackupGuest struct {
 	Name       string            `json:"name"`
 	VCPUs      int               `json:"vcpus"`
 	MemoryMiB  int64             `json:"memory_mib"`
 	SwapMiB    int64             `json:"swap_mib,omitempty"`
 	NICs       []BackupNIC       `json:"nics,omitempty"`
-	Properties map[string]string `json:"properties,omitempty" doc:"those of an image that shape hardware"`
+	Properties map[string]string `json:"properties,omitempty" doc:"the image properties that select virtual hardware"`
 	Adopted    bool              `json:"adopted,omitempty"`
 }
 

@@ -25,7 +25,7 @@ type FlavorCapacity struct {
 type Survival struct {
 	Loss    string   `json:"loss" enum:"host,zone"`
 	Checked int      `json:"checked"`
-	Failing []string `json:"failing" doc:"names of those for whose guests no places were found"`
+	Failing []string `json:"failing" doc:"names of the hosts or zones whose guests could not be placed"`
 	Bound   int      `json:"bound" doc:"guests that aren't counted, because they are bound to their host or zone"`
 	Local   int      `json:"local" doc:"guests that are counted, but would need a backup because their disks are local"`
 }

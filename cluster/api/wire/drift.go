@@ -21,6 +21,6 @@ type Drift struct {
 	Message string    `json:"message"`
 	Since   time.Time `json:"since"`
 	Policy  string    `json:"policy" enum:"mend,report"`
-	Tries   int       `json:"tries,omitempty" doc:"to mend it in a row, without lasting success"`
-	Next    time.Time `json:"next,omitzero" doc:"before which it isn't tried again"`
+	Tries   int       `json:"tries,omitempty" doc:"consecutive repair attempts without lasting success"`
+	Next    time.Time `json:"next,omitzero" doc:"earliest time of the next attempt"`
 }

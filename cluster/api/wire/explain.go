@@ -28,8 +28,8 @@ type Explanation struct {
 type Placed struct {
 	At      time.Time `json:"at"`
 	Request string    `json:"request,omitempty"`
-	// Placement is what the scheduler knew then, if that was recorded. It has hosts by their names, and ranks only the
-	// best few.
+	// Placement is the scheduler's decision at that time, if it was recorded. It has hosts by their names, and ranks
+	// only the best few.
 	Placement *Placement `json:"placement,omitempty"`
 }
 

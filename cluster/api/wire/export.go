@@ -19,7 +19,7 @@ type ExportFile struct {
 type HandOverRequest struct {
 	Version string `json:"version" minLength:"1" maxLength:"64" doc:"of the export"`
 	Spec    *Spec  `json:"spec,omitempty" doc:"evaluated from the files, to prove that they were stored whole"`
-	By      string `json:"by,omitempty" doc:"who did, on a socket of this machine"`
+	By      string `json:"by,omitempty" doc:"the author, for requests over a local socket"`
 }
 
 // HandedOver is the response to POST /v1/export/hand-over.
@@ -30,7 +30,7 @@ type HandedOver struct {
 // UndeleteRequest asks to restore a server that a client has deleted.
 type UndeleteRequest struct {
 	ID string `json:"id" minLength:"1" maxLength:"64" doc:"of the server, which is that of its entry in the trash"`
-	By string `json:"by,omitempty" doc:"who did, on a socket of this machine"`
+	By string `json:"by,omitempty" doc:"the author, for requests over a local socket"`
 }
 
 // OwnerAPI is the owner of a stack that OpenStack and EC2 clients change, and no folder.

@@ -43,7 +43,7 @@ type Revision struct {
 	Message string    `json:"message,omitempty"`
 	Commit  string    `json:"commit,omitempty"`
 	InForce bool      `json:"in_force,omitempty"`
-	Owner   string    `json:"owner,omitempty" enum:"api" doc:"it gave the stack to clients, whose edits add none"`
+	Owner   string    `json:"owner,omitempty" enum:"api" doc:"the stack went to API clients, whose edits add no revision"`
 
 	EndedAgo *int64 `json:"ended_ago_ms,omitempty" doc:"since the apply that made it ended; 0 while it runs"`
 }
@@ -101,7 +101,7 @@ type PendingPlan struct {
 	Base    uint64    `json:"base"`
 	Digest  string    `json:"digest" doc:"of the plan as it was when it came"`
 	Summary string    `json:"summary"`
-	Why     []string  `json:"why" doc:"it waits, a sentence each"`
+	Why     []string  `json:"why" doc:"the reasons why it waits, a sentence each"`
 	From    string    `json:"from,omitempty" doc:"folder that it came from"`
 	Commit  string    `json:"commit,omitempty"`
 	Message string    `json:"message,omitempty"`
@@ -150,7 +150,7 @@ type NewToken struct {
 	Token
 	Secret string `json:"secret" doc:"what to send as a bearer token; it can't be shown again"`
 	// Repeated is set if the request was served before. Only the first response had the secret.
-	Repeated bool `json:"repeated,omitempty" doc:"the key was used before: this is the token of then, and its secret was in that answer only"`
+	Repeated bool `json:"repeated,omitempty" doc:"the key was used before: this is the original token, whose secret only the first response had"`
 }
 
 // AccessKey lets an EC2 client act as a token. It ends with that token.
@@ -179,7 +179,7 @@ type AccessKeyRequest struct {
 
 // Settings configure the behaviour of all controllers in a cluster.
 type Settings struct {
-	AutoApply  string            `json:"auto_apply,omitempty" enum:"all,safe,none" doc:"what of a watched folder is carried out unasked"`
+	AutoApply  string            `json:"auto_apply,omitempty" enum:"all,safe,none" doc:"which changes of a watched folder need no approval"`
 	CapCount   int               `json:"cap_count,omitempty" minimum:"0" doc:"instances that one unasked apply may change"`
 	CapPercent int               `json:"cap_percent,omitempty" minimum:"0" maximum:"100" doc:"the same as a share; the larger one counts"`
 	Drift      map[string]string `json:"drift,omitempty" doc:"mend, report or ignore, by kind of difference"`

@@ -77,7 +77,7 @@ type ApplyRequest struct {
 	// Unattended is set if no person has reviewed the plan. The request is then refused with CodeConflict if it would
 	// undo the changes of a simultaneous apply.
 	Unattended *Unattended `json:"unattended,omitempty"`
-	// ExternalAnswers are those of the plan. Without them the server uses those that it remembers, or asks again.
+	// ExternalAnswers are those of the plan. Without them the server uses its cached answers, or asks again.
 	ExternalAnswers []ExternalAnswer `json:"external_answers,omitempty" doc:"those of the plan, if it has any"`
 	// Written must be the same as in the request for the plan.
 	Written
@@ -94,7 +94,7 @@ type SubmitRequest struct {
 	Base    uint64   `json:"base"`
 	Digest  string   `json:"digest"`
 	Summary string   `json:"summary" doc:"of the plan, for people"`
-	Why     []string `json:"why" doc:"it waits, a clause each"`
+	Why     []string `json:"why" doc:"the reasons why it waits, a clause each"`
 	Folder  string   `json:"folder,omitempty" doc:"that the spec was read from"`
 	// By names the user. It is accepted only from an in-process command; other callers are recorded as authenticated.
 	By      string `json:"by,omitempty"`

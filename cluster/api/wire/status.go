@@ -40,7 +40,7 @@ type Status struct {
 	LeftAlone []string `json:"left_alone,omitempty"`
 }
 
-// BackupProblem is what keeps the backup block of an instance from working.
+// BackupProblem is a reason why an instance's backups will fail.
 type BackupProblem struct {
 	Instance string `json:"instance"`
 	Why      string `json:"why" doc:"what is wrong and what to do, for people"`

@@ -28,7 +28,7 @@ type TrashItem struct {
 type PurgeRequest struct {
 	Trash     []string `json:"trash" minItems:"1" doc:"ids"`
 	Confirmed string   `json:"confirmed" minLength:"1" doc:"the name that somebody typed to confirm it: of the fleet, of the host that has all of them, or the address that they are of"`
-	By        string   `json:"by,omitempty" doc:"who did, on a socket of this machine"`
+	By        string   `json:"by,omitempty" doc:"the author, for requests over a local socket"`
 }
 
 // Purged is the outcome of a PurgeRequest.

@@ -1,6 +1,6 @@
 package wire
 
-// WhatIfRequest asks what another mode of a host, or another count of an instance block, would bring about.
+// WhatIfRequest asks for the plan that another mode of a host, or another count of an instance block, would cause.
 type WhatIfRequest struct {
 	Address string `json:"address" maxLength:"1024" doc:"of a host, or of an instance block"`
 	Mode    string `json:"mode,omitempty" enum:"active,cordon,drain" doc:"for a host"`

@@ -46,7 +46,7 @@ func withoutClocks(h wire.Host) wire.Host {
 	return h
 }
 
-// answerKey identifies what a caller asked, at an index of the record.
+// answerKey identifies a caller's query at an index of the record.
 type answerKey struct {
 	request answerSum
 	index   uint64
@@ -69,7 +69,7 @@ type answerMemory struct {
 	newer, older map[answerKey]givenAnswer
 }
 
-// find returns what is known of a question. The memory must be locked.
+// find returns the remembered answer to a query. The memory must be locked.
 func (m *answerMemory) find(q answerKey) (givenAnswer, bool) {
 	g, ok := m.newer[q]
 	if !ok {
@@ -101,8 +101,8 @@ func (m *answerMemory) Watch(caller string, request *url.URL, index uint64) *ans
 	return w
 }
 
-// IsNews reports whether the caller may lack an answer that was computed at an index. If it is unknown what the caller
-// has, any answer from a newer record is news.
+// IsNews reports whether the response computed at index differs from the caller's last response. If that is unknown,
+// any response from a newer record counts as changed.
 func (w *answerWatch) IsNews(index uint64, answer answerSum) bool {
 	switch {
 	case w.asked.index == 0, index > w.asked.index && !w.sure:

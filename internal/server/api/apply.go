@@ -38,7 +38,7 @@ func (h *Handler) registerApplyRoutes() {
 	}, h.applyPlan)
 	register(h, viewers().forStacks(), huma.Operation{
 		OperationID: "follow", Method: http.MethodGet, Path: "/v1/requests/{request}/events", Tags: []string{"apply"},
-		Summary: "What happens to the operations of a request, until nothing of it is under way any more",
+		Summary: "Stream the events of a request until all its operations have ended",
 		Responses: map[string]*huma.Response{"200": {Description: "Events", Content: map[string]*huma.MediaType{
 			"text/event-stream": {Schema: schema(wire.Event{})},
 		}}},
@@ -232,7 +232,7 @@ func (h *Handler) cancel(ctx context.Context, req *in[wire.CancelRequest]) (*out
 // cancelPending cancels the operations of a request that haven't started.
 func (h *Handler) cancelPending(ctx context.Context, request string) error {
 	if h.Record == nil || request == "" {
-		return &wire.Error{Code: CodeInvalid, Message: "whose operations? Name the request"}
+		return &wire.Error{Code: CodeInvalid, Message: "name the request whose operations to cancel"}
 	}
 	c := callOf(ctx)
 	command := state.Cancel{Reason: state.CancelledByHand + " by " + c.caller.String(), By: c.caller.String()}

@@ -45,7 +45,7 @@ type consoleInput struct {
 	Address string `query:"address" required:"true"`
 	Force   bool   `query:"force" doc:"disconnect whoever is connected"`
 	Kind    string `query:"kind" enum:"serial,vnc,spice" default:"serial" doc:"the serial port, the VNC server, or one channel of the SPICE server"`
-	Back    int64  `query:"back" minimum:"0" maximum:"1048576" doc:"of a serial port: first the last so many bytes that it said before"`
+	Back    int64  `query:"back" minimum:"0" maximum:"1048576" doc:"of a serial port: bytes of earlier output to send first"`
 }
 
 // openConsole turns the connection into a byte stream to an instance's serial port or display.
@@ -154,7 +154,7 @@ func (h *Handler) writeScrollback(ctx context.Context, w io.Writer, address spec
 	}
 	log, err := h.Consoles.ConsoleLog(ctx, address, limit)
 	if err != nil {
-		_, err = fmt.Fprintf(w, "novaplan: what it said before can't be read: %v\r\n", h.redactError(ctx, err))
+		_, err = fmt.Fprintf(w, "novaplan: the console log can't be read: %v\r\n", h.redactError(ctx, err))
 		return err
 	}
 	_, err = w.Write(log)

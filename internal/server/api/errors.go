@@ -42,7 +42,7 @@ const (
 // AsError returns err in wire form, with the code that fits its type.
 func AsError(err error) *wire.Error { return problem.AsError(err) }
 
-// Redactor returns a function that takes what a stack's credential may not learn out of a host's error.
+// Redactor returns a function that redacts a host's error for a stack's credential.
 func Redactor(caller auth.Caller, st state.State) func(string) string {
 	return scope.Of(caller).Redactor(st)
 }

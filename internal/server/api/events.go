@@ -24,7 +24,7 @@ import (
 func (h *Handler) registerEventRoutes() {
 	register(h, viewers().orStale().forStacks(), huma.Operation{
 		OperationID: "events", Method: http.MethodGet, Path: "/v1/events", Tags: []string{"history"},
-		Summary: "What happens, from any point of the history on",
+		Summary: "Stream events, from any point of the history on",
 		Description: "Events of the history have their number as id, each exactly once: " +
 			"resume with Last-Event-ID or index=. Those " +
 			"after an index that is older than what is kept are answered with 410 and the code compacted. " +
@@ -42,7 +42,7 @@ func (h *Handler) registerEventRoutes() {
 
 type eventsInput struct {
 	Last     string `header:"Last-Event-ID" doc:"number of the last event that was seen"`
-	Index    string `query:"index" doc:"the same, for who can't set headers; neither: from now on"`
+	Index    string `query:"index" doc:"the same, for clients that can't set headers; neither: from now on"`
 	Progress bool   `query:"progress" doc:"also how far operations are"`
 	Stale    bool   `query:"stale" doc:"from whichever member answers"`
 }
@@ -188,7 +188,7 @@ type historyInput struct {
 	ReadParams
 	After   uint64 `query:"after" doc:"only events after this one"`
 	Before  uint64 `query:"before" doc:"only events before this one"`
-	Limit   int    `query:"limit" minimum:"0" maximum:"10000" doc:"the newest so many; 0: 100"`
+	Limit   int    `query:"limit" minimum:"0" maximum:"10000" doc:"number of newest events; 0: 100"`
 	Address string `query:"address" maxLength:"1024" doc:"only events about this instance, host or block"`
 	Words   string `query:"q" maxLength:"256" doc:"only events that contain all these words"`
 }

@@ -91,7 +91,7 @@ func (x *Exchange) serve(f Frontend, w http.ResponseWriter, r *http.Request) err
 	return f.Serve(w, r.WithContext(context.WithValue(r.Context(), callKey{}, c)), x)
 }
 
-// release returns what Admit has taken from the budget, if anything.
+// release gives Admit's reservation, if any, back to the budget.
 func (x *Exchange) release() {
 	if x.end != nil {
 		x.end()

@@ -17,7 +17,7 @@ type routeInput struct {
 	query   []string
 	hasBody bool
 	limit   int64          // largest body in bytes, or streamedBody
-	fields  []upload.Field // what may come with a form or an archive; nil if the route takes neither
+	fields  []upload.Field // the fields of a form or an archive; nil if the route takes neither
 }
 
 func routeInputOf(op *huma.Operation) routeInput {

@@ -28,7 +28,7 @@ func (h *Handler) requireLevel(ctx context.Context, need uint32) error {
 	}
 	return h.nameOldMembers(ctx, &wire.Error{
 		Code: CodeOldMember,
-		Message: fmt.Sprintf("not every member knows this yet: the record is at level %d, this needs level %d",
+		Message: fmt.Sprintf("not every member supports this yet: the record is at level %d, this needs level %d",
 			level, need),
 	})
 }
@@ -59,10 +59,10 @@ func (h *Handler) nameOldMembers(ctx context.Context, err error) error {
 	}
 	if len(unknown) > 0 {
 		e.Detail = append(e.Detail, "Not heard from: "+strings.Join(unknown, ", ")+
-			". What they know has to be known first: start them, or remove them for good.")
+			". Their feature levels must be known first: start them, or remove them for good.")
 	}
 	if len(old)+len(unknown) == 0 {
-		e.Detail = append(e.Detail, "All members know it by now: try again in a moment.")
+		e.Detail = append(e.Detail, "All members support it by now: try again in a moment.")
 	}
 	return &e
 }

@@ -43,10 +43,10 @@ func TestOldMembersAreNamed(t *testing.T) {
 			}},
 		"a silent one": {[]wire.Member{member("alpha", state.Level), member("beta", 0)},
 			[]string{
-				"Not heard from: beta. What they know has to be known first: start them, or remove them for good.",
+				"Not heard from: beta. Their feature levels must be known first: start them, or remove them for good.",
 			}},
 		"none": {[]wire.Member{member("alpha", state.Level)},
-			[]string{"All members know it by now: try again in a moment."}},
+			[]string{"All members support it by now: try again in a moment."}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h.ports.Members = &mixedVersionMembers{

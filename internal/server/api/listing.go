@@ -39,7 +39,8 @@ type listPage[T any] struct {
 func selectRows[T any](rows []T, q listQuery, factsOf func(*T) rowFacts) (listPage[T], error) {
 	after, err := base64.RawURLEncoding.DecodeString(q.Next)
 	if _, invalid := spec.ParseAddress(string(after)); err != nil || q.Next != "" && invalid != nil {
-		return listPage[T]{}, &wire.Error{Code: wire.CodeInvalid, Message: "next: want the next of the previous page"}
+		return listPage[T]{}, &wire.Error{Code: wire.CodeInvalid,
+			Message: "next: want the cursor from the previous page"}
 	}
 	type match struct {
 		address string

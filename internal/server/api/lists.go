@@ -24,7 +24,7 @@ func (h *Handler) registerListRoutes() {
 		}
 	}
 	p := viewers().orStale().forStacks()
-	register(h, p, get("hosts", "Hosts, with what is used of them"), blocking(h, h.listHosts))
+	register(h, p, get("hosts", "Hosts, with their resource usage"), blocking(h, h.listHosts))
 	register(h, p, get("host", "One host as last observed"), polling(h, h.getHost))
 	register(h, p, get("instances", "Instances: where they are, what they do, their addresses"),
 		blocking(h, h.listInstances))
@@ -41,7 +41,7 @@ type ListParams struct {
 	ReadParams
 	Name  string `query:"name" maxLength:"1024" doc:"only those of this name"`
 	Limit int    `query:"limit" minimum:"0" doc:"matches to return; 0: all"`
-	Next  string `query:"next" maxLength:"2048" doc:"the next of the previous page"`
+	Next  string `query:"next" maxLength:"2048" doc:"the cursor in the previous page's field next"`
 }
 
 func (p *ListParams) query(ctx context.Context) listQuery {

@@ -17,7 +17,7 @@ import (
 func (h *Handler) registerOperationRoutes() {
 	register(h, viewers().orStale().forStacks(), huma.Operation{
 		OperationID: "operations", Method: http.MethodGet, Path: "/v1/operations", Tags: []string{"apply"},
-		Summary: "What is being done, and what was done lately",
+		Summary: "Current and recent operations",
 	}, blocking(h, h.listOperations))
 	register(h, viewers().orStale().forStacks(), huma.Operation{
 		OperationID: "operation", Method: http.MethodGet, Path: "/v1/operations/{id}", Tags: []string{"apply"},

@@ -61,7 +61,7 @@ func (h *Handler) submitPlan(ctx context.Context, req *in[wire.SubmitRequest]) (
 		return nil, err
 	}
 	if req.Body.Spec == nil {
-		return nil, &wire.Error{Code: CodeInvalid, Message: "a plan that is to wait brings its spec"}
+		return nil, &wire.Error{Code: CodeInvalid, Message: "a plan that is left for approval must include its spec"}
 	}
 	if scopeOf(ctx).Confined && hasTooMuchText(&req.Body) {
 		return nil, &wire.Error{

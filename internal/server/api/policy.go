@@ -90,7 +90,7 @@ func (p policy) check(c auth.Caller) *wire.Error {
 	case c.IsConsoleOnly() && p.links != linksNever: // authenticate has matched the console to the request
 		return nil
 	case c.Kind == auth.Nobody:
-		return &wire.Error{Code: CodeUnauthorized, Message: "who are you?", Detail: []string{
+		return &wire.Error{Code: CodeUnauthorized, Message: "authentication required", Detail: []string{
 			"Give a token (NOVAPLAN_TOKEN) or a client certificate (NOVAPLAN_CLIENT_CERT, NOVAPLAN_CLIENT_KEY).",
 		}}
 	}
@@ -113,7 +113,7 @@ const (
 func register[I, O any](h *Handler, p policy, op huma.Operation, do func(context.Context, *I) (*O, error)) {
 	pattern := op.Method + " " + op.Path
 	if !p.isValid() || p.stale && op.Method != http.MethodGet {
-		panic(pattern + " has no policy that can be kept")
+		panic(pattern + " has no enforceable access policy")
 	}
 	h.policies[pattern] = p
 	op.Extensions = map[string]any{policyExtension: p.name()}

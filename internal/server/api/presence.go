@@ -15,7 +15,7 @@ type consoleKey struct{ Address, Kind string }
 // consoleUser identifies one client. Its connections to a console, such as the channels of SPICE, are one visit.
 type consoleUser struct {
 	Name   string // of the authenticated caller
-	Window string // chosen by the client, to distinguish those of one caller; may be empty
+	Window string // chosen by the client, to distinguish one caller's windows; may be empty
 }
 
 // presenceStatus describes a console from the point of view of one visitor.

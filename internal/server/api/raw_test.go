@@ -78,7 +78,7 @@ func TestProblems(t *testing.T) {
 			`{"type":"urn:novaplan:problem:invalid","title":"wait=soon: want a duration such as 30s",
 			"status":400,"code":"invalid","request_id":"r1"}`},
 		"no members": {state.Viewer, "GET", "/v1/members", nil, `{"type":"urn:novaplan:problem:invalid",
-			"title":"this controller is a command's own: it has no members","status":400,"code":"invalid","request_id":"r1"}`},
+			"title":"this controller runs inside a command: it has no members","status":400,"code":"invalid","request_id":"r1"}`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			status, body := h.raw(tc.role, tc.method, tc.path, tc.body, http.Header{api.RequestHeader: {"r1"}})

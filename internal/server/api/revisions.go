@@ -23,7 +23,7 @@ func (h *Handler) registerRevisionRoutes() {
 	}, blocking(h, h.listRevisions))
 	register(h, viewers().orStale().forStacks(), huma.Operation{
 		OperationID: "diff", Method: http.MethodGet, Path: "/v1/revisions/{from}/diff/{to}", Tags: []string{"history"},
-		Summary: "What two revisions say differently; of secrets only that they differ",
+		Summary: "The differences between two revisions; of secrets only that they differ",
 	}, h.diffRevisions)
 	register(h, viewers().orStale().forStacks(), huma.Operation{
 		OperationID: "spec", Method: http.MethodGet, Path: "/v1/spec", Tags: []string{"history"},

@@ -17,7 +17,7 @@ func checkSealedSecrets(ring Keys, s *spec.Spec) error {
 	if err != nil {
 		return &wire.Error{
 			Code:    wire.CodeFailed,
-			Message: "nobody can tell whether the secrets of this spec can be opened: " + err.Error(),
+			Message: "can't check whether the secrets of this spec can be opened: " + err.Error(),
 		}
 	}
 	closed := 0

@@ -247,9 +247,9 @@ func (h *Handler) setFreshnessHeaders(c *call) {
 // catchingUpError is the response of a member that is catching up. Its record may still accept revoked credentials.
 func catchingUpError() error {
 	return &wire.Error{
-		Code: CodeUnavailable, Message: "this member was away, and doesn't know yet who is let in now",
+		Code: CodeUnavailable, Message: "this member was away, and doesn't know yet which credentials are valid",
 		Detail: []string{
-			"It will in some seconds. Others do; so does the leader, who answers what is asked without ?stale=true.",
+			"Try again in a few seconds, ask another member, or leave out ?stale=true to reach the leader.",
 		},
 	}
 }

@@ -22,8 +22,8 @@ func (h *Handler) registerSettingsRoutes() {
 	}))
 	register(h, admins(), huma.Operation{
 		OperationID: "set-settings", Method: http.MethodPut, Path: "/v1/settings", Tags: []string{"members"},
-		Summary: "Set the settings", Description: "What a request names that lacks auto_apply or a cap is changed, " +
-			"and the rest stays. Any other one is about all settings.",
+		Summary: "Set the settings", Description: "A request that lacks auto_apply or a cap changes only the " +
+			"settings that it names. Any other request replaces all settings.",
 	}, h.setSettings)
 }
 

@@ -54,7 +54,7 @@ func (h *Handler) selectScope(r *http.Request, c *call) error {
 	return err
 }
 
-// redactError removes from a failure what a credential of a stack may not know.
+// redactError redacts an error for a stack's credential.
 func (h *Handler) redactError(ctx context.Context, err error) error {
 	if err == nil || !scopeOf(ctx).Confined {
 		return err

@@ -20,7 +20,7 @@ import (
 func (h *Handler) registerStatusRoutes() {
 	register(h, viewers().forStacks(), huma.Operation{
 		OperationID: "status", Method: http.MethodPost, Path: "/v1/status", Tags: []string{"look"},
-		Summary:      "What is there, beside what a spec wants; hosts are looked at",
+		Summary:      "The fleet's status compared with a spec; hosts are observed",
 		MaxBodyBytes: maxSpecBody, SkipValidateBody: true,
 	}, func(ctx context.Context, req *in[wire.StatusRequest]) (*out[*wire.Status], error) {
 		desired, err := h.decodeRequestSpec(ctx, req.Body.Spec)
@@ -32,7 +32,7 @@ func (h *Handler) registerStatusRoutes() {
 	})
 	register(h, viewers().orStale().forStacks(), huma.Operation{
 		OperationID: "get-status", Method: http.MethodGet, Path: "/v1/status", Tags: []string{"look"},
-		Summary: "What is there, beside the spec in force",
+		Summary: "The fleet's status compared with the spec in force",
 	}, h.getStatus)
 }
 

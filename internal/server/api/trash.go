@@ -21,9 +21,8 @@ func (h *Handler) registerTrashRoutes() {
 	}, h.listTrash)
 	register(h, admins().forStacksFrom(state.Operator), huma.Operation{
 		OperationID: "purge", Method: http.MethodPost, Path: "/v1/trash/purge", Tags: []string{"trash"},
-		Summary: "Delete things in the trash now, confirmed by the name of what they are of, of their host, " +
-			"or of the fleet",
-		Description: "Nothing brings them back. What something stands on is kept, and the answer says so. " +
+		Summary: "Delete trash entries now, confirmed by their address, or the name of their host or fleet",
+		Description: "Nothing brings them back. Backing files that are in use are kept, and the answer says so. " +
 			"What can't be reached now is deleted as soon as it can.",
 	}, h.purgeTrash)
 }

@@ -74,7 +74,7 @@ func (h *Handler) resolveWritten(ctx context.Context, req *wire.PlanRequest) (*E
 		}
 	}
 	if h.EvaluateUpload == nil {
-		return nil, &wire.Error{Code: CodeInvalid, Message: "this controller is a command's own: it takes no files"}
+		return nil, &wire.Error{Code: CodeInvalid, Message: "this controller runs inside a command: it takes no files"}
 	}
 	files, err := upload.Files(&req.Written)
 	if err != nil {

@@ -27,7 +27,7 @@ func TestWrittenSpecsThatAreNeverEvaluated(t *testing.T) {
 		`{"files": {}}`:                                   "there are none",
 		`{"variables": {"n": "1"}}`:                       "there are none",
 		`{"files": {"../a": ""}}`:                         "inside the folder",
-		`{"files": {"blocks.np.json": ""}, "blocks": {}}`: "the name that blocks gets",
+		`{"files": {"blocks.np.json": ""}, "blocks": {}}`: "the file name reserved for blocks",
 		`{"blocks": {}, "from": {"revision": 1}}`:         "about one spec",
 		`{"blocks": {}, "folder": true}`:                  "about one spec",
 	} {

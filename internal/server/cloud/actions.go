@@ -110,7 +110,7 @@ func (v *View) Change(ctx context.Context, id string, t Transition, edit func(*S
 	})
 }
 
-// Update edits what only the record has of a server, such as its name and metadata. action may be empty.
+// Update edits server attributes that exist only in the record, such as name and metadata. action may be empty.
 func (v *View) Update(ctx context.Context, id, action string, edit func(*Server, *state.Put) error) error {
 	return v.editServer(ctx, id, func(s *Server) (state.Put, error) {
 		p, err := v.PutOf(s)
@@ -204,7 +204,7 @@ func (v *View) Rescue(ctx context.Context, id, image string) error {
 	})
 }
 
-// Rebuild is a request for a new root disk. Nil fields keep what the server has.
+// Rebuild is a request for a new root disk. Nil fields keep the server's current values.
 type Rebuild struct {
 	Image             string
 	Name, Hostname    *string

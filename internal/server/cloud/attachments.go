@@ -42,7 +42,7 @@ func (v *View) VolumesOf(s *Server) (all []*Volume) {
 	return all
 }
 
-// volumeDisks returns the volumes that a server has, and those that it wants in the slots that they will get.
+// volumeDisks returns a server's attached volumes, and its pending attachments in their future slots.
 func volumeDisks(s *Server) (disks []state.Disk) {
 	if s.Have != nil && !s.Shelved {
 		disks = s.Have.AttachedVolumes()

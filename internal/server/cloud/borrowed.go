@@ -30,8 +30,8 @@ func (v *View) qualify(a spec.Address, name string) string {
 	return name
 }
 
-// findPrefixed returns the blocks that qualify renames. What an admin has published, and what a folder has shared since
-// before that needed consent, keeps its name unless that is "default" or one of the fleet or the project.
+// findPrefixed returns the blocks that qualify renames. A block that an admin has published, or that a folder shared
+// before sharing needed consent, keeps its name unless that is "default" or is taken in the fleet or the project.
 func (v *View) findPrefixed() map[spec.Address]bool {
 	type kindAndName struct{ kind, name string }
 	catalog := *v.Spec()

@@ -28,7 +28,7 @@ func (v *View) Edit(ctx context.Context, decide func() ([]state.Put, error)) err
 		return err
 	}
 	if v.State.Level < state.LevelClients {
-		return Errorf(Unavailable, "Not every server of the cluster knows this yet: upgrade them all first.")
+		return Errorf(Unavailable, "Not every server of the cluster supports this yet: upgrade them all first.")
 	}
 	for try := 1; ; try++ {
 		puts, err := decide()

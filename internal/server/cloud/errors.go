@@ -123,7 +123,7 @@ func errorOfRefusal(r *state.Refusal) *Error {
 	return e
 }
 
-// Redact returns a text without what the caller may not learn about hosts and other stacks.
+// Redact removes details of hosts and other stacks that the caller may not see.
 func (c *Cloud) Redact(caller auth.Caller, text string) string {
 	return api.Redactor(caller, c.Record.State())(text)
 }

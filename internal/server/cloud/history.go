@@ -9,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// Action is one request about a server, with what came of it: Nova's instance action.
+// Action is one request about a server, with its outcome: Nova's instance action.
 type Action struct {
 	Name       string // "create", "stop", ...
 	Request    string
@@ -33,7 +33,7 @@ var migrationNames = map[state.Kind]string{
 // tokenInHistory finds the token in the name that the history has for a caller.
 var tokenInHistory = regexp.MustCompile(`\((np_[0-9a-f]+)\)$`)
 
-// ActionsOn returns what clients, commands and drains have asked of a server, the newest first. The record keeps
+// ActionsOn returns the actions of clients, commands and drains on a server, the newest first. The record keeps
 // operations for a day, and requests for as long as the history reaches.
 func (v *View) ActionsOn(s *Server) (all []*Action) {
 	byRequest := map[string]*Action{}

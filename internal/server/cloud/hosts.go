@@ -23,8 +23,8 @@ type Host struct {
 	DisabledReason string
 
 	Inventory state.Inventory
-	Size      state.Usage // with what is reserved, before overcommit
-	Used      state.Usage // with what is reserved and what foreign guests take, as Nova counts
+	Size      state.Usage // including reservations, before overcommit
+	Used      state.Usage // including reservations and foreign guests, as Nova counts
 }
 
 // Hosts returns the fleet's hosts. Only admins may be shown them.
@@ -70,7 +70,7 @@ func (h *Host) Capability(name string) string {
 // InFolder refuses a change that only the host's block can make. change completes "to ...".
 func (v *View) InFolder(h *spec.Host, change string) error {
 	e := v.ownedByFolder(h.Address, cmp.Or(h.ModeAt, h.Source))
-	e.Message = "It takes the folder to " + change + ". " + e.Message
+	e.Message = "Edit the spec to " + change + ". " + e.Message
 	return e
 }
 

@@ -84,7 +84,7 @@ func (v *View) keepUpload(ctx context.Context, image *Image, upload *uploads.Upl
 	})
 }
 
-// setUpload notes what an upload has shown in the object of its image. The zero upload removes that.
+// setUpload stores an upload's checksums and sizes in the object of its image. The zero upload removes that.
 func setUpload(p *state.Put, u *uploads.Upload) {
 	for key, value := range map[string]string{
 		uploads.Attribute: u.Digest, attrMD5: u.MD5, attrSHA512: u.SHA512, attrSize: numberText(u.Size),
@@ -94,7 +94,7 @@ func setUpload(p *state.Put, u *uploads.Upload) {
 	}
 }
 
-// storedBytes returns what the other images of an image's stack have used of its quota on the servers.
+// storedBytes returns the upload quota used by the other images of an image's stack.
 func (v *View) storedBytes(image spec.Address) int64 {
 	total := UploadedBytes(v.State, v.Uploads, image.Tenant(), image)
 	if v.Downloads != nil {
@@ -149,7 +149,7 @@ func (v *View) errorOfUpload(image *Image, err error) error {
 }
 
 // CheckDownload refuses to show the content of an image that the caller can see. A disk may hold secrets, so a viewer
-// gets none. Nor does a tenant get what its own URL points to: the servers reach places that it doesn't.
+// gets none. Nor may a tenant download the content of its own URL: the servers reach networks that it doesn't.
 func (v *View) CheckDownload(image *Image) error {
 	if err := v.RequireOperator(); err != nil {
 		return err

@@ -89,7 +89,8 @@ func (v *View) UpdateImage(ctx context.Context, id string, edit func(name *strin
 	})
 }
 
-// setImage checks new settings of an image and writes them to its Put. What a block can hold is kept only there.
+// setImage checks new settings of an image and writes them to its Put. Settings that a block can hold are stored only
+// there.
 func (v *View) setImage(p *state.Put, was *Image, s ImageSettings) error {
 	err := cmp.Or(checkImageText(p.Name, s.Tags, s.Properties), checkProperties(s.Properties), v.checkEdit(was, s))
 	if err != nil {
@@ -142,7 +143,7 @@ func flagText(set bool) string {
 	return ""
 }
 
-// fileFormat returns the format of the image's block. An OVA says for itself what its disk is.
+// fileFormat returns the format of the image's block. An OVA declares the format of its disk itself.
 func (s ImageSettings) fileFormat() string {
 	if s.ContainerFormat == "ova" {
 		return "ova"
@@ -178,7 +179,7 @@ func (v *View) checkEdit(was *Image, s ImageSettings) error {
 	return nil
 }
 
-// checkEditOfSnapshot refuses to change what a snapshot has from its server.
+// checkEditOfSnapshot refuses changes to the settings that a snapshot inherits from its server.
 func (v *View) checkEditOfSnapshot(was *Image, s ImageSettings) error {
 	if name := changedHardware(was.Properties, s.Properties); name != "" {
 		return inheritedError(name)

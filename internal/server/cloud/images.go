@@ -43,7 +43,7 @@ type Image struct {
 	MD5, SHA512       string // in hex; only uploads have them
 }
 
-// ImageSettings is what clients may change of an image, beside its name.
+// ImageSettings holds the image attributes that clients may change, beside the name.
 type ImageSettings struct {
 	DiskFormat, ContainerFormat string
 	Visibility                  string
@@ -86,7 +86,7 @@ func (v *View) Images() []*Image {
 	return v.images(func(a spec.Address) bool { return a.Tenant() == v.Tenant })
 }
 
-// AllImages is like Images. For an admin it has those of all projects.
+// AllImages is like Images. For an admin it includes the images of all projects.
 func (v *View) AllImages() []*Image { return v.images(v.Reaches) }
 
 func (v *View) images(own func(spec.Address) bool) (all []*Image) {
@@ -240,7 +240,7 @@ func (v *View) fixedProperties(image *Image) map[string]string {
 	return all
 }
 
-// setFromObject adds what a client has said about the image, and what its upload has shown.
+// setFromObject adds the attributes that a client has set, and those measured during the upload.
 func (i *Image) setFromObject(o *state.Object) {
 	number := func(key string) int64 {
 		n, _ := strconv.ParseInt(o.Attributes[key], 10, 64) // 0 if it is absent

@@ -87,7 +87,7 @@ func (v *View) DetachInterface(ctx context.Context, server, port string) error {
 // editNICs commits an edit of an idle server's NICs. edit gets them with their MACs, by which plans tell them apart.
 func (v *View) editNICs(ctx context.Context, turn, id, action string, edit func(*Server, *spec.Instance) error) error {
 	if v.State.Level < state.LevelAdoption {
-		return Errorf(Unavailable, "Not every server of the cluster knows this yet: upgrade them all first.")
+		return Errorf(Unavailable, "Not every server of the cluster supports this yet: upgrade them all first.")
 	}
 	t := Transition{Action: action, From: onOrOff}
 	return v.editInTurn(ctx, turn, func() ([]state.Put, error) {

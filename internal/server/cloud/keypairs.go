@@ -27,7 +27,7 @@ const (
 
 const (
 	rsaBits      = 2048     // of a generated key, as in Nova and EC2
-	leastRSABits = 1024     // of an imported key: what OpenSSH accepts
+	leastRSABits = 1024     // OpenSSH's minimum, for an imported key
 	maxPublicKey = 16 << 10 // bytes
 	// attrKeyAsSent is the public key with its line ends. Terraform replaces a key pair that reads back differently.
 	attrKeyAsSent = "public_key"

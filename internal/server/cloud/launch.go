@@ -18,7 +18,7 @@ import (
 const (
 	MaxMetadataItems = 128
 	MaxText          = 255 // bytes of a name, and of a metadata key or value
-	maxNICs          = 24  // what a guest has PCI slots for beside its disks
+	maxNICs          = 24  // the PCI slots that a guest's disks leave free
 )
 
 // maxLaunch is the most servers of one request. With their user data they fit into one entry of the log.

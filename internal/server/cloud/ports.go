@@ -124,7 +124,7 @@ func idsOfGroups(groups []SecurityGroup) []string {
 	return ids
 }
 
-// PortEdit is what a client says about a port. Nil fields keep what it has, or are the default.
+// PortEdit holds the port attributes that a client sets. Nil fields keep their current or default value.
 type PortEdit struct {
 	Name, Description *string
 	SecurityGroups    []string

@@ -30,7 +30,7 @@ type RemoteGroup struct {
 	ID, Name string
 }
 
-// RuleNote is what a client has said about a rule and expects to read again, although no host needs it.
+// RuleNote holds the rule attributes that a client expects to read back, although no host needs them.
 type RuleNote struct {
 	Description string `json:"description,omitempty"`
 	Spelling    string `json:"spelling,omitempty"` // of the protocol, such as "6" for tcp

@@ -121,7 +121,7 @@ func inheritedError(property string) error {
 		"Download it, and upload it as an image.", property)
 }
 
-// snapshotObject returns the object that holds what the client says about a snapshot.
+// snapshotObject returns the object that holds a snapshot's client attributes.
 func (v *View) snapshotObject(s *Server, n NewSnapshot) state.Put {
 	p := v.NewObjectIn(s.Address.Tenant(), "snapshot", n.Name)
 	p.Attributes = map[string]string{}

@@ -33,7 +33,7 @@ type Cloud struct {
 	turns [64]sync.Mutex // see editInTurn
 }
 
-// Opener opens what the servers' key has sealed.
+// Opener opens secrets sealed with the servers' key.
 type Opener interface {
 	Open(spec.Secret) (string, error)
 }

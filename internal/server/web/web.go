@@ -68,7 +68,7 @@ func setSecurityHeaders(h http.Header) {
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 }
 
-// setDocumentHeaders restricts what the page may do. Strict-Transport-Security is left to reverse proxies: it would
+// setDocumentHeaders sets the page's security headers. Strict-Transport-Security is left to reverse proxies: it would
 // bind every other port of the host name too.
 func setDocumentHeaders(h http.Header) {
 	h.Set("Content-Security-Policy", contentSecurityPolicy)

@@ -28,7 +28,7 @@ func (a *adopter) find(in *spec.Instance) (guest, bool) {
 			hosts = append(hosts, g.host.Name())
 		}
 		a.refuse(in, "its UUID is defined on "+phrase.List(hosts, 4),
-			"Pacemaker and the like start such a guest wherever they see fit. Take it out of their care, and",
+			"Pacemaker and the like start such a guest wherever they see fit. Remove it from that tool, and",
 			"undefine it (`virsh undefine --keep-nvram`) on every host but the one that has it.")
 	default:
 		g := all[0]
@@ -78,7 +78,7 @@ func (a *adopter) refuseDomain(g guest) bool {
 		a.refuse(in, where+" is on a host that is fenced or has left the spec")
 	case !d.Persistent:
 		a.refuse(in, where+" is transient: it is gone when it stops",
-			fmt.Sprintf("`virsh dumpxml --security-info %s | virsh define /dev/stdin` makes it last.", d.UUID))
+			fmt.Sprintf("`virsh dumpxml --security-info %s | virsh define /dev/stdin` makes it persistent.", d.UUID))
 	case d.Migrating || d.Held || d.Power == observed.PowerIncoming:
 		a.refuse(in, where+" is being migrated, or is busy otherwise", "Plan again when that has ended.")
 	case g.seen == nil:

@@ -92,7 +92,7 @@ func newTally(x *placement.Index, f *placement.Fleet, q *placement.Request) *tal
 	return t
 }
 
-// noteLoss lowers the rows to what is left now that a loss has changed some hosts.
+// noteLoss lowers the rows to the capacity that remains after a loss has changed some hosts.
 func (t *tally) noteLoss(x *placement.Index, f *placement.Fleet, l *loss, changed []int, absorbed bool) {
 	gone := map[string]int{}
 	for _, i := range changed {

@@ -68,7 +68,7 @@ func newTrial(
 	return t
 }
 
-// dropBound takes the guests out of a loss that can only wait for their host, with those that must be with them.
+// dropBound removes from a loss the guests that can't be evacuated, and the guests tied to them by affinity.
 func (t *trial) dropBound(given *input.Given, l *loss) {
 	for _, bundle := range t.future.Bundles(l.requests) {
 		isBound := slices.ContainsFunc(bundle, func(k int) bool {
@@ -159,7 +159,7 @@ func (t *trial) noteFailure(l *loss, found placement.Solution) {
 }
 
 // CheckSurvival checks the survive block against the fleet as a proposed spec or a rebalance leaves it. A tenant is
-// only checked if that could block what it adds.
+// only checked if a failure could block its additions.
 func CheckSurvival(
 	given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, future *placement.Fleet, out *draft.Draft,
 ) {

@@ -21,7 +21,7 @@ func Run(given *input.Given, future *placement.Fleet, out *draft.Draft, p *plan.
 		return
 	}
 	if p.Blocked() != nil {
-		return // The plan leaves out what its error is about, so checks would fail for no reason of their own.
+		return // The plan omits the failed changes, so checks would fail spuriously.
 	}
 	facts := &outcome{given: given, future: future, jobs: out.Jobs, summary: p.Summary}
 	stepsLeft := expr.MaxCheckSteps

@@ -100,8 +100,8 @@ func (c *comparison) sortAll() {
 	}
 }
 
-// pairWithSpec returns the recorded instances that the spec still has, at the positions of their blocks, and those
-// that left it.
+// pairWithSpec returns the recorded instances that the spec still has, at the positions of their blocks, and the
+// removed instances.
 func (c *comparison) pairWithSpec() (paired, removed []*fleet.Instance) {
 	paired, blocks := make([]*fleet.Instance, len(c.given.Spec.Instances)), c.given.Desired.NewInstanceFinder()
 	all := make([]fleet.Instance, 0, c.given.State.Instances.Len())

@@ -23,7 +23,7 @@ func (c *comparison) sortFenced(inst *fleet.Instance) {
 	} else if ask != nil {
 		c.draft.Fail(plan.Message{
 			Code: plan.CodeFenced, Address: inst.Address(), Source: inst.Host.Spec.ModeAt, Blocks: true,
-			Summary: fmt.Sprintf("%s can't %s: its host %s is said to be off (mode = \"fenced\")",
+			Summary: fmt.Sprintf("%s can't %s: its host %s is marked as fenced",
 				inst.Address(), ask.Action, inst.Host.Name()),
 		})
 		return
@@ -62,7 +62,7 @@ func (c *comparison) sortRestored(inst *fleet.Instance, ask *plan.Ask) {
 	case !c.locator.Find(inst):
 		refuse(plan.CodeTransition, "it isn't certain where it is", "`novaplan plan` says more.")
 	case inst.Domain != nil && (inst.Domain.Power.Active() || inst.Domain.Held):
-		refuse(plan.CodeFencedRuns, inst.Host.Name()+" is said to be off, but answers, and it runs there",
+		refuse(plan.CodeFencedRuns, inst.Host.Name()+" is marked as fenced, but answers, and it runs there",
 			"Switch that host off, or apply mode = \"active\" to keep it there. Then run `novaplan restore` again.")
 	case c.isTiedToHost(inst):
 		refuse(plan.CodeAdopted, "it needs more of "+inst.Host.Name()+" than its disks",
@@ -104,7 +104,7 @@ func (c *comparison) mayRunUnobserved(inst *fleet.Instance) bool {
 	c.draft.Warn(plan.Message{Code: plan.CodeMissing, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s is not evacuated from %s: it may be on %s",
 			inst.Address(), inst.Host.Name(), phrase.List(doubtful, 4)),
-		Detail: []string{"It is when these hosts can be looked at, or are said to be off too."}})
+		Detail: []string{"It is evacuated once these hosts answer, or are marked as fenced too."}})
 	return true
 }
 
@@ -121,7 +121,7 @@ func ReportFenced(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, foun
 func reportFencedHost(out *draft.Draft, h *fleet.Host, alive, stranded []*fleet.Instance) {
 	if len(alive) > 0 {
 		out.Fail(plan.Message{Code: plan.CodeFencedRuns, Address: h.Address(), Source: h.Spec.ModeAt,
-			Summary: fmt.Sprintf("%s is said to be off (mode = \"fenced\"), but answers, and %s there",
+			Summary: fmt.Sprintf("%s is marked as fenced, but answers, and %s there",
 				h.Name(), phrase.Count(len(alive), "instance runs", "instances run")),
 			Detail: []string{listInstances(alive),
 				"They are left alone: started elsewhere, they would run twice. Switch the host off, " +
@@ -132,7 +132,8 @@ func reportFencedHost(out *draft.Draft, h *fleet.Host, alive, stranded []*fleet.
 			Summary: fmt.Sprintf("%s is fenced, and %s for it: %s",
 				h.Name(), phrase.Count(len(stranded), "instance waits", "instances wait"), listInstances(stranded)),
 			Detail: []string{
-				"Their disks are there, or they are to be terminated. Set mode = \"active\" when the host is back.",
+				"Instances with local disks or a pending termination are not evacuated. Set mode = \"active\" when " +
+					"the host is back.",
 				"`novaplan restore ADDRESS` brings one that has a backup back on another host.",
 				"With on_host_loss = \"rebuild\" instances are made anew elsewhere, without their data.",
 			}})

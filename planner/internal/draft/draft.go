@@ -35,7 +35,7 @@ type Draft struct {
 	tracked  map[spec.Address][]*Job
 	refusals refusalIndex
 
-	ReplacedDisks int // that restores replace, beyond the one that each of their lines stands for
+	ReplacedDisks int // disks that restores replace, beyond the first of each restore
 }
 
 // New returns an empty draft.

@@ -98,7 +98,8 @@ func hasSpace(f *placement.Fleet, at int, j *Job) bool {
 	return f.Hosts[at].Limits.FitsPool(o.Size, o.Pool, room, p.Used()) == nil
 }
 
-// Noun returns what users call the job. That is its action, except for those that are only built on one.
+// Noun returns the job's name in messages. That is its action, except for backups and restores, which reuse other
+// actions.
 func (j *Job) Noun() string {
 	switch j.Op.Kind {
 	case state.FromBackup, state.RestoreElsewhere:

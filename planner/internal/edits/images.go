@@ -66,13 +66,13 @@ func warnFormatEdited(out *draft.Draft, was, image *spec.Image) {
 	out.Warn(plan.Message{Code: plan.CodeProperties, Address: image.Address, Source: image.Source,
 		Summary: fmt.Sprintf("%s: format changed from %s to %s, but its file didn't",
 			image.Address, was.Format, image.Format),
-		Detail: []string{"format says what the file is, not what it should become. Existing guests keep their disks; " +
+		Detail: []string{"format describes the file, and doesn't convert it. Existing guests keep their disks; " +
 			"real hosts get no image whose format is wrong."}})
 }
 
 // reachAdvice explains when an edited property takes effect.
 var reachAdvice = map[spec.Reach]string{
-	spec.ReachStart: "A guest gets it at its next start. Once this is applied, `novaplan reboot ADDRESS` is one.",
+	spec.ReachStart: "A guest gets it at its next start. Once this is applied, `novaplan reboot ADDRESS` restarts it.",
 	spec.ReachNew: "An instance keeps the machine type that it was created with, also when it is rebuilt. " +
 		"New ones get this one.",
 	spec.ReachPlacement: "It counts when a host is chosen for them again.",

@@ -31,14 +31,14 @@ func Pools(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 			continue
 		}
 		m := plan.Message{Code: plan.CodePoolShared, Address: p.Address, Source: p.Source,
-			Summary: fmt.Sprintf("%s is called shared now: every host must have what is in it: %s",
+			Summary: fmt.Sprintf("%s is marked as shared now: every host must see its disks: %s",
 				p.Address, phrase.Addresses(of)),
 			Detail: []string{
 				"Their disks aren't copied. If these are on one host each, take the change back, " +
 					"and add a pool block for the shared storage.",
 			}}
 		if !p.Shared {
-			m.Summary = fmt.Sprintf("%s isn't called shared any more: what is in it counts as its own host's: %s",
+			m.Summary = fmt.Sprintf("%s is no longer marked as shared: its disks count as local: %s",
 				p.Address, phrase.Addresses(of))
 			m.Detail = []string{
 				"Their disks aren't copied. For the hosts' own disks, add a pool block with a path of its own.",

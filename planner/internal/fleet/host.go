@@ -61,7 +61,7 @@ func (h *Host) Inventory() *state.Inventory {
 	return &state.Inventory{}
 }
 
-// Gaps returns what the host was seen to be unable to do or tell.
+// Gaps returns the capabilities that the host was observed to lack.
 func (h *Host) Gaps() observed.Gaps {
 	if h.Observed == nil {
 		return observed.Gaps{}

@@ -11,7 +11,7 @@ import (
 
 // Hosts is the list of all hosts. survey.Hosts completes it; later phases only read it.
 type Hosts struct {
-	All      []*Host  // those of the spec in spec order, then those that left it in order of address
+	All      []*Host  // in spec order, followed by removed hosts in order of address
 	Unseen   int      // how many hosts of the spec were not observed or did not answer
 	Unread   []string // names of the hosts whose contents are unknown; see IsUnread
 	Outdated bool     // one of the unread hosts may be ahead of the record

@@ -19,7 +19,7 @@ func RefuseOtherGuest(out *draft.Draft, inst *fleet.Instance) bool {
 		return false
 	}
 	m := plan.Message{Code: plan.CodeNotAdopted, Address: inst.Address(), Source: inst.Source(), Blocks: true,
-		Summary: fmt.Sprintf("%s is the adopted domain %s, and its block must go on saying so", have.Address, have.Domain),
+		Summary: fmt.Sprintf("%s is the adopted domain %s, and must keep its adopt block", have.Address, have.Domain),
 		Detail: []string{
 			fmt.Sprintf("Write adopt { uuid = %q }. Another guest needs a block with another name.", have.UUID),
 		}}
@@ -31,7 +31,7 @@ func RefuseOtherGuest(out *draft.Draft, inst *fleet.Instance) bool {
 	return true
 }
 
-// RefuseObstacle refuses what an adopted guest lacks the ability for.
+// RefuseObstacle refuses an operation that needs an ability which an adopted guest lacks.
 func RefuseObstacle(out *draft.Draft, inst *fleet.Instance, ability state.Ability) bool {
 	o := inst.Have.Lacks(ability)
 	if o != nil {

@@ -47,13 +47,13 @@ func DescribeUndecidable(given *input.Given, holds input.Holds, out *draft.Draft
 	case inst.Host.IsOutOfReach():
 		return fmt.Sprintf("is on %s, which %s", host, inst.Host.Refusal)
 	case len(given.Options.Asks) > 0 && given.AskFor(inst.Address()) == nil:
-		return "isn't named: ask it of all of them"
+		return "isn't named: name all of them in the command"
 	case holds.Has(inst.Address()), holds.Has(inst.Have.Host):
 		return "is left alone for now"
 	case inst.Domain == nil:
 		return "is missing on " + host
 	case inst.Domain.Held:
-		return fmt.Sprintf("has a domain whose lock something holds on %s", host)
+		return fmt.Sprintf("has a domain that is locked on %s", host)
 	}
 	return "is being migrated by somebody else"
 }
@@ -70,7 +70,7 @@ func warnFrozen(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, inst *
 		}}
 	if op := given.State.Busy(inst.Have.Address); op != nil {
 		m.Detail = []string{
-			fmt.Sprintf("Its %s goes on when the hosts answer that it needs, and ends this. "+
+			fmt.Sprintf("Its %s continues once its hosts answer, and unfreezes it. "+
 				"Nothing else is done to it until then.", op.Action),
 		}
 		if dead := silentHost(hosts, op); dead != nil {

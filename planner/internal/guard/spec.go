@@ -22,7 +22,7 @@ func CheckCreatable(given *input.Given, out *draft.Draft, in *spec.Instance) boo
 	}
 	if in.State == spec.Shelved {
 		out.Fail(plan.Message{Code: plan.CodeTransition, Address: in.Address, Source: in.Source,
-			Summary: fmt.Sprintf("%s can't be created shelved: there is nothing yet to keep of it", in.Address),
+			Summary: fmt.Sprintf("%s can't be created shelved: it has no disks yet", in.Address),
 			Detail:  []string{`Create it with state = "running" or "stopped", and shelve it then.`}})
 		return false
 	}
@@ -98,7 +98,7 @@ func RefuseWithSibling(out *draft.Draft, a spec.Address, action string) bool {
 func ReportRefusedSibling(out *draft.Draft, a spec.Address, action string, refused spec.Address) {
 	out.Fail(plan.Message{Code: plan.CodeBesideRefused, Address: a,
 		Summary: fmt.Sprintf("%s isn't %s: a change of %s is refused", a, action, refused),
-		Detail:  []string{"Put that right first. Then the plan shows whether this is still wanted."}})
+		Detail:  []string{"Fix that error first. Then the plan shows whether this change is still needed."}})
 }
 
 // KeepPoolAdvice returns the lines that show how to keep an instance or volume in its current pool.

@@ -25,7 +25,7 @@ func RefuseDoubted(out *draft.Draft, trash *state.Trash, at spec.Source) bool {
 	return trash.Doubted
 }
 
-// WarnAboutClones warns about each domain that stands on a file of a trash entry which is to be undeleted.
+// WarnAboutClones warns about each domain with a backing file in a trash entry that is to be undeleted.
 func WarnAboutClones(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, trash *state.Trash, at spec.Source) {
 	for _, h := range hosts.All {
 		if h.Observed == nil || !trash.Pool.Shared && h.Address() != trash.Host {

@@ -120,13 +120,13 @@ func (c *checker) refuseShuffles(found []*shuffle) {
 	m.Detail = append(m.Detail, "", advice, "")
 	m.Detail = append(m.Detail, blocks...)
 	if first.list == "" {
-		m.Summary = fmt.Sprintf("%s seems to be %s now: what was made for one block would become another's",
+		m.Summary = fmt.Sprintf("%s seems to be %s now: one block would get the disks of another",
 			first.condensed[0].from, first.condensed[0].to)
 		m.Detail = append(m.Detail,
 			"", "If one of them is to go instead, write a removed block for it, with destroy = true.")
 	} else {
-		m.Summary = fmt.Sprintf("%s is a list that was edited before its end: what was made for one element would "+
-			"become another's", first.list)
+		m.Summary = fmt.Sprintf("%s is a list that was edited before its end: one element would get the disks of "+
+			"another", first.list)
 		m.Detail = append(m.Detail,
 			"", "With for_each in place of count, an element's address doesn't depend on its place.")
 	}
@@ -144,7 +144,7 @@ func (c *checker) reportDeferred(found []*shuffle) bool {
 	m := plan.Message{Code: plan.CodeListShifted, Address: first.subject(), Source: first.source, Blocks: true}
 	for _, s := range found {
 		if at := findBusy(c.given.State, s); at != "" {
-			m.Summary = fmt.Sprintf("%s can't have its moved blocks carried out yet: something is being done to %s",
+			m.Summary = fmt.Sprintf("%s can't have its moved blocks carried out yet: an operation is under way on %s",
 				s.subject(), at)
 			m.Detail = []string{"Apply again when that has ended; `novaplan status` shows it."}
 		}

@@ -160,8 +160,8 @@ func bodyOf(e *element) string {
 // together with it when their module is renamed.
 func outOfModule(a spec.Address) spec.Address { return a.Relative().In(a.Tenant()) }
 
-// placeInModule returns what a renamed module leaves of an address: the keys of its modules, and its own part. It is
-// empty outside of modules.
+// placeInModule returns an address without its module names: the modules' keys, then the relative address. It is empty
+// outside of modules.
 func placeInModule(a spec.Address) (place string) {
 	for module := a.Module(); module != ""; module = module.Module() {
 		place += refs.Key(module) + "."

@@ -63,7 +63,7 @@ func (ed *edit) isHandedOver(a spec.Address) bool {
 // moduleList is the instances that one block has in the elements of a module with count.
 type moduleList struct {
 	block      spec.Address // of the module
-	rest       spec.Address // what follows the element in the addresses
+	rest       spec.Address // the suffix of the addresses after the element
 	old, fresh []int
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Diff lists how the wanted image of an instance differs from the one that it was built from. New content behind an
-// unchanged source is not a difference: it causes a warning, never a rebuild.
+// Diff lists how an instance's wanted image differs from its source image. New content behind an unchanged source is
+// not a difference: it causes a warning, never a rebuild.
 func Diff(given *input.Given, inst *fleet.Instance) []plan.AttributeChange {
 	have, image := inst.Have, given.Index.Images[inst.Want.Image]
 	if inst.Want.Ignores("image") {

@@ -102,8 +102,8 @@ func PrecachePools(given *input.Given, holds input.Holds, image *spec.Image, h *
 	return pools
 }
 
-// mayPrecacheIn keeps a tenant's precache block without pools to those that its quota allows. Pools that the block
-// names were checked when it was applied.
+// mayPrecacheIn limits a tenant's precache block that names no pools to the pools that its quota allows. Pools that the
+// block names were checked when it was applied.
 func mayPrecacheIn(given *input.Given, image *spec.Image, pool spec.Address) bool {
 	tenant := image.Address.Tenant()
 	return tenant == "" || image.Precache.Pools != nil || given.State.Level < state.LevelTeams ||

@@ -187,7 +187,8 @@ func (u *upload) change(image *spec.Image, size int64) *plan.Change {
 	}
 	return &plan.Change{
 		Address: image.Address, Name: image.Name, Action: plan.ActUpload, Details: details, Bytes: total,
-		Reason: state.Reason{Code: plan.ReasonFirstUse, Message: "instances come to where the image isn't yet"},
+		Reason: state.Reason{Code: plan.ReasonFirstUse,
+			Message: "instances are placed where the image isn't cached yet"},
 	}
 }
 

@@ -21,9 +21,9 @@ func (u *Updater) ExpireResize(inst *fleet.Instance) bool {
 	if inst.Have.Kept == nil || at.After(u.given.Now) || u.given.LeavesAt(inst.Address(), plan.ReasonWindow) {
 		return false
 	}
-	reason := state.Reason{Code: plan.ReasonWindow, Message: "nobody has said anything until " + phrase.Time(at)}
+	reason := state.Reason{Code: plan.ReasonWindow, Message: "neither confirmed nor reverted by " + phrase.Time(at)}
 	if !inst.Want.KeepsOld() {
-		reason.Message = "its block doesn't ask for a word any more"
+		reason.Message = "its block no longer asks for confirmation"
 	}
 	if obstacle := expiryObstacle(inst, end); obstacle != "" {
 		u.draft.Warn(plan.Message{Code: plan.CodeUnconfirmed, Address: inst.Address(), Source: inst.Source(),

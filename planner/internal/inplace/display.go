@@ -18,7 +18,7 @@ func (u *Updater) warnAboutDisplay(inst *fleet.Instance) {
 		advice = "It has only VNC there. Move it with `novaplan migrate -cold '%s'`, or remove display."
 	case u.displayNeedsRestart(inst):
 		summary = "display changed, which a guest gets at its next start"
-		advice = "Once this is applied, `novaplan reboot '%s'` is one."
+		advice = "Once this is applied, `novaplan reboot '%s'` restarts it."
 	default:
 		return
 	}

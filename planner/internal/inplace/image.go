@@ -110,7 +110,7 @@ func (u *Updater) ReportImageMismatches() {
 		}
 		if n := len(of.unknown); n > 0 {
 			u.draft.Fail(plan.Message{Code: plan.CodeImageUnknown, Address: image.Address, Source: image.Source,
-				Summary: fmt.Sprintf("%s: nobody can tell whether it is what %s built from: %s",
+				Summary: fmt.Sprintf("%s: can't tell whether it is the image that %s built from: %s",
 					image.Address, phrase.Count(n, "instance was", "instances were"), phrase.Addresses(of.unknown)),
 				Detail: []string{unknownContentAdvice(image), "Nothing happens to these instances until then."}})
 		}

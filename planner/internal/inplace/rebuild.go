@@ -35,7 +35,7 @@ func (u *Updater) RebuildOnRequest(inst *fleet.Instance, ask *plan.Ask) {
 	if j == nil {
 		return
 	}
-	j.Change.Details = append(j.Change.Details, "its guest is told anew "+describeConfigDrive(inst.Want))
+	j.Change.Details = append(j.Change.Details, "its new config drive has "+describeConfigDrive(inst.Want))
 	u.ShowSettings(inst)
 }
 

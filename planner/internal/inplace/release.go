@@ -8,7 +8,7 @@ import (
 )
 
 // Release plans to end the states that keep a tenant's guest on a draining host, whether or not it is locked. It
-// changes inst to what it will be by then, so that its move can be planned.
+// updates inst to its future state, so that its move can be planned.
 func (u *Updater) Release(inst *fleet.Instance) {
 	if inst.Domain == nil {
 		return

@@ -97,7 +97,7 @@ func (u *Updater) describeSwaps(inst *fleet.Instance, entries []*state.Trash, sw
 		phrase.Plural(len(names), "that holds", "they hold"), phrase.Duration(inst.Have.TrashRetention))}, copies...)
 }
 
-// replacedBy names what has put a disk into the trash: "rebuild", "restore" or "last revert".
+// replacedBy names the action that put a disk into the trash: "rebuild", "restore" or "last revert".
 func (u *Updater) replacedBy(t *state.Trash) string {
 	op, known := u.given.State.Operations.Get(t.Operation)
 	switch {
@@ -122,7 +122,7 @@ func (u *Updater) findReplacedDisks(inst *fleet.Instance, name string) []*state.
 	at := slices.IndexFunc(all, func(t *state.Trash) bool { return name == "" || name == t.Name() || name == t.ID })
 	switch {
 	case len(all) == 0:
-		u.refuseRevert(inst, "has nothing to revert: no resize of it waits for a word, "+
+		u.refuseRevert(inst, "has nothing to revert: no resize of it waits for confirmation, "+
 			"and the trash has no disk that a rebuild or a restore took from it", listed)
 		return nil
 	case at < 0:

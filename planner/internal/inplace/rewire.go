@@ -87,7 +87,7 @@ func (u *Updater) refuseDoubt(inst *fleet.Instance, block int) {
 func (u *Updater) refuseUnfitHost(inst *fleet.Instance) bool {
 	if len(u.hosts.Unread) > 0 {
 		u.draft.Fail(plan.Message{Code: plan.CodeUnread, Address: inst.Address(), Source: inst.Source(),
-			Summary: fmt.Sprintf("%s can't %s: addresses may be in use on %s, which nobody has read yet",
+			Summary: fmt.Sprintf("%s can't %s: addresses may be in use on %s, which no takeover has read yet",
 				inst.Address(), changeNICs, phrase.List(u.hosts.Unread, phrase.MaxNames))})
 		return true
 	}
@@ -108,7 +108,7 @@ func (u *Updater) refuseUnfitHost(inst *fleet.Instance) bool {
 	return true
 }
 
-// describeHotplug says what a running guest notices.
+// describeHotplug describes the effects on a running guest.
 func describeHotplug(have, build *state.Instance, unplugged []state.NIC) []string {
 	var details []string
 	note := func(nics []state.NIC, format string) {

@@ -28,10 +28,10 @@ func (u *Updater) updateSecurity(inst *fleet.Instance) {
 		return
 	}
 	if inst.Domain != nil && inst.Domain.Power == observed.PowerSaved && !sameFilteredNICs(inst.Have, &build) {
-		guard.ReportWrongPower(u.draft, inst, "have its NICs guarded otherwise", "running or stopped")
+		guard.ReportWrongPower(u.draft, inst, "have its network filters changed", "running or stopped")
 		return
 	}
-	reason := state.Reason{Code: plan.ReasonSecurity, Message: "what may pass its NICs changed"}
+	reason := state.Reason{Code: plan.ReasonSecurity, Message: "its network filters changed"}
 	for _, j := range u.draft.JobsOf(inst.Address()) {
 		if j.Op.Action == state.Redefine && !j.Approved { // One redefinition covers all changes.
 			j.Op.Build = &build
@@ -100,10 +100,13 @@ func diffRules(had, want []string) []plan.AttributeChange {
 const maxRules = 5
 
 func describeAllowed(s *state.Security) string {
-	if !s.Closed {
-		return "everything"
+	switch {
+	case !s.Closed:
+		return "all traffic (no security group)"
+	case len(s.Rules) == 0:
+		return "no traffic"
 	}
-	return cmp.Or(phrase.List(s.Rules, maxRules), "nothing")
+	return "only traffic matching " + phrase.List(s.Rules, maxRules)
 }
 
 // rulesOnlyIn lists the rules of a that b doesn't have.

@@ -138,8 +138,8 @@ func describeEdit(e spec.XMLEdit) string {
 	return fmt.Sprintf("set %s to %q", e.Set, e.Value)
 }
 
-// checkOwnProperties reports whether the instance's host can provide what its edited properties ask for. It warns of
-// those that don't reach an existing guest.
+// checkOwnProperties reports whether the instance's host supports its edited properties. It warns of properties that
+// don't reach an existing guest.
 func (u *Updater) checkOwnProperties(inst *fleet.Instance, had map[string]string) bool {
 	changed := edits.ChangedKeys(had, inst.Want.Properties)
 	if len(changed) == 0 {
@@ -178,7 +178,7 @@ func (u *Updater) warnDrivesPending(inst *fleet.Instance, drives []state.Drive) 
 	}
 	u.draft.Warn(plan.Message{Code: plan.CodeNextStart, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s has no drive for %s until its next start", inst.Address(), describeDrives(waiting)),
-		Detail:  []string{fmt.Sprintf("Once this is applied, `novaplan reboot '%s'` is one.", inst.Address())}})
+		Detail:  []string{fmt.Sprintf("Once this is applied, `novaplan reboot '%s'` restarts it.", inst.Address())}})
 }
 
 // refuseBlankRebuild refuses a rebuild from or to an empty disk, and reports whether it did. The system on such a disk

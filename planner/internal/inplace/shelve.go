@@ -47,7 +47,7 @@ func (u *Updater) Shelve(inst *fleet.Instance) {
 	j := u.draft.Act(inst, state.Shelve, plan.ActShelve, draft.StateReason(spec.Shelved))
 	j.Change.Interrupts = inst.Domain.Power == observed.PowerRunning
 	j.Change.Details = []string{
-		fmt.Sprintf("all its disks hold becomes images in %s, at most %s; the disks go to the trash for %s",
+		fmt.Sprintf("its disks become images in %s, at most %s; the disks go to the trash for %s",
 			fleet.DescribePool(pool, inst.Host), phrase.Bytes(total<<20), phrase.Duration(inst.Have.TrashRetention)),
 	}
 	j.Op.Pool, j.From = pool, inst.Host.Ordinal

@@ -11,14 +11,14 @@ import (
 // they lack. Those that a choice reaches, such as the guests of a targeted host, get their changes but no repairs. The
 // rest is held.
 
-// IsLimited reports whether targets or exclusions limit what the plan decides about.
+// IsLimited reports whether targets or exclusions limit the plan's scope.
 func (g *Given) IsLimited() bool {
 	o := &g.Options
 	return len(o.Target)+len(o.Exclude) > 0 && !o.EditsOnly && len(o.Asks) == 0
 }
 
-// Chooses reports whether an address is targeted and not excluded, under its name or the one that it had. In a plan
-// without targets, all are targeted.
+// Chooses reports whether an address is targeted and not excluded, under its current or former name. In a plan without
+// targets, all are targeted.
 func (g *Given) Chooses(a spec.Address) bool {
 	if !g.IsLimited() {
 		return true
@@ -36,7 +36,7 @@ func (g *Given) Excludes(a spec.Address) bool {
 	return g.cache.excluded.HasAny(names)
 }
 
-// namesOf returns an address and those that moved blocks give or gave its object.
+// namesOf returns an address and its aliases from moved blocks.
 func (g *Given) namesOf(a spec.Address) []spec.Address {
 	c := &g.cache
 	if c.aliases == nil {
@@ -99,7 +99,7 @@ func holdUnchosen(g *Given, listed map[spec.Address]bool) {
 	}
 }
 
-// reachedByTargets returns what the chosen instances need, and what depends on a chosen block.
+// reachedByTargets returns the dependencies of the chosen instances, and the dependents of the chosen blocks.
 func (g *Given) reachedByTargets() map[spec.Address]bool {
 	reached := map[spec.Address]bool{}
 	if len(g.Options.Target) == 0 {

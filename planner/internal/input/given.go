@@ -28,7 +28,7 @@ type Given struct {
 	IgnoresOtherDisks bool
 	// Searches marks the second run of a plan in which placing one by one has left an instance without a host.
 	Searches bool
-	// Overruled has the tenants' guests that a drain moves against their blocks, each with what held it.
+	// Overruled has the tenants' guests that a drain moves against their blocks, each with the overruled constraint.
 	Overruled map[spec.Address]string
 
 	explained spec.Address // the instance whose placement is explained in full, if any

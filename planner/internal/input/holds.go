@@ -80,7 +80,7 @@ func (h Holds) With(more []spec.Address) Holds {
 }
 
 // Has reports whether an address is on hold. A plan for one-off commands holds every instance that they do not name.
-// What belongs to other stacks is held too, except their guests on hosts that must be emptied.
+// Other stacks' objects are held too, except their guests on hosts that must be emptied.
 func (h Holds) Has(a spec.Address) bool {
 	if len(h.given.Options.Asks) > 0 && a.Kind() == "instance" && h.given.AskFor(a) == nil {
 		return true

@@ -95,8 +95,8 @@ func (g *Given) SupportsStrictFilters() bool {
 	return g.State.Level == 0 || g.State.Level >= state.LevelTeams
 }
 
-// SecurityRules returns the rules of all security groups of an instance, sorted and without duplicates. It leaves
-// those that name a group to state.Membership.
+// SecurityRules returns the rules of all security groups of an instance, sorted and without duplicates. It leaves rules
+// that name a group to state.Membership.
 func (g *Given) SecurityRules(in *spec.Instance) []string {
 	if len(in.SecurityGroups) == 0 {
 		return nil

@@ -77,7 +77,7 @@ func (g *Given) ObjectOf(instance spec.Address) *state.Object {
 // StackOf returns the name of the stack that an address belongs to.
 func (g *Given) StackOf(a spec.Address) string { return cmp.Or(a.Tenant(), g.Spec.Stack) }
 
-// Describe names an instance in a message about another. A tenant doesn't learn what other stacks call their guests.
+// Describe names an instance in a message about another. A tenant doesn't learn the names of other stacks' guests.
 func (g *Given) Describe(a spec.Address) string {
 	if g.IsTenant() && !g.Owns(a) {
 		return "a guest of another stack"

@@ -5,7 +5,7 @@ import (
 	"github.com/novaplan/novaplan/planner/observed"
 )
 
-// VerdictOn returns what keeps an instance from moving: what a closer look has found, or else what the record knows.
+// VerdictOn returns the obstacles to moving an instance, from an inspection or else from the record.
 func (g *Given) VerdictOn(in *state.Instance) observed.Verdict {
 	var v observed.Verdict
 	if found := g.Observed.Verdicts[in.UUID]; found != nil {

@@ -22,8 +22,8 @@ type board struct {
 	future *placement.Fleet
 	mover  *relocate.Mover
 	draft  *draft.Draft
-	budget *placement.Budget // for what a plan needs
-	extra  *placement.Budget // for what only makes it better
+	budget *placement.Budget // for the searches that a plan needs
+	extra  *placement.Budget // for searches that only improve it
 
 	guests [][]*guest // by host, in order of address
 	moves  []move
@@ -93,7 +93,7 @@ func (b *board) undo(n int) {
 	b.moves = b.moves[:n]
 }
 
-// leftBehindMiB returns what a guest's move leaves in the trash of its source.
+// leftBehindMiB returns the size of the disks that a guest's move leaves in the trash of its source.
 func (b *board) leftBehindMiB(g *guest) int64 {
 	if g.Have.Found == nil || g.Have.Pool.Shared {
 		return 0

@@ -145,7 +145,7 @@ const maxReorders = 2
 const manyHosts = 100
 
 // bestOf returns the fewest waves of several orders, of equal size if that takes no more. If no order empties all
-// hosts, it returns those that the last one left.
+// hosts, it returns the hosts that the last order could not empty.
 func (r *roller) bestOf(orders [][]int, most int) (best [][]int, stuck []int) {
 	defer r.undo(0)
 	var bestOrder []int

@@ -16,8 +16,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Finish plans the commands for snapshots and volumes, and refuses those that name no instance that they could apply
-// to.
+// Finish plans the commands for snapshots and volumes, and refuses commands that match no suitable instance.
 func Finish(given *input.Given, volumes *volume.Ledger, out *draft.Draft) {
 	snapshot.DiscardOnRequest(given, out)
 	snapshot.RefuseSharedNames(given, out)

@@ -17,7 +17,7 @@ func (s *simulation) dropBlocked(blocked []*draft.Job) {
 	reported := map[spec.Address]bool{}
 	for _, j := range blocked {
 		if !j.Approved && bringsInstance(j) && s.isReady(j) {
-			s.reportUnplaced(j, reported, "nothing can make the first step", plan.Message{
+			s.reportUnplaced(j, reported, "no operation can go first", plan.Message{
 				Summary: fmt.Sprintf("%s can't go to %s: every order of steps would overcommit a host",
 					j.Op.Instance, s.hosts.All[j.To].Name()),
 				Detail: []string{"A swap of full hosts needs room on a third one. Add a host, or free some room."}})
@@ -29,9 +29,9 @@ func (s *simulation) dropBlocked(blocked []*draft.Job) {
 		}
 		j.Dropped = true
 		if bringsInstance(j) && s.secondLeg[j] == nil { // A hop is reported by its second leg.
-			s.reportUnplaced(j, reported, "it hangs on something that has no legal order of steps", plan.Message{
+			s.reportUnplaced(j, reported, "it depends on an operation that has no legal order of steps", plan.Message{
 				Summary: fmt.Sprintf("%s doesn't go to %s yet: it goes with, or comes after, "+
-					"something that has no legal order of steps",
+					"an operation that has no legal order of steps",
 					j.Op.Instance, s.hosts.All[j.To].Name()),
 				Detail: []string{"It is planned again once that is done."}})
 		}
@@ -42,7 +42,7 @@ func (s *simulation) dropBlocked(blocked []*draft.Job) {
 			s.draft.Fail(plan.Message{
 				Code: plan.CodeNoOrder, Address: j.Op.Instance, Source: s.sourceOf(j),
 				Blocks: j.Op.Kind == state.Undelete,
-				Summary: fmt.Sprintf("%s: no %s yet, for it comes after something that has no legal order of steps",
+				Summary: fmt.Sprintf("%s: no %s yet, for it comes after an operation that has no legal order of steps",
 					j.Op.Instance, j.Op.Action),
 				Detail: []string{"It is planned again once that is done."},
 			})

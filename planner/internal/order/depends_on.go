@@ -11,8 +11,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// applyDependsOn creates and starts instances after those that their depends_on names, and terminates them in the
-// opposite order. Instances without a job in this plan are not waited for.
+// applyDependsOn creates and starts instances after their depends_on dependencies, and terminates them in the opposite
+// order. Instances without a job in this plan are not waited for.
 func applyDependsOn(given *input.Given, out *draft.Draft) {
 	if !anyDependsOn(given) {
 		return

@@ -121,8 +121,8 @@ func startAfterGroupMoves(given *input.Given, out *draft.Draft) {
 	}
 }
 
-// sortTopologically puts each job after those that it waits for, and keeps the order of decision otherwise. A new job
-// that waits for a dropped one is dropped too.
+// sortTopologically puts each job after its dependencies, and keeps the order of decision otherwise. A new job that
+// waits for a dropped one is dropped too.
 func sortTopologically(out *draft.Draft) {
 	sorted := make([]*draft.Job, 0, len(out.Jobs))
 	visited := make(map[*draft.Job]bool, len(out.Jobs))

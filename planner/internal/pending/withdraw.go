@@ -12,8 +12,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// findWithdrawn returns the IDs of the pending operations that are obsolete or infeasible, and of those that wait for
-// them. Withdrawing one may leave no room for another, so it repeats until nothing changes.
+// findWithdrawn returns the IDs of the pending operations that are obsolete or infeasible, and of their dependents.
+// Withdrawing one may leave no room for another, so it repeats until nothing changes.
 func findWithdrawn(given *input.Given, holds input.Holds, hosts *fleet.Hosts, open []*state.Operation) map[string]bool {
 	withdrawn := map[string]bool{}
 	for _, op := range open {

@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Confine returns b with what the owners of its networks require of its filters, whatever its block says or ignores.
+// Confine returns b with the filters that the owners of its networks require, whatever its block says or ignores.
 // It returns b itself if nothing is lacking.
 func Confine(given *input.Given, in *spec.Instance, b *state.Instance) *state.Instance {
 	for i := range b.NICs {

@@ -72,7 +72,7 @@ func areInOrder(in *spec.Instance, have []state.NIC) bool {
 	return true
 }
 
-// allows reports whether a block that sets an IP or MAC address, or leaves it open, accepts the one that a NIC has.
+// allows reports whether a block's IP or MAC address is unset or equal to the NIC's current address.
 func allows(written, has string) bool {
 	return written == "" || strings.EqualFold(written, has) || spec.CanonicalIP(written) == spec.CanonicalIP(has)
 }

@@ -12,7 +12,7 @@ import (
 // Rewire returns an existing instance with the NICs and the security of its block. from is the result of Pair. A NIC
 // keeps its name, and every address that the block doesn't contradict. On failure it adds an error and returns nil.
 func (al *Allocator) Rewire(in *spec.Instance, have *state.Instance, from []int) *state.Instance {
-	var names, macs []string // those that a new NIC can't get
+	var names, macs []string // taken, so unavailable to a new NIC
 	for _, n := range have.NICs {
 		macs = append(macs, n.MAC)
 	}
@@ -82,7 +82,8 @@ func Bars(in *state.Instance, n state.NIC, ip string) bool {
 
 func sources(n state.NIC) []string { return slices.AppendSeq(strings.Fields(n.Allowed), n.IPs) }
 
-// keep returns the NIC of a block with what it keeps of the one that it was, and says which addresses it needs anew.
+// keep updates the recorded NIC was to match block n, keeping the addresses that are still valid, and reports which
+// addresses must be allocated.
 func (al *Allocator) keep(in *spec.Instance, n spec.NIC, was state.NIC) (state.NIC, automatic) {
 	nic := was
 	nic.Network, nic.Model, nic.VLAN = n.Network, n.Model, n.VLAN

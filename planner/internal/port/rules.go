@@ -11,8 +11,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Rules knows what keeps a NIC from an IP address that is free in its own network block: the limits for other stacks,
-// the hosts' addresses, and other blocks on the same wire. It is not safe for concurrent use.
+// Rules holds the restrictions on an IP address that is free in its own network block: the limits for other stacks, the
+// hosts' addresses, and other blocks on the same wire. It is not safe for concurrent use.
 type Rules struct {
 	networks map[spec.Address]*spec.Network
 	wires    *wires
@@ -76,7 +76,7 @@ func findOverlaps(networks []spec.Network) map[spec.Address]bool {
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b subnet) int { // A subnet comes before those that it contains.
+	slices.SortFunc(all, func(a, b subnet) int { // Enclosing subnets come first.
 		return cmp.Or(a.prefix.Addr().Compare(b.prefix.Addr()), a.prefix.Bits()-b.prefix.Bits())
 	})
 	overlaps, widest := map[spec.Address]bool{}, map[string]subnet{}

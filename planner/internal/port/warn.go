@@ -57,7 +57,7 @@ func WarnForbidden(given *input.Given, out *draft.Draft) {
 	}
 }
 
-// byWhom returns what a plan may add to o.Is about the holder of the address.
+// byWhom returns a suffix for o.Is that names the holder of the address, or "".
 func (o *Obstacle) byWhom(given *input.Given) string {
 	if o.holder == "" {
 		return ""

@@ -78,7 +78,7 @@ func (r *relocator) describeEvacuation(m *move) string {
 	case m.kind == state.RestoreElsewhere:
 		detail = "defined on " + r.hosts.All[m.to].Name()
 	case m.kind == state.RebuildElsewhere:
-		detail = fmt.Sprintf("new disks from its image: what those on %s hold is lost to it", inst.Host.Name())
+		detail = fmt.Sprintf("new disks from its image: it loses its data on %s", inst.Host.Name())
 	case inst.Have.Stopped:
 		detail = "off, with its own disks"
 	}

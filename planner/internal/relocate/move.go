@@ -108,7 +108,7 @@ func (r *relocator) tryMove(inst *fleet.Instance) (*move, *plan.Unplaced) {
 	return m, nil
 }
 
-// occupant returns what an instance takes away from its host if it migrates. Volumes on a dead host stay there.
+// occupant returns the resources that an instance frees on its host if it migrates. Volumes on a dead host stay there.
 func (r *relocator) occupant(inst *fleet.Instance) placement.Occupant {
 	o := r.given.Occupant(inst.Have)
 	if carried := r.picker.Carried(inst); len(carried) > 0 {

@@ -112,7 +112,7 @@ func (r *relocator) failureOf(b batch) *failure {
 }
 
 // searchHosts returns hosts for the instances and the other requests. If it finds none, it says why in failed, unless
-// that is nil. The first reason stands, because later searches only have what the other moves have left.
+// that is nil. The first reason stands, because later searches only have the capacity that the other moves have left.
 func (r *relocator) searchHosts(all []*fleet.Instance, others []*placement.Request, failed *failure) []int {
 	r.lift(all)
 	defer r.putBack(all)
@@ -147,8 +147,8 @@ func (r *relocator) makeRoom() (progress bool) {
 	return progress
 }
 
-// batches lists what is still to be placed. It leaves out instances that can't move in any case, and with them their
-// whole host unless a partial drain is allowed.
+// batches groups the instances that are still to be placed. It leaves out instances that can't move in any case, and
+// with them their whole host unless a partial drain is allowed.
 func (r *relocator) batches() (all []batch) {
 	if lost := r.placeableLost(); len(lost) > 0 {
 		all = append(all, batch{allLost, lost})
@@ -194,7 +194,7 @@ func (r *relocator) placePart() bool {
 	return r.placeWhole()
 }
 
-// evacuateWhole has the first go at the lost instances. What it leaves is placed one by one.
+// evacuateWhole has the first go at the lost instances. The remaining instances are placed one by one.
 func (r *relocator) evacuateWhole() {
 	if len(r.todo.lost) > 0 {
 		_ = r.placeWhole() || r.makeRoom() || r.placePart()
@@ -257,7 +257,7 @@ func (r *relocator) arrive(inst *fleet.Instance, q *placement.Request, to int) *
 	return m
 }
 
-// sentences returns what a failure adds to the refusal of a drain. f may be nil.
+// sentences returns the detail lines that a failure adds to the refusal of a drain. f may be nil.
 func (f *failure) sentences() (lines []string) {
 	if f != nil && f.Code == plan.CodeNotTogether {
 		lines = append(lines, "No other choice of hosts helps: "+f.Summary+".")

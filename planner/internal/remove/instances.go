@@ -141,7 +141,7 @@ func forget(given *input.Given, out *draft.Draft, inst *fleet.Instance, keep *sp
 		return
 	}
 	reason := state.Reason{Code: plan.ReasonForgotten, Message: "removed without destroying" + phrase.At(keep.Source)}
-	details := []string{"the guest stays as it is, and is nobody's"}
+	details := []string{"the guest stays as it is, and is no longer managed"}
 	if inst.Have.Autostart {
 		details = append(details, "it gets its autostart back")
 	}

@@ -19,8 +19,8 @@ import (
 // listHint ends the messages about a backup that was not found.
 const listHint = "`novaplan backup -list` shows what there is, and -scan adds the backups of a folder or pool."
 
-// storeOf returns where an instance's backups go. The host of a pool is the one that the instance has when the backup
-// is made. On failure it adds an error.
+// storeOf returns where an instance's backups go. A pool's host is the instance's host at the time of the backup. On
+// failure it adds an error.
 func storeOf(given *input.Given, out *draft.Draft, in *spec.Instance) (state.BackupStore, bool) {
 	b, tenant := in.Backup, in.Address.Tenant()
 	if p := given.Index.Pools[b.Pool]; p != nil {
@@ -101,7 +101,7 @@ func tend(given *input.Given, out *draft.Draft, action plan.AskAction, kind stat
 	if kind == state.DiscardBackups {
 		if b := given.State.Dependent(job.IDs); b != nil {
 			out.Fail(plan.Message{Code: plan.CodeTransition, Address: job.Subject, Blocks: true,
-				Summary: fmt.Sprintf("%s can't be discarded: %s stands on it", b.Parent, b.ID),
+				Summary: fmt.Sprintf("%s can't be discarded: %s depends on it", b.Parent, b.ID),
 				Detail:  []string{"Discard them together."}})
 			return
 		}

@@ -18,13 +18,13 @@ import (
 type Problem struct {
 	Instance spec.Address
 	Host     spec.Address // "" if the cause is on the controller
-	Why      string       // what is wrong, and what to do
+	Why      string       // the problem and its remedy
 }
 
 // backupJobsSince is the first version of libvirt that copies several disks at one instant.
 const backupJobsSince = 7_002_000
 
-// Problems returns what is known to keep the backup blocks of s from working, in spec order.
+// Problems returns the known reasons why the backups of s will fail, in spec order.
 func Problems(st state.State, s *spec.Spec, seen *observed.Fleet) (all []Problem) {
 	for i := range s.Instances {
 		in := &s.Instances[i]

@@ -84,7 +84,7 @@ func RestoreLost(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask
 }
 
 // mayComeEmpty reports whether an instance may go on without the data of a disk on its dead host, and adds an error if
-// not. That takes a backup without the disk, and a user who has named those that it has.
+// not. The backup must lack the disk, and the user must have named the disks to restore.
 func (r *restorer) mayComeEmpty(have *state.Instance, d state.NamedDisk) bool {
 	why := fmt.Sprintf("%s is on %s", d.Name, r.inst.Host.Name())
 	if slices.ContainsFunc(r.source.Disks, func(from state.BackupDisk) bool {

@@ -250,7 +250,7 @@ func refuseBusyHostList(given *input.Given, out *draft.Draft) {
 	before.Desired = given.Desired.Base
 	if at := before.HostAtWork(given.Spec); at != "" {
 		out.Fail(plan.Message{Code: plan.CodeListShifted, Address: at.Block(), Blocks: true,
-			Summary: fmt.Sprintf("%s can't be another list yet: something is being done on %s",
+			Summary: fmt.Sprintf("%s can't be renumbered yet: an operation is running on %s",
 				at.Block(), before.Desired.Index.Hosts[at].Name),
 			Detail: []string{"Apply again when that has ended; `novaplan status` shows it."}})
 	}

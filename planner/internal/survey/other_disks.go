@@ -65,8 +65,12 @@ func (l *Locator) reportOtherDisks(
 		for _, ch := range unfrozen().Changes {
 			if ch.Address == in.Address && ch.Action != plan.ActContinue && !plan.IsDrift(ch.Reason.Code) &&
 				len(ch.Operations) > 0 {
-				m.Summary += fmt.Sprintf("; %s has to wait", ch.Action)
-				m.Blocks = ch.Action == plan.ActTerminate || l.given.AskFor(in.Address) != nil
+				action, ask := string(ch.Action), l.given.AskFor(in.Address)
+				if ask != nil { // Name the command that the user typed.
+					action = string(ask.Action)
+				}
+				m.Summary += fmt.Sprintf("; %s has to wait", action)
+				m.Blocks = ch.Action == plan.ActTerminate || ask != nil
 				l.draft.Fail(m)
 				return
 			}

@@ -31,11 +31,11 @@ func warnIdlePools(out *draft.Draft, h *fleet.Host) {
 			m.Detail = []string{"Its storage is there: it is started when something needs it."}
 		default:
 			m.Detail = []string{
-				"Nothing is put there, so that no disk lands beside the storage that it belongs to.",
-				"Once that is mounted, or when nothing has to be: " + p.Fix(h.Spec.URI),
+				"Nothing is put there, so that no disk is written to an empty mount point.",
+				"Once the storage is mounted, or if it needs no mount: " + p.Fix(h.Spec.URI),
 			}
 			if p.Lost {
-				m.Detail[1] = "Mount it on the host; all else follows."
+				m.Detail[1] = "Mount it on the host; nothing else is needed."
 			}
 		}
 		out.Warn(m)

@@ -41,7 +41,7 @@ func findUnreadHosts(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 		hosts.Unread = append(hosts.Unread, h.Name())
 		hosts.Outdated = hosts.Outdated || h.Recorded == nil || h.Recorded.Outdated
 		m := plan.Message{Code: plan.CodeHostUnread, Address: h.Address(),
-			Summary: fmt.Sprintf("nobody has read what is on %s since the record was restored or rebuilt: "+
+			Summary: fmt.Sprintf("no takeover has read %s since the record was restored or rebuilt: "+
 				"nothing new is created", h.Name()),
 			Detail: []string{
 				"Make it answer, and run `novaplan takeover`. If it is off for good, " +
@@ -65,14 +65,14 @@ func (l *Locator) RefusePossibleDuplicate(in *spec.Instance) bool {
 		return false
 	}
 	where := phrase.List(l.hosts.Unread, 4)
-	summary := fmt.Sprintf("%s is not created: it may be on %s, which nobody has read yet", in.Address, where)
+	summary := fmt.Sprintf("%s is not created: it may be on %s, which no takeover has read yet", in.Address, where)
 	// A recorded termination proves that the instance is gone, unless the hosts are ahead of the record.
 	if _, known := l.given.State.Lives.Get(string(in.Address)); known && !l.hosts.Outdated {
 		if !needsAllocatedIP(l.given, in) {
 			return false
 		}
 		summary = fmt.Sprintf("%s is not created: the address that it would get may be in use on %s, "+
-			"which nobody has read yet", in.Address, where)
+			"which no takeover has read yet", in.Address, where)
 	}
 	l.draft.Fail(plan.Message{Code: plan.CodeUnread, Address: in.Address, Source: in.Source, Summary: summary})
 	return true

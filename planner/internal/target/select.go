@@ -7,7 +7,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Select returns base with the selected blocks, and those that they need, taken from proposed; see planner.TargetSpec.
+// Select returns base with the selected blocks and their dependencies taken from proposed; see planner.TargetSpec.
 func Select(base, proposed *spec.Spec, target, exclude []spec.Address) *spec.Spec {
 	s := *base
 	if s.Fleet == "" {

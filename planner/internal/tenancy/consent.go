@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Review adds what the terms between the stacks have to say about a draft whose jobs are complete.
+// Review adds the warnings and errors of the tenancy rules to a draft whose jobs are complete.
 func Review(given *input.Given, out *draft.Draft) {
 	warnTolerated(given, out)
 	warnBorrowed(given, out)
@@ -19,7 +19,7 @@ func Review(given *input.Given, out *draft.Draft) {
 	markOverruled(given, out)
 }
 
-// warnTolerated names what a stack has already, and would be refused if it asked for it now.
+// warnTolerated warns of a stack's existing settings that its quota would refuse today.
 func warnTolerated(given *input.Given, out *draft.Draft) {
 	proposal := given.Desired.Proposal
 	if proposal == nil || !given.IsTenant() || given.Options.Destroy {

@@ -12,8 +12,8 @@ import (
 	"github.com/novaplan/novaplan/planner/plan"
 )
 
-// RestateHostProblems replaces, in a tenant's plan, the messages of survey.Hosts. A tenant can't mend a host, so it
-// hears only of those that keep its own guests out of reach, and of what blocks every plan.
+// RestateHostProblems replaces, in a tenant's plan, the messages of survey.Hosts. A tenant can't repair a host, so it
+// sees only the unreachable hosts of its own guests, and errors that block every plan.
 func RestateHostProblems(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 	if !given.IsTenant() {
 		return

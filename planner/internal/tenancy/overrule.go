@@ -13,8 +13,8 @@ import (
 
 // How far a drain goes against a tenant's block.
 const (
-	liftsTies  = 1 // what ties the guest to its host
-	liftsRules = 2 // also what keeps it off the other hosts
+	liftsTies  = 1 // the constraints that tie the guest to its host
+	liftsRules = 2 // also the constraints that keep it off other hosts
 )
 
 // Overrule returns p, or a plan that empties more of the draining hosts by going against the blocks of tenants. It
@@ -61,7 +61,7 @@ func mayOverrule(given *input.Given, a spec.Address) bool {
 		!given.State.QuotaOf(a.Tenant()).Allows(spec.QuotaHoldHosts)
 }
 
-// relax returns the input without what holds the guests back. Its spec is never stored.
+// relax returns the input without the constraints that block the guests' moves. Its spec is never stored.
 func relax(given *input.Given, degrees map[spec.Address]int, reasons map[spec.Address]string) *input.Given {
 	s := *given.Spec
 	s.Instances, s.Groups, s.Flavors = slices.Clone(s.Instances), slices.Clone(s.Groups), slices.Clone(s.Flavors)

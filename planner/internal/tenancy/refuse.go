@@ -49,7 +49,8 @@ func Refusals(given *input.Given) (all []plan.Message) {
 	return all
 }
 
-// CheckCommands blocks one-off commands beyond a quota. Snapshots and undeleted guests take what no spec asks for.
+// CheckCommands blocks one-off commands beyond a quota. Snapshots and undeleted guests use resources that no spec
+// declares.
 func CheckCommands(given *input.Given, out *draft.Draft) {
 	if len(given.Options.Asks) == 0 || !given.State.HasQuotas() {
 		return

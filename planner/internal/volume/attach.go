@@ -47,7 +47,7 @@ func (l *Ledger) checkAvailable(in *spec.Instance, v *entry, h *fleet.Host, fetc
 	case v.have == nil:
 		return true
 	case v.busy:
-		reason = "something is still being done to it"
+		reason = "an operation is still under way on it"
 	case v.have.Instance != "" && v.have.Instance != in.Address:
 		reason = "it is still attached to " + string(v.have.Instance)
 	case !v.have.Pool.Shared && v.have.Host != h.Address() && (!fetches || l.AccessHost(v.have) == nil):

@@ -108,7 +108,7 @@ func needsGrowth(v *entry) bool {
 	return v.want != nil && v.have != nil && !v.busy && int64(v.want.Size)<<20 > v.have.Bytes
 }
 
-// grow plans to grow a volume through host h. instance is the one that it is attached to, or "".
+// grow plans to grow a volume through host h. instance is "" if the volume is detached.
 func (l *Ledger) grow(v *entry, instance spec.Address, h *fleet.Host) {
 	if h == nil || !h.Reachable {
 		return
@@ -139,7 +139,7 @@ func (l *Ledger) delete(v *entry) {
 	}
 	if r := l.given.RemovedBlock(v.have.Address); r != nil && !r.Destroy {
 		l.draft.Fail(plan.Message{Code: plan.CodeVolume, Address: v.have.Address, Source: r.Source, Blocks: true,
-			Summary: fmt.Sprintf("%s can't be forgotten: without its block nobody would know whose its file is",
+			Summary: fmt.Sprintf("%s can't be forgotten: without its block its file would have no owner",
 				v.have.Address),
 			Detail: []string{"Put its block back, or write destroy = true: its data goes to the trash then."}})
 		return

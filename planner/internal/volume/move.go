@@ -81,8 +81,8 @@ func (l *Ledger) checkRoom(m plan.Message, from, pool state.Pool, h *fleet.Host,
 	return false
 }
 
-// move plans to bring a volume into its wanted pool on h, and reports whether it could. instance is the one that has
-// it, and is on h, or "".
+// move plans to bring a volume into its wanted pool on h, and reports whether it could. instance is the volume's
+// instance on h, or "" if it is detached.
 func (l *Ledger) move(v *entry, instance spec.Address, h *fleet.Host, reason state.Reason) bool {
 	next := *v.have
 	next.Host, next.Pool = h.Address(), l.wantedPool(v)

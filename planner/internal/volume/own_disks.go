@@ -27,8 +27,8 @@ func (l *Ledger) ownPoolChange(inst *fleet.Instance) (state.Pool, bool) {
 	return pool, len(have.DisksOutside(pool)) > 0
 }
 
-// moveOwnDisks moves an instance's own disks if its block names another pool. It stays on its host, or first goes to
-// the one that it has to go to anyway.
+// moveOwnDisks moves an instance's own disks if its block names another pool. It stays on its host, unless a migration
+// is planned anyway, which comes first.
 func (l *Ledger) moveOwnDisks(inst *fleet.Instance) {
 	pool, changed := l.ownPoolChange(inst)
 	if !changed || l.holds.Has(inst.Address()) {
@@ -56,7 +56,7 @@ func (l *Ledger) moveOwnDisks(inst *fleet.Instance) {
 	l.future.Hold(h.Ordinal, pool, mib)
 }
 
-// poolObstacle returns what keeps a volume of an instance, or else its own disks, from being copied whole, or nil.
+// poolObstacle returns the obstacle to fully copying an instance's volume, or else its own disks, or nil.
 func (l *Ledger) poolObstacle(inst *fleet.Instance, volume string) *state.Obstacle {
 	v := l.given.VerdictOn(inst.Have)
 	if volume != "" {

@@ -16,7 +16,7 @@ import (
 
 // Appliance is an exported machine, as its OVF describes it; see DMTF's DSP0243.
 type Appliance struct {
-	Disks            []Disk   // the one that boots, then the others by controller and address
+	Disks            []Disk   // the boot disk, then the others by controller and address
 	Media            []string // the names of its ISOs
 	UEFI, SecureBoot bool
 }

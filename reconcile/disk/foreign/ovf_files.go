@@ -108,7 +108,7 @@ func hasScheme(name string) bool {
 	return strings.HasSuffix(first, ":") || strings.HasPrefix(strings.ToLower(first), "file:")
 }
 
-// locateChunks finds NAME.000000000 and those that follow it. It returns fs.ErrNotExist if there is no chunk.
+// locateChunks finds NAME.000000000 and the following chunks. It returns fs.ErrNotExist if there is no chunk.
 func (d *Disk) locateChunks(find Files) error {
 	chunk := func(n int) string { return fmt.Sprintf("%s.%09d", d.Name, n) }
 	var total int64

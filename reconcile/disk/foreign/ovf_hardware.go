@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// hardware is what an OVF says about a machine's drives and firmware.
+// hardware is an OVF's description of a machine's drives and firmware.
 type hardware struct {
-	drives           map[string]*node // by the ID of what is in them
+	drives           map[string]*node // by the ID of their disk or medium
 	items            map[string]*node // by InstanceID
 	bootItems        []string         // InstanceIDs, from VMware's BootOrderSection
 	bootPlaces       []string         // such as "scsi0:1", from VMware's bios.hddOrder
@@ -19,7 +19,7 @@ type hardware struct {
 	uefi, secureBoot bool
 }
 
-// last sorts what has no place in an order behind all that have one.
+// last is the rank of items without a position, which sort last.
 const last = math.MaxInt64
 
 func readHardware(root *node) *hardware {

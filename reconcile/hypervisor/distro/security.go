@@ -19,7 +19,7 @@ type Obstacle struct {
 	Unverified bool
 }
 
-// FindObstacle returns what the host's security policy has against a pool in dir, or nil. label is the directory's
+// FindObstacle returns the SELinux or AppArmor restriction that blocks a pool in dir, or nil. label is the directory's
 // SELinux context, or "" if that is unknown.
 func (h Host) FindObstacle(dir, label string) *Obstacle {
 	switch h.system.Security {

@@ -41,7 +41,7 @@ func (t *addressTable) reset() {
 	t.entries = map[string]addressEntry{}
 }
 
-// setFromHost records what the host knows of a guest, unless its agent has answered recently.
+// setFromHost records the addresses that the host reports for a guest, unless its agent has answered recently.
 func (t *addressTable) setFromHost(id string, found []hypervisor.GuestAddress) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

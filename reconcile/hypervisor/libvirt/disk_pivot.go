@@ -13,8 +13,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
-// mirrorState is what the live XML says about a mirror. Only that tells reliably whether it is in step, and whether
-// the guest has changed over.
+// mirrorState is the state of a mirror in the live XML. Only that tells reliably whether it is in step, and whether the
+// guest has changed over.
 type mirrorState struct {
 	dev     string // "" if nothing is mirrored into the file
 	ready   string // "yes" once it is in step, "pivot" while the guest changes over

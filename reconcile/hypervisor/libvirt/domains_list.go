@@ -191,8 +191,9 @@ func digestIfAdopted(domain *hypervisor.Domain, definition string) string {
 	return foundxml.Digest(definition)
 }
 
-// describeNext adds what a running domain's persistent definition says: other hardware than the live one has, and a
-// stamp that the live one lacks. A guest that returns from a managed save has the metadata of the day it was saved.
+// describeNext adds the hardware and stamp of a running domain's persistent definition, where the hardware differs from
+// the live definition or that lacks the stamp. A guest that returns from a managed save has the metadata of the day it
+// was saved.
 func (h *host) describeNext(ctx context.Context, dom golibvirt.Domain, domain *hypervisor.Domain) error {
 	text, err := h.readXML(ctx, dom, golibvirt.DomainXMLInactive)
 	if err != nil {

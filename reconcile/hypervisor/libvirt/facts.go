@@ -40,7 +40,8 @@ func (h *host) readHostInfo(ctx context.Context) (hypervisor.HostInfo, error) {
 	return info, nil
 }
 
-// readPlatform returns what the host offers to guests. Every observation renews it, so it seldom has to be read here.
+// readPlatform returns the host's capabilities for guests. Every observation renews it, so it seldom has to be read
+// here.
 func (h *host) readPlatform(ctx context.Context) (*capsxml.Platform, error) {
 	if p := h.platform.Load(); p != nil {
 		return p, nil

@@ -107,7 +107,7 @@ func (h *host) backingFiles(ctx context.Context, dom golibvirt.Domain) ([]string
 	}), nil
 }
 
-// appendImage appends a file, and all that its headers lead to. What libvirt can't read leads nowhere.
+// appendImage appends a file, and all that its headers lead to. A file that libvirt can't read ends the chain.
 func (h *host) appendImage(ctx context.Context, used []string, f foundxml.File) (_ []string, err error) {
 	if f.Volume != "" {
 		if f.Path, err = h.volumePath(ctx, f.Pool, f.Volume); f.Path == "" {

@@ -71,7 +71,7 @@ func (h *host) measureDomain(ctx context.Context, dom golibvirt.Domain) (def, li
 	return def, live, h.measureDisks(ctx, dom, def, open)
 }
 
-// foundDefinition is what one XML document of a domain says.
+// foundDefinition is one parsed XML document of a domain.
 type foundDefinition struct {
 	hypervisor.Found
 	text        string

@@ -20,7 +20,7 @@ import (
 // headBytes covers the header of a qcow2 file, and the descriptor of an ISO file with its dates.
 const headBytes = 64 << 10
 
-// imageFile is a file together with what its first bytes say. libvirt shows neither snapshots nor a data file.
+// imageFile is a file together with its parsed header. libvirt shows neither snapshots nor a data file.
 type imageFile struct {
 	hypervisor.FoundFile
 	head          []byte
@@ -97,7 +97,7 @@ func isQcow2(head []byte) bool {
 		binary.BigEndian.Uint32(head[4:]) >= 2
 }
 
-// readQcow2 fills in what the header says. Names in it are relative to dir.
+// readQcow2 parses the header into f. Names in it are relative to dir.
 func (f *imageFile) readQcow2(dir string) {
 	be := binary.BigEndian
 	text := func(at, n uint64) string {

@@ -80,7 +80,7 @@ func (h *host) findLiveNIC(ctx context.Context, action, id, mac string) (string,
 	return h.readLiveNIC(ctx, action, id, func(text string) (string, error) { return domainxml.FindNIC(text, mac) })
 }
 
-// readLiveNIC returns what pick takes from the XML of a running domain.
+// readLiveNIC applies pick to the XML of a running domain.
 func (h *host) readLiveNIC(ctx context.Context, action, id string, pick func(string) (string, error)) (string, error) {
 	dom, err := domainRef(id)
 	if err != nil {

@@ -92,7 +92,7 @@ func (h *host) prepareMigration(
 	})
 }
 
-// readMigrationSource returns what runs the domain with the given live XML.
+// readMigrationSource returns the virtualisation type and QEMU version of the domain with the given live XML.
 func (h *host) readMigrationSource(ctx context.Context, live string) (migrationSource, error) {
 	decoded, err := domainxml.Decode(live)
 	if err != nil {
@@ -175,7 +175,7 @@ func (h *host) HurryMigration(ctx context.Context, id string, mode hypervisor.Hu
 	case running.operation != golibvirt.DomainJobOperationStrMigrationOut:
 		return h.failAs(action, hypervisor.ErrState, "none runs")
 	case !running.copyingMemory: // libvirt would discard the new speed and refuse a post-copy
-		return h.failAs(action, hypervisor.ErrState, "it has not come to the memory yet")
+		return h.failAs(action, hypervisor.ErrState, "the memory transfer has not begun")
 	}
 	if mode == hypervisor.HurryPostCopy {
 		return h.changeDomain(ctx, "begin the post-copy of", id,

@@ -26,7 +26,7 @@ func parsePeer(uri string) (dial.Endpoint, error) {
 	return e, err
 }
 
-// migrationSource describes what runs a guest before its migration.
+// migrationSource describes a guest's hypervisor before its migration.
 type migrationSource struct {
 	virtType string // of the domain
 	qemu     int    // the version installed on the host

@@ -17,14 +17,15 @@ func (h *host) checkOverlaysKept(ctx context.Context, action string, dom golibvi
 		return h.failRead(action, err)
 	}
 	if overlay, base := droppedOverlay(was, next); overlay != "" {
-		return h.failAs(action, hypervisor.ErrRefused, "its disk %s stands on %s, which xml_patch names: merge it "+
-			"with `virsh blockcommit %s %[1]s --base %[2]s --active --pivot --wait`", overlay, base, name)
+		return h.failAs(action, hypervisor.ErrRefused,
+			"its disk %s has the backing file %s, which xml_patch names: merge it "+
+				"with `virsh blockcommit %s %[1]s --base %[2]s --active --pivot --wait`", overlay, base, name)
 	}
 	return nil
 }
 
-// droppedOverlay finds a disk of the definition was that stands on a file which the definition next would write to
-// directly. It returns that disk's file and the base, or "". Only the XML tells this of the disks that a patch adds.
+// droppedOverlay finds an overlay in the definition was whose backing file the definition next would write to directly.
+// It returns that disk's file and the base, or "". Only the XML tells this of the disks that a patch adds.
 func droppedOverlay(was, next string) (overlay, base string) {
 	before, _ := foundxml.Describe(was) // libvirt refuses what can't be read here.
 	after, _ := foundxml.Describe(next)

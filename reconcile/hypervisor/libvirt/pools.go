@@ -162,7 +162,7 @@ func (h *host) createPool(ctx context.Context, pool hypervisor.Pool) (golibvirt.
 	}
 	err = h.startPool(ctx, ref, flags)
 	if reply.Is(err) {
-		// The error to report is that of the start.
+		// The start error takes precedence.
 		_ = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolUndefine(ref) })
 	}
 	return ref, err

@@ -20,7 +20,7 @@ import (
 // accessLifetime is how long a finding about a pool's access is trusted, unless a write fails earlier.
 const accessLifetime = 10 * time.Minute
 
-// poolAccess is what is known about writing to a pool.
+// poolAccess caches the write checks of a pool.
 type poolAccess struct {
 	writableAt  time.Time               // when its mount was last seen not to be read-only
 	probedAt    time.Time               // when permissions was determined

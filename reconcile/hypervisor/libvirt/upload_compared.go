@@ -34,8 +34,8 @@ type uploadPart struct {
 // These failures of UploadCompared are definite. They wrap none of the port's sentinels, because the host did answer
 // and a retry wouldn't help.
 var (
-	errReadBackDiffers = errors.New("what was written reads differently")
-	errSourceTooLong   = errors.New("the source goes on after what was to be sent")
+	errReadBackDiffers = errors.New("the data read back differs from the data written")
+	errSourceTooLong   = errors.New("the source is longer than announced")
 )
 
 // UploadCompared implements hypervisor.Storage. Each part is read back over a second connection while the next one is

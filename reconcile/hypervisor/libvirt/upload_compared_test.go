@@ -100,9 +100,9 @@ func TestUploadComparedWhenTheHostFails(t *testing.T) {
 		"whole":               {func(*fakeVolume) {}, "", 0},
 		"in use for a moment": {func(v *fakeVolume) { v.busy = 3 }, "", time.Second},
 		"in use for ever":     {func(v *fakeVolume) { v.busy = 1 << 30 }, "still in use", busyTimeout + time.Second},
-		"the first byte":      {func(v *fakeVolume) { v.write = corrupt(0) }, "reads differently", 0},
-		"the last byte":       {func(v *fakeVolume) { v.write = corrupt(size - 1) }, "reads differently", 0},
-		"more than was sent":  {func(v *fakeVolume) { v.content = make([]byte, size+1) }, "reads differently", 0},
+		"the first byte":      {func(v *fakeVolume) { v.write = corrupt(0) }, "read back differs", 0},
+		"the last byte":       {func(v *fakeVolume) { v.write = corrupt(size - 1) }, "read back differs", 0},
+		"more than was sent":  {func(v *fakeVolume) { v.content = make([]byte, size+1) }, "read back differs", 0},
 		"cut while writing": {func(v *fakeVolume) {
 			v.write = func(at uint64, _ []byte) {
 				if at > 5<<20 {

@@ -46,7 +46,7 @@ func (c *conn) BackUpDisks(
 	})
 }
 
-// backupInstant holds what the copy of each disk of a backup gets.
+// backupInstant holds the data to copy for each disk of a backup.
 type backupInstant struct {
 	data        []Data
 	incremental []bool

@@ -7,7 +7,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// guestIndex is what a world knows of its guests across hosts. It follows from the domains and volumes.
+// guestIndex indexes a world's guests across hosts. It follows from the domains and volumes.
 type guestIndex struct {
 	locks   map[diskLock]lockOwner
 	runs    map[string][]string // hosts on which a guest executes, by UUID

@@ -102,8 +102,8 @@ func (w *World) Link(hostName, link, target string) {
 }
 
 // ShareFolder turns the local folders of that path on all hosts into one shared folder, as an administrator does who
-// gathers their files on a file server and mounts that everywhere. Of files with one name, that which a domain of its
-// host uses is kept, or else that of the first host. The folder is the same one whether a pool calls it shared or not.
+// gathers their files on a file server and mounts that everywhere. Among files with the same name, a file that a domain
+// of its host uses is kept, or else the first host's. The folder is the same one whether a pool calls it shared or not.
 func (w *World) ShareFolder(dir string) {
 	w.transact(func(t *txn) {
 		shared := w.sharedPool(dir)

@@ -30,7 +30,7 @@ func (c *conn) UploadCompared(
 		return err
 	}
 	if before > size || !bytes.Equal(sent.Sum(nil), there.Sum(nil)) {
-		return fmt.Errorf("volume %s: what was written reads differently", name)
+		return fmt.Errorf("volume %s: the data read back differs from the data written", name)
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func Notes(ctx context.Context, rec Record, log *slog.Logger, all []Note) (unwri
 	}
 	for i, r := range results {
 		if r.Refused != nil {
-			log.Warn("the history doesn't take it", "about", string(notes[i].Address), "text", notes[i].Text,
+			log.Warn("can't write to the history", "about", string(notes[i].Address), "text", notes[i].Text,
 				"why", r.Refused)
 		}
 	}

@@ -34,7 +34,7 @@ func Find(ctx context.Context, base *lang.Folder, opts lang.Options, c whatif.Ch
 				"If that is not in force, approve the plan that waits, or run novaplan apply in the folder."},
 		}, nil
 	}
-	if catalog := base.Catalog(); catalog != nil { // What is shared meanwhile must not take part.
+	if catalog := base.Catalog(); catalog != nil { // Blocks shared meanwhile must not take part.
 		opts.Catalog = func() (*spec.Spec, error) { return catalog, nil }
 	} else if opts.Catalog != nil {
 		opts.Catalog = sync.OnceValues(opts.Catalog)

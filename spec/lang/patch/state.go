@@ -37,7 +37,7 @@ func SetState(
 	if err != nil {
 		return nil, nil, err
 	}
-	if catalog := base.Catalog(); catalog != nil { // What is shared meanwhile must not take part.
+	if catalog := base.Catalog(); catalog != nil { // Blocks shared meanwhile must not take part.
 		opts.Catalog = func() (*spec.Spec, error) { return catalog, nil }
 	}
 	value, running := hcltext.Quote(string(state)), hcltext.Quote(string(spec.Running))

@@ -25,9 +25,9 @@ func (i Interrupter) Interrupt(ctx context.Context, count cli.Interrupts) {
 	}
 	switch count {
 	case 1:
-		i.CLI.Notef("Interrupted: what runs is finished, nothing else is begun. Ctrl-C again aborts it.")
+		i.CLI.Notef("Interrupted: running operations finish, and no others start. Ctrl-C again aborts them.")
 	case 2:
-		i.CLI.Notef("Aborting what runs. Ctrl-C again leaves at once; the next apply clears up.")
+		i.CLI.Notef("Aborting the running operations. Ctrl-C again leaves at once; the next apply clears up.")
 	default:
 		i.Leave()
 		return
@@ -41,11 +41,11 @@ func (i Interrupter) Interrupt(ctx context.Context, count cli.Interrupts) {
 // controller is shared with other commands.
 func (i Interrupter) interruptRemote(ctx context.Context, count cli.Interrupts) {
 	if count > 1 {
-		i.CLI.Notef("Leaving. What runs goes on there; novaplan events -f shows it.")
+		i.CLI.Notef("Leaving. Running operations continue; novaplan events -f shows them.")
 		i.Leave()
 		return
 	}
-	i.CLI.Notef("Interrupted: what runs is finished, the rest is withdrawn. Ctrl-C again leaves at once.")
+	i.CLI.Notef("Interrupted: running operations finish, the rest is withdrawn. Ctrl-C again leaves at once.")
 	if err := i.Session.Cancel(ctx, wire.CancelRequest{Request: i.Request}); err != nil {
 		i.CLI.PrintError(err)
 	}

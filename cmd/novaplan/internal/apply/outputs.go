@@ -100,7 +100,7 @@ func (a *applier) evaluateOutputs(status *wire.Status) []lang.OutputValue {
 	case diags.HasErrors() && slices.ContainsFunc(a.p.Spec.Instances, func(in spec.Instance) bool {
 		return decided[in.Address].Host == ""
 	}):
-		a.c.Notef("\nOutputs that need what isn't there are left out.") // Their errors would hide the cause.
+		a.c.Notef("\nOutputs that refer to missing instances are left out.") // Their errors would hide the cause.
 	default:
 		_ = a.c.PrintDiagnostics(a.p.Folder, diags) // Errors in outputs do not fail an apply that is done.
 	}

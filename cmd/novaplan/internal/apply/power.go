@@ -57,7 +57,7 @@ func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, comma
 	return Recorded(ctx, c, dir, wire.From{}, opts, command) // An apply leaves some guests as they are.
 }
 
-// hasInstances reports whether each address is that of an instance of s, or of its block.
+// hasInstances reports whether each address names an instance or an instance block of s.
 func hasInstances(s *spec.Spec, addresses []spec.Address) bool {
 	has := map[spec.Address]bool{}
 	for i := range s.Instances {

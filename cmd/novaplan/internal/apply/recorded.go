@@ -112,7 +112,7 @@ func irreversibleChanges(p *wire.Plan) []string {
 				fmt.Sprintf("%s is terminated: its disks are in the trash for a while, then they are gone", ch.Address))
 		case "create":
 			lines = append(lines,
-				fmt.Sprintf("%s is made anew: what an earlier one had on its disks doesn't come back", ch.Address))
+				fmt.Sprintf("%s is made anew: the data on its earlier disks doesn't come back", ch.Address))
 		}
 	}
 	const most = 20

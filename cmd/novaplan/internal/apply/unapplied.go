@@ -24,8 +24,8 @@ func loadForRebuild(
 	}
 	p, err := planning.Load(ctx, c, dir, &opts.Source, command)
 	if err != nil {
-		c.Notef("A rebuild tells its guest what the files say. To go by the spec that was applied last instead: " +
-			"-as-applied.")
+		c.Notef("A rebuild configures its guest from the spec files. To go by the spec that was " +
+			"applied last instead: -as-applied.")
 		return nil, err
 	}
 	return p, nil
@@ -37,13 +37,13 @@ func printRebuildSource(ctx context.Context, c *cli.Context, p *planning.Proposa
 		return nil
 	}
 	if p.Folder != nil {
-		c.Notef("New disks are built, and their guests told, as the files here say. " +
-			"Whatever else is different in them waits for novaplan apply.")
+		c.Notef("New disks and config drives are built from the files here. Any " +
+			"other change in them waits for novaplan apply.")
 		return nil
 	}
 	s, err := p.Session.Status(ctx, wire.StatusRequest{})
 	if err == nil {
-		c.Notef("New disks are built, and their guests told, as it was applied last: revision %d.", s.Revision)
+		c.Notef("New disks and config drives are built from the spec that was applied last: revision %d.", s.Revision)
 	}
 	return err
 }
@@ -73,7 +73,7 @@ func checkAgainstFiles(ctx context.Context, c *cli.Context, p *planning.Proposal
 		if reason := findObjection(plan, address); reason != "" {
 			return &wire.Error{
 				Code:    api.CodeRefused,
-				Message: "the files here are against it, though they were not applied yet: " + reason,
+				Message: "the files here forbid it, though they were not applied yet: " + reason,
 				Detail: []string{
 					"novaplan apply first, or take the change back. -as-applied goes by the spec that was " +
 						"applied last.",
@@ -151,7 +151,7 @@ func hintUnapplied(ctx context.Context, c *cli.Context, p *planning.Proposal) {
 		return
 	}
 	if again, err := p.Session.Plan(ctx, p.Request); err != nil || !again.Blocked() {
-		return // What stood in the way has ended since.
+		return // The obstacle is gone by now.
 	}
 	// This process has a record open.
 	_, files, err := (&planning.Source{Simulate: p.Location.Simulate}).EvaluateInChild(ctx, c, p.Location.Dir)

@@ -44,7 +44,7 @@ func (f *File) Commit() (err error) {
 		return err
 	}
 	if f.Info, err = cluster.InspectArchive(f); err != nil {
-		return fmt.Errorf("what came isn't whole: %w", err)
+		return fmt.Errorf("the downloaded archive is incomplete: %w", err)
 	}
 	return durable.Install(f.File, f.path)
 }

@@ -39,7 +39,8 @@ func explainOpenError(err error, loc Location, intent access) error {
 	case intent == forReading && errors.Is(err, os.ErrPermission):
 		e.Message = fmt.Sprintf("%s can't be read by %s", record, me)
 		e.Detail = []string{
-			"It belongs to who applied first. Run novaplan as that user, or give the folder away with chown -R.",
+			"It belongs to the user who applied first. Run novaplan as that user, or give the folder " +
+				"away with chown -R.",
 		}
 	case errors.Is(err, cluster.ErrReadOnly), errors.Is(err, os.ErrPermission), platform.IsErrno(err, syscall.EROFS):
 		e.Message = record + " can't be written to"

@@ -43,7 +43,7 @@ func NewLocation(c *cli.Context, dir, command string) Location {
 	return Location{Dir: dir, command: command, version: c.Build.Version, cli: c}
 }
 
-// SetStack makes the location that of the stack of s.
+// SetStack points the location at the stack of s.
 func (l *Location) SetStack(s *spec.Spec) {
 	l.stack, l.hostless = specdir.Stack{Name: s.Stack, Hostless: s.Tenant}, s.Tenant
 }

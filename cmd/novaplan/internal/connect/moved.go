@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 )
 
-// checkNotMoved returns a *cluster.MovedError if the record was moved to servers. What is left of it describes the
-// fleet as it once was, so it isn't read either.
+// checkNotMoved returns a *cluster.MovedError if the record was moved to servers. The remaining copy is outdated, so it
+// isn't read either.
 func (l Location) checkNotMoved() error {
 	if to, moved := cluster.MovedTo(l.RecordDir()); moved && l.Server == nil {
 		return &cluster.MovedError{Dir: l.RecordDir(), Endpoint: to}

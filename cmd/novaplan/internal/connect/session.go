@@ -112,7 +112,7 @@ func (s *Session) CheckFleet(fleet string) error {
 		Code:    api.CodeInvalid,
 		Message: fmt.Sprintf("this spec is of fleet %q, the record here is of fleet %q", fleet, s.Peer.Fleet),
 		Detail: []string{
-			"Is this the right branch, the right folder? A fleet can't be renamed: its name stands on every host.",
+			"Is this the right branch, the right folder? A fleet can't be renamed: its name is stored on every host.",
 		},
 	}
 }

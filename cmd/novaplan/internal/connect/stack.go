@@ -165,7 +165,7 @@ func (s *Session) Qualify(address string) string {
 	return address
 }
 
-// Scope returns what the session is about: "fleet" or "stack", and the name of that.
+// Scope returns the kind of the session's scope, "fleet" or "stack", and its name.
 func (s *Session) Scope() (kind, name string) {
 	if s.Stack == "" {
 		return "fleet", s.Peer.Fleet

@@ -98,7 +98,7 @@ func (p Proxy) probe(ctx context.Context) (others string, err error) {
 	rest, _ := io.ReadAll(io.LimitReader(stream, 4096))
 	text := strings.TrimPrefix(strings.TrimSpace(string(reply[:n])+string(rest)), "novaplan: ")
 	if text == "" {
-		return "", fmt.Errorf("the display says nothing: %w", err)
+		return "", fmt.Errorf("the display doesn't respond: %w", err)
 	}
 	return "", errors.New(render.Printable(text))
 }

@@ -32,7 +32,7 @@ func PrintOutput(
 		return fmt.Errorf("console: %w", err)
 	}
 	if written == 0 && ctx.Err() == nil {
-		c.Notef("%s said nothing on its serial port within %s. -for listens longer; without -log, "+
+		c.Notef("%s printed nothing on its serial port within %s. -for listens longer; without -log, "+
 			"press Enter to wake a login.", address, wait)
 	}
 	return ctx.Err()

@@ -16,7 +16,7 @@ import (
 // TestListenSaysThatNothingCame: the user can distinguish a silent guest from a broken console.
 func TestListenSaysThatNothingCame(t *testing.T) {
 	for _, tt := range []struct{ name, said, note string }{
-		{"silent", "", "instance.web said nothing on its serial port within 4s"},
+		{"silent", "", "instance.web printed nothing on its serial port within 4s"},
 		{"speaking", "login: ", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -15,7 +15,7 @@ type File struct {
 	Text []byte
 }
 
-// Draft is the files for what was found, and what to tell the user about them.
+// Draft holds the generated spec files and the messages about them.
 type Draft struct {
 	Files     []File
 	Adoptions []Adoption
@@ -29,11 +29,11 @@ type Adoption struct {
 	Address spec.Address
 	Host    string
 	State   spec.Power
-	Can     string   // what novaplan can do with it
-	Notes   []string // why not more and what would lift that, and which tools have to let go of it
+	Can     string   // the operations that the guest supports
+	Notes   []string // its obstacles with their remedies, and other tools that manage it
 }
 
-// Choices is what the user has said of a new folder, and what was found on this machine.
+// Choices holds the user's options for a new folder, and the defaults found on this machine.
 type Choices struct {
 	Zones     map[string]string // by the name of a host's target
 	Image     string            // a URL, or a path from the folder
@@ -75,7 +75,7 @@ func New(fleet *discover.Fleet, choices Choices) (*Draft, error) {
 // Folder is a folder to which guests are added.
 type Folder struct {
 	Spec   *spec.Spec
-	Blocks []spec.Address // all its blocks, also those that make nothing
+	Blocks []spec.Address // all its blocks, including those without elements
 	File   string         // the name of the new file
 }
 

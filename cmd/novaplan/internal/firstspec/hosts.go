@@ -14,7 +14,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// dnsName returns the name by which the user reaches a host, or else the one that it gives itself, split at its dots.
+// dnsName returns the labels of the host name in a host's URI, or else of the name that the host reports.
 func dnsName(h *discover.Host) []string {
 	name := h.Info.Hostname
 	if uri, err := url.Parse(h.Target.URI); err == nil && uri.Hostname() != "" {

@@ -102,7 +102,7 @@ func prevents(ability hypervisor.Ability) func(hypervisor.Obstacle) bool {
 	return func(o hypervisor.Obstacle) bool { return o.Prevents == ability }
 }
 
-// abilities says what can be done with a guest as it is now.
+// abilities describes the operations that a guest supports in its current state.
 func abilities(obstacles []hypervisor.Obstacle, running bool) string {
 	has := func(ability hypervisor.Ability) bool { return !slices.ContainsFunc(obstacles, prevents(ability)) }
 	live := has(hypervisor.CanMove) && has(hypervisor.CanMoveLive)

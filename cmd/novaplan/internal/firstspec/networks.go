@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/spec/hcltext"
 )
 
-// plug is what an interface is plugged into, as the arguments of a network block say it.
+// plug is an interface's connection, as arguments of a network block.
 type plug struct {
 	argument string // "bridge", "libvirt_network" or "macvtap"
 	source   string

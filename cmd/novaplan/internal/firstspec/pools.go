@@ -31,7 +31,7 @@ func (w *writer) writePools() {
 	}
 }
 
-// holdsOnlyMedia reports whether a folder is one of the pools that virt-install defines for what it installs from.
+// holdsOnlyMedia reports whether a folder is a pool that virt-install defines for installation media.
 func holdsOnlyMedia(f *discover.Folder) bool {
 	isISO := func(file hypervisor.FoundFile) bool { return path.Ext(file.Name) == ".iso" }
 	return len(f.Guests) == 0 && f.Path != libvirtImages && (f.Path == "/var/lib/libvirt/boot" ||

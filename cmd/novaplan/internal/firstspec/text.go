@@ -20,7 +20,7 @@ type text struct{ strings.Builder }
 
 func (t *text) linef(format string, args ...any) { fmt.Fprintf(t, format+"\n", args...) }
 
-// comment writes sentences as lines of comment. They may hold what strangers wrote.
+// comment writes sentences as lines of comment. They may contain untrusted text.
 func (t *text) comment(sentences string) {
 	const width = 116
 	line := "#"

@@ -59,7 +59,7 @@ func (id *Identifier) IdentifyEach(ctx context.Context, s *spec.Spec, mode state
 			continue
 		}
 		if image.Digest = id.Store.KnownDigest(*image); image.Digest == "" && !spec.IsURL(image.Location) {
-			label := fmt.Sprintf("Reading %s once, to know it by its content", image.Location)
+			label := fmt.Sprintf("Reading %s once, to compute its checksum", image.Location)
 			progress, done := id.startProgress(label)
 			// A broken or missing file is reported when a plan needs it.
 			image.Digest, _ = id.Store.Digest(ctx, *image, progress)
@@ -138,7 +138,7 @@ func IdentifyFolder(ctx context.Context, c *cli.Context, folder *lang.Folder, s 
 	var diags hcl.Diagnostics
 	for i := range s.Images {
 		if err := errs[s.Images[i].Address]; err != nil {
-			diags = diags.Append(&hcl.Diagnostic{Severity: hcl.DiagError, Summary: "No checksum to be had",
+			diags = diags.Append(&hcl.Diagnostic{Severity: hcl.DiagError, Summary: "Checksum not available",
 				Detail: render.WithoutPath(err).Error() + ".", Subject: folder.Locate(s.Images[i].Address, "checksum")})
 		}
 	}

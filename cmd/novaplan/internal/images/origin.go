@@ -13,7 +13,7 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// checkOrigins reports what a plan's new disks leave behind of the machines that their local images come from.
+// checkOrigins reports the parts of imported machines that a plan's new disks omit, for local images.
 func checkOrigins(folder *lang.Folder, plan *wire.Plan) hcl.Diagnostics {
 	made, used := map[spec.Address]bool{}, map[spec.Address]bool{}
 	for i := range plan.Changes {
@@ -48,8 +48,8 @@ func checkOrigins(folder *lang.Folder, plan *wire.Plan) hcl.Diagnostics {
 	return diags
 }
 
-// checkOrigin warns of what the spec leaves behind of an image's machine, and refuses the selected volumes if they
-// can't be filled from it.
+// checkOrigin warns of the parts of an imported machine that the spec omits, and refuses the selected volumes if they
+// can't be filled from the image.
 func checkOrigin(
 	folder *lang.Folder, image *spec.Image, origin disk.Origin, selected func(volume spec.Address) bool,
 ) (diags hcl.Diagnostics) {

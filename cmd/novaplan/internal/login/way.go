@@ -157,7 +157,7 @@ type cloudConfig struct {
 func readCloudConfig(userData string) (c cloudConfig) {
 	if strings.Contains(userData[:min(len(userData), 64)], "#cloud-config") &&
 		(strings.Contains(userData, "user") || strings.Contains(userData, "ssh_pwauth")) {
-		_ = yaml.Unmarshal([]byte(userData), &c) // What has been read is still good for a hint.
+		_ = yaml.Unmarshal([]byte(userData), &c) // A partial result is still good for a hint.
 	}
 	return c
 }

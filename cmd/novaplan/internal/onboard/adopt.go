@@ -100,7 +100,7 @@ func describeBlocks(folder *lang.Folder) firstspec.Folder {
 	}
 }
 
-// selection is what the arguments name.
+// selection holds the hosts and guests that the arguments name.
 type selection struct {
 	hosts  map[*discover.Host]bool
 	guests map[*discover.Guest]bool

@@ -29,7 +29,7 @@ func SplitHosts(lists ...string) (names []string) {
 	return names
 }
 
-// uriOf returns the libvirt URI for what the user calls a host.
+// uriOf returns the libvirt URI for a host argument.
 func uriOf(name string) string {
 	at := strings.LastIndexByte(name, '@') + 1
 	switch address, err := netip.ParseAddr(name[at:]); {

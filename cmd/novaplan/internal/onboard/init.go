@@ -1,5 +1,5 @@
-// Package onboard writes a spec for what is already there, for init and adopt. Package discover looks
-// at the hosts for them, and package firstspec words the files. Begin with [Init.Run] and [Adopt].
+// Package onboard writes a spec for existing hosts and guests, for init and adopt. Package discover looks at the hosts
+// for them, and package firstspec words the files. Begin with [Init.Run] and [Adopt].
 package onboard
 
 import (
@@ -59,7 +59,8 @@ func (o *Init) Run(ctx context.Context, c *cli.Context, dir string) (err error) 
 	return ctx.Err()
 }
 
-// checkNew refuses a folder that belongs to a fleet already. With a record, a new spec would terminate what that has.
+// checkNew refuses a folder that belongs to a fleet already. With a record, a new spec would terminate the recorded
+// instances.
 func checkNew(dir string) error {
 	if specdir.HasSpec(dir) {
 		return fmt.Errorf("%s has a spec already, and nothing has to be prepared: begin with novaplan plan, "+
@@ -119,7 +120,8 @@ func (o *Init) discover(
 	return firstspec.New(fleet, choices)
 }
 
-// checkFleet refuses hosts of which no spec can be written. With one host unseen, nobody can tell what they share.
+// checkFleet refuses hosts of which no spec can be written. Shared resources can't be detected while a host is
+// unreachable.
 func checkFleet(fleet *discover.Fleet) error {
 	var problems []string
 	for _, h := range fleet.Silent {

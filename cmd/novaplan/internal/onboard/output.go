@@ -29,7 +29,7 @@ func writeNew(dir string, files []firstspec.File) error {
 		}
 		if err != nil {
 			for _, own := range made {
-				_ = os.Remove(own) // The error to report is that of the write.
+				_ = os.Remove(own) // The write error takes precedence.
 			}
 			return fmt.Errorf("%s: %w; nothing was written", path, render.WithoutPath(err))
 		}
@@ -37,7 +37,7 @@ func writeNew(dir string, files []firstspec.File) error {
 	return nil
 }
 
-// report says what was written, what novaplan can do with each guest, and which it leaves alone.
+// report prints the written files, the operations that each guest supports, and the skipped guests.
 func report(c *cli.Context, dir string, d *firstspec.Draft) {
 	var paragraphs []string
 	if len(d.Adoptions) > 0 {

@@ -26,7 +26,7 @@ func newDebug(c *cli.Context) *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "debug",
-		Short: "Collect what helps to find out what is wrong, without secrets",
+		Short: "Collect a diagnostic bundle, without secrets",
 		Long: `Debug asks a server for all that may explain its behaviour and writes one file: members, status,
 operations, history, settings, metrics, and on the server's own machine its goroutines and memory. Secrets aren't in it,
 not even sealed; names and addresses of hosts and instances are. What a server can't answer is noted in the bundle; when

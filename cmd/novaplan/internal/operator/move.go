@@ -32,7 +32,7 @@ func withdrawArchive(file string, cause error) error {
 	return fmt.Errorf("%w; nothing moved, the folder goes on", cause)
 }
 
-// adviseOnBackups says what servers need to go on with the backups in folders, if there are any.
+// adviseOnBackups describes the server setup needed to continue backups to folders, if there are any.
 func adviseOnBackups(st state.State) string {
 	folders := map[string]bool{}
 	if st.Desired != nil {
@@ -91,7 +91,7 @@ To take it back before a server was started, remove the file "moved" in .novapla
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&to, "to", "", "`ADDRESS` of the servers, for who comes to this folder")
+	cmd.Flags().StringVar(&to, "to", "", "`ADDRESS` of the servers, shown to later commands in this folder")
 	cmd.Flags().StringVar(&file, "out", "", "`FILE` for the record")
 	return cmd
 }

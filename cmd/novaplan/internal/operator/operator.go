@@ -10,7 +10,7 @@ import (
 func NewCommand(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "operator",
-		Short: "Keep the servers: members, snapshots, settings, what to send with a bug report",
+		Short: "Administer the servers: members, snapshots, settings, diagnostics",
 		Long: `Operator looks after the servers themselves. It asks the server that -addr or NOVAPLAN_ADDR names, or the
 one on this machine through its socket, and needs the role admin for whatever changes something.`,
 		Example: `  novaplan operator raft list-peers

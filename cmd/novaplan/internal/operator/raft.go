@@ -117,6 +117,6 @@ func newTransferLeader(c *cli.Context) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&id, "id", "", "`NAME` of the member; without it, whoever knows most")
+	cmd.Flags().StringVar(&id, "id", "", "`NAME` of the member; by default the most up-to-date one")
 	return cmd
 }

@@ -127,8 +127,8 @@ func newSettingsSet(c *cli.Context) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&f.auto,
-		"auto-apply", "", "what of a watched folder goes without a question: all, safe or none")
-	cmd.Flags().IntVar(&f.count, "max-changes", 0, "instances that may be changed without a question")
+		"auto-apply", "", "which changes of a watched folder need no approval: all, safe or none")
+	cmd.Flags().IntVar(&f.count, "max-changes", 0, "instances that may be changed without approval")
 	cmd.Flags().IntVar(&f.percent, "max-percent", 0, "the same, as a share of all instances; the larger one counts")
 	cmd.Flags().Var((*config.Period)(&f.lifetime),
 		"token-lifetime", "when new tokens end by default, such as 90d, or never")

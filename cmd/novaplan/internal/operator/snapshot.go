@@ -58,7 +58,7 @@ func newSnapshotRestore(c *cli.Context) *cobra.Command {
 	var approve bool
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
-		Short: "Put a saved record in the present one's place",
+		Short: "Replace the record with a saved one",
 		Long: `Restore replaces the record on all servers. What was applied since it was saved is forgotten, not undone:
 guests that came since run on, and the next plan shows them. Run novaplan takeover afterwards: until then nothing in the
 trash is deleted or can be undeleted. To begin new servers with a saved record, use novaplan server -restore.`,

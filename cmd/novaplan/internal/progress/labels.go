@@ -2,10 +2,10 @@ package progress
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 )
 
 // Labels describes operations with the host names and wording of their plan. The zero value uses addresses.
@@ -50,21 +50,12 @@ func (l Labels) Subject(o *wire.Operation) string {
 
 // action describes an operation, such as "create on kvm1" or "live migrate kvm1 -> kvm2".
 func (l Labels) action(o *wire.Operation) string {
-	text := strings.TrimSpace(o.Kind + " " + o.Action)
+	text := render.OperationName(o.Kind, o.Action)
 	switch {
 	case o.Action == "redefine" && l.changes[[2]string{o.Instance, "rename"}]:
 		text = "rename"
 	case o.Action == "start" && l.changes[[2]string{o.Instance, "resume"}]: // The guest starts from saved memory.
 		text = "resume"
-	case o.Kind == "keeping", o.Kind == "from-image", o.Kind == string(state.Rebuilt):
-		text = o.Action
-	case o.Kind == "evacuate", o.Kind == "rebuild", o.Kind == "undelete", o.Kind == "unshelve",
-		o.Action == string(state.TendBackups):
-		text = o.Kind
-	case o.Kind == string(state.Elsewhere):
-		text = "backup"
-	case o.Kind == string(state.FromBackup), o.Kind == string(state.RestoreElsewhere):
-		text = "restore"
 	}
 	switch {
 	case o.Image != "":

@@ -58,7 +58,7 @@ func newFleetPlan() *wire.Plan {
 func uploaded(image string, details ...string) wire.Change {
 	return wire.Change{
 		Address: image, Action: "upload", Details: details,
-		Reason: wire.Reason{Code: "first-use", Message: "instances come to where the image isn't yet"},
+		Reason: wire.Reason{Code: "first-use", Message: "instances are placed where the image isn't cached yet"},
 	}
 }
 
@@ -223,7 +223,7 @@ Error: 2 instances fit on no host
       nearest: b1, ram: wants 16384 MiB, 12288 of 92160 left at ratio 1.5
   instance.gpu            pinned to host.kvm["b3"] (gpu.np.hcl:7)
 
-Nothing can be done until this is put right.
+Nothing can be applied until the errors are fixed.
 `},
 		"the same of many": {&wire.Plan{Errors: []wire.Message{
 			{Code: "no-address", Address: "instance.web[2]", Summary: "instance.web[2] gets no address on lan",
@@ -238,7 +238,7 @@ Error: instance.web[*] (2 of them) gets no address on lan
 Error: instance.db gets no address on lan
   Make it larger.
 
-Nothing can be done until this is put right.
+Nothing can be applied until the errors are fixed.
 `},
 		"the same of many hosts": {&wire.Plan{
 			Hosts: twelve(),
@@ -257,7 +257,7 @@ Nothing can be done until this is put right.
 Error: each of host.kvm[*] (a1, a2) is claimed by cluster x, not by this one (a.np.hcl:1)
 Error: a3 is claimed by cluster y, not by this one (a.np.hcl:1)
 
-Nothing can be done until this is put right.
+Nothing can be applied until the errors are fixed.
 `},
 		"nothing to do": {&wire.Plan{Hosts: twelve(), Summary: wire.Summary{Hosts: 12, Instances: 40}},
 			render.Options{}, `

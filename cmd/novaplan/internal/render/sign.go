@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 )
 
 // sign is the presentation of an action: a symbol of up to three characters, with ! if the guest is interrupted, a
@@ -92,12 +93,28 @@ func signOf(c *wire.Change) sign {
 	return s
 }
 
+// OperationName returns the name under which users know an operation, such as "live migrate" or "restore".
+func OperationName(kind, action string) string {
+	switch {
+	case kind == "keeping", kind == "from-image", kind == string(state.Rebuilt):
+		return action
+	case kind == "evacuate", kind == "rebuild", kind == "undelete", kind == "unshelve",
+		action == string(state.TendBackups):
+		return kind
+	case kind == string(state.Elsewhere):
+		return "backup"
+	case kind == string(state.FromBackup), kind == string(state.RestoreElsewhere):
+		return "restore"
+	}
+	return strings.TrimSpace(kind + " " + action)
+}
+
 // isScheduledSnapshot reports whether a change is due under a backup block that has no pool or folder.
 func isScheduledSnapshot(c *wire.Change) bool {
 	return c.Action == "backup" && len(c.Details) > 0 && strings.Contains(c.Details[0], "copy of its root disk")
 }
 
-// revertedAction returns what a revert-rebuild takes back. Its first detail says so, unless the server is older.
+// revertedAction names the action that a revert-rebuild undoes. Its first detail says so, unless the server is older.
 func revertedAction(c *wire.Change) string {
 	for _, action := range []string{"restore", "last revert"} {
 		if len(c.Details) > 0 && strings.Contains(c.Details[0], ", before its "+action+";") {

@@ -148,7 +148,7 @@ func hostNote(h *wire.Host) string {
 		return fmt.Sprintf("mode = %q is not applied", h.Wanted)
 	}
 	if h.Unread {
-		return strings.TrimPrefix(h.Error+"; nobody has read it yet", "; ")
+		return strings.TrimPrefix(h.Error+"; no takeover has read it yet", "; ")
 	}
 	if n := len(h.OtherGuests); n > 0 {
 		return fmt.Sprintf("not empty, %s of somebody else: %s", Count(n, "guest"), firstNames(h.OtherGuests))
@@ -320,7 +320,7 @@ func pendingTable(s *wire.Status, o Options) string {
 	}
 	for i := range s.Pending {
 		p := &s.Pending[i]
-		t.Row(p.ID, strings.TrimSpace(p.Kind+" "+p.Action), p.Instance, cmp.Or(names[p.From], p.From),
+		t.Row(p.ID, OperationName(p.Kind, p.Action), p.Instance, cmp.Or(names[p.From], p.From),
 			cmp.Or(names[p.To], p.To), p.Phase, p.Reason.Message)
 	}
 	return t.String()

@@ -177,7 +177,7 @@ func (t *planText) writeNoChanges() {
 	s := t.p.Summary
 	switch {
 	case t.p.Blocked():
-		t.line("Nothing can be done until this is put right.")
+		t.line("Nothing can be applied until the errors are fixed.")
 	case t.p.Balance != nil:
 		t.line("No changes: no worthwhile move was found.")
 	case s.Unseen > 0 && s.Hosts > s.Unseen:

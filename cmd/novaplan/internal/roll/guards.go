@@ -22,7 +22,7 @@ import (
 // another machine.
 func (d *driver) checkCommand(ctx context.Context, hosts []string) error {
 	if d.opts.Command == "" && isNullDevice(d.c.In) {
-		return errors.New("nobody can say when a host is serviced, because there is no input: give a command with -run")
+		return errors.New("can't ask when a host is serviced, because there is no input: give a command with -run")
 	}
 	if !strings.Contains(d.opts.Command, "HOST_ADDRESS") {
 		return nil

@@ -37,7 +37,7 @@ type driver struct {
 	at      connect.Location
 	session *connect.Session
 	roll    *wire.Roll        // as of the last step
-	said    map[string]string // what each host was last said to wait for
+	said    map[string]string // the last printed reason for waiting, by host
 	locked  *os.File          // see lock
 }
 

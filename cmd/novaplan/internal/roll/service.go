@@ -27,7 +27,7 @@ func (d *driver) service(ctx context.Context, hosts []wire.RollHost) error {
 	case len(hosts) == 0:
 		return nil
 	case d.opts.Command == "":
-		if err := d.awaitWord(ctx, hosts); err != nil {
+		if err := d.awaitConfirmation(ctx, hosts); err != nil {
 			return err
 		}
 		return d.awaitReturn(ctx, names(hosts), nil)
@@ -80,7 +80,7 @@ func (d *driver) runCommands(ctx context.Context, hosts []wire.RollHost) ([]erro
 	return results, nil
 }
 
-func (d *driver) awaitWord(ctx context.Context, hosts []wire.RollHost) error {
+func (d *driver) awaitConfirmation(ctx context.Context, hosts []wire.RollHost) error {
 	task := "Service and reboot"
 	if d.roll.NoReboot {
 		task = "Service"

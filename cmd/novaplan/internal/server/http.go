@@ -64,7 +64,7 @@ func (s *server) openHTTP() (*httpServers, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := os.RemoveAll(s.uploadDir()); err != nil { // what a crash left behind
+	if err := os.RemoveAll(s.uploadDir()); err != nil { // leftovers of a crash
 		s.log.Warn("old uploads can't be removed", "error", err)
 	}
 	open := s.rootHandler(w)
@@ -204,7 +204,7 @@ func (s *server) guardMetrics(w *httpServers, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		caller, err := w.auth.Authenticate(r)
 		if (err != nil || caller.Revocable()) && s.node.Behind() {
-			http.Error(rw, "this member was away, and doesn't know yet who is let in now",
+			http.Error(rw, "this member was away, and doesn't know yet which credentials are valid",
 				http.StatusServiceUnavailable)
 			return
 		}

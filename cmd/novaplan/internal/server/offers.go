@@ -33,8 +33,8 @@ func (s *server) watchSpec(ctx context.Context) {
 	folder.run(ctx)
 }
 
-// catalog returns what the stacks share. It fails while the record has no spec, as just after a start, so that a
-// tenant's spec_dir is read again later.
+// catalog returns the blocks that the stacks share. It fails while the record has no spec, as just after a start, so
+// that a tenant's spec_dir is read again later.
 func (s *server) catalog(context.Context) (*spec.Spec, error) {
 	if shared := api.Catalog(s.node.State()); shared != nil {
 		return shared, nil
@@ -72,7 +72,7 @@ func (s *server) offerCallback(offer folderOffer) func(driftcontrol.Decision, er
 		case o.Dropped != "":
 			log.Warn("the spec isn't applied", "why", o.Dropped)
 		case o.Same:
-			log.Info("the spec is what is in force", "revision", o.Revision)
+			log.Info("the spec is in force already", "revision", o.Revision)
 		case len(o.Refused) > 0:
 			log.Error("nothing of the spec can be done",
 				"why", reload.WithSource(o.Refused[0].Summary, o.Refused[0].Source),

@@ -14,7 +14,7 @@ import (
 
 const (
 	// resealInterval is how often the record is searched again while the file has older keys. A request may commit
-	// what it sealed just before the key changed.
+	// secrets that it sealed just before the key changed.
 	resealInterval = time.Minute
 	resealBatch    = 16 // secrets in one entry of the log, each with up to spec.MaxUserData
 )
@@ -49,7 +49,7 @@ func (s *server) resealSecrets(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// resealer seals with the active key what an older one has sealed.
+// resealer seals the secrets of older keys again with the active key.
 type resealer struct {
 	key    *seal.Key
 	active string
@@ -67,7 +67,7 @@ func (r resealer) renew(secret *spec.Secret) bool {
 	return err == nil
 }
 
-// commands returns what renews the secrets of a record.
+// commands returns the commands that reseal the secrets of a record.
 func (r resealer) commands(st state.State) (all []state.Command) {
 	for _, key := range st.LiveAccessKeys(time.Now()) {
 		if r.renew(&key.Secret) {

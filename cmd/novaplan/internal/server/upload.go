@@ -75,7 +75,7 @@ func (s *server) identifyUploaded(
 	for i := range plain.Images {
 		if err := failed[plain.Images[i].Address]; err != nil {
 			mistakes = append(mistakes,
-				imageMistake(&plain.Images[i], "No checksum to be had", spec.WithoutLogins(err.Error())+"."))
+				imageMistake(&plain.Images[i], "Checksum not available", spec.WithoutLogins(err.Error())+"."))
 		}
 	}
 	return mistakes

@@ -15,8 +15,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// CatalogFunc returns what the fleet's stacks share, as made by stack.Catalog, or nil if that isn't known. It is called
-// at most once for an evaluation, and only if the folder needs it.
+// CatalogFunc returns the fleet's shared blocks, as made by stack.Catalog, or nil if they aren't known. It is called at
+// most once for an evaluation, and only if the folder needs it.
 //
 // An error ends the evaluation of a tenant's folder. Any other folder is still evaluated, with the catalog that came
 // with the error, if any.

@@ -36,8 +36,8 @@ type request struct {
 	Limits   Limits            `json:"limits"`
 	Change   *whatif.Change    `json:"change,omitempty"`
 
-	// Catalog has what the fleet's stacks share. With MayAskCatalog instead, the child gives up as soon as the folder
-	// needs it; see Result.NeedsCatalog.
+	// Catalog has the fleet's shared blocks. With MayAskCatalog instead, the child gives up as soon as the folder needs
+	// it; see Result.NeedsCatalog.
 	Catalog       *wire.Spec `json:"catalog,omitempty"`
 	MayAskCatalog bool       `json:"may_ask_catalog,omitempty"`
 

@@ -72,7 +72,7 @@ func misnamedDetail(file lang.UnreadFile) []string {
 	right := fmt.Sprintf("Call the file %s.", file.Rename)
 	switch {
 	case file.Taken:
-		right = fmt.Sprintf("%s is there too: keep in it what is right of both, and remove the other one.", file.Rename)
+		right = fmt.Sprintf("%s is there too: merge both into it, and remove the other one.", file.Rename)
 	case file.Below():
 		right = "Files of a spec are in one folder: move it up to the others."
 	case file.Chosen:
@@ -82,7 +82,7 @@ func misnamedDetail(file lang.UnreadFile) []string {
 	if !file.Values {
 		right = "Without it the spec doesn't have that any more. " + right
 	}
-	return []string{right, fmt.Sprintf("If that is to go, remove the file, or call it %s.off.", file.Shown())}
+	return []string{right, fmt.Sprintf("If the removal is intended, remove the file, or call it %s.off.", file.Shown())}
 }
 
 // MisnamedCheck returns the check of RefuseMisnamed for the planner's own plan type.

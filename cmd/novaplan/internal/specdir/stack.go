@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Stack is what a folder says about its stack.
+// Stack identifies the stack that a folder declares.
 type Stack struct {
 	Name string `json:"name,omitempty"` // "" if mistakes hide it
 	// Hostless is set for a folder that names its stack and has no hosts. It is a tenant's, unless the host stack has

@@ -134,8 +134,8 @@ func (w *watcher) handleAnswer(a cli.Answer) {
 		w.startApply(p)
 		return
 	case p != nil && (a.Text == "no" || a.Text == "n"):
-		w.withdrawPending(w.base, "somebody said no to it")
-		w.folder.Tracker.VerdictFunc()("somebody said no to what it would change")
+		w.withdrawPending(w.base, "it was declined")
+		w.folder.Tracker.VerdictFunc()("its changes were declined")
 		w.c.Notef("Nothing was changed.")
 		return
 	case p != nil:

@@ -120,11 +120,11 @@ func (w *watcher) finishRepairs(signals <-chan os.Signal, pressed cli.Interrupts
 	if len(ids) == 0 {
 		return
 	}
-	next := "aborts it"
+	next := "aborts them"
 	if pressed > 1 {
 		next = "leaves at once"
 	}
-	w.c.Notef("Finishing what was begun to mend the fleet. Ctrl-C again %s.", next)
+	w.c.Notef("Finishing the running repairs. Ctrl-C again %s.", next)
 	ctx, cancel := context.WithCancel(w.base)
 	defer cancel()
 	ended := make(chan error, 1)
@@ -144,7 +144,7 @@ func (w *watcher) finishRepairs(signals <-chan os.Signal, pressed cli.Interrupts
 				<-ended
 				return
 			}
-			w.c.Notef("Aborting what runs. Ctrl-C again leaves at once; the next apply clears up.")
+			w.c.Notef("Aborting the running operations. Ctrl-C again leaves at once; the next apply clears up.")
 			local.Abort()
 		}
 	}

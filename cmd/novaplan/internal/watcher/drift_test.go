@@ -141,7 +141,7 @@ func TestWatchEndsDuringRepair(t *testing.T) {
 		if !runs() {
 			t.Error("it was cut off")
 		}
-		b.expectLog("Finishing what was begun to mend the fleet.")
+		b.expectLog("Finishing the running repairs.")
 		for id, op := range b.rec.State().Operations.All() {
 			if !op.Phase.Final() {
 				t.Errorf("%s of %s was left %s", id, op.Instance, op.Phase)

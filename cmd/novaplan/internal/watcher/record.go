@@ -84,7 +84,7 @@ func (w *watcher) missingRecordError() error {
 		e.Message = fmt.Sprintf("the record in %s is gone, with the folder", dir)
 		e.Detail = []string{
 			"It is written there again when the folder is back. Don't end novaplan watch before: " +
-				"nobody else has what was in it.",
+				"it holds the only copy of the record.",
 		}
 	}
 	return e

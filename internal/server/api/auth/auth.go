@@ -21,7 +21,7 @@ import (
 const ForwardedHeader = "X-Novaplan-Caller"
 
 // ErrLogin means that a token is unknown, revoked or expired. The exact reason goes only into the history.
-var ErrLogin = errors.New("this token doesn't let anybody in")
+var ErrLogin = errors.New("this token is not valid")
 
 // ErrTooMany means that too many logins have failed from the caller's address.
 var ErrTooMany = errors.New("too many failed logins from here")
@@ -162,7 +162,7 @@ func (a *Authenticator) verifyToken(ctx context.Context, header string) (*state.
 	scheme, text, _ := strings.Cut(header, " ")
 	id, secret, ok := parseToken(strings.TrimSpace(text))
 	if !strings.EqualFold(scheme, "Bearer") || !ok {
-		return nil, "what was sent is no token"
+		return nil, "the token is malformed"
 	}
 	st := a.Tokens()
 	token, known := st.Tokens.Get(id)
@@ -228,7 +228,7 @@ func (a *Authenticator) resolveForwarded(r *http.Request, c Caller) (Caller, err
 		err = json.Unmarshal(data, &original)
 	}
 	if err != nil {
-		return Caller{}, fmt.Errorf("%w: member %s vouches for somebody unreadable", ErrLogin, c.Name)
+		return Caller{}, fmt.Errorf("%w: member %s forwarded an unreadable caller identity", ErrLogin, c.Name)
 	}
 	if original.Tenant != "" {
 		original.Role = original.TenantRole
@@ -284,7 +284,7 @@ func (a *Authenticator) countFailure(
 	times = a.unreported[source]
 	delete(a.unreported, source)
 	if a.suppressed > 0 {
-		reason += fmt.Sprintf("; %d more from many addresses weren't told", a.suppressed)
+		reason += fmt.Sprintf("; %d more from many addresses weren't logged", a.suppressed)
 		a.suppressed = 0
 	}
 	return a.onFailed, times, reason

@@ -26,7 +26,7 @@ type Secrets interface {
 // Folder is a stack as files.
 type Folder struct {
 	wire.Export
-	// Spec is what the files evaluate to, with sealed secrets.
+	// Spec is the evaluated form of the files, with sealed secrets.
 	Spec *spec.Spec
 
 	st       state.State
@@ -118,7 +118,7 @@ func (f *Folder) warn(a spec.Address, text string) {
 // internalAttributes mean nothing to a reader of the folder.
 var internalAttributes = []string{"reservation", "launch_index", "public_key", "locked_by_admin"}
 
-// describeObjects turns what HCL has no place for into comments, and names what the folder leaves out.
+// describeObjects writes attributes without an HCL equivalent as comments, and names the omitted objects.
 func (f *Folder) describeObjects() {
 	declared := map[spec.Address]bool{}
 	for head := range f.Spec.Heads() {
@@ -152,7 +152,7 @@ var notReasons = []string{
 	"not locked",
 }
 
-// adaptInstance makes an instance say what the guest is like, in a way that the language accepts.
+// adaptInstance makes an instance block match its guest, in a form that the language accepts.
 func (f *Folder) adaptInstance(in *spec.Instance) error {
 	if have, ok := f.st.Instances.Get(string(f.was[in.Address])); ok && in.State == spec.Running &&
 		f.domains[have.UUID] == planner.PowerOff {

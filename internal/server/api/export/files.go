@@ -9,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/spec/hcltext"
 )
 
-// fileBytes is the size at which a further file begins, well below what the language reads.
+// fileBytes is the size at which a further file begins, well below the language's limit.
 const fileBytes = 2 << 20
 
 // writeFiles writes a file for each kind of block.

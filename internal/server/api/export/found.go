@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// A takeover finds guests and volumes, but no objects. Their blocks are made up from what the record knows of them.
+// A takeover finds guests and volumes, but no objects. Their blocks are reconstructed from their records.
 
 // addFound adds blocks for the instances and volumes that have none.
 func (f *Folder) addFound() error {
@@ -148,7 +148,7 @@ func (f *Folder) flavorOf(have *state.Instance) spec.Address {
 	return a
 }
 
-// imageOf returns an image for a guest, and whether it is known to be the one that the guest was built from.
+// imageOf returns an image for a guest, and whether it is known to be the guest's source image.
 func (f *Folder) imageOf(have *state.Instance) (a spec.Address, same bool) {
 	if image := f.st.WantedImage(have.Image); image != nil && f.mayUse(have.Image, image.Sharing) {
 		return have.Image, f.st.Compare(have, image) == state.SameImage
@@ -194,7 +194,8 @@ func (f *Folder) groupsOf(have *state.Instance) ([]spec.Address, error) {
 	return []spec.Address{a}, nil
 }
 
-// addSnapshots adds blocks for the snapshots that instances are built from, and for those that would go without one.
+// addSnapshots adds blocks for snapshots that are an instance's image, or that a plan would discard for lack of a
+// block.
 func (f *Folder) addSnapshots() {
 	used := map[spec.Address]bool{}
 	for i := range f.Spec.Instances {

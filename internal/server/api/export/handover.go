@@ -34,7 +34,7 @@ func (f *Folder) HandOver(
 	if err != nil {
 		return err
 	}
-	// What clients have made may exceed spec_size, but the names of its files must not add much.
+	// A stack made by clients may exceed spec_size, but the names of its files must not add much.
 	if refused := f.st.CheckSpecSize(read); refused != nil && state.MeasureSpec(read) > state.MeasureSpec(f.Spec)+1 {
 		return refused
 	}

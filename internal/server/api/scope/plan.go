@@ -57,7 +57,7 @@ func isSharedHost(st state.State, name spec.Address) bool {
 	})
 }
 
-// Plan removes from a tenant's plan what its confined caller may not know: the errors and the load of hosts.
+// Plan removes the errors and the load of hosts from a tenant's plan, for a confined caller.
 func (s Scope) Plan(st state.State, p *wire.Plan) {
 	if !s.Confined {
 		return
@@ -120,7 +120,7 @@ func (r planRedactor) isForeign(m *wire.Message) bool {
 	return m.Address != "" && !r.scope.Owns(spec.Address(m.Address))
 }
 
-// messages keeps only the fact of an error about what isn't the tenant's, because it may be what blocks the plan.
+// messages redacts errors about other stacks' objects. It keeps them, because they may block the plan.
 func (r planRedactor) messages(all []wire.Message) []wire.Message {
 	for i := range all {
 		m := &all[i]

@@ -54,7 +54,7 @@ func (s Scope) Operations(st state.State, ids []string) []string {
 	})
 }
 
-// Request returns the request that the caller means by an id: that of its stack, or else any that it may know of.
+// Request looks up a request by id: in the caller's stack, or else among all that the caller may see.
 func (s Scope) Request(st state.State, id string) (*state.Request, bool) {
 	if r, known := st.RequestOf(s.Tenant, id); known || s.Confined {
 		return r, known
@@ -62,8 +62,8 @@ func (s Scope) Request(st state.State, id string) (*state.Request, bool) {
 	return st.RequestByID(id)
 }
 
-// Cancellable returns the pending operations of a request that the caller may withdraw. A tenant can't stop what the
-// fleet does to its guests by using the same id.
+// Cancellable returns the pending operations of a request that the caller may withdraw. A tenant can't cancel the
+// fleet's operations on its guests by using the same id.
 func (s Scope) Cancellable(st state.State, request string) (ids []string) {
 	r, known := s.Request(st, request)
 	fleets, shared := st.RequestOf("", request)

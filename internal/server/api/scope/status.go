@@ -36,7 +36,7 @@ func (s Scope) Status(st state.State, status *wire.Status) {
 	}
 }
 
-// confineStatus lists the fields that stay, so that one that is added later is hidden until somebody has judged it.
+// confineStatus copies an allowlist of fields, so that a new field is hidden by default.
 func (s Scope) confineStatus(redact func(string) string, status *wire.Status) {
 	all := *status
 	*status = wire.Status{
@@ -84,7 +84,7 @@ func own[T any](s Scope, rows []T, address func(*T) string) []T {
 	return append(rows[:0:0], rows[:n]...) // A copy doesn't keep the whole fleet in memory.
 }
 
-// Host returns what the caller may know of a host.
+// Host returns a host without the fields that the caller may not see.
 func (s Scope) Host(h wire.Host) wire.Host {
 	if !s.Confined {
 		return h

@@ -23,7 +23,7 @@ type Person struct {
 	groups string       // describes the claim, for a refusal
 }
 
-// claims are what the provider says about a person.
+// claims are the provider's OIDC claims about a person.
 type claims map[string]any
 
 func (c claims) text(name string) string {

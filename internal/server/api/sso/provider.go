@@ -1,8 +1,8 @@
 // Package sso asks an OpenID Connect provider who a person is, and maps their groups to roles. Begin at Provider.Begin
 // and Provider.Identify.
 //
-// The caller holds all that is known of a login until the provider has vouched for them. So strangers occupy no memory,
-// and another member can finish what one has begun.
+// The caller holds all that is known of a login until the provider has vouched for them. So unauthenticated callers
+// occupy no memory, and any member can finish a login.
 package sso
 
 import (
@@ -51,7 +51,7 @@ type Provider struct {
 	discovered atomic.Pointer[discovery]
 }
 
-// discovery is what follows from the provider's description of itself.
+// discovery is the configuration derived from the provider's discovery document.
 type discovery struct {
 	*oidc.Provider
 	oauth oauth2.Config

@@ -104,7 +104,7 @@ func (v *fleetView) otherDisksNote(in *state.Instance) string {
 	return "frozen: its domain has other disks than recorded; `novaplan plan` shows how to go on"
 }
 
-// drainObstacle returns what keeps an instance on a draining host, or "".
+// drainObstacle returns the reason why an instance can't leave a draining host, or "".
 func (v *fleetView) drainObstacle(in *state.Instance, actual string) string {
 	if in.Found == nil {
 		return ""

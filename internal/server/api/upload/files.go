@@ -38,7 +38,7 @@ func Files(w *wire.Written) (map[string]string, error) {
 	var found validate.Mistakes
 	if w.Blocks != nil {
 		if _, taken := files[wire.BlocksFile]; taken {
-			found = append(found, describe(wire.BlocksFile, "is the name that blocks gets"))
+			found = append(found, describe(wire.BlocksFile, "is the file name reserved for blocks"))
 		}
 		files[wire.BlocksFile] = string(w.Blocks)
 	}

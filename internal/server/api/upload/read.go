@@ -35,7 +35,7 @@ func Accepts(contentType string) bool {
 // Form is the content of an upload. Its paths are unchecked until they have passed Files.
 type Form struct {
 	Files  map[string]string
-	Fields url.Values // those of the query, then those of the body
+	Fields url.Values // query parameters, then form fields
 }
 
 // Read reads a form or an archive. It calls charge for all bytes that it receives or decompresses, and stops if that

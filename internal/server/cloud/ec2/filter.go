@@ -46,7 +46,7 @@ func parseFilters(p params, paths map[string]string) (all filters, err error) {
 	return all, nil
 }
 
-// textsFor returns what a filter looks at in an item, or nil if there is no such filter.
+// textsFor returns a function that extracts a filter's values from an item, or nil if there is no such filter.
 func textsFor(name string, paths map[string]string) func(fields) []string {
 	path, ok := paths[name]
 	key, ofTag := strings.CutPrefix(name, "tag:")

@@ -87,7 +87,7 @@ func (r *request) account() string { return r.accountOf(r.Tenant) }
 // vpc returns the id of the account's only VPC, which has all networks that it may use.
 func (r *request) vpc() string { return vpcs.id(r.DeriveID("vpc " + r.Tenant)) }
 
-// requireOwn refuses to change what another project shares. Even an admin's key works in one project only.
+// requireOwn refuses to change a resource that another project shares. Even an admin's key works in one project only.
 func (r *request) requireOwn(k kind, id string, a spec.Address) error {
 	if a.Tenant() != r.Tenant {
 		return cloud.Errorf(cloud.Forbidden, "The %s '%s' belongs to project %s, which only shares it.",

@@ -56,7 +56,7 @@ func stateOf(s *cloud.Server) instanceState {
 	return stopped
 }
 
-// instance is a server, or what is remembered of a terminated one.
+// instance is a server, or the stored attributes of a terminated one.
 type instance struct {
 	id     string
 	server *cloud.Server // nil if it is gone
@@ -70,7 +70,7 @@ func (in instance) state() instanceState {
 	return stateOf(in.server)
 }
 
-// facts are what EC2 shows of an instance even after its end.
+// facts are the attributes that EC2 shows even for a terminated instance.
 type facts struct {
 	Reservation string            `json:"reservation"`
 	Index       int               `json:"index,omitempty"`

@@ -12,7 +12,7 @@ const (
 	maxPage         = 1000
 	maxFilterValues = 200 // in all filters of a request, as in EC2
 	maxFilterValue  = 255
-	rowBytes        = 8 << 10 // what describing one resource may take
+	rowBytes        = 8 << 10 // the memory budget for describing one resource
 )
 
 // listing describes the resources of one Describe action.

@@ -68,7 +68,7 @@ func (r *request) describeVpcs(ctx context.Context) (fields, error) {
 	})})
 }
 
-// checksSource reports whether an interface of a server drops what it sends from other addresses than its own.
+// checksSource reports whether an interface of a server drops packets with spoofed source addresses.
 func (r *request) checksSource(s *cloud.Server, nic int) bool {
 	if s.Have == nil || nic >= len(s.Have.NICs) {
 		return true

@@ -17,7 +17,7 @@ const maxParams = 2500
 // params are the parameters of a request. A list has numbered names, as in "Filter.1.Value.2".
 type params map[string]string
 
-// parseParams merges the query and the form of a request. It leaves out what only the signature needs.
+// parseParams merges the query and the form of a request. It leaves out the signature's parameters.
 func parseParams(texts ...string) (params, error) {
 	p := params{}
 	for _, text := range texts {

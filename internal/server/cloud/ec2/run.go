@@ -31,8 +31,8 @@ func (r *request) takeTurn(key string) (done func()) {
 	return turn.Unlock
 }
 
-// once makes requests with the same client token take turns until done is called. It returns the attributes for what
-// the request makes, or the objects of a kind that an earlier one has made.
+// once makes requests with the same client token take turns until done is called. It returns the attributes for the
+// request's new objects, or the objects of a kind that an earlier request has made.
 func (r *request) once(kind string) (attributes map[string]string, made []*state.Object, done func(), err error) {
 	token := r.get("ClientToken")
 	if token == "" {

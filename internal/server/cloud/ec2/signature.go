@@ -29,7 +29,7 @@ type signature struct {
 	sum         []byte
 	at          time.Time
 	lifetime    time.Duration
-	query       url.Values // what of it is signed
+	query       url.Values // the signed query parameters
 }
 
 // parseSignature reads the signature of a request without checking it.

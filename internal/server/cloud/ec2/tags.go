@@ -183,7 +183,7 @@ func (r *request) taggedOf(k kind) (all []tagged) {
 
 var taggable = []kind{instances, images, volumes, keyPairs, groups, subnets}
 
-// ownTags is tagsOfObject, except that the tags of what another account shares stay private, as in EC2.
+// ownTags is tagsOfObject, except that the tags of another account's shared resources stay private, as in EC2.
 func (r *request) ownTags(o *state.Object) map[string]string {
 	if o != nil && o.Address.Tenant() != r.Tenant {
 		o = nil

@@ -87,7 +87,7 @@ func (r *request) terminateInstances(ctx context.Context) (fields, error) {
 	}
 }
 
-// remember keeps the facts of instances, and makes room for them.
+// remember stores the attributes of instances that are about to be terminated, after evicting old entries.
 func (r *request) remember(ctx context.Context, doomed []instance) error {
 	if len(doomed) == 0 {
 		return nil

@@ -2,7 +2,7 @@
 //
 // A file's name is its SHA-256, and the record says which files must exist. The leader receives a file, has an object
 // refer to it, and waits until a majority of the voters hold it; only then is the image active. Each member fetches
-// what it lacks from the others, and removes what the record no longer refers to.
+// missing files from the others, and removes files that the record no longer refers to.
 package uploads
 
 import (
@@ -53,7 +53,7 @@ type Member struct {
 	Voter, Self   bool
 }
 
-// Options are what a store works with.
+// Options configure a store.
 type Options struct {
 	Dir    string
 	Record Record
@@ -109,7 +109,7 @@ func Open(opts Options) (*Store, error) {
 	return s, nil
 }
 
-// RemovePartials removes what a crash has left in the folder of a store that is not open.
+// RemovePartials removes the partial files that a crash has left in the folder of a store that is not open.
 func RemovePartials(dir string) {
 	entries, _ := os.ReadDir(dir) // none before the first file
 	for _, e := range entries {

@@ -64,7 +64,7 @@ func (s *Store) Run(ctx context.Context) {
 	}
 }
 
-// fetchMissing fetches the files that this member lacks and that are due, and notes those that it didn't get.
+// fetchMissing fetches the missing files that are due, and notes failures in retries.
 func (s *Store) fetchMissing(ctx context.Context, retries map[string]retry) {
 	missing := wanted(s.Record.State())
 	maps.DeleteFunc(missing, func(digest string, _ bool) bool { return s.Size(digest) > 0 })

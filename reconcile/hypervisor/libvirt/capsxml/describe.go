@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/cpuxml"
 )
 
-// Platform is what a host offers to guests of its best virtualisation type. The zero value stands for a current host
-// that lacks nothing.
+// Platform holds a host's capabilities for its best virtualisation type. The zero value stands for a current host that
+// lacks nothing.
 type Platform struct {
 	Domain
 	CPU           cpuxml.CPU // the richest that a guest can have

@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/cpuxml"
 )
 
-// Domain is what a host offers to guests of one virtualisation type. A nil list means that the host doesn't say.
+// Domain holds a host's domain capabilities for one virtualisation type. A nil list means that the host doesn't say.
 type Domain struct {
 	Text                    string // the whole document
 	VirtType, Arch, Machine string

@@ -1,5 +1,5 @@
-// Package capsxml reads what a libvirt host says that it can do: its capabilities ([ParseHost]) and its domain
-// capabilities ([ParseDomain]). It is pure. [Describe] turns both into the facts that placement uses.
+// Package capsxml parses a libvirt host's capabilities ([ParseHost]) and domain capabilities ([ParseDomain]). It is
+// pure. [Describe] turns both into the facts that placement uses.
 package capsxml
 
 import (
@@ -49,7 +49,7 @@ func ParseHost(text string) (Host, error) {
 	return h, nil
 }
 
-// native returns what the host offers to guests of its own architecture.
+// native returns the guest capabilities for the host's own architecture.
 func (h Host) native() guestArch {
 	for _, g := range h.Guests {
 		if g.OSType == "hvm" && g.Arch.Name == h.Arch {

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Machine is what a guest can be bound to on a host. A nil list means that the host doesn't say.
+// Machine lists the host resources that a guest can be bound to. A nil list means that the host doesn't say.
 type Machine struct {
 	CPUs, Nodes []string // the numbers of its logical CPUs and NUMA nodes
 	Security    []string // the models of its security drivers

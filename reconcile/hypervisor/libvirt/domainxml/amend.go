@@ -107,7 +107,7 @@ func isVolumeFile(file string) bool {
 	return strings.HasPrefix(name, "np-") && strings.Contains(name, "-volume")
 }
 
-// amendVolumes adds the volumes that the domain lacks, and removes those that it has lost.
+// amendVolumes adds newly attached volumes to the domain, and removes detached ones.
 func amendVolumes(devices *xmlpatch.Element, def hypervisor.Definition) (edits []xmlpatch.Splice, err error) {
 	var kept []DiskTarget
 	for _, e := range devices.All("disk") {

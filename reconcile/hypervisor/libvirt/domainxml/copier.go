@@ -7,7 +7,7 @@ type CopierSource struct {
 	Path     string
 	Format   string // "" is raw, as in any domain
 	ReadOnly bool
-	// Backing, if set, lists the qcow2 files that the disk stands on, the nearest first, whatever their headers say.
+	// Backing, if set, lists the disk's qcow2 backing files, the nearest first, whatever their headers say.
 	Backing []string
 }
 

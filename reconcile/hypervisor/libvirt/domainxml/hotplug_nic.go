@@ -27,7 +27,7 @@ func FindNIC(text, mac string) (string, error) {
 	return interfacesByMAC(root)[strings.ToLower(mac)].XML(), err
 }
 
-// NICsIn returns those of nics that a domain has. A running one lacks those that wait for its next start.
+// NICsIn returns those of nics that a domain has. A running domain lacks the NICs that wait for its next start.
 func NICsIn(text string, nics []hypervisor.NIC) []hypervisor.NIC {
 	decoded, _ := Decode(text) // Whoever edits the text reports that it is unreadable.
 	return slices.DeleteFunc(slices.Clone(nics), func(nic hypervisor.NIC) bool {

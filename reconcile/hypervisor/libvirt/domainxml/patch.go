@@ -20,9 +20,9 @@ func IsPatched(alias string) bool { return strings.HasPrefix(alias, patchAlias) 
 
 // Patch returns a domain's XML with the edits of def.Patch.
 //
-// The XML of an adopted guest keeps what was done to it before. There, an element that is present isn't added again,
-// and the edits of def.Patched aren't repeated. Disks and interfaces are known by their alias, and come and go with
-// their edits.
+// The XML of an adopted guest retains earlier patches. There, an element that is present isn't added again, and the
+// edits of def.Patched aren't repeated. Disks and interfaces are known by their alias, and come and go with their
+// edits.
 func Patch(text string, def hypervisor.Definition) (string, error) {
 	p := patcher{text: text, found: def.Stamp.Adopted}
 	if p.found {

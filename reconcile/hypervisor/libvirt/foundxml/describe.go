@@ -1,5 +1,5 @@
-// Package foundxml reads the XML of a domain that novaplan didn't make: what it consists of, which other tools manage
-// it, and what novaplan can't do with it. It does no I/O. Begin at [Describe].
+// Package foundxml reads the XML of a domain that novaplan didn't make: its devices, the other tools that manage it,
+// and the obstacles to operations on it. It does no I/O. Begin at [Describe].
 package foundxml
 
 import (
@@ -14,8 +14,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
-// Describe returns what a domain's XML tells. Only its host knows the sizes of its disks, most backing files, and the
-// path of a disk that is named by pool and volume. Found.Document is the XML, compressed with gzip.
+// Describe parses a domain's XML. Only its host knows the sizes of its disks, most backing files, and the path of a
+// disk that is named by pool and volume. Found.Document is the XML, compressed with gzip.
 func Describe(text string) (hypervisor.Found, error) {
 	decoded, err := domainxml.Decode(text)
 	if err != nil {

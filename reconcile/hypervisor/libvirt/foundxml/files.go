@@ -55,7 +55,7 @@ func sourceOf(e *xmlpatch.Element) File {
 	}
 }
 
-// Chain is what a definition says about the files that a disk stands on. It overrides their headers.
+// Chain is a disk's backing chain, as a definition states it. It overrides their headers.
 type Chain struct {
 	Files []File // the nearest first; one that isn't a file of the host has no Path
 	Ends  bool   // nothing is below them; otherwise the headers tell the rest

@@ -90,8 +90,8 @@ func (o *obstacles) checkDisk(e *xmlpatch.Element) {
 	}
 }
 
-// hostsOwn names what a device takes from its host that no other host can be relied on to have, or returns "".
-func hostsOwn(device *xmlpatch.Element) string {
+// hostResource names the host-specific resource that a device uses, such as a PCI device or a folder, or returns "".
+func hostResource(device *xmlpatch.Element) string {
 	kind, source := device.Attr("type"), device.Child("source")
 	switch device.Local {
 	case "hostdev":

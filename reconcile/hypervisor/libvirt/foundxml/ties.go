@@ -19,7 +19,7 @@ type Need struct {
 	Name string
 }
 
-// NeedKind says what the Name of a Need is.
+// NeedKind is the kind of resource that a Need names.
 type NeedKind string
 
 // The kinds of need. Each is the noun that messages use.
@@ -40,15 +40,15 @@ const (
 	NeedUnused NeedKind = "unused"
 )
 
-// ties collects what a definition takes from its host. What another host can be asked for is a need. Everything else
-// that isn't known to be portable is an obstacle.
+// ties collects a definition's dependencies on its host. A dependency that can be checked on another host is a need.
+// Everything else that isn't known to be portable is an obstacle.
 type ties struct {
 	obstacles
 	needs []Need
-	holds []string // what it has for itself while it runs; see NeedUnused
+	holds []string // resources that the running guest holds exclusively; see NeedUnused
 }
 
-// Needs returns what a domain's XML asks of its host, apart from disks and the networks of its interfaces.
+// Needs returns the host resources that a domain's XML requires, apart from disks and the networks of its interfaces.
 func Needs(text string) ([]Need, error) {
 	root, err := parse(text)
 	return findTies(root).needs, err
@@ -184,7 +184,7 @@ func (t *ties) needFolderOf(file string) {
 	}
 }
 
-// IsDevice reports whether a path is that of a device or of the kernel's, and so not of a file.
+// IsDevice reports whether a path names a device or a kernel pseudo-file.
 func IsDevice(file string) bool {
 	file = path.Clean(file) + "/"
 	return strings.HasPrefix(file, "/dev/") && !strings.HasPrefix(file, "/dev/shm/") ||

@@ -12,7 +12,7 @@ import (
 )
 
 func (t *ties) checkDevice(e *xmlpatch.Element) {
-	if what := hostsOwn(e); what != "" {
+	if what := hostResource(e); what != "" {
 		t.tie("it uses " + what + " of its host")
 		return
 	}

@@ -26,7 +26,8 @@ const maxMessage = 16 << 10
 type Follower struct {
 	Record func() state.State
 	Sink   Sink
-	// CursorFile remembers what was written. Without the file, all that the history has is written again.
+	// CursorFile stores the position of the last written event. Without the file, all that the history has is written
+	// again.
 	CursorFile string
 	Log        *slog.Logger
 
@@ -92,7 +93,7 @@ func lastEventAt(st state.State, index uint64) (seq uint64) {
 	return seq
 }
 
-// linesAfter yields the events that follow a number. A line of kind "gap" stands for those that the history has lost.
+// linesAfter yields the events that follow a number. A line of kind "gap" replaces events that the history has lost.
 func linesAfter(st state.State, after uint64) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		put := func(e wire.HistoryEvent) bool {

@@ -179,11 +179,12 @@ func (c *checker) checkMembers() {
 			"%d: want 0 to %d. 0 only ever joins, 1 begins alone, 3 survives the loss of one, 5 of two.",
 			c.Expect, maxMembers)
 	case c.Expect > 1 && len(c.RetryJoin) == 0:
-		c.errorf("bootstrap_expect", "The others are nowhere to be found",
+		c.errorf("bootstrap_expect", "No addresses of the other members",
 			"%d members begin together, so each must know where the others are: retry_join = [\"HOST:PORT\", ...].",
 			c.Expect)
 	case c.Expect == 0 && len(c.RetryJoin) == 0:
-		c.errorf("bootstrap_expect", "Nobody to join", "With 0 this server only joins others: name them in retry_join.")
+		c.errorf("bootstrap_expect", "No member to join",
+			"With 0 this server only joins others: name them in retry_join.")
 	case c.Expect > 0 && c.Expect%2 == 0:
 		c.warnf("bootstrap_expect", "An even number of members",
 			"%d members survive the loss of no more of them than %d do.", c.Expect, c.Expect-1)

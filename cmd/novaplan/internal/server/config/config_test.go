@@ -74,8 +74,8 @@ func TestServerConfigFindsEveryMistake(t *testing.T) {
 				"3 An even number of members", "4 No such folder",
 				"5 Not an address", "6 Not an address", "7 Not a folder",
 			}},
-		"nobody":     {"bootstrap_expect = 3\n", []string{"1 The others are nowhere to be found"}},
-		"joins none": {"bootstrap_expect = 0\n", []string{"1 Nobody to join"}},
+		"nobody":     {"bootstrap_expect = 3\n", []string{"1 No addresses of the other members"}},
+		"joins none": {"bootstrap_expect = 0\n", []string{"1 No member to join"}},
 		"twice":      {"log {}\nlog {}\n", []string{"2 A second log block"}},
 		"settings": {"settings {\n  auto_apply = \"some\"\n  max_changes = 0.5\n  max_percent = 101\n" +
 			"  drift = { host = \"mend\" }\n}\n",
@@ -83,7 +83,7 @@ func TestServerConfigFindsEveryMistake(t *testing.T) {
 				"2 Wrong value for auto_apply", "3 Wrong value for max_changes", "4 Wrong value for max_percent",
 				"5 Wrong value for drift",
 			}},
-		"no cap":     {"settings {\n  max_changes = 0\n  max_percent = 0\n}\n", []string{"2 A cap of nothing"}},
+		"no cap":     {"settings {\n  max_changes = 0\n  max_percent = 0\n}\n", []string{"2 A cap of zero"}},
 		"credential": {"secrets_key = \"${credentials}/key\"\n", []string{"1 Unknown variable"}},
 		"syntax":     {"name = \n", []string{"1 Invalid expression"}},
 	} {

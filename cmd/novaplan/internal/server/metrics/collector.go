@@ -68,14 +68,14 @@ var (
 	descDrift   = gauge("drift",
 		"Differences from the record that have lasted, by kind and what is done about them.", "kind", "policy")
 	descCutOff = gauge("cut_off",
-		"Whether so many hosts are silent that this member takes itself for the one cut off.")
+		"Whether so many hosts are unreachable that this member assumes that it is cut off.")
 	descConns = prometheus.NewDesc(prefix+"port_connections_total",
 		"Connections to the port, by what became of them.", []string{"result"}, nil)
-	descHalfOpen = gauge("port_half_open", "Connections that haven't said what they want yet.")
+	descHalfOpen = gauge("port_half_open", "Connections that haven't chosen a protocol yet.")
 	descFolder   = gauge("spec_dir_refused",
-		"Whether what spec_dir says is refused, so that an earlier spec stays in force.")
+		"Whether the spec in spec_dir is refused, so that an earlier spec stays in force.")
 	descRefusals = prometheus.NewDesc(prefix+"spec_dir_refusals_total",
-		"Times that what spec_dir says was refused.", nil, nil)
+		"Times that the spec in spec_dir was refused.", nil, nil)
 	descFolderGood  = gauge("spec_dir_good_timestamp_seconds", "When spec_dir was without mistakes last, as Unix time.")
 	descCertificate = gauge("certificate_expiry_timestamp_seconds",
 		"When this server's certificate ends, as Unix time.")

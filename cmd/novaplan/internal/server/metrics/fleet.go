@@ -16,25 +16,25 @@ import (
 var (
 	descHostInfo  = gauge("host_info", "Always 1; a host's zone and mode.", "host", "zone", "mode")
 	descReachable = gauge("host_reachable", "Whether a host answered when it was last looked at.", "host")
-	descCapacity  = gauge("host_capacity", "What a host has, less what is reserved.", "host", "resource")
-	descLimit     = gauge("host_limit", "What may be promised of a host, with overcommit.", "host", "resource")
+	descCapacity  = gauge("host_capacity", "A host's capacity, less its reservation.", "host", "resource")
+	descLimit     = gauge("host_limit", "A host's allocation limit, with overcommit.", "host", "resource")
 	descPromised  = gauge("host_promised", "What counts against a host's limit, foreign guests too.",
 		"host", "resource")
-	descRunning = gauge("host_running", "What the guests that run on a host were given.", "host", "resource")
+	descRunning = gauge("host_running", "Resources allocated to the running guests of a host.", "host", "resource")
 
 	descPoolCapacity = gauge("pool_capacity_bytes", "Size of a pool, less what is reserved.", "host", "pool")
-	descPoolLimit    = gauge("pool_limit_bytes", "What may be promised of a pool.", "host", "pool")
+	descPoolLimit    = gauge("pool_limit_bytes", "A pool's allocation limit.", "host", "pool")
 	descPoolPromised = gauge("pool_promised_bytes", "Full size of the disks in a pool.", "host", "pool")
 	descPoolUsed     = gauge("pool_used_bytes", "What is written in a pool's file system.", "host", "pool")
 	descPoolFree     = gauge("pool_free_bytes", "What is free in a pool's file system.", "host", "pool")
 
-	descStates    = gauge("instances_by_state", "Instances by what they do and should do.", "state", "wanted")
+	descStates    = gauge("instances_by_state", "Instances by actual and desired state.", "state", "wanted")
 	descFlavors   = gauge("instances_by_flavor", "Instances that are on a host, by flavor.", "flavor")
 	descDiffering = gauge("instances_differing", "Instances that are not in the state that the spec wants.")
 	descDiffers   = gauge("instance_differs",
 		"Always 1; names an instance that is not in the state that the spec wants.",
 		"address", "host", "state", "wanted")
-	descInstanceInfo = gauge("instance_info", "Always 1; where an instance is and what it does.",
+	descInstanceInfo = gauge("instance_info", "Always 1; an instance's host and state.",
 		"address", "uuid", "host", "flavor", "state")
 )
 

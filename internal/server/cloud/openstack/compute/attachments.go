@@ -49,7 +49,7 @@ type volumeAttachment struct {
 	Device   string     `json:"device"` // As in Nova with libvirt, the answer tells the name that it really gets.
 	Tag      string     `json:"tag"`
 	Doomed   *rest.Bool `json:"delete_on_termination"`
-	// An edit may repeat what the attachment has.
+	// An edit may repeat the attachment's current values.
 	ID       string `json:"id"`
 	ServerID string `json:"serverId"`
 }

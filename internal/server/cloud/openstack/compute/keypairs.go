@@ -13,7 +13,7 @@ import (
 
 type keypairItem = cloud.Item[spec.Keypair]
 
-// userPrefix turns the id of a token into that of its user.
+// userPrefix turns a token id into a user id.
 const userPrefix = "np_"
 
 func addKeypairRoutes(s *rest.Service) {

@@ -69,7 +69,7 @@ func showHost(r *rest.Request) error {
 	return r.OK(rest.Object{"host": rows})
 }
 
-// extensions are the aliases that clients from before microversions look for, of those that are served.
+// extensions are the aliases of the supported extensions, for clients from before microversions.
 var extensions = []string{
 	"OS-EXT-AZ", "OS-EXT-SRV-ATTR", "OS-EXT-STS", "OS-FLV-EXT-DATA", "OS-SCH-HNT", "OS-SRV-USG", "os-aggregates",
 	"os-availability-zone", "os-config-drive", "os-console-output", "os-flavor-access", "os-flavor-extra-specs",

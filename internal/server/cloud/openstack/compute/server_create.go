@@ -52,7 +52,7 @@ type firstBoot struct {
 	Certificates []string          `json:"trusted_image_certificates"`
 }
 
-// check refuses what novaplan doesn't have, and decodes the user data.
+// check refuses unsupported features, and decodes the user data.
 func (b *firstBoot) check() error {
 	switch {
 	case len(b.Personality) > 0:
@@ -70,7 +70,7 @@ func (b *firstBoot) check() error {
 	return nil
 }
 
-// password returns what Nova answers as adminPass. Like a Nova without inject_password, novaplan sets none.
+// password returns the adminPass of Nova's response. Like a Nova without inject_password, novaplan sets none.
 func (b *firstBoot) password() string { return cmp.Or(b.AdminPass, rand.Text()[:12]) }
 
 // schedulerHints are the hints that have a filter here.

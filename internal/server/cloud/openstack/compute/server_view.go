@@ -29,7 +29,7 @@ func showEditedServer(r *rest.Request, s *cloud.Server) rest.Object {
 	return o
 }
 
-// showOneServer is showServer with what lists leave out.
+// showOneServer is showServer plus the fields that lists omit.
 func showOneServer(r *rest.Request, s *cloud.Server) rest.Object {
 	o := showServer(r, s)
 	addServerGroups(r, s, o)

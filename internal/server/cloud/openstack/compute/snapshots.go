@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
 )
 
-// snapshotBody is what the arguments of createImage and createBackup have in common.
+// snapshotBody holds the arguments shared by createImage and createBackup.
 type snapshotBody struct {
 	Name     string            `json:"name"`
 	Metadata map[string]string `json:"metadata"`

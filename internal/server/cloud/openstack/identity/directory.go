@@ -15,7 +15,7 @@ import (
 type collection struct {
 	name    string // in the singular
 	all     func(*rest.Request) []rest.Object
-	instead string // what a client is told that tries to change it
+	instead string // the error message for an attempt to change it
 }
 
 const fixedCatalog = "The catalog lists the server's own addresses, and can't be changed."

@@ -121,7 +121,7 @@ func verifySecret(r *rest.Request, user named, secret string) (auth.Caller, erro
 	return caller, err
 }
 
-// checkDomain refuses any domain but the one that there is. Nil stands for that one.
+// checkDomain refuses any domain but the default. Nil stands for that one.
 func checkDomain(d *named) error {
 	if d != nil && !strings.EqualFold(cmp.Or(d.ID, d.Name, domainID), domainID) {
 		return cloud.Errorf(cloud.Unauthorized,

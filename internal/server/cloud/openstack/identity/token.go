@@ -22,7 +22,7 @@ const (
 	systemScope = "system"
 )
 
-// token is what Keystone tells about a login.
+// token is Keystone's description of a login.
 type token struct {
 	view   *cloud.View // of its holder
 	scope  string      // empty for the view's project

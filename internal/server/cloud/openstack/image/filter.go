@@ -17,7 +17,7 @@ type filter func(rest.Object) bool
 // notFilters are the parameters of a list that select nothing. An image has no members whose status could count.
 var notFilters = []string{"limit", "marker", "sort", "sort_key", "sort_dir", "member_status"}
 
-// parseFilters returns what a query selects. As in Glance, a parameter that is no field names a property.
+// parseFilters combines the filters of a query into one. As in Glance, a parameter that is no field names a property.
 func parseFilters(query url.Values) (filter, error) {
 	var all []filter
 	if !query.Has("os_hidden") {

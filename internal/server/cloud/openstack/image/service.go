@@ -9,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
 )
 
-// newestVersion is the minor number of the newest version. Glance has no microversions: it only announces what it has.
+// newestVersion is the minor number of the newest version. Glance has no microversions: it only announces its versions.
 const newestVersion = 15
 
 // New returns the service.
@@ -50,7 +50,7 @@ func versions(r *rest.Request) rest.Object {
 	return rest.Object{"versions": all}
 }
 
-// errorBody is what Glance answers a client that accepts JSON.
+// errorBody returns Glance's JSON error response.
 func errorBody(e *cloud.Error) any {
 	title := http.StatusText(int(e.Kind))
 	return rest.Object{

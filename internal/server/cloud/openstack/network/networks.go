@@ -21,7 +21,7 @@ var subnets = resource{name: "subnet", all: func(r *rest.Request) ([]rest.Object
 	return showAll(r, all, showSubnet)
 }}
 
-// defaultMTU is that of a bridge which nobody has given another.
+// defaultMTU is a Linux bridge's default MTU.
 const defaultMTU = 1500
 
 func showNetwork(r *rest.Request, n network) rest.Object {

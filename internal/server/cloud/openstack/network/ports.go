@@ -52,7 +52,7 @@ func showPort(r *rest.Request, p *cloud.Port) rest.Object {
 	return standard(r, p.Tenant, p.Created, p.Updated, o)
 }
 
-// portFields are what a new port and an edit have in common.
+// portFields are the fields shared by requests to create and to update a port.
 type portFields struct {
 	Name           *string  `json:"name"`
 	Description    *string  `json:"description"`

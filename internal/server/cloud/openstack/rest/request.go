@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/cloud"
 )
 
-// TokenHeader carries what a login has returned, or one of novaplan's own tokens.
+// TokenHeader carries a login's token, or one of novaplan's own tokens.
 const TokenHeader = "X-Auth-Token"
 
 // Object is a JSON object in an answer. The fields of most answers depend on the microversion and the caller.

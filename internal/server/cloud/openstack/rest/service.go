@@ -68,7 +68,7 @@ func (s *Service) match(r *http.Request) (route, bool) {
 	return to, ok
 }
 
-// discard takes what the mux answers by itself.
+// discard swallows the mux's own responses.
 type discard struct{}
 
 func (discard) Header() http.Header         { return http.Header{} }

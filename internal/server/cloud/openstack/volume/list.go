@@ -40,7 +40,7 @@ func listVolumes(show func(*rest.Request, *cloud.Volume) rest.Object) rest.Handl
 	}
 }
 
-// fields are what lists are filtered and sorted by.
+// fields are the keys for filtering and sorting lists.
 var fields = map[string]func(*cloud.Volume) string{
 	"id":                func(vol *cloud.Volume) string { return vol.ID },
 	"name":              func(vol *cloud.Volume) string { return vol.Name },

@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
 )
 
-// maxVersion is the minor number of the last microversion. What is served is the same in all of them.
+// maxVersion is the minor number of the last microversion. All of them behave alike here.
 const maxVersion = 70
 
 // New returns the service.

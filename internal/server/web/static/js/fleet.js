@@ -80,7 +80,7 @@ export function fleetView() {
       h('div.title', h('h1', count(instances.size, 'instance'),
         isTenant() ? ` in ${store.session?.stack}` : ` on ${count(hosts.size, 'host')}`),
         cachedVerdict(table.rows(),
-          summary.unapplied || summary.folder?.problem ? 'All as applied last' : 'All as wanted')),
+          summary.unapplied || summary.folder?.problem ? 'Everything matches the last apply' : 'All as wanted')),
       attention(folds),
       !isTenant() && cachedZones(hosts),
       table.render(),

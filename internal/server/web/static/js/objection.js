@@ -55,7 +55,7 @@ export class Objection {
       redrawNow();
     };
     return (problem || value.length > 0) && [
-      problemNotice(problem) ?? notice('warn', 'The files are against it, though they aren’t applied yet.', value),
+      problemNotice(problem) ?? notice('warn', 'The files forbid it, though they aren’t applied yet.', value),
       h('div.fields', h('label',
         h('input', { type: 'checkbox', checked: this.#overruled, onchange }), 'Go by the spec that was applied last')),
     ];

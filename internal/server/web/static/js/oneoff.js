@@ -33,7 +33,7 @@ const options = {
   snapshot: (ask) => h('label', 'Name',
     h('input', { ...bind(ask.name ?? '', (name) => (ask.name = name)), placeholder: 'its own and a number' })),
   rebuild: ({ instance }) => h('p',
-    'The new root disk is built, and the guest told, as it was applied last. ',
+    'The new root disk and config drive are built from the spec in force. ',
     h('code', `novaplan revert '${instance}'`), ' brings the old one back while it is in the trash.'),
 };
 

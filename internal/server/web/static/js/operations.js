@@ -69,7 +69,7 @@ export function operationsView(id) {
     const stop = () => cancel.run(() => post('cancel', { request: request.request }));
     return h('section.request.open', { key: request.request },
       requestHeader(request, mayChange() && request.pending > 0 && request.request &&
-        button('Start no more', stop, { title: 'What runs is finished; nothing further is started' })),
+        button('Start no more', stop, { title: 'Running operations finish, and no others start' })),
       h('ul', folds.list(request.request, sorted, operationLine)));
   }
 

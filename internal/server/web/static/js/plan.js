@@ -41,7 +41,7 @@ const isStuckDrain = ({ changes, errors }) => changes.length > 0 &&
 
 /** Says who notices and what is lost, like the last line of `novaplan plan`. @param {wire.Plan} plan */
 export function consequences(plan) {
-  if (isRefused(plan)) return 'Nothing can be done until this is put right.';
+  if (isRefused(plan)) return 'Nothing can be applied until the errors are fixed.';
   if (isStuckDrain(plan)) return [h('b.bad', 'No guest moves. '), 'The host only stops taking new ones.'];
   const { interrupt, lost_disks: lost, estimate_seconds: seconds } = plan.summary;
   return [

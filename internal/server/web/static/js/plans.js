@@ -22,7 +22,7 @@ export function irreversible(plan) {
   const has = (/** @type {string} */ action) => plan?.changes.some((change) => change.action === action);
   return h('p.none',
     has('terminate') && 'Disks of terminated instances are in the trash for a while, then they are gone. ',
-    has('create') && 'Created instances get new disks: what an earlier one had doesn’t come back.');
+    has('create') && 'Created instances get new disks: their earlier data doesn’t come back.');
 }
 
 /** @returns {import('./app.js').View} */
@@ -70,7 +70,7 @@ export function pendingView(id) {
       proposal.decision(
         h('input', {
           ...bind(word, (value) => (word = value)),
-          maxlength: 200, placeholder: 'A word for the history', 'aria-label': 'A word for the history',
+          maxlength: 200, placeholder: 'A note for the history', 'aria-label': 'A note for the history',
         }),
         button('Refuse', refuse),
         plan && proposal.button(`Approve: ${effect(plan)}`, word, showApplied)));

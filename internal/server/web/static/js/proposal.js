@@ -52,7 +52,7 @@ export class Proposal {
     const obstacle = isOperator() ? 'Changes wait until the servers answer.' : 'Deciding needs the role operator.';
     return h('div.decide', { role: 'group', 'aria-label': 'Decision' },
       problemNotice(problem),
-      problem?.code === 'unreachable' && h('p', 'It may have arrived anyway. Pressing again does nothing twice.'),
+      problem?.code === 'unreachable' && h('p', 'It may have arrived anyway. It is safe to press again.'),
       h('p', { role: 'status' }, this.plan && consequences(this.plan)),
       h('div.fields', mayChange() ? controls : h('p.soft', obstacle)));
   }

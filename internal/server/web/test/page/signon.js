@@ -131,7 +131,7 @@ test('single sign-on', async (t) => {
     assert.match(history, /person bob@example.org/);
     assert.doesNotMatch(history, /ann@|eve@/);
     await assert.rejects(run('token', 'list'), /person bob@example.org .* stack shop/s);
-    await assert.rejects(run('history', '-addr', `${other.url},${server.url}`), /who are you/);
+    await assert.rejects(run('history', '-addr', `${other.url},${server.url}`), /authentication required/);
     await run('logout');
     assert.deepEqual(readdirSync(saved), []);
     assert.deepEqual((await liveLogins()).map(({ stack }) => stack), ['lab']);

@@ -142,7 +142,7 @@ step('one-off events ask, and happen', async () => {
   const target = (await statusOf('web[0]')).host_name === 'kvm-s1' ? 'kvm-s2' : 'kvm-s1';
   await ann.press('Migrate');
   await page.locator('.panel select').selectOption('kvm-n1'); // of another zone
-  await ann.sees('Nothing can be done', '.decide');
+  await ann.sees('Nothing can be applied', '.decide');
   await ann.sees('web[0] can’t move to kvm-n1');
   assert.match(await page.innerText('.panel .notice p'), /^zone|^availability/);
   assert.equal(await ann.button('Migrate web[0]').count(), 0);
@@ -208,7 +208,7 @@ step('five instead of three: the plan, and a patch that does it', async () => {
   assert.equal(server.spec, before);
   await applyPatch();
   await ann.follow('Review');
-  await page.getByLabel('A word').fill('for the sale');
+  await page.getByLabel('A note').fill('for the sale');
   await approve('Approve: create 2');
   assert.match(await server.run('history'), /ann.*for the sale/);
   await ann.visit('#/');
@@ -225,7 +225,7 @@ step('a plan that has changed is shown again, and is refused with a word', async
   await page.getByText('As novaplan plan prints it').click();
   await ann.sees((await server.run('plan', 'spec')).match(/^Plan: .*/m)[0]);
   await ann.audit('plan');
-  await page.getByLabel('A word').fill('still needed');
+  await page.getByLabel('A note').fill('still needed');
   await ann.press('Refuse');
   await ann.sees('dropped: still needed');
   assert.equal((await statusOf('web[4]')).state, 'running');
@@ -258,7 +258,7 @@ step('the spec and its differences have colours, and a rollback is planned and d
   await ann.sees('run novaplan apply');
   await ann.follow('Fleet');
   await ann.sees('The folder differs');
-  await ann.sees('All as applied last');
+  await ann.sees('Everything matches the last apply');
   await ann.audit('unapplied');
   server.spec = server.spec.replace('count = 5', 'count = 3');
   await ann.sees('All as wanted');
@@ -291,7 +291,7 @@ step('text from users stays text', async () => {
     assert.equal(await page.locator('main img').count(), 0);
   };
   await staysText('.changes');
-  await page.getByLabel('A word').fill(hostile);
+  await page.getByLabel('A note').fill(hostile);
   await approve();
   await staysText('.operation');
   await ann.follow(`odd["${hostile}"]`);
