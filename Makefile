@@ -67,6 +67,7 @@ GOTEST = NOVAPLAN_TEST_ALL=1 go run ./internal/tooltest/gotest -vet=off
 # These packages start first, so that no core is idle at the end.
 LONGEST = ./cmd/novaplan ./reconcile ./internal/simulation
 
+# The stages must not overlap: Chromium drops its requests whenever a lab adds an interface to the machine.
 test: ## all tests: browser, real clients, simulation, race detector, real libvirt hosts
 	@for stage in install build test-unit test-race test-lab; do \
 	  TIMEFORMAT="=== $$stage took %0lR"; time $(MAKE) --no-print-directory $$stage || exit; done; \
