@@ -178,7 +178,7 @@ func (t *transition) checkSourceFenced(op *Operation) *Refusal {
 		return nil
 	}
 	if t.HostMode(op.From) != spec.ModeFenced {
-		return refuse(WrongPhase, "%s isn't said to be off any more: %s is not evacuated", op.From, op.Instance)
+		return refuse(WrongPhase, "%s is no longer fenced: %s is not evacuated", op.From, op.Instance)
 	}
 	return nil
 }

@@ -196,7 +196,7 @@ func (r *relocator) awaitsHost(inst *fleet.Instance) (found bool) {
 	}
 	for _, h := range r.hosts.All {
 		if h.Spec != nil && (h.Address() == want.Host || want.Host == "" && h.Spec.Zone == want.Zone) {
-			if h.Spec.Mode == spec.ModeActive {
+			if r.given.State.ModeOf(h.Spec) == spec.ModeActive {
 				return false
 			}
 			found = true
