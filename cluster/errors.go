@@ -23,7 +23,7 @@ var (
 	ErrTooLarge      = error(sizeError{})  // use chunks
 	// ErrNoLeader is returned in an error that also matches ErrNotLeader and names the missing members.
 	ErrNoLeader   = error(leadershipError{"the cluster has no leader", false})
-	ErrWrongOwner = errors.New("the folder belongs to another member") // embedded, or of another member
+	ErrWrongOwner = errors.New("the folder has another owner") // embedded, or of another member
 	ErrRemoved    = errors.New("this member was removed from its cluster by an operator")
 	ErrRefused    = errors.New("the cluster does not let this member in") // wrapped with the reason
 )

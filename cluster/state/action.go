@@ -99,6 +99,7 @@ var actionTable = []actionTraits{
 	{ClaimHost, LevelMain, noRedefinition, !interrupts, !rolling, checksDisks, ""},
 	{Unclaim, LevelMain, noRedefinition, !interrupts, !rolling, checksDisks, ""},
 	{Forget, LevelMain, noRedefinition, !interrupts, !rolling, ignoresDisks, ""},
+	// The adopt attribute raises the level of this one.
 	{Adopt, LevelMain, noRedefinition, !interrupts, !rolling, ignoresDisks, "being adopted"},
 	{Reboot, LevelLifecycle, noRedefinition, interrupts, rolling, ignoresDisks, "rebooting"},
 	{Resize, LevelLifecycle, redefines, !interrupts, rolling, usesRecordedDisks, "resizing"},

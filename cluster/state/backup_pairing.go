@@ -136,8 +136,8 @@ func (p *pairing) choose(chosen []DiskChoice) error {
 	return nil
 }
 
-// pair matches each disk of the backup to a disk of the instance: by volume or file, or else by name. That of a data
-// disk is only its position, and counts only if no disk has come or gone. Another instance's remaining data disks are
+// pair matches each disk of the backup to a disk of the instance: by volume or file, or else by name. A data disk's
+// name is its position, and counts only if no disk has come or gone. Another instance's remaining data disks are
 // taken in their order, if it has as many. Volumes never are, since their names differ.
 func (b *Backup) pair(in *Instance, chosen []DiskChoice) ([]Replacement, error) {
 	p := pairing{free: in.BackedUpDisks()}

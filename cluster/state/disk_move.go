@@ -95,8 +95,8 @@ func (t *transition) reservationsOf(op *Operation) (all []PoolReservation) {
 
 func (o *Operation) reservationHost() spec.Address { return cmp.Or(o.To, o.From) }
 
-// checkReservations checks that the cargo of op fits the host to. A migration's own disks may need room in the same
-// pool.
+// checkReservations checks that the reservations of op fit the host to. A migration's own disks may need room in the
+// same pool.
 func (t *transition) checkReservations(op *Operation, to spec.Address) *Refusal {
 	for _, c := range t.reservationsOf(op) {
 		if op.Action == Migrate && c.Pool.Dir() == op.Pool.Dir() {

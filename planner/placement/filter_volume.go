@@ -18,7 +18,7 @@ type Volume struct {
 // CarriedVolumes is the local volumes that travel with an instance.
 type CarriedVolumes struct{ Volumes []Volume }
 
-// Fits reports whether a host has room for the volumes beside the disks of o. No luggage fits everywhere.
+// Fits reports whether a host has room for the volumes beside the disks of o. A nil l fits everywhere.
 func (l *CarriedVolumes) Fits(h *Host, o Occupant) bool {
 	if l == nil {
 		return true

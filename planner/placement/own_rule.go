@@ -37,7 +37,7 @@ type rule struct {
 	hostClass []int // by ordinal
 	classes   int
 	rows      map[string][]result // by class of request, then of host
-	row       []result            // the class of the policy's request
+	row       []result            // the row of the policy's request
 }
 
 // result is the outcome of an evaluation. The zero value means that there was none yet.

@@ -87,7 +87,7 @@ type FlavorCapacity struct {
 	Flavor string
 	Zone   string // "" for the whole fleet
 	Now    int
-	// OneHostLost is the number that fit after WorstHost is evacuated. It is 0 if they don't all fit.
+	// OneHostLost is the number that fit after WorstHost is evacuated. It is 0 if its guests don't all fit.
 	OneHostLost int
 	WorstHost   string
 }

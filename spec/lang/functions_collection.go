@@ -146,7 +146,7 @@ var transposeFunc = function.New(&function.Spec{
 			}
 			for _, e := range list.AsValueSlice() {
 				if e.IsNull() {
-					return cty.NilVal, function.NewArgErrorf(0, "can't reverse null")
+					return cty.NilVal, function.NewArgErrorf(0, "can't transpose null")
 				}
 				out[e.AsString()] = append(out[e.AsString()], k)
 			}
