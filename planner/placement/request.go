@@ -51,8 +51,8 @@ func (r *Request) Occupant() Occupant {
 	return o
 }
 
-// facts is the comparable part of a request. Requests with equal facts have the same static candidates, so every field
-// that a static filter reads must be represented here.
+// facts is the comparable part of a request. Requests with equal facts share cached answers, so every field that a
+// filter reads must be represented here, unless classKey or isIndexable covers it.
 type facts struct {
 	size     state.Size
 	flavor   *spec.Flavor
@@ -68,6 +68,7 @@ type facts struct {
 	needs    hostNeeds
 	hardware compat.Hardware
 	machine  string
+	returns  bool
 }
 
 // hostNeeds are the features that a host either has or lacks.
@@ -77,7 +78,7 @@ func (r *Request) facts() facts {
 	f := facts{
 		size: r.Size, flavor: r.Flavor, image: r.Image, zone: r.Zone, host: r.Host, pool: r.Pool, built: r.Built,
 		needs:    hostNeeds{spice: r.SPICE, largeQueues: r.LargeQueues, tags: r.Tagged, filters: r.Filtered},
-		hardware: r.Hardware, machine: r.Machine,
+		hardware: r.Hardware, machine: r.Machine, returns: r.Returns,
 	}
 	switch len(r.Networks) {
 	case 0:

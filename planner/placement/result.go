@@ -53,12 +53,7 @@ type WeightPart struct {
 // of instances may share one oversized flavor. The caller must start a new Rejected whenever room may have been freed.
 // The zero value is ready for use.
 type Rejected struct {
-	known map[rejectedKey]*Placement
-}
-
-type rejectedKey struct {
-	classKey
-	returns bool
+	known map[classKey]*Placement
 }
 
 // Explain says why no host takes r. The result must not be changed.
@@ -66,11 +61,11 @@ func (x *Rejected) Explain(s *Scheduler, f *Fleet, r *Request) *Placement {
 	if len(r.SameHost)+len(r.DifferentHost) > 0 || f.hints.mentions(r.Instance) {
 		return s.Best(f, r) // Hints make the request unique.
 	}
-	key := rejectedKey{classKey{facts: r.facts(), group: r.Group, own: s.own.classOf(r)}, r.Returns}
+	key := classKey{facts: r.facts(), group: r.Group, own: s.own.classOf(r)}
 	p := x.known[key]
 	if p == nil {
 		if x.known == nil {
-			x.known = map[rejectedKey]*Placement{}
+			x.known = map[classKey]*Placement{}
 		}
 		p = s.Best(f, r)
 		x.known[key] = p

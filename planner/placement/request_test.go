@@ -1,0 +1,25 @@
+package placement
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/novaplan/novaplan/internal/filltest"
+)
+
+func TestFactsCoverTheRequest(t *testing.T) {
+	// These are part of classKey, or matter only for requests with hints, which aren't cached.
+	exempt := []string{"Instance", "Wanted", "Stack", "Group", "SameHost", "DifferentHost", "Moves"}
+	for f := range reflect.TypeFor[Request]().Fields() {
+		if slices.Contains(exempt, f.Name) {
+			continue
+		}
+		r := Request{Instance: "instance.a"}
+		before := r.facts()
+		filltest.Fill(reflect.ValueOf(&r).Elem().FieldByIndex(f.Index).Addr().Interface())
+		if r.facts() == before {
+			t.Errorf("Request.facts lacks %s: requests that differ in it would share cached answers", f.Name)
+		}
+	}
+}
