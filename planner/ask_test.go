@@ -174,3 +174,17 @@ func TestRebootThatNobodyWantsAnyMore(t *testing.T) {
 		}
 	}
 }
+
+func TestEveryAskIsAnswered(t *testing.T) {
+	w, _, in, _ := singleInstance(t)
+	answer := func(action AskAction) [3]int {
+		p := Compute(w.st, w.obs, testTime, Options{Asks: []Ask{{Action: action, Instance: in.Address}}})
+		return [3]int{len(p.Operations), len(p.Errors), len(p.Warnings)}
+	}
+	notForInstances := []AskAction{AskDiscard, AskVerifyBackup, AskDiscardBackup, AskScanBackups}
+	for _, action := range AskActions {
+		if !slices.Contains(notForInstances, action) && answer(action) == answer("unknown") {
+			t.Errorf("%s is neither planned nor refused: it needs a case in oneoff.Answer", action)
+		}
+	}
+}

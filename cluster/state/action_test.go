@@ -41,3 +41,16 @@ func TestTablesNeedNoUnknownLevel(t *testing.T) {
 		}
 	}
 }
+
+// A member that knows only an earlier level could not run a new action.
+func TestEarlierLevelsGetNoNewActions(t *testing.T) {
+	got := map[uint32]int{}
+	for _, row := range actionTable {
+		if row.level < Level {
+			got[row.level]++
+		}
+	}
+	if diff := cmp.Diff(map[uint32]int{LevelMain: 15, LevelLifecycle: 15, LevelAdoption: 2}, got); diff != "" {
+		t.Errorf("a new action needs an unreleased level; actions by level (-want +got):\n%s", diff)
+	}
+}

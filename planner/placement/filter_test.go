@@ -2,6 +2,7 @@ package placement
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -265,5 +266,13 @@ func TestAvailableFilters(t *testing.T) {
 	}
 	if own := names(spec.Scheduler{Filters: []string{"num_instances"}}); own[0] != "num_instances" || len(own) != 16 {
 		t.Errorf("a list of one filter gives %v", own)
+	}
+}
+
+func TestNovaPresetHasTheMandatoryFilters(t *testing.T) {
+	for _, name := range FilterNames() {
+		if isMandatory(name) && !slices.ContainsFunc(novaFilters(), func(f Filter) bool { return f.Name == name }) {
+			t.Errorf("novaFilters lacks %s", name)
+		}
 	}
 }

@@ -78,7 +78,7 @@ func TestReasons(t *testing.T) {
 func TestBuiltInNamesAreReserved(t *testing.T) {
 	for _, name := range slices.Concat(FilterNames(), WeigherNames()) {
 		if !spec.IsBuiltInRule(name) {
-			t.Errorf("a spec could define %s again", name)
+			t.Errorf("a spec could define %s again: add it to spec.IsBuiltInRule", name)
 		}
 	}
 }
