@@ -105,7 +105,7 @@ func TestRevokedTokensAreToldNoMore(t *testing.T) {
 			}
 			begun()
 			said, err := io.ReadAll(port)
-			if err != nil || !strings.Contains(string(said), "novaplan: this token is not valid") {
+			if err != nil || !strings.Contains(string(said), "novaplan: this token is no longer valid") {
 				return errors.Join(errors.New(string(said)), err)
 			}
 			return &wire.Error{Code: api.CodeUnauthorized} // a serial port has no other end than that
