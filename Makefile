@@ -87,9 +87,9 @@ test-race: ## the packages that start goroutines, under the race detector
 	  -skip '^TestGrowthIsLimited$$' -- $(LONGEST) $(filter-out ./internal/clients,$(CONCURRENT))
 
 # The lab's tests are selected by name, or the other tests of their packages would run again.
-LAB_FILES    = $(shell git grep -l --untracked '^//go:build lab' '*_test.go')
+LAB_FILES    = $(shell grep -rl --include='*_test.go' '^//go:build lab' .)
 LAB_TESTS    = $(shell sed -nE 's/^func (Test\w*).*/\1/p' $(LAB_FILES) | paste -sd'|')
-LAB_PACKAGES = $(addprefix ./,$(sort $(dir $(LAB_FILES))))
+LAB_PACKAGES = $(sort $(dir $(LAB_FILES)))
 RARE_HOSTS   = ^Test(ConformanceOfOtherReleases|MixedFleet|ProcessorsOfThreeReleases|EmulatedGuestsMoveBetweenReleases)$$
 
 test-lab: build ## tests on real libvirt hosts with guests that boot; needs root

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package browsertest runs the scripts of internal/server/web/test, which drive Chromium, from Go tests that have set up the servers.
-// Begin at Run.
+// Package browsertest runs the scripts of internal/server/web/test, which drive Chromium, from Go tests that have set
+// up the servers. Begin at Run.
 package browsertest
 
 import (

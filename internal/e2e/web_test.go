@@ -29,8 +29,8 @@ instance "desktop" {
 }
 `
 
-// TestWeb uses the page and the consoles in Chromium; internal/server/web/test/lab.js has the steps. They begin with both guests on
-// kvm1 and alpha as the leader, and the browser talks only to gamma.
+// TestWeb uses the page and the consoles in Chromium; internal/server/web/test/lab.js has the steps. They begin with
+// both guests on kvm1 and alpha as the leader, and the browser talks only to gamma.
 func TestWeb(t *testing.T) {
 	browsertest.Require(t)
 	t.Parallel()
