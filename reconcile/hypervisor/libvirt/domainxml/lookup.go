@@ -42,11 +42,11 @@ func interfacesByMAC(root *xmlpatch.Element) map[string]*xmlpatch.Element {
 	return found
 }
 
-func disksByFile(root *xmlpatch.Element) map[string]*xmlpatch.Element {
-	found := map[string]*xmlpatch.Element{}
+func disksByFile(root *xmlpatch.Element) map[string][]*xmlpatch.Element {
+	found := map[string][]*xmlpatch.Element{}
 	for _, e := range root.Child("devices").All("disk") {
 		if file := e.Child("source").Attr("file"); file != "" {
-			found[file] = e
+			found[file] = append(found[file], e)
 		}
 	}
 	return found

@@ -31,13 +31,20 @@ func Retarget(
 		}
 		edits = append(edits, connectNIC(iface, nic)...)
 	}
-	disks := disksByFile(root)
+	disks, renamed := disksByFile(root), map[string]string{}
 	for _, file := range files {
-		disk := disks[file.From]
-		if disk == nil {
+		switch to, done := renamed[file.From]; {
+		case disks[file.From] == nil:
 			return "", fmt.Errorf("the domain has no disk %s", file.From)
+		case done && to != file.To:
+			return "", fmt.Errorf("disk %s can't become both %s and %s", file.From, to, file.To)
+		case done:
+			continue
 		}
-		edits = append(edits, disk.Child("source").UpdateAttr("file", file.To), disk.Put("backingStore", ""))
+		renamed[file.From] = file.To
+		for _, disk := range disks[file.From] {
+			edits = append(edits, disk.Child("source").UpdateAttr("file", file.To), disk.Put("backingStore", ""))
+		}
 	}
 	return root.Document(edits...), nil
 }
@@ -52,13 +59,17 @@ func putStamp(root *xmlpatch.Element, stamp string) xmlpatch.Splice {
 	return root.Append("<metadata>" + stamp + "</metadata>")
 }
 
-// connectNIC returns the edits that connect an interface to nic's source.
+// connectNIC returns the edits that connect an interface to nic's source. The other attributes of its tag depend on its
+// type, so they are kept only if the type stays.
 func connectNIC(iface *xmlpatch.Element, nic hypervisor.NIC) []xmlpatch.Splice {
-	tag := `<interface type="` + ifaceType(nic.Kind) + `">`
+	kind, source := ifaceType(nic.Kind), iface.Child("source")
+	tag := `<interface type="` + kind + `">`
 	if nic.Kind == hypervisor.NetworkMacvtap && (iface.Attr("trustGuestRxFilters") == "yes" || nic.GuestMulticast) {
 		tag = `<interface type="direct" trustGuestRxFilters="yes">`
+	} else if iface.Attr("type") == kind && source != nil {
+		return []xmlpatch.Splice{iface.UpdateAttr("type", kind), source.Replace(sourceTag(nic))}
 	}
-	if source := iface.Child("source"); source != nil {
+	if source != nil {
 		return []xmlpatch.Splice{iface.ReplaceTag(tag), source.Replace(sourceTag(nic))}
 	}
 	return []xmlpatch.Splice{iface.ReplaceTag(tag + sourceTag(nic))}

@@ -104,6 +104,26 @@ func TestRetargetRenamesDisks(t *testing.T) {
 	}
 }
 
+func TestRetargetRenamesEveryDiskOfAFile(t *testing.T) {
+	const disk = `<disk><source file="/a"/></disk>`
+	rename := hypervisor.DiskRename{From: "/a", To: "/b"}
+	for _, files := range [][]hypervisor.DiskRename{{rename}, {rename, rename}} {
+		got, err := domainxml.Retarget(strings.Replace(unusual, disk, disk+disk, 1), hypervisor.Stamp{}, nil, files)
+		if strings.Count(got, `file="/b"`) != 2 {
+			t.Errorf("%v: got %s, %v", files, got, err)
+		}
+	}
+}
+
+func TestRetargetKeepsTheAttributesOfAnInterface(t *testing.T) {
+	const tag = `<interface type="network" trustGuestRxFilters="yes">`
+	got, err := domainxml.Retarget(strings.Replace(unusual, `<interface type='network'>`, tag, 1), hypervisor.Stamp{},
+		[]hypervisor.NIC{{MAC: "02:4e:50:00:00:02", Kind: hypervisor.NetworkLibvirt, Source: "lan"}}, nil)
+	if !strings.Contains(got, tag) || !strings.Contains(got, `<source network="lan"/>`) {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
 func TestRetargetRefuses(t *testing.T) {
 	nic := []hypervisor.NIC{{MAC: "02:00:00:00:00:99", Kind: hypervisor.NetworkBridge, Source: "br0"}}
 	for name, c := range map[string]struct {
@@ -114,6 +134,7 @@ func TestRetargetRefuses(t *testing.T) {
 	}{
 		"unknown nic":  {unusual, nic, nil, "no interface with MAC 02:00:00:00:00:99"},
 		"unknown disk": {unusual, nil, []hypervisor.DiskRename{{From: "/b", To: "/a"}}, "no disk /b"},
+		"two names":    {unusual, nil, []hypervisor.DiskRename{{From: "/a", To: "/b"}, {From: "/a", To: "/c"}}, "both"},
 		"cut off":      {unusual[:len(unusual)-20], nil, nil, "domain XML"},
 		"not one":      {"<network/>", nil, nil, "no <domain> element"},
 	} {
