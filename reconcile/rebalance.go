@@ -13,6 +13,7 @@ import (
 
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -55,6 +56,7 @@ func (c *Controller) measureGuests(ctx context.Context, block *spec.Host) (map[s
 	if err != nil {
 		return nil, err
 	}
+	host = operation.Timed(host, c.opts.Times)
 	before, err := host.GuestUse(ctx)
 	if err != nil {
 		return nil, err

@@ -53,6 +53,18 @@ func (t timedHost) HostInfo(ctx context.Context) (hypervisor.HostInfo, error) {
 	return callWithin(ctx, t, "HostInfo", t.call, t.host.HostInfo)
 }
 
+func (t timedHost) MarkBoot(ctx context.Context) error {
+	return t.do(ctx, "MarkBoot", t.call, t.host.MarkBoot)
+}
+
+func (t timedHost) IsBootMarked(ctx context.Context) (bool, error) {
+	return callWithin(ctx, t, "IsBootMarked", t.call, t.host.IsBootMarked)
+}
+
+func (t timedHost) GuestUse(ctx context.Context) (map[string]hypervisor.Use, error) {
+	return callWithin(ctx, t, "GuestUse", t.call, t.host.GuestUse)
+}
+
 func (t timedHost) CheckSubdriver(ctx context.Context, subdriver hypervisor.Subdriver) error {
 	return t.do(ctx, "CheckSubdriver", t.call, func(ctx context.Context) error {
 		return hypervisor.CheckSubdriver(ctx, t.host, subdriver)

@@ -7,21 +7,13 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// The calls in this file are forwarded unchanged. They get their deadline from the caller, or need none.
+// The calls in this file are forwarded unchanged. They get their deadline from the caller or the driver, or need none.
 
 func (t timedHost) Close() error { return t.host.Close() }
 
 func (t timedHost) VouchPool(pool hypervisor.Pool) { t.host.VouchPool(pool) }
 
-func (t timedHost) MarkBoot(ctx context.Context) error { return t.host.MarkBoot(ctx) }
-
-func (t timedHost) IsBootMarked(ctx context.Context) (bool, error) { return t.host.IsBootMarked(ctx) }
-
 func (t timedHost) HostLoad(ctx context.Context) hypervisor.Load { return t.host.HostLoad(ctx) }
-
-func (t timedHost) GuestUse(ctx context.Context) (map[string]hypervisor.Use, error) {
-	return t.host.GuestUse(ctx)
-}
 
 func (t timedHost) GuestAddresses(ctx context.Context, uuids []string) (map[string][]hypervisor.GuestAddress, error) {
 	return t.host.GuestAddresses(ctx, uuids)
