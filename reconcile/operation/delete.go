@@ -16,7 +16,7 @@ import (
 
 // deleteDisk is deleteFile for a disk that was created on the instance's host.
 func (r *Runner) deleteDisk(ctx context.Context, d state.Disk) error {
-	return r.deleteFile(ctx, r.homeRef(r.inst.Host, d))
+	return r.deleteFile(ctx, r.refOf(r.inst.Host, d))
 }
 
 // deleteFile gets rid of a file that the operation no longer needs. The file goes to the trash if the guest may have

@@ -80,13 +80,13 @@ func createFreshDisks(ctx context.Context, r *Runner) error {
 		case hypervisor.DiskRoot:
 			like.BackingPath = r.backing.Path
 		}
-		return r.createLike(ctx, r.homeRef(r.op.To, to), like)
+		return r.createLike(ctx, r.refOf(r.op.To, to), like)
 	})
 }
 
 // writeDestConfigDrive writes the config drive at the destination.
 func (r *Runner) writeDestConfigDrive(ctx context.Context, drive state.Disk) error {
-	at := r.homeRef(r.op.To, drive)
+	at := r.refOf(r.op.To, drive)
 	content, err := r.env.Images.ConfigDrive(ctx, r.desired, r.inst)
 	if err != nil {
 		return fmt.Errorf("%w: config drive: %w", ErrInvalid, err)

@@ -12,6 +12,8 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // formatLiteral matches a disk format, and a file name that ends in one.
@@ -71,5 +73,26 @@ func TestConfigDriveGoesToAPoolThatHoldsFiles(t *testing.T) {
 		if at := r.refOf("host.a", d); d.Path != want || at.Path() != want || at != r.homeRef("host.a", d) {
 			t.Errorf("in %v: got %s at %v, want %s", pool, d.Path, at, want)
 		}
+	}
+}
+
+// A host that dies during a move between pools leaves its instance with disks in both.
+func TestDiskOutsideItsInstancesPool(t *testing.T) {
+	swap := state.Disk{Role: "swap", Path: "/new/swap", Format: "qcow2", Bytes: mib, Pool: state.Pool{Path: "/new"}}
+	r := &Runner{
+		env: &Env{}, op: state.Operation{Pool: state.Pool{Path: "/old"}},
+		inst:         &state.Instance{Host: "host.a", Pool: state.Pool{Path: "/old"}, Disks: []state.Disk{swap}},
+		hosts:        map[spec.Address]hypervisor.Host{"host.a": sim.New(sim.Options{}).OpenDirect("a")},
+		claimChecked: map[spec.Address]bool{"host.a": true},
+	}
+	if err := r.ensureVolume(t.Context(), swap, Image{}); err != nil {
+		t.Fatal(err)
+	}
+	if err := r.growDisk(t.Context(), swap); err != nil {
+		t.Errorf("a resize doesn't find it: %v", err)
+	}
+	image := r.diskImages("token")[0]
+	if at := r.refOf("host.a", image).Path(); at != image.Path {
+		t.Errorf("its image %s is looked for at %s", image.Path, at)
 	}
 }

@@ -86,7 +86,7 @@ func (r *Runner) growDisk(ctx context.Context, d state.Disk) error {
 	if !slices.ContainsFunc(r.inst.Disks, func(had state.Disk) bool { return had.Path == d.Path }) {
 		return r.ensureVolume(ctx, d, Image{})
 	}
-	at := r.homeRef(r.inst.Host, d)
+	at := r.refOf(r.inst.Host, d)
 	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 	if err != nil {
 		return err

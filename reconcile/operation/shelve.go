@@ -70,6 +70,7 @@ func (r *Runner) diskImages(token string) []state.Disk {
 	for i := range images {
 		d := &images[i]
 		d.Path = disk.Named(r.inst.Host, r.imagePool(), r.imageCopyName(d.Role, token)).Path()
+		d.Pool = state.Pool{} // The image is not beside its disk.
 	}
 	return images
 }
