@@ -62,7 +62,7 @@ func RestoreLost(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask
 	for _, one := range r.replaced {
 		r.job.Into[one.From.Name] = one.To.Index
 	}
-	var empty []string
+	var empty, unmatched []string
 	for _, d := range have.BackedUpDisks() {
 		if slices.ContainsFunc(r.replaced, func(one state.Replacement) bool { return one.To.Index == d.Index }) ||
 			!have.Travels(d.Disk) {
@@ -71,13 +71,19 @@ func RestoreLost(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask
 		if !r.mayComeEmpty(have, d) {
 			return false
 		}
-		empty = append(empty, d.Name)
+		if slices.ContainsFunc(r.source.Disks, func(from state.BackupDisk) bool { return from.Name == d.Name }) {
+			unmatched = append(unmatched, fmt.Sprintf(
+				"EMPTY: %s; the backup's %[1]s came from another file, and -disk %[1]s=%[1]s restores it here", d.Name))
+		} else {
+			empty = append(empty, d.Name)
+		}
 	}
-	details := r.describe()
+	details := append(r.describe(), unmatched...)
 	if len(empty) > 0 {
 		details = append(details, "EMPTY, because the backup lacks it: "+phrase.List(empty, 8))
 	}
-	inst.Restore = &fleet.Restore{Job: &r.job, Disks: len(r.replaced) + len(empty), Details: append(details,
+	disks := len(r.replaced) + len(empty) + len(unmatched)
+	inst.Restore = &fleet.Restore{Job: &r.job, Disks: disks, Details: append(details,
 		fmt.Sprintf("it leaves %s with its UUID and addresses; what it had goes to the trash for %s",
 			inst.Host.Name(), phrase.Duration(have.TrashRetention)))}
 	return true
