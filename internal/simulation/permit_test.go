@@ -152,6 +152,10 @@ func (s *simulation) promiseOfRestore(p *permit, id diskID) func(sim.Data) bool 
 			sources = append(sources, diskID{d.Volume, id.name})
 		}
 	}
+	if sources == nil && p.op.Kind == state.RestoreElsewhere && p.op.Backup.Disk != "" {
+		p.reached[id] = true // The plan says that an unnamed disk of the dead host comes empty. A shared one stays.
+		return func(data sim.Data) bool { return data == sim.Data{} }
+	}
 	if sources == nil {
 		return nil
 	}
@@ -211,6 +215,9 @@ func (s *simulation) switchBranch(p *permit, id diskID, to *branch) {
 	}
 	if p.op.Kind.LeavesDisks() && disk.now == p.before[id] {
 		disk.now.written = false
+		if rescue := s.content.disks[diskID{p.guest, state.DiskRescue}]; rescue != nil {
+			rescue.now.written = false // It stays on the dead host too.
+		}
 	}
 	s.log("operation %s (%s %s) changes the %s from %v to %v", p.op.ID, p.op.Kind, p.op.Action, id, disk.now.data,
 		to.data)

@@ -249,7 +249,7 @@ func (s *simulation) healAndConverge() {
 	s.workload.activateAll()
 	s.workload.endSchedules()
 	s.awaitLeader()
-	for round := range 8 {
+	for round := range int(maxLateDelay/time.Minute) + 1 { // The last apply comes after every late call.
 		if round >= 3 {
 			s.takeOverFrozen()
 		}
