@@ -14,7 +14,7 @@ func TestCommandsAreFoundByName(t *testing.T) {
 		file := cmd.Name() + ".go"
 		_, err := os.Stat(file)
 		if err != nil {
-			_, err = os.Stat(filepath.Join(cmd.Name(), file))
+			_, err = os.Stat(filepath.Join("internal", cmd.Name(), file))
 		}
 		if err != nil {
 			t.Errorf("%s: %v", cmd.Name(), err)

@@ -138,7 +138,9 @@ func TestPlanTravels(t *testing.T) {
 		Changes:  []wire.Change{{Address: "instance.web", Action: "create", To: "host.a"}},
 		Unplaced: []wire.Unplaced{}, Errors: []wire.Message{}, Warnings: []wire.Message{},
 		Operations: []wire.Operation{},
-		Hosts:      []wire.PlanHost{{Address: "host.a", Name: "a", Zone: "z", Reachable: true, SeenAgo: 1000}},
+		Hosts: []wire.PlanHost{
+			{Address: "host.a", Name: "a", Zone: "z", Mode: "active", Reachable: true, SeenAgo: 1000},
+		},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("plan (-want +got):\n%s", diff)

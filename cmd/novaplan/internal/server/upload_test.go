@@ -44,7 +44,7 @@ func TestImagesOfAnUpload(t *testing.T) {
 		"viewer's list":     {spec.Image{Location: source, Checksum: list + "2"}, false, "viewer's upload", 0},
 		"operator's list":   {spec.Image{Location: source, Checksum: list + "2"}, true, "sha256:" + sum, 1},
 		"not in the list": {spec.Image{Location: source + "x", Checksum: list}, true,
-			"a.np.hcl:3: error: No checksum", 1},
+			"a.np.hcl:3: error: Checksum not available", 1},
 	} {
 		requests.Store(0)
 		c.image.Address, c.image.Source = "image.os", spec.Source{File: "a.np.hcl", Line: 3}

@@ -150,12 +150,12 @@ func TestGuessingIsSlow(t *testing.T) {
 	if _, err := d.Authenticate(elsewhere); err != nil {
 		t.Errorf("from elsewhere: %v", err)
 	}
-	if diff := cmp.Diff([]string{"192.0.2.7 what 1"}, d.failures); diff != "" {
+	if diff := cmp.Diff([]string{"192.0.2.7 the 1"}, d.failures); diff != "" {
 		t.Errorf("reports (-want +got):\n%s", diff)
 	}
 	d.now = d.now.Add(reportEvery)
 	_, _ = d.Authenticate(request("np_guess"))
-	if len(d.failures) != 2 || d.failures[1] != fmt.Sprintf("192.0.2.7 what %d", 1000) {
+	if len(d.failures) != 2 || d.failures[1] != fmt.Sprintf("192.0.2.7 the %d", 1000) {
 		t.Errorf("a minute later: %v", d.failures)
 	}
 }
