@@ -320,7 +320,7 @@ func TestGitIsFoundAtTheRoot(t *testing.T) {
 				t.Errorf("without a lock: %s", why)
 			}
 			write(t, filepath.Join(root, c.lock), "")
-			if why := l.checkGitLock(); !strings.Contains(why, filepath.Base(repository)+"/index.lock stands") {
+			if why := l.checkGitLock(); !strings.Contains(why, filepath.Base(repository)+"/index.lock exists") {
 				t.Errorf("with a lock: %q", why)
 			}
 			must(t, os.RemoveAll(repository), os.RemoveAll(filepath.Join(dir, ".git")))
