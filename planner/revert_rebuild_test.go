@@ -83,7 +83,7 @@ func TestWaysBack(t *testing.T) {
 			&state.Instance{Address: "instance.b", UUID: "u1"}, "novaplan revert 'instance.b'"},
 		"rebuilt, then ended": {state.Trash{ID: "u1-2-1", UUID: "u1", Was: in}, nil, "when its instance is there"},
 		"from an archive":     {state.Trash{ID: "u1", UUID: "u1", Was: in, Doubted: true}, nil, "takeover"},
-		"purged": {state.Trash{ID: "u1", UUID: "u1", Was: in, Purged: &state.PurgeConfirmation{}}, nil,
+		"purged": {state.Trash{ID: "u1", UUID: "u1", Was: in, Purged: &state.Word{}}, nil,
 			"being deleted"},
 		"nothing known but it": {state.Trash{ID: "u1-2-1", UUID: "u1"}, in, "by hand, from /p/root.qcow2"},
 	} {

@@ -1,10 +1,5 @@
 package state
 
-// Word is the former name of [PurgeConfirmation].
-//
-// Deprecated: Use [PurgeConfirmation].
-type Word = PurgeConfirmation
-
 // Cargo is the former name of [PoolReservation].
 //
 // Deprecated: Use [PoolReservation].

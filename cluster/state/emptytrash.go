@@ -18,8 +18,8 @@ type EmptyTrash struct {
 	From      string `json:"from,omitempty"`
 }
 
-// PurgeConfirmation is a user's confirmation that a trash entry may be deleted early.
-type PurgeConfirmation struct {
+// Word is a user's confirmation that a trash entry may be deleted early.
+type Word struct {
 	Name string    `json:"name"` // the name that the user typed
 	By   string    `json:"by,omitempty"`
 	At   time.Time `json:"at"`
@@ -56,7 +56,7 @@ func (t *transition) emptyTrash(c *EmptyTrash) *Refusal {
 	for _, id := range c.Trash {
 		old, _ := t.Trash.Get(id)
 		trash := *old
-		trash.Purged = &PurgeConfirmation{Name: c.Confirmed, By: c.By, At: t.Time}
+		trash.Purged = &Word{Name: c.Confirmed, By: c.By, At: t.Time}
 		t.Trash = t.Trash.With(id, &trash)
 	}
 	t.addEvent(Event{Kind: "trash", By: c.By, Request: c.Request, From: c.From,

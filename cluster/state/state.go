@@ -318,9 +318,9 @@ type Trash struct {
 	// Doubted is set if the record came from an archive, so the disks may have been undeleted since.
 	Doubted bool `json:"doubted,omitempty"`
 	// Was is the instance without its disks. Restoring the entry needs it.
-	Was    *Instance          `json:"was,omitempty"`
-	Volume *Volume            `json:"volume,omitempty"` // like Was, for a volume
-	Purged *PurgeConfirmation `json:"purged,omitempty"` // a user's confirmation to delete it before Expires
+	Was    *Instance `json:"was,omitempty"`
+	Volume *Volume   `json:"volume,omitempty"` // like Was, for a volume
+	Purged *Word     `json:"purged,omitempty"` // a user's confirmation to delete it before Expires
 	// Object is the server that a client has deleted. It needs LevelClients.
 	Object *Object `json:"object,omitempty"`
 	// Identities are those of the found disks, whose names may be used again by others. They need LevelIdentity.

@@ -166,7 +166,7 @@ func runPurge(ctx context.Context, c *cli.Context, s *connect.Session, w trashSe
 		}
 		return cli.ExitCode(cli.ExitFailure)
 	}
-	if err := render.Trash(c.Out, render.Local(c.Tenant, &wire.TrashItems{Trash: entries})); err != nil {
+	if err := render.Trash(c.Out, render.Local(c.Tenant, &wire.Wastes{Trash: entries})); err != nil {
 		return err
 	}
 	if err := c.ConfirmName(ctx, name, confirmed, fmt.Sprintf("%s deleted now. Nothing brings that back.",

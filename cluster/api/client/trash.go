@@ -8,8 +8,8 @@ import (
 )
 
 // Trash lists the items in the trash and how to restore each.
-func (c *Client) Trash(ctx context.Context) (*wire.TrashItems, error) {
-	out := new(wire.TrashItems)
+func (c *Client) Trash(ctx context.Context) (*wire.Wastes, error) {
+	out := new(wire.Wastes)
 	return out, c.call(ctx, http.MethodGet, "/v1/trash", nil, out)
 }
 

@@ -14,8 +14,3 @@ type Keeping = DriftStatus
 //
 // Deprecated: Use [OverriddenSetting].
 type Unheeded = OverriddenSetting
-
-// Wastes is the former name of [TrashItems].
-//
-// Deprecated: Use [TrashItems].
-type Wastes = TrashItems

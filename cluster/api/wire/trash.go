@@ -2,8 +2,8 @@ package wire
 
 import "time"
 
-// TrashItems lists the items in the trash.
-type TrashItems struct {
+// Wastes lists the items in the trash.
+type Wastes struct {
 	Trash []TrashItem `json:"trash"`
 }
 

@@ -119,7 +119,7 @@ func nameSchema(t reflect.Type, hint string) string {
 	}
 	name := huma.DefaultSchemaNamer(t, hint)
 	first := map[string]string{
-		"TrashItem": "Waste", "TrashItems": "Wastes", "DriftStatus": "Keeping", "OverriddenSetting": "Unheeded",
+		"TrashItem": "Waste", "DriftStatus": "Keeping", "OverriddenSetting": "Unheeded",
 	}
 	return cmp.Or(first[name], name)
 }

@@ -27,7 +27,7 @@ func (h *Handler) registerTrashRoutes() {
 	}, h.purgeTrash)
 }
 
-func (h *Handler) listTrash(ctx context.Context, _ *struct{}) (*out[wire.TrashItems], error) {
+func (h *Handler) listTrash(ctx context.Context, _ *struct{}) (*out[wire.Wastes], error) {
 	port, ok := h.Planner.(Trash)
 	if !ok {
 		return nil, h.readOnlyError()
@@ -41,7 +41,7 @@ func (h *Handler) listTrash(ctx context.Context, _ *struct{}) (*out[wire.TrashIt
 	for i := range listed {
 		listed[i].Why = redact(listed[i].Why)
 	}
-	return respond(wire.TrashItems{Trash: listed})
+	return respond(wire.Wastes{Trash: listed})
 }
 
 func (h *Handler) fromWaste(w *planner.TrashItem) wire.TrashItem {

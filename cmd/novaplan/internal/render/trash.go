@@ -8,7 +8,7 @@ import (
 )
 
 // Trash lists the entries of the trash, with the command that restores each.
-func Trash(w io.Writer, all *wire.TrashItems) error {
+func Trash(w io.Writer, all *wire.Wastes) error {
 	if len(all.Trash) == 0 {
 		_, err := fmt.Fprintln(w, "The trash is empty.")
 		return err
