@@ -1,7 +1,9 @@
 package reconcile_test
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -401,6 +403,30 @@ func TestDomainLostBeforeItsMigrationCopiedAnything(t *testing.T) {
 			l.checkGuestSees(in.Address, written)
 		})
 	}
+}
+
+func TestDomainLostDuringAColdCopy(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.applyOnFirst()
+		in, _ := l.vm(0)
+		written := l.workByHand("kvm1", in.UUID, 7)
+		ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+		l.interruptBefore("copy")
+		remove := l.world.Inject(sim.Fault{Kind: sim.Drop, Method: "DownloadVolume"})
+		l.startController()
+		time.Sleep(time.Second)
+		l.kill()
+		remove()
+		if steps := fmt.Sprint(l.rec.State().Running()[0].Steps); !strings.Contains(steps, "files ") ||
+			strings.Contains(steps, "copied") {
+			t.Fatalf("the migration is not copying: %s", steps)
+		}
+		l.loseDomains()
+		l.resumeWork()
+		l.apply()
+		l.checkGuestSees(in.Address, written)
+	})
 }
 
 func TestAttachToAPausedGuestIsFinished(t *testing.T) {

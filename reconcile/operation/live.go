@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -312,10 +314,17 @@ func undoLiveMigration(ctx context.Context, r *Runner) error {
 	return nil
 }
 
-// isLostBeforeCopy reports whether the domain is at neither end of a migration that has made no file yet, or is
+// mayHaveArrived reports whether the guest may have used files that its migration made. A cold migration defines the
+// domain at the destination only after it has committed a complete copy.
+func (r *Runner) mayHaveArrived() bool {
+	isCopied := func(step string) bool { return step == "copy" || strings.HasPrefix(step, stepCopiedPrefix) }
+	return len(r.attempts()) > 0 && (r.op.Kind != state.Cold || slices.ContainsFunc(r.op.Steps, isCopied))
+}
+
+// isLostBeforeCopy reports whether the domain is at neither end of a migration that has no usable copy yet, or is
 // copying again. Its disks are then at the source, and a plan finds it missing.
 func (r *Runner) isLostBeforeCopy(ctx context.Context) bool {
-	if !r.inst.NeedsCopy() || len(r.attempts()) > 0 && !r.isCopyingAgain(ctx) {
+	if !r.inst.NeedsCopy() || r.mayHaveArrived() && !r.isCopyingAgain(ctx) {
 		return false
 	}
 	source, sourceErr := r.findDomain(ctx, r.op.From, r.inst.Generation)
