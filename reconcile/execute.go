@@ -181,6 +181,9 @@ func (c *Controller) commitOutcome(
 		c.logOutcome(ctx, slog.LevelWarn, op, "operation waits", "error", o.Err)
 		return endParked, false, errors.Join(o.Err, c.commitParked(ctx, op, o))
 	default:
+		if now, ok := c.rec.State().Operations.Get(op.ID); ok && now.Phase.Final() && c.rec.Term() == op.Epoch {
+			return endFinal, false, nil // A takeover has abandoned it, and this controller still leads.
+		}
 		return endLost, false, o.Err
 	}
 	if err := c.thawInstance(ctx, op); err != nil {

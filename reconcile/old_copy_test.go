@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -154,12 +155,17 @@ func TestOldCopyWithWorkUnderWay(t *testing.T) {
 		if l.runningTotal() != 1 || l.runningByHost()[l.hostName(first)] != 0 {
 			t.Fatalf("%v run, before %v\n%s", l.runningByHost(), before, l.dump())
 		}
+		takenOver := make(chan struct{}) // The old operation is resumed before the takeover, and goes on after it.
+		l.opts.Trace = func(state.Operation, string, operation.TracePoint) { <-takenOver }
 		l.startController()
 		defer func() { l.kill() }()
+		time.Sleep(time.Second)
 		wanted := l.copySpec()
-		if err := l.c.Takeover(t.Context(), &wanted, nil, "test"); err != nil {
+		err := l.c.Takeover(t.Context(), &wanted, nil, "test")
+		if close(takenOver); err != nil {
 			t.Fatal(err)
 		}
+		time.Sleep(time.Minute)
 		l.apply()
 		l.apply()
 		if l.runningTotal() != 1 {

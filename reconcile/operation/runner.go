@@ -188,7 +188,10 @@ func (r *Runner) claimedHost(ctx context.Context, address spec.Address) (hypervi
 // ensureClaim claims the host for this epoch, unless another cluster or a later epoch of ours holds it.
 func (r *Runner) ensureClaim(ctx context.Context, address spec.Address, h hypervisor.Host) error {
 	claim, err := h.GetClaim(ctx)
-	switch {
+	st := r.env.Record.State()
+	switch op, recorded := st.Operations.Get(r.op.ID); {
+	case recorded && op.Phase.Final(): // A takeover abandons an old copy's operations, and then claims in their epoch.
+		return fmt.Errorf("%w: operation %s was abandoned", ErrLost, op.ID)
 	case errors.Is(err, hypervisor.ErrNotFound):
 	case err != nil:
 		return err
@@ -198,7 +201,7 @@ func (r *Runner) ensureClaim(ctx context.Context, address spec.Address, h hyperv
 	case claim.Epoch > r.op.Epoch:
 		return fmt.Errorf("%w: %s was claimed by epoch %d after %d",
 			ErrLost, r.hostName(address), claim.Epoch, r.op.Epoch)
-	case claim.Epoch > r.env.Record.State().WorkedIn():
+	case claim.Epoch > st.WorkedIn():
 		return fmt.Errorf("%w: epoch %d has worked on %s, and this record doesn't know of it: it is an old copy",
 			ErrAhead, claim.Epoch, r.hostName(address))
 	case claim.Epoch == r.op.Epoch:
