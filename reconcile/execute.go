@@ -148,6 +148,9 @@ func (c *Controller) runOnce(
 func (c *Controller) commitOutcome(
 	ctx context.Context, op *state.Operation, o operation.Outcome,
 ) (kind endKind, again bool, err error) {
+	if now, ok := c.rec.State().Operations.Get(op.ID); ok && now.Phase.Final() && c.rec.Term() == op.Epoch {
+		return endFinal, false, nil // A takeover has abandoned it, and this controller still leads.
+	}
 	var command state.Command
 	switch o.End {
 	case operation.Complete:
@@ -181,9 +184,6 @@ func (c *Controller) commitOutcome(
 		c.logOutcome(ctx, slog.LevelWarn, op, "operation waits", "error", o.Err)
 		return endParked, false, errors.Join(o.Err, c.commitParked(ctx, op, o))
 	default:
-		if now, ok := c.rec.State().Operations.Get(op.ID); ok && now.Phase.Final() && c.rec.Term() == op.Epoch {
-			return endFinal, false, nil // A takeover has abandoned it, and this controller still leads.
-		}
 		return endLost, false, o.Err
 	}
 	if err := c.thawInstance(ctx, op); err != nil {

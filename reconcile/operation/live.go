@@ -316,15 +316,22 @@ func undoLiveMigration(ctx context.Context, r *Runner) error {
 
 // mayHaveArrived reports whether the guest may have used files that its migration made. A cold migration defines the
 // domain at the destination only after it has committed a complete copy.
-func (r *Runner) mayHaveArrived() bool {
+func (r *Runner) mayHaveArrived(ctx context.Context) bool {
 	isCopied := func(step string) bool { return step == "copy" || strings.HasPrefix(step, stepCopiedPrefix) }
-	return len(r.attempts()) > 0 && (r.op.Kind != state.Cold || slices.ContainsFunc(r.op.Steps, isCopied))
+	if len(r.attempts()) == 0 {
+		return false
+	}
+	if r.op.Kind != state.Cold || slices.ContainsFunc(r.op.Steps, isCopied) {
+		return true
+	}
+	exist, err := r.disksExist(ctx, r.op.From, r.inst.Disks) // An old copy of the record lacks the later steps.
+	return err != nil || !exist
 }
 
 // isLostBeforeCopy reports whether the domain is at neither end of a migration that has no usable copy yet, or is
 // copying again. Its disks are then at the source, and a plan finds it missing.
 func (r *Runner) isLostBeforeCopy(ctx context.Context) bool {
-	if !r.inst.NeedsCopy() || r.mayHaveArrived() && !r.isCopyingAgain(ctx) {
+	if !r.inst.NeedsCopy() || r.mayHaveArrived(ctx) && !r.isCopyingAgain(ctx) {
 		return false
 	}
 	source, sourceErr := r.findDomain(ctx, r.op.From, r.inst.Generation)
