@@ -24,7 +24,7 @@ func (c *Controller) BackupProblems(ctx context.Context) []planner.BackupProblem
 }
 
 // checkBackupFolders returns observed.Fleet.BackupFolders for the spec in force and desired, which may be nil. A mount
-// that hangs holds it up no longer than a host does, and keeps only one thread.
+// that hangs holds it up only briefly, and keeps only one thread.
 func (c *Controller) checkBackupFolders(
 	ctx context.Context, st state.State, desired *spec.Spec,
 ) map[spec.Address]string {

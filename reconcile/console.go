@@ -91,7 +91,7 @@ func (c *Controller) findDomain(ctx context.Context, address spec.Address) (hype
 	if !errors.Is(err, hypervisor.ErrNotFound) {
 		return h, d, err
 	}
-	search, cancel := context.WithTimeout(ctx, domainSearchTimeout)
+	search, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var first sync.Once
 	var wait sync.WaitGroup
@@ -101,6 +101,8 @@ func (c *Controller) findDomain(ctx context.Context, address spec.Address) (hype
 			continue
 		}
 		wait.Go(func() {
+			search, stop := context.WithTimeout(search, hypervisor.Allow(other, domainSearchTimeout))
+			defer stop()
 			if found, readErr := other.GetDomain(search, uuid); readErr == nil && found.Power.Active() {
 				first.Do(func() { h, d, err = other, found, nil })
 				cancel()

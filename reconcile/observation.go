@@ -71,7 +71,7 @@ func (c *Controller) newObserveRequest(st state.State, desired *spec.Spec) obser
 			}
 			return nil
 		},
-		Parallel: c.opts.ParallelHosts, Connect: c.opts.Connect, Last: c.LastObservation(),
+		Parallel: c.opts.ParallelHosts, Last: c.LastObservation(),
 	}
 }
 

@@ -48,7 +48,7 @@ type Options struct {
 	ParallelHosts int           // limit on hosts that are queried at once; default 64
 	Attempts      int           // number of hosts on which a create or migration is tried; default 3
 	Retry         time.Duration // interval between retries of a parked operation; default 30 s
-	Connect       time.Duration // timeout for a host's first answer; default 5 s
+	Connect       time.Duration // least wait for a backup folder or a check of a host; default 5 s
 	Times         operation.Times
 	Log           *slog.Logger
 	// Trace is called before and after each step; see operation.Env.

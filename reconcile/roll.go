@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -237,12 +238,12 @@ func (s *rollStep) checkReboots(ctx context.Context, hosts []*state.RollHost) []
 	if s.roll.NoReboot {
 		return hosts
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.c.opts.Connect)
-	defer cancel()
 	return s.each(hosts, func(_ *state.RollHost, block *spec.Host) string {
 		marked := false
 		host, err := s.c.hosts.connect(ctx, block)
 		if err == nil {
+			ctx, cancel := context.WithTimeout(ctx, hypervisor.Allow(host, s.c.opts.Connect))
+			defer cancel()
 			marked, err = host.IsBootMarked(ctx)
 		}
 		switch {

@@ -29,7 +29,7 @@ func newRoot(c *cli.Context) *cobra.Command {
 
 // newCommands returns the tree of commands, and the completer for their arguments.
 func newCommands(c *cli.Context) (*cobra.Command, *completer) {
-	var chdir string
+	var chdir, timeouts string
 	root := &cobra.Command{
 		Use:                        "novaplan",
 		Short:                      "Plan and build fleets of virtual machines",
@@ -46,8 +46,8 @@ func newCommands(c *cli.Context) (*cobra.Command, *completer) {
 			return unknownCommand(cmd, args[0])
 		},
 		PersistentPreRunE: func(*cobra.Command, []string) error {
-			if chdir == "" {
-				return nil
+			if err := c.SetHostTimeouts(timeouts); err != nil || chdir == "" {
+				return err
 			}
 			if err := os.Chdir(chdir); err != nil {
 				return fmt.Errorf("-chdir %s: %w", chdir, render.WithoutPath(err))
@@ -64,6 +64,8 @@ func newCommands(c *cli.Context) (*cobra.Command, *completer) {
 		"`ADDRESS` of a server, https://HOST:PORT or the path of a socket; several after commas (also NOVAPLAN_ADDR)")
 	root.PersistentFlags().StringVar(&c.Stack, "stack", "",
 		"`NAME` of the stack, instead of the folder's or the credential's (outside a folder also NOVAPLAN_STACK)")
+	root.PersistentFlags().StringVar(&timeouts, "host-timeouts", "",
+		"`LIST` such as the default, connect=30s,read=1m,measure=3m (also NOVAPLAN_HOST_TIMEOUTS)")
 	root.PersistentFlags().BoolVar(&c.NoColor, "no-color", false, "no colours (also NO_COLOR, TERM=dumb)")
 	root.CompletionOptions.DisableDefaultCmd = true // See completion.go.
 	addCommands(root, c)

@@ -46,6 +46,7 @@ func newServer(c *cli.Context) *cobra.Command {
 				_, err := fmt.Fprintf(c.Out, "The configuration is valid: %s.\n", conf.Summary())
 				return err
 			}
+			conf.HostTimeouts = c.HostTimeouts.Or(conf.HostTimeouts)
 			tuning.ForServer()
 			if conf.Expect != 1 || len(conf.RetryJoin) > 0 || conf.TLS != nil { // The server may have followers.
 				tuning.KeepSpareThreads()

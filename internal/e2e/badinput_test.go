@@ -86,6 +86,7 @@ host "ssh" { uri = "qemu+ssh://root@127.0.0.1:1/system" }
 host "tls" { uri = "qemu+tls://%[1]s.13:16509/system?pkipath=/nowhere" }
 host "hung" { uri = "qemu+tcp://%[1]s.12/system" }
 `, f.subnet()))
+	f.hurry()
 	f.lab.PauseLibvirtd("kvm2")
 	defer f.lab.ResumeLibvirtd("kvm2")
 	f.apply().says(

@@ -44,10 +44,14 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+	_ = os.Setenv("NOVAPLAN_HOST_TIMEOUTS", "connect=15s,read=30s") // Tests kill and cut off hosts.
 	code := m.Run()
 	_ = os.RemoveAll(dir)
 	os.Exit(code)
 }
+
+// hurry makes commands give up soon on a host that is silent.
+func (f *fleet) hurry() { f.env = append(f.env, "NOVAPLAN_HOST_TIMEOUTS=connect=5s") }
 
 // command prepares novaplan with arguments, in the fleet's folder.
 func (f *fleet) command(args ...string) *exec.Cmd {

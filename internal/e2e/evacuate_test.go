@@ -65,6 +65,7 @@ instance "web" {
 	f.hears(f.log("instance.vm"), `firmware: uefi`)
 	dead, web := before.HostName, f.marker("instance.web")
 
+	f.hurry()
 	f.lab.KillHost(dead)
 	f.run("plan").ok().says("doesn't answer", "left alone")
 	f.edit("hosts.np.hcl", `contains(var.drain, each.key) ? "drain" : "active"`,

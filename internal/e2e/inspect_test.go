@@ -79,6 +79,7 @@ func TestDoctor(t *testing.T) {
 	f.apply()
 	f.run("doctor").ok()
 
+	f.hurry()
 	f.lab.Cut("kvm3")
 	f.edit("hosts.np.hcl", `bridge_mappings = { lan = "br0" }`,
 		`bridge_mappings = { lan = each.key == "2" ? "br7" : "br0" }`)

@@ -76,6 +76,7 @@ func TestWhatTheGuestUses(t *testing.T) {
 		f := f.in(t)
 		f.drain("1")
 		f.apply().says("autostart is off from then on")
+		f.hurry()
 		f.lab.KillHost("kvm2")
 		f.lab.StartLibvirtd("kvm2")
 		f.apply().says("it had autostart")

@@ -126,6 +126,7 @@ instance "web" {
 	web0 := f.instance("instance.web[0]")
 	counts := f.ticks("instance.web[0]")
 
+	f.hurry()
 	f.lab.Cut(web0.HostName)
 	f.edit("instances.np.hcl", "count            = 2", "count            = 3")
 	began := time.Now()
@@ -162,6 +163,7 @@ func TestDrainOfAnUnreachableHost(t *testing.T) {
 	f := newFleet(t, pair)
 	f.apply()
 	in := f.instance(onShared)
+	f.hurry()
 	f.lab.Cut(in.HostName)
 	f.drain(strings.TrimPrefix(in.HostName, "kvm"))
 	var moves []wire.Change

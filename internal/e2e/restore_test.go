@@ -75,6 +75,7 @@ func TestRestoresOnTheWorstDay(t *testing.T) {
 	f.hasMark(old, "2", "vda", "vdb")
 
 	before, root := f.instance(db), f.disksOf(db)["vda"]
+	f.hurry()
 	f.lab.KillHost("kvm1")
 	f.edit("hosts.np.hcl", `contains(var.drain, each.key) ? "drain" : "active"`,
 		`each.key == "1" ? "fenced" : "active"`)

@@ -40,6 +40,10 @@ type Host struct {
 	// FailedDriver names the driver of libvirt without which the host can't be read. If it is set, the host is not
 	// Reachable but is certainly on.
 	FailedDriver string
+	// Spoke is the sign of life of a host that is not Reachable.
+	Spoke Speaker
+	// TimedOut names the timeout that ended the observation, if one did: connect, read or measure.
+	TimedOut string
 	// Gaps lists the capabilities that a reachable host lacks.
 	Gaps Gaps
 	// Devices names the network devices, among which are bridges of Open vSwitch. It is nil if they are unknown. They
@@ -66,6 +70,33 @@ type Host struct {
 	Inspected map[string]*Inspection
 	// Load is only shown to users. It is never recorded, and no decision may depend on it.
 	Load Load
+}
+
+// Speaker is the part of a host that gave a sign of life. It is "" if none did, which is no evidence of death.
+type Speaker string
+
+// The speakers.
+const (
+	SpeakerAddress Speaker = "address" // a connection or login was accepted or refused, perhaps by a tunnel or firewall
+	SpeakerLibvirt Speaker = "libvirt" // the host is certainly on
+)
+
+// HasSpoken reports whether the host gave any sign of life. Nothing may suggest that such a host is off. h may be nil.
+func (h *Host) HasSpoken() bool {
+	return h != nil && (h.Reachable || h.Spoke != "" || h.FailedDriver != "")
+}
+
+// IsSlow reports whether libvirt answers, but the host couldn't be read in time. h may be nil.
+func (h *Host) IsSlow() bool {
+	return h != nil && h.Spoke == SpeakerLibvirt && h.TimedOut != "" && h.TimedOut != "connect"
+}
+
+// Trouble describes a host that is not Reachable, as the predicate of a sentence.
+func (h *Host) Trouble() string {
+	if h.IsSlow() {
+		return "is on, but too slow"
+	}
+	return "doesn't answer"
 }
 
 // Gaps are the consequences of libvirt drivers that are missing or don't answer. They are never recorded.

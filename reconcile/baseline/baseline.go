@@ -134,7 +134,7 @@ func (req Request) connectAny(ctx context.Context, hosts []spec.Address) hypervi
 		if err != nil {
 			continue
 		}
-		brief, cancel := context.WithTimeout(ctx, answerTimeout)
+		brief, cancel := context.WithTimeout(ctx, hypervisor.Allow(conn, answerTimeout))
 		_, err = conn.HostInfo(brief)
 		cancel()
 		if err == nil {

@@ -26,6 +26,7 @@ type watchedHost struct {
 
 	seen      bool // it was observed in this term, whether it answered or not
 	reachable bool
+	slow      bool      // it answers, but couldn't be read in time
 	steadyAt  time.Time // when repairs may resume after the host came back
 	flaps     int       // how often it came back recently
 	lostAt    time.Time
@@ -143,6 +144,7 @@ func (c *driftController) newRequest(h *watchedHost, now time.Time) (request obs
 	st := c.env.Record.State()
 	request = c.template.get(c.env.Observer, st)
 	request.Hosts, request.Brief, request.Adoptions = []*spec.Host{h.spec}, brief, request.Adoptions.In(st)
+	request.Background = true
 	request.Disks, _ = c.disks.lookup(st)
 	if !brief {
 		request.CPUs = c.disks.cpus()
@@ -189,6 +191,7 @@ func (c *driftController) acceptObservation(obs observation) {
 	seen := obs.part.Observed.Hosts[obs.address]
 	c.opts.Meter.HostObserved(obs.took, seen.Reachable)
 	c.updateReachability(h, seen)
+	h.slow = seen.IsSlow()
 	c.schedule.set(h, h.due)
 	c.unmerged = append(c.unmerged, obs)
 	if c.mergeAt.IsZero() {

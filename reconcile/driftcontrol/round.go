@@ -180,7 +180,7 @@ func (c *driftController) updateCutOff() {
 			continue
 		}
 		total++
-		if h.seen && !h.reachable {
+		if h.seen && !h.reachable && !h.slow {
 			silent++
 		}
 	}

@@ -19,13 +19,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Defaults of an Observer.
-const (
-	DefaultParallel  = 64               // hosts observed at once
-	DefaultConnect   = 5 * time.Second  // limit for a host's first response
-	reconnectTimeout = time.Second      // the same, for a host that was unreachable last time
-	DefaultDeadline  = 30 * time.Second // limit for reading one host completely
-)
+// DefaultParallel is the number of hosts that are observed at once.
+const DefaultParallel = 64
 
 // Observer holds the parameters of one observation.
 type Observer struct {
@@ -57,9 +52,9 @@ type Observer struct {
 	// ShouldListShared reports whether to list the files of a shared pool. If it is nil, all shared pools are listed.
 	ShouldListShared func(path string) bool
 
-	Parallel int           // 0: DefaultParallel
-	Connect  time.Duration // 0: DefaultConnect
-	Deadline time.Duration // 0: DefaultDeadline
+	Parallel int // 0: DefaultParallel
+	// Background is set if nobody waits for the result. A slow host then gets its full time again.
+	Background bool
 
 	listings *sharedListings
 }
@@ -108,12 +103,6 @@ func (ob Observer) withDefaults() Observer {
 	if ob.Parallel <= 0 {
 		ob.Parallel = max(DefaultParallel, 8*runtime.GOMAXPROCS(0))
 	}
-	if ob.Connect <= 0 {
-		ob.Connect = DefaultConnect
-	}
-	if ob.Deadline <= 0 {
-		ob.Deadline = DefaultDeadline
-	}
 	if ob.Recorded == nil {
 		ob.Recorded = func(spec.Address) *state.Inventory { return nil }
 	}
@@ -131,48 +120,44 @@ func (ob Observer) withDefaults() Observer {
 func (ob Observer) observeHost(
 	ctx context.Context, h *spec.Host, now time.Time,
 ) (*planner.HostObservation, []observedPool) {
-	unreachable := func(err error) (*planner.HostObservation, []observedPool) {
-		return &planner.HostObservation{
-			Error: hypervisor.UnreachableReason(err), LastSeen: ob.LastSeen(h.Address),
-			FailedDriver: string(hypervisor.FailedSubdriver(err)),
-		}, nil
-	}
 	conn, err := ob.Open(ctx, h)
-	if err != nil {
-		return unreachable(err)
+	v := visit{block: h, conn: conn, before: ob.lastObservation(h.Address), background: ob.Background}
+	var info hypervisor.HostInfo
+	if err == nil {
+		info, err = v.greet(ctx)
 	}
-	ctx, cancel := context.WithTimeout(ctx, ob.Deadline)
-	defer cancel()
-	info, err := ob.probeHost(ctx, h.Address, conn)
 	if err != nil {
-		return unreachable(err)
+		return v.describeFailure(err, ob.LastSeen(h.Address)), nil
 	}
 	o := &planner.HostObservation{Reachable: true, LastSeen: now, Revision: ob.Revision}
 	if user := info.System.QEMUUser; user != nil {
 		o.QEMUUser = strconv.Itoa(user.UID)
 	}
+	err = v.await(ctx, hypervisor.Reading, "reading its guests and networks", func(ctx context.Context) error {
+		if err := ob.readClaim(ctx, conn, o); err != nil {
+			return err
+		}
+		if err := ob.readDomains(ctx, h, conn, o); err != nil {
+			return err
+		}
+		if err := ob.readInventory(ctx, h, conn, info, o); err != nil {
+			return err
+		}
+		return ob.compareCPUs(ctx, conn, info.HypervisorVersion, v.before, o)
+	})
 	var pools []observedPool
-	for _, part := range []func() error{
-		func() error { return ob.readClaim(ctx, conn, o) },
-		func() error { return ob.readDomains(ctx, h, conn, o) },
-		func() error { return ob.readInventory(ctx, h, conn, info, o) },
-		func() error {
-			return ob.compareCPUs(ctx, conn, info.HypervisorVersion, ob.lastObservation(h.Address), o)
-		},
-		func() (err error) {
-			if !ob.Brief {
-				pools, err = ob.readPools(ctx, h, conn, distro.Of(info), o)
-			}
+	if err == nil && !ob.Brief {
+		err = v.await(ctx, hypervisor.Measuring, "measuring its pools", func(ctx context.Context) (err error) {
+			pools, err = ob.readPools(ctx, h, conn, distro.Of(info), o)
 			if hypervisor.FailedSubdriver(err) == hypervisor.SubdriverStorage {
 				ob.noteMissingStorage(h.Address, o)
 				return nil
 			}
 			return err
-		},
-	} {
-		if err := part(); err != nil {
-			return unreachable(err)
-		}
+		})
+	}
+	if err != nil {
+		return v.describeFailure(err, ob.LastSeen(h.Address)), nil
 	}
 	readLoad(ctx, conn, o)
 	return o, pools
@@ -185,19 +170,6 @@ func (ob Observer) noteMissingStorage(address spec.Address, o *planner.HostObser
 	if recorded := ob.Recorded(address); recorded != nil {
 		o.Inventory.Pools = slices.Clone(recorded.Pools)
 	}
-}
-
-// probeHost makes the first call to a host, with a short timeout.
-func (ob Observer) probeHost(
-	ctx context.Context, address spec.Address, h hypervisor.Host,
-) (hypervisor.HostInfo, error) {
-	wait := ob.Connect
-	if before := ob.lastObservation(address); before != nil && !before.Reachable {
-		wait = min(wait, reconnectTimeout)
-	}
-	ctx, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	return h.HostInfo(ctx)
 }
 
 // lastObservation returns the previous observation of a host, or nil.

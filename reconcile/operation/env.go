@@ -101,7 +101,7 @@ const (
 
 // Times are the timeouts and intervals of operations. Zero fields take their value from DefaultTimes.
 type Times struct {
-	Call     time.Duration // timeout of a short call to a host
+	Call     time.Duration // timeout of a short call to a host that has no longer ones of its own
 	Slow     time.Duration // timeout of a call that moves memory, such as managed save
 	Patience time.Duration // how long an unresponsive host is retried before the operation is parked
 	Resend   time.Duration // interval between repeated shutdown or unplug requests

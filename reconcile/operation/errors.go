@@ -35,8 +35,10 @@ func isUnanswered(err error) bool {
 	return errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrUnknown)
 }
 
-// isSilent reports whether err is consistent with the host being off. A host that names a failed subdriver is on.
-func isSilent(err error) bool { return isUnanswered(err) && hypervisor.FailedSubdriver(err) == "" }
+// isSilent reports whether err is consistent with the host being off. A host whose libvirt spoke is on.
+func isSilent(err error) bool {
+	return isUnanswered(err) && hypervisor.SpeakerOf(err) != hypervisor.SpeakerLibvirt
+}
 
 // isHostSpecific reports whether the operation that failed with err might succeed on another host.
 func isHostSpecific(err error) bool {

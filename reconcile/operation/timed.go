@@ -15,7 +15,8 @@ func Timed(host hypervisor.Host, times Times) hypervisor.Host { return timedWith
 // timedWithLog is Timed, and also logs each call. The attributes of log identify the request.
 func timedWithLog(host hypervisor.Host, times Times, log *slog.Logger) hypervisor.Host {
 	times = times.WithDefaults()
-	return timedHost{host: host, call: times.Call, slow: times.Slow, log: log}
+	return timedHost{host: host, call: hypervisor.Allow(host, times.Call), slow: hypervisor.Allow(host, times.Slow),
+		log: log}
 }
 
 // timedHost doesn't embed the host, so that a new method of hypervisor.Host can't lack a deadline unnoticed.
@@ -47,6 +48,14 @@ func (t timedHost) logCall(name string, began time.Time, err error) {
 func (t timedHost) do(ctx context.Context, name string, d time.Duration, f func(context.Context) error) error {
 	_, err := callWithin(ctx, t, name, d, func(ctx context.Context) (struct{}, error) { return struct{}{}, f(ctx) })
 	return err
+}
+
+// Timeouts lets hypervisor.Allow see those of the host.
+func (t timedHost) Timeouts() hypervisor.Timeouts {
+	if remote, ok := t.host.(hypervisor.Remote); ok {
+		return remote.Timeouts()
+	}
+	return hypervisor.Timeouts{}
 }
 
 func (t timedHost) HostInfo(ctx context.Context) (hypervisor.HostInfo, error) {

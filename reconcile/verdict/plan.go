@@ -168,7 +168,7 @@ func (j *judge) onHost(ctx context.Context, a spec.Address, f func(context.Conte
 	if err != nil || silent {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, hypervisor.Allow(h, askTimeout))
 	defer cancel()
 	if err = f(ctx, to); errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrUnknown) {
 		j.mu.Lock()

@@ -42,6 +42,7 @@ func (d *Driver) Open(_ context.Context, target hypervisor.Target) (hypervisor.H
 	default:
 		return nil, fmt.Errorf("host %s: virtualisation type %q: want kvm or qemu", target.Name, target.VirtType)
 	}
+	endpoint.Timeout = d.opts.DialTimeout
 	h := &host{
 		name:     target.Name,
 		virtType: target.VirtType,
@@ -91,6 +92,25 @@ type host struct {
 
 var _ hypervisor.Host = (*host)(nil)
 
+var _ hypervisor.Remote = (*host)(nil)
+
+// Connect implements hypervisor.Remote.
+func (h *host) Connect(ctx context.Context) error {
+	_, err := h.supervisor.session(ctx)
+	return h.failRead("connect", err)
+}
+
+// Timeouts implements hypervisor.Remote.
+func (h *host) Timeouts() hypervisor.Timeouts { return h.opts.timeouts() }
+
+// ShowWait implements hypervisor.Remote.
+func (h *host) ShowWait(stage hypervisor.Stage) (done func()) {
+	if h.opts.ShowWait == nil {
+		return func() {}
+	}
+	return h.opts.ShowWait(h.name, stage)
+}
+
 // Close implements hypervisor.Host.
 func (h *host) Close() error {
 	h.stop()
@@ -105,7 +125,7 @@ func (h *host) Close() error {
 // do runs one RPC call on the shared connection. If the call only reads and finds the session stale, fn runs again on a
 // new one.
 func (h *host) do(ctx context.Context, fn func(rpc *golibvirt.Libvirt) error) error {
-	return h.doWithTimeout(ctx, h.opts.CallTimeout, fn)
+	return h.doWithTimeout(ctx, h.opts.callTimeout(ctx), fn)
 }
 
 func (h *host) doWithTimeout(ctx context.Context, limit time.Duration, fn func(rpc *golibvirt.Libvirt) error) error {
@@ -129,7 +149,7 @@ func (h *host) doWithTimeout(ctx context.Context, limit time.Duration, fn func(r
 // query runs one RPC call on the shared connection and returns its result. A result that arrives after the wait has
 // ended is dropped.
 func query[T any](ctx context.Context, h *host, fn func(rpc *golibvirt.Libvirt) (T, error)) (T, error) {
-	return queryWithin(ctx, h, h.opts.CallTimeout, fn)
+	return queryWithin(ctx, h, h.opts.callTimeout(ctx), fn)
 }
 
 // queryWithin is query with a time limit of its own.

@@ -61,7 +61,7 @@ func (h *host) ReadClock(ctx context.Context) (hypervisor.ClockReading, error) {
 	id := uuid.NewSHA1(poolNamespace, []byte("clock"))
 	dom := golibvirt.Domain{Name: "np-clock-" + id.String()[:8], UUID: golibvirt.UUID(id), ID: -1}
 	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), h.opts.stretch(cleanupTimeout))
 		defer cancel()
 		_ = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.DomainUndefineFlags(dom, 0) })
 	}()

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // errHeld means that libvirt could not report a domain's job, because another call holds the domain's lock.
@@ -49,9 +51,7 @@ func (q *pendingJobQueries) end(id golibvirt.UUID) {
 // tryReadJob is readJob with a short timeout, so that one locked domain doesn't make its whole host appear dead. It
 // returns errHeld if the domain is locked.
 func (h *host) tryReadJob(ctx context.Context, dom golibvirt.Domain) (domainJob, error) {
-	short, cancel := context.WithTimeout(ctx, h.opts.JobTimeout)
-	defer cancel()
-	found, err := query(short, h, func(rpc *golibvirt.Libvirt) (domainJob, error) {
+	found, err := queryWithin(ctx, h, h.opts.JobTimeout, func(rpc *golibvirt.Libvirt) (domainJob, error) {
 		if !h.jobQueries.begin(dom.UUID, h.opts.JobTimeout) {
 			return domainJob{}, errHeld
 		}
@@ -62,7 +62,7 @@ func (h *host) tryReadJob(ctx context.Context, dom golibvirt.Domain) (domainJob,
 	switch {
 	case errors.Is(err, errHeld), hasErrorCode(err, golibvirt.ErrOperationTimeout):
 		return domainJob{}, errHeld
-	case errors.As(err, &lost) && ctx.Err() == nil && short.Err() != nil:
+	case errors.As(err, &lost) && hypervisor.TimedOut(err) == hypervisor.StageOf(ctx):
 		return domainJob{}, errHeld
 	}
 	return found, err

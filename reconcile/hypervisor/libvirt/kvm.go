@@ -81,7 +81,7 @@ func watchTestGuest(
 		return got, err
 	}
 	deadline, pausedPolls := time.After(testGuestTimeout), 0
-	for got.fault == "" {
+	for worked := time.Duration(0); got.fault == ""; {
 		select {
 		case how := <-stopped:
 			if how == golibvirt.DomainEventStoppedFailed || how == golibvirt.DomainEventStoppedCrashed {
@@ -89,7 +89,10 @@ func watchTestGuest(
 			}
 			return got, nil
 		case <-deadline:
-			got.fault = "hangs in its firmware"
+			if got.cpuTime-worked < testGuestProgress {
+				got.fault = "hangs in its firmware"
+			}
+			deadline, worked = time.After(testGuestTimeout), got.cpuTime
 		case <-time.After(testGuestPoll):
 		}
 		state, _, _, _, now, err := rpc.DomainGetInfo(dom)

@@ -10,6 +10,8 @@ import (
 const (
 	// testGuestTimeout is the time after which a guest counts as hung.
 	testGuestTimeout = 15 * time.Second
+	// testGuestProgress is the CPU time within testGuestTimeout that shows a busy host rather than a hung guest.
+	testGuestProgress = 500 * time.Millisecond
 	// testGuestPoll is the interval at which a guest is looked at.
 	testGuestPoll = 25 * time.Millisecond
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 	"github.com/google/uuid"
@@ -31,7 +32,18 @@ func (h *host) CheckPeer(ctx context.Context, peerURI string) error {
 	if err := h.defineXML(ctx, domainxml.ProbeXML(dom.Name, id.String())); err != nil {
 		return h.failRead(action, err)
 	}
-	err := h.withOwnSession(ctx, continueOnCancel, func(s *session) error { return migrateProbe(s, dom, peerURI) })
+	err := h.withOwnSession(ctx, continueOnCancel, func(s *session) error {
+		// A failed login has another code. This one means that the connection broke afterwards, as when a busy peer
+		// misses libvirt's keepalive.
+		err := migrateProbe(s, dom, peerURI)
+		if hasErrorCode(err, golibvirt.ErrSystemError) && ctx.Err() == nil {
+			err = migrateProbe(s, dom, peerURI)
+		}
+		if hasErrorCode(err, golibvirt.ErrSystemError) {
+			return fmt.Errorf("the connection broke twice, perhaps because a host is too busy: %w", err)
+		}
+		return err
+	})
 	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), h.opts.CallTimeout)
 	defer cancel()
 	undefineErr := h.do(cleanup, func(rpc *golibvirt.Libvirt) error { return rpc.DomainUndefineFlags(dom, 0) })
@@ -59,6 +71,9 @@ func migrateProbe(s *session, dom golibvirt.Domain, peerURI string) error {
 	return err
 }
 
+// routeTimeout is how long one QEMU may take to connect to another.
+const routeTimeout = 15 * time.Second
+
 // FindRoute implements hypervisor.Migration. It uses a dedicated connection to each host. If ctx ends, that to
 // the source stays open until its probe is removed.
 func (h *host) FindRoute(ctx context.Context, req hypervisor.RouteRequest) (hypervisor.Route, error) {
@@ -74,7 +89,7 @@ func (h *host) FindRoute(ctx context.Context, req hypervisor.RouteRequest) (hype
 	defer dest.close(errClosed)
 	found := make(chan hypervisor.Route, 1)
 	err = h.withOwnSession(ctx, continueOnCancel, func(s *session) error {
-		ends := routeEnds{source: s.rpc, dest: dest.rpc, patience: h.opts.DialTimeout}
+		ends := routeEnds{source: s.rpc, dest: dest.rpc, patience: min(h.opts.DialTimeout, h.opts.stretch(routeTimeout))}
 		route, err := findRoute(ends, req)
 		found <- route
 		return err

@@ -170,6 +170,7 @@ func (h *host) createPool(ctx context.Context, pool hypervisor.Pool) (golibvirt.
 
 // startPool starts a pool unless it is already active.
 func (h *host) startPool(ctx context.Context, ref golibvirt.StoragePool, flags golibvirt.StoragePoolCreateFlags) error {
+	ctx = hypervisor.ForMeasuring(ctx)
 	err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolCreate(ref, flags) })
 	if reply.HasCode(err, golibvirt.ErrOperationInvalid) {
 		return nil // another client has just started it
@@ -186,7 +187,8 @@ const (
 // refreshPool rescans a pool's directory. libvirt knows only the files of its last scan, while other hosts write to
 // shared pools and guests' disks grow.
 func (h *host) refreshPool(ctx context.Context, ref golibvirt.StoragePool) error {
-	deadline := time.Now().Add(busyTimeout)
+	ctx = hypervisor.ForMeasuring(ctx)
+	deadline := time.Now().Add(h.opts.stretch(busyTimeout))
 	for {
 		err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolRefresh(ref, 0) })
 		// This is the answer while a volume is being created or opened. A scan that has failed with the same code has

@@ -150,7 +150,7 @@ func (h *host) withTestFile(
 	if err == nil {
 		err = fn(file)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), h.opts.stretch(cleanupTimeout))
 	defer cancel()
 	_ = h.refreshPool(ctx, ref) // A failed qemu-img leaves a file that libvirt doesn't know.
 	files, listErr := h.listVolumeRefs(ctx, ref)

@@ -89,6 +89,7 @@ const maxTransientPools = 32
 // refuses a second pool with the same path, so each spells it differently: dir/., dir/./. and so on. The plain path
 // stays free, so that nobody takes this pool for a lasting one.
 func (h *host) createTransientPool(ctx context.Context, dir string) (ref golibvirt.StoragePool, err error) {
+	ctx = hypervisor.ForMeasuring(ctx)
 	for n := 1; n <= maxTransientPools; n++ {
 		alias := strings.TrimSuffix(path.Clean(dir), "/") + strings.Repeat("/.", n)
 		text := storagexml.EncodePool(storagexml.TemporaryName(time.Now()), uuid.New(), alias)
@@ -109,7 +110,7 @@ func (h *host) createTransientPool(ctx context.Context, dir string) (ref golibvi
 const cleanupTimeout = 10 * time.Second
 
 func (h *host) destroyTransientPool(ctx context.Context, ref golibvirt.StoragePool) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), h.opts.stretch(cleanupTimeout))
 	defer cancel()
 	_ = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolDestroy(ref) })
 }

@@ -46,8 +46,7 @@ func (f fixedDialer) Dial() (net.Conn, error) { return f.Conn, nil }
 
 // openSession dials and logs in. ctx applies only to opening the session.
 func openSession(ctx context.Context, e dial.Endpoint, opts Options) (*session, error) {
-	ctx, cancel := context.WithTimeout(ctx, opts.DialTimeout)
-	defer cancel()
+	e.Timeout = opts.DialTimeout
 	s, err := logIn(ctx, e, opts)
 	if errors.Is(err, dial.ErrNoHelper) {
 		e.Netcat = true
@@ -57,7 +56,13 @@ func openSession(ctx context.Context, e dial.Endpoint, opts Options) (*session, 
 }
 
 func logIn(ctx context.Context, e dial.Endpoint, opts Options) (*session, error) {
-	raw, err := opts.Dial(ctx, e)
+	dialing, cancel := context.WithTimeoutCause(ctx, opts.DialTimeout,
+		&hypervisor.TimeoutError{Stage: hypervisor.Connecting, After: opts.DialTimeout})
+	defer cancel()
+	raw, err := opts.Dial(dialing, e)
+	if err != nil && dialing.Err() != nil {
+		err = fmt.Errorf("%w: %w", context.Cause(dialing), err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -65,16 +70,32 @@ func logIn(ctx context.Context, e dial.Endpoint, opts Options) (*session, error)
 	rpc := golibvirt.NewWithDialer(fixedDialer{conn})
 	login := make(chan error, 1)
 	go func() { login <- rpc.ConnectToURI(golibvirt.ConnectURI(e.Remote)) }()
-	select {
-	case err = <-login:
-	case <-ctx.Done():
-		conn.CloseWithError(fmt.Errorf("no answer from libvirt: %w", ctx.Err()))
-		err = <-login // closing the connection ends the login
+	answering, cancel := context.WithTimeoutCause(ctx, opts.DialTimeout+opts.CallTimeout,
+		&hypervisor.TimeoutError{Stage: hypervisor.Reading, After: opts.CallTimeout})
+	defer cancel()
+	for wait := dialing; wait != nil; {
+		select {
+		case err = <-login:
+			wait = nil
+		case <-wait.Done():
+			if wait == dialing && conn.Received() > 0 { // libvirt has spoken, so the rest is a call like any other.
+				wait = answering
+				continue
+			}
+			conn.CloseWithError(explainSilence(raw, context.Cause(wait)))
+			err, wait = <-login, nil // closing the connection ends the login
+		}
 	}
 	conn.EndLogin()
 	if err != nil {
 		cause := explainLoginError(e, conn, err)
 		conn.Close()
+		switch {
+		case reply.Is(err), hypervisor.TimedOut(cause) == hypervisor.Reading:
+			cause = hypervisor.WithSpeaker(cause, hypervisor.SpeakerLibvirt)
+		case conn.Received() > 0, dial.IsAccepted(raw):
+			cause = hypervisor.WithSpeaker(cause, hypervisor.SpeakerAddress)
+		}
 		return nil, cause
 	}
 	return &session{
@@ -88,6 +109,16 @@ func logIn(ctx context.Context, e dial.Endpoint, opts Options) (*session, error)
 		unprivileged: e.Remote == "qemu:///session",
 	}, nil
 }
+
+// explainSilence says how far a login had come when the wait for it ended.
+func explainSilence(conn net.Conn, cause error) error {
+	if dial.IsAccepted(conn) {
+		return fmt.Errorf("%w: the connection is open, but libvirt is busy or hangs", cause)
+	}
+	return fmt.Errorf("%w: %s", cause, causesOfSilence)
+}
+
+const causesOfSilence = "the host is down, a firewall swallows the connection, or the login is slow"
 
 // explainLoginError returns the most useful error for a failed login: libvirt's reply, or else the reason why the
 // connection ended.
@@ -136,11 +167,16 @@ func (s *session) done() <-chan struct{} { return s.conn.Done() }
 // do runs fn, which makes one RPC call, and waits for at most limit. A request can't be cancelled, so if the wait ends
 // first, fn continues in the background until the reply arrives or the session ends.
 func (s *session) do(ctx context.Context, limit time.Duration, fn func(rpc *golibvirt.Libvirt) error) error {
-	if err := s.acquireSlot(ctx); err != nil {
-		return err
+	received := s.conn.Received()
+	err := s.acquireSlot(ctx)
+	if err == nil {
+		err = s.run(ctx, limit, fn)
+		<-s.slots
 	}
-	defer func() { <-s.slots }()
-	return s.run(ctx, limit, fn)
+	if errors.Is(err, context.DeadlineExceeded) && s.conn.Err() == nil && s.conn.Received() > received {
+		return hypervisor.WithSpeaker(err, hypervisor.SpeakerLibvirt)
+	}
+	return err
 }
 
 // acquireSlot waits for one of the connection's slots.
@@ -184,6 +220,6 @@ func (s *session) run(ctx context.Context, limit time.Duration, fn func(rpc *gol
 		case s.heartbeatNow <- struct{}{}:
 		default:
 		}
-		return &lostError{fmt.Errorf("no answer within %s", limit)}
+		return &lostError{&hypervisor.TimeoutError{Stage: hypervisor.StageOf(ctx), After: limit}}
 	}
 }

@@ -65,7 +65,7 @@ func (s *supervisor) close() {
 // session returns the live session, and waits if a dial is in progress. Within retryAfter of a failed dial it returns
 // that dial's error.
 func (s *supervisor) session(ctx context.Context) (*session, error) {
-	for {
+	for began := time.Now(); ; {
 		s.mu.Lock()
 		live, err, changed := s.live, s.err, s.changed
 		waiting := s.dialing || time.Since(s.lastDial) < retryAfter
@@ -88,10 +88,10 @@ func (s *supervisor) session(ctx context.Context) (*session, error) {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil, &rpcconn.NotSentError{Err: &dial.Error{
-				Message: "no answer yet: the host is down, a firewall swallows the connection, or libvirt hangs",
-				Err:     ctx.Err(),
-			}}
+			if err == nil { // Otherwise the attempt before says more.
+				err = fmt.Errorf("no answer within %s: %s", time.Since(began).Round(time.Second), causesOfSilence)
+			}
+			return nil, &rpcconn.NotSentError{Err: &dial.Error{Message: err.Error(), Err: errors.Join(err, ctx.Err())}}
 		case <-s.ctx.Done():
 			return nil, &rpcconn.NotSentError{Err: errClosed}
 		}
@@ -173,9 +173,15 @@ func (s *supervisor) keepAlive(live *session) *session {
 		case <-live.heartbeatNow:
 		}
 		var lost *lostError
+		received := live.conn.Received()
 		switch err := live.run(s.ctx, s.opts.HeartbeatTimeout, ping); {
 		case hypervisor.FailedSubdriver(err) != "": // virtproxyd has lost virtqemud, and with it all calls and events
 			live.close(err)
+		case hypervisor.TimedOut(err) != "":
+			if live.conn.Received() == received { // Otherwise the answer is queued behind others.
+				live.close(fmt.Errorf("libvirt doesn't answer heartbeats: %w",
+					&hypervisor.TimeoutError{Stage: hypervisor.Connecting, After: s.opts.HeartbeatTimeout}))
+			}
 		case errors.As(err, &lost) && s.ctx.Err() == nil:
 			live.close(fmt.Errorf("libvirt doesn't answer: %w", err))
 		}

@@ -164,10 +164,10 @@ func TestSilentHostIsGivenUpByTheHeartbeat(t *testing.T) {
 		began := time.Now()
 		err := h.StartDomain(t.Context(), testID)
 		wantError(t, "start", err, hypervisor.ErrUnknown)
-		if waited := time.Since(began); waited > 16*time.Second { // every 5 s, 10 s patience
+		if waited := time.Since(began); waited > 36*time.Second { // every 5 s, 30 s patience
 			t.Errorf("noticed after %s", waited)
 		}
-		if err != nil && !strings.Contains(err.Error(), "doesn't answer") {
+		if err != nil && !strings.Contains(err.Error(), "doesn't answer") || hypervisor.SpeakerOf(err) != "" {
 			t.Errorf("the error doesn't say why: %v", err)
 		}
 		// the login gets no answer either
@@ -249,6 +249,53 @@ func TestErrorsNameHostAndObject(t *testing.T) {
 		const text = "host kvm1: start domain " + testID + ": not found: Domain not found"
 		if err == nil || err.Error() != text {
 			t.Errorf("got  %v\nwant %s", err, text)
+		}
+	})
+}
+
+// TestTimeoutsSayWhoSpoke: each stage has its own limit, and only a host that says nothing passes for silent.
+func TestTimeoutsSayWhoSpoke(t *testing.T) {
+	for name, c := range map[string]struct {
+		proc      uint32
+		delay     time.Duration
+		measuring bool
+		stage     hypervisor.Stage
+		speaker   hypervisor.Speaker
+	}{
+		"slow login":    {procAuthList, 25 * time.Second, false, "", ""},
+		"hung login":    {procAuthList, time.Hour, false, hypervisor.Connecting, hypervisor.SpeakerAddress},
+		"slow to open":  {procOpen, 50 * time.Second, false, "", ""},
+		"never opens":   {procOpen, time.Hour, false, hypervisor.Reading, hypervisor.SpeakerLibvirt},
+		"hung call":     {procCreate, 2 * time.Minute, false, hypervisor.Reading, hypervisor.SpeakerLibvirt},
+		"slow scan":     {procCreate, 2 * time.Minute, true, "", ""},
+		"scan for ever": {procCreate, time.Hour, true, hypervisor.Measuring, hypervisor.SpeakerLibvirt},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f, ctx := newFake(), t.Context()
+			f.handle(procCreate, func(c *fakeClient, call packet) { c.fail(call, 42, "answered") })
+			answer := f.handlers[c.proc]
+			f.handle(c.proc, func(client *fakeClient, call packet) { pause(t.Context(), c.delay); answer(client, call) })
+			h := openFake(t, f, Options{})
+			defer f.hangUp()
+			defer h.Close()
+			if c.measuring {
+				ctx = hypervisor.ForMeasuring(ctx)
+			}
+			err := h.StartDomain(ctx, testID)
+			if hypervisor.TimedOut(err) != c.stage || hypervisor.SpeakerOf(err) != c.speaker ||
+				c.stage == "" && !errors.Is(err, hypervisor.ErrNotFound) {
+				t.Errorf("%s: %q spoke: %v", name, hypervisor.SpeakerOf(err), err)
+			}
+		})
+	}
+}
+
+func TestLateHeartbeatKeepsAConnectionThatCarriesAnswers(t *testing.T) {
+	bubble(t, Options{}, func(t *testing.T, f *fakeLibvirtd, h *host) {
+		f.handle(procLibVersion, func(*fakeClient, packet) {})
+		f.handle(procCreate, func(c *fakeClient, call packet) { time.Sleep(20 * time.Second); c.fail(call, 42, "late") })
+		for range 10 {
+			wantError(t, "start", h.StartDomain(t.Context(), testID), hypervisor.ErrNotFound)
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/images"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/backup"
@@ -45,6 +46,16 @@ type Config struct {
 	Uploads   disk.Uploads         // nil outside a server
 	Tenants   *disk.Tenants        // likewise
 	Backups   backup.Folders       // of real hosts
+	Timeouts  hypervisor.Timeouts  // likewise
+	Waits     *cli.Waits           // is told what real hosts are waited for; may be nil
+}
+
+// ForCommand returns the configuration with the timeouts and the output of a command, which may be nil.
+func (c Config) ForCommand(command *cli.Context) Config {
+	if command != nil {
+		c.Timeouts, c.Waits = command.HostTimeouts, command.NewWaits()
+	}
+	return c
 }
 
 // Open opens a backend for a controller that carries out plans.
@@ -81,8 +92,13 @@ func OpenReadOnly(conf Config) (*Backend, error) {
 }
 
 func newLibvirt(conf Config, imageDir string) *Backend {
+	t := conf.Timeouts
+	opts := libvirt.Options{DialTimeout: t.Connect, CallTimeout: t.Read, MeasureTimeout: t.Measure}
+	if conf.Waits != nil {
+		opts.ShowWait = conf.Waits.BeginStage
+	}
 	return &Backend{
-		Driver: libvirt.New(libvirt.Options{}), Sizes: &disk.Sizer{Dir: imageDir, Open: conf.unseal},
+		Driver: libvirt.New(opts), Sizes: &disk.Sizer{Dir: imageDir, Open: conf.unseal},
 		Backups: conf.Backups, Close: func() error { return nil },
 	}
 }

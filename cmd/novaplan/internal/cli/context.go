@@ -16,6 +16,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/internal/escape"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // Context holds the streams, environment and global flags of one invocation. Data goes to Out, everything else to Err.
@@ -28,6 +29,9 @@ type Context struct {
 	NoColor bool
 	Addr    string // the value of -addr
 	Build   Build
+
+	HostTimeouts    hypervisor.Timeouts // zero where the user has set none
+	HasTimeoutsFlag bool
 
 	Stack        string // the value of -stack
 	AddressStack string // the prefix of an address among the arguments

@@ -127,7 +127,7 @@ func (l Location) backendConfig(clusterID string) backend.Config {
 	return backend.Config{
 		ClusterID: clusterID, Mode: l.Mode(), SimDir: filepath.Join(l.RecordDir(), "hosts"), Networks: l.Networks,
 		Backups: backup.Folders{Root: l.Dir, Anywhere: true},
-	}
+	}.ForCommand(l.cli)
 }
 
 // SimulateHosts gives every host of s a simulated URI, and adds the networks that s uses to the location.

@@ -17,7 +17,7 @@ import (
 )
 
 func look(ctx context.Context, c *cli.Context, targets []hypervisor.Target) (*discover.Fleet, error) {
-	b, err := backend.OpenReadOnly(backend.Config{Mode: state.Real})
+	b, err := backend.OpenReadOnly(backend.Config{Mode: state.Real}.ForCommand(c))
 	if err != nil {
 		return nil, err
 	}

@@ -165,7 +165,10 @@ func (s *server) backendConfig() backend.Config {
 	return backend.Config{
 		ClusterID: s.node.State().ClusterID, Mode: s.conf.Mode, SimDir: s.conf.SimDir,
 		ImageDir: s.conf.ImageDir(), KeyFile: s.conf.SecretsKey, Uploads: s.uploads.Path, Tenants: s.images,
-		Backups: backup.Folders{Root: s.conf.BackupDir},
+		Backups: backup.Folders{Root: s.conf.BackupDir}, Timeouts: s.conf.HostTimeouts,
+		Waits: &cli.Waits{Notef: func(format string, args ...any) {
+			s.log.Info("waiting for hosts", "progress", fmt.Sprintf(format, args...))
+		}},
 	}
 }
 

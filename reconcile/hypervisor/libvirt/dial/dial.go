@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/novaplan/novaplan/internal/platform"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // systemSockets are the sockets of libvirtd or virtproxyd, and of virtqemud, in the order they are tried.
@@ -29,9 +30,16 @@ func Libvirtd(ctx context.Context, e Endpoint) (net.Conn, error) {
 		}
 		return conn, nil
 	default:
-		return dialUnix(ctx, e.sockets())
+		conn, err := dialUnix(ctx, e.sockets())
+		if err != nil && e.Socket == "" { // The host is this machine.
+			err = spoken(err)
+		}
+		return conn, err
 	}
 }
+
+// spoken marks a failure that shows life at the host's address.
+func spoken(err error) error { return hypervisor.WithSpeaker(err, hypervisor.SpeakerAddress) }
 
 // sockets returns the paths at which the host's daemon may listen.
 func (e Endpoint) sockets() []string {
@@ -84,7 +92,7 @@ func explainTCP(err error, e Endpoint) error {
 		return &Error{
 			fmt.Sprintf("nothing listens on %s: start libvirtd-tcp.socket or libvirtd-tls.socket on the host "+
 				"(with modular daemons, virtproxyd-tcp.socket or virtproxyd-tls.socket), or use qemu+ssh", e.address()),
-			err,
+			spoken(err),
 		}
 	case platform.IsErrno(err, syscall.EHOSTUNREACH), platform.IsErrno(err, syscall.ENETUNREACH):
 		return &Error{fmt.Sprintf("no way to %s: is the host up, and on this network?", e.address()), err}

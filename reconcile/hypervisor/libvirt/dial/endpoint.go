@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/url"
 	"strings"
+	"time"
 )
 
 // Transport is how a libvirtd is reached.
@@ -29,6 +30,8 @@ type Endpoint struct {
 	PKIPath   string // ?pkipath=, the folder of the certificates, tls only
 	NoVerify  bool   // ?no_verify=1, tls only
 	Netcat    bool   // ssh only: relay with netcat, after ErrNoHelper
+
+	Timeout time.Duration // ssh only: the limit of the whole login; 0 for the default
 }
 
 // uriParameters lists the query parameters of each transport. Others are refused, so that a misspelt one isn't silently

@@ -1,13 +1,16 @@
 package dial
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"os"
 	"os/exec"
+	"regexp"
 	"runtime"
 	"strings"
 	"sync"
@@ -15,15 +18,17 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/platform"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // sshArguments returns the arguments for the user's ssh. Its configuration, agents and jump hosts apply, but it must
 // never prompt, because novaplan may be running unattended.
 func sshArguments(e Endpoint) []string {
+	args := append(sshLoginArguments(e), "-o", "LogLevel=VERBOSE") // See IsAccepted.
 	if e.Netcat {
-		return append(sshLoginArguments(e), "--", e.Host, netcatCommand(e.sockets()))
+		return append(args, "--", e.Host, netcatCommand(e.sockets()))
 	}
-	return append(sshLoginArguments(e), "--", e.Host, "virt-ssh-helper", e.Remote)
+	return append(args, "--", e.Host, "virt-ssh-helper", e.Remote)
 }
 
 // ErrNoHelper means that the login works, but the host has no virt-ssh-helper. Endpoint.Netcat may then help. It is a
@@ -45,8 +50,37 @@ func sshForwardArguments(e Endpoint, to string) []string {
 	return append(sshLoginArguments(e), "-W", to, "--", e.Host)
 }
 
+// secondsPerAddress is how long ssh waits for a greeting. It leaves time for the host's next address.
+func (e Endpoint) secondsPerAddress() int {
+	return int(math.Ceil(cmp.Or(e.Timeout, hypervisor.DefaultTimeouts().Connect).Seconds() * 2 / 3))
+}
+
+// IsAccepted reports whether the other end of a connection of Libvirtd has answered, whatever libvirt does there.
+func IsAccepted(conn net.Conn) bool {
+	ssh, ok := conn.(*processConn)
+	if !ok {
+		return true
+	}
+	select {
+	case <-ssh.exited:
+		if code := exitCode(ssh.exitErr); code == exitFailure || code == exitNotFound {
+			return true
+		}
+	default:
+	}
+	return sshAnswers.MatchString(ssh.stderr.String())
+}
+
+var (
+	// sshAnswers matches what ssh prints only after it has heard from the other end.
+	sshAnswers = regexp.MustCompile(
+		`Authenticated to |Permission denied \(|Host key verification failed|Connection refused|Too many authentication`)
+	// sshChatter matches the lines that LogLevel=VERBOSE adds.
+	sshChatter = regexp.MustCompile(`(?m)^(Authenticated to|Transferred:|Bytes per second:) .*\n?`)
+)
+
 func sshLoginArguments(e Endpoint) []string {
-	args := []string{"-T", "-e", "none", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10"}
+	args := []string{"-T", "-e", "none", "-o", "BatchMode=yes", "-o", fmt.Sprint("ConnectTimeout=", e.secondsPerAddress())}
 	if e.Port != "" {
 		args = append(args, "-p", e.Port)
 	}
@@ -198,9 +232,9 @@ func explainSSH(e Endpoint, stderr string, err error) error {
 		advice = "the login works, but libvirtd doesn't answer there or doesn't let this user in (group libvirt); " +
 			"start libvirtd.socket or, with modular daemons, virtqemud.socket"
 	case exitSSH:
-		advice = adviseOnLogin(e.Host, login, stderr)
+		advice = adviseOnLogin(e, login, stderr)
 	}
-	last := lastLine(stderr)
+	last := lastLine(sshChatter.ReplaceAllString(stderr, ""))
 	switch {
 	case advice != "" && last != "":
 		return fmt.Errorf("ssh %s: %s (%s)", login, advice, last)
@@ -221,11 +255,11 @@ const (
 
 // adviseOnLogin returns advice for a failure of the local ssh, or "". OpenSSH has one exit status for all of them, and
 // no translations.
-func adviseOnLogin(host, login, stderr string) string {
+func adviseOnLogin(e Endpoint, login, stderr string) string {
 	stderrHas := func(words string) bool { return strings.Contains(stderr, words) }
 	switch {
 	case stderrHas("REMOTE HOST IDENTIFICATION HAS CHANGED"):
-		return "the host key has changed; if that is right, run: ssh-keygen -R " + host
+		return "the host key has changed; if that is right, run: ssh-keygen -R " + e.Host
 	case stderrHas("Host key verification failed"):
 		return "the host key is not known; check and accept it once with: ssh " + login
 	case stderrHas("Permission denied"):
@@ -237,7 +271,8 @@ func adviseOnLogin(host, login, stderr string) string {
 	case stderrHas("No route to host"), stderrHas("Network is unreachable"):
 		return "no way there: is the host up, and on this network?"
 	case stderrHas("timed out"):
-		return "no answer: is the host up, and does a firewall let us in?"
+		return fmt.Sprintf("no greeting within %ds, two thirds of the connect timeout: is the host up, and does a "+
+			"firewall let us in?", e.secondsPerAddress())
 	}
 	return ""
 }

@@ -88,20 +88,33 @@ func dialTLS(ctx context.Context, e Endpoint) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	dialer := tls.Dialer{Config: config}
-	conn, err := dialer.DialContext(ctx, "tcp", e.address())
+	raw, err := new(net.Dialer).DialContext(ctx, "tcp", e.address())
 	if err != nil {
-		return nil, explainTLS(err, e)
+		return nil, explainTCP(err, e)
+	}
+	conn := tls.Client(raw, config)
+	if err = shakeHands(ctx, conn, config, e); err == nil {
+		return conn, nil
+	}
+	raw.Close()
+	if ctx.Err() != nil {
+		err = &Error{"the connection is open, but libvirt is busy or hangs", ctx.Err()}
+	}
+	return nil, spoken(err)
+}
+
+func shakeHands(ctx context.Context, conn *tls.Conn, config *tls.Config, e Endpoint) error {
+	if err := conn.HandshakeContext(ctx); err != nil {
+		return explainTLS(err, e)
 	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
 	var verdict [1]byte
 	if _, err := conn.Read(verdict[:]); err != nil || verdict[0] != 1 {
-		conn.Close()
-		return nil, fmt.Errorf("libvirt at %s refused our certificate: %s (%v)",
+		return fmt.Errorf("libvirt at %s refused our certificate: %s (%v)",
 			e.address(), explainRefusal(config), err)
 	}
-	return conn, nil
+	return nil
 }
 
 // explainRefusal lists why a host may have refused the client certificate. libvirt tells only its own log.

@@ -2,6 +2,7 @@ package rpcconn
 
 import (
 	"bufio"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,7 @@ type Conn struct {
 	reading, writing chan struct{} // locks on the two directions, which AbortStream takes for good
 	written          frameGuard    // the position in the packet that is being sent
 	aborting         atomic.Bool
+	received         countingReader
 
 	// loginDone is closed when the login has ended. At the end of a login the RPC library writes a field without a
 	// lock, and it reads that field when the connection ends. To avoid the race, Read withholds its error until then.
@@ -30,11 +32,26 @@ type Conn struct {
 
 // New wraps conn. The caller must call EndLogin once the login has succeeded or failed.
 func New(conn net.Conn) *Conn {
-	checked := bufio.NewReaderSize(&frameReader{r: conn}, readBufferSize)
 	c := &Conn{Conn: conn, loginDone: make(chan struct{}), done: make(chan struct{})}
 	c.reading, c.writing = make(chan struct{}, 1), make(chan struct{}, 1)
+	c.received.r = conn
+	checked := bufio.NewReaderSize(&frameReader{r: &c.received}, readBufferSize)
 	c.packets = newReplyFirstReader(checked, c.EndStreamOpen)
 	return c
+}
+
+// Received returns the number of bytes that have arrived, including those of an unfinished packet.
+func (c *Conn) Received() int64 { return c.received.n.Load() }
+
+type countingReader struct {
+	r io.Reader
+	n atomic.Int64
+}
+
+func (c *countingReader) Read(p []byte) (int, error) {
+	n, err := c.r.Read(p)
+	c.n.Add(int64(n))
+	return n, err
 }
 
 // readBufferSize is the size of the read buffer in bytes.

@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/server/api/sso"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // The defaults of a server.
@@ -70,8 +71,9 @@ type Config struct {
 	ImageSources []disk.SourceRule
 	// ObserveInterval is the time between two full observations of a host, with 10% jitter.
 	ObserveInterval time.Duration
-	Settings        *state.Settings   // initial settings for a record that has none; nil for the defaults
-	Archive         *archive.Schedule // nil if no archives are scheduled
+	HostTimeouts    hypervisor.Timeouts // zero for the defaults
+	Settings        *state.Settings     // initial settings for a record that has none; nil for the defaults
+	Archive         *archive.Schedule   // nil if no archives are scheduled
 	// InstanceMetrics selects the instances with series of their own. Empty means InstancesDiffering.
 	InstanceMetrics string
 	// Page has public_url, console_ttl and session_lifetime. The API supplies their defaults.

@@ -116,6 +116,18 @@ func setDuration(
 	}
 }
 
+func setHostTimeouts(r *reader, v cty.Value) error {
+	for stage, duration := range v.Elements() {
+		if duration.IsNull() {
+			continue
+		}
+		if err := r.c.HostTimeouts.Set(stage.AsString(), duration.AsString()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (r *reader) resolvePath(p string) string {
 	if p == "" || filepath.IsAbs(p) {
 		return p
@@ -167,6 +179,7 @@ func serverAttributes() []attribute {
 		{"grace", cty.String, setDuration(0, func(c *Config) *time.Duration { return &c.Grace })},
 		{"look_interval", cty.String,
 			setDuration(MinObserveInterval, func(c *Config) *time.Duration { return &c.ObserveInterval })},
+		{"host_timeouts", cty.Map(cty.String), setHostTimeouts},
 		{"public_url", cty.String, setPublicURL},
 		{"console_ttl", cty.String, setLifetime(day, func(c *Config) *time.Duration { return &c.Page.LinkLifetime })},
 		{"session_lifetime", cty.String,
