@@ -21,9 +21,11 @@ command_release() {
   done
 }
 
-# release_provide RELEASE builds it unless it is there. The folder gets its name last, so
-# an interrupted build is never used.
-release_provide() (
+release_provide() { tree_provide "$1" release_build; }
+
+# tree_provide NAME BUILD calls BUILD NAME DIR ORIGIN, unless the tree is there. The folder gets
+# its name last, so an interrupted build is never used.
+tree_provide() (
   dir=$(release_dir "$1")
   [ ! -d "$dir" ] || return 0
   need_package mmdebstrap
@@ -36,12 +38,12 @@ release_provide() (
   [ -n "$mirror" ] || die "apt knows no Debian mirror; run 'apt-get update', or set NOVAPLAN_LAB_MIRROR"
   echo "lab: fetching Debian $1, which takes about a minute" >&2
   rm -rf --one-file-system "$dir.new"
-  if ! release_build "$1" "$dir.new" "$mirror" >"$dir.log" 2>&1; then
+  origin="deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror"
+  if ! "$2" "$1" "$dir.new" "$origin" >"$dir.log" 2>&1; then
     tail "$dir.log" >&2
     rm -rf --one-file-system "$dir.new"
     die "Debian $1 can't be built; see $dir.log. If apt's mirror lacks it, name another in NOVAPLAN_LAB_MIRROR"
   fi
-  release_adapt "$dir.new"
   mv -T "$dir.new" "$dir"
 )
 
@@ -50,10 +52,10 @@ debian_mirror() {
   apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Label: Debian' | sed -n 1p
 }
 
-# release_build RELEASE DIR MIRROR
+# release_build RELEASE DIR ORIGIN
 # shellcheck disable=SC2016 # mmdebstrap expands the hooks
 release_build() {
-  local origin="deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $3" suite=${1%-backports}
+  local origin=$3 suite=${1%-backports}
   local sources=("$origin $suite main") options=()
   local packages=libvirt-daemon-system,libvirt-clients,qemu-system-x86,qemu-utils,ovmf,iproute2,iptables
   packages+=,locales,libfaketime,bindfs
@@ -66,16 +68,21 @@ release_build() {
     sources+=("$origin $1 main")
     options+=(--aptopt="APT::Default-Release \"$1\"")
   fi
+  bootstrap --include="$packages" --dpkgopt='path-include=/usr/share/locale/de/LC_MESSAGES/*' \
+    --customize-hook='chroot "$1" localedef -i de_DE -f UTF-8 de_DE.UTF-8' \
+    "${options[@]}" "$suite" "$2" "${sources[@]}" && release_adapt "$2"
+}
+
+# bootstrap ARGUMENT... runs mmdebstrap.
+bootstrap() {
   # mmdebstrap doesn't read this machine's apt settings.
   eval "$(apt-config shell http_proxy Acquire::http::Proxy https_proxy Acquire::https::Proxy)"
   export http_proxy https_proxy
   # Its mounts stay in a namespace, so none is left if it is killed.
-  unshare --mount --propagation private mmdebstrap --variant=apt --mode=root --include="$packages" \
+  unshare --mount --propagation private mmdebstrap --variant=apt --mode=root \
     --aptopt='Acquire::Retries "3"' --dpkgopt=force-unsafe-io \
     --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-exclude=/usr/share/locale/*/LC_MESSAGES/*' \
-    --dpkgopt='path-include=/usr/share/locale/de/LC_MESSAGES/*' \
-    --customize-hook='chroot "$1" localedef -i de_DE -f UTF-8 de_DE.UTF-8' \
-    "${options[@]}" "$suite" "$2" "${sources[@]}" </dev/null
+    "$@" </dev/null
 }
 
 # release_adapt DIR adds the files that a host needs.
