@@ -31,7 +31,7 @@ type Dir struct {
 type Host struct {
 	Name    string // kvm1, kvm2, ...; also its hostname
 	URI     string // qemu+tcp://ADDRESS/system
-	SSHName string // host name for the ssh stand-in; see UseSSH
+	SSHName string // host name for the lab's ssh; see UseSSH
 	Socket  string // path of libvirtd's socket on this machine; works while the network is cut
 	Address string // IPv4, the same network as the guests'
 	Netns   string // network namespace, for ip netns exec
@@ -204,21 +204,16 @@ func (l *Lab) GuestImage() string {
 	return strings.TrimSpace(out)
 }
 
-// UseSSH makes the programs that this test starts use the lab's stand-in for ssh, so that SSHURI works without a login.
+// UseSSH makes the programs that this test starts log in with the lab's key, so that SSHURI works.
 // It sets PATH, so parallel tests can't use it.
 func (l *Lab) UseSSH() {
 	l.t.Helper()
 	l.t.Setenv("PATH", l.SSHPath())
 }
 
-// SSHPath returns a PATH that has the stand-in first, for programs that get an environment of their own.
+// SSHPath returns a PATH that has the lab's ssh first, for programs that get an environment of their own.
 func (l *Lab) SSHPath() string {
-	l.t.Helper()
-	path, err := scriptPath()
-	if err != nil {
-		l.t.Fatal(err)
-	}
-	return filepath.Join(filepath.Dir(path), "ssh") + ":" + os.Getenv("PATH")
+	return filepath.Join(filepath.Dir(l.Shared.Outside), "bin") + ":" + os.Getenv("PATH")
 }
 
 // Do runs a command of the lab script (see `lab help`) on this lab and returns its standard output. An error includes

@@ -79,14 +79,18 @@ func TestStorageIsSharedAndLocal(t *testing.T) {
 	}
 }
 
-// The ssh stand-in parses arguments as ssh does, and libvirt is reachable through it.
-func TestSSHStandIn(t *testing.T) {
+// A login needs the lab's key, and leads into the host and to its libvirt.
+func TestSSH(t *testing.T) {
 	lab := shared.Get(t)
 	lab.UseSSH()
 	out, err := exec.CommandContext(t.Context(), "ssh", "-T", "-o", "BatchMode=yes", "-l", "root", "--",
 		lab.Host("kvm2").SSHName, "echo", "$(hostname)", "'a  b'").Output()
 	if err != nil || string(out) != "kvm2 a  b\n" {
 		t.Errorf("got %q, %v", out, err)
+	}
+	out, err = exec.CommandContext(t.Context(), "ssh", "-o", "PubkeyAuthentication=no", "root@kvm2", ":").CombinedOutput()
+	if !strings.Contains(string(out), "Permission denied (publickey)") {
+		t.Errorf("without the key: %q, %v", out, err)
 	}
 	out, err = exec.CommandContext(t.Context(), "virsh", "-q", "-c", lab.Host("kvm2").SSHURI(),
 		"hostname").CombinedOutput()

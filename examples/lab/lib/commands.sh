@@ -20,6 +20,7 @@ command_up() {
   store_traits
   net_up_switch
   write_name_table
+  ssh_prepare
   probe_capabilities
   # shellcheck disable=SC2046 # a list of hosts
   start_hosts $(lab_hosts)

@@ -142,6 +142,7 @@ host_launch() {
   [ ! -e "$dir/dead" ] || return 0
   read_traits "$dir"
   ! has_trait proxy || proxy_launch "$host"
+  sshd_launch "$host"
   ! host_pid "$host" >/dev/null || return 0
   rm -f "$dir/run/libvirtd.pid" "$dir"/run/libvirt-*sock*
   local enter
@@ -182,6 +183,7 @@ host_wait() {
   uri=$(host_tcp_uri "$host")
   [ "$(net_link_state "$host")" = up ] || uri=$(host_unix_uri "$host")
   wait_for 60 host_answers "$host" "$uri" || die "libvirtd of $host doesn't answer at $uri"
+  wait_for 60 sshd_listens "$host" || die "sshd of $host doesn't listen"
 }
 
 host_answers() {

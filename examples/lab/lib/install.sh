@@ -1,9 +1,12 @@
 # shellcheck shell=bash
 # The Debian packages a lab needs, and the ones that build its guest.
 
-LAB_PACKAGES=(libvirt-daemon-system libvirt-clients qemu-system-x86 ovmf qemu-utils iproute2 openssh-client
+LAB_PACKAGES=(libvirt-daemon-system libvirt-clients qemu-system-x86 ovmf qemu-utils iproute2 openssh-client openssh-server
   util-linux tini binutils busybox-static cpio dosfstools gzip lz4 mtools syslinux xz-utils
   mmdebstrap debian-archive-keyring libvirt-l10n libfaketime bindfs fuse3 e2fsprogs python3 xorriso virtinst swtpm swtpm-tools)
+
+# Debian starts no sshd on a machine that has this file.
+NO_SSHD=/etc/ssh/sshd_not_to_be_run
 
 # Debian 12 has SPICE in QEMU's common package; later releases have a package for it.
 spice_package() {
@@ -33,6 +36,10 @@ command_install() {
   export DEBIAN_FRONTEND=noninteractive
   apt-get -q update
   missing=$(missing_packages) # spice_package needs the lists
+  if [ ! -e /usr/sbin/sshd ]; then
+    echo "lab: sshd is installed for the lab's hosts only; to log in to this machine, remove $NO_SSHD"
+    install -D -m 644 /dev/null $NO_SSHD
+  fi
   # shellcheck disable=SC2086 # a list of packages
   apt-get -q -y install --no-install-recommends $missing
 }

@@ -4,7 +4,8 @@
 #
 #   $LAB_ROOT/labs/NAME/        subnet, count, virt-type, migration-net, reaper.pid, hosts (name table)
 #     shared/                   /srv/shared inside every host
-#     kvm1/                     uuid, traits, libvirtd.pid, proxy.pid
+#     ssh/, bin/ssh             keys, and an ssh that uses them
+#     kvm1/                     uuid, traits, libvirtd.pid, sshd.pid, proxy.pid
 #       etc lib run cache log   /etc/libvirt, /var/lib/libvirt, ... inside kvm1
 #   $LAB_ROOT/guest/            guest images, by the hash of their sources
 #   $LAB_ROOT/cache/            QEMU's capabilities and whether KVM works, found out once
@@ -43,7 +44,7 @@ need_debian() {
 
 need_packages() {
   local program
-  for program in libvirtd virsh qemu-img ip unshare flock tini; do
+  for program in libvirtd virsh qemu-img ip unshare flock tini /usr/sbin/sshd; do
     command -v "$program" >/dev/null || die "$program is missing; run '$LAB_SELF install'"
   done
 }
