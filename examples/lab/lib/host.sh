@@ -79,6 +79,9 @@ stdio_handler = "file"
 vnc_listen = "127.0.0.1"
 migration_address = "0.0.0.0"
 CONF
+  # libvirt then reads a starting guest's processor features in two calls to QEMU instead of hundreds.
+  # Hosts with traits or KVM keep the usual way.
+  [[ ${#TRAIT[@]} -gt 0 || $LAB_VIRT_TYPE == kvm ]] || echo 'capability_filters = [ "cpu-unavailable-features" ]'
   # Without it the source asks the resolver for the destination's host name.
   has_trait names || echo "migration_host = \"$(host_address "$1")\""
 }
