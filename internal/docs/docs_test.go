@@ -26,7 +26,7 @@ func run(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	novaplan = filepath.Join(dir, "novaplan")
-	build := exec.Command("go", "build", "-o", novaplan, "./cmd/novaplan")
+	build := exec.Command("go", "build", "-ldflags=-w", "-o", novaplan, "./cmd/novaplan")
 	build.Dir = root
 	if out, err := build.CombinedOutput(); err != nil {
 		panic(string(out))

@@ -18,7 +18,7 @@ type stranger struct {
 	args       string
 }
 
-// Only web and db have an operating system: the others would cost a boot each, and prove no more.
+// Only web and db have something to boot.
 var strangers = []stranger{
 	{"kvm1", "web", true, "--osinfo debian11 --memory 128 --disk /srv/shared/web.qcow2 --autostart --graphics vnc " +
 		"--serial pty,log.file=/var/log/libvirt/qemu/web-serial0.log,log.append=on"},
@@ -63,7 +63,7 @@ const handMadeXML = `<domain type='qemu'><name>NAME</name><memory unit='MiB'>64<
 func (f *fleet) makeStrangers() {
 	f.t.Helper()
 	base := filepath.Join(f.lab.Shared.Outside, "base.qcow2")
-	if image, err := os.ReadFile(f.lab.GuestImage()); err != nil || os.WriteFile(base, image, 0o644) != nil {
+	if image, err := os.ReadFile(f.lab.CounterImage()); err != nil || os.WriteFile(base, image, 0o644) != nil {
 		f.t.Fatalf("the guests' image can't be copied to %s: %v", base, err)
 	}
 	for _, h := range f.lab.Hosts {

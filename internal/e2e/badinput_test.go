@@ -114,7 +114,7 @@ func TestOneMachineByTwoURIs(t *testing.T) {
 // TestHostOfAnotherCluster: a second cluster changes nothing on a claimed host.
 func TestHostOfAnotherCluster(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, one)
+	f := newCounterFleet(t, 3, one)
 	f.apply()
 	was := strings.Join(f.domains(), "\n") + strings.Join(f.files(), "\n")
 	second := *f
@@ -130,8 +130,7 @@ func TestHostOfAnotherCluster(t *testing.T) {
 // TestDomainOfTheSameName: a foreign domain that replaced ours under the same name is never touched.
 func TestDomainOfTheSameName(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, one)
-	f.use("e2e", "1", one)
+	f := newCounterFleet(t, 1, one)
 	f.apply()
 	in := f.instance("instance.one")
 	f.lab.Virsh("kvm1", "destroy", in.Domain)

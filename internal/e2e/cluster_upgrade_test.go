@@ -53,7 +53,8 @@ func buildOld(t *testing.T) string {
 			t.Fatal(err)
 		}
 	}
-	out, err := exec.Command("go", "build", "-overlay", path("overlay.json"), "-ldflags", "-X main.version=old",
+	out, err := exec.Command("go", "build", "-overlay", path("overlay.json"), "-ldflags", "-w -X main.version=old",
+		"-gcflags=github.com/novaplan/...=-N -l -dwarf=false", // Unoptimised code compiles in half the time.
 		"-o", path("novaplan"),
 		"github.com/novaplan/novaplan/cmd/novaplan").CombinedOutput()
 	if err != nil {

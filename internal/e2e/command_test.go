@@ -31,7 +31,8 @@ var build = sync.OnceValues(func() (binary, error) {
 		return binary{}, err
 	}
 	b := binary{dir, filepath.Join(dir, "novaplan")}
-	out, err := exec.Command("go", "build", "-o", b.path, "github.com/novaplan/novaplan/cmd/novaplan").CombinedOutput()
+	out, err := exec.Command("go", "build", "-ldflags=-w", "-o", b.path,
+		"github.com/novaplan/novaplan/cmd/novaplan").CombinedOutput()
 	if err != nil {
 		return b, fmt.Errorf("build novaplan: %w: %s", err, out)
 	}

@@ -14,8 +14,8 @@ import (
 // foreign domain running.
 func TestDestroy(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, strings.ReplaceAll(pair, `trash_retention  = "0s"`, `trash_retention  = "1h"`))
-	foreign := f.lab.Boot("kvm1", labtest.Guest{Name: "theirs", Shared: true})
+	f := newCounterFleet(t, 3, strings.ReplaceAll(pair, `trash_retention  = "0s"`, `trash_retention  = "1h"`))
+	foreign := f.lab.Boot("kvm1", labtest.Guest{Name: "theirs", Shared: true, Counter: true})
 	theirs := f.files()
 	f.apply()
 	shared, local := f.instance(onShared), f.instance(onLocal)

@@ -10,7 +10,7 @@ import (
 // guests' data survives.
 func TestDrift(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, pair+`
+	f := newCounterFleet(t, 3, pair+`
 instance "third" {
   flavor           = flavor.tiny
   image            = image.linux

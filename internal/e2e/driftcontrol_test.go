@@ -153,7 +153,7 @@ var memory = regexp.MustCompile(`<(memory|currentMemory) unit='KiB'>\d+<`)
 // drift, repair it where allowed, and report the rest.
 func TestServerKeepsFleet(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, pair)
+	f := newCounterFleet(t, 3, pair)
 	// Changes without an event, such as a deleted file, are found by the next full observation.
 	k := serve(f, `look_interval = "2s"`)
 	k.apply()

@@ -25,6 +25,7 @@ type fleet struct {
 	lab    *labtest.Lab
 	dir    string   // the spec directory
 	config string   // the user's configuration folder: keys
+	image  string   // the source of image.linux, by default the lab's Linux guest
 	served bool     // managed by servers, which empty the trash later, so disks of terminated instances may remain
 	via    []string // command prefix; nil runs commands directly
 	env    []string // extra environment for commands
@@ -75,8 +76,21 @@ flavor "tiny" {
 // newFleet starts a lab of three hosts and writes a spec with those hosts and the given instances.
 func newFleet(t *testing.T, instances string) *fleet {
 	t.Helper()
-	f := &fleet{t: t, lab: labtest.Up(t, 3), dir: t.TempDir(), config: t.TempDir()}
-	f.use("e2e", "123", instances)
+	return newFleetOf(t, 3, (*labtest.Lab).GuestImage, instances)
+}
+
+// newCounterFleet is newFleet with up to three hosts, for tests that need no more of a guest than
+// [labtest.Lab.CounterImage] does. Each start of Linux costs three processor-seconds.
+func newCounterFleet(t *testing.T, hosts int, instances string) *fleet {
+	t.Helper()
+	return newFleetOf(t, hosts, (*labtest.Lab).CounterImage, instances)
+}
+
+func newFleetOf(t *testing.T, hosts int, image func(*labtest.Lab) string, instances string) *fleet {
+	t.Helper()
+	lab := labtest.Up(t, hosts)
+	f := &fleet{t: t, lab: lab, dir: t.TempDir(), config: t.TempDir(), image: image(lab)}
+	f.use("e2e", "123"[:hosts], instances)
 	return f
 }
 
@@ -94,7 +108,10 @@ func (f *fleet) use(name, numbers, instances string) {
 	for i, n := range numbers {
 		quoted[i] = fmt.Sprintf("%q", string(n))
 	}
-	f.write("hosts.np.hcl", fmt.Sprintf(hosts, name, strings.Join(quoted, ", "), f.subnet(), f.lab.GuestImage()))
+	if f.image == "" {
+		f.image = f.lab.GuestImage()
+	}
+	f.write("hosts.np.hcl", fmt.Sprintf(hosts, name, strings.Join(quoted, ", "), f.subnet(), f.image))
 	f.write("instances.np.hcl", instances)
 }
 

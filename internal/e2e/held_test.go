@@ -16,8 +16,7 @@ import (
 // novaplan names the domain and the remedy and continues other work. After the remedy, apply repairs the domain.
 func TestHeldDomain(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, pair)
-	f.use("e2e", "1", pair)
+	f := newCounterFleet(t, 1, pair)
 	f.apply()
 	in := f.instance(onShared)
 	file := filepath.Join(filepath.Dir(f.lab.Host("kvm1").Socket), "qemu", in.Domain+".xml")

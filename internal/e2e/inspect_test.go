@@ -98,11 +98,11 @@ func TestDoctor(t *testing.T) {
 // TestForeignUseCounts: unmanaged domains count against a host's capacity.
 func TestForeignUseCounts(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, alone)
+	f := newCounterFleet(t, 3, alone)
 	f.edit("hosts.np.hcl", `mode            = contains`,
 		"capacity { ram = \"400MiB\" }\n  ram_allocation_ratio = 1\n  mode = contains")
-	f.lab.Boot("kvm1", labtest.Guest{Name: "theirs", Memory: 300})
-	f.lab.Boot("kvm2", labtest.Guest{Name: "theirs", Memory: 300})
+	f.lab.Boot("kvm1", labtest.Guest{Name: "theirs", Memory: 300, Counter: true})
+	f.lab.Boot("kvm2", labtest.Guest{Name: "theirs", Memory: 300, Counter: true})
 	f.apply()
 	if in := f.instance(onLocal); in.HostName != "kvm3" {
 		t.Errorf("%s is on %s, where a foreign guest has the memory", onLocal, in.HostName)

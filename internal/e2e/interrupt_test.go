@@ -13,7 +13,7 @@ import (
 // begun, and stays approved for the next apply.
 func TestInterrupt(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, pair)
+	f := newCounterFleet(t, 3, pair)
 	p := f.begin("apply", "-auto-approve", "-json", "-parallelism", "1")
 	p.began(onShared, "define")
 	p.signal(syscall.SIGINT)
@@ -63,7 +63,7 @@ func TestInterruptTwice(t *testing.T) {
 // TestOneAtATime: while an apply runs, a second apply is rejected, but plan and status work.
 func TestOneAtATime(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, pair)
+	f := newCounterFleet(t, 3, pair)
 	p := f.begin("apply", "-auto-approve", "-json")
 	if !p.until(func(e wire.Event) bool { return e.Type == wire.EventApproved }) {
 		t.Fatalf("apply ended early: %+v", p.wait())

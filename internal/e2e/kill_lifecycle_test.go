@@ -44,8 +44,7 @@ instance "local" {
 // the end.
 func TestKilledInEachStage(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, lived)
-	f.use("e2e", "12", lived)
+	f := newCounterFleet(t, 2, lived)
 	f.apply()
 	const file = "instances.np.hcl"
 	edit := func(old, replacement string) func(*fleet) {

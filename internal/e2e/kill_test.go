@@ -75,7 +75,9 @@ func copying(e wire.Event) bool {
 // nothing is there twice or left over. Package reconcile does the same at each step, on simulated hosts.
 func TestKilledWhileCreating(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, pair)
+	f := newCounterFleet(t, 3, pair)
+	// The image must be large enough for its copy to be interrupted.
+	f.shell(`qemu-io -c "write -P 1 1M 20M" "$0"`, f.image)
 	moments := []moment{
 		{"image", copying}, // the first on these hosts, so it is really copied
 		{"disks", step(onLocal, "disks")},
@@ -101,7 +103,7 @@ func TestKilledWhileCreating(t *testing.T) {
 // TestKilledWhileDestroying kills destroy in the middle; the next one finishes it.
 func TestKilledWhileDestroying(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, pair)
+	f := newCounterFleet(t, 3, pair)
 	for _, name := range []string{"shutdown", "undefine"} {
 		t.Run(name, func(t *testing.T) {
 			f := f.in(t)

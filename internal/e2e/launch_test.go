@@ -55,7 +55,7 @@ func (f *fleet) refuseStarts(host string) {
 // instance, and nothing is left on the others.
 func TestFailedLaunchGoesElsewhere(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, alone)
+	f := newCounterFleet(t, 3, alone)
 	f.refuseFiles("kvm1")
 	f.refuseStarts("kvm2")
 	f.apply()
@@ -70,7 +70,7 @@ func TestFailedLaunchGoesElsewhere(t *testing.T) {
 // wants the instance again.
 func TestFailedLaunchLeavesNothing(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, alone)
+	f := newCounterFleet(t, 3, alone)
 	for _, h := range f.lab.Hosts {
 		f.refuseStarts(h.Name)
 	}

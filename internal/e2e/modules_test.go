@@ -16,7 +16,7 @@ func TestMoveIntoModule(t *testing.T) {
 		inModule = `module.team["a/b.c"].instance.web`
 		block    = "instance \"web\" {\n  flavor = flavor.tiny\n  image = image.linux\n  pool = pool.shared\n}\n"
 	)
-	f := newFleet(t, block)
+	f := newCounterFleet(t, 3, block)
 	f.apply()
 	was, counts := f.instance(plain), f.ticks(plain)
 	if err := os.Mkdir(filepath.Join(f.dir, "team"), 0o700); err != nil {

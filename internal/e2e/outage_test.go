@@ -25,8 +25,7 @@ func (p *process) began(instance, name string) {
 // itself. libvirt 9 doesn't recover from a kill during a start; see TestHeldDomain.
 func TestLibvirtdDiesWhileCreating(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, pair)
-	f.use("e2e", "1", pair)
+	f := newCounterFleet(t, 1, pair)
 	for _, name := range []string{"disks", "define", "verify"} {
 		t.Run(name, func(t *testing.T) {
 			f := f.in(t)
@@ -78,8 +77,7 @@ func TestLibvirtdDiesWhileDraining(t *testing.T) {
 // with an apply that waits, once with one that is killed, when the call takes effect after its sender has gone.
 func TestLibvirtdHangsWhileCreating(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, pair)
-	f.use("e2e", "1", pair)
+	f := newCounterFleet(t, 1, pair)
 	for _, name := range []string{"config-drive", "define", "start"} {
 		t.Run(name, func(t *testing.T) {
 			f := f.in(t)
@@ -121,7 +119,7 @@ instance "web" {
   nic { network = network.lan }
 }
 `
-	f := newFleet(t, spread)
+	f := newCounterFleet(t, 3, spread)
 	f.apply()
 	web0 := f.instance("instance.web[0]")
 	counts := f.ticks("instance.web[0]")
@@ -160,7 +158,7 @@ instance "web" {
 // unknown.
 func TestDrainOfAnUnreachableHost(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, pair)
+	f := newCounterFleet(t, 3, pair)
 	f.apply()
 	in := f.instance(onShared)
 	f.hurry()

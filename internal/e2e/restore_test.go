@@ -52,7 +52,7 @@ func (f *fleet) hasMark(address, pattern string, devices ...string) {
 func TestRestoresOnTheWorstDay(t *testing.T) {
 	t.Parallel()
 	const old, db = "instance.old", "instance.db"
-	f := newFleet(t, adoptedWithBackups+lostWithItsHost)
+	f := newCounterFleet(t, 3, adoptedWithBackups+lostWithItsHost)
 	definition := filepath.Join(f.lab.Shared.Outside, "old.xml")
 	if err := os.WriteFile(definition, []byte(madeByHand), 0o644); err != nil {
 		t.Fatal(err)

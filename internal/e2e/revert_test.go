@@ -12,8 +12,7 @@ import (
 // trash and can be restored in the same way. A purge deletes the trashed disk but not the guest's backing image.
 func TestRevertARebuild(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, anew)
-	f.use("revert", "1", anew)
+	f := newCounterFleet(t, 1, anew)
 	const address = "instance.anew"
 	f.apply()
 	log := f.log(address)

@@ -24,7 +24,7 @@ instance "web" {
 // killed while a host is down, and that host comes back without its bridge.
 func TestRoll(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, rolled)
+	f := newCounterFleet(t, 3, rolled)
 	script, err := filepath.Abs("../../examples/lab/lab")
 	if err != nil {
 		t.Fatal(err)

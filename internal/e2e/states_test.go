@@ -24,7 +24,7 @@ instance "vm" {
 
 instance "deaf" {
   flavor           = flavor.tiny
-  image            = image.linux
+  image            = image.scripted
   pool             = pool.shared
   shutdown_timeout = "11s"
   user_data        = "#!/bin/sh\nprintf '#!/bin/sh\\necho pressed >/dev/ttyS0\\n' >/etc/acpi/PWRF/00000080/power"
@@ -36,8 +36,8 @@ instance "deaf" {
 func TestStates(t *testing.T) {
 	t.Parallel()
 	const vm, deaf = "instance.vm", "instance.deaf"
-	f := newFleet(t, listening)
-	f.use("e2e", "12", listening)
+	f := newCounterFleet(t, 2, listening)
+	f.write("image.np.hcl", `image "scripted" { source = "`+f.lab.GuestImage()+`" }`)
 	f.apply()
 	before := f.ticks(vm, deaf)
 

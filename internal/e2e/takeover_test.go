@@ -13,7 +13,7 @@ import (
 // and changes nothing.
 func TestSecondCluster(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, pair)
+	f := newCounterFleet(t, 3, pair)
 	f.apply()
 	counts := f.ticks(onShared, onLocal)
 	second := *f
@@ -38,7 +38,7 @@ func TestSecondCluster(t *testing.T) {
 // TestTakeover loses the record; the stamps on the hosts are enough to go on, and no guest notices.
 func TestTakeover(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t,
+	f := newCounterFleet(t, 3,
 		strings.Replace(pair, "nic {", "user_data = \"#!/bin/sh\\necho hello >/dev/console\\n\"\n  nic {", 1))
 	f.apply()
 	counts := f.ticks(onShared, onLocal)

@@ -26,7 +26,7 @@ printf '#!/bin/sh\n[ "$2" != started ] || { echo no guests today >&2; exit 1; }\
 func TestMovesThatWouldLoseSomething(t *testing.T) {
 	t.Parallel()
 	const guest = "instance.own"
-	f := newFleet(t, judged)
+	f := newCounterFleet(t, 3, judged)
 	f.apply()
 	domain := f.instance(guest).Domain
 	root := func(host string) string {

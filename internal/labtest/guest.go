@@ -20,6 +20,7 @@ type Guest struct {
 	Disk    int    // MiB; 0 means 256; the space beyond the image (24 MiB) becomes /data
 	Number  int    // last octet of its address, 100 to 199; 0 means no address
 	Shared  bool   // its disk is on the shared storage, not on the host's own
+	Counter bool   // it runs CounterImage instead of Linux
 	Command string // a line of shell the guest runs once it is up
 }
 
@@ -57,7 +58,11 @@ func (l *Lab) boot(ctx context.Context, host Host, g Guest) error {
 
 // makeDisks makes the guest's overlay on the image, and its config drive.
 func (l *Lab) makeDisks(ctx context.Context, storage Dir, g Guest) error {
-	image := l.GuestImage()
+	build := l.GuestImage
+	if g.Counter {
+		build = l.CounterImage
+	}
+	image := build()
 	base := filepath.Base(image)
 	if err := copyOnce(ctx, image, filepath.Join(storage.Outside, base)); err != nil {
 		return err

@@ -115,7 +115,7 @@ func TestLabsAreApart(t *testing.T) {
 
 func TestLibvirtdStopsHangsAndComesBack(t *testing.T) {
 	lab := Up(t, 1)
-	lab.Boot("kvm1", Guest{Name: "goes-on"})
+	lab.Boot("kvm1", Guest{Name: "goes-on", Counter: true})
 	qemu := qemuPIDs(t, lab)
 
 	lab.CrashLibvirtd("kvm1")
@@ -143,7 +143,7 @@ func TestLibvirtdStopsHangsAndComesBack(t *testing.T) {
 // A dead host takes its guests with it and forgets that they ran.
 func TestKillHost(t *testing.T) {
 	lab := Up(t, 2)
-	lab.Boot("kvm1", Guest{Name: "lost"})
+	lab.Boot("kvm1", Guest{Name: "lost", Counter: true})
 	lab.KillHost("kvm1")
 	if pids := qemuPIDs(t, lab); pids != "" {
 		t.Errorf("QEMU outlives its host: %s", pids)
@@ -180,7 +180,7 @@ func TestLabDiesWithItsOwner(t *testing.T) {
 		t.Fatal(err)
 	}
 	lab := Up(t, 1)
-	lab.Boot("kvm1", Guest{Name: "orphan"})
+	lab.Boot("kvm1", Guest{Name: "orphan", Counter: true})
 	lab.CrashLibvirtd("kvm1")
 	lab.mustDo("up", "-owner", strconv.Itoa(owner.Process.Pid))
 	lab.CrashLibvirtd("kvm1")

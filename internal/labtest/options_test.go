@@ -25,7 +25,7 @@ func TestTraits(t *testing.T) {
 		Traits("kvm2", "release=bullseye", "lang=de", "names=none", "pool=ro"),
 		Traits("kvm3", "release=trixie", "lang=de", "without=nwfilter+secret", "shared=refuse"),
 		Traits("kvm4", "release=trixie", "shared=squash"))
-	lab.Boot("kvm1", Guest{Name: "web"})
+	lab.Boot("kvm1", Guest{Name: "web", Counter: true})
 	year := time.Now().Year()
 	for _, c := range []struct{ host, command, want string }{
 		{"kvm1", "virsh pool-info none", "nicht gefunden"},

@@ -1,0 +1,28 @@
+//go:build linux
+
+package labtest
+
+import (
+	_ "embed"
+	"path/filepath"
+)
+
+//go:embed testdata/counter.s
+var counterSource string
+
+// CounterImage builds a qcow2 image whose guest starts in a tenth of the processor time of GuestImage's, and returns
+// its path. The guest prints four Ticks a second, keeps its boot count and marker on its disk, and obeys the power
+// button. It has no network, shell, hot-plug or UEFI, and reads no config drive. Its memory is nearly empty, so a test
+// can't catch its migration in the middle.
+func (l *Lab) CounterImage() string {
+	l.t.Helper()
+	const build = `printf %s "$1" | as -o "$0.raw"
+		objcopy -O binary -j .text "$0.raw"
+		truncate -s 24M "$0.raw"
+		qemu-img convert -f raw -O qcow2 "$0.raw" "$0"`
+	image := filepath.Join(l.t.TempDir(), "counter.qcow2")
+	if err := run(l.t.Context(), "sh", "-ec", build, image, counterSource); err != nil {
+		l.t.Fatal(err)
+	}
+	return image
+}
