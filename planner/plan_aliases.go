@@ -250,6 +250,7 @@ const (
 	CodeFilter          = plan.CodeFilter
 	CodeNextStart       = plan.CodeNextStart
 	CodePoolIdle        = plan.CodePoolIdle
+	CodePoolCrowded     = plan.CodePoolCrowded
 	CodePoolUsers       = plan.CodePoolUsers
 	CodeUnapplied       = plan.CodeUnapplied
 	CodeNoInstance      = plan.CodeNoInstance

@@ -62,7 +62,7 @@ func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.A
 	}
 	a.Options.Decisions = true
 	return c.approveLocked(ctx, a, before, func() (*planner.Plan, *planner.Observed, state.State, error) {
-		return c.computePlan(ctx, a.Spec, a.Options)
+		return c.computePlan(asFollowUp(ctx), a.Spec, a.Options)
 	})
 }
 

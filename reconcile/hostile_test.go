@@ -42,6 +42,12 @@ func (m undeclaredShareHost) ListVolumes(ctx context.Context, p hypervisor.Pool)
 	return m.Host.ListVolumes(ctx, share(p))
 }
 
+func (m undeclaredShareHost) SelectVolumes(
+	ctx context.Context, p hypervisor.Pool, describe hypervisor.Selection,
+) ([]hypervisor.Volume, error) {
+	return m.Host.SelectVolumes(ctx, share(p), describe)
+}
+
 func (m undeclaredShareHost) GetVolume(ctx context.Context, p hypervisor.Pool, name string) (hypervisor.Volume, error) {
 	return m.Host.GetVolume(ctx, share(p), name)
 }

@@ -4,13 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -29,6 +34,8 @@ type imageScan struct {
 	bytes   map[string]int64    // allocated size of each recorded image, by image key
 	listed  map[string]bool     // pools that were listed, by PoolKey
 	ours    map[string]state.CachedImage
+	cached  []state.CachedImage // every file with the name of an image
+	mu      sync.Mutex          // held while a pool's files are noted
 }
 
 // recordImageUse records which cached images are in use, including by disks in the trash. An image that backs a
@@ -38,7 +45,11 @@ func (c *Controller) recordImageUse(ctx context.Context) error {
 	if st.Level < state.LevelServed { // An older member would halt on the command.
 		return nil
 	}
-	scan, err := c.scanImages(ctx, st)
+	sample := sampleDisks(st)
+	scan, err := c.scanImages(ctx, st, sample.selects)
+	if len(st.IdleImages()) > 0 || sample.missesImage(scan) {
+		scan, err = c.scanImages(ctx, st, disk.MayBeOverlay)
+	}
 	var used []state.CachedImage
 	for key, image := range scan.ours {
 		if known, ok := st.Images.Get(key); !ok || time.Since(known.UsedAt) >= imageUseResolution {
@@ -81,7 +92,7 @@ func (c *Controller) evictImages(ctx context.Context) error {
 	if st.Images.Len() == 0 || !isSurveyed(st) || len(st.IdleImages())+len(orphans) == 0 && !hasCacheLimit(st) {
 		return nil
 	}
-	scan, err := c.scanImages(ctx, st)
+	scan, err := c.scanImages(ctx, st, disk.MayBeOverlay)
 	idle := scan.evictable(st, orphans)
 	users := c.findImageUsers(ctx, st, idle)
 	errs := []error{err, c.reportUnreachableUsers(ctx, st, users)}
@@ -151,7 +162,9 @@ func (c *Controller) evictImageThrough(ctx context.Context, address spec.Address
 
 // scanImages lists the pools of our hosts. Even with an error, the result covers the pools that could be listed. Images
 // in the other pools are neither recorded nor deleted.
-func (c *Controller) scanImages(ctx context.Context, st state.State) (*imageScan, error) {
+func (c *Controller) scanImages(
+	ctx context.Context, st state.State, describe hypervisor.Selection,
+) (*imageScan, error) {
 	scan := &imageScan{
 		c: c, st: st, disks: map[string][]string{}, backing: map[string]bool{}, bytes: map[string]int64{},
 		listed: map[string]bool{}, media: map[string][]string{},
@@ -186,12 +199,18 @@ func (c *Controller) scanImages(ctx context.Context, st state.State) (*imageScan
 			note(image.Host, image.Pool, nil)
 		}
 	}
-	var errs []error
-	for key, at := range pools {
-		if err := scan.listPool(ctx, key, at); err != nil {
-			errs = append(errs, fmt.Errorf("images in %s: %w", at.Pool.Dir(), err))
-		}
+	errs := make([]error, len(pools))
+	var listings errgroup.Group
+	listings.SetLimit(c.opts.ParallelHosts)
+	for i, key := range slices.Sorted(maps.Keys(pools)) {
+		listings.Go(func() error {
+			if err := scan.listPool(ctx, key, pools[key], describe); err != nil {
+				errs[i] = fmt.Errorf("images in %s: %w", pools[key].Pool.Dir(), err)
+			}
+			return nil
+		})
 	}
+	_ = listings.Wait()
 	return scan, errors.Join(errs...)
 }
 
@@ -203,7 +222,9 @@ func hasOwnDisk(disks []state.Disk) bool {
 
 // listPool notes the sizes and backing files of a pool's volumes. It skips hosts that were unreachable in the last
 // observation.
-func (s *imageScan) listPool(ctx context.Context, key string, at state.CachedImage) error {
+func (s *imageScan) listPool(
+	ctx context.Context, key string, at state.CachedImage, describe hypervisor.Selection,
+) error {
 	var last error
 	seen := s.c.LastObservation()
 	for _, address := range s.c.hostsReaching(s.st, at.Host, at.Pool) {
@@ -215,16 +236,21 @@ func (s *imageScan) listPool(ctx context.Context, key string, at state.CachedIma
 			last = err
 			continue
 		}
-		volumes, err := operation.Timed(h, s.c.opts.Times).ListVolumes(ctx, disk.HostPool(at.Pool))
+		volumes, err := operation.Timed(h, s.c.opts.Times).SelectVolumes(ctx, disk.HostPool(at.Pool), describe)
 		if last = err; err != nil {
 			continue
 		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
 		s.listed[key] = true
 		slices.Sort(s.disks[key])
 		for _, v := range volumes {
 			image := state.CachedImage{Host: at.Host, Pool: at.Pool, Volume: v.Name}
 			if _, recorded := s.st.Images.Get(image.Key()); recorded {
 				s.bytes[image.Key()] = v.Allocated
+			}
+			if digest, _ := disk.KeyOf(v.Name); digest != "" && path.Ext(v.Name) != ".ok" {
+				s.cached = append(s.cached, image)
 			}
 			if slices.ContainsFunc(s.media[key], func(digest string) bool { return disk.IsCopyOf(v.Name, digest) }) {
 				s.backing[key+v.Path], s.ours[image.Key()] = true, image

@@ -104,7 +104,10 @@ func (c *Controller) fileUsersOn(ctx context.Context, st state.State, address sp
 	h = operation.Timed(h, c.opts.Times)
 	users := map[string]string{}
 	for _, p := range c.poolsToObserve(st, nil) {
-		volumes, err := h.ListVolumes(ctx, disk.HostPool(state.NewPool(p)))
+		if p.Shared { // The gate lists it, through one host for all.
+			continue
+		}
+		volumes, err := h.SelectVolumes(ctx, disk.HostPool(state.NewPool(p)), disk.MayBeOverlay)
 		if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
 			return nil, err
 		}

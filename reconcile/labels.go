@@ -86,7 +86,7 @@ func (c *Controller) syncPoolLabels(ctx context.Context, st state.State, p *pool
 			last = err
 			continue
 		}
-		volumes, err := h.ListVolumes(ctx, disk.HostPool(p.pool))
+		volumes, err := h.SelectVolumes(ctx, disk.HostPool(p.pool), hypervisor.NamesOnly)
 		if last = err; err == nil {
 			return c.writeLabels(ctx, h, p, volumes)
 		}

@@ -25,6 +25,9 @@ func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.
 	st := record.HostsAs(desired)
 	request := c.newObserveRequest(st, desired)
 	request.Hosts = c.hostsToObserve(st, desired)
+	if ctx.Value(followUpKey{}) != nil {
+		request.FactsAge = followUpAge
+	}
 	request.Disks, request.CPUs = observe.RecordedDisks(st), observe.RecordedCPUs(st)
 	renamed := st.Desired != record.Desired // The hosts have other addresses than in the record.
 	seen, err := request.Observe(ctx, time.Now().UTC())
@@ -43,6 +46,16 @@ func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.
 		c.mu.Unlock()
 	}
 	return seen, nil
+}
+
+type followUpKey struct{}
+
+// followUpAge is how long the observation of a plan answers for the hosts' hardware and networks.
+const followUpAge = time.Minute
+
+// asFollowUp marks the observations that follow a plan in the same command. They read claims, domains and pools again.
+func asFollowUp(ctx context.Context) context.Context {
+	return context.WithValue(ctx, followUpKey{}, true)
 }
 
 // observeBriefly observes some hosts without their pools and CPUs. It skips unknown addresses.

@@ -20,7 +20,7 @@ import (
 // outdated definitions on hosts where the instance is not, but never an active domain. If an abandoned migration has
 // moved a guest, it records the new host.
 func (c *Controller) sweepDomains(ctx context.Context) error {
-	seen, err := c.Observe(ctx, nil)
+	seen, err := c.Observe(asFollowUp(ctx), nil)
 	if err != nil {
 		return err
 	}

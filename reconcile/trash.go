@@ -49,7 +49,11 @@ func (c *Controller) Trash(ctx context.Context) ([]planner.TrashItem, error) {
 func (c *Controller) sizesInTrash(ctx context.Context, st state.State) map[string]map[string]int64 {
 	at := map[spec.Address][]*state.Trash{} // one entry for each pool, by the host to query
 	pools, seen := map[string]bool{}, c.LastObservation()
+	trashed := map[string]bool{}
 	for _, trash := range st.Trash.All() {
+		for _, d := range trash.Disks {
+			trashed[path.Base(d.Path)] = true
+		}
 		key := state.PoolKey(trash.Host, trash.Pool)
 		if pools[key] {
 			continue
@@ -70,7 +74,8 @@ func (c *Controller) sizesInTrash(ctx context.Context, st state.State) map[strin
 			return
 		}
 		for _, trash := range at[a] {
-			volumes, err := operation.Timed(h, c.opts.Times).ListVolumes(ctx, disk.HostPool(trash.Pool))
+			volumes, err := operation.Timed(h, c.opts.Times).SelectVolumes(ctx, disk.HostPool(trash.Pool),
+				func(name string) bool { return trashed[name] })
 			if err != nil {
 				continue // The virtual size is shown instead.
 			}

@@ -16,6 +16,8 @@ type Fleet struct {
 	// Listed holds the paths of the shared pools whose files were listed. A disk in one of them that Written lacks is
 	// gone.
 	Listed []string
+	// SharedPools holds the figures of each shared pool as the host that scanned it last has seen them, by path.
+	SharedPools map[string]*state.PoolInventory
 	// Images describes the images that were queried. A missing entry changes no decision.
 	Images map[spec.Address]Image
 	// Verdicts holds, by UUID, the guests that were inspected because a plan would move them.
@@ -57,6 +59,10 @@ type Host struct {
 	// Written and Listed are like those of Fleet, for the host's local pools.
 	Written map[string]int64
 	Listed  []string
+	// Unlistable holds the paths of the pools in which this host has found more files than libvirt can list.
+	Unlistable []string
+	// SharedBytes holds the bytes that the disks of the host's domains allocate in shared pools, by path.
+	SharedBytes map[string]int64
 	// LacksCPU maps the CPU of an instance to the features that the host lacks for it, or to "" if it lacks none. A CPU
 	// without an entry was not checked.
 	LacksCPU map[string]string

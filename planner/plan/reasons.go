@@ -136,6 +136,7 @@ const (
 	CodeFilter          = "filter"            // a traffic filter is refused, too large, or may not hold
 	CodeNextStart       = "next-start"        // a change takes effect at the guest's next start
 	CodePoolIdle        = "pool-idle"         // a pool isn't started, or its storage may be missing or is unusable
+	CodePoolCrowded     = "pool-crowded"      // a pool has more files than libvirt can list
 	CodePoolUsers       = "pool-users"        // a guest with shared disks moves to a host whose QEMU is another user
 	CodeUnapplied       = "unapplied"         // an instance to reboot or migrate has unapplied edits
 	CodeNoInstance      = "no-instance"       // a command names an instance that doesn't exist

@@ -63,7 +63,7 @@ func checkShare(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool,
 	if file.poolQuota == nil {
 		return nil
 	}
-	volumes, err := host.ListVolumes(ctx, pool)
+	volumes, err := host.SelectVolumes(ctx, pool, cachedName.MatchString)
 	files, used, own := 0, int64(0), OwnerOf(file.Of)
 	for _, v := range volumes {
 		if _, owner := KeyOf(v.Name); owner == own {

@@ -111,9 +111,8 @@ func (b *Batch) check(ctx context.Context, f *Target, isGone func(*Target) bool)
 	return nil
 }
 
-// Delete deletes a file of the batch and verifies that it is gone, unless it is in use or no longer the file that was
-// given up. It never sends a deletion for a missing disk or image, because the call might take effect late, when the
-// file exists.
+// Delete deletes a file of the batch, unless it is in use or no longer the file that was given up. It never sends a
+// deletion for a missing disk or image, because the call might take effect late, when the file exists.
 func (b *Batch) Delete(ctx context.Context, f *Target) error {
 	host, isDisk := f.Through.Host, !IsAuxiliary(f.Name)
 	if isDisk {
@@ -122,10 +121,11 @@ func (b *Batch) Delete(ctx context.Context, f *Target) error {
 			return err
 		}
 	}
-	if err := host.DeleteVolume(ctx, f.Pool, f.Name); err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
+	err := host.DeleteVolume(ctx, f.Pool, f.Name)
+	if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
 		return err
 	}
-	if isDisk {
+	if isDisk && err != nil { // It may be the pool that was missing for a moment.
 		if _, err := host.GetVolume(ctx, f.Pool, f.Name); err == nil {
 			return fmt.Errorf("%s is still there after its deletion", f.Path())
 		} else if !errors.Is(err, hypervisor.ErrNotFound) {

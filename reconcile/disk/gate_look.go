@@ -152,7 +152,7 @@ func (l *look) findUsers(ctx context.Context, v Viewer, pools []hypervisor.Pool)
 		return err
 	}
 	for _, pool := range pools {
-		volumes, err := v.Host.ListVolumes(ctx, pool)
+		volumes, err := v.Host.SelectVolumes(ctx, pool, MayBeOverlay)
 		if err != nil && !errors.Is(err, hypervisor.ErrNotFound) && !errors.Is(err, hypervisor.ErrState) {
 			return err // A pool that is missing or inactive isn't the file's own.
 		}

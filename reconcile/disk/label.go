@@ -136,7 +136,7 @@ func deleteVolumes(ctx context.Context, host hypervisor.Host, pool hypervisor.Po
 
 // listLabels lists the labels of images in a pool.
 func listLabels(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, images ...string) ([]string, error) {
-	volumes, err := host.ListVolumes(ctx, pool)
+	volumes, err := host.SelectVolumes(ctx, pool, hypervisor.NamesOnly)
 	if err != nil {
 		return nil, err
 	}

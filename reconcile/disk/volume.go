@@ -18,6 +18,8 @@ type Volume struct {
 	Bytes  int64  // virtual size
 	// Backing is the backing file of an overlay. The zero Image makes a blank disk.
 	Backing Image
+	// Unique says that no file has ever had the name, so that EnsureVolume needn't look for one first.
+	Unique bool
 }
 
 // VolumeName returns the name of an instance's n-th disk of a role: np-<uuid>-<role>-<n>.<format>, with
@@ -73,14 +75,16 @@ func extension(format string) string {
 func EnsureVolume(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, want Volume,
 ) (hypervisor.Volume, error) {
-	got, err := host.GetVolume(ctx, pool, want.Name)
-	if err == nil {
-		return got, want.check(got)
+	if !want.Unique {
+		got, err := host.GetVolume(ctx, pool, want.Name)
+		if err == nil {
+			return got, want.check(got)
+		}
+		if !errors.Is(err, hypervisor.ErrNotFound) {
+			return hypervisor.Volume{}, err
+		}
 	}
-	if !errors.Is(err, hypervisor.ErrNotFound) {
-		return hypervisor.Volume{}, err
-	}
-	got, err = backendOf(pool).Create(ctx, host, pool, want)
+	got, err := backendOf(pool).Create(ctx, host, pool, want)
 	switch {
 	case errors.Is(err, hypervisor.ErrExists), errors.Is(err, hypervisor.ErrUnknown):
 		// This call or an earlier one may have succeeded without a reply, so read the volume again.
@@ -95,9 +99,14 @@ func EnsureVolume(
 	return got, err
 }
 
+// MayBeOverlay selects all files but the config drives, which are raw and about half of a pool's files.
+func MayBeOverlay(name string) bool {
+	return RoleOf(name) != hypervisor.DiskConfig || path.Ext(name) != ".img"
+}
+
 // FindOverlay returns the name of a volume whose backing file is the named volume, or "" if there is none.
 func FindOverlay(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, name string) (string, error) {
-	volumes, err := host.ListVolumes(ctx, pool)
+	volumes, err := host.SelectVolumes(ctx, pool, MayBeOverlay)
 	if err != nil {
 		return "", fmt.Errorf("find the overlays of %s: %w", name, err)
 	}

@@ -137,6 +137,9 @@ func (c *driftController) startObservations(ctx context.Context) {
 	}
 }
 
+// intervalsPerFullRound is how many intervals pass until a definition without any sign of a change is read again.
+const intervalsPerFullRound = 30
+
 // newRequest returns the request for observing one host, which is brief unless a full observation is due. It also
 // returns the shared pools that the request lists: each is listed by only one host per interval.
 func (c *driftController) newRequest(h *watchedHost, now time.Time) (request observe.Observer, asked []string) {
@@ -144,7 +147,7 @@ func (c *driftController) newRequest(h *watchedHost, now time.Time) (request obs
 	st := c.env.Record.State()
 	request = c.template.get(c.env.Observer, st)
 	request.Hosts, request.Brief, request.Adoptions = []*spec.Host{h.spec}, brief, request.Adoptions.In(st)
-	request.Background = true
+	request.Background, request.FullRound = true, intervalsPerFullRound*c.opts.Interval
 	request.Disks, _ = c.disks.lookup(st)
 	if !brief {
 		request.CPUs = c.disks.cpus()
@@ -198,7 +201,7 @@ func (c *driftController) acceptObservation(obs observation) {
 		c.mergeAt = now.Add(max(mergeAfter, time.Duration(len(c.hosts))*mergePerHost))
 	}
 	c.releaseSharedPools(slices.DeleteFunc(obs.sharedPools, func(path string) bool {
-		return slices.Contains(obs.part.Observed.Listed, path)
+		return obs.part.Observed.SharedPools[path] != nil
 	}))
 }
 

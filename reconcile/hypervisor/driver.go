@@ -168,6 +168,9 @@ type Storage interface {
 	VouchPool(pool Pool)
 	// ListVolumes returns the pool's files in order of name, freshly scanned.
 	ListVolumes(ctx context.Context, pool Pool) ([]Volume, error)
+	// SelectVolumes is ListVolumes, but only the selected files have more than their Name and Path. Each of those costs
+	// a call. Both return ErrTooManyFiles for a pool that can't be listed.
+	SelectVolumes(ctx context.Context, pool Pool, describe Selection) ([]Volume, error)
 	// GetVolume returns one volume by name, or ErrNotFound.
 	GetVolume(ctx context.Context, pool Pool, name string) (Volume, error)
 	// CreateVolume creates an empty volume or overlay. It returns ErrExists if the name is taken and ErrNoSpace if the

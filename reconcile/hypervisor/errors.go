@@ -2,6 +2,7 @@ package hypervisor
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 )
 
@@ -50,3 +51,9 @@ func UnreachableReason(err error) string {
 	}
 	return text
 }
+
+// MaxListedFiles is the most files of a pool that libvirt's protocol can list.
+const MaxListedFiles = 16384
+
+// ErrTooManyFiles means that a pool has more than MaxListedFiles files. Each can still be used by its name.
+var ErrTooManyFiles = fmt.Errorf("%w: libvirt lists at most 16,384 files of a pool", ErrRefused)

@@ -281,7 +281,15 @@ type VolumeSpec struct {
 	Bytes         int64  // virtual size
 	BackingPath   string // "" for none
 	BackingFormat string // required with BackingPath
+	// Unique says that no file has ever had the name, which spares a scan of the pool.
+	Unique bool
 }
+
+// Selection selects files by name.
+type Selection func(name string) bool
+
+// NamesOnly is the Selection of no file.
+func NamesOnly(string) bool { return false }
 
 // Volume is a file in a pool.
 type Volume struct {

@@ -25,7 +25,7 @@ func (ob Observer) readInventory(
 	inv.VirtTypes, inv.Machine, inv.CPU = info.VirtTypes, info.Machine, info.CPU
 	inv.Capabilities = capabilitiesOf(info)
 	inv.Verdict = unusableReason(h, info)
-	survey, err := hypervisor.SurveyNetworks(ctx, conn)
+	survey, err := hypervisor.SurveyNetworks(hypervisor.WithMaxAge(ctx, ob.FactsAge), conn)
 	if err != nil {
 		return err
 	}

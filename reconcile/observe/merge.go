@@ -28,6 +28,10 @@ func Merge(last *planner.Observed, later ...Partial) *planner.Observed {
 		for address, h := range p.Observed.Hosts {
 			next.Hosts[address] = p.mergeHost(h, next.Hosts[address])
 		}
+		if earlier := next.SharedPools; len(p.Observed.SharedPools) > 0 {
+			next.SharedPools = maps.Collect(maps.All(earlier))
+			maps.Copy(next.SharedPools, p.Observed.SharedPools)
+		}
 		if len(p.Observed.Listed) > 0 {
 			p.mergeSharedFiles(next)
 		}
@@ -55,7 +59,7 @@ func (p Partial) mergeHost(h, before *planner.HostObservation) *planner.HostObse
 		with.Revision, with.LacksCPU = before.Revision, before.LacksCPU
 		with.Inventory.Pools, with.Written, with.Listed, with.Images = before.Inventory.Pools, before.Written,
 			before.Listed, before.Images
-		with.Idle = before.Idle
+		with.Idle, with.SharedBytes, with.Unlistable = before.Idle, before.SharedBytes, before.Unlistable
 		return &with
 	}
 	for _, image := range before.Images {

@@ -2,12 +2,12 @@ package observe
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -28,11 +28,11 @@ func (ob Observer) checkPoolMounted(
 		recordedFiles: s.recordedFiles, before: recordedPool(ob.Recorded(address), s.pool.Path),
 	}
 	if !e.isConclusive() {
-		files, err := peekVolumes(ctx, conn, disk.HostPool(state.NewPool(*s.pool)))
+		files, err := peekVolumes(ctx, conn, s.port(), hypervisor.NamesOnly)
 		if isUnresponsive(err) {
 			return err
 		}
-		e.files = files
+		e.files, e.crowded = files, errors.Is(err, hypervisor.ErrTooManyFiles)
 		if root, ok := conn.(RootSizer); ok {
 			size, err := root.RootSize(ctx)
 			if isUnresponsive(err) {
@@ -52,7 +52,7 @@ func (ob Observer) checkPoolMounted(
 	if idle := s.info.Idle; idle != nil {
 		s.idle.Name = idle.Name
 		if s.doubt == "" {
-			conn.VouchPool(disk.HostPool(state.NewPool(*s.pool)))
+			conn.VouchPool(s.port())
 		}
 		if idle.Mounts && e.before != nil { // such a pool reports its size only once it is started
 			s.info.Capacity, s.info.Available = e.before.CapacityMiB<<20, e.before.AvailableMiB<<20
@@ -69,6 +69,7 @@ type mountEvidence struct {
 	before        *state.PoolInventory     // as recorded; nil if it was never observed
 	recordedFiles map[string]bool          // names of the files that the record has there
 	files         []hypervisor.Volume
+	crowded       bool // it has too many files to list, so it is no bare mount point
 }
 
 // isConclusive reports whether the decision needs no list of files: the size is as recorded, an active pool has nothing
@@ -89,7 +90,7 @@ func (e *mountEvidence) reasonForDoubt() string {
 	switch {
 	case e.idle != nil && e.idle.Mounts && e.before == nil:
 		return "its size shows only once it is started"
-	case e.isConclusive(), e.hasOwnFile(), e.size > 0 && e.root > 0 && e.size != e.root:
+	case e.isConclusive(), e.hasOwnFile(), e.crowded, e.size > 0 && e.root > 0 && e.size != e.root:
 		return ""
 	case e.size == 0:
 		return "its folder is missing"

@@ -1,10 +1,10 @@
 package observe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"runtime"
 	"slices"
 	"strconv"
@@ -21,6 +21,9 @@ import (
 
 // DefaultParallel is the number of hosts that are observed at once.
 const DefaultParallel = 64
+
+// DefaultFullRound is the longest time for which a change without any sign can go unnoticed.
+const DefaultFullRound = 30 * time.Minute
 
 // Observer holds the parameters of one observation.
 type Observer struct {
@@ -56,7 +59,11 @@ type Observer struct {
 	// Background is set if nobody waits for the result. A slow host then gets its full time again.
 	Background bool
 
-	listings *sharedListings
+	// FactsAge is how old a host's capabilities, networks and load may be; see hypervisor.WithMaxAge.
+	FactsAge time.Duration
+	// FullRound is how old a domain's definition may be if nothing shows that it has changed, and in the background also
+	// a host's capabilities. 0: DefaultFullRound.
+	FullRound time.Duration
 }
 
 // PoolPeeker is implemented by hosts that can report the size of a pool without creating or starting it. A pool that
@@ -69,33 +76,34 @@ type PoolPeeker interface {
 // Observe observes all hosts and dates the result now. It fails only if ctx ends.
 func (ob Observer) Observe(ctx context.Context, now time.Time) (*planner.Observed, error) {
 	ob = ob.withDefaults()
-	seen := make([]*planner.HostObservation, len(ob.Hosts))
-	pools := make([][]observedPool, len(ob.Hosts))
-	shares := slices.ContainsFunc(ob.Pools, func(p spec.Pool) bool { return p.Shared })
+	visits := make([]*visit, len(ob.Hosts))
 	var taken atomic.Int64 // A channel would have the workers wait for the goroutine that fills it.
 	var wait sync.WaitGroup
 	for range min(ob.Parallel, len(ob.Hosts)) {
 		wait.Go(func() {
 			for i := int(taken.Add(1)) - 1; i < len(ob.Hosts); i = int(taken.Add(1)) - 1 {
-				if seen[i], pools[i] = ob.observeHost(ctx, ob.Hosts[i], now); !shares {
-					ob.accountPools(ob.Hosts[i].Address, pools[i], seen[i])
-				}
+				visits[i] = ob.observeHost(ctx, ob.Hosts[i], now)
 			}
 		})
 	}
 	wait.Wait()
+	o := &planner.Observed{
+		At: now, Hosts: make(map[spec.Address]*planner.HostObservation, len(ob.Hosts)),
+		Written: map[string]int64{}, SharedPools: map[string]*state.PoolInventory{},
+	}
+	for i := range ob.Pools {
+		if p := &ob.Pools[i]; p.Shared && !ob.Brief && ob.ShouldListShared(p.Path) && o.SharedPools[p.Path] == nil {
+			ob.listShared(ctx, p, visits, o)
+		}
+	}
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("look at hosts: %w", err)
 	}
-	o := &planner.Observed{At: now, Hosts: make(map[spec.Address]*planner.HostObservation, len(ob.Hosts))}
-	for i, h := range ob.Hosts {
-		if shares {
-			ob.accountPools(h.Address, pools[i], seen[i])
-		}
-		o.Hosts[h.Address] = seen[i]
+	for _, v := range visits {
+		ob.accountPools(v.block.Address, v.pools, v.seen)
+		o.Hosts[v.block.Address] = v.seen
 	}
-	o.Written = ob.sharedFileSizes()
-	o.Listed = slices.Sorted(maps.Keys(ob.listings.files))
+	slices.Sort(o.Listed)
 	return o, nil
 }
 
@@ -109,7 +117,10 @@ func (ob Observer) withDefaults() Observer {
 	if ob.Disks == nil {
 		ob.Disks = func(spec.Address, spec.Pool) map[string]bool { return nil }
 	}
-	ob.listings = &sharedListings{want: ob.ShouldListShared, taken: map[string]bool{}, files: map[string]poolFiles{}}
+	if ob.ShouldListShared == nil {
+		ob.ShouldListShared = func(string) bool { return true }
+	}
+	ob.FullRound = cmp.Or(ob.FullRound, DefaultFullRound)
 	if ob.LastSeen == nil {
 		ob.LastSeen = func(spec.Address) time.Time { return time.Time{} }
 	}
@@ -117,17 +128,20 @@ func (ob Observer) withDefaults() Observer {
 }
 
 // observeHost observes one host. Any error marks the host as unreachable.
-func (ob Observer) observeHost(
-	ctx context.Context, h *spec.Host, now time.Time,
-) (*planner.HostObservation, []observedPool) {
+func (ob Observer) observeHost(ctx context.Context, h *spec.Host, now time.Time) *visit {
 	conn, err := ob.Open(ctx, h)
-	v := visit{block: h, conn: conn, before: ob.lastObservation(h.Address), background: ob.Background}
+	v := &visit{block: h, conn: conn, before: ob.lastObservation(h.Address), background: ob.Background}
+	infoAge := ob.FactsAge
+	if ob.Background {
+		infoAge = ob.FullRound
+	}
 	var info hypervisor.HostInfo
 	if err == nil {
-		info, err = v.greet(ctx)
+		info, err = v.greet(hypervisor.WithMaxAge(ctx, infoAge))
 	}
 	if err != nil {
-		return v.describeFailure(err, ob.LastSeen(h.Address)), nil
+		v.seen = v.describeFailure(err, ob.LastSeen(h.Address))
+		return v
 	}
 	o := &planner.HostObservation{Reachable: true, LastSeen: now, Revision: ob.Revision}
 	if user := info.System.QEMUUser; user != nil {
@@ -137,6 +151,7 @@ func (ob Observer) observeHost(
 		if err := ob.readClaim(ctx, conn, o); err != nil {
 			return err
 		}
+		v.spoke = true
 		if err := ob.readDomains(ctx, h, conn, o); err != nil {
 			return err
 		}
@@ -145,22 +160,30 @@ func (ob Observer) observeHost(
 		}
 		return ob.compareCPUs(ctx, conn, info.HypervisorVersion, v.before, o)
 	})
-	var pools []observedPool
-	if err == nil && !ob.Brief {
-		err = v.await(ctx, hypervisor.Measuring, "measuring its pools", func(ctx context.Context) (err error) {
-			pools, err = ob.readPools(ctx, h, conn, distro.Of(info), o)
-			if hypervisor.FailedSubdriver(err) == hypervisor.SubdriverStorage {
-				ob.noteMissingStorage(h.Address, o)
-				return nil
-			}
-			return err
-		})
+	if v.seen = o; err != nil {
+		v.seen = v.describeFailure(err, ob.LastSeen(h.Address))
+	} else if !ob.Brief {
+		ob.measure(ctx, v, func(ctx context.Context) error { return ob.readPools(ctx, v, distro.Of(info)) })
 	}
+	if v.seen.Reachable {
+		readLoad(hypervisor.WithMaxAge(ctx, ob.FactsAge), conn, o)
+	}
+	return v
+}
+
+// measure runs a part of the measuring of a host's pools, and notes its failure in the host's observation.
+func (ob Observer) measure(ctx context.Context, v *visit, part func(context.Context) error) {
+	err := v.await(ctx, hypervisor.Measuring, "measuring its pools", func(ctx context.Context) error {
+		err := part(ctx)
+		if hypervisor.FailedSubdriver(err) == hypervisor.SubdriverStorage {
+			ob.noteMissingStorage(v.block.Address, v.seen)
+			v.pools, err = nil, nil
+		}
+		return err
+	})
 	if err != nil {
-		return v.describeFailure(err, ob.LastSeen(h.Address)), nil
+		v.seen, v.pools = v.describeFailure(err, ob.LastSeen(v.block.Address)), nil
 	}
-	readLoad(ctx, conn, o)
-	return o, pools
 }
 
 // noteMissingStorage completes the observation of a host whose storage driver doesn't answer. Its pools and their files
@@ -200,7 +223,7 @@ func (ob Observer) readClaim(ctx context.Context, h hypervisor.Host, o *planner.
 func (ob Observer) readDomains(
 	ctx context.Context, h *spec.Host, conn hypervisor.Host, o *planner.HostObservation,
 ) error {
-	domains, err := conn.ListDomains(ctx)
+	domains, err := conn.ListDomains(hypervisor.WithMaxAge(ctx, ob.FullRound))
 	if err != nil {
 		return err
 	}

@@ -7,20 +7,24 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // VolumePeeker is implemented by hosts that can list the volumes of a pool without creating or starting it. On other
-// hosts ListVolumes is used.
+// hosts SelectVolumes is used.
 type VolumePeeker interface {
-	PeekVolumes(ctx context.Context, pool hypervisor.Pool) ([]hypervisor.Volume, error)
+	PeekVolumes(ctx context.Context, pool hypervisor.Pool, describe hypervisor.Selection) ([]hypervisor.Volume, error)
+}
+
+// DiskMeter is implemented by hosts that can tell with one call how many bytes the disks of their domains allocate, by
+// path. dirs are the folders that are known to answer. Any file may be omitted, and then costs a call of its own.
+type DiskMeter interface {
+	MeasureDisks(ctx context.Context, dirs []string) map[string]int64
 }
 
 // observedPool is the raw observation of one pool on one host.
@@ -30,8 +34,11 @@ type observedPool struct {
 	recordedFiles map[string]bool // names of the files that the record has there
 	files         poolFiles
 	listed        bool
-	idle          *planner.IdlePool // nil if the pool is active or doesn't exist yet
-	doubt         string            // why its storage may be missing or is unusable; empty if all is well
+	missing       bool                 // the host has no libvirt pool for it yet
+	unlistable    bool                 // it has too many files
+	borrowed      *state.PoolInventory // another host's figures, if this one has only confirmed the pool
+	idle          *planner.IdlePool    // nil if the pool is active or doesn't exist yet
+	doubt         string               // why its storage may be missing or is unusable; empty if all is well
 }
 
 // poolFiles summarizes the files of a pool. A shared pool is summarized once, not for each host.
@@ -41,89 +48,105 @@ type poolFiles struct {
 	images  []string         // see cachedImages
 }
 
-func summarizeFiles(volumes []hypervisor.Volume, ours map[string]bool) poolFiles {
+func summarizeFiles(volumes []hypervisor.Volume, ours map[string]bool, sizes map[string]int64) poolFiles {
 	f := poolFiles{written: make(map[string]int64, len(ours)), images: cachedImages(volumes)}
 	for i := range volumes {
 		if v := &volumes[i]; ours[v.Name] {
-			f.bytes += v.Allocated
-			f.written[v.Path] = v.Allocated >> 20
+			bytes := max(v.Allocated, sizes[v.Path])
+			f.bytes += bytes
+			f.written[v.Path] = bytes >> 20
 		}
 	}
 	return f
 }
 
-// sharedListings ensures that each shared pool is listed once in an observation, by the first host that gets to it.
-type sharedListings struct {
-	want  func(path string) bool // selects the pools to list; nil selects all
-	mu    sync.Mutex
-	taken map[string]bool
-	files map[string]poolFiles // the finished listings, by pool path
-}
-
-// begin reports whether the caller should list the pool. If so, the caller must call finish.
-func (s *sharedListings) begin(path string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.taken[path] || s.want != nil && !s.want(path) {
-		return false
-	}
-	s.taken[path] = true
-	return true
-}
-
-// finish stores the listing of a pool. After an error, another host may try.
-func (s *sharedListings) finish(path string, files poolFiles, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err != nil {
-		s.taken[path] = false
-		return
-	}
-	s.files[path] = files
-}
-
-// readPools returns the pools of the spec that the host has or can create, sorted by path. It lists their files only
-// where the fleet may own some: on a claimed host, or in a pool with recorded files.
-func (ob Observer) readPools(
-	ctx context.Context, h *spec.Host, conn hypervisor.Host, advice distro.Host, o *planner.HostObservation,
-) ([]observedPool, error) {
-	var pools []observedPool
+// readPools finds the pools of the spec that the host has or can create, sorted by path, and lists the local ones.
+func (ob Observer) readPools(ctx context.Context, v *visit, advice distro.Host) error {
 	for i := range ob.Pools {
-		p := &ob.Pools[i]
-		info, err := PeekPool(ctx, conn, disk.HostPool(state.NewPool(*p)))
-		if refusal, ok := errors.AsType[*hypervisor.PoolError](err); ok {
-			pools = append(pools, faultyPool(p, refusal.Fault, advice))
-			continue
+		seen, err := ob.readPool(ctx, v, &ob.Pools[i], advice)
+		if err != nil {
+			return err
 		}
-		switch {
-		case isUnresponsive(err):
-			return nil, err
-		case errors.Is(err, hypervisor.ErrNotFound), errors.Is(err, hypervisor.ErrRefused),
-			errors.Is(err, hypervisor.ErrUnsupported):
-			continue // the host lacks the pool; placement reports that for each instance that needs it
-		case err != nil: // the pool may still exist, so keep its recorded size
-			before := recordedPool(ob.Recorded(h.Address), p.Path)
-			if before == nil {
-				continue
-			}
-			info = hypervisor.PoolInfo{Capacity: before.CapacityMiB << 20, Available: before.AvailableMiB << 20}
+		if seen.pool != nil {
+			v.pools = append(v.pools, seen)
 		}
-		seen := observedPool{pool: p, info: info, recordedFiles: ob.Disks(h.Address, *p)}
-		if err := ob.checkPoolMounted(ctx, h.Address, conn, &seen); err != nil {
-			return nil, err
-		}
-		if seen.doubt == "" && info.ReadOnly {
-			seen = faultyPool(p, hypervisor.PoolReadOnly, advice)
-		}
-		if seen.doubt == "" && (o.Claimed || len(seen.recordedFiles) > 0) {
-			if err := ob.listFiles(ctx, conn, &seen); err != nil {
-				return nil, err
-			}
-		}
-		pools = append(pools, seen)
 	}
-	slices.SortStableFunc(pools, func(a, b observedPool) int { return strings.Compare(a.pool.Path, b.pool.Path) })
-	return slices.CompactFunc(pools, func(a, b observedPool) bool { return a.pool.Path == b.pool.Path }), nil
+	slices.SortStableFunc(v.pools, func(a, b observedPool) int { return strings.Compare(a.pool.Path, b.pool.Path) })
+	v.pools = slices.CompactFunc(v.pools, func(a, b observedPool) bool { return a.pool.Path == b.pool.Path })
+	sizes := measureDisks(ctx, v)
+	for i := range v.pools {
+		if s := &v.pools[i]; !s.pool.Shared && s.mayHaveOwnFiles(v.seen) {
+			if err := listFiles(ctx, v.conn, s, sizes); err != nil {
+				return err
+			}
+			s.listed = s.listed || s.missing // A pool that isn't there yet has no files.
+		}
+	}
+	return nil
+}
+
+// readPool returns the size and condition of a pool. It returns the zero value if the host lacks the pool, which
+// placement reports for each instance that needs it.
+func (ob Observer) readPool(ctx context.Context, v *visit, p *spec.Pool, advice distro.Host) (observedPool, error) {
+	address := v.block.Address
+	seen := observedPool{pool: p, recordedFiles: ob.Disks(address, *p)}
+	confirmed, err := ob.confirmShared(ctx, v, &seen)
+	if confirmed {
+		return seen, nil
+	}
+	if err == nil {
+		seen.info, err = PeekPool(ctx, v.conn, seen.port())
+	}
+	if refusal, ok := errors.AsType[*hypervisor.PoolError](err); ok {
+		return faultyPool(p, refusal.Fault, advice), nil
+	}
+	switch {
+	case isUnresponsive(err):
+		return observedPool{}, err
+	case errors.Is(err, hypervisor.ErrNotFound), errors.Is(err, hypervisor.ErrRefused),
+		errors.Is(err, hypervisor.ErrUnsupported):
+		return observedPool{}, nil
+	case err != nil: // the pool may still exist, so keep its recorded size
+		before := recordedPool(ob.Recorded(address), p.Path)
+		if before == nil {
+			return observedPool{}, nil
+		}
+		seen.info = hypervisor.PoolInfo{Capacity: before.CapacityMiB << 20, Available: before.AvailableMiB << 20}
+	}
+	err = ob.checkPoolMounted(ctx, address, v.conn, &seen)
+	if seen.doubt == "" && seen.info.ReadOnly {
+		seen = faultyPool(p, hypervisor.PoolReadOnly, advice)
+	}
+	return seen, err
+}
+
+// mayHaveOwnFiles reports whether a pool is worth listing: it is usable, and its host is claimed or files are recorded.
+func (s *observedPool) mayHaveOwnFiles(o *planner.HostObservation) bool {
+	return s.doubt == "" && (o.Claimed || len(s.recordedFiles) > 0)
+}
+
+// measureDisks returns the sizes of the disks of a host's domains, and keeps those in shared pools for their listing.
+func measureDisks(ctx context.Context, v *visit) map[string]int64 {
+	var dirs, shared []string
+	for i := range v.pools {
+		if s := &v.pools[i]; s.doubt == "" && len(s.recordedFiles) > 0 {
+			if dirs = append(dirs, s.pool.Path); s.pool.Shared {
+				shared = append(shared, s.pool.Path)
+			}
+		}
+	}
+	meter, ok := v.conn.(DiskMeter)
+	if !ok || len(dirs) == 0 {
+		return nil
+	}
+	sizes := meter.MeasureDisks(ctx, dirs)
+	if len(shared) > 0 {
+		v.seen.SharedBytes = maps.Clone(sizes)
+		maps.DeleteFunc(v.seen.SharedBytes, func(file string, _ int64) bool {
+			return !slices.Contains(shared, path.Dir(file))
+		})
+	}
+	return sizes
 }
 
 // faultyPool describes a pool that is there and takes no disks.
@@ -132,24 +155,19 @@ func faultyPool(p *spec.Pool, fault hypervisor.PoolFault, advice distro.Host) ob
 	return observedPool{pool: p, idle: idle, doubt: idle.Why}
 }
 
-// listFiles fills in the files of a pool, unless another host lists it. It fails only if the host doesn't respond.
-func (ob Observer) listFiles(ctx context.Context, conn hypervisor.Host, seen *observedPool) error {
-	at := seen.pool.Path
-	if seen.pool.Shared && !ob.listings.begin(at) {
-		return nil
-	}
-	pool := disk.HostPool(state.NewPool(*seen.pool))
-	volumes, err := peekVolumes(ctx, conn, pool)
-	files := summarizeFiles(volumes, seen.recordedFiles)
-	if seen.pool.Shared {
-		ob.listings.finish(at, files, err)
-	}
-	switch {
-	case isUnresponsive(err):
+// listFiles fills in the files of a pool. It reads only the markers of images, and the recorded files that sizes lacks.
+// It fails only if the host doesn't respond.
+func listFiles(ctx context.Context, conn hypervisor.Host, seen *observedPool, sizes map[string]int64) error {
+	volumes, err := peekVolumes(ctx, conn, seen.port(), func(name string) bool {
+		_, measured := sizes[seen.pool.Path+"/"+name]
+		return seen.recordedFiles[name] && !measured ||
+			strings.HasPrefix(name, imagePrefix) && strings.HasSuffix(name, imageMarker)
+	})
+	if isUnresponsive(err) {
 		return err
-	case err == nil, errors.Is(err, hypervisor.ErrNotFound): // a pool that isn't there yet has no files
-		seen.files, seen.listed = files, true
 	}
+	seen.files, seen.listed = summarizeFiles(volumes, seen.recordedFiles, sizes), err == nil
+	seen.missing, seen.unlistable = errors.Is(err, hypervisor.ErrNotFound), errors.Is(err, hypervisor.ErrTooManyFiles)
 	return nil
 }
 
@@ -159,15 +177,16 @@ func isUnresponsive(err error) bool {
 		hypervisor.FailedSubdriver(err) != ""
 }
 
-func peekVolumes(ctx context.Context, conn hypervisor.Host, pool hypervisor.Pool) ([]hypervisor.Volume, error) {
+func peekVolumes(
+	ctx context.Context, conn hypervisor.Host, pool hypervisor.Pool, describe hypervisor.Selection,
+) ([]hypervisor.Volume, error) {
 	if p, ok := conn.(VolumePeeker); ok {
-		return p.PeekVolumes(ctx, pool)
+		return p.PeekVolumes(ctx, pool, describe)
 	}
-	return conn.ListVolumes(ctx, pool)
+	return conn.SelectVolumes(ctx, pool, describe)
 }
 
-// accountPools computes the usage of a host's pools. If pools are shared, it must run after all hosts were observed,
-// when the shared listings are complete.
+// accountPools computes the usage of a host's pools. It must run after the shared pools were listed.
 func (ob Observer) accountPools(address spec.Address, pools []observedPool, o *planner.HostObservation) {
 	recorded := ob.Recorded(address)
 	o.Written = map[string]int64{}
@@ -183,8 +202,8 @@ func (ob Observer) accountPools(address spec.Address, pools []observedPool, o *p
 			}
 			continue
 		}
-		if files, ok := ob.listings.files[s.pool.Path]; ok && s.pool.Shared {
-			s.files, s.listed = files, true
+		if s.unlistable {
+			o.Unlistable = append(o.Unlistable, s.pool.Path)
 		}
 		if !s.pool.Shared && s.listed {
 			maps.Copy(s.files.written, o.Written) // most hosts have one pool, so nothing is copied
@@ -197,18 +216,12 @@ func (ob Observer) accountPools(address spec.Address, pools []observedPool, o *p
 	}
 }
 
-// sharedFileSizes returns the MiB allocated by each recorded file in the shared pools that were listed.
-func (ob Observer) sharedFileSizes() map[string]int64 {
-	all := map[string]int64{}
-	for _, files := range ob.listings.files {
-		maps.Copy(all, files.written)
-	}
-	return all
-}
-
 // inventory splits the used space of a pool between the fleet's disks and everything else. If the files weren't listed,
 // the fleet's part is taken from the record.
 func (s *observedPool) inventory(before *state.PoolInventory) state.PoolInventory {
+	if s.borrowed != nil {
+		return *s.borrowed
+	}
 	mine := s.files.bytes
 	if !s.listed && len(s.recordedFiles) > 0 && before != nil {
 		mine = before.WrittenMiB << 20

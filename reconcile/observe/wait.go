@@ -31,6 +31,9 @@ type visit struct {
 	before     *planner.HostObservation // may be nil
 	background bool
 	spoke      bool // a request was answered
+
+	seen  *planner.HostObservation
+	pools []observedPool
 }
 
 // greet connects to the host, and reads its facts.
@@ -46,7 +49,7 @@ func (v *visit) greet(ctx context.Context) (info hypervisor.HostInfo, err error)
 		info, err = v.conn.HostInfo(ctx)
 		return err
 	})
-	v.spoke = err == nil
+	v.spoke = err == nil && hypervisor.MaxAge(ctx) == 0
 	return info, err
 }
 

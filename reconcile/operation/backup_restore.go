@@ -247,7 +247,7 @@ func (r *Runner) deleteByPrefix(
 	if err != nil {
 		return err
 	}
-	volumes, err := h.ListVolumes(ctx, pool)
+	volumes, err := h.SelectVolumes(ctx, pool, hypervisor.NamesOnly)
 	for _, v := range volumes {
 		if err == nil && slices.ContainsFunc(r.attempts(), func(token string) bool {
 			return strings.HasPrefix(v.Name, prefix(token))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
@@ -23,7 +24,11 @@ func (r *Runner) deleteDisk(ctx context.Context, d state.Disk) error {
 // written data to it that is nowhere else, or if the gate keeps it. It fails while the instance's domain is active on
 // the file.
 func (r *Runner) deleteFile(ctx context.Context, at disk.Ref) error {
-	v, err := r.readFile(ctx, at)
+	reading := ctx
+	if disk.RoleOf(at.Name) == hypervisor.DiskConfig { // Its format never changes.
+		reading = hypervisor.WithMaxAge(ctx, time.Hour)
+	}
+	v, err := r.readFile(reading, at)
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		return nil
 	}
@@ -61,6 +66,10 @@ func (r *Runner) passGate(ctx context.Context, at disk.Ref) error {
 		return err
 	}
 	f := &disk.Target{Through: disk.Viewer{Name: r.hostName(at.Host), Host: h}, Pool: at.Pool, Name: at.Name}
+	if r.op.Action == state.Terminate && disk.RoleOf(at.Name) == hypervisor.DiskConfig {
+		shared, _ := r.env.listings.LoadOrStore(at.Host, &sharedListing{turn: make(chan struct{}, 1)})
+		f.Through.Host = listingHost{h, shared.(*sharedListing), r.op.Request}
+	}
 	batch := disk.Gate{Owner: r.inst.UUID}.Open(f)
 	if err := batch.Check(ctx, f); err != nil {
 		return err

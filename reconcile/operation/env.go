@@ -88,6 +88,7 @@ type Env struct {
 	deleting  sync.Map // set of operationFile values whose deletion went unanswered
 	released  sync.Map // set of the steps with stepReleasedPrefix, which a revoking operation can't commit
 	borrowed  sync.Map // by fileKey, a *borrowedFile
+	listings  sync.Map // by host, a *sharedListing
 }
 
 // TracePoint says whether Env.Trace is called before or after a step.

@@ -22,7 +22,7 @@ func (r *Runner) choosePlatform(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	info, err := h.HostInfo(ctx)
+	info, err := h.HostInfo(hypervisor.WithMaxAge(ctx, time.Minute))
 	if err != nil {
 		return err
 	}

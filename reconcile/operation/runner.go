@@ -237,7 +237,7 @@ func (r *Runner) checkSameMachine(ctx context.Context, address spec.Address, h h
 	if !ok || recorded.Inventory.UUID == "" {
 		return nil
 	}
-	info, err := h.HostInfo(ctx)
+	info, err := h.HostInfo(hypervisor.WithMaxAge(ctx, time.Minute)) // One connection leads to one machine.
 	if err != nil {
 		return err
 	}

@@ -58,6 +58,7 @@ func (r *Runner) ensureVolume(ctx context.Context, d state.Disk, image Image) er
 		return err
 	}
 	want := disk.Volume{Name: at.Name, Format: d.Format, Bytes: d.Bytes, Backing: image}
+	want.Unique = r.op.Action == state.Create && r.op.Kind == "" && !r.resumed && len(r.op.Tried) == 0 // The UUID is new.
 	made, err := disk.EnsureVolume(ctx, h, at.Pool, want)
 	r.warnIfExposed(made)
 	if !errors.Is(err, hypervisor.ErrExists) || r.resumed {
@@ -67,6 +68,7 @@ func (r *Runner) ensureVolume(ctx context.Context, d state.Disk, image Image) er
 	if dropped := r.deleteFile(ctx, at); dropped != nil {
 		return fmt.Errorf("%w; it can't be made again: %w", err, asDefinite(dropped))
 	}
+	want.Unique = false
 	_, err = disk.EnsureVolume(ctx, h, at.Pool, want)
 	return err
 }

@@ -2,6 +2,7 @@ package operation
 
 import (
 	"context"
+	"time"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -30,4 +31,41 @@ func isGone(ctx context.Context, r *Runner) (bool, error) {
 
 func deleteRecordedConfigDrive(ctx context.Context, r *Runner) error {
 	return r.deleteDisks(ctx, r.inst.Host, r.disks(hypervisor.DiskConfig))
+}
+
+// listingLifetime is how long one list of a host's domains covers the deletion of config drives.
+const listingLifetime = 10 * time.Second
+
+// sharedListing is a list of a host's domains that the terminations of one approval share. A list for each would make
+// their cost quadratic.
+type sharedListing struct {
+	turn    chan struct{} // guards the other fields
+	request string
+	readAt  time.Time
+	domains []hypervisor.Domain
+}
+
+// listingHost is a host that lists its domains through a sharedListing.
+type listingHost struct {
+	hypervisor.Host
+	shared  *sharedListing
+	request string
+}
+
+func (h listingHost) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
+	l := h.shared
+	select {
+	case l.turn <- struct{}{}:
+		defer func() { <-l.turn }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if l.request != h.request || h.request == "" || time.Since(l.readAt) > listingLifetime {
+		domains, err := h.Host.ListDomains(ctx)
+		if err != nil {
+			return nil, err
+		}
+		l.request, l.readAt, l.domains = h.request, time.Now(), domains
+	}
+	return l.domains, nil
 }

@@ -238,6 +238,14 @@ func (t timedHost) ListVolumes(ctx context.Context, pool hypervisor.Pool) ([]hyp
 	})
 }
 
+func (t timedHost) SelectVolumes(
+	ctx context.Context, pool hypervisor.Pool, describe hypervisor.Selection,
+) ([]hypervisor.Volume, error) {
+	return callWithin(ctx, t, "ListVolumes", t.call, func(ctx context.Context) ([]hypervisor.Volume, error) {
+		return t.host.SelectVolumes(ctx, pool, describe)
+	})
+}
+
 func (t timedHost) GetVolume(ctx context.Context, pool hypervisor.Pool, name string) (hypervisor.Volume, error) {
 	return callWithin(ctx, t, "GetVolume", t.call, func(ctx context.Context) (hypervisor.Volume, error) {
 		return t.host.GetVolume(ctx, pool, name)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"sync"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -36,8 +37,12 @@ func (h *Handler) registerStatusRoutes() {
 	}, h.getStatus)
 }
 
-// FleetStatus is GET /v1/status for an in-process caller, without the cost of encoding all instances.
-func (h *Handler) FleetStatus(ctx context.Context) (*wire.Status, error) {
+// FleetStatus is GET /v1/status for an in-process caller, without the cost of encoding all instances. It uses the
+// last observation if that began after since.
+func (h *Handler) FleetStatus(ctx context.Context, since time.Time) (*wire.Status, error) {
+	if seen, st := h.LastObservation(), h.Planner.State(); seen != nil && seen.At.After(since) {
+		return h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, nil), seen, h.queryGuestAddresses(ctx)()), nil
+	}
 	s, err := h.observeStatus(ctx, nil)
 	if err != nil {
 		return nil, problem.AsError(err)

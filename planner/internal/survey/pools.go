@@ -15,6 +15,16 @@ const ownPoolPrefix = "np-"
 // warnIdlePools reports the pools of a host that are not ready for use. It skips our own inactive pools, because a host
 // never starts those by itself.
 func warnIdlePools(out *draft.Draft, h *fleet.Host) {
+	for _, path := range h.Observed.Unlistable {
+		out.Warn(plan.Message{
+			Code: plan.CodePoolCrowded, Address: h.Address(), Source: h.Spec.Source,
+			Summary: fmt.Sprintf("pool %s of %s has more than the 16,384 files that libvirt can list", path, h.Name()),
+			Detail: []string{
+				"Instances can be created there, but its trash isn't deleted, and volumes and snapshots can't be made.",
+				"Remove files that aren't novaplan's, or put new instances into another pool.",
+			},
+		})
+	}
 	for i := range h.Observed.Idle {
 		p := &h.Observed.Idle[i]
 		if p.Why == "" && strings.HasPrefix(p.Name, ownPoolPrefix) {

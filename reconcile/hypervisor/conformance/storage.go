@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -22,6 +23,8 @@ func testStorage(t *testing.T, s *suite) {
 	t.Run("Shared", s.checkShared)
 	t.Run("Resize", s.checkResize)
 	t.Run("OddSize", s.checkOddSize)
+	t.Run("Selection", s.checkSelection)
+	t.Run("Replaced", s.checkReplaced)
 }
 
 func (s *suite) checkPools(t *testing.T) {
@@ -298,4 +301,48 @@ func testInactivePool(t *testing.T, s *suite) {
 	if info.Idle != nil || info.Capacity == 0 {
 		t.Errorf("once started it is %+v", info)
 	}
+}
+
+func (s *suite) checkSelection(t *testing.T) {
+	spec := hypervisor.VolumeSpec{Name: volumeName("selected.qcow2"), Format: "qcow2", Bytes: mib, Unique: true}
+	made := s.createVolume(t, s.a, s.LocalPool, spec)
+	for _, selected := range []bool{true, false} {
+		listed, err := s.a.SelectVolumes(t.Context(), s.LocalPool, func(string) bool { return selected })
+		must(t, err)
+		if !slices.ContainsFunc(listed, func(v hypervisor.Volume) bool {
+			return v.Name == made.Name && v.Path == made.Path && (v.Bytes == mib) == selected
+		}) {
+			t.Errorf("selected %t: %s is wrong in %+v", selected, made.Name, listed)
+		}
+	}
+}
+
+// checkReplaced has one host replace a file that the other has read often enough to remember.
+func (s *suite) checkReplaced(t *testing.T) {
+	ctx := t.Context()
+	spec := hypervisor.VolumeSpec{Name: volumeName("replaced"), Format: "raw", Bytes: mib, Unique: true}
+	_, err := s.b.EnsurePool(ctx, s.SharedPool)
+	must(t, err)
+	for _, spec.Format = range []string{"raw", "qcow2", "raw"} {
+		spec.Bytes += mib
+		s.createVolume(t, s.a, s.SharedPool, spec)
+		for range 3 {
+			got, err := s.b.GetVolume(ctx, s.SharedPool, spec.Name)
+			if must(t, err); got.Format != spec.Format || got.Bytes != spec.Bytes {
+				t.Errorf("got %+v, want %+v", got, spec)
+			}
+		}
+		must(t, s.a.DeleteVolume(ctx, s.SharedPool, spec.Name))
+	}
+	infos, err := s.b.StatFiles(ctx, []string{path.Join(s.SharedPool.Path, spec.Name)})
+	if must(t, err); len(infos) > 0 {
+		t.Errorf("a deleted file is described: %v", infos)
+	}
+	_, err = s.b.GetVolume(hypervisor.WithMaxAge(ctx, time.Hour), s.SharedPool, spec.Name)
+	wantErr(t, "read a deleted file", err, hypervisor.ErrNotFound)
+
+	spec.Format = "qcow2"
+	s.createVolume(t, s.a, s.SharedPool, spec)
+	_, err = s.b.CreateVolume(ctx, s.SharedPool, spec)
+	wantErr(t, "create a file that another host has made since the last scan", err, hypervisor.ErrExists)
 }

@@ -10,6 +10,7 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
 // A claim is stored as a libvirt secret that has no value and whose UUID is the cluster's. libvirt refuses a second
@@ -72,18 +73,28 @@ func parseClaim(text string) (hypervisor.Claim, error) {
 // GetClaim implements hypervisor.Claims.
 func (h *host) GetClaim(ctx context.Context) (hypervisor.Claim, error) {
 	const action = "read the claim"
+	if last := h.claim.Load(); last != nil { // Only one secret can have the usage, and it is probably still this one.
+		if claim, err := h.readClaim(ctx, *last); !reply.Is(err) {
+			return claim, h.failRead(action, err)
+		}
+	}
 	secret, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.Secret, error) {
 		return rpc.SecretLookupByUsage(int32(claimUsageType), claimUsage)
 	})
 	if err != nil {
 		return hypervisor.Claim{}, h.failRead(action, err)
 	}
+	h.claim.Store(&secret)
+	claim, err := h.readClaim(ctx, secret)
+	return claim, h.failRead(action, err)
+}
+
+func (h *host) readClaim(ctx context.Context, secret golibvirt.Secret) (hypervisor.Claim, error) {
 	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.SecretGetXMLDesc(secret, 0) })
 	if err != nil {
-		return hypervisor.Claim{}, h.failRead(action, err)
+		return hypervisor.Claim{}, err
 	}
-	claim, err := parseClaim(text)
-	return claim, h.failRead(action, err)
+	return parseClaim(text)
 }
 
 // SetClaim implements hypervisor.Claims.

@@ -24,6 +24,7 @@ func (h *host) changeDomain(
 	if err != nil {
 		return h.failChange(action, err)
 	}
+	defer h.forgetDomain(dom)
 	return h.failChange(action, h.do(ctx, func(rpc *golibvirt.Libvirt) error { return fn(rpc, dom) }))
 }
 
@@ -35,6 +36,7 @@ func (h *host) DefineDomain(ctx context.Context, def hypervisor.Definition) erro
 	if err != nil {
 		return h.failChange(action, err)
 	}
+	defer h.forgetDomain(dom)
 	existing, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.Domain, error) {
 		return rpc.DomainLookupByUUID(dom.UUID)
 	})

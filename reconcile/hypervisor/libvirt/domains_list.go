@@ -14,7 +14,7 @@ import (
 )
 
 // ListDomains implements hypervisor.Domains. Four requests fetch the states and flags of all domains. Only the XML is
-// read per domain, plus the job and the persistent XML of each running one.
+// read per domain, plus the job and the persistent XML of each running one; see domainCache for when they are not.
 func (h *host) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
 	const action = "list domains"
 	stats, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.DomainStatsRecord, error) {
@@ -24,16 +24,22 @@ func (h *host) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
 	if err != nil {
 		return nil, h.failRead(action, err)
 	}
+	var listing cachedListing
+	var wait sync.WaitGroup
+	wait.Go(func() { listing = h.beginListing(ctx, stats) })
 	flags, err := h.listFlags(ctx)
-	if err != nil {
+	if wait.Wait(); err != nil {
 		return nil, h.failRead(action, err)
 	}
 	found := make([]*hypervisor.Domain, len(stats))
 	err = runConcurrently(len(stats), callSlots, func(i int) error {
-		domain, err := h.describeDomain(ctx, stats[i].Dom, stateFromStats(stats[i]), flags)
-		if err == nil && domain != nil && domain.Persistent && domain.Power.Active() {
-			err = h.describeNext(ctx, stats[i].Dom, domain)
-		}
+		domain, err := listing.describe(stats[i], flags, func() (*hypervisor.Domain, error) {
+			domain, err := h.describeDomain(ctx, stats[i].Dom, stateFromStats(stats[i]), flags)
+			if err == nil && domain != nil && domain.Persistent && domain.Power.Active() {
+				err = h.describeNext(ctx, stats[i].Dom, domain)
+			}
+			return domain, err
+		})
 		if isNotFound(err) {
 			return nil // gone since it was listed
 		}
@@ -60,6 +66,7 @@ func (h *host) GetDomain(ctx context.Context, id string) (hypervisor.Domain, err
 	if err != nil {
 		return hypervisor.Domain{}, h.failRead(action, err)
 	}
+	defer h.forgetDomain(dom) // An operation may find a change that the cache has missed, and the next plan must show it.
 	state, err := h.readState(ctx, dom)
 	if err != nil {
 		return hypervisor.Domain{}, h.failRead(action, err)
@@ -89,28 +96,23 @@ type domainFlags struct {
 }
 
 func (h *host) listFlags(ctx context.Context) (domainFlags, error) {
-	var flags domainFlags
-	for _, list := range []struct {
-		set  *map[golibvirt.UUID]bool
-		flag golibvirt.ConnectListAllDomainsFlags
-	}{
-		{&flags.persistent, golibvirt.ConnectListDomainsPersistent},
-		{&flags.managedSave, golibvirt.ConnectListDomainsManagedsave},
-		{&flags.autostart, golibvirt.ConnectListDomainsAutostart},
-	} {
+	lists := []golibvirt.ConnectListAllDomainsFlags{
+		golibvirt.ConnectListDomainsPersistent, golibvirt.ConnectListDomainsManagedsave,
+		golibvirt.ConnectListDomainsAutostart,
+	}
+	sets := make([]map[golibvirt.UUID]bool, len(lists))
+	err := runConcurrently(len(lists), callSlots, func(i int) error {
 		domains, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.Domain, error) {
-			domains, _, err := rpc.ConnectListAllDomains(1, list.flag)
+			domains, _, err := rpc.ConnectListAllDomains(1, lists[i])
 			return domains, err
 		})
-		if err != nil {
-			return flags, err
-		}
-		*list.set = make(map[golibvirt.UUID]bool, len(domains))
+		sets[i] = make(map[golibvirt.UUID]bool, len(domains))
 		for _, dom := range domains {
-			(*list.set)[dom.UUID] = true
+			sets[i][dom.UUID] = true
 		}
-	}
-	return flags, nil
+		return err
+	})
+	return domainFlags{persistent: sets[0], managedSave: sets[1], autostart: sets[2]}, err
 }
 
 // readFlags is listFlags for one domain.
@@ -236,6 +238,11 @@ func (h *host) describeJob(
 		return err
 	}
 	return nil // any other refusal means that the domain is busy or has just stopped
+}
+
+// together runs independent reads at once, so that they share round trips. It returns the first error by position.
+func together(reads ...func() error) error {
+	return runConcurrently(len(reads), len(reads), func(i int) error { return reads[i]() })
 }
 
 // runConcurrently runs fn for 0..n-1, at most limit at a time, and returns the first error by index.

@@ -75,11 +75,15 @@ type host struct {
 	stop       context.CancelFunc
 	// ownSessions has the sessions of withOwnSession as its keys.
 	ownSessions sync.Map
-	spare       atomic.Pointer[spareSession] // see readHead
+	spares      sync.Map // a set of *spareSession
 
 	jobQueries pendingJobQueries
 	addresses  addressCache
 	cpuMeter   cpuMeter
+	info       cached[hypervisor.HostInfo]
+	networks   cached[hypervisor.NetworkSurvey]
+	load       cached[hypervisor.Load]
+	claim      atomic.Pointer[golibvirt.Secret] // the secret that held the claim last
 	bindingsMu sync.Mutex                       // held while deleting stale filter bindings
 	platform   atomic.Pointer[capsxml.Platform] // as of the last HostInfo
 
@@ -88,6 +92,8 @@ type host struct {
 	pools    map[string]golibvirt.StoragePool // known pools by path
 	access   map[string]poolAccess            // by path
 	vouched  map[string]bool                  // paths passed to VouchPool
+	scanned  map[string]hypervisor.FileInfo   // files as they were throughout a scan, by path
+	scans    sync.Map                         // a *poolScans for each pool's UUID
 }
 
 var _ hypervisor.Host = (*host)(nil)

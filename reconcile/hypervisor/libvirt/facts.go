@@ -14,7 +14,7 @@ import (
 // HostInfo implements hypervisor.Facts. CPU is empty on a host without KVM. LockManager is always empty, because
 // libvirt's protocol doesn't expose it.
 func (h *host) HostInfo(ctx context.Context) (hypervisor.HostInfo, error) {
-	info, err := h.readHostInfo(ctx)
+	info, err := h.info.get(ctx, h, h.readHostInfo)
 	return info, h.failRead("read host information", err)
 }
 
@@ -24,13 +24,14 @@ func (h *host) readHostInfo(ctx context.Context) (hypervisor.HostInfo, error) {
 		return hypervisor.HostInfo{}, err
 	}
 	info := hypervisor.HostInfo{UUID: caps.UUID, Arch: caps.Arch}
-	if err := h.readNode(ctx, &info); err != nil {
-		return info, err
-	}
-	if err := h.readVersions(ctx, &info); err != nil {
-		return info, err
-	}
-	dom, err := h.readVirtTypes(ctx, caps, &info)
+	var dom capsxml.Domain
+	err = together(
+		func() error { return h.readNode(ctx, &info) },
+		func() error { return h.readVersions(ctx, &info) },
+		func() (err error) {
+			dom, err = h.readVirtTypes(ctx, caps, &info)
+			return err
+		})
 	if err != nil {
 		return info, err
 	}

@@ -14,7 +14,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
-// StatFiles implements hypervisor.Files. It scans each folder once, in a transient pool.
+// StatFiles implements hypervisor.Files. It scans a folder, in a transient pool, only if no active pool knows all the
+// files.
 func (h *host) StatFiles(ctx context.Context, paths []string) (map[string]hypervisor.FileInfo, error) {
 	folders := map[string][]string{}
 	for _, file := range paths {
@@ -26,41 +27,48 @@ func (h *host) StatFiles(ctx context.Context, paths []string) (map[string]hyperv
 	}
 	found := map[string]hypervisor.FileInfo{}
 	for _, dir := range slices.Sorted(maps.Keys(folders)) {
-		files := folders[dir]
-		infos := make([]*hypervisor.FileInfo, len(files))
+		if pool, known := h.knownPool(dir); known {
+			infos, err := h.statInPool(ctx, pool, folders[dir])
+			if err != nil && !reply.Is(err) {
+				return nil, h.failRead("look into "+dir, err)
+			}
+			if len(infos) == len(folders[dir]) {
+				maps.Copy(found, infos)
+				continue
+			}
+		}
 		err := h.inFolder(ctx, dir, func(pool golibvirt.StoragePool) error {
-			return runConcurrently(len(files), callSlots, func(i int) (err error) {
-				infos[i], err = h.statFile(ctx, pool, path.Base(files[i]))
-				return err
-			})
+			infos, err := h.statInPool(ctx, pool, folders[dir])
+			maps.Copy(found, infos)
+			return err
 		})
 		if err != nil && !isNotFound(err) && !reply.HasErrno(err, reply.ENOENT, reply.ENOTDIR) {
 			return nil, h.failRead("look into "+dir, err)
-		}
-		for i, info := range infos {
-			if info != nil {
-				found[files[i]] = *info
-			}
 		}
 	}
 	return found, nil
 }
 
-// statFile describes a file of a pool that was just scanned. It returns nil if there is none.
-func (h *host) statFile(ctx context.Context, pool golibvirt.StoragePool, name string) (*hypervisor.FileInfo, error) {
-	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
-		ref, err := rpc.StorageVolLookupByName(pool, name)
-		if err != nil {
-			return "", err
-		}
-		return rpc.StorageVolGetXMLDesc(ref, 0)
-	})
-	if reply.HasCode(err, golibvirt.ErrNoStorageVol) || reply.HasErrno(err, reply.ENOENT) {
-		return nil, nil
+// statInPool describes, as they are now, those of the files that the last scan of their folder's pool has found.
+func (h *host) statInPool(
+	ctx context.Context, pool golibvirt.StoragePool, files []string,
+) (map[string]hypervisor.FileInfo, error) {
+	refs := make([]golibvirt.StorageVol, len(files))
+	for i, file := range files {
+		refs[i] = volumeRef(pool, path.Base(file))
 	}
+	texts, err := h.readVolumesXML(ctx, refs)
 	if err != nil {
 		return nil, err
 	}
-	info, err := storagexml.DecodeFileInfo(text)
-	return &info, err
+	infos := map[string]hypervisor.FileInfo{}
+	for i, text := range texts {
+		if text == "" {
+			continue
+		}
+		if infos[files[i]], err = storagexml.DecodeFileInfo(text); err != nil {
+			return nil, err
+		}
+	}
+	return infos, nil
 }

@@ -136,3 +136,15 @@ func resolveHeaderName(dir, name string) string {
 	}
 	return path.Join(dir, name)
 }
+
+// readHead downloads the first n bytes of a file.
+func (h *host) readHead(ctx context.Context, ref golibvirt.StorageVol, n int64) ([]byte, error) {
+	var head bytes.Buffer
+	err := h.withSpareSession(ctx, func(s *session) error {
+		return s.stream(func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolDownload(ref, &head, 0, uint64(n), 0) })
+	})
+	if err != nil {
+		return nil, err
+	}
+	return head.Bytes(), nil
+}

@@ -49,13 +49,17 @@ func isFolder(pool storagexml.Pool) bool {
 // SurveyFolder implements hypervisor.StorageSurveyor.
 func (h *host) SurveyFolder(ctx context.Context, dir string) (files []hypervisor.FoundFile, err error) {
 	err = h.inFolder(ctx, dir, func(pool golibvirt.StoragePool) error {
-		refs, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StorageVol, error) {
-			refs, _, err := rpc.StoragePoolListAllVolumes(pool, 1, 0)
-			return refs, err
-		})
-		for _, ref := range refs {
-			switch file, err := h.readFoundFile(ctx, ref); {
-			case isFileMissing(err): // gone since the scan
+		refs, err := h.listVolumeRefs(ctx, pool)
+		if err != nil {
+			return err
+		}
+		texts, err := h.readVolumesXML(ctx, refs)
+		if err != nil {
+			return err
+		}
+		for _, text := range texts {
+			switch file, err := decodeFoundFile(text); {
+			case text == "": // gone since the scan
 			case err != nil:
 				return err
 			case file.Format != "dir":
@@ -63,17 +67,21 @@ func (h *host) SurveyFolder(ctx context.Context, dir string) (files []hypervisor
 				files = append(files, file)
 			}
 		}
-		return err
+		return nil
 	})
 	slices.SortFunc(files, func(a, b hypervisor.FoundFile) int { return cmp.Compare(a.Name, b.Name) })
 	return files, h.failRead("look into "+dir, err)
 }
 
 func (h *host) readFoundFile(ctx context.Context, ref golibvirt.StorageVol) (file hypervisor.FoundFile, err error) {
-	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.StorageVolGetXMLDesc(ref, 0) })
+	text, err := h.readVolumeXML(ctx, ref)
 	if err != nil {
 		return file, err
 	}
+	return decodeFoundFile(text)
+}
+
+func decodeFoundFile(text string) (file hypervisor.FoundFile, err error) {
 	if file.Volume, err = storagexml.DecodeVolume(text); err != nil {
 		return file, err
 	}

@@ -10,18 +10,28 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
 // HostLoad implements hypervisor.Facts.
 func (h *host) HostLoad(ctx context.Context) hypervisor.Load {
-	var load hypervisor.Load
-	if stats, err := query(ctx, h, readMemoryStats); err == nil {
-		load.MemoryMiB = usedMemoryMiB(stats)
-	}
-	if stats, err := query(ctx, h, readCPUStats); err == nil {
-		load.CPU, load.HasCPU = h.cpuMeter.update(time.Now(), stats)
-	}
+	load, _ := h.load.get(ctx, h, h.readLoad)
 	return load
+}
+
+func (h *host) readLoad(ctx context.Context) (load hypervisor.Load, err error) {
+	err = together(func() error {
+		stats, err := query(ctx, h, readMemoryStats)
+		load.MemoryMiB = usedMemoryMiB(stats)
+		return err
+	}, func() error {
+		stats, err := query(ctx, h, readCPUStats)
+		if err == nil {
+			load.CPU, load.HasCPU = h.cpuMeter.update(time.Now(), stats)
+		}
+		return err
+	})
+	return load, err
 }
 
 // GuestUse implements hypervisor.Facts. A domain that is busy with a job counts with all its memory.
@@ -51,14 +61,26 @@ func (h *host) GuestUse(ctx context.Context) (map[string]hypervisor.Use, error) 
 // nodeStats holds the fields of a host's statistics by libvirt's names.
 type nodeStats map[string]uint64
 
-// readMemoryStats returns figures from the kernel's meminfo, in KiB. The first call asks how many there are.
+// withFieldCount makes a call that must be told the number of its fields. That is four in most releases. If libvirt
+// refuses four, a call with zero asks for the number.
+func withFieldCount[F any](call func(int32) ([]F, int32, error)) ([]F, error) {
+	fields, _, err := call(4)
+	if !reply.Is(err) {
+		return fields, err
+	}
+	_, count, err := call(0)
+	if err == nil {
+		fields, _, err = call(count)
+	}
+	return fields, err
+}
+
+// readMemoryStats returns figures from the kernel's meminfo, in KiB.
 func readMemoryStats(rpc *golibvirt.Libvirt) (nodeStats, error) {
 	const all = int32(golibvirt.NodeMemoryStatsAllCells)
-	_, count, err := rpc.NodeGetMemoryStats(0, all, 0)
-	if err != nil {
-		return nil, err
-	}
-	fields, _, err := rpc.NodeGetMemoryStats(count, all, 0)
+	fields, err := withFieldCount(func(n int32) ([]golibvirt.NodeGetMemoryStats, int32, error) {
+		return rpc.NodeGetMemoryStats(n, all, 0)
+	})
 	stats := nodeStats{}
 	for _, f := range fields {
 		stats[f.Field] = f.Value
@@ -69,11 +91,9 @@ func readMemoryStats(rpc *golibvirt.Libvirt) (nodeStats, error) {
 // readCPUStats returns the nanoseconds that all CPUs together have spent in each state since the host booted.
 func readCPUStats(rpc *golibvirt.Libvirt) (nodeStats, error) {
 	const all = int32(golibvirt.NodeCPUStatsAllCpus)
-	_, count, err := rpc.NodeGetCPUStats(all, 0, 0)
-	if err != nil {
-		return nil, err
-	}
-	fields, _, err := rpc.NodeGetCPUStats(all, count, 0)
+	fields, err := withFieldCount(func(n int32) ([]golibvirt.NodeGetCPUStats, int32, error) {
+		return rpc.NodeGetCPUStats(all, n, 0)
+	})
 	stats := nodeStats{}
 	for _, f := range fields {
 		stats[f.Field] = f.Value

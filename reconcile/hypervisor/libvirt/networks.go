@@ -6,6 +6,7 @@ import (
 	"encoding/xml"
 	"fmt"
 	"slices"
+	"sync"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
@@ -21,17 +22,24 @@ func (h *host) Networks(ctx context.Context) ([]hypervisor.Network, error) {
 
 // SurveyNetworks implements hypervisor.Modular.
 func (h *host) SurveyNetworks(ctx context.Context) (hypervisor.NetworkSurvey, error) {
-	survey := hypervisor.NetworkSurvey{UnlistedBridges: true}
-	for _, part := range []func() error{
-		func() error { return h.listBridges(ctx, &survey) },
-		func() error { return h.listLibvirtNetworks(ctx, &survey) },
-		func() error { return h.pingSubdriver(ctx, hypervisor.SubdriverNWFilter) },
-	} {
-		err := part()
+	survey, err := h.networks.get(ctx, h, h.surveyNetworks)
+	return survey, h.failRead("list networks", err)
+}
+
+func (h *host) surveyNetworks(ctx context.Context) (hypervisor.NetworkSurvey, error) {
+	survey, virtual := hypervisor.NetworkSurvey{UnlistedBridges: true}, hypervisor.NetworkSurvey{}
+	var errs [3]error
+	var wait sync.WaitGroup
+	wait.Go(func() { errs[0] = h.listBridges(ctx, &survey) })
+	wait.Go(func() { errs[1] = h.listLibvirtNetworks(ctx, &virtual) })
+	wait.Go(func() { errs[2] = h.pingSubdriver(ctx, hypervisor.SubdriverNWFilter) })
+	wait.Wait()
+	survey.Networks, survey.Links = append(survey.Networks, virtual.Networks...), append(survey.Links, virtual.Links...)
+	for _, err := range errs {
 		if failed := hypervisor.FailedSubdriver(err); failed != "" && failed != hypervisor.SubdriverQEMU {
 			survey.Unavailable = append(survey.Unavailable, failed)
 		} else if err != nil {
-			return hypervisor.NetworkSurvey{}, h.failRead("list networks", err)
+			return hypervisor.NetworkSurvey{}, err
 		}
 	}
 	slices.SortFunc(survey.Networks, func(a, b hypervisor.Network) int {

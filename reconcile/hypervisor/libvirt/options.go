@@ -19,7 +19,7 @@ type Options struct {
 	MeasureTimeout    time.Duration // the same for a call that may scan a pool; 0: 3 min
 	JobTimeout        time.Duration // wait for a job query before the domain counts as held; 0: 3 s
 	TransferIdle      time.Duration // after which a transfer without progress is aborted; 0: 60 s
-	HeartbeatInterval time.Duration // pause between heartbeats; 0: 5 s
+	HeartbeatInterval time.Duration // pause between heartbeats; 0: a third of DialTimeout, from 5 to 10 s
 	HeartbeatTimeout  time.Duration // after which a silent host is disconnected; 0: DialTimeout, at least 10 s
 	BackoffMin        time.Duration // pause after the first failed dial; 0: 200 ms
 	BackoffMax        time.Duration // longest pause between dials; 0: 15 s
@@ -43,7 +43,7 @@ func (o Options) withDefaults() Options {
 	}{
 		{&o.JobTimeout, o.stretch(3 * time.Second)},
 		{&o.TransferIdle, o.stretch(60 * time.Second)},
-		{&o.HeartbeatInterval, 5 * time.Second},
+		{&o.HeartbeatInterval, min(max(t.Connect/3, 5*time.Second), 10*time.Second)},
 		{&o.HeartbeatTimeout, max(t.Connect, 10*time.Second)},
 		{&o.BackoffMin, 200 * time.Millisecond},
 		{&o.BackoffMax, 15 * time.Second},

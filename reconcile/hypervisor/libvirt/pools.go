@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 	"github.com/google/uuid"
@@ -33,12 +32,19 @@ func (h *host) EnsurePool(ctx context.Context, pool hypervisor.Pool) (hypervisor
 	if err != nil {
 		return hypervisor.PoolInfo{}, h.failChange(action, err)
 	}
+	info, err := h.measurePool(ctx, pool, ref)
+	return info, h.failRead(action, err)
+}
+
+// measurePool returns the size of an active pool, which libvirt learns only in a scan.
+func (h *host) measurePool(
+	ctx context.Context, pool hypervisor.Pool, ref golibvirt.StoragePool,
+) (hypervisor.PoolInfo, error) {
 	if err := h.refreshPool(ctx, ref); err != nil {
 		h.forgetPool(pool)
-		return hypervisor.PoolInfo{}, h.failRead(action, mapPoolError(err))
+		return hypervisor.PoolInfo{}, mapPoolError(err)
 	}
-	info, err := h.readPoolSize(ctx, ref)
-	return info, h.failRead(action, err)
+	return h.readPoolSize(ctx, ref)
 }
 
 func (h *host) readPoolSize(ctx context.Context, ref golibvirt.StoragePool) (hypervisor.PoolInfo, error) {
@@ -176,35 +182,4 @@ func (h *host) startPool(ctx context.Context, ref golibvirt.StoragePool, flags g
 		return nil // another client has just started it
 	}
 	return err
-}
-
-// These are the interval and the time limit for retrying a call that libvirt refuses because a pool or volume is busy.
-const (
-	busyRetryInterval = 50 * time.Millisecond
-	busyTimeout       = 20 * time.Second
-)
-
-// refreshPool rescans a pool's directory. libvirt knows only the files of its last scan, while other hosts write to
-// shared pools and guests' disks grow.
-func (h *host) refreshPool(ctx context.Context, ref golibvirt.StoragePool) error {
-	ctx = hypervisor.ForMeasuring(ctx)
-	deadline := time.Now().Add(h.opts.stretch(busyTimeout))
-	for {
-		err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolRefresh(ref, 0) })
-		// This is the answer while a volume is being created or opened. A scan that has failed with the same code has
-		// stopped the pool, which ends the loop too.
-		if !reply.Matches(err, golibvirt.ErrInternalError, reply.FromStorage) {
-			return err
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("%w: volumes are being made in it without end: %w", hypervisor.ErrState, err)
-		}
-		timer := time.NewTimer(busyRetryInterval)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-			return &rpcconn.NotSentError{Err: ctx.Err()}
-		}
-	}
 }

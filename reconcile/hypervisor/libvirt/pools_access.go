@@ -154,6 +154,9 @@ func (h *host) withTestFile(
 	defer cancel()
 	_ = h.refreshPool(ctx, ref) // A failed qemu-img leaves a file that libvirt doesn't know.
 	files, listErr := h.listVolumeRefs(ctx, ref)
+	if errors.Is(listErr, hypervisor.ErrTooManyFiles) {
+		files, listErr = []golibvirt.StorageVol{volumeRef(ref, spec.Name)}, nil
+	}
 	for _, file := range files {
 		if file.Name == spec.Name {
 			err = cmp.Or(err, h.deleteVolumeRef(ctx, file))

@@ -65,10 +65,11 @@ func (h *host) isVouched(dir string) bool {
 // because an empty one may be the mount point of missing storage. The caller must hold poolLock.
 func (h *host) startInactivePool(ctx context.Context, p *inactivePool, dir string) error {
 	if !p.mountsStorage() && !h.isVouched(dir) {
-		files := 0
-		err := h.withTransientPool(ctx, dir, func(ref golibvirt.StoragePool) error {
-			volumes, err := h.listVolumeRefs(ctx, ref)
-			files = len(volumes)
+		var files int32
+		err := h.withTransientPool(ctx, dir, func(ref golibvirt.StoragePool) (err error) {
+			files, err = query(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) {
+				return rpc.StoragePoolNumOfVolumes(ref)
+			})
 			return err
 		})
 		if err != nil {
@@ -113,7 +114,9 @@ func (h *host) peekInactivePool(ctx context.Context, p *inactivePool, dir string
 }
 
 // peekInactiveVolumes lists the files in the folder of an inactive pool, without starting it.
-func (h *host) peekInactiveVolumes(ctx context.Context, dir string) (volumes []hypervisor.Volume, err error) {
+func (h *host) peekInactiveVolumes(
+	ctx context.Context, dir string, describe hypervisor.Selection,
+) (volumes []hypervisor.Volume, err error) {
 	inactive, err := h.findInactivePool(ctx, dir)
 	if err == nil && inactive == nil {
 		err = fmt.Errorf("%w: no pool has the path %s", hypervisor.ErrNotFound, dir)
@@ -126,7 +129,7 @@ func (h *host) peekInactiveVolumes(ctx context.Context, dir string) (volumes []h
 	}
 	defer func() { <-h.poolLock }()
 	err = h.withTransientPool(ctx, dir, func(ref golibvirt.StoragePool) (err error) {
-		volumes, err = h.describeVolumes(ctx, ref)
+		volumes, err = h.describeVolumes(ctx, ref, describe)
 		return err
 	})
 	for i := range volumes {

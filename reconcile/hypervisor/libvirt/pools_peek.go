@@ -29,9 +29,9 @@ func (h *host) PeekPool(ctx context.Context, pool hypervisor.Pool) (hypervisor.P
 	ref, err := h.findActivePool(ctx, dir)
 	if err == nil {
 		h.rememberPool(dir, ref)
-		info, err := h.EnsurePool(ctx, pool)
+		info, err := h.measurePool(ctx, pool, ref)
 		info.ReadOnly = err == nil && h.isReadOnly(ctx, dir)
-		return info, err
+		return info, h.failRead(action, err)
 	}
 	if !isNotFound(err) {
 		return hypervisor.PoolInfo{}, h.failRead(action, err)
@@ -52,19 +52,45 @@ func (h *host) PeekPool(ctx context.Context, pool hypervisor.Pool) (hypervisor.P
 	return info, h.failRead(action, err)
 }
 
+// ConfirmPool reports, without a scan, whether a pool is active and writable and has a certain file right now. It
+// reports false if it takes a scan to find out.
+func (h *host) ConfirmPool(ctx context.Context, pool hypervisor.Pool, file string) (confirmed bool, err error) {
+	dir := path.Clean(pool.Path)
+	ref, known := h.knownPool(dir)
+	if !known {
+		ref, err = h.findActivePool(ctx, dir)
+	}
+	var v hypervisor.Volume
+	if err == nil {
+		h.rememberPool(dir, ref)
+		v, err = h.describeVolume(ctx, volumeRef(ref, file))
+	}
+	if reply.Is(err) {
+		return false, nil
+	}
+	return v.Path == path.Join(dir, file) && !h.isReadOnly(ctx, dir), h.failRead("pool "+pool.Path, err)
+}
+
 // PeekVolumes returns the volumes of a pool as PeekPool last scanned them, without defining or starting the pool. It
 // returns ErrNotFound if no pool has the path or its directory is missing.
-func (h *host) PeekVolumes(ctx context.Context, pool hypervisor.Pool) ([]hypervisor.Volume, error) {
+func (h *host) PeekVolumes(
+	ctx context.Context, pool hypervisor.Pool, describe hypervisor.Selection,
+) ([]hypervisor.Volume, error) {
 	action, dir := "look at volumes of "+pool.Path, path.Clean(pool.Path)
+	if ref, known := h.knownPool(dir); known {
+		if volumes, err := h.describeVolumes(ctx, ref, describe); !reply.Is(err) {
+			return volumes, h.failRead(action, err)
+		}
+	}
 	ref, err := h.findActivePool(ctx, dir)
 	if isNotFound(err) {
-		volumes, err := h.peekInactiveVolumes(ctx, dir)
+		volumes, err := h.peekInactiveVolumes(ctx, dir, describe)
 		return volumes, h.failRead(action, mapPoolError(err))
 	}
 	if err != nil {
 		return nil, h.failRead(action, mapPoolError(err))
 	}
-	volumes, err := h.describeVolumes(ctx, ref)
+	volumes, err := h.describeVolumes(ctx, ref, describe)
 	return volumes, h.failRead(action, mapPoolError(err))
 }
 

@@ -27,8 +27,10 @@ type session struct {
 	slots chan struct{}
 	// heartbeatNow requests an immediate heartbeat after a call has timed out.
 	heartbeatNow chan struct{}
-	// listening is set once the session has subscribed to events.
-	listening atomic.Bool
+	// listening is set once forwardEvents runs for the session.
+	listening    atomic.Bool
+	subscription subscription
+	domains      *domainCache
 	// renewNow asks the supervisor for a new session, and replaced is closed once there is one.
 	renewNow chan renewal
 	replaced chan struct{}
@@ -101,6 +103,7 @@ func logIn(ctx context.Context, e dial.Endpoint, opts Options) (*session, error)
 	return &session{
 		conn:         conn,
 		rpc:          rpc,
+		domains:      newDomainCache(),
 		slots:        make(chan struct{}, callSlots),
 		heartbeatNow: make(chan struct{}, 1),
 		renewNow:     make(chan renewal),

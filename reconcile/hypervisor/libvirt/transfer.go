@@ -15,18 +15,21 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
+// smallUpload is the size up to which an upload counts as a short stream. That covers config drives and labels.
+const smallUpload = 512 << 10
+
 // UploadVolume implements hypervisor.Storage. A Read of r that is blocked when ctx ends outlives the call and its data
 // is dropped, so the caller must close r rather than reuse it.
 func (h *host) UploadVolume(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
 	action := "upload volume " + path.Join(pool.Path, name)
-	ref, err := h.lookupVolume(ctx, pool, name)
+	ref, err := h.findFile(ctx, pool, name)
 	if err != nil {
 		return h.failRead(action, err)
 	}
 	source := newStreamReader(r, size, progress)
-	err = h.transfer(ctx, h.awaitingFlush(source), func(s *session) error {
+	upload := func(s *session) error {
 		err := s.stream(func(rpc *golibvirt.Libvirt) error {
 			return rpc.StorageVolUpload(ref, source, 0, uint64(size), 0)
 		})
@@ -34,7 +37,12 @@ func (h *host) UploadVolume(
 			return err
 		}
 		return checkTail(s, source, ref)
-	})
+	}
+	if size <= smallUpload {
+		err = h.withSpareSession(ctx, upload)
+	} else {
+		err = h.transfer(ctx, h.awaitingFlush(source), upload)
+	}
 	if localErr := source.failure(); localErr != nil {
 		return fmt.Errorf("host %s: %s: %w", h.name, action, localErr)
 	}
@@ -73,7 +81,7 @@ func (h *host) DownloadVolume(
 	ctx context.Context, pool hypervisor.Pool, name string, w io.Writer, progress func(int64),
 ) error {
 	action := "download volume " + path.Join(pool.Path, name)
-	ref, err := h.lookupVolume(ctx, pool, name)
+	ref, err := h.findFile(ctx, pool, name)
 	if err != nil {
 		return h.failRead(action, err)
 	}

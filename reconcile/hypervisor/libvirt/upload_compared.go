@@ -44,7 +44,7 @@ func (h *host) UploadCompared(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
 	action := "upload volume " + path.Join(pool.Path, name)
-	ref, err := h.lookupVolume(ctx, pool, name)
+	ref, err := h.findFile(ctx, pool, name)
 	if err != nil {
 		return h.failRead(action, err)
 	}

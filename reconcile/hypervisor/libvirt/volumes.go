@@ -1,18 +1,18 @@
 package libvirt
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path"
-	"slices"
 	"strings"
+	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
@@ -41,6 +41,38 @@ func (h *host) rescanPool(ctx context.Context, pool hypervisor.Pool) (golibvirt.
 	return ref, mapPoolError(err)
 }
 
+// peekVolume reads a volume that an earlier scan has found. libvirt opens the file for that, so its existence, times and
+// length are current. Its format and backing file are those of the scan, and its virtual size depends on the format.
+// ENOENT means that the file is gone. Other refusals prove nothing.
+func (h *host) peekVolume(
+	ctx context.Context, pool hypervisor.Pool, name string,
+) (ref golibvirt.StorageVol, text string, err error) {
+	if err := checkVolumeName(name); err != nil {
+		return ref, "", err
+	}
+	in, err := h.lookupPool(ctx, pool)
+	if err != nil {
+		return ref, "", mapPoolError(err)
+	}
+	ref = volumeRef(in, name)
+	text, err = h.readVolumeXML(ctx, ref)
+	return ref, text, err
+}
+
+// volumeRef names a volume without a call. libvirt finds volumes by pool and name, and needs no key.
+func volumeRef(pool golibvirt.StoragePool, name string) golibvirt.StorageVol {
+	return golibvirt.StorageVol{Pool: pool.Name, Name: name, Key: name}
+}
+
+// findFile looks up a volume for a call that ignores its format. It rescans the pool only if it has to.
+func (h *host) findFile(ctx context.Context, pool hypervisor.Pool, name string) (golibvirt.StorageVol, error) {
+	ref, _, err := h.peekVolume(ctx, pool, name)
+	if reply.Is(err) {
+		return h.lookupVolume(ctx, pool, name)
+	}
+	return ref, err
+}
+
 // lookupVolume rescans the pool and looks up a volume in it.
 func (h *host) lookupVolume(ctx context.Context, pool hypervisor.Pool, name string) (golibvirt.StorageVol, error) {
 	if err := checkVolumeName(name); err != nil {
@@ -61,47 +93,6 @@ func (h *host) lookupInPool(
 	})
 }
 
-// ListVolumes implements hypervisor.Storage.
-func (h *host) ListVolumes(ctx context.Context, pool hypervisor.Pool) ([]hypervisor.Volume, error) {
-	action := "list volumes of " + pool.Path
-	ref, err := h.rescanPool(ctx, pool)
-	if err != nil {
-		return nil, h.failRead(action, err)
-	}
-	volumes, err := h.describeVolumes(ctx, ref)
-	return volumes, h.failRead(action, err)
-}
-
-// describeVolumes describes the volumes of a pool as they were when it was last scanned, in order of name.
-func (h *host) describeVolumes(ctx context.Context, ref golibvirt.StoragePool) ([]hypervisor.Volume, error) {
-	refs, err := h.listVolumeRefs(ctx, ref)
-	if err != nil {
-		return nil, err
-	}
-	found := make([]*hypervisor.Volume, len(refs))
-	err = runConcurrently(len(refs), callSlots, func(i int) error {
-		volume, err := h.describeVolume(ctx, refs[i])
-		switch {
-		case err == nil:
-			found[i] = &volume
-		case isNotFound(err), reply.HasErrno(err, reply.ENOENT):
-			return nil // gone since it was listed
-		}
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	var volumes []hypervisor.Volume
-	for _, one := range found {
-		if one != nil {
-			volumes = append(volumes, *one)
-		}
-	}
-	slices.SortFunc(volumes, func(a, b hypervisor.Volume) int { return cmp.Compare(a.Name, b.Name) })
-	return volumes, nil
-}
-
 func (h *host) describeVolume(ctx context.Context, ref golibvirt.StorageVol) (hypervisor.Volume, error) {
 	text, err := h.readVolumeXML(ctx, ref)
 	if err != nil {
@@ -110,30 +101,70 @@ func (h *host) describeVolume(ctx context.Context, ref golibvirt.StorageVol) (hy
 	return storagexml.DecodeVolume(text)
 }
 
-func (h *host) listVolumeRefs(ctx context.Context, ref golibvirt.StoragePool) ([]golibvirt.StorageVol, error) {
-	return query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StorageVol, error) {
-		volumes, _, err := rpc.StoragePoolListAllVolumes(ref, 1, 0)
-		return volumes, err
-	})
-}
-
 func (h *host) readVolumeXML(ctx context.Context, ref golibvirt.StorageVol) (string, error) {
+	ctx = hypervisor.ForMeasuring(ctx) // It waits for any scan of the pool.
 	return query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.StorageVolGetXMLDesc(ref, 0) })
 }
 
 // GetVolume implements hypervisor.Storage.
-func (h *host) GetVolume(ctx context.Context, pool hypervisor.Pool, name string) (hypervisor.Volume, error) {
-	action := "read volume " + path.Join(pool.Path, name)
-	ref, err := h.lookupVolume(ctx, pool, name)
-	if err != nil {
-		return hypervisor.Volume{}, h.failRead(action, err)
+func (h *host) GetVolume(ctx context.Context, pool hypervisor.Pool, name string) (volume hypervisor.Volume, err error) {
+	text, err := h.readScannedVolume(ctx, pool, name)
+	if err == nil {
+		volume, err = storagexml.DecodeVolume(text)
 	}
-	volume, err := h.describeVolume(ctx, ref)
-	return volume, h.failRead(action, mapPoolError(err))
+	return volume, h.failRead("read volume "+path.Join(pool.Path, name), err)
 }
 
-// CreateVolume implements hypervisor.Storage. The pool is rescanned first, because libvirt would overwrite a qcow2 file
-// that it doesn't know about.
+// maxScannedFiles bounds host.scanned. The files that are read again and again are few: images and their markers.
+const maxScannedFiles = 1024
+
+// readScannedVolume returns the XML of a volume. It rescans the pool, unless the file is unchanged since a scan.
+func (h *host) readScannedVolume(ctx context.Context, pool hypervisor.Pool, name string) (string, error) {
+	file := path.Join(pool.Path, name)
+	_, text, err := h.peekVolume(ctx, pool, name)
+	if err != nil && !reply.Is(err) {
+		return "", err
+	}
+	before, _ := storagexml.DecodeFileInfo(text)
+	h.poolMu.Lock()
+	scanned, known := h.scanned[file]
+	h.poolMu.Unlock()
+	if err == nil && (known && scanned == before || hypervisor.MaxAge(ctx) > 0) {
+		return text, nil
+	}
+	in, err := h.rescanPool(ctx, pool)
+	if err != nil {
+		return "", err
+	}
+	if text, err = h.readVolumeXML(ctx, volumeRef(in, name)); err != nil {
+		return "", mapPoolError(err)
+	}
+	// Where times are whole seconds, a file may change without showing it.
+	if after, _ := storagexml.DecodeFileInfo(text); after == before && after.Changed%int64(time.Second) != 0 {
+		h.poolMu.Lock()
+		defer h.poolMu.Unlock()
+		if h.scanned == nil || len(h.scanned) >= maxScannedFiles {
+			h.scanned = map[string]hypervisor.FileInfo{}
+		}
+		h.scanned[file] = after
+	}
+	return text, nil
+}
+
+// poolToCreateIn returns the pool for a new volume. libvirt looks whether the file exists, but an NFS client may answer
+// that from its cache, and qemu-img would then overwrite the file. A scan renews the cache.
+func (h *host) poolToCreateIn(
+	ctx context.Context, pool hypervisor.Pool, spec hypervisor.VolumeSpec,
+) (golibvirt.StoragePool, error) {
+	if spec.Unique {
+		if ref, err := h.findActivePool(ctx, path.Clean(pool.Path)); !reply.Is(err) {
+			return ref, err
+		}
+	}
+	return h.rescanPool(ctx, pool)
+}
+
+// CreateVolume implements hypervisor.Storage.
 func (h *host) CreateVolume(
 	ctx context.Context, pool hypervisor.Pool, spec hypervisor.VolumeSpec,
 ) (hypervisor.Volume, error) {
@@ -144,7 +175,7 @@ func (h *host) CreateVolume(
 	if err := storagexml.CheckVolume(spec); err != nil {
 		return hypervisor.Volume{}, h.failAs(action, hypervisor.ErrRefused, "%v", err)
 	}
-	ref, err := h.rescanPool(ctx, pool)
+	ref, err := h.poolToCreateIn(ctx, pool, spec)
 	if err != nil {
 		return hypervisor.Volume{}, h.failRead(action, err)
 	}
@@ -178,6 +209,11 @@ func (h *host) CreateVolume(
 func (h *host) createVolumeXML(
 	ctx context.Context, ref golibvirt.StoragePool, text string,
 ) (golibvirt.StorageVol, error) {
+	scans := h.scansOf(ref)
+	if err := scans.turn.Acquire(ctx, 1); err != nil {
+		return golibvirt.StorageVol{}, &rpcconn.NotSentError{Err: err}
+	}
+	defer scans.turn.Release(1)
 	return query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
 		return rpc.StorageVolCreateXML(ref, text, 0)
 	})
@@ -215,7 +251,7 @@ func (h *host) ResizeVolume(ctx context.Context, pool hypervisor.Pool, name stri
 // DeleteVolume implements hypervisor.Storage.
 func (h *host) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name string) error {
 	action := "delete volume " + path.Join(pool.Path, name)
-	ref, err := h.lookupVolume(ctx, pool, name)
+	ref, err := h.findFile(ctx, pool, name)
 	if err != nil {
 		return h.failRead(action, err)
 	}

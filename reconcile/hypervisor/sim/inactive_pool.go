@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"slices"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -41,17 +42,42 @@ func (c *conn) PeekPool(ctx context.Context, want hypervisor.Pool) (hypervisor.P
 	})
 }
 
+// ConfirmPool reports whether a shared pool is mounted and has a file.
+func (c *conn) ConfirmPool(ctx context.Context, want hypervisor.Pool, name string) (bool, error) {
+	return call(ctx, c, "EnsurePool", func(t *txn) (bool, error) {
+		_, err := t.w.findVolume(c.host, want, name)
+		return err == nil, nil
+	})
+}
+
+// MeasureDisks returns the bytes that the disks of the host's domains allocate in some folders.
+func (c *conn) MeasureDisks(_ context.Context, dirs []string) map[string]int64 {
+	c.world.mu.Lock()
+	defer c.world.mu.Unlock()
+	sizes := map[string]int64{}
+	for _, d := range c.host.domains {
+		for _, disk := range d.currentDef().Disks {
+			if f := c.world.findFile(c.host, disk.Path); f.volume != nil && slices.Contains(dirs, f.pool.path) {
+				sizes[disk.Path] = f.describe(f.pool, f.name).Allocated
+			}
+		}
+	}
+	return sizes
+}
+
 // PeekVolumes lists the files of a pool without starting it.
-func (c *conn) PeekVolumes(ctx context.Context, want hypervisor.Pool) ([]hypervisor.Volume, error) {
+func (c *conn) PeekVolumes(
+	ctx context.Context, want hypervisor.Pool, describe hypervisor.Selection,
+) ([]hypervisor.Volume, error) {
 	return call(ctx, c, "ListVolumes", func(t *txn) ([]hypervisor.Volume, error) {
 		if p := c.host.pools[c.host.resolve(want.Path)]; p != nil && p.Idle && !want.Shared {
-			return t.w.listAs(c.host, want, p), nil
+			return keepSelected(t.w.listAs(c.host, want, p), describe), nil
 		}
 		p, err := t.w.findPool(c.host, want)
 		if err != nil {
 			return nil, err
 		}
-		return t.w.listAs(c.host, want, p), nil
+		return keepSelected(t.w.listAs(c.host, want, p), describe), nil
 	})
 }
 

@@ -146,6 +146,24 @@ func (c *conn) ListVolumes(ctx context.Context, want hypervisor.Pool) ([]hypervi
 	})
 }
 
+// SelectVolumes implements hypervisor.Storage.
+func (c *conn) SelectVolumes(
+	ctx context.Context, want hypervisor.Pool, describe hypervisor.Selection,
+) ([]hypervisor.Volume, error) {
+	volumes, err := c.ListVolumes(ctx, want)
+	return keepSelected(volumes, describe), err
+}
+
+// keepSelected leaves only the name and path of the volumes that aren't selected.
+func keepSelected(volumes []hypervisor.Volume, describe hypervisor.Selection) []hypervisor.Volume {
+	for i := range volumes {
+		if v := &volumes[i]; !describe(v.Name) {
+			*v = hypervisor.Volume{Name: v.Name, Path: v.Path}
+		}
+	}
+	return volumes
+}
+
 func (p *pool) list() []hypervisor.Volume {
 	list := make([]hypervisor.Volume, 0, len(p.volumes))
 	for name, v := range p.volumes {

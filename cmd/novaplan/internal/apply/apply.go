@@ -63,6 +63,7 @@ type applier struct {
 
 	firstBase  uint64           // the revision that the first plan was made against
 	unattended *wire.Unattended // nil if the user approved, or if no other apply overlapped
+	ended      time.Time        // when the operations had ended
 }
 
 // maxAttempts limits how often a stale plan is replaced and shown again.

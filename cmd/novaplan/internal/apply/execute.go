@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -70,8 +71,9 @@ func (a *applier) execute(ctx context.Context) (Outcome, error) {
 // finish runs housekeeping, prints the summary and the outputs, and returns the exit status.
 func (a *applier) finish(ctx context.Context, r Outcome) error {
 	ctx = context.WithoutCancel(ctx)
-	// Housekeeping and the status each list the whole fleet, when the heap is at its largest anyway.
+	// Housekeeping lists the whole fleet, when the heap is at its largest anyway.
 	defer tuning.StopGrowing()()
+	a.ended = time.Now()
 	if local := a.p.Session.Local; local != nil && !r.Interrupted {
 		if err := local.Housekeeping(ctx); err != nil {
 			a.c.Warnf("clearing up: %v", err)

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -70,7 +71,7 @@ func (a *applier) otherFolder() string {
 // a large apply.
 func (a *applier) fetchStatus(ctx context.Context) (*wire.Status, error) {
 	if local := a.p.Session.Local; local != nil {
-		return local.Handler.FleetStatus(ctx)
+		return local.Handler.FleetStatus(ctx, cmp.Or(a.ended, time.Now()))
 	}
 	return a.p.Session.Status(ctx, wire.StatusRequest{})
 }

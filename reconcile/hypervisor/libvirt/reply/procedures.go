@@ -12,10 +12,10 @@ type procedureSet struct {
 	reads, changes []uint32
 }
 
-// procedures begins with the QEMU driver, which also serves all procedures that aren't listed. Its one listed read is
-// the first call of an observation. A download counts as a change, because its receiver can't start again.
+// procedures begins with the QEMU driver, which also serves all procedures that aren't listed. Its listed reads are
+// the first calls of an observation. A download counts as a change, because its receiver can't start again.
 var procedures = [...]procedureSet{
-	{hypervisor.SubdriverQEMU, []uint32{7}, nil},
+	{hypervisor.SubdriverQEMU, []uint32{7, 344}, nil},
 	{
 		hypervisor.SubdriverStorage,
 		[]uint32{71, 72, 73, 74, 75, 83, 84, 85, 86, 87, 88, 89, 91, 92, 95, 96, 97, 98, 99, 100, 154, 155, 281, 282,

@@ -1,0 +1,222 @@
+package libvirt
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// domainCache holds the domains that one session has read. An event removes an entry. Many changes cause no event, such
+// as an external snapshot, so an entry also has a fingerprint of the statistics that one call returns for all domains.
+// What shows in neither, such as virsh attach-disk --config on a running guest, is found when the entry has grown old.
+type domainCache struct {
+	mu        sync.Mutex
+	entries   map[golibvirt.UUID]cachedDomain
+	clock     uint64                    // counts the calls of forget
+	changedAt map[golibvirt.UUID]uint64 // the clock at each domain's last change
+	sizes     map[string]int64          // bytes allocated by the disks of active domains at the last listing, by path
+
+	// overdue counts the unanswered requests for statistics that nobody waits for any more. A QEMU that hangs keeps
+	// one pending, and with it one of the connection's five requests.
+	overdue atomic.Int32
+}
+
+type cachedDomain struct {
+	ref         golibvirt.Domain
+	domain      *hypervisor.Domain
+	fingerprint string
+	readAt      time.Time
+}
+
+func newDomainCache() *domainCache {
+	return &domainCache{entries: map[golibvirt.UUID]cachedDomain{}, changedAt: map[golibvirt.UUID]uint64{}}
+}
+
+// forget removes a domain's entry, and keeps a listing that is under way from adding one.
+func (c *domainCache) forget(id golibvirt.UUID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.clock++
+	c.changedAt[id] = c.clock
+	delete(c.entries, id)
+}
+
+// forgetDomain is called after a change, whose event may not have arrived yet, if it has one.
+func (h *host) forgetDomain(dom golibvirt.Domain) {
+	h.supervisor.mu.Lock()
+	defer h.supervisor.mu.Unlock()
+	if s := h.supervisor.live; s != nil {
+		s.domains.forget(dom.UUID)
+	}
+}
+
+// cachedListing is the use of the cache by one call of ListDomains. The zero value caches nothing.
+type cachedListing struct {
+	cache        *domainCache
+	began        uint64 // the cache's clock
+	maxAge       time.Duration
+	fingerprints map[golibvirt.UUID]string // of the domains that may be cached
+}
+
+// beginListing reads the fingerprints of the listed domains, if ctx allows the use of the cache.
+func (h *host) beginListing(ctx context.Context, listed []golibvirt.DomainStatsRecord) (l cachedListing) {
+	if hypervisor.MaxAge(ctx) == 0 {
+		return l
+	}
+	s, err := h.supervisor.session(ctx)
+	if err != nil {
+		return l
+	}
+	var active, inactive []golibvirt.Domain
+	exists := map[golibvirt.UUID]bool{}
+	for _, r := range listed {
+		if exists[r.Dom.UUID] = true; stateFromStats(r).isActive() {
+			active = append(active, r.Dom)
+		} else {
+			inactive = append(inactive, r.Dom)
+		}
+	}
+	const size = golibvirt.DomainStatsVCPU | golibvirt.DomainStatsBalloon
+	var running, stopped []golibvirt.DomainStatsRecord
+	var wait sync.WaitGroup
+	wait.Go(func() {
+		running = h.tryReadStats(ctx, s, active, size|golibvirt.DomainStatsInterface|golibvirt.DomainStatsBlock)
+	})
+	wait.Go(func() { stopped = h.tryReadStats(ctx, s, inactive, size) }) // See MeasureDisks for their disks.
+	hasEvents := h.subscribe(ctx, s)
+	wait.Wait()
+	c := s.domains
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.entries, func(id golibvirt.UUID, _ cachedDomain) bool { return !exists[id] })
+	maps.DeleteFunc(c.changedAt, func(id golibvirt.UUID, _ uint64) bool { return !exists[id] })
+	l, c.sizes = cachedListing{c, c.clock, hypervisor.MaxAge(ctx), map[golibvirt.UUID]string{}}, map[string]int64{}
+	for _, r := range slices.Concat(running, stopped) {
+		maps.Copy(c.sizes, diskSizes(r))
+		// libvirt omits what it has to ask QEMU for while another call holds the domain.
+		if hasEvents && (r.Dom.ID < 0 || typedParams(r.Params).integer("balloon.rss") > 0) {
+			l.fingerprints[r.Dom.UUID] = fingerprint(r)
+		}
+	}
+	return l
+}
+
+// tryReadStats returns the statistics of some domains, or nothing if that fails or takes long.
+func (h *host) tryReadStats(
+	ctx context.Context, s *session, domains []golibvirt.Domain, groups golibvirt.DomainStatsTypes,
+) []golibvirt.DomainStatsRecord {
+	if len(domains) == 0 || s.domains.overdue.Load() > 0 {
+		return nil
+	}
+	short, cancel := context.WithTimeout(ctx, h.opts.JobTimeout)
+	defer cancel()
+	records, _ := query(short, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.DomainStatsRecord, error) {
+		inTime := context.AfterFunc(short, func() { s.domains.overdue.Add(1) })
+		defer func() {
+			if !inTime() {
+				s.domains.overdue.Add(-1)
+			}
+		}()
+		return rpc.ConnectGetAllDomainStats(domains, uint32(groups), uint32(golibvirt.ConnectGetAllDomainsStatsNowait))
+	})
+	return records
+}
+
+// fingerprint returns those of a domain's statistics that follow from its definition.
+func fingerprint(r golibvirt.DomainStatsRecord) string {
+	text := fmt.Appendln(nil, r.Dom.Name, r.Dom.ID)
+	for _, p := range r.Params {
+		switch path.Ext(p.Field) {
+		case ".name", ".path", ".current", ".maximum":
+			text = fmt.Appendln(text, p.Field, p.Value.I)
+		}
+	}
+	return string(text)
+}
+
+// diskSizes returns the bytes that a domain's disks allocate, by path. libvirt calls that figure "physical" when it
+// comes from QEMU, and "allocation" when it has opened the file itself.
+func diskSizes(r golibvirt.DomainStatsRecord) map[string]int64 {
+	sizes, figure := map[string]int64{}, ".physical"
+	if r.Dom.ID < 0 {
+		figure = ".allocation"
+	}
+	for _, p := range r.Params {
+		file, _ := p.Value.I.(string)
+		if block, ok := strings.CutSuffix(p.Field, ".path"); ok {
+			sizes[file] = typedParams(r.Params).integer(block + figure)
+		}
+	}
+	return sizes
+}
+
+// describe returns a domain from the cache if that is unchanged, and otherwise calls read.
+func (l cachedListing) describe(
+	r golibvirt.DomainStatsRecord, flags domainFlags, read func() (*hypervisor.Domain, error),
+) (*hypervisor.Domain, error) {
+	c, id := l.cache, r.Dom.UUID
+	if l.fingerprints[id] == "" {
+		return read()
+	}
+	now := cachedDomain{ref: r.Dom, readAt: time.Now(), fingerprint: fmt.Sprint(
+		l.fingerprints[id], stateFromStats(r), flags.persistent[id], flags.managedSave[id], flags.autostart[id])}
+	c.mu.Lock()
+	known := c.entries[id]
+	c.mu.Unlock()
+	if known.fingerprint == now.fingerprint && time.Since(known.readAt) < l.maxAge {
+		return known.domain, nil
+	}
+	d, err := read()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.entries, id)
+	if now.domain = d; err == nil && d != nil && isSettled(d) && c.changedAt[id] <= l.began {
+		c.entries[id] = now
+	}
+	return d, err
+}
+
+// isSettled reports whether a domain has no job, which might end without an event.
+func isSettled(d *hypervisor.Domain) bool {
+	return !d.Held && !d.Migrating && d.Power != hypervisor.PowerIncoming
+}
+
+// MeasureDisks returns the bytes that the disks of the domains that were listed last allocate, by path, as far as one
+// call can tell. libvirt locks an inactive domain while it opens its files, and storage that hangs would then block
+// every listing. So such a domain is measured only if all its files are in dirs, which the caller has just seen answer.
+func (h *host) MeasureDisks(ctx context.Context, dirs []string) map[string]int64 {
+	s, err := h.supervisor.session(ctx)
+	if err != nil {
+		return nil
+	}
+	sizes, files := map[string]int64{}, map[golibvirt.UUID][]string{}
+	var inactive []golibvirt.Domain
+	isElsewhere := func(file string) bool { return !slices.Contains(dirs, path.Dir(file)) }
+	s.domains.mu.Lock()
+	maps.Copy(sizes, s.domains.sizes)
+	for id, e := range s.domains.entries {
+		if d := e.domain; !d.Power.Active() && d.Stamp != nil && !slices.ContainsFunc(d.Files(), isElsewhere) {
+			inactive, files[id] = append(inactive, e.ref), d.Files()
+		}
+	}
+	s.domains.mu.Unlock()
+	for _, r := range h.tryReadStats(ctx, s, inactive, golibvirt.DomainStatsBlock) {
+		measured := diskSizes(r)
+		maps.Copy(sizes, measured)
+		if !slices.Equal(slices.Sorted(maps.Keys(measured)), slices.Sorted(slices.Values(files[r.Dom.UUID]))) {
+			s.domains.forget(r.Dom.UUID)
+		}
+	}
+	maps.DeleteFunc(sizes, func(_ string, bytes int64) bool { return bytes == 0 }) // libvirt couldn't tell.
+	return sizes
+}
