@@ -4,7 +4,7 @@ package e2e
 
 import (
 	"bufio"
-	"encoding/binary"
+	endian "encoding/binary"
 	"io"
 	"net"
 	"sync"
@@ -88,11 +88,11 @@ func (m *callMeter) relay(host string, chains map[uint32]int, from, to net.Conn)
 		if err != nil {
 			return
 		}
-		p := packet{data: make([]byte, binary.BigEndian.Uint32(length))}
+		p := packet{data: make([]byte, endian.BigEndian.Uint32(length))}
 		if _, err := io.ReadFull(r, p.data); err != nil {
 			return
 		}
-		word := func(i int) uint32 { return binary.BigEndian.Uint32(p.data[4*i:]) }
+		word := func(i int) uint32 { return endian.BigEndian.Uint32(p.data[4*i:]) }
 		m.mu.Lock()
 		switch procedure, kind, serial := word(3), word(4), word(5); kind {
 		case 0: // a call

@@ -100,7 +100,7 @@ func TestCallsFollowTheChange(t *testing.T) {
 	m.want(n + 1)
 	atMost("calls for one more instance", m.calls(0, "apply", "-auto-approve").all-plan.all, 100)
 
-	kept := m.instance("instance.web[0]").Disks[0].Path
+	kept := "/srv/shared/np-" + m.instance("instance.web[0]").UUID + "-root-0.qcow2"
 	m.lab.Exec("kvm1", "qemu-img", "create", "-qf", "qcow2", "-F", "qcow2", "-b", kept, "/srv/shared/clone.qcow2")
 	m.meter.reset(0)
 	m.run(purgeAll...).exits(1).says("clone.qcow2")
