@@ -124,5 +124,5 @@ func TestServerReadsOnlyWhatChanged(t *testing.T) {
 	})
 	m.pad(16384)
 	m.want(7)
-	m.apply().says("16,384 files", "1 operation done")
+	m.run("plan").ok().says("16,384 files", "1 to create")
 }

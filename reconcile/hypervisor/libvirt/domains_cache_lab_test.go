@@ -30,7 +30,7 @@ func TestCachedDomainsFollowChanges(t *testing.T) {
 	meter := host.(interface {
 		MeasureDisks(context.Context, []string) map[string]int64
 	})
-	t.Cleanup(func() { lab.Exec("kvm1", "rm", "-f", pool.Path+"/"+def.Name+".top") })
+	defer lab.Exec("kvm1", "rm", "-f", pool.Path+"/"+def.Name+".top")
 	for _, change := range []string{
 		"setmaxmem VM 200M --config", "autostart VM", "start VM --paused",
 		"snapshot-create-as VM --disk-only --no-metadata --diskspec vda,file=" + pool.Path + "/VM.top",

@@ -164,7 +164,7 @@ func TestSilentHostIsGivenUpByTheHeartbeat(t *testing.T) {
 		began := time.Now()
 		err := h.StartDomain(t.Context(), testID)
 		wantError(t, "start", err, hypervisor.ErrUnknown)
-		if waited := time.Since(began); waited > 36*time.Second { // every 5 s, 30 s patience
+		if waited := time.Since(began); waited > 41*time.Second { // every 10 s, 30 s patience
 			t.Errorf("noticed after %s", waited)
 		}
 		if err != nil && !strings.Contains(err.Error(), "doesn't answer") || hypervisor.SpeakerOf(err) != "" {
