@@ -71,7 +71,8 @@ func extension(format string) string {
 }
 
 // EnsureVolume creates an overlay or a blank disk unless it exists. An existing volume with another size, format or
-// backing file is left alone, and the result is hypervisor.ErrExists. After ErrNoSpace no file remains.
+// backing file is left alone, and the result is hypervisor.ErrExists. After ErrNoSpace no file remains, unless the
+// name is Unique.
 func EnsureVolume(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, want Volume,
 ) (hypervisor.Volume, error) {
@@ -93,7 +94,7 @@ func EnsureVolume(
 			return hypervisor.Volume{}, err
 		}
 		return again, want.check(again)
-	case errors.Is(err, hypervisor.ErrNoSpace):
+	case errors.Is(err, hypervisor.ErrNoSpace) && !want.Unique: // Only a file that was seen missing is surely this call's.
 		_ = Delete(ctx, host, pool, want.Name) // report the first error
 	}
 	return got, err
