@@ -138,8 +138,10 @@ func (r *Runner) removeDomain(ctx context.Context, address spec.Address, maxGene
 		if err != nil || d == nil {
 			return err
 		}
-		if err := r.destroyDomain(ctx, address, maxGeneration); err != nil {
-			return err
+		if d.Power != hypervisor.PowerOff {
+			if err := r.destroyDomain(ctx, address, maxGeneration); err != nil {
+				return err
+			}
 		}
 		if err := r.undefineDomain(ctx, address); err != nil {
 			return err
