@@ -70,6 +70,9 @@ func (c *Controller) measureGuests(ctx context.Context, block *spec.Host) (map[s
 	after, err := host.GuestUse(ctx)
 	loads, window := map[string]planner.Load{}, time.Since(began)
 	for id, use := range after {
+		if use.MemoryMiB == 0 {
+			return nil, fmt.Errorf("host %s can't read the memory of its guests, because one of them hangs", block.Name)
+		}
 		busy := max(0, use.CPUTime-before[id].CPUTime)
 		loads[id] = planner.Load{MemoryMiB: use.MemoryMiB, CPUs: busy.Seconds() / window.Seconds(), HasCPUs: true}
 	}

@@ -60,7 +60,7 @@ type Facts interface {
 	HostInfo(ctx context.Context) (HostInfo, error)
 	// HostLoad reads how much of the host is really in use. It omits the figures that it can't read.
 	HostLoad(ctx context.Context) Load
-	// GuestUse reads the resource usage of each active domain, by UUID.
+	// GuestUse reads the resource usage of each active domain, by UUID. It doesn't wait for their jobs.
 	GuestUse(ctx context.Context) (map[string]Use, error)
 	// Networks lists bridges and libvirt networks that NICs could be plugged into.
 	Networks(ctx context.Context) ([]Network, error)

@@ -31,10 +31,20 @@ type Load struct {
 	HasCPU    bool    // false if CPU is unknown, as it may be in the first calls
 }
 
-// Use is the measured resource usage of a guest's process.
+// Use is the measured resource usage of a guest's process. A figure that the host can't read at the moment is zero.
 type Use struct {
-	MemoryMiB int64         // resident
-	CPUTime   time.Duration // since it started on this host
+	Run         int           // differs after a start or an arrival on this host, when the counters begin anew
+	CPUTime     time.Duration // since it started on this host
+	MemoryMiB   int64         // resident if IsResident, and otherwise all that the guest has
+	IsResident  bool
+	GuestKiB    int64 // in use without caches, if the guest reports that
+	Disks, NICs Traffic
+}
+
+// Traffic counts the bytes that a guest's devices of one kind have moved.
+type Traffic struct {
+	Devices int   // how many were counted
+	In, Out int64 // read and written, or received and sent, by the guest
 }
 
 // Network is a bridge or libvirt network that a NIC can be connected to.

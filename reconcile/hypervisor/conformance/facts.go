@@ -2,7 +2,6 @@ package conformance
 
 import (
 	"errors"
-	"maps"
 	"slices"
 	"testing"
 
@@ -56,7 +55,7 @@ func testFacts(t *testing.T, s *suite) {
 func testLoad(t *testing.T, s *suite) {
 	info, err := s.a.HostInfo(t.Context())
 	must(t, err)
-	s.startGuest(t)
+	def, _, _ := s.startLocalGuest(t, mib)
 	var load hypervisor.Load
 	eventually(t, "a busy CPU", func() bool {
 		load = s.a.HostLoad(t.Context())
@@ -65,13 +64,26 @@ func testLoad(t *testing.T, s *suite) {
 	if load.CPU > 1 || load.MemoryMiB < 1 || load.MemoryMiB >= info.MemoryMiB {
 		t.Errorf("load %+v of a host with %d MiB", load, info.MemoryMiB)
 	}
-	eventually(t, "a guest that uses memory and processor time", func() bool {
+	var use hypervisor.Use
+	isListed := func() (ok bool) {
 		all, err := s.a.GuestUse(t.Context())
 		must(t, err)
-		return slices.ContainsFunc(slices.Collect(maps.Values(all)), func(use hypervisor.Use) bool {
-			return use.CPUTime > 0 && use.MemoryMiB > 0 && use.MemoryMiB < info.MemoryMiB
-		})
+		use, ok = all[def.UUID]
+		return ok
+	}
+	eventually(t, "a guest that uses memory and processor time, and reads its boot sector", func() bool {
+		return isListed() && use.CPUTime > 0 && use.IsResident && use.MemoryMiB < info.MemoryMiB && use.Disks.In > 0
 	})
+	first := use
+	if use.Disks.Devices != len(def.Disks) || use.NICs.Devices != len(def.NICs) {
+		t.Errorf("%+v for %d disks and %d NICs", use, len(def.Disks), len(def.NICs))
+	}
+	if must(t, s.a.DestroyDomain(t.Context(), def.UUID)); isListed() {
+		t.Errorf("a guest that is off uses %+v", use)
+	}
+	if must(t, s.a.StartDomain(t.Context(), def.UUID)); !isListed() || use.Run == first.Run {
+		t.Errorf("%+v before a restart, and %+v after it", first, use)
+	}
 }
 
 func testBootMark(t *testing.T, s *suite) {

@@ -289,6 +289,11 @@ func testMigrateAbort(t *testing.T, s *suite) {
 	}
 	_, err := s.a.GetJob(ctx, def.UUID)
 	must(t, err)
+	_, err = s.b.GuestUse(ctx) // An incoming migration holds its domain's job throughout.
+	must(t, err)
+	if all, err := s.a.GuestUse(ctx); err != nil || all[def.UUID].MemoryMiB == 0 {
+		t.Errorf("use during a migration: %+v, %v", all, err)
+	}
 	wantErr(t, "undefine what is being migrated", s.a.UndefineDomain(ctx, def.UUID), hypervisor.ErrState)
 	must(t, s.a.AbortMigration(ctx, def.UUID))
 	wantErr(t, "aborted migration", <-done, hypervisor.ErrAborted)

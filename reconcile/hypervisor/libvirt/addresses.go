@@ -3,30 +3,22 @@ package libvirt
 import (
 	"context"
 	"sync"
-	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
-
-// addressSessionIdle is how long the connection for address queries stays open after its last use.
-const addressSessionIdle = time.Minute
 
 // addressCache queries and remembers the addresses of guests. It has a dedicated connection, because a hanging agent
 // occupies one of the few request slots that libvirtd gives a client for several seconds.
 type addressCache struct {
-	mu        sync.Mutex
-	session   *session
-	idleTimer *time.Timer // closes the session
-
+	side  sideSession
 	known addressTable
 }
 
 // GuestAddresses implements hypervisor.Guests.
 func (h *host) GuestAddresses(ctx context.Context, uuids []string) (map[string][]hypervisor.GuestAddress, error) {
-	s, err := h.addresses.connect(ctx, h)
+	s, err := h.addresses.side.connect(ctx, h, h.addresses.known.reset)
 	if err != nil {
 		return nil, h.failRead("ask guests for their addresses", err)
 	}
@@ -40,28 +32,6 @@ func (h *host) GuestAddresses(ctx context.Context, uuids []string) (map[string][
 	case <-ctx.Done():
 	}
 	return h.addresses.known.lookup(uuids), nil
-}
-
-// connect returns the session for address queries, and opens one if necessary.
-func (c *addressCache) connect(ctx context.Context, h *host) (*session, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.session != nil && c.session.conn.Err() == nil {
-		c.idleTimer.Reset(addressSessionIdle)
-		return c.session, nil
-	}
-	s, err := openSession(ctx, h.endpoint, h.opts)
-	if err != nil {
-		return nil, &rpcconn.NotSentError{Err: err}
-	}
-	stop := context.AfterFunc(h.background, func() { s.close(errClosed) })
-	c.session = s
-	c.known.reset()
-	c.idleTimer = time.AfterFunc(addressSessionIdle, func() {
-		stop()
-		s.close(errClosed)
-	})
-	return s, nil
 }
 
 // refresh updates the entries of the given domains. It first reads the host's leases and ARP table, which never hangs,

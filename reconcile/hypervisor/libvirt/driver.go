@@ -84,6 +84,7 @@ type host struct {
 	networks   cached[hypervisor.NetworkSurvey]
 	load       cached[hypervisor.Load]
 	claim      atomic.Pointer[golibvirt.Secret] // the secret that held the claim last
+	stats      statsReader
 	bindingsMu sync.Mutex                       // held while deleting stale filter bindings
 	platform   atomic.Pointer[capsxml.Platform] // as of the last HostInfo
 

@@ -364,6 +364,8 @@ func TestConsoleTypesAndShows(t *testing.T) {
 	if !user.until.Match(user.seen.Bytes()) {
 		t.Errorf("shown: %q", user.seen.String())
 	}
+	checkGuestUse(ctx, t, lab, host, def)
+	checkUseOfHungGuest(ctx, t, host, def)
 }
 
 // TestDisplayOverSSH sees the VNC server of a guest that listens on its host's loopback only.

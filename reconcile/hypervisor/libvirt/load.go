@@ -1,13 +1,11 @@
 package libvirt
 
 import (
-	"cmp"
 	"context"
 	"sync"
 	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
-	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
@@ -32,30 +30,6 @@ func (h *host) readLoad(ctx context.Context) (load hypervisor.Load, err error) {
 		return err
 	})
 	return load, err
-}
-
-// GuestUse implements hypervisor.Facts. A domain that is busy with a job counts with all its memory.
-func (h *host) GuestUse(ctx context.Context) (map[string]hypervisor.Use, error) {
-	records, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.DomainStatsRecord, error) {
-		return rpc.ConnectGetAllDomainStats(nil, uint32(golibvirt.DomainStatsCPUTotal|golibvirt.DomainStatsBalloon),
-			uint32(golibvirt.ConnectGetAllDomainsStatsActive|golibvirt.ConnectGetAllDomainsStatsNowait))
-	})
-	use := make(map[string]hypervisor.Use, len(records))
-	for _, r := range records {
-		stats := typedParams(r.Params)
-		cpuTime := uint64(stats.integer("cpu.time"))
-		if cpuTime == 0 { // Without cgroups, older releases have it only here.
-			cpuTime, _ = query(ctx, h, func(rpc *golibvirt.Libvirt) (uint64, error) {
-				_, _, _, _, cpuTime, err := rpc.DomainGetInfo(r.Dom)
-				return cpuTime, err
-			})
-		}
-		use[uuid.UUID(r.Dom.UUID).String()] = hypervisor.Use{
-			MemoryMiB: cmp.Or(stats.integer("balloon.rss"), stats.integer("balloon.current")) >> 10,
-			CPUTime:   time.Duration(cpuTime),
-		}
-	}
-	return use, h.failRead("read the use of guests", err)
 }
 
 // nodeStats holds the fields of a host's statistics by libvirt's names.

@@ -123,14 +123,23 @@ func (c *conn) HostLoad(context.Context) hypervisor.Load {
 	}
 }
 
-// GuestUse makes the same assumptions as HostLoad.
+// GuestUse makes the same assumptions as HostLoad. Each disk and NIC has a steady traffic.
 func (c *conn) GuestUse(ctx context.Context) (map[string]hypervisor.Use, error) {
 	return call(ctx, c, "GuestUse", func(*txn) (map[string]hypervisor.Use, error) {
 		all := map[string]hypervisor.Use{}
 		for id, d := range c.host.domains {
-			use := hypervisor.Use{MemoryMiB: d.currentDef().MemoryMiB / 2}
+			def := d.currentDef()
+			use := hypervisor.Use{
+				Run: d.Starts, MemoryMiB: def.MemoryMiB / 2, IsResident: true, GuestKiB: def.MemoryMiB << 10 / 4,
+			}
 			if d.Power == hypervisor.PowerRunning {
-				use.CPUTime = time.Since(d.BootedAt) / 8 * time.Duration(d.currentDef().VCPUs)
+				up := max(0, time.Since(d.BootedAt))
+				traffic := func(devices int, perSecond float64) hypervisor.Traffic {
+					in := int64(up.Seconds()*perSecond) * int64(devices)
+					return hypervisor.Traffic{Devices: devices, In: in, Out: in / 4}
+				}
+				use.CPUTime = up / 8 * time.Duration(def.VCPUs)
+				use.Disks, use.NICs = traffic(len(def.Disks), 64<<10), traffic(len(def.NICs), 16<<10)
 			}
 			if d.Power.Active() {
 				all[id] = use
