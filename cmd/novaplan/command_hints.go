@@ -30,8 +30,6 @@ func commandHint(name string) string {
 		return "nothing has to be prepared; begin with novaplan plan"
 	case "show", "list", "ls", "ps", "refresh", "state", "hosts", "instances":
 		return "novaplan status looks at the hosts and shows what is there"
-	case "output", "outputs":
-		return "apply ends with the outputs; novaplan apply with nothing to do only shows them"
 	case "import":
 		return "novaplan adopt takes over guests that exist; novaplan takeover rebuilds a lost record of its own"
 	case "drain", "evacuate", "cordon", "uncordon", "undrain", "enable", "disable":

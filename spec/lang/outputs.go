@@ -38,6 +38,7 @@ type OutputValue struct {
 	Sensitive   bool
 	JSON        json.RawMessage // the value; set for sensitive outputs too
 	Source      spec.Source
+	Type        json.RawMessage // in Terraform's notation, such as ["list","string"]
 }
 
 type output struct {
@@ -61,7 +62,7 @@ func (o *output) arg(ev *evaluator, ctx *hcl.EvalContext) *arg {
 
 var outputTable = (&table[output]{
 	kindName: "output",
-	doc:      "A value printed after an apply. It can refer to the planner's decisions about instances.",
+	doc:      "A value that `apply` and `output` print. It can refer to the planner's decisions about instances.",
 	single:   true,
 	fields: []field[output]{
 		addressOnly(newField("value", "any", func(a *arg, o *output) {})).
@@ -234,8 +235,9 @@ func (o *output) evaluate(a *arg) (OutputValue, bool) {
 		a.fail("Invalid output", "The value can't be written as JSON: %s.", err)
 		return OutputValue{}, false
 	}
+	typ, _ := ctyjson.MarshalType(v.Type()) // A type without a notation is left out.
 	return OutputValue{
-		Name: o.name, Description: o.description, Sensitive: o.sensitive, JSON: raw, Source: sourceOf(o.rng),
+		Name: o.name, Description: o.description, Sensitive: o.sensitive, JSON: raw, Source: sourceOf(o.rng), Type: typ,
 	}, true
 }
 

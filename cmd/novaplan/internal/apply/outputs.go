@@ -76,11 +76,8 @@ func (a *applier) fetchStatus(ctx context.Context) (*wire.Status, error) {
 	return a.p.Session.Status(ctx, wire.StatusRequest{})
 }
 
-// evaluateOutputs computes the outputs from the current status. A spec that comes from the record has none.
-func (a *applier) evaluateOutputs(status *wire.Status) []lang.OutputValue {
-	if a.p.Folder == nil {
-		return nil
-	}
+// Decisions returns what outputs can read of the instances that are on a host.
+func Decisions(status *wire.Status) map[spec.Address]lang.Decided {
 	decided := make(map[spec.Address]lang.Decided, len(status.Instances))
 	for i := range status.Instances {
 		in := &status.Instances[i]
@@ -96,6 +93,15 @@ func (a *applier) evaluateOutputs(status *wire.Status) []lang.OutputValue {
 		}
 		decided[spec.Address(in.Address)] = d
 	}
+	return decided
+}
+
+// evaluateOutputs computes the outputs from the current status. A spec that comes from the record has none.
+func (a *applier) evaluateOutputs(status *wire.Status) []lang.OutputValue {
+	if a.p.Folder == nil {
+		return nil
+	}
+	decided := Decisions(status)
 	values, diags := a.p.Folder.Outputs(decided)
 	switch {
 	case diags.HasErrors() && slices.ContainsFunc(a.p.Spec.Instances, func(in spec.Instance) bool {

@@ -44,7 +44,7 @@ func Load(ctx context.Context, c *cli.Context, dir string, opts *Source, command
 		Folder: folder, Spec: folder.Spec, Location: connect.LocateSpec(c, dir, folder.Spec, opts.Simulate, command),
 	}
 	switch command {
-	case "status", "explain", "doctor", "console":
+	case "status", "explain", "doctor", "console", "output":
 		return p, nil // These commands need no image digests.
 	case "export": // The server compares the spec with its own, which knows the content of its images.
 		return p, nil
