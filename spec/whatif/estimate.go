@@ -18,7 +18,40 @@ func Estimate(s *spec.Spec, c Change) (*Outcome, error) {
 	if c.Mode != "" {
 		return out, estimateMode(out, c)
 	}
+	if c.State != "" {
+		return out, estimateState(out, c)
+	}
 	return out, estimateCount(out, c)
+}
+
+func estimateState(out *Outcome, c Change) error {
+	at := slices.IndexFunc(out.Spec.Instances, func(in spec.Instance) bool { return in.Address == c.Address })
+	if at < 0 {
+		return fmt.Errorf("%s %w", c.Address, ErrNotFound)
+	}
+	if c.IsMetBy(out.Spec) {
+		out.Notef("The spec in force says so already.")
+		return nil
+	}
+	out.Spec.Instances = slices.Clone(out.Spec.Instances)
+	out.Spec.Instances[at].State = c.State
+	name, value := c.Attribute()
+	if block := c.Address.Block(); block != c.Address {
+		var states []string
+		for _, in := range elementsOf(out.Spec, block) {
+			if _, key := hcltext.KeyOf(in.Address); in.State != "" && in.State != spec.Running {
+				states = append(states, key+" = "+hcltext.Quote(string(in.State)))
+			}
+		}
+		if iterator, _ := hcltext.KeyOf(c.Address); len(states) > 0 {
+			value = fmt.Sprintf(`lookup({ %s }, %s, "running")`, strings.Join(states, ", "), iterator)
+		}
+		out.Notef("%s makes several instances. The line keeps the others in the states that they have now.", block)
+	}
+	out.Edits = []Edit{editInBlock(out.Spec.Instances[at].Source, c.Address.Block(), name, value)}
+	out.Notef("This is estimated from the spec in force, which holds values but no expressions. " +
+		"If the block is in a module, the line changes every use of that module.")
+	return nil
 }
 
 func estimateMode(out *Outcome, c Change) error {

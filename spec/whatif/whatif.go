@@ -1,11 +1,12 @@
-// Package whatif describes a small hypothetical change of a spec, another mode for a host or another count for an
-// instance block, and its outcome. Estimate derives the outcome from an evaluated spec alone. Package spec/lang/patch
-// derives it exactly, from the files.
+// Package whatif describes a small hypothetical change of a spec and its outcome. Estimate derives the outcome from an
+// evaluated spec alone. Package spec/lang/patch derives it exactly, from the files.
 package whatif
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/spec"
@@ -15,15 +16,19 @@ import (
 // ErrNotFound means that the spec lacks the subject of a change.
 var ErrNotFound = errors.New("is not in the spec")
 
-// Change gives a host another Mode or, if Mode is empty, an instance block another Count.
+// Change gives a host another Mode, one instance another State or, without either, an instance block another Count.
 type Change struct {
 	Address spec.Address `json:"address"`
 	Mode    spec.Mode    `json:"mode,omitempty"`
 	Count   int          `json:"count,omitempty"`
+	State   spec.Power   `json:"state,omitempty"`
 }
 
 // Attribute returns the name of the changed attribute, and its new value in HCL.
 func (c Change) Attribute() (name, value string) {
+	if c.State != "" {
+		return "state", hcltext.Quote(string(c.State))
+	}
 	if c.Mode != "" {
 		return "mode", hcltext.Quote(string(c.Mode))
 	}
@@ -32,6 +37,11 @@ func (c Change) Attribute() (name, value string) {
 
 // IsMetBy reports whether s is as the change wants it.
 func (c Change) IsMetBy(s *spec.Spec) bool {
+	if c.State != "" {
+		return slices.ContainsFunc(elementsOf(s, c.Address), func(in *spec.Instance) bool {
+			return in.Address == c.Address && cmp.Or(in.State, spec.Running) == c.State
+		})
+	}
 	if c.Mode == "" {
 		return len(elementsOf(s, c.Address)) == c.Count
 	}

@@ -32,7 +32,7 @@ type editor struct {
 func newEditor(base *lang.Folder, c whatif.Change) (*editor, error) {
 	attribute, _ := c.Attribute()
 	e, err := editorAt(base, c, attribute)
-	if err == nil && c.Mode == "" && e.block.Body.Attributes["for_each"] != nil {
+	if err == nil && attribute == "count" && e.block.Body.Attributes["for_each"] != nil {
 		return nil, fmt.Errorf("%s has for_each there", c.Address)
 	}
 	return e, err

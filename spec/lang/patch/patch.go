@@ -4,6 +4,7 @@
 package patch
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -38,6 +39,13 @@ func Find(ctx context.Context, base *lang.Folder, opts lang.Options, c whatif.Ch
 		opts.Catalog = func() (*spec.Spec, error) { return catalog, nil }
 	} else if opts.Catalog != nil {
 		opts.Catalog = sync.OnceValues(opts.Catalog)
+	}
+	if c.State != "" {
+		edited, s, err := findState(ctx, base, opts, c.Address, c.State)
+		if s == nil {
+			return nil, cmp.Or(err, fmt.Errorf("%s %w", c.Address, whatif.ErrNotFound))
+		}
+		return e.outcomeOf(*s, edited.Spec), nil
 	}
 	var best *whatif.Outcome
 	for _, s := range e.candidates() {

@@ -24,6 +24,17 @@ import (
 func SetState(
 	ctx context.Context, base *lang.Folder, opts lang.Options, address spec.Address, state spec.Power,
 ) (*lang.Folder, *whatif.Edit, error) {
+	edited, s, err := findState(ctx, base, opts, address, state)
+	if s == nil {
+		return edited, nil, err
+	}
+	return edited, new(s.quotingOverridden().describe()), nil
+}
+
+// findState is SetState with the edit as a splice.
+func findState(
+	ctx context.Context, base *lang.Folder, opts lang.Options, address spec.Address, state spec.Power,
+) (*lang.Folder, *splice, error) {
 	have, want := statesOf(base.Spec), statesOf(base.Spec)
 	for a := range want {
 		if a == address || a.Block() == address {
@@ -51,7 +62,7 @@ func SetState(
 		opts.Overlay[s.at.Filename] = s.applyTo(base.Saved()[s.at.Filename])
 		edited, diags := lang.Load(ctx, base.Dir, opts)
 		if !diags.HasErrors() && maps.Equal(statesOf(edited.Spec), want) && sameButStates(base.Spec, edited.Spec) {
-			return edited, new(s.quotingOverridden().describe()), nil
+			return edited, &s, nil
 		}
 	}
 	return nil, nil, why
