@@ -17,7 +17,7 @@ import (
 func newStatus(c *cli.Context) *cobra.Command {
 	var flags planning.Source
 	var format string
-	var asJSON bool
+	var asJSON, withUsage bool
 	cmd := &cobra.Command{
 		Use:   "status [DIR]",
 		Short: "Show hosts, instances, and what is pending",
@@ -41,7 +41,7 @@ In a fleet with several stacks it shows the folder's or the credential's, and wi
 			default:
 				return cli.UsageError(cmd, fmt.Sprintf("-o %s: want table, wide, json or yaml", format))
 			}
-			s, err := fetchStatus(cmd.Context(), c, cli.DirArg(args), &flags)
+			s, err := fetchStatus(cmd.Context(), c, cli.DirArg(args), &flags, withUsage || format == "wide")
 			at := flags.Locate(c, cli.DirArg(args), "status")
 			var refused cli.ExitCode
 			if errors.As(err, &refused) {
@@ -65,18 +65,38 @@ In a fleet with several stacks it shows the folder's or the credential's, and wi
 	addSourceFlags(cmd, &flags)
 	cmd.Flags().BoolVar(&c.AllStacks, "all", false, "of all stacks")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "the same as -o json")
+	cmd.Flags().BoolVar(&withUsage, "usage", false, "add what guests really use, as -o wide does; may take a second")
 	cmd.Flags().StringVarP(&format, "output", "o", "table", "`FORMAT`: table, wide, json or yaml")
 	return cmd
 }
 
 // fetchStatus returns the status of the fleet, compared with the spec in dir.
-func fetchStatus(ctx context.Context, c *cli.Context, dir string, flags *planning.Source) (*wire.Status, error) {
+func fetchStatus(
+	ctx context.Context, c *cli.Context, dir string, flags *planning.Source, withUsage bool,
+) (*wire.Status, error) {
 	p, err := planning.OpenWithRequest(ctx, c, dir, flags, "status")
 	if err != nil {
 		return nil, err
 	}
 	defer p.Session.Close()
-	return p.Session.Status(ctx, wire.StatusRequest{Spec: p.Request.Spec})
+	s, err := p.Session.Status(ctx, wire.StatusRequest{Spec: p.Request.Spec})
+	if err != nil || !withUsage {
+		return s, err
+	}
+	measured, err := p.Session.Usage(ctx)
+	if err != nil { // An older server has none.
+		c.Warnf("the usage of guests is left out: %v", err)
+		return s, ctx.Err()
+	}
+	for i := range s.Hosts {
+		s.Hosts[i].Usage = measured.Usage[s.Hosts[i].Address]
+	}
+	for i := range s.Instances {
+		if in := &s.Instances[i]; in.State != "stopped" { // A server's sample may be from before the stop.
+			in.Usage = measured.Usage[in.Address]
+		}
+	}
+	return s, nil
 }
 
 // showAppliedStatus shows the status for the spec in force, after the mistakes in the folder's spec were printed.

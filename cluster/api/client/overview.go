@@ -21,6 +21,22 @@ func (c *Client) Instance(ctx context.Context, address string) (*wire.InstanceDe
 	return get[wire.InstanceDetail](ctx, c, "/v1/instance", url.Values{"address": {address}})
 }
 
+// Usage returns what guests use now.
+func (c *Client) Usage(ctx context.Context) (*wire.FleetUsage, error) {
+	return get[wire.FleetUsage](ctx, c, "/v1/usage", nil)
+}
+
+// UsageHistory returns what an instance, or the guests of a host, have used in the last one to six hours.
+func (c *Client) UsageHistory(ctx context.Context, address string, hours int) (*wire.UsageHistory, error) {
+	return get[wire.UsageHistory](ctx, c, "/v1/usage/history",
+		url.Values{"address": {address}, "hours": {strconv.Itoa(hours)}})
+}
+
+// SetPower begins to start or stop an instance of a stack that API clients own.
+func (c *Client) SetPower(ctx context.Context, req wire.PowerRequest) error {
+	return c.call(ctx, http.MethodPost, "/v1/instance/power", req, nil)
+}
+
 // SearchInstances returns the instances that match words such as "web state:stopped". A limit of 0 means all.
 func (c *Client) SearchInstances(ctx context.Context, words string, offset, limit int) (*wire.Instances, error) {
 	return get[wire.Instances](ctx, c, "/v1/instances",

@@ -73,6 +73,8 @@ type InstanceDetail struct {
 	Count     int            `json:"count,omitempty" doc:"of its block, if that has one"`
 	Disks     []Disk         `json:"disks"`
 	Snapshots []DiskSnapshot `json:"snapshots"`
+	Backups   []Backup       `json:"backups,omitempty" doc:"the oldest first"`
+	Owner     string         `json:"owner,omitempty" enum:"api" doc:"of its stack, unless that is a folder"`
 }
 
 // Disk is one disk of an instance.

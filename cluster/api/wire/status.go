@@ -93,6 +93,8 @@ type Host struct {
 	Disabled *ThroughAPI `json:"disabled,omitempty"`
 	// Roll is the stage of the host in a roll that is in progress.
 	Roll string `json:"roll,omitempty"`
+	// Usage is that of all its guests. Only `novaplan status -usage` sets it.
+	Usage *Usage `json:"usage,omitempty"`
 }
 
 // ThroughAPI says who has set something with an OpenStack client rather than in a folder.
@@ -155,6 +157,8 @@ type Instance struct {
 	// GuestAddresses are the addresses that the guest is known to have, whereas Addresses are the assigned ones.
 	// Loopback and link-local addresses appear only if there are no others.
 	GuestAddresses []GuestAddress `json:"guest_addresses,omitempty"`
+	// Usage is set only by `novaplan status -usage`.
+	Usage *Usage `json:"usage,omitempty"`
 }
 
 // NIC is one network interface.

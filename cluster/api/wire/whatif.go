@@ -1,10 +1,11 @@
 package wire
 
-// WhatIfRequest asks for the plan that another mode of a host, or another count of an instance block, would cause.
+// WhatIfRequest asks for the plan that another mode of a host, count of a block or state of an instance causes.
 type WhatIfRequest struct {
-	Address string `json:"address" maxLength:"1024" doc:"of a host, or of an instance block"`
+	Address string `json:"address" maxLength:"1024" doc:"of a host, an instance block or an instance"`
 	Mode    string `json:"mode,omitempty" enum:"active,cordon,drain" doc:"for a host"`
 	Count   *int   `json:"count,omitempty" minimum:"0" maximum:"100000" doc:"for an instance block"`
+	State   string `json:"state,omitempty" enum:"running,stopped" doc:"for one instance"`
 }
 
 // WhatIf is the plan that would follow a change, and the way to make that change in the files.

@@ -35,6 +35,7 @@ mode             = "sim"
 data_dir         = "data"
 address          = "127.0.0.1:$1"
 look_interval    = "1s"
+usage_interval   = "1s"
 instance_metrics = "all"
 archive { dir = "archives" }
 tls {

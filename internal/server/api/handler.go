@@ -110,6 +110,8 @@ func (h *Handler) registerRoutes() {
 	h.registerStatusRoutes()
 	h.registerListRoutes()
 	h.registerOverviewRoutes()
+	h.registerUsageRoutes()
+	h.registerPowerRoutes()
 	h.registerInspectRoutes()
 	h.registerConsoleRoutes()
 	h.registerOperationRoutes()

@@ -123,14 +123,14 @@ func (h *Handler) getInstance(ctx context.Context, st state.State, req *addressI
 	if err != nil {
 		return nil, err
 	}
-	s := &wire.Status{Instances: []wire.Instance{detail.Instance}}
+	s := &wire.Status{Instances: []wire.Instance{detail.Instance}, Backups: detail.Backups}
 	status.AddGuestAddresses(s, reported)
 	if h.Executor != nil {
 		h.applies.AddActivity(s, st, h.Identity)
 	}
 	hideObservationLag(s, st, time.Now())
-	detail.Instance = s.Instances[0]
-	detail.Note = scopeOf(ctx).Redactor(st)(detail.Note)
+	scopeOf(ctx).Status(st, s)
+	detail.Instance, detail.Backups = s.Instances[0], s.Backups
 	return detail, nil
 }
 

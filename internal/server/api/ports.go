@@ -65,6 +65,10 @@ type Ports struct {
 	DriftStatus func() (drift.Status, bool)
 	// LastObservation returns the hosts as last observed, or nil if this member doesn't observe them. It may be nil.
 	LastObservation func() *planner.Observed
+	// UsageHistory returns what an instance or a host's guests have used in a span that ends now. It may be nil.
+	UsageHistory func(spec.Address, time.Duration) wire.UsageHistory
+	// SetPower changes the state of an instance as an OpenStack or EC2 client does. It may be nil.
+	SetPower func(ctx context.Context, by auth.Caller, request string, instance spec.Address, to spec.Power) error
 	// TryInFolder evaluates the watched folder as it would be after a change. Calls never overlap. It may be nil.
 	TryInFolder func(context.Context, whatif.Change) (FolderTrial, error)
 	// EvaluateUpload evaluates the files of a request, within limits and without access to any others. It may be nil.
@@ -215,6 +219,11 @@ type Consoles interface {
 // instance UUID.
 type Guests interface {
 	GuestAddresses(ctx context.Context) map[string][]planner.GuestAddress
+}
+
+// UsageMeter is an optional interface of a Planner that knows what guests use, by the address of an instance or host.
+type UsageMeter interface {
+	Usage(ctx context.Context) map[string]*wire.Usage
 }
 
 // Trash is an optional interface of a Planner that can list and empty the trash.

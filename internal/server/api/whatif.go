@@ -30,7 +30,7 @@ type FolderTrial struct {
 func (h *Handler) registerWhatIfRoutes() {
 	register(h, viewers().forStacks(), huma.Operation{
 		OperationID: "whatif", Method: http.MethodPost, Path: "/v1/whatif", Tags: []string{"plan"},
-		Summary: "The plan for another mode of a host or count of a block, and the edit for it; nothing is written",
+		Summary: "The plan for another mode, count or state, and the edit for it; nothing is written",
 	}, h.planWhatIf)
 }
 
@@ -84,14 +84,19 @@ func parseChange(ctx context.Context, req *wire.WhatIfRequest) (whatif.Change, e
 		}
 	case address != "" && !scopeOf(ctx).Widest().Owns(address):
 		return whatif.Change{}, scope.NotFound(address)
+	case req.State != "":
+		if address.Kind() == "instance" && req.Mode == "" && req.Count == nil {
+			return whatif.Change{Address: address, State: spec.Power(req.State)}, nil
+		}
 	case address.Kind() == "host" && req.Mode != "" && req.Count == nil:
 		return whatif.Change{Address: address, Mode: spec.Mode(req.Mode)}, nil
 	case address.Kind() == "instance" && address == address.Block() && req.Count != nil && req.Mode == "":
 		return whatif.Change{Address: address, Count: *req.Count}, nil
 	}
 	return whatif.Change{}, &wire.Error{
-		Code: CodeInvalid, Message: "give either a host with a mode, or a whole instance block with a count",
-		Detail: []string{`{"address": "host.kvm1", "mode": "drain"} or {"address": "instance.web", "count": 5}`},
+		Code:    CodeInvalid,
+		Message: "give either a host with a mode, or a whole instance block with a count, or an instance with a state",
+		Detail:  []string{`{"address": "host.kvm1", "mode": "drain"} or {"address": "instance.web", "count": 5}`},
 	}
 }
 

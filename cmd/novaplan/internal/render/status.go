@@ -31,6 +31,7 @@ func Status(w io.Writer, s *wire.Status, o Options) error {
 		b.WriteByte('\n')
 		b.WriteString(instanceTable(s, o))
 	}
+	b.WriteString(usageTable(s))
 	b.WriteString(volumeSection(s, o))
 	if len(s.Pending) > 0 {
 		b.WriteByte('\n')

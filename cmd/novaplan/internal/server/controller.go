@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/backend"
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/usage"
 )
 
 // errLeadershipChanged cancels calls in flight when this member gains or loses leadership.
@@ -30,6 +32,7 @@ type activeController struct {
 	life    context.Context
 	end     context.CancelCauseFunc
 	users   sync.WaitGroup
+	sampler atomic.Pointer[usage.Sampler] // nil unless it samples guests
 
 	aborting sync.Once
 	aborted  chan struct{} // closed by Abort

@@ -14,12 +14,15 @@ import (
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/volume"
 )
 
-// withFrontends returns the API together with the protocols of OpenStack and EC2, each below its path.
-func (s *server) withFrontends(h *api.Handler) http.Handler {
-	c := &cloud.Cloud{
+func (s *server) newCloud() *cloud.Cloud {
+	return &cloud.Cloud{
 		Record: s.node, Controller: s.backend, Sealer: s.sealer, Opener: s.sealer, Uploads: s.uploads,
 		ImageReader: s.backend, Downloads: s.images,
 	}
+}
+
+// withFrontends returns the API together with the protocols of OpenStack and EC2, each below its path.
+func withFrontends(h *api.Handler, c *cloud.Cloud) http.Handler {
 	frontends := map[string]http.Handler{
 		"compute":  h.Mount(compute.New(c)),
 		"image":    h.Mount(image.New(c)),

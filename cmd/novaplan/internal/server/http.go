@@ -229,13 +229,14 @@ func (s *server) guardMetrics(w *httpServers, next http.Handler) http.Handler {
 // serveAPI installs the API handler. The record must exist.
 func (s *server) serveAPI() {
 	st := s.node.State()
+	clients := s.newCloud()
 	h := api.New(api.Ports{
 		Planner: s.backend, Executor: s.backend, Inspector: s.backend, Consoles: s.backend,
 		Record: s.node, Members: &memberAPI{node: s.node, self: s.conf.Name, sealer: s.sealer}, Sealer: s.sealer,
 		Keys: secrets.Keyring(s.sealer.loadKey), Auth: s.http.auth,
 		LastObservation: s.backend.LastObservation, PlanText: connect.PlanText, TryInFolder: s.tryInFolder,
 		FolderSpec: s.folderSpec, FolderDiffers: s.folderDiffers, EvaluateUpload: s.evaluateUpload,
-		CheckEvaluated: specdir.CheckEvaluated,
+		CheckEvaluated: specdir.CheckEvaluated, UsageHistory: s.usageHistory, SetPower: clients.SetPower,
 		Leader: func() (string, bool) {
 			id, address := s.node.Leader()
 			return address, id == s.conf.Name
@@ -250,7 +251,7 @@ func (s *server) serveAPI() {
 			Fleet:   st.Fleet,
 		},
 	})
-	s.http.routes = s.withFrontends(h)
+	s.http.routes = withFrontends(h, clients)
 	s.http.handler.Store(h)
 }
 

@@ -154,7 +154,10 @@ var errAborted = errors.New("operations were aborted")
 
 func (s *server) runController(ctx context.Context, active *activeController) error {
 	ctx, stop := context.WithCancelCause(ctx)
+	var sampling sync.WaitGroup
+	defer sampling.Wait()
 	defer stop(nil)
+	sampling.Go(func() { s.sampleUsage(ctx, active) })
 	go func() {
 		select {
 		case <-active.aborted:

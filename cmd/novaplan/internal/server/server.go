@@ -178,7 +178,7 @@ func (s *server) metricSources() metrics.Sources {
 		Member: s.conf.Name, Version: s.cli.Build.Version, Commit: s.cli.Build.Commit,
 		AllInstances: s.conf.InstanceMetrics == config.InstancesAll,
 		Node:         s.node, Port: s.port, Certificate: s.certs, Archives: s.archiver,
-		Folder: s.folderStatus, Leader: s.controllers.leading,
+		Folder: s.folderStatus, Leader: s.controllers.leading, Sampler: s.controllers.sampler,
 	}
 }
 

@@ -5,10 +5,16 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
 )
 
-func describeBackups(st state.State) (all []wire.Backup) {
+// describeBackups lists the backups of an instance, or all of them if its address is empty.
+func describeBackups(st state.State, of spec.Address) (all []wire.Backup) {
+	in, exists := st.Instances.Get(string(of))
 	for _, b := range st.Backups.All() {
+		if of != "" && b.Instance != of && !(exists && b.UUID == in.UUID) { // It may have been renamed.
+			continue
+		}
 		_, flaw := st.Chain(b)
 		g := b.Guest
 		one := wire.Backup{

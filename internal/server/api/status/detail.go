@@ -41,6 +41,10 @@ func Detail(st state.State, seen *planner.Observed, address spec.Address, opts O
 	for block := address.Block(); v.desired.Index.Instances[block.Index(out.Count)] != nil; {
 		out.Count++
 	}
+	if st.OwnedByAPI(address.Tenant()) {
+		out.Owner = wire.OwnerAPI
+	}
+	out.Backups = describeBackups(st, address)
 	for _, s := range st.Snapshots.All() {
 		if s.Instance == address {
 			out.Snapshots = append(out.Snapshots, v.describeSnapshot(s))

@@ -49,7 +49,7 @@ func Build(st state.State, desired *spec.Spec, seen *planner.Observed, opts Opti
 	for _, one := range st.Snapshots.All() {
 		s.Snapshots = append(s.Snapshots, view.describeSnapshot(one))
 	}
-	s.Backups = describeBackups(st)
+	s.Backups = describeBackups(st, "")
 	if seen != nil {
 		for _, p := range planner.BackupProblems(st, desired, seen) {
 			s.BackupProblems = append(s.BackupProblems, wire.BackupProblem{Instance: string(p.Instance), Why: p.Why})

@@ -69,6 +69,9 @@ func (c *checker) setDefaults() {
 	if c.Grace == 0 {
 		c.Grace = defaultGrace
 	}
+	if c.UsageInterval == 0 {
+		c.UsageInterval = defaultUsageInterval
+	}
 	if c.ObserveInterval == 0 {
 		c.ObserveInterval = driftcontrol.DefaultInterval
 	}

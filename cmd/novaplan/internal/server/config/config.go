@@ -69,6 +69,8 @@ type Config struct {
 	UploadQuota   *int64 // in bytes; see UploadLimit
 	// ImageSources says where tenants' URLs are fetched from. It is nil for the default.
 	ImageSources []disk.SourceRule
+	// UsageInterval is the time between two samples of what guests use. It is negative if there are none.
+	UsageInterval time.Duration
 	// ObserveInterval is the time between two full observations of a host, with 10% jitter.
 	ObserveInterval time.Duration
 	HostTimeouts    hypervisor.Timeouts // zero for the defaults

@@ -42,6 +42,7 @@ func TestServerConfigDefaults(t *testing.T) {
 		Expect: 1, Profile: cluster.LAN,
 		SecretsKey: "/srv/novaplan/secrets.key", SimDir: "/srv/novaplan/hosts", Metrics: MetricsAuthenticated,
 		Grace:           30 * time.Second,
+		UsageInterval:   30 * time.Second,
 		ObserveInterval: time.Minute,
 	}
 	if diff := cmp.Diff(want, c, cmp.AllowUnexported(Config{})); diff != "" {

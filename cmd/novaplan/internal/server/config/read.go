@@ -180,6 +180,7 @@ func serverAttributes() []attribute {
 		{"look_interval", cty.String,
 			setDuration(MinObserveInterval, func(c *Config) *time.Duration { return &c.ObserveInterval })},
 		{"host_timeouts", cty.Map(cty.String), setHostTimeouts},
+		{"usage_interval", cty.String, setUsageInterval},
 		{"public_url", cty.String, setPublicURL},
 		{"console_ttl", cty.String, setLifetime(day, func(c *Config) *time.Duration { return &c.Page.LinkLifetime })},
 		{"session_lifetime", cty.String,

@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/transport"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/archive"
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/usage"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -36,6 +37,8 @@ type Sources struct {
 	Folder func() *wire.Folder
 	// Leader returns the active controller while this member leads, and nil otherwise.
 	Leader func() *reconcile.Controller
+	// Sampler returns the sampler of guests' usage, or nil if none runs here.
+	Sampler func() *usage.Sampler
 }
 
 func gauge(name, help string, labels ...string) *prometheus.Desc {
@@ -100,6 +103,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	c.collectOperations(st, set)
 	c.collectDrift(set)
 	c.collectFleet(st, set)
+	c.collectUsage(st, out)
 	c.collectArchives(out, set)
 	collectTokens(st, set)
 	stats := c.Port.Stats()

@@ -1,0 +1,37 @@
+package reconcile
+
+import (
+	"context"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/reconcile/usage"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// NewSampler returns a sampler that reads hosts through the controller's connections.
+func (c *Controller) NewSampler() *usage.Sampler {
+	return usage.New(c.rec.State, func(ctx context.Context, address spec.Address) (map[string]hypervisor.Use, error) {
+		if seen := c.LastObservation(); seen != nil && seen.Hosts[address] != nil && !seen.Hosts[address].Reachable {
+			return nil, hypervisor.ErrUnreachable // A status must not wait for it a second time.
+		}
+		defer c.hosts.hold()()
+		host, err := c.hosts.Host(ctx, address)
+		if err != nil {
+			return nil, err
+		}
+		all, err := operation.Timed(host, c.opts.Times).GuestUse(ctx)
+		if err != nil {
+			c.log.Debug("no usage of guests", "host", address, "error", err)
+		}
+		return all, err
+	})
+}
+
+// Usage measures what instances and the guests of each host use, by address. It takes a second.
+func (c *Controller) Usage(ctx context.Context) map[string]*wire.Usage {
+	s := c.NewSampler()
+	s.Measure(ctx)
+	return s.Current()
+}
