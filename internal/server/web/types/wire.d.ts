@@ -38,7 +38,17 @@ declare namespace wire {
     guest_addresses?: { ip: string; mac: string }[];
     disks: Disk[];
     snapshots: { address: string; at: string; how: string }[];
+    backups?: Backup[]; owner?: 'api';
   }
+  interface Backup {
+    id: string; uuid: string; at: string; where: string; parent?: string; how: string; flaw?: string;
+    disks: { stored_bytes: number }[];
+  }
+  interface Usage {
+    at: string; cpus?: number; memory_bytes?: number; resident_bytes?: number;
+    disk_read_rate?: number; disk_write_rate?: number; network_in_rate?: number; network_out_rate?: number;
+  }
+  interface UsageHistory { step_seconds: number; points: Usage[] }
 
   interface PendingPlan {
     stack?: string;

@@ -86,7 +86,8 @@ function updateChildren(parent, content) {
 /** @param {Tag | string} source @returns {Drawn} */
 function create(source) {
   if (typeof source === 'string') return { node: new Text() };
-  const node = document.createElement(source.name);
+  const space = `http://www.w3.org/${['svg', 'path'].includes(source.name) ? '2000/svg' : '1999/xhtml'}`;
+  const node = /** @type {HTMLElement} */ (document.createElementNS(space, source.name));
   /** @type {Drawn} */
   const child = { node };
   const { mount } = source.props;

@@ -19,6 +19,12 @@ export function size(mib) {
 /** @param {number} n */
 export const bytes = (n) => size(n / 2 ** 20);
 
+/** Is like `bytes` for amounts that may be small. @param {number} n */
+export function fineBytes(n) {
+  if (n < 1000) return `${Math.round(n)}\u00a0B`;
+  return n < 1000 * 1024 ? `${number(n < 10 * 1024 ? n / 1024 : Math.round(n / 1024))}\u00a0KiB` : bytes(n);
+}
+
 /** @param {number} seconds */
 export function duration(seconds) {
   if (seconds < 60) return `${Math.max(0, Math.round(seconds))}\u00a0s`;

@@ -7,6 +7,7 @@ import { dotted, pairs, size } from './format.js';
 import { instanceTable } from './instances.js';
 import { href } from './location.js';
 import { isTenant, store } from './store.js';
+import { usageGraphs } from './usage.js';
 import { whatIf } from './whatif.js';
 import { gonePage, notice, plainTable } from './widgets.js';
 import { requestsUnderWay } from './work.js';
@@ -61,6 +62,8 @@ function warnings(host) {
 export function hostView(name, parameters) {
   const table = instanceTable((instance) => instance.host_name === name);
   const preview = whatIf();
+  const graphs = usageGraphs();
+  const whole = (/** @type {wire.Use} */ use) => use.total + (use.reserved ?? 0);
   const render = () => {
     const host = [...store.hosts.values()].find((each) => each.name === name);
     if (!host) return gonePage('host', name);
@@ -79,7 +82,7 @@ export function hostView(name, parameters) {
       warnings(host),
       h('ul.needs', [...(asked ? store.summary.waiting.map(planItem) : []), ...work.map(workItem)].map(attentionLine)),
       asked && preview(`If ${name} ${asked.outcome}`, { address, mode: asked.mode }, href('host', name)),
-      !isTenant() && capacity(host),
+      !isTenant() && [capacity(host), graphs('Used by its guests', address, whole(host.vcpus), whole(host.memory_mib))],
       table.render(),
     ];
   };

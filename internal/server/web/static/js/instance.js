@@ -1,6 +1,7 @@
 // One instance: its console, its facts, why it is where it is, and its history.
 
 import { post } from './api.js';
+import { backupList } from './backups.js';
 import { h } from './dom.js';
 import { explanation } from './explain.js';
 import { dotted, flavorName, instanceAddress, number, pairs, position, short, size } from './format.js';
@@ -11,6 +12,7 @@ import { oneOffEvents } from './oneoff.js';
 import { operationLine } from './operations.js';
 import { get, Query } from './request.js';
 import { isOperator, secondsSince, store } from './store.js';
+import { usageGraphs } from './usage.js';
 import { ago, answer, gonePage, linkTo, notice, plainTable } from './widgets.js';
 import { recentOperations } from './work.js';
 
@@ -82,6 +84,8 @@ export function instanceView(name, parameters) {
   /** @type {Query<wire.History>} */
   const history = new Query(() => get('history', { address, limit: 6 }));
   const events = oneOffEvents(address);
+  const backups = backupList(events.restoreButton);
+  const graphs = usageGraphs();
   const slot = consoleSlot(address, parameters.console);
   // Once there, the console stays through reboots and migrations, and connects again by itself.
   let showConsole = false;
@@ -94,7 +98,7 @@ export function instanceView(name, parameters) {
     detail.follow(instance, lastEvent);
     return [
       h('div.title', h('h1', name), instance.name !== name && h('span.meta', instance.name),
-        h('span.tag', stateLabel(instance)), h('span.push'), instance.host && events.buttons()),
+        h('span.tag', stateLabel(instance)), h('span.push'), instance.host && events.buttons(detail.value)),
       events.question(),
       instance.locked && notice('', 'Locked', [instance.locked]),
       instance.note && notice('warn', instance.note),
@@ -102,9 +106,9 @@ export function instanceView(name, parameters) {
       activity(address),
       h('div.split',
         h('div.sections',
-          isOperator() && (showConsole ? slot : h('p.no-console', `It has no console while it is ${instance.state}.`,
-            instance.wanted === instance.state && ' To start it, write state = "running" in its block and apply.')),
-          detail.value && storage(detail.value),
+          isOperator() && (showConsole ? slot : h('p.no-console', `It has no console while it is ${instance.state}.`)),
+          instance.host && graphs('Usage', address, instance.vcpus, instance.memory_mib),
+          detail.value && [storage(detail.value), backups(detail.value)],
           h('section', h('h2', `Why it is on ${instance.host_name ?? 'no host'}`),
             answer(explained.follow(instance.host, instance.state, revision),
               (value) => explanation(value, instance.host)))),

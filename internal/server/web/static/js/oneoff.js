@@ -5,6 +5,7 @@ import { h } from './dom.js';
 import { capitalize, dotted, short } from './format.js';
 import { Objection } from './objection.js';
 import { isEmpty } from './plan.js';
+import { powerActions, powerQuestion } from './power.js';
 import { Proposal } from './proposal.js';
 import { mayChange, redrawNow, store } from './store.js';
 import { bind, button, focus } from './widgets.js';
@@ -35,40 +36,60 @@ const options = {
   rebuild: ({ instance }) => h('p',
     'The new root disk and config drive are built from the spec in force. ',
     h('code', `novaplan revert '${instance}'`), ' brings the old one back while it is in the trash.'),
+  restore: ({ instance, name }) => h('p', `The disks are replaced by those of ${name}. `,
+    h('code', `novaplan revert '${instance}'`), ' brings the present ones back while they are in the trash.'),
 };
 
 /** @param {string} instance its address */
 export function oneOffEvents(instance) {
-  /** @type {{ask: wire.Ask, proposal: Proposal, objection: Objection} | undefined} */
+  /**
+   * @type {{
+   *   id: string, ask: wire.Ask, proposal: Proposal, objection: Objection, power?: () => import('./dom.js').Child,
+   * } | undefined}
+   */
   let open;
 
   function close() {
-    document.getElementById(`ask-${open?.ask.action}`)?.focus();
+    document.getElementById(open?.id ?? '')?.focus();
     open = undefined;
     redrawNow();
   }
 
-  /** @param {string} action */
-  function toggle(action) {
-    const ask = { action, instance };
-    open = open?.ask.action === action ? undefined :
-      { ask, proposal: new Proposal({ options: { asks: [ask] } }), objection: new Objection(ask) };
+  /** @param {string} action @param {wire.InstanceDetail} [detail] @param {string} [name] of a backup */
+  function opener(action, detail, name) {
+    const id = `ask-${action}${name ?? ''}`;
+    const toggle = () => {
+      const ask = { action, instance, name };
+      open = open?.id === id ? undefined : {
+        id, ask, proposal: new Proposal({ options: { asks: [ask] } }), objection: new Objection(ask),
+        power: detail && powerQuestion(action, detail, close),
+      };
+    };
+    return mayChange() && button(capitalize(action), toggle,
+      { id, 'aria-expanded': String(open?.id === id), 'aria-label': name && `${capitalize(action)} ${name}` });
   }
 
-  const buttons = () => mayChange() && Object.keys(options).map((action) => button(capitalize(action),
-    () => toggle(action), { id: `ask-${action}`, 'aria-expanded': String(open?.ask.action === action) }));
+  /** @param {wire.InstanceDetail} [detail] */
+  const buttons = (detail) => [
+    detail && powerActions(detail).map((action) => opener(action, detail)),
+    ['reboot', 'migrate', 'snapshot', 'rebuild'].map((action) => opener(action)),
+  ];
+
+  const restoreButton = (/** @type {wire.Backup} */ backup) => opener('restore', undefined, backup.id);
+
+  const onkeydown = (/** @type {KeyboardEvent} */ event) => {
+    if (event.key === 'Escape') close();
+  };
 
   function question() {
     if (!open) return undefined;
+    if (open.power) return h('div', { onkeydown }, open.power());
     const { ask, proposal, objection } = open;
     const isPossible = proposal.plan && !isEmpty(proposal.plan);
     const { waiting, folder, unapplied } = store.summary;
     const label = `${capitalize(ask.action)} ${short(instance)}`;
-    const onkeydown = (/** @type {KeyboardEvent} */ event) => {
-      if (event.key === 'Escape') close();
-    };
-    return h('section.panel', { key: ask.action, 'aria-label': label, tabindex: -1, mount: focus, onkeydown },
-      h('div.fields', options[ask.action](ask)),
+    return h('section.panel', { key: open.id, 'aria-label': label, tabindex: -1, mount: focus, onkeydown },
+      h('div.fields', options[ask.action]?.(ask)),
       (waiting.length > 0 || unapplied || folder?.problem) &&
         h('p.meta', 'This goes by the spec in force. The files have changes that aren’t applied yet.'),
       proposal.render(),
@@ -77,5 +98,5 @@ export function oneOffEvents(instance) {
         isPossible && objection.isClear && proposal.button(label, '', close)));
   }
 
-  return { buttons, question };
+  return { buttons, restoreButton, question };
 }

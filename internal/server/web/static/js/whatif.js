@@ -6,7 +6,7 @@ import { consequences, planPresenter } from './plan.js';
 import { Query } from './request.js';
 import { redraw, store } from './store.js';
 import { hclBlock, patchBlock } from './syntax.js';
-import { answer, button, problemNotice, skeleton } from './widgets.js';
+import { answer, button, focus, problemNotice, skeleton } from './widgets.js';
 
 const patchFile = 'novaplan.patch';
 
@@ -55,12 +55,17 @@ export function whatIf() {
       h('h3', 'To do it', Boolean(result.patch || result.edits.length) && ', change the files'), instructions(result),
       result.notes.map((note) => h('p.meta', note))));
 
-  /** @param {string} title @param {{address: string, mode?: string, count?: number}} change @param {string} back */
-  return (title, change, back) => {
+  /**
+   * @param {string} title @param {{address: string, mode?: string, count?: number, state?: string}} change
+   * @param {string | (() => void)} back an address, or what closes the panel @param {import('./dom.js').Child} [intro]
+   */
+  return (title, change, back, intro) => {
     question = change;
     if (query.once(change, store.summary.revision).loading) copied = '';
     return h('section.panel', { 'aria-label': title },
-      h('header', h('h2', title), h('a.button.quiet', { href: back }, 'Close')),
+      h('header', h('h2', title), typeof back === 'string' ? h('a.button.quiet', { href: back }, 'Close') :
+        button('Close', back, { class: 'quiet', mount: focus })),
+      intro,
       query.loading ? skeleton() : problemNotice(query.problem) ?? answer(query, show));
   };
 }

@@ -1,0 +1,118 @@
+// Graphs, starting and stopping, and backups. Each step builds on the ones before.
+
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import test from 'node:test';
+
+import { launch, User } from './browser.js';
+import { Server, until } from './server.js';
+
+const fleet = `
+host "kvm1" { uri = "sim://kvm1" }
+pool "vms" { path = "/srv/vms" }
+flavor "small" {
+  vcpus = 2
+  ram   = "1GiB"
+  disk  = "1GiB"
+}
+image "debian" { source = "https://images.example.org/debian-13.qcow2" }
+network "lan" { bridge = "br0" }
+instance "web" {
+  for_each = toset(["a", "b"])
+  flavor   = flavor.small
+  image    = image.debian
+  nic { network = network.lan }
+  backup {
+    interval = "24h"
+    pool     = pool.vms
+  }
+}
+`;
+
+let server, ann, token;
+
+async function call({ secret }, path, body) {
+  const headers = { Authorization: `Bearer ${secret}`, 'X-Auth-Token': secret, 'Content-Type': 'application/json' };
+  const response = await fetch(server.url + path, { headers, method: body && 'POST', body: JSON.stringify(body) });
+  const text = await response.text();
+  assert.ok(response.ok, text);
+  return path === 'metrics' ? text : JSON.parse(text);
+}
+
+const steps = {
+  async 'samples reach the metrics, the status and the graphs'() {
+    await until(async () => /^novaplan_instance_cpu_seconds_total.*web/m.test(await call(token, 'metrics')));
+    assert.match(await server.run('status', '-o', 'wide'), /web\["a"\] .* 256 MiB of 1 GiB +512 MiB/);
+    await ann.visit('#/host/kvm1');
+    await ann.sees('on the host', '.graphs');
+    await ann.follow('web["a"]');
+    await ann.sees('256 MiB in the guest', '.graphs');
+    await ann.page.getByLabel('Period').selectOption('Last 6 hours');
+    await ann.sees('averages of 5 min');
+    await ann.page.getByRole('img', { name: 'Memory: at most 512 MiB' }).hover();
+    await ann.sees('– in the guest');
+  },
+
+  async 'the chosen backup is restored after its plan'() {
+    await server.run('backup', 'instance.web["a"]', '-auto-approve');
+    await server.run('backup', 'instance.web["a"]', '-auto-approve');
+    const own = (await server.json('status')).backups.filter(({ instance }) => instance.includes('"a"'));
+    await until(async () => await ann.page.locator('.backups li').count() === own.length);
+    await ann.press(`Restore ${own[0].id}`);
+    await ann.sees(own[0].id, '.changes');
+    await ann.sees('Interrupts 1 guest');
+    await ann.audit('restore');
+    assert.equal((await server.json('status')).trash.length, 0);
+    await ann.press('Restore web["a"]');
+    await until(async () => (await server.json('status')).trash.length === 1);
+  },
+
+  async 'a guest of a folder is stopped by its patch'() {
+    await ann.press('Stop');
+    await ann.sees(`novaplan stop 'instance.web["a"]'`);
+    await ann.sees('Interrupts 1 guest');
+    const [download] = await Promise.all([ann.page.waitForEvent('download'), ann.press('Download')]);
+    execFileSync('git', ['apply', '--unidiff-zero', await download.path()], { cwd: server.path('spec') });
+    await ann.sees('stopped', '.tag');
+    assert.deepEqual((await server.json('status')).instances.map(({ wanted }) => wanted), ['stopped', 'running']);
+  },
+
+  async 'a tenant stops and starts a guest of API clients, and sees only its usage'() {
+    const bob = await server.json('token', 'create', '-name', 'bob', '-role', 'operator', '-stack', 'shop');
+    const [{ id: flavorRef }] = (await call(bob, 'compute/v2.1/flavors')).flavors;
+    const [{ id: imageRef }] = (await call(bob, 'image/v2/images')).images;
+    const made = await call(bob, 'compute/v2.1/servers', { server: { name: 'till', flavorRef, imageRef } });
+    const is = (status) => until(async () => {
+      const shown = (await call(bob, `compute/v2.1/servers/${made.server.id}`)).server;
+      return shown.status === status && !shown['OS-EXT-STS:task_state'];
+    });
+    await is('ACTIVE');
+    assert.match(await until(async () => Object.keys((await call(bob, 'v1/usage')).usage).join()), /^shop[^,]*$/);
+    const user = await User.open(ann.page.context().browser(), server);
+    await user.visit('#/');
+    await user.logIn(bob);
+    await user.follow(/^shop.till/);
+    for (const [action, status] of [['Stop', 'SHUTOFF'], ['Start', 'ACTIVE']]) {
+      await user.press(action);
+      await user.press(new RegExp(`^${action} shop`));
+      await is(status);
+    }
+    user.hadNoErrors();
+  },
+};
+
+test('guests', async (t) => {
+  const browser = await launch(t);
+  server = await Server.create(t);
+  server.configure(`spec_dir = "spec"
+    usage_interval   = "1s"
+    instance_metrics = "all"
+    settings { auto_apply = "all" }`);
+  server.spec = fleet;
+  await server.start();
+  token = await server.token('ann', 'operator');
+  ann = await User.open(browser, server);
+  await ann.visit('#/');
+  await ann.logIn(token);
+  for (const [name, run] of Object.entries(steps)) await t.test(name, () => run().then(() => ann.hadNoErrors()));
+});
