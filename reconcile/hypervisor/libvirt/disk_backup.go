@@ -39,7 +39,7 @@ func (h *host) BackUpDisks(
 			})
 		})
 		if reply.HasCode(err, golibvirt.ErrOperationUnsupported) {
-			return fmt.Errorf("%w: backups need libvirt 7.2 or later: %s", hypervisor.ErrUnsupported, err)
+			return fmt.Errorf("%w: backups need libvirt 7.6 and QEMU 6.1 or later: %s", hypervisor.ErrUnsupported, err)
 		}
 		if forgotten := h.onBitmaps(ctx, dom, bitmaps.forget); err != nil || forgotten != nil {
 			return errors.Join(err, forgotten)

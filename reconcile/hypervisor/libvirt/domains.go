@@ -245,7 +245,7 @@ func (h *host) UndefineDomain(ctx context.Context, id string) error {
 }
 
 // undefine removes the definition text. An adopted guest's firmware variables and TPM stay on the host: its disks may
-// come back from the trash, and be useless without them. libvirt can keep a TPM from 8.9 on.
+// come back from the trash, and be useless without them.
 func undefine(rpc *golibvirt.Libvirt, dom golibvirt.Domain, text string) error {
 	flags := golibvirt.DomainUndefineManagedSave | golibvirt.DomainUndefineSnapshotsMetadata |
 		golibvirt.DomainUndefineCheckpointsMetadata
@@ -254,9 +254,28 @@ func undefine(rpc *golibvirt.Libvirt, dom golibvirt.Domain, text string) error {
 		return rpc.DomainUndefineFlags(dom, flags|golibvirt.DomainUndefineNvram)
 	}
 	if strings.Contains(text, "<backend type='emulator'") {
-		flags |= golibvirt.DomainUndefineKeepTpm
+		keep, err := keepTPM(rpc, text)
+		if err != nil {
+			return err
+		}
+		flags |= keep
 	}
 	return rpc.DomainUndefineFlags(dom, flags|golibvirt.DomainUndefineKeepNvram)
+}
+
+// keepTPM returns the flag that keeps a TPM's state. Before libvirt 8.9 there is none, so it changes the definition.
+func keepTPM(rpc *golibvirt.Libvirt, text string) (golibvirt.DomainUndefineFlagsValues, error) {
+	switch version, err := rpc.ConnectGetLibVersion(); {
+	case err != nil, version >= 8_009_000:
+		return golibvirt.DomainUndefineKeepTpm, err
+	case version < 7_000_000:
+		return 0, fmt.Errorf("%w: libvirt before 7.0 would delete the guest's TPM", hypervisor.ErrUnsupported)
+	}
+	text, err := domainxml.KeepTPM(text)
+	if err == nil {
+		_, err = rpc.DomainDefineXMLFlags(text, 0)
+	}
+	return 0, err
 }
 
 func (h *host) confirmUndefined(ctx context.Context, action string, dom golibvirt.Domain, text string) error {
