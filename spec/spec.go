@@ -145,7 +145,15 @@ type Pool struct {
 	ImageRetention time.Duration `json:"image_retention,omitempty"`
 	// ImageCacheLimit is the total size of cached images above which unused ones are deleted; 0 means no limit.
 	ImageCacheLimit MiB `json:"image_cache_limit,omitempty"`
+	// Cache is libvirt's cache mode for disks; "" means CacheNone in a shared pool, and CacheWriteback elsewhere.
+	Cache string `json:"cache,omitempty"`
 }
+
+// The cache modes of a pool.
+const (
+	CacheNone      = "none" // bypasses the host's page cache, and needs O_DIRECT
+	CacheWriteback = "writeback"
+)
 
 // DefaultImageRetention equals the default of Nova's remove_unused_original_minimum_age_seconds.
 const DefaultImageRetention = 24 * time.Hour

@@ -217,7 +217,8 @@ type Disk struct {
 	Role     DiskRole `json:"role"`
 	ReadOnly bool     `json:"read_only,omitempty"`
 	CDROM    bool     `json:"cdrom,omitempty"`
-	Shared   bool     `json:"shared,omitempty"` // on storage that the destination sees too
+	Shared   bool     `json:"shared,omitempty"`   // on storage that the destination sees too
+	Uncached bool     `json:"uncached,omitempty"` // bypasses the host's page cache, as a shared disk always does
 	// PoolType is the Pool.Type of the disk's pool. It tells the driver how a domain refers to Path.
 	PoolType string `json:"pool_type,omitempty"`
 	// Slot and Serial apply to volumes only. Slot is the volume's position among the guest's disks, counted from 0, and

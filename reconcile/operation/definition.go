@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"path"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -77,7 +78,7 @@ func (r *Runner) definition(inst *state.Instance) (hypervisor.Definition, error)
 		UUID: inst.UUID, Name: inst.Domain, Stamp: stamp,
 		VirtType: inst.VirtType, Arch: inst.Arch, Machine: inst.Machine, CPU: inst.CPU,
 		VCPUs: size.VCPUs, Topology: hypervisor.Topology(topology), MemoryMiB: size.MemoryMiB,
-		Most: r.hotplugLimits(inst), Disks: domainDisks(inst), NICs: nics, Properties: properties,
+		Most: r.hotplugLimits(inst), Disks: r.domainDisks(inst), NICs: nics, Properties: properties,
 		SPICE: r.servesSPICE(inst, properties), Found: foundDocument(inst),
 		Renames: append(r.restoredFiles(inst), r.formerFiles(inst)...), DropMACs: r.droppedMACs(inst),
 	}, nil
@@ -144,20 +145,23 @@ func (r *Runner) hotplugLimits(inst *state.Instance) hypervisor.HotplugLimits {
 	return hypervisor.HotplugLimits{}
 }
 
-func domainDisks(inst *state.Instance) []hypervisor.Disk {
+func (r *Runner) domainDisks(inst *state.Instance) []hypervisor.Disk {
 	disks := make([]hypervisor.Disk, 0, len(inst.Disks))
 	for _, d := range append(inst.OwnDisks(), inst.AttachedVolumes()...) {
 		role, poolType := hypervisor.DiskRole(d.Role), string(inst.PoolOf(d).Type)
+		uncached := slices.ContainsFunc(r.desired.Spec.Pools, func(p spec.Pool) bool {
+			return p.Cache == spec.CacheNone && path.Clean(p.Path) == path.Clean(inst.PoolOf(d).Dir())
+		})
 		if d.IsVolume() {
 			disks = append(disks, hypervisor.Disk{
 				Path: d.Path, PoolType: poolType, Format: d.Format, Role: role, Shared: d.Volume.Pool.Shared,
-				Slot: d.Volume.Slot, Serial: d.Volume.Serial,
+				Slot: d.Volume.Slot, Serial: d.Volume.Serial, Uncached: uncached,
 			})
 			continue
 		}
 		disks = append(disks, hypervisor.Disk{
 			Path: d.Path, PoolType: poolType, Format: d.Format, Role: role,
-			ReadOnly: role == hypervisor.DiskConfig, CDROM: d.CDROM, Shared: inst.Pool.Shared,
+			ReadOnly: role == hypervisor.DiskConfig, CDROM: d.CDROM, Shared: inst.Pool.Shared, Uncached: uncached,
 		})
 	}
 	return disks

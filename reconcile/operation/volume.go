@@ -207,7 +207,7 @@ func isUnplugged(ctx context.Context, r *Runner) (bool, error) {
 }
 
 func plugVolume(ctx context.Context, r *Runner) error {
-	disks := domainDisks(r.inst)
+	disks := r.domainDisks(r.inst)
 	i := slices.IndexFunc(disks, func(d hypervisor.Disk) bool { return d.Path == r.op.Volume.Path })
 	if i < 0 {
 		return fmt.Errorf("%w: %s has no path", ErrInvalid, r.op.Volume.Address)

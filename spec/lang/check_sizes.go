@@ -71,6 +71,10 @@ func (c *checker) checkVolume(v *spec.Volume) {
 }
 
 func (c *checker) checkPool(p *spec.Pool) {
+	if p.Shared && p.Cache == spec.CacheWriteback {
+		c.fail("cache", "A shared pool can't be cached",
+			"After a migration the guest would read stale blocks. Remove cache, or write \"none\".")
+	}
 	if p.ImageCacheLimit >= hugeDisk {
 		c.warnSize("image_cache_limit", p.ImageCacheLimit, gibibyte)
 	}

@@ -201,6 +201,10 @@ var poolTable = (&table[spec.Pool]{
 			}),
 		boolField("shared", func(p *spec.Pool) *bool { return &p.Shared }).
 			withDefaultDoc("false").withDoc("whether all hosts see the same storage"),
+		enumField("cache", []string{spec.CacheNone, spec.CacheWriteback}, nil,
+			func(p *spec.Pool) *string { return &p.Cache }).
+			withDefaultDoc(`"none" if shared, else "writeback"`).
+			withDoc("whether hosts cache the disks of guests that are defined from now on; none needs O_DIRECT"),
 		durationField("image_retention", func(p *spec.Pool) *time.Duration { return &p.ImageRetention }).
 			withDefaultDoc(`"24h"`).
 			withDoc("how long an unused cached image is kept; at least 1h").

@@ -230,7 +230,7 @@ func diskElement(d hypervisor.Disk, index int, def hypervisor.Definition) disk {
 	default:
 		out.Driver.Discard = "unmap"
 	}
-	if d.Shared && out.ReadOnly == nil {
+	if (d.Shared || d.Uncached) && out.ReadOnly == nil {
 		// Two hosts must not cache the same file: the destination would read stale blocks.
 		out.Driver.Cache = "none"
 	}
