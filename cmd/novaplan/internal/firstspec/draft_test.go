@@ -267,3 +267,17 @@ func TestAdd(t *testing.T) {
 		}
 	}
 }
+
+func TestMemoryIsOvercommittedOnlyWhereItIsAlready(t *testing.T) {
+	fleet := look(t, &host{name: "empty"}, &host{name: "full"})
+	stamped := hypervisor.Domain{MemoryMiB: 200 << 10, Stamp: &hypervisor.Stamp{Cluster: "another"}}
+	fleet.Hosts[1].Guests = []*discover.Guest{{Host: fleet.Hosts[1], Domain: stamped}}
+	draft, err := firstspec.New(fleet, firstspec.Choices{})
+	must(t, err)
+	hosts := load(t, t.TempDir(), draft.Files...).Hosts
+	for i, want := range []float64{1, 1.67} {
+		if h := hosts[i]; h.Ratios.RAM != want || h.ReservedMemory != 8<<10 {
+			t.Errorf("%s: ratio %g, %d MiB reserved", h.Name, h.Ratios.RAM, h.ReservedMemory)
+		}
+	}
+}

@@ -65,8 +65,39 @@ func (w *writer) writeHosts(zones map[string]string) {
 			t.linef("zone = %s", addresses[zone])
 		}
 		t.linef(`mode = "active" # "drain" moves its guests away`)
+		writeMemoryLimits(t, h)
 		t.linef("}")
 	}
+}
+
+// writeMemoryLimits keeps new guests from using up a host's memory, as the language's defaults would let them. The
+// guests that are there always fit.
+func writeMemoryLimits(t *text, h *discover.Host) {
+	total := h.Info.MemoryMiB
+	reserved := min(max((total/16+512)&^1023, 1<<10), 16<<10, total/4)
+	if reserved <= 0 {
+		return
+	}
+	var promised int64
+	for _, g := range h.Guests {
+		memory := g.Domain.MemoryMiB
+		if next := g.Domain.Next; next != nil {
+			memory = max(memory, next.MemoryMiB)
+		}
+		promised += memory
+	}
+	ratio, why := 1.0, "no overcommit: a host that runs out of memory kills a guest"
+	if promised > total-reserved {
+		ratio = float64(100*promised/(total-reserved)+1) / 100
+		why = "its guests have " + render.MiB(promised) + " already, running or not; 1 is safe"
+	}
+	size := fmt.Sprint(reserved, "MiB")
+	if reserved%1024 == 0 {
+		size = fmt.Sprint(reserved/1024, "GiB")
+	}
+	t.linef("\nreserved_host_memory = %s%s", quote(size),
+		remark("for the host itself and QEMU's overhead"))
+	t.linef("ram_allocation_ratio = %g%s", ratio, remark(why))
 }
 
 func describeHost(h *discover.Host) string {
