@@ -257,3 +257,6 @@ const (
 	CodeScheduler       = plan.CodeScheduler
 	CodeCheck           = plan.CodeCheck
 )
+
+// LeftOut is a host that a plan couldn't read.
+type LeftOut = plan.LeftOut

@@ -122,6 +122,15 @@ func TestTheWordIsWrong(t *testing.T) {
 // A fenced host that names a failed driver is on. Its guests have local disks here, so no lock would stop a second
 // copy.
 func TestFencedHostWithAFailedDriverIsNotEvacuated(t *testing.T) {
+	checkNotEvacuated(t, &hypervisor.SubdriverError{Subdriver: hypervisor.SubdriverQEMU})
+}
+
+func TestFencedHostThatIsOnlySlowIsNotEvacuated(t *testing.T) {
+	timeout := &hypervisor.TimeoutError{Stage: hypervisor.Reading, After: time.Minute}
+	checkNotEvacuated(t, hypervisor.WithSpeaker(timeout, hypervisor.SpeakerLibvirt))
+}
+
+func checkNotEvacuated(t *testing.T, cause error) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
 		l.startController()
@@ -130,7 +139,7 @@ func TestFencedHostWithAFailedDriverIsNotEvacuated(t *testing.T) {
 		l.expendable()
 		l.apply()
 		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Err: fmt.Errorf("%w: %w",
-			hypervisor.ErrUnreachable, &hypervisor.SubdriverError{Subdriver: hypervisor.SubdriverQEMU})})
+			hypervisor.ErrUnreachable, cause)})
 		l.setMode(1, spec.ModeFenced)
 		l.approve()
 		time.Sleep(time.Hour)

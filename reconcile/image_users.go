@@ -64,8 +64,11 @@ func (c *Controller) findImageUsers(ctx context.Context, st state.State, images 
 				u.unreachable[a] = &hypervisor.SubdriverError{
 					Subdriver: hypervisor.Subdriver(o.FailedDriver), Detail: o.Error,
 				}
-			case !planner.WrittenOff(st, a):
+			case o.IsSlow(), !planner.WrittenOff(st, a):
 				u.unreachable[a] = hypervisor.ErrUnreachable
+				if o.HasSpoken() {
+					u.unreachable[a] = hypervisor.WithSpeaker(hypervisor.ErrUnreachable, hypervisor.Speaker(o.Spoke))
+				}
 			}
 		}
 	}
@@ -152,6 +155,8 @@ func (c *Controller) reportUnreachableUsers(ctx context.Context, st state.State,
 		advice := `make it answer, or if it is off, say so (mode = "fenced")`
 		if failed := hypervisor.FailedSubdriver(u.unreachable[a]); failed != "" {
 			advice = "libvirt's " + string(failed) + " driver doesn't work there; see `novaplan doctor`"
+		} else if hypervisor.SpeakerOf(u.unreachable[a]) != "" {
+			advice = "see `novaplan doctor`"
 		}
 		notes = append(notes, commit.Note{
 			Address: a,

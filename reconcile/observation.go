@@ -84,7 +84,7 @@ func (c *Controller) newObserveRequest(st state.State, desired *spec.Spec) obser
 			}
 			return nil
 		},
-		Parallel: c.opts.ParallelHosts, Last: c.LastObservation(),
+		Parallel: c.opts.ParallelHosts, Last: c.LastObservation(), ModeOf: st.ModeOf,
 	}
 }
 

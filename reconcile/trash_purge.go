@@ -119,9 +119,9 @@ func (c *Controller) fleetGate(ctx context.Context, st state.State) (gate disk.G
 		if o != nil && o.Reachable {
 			v.Host, v.Err = c.hosts.Host(ctx, address)
 			v.Host = operation.Timed(v.Host, c.opts.Times)
-		} else if planner.WrittenOff(st, address) && !mayReturnWithForeignDomains(st, address) {
+		} else if planner.WrittenOff(st, address) && !mayReturnWithForeignDomains(st, address) && !o.IsSlow() {
 			continue
-		} else {
+		} else if !o.HasSpoken() {
 			v.Err = fmt.Errorf("%w; if it is off for good, run `novaplan takeover -host-gone %s`", v.Err, v.Name)
 		}
 		gate.Viewers = append(gate.Viewers, v)

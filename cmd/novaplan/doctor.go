@@ -34,7 +34,9 @@ It makes small test files and domains, and removes them again. Your guests and d
 				return planning.HostStackOnlyError("doctor", tenant)
 			}
 			p.Session.WidenToFleet()
+			done := p.Session.ShowWait("check the hosts")
 			r, err := p.Session.Doctor(cmd.Context(), wire.DoctorRequest{Spec: p.Request.Spec})
+			done()
 			if err != nil {
 				return err
 			}

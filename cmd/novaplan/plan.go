@@ -1,6 +1,8 @@
 package main
 
 import (
+	"errors"
+
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
@@ -45,7 +47,8 @@ func newPlan(c *cli.Context) *cobra.Command {
 	cmd.Flags().StringArrayVar(&flags.Lose, "lose", nil, "as if this `HOST` or zone were dead and fenced; repeatable")
 	cmd.Flags().StringArrayVar(&flags.Drain, "drain", nil, "as if this `HOST` or zone were draining; repeatable")
 	cmd.Flags().StringVar(&out, "out", "", "save the plan to `FILE`, for apply")
-	cmd.Flags().BoolVar(&detailed, "detailed-exitcode", false, "exit code 0: nothing to do, 1: error, 2: changes")
+	cmd.Flags().BoolVar(&detailed, "detailed-exitcode", false,
+		"exit code 0: nothing to do, 1: error, or unknown because a host was left out, 2: changes")
 	return cmd
 }
 
@@ -90,6 +93,8 @@ func runPlan(c *cli.Context, cmd *cobra.Command, dir string, flags *planning.Opt
 		return cli.ExitCode(cli.ExitFailure)
 	case detailed && !p.Plan.Empty():
 		return cli.ExitCode(cli.ExitChanges)
+	case detailed && p.Plan.Incomplete():
+		return errors.New("not every host could be read, so it is not known whether there is anything to do")
 	}
 	return nil
 }

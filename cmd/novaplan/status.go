@@ -79,6 +79,7 @@ func fetchStatus(
 		return nil, err
 	}
 	defer p.Session.Close()
+	defer p.Session.ShowWait("look at the hosts")()
 	s, err := p.Session.Status(ctx, wire.StatusRequest{Spec: p.Request.Spec})
 	if err != nil || !withUsage {
 		return s, err

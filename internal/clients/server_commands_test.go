@@ -27,7 +27,7 @@ func TestServerCommands(t *testing.T) {
 		sh.Run(fmt.Sprintf("server %s vm", step.command))
 		n.await(id, step.status)
 	}
-	sh.Fail("mode = \"fenced\"", "server evacuate vm")
+	sh.Fail("still in use", "server evacuate vm")
 	newer := n.Shell(t) // A process keeps the microversion of its first command.
 	newer.Run("--os-compute-api-version 2.73 server lock --reason audit vm")
 	newer.Expect("audit", "--os-compute-api-version 2.73 server show vm")

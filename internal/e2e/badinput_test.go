@@ -79,6 +79,15 @@ func TestHostsThatAreNotThere(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, one)
 	f.use("e2e", "1", one)
+	f.edit("hosts.np.hcl", `pool "local" {`, "pool \"local\" {\ncache = \"none\"")
+	f.apply()
+	if xml := f.lab.Virsh("kvm1", "dumpxml", f.instance("instance.one").UUID); !strings.Contains(xml, "cache='none'") {
+		t.Errorf("the host caches the disk:\n%s", xml)
+	}
+	f.use("e2e", "1", one) // Another cache mode plans no change.
+	checkSlowHost(f.in(t))
+	f.use("e2e", "1", one)
+	f.edit("instances.np.hcl", "pool.local", "pool.local\nstate = \"paused\"")
 	f.write("more.np.hcl", fmt.Sprintf(`
 host "off" { uri = "qemu+tcp://%[1]s.250/system" }
 host "closed" { uri = "qemu+tcp://%[1]s.13:1/system" }
@@ -95,9 +104,9 @@ host "hung" { uri = "qemu+tcp://%[1]s.12/system" }
 		"ssh doesn't answer (ssh root@127.0.0.1: no ssh server listens there",
 		"tls doesn't answer (there is no CA certificate for TLS",
 		"hung doesn't answer (",
-		"more.np.hcl:2",
+		"more.np.hcl:2", "done. LEFT OUT 5 hosts",
 	)
-	if in := f.instance("instance.one"); in.HostName != "kvm1" || in.State != "running" {
+	if in := f.instance("instance.one"); in.HostName != "kvm1" || in.State != "paused" {
 		t.Errorf("the instance is %+v", in)
 	}
 }

@@ -60,7 +60,7 @@ func (b Baseline) At(address spec.Address, seen *planner.HostObservation) []Find
 		return f.found
 	}
 	if !seen.Reachable {
-		f.add(Host, address, "", "it doesn't answer: "+seen.Error)
+		f.add(Host, address, "", "it "+seen.Trouble()+": "+seen.Error)
 		return f.found
 	}
 	if planner.Replaced(b.State, address, seen.Inventory) {

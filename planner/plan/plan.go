@@ -16,6 +16,7 @@ type Plan struct {
 	Errors   []Message // changes that are impossible; apply asks before it does the rest
 	Warnings []Message
 	Summary  Summary
+	LeftOut  []LeftOut // the hosts that Summary.Unseen counts
 
 	Operations []state.Operation // the new operations that an approval commits, in order
 	Cancel     []string          // IDs of obsolete pending operations, which are withdrawn first
@@ -33,6 +34,15 @@ type Plan struct {
 	Waves    []Wave    // set for a new roll
 	// Foreseen holds the migrations that prove the waves, in order. They are judged like Operations, but not approved.
 	Foreseen []state.Operation
+}
+
+// LeftOut is a host that couldn't be read, so that the plan decides nothing about it or its guests.
+type LeftOut struct {
+	Address  spec.Address
+	Name     string
+	Spoke    string // what gave a sign of life: "libvirt", "address" or ""
+	TimedOut string // the timeout that passed: "connect", "read", "measure" or ""
+	Serviced bool   // a drain or a roll has emptied it, so it may well be off
 }
 
 // Blocked returns the first error that forbids approving the plan, even in part, or nil.

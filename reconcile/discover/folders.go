@@ -105,9 +105,9 @@ func (f *Fleet) surveyFolders(ctx context.Context, surveyors []hypervisor.Storag
 		forEach(len(f.Hosts), func(i int) {
 			for _, folder := range f.Folders {
 				if v := folder.Views[i]; surveyors[i] != nil && round == 0 {
-					v.Files, _ = surveyors[i].SurveyFolder(ctx, folder.Path)
+					v.Files = f.Hosts[i].listFolder(ctx, surveyors[i], folder.Path)
 				} else if len(v.Files) > 0 {
-					v.later, _ = surveyors[i].SurveyFolder(ctx, folder.Path)
+					v.later = f.Hosts[i].listFolder(ctx, surveyors[i], folder.Path)
 				}
 			}
 		})
@@ -174,4 +174,16 @@ func (f *Folder) runningOn(file string) (hosts []*Host) {
 		}
 	}
 	return hosts
+}
+
+// listFolder returns the files of a folder, if the host has it. A timeout sets Err, lest the folder pass for empty.
+func (h *Host) listFolder(ctx context.Context, surveyor hypervisor.StorageSurveyor, dir string) []hypervisor.FoundFile {
+	if h.Err != nil {
+		return nil
+	}
+	files, err := surveyor.SurveyFolder(ctx, dir)
+	if hypervisor.TimedOut(err) != "" {
+		h.Err = err
+	}
+	return files
 }

@@ -45,7 +45,7 @@ type Guest struct {
 // IsStamped reports whether a fleet of novaplan's has the guest already.
 func (g *Guest) IsStamped() bool { return g.Domain.Stamp != nil && g.Domain.Stamp.Cluster != "" }
 
-// Look reads the hosts. It fails only if ctx ends.
+// Look reads the hosts. It fails only if ctx ends, or a folder can't be listed in time.
 func Look(ctx context.Context, driver hypervisor.Driver, targets []hypervisor.Target) (*Fleet, error) {
 	hosts, conns := make([]*Host, len(targets)), make([]hypervisor.Host, len(targets))
 	forEach(len(targets), func(i int) {
@@ -66,16 +66,31 @@ func Look(ctx context.Context, driver hypervisor.Driver, targets []hypervisor.Ta
 			fleet.Silent = append(fleet.Silent, h)
 			continue
 		}
+		defer hypervisor.ShowWait(conns[i], hypervisor.Measuring)()
 		surveyor, _ := conns[i].(hypervisor.StorageSurveyor)
 		fleet.Hosts, surveyors = append(fleet.Hosts, h), append(surveyors, surveyor)
 		destinations = append(destinations, &verdict.Destination{Host: conns[i]})
 	}
-	fleet.surveyFolders(ctx, surveyors)
+	fleet.surveyFolders(hypervisor.ForMeasuring(ctx), surveyors)
+	for _, h := range fleet.Hosts {
+		if h.Err != nil {
+			return nil, fmt.Errorf("%w; %s", h.Err, hypervisor.TimedOut(h.Err).Advice())
+		}
+	}
 	fleet.judgeMoves(ctx, destinations)
 	return fleet, ctx.Err()
 }
 
 func (h *Host) read(ctx context.Context, conn hypervisor.Host) (err error) {
+	if remote, ok := conn.(hypervisor.Remote); ok {
+		done := remote.ShowWait(hypervisor.Connecting)
+		err = remote.Connect(ctx)
+		done()
+		if err != nil {
+			return err
+		}
+	}
+	defer hypervisor.ShowWait(conn, hypervisor.Reading)()
 	if h.Info, err = conn.HostInfo(ctx); err != nil {
 		return err
 	}
@@ -86,7 +101,7 @@ func (h *Host) read(ctx context.Context, conn hypervisor.Host) (err error) {
 		return err
 	}
 	if surveyor, ok := conn.(hypervisor.StorageSurveyor); ok {
-		if h.Pools, err = surveyor.SurveyPools(ctx); isUnanswered(err) {
+		if h.Pools, err = surveyor.SurveyPools(hypervisor.ForMeasuring(ctx)); isUnanswered(err) {
 			return err
 		}
 	}

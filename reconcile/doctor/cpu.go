@@ -80,7 +80,7 @@ func (c *checker) checkCPUBaseline(
 		got, err = baseline.CPU(ctx, req)
 	}
 	if err != nil {
-		return newCheck(s, name, planner.CheckWarning, err.Error(), "")
+		return c.unlessUnanswered(err, newCheck(s, name, planner.CheckWarning, err.Error(), ""))
 	}
 	var apart []string
 	for _, e := range got.Excluded {

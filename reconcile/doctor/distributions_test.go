@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -208,4 +209,14 @@ func TestMixedFleet(t *testing.T) {
 	got := examine(t, "/srv/vms", replay(t, "RHEL 9", "nfs_t"), replay(t, "Ubuntu 24.04", ""), replay(t, "Arch", ""))
 	got.has(t, "h2|confinement|warning|", "as user 64055 here and as user 107 on h0")
 	got.lacks(t, "h0|confinement", "h1|confinement")
+}
+
+func TestTimeoutIsBlamedOnNothingElse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := replay(t, "Ubuntu 24.04", "")
+		d.ignoresDisks = true
+		got := examine(t, "/srv/vms", d)
+		got.has(t, "|writing to /srv/vms|failed|not checked: no answer within ")
+		got.lacks(t, "|policy for")
+	})
 }

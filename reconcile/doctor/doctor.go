@@ -61,6 +61,8 @@ type checker struct {
 
 	mu    sync.Mutex
 	infos map[spec.Address]hypervisor.HostInfo // only hosts that answered
+
+	unanswered sync.Map // set of the checks that got no answer
 }
 
 // info returns the facts of a host, which are empty unless it has answered.

@@ -21,6 +21,10 @@ func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
 			newCheck(s, "reachable", planner.CheckFailed, err.Error(), "correct uri in the host block"),
 		}
 	}
+	if failed := c.checkObserved(s); failed != nil {
+		return failed
+	}
+	defer hypervisor.ShowWait(h, hypervisor.Reading)()
 	h = operation.Timed(h, operation.Times{Call: c.Timeout})
 	info, err := h.HostInfo(ctx)
 	if hypervisor.FailedSubdriver(err) != "" {
@@ -88,7 +92,7 @@ func (c *checker) checkClaim(ctx context.Context, s *spec.Host, h hypervisor.Hos
 	case errors.Is(err, hypervisor.ErrNotFound):
 		return newCheck(s, "claim", planner.CheckOK, "unclaimed; apply will claim it", "")
 	case err != nil:
-		return newCheck(s, "claim", planner.CheckFailed, err.Error(), "")
+		return c.unlessUnanswered(err, newCheck(s, "claim", planner.CheckFailed, err.Error(), ""))
 	case claim.Cluster == c.State.ClusterID:
 		return newCheck(s, "claim", planner.CheckOK, "ours", "")
 	}

@@ -37,7 +37,8 @@ func (c *checker) checkVirtualisation(
 	switch fault, err := h.ProbeKVM(ctx); {
 	case errors.Is(err, hypervisor.ErrUnsupported):
 	case err != nil:
-		return newCheck(s, name, planner.CheckWarning, fmt.Sprintf("kvm could not be tested: %v", err), validate)
+		return c.unlessUnanswered(err,
+			newCheck(s, name, planner.CheckWarning, fmt.Sprintf("kvm could not be tested: %v", err), validate))
 	case fault != "":
 		return newCheck(s, name, planner.CheckFailed, "kvm is there, but can't run guests: "+fault,
 			validate+"; dmesg | grep -i kvm\n"+

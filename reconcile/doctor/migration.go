@@ -65,6 +65,7 @@ func (c *checker) checkMigration(ctx context.Context, from, to *spec.Host) plann
 	p := planner.Check{Host: from.Address, Peer: to.Address, Name: "migration", Status: planner.CheckWarning}
 	h, err := c.hosts.Connect(ctx, from)
 	if err == nil {
+		defer hypervisor.ShowWait(h, hypervisor.Reading)()
 		h = operation.Timed(h, operation.Times{})
 		err = h.CheckPeer(ctx, uri)
 	}
@@ -72,7 +73,7 @@ func (c *checker) checkMigration(ctx context.Context, from, to *spec.Host) plann
 		p.Detail = err.Error()
 		p.Fix = fmt.Sprintf("on %s: virsh -c %s version; set peer_uri where it differs from uri",
 			from.Name, distro.Quote(uri))
-		return p
+		return c.unlessUnanswered(err, p)
 	}
 	route, err := h.FindRoute(ctx, operation.RouteRequest(&c.Spec.Migration, to))
 	switch failure, proven := errors.AsType[*hypervisor.RouteError](err); {

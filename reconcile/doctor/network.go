@@ -18,7 +18,7 @@ import (
 func (c *checker) checkNetworks(ctx context.Context, s *spec.Host, h hypervisor.Host) []planner.Check {
 	survey, err := hypervisor.SurveyNetworks(ctx, h)
 	if err != nil {
-		return []planner.Check{newCheck(s, "networks", planner.CheckFailed, err.Error(), "")}
+		return []planner.Check{c.unlessUnanswered(err, newCheck(s, "networks", planner.CheckFailed, err.Error(), ""))}
 	}
 	var checks []planner.Check
 	for i := range c.Spec.Networks {
@@ -33,7 +33,7 @@ func (c *checker) checkNetworks(ctx context.Context, s *spec.Host, h hypervisor.
 		case n.Unfiltered() != "":
 			checks = append(checks, checkDevice(s, name, n, source, survey.Devices))
 		case kind == hypervisor.NetworkBridge && survey.UnlistedBridges:
-			checks = append(checks, checkUnlistedBridge(ctx, s, h, name, source))
+			checks = append(checks, c.checkUnlistedBridge(ctx, s, h, name, source))
 		case kind == hypervisor.NetworkBridge:
 			checks = append(checks, missingBridge(s, name, source))
 		case !slices.Contains(survey.Unavailable, hypervisor.SubdriverNetwork): // checkDrivers reports that
@@ -68,7 +68,9 @@ func missingBridge(s *spec.Host, name, bridge string) planner.Check {
 
 // checkUnlistedBridge looks for a bridge that libvirt can't list. The kernel has a directory for the ports of each
 // bridge, and a peek at it as a shared pool shows whether it exists.
-func checkUnlistedBridge(ctx context.Context, s *spec.Host, h hypervisor.Host, name, bridge string) planner.Check {
+func (c *checker) checkUnlistedBridge(
+	ctx context.Context, s *spec.Host, h hypervisor.Host, name, bridge string,
+) planner.Check {
 	_, err := observe.PeekPool(ctx, h, hypervisor.Pool{Path: path.Join("/sys/class/net", bridge, "brif"), Shared: true})
 	switch {
 	case err == nil:
@@ -76,8 +78,9 @@ func checkUnlistedBridge(ctx context.Context, s *spec.Host, h hypervisor.Host, n
 	case errors.Is(err, hypervisor.ErrNotFound):
 		return missingBridge(s, name, bridge)
 	}
-	return newCheck(s, name, planner.CheckWarning, "libvirt can't tell whether there is a bridge "+bridge,
-		"ip link show "+distro.Quote(bridge))
+	return c.unlessUnanswered(err,
+		newCheck(s, name, planner.CheckWarning, "libvirt can't tell whether there is a bridge "+bridge,
+			"ip link show "+distro.Quote(bridge)))
 }
 
 func hasNetwork(have []hypervisor.Network, kind hypervisor.NetworkKind, source string) bool {

@@ -22,7 +22,8 @@ func (c *checker) checkPool(ctx context.Context, s *spec.Host, h hypervisor.Host
 		return newCheck(s, name, planner.CheckFailed, "the directory is missing: is the share mounted?",
 			"mount "+distro.Quote(p.Path))
 	case err != nil:
-		return newCheck(s, name, planner.CheckFailed, err.Error(), "ls -ld "+distro.Quote(p.Path))
+		return c.unlessUnanswered(err,
+			newCheck(s, name, planner.CheckFailed, err.Error(), "ls -ld "+distro.Quote(p.Path)))
 	case info.Available < info.Capacity/20:
 		return newCheck(s, name, planner.CheckWarning,
 			fmt.Sprintf("%d of %d GiB free", info.Available>>30, info.Capacity>>30), "df -h "+distro.Quote(p.Path))

@@ -26,7 +26,7 @@ func (c *checker) checkPoolAccess(ctx context.Context, s *spec.Host) []planner.C
 		if idle := c.idlePool(s, p.Path); idle != nil && idle.Why != "" {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(ctx, 4*c.Timeout)
+		ctx, cancel := context.WithTimeout(ctx, hypervisor.Allow(h, 4*c.Timeout))
 		access, err := writer.CheckPool(ctx, hypervisor.Pool{Path: p.Path})
 		cancel()
 		if !errors.Is(err, hypervisor.ErrNotFound) {
@@ -50,7 +50,7 @@ func (c *checker) judgePoolAccess(s *spec.Host, dir string, access hypervisor.Po
 		return newCheck(s, name, planner.CheckFailed, "no space left",
 			"free blocks or inodes; see df -h --output=avail,iavail "+distro.Quote(dir))
 	case err != nil:
-		return newCheck(s, name, planner.CheckFailed, err.Error(), "")
+		return c.unlessUnanswered(err, newCheck(s, name, planner.CheckFailed, err.Error(), ""))
 	case access.Exposed:
 		return newCheck(s, name, planner.CheckWarning, "root is squashed and the folder is open to all, so QEMU gets "+
 			"disks that every user of a host can read and write", advice.ExportPool())

@@ -30,6 +30,7 @@ type replayedDaemon struct {
 	modular       bool
 	lacksFilters  bool
 	deniesDisks   bool // QEMU can't open any disk
+	ignoresDisks  bool // the start of a guest with a disk is never answered
 	ahead         time.Duration
 }
 
@@ -54,6 +55,9 @@ func (d *replayedDaemon) serve(conn net.Conn, driver string) {
 		}
 		if head.Procedure == procOpen {
 			passedOn = d.modular && !bytes.Contains(args, []byte(driver+":"))
+		}
+		if d.ignoresDisks && head.Procedure == procCreateDomain && bytes.Contains(args, []byte("<disk")) {
+			continue
 		}
 		body := d.result(head.Procedure)
 		if refusal := d.refusal(head.Procedure, args); refusal != nil {

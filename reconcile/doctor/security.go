@@ -21,7 +21,8 @@ func (c *checker) checkPolicies(ctx context.Context, s *spec.Host, done []planne
 			})
 		}
 		failed := slices.ContainsFunc(done, func(check planner.Check) bool {
-			return check.Status == planner.CheckFailed && strings.HasSuffix(check.Name, " "+dir)
+			return check.Status == planner.CheckFailed && !c.isUnanswered(check) &&
+				strings.HasSuffix(check.Name, " "+dir)
 		})
 		if obstacle := c.advice(s).FindObstacle(dir, label); obstacle != nil && (failed || !obstacle.Unverified) {
 			checks = append(checks,

@@ -23,7 +23,7 @@ func inspect[T any](
 	if !ok {
 		return none, cmp.Or(err, hypervisor.ErrUnsupported)
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*c.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, hypervisor.Allow(h, 2*c.Timeout))
 	defer cancel()
 	return read(inspector, ctx)
 }
@@ -58,7 +58,7 @@ func (c *checker) checkClock(ctx context.Context, s *spec.Host) []planner.Check 
 	case errors.Is(err, hypervisor.ErrUnsupported):
 		return nil
 	case err != nil:
-		return []planner.Check{newCheck(s, name, planner.CheckWarning, err.Error(), "")}
+		return []planner.Check{c.unlessUnanswered(err, newCheck(s, name, planner.CheckWarning, err.Error(), ""))}
 	case clock.Ahead.Abs() <= clockTolerance+clock.Uncertainty:
 		return []planner.Check{newCheck(s, name, planner.CheckOK, "agrees with the controller's", "")}
 	}

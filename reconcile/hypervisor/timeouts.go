@@ -101,6 +101,9 @@ func (e *TimeoutError) Error() string {
 // Unwrap returns context.DeadlineExceeded.
 func (e *TimeoutError) Unwrap() error { return context.DeadlineExceeded }
 
+// HostTimedOut tells the error from a request's own deadline, for packages that may not import this one.
+func (e *TimeoutError) HostTimedOut() {}
+
 // TimedOut returns the stage whose timeout caused err, or "".
 func TimedOut(err error) Stage {
 	if timeout, ok := errors.AsType[*TimeoutError](err); ok {

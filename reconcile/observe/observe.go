@@ -58,6 +58,8 @@ type Observer struct {
 	Parallel int // 0: DefaultParallel
 	// Background is set if nobody waits for the result. A slow host then gets its full time again.
 	Background bool
+	// ModeOf returns a host's mode. It may be nil.
+	ModeOf func(*spec.Host) spec.Mode
 
 	// FactsAge is how old a host's capabilities, networks and load may be; see hypervisor.WithMaxAge.
 	FactsAge time.Duration
@@ -135,6 +137,7 @@ func (ob Observer) observeHost(ctx context.Context, h *spec.Host, now time.Time)
 	if ob.Background {
 		infoAge = ob.FullRound
 	}
+	v.fenced = ob.ModeOf != nil && ob.ModeOf(h) == spec.ModeFenced
 	var info hypervisor.HostInfo
 	if err == nil {
 		info, err = v.greet(hypervisor.WithMaxAge(ctx, infoAge))

@@ -30,6 +30,7 @@ type visit struct {
 	conn       hypervisor.Host
 	before     *planner.HostObservation // may be nil
 	background bool
+	fenced     bool
 	spoke      bool // a request was answered
 
 	seen  *planner.HostObservation
@@ -88,7 +89,7 @@ func (v *visit) limit(stage hypervisor.Stage) (limit time.Duration, isRetry bool
 	switch connecting := stage == hypervisor.Connecting; {
 	case connecting && failed:
 		return reconnectTimeout, true
-	case connecting && (!remote || v.block.Mode == spec.ModeFenced):
+	case connecting && (!remote || v.fenced):
 		return DefaultConnect, false
 	case !remote:
 		return defaultDeadline, false

@@ -90,6 +90,10 @@ func checkNotMisplaced(ctx context.Context, r *Runner) (bool, error) {
 			if planner.WrittenOff(st, address) {
 				continue
 			}
+			if hypervisor.SpeakerOf(err) != "" {
+				return false, fmt.Errorf("a migration that was given up may have moved it to %s: %w",
+					r.hostName(address), err)
+			}
 			advice := `mode = "fenced"`
 			if st.Desired == nil || st.Desired.Index.Hosts[address] == nil {
 				advice = fmt.Sprintf("it left the spec: `novaplan takeover -host-gone '%s'`", address)

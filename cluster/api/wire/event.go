@@ -54,6 +54,8 @@ type Result struct {
 	Failed    []Operation `json:"failed"`
 	Left      []Operation `json:"left"` // not done: a prerequisite failed, work was stopped, or as Error says
 	Cancelled bool        `json:"cancelled,omitempty"`
+
+	LeftOut []LeftOut `json:"left_out,omitempty" doc:"as in the plan; only in the output of novaplan apply -json"`
 }
 
 // Note is a history entry that a member asks the leader to write.

@@ -23,6 +23,8 @@ type Plan struct {
 	Hosts      []PlanHost  `json:"hosts"`
 	Summary    Summary     `json:"summary"`
 
+	LeftOut []LeftOut `json:"left_out,omitempty" doc:"hosts that couldn't be read; nothing is decided about them"`
+
 	ExternalAnswers []ExternalAnswer `json:"external_answers,omitempty" doc:"what the external scheduler said"`
 
 	Survival *Survival `json:"survival,omitempty" doc:"the result of the spec's survive block"`
@@ -169,6 +171,15 @@ type PlanHost struct {
 	Error     string `json:"error,omitempty"`
 }
 
+// LeftOut is a host that a plan couldn't read.
+type LeftOut struct {
+	Address  string `json:"address"`
+	Name     string `json:"name"`
+	Spoke    string `json:"spoke,omitempty" doc:"what gave a sign of life: libvirt, or something at its address"`
+	TimedOut string `json:"timed_out,omitempty" doc:"the timeout that passed: connect, read or measure"`
+	Serviced bool   `json:"serviced,omitempty" doc:"a drain or a roll has emptied it, so it may well be off"`
+}
+
 // Summary holds the totals of a plan.
 type Summary struct {
 	Create    int   `json:"create"`
@@ -198,6 +209,17 @@ func (s Summary) Migrations() int { return s.Live + s.Cold + s.Evacuate }
 // Empty reports whether carrying the plan out would do nothing.
 func (p *Plan) Empty() bool {
 	return len(p.Changes) == 0 && len(p.Operations) == 0 && len(p.Cancel) == 0
+}
+
+// Incomplete reports whether a host that should be in service was left out, so that more may have to change.
+func (p *Plan) Incomplete() bool {
+	unseen := p.Summary.Unseen // An earlier server sends only this.
+	for _, h := range p.LeftOut {
+		if h.Serviced {
+			unseen--
+		}
+	}
+	return unseen > 0
 }
 
 // Blocked reports whether the plan has errors or unplaced instances.

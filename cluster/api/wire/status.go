@@ -76,6 +76,9 @@ type Host struct {
 	LastSeen time.Time `json:"last_seen,omitzero"`
 	// FailedDriver names the driver of libvirt that makes the host unreachable although it is on.
 	FailedDriver string `json:"failed_driver,omitempty"`
+	// Spoke and TimedOut say more about an unreachable host, as in LeftOut.
+	Spoke    string `json:"spoke,omitempty"`
+	TimedOut string `json:"timed_out,omitempty"`
 	// Unread is set if the host's contents haven't been read since the record was restored or rebuilt.
 	Unread    bool   `json:"unread,omitempty"`
 	Instances int    `json:"instances"`

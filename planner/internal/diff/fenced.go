@@ -68,7 +68,7 @@ func (c *comparison) sortRestored(inst *fleet.Instance, ask *plan.Ask) {
 		refuse(plan.CodeAdopted, "it needs more of "+inst.Host.Name()+" than its disks",
 			"A new instance can have its data: novaplan restore instance.NAME -backup ID")
 	case c.mayRunUnobserved(inst):
-		refuse(plan.CodeMissing, "it may run on one that doesn't answer", "Bring that host back, or fence it too.")
+		refuse(plan.CodeMissing, "it may run on one that doesn't answer", "See the warning about that host.")
 	case oneoff.RestoreLost(c.given, c.draft, inst, ask):
 		c.result.Lost = append(c.result.Lost, inst)
 	}
@@ -101,10 +101,14 @@ func (c *comparison) mayRunUnobserved(inst *fleet.Instance) bool {
 	if len(doubtful) == 0 {
 		return false
 	}
+	advice := "It is evacuated once these hosts answer, or are marked as fenced too."
+	if c.hosts.HasAnySpoken(doubtful) {
+		advice = "It is evacuated once these hosts can be read."
+	}
 	c.draft.Warn(plan.Message{Code: plan.CodeMissing, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s is not evacuated from %s: it may be on %s",
 			inst.Address(), inst.Host.Name(), phrase.List(doubtful, 4)),
-		Detail: []string{"It is evacuated once these hosts answer, or are marked as fenced too."}})
+		Detail: []string{advice}})
 	return true
 }
 

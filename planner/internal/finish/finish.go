@@ -19,7 +19,7 @@ func Plan(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) *plan.Plan {
 		Warnings: out.Warnings, Cancel: out.Cancel, Discard: out.Discard, Freeze: out.Freeze,
 		Survival: out.Survival, Balance: out.Balance, Waves: out.Waves, Foreseen: out.Foreseen,
 	}
-	p.Summary.Unseen = hosts.Unseen
+	p.LeftOut, p.Summary.Unseen = hosts.LeftOut, len(hosts.LeftOut)
 	p.Summary.Bytes, p.Summary.Seconds = estimate.Total(given, hosts, out)
 	n := 0
 	p.Operations = slices.Grow(p.Operations, len(out.Jobs))

@@ -6,15 +6,16 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // Hosts is the list of all hosts. survey.Hosts completes it; later phases only read it.
 type Hosts struct {
-	All      []*Host  // in spec order, followed by removed hosts in order of address
-	Unseen   int      // how many hosts of the spec were not observed or did not answer
-	Unread   []string // names of the hosts whose contents are unknown; see IsUnread
-	Outdated bool     // one of the unread hosts may be ahead of the record
+	All      []*Host        // in spec order, followed by removed hosts in order of address
+	LeftOut  []plan.LeftOut // the hosts of the spec that were not observed or did not answer
+	Unread   []string       // names of the hosts whose contents are unknown; see IsUnread
+	Outdated bool           // one of the unread hosts may be ahead of the record
 
 	byAddress  map[spec.Address]*Host
 	byUUID     map[string]*Host // the hosts of the spec that answer; built on first use
@@ -104,4 +105,22 @@ func (hs *Hosts) SameMachine(gone *Host) *Host {
 		}
 	}
 	return hs.byUUID[uuid]
+}
+
+// LeaveOut notes that the plan knows nothing of a host. Tenants don't learn why.
+func (hs *Hosts) LeaveOut(given *input.Given, h *Host) {
+	left := plan.LeftOut{Address: h.Address(), Name: h.Name()}
+	if !given.IsTenant() && h.Observed != nil {
+		left.Spoke, left.TimedOut = string(h.Observed.Spoke), h.Observed.TimedOut
+		left.Serviced = len(given.InstancesOn(h.Address())) == 0 &&
+			(h.Mode() == spec.ModeDrain || given.IsRolling(h.Address()))
+	}
+	hs.LeftOut = append(hs.LeftOut, left)
+}
+
+// HasAnySpoken reports whether one of the named hosts gave a sign of life.
+func (hs *Hosts) HasAnySpoken(names []string) bool {
+	return slices.ContainsFunc(hs.All, func(h *Host) bool {
+		return h.Observed.HasSpoken() && slices.Contains(names, h.Name())
+	})
 }

@@ -86,7 +86,7 @@ func warnFrozen(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, inst *
 func silentHost(hosts *fleet.Hosts, op *state.Operation) *fleet.Host {
 	for _, a := range []spec.Address{op.From, op.To} {
 		if h := hosts.Get(a); h != nil && h.Spec != nil && !h.Reachable && h.Mode() != spec.ModeFenced &&
-			!h.HasFailedDriver() {
+			!h.Observed.HasSpoken() {
 			return h
 		}
 	}

@@ -71,7 +71,7 @@ func ReportUndecidable(given *input.Given, holds input.Holds, out *draft.Draft, 
 	} else if slices.ContainsFunc(jobs, func(j *draft.Job) bool { return j.Approved }) {
 		m.Detail = []string{"`novaplan apply` goes on with that, or withdraws what is no longer wanted."}
 	} else if h := inst.Host; ask.Action == plan.AskRestore && h != nil && h.Spec != nil && !h.Reachable &&
-		h.Mode() != spec.ModeFenced {
+		h.Mode() != spec.ModeFenced && !h.Observed.HasSpoken() {
 		m.Detail = []string{
 			fmt.Sprintf("The guest may still run there. If %s is lost, make sure that it is off,", h.Name()),
 			"write mode = \"fenced\" in its block, and run `novaplan apply`.",

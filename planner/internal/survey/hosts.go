@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -41,24 +42,25 @@ func assessHost(
 	switch {
 	case h.Observed == nil:
 		h.Refusal = "was not looked at"
-		hosts.Unseen++
+		hosts.LeaveOut(given, h)
 		out.Warn(plan.Message{Code: plan.CodeHostUnseen, Address: h.Address(), Source: h.Spec.Source,
 			Summary: h.Name() + " was not looked at: nothing is decided about it"})
 		return
 	case !h.Observed.Reachable && h.Mode() == spec.ModeFenced:
 		h.Refusal = "is fenced"
+		warnFencedButSpoke(out, h)
 		return
 	case !h.Observed.Reachable && given.IsRolling(h.Address()):
 		h.Refusal = "doesn't answer"
-		hosts.Unseen++
+		hosts.LeaveOut(given, h)
 		return
 	case h.HasFailedDriver():
-		hosts.Unseen++
+		hosts.LeaveOut(given, h)
 		refuseFailedDriver(out, h)
 		return
 	case !h.Observed.Reachable:
-		h.Refusal = "doesn't answer"
-		hosts.Unseen++
+		h.Refusal = h.Observed.Trouble()
+		hosts.LeaveOut(given, h)
 		warnUnreachable(given, out, h)
 		return
 	case h.Observed.Inventory.Owner != "" && h.Observed.Inventory.Owner != given.State.ClusterID:
@@ -174,14 +176,36 @@ func warnUnreachable(given *input.Given, out *draft.Draft, h *fleet.Host) {
 		reason += "; last seen " + phrase.Time(h.Observed.LastSeen)
 	}
 	m := plan.Message{Code: plan.CodeHostUnreachable, Address: h.Address(), Source: h.Spec.Source,
-		Summary: fmt.Sprintf("%s doesn't answer (%s)", h.Name(), reason)}
+		Summary: fmt.Sprintf("%s %s (%s)", h.Name(), h.Observed.Trouble(), reason)}
 	if n := len(given.InstancesOn(h.Address())); n > 0 {
+		advice := `Make sure first; if it is off, say so: mode = "fenced".`
+		if h.Observed.HasSpoken() {
+			advice = signOfLife(h) + " See `novaplan doctor`."
+		}
 		m.Detail = []string{
-			fmt.Sprintf("Its %s left alone and may still run. Make sure first; if it is off, say so: "+
-				"mode = \"fenced\".", phrase.Count(n, "guest is", "guests are")),
+			fmt.Sprintf("Its %s left alone and may still run. %s", phrase.Count(n, "guest is", "guests are"), advice),
 		}
 	}
+	if stage := h.Observed.TimedOut; stage != "" {
+		m.Detail = append(m.Detail, "To wait longer: -host-timeouts "+stage+"=DURATION, or a server's host_timeouts.")
+	}
 	out.Warn(m)
+}
+
+func signOfLife(h *fleet.Host) string {
+	if h.Observed.Spoke == observed.SpeakerAddress {
+		return "Something at its address responds, so it is probably on."
+	}
+	return "Its libvirt has responded."
+}
+
+// warnFencedButSpoke reports a host that is declared to be off and can't be read, but gave a sign of life.
+func warnFencedButSpoke(out *draft.Draft, h *fleet.Host) {
+	if h.Observed.HasSpoken() {
+		out.Warn(plan.Message{Code: plan.CodeHostUnreachable, Address: h.Address(), Source: h.Spec.ModeAt,
+			Summary: fmt.Sprintf("%s is marked as fenced, but doesn't seem to be off (%s)", h.Name(), h.Observed.Error),
+			Detail:  []string{signOfLife(h) + " Guests that still run there must not be started elsewhere."}})
+	}
 }
 
 // refuseReplaced reports a host whose URI now leads to another machine than the one its instances are recorded on.

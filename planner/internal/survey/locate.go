@@ -176,15 +176,18 @@ func (l *Locator) restoreMissing(inst *fleet.Instance) bool {
 		})
 	}
 	if len(unseen) > 0 {
-		l.draft.Warn(plan.Message{Code: plan.CodeMissing, Address: inst.Address(), Source: inst.Source(),
+		m := plan.Message{Code: plan.CodeMissing, Address: inst.Address(), Source: inst.Source(),
 			Summary: fmt.Sprintf("%s is missing on %s, and may be on %s",
 				inst.Address(), inst.Host.Name(), phrase.List(unseen, 4)),
 			Detail: []string{
 				"It is defined again when these hosts can be looked at: its disks are on shared storage, " +
 					"the record is older than they are,",
 				"or a migration there was given up and may have taken effect after all.",
-				"For a host that is off for good, run `novaplan takeover -host-gone HOST`.",
-			}})
+			}}
+		if !l.hosts.HasAnySpoken(unseen) {
+			m.Detail = append(m.Detail, "For a host that is off for good, run `novaplan takeover -host-gone HOST`.")
+		}
+		l.draft.Warn(m)
 		return false
 	}
 	if l.given.LeavesAt(inst.Address(), plan.ReasonFoundMissing) {

@@ -50,6 +50,8 @@ func findUnreadHosts(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 			}}
 		if h.Observed != nil && h.Observed.Reachable {
 			m.Detail = []string{"It answers again: run `novaplan takeover`."}
+		} else if h.Observed.HasSpoken() && h.Spec != nil {
+			m.Detail = []string{signOfLife(h) + " Run `novaplan takeover` once it can be read."}
 		}
 		if h.Spec != nil {
 			m.Source = h.Spec.Source

@@ -19,7 +19,7 @@ func RestateHostProblems(given *input.Given, hosts *fleet.Hosts, out *draft.Draf
 		return
 	}
 	out.Errors = slices.DeleteFunc(out.Errors, func(m plan.Message) bool { return !m.Blocks })
-	out.Warnings, hosts.Unseen = nil, 0
+	out.Warnings, hosts.LeftOut = nil, nil
 	for _, h := range hosts.All {
 		if h.Reachable {
 			continue
@@ -30,7 +30,7 @@ func RestateHostProblems(given *input.Given, hosts *fleet.Hosts, out *draft.Draf
 		if len(own) == 0 {
 			continue
 		}
-		hosts.Unseen++
+		hosts.LeaveOut(given, h)
 		out.Warn(plan.Message{Code: plan.CodeHostUnreachable, Address: h.Address(),
 			Summary: fmt.Sprintf("%s can't be looked at: %s left alone", h.Name(),
 				phrase.Count(len(own), "guest of this stack is", "guests of this stack are")),

@@ -189,6 +189,7 @@ const (
 // withOwnSession runs fn, one long RPC call, on a dedicated connection that is closed when fn returns. If ctx ends
 // first, it returns a lostError at once, and onCancel decides the fate of the call.
 func (h *host) withOwnSession(ctx context.Context, onCancel cancelPolicy, fn func(s *session) error) error {
+	began := time.Now()
 	own, err := openSession(ctx, h.endpoint, h.opts)
 	if err != nil {
 		return &rpcconn.NotSentError{Err: err}
@@ -210,6 +211,6 @@ func (h *host) withOwnSession(ctx context.Context, onCancel cancelPolicy, fn fun
 		if onCancel == closeOnCancel {
 			own.close(ctx.Err())
 		}
-		return &lostError{ctx.Err()}
+		return &lostError{endOfWait(ctx, began)}
 	}
 }

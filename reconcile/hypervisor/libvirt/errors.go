@@ -1,13 +1,16 @@
 package libvirt
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"syscall"
+	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
@@ -120,4 +123,12 @@ func sentinels() []error {
 		hypervisor.ErrClaimed,
 		hypervisor.ErrUnsupported, hypervisor.ErrAborted,
 	}
+}
+
+// endOfWait describes the end of ctx for a call that was made at began.
+func endOfWait(ctx context.Context, began time.Time) error {
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return &dial.Error{Message: "no answer within " + time.Since(began).Round(time.Second).String(), Err: ctx.Err()}
+	}
+	return ctx.Err()
 }

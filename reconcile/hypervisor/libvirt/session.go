@@ -211,13 +211,13 @@ func (s *session) run(ctx context.Context, limit time.Duration, fn func(rpc *gol
 	}
 	done := make(chan error, 1)
 	go func() { done <- s.classify(fn(s.rpc)) }()
-	timer := time.NewTimer(limit)
+	began, timer := time.Now(), time.NewTimer(limit)
 	defer timer.Stop()
 	select {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return &lostError{fmt.Errorf("no answer yet: %w", ctx.Err())}
+		return &lostError{endOfWait(ctx, began)}
 	case <-timer.C:
 		select {
 		case s.heartbeatNow <- struct{}{}:

@@ -12,6 +12,7 @@ import (
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 )
 
@@ -95,5 +96,19 @@ func TestDownloadWhoseDataComesBeforeTheReply(t *testing.T) {
 	}
 	if got.String() != "first second" {
 		t.Errorf("got %q", got.String())
+	}
+}
+
+func TestSSHTellsWhetherTheHostSpoke(t *testing.T) {
+	for stderr, want := range map[string]hypervisor.Speaker{
+		"ssh: connect to host kvm1 port 22: Connection timed out": "",
+		"root@kvm1: Permission denied (publickey).":               hypervisor.SpeakerAddress,
+		"Authenticated to kvm1 (via proxy) using publickey.":      hypervisor.SpeakerAddress,
+	} {
+		fakeSSH(t, "echo '"+stderr+"' >&2; exit 255")
+		_, err := openSession(t.Context(), dial.Endpoint{Transport: dial.TransportSSH}, Options{}.withDefaults())
+		if got := hypervisor.SpeakerOf(err); got != want {
+			t.Errorf("%s: %q spoke, want %q", stderr, got, want)
+		}
 	}
 }

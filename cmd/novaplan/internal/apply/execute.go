@@ -38,6 +38,9 @@ func (a *applier) execute(ctx context.Context) (Outcome, error) {
 				if e.Type == wire.EventApproved {
 					approved <- struct{}{}
 				}
+				if e.Result != nil {
+					e.Result.LeftOut = a.p.Plan.LeftOut
+				}
 				return show.Report(e)
 			})
 		done <- err

@@ -34,7 +34,7 @@ func (o Outcome) Summarize(c *cli.Context, s *connect.Session, plan *wire.Plan) 
 		c.Notef("%s %s", paint.Warn("Unfinished:"), line)
 	}
 	if o.Result.Done+len(failed)+len(left) == 0 {
-		c.Notef("\nThe record is up to date; nothing had to be done on a host.")
+		c.Notef("\nThe record is up to date; nothing had to be done on a host.%s", render.LeftOut(plan, paint))
 		return
 	}
 	text := fmt.Sprintf("%s done", render.Count(o.Result.Done, "operation"))
@@ -44,7 +44,7 @@ func (o Outcome) Summarize(c *cli.Context, s *connect.Session, plan *wire.Plan) 
 	if len(left) > 0 {
 		text += fmt.Sprintf(", %d not done", len(left))
 	}
-	c.Notef("\n%s.", text)
+	c.Notef("\n%s.%s", text, render.LeftOut(plan, paint))
 	switch {
 	case len(left) > 0 && o.Interrupted && s.Local != nil:
 		c.Notef("The rest stays approved: the next apply goes on with it.")

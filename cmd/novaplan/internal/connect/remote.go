@@ -164,7 +164,7 @@ func (l Location) openServer(ctx context.Context) (*Session, error) {
 		_ = s.Close()
 		return nil, err
 	}
-	return s, nil
+	return s.withWaits(l.cli), nil
 }
 
 // SealOnServer has the server seal the secrets of a spec. The key never leaves the cluster, and only sealed secrets are

@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/reconcile"
 )
@@ -25,6 +26,7 @@ type Session struct {
 
 	dial     func(context.Context) (net.Conn, error) // connects to a controller on this machine
 	redialer *redialer                               // nil if the session ends with its peer
+	waits    *cli.Waits                              // nil if the controller is in this process, and reports by itself
 }
 
 // Close ends the session; a controller in this process ends with it.
@@ -57,7 +59,7 @@ func OpenPreloaded(ctx context.Context, loc Location, ahead *Preload) (*Session,
 	}
 	for tries := 1; ; tries++ {
 		if s := dialOwner(ctx, loc); s != nil {
-			return s.withRedial(loc), nil
+			return s.withRedial(loc).withWaits(loc.cli), nil
 		}
 		local, err := startReader(ctx, loc, ahead)
 		if err == nil {

@@ -30,8 +30,14 @@ func describeSilence(h *discover.Host) string {
 	if !errors.Is(h.Err, hypervisor.ErrUnreachable) {
 		return h.Err.Error()
 	}
-	return fmt.Sprintf("%s doesn't answer: %s; try virsh -c %s version",
-		h.Target.Name, hypervisor.UnreachableReason(h.Err), distro.Quote(h.Target.URI))
+	trouble, advice := "doesn't answer", "try virsh -c "+distro.Quote(h.Target.URI)+" version"
+	if stage := hypervisor.TimedOut(h.Err); stage != "" {
+		advice += fmt.Sprintf(", or allow more time with -host-timeouts %s=DURATION", stage)
+		if hypervisor.SpeakerOf(h.Err) == hypervisor.SpeakerLibvirt {
+			trouble = "is on, but too slow"
+		}
+	}
+	return fmt.Sprintf("%s %s: %s; %s", h.Target.Name, trouble, hypervisor.UnreachableReason(h.Err), advice)
 }
 
 // checkHosts runs doctor on the folder, and prints what is wrong.

@@ -19,7 +19,7 @@ With -hosts it also looks at the hosts, as a plan does, and says what has happen
 No server is needed or asked, and nothing is changed. The exit code is 1 when a check fails.`
 
 func newSnapshotDrill(c *cli.Context) *cobra.Command {
-	var d drill
+	d := drill{cli: c}
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "drill FILE|FOLDER",

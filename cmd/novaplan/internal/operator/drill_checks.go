@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 )
 
@@ -17,6 +18,7 @@ type drill struct {
 	file, key, simDir string
 	maxAge            time.Duration
 	hosts             bool
+	cli               *cli.Context
 
 	info     *cluster.ArchiveInfo // set once the archive was read
 	restored *state.State         // set once a cluster has started from it

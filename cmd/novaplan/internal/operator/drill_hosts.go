@@ -23,7 +23,8 @@ func (d *drill) checkHosts(ctx context.Context) drillCheck {
 	if _, err := os.Stat(d.simDir); st.Mode == state.Sim && err != nil {
 		return newCheck(drillFailed, "they are simulated: name the server's sim_dir with -sim-dir")
 	}
-	b, err := backend.OpenReadOnly(backend.Config{ClusterID: st.ClusterID, Mode: st.Mode, SimDir: d.simDir})
+	b, err := backend.OpenReadOnly(
+		backend.Config{ClusterID: st.ClusterID, Mode: st.Mode, SimDir: d.simDir}.ForCommand(d.cli))
 	if err != nil {
 		return newCheck(drillFailed, "%s", err)
 	}
@@ -54,7 +55,7 @@ func unusableHosts(st state.State, seen *planner.Observed) (lines []string) {
 		switch owner := h.Inventory.Owner; {
 		case known && recorded.Gone, st.HostMode(address) == spec.ModeFenced:
 		case !h.Reachable:
-			lines = append(lines, fmt.Sprintf("%s doesn't answer: %s", address, h.Error))
+			lines = append(lines, fmt.Sprintf("%s %s: %s", address, h.Trouble(), h.Error))
 		case owner != "" && owner != st.ClusterID:
 			lines = append(lines, fmt.Sprintf("%s belongs to another cluster, %s", address, owner))
 		}

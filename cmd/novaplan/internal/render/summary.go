@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
 // writeSummary writes the last line. It always counts interrupted guests, and never claims that the fleet matches while
@@ -67,7 +69,24 @@ func (t *planText) writeTotals() {
 		text += " " + t.o.Palette.Bad("DESTROYS "+Count(s.LostDisks, "disk")) + ": what is on " + pronoun(s.LostDisks) +
 			" goes to the trash."
 	}
-	t.line("%s%s%s", text, t.withdrawals(), t.estimate())
+	t.line("%s%s%s%s", text, t.withdrawals(), t.estimate(), LeftOut(t.p, t.o.Palette))
+}
+
+// LeftOut returns the sentence that ends a summary if hosts couldn't be read, with a space before it.
+func LeftOut(p *wire.Plan, paint Palette) string {
+	const most = 4
+	if len(p.LeftOut) == 0 {
+		return ""
+	}
+	var names []string
+	for _, h := range p.LeftOut[:min(len(p.LeftOut), most)] {
+		names = append(names, h.Name)
+	}
+	list := strings.Join(names, ", ")
+	if more := len(p.LeftOut) - most; more > 0 {
+		list += fmt.Sprintf(" and %d more", more)
+	}
+	return " " + paint.Warn("LEFT OUT "+Count(len(p.LeftOut), "host")) + " that couldn't be read: " + list + "."
 }
 
 // withdrawals counts the approved operations that the plan withdraws, because they have no rows. The summary of a plan
@@ -179,13 +198,13 @@ func (t *planText) writeNoChanges() {
 	case t.p.Blocked():
 		t.line("Nothing can be applied until the errors are fixed.")
 	case t.p.Balance != nil:
-		t.line("No changes: no worthwhile move was found.")
+		t.line("No changes: no worthwhile move was found.%s", LeftOut(t.p, t.o.Palette))
 	case s.Unseen > 0 && s.Hosts > s.Unseen:
 		others := "on the other host"
 		if s.Hosts-s.Unseen > 1 {
 			others = fmt.Sprintf("on the %d other hosts", s.Hosts-s.Unseen)
 		}
-		t.line("No changes %s.", others)
+		t.line("No changes %s.%s", others, LeftOut(t.p, t.o.Palette))
 	case s.Unseen > 0:
 		t.line("No host could be looked at: whether anything has to change is not known.")
 	case t.p.Destroy:

@@ -161,7 +161,7 @@ func (w *watcher) handlePlan(p *planning.Proposal, cause trigger) {
 		w.applied = p.Spec
 		w.folder.Tracker.ClearVerdict() // A dropped plan no longer matters.
 		w.retry.Reset()
-		if len(p.Plan.LeftAsTheyAre()) == 0 {
+		if len(p.Plan.LeftAsTheyAre()) == 0 && p.Plan.Summary.Unseen == 0 {
 			w.c.Notef("The fleet matches the spec.")
 		} else {
 			w.showPlan(p)

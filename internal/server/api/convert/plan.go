@@ -24,10 +24,20 @@ func FromPlan(p *planner.Plan) *wire.Plan {
 		Summary:       wire.Summary(p.Summary),
 
 		ExternalAnswers: fromAnswers(p.Answers.Given),
+		LeftOut:         fromLeftOut(p.LeftOut),
 		Survival:        fromSurvival(p.Survival),
 		Balance:         fromBalance(p.Balance),
 		Waves:           fromWaves(p.Waves),
 	}
+}
+
+func fromLeftOut(hosts []planner.LeftOut) (all []wire.LeftOut) {
+	for _, h := range hosts {
+		all = append(all, wire.LeftOut{
+			Address: string(h.Address), Name: h.Name, Spoke: h.Spoke, TimedOut: h.TimedOut, Serviced: h.Serviced,
+		})
+	}
+	return all
 }
 
 func fromAnswers(given []external.Answer) (all []wire.ExternalAnswer) {

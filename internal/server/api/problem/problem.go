@@ -56,6 +56,7 @@ func AsError(err error) *wire.Error {
 		e.Code = wire.CodeUnavailable
 	case errors.As(err, &notLeader):
 		e.Code = wire.CodeNoLeader
+	case errors.As(err, new(interface{ HostTimedOut() })): // The request itself is in time.
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		e.Code = wire.CodeCanceled
 	}

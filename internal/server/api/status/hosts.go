@@ -33,6 +33,7 @@ func (v *fleetView) describeHost(h *spec.Host) wire.Host {
 	}
 	if o := v.observed.Hosts[h.Address]; o != nil {
 		out.LastSeen, out.Error, out.FailedDriver = o.LastSeen, o.Error, o.FailedDriver
+		out.Spoke, out.TimedOut = string(o.Spoke), o.TimedOut
 		out.State = hostState(o, v.st.ClusterID)
 		if o.Reachable {
 			inventory = o.Inventory

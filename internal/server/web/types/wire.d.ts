@@ -20,6 +20,7 @@ declare namespace wire {
   interface Host {
     address: string; name: string; uri: string; zone?: string; labels?: Labels;
     mode: string; state: string; error?: string; last_seen?: string; failed_driver?: string; other_guests?: string[];
+    spoke?: string;
     instances: number; vcpus: Use; memory_mib: Use; disk_mib: Use; pools?: Pool[]; disabled?: ThroughAPI;
     roll?: string;
   }
@@ -110,7 +111,7 @@ declare namespace wire {
     base: number; digest: string; text?: string; read_only?: string; survival?: Survival;
     changes: Change[]; unplaced: Unplaced[]; errors: Message[]; warnings: Message[];
     operations: unknown[]; cancel?: string[]; hosts: { address: string; name: string }[];
-    summary: { interrupt: number; lost_disks: number; estimate_seconds?: number };
+    summary: { interrupt: number; lost_disks: number; estimate_seconds?: number; unseen_hosts: number };
   }
   interface Ask { action: string; instance: string; hard?: boolean; cold?: boolean; name?: string; host?: string }
   interface PlanRequest { from?: { pending?: string; revision?: number }; options?: { asks: Ask[] } }

@@ -80,7 +80,8 @@ var (
 )
 
 func sshLoginArguments(e Endpoint) []string {
-	args := []string{"-T", "-e", "none", "-o", "BatchMode=yes", "-o", fmt.Sprint("ConnectTimeout=", e.secondsPerAddress())}
+	timeout := fmt.Sprint("ConnectTimeout=", e.secondsPerAddress())
+	args := []string{"-T", "-e", "none", "-o", "BatchMode=yes", "-o", timeout}
 	if e.Port != "" {
 		args = append(args, "-p", e.Port)
 	}

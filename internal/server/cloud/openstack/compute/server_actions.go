@@ -257,8 +257,9 @@ func evacuate(r *rest.Request, s *cloud.Server, _ json.RawMessage) error {
 	}
 	const advice = "Once you are sure that it is off, write mode = \"fenced\" in its block and run `novaplan apply`: " +
 		"that evacuates all its servers."
-	if status := hostStatus(r, s); status == "UP" || status == "MAINTENANCE" {
-		return cloud.Errorf(cloud.Invalid, "Compute service of %s is still in use. %s", s.Host.Name, advice)
+	if s.Host != nil && hostStatus(r, s) != "DOWN" && r.View.Observed.Hosts[s.Host.Address].HasSpoken() {
+		return cloud.Errorf(cloud.Invalid, "Compute service of %s is still in use. To empty the host, write "+
+			"mode = \"drain\" in its block.", s.Host.Name)
 	}
 	return cloud.Errorf(cloud.Conflict, "The host belongs to a folder. %s", advice)
 }

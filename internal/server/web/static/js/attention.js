@@ -18,14 +18,15 @@ export const planItem = (plan) => ({
 });
 
 /** @param {wire.Host} host @returns {Item} */
-export function hostItem({ name, state, last_seen: seen, failed_driver: driver, instances }) {
+export function hostItem({ name, state, last_seen: seen, failed_driver: driver, spoke, instances }) {
   const item = { tone: 'bad', href: href('host', name) };
   if (state === 'foreign') return { ...item, title: `${name} belongs to another cluster`, text: 'It is left alone.' };
   const text = [
     seen && `For ${duration(secondsSince(seen))}. `,
     instances ? `Its ${count(instances, 'instance')} may still run, and won’t be started elsewhere.` : 'It’s empty.',
   ];
-  return { ...item, title: driver ? `${name} lacks libvirt’s ${driver} driver` : `${name} doesn’t answer`, text };
+  const trouble = spoke === 'libvirt' ? 'is on, but can’t be read' : 'doesn’t answer';
+  return { ...item, title: driver ? `${name} lacks libvirt’s ${driver} driver` : `${name} ${trouble}`, text };
 }
 
 /** @returns {Item[]} */

@@ -46,7 +46,8 @@ const capacity = (host) => h('section.capacity', { 'aria-label': 'Capacity' },
 function warnings(host) {
   const { title, text } = hostItem(host);
   const advice = host.failed_driver ? 'The host is on. novaplan doctor shows how to mend it.' :
-    'If you have made sure that it is off, write mode = "fenced" in its block.';
+    host.spoke ? 'The host shows signs of life. novaplan doctor says more.' :
+      'If you have made sure that it is off, write mode = "fenced" in its block.';
   const needsAdvice = host.state === 'unreachable' && (host.failed_driver || host.roll !== 'empty');
   return [
     host.roll && notice('', `In a roll: ${host.roll}`, [rollStages[host.roll]]),

@@ -132,7 +132,8 @@ export function planPresenter() {
       byAction(plan).map(([action, changes]) => section(capitalize(action), changes, severity(changes[0]).tone)),
       dropped.length > 0 && section('No longer in the plan', dropped, 'soft'),
       plan.cancel && h('p.none', `Withdraws ${count(plan.cancel.length, 'operation')} approved earlier.`),
-      isEmpty(plan) && !isBlocked(plan) && h('p.none', 'No changes.'),
+      isEmpty(plan) && !isBlocked(plan) &&
+        h('p.none', plan.summary.unseen_hosts ? 'No changes on the hosts that could be read.' : 'No changes.'),
       plan.survival && survivalNotice(plan.survival),
       plan.text && h('details', h('summary', 'As novaplan plan prints it'), h('pre.code.printed', plan.text)));
   };
