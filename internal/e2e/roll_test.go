@@ -24,7 +24,7 @@ instance "web" {
 // killed while a host is down, and that host comes back without its bridge.
 func TestRoll(t *testing.T) {
 	t.Parallel()
-	f := newCounterFleet(t, 3, rolled)
+	f := newFleet(t, rolled) // A counter guest may use too little processor time to measure.
 	script, err := filepath.Abs("../../examples/lab/lab")
 	if err != nil {
 		t.Fatal(err)
