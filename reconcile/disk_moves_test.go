@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -279,4 +280,48 @@ func TestHostDiesWhileDisksMove(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestRebuildWithDisksInAnotherPool: a move between pools that its host didn't survive leaves such disks.
+func TestRebuildWithDisksInAnotherPool(t *testing.T) {
+	for action, change := range map[string]func(*lab){
+		"in place":  func(l *lab) { l.asks = []planner.Ask{{Action: planner.AskRebuild, Instance: l.only().Address}} },
+		"elsewhere": func(l *lab) { l.world.SetCondition("kvm1", sim.Down); l.setMode(1, spec.ModeFenced) },
+	} {
+		t.Run(action, func(t *testing.T) {
+			inLab(t, func(t *testing.T, l *lab) {
+				l.wantInstances(1)
+				l.expendable()
+				l.applyOnFirst()
+				l.recordInOtherPool()
+				before := l.only()
+				change(l)
+				l.apply()
+				now := l.only()
+				if now.Disks[0].Path == before.Disks[0].Path || l.runningByHost()[l.hostName(now.Host)] != 1 {
+					t.Fatalf("it doesn't run on a new disk\n%s", l.dump())
+				}
+				if drive := before.Disks[1].Path; slices.Contains(l.filesOn(l.hostName(now.Host)), drive) {
+					t.Errorf("the old config drive %s is left", drive)
+				}
+			})
+		})
+	}
+}
+
+// recordInOtherPool gives the only instance another pool in the spec and the record, and leaves its disks as they are.
+func (l *lab) recordInOtherPool() {
+	l.spec.Pools = append(l.spec.Pools,
+		spec.Pool{Address: "pool.other", Name: "other", Type: spec.PoolDir, Path: "/srv/other"})
+	l.apply()
+	l.kill()
+	st, in := l.rec.State(), *l.only()
+	in.Disks = slices.Clone(in.Disks)
+	for i := range in.Disks {
+		in.Disks[i].Pool = in.Pool
+	}
+	in.Pool.Path, l.spec.Instances[0].Pool = "/srv/other", "pool.other"
+	st.Instances = st.Instances.With(string(in.Address), &in)
+	l.useOldRecord(st)
+	l.startController()
 }

@@ -2,6 +2,8 @@ package reconcile_test
 
 import (
 	"errors"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -236,6 +238,37 @@ func TestOldCopyForgetsNoWord(t *testing.T) {
 			if in.Kept != nil || in.Nominal().MemoryMiB != 4096 {
 				t.Errorf("after the takeover: %+v", in)
 			}
+		}
+	})
+}
+
+// TestOldCopyFromTheMiddleOfACopy: the migration has since ended and the domain is lost, so what the record takes for
+// an unfinished copy is the guest's only disk.
+func TestOldCopyFromTheMiddleOfACopy(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.stoppedGuest()
+		l.world.Inject(sim.Fault{Kind: sim.Delay, Host: "kvm2", Method: "CreateVolume", After: 2 * time.Second})
+		drainFirst(l)
+		l.approve()
+		isAttempt := func(step string) bool { return strings.HasPrefix(step, "files ") }
+		var old state.State
+		for range 600 {
+			time.Sleep(time.Second) // virtual
+			if ops := l.rec.State().Running(); len(ops) == 1 && len(old.Running()) == 0 &&
+				slices.ContainsFunc(ops[0].Steps, isAttempt) {
+				old = l.rec.State()
+			}
+		}
+		if len(old.Running()) != 1 || l.only().Host != "host.kvm2" {
+			t.Fatalf("no copy was under way, or it hasn't ended\n%s", l.dump())
+		}
+		root := l.only().Disks[0].Path
+		l.kill()
+		l.loseDomains()
+		l.useOldRecord(old)
+		l.resumeWork()
+		if !slices.Contains(l.filesOn("kvm2"), root) || len(l.trashedFiles()) > 0 {
+			t.Errorf("%s was given up\n%s", root, l.dump())
 		}
 	})
 }

@@ -4,9 +4,11 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
 // TestTakeoverRecordsWhatWasMovedByHand: a manually migrated guest is recorded where it runs, even if virsh migrate
@@ -123,5 +125,36 @@ func TestInactivePool(t *testing.T) {
 		l.world.SetPoolInactive("kvm1", "/srv/vms", false)
 		l.apply()
 		l.checkPlanEmpty()
+	})
+}
+
+// TestAbandonedOperationThawsNothing: an operation succeeds just after a takeover has frozen its instance.
+func TestAbandonedOperationThawsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, false)
+		l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+			if op.Action == state.Create && step == "verify" && when == operation.After {
+				time.Sleep(time.Hour)
+			}
+		}
+		l.startController()
+		defer l.kill()
+		l.wantInstances(1)
+		l.approve()
+		time.Sleep(time.Minute)
+		if len(l.rec.State().Running()) != 1 {
+			t.Fatalf("the create isn't held\n%s", l.dump())
+		}
+		in, from := l.vm(0)
+		copied := l.definitionOf(in.UUID)
+		copied.Disks = nil
+		l.must(l.openHost(3-from).DefineDomain(t.Context(), copied))
+		l.must(l.openHost(3-from).StartDomain(t.Context(), in.UUID))
+		l.mustCommit(state.Command{Outdate: &state.Outdate{Why: "an old copy"}})
+		l.takeover()
+		time.Sleep(2 * time.Hour)
+		if now := l.only(); now.Phase != state.Frozen {
+			t.Errorf("it runs twice and is %s\n%s", now.Phase, l.dump())
+		}
 	})
 }
