@@ -26,8 +26,8 @@ memory() { echo $(($(grep -l online /sys/devices/system/memory/memory*/state | w
 echo has $(nproc) cpus, $(memory), $(cat /sys/block/vda/size) sectors, $(ls -d /sys/block/vd* | wc -l) disks >/dev/console
 ( had=$(nproc)
 while sleep 1; do
-  for f in /sys/devices/system/cpu/cpu*/online; do [ "$(cat $f)" = 1 ] || echo 1 >$f; done
-  for f in /sys/devices/system/memory/memory*/state; do [ "$(cat $f)" = online ] || echo online >$f; done
+  for f in /sys/devices/system/cpu/cpu*/online; do read -r is <$f; [ "$is" = 1 ] || echo 1 >$f; done
+  for f in /sys/devices/system/memory/memory*/state; do read -r is <$f; [ "$is" = online ] || echo online >$f; done
   [ $(nproc) = $had ] && continue
   had=$(nproc)
   echo now $had cpus, $(memory), $(cat /sys/block/vda/size) sectors >/dev/console

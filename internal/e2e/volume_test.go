@@ -16,9 +16,10 @@ locals {
   look = <<-EOT
     #!/bin/sh
     seen=
-    while usleep 200000; do
+    while usleep 500000; do
       for disk in /sys/block/vd*; do
-        name=$(cat $disk/serial 2>/dev/null) sectors=$(cat $disk/size 2>/dev/null)
+        name='' sectors=''
+        { read -r name <$disk/serial; read -r sectors <$disk/size; } 2>/dev/null
         case "$name $seen" in root\ * | config\ * | \ * | *"<$name $sectors>"*) continue ;; esac
         seen="$seen<$name $sectors>"
         was=$(head -c 16 /dev/$(basename $disk) | tr -dc a-z)
@@ -116,7 +117,7 @@ instance "local" {
 
 // longest returns user data of the maximum length, with its commands at the very end.
 func longest() string {
-	const first, last = "#!/bin/sh\n", "\nwhile sleep 1; do echo has $(ls -d /sys/block/vd* | wc -l) disks " +
+	const first, last = "#!/bin/sh\n", "\nwhile sleep 1; do set /sys/block/vd*; echo has $# disks " +
 		">/dev/console; done"
 	return first + strings.Repeat("#", spec.MaxUserData-len(first)-len(last)) + last
 }
