@@ -78,7 +78,7 @@ test-fast: ## a sample that needs no root and no other programs, in a few minute
 
 # Many tests wait for servers, so more packages run than there are cores.
 test-unit: ## all tests that need no root, with ten hours of the simulation; after `make install`
-	GOGC=400 NOVAPLAN_SIM_HOURS=10 $(GOTEST) -p 3 -timeout 20m -- $(LONGEST) ./...
+	GOGC=400 NOVAPLAN_SIM_HOURS=10 $(GOTEST) -p 4 -timeout 20m -- $(LONGEST) ./packaging ./internal/docs ./...
 
 # With -short, long tests take some of their cases. The servers of internal/clients are built without the detector, and
 # TestGrowthIsLimited only evaluates huge values. Each process would end a second late unless told otherwise.
@@ -90,16 +90,16 @@ test-race: ## the packages that start goroutines, under the race detector
 LAB_FILES    = $(shell grep -rl --include='*_test.go' '^//go:build lab' .)
 LAB_TESTS    = $(shell sed -nE 's/^func (Test\w*).*/\1/p' $(LAB_FILES) | paste -sd'|')
 LAB_PACKAGES = $(sort $(dir $(LAB_FILES)))
-RARE_HOSTS   = ^Test(ConformanceOfOtherReleases|MixedFleet|ProcessorsOfThreeReleases|EmulatedGuestsMoveBetweenReleases)$$
+RARE_HOSTS   = ^Test(ConformanceOf.*|MixedFleet|ProcessorsOfThreeReleases|(EmulatedGuestsMove|Migration)BetweenReleases)$$
 
 test-lab: build ## tests on real libvirt hosts with guests that boot; needs root
 	@if [ "$$(id -u)" -ne 0 ]; then echo "make test-lab: needs root for network namespaces (sudo make test-lab)" >&2; exit 1; fi
 	@$(MAKE) --no-print-directory install-releases install-browser install-clients
-	@$(GOTEST) -tags lab -count 1 -p 3 -parallel 4 -timeout 60m -run '^($(LAB_TESTS))$$' -skip '$(RARE_HOSTS)' -- $(LAB_PACKAGES)
+	@$(GOTEST) -tags lab -count 1 -p 4 -parallel 5 -timeout 60m -run '^($(LAB_TESTS))$$' -skip '$(RARE_HOSTS)' -- $(LAB_PACKAGES)
 
 .PHONY: test-hosts
 BACKPORTS ?= 1
-test-hosts: install-releases ## conformance and mixed fleets on other Debian releases, without backports if BACKPORTS is empty; needs root
+test-hosts: install-releases ## conformance and mixed fleets on odd hosts and other Debian releases, without backports if BACKPORTS is empty; needs root
 	NOVAPLAN_TEST_BACKPORTS=$(BACKPORTS) $(GOTEST) -tags lab -count 1 -p 3 -parallel 1 -timeout 45m -run '$(RARE_HOSTS)' -- $(LAB_PACKAGES)
 
 .PHONY: test-kills

@@ -78,7 +78,9 @@ func goInstall(t *testing.T, url string) string {
 		"GOPROXY=file://"+goEnv("GOMODCACHE")+"/cache/download,"+goEnv("GOPROXY"), "GONOPROXY=github.com/novaplan",
 		"GIT_ALLOW_PROTOCOL=file", "GIT_CONFIG_COUNT=1",
 		"GIT_CONFIG_KEY_0=url."+url+".insteadOf", "GIT_CONFIG_VALUE_0=https://"+module,
-		"go", "install", "-trimpath", "-modcacherw", module+"/cmd/novaplan@"+installedVersion)
+		"go", "install", "-trimpath", "-modcacherw", "-ldflags=-w",
+		"-gcflags="+module+"/...=-N -l -dwarf=false", // Unoptimised code compiles in half the time.
+		module+"/cmd/novaplan@"+installedVersion)
 	return filepath.Join(bin, "novaplan")
 }
 

@@ -74,6 +74,9 @@ func (c coverage) String() string {
 // has succeeded.
 func TestEveryOperationIsSimulated(t *testing.T) {
 	tooltest.Slow(t)
+	if testing.Short() {
+		t.Skip("make test-unit runs it; package reconcile runs every operation under the race detector")
+	}
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimulation(t, 1)
