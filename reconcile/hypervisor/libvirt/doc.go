@@ -20,6 +20,6 @@
 // errors.go maps every error to a sentinel of the port. A call that was never sent is ErrUnreachable, a change that was
 // sent but not answered is ErrUnknown, and package reply interprets libvirt's own errors.
 //
-// Reads ask the host unless their context allows an older answer; see hypervisor.WithMaxAge and domainCache. A scan of a
-// pool opens every file, so volumes are read without one where that gives the same answer; see peekVolume.
+// Reads ask the host unless their context allows an older answer; see hypervisor.WithMaxAge and domainCache. A scan of
+// a pool opens every file, so volumes are read without one where that gives the same answer; see peekVolume.
 package libvirt

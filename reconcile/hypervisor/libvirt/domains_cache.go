@@ -95,6 +95,7 @@ func (h *host) beginListing(ctx context.Context, listed []golibvirt.DomainStatsR
 	wait.Go(func() { stopped = h.tryReadStats(ctx, s, inactive, size) }) // See MeasureDisks for their disks.
 	hasEvents := h.subscribe(ctx, s)
 	wait.Wait()
+	h.jobQueries.mayWait.Store(len(running) < len(active) || slices.ContainsFunc(running, lacksQEMUFigures))
 	c := s.domains
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -103,12 +104,16 @@ func (h *host) beginListing(ctx context.Context, listed []golibvirt.DomainStatsR
 	l, c.sizes = cachedListing{c, c.clock, hypervisor.MaxAge(ctx), map[golibvirt.UUID]string{}}, map[string]int64{}
 	for _, r := range slices.Concat(running, stopped) {
 		maps.Copy(c.sizes, diskSizes(r))
-		// libvirt omits what it has to ask QEMU for while another call holds the domain.
-		if hasEvents && (r.Dom.ID < 0 || typedParams(r.Params).integer("balloon.rss") > 0) {
+		if hasEvents && !lacksQEMUFigures(r) {
 			l.fingerprints[r.Dom.UUID] = fingerprint(r)
 		}
 	}
 	return l
+}
+
+// lacksQEMUFigures reports whether libvirt has left out what it asks QEMU for, because another call holds the domain.
+func lacksQEMUFigures(r golibvirt.DomainStatsRecord) bool {
+	return r.Dom.ID >= 0 && typedParams(r.Params).integer("balloon.rss") == 0
 }
 
 // tryReadStats returns the statistics of some domains, or nothing if that fails or takes long.

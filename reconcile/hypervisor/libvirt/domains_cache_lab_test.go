@@ -4,9 +4,14 @@ package libvirt_test
 
 import (
 	"context"
+	"fmt"
+	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -42,6 +47,16 @@ func TestCachedDomainsFollowChanges(t *testing.T) {
 		if diff := cmp.Diff(want, got); diff != "" || cmp.Equal(before, want) {
 			t.Errorf("%s is missed, or changes nothing (-want +got):\n%s", change, diff)
 		}
+		if strings.HasPrefix(change, "start") {
+			resume := hangQEMU(t, def.UUID)
+			if list(time.Hour).Held {
+				t.Error("the request for statistics has made the domain held")
+			}
+			if d, err := openHost(t, "kvm1", lab.Hosts[0].URI).GetDomain(ctx, def.UUID); err != nil || d.Held {
+				t.Errorf("for another connection it is held: %t, %v", d.Held, err)
+			}
+			resume()
+		}
 		file, err := host.GetVolume(ctx, pool, path.Base(want.Disks[0]))
 		must(t, err)
 		eventually(t, "measure the disk after "+change, func() bool {
@@ -53,5 +68,44 @@ func TestCachedDomainsFollowChanges(t *testing.T) {
 	virsh("attach-interface VM-2 bridge br0 --model virtio --config")
 	if len(list(time.Nanosecond).MACs) != len(before.MACs)+1 {
 		t.Error("an old entry isn't read again")
+	}
+}
+
+// hangQEMU stops the process of a domain, until resume is called or the test ends.
+func hangQEMU(t *testing.T, uuid string) (resume func()) {
+	pid := 0
+	files, _ := filepath.Glob("/proc/[0-9]*/cmdline") // The pattern is valid.
+	for _, file := range files {
+		if line, _ := os.ReadFile(file); strings.Contains(string(line), "-uuid\x00"+uuid) {
+			_, _ = fmt.Sscanf(file, "/proc/%d", &pid)
+		}
+	}
+	if pid == 0 {
+		t.Fatal("the guest has no process")
+	}
+	must(t, syscall.Kill(pid, syscall.SIGSTOP))
+	resume = sync.OnceFunc(func() { _ = syscall.Kill(pid, syscall.SIGCONT) })
+	t.Cleanup(resume)
+	return resume
+}
+
+// TestPoolNameGivenToAnotherFolder has a file of the same name in both folders, as after copying a pool.
+func TestPoolNameGivenToAnotherFolder(t *testing.T) {
+	lab, ctx := shared.Get(t), t.Context()
+	const dir = "/var/lib/libvirt/renamed"
+	host, pool := openHost(t, "kvm1", lab.Hosts[0].URI), hypervisor.Pool{Path: dir + "/a"}
+	lab.Exec("kvm1", "sh", "-c", "mkdir "+dir+" && cd "+dir+" && mkdir a b && echo >a/disk && echo copy >b/disk")
+	defer lab.Exec("kvm1", "rm", "-r", dir)
+	lab.Virsh("kvm1", "pool-create-as renamed dir --target "+dir+"/a")
+	_, err := host.EnsurePool(ctx, pool)
+	must(t, err)
+	lab.Virsh("kvm1", "pool-destroy renamed; pool-create-as renamed dir --target "+dir+"/b")
+	defer lab.Virsh("kvm1", "pool-destroy renamed")
+	if infos, err := host.StatFiles(ctx, []string{dir + "/a/disk"}); err != nil || infos[dir+"/a/disk"].Bytes != 1 {
+		t.Errorf("got %v, %v, want a file of 1 byte", infos, err)
+	}
+	err = host.DeleteVolume(ctx, pool, "disk")
+	if !strings.Contains(lab.Exec("kvm1", "ls", dir+"/b"), "disk") {
+		t.Errorf("the file in the other folder is deleted: %v", err)
 	}
 }

@@ -224,12 +224,14 @@ func (h *host) describeNext(ctx context.Context, dom golibvirt.Domain, domain *h
 func (h *host) describeJob(
 	ctx context.Context, dom golibvirt.Domain, state domainState, domain *hypervisor.Domain,
 ) error {
-	job, err := h.tryReadJob(ctx, dom)
 	waiting := state.state == golibvirt.DomainPaused
 	startingUp := waiting && golibvirt.DomainPausedReason(state.reason) == golibvirt.DomainPausedStartingUp
-	switch {
+	if h.jobQueries.mayWait.Load() && !startingUp && h.waitsForQEMU(ctx, dom) {
+		return nil // The queries for a few such domains would fill the connection.
+	}
+	switch job, err := h.tryReadJob(ctx, dom); {
 	case errors.Is(err, errHeld):
-		domain.Held = true
+		domain.Held = startingUp || !h.waitsForQEMU(ctx, dom)
 	case err == nil:
 		domain.Migrating = job.operation == golibvirt.DomainJobOperationStrMigrationOut
 	case hasErrorCode(err, golibvirt.ErrOperationUnsupported) && waiting, startingUp && !domain.Persistent:

@@ -63,7 +63,7 @@ func (h *host) statInPool(
 	}
 	infos := map[string]hypervisor.FileInfo{}
 	for i, text := range texts {
-		if text == "" {
+		if text == "" || !storagexml.IsTemporary(pool.Name) && !isInFolder(text, path.Dir(files[i])) {
 			continue
 		}
 		if infos[files[i]], err = storagexml.DecodeFileInfo(text); err != nil {

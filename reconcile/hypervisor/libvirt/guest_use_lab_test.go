@@ -5,11 +5,8 @@ package libvirt_test
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -51,18 +48,7 @@ func checkGuestUse(
 
 // checkUseOfHungGuest stops a guest's QEMU. That may cost one reading, and no other call.
 func checkUseOfHungGuest(ctx context.Context, t *testing.T, host hypervisor.Host, def hypervisor.Definition) {
-	pid := 0
-	files, _ := filepath.Glob("/proc/[0-9]*/cmdline") // The pattern is valid.
-	for _, file := range files {
-		if line, _ := os.ReadFile(file); strings.Contains(string(line), "-uuid\x00"+def.UUID) {
-			_, _ = fmt.Sscanf(file, "/proc/%d", &pid)
-		}
-	}
-	if pid == 0 {
-		t.Fatal("the guest has no process")
-	}
-	must(t, syscall.Kill(pid, syscall.SIGSTOP))
-	defer func() { _ = syscall.Kill(pid, syscall.SIGCONT) }()
+	resume := hangQEMU(t, def.UUID)
 	eventually(t, "a reading that hangs", func() bool {
 		soon, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 		defer cancel()
@@ -74,7 +60,7 @@ func checkUseOfHungGuest(ctx context.Context, t *testing.T, host hypervisor.Host
 	if all, err := host.GuestUse(ctx); err != nil || all[def.UUID].NICs.Devices != 1 || all[def.UUID].MemoryMiB != 0 {
 		t.Errorf("want only the kernel's figures: %+v, %v", all, err)
 	}
-	must(t, syscall.Kill(pid, syscall.SIGCONT))
+	resume()
 	eventually(t, "all figures again", func() bool {
 		all, _ := host.GuestUse(ctx)
 		return all[def.UUID].Disks.In > 0

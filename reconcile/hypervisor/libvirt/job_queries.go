@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
@@ -21,6 +22,9 @@ type pendingJobQueries struct {
 	mu    sync.Mutex
 	since map[golibvirt.UUID]time.Time // when the oldest query was sent
 	open  map[golibvirt.UUID]int
+
+	// mayWait is set while the last statistics lack the figures of some QEMU, which may hang.
+	mayWait atomic.Bool
 }
 
 // begin registers a query. It returns false instead if an earlier query has been pending for longer than timeout.
@@ -66,4 +70,15 @@ func (h *host) tryReadJob(ctx context.Context, dom golibvirt.Domain) (domainJob,
 		return domainJob{}, errHeld
 	}
 	return found, err
+}
+
+// waitsForQEMU reports whether a domain has no job such as a migration, and is locked only by a call that waits for its
+// QEMU. Any request for statistics does that to a QEMU that hangs. Such a domain doesn't count as held, because cutting
+// its power works, and is the remedy.
+func (h *host) waitsForQEMU(ctx context.Context, dom golibvirt.Domain) bool {
+	state, err := queryWithin(ctx, h, h.opts.JobTimeout, func(rpc *golibvirt.Libvirt) (uint32, error) {
+		state, _, _, err := rpc.DomainGetControlInfo(dom, 0)
+		return state, err
+	})
+	return err == nil && state == uint32(golibvirt.DomainControlOccupied)
 }

@@ -41,9 +41,9 @@ func (h *host) rescanPool(ctx context.Context, pool hypervisor.Pool) (golibvirt.
 	return ref, mapPoolError(err)
 }
 
-// peekVolume reads a volume that an earlier scan has found. libvirt opens the file for that, so its existence, times and
-// length are current. Its format and backing file are those of the scan, and its virtual size depends on the format.
-// ENOENT means that the file is gone. Other refusals prove nothing.
+// peekVolume reads a volume that an earlier scan has found. libvirt opens the file for that, so its existence, times
+// and length are current. Its format and backing file are those of the scan, and its virtual size depends on the
+// format. ENOENT means that the file is gone. Other refusals prove nothing.
 func (h *host) peekVolume(
 	ctx context.Context, pool hypervisor.Pool, name string,
 ) (ref golibvirt.StorageVol, text string, err error) {
@@ -55,8 +55,22 @@ func (h *host) peekVolume(
 		return ref, "", mapPoolError(err)
 	}
 	ref = volumeRef(in, name)
+	if text, err = h.readVolumeXML(ctx, ref); err != nil || isInFolder(text, pool.Path) {
+		return ref, text, err
+	}
+	h.forgetPool(pool)
+	if ref, err = h.lookupVolume(ctx, pool, name); err != nil {
+		return ref, "", err
+	}
 	text, err = h.readVolumeXML(ctx, ref)
 	return ref, text, err
+}
+
+// isInFolder reports whether the XML of a volume describes a file in dir. Calls name a volume's pool only by its name,
+// which may have been given to another folder since the pool was looked up.
+func isInFolder(text, dir string) bool {
+	v, err := storagexml.DecodeVolume(text)
+	return err == nil && path.Dir(v.Path) == path.Clean(dir)
 }
 
 // volumeRef names a volume without a call. libvirt finds volumes by pool and name, and needs no key.
