@@ -37,6 +37,7 @@ type observedPool struct {
 	missing       bool                 // the host has no libvirt pool for it yet
 	unlistable    bool                 // it has too many files
 	borrowed      *state.PoolInventory // another host's figures, if this one has only confirmed the pool
+	witness       string               // the path of the file by which it has confirmed the pool
 	idle          *planner.IdlePool    // nil if the pool is active or doesn't exist yet
 	doubt         string               // why its storage may be missing or is unusable; empty if all is well
 }

@@ -43,7 +43,7 @@ func (ob Observer) confirmShared(ctx context.Context, v *visit, seen *observedPo
 	for name := range seen.recordedFiles {
 		if !own[name] {
 			if confirmed, err = confirmer.ConfirmPool(ctx, seen.port(), name); confirmed {
-				seen.borrowed = known
+				seen.borrowed, seen.witness = known, path.Join(seen.pool.Path, name)
 			}
 			break
 		}
@@ -80,6 +80,11 @@ func (ob Observer) listShared(ctx context.Context, pool *spec.Pool, visits []*vi
 	sizes, failures := ob.sharedSizes(visits), 0
 	for _, lister := range slices.Concat(scanned, confirmed) {
 		ob.measure(ctx, lister.visit, func(ctx context.Context) error { return lister.list(ctx, sizes) })
+		if lister.listed && lister.witness == "" && len(confirmed) > 0 {
+			if _, found := lister.files.written[confirmed[0].witness]; !found {
+				continue // It has other storage under the path, and would report every disk as gone.
+			}
+		}
 		if lister.listed {
 			o.Listed = append(o.Listed, pool.Path)
 			maps.Copy(o.Written, lister.files.written)

@@ -55,4 +55,23 @@ func TestOneHostScansASharedPool(t *testing.T) {
 			}
 		}
 	}
+
+	w.SetPoolUnmounted("h0", pool.Path, false)
+	ob.Open = func(ctx context.Context, block *spec.Host) (hypervisor.Host, error) {
+		h, err := open(ctx, block)
+		if block.Address == "host.h5" {
+			h = otherExport{h}
+		}
+		return h, err
+	}
+	if seen, _ := ob.Observe(ctx, time.Now()); len(seen.Written) != 1 {
+		t.Errorf("the host with another export speaks for all: %v", seen.Written)
+	}
+}
+
+// otherExport is a host that has mounted an empty export of the same size.
+type otherExport struct{ hypervisor.Host }
+
+func (otherExport) SelectVolumes(context.Context, hypervisor.Pool, hypervisor.Selection) ([]hypervisor.Volume, error) {
+	return nil, nil
 }
