@@ -92,6 +92,12 @@ func (c *Controller) evictImages(ctx context.Context) error {
 	if st.Images.Len() == 0 || !isSurveyed(st) || len(st.IdleImages())+len(orphans) == 0 && !hasCacheLimit(st) {
 		return nil
 	}
+	if len(st.IdleImages())+len(orphans) == 0 { // A sample shows fewer images in use, so it misses no excess.
+		scan, err := c.scanImages(ctx, st, sampleDisks(st).withImages(st).selects)
+		if len(scan.evictable(st, nil)) == 0 {
+			return err
+		}
+	}
 	scan, err := c.scanImages(ctx, st, disk.MayBeOverlay)
 	idle := scan.evictable(st, orphans)
 	users := c.findImageUsers(ctx, st, idle)

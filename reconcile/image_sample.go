@@ -46,6 +46,14 @@ func sampleDisks(st state.State) diskSample {
 	return s
 }
 
+// withImages adds the recorded images themselves, for their sizes.
+func (s diskSample) withImages(st state.State) diskSample {
+	for _, image := range st.Images.All() {
+		s.names[image.Volume] = true
+	}
+	return s
+}
+
 func (s diskSample) selects(name string) bool { return s.names[name] }
 
 // missesImage reports whether the disks that were left out may use an image whose use is due to be recorded. That

@@ -73,8 +73,9 @@ func (c *Controller) findImageUsers(ctx context.Context, st state.State, images 
 		}
 	}
 	var mu sync.Mutex
+	search := &overlaySearch{listed: map[hypervisor.Pool]bool{}}
 	c.forEachHost(slices.Sorted(maps.Keys(ask)), func(a spec.Address) {
-		users, err := c.fileUsersOn(ctx, st, a)
+		users, err := c.fileUsersOn(ctx, st, a, search)
 		mu.Lock()
 		defer mu.Unlock()
 		if u.users[a] = users; err != nil {
@@ -98,8 +99,33 @@ func (c *Controller) forEachHost(hosts []spec.Address, do func(spec.Address)) {
 	wait.Wait()
 }
 
+// overlaySearch lists each shared pool through the first host that has it. The gate searches only the pools of the host
+// that deletes, which covers a local image but not a shared one.
+type overlaySearch struct {
+	mu     sync.Mutex
+	listed map[hypervisor.Pool]bool
+}
+
+// list returns the files of a pool, or none if another host has answered for it.
+func (s *overlaySearch) list(ctx context.Context, h hypervisor.Host, p hypervisor.Pool) ([]hypervisor.Volume, error) {
+	if !p.Shared {
+		return h.SelectVolumes(ctx, p, disk.MayBeOverlay)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.listed[p] {
+		return nil, nil
+	}
+	volumes, err := h.SelectVolumes(ctx, p, disk.MayBeOverlay)
+	// An empty folder may be a bare mount point. A failure keeps every shared image.
+	s.listed[p] = len(volumes) > 0 || err != nil && !errors.Is(err, hypervisor.ErrNotFound)
+	return volumes, err
+}
+
 // fileUsersOn maps each backing file and domain disk on a host to the overlay or domain that uses it.
-func (c *Controller) fileUsersOn(ctx context.Context, st state.State, address spec.Address) (map[string]string, error) {
+func (c *Controller) fileUsersOn(
+	ctx context.Context, st state.State, address spec.Address, search *overlaySearch,
+) (map[string]string, error) {
 	h, err := c.hosts.Host(ctx, address)
 	if err != nil {
 		return nil, err
@@ -107,10 +133,7 @@ func (c *Controller) fileUsersOn(ctx context.Context, st state.State, address sp
 	h = operation.Timed(h, c.opts.Times)
 	users := map[string]string{}
 	for _, p := range c.poolsToObserve(st, nil) {
-		if p.Shared { // The gate lists it, through one host for all.
-			continue
-		}
-		volumes, err := h.SelectVolumes(ctx, disk.HostPool(state.NewPool(p)), disk.MayBeOverlay)
+		volumes, err := search.list(ctx, h, disk.HostPool(state.NewPool(p)))
 		if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
 			return nil, err
 		}

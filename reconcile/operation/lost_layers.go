@@ -28,7 +28,7 @@ func (r *Runner) checkNoOverlay(ctx context.Context, recorded, inst *state.Insta
 		if _, known := listed[pool]; !known {
 			h, err := r.storageHostFor(ctx, inst.Host, pool)
 			if err == nil {
-				listed[pool], err = h.ListVolumes(ctx, pool)
+				listed[pool], err = h.SelectVolumes(ctx, pool, disk.MayBeOverlay)
 			}
 			if err != nil {
 				return err
