@@ -20,7 +20,7 @@ func warnIdlePools(out *draft.Draft, h *fleet.Host) {
 			Code: plan.CodePoolCrowded, Address: h.Address(), Source: h.Spec.Source,
 			Summary: fmt.Sprintf("pool %s of %s has more than the 16,384 files that libvirt can list", path, h.Name()),
 			Detail: []string{
-				"Instances can be created there, but its trash isn't deleted, and volumes and snapshots can't be made.",
+				"Instances can be created there, but not evacuated. Volumes, snapshots and deleting trash are refused.",
 				"Remove files that aren't novaplan's, or put new instances into another pool.",
 			},
 		})
