@@ -17,6 +17,7 @@ const (
 	callDomainXML = 14
 	callScanPool  = 83
 	callVolumeXML = 99
+	callVersion   = 157
 )
 
 // callCount is what has passed through a callMeter.
@@ -25,6 +26,9 @@ type callCount struct {
 	inARow      int // the longest chain of calls to one host in which each was sent after the answer to the last
 	byProcedure map[uint32]int
 }
+
+// withoutHeartbeats leaves out the calls whose number depends on how long a command takes.
+func (c callCount) withoutHeartbeats() int { return c.all - c.byProcedure[callVersion] }
 
 // callMeter counts and delays the calls to some hosts.
 type callMeter struct {

@@ -84,6 +84,7 @@ func TestCallsFollowTheChange(t *testing.T) {
 	t.Parallel()
 	const n = 40
 	m := newMetered(t)
+	m.env = []string{"NOVAPLAN_HOST_TIMEOUTS=read=10m"} // Statistics that come late would be replaced by more calls.
 	atMost := func(what string, got, limit int) {
 		t.Helper()
 		if t.Logf("%s: %d", what, got); got > limit {
@@ -95,10 +96,11 @@ func TestCallsFollowTheChange(t *testing.T) {
 	m.pad(600)
 	m.lab.Virsh("kvm2", "pool-refresh", strings.TrimSpace(m.lab.Virsh("kvm2", "pool-list", "--name")))
 	plan := m.calls(0, "plan", "-detailed-exitcode")
-	atMost("calls of a plan", plan.all, n+100)
+	atMost("calls of a plan", plan.withoutHeartbeats(), n+100)
 	atMost("scans of a plan", plan.byProcedure[callScanPool], 1)
 	m.want(n + 1)
-	atMost("calls for one more instance", m.calls(0, "apply", "-auto-approve").all-plan.all, 100)
+	apply := m.calls(0, "apply", "-auto-approve")
+	atMost("calls for one more instance", apply.withoutHeartbeats()-plan.withoutHeartbeats(), 100)
 
 	kept := "/srv/shared/np-" + m.instance("instance.web[0]").UUID + "-root-0.qcow2"
 	m.lab.Exec("kvm1", "qemu-img", "create", "-qf", "qcow2", "-F", "qcow2", "-b", kept, "/srv/shared/clone.qcow2")
