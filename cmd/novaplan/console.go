@@ -42,7 +42,7 @@ a server, works once, within ten minutes (console_ttl), and allows nothing but t
 session_lifetime, if that is shorter). An admin ends it earlier with novaplan web revoke.
 
 With -vnc it listens on a port of this machine and leads any VNC viewer that connects there to the guest's display,
-until Ctrl-C. The host must be reached by qemu+ssh, or be this machine: VNC listens on its loopback only.
+until Ctrl-C. The display travels the same way as the calls to the host's libvirt.
 
 -spice does the same for SPICE viewers, if the instance has display = "spice". With -vv either writes a connection file
 for virt-viewer's remote-viewer. After a live migration, connect the viewer again to the same port.`,

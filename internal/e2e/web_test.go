@@ -35,9 +35,6 @@ func TestWeb(t *testing.T) {
 	browsertest.Require(t)
 	t.Parallel()
 	c := newTrio(t, webInstances)
-	tcp := `"qemu+tcp://` + c.subnet() + `.1${each.key}/system"`
-	c.edit("hosts.np.hcl", tcp, // displays are reached through ssh
-		`"qemu+ssh://root@kvm${each.key}.`+c.lab.Name+`/system"`+"\n  peer_uri        = "+tcp)
 	c.drain("2", "3")
 	c.apply()
 	c.drain()

@@ -1,6 +1,7 @@
 package libvirt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,24 +13,27 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
-// OpenDisplay implements hypervisor.Console. Displays have no login, so they listen only on their host's loopback
-// interface. They are reached directly on a local host, and through an ssh forward on a remote one.
+// OpenDisplay implements hypervisor.Console. Displays have no login, so they never listen on a network. One on the
+// host's loopback is reached directly or through an ssh forward, and one on a unix socket through libvirt.
 func (h *host) OpenDisplay(
 	ctx context.Context, id string, protocol hypervisor.DisplayProtocol, rw io.ReadWriter,
 ) error {
 	action := "open the display of domain " + id
-	port, err := h.displayPort(ctx, id, protocol)
+	display, err := h.findDisplay(ctx, id, protocol)
 	switch {
 	case err != nil:
 		return h.failRead(action, err)
-	case port <= 0:
+	case display.Socket != "":
+		err := h.spliceSocket(ctx, id, display.Socket, rw)
+		return cmp.Or(ctx.Err(), h.failRead(action, err))
+	case display.Port == 0:
 		return h.failAs(action, hypervisor.ErrState, "it has no %s server now", protocol)
 	}
-	conn, err := dial.Loopback(ctx, h.endpoint, port)
+	conn, err := dial.Loopback(ctx, h.endpoint, display.Port)
 	if errors.Is(err, dial.ErrNoLoopback) {
-		return h.failAs(action, hypervisor.ErrUnsupported,
-			"%s listens on the host's loopback, and %s leads only to libvirt: use a qemu+ssh URI",
-			protocol, h.endpoint.Transport)
+		return h.failAs(action, hypervisor.ErrUnsupported, "%s listens on a port, which qemu+%s doesn't reach: "+
+			"novaplan reboot or migrate moves it to a socket; if the guest is adopted or its display is patched, "+
+			"give that <listen type='socket'/> first", protocol, h.endpoint.Transport)
 	}
 	if err != nil {
 		return fmt.Errorf("host %s: %s: %w: %w", h.name, action, hypervisor.ErrUnreachable, err)
@@ -38,17 +42,40 @@ func (h *host) OpenDisplay(
 	return ctx.Err()
 }
 
-// displayPort returns the port of a running domain's server for the protocol, 0 or less when it has none.
-func (h *host) displayPort(ctx context.Context, id string, protocol hypervisor.DisplayProtocol) (int, error) {
+// findDisplay returns where a running domain's server listens. VNC gets a socket if its port is out of reach.
+func (h *host) findDisplay(
+	ctx context.Context, id string, protocol hypervisor.DisplayProtocol,
+) (display domainxml.Display, err error) {
 	dom, err := domainRef(id)
 	if err != nil {
-		return 0, err
+		return display, err
 	}
 	text, err := h.readXML(ctx, dom, 0)
 	if err != nil {
-		return 0, err
+		return display, err
 	}
-	return domainxml.DisplayPort(text, protocol)
+	display, err = domainxml.FindDisplay(text, protocol)
+	if display.Port == 0 || protocol != hypervisor.VNC || reachesLoopback(h.endpoint) {
+		return display, err
+	}
+	socket, err := h.addVNCSocket(ctx, dom)
+	if errors.Is(err, hypervisor.ErrAborted) {
+		h.opts.Logger.Debug("QEMU adds no VNC socket", "domain", id, "error", err)
+		return display, nil
+	}
+	return domainxml.Display{Socket: socket}, err
+}
+
+func reachesLoopback(e dial.Endpoint) bool {
+	return e.Transport == dial.TransportUnix || e.Transport == dial.TransportSSH
+}
+
+// withReachableDisplays returns a domain's XML for the host at e. An adopted guest's displays are its owner's choice.
+func withReachableDisplays(text string, stamp hypervisor.Stamp, e dial.Endpoint) (string, error) {
+	if stamp.Adopted || reachesLoopback(e) {
+		return text, nil
+	}
+	return domainxml.MoveDisplaysToSockets(text)
 }
 
 // splice copies both ways until one end is done, and closes conn.

@@ -104,6 +104,9 @@ func (h *host) definitionXML(
 	if err == nil {
 		text, err = domainxml.Patch(text, def)
 	}
+	if err == nil {
+		text, err = withReachableDisplays(text, def.Stamp, h.endpoint)
+	}
 	if err != nil {
 		return "", h.failAs(action, hypervisor.ErrRefused, "%v", err)
 	}

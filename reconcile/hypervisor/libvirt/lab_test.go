@@ -388,10 +388,6 @@ func TestDisplayOverSSH(t *testing.T) {
 	if !viewer.until.Match(viewer.seen.Bytes()) {
 		t.Errorf("shown: %q", viewer.seen.String())
 	}
-
-	direct := openHost(t, "kvm2", lab.Hosts[1].URI)
-	wantError(t, "display over TCP", direct.OpenDisplay(ctx, def.UUID, hypervisor.VNC, viewer),
-		hypervisor.ErrUnsupported)
 }
 
 // BenchmarkListDomains lists a host with 50 domains, defined and off.

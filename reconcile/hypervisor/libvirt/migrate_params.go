@@ -139,6 +139,9 @@ func migrationParams(req hypervisor.MigrateRequest, live, persistent string) ([]
 // destinationXML returns a definition as the destination gets it.
 func destinationXML(req hypervisor.MigrateRequest, text string) (string, error) {
 	text, err := domainxml.RenameMedia(text, req.Media)
+	if dest, uriErr := dial.ParseURI(req.Dest.URI); err == nil && uriErr == nil {
+		text, err = withReachableDisplays(text, req.Stamp, dest)
+	}
 	if err != nil {
 		return "", err
 	}

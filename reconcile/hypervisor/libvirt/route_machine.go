@@ -13,9 +13,10 @@ import (
 
 // probePlatform is the part of a host's capabilities that shapes a probe.
 type probePlatform struct {
-	UUID   string `xml:"host>uuid"`
-	Arch   string `xml:"host>cpu>arch"`
-	Guests []struct {
+	UUID     string   `xml:"host>uuid"`
+	Arch     string   `xml:"host>cpu>arch"`
+	Security []string `xml:"host>secmodel>model"`
+	Guests   []struct {
 		Arch     string   `xml:"name,attr"`
 		Machines []string `xml:"machine"`
 	} `xml:"guest>arch"`

@@ -26,6 +26,7 @@ func (o *replyFirstReader) trackStream(header []byte) {
 	case field(offsetType) == packetReply && field(offsetStatus) == statusOK:
 		if o.lastEnded != field(offsetSerial) { // a stream's end can overtake the reply too
 			o.stream.Store(&openStream{header: slices.Clone(header), ended: make(chan struct{})})
+			o.first.Do(func() { close(o.opened) })
 		}
 	case stream != nil && field(offsetSerial) == binary.BigEndian.Uint32(stream.header[offsetSerial:]):
 		o.stream.Store(nil)

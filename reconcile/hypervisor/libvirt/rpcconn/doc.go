@@ -5,6 +5,7 @@
 //   - The library allocates whatever length a peer claims, so each packet's length is checked first (frames.go).
 //   - The library needs a call's reply before the call's stream, which libvirtd doesn't guarantee (order.go).
 //   - The library drops an error's domain and errno, so error packets pass through reply.Annotate.
+//   - The library can't send to a domain's channel. See Conn.SendToStream.
 //   - libvirtd can crash if a connection ends while it is opening a stream. See Conn.AwaitStreamOpen.
 //   - libvirtd can hang if a connection ends while a stream is open. See Conn.AbortStream.
 package rpcconn

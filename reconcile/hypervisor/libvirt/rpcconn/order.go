@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"sync/atomic"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
@@ -27,8 +28,8 @@ const (
 	statusContinue = 2
 )
 
-// streamProcedures are the numbers of the driver's calls that open a stream: console, upload and download.
-var streamProcedures = map[uint32]bool{201: true, 208: true, 209: true}
+// streamProcedures are the numbers of the driver's calls that open a stream: console, upload, download and channel.
+var streamProcedures = map[uint32]bool{201: true, 208: true, 209: true, 296: true}
 
 // maxHeldBytes limits the bytes of a stream that are held back. libvirtd sends packets of 256 KiB, and its reply
 // follows after a few of them at most.
@@ -50,11 +51,15 @@ type replyFirstReader struct {
 	onReply func()            // called for each reply to a call that opens a stream
 
 	stream    atomic.Pointer[openStream] // nil if none is open
-	lastEnded uint32                     // serial of the last stream that ended without being open
+	opened    chan struct{}              // closed when the first one has opened
+	first     sync.Once
+	lastEnded uint32 // serial of the last stream that ended without being open
 }
 
 func newReplyFirstReader(r io.Reader, opened func()) *replyFirstReader {
-	return &replyFirstReader{r: r, replied: map[uint32]bool{}, held: map[uint32][]byte{}, onReply: opened}
+	return &replyFirstReader{
+		r: r, replied: map[uint32]bool{}, held: map[uint32][]byte{}, onReply: opened, opened: make(chan struct{}),
+	}
 }
 
 func (o *replyFirstReader) Read(p []byte) (int, error) {

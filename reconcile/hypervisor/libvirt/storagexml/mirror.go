@@ -18,20 +18,20 @@ func (m Monitor) FinishMirror(dev string) error {
 		Device string `json:"device"`
 		Ready  bool   `json:"ready"`
 	}
-	if err := m.execute(`{"execute":"query-block-jobs"}`, &jobs); err != nil {
+	if err := m.Execute(`{"execute":"query-block-jobs"}`, &jobs); err != nil {
 		return err
 	}
 	for _, job := range jobs {
 		if job.Ready && strings.HasPrefix(job.Device, "copy-"+dev+"-") {
 			command := fmt.Sprintf(`{"execute":"block-job-cancel","arguments":{"device":%q}}`, job.Device)
-			return m.execute(command, &struct{}{})
+			return m.Execute(command, &struct{}{})
 		}
 	}
 	return fmt.Errorf("%w: QEMU has no complete mirror of %s", hypervisor.ErrAborted, dev)
 }
 
-// execute decodes the result of a command. libvirt passes on QEMU's refusal as an ordinary answer without a result.
-func (m Monitor) execute(command string, result any) error {
+// Execute decodes the result of a command. libvirt passes on QEMU's refusal as an ordinary answer without a result.
+func (m Monitor) Execute(command string, result any) error {
 	text, err := m(command)
 	if err != nil {
 		return err
