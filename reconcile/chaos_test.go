@@ -80,7 +80,7 @@ func chaos(t *testing.T, seed uint64) {
 func (l *lab) disturb(random *rand.Rand) {
 	methods := []string{
 		"DefineDomain", "StartDomain", "DestroyDomain", "ShutdownDomain", "UndefineDomain", "GetDomain", "CreateVolume",
-		"UploadVolume",
+		"UploadVolume", "SendVolume",
 		"DownloadVolume", "DeleteVolume", "GetVolume", "Migrate", "SetClaim", "GetClaim", "SaveDomain",
 		"ResumeDomain", "*",
 	}

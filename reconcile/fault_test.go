@@ -23,7 +23,7 @@ func TestLostAnswers(t *testing.T) {
 		"create":      {"SetClaim", "CreateVolume", "UploadVolume", "DefineDomain", "StartDomain", "GetDomain"},
 		"live shared": {"Migrate", "GetDomain", "SetClaim"},
 		"live local":  {"CreateVolume", "UploadVolume", "Migrate", "DeleteVolume", "GetDomain"},
-		"cold local":  {"DefineDomain", "UndefineDomain", "DownloadVolume", "UploadVolume", "DeleteVolume"},
+		"cold local":  {"DefineDomain", "UndefineDomain", "SendVolume", "DownloadVolume", "UploadVolume", "DeleteVolume"},
 		"terminate":   {"ShutdownDomain", "UndefineDomain", "DeleteVolume"},
 
 		"back up what has changed, and prune": {"CreateVolume", "BackUpDisks", "DownloadVolume", "DropMarks"},
@@ -34,7 +34,7 @@ func TestLostAnswers(t *testing.T) {
 		"suspend": {"SaveDomain"},
 
 		"live adopted": {"CreateVolume", "UploadCompared", "SetAutostart", "Migrate"},
-		"cold adopted": {"CopyDisk", "DefineDomain"},
+		"cold adopted": {"CopyDisk", "SendVolume", "DefineDomain"},
 		"other pools":  {"CreateVolume", "MirrorDisk", "PivotDisk", "RepointDisks"},
 	}
 	for _, s := range scenarios {

@@ -11,7 +11,7 @@ import (
 // faultMethods lists the calls into which faults are injected.
 var faultMethods = []string{
 	"DefineDomain", "StartDomain", "DestroyDomain", "ShutdownDomain", "UndefineDomain", "GetDomain", "ListDomains",
-	"CreateVolume", "UploadVolume",
+	"CreateVolume", "UploadVolume", "SendVolume",
 	"DownloadVolume", "DeleteVolume", "GetVolume", "Migrate", "Migrate", "SetClaim", "GetClaim", "SetStamp",
 	"SaveDomain", "ResumeDomain", "*",
 }

@@ -139,6 +139,9 @@ func (r *Runner) usesDestDisks(d *hypervisor.Domain) bool {
 
 // deleteAttempts deletes the destination's files of all attempts except the last keep.
 func (r *Runner) deleteAttempts(ctx context.Context, keep int) error {
+	if err := r.endSending(ctx); err != nil {
+		return err
+	}
 	tokens := r.attempts()
 	for _, token := range tokens[:max(0, len(tokens)-keep)] {
 		var named []state.Disk // by the token

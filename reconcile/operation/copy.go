@@ -146,7 +146,7 @@ func (r *Runner) copyDisk(ctx context.Context, i int, to disk.Ref) error {
 	if err := r.createCopy(ctx, i, to, v); err != nil {
 		return err
 	}
-	return r.streamFile(ctx, from, to, v)
+	return r.fillCopy(ctx, i, from, to, v)
 }
 
 // hashVolume reads a whole volume and returns its SHA-256 and its length in bytes.

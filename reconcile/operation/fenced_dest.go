@@ -2,6 +2,7 @@ package operation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -53,7 +54,7 @@ func (r *Runner) endIfDestFenced(ctx context.Context) (Outcome, bool) {
 		return r.freezeBesideFencedHost(r.op.From, r.op.To), true
 	}
 	if r.op.Kind.LeavesDisks() || source != nil && r.hasNeverLeft(source) {
-		if err := restartIfWasOn(ctx, r); err != nil && !isUnanswered(err) {
+		if err := errors.Join(r.endSending(ctx), restartIfWasOn(ctx, r)); err != nil && !isUnanswered(err) {
 			return Outcome{}, false
 		}
 		return Outcome{

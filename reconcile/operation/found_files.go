@@ -310,7 +310,7 @@ func (r *Runner) copyFlattened(ctx context.Context, i int, to disk.Ref, like hyp
 	if err := r.createCopy(ctx, i, to, v); err != nil {
 		return err
 	}
-	if err := r.streamFile(ctx, flat, to, v); err != nil {
+	if err := r.fillCopy(ctx, i, flat, to, v); err != nil {
 		return err
 	}
 	return r.deleteFile(ctx, flat)

@@ -21,7 +21,7 @@ var formatLiteral = regexp.MustCompile(`^(\S*\.)?(qcow2|raw|img)$`)
 
 // volumeCalls are the methods of a host that a disk.Ref calls on behalf of operations.
 var volumeCalls = []string{
-	"GetVolume", "CreateVolume", "ResizeVolume", "UploadVolume", "UploadCompared", "DownloadVolume",
+	"GetVolume", "CreateVolume", "ResizeVolume", "UploadVolume", "UploadCompared", "DownloadVolume", "SendVolume",
 }
 
 // An operation that assumes files in a directory would have to be edited for each new type of pool.

@@ -70,3 +70,9 @@ func (t timedHost) DownloadVolume(
 ) error {
 	return t.doUnbounded("DownloadVolume", func() error { return t.host.DownloadVolume(ctx, pool, name, w, progress) })
 }
+
+func (t timedHost) SendVolume(
+	ctx context.Context, uuid string, req hypervisor.SendRequest, progress func(hypervisor.SendProgress),
+) error {
+	return t.doUnbounded("SendVolume", func() error { return t.host.SendVolume(ctx, uuid, req, progress) })
+}

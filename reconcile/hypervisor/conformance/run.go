@@ -55,6 +55,7 @@ func Run(t *testing.T, open func(t *testing.T) Fixture, only ...string) {
 		{"Power", testPower},
 		{"Save", testSave},
 		{"Copy", testCopy},
+		{"Send", testSend},
 		{"Backup", testBackup},
 		{"DiskMoves", testDiskMoves},
 		{"Plug", testAttachDisk},

@@ -139,7 +139,7 @@ func (h *host) EndCopy(ctx context.Context, id string) error {
 	err = h.do(ctx, func(rpc *golibvirt.Libvirt) error {
 		return rpc.DomainDestroyFlags(copier, golibvirt.DomainDestroyDefault)
 	})
-	if err != nil && !isNotFound(err) {
+	if err != nil && !isNotFound(err) && !reply.HasCode(err, golibvirt.ErrOperationInvalid) { // It was ending already.
 		return h.failChange(action, err)
 	}
 	if err := h.onBitmaps(ctx, dom, bitmaps.forget); errors.As(err, new(*lostError)) {

@@ -192,6 +192,8 @@ func testCertificates(w *way) {
 			chown -R libvirt-qemu ../qemu-pki`)
 	}
 	w.moveGuest(w.wantRoute(hypervisor.Route{Address: w.to.Address, Via: w.to.Address, Encrypted: true}).Address)
+	w.sendFile()
+	wantDisplay(w.t, w.to.Name, "qemu+tls://"+w.to.Address+"/system?pkipath="+w.from.Config.Outside+"/pki")
 	w.req.Address = w.to.MigrationAddress // The certificate doesn't name it.
 	w.wantFault(hypervisor.RouteNoHandshake, w.to.MigrationAddress)
 }
@@ -205,7 +207,7 @@ func configure(t *testing.T, lab *labtest.Lab, h labtest.Host, setting string) {
 		$new -subj /CN=host -CA $ca.pem -CAkey $ca.key -keyout clientkey.pem -out clientcert.pem \
 			-addext basicConstraints=CA:FALSE -addext subjectAltName=IP:`+h.Address)
 	for name, text := range map[string]string{
-		"qemu.local.conf": setting + "\n" + `migrate_tls_x509_cert_dir = "/etc/libvirt/qemu-pki"`,
+		"qemu.local.conf": setting + "\n" + `default_tls_x509_cert_dir = "/etc/libvirt/qemu-pki"`,
 		"libvirtd.local.conf": `listen_tls = 1
 			ca_file = "/etc/libvirt/pki/cacert.pem"
 			cert_file = "/etc/libvirt/pki/clientcert.pem"
@@ -226,5 +228,7 @@ func TestMigrationBetweenReleases(t *testing.T) {
 		must(t, w.source.CheckPeer(t.Context(), w.to.URI))
 		w.req.PostCopy = to == "kvm2" // Its QEMU is root.
 		w.moveGuest(w.wantRoute(hypervisor.Route{Via: w.to.Address}).Via)
+		w.sendFile()
+		wantDisplay(t, to, w.to.URI)
 	}
 }

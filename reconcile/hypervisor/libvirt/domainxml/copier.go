@@ -1,6 +1,9 @@
 package domainxml
 
-import "cmp"
+import (
+	"cmp"
+	"fmt"
+)
 
 // CopierSource is a disk of the domain of CopierXML.
 type CopierSource struct {
@@ -9,6 +12,8 @@ type CopierSource struct {
 	ReadOnly bool
 	// Backing, if set, lists the disk's qcow2 backing files, the nearest first, whatever their headers say.
 	Backing []string
+	// Length, if set, limits a raw disk to that many bytes of the file, from Offset. Its holes stay holes in a copy.
+	Offset, Length int64
 }
 
 // CopierDisk returns the device name of the n-th disk in CopierXML, counted from 0.
@@ -28,8 +33,14 @@ func (s CopierSource) xml(dev string) string {
 	if s.ReadOnly {
 		chain += `<readonly/>`
 	}
-	return `<disk type="file" device="disk"><driver name="qemu" type="` + escape(cmp.Or(s.Format, "raw")) +
-		`"/><source file="` + escape(s.Path) + `"/>` + chain + `<target dev="` + dev + `" bus="virtio"/></disk>`
+	discard, slice := "", ""
+	if s.Length > 0 {
+		discard = ` discard="unmap"`
+		slice = fmt.Sprintf(`<slices><slice type="storage" offset="%d" size="%d"/></slices>`, s.Offset, s.Length)
+	}
+	return `<disk type="file" device="disk"><driver name="qemu" type="` + escape(cmp.Or(s.Format, "raw")) + `"` +
+		discard + `/><source file="` + escape(s.Path) + `">` + slice + `</source>` + chain +
+		`<target dev="` + dev + `" bus="virtio"/></disk>`
 }
 
 // CopierXML returns the XML of a temporary domain whose guest never runs, and whose QEMU copies disks of a stopped
@@ -42,6 +53,9 @@ func CopierXML(virtType, uuid string, disks []CopierSource) string {
 	for n, d := range disks {
 		devices += d.xml(CopierDisk(n))
 	}
+	if len(disks) > 0 && disks[0].Length > 0 { // for Export.DiskXML; a machine without ACPI can't hot-plug PCI devices
+		devices += `<controller type="scsi" model="virtio-scsi"/>`
+	}
 	if virtType == "kvm" { // KVM on Arm refuses QEMU's default CPU.
 		cpu = `<cpu mode="host-passthrough"/>`
 	}
@@ -53,4 +67,26 @@ func CopierXML(virtType, uuid string, disks []CopierSource) string {
 		devices + `</devices>` +
 		`<qemu:commandline><qemu:env name="MALLOC_MMAP_THRESHOLD_" value="33554432"/>` +
 		`<qemu:env name="MALLOC_TRIM_THRESHOLD_" value="268435456"/></qemu:commandline></domain>`
+}
+
+// Export is the first disk of a copier, as a migration's destination serves it over NBD.
+type Export struct {
+	Host, Port string
+	TLS        bool
+}
+
+// MirrorXML returns the export as the target of a block copy.
+func (e Export) MirrorXML() string { return e.xml("") }
+
+// DiskXML returns the export as a read-only disk.
+func (e Export) DiskXML() string { return e.xml(`<target dev="sda" bus="scsi"/><readonly/>`) }
+
+func (e Export) xml(more string) string {
+	tls := "no"
+	if e.TLS {
+		tls = "yes"
+	}
+	return `<disk type="network" device="disk"><driver name="qemu" type="raw"/>` +
+		`<source protocol="nbd" name="drive-virtio-disk0" tls="` + tls + `"><host name="` + escape(e.Host) +
+		`" port="` + escape(e.Port) + `"/></source>` + more + `</disk>`
 }

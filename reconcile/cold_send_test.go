@@ -1,0 +1,40 @@
+package reconcile_test
+
+import (
+	"testing"
+
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+)
+
+// TestColdMigrationPassesTheControllerOnlyIfItMust moves a guest without a config drive, and counts its downloads.
+func TestColdMigrationPassesTheControllerOnlyIfItMust(t *testing.T) {
+	for name, c := range map[string]struct {
+		fault   sim.Fault
+		relayed bool
+	}{
+		"untested route": {sim.Fault{Kind: sim.Fail, Method: "FindRoute"}, false},
+		"broken once":    {sim.Fault{Kind: sim.Lose, Method: "SendVolume", Times: 1}, false},
+		"no route":       {sim.Fault{Kind: sim.Fail, Method: "FindRoute", Err: &hypervisor.RouteError{}}, true},
+		"refused":        {sim.Fault{Kind: sim.Fail, Method: "SendVolume"}, true},
+		"always broken":  {sim.Fault{Kind: sim.Drop, Method: "SendVolume"}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inLab(t, func(t *testing.T, l *lab) {
+				def := strangerWithOneDisk()
+				l.wantAdopted(def)
+				l.apply()
+				written := l.workByHand("kvm1", def.UUID, 7)
+				l.world.Inject(c.fault)
+				l.world.Inject(sim.Fault{Kind: sim.Delay, Host: "kvm2", Method: "DownloadVolume"})
+				l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.old1", Cold: true})
+				l.checkGuestSees("instance.old1", written)
+				relayed := l.world.TriggeredFaults()[sim.Delay] > 0
+				if relayed != c.relayed || l.instanceOf(def).Host != "host.kvm2" {
+					t.Errorf("through the controller: %v\n%s", relayed, l.dump())
+				}
+			})
+		})
+	}
+}

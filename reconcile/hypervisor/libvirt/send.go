@@ -1,0 +1,148 @@
+package libvirt
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"io"
+	"path"
+	"sync/atomic"
+	"time"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
+)
+
+// edgeBytes is the most that SendVolume carries itself at each end of a file. The tail gives the copy its exact
+// length, which QEMU would round to sectors. The header may need an edit, and without it no copier has a bootable disk.
+const edgeBytes = 64 << 10
+
+// sending is one run of SendVolume, on connections that serve nothing else.
+type sending struct {
+	hypervisor.SendRequest
+	h            *host
+	guest        string // its UUID
+	source, dest *session
+	from, to     golibvirt.StorageVol
+	progress     func(hypervisor.SendProgress)
+
+	reported hypervisor.SendProgress
+	advances atomic.Int64              // counts the signs of progress
+	flushing atomic.Pointer[time.Time] // since when the destination has had all data; nil once it has stored them
+}
+
+// SendVolume implements hypervisor.Migration. Files are copied as plain bytes, whatever their format, so snapshots and
+// bitmaps inside them arrive too.
+func (h *host) SendVolume(
+	ctx context.Context, id string, req hypervisor.SendRequest, progress func(hypervisor.SendProgress),
+) error {
+	action := "send " + req.From + " to " + req.Dest.Name
+	endpoint, err := dial.ParseURI(req.Dest.URI)
+	if err != nil {
+		return h.failAs(action, hypervisor.ErrRefused, "%v", err)
+	}
+	s := &sending{SendRequest: req, h: h, guest: id, progress: progress}
+	if s.from, err = h.lookupVolume(ctx, req.FromPool, req.From); err != nil {
+		return h.failRead(action, err)
+	}
+	if s.dest, err = openSession(ctx, endpoint, h.opts); err != nil {
+		return h.failRead(action, &rpcconn.NotSentError{Err: err})
+	}
+	defer s.dest.close(errClosed)
+	var refusal error
+	err = h.transfer(ctx, s.countAdvances, func(source *session) error {
+		s.source = source
+		err := s.run(ctx)
+		if isRefusal(err) {
+			refusal, err = err, nil
+		}
+		return err
+	})
+	switch {
+	case err != nil:
+		return h.failAs(action, hypervisor.ErrUnknown, "%v", err)
+	case refusal != nil:
+		return h.failAs(action, hypervisor.ErrRefused, "%v", refusal)
+	}
+	return nil
+}
+
+// isRefusal reports whether a run has failed with an answer, so that none of its calls can still take effect.
+func isRefusal(err error) bool {
+	answer, answered := reply.From(err)
+	return answered && !answer.IsConnectionBroken() || errors.Is(err, hypervisor.ErrRefused) ||
+		errors.Is(err, hypervisor.ErrAborted) || errors.Is(err, errReadBackDiffers)
+}
+
+// countAdvances is the measure of progress for host.transfer. Waiting for a flush counts, for flushPatience.
+func (s *sending) countAdvances() int64 {
+	if since := s.flushing.Load(); since != nil && time.Since(*since) < flushPatience {
+		s.advances.Add(1)
+	}
+	return s.advances.Load()
+}
+
+func (s *sending) report(now hypervisor.SendProgress) {
+	if now == s.reported {
+		return
+	}
+	s.reported = now
+	s.advances.Add(1)
+	if s.progress != nil {
+		s.progress(now)
+	}
+}
+
+func (s *sending) run(ctx context.Context) error {
+	_, _, length, err := s.source.rpc.StorageVolGetInfoFlags(s.from, uint32(golibvirt.StorageVolGetPhysical))
+	if err != nil {
+		return err
+	}
+	if s.to, err = s.dest.rpc.StorageVolLookupByPath(path.Join(s.ToPool.Path, s.To)); err != nil {
+		return err
+	}
+	size := int64(length)
+	if size <= 2*edgeBytes {
+		return s.carry(ctx, uploadPart{size: size, last: true})
+	}
+	tail := (size - 1) / edgeBytes * edgeBytes
+	if err := s.carry(ctx, uploadPart{offset: tail, size: size - tail, last: true}); err != nil {
+		return err
+	}
+	if err := s.sendRange(ctx, edgeBytes, tail-edgeBytes); err != nil {
+		return err
+	}
+	return s.carry(ctx, uploadPart{size: edgeBytes})
+}
+
+// carry copies a small part of the file through this process, and reads it back.
+func (s *sending) carry(ctx context.Context, p uploadPart) error {
+	defer s.advances.Add(1)
+	var data bytes.Buffer
+	err := s.source.stream(func(rpc *golibvirt.Libvirt) error {
+		return rpc.StorageVolDownload(s.from, &data, uint64(p.offset), uint64(p.size), 0)
+	})
+	if err != nil {
+		return err
+	}
+	var content io.Reader = &data
+	if p.offset == 0 && s.EditHeader != nil {
+		if content, err = s.EditHeader(content); err != nil {
+			return fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
+		}
+	}
+	u := newComparedUpload(s.h, s.to, content, p.size, nil)
+	var sum maphash.Hash
+	sum.SetSeed(u.seed)
+	if err := u.sendPart(ctx, s.dest, p, io.TeeReader(u.source, &sum)); err != nil {
+		return err
+	}
+	p.sum = sum.Sum64()
+	return u.comparePart(s.dest, p)
+}

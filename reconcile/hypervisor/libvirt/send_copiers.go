@@ -1,0 +1,175 @@
+package libvirt
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"strings"
+	"time"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/internal/xmlpatch"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
+)
+
+// sendRange copies a range of the file between two paused copiers, and has the source's compare the result.
+//
+// The destination's copier is the first half of a migration, for which libvirt serves its disk over NBD, on the address
+// and ports and with the certificates of migrations. The source's copier mirrors its disk there. It isn't migrated,
+// because libvirt refuses that for a domain that ends with its connection, as both of these do.
+func (s *sending) sendRange(ctx context.Context, offset, length int64) (err error) {
+	copierXML := func(pool hypervisor.Pool, name string) string { // Emulated, like the probe that has tested the route.
+		return domainxml.CopierXML("qemu", copierID(s.guest).String(),
+			[]domainxml.CopierSource{{Path: path.Join(pool.Path, name), Offset: offset, Length: length}})
+	}
+	dom, err := s.source.rpc.DomainCreateXML(copierXML(s.FromPool, s.From),
+		golibvirt.DomainStartPaused|golibvirt.DomainStartAutodestroy)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if stopErr := s.stopCopiers(dom); stopErr != nil { // Neither error is wrapped, because this is no refusal.
+			err = fmt.Errorf("a copier may be left: %v (the copy's error: %v)", stopErr, err)
+		}
+	}()
+	s.advances.Add(1)
+	export, err := s.startReceiver(dom, copierXML(s.ToPool, s.To))
+	if err != nil {
+		return err
+	}
+	s.advances.Add(1)
+	if err := s.mirror(ctx, dom, export); err != nil {
+		return err
+	}
+	return s.compare(ctx, dom, export, offset, length)
+}
+
+// startReceiver starts the destination's copier, and returns where it serves its disk.
+func (s *sending) startReceiver(dom golibvirt.Domain, text string) (export domainxml.Export, err error) {
+	peer, err := parsePeer(peerURIOf(s.Dest))
+	if err != nil {
+		return export, fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
+	}
+	tls := tlsFlag(s.Encryption, peer)
+	if tls == 0 { // Only hosts that were set up for live migrations have a network that is trusted with plain disks.
+		if err := migrateProbe(s.source, dom, peerURIOf(s.Dest)); err != nil {
+			return export, err
+		}
+	}
+	// An offline migration yields a cookie and leaves no job. <nbd/> asks for the server. It lists no disks, so the
+	// destination never creates a file that is missing.
+	cookie, _, err := s.source.rpc.DomainMigrateBegin3Params(dom, nil,
+		uint32(golibvirt.MigrateOffline|golibvirt.MigratePersistDest))
+	if err != nil {
+		return export, err
+	}
+	offer, err := parseCookie(cookie)
+	if err != nil {
+		return export, err
+	}
+	params := []golibvirt.TypedParam{textParam(golibvirt.MigrateParamDestXML, text)}
+	if s.Address != "" {
+		params = append(params, uriParam(s.Address))
+	}
+	cookie, uri, err := s.dest.rpc.DomainMigratePrepare3Params(params,
+		[]byte(offer.Document(offer.Put("nbd", "<nbd/>"))+"\x00"), uint32(golibvirt.MigrateNonSharedDisk|tls))
+	if err != nil {
+		return export, err
+	}
+	answer, err := parseCookie(cookie)
+	export = domainxml.Export{Host: hostOf(strings.Join(uri, "")), Port: answer.Child("nbd").Attr("port"), TLS: tls != 0}
+	if err == nil && export.Port == "" {
+		err = fmt.Errorf("%w: the destination has started no NBD server", hypervisor.ErrRefused)
+	}
+	return export, err
+}
+
+// parseCookie parses what libvirt passes between the phases of a migration: XML that ends with a zero byte.
+func parseCookie(cookie []byte) (*xmlpatch.Element, error) {
+	root, err := xmlpatch.Parse(strings.TrimSuffix(string(cookie), "\x00"))
+	if err != nil {
+		return nil, fmt.Errorf("%w: migration cookie: %w", hypervisor.ErrRefused, err)
+	}
+	return root, nil
+}
+
+// mirror copies the disk. QEMU calls a mirror ready only after its target has been flushed.
+func (s *sending) mirror(ctx context.Context, dom golibvirt.Domain, to domainxml.Export) error {
+	rpc, dev := s.source.rpc, domainxml.CopierDisk(0)
+	limit := golibvirt.TypedParam{
+		Field: golibvirt.DomainBlockCopyBandwidth,
+		Value: *golibvirt.NewTypedParamValueUllong(uint64(s.BandwidthMiBps) << 20),
+	}
+	err := rpc.DomainBlockCopy(dom, dev, to.MirrorXML(), []golibvirt.TypedParam{limit}, golibvirt.DomainBlockCopyReuseExt)
+	if err != nil {
+		return err
+	}
+	defer s.flushing.Store(nil)
+	err = pollJob(ctx, func() (bool, error) {
+		found, _, _, done, total, err := rpc.DomainGetBlockJobInfo(dom, dev, 0)
+		if err != nil {
+			return false, err
+		}
+		if found == 0 {
+			return false, errCopyEnded
+		}
+		if total > 1 && done+1 >= total { // libvirt holds the last byte back until the mirror is ready.
+			s.flushing.CompareAndSwap(nil, new(time.Now()))
+		}
+		s.report(hypervisor.SendProgress{Done: int64(done), Total: int64(total)})
+		return total > 0 && done == total, nil
+	})
+	if err != nil {
+		return err
+	}
+	return rpc.DomainBlockJobAbort(dom, dev, 0)
+}
+
+// compare reads the copy back to the source's copier, and fails unless it equals the original.
+func (s *sending) compare(
+	ctx context.Context, dom golibvirt.Domain, copied domainxml.Export, offset, length int64,
+) error {
+	if err := s.source.rpc.DomainAttachDevice(dom, copied.DiskXML()); err != nil {
+		return err
+	}
+	monitor := storagexml.Monitor(func(command string) (string, error) {
+		return s.source.rpc.QEMUDomainMonitorCommand(dom, command, 0)
+	})
+	file := path.Join(s.FromPool.Path, s.From)
+	if err := monitor.BeginComparison(file, offset, length, s.BandwidthMiBps<<20); err != nil {
+		return err
+	}
+	return pollJob(ctx, func() (bool, error) {
+		done, total, equal, err := monitor.PollComparison()
+		if err == nil {
+			s.report(hypervisor.SendProgress{Comparing: true, Done: done, Total: total})
+		}
+		return equal, err
+	})
+}
+
+// pollJob polls until a job is done, less often the longer it takes.
+func pollJob(ctx context.Context, poll func() (done bool, err error)) error {
+	for wait := progressInterval / 50; pause(ctx, wait); wait = min(wait*3/2, progressInterval) {
+		if done, err := poll(); done || err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// stopCopiers ends both copiers, the sender first. libvirt answers once their processes are gone. Their disks are raw,
+// so they hold no tables that a kill could lose.
+func (s *sending) stopCopiers(dom golibvirt.Domain) error {
+	for _, end := range []*session{s.source, s.dest} {
+		s.advances.Add(1)
+		if err := end.rpc.DomainDestroy(dom); err != nil && !reply.HasCode(err, golibvirt.ErrNoDomain) {
+			return err
+		}
+	}
+	return nil
+}

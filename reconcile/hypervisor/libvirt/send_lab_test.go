@@ -1,0 +1,109 @@
+//go:build lab
+
+package libvirt_test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os/exec"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
+)
+
+// meteredConn counts the bytes of both directions.
+type meteredConn struct {
+	net.Conn
+	bytes *atomic.Int64
+}
+
+func (c meteredConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.bytes.Add(int64(n))
+	return n, err
+}
+
+func (c meteredConn) Write(p []byte) (int, error) {
+	c.bytes.Add(int64(len(p)))
+	return c.Conn.Write(p)
+}
+
+// prepareSend makes a sparse file with 16 MiB of data, a snapshot, a bitmap and an odd length, and a blank one for its
+// copy. It returns their paths on this machine too.
+func (w *way) prepareSend() (req hypervisor.SendRequest, from, to string) {
+	pool, name := hypervisor.Pool{Path: w.from.Local.Inside}, uuid.NewString()
+	for _, host := range []hypervisor.Host{w.source, openHost(w.t, w.to.Name, w.to.UnixURI())} {
+		_, err := host.EnsurePool(w.t.Context(), pool)
+		must(w.t, err)
+		_, err = host.CreateVolume(w.t.Context(), pool, hypervisor.VolumeSpec{Name: name, Format: "qcow2", Bytes: 1 << 30})
+		must(w.t, err)
+	}
+	from, to = w.from.Local.Outside+"/"+name, w.to.Local.Outside+"/"+name
+	w.shell(`qemu-io -c "write -P 7 0 16M" $0; qemu-img snapshot -c old $0; qemu-img bitmap --add $0 changes
+		truncate -s 100000001 $0`, from)
+	return hypervisor.SendRequest{
+		Dest: w.req.Dest, Address: w.req.Address, Encryption: w.req.Encryption,
+		FromPool: pool, From: name, ToPool: pool, To: name,
+	}, from, to
+}
+
+func (w *way) shell(script string, args ...string) {
+	w.t.Helper()
+	if out, err := exec.Command("sh", append([]string{"-exc", script}, args...)...).CombinedOutput(); err != nil {
+		w.t.Errorf("%v: %s", err, out)
+	}
+}
+
+// sendFile sends a file, which must arrive equal and sparse.
+func (w *way) sendFile() {
+	req, from, to := w.prepareSend()
+	must(w.t, w.source.SendVolume(w.t.Context(), uuid.NewString(), req, nil))
+	w.shell(`cmp $0 $1; [ $(du -m $1 | cut -f1) -lt 20 ]; rm $0 $1`, from, to)
+}
+
+func (w *way) hasNoCopiers() bool {
+	return !strings.Contains(w.lab.Virsh(w.from.Name, "list", "--all")+w.lab.Virsh(w.to.Name, "list", "--all"), "np-copy")
+}
+
+func TestSendVolume(t *testing.T) {
+	w, ctx, id := newWay(t, shared.Get(t), "kvm1", "kvm2"), t.Context(), uuid.NewString()
+	var carried atomic.Int64
+	source, err := libvirt.New(libvirt.Options{Dial: func(ctx context.Context, e dial.Endpoint) (net.Conn, error) {
+		conn, err := dial.Libvirtd(ctx, e)
+		return meteredConn{conn, &carried}, err
+	}}).Open(ctx, hypervisor.Target{Name: "kvm1", URI: w.from.URI})
+	must(t, err)
+	defer source.Close()
+	w.source = source
+	w.sendFile()
+	t.Logf("the connections to both hosts carried %d bytes", carried.Load())
+	if carried.Load() > 1<<20 {
+		t.Error("the file went through this process")
+	}
+
+	req, from, to := w.prepareSend()
+	defer w.shell(`rm $0 $1`, from, to)
+	err = source.SendVolume(ctx, id, req, func(now hypervisor.SendProgress) {
+		if !now.Comparing && now.Done == now.Total {
+			w.shell(`printf x | dd of=$0 bs=1 seek=50000000 conv=notrunc`, to)
+		}
+	})
+	wantError(t, "a copy with one wrong byte", err, hypervisor.ErrRefused)
+	if !strings.Contains(fmt.Sprint(err), "differs") || !w.hasNoCopiers() {
+		t.Errorf("the comparison didn't find the byte, or a copier is left: %v", err)
+	}
+
+	req.BandwidthMiBps = 1
+	var killed sync.Once
+	err = source.SendVolume(ctx, id, req, func(hypervisor.SendProgress) { killed.Do(func() { source.Close() }) })
+	wantError(t, "a copy that loses its connections", err, hypervisor.ErrUnknown)
+	eventually(t, "the copiers end by themselves", w.hasNoCopiers)
+}
