@@ -1,7 +1,10 @@
 package reconcile_test
 
 import (
+	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -28,11 +31,21 @@ func TestColdMigrationPassesTheControllerOnlyIfItMust(t *testing.T) {
 				written := l.workByHand("kvm1", def.UUID, 7)
 				l.world.Inject(c.fault)
 				l.world.Inject(sim.Fault{Kind: sim.Delay, Host: "kvm2", Method: "DownloadVolume"})
+				var warned atomic.Bool
+				progress := l.c.Follow(t.Context())
+				go func() {
+					for p := range progress {
+						if strings.Contains(p.Message, "go through the controller, because kvm1 can't send them") {
+							warned.Store(true)
+						}
+					}
+				}()
 				l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.old1", Cold: true})
 				l.checkGuestSees("instance.old1", written)
+				synctest.Wait()
 				relayed := l.world.TriggeredFaults()[sim.Delay] > 0
-				if relayed != c.relayed || l.instanceOf(def).Host != "host.kvm2" {
-					t.Errorf("through the controller: %v\n%s", relayed, l.dump())
+				if relayed != c.relayed || warned.Load() != relayed || l.instanceOf(def).Host != "host.kvm2" {
+					t.Errorf("through the controller: %v, with a warning: %v\n%s", relayed, warned.Load(), l.dump())
 				}
 			})
 		})

@@ -23,8 +23,9 @@ func TestLostAnswers(t *testing.T) {
 		"create":      {"SetClaim", "CreateVolume", "UploadVolume", "DefineDomain", "StartDomain", "GetDomain"},
 		"live shared": {"Migrate", "GetDomain", "SetClaim"},
 		"live local":  {"CreateVolume", "UploadVolume", "Migrate", "DeleteVolume", "GetDomain"},
-		"cold local":  {"DefineDomain", "UndefineDomain", "SendVolume", "DownloadVolume", "UploadVolume", "DeleteVolume"},
-		"terminate":   {"ShutdownDomain", "UndefineDomain", "DeleteVolume"},
+		"cold local": {"DefineDomain", "UndefineDomain", "SendVolume", "DownloadVolume", "UploadVolume",
+			"DeleteVolume"},
+		"terminate": {"ShutdownDomain", "UndefineDomain", "DeleteVolume"},
 
 		"back up what has changed, and prune": {"CreateVolume", "BackUpDisks", "DownloadVolume", "DropMarks"},
 		"restore a backup":                    {"CreateVolume", "UploadVolume", "MergeCopies", "DeleteVolume"},

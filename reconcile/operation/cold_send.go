@@ -55,7 +55,8 @@ func (r *Runner) sendFile(ctx context.Context, from, to disk.Ref, v hypervisor.V
 	settings := &r.desired.Spec.Migration
 	way := RouteRequest(settings, r.desired.Index.Hosts[to.Host])
 	req := hypervisor.SendRequest{
-		Dest: way.Dest, Address: route.Address, Encryption: way.Encryption, BandwidthMiBps: int64(settings.BandwidthMiBps),
+		Dest: way.Dest, Address: route.Address, Encryption: way.Encryption,
+		BandwidthMiBps: int64(settings.BandwidthMiBps),
 	}
 	if backing := r.backing.Path; v.BackingPath != "" && v.BackingPath != backing {
 		req.EditHeader = func(head io.Reader) (io.Reader, error) { return disk.Rebase(head, v.BackingPath, backing) }

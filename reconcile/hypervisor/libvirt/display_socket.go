@@ -110,7 +110,8 @@ func (h *host) addVNCSocket(ctx context.Context, dom golibvirt.Domain) (socket s
 	if socket == "" {
 		return "", errNoVNCSocket
 	}
-	list, _ := json.Marshal(append(addresses, map[string]string{"type": "unix", "path": socket})) // Texts always encode.
+	addresses = append(addresses, map[string]string{"type": "unix", "path": socket})
+	list, _ := json.Marshal(addresses) // Texts always encode.
 	return socket, monitor.Execute(
 		fmt.Sprintf(`{"execute":"display-update","arguments":{"type":"vnc","addresses":%s}}`, list), &struct{}{})
 }

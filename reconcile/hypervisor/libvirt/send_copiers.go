@@ -81,7 +81,9 @@ func (s *sending) startReceiver(dom golibvirt.Domain, text string) (export domai
 		return export, err
 	}
 	answer, err := parseCookie(cookie)
-	export = domainxml.Export{Host: hostOf(strings.Join(uri, "")), Port: answer.Child("nbd").Attr("port"), TLS: tls != 0}
+	export = domainxml.Export{
+		Host: hostOf(strings.Join(uri, "")), Port: answer.Child("nbd").Attr("port"), TLS: tls != 0,
+	}
 	if err == nil && export.Port == "" {
 		err = fmt.Errorf("%w: the destination has started no NBD server", hypervisor.ErrRefused)
 	}
@@ -104,7 +106,8 @@ func (s *sending) mirror(ctx context.Context, dom golibvirt.Domain, to domainxml
 		Field: golibvirt.DomainBlockCopyBandwidth,
 		Value: *golibvirt.NewTypedParamValueUllong(uint64(s.BandwidthMiBps) << 20),
 	}
-	err := rpc.DomainBlockCopy(dom, dev, to.MirrorXML(), []golibvirt.TypedParam{limit}, golibvirt.DomainBlockCopyReuseExt)
+	err := rpc.DomainBlockCopy(dom, dev, to.MirrorXML(), []golibvirt.TypedParam{limit},
+		golibvirt.DomainBlockCopyReuseExt)
 	if err != nil {
 		return err
 	}

@@ -43,7 +43,8 @@ func (w *way) prepareSend() (req hypervisor.SendRequest, from, to string) {
 	for _, host := range []hypervisor.Host{w.source, openHost(w.t, w.to.Name, w.to.UnixURI())} {
 		_, err := host.EnsurePool(w.t.Context(), pool)
 		must(w.t, err)
-		_, err = host.CreateVolume(w.t.Context(), pool, hypervisor.VolumeSpec{Name: name, Format: "qcow2", Bytes: 1 << 30})
+		_, err = host.CreateVolume(w.t.Context(), pool,
+			hypervisor.VolumeSpec{Name: name, Format: "qcow2", Bytes: 1 << 30})
 		must(w.t, err)
 	}
 	from, to = w.from.Local.Outside+"/"+name, w.to.Local.Outside+"/"+name
@@ -70,7 +71,8 @@ func (w *way) sendFile() {
 }
 
 func (w *way) hasNoCopiers() bool {
-	return !strings.Contains(w.lab.Virsh(w.from.Name, "list", "--all")+w.lab.Virsh(w.to.Name, "list", "--all"), "np-copy")
+	return !strings.Contains(w.lab.Virsh(w.from.Name, "list", "--all")+w.lab.Virsh(w.to.Name, "list", "--all"),
+		"np-copy")
 }
 
 func TestSendVolume(t *testing.T) {

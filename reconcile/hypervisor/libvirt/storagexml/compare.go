@@ -65,7 +65,8 @@ func (m Monitor) PollComparison() (done, total int64, equal bool, err error) {
 		switch {
 		case job.ID != comparisonJob:
 		case job.Error != "":
-			return 0, 0, false, fmt.Errorf("%w: the copy differs or can't be read: %s", hypervisor.ErrAborted, job.Error)
+			return 0, 0, false, fmt.Errorf("%w: the copy differs or can't be read: %s", hypervisor.ErrAborted,
+				job.Error)
 		default:
 			return job.Done, job.Total, job.Status == "concluded", nil
 		}
