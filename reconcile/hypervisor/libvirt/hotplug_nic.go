@@ -51,9 +51,19 @@ func (h *host) AttachNIC(ctx context.Context, def hypervisor.Definition, mac str
 	if err := h.defineFilters(ctx, def.UUID, def.NICs[at:at+1]); err != nil {
 		return h.failChange(action, err)
 	}
-	err = h.changeDomain(ctx, "attach "+mac+" to", def.UUID, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	attach := func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		return rpc.DomainAttachDeviceFlags(dom, text, uint32(golibvirt.DomainAffectLive))
-	})
+	}
+	err = h.changeDomain(ctx, "attach "+mac+" to", def.UUID, attach)
+	if reply.Matches(err, golibvirt.ErrInternalError, reply.FromQEMU) { // QEMU may have been denied vhost-net
+		plain, unread := h.readLiveNIC(ctx, action, def.UUID, func(live string) (string, error) {
+			return domainxml.WithoutVhost(live, text)
+		})
+		if unread == nil && plain != "" {
+			text = plain
+			err = h.changeDomain(ctx, "attach "+mac+" to", def.UUID, attach)
+		}
+	}
 	if reply.Matches(err, golibvirt.ErrInternalError, reply.FromDomain) { // no PCI address could be assigned
 		return fmt.Errorf("%w: %w", hypervisor.ErrNoSlot, err)
 	}

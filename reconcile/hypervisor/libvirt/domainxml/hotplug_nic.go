@@ -2,9 +2,11 @@ package domainxml
 
 import (
 	"encoding/xml"
+	"errors"
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -19,6 +21,29 @@ func NICXML(nic hypervisor.NIC, def hypervisor.Definition) (string, error) {
 		netIface
 	}{netIface: interfaceElement(nic, def)})
 	return string(text), err
+}
+
+// WithoutVhost returns an <interface> of NICXML with QEMU's own backend, if AppArmor may deny the running domain
+// /dev/vhost-net, and otherwise "". libvirt grants that device only for the virtio NICs that a domain has when its
+// profile is written, and doesn't write it again to plug one in.
+func WithoutVhost(live, iface string) (string, error) {
+	root, liveErr := parseDomain(live)
+	nic, err := xmlpatch.Parse(iface)
+	if err = errors.Join(liveErr, err); err != nil {
+		return "", err
+	}
+	confines := func(label *xmlpatch.Element) bool {
+		return label.Attr("model") == "apparmor" && label.Attr("type") != "none"
+	}
+	if root.Attr("type") != "kvm" || !slices.ContainsFunc(root.All("seclabel"), confines) ||
+		!strings.HasPrefix(nic.Child("model").Attr("type"), "virtio") {
+		return "", nil
+	}
+	driver := `<driver name="qemu"`
+	if queues := nic.Child("driver").Attr("queues"); queues != "" {
+		driver += ` queues="` + queues + `"`
+	}
+	return nic.XML(nic.Put("driver", driver+"/>")), nil
 }
 
 // FindNIC returns a domain's <interface> element with a MAC address, or "" if it has none.

@@ -1,6 +1,7 @@
 package domainxml_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -48,5 +49,24 @@ func TestReplug(t *testing.T) {
 				t.Errorf("%s, %v\nwant %s", got, err, c.want)
 			}
 		})
+	}
+}
+
+func TestWithoutVhost(t *testing.T) {
+	const confined = `<domain type="kvm"><seclabel type="dynamic" model="apparmor"/></domain>`
+	nic := func(model, driver string) string {
+		return `<interface><model type="` + model + `"/>` + driver + `</interface>`
+	}
+	for _, c := range []struct{ live, iface, want string }{
+		{confined, nic("virtio", ""), nic("virtio", `<driver name="qemu"/>`)},
+		{confined, nic("virtio", `<driver queues="4"></driver>`), nic("virtio", `<driver name="qemu" queues="4"/>`)},
+		{confined, nic("e1000", ""), ""},
+		{strings.Replace(confined, "kvm", "qemu", 1), nic("virtio", ""), ""},
+		{strings.Replace(confined, "apparmor", "dac", 1), nic("virtio", ""), ""},
+		{strings.Replace(confined, "dynamic", "none", 1), nic("virtio", ""), ""},
+	} {
+		if got, err := domainxml.WithoutVhost(c.live, c.iface); got != c.want || err != nil {
+			t.Errorf("%s in %s: got %q, %v; want %q", c.iface, c.live, got, err, c.want)
+		}
 	}
 }
