@@ -85,6 +85,25 @@ func TestAFencedHostComesBack(t *testing.T) {
 	})
 }
 
+// The locks of a dead host last as long as its lease on an NFS server. A host that is cut off stands in for that.
+func TestEvacuationOutwaitsLocks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, true)
+		l.startController()
+		defer l.kill()
+		l.wantInstances(2)
+		l.apply()
+		l.world.SetCondition("kvm1", sim.Cut)
+		l.setMode(1, spec.ModeFenced)
+		ids := l.approve()
+		time.Sleep(110 * time.Second)
+		l.world.SetCondition("kvm1", sim.Down)
+		if err := l.c.AwaitOperations(t.Context(), ids); err != nil || l.runningByHost()["kvm2"] != 2 {
+			t.Errorf("%v\n%s", err, l.dump())
+		}
+	})
+}
+
 // TestTheWordIsWrong: the fenced host is only disconnected and its guests still run. Disk locks prevent duplicate
 // guests, nothing is forced, and everything is unchanged when the host returns.
 func TestTheWordIsWrong(t *testing.T) {

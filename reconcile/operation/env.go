@@ -105,10 +105,11 @@ type Times struct {
 	Call     time.Duration // timeout of a short call to a host that has no longer ones of its own
 	Slow     time.Duration // timeout of a call that moves memory, such as managed save
 	Patience time.Duration // how long an unresponsive host is retried before the operation is parked
-	Resend   time.Duration // interval between repeated shutdown or unplug requests
+	Resend   time.Duration // interval between repeated start, shutdown or unplug requests
 	Poll     time.Duration // longest interval between polls of an action in progress
 	Off      time.Duration // how long a destroyed domain may take to go off
 	Stall    time.Duration // how long a migration may go without progress
+	Lease    time.Duration // how long storage may keep a dead host's locks; 90 s for Linux's NFS 4 server
 }
 
 // DefaultTimes returns the times for real hosts.
@@ -116,7 +117,7 @@ func DefaultTimes() Times {
 	return Times{
 		Call: 30 * time.Second, Slow: 10 * time.Minute, Patience: time.Minute,
 		Resend: 10 * time.Second, Poll: 500 * time.Millisecond, Off: 15 * time.Second,
-		Stall: 5 * time.Minute,
+		Stall: 5 * time.Minute, Lease: 2 * time.Minute,
 	}
 }
 
@@ -125,7 +126,7 @@ func (t Times) WithDefaults() Times {
 	d := DefaultTimes()
 	for _, f := range []struct{ have, want *time.Duration }{
 		{&t.Call, &d.Call}, {&t.Slow, &d.Slow}, {&t.Patience, &d.Patience},
-		{&t.Resend, &d.Resend}, {&t.Poll, &d.Poll}, {&t.Off, &d.Off}, {&t.Stall, &d.Stall},
+		{&t.Resend, &d.Resend}, {&t.Poll, &d.Poll}, {&t.Off, &d.Off}, {&t.Stall, &d.Stall}, {&t.Lease, &d.Lease},
 	} {
 		if *f.have <= 0 {
 			*f.have = *f.want

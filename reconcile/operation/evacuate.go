@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -135,17 +137,31 @@ func isEvacuated(ctx context.Context, r *Runner) (bool, error) {
 	return err == nil && d != nil && d.Power == hypervisor.PowerRunning, err
 }
 
+// startEvacuated starts the guest once its disks are unlocked. Network storage keeps the locks of a dead host until its
+// lease ends, whereas a host that lives renews them.
 func startEvacuated(ctx context.Context, r *Runner) error {
-	if err := r.checkSourceFenced(ctx); err != nil {
-		return err
+	deadline := time.Now().Add(r.times.Lease)
+	for try := 0; ; try++ {
+		if err := r.checkSourceFenced(ctx); err != nil {
+			return err
+		}
+		isLast := !time.Now().Before(deadline)
+		switch err := startAtDest(ctx, r); {
+		case !errors.Is(err, hypervisor.ErrLocked):
+			return err
+		case isLast:
+			return fmt.Errorf("%w: its disk is still locked after %s, so %s may not be off: switch it off, or if it is, "+
+				"release its locks on the storage server; then plan again: %w",
+				ErrInvalid, r.times.Lease, r.hostName(r.op.From), err)
+		case try == 0:
+			r.report(planner.Progress{Step: state.StepWarning, Message: fmt.Sprintf(
+				"its disk is locked; waiting up to %s for the storage to release the locks of %s",
+				r.times.Lease, r.hostName(r.op.From))})
+		}
+		if err := r.wait(ctx, r.times.Resend); err != nil {
+			return err
+		}
 	}
-	err := startAtDest(ctx, r)
-	if errors.Is(err, hypervisor.ErrLocked) {
-		return fmt.Errorf(
-			"%w: something still writes its disk, so %s may not be off: switch it off, then plan again: %w",
-			ErrInvalid, r.hostName(r.op.From), err)
-	}
-	return err
 }
 
 func failNotRunningAtDest(_ context.Context, r *Runner) error {
