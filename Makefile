@@ -71,7 +71,7 @@ LONGEST = ./cmd/novaplan ./reconcile ./internal/simulation
 test: ## all tests: browser, real clients, simulation, race detector, real libvirt hosts
 	@for stage in install build test-unit test-race test-lab; do \
 	  TIMEFORMAT="=== $$stage took %0lR"; time $(MAKE) --no-print-directory $$stage || exit; done; \
-	echo "=== make test took $$((SECONDS / 60))m$$((SECONDS % 60))s; test-hosts, test-kills and bench-hosts are separate"
+	echo "=== make test took $$((SECONDS / 60))m$$((SECONDS % 60))s; test-hosts, test-kills, test-kvm and bench-hosts are separate"
 
 test-fast: ## a sample that needs no root and no other programs, in a few minutes
 	GOGC=400 go test -vet=off -p 3 $(LONGEST) ./...
@@ -101,6 +101,12 @@ test-lab: build ## tests on real libvirt hosts with guests that boot; needs root
 BACKPORTS ?= 1
 test-hosts: install-releases ## conformance and mixed fleets on odd hosts and other Debian releases, without backports if BACKPORTS is empty; needs root
 	NOVAPLAN_TEST_BACKPORTS=$(BACKPORTS) $(GOTEST) -tags lab -count 1 -p 3 -parallel 1 -timeout 45m -run '$(RARE_HOSTS)' -- $(LAB_PACKAGES)
+
+.PHONY: test-kvm
+CHECKS ?= .*
+test-kvm: install-lab build ## the package on two whole Debian machines with KVM, AppArmor and NFS; KEEP=name CHECKS='nic|vlan' for parts; needs root
+	deb=$$(packaging/build-deb bin/novaplan $(VERSION) "$(CURDIR)/bin") && NOVAPLAN_TEST_KVM=$$deb NOVAPLAN_TEST_KEEP=$(KEEP) \
+	  go test -tags lab -count 1 -v -vet=off -timeout 4h -run 'TestKVM/^($(CHECKS))$$' ./internal/e2e/kvm
 
 .PHONY: test-kills
 KILLS ?= .

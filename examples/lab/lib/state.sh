@@ -10,6 +10,7 @@
 #   $LAB_ROOT/guest/            guest images, by the hash of their sources
 #   $LAB_ROOT/cache/            QEMU's capabilities and whether KVM works, found out once
 #   $LAB_ROOT/release/          other Debian releases
+#   $LAB_ROOT/machine/          the disks of whole machines, by the hash of their sources
 
 die() {
   echo "lab: $*" >&2

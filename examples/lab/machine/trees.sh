@@ -1,0 +1,30 @@
+# shellcheck shell=bash
+# The two Debian 13 trees from which the disks are made. Raise a name's number when its packages change.
+
+HOST_TREE=trixie-host1
+GUEST_TREE=trixie-guest1
+
+# build_host_tree NAME DIR ORIGIN
+build_host_tree() {
+  local packages=linux-image-amd64,apparmor,iptables,nftables,iputils-ping,adduser
+  packages+=,libvirt-daemon-system,libvirt-clients,libvirt-daemon-driver-interface,qemu-system-x86,qemu-utils,ovmf
+  packages+=,nfs-kernel-server,lvm2,lvm2-lockd,open-iscsi,tgt,sanlock,ipmitool
+  packages+=,libvirt-daemon-plugin-sanlock,libvirt-daemon-plugin-lockd,libvirt-daemon-lock
+  packages+=,libvirt-daemon-driver-storage-logical,libvirt-daemon-driver-storage-iscsi
+  build_bootable_tree "$packages" "$2" "$3"
+}
+
+# build_guest_tree NAME DIR ORIGIN
+build_guest_tree() {
+  build_bootable_tree linux-image-cloud-amd64,cloud-init,cloud-guest-utils,e2fsprogs,sudo "$2" "$3"
+}
+
+# build_bootable_tree PACKAGES DIR ORIGIN: the initrd gets only the modules that find the disk.
+# shellcheck disable=SC2016 # mmdebstrap expands the hook
+build_bootable_tree() {
+  bootstrap --include="$1,systemd-sysv,dbus,udev,kmod,iproute2,procps,openssh-server" --dpkgopt=force-confold \
+    --essential-hook='mkdir -p "$1/etc/initramfs-tools/conf.d" && cd "$1/etc/initramfs-tools" &&
+      printf "%s\n" MODULES=list COMPRESS=gzip RESUME=none >conf.d/lab &&
+      printf "%s\n" virtio_pci virtio_blk ext4 >modules' \
+    trixie "$2" "$3 trixie main"
+}
