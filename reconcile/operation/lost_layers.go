@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -28,7 +29,9 @@ func (r *Runner) checkNoOverlay(ctx context.Context, recorded, inst *state.Insta
 		if _, known := listed[pool]; !known {
 			h, err := r.storageHostFor(ctx, inst.Host, pool)
 			if err == nil {
-				listed[pool], err = h.SelectVolumes(ctx, pool, disk.MayBeOverlay)
+				listed[pool], err = h.SelectVolumes(ctx, pool, func(name string) bool {
+					return disk.MayBeOverlay(name) && !isRootOfAnother(name, recorded)
+				})
 			}
 			if err != nil {
 				return err
@@ -43,6 +46,12 @@ func (r *Runner) checkNoOverlay(ctx context.Context, recorded, inst *state.Insta
 		}
 	}
 	return nil
+}
+
+// isRootOfAnother reports whether a file is another instance's root disk, which is no layer of this one's. Such files
+// are most of a pool. An adopted guest may be built on any file.
+func isRootOfAnother(name string, inst *state.Instance) bool {
+	return inst.Found == nil && disk.RoleOf(name) == hypervisor.DiskRoot && !strings.Contains(name, inst.UUID)
 }
 
 // checkLayersAbove fails if a volume has file in its backing chain, unless the volume was last written before the file.
