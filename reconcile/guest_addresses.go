@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -15,14 +16,16 @@ const guestAddressTimeout = 2 * time.Second
 
 // GuestAddresses returns the guests' actual addresses by UUID, as reported by guest agents, libvirt's DHCP leases and
 // the hosts' ARP tables. It queries all hosts concurrently, and omits guests that don't answer within
-// guestAddressTimeout.
-func (c *Controller) GuestAddresses(ctx context.Context) map[string][]planner.GuestAddress {
+// guestAddressTimeout. Each guest costs three calls; skip, which may be nil, leaves some out.
+func (c *Controller) GuestAddresses(
+	ctx context.Context, skip func(*state.Instance) bool,
+) map[string][]planner.GuestAddress {
 	defer c.hosts.hold()()
 	ctx, cancel := context.WithTimeout(ctx, guestAddressTimeout)
 	defer cancel()
 	on := map[spec.Address][]string{}
 	for _, in := range c.rec.State().Instances.All() {
-		if !in.Stopped {
+		if !in.Stopped && (skip == nil || !skip(in)) {
 			on[in.Host] = append(on[in.Host], in.UUID)
 		}
 	}

@@ -15,6 +15,7 @@ const meteredSpec = `
 novaplan { fleet = "e2e" }
 scheduler { max_instances_per_host = 5000 }
 variable "n" {}
+variable "running" { default = 0 }
 host "kvm" {
   for_each = { kvm1 = %q, kvm2 = %q }
   name     = each.key
@@ -42,12 +43,14 @@ instance "web" {
   flavor = flavor.tiny
   image  = image.blank
   pool   = pool.shared
-  state  = "stopped"
+  state  = count.index < var.running ? "running" : "stopped"
+
+  shutdown_timeout = "1s"
   nic { network = network.lan }
 }
 `
 
-// metered is a fleet of stopped instances on two hosts with a shared pool, whose calls are counted.
+// metered is a fleet of instances, stopped by default, on two hosts with a shared pool, whose calls are counted.
 type metered struct {
 	*fleet
 	meter callMeter
@@ -58,7 +61,8 @@ func newMetered(t *testing.T) *metered {
 	m.meter.reset(0)
 	m.write("fleet.np.hcl", fmt.Sprintf(meteredSpec,
 		m.meter.listen(t, m.subnet()+".11:16509"), m.meter.listen(t, m.subnet()+".12:16509")))
-	m.write("blank.raw", strings.Repeat("\x00", 510)+"\x55\xaa"+strings.Repeat("\x00", 1<<20-512))
+	const halt = "\xfa\xf4" // cli, hlt
+	m.write("blank.raw", halt+strings.Repeat("\x00", 508)+"\x55\xaa"+strings.Repeat("\x00", 1<<20-512))
 	return m
 }
 
@@ -119,6 +123,7 @@ func TestServerReadsOnlyWhatChanged(t *testing.T) {
 	m := newMetered(t)
 	k := serve(m.fleet, "")
 	m.want(6)
+	m.write("running.auto.npvars", "running = 2\n")
 	m.apply()
 	k.until("a plan reads no definition, and no file for each instance", func() bool {
 		c := m.calls(0, "plan", "-detailed-exitcode")

@@ -87,7 +87,7 @@ func (h *Handler) lastObserved() (*planner.Observed, map[string][]planner.GuestA
 		return cmp.Or(seen, &planner.Observed{}), nil
 	}
 	return seen, h.guests.Get(func() map[string][]planner.GuestAddress {
-		return guests.GuestAddresses(context.Background()) // It has its own timeout, and serves all callers.
+		return guests.GuestAddresses(context.Background(), nil) // It has its own timeout, and serves all callers.
 	})
 }
 

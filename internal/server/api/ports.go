@@ -218,7 +218,7 @@ type Consoles interface {
 // Guests is an optional interface of a Planner that can ask guests for their IP addresses. The result is keyed by
 // instance UUID.
 type Guests interface {
-	GuestAddresses(ctx context.Context) map[string][]planner.GuestAddress
+	GuestAddresses(ctx context.Context, skip func(*state.Instance) bool) map[string][]planner.GuestAddress
 }
 
 // UsageMeter is an optional interface of a Planner that knows what guests use, by the address of an instance or host.

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -38,10 +39,11 @@ func (h *Handler) registerStatusRoutes() {
 }
 
 // FleetStatus is GET /v1/status for an in-process caller, without the cost of encoding all instances. It uses the
-// last observation if that began after since.
+// last observation if that began after since, and then asks only the guests whose addresses the record lacks.
 func (h *Handler) FleetStatus(ctx context.Context, since time.Time) (*wire.Status, error) {
 	if seen, st := h.LastObservation(), h.Planner.State(); seen != nil && seen.At.After(since) {
-		return h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, nil), seen, h.queryGuestAddresses(ctx)()), nil
+		reported := h.queryGuestAddresses(ctx, hasAssignedAddresses)()
+		return h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, nil), seen, reported), nil
 	}
 	s, err := h.observeStatus(ctx, nil)
 	if err != nil {
@@ -50,13 +52,17 @@ func (h *Handler) FleetStatus(ctx context.Context, since time.Time) (*wire.Statu
 	return s, nil
 }
 
+func hasAssignedAddresses(in *state.Instance) bool {
+	return in.Found == nil && !slices.ContainsFunc(in.NICs, func(n state.NIC) bool { return n.IP == "" && n.IPv6 == "" })
+}
+
 // observeStatus observes the hosts and builds the status. A stale request is served from the record alone.
 func (h *Handler) observeStatus(ctx context.Context, desired *spec.Spec) (*wire.Status, error) {
 	seen := &planner.Observed{}
 	var reported map[string][]planner.GuestAddress
 	if !callOf(ctx).stale {
 		var err error
-		guests := h.queryGuestAddresses(ctx)
+		guests := h.queryGuestAddresses(ctx, nil)
 		defer guests()
 		if seen, err = h.Planner.Observe(ctx, desired); err != nil {
 			return nil, err
@@ -108,13 +114,15 @@ func (h *Handler) observeWithinBudget(ctx context.Context) (*wire.Status, error)
 
 // queryGuestAddresses queries the guests in the background. The returned function waits for the result and may be
 // called repeatedly.
-func (h *Handler) queryGuestAddresses(ctx context.Context) (answers func() map[string][]planner.GuestAddress) {
+func (h *Handler) queryGuestAddresses(
+	ctx context.Context, skip func(*state.Instance) bool,
+) (answers func() map[string][]planner.GuestAddress) {
 	guests, ok := h.Planner.(Guests)
 	if !ok {
 		return func() map[string][]planner.GuestAddress { return nil }
 	}
 	reported := make(chan map[string][]planner.GuestAddress, 1)
-	go func() { reported <- guests.GuestAddresses(ctx) }()
+	go func() { reported <- guests.GuestAddresses(ctx, skip) }()
 	return sync.OnceValue(func() map[string][]planner.GuestAddress { return <-reported })
 }
 

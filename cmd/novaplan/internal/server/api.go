@@ -309,9 +309,11 @@ func (b *apiBackend) HasSPICE(ctx context.Context, address spec.Address) (has bo
 }
 
 // GuestAddresses asks guests which addresses they have.
-func (b *apiBackend) GuestAddresses(ctx context.Context) (addresses map[string][]planner.GuestAddress) {
+func (b *apiBackend) GuestAddresses(
+	ctx context.Context, skip func(*state.Instance) bool,
+) (addresses map[string][]planner.GuestAddress) {
 	_ = b.callOnce(ctx, func(ctx context.Context, c *activeController) error {
-		addresses = c.GuestAddresses(ctx)
+		addresses = c.GuestAddresses(ctx, skip)
 		return nil
 	})
 	return addresses
