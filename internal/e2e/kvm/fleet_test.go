@@ -112,7 +112,16 @@ func (f fleet) send(file, host, path string) {
 func (f fleet) command(args ...string) *exec.Cmd {
 	cmd := f.machines(append([]string{"run", f.dir + "/package/usr/bin/novaplan"}, args...)...)
 	cmd.Dir, cmd.Env = f.path(""), append(os.Environ(), f.env...)
+	if f.hasMoved() {
+		cmd.Env = append(cmd.Env, "NOVAPLAN_ADDR="+f.dir+"/server.sock")
+	}
 	return cmd
+}
+
+// hasMoved reports whether the record has gone from the folder to the server.
+func (f fleet) hasMoved() bool {
+	_, err := os.Stat(f.path(".novaplan/moved"))
+	return err == nil
 }
 
 // run runs novaplan, which must succeed. It logs and returns all that it prints.

@@ -3,6 +3,7 @@
 package kvm
 
 import (
+	"bufio"
 	"fmt"
 	"os"
 	"os/exec"
@@ -24,7 +25,8 @@ func TestKVM(t *testing.T) {
 	}{
 		{"readme", firstFleet}, {"console", consoles}, {"nfs", squashedPool}, {"doctor", doctor}, {"nic", firstNIC},
 		{"vlan", filteredVLAN}, {"drain", liveDrain}, {"backup", backupAndRestore}, {"powercut", powerCut},
-		{"debian", debianLogin}, {"server", packagedServer},
+		{"disks", changedDisks}, {"debian", debianLogin}, {"server", packagedServer}, {"cold", coldMove},
+		{"display", displays},
 	} {
 		if !t.Run(check.name, func(t *testing.T) { f.T = t; check.run(f) }) {
 			f.T = t
@@ -281,6 +283,19 @@ func powerCut(f fleet) {
 	f.settled()
 }
 
+// changedDisks gives a confined QEMU files that it didn't start with: a snapshot's copy, and a volume.
+func changedDisks(f fleet) {
+	f.run("snapshot", web)
+	f.write("volume.np.hcl", "volume \"data\" {\n  size = \"16MiB\"\n  pool = pool.nfs\n}\n")
+	before := f.read(f.path("db.np.hcl"))
+	f.write("db.np.hcl", strings.Replace(before, "backup {", "attach { volume = volume.data }\n  backup {", 1))
+	f.apply()
+	f.inGuest(db, "until [ -b /dev/vdc ]; do sleep 1; done; echo on-the-volume >/dev/vdc; sync")
+	f.write("db.np.hcl", before)
+	f.apply()
+	f.on("kvm1", "grep -l on-the-volume /srv/export/*")
+}
+
 const debian = `
 image "debian-13" { source = %q }
 keypair "ops" { public_key = %q }
@@ -327,7 +342,7 @@ func packagedServer(f fleet) {
 	f.send(f.deb, "kvm1", "novaplan.deb")
 	f.on("kvm1", `dpkg -i novaplan.deb; install -d -m 700 -o novaplan -g novaplan ~novaplan{,/.ssh}
 		install -m 600 -o novaplan .ssh/{id_ed25519,known_hosts} ~novaplan/.ssh; novaplan server -check`)
-	if _, err := os.Stat(f.path(".novaplan/moved")); err != nil {
+	if !f.hasMoved() {
 		f.run("operator", "move", "-to", socket, "-out", f.dir+"/fleet.snapshot")
 		f.send(f.dir+"/fleet.snapshot", "kvm1", "/var/lib/novaplan/fleet.snapshot")
 		f.on("kvm1", `systemd-run -u restore --uid novaplan -p Type=notify \
@@ -335,7 +350,6 @@ func packagedServer(f fleet) {
 	}
 	f.on("kvm1", "systemctl enable --now novaplan")
 	f.output(f.machines("exec", "kvm1", "-O", "forward", "-L", socket+":/var/lib/novaplan/sock"))
-	f.env = append(f.env, "NOVAPLAN_ADDR="+socket)
 
 	boot := f.inGuest(db, bootID)
 	f.setModes("drain", "active")
@@ -352,4 +366,50 @@ instance "spare" {
 	f.settled()
 	f.want(f.on("kvm1", "systemctl show -p NRestarts novaplan; cat /proc/$(pgrep -ou novaplan -x ssh)/{status,cgroup}"),
 		"NRestarts=0", "NoNewPrivs:\t1", "Seccomp:\t2", "novaplan.service")
+}
+
+// coldMove has two confined QEMUs copy a local disk between them.
+func coldMove(f fleet) {
+	f.setModes("active", "active")
+	f.apply()
+	in := f.instances()["instance.spare"]
+	root := " /var/lib/libvirt/images/np-" + in.UUID + "-root*"
+	to := map[string]string{"kvm1": "kvm2", "kvm2": "kvm1"}[in.HostName]
+	f.on(in.HostName, "qemu-io -c 'write -P 7 32M 2M'"+root)
+	if strings.Contains(f.run("migrate", "-to", to, in.Address), "through the controller") {
+		f.Error("the disk didn't go from host to host")
+	}
+	f.on(to, "qemu-io -r -c 'read -P 7 32M 2M'"+root)
+}
+
+// wantVNC connects to a guest's display as a viewer would.
+func (f fleet) wantVNC(address string) {
+	f.Helper()
+	proxy := f.command("console", "-vnc", address)
+	proxy.Stderr = f.Output()
+	out, err := proxy.StdoutPipe()
+	f.must(err)
+	f.must(proxy.Start())
+	defer proxy.Wait()
+	defer proxy.Process.Signal(os.Interrupt)
+	where, err := bufio.NewReader(out).ReadString('\n')
+	f.must(err)
+	f.want(f.output(f.machines("run", "bash", "-c", "head -n 1 </dev/tcp/"+strings.Replace(where, ":", "/", 1))), "RFB")
+}
+
+// displays comes last, because libvirt doesn't listen on TCP as shipped. Over TCP, a guest that started with a port
+// gets a socket in addition, and one that starts now has only a socket.
+func displays(f fleet) {
+	f.wantVNC(web)
+	for _, host := range hosts {
+		f.on(host, `echo 'auth_tcp = "none"' >>/etc/libvirt/libvirtd.conf
+			systemctl stop libvirtd{.socket,}; systemctl start libvirtd{-tcp.socket,.socket,}`)
+	}
+	f.write("fleet.np.hcl", strings.ReplaceAll(f.read(f.path("fleet.np.hcl")), "qemu+ssh://root@", "qemu+tcp://"))
+	f.write("spare.np.hcl", strings.Replace(f.read(f.path("spare.np.hcl")), "stopped", "running", 1))
+	f.apply()
+	f.wantVNC(web)
+	f.wantVNC("instance.spare")
+	in := f.instances()["instance.spare"]
+	f.want(f.on(in.HostName, "virsh dumpxml "+in.Domain), "<listen type='socket'")
 }
