@@ -88,7 +88,8 @@ func TestSSH(t *testing.T) {
 	if err != nil || string(out) != "kvm2 a  b\n" {
 		t.Errorf("got %q, %v", out, err)
 	}
-	out, err = exec.CommandContext(t.Context(), "ssh", "-o", "PubkeyAuthentication=no", "root@kvm2", ":").CombinedOutput()
+	out, err = exec.CommandContext(t.Context(), "ssh", "-o", "PubkeyAuthentication=no",
+		"root@kvm2", ":").CombinedOutput()
 	if !strings.Contains(string(out), "Permission denied (publickey)") {
 		t.Errorf("without the key: %q, %v", out, err)
 	}

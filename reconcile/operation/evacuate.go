@@ -150,8 +150,8 @@ func startEvacuated(ctx context.Context, r *Runner) error {
 		case !errors.Is(err, hypervisor.ErrLocked):
 			return err
 		case isLast:
-			return fmt.Errorf("%w: its disk is still locked after %s, so %s may not be off: switch it off, or if it is, "+
-				"release its locks on the storage server; then plan again: %w",
+			return fmt.Errorf("%w: its disk is still locked after %s, so %s may not be off: switch it off, "+
+				"or if it is, release its locks on the storage server; then plan again: %w",
 				ErrInvalid, r.times.Lease, r.hostName(r.op.From), err)
 		case try == 0:
 			r.report(planner.Progress{Step: state.StepWarning, Message: fmt.Sprintf(

@@ -39,7 +39,8 @@ sshd_launch() {
   ! recall "$dir/sshd.pid" >/dev/null || return 0
   setsid ip netns exec "$LAB_NET.$1" sh -ec \
     'mount --bind "$0/passwd" /etc/passwd; mount --bind "$0/shadow" /etc/shadow; exec "$@"' "$LAB_DIR/ssh" \
-    /usr/sbin/sshd -D -e -f "$LAB_DIR/ssh/sshd_config" -o "ForceCommand $enter"' sh -c "${SSH_ORIGINAL_COMMAND:-bash}"' \
+    /usr/sbin/sshd -D -e -f "$LAB_DIR/ssh/sshd_config" \
+    -o "ForceCommand $enter"' sh -c "${SSH_ORIGINAL_COMMAND:-bash}"' \
     </dev/null >"$dir/log/sshd.out" 2>&1 9>&- &
   remember "$dir/sshd.pid" "$!" || die "sshd of $1 ended at once; see $dir/log/sshd.out"
 }

@@ -207,10 +207,16 @@ func (f fleet) inGuest(address, script string) string {
 	return answer
 }
 
+// qemuOf returns what /proc says of a guest's QEMU.
+func (f fleet) qemuOf(in wire.Instance) string {
+	f.Helper()
+	return f.on(in.HostName, "cd /proc/$(</run/libvirt/qemu/"+in.Domain+".pid); cat attr/current cgroup status; "+
+		"readlink fd/* || :") // A file may be closed meanwhile.
+}
+
 // wantConfinedKVM checks that a guest's QEMU has a processor of KVM, its own enforced profile, an unprivileged user and
 // a scope of systemd.
 func (f fleet) wantConfinedKVM(in wire.Instance) {
 	f.Helper()
-	f.want(f.on(in.HostName, "cd /proc/$(</run/libvirt/qemu/"+in.Domain+".pid); cat attr/current cgroup status; ls -l fd"),
-		"kvm-vcpu:0", "libvirt-"+in.UUID+" (enforce)", "Uid:\t64055", "machine.slice")
+	f.want(f.qemuOf(in), "kvm-vcpu:0", "libvirt-"+in.UUID+" (enforce)", "Uid:\t64055", "machine.slice")
 }

@@ -252,7 +252,7 @@ func backupAndRestore(f fleet) {
 	in := f.instances()[db]
 	f.awaitBoot(in)
 	// Since this start, the NICs that were plugged in have the kernel's backend.
-	f.want(f.on(in.HostName, "ls -l /proc/$(</run/libvirt/qemu/"+in.Domain+".pid)/fd"), "vhost-net")
+	f.want(f.qemuOf(in), "vhost-net")
 	f.want(f.inGuest(db, "cat /data/a /data/b"), "one two")
 }
 
