@@ -34,12 +34,14 @@ type supervisor struct {
 	cancel context.CancelFunc
 	done   chan struct{}
 
-	renewals renewalLimiter // used only by loop
+	renewals  renewalLimiter // used only by loop
+	wasSilent bool           // likewise
 
 	mu       sync.Mutex
 	live     *session // nil while disconnected
 	err      error    // why live is nil
 	dialing  bool
+	overdue  bool          // calls no longer wait for the dial in progress; see open
 	lastDial time.Time     // end of the last dial
 	changed  chan struct{} // closed and replaced whenever live, err or dialing change
 	dialNow  chan struct{} // cuts a backoff short
@@ -62,8 +64,8 @@ func (s *supervisor) close() {
 	<-s.done
 }
 
-// session returns the live session, and waits if a dial is in progress. Within retryAfter of a failed dial it returns
-// that dial's error.
+// session returns the live session, and waits if a dial is in progress. Within retryAfter of a failed dial, and while
+// the next is overdue, it returns that dial's error.
 func (s *supervisor) session(ctx context.Context) (*session, error) {
 	for began := time.Now(); ; {
 		s.mu.Lock()
@@ -77,7 +79,7 @@ func (s *supervisor) session(ctx context.Context) (*session, error) {
 			default:
 			}
 		}
-		dialing := s.dialing
+		dialing := s.dialing && !s.overdue
 		s.mu.Unlock()
 		if live != nil && live.conn.Err() == nil {
 			return live, nil
@@ -107,12 +109,27 @@ func (s *supervisor) update(change func()) {
 	s.changed = make(chan struct{})
 }
 
+// open dials. After a dial that met a long silence, calls wait only for the first third of the next one, or each would
+// spend the whole timeout on a dead host. The dial itself always gets its full time.
+func (s *supervisor) open() (*session, error) {
+	began, patience := time.Now(), s.opts.DialTimeout/3
+	s.update(func() { s.dialing = true })
+	if s.wasSilent {
+		ended := false
+		timer := time.AfterFunc(patience, func() { s.update(func() { s.overdue = !ended }) })
+		defer timer.Stop()
+		defer s.update(func() { s.overdue, ended = false, true })
+	}
+	opened, err := openSession(s.ctx, s.endpoint, s.opts)
+	s.wasSilent = err != nil && time.Since(began) > patience && hypervisor.SpeakerOf(err) == ""
+	return opened, err
+}
+
 func (s *supervisor) loop() {
 	defer close(s.done)
 	reconnected := false
 	for failures := 0; s.ctx.Err() == nil; {
-		s.update(func() { s.dialing = true })
-		opened, err := openSession(s.ctx, s.endpoint, s.opts)
+		opened, err := s.open()
 		if err != nil {
 			failures++
 			s.opts.Logger.Debug("dial failed", "uri_host", s.endpoint.Host, "attempt", failures, "error", err)

@@ -3,6 +3,7 @@ package libvirt
 import (
 	"context"
 	"errors"
+	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -11,6 +12,7 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 )
 
 const testID = "2f8e7c3a-9d54-4c0e-8a31-7d3c5b1f0a11"
@@ -64,6 +66,38 @@ func TestDialFailureIsUnreachableAndTriedAgain(t *testing.T) {
 		time.Sleep(16 * time.Second) // virtual: the longest backoff
 		if err := heartbeat(t.Context(), h); err != nil {
 			t.Errorf("after libvirtd came back: %v", err)
+		}
+	})
+}
+
+func TestSilentHostGetsItsFullTimeOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake()
+		defer f.hangUp()
+		h := openFake(t, f, Options{})
+		defer h.Close()
+		opts, back := h.opts, time.Now().Add(time.Minute)
+		opts.Dial = func(ctx context.Context, e dial.Endpoint) (net.Conn, error) {
+			if time.Now().Before(back) {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			time.Sleep(25 * time.Second)
+			return h.opts.Dial(ctx, e)
+		}
+		s := startSupervisor(h.endpoint, opts, func(*session, bool) {})
+		defer s.close()
+		for i, most := range []time.Duration{30 * time.Second, 10 * time.Second, 0, 0} {
+			began := time.Now()
+			_, err := s.session(t.Context())
+			if waited := time.Since(began); waited > most || hypervisor.TimedOut(err) != hypervisor.Connecting {
+				t.Errorf("call %d, after %s: %v", i, waited, err)
+			}
+			time.Sleep(2 * retryAfter)
+		}
+		time.Sleep(time.Minute)
+		if _, err := s.session(t.Context()); err != nil {
+			t.Errorf("back with a slow login: %v", err)
 		}
 	})
 }
