@@ -1,9 +1,11 @@
 package libvirt
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"path"
@@ -46,10 +48,29 @@ func (h *host) spliceSocket(ctx context.Context, id, socket string, rw io.ReadWr
 		if err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.DomainDestroy(connector) }); err != nil {
 			return err
 		}
-		go func() { ended <- s.conn.SendToStream(rw) }()
+		go func() { ended <- sendIfViewer(rw, s.conn.SendToStream) }()
 		<-ended // libvirt reports a server that hangs up as an error.
 		return nil
 	})
+}
+
+// The first bytes of every VNC and SPICE viewer. Both have the same length.
+const (
+	vncHello   = "RFB 003."
+	spiceHello = "REDQ\x02\x00\x00\x00"
+)
+
+// sendIfViewer passes r to send, unless it begins with another protocol. libvirtd connects to the socket as root, and a
+// guest that has broken into its QEMU can replace it with a link, for example to libvirtd's own socket.
+func sendIfViewer(r io.Reader, send func(io.Reader) error) error {
+	hello := make([]byte, len(vncHello))
+	if _, err := io.ReadFull(r, hello); err != nil {
+		return err
+	}
+	if string(hello) != vncHello && string(hello) != spiceHello {
+		return errors.New("the viewer speaks neither VNC nor SPICE")
+	}
+	return send(io.MultiReader(bytes.NewReader(hello), r))
 }
 
 // startConnector waits for its turn, because libvirt locks a socket for one connector at a time. All connectors of a
