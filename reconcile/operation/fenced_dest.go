@@ -2,7 +2,6 @@ package operation
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -54,7 +53,10 @@ func (r *Runner) endIfDestFenced(ctx context.Context) (Outcome, bool) {
 		return r.freezeBesideFencedHost(r.op.From, r.op.To), true
 	}
 	if r.op.Kind.LeavesDisks() || source != nil && r.hasNeverLeft(source) {
-		if err := errors.Join(r.endSending(ctx), restartIfWasOn(ctx, r)); err != nil && !isUnanswered(err) {
+		if err := r.endSending(ctx); err != nil { // A copier that is left would keep the guest from starting.
+			return Outcome{}, false
+		}
+		if err := restartIfWasOn(ctx, r); err != nil && !isUnanswered(err) {
 			return Outcome{}, false
 		}
 		return Outcome{
