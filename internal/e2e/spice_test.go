@@ -16,12 +16,15 @@ import (
 )
 
 // TestSPICE reads a guest's screen with spice-gtk's clients, before and after a live migration, through one proxy.
-// The hosts are reached by qemu+tcp.
+// It uses SSH, because libvirt would redirect viewers only to a port. TestWeb has SPICE on a socket.
 func TestSPICE(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, strings.Replace(alone, "nic {", "display = \"spice\"\n  nic {", 1))
+	tcp := `"qemu+tcp://` + f.subnet() + `.1${each.key}/system"`
+	f.edit("hosts.np.hcl", tcp, `"qemu+ssh://root@kvm${each.key}.`+f.lab.Name+"/system\"\n  peer_uri = "+tcp)
 	// Only a host that reports the capability can take the guest.
 	f.edit("hosts.np.hcl", "vcpus = 1", "vcpus = 1\n  extra_specs = { \"capabilities:spice\" = \"true\" }")
+	f.env = []string{"PATH=" + f.lab.SSHPath()}
 	f.apply()
 	f.ticks(onLocal)
 
