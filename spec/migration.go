@@ -43,7 +43,7 @@ const (
 // Hard reports whether m sets any option for migrations that don't converge.
 func (m *Migration) Hard() bool { return m.Timeout > 0 || m.OnTimeout != "" || m.NoAutoConverge }
 
-// NativeTLS says which live migrations QEMU encrypts (Nova's live_migration_with_native_tls).
+// NativeTLS says which migrations QEMU encrypts (Nova's live_migration_with_native_tls).
 type NativeTLS string
 
 // The values of NativeTLS.

@@ -171,7 +171,7 @@ var migrationTable = (&table[spec.Migration]{
 			withDefaultDoc(`"abort"`).withDoc("action at the timeout, or after 5 minutes without progress"),
 		enumField("native_tls", []spec.NativeTLS{spec.TLSAuto, spec.TLSAlways, spec.TLSNever}, nil,
 			func(m *spec.Migration) *spec.NativeTLS { return &m.NativeTLS }).
-			withDefaultDoc(`"auto"`).withDoc("whether QEMU encrypts live migrations; auto does so to qemu+tls hosts"),
+			withDefaultDoc(`"auto"`).withDoc("whether QEMU encrypts migrations; auto does so to qemu+tls hosts"),
 		newField("auto_converge", "bool", setAutoConverge).
 			withDefaultDoc("true").withDoc("throttles a guest that writes memory faster than it can be copied"),
 	},
