@@ -131,5 +131,5 @@ func TestServerReadsOnlyWhatChanged(t *testing.T) {
 	})
 	m.pad(16384)
 	m.want(7)
-	m.run("plan").ok().says("16,384 files", "1 to create")
+	m.run("plan").ok().says("16,384 files", "1 instance to create")
 }

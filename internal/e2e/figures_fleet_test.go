@@ -60,7 +60,7 @@ func TestFiguresOfAFleet(t *testing.T) {
 	m.apply()
 	time.Sleep(5 * time.Second) // The server reads what the events have announced.
 	far("plan through a server", "plan")
-	const minutes = 3
+	const minutes = 2
 	time.Sleep(minutes * time.Minute)
 	fmt.Printf("| idle server, calls a minute | %d |\n", m.meter.reset(0).all/minutes)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"path"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -150,7 +149,7 @@ func (r *Runner) domainDisks(inst *state.Instance) []hypervisor.Disk {
 	for _, d := range append(inst.OwnDisks(), inst.AttachedVolumes()...) {
 		role, poolType := hypervisor.DiskRole(d.Role), string(inst.PoolOf(d).Type)
 		uncached := slices.ContainsFunc(r.desired.Spec.Pools, func(p spec.Pool) bool {
-			return p.Cache == spec.CacheNone && path.Clean(p.Path) == path.Clean(inst.PoolOf(d).Dir())
+			return p.Cache == spec.CacheNone && spec.CanonicalPath(p.Path) == spec.CanonicalPath(inst.PoolOf(d).Dir())
 		})
 		if d.IsVolume() {
 			disks = append(disks, hypervisor.Disk{
