@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster"
@@ -92,6 +93,7 @@ func TestGuestThatIsStartedWhileItsMigrationIsFinishedLate(t *testing.T) {
 		l.revokeWhileLeaving(in, sim.Drop)
 		l.startWithHook("was-on", operation.Before, func() { want = l.workByHand("kvm1", in.UUID, 8) })
 		time.Sleep(time.Hour)
+		synctest.Wait() // A sleep doesn't order the hook's write before this read.
 		l.checkGuestSees(in.Address, want)
 	})
 }
