@@ -39,6 +39,9 @@ func (a *applier) confirmPurge(ctx context.Context) error {
 		render.Count(a.p.Plan.Summary.Existing, "instance"), render.Count(len(s.Volumes), "volume"),
 		render.Count(len(s.Snapshots), "snapshot"),
 		render.Count(len(s.Trash), "thing"))
+	if a.opts.ConfirmName != "" { // There is no question then, and the plan speaks only of the trash.
+		a.c.Notef("With -purge, the trash is emptied afterwards: no disk is kept.")
+	}
 	return a.c.ConfirmName(ctx, name, a.opts.ConfirmName, warning)
 }
 
