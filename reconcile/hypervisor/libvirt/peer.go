@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
 // CheckPeer implements hypervisor.Facts. libvirt has no call that only logs in to a peer, so this starts a migration
@@ -33,14 +34,11 @@ func (h *host) CheckPeer(ctx context.Context, peerURI string) error {
 		return h.failRead(action, err)
 	}
 	err := h.withOwnSession(ctx, continueOnCancel, func(s *session) error {
-		// A failed login has another code. This one means that the connection broke afterwards, as when a busy peer
-		// misses libvirt's keepalive.
+		// libvirtd closes its connection to the peer after it has set the probe's error. If it reads the end of ssh's
+		// output meanwhile, that replaces the error, and looks like a failed login.
 		err := migrateProbe(s, dom, peerURI)
-		if hasErrorCode(err, golibvirt.ErrSystemError) && ctx.Err() == nil {
+		for try := 1; try < probeTries && reply.HasErrno(err, reply.EIO) && ctx.Err() == nil; try++ {
 			err = migrateProbe(s, dom, peerURI)
-		}
-		if hasErrorCode(err, golibvirt.ErrSystemError) {
-			return fmt.Errorf("the connection broke twice, perhaps because a host is too busy: %w", err)
 		}
 		return err
 	})
@@ -52,6 +50,9 @@ func (h *host) CheckPeer(ctx context.Context, peerURI string) error {
 	}
 	return h.failRead(action, err)
 }
+
+// probeTries stays below the five failed logins after which fail2ban blocks an address.
+const probeTries = 4
 
 // migrateProbe attempts the migration. It returns nil if libvirtd failed on comparing the definitions, which happens
 // only after a successful login.
