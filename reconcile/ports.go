@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/backup"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -38,6 +39,8 @@ type Options struct {
 	Prefetch operation.Prefetcher
 	// CheckSource, if not nil, refuses the URLs that tenants may not use.
 	CheckSource func(url string) error
+	// Switches operates the hosts' fence devices. If it is nil, none works.
+	Switches hypervisor.Switches
 	// Backups are the folders of this process that may keep backups.
 	Backups backup.Folders
 	// Contents returns the SHA-256 of an image of an offered spec, fetching the image if necessary. If it is nil,

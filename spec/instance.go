@@ -26,6 +26,7 @@ type HostLoss string
 const (
 	LossWait    HostLoss = "wait"
 	LossRebuild HostLoss = "rebuild"
+	LossRestore HostLoss = "restore" // from its newest backup
 )
 
 // WhenStalled is the policy for a guest that was paused because it couldn't write to its disk.
@@ -95,6 +96,7 @@ type Instance struct {
 	ShutdownTimeout time.Duration `json:"shutdown_timeout,omitempty"`
 	TrashRetention  time.Duration `json:"trash_retention,omitempty"`
 	OnHostLoss      HostLoss      `json:"on_host_loss,omitempty"` // "" is wait
+	Priority        int           `json:"priority,omitempty"`     // higher ones are evacuated first
 	OnPoweroff      WhenOff       `json:"on_poweroff,omitempty"`  // "": the cluster's drift settings apply
 	OnCrash         WhenOff       `json:"on_crash,omitempty"`
 	OnIOError       WhenStalled   `json:"on_io_error,omitempty"` // "" is leave

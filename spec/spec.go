@@ -36,6 +36,7 @@ type Spec struct {
 	Checks         []Check         `json:"checks,omitempty"`
 	Scheduler      Scheduler       `json:"scheduler"`
 	Migration      Migration       `json:"migration"`
+	Fencing        Fencing         `json:"fencing,omitzero"`
 }
 
 // Source is the position of a block in its file. It appears in messages and never affects a decision.
@@ -91,7 +92,8 @@ type Host struct {
 	Ratios       Ratios            `json:"ratios,omitzero"`        // zero fields: not set here
 	Capacity     *Capacity         `json:"capacity,omitempty"`     // overrides what the host reports
 	Capabilities map[string]string `json:"capabilities,omitempty"` // overrides and adds to what the host reports
-	Fence        *Fence            `json:"fence,omitempty"`
+	Fence        *Fence            `json:"fence,omitempty"`        // the first device; see Fences
+	MoreFences   []Fence           `json:"more_fences,omitempty"`
 	Sharing      Sharing           `json:"sharing,omitempty"`
 }
 
@@ -100,12 +102,6 @@ type Capacity struct {
 	VCPUs int `json:"vcpus,omitempty"`
 	RAM   MiB `json:"ram,omitempty"`
 	Disk  MiB `json:"disk,omitempty"`
-}
-
-// Fence says how to make sure that a host is off.
-type Fence struct {
-	Agent   string            `json:"agent"`
-	Options map[string]Secret `json:"options,omitempty"`
 }
 
 // Ratios are overcommit ratios. Zero means not set; see nova.conf's *_allocation_ratio.

@@ -136,6 +136,10 @@ func (t *transition) applyAdminCommand(c Command) *Refusal {
 		return t.noteDeletion(c.Deletion)
 	case c.SetRoll != nil:
 		return t.setRoll(c.SetRoll)
+	case c.SetFencing != nil:
+		return t.setFencing(c.SetFencing)
+	case c.NoteFenceChecks != nil:
+		return t.noteFenceChecks(c.NoteFenceChecks)
 	}
 	return refuse(Invalid, "an empty command")
 }

@@ -73,6 +73,9 @@ type Command struct {
 	Deletion      *Deletion      `json:"deletion,omitempty"`
 	// Since LevelMaintenance:
 	SetRoll *SetRoll `json:"set_roll,omitempty"`
+	// Since LevelTeams:
+	SetFencing      *SetFencing      `json:"set_fencing,omitempty"`
+	NoteFenceChecks *NoteFenceChecks `json:"note_fence_checks,omitempty"`
 }
 
 // Bootstrap initializes a record. It must be the first command and is refused afterwards.

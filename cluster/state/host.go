@@ -14,10 +14,14 @@ func (st State) HostMode(address spec.Address) spec.Mode { return st.ModeOf(st.D
 // ModeOf is HostMode for a block, which may be nil or belong to a proposed spec. All decisions about a host's mode go
 // through it, so that the planner, the record and the executor agree.
 //
-// A client's override (Disabled) and a roll (Roll.StageOf) also keep instances off a host, but don't change its mode.
+// A client's override (Disabled), a roll (Roll.StageOf) and the other stages of fencing (FencingOf) also keep instances
+// off a host, but don't change its mode.
 func (st State) ModeOf(h *spec.Host) spec.Mode {
 	if h == nil {
 		return ""
+	}
+	if st.FencingOf(h).Stage == HostFenced {
+		return spec.ModeFenced
 	}
 	return cmp.Or(h.Mode, spec.ModeActive)
 }

@@ -221,6 +221,9 @@ func (t *transition) checkPlacement(op *Operation, to spec.Address) *Refusal {
 	if t.Roll.StageOf(wanted).IsOutOfService() {
 		return refuse(NoCapacity, "%s is being serviced by a roll", to)
 	}
+	if stage := t.FencingOf(wanted).Stage; stage != HostUp {
+		return refuse(NoCapacity, "%s is in the fencing stage %s", to, stage)
+	}
 	if t.Disabled(to) != nil {
 		return refuse(NoCapacity, "%s is disabled through the API", to)
 	}

@@ -110,6 +110,9 @@ type Host struct {
 	Used         Usage `json:"used"` // of our instances, in-flight operations counted at both ends
 	// Left is the block of a host that left a list and is not released yet; see Block.
 	Left *spec.Host `json:"left,omitempty"`
+	// Fencing is nil while the host is up; see FencingOf. Like FenceChecks, it needs LevelTeams.
+	Fencing     *Fencing     `json:"fencing,omitempty"`
+	FenceChecks []FenceCheck `json:"fence_checks,omitempty"` // see FenceDevices
 }
 
 // Inventory holds the observed resources and capabilities of a host. It is recorded when it changes.

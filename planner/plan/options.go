@@ -43,6 +43,8 @@ type Options struct {
 	Roll      *RollOptions
 	// Loads holds the measured load of each domain, by UUID, for a rebalance by load.
 	Loads map[string]observed.Load
+	// Evacuate, if set, makes the plan an evacuation and nothing else.
+	Evacuate *Evacuation `json:"evacuate,omitempty"`
 }
 
 // Within returns the options for a tenant, with its prefix on the addresses that have none.

@@ -1,0 +1,19 @@
+package planner
+
+import (
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Evacuation restricts a plan to bringing back the guests of fenced hosts.
+type Evacuation = plan.Evacuation
+
+// FenceRequest is an operator's request to fence a host, or to take it back.
+type FenceRequest struct {
+	Host spec.Address
+	By   string
+	// IfSilent refuses to fence a host from which any member gets a sign of life.
+	IfSilent bool
+	// ByHand means that the operator has switched the host off or on, so no device is used. It implies IfSilent.
+	ByHand bool
+}
