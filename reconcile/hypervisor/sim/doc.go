@@ -12,6 +12,10 @@
 // A disk has a few blocks, which World.WriteDisk fills and World.ReadDisk and World.ReadFile read. They follow backing
 // chains and every kind of copy; see data.go. outsiders.go and paths.go do what other tools and people do to disks.
 //
+// # Fencing
+//
+// The World is also the hosts' power switches (switches.go), and each host renews a lease (leases.go).
+//
 // # Time
 //
 // The world's only clock is package time, so inside a testing/synctest bubble it runs in virtual time.

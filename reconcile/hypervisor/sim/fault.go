@@ -131,35 +131,42 @@ const (
 )
 
 // SetCondition changes the condition of a host. After Down a host keeps its definitions, but no guest runs on it.
+// Any other condition switches its outlets on, if all are off.
 func (w *World) SetCondition(name string, c Condition) {
-	w.transact(func(t *txn) {
-		h := w.host(name)
-		if h.Condition == c {
-			return
+	w.transact(func(t *txn) { t.setCondition(w.host(name), c) })
+}
+
+func (t *txn) setCondition(h *host, c Condition) {
+	if h.Condition == c {
+		return
+	}
+	if c != Down && !h.isFed() {
+		for plug := range h.Outlets {
+			h.Outlets[plug] = true
 		}
-		h.Condition = c
-		t.logHost(h)
-		switch c {
-		case Down:
-			h.queue = nil
-			h.powerLosses++
-			h.bootMarked = false
-			h.powerOffAll(t)
-			h.disconnect()
-			h.broadcast(t, hypervisor.Event{Kind: hypervisor.EventLost})
-		case Cut:
-			h.disconnect()
-			h.broadcast(t, hypervisor.Event{Kind: hypervisor.EventLost})
-		case Up:
-			queue := h.queue
-			h.queue = nil
-			for _, run := range queue {
-				run(t)
-			}
-			h.emit(t, hypervisor.Event{Kind: hypervisor.EventResync})
-		case Hung:
+	}
+	h.Condition, h.since = c, t.now
+	t.updateLease(h)
+	switch c {
+	case Down:
+		h.queue = nil
+		h.powerLosses++
+		h.bootMarked = false
+		h.powerOffAll(t)
+		h.disconnect()
+		h.broadcast(t, hypervisor.Event{Kind: hypervisor.EventLost})
+	case Cut:
+		h.disconnect()
+		h.broadcast(t, hypervisor.Event{Kind: hypervisor.EventLost})
+	case Up:
+		queue := h.queue
+		h.queue = nil
+		for _, run := range queue {
+			run(t)
 		}
-	})
+		h.emit(t, hypervisor.Event{Kind: hypervisor.EventResync})
+	case Hung:
+	}
 }
 
 // SetIgnoresShutdown sets whether a guest ignores the power button. An empty uuid selects all guests of the host,

@@ -25,6 +25,8 @@ type host struct {
 
 	cut         chan struct{} // closed when connections break
 	powerLosses int
+	since       time.Time // of the condition
+	crashed     time.Time // when all its guests last died
 	bootMarked  bool
 	queue       []func(*txn) // calls that wait for a hung libvirtd
 	subscribers map[*subscriber]struct{}
@@ -41,6 +43,10 @@ type hostState struct {
 	Unmounted []string          `json:"unmounted,omitempty"`
 	Unplugged []string          `json:"unplugged,omitempty"` // names of bridges and networks that are gone
 	Links     map[string]string `json:"links,omitempty"`     // targets of symbolic links, by path
+
+	Outlets      map[string]bool        `json:"outlets,omitempty"`       // whether each is on, by plug
+	SwitchFaults map[string]SwitchFault `json:"switch_faults,omitempty"` // by plug
+	Lease        lease                  `json:"lease,omitzero"`
 }
 
 func newHost(name string) *host {
@@ -241,7 +247,7 @@ func (w *World) reachPeer(h *host, uri string) (*host, error) {
 	case peer.Condition == Down || peer.Condition == Hung:
 		return nil, fmt.Errorf("%w: peer %s does not answer", hypervisor.ErrRefused, name)
 	}
-	return peer, nil
+	return peer, peer.requireLease()
 }
 
 // GetClaim returns the host's claim.

@@ -118,6 +118,7 @@ func (w *World) poolOf(host, at string) *pool {
 func (w *World) resume() {
 	w.guests = w.indexGuests()
 	for _, h := range w.sortedHosts() {
+		w.scheduleLeaseLoss(h)
 		var busy []string
 		for uuid, d := range h.domains {
 			if d.isBusy() {

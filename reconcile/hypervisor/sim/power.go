@@ -26,6 +26,9 @@ func (c *conn) StartDomain(ctx context.Context, uuid string) error {
 		if d.Power.Active() {
 			return fmt.Errorf("%w: it is %s", hypervisor.ErrState, d.Power)
 		}
+		if err := c.host.requireLease(); err != nil {
+			return err
+		}
 		if err := t.w.checkBootable(t, c.host, &d.Def); err != nil {
 			return err
 		}
@@ -244,6 +247,7 @@ func (t *txn) powerOff(h *host, uuid string, d *domain, power hypervisor.Power) 
 
 // powerOffAll ends all guests of a host.
 func (h *host) powerOffAll(t *txn) {
+	h.crashed = t.now
 	for _, uuid := range slices.Sorted(maps.Keys(h.domains)) {
 		if d := h.domains[uuid]; d != nil && d.Power.Active() {
 			t.powerOff(h, uuid, d, hypervisor.PowerOff)

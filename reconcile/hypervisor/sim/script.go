@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -20,6 +21,9 @@ full|free HOST [POOL]               the pool has no space; has space again
 unmount|mount HOST POOL             a shared pool vanishes from the host; is back
 stop|start HOST POOL                a local pool is inactive; active again
 unplug|plug HOST NETWORK            a bridge or libvirt network vanishes from the host; is back
+switch HOST[/PLUG] FAULT            its BMC or outlet: works, silent, dies (with the host), stuck, late, lies (says off)
+lease HOST cut|back                 the host can't renew its lease; can again
+watchdog HOST off|on                its guests would outlive its lease; wouldn't
 clear [HOST]                        no more faults in calls
 HOST and METHOD may be *; METHOD event loses events (drop). Faults of calls may end with xN (N times), p=0.N (chance) and
 err=KIND (refused, state, notfound, exists, nospace, unreachable, unsupported).`
@@ -87,8 +91,26 @@ func (w *World) do(verb string, args []string) error {
 			return fmt.Errorf("want %s HOST NETWORK", verb)
 		}
 		w.SetNetworkMissing(args[0], rest, verb == "unplug")
+	case "switch", "lease", "watchdog":
+		return w.doToFenceDevice(verb, args[0], rest)
 	default:
 		return fmt.Errorf("unknown verb; the language is:\n%s", Usage)
+	}
+	return nil
+}
+
+func (w *World) doToFenceDevice(device, host, word string) error {
+	faults := []SwitchFault{SwitchWorks, SwitchSilent, SwitchDies, SwitchStuck, SwitchLate, SwitchLies}
+	switch {
+	case device == "switch" && slices.Contains(faults, SwitchFault(word)):
+		name, plug, _ := strings.Cut(host, "/")
+		w.SetSwitchFault(name, plug, SwitchFault(word))
+	case device == "lease" && (word == "cut" || word == "back"):
+		w.SetLeaseCut(host, word == "cut")
+	case device == "watchdog" && (word == "off" || word == "on"):
+		w.SetWatchdog(host, word == "on")
+	default:
+		return fmt.Errorf("unknown state of a %s; the language is:\n%s", device, Usage)
 	}
 	return nil
 }

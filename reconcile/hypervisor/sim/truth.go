@@ -20,6 +20,29 @@ type Truth struct {
 	Violations    []Violation         // since the world began, in order
 }
 
+// HostTruth is the actual state of one host. Its times are zero for what happened before the world was opened.
+type HostTruth struct {
+	Condition Condition
+	Since     time.Time // of the condition
+	Crashed   time.Time // when it last lost its power or its lease, and so all guests
+	Guests    []string  // the UUIDs of its active domains, sorted
+}
+
+// HostTruth returns the current state of a host.
+func (w *World) HostTruth(name string) (truth HostTruth) {
+	w.transact(func(*txn) {
+		h := w.host(name)
+		truth = HostTruth{Condition: h.Condition, Since: h.since, Crashed: h.crashed}
+		for uuid, d := range h.domains {
+			if d.Power.Active() {
+				truth.Guests = append(truth.Guests, uuid)
+			}
+		}
+	})
+	slices.Sort(truth.Guests)
+	return truth
+}
+
 // DomainTruth is the actual state of one domain.
 type DomainTruth struct {
 	hypervisor.Domain

@@ -27,6 +27,9 @@ type Options struct {
 	Shutdown time.Duration // from the power button to off
 	Freeze   time.Duration // for which a copy keeps a guest's file systems frozen; with zero, guests have no agent
 
+	Switch     time.Duration // of each call to a power switch
+	SwitchWait time.Duration // until a call to a silent switch fails
+
 	// Speeds in bytes/s, before TimeScale. Zero is instant.
 	MigrationSpeed int64 // unless the request's bandwidth is lower
 	UploadSpeed    int64 // of uploads and downloads
