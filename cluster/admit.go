@@ -22,6 +22,10 @@ func (m *member) handleRequest(req request, _ net.Conn) response {
 		resp.Refused, resp.Later = m.handleJoin(req.From)
 	case kindTokens:
 		resp.Later = m.handleTokenUse(req.Tokens)
+	case kindAsk:
+		if m.Answer != nil && req.From.Group == m.group() {
+			resp.Answer = m.Answer(m.ctx, req.Question)
+		}
 	case kindRemoved:
 		m.handleRemoval(req.Group)
 	default:

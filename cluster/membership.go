@@ -46,6 +46,8 @@ type Membership struct {
 	// Keys returns the names of this member's keys for secrets, the sealing key first, for MemberInfo. It must not
 	// block, and may be nil.
 	Keys func() []string
+	// Answer answers another member's AskMembers; see reconcile.Controller.AnswerMember. It may be nil.
+	Answer func(ctx context.Context, question []byte) []byte
 
 	tune func(*timing) // for tests
 }

@@ -29,15 +29,17 @@ const (
 	kindJoin    requestKind = "join"    // asks the leader to admit the sender
 	kindRemoved requestKind = "removed" // notifies the receiver that an operator removed it
 	kindTokens  requestKind = "tokens"  // reports used tokens to the leader
+	kindAsk     requestKind = "ask"     // puts a question to the receiver's Membership.Answer
 )
 
 // request is a message from one member to another.
 type request struct {
-	Version int         `json:"version"`
-	Kind    requestKind `json:"kind"`
-	From    status      `json:"from"`
-	Group   string      `json:"group,omitempty"`  // for kindPromise and kindRemoved
-	Tokens  []string    `json:"tokens,omitempty"` // token ids, for kindTokens
+	Version  int         `json:"version"`
+	Kind     requestKind `json:"kind"`
+	From     status      `json:"from"`
+	Group    string      `json:"group,omitempty"`    // for kindPromise and kindRemoved
+	Tokens   []string    `json:"tokens,omitempty"`   // token ids, for kindTokens
+	Question []byte      `json:"question,omitempty"` // for kindAsk
 }
 
 // response is the reply to a request.
@@ -45,6 +47,7 @@ type response struct {
 	Status  status `json:"status"`
 	Refused string `json:"refused,omitempty"` // the reason for a permanent rejection
 	Later   string `json:"later,omitempty"`   // the reason for a temporary rejection
+	Answer  []byte `json:"answer,omitempty"`  // to kindAsk
 }
 
 // status is a member's description of itself.

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile/extscheduler"
+	"github.com/novaplan/novaplan/reconcile/fencing"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/reconcile/recovery"
@@ -20,13 +21,14 @@ import (
 
 // Controller observes hosts, computes and approves plans, and executes their operations. It is safe for concurrent use.
 type Controller struct {
-	rec   Record
-	opts  Options
-	log   *slog.Logger
-	hosts *connections
-	env   *operation.Env
-	feed  *progressFeed
-	loop  *loopStatus
+	rec    Record
+	opts   Options
+	log    *slog.Logger
+	hosts  *connections
+	env    *operation.Env
+	feed   *progressFeed
+	loop   *loopStatus
+	fencer *fencing.Fencer
 
 	answers extscheduler.Memory                     // the external scheduler's answers for recent plans
 	loads   atomic.Pointer[map[string]planner.Load] // the last measurement; see withLoads
@@ -69,6 +71,9 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 		Log: opts.Log, Report: c.feed.send, Trace: opts.Trace, Times: opts.Times, Backups: opts.Backups,
 		Uploaded: c.uploaded.add,
 	}
+	c.fencer = fencing.New(fencing.Env{
+		Record: rec, Fleet: fleetAdapter{hostsAdapter{c}}, Switches: opts.Switches, Unseal: c.unseal, Log: opts.Log,
+	})
 	return c
 }
 

@@ -101,7 +101,7 @@ func (l *loop) scan() {
 	for _, op := range withdrawn {
 		l.reportEnd(op)
 	}
-	l.queue.retryOnNewRevision(st.Desired)
+	l.queue.retryIfFenced(st)
 	l.queue.cancelOutdatedPrefetches(st)
 	l.scanned, l.lastScan = st.Index, time.Now()
 }
@@ -218,7 +218,7 @@ func (l *loop) handleResult(ctx context.Context, e workerResult) error {
 				At: time.Now(), Operation: *op, Step: "waiting for its host", Message: e.err.Error(),
 			})
 		}
-		l.queue.retryOnNewRevision(st.Desired)
+		l.queue.retryIfFenced(st)
 	case endLost:
 		l.queue.park(e.item)
 		if ctx.Err() == nil {

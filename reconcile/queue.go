@@ -36,6 +36,7 @@ type item struct {
 	status  status
 	resumed bool           // an earlier epoch began it, or it was parked
 	wanted  *state.Desired // the spec in force when it was last tried
+	fenced  [2]bool        // whether its source and destination were fenced then
 	refusal string         // reason for the last refusal
 	// fetched holds the results of its prefetch by image. It is nil before that.
 	fetched map[spec.Address]error
@@ -232,11 +233,15 @@ func (q *queue) retryParked() {
 	}
 }
 
-// retryOnNewRevision makes parked operations ready that were last tried under another revision, because the new one may
-// fence their host.
-func (q *queue) retryOnNewRevision(revision *state.Desired) {
+// retryIfFenced makes parked operations ready that were last tried under another revision, which may fence their host,
+// or before one of their hosts was fenced or came back.
+func (q *queue) retryIfFenced(st state.State) {
 	for _, it := range q.parked {
-		if it.wanted != revision {
+		fenced := [2]bool{
+			st.HostFencing(it.op.From).Stage == state.HostFenced, st.HostFencing(it.op.To).Stage == state.HostFenced,
+		}
+		if it.wanted != st.Desired || it.fenced != fenced {
+			it.fenced = fenced
 			q.retry(it)
 		}
 	}

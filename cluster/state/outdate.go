@@ -92,5 +92,6 @@ func (t *transition) abandonOperation(op *Operation, reason string) {
 func (t *transition) markOutdated(address spec.Address) {
 	h := t.hostCopy(address)
 	h.Unread, h.Outdated, h.Gone = true, true, false
+	h.Fencing, h.FenceChecks = nil, nil // It may have come back since the archive.
 	t.Hosts = t.Hosts.With(string(address), h)
 }

@@ -221,7 +221,7 @@ func (c *driftController) newRepairRound(now time.Time) *repairRound {
 		}
 	}
 	for address, h := range c.hosts {
-		if now.Before(h.steadyAt) {
+		if now.Before(h.steadyAt) || st.FencingOf(h.spec).Stage == state.HostFencing {
 			r.hold = append(r.hold, address)
 		}
 	}

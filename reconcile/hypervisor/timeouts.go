@@ -49,6 +49,8 @@ func (t *Timeouts) Set(stage, duration string) error {
 type Remote interface {
 	// Connect waits until the host is logged in to.
 	Connect(ctx context.Context) error
+	// Disconnect ends the connections and the calls that wait on them. The driver dials again.
+	Disconnect()
 	// Timeouts returns the limits in force.
 	Timeouts() Timeouts
 	// ShowWait tells the user that the host is being waited for, until done is called.

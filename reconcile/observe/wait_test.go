@@ -31,6 +31,7 @@ func take(ctx context.Context, d time.Duration, err error) error {
 
 func (h *farHost) Connect(ctx context.Context) error { return take(ctx, h.login, nil) }
 func (h *farHost) Timeouts() hypervisor.Timeouts     { return hypervisor.DefaultTimeouts() }
+func (h *farHost) Disconnect()                       {}
 func (h *farHost) ShowWait(hypervisor.Stage) func()  { return func() {} }
 func (h *farHost) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
 	return nil, take(ctx, h.listing, h.failure)

@@ -19,7 +19,9 @@ func (r *Runner) findDomain(
 	if err != nil {
 		return nil, err
 	}
-	d, err := h.GetDomain(ctx, r.inst.UUID)
+	asking, cancel := r.limitIfProvenOff(ctx, address)
+	defer cancel()
+	d, err := h.GetDomain(asking, r.inst.UUID)
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		return nil, nil
 	}

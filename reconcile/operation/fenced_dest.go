@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -11,9 +12,18 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// isFenced reports whether the spec now in force declares that the host is off.
+// isFenced reports whether the spec or the record now has the host as off.
 func (r *Runner) isFenced(address spec.Address) bool {
 	return r.env.Record.State().HostMode(address) == spec.ModeFenced
+}
+
+// limitIfProvenOff cuts short the wait for a host that a device has proven to be off. An evacuation asks it several
+// times.
+func (r *Runner) limitIfProvenOff(ctx context.Context, address spec.Address) (context.Context, context.CancelFunc) {
+	if len(r.env.Record.State().HostFencing(address).Proof) == 0 {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, 500*time.Millisecond)
 }
 
 // wasFencedSinceStart reports whether one of the operation's hosts was fenced after this run began. The next run

@@ -36,7 +36,7 @@ func Notes(ctx context.Context, rec Record, log *slog.Logger, all []Note) (unwri
 	commands := make([]state.Command, len(notes))
 	for i, n := range notes {
 		commands[i].Note = &state.Note{
-			Kind: "drift", Address: n.Address, Message: truncate(n.Text, maxNoteBytes-len(n.Address)), By: ByController,
+			Kind: "drift", Address: n.Address, Message: Truncate(n.Text, maxNoteBytes-len(n.Address)), By: ByController,
 		}
 	}
 	results, err := rec.ProposeAll(ctx, commands...)
@@ -52,8 +52,8 @@ func Notes(ctx context.Context, rec Record, log *slog.Logger, all []Note) (unwri
 	return nil, nil
 }
 
-// truncate cuts text that is longer than limit bytes, and marks the cut.
-func truncate(text string, limit int) string {
+// Truncate cuts text that is longer than limit bytes, and marks the cut.
+func Truncate(text string, limit int) string {
 	if len(text) <= limit {
 		return text
 	}

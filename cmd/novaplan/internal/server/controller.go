@@ -72,6 +72,16 @@ func (s *controllerSlot) acquire(ctx context.Context) (active *activeController,
 	}
 }
 
+// answerMember has the active controller answer the leader's question, if there is one.
+func (s *controllerSlot) answerMember(ctx context.Context, question []byte) []byte {
+	active, ctx, done := s.acquire(ctx)
+	defer done()
+	if active == nil {
+		return nil
+	}
+	return active.AnswerMember(ctx, question)
+}
+
 // peek returns the active controller without holding it, and a channel that is closed when it is replaced.
 func (s *controllerSlot) peek() (*activeController, <-chan struct{}) {
 	s.mu.Lock()

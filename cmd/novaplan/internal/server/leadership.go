@@ -199,10 +199,11 @@ func (s *server) finishOperations(ctx context.Context) {
 	}
 }
 
-// runLoops carries out operations and the wishes of API clients, and runs the drift controller, until a loop ends.
-// Approved operations start at once; automatic changes wait for the initial settings.
+// runLoops carries out operations and the wishes of API clients, fences hosts and runs the drift controller, until a
+// loop ends. Approved operations start at once; automatic changes wait for the initial settings.
 func (s *server) runLoops(ctx context.Context, active *activeController) error {
-	return loop.RunBoth(ctx, active.Run, func(ctx context.Context) error {
+	forHosts := func(ctx context.Context) error { return loop.RunBoth(ctx, active.Run, active.RunFencing) }
+	return loop.RunBoth(ctx, forHosts, func(ctx context.Context) error {
 		if err := s.seedSettings(ctx); err != nil {
 			return err
 		}

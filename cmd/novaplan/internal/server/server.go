@@ -95,7 +95,7 @@ func (s *server) open(ctx context.Context) error {
 		Membership: &cluster.Membership{
 			ID: s.conf.Name, Network: s.port, Profile: s.conf.Profile, BootstrapExpect: s.conf.Expect,
 			RetryJoin: s.conf.RetryJoin,
-			Restore:   s.restore, Version: s.cli.Build.Version, Keys: s.keys,
+			Restore:   s.restore, Version: s.cli.Build.Version, Keys: s.keys, Answer: s.controllers.answerMember,
 		},
 		Mode: s.conf.Mode, Fleet: s.conf.Fleet, Logger: s.log, Fatal: s.exitOnDiskHang,
 	})

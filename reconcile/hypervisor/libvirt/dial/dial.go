@@ -114,3 +114,13 @@ func (e *Error) Error() string { return e.Message }
 
 // Unwrap returns the underlying error.
 func (e *Error) Unwrap() error { return e.Err }
+
+// IsSilence reports whether a connection failed because nothing answered at the host's address, and not because this
+// machine couldn't ask.
+func IsSilence(err error) bool {
+	if _, unresolved := errors.AsType[*net.DNSError](err); unresolved {
+		return false
+	}
+	timeout, ok := errors.AsType[net.Error](err)
+	return ok && timeout.Timeout() || platform.IsErrno(err, syscall.EHOSTUNREACH) || sshSilence.MatchString(err.Error())
+}

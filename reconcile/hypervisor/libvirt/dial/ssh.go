@@ -75,6 +75,8 @@ var (
 	// sshAnswers matches what ssh prints only after it has heard from the other end.
 	sshAnswers = regexp.MustCompile(
 		`Authenticated to |Permission denied \(|Host key verification failed|Connection refused|Too many authentication`)
+	// sshSilence matches what ssh prints when nothing answers.
+	sshSilence = regexp.MustCompile(`No route to host|Host is down|(Connection|Operation|port \d+) timed out`)
 	// sshChatter matches the lines that LogLevel=VERBOSE adds.
 	sshChatter = regexp.MustCompile(`(?m)^(Authenticated to|Transferred:|Bytes per second:) .*\n?`)
 )

@@ -1,0 +1,215 @@
+package reconcile
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/reconcile/fencing"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/reconcile/observe"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// RunFencing fences and evacuates dead hosts as the spec allows, until ctx ends or this process no longer leads.
+// [Controller.Run] must run concurrently to execute the evacuations.
+func (c *Controller) RunFencing(ctx context.Context) error {
+	if err := c.checkLeader(); err != nil {
+		return err
+	}
+	return c.fencer.Run(ctx)
+}
+
+// Fence switches a host off and records the proof. Refusals and failed devices are a *state.Refusal.
+func (c *Controller) Fence(ctx context.Context, r planner.FenceRequest) error {
+	if err := c.checkFencer(); err != nil {
+		return err
+	}
+	return c.fencer.Fence(ctx, r)
+}
+
+// Unfence switches a host on, and takes it back if it is ready. It may be repeated.
+func (c *Controller) Unfence(ctx context.Context, r planner.FenceRequest) error {
+	if err := c.checkFencer(); err != nil {
+		return err
+	}
+	return c.fencer.Unfence(ctx, r)
+}
+
+func (c *Controller) checkFencer() error {
+	if level := c.rec.State().Level; level < state.LevelTeams {
+		return levelError{level, state.LevelTeams}
+	}
+	return c.checkLeader()
+}
+
+// AnswerMember probes a host for the leader. It works on a follower.
+func (c *Controller) AnswerMember(ctx context.Context, question []byte) []byte {
+	return c.fencer.Answer(ctx, question)
+}
+
+// unseal opens a secret with the key that opens user data.
+func (c *Controller) unseal(s spec.Secret) (string, error) {
+	if plain, ok := s.Plain(); ok {
+		return plain, nil
+	}
+	if images, ok := c.opts.Images.(Images); ok && images.Open != nil {
+		return images.Open(s)
+	}
+	return "", errors.New("this process has no key")
+}
+
+// Evacuate plans and approves an evacuation. The plan's errors and warnings say which guests stay behind.
+func (c *Controller) Evacuate(ctx context.Context, e planner.Evacuation, by string) (*planner.Plan, error) {
+	if err := c.checkLeader(); err != nil {
+		return nil, err
+	}
+	c.approving.Lock()
+	defer c.approving.Unlock()
+	opts := planner.Options{Evacuate: &e, AllowPartial: true, Decisions: true}
+	plan, seen, st, err := c.computePlan(asFollowUp(ctx), nil, opts)
+	if err != nil {
+		return nil, err
+	}
+	if by == commit.ByController {
+		tries := drift.TriesOf(st)
+		for i := range plan.Operations {
+			if op := &plan.Operations[i]; op.Kind.FromDead() && tries.Of(op).Waits(time.Now()) {
+				opts.Hold = append(opts.Hold, op.Instance)
+			}
+		}
+	}
+	if len(opts.Hold) > 0 {
+		plan = c.planAndRemember(ctx, st, seen, opts)
+	}
+	plan.Freeze = nil // That needs a second observation, which is the drift controller's.
+	if len(plan.Operations)+len(plan.Cancel) == 0 {
+		return plan, nil
+	}
+	a := planner.Approval{
+		Options: opts, Base: plan.Base, Digest: plan.Digest, By: by, Origin: "fencing",
+		Request: "evacuate-" + uuid.NewString(),
+	}
+	approved, err := c.approveLocked(ctx, a, st, func() (*planner.Plan, *planner.Observed, state.State, error) {
+		return plan, seen, st, nil
+	})
+	if err == nil && approved.Stale {
+		err = &state.Refusal{Code: state.Stale, Message: "the spec has changed meanwhile"}
+	}
+	return plan, err
+}
+
+// fleetAdapter implements fencing.Fleet.
+type fleetAdapter struct{ hostsAdapter }
+
+// silence returns an observation in which a host doesn't answer.
+func (a fleetAdapter) silence(host spec.Address) observe.Partial {
+	return observe.Partial{Brief: true, Observed: &planner.Observed{
+		At: time.Now().UTC(),
+		Hosts: map[spec.Address]*planner.HostObservation{
+			host: {Error: "no member hears it", LastSeen: a.c.hosts.lastSeen(host)},
+		},
+	}}
+}
+
+func (a fleetAdapter) Disconnect(ctx context.Context, host *spec.Host) {
+	conn, _ := a.Connect(ctx, host) // Without a connection no call is waiting.
+	if remote, ok := conn.(hypervisor.Remote); ok {
+		remote.Disconnect()
+	}
+	a.c.mergeObserved(a.silence(host.Address))
+}
+
+func (a fleetAdapter) CheckGain(ctx context.Context, host spec.Address) error {
+	st := a.c.rec.State()
+	for _, address := range st.Residents(host) { // Plans leave a guest alone until its operation has ended.
+		in, _ := st.Instances.Get(string(address))
+		want := st.Desired.Index.Instances[address]
+		if op := st.Busy(address); op != nil && in != nil && want != nil && want.State != spec.Stopped &&
+			(op.Action == state.Migrate || !in.HasLocalData() || cmp.Or(want.OnHostLoss, spec.LossWait) != spec.LossWait) {
+			return nil
+		}
+	}
+	seen := observe.Merge(a.c.LastObservation(), a.silence(host))
+	seen.BackupFolders = a.c.checkBackupFolders(ctx, st, nil)
+	lost := []spec.Address{host}
+	plan := a.c.planAndRemember(ctx, st, seen, planner.Options{
+		Lose: lost, Evacuate: &planner.Evacuation{Of: lost}, AllowPartial: true,
+	})
+	if blocker := plan.Blocked(); blocker != nil {
+		return errors.New(blocker.Summary)
+	}
+	for i := range plan.Changes {
+		ch := &plan.Changes[i]
+		if in, ok := st.Instances.Get(string(ch.Address)); ok && !in.Stopped && ch.From == host && ch.To != "" {
+			return nil
+		}
+	}
+	return errors.New("no running guest could come back elsewhere; `novaplan capacity` says why")
+}
+
+func (a fleetAdapter) Evacuate(ctx context.Context, hosts []spec.Address) (map[spec.Address]string, error) {
+	if _, err := a.c.Evacuate(ctx, planner.Evacuation{Of: hosts}, commit.ByController); err != nil {
+		return nil, err
+	}
+	st, moving := a.c.rec.State(), map[spec.Address]bool{}
+	for op := range st.Open() {
+		moving[op.Instance] = moving[op.Instance] || op.Kind.FromDead()
+	}
+	behind := map[spec.Address]string{}
+	for _, host := range hosts {
+		var names []string
+		for _, address := range st.Residents(host) {
+			if in, ok := st.Instances.Get(string(address)); ok && in.Host == host && !moving[address] {
+				names = append(names, string(address))
+			}
+		}
+		if len(names) > 5 {
+			names = append(names[:4], fmt.Sprintf("and %d more", len(names)-4))
+		}
+		if len(names) > 0 {
+			behind[host] = "not evacuated: " + strings.Join(names, ", ") + "; `novaplan plan` and `history` say why"
+		}
+	}
+	return behind, nil
+}
+
+func (a fleetAdapter) Readmit(ctx context.Context, host spec.Address) error {
+	if slices.ContainsFunc(a.c.rec.State().Running(), func(op *state.Operation) bool {
+		return op.From == host && op.Kind.FromDead()
+	}) {
+		return errors.New("evacuations from it are still running")
+	}
+	part, err := a.c.observeBriefly(ctx, []spec.Address{host})
+	if err != nil {
+		return err
+	}
+	h := part.Observed.Hosts[host]
+	if h == nil || !h.Reachable {
+		return fencing.ErrNoAnswer
+	}
+	st := a.c.rec.State()
+	s := newDomainSweep(st, part.Observed)
+	var failure error
+	for i := range h.Domains {
+		d := &h.Domains[i]
+		switch in := s.recorded[d.UUID]; {
+		case s.isStale(host, d) && h.Claimed:
+			failure = cmp.Or(failure, a.c.undefineStale(ctx, st, host, d, s.address(d)))
+		case in != nil && in.Host != host && d.Power.Active():
+			failure = fmt.Errorf("%s runs there, but is recorded on %s: `novaplan plan` says what to do",
+				in.Address, a.Name(st, in.Host))
+		}
+	}
+	return failure
+}

@@ -1,0 +1,82 @@
+package fencing
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// brake is the last time at which the fault seemed to lie with the network or this controller rather than with a host.
+type brake struct {
+	at  time.Time
+	why string
+}
+
+func (l *loop) updateBrake(st state.State, hosts []*spec.Host, policy spec.Fencing) {
+	total, silent := 0, 0
+	for _, h := range hosts {
+		if !isExpected(st, h) {
+			continue
+		}
+		if total++; l.watches[h.URI].get().isMissing(policy) {
+			silent++
+		}
+	}
+	switch {
+	case silent > 0 && silent == total:
+		l.brake.Store(&brake{time.Now(), "storm brake: no other host answers, so this controller may be cut off"})
+	case silent > 1 && 2*silent >= total:
+		l.brake.Store(&brake{time.Now(), "storm brake: half of the hosts or more don't answer"})
+	}
+}
+
+// renewalGap is longer than the time between two renewals of a lease, which is 20 seconds in sanlock.
+const renewalGap = 35 * time.Second
+
+// findObstacle returns why a silent host may not be fenced without being asked, or "". It contacts nobody.
+func (l *loop) findObstacle(h *spec.Host, s signs) string {
+	st, policy, braked := l.state(), l.policy(), l.brake.Load()
+	isSilent, views := s.views.judge()
+	if st.HostMode(h.Address) != "" { // An attempt may take long enough for the block to change.
+		h = st.Desired.Index.Hosts[h.Address]
+	}
+	switch recorded, _ := st.Hosts.Get(string(h.Address)); {
+	case !policy.Enabled:
+		return "the spec doesn't enable fencing"
+	case h.Mode == spec.ModeFenced:
+		return `the spec has mode = "fenced" for it`
+	case !isExpected(st, h):
+		return "a roll is servicing it, or it isn't claimed"
+	case recorded.Unread:
+		return "it has not been read since the record was restored"
+	case s.claim != "":
+		return s.claim
+	case s.views.signOfLife() != "":
+		return views + ", so its guests may be running and it is left on"
+	case braked != nil && time.Since(braked.at) < policy.Patience: // Hosts come back from an outage one by one.
+		return braked.why
+	case s.views == nil, time.Since(s.heard) < policy.Patience:
+		return "the members are still listening for it"
+	case !isSilent:
+		return views + ", which is no majority"
+	case time.Since(l.began) < policy.QuietTime:
+		return fmt.Sprintf("a new leader fences nothing for %s", policy.QuietTime)
+	case !s.lease.Expired && time.Since(s.renewed) < renewalGap:
+		return "its lease is still being renewed or was a moment ago, so its guests may be running and it is left on"
+	}
+	return ""
+}
+
+// checkClaim returns why a host with this claim isn't this leader's to switch off, or "".
+func checkClaim(st state.State, claim hypervisor.Claim, epoch uint64) string {
+	switch {
+	case claim.Cluster != st.ClusterID:
+		return "it doesn't have this cluster's claim"
+	case claim.Epoch > min(epoch, st.WorkedIn()):
+		return fmt.Sprintf("epoch %d has worked on it: this record is an old copy", claim.Epoch)
+	}
+	return ""
+}
