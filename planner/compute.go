@@ -41,6 +41,9 @@ func Compute(st state.State, obs *Observed, now time.Time, o Options) *Plan {
 		out.Errors = refusals
 		return finish.Plan(given, fleet.ListHosts(given), out)
 	}
+	if given.IsEvacuation() {
+		return planEvacuation(given)
+	}
 	if o.IsMaintenance() {
 		return keepSurvival(given, planMaintenance(given))
 	}

@@ -53,11 +53,12 @@ const (
 
 // decided is the fleet as the approved operations will leave it.
 type decided struct {
-	out    *draft.Draft
-	holds  input.Holds
-	hosts  *fleet.Hosts
-	future *placement.Fleet
-	picker *schedule.Picker
+	out     *draft.Draft
+	holds   input.Holds
+	hosts   *fleet.Hosts
+	future  *placement.Fleet
+	picker  *schedule.Picker
+	volumes *volume.Ledger
 }
 
 func surveyDecided(given *input.Given) decided {
@@ -65,7 +66,8 @@ func surveyDecided(given *input.Given) decided {
 	d.hosts = survey.Hosts(given, d.out)
 	d.future = fleet.Current(given, d.hosts)
 	pending.Resume(given, d.holds, d.hosts, d.future, d.out)
-	d.picker = schedule.NewPicker(given, d.hosts, d.future, volume.NewLedger(given, d.holds, d.hosts, d.future, d.out))
+	d.volumes = volume.NewLedger(given, d.holds, d.hosts, d.future, d.out)
+	d.picker = schedule.NewPicker(given, d.hosts, d.future, d.volumes)
 	return d
 }
 

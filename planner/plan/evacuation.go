@@ -7,3 +7,13 @@ type Evacuation struct {
 	Of []spec.Address `json:"of"`           // hosts or instances
 	To spec.Address   `json:"to,omitempty"` // the destination; "" lets the scheduler choose
 }
+
+// The causes for which a guest waits for its dead host.
+const (
+	WaitsTied      = "tied-to-host" // it is pinned, or needs a device of its host
+	WaitsAutostart = "autostart"    // its host would start it a second time
+	WaitsLocal     = "local-disks"
+	WaitsBackup    = "no-backup" // it is to be restored, but can't be
+	WaitsRoom      = "no-room"   // no other host passes the filters
+	WaitsUnsettled = "unsettled" // it is frozen, has no block, or may be on another host
+)

@@ -29,6 +29,7 @@ type Result struct {
 	Drains  map[int][]*fleet.Instance // are on a draining host
 	Resizes []*fleet.Instance         // need another size
 	Lost    []*fleet.Instance         // are on a fenced host and can be evacuated
+	Rivals  []*fleet.Instance         // are lost too, or about to be, and are left to other plans
 
 	stranded map[int][]*fleet.Instance // must wait for their fenced host to return
 	alive    map[int][]*fleet.Instance // were observed running on a fenced host
@@ -67,6 +68,7 @@ func Compare(
 		result: result,
 	}
 	c.sortAll()
+	c.findRivals()
 	return result
 }
 

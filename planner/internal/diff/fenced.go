@@ -14,15 +14,15 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// sortFenced sorts an instance whose host is declared to be off. Usually the host cannot be observed, and the
-// operator's recorded declaration is enough. If the host answers anyway, the observation wins.
+// sortFenced sorts an instance whose host is declared or proven to be off. Usually the host cannot be observed, and the
+// record is enough. If the host answers anyway, the observation wins.
 func (c *comparison) sortFenced(inst *fleet.Instance) {
 	if ask := c.given.AskFor(inst.Address()); ask != nil && ask.Action == plan.AskRestore {
 		c.sortRestored(inst, ask)
 		return
 	} else if ask != nil {
 		c.draft.Fail(plan.Message{
-			Code: plan.CodeFenced, Address: inst.Address(), Source: inst.Host.Spec.ModeAt, Blocks: true,
+			Code: plan.CodeFenced, Address: inst.Address(), Source: inst.Host.FencedAt(), Blocks: true,
 			Summary: fmt.Sprintf("%s can't %s: its host %s is marked as fenced",
 				inst.Address(), ask.Action, inst.Host.Name()),
 		})
@@ -31,6 +31,7 @@ func (c *comparison) sortFenced(inst *fleet.Instance) {
 	if inst.Have.Phase != state.Active || len(c.given.Options.Asks) > 0 || c.holds.Has(inst.Address()) ||
 		c.holds.Has(inst.Have.Host) ||
 		len(c.draft.JobsOf(inst.Address())) > 0 {
+		c.warnUnsettled(inst)
 		return
 	}
 	certain := c.locator.Find(inst)
@@ -38,9 +39,7 @@ func (c *comparison) sortFenced(inst *fleet.Instance) {
 	case !certain:
 	case inst.Domain != nil && (inst.Domain.Power.Active() || inst.Domain.Held):
 		c.result.alive[inst.Host.Ordinal] = append(c.result.alive[inst.Host.Ordinal], inst)
-	case c.isTiedToHost(inst):
-	case inst.Have.HasLocalData() && inst.Want.OnHostLoss != spec.LossRebuild:
-		c.result.stranded[inst.Host.Ordinal] = append(c.result.stranded[inst.Host.Ordinal], inst)
+	case c.waitsForHost(inst):
 	case !c.mayRunUnobserved(inst):
 		c.result.Lost = append(c.result.Lost, inst)
 	}
@@ -63,8 +62,9 @@ func (c *comparison) sortRestored(inst *fleet.Instance, ask *plan.Ask) {
 		refuse(plan.CodeTransition, "it isn't certain where it is", "`novaplan plan` says more.")
 	case inst.Domain != nil && (inst.Domain.Power.Active() || inst.Domain.Held):
 		refuse(plan.CodeFencedRuns, inst.Host.Name()+" is marked as fenced, but answers, and it runs there",
-			"Switch that host off, or apply mode = \"active\" to keep it there. Then run `novaplan restore` again.")
-	case c.isTiedToHost(inst):
+			"Switch that host off, and run `novaplan restore` again, or keep it there. "+inst.Host.AdviseUnfence())
+	case tieOf(inst) != nil:
+		c.waitsForHost(inst)
 		refuse(plan.CodeAdopted, "it needs more of "+inst.Host.Name()+" than its disks",
 			"A new instance can have its data: novaplan restore instance.NAME -backup ID")
 	case c.mayRunUnobserved(inst):
@@ -74,34 +74,64 @@ func (c *comparison) sortRestored(inst *fleet.Instance, ask *plan.Ask) {
 	}
 }
 
-// isTiedToHost warns and returns true if an adopted guest has more on its host than disks. Elsewhere its block device
-// would be another one, and its TPM blank.
-func (c *comparison) isTiedToHost(inst *fleet.Instance) bool {
-	o := cmp.Or(inst.Have.Lacks(state.CanMove), inst.Have.Lacks(state.CanMoveCold))
-	if o != nil {
-		c.draft.Warn(plan.Message{Code: plan.CodeFenced, Address: inst.Address(), Source: inst.Source(),
-			Summary: fmt.Sprintf("%s is not evacuated from %s: %s", inst.Address(), inst.Host.Name(), o.Why),
-			Detail:  []string{`It waits for its host. Set mode = "active" when that is back.`}})
+// tieOf returns what an adopted guest has on its host besides disks, or nil. Elsewhere its block device would be
+// another one, and its TPM blank.
+func tieOf(inst *fleet.Instance) *state.Obstacle {
+	return cmp.Or(inst.Have.Lacks(state.CanMove), inst.Have.Lacks(state.CanMoveCold))
+}
+
+// judgeLoss says why a lost instance waits for its host whatever room there is, with one of the plan.Waits codes. If
+// the instance comes back from a backup, it sets Restore.
+func judgeLoss(given *input.Given, inst *fleet.Instance) (waits state.Reason) {
+	have, loss := inst.Have, inst.Want.OnHostLoss
+	switch tie := tieOf(inst); {
+	case tie != nil:
+		return state.Reason{Code: plan.WaitsTied, Message: tie.Why}
+	case have.Found != nil && have.Found.Autostart && (given.IsEvacuation() || !inst.Host.IsDeclaredFenced()):
+		return state.Reason{Code: plan.WaitsAutostart,
+			Message: "it has libvirt's autostart, so its host would start it a second time when it returns"}
+	case loss == spec.LossRestore && have.NeedsCopy():
+		if why := oneoff.RestoreNewest(given, inst); why != "" {
+			return state.Reason{Code: plan.WaitsBackup, Message: why}
+		}
+	case loss != spec.LossRebuild && have.HasLocalData():
+		return state.Reason{Code: plan.WaitsLocal, Message: `its disks are local, and on_host_loss is "wait"`}
 	}
-	return o != nil
+	return waits
+}
+
+// waitsForHost reports whether judgeLoss keeps an instance on its host, and sees to it that the plan says so.
+func (c *comparison) waitsForHost(inst *fleet.Instance) bool {
+	waits, advice := judgeLoss(c.given, inst), "It waits for its host. "+inst.Host.AdviseUnfence()
+	switch waits.Code {
+	case "":
+		return false
+	case plan.WaitsLocal:
+		c.result.stranded[inst.Host.Ordinal] = append(c.result.stranded[inst.Host.Ordinal], inst)
+	case plan.WaitsAutostart:
+		c.warnStays(inst, waits.Message, advice,
+			`To evacuate it anyway, apply mode = "fenced", and remove its autostart before libvirt starts there again.`)
+	case plan.WaitsBackup:
+		c.warnStays(inst, waits.Message, advice, "`novaplan restore` takes other backups too, or some disks of one.")
+	default:
+		c.warnStays(inst, waits.Message, advice)
+	}
+	return true
+}
+
+func (c *comparison) warnStays(inst *fleet.Instance, why string, advice ...string) {
+	c.draft.Warn(plan.Message{Code: plan.CodeFenced, Address: inst.Address(), Source: inst.Source(), Detail: advice,
+		Summary: fmt.Sprintf("%s is not evacuated from %s: %s", inst.Address(), inst.Host.Name(), why)})
 }
 
 // mayRunUnobserved warns and returns true if a lost instance may be running on another silent host, because an
 // abandoned migration may have brought it there or the record is outdated.
 func (c *comparison) mayRunUnobserved(inst *fleet.Instance) bool {
-	var doubtful []string
-	for _, a := range fleet.AbandonedDestinations(c.given.State, inst.Have) {
-		if h := c.hosts.Get(a); (h == nil || !h.Reachable) && !fleet.IsWrittenOff(c.given.State, a) {
-			doubtful = append(doubtful, c.given.HostName(a))
-		}
-	}
-	if c.hosts.Outdated {
-		doubtful = append(doubtful, c.hosts.Unread...)
-	}
+	doubtful := doubtfulHosts(c.given, c.hosts, inst)
 	if len(doubtful) == 0 {
 		return false
 	}
-	advice := "It is evacuated once these hosts answer, or are marked as fenced too."
+	advice := "It is evacuated once these hosts answer, or are fenced too (`novaplan fence`)."
 	if c.hosts.HasAnySpoken(doubtful) {
 		advice = "It is evacuated once these hosts can be read."
 	}
@@ -110,6 +140,18 @@ func (c *comparison) mayRunUnobserved(inst *fleet.Instance) bool {
 			inst.Address(), inst.Host.Name(), phrase.List(doubtful, 4)),
 		Detail: []string{advice}})
 	return true
+}
+
+func doubtfulHosts(given *input.Given, hosts *fleet.Hosts, inst *fleet.Instance) (doubtful []string) {
+	for _, a := range fleet.AbandonedDestinations(given.State, inst.Have) {
+		if h := hosts.Get(a); (h == nil || !h.Reachable) && !fleet.IsWrittenOff(given.State, a) {
+			doubtful = append(doubtful, given.HostName(a))
+		}
+	}
+	if hosts.Outdated {
+		doubtful = append(doubtful, hosts.Unread...)
+	}
+	return doubtful
 }
 
 // ReportFenced reports the instances that are not evacuated from fenced hosts.
@@ -124,21 +166,24 @@ func ReportFenced(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, foun
 
 func reportFencedHost(out *draft.Draft, h *fleet.Host, alive, stranded []*fleet.Instance) {
 	if len(alive) > 0 {
-		out.Fail(plan.Message{Code: plan.CodeFencedRuns, Address: h.Address(), Source: h.Spec.ModeAt,
+		advice := `Switch the host off, or write mode = "drain" to move them.`
+		if h.Stage == state.HostFenced {
+			advice = h.AdviseUnfence()
+		}
+		out.Fail(plan.Message{Code: plan.CodeFencedRuns, Address: h.Address(), Source: h.FencedAt(),
 			Summary: fmt.Sprintf("%s is marked as fenced, but answers, and %s there",
 				h.Name(), phrase.Count(len(alive), "instance runs", "instances run")),
 			Detail: []string{listInstances(alive),
-				"They are left alone: started elsewhere, they would run twice. Switch the host off, " +
-					"or write mode = \"drain\" to move them."}})
+				"They are left alone: started elsewhere, they would run twice. " + advice}})
 	}
 	if len(stranded) > 0 {
-		out.Warn(plan.Message{Code: plan.CodeFenced, Address: h.Address(), Source: h.Spec.ModeAt,
+		out.Warn(plan.Message{Code: plan.CodeFenced, Address: h.Address(), Source: h.FencedAt(),
 			Summary: fmt.Sprintf("%s is fenced, and %s for it: %s",
 				h.Name(), phrase.Count(len(stranded), "instance waits", "instances wait"), listInstances(stranded)),
 			Detail: []string{
-				"Instances with local disks or a pending termination are not evacuated. Set mode = \"active\" when " +
-					"the host is back.",
+				"Instances with local disks or a pending termination are not evacuated. " + h.AdviseUnfence(),
 				"`novaplan restore ADDRESS` brings one that has a backup back on another host.",
+				`With on_host_loss = "restore" that happens unasked.`,
 				"With on_host_loss = \"rebuild\" instances are made anew elsewhere, without their data.",
 			}})
 	}

@@ -42,7 +42,7 @@ func Plan(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) *plan.Plan {
 	p.Changes = sortedLines(out)
 	summarize(given, p)
 	p.Summary.LostDisks += out.ReplacedDisks
-	if given.HasTenants() && !given.IsForAllStacks() {
+	if given.HasTenants() && !given.IsForAllStacks() || given.IsEvacuation() {
 		p.Digest = digest(withoutPlacement(p))
 	} else {
 		p.Digest = digest(p)

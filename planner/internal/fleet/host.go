@@ -19,6 +19,7 @@ type Host struct {
 	Reachable bool           // it answers, is the expected machine, and belongs to no other cluster
 	Refusal   string         // why nothing is placed on it, or ""
 	Zone      string
+	Stage     state.FenceStage
 
 	mode spec.Mode
 }
@@ -74,6 +75,35 @@ func (h *Host) HasFailedDriver() bool { return h.Observed != nil && h.Observed.F
 
 // Mode returns the host's mode; see state.State.ModeOf. A host that left the spec counts as active.
 func (h *Host) Mode() spec.Mode { return cmp.Or(h.mode, spec.ModeActive) }
+
+// AsFenced returns a copy of the host as it would be after a server has fenced it.
+func (h *Host) AsFenced() *Host {
+	dead := *h
+	dead.mode, dead.Stage = spec.ModeFenced, state.HostFenced
+	return &dead
+}
+
+// IsDeclaredFenced reports whether the host's block has mode = "fenced", whatever its Stage.
+func (h *Host) IsDeclaredFenced() bool { return h.Spec.Mode == spec.ModeFenced }
+
+// FencedAt returns the line that declares the host to be fenced, if one does.
+func (h *Host) FencedAt() spec.Source {
+	if h.IsDeclaredFenced() {
+		return h.Spec.ModeAt
+	}
+	return spec.Source{}
+}
+
+// AdviseUnfence returns the sentence that says how a fenced host is taken back.
+func (h *Host) AdviseUnfence() string {
+	switch {
+	case h.Stage != state.HostFenced:
+		return `Set mode = "active" when the host is back.`
+	case h.IsDeclaredFenced():
+		return fmt.Sprintf("To take the host back, apply mode = \"active\" and run `novaplan unfence %s`.", h.Name())
+	}
+	return fmt.Sprintf("`novaplan unfence %s` takes the host back.", h.Name())
+}
 
 // IsOutOfReach reports whether nothing can be done to the host's guests. Refusal gives the reason.
 func (h *Host) IsOutOfReach() bool { return !h.Reachable || h.Mode() == spec.ModeFenced }

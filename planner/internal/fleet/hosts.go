@@ -27,7 +27,7 @@ func ListHosts(given *input.Given) *Hosts {
 	hs := &Hosts{byAddress: make(map[spec.Address]*Host, len(given.Spec.Hosts))}
 	add := func(h *Host) {
 		h.Ordinal, h.Observed = len(hs.All), given.Observed.Hosts[h.Address()]
-		h.mode = given.State.ModeOf(h.Spec)
+		h.mode, h.Stage = given.State.ModeOf(h.Spec), given.State.FencingOf(h.Spec).Stage
 		hs.All = append(hs.All, h)
 		hs.byAddress[h.Address()] = h
 	}
@@ -78,7 +78,7 @@ func (hs *Hosts) Names(ordinals []int) string {
 	return phrase.List(names, 8)
 }
 
-// IsFenced reports whether the spec declares a host to be off.
+// IsFenced reports whether a host is declared or proven to be off.
 func (hs *Hosts) IsFenced(a spec.Address) bool {
 	h := hs.Get(a)
 	return h != nil && h.Mode() == spec.ModeFenced

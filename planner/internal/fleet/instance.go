@@ -1,6 +1,8 @@
 package fleet
 
 import (
+	"time"
+
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -22,6 +24,7 @@ type Instance struct {
 	Resize     *Resize      // nil if it keeps its size
 	Rebuilt    bool         // it gets a new root disk and config drive
 	Restore    *Restore     // set if it is to leave a fenced host with the disks of a backup
+	EvacuateTo spec.Address // the host that an evacuation names for it, if any
 	// Shelved is set, and Host is nil, if the instance is shelved.
 	Shelved *state.Shelved
 }
@@ -29,8 +32,9 @@ type Instance struct {
 // Restore is the decision about the disks of an instance that is restored on another host.
 type Restore struct {
 	Job     *state.BackupJob
-	Disks   int      // that are replaced
-	Details []string // for its line of the plan
+	At      time.Time // of the backup
+	Disks   int       // that are replaced
+	Details []string  // for its line of the plan
 }
 
 // Address returns the instance's address.

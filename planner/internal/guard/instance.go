@@ -76,7 +76,7 @@ func warnFrozen(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, inst *
 		if dead := silentHost(hosts, op); dead != nil {
 			m.Detail = append(m.Detail,
 				fmt.Sprintf("%s doesn't answer: if it is off for certain, say so with mode = \"fenced\" in its "+
-					"block, and apply.", dead.Name()))
+					"block, and apply. Or run `novaplan fence %[1]s`.", dead.Name()))
 		}
 	}
 	out.Warn(m)

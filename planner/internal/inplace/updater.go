@@ -73,7 +73,9 @@ func (u *Updater) Update(inst *fleet.Instance) {
 // RestoreState plans the jobs that bring an evacuated instance back into its wanted state. Its memory is lost, so a
 // paused or suspended one boots first. An outstanding resize is noted in Resize.
 func (u *Updater) RestoreState(inst *fleet.Instance) {
-	u.noteResize(inst)
+	if !u.given.IsEvacuation() {
+		u.noteResize(inst)
+	}
 	switch inst.Want.State {
 	case spec.Paused:
 		u.draft.Act(inst, state.Pause, plan.ActPause, draft.StateReason(spec.Paused))

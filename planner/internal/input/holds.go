@@ -37,7 +37,7 @@ func NewHolds(given *Given) Holds {
 // holdUnaskedObjects protects the stacks that the API owns. There, only a client's deletion ends an instance or a
 // volume: a takeover may have found ones that the record has no object for. The drift controller leaves outstanding
 // changes to the loop that reports their outcome to the client. And nothing comes before a change's one-off command,
-// or a server that is to be restored would be created anew.
+// or a server that is to be restored would be created anew. Only an evacuation does: the command needs a host.
 func holdUnaskedObjects(given *Given, listed map[spec.Address]bool) {
 	st := given.State
 	for tenant, head := range given.heads() {
@@ -49,7 +49,8 @@ func holdUnaskedObjects(given *Given, listed map[spec.Address]bool) {
 		holdStrays(st, st.Volumes, tenant, listed)
 		holdStrays(st, st.Snapshots, tenant, listed)
 		for o := range st.ObjectsOf(tenant, "") {
-			if o.Change != nil && (given.Options.Unasked || o.Change.Ask != "" && given.AskFor(o.Address) == nil) {
+			if o.Change != nil && !given.Evacuates(o.Address) &&
+				(given.Options.Unasked || o.Change.Ask != "" && given.AskFor(o.Address) == nil) {
 				listed[o.Address] = true
 			}
 		}

@@ -15,9 +15,9 @@ import (
 // IsTenant reports whether the plan is for a tenant, which decides nothing about hosts.
 func (g *Given) IsTenant() bool { return g.Options.Tenant != "" }
 
-// IsForAllStacks reports whether the plan is the drift controller's, for the specs in force.
+// IsForAllStacks reports whether the plan is the drift controller's or an evacuation, for the specs in force.
 func (g *Given) IsForAllStacks() bool {
-	return g.Options.Unasked && g.Desired.Base == nil && !g.IsTenant()
+	return (g.Options.Unasked || g.IsEvacuation()) && g.Desired.Base == nil && !g.IsTenant()
 }
 
 // HasTenants reports whether the fleet has several stacks, or is about to.

@@ -12,3 +12,8 @@ import (
 func RestoreLost(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) bool {
 	return snapshot.RestoreLost(given, out, inst, ask)
 }
+
+// RestoreNewest is RestoreLost for the standing request on_host_loss = "restore". It returns why it can't, or "".
+func RestoreNewest(given *input.Given, inst *fleet.Instance) string {
+	return snapshot.RestoreNewest(given, inst)
+}

@@ -155,7 +155,8 @@ func (s *simulation) tryJob(j *draft.Job) bool {
 		s.waitForSpace(j, at)
 		if s.hasAffinity(j) {
 			for _, m := range s.moved[j.Occupant.Group] {
-				if m.Op.Unit == "" || m.Op.Unit != j.Op.Unit {
+				lostTogether := j.Op.Kind.FromDead() && m.From == j.From && m.To == j.To
+				if !lostTogether && (m.Op.Unit == "" || m.Op.Unit != j.Op.Unit) {
 					j.WaitFor(m)
 				}
 			}

@@ -27,7 +27,7 @@ func Resume(
 	for op := range given.State.Open() {
 		if op.MakesBackup() && given.Leaves(plan.ReasonBackup) {
 			backingUp[op.Instance] = true
-		} else {
+		} else if !wouldBeAbandoned(given, op) {
 			open = append(open, op)
 		}
 	}
@@ -71,7 +71,7 @@ func resumeOperation(
 		out.Claims[h] = j
 	}
 	j.Change = change
-	if given.Owns(address) || op.Action == state.Migrate && given.Evicts(address) || given.Options.IsMaintenance() {
+	if isShown(given, op, address) {
 		out.AddChange(change)
 	}
 	out.Jobs = append(out.Jobs, j)
@@ -84,6 +84,20 @@ func resumeOperation(
 		j.From = -1
 	}
 	return j
+}
+
+// wouldBeAbandoned reports whether an operation has begun on a guest whose host an evacuation assumes to be lost. The
+// controller gives it up once that host is fenced.
+func wouldBeAbandoned(given *input.Given, op *state.Operation) bool {
+	return given.Options.IsWhatIf() && given.Evacuates(op.Instance) && op.Phase != state.Pending && !op.Kind.FromDead()
+}
+
+// isShown reports whether an approved operation gets a line in the plan.
+func isShown(given *input.Given, op *state.Operation, address spec.Address) bool {
+	if given.IsEvacuation() {
+		return given.Evacuates(address) && op.Kind.FromDead()
+	}
+	return given.Owns(address) || op.Action == state.Migrate && given.Evicts(address) || given.Options.IsMaintenance()
 }
 
 // applyOutcome changes the future fleet to how it will be once the job is done.

@@ -15,9 +15,15 @@ import (
 // findWithdrawn returns the IDs of the pending operations that are obsolete or infeasible, and of their dependents.
 // Withdrawing one may leave no room for another, so it repeats until nothing changes.
 func findWithdrawn(given *input.Given, holds input.Holds, hosts *fleet.Hosts, open []*state.Operation) map[string]bool {
-	withdrawn := map[string]bool{}
+	withdrawn, evacuating := map[string]bool{}, map[spec.Address]bool{}
 	for _, op := range open {
-		withdrawn[op.ID] = isWithdrawable(given, op) && isObsolete(given, holds, hosts, op)
+		if op.Kind.FromDead() {
+			evacuating[op.Instance] = true
+		}
+		// An evacuation replaces whatever a lost guest was waiting for, but not what follows an earlier evacuation.
+		superseded := given.Evacuates(op.Instance) && !evacuating[op.Instance] &&
+			given.Index.Instances[op.Instance] != nil
+		withdrawn[op.ID] = isWithdrawable(given, op) && (superseded || isObsolete(given, holds, hosts, op))
 	}
 	for changed := true; changed; {
 		changed = false
@@ -46,12 +52,15 @@ func isWithdrawable(given *input.Given, op *state.Operation) bool {
 	switch {
 	case op.Phase != state.Pending:
 		return false
+	case given.IsEvacuation():
+		return given.Evacuates(op.Instance) || given.State.HostMode(op.To) == spec.ModeFenced
 	case given.IsTenant():
 		return op.Owner() == given.Options.Tenant && (!evicts || given.Index.Instances[op.Instance] == nil)
 	case op.Owner() == "" || evicts || op.Reason.Code == plan.ReasonMakeRoom || given.IsForAllStacks():
 		return true
 	}
-	return op.To != "" && (given.State.HostMode(op.To) != spec.ModeActive || given.IsRolling(op.To))
+	return op.To != "" && (given.State.HostMode(op.To) != spec.ModeActive || given.IsRolling(op.To) ||
+		given.State.HostFencing(op.To).Stage != state.HostUp)
 }
 
 // markInfeasible withdraws the pending arrivals and resizes that do not fit even after all remaining departures, and

@@ -15,12 +15,12 @@ import (
 // leave their hosts first and a group is placed as if it were new.
 func (r *relocator) evacuate() bool {
 	for _, inst := range r.todo.lost {
-		r.future.Remove(inst.Host.Ordinal, r.given.Occupant(inst.Have))
+		r.future.Remove(inst.Host.Ordinal, r.occupant(inst))
 	}
 	before := len(r.todo.lost)
 	r.todo.lost = slices.DeleteFunc(r.todo.lost, r.evacuateInstance)
 	for _, inst := range r.todo.lost {
-		r.future.Put(inst.Host.Ordinal, r.given.Occupant(inst.Have))
+		r.future.Put(inst.Host.Ordinal, r.occupant(inst))
 	}
 	return len(r.todo.lost) < before
 }
@@ -46,14 +46,14 @@ func (r *relocator) evacuateInstance(inst *fleet.Instance) bool {
 // planEvacuation adds the jobs of a lost instance that has found a host.
 func (r *relocator) planEvacuation(m *move) {
 	inst := m.inst
-	if inst.Restore != nil {
-		r.planRestore(m)
-		return
-	}
 	if inst.Have.HasLocalData() {
 		m.kind = state.RebuildElsewhere
 	}
-	r.planMove(m, fencedReason(inst.Host))
+	if inst.Restore == nil {
+		r.planMove(m, fencedReason(inst.Host))
+	} else if r.planRestore(m); len(r.given.Options.Asks) > 0 || inst.Have.Rescued() {
+		return
+	}
 	r.updater.RestoreState(inst)
 	if inst.Resize != nil {
 		r.todo.resizes = append(r.todo.resizes, inst)
@@ -89,6 +89,9 @@ func (r *relocator) describeEvacuation(m *move) string {
 		}
 		detail += fmt.Sprintf("; if it has autostart on %s, remove that before libvirt starts there", inst.Host.Name())
 	}
+	if inst.Want.Priority != 0 {
+		detail += fmt.Sprintf("; priority %d", inst.Want.Priority)
+	}
 	if f := r.given.Failures(inst.Address(), state.Migrate); f.Error != "" {
 		detail += fmt.Sprintf("; tried before on %s: %s", r.given.HostName(f.LastHost), f.Error)
 	}
@@ -97,7 +100,7 @@ func (r *relocator) describeEvacuation(m *move) string {
 
 func fencedReason(h *fleet.Host) state.Reason {
 	return state.Reason{
-		Code: plan.ReasonHostFenced, Message: fmt.Sprintf("host %s is fenced%s", h.Name(), phrase.At(h.Spec.ModeAt)),
+		Code: plan.ReasonHostFenced, Message: fmt.Sprintf("host %s is fenced%s", h.Name(), phrase.At(h.FencedAt())),
 	}
 }
 
@@ -121,6 +124,9 @@ func (r *relocator) reportUnevacuated() {
 			r.beginMove(inst)
 			u.Placement = r.abortMove(inst, q)
 			u.Reason = state.Reason{Code: plan.CodeNoValidHost, Message: schedule.Summarize(u.Placement)}
+		}
+		if r.outranked[inst] {
+			u.Reason.Message += "; " + outrankedText
 		}
 		u.Reason.Message += " (" + fencedReason(inst.Host).Message + ")"
 		r.draft.AddUnplaced(u)

@@ -83,14 +83,7 @@ func (m *Mover) MakeRoom(rs []*placement.Request) (hosts []int, advice string) {
 	if !m.given.MakesRoom() && m.given.Options.Unasked || !m.future.HasRoomInTotal(rs) {
 		return nil, ""
 	}
-	var free []*fleet.Instance
-	var bystanders []placement.Bystander
-	for _, inst := range m.Residents() {
-		if inst.Host.Refusal == "" && m.IsFree(inst) {
-			free = append(free, inst)
-			bystanders = append(bystanders, placement.Bystander{Request: m.Request(inst), Host: inst.Host.Ordinal})
-		}
-	}
+	free, bystanders := m.bystanders()
 	found := m.picker.Index.MakeRoom(rs, bystanders, m.picker.Budget())
 	if found.Outcome != placement.Found {
 		return nil, ""
@@ -102,6 +95,17 @@ func (m *Mover) MakeRoom(rs []*placement.Request) (hosts []int, advice string) {
 		m.Move(free[a.Bystander], a.To, RoomReason(m.future, rs, bystanders, found, a))
 	}
 	return found.Hosts, ""
+}
+
+// bystanders lists the residents that may move aside.
+func (m *Mover) bystanders() (free []*fleet.Instance, bystanders []placement.Bystander) {
+	for _, inst := range m.Residents() {
+		if m.future.Hosts[inst.Host.Ordinal].IsOpen() && m.IsFree(inst) {
+			free = append(free, inst)
+			bystanders = append(bystanders, placement.Bystander{Request: m.Request(inst), Host: inst.Host.Ordinal})
+		}
+	}
+	return free, bystanders
 }
 
 // AdviseRoom tells the user of a solution that needs -make-room.

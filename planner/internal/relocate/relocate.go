@@ -37,6 +37,8 @@ type relocator struct {
 	rejected   placement.Rejected
 	rejectedAt int
 
+	outranked map[*fleet.Instance]bool // lost instances whose room has gone to a higher priority
+
 	// The rest serves the search; see whole.go.
 	mover         *Mover
 	failures      map[int]*failure // by batch.host
@@ -61,11 +63,13 @@ func Run(mover *Mover, updater *inplace.Updater, found *diff.Result, creates []*
 		mover: mover, failures: map[int]*failure{}, searchedAt: -1,
 	}
 	r.todo = backlog{
-		moves: r.withoutLocked(found.Moves), resizes: slices.Clone(found.Resizes), lost: slices.Clone(found.Lost),
+		moves: r.withoutLocked(found.Moves), resizes: slices.Clone(found.Resizes), lost: byPriority(found.Lost),
 		drains: maps.Clone(found.Drains), kept: found.Kept, creates: creates,
 	}
 	r.formGroups(found.Grouped)
+	release := r.evacuateByPriority(found.Rivals)
 	r.moveAll()
+	release()
 }
 
 // moveAll tries every kind of move in turn until nothing more moves, because one move may make room for another or make

@@ -29,10 +29,10 @@ func (pk *Picker) Questions() *external.Call {
 // Failures returns an error for each filter or weigher of the spec that failed so far, and for an external scheduler
 // whose answers are missing.
 //
-// They block the plan, except that of the drift controller: a broken rule must not keep a crashed guest from being
-// started. That plan places nothing on a host for which a rule failed.
+// They block the plan, except an evacuation and that of the drift controller: a broken rule must not keep other guests
+// from being started. Such a plan places nothing on a host for which a rule failed.
 func (pk *Picker) Failures() (all []plan.Message) {
-	repairs := pk.given.Options.Unasked && pk.given.Desired.Proposal == nil
+	repairs := pk.given.Options.Unasked && pk.given.Desired.Proposal == nil || pk.given.IsEvacuation()
 	for _, f := range pk.given.Scheduler.Failures() {
 		m := describeFailure(f)
 		m.Blocks = !repairs

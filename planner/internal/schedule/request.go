@@ -91,7 +91,7 @@ func propertiesOf(image *spec.Image) map[string]string {
 func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 	q := pk.Request(inst.Want)
 	q.Size, q.Pool, q.Built, q.Moves = inst.Have.Size, inst.Have.Pool, pk.BuiltAs(inst.Have), true
-	q.Barred = pk.given.VerdictOn(inst.Have).Barred
+	q.Barred, q.Host = pk.given.VerdictOn(inst.Have).Barred, cmp.Or(q.Host, inst.EvacuateTo)
 	if !inst.IsLostWithHost() || inst.Restore != nil {
 		q.Volumes = pk.volumes.MoveNeeds(inst.Want, inst.Have)
 	}

@@ -53,9 +53,12 @@ func RestoreOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance
 // RestoreLost decides the disks of an instance on a fenced host that is to be restored on another. It sets Restore, or
 // adds an error and returns false. Package relocate finds the host.
 func RestoreLost(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) bool {
-	r := &restorer{given: given, out: out, inst: inst, ask: ask}
-	have := inst.Have.OnItsOwn()
-	if guard.RefuseLocked(out, inst, inst.Want.Locked, "restore") || !r.decide(have) {
+	return (&restorer{given: given, out: out, inst: inst, ask: ask}).restoreLost()
+}
+
+func (r *restorer) restoreLost() bool {
+	inst, have := r.inst, r.inst.Have.OnItsOwn()
+	if guard.RefuseLocked(r.out, inst, inst.Want.Locked, "restore") || !r.decide(have) {
 		return false
 	}
 	r.job.Into = map[string]int{}
@@ -83,7 +86,7 @@ func RestoreLost(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask
 		details = append(details, "EMPTY, because the backup lacks it: "+phrase.List(empty, 8))
 	}
 	disks := len(r.replaced) + len(empty) + len(unmatched)
-	inst.Restore = &fleet.Restore{Job: &r.job, Disks: disks, Details: append(details,
+	inst.Restore = &fleet.Restore{Job: &r.job, At: r.source.At, Disks: disks, Details: append(details,
 		fmt.Sprintf("it leaves %s with its UUID and addresses; what it had goes to the trash for %s",
 			inst.Host.Name(), phrase.Duration(have.TrashRetention)))}
 	return true
@@ -93,10 +96,7 @@ func RestoreLost(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask
 // not. The backup must lack the disk, and the user must have named the disks to restore.
 func (r *restorer) mayComeEmpty(have *state.Instance, d state.NamedDisk) bool {
 	why := fmt.Sprintf("%s is on %s", d.Name, r.inst.Host.Name())
-	if slices.ContainsFunc(r.source.Disks, func(from state.BackupDisk) bool {
-		pairs, err := r.source.Replacements(have, from.Name)
-		return err == nil && pairs[0].To.Index == d.Index
-	}) || d.Role == "root" {
+	if findDisk(r.source, have, d) >= 0 || d.Role == "root" {
 		return r.refuse(plan.CodeTransition, why+", so it must be restored too", "Name it with -disk as well.")
 	}
 	if v := r.given.Index.Volumes[d.Volume.Address]; v != nil && v.Lifecycle.PreventDestroy {
@@ -138,7 +138,7 @@ func (r *restorer) decide(have *state.Instance) bool {
 	if r.ask.Snapshot != "" {
 		find = r.findSnapshot
 	}
-	if !find() {
+	if r.source == nil && !find() {
 		return false
 	}
 	var err error
@@ -229,7 +229,8 @@ func (r *restorer) candidate(b *state.Backup) state.BackupCandidate {
 
 // isOff reports whether a pool is local to a fenced host.
 func (r *restorer) isOff(host spec.Address, pool state.Pool) bool {
-	return !pool.Shared && r.given.State.HostMode(host) == spec.ModeFenced
+	return !pool.Shared &&
+		(r.given.State.HostMode(host) == spec.ModeFenced || r.inst.IsLostWithHost() && host == r.inst.Have.Host)
 }
 
 // snapshotHint names the snapshots of the instance, if it has any.

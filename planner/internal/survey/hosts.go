@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -116,6 +117,7 @@ func assessUsability(given *input.Given, out *draft.Draft, h *fleet.Host) {
 	case spec.ModeFenced:
 		h.Refusal = "is fenced"
 	}
+	refuseFencingStage(out, h)
 	if o := given.State.Disabled(h.Address()); o != nil && h.Refusal == "" {
 		h.Refusal = "is disabled through the API"
 		if !given.IsTenant() { // Who and why is the fleet's own business.
@@ -125,7 +127,8 @@ func assessUsability(given *input.Given, out *draft.Draft, h *fleet.Host) {
 	if given.IsRolling(h.Address()) && h.Refusal == "" {
 		h.Refusal = "is being serviced"
 	}
-	if (given.IsTenant() || given.Options.IsMaintenance()) && !h.Observed.Claimed && h.Refusal == "" {
+	if (given.IsTenant() || given.Options.IsMaintenance() || given.IsEvacuation()) && !h.Observed.Claimed &&
+		h.Refusal == "" {
 		h.Refusal = "is not claimed yet"
 	}
 	if h.Gaps().NoStorage {
@@ -141,6 +144,23 @@ func assessUsability(given *input.Given, out *draft.Draft, h *fleet.Host) {
 		out.Warn(plan.Message{Code: plan.CodeHostVerdict, Address: h.Address(), Source: h.Spec.Source,
 			Summary: fmt.Sprintf("nothing is placed on %s: %s", h.Name(), v)})
 	}
+}
+
+// refuseFencingStage keeps instances off a host that answers, but whose fencing hasn't ended.
+func refuseFencingStage(out *draft.Draft, h *fleet.Host) {
+	if h.Stage == state.HostUp {
+		return
+	}
+	h.Refusal = cmp.Or(h.Refusal, "is in the fencing stage "+string(h.Stage))
+	m := plan.Message{Code: plan.CodeHostVerdict, Address: h.Address(),
+		Summary: fmt.Sprintf("nothing is placed on %s: it answers, but is in the fencing stage %s", h.Name(), h.Stage),
+		Detail: []string{
+			fmt.Sprintf("A server checks it and takes it back. Without one, run `novaplan unfence %s`.", h.Name()),
+		}}
+	if waits := h.Recorded.Fencing.Waits; waits != "" {
+		m.Summary += " (" + waits + ")"
+	}
+	out.Warn(m)
 }
 
 // warnRolling names the hosts whose guests the plan leaves to a roll.
@@ -185,6 +205,13 @@ func warnUnreachable(given *input.Given, out *draft.Draft, h *fleet.Host) {
 		m.Detail = []string{
 			fmt.Sprintf("Its %s left alone and may still run. %s", phrase.Count(n, "guest is", "guests are"), advice),
 		}
+		if !h.Observed.HasSpoken() {
+			m.Detail = append(m.Detail, fmt.Sprintf("Or fence it: `novaplan fence %s`.", h.Name()))
+		}
+	}
+	if f := given.State.FencingOf(h.Spec); f.Stage != state.HostUp {
+		m.Detail = append(m.Detail,
+			strings.TrimSuffix(fmt.Sprintf("It is in the fencing stage %s: %s", f.Stage, f.Waits), ": ")+".")
 	}
 	if stage := h.Observed.TimedOut; stage != "" {
 		m.Detail = append(m.Detail, "To wait longer: -host-timeouts "+stage+"=DURATION, or a server's host_timeouts.")
@@ -202,7 +229,7 @@ func signOfLife(h *fleet.Host) string {
 // warnFencedButSpoke reports a host that is declared to be off and can't be read, but gave a sign of life.
 func warnFencedButSpoke(out *draft.Draft, h *fleet.Host) {
 	if h.Observed.HasSpoken() {
-		out.Warn(plan.Message{Code: plan.CodeHostUnreachable, Address: h.Address(), Source: h.Spec.ModeAt,
+		out.Warn(plan.Message{Code: plan.CodeHostUnreachable, Address: h.Address(), Source: h.FencedAt(),
 			Summary: fmt.Sprintf("%s is marked as fenced, but doesn't seem to be off (%s)", h.Name(), h.Observed.Error),
 			Detail:  []string{signOfLife(h) + " Guests that still run there must not be started elsewhere."}})
 	}
@@ -259,7 +286,8 @@ func showModeChange(given *input.Given, out *draft.Draft, h *fleet.Host) {
 	out.AddChange(&plan.Change{
 		Address: h.Address(), Name: h.Name(), Action: plan.ActUpdate,
 		Reason: state.Reason{
-			Code: plan.ReasonStateChanged, Message: "mode " + string(h.Mode()) + phrase.At(h.Spec.ModeAt),
+			Code:    plan.ReasonStateChanged,
+			Message: "mode " + string(cmp.Or(h.Spec.Mode, spec.ModeActive)) + phrase.At(h.Spec.ModeAt),
 		},
 		Attributes: []plan.AttributeChange{{Name: "mode", Old: string(was.Mode), New: string(h.Spec.Mode)}},
 	})

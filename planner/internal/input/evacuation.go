@@ -1,0 +1,44 @@
+package input
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// IsEvacuation reports whether the plan only brings back guests of fenced hosts.
+func (g *Given) IsEvacuation() bool { return g.Options.Evacuate != nil }
+
+// NamesForEvacuation reports whether the options of an evacuation name a host or an instance.
+func (g *Given) NamesForEvacuation(a spec.Address) bool {
+	of := g.Options.Evacuate.Of
+	h := g.Index.Hosts[a]
+	return slices.Contains(of, a) || h != nil && slices.Contains(of, spec.Address(h.Name))
+}
+
+// Evacuates reports whether the plan is an evacuation that covers an instance, which is on a fenced host.
+func (g *Given) Evacuates(a spec.Address) bool {
+	if !g.IsEvacuation() {
+		return false
+	}
+	in, ok := g.State.Instances.Get(string(a))
+	return ok && g.State.HostMode(in.Host) == spec.ModeFenced &&
+		(g.NamesForEvacuation(a) || g.NamesForEvacuation(in.Host))
+}
+
+// BackupsOf returns the backups of this life of an instance, the newest first.
+func (g *Given) BackupsOf(in *state.Instance) []*state.Backup {
+	if g.cache.backups == nil {
+		g.cache.backups = map[string][]*state.Backup{}
+		for _, b := range g.State.Backups.All() {
+			g.cache.backups[b.UUID] = append(g.cache.backups[b.UUID], b)
+		}
+	}
+	own := slices.DeleteFunc(slices.Clone(g.cache.backups[in.UUID]), func(b *state.Backup) bool {
+		return b.Instance.Tenant() != in.Address.Tenant() || b.Origin != nil
+	})
+	slices.SortFunc(own, func(a, b *state.Backup) int { return cmp.Or(b.At.Compare(a.At), cmp.Compare(b.ID, a.ID)) })
+	return own
+}

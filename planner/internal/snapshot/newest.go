@@ -1,0 +1,89 @@
+package snapshot
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/plan"
+)
+
+// RestoreNewest sets the Restore of a lost instance to its newest backup that is usable without its host, or returns
+// why it can't. Nobody is asked, so only local disks are replaced, none comes empty, and the backup is of this guest.
+func RestoreNewest(given *input.Given, inst *fleet.Instance) (why string) {
+	for _, b := range given.BackupsOf(inst.Have) {
+		disks, lacking := matchLocalDisks(b, inst.Have.OnItsOwn())
+		for k, place := range b.Places() {
+			r := &restorer{given: given, out: draft.New(given), inst: inst, source: b,
+				ask: &plan.Ask{Action: plan.AskRestore, Instance: inst.Address(), Disk: disks}}
+			if r.job.IDs = []string{b.ID}; k > 0 {
+				r.job.Store = place
+			}
+			flaw := cmp.Or(r.candidate(b).Flaw, lacking)
+			if flaw == "" {
+				return r.restoreUnasked(why)
+			}
+			if k == len(b.Copies) {
+				why = cmp.Or(why, flaw)
+			}
+		}
+	}
+	return cmp.Or(why, "it has no backup in a folder or pool yet")
+}
+
+// restoreUnasked sets Restore or returns why not. skipped is the flaw of the newest backup, if this is an older one.
+func (r *restorer) restoreUnasked(skipped string) (why string) {
+	// An older backup would cost data that a moment's patience may save.
+	if at := r.source.StoreNear(r.job.Store); at.Folder == "" && !at.Pool.Shared {
+		if h := r.given.Observed.Hosts[at.Host]; h == nil || !h.Reachable {
+			return fmt.Sprintf("%s is on %s, which doesn't answer", r.source.ID, r.given.HostName(at.Host))
+		}
+	}
+	if !r.restoreLost() {
+		return r.out.Errors[0].Summary
+	}
+	restore := r.inst.Restore
+	restore.Details = append(restore.Details, fmt.Sprintf("that data is %s old, and what was written since is lost",
+		phrase.Age(max(time.Minute, r.given.Now.Sub(r.source.At)))))
+	if len(r.replaced) < len(r.inst.Have.BackedUpDisks()) {
+		restore.Details = append(restore.Details, "its shared disks stay as they are")
+	}
+	if skipped != "" {
+		restore.Details = append(restore.Details, "a newer backup is of no use: "+skipped)
+	}
+	return ""
+}
+
+// matchLocalDisks lists, as for plan.Ask.Disk, the disks of a backup that stand for local ones, or says which it lacks.
+func matchLocalDisks(b *state.Backup, have *state.Instance) (disks, lacking string) {
+	var names []string
+	for _, d := range have.BackedUpDisks() {
+		if !have.Travels(d.Disk) {
+			continue
+		}
+		at := findDisk(b, have, d)
+		if at < 0 {
+			return "", fmt.Sprintf("%s lacks %s", b.ID, d.Name)
+		}
+		names = append(names, b.Disks[at].Name)
+	}
+	if len(names) == 0 {
+		return "", b.ID + " has none of its local disks"
+	}
+	return strings.Join(names, ","), ""
+}
+
+// findDisk returns the position in a backup of the disk that would replace d, or -1.
+func findDisk(b *state.Backup, have *state.Instance, d state.NamedDisk) int {
+	return slices.IndexFunc(b.Disks, func(from state.BackupDisk) bool {
+		pairs, err := b.Replacements(have, from.Name)
+		return err == nil && pairs[0].To.Index == d.Index
+	})
+}
