@@ -75,6 +75,7 @@ command_down() {
   if pid=$(recall "$LAB_DIR/reaper.pid") && [ "$pid" != $$ ]; then
     end_process "$pid" KILL
   fi
+  bmc_down
   net_down
   # The lab's own mounts ended with its namespaces, so any remaining mount point
   # isn't ours.
