@@ -27,6 +27,10 @@ scheduler {
 migration {
   # migration
 }
+fencing {
+  enabled = false
+  # fencing
+}
 quota "shop" {
   # quota
 }
@@ -173,6 +177,7 @@ var attributeEdits = map[string]attributeEdit{
 	"quota.max_retention":       add("quota", `max_retention = "720h"`),
 	"quota.max_timeout":         add("quota", `max_timeout = "1h"`),
 	"quota.min_backup_interval": add("quota", `min_backup_interval = "5m"`),
+	"quota.max_priority":        add("quota", `max_priority = 5`),
 	"quota.share":               add("quota", `share = true`),
 	"quota.backup_folders":      add("quota", `backup_folders = true`),
 	"quota.hold_hosts":          add("quota", `hold_hosts = true`),
@@ -202,10 +207,13 @@ var attributeEdits = map[string]attributeEdit{
 	"host.capacity.vcpus":        add("host", "capacity {\n vcpus = 4\n}").but(later),
 	"host.capacity.ram":          add("host", "capacity {\n ram = \"8GiB\"\n}").but(later),
 	"host.capacity.disk":         add("host", "capacity {\n disk = \"800GiB\"\n}").but(later),
-	"host.fence.agent": add("host", "fence {\n agent = \"fence_ipmilan\"\n}").but(
-		"used when the host is to be fenced"),
-	"host.fence.options": add("host", "fence {\n agent = \"fence_ipmilan\"\n options = { ip = \"bmc\" }\n}").but(
-		"used when the host is to be fenced"),
+	"host.fence.agent":           add("host", "fence {\n agent = \"fence_ipmilan\"\n}"),
+	"host.fence.options":         add("host", "fence {\n agent = \"fence_ipmilan\"\n options = { ip = \"bmc\" }\n}"),
+	"host.fence.level":           add("host", "fence {\n agent = \"fence_ipmilan\"\n level = 2\n}"),
+	"fencing.enabled":            swap("enabled = false", "enabled = true"),
+	"fencing.patience":           add("fencing", `patience = "10s"`),
+	"fencing.quiet_time":         add("fencing", `quiet_time = "10s"`),
+	"fencing.leases":             add("fencing", `leases = "/leases"`),
 
 	"aggregate.name":                   add("aggregate", `name = "other"`).but(people),
 	"aggregate.hosts":                  swap("hosts = [host.h1]", "hosts = [host.h2]").but(later),
@@ -322,6 +330,7 @@ var attributeEdits = map[string]attributeEdit{
 	"instance.xml_patch.value":       add("instance", "xml_patch {\n set = \"/domain/cpu/@a\"\n value = 2\n}"),
 	"instance.on_crash":              add("instance", `on_crash = "leave"`),
 	"instance.on_io_error":           add("instance", `on_io_error = "resume"`),
+	"instance.priority":              add("instance", `priority = 5`),
 	"instance.on_host_loss":          add("instance", `on_host_loss = "rebuild"`),
 	"instance.nic.network":           swap("network = network.n\n    # nic", "network = network.m"),
 	"instance.nic.fixed_ip":          add("nic", `fixed_ip = "10.0.0.99"`),

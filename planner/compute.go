@@ -153,4 +153,5 @@ func reviewStack(given *input.Given, out *draft.Draft) {
 	tenancy.Review(given, out)
 	tenancy.DropForeignMessages(given, out)
 	edits.Scheduler(given, out)
+	edits.Fencing(given, out)
 }

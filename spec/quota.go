@@ -45,6 +45,7 @@ const (
 	QuotaMaxRetention      Resource = "max_retention"
 	QuotaMaxTimeout        Resource = "max_timeout"
 	QuotaMinBackupInterval Resource = "min_backup_interval"
+	QuotaMaxPriority       Resource = "max_priority"
 	QuotaShare             Resource = "share"
 	QuotaBackupFolders     Resource = "backup_folders"
 	QuotaHoldHosts         Resource = "hold_hosts"
@@ -59,6 +60,7 @@ var Resources = []Resource{
 // Terms lists the limits on single blocks, and the permissions.
 var Terms = []Resource{
 	QuotaMaxRetention, QuotaMaxTimeout, QuotaMinBackupInterval, QuotaShare, QuotaBackupFolders, QuotaHoldHosts,
+	QuotaMaxPriority,
 }
 
 // Value returns an amount as a MiB, time.Duration, bool or int64, and Unlimited as the text "unlimited".
@@ -107,7 +109,7 @@ func (q *Quota) WithDefaults() *Quota {
 	q = q.Over(&Quota{Limits: map[Resource]int64{
 		QuotaInstances: 1000, QuotaVCPUs: 4000, QuotaRAM: 16 << 20, QuotaDisk: 100 << 20, QuotaVolumes: 1000,
 		QuotaSnapshots: 10_000, QuotaSpecSize: 4,
-		QuotaMaxRetention: 7 * 24 * 3600, QuotaMaxTimeout: 600, QuotaMinBackupInterval: 3600,
+		QuotaMaxRetention: 7 * 24 * 3600, QuotaMaxTimeout: 600, QuotaMinBackupInterval: 3600, QuotaMaxPriority: 0,
 	}})
 	derived := &Quota{Limits: map[Resource]int64{}}
 	if n, limited := q.Limit(QuotaInstances); limited {

@@ -58,20 +58,27 @@ func (s *Spec) MapSecrets(f func(Secret) Secret) *Spec {
 	c.Instances = copyOnEdit(s.Instances, func(i *Instance) bool {
 		return !i.UserData.IsZero() && replace(&i.UserData)
 	})
-	fences := map[*Fence]*Fence{} // Hosts that share a fence share its copy.
-	c.Hosts = copyOnEdit(s.Hosts, func(h *Host) (changed bool) {
-		if h.Fence == nil {
-			return false
-		}
-		fence := *h.Fence
+	replaceOptions := func(fence *Fence) (changed bool) {
 		fence.Options = maps.Clone(fence.Options)
 		for _, name := range slices.Sorted(maps.Keys(fence.Options)) {
 			secret := fence.Options[name]
 			changed = replace(&secret) || changed
 			fence.Options[name] = secret
 		}
+		return changed
+	}
+	fences := map[*Fence]*Fence{} // Hosts that share a fence share its copy.
+	c.Hosts = copyOnEdit(s.Hosts, func(h *Host) (changed bool) {
+		if h.Fence == nil {
+			return false
+		}
+		fence := *h.Fence
+		changed = replaceOptions(&fence)
 		fences[h.Fence] = cmp.Or(fences[h.Fence], &fence)
-		h.Fence = fences[h.Fence]
+		h.Fence, h.MoreFences = fences[h.Fence], slices.Clone(h.MoreFences)
+		for i := range h.MoreFences {
+			changed = replaceOptions(&h.MoreFences[i]) || changed
+		}
 		return changed
 	})
 	c.Images = copyOnEdit(s.Images, func(i *Image) bool { return !i.SecretURL.IsZero() && replace(&i.SecretURL) })

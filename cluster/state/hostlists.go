@@ -223,7 +223,7 @@ func (t *transition) rememberDepartedHosts() {
 		} else if t.previousSpec != nil && old.Address.Block() != old.Address &&
 			t.previousSpec.Index.Hosts[old.Address] != nil {
 			block := *t.previousSpec.Index.Hosts[old.Address]
-			block.Fence = nil // the fence holds secrets and is no longer needed
+			block.Fence, block.MoreFences = nil, nil // they hold secrets and are no longer needed
 			left = &block
 		}
 		if left != old.Left {

@@ -114,12 +114,11 @@ func (e *specEncoder) writeSecret(owner spec.Address, s spec.Secret) error {
 // checkFencesSealed rejects unsealed fence options, which the encoding would lose.
 func checkFencesSealed(hosts []spec.Host) error {
 	for i := range hosts {
-		if hosts[i].Fence == nil {
-			continue
-		}
-		for name, s := range hosts[i].Fence.Options {
-			if _, plain := s.Plain(); plain && len(s.HMAC) == 0 {
-				return fmt.Errorf("%s: fence option %s was not sealed", hosts[i].Address, name)
+		for _, fence := range hosts[i].Fences() {
+			for name, s := range fence.Options {
+				if _, plain := s.Plain(); plain && len(s.HMAC) == 0 {
+					return fmt.Errorf("%s: fence option %s was not sealed", hosts[i].Address, name)
+				}
 			}
 		}
 	}

@@ -53,6 +53,7 @@ var table = []row{
 	{"on_crash", 4, Setting, keepWithAll, value(func(b *block) *spec.WhenOff { return &b.OnCrash })},
 	{"on_io_error", 4, Setting, keepWithAll, value(func(b *block) *spec.WhenStalled { return &b.OnIOError })},
 	{"on_host_loss", 4, Setting, keepWithAll, value(func(b *block) *spec.HostLoss { return &b.OnHostLoss })},
+	{"priority", 11, Setting, keepWithAll, value(func(b *block) *int { return &b.Priority })},
 	{"display", 5, Setting | Hardware, keepByName, value(func(b *block) *spec.Display { return &b.Display })},
 	{"locked", 1, Setting, keepByName, value(func(b *block) *string { return &b.Locked })},
 	{"rescue_image", 4, Setting, keepWithAll, value(func(b *block) *spec.Address { return &b.RescueImage })},

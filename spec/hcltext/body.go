@@ -52,6 +52,9 @@ func bodyOf(block reflect.Value) (body []item) {
 		if hidden[name] || value == defaults[name] {
 			continue
 		}
+		if name == "more_fences" {
+			name = "fence"
+		}
 		if items, ok := irregularItems(block, name, value); ok {
 			body = append(body, items...)
 			continue

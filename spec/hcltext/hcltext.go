@@ -107,6 +107,7 @@ func (w *writer) writeStack(s *spec.Spec, only spec.Address) {
 		w.writeUnlabelled("novaplan", reflect.ValueOf(settings))
 		w.writeUnlabelled("scheduler", reflect.ValueOf(s.Scheduler))
 		w.writeUnlabelled("migration", reflect.ValueOf(s.Migration))
+		w.writeUnlabelled("fencing", reflect.ValueOf(s.Fencing))
 	}
 	for field, list := range reflect.ValueOf(s).Elem().Fields() {
 		switch {

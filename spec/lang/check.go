@@ -62,6 +62,7 @@ func (c *checker) checkInstance(i *spec.Instance) {
 	c.checkAdopted(i)
 	c.checkDefaultGuestName(i)
 	c.checkInstallation(i)
+	c.checkRestorable(i)
 	for n := range i.NICs {
 		c.checkNIC(i, &i.NICs[n])
 	}

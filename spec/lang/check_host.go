@@ -8,22 +8,6 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// checkHost checks a host's sizes and warns that a fence block has no effect.
-func (c *checker) checkHost(h *spec.Host) {
-	c.checkHostSizes(h)
-	if h.Fence == nil {
-		return
-	}
-	at := c.block.def
-	for _, b := range c.block.content.blocks {
-		if c.block.kind.schema().blocks[b.nested].name == "fence" {
-			at = b.def
-		}
-	}
-	c.ev.warnOnce(at, "fence has no effect yet", "novaplan doesn't switch hosts off by itself yet, so that nothing "+
-		"is done with this block. When a host is lost, make sure that it is off and write mode = \"fenced\".")
-}
-
 // aggregateArguments lists the settings that Nova reads from an aggregate's metadata and that are block arguments in
 // novaplan.
 var aggregateArguments = []string{

@@ -14,7 +14,7 @@ import (
 type topLevelBlocks struct {
 	novaplan, scheduler, migration     []*block
 	variables, outputs, moved, removed []*block
-	quotas, checks                     []*block
+	quotas, checks, fencing            []*block
 }
 
 // allKinds returns the kinds of blocks that have addresses, in evaluation order: a kind comes before the kinds that
@@ -37,12 +37,14 @@ var foreignBlocks = map[string]string{
 	"resource":  `There are no resource blocks here: write instance "web" { ... }, network "lan" { ... } and so on.`,
 	"provider":  "There are no providers here: hosts are reached by the uri in their host blocks. Remove the block.",
 	"terraform": "There is no terraform block here: fleet and required_version are written in a novaplan block.",
+	"fence":     "A fence block belongs into its host block. The settings for all hosts are in a fencing block.",
 	"backup":    "What is backed up has its backup block inside: write it into the instance block.",
 }
 
 // unlabelledBlocks are the blocks that take no label.
 var unlabelledBlocks = map[string]bool{
 	"novaplan": true, "locals": true, "scheduler": true, "migration": true, "moved": true, "removed": true,
+	"fencing": true,
 }
 
 // namedBlocks are the blocks that take a label and aren't among allKinds.
@@ -156,6 +158,9 @@ func (c *topLevelBlocks) addBlock(ev *evaluator, typ string, b *block, body hcl.
 	case "migration":
 		read(migrationTable.sch)
 		c.migration = append(c.migration, b)
+	case "fencing":
+		read(fencingTable.sch)
+		c.fencing = append(c.fencing, b)
 	case "moved":
 		read(movedTable.sch)
 		c.moved = append(c.moved, b)

@@ -29,8 +29,8 @@ func documented() map[string]struct {
 	out := map[string]d{
 		"novaplan": {settingsTable.doc, settingsTable.sch}, "variable": {variableTable.doc, variableTable.sch},
 		"output": {outputTable.doc, outputTable.sch}, "scheduler": {schedulerTable.doc, schedulerTable.sch},
-		"migration": {migrationTable.doc, migrationTable.sch},
-		"module":    {moduleTable.doc, moduleTable.sch}, "check": {checkTable.doc, checkTable.sch},
+		"migration": {migrationTable.doc, migrationTable.sch}, "fencing": {fencingTable.doc, fencingTable.sch},
+		"module": {moduleTable.doc, moduleTable.sch}, "check": {checkTable.doc, checkTable.sch},
 		"quota": {quotaTable.doc, quotaTable.sch},
 		"moved": {"", movedTable.sch}, "removed": {"", removedTable.sch},
 		"zone": {zoneTable.doc, zoneTable.sch}, "host": {hostTable.doc, hostTable.sch},
@@ -213,7 +213,7 @@ func TestDocsExamplesLoad(t *testing.T) {
 		all.WriteString(m[1] + "\n")
 	}
 	f := mustLoad(t, map[string]string{"docs.np.hcl": all.String()}, Options{Version: "0.1.0"})
-	if len(f.Spec.Instances) != 4 || len(f.Spec.Hosts) != 3 {
+	if len(f.Spec.Instances) != 4 || len(f.Spec.Hosts) != 4 {
 		t.Errorf("%d instances, %d hosts", len(f.Spec.Instances), len(f.Spec.Hosts))
 	}
 }

@@ -144,6 +144,11 @@ func (ev *evaluator) decodeSettings(c *topLevelBlocks, s *spec.Spec) {
 		s.Migration.Source = b.source()
 		decodeOne(ev, b, migrationTable, &s.Migration)
 	}
+	if b := ev.singleBlock(c.fencing, "fencing"); b != nil {
+		s.Fencing.Source = b.source()
+		decodeOne(ev, b, fencingTable, &s.Fencing)
+	}
+	ev.warnFencingOff(c.fencing, s)
 }
 
 // decodeOne decodes a block that can't be repeated.
@@ -157,6 +162,7 @@ func decodeOne[T any](ev *evaluator, b *block, t *table[T], dst *T) {
 func (ev *evaluator) checkFolder(s *spec.Spec) {
 	ev.checkNames(s)
 	ev.checkHosts(s)
+	ev.checkFences(s)
 	ev.checkAddresses(s)
 	ev.checkAdoptions(s)
 	if ev.replay == nil { // A replay has no warnings, and this one takes quadratic time.

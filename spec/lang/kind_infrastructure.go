@@ -56,39 +56,6 @@ var capacityTable = newBodyTable("capacity block",
 		withDoc("amount of disk space"),
 )
 
-var fenceTable = newBodyTable("fence block",
-	textField("agent", func(f *spec.Fence) *string { return &f.Agent }).
-		mandatory().withDoc("the fence agent's program: \"fence_ipmilan\", ..."),
-	newField("options", "map of strings, may be sensitive", setFenceOptions).withDoc("the agent's options"),
-)
-
-func setFenceOptions(a *arg, f *spec.Fence) {
-	v, ok := a.evaluate()
-	if !ok {
-		return
-	}
-	if a.null = v.IsNull(); a.null {
-		return
-	}
-	outer, _ := v.Unmark()
-	if t := outer.Type(); !t.IsMapType() && !t.IsObjectType() || !outer.IsKnown() {
-		if outer.IsKnown() {
-			a.fail("Wrong type", "options wants a map of strings, this is %s.", describeValue(v))
-		}
-		a.failed = true
-		return
-	}
-	f.Options = map[string]spec.Secret{}
-	for it := outer.ElementIterator(); it.Next(); {
-		k, e := it.Element()
-		k, _ = k.Unmark()
-		if s, ok := a.secretText(e, "options."+k.AsString()); ok {
-			f.Options[k.AsString()] = spec.NewSecret(s)
-		}
-	}
-	a.null = false
-}
-
 func ratioFields[T any](at func(*T) *spec.Ratios) []field[T] {
 	return []field[T]{
 		ratioField("cpu_allocation_ratio", func(t *T) *float64 { return &at(t).CPU }).
@@ -149,14 +116,11 @@ var hostTable = (&table[spec.Host]{
 			capacityTable, nil,
 			func(h *spec.Host) { h.Capacity = nil },
 			func(a *arg, h *spec.Host, _ string, c spec.Capacity) { h.Capacity = &c }),
-		nestBlock(blockInfo{name: "fence", max: 1, doc: "how to power the host off; has no effect yet"},
-			fenceTable, nil,
-			func(h *spec.Host) { h.Fence = nil },
-			func(a *arg, h *spec.Host, _ string, f spec.Fence) { h.Fence = &f }),
+		fenceBlock,
 	},
 	newValue:    func(b *block) spec.Host { return spec.Host{Source: b.source(), Mode: spec.ModeActive} },
 	setIdentity: func(h *spec.Host, a spec.Address, name string) { h.Address, h.Name = a, orDefault(h.Name, name) },
-	check:       (*checker).checkHost,
+	check:       (*checker).checkHostSizes,
 	typ:         hostType,
 	value:       hostValue,
 }).build("host")

@@ -156,11 +156,13 @@ var instanceTable = (&table[spec.Instance]{
 			withDefaultDoc(`"leave"`).
 			withDoc("when a write error, such as a full pool, pauses the guest: leave it paused, or keep " +
 				"trying to resume it"),
-		enumField("on_host_loss", []spec.HostLoss{spec.LossWait, spec.LossRebuild}, nil,
+		enumField("on_host_loss", []spec.HostLoss{spec.LossWait, spec.LossRebuild, spec.LossRestore}, nil,
 			func(i *spec.Instance) *spec.HostLoss { return &i.OnHostLoss }).
 			withDefaultDoc(`"wait"`).
-			withDoc("when the host with its disks is fenced: wait for the host, or rebuild on another host " +
-				"without the data"),
+			withDoc("when the host with its disks is fenced: wait for the host, rebuild on another host " +
+				"without the data, or restore the newest backup there"),
+		intField("priority", -1000, 1000, func(i *spec.Instance) *int { return &i.Priority }).withDefaultDoc("0").
+			withDoc("guests of a fenced host with a higher one get room and start first; -1000 to 1000"),
 	},
 	nested: []nestedBlock[spec.Instance]{
 		adoptBlock,

@@ -33,6 +33,7 @@ var quotaTable = (&table[spec.Quota]{
 		durationLimit(spec.QuotaMaxTimeout).withDefaultDoc("10 minutes").
 			withDoc("longest `shutdown_timeout` and `min_healthy_time`"),
 		durationLimit(spec.QuotaMinBackupInterval).withDefaultDoc("1 hour").withDoc("shortest `interval` of a backup"),
+		countLimit(spec.QuotaMaxPriority).withDefaultDoc("0").withDoc("highest `priority` of an instance"),
 		permission(spec.QuotaShare).withDoc("whether the tenant may share blocks"),
 		permission(spec.QuotaBackupFolders).withDoc("whether its backups may go to a `folder` on the servers"),
 		permission(spec.QuotaHoldHosts).withDoc("whether its guests may keep a host from being drained"),

@@ -228,6 +228,7 @@ func (ev *evaluator) replaySettings(s *spec.Spec) {
 	settingsTable.replayBody(ev, &block{}, s, new(spec.Spec), reflect.Value{})
 	replayFleetSetting(ev, schedulerTable, &s.Scheduler)
 	replayFleetSetting(ev, migrationTable, &s.Migration)
+	replayFleetSetting(ev, fencingTable, &s.Fencing)
 	var quotas []*block
 	for _, q := range s.Quotas {
 		at := rangeOfSource(q.Source)

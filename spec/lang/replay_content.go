@@ -43,6 +43,7 @@ var storedForms = map[string]getter{
 	"Network.ipv6_allocation_pool": getWith(func(n *spec.Network) any {
 		return listUnlessEmpty(n.IPv6PoolFirst, n.IPv6PoolLast)
 	}),
+	"Host.fence":              getWith(func(h *spec.Host) any { return writtenFences(h) }),
 	"Migration.auto_converge": getWith(func(m *spec.Migration) any { return new(!m.NoAutoConverge) }),
 	"SecurityGroup.ingress":   getWith(func(g *spec.SecurityGroup) any { return rulesToward(g, spec.Ingress) }),
 	"SecurityGroup.egress":    getWith(func(g *spec.SecurityGroup) any { return rulesToward(g, spec.Egress) }),

@@ -70,7 +70,7 @@ func TestEveryAttributeIsReplayed(t *testing.T) {
 			visit(b.schema, inner)
 		}
 	}
-	for _, k := range append(allKinds(), settingsTable, schedulerTable, migrationTable, quotaTable) {
+	for _, k := range append(allKinds(), settingsTable, schedulerTable, migrationTable, fencingTable, quotaTable) {
 		newValue, _ := reflect.TypeOf(k).Elem().FieldByName("newValue")
 		visit(k.schema(), newValue.Type.Out(0))
 	}

@@ -96,7 +96,9 @@ func (ev *evaluator) checkTenant(c *topLevelBlocks, s *spec.Spec) {
 			ev.refuseInTenant(b.def, kind)
 		}
 	}
-	settings := map[string][]*block{"scheduler": c.scheduler, "migration": c.migration, "quota": c.quotas}
+	settings := map[string][]*block{
+		"scheduler": c.scheduler, "migration": c.migration, "fencing": c.fencing, "quota": c.quotas,
+	}
 	for kind, blocks := range settings {
 		for _, b := range blocks {
 			ev.refuseInTenant(b.def, kind)

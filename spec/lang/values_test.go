@@ -256,7 +256,7 @@ func TestSettingsInTheWrongBlock(t *testing.T) {
 		{"metadata = { ssd = \"true\" }", ""},
 	})
 	checkCases(t, inHost, []valueCase{
-		{"uri = \"sim://b1\"\nfence { agent = \"fence_ipmilan\" }", "warning no effect yet"},
+		{"uri = \"sim://b1\"\nfence { agent = \"fence_ipmilan\" }", "warning fencing { enabled = true }"},
 	})
 }
 

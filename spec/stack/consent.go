@@ -133,6 +133,9 @@ func (f *breachFinder) checkInstance(in *spec.Instance) {
 	f.checkDuration("trash_retention", in.TrashRetention, spec.DefaultTrashRetention, spec.QuotaMaxRetention)
 	f.checkDuration("shutdown_timeout", in.ShutdownTimeout, spec.DefaultShutdownTimeout, spec.QuotaMaxTimeout)
 	f.checkUpdate(in.Update)
+	if most, limited := f.quota.Limit(spec.QuotaMaxPriority); limited && int64(in.Priority) > most {
+		f.add(fmt.Sprint("has a priority of ", in.Priority), fmt.Sprint("max_priority = ", in.Priority))
+	}
 	if in.KeepsOld() {
 		f.checkDuration("resize window", in.Resize.Window, spec.DefaultResizeWindow, spec.QuotaMaxRetention)
 	}

@@ -41,7 +41,7 @@ func Compare(from, to *spec.Spec) []wire.BlockDiff {
 // blocksByAddress indexes the blocks of a spec. The singleton blocks, which have no address, appear under their type
 // names.
 func blocksByAddress(s *spec.Spec) map[string]any {
-	blocks := map[string]any{"scheduler": s.Scheduler, "migration": s.Migration}
+	blocks := map[string]any{"scheduler": s.Scheduler, "migration": s.Migration, "fencing": s.Fencing}
 	v := reflect.ValueOf(*s)
 	for i := range v.NumField() {
 		list := v.Field(i)

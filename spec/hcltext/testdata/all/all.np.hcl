@@ -19,6 +19,11 @@ migration {
   auto_converge = false
   timeout       = "1h30m"
 }
+fencing {
+  enabled  = true
+  patience = "90s"
+  leases   = "/leases"
+}
 quota "shop" {
   instances = 0
   ram       = "1500MiB"
@@ -32,6 +37,7 @@ quota "*" {
   max_retention       = "720h"
   max_timeout         = "1h"
   min_backup_interval = "5m"
+  max_priority        = 5
   share               = true
   backup_folders      = true
   hold_hosts          = true
@@ -46,6 +52,11 @@ host "a" {
   fence {
     agent   = "fence_ipmilan"
     options = { password = "canary" }
+  }
+  fence {
+    agent   = "fence_apc"
+    options = { password = "canary" }
+    level   = 2
   }
 }
 flavor "m1.small" {
