@@ -63,6 +63,9 @@ func (c *Controller) unseal(s spec.Secret) (string, error) {
 	if plain, ok := s.Plain(); ok {
 		return plain, nil
 	}
+	if c.opts.Unseal != nil {
+		return c.opts.Unseal(s)
+	}
 	if images, ok := c.opts.Images.(Images); ok && images.Open != nil {
 		return images.Open(s)
 	}

@@ -41,6 +41,8 @@ type Options struct {
 	CheckSource func(url string) error
 	// Switches operates the hosts' fence devices. If it is nil, none works.
 	Switches hypervisor.Switches
+	// Unseal opens their options. If it is nil, the key of Images does.
+	Unseal func(spec.Secret) (string, error)
 	// Backups are the folders of this process that may keep backups.
 	Backups backup.Folders
 	// Contents returns the SHA-256 of an image of an offered spec, fetching the image if necessary. If it is nil,

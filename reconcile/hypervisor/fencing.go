@@ -2,6 +2,7 @@ package hypervisor
 
 import (
 	"context"
+	"errors"
 	"time"
 )
 
@@ -14,6 +15,12 @@ type Switch struct {
 
 // SwitchTimeout is the longest time that a call of Switches takes, or goes on after its caller has died.
 const SwitchTimeout = time.Minute
+
+// The errors of Switches that are no fault of the device.
+var (
+	ErrNoAgent        = errors.New("not installed on the controller")
+	ErrSwitchSettings = errors.New("wrong settings")
+)
 
 // Switches operates power switches. Its errors never contain a secret.
 type Switches interface {

@@ -7,9 +7,11 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/images"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/fenceagent"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -28,6 +30,9 @@ type Backend struct {
 	Prefetch operation.Prefetcher
 	// Backups are the folders that may keep backups.
 	Backups backup.Folders
+	// Switches are simulated if the hosts are. Unseal opens their options.
+	Switches hypervisor.Switches
+	Unseal   func(spec.Secret) (string, error)
 	// FetchDigest fetches an image and returns its digest. It is nil for read-only and simulated backends.
 	FetchDigest func(context.Context, spec.Image) (string, error)
 	Close       func() error
@@ -100,6 +105,7 @@ func newLibvirt(conf Config, imageDir string) *Backend {
 	return &Backend{
 		Driver: libvirt.New(opts), Sizes: &disk.Sizer{Dir: imageDir, Open: conf.unseal},
 		Backups: conf.Backups, Close: func() error { return nil },
+		Switches: &fenceagent.Agents{}, Unseal: conf.unsealPreview,
 	}
 }
 
@@ -117,6 +123,14 @@ func (c Config) unseal(s spec.Secret) (string, error) {
 		return "", err
 	}
 	return key.Open(s)
+}
+
+// unsealPreview is unseal, also for a spec that this process has sealed before the cluster has a key.
+func (c Config) unsealPreview(s spec.Secret) (string, error) {
+	if plain, err := secrets.PreviewKey().Open(s); err == nil {
+		return plain, nil
+	}
+	return c.unseal(s)
 }
 
 func (c Config) loadKey() (*seal.Key, error) {

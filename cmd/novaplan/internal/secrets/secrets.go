@@ -3,6 +3,7 @@ package secrets
 import (
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/seal"
@@ -20,6 +21,9 @@ const (
 	ForTakeover                // a lost key is replaced with a new one
 )
 
+// PreviewKey returns this process's temporary key; see ForPreview.
+var PreviewKey = sync.OnceValue(seal.NewKey)
+
 // Seal seals every secret of s in place. It reports whether the cluster's key is lost, meaning that the record has
 // secrets but the key is not on this machine.
 func Seal(s *spec.Spec, id wire.Identity, purpose Purpose) (lost bool, err error) {
@@ -33,7 +37,7 @@ func Seal(s *spec.Spec, id wire.Identity, purpose Purpose) (lost bool, err error
 		case lost && purpose == ForApply:
 			return true, keyLostError(id.Cluster)
 		case purpose == ForPreview:
-			key, err = seal.NewKey(), nil
+			key, err = PreviewKey(), nil
 		default:
 			key, err = seal.LoadOrCreate(id.Cluster)
 		}
