@@ -206,6 +206,9 @@ func (m *member) status() status {
 		Applied: st.Index, Contact: n.LastContact(), Servers: n.servers(),
 	}
 	_, s.Leader = n.Leader()
+	if m.CertificateEnds != nil {
+		s.CertificateEnds = m.CertificateEnds()
+	}
 	if m.Keys != nil {
 		s.Keys = m.Keys()
 	}

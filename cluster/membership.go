@@ -43,6 +43,8 @@ type Membership struct {
 	// the archive, which the others then join. The first term is above every epoch in the archive.
 	Restore string
 	Version string // of this novaplan, for MemberInfo
+	// CertificateEnds returns the expiry of this member's certificate, for MemberInfo. It may be nil.
+	CertificateEnds func() time.Time
 	// Keys returns the names of this member's keys for secrets, the sealing key first, for MemberInfo. It must not
 	// block, and may be nil.
 	Keys func() []string
@@ -98,4 +100,6 @@ type MemberInfo struct {
 	Version     string
 	Level       uint32   // the highest state.Level it supports; 0: not known
 	Keys        []string // names of its keys for secrets, the sealing key first; empty if none or unknown
+	// CertificateEnds is zero without TLS, or if it is not known.
+	CertificateEnds time.Time
 }

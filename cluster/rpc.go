@@ -71,6 +71,8 @@ type status struct {
 	Applied   uint64        `json:"applied"` // index of the newest command in its State
 	Contact   time.Duration `json:"contact"` // since it heard from the leader; -1: never
 	Servers   []server      `json:"servers"` // the configuration as it knows it
+
+	CertificateEnds time.Time `json:"certificate_ends,omitzero"`
 }
 
 // server is one entry of a raft configuration.

@@ -76,6 +76,7 @@ type Command struct {
 	// Since LevelTeams:
 	SetFencing      *SetFencing      `json:"set_fencing,omitempty"`
 	NoteFenceChecks *NoteFenceChecks `json:"note_fence_checks,omitempty"`
+	NoteDelivery    *NoteDelivery    `json:"note_delivery,omitempty"`
 }
 
 // Bootstrap initializes a record. It must be the first command and is refused afterwards.

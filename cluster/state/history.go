@@ -48,6 +48,9 @@ func (t *transition) addOperationEvent(op *Operation, message string) {
 	if op.Action == CacheImage {
 		e.Tenant = t.tenantFromLevelTeams(op.Owner())
 	}
+	if now, ok := t.Operations.Get(op.ID); ok && t.Level >= LevelTeams {
+		e.Outcome = now.eventOutcome()
+	}
 	t.addEvent(e)
 }
 

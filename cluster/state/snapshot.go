@@ -142,6 +142,7 @@ func tables() []table {
 		tableOf("forgotten", func(st *State) *Map[uint64] { return &st.Forgotten }),
 		tableOf("placement", func(st *State) *Map[*Placement] { return &st.Placements }),
 		tableOf("history_part", func(st *State) *Map[*HistoryPart] { return &st.HistoryParts }),
+		tableOf("receiver", func(st *State) *Map[*Receiver] { return &st.Receivers }),
 	}
 }
 

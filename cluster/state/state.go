@@ -56,6 +56,8 @@ type State struct {
 	Settings   Settings
 	// HistoryParts is keyed by tenant and part. It is kept from LevelTeams on.
 	HistoryParts Map[*HistoryPart]
+	// Receivers is keyed by the name of a notify block.
+	Receivers Map[*Receiver]
 	// RevokedCertificates is keyed by serial number.
 	RevokedCertificates Map[*RevokedCertificate]
 	// TokensBegun is set once the first token exists. No bootstrap token can be created after that.
@@ -342,6 +344,7 @@ type Event struct {
 	Message string       `json:"message"`
 	By      string       `json:"by,omitempty"`
 	Request string       `json:"request,omitempty"`
-	From    string       `json:"from,omitempty"`   // origin of the request: an address, a socket or a folder
-	Tenant  string       `json:"tenant,omitempty"` // whom an event without an address concerns; see Owner
+	From    string       `json:"from,omitempty"`    // origin of the request: an address, a socket or a folder
+	Tenant  string       `json:"tenant,omitempty"`  // whom an event without an address concerns; see Owner
+	Outcome EventOutcome `json:"outcome,omitempty"` // from LevelTeams on
 }
