@@ -29,6 +29,12 @@ data_dir = "/var/lib/novaplan"
 #   dir = "/var/lib/novaplan/archives"
 # }
 
+# Who hears of silent hosts and failures; see monitoring.md, and try it with novaplan server notify:
+#
+# notify "chat" {
+#   webhook { url_file = "chat.url" }
+# }
+
 log {
   level = "info"
   # audit_syslog = "/dev/log"

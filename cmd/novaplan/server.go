@@ -18,8 +18,8 @@ const serverLong = `Server runs the controller as a service: alone, or as one of
 together, any minority of which may be lost. Commands reach it with -addr or NOVAPLAN_ADDR, on the same machine through
 its socket.
 
-Its configuration is a file; an empty one makes a single server on loopback. SIGHUP reads certificates and the log level
-again; SIGTERM hands over to another member, lets what is under way end for a while, and stops.`
+Its configuration is a file; an empty one makes a single server on loopback. SIGHUP reads certificates, the log level
+and notify blocks again; SIGTERM hands over to another member, lets what is under way end for a while, and stops.`
 
 func newServer(c *cli.Context) *cobra.Command {
 	var file, restore string
@@ -54,7 +54,7 @@ func newServer(c *cli.Context) *cobra.Command {
 			return server.Run(cmd.Context(), c, conf, file, restore)
 		},
 	}
-	cmd.AddCommand(newServerKey(c))
+	cmd.AddCommand(newServerKey(c), newServerNotify(c))
 	cmd.Flags().StringVar(&file, "config", config.DefaultPath, "configuration `FILE`")
 	cmd.Flags().StringVar(&restore,
 		"restore", "", "begin the cluster with a saved record, `FILE`; the other members join this one")

@@ -19,7 +19,7 @@ var layers = []string{
 	"cmd/novaplan/internal/planning",
 	"cmd/novaplan/internal/connect",
 	"cmd/novaplan/internal/{backend,server/config}",
-	"cmd/novaplan/internal/{archive,console,images,login,progress,secrets,specdir}",
+	"cmd/novaplan/internal/{archive,console,images,login,progress,secrets,server/notify,specdir}",
 	"cmd/novaplan/internal/cli",
 	"cmd/novaplan/internal/{loop,render,tuning}",
 
@@ -54,7 +54,7 @@ var importers = map[string]string{
 	"github.com/spf13/cobra":             "cmd/novaplan cmd/novaplan/internal/{cli,operator}",
 	"golang.org/x/sys":                   "internal/platform spec/watch",
 	"net/http": "internal/server/{api,cloud,cloud/ec2,cloud/openstack,web} cluster/api/{client,wire} " +
-		"reconcile/{disk,extscheduler} cmd/novaplan/internal/{connect,server}",
+		"reconcile/{disk,extscheduler} cmd/novaplan/internal/{connect,server,server/notify}",
 }
 
 // folders expands the braces in a line, as a shell does.

@@ -162,7 +162,7 @@ func monitored(t *testing.T, guide string) prometheus {
 func TestMonitoringGuide(t *testing.T) {
 	tooltest.Slow(t)
 	t.Parallel()
-	guide := textOf(t, "docs/monitoring.md")
+	guide, _, _ := strings.Cut(textOf(t, "docs/monitoring.md"), "\n## Notifications")
 	p := monitored(t, guide)
 	queries := append(dashboardQueries(t),
 		`ALERTS{alertname="NovaplanHostUnreachable", host="kvm2"}`,

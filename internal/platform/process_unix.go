@@ -66,3 +66,9 @@ func Shell(line string, held *os.File) *exec.Cmd {
 	cmd.ExtraFiles = []*os.File{held}
 	return cmd
 }
+
+// KillWithChildren makes the end of a command's context kill the processes that it has started, too.
+func KillWithChildren(cmd *exec.Cmd) {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, unix.SIGKILL) }
+}

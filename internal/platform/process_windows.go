@@ -99,3 +99,6 @@ func Shell(line string, _ *os.File) *exec.Cmd {
 	cmd.SysProcAttr = &syscall.SysProcAttr{CmdLine: `cmd.exe /d /s /c "` + line + `"`}
 	return cmd
 }
+
+// KillWithChildren does nothing on Windows, where the end of a command's context kills only its own process.
+func KillWithChildren(*exec.Cmd) {}

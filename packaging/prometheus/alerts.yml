@@ -64,6 +64,13 @@ groups:
         annotations:
           summary: "Server {{ $labels.instance }} couldn't save an archive or delete an old one"
           description: Its log has the error.
+      - alert: NovaplanNotificationsFail
+        expr: sum by (job, receiver) (increase(novaplan_notifications_total{result="error"}[10m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Notifications to {{ $labels.receiver }} keep failing"
+          description: The leader's log has the error. Try novaplan server notify.
 
   - name: novaplan-hosts
     rules:

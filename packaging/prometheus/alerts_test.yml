@@ -125,6 +125,21 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: novaplan_notifications_total{job="novaplan",receiver="ops",result="error"}
+        values: 0+1x30
+      - series: novaplan_notifications_total{job="novaplan",receiver="once",result="error"}
+        values: 0 1x30
+    alert_rule_test:
+      - alertname: NovaplanNotificationsFail
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: novaplan, receiver: ops, severity: warning}
+            exp_annotations:
+              summary: Notifications to ops keep failing
+              description: The leader's log has the error. Try novaplan server notify.
+
+  - interval: 1m
+    input_series:
       - series: novaplan_archive_failures_total{job="novaplan",instance="a"}
         values: 0x9 1x30
     alert_rule_test:

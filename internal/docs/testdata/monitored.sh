@@ -38,6 +38,9 @@ look_interval    = "1s"
 usage_interval   = "1s"
 instance_metrics = "all"
 archive { dir = "archives" }
+notify "nobody" {
+  command { program = "/bin/true" }
+}
 tls {
   ca   = "ca.pem"
   cert = "server-alpha.pem"

@@ -20,6 +20,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/config"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/metrics"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/notify"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/tokenuse"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/server/cloud/uploads"
@@ -54,7 +55,8 @@ type server struct {
 	keyNames atomic.Pointer[[]string]
 
 	tokenUses *tokenuse.Recorder
-	archiver  *archive.Scheduler // nil: no archives are scheduled
+	archiver  *archive.Scheduler     // nil: no archives are scheduled
+	receivers chan []notify.Receiver // the notify blocks, whenever they were read
 
 	stopping atomic.Bool
 }
@@ -65,7 +67,9 @@ func Run(ctx context.Context, c *cli.Context, conf *config.Config, path, restore
 	s := &server{
 		cli: c, conf: conf, path: path, restore: restore, level: new(slog.LevelVar), notify: newNotifier(),
 		controllers: newControllerSlot(), specQueue: driftcontrol.NewSpecQueue(),
+		receivers: make(chan []notify.Receiver, 1),
 	}
+	s.receivers <- conf.Notify
 	s.level.Set(conf.LogLevel)
 	s.log = newLogger(c.Err, conf, s.level)
 	if err := s.open(ctx); err != nil {
@@ -94,8 +98,8 @@ func (s *server) open(ctx context.Context) error {
 	node, err := cluster.Open(ctx, s.conf.DataDir, cluster.Options{
 		Membership: &cluster.Membership{
 			ID: s.conf.Name, Network: s.port, Profile: s.conf.Profile, BootstrapExpect: s.conf.Expect,
-			RetryJoin: s.conf.RetryJoin,
-			Restore:   s.restore, Version: s.cli.Build.Version, Keys: s.keys, Answer: s.controllers.answerMember,
+			RetryJoin: s.conf.RetryJoin, CertificateEnds: s.certificateEnds,
+			Restore: s.restore, Version: s.cli.Build.Version, Keys: s.keys, Answer: s.controllers.answerMember,
 		},
 		Mode: s.conf.Mode, Fleet: s.conf.Fleet, Logger: s.log, Fatal: s.exitOnDiskHang,
 	})
@@ -197,6 +201,7 @@ func (s *server) runUntilStopped(ctx context.Context) error {
 	running.Go(func() { s.notify.feedWatchdog(work, s.isAlive) })
 	running.Go(func() { s.disconnectRevoked(work) })
 	running.Go(func() { s.writeAuditLogs(work) })
+	running.Go(func() { s.sendNotifications(work) })
 	running.Go(func() { s.pollKeys(work) })
 	running.Go(func() { s.uploads.Run(work) })
 	running.Go(func() { s.sweepImages(work) })
@@ -236,7 +241,7 @@ func (s *server) isAlive() bool {
 	return s.node.Err() == nil
 }
 
-// reload reads the certificate and the log level again.
+// reload reads the certificate, the log level and the notify blocks again.
 func (s *server) reload() {
 	s.notify.send("RELOADING=1")
 	defer s.notify.send("READY=1")
@@ -247,11 +252,12 @@ func (s *server) reload() {
 	}
 	conf, _, diags := config.Read(s.path)
 	if diags.HasErrors() {
-		s.log.Error("the configuration has mistakes, the old log level stays", "mistakes", len(diags.Errs()),
-			"first", diags.Errs()[0].Error())
+		s.log.Error("the configuration has mistakes, the old log level stays, as do the notify blocks",
+			"mistakes", len(diags.Errs()), "first", diags.Errs()[0].Error())
 		return
 	}
 	s.level.Set(conf.LogLevel)
+	s.receivers <- conf.Notify
 	s.log.Info("reloaded", "level", conf.LogLevel.String())
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/pki"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/archive"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/notify"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/server/api/sso"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -81,6 +82,8 @@ type Config struct {
 	// Page has public_url, console_ttl and session_lifetime. The API supplies their defaults.
 	Page api.Page
 	OIDC *sso.Config // nil without single sign-on
+	// Notify has the notify blocks, with their secrets.
+	Notify []notify.Receiver
 
 	ranges map[string]hcl.Range // the source range of each attribute that is set
 }

@@ -30,13 +30,7 @@ func oidcAttributes(o *sso.Config) []attribute {
 			o.ClientSecret, err = r.readFile(v.AsString())
 			return err
 		}},
-		{"ca_file", cty.String, func(r *reader, v cty.Value) error {
-			text, err := r.readFile(v.AsString())
-			if o.CAs = x509.NewCertPool(); err == nil && !o.CAs.AppendCertsFromPEM([]byte(text)) {
-				return fmt.Errorf("%s has no certificate in PEM format", v.AsString())
-			}
-			return err
-		}},
+		{"ca_file", cty.String, setAuthorities(&o.CAs)},
 		{"scopes", cty.List(cty.String), func(_ *reader, v cty.Value) error {
 			o.Scopes = []string{}
 			for _, scope := range v.AsValueSlice() {
@@ -49,6 +43,17 @@ func oidcAttributes(o *sso.Config) []attribute {
 		}},
 		{"name_claim", cty.String, setFilled(&o.NameClaim)},
 		{"groups_claim", cty.String, setFilled(&o.GroupsClaim)},
+	}
+}
+
+// setAuthorities returns a setter for a file of certificates.
+func setAuthorities(field **x509.CertPool) func(*reader, cty.Value) error {
+	return func(r *reader, v cty.Value) error {
+		text, err := r.readFile(v.AsString())
+		if *field = x509.NewCertPool(); err == nil && !(*field).AppendCertsFromPEM([]byte(text)) {
+			return fmt.Errorf("%s has no certificate in PEM format", v.AsString())
+		}
+		return err
 	}
 }
 

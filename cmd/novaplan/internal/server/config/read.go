@@ -221,10 +221,15 @@ func (r *reader) read(body hcl.Body) {
 	schema := schemaOf(serverAttributes())
 	schema.Blocks = []hcl.BlockHeaderSchema{
 		{Type: "tls"}, {Type: "log"}, {Type: "settings"}, {Type: "archive"}, {Type: "oidc"},
+		{Type: "notify", LabelNames: []string{"name"}},
 	}
 	content := r.readBody(body, schema, serverAttributes())
 	seen := map[string]bool{}
 	for _, block := range content.Blocks {
+		if block.Type == "notify" {
+			r.readNotify(block)
+			continue
+		}
 		if seen[block.Type] {
 			r.errorf(block.DefRange, "A second "+block.Type+" block", "There is one already.")
 			continue

@@ -28,6 +28,8 @@ type Registry struct {
 	durations    *prometheus.HistogramVec
 	observations *prometheus.HistogramVec
 	repaired     *prometheus.CounterVec
+	notified     *prometheus.CounterVec
+	collector    *collector
 }
 
 const prefix = "novaplan_"
@@ -39,7 +41,8 @@ func New(sources Sources) (*Registry, error) {
 		return nil, err
 	}
 	m := &Registry{
-		registry: prometheus.NewRegistry(), routes: known,
+		registry: prometheus.NewRegistry(), routes: known, notified: newNotifications(),
+		collector: &collector{Sources: sources, capacity: capacityCache{count: planner.CapacityOf}},
 		elected: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: prefix + "leaderships_total", Help: "Times that this member became the leader.",
 		}),
@@ -74,7 +77,7 @@ func New(sources Sources) (*Registry, error) {
 	}
 	m.startCounters()
 	m.registry.MustRegister(m.elected, m.failed, m.plans, m.calls, m.ended, m.durations, m.observations, m.repaired,
-		&collector{Sources: sources, capacity: capacityCache{count: planner.CapacityOf}},
+		m.notified, m.collector,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m, nil
 }

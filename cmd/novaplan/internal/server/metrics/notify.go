@@ -1,0 +1,31 @@
+package metrics
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+)
+
+func newNotifications() *prometheus.CounterVec {
+	return prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: prefix + "notifications_total", Help: "Attempts to deliver a notification, by notify block and result.",
+	}, []string{"receiver", "result"})
+}
+
+// NotificationMeter starts the series of a receiver, and returns the function that counts an attempt.
+func (m *Registry) NotificationMeter(receiver string) func(error) {
+	ok, failed := m.notified.WithLabelValues(receiver, "ok"), m.notified.WithLabelValues(receiver, "error")
+	return func(err error) {
+		if err != nil {
+			failed.Inc()
+		} else {
+			ok.Inc()
+		}
+	}
+}
+
+// Capacity returns the count that scrapes use, or nil until every host has been observed.
+func (m *Registry) Capacity(st state.State, seen *planner.Observed) *planner.Capacity {
+	return m.collector.capacity.get(st, seen)
+}

@@ -1,0 +1,6 @@
+// Package notify tells people what happens in a fleet, by webhook, mail and command. Begin at Service.Run.
+//
+// Nothing is queued in memory. The record has each receiver's place in the history and the conditions that it knows
+// of (state.Receiver). The leader composes a message from the difference to the present, delivers it, and then commits
+// the new place. So a message arrives at least once, whoever leads, and a receiver that was down gets one summary.
+package notify

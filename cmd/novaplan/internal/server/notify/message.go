@@ -1,0 +1,189 @@
+package notify
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/novaplan/novaplan/internal/escape"
+)
+
+// Kind is what a notice is about.
+type Kind string
+
+const (
+	noLeader        Kind = "no_leader"
+	fencing         Kind = "fencing"
+	hostSilent      Kind = "host_silent"
+	evacuation      Kind = "evacuation"
+	frozen          Kind = "frozen"
+	fenceDevice     Kind = "fence_device"
+	backupFailed    Kind = "backup_failed"
+	operationFailed Kind = "operation_failed"
+	nPlusOne        Kind = "n_plus_one"
+	memberUnhealthy Kind = "member_unhealthy"
+	certificate     Kind = "certificate"
+	planWaiting     Kind = "plan_waiting"
+
+	// These pass every filter.
+	gap  Kind = "gap"
+	test Kind = "test"
+)
+
+// Kinds returns the kinds that a receiver can choose from, the gravest first.
+func Kinds() []Kind {
+	return []Kind{
+		noLeader, fencing, hostSilent, evacuation, frozen, fenceDevice, backupFailed, operationFailed, nPlusOne,
+		memberUnhealthy, certificate, planWaiting,
+	}
+}
+
+func (k Kind) isUrgent() bool {
+	return k == noLeader || k == fencing || k == hostSilent || k == evacuation
+}
+
+// The values of Notice.Status.
+const (
+	happened = "event"
+	firing   = "firing"
+	resolved = "resolved"
+)
+
+// Notice is an event, or the beginning or end of a condition.
+type Notice struct {
+	Kind    Kind      `json:"kind"`
+	Status  string    `json:"status"`
+	Subject string    `json:"subject"`
+	Text    string    `json:"text"`
+	At      time.Time `json:"at"`
+	Event   uint64    `json:"event,omitempty"` // its number in the history
+	Stage   string    `json:"stage,omitempty"` // of fencing
+}
+
+func (n Notice) line() string {
+	if n.Status == resolved {
+		return "Resolved: " + n.Subject + ": " + n.Text
+	}
+	return n.Subject + ": " + n.Text
+}
+
+// Message is what a receiver gets at one time.
+type Message struct {
+	ID        string       `json:"id"` // the same whenever the same notices are sent again
+	Timestamp time.Time    `json:"timestamp"`
+	Fleet     string       `json:"fleet"`
+	Member    string       `json:"member"`
+	URL       string       `json:"url,omitempty"`
+	Notices   []Notice     `json:"notices"`
+	Omitted   map[Kind]int `json:"omitted,omitempty"` // counts the older notices that aren't listed
+}
+
+// Limits on a message.
+const (
+	maxOfKind     = 20
+	maxOfFencing  = 200
+	maxNoticeText = 2000 // bytes, as the next two
+	maxTitle      = 150
+	maxChatText   = 12_000
+)
+
+// add lists a notice, in place of the oldest one of its kind if there are many.
+func (m *Message) add(n Notice) {
+	n.Subject, n.At = shorten(n.Subject, maxNoticeText), n.At.UTC()
+	n.Text = shorten(n.Text, maxNoticeText)
+	oldest, count := 0, 0
+	for i, old := range slices.Backward(m.Notices) {
+		if old.Kind == n.Kind {
+			if old.Event == n.Event && old.line() == n.line() {
+				return
+			}
+			oldest, count = i, count+1
+		}
+	}
+	if count == maxOfFencing || count == maxOfKind && n.Kind != fencing {
+		if m.Omitted == nil {
+			m.Omitted = map[Kind]int{}
+		}
+		m.Omitted[n.Kind]++
+		m.Notices = slices.Delete(m.Notices, oldest, oldest+1)
+	}
+	m.Notices = append(m.Notices, n)
+}
+
+// seal orders the notices, and derives the ID from them and from what tells this occasion from others.
+func (m *Message) seal(occasion ...any) {
+	kinds := append(Kinds(), gap)
+	slices.SortStableFunc(m.Notices, func(a, b Notice) int {
+		return cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind))
+	})
+	sum := sha256.New()
+	fmt.Fprintln(sum, occasion...)
+	for _, n := range m.Notices {
+		fmt.Fprintln(sum, n.Kind, n.Status, n.Subject, n.Event)
+	}
+	m.ID = fmt.Sprintf("msg_%x", sum.Sum(nil)[:16])
+}
+
+// shorten returns text as one line of about most bytes or fewer.
+func shorten(text string, most int) string {
+	if text = escape.Line(text); len(text) > most {
+		return strings.ToValidUTF8(text[:most], "") + "..."
+	}
+	return text
+}
+
+// title names the newest notice of the gravest kind. Good news hides no bad news.
+func (m *Message) title() string {
+	first, more := m.Notices[0], len(m.Notices)-1
+	for _, n := range m.Notices {
+		if n.Status != resolved && (n.Kind == first.Kind || first.Status == resolved) {
+			first = n
+		}
+	}
+	for _, n := range m.Omitted {
+		more += n
+	}
+	title := shorten(fmt.Sprintf("[novaplan %s] %s", m.Fleet, first.line()), maxTitle)
+	if more > 0 {
+		title += fmt.Sprintf(" (and %d more)", more)
+	}
+	return title
+}
+
+// text lists the notices in about most bytes, and counts the rest.
+func (m *Message) text(most int) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "novaplan, fleet %s:\n", m.Fleet)
+	cut := map[Kind]int{}
+	for _, n := range m.Notices {
+		if b.Len() < most {
+			fmt.Fprintf(&b, "%s %s\n", n.At.Format("Jan 2 15:04:05 MST"), n.line())
+		} else {
+			cut[n.Kind]++
+		}
+	}
+	for _, kind := range append(Kinds(), gap) {
+		if n := cut[kind] + m.Omitted[kind]; n > 0 {
+			fmt.Fprintf(&b, "%d more of kind %s; see novaplan events and novaplan status\n", n, kind)
+		}
+	}
+	return strings.TrimSpace(b.String() + m.URL)
+}
+
+// chatMarkup keeps names and errors, which tenants can choose, from calling a whole channel or disguising a link.
+var chatMarkup = strings.NewReplacer("<", "&lt;", "](", "]\u200b(", "@", "@\u200b")
+
+// encode returns the message as a line of JSON.
+func (m *Message) encode() []byte {
+	data, _ := json.Marshal(struct { // Strings, numbers and the record's times always encode.
+		Type  string `json:"type"`
+		Title string `json:"title"`
+		Text  string `json:"text"`
+		*Message
+	}{"novaplan.notification", m.title(), chatMarkup.Replace(m.text(maxChatText)), m})
+	return append(data, '\n')
+}

@@ -1,0 +1,334 @@
+package notify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+const kvm1, kvm2 spec.Address = "host.kvm1", "host.kvm2"
+
+// world is three members with one record, in virtual time. The test holds mu except while it lets time pass.
+type world struct {
+	*testing.T
+	mu       sync.Mutex
+	st       state.State
+	leader   string
+	term     uint64
+	members  []cluster.MemberInfo
+	seen     *planner.Observed
+	failing  []string // hosts whose loss isn't absorbed
+	noQuorum bool
+	failures int
+	configs  []chan []Receiver
+	ops      *inbox
+}
+
+type node struct {
+	*world
+	id string
+}
+
+func locked[T any](w *world, read func() T) T {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return read()
+}
+
+func (n node) State() state.State { return locked(n.world, func() state.State { return n.st }) }
+
+func (n node) Leader() (id, address string) {
+	return locked(n.world, func() string { return n.leader }), ""
+}
+
+func (n node) Term() uint64 {
+	return locked(n.world, func() uint64 { return map[string]uint64{n.leader: n.term}[n.id] })
+}
+
+func (n node) Members(context.Context) ([]cluster.MemberInfo, error) {
+	return locked(n.world, func() []cluster.MemberInfo { return slices.Clone(n.members) }), nil
+}
+
+func (n node) Propose(_ context.Context, c state.Command) (state.Result, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.noQuorum || n.leader != n.id {
+		return state.Result{}, cluster.ErrNotLeader
+	}
+	return n.apply(c), nil
+}
+
+func (w *world) apply(c state.Command) (r state.Result) {
+	w.st, r = state.Apply(w.st, state.Entry{Index: w.st.Index + 1, Term: w.term, At: time.Now(), Command: c})
+	return r
+}
+
+type inbox struct {
+	w           *world
+	down, hangs bool
+	tried       []string // IDs
+	got         []*Message
+}
+
+func (in *inbox) Send(ctx context.Context, m *Message) error {
+	if locked(in.w, func() bool { return in.hangs }) {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	return locked(in.w, func() error {
+		if in.tried = append(in.tried, m.ID); in.down {
+			return errors.New("down")
+		}
+		in.got = append(in.got, m)
+		return nil
+	})
+}
+
+func (in *inbox) as(name string, kinds ...Kind) Receiver {
+	return Receiver{Name: name, Kinds: kinds, Timeout: time.Hour, Transport: in}
+}
+
+// expect lets time pass, and takes the notices that have arrived. Each must begin as wanted.
+func (in *inbox) expect(d time.Duration, want ...string) {
+	in.w.Helper()
+	in.w.pass(d)
+	var got []string
+	for _, m := range in.got {
+		for _, n := range m.Notices {
+			got = append(got, string(n.Kind)+" "+n.line())
+		}
+	}
+	if in.got = nil; !slices.EqualFunc(got, want, strings.HasPrefix) {
+		in.w.Fatalf("got %q, want %q", got, want)
+	}
+}
+
+func (w *world) pass(d time.Duration) {
+	w.mu.Unlock()
+	time.Sleep(d)
+	synctest.Wait()
+	w.mu.Lock()
+}
+
+func (w *world) configure(receivers ...Receiver) {
+	for _, c := range w.configs {
+		c <- receivers
+	}
+	w.pass(lookInterval)
+}
+
+func (w *world) elect(id string) { w.leader, w.term, w.seen = id, w.term+1, nil }
+
+func (w *world) observe(h planner.HostObservation) {
+	w.seen = &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{kvm1: &h, kvm2: {Reachable: true}}}
+}
+
+func (w *world) event(outcome state.EventOutcome) {
+	w.st.LastEvent++
+	w.st.History = w.st.History.With(fmt.Sprintf("%020d", w.st.LastEvent),
+		&state.Event{Seq: w.st.LastEvent, Kind: "operation", Address: "instance.web", Outcome: outcome})
+}
+
+func (w *world) fence(stage state.FenceStage, evidence, waits string) {
+	w.apply(state.Command{SetFencing: &state.SetFencing{
+		Host: kvm1, Version: w.st.HostFencing(kvm1).Version, Epoch: w.term,
+		Stage: stage, Evidence: evidence, Waits: waits,
+	}})
+}
+
+func inWorld(t *testing.T, run func(*world)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{T: t, leader: "a", term: 1, st: state.State{Level: state.Level}}
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.st.Desired = state.NewDesired(&spec.Spec{Hosts: []spec.Host{
+			{Address: kvm1, Name: "kvm1", Fence: &spec.Fence{Agent: "fence_ipmilan"}}, {Address: kvm2, Name: "kvm2"},
+		}})
+		w.st.Hosts = w.st.Hosts.With(string(kvm1), &state.Host{Address: kvm1})
+		w.event(state.OutcomeFailed) // It is older than the receiver, who never hears of it.
+		for _, id := range []string{"a", "b", "c"} {
+			s := &Service{
+				Sender: Sender{Member: id}, Node: node{w, id}, Log: slog.New(slog.DiscardHandler),
+				Observed: func() *planner.Observed { return locked(w, func() *planner.Observed { return w.seen }) },
+				Capacity: func(state.State, *planner.Observed) *planner.Capacity {
+					c := &planner.Capacity{}
+					c.Survival.Failing = locked(w, func() []string { return w.failing })
+					return c
+				},
+				Meter: func(string) func(error) {
+					return func(err error) {
+						if err != nil {
+							locked(w, func() int { w.failures++; return 0 })
+						}
+					}
+				},
+			}
+			config := make(chan []Receiver, 1)
+			w.configs = append(w.configs, config)
+			w.members = append(w.members, cluster.MemberInfo{ID: id, Healthy: true})
+			go s.Run(t.Context(), config)
+		}
+		w.ops = &inbox{w: w}
+		w.configure(w.ops.as("ops", Kinds()...))
+		run(w)
+	})
+}
+
+func TestFencingIsToldOnceWhoeverLeads(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.st.Instances = w.st.Instances.With("instance.db", &state.Instance{Host: kvm1})
+		w.fence(state.HostSuspect, "silent", "quiet time")
+		w.ops.expect(lookInterval, "fencing host.kvm1: suspect: silent; quiet time")
+		w.ops.down = true
+		w.fence(state.HostFencing, "nobody hears it", "")
+		w.fence(state.HostFenced, "it is off", "local disks")
+		w.event(state.OutcomeEvacuated)
+		w.ops.expect(time.Minute)
+		w.elect("b")
+		w.ops.down = false
+		w.ops.expect(10*time.Minute, "fencing host.kvm1: fencing: nobody", "fencing host.kvm1: fenced: it is off",
+			"evacuation instance.web", "evacuation host.kvm1: it is fenced, and still has instance.db; local disks")
+		w.elect("a")
+		w.ops.expect(10 * time.Minute)
+		w.fence(state.HostReturning, "it answers", "")
+		w.ops.expect(time.Minute, "fencing host.kvm1: returning", "evacuation Resolved: host.kvm1")
+	})
+}
+
+func TestOnlyALostCommitRepeatsAMessage(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.noQuorum = true
+		w.event(state.OutcomeBackupFailed)
+		w.ops.expect(time.Minute, "backup_failed")
+		w.elect("b")
+		w.noQuorum = false
+		w.ops.expect(time.Minute, "backup_failed")
+		w.elect("a")
+		if w.ops.expect(time.Minute); w.ops.tried[0] != w.ops.tried[1] {
+			w.Errorf("the repetition can't be recognised: %q", w.ops.tried)
+		}
+	})
+}
+
+func TestSilentHost(t *testing.T) {
+	inWorld(t, func(w *world) {
+		silent, answers := planner.HostObservation{Error: "no route"}, planner.HostObservation{Reachable: true}
+		for _, h := range []planner.HostObservation{silent, answers, silent} {
+			w.observe(h)
+			w.ops.expect(50 * time.Second)
+		}
+		w.ops.expect(time.Minute, "host_silent host.kvm1: it doesn't answer: no route; fencing is not enabled")
+		w.elect("b")
+		w.ops.expect(2 * time.Minute) // The new leader hasn't looked yet.
+		w.observe(silent)
+		w.ops.expect(2 * time.Minute)
+		w.observe(answers)
+		w.ops.expect(time.Minute, "host_silent Resolved: host.kvm1: it answers again")
+		w.st.Roll = &state.Roll{Hosts: []state.RollHost{{Host: state.HostRef{Name: "kvm1"}, Stage: state.RollEmpty}}}
+		w.observe(silent)
+		w.ops.expect(2 * time.Minute)
+	})
+}
+
+func TestConditionsBeginAndEnd(t *testing.T) {
+	const day = 24 * time.Hour
+	inWorld(t, func(w *world) {
+		check := func(problem string) {
+			id := w.st.FenceDevices(w.st.Desired.Index.Hosts[kvm1])[0].ID
+			w.apply(state.Command{NoteFenceChecks: &state.NoteFenceChecks{
+				Host: kvm1, Checks: []state.FenceCheck{{ID: id, Problem: problem}},
+			}})
+		}
+		check("wrong password")
+		w.st.Instances = w.st.Instances.With("instance.db", &state.Instance{Phase: state.Frozen, Why: "two copies"})
+		w.st.Plans = w.st.Plans.With("p", &state.PendingPlan{ID: "p", Manifest: state.Revision{Stack: "shop"}})
+		w.failing = []string{"kvm2"}
+		w.members[2] = cluster.MemberInfo{ID: "c", Problem: "behind"}
+		w.members[2].CertificateEnds = time.Now().Add(day + 15*time.Minute)
+		w.ops.expect(10*time.Minute, "fence_device host.kvm1: fence_ipmilan fails its check: wrong password",
+			"certificate server c", "frozen instance.db: frozen: two copies", "plan_waiting stack shop: plan p",
+			"member_unhealthy server c: behind", "n_plus_one fleet")
+		w.ops.expect(10*time.Minute, "certificate server c")
+		check("")
+		w.st.Instances, w.st.Plans, w.failing = w.st.Instances.Without("instance.db"), w.st.Plans.Without("p"), nil
+		w.members[2] = cluster.MemberInfo{ID: "c", Healthy: true, CertificateEnds: time.Now().Add(365 * day)}
+		w.ops.expect(10*time.Minute, "frozen Resolved", "fence_device Resolved", "member_unhealthy Resolved",
+			"certificate Resolved", "plan_waiting Resolved", "n_plus_one Resolved")
+	})
+}
+
+func TestOneMemberTellsThatNobodyLeads(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.configs[0] <- nil
+		w.configs, w.members[0].LastContact = w.configs[1:], time.Hour
+		w.elect("")
+		w.ops.expect(50 * time.Second)
+		w.ops.expect(time.Minute, "no_leader server b: it knows no leader")
+		w.configure(w.ops.as("ops", noLeader))
+		w.elect("c")
+		w.ops.expect(time.Minute, "no_leader Resolved: server b")
+	})
+}
+
+func TestAStormIsSummedUp(t *testing.T) {
+	inWorld(t, func(w *world) {
+		const failures = 360
+		for range failures {
+			w.event(state.OutcomeFailed)
+			w.pass(10 * time.Second)
+		}
+		w.fence(state.HostSuspect, "silent", "")
+		w.pass(urgentPause)
+		told := 0
+		for _, m := range w.ops.got {
+			told += len(m.Notices) + m.Omitted[operationFailed]
+		}
+		last := w.ops.got[len(w.ops.got)-1]
+		if told != failures+1 || len(w.ops.got) > 12 || len(last.Notices) != maxOfKind+1 ||
+			!strings.Contains(last.title(), "suspect") ||
+			!strings.Contains(last.text(1), "more of kind operation_failed") {
+			w.Errorf("%d messages tell of %d events; the last: %s", len(w.ops.got), told, last.encode())
+		}
+	})
+}
+
+func TestReceiversAreIndependent(t *testing.T) {
+	inWorld(t, func(w *world) {
+		down, slow := &inbox{w: w, down: true}, &inbox{w: w, hangs: true}
+		w.configure(slow.as("slow", Kinds()...), down.as("down", Kinds()...), w.ops.as("ops", backupFailed))
+		w.event(state.OutcomeBackupFailed)
+		w.event(state.OutcomeFailed)
+		w.ops.expect(lookInterval, "backup_failed")
+		if w.pass(time.Hour); len(down.tried) > 20 || w.failures != len(down.tried)+1 {
+			w.Errorf("%d attempts in an hour, and %d failures counted", len(down.tried), w.failures)
+		}
+		down.down, slow.hangs = false, false
+		down.expect(5*time.Minute, "backup_failed", "operation_failed")
+		slow.expect(0, "backup_failed", "operation_failed")
+	})
+}
+
+func TestOnlyUnreadEventsMakeAGap(t *testing.T) {
+	inWorld(t, func(w *world) {
+		for range maxSkipped {
+			w.event("")
+		}
+		w.ops.expect(time.Minute)
+		w.event(state.OutcomeFailed)
+		w.event(state.OutcomeFailed)
+		w.st.History = state.Map[*state.Event]{}
+		w.ops.expect(time.Minute, "gap history: 2 events")
+	})
+}
