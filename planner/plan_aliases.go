@@ -196,6 +196,7 @@ const (
 	CodeHostRenamed     = plan.CodeHostRenamed
 	CodeHostHoldsTrash  = plan.CodeHostHoldsTrash
 	CodeFenced          = plan.CodeFenced
+	CodeFenceDevice     = plan.CodeFenceDevice
 	CodeFencedRuns      = plan.CodeFencedRuns
 	CodeFrozen          = plan.CodeFrozen
 	CodeElsewhere       = plan.CodeElsewhere

@@ -58,7 +58,7 @@ func TestConsent(t *testing.T) {
 	const long = 1000 * time.Hour
 	all := spec.Quota{Stack: "*", Pools: []spec.Address{"pool.q"}, PhysicalNetworks: []string{"n0", "n1"}}
 	all.Limits = limits{
-		spec.QuotaShare: 1, spec.QuotaBackupFolders: 1, spec.QuotaMinBackupInterval: 60,
+		spec.QuotaShare: 1, spec.QuotaBackupFolders: 1, spec.QuotaMinBackupInterval: 60, spec.QuotaMaxPriority: 5,
 		spec.QuotaMaxRetention: spec.Unlimited, spec.QuotaMaxTimeout: spec.Unlimited,
 	}
 	backup := func(b spec.Backup) func(*spec.Spec, int) {
@@ -78,6 +78,7 @@ func TestConsent(t *testing.T) {
 		"backup_folders = true": backup(spec.Backup{Interval: long, Keep: 1, Folder: "daily"}),
 		"min_backup_interval":   backup(spec.Backup{Interval: time.Minute, Keep: 1}),
 		"max_retention above":   func(s *spec.Spec, i int) { s.Instances[i].TrashRetention = long },
+		"max_priority = 5":      func(s *spec.Spec, i int) { s.Instances[i].Priority = 5 },
 		"max_timeout above":     func(s *spec.Spec, i int) { s.Instances[i].ShutdownTimeout = long },
 		"min_healthy_time": func(s *spec.Spec, i int) {
 			s.Instances[i].Update = &spec.Update{MinHealthyTime: long}

@@ -27,7 +27,7 @@ func (c *Controller) Doctor(ctx context.Context, desired *spec.Spec) ([]planner.
 		return nil, err
 	}
 	return doctor.Run(ctx, hostsAdapter{c}, doctor.Request{
-		Spec: s, State: st, Observed: seen, Parallel: c.opts.ParallelHosts, Timeout: c.opts.Connect,
+		Spec: s, State: st, Observed: seen, Parallel: c.opts.ParallelHosts, Timeout: c.opts.Connect, Devices: c.fencer,
 	})
 }
 

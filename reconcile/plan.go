@@ -60,6 +60,9 @@ func (c *Controller) computePlan(
 	if !opts.Destroy {
 		c.checkImageSources(st, trusted, plan)
 	}
+	if !opts.Destroy && opts.Tenant == "" {
+		c.fencer.ReviewPlan(ctx, st, proposed.Whole(), plan)
+	}
 	return plan, seen, proposed, nil
 }
 

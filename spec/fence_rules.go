@@ -17,7 +17,7 @@ type refusal struct{ patterns, why string }
 
 var refusedAgents = []refusal{
 	{"dummy* ack_manual heuristics_* compute evacuate", "switches nothing off"},
-	{"scsi* mpath* brocade cisco_mds sanbox2 ifmib *_net", "cuts a host off its storage or network, but its guests run on"},
+	{"scsi* mpath* brocade cisco_mds sanbox2 ifmib *_net", "only disconnects a host, but its guests run on"},
 	{"kdump* sbd watchdog sanlock* ovh rcd_serial crosslink legacy tool node", "can't read back that the power is off"},
 }
 
@@ -44,7 +44,8 @@ func isFenceWord(s string) bool {
 func CheckFenceAgent(agent string) error {
 	kind, ok := strings.CutPrefix(agent, "fence_")
 	if !ok || !isFenceWord(kind) {
-		return fmt.Errorf(`%.80q isn't the name of a fence agent: write one such as "fence_ipmilan", without a path`, agent)
+		return fmt.Errorf(`%.80q isn't the name of a fence agent: write one such as "fence_ipmilan", without a path`,
+			agent)
 	}
 	for _, r := range refusedAgents {
 		if matchesAny(r.patterns, kind) {
@@ -69,7 +70,7 @@ func CheckFenceOption(name, value string) error {
 		return fmt.Errorf("%.80q isn't the name of an option, which has letters, digits, _ and -", name)
 	}
 	for _, r := range refusedOptions {
-		if matchesAny(r.patterns, key) && key != "api_path" && key != "identity_file" { // a part of a URL, and ssh's key
+		if matchesAny(r.patterns, key) && key != "api_path" && key != "identity_file" { // a URL's path; ssh's key
 			return fmt.Errorf("the option %s %s: remove it", name, r.why)
 		}
 	}

@@ -19,8 +19,8 @@ const (
 // BMCPassword is the password in every FenceBlock.
 const BMCPassword = "lab-secret"
 
-// FenceBlock gives the host a BMC, unless it has one, and returns the fence block for it. The BMC can be reached from this
-// machine and from every host that is connected.
+// FenceBlock gives the host a BMC, unless it has one, and returns the fence block for it. The BMC can be reached from
+// this machine and from every host that is connected.
 func (l *Lab) FenceBlock(host string) string { l.t.Helper(); return l.askBMC(host) }
 
 // SetBMC replaces the fault of the host's BMC. Heal doesn't undo it.

@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// RunTethered runs a command of exec.CommandContext. It and its children are killed when it ends, when its context ends,
-// and when this process dies.
+// RunTethered runs a command of exec.CommandContext. It and its children are killed when it ends, when its context
+// ends, and when this process dies.
 //
 // They join the process group of a shell, which kills the group when its input is closed. Pdeathsig would spare the
 // children, and only Linux has it.

@@ -82,6 +82,7 @@ const (
 	CodeHostRenamed     = "host-renamed"      // a removed and a new host are one machine
 	CodeHostHoldsTrash  = "host-holds-trash"  // a host left the spec with disks in its trash
 	CodeFenced          = "fenced"            // instances have their disks on a fenced host
+	CodeFenceDevice     = "fence-device"      // a fence agent is missing, or refuses its options
 	CodeFencedRuns      = "fenced-runs"       // instances are running on a fenced host
 	CodeFrozen          = "frozen"            // it can't be known where it runs
 	CodeElsewhere       = "elsewhere"         // the domain is on another host than recorded

@@ -32,6 +32,7 @@ type Request struct {
 	Observed *planner.Observed // a recent observation of the hosts
 	Parallel int               // number of hosts that are checked at once; at least 1
 	Timeout  time.Duration     // timeout of a call to a host
+	Devices  Devices           // if nil, fence devices aren't read
 }
 
 // Run checks each host of the spec, and whether the hosts can migrate to each other. It returns the results in spec
@@ -39,7 +40,9 @@ type Request struct {
 func Run(ctx context.Context, hosts Hosts, req Request) ([]planner.Check, error) {
 	c := &checker{Request: req, hosts: hosts, infos: map[spec.Address]hypervisor.HostInfo{}}
 	perHost := make([][]planner.Check, len(req.Spec.Hosts))
-	c.forEach(len(perHost), func(i int) { perHost[i] = c.checkHost(ctx, &req.Spec.Hosts[i]) })
+	c.forEach(len(perHost), func(i int) {
+		perHost[i] = append(c.checkHost(ctx, &req.Spec.Hosts[i]), c.checkFenceDevices(ctx, i)...)
+	})
 	perPair := c.checkMigrations(ctx)
 	if err := ctx.Err(); err != nil {
 		return nil, err

@@ -97,7 +97,8 @@ user 2 true "ann" "canary1" admin 10 md5
 	} {
 		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
-	bmc, ended := exec.CommandContext(t.Context(), "ipmi_sim", "-n", "-c", "conf", "-f", "emu", "-s", "."), make(chan error)
+	bmc := exec.CommandContext(t.Context(), "ipmi_sim", "-n", "-c", "conf", "-f", "emu", "-s", ".")
+	ended := make(chan error)
 	bmc.Dir = dir
 	go func() { ended <- platform.RunTethered(bmc) }() // ipmitool repeats its first request until it listens.
 	t.Cleanup(func() { <-ended })
@@ -113,7 +114,7 @@ func TestIPMI(t *testing.T) {
 	wantError(t, a.SetSwitch(t.Context(), with(s, "password=canary2"), false), "check username and password")
 
 	must(t, os.WriteFile(filepath.Join(dir, "stuck"), nil, 0o600))
-	wantError(t, a.SetSwitch(t.Context(), with(s, "power_timeout=8", "stonith_status_sleep=0"), false), "didn't change")
+	wantError(t, a.SetSwitch(t.Context(), with(s, "power_timeout=5", "stonith_status_sleep=0"), false), "didn't change")
 
 	silent, err := net.ListenPacket("udp", "127.0.0.1:0")
 	must(t, err)

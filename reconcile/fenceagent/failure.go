@@ -56,8 +56,8 @@ func lastLine(text string) (last string) {
 	return last
 }
 
-// scrub replaces the values of options by their names, also as a URL, a shell or Python would quote them. Any option may
-// be sensitive, but a very short value is more likely a part of something else, unless it is a password.
+// scrub replaces the values of options by their names, also as a URL, a shell or Python would quote them. Any option
+// may be sensitive, but a very short value is more likely a part of something else, unless it is a password.
 func scrub(text string, options map[string]string) string {
 	var pairs []string
 	longestFirst := func(a, b string) int { return cmp.Or(len(options[b])-len(options[a]), cmp.Compare(a, b)) }

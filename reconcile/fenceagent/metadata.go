@@ -78,7 +78,7 @@ func (m *metadata) parameter(name string) (found *parameter) {
 	return found
 }
 
-// switchesPower reports whether the agent can switch power off and read it back. One for a network's ports has no reboot.
+// switchesPower reports whether the agent can switch power and read it back. One for network ports has no reboot.
 func (m *metadata) switchesPower() bool {
 	lacks := func(name string) bool { return !slices.Contains(m.Actions, action{Name: name}) }
 	return !slices.ContainsFunc([]string{"on", "off", "status", "reboot"}, lacks)

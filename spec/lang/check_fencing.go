@@ -15,7 +15,8 @@ func (ev *evaluator) warnFencingOff(blocks []*block, s *spec.Spec) {
 	const summary, effect = "Fencing is not enabled", "No host is switched off unless you run novaplan fence. "
 	if len(blocks) > 0 {
 		if blocks[0].content.attr(fencingTable.sch, "enabled") == nil && !s.Tenant {
-			ev.warnOnce(blocks[0].def, summary, effect+"Write enabled = true to let a server do it, or enabled = false.")
+			ev.warnOnce(blocks[0].def, summary,
+				effect+"Write enabled = true to let a server do it, or enabled = false.")
 		}
 	} else if i := slices.IndexFunc(s.Hosts, func(h spec.Host) bool { return h.Fence != nil }); i >= 0 {
 		ev.warnOnce(ev.fenceRange(&s.Hosts[i], 0, ""), summary, effect+"To let a server fence silent hosts, check the "+
@@ -62,8 +63,8 @@ func (ev *evaluator) checkFences(s *spec.Spec) {
 				report(ev.fenceRange(h, n, ""), "Duplicate fence device", fmt.Sprintf("%s has this device too, so the "+
 					"wrong host could be switched off. Give each host its own ip or plug.", other.host))
 			case other == this:
-				report(ev.fenceRange(h, n, ""), "Duplicate fence device", "The host has this device twice in one level. "+
-					"Give each power supply its own ip or plug.")
+				report(ev.fenceRange(h, n, ""), "Duplicate fence device", "The host has this device twice in one "+
+					"level. Give each power supply its own ip or plug.")
 			default:
 				uses[device] = this
 			}
@@ -114,9 +115,10 @@ func (c *checker) checkRestorable(i *spec.Instance) {
 	}
 	const summary = "No backup to restore from"
 	if !i.Backup.Elsewhere() {
-		c.fail("on_host_loss", summary, "on_host_loss = \"restore\" needs a backup block with a folder or a shared pool.")
+		c.fail("on_host_loss", summary,
+			"on_host_loss = \"restore\" needs a backup block with a folder or a shared pool.")
 	} else if pool := lookupElement[spec.Pool](c.ev, i.Backup.Pool); pool != nil && !pool.Shared {
-		c.fail("on_host_loss", summary, "%s isn't shared, so the backups in it are lost with the host. Give the backup "+
-			"block a folder or a shared pool.", pool.Address)
+		c.fail("on_host_loss", summary, "%s isn't shared, so the backups in it are lost with the host. Give the "+
+			"backup block a folder or a shared pool.", pool.Address)
 	}
 }

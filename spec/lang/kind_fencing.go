@@ -20,7 +20,8 @@ var fencingTable = (&table[spec.Fencing]{
 	single:   true,
 	fields: []field[spec.Fencing]{
 		boolField("enabled", func(f *spec.Fencing) *bool { return &f.Enabled }).
-			withDefaultDoc("false").withDoc("whether it switches the host off and starts its guests elsewhere, unasked"),
+			withDefaultDoc("false").
+			withDoc("whether it switches the host off and starts its guests elsewhere, unasked"),
 		fencingTime("patience", 5*time.Second, spec.DefaultPatience,
 			func(f *spec.Fencing) *time.Duration { return &f.Patience }).
 			withDoc("how long a host may be silent; 5s to 1h"),
@@ -39,8 +40,8 @@ var fencingTable = (&table[spec.Fencing]{
 	},
 }).build("fencing block")
 
-func fencingTime(name string, least, standard time.Duration, at func(*spec.Fencing) *time.Duration) field[spec.Fencing] {
-	return durationField(name, at).withDefaultDoc(`"` + attribute.Format(standard) + `"`).
+func fencingTime(name string, least, usual time.Duration, at func(*spec.Fencing) *time.Duration) field[spec.Fencing] {
+	return durationField(name, at).withDefaultDoc(`"` + attribute.Format(usual) + `"`).
 		withCheck(func(a *arg, f *spec.Fencing) {
 			if d := *at(f); d < least || d > time.Hour {
 				a.invalid("%s is between %s and 1h, not %s.", name, least, attribute.Format(d))

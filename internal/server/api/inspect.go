@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
+	"github.com/novaplan/novaplan/internal/server/api/scope"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -34,10 +35,12 @@ func (h *Handler) runDoctor(ctx context.Context, req *in[wire.DoctorRequest]) (*
 	if h.Inspector == nil {
 		return nil, h.readOnlyError()
 	}
+	desired, barred := scope.WithoutBarredDevices(callOf(ctx).caller, h.Planner.State(), desired)
 	checks, err := h.Inspector.Doctor(ctx, desired)
 	if err != nil {
 		return nil, err
 	}
+	checks = append(checks, barred...)
 	return respond(wire.Report{FormatVersion: wire.CheckFormat, Checks: convert.Each(checks, convert.FromCheck)})
 }
 

@@ -27,7 +27,8 @@ func Fencing(given *input.Given, out *draft.Draft) {
 		effect = "a server switches silent hosts off"
 	}
 	show := func(a spec.Address, edits []plan.AttributeChange) {
-		if edits = slices.DeleteFunc(edits, func(e plan.AttributeChange) bool { return e.Old == e.New }); len(edits) > 0 {
+		edits = slices.DeleteFunc(edits, func(e plan.AttributeChange) bool { return e.Old == e.New })
+		if len(edits) > 0 {
 			out.AddChange(&plan.Change{
 				Address: a, Name: a.Short(), Action: plan.ActUpdate, Attributes: edits,
 				Reason: state.Reason{Code: plan.ReasonSettings, Message: effect},

@@ -1,0 +1,64 @@
+package fencing
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// CheckSettings checks the agent and the options of a switch, without contacting it.
+func (f *Fencer) CheckSettings(ctx context.Context, h *spec.Host, d state.FenceDevice) error {
+	s, err := f.switchOf(h, d)
+	if err != nil {
+		return err
+	}
+	return f.env.Switches.CheckSwitch(ctx, s)
+}
+
+// ReviewPlan checks the settings of the switches that a proposed spec puts to use. Those in use are left to the hourly
+// check, so that an upgrade of the agents can't block an unrelated apply.
+func (f *Fencer) ReviewPlan(ctx context.Context, st state.State, proposed *spec.Spec, plan *planner.Plan) {
+	if !proposed.Fencing.Enabled || f.env.Switches == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, hypervisor.SwitchTimeout)
+	defer cancel()
+	inUse, told := map[string]bool{}, map[string]bool{}
+	for i := 0; i < len(st.Whole().Hosts) && st.Whole().Fencing.Enabled; i++ {
+		for _, d := range st.FenceDevices(&st.Whole().Hosts[i]) {
+			inUse[d.ID] = true
+		}
+	}
+	isExempt := func(d state.FenceDevice) bool { return d.IsLease() || inUse[d.ID] }
+	for i := range proposed.Hosts {
+		h := &proposed.Hosts[i]
+		for _, d := range slices.DeleteFunc(st.FenceDevices(h), isExempt) {
+			err := f.CheckSettings(ctx, h, d)
+			key := fmt.Sprint(h.Address.Block(), d.Name, errors.Is(err, hypervisor.ErrSwitchSettings))
+			if err != nil && !told[key] {
+				told[key] = true
+				reportSettings(plan, h, d, err)
+			}
+		}
+	}
+}
+
+func reportSettings(plan *planner.Plan, h *spec.Host, d state.FenceDevice, err error) {
+	m := planner.Message{
+		Code: planner.CodeFenceDevice, Address: h.Address, Source: h.Source,
+		Summary: fmt.Sprintf("%s of %s can't be used: %v", d.Name, h.Name, err),
+		Detail:  []string{"novaplan doctor says what to do."},
+	}
+	if m.Blocks = errors.Is(err, hypervisor.ErrSwitchSettings); m.Blocks {
+		m.Detail = []string{"Correct the fence block. man " + d.Agent + " lists the options."}
+		plan.Errors = append(plan.Errors, m)
+	} else {
+		plan.Warnings = append(plan.Warnings, m)
+	}
+}
