@@ -32,7 +32,9 @@ func commandHint(name string) string {
 		return "novaplan status looks at the hosts and shows what is there"
 	case "import":
 		return "novaplan adopt takes over guests that exist; novaplan takeover rebuilds a lost record of its own"
-	case "drain", "evacuate", "cordon", "uncordon", "undrain", "enable", "disable":
+	case "evacuate":
+		return `novaplan fence HOST frees the guests of a dead host; mode = "drain" in its block empties a live one`
+	case "drain", "cordon", "uncordon", "undrain", "enable", "disable":
 		return `write mode = "drain", "cordon" or "active" in the block of the host, then novaplan apply`
 	case "live-migration", "move", "mv":
 		return "novaplan migrate moves an instance to another host; a moved block gives it another name"

@@ -38,6 +38,8 @@ type Status struct {
 	Keeping *DriftStatus `json:"keeping,omitempty"`
 	// LeftAlone lists the files that a takeover found and didn't adopt, with reasons and advice.
 	LeftAlone []string `json:"left_alone,omitempty"`
+	// AutoFencing is set if a server fences silent hosts, and evacuates fenced ones, without being asked.
+	AutoFencing bool `json:"auto_fencing,omitempty"`
 }
 
 // BackupProblem is a reason why an instance's backups will fail.
@@ -96,6 +98,10 @@ type Host struct {
 	Disabled *ThroughAPI `json:"disabled,omitempty"`
 	// Roll is the stage of the host in a roll that is in progress.
 	Roll string `json:"roll,omitempty"`
+	// Fencing is absent while the host's stage is up.
+	Fencing *Fencing `json:"fencing,omitempty"`
+	// FenceDevices are those of the spec in force, in the order in which they are tried.
+	FenceDevices []FenceDevice `json:"fence_devices,omitempty"`
 	// Usage is that of all its guests. Only `novaplan status -usage` sets it.
 	Usage *Usage `json:"usage,omitempty"`
 }

@@ -63,8 +63,9 @@ func newFixture(t testing.TB) *fixture {
 	}
 	log := slog.New(slog.NewTextHandler(h.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	images := &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})}
-	h.ctl = reconcile.New(h.rec, sim.New(sim.Options{}),
-		reconcile.Options{Log: log, Images: reconcile.Images{Open: h.key.Open, Images: images}})
+	world := sim.New(sim.Options{})
+	h.ctl = reconcile.New(h.rec, world,
+		reconcile.Options{Log: log, Switches: world, Images: reconcile.Images{Open: h.key.Open, Images: images}})
 	for _, role := range []state.Role{state.Viewer, state.Operator, state.Admin} {
 		id, text, hash := auth.NewToken()
 		h.propose(state.Command{

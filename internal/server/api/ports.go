@@ -195,6 +195,12 @@ type RollingMaintenance interface {
 	AdvanceRoll(ctx context.Context, req planner.RollRequest) (planner.RollResult, error)
 }
 
+// Fencer is an optional interface of an Executor that switches hosts off and on.
+type Fencer interface {
+	Fence(ctx context.Context, req planner.FenceRequest) error
+	Unfence(ctx context.Context, req planner.FenceRequest) error
+}
+
 // Inspector checks hosts and rebuilds a lost record.
 type Inspector interface {
 	Doctor(ctx context.Context, desired *spec.Spec) ([]planner.Check, error)

@@ -84,7 +84,7 @@ func (h *Handler) buildStatus(
 	if h.Executor != nil {
 		h.applies.AddActivity(s, sc.Narrow(st), h.Identity)
 	}
-	s.Keeping = drift
+	s.Keeping, s.AutoFencing = drift, h.Shared && st.Whole().Fencing.Enabled
 	if h.Folder != nil {
 		s.Folder = h.Folder()
 	}

@@ -22,7 +22,7 @@ func Status(w io.Writer, s *wire.Status, o Options) error {
 	b.WriteString(pendingPlansSection(s))
 	if len(s.Hosts) > 0 && !o.Confined {
 		b.WriteByte('\n')
-		b.WriteString(hostTable(s, o))
+		b.WriteString(hostTable(s, o) + fencingSection(s, o))
 	}
 	if o.Wide {
 		b.WriteString(poolTable(s))
@@ -125,6 +125,9 @@ func hostTable(s *wire.Status, o Options) string {
 		if h.Mode != "active" && h.Mode != "" {
 			state += ", " + h.Mode
 		}
+		if f := h.Fencing; f != nil && f.Stage != h.Mode {
+			state += ", " + f.Stage
+		}
 		if h.Roll != "" {
 			state += ", roll: " + h.Roll
 		}
@@ -132,7 +135,7 @@ func hostTable(s *wire.Status, o Options) string {
 			state += ", disabled"
 		}
 		t.Cells(
-			Cell{Text: h.Name}, Cell{Text: h.Zone}, Cell{state, o.Palette.health(h.State == "up")},
+			Cell{Text: h.Name}, Cell{Text: h.Zone}, Cell{state, o.Palette.health(h.State == "up" && h.Fencing == nil)},
 			Cell{Text: fmt.Sprint(h.Instances)},
 			Cell{Text: usageWithForeign(h.VCPUs, func(n int64) string { return fmt.Sprint(n) }, o)},
 			Cell{Text: usageWithForeign(h.Memory, MiB, o)}, Cell{Text: usageText(h.Disk, MiB)},

@@ -21,6 +21,7 @@ func (v *fleetView) describeHost(h *spec.Host) wire.Host {
 	}
 	out.Disabled = convert.FromOverride(v.st.Disabled(h.Address))
 	out.Roll = string(v.st.Roll.StageOf(h))
+	out.Fencing, out.FenceDevices = describeFencing(v.st.FencingOf(h)), describeFenceDevices(v.st, h.Address)
 	inventory := state.Inventory{}
 	used := state.Usage{}
 	recorded, ok := v.st.Hosts.Get(string(h.Address))

@@ -75,7 +75,7 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 	}
 	out.State, out.Locked = v.observedState(have), lockReason(v.st, have.Address)
 	v.showActualHost(&out, have)
-	out.Note = cmp.Or(out.Note, v.otherDisksNote(have), v.drainObstacle(have, out.State))
+	out.Note = cmp.Or(out.Note, v.otherDisksNote(have), v.drainObstacle(have, out.State), v.fencedNote(have, out.State))
 	if want != nil && have.Kept != nil && out.Note == "" {
 		action, at := planner.EndOfWindow(want, have)
 		when := "itself at"

@@ -1,0 +1,171 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/reconcile"
+)
+
+func newFence(c *cli.Context) *cobra.Command {
+	x := &hostSwitch{c: c}
+	cmd := &cobra.Command{
+		Use:   "fence HOST",
+		Short: "Cut a host's power, so that its guests may run elsewhere",
+		Long: `Fence switches a host off through its fence blocks and reads the power state back, or finds that its
+lease has expired. Only then does the host count as fenced. It first shows whether the host answers and what becomes of
+each guest, and asks. A host that was silent at the question is spared if it answers by the time you say yes.
+
+A server evacuates the guests at once if the spec enables fencing. Otherwise novaplan apply does.
+
+With -by-hand no device is used, and your word is the evidence. If the host is only cut off, its guests then run twice
+and can ruin their disks. It goes by the spec that was applied last, edits no file, and needs an admin of the fleet.`,
+		Example: "  novaplan fence kvm2\n  novaplan fence kvm2 -by-hand    # you have pulled its plugs",
+		Args:    cli.OneArg("the name of a host"),
+		RunE:    x.run(x.fence),
+	}
+	x.addFlags(cmd, "you have made sure that it is off; refused if it gives a sign of life")
+	cmd.Flags().BoolVar(&x.request.IfSilent, "if-silent", false, "refuse if the host gives a sign of life")
+	return cmd
+}
+
+// hostSwitch is one run of fence or unfence.
+type hostSwitch struct {
+	c       *cli.Context
+	source  planning.Source
+	approve bool
+	request wire.FenceRequest
+
+	session *connect.Session
+	status  *wire.Status
+	host    *wire.Host
+}
+
+func (x *hostSwitch) addFlags(cmd *cobra.Command, byHand string) {
+	addSimulationFlag(cmd.Flags(), &x.source.Simulate)
+	cmd.Flags().BoolVar(&x.approve, "auto-approve", false, "don't ask")
+	cmd.Flags().BoolVar(&x.request.ByHand, "by-hand", false, byHand)
+}
+
+// run returns a command that looks at the host of its argument, and then calls act.
+func (x *hostSwitch) run(act func(context.Context) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) (err error) {
+		ctx, name := cmd.Context(), cli.RequoteKey(args[0])
+		x.session, err = connect.OpenShared(ctx, x.source.Locate(x.c, ".", cmd.Name()), reconcile.Options{})
+		if err != nil {
+			return err
+		}
+		defer x.session.Close()
+		if x.session.Tenant != "" {
+			return fmt.Errorf("hosts don't belong to stack %s: this is for an admin of the fleet", x.session.Tenant)
+		}
+		x.session.WidenToFleet()
+		done := x.session.ShowWait("look at the hosts")
+		x.status, err = x.session.Status(ctx, wire.StatusRequest{})
+		if done(); err != nil {
+			return err
+		}
+		at := slices.IndexFunc(x.status.Hosts, func(h wire.Host) bool { return h.Name == name || h.Address == name })
+		if at < 0 {
+			return fmt.Errorf("the spec in force has no host %q; novaplan status lists the hosts", name)
+		}
+		x.host = &x.status.Hosts[at]
+		x.request.Address, x.request.By = x.host.Address, cli.UserAtHost()
+		return act(ctx)
+	}
+}
+
+func (x *hostSwitch) stage() state.FenceStage { return state.FenceStage(x.host.FenceStage()) }
+
+func (x *hostSwitch) fence(ctx context.Context) error {
+	guests := slices.DeleteFunc(x.status.Instances, func(in wire.Instance) bool { return in.Host != x.host.Address })
+	if err := x.confirmFence(ctx, guests); err != nil {
+		return err
+	}
+	if err := x.send(ctx, x.session.Fence); err != nil {
+		return err
+	}
+	fmt.Fprint(x.c.Out, render.Fencing(x.host))
+	switch {
+	case x.stage() != state.HostFenced:
+		return fmt.Errorf("%s is %s again", x.host.Name, x.stage())
+	case len(guests) == 0:
+	case x.status.AutoFencing:
+		x.c.Notef("The server evacuates the guests that can come back. novaplan status shows how far it is.")
+	default:
+		x.c.Notef("Next, novaplan apply evacuates the guests that can come back.")
+	}
+	x.c.Notef("Once the host is repaired: novaplan unfence %s", x.host.Name)
+	return nil
+}
+
+func (x *hostSwitch) confirmFence(ctx context.Context, guests []wire.Instance) error {
+	h := x.host
+	switch {
+	case !h.IsSilent() && (x.request.ByHand || x.request.IfSilent):
+		return fmt.Errorf("%s gives signs of life, so it isn't off", h.Name)
+	case len(h.FenceDevices) == 0 && !x.request.ByHand:
+		return fmt.Errorf("%s has no fence block in force: switch it off yourself, then use -by-hand", h.Name)
+	}
+	loss, err := x.session.Plan(ctx, wire.PlanRequest{Options: wire.Options{Lose: []string{h.Address}}})
+	if ctx.Err() != nil {
+		return ctx.Err()
+	} else if err != nil { // A host may have to go off whatever follows.
+		x.c.Warnf("it is unknown which guests come back: %v", err)
+		loss = &wire.Plan{}
+	}
+	fmt.Fprintln(x.c.Out, render.FenceOutlook(h, guests, loss, render.Options{Palette: x.c.Palette(x.c.Out)}))
+	switch {
+	case x.approve:
+		return nil
+	case x.request.ByHand:
+		return x.c.Confirm(ctx, "Have you made sure that %s is off? If it is only cut off, its guests will run twice "+
+			"and can ruin their disks.", h.Name)
+	}
+	x.request.IfSilent = h.IsSilent() // The answer is about the host as it was shown.
+	return x.c.Confirm(ctx, "Fence %s? Every guest that runs there loses its power, without a shutdown.", h.Name)
+}
+
+// send makes the request. If this process operates the devices itself, only a second interrupt ends it.
+func (x *hostSwitch) send(
+	ctx context.Context, call func(context.Context, wire.FenceRequest) (*wire.Host, error),
+) error {
+	signals, stop := cli.NotifyInterrupts()
+	defer stop()
+	defer x.c.NewWaits().Begin("waiting for " + x.host.Name + " and its fence devices")()
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	var host *wire.Host
+	ended := make(chan error, 1)
+	go func() {
+		var err error
+		host, err = call(ctx, x.request)
+		ended <- err
+	}()
+	for n := cli.Interrupts(0); ; {
+		select {
+		case err := <-ended:
+			if err == nil {
+				x.host = host
+			}
+			return err
+		case s := <-signals:
+			if n.Add(s); x.session.Local == nil {
+				return fmt.Errorf("interrupted, but %s goes on: novaplan status shows the result", x.session.Executor())
+			} else if n > 1 {
+				return errors.New("interrupted, and the host may be on or off: run the command again")
+			}
+			x.c.Notef("The power may be switched already, so this goes on until that is known. Ctrl-C again ends it.")
+		}
+	}
+}
