@@ -118,6 +118,60 @@ groups:
           summary: "Pool {{ $labels.pool }} on {{ or $labels.host `shared storage` }} is over 90% full"
           description: Guests are paused when it is full. See novaplan trash, or move instances.
 
+  - name: novaplan-fencing
+    rules:
+      - alert: NovaplanFencingFails
+        expr: max by (job, host) (novaplan_host_fence_stage{stage="fencing"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Host {{ $labels.host }} can't be proven off"
+          description: Its guests wait. novaplan status has the evidence; see also novaplan fence -by-hand.
+
+      - alert: NovaplanHostFenced
+        expr: max by (job, host) (novaplan_host_fence_stage{stage="fenced"})
+        labels: {severity: warning}
+        annotations:
+          summary: "Host {{ $labels.host }} is fenced"
+          description: novaplan status has the evidence. Repair the host, then novaplan unfence.
+
+      - alert: NovaplanGuestsNotEvacuated
+        expr: |
+          max by (job, host) (novaplan_host_fence_stage{stage="fenced"})
+          and on (job, host) novaplan_host_used{resource="instances"} > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "Guests are down with fenced host {{ $labels.host }}"
+          description: novaplan plan says why they stay.
+
+      - alert: NovaplanHostNotBack
+        expr: max by (job, host) (novaplan_host_fence_stage{stage="returning"})
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Host {{ $labels.host }} isn't back from its fencing"
+          description: novaplan status says what it waits for.
+
+      - alert: NovaplanFenceDeviceFails
+        expr: max by (job, host) (novaplan_host_fence_devices_failing) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A fence device of host {{ $labels.host }} fails"
+          description: novaplan doctor reads it again.
+
+      - alert: NovaplanHostNotFenceable
+        expr: |
+          max by (job, host) (novaplan_host_fenceable) == 0
+          and on (job, host) novaplan_host_fence_stage{stage="up"}
+          and on (job) novaplan_fencing_enabled == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Host {{ $labels.host }} couldn't be fenced if it died"
+          description: Its guests would stay down. novaplan doctor says what is missing.
+
   - name: novaplan-instances
     rules:
       - alert: NovaplanInstanceDiffers

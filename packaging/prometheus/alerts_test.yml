@@ -329,3 +329,82 @@ tests:
             exp_annotations:
               summary: A plan has waited for approval for an hour
               description: novaplan approve shows it.
+
+  - interval: 1m
+    input_series:
+      - series: novaplan_host_fence_stage{job="novaplan",host="stuck",stage="fencing"}
+        values: 1x40
+      - series: novaplan_host_fence_stage{job="novaplan",host="empty",stage="fenced"}
+        values: 1x40
+      - series: novaplan_host_fence_stage{job="novaplan",host="full",stage="fenced"}
+        values: 1x40
+      - series: novaplan_host_fence_stage{job="novaplan",host="slow",stage="returning"}
+        values: 1x40
+      - series: novaplan_host_fence_stage{job="novaplan",host="bare",stage="up"}
+        values: 1x40
+      - series: novaplan_host_used{job="novaplan",host="empty",resource="instances"}
+        values: 0x40
+      - series: novaplan_host_used{job="novaplan",host="full",resource="instances"}
+        values: 2x40
+      - series: novaplan_host_fence_devices_failing{job="novaplan",host="bare"}
+        values: 1x40
+      - series: novaplan_host_fence_devices_failing{job="novaplan",host="full"}
+        values: 0x40
+      - series: novaplan_host_fenceable{job="novaplan",host="bare"}
+        values: 0x40
+      - series: novaplan_host_fenceable{job="novaplan",host="full"}
+        values: 0x40
+      - series: novaplan_fencing_enabled{job="novaplan"}
+        values: 1x40
+    alert_rule_test:
+      - {alertname: NovaplanFencingFails, eval_time: 4m, exp_alerts: []}
+      - alertname: NovaplanFencingFails
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: novaplan, host: stuck, severity: critical}
+            exp_annotations:
+              summary: Host stuck can't be proven off
+              description: Its guests wait. novaplan status has the evidence; see also novaplan fence -by-hand.
+      - alertname: NovaplanHostFenced
+        eval_time: 0m
+        exp_alerts:
+          - exp_labels: {job: novaplan, host: empty, severity: warning}
+            exp_annotations:
+              summary: Host empty is fenced
+              description: novaplan status has the evidence. Repair the host, then novaplan unfence.
+          - exp_labels: {job: novaplan, host: full, severity: warning}
+            exp_annotations:
+              summary: Host full is fenced
+              description: novaplan status has the evidence. Repair the host, then novaplan unfence.
+      - {alertname: NovaplanGuestsNotEvacuated, eval_time: 9m, exp_alerts: []}
+      - alertname: NovaplanGuestsNotEvacuated
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {job: novaplan, host: full, severity: critical}
+            exp_annotations:
+              summary: Guests are down with fenced host full
+              description: novaplan plan says why they stay.
+      - {alertname: NovaplanHostNotBack, eval_time: 29m, exp_alerts: []}
+      - alertname: NovaplanHostNotBack
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: novaplan, host: slow, severity: warning}
+            exp_annotations:
+              summary: Host slow isn't back from its fencing
+              description: novaplan status says what it waits for.
+      - {alertname: NovaplanFenceDeviceFails, eval_time: 14m, exp_alerts: []}
+      - alertname: NovaplanFenceDeviceFails
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: novaplan, host: bare, severity: warning}
+            exp_annotations:
+              summary: A fence device of host bare fails
+              description: novaplan doctor reads it again.
+      - {alertname: NovaplanHostNotFenceable, eval_time: 29m, exp_alerts: []}
+      - alertname: NovaplanHostNotFenceable
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: novaplan, host: bare, severity: warning}
+            exp_annotations:
+              summary: Host bare couldn't be fenced if it died
+              description: Its guests would stay down. novaplan doctor says what is missing.

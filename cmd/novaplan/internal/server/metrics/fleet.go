@@ -57,6 +57,7 @@ func (c *collector) collectFleet(st state.State, set setter) {
 	collectInstances(census, set)
 	collectCapacity(c.capacity.get(st, seen), set)
 	collectRoll(st.Roll, set)
+	collectFencing(st, set)
 	if c.AllInstances {
 		for in := range census.Instances() {
 			set(descInstanceInfo, 1, in.Address, in.UUID, in.HostName, in.Flavor, in.State)

@@ -2,6 +2,7 @@
 
 import { isFailing } from './capacity.js';
 import { h } from './dom.js';
+import { deviceItems, fencingItem } from './fencing.js';
 import { count, dotted, duration, stackLabel } from './format.js';
 import { href } from './location.js';
 import { isOperator, secondsSince, store } from './store.js';
@@ -23,7 +24,8 @@ export function hostItem({ name, state, last_seen: seen, failed_driver: driver, 
   if (state === 'foreign') return { ...item, title: `${name} belongs to another cluster`, text: 'It is left alone.' };
   const text = [
     seen && `For ${duration(secondsSince(seen))}. `,
-    instances ? `Its ${count(instances, 'instance')} may still run, and won’t be started elsewhere.` : 'It’s empty.',
+    instances ? `Its ${count(instances, 'instance')} may still run, and won’t be started elsewhere until it’s fenced.` :
+      'It’s empty.',
   ];
   const trouble = spoke === 'libvirt' ? 'is on, but can’t be read' : 'doesn’t answer';
   return { ...item, title: driver ? `${name} lacks libvirt’s ${driver} driver` : `${name} ${trouble}`, text };
@@ -32,8 +34,8 @@ export function hostItem({ name, state, last_seen: seen, failed_driver: driver, 
 /** @returns {Item[]} */
 function failures() {
   const { folder, keeping, unapplied, waiting, revision } = store.summary;
-  const hosts = [...store.hosts.values()].filter(isFailing);
-  const items = hosts.map(hostItem);
+  const hosts = [...store.hosts.values()].filter((host) => host.fencing || isFailing(host));
+  const items = hosts.map((host) => (host.fencing ? fencingItem(host, host.fencing) : hostItem(host)));
   if (keeping?.cut_off) items.unshift({ tone: 'bad', title: 'Nothing is being repaired', text: keeping.cut_off });
   if (folder?.problem) {
     items.unshift({ tone: 'bad', title: 'The folder is refused', text: folder.problem, href: '#/spec' });
@@ -58,7 +60,7 @@ function failures() {
       text: [dotted(message, policy === 'mend' && 'to be repaired'), ' · ', ago(since)],
     });
   }
-  return items;
+  return [...items, ...[...store.hosts.values()].flatMap(deviceItems)];
 }
 
 /** @param {import('./work.js').Request} request @returns {Item} */

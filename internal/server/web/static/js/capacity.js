@@ -23,8 +23,9 @@ export const fullness = (use) => (use.used + use.foreign) / Math.max(use.limit, 
 export const isNearlyFull = (use) => fullness(use) > 0.9;
 
 /** Says in a word or two why nothing new goes to a host; empty if it takes instances. @param {wire.Host} host */
-export function obstacle({ mode, state, instances, roll }) {
+export function obstacle({ mode, state, instances, roll, fencing }) {
   if (mode === 'fenced') return 'fenced';
+  if (fencing) return fencing.stage;
   if (state !== 'up' && !isTenant()) return state === 'unreachable' ? 'no answer' : state;
   if (roll === 'draining' || roll === 'empty' || roll === 'back') return 'in a roll';
   if (mode === 'drain') return instances || isTenant() ? 'draining' : 'drained';

@@ -3,6 +3,7 @@
 import { attentionLine, hostItem, planItem, workItem } from './attention.js';
 import { bar, describeUse, disk, free, isFailing, legend, memory, obstacle, toneOf, vcpus } from './capacity.js';
 import { h } from './dom.js';
+import { deviceTable, fenceAdvice, fencingNotice } from './fencing.js';
 import { dotted, pairs, size } from './format.js';
 import { instanceTable } from './instances.js';
 import { href } from './location.js';
@@ -40,18 +41,19 @@ const capacity = (host) => h('section.capacity', { 'aria-label': 'Capacity' },
   host.pools && plainTable(['Pool', 'Size', 'Promised', 'Written', 'Unwritten'], host.pools.map((pool) => [
     dotted(pool.path, pool.shared && 'shared'),
     ...[pool.size_mib, pool.promised_mib, pool.written_mib, pool.free_mib].map(size),
-  ])));
+  ])),
+  host.fence_devices && deviceTable(host.fence_devices));
 
 /** @param {wire.Host} host */
 function warnings(host) {
   const { title, text } = hostItem(host);
   const advice = host.failed_driver ? 'The host is on. novaplan doctor shows how to mend it.' :
-    host.spoke ? 'The host shows signs of life. novaplan doctor says more.' :
-      'If you have made sure that it is off, write mode = "fenced" in its block.';
+    host.spoke ? 'The host shows signs of life. novaplan doctor says more.' : fenceAdvice(host);
   const needsAdvice = host.state === 'unreachable' && (host.failed_driver || host.roll !== 'empty');
   return [
     host.roll && notice('', `In a roll: ${host.roll}`, [rollStages[host.roll]]),
-    isFailing(host) && notice('bad', title, [text, host.error, needsAdvice && advice]),
+    host.fencing ? fencingNotice(host, host.fencing, needsAdvice && advice) :
+      isFailing(host) && notice('bad', title, [text, host.error, needsAdvice && advice]),
     host.other_guests &&
       notice('warn', 'Guests that aren’t this fleet’s won’t be moved', [host.other_guests.join(', ')]),
     host.disabled && notice('warn', `Disabled through the API by ${host.disabled.by}`, [host.disabled.reason,
@@ -69,7 +71,7 @@ export function hostView(name, parameters) {
     const host = [...store.hosts.values()].find((each) => each.name === name);
     if (!host) return gonePage('host', name);
     const { address } = host;
-    const others = modes.filter(({ mode }) => mode !== host.mode && !isTenant());
+    const others = modes.filter(({ mode }) => mode !== host.mode && !isTenant() && host.fencing?.stage !== 'fenced');
     const asked = others.find(({ mode }) => mode === parameters.mode);
     const work = requestsUnderWay().filter((r) => r.operations.some((o) => o.from === address || o.to === address));
     return [

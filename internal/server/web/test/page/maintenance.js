@@ -1,4 +1,4 @@
-// Capacity, N+1 and a roll, on the page and in the metrics. Each step builds on the ones before.
+// Capacity, N+1, a roll and a fencing, on the page and in the metrics. Each step builds on the ones before.
 
 import assert from 'node:assert/strict';
 import test from 'node:test';
@@ -104,13 +104,36 @@ const steps = {
     await ann.sees('takes instances', '.tag');
     await exported('roll_hosts{stage="empty"} 0');
   },
+
+  async 'a fence device that fails needs attention'() {
+    server.spec = `${fleet(3).replace('capacity {', 'fence { agent = "fence_ipmilan" }\ncapacity {')}
+      fencing { enabled = true }`;
+    await server.run('-chdir=spec', 'apply', '-auto-approve');
+    await ann.visit('#/');
+    await ann.sees('A fence device of kvm3 fails');
+    await exported('fencing_enabled 1', 'host_fenceable{host="kvm2"} 1', 'host_fenceable{host="kvm3"} 0',
+      'host_fence_devices_failing{host="kvm3"} 1');
+    assert.match(await server.run('status'), /^fence_ipmilan +kvm3 +1 +fails /m);
+  },
+
+  async 'a fenced host has its evidence'() {
+    await server.run('fence', 'kvm2', '-auto-approve');
+    await ann.sees('kvm2 is fenced');
+    await ann.visit('#/host/kvm2');
+    await ann.sees('fence_ipmilan reports that the power is off');
+    await ann.sees('No instance is left on it');
+    await exported('host_fence_stage{host="kvm2",stage="fenced"} 1');
+    await ann.audit('fenced');
+    await server.run('unfence', 'kvm2', '-auto-approve', '-timeout', '0');
+    await ann.sees(/returning|takes instances/, '.tag');
+  },
 };
 
 test('maintenance', async (t) => {
   const browser = await launch(t);
   server = await Server.create(t);
   server.configure();
-  await server.start();
+  await server.start({ NOVAPLAN_SIM_FAULTS: 'switch kvm3 lies' });
   token = await server.token('ann', 'viewer');
   ann = await User.open(browser, server);
   await ann.visit('#/');
