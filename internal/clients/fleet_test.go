@@ -126,7 +126,7 @@ func TestQuotasAndUsage(t *testing.T) {
 	u.says(200, `"tenant_usage":{}`, "GET /os-simple-tenant-usage/"+project+"?start=2001-01-01&end=2001-02-01", "")
 }
 
-// TestAdminCommands has a cluster of its own, because it disables hosts.
+// TestAdminCommands has a cluster of its own, because it disables and fences hosts.
 func TestAdminCommands(t *testing.T) {
 	t.Parallel()
 	c := cloudtest.Start(t, cloudtest.Fleet)
@@ -174,6 +174,7 @@ func TestAdminCommands(t *testing.T) {
 	sh.Run("aggregate delete ssd")
 	sh.Run("flavor delete on-ssd")
 	checkAdminReports(t, admin, u, sh)
+	checkDeadHosts(t, admin, u, sh)
 }
 
 func checkAdminReports(t *testing.T, admin, u novaUser, sh *cloudtest.Shell) {

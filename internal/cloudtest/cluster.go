@@ -36,6 +36,7 @@ type Cluster struct {
 	HTTP   *http.Client
 
 	binary  string
+	faults  string
 	servers []*exec.Cmd
 }
 
@@ -164,7 +165,7 @@ func (c *Cluster) StartServer(i int) error {
 	}
 	defer log.Close()
 	server := exec.Command(c.binary, "server", "-config", members[i]+".hcl")
-	server.Dir, server.Stderr, server.Env = c.Dir, log, []string{"HOME=" + c.Dir}
+	server.Dir, server.Stderr, server.Env = c.Dir, log, []string{"HOME=" + c.Dir, "NOVAPLAN_SIM_FAULTS=" + c.faults}
 	endWithParent(server)
 	c.servers[i] = server
 	return server.Start()
@@ -177,6 +178,28 @@ func (c *Cluster) KillServer(i int) {
 		_ = s.Wait()
 	}
 	c.servers[i] = nil
+}
+
+// RestartWithFaults restarts all servers, with faults of their simulated hosts in the language of package sim.
+func (c *Cluster) RestartWithFaults(t testing.TB, faults string) {
+	t.Helper()
+	c.faults = faults
+	for i := range c.servers {
+		c.KillServer(i)
+	}
+	for i := range c.servers {
+		if err := c.StartServer(i); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, url := range c.URLs {
+		Eventually(t, func() error {
+			ask := c.Command("capacity")
+			ask.Env = append(ask.Env, "NOVAPLAN_ADDR="+url)
+			_, err := output(ask)
+			return err
+		})
+	}
 }
 
 func (c *Cluster) stop() {

@@ -48,8 +48,8 @@ func (v *View) HostOf(block *spec.Host) *Host {
 	if o := v.State.Disabled(h.Address); o != nil {
 		h.Disabled, h.DisabledReason = true, o.Override.Reason
 	}
-	if h.isHeldByFolder() {
-		h.Disabled, h.DisabledReason = true, cmp.Or(h.DisabledReason, fmt.Sprintf("mode = %q in the folder", h.Mode))
+	if mode := modeInFolder(block); mode != spec.ModeActive {
+		h.Disabled, h.DisabledReason = true, cmp.Or(h.DisabledReason, fmt.Sprintf("mode = %q in the folder", mode))
 	}
 	limits := state.Limits(v.State.Desired, h.Address, &h.Inventory)
 	reserved := state.Usage{VCPUs: h.ReservedCPUs, MemoryMiB: int64(h.ReservedMemory), DiskMiB: int64(h.ReservedDisk)}
@@ -60,7 +60,8 @@ func (v *View) HostOf(block *spec.Host) *Host {
 	return h
 }
 
-func (h *Host) isHeldByFolder() bool { return h.Mode != spec.ModeActive }
+// modeInFolder returns the mode that a host has apart from any fencing in the record.
+func modeInFolder(h *spec.Host) spec.Mode { return state.State{}.ModeOf(h) }
 
 // Capability returns one of the host's capabilities, as its block states it or else as it reports it.
 func (h *Host) Capability(name string) string {
@@ -86,8 +87,8 @@ func (v *View) SetHostEnabled(ctx context.Context, name string, enabled bool, re
 		if err != nil {
 			return nil, err
 		}
-		if enabled && v.HostOf(block).isHeldByFolder() {
-			return nil, v.InFolder(block, fmt.Sprintf("enable %s, whose mode is %q", name, v.State.ModeOf(block)))
+		if mode := modeInFolder(block); enabled && mode != spec.ModeActive {
+			return nil, v.InFolder(block, fmt.Sprintf("enable %s, whose mode is %q", name, mode))
 		}
 		p := v.NewUniqueObject("", state.KindService, name)
 		if o := v.State.Disabled(block.Address); o != nil {

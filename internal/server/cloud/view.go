@@ -22,6 +22,7 @@ import (
 type Cloud struct {
 	Record     api.Record
 	Controller Controller
+	Fencer     Fencer
 	Sealer     api.Sealer
 	Opener     Opener
 	Random     io.Reader // of the labels of new objects; nil means crypto/rand

@@ -17,7 +17,7 @@ import (
 func (s *server) newCloud() *cloud.Cloud {
 	return &cloud.Cloud{
 		Record: s.node, Controller: s.backend, Sealer: s.sealer, Opener: s.sealer, Uploads: s.uploads,
-		ImageReader: s.backend, Downloads: s.images,
+		ImageReader: s.backend, Downloads: s.images, Fencer: s.backend,
 	}
 }
 

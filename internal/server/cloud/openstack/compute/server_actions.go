@@ -24,7 +24,7 @@ var serverActions = map[string]serverAction{
 	"reboot":  reboot,
 	"rebuild": rebuild,
 	"resize":  resize, "confirmResize": confirmResize, "revertResize": revertResize,
-	"migrate": migrateCold, "os-migrateLive": migrateLive, "evacuate": evacuate,
+	"migrate": migrateCold, "os-migrateLive": migrateLive, "evacuate": evacuate, "os-resetState": resetState,
 	"createImage":         createImage,
 	"createBackup":        createBackup,
 	"addSecurityGroup":    regroup((*cloud.View).AddSecurityGroup),
@@ -36,7 +36,6 @@ var serverActions = map[string]serverAction{
 	"os-getSerialConsole": legacyConsole("serial"),
 
 	"changePassword":     lacking("Passwords are not set. Use a key pair, or the user data."),
-	"os-resetState":      lacking("A server's state is what its host reports, and can't be set."),
 	"trigger_crash_dump": lacking("Crash dumps can't be triggered."),
 	"addFloatingIp":      lacking("There are no floating IP addresses."),
 	"removeFloatingIp":   lacking("There are no floating IP addresses."),
@@ -248,18 +247,4 @@ func migrateLive(r *rest.Request, s *cloud.Server, argument json.RawMessage) err
 		return cloud.Errorf(cloud.Invalid, "A migration can't be forced past the scheduler.")
 	}
 	return accepted(r, r.View.Migrate(r.Context(), s.ID, cloud.Migration{Live: true, Host: body.Host}))
-}
-
-// evacuate only says how it is done. It needs evidence that the host is off, which a client can't give.
-func evacuate(r *rest.Request, s *cloud.Server, _ json.RawMessage) error {
-	if err := r.View.RequireAdmin("evacuate a server"); err != nil {
-		return err
-	}
-	const advice = "Once you are sure that it is off, write mode = \"fenced\" in its block and run `novaplan apply`: " +
-		"that evacuates all its servers."
-	if s.Host != nil && hostStatus(r, s) != "DOWN" && r.View.Observed.Hosts[s.Host.Address].HasSpoken() {
-		return cloud.Errorf(cloud.Invalid, "Compute service of %s is still in use. To empty the host, write "+
-			"mode = \"drain\" in its block.", s.Host.Name)
-	}
-	return cloud.Errorf(cloud.Conflict, "The host belongs to a folder. %s", advice)
 }

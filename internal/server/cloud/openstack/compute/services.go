@@ -147,15 +147,17 @@ func (c serviceChange) apply(r *rest.Request, s novaService) (novaService, error
 		return s, invalidField("status", "it is enabled or disabled")
 	case c.Reason != "" && c.Status != "disabled":
 		return s, invalidField("disabled_reason", "it needs the status disabled")
-	case c.ForcedDown != nil && bool(*c.ForcedDown) != s.fenced:
-		return s, r.View.InFolder(s.block, `say whether a host is off, with mode = "fenced"`)
-	case c.Status == "":
-		return s, nil
 	}
-	if err := r.View.SetHostEnabled(r.Context(), s.host, c.Status == "enabled", c.Reason); err != nil {
-		return s, err
+	var err error
+	if c.ForcedDown != nil && *c.ForcedDown {
+		err = r.View.ForceDown(r.Context(), s.block)
+	} else if c.ForcedDown != nil {
+		err = r.View.ForceUp(r.Context(), s.block)
 	}
-	return serviceOf(r.View, r.View.HostOf(s.block)), nil
+	if err == nil && c.Status != "" {
+		err = r.View.SetHostEnabled(r.Context(), s.host, c.Status == "enabled", c.Reason)
+	}
+	return serviceOf(r.View, r.View.HostOf(s.block)), err
 }
 
 func updateService(r *rest.Request) error {
