@@ -85,7 +85,7 @@ func (l *loop) changesIfIdle(changes <-chan struct{}) <-chan struct{} {
 // rescanTimer returns the timer for the periodic scan, or nil if there is no work. An idle server sleeps until the
 // record changes.
 func (l *loop) rescanTimer() <-chan time.Time {
-	if l.queue.running == 0 && l.queue.ready.Len() == 0 {
+	if l.queue.running == 0 && l.queue.countReady() == 0 {
 		return nil
 	}
 	return time.After(rescanInterval)
@@ -106,13 +106,13 @@ func (l *loop) scan() {
 	l.scanned, l.lastScan = st.Index, time.Now()
 }
 
-// startReady hands ready operations to workers, up to Options.Parallelism.
+// startReady hands ready operations to workers, up to Options.Parallelism and as many evacuations.
 func (l *loop) startReady(ctx context.Context) {
 	if l.c.isHalted() {
 		return
 	}
-	for l.queue.running < l.c.opts.Parallelism {
-		it := l.queue.next(l.c.rec.State().Desired)
+	for {
+		it := l.queue.nextWithin(l.c.opts.Parallelism, l.c.rec.State().Desired)
 		if it == nil {
 			if !l.resolveStall(ctx) {
 				return
@@ -160,7 +160,7 @@ func (l *loop) resolveStall(ctx context.Context) bool {
 	}
 	l.scan()
 	l.stalled = true
-	return q.ready.Len() > 0
+	return q.countReady() > 0
 }
 
 // withdraw cancels an operation that can't be executed, and notifies followers.
@@ -181,7 +181,7 @@ func (l *loop) withdraw(ctx context.Context, id, reason string) {
 
 // publishStatus publishes the loop's state for AwaitOperations.
 func (l *loop) publishStatus() {
-	idle := l.queue.running == 0 && (l.queue.ready.Len()+len(l.queue.fetching) == 0 || l.c.isHalted())
+	idle := l.queue.running == 0 && (l.queue.countReady()+len(l.queue.fetching) == 0 || l.c.isHalted())
 	l.c.loop.set(loopState{idle: idle, scanned: l.scanned})
 }
 

@@ -14,6 +14,8 @@ type queue struct {
 	items      map[string]*item
 	dependents map[string][]string // IDs of the operations that wait for each operation
 	ready      readyHeap
+	urgent     readyHeap                        // the ready evacuations, which have workers of their own and so wait for no copy
+	evacuating int                              // those of running that are evacuations
 	refused    map[spec.Address]map[string]bool // held operations, by the host, block or instance they contend for
 	held       map[string]bool                  // operations that the record refuses to start for now
 	running    int
@@ -42,6 +44,7 @@ type item struct {
 	fetched map[spec.Address]error
 	images  []*spec.Image // as they were when the prefetch began
 
+	priority           int    // of an instance that leaves a dead host
 	approval, position uint64 // parsed from the ID once, because the heap compares them many times
 }
 
@@ -102,6 +105,9 @@ func (q *queue) changedOperations(st state.State) []*state.Operation {
 func (q *queue) add(st state.State, op *state.Operation) {
 	it := &item{op: op, resumed: op.Phase != state.Pending}
 	it.approval, it.position = state.SplitID(op.ID)
+	if op.Kind.FromDead() && st.Desired != nil && st.Desired.Index.Instances[op.Instance] != nil {
+		it.priority = st.Desired.Index.Instances[op.Instance].Priority
+	}
 	q.items[op.ID] = it
 	for _, before := range op.After {
 		if b, ok := st.Operations.Get(before); ok && b.Phase != state.Done && !it.resumed {
@@ -116,13 +122,35 @@ func (q *queue) add(st state.State, op *state.Operation) {
 
 func (q *queue) makeReady(it *item) {
 	it.status = ready
-	heap.Push(&q.ready, it)
+	if it.op.Kind == state.Evacuate {
+		heap.Push(&q.urgent, it)
+	} else {
+		heap.Push(&q.ready, it)
+	}
+}
+
+func (q *queue) countReady() int { return q.ready.Len() + q.urgent.Len() }
+
+// nextWithin is next for a limit on the running evacuations, and the same limit on all other operations.
+func (q *queue) nextWithin(limit int, wanted *state.Desired) *item {
+	if q.evacuating < limit {
+		if it := q.pop(&q.urgent, wanted); it != nil {
+			q.evacuating++
+			return it
+		}
+	}
+	if q.running-q.evacuating >= limit {
+		return nil
+	}
+	return q.next(wanted)
 }
 
 // next marks the first ready operation as running and returns it, or nil if there is none. wanted is the spec in force.
-func (q *queue) next(wanted *state.Desired) *item {
-	for q.ready.Len() > 0 {
-		it := heap.Pop(&q.ready).(*item)
+func (q *queue) next(wanted *state.Desired) *item { return q.pop(&q.ready, wanted) }
+
+func (q *queue) pop(from *readyHeap, wanted *state.Desired) *item {
+	for from.Len() > 0 {
+		it := heap.Pop(from).(*item)
 		if q.items[it.op.ID] != it || it.status != ready {
 			continue
 		}
@@ -162,7 +190,9 @@ func (q *queue) advanceLine(block spec.Address) {
 
 // freeSlot stops counting an operation that next returned as running.
 func (q *queue) freeSlot(it *item) {
-	q.running--
+	if q.running--; it.op.Kind == state.Evacuate {
+		q.evacuating--
+	}
 	if q.interrupts[it.op.Block]--; q.interrupts[it.op.Block] == 0 {
 		delete(q.interrupts, it.op.Block)
 	}
@@ -320,7 +350,7 @@ func contentionKeys(op *state.Operation) []spec.Address {
 	return keys
 }
 
-// readyHeap orders operations: resumed ones first, then in the order of the plan.
+// readyHeap orders operations: resumed ones, then those that leave a dead host by priority, then as planned.
 type readyHeap []*item
 
 func (h readyHeap) Len() int { return len(h) }
@@ -329,6 +359,10 @@ func (h readyHeap) Less(i, j int) bool {
 	switch a, b := h[i], h[j]; {
 	case a.resumed != b.resumed:
 		return a.resumed
+	case a.op.Kind.FromDead() != b.op.Kind.FromDead():
+		return a.op.Kind.FromDead()
+	case a.priority != b.priority:
+		return a.priority > b.priority
 	case a.approval != b.approval:
 		return a.approval < b.approval
 	case a.position != b.position:

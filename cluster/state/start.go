@@ -247,10 +247,28 @@ func (t *transition) checkPlacement(op *Operation, to spec.Address) *Refusal {
 	if r := t.checkReservations(op, to); r != nil {
 		return r
 	}
-	if h.Used.IOOps >= limits.MaxIOOps {
+	if h.Used.IOOps >= limits.MaxIOOps && t.countCompeting(op, to, h.Used.IOOps) >= limits.MaxIOOps {
 		return refuse(LimitReached, "%s has %d builds and migrations under way", to, h.Used.IOOps)
 	}
 	return t.checkGroupPolicy(op, to)
+}
+
+// countCompeting returns how many of all the builds and migrations on a host count against op. An evacuation copies
+// nothing, and must not wait for restores that take hours. Nor must a restore wait for less important evacuations.
+func (t *transition) countCompeting(op *Operation, to spec.Address, all int) int {
+	if !op.Kind.FromDead() || t.Level < LevelTeams {
+		return all
+	}
+	evacuations := 0
+	for _, other := range t.Running() {
+		if other.Kind == Evacuate && other.To == to {
+			evacuations++
+		}
+	}
+	if op.Kind == Evacuate {
+		return evacuations
+	}
+	return all - evacuations
 }
 
 // checkDiskSpace checks that the disks fit the target pool. In a shared pool, a migration or a retried create needs no
