@@ -101,8 +101,10 @@ func TestEvacuationPlans(t *testing.T) {
 	}{
 		"by priority": {guests: []lostGuest{{1, 4, -1}, {1, 4, 0}, {1, 4, 7}, {2, 8, 0}, {3, 15, 0}},
 			want: "c>h2 b>h2", says: "a higher priority come first"},
-		"as a whole":       {guests: []lostGuest{{1, 4, 2}, {1, 6, 1}, {1, 5, 0}, {2, 10, 0}, {3, 12, 0}}, want: "a>h3 b>h2"},
-		"one fits nowhere": {guests: []lostGuest{{1, 12, 9}, {1, 2, 0}, {2, 8, 0}, {3, 9, 0}}, want: "b>h2", says: "2 ram"},
+		"as a whole": {guests: []lostGuest{{1, 4, 2}, {1, 6, 1}, {1, 5, 0}, {2, 10, 0}, {3, 12, 0}},
+			want: "a>h3 b>h2"},
+		"one fits nowhere": {guests: []lostGuest{{1, 12, 9}, {1, 2, 0}, {2, 8, 0}, {3, 9, 0}},
+			want: "b>h2", says: "2 ram"},
 		"room is made": {guests: []lostGuest{{1, 12, 9}, {1, 4, 0}, {2, 7, 0}, {3, 8, 0}},
 			spec: func(s *spec.Spec) { s.Scheduler.MakeRoom = true }, want: "c>h3 a>h2* b>h2*"},
 		"another dead host": {guests: rivals, says: "a higher priority",
@@ -134,7 +136,8 @@ func TestEvacuationPlans(t *testing.T) {
 			stop(w, s)
 			w.start(w.pending()[0])
 			h1 := []spec.Address{"h1"}
-			if p := Compute(w.st, w.obs, w.now(), Options{Lose: h1, Evacuate: &Evacuation{Of: h1}}); p.Summary.Evacuate != 1 {
+			p := Compute(w.st, w.obs, w.now(), Options{Lose: h1, Evacuate: &Evacuation{Of: h1}})
+			if p.Summary.Evacuate != 1 {
 				w.t.Fatal("fencing would be in vain: ", allThatIsSaid(p))
 			}
 		}},
@@ -142,7 +145,8 @@ func TestEvacuationPlans(t *testing.T) {
 			before: pend(func(all []spec.Instance) { all[1].Host = "host.h3" })},
 		"other trouble": {guests: rivals, want: "a>h3",
 			before: func(w *testFleet, _ *spec.Spec) { w.obs.Hosts["host.h2"].Domains[0].Power = PowerOff }},
-		"local disks": {guests: one, spec: func(s *spec.Spec) { s.Pools[0].Shared = false }, says: "novaplan unfence h1"},
+		"local disks": {guests: one, spec: func(s *spec.Spec) { s.Pools[0].Shared = false },
+			says: "novaplan unfence h1"},
 		"autostart": {guests: one, says: "a second time", before: func(w *testFleet, _ *spec.Spec) {
 			w.alter("instance.a", func(in *state.Instance) { in.Found = &state.Found{Autostart: true} })
 		}},
@@ -171,6 +175,12 @@ func TestEvacuationCoversAllStacks(t *testing.T) {
 	w, _, _ := sharedFleet(t)
 	w.switchOff("host.h1")
 	w.switchOff("host.h2")
+	rev, _ := w.st.RevisionByNumber(w.st.Head("shop"))
+	rev.API = true
+	for _, in := range w.st.Part("shop").Instances { // Their owners are trying to reboot them.
+		w.st.Objects = w.st.Objects.With(string(in.Address),
+			&state.Object{Address: in.Address, Block: state.Block{Instance: &in}, Change: &state.Change{Ask: "reboot"}})
+	}
 	e := Evacuation{Of: []spec.Address{"host.h1", "host.h2"}}
 	if p := Compute(w.st, w.obs, w.now(), Options{Evacuate: &e, Tenant: "shop"}); p.Blocked() == nil {
 		t.Error("a tenant may evacuate a host")
@@ -205,7 +215,8 @@ func TestRestoreOnHostLoss(t *testing.T) {
 		says    string
 	}{
 		"the newest": {want: state.RestoreElsewhere, says: "is 2h old"},
-		"damaged":    {backups: func(b, _ *state.Backup) { b.Damage = "torn" }, want: state.RestoreElsewhere, says: "is 9h old"},
+		"damaged": {backups: func(b, _ *state.Backup) { b.Damage = "torn" },
+			want: state.RestoreElsewhere, says: "is 9h old"},
 		"on the dead host": {backups: func(b, _ *state.Backup) { b.Store = on("host.h1") },
 			want: state.RestoreElsewhere, says: "is 9h old"},
 		"with a copy": {backups: func(b, _ *state.Backup) { b.Store, b.Copies = on("host.h1"), b.Places() },
@@ -214,9 +225,11 @@ func TestRestoreOnHostLoss(t *testing.T) {
 			says: "a9 is on h1"},
 		"on a silent host":   {backups: func(b, _ *state.Backup) { b.Store = on("host.h3") }, says: "doesn't answer"},
 		"of an earlier life": {backups: func(b, old *state.Backup) { b.UUID, old.UUID = "x", "x" }, says: "no backup"},
-		"without the disk":   {backups: func(b, old *state.Backup) { b.Disks, old.Disks = nil, nil }, says: "a2 lacks root"},
-		"shared disks":       {spec: func(s *spec.Spec) { s.Pools[0].Shared = true }, want: state.Evacuate},
-		"protected":          {spec: func(s *spec.Spec) { s.Instances[0].Lifecycle.PreventDestroy = true }, says: "prevent_destroy"},
+		"without the disk": {backups: func(b, old *state.Backup) { b.Disks, old.Disks = nil, nil },
+			says: "a2 lacks root"},
+		"shared disks": {spec: func(s *spec.Spec) { s.Pools[0].Shared = true }, want: state.Evacuate},
+		"protected": {spec: func(s *spec.Spec) { s.Instances[0].Lifecycle.PreventDestroy = true },
+			says: "prevent_destroy"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, _ := evacuationFleet(t, 3, []lostGuest{{1, 1, 0}}, func(s *spec.Spec) {
@@ -270,6 +283,7 @@ func TestPriorityDecidesWhoComesBack(t *testing.T) {
 			w.backUp(string(in.Address), 1)
 		}
 		e := Evacuation{Of: []spec.Address{"host.h1", "host.h2"}}
+		w.checkForecast()
 		whatIf := Compute(w.st, w.obs, w.now(), Options{Evacuate: &e, Lose: e.Of})
 		w.switchOff("host.h1")
 		w.switchOff("host.h2")
@@ -285,12 +299,14 @@ func TestPriorityDecidesWhoComesBack(t *testing.T) {
 					if other.priority > last || len(op.After) > 0 || (op.Kind == state.Evacuate) != s.Pools[0].Shared {
 						t.Fatalf("seed %d: %q: %+v", seed, describeOperations(p), op)
 					}
-					if isBack, last = isBack || op.Instance == s.Instances[k].Address, other.priority; last >= g.priority {
+					isBack, last = isBack || op.Instance == s.Instances[k].Address, other.priority
+					if last >= g.priority {
 						sizes = append(sizes, other.gib)
 					}
 				}
 				if !isBack && canPack(sizes, rooms[2:]) {
-					t.Fatalf("seed %d: %s stays behind: %q of %v", seed, s.Instances[k].Name, describeOperations(p), guests)
+					t.Fatalf("seed %d: %s stays behind: %q of %v",
+						seed, s.Instances[k].Name, describeOperations(p), guests)
 				}
 			}
 		}

@@ -265,6 +265,11 @@ func BenchmarkMaintenance(b *testing.B) {
 				CapacityOf(w.st, w.obs, "")
 			}
 		})
+		b.Run(fmt.Sprint("failover/", hosts), func(b *testing.B) {
+			for b.Loop() {
+				FailoverOf(w.st, w.obs, testTime, FailoverOptions{})
+			}
+		})
 		run := func(name string, o Options) {
 			benchmarkPlan(b, fmt.Sprint(name, "/", hosts), func() *Plan { return Compute(w.st, w.obs, testTime, o) },
 				func(p *Plan) bool { return len(p.Errors) == 0 && len(p.Operations)+len(p.Waves) > 0 })

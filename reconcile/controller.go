@@ -21,14 +21,15 @@ import (
 
 // Controller observes hosts, computes and approves plans, and executes their operations. It is safe for concurrent use.
 type Controller struct {
-	rec    Record
-	opts   Options
-	log    *slog.Logger
-	hosts  *connections
-	env    *operation.Env
-	feed   *progressFeed
-	loop   *loopStatus
-	fencer *fencing.Fencer
+	rec          Record
+	opts         Options
+	log          *slog.Logger
+	hosts        *connections
+	env          *operation.Env
+	feed         *progressFeed
+	loop         *loopStatus
+	fencer       *fencing.Fencer
+	watchesHosts atomic.Bool // RunFencing is running
 
 	answers extscheduler.Memory                     // the external scheduler's answers for recent plans
 	loads   atomic.Pointer[map[string]planner.Load] // the last measurement; see withLoads

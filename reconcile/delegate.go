@@ -28,6 +28,7 @@ func (c *Controller) Doctor(ctx context.Context, desired *spec.Spec) ([]planner.
 	}
 	return doctor.Run(ctx, hostsAdapter{c}, doctor.Request{
 		Spec: s, State: st, Observed: seen, Parallel: c.opts.ParallelHosts, Timeout: c.opts.Connect, Devices: c.fencer,
+		Served: c.watchesHosts.Load(),
 	})
 }
 

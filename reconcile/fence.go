@@ -27,6 +27,8 @@ func (c *Controller) RunFencing(ctx context.Context) error {
 	if err := c.checkLeader(); err != nil {
 		return err
 	}
+	c.watchesHosts.Store(true)
+	defer c.watchesHosts.Store(false)
 	return c.fencer.Run(ctx)
 }
 

@@ -2,6 +2,7 @@ package reconcile_test
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -103,5 +104,30 @@ func TestEvacuationsWaitForNoCopy(t *testing.T) {
 			t.Errorf("%d are back before the first rebuild", n)
 		}
 		time.Sleep(3 * time.Hour)
+	})
+}
+
+func TestDoctorForeseesFailoverByItsOwnReading(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, true)
+		l.opts.Switches = l.world
+		l.spec.Fencing.Enabled, l.spec.Hosts[0].Fence = true, &spec.Fence{Agent: "fence_ipmilan"}
+		l.startController()
+		defer l.kill()
+		l.wantInstances(1)
+		l.applyOnFirst()
+		says := func(want string) {
+			t.Helper()
+			checks, err := l.c.Doctor(t.Context(), nil)
+			if l.must(err); !strings.Contains(fmt.Sprint(checks), "failover "+want) {
+				t.Errorf("got %v, want %q", checks, want)
+			}
+		}
+		says("warning none of its guests would come back by itself: no server")
+		go l.c.RunFencing(t.Context())
+		time.Sleep(5 * time.Minute)
+		says("ok 1 of 1 guests would come back by themselves")
+		l.world.SetSwitchFault("kvm1", "", sim.SwitchSilent)
+		says("warning none of its guests would come back by itself: fence_ipmilan")
 	})
 }

@@ -14,7 +14,7 @@ type queue struct {
 	items      map[string]*item
 	dependents map[string][]string // IDs of the operations that wait for each operation
 	ready      readyHeap
-	urgent     readyHeap                        // the ready evacuations, which have workers of their own and so wait for no copy
+	urgent     readyHeap                        // ready evacuations; they have workers of their own
 	evacuating int                              // those of running that are evacuations
 	refused    map[spec.Address]map[string]bool // held operations, by the host, block or instance they contend for
 	held       map[string]bool                  // operations that the record refuses to start for now

@@ -30,6 +30,7 @@ type Request struct {
 	Spec     *spec.Spec
 	State    state.State       // the record, with the hosts under their addresses in Spec
 	Observed *planner.Observed // a recent observation of the hosts
+	Served   bool              // a server watches the hosts
 	Parallel int               // number of hosts that are checked at once; at least 1
 	Timeout  time.Duration     // timeout of a call to a host
 	Devices  Devices           // if nil, fence devices aren't read
@@ -39,6 +40,7 @@ type Request struct {
 // order, and fails only if ctx ends.
 func Run(ctx context.Context, hosts Hosts, req Request) ([]planner.Check, error) {
 	c := &checker{Request: req, hosts: hosts, infos: map[spec.Address]hypervisor.HostInfo{}}
+	c.deviceProblems = map[string]string{}
 	perHost := make([][]planner.Check, len(req.Spec.Hosts))
 	c.forEach(len(perHost), func(i int) {
 		perHost[i] = append(c.checkHost(ctx, &req.Spec.Hosts[i]), c.checkFenceDevices(ctx, i)...)
@@ -54,6 +56,7 @@ func Run(ctx context.Context, hosts Hosts, req Request) ([]planner.Check, error)
 	checks = append(checks, c.checkPlatforms(ctx)...)
 	checks = append(checks, c.checkGuestCPUs(ctx)...)
 	checks = append(checks, c.checkBackups(ctx)...)
+	checks = append(checks, c.checkFailover()...)
 	return append(checks, perPair...), nil
 }
 
@@ -64,6 +67,8 @@ type checker struct {
 
 	mu    sync.Mutex
 	infos map[spec.Address]hypervisor.HostInfo // only hosts that answered
+
+	deviceProblems map[string]string // by ID; guarded by mu
 
 	unanswered sync.Map // set of the checks that got no answer
 }

@@ -31,6 +31,7 @@ func (c *checker) checkFenceDevices(ctx context.Context, i int) (checks []planne
 	// The lease among these is that of the record, not of the spec.
 	for _, d := range slices.DeleteFunc(c.State.FenceDevices(h), state.FenceDevice.IsLease) {
 		check := c.checkSwitch(ctx, h, d)
+		c.noteReading(d, check)
 		check.Detail = d.Name + ": " + check.Detail
 		checks = append(checks, check)
 	}
@@ -38,6 +39,9 @@ func (c *checker) checkFenceDevices(ctx context.Context, i int) (checks []planne
 		checks = append(checks, c.readDevice(ctx, h, state.FenceDevice{},
 			newCheck(h, "lease", planner.CheckOK, "its guests can't outlive its lease in "+leases, ""),
 			"set up sanlock and its watchdog as docs/fencing.md says"))
+		if recorded := c.State.FenceDevices(h); leases == c.State.Whole().Fencing.Leases {
+			c.noteReading(recorded[len(recorded)-1], checks[len(checks)-1])
+		}
 	}
 	for i := range checks {
 		if checks[i].Status == planner.CheckFailed && !c.Spec.Fencing.Enabled {

@@ -10,7 +10,16 @@ import (
 
 // Capacity counts how many more instances of each flavor fit with their disks in a pool; "" is the most used one.
 func (c *Client) Capacity(ctx context.Context, pool string) (*wire.Capacity, error) {
-	return get[wire.Capacity](ctx, c, "/v1/capacity", url.Values{"pool": {pool}})
+	return c.HostCapacity(ctx, pool, "")
+}
+
+// HostCapacity is Capacity with the failover of only one host, guest by guest.
+func (c *Client) HostCapacity(ctx context.Context, pool, host string) (*wire.Capacity, error) {
+	query := url.Values{"pool": {pool}}
+	if host != "" {
+		query.Set("host", host)
+	}
+	return get[wire.Capacity](ctx, c, "/v1/capacity", query)
 }
 
 // Roll returns the progress of the roll. Its version is 0 if there is none.

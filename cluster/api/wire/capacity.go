@@ -10,6 +10,27 @@ type Capacity struct {
 	Flavors       []FlavorCapacity `json:"flavors"`
 	Survival      Survival         `json:"survival"`
 	Warnings      []Message        `json:"warnings"`
+	Failover      []Failover       `json:"failover,omitempty" doc:"for the named host, or all with guests"`
+}
+
+// Failover says what would become of a host's guests if it died now.
+type Failover struct {
+	Host      string          `json:"host"`
+	Name      string          `json:"name"`
+	Obstacles []string        `json:"obstacles,omitempty" doc:"why it would not be fenced without an operator"`
+	Total     int             `json:"total" doc:"its guests"`
+	Back      int             `json:"back" doc:"those that come back once it is fenced"`
+	Waiting   map[string]int  `json:"waiting,omitempty" doc:"the others, by outcome"`
+	Guests    []GuestFailover `json:"guests,omitempty" doc:"only if the request names the host"`
+}
+
+// GuestFailover is one guest of a Failover.
+type GuestFailover struct {
+	Address  string `json:"address"`
+	Priority int    `json:"priority"`
+	Outcome  string `json:"outcome" doc:"evacuated, restored, rebuilt, or a cause for waiting such as no-room"`
+	To       string `json:"to,omitempty" doc:"the name of its new host; absent if it waits"`
+	Detail   string `json:"detail"`
 }
 
 // FlavorCapacity is the room for one flavor, if no other is added.

@@ -34,6 +34,7 @@ func (h *Handler) registerMaintenanceRoutes() {
 
 type capacityInput struct {
 	Pool   string `query:"pool" maxLength:"1024" doc:"name or address; without it the one that most instances are in"`
+	Host   string `query:"host" maxLength:"1024" doc:"name or address; limits failover to it, and lists its guests"`
 	Cached bool   `query:"cached" doc:"use the last observation of the hosts, if any"`
 }
 
@@ -50,6 +51,18 @@ func (h *Handler) countCapacity(ctx context.Context, req *capacityInput) (*out[*
 		}
 		pool = pools[at].Address
 	}
+	o := planner.FailoverOptions{Served: h.Identity.Command == "server"}
+	if hosts := st.Whole().Hosts; req.Host != "" {
+		at := slices.IndexFunc(hosts, func(h spec.Host) bool {
+			return h.Name == req.Host || string(h.Address) == req.Host
+		})
+		if at < 0 {
+			return nil, &wire.Error{
+				Code: CodeNotFound, Message: fmt.Sprintf("the spec in force has no host %q", req.Host),
+			}
+		}
+		o.Host = hosts[at].Address
+	}
 	err := callOf(ctx).reserved.GrowForPlan(ctx, st, nil, nil)
 	seen := h.LastObservation()
 	if err == nil && (seen == nil || !req.Cached || len(seen.Hosts) < len(st.Whole().Hosts)) {
@@ -58,7 +71,11 @@ func (h *Handler) countCapacity(ctx context.Context, req *capacityInput) (*out[*
 	if err != nil {
 		return nil, err
 	}
-	return respond(convert.FromCapacity(planner.CapacityOf(st, seen, pool)))
+	c, failover := convert.FromCapacity(planner.CapacityOf(st, seen, pool)), planner.FailoverOf(st, seen, seen.At, o)
+	if c.Failover = convert.Each(failover, convert.FromFailover); o.Host != "" {
+		c.Failover[0].Guests = convert.Each(failover[0].Guests, convert.FromGuestFailover)
+	}
+	return respond(c)
 }
 
 func (h *Handler) advanceRoll(ctx context.Context, req *in[wire.RollRequest]) (*out[wire.Roll], error) {

@@ -63,7 +63,8 @@ func (r *relocator) evacuateByPriority(rivals []*fleet.Instance) (release func()
 		return func() {}
 	}
 	for _, aside := range a.Aside {
-		r.mover.Move(a.free[aside.Bystander], aside.To, RoomReason(r.future, a.requests, a.bystanders, a.Solution, aside))
+		r.mover.Move(a.free[aside.Bystander], aside.To,
+			RoomReason(r.future, a.requests, a.bystanders, a.Solution, aside))
 	}
 	r.leave(leaving, hosts)
 	rs := r.moveRequests(reserved)

@@ -40,7 +40,7 @@ func (pk *Picker) DescribeFailure(rs []*placement.Request, found placement.Solut
 			fmt.Sprintf("no placement of all %d instances was found within %d steps, but there may be one",
 				len(rs), found.Steps)
 	case len(found.Homeless) > 0:
-		m.Summary = pk.describeHomeless(rs[found.Homeless[0]])
+		m.Summary = pk.DescribeHomeless(rs[found.Homeless[0]])
 		if more := len(found.Homeless) - 1; more > 0 {
 			m.Summary += fmt.Sprintf("; neither %s %d more", phrase.Plural(more, "does", "do"), more)
 		}
@@ -60,7 +60,8 @@ func (pk *Picker) DescribeFailure(rs []*placement.Request, found placement.Solut
 	return m
 }
 
-func (pk *Picker) describeHomeless(q *placement.Request) string {
+// DescribeHomeless says why no open host takes a request.
+func (pk *Picker) DescribeHomeless(q *placement.Request) string {
 	alone := *q
 	alone.SameHost = slices.DeleteFunc(slices.Clone(q.SameHost), func(a spec.Address) bool {
 		return len(pk.future.Places(a)) == 0

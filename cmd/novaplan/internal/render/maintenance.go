@@ -101,6 +101,7 @@ func Capacity(w io.Writer, c *wire.Capacity, o Options) error {
 	}
 	t.line("%s\nEach row is how many more fit if no others are added, with their disks in %s.", table.String(), c.Pool)
 	t.writeSurvival(&c.Survival)
+	t.writeFailover(c.Failover)
 	_, err := io.WriteString(w, t.b.String())
 	return err
 }

@@ -50,6 +50,28 @@ func FromCapacity(c *planner.Capacity) *wire.Capacity {
 	}
 }
 
+// FromFailover converts a failover to wire form, and only counts its guests.
+func FromFailover(f *planner.Failover) wire.Failover {
+	out := wire.Failover{
+		Host: string(f.Host), Name: f.Name, Obstacles: f.Obstacles, Total: len(f.Guests), Waiting: map[string]int{},
+	}
+	for _, g := range f.Guests {
+		if g.To != "" {
+			out.Back++
+		} else {
+			out.Waiting[g.Outcome]++
+		}
+	}
+	return out
+}
+
+// FromGuestFailover converts one guest of a failover to wire form.
+func FromGuestFailover(g *planner.GuestFailover) wire.GuestFailover {
+	return wire.GuestFailover{
+		Address: string(g.Address), Priority: g.Priority, Outcome: g.Outcome, To: g.To, Detail: g.Detail,
+	}
+}
+
 // FromRoll converts the progress of a roll to wire form.
 func FromRoll(result planner.RollResult) wire.Roll {
 	r := result.Roll

@@ -1,0 +1,77 @@
+package render
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+)
+
+// maxFailoverLines limits the distinct obstacles that are listed, since each host's device may fail in its own words.
+const maxFailoverLines = 8
+
+// writeFailover sums up the hosts by cause.
+func (t *planText) writeFailover(all []wire.Failover) {
+	var total, back, unasked int
+	obstacles, causes, waiting := map[string][]string{}, map[string][]string{}, map[string]int{}
+	for _, f := range all {
+		if total, back = total+f.Total, back+f.Back; len(f.Obstacles) == 0 {
+			unasked += f.Back
+		}
+		for _, why := range f.Obstacles {
+			obstacles[why] = append(obstacles[why], f.Name)
+		}
+		for cause, n := range f.Waiting {
+			causes[cause], waiting[cause] = append(causes[cause], f.Name), waiting[cause]+n
+		}
+	}
+	if total == 0 {
+		return
+	}
+	t.line("\nIf their host died now, %d of %s would come back by themselves.", unasked, Count(total, "guest"))
+	if back > unasked {
+		t.line("  %d would come back once an operator has fenced it.", back-unasked)
+	}
+	for _, cause := range slices.Sorted(maps.Keys(causes)) {
+		t.line("  %d would wait (%s): on %s", waiting[cause], cause, listSubjects(causes[cause], maxListedHosts))
+	}
+	texts := slices.SortedFunc(maps.Keys(obstacles), func(a, b string) int {
+		return cmp.Or(len(obstacles[b])-len(obstacles[a]), cmp.Compare(a, b))
+	})
+	for _, why := range texts[:min(len(texts), maxFailoverLines)] {
+		t.line("  No automatic fencing of %s: %s", listSubjects(obstacles[why], maxListedHosts), why)
+	}
+	if more := len(texts) - maxFailoverLines; more > 0 {
+		t.line("  -o json has %s.", Count(more, "more obstacle"))
+	}
+	t.line("`novaplan capacity -host HOST` lists a host's guests.")
+}
+
+// HostFailover writes what would become of each guest of one host.
+func HostFailover(w io.Writer, c *wire.Capacity) error {
+	if len(c.Failover) != 1 {
+		return errors.New("the server is too old for -host")
+	}
+	f := inOneLine(c).Failover[0]
+	text := fmt.Sprintf("If %s died now, a server would fence it.\n", f.Name)
+	if len(f.Obstacles) > 0 {
+		text = fmt.Sprintf("If %s died now, it would not be fenced automatically:\n  %s\n",
+			f.Name, strings.Join(f.Obstacles, "\n  "))
+	}
+	text += fmt.Sprintf("Once it is fenced, %d of %s would come back.\n", f.Back, Count(f.Total, "guest"))
+	var table Table
+	table.Row("GUEST", "PRIORITY", "OUTCOME", "TO", "DETAIL")
+	for _, g := range f.Guests {
+		table.Row(g.Address, fmt.Sprint(g.Priority), g.Outcome, cmp.Or(g.To, "-"), g.Detail)
+	}
+	if len(f.Guests) > 0 {
+		text += "\n" + table.String()
+	}
+	_, err := io.WriteString(w, text)
+	return err
+}

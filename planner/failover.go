@@ -1,0 +1,95 @@
+package planner
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/relocate"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// The types of FailoverOf. Package [plan] describes each.
+type (
+	FailoverOptions = plan.FailoverOptions
+	Failover        = plan.Failover
+	GuestFailover   = plan.GuestFailover
+)
+
+// FailoverOf says for each host which guests would come back by themselves if it alone died now, and why the others
+// would not. It goes by the spec in force. An external scheduler isn't asked, and no guest is inspected.
+func FailoverOf(st state.State, obs *Observed, now time.Time, o FailoverOptions) (all []Failover) {
+	given := input.New(st, obs, now, Options{Evacuate: &Evacuation{}, Explain: o.Host != ""})
+	d := surveyDecided(given)
+	mover := relocate.NewMover(given, d.holds, d.hosts, d.picker, d.future, d.out)
+	budget, answering, silent := placement.NewBudget(4*placement.SearchWork), 0, 0
+	for _, h := range d.hosts.All {
+		if isWatched(st, h) && h.Reachable {
+			answering++
+		} else if isWatched(st, h) {
+			silent++
+		}
+	}
+	for _, h := range d.hosts.All {
+		if h.Spec == nil || h.Address() != o.Host && (o.Host != "" || len(given.InstancesOn(h.Address())) == 0) {
+			continue
+		}
+		f := Failover{Host: h.Address(), Name: h.Name(), Obstacles: findFenceObstacles(st, h, o),
+			Guests: mover.Rehearse(h, budget)}
+		dead := silent
+		if h.Reachable {
+			dead++
+		}
+		if total := answering + silent; isWatched(st, h) && (dead == total || dead > 1 && 2*dead >= total) {
+			f.Obstacles = append(f.Obstacles, fmt.Sprintf("storm brake: %d of %d hosts would be silent", dead, total))
+		}
+		if len(f.Obstacles) == 0 && !slices.ContainsFunc(f.Guests, func(g GuestFailover) bool {
+			in, _ := st.Instances.Get(string(g.Address))
+			return g.To != "" && !in.Stopped
+		}) {
+			f.Obstacles = []string{"no running guest could come back elsewhere"}
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+// isWatched reports whether a server would miss a host.
+func isWatched(st state.State, h *fleet.Host) bool {
+	if h.Spec == nil || h.Recorded == nil || !h.Recorded.Claimed || h.Mode() == spec.ModeFenced {
+		return false
+	}
+	stage := st.Roll.StageOf(h.Spec)
+	return stage != state.RollEmpty && stage != state.RollBack
+}
+
+func findFenceObstacles(st state.State, h *fleet.Host, o FailoverOptions) (all []string) {
+	switch {
+	case h.Mode() == spec.ModeFenced:
+		return []string{"it is fenced already"}
+	case !isWatched(st, h):
+		all = append(all, "a roll is servicing it, or it isn't claimed")
+	case h.Recorded.Unread:
+		all = append(all, "it has not been read since the record was restored")
+	}
+	if !st.Whole().Fencing.Enabled {
+		all = append(all, "the spec in force doesn't enable fencing")
+	}
+	if !o.Served {
+		all = append(all, "no server watches the hosts")
+	}
+	devices := st.FenceDevices(h.Spec)
+	for i, d := range devices {
+		devices[i].Problem = cmp.Or(o.Problems[d.ID], d.Problem)
+	}
+	if why := state.FenceObstacle(devices); why != "" {
+		all = append(all, why)
+	}
+	return all
+}

@@ -1,0 +1,38 @@
+package plan
+
+import (
+	"github.com/novaplan/novaplan/spec"
+)
+
+// FailoverOptions hold what the record doesn't say about failover.
+type FailoverOptions struct {
+	Host   spec.Address // the only host to answer for, with the filters' objections; "" for all that have guests
+	Served bool         // a server watches the hosts
+	// Problems holds, by ID, the failures of fence devices that were read just now.
+	Problems map[string]string
+}
+
+// Failover says what would become of a host's guests if it died now.
+type Failover struct {
+	Host spec.Address
+	Name string
+	// Obstacles say why it would not be fenced unasked. If there are any, no guest comes back before an operator acts.
+	Obstacles []string
+	Guests    []GuestFailover // as it would be once the host is fenced; the highest priority first
+}
+
+// GuestFailover is one guest of a Failover.
+type GuestFailover struct {
+	Address  spec.Address
+	Priority int
+	Outcome  string // a ComesBack code, or a Waits code
+	To       string // the name of its new host, or "" if it waits
+	Detail   string
+}
+
+// The ways in which a guest comes back.
+const (
+	ComesBackEvacuated = "evacuated"
+	ComesBackRestored  = "restored"
+	ComesBackRebuilt   = "rebuilt"
+)

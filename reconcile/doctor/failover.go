@@ -1,0 +1,63 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
+)
+
+// checkFailover says for each host which guests would come back if it died now. That is a warning only in a fleet that
+// counts on it, and not for guests whose blocks make them wait.
+func (c *checker) checkFailover() (checks []planner.Check) {
+	if c.State.Desired == nil || c.Observed == nil {
+		return nil
+	}
+	o := planner.FailoverOptions{Served: c.Served, Problems: c.deviceProblems}
+	for _, f := range planner.FailoverOf(c.State, c.Observed, c.Observed.At, o) {
+		check := planner.Check{Host: f.Host, Name: "failover", Status: planner.CheckOK, Detail: describeFailover(f)}
+		if c.Spec.Fencing.Enabled && slices.ContainsFunc(f.Guests, func(g planner.GuestFailover) bool {
+			return g.Outcome != plan.WaitsLocal && g.Outcome != plan.WaitsTied && (g.To == "" || len(f.Obstacles) > 0)
+		}) {
+			check.Status, check.Fix = planner.CheckWarning, "`novaplan capacity -host HOST` lists each guest"
+		}
+		checks = append(checks, check)
+	}
+	return checks
+}
+
+// noteReading keeps a device's failure for checkFailover. A success changes nothing, because a server trusts only the
+// devices that it has checked itself.
+func (c *checker) noteReading(d state.FenceDevice, check planner.Check) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if check.Status == planner.CheckFailed {
+		c.deviceProblems[d.ID] = check.Detail
+	}
+}
+
+func describeFailover(f planner.Failover) string {
+	const maxNamed = 3
+	var waiting []string
+	for _, g := range f.Guests {
+		if g.To == "" {
+			waiting = append(waiting, fmt.Sprintf("%s (%s)", g.Address, g.Outcome))
+		}
+	}
+	back := fmt.Sprintf("%d of %d", len(f.Guests)-len(waiting), len(f.Guests))
+	text := back + " guests would come back by themselves"
+	if len(f.Obstacles) > 0 {
+		text = fmt.Sprintf("none of its guests would come back by itself: %s; once it is fenced, %s would",
+			strings.Join(f.Obstacles, "; "), back)
+	}
+	if more := len(waiting) - maxNamed; more > 0 {
+		waiting = append(waiting[:maxNamed], fmt.Sprintf("%d more", more))
+	}
+	if len(waiting) > 0 {
+		text += "; not " + strings.Join(waiting, ", ")
+	}
+	return text
+}
