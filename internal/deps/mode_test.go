@@ -9,10 +9,11 @@ import (
 
 // modeUsers are the functions outside the language that may use the field spec.Host.Mode, with the reason.
 var modeUsers = map[string]string{
-	"ModeOf":         "it answers for all others",
-	"assume":         "it edits the spec for a what-if plan",
-	"showModeChange": "it shows the edit of the attribute",
-	"lookAtFolder":   "it works without a record",
+	"ModeOf":           "it answers for all others",
+	"assume":           "it edits the spec for a what-if plan",
+	"showModeChange":   "it shows the edit of the attribute",
+	"lookAtFolder":     "it works without a record",
+	"IsDeclaredFenced": "it tells an operator's word from a recorded fencing, for a host that ModeOf calls fenced",
 }
 
 // The planner, the record and the executor must agree on whether a host is fenced, or a guest could run twice.
