@@ -61,7 +61,7 @@ func TestBackupsComeBackInAnotherFleet(t *testing.T) {
 	t.Parallel()
 	const db = "instance.db"
 	folder := t.TempDir()
-	f := newFleet(t, "")
+	f := newCounterFleet(t, 3, "")
 	f.use("e2e", "12", fmt.Sprintf(withBackups, folder))
 	f.apply()
 	before := f.ticks(db)
@@ -81,7 +81,7 @@ func TestBackupsComeBackInAnotherFleet(t *testing.T) {
 	f.run("backup", "-verify").ok()
 	f.writeTo(db, 4, "flush")
 
-	other := &fleet{t: t, lab: f.lab, dir: t.TempDir(), config: t.TempDir()}
+	other := &fleet{t: t, lab: f.lab, dir: t.TempDir(), config: t.TempDir(), image: f.image}
 	other.use("other", "3", "")
 	other.apply()
 	other.run("restore", db, "-from", folder, "-pool", "local", "-auto-approve").ok()
@@ -123,7 +123,7 @@ instance "old" {
 func TestAdoptedGuestIsRestored(t *testing.T) {
 	t.Parallel()
 	const old = "instance.old"
-	f := newFleet(t, adoptedWithBackups)
+	f := newCounterFleet(t, 1, adoptedWithBackups)
 	if err := os.WriteFile(filepath.Join(f.lab.Shared.Outside, "old.xml"), []byte(madeByHand), 0o644); err != nil {
 		t.Fatal(err)
 	}

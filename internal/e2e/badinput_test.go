@@ -33,15 +33,15 @@ func TestBadInput(t *testing.T) {
 		old, replacement string // in hosts.np.hcl
 		says             []string
 	}{
-		"image with a backing file": {f.lab.GuestImage(), backed(t, f.lab.GuestImage()),
+		"image with a backing file": {f.image, backed(t, f.image),
 			[]string{"the image has a backing file: flatten it"}},
-		"image that is no image": {f.lab.GuestImage(),
+		"image that is no image": {f.image,
 			"/etc/hostname", []string{"/etc/hostname", "not a qcow2 file"}},
-		"image that isn't there": {f.lab.GuestImage(),
+		"image that isn't there": {f.image,
 			"/nowhere/linux.qcow2", []string{"/nowhere/linux.qcow2: no such file or directory"}},
 		"wrong checksum": {
-			fmt.Sprintf("source = %q }", f.lab.GuestImage()),
-			fmt.Sprintf("\n  source   = %q\n  checksum = \"sha256:%064d\"\n}", f.lab.GuestImage(), 0),
+			fmt.Sprintf("source = %q }", f.image),
+			fmt.Sprintf("\n  source   = %q\n  checksum = \"sha256:%064d\"\n}", f.image, 0),
 			[]string{"wrong checksum: want sha256:0000", "got sha256:"},
 		},
 		"bridge missing": {`"br0"`, `"br7"`, []string{"lan needs the bridge br7, which is missing"}},
@@ -77,7 +77,7 @@ func backed(t *testing.T, base string) string {
 // TestHostsThatAreNotThere: each unreachable host is reported with its reason, and work continues on the others.
 func TestHostsThatAreNotThere(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, one)
+	f := newCounterFleet(t, 3, one)
 	f.use("e2e", "1", one)
 	f.edit("hosts.np.hcl", `pool "local" {`, "pool \"local\" {\ncache = \"none\"")
 	f.apply()
@@ -114,8 +114,7 @@ host "hung" { uri = "qemu+tcp://%[1]s.12/system" }
 // TestOneMachineByTwoURIs checks that two URIs for one machine are rejected, because its guests would be counted twice.
 func TestOneMachineByTwoURIs(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, one)
-	f.use("e2e", "1", one)
+	f := newLinuxFleet(t, 1, one)
 	f.write("twin.np.hcl", fmt.Sprintf("host \"twin\" { uri = %q }\n", f.lab.Host("kvm1").UnixURI()))
 	f.run("plan").exits(1).says("have the same host UUID "+f.lab.Host("kvm1").UUID, "twin.np.hcl:1", "Remove one block")
 }

@@ -15,7 +15,7 @@ import (
 const timed = `
 instance "copied" {
   flavor = flavor.tiny
-  image  = image.linux
+  image  = image.counter
   pool   = pool.local
   nic { network = network.lan }
   backup {
@@ -45,8 +45,8 @@ instance "sized" {
 func TestServerKeepsTime(t *testing.T) {
 	t.Parallel()
 	const copied, sized = "instance.copied", "instance.sized"
-	f := newFleet(t, timed)
-	f.use("e2e", "12", timed)
+	f := newLinuxFleet(t, 2, timed)
+	f.counter()
 	f.write("sizes.sh", sizes)
 	const capacity = "  capacity { ram = each.key == \"1\" ? \"300MiB\" : \"1GiB\" }\n  ram_allocation_ratio = 1\n"
 	f.edit("hosts.np.hcl", `  mode            = contains`, capacity+"  mode = contains")

@@ -145,8 +145,7 @@ instance "idle" {
 // back while their old files are in the trash, and gathers their disks in one pool.
 func TestAdoptedDisksMove(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, "")
-	f.use("e2e", "12", mixedDisksSpec)
+	f := newLinuxFleet(t, 2, mixedDisksSpec)
 	f.lab.Exec("kvm1", "sh", "-c", mixedDisksFiles)
 	f.lab.Virsh("kvm1", "pool-create-as", "extra", "dir", "--target", "/var/lib/libvirt/extra")
 	names := []string{"busy", "idle"}

@@ -37,6 +37,7 @@ func (r result) neverSays(texts ...string) {
 }
 
 func TestMissingAndRestartedDrivers(t *testing.T) {
+	t.Parallel()
 	lab := labtest.Up(t, 1, labtest.Traits("kvm1", "lang=de", "proxy", "without=interface+nwfilter+network+nodedev"))
 	f := &fleet{t: t, lab: lab, dir: t.TempDir(), config: t.TempDir()}
 	f.use("drivers", "1", stoppedInstance("a", "true"))

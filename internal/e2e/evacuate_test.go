@@ -45,7 +45,7 @@ instance "vm" {
 	const expendable = `
 instance "web" {
   flavor           = flavor.tiny
-  image            = image.linux
+  image            = image.counter
   pool             = pool.local
   same_host        = [instance.vm]
   on_host_loss     = "rebuild"
@@ -55,9 +55,9 @@ instance "web" {
   nic { network = network.lan }
 }
 `
-	f := newFleet(t, guest)
-	f.use("e2e", "12", guest)
+	f := newLinuxFleet(t, 2, guest)
 	f.uefi()
+	f.counter()
 	f.write("web.np.hcl", expendable)
 	f.apply()
 	local := func(address string) bool { return address == "instance.web" }

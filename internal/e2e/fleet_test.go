@@ -76,11 +76,17 @@ flavor "tiny" {
 // newFleet starts a lab of three hosts and writes a spec with those hosts and the given instances.
 func newFleet(t *testing.T, instances string) *fleet {
 	t.Helper()
-	return newFleetOf(t, 3, (*labtest.Lab).GuestImage, instances)
+	return newLinuxFleet(t, 3, instances)
 }
 
-// newCounterFleet is newFleet with up to three hosts, for tests that need no more of a guest than
-// [labtest.Lab.CounterImage] does. Each start of Linux costs three processor-seconds.
+// newLinuxFleet is newFleet with up to three hosts.
+func newLinuxFleet(t *testing.T, hosts int, instances string) *fleet {
+	t.Helper()
+	return newFleetOf(t, hosts, (*labtest.Lab).GuestImage, instances)
+}
+
+// newCounterFleet is newLinuxFleet for tests that need no more of a guest than
+// [labtest.Lab.CounterImage] does. Each start of Linux costs four processor-seconds.
 func newCounterFleet(t *testing.T, hosts int, instances string) *fleet {
 	t.Helper()
 	return newFleetOf(t, hosts, (*labtest.Lab).CounterImage, instances)
@@ -133,6 +139,12 @@ flavor "uefi" {
 func (f *fleet) uefi() {
 	f.t.Helper()
 	f.write("uefi.np.hcl", fmt.Sprintf(uefi, f.lab.GuestImage()))
+}
+
+// counter adds image.counter to the spec, for those guests of a Linux fleet that only have to run.
+func (f *fleet) counter() {
+	f.t.Helper()
+	f.write("counter.np.hcl", fmt.Sprintf(`image "counter" { source = %q }`, f.lab.CounterImage()))
 }
 
 // subnet is the first three numbers of the lab's addresses.

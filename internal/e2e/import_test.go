@@ -38,7 +38,7 @@ instance "keyless" {
 // It also checks what plan and apply say about logging in.
 func TestImportedImages(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, imported)
+	f := newLinuxFleet(t, 2, imported)
 	f.via = []string{"env", "XDG_CACHE_HOME=" + f.config} // The test removes files from the cache.
 	f.shell(`qemu-img convert -f qcow2 -O vmdk -o subformat=streamOptimized "$0" disk1.vmdk
 		touch a.ovf; tar -cf appliance.ova a.ovf disk1.vmdk
@@ -108,7 +108,7 @@ instance "erp" {
 // TestImportedVolume fills a volume from the second disk of an OVF, and checks that the guest has that file.
 func TestImportedVolume(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, withDataDisk)
+	f := newCounterFleet(t, 1, withDataDisk)
 	f.shell(`for d in root data; do
 			yes $d | head -c 8M > $d.raw; qemu-img convert -f raw -O vmdk -o subformat=streamOptimized $d.raw $d.vmdk
 		done

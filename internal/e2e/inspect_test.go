@@ -16,7 +16,7 @@ import (
 // TestConsole reads from and types into a guest's console.
 func TestConsole(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, alone)
+	f := newLinuxFleet(t, 1, alone)
 	f.apply()
 	f.ticks(onLocal)
 	f.run("console", "-log", "-for", "3s", onLocal).ok().says("novaplan-guest name=local")
@@ -74,7 +74,7 @@ func hears(p *process, pattern string) {
 // TestDoctor checks that doctor passes healthy hosts and reports the cause and remedy for broken ones.
 func TestDoctor(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, alone)
+	f := newCounterFleet(t, 3, alone)
 	f.run("doctor").ok().says("kvm1 -> kvm2", "kvm3 -> kvm1", "libvirt", "virtualisation", "pool", "br0")
 	f.apply()
 	f.run("doctor").ok()

@@ -126,7 +126,7 @@ instance "new" {
 func TestNetworkBootAndPatch(t *testing.T) {
 	t.Parallel()
 	const guest = "instance.new"
-	f := newFleet(t, fromNetwork)
+	f := newCounterFleet(t, 1, fromNetwork)
 	f.apply()
 	f.hears(f.log(guest), `net0: .* \(open\)`)
 	f.settled()
@@ -146,7 +146,7 @@ func TestNetworkBootAndPatch(t *testing.T) {
 func TestPatchOfAnAdoptedGuest(t *testing.T) {
 	t.Parallel()
 	const guest, uuid, disk = "instance.old", "3a81e791-b43e-4bea-b454-3e42bb188df2", "/srv/shared/old.qcow2"
-	f := newFleet(t, `
+	f := newCounterFleet(t, 1, `
 instance "old" {
   adopt { uuid = "`+uuid+`" }
   flavor           = flavor.tiny

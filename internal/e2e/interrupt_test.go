@@ -34,8 +34,7 @@ func TestInterrupt(t *testing.T) {
 // it was, nothing of the move is left, and the next apply moves it.
 func TestInterruptTwice(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, alone)
-	f.use("e2e", "12", alone+"\nmigration { bandwidth = 16 }\n") // slow enough to interrupt
+	f := newLinuxFleet(t, 2, alone+"\nmigration { bandwidth = 16 }\n") // slow enough to interrupt
 	f.drain("2")
 	f.apply()
 	counts := f.ticks(onLocal)

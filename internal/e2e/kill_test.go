@@ -124,8 +124,7 @@ func TestKilledWhileDestroying(t *testing.T) {
 // apply finishes them, and no guest ever stops.
 func TestKilledWhileDraining(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, pair)
-	f.use("e2e", "12", pair)
+	f := newLinuxFleet(t, 2, pair)
 	f.drain("2")
 	f.apply()
 	counts := f.ticks(onShared, onLocal)

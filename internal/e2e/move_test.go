@@ -22,8 +22,7 @@ func TestMovesThereAndBack(t *testing.T) {
 	shared, local, _ := strings.Cut(pair, "instance \"local\" {")
 	local = strings.NewReplacer("flavor.tiny", "flavor.uefi", "image.linux", "image.uefi").Replace(local)
 	pair := shared + "instance \"local\" {\n  config_drive { format = \"iso9660\" }" + local // a CD-ROM moves too
-	f := newFleet(t, pair)
-	f.use("e2e", "12", pair)
+	f := newLinuxFleet(t, 2, pair)
 	f.uefi()
 	f.drain("2")
 	f.burn("kvm2")

@@ -45,8 +45,7 @@ instance "odd" {
 func TestOddSizesSurvive(t *testing.T) {
 	t.Parallel()
 	const odd, size = "instance.odd", 8<<20 + 512
-	f := newFleet(t, "")
-	f.use("e2e", "12", oddInstance)
+	f := newLinuxFleet(t, 2, oddInstance)
 	xml, want := filepath.Join(f.lab.Shared.Outside, "odd.xml"), filepath.Join(f.lab.Shared.Outside, "want.img")
 	if err := os.WriteFile(xml, []byte(oddDomain), 0o644); err != nil {
 		t.Fatal(err)

@@ -44,8 +44,7 @@ const autostartedDomain = `<domain type="qemu"><name>old</name><uuid>0a0a0a0a-00
 // had autostart.
 func TestWhatTheGuestUses(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, "")
-	f.use("e2e", "12", otherDisksSpec)
+	f := newLinuxFleet(t, 2, otherDisksSpec)
 	f.lab.Exec("kvm1", "qemu-img", "create", "-q", "-f", "qcow2", "/var/lib/libvirt/images/old.qcow2", "16M")
 	f.write("old.xml", autostartedDomain)
 	f.lab.Virsh("kvm1", "define", f.dir+"/old.xml")

@@ -48,8 +48,7 @@ func TestLibvirtdDiesWhileCreating(t *testing.T) {
 // next apply ends with both guests at the other host, and neither was interrupted.
 func TestLibvirtdDiesWhileDraining(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, pair)
-	f.use("e2e", "12", pair)
+	f := newLinuxFleet(t, 2, pair)
 	f.drain("2")
 	f.apply()
 	counts := f.ticks(onShared, onLocal)

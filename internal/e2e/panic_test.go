@@ -12,7 +12,9 @@ import (
 // its block specifies.
 func TestPanic(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, pair)
+	f := newLinuxFleet(t, 1, pair)
+	f.counter()
+	f.edit("instances.np.hcl", "image.linux\n  pool             = pool.local", "image.counter\n  pool = pool.local")
 	f.apply()
 	counts := f.ticks(onShared)
 	in := f.instance(onShared)

@@ -32,8 +32,7 @@ instance "anew" {
 // persist after the rescue.
 func TestRebuildAndRescue(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, anew)
-	f.use("e2e", "1", anew)
+	f := newLinuxFleet(t, 1, anew)
 	const address = "instance.anew"
 	f.apply()
 	log := f.log(address)

@@ -39,7 +39,7 @@ done ) 2>/dev/null &
 func TestResize(t *testing.T) {
 	t.Parallel()
 	const address = "instance.sized"
-	f := newFleet(t, sized)
+	f := newLinuxFleet(t, 2, sized)
 	f.write("sizes.sh", sizes)
 	f.edit("hosts.np.hcl", "  vcpus = 1\n", "  max_vcpus = 4\n  max_ram = \"1GiB\"\n  vcpus = 1\n")
 	f.apply()

@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/internal/labtest"
 )
 
-// block declares three identical guests that print their size at each boot.
+// block declares three identical guests.
 const block = `
 instance "web" {
   count           = 3
@@ -19,7 +19,6 @@ instance "web" {
   image           = image.linux
   pool            = pool.local
   trash_retention = "0s"
-  user_data       = "#!/bin/sh\necho has $(nproc) cpus >/dev/console"
   nic { network = network.lan }
   update { min_healthy_time = "1s" }
 }
@@ -31,8 +30,8 @@ instance "web" {
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	web := []string{"instance.web[0]", "instance.web[1]", "instance.web[2]"}
-	f := newFleet(t, block)
-	f.use("e2e", "12", block)
+	f := newCounterFleet(t, 2, block)
+	f.shell(`qemu-io -c "write -P 1 1M 4M" "$0"`, f.image) // It must be the larger of the cached images.
 	f.apply()
 	before := f.ticks(web...)
 
@@ -43,7 +42,11 @@ func TestRollingRestart(t *testing.T) {
 	}
 	p.wait().ok()
 	for _, address := range web {
-		f.hears(f.log(address), `has 2 cpus`)
+		in := f.instance(address)
+		cpus := f.lab.Virsh(in.HostName, "qemu-monitor-command", in.Domain, "--hmp", "info cpus")
+		if strings.Count(cpus, "CPU #") != 2 {
+			t.Errorf("%s should run with 2 vCPUs:\n%s", address, cpus)
+		}
 		f.bootedAgain(address, before[address], 1)
 	}
 	f.settled()

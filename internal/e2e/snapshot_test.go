@@ -61,8 +61,7 @@ instance "copy" {
 // continues the first one's boot count.
 func TestSnapshots(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, pinned)
-	f.use("e2e", "12", pinned)
+	f := newLinuxFleet(t, 2, pinned)
 	f.uefi()
 	f.apply()
 	before := f.ticks(onLocal)

@@ -16,7 +16,7 @@ volume "data" {
 }
 instance "web" {
   flavor           = flavor.tiny
-  image            = image.linux
+  image            = image.counter
   pool             = pool.shared
   host             = host.kvm["1"]
   shutdown_timeout = "1s"
@@ -31,6 +31,7 @@ func TestTenant(t *testing.T) {
 	t.Parallel()
 	const web = "shop/instance.web"
 	c := newTrio(t, `quota "shop" { instances = 1 }`)
+	c.counter()
 	c.apply()
 	var token struct{ Secret string }
 	decode(t, c.run("token", "create", "-name", "shop", "-role", "operator",

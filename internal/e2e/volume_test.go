@@ -127,7 +127,7 @@ func longest() string {
 // lengths.
 func TestVolumesMoveAlong(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, roaming)
+	f := newLinuxFleet(t, 2, roaming)
 	f.write("long.sh", longest()+"#")
 	f.run("plan").exits(1).says("64 KiB")
 	f.write("long.sh", longest())
