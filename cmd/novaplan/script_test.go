@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strconv"
 	"syscall"
 	"testing"
@@ -19,6 +20,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/novaplan/novaplan/internal/platform"
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 func TestMain(m *testing.M) {
@@ -76,7 +78,7 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// scripts returns the scripts to run.
+// scripts returns the scripts to run. A plain go test takes every third, and -run chooses among all.
 func scripts(t *testing.T) []string {
 	patterns := []string{"*"}
 	if testing.Short() {
@@ -90,7 +92,14 @@ func scripts(t *testing.T) []string {
 		}
 		files = append(files, some...)
 	}
-	return files
+	if testing.Short() || !tooltest.Sampling() || flag.Lookup("test.run").Value.String() != "" {
+		return files
+	}
+	var sample []string
+	for three := range slices.Chunk(files, 3) {
+		sample = append(sample, three[0])
+	}
+	return sample
 }
 
 // until runs a command again and again until its output matches: until REGEXP COMMAND ARG...
