@@ -67,6 +67,10 @@ GOTEST = NOVAPLAN_TEST_ALL=1 go run ./internal/tooltest/gotest -vet=off
 # These packages start first, so that no core is idle at the end.
 LONGEST = ./cmd/novaplan ./reconcile ./internal/simulation
 
+# The detector makes this package's own tests five times slower, and the simulation runs its code under it too.
+# `make test-race` includes it, as does CI with `make test UNRACED=`.
+test: export UNRACED = ./reconcile
+
 # The stages must not overlap: Chromium drops its requests whenever a lab adds an interface to the machine.
 test: ## all tests: browser, real clients, simulation, race detector, real libvirt hosts
 	@for stage in install build test-unit test-race test-lab; do \
@@ -84,22 +88,36 @@ test-unit: ## all tests that need no root, with ten hours of the simulation; aft
 # TestGrowthIsLimited only evaluates huge values. Each process would end a second late unless told otherwise.
 test-race: ## the packages that start goroutines, under the race detector
 	GOGC=300 GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 $(GOTEST) -race -short -p 4 -parallel 2 -timeout 20m \
-	  -skip '^TestGrowthIsLimited$$' -- $(LONGEST) $(filter-out ./internal/clients,$(CONCURRENT))
+	  -skip '^TestGrowthIsLimited$$' -- $(filter-out ./internal/clients $(UNRACED),$(LONGEST) $(CONCURRENT))
 
 # The lab's tests are selected by name, or the other tests of their packages would run again.
 LAB_FILES    = $(shell grep -rl --include='*_test.go' '^//go:build lab' .)
 LAB_TESTS    = $(shell sed -nE 's/^func (Test\w*).*/\1/p' $(LAB_FILES) | paste -sd'|')
 LAB_PACKAGES = $(sort $(dir $(LAB_FILES)))
-RARE_HOSTS   = ^Test(ConformanceOf.*|MixedFleet|ProcessorsOfThreeReleases|(EmulatedGuestsMove|Migration)BetweenReleases)$$
+# test-hosts has the tests of other releases, of hosts with odd settings, and of the lab's means to make such hosts.
+RELEASES     = ConformanceOf.*|MixedFleet|.*(OfThree|Between)Releases|InspectSystem|CancelledStreamsLeaveLibvirtdAlive
+ODD_HOSTS    = AwkwardStorage|PoolsAsTheyAre|(Migration)?Routes|GermanModularHosts|MissingAndRestartedDrivers|Traits|KVM(Probe)?
+RARE_HOSTS   = ^Test($(RELEASES)|$(ODD_HOSTS))$$
+# These tests of internal/e2e wait for minutes. go test starts parallel tests in no fixed order, and the cores would idle
+# if one of them came last, so they get a process of their own.
+WAITING      = ^Test(Cluster|ServerKeepsTime|DeadHost|OperationExamples|Fenc.*)$$
+LAB_GOTEST   = $(GOTEST) -tags lab -count 1 -timeout 60m
 
 test-lab: build ## tests on real libvirt hosts with guests that boot; needs root
 	@if [ "$$(id -u)" -ne 0 ]; then echo "make test-lab: needs root for network namespaces (sudo make test-lab)" >&2; exit 1; fi
 	@$(MAKE) --no-print-directory install-releases install-browser install-clients
-	@$(GOTEST) -tags lab -count 1 -p 4 -parallel 5 -timeout 60m -run '^($(LAB_TESTS))$$' -skip '$(RARE_HOSTS)' -- $(LAB_PACKAGES)
+	@$(MAKE) --no-print-directory -k -j 2 test-lab-waiting test-lab-busy
+
+.PHONY: test-lab-waiting test-lab-busy
+test-lab-waiting:
+	@$(LAB_GOTEST) -parallel 2 -run '$(WAITING)' -- ./internal/e2e
+
+test-lab-busy:
+	@$(LAB_GOTEST) -p 2 -parallel 5 -run '^($(LAB_TESTS))$$' -skip '$(RARE_HOSTS)|$(WAITING)' -- ./internal/e2e/ $(LAB_PACKAGES)
 
 .PHONY: test-hosts
 BACKPORTS ?= 1
-test-hosts: install-releases ## conformance and mixed fleets on odd hosts and other Debian releases, without backports if BACKPORTS is empty; needs root
+test-hosts: install-releases ## tests on odd hosts and other Debian releases, without backports if BACKPORTS is empty; needs root
 	NOVAPLAN_TEST_BACKPORTS=$(BACKPORTS) $(GOTEST) -tags lab -count 1 -p 3 -parallel 1 -timeout 45m -run '$(RARE_HOSTS)' -- $(LAB_PACKAGES)
 
 .PHONY: test-kvm
