@@ -10,6 +10,7 @@ const (
 	Emulator   Component = iota // QEMU for the host's architecture
 	UEFI                        // firmware for guests
 	LockDaemon                  // virtlockd and its plugin
+	Sanlock                     // sanlock, wdmd and libvirt's plugin
 )
 
 // debianSplit is the version of libvirt from which Debian has a package for each driver and helper daemon.
@@ -47,6 +48,12 @@ func (h Host) packagesOf(c Component) packages {
 		return packages{"qemu-efi-aarch64", "edk2-aarch64", "edk2-aarch64", "qemu-uefi-aarch64", "edk2-aarch64"}
 	case c == UEFI:
 		return packages{"ovmf", "edk2-ovmf", "edk2-ovmf", "qemu-ovmf-x86_64", "edk2-ovmf"}
+	case c == Sanlock && h.predatesDebianSplit():
+		const both = "sanlock libvirt-lock-sanlock"
+		return packages{"sanlock libvirt-sanlock", both, both, both, "sanlock"}
+	case c == Sanlock:
+		const both = "sanlock libvirt-daemon-plugin-sanlock"
+		return packages{both, both, both, both, "sanlock"}
 	}
 	const lockd = "libvirt-daemon-lock libvirt-daemon-plugin-lockd"
 	if h.predatesDebianSplit() {

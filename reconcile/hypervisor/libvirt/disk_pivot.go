@@ -99,6 +99,9 @@ func (h *host) beginMirror(ctx context.Context, dom golibvirt.Domain, live strin
 	if i < 0 {
 		return fmt.Errorf("%w: it has no such disk", hypervisor.ErrNotFound)
 	}
+	if err := h.refuseDiskWhilePaused(ctx, dom); err != nil {
+		return err
+	}
 	flags := golibvirt.DomainBlockCopyReuseExt | golibvirt.DomainBlockCopyTransientJob
 	return h.do(ctx, func(rpc *golibvirt.Libvirt) error {
 		return rpc.DomainBlockCopy(dom, decoded.Disks[i].Dev, storagexml.EncodeMirror(m.To, m.Format), nil, flags)

@@ -15,7 +15,7 @@
 //     replies in sequence and one slow reader would stall all others.
 //
 // Files that share a prefix share a subject: found_* inspect domains and storage that novaplan didn't make, without
-// lasting changes, and route_* find the route for a migration's data by experiment.
+// lasting changes, and route_* find the route for a migration's data by experiment. leases* put questions to sanlock.
 //
 // errors.go maps every error to a sentinel of the port. A call that was never sent is ErrUnreachable, a change that was
 // sent but not answered is ErrUnknown, and package reply interprets libvirt's own errors.

@@ -18,7 +18,8 @@ import (
 
 // Driver opens libvirt hosts.
 type Driver struct {
-	opts Options
+	opts         Options
+	leaseWatches sync.Map // a *sanlock.Watch for each directory of leases
 }
 
 // New returns a driver.
@@ -55,6 +56,7 @@ func (d *Driver) Open(_ context.Context, target hypervisor.Target) (hypervisor.H
 	}
 	h.opts.Logger = h.opts.Logger.With("host", target.Name)
 	h.background, h.stop = context.WithCancel(context.Background())
+	h.leaseWatches = &d.leaseWatches
 	h.events = newEventHub()
 	h.supervisor = startSupervisor(endpoint, h.opts, h.onSession)
 	return h, nil
@@ -87,6 +89,8 @@ type host struct {
 	stats      statsReader
 	bindingsMu sync.Mutex                       // held while deleting stale filter bindings
 	platform   atomic.Pointer[capsxml.Platform] // as of the last HostInfo
+
+	leaseWatches *sync.Map // the driver's
 
 	poolLock chan struct{} // a semaphore held while finding or defining a pool
 	poolMu   sync.Mutex

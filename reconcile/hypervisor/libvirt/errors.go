@@ -96,7 +96,7 @@ func (h *host) fail(action string, err error, kind callKind) error {
 	if err == nil {
 		return nil
 	}
-	sentinel := sentinelFor(err, kind)
+	sentinel, err := sentinelFor(err, kind), explainLease(err)
 	if answer, ok := reply.From(err); ok && errors.Is(sentinel, hypervisor.ErrAborted) {
 		err = abortedError(answer.Message)
 	}

@@ -23,6 +23,10 @@ func (h *host) AttachDisk(ctx context.Context, id string, disk hypervisor.Disk) 
 	case dev != "":
 		return h.failAs(action, hypervisor.ErrExists, "it has that disk, as %s", dev)
 	}
+	dom, _ := domainRef(id) // findLiveDisk has checked it.
+	if err := h.refuseDiskWhilePaused(ctx, dom); err != nil {
+		return h.failRead(action, err)
+	}
 	err := h.changeDomain(ctx, "attach "+disk.Path+" to", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		text, err := rpc.DomainGetXMLDesc(dom, 0)
 		if err != nil {

@@ -65,12 +65,14 @@ func (f *fakeLibvirtd) restartDaemon(procedures ...uint32) {
 
 func TestRepliesAreClassifiedWithoutTheirText(t *testing.T) {
 	for answer, want := range map[reply.Error]error{
-		{Code: golibvirt.ErrOperationTimeout}:                          hypervisor.ErrState,
-		{Code: golibvirt.ErrOperationTimeout, Domain: reply.FromQEMU}:  hypervisor.ErrUnknown,
-		{Code: golibvirt.ErrAgentCommandTimeout}:                       hypervisor.ErrUnknown,
-		{Code: golibvirt.ErrSystemError, Errno: reply.ENOSPC}:          hypervisor.ErrNoSpace,
-		{Code: golibvirt.ErrSystemError, Errno: reply.EDQUOT}:          hypervisor.ErrNoSpace,
-		{Code: golibvirt.ErrSystemError, Errno: reply.EROFS}:           hypervisor.ErrRefused,
+		{Code: golibvirt.ErrOperationTimeout}:                                            hypervisor.ErrState,
+		{Code: golibvirt.ErrOperationTimeout, Domain: reply.FromQEMU}:                    hypervisor.ErrUnknown,
+		{Code: golibvirt.ErrAgentCommandTimeout}:                                         hypervisor.ErrUnknown,
+		{Code: golibvirt.ErrSystemError, Errno: reply.ENOSPC}:                            hypervisor.ErrNoSpace,
+		{Code: golibvirt.ErrSystemError, Errno: reply.EDQUOT}:                            hypervisor.ErrNoSpace,
+		{Code: golibvirt.ErrSystemError, Errno: reply.EROFS}:                             hypervisor.ErrRefused,
+		{Code: golibvirt.ErrSystemError, Domain: reply.FromLocking, Errno: reply.ENOSPC}: hypervisor.ErrRefused,
+
 		{Code: golibvirt.ErrResourceBusy, Domain: reply.FromLockspace}: hypervisor.ErrLocked,
 		{Code: golibvirt.ErrResourceBusy, Domain: reply.FromLocking}:   hypervisor.ErrLocked,
 		{Code: golibvirt.ErrRPC, Domain: reply.FromRPC}:                hypervisor.ErrUnsupported,

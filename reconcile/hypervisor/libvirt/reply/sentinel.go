@@ -40,7 +40,7 @@ func (e Error) Sentinel() error {
 	case golibvirt.ErrAgentCommandTimeout: // the guest has the command, and may still execute it
 		return hypervisor.ErrUnknown
 	case golibvirt.ErrSystemError:
-		if e.Errno == ENOSPC || e.Errno == EDQUOT {
+		if e.Errno == ENOSPC && !e.IsOutsideLockspace() || e.Errno == EDQUOT {
 			return hypervisor.ErrNoSpace
 		}
 	case golibvirt.ErrInternalError, golibvirt.ErrOperationFailed:
@@ -48,6 +48,10 @@ func (e Error) Sentinel() error {
 	}
 	return hypervisor.ErrRefused
 }
+
+// IsOutsideLockspace reports whether sanlock has refused a lease because the host hasn't joined its lockspace, or has
+// lost it.
+func (e Error) IsOutsideLockspace() bool { return e.Domain == FromLocking && e.Errno == ENOSPC }
 
 // IsSubdriverMissing reports whether nothing on the host serves the call. libvirtd then doesn't support the call, and
 // virtqemud can't connect to the socket of the other daemon.

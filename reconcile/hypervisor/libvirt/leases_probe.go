@@ -1,0 +1,90 @@
+package libvirt
+
+import (
+	"bytes"
+	"context"
+	"path"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+	"github.com/google/uuid"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/sanlock"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
+)
+
+// probeDisk returns the path of a probe's empty disk, after which libvirt names the lease. Every host has the folder,
+// QEMU can enter it, and a reboot empties it.
+func probeDisk(name string) string { return "/run/libvirt/np-lease-" + name }
+
+// takeLease runs a probe with a new disk for an instant, and returns that disk's lease as sanlock has left it. If a
+// holder is given, the probe has to win the lease from that host.
+func (d leaseDir) takeLease(ctx context.Context, disk string, holder *sanlock.Owner) (sanlock.Record, error) {
+	err := d.h.withLeaseProbe(ctx, disk, func(s *session, dom golibvirt.Domain) error {
+		if err := d.rescan(ctx); err != nil {
+			return err
+		}
+		lease, err := d.readLease(ctx, disk) // libvirt has created it, but takes it only for a guest that runs.
+		if isFileMissing(err) {
+			return errNoDiskLeases
+		}
+		if err == nil && holder != nil {
+			data := sanlock.Challenge(lease, *holder).Encode()
+			err = s.stream(func(rpc *golibvirt.Libvirt) error {
+				return rpc.StorageVolUpload(d.leaseOf(disk), bytes.NewReader(data), 0, uint64(len(data)), 0)
+			})
+		}
+		if err == nil {
+			err = s.rpc.DomainResume(dom)
+		}
+		if err == nil {
+			err = s.rpc.DomainSuspend(dom) // Unlike the probe's end, this waits for the release.
+		}
+		return err
+	})
+	if err != nil {
+		return sanlock.Record{}, err
+	}
+	return d.readLease(ctx, disk)
+}
+
+// withLeaseProbe calls fn with a paused probe, which ends with the connection. Its name and UUID are fixed, so that log
+// files and security profiles don't pile up, and so it waits for any other.
+func (h *host) withLeaseProbe(ctx context.Context, disk string, fn func(*session, golibvirt.Domain) error) error {
+	p, err := h.readPlatform(ctx)
+	if err != nil {
+		return err
+	}
+	text := domainxml.LeaseProbeXML(uuid.NewSHA1(poolNamespace, []byte("lease")).String(), p.Arch, p.Machine, disk)
+	return h.withTransientPool(ctx, path.Dir(disk), func(pool golibvirt.StoragePool) error {
+		defer h.deleteScratch(ctx, volumeRef(pool, path.Base(disk)))
+		ctx, cancel := context.WithTimeout(ctx, h.opts.MeasureTimeout)
+		defer cancel()
+		return h.withOwnSession(ctx, closeOnCancel, func(s *session) error {
+			empty := hypervisor.VolumeSpec{Name: path.Base(disk), Format: "raw", Bytes: 4096}
+			_, err := s.rpc.StorageVolCreateXML(pool, storagexml.EncodeVolume(empty, nil), 0)
+			if err != nil && !reply.HasCode(err, golibvirt.ErrStorageVolExist) {
+				return err
+			}
+			const flags = golibvirt.DomainStartPaused | golibvirt.DomainStartAutodestroy
+			dom, err := s.rpc.DomainCreateXML(text, flags)
+			for reply.HasCode(err, golibvirt.ErrOperationInvalid) && pause(ctx, leasePoll) {
+				dom, err = s.rpc.DomainCreateXML(text, flags)
+			}
+			if err != nil {
+				return err
+			}
+			defer s.rpc.DomainDestroy(dom)
+			return fn(s, dom)
+		})
+	})
+}
+
+// deleteScratch removes a probe's file. One that stays does no harm.
+func (h *host) deleteScratch(ctx context.Context, ref golibvirt.StorageVol) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), h.opts.stretch(cleanupTimeout))
+	defer cancel()
+	_ = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolDelete(ref, 0) })
+}
