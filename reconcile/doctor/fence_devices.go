@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -38,7 +39,7 @@ func (c *checker) checkFenceDevices(ctx context.Context, i int) (checks []planne
 	if leases != "" && !c.isForeign(h) {
 		checks = append(checks, c.readDevice(ctx, h, state.FenceDevice{},
 			newCheck(h, "lease", planner.CheckOK, "its guests can't outlive its lease in "+leases, ""),
-			"set up sanlock and its watchdog as docs/fencing.md says"))
+			c.adviseLeases(i)))
 		if recorded := c.State.FenceDevices(h); leases == c.State.Whole().Fencing.Leases {
 			c.noteReading(recorded[len(recorded)-1], checks[len(checks)-1])
 		}
@@ -49,6 +50,15 @@ func (c *checker) checkFenceDevices(ctx context.Context, i int) (checks []planne
 		}
 	}
 	return checks
+}
+
+// adviseLeases returns the set-up of host i for leases.
+func (c *checker) adviseLeases(i int) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return "unless it is set up, run this there, with the storage in /etc/fstab and a host_id that no other host has:\n" +
+		distro.Of(c.infos[c.Spec.Hosts[i].Address]).SetUpLeases(c.Spec.Fencing.Leases, i+1) +
+		"\nthen reboot it; from then on it kills ALL its guests when that storage is away for a minute"
 }
 
 func (c *checker) checkSwitch(ctx context.Context, h *spec.Host, d state.FenceDevice) planner.Check {

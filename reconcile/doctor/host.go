@@ -49,7 +49,7 @@ func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
 	checks := []planner.Check{
 		newCheck(s, "reachable", planner.CheckOK, s.URI, ""),
 		newCheck(s, "libvirt", planner.CheckOK, describeSystem(info), ""),
-		c.checkVirtualisation(ctx, s, h, info), checkLockManager(s, info, c.Spec.Pools), c.checkClaim(ctx, s, h),
+		c.checkVirtualisation(ctx, s, h, info), c.checkLockManager(s, info), c.checkClaim(ctx, s, h),
 	}
 	checks = append(checks, checkLostWrites(s, info, &c.Spec.Migration)...)
 	for i := range c.Spec.Pools {
@@ -71,11 +71,13 @@ func formatVersion(n int) string {
 }
 
 // checkLockManager warns if a shared pool is protected only by QEMU's image locks.
-func checkLockManager(s *spec.Host, info hypervisor.HostInfo, pools []spec.Pool) planner.Check {
-	shared := slices.ContainsFunc(pools, func(p spec.Pool) bool { return p.Shared })
+func (c *checker) checkLockManager(s *spec.Host, info hypervisor.HostInfo) planner.Check {
+	shared := slices.ContainsFunc(c.Spec.Pools, func(p spec.Pool) bool { return p.Shared })
 	switch {
 	case info.LockManager != "" && info.LockManager != "nop":
 		return newCheck(s, "lock manager", planner.CheckOK, info.LockManager, "")
+	case c.Spec.Fencing.Leases != "": // virtlockd would replace sanlock.
+		return newCheck(s, "lock manager", planner.CheckOK, "see the check of the lease", "")
 	case !shared:
 		return newCheck(s, "lock manager", planner.CheckOK, "none; no pool is shared", "")
 	}
