@@ -96,6 +96,9 @@ func (r *Runner) checkLanded(ctx context.Context, source, dest EndState, generat
 func (r *Runner) judgeEnds(ctx context.Context) (Verdict, error) {
 	source, _, sourceErr := r.observeEnd(ctx, r.op.From, r.inst.Generation)
 	dest, generation, destErr := r.observeEnd(ctx, r.op.To, r.inst.Generation+1)
+	if source == Halted && dest == Halted {
+		dest, generation, destErr = r.observeDestSettled(ctx)
+	}
 	landed, err := r.checkLanded(ctx, source, dest, generation)
 	if err != nil {
 		return Freeze, err
@@ -119,6 +122,29 @@ func (r *Runner) judgeEnds(ctx context.Context) (Verdict, error) {
 	return Freeze, fmt.Errorf("%w: %w", ErrFrozen, err)
 }
 
+// observeDestSettled reads the destination once its libvirtd has caught up. One that has just restarted reports the
+// state that it saved last, although the guest may be running, until it has asked QEMU. A query of the job waits for that.
+func (r *Runner) observeDestSettled(ctx context.Context) (s EndState, generation uint64, err error) {
+	h, err := r.host(ctx, r.op.To)
+	if err == nil {
+		_, err = h.GetJob(ctx, r.inst.UUID)
+	}
+	if h == nil || isUnanswered(err) {
+		return Unread, 0, err
+	}
+	return r.observeEnd(ctx, r.op.To, r.inst.Generation+1)
+}
+
+// destroyHaltedSource ends the source's QEMU of a guest that runs at the destination, and reports whether it did.
+// libvirt leaves it paused if the destination's last answer is lost.
+func (r *Runner) destroyHaltedSource(ctx context.Context) bool {
+	source, _, _ := r.observeEnd(ctx, r.op.From, r.inst.Generation)
+	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
+	return source == Halted && err == nil && d != nil && d.Power == hypervisor.PowerRunning && d.Persistent &&
+		d.Stamp.Generation == r.inst.Generation+1 && r.usesDestDisks(d) &&
+		r.destroyDomain(ctx, r.op.From, r.inst.Generation) == nil
+}
+
 // awaitVerdict polls both ends until no migration is in progress, and returns the verdict.
 func (r *Runner) awaitVerdict(ctx context.Context) (Verdict, error) {
 	moved := time.Now() // when the hypervisor last reported a running migration
@@ -135,7 +161,7 @@ func (r *Runner) awaitVerdict(ctx context.Context) (Verdict, error) {
 		if r.reportMigration(ctx, s) {
 			moved = time.Now()
 			r.enforceTimeoutAtSource(ctx, s)
-		} else if time.Since(moved) > r.times.Patience {
+		} else if time.Since(moved) > r.times.Patience && !r.destroyHaltedSource(ctx) {
 			return Freeze, fmt.Errorf("%w: half-way between %s and %s, and no migration runs",
 				ErrFrozen, r.hostName(r.op.From), r.hostName(r.op.To))
 		}
