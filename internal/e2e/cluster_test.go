@@ -47,7 +47,12 @@ const apiPort = "8440"
 // newTrio brings up a lab with three servers in it, gamma's data on a disk of its own, and waits until one leads.
 func newTrio(t *testing.T, instances string) *trio {
 	t.Helper()
-	f := newFleet(t, instances)
+	return serveByTrio(newFleet(t, instances))
+}
+
+func serveByTrio(f *fleet) *trio {
+	t := f.t
+	t.Helper()
 	c := &trio{fleet: f, desk: f.lab.Machine("desk", 210)}
 	f.via, f.served = c.desk.CommandPrefix(), true
 	certs := t.TempDir()

@@ -79,7 +79,7 @@ func newFleet(t *testing.T, instances string) *fleet {
 	return newLinuxFleet(t, 3, instances)
 }
 
-// newLinuxFleet is newFleet with up to three hosts.
+// newLinuxFleet is newFleet with up to five hosts.
 func newLinuxFleet(t *testing.T, hosts int, instances string) *fleet {
 	t.Helper()
 	return newFleetOf(t, hosts, (*labtest.Lab).GuestImage, instances)
@@ -96,7 +96,7 @@ func newFleetOf(t *testing.T, hosts int, image func(*labtest.Lab) string, instan
 	t.Helper()
 	lab := labtest.Up(t, hosts)
 	f := &fleet{t: t, lab: lab, dir: t.TempDir(), config: t.TempDir(), image: image(lab)}
-	f.use("e2e", "123"[:hosts], instances)
+	f.use("e2e", "12345"[:hosts], instances)
 	return f
 }
 
