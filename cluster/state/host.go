@@ -26,6 +26,9 @@ func (st State) ModeOf(h *spec.Host) spec.Mode {
 	return cmp.Or(h.Mode, spec.ModeActive)
 }
 
+// IsDeclaredFenced reports whether a block has mode = "fenced", which only an edit takes back.
+func IsDeclaredFenced(h *spec.Host) bool { return h.Mode == spec.ModeFenced }
+
 // setInventory records a host's inventory and raises its version if it changed. A host that is new to an incomplete
 // record becomes unread, because an inventory does not reveal which guests it holds.
 func (t *transition) setInventory(c *SetInventory) *Refusal {

@@ -51,7 +51,7 @@ func (l *loop) evacuate(ctx context.Context, st state.State, hosts []spec.Addres
 		if failure != nil {
 			why = "its evacuation can't be approved: " + failure.Error()
 		}
-		if shorten(why) == l.state().HostFencing(address).Waits {
+		if isRecorded(l.state().HostFencing(address), why) {
 			continue
 		}
 		err := l.withTurn(ctx, st.Desired.Index.Hosts[address], "", func(t *turn) error {

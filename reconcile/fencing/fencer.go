@@ -103,11 +103,13 @@ func (t *turn) enter(ctx context.Context, stage state.FenceStage, evidence strin
 
 // wait records why the host stays in its stage, unless the record says so already.
 func (t *turn) wait(ctx context.Context, why string) error {
-	if shorten(why) == t.now.Waits {
+	if isRecorded(t.now, why) {
 		return nil
 	}
 	return t.commit(ctx, state.SetFencing{Stage: t.now.Stage, Waits: why})
 }
+
+func isRecorded(f state.Fencing, why string) bool { return f.Waits == shorten(why) }
 
 func (t *turn) commit(ctx context.Context, c state.SetFencing) error {
 	if err := ctx.Err(); err != nil {

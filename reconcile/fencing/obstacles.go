@@ -46,7 +46,7 @@ func (l *loop) findObstacle(h *spec.Host, s signs) string {
 	switch recorded, _ := st.Hosts.Get(string(h.Address)); {
 	case !policy.Enabled:
 		return "the spec doesn't enable fencing"
-	case h.Mode == spec.ModeFenced:
+	case state.IsDeclaredFenced(h):
 		return `the spec has mode = "fenced" for it`
 	case !isExpected(st, h):
 		return "a roll is servicing it, or it isn't claimed"

@@ -10,7 +10,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/spec"
 )
 
 // requestListen is how long a request listens for a host, which nobody may have been listening to before.
@@ -70,7 +69,7 @@ func (t *turn) takeWord(ctx context.Context) error {
 // Unfence switches a host on, and takes it to up if it is ready. It may be repeated.
 func (f *Fencer) Unfence(ctx context.Context, r planner.FenceRequest) error {
 	return f.serve(ctx, r, func(t *turn) error {
-		if t.host.Mode == spec.ModeFenced {
+		if state.IsDeclaredFenced(t.host) {
 			return refuse(`%s has mode = "fenced" in the spec: apply another mode first`, t.host.Name)
 		}
 		if t.now.Stage != state.HostUp && t.now.Stage != state.HostReturning { // The proof ends before the power is on.

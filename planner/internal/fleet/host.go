@@ -84,7 +84,7 @@ func (h *Host) AsFenced() *Host {
 }
 
 // IsDeclaredFenced reports whether the host's block has mode = "fenced", whatever its Stage.
-func (h *Host) IsDeclaredFenced() bool { return h.Spec.Mode == spec.ModeFenced }
+func (h *Host) IsDeclaredFenced() bool { return state.IsDeclaredFenced(h.Spec) }
 
 // FencedAt returns the line that declares the host to be fenced, if one does.
 func (h *Host) FencedAt() spec.Source {

@@ -115,6 +115,8 @@ func (e *Error) Error() string { return e.Message }
 // Unwrap returns the underlying error.
 func (e *Error) Unwrap() error { return e.Err }
 
+var errSilent = errors.New("nothing answers ssh")
+
 // IsSilence reports whether a connection failed because nothing answered at the host's address, and not because this
 // machine couldn't ask.
 func IsSilence(err error) bool {
@@ -122,5 +124,5 @@ func IsSilence(err error) bool {
 		return false
 	}
 	timeout, ok := errors.AsType[net.Error](err)
-	return ok && timeout.Timeout() || platform.IsErrno(err, syscall.EHOSTUNREACH) || sshSilence.MatchString(err.Error())
+	return ok && timeout.Timeout() || platform.IsErrno(err, syscall.EHOSTUNREACH) || errors.Is(err, errSilent)
 }

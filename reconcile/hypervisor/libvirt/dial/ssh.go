@@ -239,6 +239,8 @@ func explainSSH(e Endpoint, stderr string, err error) error {
 	}
 	last := lastLine(sshChatter.ReplaceAllString(stderr, ""))
 	switch {
+	case exitCode(err) == exitSSH && sshSilence.MatchString(stderr):
+		return &Error{fmt.Sprintf("ssh %s: %s (%s)", login, advice, last), errSilent}
 	case advice != "" && last != "":
 		return fmt.Errorf("ssh %s: %s (%s)", login, advice, last)
 	case last != "":
@@ -271,7 +273,7 @@ func adviseOnLogin(e Endpoint, login, stderr string) string {
 		return "the name can't be resolved; check it, or give it in ~/.ssh/config"
 	case stderrHas("Connection refused"):
 		return "no ssh server listens there; check the name and port, or ~/.ssh/config"
-	case stderrHas("No route to host"), stderrHas("Network is unreachable"):
+	case stderrHas("No route to host"), stderrHas("Host is down"), stderrHas("Network is unreachable"):
 		return "no way there: is the host up, and on this network?"
 	case stderrHas("timed out"):
 		return fmt.Sprintf("no greeting within %ds, two thirds of the connect timeout: is the host up, and does a "+
