@@ -75,7 +75,7 @@ test: export UNRACED = ./reconcile
 test: ## all tests: browser, real clients, simulation, race detector, real libvirt hosts
 	@for stage in install build test-unit test-race test-lab; do \
 	  TIMEFORMAT="=== $$stage took %0lR"; time $(MAKE) --no-print-directory $$stage || exit; done; \
-	echo "=== make test took $$((SECONDS / 60))m$$((SECONDS % 60))s; test-hosts, test-kills, test-kvm and bench-hosts are separate"
+	echo "=== make test took $$((SECONDS / 60))m$$((SECONDS % 60))s; test-hosts, test-fencing, test-kills, test-kvm and bench-hosts are separate"
 
 test-fast: ## a sample that needs no root and no other programs, in a few minutes
 	GOGC=400 go test -vet=off -p 3 $(LONGEST) ./...
@@ -100,7 +100,7 @@ ODD_HOSTS    = AwkwardStorage|PoolsAsTheyAre|(Migration)?Routes|GermanModularHos
 RARE_HOSTS   = ^Test($(RELEASES)|$(ODD_HOSTS))$$
 # These tests of internal/e2e wait for minutes. go test starts parallel tests in no fixed order, and the cores would idle
 # if one of them came last, so they get a process of their own.
-WAITING      = ^Test(Cluster|ServerKeepsTime|DeadHost|OperationExamples|Fenc.*)$$
+WAITING      = ^Test(Cluster|ServerKeepsTime|DeadHost|OperationExamples|FenceCutOffHost)$$
 LAB_GOTEST   = $(GOTEST) -tags lab -count 1 -timeout 60m
 
 test-lab: build ## tests on real libvirt hosts with guests that boot; needs root
@@ -113,12 +113,17 @@ test-lab-waiting:
 	@$(LAB_GOTEST) -parallel 2 -run '$(WAITING)' -- ./internal/e2e
 
 test-lab-busy:
-	@$(LAB_GOTEST) -p 2 -parallel 5 -run '^($(LAB_TESTS))$$' -skip '$(RARE_HOSTS)|$(WAITING)' -- ./internal/e2e/ $(LAB_PACKAGES)
+	@$(LAB_GOTEST) -p 2 -parallel 5 -run '^($(LAB_TESTS))$$' -skip '$(RARE_HOSTS)|$(WAITING)|FencingUnderFaults' -- \
+	  ./internal/e2e/ $(LAB_PACKAGES)
 
 .PHONY: test-hosts
 BACKPORTS ?= 1
 test-hosts: install-releases ## tests on odd hosts and other Debian releases, without backports if BACKPORTS is empty; needs root
 	NOVAPLAN_TEST_BACKPORTS=$(BACKPORTS) $(GOTEST) -tags lab -count 1 -p 3 -parallel 1 -timeout 45m -run '$(RARE_HOSTS)' -- $(LAB_PACKAGES)
+
+.PHONY: test-fencing
+test-fencing: install-lab ## three servers fence hosts while cables, BMCs and leaders fail; needs root
+	$(LAB_GOTEST) -parallel 7 -run FencingUnderFaults -- ./internal/e2e
 
 .PHONY: test-kvm
 CHECKS ?= .*

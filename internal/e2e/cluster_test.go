@@ -60,6 +60,7 @@ func serveByTrio(f *fleet) *trio {
 	f.run("tls", "ca", "create", "-fleet", "e2e", "-dir", certs).ok()
 	f.run("tls", "cert", "create", "-client", "alice", "-role", "admin", "-dir", certs).ok()
 	f.run("server", "key", "-out", certs+"/secrets.key").ok()
+	f.must(os.Mkdir(certs+"/backups", 0o700))
 	var addresses []string
 	for i, name := range []string{"alpha", "beta", "gamma"} {
 		m := &member{name: name, machine: f.lab.Machine(name, 201+i)}
@@ -114,12 +115,13 @@ address          = "%s:%s"
 bootstrap_expect = 3
 retry_join       = ["%s"]
 secrets_key      = %q
+backup_dir       = %q
 tls {
   ca   = %q
   cert = %q
   key  = %q
 }
-`, data, m.machine.Address, apiPort, strings.Join(addresses, `", "`), certs+"/secrets.key",
+`, data, m.machine.Address, apiPort, strings.Join(addresses, `", "`), certs+"/secrets.key", certs+"/backups",
 		certs+"/ca.pem", fmt.Sprintf("%s/server-%s.pem", certs, m.name),
 		fmt.Sprintf("%s/server-%s-key.pem", certs, m.name))
 	if err := os.WriteFile(m.config, []byte(text), 0o600); err != nil {

@@ -121,13 +121,13 @@ func (g *guarded) spared(hosts ...string) {
 	}
 }
 
-// TestCutOffHostIsFenced pulls the cable of a host whose guests live on. Each comes back as its block says.
-func TestCutOffHostIsFenced(t *testing.T) {
+// TestFenceCutOffHost pulls the cable of a host whose guests live on. Each comes back as its block says.
+func TestFenceCutOffHost(t *testing.T) {
 	t.Parallel()
 	const local = "pool = pool.local\nhost = host.kvm1\n"
 	g := newGuarded(t, 2, fencePatience, map[string]string{
 		"db": onFirst, "waits": local,
-		"restored": local + fmt.Sprintf("on_host_loss = \"restore\"\nbackup {\ninterval = \"24h\"\nfolder = %q\n}", t.TempDir()),
+		"restored": local + "on_host_loss = \"restore\"\nbackup {\ninterval = \"24h\"\nfolder = \"daily\"\n}",
 	})
 	g.retry(time.Second, func() error { // The scheduled backup may be running, and be older than the marker.
 		if r := g.run("backup", "-auto-approve", "instance.restored"); r.code != 0 {

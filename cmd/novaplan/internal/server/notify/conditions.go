@@ -103,8 +103,8 @@ func (all conditions) addHosts(st state.State, seen *planner.Observed) {
 // mayBeOff reports whether an operator has taken a host out of service.
 func mayBeOff(st state.State, h *spec.Host) bool {
 	recorded, ok := st.Hosts.Get(string(h.Address))
-	return h.Mode == spec.ModeFenced || st.Roll.StageOf(h) == state.RollEmpty ||
-		h.Mode == spec.ModeDrain && (!ok || recorded.Used.Instances == 0)
+	return state.IsDeclaredFenced(h) || st.Roll.StageOf(h) == state.RollEmpty ||
+		st.ModeOf(h) == spec.ModeDrain && (!ok || recorded.Used.Instances == 0)
 }
 
 func (all conditions) addInstances(st state.State) {
