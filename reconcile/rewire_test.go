@@ -101,6 +101,23 @@ func TestRewireWhileItRuns(t *testing.T) {
 	})
 }
 
+// The host dies when the config drive has addresses that the record then gives up.
+func TestGuestIsEvacuatedInMidRewire(t *testing.T) {
+	withTwoNICs(t, func(l *lab) {
+		l.kill()
+		l.killHostAt(state.Rewire, "define")
+		l.startController()
+		before := l.spec.Instances[0].NICs
+		l.otherNICs()
+		l.approve()
+		l.setNICs(before...)
+		l.fenceFirstHost()
+		in, _ := l.vm(0)
+		l.must(l.world.OpenDirect("kvm1").UndefineDomain(l.t.Context(), in.UUID)) // checkWired reads every definition.
+		l.checkWired()
+	})
+}
+
 func TestRewireIsUndone(t *testing.T) {
 	for _, method := range []string{"AttachNIC", "DefineDomain"} {
 		withTwoNICs(t, func(l *lab) {

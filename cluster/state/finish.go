@@ -80,7 +80,7 @@ func (t *transition) mergeInstance(address spec.Address, found *Instance) {
 		in.Size.DiskMiB = max(0, found.Size.DiskMiB)
 	}
 	in.setSpecSettings(old.specSettings())
-	in.CreatedAt = old.CreatedAt
+	in.CreatedAt, in.StaleDrive = old.CreatedAt, old.StaleDrive
 	t.setInstance(&in)
 }
 
@@ -166,6 +166,7 @@ func (t *transition) recordFailure(op *Operation, reason string) {
 // Effects that could not be undone on the host, such as grown disks or files on a dead host, are recorded.
 func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
 	t.endOperation(*op, phase, reason)
+	t.noteStaleDrive(op, phase)
 	switch op.Action {
 	case Create:
 		t.trashPartialCreate(op)
@@ -190,6 +191,7 @@ func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
 
 func (t *transition) recordSuccess(op *Operation) {
 	t.recordPlacement(op)
+	t.noteStaleDrive(op, Done)
 	switch op.Action {
 	case Create:
 		t.setPhase(op.Instance, Active)

@@ -70,6 +70,18 @@ func (t *transition) prepareRewire(op *Operation) *Refusal {
 	return t.requireLevel(LevelAdoption)
 }
 
+// noteStaleDrive sets Instance.StaleDrive after a rewire that has ended without its undo, and clears it after a success.
+func (t *transition) noteStaleDrive(op *Operation, end Phase) {
+	if op.Action != Rewire || len(op.Steps) == 0 || t.Level < LevelTeams {
+		return
+	}
+	if in, ok := t.Instances.Get(string(op.Instance)); ok && (end == Done || t.HostMode(in.Host) == spec.ModeFenced) {
+		next := *in
+		next.StaleDrive = end != Done
+		t.setInstance(&next)
+	}
+}
+
 // takenAddress is an IP address that an operation would assign although another instance holds it.
 type takenAddress struct {
 	ip             string

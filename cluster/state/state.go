@@ -224,6 +224,9 @@ type Instance struct {
 	Found *Found `json:"found,omitempty"`
 	// Autostart is set if an adopted guest had libvirt's autostart until it moved. It needs LevelIdentity.
 	Autostart bool `json:"autostart,omitempty"`
+	// StaleDrive is set if its host was fenced during a rewire, so that the config drive may be half written or have
+	// addresses that the instance never got. Each start rewrites it, until a rewire succeeds. It needs LevelTeams.
+	StaleDrive bool `json:"stale_drive,omitempty"`
 }
 
 // Size is the resources that an instance takes on a host.

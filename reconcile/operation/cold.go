@@ -240,10 +240,7 @@ func isRestartedAtDest(ctx context.Context, r *Runner) (bool, error) {
 }
 
 func startAtDest(ctx context.Context, r *Runner) error {
-	if err := r.checkLeader(); err != nil {
-		return err
-	}
-	return r.changeDomain(ctx, r.op.To, func(h hypervisor.Host) error { return h.StartDomain(ctx, r.inst.UUID) })
+	return r.startOn(ctx, r.op.To)
 }
 
 // startMigrated starts the guest at the destination, where it now belongs. A permanent refusal ends the migration,

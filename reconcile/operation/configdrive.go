@@ -34,6 +34,10 @@ func (r *Runner) setConfigDrive(drive state.Disk) {
 // rewriteConfigDrive brings the config drive up to date, if the instance has one. It keeps its file and format, because
 // a running guest has it open, and migrates only with the disks that the record names.
 func rewriteConfigDrive(ctx context.Context, r *Runner) error {
+	return r.rewriteConfigDriveOn(ctx, r.inst.Host)
+}
+
+func (r *Runner) rewriteConfigDriveOn(ctx context.Context, host spec.Address) error {
 	drives, want := r.disks(hypervisor.DiskConfig), r.desired.Index.Instances[r.inst.Address]
 	if len(drives) == 0 || want == nil {
 		return nil
@@ -50,7 +54,7 @@ func rewriteConfigDrive(ctx context.Context, r *Runner) error {
 	if content == nil {
 		return nil
 	}
-	at := r.refOf(r.inst.Host, drive)
+	at := r.refOf(host, drive)
 	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 	if err != nil {
 		return err
@@ -62,4 +66,16 @@ func rewriteConfigDrive(ctx context.Context, r *Runner) error {
 	drive.Bytes = max(drive.Bytes, content.Size())
 	r.setConfigDrive(drive)
 	return err
+}
+
+// refreshStaleDrive rewrites the config drive before a start on a host, if an abandoned rewire may have changed it. A
+// drive that the spec can't describe any more doesn't keep the guest off.
+func (r *Runner) refreshStaleDrive(ctx context.Context, host spec.Address) error {
+	if !r.inst.StaleDrive || host != r.inst.Host && r.op.Kind != state.Evacuate { // Other moves have their own files.
+		return nil
+	}
+	if err := r.rewriteConfigDriveOn(ctx, host); !errors.Is(err, ErrInvalid) {
+		return err
+	}
+	return nil
 }

@@ -164,14 +164,29 @@ func (r *Runner) undefineDomain(ctx context.Context, address spec.Address) error
 
 // startDomain starts the instance's domain by UUID, after verifying that this process leads in the operation's epoch.
 func (r *Runner) startDomain(ctx context.Context) error {
-	if err := r.checkLeader(); err != nil {
-		return err
-	}
 	if err := r.checkNoFormerDisk(ctx); err != nil {
 		return err
 	}
 	r.shutdownSent = false
-	return r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error { return h.StartDomain(ctx, r.inst.UUID) })
+	return r.startOn(ctx, r.inst.Host)
+}
+
+// startOn starts the domain on a host. One that is on again counts as unreachable while the record has its guests for
+// dead: it might fall silent before anybody notices, and the guest would be evacuated as it runs.
+func (r *Runner) startOn(ctx context.Context, host spec.Address) error {
+	if err := r.refreshStaleDrive(ctx, host); err != nil {
+		return err
+	}
+	return r.changeDomain(ctx, host, func(h hypervisor.Host) error {
+		if r.env.Record.State().HostFencing(host).Stage == state.HostFenced {
+			return fmt.Errorf("%w: %s starts no guest while it is fenced; see `novaplan unfence`",
+				hypervisor.ErrUnreachable, r.hostName(host))
+		}
+		if err := r.checkLeader(); err != nil {
+			return err
+		}
+		return h.StartDomain(ctx, r.inst.UUID)
+	})
 }
 
 // checkRunning fails unless the domain is running.
