@@ -29,10 +29,11 @@ func (t *turn) fence(ctx context.Context, a attempt) error {
 			return err
 		}
 		intent := strings.Join(append([]string{a.why}, failures...), "; ") + "; trying " + namesOf(level)
+		until := time.Now().Add(switchingTime(level))
 		if err := t.enter(ctx, state.HostFencing, intent); err != nil {
 			return err
 		}
-		proof, err := t.prove(ctx, level, a.listen)
+		proof, err := t.prove(ctx, level, t.switchOff(ctx, level, until), a.listen)
 		if err == nil {
 			return t.enterFenced(ctx, proof)
 		}
@@ -46,16 +47,34 @@ func (t *turn) wayOut() string {
 	return fmt.Sprintf("once you know that it is off, run `novaplan fence -by-hand %s`", t.host.Name)
 }
 
-// prove switches all devices of a level off, and then reads all of them. The result of the switching doesn't count:
-// some devices refuse to switch off what is off, and others accept and do nothing.
-func (t *turn) prove(ctx context.Context, level []state.FenceDevice, listen time.Duration) (state.SetFencing, error) {
-	var proof state.SetFencing
-	switching := make([]error, len(level))
+// switchingTime is how long the intent to switch a level off holds.
+func switchingTime(level []state.FenceDevice) time.Duration {
+	return time.Duration(len(level)) * hypervisor.SwitchTimeout
+}
+
+// switchOff switches all devices of a level off, and returns the result of each. It sends nothing once the intent has
+// run out: this process may have been stopped meanwhile, and another leader may have taken the host back.
+func (t *turn) switchOff(ctx context.Context, level []state.FenceDevice, until time.Time) []error {
+	ctx, cancel := context.WithDeadline(ctx, until)
+	defer cancel()
+	results := make([]error, len(level))
 	for i, d := range level {
-		if !d.IsLease() {
-			switching[i] = t.setPower(ctx, t.host, d, false)
+		switch {
+		case d.IsLease():
+		case time.Now().Before(until): // The context's timer may not have fired yet.
+			results[i] = t.setPower(ctx, t.host, d, false)
+		default:
+			results[i] = context.DeadlineExceeded
 		}
 	}
+	return results
+}
+
+// prove reads all devices of a level. The result of the switching doesn't count: some devices refuse to switch off what
+// is off, and others accept and do nothing.
+func (t *turn) prove(
+	ctx context.Context, level []state.FenceDevice, switching []error, listen time.Duration,
+) (proof state.SetFencing, _ error) {
 	var evidence []string
 	for i, d := range level {
 		dead, shown, err := t.read(ctx, t.host, d)
@@ -87,10 +106,14 @@ func (t *turn) readmit(ctx context.Context) error {
 	if err := t.env.Fleet.Readmit(ctx, t.host.Address); err != nil {
 		return t.wait(ctx, err.Error())
 	}
+	late := hypervisor.SwitchTimeout
+	for _, level := range state.FenceLevels(t.state().FenceDevices(t.host)) {
+		late = max(late, switchingTime(level))
+	}
 	for _, step := range t.now.Steps {
 		// The absolute value, or a clock that was ahead then would keep the host waiting.
-		if step.Stage == state.HostFencing && time.Since(step.At).Abs() < hypervisor.SwitchTimeout {
-			return t.wait(ctx, "a command to switch it off may arrive up to a minute late")
+		if step.Stage == state.HostFencing && time.Since(step.At).Abs() < late {
+			return t.wait(ctx, "a command to switch it off may arrive up to a minute late for each device")
 		}
 	}
 	return t.enter(ctx, state.HostUp, "its guests were read; none that was evacuated runs there")
