@@ -61,6 +61,7 @@ func (s *simulation) check() {
 	before, sure := s.confirmedRecord()
 	truth := s.world.Truth()
 	st := s.newestRecord()
+	s.followPower()
 	s.updateLedger(st)
 	s.noteLegacyHosts(st)
 	s.noteCoverage(st)
@@ -126,6 +127,9 @@ func (s *simulation) updateLedger(st state.State) {
 func (s *simulation) checkWorld(truth sim.Truth) {
 	for _, v := range truth.Violations[s.ledger.violations:] {
 		if v.Kind == sim.OldDisk { // A revert causes one too. checkContent tells them apart.
+			continue
+		}
+		if v.Kind == sim.DiskTwice && s.keepsLies {
 			continue
 		}
 		s.failf("%s of %s on %v %s", v.Kind, v.UUID, v.Hosts, v.Path)
@@ -382,6 +386,7 @@ func (s *simulation) checkConverged() {
 		}
 	}
 	s.checkGuests(st, plan)
+	s.checkHostsUp()
 	for _, d := range s.world.Truth().Domains {
 		if d.Quiesced {
 			s.failf("I6: the file systems of %s on %s stay frozen", d.Name, d.Host)

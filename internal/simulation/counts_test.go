@@ -2,6 +2,8 @@ package simulation
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -121,4 +123,35 @@ func (s *simulation) tally(hours float64) {
 			s.counts.Operations++
 		}
 	}
+}
+
+// fencingCounts counts the events of fencing by name.
+type fencingCounts map[string]int
+
+// hoursPerFencingEvent has, for each event, the length of a run that must include it.
+var hoursPerFencingEvent = map[string]float64{
+	"fenced": 2, "returning": 2, "automatic evacuate": 3, "drill": 5, "unfence": 5,
+	"spared as its address answers": 2, "spared as most hosts are silent": 2, "spared as a member hears it": 5,
+	"fenced by two outlets": 10, "automatic rebuild": 10,
+	"fenced by a lease": 50, "fenced by a second level": 50, "automatic restore": 50, "spared as it renews its lease": 50,
+	"leader lost at fencing": 20, "leader lost at fenced": 20, "leader lost at " + atSwitch: 20,
+	"leader lost at " + atEvacuation: 20, "switched on by hand at " + atEvacuation: 20, "priorities compared": 50,
+}
+
+func (c fencingCounts) shortfall(hours float64) string {
+	var too []string
+	for _, event := range slices.Sorted(maps.Keys(hoursPerFencingEvent)) {
+		if least := int(hours / hoursPerFencingEvent[event]); c[event] < least {
+			too = append(too, fmt.Sprintf("%d times %q in %g hours, want %d", c[event], event, hours, least))
+		}
+	}
+	return strings.Join(too, "; ")
+}
+
+func (c fencingCounts) String() string {
+	var all []string
+	for _, event := range slices.Sorted(maps.Keys(c)) {
+		all = append(all, fmt.Sprintf("%d %s", c[event], event))
+	}
+	return "fencing: " + strings.Join(all, ", ")
 }

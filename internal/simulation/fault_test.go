@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -252,15 +253,17 @@ func (s *simulation) pause(m *member) {
 func (s *simulation) injectHostFault() {
 	name := hostName(s.random.IntN(hostCount))
 	condition := []sim.Condition{sim.Cut, sim.Hung, sim.Hung, sim.Down}[s.random.IntN(4)]
-	if condition == sim.Down {
-		s.ledger.noteCrash(name)
-	}
+	s.startOutage(name, condition, s.randomDuration(5*time.Second, 4*time.Minute))
+}
+
+// startOutage counts and logs an outage, and starts it.
+func (s *simulation) startOutage(host string, condition sim.Condition, d time.Duration) {
 	s.counts.Faults++
 	s.counts.Hosts++
-	s.log("%s is %s", name, condition)
+	s.log("%s is %s", host, cmp.Or(condition, "up"))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.startOutageLocked(name, condition, s.randomDuration(5*time.Second, 4*time.Minute))
+	s.startOutageLocked(host, condition, d)
 }
 
 // startOutageLocked puts a host in a condition for d, or until its next outage. A fenced host stays off. The
@@ -291,11 +294,7 @@ func (s *simulation) startOutageLocked(host string, condition sim.Condition, d t
 }
 
 // isDown reports whether a host is without power.
-func (s *simulation) isDown(host string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return host == s.keptOff || s.conditions[host] == sim.Down
-}
+func (s *simulation) isDown(host string) bool { return s.world.HostTruth(host).Condition == sim.Down }
 
 // heal ends all faults.
 func (s *simulation) heal() {
@@ -304,9 +303,7 @@ func (s *simulation) heal() {
 	s.cancelTasks()
 	s.unfence()
 	s.healed = true
-	for i := range hostCount {
-		s.world.SetCondition(hostName(i), sim.Up)
-	}
+	s.mendHosts()
 	for _, d := range s.world.Truth().Domains { // migrations that never end
 		if d.Migrating {
 			_ = s.world.OpenDirect(d.Host).AbortMigration(context.Background(), d.UUID)
@@ -323,6 +320,6 @@ func (s *simulation) heal() {
 func (s *simulation) cancelTasks() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.pending, s.tripwires, s.ambush = nil, nil, nil
+	s.pending, s.tripwires, s.ambush, s.trap = nil, nil, nil, nil
 	clear(s.conditions)
 }

@@ -8,12 +8,14 @@ import (
 	"sync"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
 // gate is a driver that can hold calls back. It models a socket buffer: a paused member's calls are delivered when it
 // resumes, even if another member leads by then.
 type gate struct {
-	driver hypervisor.Driver
+	world  *sim.World
+	member string
 	// done is called after each change on a host. If it returns true, the reply is lost.
 	done func(host, method string) bool
 	// sending is called before a file is deleted or a domain defined, and its result once that has had an answer.
@@ -24,19 +26,19 @@ type gate struct {
 	held int           // calls that were held and delivered later
 }
 
-func newGate(driver hypervisor.Driver, done func(host, method string) bool, sending func(string, string) func()) *gate {
-	g := &gate{driver: driver, done: done, sending: sending, open: make(chan struct{})}
+func newGate(s *simulation, member string) *gate {
+	g := &gate{world: s.world, member: member, done: s.silenceIfTripped, sending: s.noteCall, open: make(chan struct{})}
 	close(g.open)
 	return g
 }
 
 // Open opens a host behind the gate.
-func (g *gate) Open(ctx context.Context, target hypervisor.Target) (hypervisor.Host, error) {
-	h, err := g.driver.Open(ctx, target)
+func (g *gate) Open(_ context.Context, target hypervisor.Target) (hypervisor.Host, error) {
+	h, err := g.world.OpenAs(g.member, target)
 	if err != nil {
 		return nil, err
 	}
-	return gatedHost{Host: h, gate: g, name: target.Name}, nil
+	return gatedHost{Host: h, Prober: h.(hypervisor.Prober), Leases: h.(hypervisor.Leases), gate: g, name: target.Name}, nil
 }
 
 // hold blocks calls until release is called.
@@ -121,6 +123,8 @@ func (g *gate) late() int {
 // gatedHost is a host behind a gate. Reads aren't held, because a late read has no effect once its caller has left.
 type gatedHost struct {
 	hypervisor.Host
+	hypervisor.Prober
+	hypervisor.Leases
 	gate *gate
 	name string
 }

@@ -23,7 +23,7 @@ const legacyMiB = 512
 func (s *simulation) defineLegacyGuest() *legacyGuest {
 	w, host := s.workload.storage, hostName(s.random.IntN(hostCount))
 	g := &legacyGuest{name: fmt.Sprint("old", len(w.legacy)), wanted: true, power: spec.Stopped, host: host}
-	if !s.hasRoom(host) {
+	if !s.hasRoom(host, state.Size{VCPUs: 1, MemoryMiB: legacyMiB}) {
 		g.crowded = host
 	}
 	ctx, h, pool := context.Background(), s.world.OpenDirect(host), hypervisor.Pool{Path: legacyFolder}
@@ -46,9 +46,9 @@ func (s *simulation) defineLegacyGuest() *legacyGuest {
 	return g
 }
 
-// hasRoom reports whether a host could run one more guest that was made by hand.
-func (s *simulation) hasRoom(host string) bool {
-	st, cpus, ram := s.newestRecord(), 2, int64(2*legacyMiB) // It has a foreign guest of the same size.
+// hasRoom reports whether a host could run one more guest.
+func (s *simulation) hasRoom(host string, guest state.Size) bool {
+	st, cpus, ram := s.newestRecord(), guest.VCPUs+1, guest.MemoryMiB+512 // It has a foreign guest.
 	add := func(size state.Size) { cpus, ram = cpus+size.VCPUs, ram+size.MemoryMiB }
 	for _, in := range st.Instances.All() {
 		if in.Host.Short() == host {
@@ -160,6 +160,9 @@ func (s *simulation) isRestamped(d sim.DomainTruth) bool {
 
 // existingLegacyGuests returns the guests that were made by hand and still have a domain.
 func (s *simulation) existingLegacyGuests() []*legacyGuest {
+	if s.workload.storage == nil {
+		return nil
+	}
 	truth := s.world.Truth()
 	return slices.DeleteFunc(slices.Clone(s.workload.storage.legacy), func(g *legacyGuest) bool {
 		_, defined := findDomain(truth, g.uuid)

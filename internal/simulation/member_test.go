@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster"
@@ -16,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
@@ -33,6 +35,8 @@ type member struct {
 	stop context.CancelFunc
 	done chan struct{}
 
+	lastNode atomic.Pointer[cluster.Node] // node, for other goroutines; it stays when the member is killed
+
 	approving chan struct{} // one approval over the API at a time
 
 	mu   sync.Mutex
@@ -43,12 +47,19 @@ type member struct {
 // start starts the member's process.
 func (m *member) start() {
 	m.port = m.sim.network.Port(m.address)
+	var follower atomic.Pointer[reconcile.Controller]
 	node, err := cluster.Open(context.Background(), m.dir, cluster.Options{
 		Mode: state.Sim, Logger: slog.New(slog.DiscardHandler),
 		Fatal: func(err error) { m.sim.failf("a member's disk hangs: %v", err) },
 		Membership: &cluster.Membership{
 			ID: m.id, Network: m.port, Profile: m.sim.profile, BootstrapExpect: len(m.sim.members),
 			RetryJoin: m.sim.addresses(), Version: "simulated",
+			Answer: func(ctx context.Context, question []byte) []byte {
+				if c := follower.Load(); c != nil && m.lastNode.Load().State().Desired != nil {
+					return c.AnswerMember(ctx, question)
+				}
+				return nil
+			},
 		},
 	})
 	if err != nil {
@@ -58,11 +69,14 @@ func (m *member) start() {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	m.node, m.stop, m.done = node, cancel, make(chan struct{})
+	m.lastNode.Store(node)
+	follower.Store(reconcile.New(node, m.gate, reconcile.Options{}))
 	if m.sim.serves {
 		m.serve()
 	}
 	go func(done chan struct{}) {
 		defer close(done)
+		defer follower.Load().Close()
 		m.followLeadership(ctx, node)
 	}(m.done)
 }
@@ -90,9 +104,10 @@ func (m *member) lead(ctx context.Context, node *cluster.Node, term uint64, lost
 		}
 	}()
 	for ctx.Err() == nil {
-		c := reconcile.New(node, m.gate, m.sim.options(ctx, m))
+		w := newWitness(m, node)
+		c := reconcile.New(w, m.gate, m.sim.options(ctx, m, w))
 		m.setController(c, term)
-		err := runLoops(ctx, c)
+		err := runLoops(ctx, c.Run, c.RunOwnedStacks, c.RunFencing, w.watch)
 		m.setController(nil, 0)
 		_ = c.Close()
 		if ctx.Err() == nil {
@@ -105,17 +120,20 @@ func (m *member) lead(ctx context.Context, node *cluster.Node, term uint64, lost
 	}
 }
 
-// runLoops carries out operations and the wishes of clients, until one of the two loops ends.
-func runLoops(ctx context.Context, c *reconcile.Controller) error {
+// runLoops runs loops until one of them ends.
+func runLoops(ctx context.Context, loops ...func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
-	ended := make(chan error, 1)
-	go func() {
-		defer cancel()
-		ended <- c.RunOwnedStacks(ctx)
-	}()
-	err := c.Run(ctx)
-	cancel()
-	return errors.Join(err, <-ended)
+	defer cancel()
+	var running sync.WaitGroup
+	errs := make([]error, len(loops))
+	for i, loop := range loops {
+		running.Go(func() {
+			defer cancel()
+			errs[i] = loop(ctx)
+		})
+	}
+	running.Wait()
+	return errors.Join(errs...)
 }
 
 // runPause is the delay before restarting a controller that stopped while its member still leads.
@@ -153,14 +171,18 @@ func (m *member) kill() {
 }
 
 // options returns the options for a member's controller, which works until ctx ends.
-func (s *simulation) options(ctx context.Context, m *member) reconcile.Options {
+func (s *simulation) options(ctx context.Context, m *member, switches hypervisor.Switches) reconcile.Options {
 	return reconcile.Options{
 		Images: reconcile.Images{
-			Images: &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})},
+			Images: &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})}, Open: unseal,
 		},
-		Backups: backup.Folders{Root: filepath.Join(s.dir, "backups"), Simulated: true}, // All members mount it.
+		Switches: switches,
+		Backups:  backup.Folders{Root: filepath.Join(s.dir, "backups"), Simulated: true}, // All members mount it.
 		Trace: func(op state.Operation, step string, when operation.TracePoint) {
 			s.stallIfAmbushed(ctx, m, op, step, when)
+			if op.Kind.FromDead() && when == operation.Before && step == "start" {
+				s.stallIfTrapped(ctx, m, op.From.Short(), atEvacuation)
+			}
 		},
 		Endpoint: m.address,
 		Log:      slog.New(&logHandler{sim: s, member: m.id}),
@@ -181,7 +203,7 @@ func (s *simulation) addMembers(n int) {
 		id := string(rune('a' + i))
 		s.members = append(s.members, &member{
 			sim: s, id: id, address: fmt.Sprintf("10.0.0.%d:7300", i+1), dir: filepath.Join(s.dir, id),
-			gate: newGate(s.world, s.silenceIfTripped, s.noteCall), approving: make(chan struct{}, 1),
+			gate: newGate(s, id), approving: make(chan struct{}, 1),
 		})
 	}
 }

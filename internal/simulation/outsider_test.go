@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // The outsiders are people and tools that work on the hosts without telling novaplan.
@@ -33,7 +34,7 @@ func (s *simulation) domainOf(truth sim.Truth, in *state.Instance) (sim.DomainTr
 	i := slices.IndexFunc(truth.Domains, func(d sim.DomainTruth) bool {
 		return d.UUID == in.UUID && d.Host == in.Host.Short()
 	})
-	isFenced := s.newestRecord().Desired.Index.Hosts[in.Host].Mode == "fenced"
+	isFenced := s.newestRecord().HostMode(in.Host) == spec.ModeFenced
 	if i < 0 || s.isDown(in.Host.Short()) || isFenced && !s.healed {
 		return sim.DomainTruth{}, false
 	}
@@ -53,6 +54,7 @@ func (s *simulation) startByHand() {
 func (s *simulation) mayStartByHand(in *state.Instance, d sim.DomainTruth) bool {
 	op := s.newestRecord().Busy(in.Address)
 	return d.Power == hypervisor.PowerOff && s.world.Truth().Runs[d.UUID] == nil && in.Phase == state.Active &&
+		!in.StaleDrive &&
 		(op == nil || !op.Kind.FromDead() && op.Action != state.Create && op.Action != state.Rewire) &&
 		(s.isCurrent(d.UUID, d.Sees) || op != nil && op.Action.ExchangesDisks()) && !hasDetachedVolume(in, d)
 }

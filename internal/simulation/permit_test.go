@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -145,14 +146,14 @@ func (s *simulation) promiseOfRestore(p *permit, id diskID) func(sim.Data) bool 
 	has := slices.ContainsFunc(b.Disks, func(d state.BackupDisk) bool { return d.Volume == id.owner })
 	for _, d := range b.Disks {
 		switch only := p.op.Backup.Disk; {
-		case only != "" && only != d.Name:
+		case only != "" && !slices.Contains(strings.Split(only, ","), d.Name):
 		case d.Volume == "" && d.Name == id.name:
 			sources = append(sources, diskID{b.UUID, id.name})
 		case d.Volume == id.owner, d.Volume != "" && id.name == string(hypervisor.DiskVolume) && !has:
 			sources = append(sources, diskID{d.Volume, id.name})
 		}
 	}
-	if sources == nil && p.op.Kind == state.RestoreElsewhere && p.op.Backup.Disk != "" {
+	if sources == nil && p.op.Kind == state.RestoreElsewhere && p.op.Backup.Disk != "" && !isAutomatic(p.op) {
 		p.reached[id] = true // The plan says that an unnamed disk of the dead host comes empty. A shared one stays.
 		return func(data sim.Data) bool { return data == sim.Data{} }
 	}

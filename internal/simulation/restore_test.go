@@ -105,6 +105,7 @@ func (s *simulation) checkOldRestore() {
 		if s.failed() {
 			return
 		}
+		s.endRoll()
 		s.deleteServers()
 		s.removeLostInstances()
 		s.rebuildRecord()

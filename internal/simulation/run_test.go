@@ -28,7 +28,7 @@ const watchdog = 10 * time.Minute
 // TestSimulation simulates a cluster under faults. It fails if an invariant is violated or too few faults occurred.
 func TestSimulation(t *testing.T) {
 	first, total := seed(t), cmp.Or(*hours, float64(numberFromEnv(t, "NOVAPLAN_SIM_HOURS")), 0.5)
-	all := &report{cells: map[cell]int{}, coverage: coverage{}}
+	all := &report{cells: map[cell]int{}, coverage: coverage{}, fencings: fencingCounts{}}
 	t.Run("seeds", func(t *testing.T) {
 		for n := first; total > 0; n, total = n+1, total-1 {
 			d := time.Duration(min(total, 1) * float64(time.Hour))
@@ -38,8 +38,9 @@ func TestSimulation(t *testing.T) {
 			})
 		}
 	})
-	t.Logf("%s\n%s\n%s", &all.counts, all.coverage, all.table())
-	if shortfall := all.counts.shortfall(); shortfall != "" && !t.Failed() {
+	t.Logf("%s\n%s\n%s\n%s", &all.counts, all.coverage, all.fencings, all.table())
+	shortfall := cmp.Or(all.counts.shortfall(), all.fencings.shortfall(all.counts.Hours))
+	if shortfall != "" && !t.Failed() {
 		t.Errorf("too little happened: %s", shortfall)
 	}
 }
@@ -91,6 +92,7 @@ type report struct {
 	counts   counts
 	cells    map[cell]int
 	coverage coverage
+	fencings fencingCounts
 }
 
 func (r *report) add(s *simulation) {
@@ -99,6 +101,9 @@ func (r *report) add(s *simulation) {
 	r.counts.add(s.counts)
 	for name, n := range s.coverage {
 		r.coverage[name] += n
+	}
+	for event, n := range s.fencings {
+		r.fencings[event] += n
 	}
 	for c, n := range s.cells() {
 		r.cells[c] += n

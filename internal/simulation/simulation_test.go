@@ -44,12 +44,15 @@ type simulation struct {
 	editPercent int
 	// chorePercent is the percentage of steps with a chore. Without any, the workload has no storage.
 	chorePercent int
-	round        []func()    // the chores that are left of this round
-	healed       bool        // the faults have ended
-	calm         bool        // there are no faults
-	newestSeen   state.State // the newest record seen on any member
-	term         uint64      // the highest term that has had a leader
-	midway       bool        // the leader was taken away in the middle of an operation
+	round        []func()             // the chores that are left of this round
+	healed       bool                 // the faults have ended
+	calm         bool                 // there are no faults
+	keepsLies    bool                 // a host that was fenced by a lie runs on
+	unfenced     map[string]time.Time // when each host was last asked to be switched on
+	singledOut   time.Time            // until when a host is; see singleOut
+	newestSeen   state.State          // the newest record seen on any member
+	term         uint64               // the highest term that has had a leader
+	midway       bool                 // the leader was taken away in the middle of an operation
 
 	archives []archive
 	archived time.Duration // when the last archive was saved
@@ -59,6 +62,8 @@ type simulation struct {
 	kinds        map[string]state.Kind // by operation ID
 	tripwires    []*tripwire
 	ambush       *ambush
+	trap         *trap
+	fencings     fencingCounts
 	unanswered   []*sentCall
 	conditions   map[string]sim.Condition // of the last outage, by host
 	outSince     map[string]time.Time     // when the outages in conditions began
@@ -83,10 +88,10 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 		network: clustertest.New(), kinds: map[string]state.Kind{}, observations: map[observation]int{},
 		outages: map[string]int{}, conditions: map[string]sim.Condition{}, outSince: map[string]time.Time{},
 		content: newContents(), coverage: coverage{}, counted: map[string]bool{},
-		ledger: newLedger(), workload: newWorkload(),
+		ledger: newLedger(), workload: newWorkload(), unfenced: map[string]time.Time{}, fencings: fencingCounts{},
 		world: sim.New(sim.Options{
 			Latency: 5 * time.Millisecond, Start: 500 * time.Millisecond, Boot: 10 * time.Second,
-			Shutdown: 4 * time.Second, Freeze: 2 * time.Second,
+			Shutdown: 4 * time.Second, Freeze: 2 * time.Second, Switch: time.Second, SwitchWait: 20 * time.Second,
 			MigrationSpeed: 64 << 20, UploadSpeed: 100 << 20, GuestWrites: 256 << 20, Seed: seed,
 		}),
 	}
@@ -122,6 +127,9 @@ func simulate(t *testing.T, seed uint64, d time.Duration) (s *simulation) {
 			s.healAndConverge()
 		}
 		if !s.failed() {
+			s.checkHostLoss()
+		}
+		if !s.failed() {
 			s.checkDriftRepair()
 		}
 		if !s.failed() {
@@ -135,6 +143,7 @@ func simulate(t *testing.T, seed uint64, d time.Duration) (s *simulation) {
 // begin starts the cluster and applies the workload for the first time.
 func (s *simulation) begin() {
 	s.startForeignGuests()
+	s.addFencing()
 	if s.chorePercent > 0 {
 		s.workload.addStorage()
 		for range legacyGuests {
@@ -191,6 +200,8 @@ func (s *simulation) step() {
 	}
 	if s.reseed(forFaults); !s.calm {
 		s.injectFaults()
+		s.reseed(forFencing)
+		s.injectFencingFault()
 	}
 	s.reseed(forTime)
 	time.Sleep(s.randomDuration(100*time.Millisecond, 14*time.Second))
@@ -206,6 +217,7 @@ const (
 	forFaults
 	forTime
 	forChores
+	forFencing
 )
 
 // reseed starts a new random stream for this step and purpose. The number of earlier draws depends on which member led,
@@ -253,6 +265,8 @@ func (s *simulation) healAndConverge() {
 		if round >= 3 {
 			s.takeOverFrozen()
 		}
+		s.mendHosts() // A command to switch one off may have been on its way.
+		s.endRoll()
 		s.deleteServers()
 		s.dismissOutsiders()
 		s.settleSwitches()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -56,7 +57,7 @@ var pools = []spec.Address{"pool.local", "pool.fast", "pool.share"}
 // addStorage gives the workload volumes, backups and a policy for dead hosts.
 func (w *workload) addStorage() {
 	web, app, db := w.blocks[0], w.blocks[1], w.blocks[2]
-	web.onHostLoss = spec.LossRebuild
+	web.onHostLoss, db.onHostLoss = spec.LossRebuild, spec.LossRestore
 	app.maxCount, db.maxCount = 4, 3
 	db.backup = &spec.Backup{Interval: 20 * time.Minute, Keep: 3, FullEvery: 3, Folder: "daily"}
 	web.backup = &spec.Backup{Interval: 30 * time.Minute, Keep: 2, FullEvery: 3, Pool: "pool.share"}
@@ -211,7 +212,9 @@ func (s *simulation) fenceHost() string {
 	}); in != nil && s.random.IntN(2) == 0 {
 		name = in.Host.Short()
 	}
-	s.ledger.noteCrash(name)
+	if time.Since(s.unfenced[name]) < hypervisor.SwitchTimeout { // Its power may still come on.
+		return ""
+	}
 	s.mu.Lock()
 	s.outages[name]++
 	delete(s.conditions, name)

@@ -38,6 +38,7 @@ type block struct {
 	resize       *spec.Resize
 	backup       *spec.Backup
 	onHostLoss   spec.HostLoss
+	priority     int
 	secondNIC    bool
 }
 
@@ -49,8 +50,9 @@ type workload struct {
 	edits     int
 	lost      map[spec.Address]bool // temporarily omitted from the spec
 	onTimeout spec.MigrationEnd
-	fenced    string   // the name of a host
-	storage   *storage // may be nil
+	fenced    string        // the name of a host
+	fencing   *spec.Fencing // nil if the hosts have no fence blocks either
+	storage   *storage      // may be nil
 }
 
 func newWorkload() *workload {
@@ -116,7 +118,7 @@ func (w *workload) spec() *spec.Spec {
 		Migration: spec.Migration{OnTimeout: w.onTimeout},
 		Quotas: []spec.Quota{{Stack: spec.AllTenants,
 			Limits: map[spec.Resource]int64{
-				spec.QuotaBackupFolders: 1, spec.QuotaMinBackupInterval: 0,
+				spec.QuotaBackupFolders: 1, spec.QuotaMinBackupInterval: 0, spec.QuotaMaxPriority: 2,
 			}}},
 	}
 	for i := range hostCount {
@@ -125,6 +127,10 @@ func (w *workload) spec() *spec.Spec {
 			Address: spec.NewAddress("host", name), Name: name, URI: "sim://" + name, Mode: w.modes[i],
 			Capacity: &spec.Capacity{VCPUs: hostCPUs, RAM: hostRAM, Disk: hostDisk},
 		})
+		if w.fencing != nil {
+			s.Fencing = *w.fencing
+			addFences(&s.Hosts[i], i)
+		}
 		if name == w.fenced {
 			s.Hosts[i].Mode = spec.ModeFenced
 		}
@@ -161,7 +167,7 @@ func (b *block) instance(i int) spec.Instance {
 	return spec.Instance{
 		Address: b.address(b.name).Index(i), Name: fmt.Sprintf("%s-%d", b.name, i),
 		Flavor: b.flavor, Image: "image.debian", Pool: b.pool, Group: b.group, State: b.power,
-		NICs: nics, Backup: b.backup.Clone(), OnHostLoss: b.onHostLoss,
+		NICs: nics, Backup: b.backup.Clone(), OnHostLoss: b.onHostLoss, Priority: b.priority,
 		// Unique metadata keeps the planner from suspecting a rename.
 		Metadata:        map[string]string{"n": fmt.Sprint(b.kind, b.replacements, i)},
 		ShutdownTimeout: 30 * time.Second, TrashRetention: retention,

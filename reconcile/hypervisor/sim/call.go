@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,7 +15,8 @@ type conn struct {
 	world  *World
 	host   *host
 	name   string
-	direct bool // bypasses faults and the host's condition; see World.OpenDirect
+	client string // see World.OpenAs
+	direct bool   // bypasses faults and the host's condition; see World.OpenDirect
 	// faultDecided is set for the follow-up calls of a method that has already been matched against the faults.
 	faultDecided bool
 
@@ -162,7 +164,7 @@ func (c *conn) admit(ctx context.Context, t *txn, method string) (Fault, sendRes
 		return unreachable(t.w.broken.Error())
 	case c.direct:
 		return Fault{}, sendResult{} // a direct connection never breaks
-	case c.host.Condition == Down || c.host.Condition == Cut:
+	case c.host.Condition == Down || c.host.Condition == Cut || slices.Contains(c.host.cutClients, c.client):
 		return unreachable("no answer")
 	case c.faultDecided:
 		return Fault{}, sendResult{cut: c.host.cut}

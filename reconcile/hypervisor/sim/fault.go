@@ -169,6 +169,11 @@ func (t *txn) setCondition(h *host, c Condition) {
 	}
 }
 
+// SetCutClients sets the clients whose new calls and probes don't reach a host. It isn't journalled.
+func (w *World) SetCutClients(name string, clients ...string) {
+	w.transact(func(*txn) { w.host(name).cutClients = clients })
+}
+
 // SetIgnoresShutdown sets whether a guest ignores the power button. An empty uuid selects all guests of the host,
 // including future ones.
 func (w *World) SetIgnoresShutdown(name, uuid string, deaf bool) {

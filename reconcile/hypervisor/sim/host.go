@@ -26,7 +26,8 @@ type host struct {
 	cut         chan struct{} // closed when connections break
 	powerLosses int
 	since       time.Time // of the condition
-	crashed     time.Time // when all its guests last died
+	revived     time.Time // when it last got its power or its lease back
+	cutClients  []string  // see World.SetCutClients
 	bootMarked  bool
 	queue       []func(*txn) // calls that wait for a hung libvirtd
 	subscribers map[*subscriber]struct{}

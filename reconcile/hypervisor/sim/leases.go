@@ -58,6 +58,7 @@ func (t *txn) updateLease(h *host) {
 	switch renews := h.Condition != Down && !l.Cut; {
 	case renews && l.Lost:
 		l.Generation, l.Stopped, l.Lost = l.Generation+1, time.Time{}, false
+		h.revived = t.now
 	case renews:
 		l.Stopped = time.Time{}
 	case l.Stopped.IsZero():

@@ -247,7 +247,6 @@ func (t *txn) powerOff(h *host, uuid string, d *domain, power hypervisor.Power) 
 
 // powerOffAll ends all guests of a host.
 func (h *host) powerOffAll(t *txn) {
-	h.crashed = t.now
 	for _, uuid := range slices.Sorted(maps.Keys(h.domains)) {
 		if d := h.domains[uuid]; d != nil && d.Power.Active() {
 			t.powerOff(h, uuid, d, hypervisor.PowerOff)

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -43,17 +44,16 @@ func (w *World) SetSwitchFault(name, plug string, f SwitchFault) {
 	})
 }
 
-// AddSupply connects a host to an outlet. The first call to an outlet does that too.
-func (w *World) AddSupply(name, plug string) {
-	w.transact(func(t *txn) { t.addSupply(w.host(name), plug) })
+// SwitchFault returns what SetSwitchFault has set.
+func (w *World) SwitchFault(name, plug string) SwitchFault {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return cmp.Or(w.host(name).SwitchFaults[plug], SwitchWorks)
 }
 
-func (t *txn) addSupply(h *host, plug string) {
-	if _, known := h.Outlets[plug]; !known && plug != "" {
-		h.Outlets = orEmpty(h.Outlets)
-		h.Outlets[plug] = true
-		t.logHost(h)
-	}
+// AddSupply connects a host to an outlet, and switches that on. The first call to an outlet does that too.
+func (w *World) AddSupply(name, plug string) {
+	w.transact(func(t *txn) { t.setSwitch(w.host(name), plug, true) })
 }
 
 // isFed reports whether any of the host's supplies has power.
@@ -95,6 +95,7 @@ func (w *World) SetSwitch(ctx context.Context, s hypervisor.Switch, on bool) err
 
 func (t *txn) setSwitch(h *host, plug string, on bool) {
 	if wasFed := h.isFed(); plug != "" {
+		h.Outlets = orEmpty(h.Outlets)
 		h.Outlets[plug] = on
 		if t.logHost(h); h.isFed() == wasFed {
 			return
@@ -119,7 +120,9 @@ func (w *World) callSwitch(ctx context.Context, s hypervisor.Switch, op func(t *
 	silent := false
 	w.transact(func(t *txn) {
 		h, plug := w.host(name), s.Options[plugOption]
-		t.addSupply(h, plug)
+		if _, known := h.Outlets[plug]; !known && plug != "" {
+			t.setSwitch(h, plug, true)
+		}
 		f := h.SwitchFaults[plug]
 		silent = w.closed || f == SwitchSilent || f == SwitchDies && h.Condition == Down || plug == "" && !h.isFed()
 		if !silent {
@@ -146,12 +149,5 @@ func (w *World) pause(ctx context.Context, d time.Duration) error {
 
 // Probe finds a host silent if it is down or cut off. It takes no time and draws no fault.
 func (c *conn) Probe(ctx context.Context, _ time.Duration) (hypervisor.Speaker, error) {
-	switch c.world.HostTruth(c.name).Condition {
-	case Up:
-		return hypervisor.SpeakerLibvirt, nil
-	case Hung:
-		return hypervisor.SpeakerAddress, nil
-	default:
-		return "", ctx.Err()
-	}
+	return c.world.HostTruth(c.name).SpeakerFor(c.client), ctx.Err()
 }

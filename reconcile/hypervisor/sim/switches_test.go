@@ -48,7 +48,8 @@ func TestHostRunsOnEitherSupply(t *testing.T) {
 	}{{"1", false, hypervisor.SpeakerLibvirt}, {"2", false, ""}, {"1", true, hypervisor.SpeakerLibvirt}} {
 		w, err := Open(dir, Options{})
 		must(t, err)
-		w.AddSupply("a", "2")
+		_, err = w.ReadSwitch(t.Context(), switchOf("a", "2"))
+		must(t, err)
 		must(t, w.SetSwitch(t.Context(), switchOf("a", step.plug), step.on))
 		if got, err := open(t, w, "a").(hypervisor.Prober).Probe(t.Context(), time.Second); got != step.want || err != nil {
 			t.Errorf("%+v: %q answers, %v", step, got, err)

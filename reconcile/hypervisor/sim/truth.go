@@ -24,15 +24,35 @@ type Truth struct {
 type HostTruth struct {
 	Condition Condition
 	Since     time.Time // of the condition
-	Crashed   time.Time // when it last lost its power or its lease, and so all guests
+	LastDead  time.Time // when it was last without power or lease, and so without guests; now if it still is
+	Renews    bool      // its lease
 	Guests    []string  // the UUIDs of its active domains, sorted
+
+	cutClients []string
+}
+
+// SpeakerFor returns what of the host answers a client.
+func (h HostTruth) SpeakerFor(client string) hypervisor.Speaker {
+	switch {
+	case h.Condition == Down, h.Condition == Cut, slices.Contains(h.cutClients, client):
+		return ""
+	case h.Condition == Hung:
+		return hypervisor.SpeakerAddress
+	}
+	return hypervisor.SpeakerLibvirt
 }
 
 // HostTruth returns the current state of a host.
 func (w *World) HostTruth(name string) (truth HostTruth) {
-	w.transact(func(*txn) {
+	w.transact(func(t *txn) {
 		h := w.host(name)
-		truth = HostTruth{Condition: h.Condition, Since: h.since, Crashed: h.crashed}
+		truth = HostTruth{
+			Condition: h.Condition, Since: h.since, LastDead: h.revived, Renews: h.Lease.Stopped.IsZero(),
+			cutClients: h.cutClients,
+		}
+		if h.Lease.Lost {
+			truth.LastDead = t.now
+		}
 		for uuid, d := range h.domains {
 			if d.Power.Active() {
 				truth.Guests = append(truth.Guests, uuid)

@@ -195,6 +195,11 @@ func (w *World) Close() error {
 // Open returns the simulated host that the target's URI names (sim://NAME). The target's resources replace those of an
 // earlier Open.
 func (w *World) Open(_ context.Context, target hypervisor.Target) (hypervisor.Host, error) {
+	return w.OpenAs("", target)
+}
+
+// OpenAs is Open for a client that SetCutClients can name.
+func (w *World) OpenAs(client string, target hypervisor.Target) (hypervisor.Host, error) {
 	name, err := hostName(target.URI)
 	if err != nil {
 		return nil, err
@@ -203,7 +208,7 @@ func (w *World) Open(_ context.Context, target hypervisor.Target) (hypervisor.Ho
 	defer w.mu.Unlock()
 	h := w.host(name)
 	h.setTarget(target)
-	return &conn{world: w, host: h, name: name, closed: make(chan struct{})}, nil
+	return &conn{world: w, host: h, name: name, client: client, closed: make(chan struct{})}, nil
 }
 
 // OpenDirect returns a connection that bypasses faults, network cuts and a hung libvirtd; even a host without power

@@ -1,0 +1,175 @@
+package simulation
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// recoveryDeadline is how long after a host's death its guests must run again, and after its return the host be up.
+const recoveryDeadline = sim.LeaseExpiry + 4*time.Minute
+
+// checkHostLoss cuts the power of a host of the healthy fleet, and applies nothing. Its guests must come back by
+// themselves where there is room, and stay there when the host returns.
+func (s *simulation) checkHostLoss() {
+	host := s.pickHostToLose()
+	if host == "" || !s.workload.fencing.Enabled {
+		return
+	}
+	s.count("drill")
+	s.log("%s dies, and nobody helps", host)
+	guests, died := s.newestRecord().Residents(hostAddress(host)), time.Now()
+	s.world.SetCondition(host, sim.Down)
+	if !s.awaitChecking(func(st state.State) bool {
+		return st.HostFencing(hostAddress(host)).Stage == state.HostFenced && len(st.Running()) == 0 &&
+			len(s.findStranded(guests)) == 0
+	}) {
+		s.failf("I6: %s has been dead for %s, and %v don't run: %+v", host, recoveryDeadline, s.findStranded(guests),
+			s.newestRecord().HostFencing(hostAddress(host)))
+	}
+	s.checkPriorities(died)
+	left := len(s.newestRecord().Residents(hostAddress(host)))
+	s.bringBack(host)
+	if now := s.newestRecord().Residents(hostAddress(host)); len(now) > left {
+		s.failf("I8: guests have moved back to %s unasked: %v", host, now)
+	}
+	s.applyAndWait()
+	s.check()
+}
+
+// pickHostToLose returns a host that has a fence device and a guest that can come back elsewhere, or "".
+func (s *simulation) pickHostToLose() string {
+	st := s.newestRecord()
+	for _, i := range s.random.Perm(hostCount) {
+		if (wiring[i] != nil || s.workload.fencing.Leases != "") &&
+			slices.ContainsFunc(st.Residents(hostAddress(hostName(i))), s.canComeBack) {
+			return hostName(i)
+		}
+	}
+	return ""
+}
+
+// canComeBack reports whether a guest plainly needs nothing of its host, and another host has room for it.
+func (s *simulation) canComeBack(address spec.Address) bool {
+	st := s.newestRecord()
+	in, _ := st.Instances.Get(string(address))
+	want := st.Desired.Index.Instances[address]
+	if in == nil || want == nil || in.Stopped || want.Group == "group.pair" ||
+		slices.ContainsFunc(in.AttachedVolumes(), in.Travels) {
+		return false
+	}
+	if in.HasLocalData() && want.OnHostLoss != spec.LossRebuild &&
+		(want.OnHostLoss != spec.LossRestore || len(st.BackupsOf(in.UUID)) == 0) {
+		return false
+	}
+	isRival := func(other spec.Address) bool {
+		return want.Group != "" && st.Desired.Group(other) == st.Desired.Group(address)
+	}
+	for i := range hostCount {
+		if to := hostAddress(hostName(i)); to != in.Host && s.hasRoom(hostName(i), in.Size) &&
+			!slices.ContainsFunc(st.Residents(to), isRival) {
+			return true
+		}
+	}
+	return false
+}
+
+// findStranded returns those of the guests that could run, and don't.
+func (s *simulation) findStranded(guests []spec.Address) []spec.Address {
+	runs, st := s.world.Truth().Runs, s.newestRecord()
+	return slices.DeleteFunc(slices.Clone(guests), func(address spec.Address) bool {
+		in, ok := st.Instances.Get(string(address))
+		return !ok || runs[in.UUID] != nil || !s.canComeBack(address)
+	})
+}
+
+// checkPriorities checks that no evacuation since some time has overtaken one of its plan with a higher priority.
+func (s *simulation) checkPriorities(since time.Time) {
+	st := s.newestRecord()
+	var all []*state.Operation
+	for _, op := range st.Operations.All() {
+		if op.Kind.FromDead() && op.Started.After(since) && st.Desired.Index.Instances[op.Instance] != nil {
+			all = append(all, op)
+		}
+	}
+	priority := func(op *state.Operation) int { return st.Desired.Index.Instances[op.Instance].Priority }
+	for _, high := range all {
+		for _, low := range all {
+			if high.Request != low.Request || priority(high) <= priority(low) || len(high.After) > 0 {
+				continue
+			}
+			if s.count("priorities compared"); low.Started.Before(high.Started) {
+				s.failf("fencing: %s was evacuated before %s, whose priority is higher", low.Instance, high.Instance)
+			}
+		}
+	}
+}
+
+// bringBack ends a host's outage, and checks that it is taken back.
+func (s *simulation) bringBack(host string) {
+	s.log("%s is up", host)
+	s.mendHosts()
+	s.awaitChecking(func(st state.State) bool { return st.HostFencing(hostAddress(host)).Stage == state.HostUp })
+	s.checkHostsUp()
+}
+
+func (s *simulation) checkHostsUp() {
+	for i := range hostCount {
+		if f := s.newestRecord().HostFencing(hostAddress(hostName(i))); f.Stage != state.HostUp {
+			s.failf("I6: %s stays %s: %s", hostName(i), f.Stage, f.Waits)
+		}
+	}
+}
+
+// awaitChecking checks the invariants until one is broken or something is done. It reports false after recoveryDeadline.
+func (s *simulation) awaitChecking(isDone func(state.State) bool) bool {
+	for began := time.Now(); time.Since(began) < recoveryDeadline; {
+		time.Sleep(20 * time.Second)
+		if s.check(); s.failed() || isDone(s.newestRecord()) {
+			return true
+		}
+	}
+	return false
+}
+
+// TestLockStopsWhatALieBegins cuts a host off just as its switches begin to lie. With leases it is not fenced. Without
+// them it is, and the locks of their disks keep its guests from running twice.
+func TestLockStopsWhatALieBegins(t *testing.T) {
+	for _, seed := range []uint64{3, 11} { // Neither has a guest that would be given new disks.
+		synctest.Test(t, func(t *testing.T) {
+			s := newSimulation(t, seed)
+			s.keepsLies = true
+			defer s.shutDown()
+			s.begin()
+			s.applyAndWait()
+			time.Sleep(time.Minute)
+			i := 0
+			for i < hostCount && !slices.ContainsFunc(s.newestRecord().Residents(hostAddress(hostName(i))), s.canComeBack) {
+				i++
+			}
+			for _, plug := range slices.Concat(wiring[i]...) {
+				s.setSwitchFault(hostName(i), plug, sim.SwitchLies)
+			}
+			guests := s.world.HostTruth(hostName(i)).Guests
+			s.world.SetCondition(hostName(i), sim.Cut)
+			locked := s.awaitChecking(func(state.State) bool { return s.ledger.violations > 0 })
+			if hasLeases := s.workload.fencing.Leases != ""; locked == hasLeases {
+				s.failf("a lock was needed: %t; there are leases: %t", locked, hasLeases)
+			}
+			s.bringBack(hostName(i))
+			if now := s.world.HostTruth(hostName(i)).Guests; !slices.Equal(now, guests) {
+				s.failf("%s ran %v, and now runs %v", hostName(i), guests, now)
+			}
+			time.Sleep(10 * time.Second)
+			if s.checkConverged(); s.failed() {
+				t.Errorf("%s\nwhat happened is in %s", strings.Join(s.failures, "\n"), s.writeTranscript())
+			}
+		})
+	}
+}
