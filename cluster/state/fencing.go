@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -117,7 +118,7 @@ func (t *transition) checkFenceStep(c *SetFencing, was Fencing) *Refusal {
 	}
 	isProof := c.Stage == HostFenced && was.Stage != HostFenced
 	switch {
-	case c.Epoch != t.entry.Term, isProof && c.Epoch != was.Epoch:
+	case c.Epoch != t.entry.Term, isProof && c.Epoch != was.Epoch && !mutant.TrustOldLeader:
 		return refuse(WrongEpoch, "another leader was elected while %s was being fenced", c.Host)
 	case c.Version != was.Version:
 		return refuse(Stale, "%s has become %s meanwhile", c.Host, was.Stage)

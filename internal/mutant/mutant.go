@@ -12,22 +12,32 @@ const (
 	ComparePaths = planted == "compare_paths"
 	// DropGeneration accepts any existing domain of an instance as the one to be defined, regardless of its generation.
 	DropGeneration = planted == "drop_generation"
+	// FenceOnTimeout takes a host for off if its fence device doesn't answer either.
+	FenceOnTimeout = planted == "fence_on_timeout"
 	// ForgetInFlight counts a moving instance only on its current host, not on its destination.
 	ForgetInFlight = planted == "forget_in_flight"
 	// IgnoreHigher plans and acts on a domain even though its generation is ahead of the record.
 	IgnoreHigher = planted == "ignore_higher"
+	// IgnoreReturn keeps a host fenced although it gives signs of life.
+	IgnoreReturn = planted == "ignore_return"
 	// LoseEvent observes a host once, and afterwards only when the host sends an event.
 	LoseEvent = planted == "lose_event"
 	// PlaceBeforeRevoke retries a failed attempt on another host before the attempt is undone.
 	PlaceBeforeRevoke = planted == "place_before_revoke"
 	// RollBackSnapshot takes the recorded files for a guest's disks, although an external snapshot has covered them.
 	RollBackSnapshot = planted == "roll_back_snapshot"
+	// SkipReadBack takes a host for off, and so evacuates it, once its switch has accepted the command.
+	SkipReadBack = planted == "skip_read_back"
 	// TrustDeadline assumes that a host that doesn't answer before the deadline holds nothing.
 	TrustDeadline = planted == "trust_deadline"
 	// TrustLocalPool deletes a file of the trash by its path, and asks only the host on which it was given up.
 	TrustLocalPool = planted == "trust_local_pool"
 	// TrustOldCopy takes a complete copy of a disk for current, although its source may have been written since.
 	TrustOldCopy = planted == "trust_old_copy"
+	// TrustOldLeader takes a host for off because an earlier leader has recorded that it would switch it off.
+	TrustOldLeader = planted == "trust_old_leader"
+	// TrustOneSupply switches and reads only the first device of a level.
+	TrustOneSupply = planted == "trust_one_supply"
 	// UndoDeletesUsedDisk undoes an operation by deleting its new disks, although the guest may have written to them.
 	UndoDeletesUsedDisk = planted == "undo_deletes_used_disk"
 )

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -27,6 +28,9 @@ func (t *turn) fence(ctx context.Context, a attempt) error {
 	for _, level := range a.levels {
 		if err := a.mayGoOn(); err != nil {
 			return err
+		}
+		if mutant.TrustOneSupply {
+			level = level[:1]
 		}
 		intent := strings.Join(append([]string{a.why}, failures...), "; ") + "; trying " + namesOf(level)
 		until := time.Now().Add(switchingTime(level))
@@ -78,6 +82,7 @@ func (t *turn) prove(
 	var evidence []string
 	for i, d := range level {
 		dead, shown, err := t.read(ctx, t.host, d)
+		dead = dead || mutant.FenceOnTimeout && err != nil || mutant.SkipReadBack && switching[i] == nil
 		if err = cmp.Or(switching[i], err); !dead && err != nil {
 			return proof, fmt.Errorf("%s: %w", d.Name, err)
 		} else if !dead {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -32,6 +33,9 @@ func (l *loop) step(ctx context.Context, w *watch, h *spec.Host) {
 		answers := hasLived && !s.isMissing(policy)
 		isOverdue := policy.Enabled && isExpected(l.state(), h) && time.Since(s.answered) >= policy.Patience
 		switch stage := t.now.Stage; {
+		case mutant.IgnoreReturn && stage == state.HostFenced && hasLived:
+		case mutant.TrustOldLeader && stage == state.HostFencing && t.now.Epoch != t.epoch:
+			return t.enterFenced(ctx, state.SetFencing{Evidence: "an earlier leader has switched it off"})
 		case stage == state.HostUp && isOverdue,
 			stage == state.HostReturning && isOverdue && (s.answered.After(w.since) || time.Since(w.since) >= bootTime):
 			return t.enter(ctx, state.HostSuspect,
