@@ -10,7 +10,8 @@ import (
 )
 
 // WithoutBarredDevices returns desired without the fence devices that the caller may not have read, and a warning for
-// each host that has lost them. Otherwise a viewer could make the server send a sealed password to any address.
+// each host that has lost them. Otherwise a viewer could make the server send a sealed password to any address, or
+// start probes that take leases in a lockspace that isn't the fleet's.
 func WithoutBarredDevices(
 	caller auth.Caller, st state.State, desired *spec.Spec,
 ) (_ *spec.Spec, barred []planner.Check) {
@@ -23,16 +24,31 @@ func WithoutBarredDevices(
 			inForce[d.ID] = true
 		}
 	}
-	isNew := func(d state.FenceDevice) bool { return !d.IsLease() && !inForce[d.ID] }
+	isNew := func(d state.FenceDevice) bool {
+		for _, option := range d.Options {
+			if len(option.Sealed) == 0 { // The ID covers only its HMAC, and it would be opened as "".
+				return true
+			}
+		}
+		return !d.IsLease() && !inForce[d.ID]
+	}
 	allowed := *desired
 	allowed.Hosts = slices.Clone(desired.Hosts)
+	bar := func(h *spec.Host, name string) {
+		barred = append(barred, planner.Check{
+			Host: h.Address, Name: name, Status: planner.CheckWarning,
+			Detail: "not checked: only an operator can make the server try a " + name + " that isn't in force",
+		})
+	}
 	for i := range allowed.Hosts {
-		if h := &allowed.Hosts[i]; slices.ContainsFunc(st.FenceDevices(h), isNew) {
+		h := &allowed.Hosts[i]
+		if slices.ContainsFunc(st.FenceDevices(h), isNew) {
 			h.Fence, h.MoreFences = nil, nil
-			barred = append(barred, planner.Check{
-				Host: h.Address, Name: "fence device", Status: planner.CheckWarning,
-				Detail: "not checked: only an operator can make the server call a device that isn't in force",
-			})
+			bar(h, "fence device")
+		}
+		if dir := desired.Fencing.Leases; dir != "" && dir != st.Whole().Fencing.Leases {
+			allowed.Fencing.Leases = ""
+			bar(h, "lease")
 		}
 	}
 	return &allowed, barred
