@@ -44,7 +44,7 @@ func (h *Handler) switchHost(
 		return nil, &wire.Error{Code: CodeNotFound, Message: "the spec in force has no host at " + req.Address}
 	}
 	// The stages have events, but those lack the caller's address and the requests that were refused.
-	if isPoll := verb == "unfence" && req.ByHand && st.HostFencing(address).Stage != state.HostFenced; !isPoll {
+	if isPoll := verb == "unfence" && req.ByHand && st.HostFencing(address).Stage == state.HostReturning; !isPoll {
 		h.audit(ctx, state.Note{Kind: "host", Address: address, Message: verb + " requested"})
 	}
 	// A client that hangs up must not leave a host switched off without the proof that frees its guests.
