@@ -9,14 +9,14 @@ LAB_PACKAGES=(libvirt-daemon-system libvirt-clients qemu-system-x86 ovmf qemu-ut
 # Debian starts no sshd on a machine that has this file.
 NO_SSHD=/etc/ssh/sshd_not_to_be_run
 
-# Debian 12 has SPICE in QEMU's common package; later releases have a package for it.
-spice_package() {
-  apt-cache pkgnames qemu-system-modules-spice 2>/dev/null || true
+# Debian 12 has SPICE in QEMU's common package, and all agents in fence-agents; later releases have packages for them.
+split_packages() {
+  apt-cache pkgnames 2>/dev/null | grep -xE 'qemu-system-modules-spice|fence-agents-(ipmilan|redfish)' || true
 }
 
 missing_packages() {
   local package
-  for package in "${LAB_PACKAGES[@]}" $(spice_package); do
+  for package in "${LAB_PACKAGES[@]}" $(split_packages); do
     is_installed "$package" || echo "$package"
   done
 }
@@ -36,7 +36,7 @@ command_install() {
   need_root
   export DEBIAN_FRONTEND=noninteractive
   apt-get -q update
-  missing=$(missing_packages) # spice_package needs the lists
+  missing=$(missing_packages) # split_packages needs the lists
   if [ ! -e /usr/sbin/sshd ]; then
     echo "lab: sshd is installed for the lab's hosts only; to log in to this machine, remove $NO_SSHD"
     install -D -m 644 /dev/null $NO_SSHD
