@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -174,6 +175,30 @@ func TestTheLastHostToComeBackFromAnOutageIsNotFenced(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		l.wantStage(state.HostUp, "")
+	})
+}
+
+type slowSwitches struct{ hypervisor.Switches }
+
+func (s slowSwitches) SetSwitch(ctx context.Context, sw hypervisor.Switch, on bool) error {
+	time.Sleep(50 * time.Second)
+	return s.Switches.SetSwitch(ctx, sw, on)
+}
+
+func TestAnOutletThatIsRemovedDuringAnAttemptStaysOn(t *testing.T) {
+	prepare := func(l *lab) {
+		withOutlets(l)
+		l.opts.Switches = slowSwitches{l.world}
+	}
+	withFencing(t, prepare, func(l *lab) {
+		cutWith(sim.SwitchSilent, "")(l)
+		time.Sleep(70 * time.Second)
+		l.spec.Hosts = slices.Clone(l.spec.Hosts)
+		l.spec.Hosts[0].MoreFences = nil
+		l.wantStage(state.HostFencing, "trying fence_ipmilan")
+		l.apply()
+		time.Sleep(5 * time.Minute)
+		l.wantStage(state.HostFencing, "fence_ipmilan")
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,6 +30,10 @@ func (t *turn) fence(ctx context.Context, a attempt) error {
 		if err := a.mayGoOn(); err != nil {
 			return err
 		}
+		if !t.isInForce(level) {
+			failures = append(failures, namesOf(level)+": the spec has changed meanwhile")
+			continue
+		}
 		if mutant.TrustOneSupply {
 			level = level[:1]
 		}
@@ -45,6 +50,16 @@ func (t *turn) fence(ctx context.Context, a attempt) error {
 	}
 	why := strings.Join(failures, "; ") + "; " + t.wayOut()
 	return cmp.Or(t.wait(ctx, why), refuse("%s is not fenced: %s", t.host.Name, why))
+}
+
+// isInForce reports whether the host still has exactly this level. An attempt can take minutes, in which an operator
+// may remove a wrong outlet or add a forgotten one.
+func (t *turn) isInForce(level []state.FenceDevice) bool {
+	st := t.state()
+	h := st.Desired.Index.Hosts[t.host.Address]
+	return h != nil && slices.ContainsFunc(state.FenceLevels(st.FenceDevices(h)), func(now []state.FenceDevice) bool {
+		return slices.EqualFunc(now, level, func(a, b state.FenceDevice) bool { return a.ID == b.ID })
+	})
 }
 
 func (t *turn) wayOut() string {
