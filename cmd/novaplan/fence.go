@@ -125,6 +125,11 @@ func (x *hostSwitch) confirmFence(ctx context.Context, guests []wire.Instance) e
 		loss = &wire.Plan{}
 	}
 	fmt.Fprintln(x.c.Out, render.FenceOutlook(h, guests, loss, render.Options{Palette: x.c.Palette(x.c.Out)}))
+	isUnchecked := func(d wire.FenceDevice) bool { return d.State == "unchecked" }
+	if h.IsSilent() && !x.request.ByHand && slices.ContainsFunc(h.FenceDevices, isUnchecked) {
+		x.c.Warnf("no server has checked its fence devices. If one belongs to another machine, that one goes off, "+
+			"and the guests of %s may run twice.", h.Name)
+	}
 	switch {
 	case x.approve:
 		return nil

@@ -192,7 +192,6 @@ func TestFiguresOfFencing(t *testing.T) {
 		}
 		parts["all"] = append(parts["all"], back.Sub(lost))
 		g.lab.StartLibvirtd(in.HostName)
-		g.shows(in.HostName, "returning", "")
 		time.Sleep(rand.N(10 * time.Second)) // Or the next loss would always come at the same time after a ping.
 	}
 	for _, name := range []string{"suspect", "fencing", "fenced", "line", "all"} {

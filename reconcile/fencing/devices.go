@@ -58,10 +58,15 @@ func (f *Fencer) checkLease(ctx context.Context, h *spec.Host, dir string, check
 	ctx, cancel := context.WithTimeout(ctx, leaseTimeout)
 	defer cancel()
 	leases, err := f.leasesOf(ctx, h)
+	var id string
 	if err == nil {
-		check.Lease, err = leases.CheckLease(ctx, dir)
+		id, err = leases.CheckLease(ctx, dir)
 	}
-	if check.Trusted, check.Problem = err == nil, ""; err != nil {
+	if errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrUnknown) {
+		check.Problem = err.Error() // What was established about its lease still holds.
+		return check
+	}
+	if check.Trusted, check.Problem, check.Lease = err == nil, "", id; err != nil {
 		check.Problem = err.Error()
 	}
 	return check

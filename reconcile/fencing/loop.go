@@ -21,7 +21,8 @@ type loop struct {
 	watches   map[string]*watch // by URI; tasks don't use the map
 	brake     atomic.Pointer[brake]
 	checks    chan struct{} // limits how many hosts' devices are checked at once
-	switching chan struct{} // held during an attempt, so that the next one sees its consequences
+	switching chan struct{} // held during a first attempt, so that the next one sees its consequences
+	retrying  chan struct{} // likewise for the others, so that dead switches don't delay a working one
 	evacuator
 }
 
@@ -30,7 +31,7 @@ type loop struct {
 func (f *Fencer) Run(ctx context.Context) error {
 	l := &loop{
 		Fencer: f, epoch: f.env.Record.Term(), began: time.Now(),
-		checks: make(chan struct{}, 4), switching: make(chan struct{}, 1),
+		checks: make(chan struct{}, 4), switching: make(chan struct{}, 1), retrying: make(chan struct{}, 1),
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer l.tasks.Wait()

@@ -73,9 +73,13 @@ func (l *loop) tryFencing(ctx context.Context, w *watch, t *turn) error {
 	}
 	lease, hasLease := leaseOf(st, t.host)
 	levels := levelsOf(st, t.host, func(d state.FenceDevice) bool { return d.Trusted && !d.IsLease() })
+	slot := l.switching
+	if w.attempts > 0 {
+		slot = l.retrying
+	}
 	switch {
 	case hasLease && s.lease.Expired: // Its guests are dead, so there is nothing to lose or to switch off.
-		levels = [][]state.FenceDevice{{lease}}
+		levels, slot = [][]state.FenceDevice{{lease}}, make(chan struct{}, 1)
 		defer w.update(func(s *signs) { s.lease.Expired = false })
 	case len(levels) == 0 && hasLease:
 		return t.wait(ctx, "its lease isn't known to have expired; "+t.wayOut())
@@ -84,7 +88,7 @@ func (l *loop) tryFencing(ctx context.Context, w *watch, t *turn) error {
 	case time.Now().Before(w.due):
 		return nil
 	}
-	return holding(ctx, l.switching, func() error {
+	return holding(ctx, slot, func() error {
 		defer func() {
 			if w.attempts++; t.now.Stage != state.HostFenced {
 				w.stage, w.due = t.now.Stage, time.Now().Add(backoff(l.policy(), w.attempts))

@@ -174,6 +174,9 @@ func (r *Runner) resumeCall(ctx context.Context) func(hypervisor.Host) error {
 
 // sendMigration starts one migration and waits for its result. An abort is passed on to the hypervisor.
 func (r *Runner) sendMigration(ctx context.Context) error {
+	if err := r.checkMayRunOn(r.op.To); err != nil {
+		return err
+	}
 	if err := r.ensureRoute(ctx); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -171,18 +172,23 @@ func (r *Runner) startDomain(ctx context.Context) error {
 	return r.startOn(ctx, r.inst.Host)
 }
 
-// startOn starts the domain on a host. One that is on again counts as unreachable while the record has its guests for
-// dead: it might fall silent before anybody notices, and the guest would be evacuated as it runs.
+// checkMayRunOn treats a host that is on again as unreachable while the record has its guests for dead: it might fall
+// silent before anybody notices, and a guest would be evacuated as it runs.
+func (r *Runner) checkMayRunOn(host spec.Address) error {
+	if r.env.Record.State().HostFencing(host).Stage == state.HostFenced {
+		return fmt.Errorf("%w: %s starts no guest while it is fenced; see `novaplan unfence`",
+			hypervisor.ErrUnreachable, r.hostName(host))
+	}
+	return nil
+}
+
+// startOn starts the domain on a host.
 func (r *Runner) startOn(ctx context.Context, host spec.Address) error {
 	if err := r.refreshStaleDrive(ctx, host); err != nil {
 		return err
 	}
 	return r.changeDomain(ctx, host, func(h hypervisor.Host) error {
-		if r.env.Record.State().HostFencing(host).Stage == state.HostFenced {
-			return fmt.Errorf("%w: %s starts no guest while it is fenced; see `novaplan unfence`",
-				hypervisor.ErrUnreachable, r.hostName(host))
-		}
-		if err := r.checkLeader(); err != nil {
+		if err := cmp.Or(r.checkMayRunOn(host), r.checkLeader()); err != nil {
 			return err
 		}
 		return h.StartDomain(ctx, r.inst.UUID)

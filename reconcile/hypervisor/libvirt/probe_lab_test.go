@@ -3,6 +3,7 @@
 package libvirt_test
 
 import (
+	"net"
 	"testing"
 	"time"
 
@@ -26,6 +27,12 @@ func TestProbeTellsSilenceFromOtherFailures(t *testing.T) {
 	want(hypervisor.SpeakerLibvirt, time.Minute)
 	if got, err := probe("qemu+tls://"+lab.Hosts[0].Address+"/system?pkipath="+t.TempDir(), time.Minute); err == nil {
 		t.Errorf("without certificates: %q", got)
+	}
+	stalled, err := net.Listen("tcp", "127.0.0.1:0") // The kernel accepts, and no sshd greets.
+	must(t, err)
+	defer stalled.Close()
+	if got, err := probe("qemu+ssh://"+stalled.Addr().String()+"/system", 9*time.Second); got == "" {
+		t.Errorf("a stalled sshd gives no sign of life: %v", err)
 	}
 	lab.StopLibvirtd("kvm1")
 	want(hypervisor.SpeakerAddress, time.Minute)

@@ -74,7 +74,8 @@ func IsAccepted(conn net.Conn) bool {
 var (
 	// sshAnswers matches what ssh prints only after it has heard from the other end.
 	sshAnswers = regexp.MustCompile(
-		`Authenticated to |Permission denied \(|Host key verification failed|Connection refused|Too many authentication`)
+		`Authenticated to |Permission denied \(|Host key verification failed|Connection refused|Too many authentication` +
+			`|Connection to [0-9a-f.:]+ port \d+ timed out`) // accepted, but not greeted; through a proxy it names no address
 	// sshSilence matches what ssh prints when nothing answers.
 	sshSilence = regexp.MustCompile(`No route to host|Host is down|(Connection|Operation|port \d+) timed out`)
 	// sshChatter matches the lines that LogLevel=VERBOSE adds.
