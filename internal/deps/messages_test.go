@@ -17,6 +17,7 @@ import (
 
 // messageReaders are the functions below reconcile that may inspect the text of an error, with the reason.
 var messageReaders = map[string]string{
+	"libvirt.probeTries":           "it only decides how often to ask, and reads no word",
 	"fencing.isRecorded":           "it avoids recording the same reason twice",
 	"reply.refusalByQEMU":          "QEMU has neither error codes nor translations",
 	"hypervisor.UnreachableReason": "it removes our own prefix for display",

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
@@ -37,7 +38,7 @@ func (h *host) CheckPeer(ctx context.Context, peerURI string) error {
 		// libvirtd closes its connection to the peer after it has set the probe's error. If it reads the end of ssh's
 		// output meanwhile, that replaces the error, and looks like a failed login.
 		err := migrateProbe(s, dom, peerURI)
-		for try := 1; try < probeTries && reply.HasErrno(err, reply.EIO) && ctx.Err() == nil; try++ {
+		for try := 1; try < probeTries(err) && ctx.Err() == nil; try++ {
 			err = migrateProbe(s, dom, peerURI)
 		}
 		return err
@@ -51,8 +52,16 @@ func (h *host) CheckPeer(ctx context.Context, peerURI string) error {
 	return h.failRead(action, err)
 }
 
-// probeTries stays below the five failed logins after which fail2ban blocks an address.
-const probeTries = 4
+// probeTries returns how often a probe with this result is made. Nearly half of the results can be overwritten.
+func probeTries(err error) int {
+	switch answer, _ := reply.From(err); {
+	case answer.Domain != reply.FromRPC || answer.Errno != reply.EIO:
+		return 1
+	case strings.Contains(answer.Message, ": : "): // ssh has printed nothing, so it has hardly been refused.
+		return 16
+	}
+	return 4 // fail2ban blocks an address after five failed logins.
+}
 
 // migrateProbe attempts the migration. It returns nil if libvirtd failed on comparing the definitions, which happens
 // only after a successful login.
