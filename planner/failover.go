@@ -53,7 +53,7 @@ func FailoverOf(st state.State, obs *Observed, now time.Time, o FailoverOptions)
 			in, _ := st.Instances.Get(string(g.Address))
 			return g.To != "" && !in.Stopped
 		}) {
-			f.Obstacles = []string{"no running guest could come back elsewhere"}
+			f.Obstacles = []string{"no running guest could come back elsewhere, so its power would not be cut"}
 		}
 		all = append(all, f)
 	}

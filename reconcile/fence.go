@@ -87,7 +87,7 @@ func (c *Controller) Evacuate(ctx context.Context, e planner.Evacuation, by stri
 		return nil, err
 	}
 	if by == commit.ByController {
-		tries := drift.TriesOf(st)
+		tries := triesSinceFencing(st)
 		for i := range plan.Operations {
 			if op := &plan.Operations[i]; op.Kind.FromDead() && tries.Of(op).Waits(time.Now()) {
 				opts.Hold = append(opts.Hold, op.Instance)
@@ -112,6 +112,19 @@ func (c *Controller) Evacuate(ctx context.Context, e planner.Evacuation, by stri
 		err = &state.Refusal{Code: state.Stale, Message: "the spec has changed meanwhile"}
 	}
 	return plan, err
+}
+
+// triesSinceFencing counts only the evacuations of the present fencings. A drain that failed with the host, or was
+// cancelled long ago, must not keep a guest down.
+func triesSinceFencing(st state.State) drift.AllTries {
+	var own state.Map[*state.Operation]
+	for id, op := range st.Operations.All() {
+		if op.Kind.FromDead() && !op.Approved.Before(st.HostFencing(op.From).Since) {
+			own = own.With(id, op)
+		}
+	}
+	st.Operations = own
+	return drift.TriesOf(st)
 }
 
 // fleetAdapter implements fencing.Fleet.
@@ -183,7 +196,7 @@ func (a fleetAdapter) Evacuate(ctx context.Context, hosts []spec.Address) (map[s
 			names = append(names[:4], fmt.Sprintf("and %d more", len(names)-4))
 		}
 		if len(names) > 0 {
-			behind[host] = "not evacuated: " + strings.Join(names, ", ") + "; `novaplan plan` and `history` say why"
+			behind[host] = "not evacuated: " + strings.Join(names, ", ") + "; `novaplan plan` or their history says why"
 		}
 	}
 	return behind, nil

@@ -231,3 +231,14 @@ func TestFencingOnRequest(t *testing.T) {
 		l.wantStage(state.HostFenced, "ann states")
 	})
 }
+
+func TestAFailedDrainDoesNotDelayTheEvacuation(t *testing.T) {
+	withFencing(t, func(l *lab) { l.killHostAt(state.Migrate, "migrate") }, func(l *lab) {
+		l.setMode(1, spec.ModeDrain)
+		l.approve()
+		time.Sleep(spec.DefaultPatience + 30*time.Second)
+		if l.wantStage(state.HostFenced, ""); l.runningTotal() != 5 {
+			l.t.Errorf("guests run on %v\n%s", l.runningByHost(), l.dump())
+		}
+	})
+}

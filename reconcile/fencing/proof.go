@@ -133,7 +133,7 @@ func (t *turn) readmit(ctx context.Context) error {
 	for _, step := range t.now.Steps {
 		// The absolute value, or a clock that was ahead then would keep the host waiting.
 		if step.Stage == state.HostFencing && time.Since(step.At).Abs() < late {
-			return t.wait(ctx, "a command to switch it off may arrive up to a minute late for each device")
+			return t.wait(ctx, "it is ready, and waits out the fence agents' time limit of a minute each")
 		}
 	}
 	return t.enter(ctx, state.HostUp, "its guests were read; none that was evacuated runs there")

@@ -83,6 +83,8 @@ func (l *loop) tryFencing(ctx context.Context, w *watch, t *turn) error {
 		defer w.update(func(s *signs) { s.lease.Expired = false })
 	case len(levels) == 0 && hasLease:
 		return t.wait(ctx, "its lease isn't known to have expired; "+t.wayOut())
+	case len(levels) == 0 && t.host.Fence != nil:
+		return t.wait(ctx, state.FenceObstacle(st.FenceDevices(t.host))+"; try `novaplan fence`, or "+t.wayOut())
 	case len(levels) == 0:
 		return t.wait(ctx, state.FenceObstacle(st.FenceDevices(t.host))+"; "+t.wayOut())
 	case time.Now().Before(w.due):

@@ -21,6 +21,8 @@ func (r *Runner) observeEnd(
 	if err != nil {
 		return Unread, 0, err
 	}
+	ctx, cancel := r.limitIfProvenOff(ctx, address)
+	defer cancel()
 	d, err := h.GetDomain(ctx, r.inst.UUID)
 	switch {
 	case errors.Is(err, hypervisor.ErrNotFound):
