@@ -174,7 +174,8 @@ func (s *simulation) existingLegacyGuests() []*legacyGuest {
 func (s *simulation) adopt() string {
 	existing := s.existingLegacyGuests()
 	for _, g := range existing {
-		if !g.wanted {
+		// A fenced host may have kept a definition without a stamp. That of a terminated guest is no guest to adopt.
+		if _, recorded := s.newestRecord().Instances.Get(string(g.address())); !g.wanted && (recorded || g.forgotten) {
 			g.wanted, g.forgotten = true, false
 			return g.name + " adopted again"
 		}

@@ -41,7 +41,7 @@ func (l *loop) step(ctx context.Context, w *watch, h *spec.Host) {
 			return t.enter(ctx, state.HostSuspect,
 				fmt.Sprintf("its libvirt hasn't answered for %s", time.Since(s.answered).Round(time.Second)))
 		case stage == state.HostSuspect && answers && !t.now.Switched:
-			return t.enter(ctx, state.HostUp, s.sign)
+			return t.enter(ctx, state.HostUp, "its libvirt answers")
 		case stage == state.HostSuspect && answers, (stage == state.HostFencing || stage == state.HostFenced) && hasLived:
 			return t.enter(ctx, state.HostReturning, s.sign)
 		case stage == state.HostSuspect, stage == state.HostFencing:
