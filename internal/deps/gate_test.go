@@ -16,6 +16,7 @@ var deleters = map[string][]string{
 	"StorageVolDelete": {
 		"reconcile/hypervisor/libvirt/volumes.go: deleteVolumeRef",
 		"reconcile/hypervisor/libvirt/pools_access.go: probePermissions", // It deletes what it has just created.
+		"reconcile/hypervisor/libvirt/leases_probe.go: deleteProbeFiles", // It can name only a probe's own files.
 	},
 	"deleteVolumeRef": {
 		"reconcile/hypervisor/libvirt/volumes.go: DeleteVolume",

@@ -56,7 +56,7 @@ func (c *checker) checkFenceDevices(ctx context.Context, i int) (checks []planne
 func (c *checker) adviseLeases(i int) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return "unless it is set up, run this there, with the storage in /etc/fstab and a host_id that no other host has:\n" +
+	return "unless it is set up, run this there, with the storage in /etc/fstab and a host_id of its own:\n" +
 		distro.Of(c.infos[c.Spec.Hosts[i].Address]).SetUpLeases(c.Spec.Fencing.Leases, i+1) +
 		"\nthen reboot it; from then on it kills ALL its guests when that storage is away for a minute"
 }

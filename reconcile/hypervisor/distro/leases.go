@@ -8,8 +8,8 @@ import (
 // SetUpLeases returns the commands that make a host's guests depend on leases in a shared directory, one on each line.
 // They can be repeated. hostID must be this host's alone.
 //
-// sanlock runs as root like libvirt, which creates the files, so that a file server treats both alike. libvirt joins the
-// lockspace only when it starts, which after a crash can take three minutes.
+// sanlock runs as root like libvirt, which creates the files, so that a file server treats both alike. libvirt joins
+// the lockspace only when it starts, which after a crash can take three minutes.
 func (h Host) SetUpLeases(dir string, hostID int) string {
 	write := func(file string, lines ...string) string {
 		for i, line := range lines {

@@ -58,9 +58,9 @@ func (h *host) CheckLease(ctx context.Context, dir string) (id string, err error
 		if _, err := d.readLockspace(ctx); err != nil { // With hanging storage, a probe would stall libvirt.
 			return err
 		}
-		disk := probeDisk(rand.Text())
-		defer h.deleteScratch(ctx, d.leaseOf(disk))
-		lease, err := d.takeLease(ctx, disk, nil)
+		probe := leaseProbe(rand.Text())
+		defer h.deleteProbeFiles(ctx, d.pool, probe)
+		lease, err := d.takeLease(ctx, probe, nil)
 		taken := time.Now()
 		if err != nil {
 			return err
@@ -68,7 +68,7 @@ func (h *host) CheckLease(ctx context.Context, dir string) (id string, err error
 		if err := h.checkWatchdog(ctx); err != nil {
 			return err
 		}
-		space, err := d.readLockspace(ctx) // If it still has the lease's owner, the sanlock that was checked is that one.
+		space, err := d.readLockspace(ctx) // An unchanged generation shows that sanlock is still the same.
 		if err != nil {
 			return err
 		}
@@ -166,18 +166,18 @@ func (h *host) ProbeLease(ctx context.Context, dir, id string) (probe hypervisor
 
 // judge reports whether sanlock has found a host dead, and asks it if it is time to.
 func (d leaseDir) judge(ctx context.Context, space sanlock.Lockspace, other sanlock.Record) (dead bool, err error) {
-	disk := probeDisk(sanlock.LeaseFile(other.Renewal()))
-	lease, err := d.readLease(ctx, disk)
+	probe := leaseProbe(sanlock.LeaseFile(other.Renewal()))
+	lease, err := d.readLease(ctx, probe.disk())
 	switch {
 	case errors.As(err, new(leaseProblem)): // An earlier probe died while libvirt made the file.
-		d.h.deleteScratch(ctx, d.leaseOf(disk))
+		d.h.deleteProbeFiles(ctx, d.pool, probe)
 	case err != nil && !isFileMissing(err):
 		return false, err
 	}
 	if dead := space.ProvesDead(other, lease); dead || !d.watch.IsDue(other, time.Now()) {
 		return dead, nil
 	}
-	if lease, err = d.takeLease(ctx, disk, &other.Owner); err != nil {
+	if lease, err = d.takeLease(ctx, probe, &other.Owner); err != nil {
 		return false, err
 	}
 	for end := time.Now().Add(2 * space[lease.HostID].Interval()); time.Now().Before(end) && pause(ctx, leasePoll); {
@@ -204,10 +204,6 @@ func (d leaseDir) readLockspace(ctx context.Context) (sanlock.Lockspace, error) 
 	}
 	d.watch.Note(space, time.Now())
 	return space, nil
-}
-
-func (d leaseDir) leaseOf(disk string) golibvirt.StorageVol {
-	return volumeRef(d.pool, sanlock.LeaseFile(disk))
 }
 
 func (d leaseDir) readLease(ctx context.Context, disk string) (lease sanlock.Record, err error) {
@@ -244,7 +240,7 @@ func explainLease(err error) error {
 	return err
 }
 
-// refuseDiskWhilePaused keeps a new disk from a paused guest on a host with sanlock. libvirt would take the disk's lease
+// refuseDiskWhilePaused keeps a new disk from a paused guest on a host with sanlock. libvirt would take its lease
 // at once, and could then never resume the guest, because sanlock refuses to grant it twice.
 func (h *host) refuseDiskWhilePaused(ctx context.Context, dom golibvirt.Domain) error {
 	if state, err := h.readState(ctx, dom); err != nil || state.state != golibvirt.DomainPaused {
@@ -252,7 +248,7 @@ func (h *host) refuseDiskWhilePaused(ctx context.Context, dom golibvirt.Domain) 
 	}
 	switch _, err := h.readKernelFile(ctx, sanlockPIDFile); {
 	case err == nil:
-		return leaseProblemf("under sanlock, a guest that gets a disk while paused can't resume: resume or stop it first")
+		return leaseProblemf("under sanlock, a paused guest can't get a disk: resume or stop it first")
 	case !reply.Is(err):
 		return err
 	}

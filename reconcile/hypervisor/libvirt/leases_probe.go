@@ -15,14 +15,18 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
-// probeDisk returns the path of a probe's empty disk, after which libvirt names the lease. Every host has the folder,
+// leaseProbe names one run of the probe that takes a lease.
+type leaseProbe string
+
+// disk returns the path of the probe's empty disk, after which libvirt names the lease. Every host has the folder,
 // QEMU can enter it, and a reboot empties it.
-func probeDisk(name string) string { return "/run/libvirt/np-lease-" + name }
+func (p leaseProbe) disk() string { return "/run/libvirt/np-lease-" + string(p) }
 
 // takeLease runs a probe with a new disk for an instant, and returns that disk's lease as sanlock has left it. If a
 // holder is given, the probe has to win the lease from that host.
-func (d leaseDir) takeLease(ctx context.Context, disk string, holder *sanlock.Owner) (sanlock.Record, error) {
-	err := d.h.withLeaseProbe(ctx, disk, func(s *session, dom golibvirt.Domain) error {
+func (d leaseDir) takeLease(ctx context.Context, probe leaseProbe, holder *sanlock.Owner) (sanlock.Record, error) {
+	disk := probe.disk()
+	err := d.h.withLeaseProbe(ctx, probe, func(s *session, dom golibvirt.Domain) error {
 		if err := d.rescan(ctx); err != nil {
 			return err
 		}
@@ -31,9 +35,9 @@ func (d leaseDir) takeLease(ctx context.Context, disk string, holder *sanlock.Ow
 			return errNoDiskLeases
 		}
 		if err == nil && holder != nil {
-			data := sanlock.Challenge(lease, *holder).Encode()
+			file, data := volumeRef(d.pool, sanlock.LeaseFile(disk)), sanlock.Challenge(lease, *holder).Encode()
 			err = s.stream(func(rpc *golibvirt.Libvirt) error {
-				return rpc.StorageVolUpload(d.leaseOf(disk), bytes.NewReader(data), 0, uint64(len(data)), 0)
+				return rpc.StorageVolUpload(file, bytes.NewReader(data), 0, uint64(len(data)), 0)
 			})
 		}
 		if err == nil {
@@ -52,14 +56,15 @@ func (d leaseDir) takeLease(ctx context.Context, disk string, holder *sanlock.Ow
 
 // withLeaseProbe calls fn with a paused probe, which ends with the connection. Its name and UUID are fixed, so that log
 // files and security profiles don't pile up, and so it waits for any other.
-func (h *host) withLeaseProbe(ctx context.Context, disk string, fn func(*session, golibvirt.Domain) error) error {
+func (h *host) withLeaseProbe(ctx context.Context, probe leaseProbe, fn func(*session, golibvirt.Domain) error) error {
 	p, err := h.readPlatform(ctx)
 	if err != nil {
 		return err
 	}
+	disk := probe.disk()
 	text := domainxml.LeaseProbeXML(uuid.NewSHA1(poolNamespace, []byte("lease")).String(), p.Arch, p.Machine, disk)
 	return h.withTransientPool(ctx, path.Dir(disk), func(pool golibvirt.StoragePool) error {
-		defer h.deleteScratch(ctx, volumeRef(pool, path.Base(disk)))
+		defer h.deleteProbeFiles(ctx, pool, probe)
 		ctx, cancel := context.WithTimeout(ctx, h.opts.MeasureTimeout)
 		defer cancel()
 		return h.withOwnSession(ctx, closeOnCancel, func(s *session) error {
@@ -82,9 +87,11 @@ func (h *host) withLeaseProbe(ctx context.Context, disk string, fn func(*session
 	})
 }
 
-// deleteScratch removes a probe's file. One that stays does no harm.
-func (h *host) deleteScratch(ctx context.Context, ref golibvirt.StorageVol) {
+// deleteProbeFiles removes a probe's disk or lease, whichever the pool has. One that stays does no harm.
+func (h *host) deleteProbeFiles(ctx context.Context, pool golibvirt.StoragePool, probe leaseProbe) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), h.opts.stretch(cleanupTimeout))
 	defer cancel()
-	_ = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolDelete(ref, 0) })
+	for _, name := range []string{path.Base(probe.disk()), sanlock.LeaseFile(probe.disk())} {
+		_ = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolDelete(volumeRef(pool, name), 0) })
+	}
 }

@@ -2,8 +2,8 @@
 // does no I/O.
 //
 // Each host renews a record in the lockspace, and a running guest holds a lease for each writable disk. A host that
-// can't renew kills these guests, or is reset by its watchdog. Only after that does sanlock give their leases to another
-// host. A [Challenge] obtains that verdict without touching a guest's lease.
+// can't renew kills these guests, or is reset by its watchdog. Only after that does sanlock give their leases to
+// another host. A [Challenge] obtains that verdict without touching a guest's lease.
 //
 // Start with [DecodeLockspace].
 package sanlock
@@ -128,5 +128,5 @@ func (s Lockspace) Find(id string) (Record, error) {
 	if r, ok := s[o.HostID]; err == nil && ok && (r.ID() == id || r.Generation > o.Generation) {
 		return r, nil
 	}
-	return Record{}, fmt.Errorf("its lockspace doesn't know the lease %s: the directory isn't shared, or was emptied", id)
+	return Record{}, fmt.Errorf("its lockspace lacks the lease %s: the directory isn't shared, or was emptied", id)
 }

@@ -71,7 +71,8 @@ func TestRecords(t *testing.T) {
 		}
 	}
 	for id, want := range map[string]bool{
-		s.loser.ID(): true, `2:4:"before"`: true, `2:5:"elsewhere"`: false, `2:6:""`: false, `3:1:""`: false, "2": false,
+		s.loser.ID(): true, `2:4:"before"`: true,
+		`2:5:"elsewhere"`: false, `2:6:""`: false, `3:1:""`: false, "2": false,
 	} {
 		if _, err := s.space().Find(id); (err == nil) != want {
 			t.Errorf("Find(%s): %v", id, err)

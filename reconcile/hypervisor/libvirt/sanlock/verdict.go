@@ -56,8 +56,8 @@ func Challenge(lease Record, host Owner) Record {
 	return lease
 }
 
-// ProvesDead reports whether a Challenge to a host was granted to another, and the host hadn't joined anew. For that the
-// lockspace must be no older than the grant, whatever cache it came from: it must show a later renewal by the winner.
+// ProvesDead reports whether a Challenge to a host was granted to another, and the host hadn't joined anew. For that
+// the lockspace mustn't come from a cache that is older than the grant: it must show a later renewal by the winner.
 func (s Lockspace) ProvesDead(host, lease Record) bool {
 	winner := s[lease.HostID]
 	isGranted := lease.Grants > challengeStep && lease.Grants%challengeStep == 1 &&
