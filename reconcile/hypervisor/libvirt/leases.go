@@ -124,7 +124,7 @@ func (d leaseDir) checkGuests(ctx context.Context, host sanlock.Owner) error {
 // must take them again to resume, but only if it was started under this sanlock.
 func (d leaseDir) isLeased(ctx context.Context, guest hypervisor.Domain, host sanlock.Owner) (bool, error) {
 	isPaused := guest.Power == hypervisor.PowerPaused
-	isArriving := guest.PauseReason == "starting_up" || guest.PauseReason == "migration" && !guest.Migrating
+	isArriving := guest.Power == hypervisor.PowerIncoming || guest.PauseReason == "starting_up"
 	for _, disk := range slices.Concat(guest.Disks, guest.PatchedDisks) {
 		switch lease, err := d.readLease(ctx, disk); {
 		case isFileMissing(err), errors.As(err, new(leaseProblem)):

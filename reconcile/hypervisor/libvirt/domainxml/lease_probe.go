@@ -3,8 +3,9 @@ package domainxml
 import "strings"
 
 // LeaseProbeXML is MovingProbeXML with a writable disk, whose lease the host's lock manager takes when the probe runs.
+// Its name doesn't begin like those of the idle probes that a migration destroys.
 func LeaseProbeXML(uuid, arch, machine, disk string) string {
-	return strings.Replace(MovingProbeXML("np-probe-lease", uuid, arch, machine),
+	return strings.Replace(MovingProbeXML("np-lease-probe", uuid, arch, machine),
 		"<devices>", "<devices>"+CopierSource{Path: disk}.xml(CopierDisk(0)), 1)
 }
 
