@@ -5,6 +5,7 @@ package labtest
 import (
 	_ "embed"
 	"path/filepath"
+	"testing"
 )
 
 //go:embed testdata/counter.s
@@ -16,13 +17,19 @@ var counterSource string
 // can't catch its migration in the middle.
 func (l *Lab) CounterImage() string {
 	l.t.Helper()
+	return CounterImage(l.t)
+}
+
+// CounterImage is Lab.CounterImage for a test without a lab.
+func CounterImage(t testing.TB) string {
+	t.Helper()
 	const build = `printf %s "$1" | as -o "$0.raw"
 		objcopy -O binary -j .text "$0.raw"
 		truncate -s 24M "$0.raw"
 		qemu-img convert -f raw -O qcow2 "$0.raw" "$0"`
-	image := filepath.Join(l.t.TempDir(), "counter.qcow2")
-	if err := run(l.t.Context(), "sh", "-ec", build, image, counterSource); err != nil {
-		l.t.Fatal(err)
+	image := filepath.Join(t.TempDir(), "counter.qcow2")
+	if err := run(t.Context(), "sh", "-ec", build, image, counterSource); err != nil {
+		t.Fatal(err)
 	}
 	return image
 }

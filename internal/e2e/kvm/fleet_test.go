@@ -36,9 +36,9 @@ type fleet struct {
 }
 
 // up boots machines that end with the test, or those that NOVAPLAN_TEST_KEEP names, which stay.
-func up(t *testing.T, deb string) fleet {
+func (f *fleet) up(t *testing.T, deb, suffix string) {
 	repo, err := filepath.Abs("../../..")
-	f := fleet{T: t, repo: repo, deb: deb, name: os.Getenv("NOVAPLAN_TEST_KEEP")}
+	f.repo, f.deb, f.name = repo, deb, os.Getenv("NOVAPLAN_TEST_KEEP")
 	f.must(err)
 	args := []string{"up"}
 	if f.name == "" {
@@ -46,6 +46,7 @@ func up(t *testing.T, deb string) fleet {
 		f.name, args = "kvm"+pid, []string{"-owner", pid, "up"}
 		t.Cleanup(func() { f.output(exec.Command(repo+"/examples/lab/machines", "-name", f.name, "down")) })
 	}
+	f.name += suffix
 	f.dir = f.output(f.machines(args...))
 	f.must(os.MkdirAll(f.path(""), 0o700))
 	f.output(exec.Command("dpkg-deb", "-x", deb, f.dir+"/package"))
@@ -53,7 +54,6 @@ func up(t *testing.T, deb string) fleet {
 		"XDG_CONFIG_HOME=" + f.dir + "/config", "XDG_CACHE_HOME=" + f.dir + "/cache", "NOVAPLAN_ADDR=",
 		"NOVAPLAN_HOST_TIMEOUTS=read=5m", // An emulated host can take more than a minute to start two guests.
 	}
-	return f
 }
 
 func (f fleet) must(err error) {
@@ -140,13 +140,17 @@ func (f fleet) apply() string { f.Helper(); return f.run("apply", "-auto-approve
 
 func (f fleet) settled() { f.Helper(); f.want(f.run("plan", "-detailed-exitcode"), "No changes.") }
 
+func (f fleet) status() (status wire.Status) {
+	f.Helper()
+	f.must(json.Unmarshal([]byte(f.output(f.command("status", "-o", "json"))), &status))
+	return status
+}
+
 // instances returns the status of each instance by its address.
 func (f fleet) instances() map[string]wire.Instance {
 	f.Helper()
-	var status wire.Status
-	f.must(json.Unmarshal([]byte(f.output(f.command("status", "-o", "json"))), &status))
 	all := map[string]wire.Instance{}
-	for _, in := range status.Instances {
+	for _, in := range f.status().Instances {
 		all[in.Address] = in
 	}
 	return all

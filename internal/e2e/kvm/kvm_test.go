@@ -14,22 +14,34 @@ import (
 
 // TestKVM follows one fleet through its life. Boots are expensive, so each check uses what those before it have left.
 func TestKVM(t *testing.T) {
-	deb := os.Getenv("NOVAPLAN_TEST_KVM")
-	if deb == "" {
-		t.Skip("make test-kvm runs this")
-	}
-	f := up(t, deb)
-	for _, check := range []struct {
-		name string
-		run  func(fleet)
-	}{
+	runChecks(t, "", []check{
 		{"readme", firstFleet}, {"console", consoles}, {"nfs", squashedPool}, {"doctor", doctor}, {"nic", firstNIC},
 		{"vlan", filteredVLAN}, {"drain", liveDrain}, {"backup", backupAndRestore}, {"powercut", powerCut},
 		{"disks", changedDisks}, {"debian", debianLogin}, {"server", packagedServer}, {"cold", coldMove},
 		{"display", displays},
-	} {
-		if !t.Run(check.name, func(t *testing.T) { f.T = t; check.run(f) }) {
-			f.T = t
+	})
+}
+
+type check struct {
+	name string
+	run  func(fleet)
+}
+
+// runChecks runs checks until one fails, on machines whose name has the suffix. They boot only if a check is selected.
+func runChecks(t *testing.T, suffix string, checks []check) {
+	deb := os.Getenv("NOVAPLAN_TEST_KVM")
+	if deb == "" {
+		t.Skip("make test-kvm runs this")
+	}
+	var f fleet
+	for _, check := range checks {
+		passed := t.Run(check.name, func(sub *testing.T) {
+			if f.T = sub; f.name == "" {
+				f.up(t, deb, suffix)
+			}
+			check.run(f)
+		})
+		if f.T = t; !passed {
 			for _, host := range hosts {
 				out, _ := f.machines("exec", host, hostErrors).CombinedOutput()
 				t.Logf("%s:\n%s", host, out)
@@ -121,13 +133,18 @@ func (f fleet) mountPool(host string) {
 		cd /srv/vms; touch probe; stat -c owner=%u probe; rm probe; findmnt /srv/vms`), "owner=64055", "vers=4")
 }
 
-// squashedPool exports a folder as docs/hosts.md recommends, and boots a guest from it.
-func squashedPool(f fleet) {
+// exportPool shares a folder of kvm1 as docs/hosts.md recommends.
+func (f fleet) exportPool() {
 	f.on("kvm1", `install -d -o 64055 -g 64055 -m 750 /srv/export
 		echo '/srv/export 10.99.0.0/24(rw,anonuid=64055,anongid=64055)' >/etc/exports; systemctl start nfs-server`)
 	for _, host := range hosts {
 		f.mountPool(host)
 	}
+}
+
+// squashedPool boots a guest from NFS.
+func squashedPool(f fleet) {
+	f.exportPool()
 	f.setModes("active", "active")
 	f.setDB("host = host.kvm1")
 	f.apply()
