@@ -32,7 +32,7 @@ data_dir = "/var/lib/novaplan"
 # Who hears of silent hosts and failures; see monitoring.md, and try it with novaplan server notify:
 #
 # notify "chat" {
-#   webhook { url_file = "chat.url" }
+#   webhook { url = "https://chat.example.org/hooks/novaplan" }
 # }
 
 log {

@@ -242,3 +242,19 @@ func TestAFailedDrainDoesNotDelayTheEvacuation(t *testing.T) {
 		}
 	})
 }
+
+// The host comes back without its watchdog, and is cut off before its lease is checked again.
+func TestAnOldLeaseProvesNothingAboutAReturnedHost(t *testing.T) {
+	withFencing(t, func(l *lab) { l.spec.Fencing.Leases, l.spec.Hosts[0].Fence = "/srv/leases", nil }, func(l *lab) {
+		l.world.SetCondition("kvm1", sim.Down)
+		time.Sleep(5 * time.Minute)
+		l.wantStage(state.HostFenced, "lease")
+		l.world.SetWatchdog("kvm1", false)
+		l.world.SetCondition("kvm1", sim.Hung)
+		time.Sleep(time.Minute)
+		l.wantStage(state.HostReturning, "")
+		l.world.SetCondition("kvm1", sim.Cut)
+		time.Sleep(20 * time.Minute)
+		l.wantStage(state.HostSuspect, "no server has checked it")
+	})
+}

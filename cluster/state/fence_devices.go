@@ -30,7 +30,7 @@ type FenceCheck struct {
 	// Trusted is set if the device has told the truth about its host, and hasn't been caught out since. A switch that is
 	// merely silent stays trusted.
 	Trusted bool   `json:"trusted,omitempty"`
-	Lease   string `json:"lease,omitempty"` // the identifier of the lease that was checked
+	Lease   string `json:"lease,omitempty"` // the identifier of the lease that last passed a check
 }
 
 // FenceDevices returns a host's devices in order of level, each with its last check. The lease comes last.
@@ -63,6 +63,17 @@ func (st State) fenceCheck(h *spec.Host, settings ...string) FenceCheck {
 		}
 	}
 	return FenceCheck{ID: id}
+}
+
+// withLeaseUnchecked returns the checks of a host that may have booted. Its guests needn't depend on its old lease.
+func withLeaseUnchecked(checks []FenceCheck) []FenceCheck {
+	checks = slices.Clone(checks)
+	for i, c := range checks {
+		if c.Lease != "" {
+			checks[i] = FenceCheck{ID: c.ID, Lease: c.Lease}
+		}
+	}
+	return checks
 }
 
 // FenceLevels groups devices that are in order of level.

@@ -105,6 +105,9 @@ func (t *transition) setFencing(c *SetFencing) *Refusal {
 	if h.Fencing = &f; c.Stage == HostUp {
 		h.Fencing = nil
 	}
+	if c.Stage == HostReturning || c.Stage == HostUp {
+		h.FenceChecks = withLeaseUnchecked(h.FenceChecks)
+	}
 	t.Hosts = t.Hosts.With(string(c.Host), h)
 	if text := strings.Trim(c.Evidence+"; "+c.Waits, "; "); text != "" {
 		t.addEvent(Event{Kind: EventFencing, Address: c.Host, By: c.By, Message: string(c.Stage) + ": " + text})

@@ -47,8 +47,8 @@ func TestPackagedConfiguration(t *testing.T) {
 		}
 	}
 	t.Setenv("CREDENTIALS_DIRECTORY", "/run/credentials")
-	suggested := regexp.MustCompile(`(?m)^# ((?:\w+ +=|tls|archive|  \w+ +=|\}).*)$`).ReplaceAllString(string(text),
-		"$1")
+	suggested := regexp.MustCompile(`(?m)^# ((?:\w+ +=|tls|archive|notify|  \w+ +[={]|\}).*)$`).
+		ReplaceAllString(string(text), "$1")
 	path := filepath.Join(dir, "server.hcl")
 	if err := os.WriteFile(path, []byte(strings.ReplaceAll(suggested, "/etc/novaplan/fleet", dir)), 0o600); err != nil {
 		t.Fatal(err)

@@ -57,8 +57,26 @@ func (c *checker) adviseLeases(i int) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return "unless it is set up, run this there, with the storage in /etc/fstab and a host_id of its own:\n" +
-		distro.Of(c.infos[c.Spec.Hosts[i].Address]).SetUpLeases(c.Spec.Fencing.Leases, i+1) +
+		distro.Of(c.infos[c.Spec.Hosts[i].Address]).SetUpLeases(c.Spec.Fencing.Leases, c.suggestHostID(i)) +
 		"\nthen reboot it; from then on it kills ALL its guests when that storage is away for a minute"
+}
+
+// suggestHostID returns the host_id that host i had at its last check, or else one that no other host had or gets.
+func (c *checker) suggestHostID(i int) int {
+	ids := make([]int, len(c.Spec.Hosts))
+	for n := range ids {
+		if recorded, ok := c.State.Hosts.Get(string(c.Spec.Hosts[n].Address)); ok {
+			for _, check := range recorded.FenceChecks {
+				_, _ = fmt.Sscanf(check.Lease, "%d", &ids[n]) // A switch has none.
+			}
+		}
+	}
+	for free := 1; ids[i] == 0; free++ {
+		if !slices.Contains(ids, free) {
+			ids[slices.Index(ids, 0)] = free
+		}
+	}
+	return ids[i]
 }
 
 func (c *checker) checkSwitch(ctx context.Context, h *spec.Host, d state.FenceDevice) planner.Check {

@@ -1,6 +1,7 @@
 package fencing
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,11 +63,7 @@ func (f *Fencer) checkLease(ctx context.Context, h *spec.Host, dir string, check
 	if err == nil {
 		id, err = leases.CheckLease(ctx, dir)
 	}
-	if errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrUnknown) {
-		check.Problem = err.Error() // What was established about its lease still holds.
-		return check
-	}
-	if check.Trusted, check.Problem, check.Lease = err == nil, "", id; err != nil {
+	if check.Trusted, check.Problem, check.Lease = err == nil, "", cmp.Or(id, check.Lease); err != nil {
 		check.Problem = err.Error()
 	}
 	return check
@@ -95,10 +92,10 @@ func leaseOf(st state.State, h *spec.Host) (state.FenceDevice, bool) {
 // probeLease reads a host's lease through the first other host that can.
 func (f *Fencer) probeLease(ctx context.Context, h *spec.Host, d state.FenceDevice) (hypervisor.LeaseProbe, error) {
 	st := f.state()
-	failure, tries := errors.New("no other host with a working lease is up"), 0
+	failure, tries := errors.New("no other host with a lease is up"), 0
 	for i := 0; i < len(st.Whole().Hosts) && tries < 3; i++ {
 		witness := &st.Whole().Hosts[i]
-		if _, ok := leaseOf(st, witness); !ok || witness.URI == h.URI || !isExpected(st, witness) ||
+		if own, _ := leaseOf(st, witness); own.Lease == "" || witness.URI == h.URI || !isExpected(st, witness) ||
 			st.FencingOf(witness).Stage != state.HostUp {
 			continue
 		}

@@ -82,7 +82,8 @@ func (l *loop) tryFencing(ctx context.Context, w *watch, t *turn) error {
 		levels, slot = [][]state.FenceDevice{{lease}}, make(chan struct{}, 1)
 		defer w.update(func(s *signs) { s.lease.Expired = false })
 	case len(levels) == 0 && hasLease:
-		return t.wait(ctx, "its lease isn't known to have expired; "+t.wayOut())
+		return t.wait(ctx, "its lease isn't known to have expired ("+cmp.Or(s.lease.Evidence, "not read yet")+"); "+
+			t.wayOut())
 	case len(levels) == 0 && t.host.Fence != nil:
 		return t.wait(ctx, state.FenceObstacle(st.FenceDevices(t.host))+"; try `novaplan fence`, or "+t.wayOut())
 	case len(levels) == 0:
@@ -165,7 +166,13 @@ func (t *turn) findLife(ctx context.Context) string {
 		return sign
 	}
 	for _, d := range t.state().FenceDevices(t.host) {
-		if slices.Contains(t.now.Proof, d.ID) {
+		switch {
+		case !slices.Contains(t.now.Proof, d.ID):
+		case d.IsLease(): // One that is merely not shown as expired, as after a cleanup of its directory, is no sign.
+			if probe, err := t.probeLease(ctx, t.host, d); err == nil && !probe.Expired && !probe.Undecided {
+				return "lease: " + probe.Evidence
+			}
+		default:
 			if dead, shown, err := t.read(ctx, t.host, d); err == nil && !dead {
 				return shown
 			}

@@ -54,6 +54,8 @@ type LeaseProbe struct {
 	// Renewal changes whenever the host renews the lease, or takes a new one.
 	Renewal string
 	// Expired is set if the lease has ended and the host has no newer one, so that none of its guests runs.
-	Expired  bool
-	Evidence string // what was read, for people
+	Expired bool
+	// Undecided is set if it isn't known to have ended, and the host has no newer one.
+	Undecided bool
+	Evidence  string // what was read, for people
 }

@@ -184,6 +184,9 @@ func (r *Runner) checkMayRunOn(host spec.Address) error {
 
 // startOn starts the domain on a host.
 func (r *Runner) startOn(ctx context.Context, host spec.Address) error {
+	if err := cmp.Or(r.checkMayRunOn(host), r.checkLeader()); err != nil {
+		return err
+	}
 	if err := r.refreshStaleDrive(ctx, host); err != nil {
 		return err
 	}

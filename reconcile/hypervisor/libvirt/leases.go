@@ -159,6 +159,7 @@ func (h *host) ProbeLease(ctx context.Context, dir, id string) (probe hypervisor
 		if probe.Expired, err = d.judge(ctx, space, other); probe.Expired {
 			probe.Evidence = "sanlock has given another host a lease of " + who + ", as " + h.name + " shows"
 		}
+		probe.Undecided = !probe.Expired
 		return err
 	})
 	return probe, err
