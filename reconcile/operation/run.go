@@ -244,6 +244,8 @@ func (r *Runner) handleFailure(ctx context.Context, seq Sequence, n int, cause e
 		return Outcome{End: Parked, Err: cause}
 	case isSilent(cause) && r.isOnFencedHost():
 		return r.abandonOnFencedHost(cause)
+	case r.op.Action == state.Attach && errors.Is(cause, hypervisor.ErrUnknown):
+		return Outcome{End: Parked, Err: cause} // Undone, the volume could go to another guest before the call arrives.
 	case !canUndo(reached) && isUnanswered(cause) && r.mayHaveChangedHost(reached):
 		return Outcome{End: Parked, Err: cause}
 	}
