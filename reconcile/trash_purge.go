@@ -67,6 +67,7 @@ func (p *purge) locateFiles(ctx context.Context, trash *state.Trash) error {
 	for _, d := range trash.Files() {
 		pool := trash.PoolOf(d)
 		f := &disk.Target{Pool: disk.HostPool(pool), Name: disk.NameOf(d.Path), Shared: isShared(p.st, pool)}
+		f.Abandoned = d.Role == "scratch"
 		if d.Found && !mutant.TrustLocalPool {
 			f.IsSame = func(now hypervisor.FileInfo) bool { return isStillGivenUp(trash, d.Path, now) }
 		}

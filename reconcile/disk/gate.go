@@ -38,7 +38,11 @@ type Target struct {
 	Shared bool
 	// IsSame reports whether the file is still the one that was given up. It is nil if the name proves that.
 	IsSame func(hypervisor.FileInfo) bool
+	// Abandoned marks a temporary copy that has lain about for long enough to have users, like a disk.
+	Abandoned bool
 }
+
+func (f *Target) isAuxiliary() bool { return IsAuxiliary(f.Name) && !f.Abandoned }
 
 // Path returns the file's path on its host.
 func (f *Target) Path() string { return path.Join(f.Pool.Path, f.Name) }
@@ -82,7 +86,7 @@ func (b *Batch) Check(ctx context.Context, f *Target) error {
 
 // check is Check, where isGone says which overlays of the batch don't count.
 func (b *Batch) check(ctx context.Context, f *Target, isGone func(*Target) bool) error {
-	if IsAuxiliary(f.Name) {
+	if f.isAuxiliary() {
 		return nil
 	}
 	if b.look == nil || time.Since(b.look.ended) > lookLifetime {
@@ -114,7 +118,7 @@ func (b *Batch) check(ctx context.Context, f *Target, isGone func(*Target) bool)
 // Delete deletes a file of the batch, unless it is in use or no longer the file that was given up. It never sends a
 // deletion for a missing disk or image, because the call might take effect late, when the file exists.
 func (b *Batch) Delete(ctx context.Context, f *Target) error {
-	host, isDisk := f.Through.Host, !IsAuxiliary(f.Name)
+	host, isDisk := f.Through.Host, !f.isAuxiliary()
 	if isDisk {
 		if exists, err := b.lookAgain(ctx, f); err != nil || !exists {
 			b.deleted[f] = err == nil

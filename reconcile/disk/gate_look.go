@@ -57,7 +57,7 @@ func (g Gate) lookAt(ctx context.Context, files []*Target, deleted map[*Target]b
 		viewers[v.Name] = v
 	}
 	for _, f := range files {
-		if !deleted[f] && !IsAuxiliary(f.Name) {
+		if !deleted[f] && !f.isAuxiliary() {
 			viewers[f.Through.Name], own[f.Through.Name] = f.Through, append(own[f.Through.Name], f)
 			l.byName[f.Name] = append(l.byName[f.Name], f)
 			l.configDrivesOnly = l.configDrivesOnly && RoleOf(f.Name) == hypervisor.DiskConfig

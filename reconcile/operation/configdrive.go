@@ -71,7 +71,9 @@ func (r *Runner) rewriteConfigDriveOn(ctx context.Context, host spec.Address) er
 // refreshStaleDrive rewrites the config drive before a start on a host, if an abandoned rewire may have changed it. A
 // drive that the spec can't describe any more doesn't keep the guest off.
 func (r *Runner) refreshStaleDrive(ctx context.Context, host spec.Address) error {
-	if !r.inst.StaleDrive || host != r.inst.Host && r.op.Kind != state.Evacuate { // Other moves have their own files.
+	getsNewFile := r.op.Action == state.Migrate && host == r.op.To &&
+		slices.ContainsFunc(r.disks(hypervisor.DiskConfig), r.isCopied)
+	if !r.inst.StaleDrive || getsNewFile && r.op.Kind != state.Evacuate {
 		return nil
 	}
 	if err := r.rewriteConfigDriveOn(ctx, host); !errors.Is(err, ErrInvalid) {
