@@ -7,6 +7,10 @@ type Snapshot struct {
 	Name     string  `json:"name"`
 	Source   Source  `json:"source,omitzero"`
 	Instance Address `json:"instance"` // the source; it may be removed once the copy is taken
+	// AllDisks takes all of the instance's disks and volumes at one instant, and not only its root disk.
+	AllDisks bool `json:"all_disks,omitempty"`
+	// Volume is the source if Instance is empty.
+	Volume Address `json:"volume,omitempty"`
 }
 
 // SnapshotLocation is the Location of an image that is a snapshot. The record holds the real location.

@@ -123,12 +123,6 @@ type Aggregate struct {
 	MaxInstances int               `json:"max_instances_per_host,omitempty"`
 }
 
-// PoolType is the kind of storage behind a pool. Only directories are supported.
-type PoolType string
-
-// PoolDir is a directory of qcow2 files, local to each host unless Shared.
-const PoolDir PoolType = "dir"
-
 // Pool is storage for disks, present on every host under the same path.
 type Pool struct {
 	Address Address  `json:"address"`
@@ -143,6 +137,8 @@ type Pool struct {
 	ImageCacheLimit MiB `json:"image_cache_limit,omitempty"`
 	// Cache is libvirt's cache mode for disks; "" means CacheNone in a shared pool, and CacheWriteback elsewhere.
 	Cache string `json:"cache,omitempty"`
+	// Ceph is set for a PoolRBD.
+	Ceph *Ceph `json:"ceph,omitempty"`
 }
 
 // The cache modes of a pool.

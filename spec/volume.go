@@ -15,11 +15,16 @@ type Volume struct {
 	Image Address `json:"image,omitempty"`
 	// Disk selects a disk of an appliance by its number, file name or ID; "" is the boot disk.
 	Disk string `json:"disk,omitempty"`
+	// Snapshot and SourceVolume fill the volume instead of Image. Disk selects a disk of a snapshot that has several.
+	Snapshot     Address `json:"snapshot,omitempty"`
+	SourceVolume Address `json:"source_volume,omitempty"`
 }
 
 // Attach gives a volume to an instance. A volume is attached to one instance at most.
 type Attach struct {
 	Volume Address `json:"volume"`
+	// Boot makes the guest boot from the volume. Its instance then has neither an image nor a root disk.
+	Boot bool `json:"boot,omitempty"`
 }
 
 // Attaches reports whether the instance has an attach block for the volume.

@@ -247,17 +247,30 @@ func (s Size) ownDiskMiB() int64 { return s.DiskMiB + s.EphemeralMiB + s.SwapMiB
 
 // Pool is where an instance's disks are.
 type Pool struct {
-	Path   string        `json:"path"`
-	Shared bool          `json:"shared,omitempty"`
-	Type   spec.PoolType `json:"type,omitempty"` // empty for a directory; any other type needs a feature level
+	Path   string `json:"path"`
+	Shared bool   `json:"shared,omitempty"`
 }
 
 // NewPool returns a pool of the spec as the record stores it.
-func NewPool(p spec.Pool) Pool {
-	if p.Type == spec.PoolDir {
-		p.Type = ""
+func NewPool(p spec.Pool) Pool { return Pool{Path: p.Path, Shared: p.Shared} }
+
+// Traits returns the traits of the pool's type, which its path tells.
+func (p Pool) Traits() spec.PoolTraits { return spec.PoolTypeAt(p.Path).Traits() }
+
+// FilePool returns the pool for the config drives and temporary files that go with disks in p.
+func (p Pool) FilePool() Pool {
+	if p.Traits().Files {
+		return p
 	}
-	return Pool{Path: p.Path, Shared: p.Shared, Type: p.Type}
+	return Pool{Path: DefaultPool}
+}
+
+// ImagePool returns the pool that caches the images and ISOs of instances in p.
+func (p Pool) ImagePool() Pool {
+	if p.Traits().Clones {
+		return p
+	}
+	return p.FilePool()
 }
 
 // DefaultPool is where disks are when the spec names no pool: libvirt's own directory, local to each host.

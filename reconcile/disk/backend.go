@@ -25,14 +25,14 @@ type Backend interface {
 }
 
 // backends has the backend of each hypervisor.Pool.Type.
-var backends = map[string]Backend{"": directory{}}
+var backends = map[spec.PoolType]Backend{spec.PoolDir: directory{}}
 
 // backendOf returns the backend of a pool. An unknown type is never treated as a directory.
 func backendOf(pool hypervisor.Pool) Backend {
-	if b, ok := backends[pool.Type]; ok {
+	if b, ok := backends[pool.Type()]; ok {
 		return b
 	}
-	return unsupported{fmt.Errorf("%w: pool %s has the type %q", hypervisor.ErrUnsupported, pool.Path, pool.Type)}
+	return unsupported{fmt.Errorf("%w: pool %s has the type %q", hypervisor.ErrUnsupported, pool.Path, pool.Type())}
 }
 
 // TraitsOf returns the traits of a pool's backend.

@@ -41,12 +41,12 @@ func PoolPathOf(file string) string { return path.Dir(file) }
 
 // HostPool returns a pool of the record in the form that hosts take.
 func HostPool(p state.Pool) hypervisor.Pool {
-	return hypervisor.Pool{Type: string(p.Type), Path: p.Dir(), Shared: p.Shared}
+	return hypervisor.Pool{Path: p.Dir(), Shared: p.Shared}
 }
 
 // RecordedPool returns the volume's pool in the form that the record takes.
 func (at Ref) RecordedPool() state.Pool {
-	return state.Pool{Type: spec.PoolType(at.Pool.Type), Path: at.Pool.Path, Shared: at.Pool.Shared}
+	return state.Pool{Path: at.Pool.Path, Shared: at.Pool.Shared}
 }
 
 // Path returns the path by which domains and the record name the volume.

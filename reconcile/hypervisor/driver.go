@@ -12,6 +12,10 @@ type Target struct {
 	PeerURI  string // the URI by which other hosts reach it; "" means URI
 	VirtType string // "kvm", "qemu" or "" for the best the host can do
 
+	// Ceph returns the login for the Ceph pool with a path, or ErrNotFound. ctx is that of the call that needs it.
+	// Without a login, only a pool that the host has defined can be used. It may be nil.
+	Ceph func(ctx context.Context, pool string) (CephLogin, error) `json:"-"`
+
 	// These fields size a simulated host. Real drivers ignore them, because the planner applies the overrides.
 	VCPUs        int
 	MemoryMiB    int64
@@ -32,6 +36,7 @@ type Host interface {
 	Facts
 	Domains
 	Storage
+	RawPools
 	Files
 	Backups
 	Migration

@@ -219,8 +219,6 @@ type Disk struct {
 	CDROM    bool     `json:"cdrom,omitempty"`
 	Shared   bool     `json:"shared,omitempty"`   // on storage that the destination sees too
 	Uncached bool     `json:"uncached,omitempty"` // bypasses the host's page cache, as a shared disk always does
-	// PoolType is the Pool.Type of the disk's pool. It tells the driver how a domain refers to Path.
-	PoolType string `json:"pool_type,omitempty"`
 	// Slot and Serial apply to volumes only. Slot is the volume's position among the guest's disks, counted from 0, and
 	// Serial is the serial number by which the guest finds it.
 	Slot   int    `json:"slot,omitempty"`
@@ -263,7 +261,6 @@ func (n NIC) Plug() NICSource { return NICSource{Kind: n.Kind, Source: n.Source,
 type Pool struct {
 	Path   string `json:"path"`
 	Shared bool   `json:"shared,omitempty"`
-	Type   string `json:"type,omitempty"` // empty for a directory
 }
 
 // PoolInfo is the size of a pool in bytes.
@@ -348,6 +345,8 @@ const (
 type DiskRename struct {
 	From string `json:"from"` // path at the source
 	To   string `json:"to"`   // path at the destination
+	// Format is that of To, if it may differ from that of From.
+	Format string `json:"format,omitempty"`
 }
 
 // JobProgress is the progress of a libvirt job, which is a migration or a disk copy.

@@ -147,19 +147,19 @@ func (r *Runner) hotplugLimits(inst *state.Instance) hypervisor.HotplugLimits {
 func (r *Runner) domainDisks(inst *state.Instance) []hypervisor.Disk {
 	disks := make([]hypervisor.Disk, 0, len(inst.Disks))
 	for _, d := range append(inst.OwnDisks(), inst.AttachedVolumes()...) {
-		role, poolType := hypervisor.DiskRole(d.Role), string(inst.PoolOf(d).Type)
+		role := hypervisor.DiskRole(d.Role)
 		uncached := slices.ContainsFunc(r.desired.Spec.Pools, func(p spec.Pool) bool {
 			return p.Cache == spec.CacheNone && spec.CanonicalPath(p.Path) == spec.CanonicalPath(inst.PoolOf(d).Dir())
 		})
 		if d.IsVolume() {
 			disks = append(disks, hypervisor.Disk{
-				Path: d.Path, PoolType: poolType, Format: d.Format, Role: role, Shared: d.Volume.Pool.Shared,
+				Path: d.Path, Format: d.Format, Role: role, Shared: d.Volume.Pool.Shared,
 				Slot: d.Volume.Slot, Serial: d.Volume.Serial, Uncached: uncached,
 			})
 			continue
 		}
 		disks = append(disks, hypervisor.Disk{
-			Path: d.Path, PoolType: poolType, Format: d.Format, Role: role,
+			Path: d.Path, Format: d.Format, Role: role,
 			ReadOnly: role == hypervisor.DiskConfig, CDROM: d.CDROM, Shared: inst.Pool.Shared, Uncached: uncached,
 		})
 	}

@@ -65,8 +65,8 @@ func assumesDirectory(node ast.Node) bool {
 
 func TestConfigDriveGoesToAPoolThatHoldsFiles(t *testing.T) {
 	for pool, want := range map[state.Pool]string{
-		{Path: "/p", Shared: true}:   "/p/np-u-config-0.img",
-		{Path: "vms", Type: "other"}: state.DefaultPool + "/np-u-config-0.img",
+		{Path: "/p", Shared: true}: "/p/np-u-config-0.img",
+		{Path: "rbd:vms"}:          state.DefaultPool + "/np-u-config-0.img",
 	} {
 		r := &Runner{inst: &state.Instance{UUID: "u", Pool: pool}}
 		d := r.newDisk(hypervisor.DiskConfig, 1)

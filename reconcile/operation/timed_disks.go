@@ -41,3 +41,15 @@ func (t timedHost) StatFiles(ctx context.Context, paths []string) (map[string]hy
 		return t.host.StatFiles(ctx, paths)
 	})
 }
+
+func (t timedHost) CopyVolume(
+	ctx context.Context, uuid string, from, to hypervisor.Content, progress func(hypervisor.JobProgress),
+) error {
+	return t.doUnbounded("CopyVolume", func() error { return t.host.CopyVolume(ctx, uuid, from, to, progress) })
+}
+
+func (t timedHost) StartMark(ctx context.Context, name string) (string, error) {
+	return callWithin(ctx, t, "StartMark", t.call, func(ctx context.Context) (string, error) {
+		return t.host.StartMark(ctx, name)
+	})
+}

@@ -75,7 +75,7 @@ func (u *Updater) chooseShelfPool(inst *fleet.Instance, imagesMiB int64) (pool s
 		room := at.Pool(p)
 		lack := at.Limits.FitsPool(state.Size{DiskMiB: imagesMiB}, p, room.Room, room.Used())
 		if lack == nil {
-			return state.Pool{Path: p.Dir(), Shared: p.Shared, Type: p.Type}, true
+			return state.Pool{Path: p.Dir(), Shared: p.Shared}, true
 		}
 		lacks = cmp.Or(lacks, lack.Error())
 	}

@@ -54,7 +54,7 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 	lives, _ := l.given.State.Lives.Get(string(address))
 	id := state.InstanceUUID(l.given.ClusterID(), address, lives+1)
 	pool := l.declaredPool(v.want)
-	format := pool.Type.Traits().Format
+	format := pool.Traits().Format
 	v.have = &state.Volume{
 		Address: address, Stack: l.given.StackOf(address), UUID: id, Incarnation: lives + 1,
 		Serial: state.VolumeSerial(v.want.Name, id),

@@ -243,8 +243,6 @@ func diskElement(d hypervisor.Disk, index int, def hypervisor.Definition) disk {
 // encodeSource returns the type attribute and the source of a disk's element, which depend on the type of its pool.
 func encodeSource(d hypervisor.Disk) (kind string, source diskSource, err error) {
 	switch {
-	case d.PoolType != "":
-		return "", source, fmt.Errorf("disk %s: pool type %q is not supported", d.Path, d.PoolType)
 	case !path.IsAbs(d.Path):
 		return "", source, fmt.Errorf("disk %q: want an absolute path", d.Path)
 	}

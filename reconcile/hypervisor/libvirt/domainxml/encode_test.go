@@ -156,7 +156,6 @@ func TestEncodeRefuses(t *testing.T) {
 		"not utf-8":    {func(d *hypervisor.Definition) { d.Disks[0].Path = "/a\xff" }, "not valid UTF-8"},
 		"relative":     {func(d *hypervisor.Definition) { d.Disks[0].Path = "a.qcow2" }, "want an absolute path"},
 		"format":       {func(d *hypervisor.Definition) { d.Disks[0].Format = "" }, `format ""`},
-		"pool type":    {func(d *hypervisor.Definition) { d.Disks[0].PoolType = "tape" }, `pool type "tape"`},
 		"nic kind":     {func(d *hypervisor.Definition) { d.NICs[0].Kind = "ovs" }, `kind "ovs"`},
 		"many disks":   {func(d *hypervisor.Definition) { d.Disks = make([]hypervisor.Disk, 27) }, "27 disks"},
 		"cpu nonsense": {func(d *hypervisor.Definition) { d.CPU = "<cpu" }, "cpu definition"},

@@ -1,0 +1,17 @@
+package sim
+
+import (
+	"context"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// CopyVolume implements hypervisor.RawPools.
+func (c *conn) CopyVolume(context.Context, string, hypervisor.Content, hypervisor.Content, func(hypervisor.JobProgress)) error {
+	return hypervisor.ErrUnsupported
+}
+
+// StartMark implements hypervisor.RawPools.
+func (c *conn) StartMark(context.Context, string) (string, error) {
+	return "", hypervisor.ErrUnsupported
+}
