@@ -76,6 +76,7 @@ command_down() {
     end_process "$pid" KILL
   fi
   bmc_down
+  ceph_down
   net_down
   # The lab's own mounts ended with its namespaces, so any remaining mount point
   # isn't ours.

@@ -4,7 +4,7 @@
 LAB_PACKAGES=(libvirt-daemon-system libvirt-clients qemu-system-x86 ovmf qemu-utils iproute2 openssh-client openssh-server
   util-linux tini binutils busybox-static cpio dosfstools gzip lz4 mtools syslinux xz-utils
   mmdebstrap debian-archive-keyring libvirt-l10n libfaketime bindfs fuse3 e2fsprogs python3 xorriso virtinst swtpm swtpm-tools
-  fence-agents ipmitool openipmi)
+  fence-agents ipmitool openipmi qemu-block-extra libvirt-daemon-driver-storage-rbd ceph-common ceph-mon ceph-osd ceph-mgr)
 
 # Debian starts no sshd on a machine that has this file.
 NO_SSHD=/etc/ssh/sshd_not_to_be_run

@@ -3,25 +3,34 @@
 #
 #   examples/operations/resize           on three simulated hosts, in a second or two
 #   examples/operations/resize -lab      on three real libvirt hosts on this machine, with a guest that boots; needs root and Debian 12
+#   examples/operations/resize -ceph     with Ceph as the shared pool; -lvm with a volume group, which the lab lacks
 #   examples/operations/resize -shell    afterwards, a shell in the example's folder to try more; `exit` ends it all
 #
 # With NOVAPLAN=PROGRAM that program runs instead of bin/novaplan.
+# With NOVAPLAN_EXAMPLE_HOSTS=FILE that script can replace the functions below, to use hosts that exist already.
 set -euo pipefail
 
 operations=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 checkout=$(cd "$operations/../.." && pwd)
 program=${NOVAPLAN:-$checkout/bin/novaplan}
-lab="" shell=""
+lab="" shell="" storage=""
 
 main() {
   local option
   for option; do
     case $option in
       -lab) lab="$checkout/examples/lab/lab" ;;
+      -ceph | -lvm) storage=${option#-} ;;
       -shell) shell=yes ;;
       *) usage ;;
     esac
   done
+  if [ -n "${NOVAPLAN_EXAMPLE_HOSTS:-}" ]; then
+    . "$NOVAPLAN_EXAMPLE_HOSTS"
+  elif [ -n "$lab" ] && [ "$storage" = lvm ]; then
+    echo "${0##*/}: the lab's hosts have no volume groups; \`make test-kvm\` has hosts that do" >&2
+    exit 2
+  fi
   [ -x "$program" ] || make -sC "$checkout" build
   scratch=$(mktemp -d "${TMPDIR:-/tmp}/novaplan-example.XXXXXX")
   trap finish EXIT
@@ -31,13 +40,17 @@ main() {
   unset NOVAPLAN_ADDR                      # of a server that may have another fleet
   cp "$operations/lib/fleet.np.hcl" .
   [ -z "$lab" ] || real_hosts
+  if [ -n "$storage" ]; then
+    sed -i '/^pool "shared"/,/^$/d' fleet.np.hcl
+    "${storage}_pool" >>fleet.np.hcl
+  fi
   cp fleet.np.hcl "$scratch/shown"
   sed -n '2,3p' "$operations/${0##*/}"
 }
 
 usage() {
   sed -n '2,3s/^# //p' "$operations/${0##*/}" >&2
-  echo "usage: $0 [-lab] [-shell]; $operations/README.md says more" >&2
+  echo "usage: $0 [-lab] [-ceph|-lvm] [-shell]; $operations/README.md says more" >&2
   exit 2
 }
 
@@ -100,19 +113,53 @@ power_on() {
   if [ -n "$lab" ]; then "$lab" start-host "$1" -name "$lab_name"; else export NOVAPLAN_SIM_FAULTS="up $1"; fi
 }
 
-# real_hosts brings up a lab that ends with this process, and has the spec name its hosts.
-real_hosts() {
-  local subnet guest
+ceph_pool() {
+  [ -z "$lab" ] || { "$lab" ceph -pool shared -name "$lab_name"; return; }
+  cat <<'HCL'
+pool "shared" {
+  type = "rbd"
+  ceph {
+    pool     = "shared"
+    monitors = ["10.77.0.1"]
+    user     = "novaplan"
+    key      = "AQAAAAAAAAAAABAAAAAAAAAAAAAAAAAAAAAAAA=="
+  }
+}
+HCL
+}
+
+lvm_pool() {
+  cat <<'HCL'
+pool "shared" {
+  type         = "logical"
+  volume_group = "san"
+  shared       = true
+}
+
+fencing { leases = "/srv/shared/leases" }
+HCL
+}
+
+# start_lab brings up a lab that ends with this process, and sets lab_name and guest.
+start_lab() {
   lab_name="example-$$"
   "$lab" install
   guest=$("$lab" guest)
   "$lab" up -n 3 -name "$lab_name" -owner $$ >/dev/null
+}
+
+end_lab() { "$lab" down -name "$lab_name" >/dev/null; }
+
+# real_hosts has the spec name the lab's hosts, and provides the images.
+real_hosts() {
+  local subnet guest
+  start_lab
   subnet=$("$lab" status -name "$lab_name" -json | grep -oE '10\.77\.[0-9]+\.1"' | head -n 1)
   subnet=${subnet%.1\"}
   sed -i -E "s|sim://kvm(.)|qemu+tcp://$subnet.1\1/system|; s|10\.77\.0\.|$subnet.|g" fleet.np.hcl
   ln -s "$guest" linux.qcow2
   ln -s "$guest" rescue.qcow2
-  qemu-img convert -O qcow2 "$guest" next.qcow2 # the same system in another file
+  qemu-img convert -O qcow2 -o cluster_size=128k "$guest" next.qcow2 # the same system in another file
 }
 
 # wait_for_guests: a guest that still boots doesn't hear its power button. This one says something each second once it is up.
@@ -137,7 +184,7 @@ finish() {
     say "Try more: novaplan status, another web.np.hcl, ... 'exit' ends it."
     PATH="$(dirname "$program"):$PATH" "${SHELL:-bash}" || true
   fi
-  [ -z "$lab" ] || "$lab" down -name "$lab_name" >/dev/null
+  [ -z "$lab" ] || end_lab
   rm -rf "$scratch"
   exit $status
 }
