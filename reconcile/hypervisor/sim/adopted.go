@@ -132,7 +132,7 @@ func (c *conn) TryStart(ctx context.Context, uuid string) error {
 			return fmt.Errorf("%w: it is %s", hypervisor.ErrState, d.Power)
 		}
 		for _, lock := range t.w.locksOf(c.host, &d.Def) {
-			if _, taken := t.w.guests.locks[lock]; taken {
+			if has, taken := t.w.guests.locks[lock]; taken && t.w.isLockedOut(c.host, lock, has) {
 				return fmt.Errorf("%w: failed to get \"write\" lock on %s", hypervisor.ErrLocked, lock.path)
 			}
 		}
@@ -170,7 +170,7 @@ func (h *host) amended(want hypervisor.Definition) (hypervisor.Definition, error
 	for i := range def.Disks {
 		d := &def.Disks[i]
 		if at := slices.IndexFunc(want.Renames, func(r hypervisor.DiskRename) bool { return r.From == d.Path }); at >= 0 {
-			d.Path = want.Renames[at].To
+			*d = renamed(*d, want.Renames)
 			if at = slices.IndexFunc(want.Disks, func(w hypervisor.Disk) bool { return w.Path == d.Path }); at >= 0 {
 				d.Format = want.Disks[at].Format
 			}

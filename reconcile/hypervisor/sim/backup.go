@@ -22,6 +22,14 @@ func (c *conn) BackUpDisks(
 		return hypervisor.Copied{}, err
 	}
 	begun, err := call(ctx, c.withoutFaults(), method, func(t *txn) (b backupInstant, err error) {
+		for _, d := range disks {
+			if isDevicePath(d.To) {
+				return b, fmt.Errorf("%w: %s is not a file", hypervisor.ErrRefused, d.To)
+			}
+			if err := t.w.connectDisks(c.host, d.Path); err != nil {
+				return b, err
+			}
+		}
 		for i := 0; i < len(disks) && err == nil; i++ {
 			err = b.add(t, c.host, disks[i], mark)
 		}
@@ -101,10 +109,13 @@ func (c *conn) MergeCopies(
 		if into.volume == nil {
 			return none{}, fmt.Errorf("%w: no volume %s to merge into", hypervisor.ErrRefused, to)
 		}
+		if err := t.w.connectDisks(c.host, to); err != nil {
+			return none{}, err
+		}
 		var data Data
 		for _, at := range copies {
 			_, v := t.w.findDisk(c.host, at)
-			if v == nil || v.Incomplete || v.Bytes != into.Bytes {
+			if v == nil || v.Incomplete || v.Bytes > into.Bytes || v.Bytes < into.Bytes && !into.isDevice() {
 				return none{}, fmt.Errorf("%w: %s can't be merged into %s", hypervisor.ErrRefused, at, to)
 			}
 			data = data.Over(v.layer())

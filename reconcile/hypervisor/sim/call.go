@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -19,6 +20,7 @@ type conn struct {
 	direct bool   // bypasses faults and the host's condition; see World.OpenDirect
 	// faultDecided is set for the follow-up calls of a method that has already been matched against the faults.
 	faultDecided bool
+	logins       func(context.Context, string) (hypervisor.CephLogin, error)
 
 	closing  sync.Mutex
 	closed   chan struct{}
@@ -70,12 +72,23 @@ type reply[T any] struct {
 func call[T any](ctx context.Context, c *conn, method string, op func(*txn) (T, error)) (T, error) {
 	var zero T
 	answers := make(chan reply[T], 1)
-	sent := c.send(ctx, method, func(t *txn) {
-		t.replyDelay = 0
+	var run func(*txn)
+	began := now()
+	run = func(t *txn) {
+		t.sent, t.replyDelay = began, 0
 		value, err := op(t)
 		delay := t.replyDelay
+		switch {
+		case c.direct:
+		case errors.Is(err, errAwaitsCeph):
+			c.host.parked = append(c.host.parked, func(t *txn) { c.deliver(t, run) })
+			return
+		case errors.Is(err, errCephTimeout):
+			delay = t.w.scaled(t.w.opts.CephWait)
+		}
 		t.afterCommit(func() { answerLater(delay, func() { answers <- reply[T]{value, err} }) })
-	})
+	}
+	sent := c.send(ctx, method, run)
 	if sent.err != nil {
 		return zero, sent.err
 	}

@@ -85,10 +85,13 @@ func (t *txn) beginCopy(h *host, uuid, disk, to string) (*diskCopy, error) {
 		return nil, fmt.Errorf("%w: it has no disk %s", hypervisor.ErrNotFound, disk)
 	case target == nil:
 		return nil, fmt.Errorf("%w: no volume %s to copy into", hypervisor.ErrRefused, to)
-	case target.Format != "qcow2" || target.BackingPath != "" || target.Bytes < v.Bytes:
+	case target.Format != "qcow2" && !target.isDevice() || target.BackingPath != "" || target.Bytes < v.Bytes:
 		return nil, fmt.Errorf("%w: volume %s can't hold %s", hypervisor.ErrRefused, to, disk)
 	case d.isMigrating():
 		return nil, fmt.Errorf("%w: it is being migrated", hypervisor.ErrState)
+	}
+	if err := t.w.connectDisks(h, disk, to); err != nil {
+		return nil, err
 	}
 	copying := &diskCopy{written: t.w.lastWriteOf(h, v), power: d.Power}
 	if copying.data, err = t.w.readChain(h, disk); err != nil {
@@ -99,6 +102,9 @@ func (t *txn) beginCopy(h *host, uuid, disk, to string) (*diskCopy, error) {
 		if v.BackingPath == "" {
 			break
 		}
+	}
+	if target.isDevice() {
+		copying.bytes = min(copying.bytes, target.Bytes)
 	}
 	copying.into, err = t.openVolume(h, hypervisor.Pool{Path: p.path, Shared: p.host == ""}, path.Base(to),
 		copying.bytes)
@@ -127,10 +133,11 @@ func (w *World) lastWriteOf(h *host, v *volume) writeMark {
 	return v.Written
 }
 
-// EndCopy thaws the guest and ends its mirrors. Any other simulated copy advances only while its caller waits.
+// EndCopy thaws the guest and ends its mirrors and its CopyVolume. Any other copy advances only while its caller waits.
 func (c *conn) EndCopy(ctx context.Context, uuid string) error {
 	_, err := call(ctx, c, "EndCopy", func(t *txn) (none, error) {
 		t.thaw(c.host, uuid)
+		delete(c.host.copies, uuid)
 		if d := c.host.domains[uuid]; d != nil && d.Mirrors != nil {
 			d.Mirrors = nil
 			t.logDomain(c.host, uuid)

@@ -20,6 +20,9 @@ func (v *volume) layer() (data Data) {
 // content ends here, also one that leaves the blocks as they are.
 func (t *txn) setData(f file, data Data) {
 	t.touch(f.volume)
+	if f.isDevice() {
+		f.Written = untracked
+	}
 	for mark := range f.Dirty {
 		f.Dirty[mark] |= data.Differs(f.layer())
 	}
@@ -83,6 +86,9 @@ func (w *World) WriteDisk(hostName, uuid string, disk int, value uint32) (data D
 		}
 		if d.Power != hypervisor.PowerRunning || w.guests.runs[uuid] == nil {
 			return fmt.Errorf("%w: it is %s", hypervisor.ErrState, d.Power)
+		}
+		if w.isCutOff(h, at) {
+			return errAwaitsCeph
 		}
 		if d.Quiesced {
 			return fmt.Errorf("%w: its file systems are frozen", hypervisor.ErrState)

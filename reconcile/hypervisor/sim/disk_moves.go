@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -33,9 +34,11 @@ func (c *conn) MirrorDisk(ctx context.Context, uuid string, m hypervisor.Mirror,
 			return fmt.Errorf("%w: volume %s can't hold %s", hypervisor.ErrRefused, m.To, m.From)
 		case from.Allocated-to.Allocated > t.w.freeBytes(c.host, p):
 			return fmt.Errorf("%w: %s doesn't fit", hypervisor.ErrAborted, m.To)
-		case d.Mirrors == nil:
-			d.Mirrors = map[string]mirror{}
 		}
+		if err := cmp.Or(checkMirror(from, to, m.Format), t.w.connectDisks(c.host, m.From, m.To)); err != nil {
+			return err
+		}
+		d.Mirrors = orEmpty(d.Mirrors)
 		d.Mirrors[m.To] = mirror{m.From, d.Starts}
 		return nil
 	})
@@ -52,11 +55,14 @@ func (c *conn) PivotDisk(ctx context.Context, uuid string, m hypervisor.Mirror) 
 		if !d.isMirroring(m) || d.diskIndex(m.From) < 0 || from == nil || to == nil {
 			return fmt.Errorf("%w: nothing is mirrored into %s", hypervisor.ErrNotFound, m.To)
 		}
+		if err := t.w.connectDisks(c.host, m.From, m.To); err != nil {
+			return err
+		}
 		delete(d.Mirrors, m.To)
 		t.fill(t.w.findFile(c.host, m.To), c.host, m.From)
 		t.w.unlockDisks(c.host, d.currentDef())
 		d.editLiveDisks(func(disks []hypervisor.Disk) []hypervisor.Disk {
-			return repointed(disks, []hypervisor.DiskRename{{From: m.From, To: m.To}})
+			return repointed(disks, []hypervisor.DiskRename{{From: m.From, To: m.To, Format: m.Format}})
 		})
 		if t.w.rootDisk(c.host, d.Live).pool == p && to.Written.By == uuid {
 			t.markWritten(c.host, d.Live) // From now on the old file is out of date.
@@ -83,9 +89,20 @@ func (t *txn) fill(to file, h *host, disk string) {
 
 func repointed(disks []hypervisor.Disk, files []hypervisor.DiskRename) []hypervisor.Disk {
 	for i := range disks {
-		disks[i].Path = destinationPath(files, disks[i].Path)
+		disks[i] = renamed(disks[i], files)
 	}
 	return disks
+}
+
+// renamed returns a disk with the path and format that its rename gives it, if it has one.
+func renamed(disk hypervisor.Disk, files []hypervisor.DiskRename) hypervisor.Disk {
+	for _, rename := range files {
+		if rename.From == disk.Path {
+			disk.Path, disk.Format = rename.To, cmp.Or(rename.Format, disk.Format)
+			break
+		}
+	}
+	return disk
 }
 
 // RepointDisks gives disks other files from the next start on.

@@ -12,6 +12,11 @@
 // A disk has a few blocks, which World.WriteDisk fills and World.ReadDisk and World.ReadFile read. They follow backing
 // chains and every kind of copy; see data.go. outsiders.go and paths.go do what other tools and people do to disks.
 //
+// # Ceph pools and volume groups
+//
+// They exist wherever a path names them. Their volumes are called devices here; see raw_pools.go, ceph.go and
+// volume_group.go.
+//
 // # Fencing
 //
 // The World is also the hosts' power switches (switches.go), and each host renews a lease (leases.go).

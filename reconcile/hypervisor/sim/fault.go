@@ -149,7 +149,7 @@ func (t *txn) setCondition(h *host, c Condition) {
 	t.updateLease(h)
 	switch c {
 	case Down:
-		h.queue = nil
+		h.queue, h.parked, h.copies = nil, nil, nil
 		h.powerLosses++
 		h.bootMarked = false
 		h.powerOffAll(t)

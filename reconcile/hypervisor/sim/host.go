@@ -29,7 +29,10 @@ type host struct {
 	revived     time.Time // when it last got its power or its lease back
 	cutClients  []string  // see World.SetCutClients
 	bootMarked  bool
-	queue       []func(*txn) // calls that wait for a hung libvirtd
+	queue       []func(*txn)           // calls that wait for a hung libvirtd
+	parked      []func(*txn)           // calls that wait for Ceph
+	copies      map[string]*volumeCopy // by UUID
+	fileStarts  map[string]int         // see countStart
 	subscribers map[*subscriber]struct{}
 	consoles    map[string]chan struct{} // closed when another user takes over, by UUID
 	displays    map[string]chan struct{} // closed when the guest stops or leaves, by UUID
@@ -48,6 +51,11 @@ type hostState struct {
 	Outlets      map[string]bool        `json:"outlets,omitempty"`       // whether each is on, by plug
 	SwitchFaults map[string]SwitchFault `json:"switch_faults,omitempty"` // by plug
 	Lease        lease                  `json:"lease,omitzero"`
+
+	Secrets      []string       `json:"secrets,omitempty"` // the paths of the Ceph pools whose key it has
+	CephCut      bool           `json:"ceph_cut,omitempty"`
+	Blocked      bool           `json:"blocked,omitempty"`       // by Ceph
+	DeviceStarts map[string]int `json:"device_starts,omitempty"` // by the domain's name; see countStart
 }
 
 func newHost(name string) *host {

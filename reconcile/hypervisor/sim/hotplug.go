@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // AttachDisk plugs a disk into a running domain.
@@ -64,6 +65,12 @@ func (c *conn) ResizeDisk(ctx context.Context, uuid, file string, bytes int64) e
 		f := t.w.findFile(c.host, file)
 		if d.diskIndex(file) < 0 || f.volume == nil {
 			return fmt.Errorf("%w: no disk %s", hypervisor.ErrNotFound, file)
+		}
+		if f.Type == spec.PoolLogical {
+			return f.requireExtents(bytes)
+		}
+		if err := t.w.connectDisks(c.host, file); err != nil {
+			return err
 		}
 		t.resize(f, bytes)
 		return nil

@@ -1,12 +1,14 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // migration is a live migration in progress. Only its migrationState is journalled. The channel done is closed when it
@@ -231,10 +233,15 @@ func (w *World) checkDestinationDisk(
 	if target == nil {
 		return 0, fmt.Errorf("%w: no disk %s on %s", hypervisor.ErrRefused, file, dest.name)
 	}
+	err := cmp.Or(dest.requireSecret(file), w.connectDisks(h, disk.Path), w.connectDisks(dest, file),
+		checkMirror(v, target, renamed(disk, req.Renames).Format))
+	if err != nil {
+		return 0, err
+	}
 	shared := v == target
 	switch {
 	case !slices.Contains(req.CopyDisks, disk.Path):
-		if !disk.ReadOnly && !(shared && req.SharedStorage) {
+		if !disk.ReadOnly && !(shared && (req.SharedStorage || v.Type == spec.PoolRBD)) {
 			return 0, fmt.Errorf("%w: unsafe: disk %s is neither copied nor said to be shared",
 				hypervisor.ErrRefused, disk.Path)
 		}
@@ -297,9 +304,7 @@ func (m *migration) destinationDef(d *domain) hypervisor.Definition {
 	if m.NICs != nil {
 		def.NICs = slices.Clone(m.NICs)
 	}
-	for i := range def.Disks {
-		def.Disks[i].Path = destinationPath(m.Renames, def.Disks[i].Path)
-	}
+	repointed(def.Disks, m.Renames)
 	for i := range def.Drives {
 		def.Drives[i].Path = destinationPath(m.Media, def.Drives[i].Path)
 	}

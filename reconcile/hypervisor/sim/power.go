@@ -54,6 +54,9 @@ func (c *conn) StartDomain(ctx context.Context, uuid string) error {
 // checkBootable makes the checks that QEMU would: files, their formats, the CPU and the networks.
 func (w *World) checkBootable(t *txn, h *host, def *hypervisor.Definition) error {
 	for _, disk := range def.Disks {
+		if err := w.connectDisks(h, disk.Path); err != nil {
+			return err
+		}
 		p, v := w.findDisk(h, disk.Path)
 		if v == nil {
 			return fmt.Errorf("%w: no disk %s", hypervisor.ErrRefused, disk.Path)
@@ -71,6 +74,7 @@ func (w *World) checkBootable(t *txn, h *host, def *hypervisor.Definition) error
 				return fmt.Errorf("%w: no backing file %s of disk %s", hypervisor.ErrRefused, file, disk.Path)
 			}
 		}
+		t.checkContent(h, def.UUID, disk)
 		if v.Incomplete {
 			t.addViolation(Violation{
 				Kind: IncompleteDisk, UUID: def.UUID, Hosts: []string{h.name},
@@ -111,23 +115,35 @@ func (w *World) locksOf(h *host, def *hypervisor.Definition) []diskLock {
 	return locks
 }
 
-// lockDisks takes QEMU's image locks. A second guest on a disk is refused. That counts as a violation, because only the
-// lock prevented the damage.
+// lockDisks takes QEMU's image locks.
 func (w *World) lockDisks(t *txn, h *host, def *hypervisor.Definition) error {
 	locks := w.locksOf(h, def)
 	for _, lock := range locks {
 		if has, taken := w.guests.locks[lock]; taken && has != (lockOwner{h.name, def.UUID}) {
-			t.addViolation(Violation{
-				Kind: DiskTwice, UUID: def.UUID, Hosts: []string{has.host, h.name}, Path: lock.path,
-			})
-			return fmt.Errorf("%w: failed to get \"write\" lock on %s: domain %s on %s has it",
-				hypervisor.ErrLocked, lock.path, has.uuid, has.host)
+			if err := t.meetWriter(h, def.UUID, lock, has); err != nil {
+				return err
+			}
 		}
 	}
 	for _, lock := range locks {
 		w.guests.locks[lock] = lockOwner{h.name, def.UUID}
 	}
 	return nil
+}
+
+// meetWriter opens a disk that a guest writes already. A refusal counts as a violation too, because only the lock
+// prevented the damage. A writer that is cut off from Ceph does its damage later; see resumeCephClients.
+func (t *txn) meetWriter(h *host, uuid string, lock diskLock, has lockOwner) (err error) {
+	found := Violation{Kind: SecondWriter, UUID: uuid, Hosts: []string{has.host, h.name}, Path: lock.path}
+	if t.w.isLockedOut(h, lock, has) {
+		found.Kind = DiskTwice
+		err = fmt.Errorf("%w: failed to get \"write\" lock on %s: domain %s on %s has it",
+			hypervisor.ErrLocked, lock.path, has.uuid, has.host)
+	}
+	if !t.w.isCutOff(t.w.host(has.host), lock.path) {
+		t.addViolation(found)
+	}
+	return err
 }
 
 func (w *World) unlockDisks(h *host, def *hypervisor.Definition) {

@@ -24,6 +24,8 @@ unplug|plug HOST NETWORK            a bridge or libvirt network vanishes from th
 switch HOST[/PLUG] FAULT            its BMC or outlet: works, silent, dies (with the host), stuck, late, lies (says off)
 lease HOST cut|back                 the host can't renew its lease; can again
 watchdog HOST off|on                its guests would outlive its lease; wouldn't
+ceph POOL hang|resume               a Ceph pool, such as rbd:vms, hangs; answers again
+ceph HOST cut|back                  the host is cut off from Ceph; reaches it again
 clear [HOST]                        no more faults in calls
 HOST and METHOD may be *; METHOD event loses events (drop). Faults of calls may end with xN (N times), p=0.N (chance) and
 err=KIND (refused, state, notfound, exists, nospace, unreachable, unsupported).`
@@ -91,15 +93,15 @@ func (w *World) do(verb string, args []string) error {
 			return fmt.Errorf("want %s HOST NETWORK", verb)
 		}
 		w.SetNetworkMissing(args[0], rest, verb == "unplug")
-	case "switch", "lease", "watchdog":
-		return w.doToFenceDevice(verb, args[0], rest)
+	case "switch", "lease", "watchdog", "ceph":
+		return w.doToDevice(verb, args[0], rest)
 	default:
 		return fmt.Errorf("unknown verb; the language is:\n%s", Usage)
 	}
 	return nil
 }
 
-func (w *World) doToFenceDevice(device, host, word string) error {
+func (w *World) doToDevice(device, host, word string) error {
 	faults := []SwitchFault{SwitchWorks, SwitchSilent, SwitchDies, SwitchStuck, SwitchLate, SwitchLies}
 	switch {
 	case device == "switch" && slices.Contains(faults, SwitchFault(word)):
@@ -109,6 +111,10 @@ func (w *World) doToFenceDevice(device, host, word string) error {
 		w.SetLeaseCut(host, word == "cut")
 	case device == "watchdog" && (word == "off" || word == "on"):
 		w.SetWatchdog(host, word == "on")
+	case device == "ceph" && (word == "hang" || word == "resume"):
+		w.SetCephHung(host, word == "hang")
+	case device == "ceph" && (word == "cut" || word == "back"):
+		w.SetCephCut(host, word == "cut")
 	default:
 		return fmt.Errorf("unknown state of a %s; the language is:\n%s", device, Usage)
 	}

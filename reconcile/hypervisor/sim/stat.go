@@ -12,7 +12,12 @@ func (c *conn) StatFiles(ctx context.Context, paths []string) (map[string]hyperv
 	return call(ctx, c, "StatFiles", func(t *txn) (map[string]hypervisor.FileInfo, error) {
 		infos := map[string]hypervisor.FileInfo{}
 		for _, at := range paths {
-			if f := t.w.findFile(c.host, at); f.volume != nil {
+			if f := t.w.findFile(c.host, at); f.volume != nil && f.isDevice() {
+				if t.w.isCutOff(c.host, at) {
+					return nil, errCephTimeout
+				}
+				infos[at] = hypervisor.FileInfo{Bytes: f.Bytes, Changed: f.Born}
+			} else if f.volume != nil {
 				infos[at] = hypervisor.FileInfo{Bytes: f.fileBytes(), Modified: f.modified(), Changed: f.modified()}
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // EmptyDisk is the allocated size of an empty qcow2 file from QEMU, in bytes.
@@ -21,6 +22,7 @@ type pool struct {
 	volumes map[string]*volume
 	used    int64 // sum of Allocated
 	vouched bool  // see VouchPool
+	change  groupChange
 }
 
 // poolState is the journalled state of a pool, other than its volumes.
@@ -29,6 +31,7 @@ type poolState struct {
 	Idle bool `json:"idle,omitempty"` // the local pool is inactive
 	// Covers is set in a shared pool that is mounted over the local ones of its path; see World.ShareFolder.
 	Covers bool `json:"covers,omitempty"`
+	Hung   bool `json:"hung,omitempty"` // see World.SetCephHung
 }
 
 // volume is one file.
@@ -49,12 +52,22 @@ type volume struct {
 	Dirty map[string]uint32 `json:"dirty,omitempty"` // bitmaps of the blocks written since each of Marks
 
 	Modified int64 `json:"modified,omitempty"` // see touch
+
+	// These fields are set only in Ceph pools and volume groups. Hosts don't tell the Allocated of such a volume.
+	Type   spec.PoolType `json:"type,omitempty"`
+	Born   int64         `json:"born,omitempty"`   // its first Modified
+	Parent string        `json:"parent,omitempty"` // the name of the volume that can't be deleted before this one
+	Reborn bool          `json:"reborn,omitempty"` // its shared group has had a volume of that name before
 }
 
 func (v *volume) describe(p *pool, name string) hypervisor.Volume {
+	allocated := v.Allocated
+	if v.isDevice() {
+		allocated = v.Bytes
+	}
 	return hypervisor.Volume{
 		Name: name, Path: strings.TrimSuffix(p.path, "/") + "/" + name, Format: v.Format,
-		Bytes: v.Bytes, Allocated: v.Allocated, FileBytes: v.fileBytes(), BackingPath: v.BackingPath,
+		Bytes: v.Bytes, Allocated: allocated, FileBytes: v.fileBytes(), BackingPath: v.BackingPath,
 	}
 }
 
@@ -86,6 +99,8 @@ func (w *World) findPool(h *host, want hypervisor.Pool) (*pool, error) {
 		want.Shared = true
 	}
 	switch {
+	case spec.PoolTypeAt(at) != spec.PoolDir:
+		return w.findRawPool(h, at, want.Shared)
 	case !path.IsAbs(at):
 		return nil, fmt.Errorf("pool %q: %w: not an absolute path", want.Path, hypervisor.ErrRefused)
 	case !want.Shared && h.pools[at] == nil:
@@ -105,12 +120,12 @@ func (w *World) capacity(h *host, p *pool) int64 {
 	return h.target.DiskMiB << 20
 }
 
-// freeBytes returns how much can still be written to the pool.
+// freeBytes returns how much can still be written to the pool's volumes.
 func (w *World) freeBytes(h *host, p *pool) int64 {
-	if p.Full || p.host != "" && h.Full {
-		return 0
+	if p.kind() == spec.PoolLogical {
+		return w.capacity(h, p)
 	}
-	return max(0, w.capacity(h, p)-p.used)
+	return w.availableBytes(h, p)
 }
 
 // setAllocated changes the allocated size of a volume.
@@ -121,7 +136,13 @@ func (p *pool) setAllocated(v *volume, allocated int64) {
 
 // EnsurePool makes a local pool; a shared one must be mounted.
 func (c *conn) EnsurePool(ctx context.Context, want hypervisor.Pool) (hypervisor.PoolInfo, error) {
-	return call(ctx, c, "EnsurePool", func(t *txn) (hypervisor.PoolInfo, error) { return c.host.ensurePool(t, want) })
+	login := c.logIn(ctx, want)
+	return call(ctx, c, "EnsurePool", func(t *txn) (hypervisor.PoolInfo, error) {
+		if err := t.defineSecret(c.host, want, login); err != nil {
+			return hypervisor.PoolInfo{}, fmt.Errorf("pool %s: %w", want.Path, err)
+		}
+		return c.host.ensurePool(t, want)
+	})
 }
 
 func (h *host) ensurePool(t *txn, want hypervisor.Pool) (hypervisor.PoolInfo, error) {
@@ -132,7 +153,7 @@ func (h *host) ensurePool(t *txn, want hypervisor.Pool) (hypervisor.PoolInfo, er
 	if err != nil {
 		return hypervisor.PoolInfo{}, err
 	}
-	return hypervisor.PoolInfo{Capacity: t.w.capacity(h, p), Available: t.w.freeBytes(h, p)}, nil
+	return hypervisor.PoolInfo{Capacity: t.w.capacity(h, p), Available: t.w.availableBytes(h, p)}, nil
 }
 
 // ListVolumes returns the pool's volumes in order of name.
@@ -199,8 +220,22 @@ func (w *World) findVolume(h *host, want hypervisor.Pool, name string) (file, er
 	return f, nil
 }
 
-// CreateVolume creates an empty, thinly provisioned volume.
+// CreateVolume creates a volume. A clone in Ceph is grown by a second call, which a lost answer prevents.
 func (c *conn) CreateVolume(
+	ctx context.Context, want hypervisor.Pool, spec hypervisor.VolumeSpec,
+) (hypervisor.Volume, error) {
+	v, err := c.createVolume(ctx, want, spec)
+	if err != nil || v.Bytes >= spec.Bytes {
+		return v, err
+	}
+	if err := c.withoutFaults().ResizeVolume(ctx, want, spec.Name, spec.Bytes); err != nil {
+		return hypervisor.Volume{}, c.unknownOutcome("CreateVolume", err.Error())
+	}
+	v.Bytes, v.Allocated, v.FileBytes = spec.Bytes, spec.Bytes, spec.Bytes
+	return v, nil
+}
+
+func (c *conn) createVolume(
 	ctx context.Context, want hypervisor.Pool, spec hypervisor.VolumeSpec,
 ) (hypervisor.Volume, error) {
 	return call(ctx, c, "CreateVolume", func(t *txn) (hypervisor.Volume, error) {
@@ -208,19 +243,19 @@ func (c *conn) CreateVolume(
 		if err != nil {
 			return hypervisor.Volume{}, err
 		}
-		v, err := t.w.newVolume(c.host, p, spec)
+		v, err := t.newVolume(c.host, p, spec)
 		if err != nil {
 			return hypervisor.Volume{}, fmt.Errorf("volume %s: %w", path.Join(p.path, spec.Name), err)
 		}
 		p.volumes[spec.Name] = v
 		p.used += v.Allocated
 		f := file{v, p, spec.Name}
-		t.setData(f, Data{})
+		t.setData(f, f.layer())
 		return f.describeAs(want, spec.Name), nil
 	})
 }
 
-func (w *World) newVolume(h *host, p *pool, spec hypervisor.VolumeSpec) (*volume, error) {
+func (t *txn) newVolume(h *host, p *pool, spec hypervisor.VolumeSpec) (*volume, error) {
 	v := &volume{
 		Format: spec.Format, Bytes: spec.Bytes, BackingPath: spec.BackingPath, BackingFormat: spec.BackingFormat,
 	}
@@ -231,6 +266,8 @@ func (w *World) newVolume(h *host, p *pool, spec hypervisor.VolumeSpec) (*volume
 		return nil, fmt.Errorf("%w: negative size", hypervisor.ErrRefused)
 	case p.volumes[spec.Name] != nil:
 		return nil, hypervisor.ErrExists
+	case !p.kind().Traits().Files:
+		return t.newDevice(h, p, spec)
 	case spec.Format == "qcow2":
 		v.Allocated = EmptyDisk
 	case spec.Format != "raw":
@@ -239,14 +276,14 @@ func (w *World) newVolume(h *host, p *pool, spec hypervisor.VolumeSpec) (*volume
 		return nil, fmt.Errorf("%w: raw volumes have no backing file", hypervisor.ErrRefused)
 	}
 	if spec.BackingPath != "" {
-		if _, backing := w.findDisk(h, spec.BackingPath); backing == nil {
+		if _, backing := t.w.findDisk(h, spec.BackingPath); backing == nil {
 			return nil, fmt.Errorf("%w: no backing file %s", hypervisor.ErrRefused, spec.BackingPath)
 		}
 		if spec.BackingFormat == "" {
 			return nil, fmt.Errorf("%w: no format of the backing file", hypervisor.ErrRefused)
 		}
 	}
-	if free := w.freeBytes(h, p); free == 0 || v.Allocated > free {
+	if free := t.w.freeBytes(h, p); free == 0 || v.Allocated > free {
 		return nil, hypervisor.ErrNoSpace
 	}
 	return v, nil
@@ -259,11 +296,14 @@ func (c *conn) ResizeVolume(ctx context.Context, want hypervisor.Pool, name stri
 		if err != nil {
 			return none{}, err
 		}
+		if f.Type == spec.PoolLogical {
+			return none{}, f.requireExtents(bytes)
+		}
 		if bytes < f.Bytes {
 			return none{}, fmt.Errorf("volume %s: %w: can't shrink from %d to %d bytes",
 				name, hypervisor.ErrRefused, f.Bytes, bytes)
 		}
-		if user, ok := t.w.guests.locks[f.lock()]; ok {
+		if user, ok := t.w.guests.locks[f.lock()]; ok && !f.isDevice() {
 			return none{}, fmt.Errorf("volume %s: %w: in use by domain %s on %s",
 				name, hypervisor.ErrRefused, user.uuid, user.host)
 		}
@@ -292,6 +332,11 @@ func (c *conn) DeleteVolume(ctx context.Context, want hypervisor.Pool, name stri
 			delete(c.host.Links, link)
 			t.logHost(c.host)
 			return none{}, nil
+		}
+		if f.isDevice() {
+			if err := t.releaseDevice(c.host, f); err != nil {
+				return none{}, err
+			}
 		}
 		at := f.lock()
 		user := t.w.guests.locks[at]

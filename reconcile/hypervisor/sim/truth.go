@@ -26,6 +26,7 @@ type HostTruth struct {
 	Since     time.Time // of the condition
 	LastDead  time.Time // when it was last without power or lease, and so without guests; now if it still is
 	Renews    bool      // its lease
+	Blocked   bool      // by Ceph
 	Guests    []string  // the UUIDs of its active domains, sorted
 
 	cutClients []string
@@ -48,7 +49,7 @@ func (w *World) HostTruth(name string) (truth HostTruth) {
 		h := w.host(name)
 		truth = HostTruth{
 			Condition: h.Condition, Since: h.since, LastDead: h.revived, Renews: h.Lease.Stopped.IsZero(),
-			cutClients: h.cutClients,
+			Blocked: h.Blocked, cutClients: h.cutClients,
 		}
 		if h.Lease.Lost {
 			truth.LastDead = t.now
@@ -111,6 +112,11 @@ const (
 	IncompleteDisk ViolationKind = "incomplete-disk" // a guest booted from a half-uploaded file
 	DiskDeleted    ViolationKind = "disk-deleted"    // a disk was deleted under its guest (I2)
 	OldDisk        ViolationKind = "old-disk"        // a guest started on a file other than the one it last wrote (I2)
+	SecondWriter   ViolationKind = "second-writer"   // a disk without a lock has two writers (I1)
+	StaleDisk      ViolationKind = "stale-disk"      // a guest was given an earlier guest's data (I2)
+	GarbledDisk    ViolationKind = "garbled-disk"    // a guest was given Garbage, or a disk in the wrong format (I2)
+	RuinedGroup    ViolationKind = "ruined-group"    // two hosts changed a volume group at once (I2)
+	ReusedName     ViolationKind = "reused-name"     // other hosts still map that name to a deleted logical volume
 )
 
 // Violation is one breach of an invariant.
@@ -191,6 +197,7 @@ func (t *txn) markRunning(h *host, uuid string) {
 	if slices.Contains(hosts, h.name) {
 		return
 	}
+	t.countStart(h, h.domains[uuid].currentDef())
 	hosts = append(hosts, h.name)
 	t.w.guests.runs[uuid] = hosts
 	if len(hosts) > 1 {

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // transferSteps is how often a transfer that takes time reports its progress.
@@ -122,7 +124,8 @@ type openVolume struct {
 	host *host
 	done int64
 
-	before int64 // bytes of the file when it was opened
+	before   int64 // bytes of the file when it was opened
+	wasStale bool  // it had Residue then
 }
 
 // openVolume opens a volume for an upload: from here on its content is incomplete.
@@ -131,13 +134,22 @@ func (t *txn) openVolume(h *host, want hypervisor.Pool, name string, size int64)
 	if err != nil {
 		return nil, err
 	}
-	before := f.fileBytes()
+	before, wasStale := f.fileBytes(), slices.Contains(f.Data, Residue)
+	if f.Type == spec.PoolRBD {
+		f.Bytes = max(f.Bytes, roundUp(size, sector))
+	} else if f.isDevice() && size > f.Bytes {
+		return nil, fmt.Errorf("volume %s: %w: it has only %d bytes", name, hypervisor.ErrRefused, f.Bytes)
+	}
 	f.Incomplete = true
-	t.overwrite(f, Data{})
+	if f.isDevice() {
+		t.overwrite(f, f.layer())
+	} else {
+		t.overwrite(f, Data{})
+	}
 	if grow := size - f.Allocated; grow > t.w.freeBytes(h, f.pool) {
 		return nil, fmt.Errorf("volume %s: %w", path.Join(f.pool.path, name), hypervisor.ErrNoSpace)
 	}
-	return &openVolume{file: f, host: h, before: before}, nil
+	return &openVolume{file: f, host: h, before: before, wasStale: wasStale}, nil
 }
 
 // isLinked reports whether the volume is still in its pool.
@@ -160,6 +172,10 @@ func (o *openVolume) write(t *txn, n int64) error {
 func (o *openVolume) finish(t *txn, size int64, head, deflated []byte) {
 	v := o.volume
 	v.Incomplete, v.Size, v.Content = false, size, deflated
+	if v.isDevice() {
+		t.setData(o.file, o.uploadedData(head))
+		return
+	}
 	if v.Format == "raw" {
 		v.Bytes = max(v.Bytes, size)
 	} else if h, ok := parseQcow2Header(head); ok {
@@ -201,6 +217,8 @@ type volumeReader struct {
 
 func (v *volume) reader(name string) (*volumeReader, error) {
 	switch {
+	case v.Content != nil && v.isDevice():
+		return v.deviceReader(), nil
 	case v.Content != nil:
 		return &volumeReader{newContentReader(v.Content, v.Size), v.Size}, nil
 	case v.Size > 0:
@@ -224,7 +242,7 @@ const writtenDisk = 384 << 10
 // fileBytes is the length of the file.
 func (v *volume) fileBytes() int64 {
 	switch {
-	case v.Size > 0:
+	case v.Size > 0 && !v.isDevice():
 		return v.Size
 	case v.Format == "raw":
 		return v.Bytes

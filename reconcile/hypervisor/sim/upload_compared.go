@@ -17,7 +17,11 @@ func (c *conn) UploadCompared(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
 	sent, there := sha256.New(), sha256.New()
-	before, err := c.upload(ctx, pool, name, io.TeeReader(r, sent), size, progress)
+	isFile, from := pool.Type().Traits().Files, r
+	if isFile { // Hashing whole devices would take most of a simulation's time.
+		from = io.TeeReader(r, sent)
+	}
+	before, err := c.upload(ctx, pool, name, from, size, progress)
 	if err != nil {
 		return err
 	}
@@ -25,6 +29,9 @@ func (c *conn) UploadCompared(
 		return fmt.Errorf("volume %s: the source goes on after %d bytes", name, size)
 	} else if !errors.Is(err, io.EOF) {
 		return fmt.Errorf("volume %s: %w", name, err)
+	}
+	if !isFile {
+		return nil
 	}
 	if err := c.DownloadVolume(ctx, pool, name, there, nil); err != nil {
 		return err

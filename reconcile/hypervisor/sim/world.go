@@ -30,6 +30,9 @@ type Options struct {
 	Switch     time.Duration // of each call to a power switch
 	SwitchWait time.Duration // until a call to a silent switch fails
 
+	CephWait    time.Duration // until a call for a Ceph pool that hangs fails
+	GroupChange time.Duration // of creating or deleting a logical volume; with zero, no two changes overlap
+
 	// Speeds in bytes/s, before TimeScale. Zero is instant.
 	MigrationSpeed int64 // unless the request's bandwidth is lower
 	UploadSpeed    int64 // of uploads and downloads
@@ -208,7 +211,7 @@ func (w *World) OpenAs(client string, target hypervisor.Target) (hypervisor.Host
 	defer w.mu.Unlock()
 	h := w.host(name)
 	h.setTarget(target)
-	return &conn{world: w, host: h, name: name, client: client, closed: make(chan struct{})}, nil
+	return &conn{world: w, host: h, name: name, client: client, logins: target.Ceph, closed: make(chan struct{})}, nil
 }
 
 // OpenDirect returns a connection that bypasses faults, network cuts and a hung libvirtd; even a host without power
@@ -245,6 +248,7 @@ type txn struct {
 	w          *World
 	now        time.Time
 	after      []func()
+	sent       time.Time     // when the running call was sent
 	replyDelay time.Duration // set by the running call to delay its response
 }
 

@@ -9,6 +9,9 @@ type writeMark struct {
 	Run uint64 `json:"run,omitempty"` // 1 is the guest's first
 }
 
+// untracked marks data that has been in a device or was copied by CopyVolume. Only its blocks tell its age.
+var untracked = writeMark{By: "00000000-0000-0000-0000-000000000000"}
+
 // rootDisk returns the disk that a guest boots from. The volume is nil if there is none or its file is missing.
 func (w *World) rootDisk(h *host, def *hypervisor.Definition) file {
 	for _, disk := range def.Disks {
@@ -29,7 +32,8 @@ func (t *txn) markWritten(h *host, def *hypervisor.Definition) {
 	}
 	last := t.w.guests.written[def.UUID]
 	newest := writeMark{def.UUID, last}
-	if last > 0 && v.Written != newest && (v.Written.By == def.UUID || t.w.existsInOtherPool(newest, v.pool)) {
+	if last > 0 && v.Written != newest && v.Written != untracked &&
+		(v.Written.By == def.UUID || t.w.existsInOtherPool(newest, v.pool)) {
 		t.addViolation(Violation{Kind: OldDisk, UUID: def.UUID, Hosts: []string{h.name}, Path: v.lock().path})
 	}
 	t.w.guests.written[def.UUID] = last + 1
