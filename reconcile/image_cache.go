@@ -28,11 +28,12 @@ const imageUseResolution = time.Hour
 type imageScan struct {
 	c       *Controller
 	st      state.State
-	disks   map[string][]string // paths of the disks of recorded instances and of the trash, by PoolKey
-	media   map[string][]string // digests of the media in the drives of recorded instances, by PoolKey
-	backing map[string]bool     // backing files in use, by PoolKey plus path
-	bytes   map[string]int64    // allocated size of each recorded image, by image key
-	listed  map[string]bool     // pools that were listed, by PoolKey
+	disks   map[string][]string  // paths of the disks of recorded instances and of the trash, by PoolKey
+	media   map[string][]string  // digests of the media in the drives of recorded instances, by PoolKey
+	parents map[imageInPool]bool // see recordedParents
+	backing map[string]bool      // backing files in use, by PoolKey plus path
+	bytes   map[string]int64     // allocated size of each recorded image, by image key
+	listed  map[string]bool      // pools that were listed, by PoolKey
 	ours    map[string]state.CachedImage
 	cached  []state.CachedImage // every file with the name of an image
 	mu      sync.Mutex          // held while a pool's files are noted
@@ -174,10 +175,11 @@ func (c *Controller) scanImages(
 	scan := &imageScan{
 		c: c, st: st, disks: map[string][]string{}, backing: map[string]bool{}, bytes: map[string]int64{},
 		listed: map[string]bool{}, media: map[string][]string{},
-		ours: map[string]state.CachedImage{},
+		ours: map[string]state.CachedImage{}, parents: recordedParents(st),
 	}
 	pools := map[string]state.CachedImage{} // host and pool, by PoolKey
 	note := func(host spec.Address, pool state.Pool, disks []state.Disk) {
+		pool = pool.ImagePool()
 		key := state.PoolKey(host, pool)
 		pools[key] = state.CachedImage{Host: host, Pool: pool}
 		for _, d := range disks {
@@ -191,7 +193,7 @@ func (c *Controller) scanImages(
 			note(in.Host, in.Pool, in.Disks)
 		}
 		for _, d := range in.Setup.OrNone().Drives {
-			key := state.PoolKey(in.Host, in.Pool)
+			key := state.PoolKey(in.Host, in.Pool.ImagePool())
 			scan.media[key] = append(scan.media[key], d.Medium.Digest)
 		}
 	}
@@ -232,6 +234,9 @@ func (s *imageScan) listPool(
 	ctx context.Context, key string, at state.CachedImage, describe hypervisor.Selection,
 ) error {
 	var last error
+	if !at.Pool.Traits().Overlays { // Its disks don't tell their images.
+		describe = isCachedImage
+	}
 	seen := s.c.LastObservation()
 	for _, address := range s.c.hostsReaching(s.st, at.Host, at.Pool) {
 		if o := seen.Hosts[address]; o == nil || !o.Reachable {
@@ -255,10 +260,10 @@ func (s *imageScan) listPool(
 			if _, recorded := s.st.Images.Get(image.Key()); recorded {
 				s.bytes[image.Key()] = v.Allocated
 			}
-			if digest, _ := disk.KeyOf(v.Name); digest != "" && path.Ext(v.Name) != ".ok" {
+			if isCachedImage(v.Name) {
 				s.cached = append(s.cached, image)
 			}
-			if slices.ContainsFunc(s.media[key], func(digest string) bool { return disk.IsCopyOf(v.Name, digest) }) {
+			if s.isUsedByRecord(key, v.Name) {
 				s.backing[key+v.Path], s.ours[image.Key()] = true, image
 			}
 			if v.BackingPath == "" {

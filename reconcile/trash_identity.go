@@ -2,9 +2,11 @@ package reconcile
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -20,7 +22,10 @@ const clockTolerance = time.Minute
 // Without a recorded identity, the file must not have changed in any way since.
 func isStillGivenUp(trash *state.Trash, file string, now hypervisor.FileInfo) bool {
 	if id, known := trash.IdentityOf(file); known {
-		return id.Bytes == now.Bytes && id.Modified == now.Modified
+		return id.Bytes == now.Bytes && id.Modified == disk.VersionOf(file, now)
+	}
+	if !hypervisor.TypeOf(file).Traits().WriteTimes {
+		return strings.HasPrefix(disk.NameOf(file), "np-") // Only a unique name proves it.
 	}
 	return time.Unix(0, now.Changed).Before(trash.At.Add(clockTolerance))
 }
@@ -90,7 +95,7 @@ func (c *Controller) readIdentities(
 	}
 	for _, file := range paths {
 		if info, exists := infos[file]; exists && isGivenUp(file, info) {
-			ids = append(ids, state.FileIdentity{Path: file, Bytes: info.Bytes, Modified: info.Modified})
+			ids = append(ids, state.FileIdentity{Path: file, Bytes: info.Bytes, Modified: disk.VersionOf(file, info)})
 		}
 	}
 	return ids

@@ -21,23 +21,47 @@ func (d *Disk) MiB() int64 { return (d.Bytes + 1<<20 - 1) >> 20 }
 // Travels reports whether a disk is a file of its host alone, which a migration has to copy.
 func (in *Instance) Travels(d Disk) bool { return d.Path != "" && !in.PoolOf(d).Shared }
 
+// IsLooseDrive reports whether a disk is a config drive that lies on the instance's host because its pool holds no
+// files. It travels, but any host can write it anew.
+func (in *Instance) IsLooseDrive(d Disk) bool {
+	return d.Role == "config" && !in.Pool.Traits().Files && in.Travels(d)
+}
+
+// PoolFor returns the pool for a disk of an instance whose pool is p.
+func (p Pool) PoolFor(d Disk) Pool {
+	if d.Role == "config" {
+		return p.FilePool()
+	}
+	return p
+}
+
+// FormatAfterMove returns the format of a disk's copy in another pool. Only a file that stays a file keeps its own.
+func FormatAfterMove(d Disk, from, to Pool) string {
+	if from.Traits().Files && to.Traits().Files {
+		return d.Format
+	}
+	return to.Traits().Format
+}
+
 // NeedsCopy reports whether a migration has to copy a disk that the guest writes to.
 func (in *Instance) NeedsCopy() bool {
 	return in.Found == nil && !in.Pool.Shared ||
-		slices.ContainsFunc(in.Disks, func(d Disk) bool { return in.Travels(d) && !d.Borrowed })
+		slices.ContainsFunc(in.Disks, func(d Disk) bool { return in.Travels(d) && !d.Borrowed && !in.IsLooseDrive(d) })
 }
 
 // HasLocalData reports whether the instance's host has the only copy of one of its own disks.
 func (in *Instance) HasLocalData() bool {
 	return in.Found == nil && !in.Pool.Shared ||
-		slices.ContainsFunc(in.Disks, func(d Disk) bool { return in.Travels(d) && !d.Borrowed && !d.IsVolume() })
+		slices.ContainsFunc(in.Disks, func(d Disk) bool {
+			return in.Travels(d) && !d.Borrowed && !d.IsVolume() && !in.IsLooseDrive(d)
+		})
 }
 
 // DisksOutside returns the positions of the instance's own disks that a move to a pool has to copy.
 func (in *Instance) DisksOutside(pool Pool) (at []int) {
 	for i, d := range in.Disks {
 		if !d.IsVolume() && !d.Borrowed &&
-			spec.CanonicalPath(in.PoolOf(d).Dir()) != spec.CanonicalPath(pool.Dir()) {
+			spec.CanonicalPath(in.PoolOf(d).Dir()) != spec.CanonicalPath(pool.PoolFor(d).Dir()) {
 			at = append(at, i)
 		}
 	}
@@ -160,6 +184,7 @@ func (t *transition) recordDiskMove(op *Operation, moved *Instance, left []Disk)
 	}
 	t.editVolume(v.Address, func(v *Volume) {
 		v.Host, v.Pool, v.Path = op.reservationHost(), moved.Disks[i].Volume.Pool, moved.Disks[i].Path
+		v.Format = moved.Disks[i].Format
 	})
 }
 
@@ -168,6 +193,9 @@ func (t *transition) recordDiskMove(op *Operation, moved *Instance, left []Disk)
 func (st State) TrashesAtSource(op *Operation, in *Instance, d Disk) bool {
 	if st.Level < LevelAdoption {
 		return op.Keep > 0 && !d.IsVolume()
+	}
+	if in.IsLooseDrive(d) && !op.Kind.LeavesDisks() {
+		return op.Kind == Evacuate || st.HostMode(op.From) == spec.ModeFenced
 	}
 	return !op.Kind.FromDead() && in.Travels(d) && !d.Borrowed && (op.Keep > 0 || d.Found || d.IsVolume() ||
 		!slices.ContainsFunc(in.Disks, func(c Disk) bool { return c.Role == "config" && in.Travels(c) }))

@@ -300,6 +300,16 @@ func (t *transition) trashLeftDisks(op *Operation, in *Instance) {
 	if in.Kept != nil {
 		disks = append(disks, in.Kept.Disks...)
 	}
+	// A host that never returns must not keep the disks of a shared pool from being deleted.
+	if i := slices.IndexFunc(disks, in.IsLooseDrive); i >= 0 && in.Pool.Shared {
+		t.Trash = t.Trash.With(id+".config", &Trash{
+			ID: id + ".config", Instance: in.Address, UUID: in.UUID, Host: in.Host, Pool: in.PoolOf(disks[i]),
+			Disks: []Disk{disks[i]}, Operation: op.ID, At: t.Time, Expires: t.Time,
+		})
+		if disks = slices.Concat(disks[:i], disks[i+1:]); len(disks) == 0 {
+			return
+		}
+	}
 	t.Trash = t.Trash.With(id, &Trash{
 		ID: id, Instance: in.Address, UUID: in.UUID, Host: in.Host, Pool: in.Pool, Disks: disks,
 		Operation: op.ID, At: t.Time, Expires: t.Time.Add(in.TrashRetention),

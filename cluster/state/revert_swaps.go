@@ -66,7 +66,8 @@ func (in *Instance) Swaps(entries []*Trash) (swaps []Swap, err error) {
 		// An adopted guest can use a file in any folder that its host has.
 		inReach := PoolKey(trash.Host, trash.Pool) == PoolKey(in.Host, in.PoolOf(now.Disk)) ||
 			in.Found != nil && !now.IsVolume() && (trash.Host == in.Host || trash.Pool.Shared)
-		swaps = append(swaps, Swap{Trash: trash.ID, Disk: now.Index, Copy: !inReach})
+		tooSmall := !trash.Pool.Traits().Grows && old.MiB() < now.MiB()
+		swaps = append(swaps, Swap{Trash: trash.ID, Disk: now.Index, Copy: !inReach || tooSmall})
 	}
 	return swaps, nil
 }
@@ -145,6 +146,9 @@ func (t *transition) withSwaps(in *Instance, swaps []Swap) *Instance {
 		d.Role, d.Volume, d.Pool, d.Bytes = now.Role, now.Volume, now.Pool, max(d.Bytes, now.Bytes)
 		if !s.Copy && PoolKey(in.Host, trash.Pool) != PoolKey(in.Host, in.PoolOf(now)) {
 			d.Pool = trash.Pool
+		}
+		if s.Copy {
+			d.Format = FormatAfterMove(d, trash.Pool, in.PoolOf(now))
 		}
 		disks[s.Disk] = d
 	}

@@ -79,5 +79,10 @@ func (t *transition) trashStrandedDisks(op *Operation, disks []Disk) {
 	case Shelve: // its images have a pool of their own
 		there.Pool = op.Pool
 	}
+	if !there.Pool.Traits().Files { // Its files are in another pool.
+		there.Disks = disks
+		t.trashByPool(op, &there, in.TrashRetention, func(Disk) bool { return true })
+		return
+	}
 	t.trashDisks(op, &there, disks)
 }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -161,6 +162,7 @@ func (t *transition) recordAttachedVolumes(in *Instance) {
 		if t.Level >= LevelAdoption && next.Pool.Dir() != d.Volume.Pool.Dir() { // The record has missed a move.
 			next.Pool = d.Volume.Pool
 		}
+		next.Format = cmp.Or(d.Format, next.Format)
 		next.Host, next.Path, next.Instance = in.Host, d.Path, in.Address
 		t.setVolume(&next)
 		t.Trash = t.Trash.Without(next.UUID) // an outdated record may have the volume in the trash

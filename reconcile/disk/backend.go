@@ -2,7 +2,6 @@ package disk
 
 import (
 	"context"
-	"fmt"
 	"io"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -14,8 +13,12 @@ import (
 type Backend interface {
 	// Traits returns the traits of the backend's type. They are declared in package spec, where the planner reads them.
 	Traits() spec.PoolTraits
-	// Create makes a blank volume, or a clone of v.Backing. Its errors are those of hypervisor.Storage.CreateVolume.
+	// Create makes a volume, which needs Complete or a whole copy before a guest gets it.
+	// Its errors are those of hypervisor.Storage.CreateVolume.
 	Create(ctx context.Context, h hypervisor.Host, pool hypervisor.Pool, v Volume) (hypervisor.Volume, error)
+	// Complete makes got, which a Create has left, blank or a clone of want.Backing. In a pool that isn't Thin it
+	// overwrites the volume. It returns hypervisor.ErrExists if got can't become what is wanted.
+	Complete(ctx context.Context, h hypervisor.Host, at Ref, want Volume, got hypervisor.Volume) error
 	// Grow enlarges a volume that no running domain uses.
 	Grow(ctx context.Context, h hypervisor.Host, at Ref, bytes int64) error
 	// Upload fills a volume with size bytes in the volume's format, and verifies them. progress may be nil.
@@ -25,34 +28,9 @@ type Backend interface {
 }
 
 // backends has the backend of each hypervisor.Pool.Type.
-var backends = map[spec.PoolType]Backend{spec.PoolDir: directory{}}
+var backends = map[spec.PoolType]Backend{spec.PoolDir: directory{}, spec.PoolRBD: rbd{}, spec.PoolLogical: logical{}}
 
-// backendOf returns the backend of a pool. An unknown type is never treated as a directory.
-func backendOf(pool hypervisor.Pool) Backend {
-	if b, ok := backends[pool.Type()]; ok {
-		return b
-	}
-	return unsupported{fmt.Errorf("%w: pool %s has the type %q", hypervisor.ErrUnsupported, pool.Path, pool.Type())}
-}
+func backendOf(pool hypervisor.Pool) Backend { return backends[pool.Type()] }
 
 // TraitsOf returns the traits of a pool's backend.
 func TraitsOf(pool hypervisor.Pool) spec.PoolTraits { return backendOf(pool).Traits() }
-
-// unsupported is the backend of an unknown type. It refuses every call.
-type unsupported struct{ err error }
-
-func (unsupported) Traits() spec.PoolTraits { return spec.PoolTraits{} }
-
-func (u unsupported) Create(context.Context, hypervisor.Host, hypervisor.Pool, Volume) (hypervisor.Volume, error) {
-	return hypervisor.Volume{}, u.err
-}
-
-func (u unsupported) Grow(context.Context, hypervisor.Host, Ref, int64) error { return u.err }
-
-func (u unsupported) Upload(context.Context, hypervisor.Host, Ref, io.Reader, int64, func(int64)) error {
-	return u.err
-}
-
-func (u unsupported) Download(context.Context, hypervisor.Host, Ref, io.Writer, func(int64)) error {
-	return u.err
-}

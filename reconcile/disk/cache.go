@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,7 +91,7 @@ func IsFirstUpload(volume string) bool {
 func newSlot(host hypervisor.Host, pool hypervisor.Pool, key, format string, n int) slot {
 	digest, _, _ := strings.Cut(key, "_")
 	s := slot{host: host, pool: pool, digest: digest}
-	s.volume, s.marker = slotNames(key, format, n)
+	s.volume, s.marker = slotNames(key, formatIn(pool, format), n)
 	return s
 }
 
@@ -158,11 +159,11 @@ func (s slot) image(v hypervisor.Volume) Image {
 func (c *Cache) EnsureImage(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file File, progress Progress,
 ) (Image, error) {
-	key := cacheKey{host, pool.Path, spec.CacheKey(file.Of, file.Digest), file.Format}
+	key := cacheKey{host, pool.Path, spec.CacheKey(file.Of, file.Digest), formatIn(pool, file.Format)}
 	if pool.Shared {
 		key.host = nil
 	}
-	return c.flights.do(ctx, key, progress, func(ctx context.Context, progress Progress) (Image, error) {
+	got, err := c.flights.do(ctx, key, progress, func(ctx context.Context, progress Progress) (Image, error) {
 		if file.poolQuota != nil { // One upload at a time, so that each counts the ones before it.
 			done, err := c.turns.take(ctx, cacheKey{host: key.host, path: key.path, digest: OwnerOf(file.Of)})
 			if err != nil {
@@ -172,6 +173,8 @@ func (c *Cache) EnsureImage(
 		}
 		return c.ensure(ctx, host, pool, file, progress)
 	})
+	c.dropEarlierStages(ctx, host, pool, got)
+	return got, err
 }
 
 // ensure tries the image's slots in order until one holds the image.
@@ -220,7 +223,7 @@ func (c *Cache) ensure(
 		if uploads++; uploads > maxUploads {
 			return Image{}, fmt.Errorf("volume %s: others keep changing it: %w", s.volume, hypervisor.ErrExists)
 		}
-		if err := s.upload(ctx, file, progress); err == nil {
+		if err := s.upload(ctx, file, c.opts.Stall, progress); err == nil {
 			filled = n
 		} else if !errors.Is(err, hypervisor.ErrExists) {
 			return Image{}, err
@@ -230,7 +233,7 @@ func (c *Cache) ensure(
 
 // checkVolume refuses a volume whose format or size doesn't match the image.
 func (s slot) checkVolume(v hypervisor.Volume, file File) error {
-	if v.Format != file.Format || v.Bytes < file.VirtualSize {
+	if v.Format != formatIn(s.pool, file.Format) || v.Bytes < file.VirtualSize {
 		return fmt.Errorf("volume %s is %s of %d bytes, the image is %s of %d: delete it and its marker %s: %w",
 			s.volume, v.Format, v.Bytes, file.Format, file.VirtualSize, s.marker, hypervisor.ErrExists)
 	}
@@ -246,8 +249,8 @@ func (c *Cache) awaitUpload(ctx context.Context, s slot) error {
 		if err != nil || state != slotUploading {
 			return err
 		}
-		if v.Allocated != size {
-			size, grown = v.Allocated, time.Now()
+		if now := s.measureUpload(ctx, v); now != size {
+			size, grown = now, time.Now()
 		} else if time.Since(grown) >= c.opts.Stall {
 			break
 		}
@@ -267,11 +270,11 @@ func (c *Cache) awaitUpload(ctx context.Context, s slot) error {
 
 // upload creates the volume, fills it and marks the slot complete. ErrExists means that another process has taken or
 // retired the slot meanwhile.
-func (s slot) upload(ctx context.Context, file File, progress Progress) error {
+func (s slot) upload(ctx context.Context, file File, stall time.Duration, progress Progress) error {
 	if err := checkShare(ctx, s.host, s.pool, file); err != nil {
 		return err
 	}
-	volume := hypervisor.VolumeSpec{Name: s.volume, Format: file.Format, Bytes: file.VirtualSize}
+	volume := hypervisor.VolumeSpec{Name: s.volume, Format: formatIn(s.pool, file.Format), Bytes: file.VirtualSize}
 	if _, err := s.host.CreateVolume(ctx, s.pool, volume); err != nil {
 		if errors.Is(err, hypervisor.ErrNoSpace) || isRefusal(err) && s.hasUnmarkedVolume(ctx) {
 			s.abandonUpload(ctx)
@@ -280,7 +283,7 @@ func (s slot) upload(ctx context.Context, file File, progress Progress) error {
 	}
 	err := s.checkNoTwin(ctx, file)
 	if err == nil {
-		err = s.fillVolume(ctx, file, progress)
+		err = s.fillCached(ctx, file, stall, progress)
 	}
 	if err == nil {
 		err = file.checkUnchanged()
@@ -306,6 +309,12 @@ func (s slot) hasUnmarkedVolume(ctx context.Context) bool {
 }
 
 func (s slot) fillVolume(ctx context.Context, file File, progress Progress) error {
+	switch {
+	case file.copyInto != nil:
+		return file.copyInto(ctx, s.volume)
+	case !TraitsOf(s.pool).Files:
+		return s.fillThroughStage(ctx, file, progress)
+	}
 	r, err := file.Open()
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrImage, err)
@@ -338,7 +347,11 @@ func (s slot) createMarker(ctx context.Context, size int64) error {
 // deleteVolume deletes the volume of a retired slot unless an overlay uses it. An overlay may have been created just as
 // the image was being evicted.
 func (s slot) deleteVolume(ctx context.Context) error {
-	if err := Delete(ctx, s.host, s.pool, s.volume); err != nil && !errors.Is(err, ErrInUse) {
+	err := cmp.Or(s.ref().DropStage(ctx, s.host), s.deleteTemporaries(ctx))
+	if err == nil {
+		err = Delete(ctx, s.host, s.pool, s.volume)
+	}
+	if err != nil && !errors.Is(err, ErrInUse) {
 		return fmt.Errorf("remains of an upload: %w", err)
 	}
 	return nil

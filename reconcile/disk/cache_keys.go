@@ -65,7 +65,14 @@ func checkShare(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool,
 	}
 	volumes, err := host.SelectVolumes(ctx, pool, cachedName.MatchString)
 	files, used, own := 0, int64(0), OwnerOf(file.Of)
+	isRaw := !TraitsOf(pool).Files // An image is unpacked there, and counts with its virtual size.
+	if isRaw {
+		file.Size = file.VirtualSize
+	}
 	for _, v := range volumes {
+		if isRaw {
+			v.Allocated = v.Bytes
+		}
 		if _, owner := KeyOf(v.Name); owner == own {
 			if files++; path.Ext(v.Name) != ".ok" {
 				used += v.Allocated

@@ -22,6 +22,10 @@ func (directory) Create(
 	})
 }
 
+func (directory) Complete(_ context.Context, _ hypervisor.Host, _ Ref, want Volume, got hypervisor.Volume) error {
+	return want.check(got)
+}
+
 func (directory) Grow(ctx context.Context, h hypervisor.Host, at Ref, bytes int64) error {
 	return h.ResizeVolume(ctx, at.Pool, at.Name, bytes)
 }

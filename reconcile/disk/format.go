@@ -9,7 +9,7 @@ import (
 
 // These formats are the same for every type of pool. The format of a new disk is a trait of its pool.
 const (
-	// CopyFormat is the format of the copies that QEMU makes: snapshots, backups, shelved disks and converted images.
+	// CopyFormat is the format of the copies that QEMU makes into files, and of converted images.
 	CopyFormat = "qcow2"
 	// FileFormat is the format of volumes that hold plain bytes: config drives, ISOs, NVRAM files and probes.
 	FileFormat = "raw"
@@ -30,4 +30,12 @@ func Unmask(v hypervisor.Volume, format string) hypervisor.Volume {
 // FitsNVRAM reports whether UEFI variables have the format that libvirt expects of an NVRAM file of this name.
 func FitsNVRAM(name string, variables []byte) bool {
 	return bytes.HasPrefix(variables, []byte(qcow2Magic)) == (path.Ext(name) == ".qcow2")
+}
+
+// VersionOf returns a file's time of last write. For a volume that has none, it returns what identifies the volume.
+func VersionOf(file string, info hypervisor.FileInfo) int64 {
+	if hypervisor.TypeOf(file).Traits().WriteTimes {
+		return info.Modified
+	}
+	return info.Changed
 }

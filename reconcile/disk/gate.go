@@ -126,6 +126,9 @@ func (b *Batch) Delete(ctx context.Context, f *Target) error {
 		}
 	}
 	err := host.DeleteVolume(ctx, f.Pool, f.Name)
+	if errors.Is(err, hypervisor.ErrState) && !TraitsOf(f.Pool).Files { // Only the storage knows of clones.
+		return fmt.Errorf("%s is %w: %w", f.Path(), ErrInUse, err)
+	}
 	if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
 		return err
 	}

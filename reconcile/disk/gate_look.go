@@ -137,7 +137,7 @@ func (l *look) poolsToList(own map[string][]*Target) map[string][]hypervisor.Poo
 			wanted = append(wanted, f.Pool)
 		}
 		for _, p := range wanted {
-			if !(p.Shared && listed[p]) && !slices.Contains(pools[host], p) {
+			if TraitsOf(p).Overlays && !(p.Shared && listed[p]) && !slices.Contains(pools[host], p) {
 				pools[host], listed[p] = append(pools[host], p), true
 			}
 		}

@@ -44,8 +44,9 @@ type File struct {
 
 	poolQuota     *int64 // the bytes that its stack's copies may have in a pool; nil for no limit
 	open          func() (io.ReadSeekCloser, error)
-	verify        func() error // fails if the content may have changed since it was verified
-	mayBeLastCopy bool         // the source may be deleted after the copy, so uploads are read back
+	verify        func() error                                   // fails if the content may have changed since it was verified
+	mayBeLastCopy bool                                           // the source may be deleted after the copy, so uploads are read back
+	copyInto      func(ctx context.Context, volume string) error // see NewCopiedFile
 	// convert returns what pools get in place of this file, under the same Digest. It is nil if they get the file.
 	convert converter
 	// convertDisk returns the qcow2 converter for one of its disks. It is nil for such a file and an ISO.
@@ -72,6 +73,13 @@ func NewStreamedFile(
 			return &stream{ReadCloser: r}, nil
 		},
 	}
+}
+
+// NewCopiedFile returns a File for a disk that is on a host. copyInto fills the named volume of the cache's pool.
+func NewCopiedFile(
+	format string, bytes int64, digest string, copyInto func(ctx context.Context, volume string) error,
+) File {
+	return File{Format: format, Size: bytes, VirtualSize: bytes, Digest: digest, copyInto: copyInto}
 }
 
 // stream adapts a sequential reader to io.ReadSeekCloser.
@@ -137,6 +145,7 @@ func (i *Images) EnsureImage(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, image spec.Image, progress Progress,
 ) (Image, error) {
 	if got, err := i.Lookup(ctx, host, pool, image); !errors.Is(err, hypervisor.ErrNotFound) {
+		i.Cache.dropEarlierStages(ctx, host, pool, got)
 		return got, err
 	}
 	file, err := i.Prepare(ctx, image, progress)
@@ -216,11 +225,16 @@ func (i *Images) FetchDisk(ctx context.Context, image spec.Image, disk string, p
 	return file, nil
 }
 
-// Fill creates a volume of a new name as a copy of the file that depends on no other, and compares the two.
+// Fill creates a volume of a new name as a copy of the file that depends on no other, and compares the upload. The
+// volume has at least the given size.
 func (f File) Fill(
-	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, name string, progress Progress,
+	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, name string, bytes int64, progress Progress,
 ) (hypervisor.Volume, error) {
-	made, err := backendOf(pool).Create(ctx, host, pool, Volume{Name: name, Format: f.Format, Bytes: f.VirtualSize})
+	at, size := Ref{Pool: pool, Name: name}, f.VirtualSize
+	if !TraitsOf(pool).Grows {
+		size = max(size, bytes)
+	}
+	made, err := at.Create(ctx, host, formatIn(pool, f.Format), size)
 	if err != nil {
 		return made, err
 	}
@@ -228,7 +242,10 @@ func (f File) Fill(
 	if err := (slot{host: host, pool: pool, volume: name}).fillVolume(ctx, f, progress); err != nil {
 		return made, err
 	}
-	return made, f.checkUnchanged()
+	if err := f.checkUnchanged(); err != nil || size >= bytes {
+		return made, err
+	}
+	return made, at.Grow(ctx, host, bytes)
 }
 
 // Find returns the image of that key if the pool has it, or else an error that wraps hypervisor.ErrNotFound.

@@ -55,18 +55,33 @@ func ReadLabel(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, 
 	if err != nil {
 		return nil, err
 	}
-	if v.FileBytes > maxLabelBytes {
+	if v.FileBytes > maxLabelBytes && TraitsOf(pool).Files {
 		return nil, fmt.Errorf("%w: label %s has %d bytes", ErrImage, name, v.FileBytes)
 	}
-	var content bytes.Buffer
+	var content labelWriter
 	if err := host.DownloadVolume(ctx, pool, name, &content, nil); err != nil {
 		return nil, err
 	}
-	first, text, _ := bytes.Cut(content.Bytes(), []byte("\n"))
+	first, text, _ := bytes.Cut(content.text, []byte("\n"))
 	if string(first) != fmt.Sprintf("%s%x", labelFormat, sha256.Sum256(text)) {
 		return nil, fmt.Errorf("%w: label %s is damaged, or of another version of novaplan", ErrImage, name)
 	}
 	return text, nil
+}
+
+// labelWriter keeps what precedes the first zero byte, up to maxLabelBytes.
+type labelWriter struct {
+	text  []byte
+	ended bool
+}
+
+// Write implements io.Writer.
+func (w *labelWriter) Write(p []byte) (int, error) {
+	if !w.ended {
+		text, _, ended := bytes.Cut(p[:min(len(p), maxLabelBytes-len(w.text))], []byte{0})
+		w.text, w.ended = append(w.text, text...), ended
+	}
+	return len(p), nil
 }
 
 // WriteLabel writes a label for an image and deletes its other labels. A second label always exists until the new one
@@ -92,6 +107,9 @@ func WriteLabel(
 		others = []string{begun}
 	}
 	content := append(fmt.Appendf(nil, "%s%x\n", labelFormat, sha256.Sum256(text)), text...)
+	if !TraitsOf(pool).Files { // The volume may be longer, so zeros end the text.
+		content = append(content, make([]byte, sector-len(content)%sector)...)
+	}
 	if err := ensureRawVolume(ctx, host, pool, name, int64(len(content))); err != nil {
 		return err
 	}
@@ -152,6 +170,8 @@ func listLabels(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool,
 
 // MayBeLabelled reports whether a file has the name of a snapshot, a volume or a shelved instance's disk. Disks that
 // were moved have such names too.
-func MayBeLabelled(name string) bool { return IsSnapshot(name) || movedName.MatchString(name) }
+func MayBeLabelled(name string) bool {
+	return IsSnapshot(name) || movedName.MatchString(name) && RoleOf(name) != hypervisor.DiskConfig
+}
 
-var movedName = regexp.MustCompile(`^np-[0-9a-f-]{36}-(volume|[a-z]+-g\d+-[a-z2-7]+)\.qcow2$`)
+var movedName = regexp.MustCompile(`^np-[0-9a-f-]{36}-(volume|[a-z]+-g\d+-[a-z2-7]+)\.(qcow2|img)$`)

@@ -68,16 +68,21 @@ func (at Ref) Get(ctx context.Context, h hypervisor.Host) (hypervisor.Volume, er
 	return h.GetVolume(ctx, at.Pool, at.Name)
 }
 
-// Create makes the volume blank; see Backend.
+// Create makes the volume for a copy to fill. It is blank only in a Thin pool, and may be larger in any other.
 func (at Ref) Create(ctx context.Context, h hypervisor.Host, format string, bytes int64) (hypervisor.Volume, error) {
-	return at.Clone(ctx, h, Image{}, format, bytes)
+	return backendOf(at.Pool).Create(ctx, h, at.Pool, Volume{Name: at.Name, Format: format, Bytes: bytes})
 }
 
 // Clone makes the volume with the content of an image in its pool, or blank for the zero Image; see Backend.
 func (at Ref) Clone(
 	ctx context.Context, h hypervisor.Host, of Image, format string, bytes int64,
 ) (hypervisor.Volume, error) {
-	return backendOf(at.Pool).Create(ctx, h, at.Pool, Volume{Name: at.Name, Format: format, Bytes: bytes, Backing: of})
+	want := Volume{Name: at.Name, Format: format, Bytes: bytes, Backing: of}
+	got, err := backendOf(at.Pool).Create(ctx, h, at.Pool, want)
+	if err == nil && !TraitsOf(at.Pool).Thin {
+		err = backendOf(at.Pool).Complete(ctx, h, at, want, got)
+	}
+	return got, err
 }
 
 // Grow enlarges the volume; see Backend.
@@ -108,9 +113,6 @@ func (at Ref) Send(
 	ctx context.Context, h hypervisor.Host, uuid string, to Ref, req hypervisor.SendRequest,
 	progress func(hypervisor.SendProgress),
 ) error {
-	if !TraitsOf(at.Pool).Files || !TraitsOf(to.Pool).Files {
-		return fmt.Errorf("%w: only files go from host to host", hypervisor.ErrRefused)
-	}
 	req.FromPool, req.From, req.ToPool, req.To = at.Pool, at.Name, to.Pool, to.Name
 	return h.SendVolume(ctx, uuid, req, progress)
 }

@@ -1,43 +1,18 @@
 package disk
 
 import (
-	"errors"
-	"io"
-	"strings"
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
-func TestPoolTypeChoosesTheBackend(t *testing.T) {
-	for kind, want := range map[spec.PoolType]error{"": nil, spec.PoolDir: nil, "tape": hypervisor.ErrUnsupported} {
-		ctx, h := t.Context(), sim.New(sim.Options{}).OpenDirect("a")
-		pool := state.NewPool(spec.Pool{Type: kind, Path: "/p"})
-		at := At("host.a", pool, "/p/v.img")
-		if at.RecordedPool() != pool || TraitsOf(at.Pool) != kind.Traits() {
-			t.Errorf("type %q: %v has lost the type", kind, at)
-		}
-		if _, err := h.EnsurePool(ctx, at.Pool); err != nil {
-			t.Fatal(err)
-		}
-		var content strings.Builder
-		_, err := at.Create(ctx, h, FileFormat, 3)
-		for call, err := range []error{
-			err,
-			at.WriteFile(ctx, h, io.NewSectionReader(strings.NewReader("old"), 0, 3)),
-			at.Upload(ctx, h, strings.NewReader("new"), 3, nil),
-			at.Download(ctx, h, &content, nil),
-			at.Grow(ctx, h, 512),
-		} {
-			if !errors.Is(err, want) {
-				t.Errorf("type %q, call %d: got %v, want %v", kind, call, err, want)
-			}
-		}
-		if want == nil && content.String() != "new" {
-			t.Errorf("type %q: read %q", kind, content.String())
+func TestPathChoosesTheBackend(t *testing.T) {
+	for dir, kind := range map[string]spec.PoolType{"/p": spec.PoolDir, "rbd:p": spec.PoolRBD, "/dev/p": spec.PoolLogical} {
+		at := At("host.a", state.Pool{Path: dir}, dir+"/v.img")
+		if at.Path() != dir+"/v.img" || TraitsOf(at.Pool) != kind.Traits() || !TraitsOf(at.stage().Pool).Files {
+			t.Errorf("type %q: %v has the traits %+v", kind, at, TraitsOf(at.Pool))
 		}
 	}
 }

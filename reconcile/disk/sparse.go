@@ -42,7 +42,7 @@ func orAsItIs(file File, convert converter) converter {
 // checkNoTwin returns ErrExists if the slot has a volume in the other format too. The two share a marker, so the end of
 // one upload would declare the other complete. Each uploader looks after it has created its own volume.
 func (s slot) checkNoTwin(ctx context.Context, file File) error {
-	if file.Format != "raw" && !file.wasRaw {
+	if file.Format != "raw" && !file.wasRaw || !TraitsOf(s.pool).Files {
 		return nil
 	}
 	other := map[string]string{"raw": ".qcow2", "qcow2": ".raw"}[file.Format]

@@ -20,6 +20,8 @@ type Volume struct {
 	Backing Image
 	// Unique says that no file has ever had the name, so that EnsureVolume needn't look for one first.
 	Unique bool
+	// Progress is told of the filling of a volume that isn't thin. It may be nil.
+	Progress Progress
 }
 
 // VolumeName returns the name of an instance's n-th disk of a role: np-<uuid>-<role>-<n>.<format>, with
@@ -63,6 +65,16 @@ func IsSnapshot(name string) bool {
 	return strings.HasPrefix(name, "np-") && strings.Contains(name, "-"+snapshotInfix)
 }
 
+// WithFormat returns a name with the extension of a format, and with only what every type of pool allows in a name.
+func WithFormat(name, format string) string {
+	const longest = 80 // LVM allows 127 bytes together with the group's name.
+	name = oddCharacters.ReplaceAllString(TrimExtension(name), "-")
+	return name[:min(len(name), longest)] + "." + extension(format)
+}
+
+// oddCharacters includes the underscore, with which the suffixes begin that LVM reserves.
+var oddCharacters = regexp.MustCompile(`[^a-zA-Z0-9.+-]`)
+
 func extension(format string) string {
 	if format == "raw" {
 		return "img"
@@ -72,28 +84,31 @@ func extension(format string) string {
 
 // EnsureVolume creates an overlay or a blank disk unless it exists. An existing volume with another size, format or
 // backing file is left alone, and the result is hypervisor.ErrExists. After ErrNoSpace no file remains, unless the
-// name is Unique.
+// name is Unique. In a pool that isn't Thin it always writes the volume, so no guest may have had that.
 func EnsureVolume(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, want Volume,
 ) (hypervisor.Volume, error) {
+	backend, at := backendOf(pool), Ref{Pool: pool, Name: want.Name}
 	if !want.Unique {
 		got, err := host.GetVolume(ctx, pool, want.Name)
 		if err == nil {
-			return got, want.check(got)
+			return got, backend.Complete(ctx, host, at, want, got)
 		}
 		if !errors.Is(err, hypervisor.ErrNotFound) {
 			return hypervisor.Volume{}, err
 		}
 	}
-	got, err := backendOf(pool).Create(ctx, host, pool, want)
+	got, err := backend.Create(ctx, host, pool, want)
 	switch {
+	case err == nil && !backend.Traits().Thin:
+		err = backend.Complete(ctx, host, at, want, got)
 	case errors.Is(err, hypervisor.ErrExists), errors.Is(err, hypervisor.ErrUnknown):
 		// This call or an earlier one may have succeeded without a reply, so read the volume again.
 		again, readErr := host.GetVolume(ctx, pool, want.Name)
 		if readErr != nil {
 			return hypervisor.Volume{}, err
 		}
-		return again, want.check(again)
+		return again, backend.Complete(ctx, host, at, want, again)
 	case errors.Is(err, hypervisor.ErrNoSpace) && !want.Unique: // Only a file that was seen missing is surely this call's.
 		_ = Delete(ctx, host, pool, want.Name) // report the first error
 	}
@@ -107,6 +122,9 @@ func MayBeOverlay(name string) bool {
 
 // FindOverlay returns the name of a volume whose backing file is the named volume, or "" if there is none.
 func FindOverlay(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, name string) (string, error) {
+	if !TraitsOf(pool).Overlays {
+		return "", nil
+	}
 	volumes, err := host.SelectVolumes(ctx, pool, MayBeOverlay)
 	if err != nil {
 		return "", fmt.Errorf("find the overlays of %s: %w", name, err)

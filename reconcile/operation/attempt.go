@@ -52,6 +52,9 @@ func (r *Runner) lastAttempt() string {
 
 // isCopied reports whether a migration gives a disk a new file at the destination, and takes the old one away.
 func (r *Runner) isCopied(d state.Disk) bool {
+	if r.op.Kind == state.Evacuate {
+		return r.inst.IsLooseDrive(d)
+	}
 	return r.inst.Travels(d) && !d.Borrowed || r.isRestoredElsewhere(d)
 }
 

@@ -59,7 +59,7 @@ func (r *Runner) scratchPool() hypervisor.Pool {
 	if where := r.op.Backup.Store; where.Folder == "" {
 		return disk.HostPool(where.Pool)
 	}
-	return r.pool()
+	return disk.HostPool(r.inst.Pool.FilePool())
 }
 
 // scratchRef refers to an attempt's temporary copy of the n-th disk.

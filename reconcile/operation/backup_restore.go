@@ -69,7 +69,7 @@ func (r *Runner) restoredName(d state.NamedDisk, token, format string) string {
 
 // layerRef refers to the n-th temporary file from which a disk is merged.
 func layerRef(restored disk.Ref, n int) disk.Ref {
-	return restored.Sibling(restored.Name + "." + strconv.Itoa(n) + ".layer")
+	return restored.FileBeside(restored.Name + "." + strconv.Itoa(n) + ".layer")
 }
 
 func fetchDisks(ctx context.Context, r *Runner) error {
@@ -93,12 +93,13 @@ func fetchDisks(ctx context.Context, r *Runner) error {
 	}
 	token, disks := r.attempts()[len(r.attempts())-1], slices.Clone(before.Disks)
 	for _, one := range replaced {
-		name := r.restoredName(one.To, token, disk.CopyFormat)
+		format := before.PoolOf(one.To.Disk).Traits().Format
+		name := r.restoredName(one.To, token, format)
 		at := disk.Named(r.inst.Host, disk.HostPool(before.PoolOf(one.To.Disk)), name)
 		if err := r.fetchDisk(ctx, chain, one, at); err != nil {
 			return fmt.Errorf("%s: %w", one.From.Name, err)
 		}
-		disks[one.To.Index].Path, disks[one.To.Index].Format = at.Path(), disk.CopyFormat
+		disks[one.To.Index].Path, disks[one.To.Index].Format = at.Path(), format
 	}
 	r.inst.Disks = disks
 	return nil
@@ -126,6 +127,10 @@ func layersOf(chain []*state.Backup, d state.BackupDisk) (all []layer, err error
 
 // fetchDisk makes the file that replaces one disk.
 func (r *Runner) fetchDisk(ctx context.Context, chain []*state.Backup, one state.Replacement, at disk.Ref) error {
+	to := content{at, disk.TraitsOf(at.Pool).Format}
+	if s := r.op.Backup.Snapshot; s != nil && !s.Pool.Traits().Files {
+		return r.copyContent(ctx, content{disk.At(s.Host, s.Pool, s.Disk.Path), s.Disk.Format}, to, one.To.Bytes)
+	}
 	layers, err := layersOf(chain, one.From)
 	if err != nil {
 		return err
@@ -134,13 +139,13 @@ func (r *Runner) fetchDisk(ctx context.Context, chain []*state.Backup, one state
 	if err != nil {
 		return err
 	}
-	if err := checkRoomForLayers(ctx, h, at.Pool, layers); err != nil {
+	if err := checkRoomForLayers(ctx, h, at, layers); err != nil {
 		return err
 	}
-	if len(layers) == 1 {
+	if len(layers) == 1 && areFiles(at.Pool) {
 		err = r.uploadLayer(ctx, h, layers[0], at)
 	} else {
-		err = r.mergeLayers(ctx, h, layers, at)
+		err = r.mergeLayers(ctx, h, layers, to, one.To.Bytes)
 	}
 	if err == nil && one.To.Bytes > one.From.Bytes {
 		err = at.Grow(ctx, h, one.To.Bytes)
@@ -148,12 +153,13 @@ func (r *Runner) fetchDisk(ctx context.Context, chain []*state.Backup, one state
 	return err
 }
 
-func checkRoomForLayers(ctx context.Context, h hypervisor.Host, pool hypervisor.Pool, layers []layer) error {
+func checkRoomForLayers(ctx context.Context, h hypervisor.Host, at disk.Ref, layers []layer) error {
+	pool := layerRef(at, 0).Pool
 	var needed int64
 	for _, l := range layers {
 		needed += l.Disks[l.n].FileBytes
 	}
-	if len(layers) > 1 {
+	if len(layers) > 1 && pool == at.Pool {
 		needed += min(needed, layers[0].Disks[layers[0].n].Bytes)
 	}
 	info, err := h.EnsurePool(ctx, pool)
@@ -164,7 +170,12 @@ func checkRoomForLayers(ctx context.Context, h hypervisor.Host, pool hypervisor.
 	return err
 }
 
-func (r *Runner) mergeLayers(ctx context.Context, h hypervisor.Host, layers []layer, at disk.Ref) error {
+// mergeLayers creates a volume from layers. One that can't grow afterwards gets its final size at once.
+func (r *Runner) mergeLayers(ctx context.Context, h hypervisor.Host, layers []layer, to content, final int64) error {
+	at, size := to.Ref, layers[0].Disks[layers[0].n].Bytes
+	if !disk.TraitsOf(at.Pool).Grows {
+		size = max(size, final)
+	}
 	var files []string
 	for n, l := range layers {
 		if err := r.uploadLayer(ctx, h, l, layerRef(at, n)); err != nil {
@@ -172,7 +183,7 @@ func (r *Runner) mergeLayers(ctx context.Context, h hypervisor.Host, layers []la
 		}
 		files = append(files, layerRef(at, n).Path())
 	}
-	into, err := at.Create(ctx, h, disk.CopyFormat, layers[0].Disks[layers[0].n].Bytes)
+	into, err := at.Create(ctx, h, to.format, size)
 	if err != nil {
 		return err
 	}
@@ -229,11 +240,13 @@ func deleteFetchedDisks(ctx context.Context, r *Runner) error {
 		return err
 	}
 	for _, d := range before.BackedUpDisks() {
-		err := r.deleteByPrefix(ctx, r.inst.Host, disk.HostPool(before.PoolOf(d.Disk)), func(token string) string {
-			return disk.TrimExtension(r.restoredName(d, token, disk.CopyFormat)) + "."
-		})
-		if err != nil {
-			return err
+		for _, pool := range slices.Compact([]state.Pool{before.PoolOf(d.Disk), before.PoolOf(d.Disk).FilePool()}) {
+			err := r.deleteByPrefix(ctx, r.inst.Host, disk.HostPool(pool), func(token string) string {
+				return disk.TrimExtension(r.restoredName(d, token, disk.CopyFormat)) + "."
+			})
+			if err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -352,7 +365,7 @@ func (r *Runner) restoredFiles(inst *state.Instance) (renames []hypervisor.DiskR
 	}
 	for i := 0; other != nil && i < min(len(inst.Disks), len(other.Disks)); i++ {
 		if from, to := other.Disks[i], inst.Disks[i]; from.Path != to.Path && !to.IsVolume() {
-			renames = append(renames, hypervisor.DiskRename{From: from.Path, To: to.Path})
+			renames = append(renames, renameTo(from.Path, to))
 		}
 	}
 	return renames

@@ -21,7 +21,7 @@ func cacheImage(ctx context.Context, r *Runner) error {
 	if image == nil {
 		return fmt.Errorf("%w: %s is not in the spec any more", ErrInvalid, r.op.Image)
 	}
-	pool := disk.HostPool(r.op.Pool)
+	pool := disk.HostPool(r.op.Pool.ImagePool())
 	h, err := r.storageHostFor(ctx, r.op.To, pool)
 	if err != nil {
 		return err
@@ -30,7 +30,7 @@ func cacheImage(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	r.cached = &state.CachedImage{Host: r.op.To, Pool: r.op.Pool, Volume: disk.NameOf(got.Path),
+	r.cached = &state.CachedImage{Host: r.op.To, Pool: r.op.Pool.ImagePool(), Volume: disk.NameOf(got.Path),
 		Image: image.Address, Source: image.Location, Checksum: image.Checksum}
 	if r.env.Record.State().Level >= state.LevelContent {
 		r.cached.Digest = got.Digest

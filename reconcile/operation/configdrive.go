@@ -73,7 +73,7 @@ func (r *Runner) rewriteConfigDriveOn(ctx context.Context, host spec.Address) er
 func (r *Runner) refreshStaleDrive(ctx context.Context, host spec.Address) error {
 	getsNewFile := r.op.Action == state.Migrate && host == r.op.To &&
 		slices.ContainsFunc(r.disks(hypervisor.DiskConfig), r.isCopied)
-	if !r.inst.StaleDrive || getsNewFile && r.op.Kind != state.Evacuate {
+	if !r.inst.StaleDrive || getsNewFile {
 		return nil
 	}
 	if err := r.rewriteConfigDriveOn(ctx, host); !errors.Is(err, ErrInvalid) {

@@ -95,7 +95,7 @@ func (r *Runner) copyBase(
 	if err != nil {
 		return Image{}, err
 	}
-	from := r.inPool(r.op.From, base.Name)
+	from := disk.Named(r.op.From, r.cachePool(), base.Name)
 	sum, size, err := r.hashVolume(ctx, source, from, "reading "+base.Name)
 	if err != nil {
 		return Image{}, err
@@ -121,7 +121,7 @@ func (r *Runner) sendBase(
 	check := func() error { return compareChecksums(base.Name, sent.Sum(nil), sum) }
 	file := disk.NewStreamedFile(base.Format, base.FileBytes, base.Bytes, fmt.Sprintf("sha256:%x", sum), open, check)
 	file.Of = of
-	return r.env.Images.EnsureFile(ctx, dest, r.pool(), file, r.transferProgress("copying "+base.Name))
+	return r.env.Images.EnsureFile(ctx, dest, r.cachePool(), file, r.transferProgress("copying "+base.Name))
 }
 
 // compareChecksums fails if the checksum of a copy differs from the original's.

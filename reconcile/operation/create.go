@@ -70,24 +70,21 @@ func choosePlatformOnce(ctx context.Context, r *Runner) error {
 // ensureImageOn makes an image of the spec available in the instance's pool on a host. A snapshot is taken from its
 // recorded location.
 func (r *Runner) ensureImageOn(ctx context.Context, to, address spec.Address) (got Image, err error) {
-	defer func() {
-		if got.Uploaded && address.Tenant() != "" && r.env.Uploaded != nil {
-			r.env.Uploaded(&state.CachedImage{Host: to, Pool: r.inst.Pool, Volume: disk.NameOf(got.Path)})
-		}
-	}()
+	defer func() { r.noteUpload(to, r.inst.Pool, address, got) }()
 	image := r.wantedImage(address)
 	if image == nil {
 		return Image{}, fmt.Errorf("%w: %s, the image of %s, is not in the spec any more",
 			ErrInvalid, address, r.inst.Address)
 	}
-	h, err := r.storageHost(ctx, to)
+	h, err := r.storageHostFor(ctx, to, r.cachePool())
 	if err != nil {
 		return Image{}, err
 	}
 	if s, ok := r.env.Record.State().Snapshots.Get(string(image.Address)); ok {
 		return r.ensureSnapshotImage(ctx, to, s)
 	}
-	got, err = r.env.Images.EnsureImage(ctx, h, r.pool(), r.pinDigest(*image), r.transferProgress("image "+image.Name))
+	got, err = r.env.Images.EnsureImage(ctx, h, r.cachePool(), r.pinDigest(*image),
+		r.transferProgress("image "+image.Name))
 	if errors.Is(err, ErrImage) || errors.Is(err, hypervisor.ErrNoSpace) {
 		if earlier, ok := r.findEarlierImage(ctx, h, to, r.pinDigest(*image)); ok {
 			return earlier, nil
@@ -95,6 +92,13 @@ func (r *Runner) ensureImageOn(ctx context.Context, to, address spec.Address) (g
 	}
 	r.warnOfOmissions(image, got)
 	return got, err
+}
+
+// noteUpload has a new image for disks in a pool recorded, if it is a tenant's or no overlay will show it to be ours.
+func (r *Runner) noteUpload(host spec.Address, pool state.Pool, image spec.Address, got Image) {
+	if got.Uploaded && (image.Tenant() != "" || !pool.Traits().Overlays) && r.env.Uploaded != nil {
+		r.env.Uploaded(&state.CachedImage{Host: host, Pool: pool.ImagePool(), Volume: disk.NameOf(got.Path)})
+	}
 }
 
 // pinDigest pins an image that has a URL but no checksum to the content that other instances got from the same URL,
@@ -115,7 +119,7 @@ func ensureImage(ctx context.Context, r *Runner) error {
 		}
 	}
 	if got.Uploaded {
-		r.uploaded = &state.CachedImage{Host: r.inst.Host, Pool: r.inst.Pool, Volume: disk.NameOf(got.Path)}
+		r.uploaded = &state.CachedImage{Host: r.inst.Host, Pool: r.inst.Pool.ImagePool(), Volume: disk.NameOf(got.Path)}
 	}
 	r.inst.ImageDigest = got.Digest
 	root := r.inst.Size.DiskMiB * mib

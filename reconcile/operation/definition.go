@@ -112,7 +112,7 @@ func (r *Runner) formerFiles(inst *state.Instance) (renames []hypervisor.DiskRen
 		files := append(lineages[d.FirstPath], d.FirstPath)
 		for _, file := range slices.Compact(slices.Sorted(slices.Values(files))) {
 			if file != "" && file != d.Path && file != inst.Disks[i].Path {
-				renames = append(renames, hypervisor.DiskRename{From: file, To: inst.Disks[i].Path})
+				renames = append(renames, renameTo(file, inst.Disks[i]))
 			}
 		}
 	}
@@ -160,7 +160,8 @@ func (r *Runner) domainDisks(inst *state.Instance) []hypervisor.Disk {
 		}
 		disks = append(disks, hypervisor.Disk{
 			Path: d.Path, Format: d.Format, Role: role,
-			ReadOnly: role == hypervisor.DiskConfig, CDROM: d.CDROM, Shared: inst.Pool.Shared, Uncached: uncached,
+			ReadOnly: role == hypervisor.DiskConfig, CDROM: d.CDROM, Uncached: uncached,
+			Shared: inst.Pool.Shared && !inst.IsLooseDrive(d),
 		})
 	}
 	return disks

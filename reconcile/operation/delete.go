@@ -70,6 +70,11 @@ func (r *Runner) passGate(ctx context.Context, at disk.Ref) error {
 		shared, _ := r.env.listings.LoadOrStore(at.Host, &sharedListing{turn: make(chan struct{}, 1)})
 		f.Through.Host = listingHost{h, shared.(*sharedListing), r.op.Request}
 	}
+	if !areFiles(at.Pool) {
+		if err := at.EndCopy(ctx, h); err != nil {
+			return err
+		}
+	}
 	batch := disk.Gate{Owner: r.inst.UUID}.Open(f)
 	if err := batch.Check(ctx, f); err != nil {
 		return err
@@ -98,6 +103,8 @@ func (r *Runner) mayHoldWrites(ctx context.Context, at disk.Ref, v hypervisor.Vo
 		return false, nil
 	case r.op.Action.ExchangesDisks():
 		return r.isCommitted("cut"), nil // Only then is the domain defined with the new disks.
+	case !areFiles(at.Pool) && !r.resumed && !r.begun["define"]: // It can't be seen to be blank, but no domain had it.
+		return false, nil
 	case r.op.Action == state.Resize:
 		return slices.ContainsFunc(r.resizedInstance().Disks, isFile), nil
 	case r.op.Kind == state.Unshelve:

@@ -77,7 +77,7 @@ type Env struct {
 	// Trace, if not nil, is called before and after each step. Tests use it to inject crashes.
 	Trace func(op state.Operation, step string, when TracePoint)
 	Times Times
-	// Uploaded, if not nil, is told of each image of a tenant that a pool has got.
+	// Uploaded, if not nil, is told of each image that a pool has got for a tenant, or for disks that are no overlays.
 	Uploaded func(*state.CachedImage)
 
 	baselines baselineCache

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -22,8 +23,9 @@ func evacuateSteps() []Step {
 			Is: canEvacuate, Do: doNothing},
 		{Name: "disks", Does: "Check that the destination sees every disk.", Is: areDisksVisibleAtDest,
 			Do: failDisksInvisible},
-		{Name: "define", Does: "Define the domain on the destination with the next generation.",
-			Is: isDefinedAtDest, Do: defineAtDest, Undo: removeEvacuated, Committed: true},
+		{Name: "define", Does: "Define the domain on the destination with the next generation. If the config " +
+			"drive was a file of the source, write a new one first.",
+			Is: isEvacueeDefined, Do: defineEvacuee, Undo: undefineEvacuee, Committed: true},
 		{Name: "source", Does: "If the source answers by now, undefine the domain there.", Is: hasLeftFencedSource,
 			Do: leaveFencedSource},
 		{Name: "start", Does: "Verify leadership and start the guest, unless it should stay off.",
@@ -70,7 +72,56 @@ func (r *Runner) checkSourceFenced(ctx context.Context) error {
 }
 
 func areDisksVisibleAtDest(ctx context.Context, r *Runner) (bool, error) {
-	return r.disksExist(ctx, r.op.To, r.inst.Disks)
+	return r.disksExist(ctx, r.op.To, slices.DeleteFunc(r.disks(), r.inst.IsLooseDrive))
+}
+
+// hasDriveAtDest reports whether an evacuated guest needs no new config drive, or has it.
+func (r *Runner) hasDriveAtDest(ctx context.Context) (bool, error) {
+	if !slices.ContainsFunc(r.inst.Disks, r.inst.IsLooseDrive) {
+		return true, nil
+	}
+	return areDisksFetched(ctx, r)
+}
+
+func isEvacueeDefined(ctx context.Context, r *Runner) (bool, error) {
+	if has, err := r.hasDriveAtDest(ctx); err != nil || !has {
+		return false, err
+	}
+	return isDefinedAtDest(ctx, r)
+}
+
+func defineEvacuee(ctx context.Context, r *Runner) error {
+	has, err := r.hasDriveAtDest(ctx)
+	if err == nil && !has {
+		err = r.replaceLooseDrive(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return defineAtDest(ctx, r)
+}
+
+func (r *Runner) replaceLooseDrive(ctx context.Context) error {
+	if err := r.stopRevoking(ctx); err != nil {
+		return err
+	}
+	err := r.createDestFiles(ctx, func(_ int, to state.Disk) error {
+		return r.createDisk(ctx, content{r.refOf(r.op.To, to), to.Format}, to.Bytes, Image{})
+	})
+	if err == nil {
+		err = atDest(rewriteConfigDrive)(ctx, r)
+	}
+	if err != nil {
+		return err
+	}
+	return r.commitStep(ctx, stepCopiedPrefix+r.lastAttempt())
+}
+
+func undefineEvacuee(ctx context.Context, r *Runner) error {
+	if err := removeEvacuated(ctx, r); err != nil {
+		return err
+	}
+	return deleteDestFiles(ctx, r)
 }
 
 func failDisksInvisible(_ context.Context, r *Runner) error {

@@ -77,6 +77,11 @@ func (r *Runner) endIfDestFenced(ctx context.Context) (Outcome, bool) {
 	if r.inst.NeedsCopy() || source != nil && !r.removeStaleSource(ctx, source) {
 		return Outcome{}, false
 	}
+	for _, d := range r.inst.Disks {
+		if r.inst.IsLooseDrive(d) && !r.isFenced(r.op.From) && r.deleteDisk(ctx, d) != nil {
+			r.warn(fmt.Sprintf("its config drive %s may be left on %s", d.Path, r.hostName(r.op.From)))
+		}
+	}
 	moved := r.migratedInstance()
 	return Outcome{End: Complete, Build: r.result(), Moved: &moved}, true
 }

@@ -123,7 +123,7 @@ func (r *Runner) leftoverFiles() []state.Disk {
 	if r.op.Action == state.MoveDisks && cmp.Or(r.op.To, r.inst.Host) == r.inst.Host {
 		for _, i := range r.movingDisks() {
 			for _, c := range r.poolCopies(i) {
-				left = append(left, state.Disk{Role: c.Role, Path: c.Path, Format: c.Format, Pool: r.op.Pool})
+				left = append(left, state.Disk{Role: c.Role, Path: c.Path, Format: c.Format, Pool: r.inst.PoolOf(c.Disk)})
 			}
 		}
 	}
@@ -134,6 +134,11 @@ func (r *Runner) leftoverFiles() []state.Disk {
 				if r.scratchPool() == r.pool() { // The trash would look for them in no other pool.
 					at := r.inPool(r.inst.Host, name)
 					left = append(left, state.Disk{Role: "scratch", Path: at.Path(), Format: disk.CopyFormat})
+				} else if !areFiles(r.pool()) {
+					at := disk.Named(r.inst.Host, r.scratchPool(), name)
+					left = append(left, state.Disk{
+						Role: "scratch", Path: at.Path(), Format: disk.CopyFormat, Pool: at.RecordedPool(),
+					})
 				}
 			}
 		case r.op.Action == state.TakeSnapshot:

@@ -3,12 +3,14 @@ package operation
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // A copy of a stopped guest's disk counts only while the source hasn't been written to. Somebody may start the guest by
@@ -28,8 +30,32 @@ func (r *Runner) fingerprint(ctx context.Context, at disk.Ref) (string, error) {
 	if !exists {
 		return "", err
 	}
-	sum := sha256.Sum256(fmt.Append(nil, at.Path(), " ", info.Bytes, " ", info.Modified))
+	text := fmt.Append(nil, at.Path(), " ", info.Bytes, " ", disk.VersionOf(at.Path(), info))
+	if !disk.TraitsOf(at.Pool).WriteTimes && r.op.Instance != "" {
+		mark, err := r.idleMark(ctx, h)
+		if err != nil {
+			return "", err
+		}
+		text = fmt.Append(text, " ", mark)
+	}
+	sum := sha256.Sum256(text)
 	return fmt.Sprintf("%x", sum[:8]), nil
+}
+
+// idleMark stands in for the time of the last write. Two marks are equal only if the guest was off in between.
+func (r *Runner) idleMark(ctx context.Context, h hypervisor.Host) (string, error) {
+	mark, err := h.StartMark(ctx, r.inst.Domain)
+	if err != nil {
+		return "", err
+	}
+	switch d, err := h.GetDomain(ctx, r.inst.UUID); {
+	case errors.Is(err, hypervisor.ErrNotFound):
+	case err != nil:
+		return "", err
+	case d.Power.Active():
+		return newToken(), nil
+	}
+	return mark, nil
 }
 
 // takeFingerprint remembers the present state of a file for commitFingerprints. Fingerprint a source before it is

@@ -62,6 +62,9 @@ func canMigrate(ctx context.Context, r *Runner) (bool, error) {
 	if _, err := r.storageHost(ctx, r.op.To); err != nil {
 		return false, err
 	}
+	if err := r.openRawPools(ctx, r.op.To, r.inst); err != nil {
+		return false, err
+	}
 	_, err = r.findDomain(ctx, r.op.To, r.inst.Generation+1)
 	return err == nil, err
 }

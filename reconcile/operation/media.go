@@ -19,6 +19,9 @@ const mediumFormat = disk.FileFormat
 // notes their digests in inst.
 func (r *Runner) definitionOn(ctx context.Context, inst *state.Instance) (hypervisor.Definition, error) {
 	def, err := r.definitionWithSetup(ctx, inst)
+	if err == nil {
+		err = r.openRawPools(ctx, inst.Host, inst)
+	}
 	if err != nil {
 		return def, err
 	}
@@ -76,7 +79,7 @@ func (r *Runner) loadDrives(ctx context.Context, inst *state.Instance) (drives [
 // ensureMedium returns a drive's medium in the pool of a host. It tries that pool's cache, then the image's location in
 // the spec, then the pool that a migrating guest comes from.
 func (r *Runner) ensureMedium(ctx context.Context, to spec.Address, d state.Drive) (Image, error) {
-	h, err := r.storageHost(ctx, to)
+	h, err := r.storageHostFor(ctx, to, r.cachePool())
 	if err != nil {
 		return Image{}, err
 	}
@@ -96,7 +99,7 @@ func (r *Runner) ensureMedium(ctx context.Context, to spec.Address, d state.Driv
 		}
 	}
 	if err == nil && got.Uploaded && r.uploaded == nil && r.op.Action == state.Create {
-		r.uploaded = &state.CachedImage{Host: to, Pool: r.inst.Pool, Volume: disk.NameOf(got.Path)}
+		r.uploaded = &state.CachedImage{Host: to, Pool: r.inst.Pool.ImagePool(), Volume: disk.NameOf(got.Path)}
 	}
 	return got, err
 }
@@ -104,7 +107,7 @@ func (r *Runner) ensureMedium(ctx context.Context, to spec.Address, d state.Driv
 // findMedium returns a drive's medium if the pool on a host has it. A guest that has had it there since an earlier
 // version keeps that version's file.
 func (r *Runner) findMedium(ctx context.Context, h hypervisor.Host, at spec.Address, d state.Drive) (Image, error) {
-	got, err := r.env.Images.Find(ctx, h, r.pool(), spec.CacheKey(d.Medium.Image, d.Medium.Digest), mediumFormat)
+	got, err := r.env.Images.Find(ctx, h, r.cachePool(), spec.CacheKey(d.Medium.Image, d.Medium.Digest), mediumFormat)
 	in, recorded := r.env.Record.State().Instances.Get(string(r.inst.Address))
 	if !errors.Is(err, hypervisor.ErrNotFound) || !recorded || in.Phase == state.Building ||
 		state.PoolKey(in.Host, in.Pool) != state.PoolKey(at, r.inst.Pool) {
@@ -112,7 +115,7 @@ func (r *Runner) findMedium(ctx context.Context, h hypervisor.Host, at spec.Addr
 	}
 	for _, had := range in.Setup.OrNone().Drives {
 		if had.Medium.Digest == d.Medium.Digest {
-			got, err = r.env.Images.Find(ctx, h, r.pool(), disk.ShortKey(d.Medium.Digest), mediumFormat)
+			got, err = r.env.Images.Find(ctx, h, r.cachePool(), disk.ShortKey(d.Medium.Digest), mediumFormat)
 			got.Digest = d.Medium.Digest
 		}
 	}
@@ -142,7 +145,7 @@ func (r *Runner) fetchMedium(ctx context.Context, to spec.Address, d state.Drive
 }
 
 func (r *Runner) findSourceMedium(ctx context.Context, d state.Drive) (Image, error) {
-	source, err := r.storageHost(ctx, r.op.From)
+	source, err := r.storageHostFor(ctx, r.op.From, r.cachePool())
 	if err != nil {
 		return Image{}, err
 	}

@@ -78,11 +78,15 @@ func (r *Runner) poolCopies(i int) (copies []poolCopy) {
 				continue
 			}
 			c := poolCopy{Disk: r.inst.Disks[i], token: token, mirrored: prefix == stepMirrorPrefix}
-			c.Path = disk.Named(r.inst.Host, disk.HostPool(r.op.Pool), r.newName(i, token)).Path()
+			from, to, name := r.inst.PoolOf(c.Disk), r.op.Pool.PoolFor(c.Disk), r.newName(i, token)
+			if c.Format = state.FormatAfterMove(c.Disk, from, to); !from.Traits().Files || !to.Traits().Files {
+				name = disk.WithFormat(name, c.Format)
+			}
+			c.Path = disk.At(r.inst.Host, to, name).Path()
 			if c.IsVolume() {
-				c.Volume.Pool = r.op.Pool
+				c.Volume.Pool = to
 			} else {
-				c.Pool = r.op.Pool
+				c.Pool = to
 			}
 			copies = append(copies, c)
 		}
@@ -181,7 +185,7 @@ func (r *Runner) bringCopyInStep(ctx context.Context, i int, active bool) error 
 // copyStoppedDisk copies a disk that nothing uses, and takes its fingerprint.
 func (r *Runner) copyStoppedDisk(ctx context.Context, old state.Disk, to disk.Ref, v hypervisor.Volume) error {
 	from := r.refOf(r.inst.Host, old)
-	if v.BackingPath != "" {
+	if v.BackingPath != "" && areFiles(from.Pool, to.Pool) {
 		if err := r.flatten(ctx, old, to, v); err != nil {
 			return err
 		}
@@ -189,6 +193,9 @@ func (r *Runner) copyStoppedDisk(ctx context.Context, old state.Disk, to disk.Re
 	}
 	if err := r.takeFingerprint(ctx, from); err != nil {
 		return err
+	}
+	if !areFiles(from.Pool, to.Pool) {
+		return r.copyContent(ctx, content{from, old.Format}, content{to, disk.TraitsOf(to.Pool).Format}, 0)
 	}
 	if err := r.createLike(ctx, to, v); err != nil {
 		return err
@@ -225,6 +232,9 @@ func (r *Runner) beginPoolCopy(ctx context.Context, i int, mirrored bool) (poolC
 
 func (r *Runner) mirror(ctx context.Context, i int, c poolCopy, like hypervisor.Volume) error {
 	if made := fileStep(stepMadePrefix, i, c.token); !r.isCommitted(made) {
+		if !areFiles(r.refOf(r.inst.Host, r.inst.Disks[i]).Pool, r.copyRef(c).Pool) {
+			like.Format, like.Bytes = c.Format, (like.Bytes+511)&^511
+		}
 		if err := r.createLike(ctx, r.copyRef(c), like); err != nil {
 			return err
 		}

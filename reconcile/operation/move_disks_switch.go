@@ -166,10 +166,10 @@ func (r *Runner) repoint(ctx context.Context, disks ...int) error {
 	var files []hypervisor.DiskRename
 	for _, i := range disks {
 		c := r.latestCopy(i)
-		files = append(files, hypervisor.DiskRename{From: r.inst.Disks[i].Path, To: c.Path})
+		files = append(files, renameTo(r.inst.Disks[i].Path, c.Disk))
 		for _, earlier := range r.poolCopies(i) {
 			if earlier.token != c.token {
-				files = append(files, hypervisor.DiskRename{From: earlier.Path, To: c.Path})
+				files = append(files, renameTo(earlier.Path, c.Disk))
 			}
 		}
 	}
@@ -205,6 +205,10 @@ func settledIn(in state.Instance, pool state.Pool) *state.Instance {
 	for i, d := range in.Disks {
 		if in.Disks[i].Pool = before.PoolOf(d); d.IsVolume() || before.PoolOf(d) == in.Pool {
 			in.Disks[i].Pool = state.Pool{}
+		} else if d.Role == string(hypervisor.DiskConfig) { // It may have stayed in the host's own directory.
+			if in.Disks[i].Pool.Path = before.PoolOf(d).Dir(); in.Disks[i].Pool.Path == in.Pool.Dir() {
+				in.Disks[i].Pool = state.Pool{}
+			}
 		}
 	}
 	return &in
@@ -222,10 +226,14 @@ func WithPoolCopies(in *state.Instance, files []string, poolAt func(dir string) 
 		}
 		next, pool := *in, poolAt(disk.PoolPathOf(files[at]))
 		next.Disks = slices.Clone(in.Disks)
+		next.Disks[i].Format = state.FormatAfterMove(d, in.PoolOf(d), pool)
 		if next.Disks[i].Path = files[at]; d.IsVolume() {
 			next.Disks[i].Volume.Pool, in = pool, &next
 		} else {
 			next.Disks[i].Pool = pool
+			if first := next.PoolOf(next.OwnDisks()[0]); first.PoolFor(d).Dir() == pool.Dir() && !first.Traits().Files {
+				pool = first // A config drive doesn't follow the disks there.
+			}
 			in = settledIn(next, pool)
 		}
 	}
@@ -237,7 +245,8 @@ func isCopyOf(in *state.Instance, i int, name string) bool {
 	d := in.Disks[i]
 	if d.Found {
 		token, _, _ := strings.Cut(strings.TrimPrefix(name, "np-"), "-")
-		return name == disk.FoundName(disk.NameOf(d.Path), i, token)
+		kept := disk.FoundName(disk.NameOf(d.Path), i, token)
+		return name == kept || disk.TrimExtension(name) == disk.TrimExtension(disk.WithFormat(kept, d.Format))
 	}
 	return strings.HasPrefix(name, fmt.Sprintf("np-%s-%s-g", cmp.Or(d.Volume.UUID, in.UUID), d.Role))
 }

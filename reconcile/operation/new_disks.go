@@ -9,14 +9,10 @@ import (
 // poolFor returns the pool in which the instance gets new disks of a role, and their format. A config drive is a file,
 // so it goes to the host's default directory if the instance's pool holds none.
 func (r *Runner) poolFor(role hypervisor.DiskRole) (pool state.Pool, format string) {
-	traits := disk.TraitsOf(r.pool())
-	switch {
-	case role != hypervisor.DiskConfig:
-		return r.inst.Pool, traits.Format
-	case traits.Files:
-		return r.inst.Pool, disk.FileFormat
+	if role == hypervisor.DiskConfig {
+		return r.inst.Pool.FilePool(), disk.FileFormat
 	}
-	return state.Pool{Path: state.DefaultPool}, disk.FileFormat
+	return r.inst.Pool, r.inst.Pool.Traits().Format
 }
 
 // newDisk describes a disk to create. Its name is derived only here; afterwards the recorded path is used. Each host

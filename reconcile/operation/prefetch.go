@@ -55,11 +55,15 @@ type Prefetcher interface {
 // HasImage reports whether the pool that the operation works in is known to have an image.
 func (r *Runner) HasImage(ctx context.Context, from Prefetcher, address spec.Address) bool {
 	image, at, pool := r.wantedImage(address), cmp.Or(r.op.To, r.op.From), r.op.Pool
-	if image == nil || r.op.Action == state.CreateVolume || r.op.Action == state.MoveDisks {
+	if image == nil || r.op.Action == state.CreateVolume && r.imageToClone() == nil ||
+		r.op.Action == state.MoveDisks {
 		return false
 	}
 	if r.inst != nil {
 		at, pool = cmp.Or(at, r.inst.Host), r.inst.Pool
+	}
+	if r.op.Action == state.CreateVolume {
+		pool = r.op.Volume.Pool
 	}
 	h, err := r.host(ctx, at)
 	if err != nil {
@@ -73,7 +77,7 @@ func (r *Runner) HasImage(ctx context.Context, from Prefetcher, address spec.Add
 			}
 		}
 	}
-	_, err = from.Lookup(ctx, h, disk.HostPool(pool), r.pinDigest(*image))
+	_, err = from.Lookup(ctx, h, disk.HostPool(pool.ImagePool()), r.pinDigest(*image))
 	return err == nil
 }
 
@@ -82,7 +86,7 @@ func (r *Runner) Prefetch(ctx context.Context, from Prefetcher, address spec.Add
 	image := r.wantedImage(address)
 	switch {
 	case image == nil:
-	case r.op.Action == state.CreateVolume:
+	case r.op.Action == state.CreateVolume && r.imageToClone() == nil:
 		_, err = r.fetchVolumeContent(ctx)
 	default:
 		report, last := r.transferProgress("image "+image.Name), int64(-1)

@@ -73,14 +73,14 @@ func createFreshDisks(ctx context.Context, r *Runner) error {
 		r.setConfigDrive(r.withDriveType(d))
 	}
 	return r.createDestFiles(ctx, func(_ int, to state.Disk) error {
-		like := hypervisor.Volume{Format: to.Format, Bytes: to.Bytes}
+		var image Image
 		switch hypervisor.DiskRole(to.Role) {
 		case hypervisor.DiskConfig:
 			return r.writeDestConfigDrive(ctx, to)
 		case hypervisor.DiskRoot:
-			like.BackingPath = r.backing.Path
+			image = r.backing
 		}
-		return r.createLike(ctx, r.refOf(r.op.To, to), like)
+		return r.createDisk(ctx, content{r.refOf(r.op.To, to), to.Format}, to.Bytes, image)
 	})
 }
 

@@ -110,7 +110,7 @@ func copyOldDisks(ctx context.Context, r *Runner) error {
 			continue
 		}
 		to := r.refOf(r.inst.Host, d.Disk).Sibling(r.restoredName(d, r.lastAttempt(), d.Format))
-		if err := r.copyFromTrash(ctx, r.op.Swaps[at].Trash, to); err != nil {
+		if err := r.copyFromTrash(ctx, r.op.Swaps[at].Trash, content{to, d.Format}, d.Bytes); err != nil {
 			return fmt.Errorf("%s: %w", d.Name, err)
 		}
 		disks[d.Index].Path = to.Path()
@@ -119,8 +119,8 @@ func copyOldDisks(ctx context.Context, r *Runner) error {
 	return r.commitStep(ctx, state.StepCopied)
 }
 
-// copyFromTrash copies the disk of an entry to a new file.
-func (r *Runner) copyFromTrash(ctx context.Context, id string, to disk.Ref) error {
+// copyFromTrash copies the disk of an entry to a new volume, which is to have a size.
+func (r *Runner) copyFromTrash(ctx context.Context, id string, to content, bytes int64) error {
 	trash, ok := r.env.Record.State().Trash.Get(id)
 	if !ok {
 		return fmt.Errorf("%w: it is no longer in the trash", ErrInvalid)
@@ -132,6 +132,8 @@ func (r *Runner) copyFromTrash(ctx context.Context, id string, to disk.Ref) erro
 	}
 	v, err := r.readOldDisk(ctx, from, old)
 	switch {
+	case err == nil && !areFiles(from.Pool, to.Pool):
+		return r.copyContent(ctx, content{from, old.Format}, to, bytes)
 	case err != nil, v.BackingPath == "":
 	case r.inst.Found != nil: // Only a domain that has the disk can merge its chain.
 		err = fmt.Errorf("%w: %s has the backing file %s, which only %s has: "+
@@ -143,18 +145,18 @@ func (r *Runner) copyFromTrash(ctx context.Context, id string, to disk.Ref) erro
 	if err != nil {
 		return err
 	}
-	needed, free, err := r.measureRoomBeside(ctx, to, nil, v.Allocated)
+	needed, free, err := r.measureRoomBeside(ctx, to.Ref, nil, v.Allocated)
 	if err == nil && needed > free {
 		err = fmt.Errorf("%w: %w: its copy takes %d MiB, pool %s has %d left",
 			ErrInvalid, hypervisor.ErrNoSpace, needed/mib, to.Pool.Path, free/mib)
 	}
 	if err == nil {
-		err = r.createLike(ctx, to, v)
+		err = r.createLike(ctx, to.Ref, v)
 	}
 	if err != nil {
 		return err
 	}
-	return r.streamFile(ctx, from, to, v)
+	return r.streamFile(ctx, from, to.Ref, v)
 }
 
 // provideOldImage makes the previous root disk's backing image available in the instance's pool.

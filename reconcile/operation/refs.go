@@ -44,17 +44,27 @@ func (r *Runner) describeDisk(ctx context.Context, at disk.Ref, d state.Disk) (h
 }
 
 // createLike creates an empty file with the format and size of like. If that is an overlay, the file is backed by the
-// image that prepareBacking has provided, if any.
+// image that prepareBacking has provided, if any. A complete copy must follow; see disk.Ref.Create.
 func (r *Runner) createLike(ctx context.Context, at disk.Ref, like hypervisor.Volume) error {
+	if like.BackingPath != "" && disk.TraitsOf(at.Pool).Overlays {
+		return r.createDisk(ctx, content{at, like.Format}, like.Bytes, r.backing)
+	}
 	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 	if err != nil {
 		return err
 	}
-	var image Image
-	if like.BackingPath != "" {
-		image = r.backing
+	made, err := at.Create(ctx, h, like.Format, like.Bytes)
+	r.warnIfExposed(made)
+	return err
+}
+
+// createDisk creates a disk of a new name that is fit for a guest: a clone of an image, or blank for the zero Image.
+func (r *Runner) createDisk(ctx context.Context, at content, bytes int64, image Image) error {
+	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
+	if err != nil {
+		return err
 	}
-	made, err := at.Clone(ctx, h, image, like.Format, like.Bytes)
+	made, err := at.Clone(ctx, h, image, at.format, bytes)
 	r.warnIfExposed(made)
 	return err
 }
@@ -104,7 +114,7 @@ func (r *Runner) moveLabel(ctx context.Context, old disk.Ref, host spec.Address,
 	st := r.env.Record.State()
 	if recorded, ok := st.Volumes.Get(string(now.Volume.Address)); ok && recorded.UUID == now.Volume.UUID {
 		v, at := *recorded, r.refOf(host, now)
-		v.Host, v.Pool, v.Path = host, now.Volume.Pool, now.Path
+		v.Host, v.Pool, v.Path, v.Format = host, now.Volume.Pool, now.Path, now.Format
 		h, err := r.storageHostFor(ctx, host, at.Pool)
 		if err == nil {
 			err = VolumeLabel(st, &v).Write(ctx, h, at.Pool)

@@ -93,7 +93,8 @@ func (r *Runner) growDisk(ctx context.Context, d state.Disk) error {
 	}
 	seen, err := at.Get(ctx, h)
 	v := disk.Unmask(seen, d.Format)
-	if err != nil || v.Bytes > d.Bytes-mib { // Sizes are recorded in whole MiB.
+	mustTellGuest := r.op.Kind == state.Hot && !disk.TraitsOf(at.Pool).Grows && !slices.Contains(r.inst.Disks, d)
+	if err != nil || v.Bytes > d.Bytes-mib && !mustTellGuest { // Sizes are recorded in whole MiB.
 		return err
 	}
 	if seen.Format != v.Format && r.op.Kind != state.Hot {
@@ -103,6 +104,9 @@ func (r *Runner) growDisk(ctx context.Context, d state.Disk) error {
 	if err == nil && !off && r.op.Kind != state.Hot {
 		err = fmt.Errorf("%w: %s runs again: somebody else has started it", ErrInvalid, r.inst.Address)
 	}
+	if err == nil && !disk.TraitsOf(at.Pool).Grows { // The record must not count a size that the disk can't get.
+		err = at.Grow(ctx, h, d.Bytes)
+	}
 	if err == nil {
 		err = r.commitOnce(ctx, state.StepGrow)
 	}
@@ -110,9 +114,25 @@ func (r *Runner) growDisk(ctx context.Context, d state.Disk) error {
 		return err
 	}
 	if !off {
-		return h.ResizeDisk(ctx, r.inst.UUID, d.Path, d.Bytes)
+		return r.growOnline(ctx, h, at, d.Path, d.Bytes)
 	}
 	return at.Grow(ctx, h, d.Bytes)
+}
+
+// growOnline grows the disk that a running guest has under a path. Where disks don't grow, an administrator has
+// extended it, and the guest only learns of that.
+func (r *Runner) growOnline(ctx context.Context, h hypervisor.Host, at disk.Ref, path string, bytes int64) error {
+	if !disk.TraitsOf(at.Pool).Grows {
+		v, err := at.Get(ctx, h)
+		if err != nil {
+			return err
+		}
+		if v.Bytes < bytes {
+			return at.Grow(ctx, h, bytes)
+		}
+		bytes = v.Bytes
+	}
+	return h.ResizeDisk(ctx, r.inst.UUID, path, bytes)
 }
 
 // resizedInstance returns the instance with its new size.

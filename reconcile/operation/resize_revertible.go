@@ -22,7 +22,7 @@ func revertibleResizeSteps() []Step {
 			Do: createDiskImages, Undo: deleteDiskImages,
 		},
 		Step{
-			Name: "kept", Does: "Verify that the copies are complete qcow2 files of the right size. They are kept " +
+			Name: "kept", Does: "Verify that the copies are complete and of the right size. They are kept " +
 				"until the resize is confirmed or reverted.",
 			Do: verifyRevertCopies, Committed: true,
 		})

@@ -64,7 +64,7 @@ func atDest(do func(context.Context, *Runner) error) func(context.Context, *Runn
 func withRestoredFormats(op state.Operation, recorded *state.Instance) *state.Instance {
 	c := *recorded.OnItsOwn().Confirmed()
 	for _, i := range op.Backup.Into {
-		c.Disks[i].Format = disk.CopyFormat
+		c.Disks[i].Format = c.PoolOf(c.Disks[i]).Traits().Format
 	}
 	return &c
 }
@@ -162,7 +162,7 @@ func (r *Runner) makeDestDisk(ctx context.Context, chain []*state.Backup, i int,
 	if to.Role == string(hypervisor.DiskConfig) {
 		return r.writeDestConfigDrive(ctx, to)
 	}
-	return r.createLike(ctx, at, hypervisor.Volume{Format: to.Format, Bytes: to.Bytes})
+	return r.createDisk(ctx, content{at, to.Format}, to.Bytes, Image{})
 }
 
 // deleteFetchedAtDest deletes the disks of all attempts, and the layers that they were being merged from.
@@ -173,7 +173,7 @@ func deleteFetchedAtDest(ctx context.Context, r *Runner) error {
 	err := r.changeDomain(ctx, r.op.To, func(h hypervisor.Host) error { return h.EndCopy(ctx, r.inst.UUID) })
 	for _, i := range slices.Sorted(maps.Values(r.op.Backup.Into)) {
 		if err == nil {
-			err = r.deleteByPrefix(ctx, r.op.To, disk.HostPool(r.inst.PoolOf(r.inst.Disks[i])),
+			err = r.deleteByPrefix(ctx, r.op.To, disk.HostPool(r.inst.PoolOf(r.inst.Disks[i]).FilePool()),
 				func(token string) string { return r.newName(i, token) + "." })
 		}
 	}

@@ -51,7 +51,7 @@ func measureChain(ctx context.Context, open OpenPool, at disk.Ref, v hypervisor.
 	h, err := open(at.Pool)
 	for seen := map[string]bool{}; err == nil; {
 		bytes := v.Allocated
-		if disk.HasHeader(v.Format) {
+		if disk.HasHeader(v.Format) || !areFiles(at.Pool) {
 			if bytes, err = h.MeasureCopy(ctx, at.Pool, v.Name); err != nil {
 				return 0, err
 			}
@@ -91,7 +91,7 @@ func (r *Runner) checkRoomToMove(ctx context.Context, at disk.Ref, disks []state
 		if err != nil {
 			return err
 		}
-		if power.Active() || v.BackingPath != "" {
+		if power.Active() || v.BackingPath != "" || !areFiles(at.Pool, r.refOf(r.inst.Host, d).Pool) {
 			merged = append(merged, d)
 		} else {
 			verbatim += v.Allocated
@@ -117,6 +117,12 @@ func (r *Runner) measureRoomBeside(
 	pool, err := h.EnsurePool(ctx, at.Pool)
 	if err != nil {
 		return 0, 0, err
+	}
+	if !disk.TraitsOf(at.Pool).Thin {
+		for _, d := range disks {
+			other += d.Bytes
+		}
+		return other, pool.Available, nil
 	}
 	open := func(p hypervisor.Pool) (hypervisor.Host, error) { return r.storageHostFor(ctx, r.inst.Host, p) }
 	needed, err = CopyBytes(ctx, open, r.inst, disks, pool.Available-other)

@@ -66,6 +66,7 @@ func (r *Runner) Run(ctx context.Context) Outcome {
 		o.TryOtherHost = false // Only the text of the original error was kept.
 		return o
 	}
+	r.endConversions(ctx)
 	if !r.resumed {
 		if err := r.retryUnanswered(ctx, func() error { return r.checkFoundDisks(ctx) }); err != nil {
 			return r.handleFailure(ctx, seq, 0, err)
@@ -294,6 +295,7 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 	if unabortable.isCreateOnDeadHost(ctx) {
 		reached = nil
 	}
+	r.endConversions(ctx)
 	for i := len(reached) - 1; i >= 0; i-- {
 		s := reached[i]
 		if s.Undo == nil || !r.resumed && !r.begun[s.Name] {

@@ -349,3 +349,6 @@ func (r *Runner) hostName(address spec.Address) string {
 func (r *Runner) pool() hypervisor.Pool {
 	return disk.HostPool(r.inst.Pool)
 }
+
+// cachePool returns the pool of the instance's images and media.
+func (r *Runner) cachePool() hypervisor.Pool { return disk.HostPool(r.inst.Pool.ImagePool()) }

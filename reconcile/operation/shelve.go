@@ -23,8 +23,8 @@ func shelveSteps() []Step {
 		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},
 		{Name: "copy", Does: "Copy each disk, including its backing chain, into a separate image.", Is: hasDiskImages,
 			Do: createDiskImages, Undo: deleteDiskImages},
-		{Name: "verify", Does: "Verify that the images are complete, standalone qcow2 files of the right size, and " +
-			"record their checksums.", Do: verifyDiskImages},
+		{Name: "verify", Does: "Verify that the images are complete, standalone and of the right size, and " +
+			"record the checksums of files.", Do: verifyDiskImages},
 		{Name: "label", Does: "Write the label that identifies the images if the record is lost.", Do: labelShelved},
 		{Name: "undefine", Does: "Undefine the domain, unless the guest has run since its disks were copied.",
 			Do: undefineShelved},
@@ -69,7 +69,8 @@ func (r *Runner) diskImages(token string) []state.Disk {
 	images := r.dataDisks()
 	for i := range images {
 		d := &images[i]
-		d.Path = disk.Named(r.inst.Host, r.imagePool(), r.imageCopyName(d.Role, token)).Path()
+		d.Format = state.FormatAfterMove(*d, r.inst.PoolOf(*d), r.op.Pool)
+		d.Path = r.imageCopyRef(r.imagePool(), d.Role, token).Path()
 		d.Pool = state.Pool{} // The image is not beside its disk.
 	}
 	return images
@@ -112,7 +113,14 @@ func createDiskImages(ctx context.Context, r *Runner) error {
 	tokens := r.attempts()
 	token, disks := tokens[len(tokens)-1], r.dataDisks()
 	for i, image := range r.diskImages(token) {
-		into, err := disk.At(r.inst.Host, r.op.Pool, image.Path).Create(ctx, h, image.Format, image.Bytes)
+		from, to := r.refOf(r.inst.Host, disks[i]), disk.At(r.inst.Host, r.op.Pool, image.Path)
+		if !areFiles(from.Pool, to.Pool) {
+			if err := r.copyStoppedDisk(ctx, disks[i], to, hypervisor.Volume{}); err != nil {
+				return err
+			}
+			continue
+		}
+		into, err := to.Create(ctx, h, image.Format, image.Bytes)
 		if err != nil {
 			return err
 		}
@@ -120,7 +128,7 @@ func createDiskImages(ctx context.Context, r *Runner) error {
 			r.reportBytes("copying its "+image.Role+" disk", now)
 		})
 		if err == nil {
-			err = r.takeFingerprint(ctx, r.refOf(r.inst.Host, disks[i]))
+			err = r.takeFingerprint(ctx, from)
 		}
 		if err != nil {
 			return err

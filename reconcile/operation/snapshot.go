@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -49,8 +50,8 @@ func imageSteps() []Step {
 		{Name: "copy",
 			Does: "Take a point-in-time copy of the root disk, with file systems frozen if the guest has an agent.",
 			Is:   isRootCopied, Do: copyRoot, Undo: deleteSnapshotFiles},
-		{Name: "verify", Does: "Verify that the copy is a complete, standalone qcow2 file of the right size, and " +
-			"record its checksum.", Do: verifySnapshot},
+		{Name: "verify", Does: "Verify that the copy is complete, standalone and of the right size, and " +
+			"record the checksum of a file.", Do: verifySnapshot},
 		{Name: "label", Does: "Write the label that identifies the file if the record is lost.", Do: labelSnapshot},
 	}
 }
@@ -72,8 +73,9 @@ func (r *Runner) latestSnapshotFile() (state.Disk, bool) {
 }
 
 func (r *Runner) snapshotFile(root state.Disk, token string) state.Disk {
-	at := r.inPool(r.inst.Host, disk.SnapshotName(r.inst.UUID, token))
-	return state.Disk{Role: root.Role, Path: at.Path(), Format: disk.CopyFormat, Bytes: root.Bytes}
+	format := r.inst.Pool.Traits().Format
+	at := r.inPool(r.inst.Host, disk.WithFormat(disk.SnapshotName(r.inst.UUID, token), format))
+	return state.Disk{Role: root.Role, Path: at.Path(), Format: format, Bytes: root.Bytes}
 }
 
 // isRootCopied reports whether the file of the latest attempt is complete and still exists.
@@ -142,7 +144,7 @@ func copyRoot(ctx context.Context, r *Runner) error {
 
 func deleteSnapshotFiles(ctx context.Context, r *Runner) error {
 	return r.deleteCopies(ctx, r.pool(), func(token string) []string {
-		return []string{disk.SnapshotName(r.inst.UUID, token)}
+		return []string{disk.NameOf(r.snapshotFile(state.Disk{}, token).Path)}
 	})
 }
 
@@ -187,6 +189,9 @@ func verifySnapshot(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
+	if read.Digest == "" { // Its name is unique and it never changes, so that identifies it in caches.
+		read.Digest = fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(image.Path)))
+	}
 	r.snapshot = &state.DiskSnapshot{
 		Host: r.inst.Host, Pool: r.inst.Pool, Disk: image, Digest: read.Digest, FileBytes: read.FileBytes,
 		Still: r.isCommitted(stepQuiesced), Running: r.isCommitted(stepQuiesced) || r.isCommitted(stepUnquiesced),
@@ -227,7 +232,7 @@ func (r *Runner) hardwareProperties(ctx context.Context) (map[string]string, err
 }
 
 // verifyCopy reads the whole copy of a disk, checks its format and size, and returns it with the digest that identifies
-// it from then on.
+// it from then on. Of a volume that is no file it checks only the size, because its zeros would be read too.
 func (r *Runner) verifyCopy(ctx context.Context, pool hypervisor.Pool, image state.Disk) (state.DiskImage, error) {
 	h, err := r.storageHostFor(ctx, r.inst.Host, pool)
 	if err != nil {
@@ -237,6 +242,12 @@ func (r *Runner) verifyCopy(ctx context.Context, pool hypervisor.Pool, image sta
 	v, err := at.Get(ctx, h)
 	if err != nil {
 		return state.DiskImage{}, err
+	}
+	if !areFiles(pool) {
+		if v.Bytes < image.Bytes {
+			err = fmt.Errorf("the copy of the %s disk has %d bytes, not %d", image.Role, v.Bytes, image.Bytes)
+		}
+		return state.DiskImage{Disk: image, FileBytes: v.FileBytes}, err
 	}
 	sum, head := sha256.New(), &disk.HeaderWriter{}
 	read := &countingWriter{Writer: io.MultiWriter(sum, head)}
@@ -258,19 +269,23 @@ func (r *Runner) verifyCopy(ctx context.Context, pool hypervisor.Pool, image sta
 // ensureSnapshotImage makes a snapshot usable as a backing file in the instance's pool on a host. In its own pool the
 // snapshot is used directly; any other pool gets a copy in its image cache.
 func (r *Runner) ensureSnapshotImage(ctx context.Context, to spec.Address, s *state.DiskSnapshot) (Image, error) {
-	h, err := r.storageHost(ctx, to)
+	h, err := r.storageHostFor(ctx, to, r.cachePool())
 	if err != nil {
 		return Image{}, err
 	}
 	image := Image{Path: s.Disk.Path, Format: s.Disk.Format, Bytes: s.Disk.Bytes, Digest: s.Digest}
-	if state.PoolKey(s.Host, s.Pool) == state.PoolKey(to, r.inst.Pool) {
-		_, err := disk.At(to, r.inst.Pool, s.Disk.Path).Get(ctx, h)
+	isCopiedAnyway := !r.inst.Pool.Traits().Clones && !s.Pool.Traits().Files && (s.Pool.Shared || s.Host == to)
+	if state.PoolKey(s.Host, s.Pool) == state.PoolKey(to, r.inst.Pool) || isCopiedAnyway {
+		_, err := r.readFile(ctx, disk.At(to, s.Pool, s.Disk.Path))
 		if errors.Is(err, hypervisor.ErrNotFound) {
 			err = fmt.Errorf("%w: the file of %s is gone: %w", ErrImage, s.Address, err)
 		}
 		return image, err
 	}
-	got, err := r.env.Images.Find(ctx, h, r.pool(), spec.CacheKey(s.Address, s.Digest), s.Disk.Format)
+	if !s.Pool.Traits().Files {
+		return r.cacheRawSnapshot(ctx, h, to, s)
+	}
+	got, err := r.env.Images.Find(ctx, h, r.cachePool(), spec.CacheKey(s.Address, s.Digest), s.Disk.Format)
 	if !errors.Is(err, hypervisor.ErrNotFound) {
 		return got, err
 	}
@@ -280,6 +295,27 @@ func (r *Runner) ensureSnapshotImage(ctx context.Context, to spec.Address, s *st
 		}
 	}
 	return got, err
+}
+
+// cacheRawSnapshot is sendSnapshot for a snapshot that is no file.
+func (r *Runner) cacheRawSnapshot(
+	ctx context.Context, h hypervisor.Host, to spec.Address, s *state.DiskSnapshot,
+) (Image, error) {
+	from, pool := content{disk.At(s.Host, s.Pool, s.Disk.Path), s.Disk.Format}, r.cachePool()
+	format := disk.TraitsOf(pool).Format
+	// The copy outlasts this call while other operations wait for it, so it gets a runner of its own.
+	copier := *r
+	copier.claimChecked, copier.hosts = maps.Clone(r.claimChecked), maps.Clone(r.hosts)
+	copier.inst = nil // Its steps leave the recorded instance alone.
+	file := disk.NewCopiedFile(format, s.Disk.Bytes, s.Digest, func(ctx context.Context, volume string) error {
+		err := copier.fillContent(ctx, from, content{disk.Named(to, pool, volume), format})
+		if errors.Is(err, ErrLost) { // Only this operation may be over, so the others try again.
+			return fmt.Errorf("%w: %v", hypervisor.ErrUnknown, err)
+		}
+		return err
+	})
+	file.Of = s.Address
+	return r.env.Images.EnsureFile(ctx, h, pool, file, nil)
 }
 
 // sendSnapshot copies a snapshot into the image cache of the instance's pool on a host.

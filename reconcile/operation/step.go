@@ -91,6 +91,9 @@ var sequences = sync.OnceValue(Steps)
 
 // sequenceOf returns the steps of op.
 func sequenceOf(op state.Operation) (Sequence, error) {
+	if op.Action == state.CreateVolume && op.Kind == "" && op.Volume != nil && !op.Volume.Pool.Traits().Thin {
+		op.Kind = state.FromImage // It is filled with zeros.
+	}
 	for _, s := range sequences() {
 		if s.Action == op.Action && s.Kind == op.Kind {
 			return s, nil

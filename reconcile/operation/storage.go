@@ -46,6 +46,23 @@ func (r *Runner) storageHostFor(
 	return h, nil
 }
 
+// openRawPools makes the pools without files that an instance has disks in usable on a host. QEMU needs no pool to
+// open a file, but a login or an active volume group for those.
+func (r *Runner) openRawPools(ctx context.Context, host spec.Address, inst *state.Instance) error {
+	for _, d := range inst.Disks {
+		if pool := disk.HostPool(inst.PoolOf(d)); !d.Borrowed && !areFiles(pool) {
+			if _, err := r.storageHostFor(ctx, host, pool); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// stepFilledPrefix is committed with the name of a new disk that isn't thin, once that has its content. Before, no
+// domain has the disk. Afterwards it is never filled again.
+const stepFilledPrefix = "filled "
+
 // ensureVolume creates a new disk of the instance unless it exists: a clone of an image, or blank for the zero Image.
 //
 // An existing volume with other parameters was left half-made by a hypervisor crash. It holds no data and is recreated.
@@ -58,6 +75,9 @@ func (r *Runner) ensureVolume(ctx context.Context, d state.Disk, image Image) er
 		return err
 	}
 	want := disk.Volume{Name: at.Name, Format: d.Format, Bytes: d.Bytes, Backing: image}
+	if !disk.TraitsOf(at.Pool).Thin {
+		return r.fillOnce(ctx, h, at, want)
+	}
 	want.Unique = r.op.Action == state.Create && r.op.Kind == "" && !r.resumed && len(r.op.Tried) == 0 // The UUID is new.
 	made, err := disk.EnsureVolume(ctx, h, at.Pool, want)
 	r.warnIfExposed(made)
@@ -71,6 +91,18 @@ func (r *Runner) ensureVolume(ctx context.Context, d state.Disk, image Image) er
 	want.Unique = false
 	_, err = disk.EnsureVolume(ctx, h, at.Pool, want)
 	return err
+}
+
+func (r *Runner) fillOnce(ctx context.Context, h hypervisor.Host, at disk.Ref, want disk.Volume) error {
+	if r.isCommitted(stepFilledPrefix + at.Name) {
+		_, err := at.Get(ctx, h)
+		return err
+	}
+	want.Progress = r.transferProgress("filling " + at.Name)
+	if _, err := disk.EnsureVolume(ctx, h, at.Pool, want); err != nil {
+		return err
+	}
+	return r.commitStep(ctx, stepFilledPrefix+at.Name)
 }
 
 // warnIfExposed warns of a new file that every user of its host can open, once per pool and revision.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -50,7 +51,8 @@ func checkSameFiles(ctx context.Context, r *Runner) error {
 			if err != nil {
 				return err
 			}
-			if now, exists := infos[id.Path]; exists && (now.Bytes != id.Bytes || now.Modified != id.Modified) {
+			if now, exists := infos[id.Path]; exists &&
+				(now.Bytes != id.Bytes || disk.VersionOf(id.Path, now) != id.Modified) {
 				return fmt.Errorf("%w: %s on %s was changed or replaced after it went to the trash: if it is the "+
 					"right disk, give it to a domain with virsh, and adopt that", ErrInvalid, id.Path, r.hostName(at))
 			}

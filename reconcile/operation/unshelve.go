@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -115,7 +116,8 @@ func (r *Runner) copyImagesToDisks(ctx context.Context, s *state.Shelved) ([]sta
 func (r *Runner) imageCopies(s *state.Shelved) (disks []state.Disk) {
 	for _, image := range s.Images {
 		d := image.Disk
-		d.Path = r.inPool(r.inst.Host, r.imageCopyName(d.Role, r.lastAttempt())).Path()
+		d.Format = state.FormatAfterMove(d, s.Pool, r.inst.Pool)
+		d.Path = r.imageCopyRef(r.pool(), d.Role, r.lastAttempt()).Path()
 		disks = append(disks, d)
 	}
 	return disks
@@ -123,11 +125,12 @@ func (r *Runner) imageCopies(s *state.Shelved) (disks []state.Disk) {
 
 // wasImageCopyWritten reports whether the copy of an image has changed since it was complete.
 func (r *Runner) wasImageCopyWritten(ctx context.Context, at disk.Ref) (bool, error) {
-	if r.isCommitted("define") && r.undoCause() != nil { // startUnshelved has compared its content.
+	if r.isCommitted("define") && r.undoCause() != nil && !r.convertsImages() { // startUnshelved has compared its content.
 		return false, nil
 	}
 	for _, token := range r.attempts() {
-		if at.Name == r.imageCopyName(string(disk.RoleOf(at.Name)), token) && r.isCommitted(stepCopiedPrefix+token) {
+		if at.Name == r.imageCopyRef(r.pool(), string(disk.RoleOf(at.Name)), token).Name &&
+			r.isCommitted(stepCopiedPrefix+token) {
 			unwritten, err := r.areUnwritten(ctx, token, at)
 			return !unwritten, err
 		}
@@ -135,15 +138,23 @@ func (r *Runner) wasImageCopyWritten(ctx context.Context, at disk.Ref) (bool, er
 	return false, nil
 }
 
-func (r *Runner) imageCopyName(role, token string) string {
-	return disk.MovedName(r.inst.UUID, hypervisor.DiskRole(role), r.inst.Generation, token, disk.CopyFormat)
+// convertsImages reports whether an unshelve makes disks that can't be compared with its images byte for byte.
+func (r *Runner) convertsImages() bool {
+	s, ok := r.env.Record.State().Shelved.Get(string(r.op.Instance))
+	return ok && !s.InReach(r.inst.Host) && !areFiles(disk.HostPool(s.Pool), r.pool())
+}
+
+// imageCopyRef refers to an attempt's image of a disk, or its copy of such an image.
+func (r *Runner) imageCopyRef(pool hypervisor.Pool, role, token string) disk.Ref {
+	name := disk.MovedName(r.inst.UUID, hypervisor.DiskRole(role), r.inst.Generation, token, disk.TraitsOf(pool).Format)
+	return disk.Named(r.inst.Host, pool, name)
 }
 
 // deleteImageCopies deletes the copies of all attempts, never the images themselves.
 func deleteImageCopies(ctx context.Context, r *Runner) error {
 	for _, token := range r.attempts() {
 		for _, role := range []hypervisor.DiskRole{hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap} {
-			if err := r.deleteFile(ctx, r.inPool(r.inst.Host, r.imageCopyName(string(role), token))); err != nil {
+			if err := r.deleteFile(ctx, r.imageCopyRef(r.pool(), string(role), token)); err != nil {
 				return err
 			}
 		}
@@ -171,6 +182,15 @@ func (r *Runner) copyImage(ctx context.Context, s *state.Shelved, image state.Di
 		return err
 	}
 	from := disk.At(s.Host, s.Pool, image.Disk.Path)
+	if r.convertsImages() {
+		if image.Digest != "" {
+			sum, _, err := r.hashVolume(ctx, source, from, "verifying "+from.Name)
+			if err := cmp.Or(err, r.checkImageSum(image, sum)); err != nil {
+				return err
+			}
+		}
+		return r.copyContent(ctx, content{from, image.Disk.Format}, content{to, disk.TraitsOf(to.Pool).Format}, 0)
+	}
 	v, err := from.Get(ctx, source)
 	if err != nil {
 		return err
@@ -190,7 +210,11 @@ func (r *Runner) copyImage(ctx context.Context, s *state.Shelved, image state.Di
 	}); err != nil {
 		return errors.Join(d.failure(), err)
 	}
-	if sum := fmt.Sprintf("sha256:%x", sent.Sum(nil)); image.Digest != "" && sum != image.Digest {
+	return r.checkImageSum(image, sent.Sum(nil))
+}
+
+func (r *Runner) checkImageSum(image state.DiskImage, read []byte) error {
+	if sum := fmt.Sprintf("sha256:%x", read); image.Digest != "" && sum != image.Digest {
 		return fmt.Errorf("%w: %s isn't what it was when %s was shelved: %s, not %s",
 			ErrImage, image.Disk.Path, r.inst.Address, sum, image.Digest)
 	}

@@ -17,11 +17,23 @@ const stepWritten = "written since"
 // startUnshelved starts an unshelved instance. If the host refuses permanently, it is abandoned as in a create,
 // provided that no data is lost.
 func startUnshelved(ctx context.Context, r *Runner) error {
+	matches := r.disksMatchImages
+	if r.convertsImages() { // A refused start may change fingerprints too. The undo then trashes the disks.
+		var disks []disk.Ref
+		for _, d := range r.dataDisks() {
+			disks = append(disks, r.refOf(r.inst.Host, d))
+		}
+		unwritten, err := r.areUnwritten(ctx, r.lastAttempt(), disks...)
+		if err != nil {
+			return err
+		}
+		matches = func(context.Context) (bool, error) { return unwritten, nil }
+	}
 	refused := r.startDomain(ctx)
 	if refused == nil || isUnanswered(refused) || !isHostSpecific(refused) || r.isCommitted(stepWritten) {
 		return refused
 	}
-	unchanged, err := r.releaseDomain(ctx)
+	unchanged, err := r.releaseDomain(ctx, matches)
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w; whether another host may have it isn't known: %w", refused, err)
@@ -39,7 +51,9 @@ func startUnshelved(ctx context.Context, r *Runner) error {
 // releaseDomain undefines the domain that the host refused to start, and reports whether the images still hold all data
 // of the disks. No late start can succeed afterwards, so the comparison stays valid. A guest that an earlier call has
 // started is left alone.
-func (r *Runner) releaseDomain(ctx context.Context) (unchanged bool, err error) {
+func (r *Runner) releaseDomain(
+	ctx context.Context, matches func(context.Context) (bool, error),
+) (unchanged bool, err error) {
 	err = r.retryUnanswered(ctx, func() error {
 		if d, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation); err != nil ||
 			d != nil && (d.Power.Active() || d.Held) {
@@ -51,7 +65,7 @@ func (r *Runner) releaseDomain(ctx context.Context) (unchanged bool, err error) 
 		if gone, err := isGone(ctx, r); err != nil || !gone {
 			return err
 		}
-		unchanged, err = r.disksMatchImages(ctx)
+		unchanged, err = matches(ctx)
 		if err == nil && !unchanged {
 			err = r.commitStep(ctx, stepWritten)
 		}

@@ -103,7 +103,7 @@ func withCurrentFile(st state.State, planned *state.Volume) *state.Volume {
 	}
 	v := *planned
 	if now, ok := st.Volumes.Get(string(v.Address)); ok && now.UUID == v.UUID {
-		v.Pool, v.Path = now.Pool, now.Path
+		v.Pool, v.Path, v.Format = now.Pool, now.Path, now.Format
 	}
 	return &v
 }
@@ -154,7 +154,7 @@ func hasGrown(ctx context.Context, r *Runner) (bool, error) {
 		return false, err
 	}
 	got, err := disk.At(r.volumeHost(), v.Pool, v.Path).Get(ctx, h)
-	return err == nil && got.Bytes >= v.Bytes, err
+	return err == nil && got.Bytes >= v.Bytes && v.Pool.Traits().Grows, err // See growOnline.
 }
 
 // volumeHost returns the host through which to reach the volume. For an attached volume that is its instance's current
@@ -181,7 +181,7 @@ func growVolume(ctx context.Context, r *Runner) error {
 			return err
 		}
 		if d.Power.Active() {
-			return h.ResizeDisk(ctx, r.inst.UUID, v.Path, v.Bytes)
+			return r.growOnline(ctx, h, disk.At(r.inst.Host, v.Pool, v.Path), v.Path, v.Bytes)
 		}
 	}
 	return disk.At(r.volumeHost(), v.Pool, v.Path).Grow(ctx, h, v.Bytes)

@@ -27,6 +27,9 @@ func fillVolume(ctx context.Context, r *Runner) error {
 		return err
 	}
 	v, pool := r.op.Volume, disk.HostPool(r.op.Volume.Pool)
+	if image := r.imageToClone(); image != nil {
+		return r.cloneVolume(ctx, image)
+	}
 	file, err := r.fetchVolumeContent(ctx)
 	if err != nil {
 		return err
@@ -43,16 +46,47 @@ func fillVolume(ctx context.Context, r *Runner) error {
 	if file == nil {
 		made, err = disk.EnsureVolume(ctx, h, pool, disk.Volume{Name: name, Format: v.Format, Bytes: v.Bytes})
 	} else {
-		made, err = file.Fill(ctx, h, pool, name, r.transferProgress("filling "+v.Address.Short()))
+		made, err = file.Fill(ctx, h, pool, name, v.Bytes, r.transferProgress("filling "+v.Address.Short()))
 	}
-	if r.warnIfExposed(made); err != nil || file == nil || file.VirtualSize == v.Bytes {
+	r.warnIfExposed(made)
+	return err
+}
+
+// imageToClone returns the image of a new volume if the volume is to be its clone, or else nil. A volume is never an
+// overlay, which would need its image wherever it goes.
+func (r *Runner) imageToClone() *spec.Image {
+	want, traits := r.desired.Index.Volumes[r.op.Volume.Address], r.op.Volume.Pool.Traits()
+	if want == nil || want.Disk != "" || !traits.Clones || traits.Overlays {
+		return nil
+	}
+	return r.desired.Index.Images[want.Image]
+}
+
+func (r *Runner) cloneVolume(ctx context.Context, image *spec.Image) error {
+	v := r.op.Volume
+	at := disk.At(r.op.To, v.Pool, disk.MovedName(v.UUID, hypervisor.DiskVolume, 0, newToken(), v.Format))
+	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
+	if err != nil {
 		return err
 	}
-	return disk.Named(r.op.To, pool, name).Grow(ctx, h, v.Bytes)
+	got, err := r.env.Images.EnsureImage(ctx, h, at.Pool, r.pinDigest(*image), r.transferProgress("image "+image.Name))
+	if r.noteUpload(at.Host, v.Pool, image.Address, got); err != nil {
+		return err
+	}
+	if got.Bytes > v.Bytes {
+		return volumeTooSmall(v, image.Address, got.Bytes)
+	}
+	if err := r.commitStep(ctx, state.StepFilling+at.Name); err != nil {
+		return err
+	}
+	return r.createDisk(ctx, content{at, v.Format}, v.Bytes, got)
 }
 
 // fetchVolumeContent returns the disk that the volume's block names, or nil if that is blank.
 func (r *Runner) fetchVolumeContent(ctx context.Context) (*disk.File, error) {
+	if r.op.Kind == "" {
+		return nil, nil
+	}
 	v := r.op.Volume
 	want := r.desired.Index.Volumes[v.Address]
 	if want == nil || r.wantedImage(want.Image) == nil {
@@ -66,10 +100,14 @@ func (r *Runner) fetchVolumeContent(ctx context.Context) (*disk.File, error) {
 	case err != nil:
 		return nil, err
 	case file.VirtualSize > v.Bytes:
-		return nil, fmt.Errorf("%w: %s has %d MiB, and its disk in %s needs size = \"%dMiB\"",
-			ErrInvalid, v.Address, v.Bytes/mib, want.Image, (file.VirtualSize+mib-1)/mib)
+		return nil, volumeTooSmall(v, want.Image, file.VirtualSize)
 	}
 	return &file, nil
+}
+
+func volumeTooSmall(v *state.Volume, image spec.Address, needed int64) error {
+	return fmt.Errorf("%w: %s has %d MiB, and its disk in %s needs size = \"%dMiB\"",
+		ErrInvalid, v.Address, v.Bytes/mib, image, (needed+mib-1)/mib)
 }
 
 // deleteFilledFiles deletes the files of all attempts, which no guest has had.
@@ -77,7 +115,15 @@ func deleteFilledFiles(ctx context.Context, r *Runner) error {
 	lone := *r
 	lone.inst = loneVolume(r.op)
 	for _, name := range r.op.FilledFiles() {
-		if err := lone.deleteFile(ctx, disk.Named(r.op.To, disk.HostPool(r.op.Volume.Pool), name)); err != nil {
+		at := disk.At(r.op.To, r.op.Volume.Pool, name)
+		h, err := r.storageHostFor(ctx, at.Host, at.Pool)
+		if err == nil {
+			err = at.DropStage(ctx, h)
+		}
+		if err == nil {
+			err = lone.deleteFile(ctx, at)
+		}
+		if err != nil {
 			return err
 		}
 	}

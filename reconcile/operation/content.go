@@ -1,0 +1,168 @@
+package operation
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// content is a volume and its format.
+type content struct {
+	disk.Ref
+	format string
+}
+
+// areFiles reports whether all of these pools hold files. A disk goes from one to another without being converted.
+func areFiles(pools ...hypervisor.Pool) bool {
+	return !slices.ContainsFunc(pools, func(p hypervisor.Pool) bool { return !disk.TraitsOf(p).Files })
+}
+
+// renameTo returns the change that gives a domain the disk to in place of a volume.
+func renameTo(from string, to state.Disk) hypervisor.DiskRename {
+	rename := hypervisor.DiskRename{From: from, To: to.Path}
+	if !hypervisor.TypeOf(from).Traits().Files || !hypervisor.TypeOf(to.Path).Traits().Files {
+		rename.Format = to.Format
+	}
+	return rename
+}
+
+// copyContent creates a volume of at least bytes, with the content of one that nothing writes to, and depending on no
+// other. The two may differ in host, type of pool and format. The caller commits the new name first, and deletes the
+// volume after a failure.
+func (r *Runner) copyContent(ctx context.Context, from, to content, bytes int64) error {
+	if from.Pool.Shared {
+		from.Host = to.Host
+	}
+	v, err := r.readFile(ctx, from.Ref)
+	if err != nil {
+		return err
+	}
+	size := (disk.Unmask(v, from.format).Bytes + 511) &^ 511
+	if !disk.TraitsOf(to.Pool).Grows {
+		size = max(size, bytes)
+	}
+	if err := r.createLike(ctx, to.Ref, hypervisor.Volume{Format: to.format, Bytes: size}); err != nil {
+		return err
+	}
+	if err := r.fillContent(ctx, from, to); err != nil || size >= bytes {
+		return err
+	}
+	h, err := r.storageHostFor(ctx, to.Host, to.Pool)
+	if err != nil {
+		return err
+	}
+	return to.Grow(ctx, h, bytes)
+}
+
+// fillContent is copyContent for a volume that exists. The data stays on one host if that reaches both pools.
+func (r *Runner) fillContent(ctx context.Context, from, to content) error {
+	if from.Pool.Shared {
+		from.Host = to.Host
+	} else if to.Pool.Shared {
+		to.Host = from.Host
+	}
+	if from.Host == to.Host {
+		return r.convert(ctx, from, to)
+	}
+	defer r.endConversions(ctx)
+	v, err := r.readFile(ctx, from.Ref)
+	if v = disk.Unmask(v, from.format); err != nil {
+		return err
+	}
+	if v.BackingPath != "" || from.format != to.format && to.format == disk.CopyFormat {
+		flat, err := r.createStage(ctx, from.Ref, v.Bytes)
+		if err == nil {
+			err = r.convert(ctx, from, flat)
+		}
+		if err == nil {
+			v, err = r.readFile(ctx, flat.Ref)
+		}
+		if from = flat; err != nil {
+			return err
+		}
+	}
+	if from.format == to.format {
+		return r.streamFile(ctx, from.Ref, to.Ref, v)
+	}
+	stage, err := r.createStage(ctx, to.Ref, v.Bytes)
+	if err == nil {
+		err = r.streamFile(ctx, from.Ref, stage.Ref, v)
+	}
+	if err != nil {
+		return err
+	}
+	return r.convert(ctx, stage, to)
+}
+
+// convert has one host copy between two of its volumes.
+func (r *Runner) convert(ctx context.Context, from, to content) error {
+	if _, err := r.storageHostFor(ctx, to.Host, from.Pool); err != nil {
+		return err
+	}
+	h, err := r.storageHostFor(ctx, to.Host, to.Pool)
+	if err == nil {
+		err = r.commitConversion(ctx, to.Ref)
+	}
+	if err != nil {
+		return err
+	}
+	source := hypervisor.Content{Path: from.Path(), Format: from.format}
+	return to.CopyFrom(ctx, h, source, to.format, r.transferProgress("copying "+from.Name))
+}
+
+// stepConvertingPrefix is followed by a disk.Ref in JSON: a volume that its host may be copying into, or a temporary
+// file that may exist.
+const stepConvertingPrefix = "converting "
+
+func (r *Runner) commitConversion(ctx context.Context, at disk.Ref) error {
+	text, _ := json.Marshal(conversion{at.Host, at.RecordedPool(), at.Name})
+	return r.commitOnce(ctx, stepConvertingPrefix+string(text))
+}
+
+// conversion is the stored form of a disk.Ref.
+type conversion struct {
+	Host spec.Address `json:"host"`
+	Pool state.Pool   `json:"pool"`
+	Name string       `json:"name"`
+}
+
+// createStage creates a temporary file on the host of a volume.
+func (r *Runner) createStage(ctx context.Context, near disk.Ref, bytes int64) (content, error) {
+	stage := content{near.FileBeside("np-" + newToken() + ".layer"), disk.CopyFormat}
+	if err := r.commitConversion(ctx, stage.Ref); err != nil {
+		return stage, err
+	}
+	return stage, r.createLike(ctx, stage.Ref, hypervisor.Volume{Format: stage.format, Bytes: bytes})
+}
+
+// endConversions ends the copies of this and earlier runs, and deletes their temporary files. It waits for no host.
+func (r *Runner) endConversions(ctx context.Context) {
+	for _, step := range slices.Backward(r.op.Steps) {
+		var c conversion
+		text, ok := strings.CutPrefix(step, stepConvertingPrefix)
+		if !ok || json.Unmarshal([]byte(text), &c) != nil || r.isFenced(c.Host) {
+			continue
+		}
+		at := disk.At(c.Host, c.Pool, c.Name)
+		h, err := r.storageHostFor(ctx, at.Host, at.Pool)
+		if err == nil {
+			err = at.EndCopy(ctx, h)
+		}
+		if !disk.IsAuxiliary(at.Name) {
+			continue
+		}
+		if err == nil {
+			err = disk.Delete(ctx, h, at.Pool, at.Name)
+		}
+		if err != nil && ctx.Err() == nil {
+			r.warn(fmt.Sprintf("the temporary file %s may be left on %s: %v", at.Path(), r.hostName(at.Host), err))
+		}
+	}
+}
