@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,7 +44,7 @@ func (i Images) ConfigDrive(
 	if key := desired.Index.Keypairs[want.Keypair]; key != nil {
 		drive.PublicKeys, drive.KeyName = []string{key.PublicKey}, key.Name
 	}
-	isWindows := want.IsWindows(desired.Index.Images[want.Image])
+	isWindows := want.IsWindows(cmp.Or(inst.BootImage.Requirements(), desired.Index.Images[want.Image]))
 	for _, n := range inst.NICs {
 		nic, err := guestNIC(n, desired.Index.Networks[n.Network])
 		if err != nil {

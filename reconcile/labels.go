@@ -51,6 +51,9 @@ func wantedLabels(st state.State) map[string]*poolLabels {
 		p.want = append(p.want, operation.SnapshotLabel(st, s))
 	}
 	for _, s := range st.Shelved.All() {
+		if len(s.Images) == 0 {
+			continue
+		}
 		p := at(s.Host, s.Pool)
 		p.want = append(p.want, operation.ShelvedLabel(st, s))
 	}

@@ -37,12 +37,12 @@ type XMLEdit struct {
 }
 
 // IsBlank reports whether the instance begins with an empty root disk, on which a system has to be installed.
-func (in *Instance) IsBlank() bool { return in.Image == "" && in.Adopt == nil }
+func (in *Instance) IsBlank() bool { return in.Image == "" && in.Adopt == nil && in.BootVolume() == "" }
 
 // Boots returns the devices that the guest tries, in order, or nil for its root disk alone. Firmware skips an empty
 // disk, so by default a blank instance runs its installer until there is a system, and that system from then on.
 func (in *Instance) Boots() []BootDevice {
-	if len(in.BootOrder) == 0 && in.IsBlank() && len(in.CDROMs) > 0 {
+	if len(in.BootOrder) == 0 && in.Image == "" && in.Adopt == nil && len(in.CDROMs) > 0 {
 		return []BootDevice{BootDisk, BootCDROM}
 	}
 	return in.BootOrder

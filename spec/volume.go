@@ -36,3 +36,25 @@ func (in *Instance) Attaches(volume Address) bool {
 	}
 	return false
 }
+
+// BootVolume returns the volume that the instance boots from, or "" if it has a root disk.
+func (in *Instance) BootVolume() Address {
+	for i := range in.Attach {
+		if in.Attach[i].Boot {
+			return in.Attach[i].Volume
+		}
+	}
+	return ""
+}
+
+// SystemImage returns the image block that an instance's root disk or boot volume names, or "".
+func (s *Spec) SystemImage(in *Instance) Address {
+	if boot := in.BootVolume(); boot != "" {
+		for i := range s.Volumes {
+			if s.Volumes[i].Address == boot {
+				return s.Volumes[i].Image
+			}
+		}
+	}
+	return in.Image
+}

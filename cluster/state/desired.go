@@ -67,7 +67,9 @@ func (d *Desired) SizeOf(in *spec.Instance) Size {
 		VCPUs: f.VCPUs, MemoryMiB: int64(f.RAM), DiskMiB: int64(f.Disk),
 		EphemeralMiB: int64(f.Ephemeral), SwapMiB: int64(f.Swap),
 	}
-	if image := d.Index.Images[in.Image]; s.DiskMiB == 0 && image != nil {
+	if in.BootVolume() != "" {
+		s.DiskMiB = 0
+	} else if image := d.Index.Images[in.Image]; s.DiskMiB == 0 && image != nil {
 		s.DiskMiB = int64(image.MinDisk)
 	}
 	return s

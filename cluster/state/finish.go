@@ -96,7 +96,7 @@ func (t *transition) finish(c *Finish) *Refusal {
 		t.recordFailure(op, c.Error)
 		return nil
 	}
-	if op.Action == Shelve && len(c.Images) == 0 {
+	if op.Action == Shelve && len(c.Images) == 0 && !t.hasOnlyVolumes(op.Instance) {
 		return refuse(Invalid, "%s: without images nothing would be left of %s", op.ID, op.Instance)
 	}
 	found := t.withFirstPaths(op, t.withCurrentAddresses(c.Build))
@@ -278,7 +278,7 @@ func (t *transition) recordTermination(op *Operation) {
 	t.dropInstance(op.Instance)
 	t.releaseVolumes(op.Instance)
 	disks := in.OwnDisks()
-	if len(disks) == 0 && in.Found == nil {
+	if len(disks) == 0 && in.Found == nil && !in.IsVolumeBacked() {
 		return
 	}
 	trash := &Trash{

@@ -68,6 +68,8 @@ func levelOfFeatures(s *spec.Spec, ops []Operation) uint32 {
 	case s.HasLinkSettings(), s.HasRichFilters(), s.UsesFencing(), slices.ContainsFunc(s.Quotas, hasTerms),
 		slices.ContainsFunc(s.Pools, func(p spec.Pool) bool { return p.Cache != "" }):
 		return LevelTeams
+	case slices.ContainsFunc(s.Flavors, func(f spec.Flavor) bool { return !f.IOLimits().IsZero() }):
+		return LevelTeams
 	case s.Scheduler.HasMaintenance():
 		return LevelMaintenance
 	case shiftsSnapshots(s), s.ImportsAppliances(), restoresWithIdentity(ops):

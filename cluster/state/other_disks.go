@@ -108,7 +108,7 @@ type diskComparison struct {
 func (in *Instance) compareDisks(files, backing []string) (c diskComparison) {
 	for _, d := range in.Disks {
 		if !d.CDROM && d.Role != "config" && !slices.Contains(files, d.Path) {
-			c.missing, c.lacksRoot = append(c.missing, d), c.lacksRoot || d.Role == "root"
+			c.missing, c.lacksRoot = append(c.missing, d), c.lacksRoot || d.Boots()
 			c.overlaid = c.overlaid || slices.Contains(backing, d.Path)
 		}
 	}

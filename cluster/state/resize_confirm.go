@@ -86,7 +86,7 @@ func (t *transition) beginRevert(op *Operation) {
 
 // trashKeptDisks moves the disks kept by a resize to the trash and returns the instance without them.
 func (t *transition) trashKeptDisks(op *Operation, in *Instance) *Instance {
-	if in.Kept != nil {
+	if in.Kept != nil && (len(in.Kept.Disks) > 0 || !in.IsVolumeBacked()) {
 		t.trashDisks(op, in, in.Kept.Disks)
 	}
 	return in.Confirmed()

@@ -14,6 +14,7 @@ type Setup struct {
 	Boot       []spec.BootDevice `json:"boot,omitempty"`   // see spec.Instance.Boots
 	Properties map[string]string `json:"properties,omitempty"`
 	Patch      []spec.XMLEdit    `json:"patch,omitempty"`
+	IO         spec.IOLimits     `json:"io,omitzero"` // from its flavor; needs LevelTeams
 }
 
 // Drive is a CD-ROM drive. Its medium is no disk of the instance, but a cached image in the instance's pool, which is
@@ -46,7 +47,7 @@ func (s *Setup) OrNone() Setup {
 func (s *Setup) Equal(other *Setup) bool {
 	a, b := s.OrNone(), other.OrNone()
 	return slices.Equal(a.Drives, b.Drives) && slices.Equal(a.Boot, b.Boot) &&
-		maps.Equal(a.Properties, b.Properties) && slices.Equal(a.Patch, b.Patch)
+		maps.Equal(a.Properties, b.Properties) && slices.Equal(a.Patch, b.Patch) && a.IO == b.IO
 }
 
 // WithSetup returns a copy of the instance that has s as its setup.
@@ -59,13 +60,15 @@ func (in *Instance) WithSetup(s *Setup) *Instance {
 }
 
 // IsBlank reports whether the instance began with an empty root disk.
-func (in *Instance) IsBlank() bool { return in.Image == "" && in.Found == nil }
+func (in *Instance) IsBlank() bool { return in.Image == "" && in.Found == nil && !in.IsVolumeBacked() }
 
 // PropertiesWith returns the properties that shape the instance's hardware. image is its source image, or nil if the
 // spec has none.
 func (in *Instance) PropertiesWith(image *spec.Image) map[string]string {
 	inherited := in.ImageProperties
-	if image != nil {
+	if in.IsVolumeBacked() {
+		inherited = in.BootImage.Properties
+	} else if image != nil {
 		inherited = image.Properties
 	}
 	return spec.MergeProperties(inherited, in.Setup.OrNone().Properties)

@@ -31,7 +31,7 @@ const StepTaken = "images taken"
 
 // InReach reports whether a host sees the images in the instance's own pool, so that they can be its disks as they are.
 func (s *Shelved) InReach(host spec.Address) bool {
-	return PoolKey(s.Host, s.Pool) == PoolKey(host, s.Instance.Pool)
+	return len(s.Images) == 0 || PoolKey(s.Host, s.Pool) == PoolKey(host, s.Instance.Pool)
 }
 
 func (t *transition) setShelved(next *Shelved) {
@@ -62,6 +62,12 @@ func (t *transition) prepareShelve(op *Operation) *Refusal {
 	}
 	op.From, op.Pool.Path = cmp.Or(op.From, in.Host), op.Pool.Dir()
 	return nil
+}
+
+// hasOnlyVolumes reports whether all data of an instance is on volumes, so that it is shelved without images.
+func (t *transition) hasOnlyVolumes(address spec.Address) bool {
+	in, ok := t.Instances.Get(string(address))
+	return ok && in.IsVolumeBacked() && !slices.ContainsFunc(in.OwnDisks(), func(d Disk) bool { return d.Role != "config" })
 }
 
 // recordShelve replaces an instance with its Shelved entry and moves its disks to the trash.

@@ -195,6 +195,8 @@ type Instance struct {
 	// ImageProperties preserves the properties of an image that left the spec, so that the virtual hardware stays the
 	// same.
 	ImageProperties map[string]string `json:"image_properties,omitempty"`
+	// BootImage is set if the instance boots from a volume. It is the volume's Image, or else empty.
+	BootImage *VolumeImage `json:"boot_image,omitempty"`
 	// Rescue is the image that a rescued instance boots from, and otherwise empty.
 	Rescue    spec.Address `json:"rescue,omitempty"`
 	Pool      Pool         `json:"pool"`
@@ -218,7 +220,7 @@ type Instance struct {
 	Reverted *Size `json:"reverted,omitempty"`
 	// TakenBack is the image of a reverted rebuild. The instance is rebuilt from it again only on request.
 	TakenBack *BuiltFrom `json:"taken_back,omitempty"`
-	// Setup is nil unless the block has CD-ROMs, a boot order, properties or a patch.
+	// Setup is nil unless the block has CD-ROMs, a boot order, properties or a patch, or the flavor limits I/O.
 	Setup *Setup `json:"setup,omitempty"`
 	// Found is set if the guest was adopted.
 	Found *Found `json:"found,omitempty"`

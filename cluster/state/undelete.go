@@ -1,6 +1,9 @@
 package state
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // prepareUndelete takes the incarnation, size and disks from the trash entry. The plan decides the host, IP addresses
 // and settings.
@@ -17,6 +20,9 @@ func (t *transition) prepareUndelete(op *Operation) *Refusal {
 	}
 	in := *op.Build
 	in.Incarnation, in.Size, in.Pool, in.Disks = trash.Was.Incarnation, trash.Was.Size, trash.Pool, trash.Disks
+	if in.IsVolumeBacked() {
+		in.Disks = slices.Concat(in.Disks, op.Build.AttachedVolumes())
+	}
 	in.Host, in.Phase, in.Generation = op.To, Building, trash.Was.Generation+1
 	op.Size, op.Build = in.Size, &in
 	wanted := *trash

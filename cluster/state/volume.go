@@ -25,6 +25,7 @@ type Volume struct {
 	Making         bool          `json:"making,omitempty"`   // its file isn't there yet
 	CreatedAt      time.Time     `json:"created_at,omitzero"`
 	TrashRetention time.Duration `json:"trash_retention"`
+	Image          *VolumeImage  `json:"image,omitempty"` // nil if no image is known to have filled it
 }
 
 // DiskVolume is the role of a volume among the disks of an instance.
@@ -40,6 +41,7 @@ type Attached struct {
 	Slot           int           `json:"slot"` // position in the guest, from 0; decides the device letter
 	Pool           Pool          `json:"pool"`
 	TrashRetention time.Duration `json:"trash_retention,omitempty"`
+	Boot           bool          `json:"boot,omitempty"` // it takes the place of the root disk; needs LevelTeams
 }
 
 // firstSlot is the first slot for volumes. Lower slots are reserved for the instance's own disks, so that adding or
@@ -163,6 +165,9 @@ func (t *transition) recordAttachedVolumes(in *Instance) {
 			next.Pool = d.Volume.Pool
 		}
 		next.Format = cmp.Or(d.Format, next.Format)
+		if next.Image == nil && d.Volume.Boot && in.IsVolumeBacked() && in.BootImage.Address != "" {
+			next.Image = in.BootImage
+		}
 		next.Host, next.Path, next.Instance = in.Host, d.Path, in.Address
 		t.setVolume(&next)
 		t.Trash = t.Trash.Without(next.UUID) // an outdated record may have the volume in the trash

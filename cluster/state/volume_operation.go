@@ -90,6 +90,9 @@ func (t *transition) checkVolume(op *Operation) *Refusal {
 		if v.Instance != op.Instance {
 			return refuse(WrongPhase, "%s isn't attached to %s", v.Address, op.Instance)
 		}
+		if in, ok := t.Instances.Get(string(op.Instance)); ok && in.BootVolume() == v.Address {
+			return refuse(WrongPhase, "%s boots from %s", op.Instance, v.Address)
+		}
 	}
 	return nil
 }

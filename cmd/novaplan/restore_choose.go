@@ -117,6 +117,9 @@ func plannedDisks(s *spec.Spec, want *spec.Instance) []state.Disk {
 			disks = disks[:1]
 		}
 	}
+	if want.BootVolume() != "" {
+		disks = disks[1:]
+	}
 	for _, attach := range want.Attach {
 		d := state.Disk{Role: state.DiskVolume, Bytes: math.MaxInt64, Volume: state.Attached{Address: attach.Volume}}
 		if i := slices.IndexFunc(s.Volumes, func(v spec.Volume) bool { return v.Address == attach.Volume }); i >= 0 {

@@ -48,6 +48,7 @@ func declareInstance(b wire.Backup, at restoreTarget) (string, error) {
 	flavor := spec.NewAddress("flavor", label+"-restored")
 	sizes := fmt.Sprintf("vcpus = %d\nram = %s\n", g.VCPUs, sizeLiteral(g.MemoryMiB<<20))
 	var volumes, attach string
+	hasRoot := slices.ContainsFunc(b.Disks, func(d wire.BackupDisk) bool { return d.Name == "root" })
 	for n, d := range b.Disks {
 		switch d.Name {
 		case "root":
@@ -58,6 +59,10 @@ func declareInstance(b wire.Backup, at restoreTarget) (string, error) {
 			volume := spec.NewAddress("volume", label+state.DeclaredVolumeSuffix(n))
 			volumes += fmt.Sprintf("volume %s { # was %s\n%ssize = %s\n%s}\n\n", hcltext.Quote(volume.Label()),
 				hcltext.Quote(d.Name), at.volumeName(d), sizeLiteral(d.Bytes), pool)
+			if attach == "" && !hasRoot && !g.Adopted { // The boot volume is the first.
+				attach = "attach {\nvolume = " + hcltext.Reference(volume) + "\nboot = true\n}\n"
+				continue
+			}
 			attach += "attach { volume = " + hcltext.Reference(volume) + " }\n"
 		}
 	}

@@ -27,8 +27,9 @@ var table = []row{
 	{"resize", 4, Planned, keepWithAll, nested(func(b *block) **spec.Resize { return &b.Resize })},
 	{"state", 4, Planned, keepByName, value(func(b *block) *spec.Power { return &b.State }).
 		withLevelIf(func(b *block) bool { return b.State == spec.Rescued || b.State == spec.Shelved })},
-	// These two need no level of their own, because the blocks that they refer to have one.
-	{"attach", 1, Planned, checkByName, list(func(b *block) *[]spec.Attach { return &b.Attach })},
+	// The blocks that these two refer to have a level of their own.
+	{"attach", 11, Planned, checkByName, list(func(b *block) *[]spec.Attach { return &b.Attach }).
+		withLevelIf(func(b *block) bool { return b.BootVolume() != "" })},
 	{"security_groups", 1, Planned, checkByName, list(func(b *block) *[]spec.Address { return &b.SecurityGroups })},
 
 	{"nic", 4, Planned | Hardware, checkByName, compared(func(b *block) *[]spec.NIC { return &b.NICs }, sameNICs).

@@ -46,7 +46,7 @@ func (c *checker) checkHardware() []planner.Check {
 	firstUser := map[compat.Hardware]spec.Address{}
 	for i := range c.Spec.Instances {
 		in := &c.Spec.Instances[i]
-		all := spec.MergeProperties(properties[in.Image], in.Properties)
+		all := spec.MergeProperties(properties[c.Spec.SystemImage(in)], in.Properties)
 		if hardware := compat.HardwareOf(all, in.NICs); firstUser[hardware] == "" {
 			wanted, firstUser[hardware] = append(wanted, hardware), in.Address
 		}

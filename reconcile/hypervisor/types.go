@@ -3,6 +3,8 @@ package hypervisor
 import (
 	"slices"
 	"time"
+
+	"github.com/novaplan/novaplan/spec"
 )
 
 // HostInfo holds the facts that a host reports about itself.
@@ -223,6 +225,9 @@ type Disk struct {
 	// Serial is the serial number by which the guest finds it.
 	Slot   int    `json:"slot,omitempty"`
 	Serial string `json:"serial,omitempty"`
+	// Boot gives a volume the bus, device name and boot order that a root disk would have in its place.
+	Boot   bool          `json:"boot,omitempty"`
+	Limits spec.IOLimits `json:"limits,omitzero"`
 }
 
 // DiskRole is the purpose of a disk in its instance.

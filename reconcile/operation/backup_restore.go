@@ -2,6 +2,7 @@ package operation
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -277,8 +278,11 @@ const stepWritingFirmware = "writing firmware"
 // restoresFirmware reports whether the restore brings back the root disk of a backup, which its variables go with.
 func (r *Runner) restoresFirmware() bool {
 	chosen := state.ParseDiskChoices(r.op.Backup.Disk)
+	boots := func(c state.DiskChoice) bool {
+		return c.From == "root" || cmp.Or(c.To, c.From) == string(r.inst.BootVolume().Local())
+	}
 	return r.op.Backup.Snapshot == nil &&
-		(chosen == nil || slices.ContainsFunc(chosen, func(c state.DiskChoice) bool { return c.From == "root" }))
+		(chosen == nil || slices.ContainsFunc(chosen, boots))
 }
 
 // restoreFirmware never replaces variables, because they have no place in the trash.

@@ -112,7 +112,7 @@ func (r *Runner) pinDigest(image spec.Image) spec.Image {
 
 func ensureImage(ctx context.Context, r *Runner) error {
 	var got Image // The root disk of a blank instance has no backing file.
-	if !r.inst.IsBlank() {
+	if r.inst.Image != "" {
 		var err error
 		if got, err = r.ensureImageOn(ctx, r.inst.Host, r.inst.Image); err != nil {
 			return err
@@ -132,7 +132,9 @@ func ensureImage(ctx context.Context, r *Runner) error {
 			(got.Bytes+mib-1)/mib, r.inst.Flavor.Short(), r.inst.Size.DiskMiB)
 	}
 	volumes := r.inst.AttachedVolumes()
-	r.inst.Disks = []state.Disk{r.newDisk(hypervisor.DiskRoot, root)}
+	if r.inst.Disks = nil; !r.inst.IsVolumeBacked() {
+		r.inst.Disks = []state.Disk{r.newDisk(hypervisor.DiskRoot, root)}
+	}
 	if n := r.inst.Size.EphemeralMiB; n > 0 {
 		r.inst.Disks = append(r.inst.Disks, r.newDisk(hypervisor.DiskEphemeral, n*mib))
 	}

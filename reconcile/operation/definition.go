@@ -146,7 +146,7 @@ func (r *Runner) hotplugLimits(inst *state.Instance) hypervisor.HotplugLimits {
 
 func (r *Runner) domainDisks(inst *state.Instance) []hypervisor.Disk {
 	disks := make([]hypervisor.Disk, 0, len(inst.Disks))
-	for _, d := range append(inst.OwnDisks(), inst.AttachedVolumes()...) {
+	for _, d := range disksInDeviceOrder(inst) {
 		role := hypervisor.DiskRole(d.Role)
 		uncached := slices.ContainsFunc(r.desired.Spec.Pools, func(p spec.Pool) bool {
 			return p.Cache == spec.CacheNone && spec.CanonicalPath(p.Path) == spec.CanonicalPath(inst.PoolOf(d).Dir())
@@ -155,16 +155,25 @@ func (r *Runner) domainDisks(inst *state.Instance) []hypervisor.Disk {
 			disks = append(disks, hypervisor.Disk{
 				Path: d.Path, Format: d.Format, Role: role, Shared: d.Volume.Pool.Shared,
 				Slot: d.Volume.Slot, Serial: d.Volume.Serial, Uncached: uncached,
+				Boot: d.Volume.Boot, Limits: limitsOf(inst, d),
 			})
 			continue
 		}
 		disks = append(disks, hypervisor.Disk{
-			Path: d.Path, Format: d.Format, Role: role,
+			Path: d.Path, Format: d.Format, Role: role, Limits: limitsOf(inst, d),
 			ReadOnly: role == hypervisor.DiskConfig, CDROM: d.CDROM, Uncached: uncached,
 			Shared: inst.Pool.Shared && !inst.IsLooseDrive(d),
 		})
 	}
 	return disks
+}
+
+// disksInDeviceOrder returns an instance's own disks and then its volumes. A boot volume stands in for the root.
+func disksInDeviceOrder(inst *state.Instance) []state.Disk {
+	rank := func(d state.Disk) int {
+		return slices.Index([]bool{d.Role == state.DiskRescue, d.Volume.Boot, !d.IsVolume(), true}, true)
+	}
+	return slices.SortedStableFunc(slices.Values(inst.Disks), func(a, b state.Disk) int { return rank(a) - rank(b) })
 }
 
 func (r *Runner) imageProperties(inst *state.Instance) map[string]string {

@@ -20,6 +20,9 @@ func labelSnapshot(ctx context.Context, r *Runner) error {
 
 // labelShelved writes the label of a shelved instance's images.
 func labelShelved(ctx context.Context, r *Runner) error {
+	if r.inst.IsVolumeBacked() && len(r.dataDisks()) == 0 {
+		return nil
+	}
 	st := r.env.Record.State()
 	in, ok := st.Instances.Get(string(r.op.Instance))
 	if !ok || len(r.images) == 0 {
@@ -70,11 +73,14 @@ func deleteShelvedLabel(ctx context.Context, r *Runner) error {
 	return err
 }
 
-// withImageHost calls do with a host that can reach the shelved instance's images.
+// withImageHost calls do with a host that can reach the shelved instance's images, if it has any.
 func (r *Runner) withImageHost(ctx context.Context, do func(hypervisor.Host, *state.Shelved) error) error {
 	s, ok := r.env.Record.State().Shelved.Get(string(r.op.Instance))
 	if !ok {
 		return fmt.Errorf("%w: %s isn't shelved", ErrInvalid, r.op.Instance)
+	}
+	if len(s.Images) == 0 {
+		return nil
 	}
 	h, err := r.imageHost(ctx, s)
 	if err != nil {

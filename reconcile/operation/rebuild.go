@@ -151,6 +151,9 @@ func (r *Runner) usesReplacements(d *hypervisor.Domain) bool {
 				return slices.Contains(d.Disks, old.Path)
 			})
 		}
+		if size := r.inst.Nominal(); r.inst.IsVolumeBacked() && len(r.dataDisks()) == 0 { // No disk was copied.
+			return d.VCPUs == size.VCPUs && d.MemoryMiB == size.MemoryMiB && len(d.Disks) == len(r.inst.Disks)
+		}
 		return slices.Contains(d.Disks, r.inst.Disks[0].Path)
 	}
 	return slices.ContainsFunc(d.Disks, func(file string) bool {

@@ -41,6 +41,9 @@ func currentImageOf(desired *state.Desired, in *state.Instance) spec.Address {
 }
 
 func ensureDestImage(ctx context.Context, r *Runner) error {
+	if r.inst.IsVolumeBacked() {
+		return nil
+	}
 	image := r.wantedImage(currentImageOf(r.desired, r.inst))
 	if image == nil {
 		return fmt.Errorf("%w: the image of %s is not in the spec any more", ErrInvalid, r.inst.Address)

@@ -8,7 +8,7 @@ import (
 )
 
 // redefineSteps replace the domain's definition. A running guest keeps running and gets the new definition at its next
-// start. Only its stamp, its media and the networks of its NICs change immediately.
+// start. Only its stamp, its media, its I/O limits and the networks of its NICs change immediately.
 func redefineSteps() []Step {
 	return []Step{
 		checkDomainStep(),
@@ -17,6 +17,7 @@ func redefineSteps() []Step {
 		{Name: "stamp", Does: "Write the stamp into the running domain too.", Do: restamp},
 		replugStep(),
 		changeMediaStep(),
+		limitDisksStep(),
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Timed returns host with a deadline on each short call. Transfers, migrations, consoles and events
@@ -211,6 +212,12 @@ func (t timedHost) AttachDisk(ctx context.Context, uuid string, disk hypervisor.
 func (t timedHost) DetachDisk(ctx context.Context, uuid, path string) error {
 	return t.do(ctx, "DetachDisk", t.call, func(ctx context.Context) error {
 		return t.host.DetachDisk(ctx, uuid, path)
+	})
+}
+
+func (t timedHost) LimitDisk(ctx context.Context, uuid, path string, limits spec.IOLimits) error {
+	return t.do(ctx, "LimitDisk", t.call, func(ctx context.Context) error {
+		return t.host.LimitDisk(ctx, uuid, path, limits)
 	})
 }
 

@@ -16,7 +16,7 @@ func (ev *evaluator) checkPools(s *spec.Spec) {
 	names, first, before := describePools(s)
 	for i := range s.Instances {
 		in := &s.Instances[i]
-		if in.Pool == "" && in.Adopt == nil { // An adopted guest's disks are where they are.
+		if in.Pool == "" && in.Adopt == nil && in.BootVolume() == "" { // An adopted guest's disks are where they are.
 			before := before
 			if in.Image == "" && len(in.CDROMs) == 0 && len(in.BootOrder) == 0 && in.Address.Tenant() == "" {
 				before = " If it is a guest that exists, it needs an adopt block instead."

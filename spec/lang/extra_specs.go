@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/novaplan/novaplan/spec"
 )
 
 // placementScopes lists the scopes of extra specs that are requirements on a host. Extra specs without a scope are
@@ -71,6 +73,9 @@ func isAlwaysSatisfied(name, value string) bool {
 // CheckExtraSpecs returns a message for each extra spec that a flavor can't have, and the quoted keys of those that
 // nothing reads.
 func CheckExtraSpecs(specs map[string]string) (problems, ineffective []string) {
+	if _, err := spec.ParseIOLimits(specs); err != nil {
+		problems = append(problems, fmt.Sprintf("extra_specs %s.", err))
+	}
 	for _, key := range sortedKeys(specs) {
 		scope, _, scoped := strings.Cut(key, ":")
 		switch {
@@ -78,7 +83,10 @@ func CheckExtraSpecs(specs map[string]string) (problems, ineffective []string) {
 			if err := checkRequirement(specs[key]); err != nil {
 				problems = append(problems, fmt.Sprintf("extra_specs %q = %q: %s.", key, specs[key], err))
 			}
-		case isAlwaysSatisfied(key, specs[key]):
+		case isAlwaysSatisfied(key, specs[key]), slices.Contains(ioLimitKeys(), key):
+		case strings.HasPrefix(key, spec.IOLimitPrefix):
+			problems = append(problems,
+				fmt.Sprintf("extra_specs %q isn't supported. A disk is limited by %s.", key, joinOr(ioLimitKeys())))
 		case extraSpecProblem(key) != "":
 			problems = append(problems, extraSpecProblem(key))
 		case didYouMean(scope, placementScopes) != "":
@@ -89,6 +97,13 @@ func CheckExtraSpecs(specs map[string]string) (problems, ineffective []string) {
 		}
 	}
 	return problems, ineffective
+}
+
+func ioLimitKeys() (keys []string) {
+	for name := range (spec.IOLimits{}).All {
+		keys = append(keys, spec.IOLimitPrefix+name)
+	}
+	return keys
 }
 
 func (a *arg) checkExtraSpecs(specs map[string]string) {

@@ -92,6 +92,7 @@ func (c *checker) blockRange(name string, n int) hcl.Range {
 // checkInstallation checks what an instance boots, and the hardware that its own block asks for.
 func (c *checker) checkInstallation(i *spec.Instance) {
 	c.checkXMLPatch(i)
+	c.checkBootVolume(i)
 	if i.Adopt != nil {
 		c.checkAdoptedSetup(i)
 		return
@@ -115,6 +116,22 @@ func (c *checker) checkInstallation(i *spec.Instance) {
 	c.checkBootOrder(i)
 	c.checkOwnProperties(i, image, flavor)
 	c.checkMediaFit(i, flavor)
+}
+
+// checkBootVolume refuses settings that need a root disk.
+func (c *checker) checkBootVolume(i *spec.Instance) {
+	switch boot := i.BootVolume(); {
+	case boot == "":
+	case i.Adopt != nil:
+		c.ev.errorOnce(c.blockRange("attach", 0), "Not for an adopted guest",
+			"An adopted guest boots from the disk that it was found with. Remove boot.")
+	case i.Image != "":
+		c.fail("image", "Invalid value for image",
+			"The instance boots from %s and has no root disk. Move image into the volume's block.", boot.Local())
+	case i.Backup != nil && !i.Backup.Elsewhere():
+		c.ev.errorOnce(c.blockRange("backup", 0), "Missing argument", fmt.Sprintf("Without folder or pool, only "+
+			"the root disk is copied, and an instance that boots from %s has none. Add one of them.", boot.Local()))
+	}
 }
 
 func (c *checker) checkAdoptedSetup(i *spec.Instance) {
@@ -188,7 +205,7 @@ func (c *checker) checkMediaFit(i *spec.Instance, flavor *spec.Flavor) {
 		case flavor.RAM < iso.MinRAM:
 			c.fail("flavor", "Flavor too small", "%s needs %d MiB of memory, %s has %d MiB.",
 				iso.Address, iso.MinRAM, flavor.Address, flavor.RAM)
-		case flavor.Disk > 0 && flavor.Disk < iso.MinDisk:
+		case flavor.Disk > 0 && flavor.Disk < iso.MinDisk && i.BootVolume() == "":
 			c.fail("flavor", "Flavor too small", "%s needs a root disk of %d MiB, %s has %d MiB.",
 				iso.Address, iso.MinDisk, flavor.Address, flavor.Disk)
 		}

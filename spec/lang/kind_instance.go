@@ -103,7 +103,7 @@ var instanceTable = (&table[spec.Instance]{
 		refField("flavor", "flavor", func(i *spec.Instance) *spec.Address { return &i.Flavor }).
 			mandatory().withDoc("its size"),
 		refField("image", "image", func(i *spec.Instance) *spec.Address { return &i.Image }).
-			withDefaultDoc("an empty root disk").withDoc("what its root disk is made from"),
+			withDefaultDoc("an empty root disk, or none with a boot volume").withDoc("what its root disk is made from"),
 		refField("pool", "pool", func(i *spec.Instance) *spec.Address { return &i.Pool }).
 			withDefaultDoc("the only pool; libvirt's directory when there is none").
 			withDoc("pool for the instance's disks"),

@@ -57,6 +57,8 @@ var volumeTable = (&table[spec.Volume]{
 var attachTable = newBodyTable("attach block",
 	refField("volume", "volume", func(a *spec.Attach) *spec.Address { return &a.Volume }).
 		mandatory().withDoc("which one"),
+	boolField("boot", func(a *spec.Attach) *bool { return &a.Boot }).
+		withDefaultDoc("false").withDoc("the guest boots from it, and has neither `image` nor a root disk"),
 )
 
 // maxVolumes limits the volumes of an instance. Each of its disks needs a device letter.
@@ -68,6 +70,9 @@ func addAttach(a *arg, i *spec.Instance, _ string, at spec.Attach) {
 		return // The attribute has reported the error.
 	case i.Attaches(at.Volume):
 		a.ev.errorOnce(a.rng, "Duplicate attach", fmt.Sprintf("%s is attached twice.", at.Volume))
+	case at.Boot && i.BootVolume() != "":
+		a.ev.errorOnce(a.rng, "Two boot volumes", fmt.Sprintf(
+			"The instance boots from %s already. Remove boot from one of the blocks.", i.BootVolume().Local()))
 	case len(i.Attach) == maxVolumes:
 		a.ev.errorOnce(a.rng, "Too many volumes", fmt.Sprintf("An instance can have %d volumes.", maxVolumes))
 	default:

@@ -330,7 +330,7 @@ func (ch *change) checkDiskSizes() {
 	for i := range ch.part.Instances {
 		in := &ch.part.Instances[i]
 		f := is.Flavors[in.Flavor]
-		if f != nil && f.Disk == 0 && !had[[3]spec.Address{in.Address, in.Flavor, in.Image}] {
+		if f != nil && f.Disk == 0 && in.BootVolume() == "" && !had[[3]spec.Address{in.Address, in.Flavor, in.Image}] {
 			ch.add(in.Address, in.Source, "Use a flavor that sets disk.",
 				"%s has no disk size, which the quota of stack %s needs", in.Flavor, ch.tenant)
 			return

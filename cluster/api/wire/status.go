@@ -159,9 +159,10 @@ type Instance struct {
 	NICs      []NIC    `json:"nics"`
 	Note      string   `json:"note,omitempty"` // why it is frozen, ...
 
-	Image    string            `json:"image,omitempty"`
-	Adopted  bool              `json:"adopted,omitempty"`  // novaplan didn't make it
-	Metadata map[string]string `json:"metadata,omitempty"` // as in the spec
+	Image      string            `json:"image,omitempty"`
+	BootVolume string            `json:"boot_volume,omitempty" doc:"takes the place of an image and a root disk"`
+	Adopted    bool              `json:"adopted,omitempty"`  // novaplan didn't make it
+	Metadata   map[string]string `json:"metadata,omitempty"` // as in the spec
 
 	// GuestAddresses are the addresses that the guest is known to have, whereas Addresses are the assigned ones.
 	// Loopback and link-local addresses appear only if there are no others.

@@ -38,7 +38,7 @@ func (c *Creator) buildInstance(
 		UserData: in.UserData.HMAC, Stopped: in.State == spec.Stopped,
 		TrashRetention: in.TrashRetention, ShutdownTimeout: in.ShutdownTimeout,
 	}
-	if !in.IsBlank() {
+	if b.BootImage = c.volumes.BootImage(in); in.Image != "" {
 		b.TakeImage(q.Image, c.given.State.Level)
 	}
 	if c.given.SupportsSecurity() {
@@ -120,6 +120,9 @@ func (c *Creator) describe(in *spec.Instance, b *state.Instance) []string {
 	d := []string{"flavor " + c.given.Index.Flavors[in.Flavor].Name}
 	if b.IsBlank() && b.CreatedAt.IsZero() {
 		d = append(d, "empty disk")
+	}
+	if b.IsVolumeBacked() {
+		d = append(d, "boots from "+string(b.BootVolume()))
 	}
 	for _, drive := range in.CDROMs {
 		if drive.Image != "" {

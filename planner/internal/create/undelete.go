@@ -2,6 +2,7 @@ package create
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
@@ -39,10 +40,13 @@ func (c *Creator) undelete(in *spec.Instance) {
 // planUndelete plans to create an instance on its disks from the trash, and reports whether it could.
 func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
 	if guard.RefuseDoubted(c.draft, trash, in.Source) || c.locator.RefuseStampedDuplicate(in) ||
-		c.locator.RefusePossibleDuplicate(in) {
+		c.locator.RefusePossibleDuplicate(in) || guard.RefuseOtherBootDisk(c.draft, in, trash.Was) {
 		return false
 	}
 	c.volumes.UndeleteAttached(in)
+	if !c.volumes.CheckBootVolumeLeft(in) {
+		return false
+	}
 	q := c.picker.Request(in)
 	q.Size, q.Pool, q.Returns, q.Built = trash.Was.Size, trash.Pool, true, c.picker.BuiltAs(trash.Was)
 	q.Filtered = port.WantsFilters(c.given, in, trash.Was)
@@ -61,10 +65,18 @@ func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
 		port.RefuseLargeFilters(c.given, c.draft, in) || !c.ports.Reassign(in, &b) {
 		return false
 	}
+	var after []*draft.Job
+	if b.IsVolumeBacked() { // Others get their volumes from the next apply.
+		volumes, jobs, ok := c.volumes.AttachAtBoot(in, c.hosts.All[at])
+		if !ok {
+			return false
+		}
+		b.Disks, b.BootImage, after = slices.Concat(b.Disks, volumes), c.volumes.BootImage(in), jobs
+	}
 	port.ReapplySecurity(c.given, in, &b)
 	guard.WarnAboutClones(c.given, c.hosts, c.draft, trash, in.Source)
 	c.future.Put(at, q.Occupant())
-	j := c.planCreate(in, &b, c.hosts.All[at], nil, nil)
+	j := c.planCreate(in, &b, c.hosts.All[at], after, nil)
 	j.Op.Kind, j.Op.Reason = state.Undelete, draft.AskReason(&plan.Ask{Action: plan.AskUndelete})
 	j.Change.Kind, j.Change.Reason = j.Op.Kind, j.Op.Reason
 	j.Change.Details = append([]string{"from its own disks, terminated " + phrase.Time(trash.At)}, j.Change.Details...)

@@ -4,6 +4,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/images"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/port"
@@ -13,7 +14,7 @@ import (
 // unshelve chooses a host for a shelved instance and plans to create it there from its images.
 func (c *Creator) unshelve(inst *fleet.Instance) {
 	in, s := inst.Want, inst.Shelved
-	if port.RefuseLargeFilters(c.given, c.draft, in) {
+	if port.RefuseLargeFilters(c.given, c.draft, in) || guard.RefuseOtherBootDisk(c.draft, in, &s.Instance) {
 		return
 	}
 	q := c.unshelveRequest(inst)
@@ -28,6 +29,7 @@ func (c *Creator) unshelve(inst *fleet.Instance) {
 		return
 	}
 	b.Host, b.Disks, b.Stopped = h.Address(), volumes, in.State == spec.Stopped
+	b.BootImage = c.volumes.BootImage(in)
 	b.TrashRetention, b.ShutdownTimeout = in.TrashRetention, in.ShutdownTimeout
 	port.ReapplySecurity(c.given, in, &b)
 	c.future.Put(at, q.Occupant())
@@ -35,6 +37,9 @@ func (c *Creator) unshelve(inst *fleet.Instance) {
 	j.Op.Kind, j.Op.Reason = state.Unshelve, draft.StateReason(in.State)
 	j.Change.Kind, j.Change.Reason = j.Op.Kind, j.Op.Reason
 	origin := []string{"from its images", "shelved " + phrase.Time(s.At)}
+	if len(s.Images) == 0 {
+		origin = origin[1:]
+	}
 	if !s.InReach(h.Address()) {
 		origin = append(origin, "copied from "+fleet.DescribePool(s.Pool, c.hosts.Get(s.Host)))
 	}

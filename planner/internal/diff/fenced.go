@@ -3,6 +3,7 @@ package diff
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
@@ -84,16 +85,20 @@ func tieOf(inst *fleet.Instance) *state.Obstacle {
 // the instance comes back from a backup, it sets Restore.
 func judgeLoss(given *input.Given, inst *fleet.Instance) (waits state.Reason) {
 	have, loss := inst.Have, inst.Want.OnHostLoss
+	isLocal := func(d state.NamedDisk) bool { return have.Travels(d.Disk) }
 	switch tie := tieOf(inst); {
 	case tie != nil:
 		return state.Reason{Code: plan.WaitsTied, Message: tie.Why}
 	case have.Found != nil && have.Found.Autostart && (given.IsEvacuation() || !inst.Host.IsDeclaredFenced()):
 		return state.Reason{Code: plan.WaitsAutostart,
 			Message: "it has libvirt's autostart, so its host would start it a second time when it returns"}
+	case have.IsVolumeBacked() && !slices.ContainsFunc(have.BackedUpDisks(), isLocal): // All its data is shared.
 	case loss == spec.LossRestore && have.NeedsCopy():
 		if why := oneoff.RestoreNewest(given, inst); why != "" {
 			return state.Reason{Code: plan.WaitsBackup, Message: why}
 		}
+	case slices.ContainsFunc(have.Disks, func(d state.Disk) bool { return d.Volume.Boot && have.Travels(d) }):
+		return state.Reason{Code: plan.WaitsLocal, Message: "its boot volume is local"}
 	case loss != spec.LossRebuild && have.HasLocalData():
 		return state.Reason{Code: plan.WaitsLocal, Message: `its disks are local, and on_host_loss is "wait"`}
 	}

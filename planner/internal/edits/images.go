@@ -25,6 +25,7 @@ func Images(given *input.Given, out *draft.Draft) {
 		if was == nil || was.Format == image.Format && maps.Equal(was.Properties, image.Properties) {
 			continue
 		}
+		warnBootVolumesStay(given, out, was, image)
 		if users == nil {
 			users = instancesByImage(given)
 		}
@@ -46,6 +47,21 @@ func Images(given *input.Given, out *draft.Draft) {
 					Detail: []string{reachAdvice[reach]}})
 			}
 		}
+	}
+}
+
+// warnBootVolumesStay warns that edited properties don't reach the guests whose boot volumes an image has filled.
+func warnBootVolumesStay(given *input.Given, out *draft.Draft, was, image *spec.Image) {
+	var of []spec.Address
+	for _, in := range given.State.Instances.All() {
+		if in.IsVolumeBacked() && in.BootImage.Address == was.Address {
+			of = append(of, in.Address)
+		}
+	}
+	if len(of) > 0 && !maps.Equal(was.Properties, image.Properties) {
+		out.Warn(plan.Message{Code: plan.CodeProperties, Address: image.Address, Source: image.Source,
+			Summary: fmt.Sprintf("%s: its new properties don't reach %s", image.Address, phrase.Addresses(of)),
+			Detail:  []string{"A boot volume keeps those that it was made with. Set properties in the instance's block."}})
 	}
 }
 

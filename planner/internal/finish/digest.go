@@ -200,6 +200,9 @@ func (w *hasher) instance(in *state.Instance) {
 		w.text(in.Found.Digest)
 	}
 	w.setup(in.Setup)
+	if in.IsVolumeBacked() {
+		w.text(fmt.Sprintf("boot %q", in.BootImage.Properties))
+	}
 	flags := 0
 	if in.Stopped {
 		flags |= 1
@@ -216,6 +219,9 @@ func (w *hasher) setup(s *state.Setup) {
 		return
 	}
 	w.text(fmt.Sprintf("setup %q %q %q", s.Boot, s.Properties, s.Patch))
+	if !s.IO.IsZero() {
+		w.text(fmt.Sprint("io ", s.IO))
+	}
 	w.count(len(s.Drives))
 	for _, d := range s.Drives {
 		w.count(d.Slot)

@@ -24,7 +24,8 @@ func (z *Resize) Occupant(o placement.Occupant) placement.Occupant {
 // disk keeps its own.
 func FlavorSize(given *input.Given, inst *Instance) state.Size {
 	size := given.SizeOf(inst.Want)
-	if given.Index.Flavors[inst.Want.Flavor].Disk == 0 || isRootBorrowed(inst.Have, size.DiskMiB) {
+	if given.Index.Flavors[inst.Want.Flavor].Disk == 0 || isRootBorrowed(inst.Have, size.DiskMiB) ||
+		inst.Have.IsVolumeBacked() || inst.Want.BootVolume() != "" {
 		size.DiskMiB = inst.Have.Nominal().DiskMiB
 	}
 	return size

@@ -26,7 +26,8 @@ func CheckCreatable(given *input.Given, out *draft.Draft, in *spec.Instance) boo
 			Detail:  []string{`Create it with state = "running" or "stopped", and shelve it then.`}})
 		return false
 	}
-	if given.Index.Flavors[in.Flavor] == nil || given.Index.Images[in.Image] == nil && !in.IsBlank() {
+	if given.Index.Flavors[in.Flavor] == nil || given.Index.Images[in.Image] == nil && !in.IsBlank() &&
+		in.BootVolume() == "" {
 		out.Fail(plan.Message{Code: plan.CodeUnsupported, Address: in.Address, Source: in.Source,
 			Summary: fmt.Sprintf("%s has no flavor or no image", in.Address)})
 		return false
@@ -36,6 +37,9 @@ func CheckCreatable(given *input.Given, out *draft.Draft, in *spec.Instance) boo
 
 // checkBootable reports whether a new instance has something to boot, and a disk to install it on.
 func checkBootable(given *input.Given, out *draft.Draft, in *spec.Instance) bool {
+	if in.BootVolume() != "" {
+		return checkBootVolume(given, out, in)
+	}
 	if _, shelved := given.State.Shelved.Get(string(in.Address)); shelved || !in.IsBlank() {
 		return true
 	}
@@ -62,7 +66,7 @@ func checkBootable(given *input.Given, out *draft.Draft, in *spec.Instance) bool
 
 // CheckFlavor reports whether an instance's flavor meets the minimum RAM and disk of its image.
 func CheckFlavor(given *input.Given, out *draft.Draft, in *spec.Instance) bool {
-	flavor, image := given.Index.Flavors[in.Flavor], given.Index.Images[in.Image]
+	flavor, image := given.Index.Flavors[in.Flavor], given.ImageOf(in)
 	if image == nil {
 		return true
 	}
@@ -73,6 +77,11 @@ func CheckFlavor(given *input.Given, out *draft.Draft, in *spec.Instance) bool {
 	if flavor.Disk > 0 && flavor.Disk < image.MinDisk {
 		lacks = append(lacks,
 			fmt.Sprintf("min_disk is %d MiB, flavor %s has %d", image.MinDisk, flavor.Name, flavor.Disk))
+	}
+	if in.BootVolume() != "" { // For other instances, the language knows the properties and checks this.
+		if _, err := spec.TopologyOf(spec.MergeProperties(image.Properties, in.Properties), flavor.VCPUs); err != nil {
+			lacks = append(lacks, err.Error())
+		}
 	}
 	if len(lacks) == 0 {
 		return true

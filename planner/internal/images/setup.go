@@ -8,11 +8,12 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// WantedSetup returns the setup that a block asks for. have is the recorded one, or nil for a new instance.
+// WantedSetup returns the setup that a block asks for. have is the recorded one, or nil for a new instance. The
+// I/O limits are those of have.
 func WantedSetup(given *input.Given, in *spec.Instance, have *state.Setup) *state.Setup {
 	return &state.Setup{
 		Drives: wantedDrives(given, in, have.OrNone().Drives),
-		Boot:   in.Boots(), Properties: in.Properties, Patch: in.XMLPatch,
+		Boot:   in.Boots(), Properties: in.Properties, Patch: in.XMLPatch, IO: have.OrNone().IO,
 	}
 }
 
@@ -55,8 +56,14 @@ func wantedDrives(given *input.Given, in *spec.Instance, have []state.Drive) []s
 // WithWantedSetup returns an instance that is created, undeleted or unshelved with the setup of its block. An
 // adopted one comes back as its document has it, and gets new edits from the next plan.
 func WithWantedSetup(given *input.Given, in *spec.Instance, b *state.Instance) *state.Instance {
-	if b.Setup == nil && !in.HasSetup() || b.Found != nil {
+	limits := b.Setup.OrNone().IO
+	if flavor := given.Index.Flavors[b.Flavor]; flavor != nil {
+		limits = flavor.IOLimits()
+	}
+	if b.Setup == nil && !in.HasSetup() && limits.IsZero() || b.Found != nil {
 		return b
 	}
-	return b.WithSetup(WantedSetup(given, in, b.Setup))
+	setup := WantedSetup(given, in, b.Setup)
+	setup.IO = limits
+	return b.WithSetup(setup)
 }

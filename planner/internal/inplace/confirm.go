@@ -115,7 +115,7 @@ func (u *Updater) revertResize(inst *fleet.Instance, reason state.Reason) {
 
 // warnResizeReverted warns and returns true if the wanted size is one whose resize was reverted.
 func (u *Updater) warnResizeReverted(inst *fleet.Instance) bool {
-	if inst.Have.Reverted == nil || !inst.Have.Reverted.IsOf(u.given.Index.Flavors[inst.Want.Flavor]) {
+	if inst.Have.Reverted == nil || !inst.Have.IsSizeOf(*inst.Have.Reverted, u.given.Index.Flavors[inst.Want.Flavor]) {
 		return false
 	}
 	write := fmt.Sprintf("Write flavor = %s into its block.", inst.Have.Flavor)

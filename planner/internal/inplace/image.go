@@ -6,6 +6,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/edits"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/images"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -14,6 +15,12 @@ import (
 
 // updateImage rebuilds an instance whose image changed.
 func (u *Updater) updateImage(inst *fleet.Instance) {
+	if inst.Have.IsVolumeBacked() || inst.Want.BootVolume() != "" {
+		if !inst.Want.Ignores("attach") {
+			guard.RefuseOtherBootDisk(u.draft, inst.Want, inst.Have)
+		}
+		return
+	}
 	if was, is := inst.Have.IsBlank(), inst.Want.IsBlank(); (was || is) && inst.Have.Found == nil {
 		if was != is && !inst.Want.Ignores("image") {
 			u.refuseBlankRebuild(inst)

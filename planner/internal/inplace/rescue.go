@@ -56,6 +56,11 @@ func (u *Updater) beginRescue(inst *fleet.Instance) {
 // that image cannot be used, it also returns the reason.
 func (u *Updater) rescueImage(inst *fleet.Instance) (image *spec.Image, reason string) {
 	address := cmp.Or(inst.Want.RescueImage, inst.Have.Image)
+	if address == "" && inst.Have.IsVolumeBacked() {
+		if address = inst.Have.BootImage.Address; u.given.Index.Images[address] == nil {
+			return nil, "it needs a rescue_image, because the spec has no image that its boot volume came from"
+		}
+	}
 	image = u.given.Index.Images[address]
 	if image == nil {
 		return nil, fmt.Sprintf("%s is not in the spec", address)

@@ -99,6 +99,9 @@ func (u *Updater) PlanResize(inst *fleet.Instance, at int) {
 	if inst.Want.KeepsOld() {
 		op.Kind = state.Revertible
 		j.Change.Details = append(j.Change.Details, "copies of its disks are kept until you confirm or revert it")
+		if inst.Have.IsVolumeBacked() {
+			j.Change.Details = append(j.Change.Details, "its boot volume is not copied, and keeps its data in a revert")
+		}
 	}
 }
 

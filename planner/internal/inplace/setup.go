@@ -21,12 +21,15 @@ import (
 // updateSetup plans to redefine an instance whose CD-ROMs, boot order, properties or patch differ from its block. Media
 // change at once, and the rest at the guest's next start.
 func (u *Updater) updateSetup(inst *fleet.Instance) {
-	if inst.Domain == nil || inst.Have.Setup == nil && !inst.Want.HasSetup() {
+	limits := u.wantedLimits(inst)
+	if inst.Domain == nil || inst.Have.Setup == nil && !inst.Want.HasSetup() && limits.IsZero() {
 		return
 	}
 	have, want := inst.Have.Setup.OrNone(), images.WantedSetup(u.given, inst.Want, inst.Have.Setup)
+	want.IO = limits
 	diffs := slices.Concat(driveChanges(have.Drives, want.Drives), bootChanges(have.Boot, want.Boot),
-		ownPropertyChanges(have.Properties, want.Properties), patchChanges(have.Patch, want.Patch))
+		ownPropertyChanges(have.Properties, want.Properties), patchChanges(have.Patch, want.Patch),
+		limitChanges(have.IO, want.IO))
 	u.warnDrivesPending(inst, want.Drives)
 	if len(diffs) == 0 || guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "a change of "+diffs[0].Name) ||
 		!u.checkOwnProperties(inst, have.Properties) {
@@ -56,6 +59,13 @@ func (u *Updater) redefinition(inst *fleet.Instance, reason state.Reason) *draft
 
 // describeReach says when a running guest notices a new setup.
 func describeReach(have, want *state.Setup) string {
+	if have.IO != want.IO {
+		rest := *want
+		if rest.IO = have.IO; rest.Equal(have) {
+			return "no interruption; the limits apply at once"
+		}
+		return describeReach(have, &rest) + ", but the limits at once"
+	}
 	if slices.Equal(have.Drives, want.Drives) {
 		return "no interruption; takes effect at its next start"
 	}
@@ -186,6 +196,10 @@ func (u *Updater) warnDrivesPending(inst *fleet.Instance, drives []state.Drive) 
 func (u *Updater) refuseBlankRebuild(inst *fleet.Instance) bool {
 	m := plan.Message{Code: plan.CodeUnsupported, Address: inst.Address(), Source: inst.Source()}
 	switch {
+	case inst.Have.IsVolumeBacked():
+		m.Summary = fmt.Sprintf("%s can't be rebuilt: it boots from %s, and a volume is filled only once",
+			inst.Address(), inst.Have.BootVolume())
+		m.Detail = []string{`Apply state = "shelved", then let it come back with a new boot volume.`}
 	case inst.Have.IsBlank():
 		m.Summary = fmt.Sprintf("%s can't be rebuilt: it was installed on an empty disk, not built from an image",
 			inst.Address())

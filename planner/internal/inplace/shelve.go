@@ -50,6 +50,9 @@ func (u *Updater) Shelve(inst *fleet.Instance) {
 		fmt.Sprintf("its disks become images in %s, at most %s; the disks go to the trash for %s",
 			fleet.DescribePool(pool, inst.Host), phrase.Bytes(total<<20), phrase.Duration(inst.Have.TrashRetention)),
 	}
+	if total == 0 && inst.Have.IsVolumeBacked() {
+		j.Change.Details = nil
+	}
 	j.Op.Pool, j.From = pool, inst.Host.Ordinal
 	u.volumes.Release(inst.Have, j)
 	if len(inst.Have.AttachedVolumes()) > 0 {
@@ -63,6 +66,9 @@ func (u *Updater) Shelve(inst *fleet.Instance) {
 // chooseShelfPool returns the pool for the images of an instance. It prefers a shared pool with room, so that nothing
 // stays on the host, and falls back to the instance's own.
 func (u *Updater) chooseShelfPool(inst *fleet.Instance, imagesMiB int64) (pool state.Pool, ok bool) {
+	if inst.Have.IsVolumeBacked() && inst.Have.Size.TotalDiskMiB() == 0 {
+		return inst.Have.Pool, true
+	}
 	at := u.future.Hosts[inst.Host.Ordinal]
 	var pools []state.Pool
 	for i := range u.given.Spec.Pools {

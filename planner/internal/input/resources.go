@@ -16,6 +16,9 @@ func (g *Given) SizeOf(in *spec.Instance) state.Size { return g.Desired.SizeOf(i
 // which is the host's default directory.
 func (g *Given) PoolOf(in *spec.Instance) state.Pool {
 	p := g.Index.Pools[in.Pool]
+	if boot := in.BootVolume(); boot != "" && in.Pool == "" && g.Index.Volumes[boot] != nil {
+		p = g.Index.Pools[g.Index.Volumes[boot].Pool]
+	}
 	if p == nil && in.Pool == "" && len(g.Spec.Pools) == 1 {
 		p = &g.Spec.Pools[0]
 	}
@@ -121,4 +124,16 @@ func (g *Given) SecurityRules(in *spec.Instance) []string {
 	slices.Sort(rules)
 	g.cache.rules[key] = slices.Compact(rules)
 	return g.cache.rules[key]
+}
+
+// ImageOf returns the image whose requirements an instance has: its own, or that of its boot volume. It may be nil.
+func (g *Given) ImageOf(in *spec.Instance) *spec.Image {
+	boot := in.BootVolume()
+	if boot == "" {
+		return g.Index.Images[in.Image]
+	}
+	if have, ok := g.State.Instances.Get(string(in.Address)); ok && have.IsVolumeBacked() {
+		return have.BootImage.Requirements()
+	}
+	return g.State.VolumeImage(boot).Requirements()
 }

@@ -77,6 +77,9 @@ func (r *relocator) describeEvacuation(m *move) string {
 	switch {
 	case m.kind == state.RestoreElsewhere:
 		detail = "defined on " + r.hosts.All[m.to].Name()
+	case m.kind == state.RebuildElsewhere && inst.Have.IsVolumeBacked():
+		detail = fmt.Sprintf("boots from %s; what it had in the pool of %s is made anew", inst.Have.BootVolume(),
+			inst.Host.Name())
 	case m.kind == state.RebuildElsewhere:
 		detail = fmt.Sprintf("new disks from its image: it loses its data on %s", inst.Host.Name())
 	case inst.Have.Stopped:

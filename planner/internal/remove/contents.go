@@ -60,6 +60,9 @@ func listContents(
 		}
 	}
 	for _, s := range given.State.Shelved.All() {
+		if len(s.Images) == 0 {
+			continue
+		}
 		if a := s.Instance.Address; given.Index.Instances[a] != nil {
 			addImage(s.Host, s.Pool, a)
 		} else {

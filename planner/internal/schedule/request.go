@@ -14,14 +14,14 @@ import (
 
 // requestKey holds the attributes that the requests of many instances share.
 type requestKey struct {
-	flavor, image, pool, zone, host, group spec.Address
-	display                                spec.Display
-	properties                             string // the instance's own
+	flavor, image, pool, zone, host, group, boot spec.Address
+	display                                      spec.Display
+	properties                                   string // the instance's own
 }
 
 // Request returns the requirements that an instance of the spec has of a host.
 func (pk *Picker) Request(in *spec.Instance) *placement.Request {
-	key := requestKey{in.Flavor, in.Image, in.Pool, in.Zone, in.Host, in.Group, in.Display, ""}
+	key := requestKey{in.Flavor, in.Image, in.Pool, in.Zone, in.Host, in.Group, in.BootVolume(), in.Display, ""}
 	if len(in.Properties) > 0 {
 		key.properties = fmt.Sprintf("%q", in.Properties)
 	}
@@ -68,7 +68,7 @@ func (pk *Picker) CreateRequest(in *spec.Instance) *placement.Request {
 // imageOf returns an instance's image as the filters must see it: with the instance's own properties. It is nil if
 // there is neither.
 func (pk *Picker) imageOf(in *spec.Instance) *spec.Image {
-	image := pk.given.Index.Images[in.Image]
+	image := pk.given.ImageOf(in)
 	if len(in.Properties) == 0 {
 		return image
 	}

@@ -96,7 +96,7 @@ func (r *restorer) restoreLost() bool {
 // not. The backup must lack the disk, and the user must have named the disks to restore.
 func (r *restorer) mayComeEmpty(have *state.Instance, d state.NamedDisk) bool {
 	why := fmt.Sprintf("%s is on %s", d.Name, r.inst.Host.Name())
-	if findDisk(r.source, have, d) >= 0 || d.Role == "root" {
+	if findDisk(r.source, have, d) >= 0 || d.Boots() {
 		return r.refuse(plan.CodeTransition, why+", so it must be restored too", "Name it with -disk as well.")
 	}
 	if v := r.given.Index.Volumes[d.Volume.Address]; v != nil && v.Lifecycle.PreventDestroy {

@@ -1,7 +1,9 @@
 package volume
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
@@ -21,10 +23,14 @@ func (l *Ledger) AttachAtBoot(in *spec.Instance, h *fleet.Host) (disks []state.D
 			return nil, nil, false
 		}
 	}
-	for _, at := range in.Attach {
+	for _, at := range bootFirst(in.Attach) {
 		v := l.entries[at.Volume]
 		l.createOrGrow(v, h)
-		disks = append(disks, v.have.DiskFor(disks))
+		if at.Boot {
+			disks = append(disks, v.have.BootDisk())
+		} else {
+			disks = append(disks, v.have.DiskFor(disks))
+		}
 		after = append(after, v.wait...)
 		if l.changesPool(v) && len(l.given.Options.Asks) == 0 {
 			l.move(v, in.Address, h, poolReason(v.want.Source))
@@ -32,6 +38,23 @@ func (l *Ledger) AttachAtBoot(in *spec.Instance, h *fleet.Host) (disks []state.D
 		v.busy = true
 	}
 	return disks, after, true
+}
+
+// bootFirst moves the boot volume to the front. A backup doesn't say otherwise which volume boots.
+func bootFirst(all []spec.Attach) []spec.Attach {
+	if i := slices.IndexFunc(all, func(at spec.Attach) bool { return at.Boot }); i > 0 {
+		return slices.Concat(all[i:i+1], all[:i], all[i+1:])
+	}
+	return all
+}
+
+// BootImage returns the BootImage of an instance for which AttachAtBoot has succeeded.
+func (l *Ledger) BootImage(in *spec.Instance) *state.VolumeImage {
+	boot := in.BootVolume()
+	if boot == "" {
+		return nil
+	}
+	return cmp.Or(l.entries[boot].have.Image, l.given.State.VolumeImage(boot), &state.VolumeImage{})
 }
 
 // checkAvailable reports whether an instance on h can have a volume now, and adds an error if not. If the
@@ -76,6 +99,9 @@ func (l *Ledger) attach(inst *fleet.Instance, v *entry) {
 		}
 		return
 	}
+	if inst.Want.BootVolume() == v.want.Address { // guard.RefuseOtherBootDisk has reported it.
+		return
+	}
 	if guard.RefuseLocked(l.draft, inst, inst.Want.Locked, "attach") ||
 		!l.checkPluggable(inst, "get", v.want.Address) ||
 		!l.checkAvailable(inst.Want, v, inst.Host, l.CanTravel()) {
@@ -109,7 +135,7 @@ func (l *Ledger) isMigrating(inst *fleet.Instance) bool {
 // DetachUnwanted detaches the volumes that an instance's block no longer lists.
 func (l *Ledger) DetachUnwanted(inst *fleet.Instance) {
 	for _, d := range inst.Have.Disks {
-		if !d.IsVolume() {
+		if !d.IsVolume() || d.Volume.Boot {
 			continue
 		}
 		v := l.entries[d.Volume.Address]

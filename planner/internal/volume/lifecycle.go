@@ -61,6 +61,9 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 		Host:   h.Address(), Pool: pool, Path: path.Join(pool.Dir(), "np-"+id+"-volume."+format), Format: format,
 		Bytes: int64(v.want.Size) << 20, TrashRetention: v.want.TrashRetention,
 	}
+	if level := l.given.State.Level; level == 0 || level >= state.LevelTeams {
+		v.have.Image = l.given.State.VolumeImage(address)
+	}
 	if l.draft.Claims[h] != nil {
 		v.wait = append(v.wait, l.draft.Claims[h])
 	}

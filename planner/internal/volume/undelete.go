@@ -50,6 +50,15 @@ func (l *Ledger) UndeleteAttached(in *spec.Instance) {
 	}
 }
 
+// CheckBootVolumeLeft reports whether the boot volume of an instance that is undeleted, if it has one, still exists.
+func (l *Ledger) CheckBootVolumeLeft(in *spec.Instance) bool {
+	if boot := in.BootVolume(); boot != "" && !l.exists(boot) {
+		guard.ReportNotInTrash(l.given, l.draft, boot)
+		return false
+	}
+	return true
+}
+
 func (l *Ledger) undelete(v *entry) {
 	a, last := v.want.Address, l.trashOf(v)
 	if last == nil {

@@ -63,7 +63,7 @@ func Find(s *spec.Spec, texts UserData, plan *wire.Plan) Ways {
 			delete(ways, in.Address)
 			continue
 		}
-		k := key{texts[i], in.Image, in.Keypair != ""}
+		k := key{texts[i], s.SystemImage(in), in.Keypair != ""}
 		way, ok := known[k]
 		if !ok {
 			way = wayOf(k.text, k.image, images[k.image], k.hasKey)

@@ -11,6 +11,10 @@ func volumeSection(s *wire.Status, o Options) string {
 	if len(s.Volumes) == 0 {
 		return ""
 	}
+	boots := map[string]bool{}
+	for i := range s.Instances {
+		boots[s.Instances[i].BootVolume] = true
+	}
 	var t Table
 	t.Row("VOLUME", "SIZE", "ATTACHED TO", "SERIAL", "HOST", textIf(o.Wide, "FILE"))
 	for i := range s.Volumes {
@@ -19,7 +23,8 @@ func volumeSection(s *wire.Status, o Options) string {
 		if v.Shared {
 			host = "all" // The host that created it is irrelevant.
 		}
-		t.Row(v.Address, MiB(v.SizeMiB), cmp.Or(v.Instance, "-"), v.Serial, host, textIf(o.Wide, v.Path))
+		instance := cmp.Or(v.Instance, "-") + textIf(v.Instance != "" && boots[v.Address], " (boot)")
+		t.Row(v.Address, MiB(v.SizeMiB), instance, v.Serial, host, textIf(o.Wide, v.Path))
 	}
 	return "\n" + t.String()
 }

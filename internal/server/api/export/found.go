@@ -65,7 +65,7 @@ func (f *Folder) addGuest(have *state.Instance, power spec.Power) error {
 		Address: have.Address, Name: have.Name, State: power, Flavor: f.flavorOf(have), Pool: f.poolAt(have.Pool),
 		ShutdownTimeout: have.ShutdownTimeout, TrashRetention: have.TrashRetention,
 	}
-	if same := false; !have.IsBlank() {
+	if same := false; !have.IsBlank() && !have.IsVolumeBacked() {
 		if in.Image, same = f.imageOf(have); !same {
 			in.Lifecycle.IgnoreChanges = []string{"image"}
 		}
@@ -94,7 +94,7 @@ func (f *Folder) addGuest(have *state.Instance, power spec.Power) error {
 		in.NICs = append(in.NICs, nic)
 	}
 	for _, d := range have.AttachedVolumes() {
-		in.Attach = append(in.Attach, spec.Attach{Volume: d.Volume.Address})
+		in.Attach = append(in.Attach, spec.Attach{Volume: d.Volume.Address, Boot: d.Volume.Boot})
 	}
 	if slices.ContainsFunc(have.Disks, func(d state.Disk) bool { return d.Role == "config" && d.CDROM }) {
 		in.ConfigDrive.Format = spec.ISO9660
@@ -134,7 +134,7 @@ func (f *Folder) mayUse(a spec.Address, sharing spec.Sharing) bool {
 
 func (f *Folder) flavorOf(have *state.Instance) spec.Address {
 	size := have.Nominal()
-	if flavor := f.st.Desired.Index.Flavors[have.Flavor]; flavor != nil && size.IsOf(flavor) &&
+	if flavor := f.st.Desired.Index.Flavors[have.Flavor]; flavor != nil && have.IsSizeOf(size, flavor) &&
 		f.mayUse(have.Flavor, flavor.Sharing) {
 		return have.Flavor
 	}

@@ -43,7 +43,9 @@ func (v *fleetView) describeInstances() []wire.Instance {
 func (v *fleetView) describeShelved(want *spec.Instance, s *state.Shelved) wire.Instance {
 	out := v.describeInstance(want, &s.Instance)
 	out.Host, out.HostName, out.Domain, out.State = "", "", "", string(spec.Shelved)
-	out.Note = fmt.Sprintf("since %s, images in %s", s.At.UTC().Format("2006-01-02 15:04"), s.Pool.Dir())
+	if out.Note = "since " + s.At.UTC().Format("2006-01-02 15:04"); len(s.Images) > 0 {
+		out.Note += ", images in " + s.Pool.Dir()
+	}
 	return out
 }
 
@@ -56,12 +58,18 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 		if f := v.desired.Index.Flavors[want.Flavor]; f != nil {
 			out.VCPUs, out.MemoryMiB, out.DiskMiB = f.VCPUs, int64(f.RAM), int64(f.Disk)
 		}
+		if out.BootVolume = string(want.BootVolume()); out.BootVolume != "" {
+			out.DiskMiB = 0
+		}
 	}
 	if have == nil {
 		return out
 	}
 	out.Address, out.Name, out.Flavor = string(have.Address), have.Name, string(have.Flavor)
 	out.Image, out.Adopted = string(have.Image), have.Found != nil
+	if len(have.Disks) > 0 {
+		out.BootVolume = string(have.BootVolume())
+	}
 	size := have.Nominal()
 	out.VCPUs, out.MemoryMiB, out.DiskMiB = size.VCPUs, size.MemoryMiB, have.Size.TotalDiskMiB()
 	out.Host, out.HostName, out.UUID, out.Domain, out.Note = string(have.Host), v.hostName(have.Host), have.UUID,

@@ -40,7 +40,7 @@ declare namespace wire {
     uuid?: string; zone?: string; group?: string; created?: string; source?: Source; block: string; count?: number;
     nics: { network: string; mac: string; ip?: string }[];
     guest_addresses?: { ip: string; mac: string }[];
-    disks: Disk[];
+    disks: Disk[]; boot_volume?: string;
     snapshots: { address: string; at: string; how: string }[];
     backups?: Backup[]; owner?: 'api';
   }

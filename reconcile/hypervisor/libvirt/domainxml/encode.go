@@ -212,6 +212,8 @@ func diskElement(d hypervisor.Disk, index int, def hypervisor.Definition) disk {
 		bus, name = cdromTarget(def, bus, index)
 	case d.Role == hypervisor.DiskConfig:
 		bus = "virtio"
+	case d.Boot:
+		serial = d.Serial
 	case d.Role == hypervisor.DiskVolume: // volumes need a bus that supports hot-plugging
 		bus, serial = "virtio", d.Serial
 	}
@@ -234,6 +236,9 @@ func diskElement(d hypervisor.Disk, index int, def hypervisor.Definition) disk {
 		// Two hosts must not cache the same file: the destination would read stale blocks.
 		out.Driver.Cache = "none"
 	}
+	if !d.Limits.IsZero() {
+		out.IOTune = new(ioTune(d.Limits))
+	}
 	if boots {
 		out.Boot = &bootOrder{Order: 1}
 	}
@@ -250,7 +255,7 @@ func encodeSource(d hypervisor.Disk) (kind string, source diskSource, err error)
 }
 
 // bootDiskIndex returns the index of the boot disk, which is the rescue disk if there is one and otherwise the root
-// disk.
+// disk or boot volume.
 func bootDiskIndex(disks []hypervisor.Disk) int {
 	has := func(role hypervisor.DiskRole) int {
 		return slices.IndexFunc(disks, func(d hypervisor.Disk) bool { return d.Role == role })
@@ -258,17 +263,19 @@ func bootDiskIndex(disks []hypervisor.Disk) int {
 	if rescue := has(hypervisor.DiskRescue); rescue >= 0 {
 		return rescue
 	}
-	return has(hypervisor.DiskRoot)
+	return max(has(hypervisor.DiskRoot), slices.IndexFunc(disks, func(d hypervisor.Disk) bool { return d.Boot }))
 }
 
 // deviceLetter returns the last letter of a disk's device name. With a rescue disk, one of the instance's own disks may
 // collide with a volume's slot. That disk gets the letter z.
 func deviceLetter(d hypervisor.Disk, index int, all []hypervisor.Disk) string {
-	taken := func(other hypervisor.Disk) bool { return other.Role == hypervisor.DiskVolume && other.Slot == index }
+	taken := func(other hypervisor.Disk) bool {
+		return other.Role == hypervisor.DiskVolume && !other.Boot && other.Slot == index
+	}
 	if d.Role != hypervisor.DiskVolume && slices.ContainsFunc(all, taken) {
 		return "z"
 	}
-	if d.Role == hypervisor.DiskVolume {
+	if d.Role == hypervisor.DiskVolume && !d.Boot {
 		index = d.Slot
 	}
 	return string(rune('a' + index))

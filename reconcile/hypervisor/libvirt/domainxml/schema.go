@@ -153,10 +153,21 @@ type disk struct {
 	Driver   diskDriver `xml:"driver"`
 	Source   diskSource `xml:"source"`
 	Target   diskTarget `xml:"target"`
+	IOTune   *ioTune    `xml:"iotune"`
 	ReadOnly *empty     `xml:"readonly"`
 	Serial   string     `xml:"serial,omitempty"`
 	Boot     *bootOrder `xml:"boot"`
 	Alias    *alias     `xml:"alias"`
+}
+
+// ioTune has the fields of spec.IOLimits.
+type ioTune struct {
+	TotalBytes int64 `xml:"total_bytes_sec,omitempty"`
+	ReadBytes  int64 `xml:"read_bytes_sec,omitempty"`
+	WriteBytes int64 `xml:"write_bytes_sec,omitempty"`
+	TotalIOPS  int64 `xml:"total_iops_sec,omitempty"`
+	ReadIOPS   int64 `xml:"read_iops_sec,omitempty"`
+	WriteIOPS  int64 `xml:"write_iops_sec,omitempty"`
 }
 
 type alias struct {

@@ -1,0 +1,48 @@
+package operation
+
+import (
+	"context"
+	"errors"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// isLimited reports whether the flavor's I/O limits apply to a disk. As in Nova, they don't to further volumes.
+func isLimited(d state.Disk) bool {
+	return d.Volume.Boot || !d.IsVolume() && d.Role != string(hypervisor.DiskConfig)
+}
+
+func limitsOf(inst *state.Instance, d state.Disk) spec.IOLimits {
+	if !isLimited(d) {
+		return spec.IOLimits{}
+	}
+	return inst.Setup.OrNone().IO
+}
+
+func limitDisksStep() Step {
+	return Step{
+		Name: "limits", Does: "Give the disks of a running guest their new I/O limits.", Do: limitDisks,
+		Is: func(_ context.Context, r *Runner) (bool, error) {
+			before, err := r.recordedInstance()
+			return err == nil && before.Setup.OrNone().IO == r.inst.Setup.OrNone().IO, err
+		},
+	}
+}
+
+func limitDisks(ctx context.Context, r *Runner) error {
+	for _, d := range r.inst.Disks {
+		if !isLimited(d) {
+			continue
+		}
+		err := r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error {
+			return h.LimitDisk(ctx, r.inst.UUID, d.Path, limitsOf(r.inst, d))
+		})
+		// A guest that is off or lacks the disk gets the limits from its definition.
+		if err != nil && !errors.Is(err, hypervisor.ErrState) && !errors.Is(err, hypervisor.ErrNotFound) {
+			return err
+		}
+	}
+	return nil
+}
