@@ -16,6 +16,9 @@ const (
 	PoolLogical PoolType = "logical" // an LVM volume group, with a path like "/dev/vg0"
 )
 
+// PoolTypes returns all types of pools.
+func PoolTypes() []PoolType { return []PoolType{PoolDir, PoolRBD, PoolLogical} }
+
 // RBDPrefix begins the path of a Ceph pool, as it does in QEMU's file names.
 const RBDPrefix = "rbd:"
 
@@ -40,7 +43,22 @@ type Ceph struct {
 	Monitors []string `json:"monitors"` // each a host, with or without a port
 	User     string   `json:"user"`     // without "client."
 	Key      Secret   `json:"key"`      // in base64, as in a keyring
+	// Replicas is how often Ceph stores each byte; 0 means 1. libvirt reports only the cluster's raw space.
+	Replicas float64 `json:"replicas,omitempty"`
 }
+
+// CephOf returns the ceph block of the pool with a path, or nil. s may be nil.
+func (s *Spec) CephOf(pool string) *Ceph {
+	for i := 0; s != nil && i < len(s.Pools); i++ {
+		if s.Pools[i].Path == pool {
+			return s.Pools[i].Ceph
+		}
+	}
+	return nil
+}
+
+// Traits returns the traits of the pool's type, which its path tells.
+func (p *Pool) Traits() PoolTraits { return PoolTypeAt(p.Path).Traits() }
 
 // PoolTraits describe what a type of pool can do. Plans and operations decide by traits, never by the type.
 type PoolTraits struct {
@@ -64,6 +82,9 @@ type PoolTraits struct {
 	InstantSnapshots bool
 	// Arbitrates is set if several hosts may create and delete volumes of a shared pool at once.
 	Arbitrates bool
+	// Networked is set if libvirt and QEMU reach the pool over the network by themselves. It can then hang on a host
+	// that works, and a disk has to be opened to be measured.
+	Networked bool
 }
 
 // Traits returns the traits of a type. The empty type is PoolDir, and an unknown type has no traits.
@@ -77,6 +98,7 @@ func (t PoolType) Traits() PoolTraits {
 	case PoolRBD:
 		return PoolTraits{
 			Format: "raw", Clones: true, Thin: true, Grows: true, InstantSnapshots: true, Arbitrates: true,
+			Networked: true,
 		}
 	case PoolLogical:
 		return PoolTraits{Format: "raw"}

@@ -82,5 +82,12 @@ func (s *Spec) MapSecrets(f func(Secret) Secret) *Spec {
 		return changed
 	})
 	c.Images = copyOnEdit(s.Images, func(i *Image) bool { return !i.SecretURL.IsZero() && replace(&i.SecretURL) })
+	c.Pools = copyOnEdit(s.Pools, func(p *Pool) bool {
+		if p.Ceph == nil || p.Ceph.Key.IsZero() {
+			return false
+		}
+		p.Ceph = new(*p.Ceph)
+		return replace(&p.Ceph.Key)
+	})
 	return &c
 }

@@ -66,7 +66,7 @@ func levelOfFeatures(s *spec.Spec, ops []Operation) uint32 {
 	limitsCache := func(p spec.Pool) bool { return p.ImageRetention != 0 || p.ImageCacheLimit != 0 }
 	switch {
 	case s.HasLinkSettings(), s.HasRichFilters(), s.UsesFencing(), slices.ContainsFunc(s.Quotas, hasTerms),
-		slices.ContainsFunc(s.Pools, func(p spec.Pool) bool { return p.Cache != "" }):
+		slices.ContainsFunc(s.Pools, func(p spec.Pool) bool { return p.Cache != "" || !p.Traits().Files }):
 		return LevelTeams
 	case slices.ContainsFunc(s.Flavors, func(f spec.Flavor) bool { return !f.IOLimits().IsZero() }):
 		return LevelTeams

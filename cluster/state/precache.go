@@ -1,6 +1,10 @@
 package state
 
-import "github.com/novaplan/novaplan/spec"
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/spec"
+)
 
 // maxParallelPrecaches limits concurrent CacheImage operations. They share the controller's network link with the
 // operations that users are waiting for.
@@ -57,7 +61,12 @@ func (st State) Precached(c *CachedImage) bool {
 func (st State) isPrecachedAt(image *spec.Image, c *CachedImage) bool {
 	pool := st.poolAddress(c.Pool)
 	if !c.Pool.Shared {
-		return st.Desired.Index.Hosts[c.Host] != nil && image.Precache.Has(c.Host, pool)
+		cachesHere := func(p spec.Pool) bool {
+			return !p.Traits().Clones && NewPool(p).ImagePool().Dir() == c.Pool.Dir() &&
+				image.Precache.Has(c.Host, p.Address)
+		}
+		return st.Desired.Index.Hosts[c.Host] != nil &&
+			(image.Precache.Has(c.Host, pool) || slices.ContainsFunc(st.Desired.Spec.Pools, cachesHere))
 	}
 	for i := range st.Desired.Spec.Hosts { // any host may fill a shared pool
 		if image.Precache.Has(st.Desired.Spec.Hosts[i].Address, pool) {

@@ -80,7 +80,8 @@ func (e *specEncoder) encodeAllButInstances(s *spec.Spec) error {
 		}
 	}
 	e.w.flush()
-	if err := errors.Join(checkFencesSealed(s.Hosts), checkLoginsSealed(s.Images)); err != nil {
+	err := errors.Join(checkFencesSealed(s.Hosts), checkLoginsSealed(s.Images), checkKeysSealed(s.Pools))
+	if err != nil {
 		return err
 	}
 	return errors.Join(

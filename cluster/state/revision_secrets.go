@@ -7,7 +7,7 @@ import (
 )
 
 // SecretsOf returns the sealed secrets of a revision whose chunks are kept, each as often as it was written: user
-// data once, fence options once for each host, URLs with a login once for each image.
+// data once, fence options for each host, URLs with a login for each image, and Ceph keys for each pool.
 func (st State) SecretsOf(rev *Revision) ([]spec.Secret, error) {
 	t := transition{State: st}
 	chunks, refused := t.findChunks(rev.Chunks)
@@ -30,8 +30,10 @@ func decodeSecrets(chunks []Chunk) ([]spec.Secret, error) {
 	var secrets []spec.Secret
 	var hosts []spec.Host
 	var images []spec.Image
+	var pools []spec.Pool
 	readers := map[string]func(item) error{}
 	readers[kindHost] = blockReader(&hosts, decodeBlock)
+	readers[kindPool] = blockReader(&pools, decodeBlock)
 	readers[kindImage] = blockReader(&images, decodeBlock)
 	readers[kindSecret] = func(it item) error {
 		var one spec.Secret
@@ -49,5 +51,15 @@ func decodeSecrets(chunks []Chunk) ([]spec.Secret, error) {
 			}
 		}
 	}
-	return append(secrets, (&spec.Spec{Hosts: hosts, Images: images}).Secrets()...), nil
+	return append(secrets, (&spec.Spec{Hosts: hosts, Images: images, Pools: pools}).Secrets()...), nil
+}
+
+// checkKeysSealed rejects unsealed keys of Ceph, which the encoding would lose.
+func checkKeysSealed(pools []spec.Pool) error {
+	for i := range pools {
+		if c := pools[i].Ceph; c != nil && !c.Key.IsZero() && len(c.Key.HMAC) == 0 {
+			return fmt.Errorf("%s: its key was not sealed", pools[i].Address)
+		}
+	}
+	return nil
 }

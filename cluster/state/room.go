@@ -14,6 +14,7 @@ type Room struct {
 	TotalMiB   int64 // the part of SizeMiB that other files leave for instances
 	WrittenMiB int64 // the part of TotalMiB that instances have written
 	OtherMiB   int64 // space taken by other files
+	Thick      bool  // disks take their whole size at once, so nothing can be overcommitted
 }
 
 // RoomOf returns the space of a pool as a host reports it. For a local pool, the host's capacity block overrides the
@@ -32,9 +33,12 @@ func RoomOf(desired *Desired, host spec.Address, inv *Inventory, pool Pool) Room
 		if h.Capacity != nil {
 			override(&size, int64(h.Capacity.Disk))
 		}
+		if !pool.Traits().Thin {
+			size = min(size, seen.CapacityMiB)
+		}
 		reserved = int64(h.ReservedDisk)
 	}
-	r := Room{SizeMiB: max(0, size-reserved), OtherMiB: seen.OtherMiB}
+	r := Room{SizeMiB: max(0, size-reserved), OtherMiB: seen.OtherMiB, Thick: !pool.Traits().Thin}
 	// Other files first fill the space that is reserved or beyond the capacity block.
 	r.TotalMiB = max(0, min(r.SizeMiB, max(size, seen.CapacityMiB)-seen.OtherMiB))
 	r.WrittenMiB = min(seen.WrittenMiB, r.TotalMiB)
@@ -51,5 +55,14 @@ func (r Room) Returning() Room {
 // AllowedMiB returns how much of the pool may be allocated in total. That is total*ratio, rounded down, as in Nova,
 // except that written space cannot be overcommitted. A nearly full pool therefore accepts nothing more at any ratio.
 func (r Room) AllowedMiB(ratio float64) int64 {
+	ratio = r.Ratio(ratio)
 	return min(applyRatio(r.TotalMiB, ratio), r.WrittenMiB+applyRatio(r.TotalMiB-r.WrittenMiB, ratio))
+}
+
+// Ratio returns the overcommit ratio that applies to the pool, given that of its host.
+func (r Room) Ratio(ofHost float64) float64 {
+	if r.Thick {
+		return min(ofHost, 1)
+	}
+	return ofHost
 }

@@ -198,7 +198,7 @@ func (e Effective) FitsPool(want Size, pool Pool, room Room, used int64) *Shortf
 		return nil
 	}
 	return &Shortfall{Filter: "disk", Pool: pool.Dir(), Wants: wants, Left: most - used, Total: room.TotalMiB,
-		Allowed: most, Other: room.OtherMiB, Ratio: e.Ratios.Disk}
+		Allowed: most, Other: room.OtherMiB, Ratio: room.Ratio(e.Ratios.Disk)}
 }
 
 func checkResource(filter string, wants, total, used int64, ratio float64) *Shortfall {

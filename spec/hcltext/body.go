@@ -25,7 +25,7 @@ func (it item) isBlock() bool { return it.value == "" }
 // hidden lists the fields, by JSON name, that are in a block's header, are part of another attribute, or are derived.
 var hidden = map[string]bool{
 	"address": true, "name": true, "secret_url": true, "written": true, "digest": true, "shift": true, "parked": true,
-	"allocation_pool_last": true, "ipv6_allocation_pool_last": true,
+	"ceph": true, "allocation_pool_last": true, "ipv6_allocation_pool_last": true,
 }
 
 // defaults holds the default values that aren't zero. An attribute that has its default is omitted.
@@ -80,6 +80,8 @@ func irregularItems(block reflect.Value, name string, value any) (items []item, 
 		return []item{{name: "auto_converge", value: "false"}}, true
 	case name == "locked" && value == "locked = true":
 		return []item{{name: name, value: "true"}}, true
+	case name == "path" && block.Type() == reflect.TypeFor[spec.Pool]():
+		return poolLocation(block.Interface().(spec.Pool)), true
 	case name == "ignore_changes":
 		return []item{{name: name, value: enclose("[", value.([]string), "]")}}, true
 	case strings.HasSuffix(name, "allocation_pool_first"):
@@ -126,6 +128,18 @@ func irregularItems(block reflect.Value, name string, value any) (items []item, 
 		return nil, false
 	}
 	return items, true
+}
+
+// poolLocation returns what is written for the path of a pool.
+func poolLocation(p spec.Pool) []item {
+	switch spec.PoolTypeAt(p.Path) {
+	case spec.PoolLogical:
+		return []item{{name: "volume_group", value: Quote(strings.TrimPrefix(p.Path, "/dev/"))}}
+	case spec.PoolRBD:
+		body := []item{{name: "pool", value: Quote(strings.TrimPrefix(p.Path, spec.RBDPrefix))}}
+		return []item{{name: "ceph", body: append(body, bodyOf(reflect.ValueOf(*cmp.Or(p.Ceph, &spec.Ceph{})))...)}}
+	}
+	return []item{{name: "path", value: formatText(p.Path)}}
 }
 
 func ruleBlocks(group spec.Address, rules []spec.SecurityRule) (blocks []item) {

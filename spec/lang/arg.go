@@ -153,7 +153,7 @@ func (a *arg) plainValue() (cty.Value, bool) {
 	if v.ContainsMarked() {
 		_, marks := v.UnmarkDeep()
 		a.fail("Sensitive value", "%s is sensitive and would become readable in %s. Sensitive values may be used in "+
-			"user_data, fence options, the login of an image's URL and sensitive outputs only.",
+			"user_data, fence options, a Ceph key, the login of an image's URL and sensitive outputs only.",
 			markNames(marks), a.name)
 		return v, false
 	}

@@ -70,16 +70,6 @@ func (c *checker) checkVolume(v *spec.Volume) {
 	}
 }
 
-func (c *checker) checkPool(p *spec.Pool) {
-	if p.Shared && p.Cache == spec.CacheWriteback {
-		c.fail("cache", "A shared pool can't be cached",
-			"After a migration the guest would read stale blocks. Remove cache, or write \"none\".")
-	}
-	if p.ImageCacheLimit >= hugeDisk {
-		c.warnSize("image_cache_limit", p.ImageCacheLimit, gibibyte)
-	}
-}
-
 func (c *checker) checkHostSizes(h *spec.Host) {
 	if h.ReservedMemory > 0 && h.ReservedMemory < 128 {
 		c.warnSize("reserved_host_memory", h.ReservedMemory, 1)

@@ -163,6 +163,7 @@ func (ev *evaluator) checkFolder(s *spec.Spec) {
 	ev.checkNames(s)
 	ev.checkHosts(s)
 	ev.checkFences(s)
+	ev.checkRawPools(s)
 	ev.checkAddresses(s)
 	ev.checkAdoptions(s)
 	if ev.replay == nil { // A replay has no warnings, and this one takes quadratic time.

@@ -1,8 +1,6 @@
 package lang
 
 import (
-	"time"
-
 	"github.com/hashicorp/hcl/v2"
 	"github.com/zclconf/go-cty/cty"
 
@@ -147,52 +145,6 @@ var aggregateTable = (&table[spec.Aggregate]{
 	typ:   aggregateType,
 	value: aggregateValue,
 }).build("aggregate")
-
-var poolTable = (&table[spec.Pool]{
-	kindName: "pool",
-	doc:      "Storage for disks, at the same path on every host.",
-	fields: []field[spec.Pool]{
-		nameField(func(p *spec.Pool) *string { return &p.Name }).withDoc(unshownNameDoc),
-		enumField("type", []spec.PoolType{spec.PoolDir}, plannedPoolTypes,
-			func(p *spec.Pool) *spec.PoolType { return &p.Type }).
-			withDefaultDoc(`"dir"`).withDoc("the kind of storage"),
-		textField("path", func(p *spec.Pool) *string { return &p.Path }).
-			mandatory().withDoc("the directory on the hosts").
-			withCheck(func(a *arg, p *spec.Pool) {
-				if len(p.Path) == 0 || p.Path[0] != '/' {
-					a.invalid("The path of a pool is absolute, this is %q.", p.Path)
-				}
-			}),
-		boolField("shared", func(p *spec.Pool) *bool { return &p.Shared }).
-			withDefaultDoc("false").withDoc("whether all hosts see the same storage"),
-		enumField("cache", []string{spec.CacheNone, spec.CacheWriteback}, nil,
-			func(p *spec.Pool) *string { return &p.Cache }).
-			withDefaultDoc(`"none" if shared, else "writeback"`).
-			withDoc("whether hosts cache the disks of guests that are defined from now on; none needs O_DIRECT"),
-		durationField("image_retention", func(p *spec.Pool) *time.Duration { return &p.ImageRetention }).
-			withDefaultDoc(`"24h"`).
-			withDoc("how long an unused cached image is kept; at least 1h").
-			withCheck(func(a *arg, p *spec.Pool) {
-				if p.ImageRetention < time.Hour { // The use of images is recorded once an hour.
-					a.invalid("Images are kept for at least 1h, not %s.", p.ImageRetention)
-				}
-			}),
-		sizeField("image_cache_limit", 1024, 1, func(p *spec.Pool) *spec.MiB { return &p.ImageCacheLimit }).
-			withDefaultDoc("none").
-			withDoc("total size of cached images above which unused ones are deleted early"),
-	},
-	newValue:    func(b *block) spec.Pool { return spec.Pool{Source: b.source(), Type: spec.PoolDir} },
-	setIdentity: func(p *spec.Pool, a spec.Address, name string) { p.Address, p.Name = a, orDefault(p.Name, name) },
-	check:       (*checker).checkPool,
-	typ:         poolType,
-	value:       poolValue,
-}).build("pool")
-
-var plannedPoolTypes = map[string]string{
-	"lvm": "LVM pools come later", "logical": "LVM pools come later", "rbd": "RBD pools come later",
-	"iscsi": "iSCSI pools come later", "netfs": "mount it on the hosts and use a dir pool with shared = true",
-	"zfs": "ZFS pools come later",
-}
 
 // valueSource returns the position where the attribute's value was set: that of a given variable value if the
 // expression depends on one, or else that of the attribute.

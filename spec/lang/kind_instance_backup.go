@@ -20,7 +20,13 @@ var backupTable = newBodyTable("backup block",
 			}
 		}),
 	refField("pool", "pool", func(b *spec.Backup) *spec.Address { return &b.Pool }).
-		withDoc("pool that keeps backups of all disks"),
+		withDoc("pool that keeps backups of all disks").
+		withCheck(func(a *arg, b *spec.Backup) {
+			if p := lookupElement[spec.Pool](a.ev, b.Pool); p != nil && !p.Traits().Files {
+				a.invalid("Backups are files, which %s of type %q can't hold. Name a pool of type \"dir\", or a folder.",
+					p.Address, p.Type)
+			}
+		}),
 	textField("folder", func(b *spec.Backup) *string { return &b.Folder }).
 		withDoc("folder on the controller that keeps backups of all disks").
 		withCheck(func(a *arg, b *spec.Backup) {

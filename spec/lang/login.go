@@ -99,11 +99,11 @@ func maskLogins(text []byte) []byte {
 	return masked
 }
 
-// maskLoginsInRange is maskLogins for a part of a file, which may begin or end inside of a login.
+// maskLoginsInRange is maskSecrets for a part of a file, which may begin or end inside of a login.
 func maskLoginsInRange(file []byte, start, end int) []byte {
 	const longestLogin = 8 << 10
 	from := max(0, start-longestLogin)
-	return maskLogins(file[from:min(len(file), end+longestLogin)])[start-from : end-from]
+	return maskSecrets(file[from:min(len(file), end+longestLogin)])[start-from : end-from]
 }
 
-func maskText(text string) string { return string(maskLogins([]byte(text))) }
+func maskText(text string) string { return string(maskSecrets([]byte(text))) }

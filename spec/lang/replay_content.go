@@ -43,6 +43,13 @@ var storedForms = map[string]getter{
 	"Network.ipv6_allocation_pool": getWith(func(n *spec.Network) any {
 		return listUnlessEmpty(n.IPv6PoolFirst, n.IPv6PoolLast)
 	}),
+	"Pool.path": getWith(func(p *spec.Pool) any {
+		return writtenIf(p.Path != "" && p.Traits().Files, p.Path)
+	}),
+	"Pool.volume_group": getWith(func(p *spec.Pool) any {
+		return writtenIf(spec.PoolTypeAt(p.Path) == spec.PoolLogical, p.Path)
+	}),
+	"Pool.ceph":               getWith(func(p *spec.Pool) any { return writtenCephOf(p) }),
 	"Host.fence":              getWith(func(h *spec.Host) any { return writtenFences(h) }),
 	"Migration.auto_converge": getWith(func(m *spec.Migration) any { return new(!m.NoAutoConverge) }),
 	"SecurityGroup.ingress":   getWith(func(g *spec.SecurityGroup) any { return rulesToward(g, spec.Ingress) }),

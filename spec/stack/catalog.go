@@ -2,6 +2,7 @@ package stack
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -21,13 +22,16 @@ func Catalog(whole *spec.Spec) *spec.Spec {
 		listed[a] = sharing.Shares(a) && visible[a.Block().Local()] == a.Block()
 	}
 	c := &spec.Spec{
-		Fleet: whole.Fleet, Stack: whole.Stack, Pools: whole.Pools,
+		Fleet: whole.Fleet, Stack: whole.Stack, Pools: slices.Clone(whole.Pools),
 		Zones: pick(whole.Zones, listed), Hosts: pick(whole.Hosts, listed), Flavors: pick(whole.Flavors, listed),
 		Images: pick(whole.Images, listed), Networks: pick(whole.Networks, listed), Groups: pick(whole.Groups, listed),
 		Keypairs: pick(whole.Keypairs, listed), SecurityGroups: pick(whole.SecurityGroups, listed),
 	}
 	for i, h := range c.Hosts {
 		c.Hosts[i] = spec.Host{Address: h.Address, Name: h.Name, Zone: h.Zone, Mode: spec.ModeActive, Labels: h.Labels}
+	}
+	for i := range c.Pools {
+		c.Pools[i].Ceph = nil
 	}
 	for i := range c.Images {
 		image := &c.Images[i]

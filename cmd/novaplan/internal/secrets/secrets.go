@@ -77,7 +77,7 @@ func WarnKeyLost(c *cli.Context, id wire.Identity) {
 	fmt.Fprintln(c.Err)
 }
 
-// InSpec reports whether s has secrets: user data, fence options or image logins.
+// InSpec reports whether s has secrets: user data, fence options, Ceph keys or image logins.
 func InSpec(s *spec.Spec) bool { return len(s.Secrets()) > 0 }
 
 // Keyring finds out which keys sealed secrets. It loads the keys on every call, because they may have been rotated.

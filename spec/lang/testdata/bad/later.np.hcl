@@ -9,7 +9,7 @@ scheduler {
   weigher "ramm" { multiplier = 1 }
 }
 pool "p" {
-  type = "rbd"
+  type = "zfs"
   path = "/x"
 }
 output "m" { value = data.shop.x }
