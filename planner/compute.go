@@ -99,6 +99,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	locator := survey.Domains(given, hosts, out)
 	pending.MarkInterruptions(given, locator, out)
 	holds = holds.With(identity.Check(given, holds, out)).With(freezeOtherDisks(given, holds, locator))
+	holds = holds.With(survey.HoldStalled(given, hosts, out))
 
 	// Set up the parts that more than one phase uses.
 	volumes := volume.NewLedger(given, holds, hosts, future, out)
@@ -154,4 +155,5 @@ func reviewStack(given *input.Given, out *draft.Draft) {
 	tenancy.DropForeignMessages(given, out)
 	edits.Scheduler(given, out)
 	edits.Fencing(given, out)
+	edits.Ceph(given, out)
 }

@@ -17,8 +17,10 @@ import (
 
 // connections keeps one open connection for each host and set of connection parameters. It implements operation.Hosts.
 type connections struct {
-	rec Record
-	drv hypervisor.Driver
+	rec        Record
+	drv        hypervisor.Driver
+	unseal     func(spec.Secret) (string, error)
+	pastLogins pastLogins
 
 	mu    sync.Mutex
 	open  map[spec.Address][]*connection // several if a proposed spec changes the host's parameters
@@ -54,7 +56,9 @@ func (h *connections) connect(ctx context.Context, s *spec.Host) (hypervisor.Hos
 			return o.host, nil
 		}
 	}
-	host, err := h.drv.Open(ctx, target)
+	withLogins := target // Targets with a function are never equal.
+	withLogins.Ceph = h.findCephLogin
+	host, err := h.drv.Open(ctx, withLogins)
 	if err != nil {
 		return nil, fmt.Errorf("host %s: %w", s.Name, err)
 	}

@@ -67,6 +67,7 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 		loop:      newLoopStatus(),
 		approving: make(chanMutex, 1), checkingFolders: make(chanMutex, 1),
 	}
+	c.hosts.unseal = c.unseal
 	c.env = &operation.Env{
 		Record: rec, Hosts: c.hosts, Images: opts.Images, Judge: recovery.Judge, Endpoint: opts.Endpoint,
 		Log: opts.Log, Report: c.feed.send, Trace: opts.Trace, Times: opts.Times, Backups: opts.Backups,
@@ -77,6 +78,8 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	})
 	return c
 }
+
+func (c *Controller) unseal(s spec.Secret) (string, error) { return unseal(c.opts.Unseal, s) }
 
 // State returns the current state of the record.
 func (c *Controller) State() state.State { return c.rec.State() }

@@ -26,7 +26,7 @@ func (c *Controller) Doctor(ctx context.Context, desired *spec.Spec) ([]planner.
 	if err != nil {
 		return nil, err
 	}
-	return doctor.Run(ctx, hostsAdapter{c}, doctor.Request{
+	return doctor.Run(withProposedLogins(ctx, s), hostsAdapter{c}, doctor.Request{
 		Spec: s, State: st, Observed: seen, Parallel: c.opts.ParallelHosts, Timeout: c.opts.Connect, Devices: c.fencer,
 		Served: c.watchesHosts.Load(),
 	})
@@ -44,7 +44,8 @@ func (c *Controller) Takeover(ctx context.Context, desired *spec.Spec, gone []sp
 		Record: c.rec, Hosts: hostsAdapter{c}, Frozen: &c.frozen,
 		Endpoint: c.opts.Endpoint, Times: c.opts.Times, Log: c.log,
 	}
-	return takeover.Run(ctx, env, takeover.Request{Spec: c.wholeWith(desired), Gone: gone, By: by})
+	s := c.wholeWith(desired)
+	return takeover.Run(withProposedLogins(ctx, s), env, takeover.Request{Spec: s, Gone: gone, By: by})
 }
 
 // RunDriftController reports and repairs drift until ctx ends or this process no longer leads. [Controller.Run] must

@@ -60,20 +60,6 @@ func (c *Controller) AnswerMember(ctx context.Context, question []byte) []byte {
 	return c.fencer.Answer(ctx, question)
 }
 
-// unseal opens a secret with the key that opens user data.
-func (c *Controller) unseal(s spec.Secret) (string, error) {
-	if plain, ok := s.Plain(); ok {
-		return plain, nil
-	}
-	if c.opts.Unseal != nil {
-		return c.opts.Unseal(s)
-	}
-	if images, ok := c.opts.Images.(Images); ok && images.Open != nil {
-		return images.Open(s)
-	}
-	return "", errors.New("this process has no key")
-}
-
 // Evacuate plans and approves an evacuation. The plan's errors and warnings say which guests stay behind.
 func (c *Controller) Evacuate(ctx context.Context, e planner.Evacuation, by string) (*planner.Plan, error) {
 	if err := c.checkLeader(); err != nil {

@@ -33,7 +33,7 @@ func (i Images) ConfigDrive(
 	if want == nil {
 		return nil, fmt.Errorf("%s is not in the spec any more", inst.Address)
 	}
-	userData, err := i.openSecret(want.UserData)
+	userData, err := unseal(i.Open, want.UserData)
 	if err != nil {
 		return nil, fmt.Errorf("user data of %s: %w", inst.Address, err)
 	}
@@ -56,19 +56,6 @@ func (i Images) ConfigDrive(
 		drive.NICs = append(drive.NICs, nic)
 	}
 	return i.OpenDrive(drive)
-}
-
-func (i Images) openSecret(s spec.Secret) (string, error) {
-	if s.IsZero() {
-		return "", nil
-	}
-	if plain, ok := s.Plain(); ok {
-		return plain, nil
-	}
-	if i.Open == nil {
-		return "", errors.New("no secrets key is configured")
-	}
-	return i.Open(s)
 }
 
 // guestNIC returns the guest's configuration for one interface. Without an assigned address the guest uses DHCP.

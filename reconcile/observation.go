@@ -30,7 +30,7 @@ func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.
 	}
 	request.Disks, request.CPUs = observe.RecordedDisks(st), observe.RecordedCPUs(st)
 	renamed := st.Desired != record.Desired // The hosts have other addresses than in the record.
-	seen, err := request.Observe(ctx, time.Now().UTC())
+	seen, err := request.Observe(withProposedLogins(ctx, desired), time.Now().UTC())
 	if err != nil {
 		return nil, err
 	}
@@ -78,6 +78,7 @@ func (c *Controller) newObserveRequest(st state.State, desired *spec.Spec) obser
 	return observe.Observer{
 		Pools: c.poolsToObserve(st, desired), Revision: st.Revision, Cluster: st.ClusterID,
 		Open: c.hosts.connect, LastSeen: c.hosts.lastSeen, Adoptions: observe.AdoptionsOf(st, desired),
+		Promised: func(p state.Pool) int64 { return c.rec.State().PoolUsed("", p) },
 		Recorded: func(a spec.Address) *state.Inventory {
 			if h, ok := st.Hosts.Get(string(a)); ok {
 				return &h.Inventory
@@ -155,11 +156,14 @@ func (c *Controller) poolsToObserve(st state.State, desired *spec.Spec) []spec.P
 	if st.Desired != nil {
 		all = append(all, st.Desired.Spec.Pools...)
 	}
-	if wanted := c.specOrCurrent(desired); len(wanted.Pools) == 0 || hasDefaultPool(st) {
+	needsFilePool := slices.ContainsFunc(all, func(p spec.Pool) bool { return !p.Traits().Files })
+	if wanted := c.specOrCurrent(desired); len(wanted.Pools) == 0 || needsFilePool || hasDefaultPool(st) {
 		all = append(all, spec.Pool{Name: "default", Type: spec.PoolDir, Path: state.DefaultPool})
 	}
 	for _, p := range st.PoolsInUse() {
-		all = append(all, spec.Pool{Name: path.Base(p.Path), Type: spec.PoolDir, Path: p.Path, Shared: p.Shared})
+		all = append(all, spec.Pool{
+			Name: path.Base(p.Path), Type: spec.PoolTypeAt(p.Path), Path: p.Path, Shared: p.Shared,
+		})
 	}
 	var pools []spec.Pool
 	known := map[string]bool{}

@@ -41,7 +41,7 @@ type Options struct {
 	CheckSource func(url string) error
 	// Switches operates the hosts' fence devices. If it is nil, none works.
 	Switches hypervisor.Switches
-	// Unseal opens their options. If it is nil, the key of Images does.
+	// Unseal opens their options and the keys of Ceph pools. It defaults to the Open of Images.
 	Unseal func(spec.Secret) (string, error)
 	// Backups are the folders of this process that may keep backups.
 	Backups backup.Folders
@@ -82,7 +82,21 @@ func (o Options) withDefaults() Options {
 	if o.Images == nil {
 		o.Images = noImages{}
 	}
+	if images, ok := o.Images.(Images); ok && o.Unseal == nil {
+		o.Unseal = images.Open
+	}
 	return o
+}
+
+// unseal returns the text of a secret, for which it needs open only if the secret is sealed.
+func unseal(open func(spec.Secret) (string, error), s spec.Secret) (string, error) {
+	if plain, ok := s.Plain(); ok || s.IsZero() {
+		return plain, nil
+	}
+	if open == nil {
+		return "", errors.New("no secrets key is configured")
+	}
+	return open(s)
 }
 
 // Errors that callers can test for.

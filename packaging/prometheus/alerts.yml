@@ -118,6 +118,14 @@ groups:
           summary: "Pool {{ $labels.pool }} on {{ or $labels.host `shared storage` }} is over 90% full"
           description: Guests are paused when it is full. See novaplan trash, or move instances.
 
+      - alert: NovaplanPoolUnusable
+        expr: max by (job, host) (novaplan_host_unusable_pools) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.host }} answers, but can't use one of its pools"
+          description: Guests with disks there may stand still. novaplan doctor says how to mend it.
+
   - name: novaplan-fencing
     rules:
       - alert: NovaplanFencingFails

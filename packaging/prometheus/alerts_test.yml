@@ -223,6 +223,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: novaplan_host_unusable_pools{job="novaplan",host="kvm1"}
+        values: 0x9 1x30
+    alert_rule_test:
+      - {alertname: NovaplanPoolUnusable, eval_time: 14m, exp_alerts: []}
+      - alertname: NovaplanPoolUnusable
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: novaplan, host: kvm1, severity: critical}
+            exp_annotations:
+              summary: kvm1 answers, but can't use one of its pools
+              description: Guests with disks there may stand still. novaplan doctor says how to mend it.
+
+  - interval: 1m
+    input_series:
       - series: novaplan_pool_free_bytes{job="novaplan",pool="/srv"}
         values: 11x9 5x30
       - series: novaplan_pool_used_bytes{job="novaplan",pool="/srv"}

@@ -200,28 +200,31 @@ func (f *finder) comparePower(in *state.Instance, d *planner.Domain) {
 // its files.
 func (f *finder) compareDisks(in *state.Instance) {
 	dir := in.Pool.Dir()
-	for i := range f.seen.Idle {
-		if p := &f.seen.Idle[i]; p.Path == dir && p.Why != "" {
-			f.reportPool(dir, p.Clause())
-			return
-		}
+	if p := f.seen.PoolProblem(dir); p != nil {
+		f.reportPool(dir, p.Clause())
+		return
 	}
 	if !slices.ContainsFunc(f.seen.Inventory.Pools, func(p state.PoolInventory) bool { return p.Path == dir }) {
 		f.reportPool(dir, "is not there")
 		return
 	}
 	written, listed := f.seen.Written, f.seen.Listed
+	var gone []string
 	if in.Pool.Shared {
-		written, listed = f.Shared.Written, f.Shared.Listed
+		written, listed, gone = f.Shared.Written, f.Shared.Listed, f.Shared.Gone[dir]
 	}
-	if !slices.Contains(listed, dir) {
+	if !slices.Contains(listed, dir) && len(gone) == 0 {
 		return
 	}
 	if then, ok := f.Files(in.Pool).Instances.Get(string(in.Address)); !ok || then != in {
 		return // The instance changed after the pool was listed.
 	}
 	for _, d := range in.Disks {
-		if _, there := written[d.Path]; !there && !d.Borrowed && in.PoolOf(d) == in.Pool {
+		_, there := written[d.Path]
+		if _, isGone := slices.BinarySearch(gone, d.Path); len(gone) > 0 {
+			there = !isGone
+		}
+		if !there && !d.Borrowed && in.PoolOf(d) == in.Pool {
 			f.add(Disk, in.Address, d.Path,
 				fmt.Sprintf("the file of its %s disk is gone: %s", d.Role, path.Base(d.Path)))
 		}

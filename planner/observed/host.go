@@ -16,6 +16,9 @@ type Fleet struct {
 	// Listed holds the paths of the shared pools whose files were listed. A disk in one of them that Written lacks is
 	// gone.
 	Listed []string
+	// Gone holds, by the path of a networked pool, the recorded disks that its last scan didn't find, in order. Only a
+	// server scans such a pool, and seldom, so it is never among Listed.
+	Gone map[string][]string
 	// SharedPools holds the figures of each shared pool as the host that scanned it last has seen them, by path.
 	SharedPools map[string]*state.PoolInventory
 	// Images describes the images that were queried. A missing entry changes no decision.

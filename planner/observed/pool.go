@@ -44,3 +44,13 @@ func (p *IdlePool) Fix(uri string) string {
 	}
 	return start
 }
+
+// PoolProblem returns why the host can't use the pool with a path, or nil.
+func (h *Host) PoolProblem(path string) *IdlePool {
+	for i := range h.Idle {
+		if p := &h.Idle[i]; p.Path == path && p.Why != "" {
+			return p
+		}
+	}
+	return nil
+}

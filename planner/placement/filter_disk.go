@@ -5,6 +5,7 @@ package placement
 func disk() Filter {
 	return capacity("disk", "MiB", func(f *Fleet, r *Request, i int) amount {
 		p, wanted, ratio := f.Hosts[i].Pool(r.Pool), r.Size.TotalDiskMiB(), f.Hosts[i].Limits.Ratios.Disk
+		ratio = p.Room.Ratio(ratio)
 		total, allowed := p.Room.TotalMiB, p.AllowedMiB
 		if r.Returns {
 			room := p.Room.Returning()

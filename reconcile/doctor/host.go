@@ -78,6 +78,8 @@ func (c *checker) checkLockManager(s *spec.Host, info hypervisor.HostInfo) plann
 		return newCheck(s, "lock manager", planner.CheckOK, info.LockManager, "")
 	case c.Spec.Fencing.Leases != "": // virtlockd would replace sanlock.
 		return newCheck(s, "lock manager", planner.CheckOK, "see the check of the lease", "")
+	case shared && !slices.ContainsFunc(c.Spec.Pools, func(p spec.Pool) bool { return p.Shared && p.Traits().Files }):
+		return newCheck(s, "lock manager", planner.CheckOK, "none; libvirt locks no network disks", "")
 	case !shared:
 		return newCheck(s, "lock manager", planner.CheckOK, "none; no pool is shared", "")
 	}

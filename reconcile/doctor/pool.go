@@ -17,7 +17,19 @@ import (
 func (c *checker) checkPool(ctx context.Context, s *spec.Host, h hypervisor.Host, p *spec.Pool) planner.Check {
 	name := "pool " + p.Path
 	info, err := observe.PeekPool(ctx, h, disk.HostPool(state.NewPool(*p)))
+	info = observe.UsableSpace(p, info)
+	free := fmt.Sprintf("%d of %d GiB free", info.Available>>30, info.Capacity>>30)
+	if p.Ceph != nil && p.Ceph.Replicas == 0 {
+		free += " before replication; write replicas in the ceph block to count usable space"
+	}
+	refusal, refused := errors.AsType[*hypervisor.PoolError](err)
 	switch {
+	case refused && !p.Traits().Files:
+		return newCheck(s, name, planner.CheckFailed, fmt.Sprintf("%s: %v", refusal.Fault, refusal.Err),
+			c.advice(s).MendPool(p.Path, refusal.Fault))
+	case err != nil && !p.Traits().Files:
+		return c.unlessUnanswered(err,
+			newCheck(s, name, planner.CheckFailed, err.Error(), c.advice(s).MendPool(p.Path, hypervisor.PoolBroken)))
 	case errors.Is(err, hypervisor.ErrNotFound) && p.Shared:
 		return newCheck(s, name, planner.CheckFailed, "the directory is missing: is the share mounted?",
 			"mount "+distro.Quote(p.Path))
@@ -25,9 +37,7 @@ func (c *checker) checkPool(ctx context.Context, s *spec.Host, h hypervisor.Host
 		return c.unlessUnanswered(err,
 			newCheck(s, name, planner.CheckFailed, err.Error(), "ls -ld "+distro.Quote(p.Path)))
 	case info.Available < info.Capacity/20:
-		return newCheck(s, name, planner.CheckWarning,
-			fmt.Sprintf("%d of %d GiB free", info.Available>>30, info.Capacity>>30), "df -h "+distro.Quote(p.Path))
+		return newCheck(s, name, planner.CheckWarning, free, distro.ShowSpace(p.Path))
 	}
-	return newCheck(s, name, planner.CheckOK, fmt.Sprintf("%d of %d GiB free", info.Available>>30, info.Capacity>>30),
-		"")
+	return newCheck(s, name, planner.CheckOK, free, "")
 }

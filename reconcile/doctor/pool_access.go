@@ -26,6 +26,9 @@ func (c *checker) checkPoolAccess(ctx context.Context, s *spec.Host) []planner.C
 		if idle := c.idlePool(s, p.Path); idle != nil && idle.Why != "" {
 			continue
 		}
+		if !spec.PoolTypeAt(p.Path).Traits().Arbitrates { // Other hosts are checked at once, and may see the same group.
+			continue
+		}
 		ctx, cancel := context.WithTimeout(ctx, hypervisor.Allow(h, 4*c.Timeout))
 		access, err := writer.CheckPool(ctx, hypervisor.Pool{Path: p.Path})
 		cancel()
@@ -46,6 +49,8 @@ func (c *checker) judgePoolAccess(s *spec.Host, dir string, access hypervisor.Po
 	case refused:
 		return newCheck(s, name, planner.CheckFailed, fmt.Sprintf("%s: %v", refusal.Fault, refusal.Err),
 			advice.MendPool(dir, refusal.Fault))
+	case errors.Is(err, hypervisor.ErrNoSpace) && !spec.PoolTypeAt(dir).Traits().Files:
+		return newCheck(s, name, planner.CheckFailed, "no space left", distro.ShowSpace(dir))
 	case errors.Is(err, hypervisor.ErrNoSpace):
 		return newCheck(s, name, planner.CheckFailed, "no space left",
 			"free blocks or inodes; see df -h --output=avail,iavail "+distro.Quote(dir))
@@ -65,6 +70,9 @@ func (c *checker) checkPoolUsers() []planner.Check {
 	var checks []planner.Check
 	for i := range c.Spec.Pools {
 		p := &c.Spec.Pools[i]
+		if !p.Traits().Files {
+			continue
+		}
 		hosts := c.hostsSharing(p)
 		usual := c.hostWithUsualUser(hosts)
 		for _, s := range hosts {

@@ -42,6 +42,7 @@ func (c *checker) poolPaths(s *spec.Host) (dirs []string) {
 			dirs = append(dirs, seen.Idle[i].Path)
 		}
 	}
+	dirs = slices.DeleteFunc(dirs, func(dir string) bool { return !spec.PoolTypeAt(dir).Traits().Files })
 	slices.Sort(dirs)
 	return slices.Compact(dirs)
 }

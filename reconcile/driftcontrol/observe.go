@@ -140,6 +140,9 @@ func (c *driftController) startObservations(ctx context.Context) {
 // intervalsPerFullRound is how many intervals pass until a definition without any sign of a change is read again.
 const intervalsPerFullRound = 30
 
+// intervalsPerNetworkedScan is how many intervals pass between the scans of a networked pool, which open every disk.
+const intervalsPerNetworkedScan = 10
+
 // newRequest returns the request for observing one host, which is brief unless a full observation is due. It also
 // returns the shared pools that the request lists: each is listed by only one host per interval.
 func (c *driftController) newRequest(h *watchedHost, now time.Time) (request observe.Observer, asked []string) {
@@ -183,6 +186,10 @@ func (c *driftController) acceptObservation(obs observation) {
 		h.fullDue, h.filesBasis = h.due, obs.filesBasis
 		for _, path := range obs.part.Observed.Listed {
 			c.sharedBasis[path] = obs.filesBasis
+		}
+		for path := range obs.part.Observed.Gone {
+			c.sharedBasis[path] = obs.filesBasis
+			c.sharedListedAt[path] = now.Add((intervalsPerNetworkedScan - 1) * c.opts.Interval)
 		}
 	} else if h.fullDue.Before(h.due) {
 		h.due = h.fullDue

@@ -14,6 +14,7 @@ const (
 	PoolUnreadable   PoolFault = "libvirt, which runs as root, may not look into it"
 	PoolUnwritable   PoolFault = "libvirt, which runs as root, may not write to it"
 	PoolBroken       PoolFault = "its storage answers with errors"
+	PoolSizeless     PoolFault = "its storage reports no size"
 	PoolNotFolder    PoolFault = "its path is not a folder"
 	PoolClosedToQEMU PoolFault = "QEMU can't write to a test file in it"
 )

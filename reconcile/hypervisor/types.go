@@ -272,6 +272,8 @@ type Pool struct {
 type PoolInfo struct {
 	Capacity  int64 `json:"capacity"`
 	Available int64 `json:"available"`
+	// Allocated is the part of the used space that a Ceph pool takes in its cluster, or 0 if that is unknown.
+	Allocated int64 `json:"allocated,omitempty"`
 	// ReadOnly is set if the pool was only inspected, and is known to be mounted read-only.
 	ReadOnly bool `json:"read_only,omitempty"`
 	// Idle is set if the pool was only inspected, and the host has an inactive pool for its path. The sizes are then

@@ -32,6 +32,10 @@ func Merge(last *planner.Observed, later ...Partial) *planner.Observed {
 			next.SharedPools = maps.Collect(maps.All(earlier))
 			maps.Copy(next.SharedPools, p.Observed.SharedPools)
 		}
+		if len(p.Observed.Gone) > 0 {
+			next.Gone = maps.Collect(maps.All(next.Gone))
+			maps.Copy(next.Gone, p.Observed.Gone)
+		}
 		if len(p.Observed.Listed) > 0 {
 			p.mergeSharedFiles(next)
 		}
@@ -72,7 +76,8 @@ func (p Partial) mergeHost(h, before *planner.HostObservation) *planner.HostObse
 
 // isUnlisted reports whether the host has the pool but this observation didn't list its files.
 func (p Partial) isUnlisted(h *planner.HostObservation, pool string) bool {
-	if slices.Contains(h.Listed, pool) || slices.Contains(p.Observed.Listed, pool) {
+	_, scanned := p.Observed.Gone[pool]
+	if scanned || slices.Contains(h.Listed, pool) || slices.Contains(p.Observed.Listed, pool) {
 		return false
 	}
 	for i := range h.Inventory.Pools {

@@ -27,7 +27,8 @@ func (ob Observer) checkPoolMounted(
 		idle: s.info.Idle, size: s.info.Capacity >> 20,
 		recordedFiles: s.recordedFiles, before: recordedPool(ob.Recorded(address), s.pool.Path),
 	}
-	if !e.isConclusive() {
+	hasMountPoint := s.pool.Traits().Files
+	if hasMountPoint && !e.isConclusive() {
 		files, err := peekVolumes(ctx, conn, s.port(), hypervisor.NamesOnly)
 		if isUnresponsive(err) {
 			return err
@@ -41,7 +42,9 @@ func (ob Observer) checkPoolMounted(
 			e.root = size >> 20
 		}
 	}
-	s.doubt = e.reasonForDoubt()
+	if hasMountPoint {
+		s.doubt = e.reasonForDoubt()
+	}
 	if s.info.Idle == nil && s.doubt == "" {
 		return nil
 	}

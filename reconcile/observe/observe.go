@@ -39,6 +39,8 @@ type Observer struct {
 	// Disks returns the names of the files in a host's pool that are disks of recorded instances; those in a shared
 	// pool are the same whatever the host. It may be nil.
 	Disks func(spec.Address, spec.Pool) map[string]bool
+	// Promised returns the MiB that the record has allocated in a shared pool. It may be nil.
+	Promised func(state.Pool) int64
 	// CPUs are the CPU models of the instances. Each host is asked whether it can provide them.
 	CPUs []string
 	// LastSeen returns when the host last responded, or the zero time if it never did. It may be nil.
@@ -66,6 +68,8 @@ type Observer struct {
 	// FullRound is how old a domain's definition may be if nothing shows that it has changed, and in the background also
 	// a host's capabilities. 0: DefaultFullRound.
 	FullRound time.Duration
+
+	silences *silences
 }
 
 // PoolPeeker is implemented by hosts that can report the size of a pool without creating or starting it. A pool that
@@ -122,6 +126,7 @@ func (ob Observer) withDefaults() Observer {
 	if ob.ShouldListShared == nil {
 		ob.ShouldListShared = func(string) bool { return true }
 	}
+	ob.silences = &silences{count: map[string]int{}}
 	ob.FullRound = cmp.Or(ob.FullRound, DefaultFullRound)
 	if ob.LastSeen == nil {
 		ob.LastSeen = func(spec.Address) time.Time { return time.Time{} }
@@ -147,6 +152,7 @@ func (ob Observer) observeHost(ctx context.Context, h *spec.Host, now time.Time)
 		return v
 	}
 	o := &planner.HostObservation{Reachable: true, LastSeen: now, Revision: ob.Revision}
+	v.advice = distro.Of(info)
 	if user := info.System.QEMUUser; user != nil {
 		o.QEMUUser = strconv.Itoa(user.UID)
 	}
@@ -166,7 +172,7 @@ func (ob Observer) observeHost(ctx context.Context, h *spec.Host, now time.Time)
 	if v.seen = o; err != nil {
 		v.seen = v.describeFailure(err, ob.LastSeen(h.Address))
 	} else if !ob.Brief {
-		ob.measure(ctx, v, func(ctx context.Context) error { return ob.readPools(ctx, v, distro.Of(info)) })
+		ob.measure(ctx, v, func(ctx context.Context) error { return ob.readPools(ctx, v, v.advice) })
 	}
 	if v.seen.Reachable {
 		readLoad(hypervisor.WithMaxAge(ctx, ob.FactsAge), conn, o)

@@ -89,6 +89,9 @@ func (ob Observer) readPools(ctx context.Context, v *visit, advice distro.Host) 
 // readPool returns the size and condition of a pool. It returns the zero value if the host lacks the pool, which
 // placement reports for each instance that needs it.
 func (ob Observer) readPool(ctx context.Context, v *visit, p *spec.Pool, advice distro.Host) (observedPool, error) {
+	if p.Traits().Networked {
+		return ob.readNetworkedPool(ctx, v, p)
+	}
 	address := v.block.Address
 	seen := observedPool{pool: p, recordedFiles: ob.Disks(address, *p)}
 	confirmed, err := ob.confirmShared(ctx, v, &seen)
@@ -130,7 +133,11 @@ func (s *observedPool) mayHaveOwnFiles(o *planner.HostObservation) bool {
 func measureDisks(ctx context.Context, v *visit) map[string]int64 {
 	var dirs, shared []string
 	for i := range v.pools {
-		if s := &v.pools[i]; s.doubt == "" && len(s.recordedFiles) > 0 {
+		s := &v.pools[i]
+		if s.doubt != "" && s.pool.Traits().Networked {
+			return nil // The guests that wait for it wouldn't answer.
+		}
+		if s.doubt == "" && len(s.recordedFiles) > 0 && s.pool.Traits().Files {
 			if dirs = append(dirs, s.pool.Path); s.pool.Shared {
 				shared = append(shared, s.pool.Path)
 			}
@@ -159,6 +166,9 @@ func faultyPool(p *spec.Pool, fault hypervisor.PoolFault, advice distro.Host) ob
 // listFiles fills in the files of a pool. It reads only the markers of images, and the recorded files that sizes lacks.
 // It fails only if the host doesn't respond.
 func listFiles(ctx context.Context, conn hypervisor.Host, seen *observedPool, sizes map[string]int64) error {
+	if !seen.pool.Traits().Files {
+		sizes = nil // For a device, QEMU knows only how far it has written.
+	}
 	volumes, err := peekVolumes(ctx, conn, seen.port(), func(name string) bool {
 		_, measured := sizes[seen.pool.Path+"/"+name]
 		return seen.recordedFiles[name] && !measured ||

@@ -67,7 +67,9 @@ func (f fileNames) inPool(host spec.Address, pool state.Pool) map[string]bool {
 // addNames adds the names of an instance's own files.
 func addNames(names map[string]bool, in *state.Instance) {
 	for _, d := range in.Files() {
-		names[path.Base(d.Path)] = true
+		if d.Role != "config" || d.Pool.Path == "" { // Otherwise it lies in the host's own directory.
+			names[path.Base(d.Path)] = true
+		}
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 
 // PoolConfirmer is implemented by hosts that can confirm a pool without a scan. ConfirmPool reports whether the pool is
 // active and writable and has a file, and false if only a scan can tell. It fails if the host doesn't respond.
+// A networked pool is confirmed without a file, unless the host knows of a fault.
 type PoolConfirmer interface {
 	ConfirmPool(ctx context.Context, pool hypervisor.Pool, file string) (bool, error)
 }
@@ -76,6 +77,10 @@ func (ob Observer) listShared(ctx context.Context, pool *spec.Pool, visits []*vi
 		} else if view.mayHaveOwnFiles(v.seen) {
 			scanned = append(scanned, view)
 		}
+	}
+	if pool.Traits().Networked {
+		ob.measureNetworkedPool(ctx, pool, all, o)
+		return
 	}
 	sizes, failures := ob.sharedSizes(visits), 0
 	for _, lister := range slices.Concat(scanned, confirmed) {

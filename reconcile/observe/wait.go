@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -33,8 +34,9 @@ type visit struct {
 	fenced     bool
 	spoke      bool // a request was answered
 
-	seen  *planner.HostObservation
-	pools []observedPool
+	advice distro.Host
+	seen   *planner.HostObservation
+	pools  []observedPool
 }
 
 // greet connects to the host, and reads its facts.

@@ -92,6 +92,8 @@ type Host struct {
 
 	Labels map[string]string `json:"labels,omitempty"`
 
+	// PoolProblems lists the pools that the host can't use although it answers.
+	PoolProblems []PoolProblem `json:"pool_problems,omitempty"`
 	// OtherGuests lists the domains on a draining host that don't belong to this fleet and so won't be moved.
 	OtherGuests []string `json:"other_guests,omitempty"`
 	// Disabled is set if the host was disabled through OpenStack's API. It then takes no instances, whatever its mode.
@@ -104,6 +106,12 @@ type Host struct {
 	FenceDevices []FenceDevice `json:"fence_devices,omitempty"`
 	// Usage is that of all its guests. Only `novaplan status -usage` sets it.
 	Usage *Usage `json:"usage,omitempty"`
+}
+
+// PoolProblem says why a host can't use a pool.
+type PoolProblem struct {
+	Path    string `json:"path"`
+	Problem string `json:"problem"`
 }
 
 // ThroughAPI says who has set something with an OpenStack client rather than in a folder.

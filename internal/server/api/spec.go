@@ -1,10 +1,12 @@
 package api
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
+	"github.com/novaplan/novaplan/internal/server/api/scope"
 	"github.com/novaplan/novaplan/internal/server/api/validate"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -24,7 +26,8 @@ func (h *Handler) decodeRequestSpec(ctx context.Context, s *wire.Spec) (*spec.Sp
 	if err != nil {
 		return nil, validate.Reject(validate.Mistakes{"body.spec: " + err.Error()})
 	}
-	if err := scopeOf(ctx).CheckSpec(decoded); err != nil || h.CheckEvaluated == nil {
+	err = cmp.Or(scopeOf(ctx).CheckSpec(decoded), scope.CheckCephLogins(callOf(ctx).caller, h.Planner.State(), decoded))
+	if err != nil || h.CheckEvaluated == nil {
 		return decoded, err
 	}
 	if mistakes := h.CheckEvaluated(ctx, decoded, Catalog(h.Planner.State())); len(mistakes) > 0 {

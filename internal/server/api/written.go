@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/budget"
+	"github.com/novaplan/novaplan/internal/server/api/scope"
 	"github.com/novaplan/novaplan/internal/server/api/upload"
 	"github.com/novaplan/novaplan/internal/server/api/validate"
 	"github.com/novaplan/novaplan/spec"
@@ -83,6 +84,8 @@ func (h *Handler) resolveWritten(ctx context.Context, req *wire.PlanRequest) (*E
 	result, err := h.evaluateWithinBudget(ctx, Upload{Files: files, Variables: req.Variables})
 	if err == nil && result.Spec == nil {
 		err = diagnosticsError(result.Diagnostics)
+	} else if err == nil {
+		err = scope.CheckCephLogins(callOf(ctx).caller, h.Planner.State(), result.Spec)
 	}
 	return result, err
 }

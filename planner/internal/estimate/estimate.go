@@ -70,8 +70,12 @@ func MoveBytes(inst *fleet.Instance, kind state.Kind, carried []placement.Volume
 	for _, v := range carried {
 		local += v.MiB
 	}
+	fill := overlayFill
+	if !inst.Have.Pool.Traits().Thin {
+		fill = 1
+	}
 	if !kind.FromDead() {
-		bytes += float64(float64(local*mib) * overlayFill)
+		bytes += float64(float64(local*mib) * fill)
 	}
 	return int64(bytes)
 }

@@ -115,6 +115,9 @@ func KeepPoolAdvice(given *input.Given, in state.Pool) []string {
 	if a := given.PoolAddress(in); a != "" {
 		return []string{"It stays where it is with:", "", fmt.Sprintf("pool = %s", a)}
 	}
+	if !in.Traits().Files {
+		return []string{fmt.Sprintf("It stays where it is if you put the pool block for %s back, and name it.", in.Path)}
+	}
 	name := path.Base(in.Dir())
 	if in.Dir() == state.DefaultPool {
 		name = "libvirt"

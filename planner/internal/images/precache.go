@@ -96,7 +96,7 @@ func PrecachePools(given *input.Given, holds input.Holds, image *spec.Image, h *
 		p := &given.Spec.Pools[i]
 		pool := state.NewPool(*p)
 		if image.Precache.Has(h.Address(), p.Address) && h.HasPool(pool) && mayPrecacheIn(given, image, p.Address) {
-			pools = append(pools, pool)
+			pools = append(pools, pool.ImagePool())
 		}
 	}
 	return pools

@@ -27,7 +27,7 @@ func keyOf(given *input.Given, image spec.Address) string {
 }
 
 func locationOf(content string, host int, pool state.Pool) location {
-	if pool.Shared {
+	if pool = pool.ImagePool(); pool.Shared {
 		host = -1
 	}
 	return location{content, host, pool.Dir()}
@@ -94,7 +94,7 @@ func neededCopies(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) map[
 			want(j.Op.Build.Image, j.To, j.Op.Build.Pool)
 		case state.Migrate:
 			in, ok := given.State.Instances.Get(string(j.Op.Instance))
-			if ok && !in.Pool.Shared && j.Op.Kind != state.RestoreElsewhere {
+			if ok && !in.Pool.Shared && in.Pool.Traits().Overlays && j.Op.Kind != state.RestoreElsewhere {
 				want(in.Image, j.To, in.Pool)
 			}
 		}
@@ -126,7 +126,8 @@ func dropExistingCopies(given *input.Given, hosts *fleet.Hosts, out *draft.Draft
 		delete(wanted, loc)
 	}
 	for _, in := range given.State.Instances.All() {
-		if h := hosts.Get(in.Host); h != nil && in.Phase != state.Building && in.ImageDigest != "" {
+		if h := hosts.Get(in.Host); h != nil && in.Phase != state.Building && in.ImageDigest != "" &&
+			in.Pool.Traits().Clones {
 			delete(wanted, locationOf(spec.CacheKey(in.Image, in.ImageDigest), h.Ordinal, in.Pool))
 		}
 	}

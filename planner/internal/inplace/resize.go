@@ -36,7 +36,8 @@ func (u *Updater) noteResize(inst *fleet.Instance) {
 			}})
 		return
 	}
-	if u.refuseAdoptedResize(inst, have, want) || !guard.CheckFlavor(u.given, u.draft, inst.Want) {
+	if u.refuseAdoptedResize(inst, have, want) || !guard.CheckFlavor(u.given, u.draft, inst.Want) ||
+		u.refuseGrowth(inst, want) {
 		return
 	}
 	if inst.Domain != nil && (inst.Domain.Power == observed.PowerPaused || inst.Domain.Power == observed.PowerSaved) {
@@ -51,6 +52,20 @@ func (u *Updater) noteResize(inst *fleet.Instance) {
 	}
 	z.Spare = z.Size.Minus(want)
 	inst.Resize = z
+}
+
+// refuseGrowth refuses a resize for each disk that its pool can't enlarge.
+func (u *Updater) refuseGrowth(inst *fleet.Instance, want state.Size) (refused bool) {
+	sizes := map[string]int64{"root": want.DiskMiB, "ephemeral": want.EphemeralMiB, "swap": want.SwapMiB}
+	for _, d := range inst.Have.Disks {
+		if mib := sizes[d.Role]; mib > d.MiB() && guard.RefuseGrowth(u.given, u.draft, guard.Growth{
+			Owner: inst.Address(), Source: inst.Source(), Host: inst.Have.Host,
+			Pool: inst.Have.PoolOf(d), Path: d.Path, MiB: mib,
+		}) {
+			refused = true
+		}
+	}
+	return refused
 }
 
 // shrinkingDisks describes the disks that would become smaller, or returns "".

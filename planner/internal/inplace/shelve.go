@@ -60,7 +60,15 @@ func (u *Updater) Shelve(inst *fleet.Instance) {
 			"its volumes stay as they are, and are attached again when it comes back")
 	}
 	u.future.Terminate(j.From, j.Occupant)
-	u.future.Discard(j.From, pool, copies)
+	u.future.Discard(j.From, pool, shelfMiB(inst, pool, copies))
+}
+
+// shelfMiB returns the room that the images of an instance take in a pool, given the data that they hold.
+func shelfMiB(inst *fleet.Instance, pool state.Pool, dataMiB int64) int64 {
+	if pool.Traits().Thin {
+		return dataMiB
+	}
+	return inst.Have.Size.TotalDiskMiB()
 }
 
 // chooseShelfPool returns the pool for the images of an instance. It prefers a shared pool with room, so that nothing
@@ -79,7 +87,7 @@ func (u *Updater) chooseShelfPool(inst *fleet.Instance, imagesMiB int64) (pool s
 	lacks := ""
 	for _, p := range append(pools, inst.Have.Pool) {
 		room := at.Pool(p)
-		lack := at.Limits.FitsPool(state.Size{DiskMiB: imagesMiB}, p, room.Room, room.Used())
+		lack := at.Limits.FitsPool(state.Size{DiskMiB: shelfMiB(inst, p, imagesMiB)}, p, room.Room, room.Used())
 		if lack == nil {
 			return state.Pool{Path: p.Dir(), Shared: p.Shared}, true
 		}

@@ -56,6 +56,9 @@ func (g *Given) Occupant(in *state.Instance) placement.Occupant {
 
 // WrittenMiB returns the space that the disks of a recorded instance were observed to take in their pool.
 func (g *Given) WrittenMiB(in *state.Instance) int64 {
+	if !in.Pool.Traits().Thin {
+		return in.Size.TotalDiskMiB()
+	}
 	by := g.Observed.Written
 	if h := g.Observed.Hosts[in.Host]; !in.Pool.Shared && h != nil {
 		by = h.Written

@@ -47,5 +47,7 @@ func qemuUser(h *fleet.Host) string {
 }
 
 func hasSharedDisk(in *state.Instance) bool {
-	return in.Pool.Shared || slices.ContainsFunc(in.Disks, func(d state.Disk) bool { return in.PoolOf(d).Shared })
+	sharesFiles := func(p state.Pool) bool { return p.Shared && p.Traits().Files }
+	return sharesFiles(in.Pool) ||
+		slices.ContainsFunc(in.Disks, func(d state.Disk) bool { return sharesFiles(in.PoolOf(d)) })
 }

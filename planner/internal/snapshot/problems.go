@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -74,6 +75,9 @@ func CopyOf(s *spec.Spec, b *spec.Backup, have *state.Instance) (disks []state.D
 	if at := slices.IndexFunc(s.Pools, func(p spec.Pool) bool { return p.Address == b.Pool }); at >= 0 {
 		return disks, state.NewPool(s.Pools[at])
 	}
+	if b.Elsewhere() {
+		return disks, have.Pool.FilePool()
+	}
 	return disks, have.Pool
 }
 
@@ -90,14 +94,14 @@ func findHostProblem(s *spec.Spec, b *spec.Backup, have *state.Instance, seen *o
 			have.Host, version/1_000_000, version/1000%1000)
 	}
 	disks, into := CopyOf(s, b, have)
-	for _, p := range h.Idle {
-		if p.Path == into.Dir() && p.Why != "" {
-			return fmt.Sprintf("pool %s on %s %s", p.Path, have.Host, p.Clause())
-		}
+	if p := h.PoolProblem(into.Dir()); p != nil {
+		return fmt.Sprintf("pool %s on %s %s", p.Path, have.Host, p.Clause())
 	}
 	var written int64
 	for _, d := range disks {
-		written += max(h.Written[d.Path], seen.Written[d.Path])
+		if have.PoolOf(d).Traits().Thin || !into.Traits().Thin { // Otherwise its size says nothing of its data.
+			written += max(h.Written[d.Path], seen.Written[d.Path])
+		}
 	}
 	for _, p := range h.Inventory.Pools {
 		if p.Path == into.Dir() && p.CapacityMiB > 0 && written > p.AvailableMiB {
@@ -111,6 +115,7 @@ func findHostProblem(s *spec.Spec, b *spec.Backup, have *state.Instance, seen *o
 
 // warnProblems adds one warning for each cause among the Problems of the stack's instances.
 func warnProblems(given *input.Given, out *draft.Draft) {
+	warnAlwaysFull(given, out)
 	var causes []string
 	instances := map[string][]spec.Address{}
 	for _, p := range Problems(given.State, given.Spec, given.Observed) {
@@ -129,4 +134,40 @@ func warnProblems(given *input.Given, out *draft.Draft) {
 			Summary: fmt.Sprintf("the next %s of %s will fail: %s", first.Backup.Noun(),
 				phrase.Addresses(instances[why]), why)})
 	}
+}
+
+// warnAlwaysFull warns of the backups that can't be incremental, in the plan that brings this about.
+func warnAlwaysFull(given *input.Given, out *draft.Draft) {
+	if !slices.ContainsFunc(given.Spec.Pools, func(p spec.Pool) bool { return p.Traits().Format == "raw" }) {
+		return
+	}
+	var full []spec.Address
+	for i := range given.Spec.Instances {
+		in := &given.Spec.Instances[i]
+		if given.Owns(in.Address) && wantsRawIncrements(given.Desired, in) &&
+			!wantsRawIncrements(given.Base(), given.Base().Index.Instances[in.Address]) {
+			full = append(full, in.Address)
+		}
+	}
+	if len(full) > 0 {
+		out.Warn(plan.Message{Code: plan.CodeUnsupported, Address: full[0], Source: given.Index.Instances[full[0]].Source,
+			Summary: "every backup copies the raw disks of " + phrase.Addresses(full) + " in full",
+			Detail:  []string{`Only disks in a pool of type "dir" keep track of changes. Leave room for that, or keep fewer.`},
+		})
+	}
+}
+
+// wantsRawIncrements reports whether an instance of d, which may be nil, asks for incremental backups of a raw disk.
+func wantsRawIncrements(d *state.Desired, in *spec.Instance) bool {
+	if in == nil || !in.Backup.Elsewhere() || in.Backup.FullEvery == 1 {
+		return false
+	}
+	isRaw := func(a spec.Address) bool {
+		p := d.Index.Pools[cmp.Or(a, d.Spec.DefaultPool())]
+		return p != nil && p.Traits().Format == "raw"
+	}
+	return (in.Adopt == nil || in.Pool != "") && isRaw(in.Pool) || slices.ContainsFunc(in.Attach, func(a spec.Attach) bool {
+		v := d.Index.Volumes[a.Volume]
+		return v != nil && isRaw(v.Pool)
+	})
 }

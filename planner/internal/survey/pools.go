@@ -2,18 +2,24 @@ package survey
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // ownPoolPrefix begins the names of the pools that the libvirt driver defines.
 const ownPoolPrefix = "np-"
 
 // warnIdlePools reports the pools of a host that are not ready for use. It skips our own inactive pools, because a host
-// never starts those by itself.
+// never starts those by itself, and networked pools, which HoldStalled reports.
 func warnIdlePools(out *draft.Draft, h *fleet.Host) {
 	for _, path := range h.Observed.Unlistable {
 		out.Warn(plan.Message{
@@ -27,7 +33,7 @@ func warnIdlePools(out *draft.Draft, h *fleet.Host) {
 	}
 	for i := range h.Observed.Idle {
 		p := &h.Observed.Idle[i]
-		if p.Why == "" && strings.HasPrefix(p.Name, ownPoolPrefix) {
+		if p.Why == "" && strings.HasPrefix(p.Name, ownPoolPrefix) || isNetworked(p.Path) {
 			continue
 		}
 		m := plan.Message{
@@ -50,4 +56,56 @@ func warnIdlePools(out *draft.Draft, h *fleet.Host) {
 		}
 		out.Warn(m)
 	}
+}
+
+func isNetworked(pool string) bool { return spec.PoolTypeAt(pool).Traits().Networked }
+
+// HoldStalled warns once of each fault of a networked pool, however many hosts have it. In a plan that nobody asked for
+// it returns the instances with a disk there, because a start or a backup would only hang with the pool.
+func HoldStalled(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) (held []spec.Address) {
+	var faults []observed.IdlePool
+	affected := map[observed.IdlePool][]spec.Address{}
+	for _, h := range hosts.All {
+		if h.IsOutOfReach() {
+			continue
+		}
+		for _, p := range h.Observed.Idle {
+			if !isNetworked(p.Path) || p.Why == "" {
+				continue
+			}
+			if affected[p] = append(affected[p], h.Address()); len(affected[p]) == 1 {
+				faults = append(faults, p)
+			}
+			if given.Options.Unasked {
+				held = append(held, findUsers(given.State, h.Address(), p.Path)...)
+			}
+		}
+	}
+	for _, p := range faults {
+		m := plan.Message{
+			Code: plan.CodePoolIdle, Address: affected[p][0],
+			Summary: fmt.Sprintf("pool %s of %s %s", p.Path, phrase.Addresses(affected[p]), p.Clause()),
+			Detail: []string{
+				"The hosts answer. Nothing is put into the pool there, and its guests aren't repaired or backed up unasked.",
+				"To mend it, " + p.Cure,
+			},
+		}
+		if block := given.Index.Pools[given.PoolAddress(state.Pool{Path: p.Path})]; block != nil {
+			m.Source = block.Source
+		}
+		out.Warn(m)
+	}
+	return held
+}
+
+// findUsers returns the instances of a host that have a disk or a volume in a pool.
+func findUsers(st state.State, host spec.Address, pool string) (users []spec.Address) {
+	for _, a := range st.Residents(host) {
+		in, ok := st.Instances.Get(string(a))
+		if ok && in.Host == host &&
+			slices.ContainsFunc(in.Disks, func(d state.Disk) bool { return in.PoolOf(d).Path == pool }) {
+			users = append(users, a)
+		}
+	}
+	return users
 }

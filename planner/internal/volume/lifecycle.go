@@ -113,7 +113,10 @@ func needsGrowth(v *entry) bool {
 
 // grow plans to grow a volume through host h. instance is "" if the volume is detached.
 func (l *Ledger) grow(v *entry, instance spec.Address, h *fleet.Host) {
-	if h == nil || !h.Reachable {
+	if h == nil || !h.Reachable || guard.RefuseGrowth(l.given, l.draft, guard.Growth{
+		Owner: v.want.Address, Source: v.want.Source, Host: h.Address(),
+		Pool: v.have.Pool, Path: v.have.Path, MiB: int64(v.want.Size),
+	}) {
 		return
 	}
 	next := *v.have

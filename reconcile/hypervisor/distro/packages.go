@@ -11,6 +11,8 @@ const (
 	UEFI                        // firmware for guests
 	LockDaemon                  // virtlockd and its plugin
 	Sanlock                     // sanlock, wdmd and libvirt's plugin
+	Ceph                        // the RBD drivers of libvirt and QEMU
+	LVM                         // LVM's tools and libvirt's driver for them
 )
 
 // debianSplit is the version of libvirt from which Debian has a package for each driver and helper daemon.
@@ -48,6 +50,18 @@ func (h Host) packagesOf(c Component) packages {
 		return packages{"qemu-efi-aarch64", "edk2-aarch64", "edk2-aarch64", "qemu-uefi-aarch64", "edk2-aarch64"}
 	case c == UEFI:
 		return packages{"ovmf", "edk2-ovmf", "edk2-ovmf", "qemu-ovmf-x86_64", "edk2-ovmf"}
+	case c == Ceph:
+		const driver = "libvirt-daemon-driver-storage-rbd "
+		return packages{
+			driver + "qemu-block-extra", driver + "qemu-kvm-block-rbd", driver + "qemu-block-rbd",
+			driver + "qemu-block-rbd", "",
+		}
+	case c == LVM:
+		const both = "lvm2 libvirt-daemon-driver-storage-logical"
+		if h.predatesDebianSplit() {
+			return packages{"lvm2", both, both, both, "lvm2"}
+		}
+		return packages{both, both, both, both, "lvm2"}
 	case c == Sanlock && h.predatesDebianSplit():
 		const both = "sanlock libvirt-lock-sanlock"
 		return packages{"sanlock libvirt-sanlock", both, both, both, "sanlock"}
@@ -65,6 +79,9 @@ func (h Host) packagesOf(c Component) packages {
 func (h Host) install(p packages) string {
 	apt, dnf := "apt-get install "+p.debian, "dnf install "+p.fedora
 	zypper, pacman := "zypper install "+p.suse, "pacman -S --needed "+p.arch
+	if p.arch == "" {
+		pacman = "on Arch Linux, build libvirt and QEMU with RBD"
+	}
 	switch h.system.Family {
 	case hypervisor.FamilyDebian, hypervisor.FamilyUbuntu:
 		return apt

@@ -2,13 +2,22 @@ package distro
 
 import (
 	"fmt"
+	"path"
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // MendPool returns the cure for a fault of the pool in dir.
 func (h Host) MendPool(dir string, fault hypervisor.PoolFault) string {
+	switch spec.PoolTypeAt(dir) {
+	case spec.PoolRBD:
+		return h.mendCeph(Quote(strings.TrimPrefix(dir, spec.RBDPrefix)), fault)
+	case spec.PoolLogical:
+		return fmt.Sprintf("make `vgs %s` work there: connect its disks, or correct volume_group; the host needs: %s && %s",
+			Quote(path.Base(dir)), h.Install(LVM), h.Restart(Storage))
+	}
 	dir = Quote(dir)
 	switch fault {
 	case hypervisor.PoolReadOnly:
@@ -23,6 +32,37 @@ func (h Host) MendPool(dir string, fault hypervisor.PoolFault) string {
 			h.QEMUOwner(), dir)
 	}
 	return "correct path in the pool block; see namei -l " + dir
+}
+
+func (h Host) mendCeph(pool string, fault hypervisor.PoolFault) string {
+	switch fault {
+	case hypervisor.PoolCephNoDriver:
+		return h.Install(Ceph) + " && " + h.Restart(Storage)
+	case hypervisor.PoolCephNoQEMU:
+		return h.Install(Ceph)
+	case hypervisor.PoolCephNoLogin:
+		return "put the pool's block back, with its ceph block"
+	case hypervisor.PoolCephLogin, hypervisor.PoolUnwritable, hypervisor.PoolClosedToQEMU:
+		return "compare user and key in the ceph block with `ceph auth ls`; the user needs the caps " +
+			"mon 'profile rbd' osd 'profile rbd pool=" + pool + "', and `ceph osd blocklist ls` must not have the host"
+	case hypervisor.PoolCephNoPool:
+		return fmt.Sprintf("correct pool in the ceph block, or: ceph osd pool create %[1]s && rbd pool init %[1]s", pool)
+	case hypervisor.PoolSizeless:
+		return "start a manager and the OSDs; `ceph df` must show the cluster's size"
+	}
+	return "see `ceph health detail`, and check the ceph block; the host must reach the monitors on ports 3300 and " +
+		"6789, and the OSDs on 6800-7568"
+}
+
+// ShowSpace returns the command that shows the free space of a pool.
+func ShowSpace(pool string) string {
+	switch spec.PoolTypeAt(pool) {
+	case spec.PoolRBD:
+		return "ceph df"
+	case spec.PoolLogical:
+		return "vgs " + Quote(path.Base(pool))
+	}
+	return "df -h " + Quote(pool)
 }
 
 // ExportPool returns the advice for an NFS export that both libvirt and QEMU can write to. Root stays squashed, but

@@ -145,14 +145,17 @@ func hostTable(s *wire.Status, o Options) string {
 	return t.String()
 }
 
-// hostNote returns a host's note: an unapplied mode, that it is unread, its foreign guests, its error, or who
-// has disabled it.
+// hostNote returns a host's note: an unapplied mode, that it is unread, an unusable pool, its foreign guests, its
+// error, or who has disabled it.
 func hostNote(h *wire.Host) string {
 	if h.Error == "" && h.Wanted != "" && h.Wanted != h.Mode {
 		return fmt.Sprintf("mode = %q is not applied", h.Wanted)
 	}
 	if h.Unread {
 		return strings.TrimPrefix(h.Error+"; no takeover has read it yet", "; ")
+	}
+	if len(h.PoolProblems) > 0 {
+		return fmt.Sprintf("pool %s: %s", h.PoolProblems[0].Path, h.PoolProblems[0].Problem)
 	}
 	if n := len(h.OtherGuests); n > 0 {
 		return fmt.Sprintf("not empty, %s of somebody else: %s", Count(n, "guest"), firstNames(h.OtherGuests))

@@ -54,10 +54,7 @@ func Detail(st state.State, seen *planner.Observed, address spec.Address, opts O
 }
 
 func (v *fleetView) describeDisk(in *state.Instance, d *state.Disk) wire.Disk {
-	pool := in.Pool
-	if d.Role == state.DiskVolume {
-		pool = d.Volume.Pool
-	}
+	pool := in.PoolOf(*d)
 	out := wire.Disk{
 		Role: d.Role, Path: d.Path, Format: d.Format, Pool: pool.Dir(), Shared: pool.Shared,
 		SizeMiB: (d.Bytes + 1<<20 - 1) >> 20, Volume: string(d.Volume.Address),

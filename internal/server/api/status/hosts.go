@@ -37,7 +37,7 @@ func (v *fleetView) describeHost(h *spec.Host) wire.Host {
 		out.Spoke, out.TimedOut = string(o.Spoke), o.TimedOut
 		out.State = hostState(o, v.st.ClusterID)
 		if o.Reachable {
-			inventory = o.Inventory
+			inventory, out.PoolProblems = o.Inventory, describePoolProblems(o)
 		}
 	}
 	limits := state.Limits(v.desired, h.Address, &inventory)
@@ -96,6 +96,15 @@ func (v *fleetView) describePools(h *spec.Host, inventory *state.Inventory, rati
 		})
 	}
 	return pools
+}
+
+func describePoolProblems(o *planner.HostObservation) (all []wire.PoolProblem) {
+	for _, p := range o.Idle {
+		if p.Why != "" {
+			all = append(all, wire.PoolProblem{Path: p.Path, Problem: p.Why})
+		}
+	}
+	return all
 }
 
 func hostState(o *planner.HostObservation, cluster string) string {

@@ -22,8 +22,9 @@ declare namespace wire {
     mode: string; state: string; error?: string; last_seen?: string; failed_driver?: string; other_guests?: string[];
     spoke?: string;
     instances: number; vcpus: Use; memory_mib: Use; disk_mib: Use; pools?: Pool[]; disabled?: ThroughAPI;
-    roll?: string; fencing?: Fencing; fence_devices?: FenceDevice[];
+    roll?: string; fencing?: Fencing; fence_devices?: FenceDevice[]; pool_problems?: PoolProblem[];
   }
+  interface PoolProblem { path: string; problem: string }
   interface Fencing { stage: 'suspect' | 'fencing' | 'fenced' | 'returning'; waits?: string; steps: FenceStep[] }
   interface FenceStep { at: string; stage: string; evidence: string; by: string }
   interface FenceDevice { name: string; level?: number; state: string; since?: string; problem?: string }

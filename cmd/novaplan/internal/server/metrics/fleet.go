@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -26,6 +27,7 @@ var (
 	descPoolLimit    = gauge("pool_limit_bytes", "A pool's allocation limit.", "host", "pool")
 	descPoolPromised = gauge("pool_promised_bytes", "Full size of the disks in a pool.", "host", "pool")
 	descPoolUsed     = gauge("pool_used_bytes", "What is written in a pool's file system.", "host", "pool")
+	descPoolUnusable = gauge("host_unusable_pools", "Pools that a host which answers can't use.", "host")
 	descPoolFree     = gauge("pool_free_bytes", "What is free in a pool's file system.", "host", "pool")
 
 	descStates    = gauge("instances_by_state", "Instances by actual and desired state.", "state", "wanted")
@@ -97,7 +99,11 @@ func collectHost(h *wire.Host, seen *planner.HostObservation, set setter) {
 // collectPools reports the pools of a host that are not in done. A shared pool is reported once and without a host
 // label, so that sums are right, and from a reachable host, so that its figures are fresh.
 func collectPools(h *wire.Host, done map[[2]string]bool, set setter) {
+	set(descPoolUnusable, float64(len(h.PoolProblems)), h.Name)
 	for _, p := range h.Pools {
+		if slices.ContainsFunc(h.PoolProblems, func(bad wire.PoolProblem) bool { return bad.Path == p.Path }) {
+			continue // It would look full.
+		}
 		labels := [2]string{h.Name, p.Path}
 		if p.Shared {
 			labels[0] = ""

@@ -54,6 +54,8 @@ function warnings(host) {
     host.roll && notice('', `In a roll: ${host.roll}`, [rollStages[host.roll]]),
     host.fencing ? fencingNotice(host, host.fencing, needsAdvice && advice) :
       isFailing(host) && notice('bad', title, [text, host.error, needsAdvice && advice]),
+    ...(host.pool_problems ?? []).map(({ path, problem }) => notice('bad', `Pool ${path} isn’t usable`,
+      [problem, 'The host answers. novaplan doctor shows how to mend it.'])),
     host.other_guests &&
       notice('warn', 'Guests that aren’t this fleet’s won’t be moved', [host.other_guests.join(', ')]),
     host.disabled && notice('warn', `Disabled through the API by ${host.disabled.by}`, [host.disabled.reason,
