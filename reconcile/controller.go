@@ -75,7 +75,9 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	}
 	c.fencer = fencing.New(fencing.Env{
 		Record: rec, Fleet: fleetAdapter{hostsAdapter{c}}, Switches: opts.Switches, Unseal: c.unseal, Log: opts.Log,
+		Blocklist: opts.Blocklist,
 	})
+	c.env.Writers = writersAdapter{c.fencer, c}
 	return c
 }
 

@@ -65,6 +65,9 @@ func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint6
 		if kind == endFinal && adopted {
 			c.identifyFreshTrash(ctx, before, op.ID)
 		}
+		if now := c.instanceOf(op); now != nil && outcome.End == operation.Complete {
+			c.fencer.LearnAddress(ctx, now)
+		}
 		if !again {
 			return workerResult{it, kind, err}
 		}

@@ -23,6 +23,7 @@ func (c *Controller) Housekeeping(ctx context.Context) error {
 	if errors.Is(err, ErrOldCopy) {
 		return err
 	}
+	err = errors.Join(err, c.tendBlocklists(ctx))
 	// The next calls read the trash, so they come before it is emptied.
 	noted := errors.Join(c.identifyOlderTrash(ctx), c.recordImageUse(ctx))
 	labels := c.syncLabels(ctx)

@@ -41,6 +41,8 @@ type Options struct {
 	CheckSource func(url string) error
 	// Switches operates the hosts' fence devices. If it is nil, none works.
 	Switches hypervisor.Switches
+	// Blocklist shuts fenced hosts out of Ceph. If it is nil, their guests there wait until their power is off.
+	Blocklist hypervisor.Blocklist
 	// Unseal opens their options and the keys of Ceph pools. It defaults to the Open of Images.
 	Unseal func(spec.Secret) (string, error)
 	// Backups are the folders of this process that may keep backups.

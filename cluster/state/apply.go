@@ -140,6 +140,8 @@ func (t *transition) applyAdminCommand(c Command) *Refusal {
 		return t.setFencing(c.SetFencing)
 	case c.NoteFenceChecks != nil:
 		return t.noteFenceChecks(c.NoteFenceChecks)
+	case c.NoteCephClient != nil:
+		return t.noteCephClient(c.NoteCephClient)
 	case c.NoteDelivery != nil:
 		return t.noteDelivery(c.NoteDelivery)
 	}

@@ -76,6 +76,7 @@ type Command struct {
 	// Since LevelTeams:
 	SetFencing      *SetFencing      `json:"set_fencing,omitempty"`
 	NoteFenceChecks *NoteFenceChecks `json:"note_fence_checks,omitempty"`
+	NoteCephClient  *NoteCephClient  `json:"note_ceph_client,omitempty"`
 	NoteDelivery    *NoteDelivery    `json:"note_delivery,omitempty"`
 }
 

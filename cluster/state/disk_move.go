@@ -19,7 +19,9 @@ type PoolReservation struct {
 func (d *Disk) MiB() int64 { return (d.Bytes + 1<<20 - 1) >> 20 }
 
 // Travels reports whether a disk is a file of its host alone, which a migration has to copy.
-func (in *Instance) Travels(d Disk) bool { return d.Path != "" && !in.PoolOf(d).Shared }
+func (in *Instance) Travels(d Disk) bool {
+	return d.Path != "" && !in.PoolOf(d).Shared && !d.IsBorrowedDevice()
+}
 
 // IsLooseDrive reports whether a disk is a config drive that lies on the instance's host because its pool holds no
 // files. It travels, but any host can write it anew.

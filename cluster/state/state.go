@@ -115,6 +115,7 @@ type Host struct {
 	// Fencing is nil while the host is up; see FencingOf. Like FenceChecks, it needs LevelTeams.
 	Fencing     *Fencing     `json:"fencing,omitempty"`
 	FenceChecks []FenceCheck `json:"fence_checks,omitempty"` // see FenceDevices
+	Ceph        []CephClient `json:"ceph,omitempty"`         // needs LevelTeams
 }
 
 // Inventory holds the observed resources and capabilities of a host. It is recorded when it changes.

@@ -12,6 +12,7 @@ type Evacuation struct {
 const (
 	WaitsTied      = "tied-to-host" // it is pinned, or needs a device of its host
 	WaitsAutostart = "autostart"    // its host would start it a second time
+	WaitsPower     = "may-be-on"    // its host may only be cut off, and its disks have no lock
 	WaitsLocal     = "local-disks"
 	WaitsBackup    = "no-backup" // it is to be restored, but can't be
 	WaitsRoom      = "no-room"   // no other host passes the filters

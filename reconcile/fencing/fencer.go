@@ -33,21 +33,26 @@ type Fleet interface {
 	Evacuate(ctx context.Context, hosts []spec.Address) (map[spec.Address]string, error)
 	// Readmit reads a returning host and removes its stale definitions. It fails if the host may not be used yet.
 	Readmit(ctx context.Context, host spec.Address) error
+	// CheckClean is Readmit, and also fails if a guest there has a disk in Ceph that the record doesn't give it.
+	CheckClean(ctx context.Context, host spec.Address) error
 }
 
 // Env holds the dependencies of a Fencer.
 type Env struct {
-	Record   Record
-	Fleet    Fleet
-	Switches hypervisor.Switches // may be nil
-	Unseal   func(spec.Secret) (string, error)
-	Log      *slog.Logger
+	Record    Record
+	Fleet     Fleet
+	Switches  hypervisor.Switches  // may be nil
+	Blocklist hypervisor.Blocklist // may be nil
+	Unseal    func(spec.Secret) (string, error)
+	Log       *slog.Logger
 }
 
 // Fencer fences the hosts of one controller. It is safe for concurrent use.
 type Fencer struct {
 	env      Env
 	machines sync.Map // a *machine for each URI
+	lists    sync.Map // a lock for each host; see withList
+	rested   sync.Map // by restKey, when that was last done
 }
 
 // New returns a Fencer. It starts nothing.

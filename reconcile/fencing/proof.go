@@ -126,6 +126,9 @@ func (t *turn) readmit(ctx context.Context) error {
 	if err := t.env.Fleet.Readmit(ctx, t.host.Address); err != nil {
 		return t.wait(ctx, err.Error())
 	}
+	if err := t.LetIn(ctx, t.host.Address); err != nil {
+		return t.wait(ctx, err.Error())
+	}
 	late := hypervisor.SwitchTimeout
 	for _, level := range state.FenceLevels(t.state().FenceDevices(t.host)) {
 		late = max(late, switchingTime(level))

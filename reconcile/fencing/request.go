@@ -26,7 +26,10 @@ func (f *Fencer) Fence(ctx context.Context, r planner.FenceRequest) error {
 		if t.now.Stage == state.HostFenced { // Without a server, nobody has noticed if it came back.
 			sign := t.findLife(ctx)
 			if sign == "" && !answers {
-				return nil
+				if f.state().IsPoweredOff(r.Host) || !r.ByHand && (t.host.Fence == nil || !t.outlivesLease()) {
+					return nil
+				}
+				sign = "its lease doesn't show that its power is off"
 			}
 			if err := t.enter(ctx, state.HostReturning, cmp.Or(sign, "its libvirt answers")); err != nil {
 				return err
@@ -90,7 +93,7 @@ func (f *Fencer) Unfence(ctx context.Context, r planner.FenceRequest) error {
 		case len(failures) > 0:
 			return refuse("%s may still be off: %v", t.host.Name, errors.Join(failures...))
 		case t.now.Stage == state.HostUp:
-			return nil
+			return f.LetIn(ctx, r.Host)
 		}
 		return t.readmit(ctx)
 	})

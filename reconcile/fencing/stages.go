@@ -78,6 +78,9 @@ func (l *loop) tryFencing(ctx context.Context, w *watch, t *turn) error {
 		slot = l.retrying
 	}
 	switch {
+	case hasLease && s.lease.Expired && len(levels) > 0 && t.outlivesLease():
+		levels = append(levels, []state.FenceDevice{lease})
+		defer w.update(func(s *signs) { s.lease.Expired = false })
 	case hasLease && s.lease.Expired: // Its guests are dead, so there is nothing to lose or to switch off.
 		levels, slot = [][]state.FenceDevice{{lease}}, make(chan struct{}, 1)
 		defer w.update(func(s *signs) { s.lease.Expired = false })

@@ -38,16 +38,17 @@ type Arrival struct {
 // StorageSurveyor is implemented by hosts that can describe storage which no spec names. Its calls need no claim, and
 // leave nothing behind on the host.
 type StorageSurveyor interface {
-	// SurveyPools returns the host's own pools that are folders, in order of name.
+	// SurveyPools returns the host's own pools that are folders, Ceph pools or volume groups, in order of name.
 	SurveyPools(ctx context.Context) ([]FoundPool, error)
 	// SurveyFolder returns the files of a folder in order of name, or ErrNotFound.
 	SurveyFolder(ctx context.Context, dir string) ([]FoundFile, error)
 }
 
-// FoundPool is a folder that the hypervisor knows as a pool.
+// FoundPool is storage that the hypervisor knows as a pool.
 type FoundPool struct {
 	Name, Path string
-	Export     string // as "server:/path", if the pool mounts a network file system
+	Export     string     // as "server:/path", if the pool mounts a network file system
+	Ceph       *CephLogin // without its key, for a Ceph pool
 }
 
 // FoundFile is a file in a folder.
@@ -84,23 +85,27 @@ type Found struct {
 // FoundDisk is a disk or an inserted CD-ROM of a domain.
 type FoundDisk struct {
 	Target string `json:"target"` // such as "vda"
-	// Path is the file or block device, also if the definition names a pool and a volume. It is "" for a network disk.
+	// Path is the file, block device or RBD image, also if the definition names a pool and a volume. It is "" for any
+	// other network disk.
 	Path      string   `json:"path,omitempty"`
 	Format    string   `json:"format"`
 	Bytes     int64    `json:"bytes"`             // virtual size
 	Backing   []string `json:"backing,omitempty"` // paths, the nearest first
-	Block     bool     `json:"block,omitempty"`   // a block device
+	Block     bool     `json:"block,omitempty"`   // a block device or an RBD image
 	CDROM     bool     `json:"cdrom,omitempty"`   // or a floppy
 	ReadOnly  bool     `json:"read_only,omitempty"`
 	Shareable bool     `json:"shareable,omitempty"` // several domains are meant to write to it
 	Missing   bool     `json:"missing,omitempty"`   // the host has nothing at Path
 
-	// Sample is the length of the file and a checksum of its beginning, or "" if the host can't read it.
+	// Sample is the length of the file and a checksum of its beginning, or "" if the host can't read it. A block
+	// device has one only if it has an identity that holds on all hosts, which takes the place of the length.
 	Sample    string `json:"sample,omitempty"`
 	Snapshots int    `json:"snapshots,omitempty"` // inside the file, whether or not libvirt knows them
 	DataFile  string `json:"data_file,omitempty"` // the external file that holds the data of a qcow2 file
 	// ChainDiffers is set if the definition names other backing files than the headers do.
 	ChainDiffers bool `json:"chain_differs,omitempty"`
+	// Ceph is the login of an RBD image, without its key.
+	Ceph *CephLogin `json:"ceph,omitempty"`
 }
 
 // FoundNIC is a network interface of a domain.

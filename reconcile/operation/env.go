@@ -63,10 +63,11 @@ type Images interface {
 
 // Env holds the dependencies and caches that all operations of a controller share.
 type Env struct {
-	Record Record
-	Hosts  Hosts
-	Images Images
-	Judge  Judge // see package recovery
+	Record  Record
+	Hosts   Hosts
+	Images  Images
+	Writers Writers
+	Judge   Judge // see package recovery
 	// Backups are the folders of this process that may keep backups.
 	Backups backup.Folders
 	// Endpoint is the address of this cluster's API, which is written into claims. It may be empty.

@@ -15,11 +15,11 @@ import (
 
 // evacuateSteps start an instance of a dead host on another host, from its disks on shared storage. They rely on the
 // operator having fenced the host, and check that again before the start. QEMU's disk lock is never forced, so if the
-// host is in fact running the guest, the start fails with an explanation.
+// host is in fact running the guest, the start fails with an explanation. For disks without one, see shutOut.
 func evacuateSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Check that the source is fenced and the destination claimed. If the source answers, " +
-			"check that the guest is off there.",
+			"check that the guest is off there. If not, blocklist it in Ceph, or require that its power is off.",
 			Is: canEvacuate, Do: doNothing},
 		{Name: "disks", Does: "Check that the destination sees every disk.", Is: areDisksVisibleAtDest,
 			Do: failDisksInvisible},
@@ -61,7 +61,7 @@ func (r *Runner) checkSourceFenced(ctx context.Context) error {
 	d, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
 	switch {
 	case err != nil && isSilent(err):
-		return nil // A host that is off doesn't answer.
+		return r.shutOut(ctx, r.op.From) // A host that is off doesn't answer, but nor does one that is cut off.
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	case d != nil && (d.Power.Active() || d.Held):

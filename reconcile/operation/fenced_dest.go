@@ -52,12 +52,20 @@ func (r *Runner) endIfDestFenced(ctx context.Context) (Outcome, bool) {
 	if destErr == nil || !isSilent(destErr) {
 		return Outcome{}, false
 	}
+	if o, parked := r.parkUnlessShutOut(ctx, r.op.To); parked {
+		return o, true
+	}
 	if r.op.Kind == state.RestoreElsewhere && r.isCommitted(state.StepMoved) { // Its newest disks are there.
 		return Outcome{End: Complete, Build: r.result()}, true
 	}
 	source, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
 	if err != nil && !(isSilent(err) && r.isFenced(r.op.From)) {
 		return Outcome{}, false
+	}
+	if err != nil {
+		if o, parked := r.parkUnlessShutOut(ctx, r.op.From); parked {
+			return o, true
+		}
 	}
 	if source != nil && r.hasNeverLeft(source) && r.mayHaveLandedUnseen(source) {
 		return r.freezeBesideFencedHost(r.op.From, r.op.To), true

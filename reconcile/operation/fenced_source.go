@@ -15,6 +15,7 @@ import (
 // endIfFenced ends an operation that would otherwise wait for a fenced host. It reports false if the operation has to
 // run normally.
 func (r *Runner) endIfFenced(ctx context.Context, seq Sequence) (Outcome, bool) {
+	r.letIn(ctx)
 	// A create that is past its final step is not undone, because its disks may hold the only copy of their data.
 	irreversible := r.op.Action == state.Create && r.isPastFinalStep(seq.Steps) && r.isFenced(r.inst.Host)
 	if irreversible || r.isOnFencedHost() {
@@ -34,13 +35,19 @@ func (r *Runner) endOnFencedHost(ctx context.Context, seq Sequence) (Outcome, bo
 	case err == nil || !isSilent(err), r.isSwitchInDoubt():
 		return Outcome{}, false
 	case r.isPastFinalStep(seq.Steps):
+		if o, parked := r.parkUnlessShutOut(ctx, r.inst.Host); parked {
+			return o, true
+		}
 		return Outcome{End: Complete, Build: r.result(), Left: r.givenUpCopies()}, true
 	}
-	return r.abandonOnFencedHost(err), true
+	return r.abandonOnFencedHost(ctx, err), true
 }
 
 // abandonOnFencedHost ends an operation without undoing anything on its host.
-func (r *Runner) abandonOnFencedHost(cause error) Outcome {
+func (r *Runner) abandonOnFencedHost(ctx context.Context, cause error) Outcome {
+	if o, parked := r.parkUnlessShutOut(ctx, r.inst.Host); parked {
+		return o
+	}
 	err := fmt.Errorf("%s is marked as fenced: %w", r.hostName(r.inst.Host), cause)
 	if r.op.Action.ExchangesDisks() && r.isCommitted("cut") {
 		err = fmt.Errorf("%w; the guest keeps the disks that it had before, and lacks what it may have written to "+
@@ -64,6 +71,9 @@ func (r *Runner) endIfSourceFenced(ctx context.Context) (Outcome, bool) {
 	_, sourceErr := r.findDomain(ctx, r.op.From, r.inst.Generation)
 	if sourceErr == nil || !isSilent(sourceErr) {
 		return Outcome{}, false
+	}
+	if o, parked := r.parkUnlessShutOut(ctx, r.op.From); parked {
+		return o, true
 	}
 	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
 	if err != nil {

@@ -35,7 +35,7 @@ func (r *Runner) findMisplacedGuest(ctx context.Context) *state.Instance {
 	for _, address := range slices.Sorted(maps.Keys(hosts)) {
 		d, err := r.findDomain(ctx, address, r.inst.Generation+1)
 		if err != nil && isSilent(err) && address != r.op.From && address != r.op.To &&
-			planner.WrittenOff(r.env.Record.State(), address) {
+			planner.WrittenOff(r.env.Record.State(), address) && (!r.isFenced(address) || r.shutOut(ctx, address) == nil) {
 			continue
 		}
 		if err != nil {
@@ -87,6 +87,11 @@ func checkNotMisplaced(ctx context.Context, r *Runner) (bool, error) {
 		d, err := r.findDomain(ctx, address, r.inst.Generation+1)
 		if err != nil && isSilent(err) {
 			st := r.env.Record.State()
+			if r.isFenced(address) {
+				if err := r.shutOut(ctx, address); err != nil {
+					return false, err
+				}
+			}
 			if planner.WrittenOff(st, address) {
 				continue
 			}

@@ -187,6 +187,9 @@ func (r *Runner) startOn(ctx context.Context, host spec.Address) error {
 	if err := cmp.Or(r.checkMayRunOn(host), r.checkLeader()); err != nil {
 		return err
 	}
+	if err := r.checkStartsAlone(ctx, host); err != nil {
+		return err
+	}
 	if err := r.refreshStaleDrive(ctx, host); err != nil {
 		return err
 	}

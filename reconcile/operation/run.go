@@ -244,7 +244,7 @@ func (r *Runner) handleFailure(ctx context.Context, seq Sequence, n int, cause e
 	case r.isPastFinalStep(reached) && r.undoCause() == nil:
 		return Outcome{End: Parked, Err: cause}
 	case isSilent(cause) && r.isOnFencedHost():
-		return r.abandonOnFencedHost(cause)
+		return r.abandonOnFencedHost(ctx, cause)
 	case r.op.Action == state.Attach && errors.Is(cause, hypervisor.ErrUnknown):
 		return Outcome{End: Parked, Err: cause} // Undone, the volume could go to another guest before the call arrives.
 	case !canUndo(reached) && isUnanswered(cause) && r.mayHaveChangedHost(reached):
@@ -293,6 +293,9 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 		return unabortable.finishInstead(ctx, seq, cause)
 	}
 	if unabortable.isCreateOnDeadHost(ctx) {
+		if err := r.shutOut(ctx, r.op.To); err != nil {
+			return r.failedUndoOutcome(ctx, cause, err)
+		}
 		reached = nil
 	}
 	r.endConversions(ctx)

@@ -216,6 +216,9 @@ func plugVolume(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
+	if err := r.checkSoleWriter(ctx, r.inst.Host, disks[i].Path); err != nil {
+		return err
+	}
 	err = h.AttachDisk(ctx, r.inst.UUID, disks[i])
 	if errors.Is(err, hypervisor.ErrExists) || errors.Is(err, hypervisor.ErrState) {
 		return nil

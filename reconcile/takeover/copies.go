@@ -8,7 +8,7 @@ import (
 )
 
 // copyFile matches the files that a snapshot or backup of a running guest is written to, and captures its UUID.
-var copyFile = regexp.MustCompile(`^np-([0-9a-f-]{36})-(?:snapshot|scratch)-.+\.qcow2$`)
+var copyFile = regexp.MustCompile(`^np-([0-9a-f-]{36})-(?:snapshot|scratch)-.+\.(?:qcow2|img)$`)
 
 // endAbandonedCopies thaws the guests whose snapshot or backup the lost record may have had under way, and ends the
 // copy. Such a copy shows as a file without a label.

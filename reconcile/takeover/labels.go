@@ -75,7 +75,9 @@ func (l *foundLabel) addTo(found *state.Restore) {
 		found.Shelved = append(found.Shelved, s)
 	case l.Volume != nil:
 		v := *l.Volume
-		v.Host, v.Bytes = l.in.host, l.in.files[path.Base(v.Path)].Bytes
+		if v.Host = l.in.host; l.in.pool.Traits().Grows { // A logical volume is larger than was asked for.
+			v.Bytes = l.in.files[path.Base(v.Path)].Bytes
+		}
 		found.Volumes = append(found.Volumes, v)
 	}
 }

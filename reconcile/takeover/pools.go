@@ -75,6 +75,11 @@ func (t *takeover) poolsOf(host spec.Address) []state.Pool {
 	for _, p := range t.Hosts.Pools(t.st, t.spec) {
 		pools = append(pools, state.NewPool(p))
 	}
+	for _, p := range pools { // The files of a backup that was under way are there.
+		if !slices.ContainsFunc(pools, func(has state.Pool) bool { return has.Dir() == p.FilePool().Dir() }) {
+			pools = append(pools, p.FilePool())
+		}
+	}
 	for _, trash := range t.st.Trash.All() {
 		if trash.Doubted && (trash.Pool.Shared || trash.Host == host) && !slices.Contains(pools, trash.Pool) {
 			pools = append(pools, trash.Pool)
@@ -128,6 +133,7 @@ func (p *foundPool) checkFile(d state.Disk, fileBytes int64) string {
 	switch {
 	case !ok:
 		return "its file " + path.Base(d.Path) + " is gone"
+	case !p.pool.Traits().Files && v.Bytes >= d.Bytes: // Such a pool rounds sizes up.
 	case v.Format != d.Format || v.Bytes != d.Bytes || fileBytes > 0 && v.FileBytes != fileBytes:
 		return fmt.Sprintf("its file %s is %s of %d bytes for a disk of %d, not %s of %d for %d",
 			v.Name, v.Format, v.FileBytes, v.Bytes, d.Format, fileBytes, d.Bytes)

@@ -15,7 +15,7 @@ import (
 
 // instanceFile matches the names of our disks, snapshots and shelved images. It leaves out cached images and config
 // drives, which can be recreated.
-var instanceFile = regexp.MustCompile(`^np-[0-9a-f]{8}-[0-9a-f-]{27}-.+\.qcow2$`)
+var instanceFile = regexp.MustCompile(`^np-[0-9a-f]{8}-[0-9a-f-]{27}-.+\.(qcow2|img)$`)
 
 // maxNamedFiles is the largest number of files that a note lists for one pool.
 const maxNamedFiles = 5
@@ -27,7 +27,7 @@ func (t *takeover) noteUnlabelled(found state.Restore) {
 		used := t.usedFiles(key, found)
 		var names []string
 		for _, name := range slices.Sorted(maps.Keys(p.files)) {
-			if instanceFile.MatchString(name) && !used[name] && !p.explained[name] {
+			if instanceFile.MatchString(name) && !strings.Contains(name, "-config-") && !used[name] && !p.explained[name] {
 				names = append(names, name)
 			}
 		}

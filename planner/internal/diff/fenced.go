@@ -68,6 +68,9 @@ func (c *comparison) sortRestored(inst *fleet.Instance, ask *plan.Ask) {
 		c.waitsForHost(inst)
 		refuse(plan.CodeAdopted, "it needs more of "+inst.Host.Name()+" than its disks",
 			"A new instance can have its data: novaplan restore instance.NAME -backup ID")
+	case writerRisk(c.given, inst) != "":
+		refuse(plan.CodeFenced, writerRisk(c.given, inst),
+			"To rule that out, "+state.AdvisePowerOff(inst.Host.Name())+".")
 	case c.mayRunUnobserved(inst):
 		refuse(plan.CodeMissing, "it may run on one that doesn't answer", "See the warning about that host.")
 	case oneoff.RestoreLost(c.given, c.draft, inst, ask):
@@ -78,7 +81,26 @@ func (c *comparison) sortRestored(inst *fleet.Instance, ask *plan.Ask) {
 // tieOf returns what an adopted guest has on its host besides disks, or nil. Elsewhere its block device would be
 // another one, and its TPM blank.
 func tieOf(inst *fleet.Instance) *state.Obstacle {
-	return cmp.Or(inst.Have.Lacks(state.CanMove), inst.Have.Lacks(state.CanMoveCold))
+	tie := cmp.Or(inst.Have.Lacks(state.CanMove), inst.Have.Lacks(state.CanMoveCold))
+	for _, d := range inst.Have.Disks {
+		if tie == nil && d.IsBorrowedDevice() && !d.IsInCeph() {
+			tie = &state.Obstacle{Why: "only its host can show that another sees the same " + d.Path}
+		}
+	}
+	return tie
+}
+
+// writerRisk says why a lost instance must wait until its host's power is off, or returns "". A host that is only
+// assumed to be lost is assumed to be off.
+func writerRisk(given *input.Given, inst *fleet.Instance) string {
+	st, host := given.State, inst.Have.Host
+	if inst.Host.Reachable || given.Options.IsWhatIf() || st.HostMode(host) != spec.ModeFenced || st.IsPoweredOff(host) {
+		return ""
+	}
+	if why := st.WriterRisk(host, inst.Have); why != "" {
+		return "that host may only be cut off, and write to its disks again: " + why
+	}
+	return ""
 }
 
 // judgeLoss says why a lost instance waits for its host whatever room there is, with one of the plan.Waits codes. If
@@ -102,6 +124,9 @@ func judgeLoss(given *input.Given, inst *fleet.Instance) (waits state.Reason) {
 	case loss != spec.LossRebuild && have.HasLocalData():
 		return state.Reason{Code: plan.WaitsLocal, Message: `its disks are local, and on_host_loss is "wait"`}
 	}
+	if why := writerRisk(given, inst); why != "" {
+		return state.Reason{Code: plan.WaitsPower, Message: why}
+	}
 	return waits
 }
 
@@ -116,6 +141,8 @@ func (c *comparison) waitsForHost(inst *fleet.Instance) bool {
 	case plan.WaitsAutostart:
 		c.warnStays(inst, waits.Message, advice,
 			`To evacuate it anyway, apply mode = "fenced", and remove its autostart before libvirt starts there again.`)
+	case plan.WaitsPower:
+		c.warnStays(inst, waits.Message, "To rule that out, "+state.AdvisePowerOff(inst.Host.Name())+".")
 	case plan.WaitsBackup:
 		c.warnStays(inst, waits.Message, advice, "`novaplan restore` takes other backups too, or some disks of one.")
 	default:

@@ -32,13 +32,14 @@ func FlavorSize(given *input.Given, inst *Instance) state.Size {
 }
 
 // isRootBorrowed reports whether an adopted guest boots from a disk that takes no room in a pool, such as a logical
-// volume, and has that many MiB already.
+// volume, and has that many MiB already. That holds on if its pool is declared after the adoption.
 func isRootBorrowed(in *state.Instance, mib int64) bool {
 	if in.Found == nil {
 		return false
 	}
 	root := RootDisk(in)
-	return root == nil || root.Borrowed && root.Bytes > (mib-1)<<20
+	return root == nil || root.Borrowed && root.IsInCeph() ||
+		(root.Borrowed || in.Size.DiskMiB == 0 && !in.PoolOf(*root).Traits().Files) && root.Bytes > (mib-1)<<20
 }
 
 // RootDisk returns the disk that an instance boots from, or nil if it has none.

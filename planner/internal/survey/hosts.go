@@ -95,6 +95,7 @@ func assessHost(
 		byUUID[uuid] = h
 	}
 	h.Reachable = true
+	warnBlocklisted(given, out, h)
 	assessUsability(given, out, h)
 }
 
@@ -305,5 +306,16 @@ func refuseBusyHostList(given *input.Given, out *draft.Draft) {
 			Summary: fmt.Sprintf("%s can't be renumbered yet: an operation is running on %s",
 				at.Block(), before.Desired.Index.Hosts[at].Name),
 			Detail: []string{"Apply again when that has ended; `novaplan status` shows it."}})
+	}
+}
+
+// warnBlocklisted explains why a host that has returned can't use a Ceph pool yet.
+func warnBlocklisted(given *input.Given, out *draft.Draft, h *fleet.Host) {
+	for _, c := range given.State.Blocklisted(h.Address()) {
+		out.Warn(plan.Message{Code: plan.CodeFenced, Address: h.Address(), Source: h.Spec.Source,
+			Summary: fmt.Sprintf("%s is blocklisted in %s, as %s", h.Name(), c.Pool, phrase.List(c.Addresses, 4)),
+			Detail: []string{
+				"A server or an apply ends that once the host isn't fenced, and no evacuated guest is active there.",
+			}})
 	}
 }

@@ -31,8 +31,9 @@ type Backend struct {
 	// Backups are the folders that may keep backups.
 	Backups backup.Folders
 	// Switches are simulated if the hosts are. Unseal opens their options.
-	Switches hypervisor.Switches
-	Unseal   func(spec.Secret) (string, error)
+	Switches  hypervisor.Switches
+	Blocklist hypervisor.Blocklist
+	Unseal    func(spec.Secret) (string, error)
 	// FetchDigest fetches an image and returns its digest. It is nil for read-only and simulated backends.
 	FetchDigest func(context.Context, spec.Image) (string, error)
 	Close       func() error
@@ -105,7 +106,7 @@ func newLibvirt(conf Config, imageDir string) *Backend {
 	return &Backend{
 		Driver: libvirt.New(opts), Sizes: &disk.Sizer{Dir: imageDir, Open: conf.unseal},
 		Backups: conf.Backups, Close: func() error { return nil },
-		Switches: &fenceagent.Agents{}, Unseal: conf.unsealPreview,
+		Switches: &fenceagent.Agents{}, Blocklist: fenceagent.Ceph{}, Unseal: conf.unsealPreview,
 	}
 }
 

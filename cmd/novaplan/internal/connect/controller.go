@@ -139,7 +139,7 @@ func NewController(rec Record, b *backend.Backend, opts reconcile.Options, loc L
 
 func newBaseController(rec reconcile.Record, b *backend.Backend, opts reconcile.Options, loc Location) *Controller {
 	opts.Log, opts.Sizes, opts.Backups = slog.New(slog.DiscardHandler), b.Sizes, b.Backups
-	opts.Switches, opts.Unseal = b.Switches, b.Unseal
+	opts.Switches, opts.Blocklist, opts.Unseal = b.Switches, b.Blocklist, b.Unseal
 	st := rec.State()
 	c := &Controller{
 		Controller: reconcile.New(rec, b.Driver, opts), Record: rec, Backend: b, pipe: client.NewPipe(),

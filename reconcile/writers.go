@@ -1,0 +1,75 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/fencing"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// writersAdapter implements operation.Writers.
+type writersAdapter struct {
+	*fencing.Fencer
+	c *Controller
+}
+
+func (a writersAdapter) LastObservation() *planner.Observed { return a.c.LastObservation() }
+
+// tendBlocklists lets in the hosts that have returned, and learns the addresses that operations haven't shown. A server
+// also renews the others.
+func (c *Controller) tendBlocklists(ctx context.Context) error {
+	st, seen := c.rec.State(), c.LastObservation()
+	hasCeph := slices.ContainsFunc(st.Whole().Pools, func(p spec.Pool) bool { return p.Ceph != nil })
+	var errs []error
+	for _, h := range st.Hosts.All() {
+		if !hasCeph && len(h.Ceph) == 0 || seen == nil || seen.Hosts[h.Address] == nil || !seen.Hosts[h.Address].Reachable {
+			continue
+		}
+		errs = append(errs, c.fencer.LetIn(ctx, h.Address))
+		isDue := func(d state.Disk) bool {
+			return d.IsInCeph() &&
+				(c.watchesHosts.Load() || c.rec.State().BlocklistObstacle(h.Address, path.Dir(d.Path)) != "")
+		}
+		for _, address := range st.Residents(h.Address) {
+			if in, ok := st.Instances.Get(string(address)); ok && slices.ContainsFunc(in.Disks, isDue) {
+				c.fencer.LearnAddress(ctx, in)
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (a fleetAdapter) CheckClean(ctx context.Context, host spec.Address) error {
+	if err := a.Readmit(ctx, host); err != nil {
+		return err
+	}
+	st := a.c.rec.State()
+	h, err := a.c.openClaimedHost(ctx, st, host)
+	if err != nil {
+		return err
+	}
+	domains, err := h.ListDomains(hypervisor.WithMaxAge(ctx, 0))
+	recorded := newDomainSweep(st, nil).recorded
+	for _, d := range domains {
+		in := recorded[d.UUID]
+		if isOurs := in != nil || d.Stamp != nil && d.Stamp.Cluster == st.ClusterID; !isOurs ||
+			!d.Power.Active() && !d.Held && !d.Autostart {
+			continue
+		}
+		for _, file := range d.Disks {
+			if (state.Disk{Path: file}).IsInCeph() && (in == nil || in.Host != host ||
+				!slices.ContainsFunc(in.Disks, func(own state.Disk) bool { return own.Path == file })) {
+				return fmt.Errorf("domain %s there has %s, which isn't its own any more: end it with `virsh destroy`",
+					d.Name, file)
+			}
+		}
+	}
+	return err
+}
