@@ -130,6 +130,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	// Plan the storage work, which depends on where instances will be.
 	snapshot.Reconcile(given, holds, hosts, out)
 	volumes.Reconcile(found.Kept)
+	snapshot.Volumes(given, holds, hosts, volumes, out)
 	snapshot.Backups(given, out, onlyChosen(given, found.Kept), backingUp)
 	images.Precache(given, holds, hosts, out)
 	dropUnneededClaims(given, out)

@@ -40,7 +40,7 @@ type TrashItem struct {
 func InTrash(st state.State, now time.Time) []TrashItem {
 	w := restoreAdvisor{
 		st: st, now: now, alive: map[string]spec.Address{}, last: map[spec.Address]*state.Trash{},
-		root: map[string]*state.Trash{},
+		root: map[string]*state.Trash{}, held: st.HeldSnapshots(),
 	}
 	for _, in := range st.Instances.All() {
 		w.alive[in.UUID] = in.Address
@@ -107,6 +107,7 @@ type restoreAdvisor struct {
 	alive map[string]spec.Address       // the existing instances, by UUID
 	last  map[spec.Address]*state.Trash // the last life at each address
 	root  map[string]*state.Trash       // the last disk that was replaced, by UUID
+	held  map[string][]state.HeldSnapshot
 }
 
 // commandFor returns the command that restores an entry, or the reason why there is none.
@@ -116,6 +117,11 @@ func (w *restoreAdvisor) commandFor(t *state.Trash) (command, reason string) {
 	_, shelved := w.st.Shelved.Get(string(t.Instance))
 	switch {
 	case t.Over(w.now) && !w.st.AwaitsHost(t):
+		for _, d := range t.Disks {
+			if held := w.held[d.Path]; len(held) > 0 {
+				return "", fmt.Sprintf("it is deleted after %s, which it holds", held[0].Address)
+			}
+		}
 		return "", "it is being deleted"
 	case t.Doubted:
 		return "", "`novaplan takeover` first"

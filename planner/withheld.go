@@ -87,7 +87,12 @@ func (t ties) addSpec(s *spec.Spec, changed map[spec.Address]bool) {
 	}
 	for i := range s.Snapshots {
 		if b := &s.Snapshots[i]; changed[b.Address] {
-			t.tie(b.Address, b.Instance.Block())
+			t.tie(b.Address, b.Of().Block())
+		}
+	}
+	for i := range s.Volumes {
+		if v := &s.Volumes[i]; changed[v.Address] && changed[v.CopyOf()] {
+			t.tie(v.Address.Block(), v.CopyOf().Block())
 		}
 	}
 	for _, m := range s.Moved {

@@ -115,7 +115,8 @@ func (c *Controller) writeLabels(
 	var errs []error
 	for _, l := range p.want {
 		image := l.Files()[0]
-		if has := labels[disk.TrimExtension(image)]; files[image] && (len(has) != 1 || has[0] != l.Name()) {
+		if has := labels[disk.TrimExtension(image)]; files[disk.HolderOf(image)] &&
+			(len(has) != 1 || has[0] != l.Name()) {
 			errs = append(errs, c.writeLabelIfIdle(l, func() error { return l.Write(ctx, h, pool) }))
 		}
 	}

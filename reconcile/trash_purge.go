@@ -30,6 +30,7 @@ type purge struct {
 	batch   *disk.Batch
 	left    map[string]error // why an entry stays, by ID
 	opened  map[hostPool]disk.Viewer
+	held    map[string][]state.HeldSnapshot
 }
 
 type hostPool struct {
@@ -41,15 +42,18 @@ type hostPool struct {
 func (c *Controller) preparePurge(ctx context.Context, st state.State, due []*state.Trash) *purge {
 	p := &purge{
 		c: c, st: st, files: map[string][]*disk.Target{}, hosts: map[*disk.Target]spec.Address{},
-		left: map[string]error{}, opened: map[hostPool]disk.Viewer{},
+		left: map[string]error{}, opened: map[hostPool]disk.Viewer{}, held: st.HeldSnapshots(),
 	}
 	var all []*disk.Target
 	holder, returning := st.Holders(), st.ComesBack()
+	isDue := func(id string) bool { return slices.ContainsFunc(due, func(t *state.Trash) bool { return t.ID == id }) }
 	for _, trash := range due {
 		if returning(trash) != nil {
 			p.left[trash.ID] = fmt.Errorf("%w: it is coming back", errKept)
 		} else if has := holder(trash); has != "" {
 			p.left[trash.ID] = fmt.Errorf("they are %w again, by %s", disk.ErrInUse, has)
+		} else if err := p.checkSnapshots(trash, isDue); err != nil {
+			p.left[trash.ID] = err
 		} else if trash.Doubted || trash.Pool.Shared && !isSurveyed(st) {
 			p.left[trash.ID] = fmt.Errorf("%w: it may have come back since the record was archived; "+
 				"`novaplan takeover` finds out", errKept)
@@ -61,6 +65,18 @@ func (c *Controller) preparePurge(ctx context.Context, st state.State, due []*st
 	}
 	p.batch = c.fleetGate(ctx, st).Open(all...)
 	return p
+}
+
+// checkSnapshots keeps an entry whose disk holds an instant snapshot, unless isGone accepts that snapshot's own entry.
+func (p *purge) checkSnapshots(trash *state.Trash, isGone func(id string) bool) error {
+	for _, d := range trash.Files() {
+		for _, s := range p.held[d.Path] {
+			if s.Trash == "" || !isGone(s.Trash) {
+				return fmt.Errorf("%w: %s is %w: it holds %s", errKept, d.Path, disk.ErrInUse, s.Address)
+			}
+		}
+	}
+	return nil
 }
 
 func (p *purge) locateFiles(ctx context.Context, trash *state.Trash) error {
@@ -190,6 +206,13 @@ func (p *purge) run(ctx context.Context) map[string]error {
 // deleteEntry deletes the files of one entry, and then removes it from the record.
 func (p *purge) deleteEntry(ctx context.Context, trash *state.Trash) error {
 	if err := p.check(ctx, trash); err != nil {
+		return err
+	}
+	isDeleted := func(id string) bool {
+		_, kept := p.c.rec.State().Trash.Get(id)
+		return !kept
+	}
+	if err := p.checkSnapshots(trash, isDeleted); err != nil {
 		return err
 	}
 	done := &state.Purge{Trash: []string{trash.ID}}

@@ -133,7 +133,7 @@ func (s *Spec) UsesModules() bool {
 		}
 	}
 	for i := range s.Snapshots {
-		if is(s.Snapshots[i].Instance) {
+		if is(s.Snapshots[i].Of()) {
 			return true
 		}
 	}

@@ -1,5 +1,7 @@
 package spec
 
+import "cmp"
+
 // Snapshot is a copy of an instance's root disk, taken when the block is first applied. It is available as an image for
 // as long as the block exists.
 type Snapshot struct {
@@ -20,3 +22,12 @@ const SnapshotLocation = "snapshot"
 func (s *Snapshot) Image() Image {
 	return Image{Address: s.Address, Name: s.Name, Source: s.Source, Location: SnapshotLocation, Format: "qcow2"}
 }
+
+// IsImage reports whether the snapshot is of a root disk alone. Instances can be built from no other.
+func (s *Snapshot) IsImage() bool { return !s.AllDisks && s.Volume == "" }
+
+// Of returns the instance or the volume that the snapshot is taken of.
+func (s *Snapshot) Of() Address { return cmp.Or(s.Instance, s.Volume) }
+
+// CopyOf returns the snapshot or the other volume that fills the volume, or "".
+func (v *Volume) CopyOf() Address { return cmp.Or(v.Snapshot, v.SourceVolume) }

@@ -42,6 +42,8 @@ const (
 	GrowVolume   Action = "grow-volume"
 	Attach       Action = "attach"
 	Detach       Action = "detach"
+	// RestoreVolume gives an unattached volume a new file at To, from the Snapshot and Disk of Operation.Backup.
+	RestoreVolume Action = "restore-volume"
 
 	// MoveDisks moves Operation.Volume, or else the instance's own disks, to Operation.Pool. A volume that no instance
 	// has goes from From to To, which may be the same host.
@@ -116,6 +118,7 @@ var actionTable = []actionTraits{
 	{GrowVolume, LevelLifecycle, noRedefinition, !interrupts, !rolling, ignoresDisks, "growing"},
 	{Attach, LevelLifecycle, noRedefinition, !interrupts, !rolling, ignoresDisks, "attaching"},
 	{Detach, LevelLifecycle, noRedefinition, !interrupts, !rolling, ignoresDisks, "detaching"},
+	{RestoreVolume, LevelTeams, noRedefinition, !interrupts, !rolling, checksDisks, ""},
 	{MoveDisks, LevelAdoption, redefines, !interrupts, !rolling, checksDisks, "moving disks"},
 	// levelOfFeatures raises the level of this one.
 	{TendBackups, LevelMain, noRedefinition, !interrupts, !rolling, checksDisks, ""},

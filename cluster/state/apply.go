@@ -211,6 +211,7 @@ func (t *transition) endOperation(op Operation, phase Phase, reason string) {
 	if phase != Done {
 		t.renewTrash(&op)
 	}
+	t.discardTemporary(&op)
 	op.Phase, op.Error, op.Ended, op.Build, op.Decision = phase, reason, t.Time, nil, nil
 	t.setOperation(&op)
 	if phase != Done {

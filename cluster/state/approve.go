@@ -222,7 +222,7 @@ func (t *transition) prepareOperation(op *Operation, c *Approve) *Refusal {
 		return t.prepareCreate(op, c)
 	case Adopt:
 		return t.prepareAdoption(op, c)
-	case CreateVolume, DeleteVolume, GrowVolume, Attach, Detach:
+	case CreateVolume, DeleteVolume, GrowVolume, Attach, Detach, RestoreVolume:
 		return t.prepareVolumeOperation(op, c)
 	case Rescue, Unrescue:
 		return t.prepareRescue(op)

@@ -33,11 +33,13 @@ func (in *Instance) BackedUpDisks() (all []NamedDisk) {
 	return all
 }
 
-// AsBackup returns the snapshot as a backup of a root disk. It is in no store.
+// AsBackup returns the snapshot as a backup. It is in no store.
 func (s *DiskSnapshot) AsBackup() *Backup {
-	return &Backup{ID: string(s.Address), Instance: s.Instance, At: s.At, Disks: []BackupDisk{
-		{Name: "root", Path: s.Disk.Path, Bytes: s.Disk.Bytes, FileBytes: s.FileBytes, Digest: s.Digest},
-	}}
+	b := &Backup{ID: string(s.Address), Instance: s.Instance, UUID: s.UUID, At: s.At}
+	for _, p := range s.AllParts() {
+		b.Disks = append(b.Disks, p.Of)
+	}
+	return b
 }
 
 // trashRestoredOver moves the disks that a restore or its revert has replaced to the trash. Each gets an entry of its

@@ -13,6 +13,9 @@ const snapshotRetention = 24 * time.Hour
 
 // DiskSnapshot is a copy of an instance's root disk in a self-contained image file. Other pools cache it like any
 // image; the original stays until the snapshot is discarded.
+//
+// A snapshot of a whole guest or of a volume has Parts instead, and is no image. Pool and Disk are then those of the
+// part that has the label, which is a local one unless all are shared.
 type DiskSnapshot struct {
 	Address    spec.Address      `json:"address"`  // snapshot.NAME
 	Instance   spec.Address      `json:"instance"` // the instance that it was taken from
@@ -30,6 +33,14 @@ type DiskSnapshot struct {
 	Asked bool `json:"asked,omitempty"`
 	// BackupOf is set for backups, which are rotated. It is the instance's UUID, because addresses are reused.
 	BackupOf string `json:"backup_of,omitempty"`
+
+	// The remaining fields need LevelTeams.
+	AllDisks bool           `json:"all_disks,omitempty"`
+	Volume   spec.Address   `json:"volume,omitempty"` // the volume that it was taken from, if Instance is empty
+	UUID     string         `json:"uuid,omitempty"`   // of that instance or volume
+	Parts    []SnapshotPart `json:"parts,omitempty"`
+	// Temporary is set if the snapshot only serves to clone its volume, and is discarded once that has ended.
+	Temporary bool `json:"temporary,omitempty"`
 }
 
 // Image returns the snapshot as an image that instances can be built from.
@@ -95,11 +106,16 @@ func (t *transition) discardSnapshot(address spec.Address, retention time.Durati
 	if o, ok := t.Objects.Get(string(address)); ok && o.Block == (Block{}) && o.Change == nil {
 		t.Objects = t.Objects.Without(string(address)) // It only held the client's attributes.
 	}
-	id := InstanceUUID(t.ClusterID, spec.Address(s.Disk.Path), 0) // file names are never reused
-	t.Trash = t.Trash.With(id, &Trash{
-		ID: id, Instance: s.Address, UUID: id, Host: s.Host, Pool: s.Pool, Disks: []Disk{s.Disk},
-		At: t.Time, Expires: t.Time.Add(retention),
-	})
+	for _, p := range s.AllParts() {
+		id := InstanceUUID(t.ClusterID, spec.Address(p.Disk.Path), 0) // file names are never reused
+		t.Trash = t.Trash.With(id, &Trash{
+			ID: id, Instance: s.Address, UUID: id, Host: s.Host, Pool: p.Pool, Disks: []Disk{p.Disk},
+			At: t.Time, Expires: t.Time.Add(retention),
+		})
+	}
+	if s.Temporary {
+		return
+	}
 	t.addEvent(Event{
 		Kind: "snapshot", Address: s.Address, Message: fmt.Sprintf("discarded; its file is kept for %s", retention),
 	})

@@ -225,7 +225,7 @@ func (t *transition) recordSuccess(op *Operation) {
 		t.forgetHost(op.From)
 	case Migrate, StartUp, Stop, Reboot, Resize, Rescue, Unrescue, Confirm, Revert:
 		t.recordInstanceChange(op)
-	case CreateVolume, DeleteVolume, GrowVolume, Attach, Detach:
+	case CreateVolume, DeleteVolume, GrowVolume, Attach, Detach, RestoreVolume:
 		t.recordVolumeChange(op)
 	}
 }

@@ -70,6 +70,8 @@ func levelOfFeatures(s *spec.Spec, ops []Operation) uint32 {
 		return LevelTeams
 	case slices.ContainsFunc(s.Flavors, func(f spec.Flavor) bool { return !f.IOLimits().IsZero() }):
 		return LevelTeams
+	case copiesVolumes(s):
+		return LevelTeams
 	case s.Scheduler.HasMaintenance():
 		return LevelMaintenance
 	case shiftsSnapshots(s), s.ImportsAppliances(), restoresWithIdentity(ops):
@@ -92,6 +94,8 @@ func levelOfFeatures(s *spec.Spec, ops []Operation) uint32 {
 
 func (k Kind) level() uint32 {
 	switch {
+	case k == OfDisks, k == FromSnapshot:
+		return LevelTeams
 	case k == Rebuilt:
 		return LevelContent
 	case k.FromDead(), k.Returns():

@@ -129,16 +129,21 @@ func (st State) countVolumes(u QuotaUsage, prefix string, open []Operation) {
 }
 
 // countSnapshots counts the backups of an instance as the number that it keeps, so that making one needs no room.
+// A snapshot of a whole guest counts once for each disk.
 func (st State) countSnapshots(u QuotaUsage, prefix string, open []Operation) {
-	snapshots, backups := map[spec.Address]bool{}, map[string]int{}
+	snapshots, backups := map[spec.Address]int{}, map[string]int{}
 	for _, s := range st.Desired.Spec.Snapshots {
-		snapshots[s.Address] = true
+		if snapshots[s.Address] = 1; s.AllDisks {
+			snapshots[s.Address] = st.countDisks(s.Instance)
+		}
 	}
 	for _, s := range st.Snapshots.Prefix(prefix) {
 		if s.BackupOf != "" {
 			backups[s.BackupOf]++
 		}
-		snapshots[s.Address] = true
+		if !s.Temporary {
+			snapshots[s.Address] = max(1, len(s.Parts))
+		}
 	}
 	for _, b := range st.Backups.All() {
 		if strings.HasPrefix(string(b.Instance), prefix) && !st.prunes(b) {
@@ -146,12 +151,14 @@ func (st State) countSnapshots(u QuotaUsage, prefix string, open []Operation) {
 		}
 	}
 	for i := range open {
-		if op := &open[i]; op.Snapshot != nil && !op.MakesBackup() {
-			snapshots[op.Snapshot.Address] = true
+		if op := &open[i]; op.Snapshot != nil && !op.MakesBackup() && !op.Snapshot.Temporary {
+			if snapshots[op.Snapshot.Address] = 1; op.Snapshot.AllDisks {
+				snapshots[op.Snapshot.Address] = st.countDisks(op.Instance)
+			}
 		}
 	}
-	for a := range snapshots {
-		u.add(a, spec.QuotaSnapshots, 1)
+	for a, n := range snapshots {
+		u.add(a, spec.QuotaSnapshots, int64(n))
 	}
 	for in := range st.wantedUnder(prefix) {
 		if in.Backup == nil {

@@ -15,6 +15,9 @@ func (t *transition) start(c *Start) *Refusal {
 	if !ok {
 		return refuse(Unknown, "there is no operation %s", c.Operation)
 	}
+	if op.Phase == Pending {
+		op = t.withCurrentSource(op)
+	}
 	next := *op
 	next.Epoch = c.Epoch
 	switch op.Phase {

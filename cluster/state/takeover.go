@@ -16,7 +16,10 @@ func (in *Instance) Shelving(pool Pool, images []DiskImage, at time.Time) *Shelv
 func (op *Operation) Took(found *DiskSnapshot, at time.Time) *DiskSnapshot {
 	s := *found
 	s.Address, s.Instance, s.Asked, s.At = op.Snapshot.Address, op.Instance, op.Snapshot.Asked, at
-	s.BackupOf = op.Snapshot.BackupOf
+	s.BackupOf, s.AllDisks, s.Temporary = op.Snapshot.BackupOf, op.Snapshot.AllDisks, op.Snapshot.Temporary
+	if op.Volume != nil {
+		s.Instance, s.Volume = "", op.Volume.Address
+	}
 	return &s
 }
 
@@ -156,7 +159,9 @@ func (t *transition) restoreFiles(c *Restore) {
 	for i := range c.Snapshots {
 		s := c.Snapshots[i]
 		t.Snapshots = t.Snapshots.With(string(s.Address), &s)
-		t.removeFromTrash(s.Host, s.Pool, []Disk{s.Disk})
+		for _, p := range s.AllParts() {
+			t.removeFromTrash(s.Host, p.Pool, []Disk{p.Disk})
+		}
 	}
 	for i := range c.Shelved {
 		s := c.Shelved[i]

@@ -26,7 +26,16 @@ func (st State) Holders() func(*Trash) spec.Address {
 		note(s.Instance.Address, s.Host, s.Pool, s.imagesExcept(nil))
 	}
 	for _, s := range st.Snapshots.All() {
-		note(s.Address, s.Host, s.Pool, []Disk{s.Disk})
+		for _, p := range s.AllParts() {
+			note(s.Address, s.Host, p.Pool, []Disk{p.Disk})
+		}
+	}
+	for op := range st.Open() {
+		if s := op.SourceSnapshot(); s != nil {
+			for _, p := range s.AllParts() {
+				note(op.Subject(), s.Host, p.Pool, []Disk{p.Disk})
+			}
+		}
 	}
 	for _, v := range st.Volumes.All() {
 		by[v.UUID] = v.Address

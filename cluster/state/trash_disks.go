@@ -69,6 +69,10 @@ func (t *transition) trashPartialExchange(op *Operation) {
 // a migration, otherwise the instance's host.
 func (t *transition) trashStrandedDisks(op *Operation, disks []Disk) {
 	in, ok := t.Instances.Get(string(op.Instance))
+	if v := op.Volume; !ok && v != nil && (op.Kind == OfDisks || op.SourceSnapshot() != nil) {
+		lone := &Instance{Address: v.Address, Host: op.reservationHost(), Pool: v.Pool, TrashRetention: v.TrashRetention}
+		t.trashDisks(op, lone, disks)
+	}
 	if !ok || len(disks) == 0 {
 		return
 	}

@@ -18,6 +18,9 @@ func (t *transition) prepareVolumeOperation(op *Operation, c *Approve) *Refusal 
 		return refuse(Invalid, "operation %s: a %s needs the record of a volume", op.ID, op.Action)
 	}
 	switch {
+	case (op.Kind == FromSnapshot || op.Action == RestoreVolume) &&
+		(op.SourceSnapshot() == nil || op.SourceSnapshot().Address.Tenant() != op.Volume.Address.Tenant()):
+		return refuse(Invalid, "operation %s: %s needs a snapshot of its own stack", op.ID, op.Volume.Address)
 	case op.Action != CreateVolume:
 		return nil
 	case op.Kind == Undelete:
@@ -78,7 +81,7 @@ func (t *transition) checkVolume(op *Operation) *Refusal {
 			return refuse(WrongPhase, "%s is attached to %q, not to %q", v.Address, v.Instance, op.Instance)
 		}
 		return t.checkVolumeSpace(op, op.Volume.MiB()-v.MiB())
-	case MoveDisks:
+	case MoveDisks, RestoreVolume:
 		if v.Instance != op.Instance || v.Instance == "" && !v.Pool.Shared && v.Host != op.From {
 			return refuse(WrongPhase, "%s is on %s and attached to %q, which the plan didn't know", v.Address, v.Host,
 				v.Instance)
@@ -185,6 +188,8 @@ func (t *transition) recordVolumeChange(op *Operation) {
 		}
 		t.editVolume(address, func(v *Volume) { v.Making, v.CreatedAt = false, t.Time })
 		t.recordFilledFile(op)
+	case RestoreVolume:
+		t.recordVolumeRestore(op, v)
 	case DeleteVolume:
 		t.dropVolume(address)
 		t.Trash = t.Trash.With(v.UUID, &Trash{

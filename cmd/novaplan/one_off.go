@@ -12,9 +12,10 @@ import (
 
 // newOneOff returns a command for a one-off event: an action on instances that is in the history but in no spec. fill
 // adds the command's own flags to each ask.
-func newOneOff(c *cli.Context, use, short string, fill func(*wire.Ask)) *cobra.Command {
+func newOneOff(c *cli.Context, use, short string, fill func(*wire.Ask), moreKinds ...string) *cobra.Command {
 	var flags apply.Options
 	name, _, _ := strings.Cut(use, " ")
+	kinds := append([]string{"instance"}, moreKinds...)
 	cmd := &cobra.Command{
 		Use:   use,
 		Short: short,
@@ -27,7 +28,7 @@ func newOneOff(c *cli.Context, use, short string, fill func(*wire.Ask)) *cobra.C
 		RunE: func(cmd *cobra.Command, args []string) error {
 			flags.Asks = nil
 			for _, arg := range args {
-				address, err := parseInstanceAddress(cmd, strings.TrimSuffix(arg, "[*]"))
+				address, err := parseAddress(cmd, strings.TrimSuffix(arg, "[*]"), kinds...)
 				if err != nil {
 					return err
 				}

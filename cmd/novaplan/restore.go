@@ -32,9 +32,11 @@ func newRestore(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore ADDRESS",
 		Short: "Bring an instance, or some of its disks, back from a backup or a snapshot",
-		Long: `Restore replaces the disks of an instance by those of a backup, by default its newest, or its root disk by
+		Long: `Restore replaces the disks of an instance by those of a backup, by default its newest, or by those of
 a snapshot. A running guest is shut down once the new disks are ready, and started on them. The disks from before go
 to the trash, from where novaplan revert brings them back.
+
+With -snapshot, ADDRESS may also be that of a volume, attached or not.
 
 An instance whose host is fenced comes back on another host, with its UUID and addresses.
 
@@ -66,8 +68,11 @@ leaves it stopped. That also makes a copy beside the original, and brings a gues
 		case slices.Contains(*disks, ""):
 			return cli.UsageError(cmd, "-disk wants a name, such as root")
 		}
-		if ask.Instance, err = parseInstanceAddress(cmd, args[0]); err != nil {
+		if ask.Instance, err = parseAddress(cmd, args[0], "instance", "volume"); err != nil {
 			return err
+		}
+		if spec.Address(ask.Instance).Kind() == "volume" && ask.Snapshot == "" {
+			return cli.UsageError(cmd, "a volume wants -snapshot; for a backup, restore its instance with -disk")
 		}
 		ask.Disk, ask.Host = strings.Join(*disks, ","), r.host
 		r.at = restoreTarget{Pool: blockAddress("pool", *pool), Network: blockAddress("network", *network)}

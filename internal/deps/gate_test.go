@@ -22,6 +22,7 @@ var deleters = map[string][]string{
 		"reconcile/hypervisor/libvirt/volumes.go: DeleteVolume",
 		"reconcile/hypervisor/libvirt/pools_access.go: withTestFile", // It deletes its own test files.
 	},
+	"DeleteSnapshot":        {"reconcile/disk/gate.go: Delete", "reconcile/operation/timed_snapshots.go: DeleteSnapshot"},
 	"StorageVolWipe":        nil,
 	"StorageVolWipePattern": nil,
 }

@@ -68,7 +68,7 @@ func (o Options) Within(tenant string) Options {
 // the history.
 type Ask struct {
 	Action   AskAction
-	Instance spec.Address // an instance or its block; a snapshot for discard; also a volume for undelete
+	Instance spec.Address // an instance or its block; a snapshot for discard; a volume for undelete, snapshot, restore
 	Hard     bool         // for reboot: cut the power
 	Cold     bool         // for migrate: shut the guest down first
 	// Name is the name of a new snapshot, which is generated if empty. For revert, it selects the disks in the
@@ -84,6 +84,8 @@ type Ask struct {
 	From string
 	// Snapshot is, for restore, the name of a snapshot to bring back instead of a backup.
 	Snapshot string
+	// AllDisks makes a snapshot take all disks and volumes of its instance.
+	AllDisks bool
 }
 
 // AskAction is the kind of a one-off command.

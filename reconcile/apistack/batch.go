@@ -88,7 +88,10 @@ func holdsFor(st state.State, tenant string, batch []*state.Object) (hold []spec
 			related[v.Instance] = true
 		}
 		if s := o.Block.Snapshot; s != nil && !o.Deleted {
-			related[s.Instance] = true
+			related[s.Of()] = true
+		}
+		if v := o.Block.Volume; v != nil && !o.Deleted && !st.Exists(o.Address) {
+			related[v.CopyOf()] = true
 		}
 		if in := o.Block.Instance; in != nil {
 			for _, a := range in.Attach {

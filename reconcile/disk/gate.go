@@ -125,6 +125,11 @@ func (b *Batch) Delete(ctx context.Context, f *Target) error {
 			return err
 		}
 	}
+	if IsInstant(f.Path()) {
+		err := host.DeleteSnapshot(ctx, f.Path())
+		b.deleted[f] = err == nil
+		return err
+	}
 	err := host.DeleteVolume(ctx, f.Pool, f.Name)
 	if errors.Is(err, hypervisor.ErrState) && !TraitsOf(f.Pool).Files { // Only the storage knows of clones.
 		return fmt.Errorf("%s is %w: %w", f.Path(), ErrInUse, err)

@@ -111,18 +111,25 @@ func (l *look) stat(ctx context.Context, v Viewer, files []*Target) error {
 }
 
 // statTargets describes those of the files that exist. Config drives get the zero FileInfo, which takes no scan.
+// So do instant snapshots, which never change and have no other names.
 func (l *look) statTargets(
 	ctx context.Context, h hypervisor.Host, files ...*Target,
 ) (map[string]hypervisor.FileInfo, error) {
 	var paths []string
 	infos := map[string]hypervisor.FileInfo{}
 	for _, f := range files {
-		paths, infos[f.Path()] = append(paths, f.Path()), hypervisor.FileInfo{}
+		if l.configDrivesOnly || IsInstant(f.Path()) {
+			infos[f.Path()] = hypervisor.FileInfo{}
+		} else {
+			paths = append(paths, f.Path())
+		}
 	}
-	if l.configDrivesOnly {
+	if len(paths) == 0 {
 		return infos, nil
 	}
-	return h.StatFiles(ctx, paths)
+	found, err := h.StatFiles(ctx, paths)
+	maps.Copy(infos, found)
+	return infos, err
 }
 
 // poolsToList returns, by host, the pools to search for overlays. One host lists a shared pool for all.

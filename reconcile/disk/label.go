@@ -32,8 +32,11 @@ func LabelName(image string, key []byte) string {
 	return labelName(image, fmt.Sprintf("%x", sha256.Sum256(key))[:tagDigits])
 }
 
-// TrimExtension returns a name without its extension.
-func TrimExtension(name string) string { return strings.TrimSuffix(name, path.Ext(name)) }
+// TrimExtension returns a name without its extension, and that of an instant snapshot without its volume's.
+func TrimExtension(name string) string {
+	name = strings.TrimPrefix(name, HolderOf(name)+"@")
+	return strings.TrimSuffix(name, path.Ext(name))
+}
 
 func labelName(image, tag string) string {
 	return TrimExtension(image) + "." + tag + labelSuffix
@@ -171,7 +174,8 @@ func listLabels(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool,
 // MayBeLabelled reports whether a file has the name of a snapshot, a volume or a shelved instance's disk. Disks that
 // were moved have such names too.
 func MayBeLabelled(name string) bool {
-	return IsSnapshot(name) || movedName.MatchString(name) && RoleOf(name) != hypervisor.DiskConfig
+	return IsSnapshot(name) || RoleOf(name) == "snapshot" || HolderOf(name) != name ||
+		movedName.MatchString(name) && RoleOf(name) != hypervisor.DiskConfig
 }
 
 var movedName = regexp.MustCompile(`^np-[0-9a-f-]{36}-(volume|[a-z]+-g\d+-[a-z2-7]+)\.(qcow2|img)$`)

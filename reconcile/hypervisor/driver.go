@@ -41,6 +41,7 @@ type Host interface {
 	RawPools
 	Files
 	Backups
+	Snapshots
 	Migration
 	DiskMoves
 	Console

@@ -129,8 +129,11 @@ func layersOf(chain []*state.Backup, d state.BackupDisk) (all []layer, err error
 // fetchDisk makes the file that replaces one disk.
 func (r *Runner) fetchDisk(ctx context.Context, chain []*state.Backup, one state.Replacement, at disk.Ref) error {
 	to := content{at, disk.TraitsOf(at.Pool).Format}
-	if s := r.op.Backup.Snapshot; s != nil && !s.Pool.Traits().Files {
-		return r.copyContent(ctx, content{disk.At(s.Host, s.Pool, s.Disk.Path), s.Disk.Format}, to, one.To.Bytes)
+	if s := r.op.Backup.Snapshot; s != nil {
+		// Only a file with a checksum and of the size in the record is read like a backup.
+		if p, _ := s.Part(one.From.Name); !p.Pool.Traits().Files || s.Temporary || p.Disk.Bytes != p.Of.Bytes {
+			return r.copyPart(ctx, s, p, to, one.To.Bytes)
+		}
 	}
 	layers, err := layersOf(chain, one.From)
 	if err != nil {
@@ -207,7 +210,7 @@ func (r *Runner) uploadLayer(ctx context.Context, h hypervisor.Host, l layer, at
 	}
 	r.warnIfExposed(made)
 	if s := r.op.Backup.Snapshot; s != nil {
-		return r.uploadSnapshot(ctx, h, s, at)
+		return r.uploadSnapshot(ctx, h, s, s.AllParts()[l.n], at)
 	}
 	where := l.StoreNear(r.op.Backup.Store)
 	store, err := r.openStore(ctx, where, false)

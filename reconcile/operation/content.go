@@ -44,7 +44,11 @@ func (r *Runner) copyContent(ctx context.Context, from, to content, bytes int64)
 	if err != nil {
 		return err
 	}
-	size := (disk.Unmask(v, from.format).Bytes + 511) &^ 511
+	return r.copySized(ctx, from, to, (disk.Unmask(v, from.format).Bytes+511)&^511, bytes)
+}
+
+// copySized is copyContent for a source whose size is known. No host tells that of an instant snapshot.
+func (r *Runner) copySized(ctx context.Context, from, to content, size, bytes int64) error {
 	if !disk.TraitsOf(to.Pool).Grows {
 		size = max(size, bytes)
 	}

@@ -81,6 +81,9 @@ func (r *Runner) ensureImageOn(ctx context.Context, to, address spec.Address) (g
 		return Image{}, err
 	}
 	if s, ok := r.env.Record.State().Snapshots.Get(string(image.Address)); ok {
+		if !s.IsImage() {
+			return Image{}, fmt.Errorf("%w: %s is not of a root disk alone", ErrImage, s.Address)
+		}
 		return r.ensureSnapshotImage(ctx, to, s)
 	}
 	got, err = r.env.Images.EnsureImage(ctx, h, r.cachePool(), r.pinDigest(*image),

@@ -43,6 +43,9 @@ func (r *Runner) deleteFile(ctx context.Context, at disk.Ref) error {
 	if written {
 		return r.trashFile(ctx, at, v, "the guest may have written to it")
 	}
+	if disk.TraitsOf(at.Pool).InstantSnapshots && len(r.env.Record.State().HeldSnapshots()[at.Path()]) > 0 {
+		return r.trashFile(ctx, at, v, "it holds a snapshot")
+	}
 	err = r.passGate(ctx, at)
 	if errors.Is(err, disk.ErrUnread) && r.isFence(at) {
 		return r.passGate(ctx, at) // Ask again: in the trash it would still let a late migration begin.

@@ -137,6 +137,9 @@ func (r *Runner) leftoverFiles() []state.Disk {
 			}
 		}
 	}
+	for _, name := range r.op.FilledFiles() {
+		left = append(left, state.Disk{Role: state.DiskVolume, Path: r.inPool(r.inst.Host, name).Path()})
+	}
 	for _, token := range r.attempts() {
 		switch {
 		case r.op.Kind == state.Elsewhere:
@@ -151,6 +154,8 @@ func (r *Runner) leftoverFiles() []state.Disk {
 					})
 				}
 			}
+		case r.op.Kind == state.OfDisks:
+			left = append(left, r.leftoverParts(token)...)
 		case r.op.Action == state.TakeSnapshot:
 			for _, root := range r.disks(hypervisor.DiskRoot) {
 				left = append(left, r.snapshotFile(root, token))

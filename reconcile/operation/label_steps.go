@@ -15,7 +15,8 @@ func labelSnapshot(ctx context.Context, r *Runner) error {
 	if r.op.Snapshot == nil || r.snapshot == nil {
 		return fmt.Errorf("%w: there is no copy of the disk of %s", ErrInvalid, r.inst.Address)
 	}
-	return r.writeLabel(ctx, r.pool(), SnapshotLabel(r.env.Record.State(), r.op.Took(r.snapshot, time.Now())))
+	return r.writeLabel(ctx, disk.HostPool(r.snapshot.Pool),
+		SnapshotLabel(r.env.Record.State(), r.op.Took(r.snapshot, time.Now())))
 }
 
 // labelShelved writes the label of a shelved instance's images.

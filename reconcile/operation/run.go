@@ -262,10 +262,11 @@ const UndoingStep = "undoing: "
 
 // commitUndoing commits that a create, a resize, a rewire or an exchange of disks is being undone. A later run must not
 // go forward again: a late deletion would hit new disks with the same names, a resize's definition may be gone, and old
-// NICs may be back.
+// NICs may be back. The same goes for a snapshot with parts, some of which may be gone.
 func (r *Runner) commitUndoing(ctx context.Context, cause error) error {
 	if r.op.Action != state.Create && r.op.Action != state.Resize && !r.op.Action.ExchangesDisks() &&
-		r.op.Action != state.Rewire || r.op.Phase == state.Revoking || r.undoCause() != nil {
+		r.op.Action != state.Rewire && r.op.Kind != state.OfDisks || r.op.Phase == state.Revoking ||
+		r.undoCause() != nil {
 		return nil
 	}
 	return r.commitStep(ctx, UndoingStep+cause.Error())

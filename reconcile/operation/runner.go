@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -74,8 +75,9 @@ func NewRunner(env *Env, op state.Operation, kind RunKind, aborted <-chan struct
 		"instance", string(op.Instance))
 	r.op.Volume = withCurrentFile(st, op.Volume)
 	if op.Instance == "" {
-		if op.Action == state.MoveDisks {
+		if op.Action == state.MoveDisks || op.Kind == state.OfDisks || op.SourceSnapshot() != nil {
 			r.inst = loneVolume(r.op)
+			r.inst.Host = cmp.Or(op.From, op.To)
 		}
 		return r, nil
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -210,6 +211,12 @@ func (t *takeover) checkSnapshot(l *foundLabel) (recorded bool, reason string) {
 			return true, ""
 		}
 		return false, "the record has another snapshot of that name"
+	}
+	if disk.IsInstant(s.Disk.Path) { // Its label is deleted before it is.
+		if name := disk.HolderOf(path.Base(s.Disk.Path)); l.in.files[name].Name == "" {
+			return false, "its volume " + name + " is gone"
+		}
+		return false, ""
 	}
 	return false, l.in.checkFile(s.Disk, s.FileBytes)
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 )
 
@@ -53,7 +54,7 @@ func (t *takeover) usedFiles(key string, found state.Restore) map[string]bool {
 	note := func(at string, disks ...state.Disk) {
 		for _, d := range disks {
 			if at == key {
-				used[path.Base(d.Path)] = true
+				used[disk.HolderOf(path.Base(d.Path))] = true
 			}
 		}
 	}
@@ -64,6 +65,11 @@ func (t *takeover) usedFiles(key string, found state.Restore) map[string]bool {
 		}
 		for _, d := range in.AttachedVolumes() {
 			note(state.PoolKey(in.Host, d.Volume.Pool), d)
+		}
+	}
+	snapshot := func(s *state.DiskSnapshot) {
+		for _, p := range s.AllParts() {
+			note(state.PoolKey(s.Host, p.Pool), p.Disk)
 		}
 	}
 	shelved := func(s *state.Shelved) {
@@ -84,10 +90,10 @@ func (t *takeover) usedFiles(key string, found state.Restore) map[string]bool {
 		shelved(&found.Shelved[i])
 	}
 	for _, s := range t.st.Snapshots.All() {
-		note(state.PoolKey(s.Host, s.Pool), s.Disk)
+		snapshot(s)
 	}
 	for _, s := range found.Snapshots {
-		note(state.PoolKey(s.Host, s.Pool), s.Disk)
+		snapshot(&s)
 	}
 	for _, trash := range t.st.Trash.All() {
 		note(state.PoolKey(trash.Host, trash.Pool), trash.Disks...)

@@ -65,6 +65,7 @@ func (c *checker) checkImage(i *spec.Image) {
 }
 
 func (c *checker) checkVolume(v *spec.Volume) {
+	c.checkVolumeSource(v)
 	if v.Size >= hugeDisk {
 		c.warnSize("size", v.Size, gibibyte)
 	}

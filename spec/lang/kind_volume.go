@@ -29,9 +29,13 @@ var volumeTable = (&table[spec.Volume]{
 			withDoc("pool that stores the volume"),
 		refField("image", "image", func(v *spec.Volume) *spec.Address { return &v.Image }).
 			withDefaultDoc("none; it is empty").withDoc("fills the volume when it is created, and never again"),
+		sourceField("snapshot", "snapshot", func(v *spec.Volume) *spec.Address { return &v.Snapshot }).
+			withDoc("fills it from a snapshot instead, which needs no block and may be discarded afterwards"),
+		sourceField("source_volume", "volume", func(v *spec.Volume) *spec.Address { return &v.SourceVolume }).
+			withDoc("fills it from another volume instead, which may be in use, and removed afterwards"),
 		textField("disk", func(v *spec.Volume) *string { return &v.Disk }).
 			withDefaultDoc("1, the one that boots").
-			withDoc("which disk of an OVA or OVF: its number, or the name of its file"),
+			withDoc("which disk of an OVA or OVF: its number, or the name of its file; of a snapshot: its name"),
 		durationField("trash_retention", func(v *spec.Volume) *time.Duration { return &v.TrashRetention }).
 			withDefaultDoc(`"24h"`).withDoc("how long the data is kept after the block is removed"),
 	},
@@ -116,7 +120,7 @@ func (ev *evaluator) checkVolumes(s *spec.Spec) {
 func (ev *evaluator) checkVolumeImages(s *spec.Spec) {
 	for i := range s.Volumes {
 		v := &s.Volumes[i]
-		if v.Image == "" && v.Disk == "" {
+		if v.Image == "" && v.Disk == "" || v.CopyOf() != "" {
 			continue
 		}
 		at := slices.IndexFunc(s.Images, func(image spec.Image) bool { return image.Address == v.Image })
@@ -126,7 +130,8 @@ func (ev *evaluator) checkVolumeImages(s *spec.Spec) {
 				"disk selects a disk of an image. Say of which: image = image.NAME.")
 		case v.Image.Kind() != "image" || at >= 0 && s.Images[at].Format == spec.FormatISO:
 			ev.errorOnce(ev.attrRange(v.Address, "image"), "Invalid value for image",
-				"A volume is filled from the disk of an image block, not from a snapshot or an ISO.")
+				"A volume is filled from the disk of an image block, not from an ISO. For a snapshot, write "+
+					"snapshot = snapshot.NAME.")
 		case at >= 0 && !s.Images[at].IsAppliance() && v.Disk != "" && v.Disk != "1":
 			ev.errorOnce(ev.attrRange(v.Address, "disk"), "Invalid value for disk",
 				fmt.Sprintf("%s is one disk; only an OVA or OVF has several. Leave disk out.", v.Image.Local()))

@@ -217,7 +217,7 @@ func (ev *evaluator) expressionOf(f *fieldInfo, v reflect.Value, at hcl.Range) h
 	}
 	switch value := v.Interface().(type) {
 	case spec.Address:
-		ev.checkAddress(at, value, "instance")
+		ev.checkAddress(at, value, f.typ[strings.LastIndex(f.typ, " ")+1:]) // as in "address of a volume"
 	case []spec.Address:
 		a := arg{ev: ev, expr: literalAt(at, cty.NilVal), name: f.name}
 		for _, to := range value {

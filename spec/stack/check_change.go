@@ -104,9 +104,12 @@ func (ch *change) checkReferences() {
 	for _, v := range ch.part.Volumes {
 		refuse(v.Address, v.Source, v.Pool)
 		refuse(v.Address, v.Source, v.Image)
+		refuse(v.Address, v.Source, v.Snapshot)
+		refuse(v.Address, v.Source, v.SourceVolume)
 	}
 	for _, s := range ch.part.Snapshots {
 		refuse(s.Address, s.Source, s.Instance)
+		refuse(s.Address, s.Source, s.Volume)
 	}
 }
 

@@ -34,7 +34,7 @@ type Options struct {
 // Ask requests a one-off action on an instance, such as a reboot.
 type Ask struct {
 	Action   string `json:"action" enum:"reboot,migrate,rebuild,undelete,confirm,revert,snapshot,discard,backup,restore,verify-backup,discard-backup,scan-backups,start,stop"`
-	Instance string `json:"instance" doc:"address of an instance, or of a whole block of them; of a discard that of a snapshot; backup.ID to verify or discard a backup; a pool or backup.folder to scan"`
+	Instance string `json:"instance" doc:"address of an instance, or of a whole block of them; of a snapshot or restore also that of a volume; of a discard that of a snapshot; backup.ID to verify or discard a backup; a pool or backup.folder to scan"`
 	Hard     bool   `json:"hard,omitempty" doc:"of a reboot: cut the power"`
 	Cold     bool   `json:"cold,omitempty" doc:"of a migration: shut the guest down for it"`
 	Name     string `json:"name,omitempty" doc:"of a snapshot: what it is called; without it it gets a name of its own. Of a restore: the ID of the backup. Of a scan: the folder"`
@@ -42,6 +42,7 @@ type Ask struct {
 	Host     string `json:"host,omitempty" doc:"of a migration: name or address of the host to go to; without it the scheduler chooses. Of a scan or restore: the one that has the local pool"`
 	From     string `json:"from,omitempty" doc:"of a restore: the folder, or the address of the pool, in which a scan has found the backup"`
 	Snapshot string `json:"snapshot,omitempty" doc:"of a restore: the snapshot to bring back instead of a backup"`
+	AllDisks bool   `json:"all_disks,omitempty" doc:"of a snapshot: take all disks and volumes of the instance at one instant"`
 }
 
 // From selects a spec that is stored in the record, for a request that carries none.

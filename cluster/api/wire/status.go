@@ -211,6 +211,11 @@ type DiskSnapshot struct {
 	Kept    bool   `json:"kept,omitempty"`    // a block in the spec retains it
 	Backup  bool   `json:"backup,omitempty"`  // made for the backup block of its instance
 	Rotated bool   `json:"rotated,omitempty"` // newer backups will replace it
+
+	// A snapshot of a whole guest or of a volume is no image. DiskMiB is then the sum of its disks.
+	AllDisks bool   `json:"all_disks,omitempty"`
+	Volume   string `json:"volume,omitempty"` // the source volume, if Instance is empty
+	Disks    string `json:"disks,omitempty"`  // their names, separated by commas, as in Ask.Disk
 }
 
 // Volume is a disk that outlives the instances that it is attached to.

@@ -38,7 +38,7 @@ func parsePlanOptions(o wire.Options) (planner.Options, error) {
 		}
 		opts.Asks = append(opts.Asks, planner.Ask{Action: planner.AskAction(ask.Action), Instance: a[0],
 			Name: ask.Name, Disk: ask.Disk, Hard: ask.Hard, Cold: ask.Cold, Host: spec.Address(ask.Host),
-			From: ask.From, Snapshot: ask.Snapshot})
+			From: ask.From, Snapshot: ask.Snapshot, AllDisks: ask.AllDisks})
 	}
 	return opts, nil
 }
@@ -51,6 +51,7 @@ func checkAskFields(ask wire.Ask) error {
 		of    []planner.AskAction
 	}{
 		{"hard", ask.Hard, []planner.AskAction{planner.AskReboot}},
+		{"all_disks", ask.AllDisks, []planner.AskAction{planner.AskSnapshot}},
 		{"cold", ask.Cold, []planner.AskAction{planner.AskMigrate}},
 		{"host", ask.Host != "" && ask.From == "", []planner.AskAction{planner.AskMigrate, planner.AskScanBackups}},
 		{"name", ask.Name != "", []planner.AskAction{

@@ -163,7 +163,7 @@ func (v *View) ImageAt(a spec.Address) *Image {
 	image.Object, _ = v.State.Objects.Get(string(a))
 	image.Snapshot, _ = v.State.Snapshots.Get(string(a))
 	switch block, o := v.State.Desired.Index.Images[a], image.Object; {
-	case o != nil && o.Deleted:
+	case o != nil && o.Deleted, image.IsSnapshot() && v.hasParts(a):
 		return nil
 	case image.Snapshot != nil:
 		v.setFromSnapshot(image, image.Snapshot)
@@ -267,6 +267,19 @@ func (i *Image) setFromObject(o *state.Object) {
 	if i.Status == ImageActive && o.Attributes[attrDeactivated] != "" {
 		i.Status = ImageDeactivated
 	}
+}
+
+// hasParts reports whether a snapshot is, or will be, of a volume or a whole guest. Those are no images.
+func (v *View) hasParts(a spec.Address) bool {
+	if s, ok := v.State.Snapshots.Get(string(a)); ok {
+		return !s.IsImage()
+	}
+	if op := v.snapshotsInWork()[a]; op != nil {
+		return !op.Snapshot.IsImage()
+	}
+	return slices.ContainsFunc(v.State.Desired.Spec.Snapshots, func(b spec.Snapshot) bool {
+		return b.Address == a && !b.IsImage()
+	})
 }
 
 // snapshotsInWork returns the open operations that take snapshots, by the snapshot's address.

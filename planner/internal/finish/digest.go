@@ -141,6 +141,9 @@ func (w *hasher) operation(op *state.Operation) {
 		if job.Snapshot != nil {
 			w.text(job.Snapshot.Disk.Path)
 		}
+		if op.Kind == state.FromSnapshot {
+			w.text(string(job.Snapshot.Address))
+		}
 	}
 	if len(op.Swaps) > 0 {
 		w.strings(op.RevertedTrash())

@@ -67,13 +67,13 @@ func (ed *edit) matchSnapshots() *match {
 	had := map[spec.Address]bool{}
 	for _, s := range ed.base.Snapshots {
 		if had[s.Address] = ed.exists(s.Address); had[s.Address] {
-			old = append(old, element{address: s.Address, name: s.Name, source: s.Source, owner: string(s.Instance)})
+			old = append(old, element{address: s.Address, name: s.Name, source: s.Source, owner: string(s.Of())})
 		}
 	}
 	for _, s := range ed.next.Snapshots {
 		if had[s.Address] || !ed.exists(s.Address) {
 			fresh = append(fresh,
-				element{address: s.Address, name: s.Name, source: s.Source, owner: ed.ownerBefore(s.Instance)})
+				element{address: s.Address, name: s.Name, source: s.Source, owner: ed.ownerBefore(s.Of())})
 		}
 	}
 	return ed.match(old, fresh)
@@ -81,7 +81,11 @@ func (ed *edit) matchSnapshots() *match {
 
 // ownerBefore returns the owner of a volume or snapshot that an instance of the new spec has.
 func (ed *edit) ownerBefore(a spec.Address) string {
-	if was := ed.instances.oldAddress(a); was != "" || a == "" {
+	owners := ed.instances
+	if a.Kind() == "volume" {
+		owners = ed.volumes
+	}
+	if was := owners.oldAddress(a); was != "" || a == "" {
 		return string(was)
 	}
 	return newOwnerPrefix + string(a)

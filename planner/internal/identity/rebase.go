@@ -78,6 +78,7 @@ func renameSpec(s *spec.Spec, now func(spec.Address) spec.Address, next *spec.In
 		v := &c.Volumes[i]
 		was := v.Address
 		v.Address, v.Pool, v.Image = now(was), now(v.Pool), now(v.Image)
+		v.Snapshot, v.SourceVolume = now(v.Snapshot), now(v.SourceVolume)
 		if to := next.Volumes[v.Address]; v.Name == refs.DefaultName(was) &&
 			(to == nil || to.Name == refs.DefaultName(v.Address)) {
 			v.Name = refs.DefaultName(v.Address)
@@ -88,7 +89,7 @@ func renameSpec(s *spec.Spec, now func(spec.Address) spec.Address, next *spec.In
 		if s.Name == refs.DefaultName(s.Address) {
 			s.Name = refs.DefaultName(now(s.Address))
 		}
-		s.Address, s.Instance = now(s.Address), now(s.Instance)
+		s.Address, s.Instance, s.Volume = now(s.Address), now(s.Instance), now(s.Volume)
 	}
 	return &c
 }

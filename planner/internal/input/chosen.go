@@ -134,10 +134,14 @@ func (g *Given) reachedByTargets() map[spec.Address]bool {
 		if v := &g.Spec.Volumes[i]; isChosen(v.Pool) {
 			reached[v.Address], reached[g.holderOf(v.Address)] = true, true
 		}
+		if v := &g.Spec.Volumes[i]; v.CopyOf() != "" && !g.State.Exists(v.Address) &&
+			(reached[v.Address] || g.Chooses(v.Address)) {
+			reached[v.CopyOf()] = true
+		}
 	}
 	for i := range g.Spec.Snapshots {
 		if s := &g.Spec.Snapshots[i]; reached[s.Address] || g.Chooses(s.Address) {
-			reached[s.Instance] = true
+			reached[s.Of()] = true
 		}
 	}
 	return reached

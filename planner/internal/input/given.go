@@ -69,7 +69,7 @@ func New(st state.State, obs *observed.Fleet, now time.Time, o plan.Options) *Gi
 	}
 	return &Given{
 		State: st, Desired: desired, Spec: desired.Spec, Index: desired.Index, Observed: obs, Now: now,
-		Options:   o.Within(o.Tenant),
+		Options:   withVolumeRestores(st, o.Within(o.Tenant)),
 		Scheduler: placement.NewAnswered(desired.Spec.Scheduler, o.Answers), SharedPools: sharedPools(desired.Spec),
 		cache: cache{rules: map[string][]string{}},
 	}

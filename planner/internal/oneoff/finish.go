@@ -38,6 +38,7 @@ func Finish(given *input.Given, volumes *volume.Ledger, out *draft.Draft) {
 			ask.Action == plan.AskScanBackups:
 		case ask.Action == plan.AskUndelete && ask.Instance.Kind() == "volume":
 			volumes.Undelete(ask.Instance)
+		case snapshot.IsAboutVolume(ask):
 		default:
 			refuseUnmatched(given, out, ask)
 		}

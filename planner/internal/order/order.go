@@ -63,7 +63,7 @@ func rankOf(j *draft.Job) int {
 		return 5
 	case j.Op.Action == state.Rewire:
 		return 0
-	case j.Op.Action == state.Create, j.Op.Action == state.Redefine:
+	case j.Op.Action == state.Create, j.Op.Action == state.Redefine, j.Op.Kind == state.OfDisks:
 		return 0
 	case j.Op.Action == state.RestoreDomain, j.Op.Action == state.TakeSnapshot, j.Op.Action == state.Detach:
 		return 1

@@ -147,6 +147,14 @@ func isVolumeOperationObsolete(given *input.Given, op *state.Operation) bool {
 		return want == nil
 	}
 	switch op.Action {
+	case state.TakeSnapshot:
+		if op.Snapshot.Temporary {
+			reader := given.State.ReaderOf(op.Snapshot.Address)
+			return reader == nil || isVolumeOperationObsolete(given, reader)
+		}
+		return !op.Snapshot.Asked && given.Index.Images[op.Snapshot.Address] == nil
+	case state.RestoreVolume:
+		return want == nil || want.Lifecycle.PreventDestroy
 	case state.DeleteVolume:
 		return want != nil
 	case state.Attach:
@@ -155,7 +163,7 @@ func isVolumeOperationObsolete(given *input.Given, op *state.Operation) bool {
 		return in == nil || in.Attaches(op.Volume.Address)
 	}
 	if want != nil && op.Action == state.CreateVolume && op.Kind != state.Undelete &&
-		(want.Image != "") != (op.Kind == state.FromImage) {
+		((want.Image != "") != (op.Kind == state.FromImage) || !isCopyWanted(want, op)) {
 		return true
 	}
 	return want == nil || int64(want.Size)<<20 != op.Volume.Bytes
@@ -183,4 +191,16 @@ func isPrecacheObsolete(given *input.Given, holds input.Holds, hosts *fleet.Host
 	image, h := given.Index.Images[op.Image], hosts.Get(op.To)
 	return image == nil || image.Precache == nil || h == nil ||
 		!slices.Contains(images.PrecachePools(given, holds, image, h), op.Pool)
+}
+
+// isCopyWanted reports whether a volume's block and its pending creation agree on the snapshot or volume to copy.
+func isCopyWanted(want *spec.Volume, op *state.Operation) bool {
+	switch s := op.SourceSnapshot(); {
+	case s == nil:
+		return want.CopyOf() == ""
+	case s.Temporary:
+		return want.SourceVolume == s.Volume
+	default:
+		return want.Snapshot == s.Address && want.Disk == op.Backup.Disk
+	}
 }

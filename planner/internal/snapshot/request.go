@@ -21,8 +21,22 @@ func TakeOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, a
 	if name != "" && len(given.SnapshotSources(name)) > 1 {
 		return // RefuseSharedNames reports this.
 	}
+	address, ok := chooseAddress(given, out, tenant, name, inst.Want.Name)
+	if !ok {
+		return
+	}
+	if inst.Domain == nil {
+		guard.ReportWrongPower(out, inst, "be copied", "there")
+		return
+	}
+	planSnapshot(given, out, inst.Address(), inst.Have,
+		&state.DiskSnapshot{Address: address, Asked: true, AllDisks: ask.AllDisks}, draft.AskReason(ask))
+}
+
+// chooseAddress returns the address of a requested snapshot, or adds an error. Without a name it numbers the stem.
+func chooseAddress(given *input.Given, out *draft.Draft, tenant, name, stem string) (spec.Address, bool) {
 	for n := 1; name == ""; n++ {
-		free := spec.NewAddress("snapshot", inst.Want.Name+"-"+strconv.Itoa(n)).In(tenant)
+		free := spec.NewAddress("snapshot", stem+"-"+strconv.Itoa(n)).In(tenant)
 		if _, taken := given.State.Snapshots.Get(string(free)); !taken && given.Index.Images[free] == nil &&
 			out.SnapshotJob(free) == nil {
 			name = free.Label()
@@ -36,14 +50,9 @@ func TakeOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, a
 			Summary: fmt.Sprintf("there is a %s already", address),
 			Detail:  []string{"Give this one another -name; without any it gets one of its own."},
 		})
-		return
+		return "", false
 	}
-	if inst.Domain == nil {
-		guard.ReportWrongPower(out, inst, "be copied", "there")
-		return
-	}
-	planSnapshot(given, out, inst.Address(), inst.Have, &state.DiskSnapshot{Address: address, Asked: true},
-		draft.AskReason(ask))
+	return address, true
 }
 
 // RefuseSharedNames refuses to give the snapshots of several instances the same name.
@@ -83,6 +92,10 @@ func DiscardOnRequest(given *input.Given, out *draft.Draft) {
 			out.Fail(plan.Message{Code: plan.CodeInSpec, Address: ask.Instance, Source: kept.Source, Blocks: true,
 				Summary: fmt.Sprintf("%s is kept by its block", ask.Instance),
 				Detail:  []string{"Remove the block, then apply."}})
+		case given.State.ReaderOf(s.Address) != nil:
+			out.Fail(plan.Message{Code: plan.CodeTransition, Address: s.Address, Blocks: true,
+				Summary: fmt.Sprintf("%s is needed to make %s", s.Address, given.State.ReaderOf(s.Address).Subject()),
+				Detail:  []string{"Discard it once that is done."}})
 		default:
 			discard(out, s, draft.AskReason(ask))
 		}

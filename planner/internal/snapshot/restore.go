@@ -248,22 +248,33 @@ func (r *restorer) snapshotHint() []string {
 }
 
 func (r *restorer) findSnapshot() bool {
-	tenant := r.inst.Address().Tenant()
-	address, err := spec.ParseAddress(r.ask.Snapshot)
-	if err != nil || address.Kind() != "snapshot" {
-		address = spec.NewAddress("snapshot", r.ask.Snapshot)
-	}
-	s, ok := r.given.State.Snapshots.Get(string(address.In(tenant)))
+	s, address := r.given.State.SnapshotIn(r.inst.Address().Tenant(), r.ask.Snapshot)
 	switch {
-	case !ok || s.Address.Tenant() != tenant:
+	case s == nil:
 		return r.refuse(plan.CodeNoInstance, "there is no "+string(address), r.snapshotHint()...)
-	case s.Instance != r.inst.Address():
-		return r.refuse(plan.CodeTransition, fmt.Sprintf("%s is of %s", address, s.Instance), r.snapshotHint()...)
-	case r.isOff(s.Host, s.Pool):
+	case s.Instance != r.inst.Address() && !r.isOfItsVolume(s):
+		return r.refuse(plan.CodeTransition, fmt.Sprintf("%s is of %s", address, s.Of()), r.snapshotHint()...)
+	case slices.ContainsFunc(r.chosenParts(s), func(p state.SnapshotPart) bool { return r.isOff(s.Host, p.Pool) }):
 		return r.refuse(plan.CodeFenced, fmt.Sprintf("%s is on %s, which is fenced", address, r.given.HostName(s.Host)))
 	}
 	r.job.Snapshot, r.source = s, s.AsBackup()
 	return true
+}
+
+// chosenParts returns the disks of a snapshot that are to be restored.
+func (r *restorer) chosenParts(s *state.DiskSnapshot) []state.SnapshotPart {
+	chosen := state.ParseDiskChoices(r.ask.Disk)
+	return slices.DeleteFunc(slices.Clone(s.AllParts()), func(p state.SnapshotPart) bool {
+		return chosen != nil && !slices.ContainsFunc(chosen, func(c state.DiskChoice) bool { return c.From == p.Of.Name })
+	})
+}
+
+// isOfItsVolume reports whether all that is to be restored is one volume, which the instance has now.
+func (r *restorer) isOfItsVolume(s *state.DiskSnapshot) bool {
+	parts := r.chosenParts(s)
+	return len(parts) == 1 && slices.ContainsFunc(r.inst.Have.AttachedVolumes(), func(d state.Disk) bool {
+		return d.Volume.UUID == parts[0].Of.Volume || d.Volume.Address == s.Volume
+	})
 }
 
 // describe says which disks come from where.
@@ -277,7 +288,7 @@ func (r *restorer) describe() []string {
 	b := r.source
 	text := fmt.Sprintf("%s as of %s, from %s", phrase.List(names, 8), phrase.Time(b.At), b.ID)
 	if r.job.Snapshot != nil {
-		if len(r.inst.Have.BackedUpDisks()) > 1 {
+		if len(r.inst.Have.BackedUpDisks()) > len(r.replaced) {
 			text += "; its other disks stay as they are"
 		}
 		return []string{text}

@@ -22,8 +22,8 @@ func Reconcile(given *input.Given, holds input.Holds, hosts *fleet.Hosts, out *d
 	}
 	for i := range given.Spec.Snapshots {
 		s := &given.Spec.Snapshots[i]
-		if _, taken := given.State.Snapshots.Get(string(s.Address)); !taken && out.SnapshotJob(s.Address) == nil &&
-			given.Owns(s.Address) && !holds.Has(s.Instance) && !holds.Lists(s.Address) {
+		warnOtherScope(given, out, s)
+		if s.Volume == "" && isToBeTaken(given, holds, out, s) {
 			takeDeclared(given, hosts, out, s)
 		}
 	}
@@ -35,11 +35,39 @@ func Reconcile(given *input.Given, holds input.Holds, hosts *fleet.Hosts, out *d
 	linkDependents(given, out)
 }
 
+// isToBeTaken reports whether this plan has to take the snapshot of a block.
+func isToBeTaken(given *input.Given, holds input.Holds, out *draft.Draft, s *spec.Snapshot) bool {
+	return !given.State.Exists(s.Address) && out.SnapshotJob(s.Address) == nil &&
+		given.Owns(s.Address) && !holds.Has(s.Of()) && !holds.Lists(s.Address)
+}
+
+// warnOtherScope warns if a block asks for other disks than its snapshot has.
+func warnOtherScope(given *input.Given, out *draft.Draft, b *spec.Snapshot) {
+	s, taken := given.State.Snapshots.Get(string(b.Address))
+	if !taken || !given.Owns(b.Address) || s.AllDisks == b.AllDisks && s.IsImage() == b.IsImage() {
+		return
+	}
+	out.Warn(plan.Message{Code: plan.CodeNameTaken, Address: b.Address, Source: b.Source,
+		Summary: fmt.Sprintf("%s exists and is not taken again: it has %s", b.Address, describeScope(s)),
+		Detail:  []string{"Let the block say that, or give it another label for a new snapshot."}})
+}
+
+func describeScope(s *state.DiskSnapshot) string {
+	switch {
+	case s.AllDisks:
+		return "all disks of " + string(s.Instance)
+	case s.IsImage():
+		return "the root disk of " + string(s.Instance)
+	}
+	return string(s.Volume)
+}
+
 // IsWanted reports whether a snapshot is to be kept. Requested snapshots and backups outlive their instance and its
 // block.
 func IsWanted(given *input.Given, s *state.DiskSnapshot) bool {
 	return s.Asked || s.BackupOf != "" ||
-		slices.ContainsFunc(given.Spec.Snapshots, func(b spec.Snapshot) bool { return b.Address == s.Address })
+		slices.ContainsFunc(given.Spec.Snapshots, func(b spec.Snapshot) bool { return b.Address == s.Address }) ||
+		given.State.ReaderOf(s.Address) != nil
 }
 
 // takeDeclared plans the snapshot of a block, if it can be taken now.
@@ -80,7 +108,7 @@ func takeDeclared(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, s *s
 		})
 		return
 	}
-	planSnapshot(given, out, s.Instance, in, &state.DiskSnapshot{Address: s.Address},
+	planSnapshot(given, out, s.Instance, in, &state.DiskSnapshot{Address: s.Address, AllDisks: s.AllDisks},
 		state.Reason{Code: plan.ReasonSnapshot, Message: "its block is new"})
 }
 
@@ -117,6 +145,12 @@ func planSnapshot(
 	}
 	if in != nil {
 		change.From, j.Op.From, j.Occupant = in.Host, in.Host, given.Occupant(in)
+	}
+	if s.AllDisks {
+		j.Op.Kind, change.Details[0] = state.OfDisks, "of all disks of "+string(instance)
+		change.Details = append(change.Details, describeParts(plannedParts(given, out, j))...)
+		warnBorrowed(out, in, s)
+	} else if in != nil {
 		change.Details = append(change.Details,
 			fmt.Sprintf("a full copy of its root disk, at most %s", phrase.Bytes(in.Size.DiskMiB<<20)))
 	}

@@ -32,6 +32,7 @@ func Select(base, proposed *spec.Spec, target, exclude []spec.Address) *spec.Spe
 	for i := range proposed.Volumes {
 		if v := &proposed.Volumes[i]; pick(v.Address) || need[v.Address] && !known[v.Address] {
 			need[v.Pool], need[v.Image] = true, true
+			need[v.CopyOf()] = need[v.CopyOf()] || !known[v.Address]
 		}
 	}
 	of := componentsOf(proposed, pick, not)

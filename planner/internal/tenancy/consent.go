@@ -99,7 +99,7 @@ func addsDisks(given *input.Given, op *state.Operation) bool {
 	switch op.Action {
 	case state.Create, state.CreateVolume:
 		return !op.Kind.Returns() && (len(given.Options.Asks) > 0 || given.State.Exists(op.Subject()))
-	case state.Rebuild, state.Rescue, state.Shelve, state.MoveDisks:
+	case state.Rebuild, state.Rescue, state.Shelve, state.MoveDisks, state.RestoreVolume:
 		return true
 	case state.TakeSnapshot:
 		return op.Kind != state.Elsewhere && (!op.MakesBackup() || len(given.Options.Asks) > 0)

@@ -79,7 +79,7 @@ func (l *Ledger) load() {
 		switch j.Op.Action {
 		case state.CreateVolume:
 			v.have = j.Op.Volume
-		case state.DeleteVolume, state.Attach, state.Detach, state.MoveDisks:
+		case state.DeleteVolume, state.Attach, state.Detach, state.MoveDisks, state.RestoreVolume:
 			v.busy = true
 		}
 	}

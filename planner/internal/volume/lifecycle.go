@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 
@@ -26,6 +27,10 @@ func (l *Ledger) reconcileUnattached(v *entry) {
 		return
 	}
 	pool := l.declaredPool(v.want)
+	if h := l.hostForCopy(v.want, pool); h != nil {
+		l.create(v, h)
+		return
+	}
 	if h := l.firstHostWithRoom(pool, int64(v.want.Size), newFile); pool.Shared && h != nil {
 		l.createOrGrow(v, h)
 		return
@@ -72,12 +77,14 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 	op, content := state.Operation{Action: state.CreateVolume, To: h.Address(), Volume: v.have}, ", empty"
 	if v.want.Image != "" {
 		op.Kind, content = state.FromImage, ", from "+describeSource(v.want)
+	} else if v.want.CopyOf() != "" { // snapshot.Volumes completes the job.
+		op.Kind, content = state.FromSnapshot, ", a full copy of "+describeSource(v.want)
 	}
 	if last := l.trashOf(v); last != nil && !last.Succeeded {
 		reason.Code = plan.ReasonSuccessor
 		detail += content + ": novaplan undelete would bring back the one that is in the trash until " +
 			phrase.Time(last.Expires)
-	} else if v.want.Image != "" {
+	} else if op.Kind != "" {
 		detail += content
 	}
 	op.Reason = reason
@@ -88,16 +95,17 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 // describeSource names what a volume is filled from.
 func describeSource(v *spec.Volume) string {
 	if v.Disk == "" {
-		return string(v.Image)
+		return string(cmp.Or(v.Image, v.CopyOf()))
 	}
-	return fmt.Sprintf("disk %s of %s", v.Disk, v.Image)
+	return fmt.Sprintf("disk %s of %s", v.Disk, cmp.Or(v.Image, v.CopyOf()))
 }
 
 // warnSourceEdited warns if an existing volume is given an image or another disk, which doesn't fill it.
 func (l *Ledger) warnSourceEdited(v *entry) {
 	was := l.given.Base().Index.Volumes[v.want.Address]
-	if _, exists := l.given.State.Volumes.Get(string(v.want.Address)); !exists || was == nil || v.want.Image == "" ||
-		was.Disk == v.want.Disk && images.Same(l.given, was.Image, v.want.Image) {
+	if _, exists := l.given.State.Volumes.Get(string(v.want.Address)); !exists || was == nil ||
+		v.want.Image+v.want.CopyOf() == "" || was.Disk == v.want.Disk && was.CopyOf() == v.want.CopyOf() &&
+		(v.want.Image == "" || images.Same(l.given, was.Image, v.want.Image)) {
 		return
 	}
 	l.draft.Warn(plan.Message{Code: plan.CodeVolume, Address: v.want.Address, Source: v.want.Source,

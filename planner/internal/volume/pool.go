@@ -1,6 +1,8 @@
 package volume
 
 import (
+	"slices"
+
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/spec"
@@ -84,4 +86,23 @@ func (l *Ledger) hasRoom(h *fleet.Host, pool state.Pool, mib int64, origin fileO
 		most = p.Room.Returning().AllowedMiB(at.Limits.Ratios.Disk)
 	}
 	return p.Used()+mib <= most
+}
+
+// hostForCopy returns the host on which to make a copy that no instance is to have, preferably that of its source. It
+// doesn't wait for an instance as an empty volume does, because the source may change or go.
+func (l *Ledger) hostForCopy(v *spec.Volume, pool state.Pool) *fleet.Host {
+	if v.CopyOf() == "" ||
+		slices.ContainsFunc(l.given.Spec.Instances, func(in spec.Instance) bool { return in.Attaches(v.Address) }) {
+		return nil
+	}
+	var h *fleet.Host
+	if s, ok := l.given.State.Snapshots.Get(string(v.Snapshot)); ok {
+		h = l.hosts.Get(s.Host)
+	} else if source := l.entries[v.SourceVolume]; source != nil && source.have != nil {
+		h = l.hosts.Get(source.have.Host)
+	}
+	if h != nil && h.Spec != nil && h.Refusal == "" && l.hasRoom(h, pool, int64(v.Size), newFile) {
+		return h
+	}
+	return l.firstHostWithRoom(pool, int64(v.Size), newFile)
 }

@@ -66,6 +66,9 @@ func (f file) describeAs(want hypervisor.Pool, name string) hypervisor.Volume {
 
 // listAs lists a pool under the path by which a host reached it, with the links to files that it has there.
 func (w *World) listAs(h *host, want hypervisor.Pool, p *pool) []hypervisor.Volume {
+	if p.kind().Traits().InstantSnapshots {
+		return slices.DeleteFunc(p.list(), func(v hypervisor.Volume) bool { return isSnapshotPath(v.Path) })
+	}
 	if len(h.Links) == 0 {
 		return p.list()
 	}

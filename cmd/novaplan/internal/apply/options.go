@@ -63,7 +63,7 @@ func (o *Options) isImplicitlyApproved(plan *wire.Plan) bool {
 		}
 	}
 	for _, ask := range o.Asks {
-		if ask.Action == "discard-backup" {
+		if ask.Action == "discard-backup" || ask.Action == "restore" && spec.Address(ask.Instance).Kind() == "volume" {
 			return false
 		}
 		if ask.Action != "rebuild" && ask.Action != "revert" && ask.Action != "restore" {

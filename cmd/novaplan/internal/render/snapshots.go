@@ -1,13 +1,14 @@
 package render
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// Snapshots lists the images that were made of instances.
+// Snapshots lists the snapshots of instances and volumes.
 func Snapshots(w io.Writer, s *wire.Status) error {
 	if len(s.Snapshots) == 0 {
 		_, err := fmt.Fprintln(w, "There are no snapshots.")
@@ -17,7 +18,11 @@ func Snapshots(w io.Writer, s *wire.Status) error {
 	t.Row("SNAPSHOT", "OF", "MADE", "DISK", "HOST", "KEPT", "HOW")
 	for i := range s.Snapshots {
 		one := &s.Snapshots[i]
-		t.Row(one.Address, one.Instance, one.At.Local().Format("2006-01-02 15:04"), fmt.Sprintf("%d MiB", one.DiskMiB),
+		of := cmp.Or(one.Instance, one.Volume)
+		if one.AllDisks {
+			of += " (" + one.Disks + ")"
+		}
+		t.Row(one.Address, of, one.At.Local().Format("2006-01-02 15:04"), fmt.Sprintf("%d MiB", one.DiskMiB),
 			one.Host, retentionText(one), one.How)
 	}
 	_, err := io.WriteString(w, t.String())

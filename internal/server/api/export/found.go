@@ -204,7 +204,9 @@ func (f *Folder) addSnapshots() {
 	for _, s := range f.st.Snapshots.Prefix(f.tenant + "/") {
 		if f.st.Desired.Index.Images[s.Address] == nil && (used[s.Address] || !s.Asked && s.BackupOf == "") {
 			f.Spec.Snapshots = append(f.Spec.Snapshots,
-				spec.Snapshot{Address: s.Address, Name: s.Address.Label(), Instance: s.Instance})
+				spec.Snapshot{
+					Address: s.Address, Name: s.Address.Label(), Instance: s.Instance, AllDisks: s.AllDisks, Volume: s.Volume,
+				})
 		}
 	}
 }

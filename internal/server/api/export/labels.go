@@ -86,10 +86,13 @@ func (f *Folder) relabel() {
 	}
 	for i := range s.Volumes {
 		identify(&s.Volumes[i].Address, &s.Volumes[i].Name)
+		rename(&s.Volumes[i].Snapshot)
+		rename(&s.Volumes[i].SourceVolume)
 	}
 	for i := range s.Snapshots {
 		identify(&s.Snapshots[i].Address, &s.Snapshots[i].Name)
 		rename(&s.Snapshots[i].Instance)
+		rename(&s.Snapshots[i].Volume)
 	}
 	for i := range s.Instances {
 		identify(&s.Instances[i].Address, &s.Instances[i].Name)

@@ -46,7 +46,8 @@ func Detail(st state.State, seen *planner.Observed, address spec.Address, opts O
 	}
 	out.Backups = describeBackups(st, address)
 	for _, s := range st.Snapshots.All() {
-		if s.Instance == address {
+		volume, _ := st.Volumes.Get(string(s.Volume))
+		if s.Instance == address || volume != nil && volume.Instance == address && !s.Temporary {
 			out.Snapshots = append(out.Snapshots, v.describeSnapshot(s))
 		}
 	}

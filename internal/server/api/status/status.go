@@ -1,6 +1,8 @@
 package status
 
 import (
+	"strings"
+
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
@@ -69,9 +71,17 @@ func Build(st state.State, desired *spec.Spec, seen *planner.Observed, opts Opti
 }
 
 func (v *fleetView) describeSnapshot(s *state.DiskSnapshot) wire.DiskSnapshot {
+	var names []string
+	var mib int64
+	for _, p := range s.AllParts() {
+		if mib += p.Disk.MiB(); !s.IsImage() {
+			names = append(names, p.Of.Name)
+		}
+	}
 	return wire.DiskSnapshot{
+		AllDisks: s.AllDisks, Volume: string(s.Volume), Disks: strings.Join(names, ","),
 		Address: string(s.Address), Instance: string(s.Instance), Host: string(s.Host), Path: s.Disk.Path,
-		DiskMiB: int64(s.Image().MinDisk), At: s.At, How: describeConsistency(s.Still, s.Running),
+		DiskMiB: mib, At: s.At, How: describeConsistency(s.Still, s.Running),
 		Kept: v.desired.Index.Images[s.Address] != nil, Backup: s.BackupOf != "", Rotated: v.st.Rotates(s),
 	}
 }

@@ -42,7 +42,7 @@ declare namespace wire {
     nics: { network: string; mac: string; ip?: string }[];
     guest_addresses?: { ip: string; mac: string }[];
     disks: Disk[]; boot_volume?: string;
-    snapshots: { address: string; at: string; how: string }[];
+    snapshots: { address: string; at: string; how: string; disks?: string }[];
     backups?: Backup[]; owner?: 'api';
   }
   interface Backup {
@@ -117,7 +117,10 @@ declare namespace wire {
     operations: unknown[]; cancel?: string[]; hosts: { address: string; name: string }[];
     summary: { interrupt: number; lost_disks: number; estimate_seconds?: number; unseen_hosts: number };
   }
-  interface Ask { action: string; instance: string; hard?: boolean; cold?: boolean; name?: string; host?: string }
+  interface Ask {
+    action: string; instance: string; hard?: boolean; cold?: boolean; name?: string; host?: string;
+    snapshot?: string; all_disks?: boolean;
+  }
   interface PlanRequest { from?: { pending?: string; revision?: number }; options?: { asks: Ask[] } }
   interface Applied { request: string; revision: number; operations: unknown[] }
   interface Explanation {

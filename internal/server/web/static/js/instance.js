@@ -51,14 +51,16 @@ const facts = (i) => h('dl.facts',
   fact('Created', i.created && ago(i.created)),
   fact('UUID', i.uuid && h('small', i.uuid)));
 
-/** @param {wire.InstanceDetail} instance */
-const storage = ({ disks, snapshots }) => [
+/** @param {wire.InstanceDetail} instance @param {(address: string) => import('./dom.js').Child} restore */
+const storage = ({ disks, snapshots }, restore) => [
   disks.length > 0 && h('section', h('h2', 'Disks'), plainTable(['Disk', 'Size', 'Written', 'Pool'], disks.map((d) => [
     d.volume ?? d.role, size(d.size_mib), d.written_mib === undefined ? '–' : size(d.written_mib),
     h('span', { title: d.path }, dotted(d.pool_name, d.pool, d.shared && 'shared')),
   ]))),
   snapshots.length > 0 && h('section', h('h2', 'Snapshots'),
-    plainTable(['Snapshot', 'Made', 'How'], snapshots.map((s) => [short(s.address), ago(s.at), s.how]))),
+    plainTable(['Snapshot', 'Disks', 'Made', 'How', 'Action'], snapshots.map((s) => [
+      short(s.address), s.disks?.replaceAll(',', ', ') ?? 'root', ago(s.at), s.how, restore(s.address),
+    ]))),
 ];
 
 /** @param {wire.History} history */
@@ -109,7 +111,7 @@ export function instanceView(name, parameters) {
         h('div.sections',
           isOperator() && (showConsole ? slot : h('p.no-console', `It has no console while it is ${instance.state}.`)),
           instance.host && graphs('Usage', address, instance.vcpus, instance.memory_mib),
-          detail.value && [storage(detail.value), backups(detail.value)],
+          detail.value && [storage(detail.value, events.snapshotButton), backups(detail.value)],
           h('section', h('h2', `Why it is on ${instance.host_name ?? 'no host'}`),
             answer(explained.follow(instance.host, instance.state, revision),
               (value) => explanation(value, instance.host)))),

@@ -10,7 +10,7 @@ import { Proposal } from './proposal.js';
 import { mayChange, redrawNow, store } from './store.js';
 import { bind, button, focus } from './widgets.js';
 
-/** @param {wire.Ask} ask @param {'hard' | 'cold'} flag @param {string} label */
+/** @param {wire.Ask} ask @param {'hard' | 'cold' | 'all_disks'} flag @param {string} label */
 function checkbox(ask, flag, label) {
   const onchange = () => {
     ask[flag] = !ask[flag];
@@ -31,12 +31,15 @@ function destination(ask) {
 const options = {
   reboot: (ask) => checkbox(ask, 'hard', 'Hard: cut the power at once'),
   migrate: (ask) => [destination(ask), checkbox(ask, 'cold', 'Cold: shut it down, and start it there')],
-  snapshot: (ask) => h('label', 'Name',
-    h('input', { ...bind(ask.name ?? '', (name) => (ask.name = name)), placeholder: 'its own and a number' })),
+  snapshot: (ask) => [
+    h('label', 'Name',
+      h('input', { ...bind(ask.name ?? '', (name) => (ask.name = name)), placeholder: 'its own and a number' })),
+    checkbox(ask, 'all_disks', 'All disks and volumes, at one instant'),
+  ],
   rebuild: ({ instance }) => h('p',
     'The new root disk and config drive are built from the spec in force. ',
     h('code', `novaplan revert '${instance}'`), ' brings the old one back while it is in the trash.'),
-  restore: ({ instance, name }) => h('p', `The disks are replaced by those of ${name}. `,
+  restore: ({ instance, name, snapshot }) => h('p', `The disks are replaced by those of ${name ?? snapshot}. `,
     h('code', `novaplan revert '${instance}'`), ' brings the present ones back while they are in the trash.'),
 };
 
@@ -55,11 +58,14 @@ export function oneOffEvents(instance) {
     redrawNow();
   }
 
-  /** @param {string} action @param {wire.InstanceDetail} [detail] @param {string} [name] of a backup */
-  function opener(action, detail, name) {
+  /**
+   * @param {string} action @param {wire.InstanceDetail} [detail]
+   * @param {string} [name] of a backup or snapshot @param {'name' | 'snapshot'} [field] of the request, for the name
+   */
+  function opener(action, detail, name, field = 'name') {
     const id = `ask-${action}${name ?? ''}`;
     const toggle = () => {
-      const ask = { action, instance, name };
+      const ask = { action, instance, [field]: name };
       open = open?.id === id ? undefined : {
         id, ask, proposal: new Proposal({ options: { asks: [ask] } }), objection: new Objection(ask),
         power: detail && powerQuestion(action, detail, close),
@@ -76,6 +82,7 @@ export function oneOffEvents(instance) {
   ];
 
   const restoreButton = (/** @type {wire.Backup} */ backup) => opener('restore', undefined, backup.id);
+  const snapshotButton = (/** @type {string} */ address) => opener('restore', undefined, address, 'snapshot');
 
   const onkeydown = (/** @type {KeyboardEvent} */ event) => {
     if (event.key === 'Escape') close();
@@ -98,5 +105,5 @@ export function oneOffEvents(instance) {
         isPossible && objection.isClear && proposal.button(label, '', close)));
   }
 
-  return { buttons, restoreButton, question };
+  return { buttons, restoreButton, snapshotButton, question };
 }

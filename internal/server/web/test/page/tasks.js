@@ -156,9 +156,14 @@ step('one-off events ask, and happen', async () => {
   await ann.visit('#/instance/spare');
   await ann.press('Snapshot');
   await page.getByLabel('Name').fill('before_rebuild');
+  await page.getByLabel('All disks').check();
+  await ann.sees('of all disks of');
   await ann.press('Snapshot spare');
   await ann.sees('before_rebuild', '.plain');
   await ann.sees(/snapshot.* done/, '.timeline');
+  await ann.press('Restore snapshot.before_rebuild');
+  await ann.sees('from snapshot.before_rebuild');
+  await ann.press('Leave it');
   await ann.press('Rebuild');
   await ann.sees('Destroys 1 disk', '.decide');
   await ann.press('Rebuild spare');

@@ -1,0 +1,188 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// These kinds need LevelTeams.
+const (
+	// OfDisks is the Kind of a TakeSnapshot that takes Operation.Volume, or else all disks of its instance. The former
+	// gets its Instance when it starts: the one that has the volume then, if any.
+	OfDisks Kind = "disks"
+	// FromSnapshot is the Kind of a CreateVolume that fills the volume from the Snapshot and Disk of Operation.Backup.
+	// Until it starts, only the snapshot's address is known.
+	FromSnapshot Kind = "from-snapshot"
+)
+
+// SnapshotPart is one disk in a snapshot. It lies in the pool that the disk was in.
+type SnapshotPart struct {
+	// Of is the disk that was taken. FileBytes and Digest are those of the copy, in a pool of files.
+	Of   BackupDisk `json:"of"`
+	Pool Pool       `json:"pool"`
+	Disk Disk       `json:"disk"` // a full copy, or an instant snapshot; see CutSnapshot
+}
+
+// CutSnapshot splits the path of an instant snapshot into that of the volume that holds it, and its name there. For any
+// other path it returns the path, "" and false.
+func CutSnapshot(file string) (volume, name string, ok bool) {
+	if !(Pool{Path: path.Dir(file)}).Traits().InstantSnapshots {
+		return file, "", false
+	}
+	return strings.Cut(file, "@")
+}
+
+// IsImage reports whether the snapshot is of a root disk alone. Instances can be built from no other.
+func (s *DiskSnapshot) IsImage() bool { return !s.AllDisks && s.Volume == "" }
+
+// Of returns the instance or the volume that the snapshot was taken of.
+func (s *DiskSnapshot) Of() spec.Address { return cmp.Or(s.Instance, s.Volume) }
+
+// IsOfVolume reports whether the snapshot is of this volume alone, or of an earlier one at its address.
+func (s *DiskSnapshot) IsOfVolume(v *Volume) bool { return s.Volume == v.Address || s.UUID == v.UUID }
+
+// AllParts returns the disks of any snapshot.
+func (s *DiskSnapshot) AllParts() []SnapshotPart {
+	if !s.IsImage() {
+		return s.Parts
+	}
+	return []SnapshotPart{{Pool: s.Pool, Disk: s.Disk, Of: BackupDisk{
+		Name: "root", Path: s.Disk.Path, Bytes: s.Disk.Bytes, FileBytes: s.FileBytes, Digest: s.Digest,
+	}}}
+}
+
+// Part returns the disk with a name, which may be "" if there is only one.
+func (s *DiskSnapshot) Part(name string) (SnapshotPart, error) {
+	var names []string
+	for _, p := range s.AllParts() {
+		if p.Of.Name == name || name == "" && len(s.Parts) <= 1 {
+			return p, nil
+		}
+		names = append(names, strconv.Quote(p.Of.Name))
+	}
+	if name == "" {
+		return SnapshotPart{}, fmt.Errorf("%s has several disks: %s", s.Address, strings.Join(names, ", "))
+	}
+	return SnapshotPart{}, fmt.Errorf("%s has no disk %q, but %s", s.Address, name, strings.Join(names, ", "))
+}
+
+// SnapshotIn returns the snapshot of a stack that a user calls by its name or its address, and that address.
+func (st State) SnapshotIn(tenant, name string) (*DiskSnapshot, spec.Address) {
+	address, err := spec.ParseAddress(name)
+	if err != nil || address.Kind() != "snapshot" {
+		address = spec.NewAddress("snapshot", name)
+	}
+	if s, ok := st.Snapshots.Get(string(address.In(tenant))); ok && s.Address.Tenant() == tenant && !s.Temporary {
+		return s, address
+	}
+	return nil, address
+}
+
+// SourceSnapshot returns the snapshot that the operation reads, or nil.
+func (o *Operation) SourceSnapshot() *DiskSnapshot {
+	if o.Backup == nil {
+		return nil
+	}
+	return o.Backup.Snapshot
+}
+
+// ReaderOf returns an open operation that fills a new volume from a snapshot, or nil.
+func (st State) ReaderOf(snapshot spec.Address) *Operation {
+	for op := range st.Open() {
+		if op.Kind == FromSnapshot && op.SourceSnapshot().Address == snapshot {
+			return op
+		}
+	}
+	return nil
+}
+
+// HeldSnapshot is an instant snapshot inside a volume, which can't be deleted before it.
+type HeldSnapshot struct {
+	Address spec.Address
+	Trash   string // the ID of its entry, if it was discarded
+}
+
+// HeldSnapshots returns the instant snapshots by the paths of the volumes that hold them.
+func (st State) HeldSnapshots() map[string][]HeldSnapshot {
+	held := map[string][]HeldSnapshot{}
+	note := func(d Disk, s HeldSnapshot) {
+		if volume, _, ok := CutSnapshot(d.Path); ok {
+			held[volume] = append(held[volume], s)
+		}
+	}
+	for _, s := range st.Snapshots.All() {
+		for _, p := range s.Parts {
+			note(p.Disk, HeldSnapshot{Address: s.Address})
+		}
+	}
+	for id, trash := range st.Trash.All() {
+		for _, d := range trash.Disks {
+			note(d, HeldSnapshot{trash.Instance, id})
+		}
+	}
+	return held
+}
+
+// copiesVolumes reports whether a spec has a snapshot with parts, or a volume that is filled from a snapshot.
+func copiesVolumes(s *spec.Spec) bool {
+	return slices.ContainsFunc(s.Snapshots, func(b spec.Snapshot) bool { return !b.IsImage() }) ||
+		slices.ContainsFunc(s.Volumes, func(v spec.Volume) bool { return v.CopyOf() != "" })
+}
+
+// withCurrentSource returns a pending operation with the source that it would have if it started now.
+func (t *transition) withCurrentSource(op *Operation) *Operation {
+	switch {
+	case op.Kind == OfDisks && op.Volume != nil:
+		v, ok := t.Volumes.Get(string(op.Volume.Address))
+		if !ok || v.UUID != op.Volume.UUID {
+			break
+		}
+		op = new(*op)
+		op.Volume, op.Instance = v, v.Instance
+		if in, ok := t.Instances.Get(string(v.Instance)); ok {
+			op.From = in.Host
+		} else if !v.Pool.Shared {
+			op.From = v.Host
+		}
+	case op.Kind == FromSnapshot:
+		if s, ok := t.Snapshots.Get(string(op.SourceSnapshot().Address)); ok {
+			op = new(*op)
+			op.Backup = &BackupJob{Snapshot: s, Disk: op.Backup.Disk}
+		}
+	}
+	return op
+}
+
+// discardTemporary gives up the snapshot through which a volume was cloned, however that has ended.
+func (t *transition) discardTemporary(op *Operation) {
+	if op.Kind != FromSnapshot {
+		return
+	}
+	if s, ok := t.Snapshots.Get(string(op.SourceSnapshot().Address)); ok && s.Temporary {
+		t.discardSnapshot(s.Address, 0)
+	}
+}
+
+// recordVolumeRestore gives an unattached volume its restored file, and moves the old one to the trash.
+func (t *transition) recordVolumeRestore(op *Operation, v *Volume) {
+	old := &Instance{Address: v.Address, Host: op.To, Disks: []Disk{v.DiskFor(nil)}}
+	t.trashByPool(op, old, v.TrashRetention, func(Disk) bool { return true })
+	t.recordFilledFile(op)
+}
+
+// countDisks returns how many disks a snapshot of a whole instance would have.
+func (st State) countDisks(instance spec.Address) int {
+	if in, ok := st.Instances.Get(string(instance)); ok {
+		return len(in.BackedUpDisks())
+	}
+	if want := st.Desired.Index.Instances[instance]; want != nil {
+		return 1 + len(want.Attach)
+	}
+	return 1
+}

@@ -1,0 +1,120 @@
+package snapshot
+
+import (
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// plannedParts returns the names, sizes and pools of the disks that a job will take. A size is 0 if it isn't known.
+func plannedParts(given *input.Given, out *draft.Draft, j *draft.Job) (parts []state.SnapshotPart) {
+	add := func(name string, pool state.Pool, bytes int64) {
+		if name == "root" || j.Op.Kind == state.OfDisks {
+			parts = append(parts, state.SnapshotPart{Of: state.BackupDisk{Name: name, Bytes: bytes}, Pool: pool})
+		}
+	}
+	if v := j.Op.Volume; v != nil {
+		bytes := v.Bytes
+		if want := given.Index.Volumes[v.Address]; want != nil { // It may grow first.
+			bytes = max(bytes, int64(want.Size)<<20)
+		}
+		add(string(v.Address.Local()), v.Pool, bytes)
+		return parts
+	}
+	in, _ := given.State.Instances.Get(string(j.Op.Instance))
+	if create := findJob(out, state.Create, j.Op.Instance); create != nil {
+		in = create.Op.Build
+	}
+	if in == nil {
+		return nil
+	}
+	if len(in.OwnDisks()) == 0 {
+		if in.BootImage == nil {
+			add("root", in.Pool, in.Size.DiskMiB<<20)
+		}
+		if in.Size.EphemeralMiB > 0 {
+			add("ephemeral", in.Pool, in.Size.EphemeralMiB<<20)
+		}
+	}
+	for _, d := range in.BackedUpDisks() {
+		add(d.Name, in.PoolOf(d.Disk), d.Bytes)
+	}
+	return parts
+}
+
+// findJob returns the job with an action on an instance or an unattached volume, or nil.
+func findJob(out *draft.Draft, action state.Action, subject spec.Address) *draft.Job {
+	for _, j := range out.Jobs {
+		if j.Op.Action == action && j.Op.Subject() == subject {
+			return j
+		}
+	}
+	return nil
+}
+
+// describeParts says which disks are copied.
+func describeParts(parts []state.SnapshotPart) (details []string) {
+	var instant, copied []string
+	var bytes int64
+	for _, p := range parts {
+		if p.Pool.Traits().InstantSnapshots {
+			instant = append(instant, p.Of.Name)
+		} else {
+			copied, bytes = append(copied, p.Of.Name), bytes+p.Of.Bytes
+		}
+	}
+	if len(instant) > 0 {
+		details = append(details, "instant for "+phrase.List(instant, 8))
+	}
+	if len(copied) > 0 {
+		details = append(details, fmt.Sprintf("a full copy of %s, at most %s", phrase.List(copied, 8), phrase.Bytes(bytes)))
+	}
+	if len(details) == 2 {
+		details = append(details, "a running guest is paused for a moment")
+	}
+	return details
+}
+
+// warnBorrowed names the disks that a snapshot of a whole guest lacks.
+func warnBorrowed(out *draft.Draft, in *state.Instance, s *state.DiskSnapshot) {
+	for i := 0; in != nil && i < len(in.Disks); i++ {
+		if d := in.Disks[i]; d.Borrowed && !d.CDROM {
+			out.Warn(plan.Message{Code: plan.CodeAdopted, Address: in.Address,
+				Summary: fmt.Sprintf("%s will lack %s, which is read-only, shareable or in no pool", s.Address, d.Path)})
+		}
+	}
+}
+
+// refuseAsImage drops the jobs that would boot a guest from a snapshot that is no image.
+func refuseAsImage(given *input.Given, out *draft.Draft) {
+	for _, j := range out.Jobs {
+		var image spec.Address
+		switch op := &j.Op; {
+		case j.Approved || op.Build == nil || op.Kind != "":
+		case op.Action == state.Create, op.Action == state.Rebuild:
+			image = op.Build.Image
+		case op.Action == state.Rescue:
+			image = op.Build.Rescue
+		}
+		if image.Kind() != "snapshot" {
+			continue
+		}
+		s, taken := given.State.Snapshots.Get(string(image))
+		if taking := out.SnapshotJob(image); !taken && taking != nil {
+			s = taking.Op.Snapshot
+		}
+		if s != nil && !s.IsImage() {
+			j.Dropped = true
+			out.Fail(plan.Message{
+				Code: plan.CodeNoImage, Address: j.Op.Instance, Source: given.Index.Instances[j.Op.Instance].Source,
+				Summary: fmt.Sprintf("%s can't boot from %s: only a snapshot of a root disk is an image", j.Op.Instance, image),
+				Detail:  []string{"Make a volume with snapshot = " + string(image.Local()) + ", and attach it with boot = true."},
+			})
+		}
+	}
+}

@@ -1,0 +1,194 @@
+package libvirt
+
+import (
+	"context"
+	"encoding/json"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+	"github.com/google/uuid"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+)
+
+// libvirt can't take or delete a snapshot in Ceph, but QEMU can, through its monitor.
+
+// SnapshotDisks implements hypervisor.Snapshots.
+func (h *host) SnapshotDisks(
+	ctx context.Context, id string, disks []hypervisor.DiskCopy, progress func(hypervisor.JobProgress),
+) (quiesced bool, err error) {
+	var paths []string
+	for _, d := range disks {
+		paths = append(paths, d.Path)
+	}
+	// APART id, paths...
+	err = h.withOpenDisks(ctx, "snapshot", id, paths, func(dom golibvirt.Domain, open []openDisk) (err error) {
+		var copies []backupCopy
+		names := map[string]string{}
+		for i, d := range disks {
+			if name := d.InstantName(); name != "" {
+				names[open[i].dev] = name
+			} else {
+				copies = append(copies, backupCopy{openDisk: open[i], to: d.To})
+			}
+		}
+		quiesced, err = h.whileQuiesced(ctx, dom, func() error { return h.beginSnapshots(ctx, dom, names, copies) })
+		if err != nil || len(copies) == 0 {
+			return err
+		}
+		return h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) { return pollBackup(rpc, dom, progress) })
+	})
+	return quiesced, err
+}
+
+// beginSnapshots takes instant snapshots and begins copies. No one call does both, so the guest stands still in between.
+func (h *host) beginSnapshots(
+	ctx context.Context, dom golibvirt.Domain, names map[string]string, copies []backupCopy,
+) error {
+	return h.doWithTimeout(ctx, flushPatience, func(rpc *golibvirt.Libvirt) (err error) {
+		power, _, err := rpc.DomainGetState(dom, 0)
+		if err == nil && len(names) > 0 && len(copies) > 0 && golibvirt.DomainState(power) == golibvirt.DomainRunning {
+			if err = rpc.DomainSuspend(dom); err == nil {
+				defer func() { err = errors.Join(err, rpc.DomainResume(dom)) }()
+			}
+		}
+		if err == nil && len(names) > 0 {
+			err = monitor{rpc, dom}.takeSnapshots(names)
+		}
+		if err == nil && len(copies) > 0 {
+			err = rpc.DomainBackupBegin(dom, encodeBackup(copies), nil, golibvirt.DomainBackupBeginReuseExternal)
+		}
+		return err
+	})
+}
+
+// SnapshotVolume implements hypervisor.Snapshots.
+func (h *host) SnapshotVolume(ctx context.Context, id, snapshot string) error {
+	volume, name, _ := strings.Cut(snapshot, "@")
+	return h.failChange("take "+snapshot, h.withMonitor(ctx, copierID(id), volume, func(m monitor) error {
+		return m.takeSnapshots(map[string]string{domainxml.CopierDisk(0): name})
+	}))
+}
+
+// DeleteSnapshot implements hypervisor.Snapshots. The copier writes no data, so a guest may have the volume meanwhile.
+func (h *host) DeleteSnapshot(ctx context.Context, snapshot string) error {
+	volume, name, _ := strings.Cut(snapshot, "@")
+	err := h.withMonitor(ctx, uuid.New(), volume, func(m monitor) error {
+		nodes, err := m.listNodes()
+		node := nodes[domainxml.CopierDisk(0)]
+		if err != nil || !slices.Contains(node.Image.Snapshots, nodeSnapshot{name}) {
+			return err
+		}
+		return m.execute("blockdev-snapshot-delete-internal-sync", map[string]any{"device": node.Name, "name": name}, new(any))
+	})
+	if err != nil {
+		_, readErr := h.GetVolume(ctx, hypervisor.Pool{Path: path.Dir(volume), Shared: true}, path.Base(volume))
+		if errors.Is(readErr, hypervisor.ErrNotFound) {
+			return nil
+		}
+	}
+	return h.failChange("delete "+snapshot, err)
+}
+
+// withMonitor calls fn with the monitor of a copier that has a volume.
+func (h *host) withMonitor(ctx context.Context, id uuid.UUID, volume string, fn func(monitor) error) error {
+	// APART id.String(), volume
+	return h.withCopier(ctx, id, []domainxml.CopierSource{{Path: volume, Format: "raw"}}, func(dom golibvirt.Domain) error {
+		_, err := queryPatiently(ctx, h, func(rpc *golibvirt.Libvirt) (struct{}, error) {
+			return struct{}{}, fn(monitor{rpc, dom})
+		})
+		return err
+	})
+}
+
+// monitor is the QMP monitor of an active domain.
+type monitor struct {
+	rpc *golibvirt.Libvirt
+	dom golibvirt.Domain
+}
+
+// execute runs a command. libvirt passes QEMU's refusal on as an answer.
+func (m monitor) execute(command string, arguments map[string]any, result any) error {
+	request, _ := json.Marshal(map[string]any{"execute": command, "arguments": arguments}) // Texts always encode.
+	text, err := m.rpc.QEMUDomainMonitorCommand(m.dom, string(request), 0)
+	if err != nil {
+		return err
+	}
+	answer := struct {
+		Return any
+		Error  *struct{ Desc string }
+	}{Return: result}
+	if err := json.Unmarshal([]byte(text), &answer); err != nil {
+		return fmt.Errorf("QEMU's answer to %s: %w", command, err)
+	}
+	if answer.Error != nil {
+		return fmt.Errorf("%w: QEMU: %s", hypervisor.ErrRefused, answer.Error.Desc)
+	}
+	return nil
+}
+
+// blockNode is the topmost node of a disk in QEMU.
+type blockNode struct {
+	Name  string `json:"node-name"`
+	Image struct{ Snapshots []nodeSnapshot }
+}
+
+type nodeSnapshot struct{ Name string }
+
+// listNodes returns the nodes of the disks by their targets, such as vda. QEMU knows a device by libvirt's alias.
+func (m monitor) listNodes() (map[string]blockNode, error) {
+	var doc struct {
+		Disks []struct {
+			Target struct {
+				Dev string `xml:"dev,attr"`
+			} `xml:"target"`
+			Alias struct {
+				Name string `xml:"name,attr"`
+			} `xml:"alias"`
+		} `xml:"devices>disk"`
+	}
+	var devices []struct {
+		QDev     string
+		Inserted blockNode
+	}
+	text, err := m.rpc.DomainGetXMLDesc(m.dom, 0)
+	if err == nil {
+		err = xml.Unmarshal([]byte(text), &doc)
+	}
+	if err == nil {
+		err = m.execute("query-block", map[string]any{}, &devices)
+	}
+	nodes := map[string]blockNode{}
+	for _, d := range doc.Disks {
+		for _, device := range devices {
+			if slices.Contains(strings.Split(device.QDev, "/"), d.Alias.Name) {
+				nodes[d.Target.Dev] = device.Inserted
+			}
+		}
+	}
+	return nodes, err
+}
+
+// takeSnapshots takes a snapshot of each target under its name. A transaction holds back the writes to a disk from its
+// snapshot until the last one, so all show the same instant.
+func (m monitor) takeSnapshots(names map[string]string) error {
+	nodes, err := m.listNodes()
+	if err != nil {
+		return err
+	}
+	var actions []any
+	for _, dev := range slices.Sorted(maps.Keys(names)) {
+		actions = append(actions, map[string]any{
+			"type": "blockdev-snapshot-internal-sync",
+			"data": map[string]string{"device": nodes[dev].Name, "name": names[dev]},
+		})
+	}
+	return m.execute("transaction", map[string]any{"actions": actions}, new(any))
+}

@@ -1,0 +1,290 @@
+package operation
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// snapshotDisksSteps take a snapshot of a whole guest, or of one volume. An unattached volume has no domain.
+func snapshotDisksSteps() []Step {
+	stamp := stampRequestStep()
+	isStamped := stamp.Is
+	stamp.Is = func(ctx context.Context, r *Runner) (bool, error) {
+		if r.op.Instance == "" {
+			return true, nil
+		}
+		return isStamped(ctx, r)
+	}
+	return []Step{
+		stamp,
+		{Name: "take", Does: "After an interruption, resume and thaw the guest, and delete what was begun. Check the " +
+			"room. At one instant, take snapshots in the pools that can, and begin full copies in the others.",
+			Is: arePartsTaken, Do: takeParts, Undo: deleteParts},
+		{Name: "verify", Does: "Verify the sizes of the copies, and record the checksums of files.", Do: verifyParts},
+		{Name: "label", Does: "Write the label that identifies the snapshot if the record is lost.", Do: labelSnapshot},
+	}
+}
+
+// These steps are followed by the token of their attempt.
+const (
+	stepPausingPrefix = "pausing " // the guest was running, and may have been paused
+	stepSizesPrefix   = "sizes "   // and by the sizes of the disks, in JSON
+)
+
+// part is a disk, and the snapshot that an attempt takes of it.
+type part struct {
+	state.NamedDisk
+	from, to disk.Ref
+	// scratch is the file that a copy passes through, if any: QEMU copies several disks at once only into files.
+	scratch disk.Ref
+}
+
+func (p part) isInstant() bool { return disk.IsInstant(p.to.Path()) }
+
+func (p part) snapshot() state.Disk {
+	return state.Disk{Role: "snapshot", Path: p.to.Path(), Format: disk.TraitsOf(p.to.Pool).Format, Bytes: p.Bytes}
+}
+
+// parts returns the disks that the operation takes, with the names and sizes of an attempt.
+func (r *Runner) parts(token string) (all []part) {
+	disks := slices.DeleteFunc(r.inst.BackedUpDisks(), func(d state.NamedDisk) bool {
+		return r.op.Volume != nil && d.Volume.UUID != r.op.Volume.UUID
+	})
+	var sizes []int64
+	for _, step := range r.op.Steps {
+		if text, ok := strings.CutPrefix(step, stepSizesPrefix+token+" "); ok {
+			_ = json.Unmarshal([]byte(text), &sizes) // beginParts has encoded them.
+		}
+	}
+	for n, d := range disks {
+		p := part{NamedDisk: d, from: r.refOf(r.inst.Host, d.Disk)}
+		p.to = p.from.Snapshot(disk.PartName(r.inst.UUID, token, n))
+		if len(disks) > 1 && !p.isInstant() && !areFiles(p.to.Pool) {
+			p.scratch = p.to.FileBeside(disk.ScratchName(r.inst.UUID, token, n))
+		}
+		if n < len(sizes) {
+			p.Bytes = sizes[n]
+		}
+		all = append(all, p)
+	}
+	return all
+}
+
+// arePartsTaken reports whether the latest attempt is complete. commitUndoing keeps a run from coming here after an
+// undo has begun to delete it.
+func arePartsTaken(_ context.Context, r *Runner) (bool, error) {
+	return len(r.attempts()) > 0 && r.isCommitted(stepCopiedPrefix+r.lastAttempt()), nil
+}
+
+func takeParts(ctx context.Context, r *Runner) error {
+	if err := deleteParts(ctx, r); err != nil {
+		return err
+	}
+	parts, err := r.beginParts(ctx)
+	if err != nil {
+		return err
+	}
+	h, err := r.claimedHost(ctx, r.inst.Host)
+	switch p := parts[0]; {
+	case err != nil:
+	case r.op.Instance != "":
+		err = r.takeFromDomain(ctx, h, parts)
+	case p.isInstant():
+		err = h.SnapshotVolume(ctx, r.inst.UUID, p.to.Path())
+	default:
+		err = r.fillContent(ctx, content{p.from, p.Format}, content{p.to, p.snapshot().Format})
+	}
+	for _, p := range parts {
+		if err == nil && p.scratch.Name != "" {
+			err = r.fillContent(ctx, content{p.scratch, disk.CopyFormat}, content{p.to, p.snapshot().Format})
+		}
+		if err == nil && p.scratch.Name != "" {
+			err = r.deleteFile(ctx, p.scratch)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return r.commitStep(ctx, stepCopiedPrefix+r.lastAttempt())
+}
+
+// beginParts checks the room, commits an attempt, and creates its empty volumes.
+func (r *Runner) beginParts(ctx context.Context) ([]part, error) {
+	var sizes []int64
+	needs := map[hypervisor.Pool][]state.Disk{}
+	for _, p := range r.parts("") {
+		bytes, err := r.measureDisk(ctx, p.Disk)
+		if err != nil {
+			return nil, fmt.Errorf("disk %s: %w", p.Name, err)
+		}
+		sizes = append(sizes, bytes)
+		for _, at := range p.volumes() {
+			needs[at.Pool] = append(needs[at.Pool], p.Disk)
+		}
+	}
+	if len(sizes) == 0 {
+		return nil, fmt.Errorf("%w: %s has no disk to take", ErrInvalid, r.inst.Address)
+	}
+	byPath := func(a, b hypervisor.Pool) int { return strings.Compare(a.Path, b.Path) }
+	for _, pool := range slices.SortedFunc(maps.Keys(needs), byPath) {
+		if err := r.checkRoomForCopies(ctx, pool, needs[pool]); err != nil {
+			return nil, err
+		}
+	}
+	if err := r.beginAttempt(ctx); err != nil {
+		return nil, err
+	}
+	text, _ := json.Marshal(sizes) // Numbers always encode.
+	err := r.commitStep(ctx, stepSizesPrefix+r.lastAttempt()+" "+string(text))
+	parts := r.parts(r.lastAttempt())
+	for _, p := range parts {
+		for _, at := range p.volumes() {
+			if err == nil {
+				err = r.createLike(ctx, at, hypervisor.Volume{Format: disk.TraitsOf(at.Pool).Format, Bytes: p.Bytes})
+			}
+		}
+	}
+	return parts, err
+}
+
+// volumes returns the volumes that have to be created for the part.
+func (p part) volumes() []disk.Ref {
+	switch {
+	case p.isInstant():
+		return nil
+	case p.scratch.Name == "":
+		return []disk.Ref{p.to}
+	}
+	return []disk.Ref{p.to, p.scratch}
+}
+
+// takeFromDomain has the guest's QEMU take the parts, and commits how consistent they are.
+func (r *Runner) takeFromDomain(ctx context.Context, h hypervisor.Host, parts []part) error {
+	var copies []hypervisor.DiskCopy
+	instant, token := 0, r.lastAttempt()
+	for _, p := range parts {
+		copies = append(copies, hypervisor.DiskCopy{Path: p.Path, To: cmp.Or(p.scratch, p.to).Path()})
+		if p.isInstant() {
+			instant++
+		}
+	}
+	power, err := r.power(ctx, r.inst.Host)
+	if err == nil && power == hypervisor.PowerRunning && instant > 0 && instant < len(parts) {
+		err = r.commitStep(ctx, stepPausingPrefix+token)
+	}
+	if err != nil {
+		return err
+	}
+	var quiesced bool
+	progress := func(now hypervisor.JobProgress) { r.reportBytes("copying its disks", now) }
+	if len(parts) == 1 && instant == 0 && !areFiles(parts[0].to.Pool) {
+		quiesced, err = h.CopyDisk(ctx, r.inst.UUID, copies[0].Path, copies[0].To, progress)
+	} else {
+		quiesced, err = h.SnapshotDisks(ctx, r.inst.UUID, copies, progress)
+	}
+	switch {
+	case err != nil || power == hypervisor.PowerOff:
+		return err
+	case quiesced:
+		return r.commitStep(ctx, stepQuiesced+" "+token)
+	}
+	return r.commitStep(ctx, stepUnquiesced+" "+token)
+}
+
+// releaseGuest resumes a guest that the latest attempt may have left paused, thaws it, and ends its copies.
+func (r *Runner) releaseGuest(ctx context.Context) error {
+	h, err := r.claimedHost(ctx, r.inst.Host)
+	if err != nil {
+		return err
+	}
+	if token := r.lastAttempt(); r.isCommitted(stepPausingPrefix+token) && !r.isCommitted(stepCopiedPrefix+token) {
+		err := h.ResumeDomain(ctx, r.inst.UUID)
+		if err != nil && !errors.Is(err, hypervisor.ErrState) && !errors.Is(err, hypervisor.ErrNotFound) {
+			return err
+		}
+	}
+	return h.EndCopy(ctx, r.inst.UUID)
+}
+
+// deleteParts removes all traces of the attempts so far.
+func deleteParts(ctx context.Context, r *Runner) error {
+	if len(r.attempts()) == 0 {
+		return nil
+	}
+	if err := r.releaseGuest(ctx); err != nil {
+		return err
+	}
+	for _, token := range r.attempts() {
+		for _, p := range r.parts(token) {
+			h, err := r.storageHostFor(ctx, p.to.Host, p.to.Pool)
+			if err == nil && r.isCommitted(stepCopiedPrefix+token) {
+				err = disk.DropLabels(ctx, h, p.to.Pool, p.to.Name)
+			}
+			if err == nil && p.isInstant() {
+				err = disk.Delete(ctx, h, p.to.Pool, p.to.Name)
+			}
+			for _, at := range p.volumes() {
+				if err == nil {
+					err = r.deleteFile(ctx, at)
+				}
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// leftoverParts returns what an attempt may have made through a host that is dead.
+func (r *Runner) leftoverParts(token string) (left []state.Disk) {
+	for _, p := range r.parts(token) {
+		d := p.snapshot()
+		d.Pool = p.to.RecordedPool()
+		if left = append(left, d); p.scratch.Name != "" {
+			left = append(left, state.Disk{
+				Role: "scratch", Path: p.scratch.Path(), Format: disk.CopyFormat, Pool: p.scratch.RecordedPool(),
+			})
+		}
+	}
+	return left
+}
+
+func verifyParts(ctx context.Context, r *Runner) error {
+	token := r.lastAttempt()
+	s := &state.DiskSnapshot{Host: r.inst.Host, UUID: r.inst.UUID, Still: r.isCommitted(stepQuiesced + " " + token)}
+	if s.Running = s.Still || r.isCommitted(stepUnquiesced+" "+token); r.op.Volume != nil {
+		s.UUID = r.op.Volume.UUID
+	}
+	for _, p := range r.parts(token) {
+		taken := state.SnapshotPart{Pool: p.to.RecordedPool(), Disk: p.snapshot(), Of: state.BackupDisk{
+			Name: p.Name, Path: p.Path, Volume: p.Volume.UUID, Serial: p.Volume.Serial, Bytes: p.Bytes,
+			FirstPath: p.FirstPath,
+		}}
+		if recorded := r.inst.Disks[p.Index].Bytes; recorded > 0 { // It must fit the disk again, though LVM rounds up.
+			taken.Of.Bytes = min(p.Bytes, recorded)
+		}
+		if !p.isInstant() && !r.op.Snapshot.Temporary {
+			read, err := r.verifyCopy(ctx, p.to.Pool, taken.Disk)
+			if err != nil {
+				return fmt.Errorf("%s: %w", p.Name, err)
+			}
+			taken.Of.Digest, taken.Of.FileBytes = read.Digest, read.FileBytes
+		}
+		if s.Parts = append(s.Parts, taken); len(s.Parts) == 1 || s.Pool.Shared && !taken.Pool.Shared {
+			s.Pool, s.Disk, s.FileBytes = taken.Pool, taken.Disk, taken.Of.FileBytes
+		}
+	}
+	r.snapshot = s
+	return nil
+}

@@ -1,0 +1,70 @@
+package operation
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// volumeFromSnapshotSteps give a new or an unattached volume a file with the content of a snapshot's disk. As in an
+// import, each attempt has its own file.
+func volumeFromSnapshotSteps() []Step {
+	return []Step{
+		{Name: "fill", Does: "Copy the snapshot's disk into a new file, and grow that to the volume's size.",
+			Do: fillFromSnapshot, Undo: deleteFilledCopies, Committed: true, Final: true},
+		{Name: "label", Does: "Write the label that identifies the file if the record is lost.", Do: labelFilledVolume},
+	}
+}
+
+func restoreVolumeSteps() []Step {
+	return append(volumeFromSnapshotSteps(), Step{
+		Name: "unlabel", Does: "Delete the label of the old file, which goes to the trash.",
+		Do: func(ctx context.Context, r *Runner) error {
+			old := r.refOf(r.inst.Host, r.inst.Disks[0])
+			h, err := r.storageHostFor(ctx, old.Host, old.Pool)
+			if err != nil {
+				return err
+			}
+			return disk.DropLabels(ctx, h, old.Pool, old.Name)
+		},
+	})
+}
+
+func fillFromSnapshot(ctx context.Context, r *Runner) error {
+	if err := deleteFilledCopies(ctx, r); err != nil {
+		return err
+	}
+	v, s := r.op.Volume, r.op.SourceSnapshot()
+	p, err := s.Part(r.op.Backup.Disk)
+	switch {
+	case s.Disk.Path == "":
+		return fmt.Errorf("%w: %s is gone", ErrInvalid, s.Address)
+	case err != nil:
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
+	case p.Of.Bytes > v.Bytes:
+		return volumeTooSmall(v, s.Address, p.Of.Bytes)
+	}
+	at := disk.At(r.op.To, v.Pool, disk.MovedName(v.UUID, hypervisor.DiskVolume, 0, newToken(), v.Format))
+	if err := r.commitStep(ctx, state.StepFilling+at.Name); err != nil {
+		return err
+	}
+	one := state.Replacement{From: p.Of, To: state.NamedDisk{Disk: v.DiskFor(nil)}}
+	return r.fetchDisk(ctx, []*state.Backup{s.AsBackup()}, one, at)
+}
+
+// deleteFilledCopies is deleteFilledFiles, and also deletes the files that they were being converted from.
+func deleteFilledCopies(ctx context.Context, r *Runner) error {
+	for _, name := range r.op.FilledFiles() {
+		err := r.changeDomain(ctx, r.op.To, func(h hypervisor.Host) error { return h.EndCopy(ctx, r.inst.UUID) })
+		if err == nil {
+			err = r.deleteFile(ctx, layerRef(disk.At(r.op.To, r.op.Volume.Pool, name), 0))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return deleteFilledFiles(ctx, r)
+}
