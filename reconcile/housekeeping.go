@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -93,8 +94,21 @@ func (c *Controller) hostsReaching(st state.State, host spec.Address, pool state
 			hosts = append(hosts, a)
 		}
 	}
+	if seen := c.LastObservation(); seen != nil && pool.Traits().Networked {
+		// If the pool hangs, every host that is tried costs a timeout.
+		usable := slices.DeleteFunc(slices.Clone(hosts), func(a spec.Address) bool {
+			o := seen.Hosts[a]
+			return o == nil || !o.Claimed || o.PoolProblem(pool.Path) != nil
+		})
+		if len(usable) == 0 {
+			return hosts[:1]
+		}
+		return usable[:min(len(usable), maxHostsForNetworkedPool)]
+	}
 	return hosts
 }
+
+const maxHostsForNetworkedPool = 3
 
 // openClaimedHost opens a host and verifies that it is claimed by this cluster, and not by a later epoch.
 func (c *Controller) openClaimedHost(

@@ -14,7 +14,38 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestSecretsAreCountedByKey: fence options count as user data does, and what another key sealed has no name.
+func cephPool() spec.Pool {
+	return spec.Pool{
+		Address: "pool.vms", Name: "vms", Type: spec.PoolRBD, Path: "rbd:vms", Shared: true,
+		Ceph: &spec.Ceph{Monitors: []string{"127.0.0.1"}, User: "np", Key: spec.NewSecret("AAAA")},
+	}
+}
+
+func TestViewerHasCephKeyUsedOnlyAtAddressesInForce(t *testing.T) {
+	h := newFixture(t)
+	with := func(edit func(*spec.Spec)) *wire.Spec {
+		s := fleet(0, "")
+		s.Pools = []spec.Pool{cephPool()}
+		edit(s)
+		return h.encoded(s)
+	}
+	same := with(func(*spec.Spec) {})
+	h.apply(h.as(state.Operator), same, "q1")
+	for i, s := range []*wire.Spec{
+		same,
+		with(func(s *spec.Spec) { s.Hosts[0].URI, s.Pools = "sim://other", nil }),
+		with(func(s *spec.Spec) { s.Pools[0].Ceph.Monitors = []string{"127.0.0.2"} }),
+	} {
+		for _, role := range []state.Role{state.Viewer, state.Operator} {
+			_, err := h.as(role).Plan(t.Context(), wire.PlanRequest{Spec: s})
+			if refused := err != nil; refused != (i > 0 && role == state.Viewer) {
+				t.Errorf("spec %d as %s: %v", i, role, err)
+			}
+		}
+	}
+}
+
+// TestSecretsAreCountedByKey: all kinds of secrets count, and what another key sealed has no name.
 func TestSecretsAreCountedByKey(t *testing.T) {
 	h := newFixture(t)
 	fenced := func(userData string) *spec.Spec {
@@ -22,6 +53,7 @@ func TestSecretsAreCountedByKey(t *testing.T) {
 		s.Hosts[0].Fence = &spec.Fence{
 			Agent: "fence_ipmilan", Options: map[string]spec.Secret{"password": spec.NewSecret("p")},
 		}
+		s.Pools = []spec.Pool{cephPool()}
 		return s
 	}
 	h.apply(h.as(state.Operator), h.encoded(fenced("first")), "q1")
@@ -35,7 +67,7 @@ func TestSecretsAreCountedByKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := &wire.SecretKeys{
-		Revision: 3, Keys: []wire.SecretKey{{ID: "", Older: 2}, {ID: h.key.Keys()[0].ID, InForce: 2, Older: 2}},
+		Revision: 3, Keys: []wire.SecretKey{{ID: "", Older: 3}, {ID: h.key.Keys()[0].ID, InForce: 3, Older: 3}},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)

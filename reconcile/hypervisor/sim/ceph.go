@@ -14,7 +14,7 @@ import (
 
 var (
 	// errCephTimeout is how libvirt's storage driver gives up, after Options.CephWait.
-	errCephTimeout = &hypervisor.PoolError{Fault: hypervisor.PoolBroken, Err: errors.New("connection timed out")}
+	errCephTimeout = &hypervisor.PoolError{Fault: hypervisor.PoolCephSilent, Err: errors.New("connection timed out")}
 	// errAwaitsCeph parks a call until Ceph answers, because QEMU never gives up. The call must have changed nothing.
 	errAwaitsCeph = fmt.Errorf("%w: QEMU waits for Ceph", hypervisor.ErrState)
 )

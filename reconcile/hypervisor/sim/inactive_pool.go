@@ -42,9 +42,13 @@ func (c *conn) PeekPool(ctx context.Context, want hypervisor.Pool) (hypervisor.P
 	})
 }
 
-// ConfirmPool reports whether a shared pool is mounted and has a file.
+// ConfirmPool reports whether a shared pool is mounted and has a file, or whether a Ceph pool answers.
 func (c *conn) ConfirmPool(ctx context.Context, want hypervisor.Pool, name string) (bool, error) {
 	return call(ctx, c, "EnsurePool", func(t *txn) (bool, error) {
+		if name == "" {
+			_, err := t.w.findPool(c.host, want)
+			return err == nil, err
+		}
 		_, err := t.w.findVolume(c.host, want, name)
 		return err == nil, nil
 	})
