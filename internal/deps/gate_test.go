@@ -14,11 +14,21 @@ var deleters = map[string][]string{
 		"reconcile/operation/timed.go: DeleteVolume", // It only adds a deadline.
 	},
 	"StorageVolDelete": {
+		"reconcile/hypervisor/libvirt/ceph_volumes.go: removeImage",
 		"reconcile/hypervisor/libvirt/volumes.go: deleteVolumeRef",
 		"reconcile/hypervisor/libvirt/pools_access.go: probePermissions", // It deletes what it has just created.
 		"reconcile/hypervisor/libvirt/leases_probe.go: deleteProbeFiles", // It can name only a probe's own files.
 	},
+	"removeImage": {
+		"reconcile/hypervisor/libvirt/ceph_volumes.go: deleteCephVolume",
+		"reconcile/hypervisor/libvirt/ceph_pools.go: check", // It deletes its own test images.
+	},
+	"deleteCephVolume": {
+		"reconcile/hypervisor/libvirt/volumes.go: DeleteVolume",
+		"reconcile/hypervisor/libvirt/ceph_volumes.go: cloneOrCopy", // It deletes the base of a clone that was never made.
+	},
 	"deleteVolumeRef": {
+		"reconcile/hypervisor/libvirt/staging.go: removeFile", // It deletes the temporary files of copies.
 		"reconcile/hypervisor/libvirt/volumes.go: DeleteVolume",
 		"reconcile/hypervisor/libvirt/pools_access.go: withTestFile", // It deletes its own test files.
 	},

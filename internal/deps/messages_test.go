@@ -19,6 +19,7 @@ import (
 var messageReaders = map[string]string{
 	"libvirt.probeTries":           "it only decides how often to ask, and reads no word",
 	"fencing.isRecorded":           "it avoids recording the same reason twice",
+	"reply.IsAboutMonitors":        "it reads no word, and only chooses between two explanations",
 	"reply.refusalByQEMU":          "QEMU has neither error codes nor translations",
 	"hypervisor.UnreachableReason": "it removes our own prefix for display",
 	"reconcile.commitParked":       "it avoids recording the same reason twice",

@@ -1,11 +1,19 @@
 package hypervisor
 
+import "regexp"
+
 // The faults of Ceph pools.
 const (
-	PoolCephSilent   PoolFault = "Ceph doesn't answer"
-	PoolCephLogin    PoolFault = "Ceph refuses the login"
-	PoolCephNoLogin  PoolFault = "no login is known for it"
-	PoolCephNoPool   PoolFault = "Ceph has no such pool"
-	PoolCephNoDriver PoolFault = "libvirt has no driver for Ceph"
-	PoolCephNoQEMU   PoolFault = "QEMU has no driver for Ceph"
+	PoolCephSilent   PoolFault = "the host answers, but Ceph doesn't answer it in time"
+	PoolCephLogin    PoolFault = "Ceph refuses the user or the key, or a monitor's name is unknown"
+	PoolCephNoLogin  PoolFault = "neither a pool block nor the host says how to log in to Ceph"
+	PoolCephNoPool   PoolFault = "Ceph has no such pool, or the user may not use it"
+	PoolCephNoDriver PoolFault = "libvirt's storage driver for RBD is not installed"
+	PoolCephNoQEMU   PoolFault = "QEMU's block driver for RBD is not installed"
 )
+
+var cloneParent = regexp.MustCompile(`^np-(image|[0-9a-f-]{36}-snapshot)-[^@]*$`)
+
+// IsCloneParent reports whether a volume's name is that of a cached image or of a snapshot's copy, which never change
+// once they are complete. In a Ceph pool, only these are cloned directly, and deleted together with their RBD snapshots.
+func IsCloneParent(name string) bool { return cloneParent.MatchString(name) }

@@ -2,6 +2,7 @@ package hypervisor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 )
 
@@ -30,8 +31,13 @@ func (e *PoolError) Error() string {
 	return fmt.Sprintf("the pool isn't usable: %s (%v); `novaplan doctor` says how to mend it", e.Fault, e.Err)
 }
 
-// Unwrap returns ErrRefused and the host's message.
-func (e *PoolError) Unwrap() []error { return []error{ErrRefused, e.Err} }
+// Unwrap returns the host's message, and ErrRefused unless the outcome is unknown, as after a change that has hung.
+func (e *PoolError) Unwrap() []error {
+	if errors.Is(e.Err, ErrUnknown) {
+		return []error{e.Err}
+	}
+	return []error{ErrRefused, e.Err}
+}
 
 // PoolAccess describes how the files of a pool are shared between libvirt and QEMU.
 type PoolAccess struct {

@@ -23,10 +23,11 @@ type Fixture struct {
 	// Unreachable is a target at which nothing answers.
 	Unreachable hypervisor.Target
 
-	SharedPool  hypervisor.Pool // visible to both hosts
-	LocalPool   hypervisor.Pool // each host has its own at that path
-	MissingPool hypervisor.Pool // shared, and its directory doesn't exist
-	Bridge      string          // a bridge that both hosts have; "" skips NICs
+	SharedPool  hypervisor.Pool   // visible to both hosts
+	LocalPool   hypervisor.Pool   // each host has its own at that path
+	MissingPool hypervisor.Pool   // shared, and its directory doesn't exist
+	Pools       []hypervisor.Pool // of any type, for the group Pools; both hosts see those that are Shared
+	Bridge      string            // a bridge that both hosts have; "" skips NICs
 
 	VirtType string // of the guests
 	Arch     string
@@ -49,6 +50,7 @@ func Run(t *testing.T, open func(t *testing.T) Fixture, only ...string) {
 		{"BootMark", testBootMark},
 		{"Unreachable", testUnreachable},
 		{"Storage", testStorage},
+		{"Pools", testPools},
 		{"Files", testFiles},
 		{"Transfers", testTransfers},
 		{"Define", testDefine},

@@ -14,6 +14,10 @@ import (
 
 // MeasureCopy implements hypervisor.Backups. libvirt doesn't tell whether a file is compressed, so the tables are read.
 func (h *host) MeasureCopy(ctx context.Context, pool hypervisor.Pool, name string) (int64, error) {
+	if !pool.Type().Traits().Files { // QEMU may see no holes there.
+		volume, err := h.GetVolume(ctx, pool, name)
+		return volume.Bytes, err
+	}
 	action := "measure volume " + path.Join(pool.Path, name)
 	ref, err := h.lookupVolume(ctx, pool, name)
 	if err != nil {

@@ -2,16 +2,109 @@ package libvirt
 
 import (
 	"context"
+	"fmt"
+	"path"
+	"time"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
 // CopyVolume implements hypervisor.RawPools.
-func (h *host) CopyVolume(context.Context, string, hypervisor.Content, hypervisor.Content, func(hypervisor.JobProgress)) error {
-	return hypervisor.ErrUnsupported
+func (h *host) CopyVolume(
+	ctx context.Context, id string, from, to hypervisor.Content, progress func(hypervisor.JobProgress),
+) error {
+	action := "fill " + to.Path
+	if from.Path == to.Path {
+		return h.failAs(action, hypervisor.ErrRefused, "it is its own source")
+	}
+	volume, err := h.volumeAt(ctx, to.Path)
+	if err != nil {
+		return err
+	}
+	if to.Format != "qcow2" && volume.FileBytes > 0 { // libvirt guesses the format from the content.
+		volume.Bytes = wholeSectors(volume.FileBytes)
+	}
+	return h.failChange(action, h.withStaging(ctx, copierID(id), func(s staging) error {
+		return s.fill(ctx, domainxml.CopierSource{Path: from.Path, Format: from.Format},
+			domainxml.CopierSource{Path: to.Path, Format: to.Format}, volume.Bytes, progress)
+	}))
 }
 
-// StartMark implements hypervisor.RawPools.
-func (h *host) StartMark(context.Context, string) (string, error) {
-	return "", hypervisor.ErrUnsupported
+func (h *host) volumeAt(ctx context.Context, file string) (hypervisor.Volume, error) {
+	return h.GetVolume(ctx, hypervisor.Pool{Path: path.Dir(file)}, path.Base(file))
+}
+
+// fill copies a volume, or zeros if it has no path, into one that is bytes long. QEMU mirrors only between disks of
+// equal size, so it copies an empty overlay of that size, which also keeps it from writing to the source.
+func (s staging) fill(
+	ctx context.Context, from, to domainxml.CopierSource, bytes int64, progress func(hypervisor.JobProgress),
+) error {
+	return s.withFile(ctx, "qcow2", bytes, func(overlay domainxml.CopierSource, _ golibvirt.StorageVol) error {
+		if from.Path != "" {
+			overlay.Base = &from
+		}
+		return s.h.copyByMirror(ctx, s.id, overlay, to, progress)
+	})
+}
+
+// copyByMirror has a temporary domain mirror a disk. QEMU flushes the target before it calls a mirror ready, and nothing
+// writes to the source, so the copy is then complete.
+func (h *host) copyByMirror(
+	ctx context.Context, id uuid.UUID, from, to domainxml.CopierSource, progress func(hypervisor.JobProgress),
+) error {
+	target, err := h.withLogins(ctx, to.MirrorXML())
+	if err != nil {
+		return err
+	}
+	from.Sparse = true
+	err = h.onCopier(ctx, id, []domainxml.CopierSource{from}, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+		if err := checkBaseFits(rpc, dom, from); err != nil {
+			return err
+		}
+		if err := rpc.DomainBlockCopy(dom, domainxml.CopierDisk(0), target, nil, mirrorFlags); err != nil {
+			return err
+		}
+		for wait := 5 * time.Millisecond; pause(ctx, wait); wait = min(2*wait, progressInterval/5) {
+			if done, err := pollMirror(rpc, dom, to.Path, progress); done || err != nil {
+				return err
+			}
+		}
+		return ctx.Err()
+	})
+	if err != nil {
+		return h.explainMirror(ctx, to.Path, err)
+	}
+	return nil
+}
+
+// checkBaseFits refuses an overlay that would cut off the end of its base.
+func checkBaseFits(rpc *golibvirt.Libvirt, dom golibvirt.Domain, overlay domainxml.CopierSource) error {
+	if overlay.Base == nil || overlay.Base.Length > 0 {
+		return nil
+	}
+	records, err := rpc.ConnectGetAllDomainStats([]golibvirt.Domain{dom}, uint32(golibvirt.DomainStatsBlock),
+		uint32(golibvirt.ConnectGetAllDomainsStatsBacking))
+	if err != nil {
+		return err
+	}
+	var room, needed int64
+	for _, r := range records {
+		room, needed = typedParams(r.Params).integer("block.0.capacity"), typedParams(r.Params).integer("block.1.capacity")
+	}
+	if needed > room || room == 0 {
+		return fmt.Errorf("%w: it has %d bytes, and %s has %d", hypervisor.ErrRefused, room, overlay.Base.Path, needed)
+	}
+	return nil
+}
+
+// helperID returns a new UUID for a copier that no later call has to find. libvirt keeps a log for each name, which is
+// made of the first four bytes, so these repeat.
+func (h *host) helperID() uuid.UUID {
+	id := uuid.New()
+	copy(id[:], []byte{0, 0, 0, byte(h.helpers.Add(1))})
+	return id
 }

@@ -22,6 +22,7 @@ func (h *host) BackUpDisks(
 	for _, d := range disks {
 		paths = append(paths, d.Path)
 	}
+	ctx = h.apartIfOnCeph(ctx, id, paths...)
 	err = h.withOpenDisks(ctx, "back up", id, paths, func(dom golibvirt.Domain, open []openDisk) error {
 		copies := make([]backupCopy, len(open))
 		for i := range open {
@@ -64,6 +65,7 @@ func (h *host) MergeCopies(
 	ctx context.Context, id string, copies []string, to string, progress func(hypervisor.JobProgress),
 ) error {
 	chain := []domainxml.CopierSource{{Path: copies[0], Format: "qcow2", Backing: copies[1:]}}
+	chain[0].Sparse, ctx = isInCeph(to), h.apartIfOnCeph(ctx, "", to)
 	return h.failChange("merge into "+to, h.withCopier(ctx, copierID(id), chain, func(dom golibvirt.Domain) error {
 		_, err := h.copyActiveDisk(ctx, dom, domainxml.CopierDisk(0), to, progress)
 		return err
@@ -135,9 +137,10 @@ func (h *host) withOpenDisks(
 	}
 	var sources []domainxml.CopierSource
 	for i := range disks {
+		disks[i].Sparse = ctx.Value(apartKey{}) != nil && !disks[i].ReadOnly // QEMU sees no holes in a clone.
 		disks[i].dev, sources = domainxml.CopierDisk(i), append(sources, disks[i].CopierSource)
 	}
-	return h.failChange(action, h.withCopier(ctx, copierID(id), sources, func(copier golibvirt.Domain) error {
-		return fn(copier, disks)
+	return h.failChange(action, h.whileUnstarted(ctx, dom, decoded.Name, sources, func() error {
+		return h.withCopier(ctx, copierID(id), sources, func(copier golibvirt.Domain) error { return fn(copier, disks) })
 	}))
 }

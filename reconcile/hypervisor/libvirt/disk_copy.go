@@ -21,6 +21,7 @@ import (
 func (h *host) CopyDisk(
 	ctx context.Context, id, disk, to string, progress func(hypervisor.JobProgress),
 ) (quiesced bool, err error) {
+	ctx = h.apartIfOnCeph(ctx, id, disk, to)
 	err = h.withOpenDisks(ctx, "copy disk "+disk+" of", id, []string{disk},
 		func(dom golibvirt.Domain, open []openDisk) (err error) {
 			quiesced, err = h.copyActiveDisk(ctx, dom, open[0].dev, to, progress)
@@ -32,13 +33,16 @@ func (h *host) CopyDisk(
 func (h *host) copyActiveDisk(
 	ctx context.Context, dom golibvirt.Domain, dev, to string, progress func(hypervisor.JobProgress),
 ) (quiesced bool, err error) {
+	if traits := hypervisor.TypeOf(to).Traits(); !traits.Files { // A backup job can't write there.
+		return h.mirrorDisk(ctx, dom, dev, hypervisor.Content{Path: to, Format: traits.Format}, progress)
+	}
 	begin := func(rpc *golibvirt.Libvirt) error {
 		return rpc.DomainBackupBegin(dom, storagexml.EncodeBackup(dev, to), nil,
 			golibvirt.DomainBackupBeginReuseExternal)
 	}
 	quiesced, err = h.whileQuiesced(ctx, dom, func() error { return h.do(ctx, begin) })
 	if reply.HasCode(err, golibvirt.ErrOperationUnsupported) {
-		return h.mirrorDisk(ctx, dom, dev, to, progress)
+		return h.mirrorDisk(ctx, dom, dev, hypervisor.Content{Path: to, Format: "qcow2"}, progress)
 	}
 	if err != nil {
 		return false, err
@@ -53,20 +57,35 @@ func (h *host) copyActiveDisk(
 func (h *host) withCopier(
 	ctx context.Context, id uuid.UUID, disks []domainxml.CopierSource, fn func(golibvirt.Domain) error,
 ) error {
-	info, err := h.HostInfo(ctx)
+	return h.onCopier(ctx, id, disks, func(_ *golibvirt.Libvirt, dom golibvirt.Domain) error { return fn(dom) })
+}
+
+// onCopier is withCopier for calls on the copier's own connection, which can't reach a later copier with its UUID.
+func (h *host) onCopier(
+	ctx context.Context, id uuid.UUID, disks []domainxml.CopierSource, fn func(*golibvirt.Libvirt, golibvirt.Domain) error,
+) error {
+	shared, err := h.supervisor.session(ctx)
+	if err != nil {
+		return err
+	}
+	info, err := h.HostInfo(hypervisor.WithMaxAge(ctx, time.Minute))
 	if err != nil {
 		return err
 	}
 	if len(info.VirtTypes) == 0 {
 		return fmt.Errorf("%w: the host has no QEMU that works", hypervisor.ErrUnsupported)
 	}
-	text := domainxml.CopierXML(info.VirtTypes[0], id.String(), disks)
+	text, err := h.withLogins(ctx, domainxml.CopierXML(info.VirtTypes[0], id.String(), disks))
+	if err != nil {
+		return err
+	}
 	return h.withOwnSession(ctx, closeOnCancel, func(s *session) error {
+		go s.endWith(shared)
 		dom, err := s.rpc.DomainCreateXML(text, golibvirt.DomainStartPaused|golibvirt.DomainStartAutodestroy)
 		if err != nil {
 			return err
 		}
-		return errors.Join(fn(dom), stopCopier(ctx, s.rpc, dom))
+		return errors.Join(fn(s.rpc, dom), stopCopier(ctx, s.rpc, dom))
 	})
 }
 
@@ -135,13 +154,13 @@ func (h *host) EndCopy(ctx context.Context, id string) error {
 	if err := h.thawIfFrozen(ctx, dom); err != nil { // The guest can't wait for the rest.
 		return h.failChange(action, err)
 	}
-	copier := golibvirt.Domain{UUID: golibvirt.UUID(copierID(id))}
-	err = h.do(ctx, func(rpc *golibvirt.Libvirt) error {
-		return rpc.DomainDestroyFlags(copier, golibvirt.DomainDestroyDefault)
-	})
-	if err != nil && !isNotFound(err) && !reply.HasCode(err, golibvirt.ErrOperationInvalid) { // It was ending already.
+	if err := h.endCopier(ctx, copierID(id)); err != nil {
 		return h.failChange(action, err)
 	}
+	if pool, known := h.knownPool(stagingDir); known {
+		staging{h, copierID(id), pool}.sweep(ctx)
+	}
+	ctx = h.apartIfOnCeph(ctx, id)
 	if err := h.onBitmaps(ctx, dom, bitmaps.forget); errors.As(err, new(*lostError)) {
 		return h.failChange(action, err)
 	}
@@ -159,4 +178,15 @@ func (h *host) EndCopy(ctx context.Context, id string) error {
 		}
 	}
 	return h.failChange(action, h.endMirrors(ctx, dom))
+}
+
+// endCopier ends a temporary domain, if it exists.
+func (h *host) endCopier(ctx context.Context, id uuid.UUID) error {
+	err := h.do(ctx, func(rpc *golibvirt.Libvirt) error {
+		return rpc.DomainDestroyFlags(golibvirt.Domain{UUID: golibvirt.UUID(id)}, golibvirt.DomainDestroyDefault)
+	})
+	if isNotFound(err) || reply.HasCode(err, golibvirt.ErrOperationInvalid) { // It was ending already.
+		return nil
+	}
+	return err
 }

@@ -10,19 +10,45 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
-// mirrorDisk copies a disk on a libvirt before 7.2, which has no backups. QEMU keeps a mirror of the disk up to date,
+const mirrorFlags = golibvirt.DomainBlockCopyReuseExt | golibvirt.DomainBlockCopyTransientJob
+
+// startMirror begins to mirror a disk. QEMU wants a target of the same size, but a logical volume consists of whole
+// extents. So it gets the first part of a larger volume, and the rest is zeroed beforehand.
+func (h *host) startMirror(ctx context.Context, dom golibvirt.Domain, dev string, to hypervisor.Content) error {
+	target := domainxml.CopierSource{Path: to.Path, Format: to.Format}
+	if traits := hypervisor.TypeOf(to.Path).Traits(); !traits.Files {
+		volume, err := h.volumeAt(ctx, to.Path)
+		if err != nil {
+			return err
+		}
+		size, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (int64, error) { return diskSize(rpc, dom, dev) })
+		if target.Format = traits.Format; err == nil && size < volume.Bytes {
+			rest := domainxml.CopierSource{Path: to.Path, Offset: size, Length: volume.Bytes - size}
+			target.Length, err = size, h.withStaging(ctx, copierID(to.Path), func(s staging) error {
+				return s.fill(ctx, domainxml.CopierSource{}, rest, rest.Length, nil)
+			})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	text, err := h.withLogins(ctx, target.MirrorXML())
+	if err != nil {
+		return err
+	}
+	return h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.DomainBlockCopy(dom, dev, text, nil, mirrorFlags) })
+}
+
+// mirrorDisk copies a disk where a backup job can't, as before libvirt 7.2. QEMU keeps a mirror of the disk up to date,
 // and the copy shows the instant at which it stops doing so.
 func (h *host) mirrorDisk(
-	ctx context.Context, dom golibvirt.Domain, dev, to string, progress func(hypervisor.JobProgress),
+	ctx context.Context, dom golibvirt.Domain, dev string, to hypervisor.Content, progress func(hypervisor.JobProgress),
 ) (quiesced bool, err error) {
-	err = h.do(ctx, func(rpc *golibvirt.Libvirt) error {
-		return rpc.DomainBlockCopy(dom, dev, storagexml.EncodeMirror(to, "qcow2"), nil,
-			golibvirt.DomainBlockCopyReuseExt|golibvirt.DomainBlockCopyTransientJob)
-	})
-	if err != nil {
+	if err := h.startMirror(ctx, dom, dev, to); err != nil {
 		return false, err
 	}
 	err = h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
@@ -43,15 +69,24 @@ func (h *host) mirrorDisk(
 	if err != nil && ctx.Err() != nil {
 		return false, &lostError{ctx.Err()} // The mirror goes on.
 	}
+	return quiesced, h.explainMirror(ctx, to.Path, err)
+}
+
+// explainMirror looks at the pool of a mirror that has ended with err, which may be nil. libvirt doesn't say why a
+// mirror has failed, nor whether its last writes have.
+func (h *host) explainMirror(ctx context.Context, to string, err error) error {
 	if err != nil && !errors.Is(err, hypervisor.ErrAborted) {
-		return false, err
+		return err
 	}
-	// libvirt doesn't say why a mirror has failed, nor whether its last writes have.
+	if !hypervisor.TypeOf(to).Traits().Files { // A logical volume has its room, and a full Ceph hangs.
+		_, readErr := h.volumeAt(ctx, to)
+		return cmp.Or(readErr, err)
+	}
 	pool, readErr := h.EnsurePool(ctx, hypervisor.Pool{Path: path.Dir(to)})
 	if readErr == nil && (pool.Available < 1<<20 || err != nil && mayBeFull(pool)) {
-		return false, fmt.Errorf("%w: the copy ended with %d MiB free", hypervisor.ErrNoSpace, pool.Available>>20)
+		return fmt.Errorf("%w: the copy ended with %d MiB free", hypervisor.ErrNoSpace, pool.Available>>20)
 	}
-	return quiesced, cmp.Or(err, readErr)
+	return cmp.Or(err, readErr)
 }
 
 // finishMirror waits until a mirror has received the guest's last writes and has ended.

@@ -26,6 +26,7 @@ func (h *host) moveDisks(action, id string, fn func(golibvirt.Domain) error) err
 func (h *host) MirrorDisk(
 	ctx context.Context, id string, m hypervisor.Mirror, progress func(hypervisor.JobProgress),
 ) error {
+	ctx = h.apartIfOnCeph(ctx, id, m.From, m.To)
 	return h.moveDisks("mirror "+m.From, id, func(dom golibvirt.Domain) error {
 		if err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { return activateDisks(rpc, dom) }); err != nil {
 			return err
@@ -36,6 +37,7 @@ func (h *host) MirrorDisk(
 
 // PivotDisk implements hypervisor.DiskMoves.
 func (h *host) PivotDisk(ctx context.Context, id string, m hypervisor.Mirror) error {
+	ctx = h.apartIfOnCeph(ctx, id, m.From, m.To)
 	return h.moveDisks("make "+m.To+" a disk", id, func(dom golibvirt.Domain) error {
 		return h.pivotDisk(ctx, dom, m)
 	})
@@ -52,10 +54,7 @@ func (h *host) RepointDisks(ctx context.Context, id string, files []hypervisor.D
 		if err != nil || edited == text {
 			return err
 		}
-		return h.do(ctx, func(rpc *golibvirt.Libvirt) error {
-			_, err := rpc.DomainDefineXMLFlags(edited, 0)
-			return err
-		})
+		return h.defineXML(ctx, edited)
 	})
 }
 
@@ -93,10 +92,10 @@ func (h *host) repointed(ctx context.Context, text string, files []hypervisor.Di
 			byDevice[disk.Dev] = files[i].To
 		}
 	}
-	if len(byDevice) == 0 {
-		return text, nil
+	if text, err = domainxml.Repoint(text, byDevice); err != nil {
+		return "", err
 	}
-	return domainxml.Repoint(text, byDevice)
+	return domainxml.FitDrivers(text, files) // A pivot may have changed the path already.
 }
 
 // readMigratableXML returns the domain's XML as a migration sends it, with passwords. The disks that it takes along are

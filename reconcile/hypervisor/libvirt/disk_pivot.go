@@ -10,7 +10,6 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
 // mirrorState is the state of a mirror in the live XML. Only that tells reliably whether it is in step, and whether the
@@ -24,24 +23,22 @@ type mirrorState struct {
 func parseMirror(text, to string) (state mirrorState, err error) {
 	var doc struct {
 		Disks []struct {
-			Source struct {
-				File string `xml:"file,attr"`
-			} `xml:"source"`
+			Source domainxml.Source `xml:"source"`
 			Target struct {
 				Dev string `xml:"dev,attr"`
 			} `xml:"target"`
 			Mirror struct {
-				File  string `xml:"file,attr"`
-				Ready string `xml:"ready,attr"`
+				Source domainxml.Source `xml:"source"`
+				Ready  string           `xml:"ready,attr"`
 			} `xml:"mirror"`
 		} `xml:"devices>disk"`
 	}
 	err = xml.Unmarshal([]byte(text), &doc)
 	for _, disk := range doc.Disks {
 		switch to {
-		case disk.Source.File:
+		case disk.Source.Path():
 			state.pivoted = true
-		case disk.Mirror.File:
+		case disk.Mirror.Source.Path():
 			state.dev, state.ready = disk.Target.Dev, disk.Mirror.Ready
 		}
 	}
@@ -72,22 +69,27 @@ func (h *host) syncMirror(
 	if err != nil {
 		return err
 	}
-	return h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
-		state, err := readMirror(rpc, dom, m.To)
-		switch {
-		case err != nil, state.pivoted, state.ready == "yes", state.ready == "pivot":
-			return true, err
-		case state.dev == "":
-			return false, fmt.Errorf("%w: the copy ended before it was whole: is its pool full?", hypervisor.ErrAborted)
-		}
-		_, _, _, done, total, err := rpc.DomainGetBlockJobInfo(dom, state.dev, 0)
-		if err == nil && progress != nil {
-			progress(hypervisor.JobProgress{
-				BytesTotal: int64(total), BytesDone: int64(done), BytesRemaining: int64(total - done),
-			})
-		}
-		return false, err
-	})
+	return h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) { return pollMirror(rpc, dom, m.To, progress) })
+}
+
+// pollMirror reports whether the mirror into a volume is in step.
+func pollMirror(
+	rpc *golibvirt.Libvirt, dom golibvirt.Domain, to string, progress func(hypervisor.JobProgress),
+) (bool, error) {
+	state, err := readMirror(rpc, dom, to)
+	switch {
+	case err != nil, state.pivoted, state.ready == "yes", state.ready == "pivot":
+		return true, err
+	case state.dev == "":
+		return false, fmt.Errorf("%w: the copy ended before it was whole: is its pool full?", hypervisor.ErrAborted)
+	}
+	_, _, _, done, total, err := rpc.DomainGetBlockJobInfo(dom, state.dev, 0)
+	if err == nil && progress != nil {
+		progress(hypervisor.JobProgress{
+			BytesTotal: int64(total), BytesDone: int64(done), BytesRemaining: int64(total - done),
+		})
+	}
+	return false, err
 }
 
 func (h *host) beginMirror(ctx context.Context, dom golibvirt.Domain, live string, m hypervisor.Mirror) error {
@@ -102,10 +104,7 @@ func (h *host) beginMirror(ctx context.Context, dom golibvirt.Domain, live strin
 	if err := h.refuseDiskWhilePaused(ctx, dom); err != nil {
 		return err
 	}
-	flags := golibvirt.DomainBlockCopyReuseExt | golibvirt.DomainBlockCopyTransientJob
-	return h.do(ctx, func(rpc *golibvirt.Libvirt) error {
-		return rpc.DomainBlockCopy(dom, decoded.Disks[i].Dev, storagexml.EncodeMirror(m.To, m.Format), nil, flags)
-	})
+	return h.startMirror(ctx, dom, decoded.Disks[i].Dev, hypervisor.Content{Path: m.To, Format: m.Format})
 }
 
 // pivotDisk is hypervisor.DiskMoves.PivotDisk.

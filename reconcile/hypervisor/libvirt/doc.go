@@ -16,6 +16,7 @@
 //
 // Files that share a prefix share a subject: found_* inspect domains and storage that novaplan didn't make, without
 // lasting changes, and route_* find the route for a migration's data by experiment. leases* put questions to sanlock.
+// ceph_* keep the volumes of Ceph pools, with as few scans as the truth allows; start with ceph_calls.go.
 //
 // errors.go maps every error to a sentinel of the port. A call that was never sent is ErrUnreachable, a change that was
 // sent but not answered is ErrUnknown, and package reply interprets libvirt's own errors.

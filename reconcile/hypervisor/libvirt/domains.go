@@ -19,6 +19,13 @@ import (
 func (h *host) changeDomain(
 	ctx context.Context, action, id string, fn func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error,
 ) error {
+	return h.changeDomainDirectly(h.apartIfOnCeph(ctx, id), action, id, fn)
+}
+
+// changeDomainDirectly is changeDomain for a call that must not queue behind those that wait for Ceph.
+func (h *host) changeDomainDirectly(
+	ctx context.Context, action, id string, fn func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error,
+) error {
 	action = action + " domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
@@ -155,6 +162,13 @@ func (h *host) readDefinition(ctx context.Context, dom golibvirt.Domain) (string
 }
 
 func (h *host) defineXML(ctx context.Context, text string) error {
+	text, err := h.withLogins(ctx, text)
+	if err != nil {
+		return err
+	}
+	if strings.Contains(text, "rbd") {
+		_, _ = h.decodeDomain(ctx, text) // It notes whether the domain is on Ceph.
+	}
 	return h.do(ctx, func(rpc *golibvirt.Libvirt) error {
 		_, err := rpc.DomainDefineXMLFlags(text, 0)
 		return err

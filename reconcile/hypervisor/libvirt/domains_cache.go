@@ -77,13 +77,15 @@ func (h *host) beginListing(ctx context.Context, listed []golibvirt.DomainStatsR
 	if err != nil {
 		return l
 	}
-	var active, inactive []golibvirt.Domain
+	var active, onCeph, inactive []golibvirt.Domain
 	exists := map[golibvirt.UUID]bool{}
 	for _, r := range listed {
-		if exists[r.Dom.UUID] = true; stateFromStats(r).isActive() {
-			active = append(active, r.Dom)
-		} else {
+		if exists[r.Dom.UUID] = true; !stateFromStats(r).isActive() {
 			inactive = append(inactive, r.Dom)
+		} else if h.mayBeOnCeph(ctx, r.Dom) { // While Ceph hangs, a question about its disks would make QEMU hang too.
+			onCeph = append(onCeph, r.Dom)
+		} else {
+			active = append(active, r.Dom)
 		}
 	}
 	const size = golibvirt.DomainStatsVCPU | golibvirt.DomainStatsBalloon
@@ -91,11 +93,12 @@ func (h *host) beginListing(ctx context.Context, listed []golibvirt.DomainStatsR
 	var wait sync.WaitGroup
 	wait.Go(func() {
 		running = h.tryReadStats(ctx, s, active, size|golibvirt.DomainStatsInterface|golibvirt.DomainStatsBlock)
+		running = append(running, h.tryReadStats(ctx, s, onCeph, size|golibvirt.DomainStatsInterface)...)
 	})
 	wait.Go(func() { stopped = h.tryReadStats(ctx, s, inactive, size) }) // See MeasureDisks for their disks.
 	hasEvents := h.subscribe(ctx, s)
 	wait.Wait()
-	h.jobQueries.mayWait.Store(len(running) < len(active) || slices.ContainsFunc(running, lacksQEMUFigures))
+	h.jobQueries.mayWait.Store(len(running) < len(active)+len(onCeph) || slices.ContainsFunc(running, lacksQEMUFigures))
 	c := s.domains
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -206,7 +209,7 @@ func (h *host) MeasureDisks(ctx context.Context, dirs []string) map[string]int64
 	}
 	sizes, files := map[string]int64{}, map[golibvirt.UUID][]string{}
 	var inactive []golibvirt.Domain
-	isElsewhere := func(file string) bool { return !slices.Contains(dirs, path.Dir(file)) }
+	isElsewhere := func(file string) bool { return isInCeph(file) || !slices.Contains(dirs, path.Dir(file)) }
 	s.domains.mu.Lock()
 	maps.Copy(sizes, s.domains.sizes)
 	for id, e := range s.domains.entries {

@@ -24,6 +24,7 @@ func (h *host) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
 	if err != nil {
 		return nil, h.failRead(action, err)
 	}
+	h.ceph.forgetUnlisted(stats)
 	var listing cachedListing
 	var wait sync.WaitGroup
 	wait.Go(func() { listing = h.beginListing(ctx, stats) })

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
@@ -20,6 +22,7 @@ import (
 type Driver struct {
 	opts         Options
 	leaseWatches sync.Map // a *sanlock.Watch for each directory of leases
+	cloneParents sync.Map // for each path, a channel that is closed once it has a clone
 }
 
 // New returns a driver.
@@ -58,6 +61,8 @@ func (d *Driver) Open(_ context.Context, target hypervisor.Target) (hypervisor.H
 	h.background, h.stop = context.WithCancel(context.Background())
 	h.leaseWatches = &d.leaseWatches
 	h.events = newEventHub()
+	h.cephLogins, h.ceph.parents, h.ceph.guests.turn = target.Ceph, &d.cloneParents, semaphore.NewWeighted(callSlots)
+	h.helpers.Store(rand.Uint32())
 	h.supervisor = startSupervisor(endpoint, h.opts, h.onSession)
 	return h, nil
 }
@@ -91,6 +96,10 @@ type host struct {
 	platform   atomic.Pointer[capsxml.Platform] // as of the last HostInfo
 
 	leaseWatches *sync.Map // the driver's
+
+	ceph       cephState
+	cephLogins func(ctx context.Context, pool string) (hypervisor.CephLogin, error)
+	helpers    atomic.Uint32 // see helperID
 
 	poolLock chan struct{} // a semaphore held while finding or defining a pool
 	poolMu   sync.Mutex
@@ -140,6 +149,9 @@ func (h *host) do(ctx context.Context, fn func(rpc *golibvirt.Libvirt) error) er
 }
 
 func (h *host) doWithTimeout(ctx context.Context, limit time.Duration, fn func(rpc *golibvirt.Libvirt) error) error {
+	if ctx.Value(apartKey{}) != nil {
+		return h.doApart(ctx, limit, fn)
+	}
 	for repeats := 0; ; {
 		s, err := h.supervisor.session(ctx)
 		if err != nil {

@@ -23,6 +23,10 @@ func (h *host) ChangeMedium(ctx context.Context, id string, drive hypervisor.Dri
 	if err != nil {
 		return fmt.Errorf("host %s: %s domain %s: %w", h.name, action, id, err)
 	}
+	ctx = h.apartIfOnCeph(ctx, id, drive.Path)
+	if element, err = h.withLogins(ctx, element); err != nil {
+		return h.failRead(action+" domain "+id, err)
+	}
 	err = h.changeDomain(ctx, action, id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		return rpc.DomainUpdateDeviceFlags(dom, element,
 			golibvirt.DomainDeviceModifyLive|golibvirt.DomainDeviceModifyForce)

@@ -97,6 +97,11 @@ func (h *host) fail(action string, err error, kind callKind) error {
 		return nil
 	}
 	sentinel, err := sentinelFor(err, kind), explainLease(err)
+	if reply.IsAboutRBDDriver(err) {
+		err = cephFault(hypervisor.PoolCephNoQEMU, err)
+	} else if reply.IsAboutCephTimeout(err) {
+		err = cephFault(hypervisor.PoolCephSilent, err)
+	}
 	if answer, ok := reply.From(err); ok && errors.Is(sentinel, hypervisor.ErrAborted) {
 		err = abortedError(answer.Message)
 	}

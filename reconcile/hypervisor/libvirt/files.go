@@ -25,7 +25,10 @@ func (h *host) StatFiles(ctx context.Context, paths []string) (map[string]hyperv
 			folders[dir] = append(folders[dir], file)
 		}
 	}
-	found := map[string]hypervisor.FileInfo{}
+	found, err := h.statCephVolumes(ctx, paths)
+	if err != nil {
+		return nil, err
+	}
 	for _, dir := range slices.Sorted(maps.Keys(folders)) {
 		if pool, known := h.knownPool(dir); known {
 			infos, err := h.statInPool(ctx, pool, folders[dir])

@@ -18,6 +18,11 @@ import (
 // the host doesn't have the pool, or the volume is no file or device.
 func (h *host) decodeDomain(ctx context.Context, text string) (domainxml.Decoded, error) {
 	decoded, err := domainxml.Decode(text)
+	if decoded.OnCeph { // Its other definition may not be, so this is never taken back.
+		h.ceph.domains.Store(decoded.UUID, true)
+	} else {
+		h.ceph.domains.LoadOrStore(decoded.UUID, false)
+	}
 	for i, disk := range decoded.Disks {
 		if disk.Volume != "" && err == nil {
 			decoded.Disks[i].Path, err = h.volumePath(ctx, disk.Pool, disk.Volume)

@@ -59,11 +59,17 @@ func (r *statsReader) read(ctx context.Context, h *host) ([]golibvirt.DomainStat
 		return nil, err
 	}
 	groups := kernelStats
-	if r.overdue.Load() == 0 {
+	if r.overdue.Load() == 0 && !h.isCephStalled() {
 		if groups |= monitorStats; r.byVCPU.Load() {
 			groups |= golibvirt.DomainStatsVCPU
 		}
 	}
+	return r.readGroups(ctx, h, s, groups)
+}
+
+func (r *statsReader) readGroups(
+	ctx context.Context, h *host, s *session, groups golibvirt.DomainStatsTypes,
+) ([]golibvirt.DomainStatsRecord, error) {
 	var records []golibvirt.DomainStatsRecord
 	done := make(chan error, 1)
 	go func() {
@@ -72,7 +78,11 @@ func (r *statsReader) read(ctx context.Context, h *host) ([]golibvirt.DomainStat
 			uint32(golibvirt.ConnectGetAllDomainsStatsActive|golibvirt.ConnectGetAllDomainsStatsNowait))
 		done <- err
 	}()
-	ctx, cancel := context.WithTimeout(ctx, h.opts.CallTimeout)
+	limit, mayWaitForCeph := h.opts.CallTimeout, groups != kernelStats && h.hasGuestsOnCeph()
+	if mayWaitForCeph {
+		limit = h.opts.JobTimeout
+	}
+	waiting, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	select {
 	case err := <-done:
@@ -80,17 +90,20 @@ func (r *statsReader) read(ctx context.Context, h *host) ([]golibvirt.DomainStat
 			s.close(err) // It has no heartbeat that would find it stale.
 		}
 		return records, err
-	case <-ctx.Done():
+	case <-waiting.Done():
 	}
 	if groups == kernelStats { // No guest is to blame, so the connection is.
-		s.close(ctx.Err())
+		s.close(waiting.Err())
 	}
 	r.overdue.Add(1)
 	go func() {
 		<-done
 		r.overdue.Add(-1)
 	}()
-	return nil, &lostError{ctx.Err()}
+	if mayWaitForCeph && ctx.Err() == nil {
+		return r.readGroups(ctx, h, s, kernelStats)
+	}
+	return nil, &lostError{waiting.Err()}
 }
 
 func parseUse(r golibvirt.DomainStatsRecord, now time.Time) hypervisor.Use {

@@ -27,23 +27,33 @@ func (h *host) AttachDisk(ctx context.Context, id string, disk hypervisor.Disk) 
 	if err := h.refuseDiskWhilePaused(ctx, dom); err != nil {
 		return h.failRead(action, err)
 	}
-	err := h.changeDomain(ctx, "attach "+disk.Path+" to", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
-		text, err := rpc.DomainGetXMLDesc(dom, 0)
-		if err != nil {
-			return err
-		}
-		if live, err := domainxml.Decode(text); err == nil {
-			disk.Slot = domainxml.FreeSlot(disk.Slot, live.Disks)
-		}
-		if text, err = domainxml.DiskXML(disk); err != nil {
-			return err
-		}
-		return rpc.DomainAttachDeviceFlags(dom, text, uint32(golibvirt.DomainAffectLive))
+	ctx = h.apartIfOnCeph(ctx, id, disk.Path)
+	element, err := h.diskToAttach(ctx, dom, disk)
+	if err != nil {
+		return h.failRead(action, err)
+	}
+	err = h.changeDomain(ctx, "attach "+disk.Path+" to", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+		return rpc.DomainAttachDeviceFlags(dom, element, uint32(golibvirt.DomainAffectLive))
 	})
 	if reply.Matches(err, golibvirt.ErrInternalError, reply.FromDomain) { // no PCI address could be assigned
 		return fmt.Errorf("%w: the guest has no room for another disk before the next `novaplan reboot`", err)
 	}
 	return err
+}
+
+// diskToAttach returns the element of a disk, with a device name that the running domain has free.
+func (h *host) diskToAttach(ctx context.Context, dom golibvirt.Domain, disk hypervisor.Disk) (string, error) {
+	text, err := h.readXML(ctx, dom, 0)
+	if err != nil {
+		return "", err
+	}
+	if live, err := domainxml.Decode(text); err == nil {
+		disk.Slot = domainxml.FreeSlot(disk.Slot, live.Disks)
+	}
+	if text, err = domainxml.DiskXML(disk); err != nil {
+		return "", fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
+	}
+	return h.withLogins(ctx, text)
 }
 
 // DetachDisk implements hypervisor.Domains.
@@ -71,16 +81,47 @@ func (h *host) ResizeDisk(ctx context.Context, id, file string, bytes int64) err
 	case dev == "":
 		return h.failAs(action, hypervisor.ErrNotFound, "it has no such disk")
 	}
+	if !hypervisor.TypeOf(file).Traits().Grows { // Somebody else has grown it, and QEMU only has to learn its size.
+		volume, err := h.volumeAt(ctx, file)
+		if err != nil {
+			return err
+		}
+		if volume.Bytes < bytes {
+			return h.failAs(action, hypervisor.ErrUnsupported, "libvirt can't grow it beyond %d bytes", volume.Bytes)
+		}
+		bytes = volume.Bytes
+	}
 	return h.changeDomain(ctx, "resize "+file+" of", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		if err := activateDisks(rpc, dom); err != nil {
 			return err
 		}
-		err := rpc.DomainBlockResize(dom, dev, uint64(bytes), golibvirt.DomainBlockResizeBytes)
+		err := growDisk(rpc, dom, dev, bytes)
 		if reply.IsAboutBitmap(err) && (bitmaps{rpc: rpc, dom: dom}).dropBroken() == nil {
-			err = rpc.DomainBlockResize(dom, dev, uint64(bytes), golibvirt.DomainBlockResizeBytes)
+			err = growDisk(rpc, dom, dev, bytes)
 		}
 		return err
 	})
+}
+
+// growDisk checks the size first, because QEMU would shrink a disk without a word.
+func growDisk(rpc *golibvirt.Libvirt, dom golibvirt.Domain, dev string, bytes int64) error {
+	size, err := diskSize(rpc, dom, dev)
+	if err != nil {
+		return err
+	}
+	if size > wholeSectors(bytes) {
+		return errShrinks(size)
+	}
+	return rpc.DomainBlockResize(dom, dev, uint64(wholeSectors(bytes)), golibvirt.DomainBlockResizeBytes)
+}
+
+func errShrinks(size int64) error {
+	return fmt.Errorf("%w: it has %d bytes, and can't shrink", hypervisor.ErrRefused, size)
+}
+
+func diskSize(rpc *golibvirt.Libvirt, dom golibvirt.Domain, dev string) (int64, error) {
+	_, capacity, _, err := rpc.DomainGetBlockInfo(dom, dev, 0)
+	return int64(capacity), err
 }
 
 // readLiveXML returns the XML of a running domain, or ErrState if it is off.

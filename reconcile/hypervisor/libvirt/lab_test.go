@@ -55,6 +55,7 @@ func conformanceFixture(t *testing.T, lab *labtest.Lab) func(*testing.T) conform
 			SharedPool:  hypervisor.Pool{Path: lab.Shared.Inside + pool, Shared: true},
 			LocalPool:   hypervisor.Pool{Path: kvm1.Local.Inside + pool},
 			MissingPool: hypervisor.Pool{Path: lab.Shared.Inside + "/missing", Shared: true},
+			Pools:       []hypervisor.Pool{{Path: kvm1.Local.Inside + pool}},
 			Bridge:      "br0",
 			VirtType:    "qemu",
 			Arch:        "x86_64",

@@ -29,6 +29,7 @@ func (h *host) Migrate(
 	if err != nil {
 		return h.failChange(action, err)
 	}
+	ctx = h.apartIfOnCeph(ctx, id)
 	before, err := h.readState(ctx, dom)
 	if err != nil {
 		return h.failRead(action, err)
@@ -83,6 +84,13 @@ func (h *host) prepareMigration(
 	}
 	if args.params, err = migrationParams(req, live, persistent); err != nil {
 		return args, fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
+	}
+	for i, p := range args.params[:2] { // the two definitions
+		text, err := h.withLogins(ctx, typedParams(args.params).text(p.Field))
+		if err != nil {
+			return args, err
+		}
+		args.params[i] = textParam(p.Field, text)
 	}
 	if req.MaxDowntimeMs <= 0 {
 		return args, nil

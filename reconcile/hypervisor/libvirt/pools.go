@@ -19,14 +19,23 @@ var poolNamespace = uuid.MustParse("6f8f5d2e-6d8e-5a53-9b1c-6b1f0a3c7f10")
 
 // poolDefinition returns the XML of a new pool for dir.
 func poolDefinition(dir string) string {
+	ref := ownPoolRef(dir)
+	return storagexml.EncodePool(ref.Name, uuid.UUID(ref.UUID), dir)
+}
+
+// ownPoolRef names the pool that the driver defines for a path.
+func ownPoolRef(dir string) golibvirt.StoragePool {
 	id := uuid.NewSHA1(poolNamespace, []byte(dir))
-	return storagexml.EncodePool("np-"+id.String()[:8], id, dir)
+	return golibvirt.StoragePool{Name: "np-" + id.String()[:8], UUID: golibvirt.UUID(id)}
 }
 
 // EnsurePool implements hypervisor.Storage. It uses any libvirt pool that has the path. Otherwise it defines one, named
 // np- followed by eight digits derived from the path. That pool has no autostart: EnsurePool starts it on demand, by
 // which time any share beneath it is mounted.
 func (h *host) EnsurePool(ctx context.Context, pool hypervisor.Pool) (hypervisor.PoolInfo, error) {
+	if isCeph(pool) {
+		return h.ensureCephPool(ctx, pool)
+	}
 	action := "pool " + pool.Path
 	ref, err := h.openPool(ctx, pool)
 	if err != nil {
@@ -65,6 +74,9 @@ func (h *host) readPoolXML(ctx context.Context, ref golibvirt.StoragePool) (stor
 }
 
 func (h *host) findActivePool(ctx context.Context, dir string) (golibvirt.StoragePool, error) {
+	if ref, found := h.findPoolBesideCeph(ctx, dir); found {
+		return ref, nil
+	}
 	return query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
 		return rpc.StoragePoolLookupByTargetPath(dir)
 	})

@@ -169,6 +169,10 @@ func (h *host) withTestFile(
 
 // CheckPool implements hypervisor.PoolChecker.
 func (h *host) CheckPool(ctx context.Context, pool hypervisor.Pool) (access hypervisor.PoolAccess, err error) {
+	if isCeph(pool) {
+		access, err = readCeph(ctx, h, pool, cephView.check)
+		return access, h.failRead("test pool "+pool.Path, err)
+	}
 	check := func(ref golibvirt.StoragePool) error {
 		permissions, err := h.probePermissions(ctx, ref, pool.Path)
 		if err != nil {

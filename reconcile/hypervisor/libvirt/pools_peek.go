@@ -21,6 +21,10 @@ import (
 // would create the directory. It returns ErrNotFound if a shared pool's directory is missing.
 func (h *host) PeekPool(ctx context.Context, pool hypervisor.Pool) (hypervisor.PoolInfo, error) {
 	action := "pool " + pool.Path
+	if isCeph(pool) {
+		info, err := h.peekCephPool(ctx, pool)
+		return info, h.failRead(action, err)
+	}
 	if !path.IsAbs(pool.Path) {
 		return hypervisor.PoolInfo{}, h.failChange(action,
 			fmt.Errorf("%w: want an absolute path", hypervisor.ErrRefused))
@@ -55,6 +59,10 @@ func (h *host) PeekPool(ctx context.Context, pool hypervisor.Pool) (hypervisor.P
 // ConfirmPool reports, without a scan, whether a pool is active and writable and has a certain file right now. It
 // reports false if it takes a scan to find out.
 func (h *host) ConfirmPool(ctx context.Context, pool hypervisor.Pool, file string) (confirmed bool, err error) {
+	if isCeph(pool) {
+		confirmed, err = h.cephPool(pool.Path).confirm(ctx, file)
+		return confirmed, h.failRead("pool "+pool.Path, err)
+	}
 	dir := path.Clean(pool.Path)
 	ref, known := h.knownPool(dir)
 	if !known {
@@ -77,6 +85,10 @@ func (h *host) PeekVolumes(
 	ctx context.Context, pool hypervisor.Pool, describe hypervisor.Selection,
 ) ([]hypervisor.Volume, error) {
 	action, dir := "look at volumes of "+pool.Path, path.Clean(pool.Path)
+	if isCeph(pool) {
+		volumes, err := h.peekCephVolumes(ctx, pool, describe)
+		return volumes, h.failRead(action, err)
+	}
 	if ref, known := h.knownPool(dir); known {
 		if volumes, err := h.describeVolumes(ctx, ref, describe); !reply.Is(err) {
 			return volumes, h.failRead(action, err)

@@ -75,6 +75,9 @@ func pauseReason(reason golibvirt.DomainPausedReason) string {
 
 // StartDomain implements hypervisor.Domains.
 func (h *host) StartDomain(ctx context.Context, id string) error {
+	if err := h.renewLogins(ctx, id); err != nil {
+		return h.failRead("start domain "+id, err)
+	}
 	return h.changeDomain(ctx, "start", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		_, err := rpc.DomainCreateWithFlags(dom, 0)
 		if isBindingTaken(err) {
@@ -94,7 +97,7 @@ func (h *host) ShutdownDomain(ctx context.Context, id string) error {
 
 // DestroyDomain implements hypervisor.Domains.
 func (h *host) DestroyDomain(ctx context.Context, id string) error {
-	return h.changeDomain(ctx, "destroy", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	return h.changeDomainDirectly(ctx, "destroy", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		return rpc.DomainDestroyFlags(dom, golibvirt.DomainDestroyDefault)
 	})
 }

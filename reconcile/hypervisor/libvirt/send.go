@@ -43,6 +43,9 @@ func (h *host) SendVolume(
 	ctx context.Context, id string, req hypervisor.SendRequest, progress func(hypervisor.SendProgress),
 ) error {
 	action := "send " + req.From + " to " + req.Dest.Name
+	if !req.FromPool.Type().Traits().Files || !req.ToPool.Type().Traits().Files { // The comparison opens a file.
+		return h.failAs(action, hypervisor.ErrRefused, "only files are sent from host to host")
+	}
 	endpoint, err := dial.ParseURI(req.Dest.URI)
 	if err != nil {
 		return h.failAs(action, hypervisor.ErrRefused, "%v", err)

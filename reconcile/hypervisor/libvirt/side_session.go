@@ -16,6 +16,7 @@ type sideSession struct {
 	mu        sync.Mutex
 	session   *session
 	idleTimer *time.Timer // closes the session
+	busyUntil time.Time   // see connectBeside
 }
 
 // connect returns the session. If it has to open one, it calls opened, which may be nil.
@@ -23,7 +24,7 @@ func (c *sideSession) connect(ctx context.Context, h *host, opened func()) (*ses
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.session != nil && c.session.conn.Err() == nil {
-		c.idleTimer.Reset(sideSessionIdle)
+		c.idleTimer.Reset(sideSessionIdle + max(0, time.Until(c.busyUntil)))
 		return c.session, nil
 	}
 	s, err := openSession(ctx, h.endpoint, h.opts)
@@ -39,4 +40,32 @@ func (c *sideSession) connect(ctx context.Context, h *host, opened func()) (*ses
 		s.close(errClosed)
 	})
 	return s, nil
+}
+
+// connectBeside is connect for a call that may take up to limit. The session ends when the shared one does.
+func (c *sideSession) connectBeside(ctx context.Context, h *host, limit time.Duration) (*session, error) {
+	shared, err := h.supervisor.session(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s, err := c.connect(ctx, h, func() { go c.session.endWith(shared) })
+	if err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.busyUntil = time.Now().Add(max(limit, time.Until(c.busyUntil)))
+	c.idleTimer.Reset(sideSessionIdle + time.Until(c.busyUntil))
+	return s, nil
+}
+
+// endWith closes a session that has no heartbeat when the shared one breaks.
+func (s *session) endWith(shared *session) {
+	select {
+	case <-shared.done():
+		if !shared.isReplaced() {
+			s.close(shared.conn.Err())
+		}
+	case <-s.done():
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"path"
 	"time"
 
@@ -24,21 +25,29 @@ func (h *host) UploadVolume(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
 	action := "upload volume " + path.Join(pool.Path, name)
+	if isCeph(pool) {
+		return h.uploadToCeph(ctx, action, pool, name, r, size, progress)
+	}
 	ref, err := h.findFile(ctx, pool, name)
 	if err != nil {
 		return h.failRead(action, err)
 	}
-	source := newStreamReader(r, size, progress)
+	return h.uploadRef(ctx, action, pool, ref, newStreamReader(r, size, progress))
+}
+
+func (h *host) uploadRef(
+	ctx context.Context, action string, pool hypervisor.Pool, ref golibvirt.StorageVol, source *streamReader,
+) (err error) {
 	upload := func(s *session) error {
 		err := s.stream(func(rpc *golibvirt.Libvirt) error {
-			return rpc.StorageVolUpload(ref, source, 0, uint64(size), 0)
+			return rpc.StorageVolUpload(ref, source, 0, uint64(source.size), 0)
 		})
 		if err = cmp.Or(err, source.failure()); err != nil {
 			return err
 		}
 		return checkTail(s, source, ref)
 	}
-	if size <= smallUpload {
+	if source.size <= smallUpload {
 		err = h.withSpareSession(ctx, upload)
 	} else {
 		err = h.transfer(ctx, h.awaitingFlush(source), upload)
@@ -81,14 +90,25 @@ func (h *host) DownloadVolume(
 	ctx context.Context, pool hypervisor.Pool, name string, w io.Writer, progress func(int64),
 ) error {
 	action := "download volume " + path.Join(pool.Path, name)
+	if isCeph(pool) {
+		return h.downloadFromCeph(ctx, action, pool, name, w, math.MaxInt64, progress)
+	}
 	ref, err := h.findFile(ctx, pool, name)
 	if err != nil {
 		return h.failRead(action, err)
 	}
-	target := newStreamWriter(w, progress)
-	err = h.transfer(ctx, target.transferred, func(s *session) error {
+	return h.downloadRef(ctx, action, ref, newStreamWriter(w, progress), 0)
+}
+
+// downloadRef copies the first bytes of a volume, or all for a length of 0.
+func (h *host) downloadRef(
+	ctx context.Context, action string, ref golibvirt.StorageVol, target *streamWriter, length int64,
+) error {
+	err := h.transfer(ctx, target.transferred, func(s *session) error {
 		target.onError = func(err error) { s.close(err) }
-		return s.stream(func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolDownload(ref, target, 0, 0, 0) })
+		return s.stream(func(rpc *golibvirt.Libvirt) error {
+			return rpc.StorageVolDownload(ref, target, 0, uint64(length), 0)
+		})
 	})
 	if localErr := target.failure(); localErr != nil {
 		return fmt.Errorf("host %s: %s: %w", h.name, action, localErr)

@@ -44,6 +44,9 @@ func (h *host) UploadCompared(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
 	action := "upload volume " + path.Join(pool.Path, name)
+	if isCeph(pool) {
+		return h.uploadToCephCompared(ctx, action, pool, name, r, size, progress)
+	}
 	ref, err := h.findFile(ctx, pool, name)
 	if err != nil {
 		return h.failRead(action, err)

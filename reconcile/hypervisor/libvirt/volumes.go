@@ -122,6 +122,9 @@ func (h *host) readVolumeXML(ctx context.Context, ref golibvirt.StorageVol) (str
 
 // GetVolume implements hypervisor.Storage.
 func (h *host) GetVolume(ctx context.Context, pool hypervisor.Pool, name string) (volume hypervisor.Volume, err error) {
+	if isCeph(pool) {
+		return h.getCephVolume(ctx, pool, name)
+	}
 	text, err := h.readScannedVolume(ctx, pool, name)
 	if err == nil {
 		volume, err = storagexml.DecodeVolume(text)
@@ -183,6 +186,9 @@ func (h *host) CreateVolume(
 	ctx context.Context, pool hypervisor.Pool, spec hypervisor.VolumeSpec,
 ) (hypervisor.Volume, error) {
 	action := "create volume " + path.Join(pool.Path, spec.Name)
+	if isCeph(pool) {
+		return h.createCephVolume(ctx, action, pool, spec)
+	}
 	if err := checkVolumeName(spec.Name); err != nil {
 		return hypervisor.Volume{}, h.failChange(action, err)
 	}
@@ -255,6 +261,9 @@ func (h *host) explainCreateError(
 // ResizeVolume implements hypervisor.Storage.
 func (h *host) ResizeVolume(ctx context.Context, pool hypervisor.Pool, name string, bytes int64) error {
 	action := "resize volume " + path.Join(pool.Path, name)
+	if isCeph(pool) {
+		return h.resizeCephVolume(ctx, action, pool, name, bytes)
+	}
 	ref, err := h.lookupVolume(ctx, pool, name)
 	if err != nil {
 		return h.failRead(action, err)
@@ -265,6 +274,9 @@ func (h *host) ResizeVolume(ctx context.Context, pool hypervisor.Pool, name stri
 // DeleteVolume implements hypervisor.Storage.
 func (h *host) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name string) error {
 	action := "delete volume " + path.Join(pool.Path, name)
+	if isCeph(pool) {
+		return h.changeCeph(ctx, action, pool, func(v cephView) error { return v.deleteCephVolume(ctx, name) })
+	}
 	ref, err := h.findFile(ctx, pool, name)
 	if err != nil {
 		return h.failRead(action, err)

@@ -23,6 +23,9 @@ func (h *host) ListVolumes(ctx context.Context, pool hypervisor.Pool) ([]hypervi
 func (h *host) SelectVolumes(
 	ctx context.Context, pool hypervisor.Pool, describe hypervisor.Selection,
 ) ([]hypervisor.Volume, error) {
+	if isCeph(pool) {
+		return h.selectCephVolumes(ctx, pool, describe)
+	}
 	action := "list volumes of " + pool.Path
 	ref, err := h.rescanPool(ctx, pool)
 	if err != nil {

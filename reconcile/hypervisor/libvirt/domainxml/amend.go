@@ -37,6 +37,9 @@ func Amend(text string, def hypervisor.Definition) (string, error) {
 	if text, err = Retarget(text, def.Stamp, nil, renames); err != nil {
 		return "", err
 	}
+	if text, err = FitDrivers(text, def.Renames); err != nil {
+		return "", err
+	}
 	root, err := parseDomain(text)
 	if err != nil {
 		return "", err
@@ -91,7 +94,7 @@ func renamedVolumes(was Decoded, renames []hypervisor.DiskRename) map[string]str
 // amendFormats gives renamed disks the format of their new files. A raw disk comes back from a backup as qcow2.
 func amendFormats(devices *xmlpatch.Element, def hypervisor.Definition) (edits []xmlpatch.Splice) {
 	for _, e := range devices.All("disk") {
-		file, driver := e.Child("source").Attr("file"), e.Child("driver")
+		file, driver := SourcePath(e.Child("source")), e.Child("driver")
 		at := slices.IndexFunc(def.Disks, func(d hypervisor.Disk) bool { return d.Path == file })
 		if at >= 0 && driver != nil && driver.Attr("type") != def.Disks[at].Format &&
 			slices.ContainsFunc(def.Renames, func(r hypervisor.DiskRename) bool { return r.To == file }) {
@@ -111,7 +114,7 @@ func isVolumeFile(file string) bool {
 func amendVolumes(devices *xmlpatch.Element, def hypervisor.Definition) (edits []xmlpatch.Splice, err error) {
 	var kept []DiskTarget
 	for _, e := range devices.All("disk") {
-		file := e.Child("source").Attr("file")
+		file := SourcePath(e.Child("source"))
 		if isVolumeFile(file) && !slices.ContainsFunc(def.Disks, func(d hypervisor.Disk) bool { return d.Path == file }) {
 			edits = append(edits, e.Replace(""))
 		} else {

@@ -2,7 +2,6 @@ package domainxml
 
 import (
 	"cmp"
-	"fmt"
 )
 
 // CopierSource is a disk of the domain of CopierXML.
@@ -14,6 +13,10 @@ type CopierSource struct {
 	Backing []string
 	// Length, if set, limits a raw disk to that many bytes of the file, from Offset. Its holes stay holes in a copy.
 	Offset, Length int64
+	// Base, if set, is the disk's backing file, whatever its header says. Its own backing files are as it says.
+	Base *CopierSource
+	// Sparse makes zeros holes in the target of a mirror, where that reads holes as zeros.
+	Sparse bool
 }
 
 // CopierDisk returns the device name of the n-th disk in CopierXML, counted from 0.
@@ -30,24 +33,44 @@ func (s CopierSource) xml(dev string) string {
 		chain = `<backingStore type="file"><format type="qcow2"/><source file="` + escape(s.Backing[i]) + `"/>` +
 			cmp.Or(chain, `<backingStore/>`) + `</backingStore>`
 	}
+	if s.Base != nil {
+		kind, format, source := s.Base.parts()
+		chain = `<backingStore type="` + kind + `"><format type="` + format + `"/>` + source + `</backingStore>`
+	}
 	if s.ReadOnly {
 		chain += `<readonly/>`
 	}
-	discard, slice := "", ""
-	if s.Length > 0 {
-		discard = ` discard="unmap"`
-		slice = fmt.Sprintf(`<slices><slice type="storage" offset="%d" size="%d"/></slices>`, s.Offset, s.Length)
+	kind, format, source := s.parts()
+	options := ""
+	if s.Sparse {
+		options = ` discard="unmap" detect_zeroes="unmap"`
+	} else if s.Length > 0 {
+		options = ` discard="unmap"`
 	}
-	return `<disk type="file" device="disk"><driver name="qemu" type="` + escape(cmp.Or(s.Format, "raw")) + `"` +
-		discard + `/><source file="` + escape(s.Path) + `">` + slice + `</source>` + chain +
-		`<target dev="` + dev + `" bus="virtio"/></disk>`
+	return `<disk type="` + kind + `" device="disk"><driver name="qemu" type="` + format + `"` + options + `/>` +
+		source + chain + `<target dev="` + dev + `" bus="virtio"/></disk>`
+}
+
+func (s CopierSource) parts() (kind, format, source string) {
+	kind, element := sourceOf(s.Path)
+	if s.Length > 0 {
+		element.Slice = &slice{"storage", s.Offset, s.Length}
+	}
+	return kind, escape(cmp.Or(s.Format, "raw")), encodeElement(element)
+}
+
+// MirrorXML returns the disk as the target of a block copy.
+func (s CopierSource) MirrorXML() string {
+	kind, format, source := s.parts()
+	return `<disk type="` + kind + `"><driver type="` + format + `"/>` + source + `</disk>`
 }
 
 // CopierXML returns the XML of a temporary domain whose guest never runs, and whose QEMU copies disks of a stopped
 // domain. It is marked as a probe, so that domain lists omit it.
 //
 // QEMU allocates a buffer for each MiB that it copies, which the C library would map and unmap every time. In a virtual
-// machine that takes several times as long as the copy itself, so the environment makes malloc keep its memory.
+// machine that takes several times as long as the copy itself, so the environment makes malloc keep its memory. It also
+// limits the wait for Ceph, which is otherwise endless.
 func CopierXML(virtType, uuid string, disks []CopierSource) string {
 	var cpu, devices string
 	for n, d := range disks {
@@ -66,6 +89,8 @@ func CopierXML(virtType, uuid string, disks []CopierSource) string {
 		`<memory unit="MiB">16</memory><vcpu>1</vcpu><os><type>hvm</type></os>` + cpu + `<devices>` +
 		devices + `</devices>` +
 		`<qemu:commandline><qemu:env name="MALLOC_MMAP_THRESHOLD_" value="33554432"/>` +
+		`<qemu:env name="CEPH_ARGS" value="--client_mount_timeout=30 --rados_mon_op_timeout=30 ` +
+		`--rados_osd_op_timeout=60"/>` +
 		`<qemu:env name="MALLOC_TRIM_THRESHOLD_" value="268435456"/></qemu:commandline></domain>`
 }
 

@@ -1,7 +1,6 @@
 package domainxml
 
 import (
-	"cmp"
 	"encoding/xml"
 	"fmt"
 	"slices"
@@ -25,6 +24,7 @@ type Decoded struct {
 	NVRAM     string                 // path; "" when it has none
 	Stamp     *hypervisor.Stamp      // nil if novaplan doesn't manage the domain
 	SPICE     bool                   // it has a SPICE server
+	OnCeph    bool                   // some disk or medium is in Ceph
 	Probe     bool                   // see ProbeXML
 
 	InvariantTSC bool // its CPU requires cpuxml.InvariantTSC
@@ -37,7 +37,7 @@ type Decoded struct {
 
 // DiskTarget is a disk's file and the name the guest's controller gives it.
 type DiskTarget struct {
-	Path string // empty for an empty drive or a disk that isn't a file or block device
+	Path string // empty for an empty drive or a protocol other than RBD
 	Dev  string
 	// Pool and Volume are set in place of Path if the definition names the disk so. Only the host knows the path.
 	Pool, Volume string
@@ -72,12 +72,7 @@ type decodedDomain struct {
 	Features []cpuxml.Feature `xml:"cpu>feature"`
 	Devices  struct {
 		Disks []struct {
-			Source struct {
-				File   string `xml:"file,attr"`
-				Dev    string `xml:"dev,attr"`
-				Pool   string `xml:"pool,attr"`
-				Volume string `xml:"volume,attr"`
-			} `xml:"source"`
+			Source Source     `xml:"source"`
 			Target diskTarget `xml:"target"`
 			Alias  alias      `xml:"alias"`
 		} `xml:"disk"`
@@ -124,8 +119,9 @@ func Decode(text string) (Decoded, error) {
 		out.VCPUs, out.Most.VCPUs = now, doc.VCPU.Count
 	}
 	for _, d := range doc.Devices.Disks {
+		out.OnCeph = out.OnCeph || d.Source.Protocol == "rbd"
 		out.addDisk(DiskTarget{
-			Path: cmp.Or(d.Source.File, d.Source.Dev), Dev: d.Target.Dev, Pool: d.Source.Pool, Volume: d.Source.Volume,
+			Path: d.Source.Path(), Dev: d.Target.Dev, Pool: d.Source.Pool, Volume: d.Source.Volume,
 		}, d.Alias.Name)
 	}
 	for _, iface := range doc.Devices.Interfaces {

@@ -41,8 +41,9 @@ func driveElements(def hypervisor.Definition, disks []disk) ([]disk, error) {
 		if err := checkText(d.Path); err != nil {
 			return nil, err
 		}
+		kind, source := sourceOf(d.Path)
 		drives = append(drives, disk{
-			Type: "file", Device: "cdrom", Driver: diskDriver{Name: "qemu", Type: "raw"}, Source: diskSource{d.Path},
+			Type: kind, Device: "cdrom", Driver: diskDriver{Name: "qemu", Type: "raw"}, Source: source,
 			Target: diskTarget{Dev: free[d.Slot], Bus: bus}, ReadOnly: &empty{},
 			Alias: &alias{driveAlias + strconv.Itoa(d.Slot)},
 		})
@@ -106,13 +107,15 @@ func WithMedium(text string, drive hypervisor.Drive) (string, error) {
 			element = without
 		}
 	}
-	if drive.Path == "" {
-		return element, nil
+	kind, source := SourceXML(drive.Path)
+	element, err = xmlpatch.Apply(element, xmlpatch.Edit{Set: "/disk/@type", Value: kind})
+	if err != nil || drive.Path == "" {
+		return element, err
 	}
 	if element, err = xmlpatch.Apply(element, xmlpatch.Edit{Set: "/disk/driver/@type", Value: "raw"}); err != nil {
 		return "", err
 	}
-	return xmlpatch.Apply(element, xmlpatch.Edit{Add: "/disk", XML: `<source file="` + escape(drive.Path) + `"/>`})
+	return xmlpatch.Apply(element, xmlpatch.Edit{Add: "/disk", XML: source})
 }
 
 // RenameMedia returns a domain's XML with other paths for the media in its drives. The running and the persistent
@@ -121,13 +124,18 @@ func RenameMedia(text string, renames []hypervisor.DiskRename) (string, error) {
 	if len(renames) == 0 {
 		return text, nil
 	}
-	decoded, err := Decode(text)
-	for _, drive := range decoded.Drives {
-		i := slices.IndexFunc(renames, func(r hypervisor.DiskRename) bool { return r.From == drive.Path })
-		if i >= 0 && err == nil {
-			text, err = xmlpatch.Apply(text,
-				xmlpatch.Edit{Set: drivePath(drive.Slot) + "/source/@file", Value: renames[i].To})
+	root, err := parseDomain(text)
+	if err != nil {
+		return "", err
+	}
+	var edits []xmlpatch.Splice
+	for file, disks := range disksByFile(root) {
+		i := slices.IndexFunc(renames, func(r hypervisor.DiskRename) bool { return r.From == file })
+		for _, disk := range disks {
+			if _, isDrive := driveSlot(disk.Child("alias").Attr("name")); isDrive && i >= 0 {
+				edits = append(edits, pointAt(disk, renames[i].To)...)
+			}
 		}
 	}
-	return text, err
+	return root.Document(edits...), nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // serialLogDir is the directory of the serial logs on a host. It is libvirt's own log directory, so virtlogd may write
@@ -17,6 +18,9 @@ const serialLogDir = "/var/log/libvirt/qemu"
 
 // SerialLog returns the path on the host of the log of a domain's serial port.
 func SerialLog(name string) string { return path.Join(serialLogDir, name+"-serial0.log") }
+
+// QEMULog returns the path on the host of libvirt's own log of a domain.
+func QEMULog(name string) string { return path.Join(serialLogDir, name+".log") }
 
 // Encode returns the domain XML of a definition for a host, or an error that names the part that can't be expressed.
 // See properties.go for the supported image properties, which are Nova's.
@@ -79,8 +83,8 @@ func validateDefinition(def hypervisor.Definition) error {
 	}
 	texts := []string{def.Name, def.Machine, def.Arch}
 	for _, d := range def.Disks {
-		if _, _, err := encodeSource(d); err != nil {
-			return err
+		if !path.IsAbs(d.Path) && hypervisor.TypeOf(d.Path) != spec.PoolRBD {
+			return fmt.Errorf("disk %q: want an absolute path", d.Path)
 		}
 		if d.Format != "qcow2" && d.Format != "raw" {
 			return fmt.Errorf("disk %s: format %q: want qcow2 or raw", d.Path, d.Format)
@@ -217,7 +221,7 @@ func diskElement(d hypervisor.Disk, index int, def hypervisor.Definition) disk {
 	case d.Role == hypervisor.DiskVolume: // volumes need a bus that supports hot-plugging
 		bus, serial = "virtio", d.Serial
 	}
-	kind, source, _ := encodeSource(d) // validateDefinition has checked it.
+	kind, source := sourceOf(d.Path)
 	out := disk{
 		Type:   kind,
 		Device: device,
@@ -231,6 +235,7 @@ func diskElement(d hypervisor.Disk, index int, def hypervisor.Definition) disk {
 		out.ReadOnly = &empty{}
 	default:
 		out.Driver.Discard = "unmap"
+		out.Driver = out.Driver.forStorage(kind)
 	}
 	if (d.Shared || d.Uncached) && out.ReadOnly == nil {
 		// Two hosts must not cache the same file: the destination would read stale blocks.
@@ -243,15 +248,6 @@ func diskElement(d hypervisor.Disk, index int, def hypervisor.Definition) disk {
 		out.Boot = &bootOrder{Order: 1}
 	}
 	return out
-}
-
-// encodeSource returns the type attribute and the source of a disk's element, which depend on the type of its pool.
-func encodeSource(d hypervisor.Disk) (kind string, source diskSource, err error) {
-	switch {
-	case !path.IsAbs(d.Path):
-		return "", source, fmt.Errorf("disk %q: want an absolute path", d.Path)
-	}
-	return "file", diskSource{File: d.Path}, nil
 }
 
 // bootDiskIndex returns the index of the boot disk, which is the rescue disk if there is one and otherwise the root

@@ -23,7 +23,7 @@ func DiskXML(d hypervisor.Disk) (string, error) {
 	return string(text), err
 }
 
-// DetachXML returns the <disk> element that identifies a disk to detach.
+// DetachXML returns the <disk> element that identifies a disk to detach. libvirt looks only at its target.
 func DetachXML(file, dev string) string {
 	return `<disk type="file" device="disk"><source file="` + escape(file) + `"/><target dev="` +
 		escape(dev) + `"/></disk>`

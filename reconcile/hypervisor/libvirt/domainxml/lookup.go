@@ -45,7 +45,7 @@ func interfacesByMAC(root *xmlpatch.Element) map[string]*xmlpatch.Element {
 func disksByFile(root *xmlpatch.Element) map[string][]*xmlpatch.Element {
 	found := map[string][]*xmlpatch.Element{}
 	for _, e := range root.Child("devices").All("disk") {
-		if file := e.Child("source").Attr("file"); file != "" {
+		if file := SourcePath(e.Child("source")); file != "" {
 			found[file] = append(found[file], e)
 		}
 	}

@@ -4,7 +4,7 @@ import "github.com/novaplan/novaplan/internal/xmlpatch"
 
 // Repoint returns a domain's XML with other files for the disks that files lists by device name, and keeps every other
 // byte. Such a disk loses its <backingStore>, so that libvirt reads the chain from the file. One that was named by pool
-// and volume gets type "file", because another host may not have that pool.
+// and volume is named by its path, because another host may not have that pool.
 func Repoint(text string, files map[string]string) (string, error) {
 	root, err := parseDomain(text)
 	if err != nil {
@@ -16,11 +16,7 @@ func Repoint(text string, files map[string]string) (string, error) {
 		if file == "" || source == nil {
 			continue
 		}
-		edits = append(edits, source.ReplaceAttrs([]string{"file", "pool", "volume", "mode"}, "file", file),
-			disk.Put("backingStore", ""))
-		if disk.Attr("type") != "file" {
-			edits = append(edits, disk.UpdateAttr("type", "file"))
-		}
+		edits = append(edits, pointAt(disk, file)...)
 	}
 	return root.Document(edits...), nil
 }

@@ -43,10 +43,10 @@ func Retarget(
 		}
 		renamed[file.From] = file.To
 		for _, disk := range disks[file.From] {
-			edits = append(edits, disk.Child("source").UpdateAttr("file", file.To), disk.Put("backingStore", ""))
+			edits = append(edits, pointAt(disk, file.To)...)
 		}
 	}
-	return root.Document(edits...), nil
+	return FitDrivers(root.Document(edits...), files)
 }
 
 func putStamp(root *xmlpatch.Element, stamp string) xmlpatch.Splice {

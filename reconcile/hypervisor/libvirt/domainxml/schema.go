@@ -151,7 +151,7 @@ type disk struct {
 	Type     string     `xml:"type,attr"`
 	Device   string     `xml:"device,attr"`
 	Driver   diskDriver `xml:"driver"`
-	Source   diskSource `xml:"source"`
+	Source   Source     `xml:"source"`
 	Target   diskTarget `xml:"target"`
 	IOTune   *ioTune    `xml:"iotune"`
 	ReadOnly *empty     `xml:"readonly"`
@@ -179,10 +179,8 @@ type diskDriver struct {
 	Type    string `xml:"type,attr"`
 	Cache   string `xml:"cache,attr,omitempty"`
 	Discard string `xml:"discard,attr,omitempty"`
-}
 
-type diskSource struct {
-	File string `xml:"file,attr,omitempty"` // none in an empty drive
+	ErrorPolicy string `xml:"error_policy,attr,omitempty"`
 }
 
 type diskTarget struct {

@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// refusalByQEMU returns the kind of refusal for a message in which libvirt may quote QEMU or qemu-img. This is the only
-// place that reads a message. QEMU has no error codes, and no call shows who holds an image's lock. QEMU's words are
+// refusalByQEMU returns the kind of refusal for a message in which libvirt may quote QEMU or qemu-img. QEMU has no error
+// codes, and no call shows who holds an image's lock. QEMU's words are
 // never translated, and each result is a definite failure, so they can't make an unknown outcome look certain.
 func refusalByQEMU(message string) error {
 	_, permission, _ := strings.Cut(message, "Failed to get ")
@@ -20,6 +20,12 @@ func refusalByQEMU(message string) error {
 		return hypervisor.ErrNoSpace
 	case strings.Contains(message, "itmap '"+hypervisor.MarkPrefix):
 		return errBitmap
+	case strings.Contains(message, "Unknown driver 'rbd'"):
+		return errNoRBD
+	case missingImage.MatchString(message):
+		return errNoImage
+	case cephTimeout.MatchString(message):
+		return errCephTimeout
 	}
 	return hypervisor.ErrRefused
 }
@@ -29,7 +35,9 @@ var errBitmap = fmt.Errorf("%w", hypervisor.ErrRefused)
 
 // IsAboutBitmap reports whether QEMU or qemu-img has refused a call because of one of our dirty bitmaps: a crash has
 // left it inconsistent, or the file can't hold it.
-func IsAboutBitmap(err error) bool {
+func IsAboutBitmap(err error) bool { return isRefusal(err, errBitmap) }
+
+func isRefusal(err, kind error) bool {
 	e, ok := From(err)
-	return ok && errors.Is(refusalByQEMU(e.Message), errBitmap)
+	return ok && errors.Is(refusalByQEMU(e.Message), kind)
 }

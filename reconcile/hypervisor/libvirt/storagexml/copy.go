@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"path"
 	"strings"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
 type backupXML struct {
@@ -19,14 +21,21 @@ type diskXML struct {
 	Backup  string       `xml:"backup,attr,omitempty"`
 	Type    string       `xml:"type,attr"`
 	Driver  volumeFormat `xml:"driver"`
-	Source  *fileXML     `xml:"source"`
 	Target  *fileXML     `xml:"target"`
 	Mirror  *fileXML     `xml:"mirror"`
 }
 
 type fileXML struct {
-	File string `xml:"file,attr"`
-	Dev  string `xml:"dev,attr,omitempty"`
+	Source *domainxml.Source `xml:"source"` // only in a mirror
+	File   string            `xml:"file,attr"`
+	Dev    string            `xml:"dev,attr,omitempty"`
+}
+
+func (f fileXML) path() string {
+	if f.Source != nil {
+		return f.Source.Path()
+	}
+	return f.File
 }
 
 // EncodeBackup returns the XML of a backup of the disk dev into the qcow2 file to.
@@ -34,11 +43,6 @@ func EncodeBackup(dev, to string) string {
 	return encode(backupXML{Mode: "push", Disk: diskXML{
 		Name: dev, Backup: "yes", Type: "file", Driver: volumeFormat{"qcow2"}, Target: &fileXML{File: to},
 	}})
-}
-
-// EncodeMirror returns the XML of a file as the destination of a block copy.
-func EncodeMirror(to, format string) string {
-	return encode(diskXML{Type: "file", Driver: volumeFormat{format}, Source: &fileXML{File: to}})
 }
 
 // MirroredDisks returns the device names of the disks that a domain is copying into files of novaplan.
@@ -51,7 +55,7 @@ func MirroredDisks(domainXML string) ([]string, error) {
 	}
 	var devs []string
 	for _, d := range doc.Disks {
-		if d.Mirror != nil && d.Target != nil && strings.HasPrefix(path.Base(d.Mirror.File), "np-") {
+		if d.Mirror != nil && d.Target != nil && strings.HasPrefix(path.Base(d.Mirror.path()), "np-") {
 			devs = append(devs, d.Target.Dev)
 		}
 	}

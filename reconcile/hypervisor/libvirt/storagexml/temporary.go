@@ -14,7 +14,12 @@ const temporaryLifetime = 10 * time.Minute
 
 // TemporaryName returns a unique name for a pool or file that exists only for a moment.
 func TemporaryName(now time.Time) string {
-	return fmt.Sprintf(temporaryFormat, now.Unix(), strings.ToLower(rand.Text()[:8]))
+	return TemporaryNameWith(now, strings.ToLower(rand.Text()[:8]))
+}
+
+// TemporaryNameWith returns a TemporaryName that ends in a token of eight characters.
+func TemporaryNameWith(now time.Time, token string) string {
+	return fmt.Sprintf(temporaryFormat, now.Unix(), token)
 }
 
 // IsTemporary reports whether name is a TemporaryName.

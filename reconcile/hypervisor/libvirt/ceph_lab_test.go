@@ -1,0 +1,259 @@
+//go:build lab
+
+package libvirt_test
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/conformance"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt"
+)
+
+// cephHost is a host with the calls that observations make.
+type cephHost interface {
+	hypervisor.Host
+	hypervisor.PoolChecker
+	PeekPool(context.Context, hypervisor.Pool) (hypervisor.PoolInfo, error)
+	PeekVolumes(context.Context, hypervisor.Pool, hypervisor.Selection) ([]hypervisor.Volume, error)
+	ConfirmPool(context.Context, hypervisor.Pool, string) (bool, error)
+}
+
+type cephLab struct {
+	*labtest.Ceph
+	lab   *labtest.Lab
+	pool  hypervisor.Pool
+	login hypervisor.CephLogin
+	opts  libvirt.Options
+}
+
+func TestCeph(t *testing.T) {
+	lab := shared.Get(t)
+	c := cephLab{Ceph: lab.Ceph("driver"), lab: lab}
+	c.pool = hypervisor.Pool{Path: c.Path(), Shared: true}
+	c.login = hypervisor.CephLogin{Monitors: []string{c.Monitor}, User: c.User, Key: c.Key}
+	t.Run("Logins", c.testLogins)
+	conformance.RunPools(t, func(t *testing.T) conformance.Fixture {
+		f := conformanceFixture(t, lab)(t)
+		f.Hosts[0].Ceph, f.Hosts[1].Ceph, f.Pools = c.logins, c.logins, []hypervisor.Pool{c.pool}
+		return f
+	})
+	t.Run("Staging", c.testStaging)
+	t.Run("Clones", c.testClones)
+	t.Run("Scans", c.testScans)
+	t.Run("Hang", c.testHang)
+}
+
+func (c cephLab) logins(context.Context, string) (hypervisor.CephLogin, error) {
+	if c.login.User == "" {
+		return c.login, hypervisor.ErrNotFound
+	}
+	return c.login, nil
+}
+
+func (c cephLab) open(t *testing.T, n int) cephHost {
+	target := hypervisor.Target{Name: c.lab.Hosts[n].Name, URI: c.lab.Hosts[n].URI, Ceph: c.logins}
+	host, err := libvirt.New(c.opts).Open(t.Context(), target)
+	must(t, err)
+	t.Cleanup(func() { host.Close() })
+	return host.(cephHost)
+}
+
+func (c cephLab) create(t *testing.T, host cephHost, name, parent string) string {
+	t.Helper()
+	v, err := host.CreateVolume(t.Context(), c.pool, hypervisor.VolumeSpec{
+		Name: name, Format: "raw", Bytes: 16 << 20, BackingPath: parent, BackingFormat: "raw", Unique: true,
+	})
+	if err != nil {
+		t.Error(err)
+	}
+	return v.Path
+}
+
+func (c cephLab) define(t *testing.T, host cephHost, disk string) string {
+	def := smallDefinition(t, host)
+	def.Disks = []hypervisor.Disk{{Path: disk, Format: "raw", Role: hypervisor.DiskRoot, Shared: true}}
+	def.Drives = []hypervisor.Drive{{}}
+	must(t, host.DefineDomain(t.Context(), def))
+	return def.UUID
+}
+
+func (c cephLab) wantFault(t *testing.T, err error, want hypervisor.PoolFault) {
+	t.Helper()
+	if got, ok := errors.AsType[*hypervisor.PoolError](err); !ok || got.Fault != want ||
+		errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrNotFound) ||
+		strings.Contains(err.Error(), c.login.Key) {
+		t.Errorf("got %v, want only: %s", err, want)
+	}
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+func (c cephLab) testLogins(t *testing.T) {
+	ctx, host, wrong, moved, none := t.Context(), c.open(t, 0), c, c, c
+	address, _, _ := strings.Cut(c.Monitor, ":")
+	wrong.login.Key, moved.login.Monitors, none.login.User = c.Key[:20]+"AAAAAAAA"+c.Key[28:], []string{address}, ""
+	objects := func() string { return c.lab.Virsh("kvm1", "pool-list --all; secret-list") }
+	before := objects()
+	must(t, errorOf(host.PeekPool(ctx, c.pool)))
+	must(t, errorOf(host.CheckPool(ctx, c.pool)))
+	c.wantFault(t, errorOf(host.PeekPool(ctx, hypervisor.Pool{Path: "rbd:missing"})), hypervisor.PoolCephNoPool)
+	c.wantFault(t, errorOf(none.open(t, 0).GetVolume(ctx, c.pool, "x")), hypervisor.PoolCephNoLogin)
+	if after := objects() + c.Run("rbd", "ls", c.Pool); after != before {
+		t.Errorf("looks have changed\n%s\ninto\n%s", before, after)
+	}
+
+	wrong.wantFault(t, errorOf(wrong.open(t, 0).EnsurePool(ctx, c.pool)), hypervisor.PoolCephLogin)
+	disk := c.create(t, host, "logins", "")
+	id := c.define(t, host, disk)
+	wrong.wantFault(t, errorOf(wrong.open(t, 0).PeekPool(ctx, c.pool)), hypervisor.PoolCephLogin)
+	own := strings.Fields(c.lab.Virsh("kvm1", "pool-list", "--type", "rbd", "--name"))[0]
+	c.lab.Virsh("kvm1", "pool-destroy", own)
+	must(t, errorOf(none.open(t, 0).GetVolume(ctx, c.pool, "logins")))
+
+	next := moved.open(t, 0)
+	must(t, errorOf(next.EnsurePool(ctx, c.pool)))
+	must(t, errorOf(next.GetDomain(ctx, id)))
+	must(t, next.StartDomain(ctx, id))
+	must(t, next.ChangeMedium(ctx, id, hypervisor.Drive{Path: disk}))
+	if text := c.lab.Virsh("kvm1", "dumpxml "+id+"; pool-dumpxml "+own); !strings.Contains(text, "error_policy='stop'") ||
+		strings.Count(text, "<host name='"+address+"'/>") != 3 {
+		t.Errorf("want the new monitor in a disk, a medium and the pool:\n%s", text)
+	}
+	must(t, next.ChangeMedium(ctx, id, hypervisor.Drive{}))
+
+	// The second host uses a pool of its operator from here on.
+	text := strings.Replace(c.lab.Virsh("kvm1", "pool-dumpxml", own), "<name>"+own, "<name>theirs", 1)
+	text = strings.Replace(text, "<uuid>"+strings.TrimPrefix(own, "np-"), "<uuid>00000000", 1)
+	must(t, os.WriteFile(c.lab.Shared.Outside+"/theirs.xml", []byte(text), 0o644))
+	c.lab.Virsh("kvm2", "pool-define", c.lab.Shared.Inside+"/theirs.xml")
+	must(t, errorOf(c.open(t, 1).EnsurePool(ctx, c.pool)))
+	if got := c.lab.Virsh("kvm2", "pool-list", "--type", "rbd", "--name"); strings.TrimSpace(got) != "theirs" {
+		t.Errorf("the active pools are %q", got)
+	}
+}
+
+// testStaging sends data in two parts, the last of which is less than a sector.
+func (c cephLab) testStaging(t *testing.T) {
+	c.opts.StagingBytes = 12 << 20
+	ctx, host, data := t.Context(), c.open(t, 0), make([]byte, 12<<20+100)
+	rand.Read(data[:100])
+	rand.Read(data[12<<20:])
+	dir := c.lab.Hosts[0].Local.Outside
+	must(t, os.WriteFile(dir+"/np-look-1-leftover", nil, 0o600))
+	must(t, errorOf(host.EnsurePool(ctx, hypervisor.Pool{Path: c.lab.Hosts[0].Local.Inside})))
+	must(t, errorOf(host.CreateVolume(ctx, c.pool, hypervisor.VolumeSpec{Name: "staged", Format: "raw"})))
+	must(t, host.UploadCompared(ctx, c.pool, "staged", bytes.NewReader(data), int64(len(data)), nil))
+	if got := c.Run("rbd", "export", c.Pool+"/staged", "-"); got != string(data)+string(make([]byte, 412)) {
+		t.Errorf("Ceph has %d other bytes", len(got))
+	}
+	if v, err := host.GetVolume(ctx, c.pool, "staged"); err != nil || v.Allocated > 8<<20 {
+		t.Errorf("its hole is filled: %+v, %v", v, err)
+	}
+	if left, _ := filepath.Glob(dir + "/np-look-*"); len(left) > 0 {
+		t.Errorf("%v are left", left)
+	}
+}
+
+func (c cephLab) testClones(t *testing.T) {
+	ctx, host := t.Context(), c.open(t, 0)
+	image := c.create(t, host, "np-image-a", "")
+	var wait sync.WaitGroup
+	for _, name := range []string{"clone1", "clone2", "clone3"} {
+		wait.Go(func() { c.create(t, host, name, image) })
+	}
+	wait.Wait()
+	if got := c.Run("rbd", "snap", "ls", c.Pool+"/np-image-a"); strings.Count(got, "libvirt-") != 1 {
+		t.Errorf("want one snapshot:\n%s", got)
+	}
+	must(t, host.UploadVolume(ctx, c.pool, path.Base(image), strings.NewReader("changed"), 7, nil))
+	late := c.create(t, host, "clone4", image)
+	c.Run("rbd", "snap", "create", c.Pool+"/clone4@theirs")
+	must(t, host.CopyVolume(ctx, uuid.NewString(), hypervisor.Content{}, hypervisor.Content{Path: late}, nil))
+	c.create(t, host, "clone5", late+"@theirs")
+	if !strings.HasPrefix(c.Run("rbd", "export", c.Pool+"/clone5", "-"), "changed") ||
+		strings.HasPrefix(c.Run("rbd", "export", c.Pool+"/clone4", "-"), "changed") {
+		t.Error("want the changed image in the copy of the snapshot, and none of it in the zeroed clone")
+	}
+	wantError(t, "delete a disk with a snapshot", host.DeleteVolume(ctx, c.pool, "clone4"), hypervisor.ErrState)
+	c.Run("rbd", "snap", "rm", c.Pool+"/clone4@theirs")
+	for _, name := range []string{"clone1", "clone2", "clone3", "np-image-a", "clone4", "clone5"} {
+		must(t, host.DeleteVolume(ctx, c.pool, name))
+	}
+	if left := c.Run("rbd", "ls", c.Pool); strings.Contains(left, "clone") {
+		t.Errorf("left:\n%s", left)
+	}
+}
+
+// testScans recognises a scan by a volume that only the other host knows.
+func (c cephLab) testScans(t *testing.T) {
+	ctx, host := t.Context(), c.open(t, 0)
+	image := c.create(t, host, "np-image-b", "")
+	for n := range 24 {
+		c.create(t, host, fmt.Sprint("filler", n), "")
+	}
+	eventually(t, "Ceph reports its size", func() bool {
+		info, _ := host.PeekPool(ctx, c.pool)
+		return info.Capacity > 0
+	})
+	c.create(t, c.open(t, 1), "unseen", "")
+	host = c.open(t, 0)
+	must(t, errorOf(host.PeekPool(ctx, c.pool)))
+	must(t, errorOf(host.EnsurePool(ctx, c.pool)))
+	c.create(t, host, "root", image)
+	wantError(t, "read a missing volume", errorOf(host.GetVolume(ctx, c.pool, "missing")), hypervisor.ErrNotFound)
+	if all, err := host.PeekVolumes(ctx, c.pool, hypervisor.NamesOnly); err != nil || all[len(all)-1].Name == "unseen" {
+		t.Errorf("the pool was scanned: %v", err)
+	}
+	must(t, errorOf(host.GetVolume(ctx, c.pool, "unseen")))
+}
+
+// testHang leaves more calls waiting for Ceph than one connection can have.
+func (c cephLab) testHang(t *testing.T) {
+	ctx, host := t.Context(), c.open(t, 0)
+	local, disk := hypervisor.Pool{Path: c.lab.Hosts[0].Local.Inside}, c.create(t, host, "hanging", "")
+	must(t, errorOf(host.EnsurePool(ctx, local)))
+	running, stopped := c.define(t, host, disk), c.define(t, host, disk)
+	must(t, host.StartDomain(ctx, running))
+	c.Hang()
+	resume := sync.OnceFunc(c.Resume)
+	defer resume()
+	short, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	var wait sync.WaitGroup
+	for range 25 {
+		wait.Go(func() { c.wantFault(t, errorOf(host.GetVolume(short, c.pool, "hanging")), hypervisor.PoolCephSilent) })
+	}
+	wait.Go(func() {
+		if use, err := host.GuestUse(ctx); err != nil || use[running].Run == 0 {
+			t.Errorf("use: %v, %v", use, err)
+		}
+	})
+	err := host.StartDomain(short, stopped)
+	c.wantFault(t, err, hypervisor.PoolCephSilent)
+	if !errors.Is(err, hypervisor.ErrUnknown) || errors.Is(err, hypervisor.ErrRefused) {
+		t.Errorf("a start that hangs may still happen: %v", err)
+	}
+	wait.Wait()
+	soon, cancel := context.WithTimeout(ctx, 20*time.Second) // before libvirt gives up on Ceph
+	defer cancel()
+	must(t, errorOf(host.ListDomains(hypervisor.WithMaxAge(soon, time.Minute))))
+	must(t, errorOf(host.PeekPool(soon, local)))
+	c.wantFault(t, errorOf(host.ConfirmPool(ctx, c.pool, "")), hypervisor.PoolCephSilent)
+	resume()
+	eventually(t, "the pool works again", func() bool { return errorOf(host.GetVolume(ctx, c.pool, "hanging")) == nil })
+}
