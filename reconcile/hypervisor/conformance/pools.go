@@ -29,7 +29,7 @@ type poolSuite struct {
 func testPools(t *testing.T, s *suite) {
 	for _, pool := range s.Pools {
 		p := poolSuite{s, pool.Type().Traits(), pool}
-		t.Run(string(pool.Type())+"-"+path.Base(pool.Path), func(t *testing.T) {
+		t.Run(path.Base(pool.Path), func(t *testing.T) {
 			for _, host := range []hypervisor.Host{s.a, s.b} {
 				_, err := host.EnsurePool(t.Context(), pool)
 				must(t, err)

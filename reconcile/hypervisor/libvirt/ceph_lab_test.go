@@ -140,7 +140,7 @@ func (c cephLab) testLogins(t *testing.T) {
 	text := strings.Replace(c.lab.Virsh("kvm1", "pool-dumpxml", own), "<name>"+own, "<name>theirs", 1)
 	text = strings.Replace(text, "<uuid>"+strings.TrimPrefix(own, "np-"), "<uuid>00000000", 1)
 	must(t, os.WriteFile(c.lab.Shared.Outside+"/theirs.xml", []byte(text), 0o644))
-	c.lab.Virsh("kvm2", "pool-define", c.lab.Shared.Inside+"/theirs.xml")
+	c.lab.Virsh("kvm2", "pool-define", c.lab.Shared.Outside+"/theirs.xml")
 	must(t, errorOf(c.open(t, 1).EnsurePool(ctx, c.pool)))
 	if got := c.lab.Virsh("kvm2", "pool-list", "--type", "rbd", "--name"); strings.TrimSpace(got) != "theirs" {
 		t.Errorf("the active pools are %q", got)
@@ -224,6 +224,7 @@ func (c cephLab) testScans(t *testing.T) {
 
 // testHang leaves more calls waiting for Ceph than one connection can have.
 func (c cephLab) testHang(t *testing.T) {
+	c.opts.CallTimeout = 16 * time.Second
 	ctx, host := t.Context(), c.open(t, 0)
 	local, disk := hypervisor.Pool{Path: c.lab.Hosts[0].Local.Inside}, c.create(t, host, "hanging", "")
 	must(t, errorOf(host.EnsurePool(ctx, local)))

@@ -55,7 +55,7 @@ func (h *host) uploadToCeph(
 			if streamErr = h.uploadRef(ctx, action, hypervisor.Pool{Path: stagingDir}, ref, source); streamErr != nil {
 				return streamErr
 			}
-			return h.copyByMirror(ctx, s.id, file, part, nil)
+			return h.copyByMirror(ctx, s.id, file, part, part.Length, nil)
 		})
 	})
 	if streamErr != nil {

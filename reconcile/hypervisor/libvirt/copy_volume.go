@@ -47,14 +47,15 @@ func (s staging) fill(
 		if from.Path != "" {
 			overlay.Base = &from
 		}
-		return s.h.copyByMirror(ctx, s.id, overlay, to, progress)
+		return s.h.copyByMirror(ctx, s.id, overlay, to, bytes, progress)
 	})
 }
 
-// copyByMirror has a temporary domain mirror a disk. QEMU flushes the target before it calls a mirror ready, and nothing
-// writes to the source, so the copy is then complete.
+// copyByMirror has a temporary domain mirror a temporary file. QEMU flushes the target before it calls a mirror ready,
+// and nothing writes to the source, so the copy is then complete.
 func (h *host) copyByMirror(
-	ctx context.Context, id uuid.UUID, from, to domainxml.CopierSource, progress func(hypervisor.JobProgress),
+	ctx context.Context, id uuid.UUID, from, to domainxml.CopierSource, bytes int64,
+	progress func(hypervisor.JobProgress),
 ) error {
 	target, err := h.withLogins(ctx, to.MirrorXML())
 	if err != nil {
@@ -62,6 +63,12 @@ func (h *host) copyByMirror(
 	}
 	from.Sparse = true
 	err = h.onCopier(ctx, id, []domainxml.CopierSource{from}, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+		if bytes%(1<<10) != 0 { // libvirt has rounded an overlay up to KiB.
+			err := rpc.DomainBlockResize(dom, domainxml.CopierDisk(0), uint64(bytes), golibvirt.DomainBlockResizeBytes)
+			if err != nil {
+				return err
+			}
+		}
 		if err := checkBaseFits(rpc, dom, from); err != nil {
 			return err
 		}

@@ -80,7 +80,7 @@ func (r *statsReader) readGroups(
 	}()
 	limit, mayWaitForCeph := h.opts.CallTimeout, groups != kernelStats && h.hasGuestsOnCeph()
 	if mayWaitForCeph {
-		limit = h.opts.JobTimeout
+		limit /= 4
 	}
 	waiting, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

@@ -49,7 +49,7 @@ func (h *host) withStaging(ctx context.Context, id uuid.UUID, fn func(staging) e
 	return err
 }
 
-// token begins the random part of the names of this copier's files.
+// token is part of the names of this copier's files.
 func (s staging) token() string { return s.id.String()[29:] }
 
 // sweep removes this copier's files, and the abandoned ones of others. A long copy doesn't mind if its overlay goes.
@@ -77,16 +77,12 @@ func (s staging) withFile(
 	if err != nil {
 		return err
 	}
-	spec := hypervisor.VolumeSpec{Name: storagexml.TemporaryNameWith(time.Now(), s.token()+format[:1]), Format: format}
-	if spec.Bytes = bytes; format == "qcow2" {
-		spec.Bytes -= bytes % (1 << 10) // See CreateVolume.
+	spec := hypervisor.VolumeSpec{
+		Name: storagexml.TemporaryNameWith(time.Now(), s.token()+format[:1]), Format: format, Bytes: bytes,
 	}
 	file := domainxml.CopierSource{Path: path.Join(stagingDir, spec.Name), Format: format}
 	defer s.removeFile(ctx, volumeRef(s.pool, spec.Name))
 	ref, err := s.h.createVolumeXML(ctx, s.pool, storagexml.EncodeVolume(spec, permissions))
-	if err == nil && spec.Bytes < bytes {
-		err = s.h.resizeVolumeRef(ctx, ref, file.Path, bytes)
-	}
 	if err != nil {
 		return fmt.Errorf("a temporary file in %s: %w", stagingDir, mapWriteError(err))
 	}
