@@ -124,6 +124,10 @@ var scenarios = []scenario{
 	{"rebuild elsewhere what is rescued", false, rescued, func(l *lab) { l.expendable(); l.killHost(1) }, 2},
 	{"create with a volume", false, func(*lab) {}, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1) }, 2},
 	{"create with an imported volume", false, func(*lab) {}, func(l *lab) { l.wantInstances(2); l.importVolumes() }, 2},
+	{"create on a boot volume", false, func(*lab) {}, (*lab).bootFromVolumes, 2},
+	{"limit I/O", true, (*lab).bootFromVolumes, func(l *lab) {
+		l.spec.Flavors[0].ExtraSpecs = map[string]string{"quota:disk_total_iops_sec": "100"}
+	}, 2},
 	{"attach", false, func(l *lab) { l.wantInstances(2) }, func(l *lab) { l.volumes(1024, 0, 1) }, 2},
 	{"detach", true, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1) }, func(l *lab) { l.volumes(1024) }, 2},
 	{"exchange volumes", true, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1) }, func(l *lab) {

@@ -73,3 +73,12 @@ func TestFailedImportLeavesNothing(t *testing.T) {
 		}
 	})
 }
+
+// bootFromVolumes declares two instances that boot from volumes.
+func (l *lab) bootFromVolumes() {
+	l.wantInstances(2)
+	l.importVolumes()
+	for i := range l.spec.Instances {
+		l.spec.Instances[i].Image, l.spec.Instances[i].Attach[0].Boot = "", true
+	}
+}

@@ -15,6 +15,7 @@ const operations = root + "/examples/operations"
 // proofs has for each example of an operation what its output must say: that the operation took place.
 var proofs = map[string][]string{
 	"backup":       {"backup every 1m, 3 kept -> every 24h"},
+	"boot-volume":  {"instance.web (boot)", "live migrate kvm1 -> kvm2 done", "instance.shop (boot)"},
 	"config-drive": {"instance.web: create on kvm1 done"},
 	"console":      {"simulated guest"},
 	"create":       {"2 instances to create", "put there by create"},

@@ -3,6 +3,8 @@
 package e2e
 
 import (
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -42,8 +44,10 @@ func TestResize(t *testing.T) {
 	f := newLinuxFleet(t, 2, sized)
 	f.write("sizes.sh", sizes)
 	f.edit("hosts.np.hcl", "  vcpus = 1\n", "  max_vcpus = 4\n  max_ram = \"1GiB\"\n  vcpus = 1\n")
+	f.edit("hosts.np.hcl", "  max_vcpus", "  extra_specs = { \"quota:disk_total_iops_sec\" = 5000 }\n  max_vcpus")
 	f.apply()
 	before := f.ticks(address)[address]
+	f.hasIOLimits(address, "total_iops_sec>5000")
 	f.hears(f.log(address), `has 1 cpus, 128 MiB, 262144 sectors, 2 disks`)
 
 	old := "  vcpus = 1\n  ram   = \"128MiB\"\n  disk  = \"128MiB\"\n"
@@ -53,6 +57,7 @@ func TestResize(t *testing.T) {
 	serial := f.serial(address)
 	f.apply()
 	f.hears(serial, `has 2 cpus, 256 MiB, 524288 sectors, 3 disks`)
+	f.hasIOLimits(address, "total_iops_sec>5000", "total_iops_sec>5000")
 	if after := f.ticks(address)[address]; after.Boots != before.Boots+1 {
 		t.Errorf("it booted %d times before and %d times now: want one more, on the same disk",
 			before.Boots, after.Boots)
@@ -74,6 +79,7 @@ func TestResize(t *testing.T) {
 	f.edit("instances.np.hcl", "  resize { confirm = \"manual\" }\n", "")
 	f.edit("hosts.np.hcl", "  ram   = \"256MiB\"\n", "  ram   = \"512MiB\"\n")
 	f.edit("hosts.np.hcl", "  swap  = \"64MiB\"\n", "")
+	f.edit("hosts.np.hcl", "total_iops_sec", "write_iops_sec")
 	f.run("plan").says("~   instance.sized", "ram 128 -> 512 MiB", "while it runs")
 	serial = f.serial(address)
 	f.apply()
@@ -84,5 +90,20 @@ func TestResize(t *testing.T) {
 		t.Errorf("it booted %d times before it was given more while it ran, and %d times after",
 			before.Boots+1, moved.Boots)
 	}
+	f.hasIOLimits(address, "write_iops_sec>5000")
+	f.edit("hosts.np.hcl", "= 5000", "= 0")
+	f.apply()
+	f.hasIOLimits(address)
+	f.run("migrate", "-auto-approve", address).ok()
 	f.settled()
+}
+
+// hasIOLimits checks the limits of all disks, in the running domain and in its definition.
+func (f *fleet) hasIOLimits(address string, want ...string) {
+	f.t.Helper()
+	in := f.instance(address)
+	text := f.lab.Virsh(in.HostName, "dumpxml "+in.UUID+"; dumpxml --inactive "+in.UUID)
+	if got := regexp.MustCompile(`\w+_sec>\d+`).FindAllString(text, -1); !slices.Equal(got, slices.Repeat(want, 2)) {
+		f.t.Errorf("%s has the limits %q, want %q twice", address, got, want)
+	}
 }

@@ -115,6 +115,12 @@ func workingCopy(st state.State, op state.Operation) (*state.Instance, error) {
 	case found && op.Action == state.Revert && op.Build != nil:
 		before := *op.Build
 		before.Generation, before.Setup = recorded.Generation, recorded.Setup
+		if f := st.Desired.Index.Flavors[before.Flavor]; f != nil && before.Flavor != recorded.Flavor &&
+			before.Found == nil {
+			setup := before.Setup.OrNone()
+			setup.IO = f.IOLimits()
+			return before.WithSetup(&setup), nil
+		}
 		return &before, nil
 	case found && op.Kind == state.RebuildElsewhere: // Its rescue disk and resize copies are lost too.
 		return recorded.OnItsOwn().Confirmed(), nil
