@@ -1,6 +1,11 @@
 package state
 
-import "github.com/novaplan/novaplan/spec"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/novaplan/novaplan/spec"
+)
 
 // VolumeImage is what a volume keeps of the image that its content came from, like Cinder's volume_image_metadata. It
 // is immutable, so later edits of the image don't reach it. It needs LevelTeams.
@@ -40,9 +45,66 @@ func (st State) VolumeImage(volume spec.Address) *VolumeImage {
 			return nil
 		case want.SourceVolume != "":
 			volume = want.SourceVolume
+		case want.Snapshot != "":
+			var image *VolumeImage
+			if image, volume = st.imageOfPart(want.Snapshot, want.Disk); volume == "" {
+				return image
+			}
 		default:
 			return newVolumeImage(st.WantedImage(want.Image))
 		}
+	}
+	return nil
+}
+
+// imageOfPart returns the image of a disk in a snapshot or, if that is yet to be taken of a volume, the volume.
+func (st State) imageOfPart(snapshot spec.Address, disk string) (image *VolumeImage, volume spec.Address) {
+	if s, taken := st.Snapshots.Get(string(snapshot)); taken {
+		part, _ := s.Part(disk) // The plan reports a wrong name.
+		return part.Image, ""
+	}
+	at := slices.IndexFunc(st.Desired.Spec.Snapshots, func(b spec.Snapshot) bool { return b.Address == snapshot })
+	if at < 0 {
+		return nil, ""
+	}
+	b := &st.Desired.Spec.Snapshots[at]
+	in, recorded := st.Instances.Get(string(b.Instance))
+	switch want := st.Desired.Index.Instances[b.Instance]; {
+	case b.Volume != "":
+		return nil, b.Volume
+	case disk != "" && disk != "root":
+		return nil, spec.Address(disk).In(snapshot.Tenant())
+	case recorded:
+		return st.rootImage(in), in.BootVolume()
+	case want != nil:
+		return st.rootImage(&Instance{Image: want.Image, Setup: &Setup{Properties: want.Properties}}), want.BootVolume()
+	}
+	return nil, ""
+}
+
+// rootImage returns what a copy of an instance's root disk keeps of its image and its own properties.
+func (st State) rootImage(in *Instance) *VolumeImage {
+	built := st.WantedImage(in.Image)
+	image := cmp.Or(newVolumeImage(built), &VolumeImage{Address: in.Image, Name: in.Image.Short()})
+	image.Properties = in.PropertiesWith(built)
+	return image
+}
+
+// ImageOfDisk returns the SnapshotPart.Image for one of an instance's disks.
+func (st State) ImageOfDisk(in *Instance, d Disk) *VolumeImage {
+	switch {
+	case d.IsVolume():
+		return st.VolumeImage(d.Volume.Address)
+	case d.Boots():
+		return st.rootImage(in)
+	}
+	return nil
+}
+
+// BootPart returns the boot volume in a snapshot of a whole guest, or nil.
+func (s *DiskSnapshot) BootPart() *SnapshotPart {
+	if at := slices.IndexFunc(s.Parts, func(p SnapshotPart) bool { return p.Boot }); at >= 0 && s.AllDisks {
+		return &s.Parts[at]
 	}
 	return nil
 }

@@ -27,6 +27,9 @@ type SnapshotPart struct {
 	Of   BackupDisk `json:"of"`
 	Pool Pool       `json:"pool"`
 	Disk Disk       `json:"disk"` // a full copy, or an instant snapshot; see CutSnapshot
+	// Image is passed on to the volumes that the part fills. Boot is set if it was a boot volume.
+	Image *VolumeImage `json:"image,omitempty"`
+	Boot  bool         `json:"boot,omitempty"`
 }
 
 // CutSnapshot splits the path of an instant snapshot into that of the volume that holds it, and its name there. For any
@@ -52,7 +55,7 @@ func (s *DiskSnapshot) AllParts() []SnapshotPart {
 	if !s.IsImage() {
 		return s.Parts
 	}
-	return []SnapshotPart{{Pool: s.Pool, Disk: s.Disk, Of: BackupDisk{
+	return []SnapshotPart{{Pool: s.Pool, Disk: s.Disk, Image: newVolumeImage(s.Image()), Of: BackupDisk{
 		Name: "root", Path: s.Disk.Path, Bytes: s.Disk.Bytes, FileBytes: s.FileBytes, Digest: s.Digest,
 	}}}
 }
@@ -181,7 +184,9 @@ func (st State) countDisks(instance spec.Address) int {
 	if in, ok := st.Instances.Get(string(instance)); ok {
 		return len(in.BackedUpDisks())
 	}
-	if want := st.Desired.Index.Instances[instance]; want != nil {
+	if want := st.Desired.Index.Instances[instance]; want != nil && want.BootVolume() != "" {
+		return len(want.Attach)
+	} else if want != nil {
 		return 1 + len(want.Attach)
 	}
 	return 1

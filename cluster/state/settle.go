@@ -67,7 +67,8 @@ func (t *transition) failChange(o *Object, change Change, fault Fault) {
 		change.Operations = nil
 		o.Change = &change
 	case b.Instance == nil && b.Volume == nil && b.Snapshot == nil:
-	case b.Snapshot != nil && !t.Exists(o.Address): // As in Nova it is gone, or clients would wait for it forever.
+	case b.Snapshot != nil && b.Snapshot.Volume == "" && !t.Exists(o.Address):
+		// As in Nova it is gone, or clients would wait for it forever.
 		o.Dormant, o.Deleted = true, true
 	case !t.Exists(o.Address):
 		o.Dormant = true
@@ -82,7 +83,7 @@ func (t *transition) blockAsItIs(b Block, was spec.Power) Block {
 		b.Instance = t.instanceAsItIs(*b.Instance, was)
 	} else if b.Volume != nil {
 		if have, ok := t.Volumes.Get(string(b.Volume.Address)); ok {
-			b.Volume = new(*b.Volume)
+			b.Volume = withoutSource(*b.Volume)
 			b.Volume.Size = spec.MiB(have.Bytes >> 20)
 		}
 	}
@@ -119,7 +120,7 @@ func (t *transition) instanceAsItIs(want spec.Instance, was spec.Power) *spec.In
 
 // clearAsk notes that an operation which has succeeded was the one-off command of a change.
 func (t *transition) clearAsk(op *Operation) {
-	old, ok := t.Objects.Get(string(op.Instance))
+	old, ok := t.Objects.Get(string(op.Subject()))
 	if !ok || old.Change == nil || old.Change.Ask == "" || !slices.Contains(old.Change.Operations, op.ID) ||
 		old.Change.Ask != string(op.Action) && old.Change.Ask != string(op.Kind) {
 		return
@@ -142,6 +143,24 @@ func (t *transition) clearRescue(op *Operation) {
 	o.Block.Instance.State = spec.Running
 	t.Objects = t.Objects.With(string(o.Address), &o)
 	t.Desired = t.desiredWithObjects(o.Address.Tenant())
+}
+
+// clearSource edits the block of a client's volume that has been filled, so that its source can be deleted.
+func (t *transition) clearSource(volume spec.Address) {
+	old, ok := t.Objects.Get(string(volume))
+	if !ok || old.Block.Volume == nil || old.Block.Volume.Image+old.Block.Volume.CopyOf() == "" {
+		return
+	}
+	o := *old
+	o.Block.Volume, o.Version = withoutSource(*o.Block.Volume), t.Index
+	t.Objects = t.Objects.With(string(volume), &o)
+	t.sweepObjects(volume.Tenant())
+	t.Desired = t.desiredWithObjects(volume.Tenant())
+}
+
+func withoutSource(v spec.Volume) *spec.Volume {
+	v.Image, v.Snapshot, v.SourceVolume, v.Disk = "", "", "", ""
+	return &v
 }
 
 // sweepObjects takes the deleted objects of a stack out of the spec once nothing refers to them, and out of the record
@@ -180,7 +199,8 @@ func (t *transition) sweepObjects(tenant string) (changesSpec bool) {
 	return changesSpec
 }
 
-// referencedBlocks returns the blocks of a stack that any instance refers to, as it is wanted or as it is.
+// referencedBlocks returns the blocks of a stack that any instance refers to, as it is wanted or as it is, and
+// those that are to fill volumes.
 func (t *transition) referencedBlocks(tenant string) map[spec.Address]bool {
 	used := map[spec.Address]bool{}
 	note := func(all ...spec.Address) {
@@ -197,6 +217,16 @@ func (t *transition) referencedBlocks(tenant string) map[spec.Address]bool {
 	for o := range t.ObjectsOf(tenant, "instance") {
 		if o.Block.Instance != nil {
 			noteBlock(o.Block.Instance)
+		}
+	}
+	for o := range t.ObjectsOf(tenant, "volume") {
+		if v := o.Block.Volume; v != nil && !o.Dormant {
+			note(v.Image, v.Snapshot)
+		}
+	}
+	for i := range t.Whole().Volumes {
+		if v := &t.Whole().Volumes[i]; v.Address.Tenant() != tenant && t.Level >= LevelTeams {
+			note(v.Image)
 		}
 	}
 	for i := range t.Whole().Instances {

@@ -165,7 +165,8 @@ func (t *transition) recordAttachedVolumes(in *Instance) {
 			next.Pool = d.Volume.Pool
 		}
 		next.Format = cmp.Or(d.Format, next.Format)
-		if next.Image == nil && d.Volume.Boot && in.IsVolumeBacked() && in.BootImage.Address != "" {
+		if next.Image == nil && d.Volume.Boot && in.IsVolumeBacked() &&
+			(in.BootImage.Address != "" || len(in.BootImage.Properties) > 0) {
 			next.Image = in.BootImage
 		}
 		next.Host, next.Path, next.Instance = in.Host, d.Path, in.Address

@@ -188,6 +188,7 @@ func (t *transition) recordVolumeChange(op *Operation) {
 		}
 		t.editVolume(address, func(v *Volume) { v.Making, v.CreatedAt = false, t.Time })
 		t.recordFilledFile(op)
+		t.clearSource(address)
 	case RestoreVolume:
 		t.recordVolumeRestore(op, v)
 	case DeleteVolume:

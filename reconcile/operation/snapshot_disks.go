@@ -271,6 +271,7 @@ func verifyParts(ctx context.Context, r *Runner) error {
 			Name: p.Name, Path: p.Path, Volume: p.Volume.UUID, Serial: p.Volume.Serial, Bytes: p.Bytes,
 			FirstPath: p.FirstPath,
 		}}
+		taken.Image, taken.Boot = r.env.Record.State().ImageOfDisk(r.inst, p.Disk), p.Volume.Boot
 		if recorded := r.inst.Disks[p.Index].Bytes; recorded > 0 { // It must fit the disk again, though LVM rounds up.
 			taken.Of.Bytes = min(p.Bytes, recorded)
 		}

@@ -135,6 +135,9 @@ func planSnapshot(
 	given *input.Given, out *draft.Draft, instance spec.Address, in *state.Instance, s *state.DiskSnapshot,
 	reason state.Reason,
 ) {
+	if s.IsImage() && refuseRootless(given, out, instance, in, s) {
+		return
+	}
 	change := &plan.Change{
 		Address: s.Address, Name: s.Address.Short(), Action: plan.ActSnapshot, Reason: reason,
 		Details: []string{"of " + string(instance)},
@@ -160,6 +163,24 @@ func planSnapshot(
 		}
 	}
 	out.Add(j, change)
+}
+
+// refuseRootless refuses a snapshot of the root disk of an instance that boots from a volume. in may be nil.
+func refuseRootless(
+	given *input.Given, out *draft.Draft, instance spec.Address, in *state.Instance, s *state.DiskSnapshot,
+) bool {
+	if want := given.Index.Instances[instance]; in != nil && !in.IsVolumeBacked() ||
+		in == nil && (want == nil || want.BootVolume() == "") {
+		return false
+	}
+	m := plan.Message{Code: plan.CodeVolume, Address: s.Address, Blocks: s.Asked,
+		Summary: fmt.Sprintf("%s can't be made: %s has no root disk", s.Address, instance),
+		Detail:  []string{"Take a snapshot of its boot volume, or of all its disks with -all-disks."}}
+	if block := given.Index.Images[s.Address]; block != nil {
+		m.Source, m.Detail = block.Source, []string{"Write all_disks = true, or name its boot volume with volume."}
+	}
+	out.Fail(m)
+	return true
 }
 
 // discard plans to move a snapshot to the trash.
