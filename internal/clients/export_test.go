@@ -131,6 +131,10 @@ func TestExportKeepsWhatClientsSee(t *testing.T) {
 		})
 	}
 	awaitVolume("available")
+	post(200, "/volume/v3/volumes/"+volume+"/action", `{"os-set_bootable": {"bootable": true}}`)
+	snapshot := post(202, "/volume/v3/snapshots", `{"snapshot": {"volume_id": %q}}`, volume).Text("snapshot", "id")
+	awaitField(t, u.User, "available", "GET"+volumeSnapshotsAPI+snapshot, "snapshot", "status")
+	u.await(u.create("copy", "m1.tiny", bootsFrom("snapshot", snapshot)), "ACTIVE")
 	post(202, "/compute/v2.1/servers/"+id+"/action", `{"createImage": {"name": "Before 2.0"}}`)
 	u.await(id, "ACTIVE")
 	post(200, "/compute/v2.1/servers/"+id+"/os-volume_attachments", `{"volumeAttachment": {"volumeId": %q}}`, volume)
@@ -139,7 +143,7 @@ func TestExportKeepsWhatClientsSee(t *testing.T) {
 	look := func() (all []string) {
 		for _, path := range []string{
 			"/compute/v2.1/servers/detail", "/compute/v2.1/os-keypairs", "/compute/v2.1/os-server-groups",
-			"/image/v2/images", "/network/v2.0/ports", "/volume/v3/volumes/detail",
+			"/image/v2/images", "/network/v2.0/ports", "/volume/v3/volumes/detail", "/volume/v3/snapshots",
 			"/network/v2.0/security-groups?name=w+w", // Only clients' stacks have a default group without a block.
 		} {
 			all = append(all, times.ReplaceAllString(string(u.Do(t, 200, "GET "+path, "").Body), ""))

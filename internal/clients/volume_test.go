@@ -67,7 +67,8 @@ func TestVolumesThatCantBeMade(t *testing.T) {
 	for fields, status := range map[string]int{
 		`"name": "a"`: 400, `"size": 0`: 400, `"size": 2000000`: 400, `"size": 1, "colour": "red"`: 400,
 		`"size": 1, "volume_type": "gold"`: 404, `"size": 1, "availability_zone": "moon"`: 400,
-		`"size": 1, "imageRef": "debian"`: 501, `"size": 1000000`: 413,
+		`"size": 1, "backup_id": "b"`: 501, `"size": 1000000`: 413, `"size": 1, "imageRef": "none"`: 400,
+		`"snapshot_id": "a"`: 404, `"source_volid": "a"`: 404, `"snapshot_id": "a", "source_volid": "b"`: 400,
 	} {
 		u.Do(t, status, "POST"+volumesAPI, `{"volume": {`+fields+`}}`)
 	}

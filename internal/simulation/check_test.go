@@ -110,7 +110,7 @@ func (s *simulation) updateLedger(st state.State) {
 		}
 	}
 	for _, in := range st.Instances.All() {
-		if in.Phase == state.Active && in.Found == nil {
+		if in.Phase == state.Active && in.Found == nil && !in.IsVolumeBacked() {
 			s.ledger.created[in.UUID] = true
 		}
 	}

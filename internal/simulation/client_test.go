@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -44,9 +45,14 @@ func (s *simulation) actAsClient() {
 	defer cancel()
 	servers := v.Servers()
 	if len(servers) < maxServers {
+		var volumes []cloud.Attachment
+		if s.requests%2 == 0 {
+			root := &cloud.NewVolume{GiB: 1, Image: v.IDOf("image.debian"), Pool: pick(s, pools).Label()}
+			volumes = []cloud.Attachment{{New: root, Boot: true, Doomed: true}}
+		}
 		_, err := v.Launch(ctx, cloud.Launch{
 			Name: "server", Flavor: v.IDOf("flavor.small"), Image: v.IDOf("image.debian"),
-			NICs: []spec.NIC{{Network: "network.lan"}},
+			NICs: []spec.NIC{{Network: "network.lan"}}, Volumes: volumes,
 			Extend: func(server *state.Put) ([]state.Put, error) {
 				server.Block.Instance.Pool = pick(s, pools)
 				return nil, nil
@@ -93,7 +99,7 @@ func (s *simulation) changeServer(ctx context.Context, v *cloud.View, server *cl
 }
 
 func (s *simulation) changeVolumesOf(ctx context.Context, v *cloud.View, server string) (string, error) {
-	volumes := v.Volumes()
+	volumes := slices.DeleteFunc(v.Volumes(), func(vol *cloud.Volume) bool { return vol.Name == "" }) // Those boot.
 	if len(volumes) == 0 {
 		_, err := v.CreateVolume(ctx, cloud.NewVolume{Name: "volume", GiB: 1, Pool: "share"})
 		return "make a volume for", err

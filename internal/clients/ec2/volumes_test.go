@@ -63,6 +63,51 @@ func TestVolumes(t *testing.T) {
 		&sdk.CreateVolumeInput{AvailabilityZone: new("x"), Size: create.Size})
 }
 
+func TestRootVolumesAndSnapshots(t *testing.T) {
+	a := newAccount(t, "snapshots")
+	in := a.launch(1)
+	in.BlockDeviceMappings = []types.BlockDeviceMapping{{
+		DeviceName: new("/dev/vda"), Ebs: &types.EbsBlockDevice{VolumeSize: new(int32(8)), DeleteOnTermination: new(false)},
+	}}
+	ids := a.run(in)
+	got := a.instance(ids[0])
+	root := got.BlockDeviceMappings[0].Ebs.VolumeId
+	equal(t, "the instance", *got.ImageId+*got.BlockDeviceMappings[0].DeviceName, *in.ImageId+*got.RootDeviceName)
+	a.awaitVolumes(1, filter("attachment.status", "attached"))
+	refused(t, "IncorrectState", a.DetachVolume, &sdk.DetachVolumeInput{VolumeId: root})
+	id := must(t, a.CreateSnapshot, &sdk.CreateSnapshotInput{
+		VolumeId: root, Description: new("before"), TagSpecifications: tagsFor("snapshot", "Name", "one"),
+	}).SnapshotId
+	must(t, a.TerminateInstances, &sdk.TerminateInstancesInput{InstanceIds: ids})
+	must(t, a.CreateTags, &sdk.CreateTagsInput{Resources: []string{*id}, Tags: tags("a", "b")})
+	describe := &sdk.DescribeSnapshotsInput{SnapshotIds: []string{*id}, OwnerIds: []string{"self"}}
+	cloudtest.Eventually(t, func() error {
+		s := must(t, a.DescribeSnapshots, describe).Snapshots[0]
+		got := fmt.Sprintln(s.State, *s.VolumeSize, *s.Description, textOf(s.Tags), *s.VolumeId)
+		if got != fmt.Sprintln("completed 8 before Name=one a=b", *root) {
+			return fmt.Errorf("the snapshot is %s", got)
+		}
+		return nil
+	})
+	a.awaitVolumes(1, filter("status", "available"))
+	must(t, a.DeleteVolume, &sdk.DeleteVolumeInput{VolumeId: root})
+
+	create := &sdk.CreateVolumeInput{AvailabilityZone: new("east"), SnapshotId: id}
+	stranger := accountOf(t, a.user.Cluster.NewAdmin(t, "ops"))
+	refused(t, "InvalidSnapshot.NotFound", stranger.CreateVolume, create)
+	equal(t, "the copy's size", *must(t, a.CreateVolume, create).Size, 8)
+	in = a.launch(2)
+	in.BlockDeviceMappings = []types.BlockDeviceMapping{
+		{DeviceName: new("/dev/sdf"), Ebs: &types.EbsBlockDevice{SnapshotId: id}},
+	}
+	ids = a.run(in)
+	a.awaitVolumes(3, filter("snapshot-id", *id))
+	must(t, a.DeleteSnapshot, &sdk.DeleteSnapshotInput{SnapshotId: id})
+	refused(t, "InvalidSnapshot.NotFound", a.DescribeSnapshots, describe)
+	must(t, a.TerminateInstances, &sdk.TerminateInstancesInput{InstanceIds: ids})
+	a.awaitVolumes(1, nil)
+}
+
 func TestSecurityGroups(t *testing.T) {
 	a := newAccount(t, "groups")
 	create := &sdk.CreateSecurityGroupInput{

@@ -79,12 +79,12 @@ func (h *Handler) undeleteServer(ctx context.Context, req *in[wire.UndeleteReque
 	if trash, ok := st.Trash.Get(req.Body.ID); !ok || !c.scope.Owns(trash.Instance) {
 		return nil, &wire.Error{Code: CodeNotFound, Message: req.Body.ID + " is not in the trash"}
 	}
-	put, refused := st.RestorePut(req.Body.ID)
+	puts, refused := st.RestorePuts(req.Body.ID)
 	if refused != nil {
 		return nil, refused
 	}
 	return &out[struct{}]{}, h.propose(ctx, state.Command{Want: &state.PutObjects{
-		Stack: put.Address.Tenant(), Puts: []state.Put{put}, By: c.actor(req.Body.By), Request: c.requestID,
+		Stack: puts[0].Address.Tenant(), Puts: puts, By: c.actor(req.Body.By), Request: c.requestID,
 		From: c.caller.From,
 	}})
 }

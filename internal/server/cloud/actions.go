@@ -194,7 +194,13 @@ func (v *View) Unshelve(ctx context.Context, id string, zone *string, host strin
 
 // Rescue boots a server from an image, by default its own.
 func (v *View) Rescue(ctx context.Context, id, image string) error {
-	return v.Change(ctx, id, rescue, func(_ *Server, p *state.Put) error {
+	return v.Change(ctx, id, rescue, func(s *Server, p *state.Put) error {
+		if from := s.Have.BootImage; from != nil && image == "" {
+			if v.ImageAt(from.Address) == nil {
+				return Errorf(Invalid, "Instance %s needs a rescue image: its boot volume has none any more.", s.ID)
+			}
+			image = v.IDOf(from.Address)
+		}
 		if p.Block.Instance.RescueImage = ""; image == "" {
 			return nil
 		}
@@ -217,6 +223,9 @@ type Rebuild struct {
 func (v *View) Rebuild(ctx context.Context, id string, r Rebuild) error {
 	return v.Change(ctx, id, rebuild, func(s *Server, p *state.Put) error {
 		in := p.Block.Instance
+		if s.BootVolume() != "" {
+			return Errorf(Invalid, "Unable to rebuild a volume-backed server. Make a new one, with a new volume.")
+		}
 		image, err := v.imageFor(r.Image, v.State.Desired.Index.Flavors[in.Flavor])
 		if err != nil {
 			return err

@@ -24,6 +24,7 @@ type Attachment struct {
 	Volume string // an id
 	// New, if it is set, stands for Volume. Only a Launch takes it.
 	New    *NewVolume
+	Boot   bool   // the server boots from it; only for a Launch
 	Doomed bool   // see Volume
 	Device string // see AttrDevice
 }
@@ -48,8 +49,12 @@ func volumeDisks(s *Server) (disks []state.Disk) {
 		disks = s.Have.AttachedVolumes()
 	}
 	for _, at := range s.Block().Attach {
-		if !slices.ContainsFunc(disks, func(d state.Disk) bool { return d.Volume.Address == at.Volume }) {
-			disks = append(disks, (&state.Volume{Address: at.Volume}).DiskFor(disks))
+		switch pending := (&state.Volume{Address: at.Volume}); {
+		case slices.ContainsFunc(disks, func(d state.Disk) bool { return d.Volume.Address == at.Volume }):
+		case at.Boot:
+			disks = append(disks, pending.BootDisk())
+		default:
+			disks = append(disks, pending.DiskFor(disks))
 		}
 	}
 	slices.SortFunc(disks, func(a, b state.Disk) int { return cmp.Compare(a.Volume.Slot, b.Volume.Slot) })
@@ -107,7 +112,7 @@ func addVolume(server, volume *state.Put, serverID string, a Attachment) error {
 	case len(a.Device) > MaxText:
 		return Errorf(Invalid, "The name of a device has %d bytes at most.", MaxText)
 	}
-	in.Attach = append(slices.Clip(in.Attach), spec.Attach{Volume: volume.Address})
+	in.Attach = append(slices.Clip(in.Attach), spec.Attach{Volume: volume.Address, Boot: a.Boot})
 	SetAttribute(volume, AttrDevice, a.Device)
 	setDoomed(volume, serverID, a.Doomed)
 	return nil
@@ -154,6 +159,9 @@ func (v *View) DetachVolume(ctx context.Context, server, volume string) error {
 		vol, err := v.AttachedVolume(s, volume)
 		if err != nil {
 			return nil, err
+		}
+		if vol.Address == s.BootVolume() {
+			return nil, Errorf(Invalid, "Cannot detach a root device volume.").Because(InUse)
 		}
 		if s.Power == spec.Paused { // A paused guest can't release a disk.
 			return nil, wrongState(s, p.Action, "vm_state", s.VMState())

@@ -24,11 +24,8 @@ const tries = 8
 // Edit commits the objects that decide returns, which must be of one stack. If one of them has changed meanwhile, it
 // refreshes the view and calls decide again, so decide must read what it builds on. Afterwards the view has the result.
 func (v *View) Edit(ctx context.Context, decide func() ([]state.Put, error)) error {
-	if err := v.RequireOperator(); err != nil {
+	if err := cmp.Or(v.RequireOperator(), v.requireLevel(state.LevelClients)); err != nil {
 		return err
-	}
-	if v.State.Level < state.LevelClients {
-		return Errorf(Unavailable, "Not every server of the cluster supports this yet: upgrade them all first.")
 	}
 	for try := 1; ; try++ {
 		puts, err := decide()

@@ -186,6 +186,9 @@ func (v *View) checkExtraSpecs(specs map[string]string) error {
 		return Errorf(Invalid, "%s", strings.Join(problems, " "))
 	}
 	_, err := v.PoolFor(specs[PoolKey])
+	if limits, _ := spec.ParseIOLimits(specs); err == nil && !limits.IsZero() {
+		return v.requireLevel(state.LevelTeams)
+	}
 	return AsInvalid(err)
 }
 

@@ -182,6 +182,9 @@ func (v *View) OpenImage(ctx context.Context, image *Image) (content io.ReadSeek
 
 // ReadSnapshot copies the file of a finished snapshot to w.
 func (v *View) ReadSnapshot(ctx context.Context, image *Image, w io.Writer) error {
+	if image.HasVolumes() { // As in Nova, it is empty.
+		return nil
+	}
 	return v.errorOfRead(image, v.ImageReader.ReadSnapshot(ctx, image.Snapshot, w))
 }
 

@@ -81,6 +81,9 @@ const (
 // IsSnapshot reports whether the image is a copy of a server's disk, or is to become one.
 func (i *Image) IsSnapshot() bool { return i.Address.Kind() == "snapshot" }
 
+// HasVolumes reports whether the image holds the volumes of a server that boots from one. It has no file then.
+func (i *Image) HasVolumes() bool { return i.Snapshot != nil && i.Snapshot.BootPart() != nil }
+
 // Images returns the images of the project and those that other stacks share, the newest first.
 func (v *View) Images() []*Image {
 	return v.images(func(a spec.Address) bool { return a.Tenant() == v.Tenant })
@@ -142,19 +145,19 @@ func (v *View) Image(id string) (*Image, error) {
 }
 
 // bootImage returns an image that the project's servers can be built from, with the minimums that clients have set.
-func (v *View) bootImage(id string) (Item[spec.Image], error) {
+func (v *View) bootImage(id string) (*Image, error) {
 	image, err := v.Image(id)
 	switch {
 	case err != nil:
-		return Item[spec.Image]{}, err
+		return nil, err
 	case !image.Shared && image.Address.Tenant() != v.Tenant:
-		return image.Item, Errorf(Invalid, "Image %s is private to another project.", id)
+		return nil, Errorf(Invalid, "Image %s is private to another project.", id)
 	case image.Status != ImageActive:
-		return image.Item, Errorf(Invalid, "Image %s is not active.", id).Because(WrongState)
+		return nil, Errorf(Invalid, "Image %s is not active.", id).Because(WrongState)
 	}
 	block := *image.Block
 	block.MinDisk, block.MinRAM, image.Block = image.MinDisk, image.MinRAM, &block
-	return image.Item, nil
+	return image, nil
 }
 
 // ImageAt returns the image at an address, whoever may see it. It returns nil if there is none or it is deleted.
@@ -163,7 +166,7 @@ func (v *View) ImageAt(a spec.Address) *Image {
 	image.Object, _ = v.State.Objects.Get(string(a))
 	image.Snapshot, _ = v.State.Snapshots.Get(string(a))
 	switch block, o := v.State.Desired.Index.Images[a], image.Object; {
-	case o != nil && o.Deleted, image.IsSnapshot() && v.hasParts(a):
+	case o != nil && o.Deleted, image.IsSnapshot() && v.isNoImage(a):
 		return nil
 	case image.Snapshot != nil:
 		v.setFromSnapshot(image, image.Snapshot)
@@ -200,6 +203,11 @@ func (v *View) ImageAt(a spec.Address) *Image {
 
 func (v *View) setFromSnapshot(image *Image, s *state.DiskSnapshot) {
 	image.Block, image.Created, image.Size, image.VirtualSize = s.Image(), s.At, s.FileBytes, s.Disk.Bytes
+	if boot := s.BootPart(); boot != nil {
+		b, from := image.Block, cmp.Or(boot.Image, &state.VolumeImage{})
+		b.Checksum, b.MinDisk, b.MinRAM, b.Properties = "", spec.MiB(boot.Of.Bytes>>20), from.MinRAM, from.Properties
+		image.Size, image.VirtualSize = 0, boot.Of.Bytes
+	}
 	if block := v.State.Desired.Index.Images[s.Address]; block != nil {
 		image.Name = block.Name
 	}
@@ -269,16 +277,23 @@ func (i *Image) setFromObject(o *state.Object) {
 	}
 }
 
-// hasParts reports whether a snapshot is, or will be, of a volume or a whole guest. Those are no images.
-func (v *View) hasParts(a spec.Address) bool {
+// isNoImage reports whether a snapshot is, or will be, of a volume, or of all disks of a guest with a root disk.
+func (v *View) isNoImage(a spec.Address) bool {
 	if s, ok := v.State.Snapshots.Get(string(a)); ok {
-		return !s.IsImage()
+		return !s.IsImage() && s.BootPart() == nil
+	}
+	lacksBootVolume := func(instance spec.Address) bool {
+		in, ok := v.State.Instances.Get(string(instance))
+		return !ok || !in.IsVolumeBacked()
+	}
+	if o, ok := v.State.Objects.Get(string(a)); ok && o.Block.Snapshot != nil {
+		return o.Block.Snapshot.Volume != ""
 	}
 	if op := v.snapshotsInWork()[a]; op != nil {
-		return !op.Snapshot.IsImage()
+		return op.Snapshot.Volume != "" || op.Snapshot.AllDisks && lacksBootVolume(op.Instance)
 	}
-	return slices.ContainsFunc(v.State.Desired.Spec.Snapshots, func(b spec.Snapshot) bool {
-		return b.Address == a && !b.IsImage()
+	return slices.ContainsFunc(v.Spec().Snapshots, func(b spec.Snapshot) bool {
+		return b.Address == a && !b.IsImage() && lacksBootVolume(b.Instance)
 	})
 }
 

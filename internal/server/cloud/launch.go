@@ -63,13 +63,14 @@ func (v *View) Launch(ctx context.Context, l Launch) ([]*Server, error) {
 	}
 	var made []spec.Address
 	err := v.Edit(ctx, func() (puts []state.Put, err error) {
+		l := v.withVolumesOfImage(l)
 		block, err := v.blockFor(&l)
 		if err != nil {
 			return nil, AsInvalid(err)
 		}
 		n := l.Min
 		if l.Max > n {
-			n = max(n, min(l.Max, v.roomFor(block)))
+			n = max(n, min(l.Max, v.roomFor(&l, block)))
 		}
 		if n > 1 && slices.ContainsFunc(block.NICs, func(n spec.NIC) bool { return n.FixedIP+n.MAC != "" }) {
 			return nil, Errorf(Invalid, "Several servers can't have one fixed IP address or port.")
@@ -122,6 +123,12 @@ func (v *View) putsFor(l *Launch, block *spec.Instance, n int) (made []spec.Addr
 				return nil, nil, AsInvalid(err)
 			}
 			puts = append(puts, volume)
+			if a.Boot {
+				SetAttribute(&p, attrLaunchImage, l.Image)
+				if v.State.Desired.Index.Flavors[in.Flavor].ExtraSpecs[PoolKey] == "" {
+					in.Pool = volume.Block.Volume.Pool
+				}
+			}
 		}
 		if l.Extend != nil {
 			more, err := l.Extend(&p)
@@ -148,12 +155,8 @@ func (v *View) blockFor(l *Launch) (*spec.Instance, error) {
 	if err != nil {
 		return nil, err
 	}
-	image, err := v.imageFor(l.Image, flavor.Block)
-	if err != nil {
-		return nil, err
-	}
 	in := &spec.Instance{
-		Flavor: flavor.Address, Image: image.Address, State: spec.Running, Metadata: l.Metadata,
+		Flavor: flavor.Address, State: spec.Running, Metadata: l.Metadata,
 		ConfigDrive:     spec.ConfigDrive{Type: spec.ConfigDrive2},
 		ShutdownTimeout: spec.DefaultShutdownTimeout, TrashRetention: spec.DefaultTrashRetention,
 		OnPoweroff: spec.OffStop, // As in Nova, a guest that powers itself off stays off.
@@ -162,7 +165,9 @@ func (v *View) blockFor(l *Launch) (*spec.Instance, error) {
 	if in.Pool, err = v.PoolFor(flavor.Block.ExtraSpecs[PoolKey]); err != nil {
 		return nil, err
 	}
-	for _, resolve := range []func(*Launch, *spec.Instance) error{v.setPlace, v.setHints, v.setNICs, v.setAccess} {
+	for _, resolve := range []func(*Launch, *spec.Instance) error{
+		v.setSystem, v.setPlace, v.setHints, v.setNICs, v.setAccess,
+	} {
 		if err := resolve(l, in); err != nil {
 			return nil, err
 		}
@@ -175,14 +180,16 @@ func (v *View) imageFor(id string, flavor *spec.Flavor) (Item[spec.Image], error
 	image, err := v.bootImage(id)
 	switch {
 	case err != nil:
-		return image, AsInvalid(err)
+		return Item[spec.Image]{}, AsInvalid(err)
+	case image.HasVolumes():
+		err = Errorf(Invalid, "Image %s holds volumes, so only a new server or volume can be made from it.", id)
 	case flavor == nil:
 	case flavor.RAM < image.Block.MinRAM:
 		err = Errorf(Invalid, "Flavor's memory is too small for requested image: it needs %d MiB.", image.Block.MinRAM)
 	case flavor.Disk > 0 && flavor.Disk < image.Block.MinDisk:
 		err = Errorf(Invalid, "Flavor's disk is too small for requested image: it needs %d MiB.", image.Block.MinDisk)
 	}
-	return image, err
+	return image.Item, err
 }
 
 // PoolFor returns the pool with a name, or the fleet's default pool for "".
@@ -316,15 +323,23 @@ func CheckMetadata(metadata map[string]string) error {
 }
 
 // roomFor returns how many more servers with the block the project's quota allows. The record has the last word.
-func (v *View) roomFor(in *spec.Instance) int {
+func (v *View) roomFor(l *Launch, in *spec.Instance) int {
 	room, quota := int64(maxLaunch), v.State.QuotaOf(v.Project())
 	if quota == nil {
 		return int(room)
 	}
 	size, used := v.State.Desired.SizeOf(in), v.State.QuotaUsage(nil)[v.Tenant]
+	if l.boot() != nil {
+		size.DiskMiB = 0
+	}
+	for _, a := range l.Volumes {
+		if c, err := v.contentOfAttachment(&a); err == nil && a.New != nil {
+			size.DiskMiB += min(cmp.Or(a.New.GiB, c.gib), MaxVolumeGiB) << 10
+		}
+	}
 	for resource, each := range map[spec.Resource]int64{
 		spec.QuotaInstances: 1, spec.QuotaVCPUs: int64(size.VCPUs), spec.QuotaRAM: size.MemoryMiB,
-		spec.QuotaDisk: size.TotalDiskMiB(),
+		spec.QuotaDisk: size.TotalDiskMiB(), spec.QuotaVolumes: int64(len(l.Volumes)),
 	} {
 		if limit, limited := quota.Limits[resource]; limited && each > 0 {
 			room = min(room, (limit-used[resource])/each)

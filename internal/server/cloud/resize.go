@@ -55,7 +55,7 @@ func (v *View) resize(ctx context.Context, id, flavorID string, how *spec.Resize
 			return Errorf(Invalid, "Unable to resize disk down: flavor %s has smaller disks.", flavor.Name)
 		}
 		p.Block.Instance.Flavor, p.Block.Instance.Resize = flavor.Address, how
-		return nil
+		return checkMemoryFor(s.Have.BootImage, flavor.Block)
 	})
 }
 

@@ -21,10 +21,10 @@ func (v *View) Restore(ctx context.Context, id string) error {
 		if err := v.RequireAPIOwner(trash.Instance, spec.Source{}); err != nil {
 			return nil, err
 		}
-		p, refused := v.State.RestorePut(id)
+		puts, refused := v.State.RestorePuts(id)
 		if refused != nil {
 			return nil, Errorf(Conflict, "%s", Sentences(refused.Message)).Because(WrongState)
 		}
-		return []state.Put{p}, nil
+		return puts, nil
 	})
 }

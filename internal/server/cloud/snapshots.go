@@ -13,7 +13,7 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// NewSnapshot is a request for an image of a server's root disk.
+// NewSnapshot is a request for an image of a server's root disk, or of its volumes if it boots from one.
 type NewSnapshot struct {
 	Name       string
 	Properties map[string]string
@@ -55,16 +55,21 @@ func (v *View) Snapshot(ctx context.Context, server string, n NewSnapshot) (id s
 		busy.Action, busy.Task, busy.Was, busy.Block.Instance.State = n.action(), string(TaskSnapshot), s.Power, s.Power
 		made.Task = string(TaskSnapshot)
 		made.Block.Snapshot = &spec.Snapshot{Address: made.Address, Name: made.Address.Label(), Instance: s.Address}
+		made.Block.Snapshot.AllDisks = s.Have.IsVolumeBacked()
 		return []state.Put{made, busy}, nil
 	})
 	if err != nil || !asks {
 		return made.ID, err
 	}
-	err = v.Command(ctx, planner.Ask{Action: planner.AskSnapshot, Instance: s.Address, Name: made.Address.Label()})
+	err = v.Command(ctx, askSnapshot(s, made.Address.Label()))
 	if err != nil && v.lastTryOf(made.Address) == nil {
 		_ = v.deleteObject(context.WithoutCancel(ctx), made.Address) // Otherwise it stays, as a killed image.
 	}
 	return made.ID, err
+}
+
+func askSnapshot(s *Server, name string) planner.Ask {
+	return planner.Ask{Action: planner.AskSnapshot, Instance: s.Address, Name: name, AllDisks: s.Have.IsVolumeBacked()}
 }
 
 // action returns Nova's name for the request.
@@ -86,13 +91,15 @@ func (v *View) serverToCopy(id string, n NewSnapshot) (*Server, error) {
 		return nil, Errorf(Invalid, "The image needs a name.")
 	case n.Backup != nil && n.Backup.Rotation < 0:
 		return nil, Errorf(Invalid, "The rotation of a backup can't be negative.")
+	case n.Backup != nil && s.BootVolume() != "":
+		return nil, Errorf(Invalid, "Backup is not supported for volume-backed instances.")
 	case s.Task != "":
 		return nil, wrongState(s, n.action(), "task_state", string(s.Task))
 	case s.Fault != nil || s.AwaitsConfirmation() || !slices.Contains(onHost, s.Power):
 		return nil, wrongState(s, n.action(), "vm_state", s.VMState())
 	}
 	inherited := s.Have.ImageProperties
-	if built := v.State.WantedImage(s.Have.Image); built != nil {
+	if built := cmp.Or(s.Have.BootImage.Requirements(), v.State.WantedImage(s.Have.Image)); built != nil {
 		inherited = built.Properties
 	}
 	all := map[string]string{}
@@ -127,7 +134,12 @@ func (v *View) snapshotObject(s *Server, n NewSnapshot) state.Put {
 	p.Attributes = map[string]string{}
 	maps.Copy(p.Attributes, n.Attributes)
 	properties := map[string]string{
-		PropertyImageType: "snapshot", PropertyInstance: s.ID, "base_image_ref": v.IDOf(s.Have.Image),
+		PropertyImageType: "snapshot", PropertyInstance: s.ID, "base_image_ref": v.LaunchImageID(s),
+	}
+	for _, vol := range v.VolumesOf(s) {
+		if vol.Doomed && s.Have.IsVolumeBacked() {
+			p.Attributes[attrDoomedPart+string(vol.Address.Local())] = "true"
+		}
 	}
 	if b := n.Backup; b != nil {
 		properties[PropertyImageType], properties["backup_type"] = "backup", b.Type
@@ -151,7 +163,7 @@ func (v *View) snapshotOfHostStack(ctx context.Context, s *Server, n NewSnapshot
 		return "", Errorf(Invalid, "In the stack that has the hosts, a snapshot has no properties, and its name "+
 			"has only letters, digits, - and _.")
 	}
-	return v.IDOf(a), v.Command(ctx, planner.Ask{Action: planner.AskSnapshot, Instance: s.Address, Name: n.Name})
+	return v.IDOf(a), v.Command(ctx, askSnapshot(s, n.Name))
 }
 
 // deleteObject deletes the object at an address, if there is one.

@@ -38,10 +38,11 @@ type Volume struct {
 	GiB     int64         // rounded up
 	Pool    *spec.Pool    // nil for the hosts' default directory
 	Status  VolumeStatus
-	Fault   *state.Fault // why its last change failed, or nil
-	Server  *Server      // that it is attached to, or is being attached to or detached from; or nil
-	Device  string       // such as /dev/vde, if it has a server
-	Doomed  bool         // it is deleted with its server
+	Fault   *state.Fault       // why its last change failed, or nil
+	Server  *Server            // that it is attached to, or is being attached to or detached from; or nil
+	Device  string             // such as /dev/vde, if it has a server
+	Doomed  bool               // it is deleted with its server
+	Image   *state.VolumeImage // that its content came from, or nil
 	deleted bool
 }
 
@@ -127,7 +128,7 @@ func (v *View) volumeAt(a, wanter spec.Address) *Volume {
 	if vol.Server != nil {
 		vol.Device, vol.Doomed = deviceOf(vol.Server, a), vol.Attribute(attrDeleteWith) == vol.Server.ID
 	}
-	vol.Status = vol.status(wanter)
+	vol.Status, vol.Image = vol.status(wanter), v.State.VolumeImage(a)
 	return vol
 }
 
@@ -145,6 +146,8 @@ func (vol *Volume) status(wanter spec.Address) VolumeStatus {
 	switch {
 	case vol.deleted && vol.Fault != nil:
 		return VolumeErrorDeleting
+	case o != nil && o.Change != nil && o.Change.Task == state.TaskRestore:
+		return VolumeCreating
 	case o != nil && o.Change != nil:
 		return VolumeStatus(o.Change.Task)
 	case o != nil && o.Dormant:
@@ -174,12 +177,16 @@ func (vol *Volume) checkStatus(action string, allowed ...VolumeStatus) error {
 		vol.ID, allowed[0], action, vol.Status).Because(reason)
 }
 
-// NewVolume is a request for an empty volume.
+// NewVolume is a request for a volume.
 type NewVolume struct {
 	Name       string
-	GiB        int64
-	Pool       string // a name; see PoolFor
+	GiB        int64  // 0 for the size of the snapshot or volume that is copied
+	Pool       string // a name; see PoolFor. By default a copy is in the pool of its source.
 	Attributes map[string]string
+	// At most one of these ids is set. Without any, the volume is empty.
+	Image, Snapshot, Source string
+
+	part string // of an Image that has several volumes; "" is the one that boots
 }
 
 // CreateVolume commits a new volume and returns it. Its file is made afterwards.
@@ -198,8 +205,16 @@ func (v *View) CreateVolume(ctx context.Context, n NewVolume) (*Volume, error) {
 }
 
 func (v *View) putOfNewVolume(n NewVolume) (state.Put, error) {
+	from, err := v.contentOf(n)
+	if err != nil {
+		return state.Put{}, err
+	}
+	n.GiB = cmp.Or(n.GiB, from.gib)
+	if n.Pool == "" && from.pool != nil {
+		n.Pool = from.pool.Name
+	}
 	pool, err := v.PoolFor(n.Pool)
-	if err = cmp.Or(checkVolumeSize(n.GiB), err); err != nil {
+	if err = cmp.Or(checkVolumeSize(n.GiB), from.checkFits(n.GiB), err); err != nil {
 		return state.Put{}, err
 	}
 	// The name of the block is the serial number in the guest, where scripts expect the beginning of the id.
@@ -208,8 +223,14 @@ func (v *View) putOfNewVolume(n NewVolume) (state.Put, error) {
 	p.Name, p.Attributes, p.Block.Volume = n.Name, n.Attributes, &spec.Volume{
 		Address: p.Address, Name: p.ID[:serialLength], Size: spec.MiB(n.GiB << 10), Pool: pool,
 		TrashRetention: spec.DefaultTrashRetention,
+		Image:          from.block.Image, Snapshot: from.block.Snapshot, SourceVolume: from.block.SourceVolume,
+		Disk: from.block.Disk,
 	}
-	if block := v.poolAt(pool); block != nil && block.Shared { // In a local pool there is nothing to do yet.
+	SetAttribute(&p, AttrSnapshot, n.Snapshot)
+	SetAttribute(&p, AttrSourceVolume, n.Source)
+	SetAttribute(&p, AttrBootable, from.marked)
+	// In a local pool, only a copy is made before a server has it.
+	if block := v.poolAt(pool); block != nil && block.Shared || from.block.CopyOf() != "" {
 		p.Task = string(VolumeCreating)
 	}
 	return p, nil
@@ -286,6 +307,7 @@ func (v *View) DeleteVolume(ctx context.Context, id string) error {
 		return []state.Put{vol.deletion()}, cmp.Or(
 			v.RequireAPIOwner(vol.Address, cmp.Or(vol.Block, &spec.Volume{}).Source),
 			vol.checkStatus("delete", allowed...),
+			v.checkNotBeingCopied(vol),
 		)
 	})
 }

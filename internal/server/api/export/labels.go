@@ -86,6 +86,7 @@ func (f *Folder) relabel() {
 	}
 	for i := range s.Volumes {
 		identify(&s.Volumes[i].Address, &s.Volumes[i].Name)
+		rename(&s.Volumes[i].Image)
 		rename(&s.Volumes[i].Snapshot)
 		rename(&s.Volumes[i].SourceVolume)
 	}
@@ -156,7 +157,7 @@ func (f *Folder) reservedLabels() unique {
 		reserve(head.Address)
 	}
 	for _, s := range f.Spec.Snapshots {
-		reserve(s.Instance)
+		reserve(s.Of())
 	}
 	for o := range f.st.ObjectsOf(f.tenant, "") {
 		reserve(o.Address)

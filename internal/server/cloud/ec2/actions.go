@@ -35,7 +35,7 @@ const ofRunInstances = tagsOfNew + `ImageId InstanceType MinCount# MaxCount# Cli
 	BlockDeviceMapping.N.Ebs.DeleteOnTermination? BlockDeviceMapping.N.Ebs.Encrypted=false
 	BlockDeviceMapping.N.Ebs.VolumeType Placement.Tenancy=default Monitoring.Enabled=false EbsOptimized=false
 	DisableApiStop=false HibernationOptions.Configured=false EnclaveOptions.Enabled=false
-	InstanceInitiatedShutdownBehavior=stop`
+	InstanceInitiatedShutdownBehavior=stop BlockDeviceMapping.N.Ebs.SnapshotId`
 
 // actions are by name.
 type actions map[string]action
@@ -81,10 +81,13 @@ func (all actions) addResources() {
 
 	add("DescribeVolumes", (*request).describeVolumes, paged+"VolumeId.N")
 	add("CreateVolume", (*request).createVolume,
-		tagsOfNew+"Size# AvailabilityZone VolumeType ClientToken Encrypted=false MultiAttachEnabled=false")
+		tagsOfNew+"Size# SnapshotId AvailabilityZone VolumeType ClientToken Encrypted=false MultiAttachEnabled=false")
 	add("AttachVolume", (*request).attachVolume, "VolumeId InstanceId Device")
 	add("DetachVolume", (*request).detachVolume, "VolumeId InstanceId Device Force?")
 	add("DeleteVolume", (*request).deleteVolume, "VolumeId")
+	add("CreateSnapshot", (*request).createSnapshot, tagsOfNew+"VolumeId Description")
+	add("DescribeSnapshots", (*request).describeSnapshots, paged+"SnapshotId.N Owner.N RestorableBy.N")
+	add("DeleteSnapshot", (*request).deleteSnapshot, "SnapshotId")
 
 	add("DescribeSecurityGroups", (*request).describeSecurityGroups, paged+"GroupId.N GroupName.N")
 	add("CreateSecurityGroup", (*request).createSecurityGroup, tagsOfNew+"GroupName GroupDescription VpcId")
@@ -115,7 +118,7 @@ var lacking = []struct{ words, why string }{
 	{"Address", "There are no elastic addresses: a guest is reached at its address on its network."},
 	{"Vpc Subnet Gateway Route NetworkAcl DhcpOptions Vpn NetworkInterface",
 		"Networks are written in a folder, as network blocks, and an instance gets its interfaces at launch."},
-	{"Snapshot", "Volumes have no snapshots. CreateImage copies the root disk of an instance."},
+	{"Snapshot", "Snapshots of volumes can be created, described and deleted, but not copied or shared."},
 	{"Spot Reserved Capacity Fleet LaunchTemplate Credit Host Iam Monitor PlacementGroup Password Metadata Screenshot",
 		"novaplan has no such thing."},
 	{"Instance Image Volume SecurityGroup", "The page on EC2 in novaplan's documentation lists the actions."},

@@ -26,6 +26,7 @@ var (
 	instances = kind{"i-", "instance", "instance", "InvalidInstanceID.NotFound", "InvalidInstanceID.Malformed"}
 	images    = kind{"ami-", "image", "image", "InvalidAMIID.NotFound", "InvalidAMIID.Malformed"}
 	volumes   = kind{"vol-", "volume", "volume", "InvalidVolume.NotFound", "InvalidVolumeID.Malformed"}
+	snapshots = kind{"snap-", "snapshot", "snapshot", "InvalidSnapshot.NotFound", "InvalidSnapshotID.Malformed"}
 	keyPairs  = kind{"key-", "key-pair", "key pair", "InvalidKeyPair.NotFound", "InvalidParameterValue"}
 	subnets   = kind{"subnet-", "subnet", "subnet", "InvalidSubnetID.NotFound", "InvalidSubnetID.Malformed"}
 	vpcs      = kind{"vpc-", "vpc", "vpc", "InvalidVpcID.NotFound", "InvalidVpcID.Malformed"}

@@ -91,7 +91,7 @@ func (r *request) factsOf(in instance) *facts {
 	}
 	f := &facts{
 		Reservation: cmp.Or(s.Attribute(cloud.AttrReservation), "r-"+strings.TrimPrefix(in.id, instances.prefix)),
-		Launched:    s.Created, Image: images.id(r.IDOf(s.Image())), Token: s.Attribute(attrToken),
+		Launched:    s.Created, Image: images.id(r.LaunchImageID(s)), Token: s.Attribute(attrToken),
 		Tags: tagsOfServer(s), Arch: architecture(""),
 	}
 	f.Index, _ = strconv.Atoi(s.Attribute(cloud.AttrLaunchIndex))

@@ -142,7 +142,7 @@ func (r *request) launch() (l cloud.Launch, err error) {
 	if l.UserData, err = r.decoded("UserData"); err != nil {
 		return l, err
 	}
-	if err := cmp.Or(r.setInterfaces(&l), r.setGroups(&l), r.setVolumes(&l, flavor.Block)); err != nil {
+	if err := cmp.Or(r.setInterfaces(&l), r.setGroups(&l), r.setVolumes(&l, flavor.Block, image)); err != nil {
 		return l, err
 	}
 	tags, err := r.newTags(instances, volumes.resource)

@@ -165,6 +165,10 @@ func (r *request) taggedOf(k kind) (all []tagged) {
 		for _, vol := range r.Volumes() {
 			all = append(all, taggedItem(k, vol.Item, tagsOfVolume(vol)))
 		}
+	case snapshots:
+		for _, s := range r.VolumeSnapshots() {
+			all = append(all, taggedItem(k, s.Item, tagsOfSnapshot(s)))
+		}
 	case keyPairs:
 		for _, key := range r.KeypairsByName() {
 			all = append(all, taggedItem(k, key, r.ownTags(key.Object)))
@@ -181,7 +185,7 @@ func (r *request) taggedOf(k kind) (all []tagged) {
 	return all
 }
 
-var taggable = []kind{instances, images, volumes, keyPairs, groups, subnets}
+var taggable = []kind{instances, images, volumes, snapshots, keyPairs, groups, subnets}
 
 // ownTags is tagsOfObject, except that the tags of another account's shared resources stay private, as in EC2.
 func (r *request) ownTags(o *state.Object) map[string]string {
@@ -255,7 +259,7 @@ func (r *request) putOfTagged(t tagged) (p state.Put, err error) {
 	case t.object == nil:
 		return p, fail("OperationNotPermitted", "The %s '%s' has no tags: no client has made it.", t.kind.noun, t.id)
 	}
-	if p = t.object.Edit(); t.kind == volumes {
+	if p = t.object.Edit(); t.kind == volumes || t.kind == snapshots {
 		p.Name, t.tags, err = takeName(t.tags, "")
 	}
 	p.Attributes = withTags(p.Attributes, t.tags)

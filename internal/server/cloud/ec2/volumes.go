@@ -55,7 +55,7 @@ func attachmentFields(vol *cloud.Volume, instanceID, status string) fields {
 	}
 }
 
-// devicesOf describes the volumes of a server. Its root disk is none.
+// devicesOf describes the volumes of a server. A root disk from the instance type is none.
 func (r *request) devicesOf(s *cloud.Server) (all []fields) {
 	for _, vol := range r.VolumesOf(s) {
 		_, status := statesOfVolume(vol)
@@ -70,6 +70,10 @@ func (r *request) devicesOf(s *cloud.Server) (all []fields) {
 func (r *request) volumeFields(vol *cloud.Volume) fields {
 	status, attached := statesOfVolume(vol)
 	zone := vol.Attribute(cloud.AttrZone)
+	from := vol.Attribute(cloud.AttrSnapshot)
+	if from != "" {
+		from = snapshots.id(from)
+	}
 	var attachments []fields
 	if s := vol.Server; s != nil {
 		attachments = []fields{attachmentFields(vol, instances.id(s.ID), attached)}
@@ -80,7 +84,7 @@ func (r *request) volumeFields(vol *cloud.Volume) fields {
 	return fields{
 		"volumeId", volumes.id(vol.ID), "size", vol.GiB, "availabilityZone", zone, "status", status,
 		"createTime", vol.Created, "volumeType", cmp.Or(vol.Attribute(attrVolumeType), "standard"),
-		"snapshotId", alwaysText(""), "encrypted", false, "multiAttachEnabled", false, "attachmentSet", attachments,
+		"snapshotId", alwaysText(from), "encrypted", false, "multiAttachEnabled", false, "attachmentSet", attachments,
 		"tagSet", tagSet(tagsOfVolume(vol)),
 	}
 }
@@ -101,8 +105,8 @@ func (r *request) describeVolumes(ctx context.Context) (fields, error) {
 	return r.answer(ctx, volumeListing, rows)
 }
 
-// newVolume returns a request for a volume with tags.
-func newVolume(gib int, volumeType string, tags map[string]string) (*cloud.NewVolume, error) {
+// newVolume returns a request for a volume with tags. snapshot is an id or "".
+func (r *request) newVolume(gib int, volumeType, snapshot string, tags map[string]string) (*cloud.NewVolume, error) {
 	name, tags, err := takeName(tags, "")
 	n := &cloud.NewVolume{Name: name, GiB: int64(gib), Attributes: withTags(nil, tags)}
 	if !slices.Contains([]string{"", "standard", "gp2", "gp3", "st1", "sc1"}, volumeType) {
@@ -110,19 +114,29 @@ func newVolume(gib int, volumeType string, tags map[string]string) (*cloud.NewVo
 	} else if volumeType != "" {
 		n.Attributes[attrVolumeType] = volumeType
 	}
+	if snapshot != "" {
+		s, err := r.snapshot(snapshot)
+		if err != nil {
+			return nil, err
+		}
+		n.Snapshot = s.ID
+	}
 	return n, err
 }
 
 func (r *request) createVolume(ctx context.Context) (fields, error) {
 	tags, err := r.newTags(volumes)
-	if err = cmp.Or(r.need("Size", "AvailabilityZone"), err); err != nil {
+	if !r.has("SnapshotId") {
+		err = cmp.Or(r.need("Size"), err)
+	}
+	if err = cmp.Or(r.need("AvailabilityZone"), err); err != nil {
 		return nil, err
 	}
 	zone := r.get("AvailabilityZone")
 	if !slices.Contains(r.zoneNames(), zone) {
 		return nil, fail("InvalidZone.NotFound", "The zone '%.80s' does not exist.", zone)
 	}
-	n, err := newVolume(r.count("Size"), r.get("VolumeType"), tags)
+	n, err := r.newVolume(r.count("Size"), r.get("VolumeType"), r.get("SnapshotId"), tags)
 	if err != nil {
 		return nil, err
 	}
@@ -139,36 +153,40 @@ func (r *request) createVolume(ctx context.Context) (fields, error) {
 		vol, err = r.CreateVolume(ctx, *n)
 	}
 	if err != nil {
-		return nil, codes{cloud.OverQuota: "VolumeLimitExceeded"}.apply(err)
+		return nil, codes{cloud.OverQuota: "VolumeLimitExceeded", cloud.WrongState: "IncorrectState"}.apply(err)
 	}
 	return r.volumeFields(vol), nil
 }
 
-// setVolumes adds the new volumes of a launch. A mapping of the root disk must describe it as the type makes it.
-func (r *request) setVolumes(l *cloud.Launch, flavor *spec.Flavor) error {
+// setVolumes adds the new volumes of a launch. The root disk becomes one if its mapping asks for more than the type
+// gives: another size, a snapshot, or to outlive the instance.
+func (r *request) setVolumes(l *cloud.Launch, flavor *spec.Flavor, image *cloud.Image) error {
 	tags, err := r.newTags(volumes, instances.resource)
 	if err != nil {
 		return err
 	}
 	var seen []string
 	for _, m := range r.structs("BlockDeviceMapping") {
-		device, gib := m.get("DeviceName"), m.count("Ebs.VolumeSize")
-		doomed := !m.has("Ebs.DeleteOnTermination") || m.flag("Ebs.DeleteOnTermination")
-		switch {
-		case device == rootDevice && (!doomed || gib != 0 && spec.MiB(gib)<<10 != flavor.Disk):
-			return fail("InvalidBlockDeviceMapping",
-				"The root disk has the size that the instance type gives it, and ends with its instance.")
-		case device == rootDevice:
-			continue
-		case device == "" || gib == 0 || slices.Contains(seen, device):
-			return fail("InvalidBlockDeviceMapping", "Each volume needs a DeviceName of its own, and Ebs.VolumeSize.")
-		}
-		n, err := newVolume(gib, m.get("Ebs.VolumeType"), tags)
+		n, err := r.newVolume(m.count("Ebs.VolumeSize"), m.get("Ebs.VolumeType"), m.get("Ebs.SnapshotId"), tags)
 		if err != nil {
 			return err
 		}
-		seen = append(seen, device)
-		l.Volumes = append(l.Volumes, cloud.Attachment{New: n, Doomed: doomed, Device: device})
+		a := cloud.Attachment{New: n, Device: m.get("DeviceName"), Boot: m.get("DeviceName") == rootDevice}
+		a.Doomed = !m.has("Ebs.DeleteOnTermination") || m.flag("Ebs.DeleteOnTermination")
+		if a.Device == "" || slices.Contains(seen, a.Device) || !a.Boot && n.GiB == 0 && n.Snapshot == "" {
+			return fail("InvalidBlockDeviceMapping",
+				"Each volume needs a DeviceName of its own, and Ebs.VolumeSize or Ebs.SnapshotId.")
+		}
+		switch seen = append(seen, a.Device); {
+		case !a.Boot || n.Snapshot != "":
+		case image.HasVolumes():
+			n.Image = image.ID
+		case a.Doomed && (n.GiB == 0 || spec.MiB(n.GiB)<<10 == flavor.Disk):
+			continue
+		default:
+			n.Image, n.Pool, n.GiB = image.ID, flavor.ExtraSpecs[cloud.PoolKey], cmp.Or(n.GiB, int64(flavor.Disk+1023)>>10)
+		}
+		l.Volumes = append(l.Volumes, a)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
 func TestBootVolumeStandsInForTheRootDisk(t *testing.T) {
@@ -20,7 +21,7 @@ func TestBootVolumeStandsInForTheRootDisk(t *testing.T) {
 	} {
 		def := minimal()
 		def.Disks, def.Properties = disks, map[string]string{"hw_disk_bus": "sata"}
-		text, err := Encode(def, capsxml.Platform{})
+		text, err := domainxml.Encode(def, capsxml.Platform{})
 		root, unparsed := xmlpatch.Parse(text)
 		if err = cmp.Or(err, unparsed); err != nil {
 			t.Fatal(err)

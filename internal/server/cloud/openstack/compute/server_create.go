@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/internal/server/cloud"
@@ -156,7 +157,7 @@ func (body *createRequest) launch(r *rest.Request) (l cloud.Launch, err error) {
 	if err := s.setBlockDevices(&l); err != nil {
 		return l, cloud.AsInvalid(err)
 	}
-	if l.Image == "" {
+	if l.Image == "" && !slices.ContainsFunc(l.Volumes, func(a cloud.Attachment) bool { return a.Boot }) {
 		return l, cloud.Errorf(cloud.Invalid, "Missing imageRef attribute")
 	}
 	l.NICs, err = s.nics(r)

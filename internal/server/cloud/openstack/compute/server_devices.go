@@ -1,6 +1,8 @@
 package compute
 
 import (
+	"strings"
+
 	"github.com/novaplan/novaplan/internal/server/cloud"
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
 )
@@ -24,19 +26,36 @@ type blockDevice struct {
 
 // legacyDevice is one element of block_device_mapping.
 type legacyDevice struct {
+	SnapshotID          string    `json:"snapshot_id"`
+	VolumeSize          rest.Int  `json:"volume_size"`
 	VolumeID            string    `json:"volume_id"`
 	DeviceName          string    `json:"device_name"`
 	DeleteOnTermination rest.Bool `json:"delete_on_termination"`
 }
 
+// modern returns the device in the newer form. As in Nova, the one named vda boots.
+func (d legacyDevice) modern() blockDevice {
+	out := blockDevice{
+		UUID: d.VolumeID, SourceType: "volume", VolumeSize: d.VolumeSize, DeleteOnTermination: d.DeleteOnTermination,
+	}
+	if d.SnapshotID != "" {
+		out.UUID, out.SourceType = d.SnapshotID, "snapshot"
+	}
+	if strings.TrimPrefix(d.DeviceName, "/dev/") == "vda" {
+		out.BootIndex = new(rest.Int)
+	}
+	return out
+}
+
+func invalidMapping(why string) error {
+	return cloud.Errorf(cloud.Invalid, "Block Device Mapping is Invalid: %s", why)
+}
+
 // setBlockDevices takes the image and the volumes of a launch from the request's block devices.
 func (s *newServer) setBlockDevices(l *cloud.Launch) error {
-	devices := s.BlockDevices
+	devices, hasRoot := s.BlockDevices, false
 	for _, d := range s.OldBlockDevices {
-		devices = append(devices, blockDevice{
-			UUID: d.VolumeID, SourceType: "volume", DestinationType: "volume",
-			DeleteOnTermination: d.DeleteOnTermination,
-		})
+		devices = append(devices, d.modern())
 	}
 	for _, d := range devices {
 		boots := d.BootIndex != nil && *d.BootIndex == 0
@@ -45,23 +64,42 @@ func (s *newServer) setBlockDevices(l *cloud.Launch) error {
 			return errDeviceTags
 		case d.DeviceType != "" && d.DeviceType != "disk", d.DiskBus != "" && d.DiskBus != "virtio":
 			return cloud.Errorf(cloud.NotImplemented, "Block devices are virtio disks.")
+		case boots && hasRoot:
+			return invalidMapping("Only one device has the boot_index 0.")
+		case d.UUID == "" && d.SourceType != "blank":
+			return invalidMapping("Missing device UUID.")
 		case boots && d.SourceType == "image" && d.DestinationType != "volume":
 			l.Image = d.UUID
-		case boots:
-			return cloud.Errorf(cloud.NotImplemented,
-				"Servers can't boot from a volume. Boot from the image: the root disk is in a pool too.")
-		case d.SourceType == "volume" && d.DestinationType != "local":
-			l.Volumes = append(l.Volumes, cloud.Attachment{Volume: d.UUID, Doomed: bool(d.DeleteOnTermination)})
-		case d.SourceType == "blank" && d.DestinationType == "volume":
-			l.Volumes = append(l.Volumes, cloud.Attachment{
-				New:    &cloud.NewVolume{GiB: int64(d.VolumeSize), Pool: d.VolumeType},
-				Doomed: bool(d.DeleteOnTermination),
-			})
 		default:
-			return cloud.Errorf(cloud.NotImplemented,
-				"A %s device from a %s source is not supported. Ephemeral and swap disks come from the flavor.",
-				d.DestinationType, d.SourceType)
+			a, err := d.attachment()
+			if a.Boot = boots; err != nil {
+				return err
+			}
+			l.Volumes = append(l.Volumes, a)
 		}
+		hasRoot = hasRoot || boots
 	}
 	return nil
+}
+
+// attachment translates a device that is a volume.
+func (d blockDevice) attachment() (cloud.Attachment, error) {
+	a := cloud.Attachment{
+		New: &cloud.NewVolume{GiB: int64(d.VolumeSize), Pool: d.VolumeType}, Doomed: bool(d.DeleteOnTermination),
+	}
+	switch {
+	case d.SourceType == "volume" && d.DestinationType != "local":
+		a.Volume, a.New = d.UUID, nil
+	case d.SourceType == "snapshot" && d.DestinationType != "local":
+		a.New.Snapshot = d.UUID
+	case d.SourceType != "image" && d.SourceType != "blank" || d.DestinationType != "volume":
+		return a, cloud.Errorf(cloud.NotImplemented,
+			"A %s device from a %s source is not supported. Ephemeral and swap disks come from the flavor.",
+			d.DestinationType, d.SourceType)
+	case d.VolumeSize == 0:
+		return a, invalidMapping("A blank volume, or one from an image, needs a volume_size.")
+	case d.SourceType == "image":
+		a.New.Image = d.UUID
+	}
+	return a, nil
 }

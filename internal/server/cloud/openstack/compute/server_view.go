@@ -57,6 +57,9 @@ func showBasics(r *rest.Request, s *cloud.Server) rest.Object {
 		"accessIPv4": s.Attribute(attrAccessIPv4), "accessIPv6": s.Attribute(attrAccessIPv6),
 		"OS-DCF:diskConfig": cmp.Or(s.Attribute(attrDiskConfig), "MANUAL"),
 	})
+	if s.BootVolume() != "" {
+		o["image"] = ""
+	}
 	switch s.Status() {
 	case "ACTIVE", "BUILD", "REBUILD", "RESIZE", "VERIFY_RESIZE", "MIGRATING":
 		o["progress"] = 0

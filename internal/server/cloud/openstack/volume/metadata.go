@@ -10,12 +10,14 @@ import (
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
 )
 
-// attrMetadata is the attribute of a volume's object that has its metadata, as JSON.
+// attrMetadata is the attribute of an object that has its metadata, as JSON.
 const attrMetadata = "metadata"
 
-func metadataOf(vol *cloud.Volume) map[string]string {
+func metadataOf(o *state.Object) map[string]string {
 	all := map[string]string{}
-	_ = json.Unmarshal([]byte(vol.Attribute(attrMetadata)), &all) // It is absent if there is none.
+	if o != nil {
+		_ = json.Unmarshal([]byte(o.Attributes[attrMetadata]), &all) // It is absent if there is none.
+	}
 	return all
 }
 
@@ -28,17 +30,16 @@ func setMetadata(p *state.Put, all map[string]string) error {
 	return cloud.CheckMetadata(all)
 }
 
-func addMetadataRoutes(s *rest.Service) {
-	const path = " /v3/volumes/{id}/metadata"
-	s.Handle("GET"+path, replyWithMetadata)
-	s.Handle("GET"+path+"/{key}", replyWithMetadata)
-	s.Handle("POST"+path, writeMetadata)
-	s.Handle("PUT"+path, writeMetadata)
-	s.Handle("PUT"+path+"/{key}", writeMetadata)
+func (k resource[T]) addMetadataRoutes(s *rest.Service, path string) {
+	s.Handle("GET"+path, k.replyWithMetadata)
+	s.Handle("GET"+path+"/{key}", k.replyWithMetadata)
+	s.Handle("POST"+path, k.writeMetadata)
+	s.Handle("PUT"+path, k.writeMetadata)
+	s.Handle("PUT"+path+"/{key}", k.writeMetadata)
 	s.Handle("DELETE"+path+"/{key}", func(r *rest.Request) error {
 		key := r.PathValue("key")
-		if err := r.View.UpdateVolume(r.Context(), r.PathValue("id"), func(vol *cloud.Volume, p *state.Put) error {
-			all := metadataOf(vol)
+		if err := k.update(r.View, r.Context(), r.PathValue("id"), func(one T, p *state.Put) error {
+			all := metadataOf(k.object(one))
 			if _, ok := all[key]; !ok {
 				return cloud.Missing("Metadata item", key)
 			}
@@ -52,12 +53,12 @@ func addMetadataRoutes(s *rest.Service) {
 }
 
 // replyWithMetadata answers with the item that the path names, or else with all.
-func replyWithMetadata(r *rest.Request) error {
-	vol, err := r.View.Volume(r.PathValue("id"))
+func (k resource[T]) replyWithMetadata(r *rest.Request) error {
+	one, err := k.find(r.View, r.PathValue("id"))
 	if err != nil {
 		return err
 	}
-	all, key := metadataOf(vol), r.PathValue("key")
+	all, key := metadataOf(k.object(one)), r.PathValue("key")
 	if key == "" {
 		return r.OK(rest.Object{"metadata": all})
 	} else if _, ok := all[key]; !ok {
@@ -67,7 +68,7 @@ func replyWithMetadata(r *rest.Request) error {
 }
 
 // writeMetadata merges items into the metadata. A PUT of all of it replaces them.
-func writeMetadata(r *rest.Request) error {
+func (k resource[T]) writeMetadata(r *rest.Request) error {
 	var body struct {
 		All map[string]string `json:"metadata"`
 		One map[string]string `json:"meta"`
@@ -82,8 +83,8 @@ func writeMetadata(r *rest.Request) error {
 	if _, named := items[key]; items == nil || key != "" && (!named || len(items) != 1) {
 		return rest.Required(cmp.Or(key, "metadata"))
 	}
-	if err := r.View.UpdateVolume(r.Context(), r.PathValue("id"), func(vol *cloud.Volume, p *state.Put) error {
-		all := metadataOf(vol)
+	if err := k.update(r.View, r.Context(), r.PathValue("id"), func(one T, p *state.Put) error {
+		all := metadataOf(k.object(one))
 		if r.Method == "PUT" && key == "" {
 			clear(all)
 		}
@@ -92,5 +93,5 @@ func writeMetadata(r *rest.Request) error {
 	}); err != nil {
 		return asCinder(err)
 	}
-	return replyWithMetadata(r)
+	return k.replyWithMetadata(r)
 }

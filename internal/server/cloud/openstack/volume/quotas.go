@@ -16,7 +16,8 @@ func addQuotaRoutes(s *rest.Service) {
 	s.Handle("GET"+path+"/defaults", func(r *rest.Request) error { return replyWithQuota(r, r.View.DefaultQuota()) })
 	s.Handle("PUT"+path, inProject(updateQuota))
 	s.Handle("DELETE"+path, inProject(func(r *rest.Request, tenant string) error {
-		if err := r.View.ResetQuota(r.Context(), tenant, spec.QuotaVolumes, spec.QuotaDisk); err != nil {
+		err := r.View.ResetQuota(r.Context(), tenant, spec.QuotaVolumes, spec.QuotaDisk, spec.QuotaSnapshots)
+		if err != nil {
 			return err
 		}
 		return r.OK(nil)
@@ -42,7 +43,8 @@ func allowances(q cloud.Quota) map[string]allowance {
 	gigabytes := allowance{q.Limit(spec.QuotaDisk) >> 10, (q.Used[spec.QuotaDisk] + 1023) >> 10} // -1 stays -1
 	return map[string]allowance{
 		"volumes": {q.Limit(spec.QuotaVolumes), q.Used[spec.QuotaVolumes]}, "gigabytes": gigabytes,
-		"snapshots": {}, "backups": {}, "backup_gigabytes": {}, "groups": {},
+		"snapshots": {q.Limit(spec.QuotaSnapshots), q.Used[spec.QuotaSnapshots]},
+		"backups":   {}, "backup_gigabytes": {}, "groups": {},
 		"per_volume_gigabytes": {limit: cloud.MaxVolumeGiB},
 	}
 }
@@ -78,12 +80,12 @@ func updateQuota(r *rest.Request, tenant string) error {
 		case err != nil:
 			return err
 		case known && has.limit == int64(n):
-		case name == "volumes":
-			limits[spec.QuotaVolumes] = int64(n)
+		case name == "volumes", name == "snapshots":
+			limits[spec.Resource(name)] = int64(n)
 		case name == "gigabytes":
 			limits[spec.QuotaDisk] = max(int64(n)<<10, min(int64(n), 0))
 		default:
-			return cloud.Errorf(cloud.Invalid, "The quota %.40q can't be set, only volumes and gigabytes.", name)
+			return cloud.Errorf(cloud.Invalid, "The quota %.40q can't be set, only volumes, snapshots and gigabytes.", name)
 		}
 	}
 	// Unlike Nova, Cinder accepts a limit below what is in use.
@@ -102,7 +104,8 @@ func showLimits(r *rest.Request) error {
 	return r.OK(rest.Object{"limits": rest.Object{"rate": []string{}, "absolute": rest.Object{
 		"maxTotalVolumes": q["volumes"].limit, "totalVolumesUsed": q["volumes"].used,
 		"maxTotalVolumeGigabytes": q["gigabytes"].limit, "totalGigabytesUsed": q["gigabytes"].used,
-		"maxTotalSnapshots": 0, "totalSnapshotsUsed": 0, "maxTotalBackups": 0, "totalBackupsUsed": 0,
+		"maxTotalSnapshots": q["snapshots"].limit, "totalSnapshotsUsed": q["snapshots"].used,
+		"maxTotalBackups": 0, "totalBackupsUsed": 0,
 		"maxTotalBackupGigabytes": 0, "totalBackupGigabytesUsed": 0,
 	}}})
 }

@@ -1,4 +1,4 @@
-// Package volume is Cinder's API, version 3, for empty volumes that servers attach. Begin at [New], which lists the
+// Package volume is Cinder's API, version 3, for volumes and their snapshots. Begin at [New], which lists the
 // resources.
 package volume
 
@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
 )
 
-// maxVersion is the minor number of the last microversion. All of them behave alike here.
+// maxVersion is the minor number of the last microversion. All of them are alike, but see forceVersion.
 const maxVersion = 70
 
 // New returns the service.
@@ -21,15 +21,13 @@ func New(c *cloud.Cloud) *rest.Service {
 	s.HandleOpen("GET ", func(r *rest.Request) error { return r.Reply(http.StatusMultipleChoices, versions(r)) })
 	s.HandleOpen("GET /v3", func(r *rest.Request) error { return r.OK(versions(r)) })
 	addVolumeRoutes(s)
-	addMetadataRoutes(s)
+	addSnapshotRoutes(s)
 	addTypeRoutes(s)
 	addQuotaRoutes(s)
-	for _, name := range []string{"snapshots", "backups"} {
-		none := func(r *rest.Request) error { return r.OK(rest.Object{name: []string{}}) }
-		s.Handle("GET /v3/"+name, none)
-		s.Handle("GET /v3/"+name+"/detail", none)
-		s.Lacks("Volumes have no snapshots or backups.", "/v3/"+name)
-	}
+	none := func(r *rest.Request) error { return r.OK(rest.Object{"backups": []string{}}) }
+	s.Handle("GET /v3/backups", none)
+	s.Handle("GET /v3/backups/detail", none)
+	s.Lacks("Volumes have snapshots, but no backups.", "/v3/backups")
 	s.Lacks("Volumes are attached through the compute service.", "/v3/attachments")
 	s.Lacks("novaplan doesn't have this part of Cinder.", "/v3/os-volume-transfer", "/v3/volume-transfers",
 		"/v3/groups", "/v3/qos-specs", "/v3/os-services", "/v3/messages")

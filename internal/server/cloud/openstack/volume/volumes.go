@@ -3,31 +3,75 @@ package volume
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"net/http"
+	"path"
+	"slices"
+	"strconv"
+
+	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/cloud"
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
+	"github.com/novaplan/novaplan/spec"
 )
 
+var volumes = resource[*cloud.Volume]{
+	name: "volume", own: (*cloud.View).Volumes, all: (*cloud.View).AllVolumes, find: (*cloud.View).Volume,
+	update: (*cloud.View).UpdateVolume, show: showVolume,
+	address: func(vol *cloud.Volume) spec.Address { return vol.Address },
+	object:  func(vol *cloud.Volume) *state.Object { return vol.Object },
+	fields: map[string]func(*cloud.Volume) string{
+		"id":                func(vol *cloud.Volume) string { return vol.ID },
+		"name":              func(vol *cloud.Volume) string { return vol.Name },
+		"display_name":      func(vol *cloud.Volume) string { return vol.Name },
+		"status":            func(vol *cloud.Volume) string { return string(vol.Status) },
+		"size":              func(vol *cloud.Volume) string { return strconv.FormatInt(vol.GiB, 10) },
+		"bootable":          func(vol *cloud.Volume) string { return strconv.FormatBool(vol.IsBootable()) },
+		"created_at":        func(vol *cloud.Volume) string { return fmt.Sprint(rest.MicroTime(vol.Created)) },
+		"availability_zone": zoneOf,
+	},
+}
+
 func addVolumeRoutes(s *rest.Service) {
-	s.Handle("GET /v3/volumes", listVolumes(showBriefly))
-	s.Handle("GET /v3/volumes/detail", listVolumes(showVolume))
+	volumes.addRoutes(s, showBriefly)
 	s.Handle("POST /v3/volumes", createVolume)
-	s.Handle("GET /v3/volumes/{id}", replyWithVolume)
-	s.Handle("PUT /v3/volumes/{id}", updateVolume)
-	s.Handle("DELETE /v3/volumes/{id}", func(r *rest.Request) error {
-		return accepted(r, r.View.DeleteVolume(r.Context(), r.PathValue("id")))
-	})
+	s.Handle("DELETE /v3/volumes/{id}", deleteVolume)
 	s.Handle("POST /v3/volumes/{id}/action", serveAction)
 }
 
-func replyWithVolume(r *rest.Request) error {
-	vol, err := r.View.Volume(r.PathValue("id"))
-	if err != nil {
-		return err
+// deleteVolume refuses a volume that has snapshots, as Cinder does, unless the request deletes them too.
+func deleteVolume(r *rest.Request) error {
+	id := r.PathValue("id")
+	taken := slices.DeleteFunc(r.View.AllVolumeSnapshots(), func(s *cloud.VolumeSnapshot) bool { return s.VolumeID != id })
+	if _, err := r.View.Volume(id); err == nil && len(taken) > 0 && !r.Flag("cascade") {
+		return cloud.Errorf(cloud.Invalid, "Invalid volume: volume %s still has %d dependent snapshots.", id, len(taken))
 	}
-	return r.OK(rest.Object{"volume": showVolume(r, vol)})
+	err := r.View.DeleteVolume(r.Context(), id)
+	for i := 0; err == nil && i < len(taken); i++ {
+		err = r.View.DeleteVolumeSnapshot(r.Context(), taken[i].ID)
+	}
+	return accepted(r, err)
+}
+
+// userOf returns the id of the token that made an object, which may be nil.
+func userOf(o *state.Object) string {
+	if o == nil || o.User == "" {
+		return ""
+	}
+	return "np_" + o.User
+}
+
+func showImageMetadata(r *rest.Request, image *state.VolumeImage) map[string]string {
+	name := image.Name
+	if now := r.View.ImageAt(image.Address); now != nil && (now.Shared || r.View.Reaches(now.Address)) {
+		name = now.Name
+	}
+	return spec.MergeProperties(image.Properties, map[string]string{
+		"image_id": r.View.IDOf(image.Address), "image_name": name,
+		"min_ram": fmt.Sprint(int64(image.MinRAM)), "min_disk": fmt.Sprint(int64(image.MinDisk+1023) >> 10),
+	})
 }
 
 func showBriefly(r *rest.Request, vol *cloud.Volume) rest.Object {
@@ -40,15 +84,18 @@ func showBriefly(r *rest.Request, vol *cloud.Volume) rest.Object {
 func showVolume(r *rest.Request, vol *cloud.Volume) rest.Object {
 	o := rest.Object{
 		"id": vol.ID, "name": vol.Name, "links": showBriefly(r, vol)["links"], "size": vol.GiB, "status": vol.Status,
-		"description": rest.OrNull(vol.Attribute(cloud.AttrDescription)), "metadata": metadataOf(vol),
+		"description": rest.OrNull(vol.Attribute(cloud.AttrDescription)), "metadata": metadataOf(vol.Object),
 		"availability_zone": zoneOf(vol), "volume_type": typeName(vol.Pool), "attachments": []rest.Object{},
-		"created_at": rest.MicroTime(vol.Created), "updated_at": rest.MicroTime(vol.Updated), "user_id": "",
+		"created_at": rest.MicroTime(vol.Created), "updated_at": rest.MicroTime(vol.Updated),
 		"os-vol-tenant-attr:tenant_id": r.View.ProjectID(vol.Address.Tenant()),
-		"bootable":                     "false", "encrypted": false, "multiattach": false,
-		"snapshot_id": nil, "source_volid": nil, "consistencygroup_id": nil, "replication_status": nil,
+		"user_id":                      userOf(vol.Object),
+		"bootable":                     strconv.FormatBool(vol.IsBootable()), "encrypted": false, "multiattach": false,
+		"snapshot_id":         rest.OrNull(vol.Attribute(cloud.AttrSnapshot)),
+		"source_volid":        rest.OrNull(vol.Attribute(cloud.AttrSourceVolume)),
+		"consistencygroup_id": nil, "replication_status": nil,
 	}
-	if vol.Object != nil && vol.Object.User != "" {
-		o["user_id"] = "np_" + vol.Object.User
+	if vol.Image != nil {
+		o["volume_image_metadata"] = showImageMetadata(r, vol.Image)
 	}
 	if vol.Fault != nil { // Cinder has no place for the reason, and `openstack volume show` prints any field.
 		o["novaplan:fault"] = cloud.Sentences(vol.Fault.Message, vol.Fault.Detail...)
@@ -95,11 +142,12 @@ type newVolume struct {
 	Size *rest.Int `json:"size"`
 	Type string    `json:"volume_type"`
 	Zone string    `json:"availability_zone"`
+	// One of these fills it.
+	Snapshot   string `json:"snapshot_id"`
+	Source     string `json:"source_volid"`
+	Image      string `json:"imageRef"`
+	OtherImage string `json:"image_id"`
 	// These must be empty.
-	Snapshot         string    `json:"snapshot_id"`
-	Source           string    `json:"source_volid"`
-	Image            string    `json:"imageRef"`
-	OtherImage       string    `json:"image_id"`
 	Backup           string    `json:"backup_id"`
 	Replica          string    `json:"source_replica"`
 	Group            string    `json:"group_id"`
@@ -115,11 +163,11 @@ type newVolume struct {
 func (n *newVolume) check(v *cloud.View) error {
 	_, unknownZone := v.Zones().Named("", n.Zone, v.Tenant)
 	switch {
-	case n.Snapshot+n.Source+n.Image+n.OtherImage+n.Backup+n.Replica != "":
-		return cloud.Errorf(cloud.NotImplemented, "A new volume is empty: it can't be made from an image or a copy.")
+	case n.Backup+n.Replica != "":
+		return cloud.Errorf(cloud.NotImplemented, "Volumes have no backups or replicas.")
 	case n.Group+n.ConsistencyGroup != "" || bool(n.Multiattach):
 		return cloud.Errorf(cloud.NotImplemented, "A volume is in no group, and is attached to one server at most.")
-	case n.Size == nil:
+	case n.Size == nil && n.Snapshot+n.Source == "":
 		return rest.Required("size")
 	case n.Zone != "" && n.Zone != cloud.DefaultZone && unknownZone != nil:
 		return cloud.Errorf(cloud.Invalid, "Availability zone %.80q is invalid.", n.Zone)
@@ -143,28 +191,46 @@ func createVolume(r *rest.Request) error {
 	if err != nil {
 		return err
 	}
+	if n.Type == "" { // A copy has the type of its source.
+		pool.Name = ""
+	}
 	cloud.SetAttribute(&labelled, cloud.AttrZone, n.Zone)
-	vol, err := r.View.CreateVolume(r.Context(),
-		cloud.NewVolume{Name: labelled.Name, GiB: int64(*n.Size), Pool: pool.Name, Attributes: labelled.Attributes})
+	vol, err := r.View.CreateVolume(r.Context(), cloud.NewVolume{
+		Name: labelled.Name, GiB: int64(*cmp.Or(n.Size, new(rest.Int))), Pool: pool.Name,
+		Image: imageID(r.View, cmp.Or(n.Image, n.OtherImage)), Snapshot: n.Snapshot, Source: n.Source,
+		Attributes: labelled.Attributes,
+	})
 	if err != nil {
 		return asCinder(err)
 	}
 	return r.Reply(http.StatusAccepted, rest.Object{"volume": showVolume(r, vol)})
 }
 
-func updateVolume(r *rest.Request) error {
-	var body struct {
-		Volume *labels `json:"volume"`
+// imageID returns the id in a reference to an image. As in Cinder, that may be a link or a unique name.
+func imageID(v *cloud.View, ref string) string {
+	if ref == "" || uuid.Validate(ref) == nil {
+		return ref
 	}
-	if err := r.Decode(&body); err != nil || body.Volume == nil {
-		return cmp.Or(err, rest.Required("volume"))
+	if named := slices.DeleteFunc(v.Images(), func(i *cloud.Image) bool { return i.Name != ref }); len(named) == 1 {
+		return named[0].ID
+	}
+	return path.Base(ref)
+}
+
+func setBootable(r *rest.Request, argument json.RawMessage) error {
+	var body struct {
+		Bootable *rest.Bool `json:"bootable"`
+	}
+	if err := rest.Unmarshal(argument, &body); err != nil || body.Bootable == nil {
+		return cmp.Or(err, rest.Required("bootable"))
 	}
 	if err := r.View.UpdateVolume(r.Context(), r.PathValue("id"), func(_ *cloud.Volume, p *state.Put) error {
-		return body.Volume.applyTo(p)
+		cloud.SetAttribute(p, cloud.AttrBootable, strconv.FormatBool(bool(*body.Bootable)))
+		return nil
 	}); err != nil {
-		return asCinder(err)
+		return err
 	}
-	return replyWithVolume(r)
+	return r.OK(nil)
 }
 
 func serveAction(r *rest.Request) error {
@@ -179,8 +245,12 @@ func serveAction(r *rest.Request) error {
 	if _, force := body["os-force_delete"]; force && len(body) == 1 {
 		return accepted(r, r.View.DeleteVolume(r.Context(), id))
 	}
+	if argument := body["os-set_bootable"]; argument != nil && len(body) == 1 {
+		return setBootable(r, argument)
+	}
 	if body["os-extend"] == nil || len(body) != 1 {
-		return cloud.Errorf(cloud.NotImplemented, "The actions of a volume are os-extend and os-force_delete.")
+		return cloud.Errorf(cloud.NotImplemented,
+			"The actions of a volume are os-extend, os-set_bootable and os-force_delete.")
 	}
 	var extend struct {
 		Size rest.Int `json:"new_size"`
