@@ -113,14 +113,19 @@ func (c *conn) MergeCopies(
 			return none{}, err
 		}
 		var data Data
+		var uploaded *payload
 		for _, at := range copies {
 			_, v := t.w.findDisk(c.host, at)
 			if v == nil || v.Incomplete || v.Bytes > into.Bytes || v.Bytes < into.Bytes && !into.isDevice() {
 				return none{}, fmt.Errorf("%w: %s can't be merged into %s", hypervisor.ErrRefused, at, to)
 			}
-			data = data.Over(v.layer())
+			data, uploaded = data.Over(v.layer()), t.w.payloadOf(c.host, at)
 		}
-		t.overwrite(into, data)
+		if data != (Data{}) {
+			uploaded = nil
+		}
+		into.setPayload(uploaded)
+		t.setData(into, data)
 		return none{}, nil
 	})
 	return err

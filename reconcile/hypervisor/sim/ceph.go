@@ -49,15 +49,30 @@ func (w *World) reachCeph(h *host, p *pool) error {
 	return nil
 }
 
+func isInCeph(disk string) bool { return hypervisor.TypeOf(disk) == spec.PoolRBD }
+
+// isShutOut reports whether a guest is active, but can write nothing because its host is on the blocklist.
+func (h *host) isShutOut(uuid string) bool {
+	return h.Blocked && h.domains[uuid].Power.Active() && !holdsLease(h.domains[uuid])
+}
+
+// writerOf returns the guest that has a volume open, unless Ceph has shut that out.
+func (w *World) writerOf(f file) (lockOwner, bool) {
+	if writer, ok := w.guests.locks[f.lock()]; ok && (f.Type != spec.PoolRBD || !w.host(writer.host).Blocked) {
+		return writer, true
+	}
+	return lockOwner{}, false
+}
+
 // isCutOff reports whether a disk lies in a Ceph pool that a host can't read or write now.
 func (w *World) isCutOff(h *host, disk string) bool {
-	return hypervisor.TypeOf(disk) == spec.PoolRBD && w.reachCeph(h, w.sharedPool(path.Dir(disk))) != nil
+	return isInCeph(disk) && w.reachCeph(h, w.sharedPool(path.Dir(disk))) != nil
 }
 
 // connectDisks returns why a QEMU on a host can't open those disks that lie in Ceph.
 func (w *World) connectDisks(h *host, disks ...string) error {
 	for _, disk := range disks {
-		if hypervisor.TypeOf(disk) != spec.PoolRBD {
+		if !isInCeph(disk) {
 			continue
 		}
 		if err := w.reachCeph(h, w.sharedPool(path.Dir(disk))); errors.Is(err, errCephTimeout) {
@@ -72,7 +87,7 @@ func (w *World) connectDisks(h *host, disks ...string) error {
 // requireSecret refuses a disk in Ceph at a migration's destination that EnsurePool hasn't prepared. All other calls
 // bring the secret along.
 func (h *host) requireSecret(disk string) error {
-	if hypervisor.TypeOf(disk) == spec.PoolRBD && !slices.Contains(h.Secrets, path.Dir(disk)) {
+	if isInCeph(disk) && !slices.Contains(h.Secrets, path.Dir(disk)) {
 		return fmt.Errorf("%w: %s has no secret for %s", hypervisor.ErrRefused, h.name, disk)
 	}
 	return nil
@@ -134,7 +149,10 @@ func (v *volume) cloneFrom(p *pool, parent file) error {
 	if v.Type != spec.PoolRBD || parent.pool != p {
 		return fmt.Errorf("%w: a clone needs a parent in its own Ceph pool", hypervisor.ErrRefused)
 	}
-	v.Parent, v.Bytes, v.Incomplete = parent.name, parent.Bytes, parent.Incomplete
+	if hypervisor.IsCloneParent(parent.name) { // Any other is copied.
+		v.Parent = parent.name
+	}
+	v.Bytes, v.Incomplete = parent.Bytes, parent.Incomplete
 	v.Data, v.Content, v.Size = parent.Data, parent.Content, parent.Size
 	return nil
 }

@@ -37,6 +37,7 @@ func fixture(t *testing.T, w *World) conformance.Fixture {
 	return conformance.Fixture{
 		Driver: w, Hosts: [2]hypervisor.Target{target("a1"), target("b1")}, Unreachable: target("nobody"),
 		SharedPool: sharedPool, LocalPool: localPool, MissingPool: missing,
+		Pools:  []hypervisor.Pool{cephPool, localGroup, sharedGroup},
 		Bridge: "br0", VirtType: "kvm", Arch: "x86_64",
 		StopPool: func(_ *testing.T, path string) { w.SetPoolInactive("a1", path, true) },
 	}

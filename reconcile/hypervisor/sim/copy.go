@@ -14,6 +14,7 @@ type diskCopy struct {
 	into    *openVolume
 	written writeMark
 	data    Data
+	payload *payload
 	bytes   int64 // allocated size, including the backing chain
 	power   hypervisor.Power
 }
@@ -93,7 +94,7 @@ func (t *txn) beginCopy(h *host, uuid, disk, to string) (*diskCopy, error) {
 	if err := t.w.connectDisks(h, disk, to); err != nil {
 		return nil, err
 	}
-	copying := &diskCopy{written: t.w.lastWriteOf(h, v), power: d.Power}
+	copying := &diskCopy{written: t.w.lastWriteOf(h, v), payload: t.w.payloadOf(h, disk), power: d.Power}
 	if copying.data, err = t.w.readChain(h, disk); err != nil {
 		return nil, err
 	}
@@ -118,6 +119,7 @@ func (c *diskCopy) finish(t *txn, uuid string) error {
 		return fmt.Errorf("domain %s: %w: it ended before the copy was whole", uuid, hypervisor.ErrAborted)
 	}
 	c.into.Incomplete, c.into.Written = false, c.written
+	c.into.setPayload(c.payload)
 	t.setData(c.into.file, c.data)
 	return nil
 }

@@ -9,12 +9,10 @@ import (
 
 // volumeCopy is a CopyVolume in progress.
 type volumeCopy struct {
-	into  *openVolume
-	data  Data
-	bytes int64 // to transfer
-
-	content []byte // and size are those of a raw upload that is being copied
-	size    int64
+	into    *openVolume
+	data    Data
+	bytes   int64 // to transfer
+	payload *payload
 }
 
 // CopyVolume implements hypervisor.RawPools. A copy that ends early has written half of the blocks.
@@ -97,7 +95,7 @@ func (w *World) readVolume(h *host, from hypervisor.Content, to file) (job *volu
 		return nil, err
 	}
 	f := w.findFile(h, from.Path)
-	writer, isOpen := w.guests.locks[f.lock()]
+	writer, isOpen := w.writerOf(f)
 	switch {
 	case f.volume == to.volume || f.Bytes > to.Bytes:
 		return nil, fmt.Errorf("%w: volume %s can't hold %s", hypervisor.ErrRefused, to.name, from.Path)
@@ -107,8 +105,8 @@ func (w *World) readVolume(h *host, from hypervisor.Content, to file) (job *volu
 		return nil, fmt.Errorf("%s: %w", from.Path, hypervisor.ErrLocked)
 	case isOpen, f.Incomplete, from.Format == "raw" && f.Format != "raw":
 		job.data = filledWith(Garbage)
-	case from.Format == "raw" && to.Format == "raw" && f.Content != nil:
-		job.content, job.size = f.Content, f.Size
+	default:
+		job.payload = w.payloadOf(h, from.Path)
 	}
 	job.bytes = max(job.bytes, min(f.Allocated, f.Bytes))
 	return job, nil
@@ -152,10 +150,8 @@ func (job *volumeCopy) finish(t *txn, uuid string) error {
 		return err
 	}
 	delete(to.host.copies, uuid)
-	to.Incomplete, to.Written, to.Content, to.Size = false, untracked, job.content, job.size
-	if !to.isDevice() && to.Content != nil {
-		to.Size = to.Bytes
-	}
+	to.Incomplete, to.Written = false, untracked
+	to.setPayload(job.payload)
 	t.setData(to.file, job.data)
 	return nil
 }

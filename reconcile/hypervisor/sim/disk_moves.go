@@ -79,7 +79,7 @@ func (t *txn) fill(to file, h *host, disk string) {
 	to.pool.setAllocated(to.volume, from.Allocated)
 	to.Booted, to.Incomplete, to.Written = from.Booted, from.Incomplete, from.Written
 	if to.Content, to.Size = from.Content, from.Size; from.BackingPath != to.BackingPath || from.Format != to.Format {
-		to.Content, to.Size = nil, 0 // It has a header of its own.
+		to.setPayload(t.w.payloadOf(h, disk)) // It has a header of its own.
 	}
 	if to.BackingPath == "" {
 		data, _ = t.w.readChain(h, disk) // The blocks of a backing file that was deleted under the guest are lost.

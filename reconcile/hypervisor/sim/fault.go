@@ -152,7 +152,7 @@ func (t *txn) setCondition(h *host, c Condition) {
 		h.queue, h.parked, h.copies = nil, nil, nil
 		h.powerLosses++
 		h.bootMarked = false
-		h.powerOffAll(t)
+		h.powerOffAll(t, func(*domain) bool { return true })
 		h.disconnect()
 		h.broadcast(t, hypervisor.Event{Kind: hypervisor.EventLost})
 	case Cut:

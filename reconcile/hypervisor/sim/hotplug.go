@@ -69,6 +69,9 @@ func (c *conn) ResizeDisk(ctx context.Context, uuid, file string, bytes int64) e
 		if f.Type == spec.PoolLogical {
 			return f.requireExtents(bytes)
 		}
+		if bytes < f.Bytes {
+			return fmt.Errorf("%w: %s would shrink", hypervisor.ErrRefused, file)
+		}
 		if err := t.w.connectDisks(c.host, file); err != nil {
 			return err
 		}

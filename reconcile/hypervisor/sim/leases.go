@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -78,9 +79,15 @@ func (w *World) scheduleLeaseLoss(h *host) {
 		if h.Lease.Stopped.Equal(stopped) && !h.Lease.NoWatchdog {
 			h.Lease.Lost = true
 			t.logHost(h)
-			h.powerOffAll(t)
+			h.powerOffAll(t, holdsLease)
 		}
 	})
+}
+
+// holdsLease reports whether sanlock knows a guest. libvirt takes no lease for a network disk.
+func holdsLease(d *domain) bool {
+	disks := writableDisks(d.currentDef())
+	return len(disks) == 0 || slices.ContainsFunc(disks, func(at string) bool { return !isInCeph(at) })
 }
 
 // requireLease refuses a new guest on a host that has lost its lease and can't take another.

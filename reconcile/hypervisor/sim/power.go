@@ -261,10 +261,10 @@ func (t *txn) powerOff(h *host, uuid string, d *domain, power hypervisor.Power) 
 	t.logDomain(h, uuid)
 }
 
-// powerOffAll ends all guests of a host.
-func (h *host) powerOffAll(t *txn) {
+// powerOffAll ends all guests of a host that fit.
+func (h *host) powerOffAll(t *txn, fits func(*domain) bool) {
 	for _, uuid := range slices.Sorted(maps.Keys(h.domains)) {
-		if d := h.domains[uuid]; d != nil && d.Power.Active() {
+		if d := h.domains[uuid]; d != nil && d.Power.Active() && fits(d) {
 			t.powerOff(h, uuid, d, hypervisor.PowerOff)
 		}
 		if d := h.domains[uuid]; d != nil && d.Def.Stamp.Adopted {

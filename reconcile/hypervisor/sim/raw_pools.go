@@ -65,7 +65,7 @@ func (t *txn) newDevice(h *host, p *pool, want hypervisor.VolumeSpec) (*volume, 
 
 // releaseDevice makes the checks with which Ceph and LVM begin a deletion. LVM sees only the users on its own host.
 func (t *txn) releaseDevice(h *host, f file) error {
-	if user, ok := t.w.guests.locks[f.lock()]; ok && (f.Type == spec.PoolRBD || user.host == h.name) {
+	if user, ok := t.w.writerOf(f); ok && (f.Type == spec.PoolRBD || user.host == h.name) {
 		t.addViolation(Violation{Kind: DiskDeleted, UUID: user.uuid, Hosts: []string{h.name}, Path: f.lock().path})
 		return fmt.Errorf("volume %s: %w: it is open", f.name, hypervisor.ErrState)
 	}

@@ -51,6 +51,8 @@ type volume struct {
 	Data  []uint32          `json:"data,omitempty"`  // see layer; only setData changes it
 	Dirty map[string]uint32 `json:"dirty,omitempty"` // bitmaps of the blocks written since each of Marks
 
+	Payload *payload `json:"payload,omitempty"` // of a qcow2 file
+
 	Modified int64 `json:"modified,omitempty"` // see touch
 
 	// These fields are set only in Ceph pools and volume groups. Hosts don't tell the Allocated of such a volume.
@@ -339,7 +341,7 @@ func (c *conn) DeleteVolume(ctx context.Context, want hypervisor.Pool, name stri
 			}
 		}
 		at := f.lock()
-		user := t.w.guests.locks[at]
+		user, _ := t.w.writerOf(f)
 		t.addDeletion(Deletion{At: t.now, By: c.name, Host: at.host, Path: at.path, Bytes: f.Bytes, UsedBy: user.uuid})
 		f.pool.setAllocated(f.volume, 0)
 		delete(f.pool.volumes, name)

@@ -73,6 +73,8 @@ type DomainTruth struct {
 	BootedAt   time.Time                    // when its guest was up; a live migration keeps it
 	Starts     int                          // how often its guest booted; a live migration keeps it
 	Quiesced   bool                         // its file systems are frozen
+	AwaitsCeph bool                         // it has a disk that it can't write now
+	ShutOut    bool                         // it is active, but Ceph's blocklist keeps it from all its disks
 	Sees       []DiskView                   // its writable disks, in the order that World.WriteDisk counts them
 }
 
@@ -136,8 +138,10 @@ func (w *World) Truth() Truth {
 			At: t.now, Runs: make(map[string][]string, len(w.guests.runs)),
 			Deletions: slices.Clone(w.deletions), Violations: slices.Clone(w.violations),
 		}
-		for uuid, hosts := range w.guests.runs {
-			truth.Runs[uuid] = slices.Sorted(slices.Values(hosts))
+		for uuid := range w.guests.runs {
+			if hosts := w.hostsOf(uuid); len(hosts) > 0 {
+				truth.Runs[uuid] = slices.Sorted(slices.Values(hosts))
+			}
 		}
 		for _, h := range w.sortedHosts() {
 			truth.Domains = append(truth.Domains, h.truth(w)...)
@@ -158,12 +162,15 @@ func (w *World) Truth() Truth {
 }
 
 func (h *host) truth(w *World) []DomainTruth {
+	isCutOff := func(disk hypervisor.Disk) bool { return w.isCutOff(h, disk.Path) }
 	list := make([]DomainTruth, 0, len(h.domains))
 	for _, d := range h.domains {
 		list = append(list, DomainTruth{
 			Domain: d.describe(), Host: h.name, Definition: cloneDefinition(d.Def),
 			Filters:  filterValues(h.filters[d.Def.UUID]),
 			BootedAt: d.BootedAt, Starts: d.Starts, Quiesced: d.Quiesced, Sees: w.viewDisks(h, d),
+			ShutOut:    h.isShutOut(d.Def.UUID),
+			AwaitsCeph: slices.ContainsFunc(d.currentDef().Disks, isCutOff),
 		})
 	}
 	slices.SortFunc(list, func(a, b DomainTruth) int { return strings.Compare(a.Name, b.Name) })
@@ -191,6 +198,11 @@ func (p *pool) truth(w *World) []DiskTruth {
 	return list
 }
 
+// hostsOf returns the hosts on which a guest executes and isn't shut out.
+func (w *World) hostsOf(uuid string) []string {
+	return slices.DeleteFunc(slices.Clone(w.guests.runs[uuid]), func(h string) bool { return w.host(h).isShutOut(uuid) })
+}
+
 // markRunning notes that a guest runs on h. It is a violation if the guest also runs on another host.
 func (t *txn) markRunning(h *host, uuid string) {
 	hosts := t.w.guests.runs[uuid]
@@ -200,7 +212,7 @@ func (t *txn) markRunning(h *host, uuid string) {
 	t.countStart(h, h.domains[uuid].currentDef())
 	hosts = append(hosts, h.name)
 	t.w.guests.runs[uuid] = hosts
-	if len(hosts) > 1 {
+	if len(t.w.hostsOf(uuid)) > 1 {
 		t.addViolation(Violation{Kind: DoubleRun, UUID: uuid, Hosts: slices.Clone(hosts)})
 	}
 }
