@@ -12,6 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/sharedpool"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -21,6 +22,8 @@ type connections struct {
 	drv        hypervisor.Driver
 	unseal     func(spec.Secret) (string, error)
 	pastLogins pastLogins
+
+	guard *sharedpool.Guard
 
 	mu    sync.Mutex
 	open  map[spec.Address][]*connection // several if a proposed spec changes the host's parameters
@@ -37,11 +40,13 @@ type connection struct {
 }
 
 func newConnections(rec Record, drv hypervisor.Driver) *connections {
-	return &connections{
+	h := &connections{
 		rec: rec, drv: drv, open: map[spec.Address][]*connection{},
 		specs: map[spec.Address]*spec.Host{}, last: map[spec.Address]time.Time{},
 		past: map[spec.Address]*spec.Host{}, read: map[uint64]bool{},
 	}
+	h.guard = &sharedpool.Guard{Record: rec, Block: h.findBlock, Connect: h.connect}
+	return h
 }
 
 // connect returns a connection with the parameters of the given host block. A proposed spec with other parameters gets
@@ -170,13 +175,17 @@ func (h *connections) findPastBlock(st state.State, address spec.Address) (*spec
 	return nil, fmt.Errorf("host %s is in no revision of the spec", address)
 }
 
-// Host returns a connection to the host.
+// Host returns a connection to the host. Whatever changes a pool or starts a guest must get its host here.
 func (h *connections) Host(ctx context.Context, address spec.Address) (hypervisor.Host, error) {
 	s, err := h.findBlock(address)
 	if err != nil {
 		return nil, err
 	}
-	return h.connect(ctx, s)
+	conn, err := h.connect(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	return h.guard.Wrap(s, conn), nil
 }
 
 // Target returns the host's connection parameters.

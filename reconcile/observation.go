@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"path"
 	"slices"
@@ -86,6 +87,7 @@ func (c *Controller) newObserveRequest(st state.State, desired *spec.Spec) obser
 			return nil
 		},
 		Parallel: c.opts.ParallelHosts, Last: c.LastObservation(), ModeOf: st.ModeOf,
+		Judge: c.hosts.guard.Survey(st, cmp.Or(desired, st.Whole())),
 	}
 }
 

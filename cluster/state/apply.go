@@ -142,6 +142,8 @@ func (t *transition) applyAdminCommand(c Command) *Refusal {
 		return t.noteFenceChecks(c.NoteFenceChecks)
 	case c.NoteCephClient != nil:
 		return t.noteCephClient(c.NoteCephClient)
+	case c.ChangePool != nil:
+		return t.changePool(c.ChangePool)
 	case c.NoteDelivery != nil:
 		return t.noteDelivery(c.NoteDelivery)
 	}

@@ -77,6 +77,7 @@ type Command struct {
 	SetFencing      *SetFencing      `json:"set_fencing,omitempty"`
 	NoteFenceChecks *NoteFenceChecks `json:"note_fence_checks,omitempty"`
 	NoteCephClient  *NoteCephClient  `json:"note_ceph_client,omitempty"`
+	ChangePool      *ChangePool      `json:"change_pool,omitempty"`
 	NoteDelivery    *NoteDelivery    `json:"note_delivery,omitempty"`
 }
 

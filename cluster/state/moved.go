@@ -246,6 +246,7 @@ func (t *transition) rewriteTables(instance func(*Instance), operation func(*Ope
 			host(h)
 			return string(h.Address)
 		})
+		t.renameManagers(host)
 	}
 	t.State = t.State.Reindex()
 }

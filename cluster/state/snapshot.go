@@ -143,6 +143,7 @@ func tables() []table {
 		tableOf("placement", func(st *State) *Map[*Placement] { return &st.Placements }),
 		tableOf("history_part", func(st *State) *Map[*HistoryPart] { return &st.HistoryParts }),
 		tableOf("receiver", func(st *State) *Map[*Receiver] { return &st.Receivers }),
+		tableOf("pool_manager", func(st *State) *Map[*PoolManager] { return &st.PoolManagers }),
 	}
 }
 

@@ -58,6 +58,8 @@ type State struct {
 	HistoryParts Map[*HistoryPart]
 	// Receivers is keyed by the name of a notify block.
 	Receivers Map[*Receiver]
+	// PoolManagers is keyed by the path of a pool.
+	PoolManagers Map[*PoolManager]
 	// RevokedCertificates is keyed by serial number.
 	RevokedCertificates Map[*RevokedCertificate]
 	// TokensBegun is set once the first token exists. No bootstrap token can be created after that.

@@ -12,10 +12,12 @@ var deleters = map[string][]string{
 	"DeleteVolume": {
 		"reconcile/disk/gate.go: Delete",
 		"reconcile/operation/timed.go: DeleteVolume", // It only adds a deadline.
+		"reconcile/sharedpool/host.go: DeleteVolume", // It only chooses the host.
 	},
 	"StorageVolDelete": {
 		"reconcile/hypervisor/libvirt/ceph_volumes.go: removeImage",
 		"reconcile/hypervisor/libvirt/volumes.go: deleteVolumeRef",
+		"reconcile/hypervisor/libvirt/logical_changes.go: deleteLogical",
 		"reconcile/hypervisor/libvirt/pools_access.go: probePermissions", // It deletes what it has just created.
 		"reconcile/hypervisor/libvirt/leases_probe.go: deleteProbeFiles", // It can name only a probe's own files.
 	},
@@ -33,6 +35,7 @@ var deleters = map[string][]string{
 		"reconcile/hypervisor/libvirt/pools_access.go: withTestFile", // It deletes its own test files.
 	},
 	"DeleteSnapshot":        {"reconcile/disk/gate.go: Delete", "reconcile/operation/timed_snapshots.go: DeleteSnapshot"},
+	"deleteLogical":         {"reconcile/hypervisor/libvirt/volumes.go: DeleteVolume"},
 	"StorageVolWipe":        nil,
 	"StorageVolWipePattern": nil,
 }

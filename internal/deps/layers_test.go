@@ -27,7 +27,7 @@ var layers = []string{
 	"cluster reconcile reconcile/hypervisor/{libvirt,sim} internal/server/{web,cloud/ec2,cloud/openstack}",
 	"reconcile/{discover,doctor,driftcontrol,fencing,recovery,takeover} internal/server/cloud",
 	"reconcile/{apistack,extscheduler,observe,operation} internal/server/api",
-	"reconcile/{backup,baseline,fenceagent,internal,usage,verdict}",
+	"reconcile/{backup,baseline,fenceagent,internal,sharedpool,usage,verdict}",
 	"reconcile/disk cluster/{api/client,transport} spec/{lang,watch}",
 
 	"planner",

@@ -66,7 +66,7 @@ type NetworkSurvey struct {
 
 // CheckSubdriver is Modular.CheckSubdriver for any host.
 func CheckSubdriver(ctx context.Context, h Host, subdriver Subdriver) error {
-	if m, ok := h.(Modular); ok {
+	if m, ok := As[Modular](h); ok {
 		return m.CheckSubdriver(ctx, subdriver)
 	}
 	return nil
@@ -74,7 +74,7 @@ func CheckSubdriver(ctx context.Context, h Host, subdriver Subdriver) error {
 
 // SurveyNetworks is Modular.SurveyNetworks for any host.
 func SurveyNetworks(ctx context.Context, h Host) (NetworkSurvey, error) {
-	if m, ok := h.(Modular); ok {
+	if m, ok := As[Modular](h); ok {
 		return m.SurveyNetworks(ctx)
 	}
 	networks, err := h.Networks(ctx)

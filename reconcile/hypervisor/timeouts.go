@@ -60,7 +60,7 @@ type Remote interface {
 // Allow returns how long a request of a few calls may take: at least d, and long enough for the host's own timeouts to
 // end it first.
 func Allow(h Facts, d time.Duration) time.Duration {
-	if limited, ok := h.(interface{ Timeouts() Timeouts }); ok {
+	if limited, ok := As[interface{ Timeouts() Timeouts }](h); ok {
 		t := limited.Timeouts()
 		return max(d, t.Connect+t.Read+t.Measure)
 	}
@@ -69,7 +69,7 @@ func Allow(h Facts, d time.Duration) time.Duration {
 
 // ShowWait calls Remote.ShowWait if the host has it.
 func ShowWait(h Facts, stage Stage) (done func()) {
-	if remote, ok := h.(Remote); ok {
+	if remote, ok := As[Remote](h); ok {
 		return remote.ShowWait(stage)
 	}
 	return func() {}

@@ -51,6 +51,8 @@ type Observer struct {
 
 	// Adoptions selects the domains to inspect.
 	Adoptions Adoptions
+	// Judge may be nil.
+	Judge PoolJudge
 
 	// Brief skips the pools.
 	Brief bool
@@ -93,6 +95,7 @@ func (ob Observer) Observe(ctx context.Context, now time.Time) (*planner.Observe
 		})
 	}
 	wait.Wait()
+	ob.judgePools(visits)
 	o := &planner.Observed{
 		At: now, Hosts: make(map[spec.Address]*planner.HostObservation, len(ob.Hosts)),
 		Written: map[string]int64{}, SharedPools: map[string]*state.PoolInventory{},

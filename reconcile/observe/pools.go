@@ -83,7 +83,7 @@ func (ob Observer) readPools(ctx context.Context, v *visit, advice distro.Host) 
 			s.listed = s.listed || s.missing // A pool that isn't there yet has no files.
 		}
 	}
-	return nil
+	return ob.examinePools(ctx, v)
 }
 
 // readPool returns the size and condition of a pool. It returns the zero value if the host lacks the pool, which
@@ -101,7 +101,8 @@ func (ob Observer) readPool(ctx context.Context, v *visit, p *spec.Pool, advice 
 	if err == nil {
 		seen.info, err = PeekPool(ctx, v.conn, seen.port())
 	}
-	if refusal, ok := errors.AsType[*hypervisor.PoolError](err); ok {
+	neverHad := errors.Is(err, hypervisor.ErrNotFound) && recordedPool(ob.Recorded(address), p.Path) == nil
+	if refusal, ok := errors.AsType[*hypervisor.PoolError](err); ok && !neverHad {
 		return faultyPool(p, refusal.Fault, advice), nil
 	}
 	switch {

@@ -53,7 +53,7 @@ func (t timedHost) do(ctx context.Context, name string, d time.Duration, f func(
 
 // Timeouts lets hypervisor.Allow see those of the host.
 func (t timedHost) Timeouts() hypervisor.Timeouts {
-	if remote, ok := t.host.(hypervisor.Remote); ok {
+	if remote, ok := hypervisor.As[hypervisor.Remote](t.host); ok {
 		return remote.Timeouts()
 	}
 	return hypervisor.Timeouts{}
@@ -320,9 +320,9 @@ func (t timedHost) ReleaseClaim(ctx context.Context, clusterID string) error {
 
 // PeekPool forwards an optional driver method, which reads a pool's size without creating the pool.
 func (t timedHost) PeekPool(ctx context.Context, pool hypervisor.Pool) (hypervisor.PoolInfo, error) {
-	peeker, ok := t.host.(interface {
+	peeker, ok := hypervisor.As[interface {
 		PeekPool(context.Context, hypervisor.Pool) (hypervisor.PoolInfo, error)
-	})
+	}](t.host)
 	if !ok {
 		return t.EnsurePool(ctx, pool)
 	}

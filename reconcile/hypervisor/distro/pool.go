@@ -18,6 +18,9 @@ func (h Host) MendPool(dir string, fault hypervisor.PoolFault) string {
 		return fmt.Sprintf("make `vgs %s` work there: connect its disks, or correct volume_group; the host needs: %s && %s",
 			Quote(path.Base(dir)), h.Install(LVM), h.Restart(Storage))
 	}
+	if cure := h.mendGroup(path.Base(dir), fault); cure != "" {
+		return cure
+	}
 	dir = Quote(dir)
 	switch fault {
 	case hypervisor.PoolReadOnly:

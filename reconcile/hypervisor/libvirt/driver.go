@@ -89,6 +89,7 @@ type host struct {
 	cpuMeter   cpuMeter
 	info       cached[hypervisor.HostInfo]
 	networks   cached[hypervisor.NetworkSurvey]
+	bootID     cached[string]
 	load       cached[hypervisor.Load]
 	claim      atomic.Pointer[golibvirt.Secret] // the secret that held the claim last
 	stats      statsReader
@@ -106,6 +107,7 @@ type host struct {
 	pools    map[string]golibvirt.StoragePool // known pools by path
 	access   map[string]poolAccess            // by path
 	vouched  map[string]bool                  // paths passed to VouchPool
+	groups   sync.Map                         // the set of the paths of volume groups that were opened
 	scanned  map[string]hypervisor.FileInfo   // files as they were throughout a scan, by path
 	scans    sync.Map                         // a *poolScans for each pool's UUID
 }

@@ -29,6 +29,9 @@ func (h *host) StatFiles(ctx context.Context, paths []string) (map[string]hyperv
 	if err != nil {
 		return nil, err
 	}
+	if err := h.statLogical(ctx, paths, found); err != nil {
+		return nil, err
+	}
 	for _, dir := range slices.Sorted(maps.Keys(folders)) {
 		if pool, known := h.knownPool(dir); known {
 			infos, err := h.statInPool(ctx, pool, folders[dir])

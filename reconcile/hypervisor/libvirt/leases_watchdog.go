@@ -52,12 +52,17 @@ func (h *host) checkWatchdog(ctx context.Context) error {
 	return verdict
 }
 
+func fileProbe(file string) (dom golibvirt.Domain, definition string) {
+	id := uuid.NewSHA1(poolNamespace, []byte("read "+file)) // The next call removes a probe that a crash has left.
+	dom = golibvirt.Domain{Name: "np-read-" + id.String()[:8], UUID: golibvirt.UUID(id), ID: -1}
+	return dom, domainxml.FileProbeXML(dom.Name, id.String(), file)
+}
+
 // readKernelFile returns the text of a tiny file in a folder that no pool can scan, as the disk of a probe that never
 // runs. libvirt refuses to read beyond the end, and such files have no size, so it is read byte by byte.
 func (h *host) readKernelFile(ctx context.Context, file string) (string, error) {
 	const limit = 1024
-	id := uuid.NewSHA1(poolNamespace, []byte("read "+file)) // The next call removes a probe that a crash has left.
-	dom := golibvirt.Domain{Name: "np-read-" + id.String()[:8], UUID: golibvirt.UUID(id), ID: -1}
+	dom, definition := fileProbe(file)
 	return query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
 		defer rpc.DomainUndefineFlags(dom, 0)
 		var text []byte
@@ -67,7 +72,7 @@ func (h *host) readKernelFile(ctx context.Context, file string) (string, error) 
 			case reply.HasCode(err, golibvirt.ErrInvalidArg):
 				return strings.TrimSpace(string(text)), nil
 			case reply.HasCode(err, golibvirt.ErrNoDomain): // at first, and when another reader has finished
-				_, err = rpc.DomainDefineXMLFlags(domainxml.FileProbeXML(dom.Name, id.String(), file), 0)
+				_, err = rpc.DomainDefineXMLFlags(definition, 0)
 			}
 			if text = append(text, next...); err != nil {
 				return "", err

@@ -33,6 +33,9 @@ func ownPoolRef(dir string) golibvirt.StoragePool {
 // np- followed by eight digits derived from the path. That pool has no autostart: EnsurePool starts it on demand, by
 // which time any share beneath it is mounted.
 func (h *host) EnsurePool(ctx context.Context, pool hypervisor.Pool) (hypervisor.PoolInfo, error) {
+	if isLogical(pool) {
+		return h.ensureGroup(ctx, pool)
+	}
 	if isCeph(pool) {
 		return h.ensureCephPool(ctx, pool)
 	}

@@ -169,6 +169,9 @@ func (h *host) withTestFile(
 
 // CheckPool implements hypervisor.PoolChecker.
 func (h *host) CheckPool(ctx context.Context, pool hypervisor.Pool) (access hypervisor.PoolAccess, err error) {
+	if isLogical(pool) {
+		return access, h.failAs("test pool "+pool.Path, hypervisor.ErrUnsupported, "that would change the volume group")
+	}
 	if isCeph(pool) {
 		access, err = readCeph(ctx, h, pool, cephView.check)
 		return access, h.failRead("test pool "+pool.Path, err)

@@ -20,6 +20,9 @@ import (
 // is therefore briefly created on the directory, or on its nearest existing parent if the pool is local and EnsurePool
 // would create the directory. It returns ErrNotFound if a shared pool's directory is missing.
 func (h *host) PeekPool(ctx context.Context, pool hypervisor.Pool) (hypervisor.PoolInfo, error) {
+	if isLogical(pool) {
+		return h.peekGroup(ctx, pool)
+	}
 	action := "pool " + pool.Path
 	if isCeph(pool) {
 		info, err := h.peekCephPool(ctx, pool)
@@ -59,6 +62,9 @@ func (h *host) PeekPool(ctx context.Context, pool hypervisor.Pool) (hypervisor.P
 // ConfirmPool reports, without a scan, whether a pool is active and writable and has a certain file right now. It
 // reports false if it takes a scan to find out.
 func (h *host) ConfirmPool(ctx context.Context, pool hypervisor.Pool, file string) (confirmed bool, err error) {
+	if isLogical(pool) {
+		return false, nil
+	}
 	if isCeph(pool) {
 		confirmed, err = h.cephPool(pool.Path).confirm(ctx, file)
 		return confirmed, h.failRead("pool "+pool.Path, err)
@@ -84,6 +90,9 @@ func (h *host) ConfirmPool(ctx context.Context, pool hypervisor.Pool, file strin
 func (h *host) PeekVolumes(
 	ctx context.Context, pool hypervisor.Pool, describe hypervisor.Selection,
 ) ([]hypervisor.Volume, error) {
+	if isLogical(pool) {
+		return h.peekLogical(ctx, pool, describe)
+	}
 	action, dir := "look at volumes of "+pool.Path, path.Clean(pool.Path)
 	if isCeph(pool) {
 		volumes, err := h.peekCephVolumes(ctx, pool, describe)

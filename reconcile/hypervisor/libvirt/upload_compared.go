@@ -52,6 +52,7 @@ func (h *host) UploadCompared(
 		return h.failRead(action, err)
 	}
 	u := newComparedUpload(h, ref, r, size, progress)
+	u.isPadded = isLogical(pool)
 	err = u.run(ctx)
 	if localErr := u.source.failure(); localErr != nil {
 		return fmt.Errorf("host %s: %s: %w", h.name, action, localErr)
@@ -68,6 +69,7 @@ type comparedUpload struct {
 	bytesRead atomic.Int64    // bytes read back
 	parts     chan uploadPart // parts to read back; never closed, as an abandoned goroutine may still use it
 	seed      maphash.Seed
+	isPadded  bool // the volume has whole extents
 }
 
 func newComparedUpload(
@@ -170,7 +172,7 @@ func (u *comparedUpload) readBack(ctx context.Context, s *session) error {
 func (u *comparedUpload) comparePart(s *session, p uploadPart) error {
 	stored, before, length := countingHash{n: &u.bytesRead}, u.bytesRead.Load(), p.size
 	stored.SetSeed(u.seed)
-	if p.last {
+	if p.last && !u.isPadded {
 		length = 0
 	}
 	err := s.stream(func(rpc *golibvirt.Libvirt) error {

@@ -80,6 +80,9 @@ func volumeRef(pool golibvirt.StoragePool, name string) golibvirt.StorageVol {
 
 // findFile looks up a volume for a call that ignores its format. It rescans the pool only if it has to.
 func (h *host) findFile(ctx context.Context, pool hypervisor.Pool, name string) (golibvirt.StorageVol, error) {
+	if isLogical(pool) {
+		return h.lookupVolume(ctx, pool, name)
+	}
 	ref, _, err := h.peekVolume(ctx, pool, name)
 	if reply.Is(err) {
 		return h.lookupVolume(ctx, pool, name)
@@ -89,6 +92,10 @@ func (h *host) findFile(ctx context.Context, pool hypervisor.Pool, name string) 
 
 // lookupVolume rescans the pool and looks up a volume in it.
 func (h *host) lookupVolume(ctx context.Context, pool hypervisor.Pool, name string) (golibvirt.StorageVol, error) {
+	if isLogical(pool) {
+		ref, _, err := h.useLogical(ctx, pool, name)
+		return ref, err
+	}
 	if err := checkVolumeName(name); err != nil {
 		return golibvirt.StorageVol{}, err
 	}
@@ -122,6 +129,9 @@ func (h *host) readVolumeXML(ctx context.Context, ref golibvirt.StorageVol) (str
 
 // GetVolume implements hypervisor.Storage.
 func (h *host) GetVolume(ctx context.Context, pool hypervisor.Pool, name string) (volume hypervisor.Volume, err error) {
+	if isLogical(pool) {
+		return h.getLogical(ctx, pool, name)
+	}
 	if isCeph(pool) {
 		return h.getCephVolume(ctx, pool, name)
 	}
@@ -185,6 +195,9 @@ func (h *host) poolToCreateIn(
 func (h *host) CreateVolume(
 	ctx context.Context, pool hypervisor.Pool, spec hypervisor.VolumeSpec,
 ) (hypervisor.Volume, error) {
+	if isLogical(pool) {
+		return h.createLogical(ctx, pool, spec)
+	}
 	action := "create volume " + path.Join(pool.Path, spec.Name)
 	if isCeph(pool) {
 		return h.createCephVolume(ctx, action, pool, spec)
@@ -260,6 +273,9 @@ func (h *host) explainCreateError(
 
 // ResizeVolume implements hypervisor.Storage.
 func (h *host) ResizeVolume(ctx context.Context, pool hypervisor.Pool, name string, bytes int64) error {
+	if isLogical(pool) {
+		return h.resizeLogical(ctx, pool, name, bytes)
+	}
 	action := "resize volume " + path.Join(pool.Path, name)
 	if isCeph(pool) {
 		return h.resizeCephVolume(ctx, action, pool, name, bytes)
@@ -273,6 +289,9 @@ func (h *host) ResizeVolume(ctx context.Context, pool hypervisor.Pool, name stri
 
 // DeleteVolume implements hypervisor.Storage.
 func (h *host) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name string) error {
+	if isLogical(pool) {
+		return h.deleteLogical(ctx, pool, name)
+	}
 	action := "delete volume " + path.Join(pool.Path, name)
 	if isCeph(pool) {
 		return h.changeCeph(ctx, action, pool, func(v cephView) error { return v.deleteCephVolume(ctx, name) })

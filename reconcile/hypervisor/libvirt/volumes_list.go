@@ -23,6 +23,9 @@ func (h *host) ListVolumes(ctx context.Context, pool hypervisor.Pool) ([]hypervi
 func (h *host) SelectVolumes(
 	ctx context.Context, pool hypervisor.Pool, describe hypervisor.Selection,
 ) ([]hypervisor.Volume, error) {
+	if isLogical(pool) {
+		return h.selectLogical(ctx, pool, describe)
+	}
 	if isCeph(pool) {
 		return h.selectCephVolumes(ctx, pool, describe)
 	}

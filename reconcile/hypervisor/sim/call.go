@@ -179,6 +179,8 @@ func (c *conn) admit(ctx context.Context, t *txn, method string) (Fault, sendRes
 		return Fault{}, sendResult{} // a direct connection never breaks
 	case c.host.Condition == Down || c.host.Condition == Cut || slices.Contains(c.host.cutClients, c.client):
 		return unreachable("no answer")
+	case hypervisor.RequiredBoot(ctx) != "" && hypervisor.RequiredBoot(ctx) != c.host.bootID():
+		return unreachable("the host was rebooted")
 	case c.faultDecided:
 		return Fault{}, sendResult{cut: c.host.cut}
 	}

@@ -145,7 +145,9 @@ func (t *txn) setCondition(h *host, c Condition) {
 			h.Outlets[plug] = true
 		}
 	}
-	h.Condition, h.since = c, t.now
+	if h.Condition, h.since = c, t.now; c == Down {
+		h.Boots++
+	}
 	t.updateLease(h)
 	switch c {
 	case Down:

@@ -42,6 +42,7 @@ type host struct {
 type hostState struct {
 	Condition Condition         `json:"condition,omitempty"`
 	Claim     *hypervisor.Claim `json:"claim,omitempty"`
+	Boots     int               `json:"boots,omitempty"` // counts the losses of power
 	Deaf      bool              `json:"deaf,omitempty"`
 	Full      bool              `json:"full,omitempty"`
 	Unmounted []string          `json:"unmounted,omitempty"`

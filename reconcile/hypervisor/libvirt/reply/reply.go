@@ -56,6 +56,7 @@ const (
 	EINVAL       Errno = 22
 	ENOSPC       Errno = 28
 	EROFS        Errno = 30
+	ENAMETOOLONG Errno = 36
 	ECONNRESET   Errno = 104
 	ECONNREFUSED Errno = 111
 	ESTALE       Errno = 116

@@ -1,0 +1,57 @@
+# shellcheck shell=bash
+# Has an example use the two machines whose folder is MACHINES. Examples switch their kvm1 off, so that is the machine
+# kvm2, which serves no leases.
+
+machines() { "$checkout/examples/lab/machines" -name "${MACHINES##*/}" "$@"; }
+
+real_hosts() {
+  local other=kvm2 unused=kvm3 guest=$MACHINES/fleet/counter.qcow2 pair
+  ! grep -q kvm3 "$operations/${0##*/}" || other=kvm3 unused=kvm2
+  sed -i "/^host \"$unused\"/,/^$/d; s/10\.77\.0\./10.99.0./g" fleet.np.hcl
+  for pair in kvm1:kvm2 "$other:kvm1"; do
+    sed -i "s|\"sim://${pair%:*}\"|\"qemu+unix:///system?socket=$MACHINES/${pair#*:}.sock\"\n\
+  peer_uri = \"qemu+ssh://root@${pair#*:}/system\"|" fleet.np.hcl
+  done
+  case ${0##*/} in
+    config-drive | console | resize-running | security-group | volume) guest=$("$lab" guest) ;;
+  esac
+  ln -s "$guest" linux.qcow2
+  ln -s "$guest" rescue.qcow2
+  qemu-img convert -O qcow2 -o cluster_size=128k "$guest" next.qcow2
+  end_lab
+}
+
+# shellcheck disable=SC2016 # The hosts expand it.
+end_lab() {
+  local host
+  for host in kvm1 kvm2; do
+    machines exec $host 'for d in $(virsh list --all --name); do virsh "destroy $d; undefine $d --managed-save"; done
+      for claim in $(virsh -q secret-list | cut -c 2-37); do virsh secret-undefine $claim; done
+      rm -f /var/lib/libvirt/images/np-*; vgchange -aln san' &>/dev/null
+  done
+  machines exec kvm1 'lvremove -f san' >/dev/null
+}
+
+lvm_pool() {
+  printf '%s\n' 'pool "shared" {' 'type = "logical"' 'volume_group = "san"' 'shared = true' '}' \
+    'fencing { leases = "/srv/vms/leases" }'
+}
+
+# shellcheck disable=SC2016
+wait_for_guests() {
+  local host
+  for host in kvm1 kvm2; do
+    [ ! -S "$MACHINES/$host.sock" ] || machines exec $host 'for d in $(virsh list --state-running --name); do
+      grep -qam1 " count=" <(tail -n 0 -F /var/log/libvirt/qemu/$d-serial0.log 2>&1); done'
+  done
+}
+
+power_off() {
+  machines power-off kvm2
+  rm -f "$MACHINES/kvm2.sock"
+}
+
+power_on() {
+  machines up >/dev/null
+  machines exec kvm2 -O forward -L "$MACHINES/kvm2.sock:/run/libvirt/libvirt-sock"
+}

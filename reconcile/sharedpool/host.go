@@ -1,0 +1,188 @@
+package sharedpool
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Wrap returns a host whose calls respect guarded pools. hypervisor.As finds its optional interfaces.
+func (g *Guard) Wrap(block *spec.Host, conn hypervisor.Host) hypervisor.Host {
+	return host{conn, g, block}
+}
+
+type host struct {
+	hypervisor.Host
+	guard *Guard
+	block *spec.Host
+}
+
+func (h host) Unwrap() hypervisor.Host { return h.Host }
+
+// change makes a call on this host, or for a guarded pool on its manager.
+func (h host) change(ctx context.Context, pool hypervisor.Pool, call func(context.Context, hypervisor.Host) error) error {
+	if !isGuarded(pool) && (pool.Type().Traits().Arbitrates || !guardedPools(h.guard.Record.State())[pool.Path]) {
+		return call(ctx, h.Host)
+	}
+	return h.guard.change(ctx, h.block, pool, call)
+}
+
+// CreateVolume returns once this host can use the volume.
+func (h host) CreateVolume(
+	ctx context.Context, pool hypervisor.Pool, want hypervisor.VolumeSpec,
+) (v hypervisor.Volume, err error) {
+	isElsewhere := false
+	err = h.change(ctx, pool, func(ctx context.Context, through hypervisor.Host) (err error) {
+		v, err = through.CreateVolume(ctx, pool, want)
+		isElsewhere = hypervisor.RequiredBoot(ctx) != "" && through != h.Host
+		return err
+	})
+	if !isElsewhere || err != nil && !errors.Is(err, hypervisor.ErrExists) {
+		return v, err
+	}
+	if _, unseen := h.GetVolume(ctx, pool, want.Name); unseen != nil {
+		return v, fmt.Errorf("%w: the pool's manager has the volume, but %v", hypervisor.ErrUnknown, unseen)
+	}
+	return v, err
+}
+
+func (h host) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name string) error {
+	return h.change(ctx, pool, func(ctx context.Context, through hypervisor.Host) error {
+		return through.DeleteVolume(ctx, pool, name)
+	})
+}
+
+// UploadVolume counts as a change. Other hosts keep the device of a deleted volume, so a late upload there would
+// overwrite whichever volume has its extents by then.
+func (h host) UploadVolume(
+	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
+) error {
+	return h.change(ctx, pool, func(ctx context.Context, through hypervisor.Host) error {
+		return through.UploadVolume(ctx, pool, name, r, size, progress)
+	})
+}
+
+func (h host) UploadCompared(
+	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
+) error {
+	return h.change(ctx, pool, func(ctx context.Context, through hypervisor.Host) error {
+		return through.UploadCompared(ctx, pool, name, r, size, progress)
+	})
+}
+
+func (h host) CopyVolume(
+	ctx context.Context, uuid string, from, to hypervisor.Content, progress func(hypervisor.JobProgress),
+) error {
+	if err := h.admit(ctx, from.Path, to.Path); err != nil {
+		return err
+	}
+	return h.Host.CopyVolume(ctx, uuid, from, to, progress)
+}
+
+func (h host) CopyDisk(ctx context.Context, uuid, disk, to string, progress func(hypervisor.JobProgress)) (bool, error) {
+	if err := h.admit(ctx, disk, to); err != nil {
+		return false, err
+	}
+	return h.Host.CopyDisk(ctx, uuid, disk, to, progress)
+}
+
+func (h host) AttachDisk(ctx context.Context, uuid string, disk hypervisor.Disk) error {
+	if err := h.admit(ctx, disk.Path); err != nil {
+		return err
+	}
+	return h.Host.AttachDisk(ctx, uuid, disk)
+}
+
+func (h host) MirrorDisk(
+	ctx context.Context, uuid string, m hypervisor.Mirror, progress func(hypervisor.JobProgress),
+) error {
+	if err := h.admit(ctx, m.To); err != nil {
+		return err
+	}
+	return h.Host.MirrorDisk(ctx, uuid, m, progress)
+}
+
+func (h host) MergeCopies(
+	ctx context.Context, uuid string, copies []string, to string, progress func(hypervisor.JobProgress),
+) error {
+	if err := h.admit(ctx, to); err != nil {
+		return err
+	}
+	return h.Host.MergeCopies(ctx, uuid, copies, to, progress)
+}
+
+func (h host) StartDomain(ctx context.Context, uuid string) error {
+	disks, err := h.disksOf(ctx, uuid)
+	if err == nil {
+		err = h.admit(ctx, disks...)
+	}
+	if err != nil {
+		return err
+	}
+	return h.Host.StartDomain(ctx, uuid)
+}
+
+func (h host) Migrate(
+	ctx context.Context, uuid string, req hypervisor.MigrateRequest, progress func(hypervisor.JobProgress),
+) error {
+	disks, err := h.disksOf(ctx, uuid)
+	if err == nil && len(disks) > 0 {
+		err = h.guard.admitAt(ctx, req.Dest, disks)
+	}
+	if err != nil {
+		return err
+	}
+	return h.Host.Migrate(ctx, uuid, req, progress)
+}
+
+func (g *Guard) admitAt(ctx context.Context, dest hypervisor.Target, disks []string) error {
+	all := g.Record.State().Whole().Hosts
+	i := slices.IndexFunc(all, func(h spec.Host) bool { return h.URI == dest.URI })
+	if i < 0 {
+		return fmt.Errorf("%w: host %s has left the spec", hypervisor.ErrRefused, dest.Name)
+	}
+	conn, err := g.Connect(ctx, &all[i])
+	if err == nil {
+		err = host{conn, g, &all[i]}.admit(ctx, disks...)
+	}
+	if err != nil && !errors.Is(err, hypervisor.ErrRefused) { // The source answers, and its guest is unchanged.
+		err = fmt.Errorf("%w: %v", hypervisor.ErrRefused, err)
+	}
+	return err
+}
+
+// disksOf returns the disks of a domain, unless the fleet has no guarded pool.
+func (h host) disksOf(ctx context.Context, uuid string) ([]string, error) {
+	if len(guardedPools(h.guard.Record.State())) == 0 {
+		return nil, nil
+	}
+	d, err := h.GetDomain(ctx, uuid)
+	return slices.Concat(d.Disks, d.PatchedDisks), err
+}
+
+// admit fails unless QEMU may open those of the disks that are in guarded pools. The host must keep leases, and must
+// have read each volume just now: that activates it, and rules out the device that a deleted one has left behind.
+func (h host) admit(ctx context.Context, disks ...string) error {
+	for _, disk := range disks {
+		volume, isLogical := hypervisor.LogicalPath(disk)
+		if !isLogical || !guardedPools(h.guard.Record.State())[path.Dir(volume)] {
+			continue
+		}
+		_, err := h.guard.checkLease(ctx, h.block, h.Host, h.guard.Record.State().Whole().Fencing.Leases)
+		if err == nil {
+			_, err = h.GetVolume(ctx, hypervisor.Pool{Path: path.Dir(volume), Shared: true}, path.Base(volume))
+		}
+		if isSilent(err) {
+			return err
+		} else if err != nil { // Its sentinel would be taken to be about the domain.
+			return fmt.Errorf("%w: %s can't use the shared volume %s: %v", hypervisor.ErrRefused, h.block.Name, disk, err)
+		}
+	}
+	return nil
+}
