@@ -82,7 +82,8 @@ func TestLifeOfAServerOnAVolume(t *testing.T) {
 	removeServer(t, u, id)
 
 	// An image that is deleted at once still fills the volumes that were asked for.
-	twin := u.Do(t, 202, "POST"+serversAPI, strings.Replace(bodyOfServer(t, u, ""), debian, image, 1)).Text("server", "id")
+	body := strings.Replace(bodyOfServer(t, u, ""), debian, image, 1)
+	twin := u.Do(t, 202, "POST"+serversAPI, body).Text("server", "id")
 	u.Do(t, 204, "DELETE /image/v2/images/"+image, "")
 	awaitField(t, u, "ACTIVE", "GET"+serversAPI+twin, "server", "status")
 	for i, size := range []string{"2", "1"} {

@@ -129,7 +129,7 @@ func Written(element string) []string {
 		"/domain/features": "acpi apic hyperv",
 		"/domain/devices": "disk interface serial console channel input graphics video memballoon rng controller " +
 			"watchdog panic",
-		DiskPath: "driver source target readonly serial boot alias",
+		DiskPath: "driver source target iotune readonly serial boot alias",
 	}[element])
 }
 

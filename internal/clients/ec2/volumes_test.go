@@ -67,7 +67,8 @@ func TestRootVolumesAndSnapshots(t *testing.T) {
 	a := newAccount(t, "snapshots")
 	in := a.launch(1)
 	in.BlockDeviceMappings = []types.BlockDeviceMapping{{
-		DeviceName: new("/dev/vda"), Ebs: &types.EbsBlockDevice{VolumeSize: new(int32(8)), DeleteOnTermination: new(false)},
+		DeviceName: new("/dev/vda"),
+		Ebs:        &types.EbsBlockDevice{VolumeSize: new(int32(8)), DeleteOnTermination: new(false)},
 	}}
 	ids := a.run(in)
 	got := a.instance(ids[0])

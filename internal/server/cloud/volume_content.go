@@ -76,11 +76,14 @@ func (v *View) contentOfImage(id, part string) (content, error) {
 	if err != nil {
 		return content{}, AsInvalid(err)
 	}
-	c := content{gib: max(image.MinDiskGiB(), gibOf(image.VirtualSize)), image: &state.VolumeImage{MinRAM: image.MinRAM}}
+	c := content{
+		gib: max(image.MinDiskGiB(), gibOf(image.VirtualSize)), image: &state.VolumeImage{MinRAM: image.MinRAM},
+	}
 	switch {
 	case image.HasVolumes():
 		p, err := image.Snapshot.Part(cmp.Or(part, image.Snapshot.BootPart().Of.Name))
-		if c.pool, c.block = v.State.PoolBlock(p.Pool), (spec.Volume{Snapshot: image.Address, Disk: p.Of.Name}); p.Boot {
+		c.pool, c.block = v.State.PoolBlock(p.Pool), spec.Volume{Snapshot: image.Address, Disk: p.Of.Name}
+		if p.Boot {
 			c.marked = "true"
 		} else {
 			c.gib = gibOf(p.Of.Bytes)
@@ -104,7 +107,7 @@ func (v *View) contentOfSnapshot(id string) (content, error) {
 	case s.Address.Tenant() != v.Tenant:
 		return content{}, Errorf(Invalid, "Invalid snapshot: snapshot %s is of another project.", id)
 	case s.Status != VolumeAvailable:
-		return content{}, Errorf(Invalid, "Invalid snapshot: the status of snapshot %s must be available, but it is %s.",
+		return content{}, Errorf(Invalid, "Invalid snapshot: snapshot %s must be available, but it is %s.",
 			id, s.Status).Because(WrongState)
 	}
 	part, err := s.Have.Part("")

@@ -125,7 +125,9 @@ func (v *View) CreateVolumeSnapshot(ctx context.Context, n NewVolumeSnapshot) (*
 }
 
 // UpdateVolumeSnapshot edits the name and the attributes of the snapshot with an id.
-func (v *View) UpdateVolumeSnapshot(ctx context.Context, id string, edit func(*VolumeSnapshot, *state.Put) error) error {
+func (v *View) UpdateVolumeSnapshot(
+	ctx context.Context, id string, edit func(*VolumeSnapshot, *state.Put) error,
+) error {
 	return v.Edit(ctx, func() ([]state.Put, error) {
 		s, err := v.VolumeSnapshot(id)
 		if err != nil {

@@ -151,8 +151,13 @@ func countLostDisks(given *input.Given, ch *plan.Change) int {
 		return 1
 	case plan.ActTerminate, plan.ActRebuildElsewhere:
 		in, _ := given.State.Instances.Get(string(ch.Address))
-		if s, shelved := given.State.Shelved.Get(string(ch.Address)); shelved {
+		if s, shelved := given.State.Shelved.Get(string(ch.Address)); shelved && s.Instance.IsVolumeBacked() {
+			return len(s.Images)
+		} else if shelved {
 			return max(len(s.Images), 1)
+		}
+		if in != nil && in.IsVolumeBacked() {
+			return countDataDisks(in)
 		}
 		return max(countDataDisks(in), 1)
 	}

@@ -12,12 +12,13 @@ import (
 )
 
 // checkBootVolume reports whether the boot volume of a new instance may have a system on it, or can get one.
+// A refusal blocks the plan, which would otherwise make the volume as it is.
 func checkBootVolume(given *input.Given, out *draft.Draft, in *spec.Instance) bool {
 	v := given.Index.Volumes[in.BootVolume()]
 	if _, exists := given.State.Volumes.Get(string(in.BootVolume())); exists || v == nil {
 		return true
 	}
-	m := plan.Message{Code: plan.CodeVolume, Address: in.Address, Source: v.Source}
+	m := plan.Message{Code: plan.CodeVolume, Address: in.Address, Source: v.Source, Blocks: true}
 	switch image := given.Index.Images[v.Image]; {
 	case image != nil && v.Size < image.MinDisk:
 		m.Summary = fmt.Sprintf("%s can't boot from %s: that has %d MiB, and min_disk of %s is %d MiB",

@@ -111,6 +111,12 @@ func (u *Updater) revertResize(inst *fleet.Instance, reason state.Reason) {
 	j.Change.Attributes = diffSizes(inst.Have.Nominal(), before.Nominal(), inst.Have.Flavor, before.Flavor)
 	j.Change.Details = []string{fmt.Sprintf("its disks are again as on %s; what they hold now goes to the trash for %s",
 		phrase.Time(inst.Have.Kept.At), phrase.Duration(inst.Have.TrashRetention))}
+	if inst.Have.IsVolumeBacked() {
+		if len(inst.Have.Kept.Disks) == 0 {
+			j.Change.Details = nil
+		}
+		j.Change.Details = append(j.Change.Details, "its boot volume keeps what it holds now")
+	}
 }
 
 // warnResizeReverted warns and returns true if the wanted size is one whose resize was reverted.

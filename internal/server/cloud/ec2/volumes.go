@@ -184,7 +184,8 @@ func (r *request) setVolumes(l *cloud.Launch, flavor *spec.Flavor, image *cloud.
 		case a.Doomed && (n.GiB == 0 || spec.MiB(n.GiB)<<10 == flavor.Disk):
 			continue
 		default:
-			n.Image, n.Pool, n.GiB = image.ID, flavor.ExtraSpecs[cloud.PoolKey], cmp.Or(n.GiB, int64(flavor.Disk+1023)>>10)
+			n.Image, n.Pool = image.ID, flavor.ExtraSpecs[cloud.PoolKey]
+			n.GiB = cmp.Or(n.GiB, int64(flavor.Disk+1023)>>10)
 		}
 		l.Volumes = append(l.Volumes, a)
 	}

@@ -85,7 +85,8 @@ func updateQuota(r *rest.Request, tenant string) error {
 		case name == "gigabytes":
 			limits[spec.QuotaDisk] = max(int64(n)<<10, min(int64(n), 0))
 		default:
-			return cloud.Errorf(cloud.Invalid, "The quota %.40q can't be set, only volumes, snapshots and gigabytes.", name)
+			return cloud.Errorf(cloud.Invalid,
+				"The quota %.40q can't be set, only volumes, snapshots and gigabytes.", name)
 		}
 	}
 	// Unlike Nova, Cinder accepts a limit below what is in use.

@@ -44,9 +44,9 @@ func addVolumeRoutes(s *rest.Service) {
 // deleteVolume refuses a volume that has snapshots, as Cinder does, unless the request deletes them too.
 func deleteVolume(r *rest.Request) error {
 	id := r.PathValue("id")
-	taken := slices.DeleteFunc(r.View.AllVolumeSnapshots(), func(s *cloud.VolumeSnapshot) bool { return s.VolumeID != id })
+	taken := slices.DeleteFunc(r.View.AllVolumeSnapshots(), func(s snapshot) bool { return s.VolumeID != id })
 	if _, err := r.View.Volume(id); err == nil && len(taken) > 0 && !r.Flag("cascade") {
-		return cloud.Errorf(cloud.Invalid, "Invalid volume: volume %s still has %d dependent snapshots.", id, len(taken))
+		return cloud.Errorf(cloud.Invalid, "Invalid volume: volume %s has %d dependent snapshots.", id, len(taken))
 	}
 	err := r.View.DeleteVolume(r.Context(), id)
 	for i := 0; err == nil && i < len(taken); i++ {
