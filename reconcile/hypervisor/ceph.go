@@ -15,5 +15,5 @@ const (
 var cloneParent = regexp.MustCompile(`^np-(image|[0-9a-f-]{36}-snapshot)-[^@]*$`)
 
 // IsCloneParent reports whether a volume's name is that of a cached image or of a snapshot's copy, which never change
-// once they are complete. In a Ceph pool, only these are cloned directly, and deleted together with their RBD snapshots.
+// once they are complete. In a Ceph pool, only these are cloned directly, and deleted with their RBD snapshots.
 func IsCloneParent(name string) bool { return cloneParent.MatchString(name) }

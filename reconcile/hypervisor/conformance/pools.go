@@ -196,7 +196,8 @@ func (p poolSuite) wantDisks(t *testing.T, host hypervisor.Host, id string, want
 func (p poolSuite) checkGuest(t *testing.T) {
 	ctx, data := t.Context(), withHole(extent)
 	root := p.createWith(t, p.pool, volumeName("root"), data)
-	backup, restored, copied := p.create(t, p.LocalPool, "qcow2", extent), p.createDirty(t, extent), p.createDirty(t, extent)
+	backup := p.create(t, p.LocalPool, "qcow2", extent)
+	restored, copied := p.createDirty(t, extent), p.createDirty(t, extent)
 	def := p.defineDomain(t, p.diskOn(root, hypervisor.DiskRoot))
 	mark := func() string {
 		text, err := p.a.StartMark(ctx, def.Name)

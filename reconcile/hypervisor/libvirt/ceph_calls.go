@@ -89,6 +89,8 @@ func (p *cephPool) do(ctx context.Context, c cephCall, fn func(*golibvirt.Libvir
 	weight, limit := int64(1), p.h.opts.CallTimeout
 	if c.long {
 		weight, limit = callSlots, p.h.opts.MeasureTimeout
+	} else if c == cephRead { // libvirt would run them one by one, each for 30 s if Ceph hangs.
+		weight = callSlots - 1
 	}
 	if err := p.turn.Acquire(ctx, weight); err != nil {
 		return p.h.blameCeph(ctx, readCall, &rpcconn.NotSentError{Err: err})

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"strings"
@@ -54,6 +55,7 @@ func TestCeph(t *testing.T) {
 	})
 	t.Run("Staging", c.testStaging)
 	t.Run("Clones", c.testClones)
+	t.Run("Holes", c.testHoles)
 	t.Run("Scans", c.testScans)
 	t.Run("Hang", c.testHang)
 }
@@ -197,6 +199,34 @@ func (c cephLab) testClones(t *testing.T) {
 	if left := c.Run("rbd", "ls", c.Pool); strings.Contains(left, "clone") {
 		t.Errorf("left:\n%s", left)
 	}
+}
+
+// testHoles copies a running guest's clone, in which QEMU sees no holes.
+func (c cephLab) testHoles(t *testing.T) {
+	const size = 1 << 30
+	ctx, host := t.Context(), c.open(t, 0)
+	disk := c.create(t, host, "holes", c.create(t, host, "np-image-c", ""))
+	must(t, host.ResizeVolume(ctx, c.pool, "holes", size))
+	c.Run("rbd", "bench", "--io-type=write", "--io-pattern=rand", "--io-total=16K", c.Pool+"/holes")
+	id, local := c.define(t, host, disk), c.lab.Hosts[0].Local
+	must(t, host.StartDomain(ctx, id))
+	for _, pool := range []hypervisor.Pool{c.pool, {Path: local.Inside}} {
+		must(t, errorOf(host.EnsurePool(ctx, pool)))
+		v, err := host.CreateVolume(ctx, pool,
+			hypervisor.VolumeSpec{Name: "np-holes", Format: pool.Type().Traits().Format, Bytes: size})
+		must(t, err)
+		must(t, errorOf(host.CopyDisk(ctx, id, disk, v.Path, nil)))
+		if v, err = host.GetVolume(ctx, pool, v.Name); err != nil || v.Allocated >= size {
+			t.Errorf("the copy has no holes: %+v, %v", v, err)
+		}
+		t.Logf("%s takes %d MiB", v.Path, v.Allocated>>20)
+	}
+	compare := exec.CommandContext(ctx, "qemu-img", "compare",
+		local.Outside+"/np-holes", c.Path()+"/np-holes:conf="+c.Conf)
+	if out, err := compare.CombinedOutput(); err != nil {
+		t.Errorf("%v: %s", err, out)
+	}
+	must(t, host.DeleteVolume(ctx, hypervisor.Pool{Path: local.Inside}, "np-holes"))
 }
 
 // testScans recognises a scan by a volume that only the other host knows.

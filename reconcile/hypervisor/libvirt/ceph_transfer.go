@@ -102,7 +102,8 @@ func (h *host) uploadToCephCompared(
 	if err := newComparedUpload(h, golibvirt.StorageVol{}, r, size, nil).checkSourceEnded(); err != nil {
 		return fmt.Errorf("host %s: %s: %w", h.name, action, err)
 	}
-	if err := h.downloadFromCeph(ctx, action, pool, name, &stored, size, nil); err != nil || sent.Sum64() == stored.Sum64() {
+	err := h.downloadFromCeph(ctx, action, pool, name, &stored, size, nil)
+	if err != nil || sent.Sum64() == stored.Sum64() {
 		return err
 	}
 	return fmt.Errorf("host %s: %s: %w", h.name, action, errReadBackDiffers)

@@ -92,7 +92,8 @@ func (v cephView) isAbsent(ctx context.Context, name string) bool {
 		return false
 	}
 	disk := []domainxml.CopierSource{{Path: path.Join(v.path, name), ReadOnly: true}}
-	return reply.IsAboutMissingImage(v.h.withCopier(ctx, v.h.helperID(), disk, func(golibvirt.Domain) error { return nil }))
+	err := v.h.withCopier(ctx, v.h.helperID(), disk, func(golibvirt.Domain) error { return nil })
+	return reply.IsAboutMissingImage(err)
 }
 
 // listNames returns libvirt's list in order, without the private bases of the volumes in it.
@@ -294,8 +295,8 @@ func (v cephView) createClone(ctx context.Context, spec hypervisor.VolumeSpec) (
 	return volume, err
 }
 
-// cloneOrCopy clones a private copy of the parent if that may change, or has changed since its first clone. A copy under
-// the volume's own name could be taken for complete after a crash.
+// cloneOrCopy clones a private copy of the parent if that may change, or has changed since its first clone. A copy
+// under the volume's own name could be taken for complete after a crash.
 func (v cephView) cloneOrCopy(ctx context.Context, parent string, spec hypervisor.VolumeSpec) error {
 	if err := v.checkFree(ctx, spec.Name); err != nil {
 		return err
@@ -388,7 +389,9 @@ func (v cephView) growByQEMU(ctx context.Context, name string, bytes int64) erro
 	})
 }
 
-func (h *host) resizeCephVolume(ctx context.Context, action string, pool hypervisor.Pool, name string, bytes int64) error {
+func (h *host) resizeCephVolume(
+	ctx context.Context, action string, pool hypervisor.Pool, name string, bytes int64,
+) error {
 	return h.changeCeph(ctx, action, pool, func(v cephView) error {
 		volume, err := v.grow(ctx, name, bytes)
 		if err == nil && volume.Bytes > wholeSectors(bytes) {

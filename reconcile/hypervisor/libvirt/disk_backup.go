@@ -45,9 +45,23 @@ func (h *host) BackUpDisks(
 		if forgotten := h.onBitmaps(ctx, dom, bitmaps.forget); err != nil || forgotten != nil {
 			return errors.Join(err, forgotten)
 		}
+		for _, c := range copies {
+			h.keepSparse(ctx, dom, c.Path, c.to)
+		}
 		return h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) { return pollBackup(rpc, dom, progress) })
 	})
 	return done, err
+}
+
+// keepSparse keeps a running backup job from storing a disk's zeros. QEMU sees no holes in a logical volume or an RBD
+// clone, so the copy would be as large as the disk. If this fails, as when the job has ended, the copy is still right.
+func (h *host) keepSparse(ctx context.Context, dom golibvirt.Domain, disk, to string) {
+	if hypervisor.TypeOf(disk).Traits().Files {
+		return
+	}
+	if err := h.monitor(ctx, dom).DetectZeros(to); err != nil {
+		h.opts.Logger.Debug("a copy may store its zeros", "file", to, "error", err)
+	}
 }
 
 // DropMarks implements hypervisor.Backups.
@@ -67,7 +81,7 @@ func (h *host) MergeCopies(
 	chain := []domainxml.CopierSource{{Path: copies[0], Format: "qcow2", Backing: copies[1:]}}
 	chain[0].Sparse, ctx = isInCeph(to), h.apartIfOnCeph(ctx, "", to)
 	return h.failChange("merge into "+to, h.withCopier(ctx, copierID(id), chain, func(dom golibvirt.Domain) error {
-		_, err := h.copyActiveDisk(ctx, dom, domainxml.CopierDisk(0), to, progress)
+		_, err := h.copyActiveDisk(ctx, dom, openDisk{domainxml.CopierDisk(0), chain[0]}, to, progress)
 		return err
 	}))
 }

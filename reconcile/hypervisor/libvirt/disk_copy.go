@@ -24,29 +24,30 @@ func (h *host) CopyDisk(
 	ctx = h.apartIfOnCeph(ctx, id, disk, to)
 	err = h.withOpenDisks(ctx, "copy disk "+disk+" of", id, []string{disk},
 		func(dom golibvirt.Domain, open []openDisk) (err error) {
-			quiesced, err = h.copyActiveDisk(ctx, dom, open[0].dev, to, progress)
+			quiesced, err = h.copyActiveDisk(ctx, dom, open[0], to, progress)
 			return err
 		})
 	return quiesced, err
 }
 
 func (h *host) copyActiveDisk(
-	ctx context.Context, dom golibvirt.Domain, dev, to string, progress func(hypervisor.JobProgress),
+	ctx context.Context, dom golibvirt.Domain, disk openDisk, to string, progress func(hypervisor.JobProgress),
 ) (quiesced bool, err error) {
 	if traits := hypervisor.TypeOf(to).Traits(); !traits.Files { // A backup job can't write there.
-		return h.mirrorDisk(ctx, dom, dev, hypervisor.Content{Path: to, Format: traits.Format}, progress)
+		return h.mirrorDisk(ctx, dom, disk.dev, hypervisor.Content{Path: to, Format: traits.Format}, progress)
 	}
 	begin := func(rpc *golibvirt.Libvirt) error {
-		return rpc.DomainBackupBegin(dom, storagexml.EncodeBackup(dev, to), nil,
+		return rpc.DomainBackupBegin(dom, storagexml.EncodeBackup(disk.dev, to), nil,
 			golibvirt.DomainBackupBeginReuseExternal)
 	}
 	quiesced, err = h.whileQuiesced(ctx, dom, func() error { return h.do(ctx, begin) })
 	if reply.HasCode(err, golibvirt.ErrOperationUnsupported) {
-		return h.mirrorDisk(ctx, dom, dev, hypervisor.Content{Path: to, Format: "qcow2"}, progress)
+		return h.mirrorDisk(ctx, dom, disk.dev, hypervisor.Content{Path: to, Format: "qcow2"}, progress)
 	}
 	if err != nil {
 		return false, err
 	}
+	h.keepSparse(ctx, dom, disk.Path, to)
 	return quiesced, h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
 		return pollBackup(rpc, dom, progress)
 	})

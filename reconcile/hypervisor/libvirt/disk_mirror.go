@@ -89,14 +89,17 @@ func (h *host) explainMirror(ctx context.Context, to string, err error) error {
 	return cmp.Or(err, readErr)
 }
 
-// finishMirror waits until a mirror has received the guest's last writes and has ended.
-func (h *host) finishMirror(ctx context.Context, dom golibvirt.Domain, dev string) error {
-	monitor := storagexml.Monitor(func(command string) (string, error) {
+func (h *host) monitor(ctx context.Context, dom golibvirt.Domain) storagexml.Monitor {
+	return func(command string) (string, error) {
 		return query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
 			return rpc.QEMUDomainMonitorCommand(dom, command, 0)
 		})
-	})
-	if err := monitor.FinishMirror(dev); err != nil {
+	}
+}
+
+// finishMirror waits until a mirror has received the guest's last writes and has ended.
+func (h *host) finishMirror(ctx context.Context, dom golibvirt.Domain, dev string) error {
+	if err := h.monitor(ctx, dom).FinishMirror(dev); err != nil {
 		return err
 	}
 	return h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {

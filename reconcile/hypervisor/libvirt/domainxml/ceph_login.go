@@ -78,8 +78,8 @@ func (l CephLogin) xml(authType, secretType string) string {
 	return strings.TrimSuffix(strings.TrimPrefix(encodeElement(l), "<CephLogin>"), "</CephLogin>")
 }
 
-// WithLogins returns XML in which the disks in Ceph that novaplan has written have the login that find returns for their
-// pool. find is given the one that the disk has, which is without monitors if the disk is new. Other disks keep theirs.
+// WithLogins gives the disks in Ceph that novaplan has written the login that find returns for their pool. find is
+// given the one that the disk has, which is without monitors if the disk is new. Other disks keep theirs.
 func WithLogins(text string, find func(pool string, has CephLogin) (CephLogin, error)) (string, error) {
 	if !strings.Contains(text, "rbd") {
 		return text, nil

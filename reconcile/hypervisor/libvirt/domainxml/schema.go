@@ -180,7 +180,8 @@ type diskDriver struct {
 	Cache   string `xml:"cache,attr,omitempty"`
 	Discard string `xml:"discard,attr,omitempty"`
 
-	ErrorPolicy string `xml:"error_policy,attr,omitempty"`
+	DetectZeroes string `xml:"detect_zeroes,attr,omitempty"`
+	ErrorPolicy  string `xml:"error_policy,attr,omitempty"`
 }
 
 type diskTarget struct {

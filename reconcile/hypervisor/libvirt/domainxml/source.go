@@ -112,12 +112,13 @@ func pointAt(disk *xmlpatch.Element, file string) []xmlpatch.Splice {
 
 // forStorage returns the driver of a writable disk of a type. Other hosts may write to a block device or to Ceph, so
 // nothing is cached. A guest that Ceph has shut out is paused, instead of running on with a broken file system.
+// A mirror inherits detect_zeroes, without which the copy of a clone would have no holes.
 func (d diskDriver) forStorage(kind string) diskDriver {
 	if kind != fileDisk {
 		d.Cache = "none"
 	}
 	if kind == networkDisk {
-		d.ErrorPolicy = "stop"
+		d.ErrorPolicy, d.DetectZeroes = "stop", "unmap"
 	}
 	return d
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// refusalByQEMU returns the kind of refusal for a message in which libvirt may quote QEMU or qemu-img. QEMU has no error
-// codes, and no call shows who holds an image's lock. QEMU's words are
-// never translated, and each result is a definite failure, so they can't make an unknown outcome look certain.
+// refusalByQEMU returns the kind of refusal for a message in which libvirt may quote QEMU or qemu-img. QEMU has no
+// error codes, and no call shows who holds an image's lock. QEMU's words are never translated, and each result is a
+// definite failure, so they can't make an unknown outcome look certain.
 func refusalByQEMU(message string) error {
 	_, permission, _ := strings.Cut(message, "Failed to get ")
 	switch {
