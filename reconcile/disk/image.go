@@ -44,9 +44,10 @@ type File struct {
 
 	poolQuota     *int64 // the bytes that its stack's copies may have in a pool; nil for no limit
 	open          func() (io.ReadSeekCloser, error)
-	verify        func() error                                   // fails if the content may have changed since it was verified
-	mayBeLastCopy bool                                           // the source may be deleted after the copy, so uploads are read back
-	copyInto      func(ctx context.Context, volume string) error // see NewCopiedFile
+	verify        func() error // fails if the content may have changed since it was verified
+	mayBeLastCopy bool         // the source may be deleted after the copy, so uploads are read back
+	// copyInto takes the place of open; see NewCopiedFile.
+	copyInto func(ctx context.Context, volume string) error
 	// convert returns what pools get in place of this file, under the same Digest. It is nil if they get the file.
 	convert converter
 	// convertDisk returns the qcow2 converter for one of its disks. It is nil for such a file and an ISO.

@@ -9,7 +9,9 @@ import (
 )
 
 func TestPathChoosesTheBackend(t *testing.T) {
-	for dir, kind := range map[string]spec.PoolType{"/p": spec.PoolDir, "rbd:p": spec.PoolRBD, "/dev/p": spec.PoolLogical} {
+	for dir, kind := range map[string]spec.PoolType{
+		"/p": spec.PoolDir, "rbd:p": spec.PoolRBD, "/dev/p": spec.PoolLogical,
+	} {
 		at := At("host.a", state.Pool{Path: dir}, dir+"/v.img")
 		if at.Path() != dir+"/v.img" || TraitsOf(at.Pool) != kind.Traits() || !TraitsOf(at.stage().Pool).Files {
 			t.Errorf("type %q: %v has the traits %+v", kind, at, TraitsOf(at.Pool))

@@ -133,7 +133,8 @@ func (r *Runner) leftoverFiles() []state.Disk {
 	if r.op.Action == state.MoveDisks && cmp.Or(r.op.To, r.inst.Host) == r.inst.Host {
 		for _, i := range r.movingDisks() {
 			for _, c := range r.poolCopies(i) {
-				left = append(left, state.Disk{Role: c.Role, Path: c.Path, Format: c.Format, Pool: r.inst.PoolOf(c.Disk)})
+				left = append(left,
+					state.Disk{Role: c.Role, Path: c.Path, Format: c.Format, Pool: r.inst.PoolOf(c.Disk)})
 			}
 		}
 	}

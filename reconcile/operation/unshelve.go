@@ -125,8 +125,8 @@ func (r *Runner) imageCopies(s *state.Shelved) (disks []state.Disk) {
 
 // wasImageCopyWritten reports whether the copy of an image has changed since it was complete.
 func (r *Runner) wasImageCopyWritten(ctx context.Context, at disk.Ref) (bool, error) {
-	if r.isCommitted("define") && r.undoCause() != nil && !r.convertsImages() { // startUnshelved has compared its content.
-		return false, nil
+	if r.isCommitted("define") && r.undoCause() != nil && !r.convertsImages() {
+		return false, nil // startUnshelved has compared its content.
 	}
 	for _, token := range r.attempts() {
 		if at.Name == r.imageCopyRef(r.pool(), string(disk.RoleOf(at.Name)), token).Name &&

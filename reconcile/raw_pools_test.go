@@ -1,0 +1,328 @@
+package reconcile_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// typedPools has a pool of each kind, by name.
+var typedPools = map[string]spec.Pool{
+	"own": {Type: spec.PoolDir, Path: state.DefaultPool},
+	"nfs": {Type: spec.PoolDir, Path: "/srv/nfs", Shared: true},
+	"lvm": {Type: spec.PoolLogical, Path: "/dev/local"},
+	"san": {Type: spec.PoolLogical, Path: "/dev/san", Shared: true},
+	"rbd": {Type: spec.PoolRBD, Path: "rbd:vms", Shared: true,
+		Ceph: &spec.Ceph{Monitors: []string{"mon"}, User: "novaplan"}},
+}
+
+// poolLab has one guest with a volume, which begins on kvm1 in pool.vms.
+type poolLab struct {
+	*lab
+	trouble string
+	round   uint32
+	data    []sim.Data // what the guest must see
+	passed  sync.Map   // the step boundaries at which a controller was killed
+	crash   chan chan struct{}
+	armed   atomic.Bool
+}
+
+// onPools runs a story without trouble, with a crash at each step boundary, and with lost answers. The kinds are those
+// of pool.vms and pool.other.
+func onPools(t *testing.T, story func(*poolLab), kinds ...string) {
+	for _, trouble := range []string{"none", "crashes", "lost"} {
+		t.Run(strings.Join(kinds, "-")+"/"+trouble, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				l := newPoolLab(t, trouble, kinds)
+				l.startController()
+				defer l.kill()
+				l.settle("create")
+				l.spec.Instances[0].Host = ""
+				story(l)
+				l.checkNothingStays()
+			})
+		})
+	}
+}
+
+func newPoolLab(t *testing.T, trouble string, kinds []string) *poolLab {
+	l := &poolLab{lab: newLab(t, 3, false), trouble: trouble, data: make([]sim.Data, 2), crash: make(chan chan struct{})}
+	l.spec.Pools = nil
+	for i, kind := range kinds {
+		p := typedPools[kind]
+		p.Name = []string{"vms", "other"}[i]
+		p.Address = spec.NewAddress("pool", p.Name)
+		l.spec.Pools = append(l.spec.Pools, p)
+	}
+	if slices.Contains(kinds, "san") {
+		l.spec.Fencing.Leases = "/srv/leases"
+	}
+	l.opts.Blocklist = l.world
+	l.opts.Images.(reconcile.Images).Source = disk.Simulated{Size: 1 << 20, VirtualSize: 2 << 20}
+	l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+		at := fmt.Sprint(op.ID, step, when)
+		if _, known := l.passed.Load(at); !known && l.armed.Swap(false) {
+			l.passed.Store(at, true)
+			over := make(chan struct{})
+			l.crash <- over
+			<-over
+		}
+	}
+	l.spec.Flavors[0].Disk = 5 // No size is a whole number of extents.
+	l.allowHotResize()
+	l.wantInstances(1)
+	l.volumes(3, 0)
+	l.spec.Instances[0].Host = "host.kvm1"
+	return l
+}
+
+// settle applies the spec under the lab's trouble, compares the guest's disks, and has it write to them again.
+func (l *poolLab) settle(what string, asks ...planner.Ask) {
+	l.t.Helper()
+	time.Sleep(time.Second)
+	if l.trouble == "lost" {
+		l.world.Inject(sim.Fault{Kind: sim.LOST, Method: "CreateVolume", Times: 1})
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Err: hypervisor.ErrUnknown, Method: "CopyVolume", Times: 1})
+	}
+	l.asks = asks
+	l.armed.Store(l.trouble == "crashes")
+	for ids := l.approve(); l.crashesDuring(ids); {
+		l.armed.Store(true)
+		l.startController()
+	}
+	l.armed.Store(false)
+	l.world.ClearFaults("")
+	l.apply()
+	l.checkConvergedOnOldDisks()
+	if len(l.spec.Instances) > 0 && l.only() != nil && l.only().Rescue == "" {
+		l.checkSees("after "+what, l.data)
+		if l.round++; !l.only().Stopped {
+			l.data = l.writeAll(l.round)
+		}
+	}
+	if l.t.Failed() {
+		l.t.Fatalf("after %s:\n%s", what, l.dump())
+	}
+}
+
+func (l *poolLab) crashesDuring(ids []string) bool {
+	ctx, cancel := context.WithTimeout(l.t.Context(), time.Hour)
+	defer cancel()
+	settled, c := make(chan error, 1), l.c
+	go func() { settled <- c.AwaitOperations(ctx, ids) }()
+	select {
+	case over := <-l.crash:
+		l.stop()
+		close(over)
+		l.kill()
+		return true
+	case <-settled:
+		return false
+	}
+}
+
+// checkNothingStays removes everything from the spec. Only the markers of images may outlast their retention.
+func (l *poolLab) checkNothingStays() {
+	l.wantInstances(0)
+	l.volumes(0)
+	var discards []planner.Ask
+	for _, s := range l.rec.State().Snapshots.All() {
+		discards = append(discards, planner.Ask{Action: planner.AskDiscard, Instance: s.Address})
+	}
+	l.settle("the end", discards...)
+	l.passDays(4)
+	for _, d := range l.world.Truth().Disks {
+		if !strings.HasSuffix(d.Path, ".ok") {
+			l.t.Errorf("%s is left on %q", d.Path, d.Host)
+		}
+	}
+}
+
+func (l *poolLab) become(power spec.Power) {
+	l.t.Helper()
+	l.setPower(power)
+	l.settle(string(power))
+}
+
+func askVM(action planner.AskAction) planner.Ask {
+	return planner.Ask{Action: action, Instance: "instance.vm"}
+}
+
+// loseHost fences the guest's host, and brings it back afterwards.
+func (l *poolLab) loseHost(asks ...planner.Ask) {
+	l.t.Helper()
+	l.must(l.c.Housekeeping(l.t.Context()))
+	n := slices.IndexFunc(l.spec.Hosts, func(h spec.Host) bool { return h.Address == l.only().Host })
+	l.killHost(n + 1)
+	time.Sleep(5 * time.Minute)
+	l.settle("the loss of its host", asks...)
+	l.world.SetCondition(l.spec.Hosts[n].Name, sim.Up)
+	l.setMode(n+1, spec.ModeActive)
+	l.apply()
+	l.must(l.c.Housekeeping(l.t.Context()))
+}
+
+// extend does what an administrator must do before a disk can grow.
+func (l *poolLab) extend(disk int, size spec.MiB) {
+	if in := l.only(); !in.Pool.Traits().Grows {
+		l.must(l.world.ExtendVolume(l.hostName(in.Host), in.BackedUpDisks()[disk].Path, int64(size)<<20))
+	}
+}
+
+var poolStories = map[string]func(*poolLab){
+	"moves": func(l *poolLab) {
+		l.spec.Images = append(l.spec.Images, spec.Image{Address: "image.iso", Name: "iso", Location: "/a.iso",
+			Format: spec.FormatISO, Checksum: "sha256:" + strings.Repeat("3", 64)})
+		l.spec.Instances[0].CDROMs = []spec.CDROM{{Image: "image.iso"}}
+		l.settle("a new drive")
+		l.settle("a cold migration", planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true})
+		l.settle("a live migration", askVM(planner.AskMigrate))
+		if l.spec.Pools[0].Shared {
+			before := l.readConfigDrive()
+			if l.loseHost(); l.readConfigDrive() != before {
+				l.t.Error("the evacuation has changed its config drive")
+			}
+		}
+	},
+	"exchanges": func(l *poolLab) {
+		root := l.data[0]
+		l.data[0] = sim.Data{}
+		l.settle("a rebuild", askVM(planner.AskRebuild))
+		l.data[0] = root
+		l.settle("its revert", askVM(planner.AskRevert))
+		l.rescue()
+		l.settle("a rescue")
+		l.become(spec.Running)
+		l.become(spec.Shelved)
+		l.become(spec.Running)
+		blocks := l.spec.Instances
+		l.spec.Instances = nil
+		l.settle("a termination")
+		l.spec.Instances = blocks
+		l.settle("an undelete", askVM(planner.AskUndelete))
+	},
+	"sizes": func(l *poolLab) {
+		l.extend(0, 12)
+		l.extend(1, 16)
+		l.grow()
+		l.volumes(16, 0)
+		l.spec.Flavors[1].Disk, l.spec.Flavors[1].Swap = 12, 0
+		l.settle("a hot resize")
+		l.spec.Flavors = append(l.spec.Flavors,
+			spec.Flavor{Address: "flavor.slim", Name: "slim", VCPUs: 1, RAM: 512, Disk: 12})
+		l.spec.Instances[0].Flavor = "flavor.slim"
+		l.requireResizeConfirmation()
+		root := l.data[0]
+		l.settle("a revertible resize")
+		l.data[0] = root
+		l.settle("its revert", askVM(planner.AskRevert))
+	},
+	"backups": func(l *poolLab) {
+		l.keepBackups()
+		saved := slices.Clone(l.data)
+		l.settle("a backup", backUp)
+		l.data = saved
+		l.settle("a restore", restoreLatest)
+		l.data = saved
+		l.loseHost(restoreLatest)
+	},
+	"copies": func(l *poolLab) {
+		l.spec.Volumes = append(l.spec.Volumes,
+			spec.Volume{Address: "volume.made", Name: "made", Size: 7, Pool: "pool.vms", Image: "image.debian"})
+		root := l.data[0]
+		l.settle("a snapshot", takeGold)
+		l.bootGold("pool.vms", root)
+		if l.passDays(2); slices.ContainsFunc(l.world.Truth().Disks, func(d sim.DiskTruth) bool {
+			return strings.HasSuffix(d.Path, debianFile+".ok") && d.Bytes != 512
+		}) {
+			l.t.Error("the image of a guest was retired")
+		}
+		l.data[0] = root
+		l.settle("a restore", restoreGold)
+	},
+}
+
+var (
+	takeGold    = planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm[0]", Name: "gold"}
+	restoreGold = planner.Ask{Action: planner.AskRestore, Instance: "instance.vm[0]", Snapshot: "gold"}
+)
+
+func (l *poolLab) readConfigDrive() string {
+	in := l.only()
+	d := in.Disks[slices.IndexFunc(in.Disks, in.IsLooseDrive)]
+	var content strings.Builder
+	h := l.world.OpenDirect(l.hostName(in.Host))
+	l.must(disk.At(in.Host, in.PoolOf(d), d.Path).Download(l.t.Context(), h, &content, nil))
+	return content.String()
+}
+
+// bootGold builds a guest from the snapshot, on another host.
+func (l *poolLab) bootGold(pool spec.Address, want sim.Data) {
+	l.t.Helper()
+	in := l.spec.Instances[0]
+	in.Address, in.Name, in.Image, in.Pool, in.Host, in.Attach = "instance.copy", "copy", "snapshot.gold", pool,
+		"host.kvm2", nil
+	in.Flavor = "flavor.roomy"
+	l.spec.Flavors = append(l.spec.Flavors, spec.Flavor{Address: in.Flavor, Name: "roomy", VCPUs: 1, RAM: 512, Disk: 9})
+	l.spec.Instances = append(l.spec.Instances, in)
+	l.settle("a boot from the snapshot")
+	made, _ := l.rec.State().Instances.Get("instance.copy")
+	if got, err := l.world.ReadDisk("kvm2", made.UUID, 0); err != nil || got != want {
+		l.t.Errorf("a guest from the snapshot sees %v, want %v: %v", got, want, err)
+	}
+}
+
+func TestOperationsOnEachTypeOfPool(t *testing.T) {
+	for name, story := range poolStories {
+		t.Run(name, func(t *testing.T) {
+			for _, kind := range []string{"rbd", "lvm", "san"} {
+				onPools(t, story, kind)
+			}
+		})
+	}
+}
+
+// The guest and its volume change places, so each pair of pools is crossed in both directions.
+func TestDisksChangeTheirTypeOfPool(t *testing.T) {
+	for _, pair := range []string{"own rbd", "rbd nfs", "own lvm", "lvm own", "lvm nfs", "lvm rbd", "rbd san"} {
+		onPools(t, func(l *poolLab) {
+			gold := l.data[0]
+			l.settle("a snapshot", takeGold)
+			l.spec.Volumes[0].Pool = "pool.other"
+			l.settle("a move of the volume")
+			l.become(spec.Shelved)
+			l.become(spec.Running)
+			l.swapPools()
+			l.settle("a move while it runs")
+			root := l.data[0]
+			l.data[0] = gold
+			l.settle("a restore", restoreGold)
+			l.become(spec.Stopped)
+			l.swapPools()
+			l.settle("a move while it is off")
+			l.become(spec.Running)
+			l.data[0] = root
+			l.settle("a revert", revertLatest)
+			if got := l.only().Pool.Path; got != l.spec.Pools[0].Path {
+				l.t.Errorf("it is recorded in %s", got)
+			}
+			l.bootGold("pool.other", gold)
+		}, strings.Fields(pair)...)
+	}
+}
