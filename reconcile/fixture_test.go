@@ -276,7 +276,7 @@ func (l *lab) checkInvariants() {
 		if at != "" {
 			at += ":"
 		}
-		if image, ok := disk.ImageOfLabel(d.Path); ok && used[at+image+".qcow2"] {
+		if image, ok := disk.ImageOfLabel(d.Path); ok && (used[at+image+".qcow2"] || used[at+image+".img"]) {
 			continue
 		}
 		if strings.Contains(d.Path, "/np-image-") || strings.Contains(d.Path, "image") || used[at+d.Path] {

@@ -28,7 +28,7 @@ var typedPools = map[string]spec.Pool{
 	"lvm": {Type: spec.PoolLogical, Path: "/dev/local"},
 	"san": {Type: spec.PoolLogical, Path: "/dev/san", Shared: true},
 	"rbd": {Type: spec.PoolRBD, Path: "rbd:vms", Shared: true,
-		Ceph: &spec.Ceph{Monitors: []string{"mon"}, User: "novaplan"}},
+		Ceph: &spec.Ceph{Monitors: []string{"mon"}, User: "np", Key: spec.Secret{HMAC: []byte("k"), Sealed: []byte("k")}}},
 }
 
 // poolLab has one guest with a volume, which begins on kvm1 in pool.vms.
@@ -73,6 +73,7 @@ func newPoolLab(t *testing.T, trouble string, kinds []string) *poolLab {
 	if slices.Contains(kinds, "san") {
 		l.spec.Fencing.Leases = "/srv/leases"
 	}
+	l.opts.Unseal = func(s spec.Secret) (string, error) { return string(s.Sealed), nil }
 	l.opts.Blocklist = l.world
 	l.opts.Images.(reconcile.Images).Source = disk.Simulated{Size: 1 << 20, VirtualSize: 2 << 20}
 	l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
@@ -97,7 +98,7 @@ func (l *poolLab) settle(what string, asks ...planner.Ask) {
 	l.t.Helper()
 	time.Sleep(time.Second)
 	if l.trouble == "lost" {
-		l.world.Inject(sim.Fault{Kind: sim.LOST, Method: "CreateVolume", Times: 1})
+		l.world.Inject(sim.Fault{Kind: sim.Lose, Method: "CreateVolume", Times: 1})
 		l.world.Inject(sim.Fault{Kind: sim.Fail, Err: hypervisor.ErrUnknown, Method: "CopyVolume", Times: 1})
 	}
 	l.asks = asks

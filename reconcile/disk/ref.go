@@ -113,6 +113,9 @@ func (at Ref) Send(
 	ctx context.Context, h hypervisor.Host, uuid string, to Ref, req hypervisor.SendRequest,
 	progress func(hypervisor.SendProgress),
 ) error {
+	if !TraitsOf(at.Pool).Files || !TraitsOf(to.Pool).Files {
+		return fmt.Errorf("%w: only files go from host to host", hypervisor.ErrRefused)
+	}
 	req.FromPool, req.From, req.ToPool, req.To = at.Pool, at.Name, to.Pool, to.Name
 	return h.SendVolume(ctx, uuid, req, progress)
 }

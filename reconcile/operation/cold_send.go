@@ -41,13 +41,6 @@ func (r *Runner) sendFile(ctx context.Context, from, to disk.Ref, v hypervisor.V
 	if earlier := len(r.attempts()) - 1; earlier >= maxSendingAttempts {
 		return fmt.Errorf("%w: %d copies were begun in vain", hypervisor.ErrRefused, earlier)
 	}
-	if !areFiles(to.Pool) {
-		if made, err := r.readFile(ctx, to); err != nil {
-			return err
-		} else if made.Bytes != v.Bytes {
-			return fmt.Errorf("%w: their pools have extents of different sizes", hypervisor.ErrRefused)
-		}
-	}
 	route, err := r.findRoute(ctx)
 	if err != nil {
 		return err

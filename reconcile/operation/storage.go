@@ -51,6 +51,9 @@ func (r *Runner) storageHostFor(
 func (r *Runner) openRawPools(ctx context.Context, host spec.Address, inst *state.Instance) error {
 	for _, d := range inst.Disks {
 		if pool := disk.HostPool(inst.PoolOf(d)); !d.Borrowed && !areFiles(pool) {
+			if r.op.Kind == state.Live && disk.TraitsOf(pool).Networked { // Nothing else brings a new key there.
+				r.env.pools.Delete(poolKey{host, pool.Path})
+			}
 			if _, err := r.storageHostFor(ctx, host, pool); err != nil {
 				return err
 			}
