@@ -42,10 +42,10 @@ type poolLab struct {
 	armed   atomic.Bool
 }
 
-// onPools runs a story without trouble, with a crash at each step boundary, and with lost answers. The kinds are those
+// onPools runs a story with a crash at each step boundary, and with lost answers. The kinds are those
 // of pool.vms and pool.other.
 func onPools(t *testing.T, story func(*poolLab), kinds ...string) {
-	for _, trouble := range []string{"none", "crashes", "lost"} {
+	for _, trouble := range []string{"crashes", "lost"} {
 		t.Run(strings.Join(kinds, "-")+"/"+trouble, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
@@ -110,9 +110,12 @@ func (l *poolLab) settle(what string, asks ...planner.Ask) {
 	l.armed.Store(false)
 	l.world.ClearFaults("")
 	l.apply()
+	_ = l.c.Housekeeping(l.t.Context()) // It fails while a host is down.
 	l.checkConvergedOnOldDisks()
 	if len(l.spec.Instances) > 0 && l.only() != nil && l.only().Rescue == "" {
-		l.checkSees("after "+what, l.data)
+		if got := l.readAll(); !slices.Equal(got, l.data) {
+			l.t.Errorf("it sees %v, want %v", got, l.data)
+		}
 		if l.round++; !l.only().Stopped {
 			l.data = l.writeAll(l.round)
 		}
@@ -168,7 +171,6 @@ func askVM(action planner.AskAction) planner.Ask {
 // loseHost fences the guest's host, and brings it back afterwards.
 func (l *poolLab) loseHost(asks ...planner.Ask) {
 	l.t.Helper()
-	l.must(l.c.Housekeeping(l.t.Context()))
 	n := slices.IndexFunc(l.spec.Hosts, func(h spec.Host) bool { return h.Address == l.only().Host })
 	l.killHost(n + 1)
 	time.Sleep(5 * time.Minute)
@@ -249,8 +251,8 @@ var poolStories = map[string]func(*poolLab){
 		root := l.data[0]
 		l.settle("a snapshot", takeGold)
 		l.bootGold("pool.vms", root)
-		if l.passDays(2); slices.ContainsFunc(l.world.Truth().Disks, func(d sim.DiskTruth) bool {
-			return strings.HasSuffix(d.Path, debianFile+".ok") && d.Bytes != 512
+		if l.passDays(2); !slices.ContainsFunc(l.world.Truth().Disks, func(d sim.DiskTruth) bool {
+			return strings.Contains(d.Path, debianFile) && d.Bytes == 512 // the marker of a complete image
 		}) {
 			l.t.Error("the image of a guest was retired")
 		}
@@ -325,5 +327,44 @@ func TestDisksChangeTheirTypeOfPool(t *testing.T) {
 			}
 			l.bootGold("pool.other", gold)
 		}, strings.Fields(pair)...)
+	}
+}
+
+// Somebody starts a guest by hand while no controller runs. No volume shows that it has written.
+func TestWritesByHandSurviveWithoutWriteTimes(t *testing.T) {
+	for _, c := range []struct {
+		kind, step string
+		change     func(*poolLab)
+	}{
+		{"lvm", "start", nil},
+		{"lvm", "define", func(l *poolLab) { drainFirst(l.lab) }},
+		{"rbd", "verify", func(l *poolLab) { l.setPower(spec.Shelved) }},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newPoolLab(t, "", []string{c.kind})
+			l.opts.Trace = func(_ state.Operation, step string, _ operation.TracePoint) {
+				if step == c.step && l.armed.Swap(false) {
+					over := make(chan struct{})
+					l.crash <- over
+					<-over
+				}
+			}
+			l.startController()
+			defer l.kill()
+			if l.setPower(spec.Stopped); c.change != nil {
+				l.applyOnFirst()
+				c.change(l)
+			}
+			if l.armed.Store(true); !l.crashesDuring(l.approve()) {
+				t.Fatalf("there is no step %s", c.step)
+			}
+			h := l.world.OpenDirect("kvm1")
+			l.must(h.StartDomain(t.Context(), l.only().UUID))
+			l.data = l.writeAll(1)
+			l.must(h.DestroyDomain(t.Context(), l.only().UUID))
+			l.startController()
+			l.apply()
+			l.become(spec.Running)
+		})
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Replacement pairs a disk in a backup with the disk of an instance that it replaces.
@@ -61,7 +63,7 @@ func (b *Backup) Replacements(in *Instance, only string) (all []Replacement, err
 		case only != "" && !slices.ContainsFunc(chosen, func(c DiskChoice) bool { return c.From == r.From.Name }):
 		case r.To.Name == "":
 			return nil, unpairedError(in, pairs, r.From.Name)
-		case r.From.Bytes > r.To.Bytes:
+		case !r.From.Fits(r.To.Bytes):
 			return nil, fmt.Errorf("%s has %d MiB in the backup, and its %s only %d: make that larger first",
 				r.From.Name, (r.From.Bytes+1<<20-1)>>20, r.To.Name, r.To.Bytes>>20)
 		default:
@@ -69,6 +71,22 @@ func (b *Backup) Replacements(in *Instance, only string) (all []Replacement, err
 		}
 	}
 	return all, nil
+}
+
+// Fits reports whether the copy can replace a disk of a recorded size. The record doesn't count what LVM adds to fill
+// an extent, which stays when a disk leaves its volume group.
+func (d BackupDisk) Fits(bytes int64) bool {
+	const usualExtent, largeExtent = 4 << 20, 128 << 20
+	largest := int64(usualExtent)
+	if !spec.PoolTypeAt(path.Dir(d.Path)).Traits().Thin {
+		largest = largeExtent
+	}
+	for extent := int64(usualExtent); extent <= largest; extent *= 2 {
+		if d.Bytes == (bytes+extent-1)/extent*extent {
+			return true
+		}
+	}
+	return d.Bytes <= bytes
 }
 
 // unpairedError lists the choices for a disk of a backup that no disk of the instance is known to stand for.

@@ -202,7 +202,7 @@ func (c *volumeCopier) needs(j, other *draft.Job, seen map[*draft.Job]bool) bool
 
 // checkPart fails unless a disk of a snapshot can be copied into a volume now.
 func (c *volumeCopier) checkPart(s *state.DiskSnapshot, part state.SnapshotPart, into *state.Volume) error {
-	if part.Of.Bytes > into.Bytes {
+	if !part.Of.Fits(into.Bytes) {
 		return fmt.Errorf(`it has %d MiB, and its source needs size = "%dMiB"`, into.Bytes>>20, (part.Of.Bytes+1<<20-1)>>20)
 	}
 	if h := c.hosts.Get(s.Host); s.Host != "" && !part.Pool.Shared && (h == nil || !h.Reachable) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"path"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
@@ -60,10 +61,11 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 	id := state.InstanceUUID(l.given.ClusterID(), address, lives+1)
 	pool := l.declaredPool(v.want)
 	format := pool.Traits().Format
+	name := "np-" + id + "-volume." + strings.Replace(format, "raw", "img", 1)
 	v.have = &state.Volume{
 		Address: address, Stack: l.given.StackOf(address), UUID: id, Incarnation: lives + 1,
 		Serial: state.VolumeSerial(v.want.Name, id),
-		Host:   h.Address(), Pool: pool, Path: path.Join(pool.Dir(), "np-"+id+"-volume."+format), Format: format,
+		Host:   h.Address(), Pool: pool, Path: path.Join(pool.Dir(), name), Format: format,
 		Bytes: int64(v.want.Size) << 20, TrashRetention: v.want.TrashRetention,
 	}
 	if level := l.given.State.Level; level == 0 || level >= state.LevelTeams {
