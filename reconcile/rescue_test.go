@@ -73,7 +73,9 @@ func (l *lab) checkBootDisks() {
 		}
 		roles := make([]hypervisor.DiskRole, len(d.Definition.Disks))
 		for i, disk := range d.Definition.Disks {
-			roles[i] = disk.Role
+			if roles[i] = disk.Role; disk.Boot {
+				roles[i] = hypervisor.DiskRoot
+			}
 		}
 		first := []hypervisor.DiskRole{hypervisor.DiskRoot}
 		if in.State == spec.Rescued {

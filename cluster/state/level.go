@@ -52,6 +52,9 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 	level := levelOfFeatures(s, ops)
 	for i := range s.Instances {
 		level = max(level, attribute.Level(&s.Instances[i]))
+		if s.Instances[i].BootVolume() != "" {
+			level = max(level, LevelTeams)
+		}
 	}
 	for i := range ops {
 		level = max(level, ops[i].Action.traits().level, ops[i].Kind.level())

@@ -27,9 +27,8 @@ var table = []row{
 	{"resize", 4, Planned, keepWithAll, nested(func(b *block) **spec.Resize { return &b.Resize })},
 	{"state", 4, Planned, keepByName, value(func(b *block) *spec.Power { return &b.State }).
 		withLevelIf(func(b *block) bool { return b.State == spec.Rescued || b.State == spec.Shelved })},
-	// The blocks that these two refer to have a level of their own.
-	{"attach", 11, Planned, checkByName, list(func(b *block) *[]spec.Attach { return &b.Attach }).
-		withLevelIf(func(b *block) bool { return b.BootVolume() != "" })},
+	// These two need no level of their own, because the blocks that they refer to have one.
+	{"attach", 1, Planned, checkByName, list(func(b *block) *[]spec.Attach { return &b.Attach })},
 	{"security_groups", 1, Planned, checkByName, list(func(b *block) *[]spec.Address { return &b.SecurityGroups })},
 
 	{"nic", 4, Planned | Hardware, checkByName, compared(func(b *block) *[]spec.NIC { return &b.NICs }, sameNICs).

@@ -3,8 +3,6 @@ package hypervisor
 import (
 	"context"
 	"io"
-
-	"github.com/novaplan/novaplan/spec"
 )
 
 // Target identifies a host to open and carries the spec's overrides for it.
@@ -146,7 +144,7 @@ type Domains interface {
 	// the result. It returns ErrState if the domain is off and ErrNotFound if the disk isn't attached.
 	DetachDisk(ctx context.Context, uuid, path string) error
 	// LimitDisk replaces the I/O limits of a disk of a running domain. Its errors are those of DetachDisk.
-	LimitDisk(ctx context.Context, uuid, path string, limits spec.IOLimits) error
+	LimitDisk(ctx context.Context, uuid, path string, limits IOLimits) error
 	// ResizeDisk grows a disk of a running domain. Its errors are those of DetachDisk.
 	ResizeDisk(ctx context.Context, uuid, path string, bytes int64) error
 	// GrowDomain hot-plugs vCPUs and memory until a running domain has the given totals, without changing its

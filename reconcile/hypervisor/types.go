@@ -3,8 +3,6 @@ package hypervisor
 import (
 	"slices"
 	"time"
-
-	"github.com/novaplan/novaplan/spec"
 )
 
 // HostInfo holds the facts that a host reports about itself.
@@ -226,9 +224,12 @@ type Disk struct {
 	Slot   int    `json:"slot,omitempty"`
 	Serial string `json:"serial,omitempty"`
 	// Boot gives a volume the bus, device name and boot order that a root disk would have in its place.
-	Boot   bool          `json:"boot,omitempty"`
-	Limits spec.IOLimits `json:"limits,omitzero"`
+	Boot   bool     `json:"boot,omitempty"`
+	Limits IOLimits `json:"limits,omitzero"`
 }
+
+// IOLimits are the bytes and requests per second that a disk may take. Zero is unlimited.
+type IOLimits struct{ TotalBytes, ReadBytes, WriteBytes, TotalIOPS, ReadIOPS, WriteIOPS int64 }
 
 // DiskRole is the purpose of a disk in its instance.
 type DiskRole string

@@ -6,7 +6,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/spec"
 )
 
 // isLimited reports whether the flavor's I/O limits apply to a disk. As in Nova, they don't to further volumes.
@@ -14,11 +13,11 @@ func isLimited(d state.Disk) bool {
 	return d.Volume.Boot || !d.IsVolume() && d.Role != string(hypervisor.DiskConfig)
 }
 
-func limitsOf(inst *state.Instance, d state.Disk) spec.IOLimits {
+func limitsOf(inst *state.Instance, d state.Disk) hypervisor.IOLimits {
 	if !isLimited(d) {
-		return spec.IOLimits{}
+		return hypervisor.IOLimits{}
 	}
-	return inst.Setup.OrNone().IO
+	return hypervisor.IOLimits(inst.Setup.OrNone().IO)
 }
 
 func limitDisksStep() Step {

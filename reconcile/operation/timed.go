@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/spec"
 )
 
 // Timed returns host with a deadline on each short call. Transfers, migrations, consoles and events
@@ -215,7 +214,7 @@ func (t timedHost) DetachDisk(ctx context.Context, uuid, path string) error {
 	})
 }
 
-func (t timedHost) LimitDisk(ctx context.Context, uuid, path string, limits spec.IOLimits) error {
+func (t timedHost) LimitDisk(ctx context.Context, uuid, path string, limits hypervisor.IOLimits) error {
 	return t.do(ctx, "LimitDisk", t.call, func(ctx context.Context) error {
 		return t.host.LimitDisk(ctx, uuid, path, limits)
 	})

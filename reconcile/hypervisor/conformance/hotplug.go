@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/spec"
 )
 
 // testAttachDisk attaches a disk to a running guest, grows it and requests its removal. The removal itself isn't
@@ -23,7 +22,8 @@ func testAttachDisk(t *testing.T, s *suite) {
 	def := s.newDefinition(t, hypervisor.Disk{Path: root.Path, Format: "qcow2", Role: hypervisor.DiskRoot})
 	def.Machine = info.Machine
 	must(t, s.a.DefineDomain(ctx, def))
-	wantErr(t, "limit what is off", s.a.LimitDisk(ctx, def.UUID, root.Path, spec.IOLimits{}), hypervisor.ErrState)
+	wantErr(t, "limit what is off",
+		s.a.LimitDisk(ctx, def.UUID, root.Path, hypervisor.IOLimits{}), hypervisor.ErrState)
 	wantErr(t, "attach to what is off", s.a.AttachDisk(ctx, def.UUID, disk), hypervisor.ErrState)
 	must(t, s.a.StartDomain(ctx, def.UUID))
 	wantErr(t, "detach what it hasn't", s.a.DetachDisk(ctx, def.UUID, data.Path), hypervisor.ErrNotFound)
@@ -33,7 +33,7 @@ func testAttachDisk(t *testing.T, s *suite) {
 		[]string{root.Path, data.Path}) {
 		t.Errorf("after a disk was attached it has %v", got)
 	}
-	for _, limits := range []spec.IOLimits{{TotalIOPS: 100}, {ReadIOPS: 50, TotalBytes: mib}, {}} {
+	for _, limits := range []hypervisor.IOLimits{{TotalIOPS: 100}, {ReadIOPS: 50, TotalBytes: mib}, {}} {
 		must(t, s.a.LimitDisk(ctx, def.UUID, data.Path, limits))
 	}
 	must(t, s.a.ResizeDisk(ctx, def.UUID, data.Path, 4*mib))

@@ -5,11 +5,10 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/spec"
 )
 
 // LimitDisk replaces the I/O limits of a running domain's disk.
-func (c *conn) LimitDisk(ctx context.Context, uuid, file string, limits spec.IOLimits) error {
+func (c *conn) LimitDisk(ctx context.Context, uuid, file string, limits hypervisor.IOLimits) error {
 	return c.updateDomain(ctx, "LimitDisk", uuid, func(_ *txn, d *domain) error {
 		if err := d.requireGuest(); err != nil {
 			return err

@@ -241,7 +241,7 @@ func diskElement(d hypervisor.Disk, index int, def hypervisor.Definition) disk {
 		// Two hosts must not cache the same file: the destination would read stale blocks.
 		out.Driver.Cache = "none"
 	}
-	if !d.Limits.IsZero() {
+	if d.Limits != (hypervisor.IOLimits{}) {
 		out.IOTune = new(ioTune(d.Limits))
 	}
 	if boots {

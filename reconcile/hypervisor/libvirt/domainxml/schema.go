@@ -160,7 +160,7 @@ type disk struct {
 	Alias    *alias     `xml:"alias"`
 }
 
-// ioTune has the fields of spec.IOLimits.
+// ioTune has the fields of hypervisor.IOLimits.
 type ioTune struct {
 	TotalBytes int64 `xml:"total_bytes_sec,omitempty"`
 	ReadBytes  int64 `xml:"read_bytes_sec,omitempty"`
