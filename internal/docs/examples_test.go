@@ -45,8 +45,8 @@ var proofs = map[string][]string{
 	"volume":         {"attach on kvm1 done", "grow-volume on kvm1 done", "detach on kvm1 done"},
 }
 
-// TestOperationExamples runs each example of an operation on simulated hosts. It must do what it is about, and leave
-// nothing to do. `make test` sets NOVAPLAN_TEST_ALL; without that it is one in five.
+// TestOperationExamples runs each example of an operation on simulated hosts, with each type of pool. It must do what
+// it is about, and leave nothing to do. `make test` sets NOVAPLAN_TEST_ALL; without that it is a sample.
 func TestOperationExamples(t *testing.T) {
 	t.Parallel()
 	scripts := operationExamples(t)
@@ -62,14 +62,16 @@ func TestOperationExamples(t *testing.T) {
 	if err := os.Symlink("/bin/true", filepath.Join(awake, "sleep")); err != nil {
 		t.Fatal(err)
 	}
-	for i, name := range scripts {
-		if os.Getenv("NOVAPLAN_TEST_ALL") == "" && i%5 > 0 {
+	pools := [][]string{nil, {"-ceph"}, {"-lvm"}}
+	for i := range len(pools) * len(scripts) {
+		name, options := scripts[i/len(pools)], pools[i%len(pools)]
+		if os.Getenv("NOVAPLAN_TEST_ALL") == "" && i%16 > 0 {
 			continue
 		}
-		t.Run(name, func(t *testing.T) {
+		t.Run(name+strings.Join(options, ""), func(t *testing.T) {
 			t.Parallel()
 			scratch := t.TempDir()
-			cmd := exec.Command(filepath.Join(operations, name))
+			cmd := exec.Command(filepath.Join(operations, name), options...)
 			cmd.Env = append(os.Environ(), "PATH="+awake+":"+os.Getenv("PATH"), "NOVAPLAN="+program,
 				"TMPDIR="+scratch, "NO_COLOR=1")
 			text, err := cmd.CombinedOutput()

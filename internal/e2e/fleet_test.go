@@ -29,6 +29,8 @@ type fleet struct {
 	served bool     // managed by servers, which empty the trash later, so disks of terminated instances may remain
 	via    []string // command prefix; nil runs commands directly
 	env    []string // extra environment for commands
+
+	ceph *labtest.Ceph // pool.shared, if useCeph was called
 }
 
 // hosts is the infrastructure part of every test's spec. Each test adds its own instances.

@@ -133,6 +133,11 @@ func (f *fleet) strayNVRAM() []string {
 func (f *fleet) files() []string {
 	f.t.Helper()
 	all := filesIn(f, "shared", f.lab.Shared.Outside)
+	for _, name := range f.cephImages() {
+		if !strings.HasPrefix(name, "np-image-") {
+			all = append(all, "ceph "+name)
+		}
+	}
 	for _, h := range f.lab.Hosts {
 		all = append(all, filesIn(f, h.Name, h.Local.Outside)...)
 	}
@@ -174,6 +179,9 @@ func (f *fleet) whole(local func(address string) bool, addresses ...string) {
 		where := "shared"
 		if local(a) {
 			where = in.HostName
+		} else if f.ceph != nil {
+			files = append(files, in.HostName+" np-"+in.UUID+"-config.img", "ceph np-"+in.UUID+"-root.img")
+			continue
 		}
 		files = append(files, fmt.Sprintf("%s np-%s-config.img", where, in.UUID),
 			fmt.Sprintf("%s np-%s-root.qcow2", where, in.UUID))

@@ -56,7 +56,9 @@ func (k *trial) read(files ...hostFile) map[hostFile]content {
 	for _, h := range k.hosts {
 		var paths []string
 		for _, f := range files {
-			if f.host == h.Name {
+			if image, inCeph := strings.CutPrefix(f.path, "rbd:"); inCeph && f.host == h.Name {
+				all[f] = describe([]byte(k.ceph.Run("rbd", "export", image, "-")))
+			} else if f.host == h.Name {
 				paths = append(paths, f.path)
 			}
 		}
@@ -81,7 +83,7 @@ func (k *trial) read(files ...hostFile) map[hostFile]content {
 func (k *trial) disksIn(g guestDomain) map[string]hostFile {
 	all := map[string]hostFile{}
 	for _, d := range g.writable() {
-		all[d.Serial] = k.file(g.on.Name, d.Source.File)
+		all[d.Serial] = k.file(g.on.Name, d.path())
 	}
 	return all
 }
@@ -233,7 +235,7 @@ func (k *trial) trashFiles(status *wire.Status) (all []hostFile) {
 // account requires that the pools hold the files that the domain and the record name, the cache, and nothing else.
 func (k *trial) account(status *wire.Status) {
 	k.t.Helper()
-	known, files := k.trashFiles(status), k.hostPair.files()
+	known, files := k.trashFiles(status), k.stored()
 	var labelled []hostFile
 	for _, v := range status.Volumes {
 		labelled = append(labelled, k.file(v.Host, v.Path))
@@ -245,7 +247,7 @@ func (k *trial) account(status *wire.Status) {
 	k.must(err)
 	for _, g := range guests {
 		for _, d := range g.Disks {
-			known = append(known, k.file(g.on.Name, d.Source.File))
+			known = append(known, k.file(g.on.Name, d.path()))
 		}
 	}
 	known = slices.Concat(known, labelled, k.strangers)
@@ -259,7 +261,9 @@ func (k *trial) account(status *wire.Status) {
 		stem, _, _ := strings.Cut(f.path, ".")
 		switch {
 		case slices.Contains(known, f):
-		case strings.HasSuffix(name, ".label") && slices.Contains(labelled, hostFile{f.host, stem + ".qcow2"}):
+		case strings.HasSuffix(name, ".label") && slices.ContainsFunc(labelled, func(l hostFile) bool {
+			return l.host == f.host && strings.HasPrefix(l.path, stem+".")
+		}):
 		case strings.HasPrefix(name, "np-image-") && slices.ContainsFunc(files, func(marker hostFile) bool {
 			return marker.host == f.host && strings.HasPrefix(marker.path, stem+".") && path.Ext(marker.path) == ".ok"
 		}):

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -39,12 +40,16 @@ func connectPair(f *fleet, n int) *hostPair {
 	}}
 	f.must(os.Mkdir(p.shared.Outside, 0o755))
 	for i, h := range f.lab.Hosts[2*n : 2*n+2] {
-		conn := libvirt.NewWithDialer(dialers.NewLocal(dialers.WithSocket(h.Socket)))
-		f.must(conn.ConnectToURI(libvirt.QEMUSystem))
-		f.t.Cleanup(func() { _ = conn.Disconnect() })
-		p.hosts[i] = &directHost{h, conn}
+		p.hosts[i] = connectHost(f, h)
 	}
 	return p
+}
+
+func connectHost(f *fleet, h labtest.Host) *directHost {
+	conn := libvirt.NewWithDialer(dialers.NewLocal(dialers.WithSocket(h.Socket)))
+	f.must(conn.ConnectToURI(libvirt.QEMUSystem))
+	f.t.Cleanup(func() { _ = conn.Disconnect() })
+	return &directHost{h, conn}
 }
 
 func (f *fleet) must(err error) {
@@ -70,58 +75,64 @@ func (f *fleet) retry(every time.Duration, try func() error) {
 
 // wipe removes all domains, claims, pools and files.
 func (p *hostPair) wipe() error {
+	return errors.Join(p.hosts[0].wipe(), p.hosts[1].wipe(), emptyFolder(p.shared))
+}
+
+func emptyFolder(dir labtest.Dir) error {
+	names, err := filepath.Glob(filepath.Join(dir.Outside, "*"))
+	for _, name := range names {
+		err = errors.Join(err, os.RemoveAll(name))
+	}
+	return err
+}
+
+func (h *directHost) wipe() error {
 	var errs []error
-	for _, h := range p.hosts {
-		domains, _, err := h.ConnectListAllDomains(1, 0)
-		for _, d := range domains { // Each may be off or transient. The list is read again below.
-			_ = h.DomainDestroy(d)
-			_ = h.DomainUndefineFlags(d, libvirt.DomainUndefineManagedSave|libvirt.DomainUndefineCheckpointsMetadata)
-		}
-		errs = append(errs, err)
-		if domains, _, _ = h.ConnectListAllDomains(1, 0); len(domains) > 0 {
-			errs = append(errs, fmt.Errorf("%s still has %s", h.Name, domains[0].Name))
-		}
-		secrets, _, err := h.ConnectListAllSecrets(1, 0)
-		for _, s := range secrets {
-			errs = append(errs, h.SecretUndefine(s))
-		}
-		errs = append(errs, err)
-		pools, _, err := h.ConnectListAllStoragePools(1, 0)
-		for _, pool := range pools {
-			_ = h.StoragePoolDestroy(pool)
-			_ = h.StoragePoolUndefine(pool)
-		}
-		errs = append(errs, err)
+	domains, _, err := h.ConnectListAllDomains(1, 0)
+	for _, d := range domains { // Each may be off or transient. The list is read again below.
+		_ = h.DomainDestroy(d)
+		_ = h.DomainUndefineFlags(d, libvirt.DomainUndefineManagedSave|libvirt.DomainUndefineCheckpointsMetadata)
 	}
-	for _, f := range p.files() {
-		errs = append(errs, os.RemoveAll(p.outside(f)))
+	errs = append(errs, err)
+	if domains, _, _ = h.ConnectListAllDomains(1, 0); len(domains) > 0 {
+		errs = append(errs, fmt.Errorf("%s still has %s", h.Name, domains[0].Name))
 	}
-	return errors.Join(errs...)
+	secrets, _, err := h.ConnectListAllSecrets(1, 0)
+	for _, s := range secrets {
+		errs = append(errs, h.SecretUndefine(s))
+	}
+	errs = append(errs, err)
+	pools, _, err := h.ConnectListAllStoragePools(1, 0)
+	for _, pool := range pools {
+		_ = h.StoragePoolDestroy(pool)
+		_ = h.StoragePoolUndefine(pool)
+	}
+	return errors.Join(append(errs, err, emptyFolder(h.Local))...)
 }
 
 // hostFile is a file as a host names it. Shared files count as the first host's.
 type hostFile struct{ host, path string }
 
 func (p *hostPair) file(host, name string) hostFile {
-	if path.Dir(name) == p.shared.Inside {
+	if path.Dir(name) == p.shared.Inside || !path.IsAbs(name) {
 		return hostFile{p.hosts[0].Name, name}
 	}
 	return hostFile{strings.TrimPrefix(host, "host."), name}
 }
 
-// outside returns the path of a file on this machine.
-func (p *hostPair) outside(f hostFile) string {
-	dir := p.shared
-	for _, h := range p.hosts {
-		if h.Name == f.host && h.Local.Inside == path.Dir(f.path) {
-			dir = h.Local
+// stored lists all that is in the pools.
+func (k *trial) stored() (all []hostFile) {
+	p := k.hostPair
+	if k.ceph != nil {
+		var images []struct{ Image, Snapshot string }
+		out, _ := k.ceph.Try("rbd", "ls", "-l", "--format", "json", k.ceph.Pool) // It fails for images being deleted.
+		decode(k.t, out, &images)
+		for _, i := range images {
+			if !strings.HasPrefix(i.Snapshot, "libvirt-") { // Those are the parents of clones.
+				all = append(all, p.file("", strings.TrimSuffix(k.ceph.Path()+"/"+i.Image+"@"+i.Snapshot, "@")))
+			}
 		}
 	}
-	return filepath.Join(dir.Outside, path.Base(f.path))
-}
-
-// files lists all that is in the pools.
-func (p *hostPair) files() (all []hostFile) {
 	for i, dir := range []labtest.Dir{p.hosts[0].Local, p.hosts[1].Local, p.shared} {
 		names, _ := filepath.Glob(filepath.Join(dir.Outside, "*")) // The pattern is well-formed.
 		for _, name := range names {
@@ -144,11 +155,14 @@ type guestDisk struct {
 	ReadOnly *struct{} `xml:"readonly"`
 	Source   struct {
 		File string `xml:"file,attr"`
+		Name string `xml:"name,attr"` // in Ceph
 	} `xml:"source"`
 	Alias struct {
 		Name string `xml:"name,attr"`
 	} `xml:"alias"`
 }
+
+func (d guestDisk) path() string { return cmp.Or(d.Source.File, "rbd:"+d.Source.Name) }
 
 // guests returns the domains of both hosts, without the probes of migrations, which end by themselves.
 func (p *hostPair) guests() (all []guestDomain, err error) {

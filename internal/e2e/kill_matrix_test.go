@@ -28,6 +28,7 @@ type killScenario struct {
 	user     habit                 // what happens between the kill and the next apply
 	prepare  func(*trial) []string // returns the command to kill
 	then     func(*trial)          // uses what the operation has made; may be nil
+	inCeph   string                // the pool that is in Ceph, if any
 }
 
 // habit is what the user does with a guest after the kill. It always writes.
@@ -102,7 +103,36 @@ func TestKillMatrixIsComplete(t *testing.T) {
 // TestKillMatrix kills novaplan with SIGKILL in each step of each operation that writes or deletes disks. The guest is
 // then started by hand and writes. After the next apply no write may be lost, and no file left over. The guests don't
 // boot: QEMU writes for them. Only a sample runs unless NOVAPLAN_TEST_KILLS is set, as `make test-kills` does.
-func TestKillMatrix(t *testing.T) {
+func TestKillMatrix(t *testing.T) { killMatrix(t, killScenarios()) }
+
+// TestKillMatrixOnCeph has Ceph as pool.local, so that moves between pools lead out of it. Some run the other way too.
+func TestKillMatrixOnCeph(t *testing.T) {
+	samples := []string{"create", "live", "pool", "shelve-off", "restore"}
+	var all []killScenario
+	for _, s := range killScenarios() {
+		if s.inCeph = "local"; !slices.Contains(samples, s.name) {
+			s.sample = ""
+		}
+		if s.sequence != "" {
+			s.also = nil // Nothing is sent from host to host.
+		}
+		switch {
+		case strings.HasSuffix(s.name, "-elsewhere"): // No disk is lost with its host.
+		case s.name == "evacuate", strings.HasSuffix(s.sequence, "create-volume") && s.then != nil:
+			s.inCeph = "shared"
+			all = append(all, s)
+		case s.sequence == "move-disks":
+			all = append(all, s)
+			s.name, s.inCeph = s.name+"-in", "shared"
+			fallthrough
+		default:
+			all = append(all, s)
+		}
+	}
+	killMatrix(t, all)
+}
+
+func killMatrix(t *testing.T, scenarios []killScenario) {
 	t.Parallel()
 	const pairs = 3
 	f := &fleet{t: t, lab: labtest.Up(t, 2*pairs)}
@@ -114,7 +144,7 @@ func TestKillMatrix(t *testing.T) {
 	for n := range pairs {
 		free <- connectPair(f, n)
 	}
-	for _, s := range killScenarios() {
+	for _, s := range scenarios {
 		for _, moment := range s.moments() {
 			if moment != s.sample && os.Getenv("NOVAPLAN_TEST_KILLS") == "" {
 				continue
@@ -144,6 +174,14 @@ func newTrial(f *fleet, hosts *hostPair, image string) *trial {
 
 // play returns false if the command ended before it was killed.
 func (k *trial) play(s killScenario, moment string) bool {
+	if s.inCeph == "shared" {
+		defer dropPool(k.useCeph("hosts.np.hcl", freshPool()))
+	} else if s.inCeph != "" {
+		k.ceph = k.lab.Ceph(freshPool())
+		defer dropPool(k.ceph)
+		k.edit("hosts.np.hcl", `pool "local"`, k.ceph.Block("local")+`pool "own"`)
+	}
+	defer k.powerOff()
 	command := s.prepare(k)
 	kill := k.killAt
 	if s.sequence == "" {
@@ -216,10 +254,10 @@ func (k *trial) killAt(s killScenario, moment string, command []string) bool {
 
 // killPurge kills the command once it has deleted as many files as the moment says.
 func (k *trial) killPurge(s killScenario, moment string, command []string) bool {
-	left := len(k.hostPair.files()) - 1 - slices.Index(s.also, moment)
+	left := len(k.stored()) - 1 - slices.Index(s.also, moment)
 	p := k.begin(command...)
 	k.retry(200*time.Microsecond, func() error {
-		if files := k.hostPair.files(); len(files) > left {
+		if files := k.stored(); len(files) > left {
 			return fmt.Errorf("the purge has left %v: %s", files, p.stderr.String())
 		}
 		return nil

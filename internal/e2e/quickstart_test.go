@@ -39,7 +39,17 @@ func quickstart(t *testing.T, options ...labtest.Option) *fleet {
 // TestQuickstart is the main job: build a fleet that boots, empty a host by editing one word, and bring it back.
 func TestQuickstart(t *testing.T) {
 	t.Parallel()
+	doMainJob(t, quickstart(t, labtest.KVMIfUsable()))
+}
+
+func TestQuickstartOnCeph(t *testing.T) {
+	t.Parallel()
 	f := quickstart(t, labtest.KVMIfUsable())
+	f.useCeph("fleet.np.hcl", "vms")
+	doMainJob(t, f)
+}
+
+func doMainJob(t *testing.T, f *fleet) {
 	five := []string{
 		"instance.web[0]", "instance.web[1]", "instance.web[2]", `instance.db["primary"]`, `instance.db["standby"]`,
 	}

@@ -84,6 +84,7 @@ crash_dir = $dir
 log_file = $dir/\$name.log
 mon_cluster_log_to_file = false
 mon_data = $dir/mon
+mon_allow_pool_delete = true
 mon_data_avail_crit = 0
 mgr_data = $dir/mgr
 mgr_module_path = $dir/modules

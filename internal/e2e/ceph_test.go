@@ -1,0 +1,118 @@
+//go:build lab
+
+package e2e
+
+import (
+	"crypto/rand"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/novaplan/novaplan/internal/labtest"
+)
+
+// sharedBlock matches the block of pool.shared in the tests' specs.
+var sharedBlock = regexp.MustCompile(`(?ms)^pool "shared" \{.*?^}\n`)
+
+// useCeph makes pool.shared in a file of the spec a pool of the lab's Ceph.
+func (f *fleet) useCeph(file, pool string) *labtest.Ceph {
+	f.t.Helper()
+	text, err := os.ReadFile(filepath.Join(f.dir, file))
+	f.must(err)
+	f.ceph = f.lab.Ceph(pool)
+	f.edit(file, string(sharedBlock.Find(text)), f.ceph.Block("shared"))
+	return f.ceph
+}
+
+// cephImages lists the images of the fleet's Ceph pool, if it has one.
+func (f *fleet) cephImages() []string {
+	f.t.Helper()
+	if f.ceph == nil {
+		return nil
+	}
+	return strings.Fields(f.ceph.Run("rbd", "ls", f.ceph.Pool))
+}
+
+// freshPool returns a name that no Ceph pool has had. Deleting a pool is quicker than emptying it.
+func freshPool() string { return "p" + strings.ToLower(rand.Text()[:8]) }
+
+func dropPool(c *labtest.Ceph) {
+	c.Run("ceph", "osd", "pool", "rm", c.Pool, c.Pool, "--yes-i-really-really-mean-it")
+}
+
+// exampleHosts makes an example use a lab that exists.
+const exampleHosts = `
+start_lab() { lab_name=%q guest=%q; }
+end_lab() { :; }
+ceph_pool() { printf %%s '%s'; }
+`
+
+// needLinux are the examples whose guests must release a disk, or take hot-plugged hardware.
+var needLinux = []string{"volume", "resize-running"}
+
+// TestExamplesOnCeph runs each script of examples/operations with its guests in Ceph. A script fails if a command
+// does, or if anything is left to plan.
+func TestExamplesOnCeph(t *testing.T) {
+	t.Parallel()
+	lab := labtest.Up(t, 3)
+	whole := &fleet{t: t, lab: lab}
+	scripts, err := filepath.Glob("../../examples/operations/[a-z]*")
+	whole.must(err)
+	counter := lab.CounterImage()
+	for _, script := range scripts {
+		name := filepath.Base(script)
+		if name == "lib" {
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
+			f := whole.in(t)
+			f.dir, f.ceph = t.TempDir(), f.lab.Ceph(freshPool())
+			defer dropPool(f.ceph)
+			if block := f.ceph.Block("shared"); slices.Contains(needLinux, name) {
+				f.write("hosts", fmt.Sprintf(exampleHosts, lab.Name, f.lab.GuestImage(), block))
+			} else {
+				f.write("hosts", fmt.Sprintf(exampleHosts, lab.Name, counter, block)+"wait_for_guests() { :; }")
+			}
+			out, err := runExample(t, []string{"NOVAPLAN_EXAMPLE_HOSTS=" + filepath.Join(f.dir, "hosts")}, name, "-ceph")
+			if err != nil || len(f.cephImages()) == 0 {
+				t.Errorf("%v, and Ceph holds %q:\n%s", err, f.cephImages(), out)
+				f.lab.Heal()
+			}
+			for _, h := range lab.Hosts {
+				f.retry(100*time.Millisecond, connectHost(f, h).wipe)
+			}
+		})
+	}
+}
+
+// TestPlanOpensNoCephImage asks Ceph itself what a plan has cost it.
+func TestPlanOpensNoCephImage(t *testing.T) {
+	t.Parallel()
+	m := newMetered(t)
+	c := m.useCeph("fleet.np.hcl", "vms")
+	m.want(6)
+	m.apply()
+	if opened := cephCalls(m.fleet, func() { c.Run("rbd", "ls", "-l", c.Pool) }); opened < 6 {
+		t.Fatalf("Ceph counted %d calls for opening all images", opened)
+	}
+	if opened := cephCalls(m.fleet, m.settled); opened > 0 {
+		t.Errorf("a plan made %d calls to Ceph's OSD", opened)
+	}
+}
+
+// cephCalls returns how many calls Ceph's OSD gets while do runs. Opening an image takes about ten.
+func cephCalls(f *fleet, do func()) int {
+	count := func() int {
+		var counters struct{ OSD struct{ Op int } }
+		decode(f.t, f.ceph.Run("ceph", "tell", "osd.0", "perf", "dump", "osd", "op"), &counters)
+		return counters.OSD.Op
+	}
+	before := count()
+	do()
+	return count() - before
+}
