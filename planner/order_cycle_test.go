@@ -15,7 +15,7 @@ import (
 // broken through third hosts. Every start order that the graph allows must pass the record's capacity check.
 func TestCirclesInAnyOrder(t *testing.T) {
 	hops := 0
-	rapid.Check(t, func(r *rapid.T) {
+	property := func(r *rapid.T) {
 		s := fleetSpec(rapid.IntRange(3, 6).Draw(r, "hosts"))
 		s.Flavors = append(s.Flavors, spec.Flavor{Address: "flavor.mid", Name: "mid", VCPUs: 2, RAM: 6144, Disk: 2048})
 		s.Migration = spec.Migration{ParallelPerHost: 9}
@@ -56,7 +56,10 @@ func TestCirclesInAnyOrder(t *testing.T) {
 			w.runAtRandom(r, rapid.SampledFrom([]int{forever, 0, 1, 3, 5}).Draw(r, "steps"))
 		}
 		w.runAtRandom(r, forever)
-	})
+	}
+	for round := 0; round < 10 && hops == 0; round++ { // Hops are rare enough for a round to have none.
+		rapid.Check(t, property)
+	}
 	if hops == 0 && !testing.Short() { // a few tries may have none
 		t.Error("nothing made a hop: the test tests nothing")
 	}
