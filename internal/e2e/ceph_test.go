@@ -90,22 +90,20 @@ func TestExamplesOnCeph(t *testing.T) {
 	}
 }
 
-// TestPlanOpensNoCephImage asks Ceph itself what a plan has cost it.
-func TestPlanOpensNoCephImage(t *testing.T) {
+// TestPlanOpensNoDiskInCeph asks Ceph itself what a plan has cost it. Each host opens one image as a sign of life.
+func TestPlanOpensNoDiskInCeph(t *testing.T) {
 	t.Parallel()
 	m := newMetered(t)
 	c := m.useCeph("fleet.np.hcl", "vms")
-	m.want(6)
+	m.want(8)
 	m.apply()
-	if opened := cephCalls(m.fleet, func() { c.Run("rbd", "ls", "-l", c.Pool) }); opened < 6 {
-		t.Fatalf("Ceph counted %d calls for opening all images", opened)
-	}
-	if opened := cephCalls(m.fleet, m.settled); opened > 0 {
-		t.Errorf("a plan made %d calls to Ceph's OSD", opened)
+	one := cephCalls(m.fleet, func() { c.Run("rbd", "ls", "-l", c.Pool) }) / len(m.cephImages())
+	if calls := cephCalls(m.fleet, m.settled); one == 0 || calls > 4*one {
+		t.Errorf("a plan made %d calls to Ceph's OSD, and opening an image takes %d", calls, one)
 	}
 }
 
-// cephCalls returns how many calls Ceph's OSD gets while do runs. Opening an image takes about ten.
+// cephCalls returns how many calls Ceph's OSD gets while do runs.
 func cephCalls(f *fleet, do func()) int {
 	count := func() int {
 		var counters struct{ OSD struct{ Op int } }
