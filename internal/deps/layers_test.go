@@ -36,8 +36,8 @@ var layers = []string{
 	"planner/placement",
 	"planner/{compat,external,observed}",
 	"cluster/{pki,seal,state}",
-	"internal/attribute",
-	"spec cluster/api/wire reconcile/hypervisor",
+	"internal/attribute reconcile/hypervisor",
+	"spec cluster/api/wire",
 	"internal/{durable,escape,mutant,textfile,xmlpatch}",
 	"internal/platform",
 }
@@ -102,7 +102,8 @@ func checkImport(dir, imported string) error {
 	case under(dir, "internal/server") && under(target, "reconcile") && target != "reconcile/disk",
 		under(dir, "reconcile") && under(target, "internal/server"):
 		return fmt.Errorf("the server and the controller meet only through interfaces, not by importing %s", target)
-	case under(dir, "reconcile/hypervisor") && !under(target, "reconcile/hypervisor") && !under(target, "internal"):
+	case under(dir, "reconcile/hypervisor") && !under(target, "reconcile/hypervisor") && !under(target, "internal") &&
+		target != "spec": // It has the types of pools, which the planner needs too.
 		return fmt.Errorf("a driver knows only the hypervisor interface, not %s", target)
 	}
 	return nil
