@@ -175,6 +175,9 @@ func (l *poolLab) loseHost(asks ...planner.Ask) {
 	l.killHost(n + 1)
 	time.Sleep(5 * time.Minute)
 	l.settle("the loss of its host", asks...)
+	if len(asks) == 0 {
+		l.passDays(2) // The old config drive waits for its host without an error.
+	}
 	l.world.SetCondition(l.spec.Hosts[n].Name, sim.Up)
 	l.setMode(n+1, spec.ModeActive)
 	l.apply()

@@ -96,6 +96,10 @@ func (p *purge) locateFiles(ctx context.Context, trash *state.Trash) error {
 				first = f.Through.Err
 			}
 		}
+		if f.Through.Err != nil && len(trash.Disks) == 1 && d.Role == string(hypervisor.DiskConfig) &&
+			planner.WrittenOff(p.st, trash.Host) { // Each evacuation from a pool without files leaves one.
+			return fmt.Errorf("%w: %w", errKept, first)
+		}
 		if f.Through.Err != nil {
 			return first
 		}
