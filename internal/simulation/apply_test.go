@@ -94,6 +94,7 @@ func (s *simulation) heed(plan *planner.Plan) {
 		return
 	}
 	for _, m := range plan.Errors {
+		s.extendVolumes(m)
 		if m.Code == planner.CodeMovedTwice {
 			s.moveElements()
 		}

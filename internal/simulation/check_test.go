@@ -59,7 +59,7 @@ func (l *ledger) noteCrash(host string) { l.crashes[host] = time.Now() }
 // check verifies the invariants against the true state of the hosts, and compares the members with each other.
 func (s *simulation) check() {
 	before, sure := s.confirmedRecord()
-	truth := s.world.Truth()
+	truth := s.liveTruth()
 	st := s.newestRecord()
 	s.followPower()
 	s.updateLedger(st)

@@ -37,6 +37,8 @@ func (s *simulation) chores() []func() {
 		ask(planner.Ask{Action: planner.AskMigrate}), ask(planner.Ask{Action: planner.AskMigrate, Cold: true}),
 		ask(planner.Ask{Action: planner.AskMigrate, Cold: true}), ask(planner.Ask{Action: planner.AskRebuild}),
 		ask(planner.Ask{Action: planner.AskSnapshot}), s.discardSnapshot, s.restoreSnapshot,
+		ask(planner.Ask{Action: planner.AskSnapshot, AllDisks: true}), s.restoreSnapshot, s.snapshotGuestWithVolumes,
+		s.snapshotVolume, s.restoreVolume, s.restoreVolume, edit(s.copyVolume), edit(s.copyVolume),
 		ask(planner.Ask{Action: planner.AskStart}), ask(planner.Ask{Action: planner.AskStop}),
 		func() { s.askOfAny(planner.Ask{Action: planner.AskConfirm}, isResized) },
 		func() { s.askOfAny(planner.Ask{Action: planner.AskRevert}, isResized) },
@@ -181,7 +183,7 @@ func (s *simulation) restoreFromFencedHost() {
 
 func (s *simulation) restoreSnapshot() {
 	if one := pickFrom(s, s.newestRecord().Snapshots.All(), nil); one != nil {
-		s.ask(planner.Ask{Action: planner.AskRestore, Instance: one.Instance, Snapshot: one.Address.Short()})
+		s.ask(planner.Ask{Action: planner.AskRestore, Instance: one.Of(), Snapshot: one.Address.Short()})
 	}
 }
 
@@ -194,7 +196,7 @@ func (s *simulation) tendBackup(action planner.AskAction) {
 func (s *simulation) scanBackups() {
 	s.ask(pick(s, []planner.Ask{
 		{Action: planner.AskScanBackups, Instance: planner.ScannedFolder, Name: "legacy"},
-		{Action: planner.AskScanBackups, Instance: "pool.share"},
+		{Action: planner.AskScanBackups, Instance: s.workload.layout.backupPool()},
 	}))
 }
 

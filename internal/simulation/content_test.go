@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -23,12 +24,15 @@ type contents struct {
 	// These are kept because the record may drop them before they are needed.
 	backups map[string]*state.Backup     // as first seen, by ID
 	trashed map[string]map[sim.Data]bool // the content of the files that an operation put in the trash, by its ID
+	takes   map[string]*state.Operation  // that have taken snapshots with parts, by ID
+	filled  map[string]bool              // the operations that noteFilledVolumes has seen
 }
 
 func newContents() contents {
 	return contents{
 		disks: map[diskID]*guestDisk{}, permits: map[string]*permit{}, backups: map[string]*state.Backup{},
 		trashed: map[string]map[sim.Data]bool{}, givenBack: map[string]bool{},
+		takes: map[string]*state.Operation{}, filled: map[string]bool{},
 	}
 }
 
@@ -102,8 +106,9 @@ func identify(guest string, disks []sim.DiskView) []diskID {
 // sure is set, no record is newer than the newest known one.
 func (s *simulation) checkContent(sure bool) {
 	synctest.Wait() // From here on nothing else runs, because nothing here waits.
-	truth, st := s.world.Truth(), s.newestRecord()
+	truth, st := s.liveTruth(), s.newestRecord()
 	s.notePermits(st)
+	s.noteFilledVolumes(st)
 	s.noteTrash(st)
 	for _, d := range truth.Domains {
 		if d.Power == hypervisor.PowerRunning || d.Power == hypervisor.PowerPaused {
@@ -112,6 +117,7 @@ func (s *simulation) checkContent(sure bool) {
 	}
 	if sure {
 		s.checkIdleGuests(truth, st)
+		s.checkSnapshots(st)
 	}
 	s.checkCustody(truth, st, sure)
 	s.checkClones()
@@ -123,7 +129,7 @@ func (s *simulation) checkContent(sure bool) {
 
 func (s *simulation) letGuestsWrite(truth sim.Truth) {
 	for _, d := range truth.Domains {
-		if d.Power != hypervisor.PowerRunning || d.Quiesced {
+		if d.Power != hypervisor.PowerRunning || d.Quiesced || d.AwaitsCeph {
 			continue
 		}
 		for n, id := range identify(d.UUID, d.Sees) {
@@ -231,7 +237,7 @@ func (s *simulation) viewRecordedDisks(in *state.Instance) (views []sim.DiskView
 		if role := hypervisor.DiskRole(d.Role); role != hypervisor.DiskConfig && !d.CDROM {
 			data, err := s.world.ReadFile(in.Host.Short(), d.Path)
 			views = append(views, sim.DiskView{
-				Disk: hypervisor.Disk{Path: d.Path, Role: role}, Data: data, Broken: err != nil,
+				Disk: hypervisor.Disk{Path: d.Path, Format: d.Format, Role: role}, Data: data, Broken: err != nil,
 			})
 		}
 	}
@@ -260,13 +266,15 @@ func busyOwners(st state.State) map[string]bool {
 	return busy
 }
 
+// readFile reads a file of a host, which may be "" for a shared pool.
+func (s *simulation) readFile(host, at string) (sim.Data, error) {
+	return s.world.ReadFile(cmp.Or(host, hostName(0)), at)
+}
+
 // readFiles adds the content of files to a set, unless they are incomplete.
 func (s *simulation) readFiles(into map[sim.Data]bool, host string, disks ...state.Disk) {
-	if host == "" { // Every host sees a shared pool.
-		host = hostName(0)
-	}
 	for _, d := range disks {
-		if data, err := s.world.ReadFile(host, d.Path); err == nil {
+		if data, err := s.readFile(host, d.Path); err == nil {
 			into[data] = true
 		}
 	}

@@ -21,7 +21,7 @@ var faultMethods = []string{
 var storageMethods = []string{
 	"CopyDisk", "BackUpDisks", "MergeCopies", "MirrorDisk", "PivotDisk", "RepointDisks", "EndCopy", "AttachDisk",
 	"DetachDisk", "ResizeVolume", "ResizeDisk", "ListVolumes", "InspectDomain", "BackingFiles", "AttachNIC", "DetachNIC",
-	"Thaw",
+	"Thaw", "SnapshotDisks", "SnapshotVolume", "DeleteSnapshot",
 }
 
 // injectFaults injects up to two call faults and at most one other fault.

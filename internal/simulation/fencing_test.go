@@ -20,11 +20,12 @@ const (
 // wiring has the plugs of each host's switches, by level. "" is the BMC.
 var wiring = [hostCount][][]string{{{""}}, {{"a", "b"}}, {{""}, {"a", "b"}}, {{""}, {"a"}}, nil}
 
-// addFencing gives the hosts their switches. Six seeds in seven enable fencing, and two of those have leases.
+// addFencing gives the hosts their switches. Six seeds in seven enable fencing, and two of those have leases. So
+// have all with a shared volume group.
 func (s *simulation) addFencing() {
 	w := s.workload
 	w.fencing = &spec.Fencing{Enabled: s.seed%7 != 0, Patience: patience, QuietTime: quietTime}
-	if s.seed%7 == 3 || s.seed%7 == 5 {
+	if s.seed%7 == 3 || s.seed%7 == 5 || w.layout.has(sharedGroup) {
 		w.fencing.Leases = "/srv/share/leases"
 	}
 	for i, b := range w.blocks {
@@ -143,6 +144,9 @@ func (s *simulation) breakLease(host string, d time.Duration) {
 	s.schedule(d, func() { s.mendLease(host) })
 	if s.random.IntN(4) > 0 {
 		s.startOutage(host, sim.Cut, d)
+		if s.random.IntN(2) == 0 {
+			s.cutFromCeph(host, d)
+		}
 	}
 }
 
@@ -244,9 +248,11 @@ func (s *simulation) followPower() {
 
 // mendHosts repairs all devices and cables, and switches everything on.
 func (s *simulation) mendHosts() {
+	s.world.SetCephHung(cephPool, false)
 	for i := range hostCount {
 		name := hostName(i)
 		s.mendLease(name)
+		s.world.SetCephCut(name, false)
 		s.world.SetCutClients(name)
 		s.world.SetCondition(name, sim.Up)
 		for _, plug := range slices.Concat(wiring[i]...) {

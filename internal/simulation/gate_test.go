@@ -19,7 +19,8 @@ type gate struct {
 	// done is called after each change on a host. If it returns true, the reply is lost.
 	done func(host, method string) bool
 	// sending is called before a file is deleted or a domain defined, and its result once that has had an answer.
-	sending func(host, subject string) (answered func())
+	sending  func(host, subject string) (answered func())
+	doubtful *sync.Map
 
 	mu   sync.Mutex
 	open chan struct{} // closed while calls pass
@@ -27,7 +28,10 @@ type gate struct {
 }
 
 func newGate(s *simulation, member string) *gate {
-	g := &gate{world: s.world, member: member, done: s.silenceIfTripped, sending: s.noteCall, open: make(chan struct{})}
+	g := &gate{
+		world: s.world, member: member, done: s.silenceIfTripped, sending: s.noteCall, doubtful: &s.doubtful,
+		open: make(chan struct{}),
+	}
 	close(g.open)
 	return g
 }
@@ -129,6 +133,8 @@ type gatedHost struct {
 	name string
 }
 
+func (h gatedHost) Unwrap() hypervisor.Host { return h.Host }
+
 func (h gatedHost) DefineDomain(ctx context.Context, def hypervisor.Definition) error {
 	return h.doTo(ctx, def.UUID, "DefineDomain", func(ctx context.Context) error { return h.Host.DefineDomain(ctx, def) })
 }
@@ -174,9 +180,17 @@ func (h gatedHost) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name 
 func (h gatedHost) CreateVolume(
 	ctx context.Context, pool hypervisor.Pool, spec hypervisor.VolumeSpec,
 ) (hypervisor.Volume, error) {
-	return pass(ctx, h.gate, "CreateVolume", func(ctx context.Context) (hypervisor.Volume, error) {
+	v, err := pass(ctx, h.gate, "CreateVolume", func(ctx context.Context) (hypervisor.Volume, error) {
 		return h.Host.CreateVolume(ctx, pool, spec)
 	})
+	if errors.Is(err, hypervisor.ErrUnknown) {
+		h.gate.doubtful.Store(path.Join(pool.Path, spec.Name), true)
+	}
+	return v, err
+}
+
+func (h gatedHost) DeleteSnapshot(ctx context.Context, at string) error {
+	return h.doTo(ctx, at, "DeleteSnapshot", func(ctx context.Context) error { return h.Host.DeleteSnapshot(ctx, at) })
 }
 
 func (h gatedHost) Migrate(

@@ -23,9 +23,8 @@ func (s *simulation) checkHostLoss() {
 		return
 	}
 	s.count("drill")
-	s.log("%s dies, and nobody helps", host)
 	guests, died := s.newestRecord().Residents(hostAddress(host)), time.Now()
-	s.world.SetCondition(host, sim.Down)
+	s.loseHost(host)
 	if !s.awaitChecking(func(st state.State) bool {
 		return st.HostFencing(hostAddress(host)).Stage == state.HostFenced && len(st.Running()) == 0 &&
 			len(s.findStranded(guests)) == 0
@@ -41,6 +40,24 @@ func (s *simulation) checkHostLoss() {
 	}
 	s.applyAndWait()
 	s.check()
+}
+
+// loseHost cuts a host's power. With Ceph and leases it cuts only its cables, also those of its switches, so that its
+// guests run on and nothing but the blocklist stops them.
+func (s *simulation) loseHost(host string) {
+	if s.workload.layout.share != cephPool || s.workload.layout.has(sharedGroup) || s.workload.fencing.Leases == "" {
+		s.log("%s dies, and nobody helps", host)
+		s.world.SetCondition(host, sim.Down)
+		return
+	}
+	s.count("drill with the blocklist")
+	s.log("%s is cut off from everything, and nobody helps", host)
+	for _, plug := range []string{"", "a", "b"} {
+		s.world.SetSwitchFault(host, plug, sim.SwitchSilent)
+	}
+	s.world.SetCondition(host, sim.Cut)
+	s.world.SetLeaseCut(host, true)
+	s.world.SetCephCut(host, true)
 }
 
 // pickHostToLose returns a host that has a fence device and a guest that can come back elsewhere, or "".
@@ -85,7 +102,8 @@ func (s *simulation) findStranded(guests []spec.Address) []spec.Address {
 	runs, st := s.world.Truth().Runs, s.newestRecord()
 	return slices.DeleteFunc(slices.Clone(guests), func(address spec.Address) bool {
 		in, ok := st.Instances.Get(string(address))
-		return !ok || runs[in.UUID] != nil || !s.canComeBack(address)
+		return !ok || runs[in.UUID] != nil && s.world.HostTruth(runs[in.UUID][0]).Condition == sim.Up ||
+			!s.canComeBack(address)
 	})
 }
 
@@ -121,6 +139,9 @@ func (s *simulation) bringBack(host string) {
 
 func (s *simulation) checkHostsUp() {
 	for i := range hostCount {
+		if s.world.HostTruth(hostName(i)).Blocked {
+			s.failf("I6: %s stays on Ceph's blocklist", hostName(i))
+		}
 		if f := s.newestRecord().HostFencing(hostAddress(hostName(i))); f.Stage != state.HostUp {
 			s.failf("I6: %s stays %s: %s", hostName(i), f.Stage, f.Waits)
 		}
@@ -144,7 +165,7 @@ func TestLockStopsWhatALieBegins(t *testing.T) {
 	for _, seed := range []uint64{3, 11} { // Neither has a guest that would be given new disks.
 		synctest.Test(t, func(t *testing.T) {
 			s := newSimulation(t, seed)
-			s.keepsLies = true
+			s.keepsLies, s.workload.layout = true, folders
 			defer s.shutDown()
 			s.begin()
 			s.applyAndWait()

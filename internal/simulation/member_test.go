@@ -176,8 +176,9 @@ func (s *simulation) options(ctx context.Context, m *member, switches hypervisor
 		Images: reconcile.Images{
 			Images: &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})}, Open: unseal,
 		},
-		Switches: switches,
-		Backups:  backup.Folders{Root: filepath.Join(s.dir, "backups"), Simulated: true}, // All members mount it.
+		Switches:  switches,
+		Blocklist: s.world,
+		Backups:   backup.Folders{Root: filepath.Join(s.dir, "backups"), Simulated: true}, // All members mount it.
 		Trace: func(op state.Operation, step string, when operation.TracePoint) {
 			s.stallIfAmbushed(ctx, m, op, step, when)
 			if op.Kind.FromDead() && when == operation.Before && step == "start" {

@@ -89,14 +89,15 @@ func (s *simulation) settleSwitches() {
 			if disk := s.content.disks[id]; disk != nil && d.Sees[n].Data != disk.now.data {
 				i := slices.IndexFunc(recorded, func(old sim.DiskView) bool { return old.Data == disk.now.data })
 				if i >= 0 {
-					files = append(files, hypervisor.DiskRename{From: d.Sees[n].Path, To: recorded[i].Path})
+					files = append(files,
+						hypervisor.DiskRename{From: d.Sees[n].Path, To: recorded[i].Path, Format: recorded[i].Format})
 					continue
 				}
 			}
 			for _, file := range truth.Disks {
 				if disk := s.content.disks[id]; disk != nil && d.Sees[n].Data != disk.now.data &&
 					file.Layer == disk.now.data && path.Dir(file.Path) == op.Pool.Path {
-					files = append(files, hypervisor.DiskRename{From: d.Sees[n].Path, To: file.Path})
+					files = append(files, hypervisor.DiskRename{From: d.Sees[n].Path, To: file.Path, Format: file.Format})
 				}
 			}
 		}
@@ -174,7 +175,7 @@ func (s *simulation) isOverlayOfOutsider(d sim.DiskView) bool {
 func (s *simulation) snapshotByHand() {
 	d, ok := s.pickDomain(func(in *state.Instance, d sim.DomainTruth) bool {
 		return s.isIdle(in) && d.Power == hypervisor.PowerRunning && !s.mayChangeLate(d.UUID) &&
-			!slices.ContainsFunc(d.Sees, s.isOverlayOfOutsider)
+			!slices.ContainsFunc(d.Sees, func(v sim.DiskView) bool { return s.isOverlayOfOutsider(v) || !isFile(v.Path) })
 	})
 	if !ok {
 		return
@@ -235,7 +236,9 @@ func (s *simulation) cloneDisk() {
 		return
 	}
 	c, name := pick(s, files), fmt.Sprint("clone", s.counts.Steps)
-	c.file = s.respell(c.host, c.file, name)
+	if isFile(c.file) {
+		c.file = s.respell(c.host, c.file, name)
+	}
 	var err error
 	if c.uuid, err = s.world.CloneDisk(c.host, name, c.file); err != nil {
 		return

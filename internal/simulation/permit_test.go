@@ -70,7 +70,9 @@ func (s *simulation) promise(p *permit, id diskID) func(sim.Data) bool {
 	disk, own := s.content.disks[id], id.owner == p.guest
 	isEmpty := func(data sim.Data) bool { return data == sim.Data{} }
 	switch op := p.op; {
-	case op.Backup != nil && op.Backup.Snapshot != nil:
+	case op.SourceSnapshot() != nil && !op.SourceSnapshot().IsImage():
+		return s.promiseOfParts(p, id)
+	case op.SourceSnapshot() != nil:
 		return s.promiseOfSnapshot(op.Backup.Snapshot, id)
 	case op.Kind == state.FromBackup, op.Kind == state.RestoreElsewhere:
 		return s.promiseOfRestore(p, id)

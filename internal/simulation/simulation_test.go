@@ -54,6 +54,8 @@ type simulation struct {
 	term         uint64               // the highest term that has had a leader
 	midway       bool                 // the leader was taken away in the middle of an operation
 
+	doubtful sync.Map // the paths of volumes whose creation had no answer
+
 	archives []archive
 	archived time.Duration // when the last archive was saved
 
@@ -92,6 +94,7 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 		world: sim.New(sim.Options{
 			Latency: 5 * time.Millisecond, Start: 500 * time.Millisecond, Boot: 10 * time.Second,
 			Shutdown: 4 * time.Second, Freeze: 2 * time.Second, Switch: time.Second, SwitchWait: 20 * time.Second,
+			CephWait: 30 * time.Second, GroupChange: 300 * time.Millisecond,
 			MigrationSpeed: 64 << 20, UploadSpeed: 100 << 20, GuestWrites: 256 << 20, Seed: seed,
 		}),
 	}
@@ -101,6 +104,7 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 	s.network.SetDelay(func(from, to string) time.Duration {
 		return time.Duration(1+(int(from[len(from)-6])+int(to[len(to)-6]))%5) * time.Millisecond
 	})
+	s.workload.layout = layouts[seed%uint64(len(layouts))]
 	s.editPercent = []int{30, 12, 4}[seed%3]
 	if seed%2 == 0 {
 		s.workload.divide()
@@ -142,6 +146,7 @@ func simulate(t *testing.T, seed uint64, d time.Duration) (s *simulation) {
 
 // begin starts the cluster and applies the workload for the first time.
 func (s *simulation) begin() {
+	s.log("the pools are %+v", s.workload.layout)
 	s.startForeignGuests()
 	s.addFencing()
 	if s.chorePercent > 0 {
@@ -202,6 +207,8 @@ func (s *simulation) step() {
 		s.injectFaults()
 		s.reseed(forFencing)
 		s.injectFencingFault()
+		s.reseed(forPools)
+		s.injectPoolFault()
 	}
 	s.reseed(forTime)
 	time.Sleep(s.randomDuration(100*time.Millisecond, 14*time.Second))
@@ -218,6 +225,7 @@ const (
 	forTime
 	forChores
 	forFencing
+	forPools
 )
 
 // reseed starts a new random stream for this step and purpose. The number of earlier draws depends on which member led,
@@ -280,6 +288,7 @@ func (s *simulation) healAndConverge() {
 	}
 	time.Sleep(10 * time.Second)
 	s.checkConverged()
+	s.checkLeaks()
 }
 
 // applyAndWait applies the workload and waits for its operations.

@@ -30,6 +30,10 @@ type volume struct {
 	size   spec.MiB
 	pool   spec.Address
 	image  spec.Address // that it is filled from, if any
+	boots  bool         // its holder boots from it, so it stays
+
+	source     *volume // that it is a copy of, if any
+	bySnapshot bool
 }
 
 func (v *volume) address() spec.Address { return spec.NewAddress("volume", v.name).In(v.of.tenant) }
@@ -60,11 +64,16 @@ func (w *workload) addStorage() {
 	web.onHostLoss, db.onHostLoss = spec.LossRebuild, spec.LossRestore
 	app.maxCount, db.maxCount = 4, 3
 	db.backup = &spec.Backup{Interval: 20 * time.Minute, Keep: 3, FullEvery: 3, Folder: "daily"}
-	web.backup = &spec.Backup{Interval: 30 * time.Minute, Keep: 2, FullEvery: 3, Pool: "pool.share"}
+	web.backup = &spec.Backup{Interval: 30 * time.Minute, Keep: 2, FullEvery: 3, Pool: w.layout.backupPool()}
+	boot := &block{
+		kind: "boot", name: "boot", count: 1, maxCount: 1, pool: "pool.share", flavor: "flavor.small", power: spec.Running,
+	}
+	w.blocks = append(w.blocks, boot)
 	w.storage = &storage{volumes: []*volume{
 		{name: "data", of: db, wanted: true, size: 1024, pool: "pool.local"},
 		{name: "logs", of: db, wanted: true, size: 1024, pool: "pool.share"},
 		{name: "files", of: app, wanted: true, size: 1024, pool: "pool.share", image: "image.debian"},
+		{name: "system", of: boot, size: 4096, pool: "pool.share", image: "image.debian", boots: true},
 	}, backup: &spec.Backup{Interval: time.Hour, Keep: 2, Folder: "legacy"}}
 }
 
@@ -88,9 +97,11 @@ func (w *workload) detachVolumes() {
 }
 
 // addTo adds the blocks of the storage workload to a spec, without the lost volumes.
-func (w *storage) addTo(s *spec.Spec, lost map[spec.Address]bool) {
-	s.Pools = append(s.Pools,
-		spec.Pool{Address: "pool.fast", Name: "fast", Type: spec.PoolDir, Path: "/srv/fast"},
+func (w *storage) addTo(s *spec.Spec, at layout, lost map[spec.Address]bool) {
+	if !at.has(sharedFolder) {
+		s.Pools = append(s.Pools, poolBlock(at.backupPool().Short(), sharedFolder))
+	}
+	s.Pools = append(s.Pools, poolBlock("fast", at.fast),
 		spec.Pool{Address: "pool.vms", Name: "vms", Type: spec.PoolDir, Path: legacyFolder, Shared: w.vmsShared})
 	s.Flavors[2].Ephemeral = 1024
 	s.Flavors = append(s.Flavors, spec.Flavor{Address: "flavor.legacy", Name: "legacy", VCPUs: 1, RAM: 512})
@@ -107,6 +118,8 @@ func (w *storage) addTo(s *spec.Spec, lost map[spec.Address]bool) {
 	for _, v := range w.volumes {
 		if !lost[v.address()] {
 			v.addTo(s)
+		} else if v.boots {
+			lost[v.of.address(v.of.name).Index(0)] = true
 		}
 	}
 	for _, g := range w.legacy {
@@ -115,17 +128,37 @@ func (w *storage) addTo(s *spec.Spec, lost map[spec.Address]bool) {
 }
 
 func (v *volume) addTo(s *spec.Spec) {
-	if !v.wanted {
+	if v.boots {
+		v.wanted, v.holder = true, 0
+	}
+	isSource := func(other spec.Volume) bool { return other.Address == v.source.address() }
+	if !v.wanted || v.source != nil && !slices.ContainsFunc(s.Volumes, isSource) {
 		return
 	}
 	s.Volumes = append(s.Volumes, spec.Volume{
 		Address: v.address(), Name: v.name, Size: v.size, Pool: v.pool, Image: v.image, TrashRetention: retention,
 	})
+	if v.source != nil {
+		v.addSource(s, &s.Volumes[len(s.Volumes)-1])
+	}
 	holder := v.of.address(v.of.name).Index(max(v.holder, 0))
 	if i := slices.IndexFunc(s.Instances, func(in spec.Instance) bool { return in.Address == holder }); i >= 0 &&
 		v.holder >= 0 {
-		s.Instances[i].Attach = append(s.Instances[i].Attach, spec.Attach{Volume: v.address()})
+		s.Instances[i].Attach = append(s.Instances[i].Attach, spec.Attach{Volume: v.address(), Boot: v.boots})
+		if v.boots {
+			s.Instances[i].Image = ""
+		}
 	}
+}
+
+// addSource makes the block of a volume that of a copy.
+func (v *volume) addSource(s *spec.Spec, block *spec.Volume) {
+	if block.Size = max(v.size, v.source.size); !v.bySnapshot {
+		block.SourceVolume = v.source.address()
+		return
+	}
+	block.Snapshot = spec.NewAddress("snapshot", v.name).In(v.of.tenant)
+	s.Snapshots = append(s.Snapshots, spec.Snapshot{Address: block.Snapshot, Name: v.name, Volume: v.source.address()})
 }
 
 func (g *legacyGuest) addTo(s *spec.Spec, backup *spec.Backup) {

@@ -292,7 +292,9 @@ func (w *witness) judgeEvacuation(st state.State, op *state.Operation) {
 	if !ok || st.HostFencing(op.From).Stage != state.HostFenced {
 		return
 	}
-	if slices.Contains(s.world.HostTruth(host).Guests, in.UUID) && !s.keepsLies {
+	// A guest in Ceph outlives its host's lease. The world sees to it that it is blocklisted before its next start.
+	mayRun := s.keepsLies || !st.IsPoweredOff(op.From) && slices.ContainsFunc(in.Disks, state.Disk.IsInCeph)
+	if slices.Contains(s.world.HostTruth(host).Guests, in.UUID) && !mayRun {
 		s.failf("I1: %s is evacuated from %s, where it runs", in.Address, host)
 	}
 	want := st.Desired.Index.Instances[in.Address]

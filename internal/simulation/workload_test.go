@@ -45,6 +45,7 @@ type block struct {
 // workload is the fleet's current desired state, which the simulation edits at random.
 type workload struct {
 	blocks    []*block
+	layout    layout
 	modes     [hostCount]spec.Mode
 	moved     []spec.Moved
 	edits     int
@@ -96,10 +97,7 @@ func (w *workload) parts() []*spec.Spec {
 func (w *workload) spec() *spec.Spec {
 	s := &spec.Spec{
 		Fleet: "default", Stack: "default", Moved: append([]spec.Moved(nil), w.moved...),
-		Pools: []spec.Pool{
-			{Address: "pool.local", Name: "local", Type: spec.PoolDir, Path: "/srv/local"},
-			{Address: "pool.share", Name: "share", Type: spec.PoolDir, Path: "/srv/share", Shared: true},
-		},
+		Pools: []spec.Pool{poolBlock("local", w.layout.local), poolBlock("share", w.layout.share)},
 		Flavors: []spec.Flavor{
 			{Address: "flavor.small", Name: "small", VCPUs: 1, RAM: 1024, Disk: 4096, MaxVCPUs: 2, MaxRAM: 4096},
 			{Address: "flavor.tall", Name: "tall", VCPUs: 2, RAM: 2048, Disk: 4096},
@@ -146,7 +144,7 @@ func (w *workload) spec() *spec.Spec {
 		}
 	}
 	if w.storage != nil {
-		w.storage.addTo(s, w.lost)
+		w.storage.addTo(s, w.layout, w.lost)
 	}
 	for _, p := range s.Pools {
 		s.Quotas[0].Pools = append(s.Quotas[0].Pools, p.Address)

@@ -1,0 +1,178 @@
+package simulation
+
+import (
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// These are the paths of the pools, which tell their types.
+const (
+	localFolder  = "/srv/local"
+	fastFolder   = "/srv/fast"
+	sharedFolder = "/srv/share"
+	localGroup   = "/dev/vg0"
+	sharedGroup  = "/dev/san"
+	cephPool     = "rbd:vms"
+)
+
+// layout has the paths of the pools between which disks move.
+type layout struct{ local, fast, share string }
+
+var folders = layout{localFolder, fastFolder, sharedFolder}
+
+// layouts are chosen by the seed. Their number is a prime that no other choice uses.
+var layouts = [11]layout{
+	folders,
+	folders,
+	{localFolder, fastFolder, cephPool},
+	{localFolder, fastFolder, cephPool},
+	{localGroup, fastFolder, sharedFolder},
+	{localFolder, localGroup, cephPool},
+	{localFolder, fastFolder, sharedGroup},
+	folders,
+	folders,
+	{localGroup, sharedGroup, cephPool},
+	{localFolder, cephPool, sharedGroup},
+}
+
+func (l layout) has(pool string) bool { return l.local == pool || l.fast == pool || l.share == pool }
+
+func (l layout) addressOf(pool string) spec.Address {
+	return pools[slices.Index([]string{l.local, l.fast, l.share}, pool)]
+}
+
+func poolBlock(name, at string) spec.Pool {
+	p := spec.Pool{
+		Address: spec.NewAddress("pool", name), Name: name, Type: spec.PoolTypeAt(at), Path: at,
+		Shared: at == sharedFolder || at == sharedGroup || at == cephPool,
+	}
+	if key := []byte("a2V5"); at == cephPool {
+		p.Ceph = &spec.Ceph{Monitors: []string{"mon.invalid"}, User: "novaplan", Key: spec.Secret{HMAC: key, Sealed: key}}
+	}
+	return p
+}
+
+// backupPool is the pool at sharedFolder, because backups need files.
+func (l layout) backupPool() spec.Address {
+	if l.share == sharedFolder {
+		return "pool.share"
+	}
+	return "pool.nfs"
+}
+
+func isFile(at string) bool { return hypervisor.TypeOf(at).Traits().Files }
+
+// injectPoolFault sometimes makes Ceph hang, for all hosts or for one, or breaks a call that only raw pools need.
+func (s *simulation) injectPoolFault() {
+	name, lasts := hostName(s.random.IntN(hostCount)), s.randomDuration(10*time.Second, 3*time.Minute)
+	switch n := s.random.IntN(150); {
+	case s.workload.layout == folders:
+	case n >= 135:
+		s.inject(sim.Fault{
+			Kind: pick(s, []sim.FaultKind{sim.Fail, sim.Drop, sim.Lose, sim.Late}), Host: name, After: lasts, Times: 1,
+			Method: pick(s, []string{"CopyVolume", "CopyVolume", "CreateVolume", "EnsurePool", "StartMark"}),
+		})
+	case !s.workload.layout.has(cephPool):
+	case n < 2:
+		s.count("Ceph hangs")
+		s.log("Ceph hangs for %s", lasts)
+		s.world.SetCephHung(cephPool, true)
+		s.schedule(lasts, func() { s.world.SetCephHung(cephPool, false) })
+	case n < 4:
+		s.cutFromCeph(name, lasts)
+	}
+}
+
+func (s *simulation) cutFromCeph(host string, d time.Duration) {
+	s.log("%s is cut off from Ceph for %s", host, d)
+	s.world.SetCephCut(host, true)
+	s.schedule(d, func() { s.world.SetCephCut(host, false) })
+}
+
+// liveTruth is the truth without the guests that Ceph's blocklist has made harmless.
+func (s *simulation) liveTruth() sim.Truth {
+	truth := s.world.Truth()
+	truth.Domains = slices.DeleteFunc(truth.Domains, func(d sim.DomainTruth) bool { return d.ShutOut })
+	return truth
+}
+
+var lvextend = regexp.MustCompile(`(?s)on (kvm\d).*lvextend -L (\d+)m (\S+)`)
+
+// extendVolumes does what a plan asks for a volume that is to grow in a volume group.
+func (s *simulation) extendVolumes(m planner.Message) {
+	st, advice := s.newestRecord(), strings.Join(m.Detail, "\n")
+	recorded, ok := st.Volumes.Get(string(m.Address))
+	if !ok || m.Code != planner.CodeUnsupported {
+		return
+	}
+	if asked := lvextend.FindStringSubmatch(advice); asked != nil && !busyOwners(st)[recorded.UUID] {
+		mib, _ := strconv.ParseInt(asked[2], 10, 64)
+		s.log("the operator extends %s on %s: %v", asked[3], asked[1], s.world.ExtendVolume(asked[1], asked[3], mib<<20))
+	}
+	for _, v := range s.workload.storage.volumes {
+		if v.address() == m.Address && strings.Contains(advice, "new size first") {
+			v.pool = s.workload.layout.addressOf(recorded.Pool.Path)
+		}
+	}
+}
+
+// checkLeaks checks that the record knows every disk in Ceph and in the volume groups. One whose creation had no
+// answer is exempt, because it may have come after its operation had cleaned up.
+func (s *simulation) checkLeaks() {
+	known := recordedFiles(s.newestRecord())
+	truth := s.world.Truth()
+	for _, d := range truth.Domains { // Some were given back.
+		for _, at := range d.Disks {
+			known[at] = known[at] || d.Stamp == nil
+		}
+	}
+	for _, d := range truth.Disks {
+		_, inDoubt := s.doubtful.Load(d.Path)
+		if !isFile(d.Path) && !known[d.Path] && !inDoubt && path.Ext(d.Path) != ".label" &&
+			!strings.HasPrefix(d.Name, "np-image") {
+			s.failf("I6: %s is left over", strings.TrimPrefix(fmt.Sprint(d.Host, ":", d.Path), ":"))
+		}
+	}
+}
+
+func recordedFiles(st state.State) map[string]bool {
+	known := map[string]bool{}
+	note := func(disks ...state.Disk) {
+		for _, d := range disks {
+			known[d.Path] = true
+		}
+	}
+	for _, in := range st.Instances.All() {
+		if note(in.Disks...); in.Kept != nil {
+			note(in.Kept.Disks...)
+		}
+	}
+	for _, v := range st.Volumes.All() {
+		known[v.Path] = true
+	}
+	for _, trash := range st.Trash.All() {
+		note(trash.Disks...)
+	}
+	for _, snapshot := range st.Snapshots.All() {
+		for _, p := range snapshot.AllParts() {
+			note(p.Disk)
+		}
+	}
+	for _, shelved := range st.Shelved.All() {
+		for _, image := range shelved.Images {
+			note(image.Disk)
+		}
+	}
+	return known
+}
