@@ -8,6 +8,8 @@ const planted = ""
 const (
 	// ActBeforeCommit begins an operation before its start is known to be committed to the record.
 	ActBeforeCommit = planted == "act_before_commit"
+	// ChangeThroughAnyHost creates and deletes the volumes of a shared volume group through the host that needs them.
+	ChangeThroughAnyHost = planted == "change_through_any_host"
 	// ComparePaths takes a file for unused unless a domain names it as a disk, by the very same path.
 	ComparePaths = planted == "compare_paths"
 	// DropGeneration accepts any existing domain of an instance as the one to be defined, regardless of its generation.
@@ -26,8 +28,12 @@ const (
 	PlaceBeforeRevoke = planted == "place_before_revoke"
 	// RollBackSnapshot takes the recorded files for a guest's disks, although an external snapshot has covered them.
 	RollBackSnapshot = planted == "roll_back_snapshot"
+	// SkipBlocklist gives a fenced host's disks in Ceph to others, although it may only be cut off.
+	SkipBlocklist = planted == "skip_blocklist"
 	// SkipReadBack takes a host for off, and so evacuates it, once its switch has accepted the command.
 	SkipReadBack = planted == "skip_read_back"
+	// SkipZeroing takes a logical volume that an interrupted attempt has left for filled.
+	SkipZeroing = planted == "skip_zeroing"
 	// TrustDeadline assumes that a host that doesn't answer before the deadline holds nothing.
 	TrustDeadline = planted == "trust_deadline"
 	// TrustLocalPool deletes a file of the trash by its path, and asks only the host on which it was given up.

@@ -70,6 +70,9 @@ func (s *simulation) applyParts(
 		applying.Wait()
 		parts = nil
 		for _, a := range attempts {
+			for i := 0; a.plan != nil && i < len(a.plan.Errors); i++ {
+				s.extendVolumes(a.plan.Errors[i])
+			}
 			switch {
 			case a.err != nil:
 				s.log("apply of stack %s on %s: %v", a.part.Stack, m.id, a.err)
@@ -94,7 +97,6 @@ func (s *simulation) heed(plan *planner.Plan) {
 		return
 	}
 	for _, m := range plan.Errors {
-		s.extendVolumes(m)
 		if m.Code == planner.CodeMovedTwice {
 			s.moveElements()
 		}

@@ -132,7 +132,10 @@ func (s *simulation) checkPriorities(since time.Time) {
 // bringBack ends a host's outage, and checks that it is taken back.
 func (s *simulation) bringBack(host string) {
 	s.log("%s is up", host)
-	s.mendHosts()
+	if s.mendHosts(); s.world.HostTruth(host).Blocked {
+		time.Sleep(time.Minute) // It must not be let in yet.
+		s.endShutOutGuests()
+	}
 	s.awaitChecking(func(st state.State) bool { return st.HostFencing(hostAddress(host)).Stage == state.HostUp })
 	s.checkHostsUp()
 }

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"context"
 	"fmt"
 	"path"
 	"regexp"
@@ -105,6 +106,16 @@ func (s *simulation) liveTruth() sim.Truth {
 	truth := s.world.Truth()
 	truth.Domains = slices.DeleteFunc(truth.Domains, func(d sim.DomainTruth) bool { return d.ShutOut })
 	return truth
+}
+
+// endShutOutGuests does what the manual asks when a blocklisted host is back: the operator ends its guests in Ceph.
+func (s *simulation) endShutOutGuests() {
+	for _, d := range s.world.Truth().Domains {
+		if d.ShutOut {
+			err := s.world.OpenDirect(d.Host).DestroyDomain(context.Background(), d.UUID)
+			s.log("the operator destroys %s on %s: %v", d.Name, d.Host, err)
+		}
+	}
 }
 
 var lvextend = regexp.MustCompile(`(?s)on (kvm\d).*lvextend -L (\d+)m (\S+)`)

@@ -283,6 +283,7 @@ func (s *simulation) healAndConverge() {
 		s.putDisksBack()
 		s.applyAndWait()
 		time.Sleep(time.Minute)
+		s.endShutOutGuests()
 		s.runHousekeeping()
 		s.check()
 	}

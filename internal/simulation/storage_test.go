@@ -73,7 +73,7 @@ func (w *workload) addStorage() {
 		{name: "data", of: db, wanted: true, size: 1024, pool: "pool.local"},
 		{name: "logs", of: db, wanted: true, size: 1024, pool: "pool.share"},
 		{name: "files", of: app, wanted: true, size: 1024, pool: "pool.share", image: "image.debian"},
-		{name: "system", of: boot, size: 4096, pool: "pool.share", image: "image.debian", boots: true},
+		{name: "system", of: boot, size: 1024, pool: "pool.share", image: "image.debian", boots: true},
 	}, backup: &spec.Backup{Interval: time.Hour, Keep: 2, Folder: "legacy"}}
 }
 

@@ -99,9 +99,9 @@ func (w *workload) spec() *spec.Spec {
 		Fleet: "default", Stack: "default", Moved: append([]spec.Moved(nil), w.moved...),
 		Pools: []spec.Pool{poolBlock("local", w.layout.local), poolBlock("share", w.layout.share)},
 		Flavors: []spec.Flavor{
-			{Address: "flavor.small", Name: "small", VCPUs: 1, RAM: 1024, Disk: 4096, MaxVCPUs: 2, MaxRAM: 4096},
-			{Address: "flavor.tall", Name: "tall", VCPUs: 2, RAM: 2048, Disk: 4096},
-			{Address: "flavor.medium", Name: "medium", VCPUs: 2, RAM: 4096, Disk: 8192},
+			{Address: "flavor.small", Name: "small", VCPUs: 1, RAM: 1024, Disk: 1024, MaxVCPUs: 2, MaxRAM: 4096},
+			{Address: "flavor.tall", Name: "tall", VCPUs: 2, RAM: 2048, Disk: 1024},
+			{Address: "flavor.medium", Name: "medium", VCPUs: 2, RAM: 4096, Disk: 2048},
 		},
 		Images: []spec.Image{
 			{Address: "image.debian", Name: "debian", Location: "/debian.qcow2", Format: "qcow2",

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -91,6 +92,9 @@ func EnsureVolume(
 	backend, at := backendOf(pool), Ref{Pool: pool, Name: want.Name}
 	if !want.Unique {
 		got, err := host.GetVolume(ctx, pool, want.Name)
+		if err == nil && mutant.SkipZeroing && !backend.Traits().Thin {
+			return got, nil
+		}
 		if err == nil {
 			return got, backend.Complete(ctx, host, at, want, got)
 		}

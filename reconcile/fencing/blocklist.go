@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/spec"
@@ -66,6 +67,9 @@ func cephVolumes(in *state.Instance) map[string][]string {
 // ShutOut fails unless a silent host can never again write to an instance's disks that have no lock. A host that is off
 // is blocklisted too if that is possible, in case its switch or its operator is wrong.
 func (f *Fencer) ShutOut(ctx context.Context, host spec.Address, in *state.Instance) error {
+	if mutant.SkipBlocklist {
+		return nil
+	}
 	st := f.state()
 	isOff, limit := st.IsPoweredOff(host), cephTimeout
 	if isOff {

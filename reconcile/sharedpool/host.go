@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -28,6 +29,9 @@ func (h host) Unwrap() hypervisor.Host { return h.Host }
 // change makes a call on this host, or for a guarded pool on its manager.
 func (h host) change(ctx context.Context, pool hypervisor.Pool, call func(context.Context, hypervisor.Host) error) error {
 	if !isGuarded(pool) && (pool.Type().Traits().Arbitrates || !guardedPools(h.guard.Record.State())[pool.Path]) {
+		return call(ctx, h.Host)
+	}
+	if mutant.ChangeThroughAnyHost {
 		return call(ctx, h.Host)
 	}
 	return h.guard.change(ctx, h.block, pool, call)

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bufio"
 	"bytes"
 	"io"
 	"sync"
@@ -13,6 +14,9 @@ const headSize = 1200
 
 // skipBeyond is the size in bytes above which an upload's content is skipped without testing how well it compresses.
 const skipBeyond = 1 << 20
+
+// streamChunk is how many bytes of a whole device go through a pipe at once.
+const streamChunk = 256 << 10
 
 // newContentReader reads a file of that size from the result of uploadBuffer.Finish, followed by zeros.
 func newContentReader(deflated []byte, size int64) io.Reader {
@@ -44,6 +48,9 @@ type uploadBuffer struct {
 
 // newUploadBuffer returns a buffer for size bytes of r. limit is how many compressed bytes it keeps.
 func newUploadBuffer(r io.Reader, size int64, limit int) *uploadBuffer {
+	if _, seeks := r.(io.Seeker); !seeks && size > 64*streamChunk {
+		r = bufio.NewReaderSize(io.LimitReader(r, size), streamChunk)
+	}
 	return &uploadBuffer{r: r, limit: limit, size: size}
 }
 

@@ -203,8 +203,9 @@ func (c *conn) DownloadVolume(
 	if err != nil {
 		return err
 	}
+	buffer := make([]byte, min(from.size/64+headSize, streamChunk))
 	return c.transfer(ctx, method, admitted.cut, from.size, progress, func(n int64) error {
-		_, err := io.CopyN(w, from, n)
+		_, err := io.CopyBuffer(w, io.LimitReader(from, n), buffer)
 		return err
 	})
 }
