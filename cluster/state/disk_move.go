@@ -199,7 +199,8 @@ func (st State) TrashesAtSource(op *Operation, in *Instance, d Disk) bool {
 	if in.IsLooseDrive(d) && !op.Kind.LeavesDisks() {
 		return op.Kind == Evacuate || st.HostMode(op.From) == spec.ModeFenced
 	}
-	return !op.Kind.FromDead() && in.Travels(d) && !d.Borrowed && (op.Keep > 0 || d.Found || d.IsVolume() ||
+	isStranded := st.Level >= LevelTeams && st.HostMode(op.From) == spec.ModeFenced // Nothing can be deleted there now.
+	return !op.Kind.FromDead() && in.Travels(d) && !d.Borrowed && (isStranded || op.Keep > 0 || d.Found || d.IsVolume() ||
 		!slices.ContainsFunc(in.Disks, func(c Disk) bool { return c.Role == "config" && in.Travels(c) }))
 }
 
