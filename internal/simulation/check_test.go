@@ -183,6 +183,9 @@ func (s *simulation) checkDisks(truth sim.Truth, before, after state.State) {
 		if was != in || in.Phase != state.Active || before.Busy(in.Address) != nil || after.Busy(in.Address) != nil {
 			continue
 		}
+		if in.IsVolumeBacked() && !slices.ContainsFunc(in.Disks, func(d state.Disk) bool { return d.Boots() }) {
+			s.failf("I2: %s lacks its boot volume", in.Address)
+		}
 		for _, d := range in.Disks {
 			where := s.locate(in.PoolOf(d), in.Host) + d.Path
 			if d.Role != string(hypervisor.DiskConfig) && !at[where] && !strings.Contains(d.Path, overlayPrefix) {

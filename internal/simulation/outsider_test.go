@@ -216,7 +216,7 @@ func (s *simulation) cloneDisk() {
 	st := s.newestRecord()
 	var files []clone
 	for _, in := range st.Instances.All() {
-		if s.isIdle(in) {
+		if s.isIdle(in) && len(in.BackedUpDisks()) > 0 {
 			files = append(files, clone{host: in.Host.Short(), file: in.BackedUpDisks()[0].Path})
 		}
 	}
