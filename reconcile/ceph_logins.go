@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"sync"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -40,6 +43,38 @@ func (h *connections) findCephLogin(ctx context.Context, pool string) (hyperviso
 		return hypervisor.CephLogin{}, fmt.Errorf("%w: the key of %s can't be unsealed: %v", failure, pool, err)
 	}
 	return hypervisor.CephLogin{Monitors: block.Monitors, User: block.User, Key: key}, nil
+}
+
+// installCephLogins gives the logins in force to the hosts with guests in a pool, once for each login. A host without
+// it could be observed only by a scan.
+func (c *Controller) installCephLogins(ctx context.Context) error {
+	st, seen := c.rec.State(), c.LastObservation()
+	var calls errgroup.Group
+	calls.SetLimit(c.opts.ParallelHosts)
+	for _, p := range st.Whole().Pools {
+		if p.Ceph == nil || seen == nil {
+			continue
+		}
+		login := fmt.Sprint(p.Ceph.Monitors, p.Ceph.User, p.Ceph.Key.HMAC)
+		for _, address := range knownHosts(st) {
+			o, at := seen.Hosts[address], hostPool{address, disk.HostPool(state.NewPool(p))}
+			if has, _ := c.hosts.installedLogins.Load(at); has == login || o == nil || !o.Claimed ||
+				!o.UsesPool(p.Path) || o.PoolProblem(p.Path) != nil || st.HostMode(address) == spec.ModeFenced {
+				continue
+			}
+			calls.Go(func() error {
+				h, err := c.openClaimedHost(ctx, st, address)
+				if err == nil {
+					_, err = h.EnsurePool(ctx, at.pool)
+				}
+				if err == nil {
+					c.hosts.installedLogins.Store(at, login)
+				}
+				return err
+			})
+		}
+	}
+	return calls.Wait()
 }
 
 // pastLogins remembers the ceph blocks of the kept revisions, so that each revision is decoded only once.

@@ -18,10 +18,11 @@ import (
 
 // connections keeps one open connection for each host and set of connection parameters. It implements operation.Hosts.
 type connections struct {
-	rec        Record
-	drv        hypervisor.Driver
-	unseal     func(spec.Secret) (string, error)
-	pastLogins pastLogins
+	rec             Record
+	drv             hypervisor.Driver
+	unseal          func(spec.Secret) (string, error)
+	pastLogins      pastLogins
+	installedLogins sync.Map // by hostPool; see installCephLogins
 
 	guard *sharedpool.Guard
 

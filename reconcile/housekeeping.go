@@ -25,6 +25,7 @@ func (c *Controller) Housekeeping(ctx context.Context) error {
 		return err
 	}
 	err = errors.Join(err, c.tendBlocklists(ctx))
+	err = errors.Join(err, c.installCephLogins(ctx))
 	// The next calls read the trash, so they come before it is emptied.
 	noted := errors.Join(c.identifyOlderTrash(ctx), c.recordImageUse(ctx))
 	labels := c.syncLabels(ctx)

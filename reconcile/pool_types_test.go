@@ -28,12 +28,12 @@ func (l *lab) wantCephKey(key string) {
 	}}
 }
 
-// loginSpy is a driver for one host. It notes the key that the last observation had.
+// loginSpy is a driver for one host. It notes the last keys by pool.
 type loginSpy struct {
 	hypervisor.Host
-	driver   hypervisor.Driver
-	target   hypervisor.Target
-	observed sync.Map
+	driver              hypervisor.Driver
+	target              hypervisor.Target
+	observed, installed sync.Map
 }
 
 func (s *loginSpy) Open(ctx context.Context, t hypervisor.Target) (_ hypervisor.Host, err error) {
@@ -49,6 +49,12 @@ func (s *loginSpy) PeekPool(ctx context.Context, p hypervisor.Pool) (hypervisor.
 	login, _ := s.target.Ceph(ctx, p.Path)
 	s.observed.Store(p.Path, login.Key)
 	return observe.PeekPool(ctx, s.Host, p)
+}
+
+func (s *loginSpy) EnsurePool(ctx context.Context, p hypervisor.Pool) (hypervisor.PoolInfo, error) {
+	login, _ := s.target.Ceph(ctx, p.Path)
+	s.installed.Store(p.Path, login.Key)
+	return s.Host.EnsurePool(ctx, p)
 }
 
 func TestCephLoginsFollowTheSpec(t *testing.T) {
@@ -77,6 +83,10 @@ func TestCephLoginsFollowTheSpec(t *testing.T) {
 		}
 		wantKey("old")
 		l.apply()
+		l.passDays(1)
+		if key, _ := spy.installed.Load("rbd:vms"); key != "new" {
+			t.Errorf("the host has the key %q", key)
+		}
 		l.spec.Pools, l.spec.Instances = nil, nil
 		l.apply()
 		wantKey("new")

@@ -2,6 +2,8 @@ package observed
 
 import (
 	"fmt"
+	"path"
+	"slices"
 	"strings"
 )
 
@@ -53,4 +55,11 @@ func (h *Host) PoolProblem(path string) *IdlePool {
 		}
 	}
 	return nil
+}
+
+// UsesPool reports whether a domain of the host has a disk in the pool with a path.
+func (h *Host) UsesPool(pool string) bool {
+	return slices.ContainsFunc(h.Domains, func(d Domain) bool {
+		return slices.ContainsFunc(d.Disks, func(disk string) bool { return path.Dir(disk) == pool })
+	})
 }

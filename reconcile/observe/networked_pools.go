@@ -98,6 +98,9 @@ func (s *observedPool) noteFailure(err error, v *visit) error {
 // the fleet's disks as far as these are large enough for it, and the rest of the cluster's as other data.
 func (ob Observer) readNetworkedSize(ctx context.Context, s sharedView) error {
 	info, err := PeekPool(hypervisor.WithMaxAge(ctx, ob.FullRound), s.conn, s.port())
+	if err == nil && info.Available <= info.Capacity/20 { // Old figures must not keep a pool closed.
+		info, err = PeekPool(ctx, s.conn, s.port())
+	}
 	if err != nil {
 		return s.noteFailure(err, s.visit)
 	}
@@ -165,9 +168,7 @@ func (ob Observer) measureNetworkedPool(ctx context.Context, p *spec.Pool, all [
 
 // isReady reports whether a host can probably tell a pool's size without a scan, because it uses the pool.
 func (s sharedView) isReady() bool {
-	return s.info.Capacity > 0 || slices.ContainsFunc(s.seen.Domains, func(d planner.Domain) bool {
-		return slices.ContainsFunc(d.Disks, func(disk string) bool { return path.Dir(disk) == s.pool.Path })
-	})
+	return s.info.Capacity > 0 || s.seen.UsesPool(s.pool.Path)
 }
 
 // listNetworked reads a pool's size and its cached images, and in the background finds the disks that are gone.

@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 
@@ -42,8 +43,9 @@ func RefuseGrowth(given *input.Given, out *draft.Draft, g Growth) bool {
 	case path.Dir(g.Path) != g.Pool.Path:
 		m.Detail = []string{"Apply the new size first, and the new pool afterwards."}
 	case g.Pool.Shared:
+		manager := cmp.Or(given.State.ManagerOf(g.Pool.Path).Host, g.Host)
 		m.Detail = []string{
-			fmt.Sprintf("While no operation is running, run on %s:", given.HostName(g.Host)), extend,
+			fmt.Sprintf("While no operation is running, run on %s:", given.HostName(manager)), extend,
 			"Then run this on every other host of the pool, and apply again:", "  lvchange --refresh " + g.Path,
 		}
 	default:
