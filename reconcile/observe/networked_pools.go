@@ -84,13 +84,15 @@ func (ob Observer) awaitSign(ctx context.Context, v *visit, pool hypervisor.Pool
 
 // noteFailure marks a networked pool as unusable on a host. It returns err if the host itself doesn't respond.
 func (s *observedPool) noteFailure(err error, v *visit) error {
-	fault := hypervisor.PoolFault(err.Error())
 	if refusal, ok := errors.AsType[*hypervisor.PoolError](err); ok {
-		fault = refusal.Fault
-	} else if isUnresponsive(err) {
+		*s = faultyPool(s.pool, refusal.Fault, v.advice)
+		return nil
+	}
+	if isUnresponsive(err) {
 		return err
 	}
-	*s = faultyPool(s.pool, fault, v.advice)
+	*s = faultyPool(s.pool, hypervisor.PoolBroken, v.advice)
+	s.idle.Cure += " (" + err.Error() + ")"
 	return nil
 }
 

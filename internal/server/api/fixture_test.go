@@ -196,9 +196,12 @@ func (h *fixture) plan(s *wire.Spec) *wire.Plan {
 // apply applies to the end.
 func (h *fixture) apply(c *client.Client, s *wire.Spec, request string) *wire.Result {
 	h.t.Helper()
-	p := h.plan(s)
+	p, err := h.as(state.Operator).Plan(h.t.Context(), wire.PlanRequest{Spec: s})
+	if err != nil {
+		h.t.Fatal(err)
+	}
 	var result *wire.Result
-	err := c.Apply(h.t.Context(), wire.ApplyRequest{Spec: s, Base: p.Base, Digest: p.Digest, Request: request,
+	err = c.Apply(h.t.Context(), wire.ApplyRequest{Spec: s, Base: p.Base, Digest: p.Digest, Request: request,
 		By: "somebody else"}, func(e wire.Event) error {
 		result = e.Result
 		return nil
