@@ -8,7 +8,9 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Ceph adds a line for each pool whose ceph block is edited, with what that means for its guests.
@@ -38,10 +40,32 @@ func Ceph(given *input.Given, out *draft.Draft) {
 		if !bytes.Equal(was.Key.HMAC, is.Key.HMAC) {
 			show("key", "(sensitive)", "changed or sealed anew", "running guests keep the key that they started with")
 		}
+		if len(ch.Attributes) > 0 {
+			refuseUnusableLogin(given, out, p)
+		}
 		show("replicas", fmt.Sprint(max(1, was.Replicas)), fmt.Sprint(max(1, is.Replicas)),
 			"replicas only changes how space is counted")
 		if len(ch.Attributes) > 0 {
 			out.AddChange(ch)
 		}
+	}
+}
+
+// refuseUnusableLogin blocks an edited login that fails on every host that answers. It would replace the hosts' login,
+// and no guest of the pool could start.
+func refuseUnusableLogin(given *input.Given, out *draft.Draft, p *spec.Pool) {
+	var problem *observed.IdlePool
+	for i := range given.Spec.Hosts {
+		if h := given.Observed.Hosts[given.Spec.Hosts[i].Address]; h != nil && h.Reachable {
+			if problem = h.PoolProblem(p.Path); problem == nil {
+				return
+			}
+		}
+	}
+	if problem != nil {
+		out.Fail(plan.Message{Code: plan.CodePoolIdle, Address: p.Address, Source: p.Source, Blocks: true,
+			Summary: fmt.Sprintf("the new login of %s works on no host: %s", p.Address, problem.Why),
+			Detail:  []string{"Correct the ceph block, or take the edit back until Ceph accepts it."},
+		})
 	}
 }

@@ -47,7 +47,8 @@ func (h Host) mendCeph(pool string, fault hypervisor.PoolFault) string {
 		return "put the pool's block back, with its ceph block"
 	case hypervisor.PoolCephLogin, hypervisor.PoolUnwritable, hypervisor.PoolClosedToQEMU:
 		return "compare user and key in the ceph block with `ceph auth ls`; the user needs the caps " +
-			"mon 'profile rbd' osd 'profile rbd pool=" + pool + "', and `ceph osd blocklist ls` must not have the host"
+			`mon 'profile rbd, allow command "osd blocklist"' osd 'profile rbd pool=` + pool +
+			"', and `ceph osd blocklist ls` must not have the host"
 	case hypervisor.PoolCephNoPool:
 		return fmt.Sprintf("correct pool in the ceph block, or: ceph osd pool create %[1]s && rbd pool init %[1]s", pool)
 	case hypervisor.PoolSizeless:
