@@ -225,7 +225,8 @@ var attributeEdits = map[string]attributeEdit{
 	"aggregate.disk_allocation_ratio":  add("aggregate", `disk_allocation_ratio = 1`).but(later),
 
 	"pool.name":              add("pool", `name = "other"`).but(people),
-	"pool.type":              add("pool", `type = "dir"`).but("there is one type"),
+	"pool.type":              toVolumeGroup,
+	"pool.volume_group":      toVolumeGroup,
 	"pool.path":              swap(`path = "/p"`, `path = "/q"`),
 	"pool.shared":            add("pool", `shared = true`),
 	"pool.cache":             add("pool", `cache = "none"`).but("used when a guest is next defined"),
@@ -421,7 +422,8 @@ func TestNothingWrittenIsIgnored(t *testing.T) {
 		t.Fatalf("only %d attributes found", len(attributes))
 	}
 	for _, name := range attributes {
-		if testedSeparately.MatchString(name) {
+		// The script pool_ceph edits the ceph block.
+		if testedSeparately.MatchString(name) || strings.HasPrefix(name, "pool.ceph.") {
 			continue
 		}
 		e, ok := attributeEdits[name]
@@ -443,6 +445,8 @@ func TestNothingWrittenIsIgnored(t *testing.T) {
 		})
 	}
 }
+
+var toVolumeGroup = swap(`path = "/p"`, "type = \"logical\"\nvolume_group = \"vg0\"")
 
 func summaries(p *Plan) (text string) {
 	for _, m := range p.Warnings {

@@ -127,13 +127,32 @@ const steps = {
     await server.run('unfence', 'kvm2', '-auto-approve', '-timeout', '0');
     await ann.sees(/returning|takes instances/, '.tag');
   },
+
+  async 'a hanging Ceph is the problem of a pool'() {
+    server.spec = `${server.spec.replace('flavor = flavor.small', '$&\n pool = pool.vms')}
+      pool "ceph" {
+        type = "rbd"
+        ceph {
+          pool     = "vms"
+          monitors = ["127.0.0.1"]
+          user     = "novaplan"
+          key      = "AAAA"
+        }
+      }`;
+    await exported('host_unusable_pools{host="kvm1"} 0');
+    await server.run('-chdir=spec', 'apply', '-auto-approve');
+    await ann.visit('#/host/kvm1');
+    await ann.sees('Pool rbd:vms isn’t usable');
+    await exported('host_unusable_pools{host="kvm1"} 1');
+  },
 };
 
 test('maintenance', async (t) => {
   const browser = await launch(t);
   server = await Server.create(t);
-  server.configure();
-  await server.start({ NOVAPLAN_SIM_FAULTS: 'switch kvm3 lies' });
+  await server.run('server', 'key', '-out', 'secrets.key');
+  server.configure('secrets_key = "secrets.key"');
+  await server.start({ NOVAPLAN_SIM_FAULTS: 'switch kvm3 lies; ceph rbd:vms hang' });
   token = await server.token('ann', 'viewer');
   ann = await User.open(browser, server);
   await ann.visit('#/');
