@@ -5,7 +5,9 @@ import (
 	"crypto/rand"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -257,7 +259,9 @@ func (l *lab) checkInvariants() {
 		}
 	}
 	for _, s := range st.Snapshots.All() {
-		used[l.poolPrefix(s.Pool.Shared, s.Host)+s.Disk.Path] = true
+		for _, p := range s.AllParts() {
+			used[l.poolPrefix(p.Pool.Shared, s.Host)+p.Disk.Path] = true
+		}
 	}
 	for _, v := range st.Volumes.All() {
 		used[l.poolPrefix(v.Pool.Shared, v.Host)+v.Path] = true
@@ -266,6 +270,11 @@ func (l *lab) checkInvariants() {
 		for _, file := range d.Disks { // disks of unmanaged domains
 			used[file] = used[file] || d.Stamp == nil
 			used[d.Host+":"+file] = used[d.Host+":"+file] || d.Stamp == nil
+		}
+	}
+	for _, file := range slices.Collect(maps.Keys(used)) {
+		if volume, name, ok := state.CutSnapshot(file); ok { // Its label is named like that of a copy.
+			used[path.Dir(volume)+"/"+name+".qcow2"] = true
 		}
 	}
 	for _, d := range truth.Disks {

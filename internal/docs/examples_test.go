@@ -33,6 +33,8 @@ var proofs = map[string][]string{
 	"rescue":         {"rescue on kvm1 done", "unrescue on kvm1 done"},
 	"resize":         {"vcpus 1 -> 2", "resize on kvm1 done"},
 	"resize-revert":  {"revert on kvm1 done", "confirm on kvm1 done"},
+	"snapshot-guest": {"of all disks of instance.web", "from snapshot.before_upgrade"},
+	"volume-clone":   {"a full copy of volume.data", "a full copy of snapshot.monday"},
 	"resize-running": {"while it runs", "hot resize on kvm1 done"},
 	"security-group": {"ingress tcp/80 ", "ingress tcp/443 closed -> open"},
 	"shelve":         {"shelve on kvm1 done", "unshelve on kvm1 done"},

@@ -349,6 +349,14 @@ func copyScenarios() []killScenario {
 		{name: "restore-snapshot", sequence: "backup rebuild", sample: "define",
 			prepare: after(has(made), runs(snapshot...), marks, works, goesBack("root"))(
 				"restore", "-snapshot", "before", trialDB)},
+		{name: "snapshot-guest", sequence: "disks snapshot",
+			prepare: after(has(made), marks)("snapshot", "-all-disks", "-name", "before", trialDB),
+			then: func(k *trial) {
+				for _, disk := range []string{"root", "data"} { // The guest may have worked before a second attempt.
+					k.approve(disk, k.marked[disk], k.newest[disk])
+				}
+				inTurn(runs("restore", "-snapshot", "before", trialDB), compares)(k)
+			}},
 		{name: "restore-elsewhere", sequence: "restore migrate", then: unfences,
 			prepare: after(backedUp(made), fences, applies, goesBack("root", "data"))(restore...)},
 		{name: "revert-restore", sequence: "rebuilt revert", from: "define",
@@ -365,6 +373,7 @@ func volumeScenarios() []killScenario {
 	detaches := inTurn(has(made), turns("running", "stopped"), applies, changes(guestFile, attachment, "# attach"))
 	attaches := changes(guestFile, "# attach", attachment)
 	deletes := inTurn(detaches, applies, removes(volumeFile))
+	takes := runs("snapshot", "-name", "old", "volume.data")
 	redeclares := func(k *trial) { k.write(volumeFile, trialVolume) }
 	return []killScenario{
 		{name: "volume-create", sequence: "create-volume", then: inTurn(attaches, applies, works),
@@ -373,6 +382,15 @@ func volumeScenarios() []killScenario {
 		{name: "volume-import", sequence: "from-image create-volume", then: inTurn(attaches, applies, works),
 			prepare: after(has(made, attachment, "# attach"), approves("data", fromImage),
 				changes(volumeFile, "pool.local", "pool.shared\n  image = image.os"))("apply")},
+		{name: "volume-copy", sequence: "from-snapshot create-volume",
+			prepare: after(detaches, applies, takes, func(k *trial) {
+				k.write("copy.np.hcl", "volume \"copy\" {\nsize = \"4MiB\"\npool = pool.shared\nsnapshot = snapshot.old\n}\n")
+				k.approve("copy", k.newest["data"])
+			})("apply")},
+		{name: "volume-restore", sequence: "restore-volume",
+			prepare: after(has(made), takes, marks, works, turns("running", "stopped"), applies,
+				changes(guestFile, attachment, "# attach"), applies, goesBack("data"))(
+				"restore", "-snapshot", "old", "volume.data")},
 		{name: "volume-grow", sequence: "grow-volume", sample: "grow",
 			prepare: after(has(made), changes(volumeFile, "4MiB", "8MiB"))("apply")},
 		{name: "volume-attach", sequence: "attach", sample: "define",

@@ -44,7 +44,7 @@ func fillFromSnapshot(ctx context.Context, r *Runner) error {
 		return fmt.Errorf("%w: %s is gone", ErrInvalid, s.Address)
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
-	case p.Of.Bytes > v.Bytes:
+	case !p.Of.Fits(v.Bytes):
 		return volumeTooSmall(v, s.Address, p.Of.Bytes)
 	}
 	at := disk.At(r.op.To, v.Pool, disk.MovedName(v.UUID, hypervisor.DiskVolume, 0, newToken(), v.Format))

@@ -40,6 +40,7 @@ func testPools(t *testing.T, s *suite) {
 				t.Run("Clone", p.checkClone)
 			}
 			t.Run("Guest", p.checkGuest)
+			t.Run("Snapshots", p.checkSnapshots)
 			t.Run("MoveInAndOut", p.checkMoves)
 			t.Run("Migrate", p.checkMigration)
 		})

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"encoding/xml"
 	"errors"
-	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
 // libvirt can't take or delete a snapshot in Ceph, but QEMU can, through its monitor.
@@ -28,7 +28,7 @@ func (h *host) SnapshotDisks(
 	for _, d := range disks {
 		paths = append(paths, d.Path)
 	}
-	// APART id, paths...
+	ctx = h.apartIfOnCeph(ctx, id, paths...)
 	err = h.withOpenDisks(ctx, "snapshot", id, paths, func(dom golibvirt.Domain, open []openDisk) (err error) {
 		var copies []backupCopy
 		names := map[string]string{}
@@ -42,6 +42,9 @@ func (h *host) SnapshotDisks(
 		quiesced, err = h.whileQuiesced(ctx, dom, func() error { return h.beginSnapshots(ctx, dom, names, copies) })
 		if err != nil || len(copies) == 0 {
 			return err
+		}
+		for _, c := range copies {
+			h.keepSparse(ctx, dom, c.Path, c.to)
 		}
 		return h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) { return pollBackup(rpc, dom, progress) })
 	})
@@ -80,7 +83,7 @@ func (h *host) SnapshotVolume(ctx context.Context, id, snapshot string) error {
 // DeleteSnapshot implements hypervisor.Snapshots. The copier writes no data, so a guest may have the volume meanwhile.
 func (h *host) DeleteSnapshot(ctx context.Context, snapshot string) error {
 	volume, name, _ := strings.Cut(snapshot, "@")
-	err := h.withMonitor(ctx, uuid.New(), volume, func(m monitor) error {
+	err := h.withMonitor(ctx, h.helperID(), volume, func(m monitor) error {
 		nodes, err := m.listNodes()
 		node := nodes[domainxml.CopierDisk(0)]
 		if err != nil || !slices.Contains(node.Image.Snapshots, nodeSnapshot{name}) {
@@ -99,7 +102,7 @@ func (h *host) DeleteSnapshot(ctx context.Context, snapshot string) error {
 
 // withMonitor calls fn with the monitor of a copier that has a volume.
 func (h *host) withMonitor(ctx context.Context, id uuid.UUID, volume string, fn func(monitor) error) error {
-	// APART id.String(), volume
+	ctx = h.apartIfOnCeph(ctx, id.String(), volume)
 	return h.withCopier(ctx, id, []domainxml.CopierSource{{Path: volume, Format: "raw"}}, func(dom golibvirt.Domain) error {
 		_, err := queryPatiently(ctx, h, func(rpc *golibvirt.Libvirt) (struct{}, error) {
 			return struct{}{}, fn(monitor{rpc, dom})
@@ -114,24 +117,10 @@ type monitor struct {
 	dom golibvirt.Domain
 }
 
-// execute runs a command. libvirt passes QEMU's refusal on as an answer.
 func (m monitor) execute(command string, arguments map[string]any, result any) error {
 	request, _ := json.Marshal(map[string]any{"execute": command, "arguments": arguments}) // Texts always encode.
-	text, err := m.rpc.QEMUDomainMonitorCommand(m.dom, string(request), 0)
-	if err != nil {
-		return err
-	}
-	answer := struct {
-		Return any
-		Error  *struct{ Desc string }
-	}{Return: result}
-	if err := json.Unmarshal([]byte(text), &answer); err != nil {
-		return fmt.Errorf("QEMU's answer to %s: %w", command, err)
-	}
-	if answer.Error != nil {
-		return fmt.Errorf("%w: QEMU: %s", hypervisor.ErrRefused, answer.Error.Desc)
-	}
-	return nil
+	send := func(text string) (string, error) { return m.rpc.QEMUDomainMonitorCommand(m.dom, text, 0) }
+	return storagexml.Monitor(send).Execute(string(request), result)
 }
 
 // blockNode is the topmost node of a disk in QEMU.

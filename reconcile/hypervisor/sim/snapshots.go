@@ -66,7 +66,7 @@ func (c *conn) takeSnapshots(ctx context.Context, method string, disks []hypervi
 			case d.InstantName() == "" && !isDevicePath(d.To):
 				others = append(others, data)
 			case d.InstantName() == "" || t.w.findFile(c.host, d.To).volume != nil:
-				return nil, fmt.Errorf("%w: %s is neither a file nor a new snapshot", hypervisor.ErrRefused, d.To)
+				return nil, fmt.Errorf("%w: %s is neither a file nor a new snapshot", hypervisor.ErrAborted, d.To)
 			default:
 				f, name := t.w.findFile(c.host, d.Path), path.Base(d.To)
 				f.pool.volumes[name] = &volume{

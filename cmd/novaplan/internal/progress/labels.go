@@ -62,7 +62,7 @@ func (l Labels) action(o *wire.Operation) string {
 		return text + " " + o.Image
 	case o.Instance == "" && o.Volume == "":
 		return text
-	case o.From != "" && o.To != "":
+	case o.From != "" && o.To != "" && o.Action != string(state.RestoreVolume):
 		return text + " " + l.host(o.From) + " -> " + l.host(o.To)
 	case o.To != "":
 		return text + " on " + l.host(o.To)

@@ -96,7 +96,8 @@ func signOf(c *wire.Change) sign {
 // OperationName returns the name under which users know an operation, such as "live migrate" or "restore".
 func OperationName(kind, action string) string {
 	switch {
-	case kind == "keeping", kind == "from-image", kind == string(state.Rebuilt):
+	case kind == "keeping", kind == "from-image", kind == string(state.Rebuilt), kind == string(state.OfDisks),
+		kind == string(state.FromSnapshot):
 		return action
 	case kind == "evacuate", kind == "rebuild", kind == "undelete", kind == "unshelve",
 		action == string(state.TendBackups):

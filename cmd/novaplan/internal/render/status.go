@@ -353,11 +353,13 @@ func trashSection(s *wire.Status, o Options) string {
 
 // trashOwners counts the owners of the disks in the trash. An instance with several entries counts once.
 func trashOwners(s *wire.Status) string {
-	of, instances := map[string]int{}, map[string]bool{}
+	volumes, snapshots, instances := 0, map[string]bool{}, map[string]bool{}
 	for i := range s.Trash {
 		switch address := s.Trash[i].Instance; kindOf(address) {
-		case "snapshot", "volume":
-			of[kindOf(address)]++
+		case "snapshot": // It has an entry for each disk.
+			snapshots[address] = true
+		case "volume":
+			volumes++
 		default:
 			instances[address] = true
 		}
@@ -366,11 +368,11 @@ func trashOwners(s *wire.Status) string {
 	if n := len(instances); n > 0 {
 		parts = append(parts, "disks of "+Count(n, "instance"))
 	}
-	if n := of["snapshot"]; n > 0 {
+	if n := len(snapshots); n > 0 {
 		parts = append(parts, Count(n, "discarded snapshot"))
 	}
-	if n := of["volume"]; n > 0 {
-		parts = append(parts, Count(n, "volume"))
+	if volumes > 0 {
+		parts = append(parts, Count(volumes, "volume"))
 	}
 	return strings.Join(parts, " and ")
 }
