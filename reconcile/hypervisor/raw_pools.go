@@ -26,7 +26,9 @@ type CephLogin struct {
 //   - Every volume is raw, whatever its guest has written, and has no BackingPath. Its FileBytes are its Bytes.
 //   - In a Ceph pool, CreateVolume with a BackingPath in that pool makes a clone, and then grows it. After ErrUnknown
 //     the clone may still have the size of its parent. DeleteVolume returns ErrState while clones or snapshots need the
-//     volume.
+//     volume. All attempts to clone onto one name must go through one host: a late one through another host would
+//     delete the volume. While Ceph is slow, a listing may lack a volume that the host has never seen, so only
+//     GetVolume proves that one is absent.
 //   - In a volume group, CreateVolume rounds the size up to whole extents and leaves whatever these held before, so
 //     CopyVolume or a complete copy must follow. It takes no BackingPath. ResizeVolume returns ErrUnsupported unless
 //     the volume is large enough.

@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -37,6 +38,7 @@ type cephPool struct {
 	scannedAt atomic.Pointer[time.Time] // at first, when the pool was first used
 	lastScan  atomic.Pointer[cephScanned]
 	lastLook  atomic.Pointer[cephLook]
+	expected  sync.Map // the set of names that the next listing must have, or prove to be gone
 }
 
 // cephScanned is a scan that has succeeded.
@@ -226,6 +228,45 @@ func (v cephView) scan(ctx context.Context) (time.Duration, error) {
 	}
 }
 
+// scanNames scans the pool for a listing. A scan omits the images that time out, so after one that took that long, Ceph
+// must confirm each disappearance.
+func (v cephView) scanNames(ctx context.Context) ([]string, error) {
+	expect := func(names []string) {
+		for _, name := range names {
+			if !strings.HasPrefix(name, privateBase) { // listNames may hide it later.
+				v.expected.Store(name, nil)
+			}
+		}
+	}
+	names, _ := v.listNames(ctx) // The scan mends or explains a failure.
+	expect(names)
+	took, err := v.scan(ctx)
+	if err == nil {
+		names, err = v.listNames(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for key := range v.expected.Range {
+		if _, listed := slices.BinarySearch(names, key.(string)); !listed {
+			if err := v.confirmAbsent(ctx, key.(string), took); err != nil {
+				return nil, err
+			}
+			v.expected.Delete(key)
+		}
+	}
+	expect(names)
+	return names, nil
+}
+
+// confirmAbsent fails if an image that libvirt doesn't list after a scan may have timed out in that or a later one.
+func (v cephView) confirmAbsent(ctx context.Context, name string, took time.Duration) error {
+	if max(took, v.lastScan.Load().took) >= cephPatience && !v.isAbsent(ctx, name) {
+		return cephSilence(readCall, "a scan may have missed "+name)
+	}
+	return nil
+}
+
 // explainStart explains why a pool can't be defined, started or scanned.
 func (v cephView) explainStart(err error) error {
 	switch {
@@ -324,7 +365,8 @@ func (v cephView) measure(ctx context.Context) (hypervisor.PoolInfo, error) {
 	if _, err := v.scan(ctx); err != nil {
 		return info, err
 	}
-	return askCeph(ctx, v.cephPool, cephLookup, read)
+	info, err = askCeph(ctx, v.cephPool, cephLookup, read)
+	return info, v.explainStart(err)
 }
 
 func (h *host) ensureCephPool(ctx context.Context, pool hypervisor.Pool) (info hypervisor.PoolInfo, err error) {

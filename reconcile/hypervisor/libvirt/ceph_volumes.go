@@ -78,10 +78,8 @@ func (v cephView) find(ctx context.Context, name string) (none hypervisor.Volume
 			if tries == 2 {
 				return none, cephFault(hypervisor.PoolBroken, err)
 			}
-		case took >= cephPatience && !v.isAbsent(ctx, name): // A scan omits the images that time out.
-			return none, cephSilence(readCall, "a scan may have missed "+name)
 		default:
-			return none, err
+			return none, cmp.Or(v.confirmAbsent(ctx, name, took), err)
 		}
 	}
 }
@@ -141,12 +139,14 @@ func (h *host) selectCephVolumes(
 	ctx context.Context, pool hypervisor.Pool, selected hypervisor.Selection,
 ) ([]hypervisor.Volume, error) {
 	volumes, err := readCeph(ctx, h, pool, func(v cephView, ctx context.Context) ([]hypervisor.Volume, error) {
-		if !v.isTemporary() {
-			if _, err := v.scan(ctx); err != nil {
-				return nil, err
-			}
+		if v.isTemporary() {
+			return v.list(ctx, selected)
 		}
-		return v.list(ctx, selected)
+		names, err := v.scanNames(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return v.describe(ctx, names, selected)
 	})
 	return volumes, h.failRead("list volumes of "+pool.Path, err)
 }
