@@ -8,6 +8,7 @@ import (
 	"path"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
+	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
@@ -15,16 +16,26 @@ import (
 
 // libvirt has no streams for Ceph, so data passes through a file on the host, Options.StagingBytes at a time.
 
-// inParts calls fn for each part of a volume's first size bytes, with a raw file for it. Both are whole sectors long.
-func (s staging) inParts(
-	ctx context.Context, volume string, size int64,
-	fn func(part, file domainxml.CopierSource, ref golibvirt.StorageVol, bytes int64) error,
+// stagedPart is a part of a volume, and a raw file for it. Both are whole sectors long.
+type stagedPart struct {
+	staging
+	part, file domainxml.CopierSource
+	ref        golibvirt.StorageVol // of the file
+	bytes      int64                // without the padding
+}
+
+// inParts calls fn for each part of a volume's first size bytes. Each has its own staging, because a transfer may
+// outlast a temporary pool.
+func (h *host) inParts(
+	ctx context.Context, copier func() uuid.UUID, volume string, size int64, fn func(stagedPart) error,
 ) (err error) {
-	for offset := int64(0); offset < size && err == nil; offset += s.h.opts.StagingBytes {
-		bytes := min(s.h.opts.StagingBytes, size-offset)
+	for offset := int64(0); offset < size && err == nil; offset += h.opts.StagingBytes {
+		bytes := min(h.opts.StagingBytes, size-offset)
 		part := domainxml.CopierSource{Path: volume, Offset: offset, Length: wholeSectors(bytes)}
-		err = s.withFile(ctx, "raw", part.Length, func(file domainxml.CopierSource, ref golibvirt.StorageVol) error {
-			return fn(part, file, ref, bytes)
+		err = h.withStaging(ctx, copier(), func(s staging) error {
+			return s.withFile(ctx, "raw", part.Length, func(file domainxml.CopierSource, ref golibvirt.StorageVol) error {
+				return fn(stagedPart{s, part, file, ref, bytes})
+			})
 		})
 	}
 	return err
@@ -49,17 +60,15 @@ func (h *host) uploadToCeph(
 	}
 	var streamErr error // It is explained already, and may be that of r.
 	volume := path.Join(pool.Path, name)
-	err = h.withStaging(ctx, copierID(volume), func(s staging) error {
-		return s.inParts(ctx, volume, size, func(part, file domainxml.CopierSource, ref golibvirt.StorageVol, n int64) error {
-			source := newStreamReader(r, n, progressFrom(part.Offset, progress))
-			if streamErr = h.uploadRef(ctx, action, hypervisor.Pool{Path: stagingDir}, ref, source); streamErr != nil {
-				return streamErr
-			}
-			return h.copyByMirror(ctx, s.id, file, part, part.Length, nil)
-		})
+	err = h.inParts(ctx, func() uuid.UUID { return copierID(volume) }, volume, size, func(p stagedPart) error {
+		source := newStreamReader(r, p.bytes, progressFrom(p.part.Offset, progress))
+		if streamErr = h.uploadRef(ctx, action, hypervisor.Pool{Path: stagingDir}, p.ref, source); streamErr != nil {
+			return streamErr
+		}
+		return h.copyByMirror(ctx, p.id, p.file, p.part, p.part.Length, nil)
 	})
 	if streamErr != nil {
-		return streamErr
+		return err
 	}
 	return h.failChange(action, err)
 }
@@ -74,19 +83,16 @@ func (h *host) downloadFromCeph(
 		if err != nil {
 			return volume, err
 		}
-		return volume, h.withStaging(ctx, h.helperID(), func(s staging) error {
-			return s.inParts(ctx, volume.Path, min(limit, volume.Bytes),
-				func(part, file domainxml.CopierSource, ref golibvirt.StorageVol, n int64) error {
-					if err := s.fill(ctx, part, file, part.Length, nil); err != nil {
-						return err
-					}
-					streamErr = h.downloadRef(ctx, action, ref, newStreamWriter(w, progressFrom(part.Offset, progress)), n)
-					return streamErr
-				})
+		return volume, h.inParts(ctx, h.helperID, volume.Path, min(limit, volume.Bytes), func(p stagedPart) error {
+			if err := p.fill(ctx, p.part, p.file, p.part.Length, nil); err != nil {
+				return err
+			}
+			streamErr = h.downloadRef(ctx, action, p.ref, newStreamWriter(w, progressFrom(p.part.Offset, progress)), p.bytes)
+			return streamErr
 		})
 	})
 	if streamErr != nil {
-		return streamErr
+		return err
 	}
 	return h.failRead(action, err)
 }
