@@ -56,6 +56,7 @@ func TestCeph(t *testing.T) {
 	t.Run("Staging", c.testStaging)
 	t.Run("Clones", c.testClones)
 	t.Run("Holes", c.testHoles)
+	t.Run("LargerTarget", c.testLargerTarget)
 	t.Run("Scans", c.testScans)
 	t.Run("Hang", c.testHang)
 }
@@ -166,6 +167,15 @@ func (c cephLab) testStaging(t *testing.T) {
 	if v, err := host.GetVolume(ctx, c.pool, "staged"); err != nil || v.Allocated > 8<<20 {
 		t.Errorf("its hole is filled: %+v, %v", v, err)
 	}
+	err := host.UploadVolume(ctx, c.pool, "staged", bytes.NewReader(data), 100, func(int64) {
+		staged, _ := filepath.Glob(dir + "/np-look-*")
+		for _, file := range staged {
+			os.Remove(file)
+		}
+	})
+	if err == nil || errors.Is(err, hypervisor.ErrNotFound) {
+		t.Errorf("the temporary file has vanished, but not the volume: %v", err)
+	}
 	if left, _ := filepath.Glob(dir + "/np-look-*"); len(left) > 0 {
 		t.Errorf("%v are left", left)
 	}
@@ -201,9 +211,10 @@ func (c cephLab) testClones(t *testing.T) {
 	}
 }
 
-// testHoles copies a running guest's clone, in which QEMU sees no holes.
+// testHoles copies a running guest's clone, in which QEMU sees no holes. A backup job stores zeros until the driver
+// has told it not to, which is before the first report of progress.
 func (c cephLab) testHoles(t *testing.T) {
-	const size = 1 << 30
+	const size = 512 << 20
 	ctx, host := t.Context(), c.open(t, 0)
 	disk := c.create(t, host, "holes", c.create(t, host, "np-image-c", ""))
 	must(t, host.ResizeVolume(ctx, c.pool, "holes", size))
@@ -215,11 +226,17 @@ func (c cephLab) testHoles(t *testing.T) {
 		v, err := host.CreateVolume(ctx, pool,
 			hypervisor.VolumeSpec{Name: "np-holes", Format: pool.Type().Traits().Format, Bytes: size})
 		must(t, err)
-		must(t, errorOf(host.CopyDisk(ctx, id, disk, v.Path, nil)))
-		if v, err = host.GetVolume(ctx, pool, v.Name); err != nil || v.Allocated >= size {
+		early := int64(size)
+		must(t, errorOf(host.CopyDisk(ctx, id, disk, v.Path, func(p hypervisor.JobProgress) {
+			early = min(early, p.BytesDone)
+		})))
+		if pool == c.pool {
+			early = 0
+		}
+		if v, err = host.GetVolume(ctx, pool, v.Name); err != nil || v.Allocated > early+size/4 {
 			t.Errorf("the copy has no holes: %+v, %v", v, err)
 		}
-		t.Logf("%s takes %d MiB", v.Path, v.Allocated>>20)
+		t.Logf("%s takes %d MiB, %d were copied early", v.Path, v.Allocated>>20, early>>20)
 	}
 	compare := exec.CommandContext(ctx, "qemu-img", "compare",
 		local.Outside+"/np-holes", c.Path()+"/np-holes:conf="+c.Conf)
@@ -227,6 +244,22 @@ func (c cephLab) testHoles(t *testing.T) {
 		t.Errorf("%v: %s", err, out)
 	}
 	must(t, host.DeleteVolume(ctx, hypervisor.Pool{Path: local.Inside}, "np-holes"))
+}
+
+// testLargerTarget moves a disk into a larger volume, as a logical one often is.
+func (c cephLab) testLargerTarget(t *testing.T) {
+	ctx, host := t.Context(), c.open(t, 0)
+	m := hypervisor.Mirror{From: c.create(t, host, "smaller", ""), To: c.create(t, host, "np-larger", ""), Format: "raw"}
+	must(t, host.ResizeVolume(ctx, c.pool, "np-larger", 20<<20))
+	id := c.define(t, host, m.From)
+	must(t, host.StartDomain(ctx, id))
+	must(t, host.MirrorDisk(ctx, id, m, nil))
+	must(t, host.PivotDisk(ctx, id, m))
+	must(t, host.RepointDisks(ctx, id, []hypervisor.DiskRename{hypervisor.DiskRename(m)}))
+	if text := c.lab.Virsh("kvm1", "dumpxml --inactive "+id); strings.Contains(text, "<slice") ||
+		!strings.Contains(text, "np-larger") {
+		t.Errorf("want the whole of the new volume at the next start:\n%s", text)
+	}
 }
 
 // testScans recognises a scan by a volume that only the other host knows.

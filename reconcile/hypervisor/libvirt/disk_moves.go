@@ -51,6 +51,9 @@ func (h *host) RepointDisks(ctx context.Context, id string, files []hypervisor.D
 			return err
 		}
 		edited, err := h.repointed(ctx, text, files)
+		if err == nil {
+			edited, err = domainxml.Unslice(edited, files)
+		}
 		if err != nil || edited == text {
 			return err
 		}

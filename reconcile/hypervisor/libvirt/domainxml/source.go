@@ -110,6 +110,24 @@ func pointAt(disk *xmlpatch.Element, file string) []xmlpatch.Splice {
 	return append(edits, source.ReplaceAttrs(naming, "file", file))
 }
 
+// Unslice returns a domain's XML in which the disks that have been renamed fill their volumes. A pivot into a larger
+// volume leaves a slice, which would hide its growth, and cut off any file that the disk is moved to later.
+func Unslice(text string, renames []hypervisor.DiskRename) (string, error) {
+	root, err := parseDomain(text)
+	if err != nil {
+		return "", err
+	}
+	var edits []xmlpatch.Splice
+	for _, disk := range root.Child("devices").All("disk") {
+		source := disk.Child("source")
+		isTarget := func(r hypervisor.DiskRename) bool { return r.To == SourcePath(source) }
+		if source.Child("slices").Child("slice").Attr("offset") == "0" && slices.ContainsFunc(renames, isTarget) {
+			edits = append(edits, source.Put("slices", ""))
+		}
+	}
+	return root.Document(edits...), nil
+}
+
 // forStorage returns the driver of a writable disk of a type. Other hosts may write to a block device or to Ceph, so
 // nothing is cached. A guest that Ceph has shut out is paused, instead of running on with a broken file system.
 // A mirror inherits detect_zeroes, without which the copy of a clone would have no holes.
