@@ -138,7 +138,7 @@ func TestWrongImportsAreFound(t *testing.T) {
 		"cmd/novaplan":              module + "internal/labtest",
 		"reconcile":                 module + "reconcile/hypervisor/sim",
 		"reconcile/doctor":          module + "internal/server/api",
-		"reconcile/hypervisor/sim":  module + "spec",
+		"reconcile/hypervisor/sim":  module + "spec/lang",
 		"planner/internal/draft":    module + "internal/platform",
 		"internal/server/cloud":     module + "reconcile/hypervisor",
 		"internal/server/api":       "github.com/hashicorp/hcl/v2",
