@@ -100,7 +100,7 @@ ODD_HOSTS    = AwkwardStorage|PoolsAsTheyAre|(Migration)?Routes|GermanModularHos
 RARE_HOSTS   = ^Test($(RELEASES)|$(ODD_HOSTS))$$
 # These tests of internal/e2e wait for minutes. go test starts parallel tests in no fixed order, and the cores would idle
 # if one of them came last, so they get a process of their own.
-WAITING      = ^Test(Cluster|ServerKeepsTime|DeadHost|OperationExamples|FenceCutOffHost)$$
+WAITING      = ^Test(Cluster|ServerKeepsTime|DeadHost|OperationExamples|ExamplesOnCeph|FenceCutOffHost)$$
 LAB_GOTEST   = $(GOTEST) -tags lab -count 1 -timeout 60m
 
 test-lab: build ## tests on real libvirt hosts with guests that boot; needs root
@@ -110,7 +110,7 @@ test-lab: build ## tests on real libvirt hosts with guests that boot; needs root
 
 .PHONY: test-lab-waiting test-lab-busy
 test-lab-waiting:
-	@$(LAB_GOTEST) -parallel 2 -run '$(WAITING)' -- ./internal/e2e
+	@$(LAB_GOTEST) -parallel 3 -run '$(WAITING)' -- ./internal/e2e
 
 test-lab-busy:
 	@$(LAB_GOTEST) -p 2 -parallel 5 -run '^($(LAB_TESTS))$$' -skip '$(RARE_HOSTS)|$(WAITING)|FencingUnderFaults' -- \
@@ -133,7 +133,7 @@ test-kvm: install-lab build ## the package on two whole Debian machines with KVM
 
 .PHONY: test-kills
 KILLS ?= .
-test-kills: install-lab ## kills each operation on disks in each step and compares content, or only KILLS=cold/define; needs root
+test-kills: install-lab ## kills each operation on disks in each step, in directories and Ceph, and compares content, or only KILLS=cold/define; needs root
 	NOVAPLAN_TEST_KILLS=1 go test -tags lab -count 1 -v -parallel 3 -vet=off -timeout 3h -run 'TestKillMatrix/$(KILLS)' ./internal/e2e
 
 check: vet lint check-web ## format, vet, staticcheck; types and lint of the page's scripts
