@@ -67,7 +67,13 @@ func sharedGroupDriver(f fleet) {
 	}
 
 	f.on("kvm1", "lvextend -L 8m "+device)
-	f.wantError(get(), hypervisor.ErrState, "lvchange --refresh "+device)
+	f.wantError(get(), hypervisor.ErrState, "vgchange --refresh san")
+	_, err := b.ListVolumes(ctx, san)
+	f.wantError(err, hypervisor.ErrState)
+	_, err = b.GetVolume(ctx, san, "never")
+	f.wantError(err, hypervisor.ErrNotFound)
+	f.on("kvm2", "vgchange --refresh san")
+	f.must(get())
 	f.on("kvm1", "lvcreate -sn copy -L 4m "+device)
 	f.wantError(a.DeleteVolume(ctx, san, name), hypervisor.ErrState, "/dev/san/copy")
 	f.on("kvm1", "lvremove -f san/copy")
@@ -84,6 +90,6 @@ func sharedGroupDriver(f fleet) {
 	for range 2 {
 		f.must(errors.Join(create(a, name, 1), get(), a.DeleteVolume(ctx, san, name)))
 	}
-	_, err := b.EnsurePool(ctx, hypervisor.Pool{Path: "/dev/absent"})
+	_, err = b.EnsurePool(ctx, hypervisor.Pool{Path: "/dev/absent"})
 	f.wantError(err, hypervisor.ErrRefused, string(hypervisor.PoolNoGroup))
 }

@@ -31,6 +31,7 @@ func TestKVMVolumeGroups(t *testing.T) {
 }
 
 const groupFleet = `
+novaplan { fleet = "groups" }
 fencing {
   enabled = false
   leases  = "/srv/vms/leases"
@@ -218,7 +219,7 @@ func growVolume(f fleet) {
 	advice := f.refused("plan")
 	f.want(advice, "kvm2", "lvchange --refresh")
 	f.on("kvm2", regexp.MustCompile(`old=.*?blkdiscard .*?\.img`).FindString(advice))
-	f.want(f.refused("apply", "-auto-approve"), "lvchange --refresh "+disk)
+	f.want(f.refused("apply", "-auto-approve"), "--refresh")
 	f.on("kvm1", "lvchange --refresh "+disk)
 	f.apply()
 	f.on("kvm1", "qemu-io -rU -t none -f raw -c 'read -P 0 0 32M' "+disk)
@@ -283,7 +284,7 @@ func emptyGroups(f fleet) {
 		f.must(os.Remove(f.path(name + ".np.hcl")))
 	}
 	f.apply()
-	f.run("trash", "-empty", "-auto-approve")
+	f.run("trash", "purge", "-all", "-confirm", "groups")
 	for _, host := range hosts {
 		if left := f.on(host, "vgck; lvs --noheadings -o name"); left != "operator" {
 			f.Errorf("%s has %s", host, left)

@@ -101,7 +101,17 @@ func (g *volumeGroup) find(ctx context.Context, names ...string) ([]storagexml.L
 	if err != nil || all {
 		return found, err
 	}
-	return found, inactive
+	if inactive != nil {
+		return nil, inactive
+	}
+	missing := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return slices.ContainsFunc(found, func(lv storagexml.LogicalVolume) bool { return lv.Name == name })
+	})
+	if err := g.checkAbsent(ctx, missing); err != nil {
+		return nil, err
+	}
+	found, _, err = g.readNamed(ctx, names...)
+	return found, err
 }
 
 // findLogical returns the logical volumes of a name. Only a label whose creation arrived late has several.
@@ -128,7 +138,7 @@ func (h *host) useLogical(
 	if err != nil {
 		return ref, v, err
 	}
-	if found[0].IsStale() {
+	if found[0].IsStale() { // LVM need not notice that itself.
 		return ref, v, fmt.Errorf("%w: it was resized through another host; on this one run: lvchange --refresh %s",
 			hypervisor.ErrState, found[0].Path)
 	}
@@ -140,8 +150,15 @@ func (h *host) getLogical(ctx context.Context, pool hypervisor.Pool, name string
 	return v, h.failRead("read volume "+path.Join(pool.Path, name), err)
 }
 
-// describe lists the volumes of the last scan in order of name.
-func (g volumeGroup) describe(ctx context.Context, selects hypervisor.Selection) (all []hypervisor.Volume, err error) {
+// describe lists the volumes of the last scan in order of name. A local group may have unlisted ones of the operator's.
+func (g volumeGroup) describe(
+	ctx context.Context, pool hypervisor.Pool, selects hypervisor.Selection,
+) (all []hypervisor.Volume, err error) {
+	if pool.Shared {
+		if err := g.complete(ctx); err != nil && !errors.Is(err, errGroupBusy) {
+			return nil, err
+		}
+	}
 	found, err := g.read(ctx, func(name string) bool {
 		if selects(name) {
 			return true
@@ -167,7 +184,7 @@ func (h *host) selectLogical(
 		err = g.scan(ctx)
 	}
 	if err == nil {
-		all, err = g.describe(ctx, selects)
+		all, err = g.describe(ctx, pool, selects)
 	}
 	return all, h.failRead("list volumes of "+pool.Path, absentAsNotFound(err))
 }
@@ -180,19 +197,8 @@ func (h *host) peekLogical(
 	if isNotFound(err) { // Its volumes aren't gone for that.
 		err = fmt.Errorf("%w: libvirt's pool is inactive", hypervisor.ErrState)
 	}
-	var size hypervisor.PoolInfo
 	if err == nil {
-		size, err = h.readPoolSize(ctx, g.ref)
-	}
-	if err == nil {
-		all, err = g.describe(ctx, func(name string) bool { return pool.Shared || selects(name) })
-	}
-	unlisted := size.Capacity - size.Available
-	for _, v := range all {
-		unlisted -= v.Allocated
-	}
-	if err == nil && pool.Shared && unlisted != 0 {
-		return h.selectLogical(ctx, pool, selects)
+		all, err = g.describe(ctx, pool, selects)
 	}
 	return all, h.failRead("look at volumes of "+pool.Path, err)
 }
