@@ -62,7 +62,12 @@ func (h *host) copyByMirror(
 		return err
 	}
 	from.Sparse = true
-	err = h.onCopier(ctx, id, []domainxml.CopierSource{from}, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	disks := []domainxml.CopierSource{from}
+	if from.Base != nil && from.Base.Format == "qcow2" {
+		// An AppArmor profile covers the backing files in a header only for a disk whose XML names none.
+		disks = append(disks, domainxml.CopierSource{Path: from.Base.Path, Format: "qcow2", ReadOnly: true})
+	}
+	err = h.onCopier(ctx, id, disks, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		if bytes%(1<<10) != 0 { // libvirt has rounded an overlay up to KiB.
 			err := rpc.DomainBlockResize(dom, domainxml.CopierDisk(0), uint64(bytes), golibvirt.DomainBlockResizeBytes)
 			if err != nil {
