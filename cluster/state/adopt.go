@@ -91,7 +91,7 @@ func (st State) WithFound(in *Instance, found *Found, disks []Disk) *Instance {
 		switch {
 		case known >= 0 && in.Disks[known].IsVolume(), known < 0 && st.isVolumeFile(d.Path):
 			continue
-		case known >= 0:
+		case known >= 0 && (d.Borrowed || !in.Disks[known].IsBorrowedDevice()): // Its pool may have been declared.
 			d.Found, d.Pool = in.Disks[known].Found, in.PoolOf(in.Disks[known])
 			d.FirstPath = in.Disks[known].FirstPath
 		default:

@@ -302,7 +302,7 @@ type Disk struct {
 	// Found is set if novaplan didn't make the disk. It has no label, and a backing file is none of our images.
 	Found bool `json:"found,omitempty"`
 	// Borrowed is set if a found disk isn't its guest's alone, or isn't a file: an ISO file, a read-only or shareable
-	// disk, a block device. It is never deleted.
+	// disk, a block device or an RBD image outside the declared pools. It is never deleted.
 	Borrowed bool `json:"borrowed,omitempty"`
 	// FirstPath is the path that an adopted guest's disk had before a restore or a move first gave it another. A backup
 	// finds the disk by it. It needs LevelIdentity.

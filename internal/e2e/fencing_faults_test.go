@@ -18,6 +18,7 @@ func TestFencingUnderFaults(t *testing.T) {
 	t.Parallel()
 	for name, scenario := range map[string]func(*guarded){
 		"living hosts":        (*guarded).sparesLivingHosts,
+		"Ceph":                (*guarded).tellsCephFromHost,
 		"unfit BMC":           (*guarded).distrustsUnfitBMC,
 		"failing BMC":         (*guarded).outlastsFailingBMC,
 		"leaders killed":      (*guarded).outlastsLeaders,

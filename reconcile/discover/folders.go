@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Folder is a path at which some host has a pool or a guest's disk.
@@ -78,7 +79,9 @@ func (f *Fleet) listFolders() {
 	folder("/var/lib/libvirt/images")
 	for i, h := range f.Hosts {
 		for _, pool := range h.Pools {
-			folder(pool.Path).Views[i].Pool = pool
+			if spec.PoolTypeAt(pool.Path).Traits().Files {
+				folder(pool.Path).Views[i].Pool = pool
+			}
 		}
 		for _, g := range h.Guests {
 			for _, d := range g.Found.Disks {

@@ -25,7 +25,9 @@ const (
 )
 
 // withList calls do when nobody else works on a host's entries in the blocklists.
-func (f *Fencer) withList(ctx context.Context, host spec.Address, limit time.Duration, do func(context.Context) error) error {
+func (f *Fencer) withList(
+	ctx context.Context, host spec.Address, limit time.Duration, do func(context.Context) error,
+) error {
 	lock, _ := f.lists.LoadOrStore(host, make(chan struct{}, 1))
 	return holding(ctx, lock.(chan struct{}), func() error {
 		ctx, cancel := context.WithTimeout(ctx, limit)
@@ -83,7 +85,7 @@ func (f *Fencer) ShutOut(ctx context.Context, host spec.Address, in *state.Insta
 				return f.block(ctx, host, pool, volumes)
 			}
 			if key := restKey(host, pool, "block"); !f.isResting(key) && st.BlocklistObstacle(host, pool) == "" {
-				if err := f.block(ctx, host, pool, nil); err != nil {
+				if err := f.block(ctx, host, pool, volumes[:1]); err != nil {
 					f.env.Log.Warn("a host that is off is not blocklisted", "host", string(host), "error", err)
 				}
 				f.rested.Store(key, time.Now())
@@ -132,7 +134,8 @@ func (f *Fencer) block(ctx context.Context, host spec.Address, pool string, volu
 	return nil
 }
 
-// checkClients fails if a volume has a client at an address that is no host's.
+// checkClients fails if a volume has a client at an address that is no host's, and the host may be on. It also
+// shows that this process reaches Ceph, before the record has an entry that only Ceph can end.
 func (f *Fencer) checkClients(ctx context.Context, login hypervisor.CephLogin, host spec.Address, volume string) error {
 	clients, err := f.env.Blocklist.ListClients(ctx, login, volume)
 	if errors.Is(err, hypervisor.ErrNotFound) {
@@ -143,7 +146,7 @@ func (f *Fencer) checkClients(ctx context.Context, login hypervisor.CephLogin, h
 		known := st.CephClientOf(h.Address, path.Dir(volume)).Addresses
 		unknown = slices.DeleteFunc(unknown, func(address string) bool { return slices.Contains(known, address) })
 	}
-	if len(unknown) > 0 {
+	if len(unknown) > 0 && !st.IsPoweredOff(host) {
 		return fmt.Errorf("%s has a client at %s, where neither %s nor another host was seen", volume, unknown[0], host)
 	}
 	return err

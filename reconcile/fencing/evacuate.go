@@ -14,7 +14,8 @@ type evacuator struct {
 	evacuating task
 	waiting    []spec.Address // the guests without an operation at the last plan
 	desired    *state.Desired // likewise
-	plans      int            // since either has changed
+	off        []spec.Address // the hosts whose power was off then
+	plans      int            // since one of these has changed
 }
 
 // startEvacuation plans soon after the guests that wait or the spec have changed, and otherwise ever more rarely.
@@ -32,8 +33,9 @@ func (l *loop) startEvacuation(ctx context.Context, st state.State, hosts []*spe
 		fenced = append(fenced, h.Address)
 		waiting = append(waiting, slices.DeleteFunc(residents, func(a spec.Address) bool { return st.Busy(a) != nil })...)
 	}
-	if !slices.Equal(waiting, l.waiting) || st.Desired != l.desired {
-		l.waiting, l.desired, l.plans = waiting, st.Desired, 0
+	off := slices.DeleteFunc(slices.Clone(fenced), func(a spec.Address) bool { return !st.IsPoweredOff(a) })
+	if !slices.Equal(waiting, l.waiting) || !slices.Equal(off, l.off) || st.Desired != l.desired {
+		l.waiting, l.off, l.desired, l.plans = waiting, off, st.Desired, 0
 	}
 	rest := intervalOf(l.policy())
 	if l.plans > 0 {

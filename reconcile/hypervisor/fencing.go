@@ -44,6 +44,7 @@ type Prober interface {
 type Leases interface {
 	// CheckLease establishes that no guest of this host, running now or started later, can outlive the host's lease. It
 	// returns an identifier of the lease, which holds only as long as what was established. The error says what is missing.
+	// Guests that write only to Ceph are exempt; see Blocklist.
 	CheckLease(ctx context.Context, dir string) (id string, err error)
 	// ProbeLease reads another host's lease, as this host sees it. It doesn't wait for the lease to expire.
 	ProbeLease(ctx context.Context, dir, id string) (LeaseProbe, error)

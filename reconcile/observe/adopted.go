@@ -72,7 +72,9 @@ func (a Adoptions) selects(h *spec.Host, d *hypervisor.Domain, brief bool) (gene
 	if in == nil || in.Found == nil {
 		return 0, !stamped
 	}
-	changed := d.Digest != in.Found.Digest || len(in.Found.Document) == 0 ||
+	lacksImages := !slices.ContainsFunc(in.Disks, state.Disk.IsInCeph) && // Older versions didn't record them.
+		slices.ContainsFunc(d.Disks, func(file string) bool { return state.Disk{Path: file}.IsInCeph() })
+	changed := d.Digest != in.Found.Digest || len(in.Found.Document) == 0 || lacksImages ||
 		a.tracksAutostart() && (d.Autostart != in.Found.Autostart || in.Found.MovedOff && d.Power.Active())
 	return in.Generation, a.record.Busy(in.Address) == nil &&
 		(changed || !brief && (len(in.Found.Obstacles) > 0 || a.record.ModeOf(h) == spec.ModeDrain))
@@ -105,6 +107,9 @@ func (ob Observer) inspectDomains(
 		if isUnresponsive(err) && hypervisor.FailedSubdriver(err) == "" {
 			return err
 		}
+		if err == nil {
+			err = ob.measurePooled(ctx, conn, found.Disks)
+		}
 		seen := ob.convertFound(&found)
 		ob.Adoptions.noteAutostart(h.Address, &domains[i], &seen.Found)
 		if seen.Generation = generation; err != nil {
@@ -131,6 +136,13 @@ func (ob Observer) convertFound(f *hypervisor.Found) *planner.Inspection {
 		VirtType: f.VirtType, Arch: f.Arch, Machine: f.Machine, CPU: f.CPU, Models: map[string]string{},
 	}
 	guest := verdict.Guest{Found: *f, Adopted: true, IsShared: ob.isShared}
+	for i, d := range f.Disks {
+		if ob.poolOfDevice(d) != nil {
+			guest.Pooled = append(guest.Pooled, d.Path)
+		} else if level := ob.Adoptions.record.Level; d.Block && level > 0 && level < state.LevelTeams {
+			f.Disks[i].Sample = "" // Without the obstacle, an older member would move the guest unchecked.
+		}
+	}
 	seen.Found.Obstacles = verdict.ToRecord(guest.Obstacles())
 	root := slices.IndexFunc(f.Disks, func(d hypervisor.FoundDisk) bool { return !d.CDROM })
 	for i, d := range f.Disks {
@@ -139,7 +151,7 @@ func (ob Observer) convertFound(f *hypervisor.Found) *planner.Inspection {
 		}
 		disk := state.Disk{
 			Role: state.DiskData, Path: d.Path, Format: d.Format, Bytes: d.Bytes, CDROM: d.CDROM, Found: true,
-			Borrowed: d.Block || d.CDROM || d.ReadOnly || d.Shareable,
+			Borrowed: d.Block && !slices.Contains(guest.Pooled, d.Path) || d.CDROM || d.ReadOnly || d.Shareable,
 		}
 		if i == root {
 			disk.Role = string(hypervisor.DiskRoot)

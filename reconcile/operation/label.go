@@ -55,6 +55,9 @@ func VolumeLabel(st state.State, v *state.Volume) Label {
 	l, volume := newLabel(st, v.Host), *v
 	volume.Host, volume.Instance, volume.Bytes, volume.Grows, volume.Making, volume.CreatedAt = "", "", 0, 0,
 		false, time.Time{}
+	if !v.Pool.Traits().Grows { // Its pool tells only a size that is rounded up.
+		volume.Bytes = v.Bytes
+	}
 	l.Volume = &volume
 	return l
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -21,7 +22,8 @@ func (r *Runner) checkVerdict(ctx context.Context) error {
 	switch {
 	case errors.Is(err, hypervisor.ErrNotFound), hypervisor.FailedSubdriver(err) != "":
 		return nil // The steps handle this case.
-	case err != nil && r.op.Action == state.Migrate && !r.inst.NeedsCopy():
+	case err != nil && r.op.Action == state.Migrate && !r.inst.NeedsCopy() &&
+		!slices.ContainsFunc(r.inst.Disks, state.Disk.IsBorrowedDevice):
 		return nil // Nothing is copied, so nothing can be lost. A host with failing storage must still be emptied.
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrInvalid, err) // No other destination will help.

@@ -75,11 +75,6 @@ func (t *takeover) poolsOf(host spec.Address) []state.Pool {
 	for _, p := range t.Hosts.Pools(t.st, t.spec) {
 		pools = append(pools, state.NewPool(p))
 	}
-	for _, p := range pools { // The files of a backup that was under way are there.
-		if !slices.ContainsFunc(pools, func(has state.Pool) bool { return has.Dir() == p.FilePool().Dir() }) {
-			pools = append(pools, p.FilePool())
-		}
-	}
 	for _, trash := range t.st.Trash.All() {
 		if trash.Doubted && (trash.Pool.Shared || trash.Host == host) && !slices.Contains(pools, trash.Pool) {
 			pools = append(pools, trash.Pool)

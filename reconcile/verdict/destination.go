@@ -62,7 +62,7 @@ func (g *Guest) ObstaclesAt(ctx context.Context, to *Destination, way state.Kind
 	}
 	var all refusals
 	for _, check := range []func(context.Context, *Destination, *refusals) error{
-		g.checkNames, g.checkFiles, g.checkLayers, g.checkNetworks,
+		g.checkNames, g.checkFiles, g.checkLayers, g.checkDevices, g.checkNetworks,
 	} {
 		if err := check(ctx, to, &all); err != nil {
 			return nil, err

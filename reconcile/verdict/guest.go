@@ -24,6 +24,7 @@ type Guest struct {
 	// IsShared reports whether other hosts see a file, so that a migration doesn't copy it.
 	IsShared func(file string) bool
 	Volumes  []string // the paths of its attached volumes
+	Pooled   []string // the paths of its logical volumes and RBD images in declared pools
 	Plugged  []string // the MACs of the NICs whose networks the caller sees to
 	// Restorable are the paths of the disks of a lost guest that a restore makes anew.
 	Restorable []string
@@ -62,6 +63,11 @@ func recorded(in *state.Instance) *Guest {
 	for _, d := range in.AttachedVolumes() {
 		g.Volumes = append(g.Volumes, d.Path)
 	}
+	for _, d := range in.Disks {
+		if !d.Borrowed {
+			g.Pooled = append(g.Pooled, d.Path)
+		}
+	}
 	for _, n := range in.NICs {
 		g.Plugged = append(g.Plugged, n.MAC)
 	}
@@ -97,6 +103,9 @@ func isOwn(d hypervisor.FoundDisk) bool {
 // diskObstacles returns an obstacle to each way of copying a disk that would lose a part of it. A file is copied byte
 // by byte, with its snapshots, only while its guest is off and if it isn't merged with its backing files.
 func (g *Guest) diskObstacles(d hypervisor.FoundDisk) (all []hypervisor.Obstacle) {
+	if g.isBorrowedDevice(d) {
+		return deviceObstacles(d)
+	}
 	var why, cure string
 	add := func(ability hypervisor.Ability, applies bool) {
 		if applies {

@@ -273,7 +273,7 @@ func (j *judge) separateNamesakes(moves []*state.Operation) {
 		}
 		bring("a domain named "+c.Domain.Name, c.in.UUID)
 		for _, d := range c.Found.Disks {
-			if travels := d.Path != "" && !c.IsShared(d.Path); travels && isOwn(d) {
+			if travels := d.Path != "" && !c.IsShared(d.Path); travels && (isOwn(d) || d.Block) {
 				bring("a file "+d.Path, c.in.UUID)
 			} else if travels {
 				bring("a file "+d.Path, d.Sample)

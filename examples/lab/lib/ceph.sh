@@ -54,7 +54,7 @@ ceph_up() {
   ceph_settings >"$CEPH_CONF"
   ceph_run ceph-authtool -C "$dir/keyring" -g -n mon. --cap mon 'allow *'
   ceph_user client.admin 'allow *' 'allow *' 'allow *'
-  ceph_user client.novaplan 'profile rbd' 'profile rbd' 'profile rbd'
+  ceph_user client.novaplan 'profile rbd, allow command "osd blocklist"' 'profile rbd' 'profile rbd'
   ceph_user mgr.a 'allow profile mgr' 'allow *' 'allow *'
   ceph_user osd.0 'allow profile osd' 'allow *' 'allow profile osd'
   ceph_run monmaptool --create --fsid "$id" --addv a "[v2:$address:3300,v1:$address:6789]" "$dir/monmap"

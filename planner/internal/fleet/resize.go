@@ -39,7 +39,7 @@ func isRootBorrowed(in *state.Instance, mib int64) bool {
 	}
 	root := RootDisk(in)
 	return root == nil || root.Borrowed && root.IsInCeph() ||
-		(root.Borrowed || in.Size.DiskMiB == 0 && !in.PoolOf(*root).Traits().Files) && root.Bytes > (mib-1)<<20
+		(root.Borrowed || in.Size.DiskMiB == 0) && root.Bytes > (mib-1)<<20
 }
 
 // RootDisk returns the disk that an instance boots from, or nil if it has none.

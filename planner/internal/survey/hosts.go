@@ -95,7 +95,6 @@ func assessHost(
 		byUUID[uuid] = h
 	}
 	h.Reachable = true
-	warnBlocklisted(given, out, h)
 	assessUsability(given, out, h)
 }
 
@@ -109,6 +108,7 @@ func isStillOurs(given *input.Given, hosts *fleet.Hosts, h *fleet.Host) bool {
 
 // assessUsability sets the Refusal of a reachable host that takes no instances.
 func assessUsability(given *input.Given, out *draft.Draft, h *fleet.Host) {
+	warnBlocklisted(given, out, h)
 	switch h.Mode() {
 	case spec.ModeCordon:
 		h.Refusal = "is cordoned"

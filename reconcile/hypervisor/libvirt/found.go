@@ -23,7 +23,7 @@ func (h *host) inFolder(ctx context.Context, dir string, fn func(golibvirt.Stora
 func (h *host) InspectDomain(ctx context.Context, id string) (found hypervisor.Found, err error) {
 	dom, err := domainRef(id)
 	if err == nil {
-		found, err = h.inspectDomain(ctx, dom)
+		found, err = h.inspectDomain(h.apartIfOnCeph(ctx, id), dom)
 	}
 	return found, h.failRead("inspect domain "+id, err)
 }
@@ -41,7 +41,7 @@ func (h *host) BackingFiles(ctx context.Context, id string) (files []string, err
 func (h *host) InspectDisks(ctx context.Context, id string) (found hypervisor.Found, err error) {
 	dom, err := domainRef(id)
 	if err == nil {
-		found, err = h.inspectDisks(ctx, dom)
+		found, err = h.inspectDisks(h.apartIfOnCeph(ctx, id), dom)
 	}
 	return found, h.failRead("inspect the disks of domain "+id, err)
 }

@@ -82,7 +82,6 @@ func (h *host) locateVolumes(ctx context.Context, def *foundDefinition) error {
 				"see `virsh pool-info`", hypervisor.CanMove, hypervisor.CanSnapshot)
 		case foundxml.IsDevice(disk.Path):
 			disk.Block = true
-			found.Obstacles = append(found.Obstacles, foundxml.BlockDevice(*disk)...)
 		}
 	}
 	return nil
@@ -97,7 +96,6 @@ func (h *host) measureDisks(
 		disk := &found.Disks[i]
 		if !disk.Block && foundxml.IsDevice(disk.Path) { // QEMU accepts a device in place of a file.
 			disk.Block = true
-			found.Obstacles = append(found.Obstacles, foundxml.BlockDevice(*disk)...)
 		}
 		err := h.measureDisk(ctx, dom, def, disk, live)
 		refusal, refused := reply.From(err)
@@ -112,7 +110,7 @@ func (h *host) measureDisks(
 				"see `qemu-img info --backing-chain`", hypervisor.CanMove, hypervisor.CanSnapshot)
 		case !refused || reply.HasCode(err, golibvirt.ErrNoDomain, golibvirt.ErrOperationTimeout):
 			return err
-		case disk.Path != "": // libvirt measures most network disks only while their guest runs.
+		case disk.Path != "" && disk.Ceph == nil: // libvirt measures most network disks only while their guest runs.
 			prevent(found, disk.Target+" can't be read: "+refusal.Message, "",
 				hypervisor.CanMove, hypervisor.CanSnapshot)
 		}
@@ -140,7 +138,7 @@ func (h *host) measureDisk(
 		}
 	}
 	// The domain knows the size of its open disks best. While it is off, it can read some that no pool can.
-	if open < 0 && (live != nil || isFile && (unread == nil || disk.Format != "raw")) {
+	if open < 0 && (live != nil || disk.Ceph != nil || isFile && (unread == nil || disk.Format != "raw")) {
 		return unread
 	}
 	bytes, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (int64, error) {

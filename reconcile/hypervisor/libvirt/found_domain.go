@@ -19,6 +19,9 @@ func (h *host) inspectDomain(ctx context.Context, dom golibvirt.Domain) (hypervi
 		return hypervisor.Found{}, err
 	}
 	found := def.Found
+	if err := h.sampleDevices(ctx, found.Disks); err != nil {
+		return found, err
+	}
 	if err = h.checkSnapshots(ctx, dom, &found); err != nil || live == nil {
 		return found, err
 	}

@@ -34,6 +34,10 @@ func (f *imageFile) sample() string { return fmt.Sprintf("%d %x", f.FileBytes, s
 
 // SampleFile implements hypervisor.DomainInspector.
 func (h *host) SampleFile(ctx context.Context, name string) (string, error) {
+	if foundxml.IsDevice(name) {
+		sample, err := h.sampleDevice(ctx, name)
+		return sample, h.failRead("read "+name, err)
+	}
 	f, err := h.readImage(ctx, name, "raw")
 	if isFileMissing(err) {
 		err = fmt.Errorf("%w: %w", hypervisor.ErrNotFound, err)

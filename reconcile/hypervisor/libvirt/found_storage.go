@@ -12,10 +12,12 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/foundxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
+	"github.com/novaplan/novaplan/spec"
 )
 
-// surveyPools returns the pools that are folders, active or not, in order of name.
+// surveyPools returns the pools that are folders, Ceph pools or volume groups, active or not, in order of name.
 func (h *host) surveyPools(ctx context.Context) ([]hypervisor.FoundPool, error) {
 	refs, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StoragePool, error) {
 		refs, _, err := rpc.ConnectListAllStoragePools(1, 0)
@@ -34,7 +36,19 @@ func (h *host) surveyPools(ctx context.Context) ([]hypervisor.FoundPool, error) 
 		if doc.Type == "netfs" && doc.Source != nil {
 			pool.Export = doc.Source.Host.Name + ":" + doc.Source.Dir.Path
 		}
-		if isFolder(doc) {
+		if doc.Type == "rbd" {
+			pool, err = query(ctx, h, func(rpc *golibvirt.Libvirt) (hypervisor.FoundPool, error) {
+				text, err := rpc.StoragePoolGetXMLDesc(ref, 0)
+				if err != nil {
+					return hypervisor.FoundPool{}, err
+				}
+				return foundxml.DescribeCephPool(text)
+			})
+			if err != nil {
+				return nil, err
+			}
+		}
+		if isFolder(doc) || !spec.PoolTypeAt(pool.Path).Traits().Files {
 			pools = append(pools, pool)
 		}
 	}

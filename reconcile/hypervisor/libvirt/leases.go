@@ -103,7 +103,7 @@ func (d leaseDir) checkGuests(ctx context.Context, host sanlock.Owner) error {
 		doubted := loose
 		loose = nil
 		for _, guest := range guests {
-			if !guest.Power.Active() || try > 0 && !slices.Contains(doubted, guest.Name) {
+			if !guest.Power.Active() || writesOnlyToCeph(guest) || try > 0 && !slices.Contains(doubted, guest.Name) {
 				continue
 			}
 			if leased, err := d.isLeased(ctx, guest, host); err != nil {
@@ -254,4 +254,13 @@ func (h *host) refuseDiskWhilePaused(ctx context.Context, dom golibvirt.Domain) 
 		return err
 	}
 	return nil
+}
+
+// writesOnlyToCeph reports whether a guest has no disk that could have a lease. An expired lease gives none of its
+// disks away, so it needn't keep the other guests of its host from relying on theirs.
+func writesOnlyToCeph(guest hypervisor.Domain) bool {
+	disks := slices.Concat(guest.Disks, guest.PatchedDisks)
+	return slices.ContainsFunc(guest.Disks, isInCeph) && !slices.ContainsFunc(disks, func(disk string) bool {
+		return !isInCeph(disk) && !strings.Contains(disk, "/np-"+guest.UUID+"-config-")
+	})
 }

@@ -6,11 +6,13 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // documentOf returns a definition as a hypervisor.Found.Document, and its digest.
@@ -21,7 +23,7 @@ func documentOf(def hypervisor.Definition) (document []byte, digest string) {
 	return document, hex.EncodeToString(sum[:])
 }
 
-// InspectDomain describes a domain. A disk under /dev is a block device, which ties the domain to its host.
+// InspectDomain describes a domain. A block device has no identity, so outside a pool it ties the domain to its host.
 func (c *conn) InspectDomain(ctx context.Context, uuid string) (hypervisor.Found, error) {
 	return call(ctx, c, "InspectDomain", func(*txn) (hypervisor.Found, error) {
 		d, err := c.host.findDomain(uuid)
@@ -38,10 +40,13 @@ func (c *conn) InspectDomain(ctx context.Context, uuid string) (hypervisor.Found
 		}
 		for i, disk := range def.Disks {
 			found := c.inspectDisk(disk)
-			if found.Target = targetOf(i); found.Block {
-				f.Obstacles = append(f.Obstacles, hypervisor.Obstacle{
-					Prevents: hypervisor.CanMove, Why: found.Target + " is the block device " + disk.Path,
-				})
+			found.Target = targetOf(i)
+			if hypervisor.TypeOf(disk.Path) == spec.PoolRBD {
+				found.Ceph = &hypervisor.CephLogin{Monitors: []string{"ceph.invalid"}}
+				if c.logins != nil {
+					login, _ := c.logins(ctx, path.Dir(disk.Path))
+					found.Ceph.Monitors = append(found.Ceph.Monitors, login.Monitors...)
+				}
 			}
 			f.Disks = append(f.Disks, found)
 		}
@@ -143,11 +148,14 @@ func (c *conn) TryStart(ctx context.Context, uuid string) error {
 func (c *conn) inspectDisk(disk hypervisor.Disk) hypervisor.FoundDisk {
 	found := hypervisor.FoundDisk{
 		Path: disk.Path, Format: disk.Format, CDROM: disk.CDROM, ReadOnly: disk.ReadOnly,
-		Block: strings.HasPrefix(disk.Path, "/dev/"),
+		Block: strings.HasPrefix(disk.Path, "/dev/") || hypervisor.TypeOf(disk.Path) == spec.PoolRBD,
 	}
 	_, v := c.world.findDisk(c.host, disk.Path)
 	if found.Missing = v == nil && !found.Block; v != nil {
 		found.Bytes, found.Sample = v.Bytes, strconv.FormatInt(v.fileBytes(), 10)
+	}
+	if found.Block {
+		found.Sample = ""
 	}
 	for v != nil && v.BackingPath != "" && !slices.Contains(found.Backing, v.BackingPath) {
 		found.Backing = append(found.Backing, v.BackingPath)

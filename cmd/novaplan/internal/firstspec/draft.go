@@ -60,6 +60,7 @@ func New(fleet *discover.Fleet, choices Choices) (*Draft, error) {
 	w.writeHosts(choices.Zones)
 	guests := w.choose(func(*discover.Guest) bool { return true })
 	w.writePools()
+	w.draftRawPools(guests)
 	w.writeInstances(guests)
 	w.writeCommonNetworks()
 	images, starter := w.writeStarter(choices, len(guests) == 0)
@@ -95,6 +96,7 @@ func Add(fleet *discover.Fleet, to Folder, wanted func(*discover.Guest) bool) (*
 		return &w.Draft, nil
 	}
 	w.writeMissingPools(guests)
+	w.draftRawPools(guests)
 	w.writeInstances(guests)
 	added, err := file(to.File, &w.pools, &w.networks, &w.flavors, &w.instances)
 	w.Files = []File{added}

@@ -67,6 +67,9 @@ func describeDisks(root *xmlpatch.Element) []hypervisor.FoundDisk {
 			ReadOnly: e.Has("readonly"), Shareable: e.Has("shareable"),
 			DataFile: sourcePath(e.Child("source", "dataStore")),
 		}
+		if source := e.Child("source"); source.Attr("protocol") == "rbd" {
+			disk.Path, disk.Block, disk.Ceph = domainxml.SourcePath(source), true, cephLogin(e)
+		}
 		for below := e.Child("backingStore"); sourcePath(below) != ""; below = below.Child("backingStore") {
 			disk.Backing = append(disk.Backing, sourcePath(below))
 		}

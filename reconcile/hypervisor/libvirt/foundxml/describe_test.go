@@ -65,7 +65,7 @@ func prevented(found hypervisor.Found) string {
 
 func TestObstaclesOfSamples(t *testing.T) {
 	want := map[string]string{
-		"db-disks": "move, snapshot", "direct-kernel": "move", "gpu-passthrough": "move, move while off",
+		"direct-kernel": "move", "gpu-passthrough": "move, move while off",
 		"rhel9-secureboot": "move while off", "scsi-wwn": "move, snapshot", "shared-folder": "move",
 		"tiny-tpm": "move while off", "topology": "change vCPUs, migrate live", "ubuntu-uefi": "move while off",
 		"win11-tpm": "move while off", "win2022": "change vCPUs",
@@ -120,15 +120,18 @@ func TestDisks(t *testing.T) {
   <backingStore><source file='/mid'/><backingStore><source file='/base'/><backingStore/></backingStore></backingStore>
 </disk>
 <disk type='network' device='disk'><source protocol='rbd' name='p/v'/><target dev='vdc'/></disk>
+<disk type='network' device='disk'><source protocol='iscsi' name='iqn.x/1'/><target dev='vdd'/></disk>
 </devices></domain>`)
 	var got []string
 	for _, d := range found.Disks {
 		got = append(got, fmt.Sprint(d.Target, d.Path, " ", d.Format, d.Backing, d.CDROM))
 	}
 	want := []string{
-		"vdb/root qcow2[/mid /base] false", "sda/a.iso raw[] true", "vda/data raw[] false", "vdc raw[] false",
+		"vdb/root qcow2[/mid /base] false", "sda/a.iso raw[] true", "vda/data raw[] false", "vdcrbd:p/v raw[] false",
+		"vdd raw[] false",
 	}
-	if !slices.Equal(got, want) || prevented(found) != "snapshot" {
+	if !slices.Equal(got, want) || prevented(found) != "snapshot" ||
+		found.Obstacles[0].Why != "vdd is served by iscsi" { // State.WriterRisk relies on these words.
 		t.Errorf("got %q and %v", got, found.Obstacles)
 	}
 }

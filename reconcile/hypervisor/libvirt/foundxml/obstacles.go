@@ -40,18 +40,6 @@ func findObstacles(root *xmlpatch.Element) []hypervisor.Obstacle {
 	return o
 }
 
-// BlockDevice returns the obstacles that come with a disk on a block device.
-func BlockDevice(disk hypervisor.FoundDisk) []hypervisor.Obstacle {
-	var o obstacles
-	why := disk.Target + " is the block device " + disk.Path
-	if disk.CDROM {
-		o.add(why, "eject it with `virsh change-media`", hypervisor.CanMove)
-	} else {
-		o.add(why, "copy it into a file with `virsh blockcopy`", hypervisor.CanMove, hypervisor.CanSnapshot)
-	}
-	return o
-}
-
 func (o *obstacles) checkDisk(e *xmlpatch.Element) {
 	target, source := e.Child("target").Attr("dev"), e.Child("source")
 	switch kind := e.Attr("type"); kind {
@@ -60,11 +48,10 @@ func (o *obstacles) checkDisk(e *xmlpatch.Element) {
 			o.add(target+" has the format "+format, "convert it to qcow2 with `qemu-img convert`",
 				hypervisor.CanMove, hypervisor.CanSnapshot)
 		}
-	case "block":
-		disk := hypervisor.FoundDisk{Target: target, Path: sourcePath(e), CDROM: isRemovable(e)}
-		*o = append(*o, BlockDevice(disk)...)
+	case "block": // Package verdict judges these, and RBD images.
 	case "network":
-		if !isRemovable(e) {
+		// State.WriterRisk finds such a disk by these words.
+		if !isRemovable(e) && source.Attr("protocol") != "rbd" {
 			o.add(target+" is served by "+source.Attr("protocol"), "take snapshots on that storage",
 				hypervisor.CanSnapshot)
 		}
@@ -83,6 +70,9 @@ func (o *obstacles) checkDisk(e *xmlpatch.Element) {
 	if source.Has("dataStore") { // A restore would put a file without one under that element.
 		o.add("its definition names a data file of "+target, "merge the two with `qemu-img convert`",
 			hypervisor.CanSnapshot)
+	}
+	if source.Has("slices") {
+		o.add(target+" is only a slice of its volume", "copy it out with `virsh blockcopy`", hypervisor.CanSnapshot)
 	}
 	if e.Has("transient") {
 		o.add(target+" discards its changes at power-off", "remove <transient/> with `virsh edit`",

@@ -1,0 +1,71 @@
+package libvirt
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"path"
+	"regexp"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+	"github.com/google/uuid"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
+)
+
+// worldWideName matches the paths that udev and multipath derive from a device's identity, or from its iSCSI target.
+var worldWideName = regexp.MustCompile(`^/dev/(` +
+	`disk/by-id/(wwn-|scsi-[23]|nvme-(eui|uuid)\.|dm-uuid-(part\d+-)?(mpath|LVM)-)|` +
+	`disk/by-path/ip-.+-iscsi-.+-lun-|mapper/[23][0-9a-f]{16})[^/]+$`)
+
+// sampleDevice returns the hypervisor.FoundDisk.Sample of a block device. It returns ErrNotFound if the host can't read
+// or identify the device. An identity alone isn't enough: cloned hosts and software targets repeat them.
+func (h *host) sampleDevice(ctx context.Context, device string) (string, error) {
+	sample, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
+		identity := device
+		if !worldWideName.MatchString(device) {
+			// The key is the UUID of a logical volume or the serial number of a LUN, and otherwise a path.
+			ref, err := rpc.StorageVolLookupByPath(device)
+			if identity = ref.Key; err != nil || path.IsAbs(identity) {
+				return "", err
+			}
+		}
+		head, err := peekDevice(rpc, device)
+		return fmt.Sprintf("%s %x", identity, sha256.Sum256(head)), err
+	})
+	if reply.Is(err) || err == nil && sample == "" {
+		return "", fmt.Errorf("%s: %w", device, hypervisor.ErrNotFound)
+	}
+	return sample, err
+}
+
+// peekDevice reads a device's beginning as the disk of a probe that never runs, like readKernelFile.
+func peekDevice(rpc *golibvirt.Libvirt, device string) (head []byte, err error) {
+	id := uuid.NewSHA1(poolNamespace, []byte("read "+device))
+	for range 3 { // Another reader may remove the probe.
+		var dom golibvirt.Domain
+		dom, err = rpc.DomainDefineXMLFlags(domainxml.FileProbeXML("np-read-"+id.String()[:8], id.String(), device), 0)
+		if err == nil {
+			head, err = rpc.DomainBlockPeek(dom, device, 0, headBytes, 0)
+			_ = rpc.DomainUndefineFlags(dom, 0) // The next call removes one that is left.
+		}
+		if !reply.HasCode(err, golibvirt.ErrNoDomain) {
+			break
+		}
+	}
+	return head, err
+}
+
+// sampleDevices fills in the samples of those block devices that have one.
+func (h *host) sampleDevices(ctx context.Context, disks []hypervisor.FoundDisk) (err error) {
+	for i := range disks {
+		if d := &disks[i]; d.Block && d.Ceph == nil && !d.CDROM {
+			if d.Sample, err = h.sampleDevice(ctx, d.Path); err != nil && !isFileMissing(err) {
+				return err
+			}
+		}
+	}
+	return nil
+}

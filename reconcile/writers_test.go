@@ -1,0 +1,173 @@
+package reconcile_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// inPoolLab runs a test with one guest and its volume on kvm1.
+func inPoolLab(t *testing.T, kind string, prepare, test func(*poolLab)) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newPoolLab(t, "none", []string{kind})
+		if prepare != nil {
+			prepare(l)
+		}
+		l.startController()
+		defer l.kill()
+		l.settle("create")
+		l.spec.Instances[0].Host = ""
+		l.apply()
+		test(l)
+		for _, v := range l.world.Truth().Violations {
+			if v.Kind == sim.SecondWriter {
+				t.Errorf("%+v", v)
+			}
+		}
+	})
+}
+
+func (l *lab) cutFirstHost() {
+	l.world.SetCondition("kvm1", sim.Cut)
+	l.world.SetCephCut("kvm1", true)
+	l.setMode(1, spec.ModeFenced)
+}
+
+func (l *lab) isFirstBlocklisted() bool { return len(l.rec.State().Blocklisted("host.kvm1")) > 0 }
+
+func TestACutOffHostStaysOutOfCephUntilItIsClean(t *testing.T) {
+	inPoolLab(t, "rbd", nil, func(l *poolLab) {
+		l.cutFirstHost()
+		l.apply()
+		l.data = l.writeAll(7)
+		l.world.SetCondition("kvm1", sim.Up)
+		l.world.SetCephCut("kvm1", false)
+		l.setMode(1, spec.ModeActive)
+		l.tryToApply(time.Minute)
+		if err := l.c.Housekeeping(l.t.Context()); !l.isFirstBlocklisted() || l.only().Host == "host.kvm1" {
+			l.t.Fatalf("%v\n%s", err, l.dump())
+		}
+		l.must(l.world.OpenDirect("kvm1").DestroyDomain(l.t.Context(), l.only().UUID))
+		l.takeover() // It was frozen.
+		l.apply()
+		l.must(l.c.Housekeeping(l.t.Context()))
+		l.spec.Instances[0].Host = "host.kvm1"
+		l.apply()
+		if l.checkSees("back home", l.data); l.isFirstBlocklisted() || l.only().Host != "host.kvm1" {
+			l.t.Error(l.dump())
+		}
+	})
+}
+
+// oddCeph has a client that is no host, or a user who may not blocklist.
+type oddCeph struct {
+	hypervisor.Blocklist
+	lockers []string
+	refusal error
+}
+
+func (c oddCeph) ListClients(ctx context.Context, as hypervisor.CephLogin, v string) (hypervisor.CephClients, error) {
+	clients, err := c.Blocklist.ListClients(ctx, as, v)
+	clients.Lockers = append(clients.Lockers, c.lockers...)
+	return clients, err
+}
+
+func (c oddCeph) Block(context.Context, hypervisor.CephLogin, string) error { return c.refusal }
+
+func TestWithoutABlocklistOnlyPowerFreesADiskInCeph(t *testing.T) {
+	for why, prepare := range map[string]func(*poolLab){
+		"has seen from which address": func(l *poolLab) { l.opts.Blocklist = nil },
+		"has a client at 192.0.2.9":   func(l *poolLab) { l.opts.Blocklist = oddCeph{l.world, []string{"192.0.2.9"}, nil} },
+		"can't be blocklisted":        func(l *poolLab) { l.opts.Blocklist = oddCeph{l.world, nil, hypervisor.ErrRefused} },
+		"Ceph sees kvm2":              nil,
+	} {
+		inPoolLab(t, "rbd", prepare, func(l *poolLab) {
+			if prepare == nil { // The two are behind one NAT.
+				l.mustCommit(state.Command{NoteCephClient: &state.NoteCephClient{
+					Host: "host.kvm2", Client: l.rec.State().CephClientOf("host.kvm1", "rbd:vms"),
+				}})
+			}
+			l.cutFirstHost()
+			l.tryToApply(10 * time.Minute)
+			said := fmt.Sprint(l.plan().Warnings) + l.dump()
+			if l.only().Host != "host.kvm1" || !strings.Contains(said, why) || !strings.Contains(said, "-by-hand kvm1") {
+				l.t.Fatalf("want %q: %s", why, said)
+			}
+			l.world.SetCondition("kvm1", sim.Down)
+			l.must(l.c.Fence(l.t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
+			l.apply()
+			if l.checkSees("evacuated", l.data); l.only().Host == "host.kvm1" {
+				l.t.Error(l.dump())
+			}
+		})
+	}
+}
+
+func TestAnExpiredLeaseFreesNoDiskInCeph(t *testing.T) {
+	withFencing(t, func(l *lab) {
+		p := typedPools["rbd"]
+		p.Address, p.Name = "pool.vms", "vms"
+		l.spec.Pools[0], l.spec.Fencing.Leases, l.spec.Hosts[0].Fence = p, "/srv/leases", nil
+	}, func(l *lab) {
+		l.world.SetCondition("kvm1", sim.Down)
+		time.Sleep(15 * time.Minute)
+		l.wantStage(state.HostFenced, "not evacuated")
+		l.must(l.c.Fence(l.t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
+		if time.Sleep(time.Minute); l.runningTotal() != 5 {
+			l.t.Error(l.dump())
+		}
+	})
+}
+
+// The destination may have taken the guest over unseen.
+func TestAMigrationWaitsForThePowerOfADestinationThatCephNeverSaw(t *testing.T) {
+	inPoolLab(t, "rbd", nil, func(l *poolLab) {
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Err: hypervisor.ErrUnknown, Method: "Migrate"})
+		l.kill()
+		l.startWithHook("migrate", operation.Before, func() { l.world.SetCondition("kvm2", sim.Cut) })
+		l.spec.Instances[0].Host = "host.kvm2"
+		l.tryToApply(10 * time.Minute)
+		l.spec.Instances[0].Host = ""
+		l.setMode(2, spec.ModeFenced)
+		l.tryToApply(10 * time.Minute)
+		if time.Sleep(10 * time.Minute); l.lastOperation(state.Migrate).Phase.Final() {
+			l.t.Fatal(l.dump())
+		}
+		l.must(l.c.Fence(l.t.Context(), planner.FenceRequest{Host: "host.kvm2", ByHand: true}))
+		if time.Sleep(10 * time.Minute); !l.lastOperation(state.Migrate).Phase.Final() {
+			l.t.Error(l.dump())
+		}
+	})
+}
+
+func TestAVolumeWithoutALockGetsNoSecondWriter(t *testing.T) {
+	for _, kind := range []string{"rbd", "lvm"} {
+		for action, power := range map[state.Action]spec.Power{state.Attach: spec.Running, state.StartUp: spec.Stopped} {
+			inPoolLab(t, kind, nil, func(l *poolLab) {
+				other := stranger(1)
+				other.Disks = []hypervisor.Disk{{Path: l.only().AttachedVolumes()[0].Path, Format: "raw"}}
+				if l.setPower(power); action == state.Attach {
+					l.spec.Instances[0].Attach = nil
+				}
+				l.apply()
+				h := l.world.OpenDirect(map[string]string{"rbd": "kvm2", "lvm": "kvm1"}[kind])
+				l.must(h.DefineDomain(l.t.Context(), other))
+				l.must(h.StartDomain(l.t.Context(), other.UUID))
+				l.volumes(3, 0)
+				l.setPower(spec.Running)
+				l.tryToApply(time.Minute)
+				l.checkFailedWith(action, "domain old1 on kvm")
+			})
+		}
+	}
+}
