@@ -69,6 +69,22 @@ func TestACutOffHostStaysOutOfCephUntilItIsClean(t *testing.T) {
 	})
 }
 
+func TestAReplacementLetsNoCutOffHostIntoCeph(t *testing.T) {
+	inPoolLab(t, "rbd", nil, func(l *poolLab) {
+		l.cutFirstHost()
+		l.apply()
+		l.mustCommit(state.Command{NoteCephClient: &state.NoteCephClient{Host: "host.kvm3", Client: state.CephClient{
+			Pool: "rbd:vms", URI: l.spec.Hosts[2].URI, Machine: "the one before", Blocked: true,
+			Addresses: l.rec.State().CephClientOf("host.kvm1", "rbd:vms").Addresses,
+		}}})
+		if err := l.c.Housekeeping(l.t.Context()); len(l.rec.State().Blocklisted("host.kvm3")) > 0 {
+			l.t.Errorf("the new machine counts as blocklisted: %v", err)
+		}
+		l.world.SetCephCut("kvm1", false)
+		l.checkSees("once the old machine reaches Ceph", l.data)
+	})
+}
+
 // oddCeph has a client that is no host, or a user who may not blocklist.
 type oddCeph struct {
 	hypervisor.Blocklist

@@ -12,9 +12,10 @@ import (
 
 // CephClient is a host as the cluster of one Ceph pool sees it.
 type CephClient struct {
-	Pool      string   `json:"pool"`      // its path
-	URI       string   `json:"uri"`       // of the machine that was seen
-	Addresses []string `json:"addresses"` // from which its guests have their disks open
+	Pool      string   `json:"pool"`              // its path
+	URI       string   `json:"uri"`               // of the machine that was seen
+	Machine   string   `json:"machine,omitempty"` // its Inventory.UUID
+	Addresses []string `json:"addresses"`         // from which its guests have their disks open
 	// Blocked is set before the addresses are blocklisted, and until they are off the list again.
 	Blocked bool `json:"blocked,omitempty"`
 }
@@ -36,6 +37,8 @@ func (t *transition) noteCephClient(c *NoteCephClient) *Refusal {
 		verb := "is no longer"
 		if c.Client.Blocked {
 			verb = "is being"
+		} else if len(c.Client.Addresses) == 0 {
+			verb = "stays, until you run `ceph osd blocklist rm`,"
 		}
 		t.addEvent(Event{Kind: "host", Address: c.Host,
 			Message: fmt.Sprintf("%s %s blocklisted in %s", strings.Join(was.Addresses, ", "), verb, c.Client.Pool)})

@@ -175,9 +175,17 @@ func (f *Fencer) unblock(ctx context.Context, host spec.Address, c state.CephCli
 	if err := f.env.Fleet.CheckClean(ctx, host); err != nil {
 		return err
 	}
+	isSame, err := f.isSameMachine(ctx, host, c)
+	if err == nil {
+		err = f.noteClient(ctx, host, c) // This shows that the process still leads.
+	}
+	if err != nil {
+		return err
+	}
 	login, err := f.loginOf(c.Pool)
-	if errors.Is(err, errNoPool) {
-		f.env.Log.Warn("remove these with `ceph osd blocklist rm`", "addresses", c.Addresses, "pool", c.Pool)
+	if !isSame || errors.Is(err, errNoPool) {
+		f.env.Log.Warn("the machine or the pool has left the spec, so these stay blocklisted",
+			"addresses", c.Addresses, "pool", c.Pool)
 		c.Addresses = nil
 	} else if err != nil {
 		return err
@@ -191,6 +199,20 @@ func (f *Fencer) unblock(ctx context.Context, host spec.Address, c state.CephCli
 	f.rested.Delete(restKey(host, c.Pool, "block"))
 	f.rested.Delete(restKey(host, c.Pool, "learn"))
 	return f.noteClient(ctx, host, c)
+}
+
+// isSameMachine reports whether a host is still the one that was blocklisted. A replacement is always clean.
+func (f *Fencer) isSameMachine(ctx context.Context, host spec.Address, c state.CephClient) (bool, error) {
+	h := f.state().Wanted().Index.Hosts[host]
+	if h == nil || h.URI != c.URI {
+		return false, nil
+	}
+	conn, err := f.env.Fleet.Connect(ctx, h)
+	if err != nil {
+		return false, err
+	}
+	info, err := conn.HostInfo(ctx)
+	return info.UUID == c.Machine, err
 }
 
 // outlivesLease reports whether a guest of the host has a disk that no lease protects.

@@ -37,14 +37,16 @@ func (f *Fencer) LearnAddress(ctx context.Context, in *state.Instance) {
 func (f *Fencer) learn(ctx context.Context, in *state.Instance, pool string) (bool, error) {
 	st := f.state()
 	h, was := st.Wanted().Index.Hosts[in.Host], st.CephClientOf(in.Host, pool)
-	if h == nil || was.Blocked || st.ModeOf(h) == spec.ModeFenced {
+	recorded, known := st.Hosts.Get(string(in.Host))
+	if h == nil || !known || was.Blocked || st.ModeOf(h) == spec.ModeFenced {
 		return false, nil
 	}
+	isSame := was.URI == h.URI && was.Machine == recorded.Inventory.UUID
 	address, err := f.findAddress(ctx, h, in, pool)
-	if address == "" || was.URI == h.URI && slices.Equal(was.Addresses, []string{address}) {
+	if address == "" || isSame && slices.Equal(was.Addresses, []string{address}) {
 		return address != "", err
 	}
-	now := state.CephClient{Pool: pool, URI: h.URI, Addresses: []string{address}}
+	now := state.CephClient{Pool: pool, URI: h.URI, Machine: recorded.Inventory.UUID, Addresses: []string{address}}
 	for _, resident := range st.Residents(in.Host) { // A client keeps the address with which it began.
 		if other, ok := st.Instances.Get(string(resident)); ok && other.UUID != in.UUID && len(was.Addresses) > 0 {
 			if address, err = f.findAddress(ctx, h, other, pool); err != nil {
@@ -56,7 +58,7 @@ func (f *Fencer) learn(ctx context.Context, in *state.Instance, pool string) (bo
 		}
 	}
 	slices.Sort(now.Addresses)
-	if now.Addresses = slices.Compact(now.Addresses); was.URI == h.URI && slices.Equal(was.Addresses, now.Addresses) {
+	if now.Addresses = slices.Compact(now.Addresses); isSame && slices.Equal(was.Addresses, now.Addresses) {
 		return true, nil
 	}
 	return true, f.noteClient(context.WithoutCancel(ctx), in.Host, now)
