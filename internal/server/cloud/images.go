@@ -203,6 +203,9 @@ func (v *View) ImageAt(a spec.Address) *Image {
 
 func (v *View) setFromSnapshot(image *Image, s *state.DiskSnapshot) {
 	image.Block, image.Created, image.Size, image.VirtualSize = s.Image(), s.At, s.FileBytes, s.Disk.Bytes
+	if !s.Pool.Traits().Files { // Its digest is not that of its content, with which clients would compare it.
+		image.Block.Checksum = ""
+	}
 	if boot := s.BootPart(); boot != nil {
 		b, from := image.Block, cmp.Or(boot.Image, &state.VolumeImage{})
 		b.Checksum, b.MinDisk, b.MinRAM, b.Properties = "", spec.MiB(boot.Of.Bytes>>20), from.MinRAM, from.Properties
