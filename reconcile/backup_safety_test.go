@@ -162,11 +162,13 @@ func (l *lab) isAnyQuiesced() bool {
 
 // The next leader thaws a guest first, even if its storage hangs, and whether the copy goes on or is undone.
 func TestNextLeaderThaws(t *testing.T) {
-	for _, action := range []planner.AskAction{planner.AskBackup, planner.AskSnapshot} {
+	for name, ask := range map[string]planner.Ask{
+		"backup": askVM(planner.AskBackup), "snapshot": askVM(planner.AskSnapshot), "all disks": takeAll,
+	} {
 		for _, then := range []string{"resumed", "revoked", "taken over"} {
-			t.Run(string(action)+" "+then, func(t *testing.T) {
+			t.Run(name+" "+then, func(t *testing.T) {
 				withRules(t, spec.Backup{Keep: 1, Folder: "daily"}, func(l *lab) {
-					l.asks = []planner.Ask{{Action: action, Instance: "instance.vm"}}
+					l.asks = []planner.Ask{ask}
 					id := l.approve()[0]
 					time.Sleep(5 * time.Second)
 					if op, _ := l.rec.State().Operations.Get(id); then == "revoked" {

@@ -3,23 +3,29 @@ package takeover
 import (
 	"context"
 	"fmt"
+	"path"
 	"regexp"
-	"slices"
 )
 
 // copyFile matches the files that a snapshot or backup of a running guest is written to, and captures its UUID.
-var copyFile = regexp.MustCompile(`^np-([0-9a-f-]{36})-(?:snapshot|scratch)-.+\.(?:qcow2|img)$`)
+var copyFile = regexp.MustCompile(`^np-([0-9a-f-]{36})-(?:snapshot\d*|scratch)-.+\.(?:qcow2|img)$`)
 
 // endAbandonedCopies thaws the guests whose snapshot or backup the lost record may have had under way, and ends the
 // copy. Such a copy shows as a file without a label.
 func (t *takeover) endAbandonedCopies(ctx context.Context) {
-	abandoned := map[string]bool{}
+	abandoned, labelled := map[string]bool{}, map[string]bool{}
+	for _, p := range t.pools { // One label describes the parts of a snapshot in all pools.
+		for _, l := range p.labels {
+			if l.Snapshot != nil {
+				for _, part := range l.Snapshot.AllParts() {
+					labelled[path.Base(part.Disk.Path)] = true
+				}
+			}
+		}
+	}
 	for _, p := range t.pools {
 		for name := range p.files {
-			m := copyFile.FindStringSubmatch(name)
-			if m != nil && !slices.ContainsFunc(p.labels, func(l *foundLabel) bool {
-				return slices.Contains(l.Files(), name)
-			}) {
+			if m := copyFile.FindStringSubmatch(name); m != nil && !labelled[name] {
 				abandoned[m[1]] = true
 			}
 		}
