@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -49,11 +50,12 @@ func TestWholeGuestGoesBack(t *testing.T) {
 			l.passDays(2)
 			saved := slices.Clone(l.data)
 			l.settle("the snapshot", takeAll)
-			if l.trouble == "none" {
+			if l.trouble == "lost" {
 				l.loseRecord()
 				if left := l.takeover(); len(left) > 0 {
 					l.t.Errorf("the takeover leaves %q", left)
 				}
+				l.settle("a takeover")
 			}
 			l.setMode(1, spec.ModeDrain)
 			l.settle("a drain")
@@ -152,6 +154,36 @@ func TestInterruptedSnapshotReleasesItsGuest(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The host that has the snapshot copies it, and another one creates and deletes the volumes.
+func TestSharedVolumeOutlastsAnotherHostsCopyIntoIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newPoolLab(t, "none", []string{"lvm", "san"})
+		l.startController()
+		defer l.kill()
+		l.settle("create")
+		saved := l.data[1]
+		l.settle("a snapshot", takeData)
+		l.spec.Instances[0].Host, l.spec.Instances[0].Pool, l.spec.Volumes[0].Pool = "", "pool.other", "pool.other"
+		l.settle("a move")
+		l.setMode(1, spec.ModeDrain)
+		l.settle("a drain")
+		l.passDays(2)
+		l.world.Inject(sim.Fault{Kind: sim.Lose, Host: "kvm1", Method: "CopyVolume", Times: 1})
+		l.world.Inject(sim.Fault{Kind: sim.Drop, Host: "kvm1", Method: "EndCopy"})
+		newest := l.data[1]
+		l.data[1] = saved
+		l.settle("a restore", restoreData)
+		l.data[1] = newest
+		l.settle("its revert", revertLatest)
+		if !slices.ContainsFunc(slices.Collect(l.rec.State().EventsAfter(0)), func(e *state.Event) bool {
+			return e.Kind == "trash" && strings.Contains(e.Message, "kvm1 may still be copying into it")
+		}) {
+			t.Errorf("the first attempt's volume is not in the trash\n%s", l.dump())
+		}
+		l.checkNothingStays()
+	})
 }
 
 func TestPurgeSparesTheHolderOfASnapshot(t *testing.T) {

@@ -146,15 +146,39 @@ func (r *Runner) createStage(ctx context.Context, near disk.Ref, bytes int64) (c
 	return stage, r.createLike(ctx, stage.Ref, hypervisor.Volume{Format: stage.format, Bytes: bytes})
 }
 
-// endConversions ends the copies of this and earlier runs, and deletes their temporary files. It waits for no host.
-func (r *Runner) endConversions(ctx context.Context) {
+// conversions returns what commitConversion has committed for hosts that aren't fenced, newest first.
+func (r *Runner) conversions() (all []disk.Ref) {
 	for _, step := range slices.Backward(r.op.Steps) {
 		var c conversion
 		text, ok := strings.CutPrefix(step, stepConvertingPrefix)
-		if !ok || json.Unmarshal([]byte(text), &c) != nil || r.isFenced(c.Host) {
+		if ok && json.Unmarshal([]byte(text), &c) == nil && !r.isFenced(c.Host) {
+			all = append(all, disk.At(c.Host, c.Pool, c.Name))
+		}
+	}
+	return all
+}
+
+// endCopiesInto must succeed before a volume is deleted through its host h. LVM doesn't see that another host has the
+// volume open, whose copy would go on into whichever volume gets the extents next.
+func (r *Runner) endCopiesInto(ctx context.Context, h hypervisor.Host, at disk.Ref) error {
+	for _, into := range r.conversions() {
+		if into.Host == at.Host || into.Path() != at.Path() {
 			continue
 		}
-		at := disk.At(c.Host, c.Pool, c.Name)
+		other, err := r.claimedHost(ctx, into.Host)
+		if err == nil {
+			err = into.EndCopy(ctx, other)
+		}
+		if err != nil { // The cause isn't wrapped, so that the trash waits for that host, and not the operation.
+			return fmt.Errorf("%w: %s may still be copying into it: %v", disk.ErrUnread, r.hostName(into.Host), err)
+		}
+	}
+	return at.EndCopy(ctx, h)
+}
+
+// endConversions ends the copies of this and earlier runs, and deletes their temporary files. It waits for no host.
+func (r *Runner) endConversions(ctx context.Context) {
+	for _, at := range r.conversions() {
 		h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 		if err == nil {
 			err = at.EndCopy(ctx, h)

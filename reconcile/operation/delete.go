@@ -74,7 +74,7 @@ func (r *Runner) passGate(ctx context.Context, at disk.Ref) error {
 		f.Through.Host = listingHost{h, shared.(*sharedListing), r.op.Request}
 	}
 	if !areFiles(at.Pool) {
-		if err := at.EndCopy(ctx, h); err != nil {
+		if err := r.endCopiesInto(ctx, h, at); err != nil {
 			return err
 		}
 	}
