@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -43,9 +44,12 @@ type Ceph struct {
 	Monitors []string `json:"monitors"` // each a host, with or without a port
 	User     string   `json:"user"`     // without "client."
 	Key      Secret   `json:"key"`      // in base64, as in a keyring
-	// Replicas is how often Ceph stores each byte; 0 means 1. libvirt reports only the cluster's raw space.
+	// Replicas is how often Ceph stores each byte; see Copies. libvirt reports only the cluster's raw space.
 	Replicas float64 `json:"replicas,omitempty"`
 }
+
+// Copies returns Replicas, or else Ceph's own default.
+func (c *Ceph) Copies() float64 { return cmp.Or(c.Replicas, 3) }
 
 // CephOf returns the ceph block of the pool with a path, or nil. s may be nil.
 func (s *Spec) CephOf(pool string) *Ceph {

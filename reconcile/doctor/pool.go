@@ -19,8 +19,8 @@ func (c *checker) checkPool(ctx context.Context, s *spec.Host, h hypervisor.Host
 	info, err := observe.PeekPool(ctx, h, disk.HostPool(state.NewPool(*p)))
 	info = observe.UsableSpace(p, info)
 	free := fmt.Sprintf("%d of %d GiB free", info.Available>>30, info.Capacity>>30)
-	if p.Ceph != nil && p.Ceph.Replicas == 0 {
-		free += " before replication; write replicas in the ceph block to count usable space"
+	if p.Ceph != nil {
+		free += fmt.Sprintf(" with replicas = %g", p.Ceph.Copies())
 	}
 	refusal, refused := errors.AsType[*hypervisor.PoolError](err)
 	switch {

@@ -125,9 +125,9 @@ func (ob Observer) readNetworkedSize(ctx context.Context, s sharedView) error {
 
 // UsableSpace returns the size of a pool without the room that its replicas take.
 func UsableSpace(p *spec.Pool, raw hypervisor.PoolInfo) hypervisor.PoolInfo {
-	if p.Ceph != nil && p.Ceph.Replicas > 1 {
+	if p.Ceph != nil {
 		for _, bytes := range []*int64{&raw.Capacity, &raw.Available, &raw.Allocated} {
-			*bytes = int64(float64(*bytes) / p.Ceph.Replicas)
+			*bytes = int64(float64(*bytes) / p.Ceph.Copies())
 		}
 	}
 	return raw

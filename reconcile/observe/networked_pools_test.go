@@ -44,7 +44,7 @@ func TestOneHostMeasuresCeph(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := sim.New(sim.Options{CephWait: time.Hour})
 		ob, peeks := newObserver(w, 500), new(atomic.Int32)
-		ob.Pools = []spec.Pool{{Path: "rbd:vms", Shared: true, Ceph: &spec.Ceph{Replicas: 3}}}
+		ob.Pools = []spec.Pool{{Path: "rbd:vms", Shared: true, Ceph: &spec.Ceph{}}}
 		ob.Disks = func(spec.Address, spec.Pool) map[string]bool { return map[string]bool{"disk": true} }
 		var fault error
 		open := ob.Open

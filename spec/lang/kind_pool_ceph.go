@@ -60,7 +60,7 @@ var cephTable = newBodyTable("ceph block",
 		if c.Replicas, ok = a.float(); ok && !(c.Replicas >= 1 && c.Replicas <= 10) {
 			a.invalid("replicas is between 1 and 10, as `ceph osd pool get POOL size` shows it; this is %g.", c.Replicas)
 		}
-	}).withDefaultDoc("1").withDoc("how often Ceph stores each byte; the cluster's raw space is divided by it"),
+	}).withDefaultDoc("3").withDoc("how often Ceph stores each byte; the cluster's raw space is divided by it"),
 )
 
 var cephBlock = nestBlock(blockInfo{name: "ceph", max: 1, doc: "how hosts reach a pool of type \"rbd\""},

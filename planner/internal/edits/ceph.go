@@ -43,7 +43,7 @@ func Ceph(given *input.Given, out *draft.Draft) {
 		if len(ch.Attributes) > 0 {
 			refuseUnusableLogin(given, out, p)
 		}
-		show("replicas", fmt.Sprint(max(1, was.Replicas)), fmt.Sprint(max(1, is.Replicas)),
+		show("replicas", fmt.Sprint(was.Copies()), fmt.Sprint(is.Copies()),
 			"replicas only changes how space is counted")
 		if len(ch.Attributes) > 0 {
 			out.AddChange(ch)
