@@ -279,3 +279,27 @@ func TestImageDigestsAreNotTakenFromOtherStacks(t *testing.T) {
 		t.Errorf("shop's image has the digest %s", got)
 	}
 }
+
+func TestRescueTakesNoImageThatBecamePrivate(t *testing.T) {
+	base, shop := fleetSpec(1), tenantSpec("shop", inst("db", "small"))
+	db := &shop.Instances[0]
+	shop.Volumes = []spec.Volume{{Address: "shop/volume.sys", Name: "sys", Size: 2048, Image: db.Image}}
+	db.Image, db.Attach = "", []spec.Attach{{Volume: "shop/volume.sys", Boot: true}}
+	w := newTestFleet(t, base)
+	w.converge(base)
+	w.converge(shop)
+	shop = edit(shop, func(s *spec.Spec) {
+		s.Volumes = slices.Clone(s.Volumes)
+		s.Volumes[0].Image = ""
+	})
+	w.converge(shop)
+	rescued := edit(shop, func(s *spec.Spec) { s.Instances[0].State = spec.Rescued })
+	wantSubjects(t, w.plan(rescued, Options{}), "rescue shop/instance.db")
+	w.converge(edit(base, func(s *spec.Spec) {
+		s.Images = slices.Clone(s.Images)
+		s.Images[0].Sharing = spec.Private
+	}))
+	if p := w.plan(rescued, Options{}); len(p.Errors) != 1 || !strings.Contains(p.Errors[0].Summary, "rescue_image") {
+		t.Errorf("got %q and %+v", subjects(p), p.Errors)
+	}
+}

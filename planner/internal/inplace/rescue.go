@@ -57,7 +57,10 @@ func (u *Updater) beginRescue(inst *fleet.Instance) {
 func (u *Updater) rescueImage(inst *fleet.Instance) (image *spec.Image, reason string) {
 	address := cmp.Or(inst.Want.RescueImage, inst.Have.Image)
 	if address == "" && inst.Have.IsVolumeBacked() {
-		if address = inst.Have.BootImage.Address; u.given.Index.Images[address] == nil {
+		// No block refers to this image, so another stack may have made it private and changed it.
+		address = inst.Have.BootImage.Address
+		if from := u.given.Index.Images[address]; from == nil ||
+			address.Tenant() != inst.Address().Tenant() && !from.Sharing.Shares(address) {
 			return nil, "it needs a rescue_image, because the spec has no image that its boot volume came from"
 		}
 	}
