@@ -28,7 +28,12 @@ func Reconcile(given *input.Given, holds input.Holds, hosts *fleet.Hosts, out *d
 		}
 	}
 	for _, s := range given.State.Snapshots.All() {
-		if given.Owns(s.Address) && !IsWanted(given, s) && !holds.Lists(s.Address) {
+		if !given.Owns(s.Address) || isKept(given, s) || holds.Lists(s.Address) {
+			continue
+		}
+		if v := heirOf(given, s.Address); v != nil {
+			warnKept(out, s.Address, v.Address, v.Source)
+		} else {
 			discard(out, s, state.Reason{Code: plan.ReasonRemoved, Message: "it is no longer in the spec"})
 		}
 	}
@@ -62,9 +67,14 @@ func describeScope(s *state.DiskSnapshot) string {
 	return string(s.Volume)
 }
 
-// IsWanted reports whether a snapshot is to be kept. Requested snapshots and backups outlive their instance and its
-// block.
+// IsWanted reports whether a snapshot outlasts this plan.
 func IsWanted(given *input.Given, s *state.DiskSnapshot) bool {
+	return isKept(given, s) || heirOf(given, s.Address) != nil
+}
+
+// isKept reports whether a snapshot has a block, needs none, or is being read. Requested snapshots and backups outlive
+// their instance and its block.
+func isKept(given *input.Given, s *state.DiskSnapshot) bool {
 	return s.Asked || s.BackupOf != "" ||
 		slices.ContainsFunc(given.Spec.Snapshots, func(b spec.Snapshot) bool { return b.Address == s.Address }) ||
 		given.State.ReaderOf(s.Address) != nil

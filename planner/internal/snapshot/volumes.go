@@ -58,27 +58,64 @@ func Volumes(given *input.Given, holds input.Holds, hosts *fleet.Hosts, volumes 
 			j.Dropped = true
 			out.Fail(plan.Message{Code: plan.CodeVolume, Address: want.Address, Source: want.Source,
 				Summary: fmt.Sprintf("%s can't be made: %v", want.Address, err)})
-			c.keepSource(j, want)
+			c.dropTemporary(j.Op.SourceSnapshot())
+		}
+	}
+	for _, j := range out.Jobs {
+		if j.Op.Action == state.DeleteVolume && !j.Approved {
+			c.delayDeletion(j)
 		}
 	}
 	refuseAsImage(given, out)
 }
 
-// keepSource drops what would be done to the source of a copy that was refused.
-func (c *volumeCopier) keepSource(refused *draft.Job, want *spec.Volume) {
-	if s := refused.Op.SourceSnapshot(); s.Temporary {
-		if taking := c.out.SnapshotJob(s.Address); taking != nil && !taking.Approved {
-			taking.Dropped = true
-		}
+// dropTemporary drops the snapshot that would be taken for a clone that was refused.
+func (c *volumeCopier) dropTemporary(s *state.DiskSnapshot) {
+	if taking := c.out.SnapshotJob(s.Address); s.Temporary && taking != nil && !taking.Approved {
+		taking.Dropped = true
 	}
-	c.delayDeletion(want.SourceVolume, refused)
 }
 
-// delayDeletion makes the deletion of a volume, if one is planned, wait for a job that needs its content.
-func (c *volumeCopier) delayDeletion(source spec.Address, until *draft.Job) {
-	if j := findJob(c.out, state.DeleteVolume, source); j != nil && !j.Approved {
-		j.WaitFor(until)
+// delayDeletion makes the deletion of a volume wait for each of its clones and snapshots that the spec asks for. If one
+// of them can't be made now, the volume stays.
+func (c *volumeCopier) delayDeletion(deletion *draft.Job) {
+	source := deletion.Op.Volume.Address
+	await := func(heir spec.Address, at spec.Source, making *draft.Job) {
+		switch {
+		case making != nil && !making.Dropped:
+			deletion.WaitFor(making)
+		case !c.given.State.Exists(heir):
+			deletion.Dropped = true
+			warnKept(c.out, source, heir, at)
+		}
 	}
+	for i := range c.given.Spec.Volumes {
+		if v := &c.given.Spec.Volumes[i]; v.SourceVolume == source {
+			await(v.Address, v.Source, findJob(c.out, state.CreateVolume, v.Address))
+		}
+	}
+	for i := range c.given.Spec.Snapshots {
+		if s := &c.given.Spec.Snapshots[i]; s.Volume == source {
+			await(s.Address, s.Source, c.out.SnapshotJob(s.Address))
+		}
+	}
+}
+
+// warnKept says why a volume or snapshot outlasts its block.
+func warnKept(out *draft.Draft, source, heir spec.Address, at spec.Source) {
+	out.Warn(plan.Message{Code: plan.CodeVolume, Address: source, Source: at,
+		Summary: fmt.Sprintf("%s is kept until %s is made from it", source, heir),
+		Detail:  []string{"The next apply after that moves it to the trash."}})
+}
+
+// heirOf returns a volume that is yet to be filled from a snapshot, or nil.
+func heirOf(given *input.Given, snapshot spec.Address) *spec.Volume {
+	for i := range given.Spec.Volumes {
+		if v := &given.Spec.Volumes[i]; v.Snapshot == snapshot && !given.State.Exists(v.Address) {
+			return v
+		}
+	}
+	return nil
 }
 
 func (c *volumeCopier) answer(ask *plan.Ask) {
@@ -141,7 +178,6 @@ func (c *volumeCopier) take(s *state.DiskSnapshot, reason state.Reason) error {
 	if create := findJob(c.out, state.CreateVolume, v.Address); create != nil {
 		j.WaitFor(create)
 	}
-	c.delayDeletion(v.Address, j)
 	c.out.Add(j, &plan.Change{
 		Address: s.Address, Name: s.Address.Short(), Action: plan.ActSnapshot, From: host, Reason: reason,
 		Details: describeParts(plannedParts(c.given, c.out, j)),
@@ -179,14 +215,11 @@ func (c *volumeCopier) fill(j *draft.Job, want *spec.Volume) error {
 		j.WaitFor(taking)
 	case !recorded:
 		return fmt.Errorf("there is no %s; `novaplan snapshot -list` shows what there is", s.Address)
-	case slices.Contains(c.out.Discard, s.Address):
-		return fmt.Errorf("this plan discards %s: keep its block until the volume is made", s.Address)
 	}
 	part, err := source.Part(want.Disk)
 	if err != nil {
 		return fmt.Errorf("%w; choose one with disk", err)
 	}
-	c.delayDeletion(want.SourceVolume, j)
 	return c.checkPart(source, part, j.Op.Volume)
 }
 

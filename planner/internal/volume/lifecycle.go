@@ -32,12 +32,13 @@ func (l *Ledger) reconcileUnattached(v *entry) {
 		l.create(v, h)
 		return
 	}
-	if h := l.firstHostWithRoom(pool, int64(v.want.Size), newFile); pool.Shared && h != nil {
+	h := l.firstHostWithRoom(pool, int64(v.want.Size), newFile)
+	if pool.Shared && h != nil {
 		l.createOrGrow(v, h)
 		return
 	}
 	reason := "its pool is local to each host, and no instance has it yet"
-	if pool.Shared {
+	if pool.Shared || h == nil && v.want.CopyOf() != "" {
 		reason = fmt.Sprintf("no host has %d MiB left for it in pool %s", v.want.Size, pool.Dir())
 	}
 	l.draft.Warn(plan.Message{Code: plan.CodeVolume, Address: v.want.Address, Source: v.want.Source,
