@@ -202,7 +202,8 @@ func (f *Folder) addSnapshots() {
 		used[f.Spec.Instances[i].Image], used[f.Spec.Instances[i].RescueImage] = true, true
 	}
 	for _, s := range f.st.Snapshots.Prefix(f.tenant + "/") {
-		if f.st.Desired.Index.Images[s.Address] == nil && (used[s.Address] || !s.Asked && s.BackupOf == "") {
+		if f.st.Desired.Index.Images[s.Address] == nil &&
+			(used[s.Address] || !s.Asked && !s.Temporary && s.BackupOf == "") {
 			f.Spec.Snapshots = append(f.Spec.Snapshots,
 				spec.Snapshot{
 					Address: s.Address, Name: s.Address.Label(), Instance: s.Instance, AllDisks: s.AllDisks, Volume: s.Volume,
