@@ -286,13 +286,17 @@ var attributeEdits = map[string]attributeEdit{
 	"security_group.egress.icmp_type":        swap("icmp_type = 43", "icmp_type = 1"),
 	"security_group.egress.icmp_code":        swap("icmp_type = 43", "icmp_type = 43\nicmp_code = 1"),
 
-	"snapshot.name": add("snapshot", `name = "other"`).but(people),
+	"snapshot.all_disks": add("snapshot", "all_disks = true"),
+	"snapshot.volume":    swap("instance = instance.a", "volume = volume.v"),
+	"snapshot.name":      add("snapshot", `name = "other"`).but(people),
 	"snapshot.instance": swap("instance = instance.a",
 		"instance = instance.b").but("a snapshot stays what it was made of; a new one is a new block"),
 
 	"volume.name": add("volume",
 		`name = "other"`).but("the guest knows it by a serial that was made when it was attached"),
 	"volume.image":           add("volume", "image = image.j"),
+	"volume.snapshot":        add("volume", "snapshot = snapshot.s"),
+	"volume.source_volume":   add("volume", "source_volume = volume.w"),
 	"volume.disk":            add("volume", "image = image.j\ndisk = 1"),
 	"volume.size":            swap("size = \"10GiB\"\n  # volume", "size = \"20GiB\""),
 	"volume.pool":            add("volume", `pool = pool.p`).but("it is the only pool"),
