@@ -67,7 +67,7 @@ func TestAPlanTakesNoConnectionAway(t *testing.T) {
 	work := look("old")
 	look("new")
 	open("planned during work", "old", "new")
-	if again, err := h.Host(t.Context(), "host.a"); err != nil || again != work {
+	if again, err := h.Host(t.Context(), "host.a"); err != nil || again != h.guard.Wrap(&rec.st.Desired.Spec.Hosts[0], work) {
 		t.Errorf("work goes on with %v, %v; want the connection that it has", again, err)
 	}
 	look("newer")

@@ -96,6 +96,31 @@ func (h host) CopyDisk(ctx context.Context, uuid, disk, to string, progress func
 	return h.Host.CopyDisk(ctx, uuid, disk, to, progress)
 }
 
+func (h host) BackUpDisks(
+	ctx context.Context, uuid string, disks []hypervisor.DiskCopy, mark string, progress func(hypervisor.JobProgress),
+) (hypervisor.Copied, error) {
+	if err := h.admit(ctx, pathsOf(disks)...); err != nil {
+		return hypervisor.Copied{}, err
+	}
+	return h.Host.BackUpDisks(ctx, uuid, disks, mark, progress)
+}
+
+func (h host) SnapshotDisks(
+	ctx context.Context, uuid string, disks []hypervisor.DiskCopy, progress func(hypervisor.JobProgress),
+) (bool, error) {
+	if err := h.admit(ctx, pathsOf(disks)...); err != nil {
+		return false, err
+	}
+	return h.Host.SnapshotDisks(ctx, uuid, disks, progress)
+}
+
+func pathsOf(disks []hypervisor.DiskCopy) (paths []string) {
+	for _, d := range disks {
+		paths = append(paths, d.Path, d.To)
+	}
+	return paths
+}
+
 func (h host) AttachDisk(ctx context.Context, uuid string, disk hypervisor.Disk) error {
 	if err := h.admit(ctx, disk.Path); err != nil {
 		return err
@@ -137,6 +162,9 @@ func (h host) Migrate(
 ) error {
 	disks, err := h.disksOf(ctx, uuid)
 	if err == nil && len(disks) > 0 {
+		for _, renamed := range req.Renames {
+			disks = append(disks, renamed.To)
+		}
 		err = h.guard.admitAt(ctx, req.Dest, disks)
 	}
 	if err != nil {

@@ -91,7 +91,7 @@ func (g volumeGroup) explain(ctx context.Context, err error) error {
 	} else if reply.Is(listErr) {
 		fault = hypervisor.PoolNoLVM
 	}
-	return &hypervisor.PoolError{Fault: fault, Err: errors.New(err.Error())}
+	return &hypervisor.PoolError{Fault: fault, Err: fmt.Errorf("%v", err)}
 }
 
 // absentAsNotFound is for calls about a whole pool, which not every host need have.
