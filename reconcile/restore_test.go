@@ -418,14 +418,6 @@ var restoring = []scenario{
 		_, err := l.world.WriteDisk("kvm1", l.only().UUID, 0, 20)
 		l.must(err)
 	}, ask(planner.Ask{Action: planner.AskRestore, Instance: "instance.vm", Snapshot: "pre"}), 1},
-	{"clone a volume", false, guests["local"].setup, func(l *lab) {
-		l.addCopy("clone", spec.Volume{SourceVolume: "volume.data[0]"})
-	}, 1},
-	{"restore an unattached volume", true, func(l *lab) {
-		managedOnFirst(l)
-		l.do(takeData)
-		l.spec.Instances[0].Attach = nil
-	}, ask(restoreData), 1},
 	{"revert a restore", false, restoredOver("adopted"), ask(revertLatest), 1},
 	{"revert a restore after a migration", false, func(l *lab) {
 		restoredOver("local")(l)

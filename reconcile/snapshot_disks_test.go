@@ -2,7 +2,6 @@ package reconcile_test
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -137,7 +136,7 @@ func TestInterruptedSnapshotReleasesItsGuest(t *testing.T) {
 			f.After, f.Times = time.Hour, max(1, f.Times)
 			l.world.Inject(f)
 			l.asks = []planner.Ask{takeAll}
-			l.approve()
+			ids := l.approve()
 			time.Sleep(30 * time.Second)
 			l.kill()
 			if f.Kind == sim.Delay && l.runningTotal() > 0 {
@@ -145,7 +144,7 @@ func TestInterruptedSnapshotReleasesItsGuest(t *testing.T) {
 			}
 			l.world.ClearFaults("*")
 			l.startController()
-			l.must(l.c.AwaitOperations(t.Context(), slices.Collect(maps.Keys(maps.Collect(l.rec.State().Operations.All())))))
+			l.must(l.c.AwaitOperations(t.Context(), ids))
 			l.checkSees(fmt.Sprint("after ", f), l.data)
 			l.checkPlanEmpty()
 			s, taken := l.rec.State().Snapshots.Get("snapshot.all")
@@ -244,4 +243,27 @@ func TestGuestOnABootVolumeGoesBack(t *testing.T) {
 		l.data = saved
 		l.settle("a restore", restoreAll)
 	})
+}
+
+// After each of these scenarios, the last volume holds the guest's first write.
+var copying = []scenario{
+	{"clone", false, func(l *lab) { managedOnFirst(l); l.writeAll(1) }, func(l *lab) {
+		l.addCopy("clone", spec.Volume{SourceVolume: "volume.data[0]"})
+	}, 1},
+	{"restore", true, func(l *lab) {
+		managedOnFirst(l)
+		l.writeAll(1)
+		l.do(takeData)
+		l.writeAll(2)
+		l.spec.Instances[0].Attach = nil
+	}, ask(restoreData), 1},
+}
+
+func TestKillAtEachStepOfVolumeCopies(t *testing.T) {
+	for _, s := range copying {
+		killAtEach(t, s, func(l *lab) {
+			l.checkHolds(string(l.spec.Volumes[len(l.spec.Volumes)-1].Address), sim.Data{}.With(11))
+			l.checkConverged()
+		})
+	}
 }

@@ -15,7 +15,8 @@ import (
 func newSnapshot(c *cli.Context) *cobra.Command {
 	var name string
 	var list, discard, allDisks bool
-	cmd := newOneOff(c, "snapshot ADDRESS...", "Take snapshots of root disks, whole guests or volumes while they are in use",
+	cmd := newOneOff(c, "snapshot ADDRESS...",
+		"Take snapshots of root disks, whole guests or volumes while they are in use",
 		func(ask *wire.Ask) {
 			ask.Name, ask.AllDisks = name, allDisks
 		}, "volume")

@@ -355,7 +355,7 @@ func copyScenarios() []killScenario {
 				for _, disk := range []string{"root", "data"} { // The guest may have worked before a second attempt.
 					k.approve(disk, k.marked[disk], k.newest[disk])
 				}
-				inTurn(runs("restore", "-snapshot", "before", trialDB), compares)(k)
+				inTurn(runs("restore", "-snapshot", "before", trialDB), runs("snapshot", "-discard", "before"), compares)(k)
 			}},
 		{name: "restore-elsewhere", sequence: "restore migrate", then: unfences,
 			prepare: after(backedUp(made), fences, applies, goesBack("root", "data"))(restore...)},
@@ -384,7 +384,8 @@ func volumeScenarios() []killScenario {
 				changes(volumeFile, "pool.local", "pool.shared\n  image = image.os"))("apply")},
 		{name: "volume-copy", sequence: "from-snapshot create-volume",
 			prepare: after(detaches, applies, takes, func(k *trial) {
-				k.write("copy.np.hcl", "volume \"copy\" {\nsize = \"4MiB\"\npool = pool.shared\nsnapshot = snapshot.old\n}\n")
+				k.write("copy.np.hcl",
+					"volume \"copy\" {\nsize = \"4MiB\"\npool = pool.shared\nsnapshot = snapshot.old\n}\n")
 				k.approve("copy", k.newest["data"])
 			})("apply")},
 		{name: "volume-restore", sequence: "restore-volume",

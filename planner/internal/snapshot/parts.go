@@ -112,8 +112,11 @@ func refuseAsImage(given *input.Given, out *draft.Draft) {
 			j.Dropped = true
 			out.Fail(plan.Message{
 				Code: plan.CodeNoImage, Address: j.Op.Instance, Source: given.Index.Instances[j.Op.Instance].Source,
-				Summary: fmt.Sprintf("%s can't boot from %s: only a snapshot of a root disk is an image", j.Op.Instance, image),
-				Detail:  []string{"Make a volume with snapshot = " + string(image.Local()) + ", and attach it with boot = true."},
+				Summary: fmt.Sprintf("%s can't boot from %s: only a snapshot of a root disk is an image",
+					j.Op.Instance, image),
+				Detail: []string{
+					"Make a volume with snapshot = " + string(image.Local()) + ", and attach it with boot = true.",
+				},
 			})
 		}
 	}

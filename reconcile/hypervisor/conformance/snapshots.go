@@ -9,7 +9,8 @@ import (
 // checkSnapshots takes a disk in the pool together with a local file, and reads the snapshots after a later write.
 func (p poolSuite) checkSnapshots(t *testing.T) {
 	ctx, data, other := t.Context(), withHole(extent), withHole(extent)
-	root, local := p.createWith(t, p.pool, volumeName("root"), data), p.createWith(t, p.LocalPool, volumeName("data"), other)
+	root := p.createWith(t, p.pool, volumeName("root"), data)
+	local := p.createWith(t, p.LocalPool, volumeName("data"), other)
 	def := p.defineDomain(t, p.diskOn(root, hypervisor.DiskRoot), p.diskOn(local, hypervisor.DiskEphemeral))
 	kept, copied := p.create(t, p.LocalPool, "qcow2", extent), p.create(t, p.LocalPool, "qcow2", extent)
 	early := root.Path + "@np-early"

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"encoding/xml"
 	"errors"
+	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -86,10 +87,14 @@ func (h *host) DeleteSnapshot(ctx context.Context, snapshot string) error {
 	err := h.withMonitor(ctx, h.helperID(), volume, func(m monitor) error {
 		nodes, err := m.listNodes()
 		node := nodes[domainxml.CopierDisk(0)]
+		if err == nil && node.Name == "" {
+			err = fmt.Errorf("%w: QEMU doesn't list %s", hypervisor.ErrRefused, volume)
+		}
 		if err != nil || !slices.Contains(node.Image.Snapshots, nodeSnapshot{name}) {
 			return err
 		}
-		return m.execute("blockdev-snapshot-delete-internal-sync", map[string]any{"device": node.Name, "name": name}, new(any))
+		return m.execute("blockdev-snapshot-delete-internal-sync",
+			map[string]any{"device": node.Name, "name": name}, new(any))
 	})
 	if err != nil {
 		_, readErr := h.GetVolume(ctx, hypervisor.Pool{Path: path.Dir(volume), Shared: true}, path.Base(volume))

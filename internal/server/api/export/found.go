@@ -206,7 +206,8 @@ func (f *Folder) addSnapshots() {
 			(used[s.Address] || !s.Asked && !s.Temporary && s.BackupOf == "") {
 			f.Spec.Snapshots = append(f.Spec.Snapshots,
 				spec.Snapshot{
-					Address: s.Address, Name: s.Address.Label(), Instance: s.Instance, AllDisks: s.AllDisks, Volume: s.Volume,
+					Address: s.Address, Name: s.Address.Label(), Instance: s.Instance,
+					AllDisks: s.AllDisks, Volume: s.Volume,
 				})
 		}
 	}
