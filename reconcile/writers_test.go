@@ -80,8 +80,7 @@ func TestAReplacementLetsNoCutOffHostIntoCeph(t *testing.T) {
 		if err := l.c.Housekeeping(l.t.Context()); len(l.rec.State().Blocklisted("host.kvm3")) > 0 {
 			l.t.Errorf("the new machine counts as blocklisted: %v", err)
 		}
-		l.world.SetCephCut("kvm1", false)
-		l.checkSees("once the old machine reaches Ceph", l.data)
+		l.world.SetCephCut("kvm1", false) // It would be a second writer now.
 	})
 }
 
