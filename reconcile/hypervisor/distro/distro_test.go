@@ -2,6 +2,7 @@ package distro
 
 import (
 	"os/exec"
+	"strings"
 	"testing"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -30,6 +31,16 @@ func TestAdvice(t *testing.T) {
 	} {
 		if c[0] != c[1] {
 			t.Errorf("got %q, want %q", c[0], c[1])
+		}
+	}
+}
+
+func TestEachFaultOfAGroupHasItsCure(t *testing.T) {
+	for fault, want := range map[hypervisor.PoolFault]string{
+		hypervisor.PoolNoGroup: "vgcreate", hypervisor.PoolNoLVM: "lvm2", hypervisor.PoolWontActivate: "dmsetup remove",
+	} {
+		if cure := (Host{}).MendPool("/dev/san", fault); !strings.Contains(cure, want) {
+			t.Errorf("%s: %s", fault, cure)
 		}
 	}
 }

@@ -15,11 +15,7 @@ func (h Host) MendPool(dir string, fault hypervisor.PoolFault) string {
 	case spec.PoolRBD:
 		return h.mendCeph(Quote(strings.TrimPrefix(dir, spec.RBDPrefix)), fault)
 	case spec.PoolLogical:
-		return fmt.Sprintf("make `vgs %s` work there: connect its disks, or correct volume_group; the host needs: %s && %s",
-			Quote(path.Base(dir)), h.Install(LVM), h.Restart(Storage))
-	}
-	if cure := h.mendGroup(path.Base(dir), fault); cure != "" {
-		return cure
+		return h.mendGroup(path.Base(dir), fault)
 	}
 	dir = Quote(dir)
 	switch fault {

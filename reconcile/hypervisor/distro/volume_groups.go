@@ -2,22 +2,17 @@ package distro
 
 import "github.com/novaplan/novaplan/reconcile/hypervisor"
 
-// mendGroup returns the cure for a fault of a volume group, and "" for other faults.
+// mendGroup returns the cure for a fault of a volume group.
 func (h Host) mendGroup(group string, fault hypervisor.PoolFault) string {
 	switch fault {
 	case hypervisor.PoolNoGroup:
 		return "create it with vgcreate, or if another host has it, connect its LUN until this shows it: vgs " + Quote(group)
 	case hypervisor.PoolNoLVM:
-		const both = "lvm2 libvirt-daemon-driver-storage-logical"
-		p := packages{both, both, both, both, "lvm2"}
-		if h.predatesDebianSplit() {
-			p.debian = "lvm2"
-		}
-		return "run this and restart libvirt: " + h.install(p)
+		return h.Install(LVM) + " && " + h.Restart(Storage)
 	case hypervisor.PoolWontActivate:
 		return "see what `vgchange -aly " + Quote(group) + "` says; if a device is busy: " + RemoveStaleDevices(group)
 	}
-	return ""
+	return "make `vgs " + Quote(group) + "` work there: connect its disks, or correct volume_group"
 }
 
 // RemoveStaleDevices returns the command that removes a host's devices of the logical volumes that were deleted
