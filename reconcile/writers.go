@@ -59,15 +59,17 @@ func (a fleetAdapter) CheckClean(ctx context.Context, host spec.Address) error {
 	recorded := newDomainSweep(st, nil).recorded
 	for _, d := range domains {
 		in := recorded[d.UUID]
-		if isOurs := in != nil || d.Stamp != nil && d.Stamp.Cluster == st.ClusterID; !isOurs ||
-			!d.Power.Active() && !d.Held && !d.Autostart {
-			continue
-		}
+		isOurs := in != nil || d.Stamp != nil && d.Stamp.Cluster == st.ClusterID
 		for _, file := range d.Disks {
-			if (state.Disk{Path: file}).IsInCeph() && (in == nil || in.Host != host ||
-				!slices.ContainsFunc(in.Disks, func(own state.Disk) bool { return own.Path == file })) {
-				return fmt.Errorf("domain %s there has %s, which isn't its own any more: end it with `virsh destroy`",
-					d.Name, file)
+			isFile := func(own state.Disk) bool { return own.Path == file }
+			switch {
+			case !(state.Disk{Path: file}).IsInCeph(), !isOurs && !st.CephClientOf(host, path.Dir(file)).Blocked:
+			case d.Power.Active(), d.Held: // Even its own disk may have been written by an evacuation that was undone.
+				return fmt.Errorf("domain %s there still has %s open, which may have changed meanwhile: "+
+					"end it with `virsh destroy`", d.Name, file)
+			case isOurs && d.Autostart && (in == nil || in.Host != host || !slices.ContainsFunc(in.Disks, isFile)):
+				return fmt.Errorf("domain %s there would start with %s, which isn't its own any more: "+
+					"run `virsh autostart --disable`", d.Name, file)
 			}
 		}
 	}

@@ -69,6 +69,30 @@ func TestACutOffHostStaysOutOfCephUntilItIsClean(t *testing.T) {
 	})
 }
 
+func TestAnUndoneEvacuationLetsNoOldQEMUIntoCeph(t *testing.T) {
+	inPoolLab(t, "rbd", nil, func(l *poolLab) {
+		l.cutFirstHost()
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Err: hypervisor.ErrRefused, Method: "StartDomain"})
+		l.tryToApply(10 * time.Minute)
+		l.world.ClearFaults("")
+		l.world.SetCondition("kvm1", sim.Up)
+		l.world.SetCephCut("kvm1", false)
+		l.setMode(1, spec.ModeActive)
+		l.tryToApply(time.Minute)
+		err := l.c.Housekeeping(l.t.Context())
+		if !l.world.HostTruth("kvm1").Blocked || l.only().Host != "host.kvm1" ||
+			!strings.Contains(fmt.Sprint(err), "virsh destroy") {
+			l.t.Fatalf("%v\n%s", err, l.dump())
+		}
+		l.must(l.world.OpenDirect("kvm1").DestroyDomain(l.t.Context(), l.only().UUID))
+		l.must(l.c.Housekeeping(l.t.Context()))
+		l.apply()
+		if l.checkSees("restarted", l.data); l.isFirstBlocklisted() || l.runningTotal() != 1 {
+			l.t.Error(l.dump())
+		}
+	})
+}
+
 func TestAReplacementLetsNoCutOffHostIntoCeph(t *testing.T) {
 	inPoolLab(t, "rbd", nil, func(l *poolLab) {
 		l.cutFirstHost()
@@ -79,6 +103,13 @@ func TestAReplacementLetsNoCutOffHostIntoCeph(t *testing.T) {
 		}}})
 		if err := l.c.Housekeeping(l.t.Context()); len(l.rec.State().Blocklisted("host.kvm3")) > 0 {
 			l.t.Errorf("the new machine counts as blocklisted: %v", err)
+		}
+		var said string
+		for e := range l.rec.State().EventsAfter(0) {
+			said += e.Message + "\n"
+		}
+		if strings.Contains(said, "no longer blocklisted") || !strings.Contains(said, "ceph osd blocklist rm") {
+			l.t.Error(said)
 		}
 		l.world.SetCephCut("kvm1", false) // It would be a second writer now.
 	})
@@ -184,5 +215,43 @@ func TestAVolumeWithoutALockGetsNoSecondWriter(t *testing.T) {
 				l.checkFailedWith(action, "domain old1 on kvm")
 			})
 		}
+	}
+}
+
+func TestAManagerThatHasLeftBlocksItsGroupUntilItIsOff(t *testing.T) {
+	for _, isGone := range []bool{true, false} {
+		inPoolLab(t, "san", nil, func(l *poolLab) {
+			const group, left = "/dev/san", "host.kvm3"
+			h := l.world.OpenDirect("kvm3")
+			info, err := h.HostInfo(l.t.Context())
+			l.must(err)
+			boot, err := h.(hypervisor.BootIdentifier).BootID(l.t.Context())
+			l.must(err)
+			l.mustCommit(state.Command{ChangePool: &state.ChangePool{
+				Path: group, Turn: l.rec.State().ManagerOf(group).Turn, Epoch: l.rec.Term(),
+				Next: &state.PoolManager{Host: left, Machine: info.UUID, Boot: boot},
+			}})
+			l.spec.Hosts = l.spec.Hosts[:2]
+			if said := fmt.Sprint(l.plan().Warnings); !strings.Contains(said, "-host-gone") {
+				l.t.Errorf("the plan says %s", said)
+			}
+			l.apply()
+			l.world.SetCondition("kvm3", sim.Down)
+			another := l.spec.Volumes[0]
+			another.Address, another.Name = "volume.another", "another"
+			l.spec.Volumes = append(l.spec.Volumes, another)
+			if l.tryToApply(time.Minute); l.rec.State().ManagerOf(group).Host != left {
+				l.t.Fatal(l.dump())
+			}
+			if wanted := l.copySpec(); isGone {
+				l.must(l.c.Takeover(l.t.Context(), &wanted, []spec.Address{left}, "test"))
+			} else {
+				l.world.SetCondition("kvm3", sim.Up)
+			}
+			time.Sleep(10 * time.Minute)
+			if l.apply(); l.rec.State().ManagerOf(group).Host == left {
+				l.t.Error(l.dump())
+			}
+		})
 	}
 }

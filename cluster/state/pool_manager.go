@@ -33,6 +33,21 @@ func (st State) ManagerOf(path string) PoolManager {
 	return PoolManager{}
 }
 
+// PoolsAwaiting returns the paths of the pools that have an unanswered change on a host.
+func (st State) PoolsAwaiting(host spec.Address) (paths []string) {
+	for path, m := range st.PoolManagers.All() {
+		if m.Host == host && m.Unanswered > 0 {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// AdviseLeftManager returns the remedy for a pool that awaits a host which has left the spec.
+func AdviseLeftManager(host spec.Address) string {
+	return "put its block back, reboot it, or switch it off and run `novaplan takeover -host-gone '" + string(host) + "'`"
+}
+
 func (t *transition) changePool(c *ChangePool) *Refusal {
 	if refused := t.requireLevel(LevelTeams); refused != nil {
 		return refused

@@ -111,10 +111,24 @@ func (s *simulation) liveTruth() sim.Truth {
 // endShutOutGuests does what the manual asks when a blocklisted host is back: the operator ends its guests in Ceph.
 func (s *simulation) endShutOutGuests() {
 	for _, d := range s.world.Truth().Domains {
-		if d.ShutOut {
+		if len(s.newestRecord().Blocklisted(hostAddress(d.Host))) > 0 && d.Power.Active() &&
+			slices.ContainsFunc(d.Sees, func(v sim.DiskView) bool { return path.Dir(v.Path) == cephPool }) {
 			err := s.world.OpenDirect(d.Host).DestroyDomain(context.Background(), d.UUID)
 			s.log("the operator destroys %s on %s: %v", d.Name, d.Host, err)
 		}
+	}
+}
+
+// vouchForManager states that a host is off if a volume group waits for that, as mode = "fenced" doesn't.
+func (s *simulation) vouchForManager(host string) {
+	if len(s.newestRecord().PoolsAwaiting(hostAddress(host))) == 0 {
+		return
+	}
+	if m, c := s.pickController(); c != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+		defer cancel()
+		r := planner.FenceRequest{Host: hostAddress(host), By: byOperator, ByHand: true}
+		s.log("%s was asked to fence %+v: %v", m.id, r, c.Fence(ctx, r))
 	}
 }
 

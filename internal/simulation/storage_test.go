@@ -254,6 +254,7 @@ func (s *simulation) fenceHost() string {
 	s.keptOff, w.fenced = name, name
 	s.world.SetCondition(name, sim.Down)
 	s.mu.Unlock()
+	s.vouchForManager(name)
 	s.schedule(s.randomDuration(time.Minute, 5*time.Minute), s.unfence)
 	return name + " is off and fenced"
 }

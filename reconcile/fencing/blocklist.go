@@ -152,8 +152,8 @@ func (f *Fencer) checkClients(ctx context.Context, login hypervisor.CephLogin, h
 	return err
 }
 
-// LetIn takes a host that is no longer fenced off the blocklists. It fails while something there could write to a disk
-// that isn't its own any more.
+// LetIn takes a host that is no longer fenced off the blocklists. It fails while a QEMU that was shut out is left
+// there, because its memory may be older than its disks.
 func (f *Fencer) LetIn(ctx context.Context, host spec.Address) error {
 	if len(f.state().Blocklisted(host)) == 0 {
 		return nil

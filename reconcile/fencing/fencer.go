@@ -33,7 +33,7 @@ type Fleet interface {
 	Evacuate(ctx context.Context, hosts []spec.Address) (map[spec.Address]string, error)
 	// Readmit reads a returning host and removes its stale definitions. It fails if the host may not be used yet.
 	Readmit(ctx context.Context, host spec.Address) error
-	// CheckClean is Readmit, and also fails if a guest there has a disk in Ceph that the record doesn't give it.
+	// CheckClean is Readmit, and also fails if a QEMU there has a disk in Ceph open, or would open another's at boot.
 	CheckClean(ctx context.Context, host spec.Address) error
 }
 

@@ -160,13 +160,13 @@ func TestAnUnansweredChangeKeepsItsHost(t *testing.T) {
 		manager    spec.Address
 		unanswered int
 	}{
-		"answers":       {func(*rig) {}, nil, "a", 1},
-		"cut off":       {func(r *rig) { set(r, sim.Cut) }, hypervisor.ErrUnreachable, "a", 1},
-		"lease expired": {func(r *rig) { set(r, sim.Cut); r.fence(1) }, hypervisor.ErrUnreachable, "a", 1},
-		"declared off, but answers": {
-			func(r *rig) { r.block("a").Mode = spec.ModeFenced }, hypervisor.ErrUnreachable, "a", 1,
+		"answers":                 {func(*rig) {}, nil, "a", 1},
+		"cut off":                 {func(r *rig) { set(r, sim.Cut) }, hypervisor.ErrUnreachable, "a", 1},
+		"lease expired":           {func(r *rig) { set(r, sim.Cut); r.fence(1) }, hypervisor.ErrUnreachable, "a", 1},
+		"called off, but answers": {func(r *rig) { r.fence(0) }, hypervisor.ErrUnreachable, "a", 1},
+		"mode fenced": {
+			func(r *rig) { set(r, sim.Cut); r.block("a").Mode = spec.ModeFenced }, hypervisor.ErrUnreachable, "a", 1,
 		},
-		"declared off": {func(r *rig) { set(r, sim.Down); r.block("a").Mode = spec.ModeFenced }, nil, "b", 0},
 		"switched off": {func(r *rig) { set(r, sim.Down); r.fence(0) }, nil, "b", 0},
 		"rebooted":     {func(r *rig) { set(r, sim.Down, sim.Up) }, nil, "a", 0},
 	} {

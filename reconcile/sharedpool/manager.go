@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -64,8 +63,8 @@ func (g *Guard) begin(ctx context.Context, caller *spec.Host, pool hypervisor.Po
 		return m, g.commit(ctx, command)
 	}
 	if st := g.Record.State(); st.ManagerOf(pool.Path).Unanswered > 0 {
-		if command.Evidence = proveEnded(st, block, was, m); command.Evidence == "" {
-			return m, blocked(pool, was, err)
+		if command.Evidence = proveEnded(st, was, m); command.Evidence == "" {
+			return m, blocked(st, pool, was, err)
 		}
 	}
 	if err != nil && (block == nil || block.Address != caller.Address) {
@@ -111,33 +110,27 @@ func (g *Guard) look(ctx context.Context, block *spec.Host, pool hypervisor.Pool
 
 // proveEnded says why no change that was sent to a manager can take effect any more, or returns "". An expired lease
 // is no such proof: sanlock ends a host's guests, but not an LVM command that waits for the storage to return.
-func proveEnded(st state.State, block *spec.Host, was state.PoolManager, now manager) string {
-	if block == nil {
-		return ""
-	}
-	if now.Boot != "" && now.Machine == was.Machine {
-		if now.Boot == was.Boot {
-			return ""
-		}
-		return block.Name + " was rebooted"
-	}
-	fencing := st.FencingOf(block)
-	isSwitch := func(d state.FenceDevice) bool { return !d.IsLease() && slices.Contains(fencing.Proof, d.ID) }
-	isOff := len(fencing.Proof) == 0 || slices.ContainsFunc(st.FenceDevices(block), isSwitch)
-	if state.IsDeclaredFenced(block) || fencing.Stage == state.HostFenced && isOff {
-		return block.Name + " is fenced"
+func proveEnded(st state.State, was state.PoolManager, now manager) string {
+	switch answers := now.Boot != "" && now.Machine == was.Machine; {
+	case answers && now.Boot != was.Boot:
+		return string(was.Host) + " was rebooted"
+	case !answers && st.IsPoweredOff(was.Host):
+		return string(was.Host) + " is off"
 	}
 	return ""
 }
 
-func blocked(pool hypervisor.Pool, was state.PoolManager, cause error) error {
+func blocked(st state.State, pool hypervisor.Pool, was state.PoolManager, cause error) error {
 	why := "another machine answers in its place"
 	if cause != nil {
 		why = hypervisor.UnreachableReason(cause)
 	}
+	remedy := state.AdviseLeftManager(was.Host)
+	if h := st.Wanted().Index.Hosts[was.Host]; h != nil {
+		remedy = "bring that host back, or " + state.AdvisePowerOff(h.Name)
+	}
 	return fmt.Errorf("%w: pool %s can be changed only through %s, where a change went unanswered and may still "+
-		`take effect, but that fails (%s): bring that host back, or switch it off and say so with mode = "fenced"`,
-		hypervisor.ErrUnreachable, pool.Path, was.Host, why)
+		"take effect, but that fails (%s): %s", hypervisor.ErrUnreachable, pool.Path, was.Host, why, remedy)
 }
 
 // commit fails with ErrUnreachable, because the change isn't sent then.

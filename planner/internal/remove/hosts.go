@@ -71,6 +71,13 @@ func releaseHost(
 	if len(c.trashed) > 0 {
 		return true
 	}
+	for _, pool := range given.State.PoolsAwaiting(h.Address()) {
+		out.Warn(plan.Message{Code: plan.CodeHostVerdict, Address: h.Address(),
+			Summary: fmt.Sprintf("%s left the spec with an unanswered change of pool %s", h.Name(), pool),
+			Detail: []string{
+				"No disk is created or deleted there until you " + state.AdviseLeftManager(h.Address()) + ".",
+			}})
+	}
 	reason := state.Reason{Code: plan.ReasonHostRemoved, Message: "it left the spec and is empty"}
 	out.Add(&draft.Job{
 		Op:   state.Operation{Action: state.Unclaim, From: h.Address(), Reason: reason},

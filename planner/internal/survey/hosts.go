@@ -315,7 +315,7 @@ func warnBlocklisted(given *input.Given, out *draft.Draft, h *fleet.Host) {
 		out.Warn(plan.Message{Code: plan.CodeFenced, Address: h.Address(), Source: h.Spec.Source,
 			Summary: fmt.Sprintf("%s is blocklisted in %s, as %s", h.Name(), c.Pool, phrase.List(c.Addresses, 4)),
 			Detail: []string{
-				"A server or an apply ends that once the host isn't fenced, and no evacuated guest is active there.",
+				"A server or an apply ends that once the host isn't fenced, and no guest in Ceph is active there.",
 			}})
 	}
 }
