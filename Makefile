@@ -100,7 +100,7 @@ ODD_HOSTS    = AwkwardStorage|PoolsAsTheyAre|(Migration)?Routes|GermanModularHos
 RARE_HOSTS   = ^Test($(RELEASES)|$(ODD_HOSTS))$$
 # These tests of internal/e2e wait for minutes. go test starts parallel tests in no fixed order, and the cores would idle
 # if one of them came last, so they get a process of their own.
-WAITING      = ^Test(Cluster|ServerKeepsTime|DeadHost|OperationExamples|ExamplesOnCeph|FenceCutOffHost)$$
+WAITING      = ^Test(Cluster|ServerKeepsTime|DeadHost|OperationExamples|ExamplesOnCeph|CutOffFromCeph|FenceCutOffHost)$$
 LAB_GOTEST   = $(GOTEST) -tags lab -count 1 -timeout 60m
 
 test-lab: build ## tests on real libvirt hosts with guests that boot; needs root
