@@ -371,3 +371,24 @@ func TestWritesByHandSurviveWithoutWriteTimes(t *testing.T) {
 		})
 	}
 }
+
+// A snapshot would wait for such a guest for good, and keep a takeover from mending the record.
+func TestNoSnapshotOfGuestThatIsAheadOfTheRecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newPoolLab(t, "none", []string{"rbd"})
+		l.startController()
+		defer l.kill()
+		l.apply()
+		d := l.world.Truth().Domains[0]
+		d.Stamp.Generation += 2
+		l.must(l.world.OpenDirect(d.Host).SetStamp(t.Context(), d.UUID, *d.Stamp))
+		time.Sleep(time.Minute)
+		l.spec.Snapshots = []spec.Snapshot{
+			{Address: "snapshot.guest", Name: "guest", Instance: l.spec.Instances[0].Address},
+			{Address: "snapshot.volume", Name: "volume", Volume: l.spec.Volumes[0].Address},
+		}
+		if p := l.plan(); len(p.Operations) > 0 || len(p.Errors) == 0 {
+			t.Errorf("the plan: %+v", p)
+		}
+	})
+}

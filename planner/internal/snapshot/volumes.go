@@ -153,7 +153,7 @@ func (c *volumeCopier) locate(a spec.Address) (*state.Volume, spec.Address, erro
 		if obstacle := in.Lacks(state.CanSnapshot); obstacle != nil {
 			return nil, "", fmt.Errorf("%s %s", in.Address, obstacle)
 		}
-		if !isCopyable(c.hosts, in) && in.Phase != state.Building {
+		if !isCopyable(c.hosts, c.out, in) && in.Phase != state.Building {
 			return nil, "", fmt.Errorf("%s has %s, and is frozen or out of reach", in.Address, a)
 		}
 		return v, in.Host, nil
