@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -80,7 +79,7 @@ func TestEveryOperationIsSimulated(t *testing.T) {
 	}
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := newSimulation(t, cmp.Or(*firstSeed, 1))
+		s := newSimulation(t, 1)
 		s.calm, s.editPercent, s.chorePercent = true, 10, 100
 		defer s.shutDown()
 		s.begin()

@@ -42,10 +42,16 @@ func (s *simulation) checkHostLoss() {
 	s.check()
 }
 
+// drillsBlocklist reports whether the fleet can do without a host whose power stays on. A shared volume group can't.
+func (s *simulation) drillsBlocklist() bool {
+	w := s.workload
+	return w.layout.share == cephPool && !w.layout.has(sharedGroup) && w.fencing.Leases != ""
+}
+
 // loseHost cuts a host's power. With Ceph and leases it cuts only its cables, also those of its switches, so that its
 // guests run on and nothing but the blocklist stops them.
 func (s *simulation) loseHost(host string) {
-	if s.workload.layout.share != cephPool || s.workload.layout.has(sharedGroup) || s.workload.fencing.Leases == "" {
+	if !s.drillsBlocklist() {
 		s.log("%s dies, and nobody helps", host)
 		s.world.SetCondition(host, sim.Down)
 		return
@@ -63,9 +69,13 @@ func (s *simulation) loseHost(host string) {
 // pickHostToLose returns a host that has a fence device and a guest that can come back elsewhere, or "".
 func (s *simulation) pickHostToLose() string {
 	st := s.newestRecord()
+	fits := func(a spec.Address) bool {
+		in, _ := st.Instances.Get(string(a))
+		return s.canComeBack(a) && (!s.drillsBlocklist() || !in.HasLocalData())
+	}
 	for _, i := range s.random.Perm(hostCount) {
 		if (wiring[i] != nil || s.workload.fencing.Leases != "") &&
-			slices.ContainsFunc(st.Residents(hostAddress(hostName(i))), s.canComeBack) {
+			slices.ContainsFunc(st.Residents(hostAddress(hostName(i))), fits) {
 			return hostName(i)
 		}
 	}
@@ -196,4 +206,18 @@ func TestLockStopsWhatALieBegins(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestBlocklistStopsCutOffHost cuts all cables of a host whose guests are in Ceph, and so outlive its lease.
+func TestBlocklistStopsCutOffHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSimulation(t, 3)
+		defer s.shutDown()
+		s.begin()
+		s.applyAndWait()
+		time.Sleep(time.Minute)
+		if s.checkHostLoss(); s.failed() || s.fencings["drill with the blocklist"] == 0 {
+			t.Errorf("%s\nwhat happened is in %s", strings.Join(s.failures, "\n"), s.writeTranscript())
+		}
+	})
 }
