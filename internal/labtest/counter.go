@@ -5,6 +5,7 @@ package labtest
 import (
 	_ "embed"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -23,12 +24,23 @@ func (l *Lab) CounterImage() string {
 // CounterImage is Lab.CounterImage for a test without a lab.
 func CounterImage(t testing.TB) string {
 	t.Helper()
+	return buildCounter(t, counterSource)
+}
+
+// SlowCounterImage is CounterImage with one Tick and one write in five seconds. An emulated host pays for each letter.
+func SlowCounterImage(t testing.TB) string {
+	t.Helper()
+	return buildCounter(t, strings.NewReplacer("$5, %cx", "$100, %cx", "$15, COUNT", "$0, COUNT").Replace(counterSource))
+}
+
+func buildCounter(t testing.TB, source string) string {
+	t.Helper()
 	const build = `printf %s "$1" | as -o "$0.raw"
 		objcopy -O binary -j .text "$0.raw"
 		truncate -s 24M "$0.raw"
 		qemu-img convert -f raw -O qcow2 "$0.raw" "$0"`
 	image := filepath.Join(t.TempDir(), "counter.qcow2")
-	if err := run(t.Context(), "sh", "-ec", build, image, counterSource); err != nil {
+	if err := run(t.Context(), "sh", "-ec", build, image, source); err != nil {
 		t.Fatal(err)
 	}
 	return image

@@ -109,7 +109,7 @@ func makeGroups(f fleet) {
 	f.on("kvm2", "virsh pool-define-as theirs logical --source-name own; virsh pool-start theirs")
 	f.exportPool()
 	f.on("kvm2", "mkdir -p /srv/vms/leases; echo 'kvm1:/srv/export /srv/vms nfs4 defaults 0 0' >>/etc/fstab")
-	f.write("counter.qcow2", f.read(labtest.CounterImage(f.T)))
+	f.write("counter.qcow2", f.read(labtest.SlowCounterImage(f.T)))
 	f.output(exec.Command("qemu-io", "-c", "write -P 0x11 4M 1M", f.path("counter.qcow2")))
 }
 
