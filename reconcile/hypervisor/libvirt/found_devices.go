@@ -8,10 +8,8 @@ import (
 	"regexp"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
-	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
@@ -43,11 +41,9 @@ func (h *host) sampleDevice(ctx context.Context, device string) (string, error) 
 
 // peekDevice reads a device's beginning as the disk of a probe that never runs, like readKernelFile.
 func peekDevice(rpc *golibvirt.Libvirt, device string) (head []byte, err error) {
-	id := uuid.NewSHA1(poolNamespace, []byte("read "+device))
+	dom, definition := fileProbe(device)
 	for range 3 { // Another reader may remove the probe.
-		var dom golibvirt.Domain
-		dom, err = rpc.DomainDefineXMLFlags(domainxml.FileProbeXML("np-read-"+id.String()[:8], id.String(), device), 0)
-		if err == nil {
+		if _, err = rpc.DomainDefineXMLFlags(definition, 0); err == nil {
 			head, err = rpc.DomainBlockPeek(dom, device, 0, headBytes, 0)
 			_ = rpc.DomainUndefineFlags(dom, 0) // The next call removes one that is left.
 		}

@@ -170,7 +170,7 @@ func (h *host) PhysicalVolumes(ctx context.Context, pool hypervisor.Pool) (ids [
 	devices, err := volumeGroup{h: h, path: pool.Path}.devices(ctx)
 	for i := 0; i < len(devices) && err == nil; i++ {
 		var head []byte
-		head, err = h.readDeviceHead(ctx, devices[i], storagexml.LVMLabelBytes)
+		head, err = h.readDeviceHead(ctx, devices[i])
 		if id := storagexml.DecodeLVMLabel(head); id != "" {
 			ids = append(ids, id)
 		}
@@ -178,14 +178,8 @@ func (h *host) PhysicalVolumes(ctx context.Context, pool hypervisor.Pool) (ids [
 	return ids, h.failRead("identify pool "+pool.Path, err)
 }
 
-// readDeviceHead reads a device in the way of readKernelFile.
-func (h *host) readDeviceHead(ctx context.Context, device string, size uint32) ([]byte, error) {
-	dom, text := fileProbe(device)
+func (h *host) readDeviceHead(ctx context.Context, device string) ([]byte, error) {
 	return query(hypervisor.ForMeasuring(ctx), h, func(rpc *golibvirt.Libvirt) ([]byte, error) {
-		if _, err := rpc.DomainDefineXMLFlags(text, 0); err != nil {
-			return nil, err
-		}
-		defer rpc.DomainUndefineFlags(dom, 0)
-		return rpc.DomainBlockPeek(dom, device, 0, size, 0)
+		return peekDevice(rpc, device)
 	})
 }

@@ -63,7 +63,7 @@ func (g *volumeGroup) checkAbsent(ctx context.Context, names []string) error {
 		return err
 	}
 	for _, name := range names {
-		if _, err := g.h.readDeviceHead(ctx, path.Join(g.path, name), 1); !reply.HasErrno(err, reply.ENOENT) {
+		if _, err := g.h.readDeviceHead(ctx, path.Join(g.path, name)); !reply.HasErrno(err, reply.ENOENT) {
 			return g.complete(ctx)
 		}
 	}

@@ -91,12 +91,9 @@ func DecodeGroupDevices(text, group string) (paths []string, err error) {
 	return paths, nil
 }
 
-// LVMLabelBytes is the part of a physical volume that holds its label, in one of four sectors.
-const LVMLabelBytes = 4 * 512
-
 // DecodeLVMLabel returns the UUID of the physical volume that begins with head, or "".
 func DecodeLVMLabel(head []byte) string {
-	for ; len(head) >= 512; head = head[512:] {
+	for head = head[:min(len(head), 4*512)]; len(head) >= 512; head = head[512:] { // It is in one of four sectors.
 		if at := binary.LittleEndian.Uint32(head[20:]); string(head[:8]) == "LABELONE" && at <= 512-32 {
 			return string(head[at : at+32])
 		}
