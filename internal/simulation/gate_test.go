@@ -183,8 +183,9 @@ func (h gatedHost) CreateVolume(
 	v, err := pass(ctx, h.gate, "CreateVolume", func(ctx context.Context) (hypervisor.Volume, error) {
 		return h.Host.CreateVolume(ctx, pool, spec)
 	})
-	if errors.Is(err, hypervisor.ErrUnknown) {
-		h.gate.doubtful.Store(path.Join(pool.Path, spec.Name), true)
+	at := path.Join(pool.Path, spec.Name)
+	if _, missing := h.gate.world.ReadFile(h.name, at); missing != nil && errors.Is(err, hypervisor.ErrUnknown) {
+		h.gate.doubtful.Store(at, true)
 	}
 	return v, err
 }

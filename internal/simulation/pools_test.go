@@ -82,7 +82,7 @@ func (s *simulation) injectPoolFault() {
 	case n >= 135:
 		s.inject(sim.Fault{
 			Kind: pick(s, []sim.FaultKind{sim.Fail, sim.Drop, sim.Lose, sim.Late}), Host: name, After: lasts, Times: 1,
-			Method: pick(s, []string{"CopyVolume", "CopyVolume", "CreateVolume", "EnsurePool", "StartMark"}),
+			Method: pick(s, []string{"CopyVolume", "CopyVolume", "CreateVolume", "EnsurePool", "StartMark", "Blocklist"}),
 		})
 	case !s.workload.layout.has(cephPool):
 	case n < 2:
@@ -152,8 +152,8 @@ func (s *simulation) extendVolumes(m planner.Message) {
 	}
 }
 
-// checkLeaks checks that the record knows every disk in Ceph and in the volume groups. One whose creation had no
-// answer is exempt, because it may have come after its operation had cleaned up.
+// checkLeaks checks that the record knows every disk in Ceph and in the volume groups. One that was created late
+// is exempt, because its operation may have cleaned up by then.
 func (s *simulation) checkLeaks() {
 	known := recordedFiles(s.newestRecord())
 	truth := s.world.Truth()

@@ -54,7 +54,7 @@ type simulation struct {
 	term         uint64               // the highest term that has had a leader
 	midway       bool                 // the leader was taken away in the middle of an operation
 
-	doubtful sync.Map // the paths of volumes whose creation had no answer
+	doubtful sync.Map // the paths of volumes that may be created late
 
 	archives []archive
 	archived time.Duration // when the last archive was saved
@@ -283,8 +283,8 @@ func (s *simulation) healAndConverge() {
 		s.putDisksBack()
 		s.applyAndWait()
 		time.Sleep(time.Minute)
-		s.endShutOutGuests()
 		s.runHousekeeping()
+		s.endShutOutGuests()
 		s.check()
 	}
 	time.Sleep(10 * time.Second)

@@ -44,24 +44,31 @@ func (w *World) ListClients(
 }
 
 // Block implements hypervisor.Blocklist. All simulated Ceph pools belong to one cluster.
-func (w *World) Block(_ context.Context, _ hypervisor.CephLogin, address string) error {
-	return w.setBlocked(address, true)
+func (w *World) Block(ctx context.Context, _ hypervisor.CephLogin, address string) error {
+	return w.setBlocked(ctx, address, true)
 }
 
 // Unblock implements hypervisor.Blocklist.
-func (w *World) Unblock(_ context.Context, _ hypervisor.CephLogin, address string) error {
-	return w.setBlocked(address, false)
+func (w *World) Unblock(ctx context.Context, _ hypervisor.CephLogin, address string) error {
+	return w.setBlocked(ctx, address, false)
 }
 
-func (w *World) setBlocked(address string, blocked bool) error {
+// setBlocked matches faults as method "Blocklist". Every kind but Lose makes the command fail without effect.
+func (w *World) setBlocked(ctx context.Context, address string, blocked bool) error {
 	return w.askCeph(func(t *txn) error {
+		f := w.triggerFault(func(f Fault) bool { return f.Method == "Blocklist" })
+		if ctx.Err() != nil || f.Kind != "" && f.Kind != Lose {
+			return errCephTimeout
+		}
 		for _, h := range w.hosts {
 			if h.cephAddress() == address {
 				h.Blocked = blocked
 				t.logHost(h)
 			}
 		}
-		t.resumeCephClients()
+		if t.resumeCephClients(); f.Kind == Lose {
+			return errCephTimeout
+		}
 		return nil
 	})
 }

@@ -84,7 +84,7 @@ func call[T any](ctx context.Context, c *conn, method string, op func(*txn) (T, 
 			c.host.parked = append(c.host.parked, func(t *txn) { c.deliver(t, run) })
 			return
 		case errors.Is(err, errCephTimeout):
-			delay = t.w.scaled(t.w.opts.CephWait)
+			delay, err = t.w.scaled(t.w.opts.CephWait), timeoutOf(method, err)
 		}
 		t.afterCommit(func() { answerLater(delay, func() { answers <- reply[T]{value, err} }) })
 	}

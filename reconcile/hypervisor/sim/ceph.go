@@ -19,6 +19,14 @@ var (
 	errAwaitsCeph = fmt.Errorf("%w: QEMU waits for Ceph", hypervisor.ErrState)
 )
 
+// timeoutOf returns the error of a call that Ceph hasn't answered. The outcome of a change is unknown then.
+func timeoutOf(method string, err error) error {
+	if method == "CreateVolume" || method == "DeleteVolume" || method == "ResizeVolume" {
+		return &hypervisor.PoolError{Fault: errCephTimeout.Fault, Err: hypervisor.ErrUnknown}
+	}
+	return err
+}
+
 // SetCephHung sets whether a Ceph pool hangs. Its guests stand still, and their hosts answer.
 func (w *World) SetCephHung(at string, hung bool) {
 	w.transact(func(t *txn) {
@@ -98,7 +106,7 @@ func (h *host) requireSecret(disk string) error {
 func (t *txn) resumeCephClients() {
 	for _, h := range t.w.sortedHosts() {
 		for _, uuid := range slices.Sorted(maps.Keys(h.domains)) {
-			if h.domains[uuid].Power == hypervisor.PowerRunning {
+			if h.domains[uuid].requireGuest() == nil {
 				t.resumeWrites(h, h.domains[uuid].currentDef())
 			}
 		}

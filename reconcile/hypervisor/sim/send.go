@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -14,7 +13,7 @@ import (
 // SendVolume copies a volume to a peer. Like the real copy, it advances only while its caller is connected to both
 // hosts.
 func (c *conn) SendVolume(
-	ctx context.Context, uuid string, req hypervisor.SendRequest, progress func(hypervisor.SendProgress),
+	ctx context.Context, _ string, req hypervisor.SendRequest, progress func(hypervisor.SendProgress),
 ) error {
 	const method = "SendVolume"
 	admitted := c.admitTransfer(ctx, method)
@@ -22,7 +21,7 @@ func (c *conn) SendVolume(
 		return c.admissionError(method, admitted)
 	}
 	if !req.FromPool.Type().Traits().Files || !req.ToPool.Type().Traits().Files {
-		return c.sendDevice(ctx, admitted, uuid, req, progress)
+		return c.wrapError(method, fmt.Errorf("%w: only files are sent from host to host", hypervisor.ErrRefused))
 	}
 	dest := c.withoutFaults()
 	from, err := call(ctx, c.withoutFaults(), method, func(t *txn) (*volumeReader, error) {
@@ -64,33 +63,4 @@ func (c *conn) SendVolume(
 		return c.wrapError(method, fmt.Errorf("%w: %v", hypervisor.ErrRefused, err))
 	}
 	return nil
-}
-
-// sendDevice is SendVolume from or to a device. It copies the blocks, because a stream would have gigabytes of zeros.
-func (c *conn) sendDevice(
-	ctx context.Context, admitted admission, uuid string, req hypervisor.SendRequest,
-	progress func(hypervisor.SendProgress),
-) error {
-	const method = "SendVolume"
-	from := hypervisor.Content{Path: path.Join(req.FromPool.Path, req.From), Format: "raw"}
-	to := hypervisor.Content{Path: path.Join(req.ToPool.Path, req.To), Format: "raw"}
-	job, err := call(ctx, c.withoutFaults(), method, func(t *txn) (*volumeCopy, error) {
-		peer, err := t.w.reachPeer(c.host, cmp.Or(req.Dest.PeerURI, req.Dest.URI))
-		if err = cmp.Or(err, c.requireCaller(ctx, method, admitted)); err != nil {
-			return nil, err
-		}
-		job, err := t.w.readVolume(c.host, from, t.w.findFile(peer, to.Path))
-		if err != nil {
-			return nil, err
-		}
-		return job, job.begin(t, peer, uuid, to)
-	})
-	if err != nil {
-		return err
-	}
-	return c.runCopy(ctx, method, admitted, uuid, job, func(done int64) {
-		if progress != nil {
-			progress(hypervisor.SendProgress{Done: done, Total: job.bytes})
-		}
-	})
 }
