@@ -303,6 +303,9 @@ func (w *witness) judgeEvacuation(st state.State, op *state.Operation) {
 	}
 	s.count("automatic " + string(op.Kind))
 	switch {
+	case op.Kind == state.RebuildElsewhere && in.IsVolumeBacked() &&
+		!slices.ContainsFunc(in.BackedUpDisks(), func(d state.NamedDisk) bool { return in.Travels(d.Disk) }):
+		// It loses only its config drive.
 	case op.Kind == state.RebuildElsewhere && want.OnHostLoss != spec.LossRebuild,
 		op.Kind == state.RestoreElsewhere && want.OnHostLoss != spec.LossRestore:
 		s.failf("I2: %s has on_host_loss = %q, and gets a %s", in.Address, want.OnHostLoss, op.Kind)
