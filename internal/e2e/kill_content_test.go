@@ -262,7 +262,8 @@ func (k *trial) account(status *wire.Status) {
 		switch {
 		case slices.Contains(known, f):
 		case strings.HasSuffix(name, ".label") && slices.ContainsFunc(labelled, func(l hostFile) bool {
-			return l.host == f.host && strings.HasPrefix(l.path, stem+".")
+			isItsRBDSnapshot := strings.HasSuffix(l.path, "@"+path.Base(stem))
+			return l.host == f.host && (strings.HasPrefix(l.path, stem+".") || isItsRBDSnapshot)
 		}):
 		case strings.HasPrefix(name, "np-image-") && slices.ContainsFunc(files, func(marker hostFile) bool {
 			return marker.host == f.host && strings.HasPrefix(marker.path, stem+".") && path.Ext(marker.path) == ".ok"
