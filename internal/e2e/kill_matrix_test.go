@@ -107,7 +107,7 @@ func TestKillMatrix(t *testing.T) { killMatrix(t, killScenarios()) }
 
 // TestKillMatrixOnCeph has Ceph as pool.local, so that moves between pools lead out of it. Some run the other way too.
 func TestKillMatrixOnCeph(t *testing.T) {
-	samples := []string{"create", "live", "pool", "shelve-off", "restore"}
+	samples := []string{"create", "live", "cold-adopted-off", "pool", "shelve-off", "restore"}
 	var all []killScenario
 	for _, s := range killScenarios() {
 		if s.inCeph = "local"; !slices.Contains(samples, s.name) {

@@ -6,6 +6,8 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"path"
+	"slices"
 	"strings"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
@@ -41,6 +43,17 @@ func (p *cephPool) wantedLogin(ctx context.Context) (*cephLogin, error) {
 		return nil, cephFault(hypervisor.PoolCephLogin, "the key is not in base64")
 	}
 	return &cephLogin{domainxml.OwnCephLogin(p.path, given.User, given.Monitors), key}, nil
+}
+
+// installsSecret reports whether a secret is the spec's login to the pool of one of a guest's disks. A move brings it.
+func (h *host) installsSecret(ctx context.Context, guest *hypervisor.Found, id string) bool {
+	return slices.ContainsFunc(guest.Disks, func(d hypervisor.FoundDisk) bool {
+		if !isInCeph(d.Path) {
+			return false
+		}
+		login, _ := h.cephPool(path.Dir(d.Path)).wantedLogin(ctx)
+		return login != nil && login.Auth.Secret.UUID == id
+	})
 }
 
 // hasKey reports whether the host's secret has the login's key.

@@ -33,7 +33,8 @@ func (h *host) checkArrival(ctx context.Context, a hypervisor.Arrival) ([]hyperv
 	}
 	needs, err := foundxml.Needs(text)
 	for _, n := range needs {
-		if n.Kind == foundxml.NeedFolder && slices.Contains(a.Folders, n.Name) {
+		if n.Kind == foundxml.NeedFolder && slices.Contains(a.Folders, n.Name) ||
+			n.Kind == foundxml.NeedSecret && h.installsSecret(ctx, &guest.Found, n.Name) {
 			continue
 		}
 		why, cure, err := h.findNeed(ctx, a.UUID, &guest.Found, n)
