@@ -115,6 +115,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	edits.Networks(given, out)
 	port.WarnForbidden(given, out)
 	edits.Pools(given, hosts, out)
+	edits.NewPools(given, out)
 	oneoff.Finish(given, volumes, out)
 	diff.ReportFenced(given, hosts, out, found)
 	remove.Hosts(given, holds, hosts, volumes, out)

@@ -3,6 +3,7 @@ package reconcile_test
 import (
 	"fmt"
 	"path"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -39,7 +40,13 @@ func TestAdoptedDisksAreOwnedOnceTheirPoolIsDeclared(t *testing.T) {
 						t.Errorf("declaring the pool changes the guest: %+v", c)
 					}
 				}
-				l.apply()
+				warns := func() bool { return strings.Contains(fmt.Sprint(l.plan().Warnings), "deletes its own disks") }
+				if !warns() {
+					t.Error("declaring the pool gives no warning")
+				}
+				if l.apply(); warns() {
+					t.Error("the warning outlasts the apply")
+				}
 				data, want := l.workByHand("kvm1", def.UUID, 1), &l.spec.Instances[0]
 				for _, change := range []func(){
 					func() { want.Host = "host.kvm2" }, func() { want.State = spec.Stopped },

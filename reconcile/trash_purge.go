@@ -72,11 +72,24 @@ func (p *purge) checkSnapshots(trash *state.Trash, isGone func(id string) bool) 
 	for _, d := range trash.Files() {
 		for _, s := range p.held[d.Path] {
 			if s.Trash == "" || !isGone(s.Trash) {
-				return fmt.Errorf("%w: %s is %w: it holds %s", errKept, d.Path, disk.ErrInUse, s.Address)
+				return fmt.Errorf("%w: %s is %w: it holds %s; first %s",
+					errKept, d.Path, disk.ErrInUse, s.Address, p.adviseOn(s))
 			}
 		}
 	}
 	return nil
+}
+
+// adviseOn says how to delete a snapshot for good.
+func (p *purge) adviseOn(s state.HeldSnapshot) string {
+	last := fmt.Sprintf("run `novaplan trash purge '%s'`", s.Address.Local())
+	switch {
+	case s.Trash != "":
+		return last
+	case slices.ContainsFunc(p.st.Whole().Snapshots, func(b spec.Snapshot) bool { return b.Address == s.Address }):
+		return "remove its block and apply, then " + last
+	}
+	return fmt.Sprintf("run `novaplan snapshot -discard '%s'`, then %s", s.Address.Local(), last)
 }
 
 func (p *purge) locateFiles(ctx context.Context, trash *state.Trash) error {

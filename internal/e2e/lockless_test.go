@@ -24,6 +24,7 @@ func TestCutOffFromCeph(t *testing.T) {
 		`user_data = "#cloud-config"`))
 	ceph := f.lab.Ceph("vms")
 	f.write("ceph.np.hcl", ceph.Block("ceph"))
+	f.doctorNamesCapabilities(ceph)
 	f.write("more.np.hcl", "volume \"spare\" {\nsize = \"4MiB\"\npool = pool.ceph\n}\n")
 	f.apply()
 	f.write("snapshot.np.hcl", `snapshot "spare" { volume = volume.spare }`)
@@ -76,6 +77,17 @@ func TestCutOffFromCeph(t *testing.T) {
 	if now := f.marker("instance.db"); now != marker || f.instance("instance.db").HostName != "kvm1" {
 		t.Errorf("back on kvm1, its disk is %s, and was %s", now, marker)
 	}
+}
+
+// doctorNamesCapabilities runs doctor as a Ceph user who may only read, and as one who may do all that is needed.
+func (f *fleet) doctorNamesCapabilities(ceph *labtest.Ceph) {
+	reader := *ceph
+	reader.User, reader.Key = "reader", strings.TrimSpace(ceph.Run("ceph", "auth", "get-or-create-key", "client.reader",
+		"mon", "profile rbd", "osd", "profile rbd-read-only pool=vms"))
+	f.write("ceph.np.hcl", reader.Block("ceph"))
+	f.run("doctor").says("refuses the user a new image", "until its power is off", "osd 'profile rbd pool=vms'")
+	f.write("ceph.np.hcl", ceph.Block("ceph"))
+	f.run("doctor").says("this controller may change it")
 }
 
 func blocklistOf(ceph *labtest.Ceph) string { return ceph.Run("ceph", "osd", "blocklist", "ls") }

@@ -34,6 +34,9 @@ type Request struct {
 	Parallel int               // number of hosts that are checked at once; at least 1
 	Timeout  time.Duration     // timeout of a call to a host
 	Devices  Devices           // if nil, fence devices aren't read
+
+	Blocklist hypervisor.Blocklist // if nil, it isn't checked
+	CephLogin func(ctx context.Context, pool string) (hypervisor.CephLogin, error)
 }
 
 // Run checks each host of the spec, and whether the hosts can migrate to each other. It returns the results in spec
@@ -56,6 +59,7 @@ func Run(ctx context.Context, hosts Hosts, req Request) ([]planner.Check, error)
 	checks = append(checks, c.checkPlatforms(ctx)...)
 	checks = append(checks, c.checkGuestCPUs(ctx)...)
 	checks = append(checks, c.checkBackups(ctx)...)
+	checks = append(checks, c.checkBlocklists(ctx)...)
 	checks = append(checks, c.checkFailover()...)
 	return append(checks, perPair...), nil
 }

@@ -82,6 +82,15 @@ func (Ceph) Unblock(ctx context.Context, login hypervisor.CephLogin, address str
 	return removeEntry(ctx, login, entry)
 }
 
+// CheckAccess implements hypervisor.Blocklist. It removes an entry that no client can have, since its address is
+// reserved for documentation. Ceph checks the capability first, and then finds nothing to do.
+func (Ceph) CheckAccess(ctx context.Context, login hypervisor.CephLogin) error {
+	if _, err := find("rbd"); err != nil {
+		return fmt.Errorf("%w (package ceph-common)", err)
+	}
+	return runCeph(ctx, login, nil, "ceph", "osd", "blocklist", "rm", "192.0.2.0:1/1")
+}
+
 func removeEntry(ctx context.Context, login hypervisor.CephLogin, entry string) error {
 	err := runCeph(ctx, login, nil, "ceph", "osd", "blocklist", "rm", entry)
 	if errors.Is(err, os.ErrPermission) {

@@ -12,6 +12,8 @@ type Blocklist interface {
 	Block(ctx context.Context, login CephLogin, address string) error
 	// Unblock ends that. It succeeds if the address isn't blocked.
 	Unblock(ctx context.Context, login CephLogin, address string) error
+	// CheckAccess fails unless the controller can change the blocklist with a login. It changes nothing.
+	CheckAccess(ctx context.Context, login CephLogin) error
 }
 
 // CephClients has an address for each client of a volume. A client that is cut off and has never written is in neither

@@ -8,6 +8,7 @@ const (
 	PoolCephLogin    PoolFault = "Ceph refuses the user or the key, or a monitor's name is unknown"
 	PoolCephNoLogin  PoolFault = "neither a pool block nor the host says how to log in to Ceph"
 	PoolCephNoPool   PoolFault = "Ceph has no such pool, or the user may not use it"
+	PoolCephNoWrite  PoolFault = "Ceph has the pool, but refuses the user a new image in it"
 	PoolCephNoDriver PoolFault = "libvirt's storage driver for RBD is not installed"
 	PoolCephNoQEMU   PoolFault = "QEMU's block driver for RBD is not installed"
 )

@@ -211,6 +211,7 @@ type DiskSnapshot struct {
 	Kept    bool   `json:"kept,omitempty"`    // a block in the spec retains it
 	Backup  bool   `json:"backup,omitempty"`  // made for the backup block of its instance
 	Rotated bool   `json:"rotated,omitempty"` // newer backups will replace it
+	Shared  bool   `json:"shared,omitempty"`  // all of it is in shared pools
 
 	// A snapshot of a whole guest or of a volume is no image. DiskMiB is then the sum of its disks.
 	AllDisks bool   `json:"all_disks,omitempty"`

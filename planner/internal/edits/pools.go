@@ -2,6 +2,7 @@ package edits
 
 import (
 	"fmt"
+	"path"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -52,6 +53,41 @@ func Pools(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 			continue
 		}
 		out.Warn(m)
+	}
+}
+
+// NewPools warns of each newly declared pool that takes in the devices of guests which are adopted already. Outside the
+// pools, these were never deleted.
+func NewPools(given *input.Given, out *draft.Draft) {
+	if given.Desired.Base == nil {
+		return
+	}
+	for i := range given.Spec.Pools {
+		p := &given.Spec.Pools[i]
+		if p.Traits().Files || slices.ContainsFunc(given.Desired.Base.Spec.Pools, func(was spec.Pool) bool {
+			// An image is in a pool only if they have a monitor in common.
+			return was.Path == p.Path &&
+				(was.Ceph == nil || p.Ceph == nil || slices.Equal(was.Ceph.Monitors, p.Ceph.Monitors))
+		}) {
+			continue
+		}
+		var of []spec.Address
+		for _, in := range given.State.Instances.All() {
+			if slices.ContainsFunc(in.Disks, func(d state.Disk) bool {
+				return d.Found && !d.CDROM && path.Dir(d.Path) == p.Path
+			}) {
+				of = append(of, in.Address)
+			}
+		}
+		if len(of) > 0 {
+			out.Warn(plan.Message{Code: plan.CodeAdopted, Address: p.Address, Source: p.Source,
+				Summary: fmt.Sprintf("with %s declared, terminating an adopted guest deletes its own disks in %s: %s",
+					p.Address, p.Path, phrase.Addresses(of)),
+				Detail: []string{
+					"They go to the trash first. Read-only and shareable disks are never deleted.",
+					"prevent_destroy protects a guest, and a removed block gives it back with its disks.",
+				}})
+		}
 	}
 }
 

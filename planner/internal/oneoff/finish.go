@@ -141,6 +141,7 @@ func reportMissingBlock(given *input.Given, out *draft.Draft, trash *state.Trash
 	for _, n := range was.NICs {
 		m.Detail = append(m.Detail, fmt.Sprintf("    nic { network = %s }", n.Network))
 	}
-	m.Detail = append(m.Detail, "  }")
+	attach, volumes := volume.DraftAttachments(given, trash)
+	m.Detail = slices.Concat(m.Detail, attach, []string{"  }"}, volumes)
 	out.Fail(m)
 }

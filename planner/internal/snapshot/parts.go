@@ -68,7 +68,9 @@ func describeParts(parts []state.SnapshotPart) (details []string) {
 			copied, bytes = append(copied, p.Of.Name), bytes+p.Of.Bytes
 		}
 	}
-	if len(instant) > 0 {
+	if len(instant) == 1 && len(copied) == 0 {
+		details = append(details, "taken instantly")
+	} else if len(instant) > 0 {
 		details = append(details, "instant for "+phrase.List(instant, 8))
 	}
 	if len(copied) > 0 {

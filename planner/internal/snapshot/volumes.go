@@ -178,9 +178,13 @@ func (c *volumeCopier) take(s *state.DiskSnapshot, reason state.Reason) error {
 	if create := findJob(c.out, state.CreateVolume, v.Address); create != nil {
 		j.WaitFor(create)
 	}
+	of := "of " + string(s.Volume)
+	if s.Temporary {
+		of = "a temporary snapshot " + of + ", discarded after the copy"
+	}
 	c.out.Add(j, &plan.Change{
 		Address: s.Address, Name: s.Address.Short(), Action: plan.ActSnapshot, From: host, Reason: reason,
-		Details: describeParts(plannedParts(c.given, c.out, j)),
+		Details: append([]string{of}, describeParts(plannedParts(c.given, c.out, j))...),
 	})
 	return nil
 }

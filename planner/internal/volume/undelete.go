@@ -2,6 +2,7 @@ package volume
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -156,11 +157,71 @@ func (l *Ledger) reportMissingBlock(a spec.Address, last *state.Trash) {
 		l.draft.Fail(m)
 		return
 	}
-	m.Detail = append(m.Detail, fmt.Sprintf("  volume %q {", strings.TrimPrefix(string(a.Relative()), "volume.")),
-		fmt.Sprintf("    size = \"%dMiB\"", last.Volume.MiB()))
-	if p := l.given.PoolAddress(last.Pool); p != "" {
-		m.Detail = append(m.Detail, "    pool = "+string(p))
-	}
-	m.Detail = append(m.Detail, "  }")
+	m.Detail = append(m.Detail, draftBlock(l.given, last)...)
 	l.draft.Fail(m)
+}
+
+// draftBlock returns the lines of a block for a volume in the trash.
+func draftBlock(given *input.Given, last *state.Trash) []string {
+	lines := []string{
+		fmt.Sprintf("  volume %q {", strings.TrimPrefix(string(last.Instance.Relative()), "volume.")),
+		fmt.Sprintf("    size = \"%dMiB\"", last.Volume.MiB()),
+	}
+	if p := given.PoolAddress(last.Pool); p != "" {
+		lines = append(lines, "    pool = "+string(p))
+	}
+	return append(lines, "  }")
+}
+
+// DraftAttachments returns the lines of the attach blocks of a terminated instance, and of the volume blocks that these
+// need. It leaves out the volumes that are gone, or that another instance has by now.
+func DraftAttachments(given *input.Given, trash *state.Trash) (attach, volumes []string) {
+	boot := "volume.NAME # write the volume that has its system"
+	for _, at := range lastAttachments(given.State, trash) {
+		have, exists := given.State.Volumes.Get(string(at.Volume))
+		switch last := given.LastLife(at.Volume); {
+		case exists && have.Instance != "", !exists && (last == nil || last.Volume == nil):
+			continue
+		case given.Index.Volumes[at.Volume] != nil:
+		case !exists && at.Volume.Block() == at.Volume:
+			// The plan sees only the blocks that the command targets.
+			volumes = slices.Concat(volumes, []string{"  # unless you have put it back already:"},
+				draftBlock(given, last))
+		default:
+			volumes = append(volumes, fmt.Sprintf("  # Put %s back too.", at.Volume))
+		}
+		name := at.Volume.Local()
+		if at.Volume.Module() == trash.Instance.Module() {
+			name = name.Relative()
+		}
+		if at.Boot {
+			boot = string(name)
+		} else {
+			attach = append(attach, fmt.Sprintf("    attach { volume = %s }", name))
+		}
+	}
+	if trash.Was.IsVolumeBacked() {
+		attach = append([]string{"    attach {", "      volume = " + boot, "      boot   = true", "    }"}, attach...)
+	}
+	return attach, volumes
+}
+
+// lastAttachments reads an instance's attach blocks from the last revisions before its termination, if those are still
+// kept. The trash doesn't record them.
+func lastAttachments(st state.State, trash *state.Trash) []spec.Attach {
+	const maxDecoded = 4
+	rev, ok := st.RevisionByNumber(st.Head(trash.Instance.Tenant()))
+	for decoded := 0; ok && decoded < maxDecoded; rev, ok = st.RevisionByNumber(rev.Base) {
+		if rev.At.After(trash.At) {
+			continue
+		}
+		decoded++
+		old, err := st.SpecOf(rev)
+		for i := 0; err == nil && i < len(old.Instances); i++ {
+			if old.Instances[i].Address == trash.Instance {
+				return old.Instances[i].Attach
+			}
+		}
+	}
+	return nil
 }

@@ -13,7 +13,7 @@ import (
 func (h Host) MendPool(dir string, fault hypervisor.PoolFault) string {
 	switch spec.PoolTypeAt(dir) {
 	case spec.PoolRBD:
-		return h.mendCeph(Quote(strings.TrimPrefix(dir, spec.RBDPrefix)), fault)
+		return h.mendCeph(dir, fault)
 	case spec.PoolLogical:
 		return h.mendGroup(path.Base(dir), fault)
 	}
@@ -33,7 +33,14 @@ func (h Host) MendPool(dir string, fault hypervisor.PoolFault) string {
 	return "correct path in the pool block; see namei -l " + dir
 }
 
-func (h Host) mendCeph(pool string, fault hypervisor.PoolFault) string {
+// MendCephUser returns the advice for a user whom Ceph refuses something in the pool with a path.
+func MendCephUser(dir string) string {
+	return "compare user and key in the ceph block with `ceph auth ls`; the user needs the caps " +
+		`mon 'profile rbd, allow command "osd blocklist"' osd ` +
+		Quote("profile rbd pool="+strings.TrimPrefix(dir, spec.RBDPrefix))
+}
+
+func (h Host) mendCeph(dir string, fault hypervisor.PoolFault) string {
 	switch fault {
 	case hypervisor.PoolCephNoDriver:
 		return h.Install(Ceph) + " && " + h.Restart(Storage)
@@ -41,12 +48,11 @@ func (h Host) mendCeph(pool string, fault hypervisor.PoolFault) string {
 		return h.Install(Ceph)
 	case hypervisor.PoolCephNoLogin:
 		return "put the pool's block back, with its ceph block"
-	case hypervisor.PoolCephLogin, hypervisor.PoolUnwritable, hypervisor.PoolClosedToQEMU:
-		return "compare user and key in the ceph block with `ceph auth ls`; the user needs the caps " +
-			`mon 'profile rbd, allow command "osd blocklist"' osd 'profile rbd pool=` + pool +
-			"', and `ceph osd blocklist ls` must not have the host"
+	case hypervisor.PoolCephLogin, hypervisor.PoolCephNoWrite, hypervisor.PoolUnwritable, hypervisor.PoolClosedToQEMU:
+		return MendCephUser(dir) + ", and `ceph osd blocklist ls` must not have the host"
 	case hypervisor.PoolCephNoPool:
-		return fmt.Sprintf("correct pool in the ceph block, or: ceph osd pool create %[1]s && rbd pool init %[1]s", pool)
+		return fmt.Sprintf("correct pool in the ceph block, or: ceph osd pool create %[1]s && rbd pool init %[1]s",
+			Quote(strings.TrimPrefix(dir, spec.RBDPrefix))) + "\nif the pool exists, " + MendCephUser(dir)
 	case hypervisor.PoolSizeless:
 		return "start a manager and the OSDs; `ceph df` must show the cluster's size"
 	}

@@ -451,7 +451,7 @@ func (h *host) peekCephVolumes(
 func (v cephView) check(ctx context.Context) (none hypervisor.PoolAccess, err error) {
 	test := storagexml.TemporaryName(time.Now())
 	if err := v.createEmpty(ctx, test, testFileBytes); reply.Is(err) {
-		return none, cephFault(hypervisor.PoolCephNoPool, err)
+		return none, cephFault(hypervisor.PoolCephNoWrite, err)
 	} else if err != nil {
 		return none, err
 	}

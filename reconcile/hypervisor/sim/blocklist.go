@@ -53,6 +53,11 @@ func (w *World) Unblock(ctx context.Context, _ hypervisor.CephLogin, address str
 	return w.setBlocked(ctx, address, false)
 }
 
+// CheckAccess implements hypervisor.Blocklist.
+func (w *World) CheckAccess(context.Context, hypervisor.CephLogin) error {
+	return w.askCeph(func(*txn) error { return nil })
+}
+
 // setBlocked matches faults as method "Blocklist". Every kind but Lose makes the command fail without effect.
 func (w *World) setBlocked(ctx context.Context, address string, blocked bool) error {
 	return w.askCeph(func(t *txn) error {

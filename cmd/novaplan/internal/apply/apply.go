@@ -83,7 +83,7 @@ func (a *applier) run(ctx context.Context) error {
 // attempt shows the plan, obtains approval and carries it out. It returns true if the plan was stale.
 func (a *applier) attempt(ctx context.Context) (again bool, err error) {
 	if a.opts.Purge {
-		a.p.Plan = withoutTrashWarnings(a.p.Plan)
+		a.p.Plan = asPurge(a.p.Plan)
 	}
 	plan := a.p.Plan
 	if err := a.showPlan(); err != nil {

@@ -3,6 +3,7 @@ package apply
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -13,12 +14,23 @@ import (
 	"github.com/novaplan/novaplan/planner"
 )
 
-// withoutTrashWarnings returns the plan without warnings about hosts that hold trash, since a purge deletes that next.
-func withoutTrashWarnings(p *wire.Plan) *wire.Plan {
+// keptInTrash matches the promise in the details of a change that deletes something.
+var keptInTrash = regexp.MustCompile(`kept in the trash for [\w.]+`)
+
+// asPurge returns the plan without what it says about keeping trash and snapshots, since a purge deletes these next.
+func asPurge(p *wire.Plan) *wire.Plan {
 	shown := *p
 	shown.Warnings = slices.DeleteFunc(slices.Clone(p.Warnings), func(m wire.Message) bool {
-		return m.Code == planner.CodeHostHoldsTrash
+		return m.Code == planner.CodeHostHoldsTrash || m.Code == planner.CodeHoldsSnapshots
 	})
+	shown.Changes = slices.Clone(p.Changes)
+	for i := range shown.Changes {
+		c := &shown.Changes[i]
+		c.Details = slices.Clone(c.Details)
+		for n, detail := range c.Details {
+			c.Details[n] = keptInTrash.ReplaceAllString(detail, "deleted for good")
+		}
+	}
 	return &shown
 }
 
@@ -39,7 +51,7 @@ func (a *applier) confirmPurge(ctx context.Context) error {
 		render.Count(a.p.Plan.Summary.Existing, "instance"), render.Count(len(s.Volumes), "volume"),
 		render.Count(len(s.Snapshots), "snapshot"),
 		render.Count(len(s.Trash), "thing"))
-	if a.opts.ConfirmName != "" { // There is no question then, and the plan speaks only of the trash.
+	if a.opts.ConfirmName != "" { // There is no question then, and the plan doesn't list the trash.
 		a.c.Notef("With -purge, the trash is emptied afterwards: no disk is kept.")
 	}
 	return a.c.ConfirmName(ctx, name, a.opts.ConfirmName, warning)
@@ -84,7 +96,9 @@ func (a *applier) applyFollowUp(ctx context.Context, request wire.PlanRequest) e
 	if p.Plan, err = p.Session.Plan(ctx, request); err != nil || p.Plan.Empty() && !p.Plan.Blocked() {
 		return err
 	}
-	p.Request = request
+	if p.Request = request; len(request.Options.Asks) > 0 { // What the last plan says is kept does stay.
+		p.Plan = asPurge(p.Plan)
+	}
 	return (&applier{c: a.c, p: &p, opts: &opts, command: a.command}).run(ctx)
 }
 

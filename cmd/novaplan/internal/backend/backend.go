@@ -106,7 +106,7 @@ func newLibvirt(conf Config, imageDir string) *Backend {
 	return &Backend{
 		Driver: libvirt.New(opts), Sizes: &disk.Sizer{Dir: imageDir, Open: conf.unseal},
 		Backups: conf.Backups, Close: func() error { return nil },
-		Switches: &fenceagent.Agents{}, Blocklist: fenceagent.Ceph{}, Unseal: conf.unsealPreview,
+		Switches: &fenceagent.Agents{}, Blocklist: fenceagent.Ceph{}, Unseal: conf.UnsealPreview,
 	}
 }
 
@@ -126,8 +126,8 @@ func (c Config) unseal(s spec.Secret) (string, error) {
 	return key.Open(s)
 }
 
-// unsealPreview is unseal, also for a spec that this process has sealed before the cluster has a key.
-func (c Config) unsealPreview(s spec.Secret) (string, error) {
+// UnsealPreview is unseal, also for a spec that this process has sealed before the cluster has a key.
+func (c Config) UnsealPreview(s spec.Secret) (string, error) {
 	if plain, err := secrets.PreviewKey().Open(s); err == nil {
 		return plain, nil
 	}

@@ -43,7 +43,7 @@ func openSimulation(conf Config, open func(dir string, opts sim.Options) (*sim.W
 	source := disk.Simulated{Uploads: conf.Uploads}
 	return &Backend{
 		Driver: w, Close: w.Close, RestoreFiles: w.RecreateJournal, Sizes: source, Source: source,
-		Switches: w, Blocklist: w, Unseal: conf.unsealPreview,
+		Switches: w, Blocklist: w, Unseal: conf.UnsealPreview,
 		Backups: backup.Folders{Root: filepath.Join(conf.SimDir, "backups"), Simulated: true},
 		Images:  reconcile.Images{Open: conf.unseal, Images: &disk.Images{Source: source, Cache: cache}},
 	}, nil

@@ -62,6 +62,7 @@ func startReader(ctx context.Context, loc Location, ahead *Preload) (_ *Controll
 			return nil, err
 		}
 	}
+	b.Unseal = loc.backendConfig(st.ClusterID).UnsealPreview // Simulated hosts were opened before the id was known.
 	c := newBaseController(reconcile.ReadOnly{At: st}, b, reconcile.Options{}, loc)
 	c.serve(api.Ports{
 		Planner: c.Controller, Inspector: c.Controller, Consoles: c.Controller, ReadOnly: readOnlyReason(loc),

@@ -23,7 +23,7 @@ func Snapshots(w io.Writer, s *wire.Status) error {
 			of += " (" + one.Disks + ")"
 		}
 		t.Row(one.Address, of, one.At.Local().Format("2006-01-02 15:04"), fmt.Sprintf("%d MiB", one.DiskMiB),
-			one.Host, retentionText(one), one.How)
+			cmp.Or(textIf(one.Shared, "shared"), one.Host), retentionText(one), one.How)
 	}
 	_, err := io.WriteString(w, t.String())
 	return err

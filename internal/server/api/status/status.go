@@ -73,13 +73,15 @@ func Build(st state.State, desired *spec.Spec, seen *planner.Observed, opts Opti
 func (v *fleetView) describeSnapshot(s *state.DiskSnapshot) wire.DiskSnapshot {
 	var names []string
 	var mib int64
+	shared := true
 	for _, p := range s.AllParts() {
+		shared = shared && p.Pool.Shared
 		if mib += p.Disk.MiB(); !s.IsImage() {
 			names = append(names, p.Of.Name)
 		}
 	}
 	return wire.DiskSnapshot{
-		AllDisks: s.AllDisks, Volume: string(s.Volume), Disks: strings.Join(names, ","),
+		AllDisks: s.AllDisks, Volume: string(s.Volume), Disks: strings.Join(names, ","), Shared: shared,
 		Address: string(s.Address), Instance: string(s.Instance), Host: string(s.Host), Path: s.Disk.Path,
 		DiskMiB: mib, At: s.At, How: describeConsistency(s.Still, s.Running),
 		Kept: v.desired.Index.Images[s.Address] != nil, Backup: s.BackupOf != "", Rotated: v.st.Rotates(s),
