@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -47,6 +48,9 @@ var proofs = map[string][]string{
 	"volume":         {"attach on kvm1 done", "grow-volume on kvm1 done", "detach on kvm1 done"},
 }
 
+// growDisks are the examples that end with a refusal in a volume group. `make test-kvm` runs the command that it gives.
+var growDisks = []string{"lock", "resize", "resize-revert", "resize-running", "update", "volume"}
+
 // TestOperationExamples runs each example of an operation on simulated hosts, with each type of pool. It must do what
 // it is about, and leave nothing to do. `make test` sets NOVAPLAN_TEST_ALL; without that it is a sample.
 func TestOperationExamples(t *testing.T) {
@@ -77,10 +81,13 @@ func TestOperationExamples(t *testing.T) {
 			cmd.Env = append(os.Environ(), "PATH="+awake+":"+os.Getenv("PATH"), "NOVAPLAN="+program,
 				"TMPDIR="+scratch, "NO_COLOR=1")
 			text, err := cmd.CombinedOutput()
-			if err != nil {
+			want := slices.Concat(proofs[name], []string{"\n$ novaplan plan\nNo changes."})
+			if slices.Contains(options, "-lvm") && slices.Contains(growDisks, name) {
+				want = []string{"&& lvextend -L ", "Nothing was done."}
+			} else if err != nil {
 				t.Fatalf("%v\n%s", err, text)
 			}
-			for _, proof := range append(proofs[name], "\n$ novaplan plan\nNo changes.") {
+			for _, proof := range want {
 				if !strings.Contains(string(text), proof) {
 					t.Errorf("want %q in:\n%s", proof, text)
 				}

@@ -136,7 +136,10 @@ pool "shared" {
   shared       = true
 }
 
-fencing { leases = "/srv/shared/leases" }
+fencing {
+  enabled = false
+  leases  = "/srv/shared/leases"
+}
 HCL
 }
 
