@@ -392,3 +392,39 @@ func TestNoSnapshotOfGuestThatIsAheadOfTheRecord(t *testing.T) {
 		}
 	})
 }
+
+func TestDeadHostLeaksNoLogicalVolume(t *testing.T) {
+	for _, host := range []int{1, 2} { // The first dies in a create, and the second as the target of a migration.
+		synctest.Test(t, func(t *testing.T) {
+			l, name := newPoolLab(t, "none", []string{"lvm"}), fmt.Sprint("kvm", host)
+			l.startController()
+			defer l.kill()
+			if vm := &l.spec.Instances[0]; host == 1 {
+				l.spec.Volumes, vm.Attach = nil, nil
+				l.must(l.world.Do("delay kvm1 CopyVolume 1m"))
+			} else {
+				l.apply()
+				vm.Host = "host.kvm2"
+				l.must(l.world.Do("stick kvm1"))
+			}
+			l.approve()
+			time.Sleep(20 * time.Second)
+			l.world.SetCondition(name, sim.Down)
+			time.Sleep(10 * time.Minute)
+			l.must(l.c.Fence(t.Context(), planner.FenceRequest{Host: spec.NewAddress("host", name), ByHand: true}))
+			time.Sleep(10 * time.Minute)
+			left := 0
+			for _, d := range l.world.Truth().Disks {
+				if d.Host != name || !strings.HasPrefix(d.Path, "/dev/") || !strings.HasSuffix(d.Path, ".img") {
+					continue
+				}
+				if left++; !l.rec.State().HasInTrash(spec.NewAddress("host", name), state.Pool{Path: "/dev/local"}, d.Path) {
+					t.Errorf("%s on %s is not in the trash", d.Path, name)
+				}
+			}
+			if left != host {
+				t.Errorf("%s has %d logical volumes, want %d", name, left, host)
+			}
+		})
+	}
+}

@@ -235,6 +235,9 @@ func (t *transition) trashByPool(op *Operation, in *Instance, retention time.Dur
 			continue
 		}
 		pool := in.PoolOf(d)
+		if d.Volume == (Attached{}) && t.Level >= LevelTeams { // A volume's abandoned copy is attached to nothing.
+			pool = in.PoolOf(Disk{Pool: d.Pool})
+		}
 		i := slices.IndexFunc(entries, func(e *Trash) bool { return e.Pool == pool })
 		if i < 0 {
 			id := cmp.Or(in.UUID, d.Volume.UUID) + "-" + op.ID

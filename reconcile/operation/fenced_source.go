@@ -121,6 +121,18 @@ func (r *Runner) isCreateOnDeadHost(ctx context.Context) bool {
 	return err != nil && isSilent(err)
 }
 
+// unrecordedDisks returns the disks that a create may have made before the record learnt their names. In a pool of
+// files they are empty overlays, which aren't worth an entry in the trash.
+func (r *Runner) unrecordedDisks() []state.Disk {
+	recorded, err := r.recordedInstance()
+	if err != nil || r.op.Kind != "" || areFiles(r.pool()) || len(recorded.OwnDisks()) > 0 {
+		return nil
+	}
+	return []state.Disk{
+		r.newDisk(hypervisor.DiskRoot, 0), r.newDisk(hypervisor.DiskEphemeral, 0), r.newDisk(hypervisor.DiskSwap, 0),
+	}
+}
+
 // leftoverFiles returns the files that a resize, shelve or snapshot may have created through the instance's dead host.
 // Nothing else refers to them, and on shared storage they take the space of full disk copies.
 func (r *Runner) leftoverFiles() []state.Disk {

@@ -293,11 +293,12 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 	if r.op.Action.ExchangesDisks() && r.isPastFinalStep(seq.Steps) { // An earlier undo has begun to finish it.
 		return unabortable.finishInstead(ctx, seq, cause)
 	}
+	var left []state.Disk
 	if unabortable.isCreateOnDeadHost(ctx) {
 		if err := r.shutOut(ctx, r.op.To); err != nil {
 			return r.failedUndoOutcome(ctx, cause, err)
 		}
-		reached = nil
+		reached, left = nil, r.unrecordedDisks()
 	}
 	r.endConversions(ctx)
 	for i := len(reached) - 1; i >= 0; i-- {
@@ -333,7 +334,7 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 			return Outcome{End: Lost, Err: cause}
 		}
 	}
-	return Outcome{End: Undone, Err: cause, TryOtherHost: isHostSpecific(cause)}
+	return Outcome{End: Undone, Err: cause, TryOtherHost: isHostSpecific(cause), Left: left}
 }
 
 // rollForward finishes a migration that was to be undone but whose guest has arrived. Moving the guest back would be a
