@@ -174,6 +174,13 @@ func (l *poolLab) loseHost(asks ...planner.Ask) {
 	n := slices.IndexFunc(l.spec.Hosts, func(h spec.Host) bool { return h.Address == l.only().Host })
 	l.killHost(n + 1)
 	time.Sleep(5 * time.Minute)
+	// Only `fence -by-hand` frees a pool whose manager has left a change unanswered.
+	byHand := planner.FenceRequest{Host: l.only().Host, ByHand: true}
+	manager := l.rec.State().ManagerOf(l.only().Pool.Path)
+	blocksPool := manager.Host == byHand.Host && manager.Unanswered > 0
+	if blocksPool {
+		l.must(l.c.Fence(l.t.Context(), byHand))
+	}
 	l.settle("the loss of its host", asks...)
 	if len(asks) == 0 {
 		l.passDays(2) // The old config drive waits for its host without an error.
@@ -181,6 +188,9 @@ func (l *poolLab) loseHost(asks ...planner.Ask) {
 	l.world.SetCondition(l.spec.Hosts[n].Name, sim.Up)
 	l.setMode(n+1, spec.ModeActive)
 	l.apply()
+	if blocksPool {
+		l.must(l.c.Unfence(l.t.Context(), byHand))
+	}
 	l.must(l.c.Housekeeping(l.t.Context()))
 }
 

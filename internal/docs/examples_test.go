@@ -48,7 +48,7 @@ var proofs = map[string][]string{
 	"volume":         {"attach on kvm1 done", "grow-volume on kvm1 done", "detach on kvm1 done"},
 }
 
-// growDisks are the examples that end with a refusal in a volume group. `make test-kvm` runs the command that it gives.
+// growDisks are the examples that end with a refusal in a volume group.
 var growDisks = []string{"lock", "resize", "resize-revert", "resize-running", "update", "volume"}
 
 // TestOperationExamples runs each example of an operation on simulated hosts, with each type of pool. It must do what
