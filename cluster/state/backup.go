@@ -67,10 +67,21 @@ func (t *transition) rotateBackups(op *Operation, made *DiskSnapshot) {
 				continue
 			}
 		}
-		if i >= keep { // A longer retention would let discarded snapshots pile up in the trash.
+		if i >= keep && t.HeirOf(t.Whole(), s.Address) == nil {
+			// A longer retention would let discarded snapshots pile up in the trash.
 			t.discardSnapshot(s.Address, min(snapshotRetention, backup.Interval))
 		}
 	}
+}
+
+// HeirOf returns a volume of s that is yet to be filled from a snapshot, or nil.
+func (st State) HeirOf(s *spec.Spec, snapshot spec.Address) *spec.Volume {
+	for i := range s.Volumes {
+		if v := &s.Volumes[i]; v.Snapshot == snapshot && !st.Exists(v.Address) {
+			return v
+		}
+	}
+	return nil
 }
 
 // pinBackups exempts the backups of an instance from rotation until a command discards them. The instance has lost its

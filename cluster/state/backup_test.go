@@ -118,6 +118,19 @@ func TestBackupsRotate(t *testing.T) {
 	}
 }
 
+func TestRotationKeepsTheSourceOfAVolume(t *testing.T) {
+	m, s := machineWithBackups(t, 1)
+	m.runDailyBackup("a", web0)
+	m.st.Level, s.Instances[0].Backup.Keep = LevelTeams, 1
+	s.Volumes = []spec.Volume{{Address: "volume.copy", Name: "copy", Size: 1, Snapshot: "snapshot.a"}}
+	m.take(s)
+	m.runDailyBackup("b", web0)
+	m.runDailyBackup("c", web0)
+	if got := m.snapshots(); !slices.Equal(got, []string{"a", "c"}) {
+		t.Errorf("there are %v", got)
+	}
+}
+
 // TestBackupsOutlast: later backups don't rotate out those of a terminated instance or of a disk lost with its host.
 func TestBackupsOutlast(t *testing.T) {
 	for name, lose := range map[string]func(m *machine, s *spec.Spec){

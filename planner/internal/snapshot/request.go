@@ -96,8 +96,8 @@ func DiscardOnRequest(given *input.Given, out *draft.Draft) {
 			out.Fail(plan.Message{Code: plan.CodeTransition, Address: s.Address, Blocks: true,
 				Summary: fmt.Sprintf("%s is needed to make %s", s.Address, given.State.ReaderOf(s.Address).Subject()),
 				Detail:  []string{"Discard it once that is done."}})
-		case heirOf(given, s.Address) != nil:
-			v := heirOf(given, s.Address)
+		case given.State.HeirOf(given.Spec, s.Address) != nil:
+			v := given.State.HeirOf(given.Spec, s.Address)
 			out.Fail(plan.Message{Code: plan.CodeInSpec, Address: s.Address, Source: v.Source, Blocks: true,
 				Summary: fmt.Sprintf("%s is needed to make %s", s.Address, v.Address),
 				Detail:  []string{"Discard it once that volume is made or removed."}})

@@ -31,7 +31,7 @@ func Reconcile(given *input.Given, holds input.Holds, hosts *fleet.Hosts, out *d
 		if !given.Owns(s.Address) || isKept(given, s) || holds.Lists(s.Address) {
 			continue
 		}
-		if v := heirOf(given, s.Address); v != nil {
+		if v := given.State.HeirOf(given.Spec, s.Address); v != nil {
 			warnKept(out, s.Address, v.Address, v.Source)
 		} else {
 			discard(out, s, state.Reason{Code: plan.ReasonRemoved, Message: "it is no longer in the spec"})
@@ -69,7 +69,7 @@ func describeScope(s *state.DiskSnapshot) string {
 
 // IsWanted reports whether a snapshot outlasts this plan.
 func IsWanted(given *input.Given, s *state.DiskSnapshot) bool {
-	return isKept(given, s) || heirOf(given, s.Address) != nil
+	return isKept(given, s) || given.State.HeirOf(given.Spec, s.Address) != nil
 }
 
 // isKept reports whether a snapshot has a block, needs none, or is being read. Requested snapshots and backups outlive

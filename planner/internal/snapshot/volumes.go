@@ -108,16 +108,6 @@ func warnKept(out *draft.Draft, source, heir spec.Address, at spec.Source) {
 		Detail:  []string{"The next apply after that moves it to the trash."}})
 }
 
-// heirOf returns a volume that is yet to be filled from a snapshot, or nil.
-func heirOf(given *input.Given, snapshot spec.Address) *spec.Volume {
-	for i := range given.Spec.Volumes {
-		if v := &given.Spec.Volumes[i]; v.Snapshot == snapshot && !given.State.Exists(v.Address) {
-			return v
-		}
-	}
-	return nil
-}
-
 func (c *volumeCopier) answer(ask *plan.Ask) {
 	var err error
 	verb := "copied"
