@@ -179,7 +179,8 @@ func (c *Controller) commitOutcome(
 			}
 			break
 		}
-		if o.TryOtherHost && c.retarget(ctx, op, o.Err) {
+		leavesDisks := op.Action == state.Create && len(o.Left) > 0 // Only its end puts them into the trash.
+		if o.TryOtherHost && !leavesDisks && c.retarget(ctx, op, o.Err) {
 			return 0, true, nil
 		}
 		command.Finish = &state.Finish{Operation: op.ID, Epoch: op.Epoch, Error: o.Err.Error(), Left: o.Left}

@@ -410,7 +410,7 @@ func TestDeadHostLeaksNoLogicalVolume(t *testing.T) {
 			l.startController()
 			defer l.kill()
 			if vm := &l.spec.Instances[0]; host == 1 {
-				l.spec.Volumes, vm.Attach = nil, nil
+				l.spec.Volumes, vm.Attach, vm.Host = nil, nil, "" // Another host would have room.
 				l.must(l.world.Do("delay kvm1 CopyVolume 1m"))
 			} else {
 				l.apply()
