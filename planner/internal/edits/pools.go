@@ -71,10 +71,11 @@ func NewPools(given *input.Given, out *draft.Draft) {
 		}) {
 			continue
 		}
+		isNew := given.Desired.Base.Spec.CephOf(p.Path) == nil
 		var of []spec.Address
 		for _, in := range given.State.Instances.All() {
 			if slices.ContainsFunc(in.Disks, func(d state.Disk) bool {
-				return d.Found && !d.CDROM && path.Dir(d.Path) == p.Path
+				return d.Found && (isNew || d.Borrowed) && !d.CDROM && path.Dir(d.Path) == p.Path
 			}) {
 				of = append(of, in.Address)
 			}
