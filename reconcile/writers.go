@@ -67,6 +67,9 @@ func (a fleetAdapter) CheckClean(ctx context.Context, host spec.Address) error {
 			case d.Power.Active(), d.Held: // Even its own disk may have been written by an evacuation that was undone.
 				return fmt.Errorf("domain %s there still has %s open, which may have changed meanwhile: "+
 					"end it with `virsh destroy`", d.Name, file)
+			case d.Power == hypervisor.PowerSaved:
+				return fmt.Errorf("domain %s there has saved its memory, and %s may have changed since: "+
+					"run `virsh managedsave-remove`", d.Name, file)
 			case isOurs && d.Autostart && (in == nil || in.Host != host || !slices.ContainsFunc(in.Disks, isFile)):
 				return fmt.Errorf("domain %s there would start with %s, which isn't its own any more: "+
 					"run `virsh autostart --disable`", d.Name, file)

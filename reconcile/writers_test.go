@@ -93,6 +93,20 @@ func TestAnUndoneEvacuationLetsNoOldQEMUIntoCeph(t *testing.T) {
 	})
 }
 
+func TestSavedMemoryKeepsAHostOutOfCeph(t *testing.T) {
+	inPoolLab(t, "rbd", nil, func(l *poolLab) {
+		l.setPower(spec.Suspended)
+		l.apply()
+		client := l.rec.State().CephClientOf("host.kvm1", "rbd:vms")
+		client.Blocked = true
+		l.mustCommit(state.Command{NoteCephClient: &state.NoteCephClient{Host: "host.kvm1", Client: client}})
+		err := l.c.Housekeeping(l.t.Context())
+		if !l.isFirstBlocklisted() || !strings.Contains(fmt.Sprint(err), "managedsave-remove") {
+			l.t.Errorf("%v\n%s", err, l.dump())
+		}
+	})
+}
+
 func TestAReplacementLetsNoCutOffHostIntoCeph(t *testing.T) {
 	inPoolLab(t, "rbd", nil, func(l *poolLab) {
 		l.cutFirstHost()
@@ -129,6 +143,7 @@ func (c oddCeph) ListClients(ctx context.Context, as hypervisor.CephLogin, v str
 }
 
 func (c oddCeph) Block(context.Context, hypervisor.CephLogin, string) error { return c.refusal }
+func (c oddCeph) CheckAccess(context.Context, hypervisor.CephLogin) error   { return c.refusal }
 
 func TestWithoutABlocklistOnlyPowerFreesADiskInCeph(t *testing.T) {
 	for why, prepare := range map[string]func(*poolLab){
@@ -148,6 +163,9 @@ func TestWithoutABlocklistOnlyPowerFreesADiskInCeph(t *testing.T) {
 			said := fmt.Sprint(l.plan().Warnings) + l.dump()
 			if l.only().Host != "host.kvm1" || !strings.Contains(said, why) || !strings.Contains(said, "-by-hand kvm1") {
 				l.t.Fatalf("want %q: %s", why, said)
+			}
+			if l.isFirstBlocklisted() {
+				l.t.Errorf("%s: it counts as blocklisted, so its guest would have to end", why)
 			}
 			l.world.SetCondition("kvm1", sim.Down)
 			l.must(l.c.Fence(l.t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))

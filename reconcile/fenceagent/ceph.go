@@ -88,7 +88,7 @@ func (Ceph) CheckAccess(ctx context.Context, login hypervisor.CephLogin) error {
 	if _, err := find("rbd"); err != nil {
 		return fmt.Errorf("%w (package ceph-common)", err)
 	}
-	return runCeph(ctx, login, nil, "ceph", "osd", "blocklist", "rm", "192.0.2.0:1/1")
+	return removeEntry(ctx, login, "192.0.2.0:1/1")
 }
 
 func removeEntry(ctx context.Context, login hypervisor.CephLogin, entry string) error {

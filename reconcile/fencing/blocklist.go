@@ -121,6 +121,10 @@ func (f *Fencer) block(ctx context.Context, host spec.Address, pool string, volu
 	}
 	c := f.state().CephClientOf(host, pool)
 	if !c.Blocked {
+		// Once it is recorded, the host's guests must end before it is let in, whether Ceph has taken the entry or not.
+		if err := f.env.Blocklist.CheckAccess(ctx, login); err != nil {
+			return err
+		}
 		c.Blocked = true
 		if err := f.noteClient(ctx, host, c); err != nil {
 			return err
