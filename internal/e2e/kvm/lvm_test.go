@@ -235,19 +235,20 @@ func moveThroughDirectory(f fleet) {
 	f.wantContent(f.instances()[db], "kvm1", "/dev/san", 1)
 }
 
-// killInMidFill kills the controller when a part of a new volume is written. The host's guests are throttled for that.
+// killInMidFill kills the controller while the first write to a new volume waits. The host throttles it.
 func killInMidFill(f fleet) {
 	const throttle = "systemctl set-property --runtime machine.slice IOWriteBandwidthMax="
 	f.setCounter("new", "pool = pool.san", "host = host.kvm2")
-	f.on("kvm2", throttle+"'/dev/vdb 100K'; ls /dev/san/* >/run/volumes")
+	f.on("kvm2", throttle+"'/dev/vdb 100K'; ls -d /dev/null /dev/san/* >/run/volumes || :")
 	apply := f.command("apply", "-auto-approve")
 	apply.Stdout, apply.Stderr = f.Output(), f.Output()
 	f.must(apply.Start())
 	disk := f.on("kvm2", `until v=$(ls /dev/san/*root* | grep -vFf /run/volumes); do sleep 2; done
-		until dd if=$v count=1 iflag=direct status=none | grep -qa boots; do sleep 1; done; echo $v`)
+		until grep -q "^$(stat -Lc %Hr:%Lr $v) .*wios=[1-9]" /sys/fs/cgroup/machine.slice/io.stat; do sleep 1; done; echo $v`)
 	f.must(apply.Process.Kill())
 	apply.Wait()
-	f.on("kvm2", "! qemu-io -rU -t none -f raw -c 'read -P 0x11 4M 1M' -c 'read -P 0 5M 27M' "+disk)
+	f.want(f.on("kvm1", "vgchange -aly san; ! qemu-io -r -t none -f raw -c 'read -P 0x11 4M 1M' -c 'read -P 0 5M 27M' "+disk),
+"verification failed")
 	f.on("kvm2", throttle)
 	f.apply()
 	in := f.instances()["instance.new"]
