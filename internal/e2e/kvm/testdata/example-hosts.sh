@@ -55,3 +55,18 @@ power_on() {
   machines up >/dev/null
   machines exec kvm2 -O forward -L "$MACHINES/kvm2.sock:/run/libvirt/libvirt-sock"
 }
+
+run_program() {
+  case ${0##*/}:$1 in resize*:apply | volume:apply) extend_volumes ;; esac
+  setpriv --pdeathsig KILL "$program" "$@"
+}
+
+# extend_volumes does what a plan asks for if a disk is to grow.
+extend_volumes() {
+  local advice commands manager=kvm1 other=kvm2
+  advice=$("$program" plan 2>&1) || true
+  commands=$(grep -o 'old=.*' <<<"$advice") || return 0
+  [[ $advice != *'run on kvm1'* ]] || manager=kvm2 other=kvm1
+  machines exec $manager "$commands"
+  machines exec $other 'vgchange --refresh san'
+}
