@@ -34,7 +34,7 @@ end_lab() {
 
 lvm_pool() {
   printf '%s\n' 'pool "shared" {' 'type = "logical"' 'volume_group = "san"' 'shared = true' '}' \
-    'fencing { leases = "/srv/vms/leases" }'
+    'fencing {' 'enabled = false' 'leases = "/srv/vms/leases"' '}'
 }
 
 # shellcheck disable=SC2016
