@@ -12,6 +12,7 @@ real_hosts() {
     sed -i "s|\"sim://${pair%:*}\"|\"qemu+unix:///system?socket=$MACHINES/${pair#*:}.sock\"\n\
   peer_uri = \"qemu+ssh://root@${pair#*:}/system\"|" fleet.np.hcl
   done
+  sed -i '/peer_uri/a\  capacity { vcpus = 4 }' fleet.np.hcl # An emulated host has one.
   case ${0##*/} in
     config-drive | console | resize-running | security-group | volume) guest=$("$lab" guest) ;;
   esac
