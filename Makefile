@@ -129,7 +129,7 @@ test-fencing: install-lab ## three servers fence hosts while cables, BMCs and le
 CHECKS ?= .*
 test-kvm: install-lab build ## the package on two whole Debian machines with KVM, AppArmor and NFS; KEEP=name CHECKS='nic|vlan' for parts; needs root
 	deb=$$(packaging/build-deb bin/novaplan $(VERSION) "$(CURDIR)/bin") && NOVAPLAN_TEST_KVM=$$deb NOVAPLAN_TEST_KEEP=$(KEEP) \
-	  go test -tags lab -count 1 -v -vet=off -timeout 4h -run 'TestKVM/^($(CHECKS))$$' ./internal/e2e/kvm
+	  go test -tags lab -count 1 -v -vet=off -timeout 8h -run 'TestKVM/^($(CHECKS))$$' ./internal/e2e/kvm
 
 .PHONY: test-kills
 KILLS ?= .
