@@ -1,6 +1,7 @@
 package lang
 
 import (
+	"bytes"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -169,5 +170,8 @@ var writtenCephKey = regexp.MustCompile(`\bAQ[A-D][A-Za-z0-9+/]{35}==`)
 
 // maskSecrets is maskLogins, also for the keys of Ceph.
 func maskSecrets(text []byte) []byte {
+	if !bytes.Contains(text, []byte("AQ")) { // The pattern is slow, and each diagnostic brings 16 KiB here.
+		return maskLogins(text)
+	}
 	return writtenCephKey.ReplaceAll(maskLogins(text), []byte(strings.Repeat("*", 40)))
 }
