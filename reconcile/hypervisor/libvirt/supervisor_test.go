@@ -56,6 +56,7 @@ func TestCallsWaitForTheFirstDial(t *testing.T) {
 
 func TestDialFailureIsUnreachableAndTriedAgain(t *testing.T) {
 	bubble(t, Options{}, func(t *testing.T, f *fakeLibvirtd, h *host) {
+		time.Sleep(2 * minSessionLife) // virtual: the first dial is over, and the next won't wait
 		f.set(func() { f.refuse = errRefusedByTest })
 		f.hangUp()
 		synctest.Wait()
