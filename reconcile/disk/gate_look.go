@@ -198,6 +198,9 @@ func (l *look) noteUsers(v Viewer, refs []reference, infos map[string]hypervisor
 		}
 		if info, exists := infos[r.path]; exists {
 			for _, f := range l.byInfo[info] {
+				if name := path.Base(r.path); name != f.Name && ownName.MatchString(name) && ownName.MatchString(f.Name) {
+					continue // Two of our files, made within one tick of the kernel's clock.
+				}
 				l.users[f] = append(l.users[f], user{clause + " as " + r.path, r.overlay})
 			}
 		}
