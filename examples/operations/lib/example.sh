@@ -170,7 +170,7 @@ wait_for_guests() {
   local address
   "$program" status 2>/dev/null | sed -nE 's/^(instance[^ ]+) .* (running|rescued) .*/\1/p' | while read -r address; do
     for _ in {1..30}; do
-      ! "$program" console -log -back 0 -for 2s "$address" 2>&1 | grep -qa '^novaplan-guest name=' || break
+      [[ $("$program" console -log -back 0 -for 2s "$address" 2>&1 | tr -d '\0') != *'novaplan-guest name='* ]] || break
     done
   done
 }
