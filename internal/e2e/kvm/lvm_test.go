@@ -248,7 +248,7 @@ func killInMidFill(f fleet) {
 	f.must(apply.Process.Kill())
 	apply.Wait()
 	f.want(f.on("kvm1", "vgchange -aly san; ! qemu-io -r -t none -f raw -c 'read -P 0x11 4M 1M' -c 'read -P 0 5M 27M' "+disk),
-"verification failed")
+		"verification failed")
 	f.on("kvm2", throttle)
 	f.apply()
 	in := f.instances()["instance.new"]
