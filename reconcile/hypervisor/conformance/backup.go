@@ -1,7 +1,6 @@
 package conformance
 
 import (
-	"errors"
 	"slices"
 	"testing"
 
@@ -21,13 +20,9 @@ func testBackup(t *testing.T, s *suite) {
 	root, raw := empty(s.createFilledVolume(t, size).Path), s.createFilledVolume(t, size).Path
 	def := s.defineDomain(t, hypervisor.Disk{Path: root, Format: "qcow2", Role: hypervisor.DiskRoot},
 		hypervisor.Disk{Path: raw, Format: "raw", Role: hypervisor.DiskEphemeral})
-	info, err := s.a.HostInfo(ctx)
-	must(t, err)
-	if v := info.LibvirtVersion; v > 0 && v < 7_002_000 { // It has no backup jobs.
+	if !s.hasBackupJobs(t) {
 		_, err := s.a.BackUpDisks(ctx, def.UUID, []hypervisor.DiskCopy{{Path: root, To: empty("")}}, first, nil)
-		if !errors.Is(err, hypervisor.ErrUnsupported) {
-			t.Errorf("a backup with libvirt %d: %v, want ErrUnsupported", v, err)
-		}
+		wantErr(t, "back up without backup jobs", err, hypervisor.ErrUnsupported)
 		return
 	}
 	backUp := func(since, mark string, want ...bool) string {
@@ -54,4 +49,11 @@ func testBackup(t *testing.T, s *suite) {
 	if s.Compare != nil {
 		s.Compare(t, root, merged)
 	}
+}
+
+func (s *suite) hasBackupJobs(t *testing.T) bool {
+	t.Helper()
+	info, err := s.a.HostInfo(t.Context())
+	must(t, err)
+	return info.LibvirtVersion == 0 || info.LibvirtVersion >= 7_002_000
 }

@@ -208,9 +208,13 @@ func (p poolSuite) checkGuest(t *testing.T) {
 	before := mark()
 	_, err := p.a.BackUpDisks(ctx, def.UUID, []hypervisor.DiskCopy{{Path: root.Path, To: backup.Path}},
 		hypervisor.MarkPrefix+"a", nil)
-	must(t, err)
-	must(t, p.a.MergeCopies(ctx, def.UUID, []string{backup.Path}, restored.Path, nil))
-	p.wantContent(t, p.a, restored, data)
+	if p.hasBackupJobs(t) {
+		must(t, err)
+		must(t, p.a.MergeCopies(ctx, def.UUID, []string{backup.Path}, restored.Path, nil))
+		p.wantContent(t, p.a, restored, data)
+	} else {
+		wantErr(t, "back up without backup jobs", err, hypervisor.ErrUnsupported)
+	}
 	unstarted := mark()
 	must(t, p.a.StartDomain(ctx, def.UUID))
 	_, err = p.a.CopyDisk(ctx, def.UUID, root.Path, copied.Path, nil)

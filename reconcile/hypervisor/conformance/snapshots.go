@@ -21,6 +21,11 @@ func (p poolSuite) checkSnapshots(t *testing.T) {
 	must(t, p.a.StartDomain(ctx, def.UUID))
 	_, err := p.a.SnapshotDisks(ctx, def.UUID,
 		[]hypervisor.DiskCopy{{Path: root.Path, To: kept.Path}, {Path: local.Path, To: copied.Path}}, nil)
+	if !p.hasBackupJobs(t) {
+		wantErr(t, "take a snapshot without backup jobs", err, hypervisor.ErrUnsupported)
+		p.wantPower(t, p.a, def.UUID, hypervisor.PowerRunning)
+		return
+	}
 	must(t, err)
 	if p.InstantSnapshots {
 		_, err = p.a.SnapshotDisks(ctx, def.UUID, []hypervisor.DiskCopy{{Path: root.Path, To: early}}, nil)
