@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -41,7 +43,19 @@ func (k resource[T]) reply(r *rest.Request) error {
 	if err != nil {
 		return err
 	}
-	return r.OK(rest.Object{k.name: k.show(r, one)})
+	o := k.show(r, one)
+	if r.Method == http.MethodPut {
+		o = withoutExtensions(o)
+	}
+	return r.OK(rest.Object{k.name: o})
+}
+
+// withoutExtensions removes the fields that Cinder adds only when an object is shown or listed in detail.
+func withoutExtensions(o rest.Object) rest.Object {
+	maps.DeleteFunc(o, func(key string, _ any) bool {
+		return strings.Contains(key, ":") || key == "volume_image_metadata"
+	})
+	return o
 }
 
 func (k resource[T]) relabel(r *rest.Request) error {

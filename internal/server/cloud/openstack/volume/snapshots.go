@@ -32,7 +32,7 @@ var snapshots = resource[snapshot]{
 }
 
 func addSnapshotRoutes(s *rest.Service) {
-	snapshots.addRoutes(s, showSnapshot)
+	snapshots.addRoutes(s, showSnapshotBriefly)
 	s.Handle("POST /v3/snapshots", createSnapshot)
 	s.Handle("DELETE /v3/snapshots/{id}", deleteSnapshot)
 	s.Handle("POST /v3/snapshots/{id}/action", func(r *rest.Request) error {
@@ -47,13 +47,20 @@ func addSnapshotRoutes(s *rest.Service) {
 	})
 }
 
+func showSnapshotBriefly(r *rest.Request, s snapshot) rest.Object {
+	return withoutExtensions(showSnapshot(r, s))
+}
+
 func showSnapshot(r *rest.Request, s snapshot) rest.Object {
 	const extended = "os-extended-snapshot-attributes:"
 	o := rest.Object{
 		"id": s.ID, "name": s.Name, "volume_id": s.VolumeID, "size": s.GiB, "status": s.Status,
 		"description": rest.OrNull(s.Attribute(cloud.AttrDescription)), "metadata": metadataOf(s.Object),
-		"created_at": rest.MicroTime(s.Created), "updated_at": rest.MicroTime(s.Updated), "user_id": userOf(s.Object),
+		"created_at": rest.MicroTime(s.Created), "updated_at": rest.MicroTime(s.Updated),
 		extended + "project_id": r.View.ProjectID(s.Address.Tenant()), extended + "progress": "0%",
+	}
+	if r.Version >= 41 {
+		o["user_id"] = userOf(s.Object)
 	}
 	if s.Have != nil {
 		o[extended+"progress"] = "100%"
@@ -86,7 +93,7 @@ func createSnapshot(r *rest.Request) error {
 	if err != nil {
 		return asCinder(err)
 	}
-	return r.Reply(http.StatusAccepted, rest.Object{"snapshot": showSnapshot(r, s)})
+	return r.Reply(http.StatusAccepted, rest.Object{"snapshot": showSnapshotBriefly(r, s)})
 }
 
 func deleteSnapshot(r *rest.Request) error {

@@ -203,7 +203,7 @@ func createVolume(r *rest.Request) error {
 	if err != nil {
 		return asCinder(err)
 	}
-	return r.Reply(http.StatusAccepted, rest.Object{"volume": showVolume(r, vol)})
+	return r.Reply(http.StatusAccepted, rest.Object{"volume": withoutExtensions(showVolume(r, vol))})
 }
 
 // imageID returns the id in a reference to an image. As in Cinder, that may be a link or a unique name.
