@@ -4,6 +4,8 @@ import (
 	"errors"
 	"regexp"
 	"time"
+
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // Scheduler is the placement policy of the fleet.
@@ -28,6 +30,8 @@ type Scheduler struct {
 	MakeRoom  bool       `json:"make_room,omitempty"`
 	Survive   *Survive   `json:"survive,omitempty"`   // nil: not checked
 	Rebalance *Rebalance `json:"rebalance,omitempty"` // nil: only on request
+
+	PCIAliases []hardware.Alias `json:"pci_alias,omitempty"`
 }
 
 // HasOwn reports whether the policy has anything but built-in filters and weighers.

@@ -3,6 +3,8 @@ package spec
 import (
 	"strings"
 	"time"
+
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // MiB is an amount of memory or disk in mebibytes, Nova's unit.
@@ -95,6 +97,8 @@ type Host struct {
 	Fence        *Fence            `json:"fence,omitempty"`        // the first device; see Fences
 	MoreFences   []Fence           `json:"more_fences,omitempty"`
 	Sharing      Sharing           `json:"sharing,omitempty"`
+
+	Hardware hardware.Config `json:"hardware,omitzero"` // the CPUs, pages and PCI devices that guests may hold
 }
 
 // Capacity overrides what a host reports. A zero field is not overridden.
@@ -102,6 +106,8 @@ type Capacity struct {
 	VCPUs int `json:"vcpus,omitempty"`
 	RAM   MiB `json:"ram,omitempty"`
 	Disk  MiB `json:"disk,omitempty"`
+
+	Shape hardware.Shape `json:"shape,omitzero"` // of a simulated host only
 }
 
 // Ratios are overcommit ratios. Zero means not set; see nova.conf's *_allocation_ratio.
