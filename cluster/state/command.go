@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // Entry is one committed log entry.
@@ -173,6 +174,9 @@ type Retarget struct {
 	To        spec.Address `json:"to"`
 	Error     string       `json:"error"`              // why the last host failed
 	Decision  *Decision    `json:"decision,omitempty"` // how To was chosen; needs LevelMaintenance
+	// Assignment and KeptAssignment replace those of the operation.
+	Assignment     *hardware.Assignment `json:"assignment,omitempty"`
+	KeptAssignment *hardware.Assignment `json:"kept_assignment,omitempty"`
 }
 
 // Cancel withdraws pending operations, all when none is named.

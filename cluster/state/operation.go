@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // Kind says how an action is done: how a migration moves an instance, how a reboot ends the guest. A retry may change
@@ -148,6 +149,10 @@ type Operation struct {
 	Decision *Decision `json:"decision,omitempty"`
 	// Overrules is set if a drain needs the operation although a tenant's block speaks against it. It needs LevelTeams.
 	Overrules bool `json:"overrules,omitempty"`
+	// Assignment is the hardware that the instance holds after a create, migration or resize. KeptAssignment replaces
+	// Kept.Assignment after a migration. Both need LevelTeams.
+	Assignment     *hardware.Assignment `json:"assignment,omitempty"`
+	KeptAssignment *hardware.Assignment `json:"kept_assignment,omitempty"`
 
 	Phase    Phase          `json:"phase"`
 	Epoch    uint64         `json:"epoch,omitempty"` // raft term that claimed it

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // Kept is the state of an instance before an unconfirmed resize, with copies of its disks taken after the guest was
@@ -15,6 +16,8 @@ type Kept struct {
 	Spare  Size         `json:"spare,omitzero"`
 	Disks  []Disk       `json:"disks"`
 	At     time.Time    `json:"at"` // when the resize was done
+	// Assignment stays held for a revert. It needs LevelTeams.
+	Assignment *hardware.Assignment `json:"assignment,omitempty"`
 }
 
 // Confirmed returns the instance as it is after its last resize is confirmed.
@@ -34,6 +37,7 @@ func (in *Instance) BeforeResize() *Instance {
 	b, was := *in, in.Nominal()
 	b.Kept, b.Disks, b.Reverted = nil, nil, &was // also in the domain's stamp, in case the record is lost
 	b.Flavor, b.Size, b.Spare = in.Kept.Flavor, in.Kept.Size, in.Kept.Spare
+	b.Assignment = in.Kept.Assignment
 	b.Disks = append(b.Disks, in.Kept.Disks...)
 	for _, d := range in.Disks {
 		if d.Role == "config" || d.IsVolume() {

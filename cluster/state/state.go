@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // Mode says whether the record is about real hosts. It is fixed at bootstrap.
@@ -138,6 +139,8 @@ type Inventory struct {
 	Foreign      Usage             `json:"foreign"`            // domains that are not ours
 	Owner        string            `json:"owner,omitempty"`    // cluster id of the claim found there, "" none
 	Verdict      string            `json:"verdict,omitempty"`  // why nothing can be placed there, "" if it can
+	// Topology is only read in a fleet that assigns hardware. It needs LevelTeams.
+	Topology *hardware.Topology `json:"topology,omitempty"`
 }
 
 // PoolInventory is the size and usage of one pool on one host; see Room.
@@ -232,6 +235,8 @@ type Instance struct {
 	// StaleDrive is set if its host was fenced during a rewire, so that the config drive may be half written or have
 	// addresses that the instance never got. Each start rewrites it, until a rewire succeeds. It needs LevelTeams.
 	StaleDrive bool `json:"stale_drive,omitempty"`
+	// Assignment is the CPUs, NUMA cells, huge pages and PCI devices that it holds on Host. It needs LevelTeams.
+	Assignment *hardware.Assignment `json:"assignment,omitempty"`
 }
 
 // Size is the resources that an instance takes on a host.
@@ -243,6 +248,9 @@ type Size struct {
 	SwapMiB      int64 `json:"swap_mib,omitempty"`
 	RescueMiB    int64 `json:"rescue_mib,omitempty"` // while it is rescued
 	KeptMiB      int64 `json:"kept_mib,omitempty"`   // while a resize waits to be confirmed
+	// PinnedVCPUs and HugeMiB are the parts of VCPUs and MemoryMiB that an assignment provides. They need LevelTeams.
+	PinnedVCPUs int   `json:"pinned_vcpus,omitempty"`
+	HugeMiB     int64 `json:"huge_mib,omitempty"`
 }
 
 // TotalDiskMiB returns the amount that the disk filter checks: root, ephemeral and swap, plus rescue and kept disks.
