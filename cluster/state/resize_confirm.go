@@ -20,6 +20,22 @@ type Kept struct {
 	Assignment *hardware.Assignment `json:"assignment,omitempty"`
 }
 
+// Assignments returns what the instance holds on its host: for itself, and for the revert of a resize.
+func (in *Instance) Assignments() (own, kept *hardware.Assignment) {
+	if in.Kept != nil {
+		kept = in.Kept.Assignment
+	}
+	return in.Assignment, kept
+}
+
+// SetAssignments replaces Assignments in a copy of an instance.
+func (in *Instance) SetAssignments(own, kept *hardware.Assignment) {
+	if in.Assignment = own; in.Kept != nil {
+		in.Kept = new(*in.Kept)
+		in.Kept.Assignment = kept
+	}
+}
+
 // Confirmed returns the instance as it is after its last resize is confirmed.
 func (in *Instance) Confirmed() *Instance {
 	if in.Kept == nil {

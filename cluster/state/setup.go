@@ -3,6 +3,7 @@ package state
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -41,6 +42,13 @@ func (s *Setup) OrNone() Setup {
 		return Setup{}
 	}
 	return *s
+}
+
+// PinsCPUs reports whether the XML patch chooses CPUs of the host. Such a guest isn't confined to the shared ones.
+func (s *Setup) PinsCPUs() bool {
+	return s != nil && slices.ContainsFunc(s.Patch, func(e spec.XMLEdit) bool {
+		return strings.Contains(e.Set, "cpuset") || strings.Contains(e.XML, "cpuset")
+	})
 }
 
 // Equal reports whether two setups ask for the same. Either may be nil.

@@ -3,6 +3,7 @@ package observed
 import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // Domain is a libvirt domain, reduced to the facts that decisions need.
@@ -29,6 +30,8 @@ type Domain struct {
 	Plugs       []Plug   // the connection of each NIC in MACs, as defined for the next start
 	LivePlugs   []Plug   // the connections of the running guest, if they differ from Plugs
 	LiveMACs    []string // the NICs of the running guest, if they or their connections differ
+
+	CPUSet hardware.CPUSet // where its vCPUs may run, now if it is active; nil: anywhere
 
 	// These fields come from the stamp. They are zero if the domain is not novaplan's.
 	Cluster    string
