@@ -1,16 +1,17 @@
 package hardware
 
-import "reflect"
+import (
+	"reflect"
+	"slices"
+)
 
 // Assignment is what a guest holds on one host. A nil *Assignment holds nothing, and has all methods.
 type Assignment struct {
 	Needs Needs          `json:"needs"`
 	Cells []AssignedCell `json:"cells,omitempty"` // one for each of Needs.Cells
 	// Emulator is where QEMU's own threads run. With EmulatorIsolate, it is one CPU that the guest holds.
-	Emulator CPUSet `json:"emulator,omitempty"`
-	// Threads is the number of threads per core to show the guest: each run of so many vCPUs shares a core. 0 means 1.
-	Threads int      `json:"threads,omitempty"`
-	Devices []Device `json:"devices,omitempty"` // in the order of Needs.PCI
+	Emulator CPUSet   `json:"emulator,omitempty"`
+	Devices  []Device `json:"devices,omitempty"` // in the order of Needs.PCI
 }
 
 // AssignedCell is the place of a guest's cell.
@@ -34,45 +35,46 @@ func (a *Assignment) Asked() *Needs {
 // Equal reports whether two assignments are the same.
 func (a *Assignment) Equal(other *Assignment) bool { return a == other || reflect.DeepEqual(a, other) }
 
-// HeldCPUs returns the CPUs that no other guest may use.
-func (a *Assignment) HeldCPUs() CPUSet {
-	if a == nil {
-		return nil
+// cells yields each cell of the guest with its place.
+func (a *Assignment) cells(yield func(*GuestCell, *AssignedCell) bool) {
+	for i := 0; a != nil && i < min(len(a.Cells), len(a.Needs.Cells)); i++ {
+		if !yield(&a.Needs.Cells[i], &a.Cells[i]) {
+			return
+		}
 	}
+}
+
+// HeldCPUs returns the CPUs that no other guest may use.
+func (a *Assignment) HeldCPUs() CPUSet { return heldCPUs([]*Assignment{a}) }
+
+func heldCPUs(taken []*Assignment) CPUSet {
 	var held []int
-	for _, c := range a.Cells {
-		held = append(append(held, c.Pins...), c.Reserved...)
+	for _, a := range taken {
+		for i := 0; a != nil && i < len(a.Cells); i++ {
+			held = append(append(held, a.Cells[i].Pins...), a.Cells[i].Reserved...)
+		}
 	}
 	return NewCPUSet(held...)
 }
 
 // CPUsOf returns the CPUs on which a vCPU runs, or nil if it floats on all shared CPUs.
 func (a *Assignment) CPUsOf(vcpu int) CPUSet {
-	if a == nil {
-		return nil
-	}
-	for i, guest := range a.Needs.Cells {
-		for k, pinned := range guest.Dedicated {
-			if pinned == vcpu {
-				return CPUSet{a.Cells[i].Pins[k]}
-			}
+	for guest, at := range a.cells {
+		if i := slices.Index(guest.Dedicated, vcpu); i >= 0 && i < len(at.Pins) {
+			return CPUSet{at.Pins[i]}
 		}
 		if guest.VCPUs.Has(vcpu) {
-			return a.Cells[i].Shared
+			return at.Shared
 		}
 	}
 	return nil
 }
 
 // HugeMiB returns how much of the guest's memory is in huge pages.
-func (a *Assignment) HugeMiB() int64 {
-	if a == nil {
-		return 0
-	}
-	var sum int64
-	for i, c := range a.Cells {
-		if c.HugePageKiB != 0 {
-			sum += a.Needs.Cells[i].MemoryMiB
+func (a *Assignment) HugeMiB() (sum int64) {
+	for guest, at := range a.cells {
+		if at.HugePageKiB != 0 {
+			sum += guest.MemoryMiB
 		}
 	}
 	return sum

@@ -21,6 +21,8 @@ type GuestCell struct {
 	MemoryMiB int64  `json:"memory"`
 }
 
+func (c *GuestCell) sharedVCPUs() int { return len(c.VCPUs) - len(c.Dedicated) }
+
 // CPUPolicy is a value of hw:cpu_policy. The zero value stands for "shared".
 type CPUPolicy string
 

@@ -1,0 +1,138 @@
+package hardware
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var addressPattern = regexp.MustCompile(`^(\*:|[0-9a-f]{4,8}:)?((?:\*|[0-9a-f]{2}):(?:\*|[01][0-9a-f])\.[*0-7])$`)
+
+// ParseAddress returns the canonical form of a DeviceSpec's address. Without a domain it means domain 0, as for lspci.
+func ParseAddress(text string) (string, error) {
+	m := addressPattern.FindStringSubmatch(strings.ToLower(text))
+	if m == nil {
+		return "", errors.New(`want a PCI address such as "0000:3b:00.0", in which any part may be *`)
+	}
+	return cmp.Or(m[1], "0000:") + m[2], nil
+}
+
+// Lists reports whether a device_spec matches a device. As in Nova, the full address of a physical function also
+// matches its virtual functions.
+func (c Config) Lists(d Device) bool {
+	return slices.ContainsFunc(c.DeviceSpecs, func(s DeviceSpec) bool {
+		here, _ := path.Match(cmp.Or(s.Address, "*"), d.Address)
+		return s != DeviceSpec{} && (here || s.Address == d.Parent) &&
+			matches(s.Vendor, d.Vendor) && matches(s.Product, d.Product)
+	})
+}
+
+func matches[T ~string](wanted, is T) bool { return wanted == "" || wanted == is }
+
+func (r PCIRequest) accepts(d Device) bool {
+	return slices.ContainsFunc(r.Kinds, func(k PCIKind) bool {
+		return matches(k.Vendor, d.Vendor) && matches(k.Product, d.Product) &&
+			(k.Type == d.Type || k.Type == "" && d.Type != TypePF)
+	})
+}
+
+// overlaps reports whether two devices are the same, or one is a virtual function of the other.
+func (d Device) overlaps(other Device) bool {
+	return d.Address == other.Address || d.Parent == other.Address || d.Address == other.Parent
+}
+
+// excludes reports whether two devices can't belong to different guests. VFIO gives an IOMMU group to one process.
+func (d Device) excludes(other Device) bool {
+	return d.overlaps(other) || d.IOMMUGroup == other.IOMMUGroup && d.IOMMUGroup != Unknown
+}
+
+// current returns a device as the host reports it now, since a reboot may renumber IOMMU groups. o may be nil.
+func (o *Offer) current(d Device) Device {
+	if o != nil {
+		if i := slices.IndexFunc(o.topology.Devices, func(e Device) bool { return e.Address == d.Address }); i >= 0 {
+			return o.topology.Devices[i]
+		}
+	}
+	return d
+}
+
+// heldDevices returns the devices of the taken assignments and of foreign domains. o may be nil.
+func (o *Offer) heldDevices(taken []*Assignment) (held []Device) {
+	if o != nil {
+		held = filter(o.topology.Devices, func(d Device) bool { return d.Foreign })
+	}
+	for _, a := range taken {
+		for i := 0; a != nil && i < len(a.Devices); i++ {
+			held = append(held, o.current(a.Devices[i]))
+		}
+	}
+	return held
+}
+
+// devicesBeside returns the devices that one more guest can take.
+func (o *Offer) devicesBeside(taken []*Assignment) []Device {
+	held := o.heldDevices(taken)
+	return filter(o.devices, func(d Device) bool {
+		return d.IOMMUGroup != Unknown && !slices.ContainsFunc(held, d.excludes)
+	})
+}
+
+// chooseDevices serves the requests in their order, each with the devices nearest to the cells.
+func (f *fitter) chooseDevices(cells []*Cell) (chosen []Device, reason string) {
+	for _, r := range f.needs.PCI {
+		distance := func(d Device) int { return f.offer.distance(d, cells, r.Policy) }
+		usable := filter(f.devices, func(d Device) bool { return r.accepts(d) && distance(d) != tooFar })
+		slices.SortStableFunc(usable, func(a, b Device) int { return distance(a) - distance(b) })
+		found := 0
+		for _, d := range usable {
+			if found < r.Count && !slices.ContainsFunc(chosen, d.overlaps) {
+				chosen, found = append(chosen, d), found+1
+			}
+		}
+		if found < r.Count {
+			return nil, f.offer.explainDevices(r, found, cells)
+		}
+	}
+	return chosen, ""
+}
+
+const tooFar = 3
+
+// distance ranks a device for a guest in the cells, from 0 to tooFar. Every device is near a guest without cells.
+func (o *Offer) distance(d Device, cells []*Cell, policy NUMAPolicy) int {
+	switch {
+	case len(cells) == 0 || slices.ContainsFunc(cells, func(c *Cell) bool { return c.ID == d.Cell }):
+		return 0
+	case policy == NUMASocket:
+		for _, home := range o.cells {
+			if home.ID == d.Cell && home.Socket != Unknown &&
+				slices.ContainsFunc(cells, func(c *Cell) bool { return c.Socket == home.Socket }) {
+				return 1
+			}
+		}
+	case policy != NUMARequired && d.Cell == Unknown:
+		return 1
+	case policy == NUMAPreferred:
+		return 2
+	}
+	return tooFar
+}
+
+func (o *Offer) explainDevices(r PCIRequest, found int, cells []*Cell) string {
+	switch listed := filter(o.devices, r.accepts); {
+	case len(cells) > 0:
+		return fmt.Sprintf("the NUMA cells with room are near %d free PCI devices of alias %q, needs %d "+
+			"(hw:pci_numa_affinity_policy = %q)", found, r.Alias, r.Count, cmp.Or(r.Policy, NUMALegacy))
+	case len(listed) == 0:
+		return fmt.Sprintf("no device_spec of the host matches a PCI device of alias %q", r.Alias)
+	case listed[0].IOMMUGroup == Unknown:
+		return fmt.Sprintf("PCI device %s is in no IOMMU group: enable the IOMMU in the host's firmware and kernel",
+			listed[0].Address)
+	default:
+		return fmt.Sprintf("%d of %d PCI devices of alias %q are free, needs %d", found, len(listed), r.Alias, r.Count)
+	}
+}
