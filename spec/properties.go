@@ -1,6 +1,10 @@
 package spec
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/novaplan/novaplan/spec/hardware"
+)
 
 // Reach is the effect that changing an image property has on instances already built from the image.
 type Reach int
@@ -38,7 +42,12 @@ var propertyReaches = map[string]Reach{
 }
 
 // PropertyReach returns the effect of changing the named image property.
-func PropertyReach(name string) Reach { return propertyReaches[name] }
+func PropertyReach(name string) Reach {
+	if hardware.IsProperty(name) {
+		return ReachNew
+	}
+	return propertyReaches[name]
+}
 
 // Property returns a property of the instance, or else of its image, which may be nil.
 func (in *Instance) Property(image *Image, name string) string {

@@ -73,6 +73,9 @@ func (r *Runner) definition(inst *state.Instance) (hypervisor.Definition, error)
 	if err != nil {
 		return hypervisor.Definition{}, fmt.Errorf("%w: %s: %w", ErrInvalid, inst.Image, err)
 	}
+	if topology == (spec.Topology{}) { // The layout of an edited flavor may not fit until the guest is resized.
+		topology, _ = r.desired.Index.Flavors[inst.Flavor].Topology(size.VCPUs)
+	}
 	return hypervisor.Definition{
 		UUID: inst.UUID, Name: inst.Domain, Stamp: stamp,
 		VirtType: inst.VirtType, Arch: inst.Arch, Machine: inst.Machine, CPU: inst.CPU,

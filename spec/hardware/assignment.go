@@ -1,8 +1,11 @@
 package hardware
 
 import (
+	"cmp"
+	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 )
 
 // Assignment is what a guest holds on one host. A nil *Assignment holds nothing, and has all methods.
@@ -78,4 +81,58 @@ func (a *Assignment) HugeMiB() (sum int64) {
 		}
 	}
 	return sum
+}
+
+// Union returns what one guest holds while it may have either assignment, as during a resize. The result is only fit
+// to be counted as taken.
+func Union(a, b *Assignment) *Assignment {
+	if a == nil || b == nil || a == b {
+		return cmp.Or(a, b)
+	}
+	u := &Assignment{Devices: slices.Concat(a.Devices, filter(b.Devices, func(d Device) bool {
+		return !slices.Contains(a.Devices, d)
+	}))}
+	for _, one := range []*Assignment{a, b} {
+		for guest, at := range one.cells {
+			i := slices.IndexFunc(u.Cells, at.samePool)
+			if i < 0 {
+				i, u.Needs.Cells = len(u.Cells), append(u.Needs.Cells, GuestCell{})
+				u.Cells = append(u.Cells, AssignedCell{HostCell: at.HostCell, HugePageKiB: at.HugePageKiB})
+			}
+			most := &u.Needs.Cells[i]
+			most.VCPUs = span(0, max(len(most.VCPUs), guest.sharedVCPUs()))
+			most.MemoryMiB = max(most.MemoryMiB, guest.MemoryMiB)
+			u.Cells[i].Reserved = u.Cells[i].Reserved.Union(at.Pins).Union(at.Reserved)
+		}
+	}
+	return u
+}
+
+func (c *AssignedCell) samePool(other AssignedCell) bool {
+	return c.HostCell == other.HostCell && c.HugePageKiB == other.HugePageKiB
+}
+
+// String describes the assignment, such as "NUMA cell 1 (CPUs 8-11, 2MiB pages), PCI 0000:81:00.0".
+func (a *Assignment) String() string {
+	if a == nil {
+		return "none"
+	}
+	var parts []string
+	for _, at := range a.Cells {
+		var has []string
+		if held := at.Reserved.Union(at.Pins); len(held) > 0 {
+			has = append(has, "CPUs "+held.String())
+		}
+		if len(at.Shared) > 0 {
+			has = append(has, "shared CPUs "+at.Shared.String())
+		}
+		if at.HugePageKiB != 0 {
+			has = append(has, FormatPageSize(at.HugePageKiB)+" pages")
+		}
+		parts = append(parts, fmt.Sprintf("NUMA cell %d (%s)", at.HostCell, strings.Join(has, ", ")))
+	}
+	for _, d := range a.Devices {
+		parts = append(parts, "PCI "+d.Address)
+	}
+	return strings.Join(parts, ", ")
 }

@@ -92,7 +92,7 @@ func (r *room) conflict(guest *GuestCell, at *AssignedCell) (reason string) {
 func Contends(a, b *Assignment) bool {
 	for _, x := range a.cells {
 		for _, y := range b.cells {
-			if x.HostCell == y.HostCell && x.HugePageKiB == y.HugePageKiB && x.HugePageKiB != 0 {
+			if x.samePool(*y) && x.HugePageKiB != 0 {
 				return true
 			}
 		}

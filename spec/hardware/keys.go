@@ -3,6 +3,7 @@ package hardware
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -57,6 +58,14 @@ func settingOf(key string) (setting, bool) {
 	}
 	s, known := settings[name]
 	return s, known && (!s.flavorOnly || strings.HasPrefix(key, "hw:"))
+}
+
+// ExtraSpecs returns the keys that Parse reads from a flavor. Cell 0 stands for all cells.
+func ExtraSpecs() (keys []string) {
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		keys = append(keys, "hw:"+strings.Replace(name, ".", ".0", 1))
+	}
+	return append(keys, AliasKey)
 }
 
 // IsExtraSpec reports whether Parse reads a key of a flavor.

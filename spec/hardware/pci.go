@@ -81,6 +81,14 @@ func (o *Offer) devicesBeside(taken []*Assignment) []Device {
 	})
 }
 
+// FreeDevices returns how many PCI devices the taken assignments leave for other guests.
+func FreeDevices(o *Offer, taken []*Assignment) int {
+	if o == nil {
+		return 0
+	}
+	return len(o.devicesBeside(taken))
+}
+
 // chooseDevices serves the requests in their order, each with the devices nearest to the cells.
 func (f *fitter) chooseDevices(cells []*Cell) (chosen []Device, reason string) {
 	for _, r := range f.needs.PCI {

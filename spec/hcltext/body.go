@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // item is an attribute with its value in HCL, or a nested block with its labels in name.
@@ -49,7 +50,7 @@ func bodyOf(block reflect.Value) (body []item) {
 		}
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		value := v.Interface()
-		if hidden[name] || value == defaults[name] {
+		if hidden[name] && block.Type() != reflect.TypeFor[hardware.DeviceSpec]() || value == defaults[name] {
 			continue
 		}
 		if name == "more_fences" {
@@ -123,6 +124,31 @@ func irregularItems(block reflect.Value, name string, value any) (items []item, 
 		for _, weigher := range slices.Sorted(maps.Keys(v)) {
 			multiplier := item{name: "multiplier", value: fmt.Sprint(v[weigher])}
 			items = append(items, item{name: "weigher " + Quote(weigher), body: []item{multiplier}})
+		}
+	default:
+		return hardwareItems(name, value)
+	}
+	return items, true
+}
+
+// hardwareItems is irregularItems for the types of package hardware.
+func hardwareItems(name string, value any) (items []item, ok bool) {
+	switch v := value.(type) {
+	case hardware.Config, hardware.Shape:
+		items = bodyOf(reflect.ValueOf(v))
+	case hardware.CPUSet:
+		items = []item{{name: name, value: Quote(v.String())}}
+	case []hardware.ReservedPages:
+		for _, r := range v {
+			items = append(items, item{name: name, body: []item{
+				{name: "node", value: strconv.Itoa(r.Cell)},
+				{name: "size", value: Quote(hardware.FormatPageSize(r.SizeKiB))},
+				{name: "count", value: strconv.Itoa(r.Count)},
+			}})
+		}
+	case []hardware.Alias:
+		for _, a := range v {
+			items = append(items, item{name: name + " " + Quote(a.Name), body: bodyOf(reflect.ValueOf(a))})
 		}
 	default:
 		return nil, false

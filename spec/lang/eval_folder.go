@@ -174,6 +174,7 @@ func (ev *evaluator) checkFolder(s *spec.Spec) {
 	ev.checkVolumes(all)
 	ev.checkSecurity(all)
 	ev.checkImages(all)
+	ev.checkHardware(s, all)
 	ev.checkDependencies(s)
 	ev.warnDrainByFlag(s)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // placementScopes lists the scopes of extra specs that are requirements on a host. Extra specs without a scope are
@@ -28,9 +29,6 @@ var unsupportedScopes = []struct{ prefix, meaning string }{
 // equivalentProperties maps extra specs to the supported image properties that have the same meaning.
 var equivalentProperties = map[string]string{
 	"hw:boot_menu":              "hw_boot_menu",
-	"hw:cpu_cores":              "hw_cpu_cores",
-	"hw:cpu_sockets":            "hw_cpu_sockets",
-	"hw:cpu_threads":            "hw_cpu_threads",
 	"hw:vif_multiqueue_enabled": "hw_vif_multiqueue_enabled",
 	"hw:watchdog_action":        "hw_watchdog_action",
 	"os:secure_boot":            "os_secure_boot",
@@ -38,31 +36,26 @@ var equivalentProperties = map[string]string{
 
 // alwaysSatisfied lists the values of extra specs and image properties that every guest satisfies.
 var alwaysSatisfied = map[string][]string{
-	"hw:cpu_policy":              {"shared"},
-	"hw_cpu_policy":              {"shared"},
-	"hw:cpu_realtime":            {"no", "false"},
-	"hw_cpu_realtime":            {"no", "false"},
-	"hw:emulator_threads_policy": {"share"},
-	"hw:hide_hypervisor_id":      {"false", "no"},
-	"img_hide_hypervisor_id":     {"false", "no"},
-	"hw:locked_memory":           {"false", "no"},
-	"hw_locked_memory":           {"false", "no"},
-	"hw:mem_encryption":          {"false", "no"},
-	"hw_mem_encryption":          {"false", "no"},
-	"hw_ephemeral_encryption":    {"false", "no"},
-	"hw:mem_page_size":           {"any", "small"},
-	"hw_mem_page_size":           {"any", "small"},
-	"hw:boot_menu":               {"false", "no"},
-	"hw:watchdog_action":         {"disabled"},
-	"os:secure_boot":             {"disabled", "optional"},
-	"hw_rng:allowed":             {"true", "yes"},
-	"hw_rng_model":               {"virtio"},
-	"hw_pointer_model":           {"usbtablet"},
-	"hw_qemu_guest_agent":        {"true", "yes"},
-	"hw_serial_port_count":       {"1"},
-	"hw:serial_port_count":       {"1"},
-	"img_config_drive":           {"optional", "mandatory"},
-	"os_require_quiesce":         {"false", "no"},
+	"hw:cpu_realtime":         {"no", "false"},
+	"hw_cpu_realtime":         {"no", "false"},
+	"hw:hide_hypervisor_id":   {"false", "no"},
+	"img_hide_hypervisor_id":  {"false", "no"},
+	"hw:locked_memory":        {"false", "no"},
+	"hw_locked_memory":        {"false", "no"},
+	"hw:mem_encryption":       {"false", "no"},
+	"hw_mem_encryption":       {"false", "no"},
+	"hw_ephemeral_encryption": {"false", "no"},
+	"hw:boot_menu":            {"false", "no"},
+	"hw:watchdog_action":      {"disabled"},
+	"os:secure_boot":          {"disabled", "optional"},
+	"hw_rng:allowed":          {"true", "yes"},
+	"hw_rng_model":            {"virtio"},
+	"hw_pointer_model":        {"usbtablet"},
+	"hw_qemu_guest_agent":     {"true", "yes"},
+	"hw_serial_port_count":    {"1"},
+	"hw:serial_port_count":    {"1"},
+	"img_config_drive":        {"optional", "mandatory"},
+	"os_require_quiesce":      {"false", "no"},
 }
 
 // isAlwaysSatisfied reports whether every guest satisfies an extra spec or image property.
@@ -84,6 +77,15 @@ func CheckExtraSpecs(specs map[string]string) (problems, ineffective []string) {
 				problems = append(problems, fmt.Sprintf("extra_specs %q = %q: %s.", key, specs[key], err))
 			}
 		case isAlwaysSatisfied(key, specs[key]), slices.Contains(ioLimitKeys(), key):
+		case hardware.IsExtraSpec(key):
+			if err := hardware.CheckValue(key, specs[key]); err != nil {
+				problems = append(problems, fmt.Sprintf("extra_specs %s.", err))
+			}
+		case spec.IsTopologyKey(key):
+			if n, err := strconv.Atoi(specs[key]); err != nil || n < 1 || n > hardware.MaxCPUs {
+				problems = append(problems, fmt.Sprintf("extra_specs %s = %q: want a whole number from 1 to %d.",
+					key, specs[key], hardware.MaxCPUs))
+			}
 		case strings.HasPrefix(key, spec.IOLimitPrefix):
 			problems = append(problems,
 				fmt.Sprintf("extra_specs %q isn't supported. A disk is limited by %s.", key, joinOr(ioLimitKeys())))
@@ -130,6 +132,9 @@ func extraSpecProblem(key string) string {
 	if property := equivalentProperties[key]; property != "" {
 		return fmt.Sprintf("extra_specs %q isn't read from flavors. Write %s in the properties of the image.",
 			key, property)
+	}
+	if hint := didYouMean(key, hardware.ExtraSpecs()); hint != "" {
+		return fmt.Sprintf("extra_specs %q isn't supported.%s", key, hint)
 	}
 	advice := "Remove it, and if only some hosts will do, put them into an aggregate and ask for its metadata with " +
 		"\"aggregate_instance_extra_specs:...\"."

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // propertyRule describes the valid values of one of Nova's image properties.
@@ -133,7 +134,7 @@ func (a *arg) checkImageProperties(i *spec.Image) {
 // ImagePropertyCounts reports whether an image property has an effect on the guests that are built from the image.
 func ImagePropertyCounts(name string) bool {
 	_, counts := imageProperties[name]
-	return counts
+	return counts || hardware.IsProperty(name)
 }
 
 // ImagePropertyProblems returns the reasons why an image can't have these properties, each in whole sentences.
@@ -141,7 +142,9 @@ func ImagePropertyProblems(properties map[string]string) (problems []string) {
 	for _, name := range sortedKeys(properties) {
 		rule, value := imageProperties[name], properties[name]
 		n, err := strconv.Atoi(value)
-		switch {
+		switch invalid := hardware.CheckValue(name, value); {
+		case invalid != nil && hardware.IsProperty(name):
+			problems = append(problems, fmt.Sprintf("%s.", invalid))
 		case rule.number && (err != nil || n < 1):
 			problems = append(problems, fmt.Sprintf("%s = %q: want %s.", name, value, rule.describeValues()))
 		case rule.oneOf != nil && !slices.Contains(rule.oneOf, strings.ToLower(value)):

@@ -5,6 +5,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // This file describes the blocks that make up the infrastructure: zones, hosts, aggregates and pools.
@@ -52,6 +53,14 @@ var capacityTable = newBodyTable("capacity block",
 		withDoc("amount of memory"),
 	sizeField("disk", 1024, 1, func(c *spec.Capacity) *spec.MiB { return &c.Disk }).
 		withDoc("amount of disk space"),
+	intField("numa_nodes", 1, hardware.MaxCells, func(c *spec.Capacity) *int { return &c.Shape.Cells }).
+		withDefaultDoc("1").withDoc("when simulated: NUMA cells, which divide CPUs, memory and huge pages evenly"),
+	intField("threads", 1, 8, func(c *spec.Capacity) *int { return &c.Shape.Threads }).
+		withDefaultDoc("1").withDoc("when simulated: how many of `vcpus` are threads of one core"),
+	intField("huge_pages_2m", 0, 1<<30, func(c *spec.Capacity) *int { return &c.Shape.Pages2M }).
+		withDefaultDoc("0").withDoc("when simulated: pages of 2 MiB, as a part of `ram`"),
+	intField("huge_pages_1g", 0, 1<<20, func(c *spec.Capacity) *int { return &c.Shape.Pages1G }).
+		withDefaultDoc("0").withDoc("when simulated: pages of 1 GiB, as a part of `ram`"),
 )
 
 func ratioFields[T any](at func(*T) *spec.Ratios) []field[T] {
@@ -105,6 +114,11 @@ var hostTable = (&table[spec.Host]{
 			withDefaultDoc("0").withDoc("cores reserved for the host itself"),
 		sizeField("reserved_host_disk", 1024, 0, func(h *spec.Host) *spec.MiB { return &h.ReservedDisk }).
 			withDefaultDoc("0").withDoc("space reserved for the host itself in each local pool"),
+		cpuSetField("cpu_dedicated_set", func(h *spec.Host) *hardware.CPUSet { return &h.Hardware.DedicatedSet }).
+			withDefaultDoc("none").
+			withDoc("CPUs to which vCPUs are [pinned](guest-hardware.md#dedicated-cpus), such as `4-15,^8`"),
+		cpuSetField("cpu_shared_set", func(h *spec.Host) *hardware.CPUSet { return &h.Hardware.SharedSet }).
+			withDefaultDoc("all, or none with cpu_dedicated_set").withDoc("CPUs on which all other vCPUs run"),
 		textMapField("capabilities", func(h *spec.Host) *map[string]string { return &h.Capabilities }).
 			withDoc("overrides and adds to what the host reports: arch, hypervisor_type, ..."),
 		sharedField(func(h *spec.Host) *spec.Sharing { return &h.Sharing }),
@@ -114,13 +128,16 @@ var hostTable = (&table[spec.Host]{
 			capacityTable, nil,
 			func(h *spec.Host) { h.Capacity = nil },
 			func(a *arg, h *spec.Host, _ string, c spec.Capacity) { h.Capacity = &c }),
-		fenceBlock,
+		fenceBlock, reservedPagesBlock, deviceSpecBlock,
 	},
 	newValue:    func(b *block) spec.Host { return spec.Host{Source: b.source(), Mode: spec.ModeActive} },
 	setIdentity: func(h *spec.Host, a spec.Address, name string) { h.Address, h.Name = a, orDefault(h.Name, name) },
-	check:       (*checker).checkHostSizes,
-	typ:         hostType,
-	value:       hostValue,
+	check: func(c *checker, h *spec.Host) {
+		c.checkHostSizes(h)
+		c.checkHostHardware(h)
+	},
+	typ:   hostType,
+	value: hostValue,
 }).build("host")
 
 var aggregateTable = (&table[spec.Aggregate]{

@@ -103,6 +103,7 @@ var schedulerTable = (&table[spec.Scheduler]{
 			rebalanceTable, newRebalance,
 			func(s *spec.Scheduler) { s.Rebalance = nil },
 			func(_ *arg, s *spec.Scheduler, _ string, v spec.Rebalance) { s.Rebalance = &v }),
+		pciAliasBlock,
 	},
 }).build("scheduler block")
 

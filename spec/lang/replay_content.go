@@ -12,6 +12,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // An attribute or nested block is stored in the field that has its name in JSON, so a new one usually needs nothing in
@@ -27,6 +28,11 @@ type layout struct{ fields, blocks []getter }
 var storedNames = map[string]string{
 	"nic": "nics", "shared": "sharing", "cpu_allocation_ratio": "ratios.cpu", "ram_allocation_ratio": "ratios.ram",
 	"disk_allocation_ratio": "ratios.disk",
+
+	"cpu_dedicated_set": "hardware.cpu_dedicated_set", "cpu_shared_set": "hardware.cpu_shared_set",
+	"reserved_huge_pages": "hardware.reserved_huge_pages", "device_spec": "hardware.device_spec",
+	"numa_nodes": "shape.numa_nodes", "threads": "shape.threads", "huge_pages_2m": "shape.huge_pages_2m",
+	"huge_pages_1g": "shape.huge_pages_1g",
 }
 
 // storedForms has the getters of attributes whose stored form differs from the written one, by type and name.
@@ -73,6 +79,7 @@ var storedForms = map[string]getter{
 	"SecurityRule.ports": getWith(func(r *spec.SecurityRule) any {
 		return writtenIf(r.FirstPort != 0 || r.LastPort != 0, []string{fmt.Sprintf("%d-%d", r.FirstPort, r.LastPort)})
 	}),
+	"ReservedPages.size": getWith(func(r *hardware.ReservedPages) any { return hardware.FormatPageSize(r.SizeKiB) }),
 	"Weigher.multiplier": getWith(func(w *spec.Weigher) any { return &w.Multiplier }),
 	"Scheduler.weigher": getWith(func(s *spec.Scheduler) any {
 		var all []spec.Weigher
@@ -261,6 +268,8 @@ func literalOf(f *fieldInfo, v reflect.Value) cty.Value {
 		return str(time.Duration(v.Int()).String())
 	case v.CanInt():
 		return cty.NumberIntVal(v.Int())
+	case v.Type() == reflect.TypeFor[hardware.CPUSet]():
+		return str(fmt.Sprint(v))
 	case v.Kind() == reflect.Slice:
 		list := make([]cty.Value, v.Len())
 		for i := range list {

@@ -221,9 +221,9 @@ func TestExtraSpecsWithoutAnEffect(t *testing.T) {
 	checkCases(t, inSpecs, []valueCase{
 		{`"aggregate_instance_extra_specs:ssd" = "true"`, ""},
 		{`"capabilities:arch" = "x86_64", ssd = "true"`, ""},
-		{`"hw:cpu_policy" = "dedicated"`, "error anywhere"},
+		{`"hw:cpu_policy" = "dedicated"`, ""},
 		{`"hw:cpu_policy" = "shared"`, ""},
-		{`"pci_passthrough:alias" = "a100:1"`, "error anywhere"},
+		{`"pci_passthrough:alias" = "a100"`, "error aliases with counts"},
 		{`"trait:HW_CPU_X86_AVX512F" = "required"`, "error anywhere"},
 		{`"resources:VGPU" = "1"`, "error anywhere"},
 		{`"quota:cpu_shares" = "512"`, "error anywhere"},
@@ -233,7 +233,7 @@ func TestExtraSpecsWithoutAnEffect(t *testing.T) {
 		{`"quota:disk_read_bytes_sec" = -1`, "error whole number"},
 		{`"quota:disk_read_bytes_sec" = "1000000000000001"`, "error whole number"},
 		{`"quota:disk_read_iops" = 1`, "error quota:disk_read_iops_sec"},
-		{`"hw:cpu_cores" = "2"`, "error Write hw_cpu_cores in the properties of the image"},
+		{`"hw:boot_menu" = "true"`, "error Write hw_boot_menu in the properties of the image"},
 		{`"aggregate_instance_extra_spec:ssd" = "true"`, "error Did you mean aggregate_instance_extra_specs?"},
 		{`"billing:class" = "gold"`, `warning "billing:class"`},
 	})
