@@ -127,7 +127,9 @@ func targetOf(s *spec.Host) hypervisor.Target {
 	}
 	if s.Capacity != nil {
 		t.VCPUs, t.MemoryMiB, t.DiskMiB = s.Capacity.VCPUs, int64(s.Capacity.RAM), int64(s.Capacity.Disk)
+		t.Shape = s.Capacity.Shape
 	}
+	t.Devices = s.Hardware.DeviceSpecs
 	return t
 }
 

@@ -3,6 +3,8 @@ package hypervisor
 import (
 	"context"
 	"io"
+
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // Target identifies a host to open and carries the spec's overrides for it.
@@ -21,6 +23,8 @@ type Target struct {
 	MemoryMiB    int64
 	DiskMiB      int64
 	Capabilities map[string]string
+	Shape        hardware.Shape        `json:",omitzero"`
+	Devices      []hardware.DeviceSpec `json:",omitempty"`
 }
 
 // Driver opens hosts of the URI schemes it knows.

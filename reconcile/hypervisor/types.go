@@ -3,6 +3,8 @@ package hypervisor
 import (
 	"slices"
 	"time"
+
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // HostInfo holds the facts that a host reports about itself.
@@ -22,6 +24,9 @@ type HostInfo struct {
 	Machine           string            `json:"machine,omitempty"`  // pinned machine type behind the default alias
 	LockManager       string            `json:"lock_manager,omitempty"`
 	Capabilities      map[string]string `json:"capabilities,omitempty"`
+
+	// Topology has only the cells. It is nil if the host reports none.
+	Topology *hardware.Topology `json:"topology,omitempty"`
 }
 
 // Load is the real use of a host, by its guests and everything else on it.
@@ -115,6 +120,8 @@ type Domain struct {
 	// Next is the hardware that an active domain will have after its next start, if that differs from its current
 	// hardware.
 	Next *Hardware `json:"next,omitempty"`
+	// Binding is nil if the domain names no hardware of its host. See also Binding.WithNext.
+	Binding *Binding `json:"binding,omitempty"`
 }
 
 // HotplugLimits holds the totals to which a running domain can grow. A value at or below the current amount allows no
@@ -195,6 +202,8 @@ type Definition struct {
 	// Renames are the disks of an adopted guest that get another file, and DropMACs the NICs that it loses.
 	Renames  []DiskRename `json:",omitempty"`
 	DropMACs []string     `json:",omitempty"`
+	// Pinning doesn't apply to an adopted guest.
+	Pinning Pinning `json:",omitzero"`
 }
 
 // DisplayProtocol is a protocol by which a domain's screen is served.
@@ -336,6 +345,8 @@ type MigrateRequest struct {
 	NoAutoConverge bool  // don't throttle a guest that dirties memory faster than it is copied
 	PostCopy       bool  // allow a later switch to post-copy by HurryMigration
 	NICs           []NIC // as plugged at the destination; nil: unchanged
+
+	Pinning *Pinning // its CPUs and cells at the destination; nil: unchanged
 }
 
 // HurryMode is a way to force a migration to finish.

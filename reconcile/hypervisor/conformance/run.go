@@ -79,6 +79,8 @@ func Run(t *testing.T, open func(t *testing.T) Fixture, only ...string) {
 		{"MigrateCopy", testMigrateCopy},
 		{"MigrateHurried", testMigrateHurried},
 		{"MigratePaused", testMigratePaused},
+		{"MigratePinned", testMigratePinned},
+		{"AbsentHardware", testAbsentHardware},
 		{"MigrateAbort", testMigrateAbort},
 		{"MigrateRefused", testMigrateRefused},
 	}

@@ -172,6 +172,7 @@ func (h *host) describeDomain(
 		NVRAM:      decoded.NVRAM,
 		SPICE:      decoded.SPICE,
 		Stamp:      decoded.Stamp,
+		Binding:    decoded.Binding,
 
 		InvariantTSC: decoded.InvariantTSC,
 		Drives:       decoded.Drives,
@@ -210,6 +211,7 @@ func (h *host) describeNext(ctx context.Context, dom golibvirt.Domain, domain *h
 		domain.Stamp = decoded.Stamp
 	}
 	domain.Digest = digestIfAdopted(domain, text)
+	domain.Binding = domain.Binding.WithNext(decoded.Binding)
 	next := hypervisor.Hardware{
 		VCPUs: decoded.VCPUs, MemoryMiB: decoded.MemoryMiB, Disks: decoded.Paths(), MACs: decoded.MACs,
 		Plugs: decoded.Plugs,

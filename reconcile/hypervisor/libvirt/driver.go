@@ -16,6 +16,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // Driver opens libvirt hosts.
@@ -89,6 +90,7 @@ type host struct {
 	cpuMeter   cpuMeter
 	info       cached[hypervisor.HostInfo]
 	networks   cached[hypervisor.NetworkSurvey]
+	devices    cached[[]hardware.Device]
 	bootID     cached[string]
 	load       cached[hypervisor.Load]
 	claim      atomic.Pointer[golibvirt.Secret] // the secret that held the claim last

@@ -23,7 +23,7 @@ func (h *host) readHostInfo(ctx context.Context) (hypervisor.HostInfo, error) {
 	if err != nil {
 		return hypervisor.HostInfo{}, err
 	}
-	info := hypervisor.HostInfo{UUID: caps.UUID, Arch: caps.Arch}
+	info := hypervisor.HostInfo{UUID: caps.UUID, Arch: caps.Arch, Topology: caps.Topology()}
 	var dom capsxml.Domain
 	err = together(
 		func() error { return h.readNode(ctx, &info) },

@@ -142,6 +142,9 @@ func destinationXML(req hypervisor.MigrateRequest, text string) (string, error) 
 	if dest, uriErr := dial.ParseURI(req.Dest.URI); err == nil && uriErr == nil {
 		text, err = withReachableDisplays(text, req.Stamp, dest)
 	}
+	if err == nil && req.Pinning != nil {
+		text, err = domainxml.Repin(text, *req.Pinning)
+	}
 	if err != nil {
 		return "", err
 	}

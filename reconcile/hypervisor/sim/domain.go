@@ -53,9 +53,11 @@ func (d *domain) describe() hypervisor.Domain {
 		VCPUs: def.VCPUs, MemoryMiB: def.MemoryMiB, Most: def.Most, NVRAM: nvramPath(def), Migrating: d.job != nil,
 		SPICE: def.SPICE, Autostart: d.Autostart, Drives: slices.Clone(def.Drives),
 	}
+	out.Binding = bindingOf(def)
 	now := hardwareOf(def)
 	out.Disks, out.MACs, out.Plugs = now.Disks, now.MACs, now.Plugs
 	if d.Persistent && def != &d.Def {
+		out.Binding = out.Binding.WithNext(bindingOf(&d.Def))
 		if next := hardwareOf(&d.Def); !next.Equal(now) {
 			out.Next = &next
 		}
@@ -161,6 +163,9 @@ func (h *host) define(t *txn, def hypervisor.Definition) (err error) {
 	}
 	if err := checkStamp(def.Stamp); err != nil {
 		return fmt.Errorf("domain %s: %w", def.Name, err)
+	}
+	if err := def.CheckPinning(); err != nil {
+		return fmt.Errorf("domain %s: %w: %w", def.Name, hypervisor.ErrRefused, err)
 	}
 	if err := h.checkDisplay(&def); err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // host is one simulated host.
@@ -22,6 +23,8 @@ type host struct {
 	names   map[string]string  // UUIDs by name
 	pools   map[string]*pool   // local ones, by path
 	filters map[string]filters // by UUID of the domain
+
+	simulated *hardware.Topology // see topology
 
 	cut         chan struct{} // closed when connections break
 	powerLosses int
@@ -84,7 +87,7 @@ func (h *host) setTarget(target hypervisor.Target) {
 	if target.DiskMiB <= 0 {
 		target.DiskMiB = DefaultDiskMiB
 	}
-	h.target = target
+	h.target, h.simulated = target, nil
 }
 
 // disconnect breaks all connections to the host.
@@ -120,6 +123,7 @@ func (h *host) info() hypervisor.HostInfo {
 		LibvirtVersion:    parseVersion(capability("libvirt_version", ""), 9_000_000),
 		Machine:           h.defaultMachine(),
 		Capabilities:      maps.Clone(caps),
+		Topology:          &hardware.Topology{Cells: h.topology().Cells},
 	}
 }
 

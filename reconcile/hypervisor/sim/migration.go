@@ -29,6 +29,7 @@ type migrationState struct {
 	CopyDisks []string                `json:",omitempty"`
 	Renames   []hypervisor.DiskRename `json:",omitempty"`
 	Media     []hypervisor.DiskRename `json:",omitempty"`
+	Pinning   *hypervisor.Pinning     `json:",omitempty"`
 	Bytes     int64
 	Began     time.Time
 	Ends      time.Time  // zero if it is stuck
@@ -122,7 +123,7 @@ func (h *host) beginMigration(t *txn, uuid string, req hypervisor.MigrateRequest
 	m := &migration{
 		migrationState: migrationState{
 			Dest: dest.name, Stamp: req.Stamp, NICs: req.NICs, CopyDisks: req.CopyDisks, Renames: req.Renames,
-			PostCopy: req.PostCopy, Media: slices.Clone(req.Media),
+			PostCopy: req.PostCopy, Media: slices.Clone(req.Media), Pinning: req.Pinning,
 			Bytes: bytes + d.currentDef().MemoryMiB<<20, Began: t.now,
 		},
 		source: h, dest: dest, uuid: uuid, done: make(chan struct{}),
@@ -161,7 +162,7 @@ func (w *World) checkDestination(h, dest *host, d *domain, req hypervisor.Migrat
 		there == nil && dest.names[def.Name] != "":
 		return 0, fmt.Errorf("%w: another domain of that name or UUID is on %s", hypervisor.ErrRefused, dest.name)
 	}
-	if err := dest.checkPlatform(def); err != nil {
+	if err := cmp.Or(dest.checkPlatform(def), dest.checkIncomingHardware(*def, req.Pinning)); err != nil {
 		return 0, err
 	}
 	if err := w.checkMigrateRequest(d, req); err != nil {
@@ -303,6 +304,9 @@ func (m *migration) destinationDef(d *domain) hypervisor.Definition {
 	def.Stamp = m.Stamp
 	if m.NICs != nil {
 		def.NICs = slices.Clone(m.NICs)
+	}
+	if m.Pinning != nil {
+		def.Pinning = *m.Pinning
 	}
 	repointed(def.Disks, m.Renames)
 	for i := range def.Drives {

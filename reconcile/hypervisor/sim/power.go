@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -85,7 +86,7 @@ func (w *World) checkBootable(t *txn, h *host, def *hypervisor.Definition) error
 	if err := w.checkMedia(h, def.Drives, nil); err != nil {
 		return err
 	}
-	if err := h.checkPlatform(def); err != nil {
+	if err := cmp.Or(h.checkPlatform(def), h.checkHardware(def)); err != nil {
 		return err
 	}
 	return w.checkNetworks(def.NICs)
@@ -313,6 +314,9 @@ func (c *conn) SaveDomain(ctx context.Context, uuid string) error {
 		}
 		if d.isMigrating() || !d.Persistent {
 			return fmt.Errorf("%w: it is being migrated or not persistent", hypervisor.ErrRefused)
+		}
+		if len(d.currentDef().Pinning.Devices()) > 0 {
+			return errHostDevices
 		}
 		t.powerOff(c.host, uuid, d, hypervisor.PowerSaved)
 		return nil

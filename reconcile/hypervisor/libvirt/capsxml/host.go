@@ -17,6 +17,7 @@ type Host struct {
 	Arch   string  `xml:"host>cpu>arch"`
 	Model  string  `xml:"host>cpu>model"`
 	Vendor string  `xml:"host>cpu>vendor"`
+	Cells  []cell  `xml:"host>topology>cells>cell"`
 	Guests []guest `xml:"guest"`
 }
 

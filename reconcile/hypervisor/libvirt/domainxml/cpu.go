@@ -34,7 +34,7 @@ func cpuElement(def hypervisor.Definition, host capsxml.Platform) (*rawXML, erro
 	if !strings.Contains(cpu.Inner, "<maxphysaddr") { // They recorded its address width too.
 		cpu.Inner += addressWidthXML(def, host)
 	}
-	cpu.Inner += hotplugLimitsFor(def).numaXML(def)
+	cpu.Inner += hotplugLimitsFor(def).numaXML(def) + guestCellsXML(def.Pinning)
 	if t := def.Topology; t != (hypervisor.Topology{}) {
 		cpu.Inner += fmt.Sprintf(`<topology sockets="%d" cores="%d" threads="%d"/>`, t.Sockets, t.Cores, t.Threads)
 	}

@@ -26,6 +26,7 @@ type Decoded struct {
 	SPICE     bool                   // it has a SPICE server
 	OnCeph    bool                   // some disk or medium is in Ceph
 	Probe     bool                   // see ProbeXML
+	Binding   *hypervisor.Binding
 
 	InvariantTSC bool // its CPU requires cpuxml.InvariantTSC
 
@@ -44,6 +45,7 @@ type DiskTarget struct {
 }
 
 type decodedDomain struct {
+	decodedPinning
 	Type     string `xml:"type,attr"`
 	Name     string `xml:"name"`
 	UUID     string `xml:"uuid"`
@@ -66,8 +68,9 @@ type decodedDomain struct {
 		Value int64  `xml:",chardata"`
 	} `xml:"memory"`
 	VCPU struct {
-		Current int `xml:"current,attr"`
-		Count   int `xml:",chardata"`
+		Current int    `xml:"current,attr"`
+		Count   int    `xml:",chardata"`
+		CPUs    string `xml:"cpuset,attr"`
 	} `xml:"vcpu"`
 	Features []cpuxml.Feature `xml:"cpu>feature"`
 	Devices  struct {
@@ -84,6 +87,8 @@ type decodedDomain struct {
 			Port   typed       `xml:"virtualport"`
 		} `xml:"interface"`
 		Graphics []typed `xml:"graphics"`
+
+		HostDevices []sourceAddress `xml:"hostdev>source>address"`
 	} `xml:"devices"`
 }
 
@@ -113,6 +118,7 @@ func Decode(text string) (Decoded, error) {
 		NVRAM:     doc.nvram(),
 		SPICE:     slices.Contains(doc.Devices.Graphics, typed{Type: "spice"}),
 		Probe:     doc.Metadata.Probe != nil,
+		Binding:   doc.binding(),
 	}
 	out.InvariantTSC = slices.Contains(doc.Features, cpuxml.Feature{Policy: "require", Name: cpuxml.InvariantTSC})
 	if now := doc.VCPU.Current; now > 0 {

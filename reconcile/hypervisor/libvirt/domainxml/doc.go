@@ -1,5 +1,5 @@
 // Package domainxml converts definitions to libvirt's domain XML (Encode), parses the parts of that XML that novaplan
-// uses (Decode), and edits the XML of existing domains (Retarget, Replug, Refilter). It is pure: equal inputs give
+// uses (Decode), and edits the XML of existing domains (Retarget, Replug, Repin). It is pure: equal inputs give
 // equal bytes.
 //
 // New domains are marshalled from the structs in schema.go. To pass a new setting to libvirt, add a field to

@@ -64,7 +64,7 @@ func Encode(def hypervisor.Definition, host capsxml.Platform) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("domain %s: %w", def.Name, err)
 	}
-	return string(text) + "\n", nil
+	return pin(string(text)+"\n", def.Pinning)
 }
 
 // validateDefinition refuses values that XML would silently alter or libvirt would misinterpret.
@@ -102,7 +102,7 @@ func validateDefinition(def hypervisor.Definition) error {
 			return err
 		}
 	}
-	return nil
+	return def.CheckPinning()
 }
 
 func isX86(arch string) bool { return arch == "" || arch == "x86_64" || arch == "i686" }

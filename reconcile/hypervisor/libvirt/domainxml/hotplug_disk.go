@@ -48,7 +48,7 @@ func pciePorts(def hypervisor.Definition) []controller {
 	}
 	const others = 4 // USB, the agent's channel, balloon, random numbers
 	ports := []controller{{Type: "pci", Index: "0", Model: "pcie-root"}}
-	for i := range others + len(def.Disks) + len(def.NICs) + spare {
+	for i := range others + len(def.Disks) + len(def.NICs) + len(def.Pinning.Devices()) + spare {
 		ports = append(ports, controller{Type: "pci", Index: strconv.Itoa(i + 1), Model: "pcie-root-port"})
 	}
 	return ports

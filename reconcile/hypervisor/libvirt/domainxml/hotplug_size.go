@@ -17,7 +17,7 @@ type hotplugLimits struct{ hypervisor.HotplugLimits }
 // in their hot-plug support. An explicit topology fixes the number of vCPUs.
 func hotplugLimitsFor(def hypervisor.Definition) hotplugLimits {
 	var l hotplugLimits
-	if !isX86(def.Arch) {
+	if !isX86(def.Arch) || def.Pinning.HasCells() {
 		return l
 	}
 	if def.Most.VCPUs > def.VCPUs && def.Topology == (hypervisor.Topology{}) {

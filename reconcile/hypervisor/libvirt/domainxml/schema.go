@@ -232,6 +232,8 @@ type ifaceSource struct {
 	Network string `xml:"network,attr,omitempty"`
 	Dev     string `xml:"dev,attr,omitempty"`
 	Mode    string `xml:"mode,attr,omitempty"`
+
+	Address *sourceAddress `xml:"address"` // of an interface of type hostdev
 }
 
 type typed struct {

@@ -1,0 +1,72 @@
+package libvirt
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
+	"github.com/novaplan/novaplan/spec/hardware"
+)
+
+var _ hypervisor.HardwareSurveyor = (*host)(nil)
+
+// ListDevices implements hypervisor.HardwareSurveyor.
+func (h *host) ListDevices(ctx context.Context) ([]hardware.Device, error) {
+	devices, err := h.devices.get(ctx, h, h.listDevices)
+	return devices, h.failRead("list PCI devices", err)
+}
+
+func (h *host) listDevices(ctx context.Context) (devices []hardware.Device, _ error) {
+	listed, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.NodeDevice, error) {
+		listed, _, err := rpc.ConnectListAllNodeDevices(1, uint32(golibvirt.ConnectListNodeDevicesCapPciDev))
+		return listed, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	found := make([]*hardware.Device, len(listed))
+	err = runConcurrently(len(listed), callSlots, func(i int) error {
+		text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
+			return rpc.NodeDeviceGetXMLDesc(listed[i].Name, 0)
+		})
+		if hasErrorCode(err, golibvirt.ErrNoNodeDevice) {
+			return nil // It has gone since it was listed.
+		}
+		if err == nil {
+			found[i], err = capsxml.ParseDevice(text)
+		}
+		return err
+	})
+	for _, d := range found {
+		if d != nil {
+			devices = append(devices, *d)
+		}
+	}
+	slices.SortFunc(devices, func(a, b hardware.Device) int { return cmp.Compare(a.Address, b.Address) })
+	return devices, err
+}
+
+// CheckHugePages implements hypervisor.HardwareSurveyor. libvirt doesn't list the mounts of hugetlbfs that it knows, but
+// needs one to compose QEMU's command line. A refusal counts only if the same domain passes without huge pages.
+func (h *host) CheckHugePages(ctx context.Context, sizeKiB int64) (string, error) {
+	compose := func(backing string) error {
+		_, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
+			return rpc.ConnectDomainXMLToNative("qemu-argv", fmt.Sprintf(`<domain type="qemu"><name>np-pages</name>`+
+				`<memory>%d</memory>%s<os><type>hvm</type></os></domain>`, 16*sizeKiB, backing), 0)
+		})
+		return err
+	}
+	err := compose(fmt.Sprintf(`<memoryBacking><hugepages><page size="%d"/></hugepages></memoryBacking>`, sizeKiB))
+	if refusal, refused := reply.From(err); refused {
+		if err = compose(""); err == nil {
+			return refusal.Message, nil
+		}
+	}
+	return "", h.failRead("check huge pages", err)
+}
