@@ -19,13 +19,14 @@ func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.
 	defer c.hosts.hold()()
 	record := c.rec.State()
 	folders := c.checkBackupFolders(ctx, record, desired)
+	needsTopology := observe.NeedsTopology(record, desired)
 	if desired.TenantName() != "" {
 		c.simulateNetworks(desired)
 		desired = nil
 	}
 	st := record.HostsAs(desired)
 	request := c.newObserveRequest(st, desired)
-	request.Hosts = c.hostsToObserve(st, desired)
+	request.Hosts, request.Topology = c.hostsToObserve(st, desired), needsTopology
 	if ctx.Value(followUpKey{}) != nil {
 		request.FactsAge = followUpAge
 	}
@@ -87,7 +88,7 @@ func (c *Controller) newObserveRequest(st state.State, desired *spec.Spec) obser
 			return nil
 		},
 		Parallel: c.opts.ParallelHosts, Last: c.LastObservation(), ModeOf: st.ModeOf,
-		Judge: c.hosts.guard.Survey(st, cmp.Or(desired, st.Whole())),
+		Judge: c.hosts.guard.Survey(st, cmp.Or(desired, st.Whole())), Topology: observe.NeedsTopology(st, nil),
 	}
 }
 

@@ -30,6 +30,7 @@ func (c *Controller) relocateCommand(found state.Instance) *state.Restore {
 			in = *now
 			in.Host, in.Generation, in.Disks, in.Phase, in.Why = found.Host, max(now.Generation, found.Generation),
 				found.Disks, found.Phase, found.Why
+			in.SetAssignments(found.Assignments())
 			break
 		}
 	}

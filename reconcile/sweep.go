@@ -226,6 +226,7 @@ func (c *Controller) recordLateMove(
 	moved := *inst
 	moved.Host, moved.Generation, moved.Phase, moved.Why = address, max(inst.Generation, d.Generation), state.Active, ""
 	moved.Disks = stamped.Disks
+	moved.SetAssignments(stamped.Assignments())
 	c.log.Warn("a migration that was given up has moved the guest", "instance", string(inst.Address),
 		"host", string(address))
 	return c.relocateInstance(ctx, moved)

@@ -22,7 +22,7 @@ var subdrivers = []struct {
 	{hypervisor.SubdriverNetwork, false, "guests can use only bridges"},
 	{hypervisor.SubdriverNWFilter, false, "guests with port security can't start here"},
 	{hypervisor.SubdriverInterface, false, "plans can't check the host's bridges"},
-	{hypervisor.SubdriverNodeDev, false, "novaplan doesn't need it"},
+	{hypervisor.SubdriverNodeDev, false, "no PCI device can be passed through"},
 }
 
 // checkDrivers reports each driver of libvirt that doesn't answer, and whether the host has the essential ones.
@@ -32,7 +32,7 @@ func (c *checker) checkDrivers(
 	usable = true
 	for _, d := range subdrivers {
 		if err := hypervisor.CheckSubdriver(ctx, h, d.name); hypervisor.FailedSubdriver(err) == d.name {
-			checks = append(checks, c.describeDriver(s, err, c.statusWithout(d.name), d.effect))
+			checks = append(checks, c.describeDriver(s, err, c.statusWithout(s, d.name), d.effect))
 			usable = usable && !d.essential
 		}
 	}
@@ -40,11 +40,13 @@ func (c *checker) checkDrivers(
 }
 
 // statusWithout returns how much the absence of a driver matters to the spec.
-func (c *checker) statusWithout(subdriver hypervisor.Subdriver) planner.CheckStatus {
+func (c *checker) statusWithout(s *spec.Host, subdriver hypervisor.Subdriver) planner.CheckStatus {
 	needed := true
 	switch subdriver {
 	case hypervisor.SubdriverNodeDev:
-		return planner.CheckOK
+		if len(s.Hardware.DeviceSpecs) == 0 {
+			return planner.CheckOK
+		}
 	case hypervisor.SubdriverInterface:
 		needed = false
 	case hypervisor.SubdriverNetwork:

@@ -155,6 +155,9 @@ type Domains interface {
 	// persistent definition. Memory grows in multiples of 128 MiB. It returns ErrState if the domain is off and
 	// ErrRefused if the totals exceed Domain.Most.
 	GrowDomain(ctx context.Context, uuid string, vcpus int, memoryMiB int64) error
+	// ConfineDomain lets all threads of a running domain without NUMA cells run on these CPUs only. The persistent
+	// definition doesn't change. It returns ErrState if the domain is off.
+	ConfineDomain(ctx context.Context, uuid string, cpus hardware.CPUSet) error
 	// UndefineDomain removes the definition of a stopped domain together with its managed save and NVRAM, but never its
 	// disks. It returns ErrNotFound if the domain doesn't exist and ErrState while it runs.
 	UndefineDomain(ctx context.Context, uuid string) error

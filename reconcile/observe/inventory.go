@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -105,5 +106,6 @@ func HostChanged(recorded *state.Host, name string, seen *planner.HostObservatio
 		a.Arch != b.Arch || a.Machine != b.Machine || a.CPU != b.CPU || a.Foreign != b.Foreign ||
 		a.Owner != b.Owner || a.Verdict != b.Verdict || !slices.Equal(a.Pools, b.Pools) ||
 		!slices.Equal(a.VirtTypes, b.VirtTypes) || !slices.Equal(a.Bridges, b.Bridges) ||
-		!slices.Equal(a.Networks, b.Networks) || !maps.Equal(a.Capabilities, b.Capabilities)
+		!slices.Equal(a.Networks, b.Networks) || !maps.Equal(a.Capabilities, b.Capabilities) ||
+		!reflect.DeepEqual(a.Topology, b.Topology)
 }

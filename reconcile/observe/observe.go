@@ -54,6 +54,8 @@ type Observer struct {
 	// Judge may be nil.
 	Judge PoolJudge
 
+	// Topology adds the hosts' topologies to their inventories; see NeedsTopology.
+	Topology bool
 	// Brief skips the pools.
 	Brief bool
 	// ShouldListShared reports whether to list the files of a shared pool. If it is nil, all shared pools are listed.
@@ -164,7 +166,11 @@ func (ob Observer) observeHost(ctx context.Context, h *spec.Host, now time.Time)
 			return err
 		}
 		v.spoke = true
-		if err := ob.readDomains(ctx, h, conn, o); err != nil {
+		domains, err := ob.readDomains(ctx, h, conn, o)
+		if err == nil {
+			err = ob.readTopology(hypervisor.WithMaxAge(ctx, infoAge), v, info.Topology, domains, &o.Inventory)
+		}
+		if err != nil {
 			return err
 		}
 		if err := ob.readInventory(ctx, h, conn, info, o); err != nil {
@@ -234,23 +240,27 @@ func (ob Observer) readClaim(ctx context.Context, h hypervisor.Host, o *planner.
 // readDomains lists all domains and sums the resources of the foreign ones.
 func (ob Observer) readDomains(
 	ctx context.Context, h *spec.Host, conn hypervisor.Host, o *planner.HostObservation,
-) error {
+) ([]hypervisor.Domain, error) {
 	domains, err := conn.ListDomains(hypervisor.WithMaxAge(ctx, ob.FullRound))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	ob.noteDomains(domains, o)
 	if err := ob.inspectDomains(ctx, h, conn, domains, o); err != nil {
-		return err
+		return nil, err
 	}
-	return ob.readBacking(ctx, conn, o)
+	return domains, ob.readBacking(ctx, conn, o)
+}
+
+func (ob Observer) isForeign(d *hypervisor.Domain) bool {
+	return d.Stamp == nil || d.Stamp.Cluster != ob.Cluster || ob.Cluster == ""
 }
 
 func (ob Observer) noteDomains(domains []hypervisor.Domain, o *planner.HostObservation) {
 	o.Domains = make([]planner.Domain, len(domains))
 	for i := range domains {
 		o.Domains[i] = convertDomain(&domains[i])
-		if s := domains[i].Stamp; s == nil || s.Cluster != ob.Cluster || ob.Cluster == "" {
+		if ob.isForeign(&domains[i]) {
 			o.Inventory.Foreign = o.Inventory.Foreign.Plus(foreignUsage(&domains[i]))
 		}
 	}
@@ -262,6 +272,9 @@ func convertDomain(d *hypervisor.Domain) planner.Domain {
 		Persistent: d.Persistent, Migrating: d.Migrating, Held: d.Held, VCPUs: d.VCPUs, MemoryMiB: d.MemoryMiB,
 		MostVCPUs: d.Most.VCPUs, MostMiB: d.Most.MemoryMiB, Disks: d.Disks, MACs: d.MACs, Plugs: convertPlugs(d.Plugs),
 		SPICE: d.SPICE, Autostart: d.Autostart, Unstarted: d.Unstarted,
+	}
+	if d.Binding != nil {
+		p.CPUSet = d.Binding.CPUs
 	}
 	for _, drive := range d.Drives {
 		p.Drives = append(p.Drives, drive.Slot)

@@ -77,7 +77,7 @@ func (r *Runner) definition(inst *state.Instance) (hypervisor.Definition, error)
 		topology, _ = r.desired.Index.Flavors[inst.Flavor].Topology(size.VCPUs)
 	}
 	return hypervisor.Definition{
-		UUID: inst.UUID, Name: inst.Domain, Stamp: stamp,
+		UUID: inst.UUID, Name: inst.Domain, Stamp: stamp, Pinning: r.pinning(inst),
 		VirtType: inst.VirtType, Arch: inst.Arch, Machine: inst.Machine, CPU: inst.CPU,
 		VCPUs: size.VCPUs, Topology: hypervisor.Topology(topology), MemoryMiB: size.MemoryMiB,
 		Most: r.hotplugLimits(inst), Disks: r.domainDisks(inst), NICs: nics, Properties: properties,
@@ -141,7 +141,7 @@ func (r *Runner) servesSPICE(inst *state.Instance, properties map[string]string)
 
 // hotplugLimits returns the size up to which the flavor lets a running guest grow.
 func (r *Runner) hotplugLimits(inst *state.Instance) hypervisor.HotplugLimits {
-	if f := r.desired.Index.Flavors[inst.Flavor]; f != nil {
+	if f := r.desired.Index.Flavors[inst.Flavor]; f != nil && !r.pinning(inst).HasCells() {
 		return hypervisor.HotplugLimits{VCPUs: f.MaxVCPUs, MemoryMiB: int64(f.MaxRAM)}
 	}
 	return hypervisor.HotplugLimits{}

@@ -259,7 +259,7 @@ func (r *Runner) migrateRequest() (hypervisor.MigrateRequest, error) {
 		Dest: target, Stamp: stamp, NICs: nics, Renames: r.destRenames(), Flatten: r.inst.Found != nil,
 		BandwidthMiBps: limits.BandwidthMiBps, MaxDowntimeMs: limits.MaxDowntimeMs,
 		NoAutoConverge: limits.NoAutoConverge, PostCopy: r.allowsPostCopy(),
-		Address: r.route.Address, Encryption: encryptionOf(&limits),
+		Address: r.route.Address, Encryption: encryptionOf(&limits), Pinning: r.destPinning(&moved),
 	}
 	for _, d := range r.inst.Disks {
 		req.SharedStorage = req.SharedStorage || r.inst.PoolOf(d).Shared
@@ -287,6 +287,7 @@ func (r *Runner) changedNICs() ([]hypervisor.NIC, error) {
 func (r *Runner) migratedInstance() state.Instance {
 	moved := *r.inst
 	moved.Host = r.op.To
+	moved.SetAssignments(r.op.Assignment, r.op.KeptAssignment)
 	moved.Generation++
 	moved.Disks = r.destDisks()
 	r.env.Record.State().TakeOverAutostart(&r.op, &moved)

@@ -54,6 +54,7 @@ func (r *Runner) findMisplacedGuest(ctx context.Context) *state.Instance {
 		}
 		moved := *r.inst
 		moved.Host, moved.Generation, moved.Disks = address, max(r.inst.Generation, d.Stamp.Generation), stamped.Disks
+		moved.SetAssignments(stamped.Assignments())
 		found = &moved
 	}
 	return found

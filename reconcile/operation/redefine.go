@@ -8,13 +8,14 @@ import (
 )
 
 // redefineSteps replace the domain's definition. A running guest keeps running and gets the new definition at its next
-// start. Only its stamp, its media, its I/O limits and the networks of its NICs change immediately.
+// start. Only its stamp, media, I/O limits, shared CPUs and the networks of its NICs change immediately.
 func redefineSteps() []Step {
 	return []Step{
 		checkDomainStep(),
 		{Name: "define", Does: "Replace the persistent definition. If the host refuses, the old one remains.",
 			Is: hasGeneration, Do: defineDomain},
 		{Name: "stamp", Does: "Write the stamp into the running domain too.", Do: restamp},
+		confineStep(),
 		replugStep(),
 		changeMediaStep(),
 		limitDisksStep(),

@@ -140,7 +140,7 @@ func (r *Runner) resizedInstance() *state.Instance {
 	inst := *r.inst
 	inst.Size, inst.Spare, inst.Flavor, inst.Kept, inst.Reverted = r.op.Size, r.op.Spare, r.op.Flavor,
 		r.revertPoint(), nil
-	inst.Disks = slices.Clone(inst.Disks)
+	inst.Disks, inst.Assignment = slices.Clone(inst.Disks), r.op.Assignment
 	for _, want := range r.wantedDiskSizes() {
 		at := slices.IndexFunc(inst.Disks, func(d state.Disk) bool { return d.Role == string(want.role) })
 		switch {

@@ -51,7 +51,7 @@ func (r *Runner) revertPoint() *state.Kept {
 	}
 	return &state.Kept{
 		Flavor: r.inst.Flavor, Size: r.inst.Size, Spare: r.inst.Spare, Disks: r.diskImages(tokens[len(tokens)-1]),
-		At: time.Now().UTC(),
+		At: time.Now().UTC(), Assignment: r.inst.Assignment,
 	}
 }
 

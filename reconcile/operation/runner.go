@@ -106,7 +106,7 @@ func workingCopy(st state.State, op state.Operation) (*state.Instance, error) {
 		return recorded.Rewired(op.Build), nil
 	case found && op.Action == state.RestoreDomain && op.Build != nil:
 		wanted := *op.Build
-		wanted.Generation = recorded.Generation
+		wanted.Generation, wanted.Assignment = recorded.Generation, recorded.Assignment
 		return &wanted, nil
 	case found && op.Action == state.Rebuild && op.Build != nil:
 		return rebuiltInstance(op, recorded), nil
@@ -115,6 +115,9 @@ func workingCopy(st state.State, op state.Operation) (*state.Instance, error) {
 	case found && op.Action == state.Revert && op.Build != nil:
 		before := *op.Build
 		before.Generation, before.Setup = recorded.Generation, recorded.Setup
+		if before.Assignment = recorded.Assignment; op.Kind != state.Rebuilt && recorded.Kept != nil {
+			before.Assignment = recorded.Kept.Assignment // It may have moved since op.Build was planned.
+		}
 		if f := st.Desired.Index.Flavors[before.Flavor]; f != nil && before.Flavor != recorded.Flavor &&
 			before.Found == nil {
 			setup := before.Setup.OrNone()
@@ -158,7 +161,7 @@ func buildUUID(op state.Operation) string {
 // domain that a late call defines on an earlier host is recognisably stale.
 func createdInstance(op state.Operation, known *state.Instance) *state.Instance {
 	c := *known
-	c.Host = op.To
+	c.Host, c.Assignment = op.To, op.Assignment
 	c.Generation = op.Build.Generation + uint64(len(op.Tried))
 	return &c
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // Timed returns host with a deadline on each short call. Transfers, migrations, consoles and events
@@ -154,6 +155,12 @@ func (t timedHost) TryStart(ctx context.Context, uuid string) error {
 
 func (t timedHost) DefineDomain(ctx context.Context, def hypervisor.Definition) error {
 	return t.do(ctx, "DefineDomain", t.call, func(ctx context.Context) error { return t.host.DefineDomain(ctx, def) })
+}
+
+func (t timedHost) ConfineDomain(ctx context.Context, uuid string, cpus hardware.CPUSet) error {
+	return t.do(ctx, "ConfineDomain", t.call, func(ctx context.Context) error {
+		return t.host.ConfineDomain(ctx, uuid, cpus)
+	})
 }
 
 func (t timedHost) SetStamp(ctx context.Context, uuid string, stamp hypervisor.Stamp) error {

@@ -17,6 +17,7 @@ func hasGuest(d *hypervisor.Domain) bool {
 func (t *takeover) mergeMovedByHand(recorded, found *state.Instance) *state.Instance {
 	moved := *recorded
 	moved.Host, moved.Phase, moved.Why, moved.Disks = found.Host, found.Phase, found.Why, slices.Clone(found.Disks)
+	moved.SetAssignments(found.Assignments())
 	if moved.Found != nil { // The stamp may be older than its disks. Without a digest, it is inspected again.
 		moved.Found = &state.Found{Document: moved.Found.Document}
 	}

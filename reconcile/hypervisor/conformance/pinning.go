@@ -92,3 +92,24 @@ func testAbsentHardware(t *testing.T, s *suite) {
 		t.Errorf("an absent page size has no fault: %v", err)
 	}
 }
+
+func testConfine(t *testing.T, s *suite) {
+	ctx, def := t.Context(), s.newDefinition(t)
+	_, cpus := firstCell(t, s.a)
+	last := hardware.CPUSet{slices.Max(cpus)}
+	def.Pinning.Shared, def.Most.VCPUs = cpus[:1], 2
+	must(t, s.a.DefineDomain(ctx, def))
+	wantErr(t, "confine what is off", s.a.ConfineDomain(ctx, def.UUID, last), hypervisor.ErrState)
+	must(t, s.a.StartDomain(ctx, def.UUID))
+	s.wantCPU(t, s.a, def.UUID, hypervisor.PowerRunning, cpus[0])
+	must(t, s.a.ConfineDomain(ctx, def.UUID, last))
+	if b := s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning).Binding; !slices.Equal(b.CPUs, last) {
+		t.Errorf("it runs on %s, want %s", b.CPUs, last)
+	}
+	req := s.migrateRequest(t, def)
+	req.Pinning = &hypervisor.Pinning{}
+	must(t, s.a.Migrate(ctx, def.UUID, req, nil))
+	if b := s.wantPower(t, s.b, def.UUID, hypervisor.PowerRunning).Binding; b != nil {
+		t.Errorf("at a destination without a shared set, it is bound to %+v", b)
+	}
+}

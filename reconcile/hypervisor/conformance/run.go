@@ -80,6 +80,7 @@ func Run(t *testing.T, open func(t *testing.T) Fixture, only ...string) {
 		{"MigrateHurried", testMigrateHurried},
 		{"MigratePaused", testMigratePaused},
 		{"MigratePinned", testMigratePinned},
+		{"Confine", testConfine},
 		{"AbsentHardware", testAbsentHardware},
 		{"MigrateAbort", testMigrateAbort},
 		{"MigrateRefused", testMigrateRefused},

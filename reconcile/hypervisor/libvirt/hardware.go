@@ -70,3 +70,23 @@ func (h *host) CheckHugePages(ctx context.Context, sizeKiB int64) (string, error
 	}
 	return "", h.failRead("check huge pages", err)
 }
+
+// ConfineDomain implements hypervisor.Domains. It includes the vCPUs that may be hot-plugged. The vCPUs come last,
+// because a domain's binding shows only those, and must not hide a call that was interrupted.
+func (h *host) ConfineDomain(ctx context.Context, id string, cpus hardware.CPUSet) error {
+	var bitmap []byte
+	for _, cpu := range cpus {
+		bitmap = append(bitmap, make([]byte, cpu/8+1-len(bitmap))...)
+		bitmap[cpu/8] |= 1 << (cpu % 8)
+	}
+	return h.changeDomain(ctx, "confine", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+		vcpus, err := rpc.DomainGetVcpusFlags(dom, uint32(golibvirt.DomainVCPULive|golibvirt.DomainVCPUMaximum))
+		if err == nil {
+			err = rpc.DomainPinEmulator(dom, bitmap, golibvirt.DomainAffectLive)
+		}
+		for vcpu := int32(0); vcpu < vcpus && err == nil; vcpu++ {
+			err = rpc.DomainPinVcpuFlags(dom, uint32(vcpu), bitmap, uint32(golibvirt.DomainAffectLive))
+		}
+		return err
+	})
+}

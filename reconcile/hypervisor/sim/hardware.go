@@ -135,3 +135,18 @@ func (h *host) checkIncomingHardware(def hypervisor.Definition, pinning *hypervi
 	}
 	return h.checkHardware(&def)
 }
+
+// ConfineDomain replaces the shared CPUs of a running domain.
+func (c *conn) ConfineDomain(ctx context.Context, uuid string, cpus hardware.CPUSet) error {
+	return c.updateDomain(ctx, "ConfineDomain", uuid, func(_ *txn, d *domain) error {
+		if err := d.requireGuest(); err != nil {
+			return err
+		}
+		if len(cpus) == 0 || cpus[0] >= c.host.target.VCPUs || d.isMigrating() {
+			return fmt.Errorf("%w: it can't be confined to the CPUs %s", hypervisor.ErrRefused, cpus)
+		}
+		live := cloneDefinition(*d.currentDef())
+		live.Pinning.Shared, d.Live = cpus, &live
+		return nil
+	})
+}

@@ -84,14 +84,16 @@ func pinEdits(root *xmlpatch.Element, p hypervisor.Pinning) (edits []xmlpatch.Sp
 	case vcpu.Attr("cpuset") != "":
 		edits = append(edits, vcpu.ReplaceAttrs([]string{"cpuset", "placement"}, "placement", "static"))
 	}
-	if !p.HasCells() {
-		return edits
-	}
 	var tuning, nodes string
 	for _, e := range root.Child("cputune").Children() {
 		if !e.Is("vcpupin") && !e.Is("emulatorpin") {
 			tuning += e.XML()
+		} else if !p.HasCells() { // It was confined while it ran.
+			edits = append(edits, e.Replace(""))
 		}
+	}
+	if !p.HasCells() {
+		return edits
 	}
 	a, cells := p.Assignment, []int(nil)
 	for i, c := range a.Cells {
