@@ -69,6 +69,7 @@ type DomainTruth struct {
 	hypervisor.Domain
 	Host       string
 	Definition hypervisor.Definition        // for its next start
+	Pinning    hypervisor.Pinning           // as it runs, if it does
 	Filters    map[string]hypervisor.Filter // the NICs' filters, by MAC
 	BootedAt   time.Time                    // when its guest was up; a live migration keeps it
 	Starts     int                          // how often its guest booted; a live migration keeps it
@@ -166,7 +167,7 @@ func (h *host) truth(w *World) []DomainTruth {
 	list := make([]DomainTruth, 0, len(h.domains))
 	for _, d := range h.domains {
 		list = append(list, DomainTruth{
-			Domain: d.describe(), Host: h.name, Definition: cloneDefinition(d.Def),
+			Domain: d.describe(), Host: h.name, Definition: cloneDefinition(d.Def), Pinning: d.currentDef().Pinning,
 			Filters:  filterValues(h.filters[d.Def.UUID]),
 			BootedAt: d.BootedAt, Starts: d.Starts, Quiesced: d.Quiesced, Sees: w.viewDisks(h, d),
 			ShutOut:    h.isShutOut(d.Def.UUID),
