@@ -127,6 +127,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	relocate.Run(mover, updater, found, creator.Requests(found.Unshelving, admitted))
 	creator.Place(found.Unshelving, admitted, mover.MakeRoom)
 	updater.CompleteFilters(found.Kept)
+	updater.WarnAboutHardware()
 
 	// Plan the storage work, which depends on where instances will be.
 	snapshot.Reconcile(given, holds, hosts, out)

@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/planner/external"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // Retry is the choice of another host for an operation.
@@ -16,11 +17,13 @@ type Retry struct {
 	Errors    []Message       // failures of the spec's own filters and weighers, or of its external scheduler
 	Questions *external.Call  // see Plan.Questions
 	Decision  *state.Decision // nil if the record can't have one
+	// Assignment and KeptAssignment are the hardware on Host, for state.Retarget.
+	Assignment, KeptAssignment *hardware.Assignment
 }
 
 // NextHost returns the best host for a create or migration that failed, for use in state.Retarget. It leaves out every
 // host that the operation has tried. If none is left, it returns "" and the placement explains why. A spec with an
-// external scheduler needs PlanRetry instead.
+// external scheduler needs PlanRetry instead, and so does an operation with an assignment.
 func NextHost(st state.State, obs *Observed, now time.Time, op *state.Operation) (spec.Address, *Placement) {
 	r := PlanRetry(st, obs, now, op, external.Answers{})
 	return r.Host, r.Placement
@@ -35,5 +38,7 @@ func PlanRetry(st state.State, obs *Observed, now time.Time, op *state.Operation
 	if r.Errors, r.Questions = picker.Failures(), picker.Questions(); len(r.Errors) > 0 {
 		r.Host = ""
 	}
+	grant := picker.Reassign(op, r.Host)
+	r.Assignment, r.KeptAssignment = grant.Own, grant.Other
 	return r
 }

@@ -173,6 +173,7 @@ const (
 	CodeAdopted         = plan.CodeAdopted
 	CodeCircular        = plan.CodeCircular
 	CodeSplitBrain      = plan.CodeSplitBrain
+	CodeHardware        = plan.CodeHardware
 	CodeSaved           = plan.CodeSaved
 	CodeRescued         = plan.CodeRescued
 	CodeUnconfirmed     = plan.CodeUnconfirmed

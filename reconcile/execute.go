@@ -267,6 +267,7 @@ func (c *Controller) retarget(ctx context.Context, op *state.Operation, cause er
 		err := commit.One(ctx, c.rec, state.Command{
 			Retarget: &state.Retarget{
 				Operation: op.ID, Epoch: op.Epoch, To: to, Error: cause.Error(), Decision: retry.Decision,
+				Assignment: retry.Assignment, KeptAssignment: retry.KeptAssignment,
 			},
 		})
 		if err == nil {

@@ -211,6 +211,9 @@ func (t *transition) prepareOperation(op *Operation, c *Approve) *Refusal {
 	op.Phase, op.Epoch, op.Attempt, op.Steps, op.Error = Pending, 0, 0, nil, ""
 	op.Revision, op.Approved = t.Revision, t.Time
 	op.Request = cmp.Or(op.Request, c.Request)
+	if op.Holds() != nil && t.Level < LevelTeams {
+		return t.requireLevel(LevelTeams)
+	}
 	switch op.Action {
 	case Create:
 		switch op.Kind {

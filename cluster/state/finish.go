@@ -80,6 +80,7 @@ func (t *transition) mergeInstance(address spec.Address, found *Instance) {
 		in.Size.DiskMiB = max(0, found.Size.DiskMiB)
 	}
 	in.setSpecSettings(old.specSettings())
+	in.keepAssignments(old)
 	in.CreatedAt, in.StaleDrive = old.CreatedAt, old.StaleDrive
 	t.setInstance(&in)
 }
@@ -240,6 +241,7 @@ func (t *transition) recordInstanceChange(op *Operation) {
 	switch op.Action {
 	case Migrate:
 		in.Host = op.To
+		in.assign(op.Assignment, op.KeptAssignment)
 		in.Generation++
 		t.recordAttachedVolumes(&in)
 		t.TakeOverAutostart(op, &in)
@@ -355,6 +357,11 @@ func (t *transition) retarget(c *Retarget) *Refusal {
 	if in, ok := t.Instances.Get(string(op.Instance)); ok {
 		next.Size = in.Size // the root disk's size may be known by now
 	}
+	next.Assignment, next.KeptAssignment = c.Assignment, c.KeptAssignment
+	if op.Build != nil && c.Assignment != nil {
+		next.Build = new(*op.Build)
+		next.Build.Assignment = c.Assignment
+	}
 	if r := t.checkPlacement(&next, c.To); r != nil {
 		return r
 	}
@@ -368,6 +375,7 @@ func (t *transition) retarget(c *Retarget) *Refusal {
 	}
 	next.To, next.Attempt, next.Steps, next.Decision = c.To, op.Attempt+1, nil, c.Decision
 	next.Tried = append(slices.Clip(op.Tried), op.To)
+	t.withdrawAssignedResizes(op)
 	t.setOperation(&next)
 	if op.Action == Create {
 		t.trashPartialCreate(op)

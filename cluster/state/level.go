@@ -73,7 +73,7 @@ func levelOfFeatures(s *spec.Spec, ops []Operation) uint32 {
 		return LevelTeams
 	case slices.ContainsFunc(s.Flavors, func(f spec.Flavor) bool { return !f.IOLimits().IsZero() }):
 		return LevelTeams
-	case copiesVolumes(s):
+	case assignsHardware(s, ops), copiesVolumes(s):
 		return LevelTeams
 	case s.Scheduler.HasMaintenance():
 		return LevelMaintenance

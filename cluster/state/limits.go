@@ -23,12 +23,17 @@ const (
 // it.
 type Effective struct {
 	VCPUs        int   // physical after reserved
-	MemoryMiB    int64 // physical after reserved
+	MemoryMiB    int64 // physical after reserved and huge pages
 	DiskMiB      int64 // sum of the pools after reserved, for display only; placement uses Room
 	Ratios       spec.Ratios
 	MaxIOOps     int
 	MaxInstances int
+	// Partitioned is set if VCPUs counts only the host's shared CPUs. Then 0 means none, and otherwise unknown.
+	Partitioned bool
 }
+
+// LimitsVCPUs reports whether the number of CPUs for unpinned vCPUs is known.
+func (e Effective) LimitsVCPUs() bool { return e.VCPUs > 0 || e.Partitioned }
 
 // Limits returns the effective capacity of a host, given its inventory, which may be nil. Each ratio or limit comes
 // from the first of these that sets it: the host, its aggregates (the smallest value), the scheduler block, Nova's
@@ -49,6 +54,11 @@ func Limits(desired *Desired, host spec.Address, inv *Inventory) Effective {
 		override(&e.VCPUs, c.VCPUs)
 		override(&e.MemoryMiB, int64(c.RAM))
 		override(&e.DiskMiB, int64(c.Disk))
+	}
+	if offer := OfferOf(desired, host, inv); offer != nil {
+		if e.MemoryMiB -= offer.HugeMiB; offer.Partitioned {
+			e.VCPUs, e.Partitioned = len(offer.Shared), true
+		}
 	}
 	e.VCPUs = max(0, e.VCPUs-h.ReservedCPUs)
 	e.MemoryMiB = max(0, e.MemoryMiB-int64(h.ReservedMemory))

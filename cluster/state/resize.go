@@ -9,8 +9,9 @@ import "time"
 func (s Size) Minus(o Size) Size {
 	return Size{VCPUs: s.VCPUs - o.VCPUs, MemoryMiB: s.MemoryMiB - o.MemoryMiB, DiskMiB: s.DiskMiB - o.DiskMiB,
 		EphemeralMiB: s.EphemeralMiB - o.EphemeralMiB, SwapMiB: s.SwapMiB - o.SwapMiB,
-		RescueMiB: s.RescueMiB - o.RescueMiB,
-		KeptMiB:   s.KeptMiB - o.KeptMiB}
+		RescueMiB:   s.RescueMiB - o.RescueMiB,
+		KeptMiB:     s.KeptMiB - o.KeptMiB,
+		PinnedVCPUs: s.PinnedVCPUs - o.PinnedVCPUs, HugeMiB: s.HugeMiB - o.HugeMiB}
 }
 
 // Union is the larger of two sizes, resource by resource.
@@ -20,6 +21,9 @@ func (s Size) Union(o Size) Size {
 		EphemeralMiB: max(s.EphemeralMiB, o.EphemeralMiB), SwapMiB: max(s.SwapMiB, o.SwapMiB),
 		RescueMiB: max(s.RescueMiB, o.RescueMiB),
 		KeptMiB:   max(s.KeptMiB, o.KeptMiB),
+		// These leave the larger number of shared vCPUs, and the larger amount of ordinary memory.
+		PinnedVCPUs: max(s.VCPUs, o.VCPUs) - max(s.SharedVCPUs(), o.SharedVCPUs()),
+		HugeMiB:     max(s.MemoryMiB, o.MemoryMiB) - max(s.OrdinaryMiB(), o.OrdinaryMiB()),
 	}
 }
 
@@ -45,13 +49,13 @@ func (op *Operation) growth() Size {
 // The result is nil if the new size fits.
 func (e Effective) FitsResize(was, size Size, used Usage) *Shortfall {
 	others := used.Minus(was.Usage())
-	if size.MemoryMiB > was.MemoryMiB {
-		if s := checkResource("ram", size.MemoryMiB, e.MemoryMiB, others.MemoryMiB, e.Ratios.RAM); s != nil {
+	if size.OrdinaryMiB() > was.OrdinaryMiB() {
+		if s := checkResource("ram", size.OrdinaryMiB(), e.MemoryMiB, others.MemoryMiB, e.Ratios.RAM); s != nil {
 			return s
 		}
 	}
-	if size.VCPUs > was.VCPUs && e.VCPUs > 0 {
-		return checkResource("core", int64(size.VCPUs), int64(e.VCPUs), int64(others.VCPUs), e.Ratios.CPU)
+	if size.SharedVCPUs() > was.SharedVCPUs() && e.LimitsVCPUs() {
+		return checkResource("core", int64(size.SharedVCPUs()), int64(e.VCPUs), int64(others.VCPUs), e.Ratios.CPU)
 	}
 	return nil
 }
@@ -82,7 +86,7 @@ func (t *transition) checkResizeCapacity(op *Operation) *Refusal {
 	if s := limits.FitsGrownPool(in.Size, op.Size, in.Pool, room, t.PoolUsed(in.Host, in.Pool)); s != nil {
 		return refuse(NoCapacity, "%s: %s", in.Host, s.Error())
 	}
-	return nil
+	return t.checkHardware(op, h)
 }
 
 // beginResize updates the operation's host, pool and old size, because the instance may have migrated since planning.
@@ -94,6 +98,7 @@ func (t *transition) beginResize(op *Operation) {
 // applyResize gives an instance the size and flavor of a successful resize.
 func (in *Instance) applyResize(op *Operation, now time.Time) {
 	in.Size, in.Spare, in.Flavor, in.Reverted = op.Size, op.Spare, op.Flavor, nil
+	in.Assignment = op.Assignment
 	if in.Kept != nil {
 		kept := *in.Kept
 		kept.At = now
@@ -106,6 +111,7 @@ func (in *Instance) applyRevert(op *Operation) {
 	was := in.Nominal()
 	in.Kept, in.Reverted = nil, &was
 	in.Flavor, in.Size, in.Spare = op.Build.Flavor, op.Build.Size, op.Build.Spare
+	in.Assignment = op.Build.Assignment
 }
 
 // recordPartialResize counts the resources that a failed resize may have added. Neither disks nor a running guest can
@@ -120,7 +126,7 @@ func (t *transition) recordPartialResize(op *Operation) {
 	grown := old.Size.Union(op.Size)
 	grown.KeptMiB = old.Size.KeptMiB
 	if !plugged {
-		grown.VCPUs, grown.MemoryMiB = old.Size.VCPUs, old.Size.MemoryMiB
+		grown = grown.WithComputeOf(old.Size)
 	}
 	if !op.hasStep(StepGrow) {
 		grown.DiskMiB, grown.EphemeralMiB, grown.SwapMiB = old.Size.DiskMiB, old.Size.EphemeralMiB, old.Size.SwapMiB

@@ -43,8 +43,8 @@ func (in *Instance) Confirmed() *Instance {
 	}
 	c, size := *in, in.Nominal()
 	c.Kept = nil
-	c.Size.VCPUs, c.Size.MemoryMiB, c.Size.KeptMiB = size.VCPUs, size.MemoryMiB, 0
-	c.Spare.VCPUs, c.Spare.MemoryMiB, c.Spare.KeptMiB = 0, 0, 0
+	c.Size, c.Spare = c.Size.WithComputeOf(size), c.Spare.WithComputeOf(Size{})
+	c.Size.KeptMiB, c.Spare.KeptMiB = 0, 0
 	return &c
 }
 

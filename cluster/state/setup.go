@@ -73,13 +73,18 @@ func (in *Instance) IsBlank() bool { return in.Image == "" && in.Found == nil &&
 // PropertiesWith returns the properties that shape the instance's hardware. image is its source image, or nil if the
 // spec has none.
 func (in *Instance) PropertiesWith(image *spec.Image) map[string]string {
-	inherited := in.ImageProperties
-	if in.IsVolumeBacked() {
-		inherited = in.BootImage.Properties
-	} else if image != nil {
-		inherited = image.Properties
+	return spec.MergeProperties(in.InheritedProperties(image), in.Setup.OrNone().Properties)
+}
+
+// InheritedProperties is PropertiesWith without those of the instance's own block.
+func (in *Instance) InheritedProperties(image *spec.Image) map[string]string {
+	switch {
+	case in.IsVolumeBacked():
+		return in.BootImage.Properties
+	case image != nil:
+		return image.Properties
 	}
-	return spec.MergeProperties(inherited, in.Setup.OrNone().Properties)
+	return in.ImageProperties
 }
 
 // renamed returns the setup with the current addresses of its media.

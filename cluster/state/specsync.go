@@ -97,14 +97,15 @@ func (t *transition) syncedWithBlock(in *Instance, want *spec.Instance) (*Instan
 		timeout = in.ShutdownTimeout
 	}
 	flavor, shared := in.Flavor, in.Pool.Shared
-	if f := t.Desired.Index.Flavors[want.Flavor]; f != nil && !want.Ignores("flavor") && in.IsSizeOf(in.Nominal(), f) {
+	if flavor != want.Flavor && !want.Ignores("flavor") && t.hasFlavorOf(in, want) {
 		flavor = want.Flavor
 	}
 	if now := t.isPoolShared(in.Pool); now != shared && t.Busy(in.Address) == nil {
 		shared = now
 	}
 	reverted := in.Reverted
-	if f := t.Desired.Index.Flavors[want.Flavor]; reverted != nil && (f == nil || !in.IsSizeOf(*reverted, f)) {
+	if f := t.Desired.Index.Flavors[want.Flavor]; reverted != nil &&
+		(f == nil || !in.IsSizeOf(*reverted, f) || t.Level >= LevelTeams && t.hasFlavorOf(in, want)) {
 		reverted = nil // the spec no longer asks for the reverted size
 	}
 	image, takenBack, nics := t.updatedImageRef(in, want), t.updatedTakenBack(in, want), t.updatedNICs(in.NICs, want)

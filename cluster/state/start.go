@@ -77,7 +77,7 @@ func (t *transition) raiseGeneration(address spec.Address) {
 // beginCreate adds the new instance to the record, on its target host and in phase Building.
 func (t *transition) beginCreate(op *Operation) {
 	in := *op.Build
-	in.Phase, in.Host, in.Size = Building, op.To, op.Size
+	in.Phase, in.Host, in.Size, in.Assignment = Building, op.To, op.Size, op.Assignment
 	t.setInstance(&in)
 	t.recordIncarnation(&in)
 	t.recordAttachedVolumes(&in)
@@ -243,6 +243,9 @@ func (t *transition) checkPlacement(op *Operation, to spec.Address) *Refusal {
 	limits := Limits(t.Desired, to, &h.Inventory)
 	if s := limits.Fits(op.Size, h.Used.Plus(h.Inventory.Foreign)); s != nil && t.isFilterEnabled(s.Filter) {
 		return refuse(NoCapacity, "%s: %s", to, s.Error())
+	}
+	if r := t.checkHardware(op, h); r != nil {
+		return r
 	}
 	if r := t.checkDiskSpace(op, to, limits); r != nil {
 		return r

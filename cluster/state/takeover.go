@@ -58,6 +58,7 @@ func (t *transition) restore(c *Restore) *Refusal {
 		if in.Phase == "" {
 			in.Phase = Active
 		}
+		in.deriveAssignedSizes()
 		t.dropStaleShelved(&in)
 		if old, ok := t.Instances.Get(string(in.Address)); ok && (old.Host != in.Host || old.UUID != in.UUID) {
 			t.Placements = t.Placements.Without(old.UUID)
@@ -165,6 +166,7 @@ func (t *transition) restoreFiles(c *Restore) {
 	}
 	for i := range c.Shelved {
 		s := c.Shelved[i]
+		s.Instance.deriveAssignedSizes()
 		t.dropInstance(s.Instance.Address)
 		t.releaseVolumes(s.Instance.Address)
 		t.setShelved(&s)

@@ -24,9 +24,9 @@ func (u Usage) Minus(v Usage) Usage {
 	return u.Plus(Usage{-v.VCPUs, -v.MemoryMiB, -v.DiskMiB, -v.Instances, -v.IOOps})
 }
 
-// Usage returns the host usage of one instance of this size.
+// Usage returns the host usage of one instance of this size, without its dedicated CPUs and huge pages.
 func (s Size) Usage() Usage {
-	return Usage{VCPUs: s.VCPUs, MemoryMiB: s.MemoryMiB, DiskMiB: s.TotalDiskMiB(), Instances: 1}
+	return Usage{VCPUs: s.SharedVCPUs(), MemoryMiB: s.OrdinaryMiB(), DiskMiB: s.TotalDiskMiB(), Instances: 1}
 }
 
 // UsageOf computes the usage of each host from scratch. It counts recorded instances, running migrations at their
@@ -173,11 +173,13 @@ func OtherTakes(mib int64) string {
 // nor total*ratio - used, where used includes foreign domains. The result is nil if the size fits. A host that reports
 // no cores passes the core check, as in Nova. FitsPool checks disk space.
 func (e Effective) Fits(want Size, used Usage) *Shortfall {
-	if s := checkResource("ram", want.MemoryMiB, e.MemoryMiB, used.MemoryMiB, e.Ratios.RAM); s != nil {
-		return s
+	if want.HugeMiB == 0 || want.OrdinaryMiB() > 0 {
+		if s := checkResource("ram", want.OrdinaryMiB(), e.MemoryMiB, used.MemoryMiB, e.Ratios.RAM); s != nil {
+			return s
+		}
 	}
-	if e.VCPUs > 0 {
-		if s := checkResource("core", int64(want.VCPUs), int64(e.VCPUs), int64(used.VCPUs), e.Ratios.CPU); s != nil {
+	if vcpus := int64(want.SharedVCPUs()); e.LimitsVCPUs() && (want.PinnedVCPUs == 0 || vcpus > 0) {
+		if s := checkResource("core", vcpus, int64(e.VCPUs), int64(used.VCPUs), e.Ratios.CPU); s != nil {
 			return s
 		}
 	}

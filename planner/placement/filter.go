@@ -41,7 +41,7 @@ func allFilters() []Filter {
 	return []Filter{
 		retry(), pinned(), availabilityZone(), compute(), pool(), network(),
 		compatibility(), computeCapabilities(), imageProperties(), aggregateInstanceExtraSpecs(),
-		ram(), disk(), volumes(), core(), ioOps(), numInstances(),
+		ram(), disk(), volumes(), core(), ioOps(), numInstances(), pciPassthrough(), numaTopology(),
 		serverGroupAffinity(), serverGroupAntiAffinity(), sameHost(), differentHost(),
 	}
 }
@@ -50,7 +50,7 @@ func allFilters() []Filter {
 func novaFilters() []Filter {
 	return []Filter{
 		retry(), availabilityZone(), ram(), disk(), core(), compute(), computeCapabilities(), imageProperties(),
-		pinned(), pool(), network(), compatibility(), volumes(),
+		pinned(), pool(), network(), compatibility(), volumes(), pciPassthrough(), numaTopology(),
 		serverGroupAffinity(), serverGroupAntiAffinity(), sameHost(), differentHost(),
 	}
 }
@@ -59,7 +59,7 @@ func novaFilters() []Filter {
 func isMandatory(name string) bool {
 	switch name {
 	case "retry", "host", "availability_zone", "compute", "pool", "network", "compatibility", "ram", "disk",
-		"volume", "core",
+		"volume", "core", "pci_passthrough", "numa_topology",
 		"server_group_affinity", "server_group_anti_affinity", "same_host", "different_host":
 		return true
 	}

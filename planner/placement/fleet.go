@@ -56,6 +56,7 @@ type Occupant struct {
 	Pool     state.Pool
 	TrashMiB int64           // the pool space that its disks still take after termination
 	Luggage  *CarriedVolumes // set only for a migration
+	Demand   *Demand         // counts on a host on which no hardware is fixed for it
 }
 
 // Put takes room for o on host i.
@@ -165,10 +166,13 @@ func (f *Fleet) Places(instance spec.Address) []int {
 // hosts the instance is on.
 func (f *Fleet) account(i int, o Occupant, sign int) {
 	s, u := o.Size, &f.Hosts[i].used
-	u.VCPUs += sign * s.VCPUs
-	u.MemoryMiB += int64(sign) * s.MemoryMiB
+	u.VCPUs += sign * s.SharedVCPUs()
+	u.MemoryMiB += int64(sign) * s.OrdinaryMiB()
 	u.DiskMiB += int64(sign) * s.TotalDiskMiB()
 	u.Instances += sign
+	if stock := f.Hosts[i].stock; stock != nil {
+		stock.account(o, sign)
+	}
 	if p := f.Hosts[i].Pool(o.Pool); !p.Shared || len(f.Places(o.Instance)) == 0 {
 		*p.used += int64(sign) * s.TotalDiskMiB()
 	}

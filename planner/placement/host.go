@@ -37,6 +37,7 @@ type Host struct {
 
 	used   state.Usage // foreign domains included
 	closed int         // see Fleet.Close
+	stock  *stock      // nil if its topology is unknown
 }
 
 // DefaultZone is the zone of a host that is in none, as in Nova.

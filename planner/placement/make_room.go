@@ -48,7 +48,7 @@ func (f *Fleet) HasRoomInTotal(rs []*Request) bool {
 		}
 	}
 	for _, r := range rs {
-		memory, vcpus = memory-r.Size.MemoryMiB, vcpus-int64(r.Size.VCPUs)
+		memory, vcpus = memory-r.Size.OrdinaryMiB(), vcpus-int64(r.Size.SharedVCPUs())
 	}
 	return memory >= 0 && vcpus >= 0
 }
@@ -184,7 +184,7 @@ func (m *roomMaker) trySets(rs []*Request, set []int, first, n int) Solution {
 }
 
 func (m *roomMaker) areAlike(a, b Bystander) bool {
-	isPlain := func(r *Request) bool { return isIndexable(r) && !m.fleet.hints.mentions(r.Instance) }
+	isPlain := func(r *Request) bool { return r.Demand == nil && isIndexable(r) && !m.fleet.hints.mentions(r.Instance) }
 	return a.Host == b.Host && a.Request.Group == b.Request.Group && m.index.scheduler.own == nil &&
 		isPlain(a.Request) && isPlain(b.Request) && a.Request.facts() == b.Request.facts()
 }

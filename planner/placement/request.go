@@ -35,6 +35,9 @@ type Request struct {
 
 	LargeQueues bool // it moves live from a host that HasLargeQueues
 
+	SparesDevices bool    // some hosts offer PCI devices
+	Demand        *Demand // for NUMA cells, dedicated CPUs, huge pages and PCI devices
+
 	SameHost      []spec.Address // instances
 	DifferentHost []spec.Address
 	Tried         []spec.Address // hosts that failed for this placement
@@ -44,7 +47,7 @@ type Request struct {
 
 // Occupant returns the resources that the instance takes once it is placed.
 func (r *Request) Occupant() Occupant {
-	o := Occupant{Instance: r.Instance, Size: r.Size, Pool: r.Pool}
+	o := Occupant{Instance: r.Instance, Size: r.Size, Pool: r.Pool, Demand: r.Demand}
 	if r.Group != nil {
 		o.Group = r.Group.Address
 	}
@@ -68,7 +71,9 @@ type facts struct {
 	needs    hostNeeds
 	hardware compat.Hardware
 	machine  string
+	demand   string
 	returns  bool
+	spares   bool
 }
 
 // hostNeeds are the features that a host either has or lacks.
@@ -78,7 +83,10 @@ func (r *Request) facts() facts {
 	f := facts{
 		size: r.Size, flavor: r.Flavor, image: r.Image, zone: r.Zone, host: r.Host, pool: r.Pool, built: r.Built,
 		needs:    hostNeeds{spice: r.SPICE, largeQueues: r.LargeQueues, tags: r.Tagged, filters: r.Filtered},
-		hardware: r.Hardware, machine: r.Machine, returns: r.Returns,
+		hardware: r.Hardware, machine: r.Machine, returns: r.Returns, spares: r.SparesDevices,
+	}
+	if r.Demand != nil {
+		f.demand = r.Demand.key
 	}
 	switch len(r.Networks) {
 	case 0:

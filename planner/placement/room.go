@@ -11,10 +11,14 @@ func (x *Index) Room(r *Request, i int) int {
 	pool := h.Pool(r.Pool)
 	used, space := h.used, *pool.used
 	defer func() { h.used, *pool.used = used, space }()
-	return sort.Search(int(h.freeMemoryMiB()/max(1, r.Size.MemoryMiB)), func(n int) bool {
+	most := h.freeMemoryMiB() / max(1, r.Size.MemoryMiB)
+	if r.Size.HugeMiB > 0 {
+		most = h.stock.free(hugeMiB) / r.Size.HugeMiB
+	}
+	return sort.Search(h.HardwareRoom(r.Demand, int(most)), func(n int) bool {
 		disks := int64(n) * r.Size.TotalDiskMiB()
-		h.used.VCPUs, h.used.Instances = used.VCPUs+n*r.Size.VCPUs, used.Instances+n
-		h.used.MemoryMiB = used.MemoryMiB + int64(n)*r.Size.MemoryMiB
+		h.used.VCPUs, h.used.Instances = used.VCPUs+n*r.Size.SharedVCPUs(), used.Instances+n
+		h.used.MemoryMiB = used.MemoryMiB + int64(n)*r.Size.OrdinaryMiB()
 		h.used.DiskMiB, *pool.used = used.DiskMiB+disks, space+disks
 		return !passes(x.dynamic, x.fleet, r, i)
 	})

@@ -29,7 +29,7 @@ type use struct {
 // unlimited is more than any requests take.
 const unlimited = 1 << 40
 
-// findResources lists memory, vCPUs, the limit on instances, pools and the places in anti-affinity groups.
+// findResources lists memory, vCPUs, hardware, the limit on instances, pools and the places in anti-affinity groups.
 func (s *search) findResources() {
 	hosts, byName := s.fleet.Hosts, map[string]*resource{}
 	take := func(c *kind, amount int64, r resource) {
@@ -44,9 +44,16 @@ func (s *search) findResources() {
 	}
 	for _, c := range s.kinds {
 		r := c.request
-		take(c, r.Size.MemoryMiB,
+		take(c, r.Size.OrdinaryMiB(),
 			resource{name: "of memory", isSize: true, free: func(i int) int64 { return hosts[i].freeMemoryMiB() }})
-		take(c, int64(r.Size.VCPUs), resource{name: "vCPUs", free: func(i int) int64 { return hosts[i].freeVCPUs() }})
+		take(c, int64(r.Size.SharedVCPUs()),
+			resource{name: "vCPUs", free: func(i int) int64 { return hosts[i].freeVCPUs() }})
+		for k, name := range countNames {
+			if r.Demand != nil {
+				take(c, r.Demand.least[k],
+					resource{name: name, isSize: k == hugeMiB, free: func(i int) int64 { return hosts[i].stock.free(k) }})
+			}
+		}
 		if s.index.scheduler.Uses("num_instances") {
 			take(c, 1, resource{name: "places within max_instances_per_host",
 				free: func(i int) int64 { return int64(hosts[i].Limits.MaxInstances - hosts[i].used.Instances) }})
@@ -69,7 +76,7 @@ func (s *search) findResources() {
 func (h *Host) freeMemoryMiB() int64 { return h.Limits.AllowedMemoryMiB() - h.used.MemoryMiB }
 
 func (h *Host) freeVCPUs() int64 {
-	if h.Limits.VCPUs == 0 {
+	if !h.Limits.LimitsVCPUs() {
 		return unlimited
 	}
 	return h.Limits.AllowedVCPUs() - int64(h.used.VCPUs)

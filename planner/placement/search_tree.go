@@ -101,10 +101,16 @@ func (s *search) formKinds() {
 
 func (s *search) passes(c *kind, i int) bool {
 	s.budget.spend(filterWork)
+	stock := s.fleet.Hosts[i].stock
+	if c.request.Demand != nil {
+		defer func(before int) { s.budget.spend(4*filterWork + stock.work() - before) }(stock.work())
+	}
 	for k := range s.filters {
 		if x := &s.filters[k]; !x.Passes(s.fleet, c.request, i) {
 			s.rejecting[x.Name] = true
-			s.uncertain = s.uncertain || len(s.requests) > 1 && s.index.scheduler.own.readsUsage(x.Name)
+			s.uncertain = s.uncertain || len(s.requests) > 1 && s.index.scheduler.own.readsUsage(x.Name) ||
+				c.request.Demand != nil && (x.Name == "numa_topology" || x.Name == "pci_passthrough") &&
+					stock.mayFitOtherwise(c.request.Demand)
 			return false
 		}
 	}
@@ -315,5 +321,8 @@ func (s *search) areTwins(i, j int) bool {
 	return s.hasTwins && !slices.ContainsFunc(s.resources, func(r *resource) bool {
 		a, b := r.free(i), r.free(j)
 		return a != b && min(a, b) < demandOf(r.uses)
-	}) && !slices.ContainsFunc(s.kinds, func(c *kind) bool { return c.left > 0 && c.open[i] != c.open[j] })
+	}) && !slices.ContainsFunc(s.kinds, func(c *kind) bool {
+		// Equal sums of hardware may be divided differently among cells.
+		return c.left > 0 && (c.open[i] != c.open[j] || c.open[i] && c.request.Demand != nil)
+	})
 }

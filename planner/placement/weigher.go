@@ -51,6 +51,6 @@ func WeigherNames() []string {
 func allWeighers() []Weigher {
 	return []Weigher{
 		ramWeigher(), cpuWeigher(), diskWeigher(), ioOpsWeigher(),
-		softAffinityWeigher(), softAntiAffinityWeigher(), buildFailureWeigher(),
+		softAffinityWeigher(), softAntiAffinityWeigher(), buildFailureWeigher(), pciWeigher(),
 	}
 }

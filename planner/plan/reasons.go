@@ -59,6 +59,7 @@ const (
 	CodeAdopted         = "adopted"           // an adopted guest can't do that, or another tool may still manage it
 	CodeCircular        = "circular"          // depends_on has a cycle
 	CodeSplitBrain      = "split-brain"       // paused by a migration that may have completed on another host
+	CodeHardware        = "hardware"          // its dedicated CPUs, huge pages or PCI devices stand in the way
 	CodeSaved           = "saved"             // its memory is saved on its host, so it can't leave
 	CodeRescued         = "rescued"           // it is rescued, so it can't move or change its rescue disk
 	CodeUnconfirmed     = "unconfirmed"       // its last resize awaits confirmation

@@ -59,10 +59,12 @@ func (a *arg) checkVersion(constraint, have string) {
 var schedulerFilters = []string{
 	"retry", "availability_zone", "ram", "disk", "core", "compute", "compute_capabilities", "image_properties",
 	"server_group_affinity", "server_group_anti_affinity", "same_host", "different_host",
-	"aggregate_instance_extra_specs", "io_ops", "num_instances",
+	"aggregate_instance_extra_specs", "io_ops", "num_instances", "numa_topology", "pci_passthrough",
 }
 
-var schedulerWeighers = []string{"ram", "cpu", "disk", "io_ops", "soft_affinity", "soft_anti_affinity", "build_failure"}
+var schedulerWeighers = []string{
+	"ram", "cpu", "disk", "io_ops", "soft_affinity", "soft_anti_affinity", "build_failure", "pci",
+}
 
 var schedulerTable = (&table[spec.Scheduler]{
 	kindName: "scheduler",

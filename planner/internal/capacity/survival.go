@@ -106,7 +106,7 @@ func (t *trial) requestOf(given *input.Given, out *draft.Draft, want *spec.Insta
 	}
 	for _, j := range out.JobsOf(want.Address) {
 		if j.Op.Action == state.Resize {
-			q.Size = j.Op.Size
+			q.Size, q.Demand = j.Op.Size, placement.NewDemand(j.Op.Assignment.Asked(), nil, nil)
 		}
 	}
 	return q

@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // headrooms returns how many more instances of each of the host stack's flavors fit, by the flavor's name.
@@ -14,7 +15,8 @@ func headrooms(given *input.Given, future *placement.Fleet) object {
 	all := object{}
 	for i := range given.Spec.Flavors {
 		if f := &given.Spec.Flavors[i]; f.Address.Tenant() == "" && f.VCPUs > 0 && f.RAM > 0 {
-			free, oneLost := headroom(given.Scheduler, future, f)
+			needs, _ := given.Desired.NeedsOf(&spec.Instance{Flavor: f.Address}, nil)
+			free, oneLost := headroom(given.Scheduler, future, f, needs)
 			all[f.Name] = object{"free": float64(free), "one_host_lost": float64(oneLost)}
 		}
 	}
@@ -23,16 +25,20 @@ func headrooms(given *input.Given, future *placement.Fleet) object {
 
 // headroom counts the instances of a flavor that fit on the hosts that accept it. Disk space isn't counted, because a
 // flavor has no pool. oneLost is for the worst host to lose: its own room is gone, and its guests take room elsewhere,
-// as much as the instances of the flavor that their vCPUs or their memory amount to.
-func headroom(s *placement.Scheduler, future *placement.Fleet, f *spec.Flavor) (free, oneLost int) {
+// as much as the instances of the flavor that their vCPUs, their memory or their hardware amount to.
+func headroom(
+	s *placement.Scheduler, future *placement.Fleet, f *spec.Flavor, needs *hardware.Needs,
+) (free, oneLost int) {
+	size := state.Size{VCPUs: f.VCPUs, MemoryMiB: int64(f.RAM)}.WithNeeds(needs)
+	demand := placement.NewDemand(needs, nil, nil)
 	request, worst := &placement.Request{Flavor: f}, 0
 	for i, h := range future.Hosts {
 		room, used := 0, h.Used()
 		if h.Refusal == "" && s.Objection(future, request, i) == "" {
-			room = roomOn(h, f, s.Uses("num_instances"))
+			room = h.HardwareRoom(demand, roomOn(h, size, s.Uses("num_instances")))
 		}
 		guests := max((used.VCPUs+f.VCPUs-1)/f.VCPUs, int((used.MemoryMiB+int64(f.RAM)-1)/int64(f.RAM)))
-		free, worst = free+room, max(worst, room+guests)
+		free, worst = free+room, max(worst, room+max(guests, h.HardwareInUse(demand)))
 	}
 	return free, max(free-worst, 0)
 }
@@ -40,13 +46,13 @@ func headroom(s *placement.Scheduler, future *placement.Fleet, f *spec.Flavor) (
 // maxRoom bounds the search for the room of one host.
 const maxRoom = 1 << 20
 
-func roomOn(h *placement.Host, f *spec.Flavor, limitsInstances bool) int {
-	size, limits := state.Size{VCPUs: f.VCPUs, MemoryMiB: int64(f.RAM)}, h.Limits
+func roomOn(h *placement.Host, size state.Size, limitsInstances bool) int {
+	limits := h.Limits
 	if !limitsInstances {
 		limits.MaxInstances = 0
 	}
 	return sort.Search(maxRoom, func(n int) bool {
-		more := state.Usage{VCPUs: n * size.VCPUs, MemoryMiB: int64(n) * size.MemoryMiB, Instances: n}
+		more := state.Usage{VCPUs: n * size.SharedVCPUs(), MemoryMiB: int64(n) * size.OrdinaryMiB(), Instances: n}
 		return limits.Fits(size, h.Used().Plus(more)) != nil
 	})
 }

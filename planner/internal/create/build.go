@@ -6,6 +6,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/images"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/port"
@@ -102,6 +103,9 @@ func (c *Creator) planCreate(
 	case spec.Paused:
 		then = state.Pause
 	case spec.Suspended:
+		if guard.RefuseSuspend(c.draft, in, b.Assignment.Asked()) { // It returns with the devices that it had.
+			return j
+		}
 		then = state.Suspend
 	default:
 		return j

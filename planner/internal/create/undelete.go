@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/port"
+	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -49,6 +50,7 @@ func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
 	}
 	q := c.picker.Request(in)
 	q.Size, q.Pool, q.Returns, q.Built = trash.Was.Size, trash.Pool, true, c.picker.BuiltAs(trash.Was)
+	q.Demand = placement.NewDemand(trash.Was.Assignment.Asked(), nil, nil)
 	q.Filtered = port.WantsFilters(c.given, in, trash.Was)
 	if !trash.Pool.Shared || trash.Was.Found != nil { // An adopted guest may have left more than disks there.
 		q.Host = trash.Host

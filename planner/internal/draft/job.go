@@ -31,6 +31,12 @@ func (j *Job) WaitFor(before *Job) {
 	}
 }
 
+// Arrive puts the job's instance on its destination in f, with the hardware that the operation assigns.
+func (j *Job) Arrive(f *placement.Fleet) {
+	f.Fix(j.To, j.Op.Instance, j.Op.Holds())
+	f.Put(j.To, j.Occupant)
+}
+
 // Vacates reports whether the job takes an instance off its host without bringing it to another.
 func (j *Job) Vacates() bool { return j.Op.Action == state.Terminate || j.Op.Action == state.Shelve }
 
@@ -61,7 +67,7 @@ func Fits(given *input.Given, f *placement.Fleet, at int, j *Job) bool {
 		(lack.Filter != "num_instances" || given.Scheduler.Uses(lack.Filter)) {
 		return false
 	}
-	if !hasSpace(f, at, j) {
+	if !hasSpace(f, at, j) || h.Conflict(&j.Op) != "" {
 		return false
 	}
 	g := given.Index.Groups[occ.Group]

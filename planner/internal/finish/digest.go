@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"hash"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // digest identifies the effect of a plan, without its explanations. An approval names the digest, and is stale if the
@@ -58,6 +60,9 @@ func withoutPlacement(p *plan.Plan) *plan.Plan {
 			counted[op.Instance], op.Reason = true, state.Reason{}
 		}
 		op.ID, op.From, op.To, op.After = "", "", "", nil
+		if op.KeptAssignment = nil; op.Assignment != nil {
+			op.Assignment = &hardware.Assignment{Needs: op.Assignment.Needs}
+		}
 		if op.Build != nil {
 			in := *op.Build
 			in.Host, in.Generation, in.VirtType, in.Arch, in.Machine, in.CPU = "", 0, "", "", "", ""
@@ -133,6 +138,7 @@ func (w *hasher) operation(op *state.Operation) {
 		w.text("overrules")
 	}
 	w.setup(op.Setup)
+	w.assignments(op)
 	if op.Snapshot != nil {
 		w.text(string(op.Snapshot.Address))
 	}
@@ -158,6 +164,14 @@ func (w *hasher) operation(op *state.Operation) {
 	}
 	w.count(1)
 	w.instance(op.Build)
+}
+
+// assignments writes nothing for an operation without any, so that older plans keep their digests.
+func (w *hasher) assignments(op *state.Operation) {
+	if op.Assignment != nil || op.KeptAssignment != nil {
+		data, _ := json.Marshal([]*hardware.Assignment{op.Assignment, op.KeptAssignment}) // Plain data can't fail.
+		w.text(string(data))
+	}
 }
 
 func (w *hasher) size(s state.Size) {

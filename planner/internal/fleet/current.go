@@ -59,6 +59,9 @@ func newCandidate(given *input.Given, h *Host, aggregates []*spec.Aggregate, use
 	for i := range inv.Pools {
 		p.Pools = append(p.Pools, newCandidatePool(given, h, inv.Pools[i].Path, p.Limits.Ratios.Disk, used))
 	}
+	if offer := state.OfferOf(given.Desired, h.Address(), inv); offer != nil {
+		p.SetHardware(offer, given.State.HoldingsOn(h.Address()))
+	}
 	if h.Spec != nil {
 		p.Mappings, p.Labels = h.Spec.BridgeMappings, h.Spec.Labels
 	} else {

@@ -5,11 +5,13 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // Resize is the new size of an instance whose flavor changed.
 type Resize struct {
 	Size, Spare state.Size
+	Needs       *hardware.Needs
 	Diffs       []plan.AttributeChange
 }
 
@@ -23,7 +25,8 @@ func (z *Resize) Occupant(o placement.Occupant) placement.Occupant {
 // FlavorSize returns the size that its flavor gives an existing instance. If the flavor sets no disk size, the root
 // disk keeps its own.
 func FlavorSize(given *input.Given, inst *Instance) state.Size {
-	size := given.SizeOf(inst.Want)
+	needs, _ := given.NeedsOf(inst.Want, inst.Have) // guard.CheckNeeds reports a mistake.
+	size := given.SizeOf(inst.Want).WithNeeds(needs)
 	if given.Index.Flavors[inst.Want.Flavor].Disk == 0 || isRootBorrowed(inst.Have, size.DiskMiB) ||
 		inst.Have.IsVolumeBacked() || inst.Want.BootVolume() != "" {
 		size.DiskMiB = inst.Have.Nominal().DiskMiB
@@ -72,8 +75,9 @@ func ApplyResize(given *input.Given, f *placement.Fleet, op *state.Operation) bo
 	}
 	inst := &Instance{Have: have, Resize: &Resize{Size: op.Size}}
 	here, o := at[len(at)-1], given.Occupant(have)
-	fits := ResizeShortfall(f, inst, here) == nil
+	fits := ResizeShortfall(f, inst, here) == nil && f.Hosts[here].Conflict(op) == ""
 	f.Remove(here, o)
 	f.Put(here, inst.Resize.Occupant(o))
+	f.Fix(here, op.Instance, op.Assignment)
 	return fits
 }

@@ -32,7 +32,8 @@ func CheckCreatable(given *input.Given, out *draft.Draft, in *spec.Instance) boo
 			Summary: fmt.Sprintf("%s has no flavor or no image", in.Address)})
 		return false
 	}
-	return checkBootable(given, out, in) && CheckFlavor(given, out, in)
+	_, ok := CheckNeeds(given, out, in, nil)
+	return ok && checkBootable(given, out, in) && CheckFlavor(given, out, in)
 }
 
 // checkBootable reports whether a new instance has something to boot, and a disk to install it on.

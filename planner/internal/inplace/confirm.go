@@ -108,7 +108,7 @@ func (u *Updater) revertResize(inst *fleet.Instance, reason state.Reason) {
 	j := u.draft.Act(inst, state.Revert, plan.ActRevert, reason)
 	j.Change.Interrupts = inst.Domain.Power == observed.PowerRunning
 	before := inst.Have.BeforeResize()
-	j.Change.Attributes = diffSizes(inst.Have.Nominal(), before.Nominal(), inst.Have.Flavor, before.Flavor)
+	j.Change.Attributes = diffSizes(inst.Have, before.Nominal(), before.Assignment.Asked(), before.Flavor)
 	j.Change.Details = []string{fmt.Sprintf("its disks are again as on %s; what they hold now goes to the trash for %s",
 		phrase.Time(inst.Have.Kept.At), phrase.Duration(inst.Have.TrashRetention))}
 	if inst.Have.IsVolumeBacked() {

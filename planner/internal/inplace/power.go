@@ -206,7 +206,8 @@ func (u *Updater) pauseOrSuspend(
 	case goal:
 		return
 	case observed.PowerRunning:
-		if guard.RefuseLocked(u.draft, inst, inst.Want.Locked, string(shown)) {
+		if guard.RefuseLocked(u.draft, inst, inst.Want.Locked, string(shown)) ||
+			guard.RefuseSuspend(u.draft, inst.Want, inst.Have.Assignment.Asked()) {
 			return
 		}
 		u.draft.Act(inst, action, shown, draft.StateReason(inst.Want.State))

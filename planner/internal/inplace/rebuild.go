@@ -99,7 +99,8 @@ func (u *Updater) rebuiltInstance(inst *fleet.Instance) (*state.Instance, bool) 
 			Summary: fmt.Sprintf("%s can't be rebuilt: %s is not in the spec", inst.Address(), want.Image)})
 		return nil, false
 	}
-	if u.given.Index.Flavors[want.Flavor] != nil && !guard.CheckFlavor(u.given, u.draft, &want) {
+	if u.given.Index.Flavors[want.Flavor] != nil && !guard.CheckFlavor(u.given, u.draft, &want) ||
+		u.refuseOtherHardware(inst, &want) {
 		return nil, false
 	}
 	host, hardware := u.future.Hosts[inst.Host.Ordinal], compat.HardwareOf(b.PropertiesWith(image), want.NICs)

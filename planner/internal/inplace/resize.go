@@ -11,9 +11,11 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/schedule"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // noteResize sets Resize if the size of an instance differs from its flavor and may be changed. The resize is planned
@@ -26,6 +28,7 @@ func (u *Updater) noteResize(inst *fleet.Instance) {
 		return
 	}
 	z := &fleet.Resize{Diffs: diffs}
+	z.Needs, _ = u.given.NeedsOf(inst.Want, inst.Have)
 	want, have := fleet.FlavorSize(u.given, inst), inst.Have.Nominal()
 	if smaller := shrinkingDisks(have, want); smaller != "" {
 		u.draft.Fail(plan.Message{Code: plan.CodeSmallerDisk, Address: inst.Address(), Source: inst.Source(),
@@ -48,7 +51,7 @@ func (u *Updater) noteResize(inst *fleet.Instance) {
 	if inst.Want.KeepsOld() { // The old size stays reserved, so that a revert always fits.
 		z.Size.KeptMiB = inst.Have.Size.DiskMiB + inst.Have.Size.EphemeralMiB + inst.Have.Size.SwapMiB
 	} else {
-		z.Size.VCPUs, z.Size.MemoryMiB = want.VCPUs, want.MemoryMiB
+		z.Size = z.Size.WithComputeOf(want)
 	}
 	z.Spare = z.Size.Minus(want)
 	inst.Resize = z
@@ -88,6 +91,8 @@ func shrinkingDisks(have, want state.Size) string {
 // PlanResize plans the noted resize on the host with ordinal at, and reserves the new size in the future fleet.
 func (u *Updater) PlanResize(inst *fleet.Instance, at int) {
 	o := u.given.Occupant(inst.Have)
+	o.Demand = schedule.Demand(inst)
+	u.future.Reserve(at, inst.Address(), inst.Resize.Needs)
 	u.future.Remove(at, o)
 	u.future.Put(at, inst.Resize.Occupant(o))
 	j := u.draft.Act(inst, state.Resize, plan.ActUpdate,
@@ -127,6 +132,7 @@ const memoryBlockMiB = 128
 func (u *Updater) canResizeHot(inst *fleet.Instance) bool {
 	have, want, d := inst.Have.Nominal(), fleet.FlavorSize(u.given, inst), inst.Domain
 	if d == nil || d.Power != observed.PowerRunning || inst.Want.KeepsOld() || u.hotResizeFailed(inst) ||
+		inst.Have.Assignment != nil || inst.Resize.Needs != nil ||
 		slices.ContainsFunc(u.draft.JobsOf(inst.Address()), (*draft.Job).MayBoot) {
 		return false
 	}
@@ -157,11 +163,16 @@ func (u *Updater) sizeChanges(inst *fleet.Instance) []plan.AttributeChange {
 	if u.given.Index.Flavors[inst.Want.Flavor] == nil || inst.Want.Ignores("flavor") {
 		return nil
 	}
-	return diffSizes(inst.Have.Nominal(), fleet.FlavorSize(u.given, inst), inst.Have.Flavor, inst.Want.Flavor)
+	needs, ok := guard.CheckNeeds(u.given, u.draft, inst.Want, inst.Have)
+	if !ok {
+		return nil
+	}
+	return diffSizes(inst.Have, fleet.FlavorSize(u.given, inst), needs, inst.Want.Flavor)
 }
 
-// diffSizes lists the differences between two sizes, preceded by the flavor if that differs too.
-func diffSizes(have, want state.Size, was, now spec.Address) []plan.AttributeChange {
+// diffSizes lists the differences between an instance and a size, preceded by the flavor if that differs too.
+func diffSizes(in *state.Instance, want state.Size, needs *hardware.Needs, now spec.Address) []plan.AttributeChange {
+	have, was := in.Nominal(), in.Flavor
 	var diffs []plan.AttributeChange
 	if have.VCPUs != want.VCPUs {
 		diffs = append(diffs, plan.AttributeChange{
@@ -178,6 +189,7 @@ func diffSizes(have, want state.Size, was, now spec.Address) []plan.AttributeCha
 	add("disk", have.DiskMiB, want.DiskMiB)
 	add("ephemeral", have.EphemeralMiB, want.EphemeralMiB)
 	add("swap", have.SwapMiB, want.SwapMiB)
+	diffs = append(diffs, hardwareChanges(in.Assignment.Asked(), needs)...)
 	if len(diffs) > 0 && was != now {
 		diffs = append([]plan.AttributeChange{{Name: "flavor", Old: was.Short(), New: now.Short()}}, diffs...)
 	}

@@ -80,7 +80,9 @@ func (u *Updater) RestoreState(inst *fleet.Instance) {
 	case spec.Paused:
 		u.draft.Act(inst, state.Pause, plan.ActPause, draft.StateReason(spec.Paused))
 	case spec.Suspended:
-		u.draft.Act(inst, state.Suspend, plan.ActSuspend, draft.StateReason(spec.Suspended))
+		if !guard.RefuseSuspend(u.draft, inst.Want, inst.Have.Assignment.Asked()) {
+			u.draft.Act(inst, state.Suspend, plan.ActSuspend, draft.StateReason(spec.Suspended))
+		}
 	case spec.Rescued:
 		u.rescueEvacuated(inst)
 	case spec.Running, "":

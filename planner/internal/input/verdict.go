@@ -14,5 +14,8 @@ func (g *Given) VerdictOn(in *state.Instance) observed.Verdict {
 	if len(v.Obstacles) == 0 && in.Found != nil {
 		v.Obstacles = in.Found.Obstacles
 	}
+	if o := in.DeviceObstacle(); o != nil {
+		v.Obstacles = append(state.Obstacles{*o}, v.Obstacles...)
+	}
 	return v
 }

@@ -41,6 +41,7 @@ type move struct {
 	guest    *guest
 	from, to int
 	reason   state.Reason
+	refix    func() // see placement.Fleet.Unfix
 }
 
 // Run plans the rebalance or the roll that the options ask for.
@@ -79,14 +80,16 @@ func (b *board) refuse(code, summary string, detail ...string) {
 
 // move tries a move.
 func (b *board) move(g *guest, to int, reason state.Reason) {
-	b.moves = append(b.moves, move{g, g.host, to, reason})
+	from := g.host
 	b.future.Discard(g.host, g.Have.Pool, b.leftBehindMiB(g))
 	b.shift(g, to)
+	b.moves = append(b.moves, move{g, from, to, reason, b.future.Unfix(from, g.Address())})
 }
 
 // undo takes back all moves but the first n.
 func (b *board) undo(n int) {
 	for _, m := range slices.Backward(b.moves[n:]) {
+		m.refix()
 		b.shift(m.guest, m.from)
 		b.future.Discard(m.from, m.guest.Have.Pool, -b.leftBehindMiB(m.guest))
 	}

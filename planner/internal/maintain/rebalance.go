@@ -102,7 +102,7 @@ func (r *balancer) sizeOf(g *guest) amounts {
 	if r.By == spec.ByLoad {
 		return r.loadOf(g.Have.UUID)
 	}
-	return amounts{float64(g.Have.Size.MemoryMiB), float64(g.Have.Size.VCPUs)}
+	return amounts{float64(g.Have.Size.OrdinaryMiB()), float64(g.Have.Size.SharedVCPUs())}
 }
 
 func (r *balancer) share(i, resource int) float64 {

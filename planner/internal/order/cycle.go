@@ -37,7 +37,7 @@ func (s *simulation) chooseHopHost(j *draft.Job) int {
 		return -1
 	}
 	q := s.picker.MoveRequest(&fleet.Instance{Have: in, Want: want})
-	q.Host, q.Zone = "", ""
+	q.Host, q.Zone, q.Demand = "", "", j.Occupant.Demand
 	q.LargeQueues = j.Op.Kind == state.Live && s.picker.HasLargeQueues(j.Op.From)
 	q.Tried = append(q.Tried, j.Op.From, j.Op.To)
 	s.current.Remove(j.From, j.Occupant)
@@ -81,6 +81,7 @@ func (s *simulation) splitMigration(j *draft.Job, via int) {
 		},
 		From: j.From, To: via, Occupant: j.Occupant, After: j.After, Change: j.Change,
 	}
+	s.assignHop(first)
 	s.markTight(via)
 	if claim := s.draft.Claims[s.hosts.All[via]]; claim != nil {
 		first.After = append(first.After, claim)

@@ -12,19 +12,20 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Jobs sets the After of every job and sorts the draft's jobs topologically. It may add hops, and marks the jobs that
-// have no legal order as Dropped.
+// Jobs sets the hardware and the After of every job, and sorts the draft's jobs topologically. It may add hops, and
+// marks the jobs that have no legal order as Dropped.
 func Jobs(given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, out *draft.Draft) {
 	chainPerInstance(out)
 	startAfterGroupMoves(given, out)
 	applyDependsOn(given, out)
 	waitForRoom(out)
 	s := &simulation{given: given, hosts: hosts, picker: picker, draft: out, tight: map[int]*tightHost{}}
+	s.assignHardware()
 	if slices.ContainsFunc(out.Jobs, func(j *draft.Job) bool { return j.From >= 0 }) {
 		s.findTightHosts()
 	}
 	s.findFullPools()
-	if len(s.tight) > 0 || len(s.full) > 0 {
+	if len(s.tight) > 0 || len(s.full) > 0 || len(s.unassigned) > 0 {
 		s.run()
 	}
 	resizeAfterMoves(given, hosts, out)

@@ -29,6 +29,8 @@ type simulation struct {
 	secondLeg map[*draft.Job]*draft.Job
 	// departed holds all departures so far, in order. A host that a hop makes tight later needs its share of them.
 	departed []*draft.Job
+	// unassigned holds the jobs for which assignHardware found nothing.
+	unassigned []*draft.Job
 }
 
 // tightHost is a host whose arrivals do not all fit before its departures.
@@ -59,7 +61,7 @@ func (s *simulation) findTightHosts() {
 				continue
 			}
 			if draft.Fits(s.given, trial, at, j) {
-				trial.Put(at, j.Occupant)
+				j.Arrive(trial)
 			} else {
 				s.tight[at] = &tightHost{}
 			}
@@ -144,7 +146,7 @@ func (s *simulation) isReady(j *draft.Job) bool {
 
 // tryJob carries out a job if it can start now, and reports whether it did.
 func (s *simulation) tryJob(j *draft.Job) bool {
-	if !s.isReady(j) {
+	if !s.isReady(j) || slices.Contains(s.unassigned, j) {
 		return false
 	}
 	if at := arrivalHost(j); at >= 0 {
@@ -161,7 +163,7 @@ func (s *simulation) tryJob(j *draft.Job) bool {
 				}
 			}
 		}
-		s.current.Put(at, j.Occupant)
+		j.Arrive(s.current)
 	}
 	if j.From >= 0 {
 		if j.Vacates() {

@@ -137,7 +137,9 @@ func isResizeObsolete(given *input.Given, op *state.Operation, want *spec.Instan
 		given.Index.Flavors[want.Flavor] == nil {
 		return true
 	}
-	return fleet.FlavorSize(given, &fleet.Instance{Have: have, Want: want}) != op.Size.Minus(op.Spare)
+	needs, _ := given.NeedsOf(want, have)
+	return !needs.Equal(op.Assignment.Asked()) ||
+		fleet.FlavorSize(given, &fleet.Instance{Have: have, Want: want}) != op.Size.Minus(op.Spare)
 }
 
 // isVolumeOperationObsolete reports whether a pending operation on a volume no longer serves the spec.

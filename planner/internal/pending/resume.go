@@ -113,11 +113,11 @@ func applyOutcome(given *input.Given, future *placement.Fleet, out *draft.Draft,
 	switch j.Op.Action {
 	case state.Create:
 		if pending && !recorded && j.To >= 0 {
-			future.Put(j.To, j.Occupant)
+			j.Arrive(future)
 		}
 	case state.Migrate:
 		if pending && j.To >= 0 {
-			future.Put(j.To, j.Occupant)
+			j.Arrive(future)
 		}
 		if j.From >= 0 {
 			future.Remove(j.From, j.Occupant)

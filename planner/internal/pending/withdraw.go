@@ -77,6 +77,9 @@ func markInfeasible(given *input.Given, hosts *fleet.Hosts, open []*state.Operat
 		}
 		j := &draft.Job{Op: *op, From: hosts.Ordinal(op.From), To: hosts.Ordinal(op.To)}
 		setOccupant(given, j)
+		if op.Phase == state.Pending && j.To >= 0 { // The second leg of a hop removes it before the first arrives.
+			f.Fix(j.To, op.Instance, op.Holds())
+		}
 		leaves := op.Action == state.Migrate || j.Vacates()
 		_, recorded := given.State.Instances.Get(string(op.Instance))
 		switch {
@@ -102,7 +105,7 @@ func markInfeasible(given *input.Given, hosts *fleet.Hosts, open []*state.Operat
 			withdrawn[j.Op.ID], found = true, true
 			continue
 		}
-		f.Put(j.To, j.Occupant)
+		j.Arrive(f)
 	}
 	return found
 }

@@ -41,8 +41,15 @@ func (r *relocator) migrationKind(inst *fleet.Instance) (kind state.Kind, stuck 
 		if inst.MoveAsk != nil && inst.MoveAsk.Cold {
 			break
 		}
+		code := plan.CodeAdopted
+		if inst.Have.DeviceObstacle() != nil {
+			_, overruled := r.given.Overruled[inst.Address()]
+			if code = plan.CodeHardware; power == observed.PowerRunning && (overruled || inst.Resize != nil) {
+				break // A resize interrupts it anyway, and a tenant's device must not keep a host from being emptied.
+			}
+		}
 		if o := obstacles.To(state.CanMoveLive); o != nil {
-			return "", state.Reason{Code: plan.CodeAdopted,
+			return "", state.Reason{Code: code,
 				Message: o.String() + "; it moves while it is stopped, or with `novaplan migrate -cold`"}
 		}
 		return state.Live, stuck
@@ -111,6 +118,7 @@ func (r *relocator) tryMove(inst *fleet.Instance) (*move, *plan.Unplaced) {
 // occupant returns the resources that an instance frees on its host if it migrates. Volumes on a dead host stay there.
 func (r *relocator) occupant(inst *fleet.Instance) placement.Occupant {
 	o := r.given.Occupant(inst.Have)
+	o.Demand = schedule.Demand(inst)
 	if carried := r.picker.Carried(inst); len(carried) > 0 {
 		o.Luggage = &placement.CarriedVolumes{Volumes: carried}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/schedule"
 	"github.com/novaplan/novaplan/planner/plan"
 )
 
@@ -75,6 +76,9 @@ func (r *relocator) resizeObstacle(inst *fleet.Instance, at int) string {
 	if s := fleet.ResizeShortfall(r.future, inst, at); s != nil {
 		return s.Error()
 	}
+	if lack := r.future.Hosts[at].ResizeLack(inst.Address(), inst.Resize.Needs); lack != "" {
+		return lack
+	}
 	q := r.picker.Request(inst.Want)
 	q.Filtered = false // A resize leaves its filters as they are.
 	if objection := r.given.Scheduler.Objection(r.future, q, at); objection != "" || !r.given.Spec.Scheduler.HasOwn() {
@@ -82,6 +86,7 @@ func (r *relocator) resizeObstacle(inst *fleet.Instance, at int) string {
 	}
 	// The spec's own filters judge the host as it would be without the instance, as they do for a new one.
 	occupant := r.given.Occupant(inst.Have)
+	occupant.Demand = schedule.Demand(inst)
 	r.future.Remove(at, occupant)
 	defer r.future.Put(at, occupant)
 	q.Size = inst.Resize.Size

@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -30,6 +31,7 @@ type Picker struct {
 	budget       *placement.Budget
 	decisions    map[spec.Address]*state.Decision
 	decisionWork int
+	hasDevices   bool
 }
 
 // NewPicker returns a picker that follows every later change of future and volumes.
@@ -39,6 +41,7 @@ func NewPicker(given *input.Given, hosts *fleet.Hosts, future *placement.Fleet, 
 		given: given, hosts: hosts, future: future, volumes: volumes,
 		templates: map[requestKey]*placement.Request{}, machines: map[placement.Built]*placement.Built{},
 		budget: placement.NewBudget(planWork), decisions: map[spec.Address]*state.Decision{},
+		hasDevices: slices.ContainsFunc(hosts.All, offersDevices),
 	}
 }
 
@@ -94,7 +97,7 @@ func (pk *Picker) NextHost(op *state.Operation) (spec.Address, *placement.Placem
 		return "", &placement.Placement{}
 	}
 	q := pk.Request(want)
-	q.Size = op.Size
+	q.Size, q.Demand = op.Size, demandOf(op)
 	have, recorded := pk.given.State.Instances.Get(string(op.Instance))
 	if recorded {
 		q.Pool, q.Filtered = have.Pool, port.IsFiltered(have) || port.WantsFilters(pk.given, want, have)

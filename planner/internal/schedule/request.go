@@ -38,6 +38,9 @@ func (pk *Picker) Request(in *spec.Instance) *placement.Request {
 		properties := propertiesOf(proto.Image)
 		proto.SPICE, proto.Hardware = pk.given.State.WantsSPICE(in.Display, properties),
 			compat.HardwareOf(properties, nil)
+		needs, _ := pk.given.NeedsOf(in, nil) // guard.CheckNeeds reports a mistake.
+		proto.Size, proto.Demand = proto.Size.WithNeeds(needs), placement.NewDemand(needs, nil, nil)
+		proto.SparesDevices = pk.hasDevices
 		pk.templates[key] = proto
 	}
 	r := *proto
@@ -102,8 +105,9 @@ func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 	if d := inst.Domain; d != nil && d.Power.Active() && (inst.MoveAsk == nil || !inst.MoveAsk.Cold) {
 		q.LargeQueues = pk.HasLargeQueues(inst.Have.Host)
 	}
-	if inst.Resize != nil { // It will be resized on the new host.
+	if q.Demand = Demand(inst); inst.Resize != nil { // It will be resized on the new host.
 		q.Size = q.Size.Union(inst.Resize.Size)
+		q.Demand = placement.NewDemand(inst.Have.Assignment.Asked(), keptLive(inst), inst.Resize.Needs)
 	}
 	if inst.MoveAsk != nil { // A requested migration must leave the current host.
 		q.Host, q.Tried = cmp.Or(inst.MoveAsk.Host, q.Host), []spec.Address{inst.Have.Host}

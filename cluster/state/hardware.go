@@ -1,0 +1,220 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hardware"
+)
+
+// The planner decides which CPUs, huge pages and PCI devices a guest gets. The record only sees to it that no operation
+// starts while another guest holds them.
+
+// Holding is the hardware that one instance keeps from the others on a host.
+type Holding struct {
+	Instance   spec.Address
+	Assignment *hardware.Assignment
+}
+
+// HoldingsOn returns what is held on a host, also by running operations and for reverts.
+func (st State) HoldingsOn(host spec.Address) (all []Holding) {
+	for _, a := range st.Residents(host) {
+		in, ok := st.Instances.Get(string(a))
+		if !ok {
+			continue
+		}
+		var held *hardware.Assignment
+		if in.Host == host {
+			held = hardware.Union(in.Assignment, in.KeptAssignment())
+		}
+		if op := st.Busy(a); op != nil && (op.Action == Resize || op.Action == Migrate && op.To == host) {
+			held = hardware.Union(held, op.Holds())
+		}
+		if held != nil {
+			all = append(all, Holding{a, held})
+		}
+	}
+	return all
+}
+
+// KeptAssignment returns the hardware that the instance holds on its host for the revert of a resize, or nil.
+func (in *Instance) KeptAssignment() *hardware.Assignment {
+	if in.Kept == nil {
+		return nil
+	}
+	return in.Kept.Assignment
+}
+
+// Holds returns all hardware that the operation takes, or nil.
+func (o *Operation) Holds() *hardware.Assignment {
+	return hardware.Union(o.Assignment, o.KeptAssignment)
+}
+
+// OfferOf returns the hardware that a host has for guests, or nil if its topology is unknown.
+func OfferOf(desired *Desired, host spec.Address, inv *Inventory) *hardware.Offer {
+	if inv == nil || inv.Topology == nil || desired.host(host) == nil {
+		return nil
+	}
+	return hardware.NewOffer(inv.Topology, desired.host(host).Hardware)
+}
+
+// NeedsOf returns the hardware that a block asks for, given the properties of its image.
+func (d *Desired) NeedsOf(want *spec.Instance, inherited map[string]string) (*hardware.Needs, error) {
+	f := d.Index.Flavors[want.Flavor]
+	if f == nil {
+		return nil, nil
+	}
+	return hardware.Parse(f.VCPUs, int64(f.RAM), f.ExtraSpecs, spec.MergeProperties(inherited, want.Properties),
+		d.Spec.Scheduler.PCIAliases)
+}
+
+// hasFlavorOf reports whether an instance has the size and the hardware of its block's flavor.
+func (t *transition) hasFlavorOf(in *Instance, want *spec.Instance) bool {
+	if f := t.Desired.Index.Flavors[want.Flavor]; f == nil || !in.IsSizeOf(in.Nominal(), f) {
+		return false
+	}
+	if t.Level < LevelTeams {
+		return true
+	}
+	needs, err := t.Desired.NeedsOf(want, in.InheritedProperties(t.Desired.Index.Images[in.Image]))
+	return err == nil && needs.Equal(in.Assignment.Asked())
+}
+
+// largestSmallPage is the largest base page of any architecture, in KiB.
+const largestSmallPage = 64
+
+// WithNeeds returns the size with the parts that an assignment provides. Memory that may get pages of any size counts
+// as ordinary memory, so that a size is the same on every host.
+func (s Size) WithNeeds(n *hardware.Needs) Size {
+	s.PinnedVCPUs, s.HugeMiB = n.PinnedVCPUs(), 0
+	if n != nil && (n.PageSize == hardware.PagesLarge || n.PageSize > largestSmallPage) {
+		for _, c := range n.Cells {
+			s.HugeMiB += c.MemoryMiB
+		}
+	}
+	return s
+}
+
+// SharedVCPUs returns the vCPUs that count against a host's shared CPUs, which is Nova's VCPU.
+func (s Size) SharedVCPUs() int { return s.VCPUs - s.PinnedVCPUs }
+
+// OrdinaryMiB returns the memory that counts against a host's memory outside huge pages.
+func (s Size) OrdinaryMiB() int64 { return s.MemoryMiB - s.HugeMiB }
+
+// WithComputeOf returns the size with the vCPUs and the memory of another.
+func (s Size) WithComputeOf(o Size) Size {
+	s.VCPUs, s.PinnedVCPUs, s.MemoryMiB, s.HugeMiB = o.VCPUs, o.PinnedVCPUs, o.MemoryMiB, o.HugeMiB
+	return s
+}
+
+// deriveAssignedSizes completes the sizes of an instance that was read from a host.
+func (in *Instance) deriveAssignedSizes() {
+	if in.Assignment == nil && in.KeptAssignment() == nil {
+		return
+	}
+	nominal := in.Nominal().WithNeeds(in.Assignment.Asked())
+	whole := nominal
+	if in.Kept != nil {
+		in.Kept = new(*in.Kept)
+		in.Kept.Size = in.Kept.Size.WithNeeds(in.Kept.Assignment.Asked())
+		whole = whole.Union(in.Kept.Size)
+	}
+	in.Size, in.Spare = in.Size.WithComputeOf(whole), in.Spare.WithComputeOf(whole.Minus(nominal))
+}
+
+// assign sets the assignments of a copy of an instance.
+func (in *Instance) assign(own, kept *hardware.Assignment) {
+	if in.Assignment = own; in.Kept != nil && in.Kept.Assignment != kept {
+		in.Kept = new(*in.Kept)
+		in.Kept.Assignment = kept
+	}
+}
+
+// keepAssignments gives an instance that an operation reports the recorded assignments.
+func (in *Instance) keepAssignments(recorded *Instance) {
+	if recorded.Kept == nil {
+		in.assign(recorded.Assignment, recorded.Assignment)
+	} else {
+		in.assign(recorded.Assignment, recorded.Kept.Assignment)
+	}
+}
+
+// checkHardware checks that a host offers what an operation takes, and that no other guest holds it.
+func (t *transition) checkHardware(op *Operation, h *Host) *Refusal {
+	if !t.assignsWhatIsNeeded(op) {
+		return refuse(WrongPhase, "%s needs other hardware than %s assigns to it", op.Instance, op.ID)
+	}
+	if op.Holds() == nil {
+		return nil
+	}
+	offer := OfferOf(t.Desired, h.Address, &h.Inventory)
+	if offer == nil {
+		return refuse(NoCapacity, "the topology of %s is unknown", h.Address)
+	}
+	var taken []*hardware.Assignment
+	for _, other := range t.HoldingsOn(h.Address) {
+		if other.Instance != op.Instance {
+			taken = append(taken, other.Assignment)
+		}
+	}
+	if why := op.Conflict(offer, taken); why != "" {
+		return refuse(NoCapacity, "%s: %s", h.Address, why)
+	}
+	return nil
+}
+
+// Conflict returns why the operation can't have its hardware beside that of other guests, or "".
+func (o *Operation) Conflict(offer *hardware.Offer, taken []*hardware.Assignment) string {
+	return cmp.Or(hardware.Conflict(offer, taken, o.Assignment), hardware.Conflict(offer, taken, o.KeptAssignment))
+}
+
+// assignsWhatIsNeeded reports whether an operation leaves the needs of a guest as they are. Only a resize changes them.
+func (t *transition) assignsWhatIsNeeded(op *Operation) bool {
+	in, ok := t.Instances.Get(string(op.Instance))
+	if !ok || op.Action == Resize {
+		return true
+	}
+	return in.Assignment.Asked().Equal(op.Assignment.Asked()) &&
+		(in.Kept == nil || in.KeptAssignment().Asked().Equal(op.KeptAssignment.Asked()))
+}
+
+// withdrawAssignedResizes withdraws the resizes that were to follow an operation on the host that it has given up.
+func (t *transition) withdrawAssignedResizes(moved *Operation) {
+	for op := range t.Open() {
+		if op.Action == Resize && op.Instance == moved.Instance && op.Assignment != nil {
+			t.withdrawOperation(op.ID, fmt.Sprintf("its hardware was chosen on %s; apply again", moved.To))
+		}
+	}
+}
+
+// DeviceObstacle returns the obstacle that PCI devices are to a live move, or nil if the instance has none.
+func (in *Instance) DeviceObstacle() *Obstacle {
+	if !in.Assignment.Asked().HasDevices() {
+		return nil
+	}
+	return &Obstacle{Prevents: CanMoveLive,
+		Why: fmt.Sprintf("a PCI device of its host (%s) is passed through to it", in.Assignment.Needs.PCI[0].Alias)}
+}
+
+// assignsHardware reports whether a spec or operations have a part in the assignment of hardware.
+func assignsHardware(s *spec.Spec, ops []Operation) bool {
+	for i := range ops {
+		if ops[i].Holds() != nil {
+			return true
+		}
+	}
+	for i := range s.Hosts {
+		if h := &s.Hosts[i]; !h.Hardware.IsZero() || h.Capacity != nil && h.Capacity.Shape != (hardware.Shape{}) {
+			return true
+		}
+	}
+	for i := range s.Flavors {
+		f := &s.Flavors[i]
+		if needs, _ := hardware.Parse(f.VCPUs, int64(f.RAM), f.ExtraSpecs, nil, nil); needs != nil {
+			return true
+		}
+	}
+	_, weighs := s.Scheduler.Multipliers["pci"]
+	return weighs || len(s.Scheduler.PCIAliases) > 0
+}
