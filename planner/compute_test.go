@@ -230,6 +230,9 @@ func (w *testFleet) define(in *state.Instance, power Power) {
 	for _, n := range in.NICs {
 		d.MACs = append(d.MACs, n.MAC)
 	}
+	if block := w.st.Desired.Index.Hosts[in.Host]; block != nil {
+		d.CPUSet = block.Hardware.SharedSet
+	}
 	h := w.obs.Hosts[in.Host]
 	h.Domains = append(h.Domains, d)
 }

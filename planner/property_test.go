@@ -287,6 +287,7 @@ func (w *testFleet) end(r *rapid.T, id string) {
 
 // checkSafe checks that no host is overcommitted and no hard group policy is broken, except by the spec change itself.
 func (w *testFleet) checkSafe(r *rapid.T) {
+	w.checkHardware()
 	for a, used := range state.UsageOf(w.st) {
 		h, _ := w.st.Hosts.Get(string(a))
 		limits := state.Limits(w.st.Desired, a, &h.Inventory)

@@ -241,7 +241,7 @@ func (t *transition) recordInstanceChange(op *Operation) {
 	switch op.Action {
 	case Migrate:
 		in.Host = op.To
-		in.assign(op.Assignment, op.KeptAssignment)
+		in.SetAssignments(op.Assignment, op.KeptAssignment)
 		in.Generation++
 		t.recordAttachedVolumes(&in)
 		t.TakeOverAutostart(op, &in)

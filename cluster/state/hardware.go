@@ -65,8 +65,19 @@ func (d *Desired) NeedsOf(want *spec.Instance, inherited map[string]string) (*ha
 	if f == nil {
 		return nil, nil
 	}
-	return hardware.Parse(f.VCPUs, int64(f.RAM), f.ExtraSpecs, spec.MergeProperties(inherited, want.Properties),
-		d.Spec.Scheduler.PCIAliases)
+	return f.Needs(spec.MergeProperties(inherited, want.Properties), d.Spec.Scheduler.PCIAliases)
+}
+
+// NeedsOfExisting is NeedsOf with the image that an instance was built from. Properties alone give no hardware to one
+// that has none and keeps its size, because earlier versions ignored them.
+func (d *Desired) NeedsOfExisting(want *spec.Instance, have *Instance) (*hardware.Needs, error) {
+	if f := d.Index.Flavors[want.Flavor]; f != nil && have.Assignment == nil &&
+		f.VCPUs == have.Size.VCPUs-have.Spare.VCPUs && int64(f.RAM) == have.Size.MemoryMiB-have.Spare.MemoryMiB {
+		if needs, err := f.Needs(nil, d.Spec.Scheduler.PCIAliases); needs == nil && err == nil {
+			return nil, nil
+		}
+	}
+	return d.NeedsOf(want, have.InheritedProperties(d.Index.Images[have.Image]))
 }
 
 // hasFlavorOf reports whether an instance has the size and the hardware of its block's flavor.
@@ -77,7 +88,7 @@ func (t *transition) hasFlavorOf(in *Instance, want *spec.Instance) bool {
 	if t.Level < LevelTeams {
 		return true
 	}
-	needs, err := t.Desired.NeedsOf(want, in.InheritedProperties(t.Desired.Index.Images[in.Image]))
+	needs, err := t.Desired.NeedsOfExisting(want, in)
 	return err == nil && needs.Equal(in.Assignment.Asked())
 }
 
@@ -123,20 +134,12 @@ func (in *Instance) deriveAssignedSizes() {
 	in.Size, in.Spare = in.Size.WithComputeOf(whole), in.Spare.WithComputeOf(whole.Minus(nominal))
 }
 
-// assign sets the assignments of a copy of an instance.
-func (in *Instance) assign(own, kept *hardware.Assignment) {
-	if in.Assignment = own; in.Kept != nil && in.Kept.Assignment != kept {
-		in.Kept = new(*in.Kept)
-		in.Kept.Assignment = kept
-	}
-}
-
 // keepAssignments gives an instance that an operation reports the recorded assignments.
 func (in *Instance) keepAssignments(recorded *Instance) {
 	if recorded.Kept == nil {
-		in.assign(recorded.Assignment, recorded.Assignment)
+		in.SetAssignments(recorded.Assignment, recorded.Assignment)
 	} else {
-		in.assign(recorded.Assignment, recorded.Kept.Assignment)
+		in.SetAssignments(recorded.Assignment, recorded.Kept.Assignment)
 	}
 }
 
@@ -210,8 +213,7 @@ func assignsHardware(s *spec.Spec, ops []Operation) bool {
 		}
 	}
 	for i := range s.Flavors {
-		f := &s.Flavors[i]
-		if needs, _ := hardware.Parse(f.VCPUs, int64(f.RAM), f.ExtraSpecs, nil, nil); needs != nil {
+		if needs, _ := s.Flavors[i].Needs(nil, nil); needs != nil {
 			return true
 		}
 	}

@@ -23,11 +23,11 @@ func TestLimitsComeFromTheNearest(t *testing.T) {
 	inv := &Inventory{VCPUs: 4, MemoryMiB: 4096, Pools: []PoolInventory{{CapacityMiB: 600}, {CapacityMiB: 400}}}
 	d := NewDesired(s)
 	for host, want := range map[spec.Address]Effective{
-		h0:           {4, 4096, 1000, spec.Ratios{CPU: 8, RAM: 1.5, Disk: 1}, 4, 50},
-		h1:           {4, 4096, 1000, spec.Ratios{CPU: 4, RAM: 1, Disk: 1}, 2, 20},
-		h2:           {3, 3584, 900, spec.Ratios{CPU: 1, RAM: 1, Disk: 1}, 4, 20},
-		"host.h3":    {99, 4096, 1000, spec.Ratios{CPU: 8, RAM: 1.5, Disk: 1}, 4, 50},
-		"host.other": {4, 4096, 1000, spec.Ratios{CPU: 8, RAM: 1.5, Disk: 1}, 4, 50},
+		h0:           {4, 4096, 1000, spec.Ratios{CPU: 8, RAM: 1.5, Disk: 1}, 4, 50, false},
+		h1:           {4, 4096, 1000, spec.Ratios{CPU: 4, RAM: 1, Disk: 1}, 2, 20, false},
+		h2:           {3, 3584, 900, spec.Ratios{CPU: 1, RAM: 1, Disk: 1}, 4, 20, false},
+		"host.h3":    {99, 4096, 1000, spec.Ratios{CPU: 8, RAM: 1.5, Disk: 1}, 4, 50, false},
+		"host.other": {4, 4096, 1000, spec.Ratios{CPU: 8, RAM: 1.5, Disk: 1}, 4, 50, false},
 	} {
 		if got := Limits(d, host, inv); got != want {
 			t.Errorf("%s: got %+v, want %+v", host, got, want)

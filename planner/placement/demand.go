@@ -37,7 +37,7 @@ func NewDemand(needs *hardware.Needs, live *hardware.Assignment, other *hardware
 	}
 	d := &Demand{needs: needs, live: live, other: other, key: fmt.Sprintf("%#v %#v", needs, other)}
 	if live != nil {
-		d.key += fmt.Sprint(" live ", live.Threads)
+		d.key += " live"
 		for _, c := range live.Cells {
 			d.key += fmt.Sprint(" ", c.HugePageKiB)
 		}

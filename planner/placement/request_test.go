@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/filltest"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 func TestFactsCoverTheRequest(t *testing.T) {
@@ -18,6 +19,9 @@ func TestFactsCoverTheRequest(t *testing.T) {
 		r := Request{Instance: "instance.a"}
 		before := r.facts()
 		filltest.Fill(reflect.ValueOf(&r).Elem().FieldByIndex(f.Index).Addr().Interface())
+		if r.Demand != nil {
+			r.Demand = NewDemand(&hardware.Needs{}, nil, nil)
+		}
 		if r.facts() == before {
 			t.Errorf("Request.facts lacks %s: requests that differ in it would share cached answers", f.Name)
 		}

@@ -13,15 +13,16 @@ type Explanation struct {
 	HostName      string    `json:"host_name,omitempty"` // display name of Host
 	Since         string    `json:"since,omitempty"`     // the action that put it on Host, with its reason
 	Locked        string    `json:"locked,omitempty"`    // reason for the lock, if it is locked
-	Limits        []string  `json:"limits,omitempty"`    // what an adopted guest can't do, and why
+	Limits        []string  `json:"limits,omitempty"`    // what the guest can't do, and why
 	Change        *Change   `json:"change,omitempty"`    // planned change, if any
 	Unplaced      *Unplaced `json:"unplaced,omitempty"`
 	// Placement shows, for an instance that stays, where it would go if it were placed now.
 	Placement *Placement `json:"placement,omitempty"`
 	Messages  []Message  `json:"messages,omitempty"` // errors and warnings about it
 	// Names maps the addresses of hosts to their display names.
-	Names  map[string]string `json:"names"`
-	Placed *Placed           `json:"placed,omitempty"`
+	Names    map[string]string `json:"names"`
+	Placed   *Placed           `json:"placed,omitempty"`
+	Hardware *Hardware         `json:"hardware,omitempty"`
 }
 
 // Placed is how an instance came to its host.

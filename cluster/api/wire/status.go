@@ -172,6 +172,8 @@ type Instance struct {
 	Adopted    bool              `json:"adopted,omitempty"`  // novaplan didn't make it
 	Metadata   map[string]string `json:"metadata,omitempty"` // as in the spec
 
+	Hardware *Hardware `json:"hardware,omitempty"`
+
 	// GuestAddresses are the addresses that the guest is known to have, whereas Addresses are the assigned ones.
 	// Loopback and link-local addresses appear only if there are no others.
 	GuestAddresses []GuestAddress `json:"guest_addresses,omitempty"`

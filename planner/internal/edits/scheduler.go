@@ -21,6 +21,7 @@ func Scheduler(given *input.Given, out *draft.Draft) {
 		return
 	}
 	was, is := rulesOf(&given.Desired.Base.Spec.Scheduler), rulesOf(&given.Spec.Scheduler)
+	showHardware(given, out)
 	for _, r := range is {
 		if at := slices.IndexFunc(was, r.hasSameAddress); at >= 0 {
 			showRule(out, r.address, "edited", was[at].settings, r.settings)
@@ -44,12 +45,13 @@ type rule struct {
 var ruleSettings = []string{
 	"condition", "error_message", "value", "external", "external_timeout", "multiplier",
 	"make_room", "loss", "on_failure", "strategy", "by", "max_moves", "interval",
+	"cpu_dedicated_set", "cpu_shared_set", "reserved_huge_pages", "device_spec", "devices",
 }
 
 func (r rule) hasSameAddress(other rule) bool { return r.address == other.address }
 
 func rulesOf(s *spec.Scheduler) (rules []rule) {
-	rules = maintenanceRules(s)
+	rules = append(maintenanceRules(s), aliasRules(s)...)
 	for _, f := range s.OwnFilters {
 		rules = append(rules, rule{spec.NewAddress("filter", f.Name), map[string]string{
 			"condition": hcltext.Expr(f.Condition), "error_message": hcltext.Expr(f.Message),

@@ -1,6 +1,7 @@
 package inplace
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hardware"
@@ -50,7 +52,7 @@ func describeNeeds(n *hardware.Needs) string {
 
 // refuseOtherHardware refuses a rebuild from an image that asks for other hardware than the old one, as Nova does.
 func (u *Updater) refuseOtherHardware(inst *fleet.Instance, want *spec.Instance) bool {
-	before, _ := u.given.NeedsOf(want, inst.Have)
+	before, _ := u.given.Desired.NeedsOf(want, inst.Have.InheritedProperties(u.given.Index.Images[inst.Have.Image]))
 	after, ok := guard.CheckNeeds(u.given, u.draft, want, nil)
 	if !ok || before.Equal(after) {
 		return !ok
@@ -63,12 +65,57 @@ func (u *Updater) refuseOtherHardware(inst *fleet.Instance, want *spec.Instance)
 	return true
 }
 
+// isUnconfined reports whether a guest without cells may run on other CPUs than the shared ones of a partitioned host.
+func isUnconfined(in *state.Instance, d *observed.Domain, offer *hardware.Offer) bool {
+	return offer != nil && offer.Partitioned && d != nil && d.Power.Active() &&
+		(in.Assignment == nil || len(in.Assignment.Cells) == 0) && !in.Setup.PinsCPUs() &&
+		(len(offer.Shared) == 0 || !slices.Equal(d.CPUSet, offer.Shared))
+}
+
+// confine plans to keep an unpinned guest on the shared CPUs of its host. A lock doesn't prevent that.
+func (u *Updater) confine(inst *fleet.Instance) {
+	offer := u.future.Hosts[inst.Host.Ordinal].Offer()
+	if !isUnconfined(inst.Have, inst.Domain, offer) || len(offer.Shared) == 0 || inst.Have.Found != nil {
+		return
+	}
+	j := u.redefinition(inst, state.Reason{Code: plan.ReasonHardware, Message: "cpu_shared_set of " + inst.Host.Name()})
+	j.Change.Attributes = append(j.Change.Attributes,
+		plan.AttributeChange{Name: "cpus", Old: cmp.Or(inst.Domain.CPUSet.String(), "any"), New: offer.Shared.String()})
+	if len(j.Change.Details) == 0 {
+		j.Change.Details = []string{"no interruption"}
+	}
+}
+
+// warnUnconfined names the guests that the plan leaves free to run on the dedicated CPUs of a host.
+func (u *Updater) warnUnconfined(h *fleet.Host, offer *hardware.Offer) {
+	var names []string
+	for k := 0; h.Reachable && len(offer.Dedicated) > 0 && k < len(h.Observed.Domains); k++ {
+		d := &h.Observed.Domains[k]
+		in, ok := u.given.State.Instances.Get(string(d.Address))
+		if ok && in.UUID == d.UUID && isUnconfined(in, d, offer) && u.future.On(in.Address, h.Ordinal) &&
+			len(u.draft.JobsOf(in.Address)) == 0 &&
+			(len(d.CPUSet) == 0 || in.Found == nil && len(d.CPUSet.Intersect(offer.Dedicated)) > 0) {
+			names = append(names, string(in.Address))
+		}
+	}
+	advice := "The next apply of its stack confines a guest to cpu_shared_set. An adopted one needs `virsh vcpupin`."
+	if len(offer.Shared) == 0 {
+		advice = "The host has no cpu_shared_set. Give it one, or migrate these guests."
+	}
+	if slices.Sort(names); len(names) > 0 {
+		u.draft.Warn(plan.Message{Code: plan.CodeHardware, Address: h.Address(), Detail: []string{advice},
+			Summary: fmt.Sprintf("unpinned guests may run on the dedicated CPUs of %s: %s",
+				h.Name(), phrase.List(names, phrase.MaxNames))})
+	}
+}
+
 // WarnAboutHardware names the guests that stay on hardware which their host no longer offers, or which another has too.
 func (u *Updater) WarnAboutHardware() {
 	for at, h := range u.future.Hosts {
 		if h.Offer() == nil || u.given.IsTenant() {
 			continue
 		}
+		u.warnUnconfined(u.hosts.All[at], h.Offer())
 		var taken []*hardware.Assignment
 		for _, in := range u.given.InstancesOn(h.Address) {
 			resizes := func(j *draft.Job) bool { return j.Op.Action == state.Resize }

@@ -67,6 +67,7 @@ func (u *Updater) Update(inst *fleet.Instance) {
 		u.updateNICs(inst)
 	}
 	u.updateSetup(inst)
+	u.confine(inst)
 	u.volumes.DetachUnwanted(inst)
 }
 

@@ -48,7 +48,6 @@ type cache struct {
 	imageContents map[spec.Address]string
 	snapshotNames map[string][]string // instances, by the snapshot name that is requested for them
 	heads         map[string]uint64   // see state.State.Heads
-	needs         lastNeeds
 
 	targets, excluded refs.Selection
 	aliases           map[spec.Address][]spec.Address // the addresses that the proposal's moved blocks replace

@@ -48,6 +48,9 @@ func (t *explainText) writeHost() {
 	if t.e.Locked != "" {
 		t.line("  %s", lockText(t.e.Locked))
 	}
+	if t.e.Hardware != nil {
+		t.line("  has %s", t.e.Hardware.Summary)
+	}
 	for _, limit := range t.e.Limits {
 		t.line("  %s", limit)
 	}

@@ -24,6 +24,7 @@ func Explain(found *planner.Explanation, st state.State, desired *spec.Spec) *wi
 	}
 	e.HostName = e.Names[e.Host]
 	if in, ok := st.Instances.Get(string(found.Address)); ok {
+		e.Hardware = describeHardware(in.Assignment)
 		if p, ok := st.Placements.Get(in.UUID); ok {
 			e.Since, e.Placed = string(p.Action)+": "+p.Reason.Message, convert.FromPlaced(p)
 		}

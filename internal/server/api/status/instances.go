@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // describeInstances lists the instances of the spec in spec order, then those that only the record has.
@@ -42,7 +43,7 @@ func (v *fleetView) describeInstances() []wire.Instance {
 // describeShelved describes a shelved instance, which is on no host.
 func (v *fleetView) describeShelved(want *spec.Instance, s *state.Shelved) wire.Instance {
 	out := v.describeInstance(want, &s.Instance)
-	out.Host, out.HostName, out.Domain, out.State = "", "", "", string(spec.Shelved)
+	out.Host, out.HostName, out.Domain, out.State, out.Hardware = "", "", "", string(spec.Shelved), nil
 	if out.Note = "since " + s.At.UTC().Format("2006-01-02 15:04"); len(s.Images) > 0 {
 		out.Note += ", images in " + s.Pool.Dir()
 	}
@@ -66,7 +67,7 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 		return out
 	}
 	out.Address, out.Name, out.Flavor = string(have.Address), have.Name, string(have.Flavor)
-	out.Image, out.Adopted = string(have.Image), have.Found != nil
+	out.Image, out.Adopted, out.Hardware = string(have.Image), have.Found != nil, describeHardware(have.Assignment)
 	if len(have.Disks) > 0 {
 		out.BootVolume = string(have.BootVolume())
 	}
@@ -92,6 +93,24 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 		}
 		out.Note = fmt.Sprintf("resized from %s: confirm or revert; %ss %s %s",
 			have.Kept.Flavor.Short(), action, when, at.UTC().Format("2006-01-02 15:04"))
+	}
+	if o := have.DeviceObstacle(); o != nil && out.Note == "" && out.State != string(spec.Stopped) {
+		out.Note = o.String()
+	}
+	return out
+}
+
+// describeHardware converts an assignment, which may be nil.
+func describeHardware(a *hardware.Assignment) *wire.Hardware {
+	if a == nil {
+		return nil
+	}
+	out := &wire.Hardware{Summary: a.String(), CPUs: a.HeldCPUs(), HugeMiB: a.HugeMiB()}
+	for _, c := range a.Cells {
+		out.Cells = append(out.Cells, c.HostCell)
+	}
+	for _, d := range a.Devices {
+		out.Devices = append(out.Devices, d.Address)
 	}
 	return out
 }
