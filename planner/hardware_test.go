@@ -185,7 +185,7 @@ func TestHardwarePlans(t *testing.T) {
 		{"a rebuild keeps the hardware", 1, "small", "small", func(s *spec.Spec) {
 			s.Images = append(s.Images, spec.Image{Address: "image.j", Name: "j", Location: "/j", Format: "qcow2",
 				Properties: map[string]string{"hw_cpu_policy": "dedicated"}})
-			s.Instances[0].Image, s.Instances[0].OnImageChange = "image.j", "rebuild"
+			s.Instances[0].Image = "image.j"
 		}, "", "asks for other hardware"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

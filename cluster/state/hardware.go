@@ -213,7 +213,7 @@ func assignsHardware(s *spec.Spec, ops []Operation) bool {
 		}
 	}
 	for i := range s.Flavors {
-		if needs, _ := s.Flavors[i].Needs(nil, nil); needs != nil {
+		if s.Flavors[i].ShapesGuests() {
 			return true
 		}
 	}
