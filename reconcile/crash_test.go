@@ -59,6 +59,8 @@ var scenarios = []scenario{
 	}, 3},
 	{"cold with UEFI", false, func(l *lab) { l.uefi(); l.wantInstances(2); l.requireResizeConfirmation() },
 		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
+	{"cold with a TPM", true, func(l *lab) { l.tpm(); l.wantInstances(1) },
+		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 1},
 	{"terminate with UEFI", true, func(l *lab) { l.uefi(); l.wantInstances(2) }, func(l *lab) {
 		l.wantInstances(0)
 	}, 0},
@@ -374,7 +376,7 @@ func killAt(t *testing.T, s scenario, k int, check func(*lab)) bool {
 	bomb := newCrashPoint(k)
 	l.opts.Trace = bomb.trace
 	s.change(l)
-	firmware := l.firmware()
+	firmware, tpms := l.firmware(), l.tpms()
 	l.startController()
 	ids := l.approve()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -406,6 +408,7 @@ func killAt(t *testing.T, s scenario, k int, check func(*lab)) bool {
 	l.checkBootDisks()
 	l.checkFilters()
 	l.checkFirmwareKept(firmware)
+	l.checkTPMsKept(tpms)
 	if t.Failed() {
 		t.Logf("killed at %s\n%s", bomb.where, l.dump())
 	}

@@ -140,7 +140,8 @@ func (a fleetAdapter) CheckGain(ctx context.Context, host spec.Address) error {
 		in, _ := st.Instances.Get(string(address))
 		want := st.Desired.Index.Instances[address]
 		if op := st.Busy(address); op != nil && in != nil && want != nil && want.State != spec.Stopped &&
-			(op.Action == state.Migrate || !in.HasLocalData() || cmp.Or(want.OnHostLoss, spec.LossWait) != spec.LossWait) {
+			(op.Action == state.Migrate || !in.HasLocalData() && in.TPM().IsZero() ||
+				cmp.Or(want.OnHostLoss, spec.LossWait) != spec.LossWait) {
 			return nil
 		}
 	}

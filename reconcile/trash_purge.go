@@ -245,7 +245,38 @@ func (p *purge) deleteEntry(ctx context.Context, trash *state.Trash) error {
 			return err
 		}
 	}
+	p.deleteTPM(ctx, trash)
 	return errors.Join(spared, commit.One(ctx, p.c.rec, state.Command{Purge: done}))
+}
+
+// deleteTPM deletes the state of a terminated guest's TPM from every host that answers, since each that it has been on
+// has one.
+func (p *purge) deleteTPM(ctx context.Context, trash *state.Trash) {
+	version, seen, st := trash.Was.TPM().Version, p.c.LastObservation(), p.c.rec.State()
+	if version == "" || trash.ID != trash.UUID || seen == nil {
+		return
+	}
+	if now, ok := st.Trash.Get(trash.ID); !ok || !now.At.Equal(trash.At) || st.ComesBack()(now) != nil {
+		return
+	}
+	for _, address := range knownHosts(st) {
+		if o := seen.Hosts[address]; o == nil || !o.Reachable || !o.Claimed {
+			continue
+		}
+		var content []byte
+		h, err := p.c.openClaimedHost(ctx, st, address)
+		if err == nil {
+			content, err = h.ReadTPM(ctx, trash.UUID, version)
+		}
+		if err == nil && len(content) > 0 {
+			if _, err = h.GetDomain(ctx, trash.UUID); errors.Is(err, hypervisor.ErrNotFound) {
+				err = h.SwapTPM(ctx, trash.UUID, version, content, nil)
+			}
+		}
+		if err != nil {
+			p.c.log.Warn("a TPM's state may be left behind", "uuid", trash.UUID, "host", string(address), "error", err)
+		}
+	}
 }
 
 func (p *purge) deleteFile(ctx context.Context, trash *state.Trash, f *disk.Target) error {

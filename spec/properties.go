@@ -33,6 +33,8 @@ var propertyReaches = map[string]Reach{
 	"hw_input_bus":              ReachStart,
 	"hw_scsi_model":             ReachStart,
 	"hw_time_hpet":              ReachStart,
+	"hw_tpm_model":              ReachStart,
+	"hw_tpm_version":            ReachStart,
 	"hw_vif_model":              ReachStart,
 	"hw_vif_multiqueue_enabled": ReachStart,
 	"hw_video_model":            ReachStart,
@@ -45,6 +47,9 @@ var propertyReaches = map[string]Reach{
 func PropertyReach(name string) Reach {
 	if hardware.IsProperty(name) {
 		return ReachNew
+	}
+	if strings.HasPrefix(name, TraitPrefix) {
+		return ReachPlacement
 	}
 	return propertyReaches[name]
 }

@@ -83,6 +83,7 @@ type Host struct {
 	InboundAddress string `json:"live_migration_inbound_addr,omitempty"`
 
 	Labels         map[string]string `json:"labels,omitempty"`
+	Traits         []string          `json:"traits,omitempty"`          // sorted; see IsCustomTrait
 	BridgeMappings map[string]string `json:"bridge_mappings,omitempty"` // physical network -> bridge on this host
 	// VirtType is "kvm", "qemu", or "" for the best type that the host supports.
 	VirtType string `json:"virt_type,omitempty"`

@@ -71,7 +71,7 @@ func levelOfFeatures(s *spec.Spec, ops []Operation) uint32 {
 	case s.HasLinkSettings(), s.HasRichFilters(), s.UsesFencing(), slices.ContainsFunc(s.Quotas, hasTerms),
 		slices.ContainsFunc(s.Pools, func(p spec.Pool) bool { return p.Cache != "" || !p.Traits().Files }):
 		return LevelTeams
-	case slices.ContainsFunc(s.Flavors, func(f spec.Flavor) bool { return !f.IOLimits().IsZero() }):
+	case slices.ContainsFunc(s.Flavors, func(f spec.Flavor) bool { return f.HasSetupOrTraits() }), s.UsesTPMsOrTraits():
 		return LevelTeams
 	case assignsHardware(s, ops), copiesVolumes(s):
 		return LevelTeams

@@ -15,7 +15,10 @@ type Setup struct {
 	Boot       []spec.BootDevice `json:"boot,omitempty"`   // see spec.Instance.Boots
 	Properties map[string]string `json:"properties,omitempty"`
 	Patch      []spec.XMLEdit    `json:"patch,omitempty"`
-	IO         spec.IOLimits     `json:"io,omitzero"` // from its flavor; needs LevelTeams
+	IO         spec.IOLimits     `json:"io,omitzero"`     // from its flavor; needs LevelTeams
+	Tuning     spec.Tuning       `json:"tuning,omitzero"` // likewise
+	// Security comes from its flavor and properties, but a TPM stays when they stop asking. It needs LevelTeams.
+	Security spec.BootSecurity `json:"security,omitzero"`
 }
 
 // Drive is a CD-ROM drive. Its medium is no disk of the instance, but a cached image in the instance's pool, which is
@@ -55,7 +58,8 @@ func (s *Setup) PinsCPUs() bool {
 func (s *Setup) Equal(other *Setup) bool {
 	a, b := s.OrNone(), other.OrNone()
 	return slices.Equal(a.Drives, b.Drives) && slices.Equal(a.Boot, b.Boot) &&
-		maps.Equal(a.Properties, b.Properties) && slices.Equal(a.Patch, b.Patch) && a.IO == b.IO
+		maps.Equal(a.Properties, b.Properties) && slices.Equal(a.Patch, b.Patch) && a.IO == b.IO &&
+		a.Tuning == b.Tuning && a.Security == b.Security
 }
 
 // WithSetup returns a copy of the instance that has s as its setup.
@@ -73,7 +77,16 @@ func (in *Instance) IsBlank() bool { return in.Image == "" && in.Found == nil &&
 // PropertiesWith returns the properties that shape the instance's hardware. image is its source image, or nil if the
 // spec has none.
 func (in *Instance) PropertiesWith(image *spec.Image) map[string]string {
-	return spec.MergeProperties(in.InheritedProperties(image), in.Setup.OrNone().Properties)
+	setup := in.Setup.OrNone()
+	return setup.Security.Over(spec.MergeProperties(in.InheritedProperties(image), setup.Properties))
+}
+
+// TPM returns the TPM whose state novaplan looks after. That of an adopted guest or an xml_patch is none.
+func (in *Instance) TPM() spec.TPM {
+	if in == nil || in.Setup == nil {
+		return spec.TPM{}
+	}
+	return in.Setup.Security.TPM
 }
 
 // InheritedProperties is PropertiesWith without those of the instance's own block.

@@ -29,7 +29,12 @@ var deleters = map[string][]string{
 		"reconcile/hypervisor/libvirt/volumes.go: DeleteVolume",
 		"reconcile/hypervisor/libvirt/ceph_volumes.go: cloneOrCopy", // It deletes the base of a clone that was never made.
 	},
+	"SwapTPM": {
+		"reconcile/operation/tpm.go: writeTPM", "reconcile/operation/timed_tpm.go: SwapTPM",
+		"reconcile/trash_purge.go: deleteTPM",
+	},
 	"deleteVolumeRef": {
+		"reconcile/hypervisor/libvirt/tpm.go: SwapTPM",        // It compares the content first.
 		"reconcile/hypervisor/libvirt/staging.go: removeFile", // It deletes the temporary files of copies.
 		"reconcile/hypervisor/libvirt/volumes.go: DeleteVolume",
 		"reconcile/hypervisor/libvirt/pools_access.go: withTestFile", // It deletes its own test files.

@@ -18,7 +18,8 @@ import (
 type contents struct {
 	last      uint32 // the value written last
 	disks     map[diskID]*guestDisk
-	permits   map[string]*permit // by operation ID
+	permits   map[string]*permit  // by operation ID
+	tpms      map[string]tpmState // by UUID
 	checked   time.Time
 	givenBack map[string]bool // guests that were once forgotten, whose files need only exist
 	// These are kept because the record may drop them before they are needed.
@@ -32,7 +33,7 @@ func newContents() contents {
 	return contents{
 		disks: map[diskID]*guestDisk{}, permits: map[string]*permit{}, backups: map[string]*state.Backup{},
 		trashed: map[string]map[sim.Data]bool{}, givenBack: map[string]bool{},
-		takes: map[string]*state.Operation{}, filled: map[string]bool{},
+		takes: map[string]*state.Operation{}, filled: map[string]bool{}, tpms: map[string]tpmState{},
 	}
 }
 
@@ -113,6 +114,7 @@ func (s *simulation) checkContent(sure bool) {
 	for _, d := range truth.Domains {
 		if d.Power == hypervisor.PowerRunning || d.Power == hypervisor.PowerPaused {
 			s.checkView(d.UUID, fmt.Sprintf("%s on %s", d.Name, d.Host), d.Sees)
+			s.checkTPM(d)
 		}
 	}
 	if sure {

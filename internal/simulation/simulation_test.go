@@ -149,6 +149,9 @@ func (s *simulation) begin() {
 	s.log("the pools are %+v", s.workload.layout)
 	s.startForeignGuests()
 	s.addFencing()
+	if s.seed%3 == 0 {
+		s.workload.addTPMs()
+	}
 	if s.chorePercent > 0 {
 		s.workload.addStorage()
 		for range legacyGuests {

@@ -40,6 +40,7 @@ type block struct {
 	onHostLoss   spec.HostLoss
 	priority     int
 	secondNIC    bool
+	tpm          bool
 }
 
 // workload is the fleet's current desired state, which the simulation edits at random.
@@ -140,7 +141,7 @@ func (w *workload) spec() *spec.Spec {
 			})
 		}
 		for i := range b.count {
-			s.Instances = append(s.Instances, b.instance(i))
+			s.Instances = append(s.Instances, b.withTPM(b.instance(i)))
 		}
 	}
 	if w.storage != nil {

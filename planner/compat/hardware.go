@@ -30,6 +30,10 @@ func HardwareOf(properties map[string]string, nics []spec.NIC) Hardware {
 	for _, name := range []string{"hw_firmware_type", "os_secure_boot", "hw_video_model", "hw_disk_bus"} {
 		add(name, properties[name])
 	}
+	if version := properties[spec.PropertyTPMVersion]; version != "" {
+		add(spec.PropertyTPMVersion, version)
+		add(spec.PropertyTPMModel, properties[spec.PropertyTPMModel])
+	}
 	if strings.EqualFold(properties["hw_disk_bus"], "scsi") {
 		add("hw_scsi_model", properties["hw_scsi_model"])
 	}
@@ -38,7 +42,21 @@ func HardwareOf(properties map[string]string, nics []spec.NIC) Hardware {
 			add("hw_vif_model", model)
 		}
 	}
-	return Hardware(strings.Join(entries, ","))
+	return Hardware(strings.Join(entries, ",")).WithTraits(properties)
+}
+
+// WantedHardware returns the hardware and traits that a block asks for, with its flavor and its image's properties.
+func WantedHardware(in *spec.Instance, f *spec.Flavor, inherited map[string]string, nics []spec.NIC) Hardware {
+	security, _ := in.BootSecurity(f, inherited) // A plan reports the error.
+	return HardwareOf(security.Over(spec.MergeProperties(inherited, in.Properties)), nics).WithTraits(f.Extras())
+}
+
+// WithSecurity returns the hardware with a TPM and Secure Boot, as far as they are set.
+func (h Hardware) WithSecurity(b spec.BootSecurity) Hardware {
+	if b == (spec.BootSecurity{}) {
+		return h
+	}
+	return h + "," + HardwareOf(b.Over(nil), nil)
 }
 
 // Missing returns the first entry that a host with this architecture and CapabilityUnsupported lacks, or "".

@@ -51,12 +51,15 @@ func compatibility() Filter {
 // LacksSPICE reports whether the host's QEMU is known to have no SPICE, like that of RHEL 9.
 func (h *Host) LacksSPICE() bool { return h.Capabilities[spec.CapabilitySPICE] == "false" }
 
-// MissingHardware describes a device or firmware that the host is known to lack, or returns "".
+// MissingHardware describes a device or firmware that the host is known to lack or an unmet trait, or returns "".
 func (h *Host) MissingHardware(wanted compat.Hardware) string {
 	if missing := wanted.Missing(h.Arch, h.Capabilities[compat.CapabilityUnsupported]); missing != "" {
 		return "needs " + missing + ", which the host's QEMU doesn't offer"
 	}
-	return ""
+	if wanted == "" {
+		return ""
+	}
+	return compat.HostTraits{Arch: h.Arch, Capabilities: h.Capabilities, Custom: h.Traits}.Unmet(wanted)
 }
 
 func (h *Host) machineTypes() compat.MachineTypes {

@@ -19,6 +19,7 @@ type Host struct {
 	Machine      string            // the machine type of new guests
 	LacksCPU     map[string]string // an instance's CPU -> the features that the host lacks for it
 	Capabilities map[string]string
+	Traits       []string // those of its block
 	Labels       map[string]string
 	Pools        []Pool
 	Barred       map[string]string // state.Pool.Dir -> why that pool takes no disks now

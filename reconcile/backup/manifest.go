@@ -34,6 +34,7 @@ type Manifest struct {
 	// Firmware holds the UEFI variables, and Document the state.Found.Document of an adopted guest.
 	Firmware []byte `json:"firmware,omitempty"`
 	Document []byte `json:"document,omitempty"`
+	TPM      []byte `json:"tpm,omitempty"` // its state; the guest's properties have its version
 }
 
 // envelope is the file of a manifest. The checksum is that of the manifest's JSON without white space.

@@ -42,12 +42,16 @@ func (c *checker) checkHardware() []planner.Check {
 	for i := range c.Spec.Images {
 		properties[c.Spec.Images[i].Address] = c.Spec.Images[i].Properties
 	}
+	flavors := map[spec.Address]*spec.Flavor{}
+	for i := range c.Spec.Flavors {
+		flavors[c.Spec.Flavors[i].Address] = &c.Spec.Flavors[i]
+	}
 	var wanted []compat.Hardware
 	firstUser := map[compat.Hardware]spec.Address{}
 	for i := range c.Spec.Instances {
 		in := &c.Spec.Instances[i]
-		all := spec.MergeProperties(properties[c.Spec.SystemImage(in)], in.Properties)
-		if hardware := compat.HardwareOf(all, in.NICs); firstUser[hardware] == "" {
+		hardware := compat.WantedHardware(in, flavors[in.Flavor], properties[c.Spec.SystemImage(in)], in.NICs)
+		if firstUser[hardware] == "" {
 			wanted, firstUser[hardware] = append(wanted, hardware), in.Address
 		}
 	}
@@ -76,6 +80,9 @@ func (c *checker) hardwareFix(s *spec.Host, missing string) string {
 	property, _, _ := strings.Cut(missing, "=")
 	if property == "hw_firmware_type" || property == "os_secure_boot" {
 		return c.advice(s).Install(distro.UEFI)
+	}
+	if property == spec.PropertyTPMVersion {
+		return "install swtpm and swtpm-tools; libvirt reports them from version 8.0 on"
 	}
 	return "choose another " + property + ", or install QEMU's module for that device if the distribution has one"
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 
+	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hardware"
 )
 
@@ -51,6 +52,7 @@ type Host interface {
 	Guests
 	DomainInspector
 	Boots
+	TPMs
 
 	// Close closes the connection and ends all pending calls. Domains keep running.
 	Close() error
@@ -149,6 +151,9 @@ type Domains interface {
 	DetachDisk(ctx context.Context, uuid, path string) error
 	// LimitDisk replaces the I/O limits of a disk of a running domain. Its errors are those of DetachDisk.
 	LimitDisk(ctx context.Context, uuid, path string, limits IOLimits) error
+	// TuneDomain gives a running domain, and its NICs with these MACs, the limits in which now differs from was. CPU
+	// shares can't be unset while it runs. It returns ErrState if the domain is off.
+	TuneDomain(ctx context.Context, uuid string, macs []string, was, now spec.Tuning) error
 	// ResizeDisk grows a disk of a running domain. Its errors are those of DetachDisk.
 	ResizeDisk(ctx context.Context, uuid, path string, bytes int64) error
 	// GrowDomain hot-plugs vCPUs and memory until a running domain has the given totals, without changing its

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hardware"
 )
 
@@ -194,6 +195,7 @@ type Definition struct {
 	SPICE      bool              `json:",omitempty"` // serve the display by SPICE as well as by VNC
 	Drives     []Drive           `json:",omitempty"`
 	Boot       []BootDevice      `json:",omitempty"` // nil: the root disk alone
+	Tuning     spec.Tuning       `json:",omitzero"`
 	// Patch is applied last. Patched lists the edits that an adopted guest's definition has been given before.
 	Patch, Patched []XMLEdit `json:",omitempty"`
 	// Found is the Found.Document of a guest whose Stamp says that it is adopted. The driver edits the definition that

@@ -98,6 +98,9 @@ func backUp(ctx context.Context, r *Runner) error {
 	if m.Firmware, err = r.readFirmware(ctx, r.inst.Host, r.inst.Generation); err != nil {
 		return err
 	}
+	if m.TPM, err = r.readTPM(ctx, r.inst.Host); err != nil {
+		return err
+	}
 	if r.inst.Found != nil {
 		m.Document = r.inst.Found.Document
 	}

@@ -31,6 +31,7 @@ func restoreBackupSteps() []Step {
 			Is: wasStopped, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
 		{Name: "cut", Does: "Cut the power if the guest is still on, and record that it stopped.", Is: wasStopped,
 			Do: forceOff, Committed: true},
+		{Name: "tpm", Does: "Give a TPM that has no state that of the backup.", Is: hasNoTPMToRestore, Do: restoreTPM},
 		{Name: "define", Does: "Define the domain with the new disks.", Is: isDefined,
 			Do: defineDomain, Undo: defineAsBefore, Committed: true},
 		{Name: "firmware", Does: "Give a UEFI guest that has no firmware variables those of the backup.",
@@ -299,10 +300,11 @@ func restoreFirmware(ctx context.Context, r *Runner) error {
 	if err != nil || exists && !r.isCommitted(stepWritingFirmware) {
 		return err
 	}
-	nvram, err := r.backedUpFirmware(ctx)
-	if err != nil || len(nvram) == 0 {
+	m, err := r.restoredManifest(ctx)
+	if err != nil || len(m.Firmware) == 0 {
 		return err
 	}
+	nvram := m.Firmware
 	if !disk.FitsNVRAM(at.Name, nvram) {
 		r.warn("its UEFI variables are not restored: this host keeps them in another format")
 		return nil
@@ -320,7 +322,7 @@ func restoreFirmware(ctx context.Context, r *Runner) error {
 	return at.Upload(ctx, h, bytes.NewReader(nvram), int64(len(nvram)), nil)
 }
 
-func (r *Runner) backedUpFirmware(ctx context.Context) ([]byte, error) {
+func (r *Runner) restoredManifest(ctx context.Context) (*backup.Manifest, error) {
 	chain, err := r.restoredChain()
 	if err != nil {
 		return nil, err
@@ -329,11 +331,7 @@ func (r *Runner) backedUpFirmware(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := backup.ReadManifest(ctx, store, chain[0].ID)
-	if err != nil {
-		return nil, err
-	}
-	return m.Firmware, nil
+	return backup.ReadManifest(ctx, store, chain[0].ID)
 }
 
 func relabelVolumes(ctx context.Context, r *Runner) error {

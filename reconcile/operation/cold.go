@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,7 @@ func coldSteps() []Step {
 		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},
 		{Name: "copy", Does: "Copy the local disks and verify the copies. Copy again if the guest has written since.",
 			Is: areDisksCopied, Do: copyDisks, Undo: deleteDestFiles, Committed: true},
+		copyTPMStep(),
 		autostartStep(),
 		{Name: "define", Does: "Define the domain on the destination with the next generation.",
 			Is: isDefinedAtDest, Do: defineAtDest, Undo: removeAtDest, Committed: true},
@@ -199,6 +201,9 @@ func leaveSource(ctx context.Context, r *Runner) error {
 		return err
 	} else if !current {
 		return fmt.Errorf("%s has run on %s since its disks were copied", d.Name, r.hostName(r.op.From))
+	}
+	if current, err := isTPMCopied(ctx, r); err != nil || !current {
+		return cmp.Or(err, fmt.Errorf("%s has run on %s since its TPM was copied", d.Name, r.hostName(r.op.From)))
 	}
 	h, err := r.claimedHost(ctx, r.op.From)
 	if err != nil {

@@ -81,7 +81,7 @@ func (r *Runner) definition(inst *state.Instance) (hypervisor.Definition, error)
 		VirtType: inst.VirtType, Arch: inst.Arch, Machine: inst.Machine, CPU: inst.CPU,
 		VCPUs: size.VCPUs, Topology: hypervisor.Topology(topology), MemoryMiB: size.MemoryMiB,
 		Most: r.hotplugLimits(inst), Disks: r.domainDisks(inst), NICs: nics, Properties: properties,
-		SPICE: r.servesSPICE(inst, properties), Found: foundDocument(inst),
+		SPICE: r.servesSPICE(inst, properties), Found: foundDocument(inst), Tuning: inst.Setup.OrNone().Tuning,
 		Renames: append(r.restoredFiles(inst), r.formerFiles(inst)...), DropMACs: r.droppedMACs(inst),
 	}, nil
 }

@@ -29,7 +29,7 @@ func checkFoundMove(ctx context.Context, r *Runner) error {
 		if err != nil {
 			return err
 		}
-		if exported.TPM {
+		if exported.TPM && r.inst.TPM().IsZero() {
 			return fmt.Errorf("%w: the state of the TPM of %s travels only in a live migration: move it while it runs",
 				ErrInvalid, r.inst.Address)
 		}

@@ -45,3 +45,30 @@ func limitDisks(ctx context.Context, r *Runner) error {
 	}
 	return nil
 }
+
+func tuneStep() Step {
+	return Step{
+		Name: "tune", Does: "Give the vCPUs and NICs of a running guest their new limits.", Do: tuneDomain,
+		Is: func(_ context.Context, r *Runner) (bool, error) {
+			before, err := r.recordedInstance()
+			return err == nil && before.Setup.OrNone().Tuning == r.inst.Setup.OrNone().Tuning, err
+		},
+	}
+}
+
+func tuneDomain(ctx context.Context, r *Runner) error {
+	before, err := r.recordedInstance()
+	if err != nil {
+		return err
+	}
+	d, err := r.requireDomain(ctx)
+	if err != nil || !d.Power.Active() {
+		return err
+	}
+	h, err := r.claimedHost(ctx, r.inst.Host)
+	if err != nil {
+		return err
+	}
+	// ErrState counts as a failure here, because libvirt reports a host without cgroups in the same way.
+	return h.TuneDomain(ctx, r.inst.UUID, d.MACs, before.Setup.OrNone().Tuning, r.inst.Setup.OrNone().Tuning)
+}

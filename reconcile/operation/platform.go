@@ -38,6 +38,7 @@ func (r *Runner) choosePlatform(ctx context.Context) error {
 	if want := r.desired.Index.Instances[inst.Address]; want != nil {
 		key.zone = want.Zone
 	}
+	key.traits = key.traits.WithTraits(r.desired.Index.Flavors[inst.Flavor].Extras(), r.imageProperties(inst))
 	common, err := r.env.baselines.get(key, func() (fleetBaseline, error) { return r.computeBaseline(ctx, h, key) })
 	if err != nil {
 		return err
@@ -63,7 +64,8 @@ func (r *Runner) virtType(info hypervisor.HostInfo) (string, error) {
 func (r *Runner) computeBaseline(ctx context.Context, h hypervisor.Host, key baselineKey) (fleetBaseline, error) {
 	hosts := r.env.Record.State().Hosts
 	groups := compat.Groups(r.desired.Spec, key.zone, func(address spec.Address) *state.Inventory {
-		if recorded, ok := hosts.Get(string(address)); ok {
+		if recorded, ok := hosts.Get(string(address)); ok &&
+			key.traits.Allows(&recorded.Inventory, r.desired.Index.Hosts[address]) {
 			return &recorded.Inventory
 		}
 		return nil
@@ -88,7 +90,8 @@ type baselineCache struct {
 
 type baselineKey struct {
 	origin   compat.Host
-	zone     spec.Address // the instance's; "" if it may move to any
+	zone     spec.Address    // the instance's; "" if it may move to any
+	traits   compat.Hardware // a guest that requires a CPU feature must not lose it to hosts that it can't run on
 	revision uint64
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 // redefineSteps replace the domain's definition. A running guest keeps running and gets the new definition at its next
-// start. Only its stamp, media, I/O limits, shared CPUs and the networks of its NICs change immediately.
+// start. Only its stamp, media, limits, shared CPUs and the networks of its NICs change immediately.
 func redefineSteps() []Step {
 	return []Step{
 		checkDomainStep(),
@@ -19,6 +19,7 @@ func redefineSteps() []Step {
 		replugStep(),
 		changeMediaStep(),
 		limitDisksStep(),
+		tuneStep(),
 	}
 }
 

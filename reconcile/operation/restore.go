@@ -13,6 +13,7 @@ func restoreSteps() []Step {
 			Is: checkNotForeign, Do: doNothing},
 		astrayStep(),
 		{Name: "disks", Does: "Check that every recorded disk exists.", Is: hasAllDisks, Do: failDisksMissing},
+		findTPMStep(),
 		{Name: "define", Does: "Define the domain with its stamp.",
 			Is: isDefined, Do: defineDomain, Undo: removeOwnDomain, Committed: true},
 		{Name: "start", Does: "Verify leadership and start the guest.", Is: isStartedIfWanted, Do: startGuest},

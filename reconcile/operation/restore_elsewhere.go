@@ -23,6 +23,8 @@ func restoreElsewhereSteps() []Step {
 		{Name: "disks", Does: "Upload and merge the files of the backup into disks under new names on the " +
 			"destination. Create swap and a config drive.",
 			Is: orMoved(areDisksFetched), Do: fetchDisksToDest, Undo: deleteFetchedAtDest},
+		{Name: "tpm", Does: "Give the guest's TPM the state of the backup.",
+			Is: orMoved(hasNoTPMToRestore), Do: restoreTPM, Undo: endTPMWrites},
 		{Name: "define", Does: "Define the domain on the destination with the next generation.",
 			Is: isDefinedAtDest, Do: defineAtDest, Undo: removeEvacuated},
 		{Name: "firmware", Does: "Give a UEFI guest that has no firmware variables those of the backup.",

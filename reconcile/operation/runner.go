@@ -121,7 +121,8 @@ func workingCopy(st state.State, op state.Operation) (*state.Instance, error) {
 		if f := st.Desired.Index.Flavors[before.Flavor]; f != nil && before.Flavor != recorded.Flavor &&
 			before.Found == nil {
 			setup := before.Setup.OrNone()
-			setup.IO = f.IOLimits()
+			setup.IO, setup.Tuning = f.IOLimits(), f.Tuning()
+			setup.Security.SecureBoot = f.RequiresSecureBoot()
 			return before.WithSetup(&setup), nil
 		}
 		return &before, nil

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hardware"
 )
 
@@ -218,6 +219,12 @@ func (t timedHost) AttachDisk(ctx context.Context, uuid string, disk hypervisor.
 func (t timedHost) DetachDisk(ctx context.Context, uuid, path string) error {
 	return t.do(ctx, "DetachDisk", t.call, func(ctx context.Context) error {
 		return t.host.DetachDisk(ctx, uuid, path)
+	})
+}
+
+func (t timedHost) TuneDomain(ctx context.Context, uuid string, macs []string, was, now spec.Tuning) error {
+	return t.do(ctx, "TuneDomain", t.call, func(ctx context.Context) error {
+		return t.host.TuneDomain(ctx, uuid, macs, was, now)
 	})
 }
 

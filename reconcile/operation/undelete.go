@@ -17,6 +17,7 @@ func undeleteSteps() []Step {
 		{Name: "disks", Does: "Check that all the instance's disks are still in the trash.", Is: hasDataDisks,
 			Do: failDisksMissing},
 		sameFilesStep(),
+		findTPMStep(),
 	}, bootAgainSteps()...)
 }
 

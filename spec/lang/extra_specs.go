@@ -19,7 +19,7 @@ var placementScopes = []string{"capabilities", "aggregate_instance_extra_specs"}
 var unsupportedScopes = []struct{ prefix, meaning string }{
 	{"hw:", "what the guest's machine is like"},
 	{"quota:", "limits of what a guest may use"},
-	{"trait", "traits that its host must have"},
+	{"trait", "numbered groups of traits"},
 	{"resources", "resources that its host must have"},
 	{"pci_passthrough:", "devices of the host for a guest"},
 	{"accel:", "accelerators for a guest"},
@@ -31,7 +31,6 @@ var equivalentProperties = map[string]string{
 	"hw:boot_menu":              "hw_boot_menu",
 	"hw:vif_multiqueue_enabled": "hw_vif_multiqueue_enabled",
 	"hw:watchdog_action":        "hw_watchdog_action",
-	"os:secure_boot":            "os_secure_boot",
 }
 
 // alwaysSatisfied lists the values of extra specs and image properties that every guest satisfies.
@@ -66,6 +65,7 @@ func isAlwaysSatisfied(name, value string) bool {
 // CheckExtraSpecs returns a message for each extra spec that a flavor can't have, and the quoted keys of those that
 // nothing reads.
 func CheckExtraSpecs(specs map[string]string) (problems, ineffective []string) {
+	problems = append(setupProblems(specs), traitProblems(specs)...)
 	if _, err := spec.ParseIOLimits(specs); err != nil {
 		problems = append(problems, fmt.Sprintf("extra_specs %s.", err))
 	}
@@ -86,6 +86,7 @@ func CheckExtraSpecs(specs map[string]string) (problems, ineffective []string) {
 				problems = append(problems, fmt.Sprintf("extra_specs %s = %q: want a whole number from 1 to %d.",
 					key, specs[key], hardware.MaxCPUs))
 			}
+		case isSetupOrTrait(key):
 		case strings.HasPrefix(key, spec.IOLimitPrefix):
 			problems = append(problems,
 				fmt.Sprintf("extra_specs %q isn't supported. A disk is limited by %s.", key, joinOr(ioLimitKeys())))

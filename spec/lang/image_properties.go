@@ -108,6 +108,10 @@ var imageProperties = map[string]propertyRule{
 	"hw_time_hpet":              {oneOf: boolValues, doc: "whether the guest has an HPET timer"},
 	"hw_vif_model":              {oneOf: nicModels, doc: "model of network cards, unless a `nic` block sets one"},
 	"hw_vif_multiqueue_enabled": {oneOf: boolValues, doc: "gives virtio network cards one queue per vCPU"},
+	"hw_tpm_model": {oneOf: []string{"tpm-tis", "tpm-crb"},
+		doc: "interface of the TPM; tpm-tis by default"},
+	"hw_tpm_version": {oneOf: []string{"1.2", "2.0", spec.NoTPM},
+		doc: "gives the guest [an emulated TPM](guest-hardware.md#tpm)"},
 	"hw_video_model": {oneOf: []string{"vga", "virtio", "qxl", "cirrus", "vmvga", "bochs", "none"},
 		doc: "video card; qxl adds SPICE, unless the instance sets `display`"},
 	"hw_vm_mode": {doc: "must be `hvm`; no host matches any other value"},
@@ -134,7 +138,7 @@ func (a *arg) checkImageProperties(i *spec.Image) {
 // ImagePropertyCounts reports whether an image property has an effect on the guests that are built from the image.
 func ImagePropertyCounts(name string) bool {
 	_, counts := imageProperties[name]
-	return counts || hardware.IsProperty(name)
+	return counts || hardware.IsProperty(name) || strings.HasPrefix(name, spec.TraitPrefix)
 }
 
 // ImagePropertyProblems returns the reasons why an image can't have these properties, each in whole sentences.
@@ -154,6 +158,7 @@ func ImagePropertyProblems(properties map[string]string) (problems []string) {
 			problems = append(problems, fmt.Sprintf("%s = %q: %s", name, value, rule.problem(value)))
 		}
 	}
+	problems = append(problems, traitProblems(properties)...)
 	if problems = append(problems, propertyConflicts(properties)...); len(problems) > 0 {
 		return problems
 	}
@@ -178,6 +183,9 @@ func propertyConflicts(p map[string]string) []string {
 				fmt.Sprintf("os_secure_boot = \"required\": hw_machine_type = %q has no Secure Boot. Write q35, "+
 					"or leave it out.", machine))
 		}
+	}
+	if _, err := spec.ParseTPM(nil, p); err != nil {
+		problems = append(problems, fmt.Sprintf("hw_tpm_model: %s.", err))
 	}
 	for _, bus := range []string{"hw_disk_bus", "hw_cdrom_bus"} {
 		if is(bus, "ide") && !old {

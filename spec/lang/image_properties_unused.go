@@ -24,8 +24,8 @@ func isUnusedProperty(name, value string) bool {
 		!strings.HasPrefix(name, "owner_specified.")
 }
 
-// unsupportedProperties describes the requests for encryption or host traits. They are errors, because a guest must not
-// silently run without them.
+// unsupportedProperties describes the requests for encryption or groups of traits. They are errors, because a guest
+// must not silently run without them.
 func unsupportedProperties(properties map[string]string) (problems []string) {
 	for _, name := range sortedKeys(properties) {
 		if value := properties[name]; isUnusedProperty(name, value) &&

@@ -103,6 +103,7 @@ var hostTable = (&table[spec.Host]{
 			withCheck(func(a *arg, h *spec.Host) { h.ModeAt = a.valueSource() }),
 		textMapField("labels", func(h *spec.Host) *map[string]string { return &h.Labels }).
 			withDoc("free-form labels, available in expressions"),
+		traitsField,
 		textMapField("bridge_mappings", func(h *spec.Host) *map[string]string { return &h.BridgeMappings }).
 			withDoc("maps physical networks to bridges on this host").
 			withCheck(checkBridgeMappings),

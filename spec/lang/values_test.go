@@ -224,9 +224,18 @@ func TestExtraSpecsWithoutAnEffect(t *testing.T) {
 		{`"hw:cpu_policy" = "dedicated"`, ""},
 		{`"hw:cpu_policy" = "shared"`, ""},
 		{`"pci_passthrough:alias" = "a100"`, "error aliases with counts"},
-		{`"trait:HW_CPU_X86_AVX512F" = "required"`, "error anywhere"},
+		{`"trait:HW_CPU_X86_AVX512F" = "required", "trait:CUSTOM_A" = "forbidden"`, ""},
+		{`"trait:CUSTOM_A" = "yes"`, "error required or forbidden"},
+		{`"trait:STORAGE_DISK_SSD" = "forbidden"`, "error don't report"},
+		{`"trait1:CUSTOM_A" = "required"`, "error anywhere"},
+		{`"hw:tpm_version" = 2.0`, `error "1.2" or "2.0"`},
+		{`"hw:tpm_version" = "1.2", "hw:tpm_model" = "tpm-crb"`, "error only in version 2.0"},
+		{`"os:secure_boot" = "yes"`, "error optional or required"},
 		{`"resources:VGPU" = "1"`, "error anywhere"},
-		{`"quota:cpu_shares" = "512"`, "error anywhere"},
+		{`"quota:cpu_shares" = "512", "quota:cpu_quota" = -1, "quota:vif_inbound_average" = 9`, ""},
+		{`"quota:cpu_period" = 999`, "error from 1000 to"},
+		{`"quota:vif_inbound_average" = 9, "quota:vif_outbound_peak" = 9`, "error vif_outbound_average"},
+		{`"quota:cpu_limit" = 1`, "error anywhere"},
 		{`"quota:disk_total_iops_sec" = 5, "quota:disk_read_iops_sec" = 0, "quota:disk_read_bytes_sec" = 9`, ""},
 		{`"quota:disk_total_iops_sec" = 5, "quota:disk_write_iops_sec" = 1`, "error exclude each other"},
 		{`"quota:disk_read_bytes_sec" = "10MB"`, "error whole number"},
@@ -239,10 +248,10 @@ func TestExtraSpecsWithoutAnEffect(t *testing.T) {
 	})
 	checkCases(t, inImage, []valueCase{
 		{`os_distro = "debian", hw_qemu_guest_agent = "yes"`, ""},
-		{`hw_tpm_version = "2.0"`, "warning hw_tpm_version"},
+		{`hw_tpm_version = "2.0"`, ""},
 		{`vif_model = "e1000"`, "warning did you mean hw_vif_model?"},
 		{`hw_disk_buss = "sata"`, "warning did you mean hw_disk_bus?"},
-		{`"trait:HW_CPU_X86_SGX" = "required"`, "error anywhere"},
+		{`"trait:HW_CPU_X86_SGX" = "required"`, "error don't report"},
 		{`hw_mem_encryption = "true"`, "error without it"},
 	})
 }

@@ -54,6 +54,9 @@ func (t Transition) Check(s *Server) error {
 		!slices.Contains(t.From, s.Power) {
 		return wrongState(s, t.Action, "vm_state", s.VMState())
 	}
+	if t.Action == Shelve.Action && !s.Have.TPM().IsZero() {
+		return Errorf(Conflict, "Instance %s can't be shelved: the state of its TPM would stay behind.", s.ID)
+	}
 	return nil
 }
 

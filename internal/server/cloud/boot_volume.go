@@ -91,5 +91,8 @@ func checkMemoryFor(image *state.VolumeImage, flavor *spec.Flavor) error {
 	if image != nil && flavor.RAM < image.MinRAM {
 		return Errorf(Invalid, "Flavor's memory is too small for requested image: it needs %d MiB.", image.MinRAM)
 	}
+	if image != nil {
+		return checkBootSecurity(flavor, image.Properties)
+	}
 	return nil
 }

@@ -186,7 +186,7 @@ func (v *View) checkExtraSpecs(specs map[string]string) error {
 		return Errorf(Invalid, "%s", strings.Join(problems, " "))
 	}
 	_, err := v.PoolFor(specs[PoolKey])
-	if limits, _ := spec.ParseIOLimits(specs); err == nil && !limits.IsZero() {
+	if err == nil && (&spec.Flavor{ExtraSpecs: specs}).HasSetupOrTraits() {
 		return v.requireLevel(state.LevelTeams)
 	}
 	return AsInvalid(err)

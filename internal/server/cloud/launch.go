@@ -188,8 +188,18 @@ func (v *View) imageFor(id string, flavor *spec.Flavor) (Item[spec.Image], error
 		err = Errorf(Invalid, "Flavor's memory is too small for requested image: it needs %d MiB.", image.Block.MinRAM)
 	case flavor.Disk > 0 && flavor.Disk < image.Block.MinDisk:
 		err = Errorf(Invalid, "Flavor's disk is too small for requested image: it needs %d MiB.", image.Block.MinDisk)
+	default:
+		err = checkBootSecurity(flavor, image.Block.Properties)
 	}
 	return image.Item, err
+}
+
+// checkBootSecurity refuses a flavor that contradicts an image about the TPM or Secure Boot.
+func checkBootSecurity(flavor *spec.Flavor, properties map[string]string) error {
+	if _, err := new(spec.Instance).BootSecurity(flavor, properties); err != nil {
+		return Errorf(Invalid, "The flavor doesn't fit the image: %s.", err)
+	}
+	return nil
 }
 
 // PoolFor returns the pool with a name, or the fleet's default pool for "".

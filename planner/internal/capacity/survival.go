@@ -87,7 +87,8 @@ func (t *trial) dropBound(given *input.Given, l *loss) {
 		l.from = append(l.from, t.future.Places(q.Instance)[0])
 		have, recorded := given.State.Instances.Get(string(q.Instance))
 		isLocal := !q.Pool.Shared || recorded && have.HasLocalData()
-		if isLocal && q.Wanted.OnHostLoss != spec.LossRebuild || len(q.Volumes) > 0 {
+		if isLocal && q.Wanted.OnHostLoss != spec.LossRebuild || len(q.Volumes) > 0 ||
+			!isLocal && !have.TPM().IsZero() {
 			t.result.Local++
 		}
 	}

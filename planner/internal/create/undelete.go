@@ -52,7 +52,8 @@ func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
 	q.Size, q.Pool, q.Returns, q.Built = trash.Was.Size, trash.Pool, true, c.picker.BuiltAs(trash.Was)
 	q.Demand = placement.NewDemand(trash.Was.Assignment.Asked(), nil, nil)
 	q.Filtered = port.WantsFilters(c.given, in, trash.Was)
-	if !trash.Pool.Shared || trash.Was.Found != nil { // An adopted guest may have left more than disks there.
+	keepsTPM := !trash.Was.TPM().IsZero() && !in.GivesUpTPM()
+	if !trash.Pool.Shared || trash.Was.Found != nil || keepsTPM { // These may have left more than disks there.
 		q.Host = trash.Host
 	}
 	at := c.picker.Choose(q)
@@ -82,5 +83,9 @@ func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
 	j.Op.Kind, j.Op.Reason = state.Undelete, draft.AskReason(&plan.Ask{Action: plan.AskUndelete})
 	j.Change.Kind, j.Change.Reason = j.Op.Kind, j.Op.Reason
 	j.Change.Details = append([]string{"from its own disks, terminated " + phrase.Time(trash.At)}, j.Change.Details...)
+	if keepsTPM {
+		j.Change.Details = append(j.Change.Details,
+			"with its TPM, but any UEFI variables are new: BitLocker may ask for its recovery key")
+	}
 	return true
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/oneoff"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
@@ -124,6 +125,10 @@ func judgeLoss(given *input.Given, inst *fleet.Instance) (waits state.Reason) {
 	case loss != spec.LossRebuild && have.HasLocalData():
 		return state.Reason{Code: plan.WaitsLocal, Message: `its disks are local, and on_host_loss is "wait"`}
 	}
+	isRebuilt := have.HasLocalData() && !have.IsVolumeBacked()
+	if !have.TPM().IsZero() && inst.Restore == nil && !isRebuilt && !inst.Want.GivesUpTPM() {
+		return state.Reason{Code: plan.WaitsTied, Message: "the state of its TPM is on that host"}
+	}
 	if why := writerRisk(given, inst); why != "" {
 		return state.Reason{Code: plan.WaitsPower, Message: why}
 	}
@@ -146,6 +151,9 @@ func (c *comparison) waitsForHost(inst *fleet.Instance) bool {
 	case plan.WaitsBackup:
 		c.warnStays(inst, waits.Message, advice, "`novaplan restore` takes other backups too, or some disks of one.")
 	default:
+		if !inst.Have.TPM().IsZero() {
+			advice += " `novaplan restore` brings back a backup with its TPM. " + guard.AdviseGivingUpTPM
+		}
 		c.warnStays(inst, waits.Message, advice)
 	}
 	return true

@@ -239,6 +239,9 @@ func (w *hasher) setup(s *state.Setup) {
 	if !s.IO.IsZero() {
 		w.text(fmt.Sprint("io ", s.IO))
 	}
+	if !s.Tuning.IsZero() || s.Security != (spec.BootSecurity{}) {
+		w.text(fmt.Sprint("tuning ", s.Tuning, s.Security))
+	}
 	w.count(len(s.Drives))
 	for _, d := range s.Drives {
 		w.count(d.Slot)

@@ -63,7 +63,7 @@ func newCandidate(given *input.Given, h *Host, aggregates []*spec.Aggregate, use
 		p.SetHardware(offer, given.State.HoldingsOn(h.Address()))
 	}
 	if h.Spec != nil {
-		p.Mappings, p.Labels = h.Spec.BridgeMappings, h.Spec.Labels
+		p.Mappings, p.Labels, p.Traits = h.Spec.BridgeMappings, h.Spec.Labels, h.Spec.Traits
 	} else {
 		p.Refusal = "left the spec"
 	}

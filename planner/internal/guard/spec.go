@@ -68,6 +68,9 @@ func checkBootable(given *input.Given, out *draft.Draft, in *spec.Instance) bool
 // CheckFlavor reports whether an instance's flavor meets the minimum RAM and disk of its image.
 func CheckFlavor(given *input.Given, out *draft.Draft, in *spec.Instance) bool {
 	flavor, image := given.Index.Flavors[in.Flavor], given.ImageOf(in)
+	if !checkBootSecurity(out, in, flavor, image) {
+		return false
+	}
 	if image == nil {
 		return true
 	}

@@ -9,11 +9,12 @@ import (
 )
 
 // WantedSetup returns the setup that a block asks for. have is the recorded one, or nil for a new instance. The
-// I/O limits are those of have.
+// limits and the boot security are those of have.
 func WantedSetup(given *input.Given, in *spec.Instance, have *state.Setup) *state.Setup {
 	return &state.Setup{
 		Drives: wantedDrives(given, in, have.OrNone().Drives),
 		Boot:   in.Boots(), Properties: in.Properties, Patch: in.XMLPatch, IO: have.OrNone().IO,
+		Tuning: have.OrNone().Tuning, Security: have.OrNone().Security,
 	}
 }
 
@@ -56,14 +57,25 @@ func wantedDrives(given *input.Given, in *spec.Instance, have []state.Drive) []s
 // WithWantedSetup returns an instance that is created, undeleted or unshelved with the setup of its block. An
 // adopted one comes back as its document has it, and gets new edits from the next plan.
 func WithWantedSetup(given *input.Given, in *spec.Instance, b *state.Instance) *state.Instance {
-	limits := b.Setup.OrNone().IO
-	if flavor := given.Index.Flavors[b.Flavor]; flavor != nil {
-		limits = flavor.IOLimits()
-	}
-	if b.Setup == nil && !in.HasSetup() && limits.IsZero() || b.Found != nil {
+	flavor, inherited := given.Index.Flavors[b.Flavor], b.InheritedProperties(given.Index.Images[b.Image])
+	if b.Setup == nil && !in.HasSetup() && len(flavor.Extras())+len(inherited) == 0 || b.Found != nil {
 		return b
 	}
 	setup := WantedSetup(given, in, b.Setup)
-	setup.IO = limits
+	if flavor != nil {
+		setup.IO, setup.Tuning = flavor.IOLimits(), flavor.Tuning()
+	}
+	if asked, err := in.BootSecurity(flavor, inherited); err == nil {
+		setup.Security = KeepingTPM(in, b, asked)
+	}
 	return b.WithSetup(setup)
+}
+
+// KeepingTPM returns what is asked for, but with the TPM that the instance has if its state would be lost otherwise.
+// Flavors and images are edited for many instances at once, so only an instance's own block can give that up.
+func KeepingTPM(in *spec.Instance, have *state.Instance, asked spec.BootSecurity) spec.BootSecurity {
+	if has := have.TPM(); !has.IsZero() && has.Version != asked.TPM.Version && !in.GivesUpTPM() {
+		asked.TPM = has
+	}
+	return asked
 }

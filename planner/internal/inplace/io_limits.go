@@ -3,41 +3,63 @@ package inplace
 import (
 	"fmt"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
-// wantedLimits returns the I/O limits of the flavor that an instance has after this plan. noteResize must have run.
-func (u *Updater) wantedLimits(inst *fleet.Instance) spec.IOLimits {
-	have, flavor := inst.Have.Setup.OrNone().IO, u.given.Index.Flavors[inst.Want.Flavor]
-	if flavor == nil || inst.Want.Ignores("flavor") || have.IsZero() && flavor.IOLimits().IsZero() &&
-		inst.Have.Flavor == inst.Want.Flavor {
-		return have
+// futureFlavor returns the flavor that an instance has after this plan, or nil if it keeps what it has from an
+// earlier one. noteResize must have run.
+func (u *Updater) futureFlavor(inst *fleet.Instance) *spec.Flavor {
+	flavor := u.given.Index.Flavors[inst.Want.Flavor]
+	switch {
+	case flavor == nil || inst.Want.Ignores("flavor"):
+		return nil
+	case inst.Have.Flavor != inst.Want.Flavor && inst.Resize == nil && len(u.sizeChanges(inst)) > 0:
+		return u.given.Index.Flavors[inst.Have.Flavor] // The resize is refused, or was reverted.
 	}
-	if inst.Resize == nil && len(u.sizeChanges(inst)) > 0 { // The resize is refused, or was reverted.
-		if flavor = u.given.Index.Flavors[inst.Have.Flavor]; flavor == nil {
-			return have
-		}
-	}
-	if inst.Have.Found != nil && !flavor.IOLimits().IsZero() {
+	return flavor
+}
+
+// wantedLimits returns the limits that an instance has with its futureFlavor.
+func (u *Updater) wantedLimits(inst *fleet.Instance, flavor *spec.Flavor) (spec.IOLimits, spec.Tuning) {
+	switch {
+	case flavor == nil:
+	case inst.Have.Found == nil:
+		return flavor.IOLimits(), flavor.Tuning()
+	case !flavor.IOLimits().IsZero():
 		u.draft.Warn(plan.Message{Code: plan.CodeAdopted, Address: inst.Address(), Source: inst.Source(),
 			Summary: fmt.Sprintf("%s is adopted, so the I/O limits of %s don't apply", inst.Address(), flavor.Address),
 			Detail:  []string{"Its disks are as they were found. Add <iotune> to them with xml_patch, or with virsh."}})
-		return have
+	case !flavor.HasSameSetup(&spec.Flavor{}):
+		u.draft.Warn(plan.Message{Code: plan.CodeAdopted, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s is adopted, so it gets no limits, TPM or Secure Boot from %s",
+				inst.Address(), flavor.Address),
+			Detail: []string{"Its hardware is as it was found. Change it with xml_patch, or with virsh."}})
 	}
-	return flavor.IOLimits()
+	have := inst.Have.Setup.OrNone()
+	return have.IO, have.Tuning
 }
 
-func limitChanges(have, want spec.IOLimits) []plan.AttributeChange {
-	if have == want {
+// limitChanges lists the differences in limits and boot security.
+func limitChanges(have, want *state.Setup) []plan.AttributeChange {
+	if have.IO == want.IO && have.Tuning == want.Tuning && have.Security == want.Security {
 		return nil
 	}
-	describe := func(l spec.IOLimits) map[string]string {
-		set := map[string]string{}
-		for name, limit := range l.All {
+	describe := func(s *state.Setup) map[string]string {
+		set := map[string]string{"tpm": s.Security.TPM.String()}
+		if s.Security.SecureBoot {
+			set["os:secure_boot"] = "required"
+		}
+		for name, limit := range s.IO.All {
 			if limit > 0 {
 				set[spec.IOLimitPrefix+name] = fmt.Sprint(limit)
+			}
+		}
+		for key, limit := range s.Tuning.All {
+			if limit > 0 {
+				set[key] = fmt.Sprint(limit)
 			}
 		}
 		return set

@@ -21,15 +21,22 @@ import (
 // updateSetup plans to redefine an instance whose CD-ROMs, boot order, properties or patch differ from its block. Media
 // change at once, and the rest at the guest's next start.
 func (u *Updater) updateSetup(inst *fleet.Instance) {
-	limits := u.wantedLimits(inst)
-	if inst.Domain == nil || inst.Have.Setup == nil && !inst.Want.HasSetup() && limits.IsZero() {
+	flavor := u.futureFlavor(inst)
+	if inst.Have.Setup == nil && !inst.Want.HasSetup() && len(flavor.Extras()) == 0 && !u.imagesAskForTPM &&
+		!inst.Rebuilt {
+		return
+	}
+	limits, tuning := u.wantedLimits(inst, flavor)
+	security := u.wantedSecurity(inst, flavor)
+	if inst.Domain == nil || inst.Have.Setup == nil && !inst.Want.HasSetup() && limits.IsZero() && tuning.IsZero() &&
+		security == (spec.BootSecurity{}) {
 		return
 	}
 	have, want := inst.Have.Setup.OrNone(), images.WantedSetup(u.given, inst.Want, inst.Have.Setup)
-	want.IO = limits
+	want.IO, want.Tuning, want.Security = limits, tuning, security
 	diffs := slices.Concat(driveChanges(have.Drives, want.Drives), bootChanges(have.Boot, want.Boot),
 		ownPropertyChanges(have.Properties, want.Properties), patchChanges(have.Patch, want.Patch),
-		limitChanges(have.IO, want.IO))
+		limitChanges(&have, want))
 	u.warnDrivesPending(inst, want.Drives)
 	if len(diffs) == 0 || guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "a change of "+diffs[0].Name) ||
 		!u.checkOwnProperties(inst, have.Properties) {
@@ -59,9 +66,12 @@ func (u *Updater) redefinition(inst *fleet.Instance, reason state.Reason) *draft
 
 // describeReach says when a running guest notices a new setup.
 func describeReach(have, want *state.Setup) string {
-	if have.IO != want.IO {
+	if have.Tuning.CPUShares > 0 && want.Tuning.CPUShares == 0 {
+		return "no interruption; it keeps its CPU shares and hardware until its next start, other limits apply at once"
+	}
+	if have.IO != want.IO || have.Tuning != want.Tuning {
 		rest := *want
-		if rest.IO = have.IO; rest.Equal(have) {
+		if rest.IO, rest.Tuning = have.IO, have.Tuning; rest.Equal(have) {
 			return "no interruption; the limits apply at once"
 		}
 		return describeReach(have, &rest) + ", but the limits at once"

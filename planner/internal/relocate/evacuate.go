@@ -92,6 +92,9 @@ func (r *relocator) describeEvacuation(m *move) string {
 		}
 		detail += fmt.Sprintf("; if it has autostart on %s, remove that before libvirt starts there", inst.Host.Name())
 	}
+	if inst.Want.PatchesTPM() || !inst.Have.TPM().IsZero() && m.kind != state.RestoreElsewhere {
+		detail += "; it loses the keys in its TPM"
+	}
 	if inst.Want.Priority != 0 {
 		detail += fmt.Sprintf("; priority %d", inst.Want.Priority)
 	}

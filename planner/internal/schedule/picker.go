@@ -92,8 +92,8 @@ func (pk *Picker) RankAsNew(have *state.Instance, want *spec.Instance) *placemen
 // instance out of the future fleet, so the picker is of no further use.
 func (pk *Picker) NextHost(op *state.Operation) (spec.Address, *placement.Placement) {
 	want := pk.given.Index.Instances[op.Instance]
-	if want == nil || op.Unit != "" || op.Kind == state.Undelete && !op.Build.Pool.Shared {
-		// Part of a group cannot go to another host, and an undeleted instance cannot leave its local disks.
+	if want == nil || op.Unit != "" || op.Kind == state.Undelete && (!op.Build.Pool.Shared || !op.Build.TPM().IsZero()) {
+		// Part of a group cannot go to another host, and an undeleted instance cannot leave its local disks or TPM.
 		return "", &placement.Placement{}
 	}
 	q := pk.Request(want)
@@ -109,6 +109,7 @@ func (pk *Picker) NextHost(op *state.Operation) (spec.Address, *placement.Placem
 		q.LargeQueues = op.Kind == state.Live && pk.HasLargeQueues(op.From)
 		if recorded {
 			q.Built = pk.BuiltAs(have)
+			q.Hardware = q.Hardware.WithSecurity(have.Setup.OrNone().Security)
 		}
 		if recorded && (!op.Kind.FromDead() || op.Kind == state.RestoreElsewhere) {
 			q.Volumes = pk.volumes.MoveNeeds(want, have)

@@ -25,6 +25,9 @@ func (pk *Picker) Request(in *spec.Instance) *placement.Request {
 	if len(in.Properties) > 0 {
 		key.properties = fmt.Sprintf("%q", in.Properties)
 	}
+	if in.PatchesTPM() {
+		key.properties += " patched"
+	}
 	proto := pk.templates[key]
 	if proto == nil {
 		proto = &placement.Request{
@@ -37,7 +40,7 @@ func (pk *Picker) Request(in *spec.Instance) *placement.Request {
 		}
 		properties := propertiesOf(proto.Image)
 		proto.SPICE, proto.Hardware = pk.given.State.WantsSPICE(in.Display, properties),
-			compat.HardwareOf(properties, nil)
+			compat.WantedHardware(in, proto.Flavor, properties, nil)
 		needs, _ := pk.given.NeedsOf(in, nil) // guard.CheckNeeds reports a mistake.
 		proto.Size, proto.Demand = proto.Size.WithNeeds(needs), placement.NewDemand(needs, nil, nil)
 		proto.SparesDevices = pk.hasDevices
@@ -51,7 +54,7 @@ func (pk *Picker) Request(in *spec.Instance) *placement.Request {
 	r.Volumes, r.Filtered = pk.volumes.Needs(in), pk.given.SupportsSecurity() && port.WantsFilters(pk.given, in, nil)
 	for _, n := range in.NICs {
 		if properties := propertiesOf(r.Image); n.Model != "" || properties["hw_vif_model"] != "" {
-			r.Hardware = compat.HardwareOf(properties, in.NICs)
+			r.Hardware = compat.WantedHardware(in, r.Flavor, properties, in.NICs)
 		}
 		if network := pk.given.Index.Networks[n.Network]; network != nil {
 			r.Networks = append(r.Networks, network)
@@ -94,6 +97,7 @@ func propertiesOf(image *spec.Image) map[string]string {
 func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 	q := pk.Request(inst.Want)
 	q.Size, q.Pool, q.Built, q.Moves = inst.Have.Size, inst.Have.Pool, pk.BuiltAs(inst.Have), true
+	q.Hardware = q.Hardware.WithSecurity(inst.Have.Setup.OrNone().Security)
 	q.Barred, q.Host = pk.given.VerdictOn(inst.Have).Barred, cmp.Or(q.Host, inst.EvacuateTo)
 	if !inst.IsLostWithHost() || inst.Restore != nil {
 		q.Volumes = pk.volumes.MoveNeeds(inst.Want, inst.Have)

@@ -43,7 +43,7 @@ func shieldUnselected(base, s *spec.Spec, pick func(spec.Address) bool) []spec.I
 			ignoreChanges(in, "image")
 		}
 		if a, b := was.Flavors[in.Flavor], now.Flavors[in.Flavor]; a != nil && b != nil &&
-			(flavorSizes(a) != flavorSizes(b) || a.IOLimits() != b.IOLimits()) {
+			(flavorSizes(a) != flavorSizes(b) || !a.HasSameSetup(b)) {
 			ignoreChanges(in, "flavor")
 		}
 	}

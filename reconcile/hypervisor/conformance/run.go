@@ -70,6 +70,7 @@ func Run(t *testing.T, open func(t *testing.T) Fixture, only ...string) {
 		{"Filters", testFilters},
 		{"Undefine", testUndefine},
 		{"Firmware", testFirmware},
+		{"TPM", testTPM},
 		{"Stamps", testStamps},
 		{"Claims", testClaims},
 		{"Console", testConsole},

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/cpuxml"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // BaselineCPU implements hypervisor.Facts.
@@ -68,6 +69,23 @@ func (h *host) ExpandCPU(ctx context.Context, text string) (string, error) {
 		return "", h.failRead(action, err)
 	}
 	return cpuxml.FromFeatures(cpu.Vendor, features).String(), nil
+}
+
+// addCPUFeatures notes the features that KVM can give an x86 guest. It asks the host only once for each CPU, and leaves
+// them unknown if libvirt can't tell.
+func (h *host) addCPUFeatures(ctx context.Context, p *capsxml.Platform, info *hypervisor.HostInfo) error {
+	if info.CPU == "" || info.Arch != "x86_64" {
+		return nil
+	}
+	if last := h.platform.Load(); last != nil && last.Features != "" && last.CPU.String() == info.CPU {
+		p.Features = last.Features
+	} else if features, err := h.readCPUFeatures(ctx, p.CPU); err == nil {
+		p.Features = spec.FeaturesWithTraits(features)
+	} else if !errors.As(err, new(golibvirt.Error)) {
+		return err
+	}
+	info.Capabilities[spec.CapabilityCPUFeatures] = p.Features
+	return nil
 }
 
 // readCPUFeatures returns all features of an x86 CPU, whether or not the host has them. libvirt must know its model.

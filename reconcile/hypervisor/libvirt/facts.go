@@ -37,6 +37,9 @@ func (h *host) readHostInfo(ctx context.Context) (hypervisor.HostInfo, error) {
 	}
 	info.System = distro.Detect(caps.Text, dom.Text)
 	platform := capsxml.Describe(caps, dom, &info)
+	if err := h.addCPUFeatures(ctx, &platform, &info); err != nil {
+		return info, err
+	}
 	h.platform.Store(&platform)
 	return info, nil
 }

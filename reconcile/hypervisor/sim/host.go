@@ -51,6 +51,7 @@ type hostState struct {
 	Unmounted []string          `json:"unmounted,omitempty"`
 	Unplugged []string          `json:"unplugged,omitempty"` // names of bridges and networks that are gone
 	Links     map[string]string `json:"links,omitempty"`     // targets of symbolic links, by path
+	TPMs      map[string]string `json:"tpms,omitempty"`      // their states; see tpmKey
 
 	Outlets      map[string]bool        `json:"outlets,omitempty"`       // whether each is on, by plug
 	SwitchFaults map[string]SwitchFault `json:"switch_faults,omitempty"` // by plug

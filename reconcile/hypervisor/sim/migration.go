@@ -325,6 +325,7 @@ func (t *txn) completeMigration(m *migration) {
 	there := m.dest.domains[m.uuid]
 	t.endMigrationJob(m, nil)
 	t.copyDisks(m)
+	t.putTPM(m.dest, tpmKey(d.currentDef()), m.source.TPMs[tpmKey(d.currentDef())])
 	t.w.unlockDisks(m.source, d.currentDef())
 	t.markStopped(m.source, m.uuid)
 	m.source.disconnectConsole(m.uuid)

@@ -45,6 +45,7 @@ func (c *conn) StartDomain(ctx context.Context, uuid string) error {
 			d.BootedAt = t.now.Add(t.w.scaled(t.w.opts.Boot))
 			t.w.growOverlays(t, c.host, &d.Def)
 		}
+		t.useTPM(c.host, &d.Def)
 		t.markWritten(c.host, &d.Def)
 		d.Power, d.Reason, d.Live = hypervisor.PowerRunning, "", nil
 		t.markRunning(c.host, uuid)

@@ -76,6 +76,7 @@ type DomainTruth struct {
 	Quiesced   bool                         // its file systems are frozen
 	AwaitsCeph bool                         // it has a disk that it can't write now
 	ShutOut    bool                         // it is active, but Ceph's blocklist keeps it from all its disks
+	TPM        string                       // the state that its host has; every start appends to it
 	Sees       []DiskView                   // its writable disks, in the order that World.WriteDisk counts them
 }
 
@@ -170,6 +171,7 @@ func (h *host) truth(w *World) []DomainTruth {
 			Domain: d.describe(), Host: h.name, Definition: cloneDefinition(d.Def), Pinning: d.currentDef().Pinning,
 			Filters:  filterValues(h.filters[d.Def.UUID]),
 			BootedAt: d.BootedAt, Starts: d.Starts, Quiesced: d.Quiesced, Sees: w.viewDisks(h, d),
+			TPM:        h.TPMs[tpmKey(d.currentDef())],
 			ShutOut:    h.isShutOut(d.Def.UUID),
 			AwaitsCeph: slices.ContainsFunc(d.currentDef().Disks, isCutOff),
 		})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/cpuxml"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Platform holds a host's capabilities for its best virtualisation type. The zero value stands for a current host that
@@ -15,6 +16,7 @@ import (
 type Platform struct {
 	Domain
 	CPU           cpuxml.CPU // the richest that a guest can have
+	Features      string     // see spec.CapabilityCPUFeatures
 	Libvirt, QEMU int        // versions, as in hypervisor.HostInfo
 }
 
@@ -40,6 +42,9 @@ func Describe(host Host, dom Domain, info *hypervisor.HostInfo) Platform {
 		"cpu_model":              info.CPUModel,
 		"machine_types":          host.machineTypes(),
 		"unsupported_properties": strings.Join(p.unsupportedProperties(), ","),
+	}
+	if host.Layout.Threads != "" {
+		info.Capabilities[spec.CapabilityCPUThreads] = host.Layout.Threads
 	}
 	if len(dom.Graphics) > 0 {
 		info.Capabilities["spice"] = strconv.FormatBool(slices.Contains(dom.Graphics, "spice"))
@@ -73,6 +78,11 @@ func (p Platform) unsupportedProperties() []string {
 	if p.QEMU < 8_000_000 {
 		entries = append(entries, "hw_vif_model=igb")
 	}
+	if !slices.Contains(p.TPMBackends, "emulator") { // It lacks swtpm, or is too old to say.
+		return append(entries, "hw_tpm_version=1.2", "hw_tpm_version=2.0")
+	}
+	check("hw_tpm_version", p.TPMVersions, "1.2", "2.0")
+	check("hw_tpm_model", p.TPMModels, "tpm-tis", "tpm-crb")
 	return entries
 }
 

@@ -60,7 +60,8 @@ func TestArmGuestsStayWithTheirProcessor(t *testing.T) {
 	}
 	_, info := arm("Neoverse-N1")
 	cpu, err := cpuxml.Parse(info.CPU)
-	if err != nil || cpu.Mode != cpuxml.Passthrough || info.Capabilities["unsupported_properties"] != "" {
+	if err != nil || cpu.Mode != cpuxml.Passthrough ||
+		info.Capabilities["unsupported_properties"] != "hw_tpm_version=1.2,hw_tpm_version=2.0" {
 		t.Fatalf("%+v, %v", info, err)
 	}
 	for model, want := range map[string]string{
@@ -69,6 +70,20 @@ func TestArmGuestsStayWithTheirProcessor(t *testing.T) {
 		p, _ := arm(model)
 		if lacks, decided := p.CompareCPU(cpu); !decided || lacks != want {
 			t.Errorf("%q lacks %q, want %q", model, lacks, want)
+		}
+	}
+}
+
+func TestTPMsAndThreads(t *testing.T) {
+	for backend, want := range map[string]string{
+		"passthrough": "hw_tpm_version=1.2,hw_tpm_version=2.0", "emulator": "hw_tpm_version=1.2,hw_tpm_model=tpm-crb",
+	} {
+		_, info := describe(t, `<host><cpu><arch>x86_64</arch><topology cores='4' threads='2'/></cpu></host>`,
+			`<devices><tpm supported='yes'><enum name='model'><value>tpm-tis</value></enum>
+			<enum name='backendModel'><value>`+backend+`</value></enum>
+			<enum name='backendVersion'><value>2.0</value></enum></tpm></devices>`)
+		if c := info.Capabilities; c["unsupported_properties"] != want || c["cpu_threads"] != "2" {
+			t.Errorf("with %s: %v", backend, c)
 		}
 	}
 }

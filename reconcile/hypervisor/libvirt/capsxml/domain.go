@@ -22,6 +22,8 @@ type Domain struct {
 	SecureLoader []string // has "yes" if a firmware protects its variables, as Secure Boot on x86 requires
 
 	Graphics, Video, DiskBuses, HyperV []string
+
+	TPMModels, TPMBackends, TPMVersions []string
 }
 
 // enums are the lists of allowed values in one element.
@@ -57,6 +59,7 @@ type domainDocument struct {
 	Graphics enums    `xml:"devices>graphics>enum"`
 	Video    enums    `xml:"devices>video>enum"`
 	Disk     enums    `xml:"devices>disk>enum"`
+	TPM      enums    `xml:"devices>tpm>enum"`
 	HyperV   enums    `xml:"features>hyperv>enum"`
 }
 
@@ -70,7 +73,8 @@ func ParseDomain(text string) (Domain, error) {
 		Text: text, VirtType: doc.VirtType, Arch: doc.Arch, Machine: doc.Machine,
 		Firmware: doc.OS.values("firmware"), Loaders: doc.Loaders, SecureLoader: doc.Loader.values("secure"),
 		Graphics: doc.Graphics.values("type"), Video: doc.Video.values("modelType"), DiskBuses: doc.Disk.values("bus"),
-		HyperV: doc.HyperV.values("features"),
+		HyperV: doc.HyperV.values("features"), TPMModels: doc.TPM.values("model"),
+		TPMBackends: doc.TPM.values("backendModel"), TPMVersions: doc.TPM.values("backendVersion"),
 	}
 	for _, mode := range doc.Modes {
 		if mode.Supported != "yes" {

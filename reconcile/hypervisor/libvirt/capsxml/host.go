@@ -19,6 +19,9 @@ type Host struct {
 	Vendor string  `xml:"host>cpu>vendor"`
 	Cells  []cell  `xml:"host>topology>cells>cell"`
 	Guests []guest `xml:"guest"`
+	Layout struct {
+		Threads string `xml:"threads,attr"`
+	} `xml:"host>cpu>topology"`
 }
 
 type guest struct {

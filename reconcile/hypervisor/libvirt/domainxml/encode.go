@@ -60,6 +60,7 @@ func Encode(def hypervisor.Definition, host capsxml.Platform) (string, error) {
 	if err := doc.Devices.addDrives(def); err != nil {
 		return "", fmt.Errorf("domain %s: %w", def.Name, err)
 	}
+	doc.limitCPU(def.Tuning)
 	text, err := xml.MarshalIndent(doc, "", "  ")
 	if err != nil {
 		return "", fmt.Errorf("domain %s: %w", def.Name, err)
@@ -163,6 +164,7 @@ func devicesElement(def hypervisor.Definition, host capsxml.Platform) devices {
 		Video:    video{Model: typed{Type: p.getOr("hw_video_model", defaultVideoModel(def.Arch, host))}},
 		Balloon:  balloon{Model: "virtio", Stats: balloonStats{Period: 10}},
 		RNG:      rng{Model: "virtio", Backend: rngBackend{Model: "random", File: "/dev/urandom"}},
+		TPM:      p.tpm(),
 		Watchdog: p.watchdog(),
 	}
 	if def.SPICE { // The channel is for spice-vdagent, which shares the clipboard and resizes the screen.

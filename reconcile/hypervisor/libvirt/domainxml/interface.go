@@ -16,6 +16,7 @@ func interfaceElement(nic hypervisor.NIC, def hypervisor.Definition) netIface {
 		Type:   ifaceType(nic.Kind),
 		MAC:    address{Address: nic.MAC},
 		Source: sourceElement(nic),
+		Limits: bandwidthElement(def.Tuning),
 		Model:  typed{Type: cmp.Or(nic.Model, p.getOr("hw_vif_model", ""), "virtio")},
 	}
 	out.Driver = p.queues(out.Model.Type, def.VCPUs)

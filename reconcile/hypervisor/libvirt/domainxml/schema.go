@@ -16,6 +16,7 @@ type domain struct {
 	MaxMemory  *maxMemory `xml:"maxMemory"`
 	Memory     quantity   `xml:"memory"`
 	VCPU       vcpu       `xml:"vcpu"`
+	CPUTune    *cpuLimits `xml:"cputune"`
 	OS         osBoot     `xml:"os"`
 	Features   features   `xml:"features"`
 	CPU        *rawXML    `xml:"cpu"`
@@ -133,6 +134,7 @@ type devices struct {
 	Balloon     balloon      `xml:"memballoon"`
 	RNG         rng          `xml:"rng"`
 	Controllers []controller `xml:"controller"`
+	TPM         *tpm         `xml:"tpm"`
 	Watchdog    *watchdog    `xml:"watchdog"`
 	Panic       *panicDevice `xml:"panic"`
 }
@@ -203,6 +205,7 @@ type netIface struct {
 	Model  typed       `xml:"model"`
 	Driver *ifaceQueue `xml:"driver"`
 	MTU    *mtu        `xml:"mtu"`
+	Limits *bandwidth  `xml:"bandwidth"`
 	Filter *filterRef  `xml:"filterref"`
 	Boot   *bootOrder  `xml:"boot"`
 }

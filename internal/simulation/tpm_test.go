@@ -1,0 +1,55 @@
+package simulation
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// addTPMs gives a TPM to a block with local disks and backups, and to one with shared disks.
+func (w *workload) addTPMs() { w.blocks[2].tpm, w.blocks[3].tpm = true, true }
+
+// withTPM returns an instance of the block with its TPM, if it has one. Such a guest can't be shelved.
+func (b *block) withTPM(in spec.Instance) spec.Instance {
+	if b.tpm {
+		in.Properties = map[string]string{spec.PropertyTPMVersion: "2.0"}
+		if in.State == spec.Shelved {
+			in.State = spec.Stopped
+		}
+	}
+	return in
+}
+
+// tpmState is the state of a guest's TPM when the guest was last seen running.
+type tpmState struct {
+	content string
+	at      time.Time
+}
+
+// checkTPM checks that the state of a running guest's TPM descends from the last one that was seen. A restore on
+// another host goes back to an earlier one, which has the same first start unless the guest had not run by then.
+func (s *simulation) checkTPM(d sim.DomainTruth) {
+	was := s.content.tpms[d.UUID]
+	s.content.tpms[d.UUID] = tpmState{d.TPM, time.Now()}
+	if strings.HasPrefix(d.TPM, was.content) {
+		return
+	}
+	first, _, _ := strings.Cut(was.content, ";")
+	for _, p := range s.content.permits {
+		if p.guest != d.UUID || p.op.Kind != state.RestoreElsewhere || p.op.Phase.Final() && p.op.Ended.Before(was.at) {
+			continue
+		}
+		hadRun := func(id string) bool {
+			b := s.content.backups[id]
+			return b != nil && b.UUID == d.UUID && b.Running
+		}
+		if strings.HasPrefix(d.TPM, first) || !slices.ContainsFunc(p.op.Backup.IDs, hadRun) {
+			return
+		}
+	}
+	s.failf("I2: the TPM of %s on %s has %q, and had %q", d.Name, d.Host, d.TPM, was.content)
+}

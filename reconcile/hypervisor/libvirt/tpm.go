@@ -1,0 +1,104 @@
+package libvirt
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"path"
+	"time"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+	"github.com/google/uuid"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
+)
+
+// tpmFile returns the file in which swtpm keeps a TPM's permanent state. libvirt hands it to swtpm's user at a start.
+func tpmFile(id, version string) (dir, name string) {
+	const folder = "/var/lib/libvirt/swtpm"
+	if version == "1.2" {
+		return path.Join(folder, id, "tpm1.2"), "tpm-00.permall"
+	}
+	return path.Join(folder, id, "tpm2"), "tpm2-00.permall"
+}
+
+// maxTPMState is several times what swtpm stores.
+const maxTPMState = 4 << 20
+
+// withTPM calls fn with a TPM's file and its content, in a transient pool. Only one pool can have the folder's path,
+// and each has another name. Ending an earlier one therefore fences off the late calls that name it.
+func (h *host) withTPM(
+	ctx context.Context, id, version string, flags golibvirt.StoragePoolCreateFlags,
+	fn func(pool golibvirt.StoragePool, name string, content []byte) error,
+) error {
+	if _, err := domainRef(id); err != nil {
+		return err
+	}
+	dir, name := tpmFile(id, version)
+	if earlier, err := h.findActivePool(ctx, dir); err == nil && storagexml.IsTemporary(earlier.Name) {
+		h.destroyTransientPool(ctx, earlier)
+	}
+	pool, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
+		text := storagexml.EncodePool(storagexml.TemporaryName(time.Now()), uuid.New(), dir)
+		return rpc.StoragePoolCreateXML(text, flags)
+	})
+	if err != nil {
+		if err = mapPoolError(err); isNotFound(err) && flags == golibvirt.StoragePoolCreateNormal {
+			return nil
+		}
+		return err
+	}
+	defer h.destroyTransientPool(ctx, pool)
+	var content bytes.Buffer
+	file, err := h.lookupInPool(ctx, pool, name)
+	if err == nil {
+		err = h.downloadRef(ctx, "download "+name, file, newStreamWriter(&content, nil), maxTPMState)
+	} else if reply.HasCode(err, golibvirt.ErrNoStorageVol) {
+		err = nil
+	}
+	if err != nil {
+		return err
+	}
+	return fn(pool, name, content.Bytes())
+}
+
+// ReadTPM implements hypervisor.TPMs. swtpm replaces its file by renaming another, so it is whole while the guest runs.
+func (h *host) ReadTPM(ctx context.Context, id, version string) (state []byte, err error) {
+	err = h.withTPM(ctx, id, version, golibvirt.StoragePoolCreateNormal,
+		func(_ golibvirt.StoragePool, _ string, content []byte) error {
+			state = content
+			return nil
+		})
+	return state, h.failRead("read the TPM of domain "+id, err)
+}
+
+// SwapTPM implements hypervisor.TPMs.
+func (h *host) SwapTPM(ctx context.Context, id, version string, old, next []byte) error {
+	swap := func(pool golibvirt.StoragePool, name string, content []byte) error {
+		switch d, err := h.GetDomain(ctx, id); {
+		case err != nil && !isNotFound(err):
+			return err
+		case d.Power.Active() || !bytes.Equal(content, old):
+			return fmt.Errorf("%w: it is in use, or has changed", hypervisor.ErrState)
+		}
+		if err := h.deleteVolumeRef(ctx, volumeRef(pool, name)); err != nil && !isNotFound(err) {
+			return err
+		}
+		if len(next) == 0 {
+			return nil
+		}
+		file, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
+			empty := hypervisor.VolumeSpec{Name: name, Format: "raw"}
+			return rpc.StorageVolCreateXML(pool, storagexml.EncodeVolume(empty, nil), 0)
+		})
+		if err != nil {
+			return err
+		}
+		source := newStreamReader(bytes.NewReader(next), int64(len(next)), nil)
+		return h.uploadRef(ctx, "upload "+name, hypervisor.Pool{}, file, source)
+	}
+	return h.failChange("replace the TPM of domain "+id,
+		h.withTPM(ctx, id, version, golibvirt.StoragePoolCreateWithBuild, swap))
+}

@@ -1,0 +1,15 @@
+package operation
+
+import "context"
+
+func (t timedHost) ReadTPM(ctx context.Context, uuid, version string) ([]byte, error) {
+	return callWithin(ctx, t, "ReadTPM", t.call, func(ctx context.Context) ([]byte, error) {
+		return t.host.ReadTPM(ctx, uuid, version)
+	})
+}
+
+func (t timedHost) SwapTPM(ctx context.Context, uuid, version string, old, next []byte) error {
+	return t.do(ctx, "SwapTPM", t.call, func(ctx context.Context) error {
+		return t.host.SwapTPM(ctx, uuid, version, old, next)
+	})
+}

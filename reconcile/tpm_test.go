@@ -1,0 +1,64 @@
+package reconcile_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+func (l *lab) tpm() { l.spec.Images[0].Properties = map[string]string{"hw_tpm_version": "2.0"} }
+
+// tpms returns the states of the guests' TPMs on powered hosts, by UUID.
+func (l *lab) tpms() map[string]string {
+	all := map[string]string{}
+	for _, d := range l.world.Truth().Domains {
+		if d.TPM != "" && !l.fenced(d.Host) {
+			all[d.UUID] = d.TPM
+		}
+	}
+	return all
+}
+
+// checkTPMsKept checks that each TPM's state descends from the one that it had.
+func (l *lab) checkTPMsKept(before map[string]string) {
+	l.t.Helper()
+	for uuid, was := range before {
+		if is := l.tpms()[uuid]; !strings.HasPrefix(is, was) {
+			l.t.Errorf("the TPM of %s has %q, and had %q", uuid, is, was)
+		}
+	}
+}
+
+// TestTPMStaysWithItsGuest takes a guest through each kind of operation in turn.
+func TestTPMStaysWithItsGuest(t *testing.T) {
+	asked := func(a planner.Ask) func(*lab) { a.Instance = "instance.vm"; return ask(a) }
+	power := func(p spec.Power) func(*lab) { return func(l *lab) { l.setPower(p) } }
+	cold := asked(planner.Ask{Action: planner.AskMigrate, Cold: true})
+	for _, shared := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t, 2, shared)
+			l.startController()
+			defer l.kill()
+			l.tpm()
+			l.wantInstances(1)
+			l.apply()
+			for i, change := range []func(*lab){
+				cold, cold, asked(planner.Ask{Action: planner.AskMigrate}), (*lab).loseDomains,
+				func(l *lab) { l.spec.Images[0].Properties = nil },
+				asked(planner.Ask{Action: planner.AskReboot, Hard: true}), (*lab).newImage,
+				power(spec.Rescued), power(spec.Running), power(spec.Stopped), cold, power(spec.Running),
+				(*lab).growRevertibly, asked(planner.Ask{Action: planner.AskRevert}),
+			} {
+				before := l.tpms()
+				change(l)
+				l.apply()
+				if l.checkTPMsKept(before); t.Failed() || len(before) != 1 {
+					t.Fatalf("change %d began with %q\n%s", i, before, l.dump())
+				}
+			}
+		})
+	}
+}
