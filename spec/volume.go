@@ -1,6 +1,9 @@
 package spec
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Volume is a disk that outlives the instances that it is attached to.
 type Volume struct {
@@ -25,6 +28,8 @@ type Attach struct {
 	Volume Address `json:"volume"`
 	// Boot makes the guest boot from the volume. Its instance then has neither an image nor a root disk.
 	Boot bool `json:"boot,omitempty"`
+	// ReadOnly keeps the guest from writing to the volume.
+	ReadOnly bool `json:"read_only,omitempty"`
 }
 
 // Attaches reports whether the instance has an attach block for the volume.
@@ -35,6 +40,11 @@ func (in *Instance) Attaches(volume Address) bool {
 		}
 	}
 	return false
+}
+
+// AttachesReadOnly reports whether the instance has an attach block with ReadOnly for the volume.
+func (in *Instance) AttachesReadOnly(volume Address) bool {
+	return slices.Contains(in.Attach, Attach{Volume: volume, ReadOnly: true})
 }
 
 // BootVolume returns the volume that the instance boots from, or "" if it has a root disk.

@@ -52,7 +52,7 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 	level := levelOfFeatures(s, ops)
 	for i := range s.Instances {
 		level = max(level, attribute.Level(&s.Instances[i]))
-		if s.Instances[i].BootVolume() != "" {
+		if slices.ContainsFunc(s.Instances[i].Attach, func(a spec.Attach) bool { return a.Boot || a.ReadOnly }) {
 			level = max(level, LevelTeams)
 		}
 	}

@@ -141,6 +141,8 @@ type Operation struct {
 	Backup *BackupJob `json:"backup,omitempty"`
 	// Volume is the resulting volume of a volume action.
 	Volume *Volume `json:"volume,omitempty"`
+	// ReadOnly is set if an Attach keeps the guest from writing to the volume. It needs LevelTeams.
+	ReadOnly bool `json:"read_only,omitempty"`
 	// Trash is the id of the trash entry whose root disk a revert of a rebuild restores.
 	Trash string `json:"trash,omitempty"`
 	// Swaps, if set, are all the disks that such a revert brings back instead. They need LevelIdentity.

@@ -113,7 +113,7 @@ func (t *transition) instanceAsItIs(want spec.Instance, was spec.Power) *spec.In
 	}
 	want.Attach = nil
 	for _, d := range have.AttachedVolumes() {
-		want.Attach = append(want.Attach, spec.Attach{Volume: d.Volume.Address, Boot: d.Volume.Boot})
+		want.Attach = append(want.Attach, d.Volume.Block())
 	}
 	return &want
 }

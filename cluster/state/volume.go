@@ -41,7 +41,13 @@ type Attached struct {
 	Slot           int           `json:"slot"` // position in the guest, from 0; decides the device letter
 	Pool           Pool          `json:"pool"`
 	TrashRetention time.Duration `json:"trash_retention,omitempty"`
-	Boot           bool          `json:"boot,omitempty"` // it takes the place of the root disk; needs LevelTeams
+	Boot           bool          `json:"boot,omitempty"`      // it takes the place of the root disk; needs LevelTeams
+	ReadOnly       bool          `json:"read_only,omitempty"` // needs LevelTeams
+}
+
+// Block returns the attach block that asks for the attachment.
+func (a Attached) Block() spec.Attach {
+	return spec.Attach{Volume: a.Address, Boot: a.Boot, ReadOnly: a.ReadOnly}
 }
 
 // firstSlot is the first slot for volumes. Lower slots are reserved for the instance's own disks, so that adding or
@@ -92,6 +98,18 @@ func (v *Volume) DiskFor(others []Disk) Disk {
 		Slot: slot, Pool: v.Pool,
 		TrashRetention: v.TrashRetention,
 	}}
+}
+
+// AttachedDisk returns the disk that an Attach of a volume adds to others.
+func (o *Operation) AttachedDisk(v *Volume, others []Disk) Disk {
+	d := v.DiskFor(others)
+	d.Volume.ReadOnly = o.ReadOnly
+	return d
+}
+
+// HasReadOnly reports whether a volume is attached to the instance read-only.
+func (in *Instance) HasReadOnly(volume spec.Address) bool {
+	return slices.ContainsFunc(in.Disks, func(d Disk) bool { return d.Volume.ReadOnly && d.Volume.Address == volume })
 }
 
 // SerialOf returns a volume's serial number in the guest that it is attached to, or else its default one.

@@ -156,3 +156,40 @@ func TestVolumesMoveAlong(t *testing.T) {
 	}
 	f.settled()
 }
+
+const readOnlyVolumes = `
+volume "data" {
+  count = 2
+  size  = "32MiB"
+  pool  = pool.shared
+}
+
+instance "local" {
+  flavor = flavor.tiny
+  image  = image.linux
+  pool   = pool.local
+  attach {
+    volume    = volume.data[0]
+    read_only = true
+  }
+  # more
+}
+`
+
+// TestReadOnlyVolumes gives a guest one at its boot and plugs in another. They are copied, and migrate with it.
+func TestReadOnlyVolumes(t *testing.T) {
+	t.Parallel()
+	f := newCounterFleet(t, 2, readOnlyVolumes)
+	f.apply()
+	f.edit("instances.np.hcl", "# more", "attach {\n volume = volume.data[1]\n read_only = true\n}")
+	f.apply()
+	f.write("snapshot.np.hcl", `snapshot "data" { volume = volume.data[1] }`)
+	f.apply()
+	f.run("migrate", "-auto-approve", onLocal).ok()
+	now := f.instance(onLocal)
+	disks := f.lab.Virsh(now.HostName, "qemu-monitor-command", "--hmp", now.Domain, "info", "block")
+	if strings.Count(disks, "-volume.qcow2 (qcow2, read-only)") != 2 {
+		t.Errorf("QEMU doesn't have both volumes read-only:\n%s", disks)
+	}
+	f.settled()
+}

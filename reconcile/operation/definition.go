@@ -158,7 +158,7 @@ func (r *Runner) domainDisks(inst *state.Instance) []hypervisor.Disk {
 			disks = append(disks, hypervisor.Disk{
 				Path: d.Path, Format: d.Format, Role: role, Shared: d.Volume.Pool.Shared,
 				Slot: d.Volume.Slot, Serial: d.Volume.Serial, Uncached: uncached,
-				Boot: d.Volume.Boot, Limits: limitsOf(inst, d),
+				Boot: d.Volume.Boot, ReadOnly: d.Volume.ReadOnly, Limits: limitsOf(inst, d),
 			})
 			continue
 		}

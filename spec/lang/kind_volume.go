@@ -63,6 +63,8 @@ var attachTable = newBodyTable("attach block",
 		mandatory().withDoc("which one"),
 	boolField("boot", func(a *spec.Attach) *bool { return &a.Boot }).
 		withDefaultDoc("false").withDoc("the guest boots from it, and has neither `image` nor a root disk"),
+	boolField("read_only", func(a *spec.Attach) *bool { return &a.ReadOnly }).
+		withDefaultDoc("false").withDoc("the guest can't write to it; only in a shared pool"),
 )
 
 // maxVolumes limits the volumes of an instance. Each of its disks needs a device letter.
@@ -74,6 +76,8 @@ func addAttach(a *arg, i *spec.Instance, _ string, at spec.Attach) {
 		return // The attribute has reported the error.
 	case i.Attaches(at.Volume):
 		a.ev.errorOnce(a.rng, "Duplicate attach", fmt.Sprintf("%s is attached twice.", at.Volume))
+	case at.Boot && at.ReadOnly:
+		a.ev.errorOnce(a.rng, "Read-only boot volume", "A guest writes to its boot volume. Remove boot or read_only.")
 	case at.Boot && i.BootVolume() != "":
 		a.ev.errorOnce(a.rng, "Two boot volumes", fmt.Sprintf(
 			"The instance boots from %s already. Remove boot from one of the blocks.", i.BootVolume().Local()))

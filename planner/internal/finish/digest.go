@@ -131,6 +131,9 @@ func (w *hasher) operation(op *state.Operation) {
 		w.text(string(op.Build.Rescue))
 		w.number(op.Size.RescueMiB)
 	}
+	if op.ReadOnly {
+		w.text("read-only")
+	}
 	if op.Action == state.MoveDisks {
 		w.text(op.Pool.Path)
 	}

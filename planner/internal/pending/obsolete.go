@@ -160,7 +160,8 @@ func isVolumeOperationObsolete(given *input.Given, op *state.Operation) bool {
 	case state.DeleteVolume:
 		return want != nil
 	case state.Attach:
-		return want == nil || in == nil || !in.Attaches(op.Volume.Address)
+		return want == nil || in == nil || !in.Attaches(op.Volume.Address) ||
+			in.AttachesReadOnly(op.Volume.Address) != op.ReadOnly
 	case state.Detach:
 		return in == nil || in.Attaches(op.Volume.Address)
 	}

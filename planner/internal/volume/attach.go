@@ -30,6 +30,7 @@ func (l *Ledger) AttachAtBoot(in *spec.Instance, h *fleet.Host) (disks []state.D
 			disks = append(disks, v.have.BootDisk())
 		} else {
 			disks = append(disks, v.have.DiskFor(disks))
+			disks[len(disks)-1].Volume.ReadOnly = at.ReadOnly
 		}
 		after = append(after, v.wait...)
 		if l.changesPool(v) && len(l.given.Options.Asks) == 0 {
@@ -65,6 +66,8 @@ func (l *Ledger) checkAvailable(in *spec.Instance, v *entry, h *fleet.Host, fetc
 	}
 	reason := ""
 	switch {
+	case in.AttachesReadOnly(v.want.Address) && (!l.wantedPool(v).Shared || !fetches && l.changesPool(v)):
+		reason = "a read-only volume must be in a shared pool, and stay there: libvirt can't copy it in a live migration"
 	case v.have == nil && l.holds.Has(v.want.Address):
 		reason = "that has to be made first"
 	case v.have == nil:
@@ -90,7 +93,7 @@ func (l *Ledger) attach(inst *fleet.Instance, v *entry) {
 		return
 	}
 	if v.have != nil && v.have.Instance == inst.Have.Address {
-		if l.refuseImpossibleEdit(v) || l.holds.Has(inst.Address()) {
+		if l.refuseImpossibleEdit(v) || l.holds.Has(inst.Address()) || l.refuseReadOnlyEdit(inst, v) {
 			return
 		}
 		l.moveAttached(inst, v)
@@ -117,10 +120,33 @@ func (l *Ledger) attach(inst *fleet.Instance, v *entry) {
 		return
 	}
 	l.createOrGrow(v, inst.Host)
+	readOnly, detail := inst.Want.AttachesReadOnly(v.want.Address), string(v.have.Address)
+	if readOnly {
+		detail += ", read-only"
+	}
 	l.addJob(v, state.Operation{Action: state.Attach, Instance: inst.Address(), From: inst.Have.Host, Volume: v.have,
-		Reason: state.Reason{Code: plan.ReasonVolume, Message: "attached" + phrase.At(inst.Source())}}, plan.ActAttach,
-		string(v.have.Address))
+		Reason: state.Reason{Code: plan.ReasonVolume, Message: "attached" + phrase.At(inst.Source())}, ReadOnly: readOnly,
+	}, plan.ActAttach, detail)
 	v.busy = true
+}
+
+// refuseReadOnlyEdit refuses to change read_only of an attached volume, and to grow or move one that has it.
+func (l *Ledger) refuseReadOnlyEdit(inst *fleet.Instance, v *entry) bool {
+	has, verb := inst.Have.HasReadOnly(v.have.Address), ""
+	switch {
+	case v.busy:
+		return false
+	case has != inst.Want.AttachesReadOnly(v.want.Address):
+		verb = "change read_only while it is attached"
+	case has && (needsGrowth(v) || l.changesPool(v)):
+		verb = "grow or change pools while it is attached read-only"
+	default:
+		return false
+	}
+	l.draft.Fail(plan.Message{Code: plan.CodeVolume, Address: v.want.Address, Source: inst.Source(),
+		Summary: fmt.Sprintf("%s can't %s", v.want.Address, verb),
+		Detail:  []string{fmt.Sprintf("Remove its attach block from %s, apply, and put it back.", inst.Address())}})
+	return true
 }
 
 func (l *Ledger) isMigrating(inst *fleet.Instance) bool {

@@ -196,6 +196,8 @@ func DraftAttachments(given *input.Given, trash *state.Trash) (attach, volumes [
 		}
 		if at.Boot {
 			boot = string(name)
+		} else if at.ReadOnly {
+			attach = append(attach, "    attach {", "      volume    = "+string(name), "      read_only = true", "    }")
 		} else {
 			attach = append(attach, fmt.Sprintf("    attach { volume = %s }", name))
 		}

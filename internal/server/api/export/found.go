@@ -94,7 +94,7 @@ func (f *Folder) addGuest(have *state.Instance, power spec.Power) error {
 		in.NICs = append(in.NICs, nic)
 	}
 	for _, d := range have.AttachedVolumes() {
-		in.Attach = append(in.Attach, spec.Attach{Volume: d.Volume.Address, Boot: d.Volume.Boot})
+		in.Attach = append(in.Attach, d.Volume.Block())
 	}
 	if slices.ContainsFunc(have.Disks, func(d state.Disk) bool { return d.Role == "config" && d.CDROM }) {
 		in.ConfigDrive.Format = spec.ISO9660

@@ -239,7 +239,7 @@ func diskElement(d hypervisor.Disk, index int, def hypervisor.Definition) disk {
 		out.Driver.Discard = "unmap"
 		out.Driver = out.Driver.forStorage(kind)
 	}
-	if (d.Shared || d.Uncached) && out.ReadOnly == nil {
+	if (d.Shared || d.Uncached) && (out.ReadOnly == nil || d.Role == hypervisor.DiskVolume) {
 		// Two hosts must not cache the same file: the destination would read stale blocks.
 		out.Driver.Cache = "none"
 	}
