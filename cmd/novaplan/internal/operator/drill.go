@@ -51,6 +51,7 @@ func newSnapshotDrill(c *cli.Context) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&d.key, "key", "", "`FILE` with the key of secrets: the copy that you would restore with")
+	cmd.Flags().StringVar(&d.images, "images", "", "`FOLDER` with your backup of uploaded-images, to check its files")
 	cmd.Flags().Var((*config.Period)(&d.maxAge), "max-age", "fail when the archive is older, such as 2h")
 	cmd.Flags().BoolVar(&d.hosts, "hosts", false, "look at the hosts too, and compare their guests with the archive")
 	cmd.Flags().StringVar(&d.simDir,

@@ -11,11 +11,13 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/server/cloud/uploads"
 )
 
 // drill is one trial restore of an archive.
 type drill struct {
 	file, key, simDir string
+	images            string // a folder, or ""
 	maxAge            time.Duration
 	hosts             bool
 	cli               *cli.Context
@@ -66,6 +68,9 @@ func (d *drill) run(ctx context.Context) *drillReport {
 	}
 	if d.restored != nil {
 		add("secrets", d.checkSecrets())
+		if needed := uploads.Needed(*d.restored); len(needed) > 0 || d.images != "" {
+			add("images", d.checkImages(ctx, needed))
+		}
 		add("hosts", d.checkHosts(ctx))
 	}
 	return r
@@ -148,4 +153,27 @@ func (d *drill) checkSecrets() drillCheck {
 		return newCheck(drillOK, "there are none")
 	}
 	return newCheck(drillOK, "the key opens all")
+}
+
+// checkImages checks that the files of uploaded images are backed up too.
+func (d *drill) checkImages(ctx context.Context, needed []uploads.File) drillCheck {
+	const noun = "uploaded image"
+	var lacking []string
+	for _, f := range needed {
+		if d.images == "" || ctx.Err() != nil {
+			lacking = append(lacking, fmt.Sprintf("%s: %s", f.Image, f.Name()))
+		} else if err := f.Verify(d.images); err != nil {
+			lacking = append(lacking, fmt.Sprintf("%s: %s", f.Image, err))
+		}
+	}
+	check := newCheck(drillOK, "%s has the content of %s", d.images, render.Count(len(needed), noun))
+	if d.images == "" {
+		check = newCheck(drillWarning, "the archive lacks the content of %s: back up uploaded-images in a member's "+
+			"data_dir, and name the copy with -images", render.Count(len(lacking), noun))
+	} else if len(lacking) > 0 {
+		check = newCheck(drillFailed, "%s would be lost: copy uploaded-images from a member's data_dir to %s again",
+			render.Count(len(lacking), noun), d.images)
+	}
+	check.Detail = lacking
+	return check
 }

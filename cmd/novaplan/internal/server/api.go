@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/forward"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/metrics"
 	"github.com/novaplan/novaplan/internal/server/api"
+	"github.com/novaplan/novaplan/internal/server/cloud/uploads"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile"
@@ -24,6 +25,7 @@ type apiBackend struct {
 	node        *cluster.Node
 	controllers *controllerSlot
 	meter       driftcontrol.Meter // records the duration of plans
+	uploads     *uploads.Store
 }
 
 // unavailable returns an error that asks the client to retry, because another member may answer shortly.
@@ -248,13 +250,16 @@ func (b *apiBackend) AbortOperation(id string) bool {
 	return leader != nil && leader.AbortOperation(id)
 }
 
-// Doctor checks the hosts.
+// Doctor checks the hosts, and the files of uploaded images.
 func (b *apiBackend) Doctor(ctx context.Context, desired *spec.Spec) (checks []planner.Check, err error) {
 	err = b.callRetrying(ctx, func(ctx context.Context, c *activeController) error {
 		checks, err = c.Doctor(ctx, desired)
 		return err
 	})
-	return checks, err
+	if err != nil {
+		return nil, err
+	}
+	return append(checks, checkUploads(ctx, b.uploads)...), nil
 }
 
 // Takeover rebuilds the record from the hosts.

@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/server/cloud"
 	"github.com/novaplan/novaplan/internal/server/cloud/uploads"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/spec"
@@ -28,6 +29,24 @@ func (s *server) openUploads() (*uploads.Store, error) {
 }
 
 func (s *server) uploadedImageDir() string { return filepath.Join(s.conf.DataDir, "uploaded-images") }
+
+// checkUploads reports the uploaded images whose files no member has, as after a restore of the record.
+func checkUploads(ctx context.Context, store *uploads.Store) (checks []planner.Check) {
+	needed := uploads.Needed(store.Record.State())
+	check := planner.Check{
+		Host: "controller", Name: "uploaded images", Status: planner.CheckOK, Detail: "all have their files",
+	}
+	for _, f := range store.Missing(ctx, needed) {
+		check.Status, check.Detail = planner.CheckFailed, string(f.Image)+": no member that answers has "+f.Name()
+		check.Fix = "copy the file from your backup into " + store.Dir + " on a member, or upload the same file as " +
+			"a new image; if it is lost, delete the image"
+		checks = append(checks, check)
+	}
+	if len(checks) == 0 && len(needed) > 0 {
+		return []planner.Check{check}
+	}
+	return checks
+}
 
 // makeRoom lets a server start whose disk is full of images. It runs once the port is open, which a second process with
 // this configuration doesn't get.

@@ -120,7 +120,7 @@ func (s *server) open(ctx context.Context) error {
 	if s.metrics, err = metrics.New(s.metricSources()); err != nil {
 		return err
 	}
-	s.backend = &apiBackend{node: node, controllers: s.controllers, meter: s.metrics}
+	s.backend = &apiBackend{node: node, controllers: s.controllers, meter: s.metrics, uploads: s.uploads}
 	s.http, err = s.openHTTP()
 	return err
 }

@@ -122,9 +122,9 @@ func RemovePartials(dir string) {
 // isDigest reports whether a text is a digest, and therefore safe in the name of a file.
 func isDigest(text string) bool { return spec.UploadDigest(spec.UploadPrefix+text) != "" }
 
-func (s *Store) path(digest string) string {
-	return filepath.Join(s.Dir, strings.Replace(digest, ":", "-", 1))
-}
+func fileName(digest string) string { return strings.Replace(digest, ":", "-", 1) }
+
+func (s *Store) path(digest string) string { return filepath.Join(s.Dir, fileName(digest)) }
 
 // Size returns the bytes of a file, or 0 if this member lacks it.
 func (s *Store) Size(digest string) int64 {
