@@ -104,7 +104,10 @@ func (v *View) putOfAttached(vol *Volume, server *state.Put, a Attachment) (stat
 
 func addVolume(server, volume *state.Put, serverID string, a Attachment) error {
 	in := server.Block.Instance
+	readOnly := volume.Attributes[AttrReadOnly] == "true"
 	switch {
+	case readOnly && a.Boot:
+		return Errorf(Invalid, "Invalid volume: volume %s is read-only, so no server can boot from it.", a.Volume)
 	case in.Attaches(volume.Address):
 		return Errorf(Invalid, "Invalid volume: volume %s is named twice.", a.Volume)
 	case len(in.Attach) >= maxAttached:
@@ -112,7 +115,7 @@ func addVolume(server, volume *state.Put, serverID string, a Attachment) error {
 	case len(a.Device) > MaxText:
 		return Errorf(Invalid, "The name of a device has %d bytes at most.", MaxText)
 	}
-	in.Attach = append(slices.Clip(in.Attach), spec.Attach{Volume: volume.Address, Boot: a.Boot})
+	in.Attach = append(slices.Clip(in.Attach), spec.Attach{Volume: volume.Address, Boot: a.Boot, ReadOnly: readOnly})
 	SetAttribute(volume, AttrDevice, a.Device)
 	setDoomed(volume, serverID, a.Doomed)
 	return nil

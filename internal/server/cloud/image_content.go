@@ -33,6 +33,11 @@ func (v *View) UploadImage(ctx context.Context, id string, content io.Reader, si
 	if err := cmp.Or(checkQueued(image, ImageQueued), v.requireRoomForBlocks(image.Address.Tenant())); err != nil {
 		return err
 	}
+	return v.receiveImage(ctx, image, content, size)
+}
+
+// receiveImage is UploadImage for an image that may take content.
+func (v *View) receiveImage(ctx context.Context, image *Image, content io.Reader, size int64) error {
 	upload, err := v.Uploads.Begin(image.Address, v.storedBytes(image.Address), size)
 	if err != nil {
 		return v.errorOfUpload(image, err)
@@ -47,7 +52,7 @@ func (v *View) UploadImage(ctx context.Context, id string, content io.Reader, si
 	v.Refresh()
 	if err = v.keepUpload(ctx, image, upload); err != nil {
 		// If this fails too, the file stays until the next upload or the deletion of the image.
-		_ = v.editImage(context.WithoutCancel(ctx), id, func(now *Image, p *state.Put) error {
+		_ = v.editImage(context.WithoutCancel(ctx), image.ID, func(now *Image, p *state.Put) error {
 			setUpload(p, &uploads.Upload{})
 			return checkQueued(now, ImageSaving)
 		})

@@ -21,7 +21,7 @@ const (
 	ImageSaving      ImageStatus = "saving"
 	ImageActive      ImageStatus = "active"
 	ImageDeactivated ImageStatus = "deactivated" // it can be neither built from nor downloaded
-	ImageKilled      ImageStatus = "killed"      // a snapshot that could not be taken
+	ImageKilled      ImageStatus = "killed"      // a snapshot or a volume that could not be copied
 )
 
 // Glance's visibilities. An image has no members here, so a "shared" one is as private as a "private" one.
@@ -178,8 +178,10 @@ func (v *View) ImageAt(a spec.Address) *Image {
 		if block.IsUpload() {
 			image.Size = v.Uploads.Size(spec.UploadDigest(block.Location))
 		}
-	case o != nil && v.Uploads.IsReceiving(a):
+	case o != nil && v.Uploads.IsReceiving(a), v.isUploading(o):
 		image.Status = ImageSaving
+	case image.Attribute(attrThrough) != "":
+		image.Status, image.Fault = ImageKilled, cmp.Or(image.Attribute(attrFault), "Its snapshot was deleted.")
 	case o != nil:
 		image.Status = ImageQueued
 	default:

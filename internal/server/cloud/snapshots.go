@@ -145,7 +145,7 @@ func (v *View) snapshotObject(s *Server, n NewSnapshot) state.Put {
 		properties[PropertyImageType], properties["backup_type"] = "backup", b.Type
 		p.Attributes[state.AttrSeries], p.Attributes[state.AttrRotation] = s.ID+" "+b.Type, strconv.Itoa(b.Rotation)
 	}
-	for _, from := range []map[string]string{n.Properties, properties} {
+	for _, from := range []map[string]string{properties, n.Properties} {
 		for name, value := range from {
 			p.Attributes[attrProperty+name] = value
 		}

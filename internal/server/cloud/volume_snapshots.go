@@ -100,28 +100,36 @@ func (v *View) CreateVolumeSnapshot(ctx context.Context, n NewVolumeSnapshot) (*
 		if err != nil {
 			return nil, err
 		}
-		allowed := []VolumeStatus{VolumeAvailable}
-		if n.Force {
-			allowed = append(allowed, VolumeInUse)
-		}
-		source, err := v.putOfVolume(vol) // Its version keeps another request from deleting it meanwhile.
-		if err = cmp.Or(err, vol.checkStatus("snapshot", allowed...), v.requireLevel(state.LevelTeams)); err != nil {
-			return nil, err
-		}
-		if vol.Have == nil {
-			return nil, Errorf(Invalid, "Invalid volume: volume %s is in a local pool, and has no content before its "+
-				"first server.", vol.ID).Because(WrongState)
-		}
-		p = v.NewObjectIn(vol.Address.Tenant(), "snapshot", cmp.Or(n.Name, "snapshot"))
-		p.Name, p.Attributes, p.Task = n.Name, n.Attributes, string(TaskSnapshot)
-		p.Block.Snapshot = &spec.Snapshot{Address: p.Address, Name: p.Address.Label(), Volume: vol.Address}
-		SetAttribute(&p, AttrSourceVolume, vol.ID)
-		SetAttribute(&p, AttrBootable, vol.Attribute(AttrBootable))
-		return []state.Put{p, source}, nil
+		var source state.Put
+		p, source, err = v.putsOfVolumeSnapshot(vol, n)
+		return []state.Put{p, source}, err
 	}); err != nil {
 		return nil, err
 	}
 	return v.VolumeSnapshot(p.ID)
+}
+
+// putsOfVolumeSnapshot returns a new snapshot, and a Put of its volume, whose version keeps another request from
+// deleting that meanwhile.
+func (v *View) putsOfVolumeSnapshot(vol *Volume, n NewVolumeSnapshot) (p, source state.Put, err error) {
+	allowed := []VolumeStatus{VolumeAvailable}
+	if n.Force {
+		allowed = append(allowed, VolumeInUse)
+	}
+	source, err = v.putOfVolume(vol)
+	if err = cmp.Or(err, vol.checkStatus("snapshot", allowed...), v.requireLevel(state.LevelTeams)); err != nil {
+		return p, source, err
+	}
+	if vol.Have == nil {
+		return p, source, Errorf(Invalid, "Invalid volume: volume %s is in a local pool, and has no content before "+
+			"its first server.", vol.ID).Because(WrongState)
+	}
+	p = v.NewObjectIn(vol.Address.Tenant(), "snapshot", cmp.Or(n.Name, "snapshot"))
+	p.Name, p.Attributes, p.Task = n.Name, n.Attributes, string(TaskSnapshot)
+	p.Block.Snapshot = &spec.Snapshot{Address: p.Address, Name: p.Address.Label(), Volume: vol.Address}
+	SetAttribute(&p, AttrSourceVolume, vol.ID)
+	SetAttribute(&p, AttrBootable, vol.Attribute(AttrBootable))
+	return p, source, nil
 }
 
 // UpdateVolumeSnapshot edits the name and the attributes of the snapshot with an id.

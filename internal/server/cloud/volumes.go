@@ -20,6 +20,7 @@ const (
 	VolumeInUse         VolumeStatus = "in-use"
 	VolumeDetaching     VolumeStatus = "detaching"
 	VolumeExtending     VolumeStatus = "extending"
+	VolumeUploading     VolumeStatus = "uploading"
 	VolumeDeleting      VolumeStatus = "deleting"
 	VolumeError         VolumeStatus = "error"
 	VolumeErrorDeleting VolumeStatus = "error_deleting"
@@ -27,6 +28,9 @@ const (
 
 // AttrZone is the attribute with the zone that a client has named for a volume. Only its pool decides where it is.
 const AttrZone = "zone"
+
+// AttrExtendedTo is the attribute with the size in GiB that the last extension of a volume has asked for.
+const AttrExtendedTo = "extended_to"
 
 // MaxVolumeGiB is the size of the largest volume. The tables of a qcow2 file reach a little further.
 const MaxVolumeGiB = 1 << 20
@@ -129,6 +133,9 @@ func (v *View) volumeAt(a, wanter spec.Address) *Volume {
 		vol.Device, vol.Doomed = deviceOf(vol.Server, a), vol.Attribute(attrDeleteWith) == vol.Server.ID
 	}
 	vol.Status, vol.Image = vol.status(wanter), v.State.VolumeImage(a)
+	if (vol.Status == VolumeAvailable || vol.Status == VolumeInUse) && v.isUploading(vol.Object) {
+		vol.Status = VolumeUploading
+	}
 	return vol
 }
 
@@ -156,7 +163,7 @@ func (vol *Volume) status(wanter spec.Address) VolumeStatus {
 		return VolumeDetaching
 	case attached && s.Power != "" || s != nil && s.Shelved:
 		return VolumeInUse
-	case s != nil:
+	case s != nil, vol.Attribute(attrReserved) != "":
 		return VolumeAttaching
 	case vol.Have != nil && vol.Have.Making, vol.Have == nil && vol.Pool != nil && vol.Pool.Shared:
 		return VolumeCreating
@@ -282,6 +289,10 @@ func (v *View) ExtendVolume(ctx context.Context, id string, gib int64) error {
 			return Errorf(Invalid, "Invalid input received: New size for extend must be greater than current size. "+
 				"(current: %d, extended: %d).", vol.GiB, gib)
 		}
+		if vol.Server != nil && vol.IsReadOnly() {
+			return Errorf(Invalid, "Invalid volume: volume %s is attached read-only. Detach it first.", id).Because(InUse)
+		}
+		SetAttribute(p, AttrExtendedTo, numberText(gib))
 		p.Block.Volume.Size, p.Action = spec.MiB(gib<<10), "extend"
 		if vol.Have != nil {
 			p.Task = string(VolumeExtending)

@@ -154,10 +154,11 @@ var errAborted = errors.New("operations were aborted")
 
 func (s *server) runController(ctx context.Context, active *activeController) error {
 	ctx, stop := context.WithCancelCause(ctx)
-	var sampling sync.WaitGroup
-	defer sampling.Wait()
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
 	defer stop(nil)
-	sampling.Go(func() { s.sampleUsage(ctx, active) })
+	tasks.Go(func() { s.sampleUsage(ctx, active) })
+	tasks.Go(func() { s.newCloud().RunVolumeUploads(ctx) })
 	go func() {
 		select {
 		case <-active.aborted:

@@ -2,12 +2,17 @@ package compute
 
 import (
 	"cmp"
+	"regexp"
 
 	"github.com/novaplan/novaplan/internal/server/cloud"
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
+	"github.com/novaplan/novaplan/internal/server/cloud/openstack/volume"
 )
 
 func addAttachmentRoutes(s *rest.Service) {
+	for pattern, h := range volume.NovaProxies() {
+		s.Handle(pattern, between(minVersion, lastImageProxy, h)) // Nova dropped them together.
+	}
 	const path = " /v2.1/servers/{id}/os-volume_attachments"
 	s.Handle("GET"+path, withServer(func(r *rest.Request, s *cloud.Server) error {
 		show := func(vol *cloud.Volume) rest.Object { return showAttachment(r, vol) }
@@ -35,8 +40,8 @@ func showAttachment(r *rest.Request, vol *cloud.Volume) rest.Object {
 	return o
 }
 
-func replyWithAttachment(r *rest.Request, s *cloud.Server, volume string) error {
-	vol, err := r.View.AttachedVolume(s, volume)
+func replyWithAttachment(r *rest.Request, s *cloud.Server, id string) error {
+	vol, err := r.View.AttachedVolume(s, id)
 	if err != nil {
 		return err
 	}
@@ -54,6 +59,8 @@ type volumeAttachment struct {
 	ServerID string `json:"serverId"`
 }
 
+var devicePath = regexp.MustCompile(`^(/dev/[a-z]+[0-9]*)?$`)
+
 func decodeAttachment(r *rest.Request, doomedSince int) (a volumeAttachment, err error) {
 	err = r.Decode(&struct {
 		Attachment *volumeAttachment `json:"volumeAttachment"`
@@ -63,6 +70,8 @@ func decodeAttachment(r *rest.Request, doomedSince int) (a volumeAttachment, err
 		return a, err
 	case a.VolumeID == "":
 		return a, rest.Required("volumeId")
+	case !devicePath.MatchString(a.Device):
+		return a, cloud.Errorf(cloud.Invalid, "The supplied device path (%.80s) is invalid.", a.Device)
 	case a.Tag != "":
 		return a, errDeviceTags
 	}

@@ -1,6 +1,7 @@
 package compute
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/internal/server/cloud"
@@ -51,23 +52,48 @@ func invalidMapping(why string) error {
 	return cloud.Errorf(cloud.Invalid, "Block Device Mapping is Invalid: %s", why)
 }
 
+// check refuses a device that Nova would refuse whatever its driver supports.
+func (d blockDevice) check() error {
+	isLocal := d.DestinationType == "local"
+	switch {
+	case !slices.Contains([]string{"volume", "image", "snapshot", "blank"}, d.SourceType):
+		return invalidMapping("The source_type is volume, image, snapshot or blank.")
+	case !slices.Contains([]string{"", "volume", "local"}, d.DestinationType):
+		return invalidMapping("The destination_type is volume or local.")
+	case (d.UUID == "") != (d.SourceType == "blank"):
+		return invalidMapping("A blank device has no UUID, and every other needs one.")
+	case d.VolumeSize < 0:
+		return invalidMapping("The volume_size can't be negative.")
+	case len(d.DeviceName) > cloud.MaxText || strings.Contains(d.DeviceName, " "):
+		return invalidMapping("The device_name is too long, or has a space.")
+	case isLocal && d.VolumeType != "":
+		return invalidMapping("A local device has no volume_type.")
+	case isLocal && d.SourceType == "image" && (d.BootIndex == nil || *d.BootIndex != 0):
+		return invalidMapping("An image on a local device needs the boot_index 0.")
+	}
+	return nil
+}
+
 // setBlockDevices takes the image and the volumes of a launch from the request's block devices.
 func (s *newServer) setBlockDevices(l *cloud.Launch) error {
+	if len(s.BlockDevices) > 0 && len(s.OldBlockDevices) > 0 {
+		return invalidMapping("Use either block_device_mapping or block_device_mapping_v2.")
+	}
 	devices, hasRoot := s.BlockDevices, false
 	for _, d := range s.OldBlockDevices {
 		devices = append(devices, d.modern())
 	}
 	for _, d := range devices {
 		boots := d.BootIndex != nil && *d.BootIndex == 0
-		switch {
+		switch err := d.check(); {
+		case err != nil:
+			return err
 		case d.Tag != "":
 			return errDeviceTags
 		case d.DeviceType != "" && d.DeviceType != "disk", d.DiskBus != "" && d.DiskBus != "virtio":
 			return cloud.Errorf(cloud.NotImplemented, "Block devices are virtio disks.")
 		case boots && hasRoot:
 			return invalidMapping("Only one device has the boot_index 0.")
-		case d.UUID == "" && d.SourceType != "blank":
-			return invalidMapping("Missing device UUID.")
 		case boots && d.SourceType == "image" && d.DestinationType != "volume":
 			l.Image = d.UUID
 		default:

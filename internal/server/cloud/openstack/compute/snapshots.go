@@ -3,6 +3,7 @@ package compute
 import (
 	"encoding/json"
 	"net/http"
+	"strings"
 
 	"github.com/novaplan/novaplan/internal/server/cloud"
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
@@ -44,6 +45,12 @@ func createBackup(r *rest.Request, s *cloud.Server, argument json.RawMessage) er
 
 // snapshot answers with the image's id: in the body from 2.45 on, and before that at the end of Location.
 func snapshot(r *rest.Request, s *cloud.Server, n cloud.NewSnapshot) error {
+	if strings.TrimSpace(n.Name) != n.Name {
+		return cloud.Errorf(cloud.Invalid, "The name of an image can't begin or end with white space.")
+	}
+	if err := cloud.CheckMetadata(n.Properties); err != nil {
+		return err
+	}
 	id, err := r.View.Snapshot(r.Context(), s.ID, n)
 	if err != nil {
 		return err

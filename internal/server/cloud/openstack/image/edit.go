@@ -1,6 +1,7 @@
 package image
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"net/http"
@@ -127,12 +128,30 @@ func update(r *rest.Request, edit func(draft) error) error {
 	})
 }
 
-func patch(r *rest.Request) error {
-	if err := requireContentType(r, "application/openstack-images-v2.1-json-patch"); err != nil {
-		return err
+// decodePatch reads a JSON patch, also in the older form in which an operation is the key of its path.
+func decodePatch(r *rest.Request) (changes []change, err error) {
+	if requireContentType(r, "application/openstack-images-v2.0-json-patch") != nil {
+		err = cmp.Or(requireContentType(r, "application/openstack-images-v2.1-json-patch"), r.Decode(&changes))
+		return changes, err
 	}
-	var changes []change
-	if err := r.Decode(&changes); err != nil {
+	var steps []map[string]json.RawMessage
+	err = r.Decode(&steps)
+	for _, step := range steps {
+		c := change{Value: step["value"]}
+		if delete(step, "value"); len(step) != 1 {
+			return nil, cloud.Errorf(cloud.Invalid, "Each change has one of add, replace and remove.")
+		}
+		for op, path := range step {
+			c.Op, err = op, cmp.Or(err, rest.Unmarshal(path, &c.Path))
+		}
+		changes = append(changes, c)
+	}
+	return changes, err
+}
+
+func patch(r *rest.Request) error {
+	changes, err := decodePatch(r)
+	if err != nil {
 		return err
 	}
 	if err := update(r, func(d draft) error {

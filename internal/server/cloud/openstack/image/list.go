@@ -11,6 +11,9 @@ import (
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
 )
 
+// exactly begins the keys by which times are sorted, since the fields have whole seconds. No property can begin so.
+const exactly = "\x00"
+
 func list(r *rest.Request) error {
 	query := r.URL.Query()
 	matches, err := parseFilters(query)
@@ -25,10 +28,15 @@ func list(r *rest.Request) error {
 	for _, image := range r.View.AllImages() {
 		// The marker is only a position, so it needn't match.
 		if o := describe(r, image); matches(o) || image.ID == query.Get("marker") {
+			o[exactly+"created_at"], o[exactly+"updated_at"] = image.Created.UnixNano(), image.Updated.UnixNano()
 			all = append(all, o)
 		}
 	}
 	slices.SortStableFunc(all, compare)
+	for _, o := range all {
+		delete(o, exactly+"created_at")
+		delete(o, exactly+"updated_at")
+	}
 	id := func(o rest.Object) string { return text(o["id"]) }
 	page, next, err := rest.Page(r, all, id)
 	if err != nil {
@@ -92,7 +100,7 @@ func parseOrder(query url.Values) (func(a, b rest.Object) int, error) {
 	}
 	return func(a, b rest.Object) int {
 		for i, key := range keys {
-			if order := compareFields(a[key], b[key]); order != 0 {
+			if order := cmp.Or(compareFields(a[key], b[key]), compareFields(a[exactly+key], b[exactly+key])); order != 0 {
 				return signs[i] * order
 			}
 		}

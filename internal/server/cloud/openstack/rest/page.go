@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"net/url"
 	"slices"
 	"strconv"
 
@@ -49,7 +50,11 @@ func List[T any](r *Request, key string, all []T, id func(T) string, show func(T
 	}
 	body := Object{key: Map(page, show)}
 	if next != "" {
-		body[key+"_links"] = []Object{{"rel": "next", "href": r.Exchange.BaseURL() + r.URL.EscapedPath() + "?" + next}}
+		path := r.URL.EscapedPath()
+		if sent, err := url.ParseRequestURI(r.RequestURI); err == nil { // Prepare may have dropped a project's id.
+			path = sent.EscapedPath()
+		}
+		body[key+"_links"] = []Object{{"rel": "next", "href": r.Exchange.BaseURL() + path + "?" + next}}
 	}
 	return r.OK(body)
 }

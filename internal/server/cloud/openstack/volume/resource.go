@@ -91,11 +91,24 @@ func (k resource[T]) list(show func(*rest.Request, T) rest.Object) rest.Handler 
 		if err := k.sort(all, order); err != nil {
 			return err
 		}
-		if offset, _ := strconv.Atoi(query.Get("offset")); offset > 0 && !query.Has("marker") {
-			all = all[min(offset, len(all)):]
+		all, err := fromOffset(r, all)
+		if err != nil {
+			return err
 		}
 		return rest.List(r, k.name+"s", all, k.fields["id"], func(one T) rest.Object { return show(r, one) })
 	}
+}
+
+// fromOffset drops as many items as the request's offset says. The marker of a later page has counted them already.
+func fromOffset[T any](r *rest.Request, all []T) ([]T, error) {
+	offset, err := strconv.Atoi(cmp.Or(r.URL.Query().Get("offset"), "0"))
+	switch {
+	case err != nil || offset < 0:
+		return nil, cloud.Errorf(cloud.Invalid, "Invalid input received: offset must be an integer >= 0.")
+	case r.URL.Query().Has("marker"):
+		return all, nil
+	}
+	return all[min(offset, len(all)):], nil
 }
 
 func (k resource[T]) filterOf(v *cloud.View, key, value string) (func(T) bool, error) {

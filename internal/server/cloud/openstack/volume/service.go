@@ -15,6 +15,9 @@ import (
 // maxVersion is the minor number of the last microversion. All of them are alike, but see forceVersion.
 const maxVersion = 70
 
+// updated is the date of that microversion.
+const updated = "2022-08-31T00:00:00Z"
+
 // New returns the service.
 func New(c *cloud.Cloud) *rest.Service {
 	s := &rest.Service{Cloud: c, Root: "/volume", ErrorBody: rest.NovaError, Prepare: prepare}
@@ -24,6 +27,7 @@ func New(c *cloud.Cloud) *rest.Service {
 	addSnapshotRoutes(s)
 	addTypeRoutes(s)
 	addQuotaRoutes(s)
+	s.Handle("GET /v3/extensions", listExtensions)
 	none := func(r *rest.Request) error { return r.OK(rest.Object{"backups": []string{}}) }
 	s.Handle("GET /v3/backups", none)
 	s.Handle("GET /v3/backups/detail", none)
@@ -36,13 +40,27 @@ func New(c *cloud.Cloud) *rest.Service {
 
 func versions(r *rest.Request) rest.Object {
 	return rest.Object{"versions": []rest.Object{{
-		"id": "v3.0", "status": "CURRENT", "updated": "2022-08-31T00:00:00Z",
+		"id": "v3.0", "status": "CURRENT", "updated": updated,
 		"version": "3." + strconv.Itoa(maxVersion), "min_version": "3.0",
 		"links": []rest.Object{{"rel": "self", "href": r.Link("/v3/")}},
 		"media-types": []rest.Object{
 			{"base": "application/json", "type": "application/vnd.openstack.volume+json;version=3"},
 		},
 	}}}
+}
+
+// extensions are the names and aliases of those of Cinder's extensions that are served.
+var extensions = [][2]string{
+	{"AvailabilityZones", "os-availability-zone"}, {"CreateVolumeExtension", "os-image-create"},
+	{"ExtendedSnapshotAttributes", "os-extended-snapshot-attributes"}, {"Quotas", "os-quota-sets"},
+	{"UsedLimits", "os-used-limits"}, {"VolumeActions", "os-volume-actions"},
+	{"VolumeTenantAttribute", "os-vol-tenant-attr"},
+}
+
+func listExtensions(r *rest.Request) error {
+	return r.OK(rest.Object{"extensions": rest.Map(extensions, func(e [2]string) rest.Object {
+		return rest.Object{"name": e[0], "alias": e[1], "description": "", "links": []any{}, "updated": updated}
+	})})
 }
 
 const versionHeader = "OpenStack-API-Version"

@@ -75,6 +75,14 @@ func showSnapshot(r *rest.Request, s snapshot) rest.Object {
 const forceVersion = 66
 
 func createSnapshot(r *rest.Request) error {
+	s, err := takeSnapshot(r)
+	if err != nil {
+		return asCinder(err)
+	}
+	return r.Reply(http.StatusAccepted, rest.Object{"snapshot": showSnapshotBriefly(r, s)})
+}
+
+func takeSnapshot(r *rest.Request) (snapshot, error) {
 	var body struct {
 		Snapshot struct {
 			labels
@@ -84,16 +92,12 @@ func createSnapshot(r *rest.Request) error {
 	}
 	n, labelled := &body.Snapshot, state.Put{}
 	if err := cmp.Or(r.Decode(&body), n.applyTo(&labelled)); err != nil || n.Volume == "" {
-		return cmp.Or(err, rest.Required("volume_id"))
+		return nil, cmp.Or(err, rest.Required("volume_id"))
 	}
-	s, err := r.View.CreateVolumeSnapshot(r.Context(), cloud.NewVolumeSnapshot{
+	return r.View.CreateVolumeSnapshot(r.Context(), cloud.NewVolumeSnapshot{
 		Volume: n.Volume, Name: labelled.Name, Force: bool(n.Force) || r.Version >= forceVersion,
 		Attributes: labelled.Attributes,
 	})
-	if err != nil {
-		return asCinder(err)
-	}
-	return r.Reply(http.StatusAccepted, rest.Object{"snapshot": showSnapshotBriefly(r, s)})
 }
 
 func deleteSnapshot(r *rest.Request) error {

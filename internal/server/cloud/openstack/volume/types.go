@@ -30,7 +30,6 @@ func addTypeRoutes(s *rest.Service) {
 			{"zoneName": cloud.DefaultZone, "zoneState": rest.Object{"available": true}},
 		}})
 	})
-	s.Handle("GET /v3/extensions", func(r *rest.Request) error { return r.OK(rest.Object{"extensions": []string{}}) })
 }
 
 func poolsOf(v *cloud.View) []spec.Pool {

@@ -2,7 +2,6 @@ package volume
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"path"
@@ -94,6 +93,9 @@ func showVolume(r *rest.Request, vol *cloud.Volume) rest.Object {
 		"source_volid":        rest.OrNull(vol.Attribute(cloud.AttrSourceVolume)),
 		"consistencygroup_id": nil, "replication_status": nil,
 	}
+	if readOnly := vol.IsReadOnly(); readOnly || vol.Attribute(cloud.AttrReadOnly) != "" {
+		o["metadata"].(map[string]string)["readonly"] = map[bool]string{true: "True", false: "False"}[readOnly]
+	}
 	if vol.Image != nil {
 		o["volume_image_metadata"] = showImageMetadata(r, vol.Image)
 	}
@@ -180,30 +182,34 @@ func createVolume(r *rest.Request) error {
 		Volume newVolume      `json:"volume"`
 		Hints  map[string]any `json:"OS-SCH-HNT:scheduler_hints"`
 	}
-	n, labelled := &body.Volume, state.Put{}
-	if err := cmp.Or(r.Decode(&body), n.check(r.View), n.applyTo(&labelled)); err != nil {
+	if err := r.Decode(&body); err != nil {
 		return err
 	}
 	if len(body.Hints) > 0 {
 		return cloud.Errorf(cloud.NotImplemented, "Volumes take no scheduler hints: the type names their pool.")
 	}
-	pool, err := poolOfType(r.View, n.Type)
+	vol, err := body.Volume.create(r)
 	if err != nil {
-		return err
+		return asCinder(err)
+	}
+	return r.Reply(http.StatusAccepted, rest.Object{"volume": withoutExtensions(showVolume(r, vol))})
+}
+
+func (n *newVolume) create(r *rest.Request) (*cloud.Volume, error) {
+	var labelled state.Put
+	pool, err := poolOfType(r.View, n.Type)
+	if err := cmp.Or(n.check(r.View), n.applyTo(&labelled), err); err != nil {
+		return nil, err
 	}
 	if n.Type == "" { // A copy has the type of its source.
 		pool.Name = ""
 	}
 	cloud.SetAttribute(&labelled, cloud.AttrZone, n.Zone)
-	vol, err := r.View.CreateVolume(r.Context(), cloud.NewVolume{
+	return r.View.CreateVolume(r.Context(), cloud.NewVolume{
 		Name: labelled.Name, GiB: int64(*cmp.Or(n.Size, new(rest.Int))), Pool: pool.Name,
 		Image: imageID(r.View, cmp.Or(n.Image, n.OtherImage)), Snapshot: n.Snapshot, Source: n.Source,
 		Attributes: labelled.Attributes,
 	})
-	if err != nil {
-		return asCinder(err)
-	}
-	return r.Reply(http.StatusAccepted, rest.Object{"volume": withoutExtensions(showVolume(r, vol))})
 }
 
 // imageID returns the id in a reference to an image. As in Cinder, that may be a link or a unique name.
@@ -215,48 +221,4 @@ func imageID(v *cloud.View, ref string) string {
 		return named[0].ID
 	}
 	return path.Base(ref)
-}
-
-func setBootable(r *rest.Request, argument json.RawMessage) error {
-	var body struct {
-		Bootable *rest.Bool `json:"bootable"`
-	}
-	if err := rest.Unmarshal(argument, &body); err != nil || body.Bootable == nil {
-		return cmp.Or(err, rest.Required("bootable"))
-	}
-	if err := r.View.UpdateVolume(r.Context(), r.PathValue("id"), func(_ *cloud.Volume, p *state.Put) error {
-		cloud.SetAttribute(p, cloud.AttrBootable, strconv.FormatBool(bool(*body.Bootable)))
-		return nil
-	}); err != nil {
-		return err
-	}
-	return r.OK(nil)
-}
-
-func serveAction(r *rest.Request) error {
-	var body map[string]json.RawMessage
-	id := r.PathValue("id")
-	if _, err := r.View.Volume(id); err != nil {
-		return err
-	}
-	if err := r.Decode(&body); err != nil {
-		return err
-	}
-	if _, force := body["os-force_delete"]; force && len(body) == 1 {
-		return accepted(r, r.View.DeleteVolume(r.Context(), id))
-	}
-	if argument := body["os-set_bootable"]; argument != nil && len(body) == 1 {
-		return setBootable(r, argument)
-	}
-	if body["os-extend"] == nil || len(body) != 1 {
-		return cloud.Errorf(cloud.NotImplemented,
-			"The actions of a volume are os-extend, os-set_bootable and os-force_delete.")
-	}
-	var extend struct {
-		Size rest.Int `json:"new_size"`
-	}
-	if err := rest.Unmarshal(body["os-extend"], &extend); err != nil {
-		return err
-	}
-	return accepted(r, r.View.ExtendVolume(r.Context(), id, int64(extend.Size)))
 }
