@@ -32,6 +32,7 @@ type RemoteGroup struct {
 
 // RuleNote holds the rule attributes that a client expects to read back, although no host needs them.
 type RuleNote struct {
+	EC2         string `json:"ec2,omitempty"` // its id and tags there, which outlast a change of the rule
 	Description string `json:"description,omitempty"`
 	Spelling    string `json:"spelling,omitempty"` // of the protocol, such as "6" for tcp
 	NamesSubnet bool   `json:"subnet,omitempty"`   // it was named even if it is anywhere
@@ -179,12 +180,11 @@ func (v *View) appendRules(g SecurityGroup, p *state.Put, rules []Rule) error {
 			return checkRuleCount(len(block.Rules))
 		}
 		if r.RuleNote != (RuleNote{}) {
-			note, _ := json.Marshal(r.RuleNote) // strings always encode
-			SetAttribute(p, noteKey(*r), string(note))
+			SetRuleNote(p, *r)
 		}
 	}
 	p.Action, p.Task = "add_rule", string(TaskUpdate)
-	return checkRuleCount(v.mostRulesWith(g) + len(rules))
+	return checkRuleCount(v.mostRulesWith(g) + len(block.Rules) - len(g.Block.Rules))
 }
 
 // mostRulesWith returns the largest number of rules that a server with a group has.

@@ -37,6 +37,11 @@ const ofRunInstances = tagsOfNew + `ImageId InstanceType MinCount# MaxCount# Cli
 	DisableApiStop=false HibernationOptions.Configured=false EnclaveOptions.Enabled=false
 	InstanceInitiatedShutdownBehavior=stop BlockDeviceMapping.N.Ebs.SnapshotId`
 
+// below puts a space and a prefix before each of some parameters.
+func below(prefix, names string) string {
+	return " " + prefix + strings.Join(strings.Fields(names), " "+prefix)
+}
+
 // actions are by name.
 type actions map[string]action
 
@@ -53,7 +58,8 @@ func (all actions) add(name string, do func(*request, context.Context) (fields, 
 
 func (all actions) addInstances() {
 	add := all.add
-	add("RunInstances", (*request).runInstances, ofRunInstances)
+	add("RunInstances", (*request).runInstances, ofRunInstances+below("MetadataOptions.", ofMetadata))
+	add("ModifyInstanceMetadataOptions", (*request).modifyInstanceMetadataOptions, "InstanceId "+ofMetadata)
 	add("DescribeInstances", (*request).describeInstances, paged+"InstanceId.N")
 	add("DescribeInstanceStatus", (*request).describeInstanceStatus, paged+"InstanceId.N IncludeAllInstances?")
 	add("DescribeInstanceAttribute", (*request).describeInstanceAttribute, "InstanceId Attribute")
@@ -84,6 +90,8 @@ func (all actions) addResources() {
 		tagsOfNew+"Size# SnapshotId AvailabilityZone VolumeType ClientToken Encrypted=false MultiAttachEnabled=false")
 	add("AttachVolume", (*request).attachVolume, "VolumeId InstanceId Device")
 	add("DetachVolume", (*request).detachVolume, "VolumeId InstanceId Device Force?")
+	add("ModifyVolume", (*request).modifyVolume, "VolumeId Size# VolumeType")
+	add("DescribeVolumesModifications", (*request).describeVolumesModifications, paged+"VolumeId.N")
 	add("DeleteVolume", (*request).deleteVolume, "VolumeId")
 	add("CreateSnapshot", (*request).createSnapshot, tagsOfNew+"VolumeId Description")
 	add("DescribeSnapshots", (*request).describeSnapshots, paged+"SnapshotId.N Owner.N RestorableBy.N")
@@ -92,10 +100,14 @@ func (all actions) addResources() {
 	add("DescribeSecurityGroups", (*request).describeSecurityGroups, paged+"GroupId.N GroupName.N")
 	add("CreateSecurityGroup", (*request).createSecurityGroup, tagsOfNew+"GroupName GroupDescription VpcId")
 	add("DeleteSecurityGroup", (*request).deleteSecurityGroup, "GroupId GroupName")
-	add("AuthorizeSecurityGroupIngress", authorize(spec.Ingress), ofRules)
-	add("AuthorizeSecurityGroupEgress", authorize(spec.Egress), ofRules)
-	add("RevokeSecurityGroupIngress", revoke(spec.Ingress), ofRules)
-	add("RevokeSecurityGroupEgress", revoke(spec.Egress), ofRules)
+	add("AuthorizeSecurityGroupIngress", authorize(spec.Ingress), tagsOfNew+ofRules)
+	add("AuthorizeSecurityGroupEgress", authorize(spec.Egress), tagsOfNew+ofRules)
+	add("RevokeSecurityGroupIngress", revoke(spec.Ingress), ofRules+" SecurityGroupRuleId.N")
+	add("RevokeSecurityGroupEgress", revoke(spec.Egress), ofRules+" SecurityGroupRuleId.N")
+	add("DescribeSecurityGroupRules", (*request).describeSecurityGroupRules, paged+"SecurityGroupRuleId.N")
+	add("ModifySecurityGroupRules", (*request).modifySecurityGroupRules, "GroupId SecurityGroupRule.N.SecurityGroupRuleId"+
+		below("SecurityGroupRule.N.SecurityGroupRule.",
+			"IpProtocol FromPort ToPort CidrIpv4 CidrIpv6 ReferencedGroupId Description"))
 
 	add("CreateTags", (*request).createTags, tagsOfSome)
 	add("DeleteTags", (*request).deleteTags, tagsOfSome)

@@ -149,11 +149,9 @@ func (r *request) deleteSecurityGroup(ctx context.Context) (fields, error) {
 	return succeeded(r.DeleteSecurityGroup(ctx, g.ID))
 }
 
-// readRules returns the group of a request and its rules, with the ids of their remote groups.
-func (r *request) readRules(direction spec.Direction) (cloud.SecurityGroup, []cloud.Rule, error) {
-	g, err := r.ownGroup()
-	rules, wrong := parseRules(r.params, direction)
-	err = cmp.Or(err, wrong)
+// readRules returns the rules in parameters, with the ids of their remote groups.
+func (r *request) readRules(p params, direction spec.Direction) ([]cloud.Rule, error) {
+	rules, err := parseRules(p, direction)
 	all := r.SecurityGroups()
 	for i := 0; i < len(rules) && err == nil; i++ {
 		var remote cloud.SecurityGroup
@@ -164,7 +162,7 @@ func (r *request) readRules(direction spec.Direction) (cloud.SecurityGroup, []cl
 		}
 		rules[i].Remote.ID = remote.ID
 	}
-	return g, rules, err
+	return rules, err
 }
 
 // parseRemoteGroups returns a rule for each group of a permission and each IP version. Remote is as written.
@@ -263,50 +261,4 @@ func parsePorts(p params) (rule spec.SecurityRule, err error) {
 		rule.FirstPort, rule.LastPort = max(from, 1), to
 	}
 	return rule, err
-}
-
-// authorize returns the action that adds rules of a direction.
-func authorize(direction spec.Direction) func(*request, context.Context) (fields, error) {
-	return func(r *request, ctx context.Context) (fields, error) {
-		g, rules, err := r.readRules(direction)
-		if err != nil {
-			return nil, err
-		}
-		err = codes{
-			cloud.Duplicate: "InvalidPermission.Duplicate", cloud.OverQuota: "RulesPerSecurityGroupLimitExceeded",
-		}.apply(r.AddRules(ctx, g.ID, rules))
-		return succeeded(err)
-	}
-}
-
-// revoke returns the action that removes rules of a direction. All of them must exist.
-func revoke(direction spec.Direction) func(*request, context.Context) (fields, error) {
-	return func(r *request, ctx context.Context) (fields, error) {
-		g, rules, err := r.readRules(direction)
-		if err != nil {
-			return nil, err
-		}
-		has := r.RulesOf(g)
-		var ids []string
-		for _, rule := range rules {
-			found := false
-			for _, other := range has {
-				if rule.Remote.ID != "" { // A group stands for whichever IP versions it has rules for.
-					rule.CIDR = other.CIDR
-				}
-				if other.Key() == rule.Key() {
-					found, ids = true, append(ids, other.ID)
-				}
-			}
-			if !found {
-				return nil, fail("InvalidPermission.NotFound", "The security group has no rule %q.", rule.Key())
-			}
-		}
-		for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
-			if err := r.DeleteRule(ctx, id); err != nil {
-				return nil, err
-			}
-		}
-		return succeeded(nil)
-	}
 }

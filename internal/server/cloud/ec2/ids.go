@@ -32,6 +32,10 @@ var (
 	vpcs      = kind{"vpc-", "vpc", "vpc", "InvalidVpcID.NotFound", "InvalidVpcID.Malformed"}
 	groups    = kind{"sg-", "security-group", "security group", "InvalidGroup.NotFound", "InvalidGroupId.Malformed"}
 
+	groupRules = kind{
+		"sgr-", "security-group-rule", "security group rule", "InvalidSecurityGroupRuleId.NotFound",
+		"InvalidSecurityGroupRuleId.Malformed",
+	}
 	interfaces = kind{
 		"eni-", "network-interface", "network interface", "InvalidNetworkInterfaceID.NotFound",
 		"InvalidNetworkInterfaceId.Malformed",

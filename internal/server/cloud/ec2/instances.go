@@ -256,7 +256,7 @@ func (r *request) instanceFields(in instance, f *facts) fields {
 			"privateIpAddress", nics[0].text("privateIpAddress"), "sourceDestCheck", nics[0].text("sourceDestCheck"))
 	}
 	return append(all, "privateDnsName", s.Block().Name, "groupSet", r.groupsOf(s),
-		"blockDeviceMapping", r.devicesOf(s), "networkInterfaceSet", nics)
+		"blockDeviceMapping", r.devicesOf(s), "networkInterfaceSet", nics, "metadataOptions", metadataOptionsOf(s))
 }
 
 // reasonOf returns why an instance is terminated or in error, or nil.

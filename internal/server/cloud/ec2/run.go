@@ -154,7 +154,7 @@ func (r *request) launch() (l cloud.Launch, err error) {
 		if r.flag("DisableApiTermination") {
 			p.Block.Instance.Locked = lockReason
 		}
-		return nil, tagServer(p, p.ID, tags)
+		return nil, cmp.Or(tagServer(p, p.ID, tags), r.setMetadataOptions(p, "MetadataOptions."))
 	}
 	return l, err
 }

@@ -140,14 +140,15 @@ type tagged struct {
 	address spec.Address
 	object  *state.Object // nil if a folder has it
 	tags    map[string]string
+	rule    *groupRule // set for a rule, which has the address and the object of its group
 }
 
 func taggedServer(s *cloud.Server) tagged {
-	return tagged{instances, instances.id(s.ID), s.Address, s.Object, tagsOfServer(s)}
+	return tagged{instances, instances.id(s.ID), s.Address, s.Object, tagsOfServer(s), nil}
 }
 
 func taggedItem[T any](k kind, item cloud.Item[T], tags map[string]string) tagged {
-	return tagged{k, k.id(item.ID), item.Address, item.Object, tags}
+	return tagged{k, k.id(item.ID), item.Address, item.Object, tags, nil}
 }
 
 // taggedOf returns all resources of a kind that the account sees.
@@ -177,6 +178,10 @@ func (r *request) taggedOf(k kind) (all []tagged) {
 		for _, group := range r.SecurityGroups() {
 			all = append(all, taggedItem(k, group, r.ownTags(group.Object)))
 		}
+	case groupRules:
+		for _, rule := range r.rulesIn(r.SecurityGroups()...) {
+			all = append(all, tagged{k, rule.ID, rule.group.Address, rule.group.Object, rule.Tags, rule})
+		}
 	case subnets:
 		for _, network := range r.Networks() {
 			all = append(all, taggedItem(k, network, map[string]string{nameTag: network.Name}))
@@ -185,7 +190,7 @@ func (r *request) taggedOf(k kind) (all []tagged) {
 	return all
 }
 
-var taggable = []kind{instances, images, volumes, snapshots, keyPairs, groups, subnets}
+var taggable = []kind{instances, images, volumes, snapshots, keyPairs, groups, groupRules, subnets}
 
 // ownTags is tagsOfObject, except that the tags of another account's shared resources stay private, as in EC2.
 func (r *request) ownTags(o *state.Object) map[string]string {
@@ -235,6 +240,12 @@ func (r *request) retag(ctx context.Context, edit func(tags map[string]string) e
 			if err := edit(t.tags); err != nil {
 				return nil, err
 			}
+			// A group and its rules are one object, so the edit continues an earlier one.
+			if at := slices.IndexFunc(puts, func(p state.Put) bool { return p.Address == t.address }); at >= 0 {
+				t.object = new(*t.object)
+				t.object.Attributes = puts[at].Attributes
+				puts = slices.Delete(puts, at, at+1)
+			}
 			p, err := r.putOfTagged(t)
 			if err != nil {
 				return nil, err
@@ -258,6 +269,10 @@ func (r *request) putOfTagged(t tagged) (p state.Put, err error) {
 		return p, tagServer(&p, s.ID, t.tags)
 	case t.object == nil:
 		return p, fail("OperationNotPermitted", "The %s '%s' has no tags: no client has made it.", t.kind.noun, t.id)
+	case t.rule != nil:
+		p = t.object.Edit()
+		t.rule.storeTags(&p)
+		return p, nil
 	}
 	if p = t.object.Edit(); t.kind == volumes || t.kind == snapshots {
 		p.Name, t.tags, err = takeName(t.tags, "")

@@ -5,7 +5,9 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strconv"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/cloud"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -22,7 +24,7 @@ var volumeStates = map[cloud.VolumeStatus][2]string{
 
 func statesOfVolume(vol *cloud.Volume) (own, attachment string) {
 	status := vol.Status
-	if status == cloud.VolumeExtending && vol.Server != nil {
+	if (status == cloud.VolumeExtending || status == cloud.VolumeUploading) && vol.Server != nil {
 		status = cloud.VolumeInUse
 	}
 	return cmp.Or(volumeStates[status][0], "available"), cmp.Or(volumeStates[status][1], "attaching")
@@ -158,8 +160,8 @@ func (r *request) createVolume(ctx context.Context) (fields, error) {
 	return r.volumeFields(vol), nil
 }
 
-// setVolumes adds the new volumes of a launch. The root disk becomes one if its mapping asks for more than the type
-// gives: another size, a snapshot, or to outlive the instance.
+// setVolumes adds the new volumes of a launch. The root disk becomes one if its mapping has a size or a snapshot, or
+// lets it outlive the instance. Clients read the size back from that volume.
 func (r *request) setVolumes(l *cloud.Launch, flavor *spec.Flavor, image *cloud.Image) error {
 	tags, err := r.newTags(volumes, instances.resource)
 	if err != nil {
@@ -181,7 +183,7 @@ func (r *request) setVolumes(l *cloud.Launch, flavor *spec.Flavor, image *cloud.
 		case !a.Boot || n.Snapshot != "":
 		case image.HasVolumes():
 			n.Image = image.ID
-		case a.Doomed && (n.GiB == 0 || spec.MiB(n.GiB)<<10 == flavor.Disk):
+		case a.Doomed && (n.GiB == 0 || spec.MiB(n.GiB)<<10 == flavor.Disk && r.State.Level < state.LevelTeams):
 			continue
 		default:
 			n.Image, n.Pool = image.ID, flavor.ExtraSpecs[cloud.PoolKey]
@@ -243,4 +245,58 @@ func (r *request) deleteVolume(ctx context.Context) (fields, error) {
 		return nil, err
 	}
 	return succeeded(volumeCodes.apply(r.DeleteVolume(ctx, vol.ID)))
+}
+
+// modifyVolume grows a volume, also a root volume in use.
+func (r *request) modifyVolume(ctx context.Context) (fields, error) {
+	vol, err := r.volume()
+	if err != nil {
+		return nil, err
+	}
+	if has := r.volumeFields(vol).text("volumeType"); cmp.Or(r.get("VolumeType"), has) != has {
+		return nil, fail("UnsupportedOperation", "Only the size of a volume can be modified: all types are alike here.")
+	} else if err := r.need("Size"); err != nil {
+		return nil, err
+	}
+	if err := r.ExtendVolume(ctx, vol.ID, int64(r.count("Size"))); err != nil {
+		return nil, volumeCodes.apply(err)
+	}
+	if vol, err = r.volume(); err != nil {
+		return nil, err
+	}
+	return fields{"volumeModification", modificationOf(vol)}, nil
+}
+
+// modificationOf describes the last extension of a volume, or returns nil.
+func modificationOf(vol *cloud.Volume) fields {
+	target, err := strconv.ParseInt(vol.Attribute(cloud.AttrExtendedTo), 10, 64)
+	all := fields{"volumeId", volumes.id(vol.ID), "targetSize", target}
+	switch {
+	case err != nil:
+		return nil
+	case vol.Status == cloud.VolumeExtending:
+		return append(all, "modificationState", "modifying")
+	case vol.GiB >= target:
+		return append(all, "modificationState", "completed", "progress", 100)
+	}
+	return append(all, "modificationState", "failed", "statusMessage", cmp.Or(vol.Fault, &state.Fault{}).Message)
+}
+
+var modificationListing = listing{
+	kind: volumes, set: "volumeModificationSet", ids: "VolumeId", filters: map[string]string{
+		"volume-id": "volumeId", "modification-state": "modificationState", "target-size": "targetSize",
+	},
+}
+
+func (r *request) describeVolumesModifications(ctx context.Context) (fields, error) {
+	var rows []row
+	named := r.list("VolumeId")
+	for _, vol := range r.Volumes() {
+		if id, f := volumes.id(vol.ID), modificationOf(vol); f != nil {
+			rows = append(rows, rowOf(id, "", f))
+		} else if slices.Contains(named, id) {
+			return nil, fail("InvalidVolumeModification.NotFound", "The volume '%s' was never modified.", id)
+		}
+	}
+	return r.answer(ctx, modificationListing, rows)
 }
