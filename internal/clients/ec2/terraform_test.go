@@ -35,7 +35,8 @@ func TestRulesByTheirIDs(t *testing.T) {
 		Description: new("http"),
 	}
 	modify := &sdk.ModifySecurityGroupRulesInput{
-		GroupId: group, SecurityGroupRules: []types.SecurityGroupRuleUpdate{{SecurityGroupRuleId: &id, SecurityGroupRule: next}},
+		GroupId:            group,
+		SecurityGroupRules: []types.SecurityGroupRuleUpdate{{SecurityGroupRuleId: &id, SecurityGroupRule: next}},
 	}
 	must(t, a.ModifySecurityGroupRules, modify)
 	second := *must(t, a.AuthorizeSecurityGroupIngress, allow).SecurityGroupRules[0].SecurityGroupRuleId
@@ -71,10 +72,12 @@ func TestRootSizeAndMetadataOptions(t *testing.T) {
 	must(t, a.ModifyInstanceMetadataOptions, modify)
 	got := a.instance(ids[0])
 	o := got.MetadataOptions
-	equal(t, "the options", fmt.Sprintln(o.HttpEndpoint, o.HttpTokens, *o.HttpPutResponseHopLimit), "disabled optional 2\n")
+	equal(t, "the options", fmt.Sprintln(o.HttpEndpoint, o.HttpTokens, *o.HttpPutResponseHopLimit),
+		"disabled optional 2\n")
 
 	a.awaitVolumes(1, filter("attachment.status", "attached"))
-	must(t, a.ModifyVolume, &sdk.ModifyVolumeInput{VolumeId: got.BlockDeviceMappings[0].Ebs.VolumeId, Size: new(int32(3))})
+	must(t, a.ModifyVolume,
+		&sdk.ModifyVolumeInput{VolumeId: got.BlockDeviceMappings[0].Ebs.VolumeId, Size: new(int32(3))})
 	cloudtest.Eventually(t, func() error {
 		if m := must(t, a.DescribeVolumesModifications, nil).VolumesModifications[0]; m.ModificationState != "completed" {
 			return fmt.Errorf("the modification is %s", m.ModificationState)

@@ -100,7 +100,8 @@ func parseOrder(query url.Values) (func(a, b rest.Object) int, error) {
 	}
 	return func(a, b rest.Object) int {
 		for i, key := range keys {
-			if order := cmp.Or(compareFields(a[key], b[key]), compareFields(a[exactly+key], b[exactly+key])); order != 0 {
+			order := cmp.Or(compareFields(a[key], b[key]), compareFields(a[exactly+key], b[exactly+key]))
+			if order != 0 {
 				return signs[i] * order
 			}
 		}

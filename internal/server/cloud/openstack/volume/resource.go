@@ -91,6 +91,11 @@ func (k resource[T]) list(show func(*rest.Request, T) rest.Object) rest.Handler 
 		if err := k.sort(all, order); err != nil {
 			return err
 		}
+		if marker := query.Get("marker"); marker != "" {
+			if _, err := k.find(r.View, marker); err != nil {
+				return err
+			}
+		}
 		all, err := fromOffset(r, all)
 		if err != nil {
 			return err

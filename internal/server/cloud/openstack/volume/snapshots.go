@@ -86,16 +86,16 @@ func takeSnapshot(r *rest.Request) (snapshot, error) {
 	var body struct {
 		Snapshot struct {
 			labels
-			Volume string    `json:"volume_id"`
-			Force  rest.Bool `json:"force"`
+			Volume rest.Optional `json:"volume_id"`
+			Force  rest.Bool     `json:"force"`
 		} `json:"snapshot"`
 	}
 	n, labelled := &body.Snapshot, state.Put{}
-	if err := cmp.Or(r.Decode(&body), n.applyTo(&labelled)); err != nil || n.Volume == "" {
+	if err := cmp.Or(r.Decode(&body), n.applyTo(&labelled)); err != nil || n.Volume.Value == nil {
 		return nil, cmp.Or(err, rest.Required("volume_id"))
 	}
 	return r.View.CreateVolumeSnapshot(r.Context(), cloud.NewVolumeSnapshot{
-		Volume: n.Volume, Name: labelled.Name, Force: bool(n.Force) || r.Version >= forceVersion,
+		Volume: *n.Volume.Value, Name: labelled.Name, Force: bool(n.Force) || r.Version >= forceVersion,
 		Attributes: labelled.Attributes,
 	})
 }
