@@ -207,7 +207,7 @@ func TestFlavorsOfFoldersAndAdmins(t *testing.T) {
 	u.await(server, "ACTIVE")
 	u.do(403, "DELETE /flavors/42", "")
 
-	admin.says(400, "isn't supported", "POST /flavors/42/os-extra_specs", `{"extra_specs": {"hw:numa_nodes": 2}}`)
+	admin.says(400, "isn't supported", "POST /flavors/42/os-extra_specs", `{"extra_specs": {"hw:pmem": "4GB"}}`)
 	admin.do(200, "PUT /flavors/42/os-extra_specs/team:note", `{"team:note": "new"}`)
 	admin.says(200, `"description":"small"`, "PUT /flavors/42", `{"flavor": {"description": "small"}}`)
 	u.says(200, `"extra_specs":{"team:note":"new"}`, "GET /flavors/42", "")

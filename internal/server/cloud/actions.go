@@ -233,6 +233,9 @@ func (v *View) Rebuild(ctx context.Context, id string, r Rebuild) error {
 		if err != nil {
 			return err
 		}
+		if err := v.checkRebuildHardware(s, in, image.Block); err != nil {
+			return err
+		}
 		in.Image, p.Ask, p.Name = image.Address, string(planner.AskRebuild), *cmp.Or(r.Name, &p.Name)
 		if r.Hostname != nil {
 			in.Name = HostName(*r.Hostname)

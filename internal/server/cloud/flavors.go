@@ -164,6 +164,9 @@ func (v *View) EditExtraSpecs(ctx context.Context, id string, edit func(specs ma
 			maps.Equal(block.ExtraSpecs, f.Block.ExtraSpecs) {
 			return nil, err
 		}
+		if err := v.requireLevel(state.LevelTeams); err != nil && block.ShapesGuests() {
+			return nil, err
+		}
 		if len(block.ExtraSpecs) == 0 {
 			block.ExtraSpecs = nil
 		}

@@ -166,7 +166,7 @@ func (v *View) blockFor(l *Launch) (*spec.Instance, error) {
 		return nil, err
 	}
 	for _, resolve := range []func(*Launch, *spec.Instance) error{
-		v.setSystem, v.setPlace, v.setHints, v.setNICs, v.setAccess,
+		v.setSystem, v.checkLaunchHardware, v.setPlace, v.setHints, v.setNICs, v.setAccess,
 	} {
 		if err := resolve(l, in); err != nil {
 			return nil, err

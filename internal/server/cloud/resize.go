@@ -55,7 +55,8 @@ func (v *View) resize(ctx context.Context, id, flavorID string, how *spec.Resize
 			return Errorf(Invalid, "Unable to resize disk down: flavor %s has smaller disks.", flavor.Name)
 		}
 		p.Block.Instance.Flavor, p.Block.Instance.Resize = flavor.Address, how
-		return checkMemoryFor(s.Have.BootImage, flavor.Block)
+		return cmp.Or(checkMemoryFor(s.Have.BootImage, flavor.Block),
+			v.checkNeeds(v.State.Desired.NeedsOfExisting(p.Block.Instance, s.Have)))
 	})
 }
 

@@ -77,7 +77,8 @@ func (v *View) contentOfImage(id, part string) (content, error) {
 		return content{}, AsInvalid(err)
 	}
 	c := content{
-		gib: max(image.MinDiskGiB(), gibOf(image.VirtualSize)), image: &state.VolumeImage{MinRAM: image.MinRAM},
+		gib:   max(image.MinDiskGiB(), gibOf(image.VirtualSize)),
+		image: &state.VolumeImage{MinRAM: image.MinRAM, Properties: image.Block.Properties},
 	}
 	switch {
 	case image.HasVolumes():
