@@ -199,6 +199,7 @@ install-tools:
 	if [ -n "$$missing" ]; then apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends $$missing; fi
 	@reconcile/disk/testdata/cloud-init fetch
 	@packaging/testdata/prometheus fetch
+	@spec/hardware/testdata/nova fetch
 
 bench: build install-tools ## whole commands at three sizes, and other schedulers; writes the table of docs/performance.md
 	examples/bench docs/performance.md

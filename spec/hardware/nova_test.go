@@ -128,7 +128,8 @@ func randomGuest(r *rand.Rand) *trialGuest {
 // differsOnPurpose reports whether a guest falls under "Differences from Nova" in docs/guest-hardware.md.
 func (g *trialGuest) differsOnPurpose() bool {
 	return !Asks(g.Flavor, g.Image) && g.Flavor["hw:mem_page_size"]+g.Image["hw_mem_page_size"] != "" ||
-		g.needs.PinnedVCPUs() > 0 && slices.ContainsFunc(g.needs.Cells, func(c GuestCell) bool { return c.Dedicated == nil })
+		g.needs.PinnedVCPUs() > 0 &&
+			slices.ContainsFunc(g.needs.Cells, func(c GuestCell) bool { return c.Dedicated == nil })
 }
 
 // runTrial fills a random host, and checks what must hold whatever Nova says.

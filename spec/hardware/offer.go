@@ -100,5 +100,8 @@ func (o *Offer) roomsBeside(taken []*Assignment) []*room {
 
 // poolOf returns the index of the pool that backs a guest's cell, or -1.
 func (c *offeredCell) poolOf(at *AssignedCell) int {
-	return slices.IndexFunc(c.pools, func(p offeredPool) bool { return at.HugePageKiB == 0 || p.size == at.HugePageKiB })
+	if at.HugePageKiB == 0 {
+		return 0
+	}
+	return slices.IndexFunc(c.pools, func(p offeredPool) bool { return p.size == at.HugePageKiB })
 }

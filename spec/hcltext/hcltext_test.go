@@ -21,7 +21,9 @@ func textOf(s *spec.Spec, only spec.Address) string {
 }
 
 func TestTextEvaluatesToTheSameSpec(t *testing.T) {
-	for _, dir := range []string{"testdata/all", "../../examples/fleet-12", "../../examples/fleet-1000"} {
+	for _, dir := range []string{
+		"testdata/all", "testdata/hardware", "../../examples/fleet-12", "../../examples/fleet-1000",
+	} {
 		small := []string{lang.EnvPrefix + "hosts=30", lang.EnvPrefix + "instances=60"}
 		want, diags := lang.Load(t.Context(), dir, lang.Options{Env: small})
 		if diags.HasErrors() {

@@ -160,7 +160,11 @@ func (ev *evaluator) checkHardware(own, all *spec.Spec) {
 			properties = spec.MergeProperties(image.Properties, properties)
 		}
 		if _, err := f.Needs(properties, ev.aliasesFor(own, f)); err != nil {
-			ev.errorOnce(ev.attrRange(i.Address, "flavor"), "Invalid request for hardware",
+			report := ev.errorOnce
+			if !f.ShapesGuests() { // The instance may predate these rules. The planner refuses a new one.
+				report = ev.warnOnce
+			}
+			report(ev.attrRange(i.Address, "flavor"), "Invalid request for hardware",
 				fmt.Sprintf("%s: %s.", f.Address, err))
 		}
 	}
