@@ -109,7 +109,7 @@ func TestWhatCantBeDoneForAClientIsTakenBack(t *testing.T) {
 			t.Errorf("the fault is %q", s.Fault.Message)
 		}
 		v := l.view()
-		l.must(v.Resize(t.Context(), fits, v.IDOf("flavor.huge")))
+		l.must(v.Resize(t.Context(), fits, v.IDOf("flavor.huge"), nil))
 		if s := l.becomes(fits, "ACTIVE"); s.Want.Flavor != "flavor.small" || l.view().ActionsOn(s)[0].Error == "" {
 			t.Errorf("after a resize that fits nowhere: %+v", s.Want)
 		}
@@ -239,7 +239,7 @@ func (l *clientLab) requestAnything(random *rand.Rand, kept map[string]bool) err
 	}
 	switch n := random.IntN(len(transitions) + 9); n - len(transitions) {
 	case 0:
-		return v.Resize(ctx, id, v.IDOf(l.spec.Flavors[random.IntN(3)].Address))
+		return v.Resize(ctx, id, v.IDOf(l.spec.Flavors[random.IntN(3)].Address), nil)
 	case 1:
 		return v.Confirm(ctx, id)
 	case 2:

@@ -41,7 +41,9 @@ func (i Images) ConfigDrive(
 		ConfigDrive: want.ConfigDrive, InstanceID: inst.UUID, Hostname: spec.ValidGuestName(inst.Name),
 		UserData: []byte(userData), Metadata: want.Metadata,
 	}
-	if key := desired.Index.Keypairs[want.Keypair]; key != nil {
+	if key := desired.Index.Keypairs[want.Keypair]; key != nil && key.Certificate() != nil {
+		drive.Certificate, drive.KeyName = key.Certificate(), key.Name
+	} else if key != nil {
 		drive.PublicKeys, drive.KeyName = []string{key.PublicKey}, key.Name
 	}
 	isWindows := want.IsWindows(cmp.Or(inst.BootImage.Requirements(), desired.Index.Images[want.Image]))

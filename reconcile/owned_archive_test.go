@@ -44,7 +44,7 @@ func TestAnArchiveUndoesNothingThatClientsDidSince(t *testing.T) {
 				archives["rebuilding"] = l.rec.State()
 				l.becomes(id, "ACTIVE")
 				v := l.view()
-				l.must(v.Resize(t.Context(), id, v.IDOf("flavor.large")))
+				l.must(v.Resize(t.Context(), id, v.IDOf("flavor.large"), nil))
 				l.becomes(id, "VERIFY_RESIZE")
 				l.must(l.view().Confirm(t.Context(), id))
 				l.becomes(id, "ACTIVE")

@@ -2,6 +2,8 @@ package reconcile
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -34,4 +36,23 @@ func (c *Controller) Usage(ctx context.Context) map[string]*wire.Usage {
 	s := c.NewSampler()
 	s.Measure(ctx)
 	return s.Current()
+}
+
+// GuestStats returns the statistics of an active instance; see hypervisor.StatsReader. It adds "net.N.mac".
+func (c *Controller) GuestStats(ctx context.Context, address spec.Address) (map[string]any, error) {
+	h, d, err := c.findDomain(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	reader, ok := hypervisor.As[hypervisor.StatsReader](h)
+	if !ok {
+		return nil, fmt.Errorf("statistics of %s: %w", address, errors.ErrUnsupported)
+	}
+	stats, err := reader.GuestStats(ctx, d.UUID)
+	if stats["net.count"] == int64(len(d.MACs)) { // Otherwise a patch has added NICs, and the order is unknown.
+		for i, mac := range d.MACs {
+			stats[fmt.Sprintf("net.%d.mac", i)] = mac
+		}
+	}
+	return stats, err
 }

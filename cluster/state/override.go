@@ -17,7 +17,7 @@ import (
 const (
 	KindService   = "api_service"   // a disabled host
 	KindAggregate = "api_aggregate" // named by Object.Name
-	KindQuota     = "api_quota"     // of the stack that Object.Name names
+	KindQuota     = "api_quota"     // of the stack that Object.Name names; spec.AllTenants needs LevelTeams
 )
 
 // Override is a setting that an admin has made outside the host stack's folder.
@@ -120,13 +120,25 @@ func (st State) ClientQuota(stack string) *Object {
 	return nil
 }
 
+// ClientLimits returns the limits that clients have set for a stack, over those of the default quota class.
+func (st State) ClientLimits(stack string) *spec.Quota {
+	return st.ownClientLimits(stack).Over(st.ownClientLimits(spec.AllTenants))
+}
+
+func (st State) ownClientLimits(stack string) *spec.Quota {
+	if o := st.ClientQuota(stack); o != nil {
+		return &spec.Quota{Stack: stack, Limits: o.Override.Limits}
+	}
+	return nil
+}
+
 // Quotas returns the quotas that name a stack: the folder's, or else the ones set through the API.
 func (st State) Quotas() []spec.Quota {
 	all := slices.DeleteFunc(slices.Clone(st.Whole().Quotas), func(q spec.Quota) bool {
 		return q.Stack == spec.AllTenants
 	})
 	for o := range st.Overrides(KindQuota) {
-		if st.Whole().QuotaOf(o.Name) == nil {
+		if o.Name != spec.AllTenants && st.Whole().QuotaOf(o.Name) == nil {
 			all = append(all, spec.Quota{Stack: o.Name, Limits: o.Override.Limits})
 		}
 	}
@@ -143,13 +155,11 @@ func (st State) QuotaOf(stack string) *spec.Quota {
 	whole := st.Whole()
 	q := whole.QuotaOf(stack)
 	if q == nil {
-		if o := st.ClientQuota(stack); o != nil {
-			q = &spec.Quota{Stack: stack, Limits: o.Override.Limits}
-		}
+		q = st.ownClientLimits(stack)
 	}
 	switch {
 	case st.Level >= LevelTeams && stack != "" && stack != cmp.Or(whole.Stack, spec.DefaultStack):
-		q = q.Over(whole.QuotaOf(spec.AllTenants)).WithDefaults()
+		q = q.Over(whole.QuotaOf(spec.AllTenants)).Over(st.ownClientLimits(spec.AllTenants)).WithDefaults()
 	case q == nil:
 		return nil
 	default:
@@ -239,8 +249,8 @@ func (st State) CountObjects(tenant, kind string) (n int) {
 
 // checkClientQuota refuses a PutObjects that takes its stack beyond a limit which only clients set.
 func (t *transition) checkClientQuota(c *PutObjects, before State) *Refusal {
-	quota := t.ClientQuota(c.Stack)
-	if quota == nil {
+	quota := t.ClientLimits(c.Stack)
+	if len(quota.Limits) == 0 {
 		return nil
 	}
 	for _, p := range c.Puts {
@@ -262,7 +272,7 @@ func (t *transition) checkClientQuota(c *PutObjects, before State) *Refusal {
 			}
 		}
 		for _, r := range slices.Sorted(maps.Keys(wanted)) {
-			if limit, limited := quota.Override.Limits[r]; limited && int64(wanted[r]) > limit {
+			if limit, limited := quota.Limit(r); limited && int64(wanted[r]) > limit {
 				return refuse(OverQuota, "stack %s would use %d of %s, and its quota is %d",
 					c.Stack, wanted[r], r, limit)
 			}

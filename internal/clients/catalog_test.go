@@ -118,7 +118,7 @@ func TestKeypairsByMicroversion(t *testing.T) {
 	u.do(400, "POST /os-keypairs", body("ann@example.org", made.PublicKey))
 	u.at("2.92").do(201, "POST /os-keypairs", body("ann@example.org", made.PublicKey))
 	u.at("2.92").do(400, "POST /os-keypairs", `{"keypair": {"name": "generated"}}`)
-	u.do(501, "POST /os-keypairs", `{"keypair": {"name": "x", "type": "x509"}}`)
+	u.do(400, "POST /os-keypairs", `{"keypair": {"name": "x", "type": "x509", "public_key": "ssh-rsa AAAA"}}`)
 	if all := allOf(t, keypairs.List(client, nil), keypairs.ExtractKeyPairs); len(all) != 3 || all[1].PrivateKey != "" {
 		t.Errorf("listed %+v", all)
 	}

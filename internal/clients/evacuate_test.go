@@ -44,7 +44,7 @@ func checkDeadHosts(t *testing.T, admin, u novaUser, sh *cloudtest.Shell) {
 		return `{"host": "` + host + `", "binary": "nova-compute", "forced_down": true}`
 	}
 	admin.says(400, "still in use", actionOn(first), evacuate)
-	admin.do(501, actionOn(first), `{"os-resetState": {"state": "error"}}`)
+	admin.do(202, actionOn(first), `{"os-resetState": {"state": "error"}}`) // The evacuation must end it.
 	admin.at("2.11").says(409, "is not off", forceDown, down("good"))
 	admin.at("2.11").says(409, "is not off", forceDown, down("bare"))
 

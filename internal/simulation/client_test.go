@@ -83,7 +83,7 @@ func (s *simulation) changeServer(ctx context.Context, v *cloud.View, server *cl
 	case server.Power == spec.Stopped:
 		return "start", v.Change(ctx, id, cloud.Start, nil)
 	case n == 1:
-		return "resize", v.Resize(ctx, id, v.IDOf(otherFlavor[server.Want.Flavor]))
+		return "resize", v.Resize(ctx, id, v.IDOf(otherFlavor[server.Want.Flavor]), nil)
 	case n == 2:
 		return "rebuild", v.Rebuild(ctx, id, cloud.Rebuild{Image: v.IDOf("image.debian")})
 	case n == 3:

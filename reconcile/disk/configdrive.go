@@ -17,6 +17,7 @@ type ConfigDrive struct {
 	Hostname         string            // of the guest
 	UserData         []byte            // as the user wrote it; if empty, only the keys are set up
 	PublicKeys       []string          // in authorized_keys form
+	Certificate      []byte            // for WinRM, in DER; only OpenStack's layout has a place for it
 	KeyName          string            // the first key's name in OpenStack's files; empty: key0
 	Metadata         map[string]string // shown to the guest under "meta"
 	NICs             []GuestNIC

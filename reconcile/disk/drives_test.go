@@ -123,6 +123,14 @@ func readFolder(drive, record []byte, folder string, text func([]byte) string, f
 	}
 }
 
+func TestCertificateIsNoSSHKey(t *testing.T) {
+	m := ConfigDrive{Certificate: []byte("der"), KeyName: "winrm"}.openStackMeta()
+	want := openStackKey{"winrm", "x509", "-----BEGIN CERTIFICATE-----\nZGVy\n-----END CERTIFICATE-----\n"}
+	if len(m.Keys) != 1 || m.Keys[0] != want || m.PublicKeys != nil {
+		t.Errorf("%+v", m)
+	}
+}
+
 func TestOpenStackDrive(t *testing.T) {
 	drive := fullDrive()
 	drive.Type = spec.ConfigDrive2

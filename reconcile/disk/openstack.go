@@ -2,6 +2,7 @@ package disk
 
 import (
 	"cmp"
+	"encoding/pem"
 	"fmt"
 	"net"
 	"net/netip"
@@ -55,6 +56,10 @@ func (c ConfigDrive) openStackMeta() openStackMeta {
 		}
 		m.PublicKeys[name] = key
 		m.Keys = append(m.Keys, openStackKey{name, "ssh", key})
+	}
+	if c.Certificate != nil {
+		text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Certificate})
+		m.Keys = append(m.Keys, openStackKey{c.KeyName, "x509", string(text)})
 	}
 	return m
 }

@@ -2,17 +2,25 @@ package lang
 
 import (
 	"crypto/rsa"
+	"crypto/x509"
 	"encoding/base64"
 	"fmt"
 	"slices"
 	"strings"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/novaplan/novaplan/spec"
 )
 
 // publicKey returns the one key in s, without the comments and blank lines of an authorized_keys file. It refuses text
 // that isn't a public key. It warns of a key that sshd would reject, because the guest would be inaccessible.
 func (a *arg) publicKey(s string) string {
+	if _, err := x509.ParseCertificate((&spec.Keypair{PublicKey: s}).Certificate()); err == nil {
+		a.warn("This key is not for SSH", "It is an X.509 certificate. cloudbase-init sets up WinRM with it, "+
+			"if the config drive is of type %s.", spec.ConfigDrive2)
+		return strings.Join(strings.Fields(s), " ")
+	}
 	key, refusal, warning := ReadPublicKey(s)
 	switch {
 	case refusal == isPrivateKey: // The usual message would quote the value.

@@ -43,15 +43,10 @@ var (
 
 // Check refuses the transition unless the server is unlocked, idle and in one of its states.
 func (t Transition) Check(s *Server) error {
-	if err := checkUnlocked(s); err != nil {
+	if err := cmp.Or(checkUnlocked(s), checkIdle(s, t.Action)); err != nil {
 		return err
 	}
-	if s.Task != "" {
-		return wrongState(s, t.Action, "task_state", string(s.Task))
-	}
-	// A server whose rebuild has failed is as it was, and its next change ends the error.
-	if s.Fault != nil && Task(s.Fault.Task) != TaskRebuild || s.AwaitsConfirmation() ||
-		!slices.Contains(t.From, s.Power) {
+	if !s.faultAllows(t.Action) || s.AwaitsConfirmation() || !slices.Contains(t.From, s.Power) {
 		return wrongState(s, t.Action, "vm_state", s.VMState())
 	}
 	if t.Action == Shelve.Action && !s.Have.TPM().IsZero() {
@@ -99,6 +94,7 @@ func (v *View) Begin(s *Server, t Transition) (state.Put, error) {
 	}
 	// The guest may have powered itself off, and must then stay off.
 	p.Action, p.Task, p.Was, p.Block.Instance.State = t.Action, string(t.Task), s.Power, cmp.Or(t.To, s.Power)
+	SetAttribute(&p, attrMarkedError, "")
 	return p, nil
 }
 
@@ -124,7 +120,7 @@ func (v *View) Update(ctx context.Context, id, action string, edit func(*Server,
 		if err := edit(s, &p); err != nil || action == "lock" || action == "unlock" {
 			return p, err
 		}
-		return p, cmp.Or(checkUnlocked(s), CheckMetadata(p.Block.Instance.Metadata))
+		return p, cmp.Or(checkUnlocked(s), v.checkServerMetadata(s, p.Block.Instance.Metadata))
 	})
 }
 
@@ -179,6 +175,7 @@ func (v *View) Delete(ctx context.Context, ids ...string) error {
 				p = s.Object.Edit()
 			}
 			p.Delete, p.Action, p.Task, p.Was = true, "delete", string(TaskDelete), s.Power
+			SetAttribute(&p, attrMarkedError, "") // It may be restored.
 			puts = append(append(puts, p), v.doomedVolumes(s)...)
 		}
 		return puts, nil
@@ -254,7 +251,7 @@ func (v *View) Rebuild(ctx context.Context, id string, r Rebuild) error {
 		if r.UserData != nil {
 			in.UserData, err = v.sealUserData(*r.UserData)
 		}
-		return cmp.Or(err, CheckMetadata(in.Metadata))
+		return cmp.Or(err, v.checkServerMetadata(s, in.Metadata))
 	})
 }
 
@@ -269,18 +266,21 @@ func (v *View) Reboot(ctx context.Context, id string, hard bool) error {
 		return v.Change(ctx, id, Transition{t.Action, TaskStart, Start.From, spec.Running}, nil)
 	} else if hard {
 		t.From = append(t.From, spec.Paused)
+	} else if s.Fault != nil {
+		t.From = nil
 	}
 	if err := cmp.Or(v.RequireOperator(), t.Check(s)); err != nil {
 		return err
 	}
 	if err := v.Command(ctx, planner.Ask{Action: planner.AskReboot, Instance: s.Address, Hard: hard}); err != nil ||
-		s.Power != spec.Paused || s.Object == nil || s.Object.Block.Instance == nil {
+		s.Power != spec.Paused && s.Fault == nil || s.Object == nil || s.Object.Block.Instance == nil {
 		return err
 	}
 	return v.editServer(ctx, id, func(s *Server) (state.Put, error) { // It must not be paused again.
 		p, err := v.PutOf(s)
 		if err == nil {
 			p.Block.Instance.State = spec.Running
+			clearError(s, &p)
 		}
 		return p, err
 	})
@@ -301,6 +301,6 @@ func (v *View) ConsoleOutput(ctx context.Context, s *Server, lines int) ([]byte,
 	if err != nil || lines < 0 {
 		return log, err
 	}
-	all := slices.Collect(bytes.Lines(log))
+	all := bytes.SplitAfter(log, []byte("\n")) // As in Nova, the unfinished last line counts even if it is empty.
 	return bytes.Join(all[max(0, len(all)-lines):], nil), nil
 }

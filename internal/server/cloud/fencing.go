@@ -84,9 +84,16 @@ func (v *View) Evacuate(ctx context.Context, s *Server, host string) error {
 	}
 	err := v.evacuate(ctx, s, e)
 	if v.Refresh(); err != nil && v.isEvacuated(s.Address) { // The fencing loop or another client was first.
-		return nil
+		err = nil
 	}
-	return err
+	if err != nil || !s.isMarked() {
+		return err
+	}
+	return v.editServer(ctx, s.ID, func(s *Server) (state.Put, error) {
+		p, err := v.PutOf(s)
+		SetAttribute(&p, attrMarkedError, "")
+		return p, err
+	})
 }
 
 func (v *View) evacuate(ctx context.Context, s *Server, e planner.Evacuation) error {

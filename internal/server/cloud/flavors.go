@@ -34,6 +34,9 @@ var (
 	metadataKey = regexp.MustCompile(`^[a-zA-Z0-9:. _-]{1,255}$`)
 )
 
+// IsMetadataKey reports whether Nova accepts a text as a key of metadata.
+func IsMetadataKey(key string) bool { return metadataKey.MatchString(key) }
+
 // Flavors returns the flavors that the project may use: its own, the public ones, and those it has been given access
 // to. Shared is set for the public ones.
 func (v *View) Flavors() Items[spec.Flavor] {

@@ -6,8 +6,10 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/rsa"
+	"crypto/sha1"
 	"crypto/x509"
 	"encoding/pem"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -68,8 +70,12 @@ func ParsePublicKey(line string) ssh.PublicKey {
 	return key
 }
 
-// Fingerprint returns Nova's fingerprint of a key pair, the MD5 sum of the public key, or "" if that is damaged.
+// Fingerprint returns Nova's fingerprint of a key pair, the MD5 sum of the public key, or "" if that is damaged. That
+// of a certificate is its SHA-1 sum.
 func Fingerprint(k *spec.Keypair) string {
+	if der := k.Certificate(); der != nil {
+		return strings.ReplaceAll(fmt.Sprintf("% x", sha1.Sum(der)), " ", ":")
+	}
 	if key := ParsePublicKey(k.PublicKey); key != nil {
 		return ssh.FingerprintLegacyMD5(key)
 	}
@@ -121,17 +127,27 @@ func (v *View) ImportKeypair(
 	ctx context.Context, name, publicKey string, attributes map[string]string,
 ) (Item[spec.Keypair], error) {
 	line, err := readPublicKey(publicKey)
-	if err = cmp.Or(CheckPlainName("name", name), err); err != nil {
+	if err != nil {
 		return Item[spec.Keypair]{}, err
 	}
-	err = v.Edit(ctx, func() ([]state.Put, error) {
+	return v.addKeypair(ctx, name, line, publicKey, attributes)
+}
+
+// addKeypair stores a key that has been checked. line is for the block, and asSent is what clients read back.
+func (v *View) addKeypair(
+	ctx context.Context, name, line, asSent string, attributes map[string]string,
+) (Item[spec.Keypair], error) {
+	if err := CheckPlainName("name", name); err != nil {
+		return Item[spec.Keypair]{}, err
+	}
+	err := v.Edit(ctx, func() ([]state.Put, error) {
 		if k, err := v.Keypair(name); err == nil && k.Address.Tenant() == v.Tenant {
 			return nil, Errorf(Conflict, "Key pair '%s' already exists.", name).Because(Duplicate)
 		}
 		p := v.NewUniqueObject(v.Tenant, "keypair", name)
 		p.Block.Keypair, p.Attributes = &spec.Keypair{Address: p.Address, Name: name, PublicKey: line}, attributes
-		if publicKey != line {
-			SetAttribute(&p, attrKeyAsSent, publicKey)
+		if asSent != line {
+			SetAttribute(&p, attrKeyAsSent, asSent)
 		}
 		return []state.Put{p}, nil
 	})

@@ -172,7 +172,7 @@ func (v *View) blockFor(l *Launch) (*spec.Instance, error) {
 			return nil, err
 		}
 	}
-	return in, CheckMetadata(l.Metadata)
+	return in, checkMetadata(l.Metadata, v.metadataLimit(v.Tenant))
 }
 
 // imageFor returns an image that a server of the flavor can be built from.
@@ -319,9 +319,17 @@ func (v *View) sealUserData(text string) (spec.Secret, error) {
 
 // CheckMetadata refuses metadata beyond Nova's limits.
 func CheckMetadata(metadata map[string]string) error {
-	if len(metadata) > MaxMetadataItems {
-		return Errorf(Forbidden, "Quota exceeded for metadata: a server has %d items at most.", MaxMetadataItems).
-			Because(OverQuota)
+	return checkMetadata(metadata, MaxMetadataItems)
+}
+
+// checkServerMetadata is CheckMetadata with the quota of the server's project. What it has already may stay.
+func (v *View) checkServerMetadata(s *Server, metadata map[string]string) error {
+	return checkMetadata(metadata, max(len(s.Block().Metadata), v.metadataLimit(s.Address.Tenant())))
+}
+
+func checkMetadata(metadata map[string]string, most int) error {
+	if len(metadata) > most {
+		return Errorf(Forbidden, "Quota exceeded for metadata: it has %d items at most.", most).Because(OverQuota)
 	}
 	for _, key := range slices.Sorted(maps.Keys(metadata)) {
 		if key == "" || len(key) > MaxText || len(metadata[key]) > MaxText {

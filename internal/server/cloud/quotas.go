@@ -24,14 +24,22 @@ func (v *View) DefaultQuota() Quota { return v.limitsOf(spec.AllTenants) }
 // limitsOf returns a project's quota without its usage.
 func (v *View) limitsOf(project string) Quota {
 	limits := map[spec.Resource]int64{state.QuotaMetadata: MaxMetadataItems}
-	if o := v.State.ClientQuota(project); o != nil {
-		maps.Copy(limits, o.Override.Limits)
-	}
-	maps.DeleteFunc(limits, func(r spec.Resource, _ int64) bool { return slices.Contains(spec.Resources, r) })
 	if inForce := v.State.QuotaOf(project); inForce != nil {
 		maps.Copy(limits, inForce.Limits)
 	}
+	for r, limit := range v.State.ClientLimits(project).Limits {
+		if !slices.Contains(spec.Resources, r) {
+			limits[r] = limit
+		}
+	}
 	return Quota{Limits: limits, Used: map[spec.Resource]int64{}}
+}
+
+// maxMetadataQuota keeps a server with the longest keys and values within one entry of the log.
+const maxMetadataQuota = 512
+
+func (v *View) metadataLimit(tenant string) int {
+	return int(v.limitsOf(v.ProjectOf(tenant)).Limit(state.QuotaMetadata))
 }
 
 // Limit returns the limit of a resource, or Unlimited.
@@ -65,11 +73,11 @@ func (v *View) SetQuota(ctx context.Context, tenant string, limits map[spec.Reso
 			case limit == now.Limit(r):
 			case limit < Unlimited:
 				return Errorf(Invalid, "Quota limit %d for %s must be -1 or greater.", limit, r)
-			case r == state.QuotaMetadata && (limit == Unlimited || limit > MaxMetadataItems):
-				return Errorf(Invalid, "Quota limit for %s must be from 0 to %d.", r, MaxMetadataItems)
-			case slices.Contains(spec.Resources, r) && v.Spec().QuotaOf(v.ProjectOf(tenant)) != nil:
+			case r == state.QuotaMetadata && (limit == Unlimited || limit > maxMetadataQuota):
+				return Errorf(Invalid, "Quota limit for %s must be from 0 to %d.", r, maxMetadataQuota)
+			case v.isLimitInFolder(tenant, r):
 				return v.quotaInFolder(tenant)
-			case limit == Unlimited && slices.Contains(spec.Resources, r) && v.State.Level >= state.LevelTeams:
+			case limit == Unlimited && v.State.Level >= state.LevelTeams:
 				own[r] = Unlimited
 			case limit == Unlimited:
 				delete(own, r)
@@ -82,6 +90,24 @@ func (v *View) SetQuota(ctx context.Context, tenant string, limits map[spec.Reso
 		}
 		return nil
 	})
+}
+
+// isLimitInFolder reports whether a quota block decides a limit. That of all tenants decides only those that it states.
+func (v *View) isLimitInFolder(tenant string, r spec.Resource) bool {
+	block := v.Spec().QuotaOf(v.ProjectOf(tenant))
+	if block == nil {
+		return false
+	}
+	_, states := block.Limits[r]
+	return states || tenant != spec.AllTenants && slices.Contains(spec.Resources, r)
+}
+
+// SetDefaultQuota changes the limits of every project that has none of its own: Nova's quota class "default".
+func (v *View) SetDefaultQuota(ctx context.Context, limits map[spec.Resource]int64) error {
+	if err := v.requireLevel(state.LevelTeams); err != nil {
+		return err
+	}
+	return v.SetQuota(ctx, spec.AllTenants, limits, true)
 }
 
 // ResetQuota removes the limits that clients have set for a tenant's project: those named, or else all.

@@ -27,14 +27,14 @@ func (s *Server) migratedFrom() spec.Address {
 	return spec.Address(fields[0])
 }
 
-// Resize gives a server another flavor. Its old disks are kept until Confirm or Revert.
-func (v *View) Resize(ctx context.Context, id, flavorID string) error {
-	return v.resize(ctx, id, flavorID, confirmedByClient())
+// Resize gives a server another flavor. Its old disks are kept until Confirm or Revert. attributes may be nil.
+func (v *View) Resize(ctx context.Context, id, flavorID string, attributes map[string]string) error {
+	return v.resize(ctx, id, flavorID, confirmedByClient(), attributes)
 }
 
 // ResizeForGood is Resize without a confirmation.
 func (v *View) ResizeForGood(ctx context.Context, id, flavorID string) error {
-	return v.resize(ctx, id, flavorID, nil)
+	return v.resize(ctx, id, flavorID, nil, nil)
 }
 
 // confirmedByClient returns Nova's way to resize.
@@ -42,7 +42,7 @@ func confirmedByClient() *spec.Resize {
 	return &spec.Resize{Confirm: spec.ConfirmManual, Window: spec.DefaultResizeWindow, OnExpiry: spec.ConfirmResize}
 }
 
-func (v *View) resize(ctx context.Context, id, flavorID string, how *spec.Resize) error {
+func (v *View) resize(ctx context.Context, id, flavorID string, how *spec.Resize, attributes map[string]string) error {
 	return v.Change(ctx, id, resize, func(s *Server, p *state.Put) error {
 		flavor, err := v.Flavors().Find("Flavor", flavorID)
 		switch {
@@ -55,6 +55,9 @@ func (v *View) resize(ctx context.Context, id, flavorID string, how *spec.Resize
 			return Errorf(Invalid, "Unable to resize disk down: flavor %s has smaller disks.", flavor.Name)
 		}
 		p.Block.Instance.Flavor, p.Block.Instance.Resize = flavor.Address, how
+		for key, value := range attributes {
+			SetAttribute(p, key, value)
+		}
 		return cmp.Or(checkMemoryFor(s.Have.BootImage, flavor.Block),
 			v.checkNeeds(v.State.Desired.NeedsOfExisting(p.Block.Instance, s.Have)))
 	})

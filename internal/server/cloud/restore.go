@@ -28,3 +28,12 @@ func (v *View) Restore(ctx context.Context, id string) error {
 		return puts, nil
 	})
 }
+
+// DeletedServer returns a server whose disks are in the trash, without a status, or nil.
+func (v *View) DeletedServer(id string) *Server {
+	trash, ok := v.State.Trash.Get(id)
+	if !ok || !v.Reaches(trash.Instance) || trash.Was == nil {
+		return nil
+	}
+	return &Server{ID: id, Address: trash.Instance, Object: trash.Object, Have: trash.Was}
+}

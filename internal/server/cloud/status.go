@@ -132,6 +132,8 @@ func faultOf(s *Server, op *state.Operation) *state.Fault {
 			fault.Message = noValidHost(o.Fault.Message)
 		}
 		return &fault
+	case s.Have != nil && s.Attribute(attrMarkedError) != "" && !o.Exported:
+		return &state.Fault{Code: attrMarkedError, Message: "An admin has set its state to error.", At: o.Updated}
 	case s.Have == nil && s.Task == "" && (op == nil || op.Phase.Final()):
 		return &state.Fault{Message: "It was not created. `novaplan plan` in its folder says why.", At: s.Updated}
 	}

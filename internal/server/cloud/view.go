@@ -49,6 +49,8 @@ type Controller interface {
 	LastObservation() *planner.Observed
 	// ConsoleLog returns up to limit bytes from the end of the instance's serial output.
 	ConsoleLog(ctx context.Context, address spec.Address, limit int64) ([]byte, error)
+	// GuestStats returns the counters of an active instance by libvirt's names, each an int64 or a string.
+	GuestStats(ctx context.Context, address spec.Address) (map[string]any, error)
 }
 
 // View is the cloud as one request sees it: one version of the record, for one caller in one project. It is not safe

@@ -78,11 +78,26 @@ func testLoad(t *testing.T, s *suite) {
 	if use.Disks.Devices != len(def.Disks) || use.NICs.Devices != len(def.NICs) {
 		t.Errorf("%+v for %d disks and %d NICs", use, len(def.Disks), len(def.NICs))
 	}
+	checkStats(t, s.a, def)
 	if must(t, s.a.DestroyDomain(t.Context(), def.UUID)); isListed() {
 		t.Errorf("a guest that is off uses %+v", use)
 	}
 	if must(t, s.a.StartDomain(t.Context(), def.UUID)); !isListed() || use.Run == first.Run {
 		t.Errorf("%+v before a restart, and %+v after it", first, use)
+	}
+}
+
+func checkStats(t *testing.T, h hypervisor.Host, def hypervisor.Definition) {
+	reader, ok := hypervisor.As[hypervisor.StatsReader](h)
+	if !ok {
+		t.Fatal("the host has no statistics")
+	}
+	stats, err := reader.GuestStats(t.Context(), def.UUID)
+	must(t, err)
+	if read, _ := stats["block.0.rd.bytes"].(int64); read == 0 || stats["vcpu.0.time"] == nil ||
+		stats["vcpu.current"] != int64(def.VCPUs) || stats["block.count"] != int64(len(def.Disks)) ||
+		stats["balloon.maximum"] != def.MemoryMiB<<10 {
+		t.Errorf("statistics %v", stats)
 	}
 }
 

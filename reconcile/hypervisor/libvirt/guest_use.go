@@ -3,6 +3,7 @@ package libvirt
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -36,12 +37,12 @@ type statsReader struct {
 
 // GuestUse implements hypervisor.Facts.
 func (h *host) GuestUse(ctx context.Context) (map[string]hypervisor.Use, error) {
-	records, err := h.stats.read(ctx, h)
+	records, err := h.stats.read(ctx, h, 0)
 	lacksTime := slices.ContainsFunc(records, func(r golibvirt.DomainStatsRecord) bool {
 		return typedParams(r.Params).integer("cpu.time") == 0
 	})
 	if len(records) > 0 && !h.stats.byVCPU.Swap(lacksTime) && lacksTime {
-		records, err = h.stats.read(ctx, h)
+		records, err = h.stats.read(ctx, h, 0)
 	}
 	use := make(map[string]hypervisor.Use, len(records))
 	for _, r := range records {
@@ -50,7 +51,33 @@ func (h *host) GuestUse(ctx context.Context) (map[string]hypervisor.Use, error) 
 	return use, h.failRead("read the use of guests", err)
 }
 
-func (r *statsReader) read(ctx context.Context, h *host) ([]golibvirt.DomainStatsRecord, error) {
+// GuestStats implements hypervisor.StatsReader.
+func (h *host) GuestStats(ctx context.Context, id string) (map[string]any, error) {
+	records, err := h.stats.read(ctx, h, golibvirt.DomainStatsVCPU)
+	if err != nil {
+		return nil, h.failRead("read the statistics of domain "+id, err)
+	}
+	for _, r := range records {
+		if uuid.UUID(r.Dom.UUID).String() != id {
+			continue
+		}
+		stats := make(map[string]any, len(r.Params))
+		for i, param := range r.Params {
+			if text, ok := param.Value.I.(string); ok {
+				stats[param.Field] = text
+			} else {
+				stats[param.Field] = typedParams(r.Params[i:]).integer(param.Field)
+			}
+		}
+		return stats, nil
+	}
+	return nil, fmt.Errorf("domain %s: %w: it isn't active", id, hypervisor.ErrState)
+}
+
+// read returns the statistics of the active domains. more are further groups, if the monitors are asked at all.
+func (r *statsReader) read(
+	ctx context.Context, h *host, more golibvirt.DomainStatsTypes,
+) ([]golibvirt.DomainStatsRecord, error) {
 	if _, err := h.supervisor.session(ctx); err != nil { // Only the supervisor redials a host that is away.
 		return nil, err
 	}
@@ -60,7 +87,7 @@ func (r *statsReader) read(ctx context.Context, h *host) ([]golibvirt.DomainStat
 	}
 	groups := kernelStats
 	if r.overdue.Load() == 0 && !h.isCephStalled() {
-		if groups |= monitorStats; r.byVCPU.Load() {
+		if groups |= monitorStats | more; r.byVCPU.Load() {
 			groups |= golibvirt.DomainStatsVCPU
 		}
 	}

@@ -53,6 +53,9 @@ func (c *conn) ConsoleLog(ctx context.Context, uuid string, limit int64) ([]byte
 			return nil, err
 		}
 		text := fmt.Appendf(nil, "simulated guest %s, boot %d\r\n", d.Def.Name, d.Starts)
+		def := d.currentDef()
+		text = fmt.Appendf(text, "vCPUs: %d\r\nmemory: %d MiB\r\ndisks: %d\r\n",
+			def.VCPUs, def.MemoryMiB, len(def.Disks))
 		return text[max(0, int64(len(text))-limit):], nil
 	})
 }

@@ -294,6 +294,15 @@ func (b *apiBackend) ConsoleLog(ctx context.Context, address spec.Address, most 
 	return log, err
 }
 
+// GuestStats returns the counters of a guest's devices.
+func (b *apiBackend) GuestStats(ctx context.Context, address spec.Address) (stats map[string]any, err error) {
+	err = b.callOnce(ctx, func(ctx context.Context, c *activeController) (err error) {
+		stats, err = c.GuestStats(ctx, address)
+		return err
+	})
+	return stats, err
+}
+
 // Display connects to a VNC server.
 func (b *apiBackend) Display(ctx context.Context, address spec.Address, rw io.ReadWriter) error {
 	return b.callOnce(ctx, func(ctx context.Context, c *activeController) error { return c.Display(ctx, address, rw) })

@@ -106,12 +106,18 @@ func listFlavors(r *rest.Request, show func(*rest.Request, flavorItem) rest.Obje
 		func(f flavorItem) rest.Object { return show(r, f) })
 }
 
-// flavorsByVisibility applies is_public. As in Nova it counts only for admins, and true includes the project's own.
+// flavorsByVisibility applies is_public. As in Nova it counts only for admins, and true includes the private
+// flavors that the project has been given access to, or has in its folder.
 func flavorsByVisibility(r *rest.Request) (cloud.Items[spec.Flavor], error) {
 	text := strings.ToLower(r.URL.Query().Get("is_public"))
 	switch {
-	case !r.View.IsAdmin() || slices.Contains([]string{"", "1", "t", "true", "on", "y", "yes"}, text):
+	case !r.View.IsAdmin():
 		return r.View.Flavors(), nil
+	case slices.Contains([]string{"", "1", "t", "true", "on", "y", "yes"}, text):
+		project := r.View.ProjectID(r.View.Tenant)
+		return slices.DeleteFunc(r.View.Flavors(), func(f flavorItem) bool {
+			return !f.Shared && f.Object != nil && !slices.Contains(cloud.FlavorAccess(f), project)
+		}), nil
 	case text == "none":
 		return r.View.AllFlavors(), nil
 	case !r.Flag("is_public"):

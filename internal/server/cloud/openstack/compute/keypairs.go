@@ -42,8 +42,8 @@ func enterProjectOf(r *rest.Request, user string) error {
 
 func briefKeypair(r *rest.Request, k keypairItem) rest.Object {
 	o := rest.Object{"name": k.Name, "public_key": cloud.PublicKeyAsSent(k), "fingerprint": cloud.Fingerprint(k.Block)}
-	if r.Version >= 2 {
-		o["type"] = "ssh"
+	if addSince(r, o, 2, "type", "ssh"); k.Block.Certificate() != nil {
+		addSince(r, o, 2, "type", "x509")
 	}
 	return o
 }
@@ -98,14 +98,33 @@ func (k *keypairRequest) check(r *rest.Request) error {
 		return requireVersion(r, "type", 2, true)
 	case k.User != "" && version < 10:
 		return requireVersion(r, "user_id", 10, true)
-	case k.Type == "x509":
-		return cloud.Errorf(cloud.NotImplemented, "Key pairs are SSH keys here: guests are given no certificates.")
-	case k.Type != "" && k.Type != "ssh":
+	case k.Type != "" && k.Type != "ssh" && k.Type != "x509":
 		return cloud.Errorf(cloud.Invalid, "Invalid input for field/attribute type: %.40q is not ssh or x509.", k.Type)
 	case k.PublicKey == nil && version >= 92:
 		return rest.Required("public_key")
 	}
 	return nil
+}
+
+// create imports the key, or generates one and returns its private part too.
+func (k *keypairRequest) create(r *rest.Request) (made keypairItem, private string, err error) {
+	var public string
+	switch {
+	case k.PublicKey != nil:
+		public = *k.PublicKey
+	case k.Type == "x509":
+		public, private, err = cloud.GenerateCertificate(k.User)
+	default:
+		public, private, err = cloud.GenerateKey(cloud.KeyRSA)
+	}
+	switch {
+	case err != nil:
+	case k.Type == "x509":
+		made, err = r.View.ImportCertificate(r.Context(), k.Name, public)
+	default:
+		made, err = r.View.ImportKeypair(r.Context(), k.Name, public, nil)
+	}
+	return made, private, err
 }
 
 func createKeypair(r *rest.Request) error {
@@ -115,18 +134,13 @@ func createKeypair(r *rest.Request) error {
 	if err != nil {
 		return err
 	}
-	var public, private string
-	if in.PublicKey != nil {
-		public = *in.PublicKey
-	} else if public, private, err = cloud.GenerateKey(cloud.KeyRSA); err != nil {
-		return err
-	}
-	k, err := r.View.ImportKeypair(r.Context(), in.Name, public, nil)
+	in.User = cmp.Or(in.User, userPrefix+r.View.Caller.ID)
+	k, private, err := in.create(r)
 	if err != nil {
 		return err
 	}
 	o := briefKeypair(r, k)
-	if o["user_id"] = cmp.Or(in.User, userPrefix+r.View.Caller.ID); private != "" {
+	if o["user_id"] = in.User; private != "" {
 		o["private_key"] = private
 	}
 	if r.Version < 2 {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/cloud"
@@ -60,11 +61,11 @@ func addQuotaRoutes(s *rest.Service) {
 		return r.Reply(http.StatusAccepted, nil)
 	})))
 	s.Handle("GET /v2.1/os-quota-class-sets/{class}", func(r *rest.Request) error {
-		return r.OK(rest.Object{"quota_class_set": quotaSet(r, r.PathValue("class"), r.View.DefaultQuota())})
+		o := quotaClass(r)
+		o["id"] = r.PathValue("class")
+		return r.OK(rest.Object{"quota_class_set": o})
 	})
-	s.Handle("PUT /v2.1/os-quota-class-sets/{class}", forAdmins(func(*rest.Request) error {
-		return cloud.Errorf(cloud.NotImplemented, `Set default quotas with quota "*" in the folder that has the hosts.`)
-	}))
+	s.Handle("PUT /v2.1/os-quota-class-sets/{class}", forAdmins(updateQuotaClass))
 	s.Handle("GET /v2.1/limits", showLimits)
 }
 
@@ -131,25 +132,15 @@ func updateQuota(r *rest.Request, tenant string) error {
 		return rest.Required("quota_set")
 	}
 	var force rest.Bool
-	limits := map[spec.Resource]int64{}
-	for _, name := range slices.Sorted(maps.Keys(body.Set)) {
-		var limit rest.Int
-		var err error
-		switch key, known := quotaKeys[name]; {
-		case name == "force":
-			err = rest.Unmarshal(body.Set[name], &force)
-		case !known || r.Version > key.last:
-			err = cloud.Errorf(cloud.Invalid, "Additional properties are not allowed (%.80q was unexpected).", name)
-		case string(body.Set[name]) == "null":
-			err = invalidField(name, "it is an integer")
-		default:
-			if err = rest.Unmarshal(body.Set[name], &limit); key.resource != "" {
-				limits[key.resource] = int64(limit)
-			}
-		}
-		if err != nil {
+	if given := body.Set["force"]; given != nil {
+		if err := rest.Unmarshal(given, &force); err != nil {
 			return err
 		}
+	}
+	delete(body.Set, "force")
+	limits, err := readLimits(body.Set, func(key quotaKey) bool { return r.Version <= key.last })
+	if err != nil {
+		return err
 	}
 	if err := r.View.SetQuota(r.Context(), tenant, limits, bool(force)); err != nil {
 		return err
@@ -157,6 +148,61 @@ func updateQuota(r *rest.Request, tenant string) error {
 	o := quotaSet(r, "", r.View.QuotaOf(tenant))
 	delete(o, "id")
 	return r.OK(rest.Object{"quota_set": o})
+}
+
+// readLimits returns the limits of a request. has tells which keys its microversion knows.
+func readLimits(set map[string]json.RawMessage, has func(quotaKey) bool) (map[spec.Resource]int64, error) {
+	limits := map[spec.Resource]int64{}
+	for _, name := range slices.Sorted(maps.Keys(set)) {
+		var limit *rest.Int
+		switch key, known := quotaKeys[name]; {
+		case !known || !has(key):
+			return nil, cloud.Errorf(cloud.Invalid,
+				"Additional properties are not allowed (%.80q was unexpected).", name)
+		case json.Unmarshal(set[name], &limit) != nil || limit == nil || *limit < cloud.Unlimited:
+			return nil, invalidField(name, "it is an integer of 32 bits, -1 or greater")
+		case key.resource != "":
+			limits[key.resource] = int64(*limit)
+		}
+	}
+	return limits, nil
+}
+
+// classCleanup is the microversion in which quota classes lost the network's keys, and began to show server groups.
+const classCleanup = 50
+
+func (key quotaKey) isInClass(r *rest.Request) bool {
+	return r.Version <= max(key.last, classCleanup-1)
+}
+
+func quotaClass(r *rest.Request) rest.Object {
+	q, o := r.View.DefaultQuota(), rest.Object{}
+	for name, key := range quotaKeys {
+		if key.isInClass(r) && (r.Version >= classCleanup || !strings.HasPrefix(name, "server_group")) {
+			o[name] = q.Limit(key.resource)
+		}
+	}
+	return o
+}
+
+func updateQuotaClass(r *rest.Request) error {
+	if r.PathValue("class") != "default" {
+		return cloud.Errorf(cloud.NotImplemented, "Only the quota class default has an effect, as in Nova.")
+	}
+	var body struct {
+		Set map[string]json.RawMessage `json:"quota_class_set"`
+	}
+	if err := r.Decode(&body); err != nil || body.Set == nil {
+		return cmp.Or(err, rest.Required("quota_class_set"))
+	}
+	limits, err := readLimits(body.Set, func(key quotaKey) bool { return key.isInClass(r) })
+	if err != nil {
+		return err
+	}
+	if err := r.View.SetDefaultQuota(r.Context(), limits); err != nil {
+		return err
+	}
+	return r.OK(rest.Object{"quota_class_set": quotaClass(r)})
 }
 
 func showLimits(r *rest.Request) error {

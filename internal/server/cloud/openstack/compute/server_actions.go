@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"net/http"
+	"unicode/utf8"
 
 	"github.com/novaplan/novaplan/internal/server/cloud"
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
@@ -140,7 +141,7 @@ func lock(r *rest.Request, s *cloud.Server, argument json.RawMessage) error {
 			return err
 		}
 	}
-	if len(body.Reason) > cloud.MaxText {
+	if utf8.RuneCountInString(body.Reason) > cloud.MaxText {
 		return invalidField("locked_reason", "it has 255 characters at most")
 	}
 	return accepted(r, r.View.Lock(r.Context(), s.ID, cmp.Or(body.Reason, lockedWithoutReason)))
@@ -176,7 +177,9 @@ func rebuild(r *rest.Request, s *cloud.Server, argument json.RawMessage) error {
 		return cmp.Or(err, rest.Required("imageRef"))
 	}
 	attributes, err := body.attributes(r)
-	if err = cmp.Or(err, body.check(), requireVersion(r, "key_name", 54, body.KeyName.Value != nil),
+	userDataAsSent := *cmp.Or(body.UserData.Value, new(string))
+	if err = cmp.Or(err, body.check(r), body.Metadata.checkKeys(metadataOf(s)),
+		requireVersion(r, "key_name", 54, body.KeyName.Value != nil),
 		requireVersion(r, "user_data", 57, body.UserData.Value != nil)); err != nil {
 		return err
 	}
@@ -192,7 +195,7 @@ func rebuild(r *rest.Request, s *cloud.Server, argument json.RawMessage) error {
 	shown := showEditedServer(r, s)
 	shown["adminPass"] = body.password()
 	addSince(r, shown, 54, "key_name", rest.OrNull(r.View.NameOf(s.Block().Keypair)))
-	addSince(r, shown, 57, "user_data", nil)
+	addSince(r, shown, 57, "user_data", rest.OrNull(userDataAsSent))
 	r.W.Header().Set("Location", r.Link("/v2.1/servers/"+s.ID))
 	return r.Reply(http.StatusAccepted, rest.Object{"server": shown})
 }
@@ -200,12 +203,16 @@ func rebuild(r *rest.Request, s *cloud.Server, argument json.RawMessage) error {
 func resize(r *rest.Request, s *cloud.Server, argument json.RawMessage) error {
 	var body struct {
 		FlavorRef  rest.Text `json:"flavorRef"`
-		DiskConfig string    `json:"OS-DCF:diskConfig"` // The guest grows its own partitions.
+		DiskConfig *string   `json:"OS-DCF:diskConfig"` // The guest grows its own partitions.
 	}
 	if err := rest.Unmarshal(argument, &body); err != nil || body.FlavorRef == "" {
 		return cmp.Or(err, rest.Required("flavorRef"))
 	}
-	return accepted(r, r.View.Resize(r.Context(), s.ID, idOfRef(string(body.FlavorRef))))
+	attributes, err := (&serverLabels{DiskConfig: body.DiskConfig}).attributes(r)
+	if err != nil {
+		return err
+	}
+	return accepted(r, r.View.Resize(r.Context(), s.ID, idOfRef(string(body.FlavorRef)), attributes))
 }
 
 func confirmResize(r *rest.Request, s *cloud.Server, _ json.RawMessage) error {
@@ -242,6 +249,10 @@ func migrateLive(r *rest.Request, s *cloud.Server, argument json.RawMessage) err
 	}
 	if err := rest.Unmarshal(argument, &body); err != nil {
 		return err
+	}
+	if given := body.BlockMigration; given != nil && (r.Version < 25 || string(given) != `"auto"`) &&
+		json.Unmarshal(given, new(rest.Bool)) != nil {
+		return invalidField("block_migration", `it is true, false or, from microversion 2.25 on, "auto"`)
 	}
 	if body.Force {
 		return cloud.Errorf(cloud.Invalid, "A migration can't be forced past the scheduler.")

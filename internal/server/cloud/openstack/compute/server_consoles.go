@@ -72,6 +72,9 @@ func consoleOutput(r *rest.Request, s *cloud.Server, argument json.RawMessage) e
 	if err := rest.Unmarshal(argument, &body); err != nil {
 		return err
 	}
+	if body.Length < -1 {
+		return invalidField("length", "it is -1 or more")
+	}
 	log, err := r.View.ConsoleOutput(r.Context(), s, int(body.Length))
 	if err != nil {
 		return err

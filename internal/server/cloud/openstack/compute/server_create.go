@@ -48,14 +48,18 @@ type firstBoot struct {
 	AdminPass    string            `json:"adminPass"`
 	KeyName      rest.Optional     `json:"key_name"`
 	UserData     rest.Optional     `json:"user_data"`
-	Metadata     map[string]string `json:"metadata"`
+	Metadata     metadataItems     `json:"metadata"`
 	Personality  []json.RawMessage `json:"personality"`
 	Certificates []string          `json:"trusted_image_certificates"`
 }
 
 // check refuses unsupported features, and decodes the user data.
-func (b *firstBoot) check() error {
+func (b *firstBoot) check(r *rest.Request) error {
 	switch {
+	case len(b.Personality) > 0 && r.Version >= 57:
+		return invalidField("personality", "microversion 2.57 has removed it")
+	case b.Certificates != nil && r.Version < 63:
+		return requireVersion(r, "trusted_image_certificates", 63, true)
 	case len(b.Personality) > 0:
 		return cloud.Errorf(cloud.NotImplemented, "Files can't be injected. Use write_files in the user data.")
 	case len(b.Certificates) > 0:
@@ -132,7 +136,7 @@ func createServer(r *rest.Request) error {
 // launch checks the request and translates it.
 func (body *createRequest) launch(r *rest.Request) (l cloud.Launch, err error) {
 	s, hints := body.Server, cmp.Or(body.Hints, body.OlderHints, &schedulerHints{})
-	if err := cmp.Or(s.checkFields(r), s.check(), checkTags(s.Tags)); err != nil {
+	if err := cmp.Or(s.checkFields(r), s.check(r), s.Metadata.checkKeys(nil), checkTags(s.Tags)); err != nil {
 		return l, err
 	}
 	text := func(p *string) string { return *cmp.Or(p, new(string)) }
@@ -175,6 +179,12 @@ func (s *newServer) checkFields(r *rest.Request) error {
 		return rest.Required("networks")
 	case s.MinCount != nil && *s.MinCount < 1, s.MaxCount != nil && *s.MaxCount < 1:
 		return invalidField("min_count", "it and max_count are at least 1")
+	case s.Hostname != nil && *cmp.Or(s.MaxCount, s.MinCount, new(rest.Int)) > 1:
+		return invalidField("hostname", "several servers can't have the same")
+	case strings.Contains(s.Zone, ":") && s.Host+s.HypervisorHostname != "":
+		return invalidField("availability_zone", "it names no host if host or hypervisor_hostname does")
+	case s.Zone == cloud.DefaultZone && !hasHostInZone(r, s.Zone): // The server would read back with another zone.
+		return cloud.Errorf(cloud.Invalid, "The requested availability zone is not available: %s.", s.Zone)
 	}
 	return cmp.Or(
 		requireVersion(r, "tags", 52, s.Tags != nil),

@@ -55,15 +55,18 @@ func evacuate(r *rest.Request, s *cloud.Server, argument json.RawMessage) error 
 	return r.OK(rest.Object{"adminPass": (&firstBoot{AdminPass: body.AdminPass}).password()})
 }
 
-// resetState accepts the reset to "error" with which clients prepare a busy or paused server for Nova's evacuation. It
-// has nothing to do, because such a server can be evacuated as it is.
 func resetState(r *rest.Request, s *cloud.Server, argument json.RawMessage) error {
 	var body struct {
 		State string `json:"state"`
 	}
 	err := cmp.Or(r.View.RequireFleetAdmin("reset a server's state"), rest.Unmarshal(argument, &body))
-	if err == nil && (body.State != "error" || !r.View.HasLostHost(s)) {
-		err = cloud.Errorf(cloud.NotImplemented, "A server's state is what its host reports, and can't be set.")
+	switch {
+	case err != nil:
+		return err
+	case body.State == "error":
+		return accepted(r, r.View.MarkError(r.Context(), s))
+	case body.State == "active":
+		return accepted(r, r.View.ClearError(r.Context(), s.ID))
 	}
-	return accepted(r, err)
+	return invalidField("state", "it is active or error")
 }

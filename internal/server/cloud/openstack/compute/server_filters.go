@@ -38,9 +38,11 @@ var serverFields = map[string]serverField{
 
 // serverTexts are the fields that a list's query matches with a regular expression, and may sort by.
 var serverTexts = map[string]serverField{
-	"name":        func(_ *rest.Request, s *cloud.Server) string { return s.Name },
-	"description": func(_ *rest.Request, s *cloud.Server) string { return s.Attribute(cloud.AttrDescription) },
-	"hostname":    func(_ *rest.Request, s *cloud.Server) string { return s.Block().Name },
+	"name":         func(_ *rest.Request, s *cloud.Server) string { return s.Name },
+	"description":  func(_ *rest.Request, s *cloud.Server) string { return s.Attribute(cloud.AttrDescription) },
+	"hostname":     func(_ *rest.Request, s *cloud.Server) string { return s.Block().Name },
+	attrAccessIPv4: func(_ *rest.Request, s *cloud.Server) string { return s.Attribute(attrAccessIPv4) },
+	attrAccessIPv6: func(_ *rest.Request, s *cloud.Server) string { return s.Attribute(attrAccessIPv6) },
 }
 
 // fieldAliases are the names that Nova's database has for some fields.
@@ -57,6 +59,9 @@ type serverTest func(*cloud.Server) bool
 // selectServers returns the servers that a list's query asks for, in its order.
 func selectServers(r *rest.Request) ([]*cloud.Server, error) {
 	query := r.URL.Query()
+	if err := checkServerQuery(r); err != nil {
+		return nil, err
+	}
 	var tests []serverTest
 	for _, key := range slices.Sorted(maps.Keys(query)) {
 		test, err := serverTestFor(r, cmp.Or(fieldAliases[key], key), query[key])
@@ -83,6 +88,37 @@ func selectServers(r *rest.Request) ([]*cloud.Server, error) {
 	return all, sortServers(r, all, query["sort_key"], query["sort_dir"])
 }
 
+// The words that Nova knows in a query.
+var (
+	statuses = strings.Fields(`ACTIVE BUILD DELETED ERROR HARD_REBOOT MIGRATING PASSWORD PAUSED REBOOT REBUILD RESCUE
+		RESIZE REVERT_RESIZE SHELVED SHELVED_OFFLOADED SHUTOFF SOFT_DELETED SUSPENDED VERIFY_RESIZE`)
+	truthValues = strings.Fields("1 t true on y yes 0 f false off n no")
+)
+
+// checkServerQuery refuses values that a typo would otherwise turn into an empty or a wrong list.
+func checkServerQuery(r *rest.Request) error {
+	query := r.URL.Query()
+	for _, key := range []string{"all_tenants", "locked"} {
+		if text := query.Get(key); text != "" && !slices.Contains(truthValues, strings.ToLower(text)) {
+			return invalidField(key, "it is true or false")
+		}
+	}
+	isStatus := func(text string) bool { return slices.Contains(statuses, strings.ToUpper(text)) }
+	if r.Version >= 38 && query.Has("status") && !slices.ContainsFunc(query["status"], isStatus) {
+		return invalidField("status", "it is one of "+strings.Join(statuses, ", "))
+	}
+	return checkChangesRange(r)
+}
+
+// checkChangesRange refuses a period that ends before it begins. The filters report a time that is malformed.
+func checkChangesRange(r *rest.Request) error {
+	from, _ := rest.ParseTime("", r.URL.Query().Get("changes-since"))
+	if to, err := rest.ParseTime("", r.URL.Query().Get("changes-before")); err == nil && to.Before(from) {
+		return invalidField("changes-since", "it is not later than changes-before")
+	}
+	return nil
+}
+
 // costOfServer is the memory that one server takes in a list before it is paged, in bytes.
 const costOfServer = 512
 
@@ -92,6 +128,9 @@ func serverTestFor(r *rest.Request, key string, values []string) (serverTest, er
 	switch {
 	case slices.Contains(notFilters, key), key == "host" && !r.View.IsAdmin():
 		return nil, nil
+	case key == "locked":
+		locked := r.Flag(key)
+		return func(s *cloud.Server) bool { return (s.Block().Locked != "") == locked }, nil
 	case serverFields[key] != nil:
 		return func(s *cloud.Server) bool {
 			have := serverFields[key](r, s)

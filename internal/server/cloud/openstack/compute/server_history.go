@@ -1,6 +1,7 @@
 package compute
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -9,11 +10,24 @@ import (
 )
 
 func addInstanceActionRoutes(s *rest.Service) {
-	s.Handle("GET /v2.1/servers/{id}/os-instance-actions", withServer(listInstanceActions))
-	s.Handle("GET /v2.1/servers/{id}/os-instance-actions/{request}", withServer(showInstanceAction))
+	s.Handle("GET /v2.1/servers/{id}/os-instance-actions", withServerOrDeleted(listInstanceActions))
+	s.Handle("GET /v2.1/servers/{id}/os-instance-actions/{request}", withServerOrDeleted(showInstanceAction))
+}
+
+// withServerOrDeleted is like withServer. From microversion 2.21 on it also finds a server that is in the trash.
+func withServerOrDeleted(h serverHandler) rest.Handler {
+	return func(r *rest.Request) error {
+		if s := r.View.DeletedServer(r.PathValue("id")); s != nil && r.Version >= 21 {
+			return h(r, s)
+		}
+		return withServer(h)(r)
+	}
 }
 
 func listInstanceActions(r *rest.Request, s *cloud.Server) error {
+	if err := checkChangesRange(r); err != nil {
+		return err
+	}
 	all := r.View.ActionsOn(s)
 	for _, key := range []string{"changes-since", "changes-before"} {
 		if text := r.URL.Query().Get(key); text != "" {
@@ -59,24 +73,34 @@ func showInstanceAction(r *rest.Request, s *cloud.Server) error {
 		return cloud.Missing("Action", r.PathValue("request"))
 	}
 	o := showAction(r, s, all[at])
-	o["events"] = rest.Map(all[at].Operations, func(op *state.Operation) rest.Object {
-		event := rest.Object{
-			"event": string(op.Action), "start_time": rest.MicroTime(op.Approved),
-			"finish_time": rest.MicroTime(op.Ended),
-			"result":      nil, "traceback": rest.OrNull(r.Cloud.Redact(r.View.Caller, op.Error)),
-		}
-		if op.Phase == state.Done {
-			event["result"] = "Success"
-		} else if op.Phase.Final() {
-			event["result"] = "Error"
-		}
-		return event
-	})
-	if a := all[at]; a.Error != "" && len(a.Operations) == 0 { // No plan was found for it.
-		begun := rest.MicroTime(a.Begun)
-		o["events"] = []rest.Object{
-			{"event": "plan", "start_time": begun, "finish_time": begun, "result": "Error", "traceback": a.Error},
+	a, ops := all[at], all[at].Operations
+	if a.Error != "" && len(ops) == 0 { // No plan was found for it.
+		ops = []*state.Operation{
+			{Action: "plan", Phase: state.Failed, Approved: a.Begun, Ended: a.Begun, Error: a.Error},
 		}
 	}
+	o["events"] = rest.Map(ops, func(op *state.Operation) rest.Object { return showEvent(r, s, op) })
 	return r.OK(rest.Object{"instanceAction": o})
+}
+
+// showEvent returns an operation as an event of an action. Unlike Nova it tells the project too why that has failed.
+func showEvent(r *rest.Request, s *cloud.Server, op *state.Operation) rest.Object {
+	why, host := rest.OrNull(r.Cloud.Redact(r.View.Caller, op.Error)), ""
+	event := rest.Object{
+		"event": string(op.Action), "start_time": rest.MicroTime(op.Approved), "finish_time": rest.MicroTime(op.Ended),
+		"result": nil, "traceback": why,
+	}
+	if op.Phase == state.Done {
+		event["result"] = "Success"
+	} else if op.Phase.Final() {
+		event["result"] = "Error"
+	}
+	if h := r.View.State.Desired.Index.Hosts[cmp.Or(op.To, op.From)]; h != nil {
+		host = h.Name
+	}
+	if addSince(r, event, 62, "hostId", hostID(r, s, host)); r.View.IsAdmin() {
+		addSince(r, event, 62, "host", host)
+		addSince(r, event, 84, "details", why)
+	}
+	return event
 }

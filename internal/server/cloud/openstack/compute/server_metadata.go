@@ -2,8 +2,10 @@ package compute
 
 import (
 	"cmp"
+	"encoding/json"
 	"maps"
 	"net/http"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/cloud"
@@ -22,6 +24,29 @@ func addMetadataRoutes(s *rest.Service) {
 	s.Handle("DELETE"+path+"/{key}", withServer(deleteMetadataItem))
 }
 
+// metadataItems is a server's metadata in a request.
+type metadataItems map[string]string
+
+// UnmarshalJSON implements json.Unmarshaler. It refuses null as a value, which would read back as "".
+func (m *metadataItems) UnmarshalJSON(data []byte) error {
+	var items map[string]*string
+	if json.Unmarshal(data, &items) != nil || slices.Contains(slices.Collect(maps.Values(items)), nil) {
+		return invalidField("metadata", "it is an object whose values are strings")
+	}
+	return json.Unmarshal(data, (*map[string]string)(m))
+}
+
+// checkKeys applies Nova's rule to the keys that a server doesn't have yet. Those from EC2's tags may break it.
+func (m metadataItems) checkKeys(have map[string]string) error {
+	for _, key := range slices.Sorted(maps.Keys(m)) {
+		if _, had := have[key]; !had && !cloud.IsMetadataKey(key) {
+			return cloud.Errorf(cloud.Invalid,
+				`Metadata key %.40q: keys have 1 to 255 letters, digits, spaces and any of "-_:.".`, key)
+		}
+	}
+	return nil
+}
+
 var errNoMetadataItem = cloud.Errorf(cloud.NotFound, "Metadata item was not found")
 
 // editMetadata passes a copy of a server's metadata to edit, and commits and returns it.
@@ -30,7 +55,7 @@ func editMetadata(r *rest.Request, s *cloud.Server, edit func(map[string]string)
 	err := r.View.Update(r.Context(), s.ID, "", func(s *cloud.Server, p *state.Put) error {
 		metadata = maps.Clone(metadataOf(s))
 		p.Block.Instance.Metadata = metadata
-		return edit(metadata)
+		return cmp.Or(edit(metadata), metadataItems(metadata).checkKeys(metadataOf(s)))
 	})
 	return metadata, err
 }
@@ -38,7 +63,7 @@ func editMetadata(r *rest.Request, s *cloud.Server, edit func(map[string]string)
 // putMetadata merges items for a POST, and replaces all for a PUT.
 func putMetadata(r *rest.Request, s *cloud.Server) error {
 	var body struct {
-		Metadata map[string]string `json:"metadata"`
+		Metadata metadataItems `json:"metadata"`
 	}
 	if err := r.Decode(&body); err != nil || body.Metadata == nil {
 		return cmp.Or(err, rest.Required("metadata"))
@@ -66,7 +91,7 @@ func showMetadataItem(r *rest.Request, s *cloud.Server) error {
 
 func putMetadataItem(r *rest.Request, s *cloud.Server) error {
 	var body struct {
-		Meta map[string]string `json:"meta"`
+		Meta metadataItems `json:"meta"`
 	}
 	if err := r.Decode(&body); err != nil {
 		return err

@@ -68,10 +68,11 @@ func replaceTags(r *rest.Request, s *cloud.Server) error {
 	if err := r.Decode(&body); err != nil || body.Tags == nil {
 		return cmp.Or(err, rest.Required("tags"))
 	}
+	slices.Sort(body.Tags)
 	if err := editTags(r, s, func([]string) []string { return body.Tags }); err != nil {
 		return err
 	}
-	return r.OK(body)
+	return r.OK(rest.Object{"tags": slices.Compact(body.Tags)})
 }
 
 func missingTag(r *rest.Request, s *cloud.Server) error {

@@ -22,9 +22,12 @@ func showBriefly(r *rest.Request, s *cloud.Server) rest.Object {
 // showEditedServer returns a server as the answer to an update or a rebuild has it.
 func showEditedServer(r *rest.Request, s *cloud.Server) rest.Object {
 	if r.Version >= 75 {
-		return showOneServer(r, s)
+		o := showOneServer(r, s)
+		delete(o, "OS-EXT-SRV-ATTR:user_data")
+		return o
 	}
 	o := showBasics(r, s)
+	o["addresses"] = showPlainAddresses(r, s)
 	addServerGroups(r, s, o)
 	return o
 }
@@ -51,7 +54,7 @@ func showBasics(r *rest.Request, s *cloud.Server) rest.Object {
 	o := showBriefly(r, s)
 	maps.Copy(o, rest.Object{
 		"status": s.Status(), "tenant_id": r.View.ProjectID(s.Address.Tenant()), "user_id": s.User(),
-		"metadata": metadataOf(s), "hostId": hostID(r, s), "flavor": showServerFlavor(r, s),
+		"metadata": metadataOf(s), "hostId": hostID(r, s, hostOfServer(s)), "flavor": showServerFlavor(r, s),
 		"image":   rest.Object{"id": image, "links": links(r, "images", image)[1:]},
 		"created": rest.Time(s.Created), "updated": rest.Time(s.Updated), "addresses": showAddresses(r, s),
 		"accessIPv4": s.Attribute(attrAccessIPv4), "accessIPv6": s.Attribute(attrAccessIPv6),
@@ -168,11 +171,11 @@ func zoneOfServer(r *rest.Request, s *cloud.Server) string {
 }
 
 // hostID tells a project which of its servers share a host, and nothing about other projects.
-func hostID(r *rest.Request, s *cloud.Server) string {
-	if s.Host == nil {
+func hostID(r *rest.Request, s *cloud.Server, host string) string {
+	if host == "" {
 		return ""
 	}
-	sum := sha256.Sum224([]byte(r.View.ProjectID(s.Address.Tenant()) + s.Host.Name))
+	sum := sha256.Sum224([]byte(r.View.ProjectID(s.Address.Tenant()) + host))
 	return hex.EncodeToString(sum[:])
 }
 
@@ -220,6 +223,17 @@ func showAddresses(r *rest.Request, s *cloud.Server) map[string][]rest.Object {
 				"version": version, "addr": ip, "OS-EXT-IPS:type": "fixed", "OS-EXT-IPS-MAC:mac_addr": nic.MAC,
 			})
 		}
+	}
+	return all
+}
+
+// showPlainAddresses is showAddresses without the fields of extensions.
+func showPlainAddresses(r *rest.Request, s *cloud.Server) map[string][]rest.Object {
+	all := showAddresses(r, s)
+	for network, addresses := range all {
+		all[network] = rest.Map(addresses, func(a rest.Object) rest.Object {
+			return rest.Object{"version": a["version"], "addr": a["addr"]}
+		})
 	}
 	return all
 }

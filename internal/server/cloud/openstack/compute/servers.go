@@ -3,6 +3,7 @@ package compute
 import (
 	"cmp"
 	"net/http"
+	"net/netip"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -23,15 +24,21 @@ func addServerRoutes(s *rest.Service) {
 	s.Handle("DELETE /v2.1/servers/{id}", withServer(deleteServer))
 	s.Handle("POST /v2.1/servers/{id}/action", serveAction)
 	s.Handle("GET /v2.1/servers/{id}/ips", withServer(func(r *rest.Request, s *cloud.Server) error {
-		return r.OK(rest.Object{"addresses": showAddresses(r, s)})
+		return r.OK(rest.Object{"addresses": showPlainAddresses(r, s)})
 	}))
 	s.Handle("GET /v2.1/servers/{id}/ips/{network}", withServer(showNetworkAddresses))
 	s.Handle("POST /v2.1/servers/{id}/remote-consoles", since(6, withServer(createRemoteConsole)))
 	s.Handle("GET /v2.1/servers/{id}/os-server-password", withServer(func(r *rest.Request, _ *cloud.Server) error {
 		return r.OK(rest.Object{"password": ""}) // A guest posts it to the metadata service, and there is none.
 	}))
-	s.Lacks("novaplan doesn't collect this. Its metrics and `novaplan status -o wide` show what it knows.",
-		"/v2.1/servers/{id}/diagnostics", "/v2.1/servers/{id}/topology")
+	s.Handle("DELETE /v2.1/servers/{id}/os-server-password", withServer(func(r *rest.Request, _ *cloud.Server) error {
+		if err := r.View.RequireOperator(); err != nil {
+			return err
+		}
+		return r.Reply(http.StatusNoContent, nil)
+	}))
+	s.Handle("GET /v2.1/servers/{id}/diagnostics", withServer(showDiagnostics))
+	s.Handle("GET /v2.1/servers/{id}/topology", since(78, withServer(showTopology)))
 	addMetadataRoutes(s)
 	addTagRoutes(s)
 	addServerMigrationRoutes(s)
@@ -65,7 +72,7 @@ func listServers(show func(*rest.Request, *cloud.Server) rest.Object) rest.Handl
 
 func showNetworkAddresses(r *rest.Request, s *cloud.Server) error {
 	network := r.PathValue("network")
-	addresses, ok := showAddresses(r, s)[network]
+	addresses, ok := showPlainAddresses(r, s)[network]
 	if !ok {
 		return cloud.Errorf(cloud.NotFound, "Instance is not a member of specified network")
 	}
@@ -95,6 +102,8 @@ func (l *serverLabels) attributes(r *rest.Request) (map[string]string, error) {
 	err := cmp.Or(
 		requireVersion(r, "description", 19, l.Description.Value != nil),
 		requireVersion(r, "hostname", 90, l.Hostname != nil),
+		normalizeIP("accessIPv4", l.AccessIPv4, netip.Addr.Is4),
+		normalizeIP("accessIPv6", l.AccessIPv6, netip.Addr.Is6),
 	)
 	switch {
 	case err != nil:
@@ -119,6 +128,19 @@ func (l *serverLabels) attributes(r *rest.Request) (map[string]string, error) {
 		}
 	}
 	return all, nil
+}
+
+// normalizeIP checks an address and rewrites it in its shortest form. text may be nil, or empty to remove the address.
+func normalizeIP(field string, text *string, isOfFamily func(netip.Addr) bool) error {
+	if text == nil || *text == "" {
+		return nil
+	}
+	ip, err := netip.ParseAddr(*text)
+	if err != nil || !isOfFamily(ip) || ip.Zone() != "" {
+		return invalidField(field, "it is an IP address of that version")
+	}
+	*text = ip.String()
+	return nil
 }
 
 func checkServerName(name string) error {

@@ -20,9 +20,12 @@ const (
 func New(c *cloud.Cloud) *rest.Service {
 	s := &rest.Service{Cloud: c, Root: "/compute", ErrorBody: rest.NovaError, Prepare: prepare}
 	s.HandleOpen("GET ", func(r *rest.Request) error {
-		return r.OK(rest.Object{"versions": []rest.Object{versionDocument(r)}})
+		return r.OK(rest.Object{"versions": []rest.Object{legacyVersionDocument(r), versionDocument(r)}})
 	})
 	s.HandleOpen("GET /v2.1", func(r *rest.Request) error { return r.OK(rest.Object{"version": versionDocument(r)}) })
+	s.HandleOpen("GET /v2", func(r *rest.Request) error {
+		return r.OK(rest.Object{"version": legacyVersionDocument(r)})
+	})
 	addServerRoutes(s)
 	addAttachmentRoutes(s)
 	addNetworkRoutes(s)
@@ -37,6 +40,8 @@ func New(c *cloud.Cloud) *rest.Service {
 	addQuotaRoutes(s)
 	addUsageRoutes(s)
 	addMigrationRoutes(s)
+	addHostRoutes(s)
+	addExtensionRoutes(s)
 	addLegacyRoutes(s)
 	return s
 }
@@ -52,6 +57,17 @@ func versionDocument(r *rest.Request) rest.Object {
 	}
 }
 
+// legacyVersionDocument describes v2.0, which is microversion 2.1 under the path /v2.
+func legacyVersionDocument(r *rest.Request) rest.Object {
+	return rest.Object{
+		"id": "v2.0", "status": "SUPPORTED", "updated": "2011-01-21T11:33:21Z", "version": "", "min_version": "",
+		"links": []rest.Object{{"rel": "self", "href": r.Link("/v2/")}},
+		"media-types": []rest.Object{
+			{"base": "application/json", "type": "application/vnd.openstack.compute+json;version=2"},
+		},
+	}
+}
+
 func versionText(minor int) string { return "2." + strconv.Itoa(minor) }
 
 // The two headers that name a microversion. The first names the service too.
@@ -63,12 +79,19 @@ const (
 // prepare settles the microversion, and drops the project's id from the paths of old clients.
 func prepare(r *rest.Request) error {
 	const projectID = 32
+	resource, isLegacy := strings.CutPrefix(r.URL.Path, "/compute/v2/")
+	if isLegacy && resource != "" {
+		r.URL.Path, r.URL.RawPath = "/compute/v2.1/"+resource, ""
+	}
 	if after, ok := strings.CutPrefix(r.URL.Path, "/compute/v2.1/"); ok && strings.IndexByte(after, '/') == projectID {
 		r.URL.Path, r.URL.RawPath = "/compute/v2.1"+after[projectID:], ""
 	}
 	header := r.W.Header()
 	header.Set("Vary", versionHeader+", "+legacyVersionHeader)
 	header.Set("X-Compute-Request-Id", r.Exchange.RequestID())
+	if r.Version, r.ZeroIsLimit = minVersion, true; isLegacy {
+		return nil
+	}
 	var err error
 	if r.Version, err = requestedVersion(r.Header); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package compute
 
 import (
+	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 func httpStatus(err error) int {
@@ -90,6 +92,21 @@ func TestServerFieldsBeginAtTheirMicroversion(t *testing.T) {
 		}
 		if _, has := showEditedServer(r, s)["OS-EXT-STS:vm_state"]; has != (r.Version >= 75) {
 			t.Errorf("2.%d: an update shows the extensions: %t, want them from 2.75 on", r.Version, has)
+		}
+	}
+}
+
+func TestTopologyShowsTheHostOnlyToAdmins(t *testing.T) {
+	r, vcpus := adminRequest(), hardware.CPUSet{0, 1}
+	held := &hardware.Assignment{
+		Needs: hardware.Needs{Cells: []hardware.GuestCell{{VCPUs: vcpus, Dedicated: vcpus, MemoryMiB: 512}}},
+		Cells: []hardware.AssignedCell{{HostCell: 1, Pins: []int{4, 12}, HugePageKiB: 2048}},
+	}
+	for tenant, ofHost := range map[string]string{"": `"cpu_pinning":{"0":4,"1":12},"host_node":1,`, "shop": ""} {
+		r.View.Caller.Tenant = tenant
+		want := `{"nodes":[{` + ofHost + `"memory_mb":512,"siblings":[],"vcpu_set":[0,1]}],"pagesize_kb":2048}`
+		if got, _ := json.Marshal(topologyOf(r, held)); string(got) != want {
+			t.Errorf("got %s\nwant %s", got, want)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/novaplan/novaplan/internal/server/cloud"
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
+	"github.com/novaplan/novaplan/spec"
 )
 
 func addZoneRoutes(s *rest.Service) {
@@ -61,4 +62,8 @@ func replyZones(r *rest.Request, available map[string]bool, hosts map[string]map
 		}
 	})
 	return r.OK(rest.Object{"availabilityZoneInfo": zones})
+}
+
+func hasHostInZone(r *rest.Request, zone string) bool {
+	return slices.ContainsFunc(r.View.Spec().Hosts, func(h spec.Host) bool { return r.View.ZoneOf(&h) == zone })
 }

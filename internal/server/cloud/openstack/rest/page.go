@@ -23,7 +23,7 @@ func Page[T any](r *Request, all []T, id func(T) string) (page []T, next string,
 		if err != nil || n < 0 {
 			return nil, "", cloud.Errorf(cloud.Invalid, "Invalid input received: limit must be an integer >= 0.")
 		}
-		if n > 0 {
+		if n > 0 || r.ZeroIsLimit {
 			limit = min(n, MaxPage)
 		}
 	}
@@ -35,7 +35,7 @@ func Page[T any](r *Request, all []T, id func(T) string) (page []T, next string,
 		all = all[at+1:]
 	}
 	page = all[:min(len(all), limit)]
-	if len(page) == limit {
+	if len(page) == limit && limit > 0 {
 		query.Set("marker", id(page[limit-1]))
 		next = query.Encode()
 	}

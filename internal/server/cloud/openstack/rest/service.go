@@ -59,6 +59,9 @@ func (s *Service) add(pattern string, to route) {
 
 // match returns the route of a request. Like OpenStack it ignores a slash or ".json" at the end of a path.
 func (s *Service) match(r *http.Request) (route, bool) {
+	if s.hasEmptyID(r) {
+		return route{handle: func(*Request) error { return errNoResource }}, true
+	}
 	for _, suffix := range []string{"/", ".json"} {
 		r.URL.Path, r.URL.RawPath = strings.TrimSuffix(r.URL.Path, suffix), strings.TrimSuffix(r.URL.RawPath, suffix)
 	}
@@ -67,6 +70,18 @@ func (s *Service) match(r *http.Request) (route, bool) {
 	to, ok := s.routes[r.Pattern]
 	return to, ok
 }
+
+// hasEmptyID reports whether a path ends where the method expects an id, as when a script's variable is unset. That
+// must not read or delete the whole collection.
+func (s *Service) hasEmptyID(r *http.Request) bool {
+	if !strings.HasSuffix(r.URL.Path, "/") {
+		return false
+	}
+	_, pattern := s.mux.Handler(&http.Request{Method: r.Method, URL: r.URL.JoinPath("id")})
+	return strings.HasSuffix(pattern, "}")
+}
+
+var errNoResource = cloud.Errorf(cloud.NotFound, "The resource could not be found.")
 
 // discard swallows the mux's own responses.
 type discard struct{}
@@ -105,7 +120,7 @@ func (s *Service) noRoute(r *Request) error {
 		return !ok
 	})
 	if len(allowed) == 0 {
-		return cloud.Errorf(cloud.NotFound, "The resource could not be found.")
+		return errNoResource
 	}
 	r.W.Header().Set("Allow", strings.Join(allowed, ", "))
 	return cloud.Errorf(cloud.WrongMethod, "The method %s is not allowed for this resource.", r.Method)
