@@ -132,6 +132,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	// Plan the storage work, which depends on where instances will be.
 	snapshot.Reconcile(given, holds, hosts, out)
 	volumes.Reconcile(found.Kept)
+	updater.Replicate(holds)
 	snapshot.Volumes(given, holds, hosts, volumes, out)
 	snapshot.Backups(given, out, onlyChosen(given, found.Kept), backingUp)
 	images.Precache(given, holds, hosts, out)

@@ -47,7 +47,7 @@ func TestDriftOfPower(t *testing.T) {
 		"suspend":           {spec.Suspended, PowerRunning, "", state.Suspend, ReasonStateChanged},
 		"suspend a paused":  {spec.Suspended, PowerPaused, "", "", CodeTransition},
 		"shelve":            {spec.Shelved, PowerRunning, "", state.Shelve, ReasonStateChanged},
-		"shelve a paused":   {spec.Shelved, PowerPaused, "", "", CodeTransition},
+		"shelve a stalled":  {spec.Shelved, PowerPaused, PausedByIOError, "", CodeTransition},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, s, _, d := singleInstance(t)

@@ -52,6 +52,7 @@ const (
 	ActVerifyBackup     = plan.ActVerifyBackup
 	ActScanBackups      = plan.ActScanBackups
 	ActShelve           = plan.ActShelve
+	ActReplicate        = plan.ActReplicate
 	ActUpload           = plan.ActUpload
 	ActCreateVolume     = plan.ActCreateVolume
 	ActDeleteVolume     = plan.ActDeleteVolume
@@ -177,6 +178,7 @@ const (
 	CodeSaved           = plan.CodeSaved
 	CodeRescued         = plan.CodeRescued
 	CodeUnconfirmed     = plan.CodeUnconfirmed
+	CodeSoleCopy        = plan.CodeSoleCopy
 	CodeReverted        = plan.CodeReverted
 	CodeNoOrder         = plan.CodeNoOrder
 	CodeUnsupported     = plan.CodeUnsupported

@@ -21,7 +21,7 @@ func shelved(t *testing.T) (*testFleet, *spec.Spec, *state.Instance) {
 func (w *testFleet) keepsImages() spec.Address {
 	had, _ := w.st.Shelved.Get("instance.a")
 	local := *had
-	local.Pool.Shared = false
+	local.Pool.Shared, local.Replica = false, nil
 	w.st.Shelved = w.st.Shelved.With("instance.a", &local)
 	return local.Host
 }

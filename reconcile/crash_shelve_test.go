@@ -17,6 +17,8 @@ import (
 var shelving = []scenario{
 	{"shelve", false, func(l *lab) { l.wantInstances(2); l.grow() }, func(l *lab) { l.setPower(spec.Shelved) }, 0},
 	{"shelve what is off", true, stoppedGuests, func(l *lab) { l.setPower(spec.Shelved) }, 0},
+	{"shelve what is suspended", true, func(l *lab) { l.wantInstances(1); l.apply(); l.setPower(spec.Suspended) },
+		func(l *lab) { l.setPower(spec.Shelved) }, 0},
 	{"unshelve", false, shelvedGuests, func(l *lab) { l.setPower(spec.Running) }, 2},
 	{"unshelve with a volume", true, func(l *lab) {
 		l.wantInstances(2)

@@ -54,6 +54,10 @@ var scenarios = []scenario{
 		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
 	{"cold with its source kept", false, func(l *lab) { l.wantInstances(2); l.requireResizeConfirmation() },
 		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
+	{"confirm a migration", false, migrated, ask(confirmAll), 1},
+	{"revert a migration", false, func(l *lab) { l.uefi(); withBackups(l); l.migrateRevertibly() }, ask(revertAll), 1},
+	{"revert a migration in a shared pool", true, migrated, ask(revertAll), 1},
+	{"revert a migration off a dead host", false, func(l *lab) { migrated(l); l.killHost(2) }, ask(revertAll), 1},
 	{"live with UEFI", false, func(l *lab) { l.uefi(); l.wantInstances(3) }, func(l *lab) {
 		l.setMode(1, spec.ModeDrain)
 	}, 3},
@@ -66,6 +70,8 @@ var scenarios = []scenario{
 	}, 0},
 	{"evacuate with UEFI", true, func(l *lab) { l.uefi(); l.wantInstances(4) }, func(l *lab) { l.killHost(1) }, 4},
 	{"evacuate", true, func(l *lab) { l.wantInstances(4) }, func(l *lab) { l.killHost(1) }, 4},
+	{"replace the images of a dead host", false, shelvedGuests, func(l *lab) { l.killHost(1) }, 0},
+	{"unshelve from the replica", false, shelvedGuests, func(l *lab) { l.killHost(1); l.setPower(spec.Running) }, 2},
 	{"resize", true, func(l *lab) { l.wantInstances(2) }, (*lab).grow, 2},
 	{"resize elsewhere", false, crowded, (*lab).outgrow, 2},
 	{"resize what is off", false, stoppedGuests, (*lab).grow, 0},

@@ -247,7 +247,8 @@ func (c *Controller) commitRevokedMove(
 
 // retarget sends a failed create or migration to the next-best host, if there is one.
 func (c *Controller) retarget(ctx context.Context, op *state.Operation, cause error) bool {
-	if op.Action != state.Create && op.Action != state.Migrate || len(op.Tried)+1 >= c.opts.Attempts || c.isHalted() {
+	if op.Action != state.Create && op.Intent() != state.Migrate || len(op.Tried)+1 >= c.opts.Attempts ||
+		c.isHalted() {
 		return false
 	}
 	seen, err := c.lastOrNewObservation(ctx)

@@ -242,6 +242,11 @@ func (l *lab) checkInvariants() {
 		for _, d := range inst.Disks {
 			used[l.poolPrefix(inst.PoolOf(d).Shared, inst.Host)+d.Path] = true
 		}
+		if source := inst.KeptSource(); source != nil {
+			for _, d := range source.Disks {
+				used[l.poolPrefix(false, source.Host)+d.Path] = true
+			}
+		}
 		if inst.Kept != nil {
 			for _, d := range inst.Kept.Disks {
 				used[l.poolPrefix(inst.Pool.Shared, inst.Host)+d.Path] = true
@@ -254,8 +259,10 @@ func (l *lab) checkInvariants() {
 		}
 	}
 	for _, s := range st.Shelved.All() {
-		for _, image := range s.Images {
-			used[l.poolPrefix(s.Pool.Shared, s.Host)+image.Disk.Path] = true
+		for _, set := range s.Sets() {
+			for _, d := range set.Disks() {
+				used[l.poolPrefix(s.Pool.Shared, set.Host)+d.Path] = true
+			}
 		}
 	}
 	for _, s := range st.Snapshots.All() {

@@ -1,6 +1,7 @@
 package reconcile_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -49,7 +50,7 @@ func (l *lab) rememberKept() {
 		if in.Kept == nil {
 			continue
 		}
-		for _, d := range in.Kept.Disks {
+		for _, d := range slices.Concat(in.Kept.Disks, cmp.Or(in.Kept.Source, &state.KeptSource{}).Disks) {
 			l.kept[d.Path] = true
 		}
 	}
@@ -144,7 +145,7 @@ func TestUnconfirmedStays(t *testing.T) {
 	})
 }
 
-// TestColdMoveKeepsItsSource: with manual confirmation, a cold migration keeps its source files for the window.
+// TestColdMoveKeepsItsSource: with manual confirmation, a drain's cold move keeps its source files for the window.
 func TestColdMoveKeepsItsSource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -154,11 +155,10 @@ func TestColdMoveKeepsItsSource(t *testing.T) {
 		l.spec.Instances[0].Resize = &spec.Resize{
 			Confirm: spec.ConfirmManual, Window: 48 * time.Hour, OnExpiry: spec.ConfirmResize,
 		}
-		l.apply()
-		in, _ := l.rec.State().Instances.Get("instance.vm[0]")
-		l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: "instance.vm[0]", Cold: true}}
-		l.apply()
-		l.asks = nil
+		l.setPower(spec.Stopped)
+		l.applyOnFirst()
+		in := l.only()
+		l.applyEach(drainFirst, func(l *lab) { l.setPower(spec.Running) })
 		kept := func() (n int) {
 			for _, d := range in.Disks {
 				if l.files()[d.Path] {
@@ -319,7 +319,7 @@ func undoLate(t *testing.T, keep bool) {
 	if op, _ := l.rec.State().Operations.Get(ids[0]); op.Phase != state.Done {
 		t.Errorf("it is %s: %s", op.Phase, op.Error)
 	}
-	if on := l.runningByHost(); on["kvm2"] != 1 || l.runningTotal() != 1 || (l.rec.State().Trash.Len() > 0) != keep {
+	if on := l.runningByHost(); on["kvm2"] != 1 || l.runningTotal() != 1 || (l.only().KeptSource() != nil) != keep {
 		t.Errorf("guests run on %v, %d things in the trash\n%s", on, l.rec.State().Trash.Len(), l.dump())
 	}
 	l.passDays(50)

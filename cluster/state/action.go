@@ -49,6 +49,10 @@ const (
 	// has goes from From to To, which may be the same host.
 	MoveDisks Action = "move-disks"
 
+	// Replicate copies the images of a shelved instance from From to To, or only verifies them if these are the same
+	// host. Its images on any other host then go to the trash.
+	Replicate Action = "replicate"
+
 	// TendBackups is the action of the kinds VerifyBackups, DiscardBackups and ScanBackups. It concerns no instance.
 	TendBackups Action = "backups"
 )
@@ -110,6 +114,7 @@ var actionTable = []actionTraits{
 	{Rescue, LevelLifecycle, exchangesDisks, interrupts, !rolling, checksDisks, "being rescued"},
 	{Unrescue, LevelLifecycle, exchangesDisks, interrupts, !rolling, checksDisks, "ending its rescue"},
 	{Shelve, LevelLifecycle, noRedefinition, interrupts, !rolling, checksDisks, "shelving"},
+	{Replicate, LevelTeams, noRedefinition, !interrupts, !rolling, checksDisks, ""},
 	{Confirm, LevelLifecycle, redefines, !interrupts, !rolling, checksDisks, ""},
 	{Revert, LevelLifecycle, exchangesDisks, interrupts, !rolling, checksDisks, "being reverted"},
 	{Rewire, LevelAdoption, redefines, !interrupts, !rolling, checksDisks, "rewiring"},

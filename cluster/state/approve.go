@@ -243,6 +243,9 @@ func (t *transition) prepareOperation(op *Operation, c *Approve) *Refusal {
 			return refuse(Invalid, "operation %s: %s is not in the record", op.ID, op.Instance)
 		}
 		op.Size, op.Pool, op.From = in.Size, in.Pool, cmp.Or(op.From, in.Host)
+		if op.Reverts {
+			op.Size = Size{}
+		}
 		if op.To == "" || op.To == op.From {
 			return refuse(Invalid, "operation %s: %s can't migrate from %q to %q", op.ID, op.Instance, op.From, op.To)
 		}

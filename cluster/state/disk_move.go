@@ -196,6 +196,9 @@ func (st State) TrashesAtSource(op *Operation, in *Instance, d Disk) bool {
 	if st.Level < LevelAdoption {
 		return op.Keep > 0 && !d.IsVolume()
 	}
+	if (op.KeepsSource || op.Reverts) && in.IsKeptByMigration(d) || op.Reverts && op.Kind == Evacuate && in.Travels(d) {
+		return true // A kept source goes there once it is confirmed.
+	}
 	if in.IsLooseDrive(d) && !op.Kind.LeavesDisks() {
 		return op.Kind == Evacuate || st.HostMode(op.From) == spec.ModeFenced
 	}
@@ -224,7 +227,13 @@ func (t *transition) trashMigrationSource(op *Operation, in *Instance) {
 			retention = max(retention, in.TrashRetention)
 		}
 	}
-	t.trashByPool(op, in, retention, func(d Disk) bool { return t.TrashesAtSource(op, in, d) })
+	var kept []Disk
+	if now, ok := t.Instances.Get(string(op.Instance)); ok && now.KeptSource() != nil {
+		kept = now.Kept.Source.Disks
+	}
+	t.trashByPool(op, in, retention, func(d Disk) bool {
+		return t.TrashesAtSource(op, in, d) && !hasFile(kept, d.Path)
+	})
 }
 
 // trashByPool moves the chosen disks to the trash while their owner continues to exist, with an entry for each pool.
@@ -253,6 +262,9 @@ func (t *transition) trashByPool(op *Operation, in *Instance, retention time.Dur
 		entries[i].Disks = append(entries[i].Disks, d)
 	}
 	for _, e := range entries {
+		if op.Reverts { // see AwaitsHost
+			e.Parts = len(entries)
+		}
 		t.Trash = t.Trash.With(e.ID, e)
 	}
 }

@@ -63,10 +63,13 @@ func (t *transition) mergeInstance(address spec.Address, found *Instance) {
 	if found == nil || !ok {
 		return
 	}
-	if found.Kept == nil { // the kept disks were lost with the host, or are in use again
+	if found.Kept == nil && old.KeptSource() == nil { // the kept disks were lost with the host, or are in use again
 		old = old.Confirmed()
 	}
 	in := *found
+	if old.KeptSource() != nil || found.KeptSource() != nil { // see recordKeptSource
+		in.Kept = old.Kept
+	}
 	in.Address, in.Stack, in.UUID, in.Incarnation = old.Address, old.Stack, old.UUID, old.Incarnation
 	in.Host, in.Pool, in.Size, in.Spare, in.Phase, in.Why = old.Host, old.Pool, old.Size, old.Spare, old.Phase, old.Why
 	in.Pool.Path = cmp.Or(old.Pool.Path, found.Pool.Path) // the default pool's path is resolved on the host
@@ -114,6 +117,8 @@ func (t *transition) finish(c *Finish) *Refusal {
 	t.recordSnapshot(op, c.Snapshot)
 	if op.Action == Shelve {
 		t.recordShelve(op, c.Images)
+	} else if op.Action == Replicate {
+		t.recordReplica(op, c.Images)
 	}
 	if op.Action == CacheImage && c.Cached != nil {
 		cached := *c.Cached
@@ -127,6 +132,7 @@ func (t *transition) finish(c *Finish) *Refusal {
 	t.endOperation(*op, phase, c.Error)
 	t.recordSuccess(op)
 	if op.Action == Migrate && before != nil {
+		t.recordKeptSource(op, before)
 		t.trashMigrationSource(op, before)
 	}
 	if op.Kind == RebuildElsewhere && before != nil {
@@ -172,11 +178,14 @@ func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
 	case Create:
 		t.trashPartialCreate(op)
 		t.dropInstance(op.Instance)
+		t.demoteImages(op)
 		t.releaseVolumes(op.Instance)
 	case Adopt:
 		if op.Brings() {
 			t.dropInstance(op.Instance)
 		}
+	case Replicate:
+		t.demoteImages(op)
 	case Terminate:
 		t.setPhase(op.Instance, Active)
 	case Resize:
@@ -347,8 +356,8 @@ func (t *transition) retarget(c *Retarget) *Refusal {
 	if refused != nil {
 		return refused
 	}
-	if op.Action != Create && op.Action != Migrate {
-		return refuse(Invalid, "%s is a %s: it has no other target", op.ID, op.Action)
+	if op.Action != Create && op.Intent() != Migrate {
+		return refuse(Invalid, "%s is a %s: it has no other target", op.ID, op.Intent())
 	}
 	if c.To == op.To || c.To == op.From {
 		return refuse(Invalid, "%s: %s is no other target", op.ID, c.To)
@@ -418,6 +427,8 @@ func (t *transition) resetFailedBuilds(host spec.Address) {
 
 func (t *transition) describeOperation(op *Operation) string {
 	switch {
+	case op.Reverts:
+		return fmt.Sprintf("revert %s -> %s", op.From, op.To)
 	case op.Kind.FromDead():
 		return fmt.Sprintf("%s %s -> %s", op.Kind, op.From, op.To)
 	case op.Kind.Returns():

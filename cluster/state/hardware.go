@@ -28,11 +28,16 @@ func (st State) HoldingsOn(host spec.Address) (all []Holding) {
 		if in.Host == host {
 			held = hardware.Union(in.Assignment, in.KeptAssignment())
 		}
-		if op := st.Busy(a); op != nil && (op.Action == Resize || op.Action == Migrate && op.To == host) {
+		if op := st.Busy(a); op != nil && (op.Action == Resize || op.Intent() == Migrate && op.To == host) {
 			held = hardware.Union(held, op.Holds())
 		}
 		if held != nil {
 			all = append(all, Holding{a, held})
+		}
+	}
+	for _, in := range st.KeptOn(host) {
+		if held := in.Kept.Source.Assignment; held != nil {
+			all = append(all, Holding{SourceOf(in.Address), held})
 		}
 	}
 	return all
@@ -126,7 +131,7 @@ func (in *Instance) deriveAssignedSizes() {
 	}
 	nominal := in.Nominal().WithNeeds(in.Assignment.Asked())
 	whole := nominal
-	if in.Kept != nil {
+	if in.Kept != nil && in.Kept.Source == nil {
 		in.Kept = new(*in.Kept)
 		in.Kept.Size = in.Kept.Size.WithNeeds(in.Kept.Assignment.Asked())
 		whole = whole.Union(in.Kept.Size)

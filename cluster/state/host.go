@@ -75,7 +75,8 @@ func (t *transition) recordUnclaim(address spec.Address) {
 // forgetHost drops a host that left the spec and is known to hold nothing. One that a pool awaits stays, because only
 // its entry can show that it is gone, or where to see that it was rebooted.
 func (t *transition) forgetHost(address spec.Address) {
-	if h, ok := t.Hosts.Get(string(address)); ok && h.Unread || len(t.PoolsAwaiting(address)) > 0 {
+	if h, ok := t.Hosts.Get(string(address)); ok && h.Unread || len(t.PoolsAwaiting(address)) > 0 ||
+		len(t.KeptOn(address)) > 0 {
 		return
 	}
 	if t.Desired.host(address) == nil && len(t.Residents(address)) == 0 && !t.hasLocalVolumes(address) {

@@ -10,6 +10,7 @@ import (
 // value". The parts of a key are joined by keySep, which no address contains.
 type lookupTables struct {
 	residents  Map[struct{}] // (host, instance on it or migrating to it)
+	sources    Map[struct{}] // (host, instance that has its kept source there)
 	busy       Map[string]   // subject: id of its running or revoking operation
 	dependents Map[struct{}] // (dependency, pending operation)
 	addresses  Map[int]      // (network, ip, instance): reference count, including pending creates and open rewires
@@ -153,6 +154,12 @@ func updateIndex[V any](table *Map[V], key string, v V, sign int) {
 func (t *transition) indexInstance(in *Instance, sign int) {
 	t.addHostUsage(in.Host, in.Size.Usage(), sign)
 	t.addPoolUsage(in.Host, in.Pool, in.Size, sign)
+	if source := in.KeptSource(); source != nil {
+		updateIndex(&t.index.sources, string(source.Host)+keySep+string(in.Address), struct{}{}, sign)
+		if t.addHostUsage(source.Host, in.Kept.Size.Usage(), sign); !in.Pool.Shared {
+			t.addPoolUsage(source.Host, in.Pool, in.Kept.Size, sign)
+		}
+	}
 	t.indexResident(in.Host, in.Address, sign)
 	t.indexAddresses(in.Address, in.NICs, sign)
 	if url, digest := in.fetchedImage(); url != "" {
@@ -211,7 +218,7 @@ func (t *transition) indexVolume(v *Volume, sign int) {
 func indexedAlike(a, b *Instance) bool {
 	aURL, aDigest := a.fetchedImage()
 	bURL, bDigest := b.fetchedImage()
-	return aURL == bURL && aDigest == bDigest &&
+	return aURL == bURL && aDigest == bDigest && a.KeptSource() == b.KeptSource() &&
 		a.Host == b.Host && a.Pool == b.Pool && a.Size == b.Size && slices.Equal(a.NICs, b.NICs)
 }
 

@@ -58,6 +58,9 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 	}
 	for i := range ops {
 		level = max(level, ops[i].Action.traits().level, ops[i].Kind.level())
+		if ops[i].KeepsSource || ops[i].Reverts || ops[i].FromReplica {
+			level = max(level, LevelTeams)
+		}
 	}
 	return level
 }

@@ -188,7 +188,7 @@ func (t *transition) renameHosts(names map[spec.Address]spec.Address) {
 			*a = to
 		}
 	}
-	t.rewriteTables(func(in *Instance) { rename(&in.Host) }, func(op *Operation) {
+	t.rewriteTables(func(in *Instance) { in.renameHosts(rename) }, func(op *Operation) {
 		rename(&op.From)
 		rename(&op.To)
 		for i := range op.Tried {
@@ -215,6 +215,10 @@ func (t *transition) renameHosts(names map[spec.Address]spec.Address) {
 		t.Shelved = rebuildMap(t.Shelved, func(s *Shelved) string {
 			rename(&s.Host)
 			rename(&s.Instance.Host)
+			if s.Replica != nil {
+				s.Replica = new(*s.Replica)
+				rename(&s.Replica.Host)
+			}
 			return string(s.Instance.Address)
 		})
 		t.State = t.Reindex() // the space of volumes is counted by host

@@ -129,6 +129,12 @@ type Operation struct {
 	Was    Size         `json:"was,omitzero"`
 	// Keep is how long a cold migration between local pools keeps the source files. Zero deletes them at once.
 	Keep time.Duration `json:"keep,omitempty"`
+	// KeepsSource makes a cold migration wait to be confirmed; see KeptSource. Reverts is set on the cold migration or
+	// evacuation that returns there. Its Size is zero, because the room is held already. Both need LevelTeams.
+	KeepsSource bool `json:"keeps_source,omitempty"`
+	Reverts     bool `json:"reverts,omitempty"`
+	// FromReplica makes an unshelve read Shelved.Replica. It needs LevelTeams.
+	FromReplica bool `json:"from_replica,omitempty"`
 	// Setup, if set, is the setup that a Redefine gives the instance.
 	Setup *Setup `json:"setup,omitempty"`
 	// Cargo is set when the operation starts.

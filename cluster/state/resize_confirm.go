@@ -18,6 +18,9 @@ type Kept struct {
 	At     time.Time    `json:"at"` // when the resize was done
 	// Assignment stays held for a revert. It needs LevelTeams.
 	Assignment *hardware.Assignment `json:"assignment,omitempty"`
+	// Source is set if a cold migration waits instead of a resize. Disks and Assignment are then empty. It needs
+	// LevelTeams.
+	Source *KeptSource `json:"source,omitempty"`
 }
 
 // Assignments returns what the instance holds on its host: for itself, and for the revert of a resize.
@@ -30,7 +33,7 @@ func (in *Instance) Assignments() (own, kept *hardware.Assignment) {
 
 // SetAssignments replaces Assignments in a copy of an instance.
 func (in *Instance) SetAssignments(own, kept *hardware.Assignment) {
-	if in.Assignment = own; in.Kept != nil {
+	if in.Assignment = own; in.Kept != nil && in.Kept.Source == nil {
 		in.Kept = new(*in.Kept)
 		in.Kept.Assignment = kept
 	}
@@ -66,6 +69,10 @@ func (in *Instance) BeforeResize() *Instance {
 // KeptAllows reports whether op is compatible with the instance's resize state. An unconfirmed resize rules out
 // operations that move or exchange disks, which would leave the copies behind.
 func (in *Instance) KeptAllows(op *Operation) bool {
+	source := in.KeptSource()
+	if op.Reverts {
+		return source != nil && source.Host == op.To
+	}
 	if in.Kept == nil {
 		return op.Action != Confirm && (op.Action != Revert || op.Kind == Rebuilt)
 	}
@@ -73,11 +80,11 @@ func (in *Instance) KeptAllows(op *Operation) bool {
 	case Resize, Rebuild, Rescue, Shelve:
 		return false
 	case Revert:
-		return op.Kind != Rebuilt
+		return op.Kind != Rebuilt && source == nil
 	case MoveDisks:
 		return op.Volume != nil
 	case Migrate:
-		return in.Pool.Shared || op.Kind.LeavesDisks()
+		return in.Pool.Shared && (source != nil || !op.KeepsSource) || op.Kind.LeavesDisks()
 	}
 	return true
 }
@@ -85,10 +92,10 @@ func (in *Instance) KeptAllows(op *Operation) bool {
 func (t *transition) checkResizeState(op *Operation) *Refusal {
 	if in, ok := t.Instances.Get(string(op.Instance)); ok && !in.KeptAllows(op) {
 		if in.Kept == nil {
-			return refuse(WrongPhase, "%s has no resize to %s", op.Instance, op.Action)
+			return refuse(WrongPhase, "%s has no resize to %s", op.Instance, op.Intent())
 		}
-		return refuse(WrongPhase, "%s can't %s: its last resize waits to be confirmed or reverted",
-			op.Instance, op.Action)
+		return refuse(WrongPhase, "%s can't %s: its last %s waits to be confirmed or reverted",
+			op.Instance, op.Action, in.Kept.Noun())
 	}
 	return nil
 }
@@ -104,10 +111,11 @@ func (t *transition) beginRevert(op *Operation) {
 	op.From, op.Pool, op.Build = in.Host, in.Pool, in.BeforeResize()
 }
 
-// trashKeptDisks moves the disks kept by a resize to the trash and returns the instance without them.
+// trashKeptDisks moves the disks kept for a revert to the trash and returns the instance without them.
 func (t *transition) trashKeptDisks(op *Operation, in *Instance) *Instance {
 	if in.Kept != nil && (len(in.Kept.Disks) > 0 || !in.IsVolumeBacked()) {
 		t.trashDisks(op, in, in.Kept.Disks)
 	}
+	t.trashKeptSource(op.ID, in, nil)
 	return in.Confirmed()
 }

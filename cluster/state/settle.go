@@ -122,7 +122,7 @@ func (t *transition) instanceAsItIs(want spec.Instance, was spec.Power) *spec.In
 func (t *transition) clearAsk(op *Operation) {
 	old, ok := t.Objects.Get(string(op.Subject()))
 	if !ok || old.Change == nil || old.Change.Ask == "" || !slices.Contains(old.Change.Operations, op.ID) ||
-		old.Change.Ask != string(op.Action) && old.Change.Ask != string(op.Kind) {
+		old.Change.Ask != string(op.Intent()) && old.Change.Ask != string(op.Kind) {
 		return
 	}
 	o, change := *old, *old.Change

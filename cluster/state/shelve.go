@@ -16,6 +16,10 @@ type Shelved struct {
 	Pool     Pool         `json:"pool"`
 	Images   []DiskImage  `json:"images"`
 	At       time.Time    `json:"at"`
+	// Replica is a second set of local images, on another host. WantsReplica is set if plans keep one; otherwise only
+	// a drain makes it. Both need LevelTeams.
+	Replica      *ImageSet `json:"replica,omitempty"`
+	WantsReplica bool      `json:"wants_replica,omitempty"`
 }
 
 // DiskImage is a self-contained file with the full content of a disk.
@@ -79,7 +83,7 @@ func (t *transition) recordShelve(op *Operation, images []DiskImage) {
 	t.dropInstance(op.Instance)
 	t.releaseVolumes(op.Instance)
 	t.trashLeftDisks(op, in)
-	t.setShelved(in.Shelving(op.Pool, images, t.Time))
+	t.setShelved(t.ShelvedBy(op, in, images, t.Time))
 }
 
 // prepareUnshelve takes the incarnation, size and pool from the shelved instance. The plan decides the host, volumes
@@ -108,13 +112,15 @@ func (t *transition) findShelved(op *Operation) (*Shelved, *Refusal) {
 }
 
 // clearShelvedDigests forgets the digests and lengths of shelved images, because a guest may now write to them.
+// The replica would lack those writes, and goes to the trash.
 func (t *transition) clearShelvedDigests(address spec.Address) {
 	old, ok := t.Shelved.Get(string(address))
 	if !ok {
 		return
 	}
 	s := *old
-	s.Images = slices.Clone(old.Images)
+	t.trashReplica("", old, nil)
+	s.Images, s.Replica = slices.Clone(old.Images), nil
 	for i := range s.Images {
 		s.Images[i].Digest, s.Images[i].FileBytes = "", 0
 	}
@@ -130,6 +136,7 @@ func (t *transition) recordUnshelve(op *Operation) {
 		return
 	}
 	t.dropShelved(op.Instance)
+	t.trashReplica(op.ID, s, nil)
 	if unused := s.imagesExcept(in.Disks); len(unused) > 0 {
 		t.trashImages(s, in.UUID+"-"+op.ID, op.ID, unused, nil)
 	}
@@ -157,10 +164,11 @@ func (t *transition) trashImages(s *Shelved, id, op string, disks []Disk, was *I
 // discardShelved terminates a shelved instance. It can be undeleted if its images are in its own pool.
 func (t *transition) discardShelved(address spec.Address) {
 	s, ok := t.Shelved.Get(string(address))
-	if _, returning := t.Instances.Get(string(address)); !ok || returning {
+	if _, returning := t.Instances.Get(string(address)); !ok || returning || t.Busy(address) != nil {
 		return
 	}
 	t.dropShelved(address)
+	t.trashReplica("", s, nil)
 	var was *Instance
 	if s.InReach(s.Host) {
 		was = &s.Instance
@@ -183,5 +191,12 @@ func (t *transition) moveShelved(m spec.Moved) {
 		in.renameReferences(m.Now)
 		return string(in.Address)
 	})
+	for op := range t.Open() {
+		if op.Action == Replicate && !t.hasInstance(op.Instance) {
+			next := *op
+			next.Instance = m.Now(op.Instance)
+			t.Operations = t.Operations.With(op.ID, &next)
+		}
+	}
 	t.State = t.Reindex()
 }

@@ -45,6 +45,8 @@ func (t *transition) start(c *Start) *Refusal {
 		t.beginRescue(&next)
 	case Revert:
 		t.beginRevert(&next)
+	case Create, Replicate:
+		t.chooseImages(op)
 	}
 	t.setOperation(&next)
 	if op.Action.Redefines() {
@@ -141,6 +143,9 @@ func (t *transition) checkInstance(op *Operation) *Refusal {
 	if op.Instance == "" {
 		return nil
 	}
+	if op.Action == Replicate {
+		return t.checkReplication(op)
+	}
 	in, exists := t.Instances.Get(string(op.Instance))
 	if op.Brings() {
 		if exists {
@@ -214,6 +219,9 @@ func (t *transition) checkTarget(op *Operation) *Refusal {
 
 // checkPlacement checks that the host to is usable, has capacity and satisfies the instance's server group.
 func (t *transition) checkPlacement(op *Operation, to spec.Address) *Refusal {
+	if op.Reverts {
+		return t.CheckRevert(op)
+	}
 	wanted := t.Desired.host(to)
 	if wanted == nil {
 		return refuse(NoCapacity, "%s is not in the spec", to)

@@ -220,7 +220,7 @@ type Instance struct {
 	Abandoned       bool          `json:"abandoned,omitempty"`
 	TrashRetention  time.Duration `json:"trash_retention"`
 	ShutdownTimeout time.Duration `json:"shutdown_timeout"`
-	// Kept is the state from before a resize that waits to be confirmed.
+	// Kept is the state from before a resize or a cold migration that waits to be confirmed.
 	Kept *Kept `json:"kept,omitempty"`
 	// Reverted is the size of a reverted resize, which is not planned again.
 	Reverted *Size `json:"reverted,omitempty"`

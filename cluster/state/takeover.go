@@ -12,6 +12,13 @@ func (in *Instance) Shelving(pool Pool, images []DiskImage, at time.Time) *Shelv
 	return &Shelved{Instance: was, Host: in.Host, Pool: pool, Images: images, At: at}
 }
 
+// ShelvedBy is Shelving for the record's level.
+func (st State) ShelvedBy(op *Operation, in *Instance, images []DiskImage, at time.Time) *Shelved {
+	s := in.Shelving(op.Pool, images, at)
+	s.WantsReplica = st.Level >= LevelTeams && s.IsLocal()
+	return s
+}
+
 // Took returns the snapshot to record for the operation, given the file that it produced.
 func (op *Operation) Took(found *DiskSnapshot, at time.Time) *DiskSnapshot {
 	s := *found
@@ -60,6 +67,7 @@ func (t *transition) restore(c *Restore) *Refusal {
 		}
 		in.deriveAssignedSizes()
 		t.dropStaleShelved(&in)
+		t.restoreKeptSource(&in)
 		if old, ok := t.Instances.Get(string(in.Address)); ok && (old.Host != in.Host || old.UUID != in.UUID) {
 			t.Placements = t.Placements.Without(old.UUID)
 		}
@@ -170,7 +178,9 @@ func (t *transition) restoreFiles(c *Restore) {
 		t.dropInstance(s.Instance.Address)
 		t.releaseVolumes(s.Instance.Address)
 		t.setShelved(&s)
-		t.removeFromTrash(s.Host, s.Pool, s.imagesExcept(nil))
+		for _, set := range s.Sets() {
+			t.removeFromTrash(set.Host, s.Pool, set.Disks())
+		}
 		t.raiseLives(&s.Instance)
 	}
 	for i := range c.Volumes {
@@ -207,6 +217,7 @@ func (t *transition) dropStaleShelved(in *Instance) {
 		return
 	}
 	t.dropShelved(in.Address)
+	t.trashReplica("", s, in.Disks)
 	if unused := s.imagesExcept(in.Disks); len(unused) > 0 {
 		t.trashImages(s, fmt.Sprintf("%s@g%d", s.Instance.UUID, s.Instance.Generation), "", unused, nil)
 	}

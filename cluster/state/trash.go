@@ -21,9 +21,14 @@ func (st State) Holders() func(*Trash) spec.Address {
 	}
 	for _, in := range st.Instances.All() {
 		note(in.Address, in.Host, in.Pool, in.Files())
+		if source := in.KeptSource(); source != nil {
+			note(in.Address, source.Host, in.Pool, source.Disks)
+		}
 	}
 	for _, s := range st.Shelved.All() {
-		note(s.Instance.Address, s.Host, s.Pool, s.imagesExcept(nil))
+		for _, set := range s.Sets() {
+			note(s.Instance.Address, set.Host, s.Pool, set.Disks())
+		}
 	}
 	for _, s := range st.Snapshots.All() {
 		for _, p := range s.AllParts() {

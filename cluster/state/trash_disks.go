@@ -73,12 +73,15 @@ func (t *transition) trashStrandedDisks(op *Operation, disks []Disk) {
 		lone := &Instance{Address: v.Address, Host: op.reservationHost(), Pool: v.Pool, TrashRetention: v.TrashRetention}
 		t.trashDisks(op, lone, disks)
 	}
+	if s, shelved := t.Shelved.Get(string(op.Instance)); shelved && op.Action == Replicate {
+		in, ok = &s.Instance, true
+	}
 	if !ok || len(disks) == 0 {
 		return
 	}
 	there := *in
 	switch op.Action {
-	case Migrate:
+	case Migrate, Replicate:
 		there.Host = op.To
 	case Shelve: // its images have a pool of their own
 		there.Pool = op.Pool

@@ -37,6 +37,9 @@ func UsageOf(st State) map[spec.Address]Usage {
 	add := func(host spec.Address, u Usage) { used[host] = used[host].Plus(u) }
 	for _, in := range st.Instances.All() {
 		add(in.Host, in.Size.Usage())
+		if source := in.KeptSource(); source != nil {
+			add(source.Host, in.Kept.Size.Usage())
+		}
 	}
 	for _, op := range st.Operations.All() {
 		for _, u := range inFlightUsage(op) {
@@ -77,6 +80,9 @@ func PoolUsageOf(st State) map[string]int64 {
 	used := make(map[string]int64, st.Hosts.Len())
 	for _, in := range st.Instances.All() {
 		used[PoolKey(in.Host, in.Pool)] += in.Size.TotalDiskMiB()
+		if source := in.KeptSource(); source != nil && !in.Pool.Shared {
+			used[PoolKey(source.Host, in.Pool)] += in.Kept.Size.TotalDiskMiB()
+		}
 	}
 	for _, v := range st.Volumes.All() {
 		used[PoolKey(v.Host, v.Pool)] += v.MiB()
@@ -107,7 +113,7 @@ func inFlightUsage(op *Operation) (added [2]hostUsage) {
 		added[0] = hostUsage{op.To, Usage{IOOps: 1}}
 	case Migrate:
 		to := op.Size.Usage()
-		if mutant.ForgetInFlight {
+		if mutant.ForgetInFlight || op.Reverts {
 			to = Usage{}
 		}
 		to.IOOps = 1

@@ -9,7 +9,7 @@ import (
 
 func newRevert(c *cli.Context) *cobra.Command {
 	var disk string
-	cmd := newOneOff(c, "revert ADDRESS...", "Take rebuilds, restores and resizes back, with the disks from before",
+	cmd := newOneOff(c, "revert ADDRESS...", "Take rebuilds, restores, resizes and cold migrations back",
 		func(ask *wire.Ask) {
 			ask.Name = disk
 		})
@@ -19,6 +19,7 @@ func newRevert(c *cli.Context) *cobra.Command {
   says until when). They are copied if the instance has moved since. What it has now goes to the trash instead, so
   reverting once more undoes it. -disk names an older change.
 - before a resize that nobody has confirmed: the former size, and its own disks as they were then.
+- before a cold migration that nobody has confirmed: the former host, and the local disks that it has kept.
 
 What was written since goes to the trash, so this is always asked about. Then write the former image or flavor into the
 block again: the next plan says so as long as it isn't.`

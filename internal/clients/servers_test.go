@@ -136,6 +136,7 @@ func TestLifeOfAServer(t *testing.T) {
 		{func() error { return servers.Resume(ctx, c, id).Err }, "ACTIVE"},
 		{func() error { return servers.Rescue(ctx, c, id, servers.RescueOpts{}).Err }, "RESCUE"},
 		{func() error { return servers.Unrescue(ctx, c, id).Err }, "ACTIVE"},
+		{func() error { return servers.Pause(ctx, c, id).Err }, "PAUSED"},
 		{func() error { return servers.Shelve(ctx, c, id).Err }, "SHELVED_OFFLOADED"},
 		{func() error { return servers.Unshelve(ctx, c, id, servers.UnshelveOpts{}).Err }, "ACTIVE"},
 		{func() error { return resize("m1.small") }, "VERIFY_RESIZE"},
@@ -161,7 +162,7 @@ func TestLifeOfAServer(t *testing.T) {
 	}
 	n.refused(400, "resize disk down", resize("m1.tiny"))
 	n.checkActions(id, "rebuild live-migration revertResize migrate resize! confirmResize resize revertResize resize "+
-		"unshelve shelve unrescue rescue resume suspend reboot pause start stop create")
+		"unshelve shelve pause unrescue rescue resume suspend reboot pause start stop create")
 	n.delete(id)
 }
 

@@ -241,6 +241,11 @@ func lifeScenarios() []killScenario {
 		{name: "shelve", sequence: "shelve", prepare: after(shelves)("apply"), then: unshelves},
 		{name: "shelve-off", sequence: "shelve", from: "copy", sample: "label", user: switchesItOff,
 			prepare: after(shelves)("apply"), then: unshelves},
+		{name: "replicate", sequence: "replicate", sample: "verify",
+			prepare: after(changes("hosts.np.hcl", `pool "shared" {`, `/* pool "shared" {`),
+				changes("hosts.np.hcl", `image "os" {`, "*/\n"+`image "os" {`),
+				has(made, attachment, ""), turns("running", "shelved"))("apply"),
+			then: inTurn(changes("hosts.np.hcl", "# first", `mode = "fenced"`), unshelves, compares, unfences)},
 		{name: "unshelve", sequence: "unshelve create", sample: "start",
 			prepare: after(shelves, applies, turns("shelved", "running"))("apply")},
 		{name: "unshelve-off", sequence: "unshelve create", from: "define", user: switchesItOff,
@@ -254,6 +259,7 @@ func moveScenarios() []killScenario {
 	toShared, stops := changes(guestFile, "pool.local", "pool.shared"), inTurn(turns("running", "stopped"), applies)
 	gathers := changes(guestFile, "# more", "pool = pool.shared")
 	alone := []string{attachment, ""}
+	waits := has(made, "# more", revertible)
 	return []killScenario{
 		{name: "live", sequence: "live migrate", sample: "moved", also: []string{"migrating"},
 			prepare: after(has(made))(live...)},
@@ -265,6 +271,10 @@ func moveScenarios() []killScenario {
 			prepare: after(has(made))(cold...)},
 		{name: "cold-new", sequence: "cold migrate", from: "define", user: startsNewDomain,
 			prepare: after(has(made))(cold...)},
+		{name: "cold-kept", sequence: "cold migrate", from: "define", prepare: after(waits)(cold...),
+			then: inTurn(compares, runs("confirm", trialDB))},
+		{name: "cold-revert", sequence: "cold migrate", sample: "moved",
+			prepare: after(waits, marks, runs(cold...), works, goesBack("root"))("revert", trialDB)},
 		{name: "cold-adopted", sequence: "cold migrate", prepare: after(has(adopted))(cold...)},
 		// No apply starts an adopted guest that was switched off after its migration.
 		{name: "cold-adopted-off", sequence: "cold migrate", from: "copy", sample: "define", user: switchesItOff,

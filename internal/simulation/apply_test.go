@@ -137,7 +137,8 @@ func (s *simulation) checkOwnership(part *spec.Spec, plan *planner.Plan) {
 	moved := map[spec.Address]bool{}
 	for _, op := range plan.Operations {
 		moved[op.Instance] = moved[op.Instance] || op.Action == state.Migrate || op.Action == state.RestoreDomain
-		drains := !part.Tenant && (op.Overrules || moved[op.Instance] && slices.Contains(emptyingActions, op.Action))
+		drains := !part.Tenant && (op.Overrules || op.Action == state.Replicate ||
+			moved[op.Instance] && slices.Contains(emptyingActions, op.Action))
 		if op.Owner() != part.TenantName() && !drains {
 			s.failf("stack %s would %s %s", part.Stack, op.Action, op.Subject())
 		}

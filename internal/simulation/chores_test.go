@@ -30,7 +30,7 @@ func (s *simulation) chores() []func() {
 		edit(s.editVolume), edit(s.editVolume), edit(s.editVolume), edit(s.editVolume), edit(s.deleteVolume),
 		edit(s.editPool), edit(s.editNICs), edit(s.editHosts), edit(s.resizeRevertibly),
 		edit(func() string { return pick(s, s.workload.blocks).toggleFlavor() }),
-		func() { edit(s.fenceHost)(); s.restoreFromFencedHost() },
+		func() { edit(s.fenceHost)(); s.restoreFromFencedHost(); s.revertMigration() },
 		edit(s.dropAdopted), edit(s.editAdoptedPool), s.migrateAdopted, s.migrateAdopted,
 		power(spec.Rescued), power(spec.Shelved), power(spec.Stopped), power(spec.Paused), power(spec.Suspended),
 		ask(planner.Ask{Action: planner.AskReboot}), ask(planner.Ask{Action: planner.AskReboot, Hard: true}),
@@ -47,7 +47,7 @@ func (s *simulation) chores() []func() {
 		s.scanBackups, s.revertReplacement, s.revertReplacement, s.undelete, s.undelete, s.purge,
 		s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient,
 		s.startByHand, s.undefineByHand, s.unstampByHand, s.snapshotByHand, s.cloneDisk, s.cloneDisk,
-		s.shareFolder, s.shareFolder,
+		s.shareFolder, s.shareFolder, s.migrateRevertibly, s.migrateRevertibly, edit(s.shelveLocally),
 		s.rebalance, func() { s.apply(40*time.Second, planner.Options{AllowPartial: true, MakeRoom: true}) },
 	}
 }

@@ -317,13 +317,16 @@ func (s *simulation) dataInUse(truth sim.Truth, st state.State) map[sim.Data]boo
 		if in.Kept != nil { // The guest writes to these in a revert, which may then be undone.
 			s.readFiles(used, in.Host.Short(), in.Kept.Disks...)
 		}
+		if source := in.KeptSource(); source != nil {
+			s.readFiles(used, source.Host.Short(), source.Disks...)
+		}
 	}
 	for _, v := range st.Volumes.All() {
 		s.readFiles(used, v.Host.Short(), state.Disk{Path: v.Path})
 	}
 	for _, shelved := range st.Shelved.All() {
-		for _, image := range shelved.Images {
-			s.readFiles(used, shelved.Host.Short(), image.Disk)
+		for _, set := range shelved.Sets() {
+			s.readFiles(used, set.Host.Short(), set.Disks()...)
 		}
 	}
 	return used

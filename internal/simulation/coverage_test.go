@@ -22,7 +22,7 @@ func sequenceName(action state.Action, kind state.Kind) string {
 
 // everyOperation returns the names of all actions, in each of their kinds.
 func everyOperation() []string {
-	names := []string{incrementalBackup}
+	names := []string{incrementalBackup, revertedMigration}
 	sequences := operation.Steps()
 	for _, seq := range sequences {
 		names = append(names, sequenceName(seq.Action, seq.Kind))
@@ -47,7 +47,9 @@ func (s *simulation) noteCoverage(st state.State) {
 		}
 	}
 	for id, op := range st.Operations.All() {
-		if op.Phase == state.Done {
+		if op.Phase == state.Done && op.Reverts {
+			count(id, revertedMigration)
+		} else if op.Phase == state.Done {
 			count(id, sequenceName(op.Action, op.Kind))
 		}
 	}

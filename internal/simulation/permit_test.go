@@ -51,14 +51,14 @@ func (s *simulation) notePermits(st state.State) {
 }
 
 // findTakenBack returns the operation that a revert takes back: the one that filled its trash entry, or the guest's
-// last resize that kept copies.
+// last resize or migration that kept disks.
 func (s *simulation) findTakenBack(revert *permit) (id string) {
 	if revert.op.Kind == state.Rebuilt {
 		return s.ledger.trashedBy[revert.op.RevertedTrash()[0]]
 	}
 	for _, p := range s.content.permits {
-		if p.guest == revert.guest && p.op.Kind == state.Revertible && p.op.Phase == state.Done &&
-			state.CompareIDs(p.op.ID, id) > 0 {
+		keeps := p.op.Kind == state.Revertible && p.op.Phase == state.Done || p.op.KeepsSource && p.op.Moved()
+		if p.guest == revert.guest && keeps && state.CompareIDs(p.op.ID, id) > 0 {
 			id = p.op.ID
 		}
 	}
@@ -88,6 +88,8 @@ func (s *simulation) promise(p *permit, id diskID) func(sim.Data) bool {
 		if from := s.content.permits[p.source]; p.isSwapped(id) || from != nil && from.before[id] != nil {
 			return wasTrashed
 		}
+	case op.Reverts:
+		return s.promiseOfKeptSource(p, id)
 	case op.Action == state.Revert && own:
 		if resize := s.content.permits[p.source]; resize != nil {
 			return func(data sim.Data) bool {
@@ -112,7 +114,7 @@ func (p *permit) isSwapped(id diskID) bool {
 // wasWrittenInUndoneRevert reports whether the data is what an earlier revert of the same resize left in the kept copy.
 func (s *simulation) wasWrittenInUndoneRevert(revert *permit, id diskID, data sim.Data) bool {
 	for _, p := range s.content.permits {
-		if p != revert && p.op.Action == state.Revert && p.source == revert.source &&
+		if p != revert && p.op.Intent() == state.Revert && p.source == revert.source &&
 			slices.ContainsFunc(p.entered[id], func(b *branch) bool { return b.data == data }) {
 			return true
 		}
@@ -195,7 +197,7 @@ func (s *simulation) followPermits(guest string, id diskID, data sim.Data) bool 
 		if p.before[id] != nil && p.op.Phase != state.Done {
 			known = append(slices.Clip(known), p.before[id])
 		}
-		if p.op.Action == state.Revert && isPromised(data) {
+		if p.op.Intent() == state.Revert && isPromised(data) {
 			known = slices.Concat(known, disk.former)
 		}
 		if i := slices.IndexFunc(known, func(b *branch) bool { return b.data == data }); i >= 0 {

@@ -182,6 +182,9 @@ func recordedFiles(st state.State) map[string]bool {
 		if note(in.Disks...); in.Kept != nil {
 			note(in.Kept.Disks...)
 		}
+		if source := in.KeptSource(); source != nil {
+			note(source.Disks...)
+		}
 	}
 	for _, v := range st.Volumes.All() {
 		known[v.Path] = true
@@ -195,8 +198,8 @@ func recordedFiles(st state.State) map[string]bool {
 		}
 	}
 	for _, shelved := range st.Shelved.All() {
-		for _, image := range shelved.Images {
-			note(image.Disk)
+		for _, set := range shelved.Sets() {
+			note(set.Disks()...)
 		}
 	}
 	return known

@@ -225,3 +225,8 @@ func (s *Scheduler) weigh(f *Fleet, r *Request, survivors []int) []RankedHost {
 	}
 	return ranked
 }
+
+// Suits reports whether host i passes the static filters for r, so that it could take r if it were empty.
+func (s *Scheduler) Suits(f *Fleet, r *Request, i int) bool {
+	return !slices.ContainsFunc(s.filters, func(x Filter) bool { return x.Static && !x.Passes(f, r, i) })
+}

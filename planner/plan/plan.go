@@ -129,6 +129,7 @@ const (
 	ActDeleteVolume ChangeAction = "delete-volume"
 	ActGrowVolume   ChangeAction = "grow-volume"
 	ActMoveDisks    ChangeAction = "move-disks" // of an instance, or a volume, to another pool
+	ActReplicate    ChangeAction = "replicate"  // copy the images of a shelved instance to a second host
 	ActAttach       ChangeAction = "attach"     // a volume
 	ActDetach       ChangeAction = "detach"
 )

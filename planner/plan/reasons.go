@@ -63,6 +63,7 @@ const (
 	CodeSaved           = "saved"             // its memory is saved on its host, so it can't leave
 	CodeRescued         = "rescued"           // it is rescued, so it can't move or change its rescue disk
 	CodeUnconfirmed     = "unconfirmed"       // its last resize awaits confirmation
+	CodeSoleCopy        = "sole-copy"         // one host alone has the images of a shelved instance
 	CodeReverted        = "reverted"          // a reverted resize or rebuild is not repeated
 	CodeNoOrder         = "no-order"          // there is no order of steps without overcommitting a host
 	CodeUnsupported     = "unsupported"       // the instance or its host can't have what the block asks for

@@ -32,6 +32,11 @@ func RecordedDisks(st state.State) func(spec.Address, spec.Pool) map[string]bool
 		}
 		names := map[string]bool{}
 		maps.Copy(names, volumes()[key])
+		for _, in := range st.KeptOn(host) {
+			for _, d := range in.Kept.Source.Disks {
+				names[path.Base(d.Path)] = true
+			}
+		}
 		for _, a := range st.Residents(host) {
 			if in, ok := st.Instances.Get(string(a)); ok && !in.Pool.Shared && in.Pool.Dir() == asked.Dir() {
 				addNames(names, in)

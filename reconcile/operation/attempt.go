@@ -52,8 +52,11 @@ func (r *Runner) lastAttempt() string {
 
 // isCopied reports whether a migration gives a disk a new file at the destination, and takes the old one away.
 func (r *Runner) isCopied(d state.Disk) bool {
+	if r.isReverted(d) {
+		return false
+	}
 	if r.op.Kind == state.Evacuate {
-		return r.inst.IsLooseDrive(d)
+		return r.inst.IsLooseDrive(d) || r.op.Reverts && d.Role == string(hypervisor.DiskConfig) && r.inst.Travels(d)
 	}
 	return r.inst.Travels(d) && !d.Borrowed || r.isRestoredElsewhere(d)
 }
@@ -93,7 +96,7 @@ func (r *Runner) createDestFiles(ctx context.Context, each func(i int, to state.
 		var err error
 		if r.isCopied(to) {
 			err = each(i, to)
-		} else if r.inst.Travels(to) {
+		} else if r.inst.Travels(to) && !r.isReverted(to) {
 			err = r.provideBorrowed(ctx, i)
 		}
 		if err != nil {
@@ -117,14 +120,14 @@ func (r *Runner) destRenames() (files []hypervisor.DiskRename) {
 func (r *Runner) destDisks() []state.Disk {
 	tokens := r.attempts()
 	if len(tokens) == 0 {
-		return r.inst.Disks
+		return r.withKeptDisks()
 	}
 	return r.attemptDisks(tokens[len(tokens)-1])
 }
 
 // attemptDisks returns the instance's disks with their paths in the given attempt.
 func (r *Runner) attemptDisks(token string) []state.Disk {
-	disks := slices.Clone(r.inst.Disks)
+	disks := r.withKeptDisks()
 	for i, d := range disks {
 		if r.isCopied(d) && !r.isCommitted(fileStep(stepFreePrefix, i, token)) {
 			disks[i].Path = r.refOf(r.op.To, d).Sibling(r.newName(i, token)).Path()
@@ -136,7 +139,7 @@ func (r *Runner) attemptDisks(token string) []state.Disk {
 // usesDestDisks reports whether a domain uses the disks of the latest attempt.
 func (r *Runner) usesDestDisks(d *hypervisor.Domain) bool {
 	return len(r.attempts()) == 0 || !slices.ContainsFunc(r.destDisks(), func(want state.Disk) bool {
-		return r.isCopied(want) && !slices.Contains(d.Disks, want.Path)
+		return (r.isCopied(want) || r.isReverted(want)) && !slices.Contains(d.Disks, want.Path)
 	})
 }
 

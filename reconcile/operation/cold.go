@@ -24,7 +24,8 @@ func coldSteps() []Step {
 		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
 			Is: isOff, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
 		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},
-		{Name: "copy", Does: "Copy the local disks and verify the copies. Copy again if the guest has written since.",
+		{Name: "copy", Does: "Copy the local disks and verify the copies. Copy again if the guest has written since. " +
+			"A revert takes the disks that the destination has kept, and copies only volumes and the config drive.",
 			Is: areDisksCopied, Do: copyDisks, Undo: deleteDestFiles, Committed: true},
 		copyTPMStep(),
 		autostartStep(),
@@ -38,7 +39,7 @@ func coldSteps() []Step {
 			"despite the trial, the guest stays there, stopped.",
 			Is: isRestartedAtDest, Do: startMigrated},
 		{Name: "clean", Does: "Delete the source's local disks, unless they are to be retained. Volumes, and " +
-			"the disks of a guest that is adopted or has no config drive, go to the trash.",
+			"the disks of a guest that is reverted, is adopted or has no config drive, go to the trash.",
 			Do: cleanSource},
 	}
 }
@@ -47,6 +48,9 @@ func coldSteps() []Step {
 func canMigrateCold(ctx context.Context, r *Runner) (bool, error) {
 	if ok, err := canMigrate(ctx, r); err != nil || !ok {
 		return ok, err
+	}
+	if err := r.checkKeptDisks(ctx); err != nil {
+		return false, err
 	}
 	verdict, err := r.judgeEnds(ctx)
 	if err != nil {

@@ -72,12 +72,12 @@ func (r *Runner) checkSourceFenced(ctx context.Context) error {
 }
 
 func areDisksVisibleAtDest(ctx context.Context, r *Runner) (bool, error) {
-	return r.disksExist(ctx, r.op.To, slices.DeleteFunc(r.disks(), r.inst.IsLooseDrive))
+	return r.disksExist(ctx, r.op.To, slices.DeleteFunc(r.withKeptDisks(), r.isCopied))
 }
 
 // hasDriveAtDest reports whether an evacuated guest needs no new config drive, or has it.
 func (r *Runner) hasDriveAtDest(ctx context.Context) (bool, error) {
-	if !slices.ContainsFunc(r.inst.Disks, r.inst.IsLooseDrive) {
+	if !slices.ContainsFunc(r.inst.Disks, r.isCopied) {
 		return true, nil
 	}
 	return areDisksFetched(ctx, r)

@@ -167,6 +167,8 @@ func (r *Runner) leftoverFiles() []state.Disk {
 					})
 				}
 			}
+		case r.op.Action == state.Replicate:
+			left = append(left, r.replicaFiles(token)...)
 		case r.op.Kind == state.OfDisks:
 			left = append(left, r.leftoverParts(token)...)
 		case r.op.Action == state.TakeSnapshot:

@@ -29,7 +29,7 @@ func labelShelved(ctx context.Context, r *Runner) error {
 	if !ok || len(r.images) == 0 {
 		return fmt.Errorf("%w: there are no images of %s", ErrInvalid, r.inst.Address)
 	}
-	return r.writeLabel(ctx, r.imagePool(), ShelvedLabel(st, in.Shelving(r.op.Pool, r.images, time.Now())))
+	return r.writeLabel(ctx, r.imagePool(), ShelvedLabel(st, st.ShelvedBy(&r.op, in, r.images, time.Now())))
 }
 
 func (r *Runner) writeLabel(ctx context.Context, pool hypervisor.Pool, l Label) error {

@@ -286,7 +286,7 @@ func (r *Runner) changedNICs() ([]hypervisor.NIC, error) {
 // migratedInstance returns the instance as it will be recorded after the migration.
 func (r *Runner) migratedInstance() state.Instance {
 	moved := *r.inst
-	moved.Host = r.op.To
+	moved.Host, moved.Kept = r.op.To, r.inst.KeptAfter(&r.op, r.op.Started)
 	moved.SetAssignments(r.op.Assignment, r.op.KeptAssignment)
 	moved.Generation++
 	moved.Disks = r.destDisks()

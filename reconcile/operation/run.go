@@ -117,7 +117,7 @@ func (r *Runner) result() *state.Instance {
 	case state.MoveDisks:
 		return r.withMovedDisks()
 	case state.Migrate:
-		if len(r.attempts()) == 0 {
+		if len(r.attempts()) == 0 && !r.op.Reverts {
 			return nil
 		}
 		inst := *r.inst // The record sets the host and the generation.
@@ -262,11 +262,11 @@ const UndoingStep = "undoing: "
 
 // commitUndoing commits that a create, a resize, a rewire or an exchange of disks is being undone. A later run must not
 // go forward again: a late deletion would hit new disks with the same names, a resize's definition may be gone, and old
-// NICs may be back. The same goes for a snapshot with parts, some of which may be gone.
+// NICs may be back. The same goes for a snapshot with parts and for a replica, some of which may be gone.
 func (r *Runner) commitUndoing(ctx context.Context, cause error) error {
 	if r.op.Action != state.Create && r.op.Action != state.Resize && !r.op.Action.ExchangesDisks() &&
-		r.op.Action != state.Rewire && r.op.Kind != state.OfDisks || r.op.Phase == state.Revoking ||
-		r.undoCause() != nil {
+		r.op.Action != state.Rewire && r.op.Kind != state.OfDisks && r.op.Action != state.Replicate ||
+		r.op.Phase == state.Revoking || r.undoCause() != nil {
 		return nil
 	}
 	return r.commitStep(ctx, UndoingStep+cause.Error())
@@ -343,7 +343,8 @@ func (r *Runner) rollForward(ctx context.Context, seq Sequence) Outcome {
 	r.log.Warn("it has arrived already and is finished instead")
 	// Only an ordinary end moves the disks on a dead source to the trash. A cold migration has to commit that the
 	// guest has moved before it deletes the source's disks.
-	if (r.op.Kind.LeavesDisks() || r.op.Kind == state.Cold) && r.env.Record.State().Level >= state.LevelIdentity {
+	if (r.op.Kind.LeavesDisks() || r.op.Kind == state.Cold || r.op.Reverts) &&
+		r.env.Record.State().Level >= state.LevelIdentity {
 		if err := r.stopRevoking(ctx); err != nil {
 			return Outcome{End: Lost, Err: err}
 		}

@@ -96,6 +96,8 @@ func NewRunner(env *Env, op state.Operation, kind RunKind, aborted <-chan struct
 func workingCopy(st state.State, op state.Operation) (*state.Instance, error) {
 	recorded, found := st.Instances.Get(string(op.Instance))
 	switch {
+	case op.Action == state.Replicate:
+		return replicatedInstance(st, op)
 	case op.Action == state.Create && found && recorded.UUID == buildUUID(op):
 		return createdInstance(op, recorded), nil
 	case op.Action == state.Create && op.Build != nil:

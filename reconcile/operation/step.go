@@ -44,6 +44,7 @@ func Steps() []Sequence {
 		{Action: state.Migrate, Kind: state.RestoreElsewhere, Steps: restoreElsewhereSteps()},
 		{Action: state.Create, Kind: state.Undelete, Steps: undeleteSteps()},
 		{Action: state.Shelve, Steps: shelveSteps()},
+		{Action: state.Replicate, Steps: replicateSteps()},
 		{Action: state.Create, Kind: state.Unshelve, Steps: unshelveSteps()},
 		{Action: state.StartUp, Steps: startSteps()},
 		{Action: state.Stop, Steps: stopSteps()},

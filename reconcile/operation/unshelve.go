@@ -85,7 +85,7 @@ func (r *Runner) useImagesAsDisks(ctx context.Context, s *state.Shelved) ([]stat
 // including the config drive, whose name has the same token.
 func (r *Runner) copyImagesToDisks(ctx context.Context, s *state.Shelved) ([]state.Disk, error) {
 	if len(r.attempts()) > 0 && r.isCommitted(stepCopiedPrefix+r.lastAttempt()) {
-		disks := r.imageCopies(s)
+		disks := r.imageCopies(s, r.lastAttempt())
 		if there, err := r.disksExist(ctx, r.inst.Host, disks); err != nil || there {
 			return disks, err
 		}
@@ -96,7 +96,7 @@ func (r *Runner) copyImagesToDisks(ctx context.Context, s *state.Shelved) ([]sta
 	if err := r.beginAttempt(ctx); err != nil {
 		return nil, err
 	}
-	disks := r.imageCopies(s)
+	disks := r.imageCopies(s, r.lastAttempt())
 	for i, image := range s.Images {
 		at := r.homeRef(r.inst.Host, disks[i])
 		if err := r.copyImage(ctx, s, image, at); err != nil {
@@ -112,12 +112,12 @@ func (r *Runner) copyImagesToDisks(ctx context.Context, s *state.Shelved) ([]sta
 	return disks, r.commitStep(ctx, stepCopiedPrefix+r.lastAttempt())
 }
 
-// imageCopies returns the disks of the latest attempt, in the order of the images.
-func (r *Runner) imageCopies(s *state.Shelved) (disks []state.Disk) {
+// imageCopies returns the disks of an attempt, in the order of the images.
+func (r *Runner) imageCopies(s *state.Shelved, token string) (disks []state.Disk) {
 	for _, image := range s.Images {
 		d := image.Disk
 		d.Format = state.FormatAfterMove(d, s.Pool, r.inst.Pool)
-		d.Path = r.imageCopyRef(r.pool(), d.Role, r.lastAttempt()).Path()
+		d.Path = r.imageCopyRef(r.pool(), d.Role, token).Path()
 		disks = append(disks, d)
 	}
 	return disks

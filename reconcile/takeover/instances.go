@@ -31,6 +31,7 @@ func (t *takeover) collectInstance(s *spec.Host, h hypervisor.Host, d *hyperviso
 		return err
 	}
 	inst.Host, inst.Phase, inst.Why = s.Address, state.Active, ""
+	t.checkKeptSource(inst)
 	inst.Stopped = inst.Stopped && !hasGuest(d) // A start writes its stamp before the record knows of it.
 	asRecorded, movedFrom := false, ""
 	if recorded := t.recorded[inst.UUID]; recorded != nil {
@@ -83,6 +84,14 @@ func (t *takeover) collectInstance(s *spec.Host, h hypervisor.Host, d *hyperviso
 		t.found[inst.UUID].raiseGeneration(max(old.inst.Generation, inst.Generation))
 	}
 	return nil
+}
+
+// checkKeptSource forgets a kept source whose host has left the spec or been renamed since the stamp was written.
+func (t *takeover) checkKeptSource(in *state.Instance) {
+	source := in.KeptSource()
+	if source != nil && !slices.ContainsFunc(t.spec.Hosts, func(h spec.Host) bool { return h.Address == source.Host }) {
+		in.Kept = nil
+	}
 }
 
 func (t *takeover) collectOrSkip(s *spec.Host, h hypervisor.Host, d *hypervisor.Domain) {

@@ -58,9 +58,25 @@ func (t *takeover) selectLabelled(seen *planner.Observed) state.Restore {
 	for _, a := range slices.Sorted(maps.Keys(newest)) {
 		newest[a].addTo(&found)
 	}
+	for i := range found.Shelved {
+		t.checkReplica(&found.Shelved[i])
+	}
 	t.noteUnlabelled(found)
 	t.noteLostVolumes(found)
 	return found
+}
+
+// checkReplica forgets a replica whose files aren't where the label says.
+func (t *takeover) checkReplica(s *state.Shelved) {
+	if s.Replica == nil {
+		return
+	}
+	p := t.pools[state.PoolKey(s.Replica.Host, s.Pool)]
+	if p == nil || slices.ContainsFunc(s.Replica.Images, func(image state.DiskImage) bool {
+		return p.checkFile(image.Disk, image.FileBytes) != ""
+	}) {
+		s.Replica = nil
+	}
 }
 
 // addTo adds the label's subject to found, on the host that listed it.
@@ -192,7 +208,7 @@ func (t *takeover) checkShelved(l *foundLabel) (recorded bool, reason string) {
 	if l.Returning && len(t.survey.Gone) > 0 {
 		return false, "it was coming back, and may have written to its disks on a host that is gone"
 	}
-	if _, ok := t.st.Shelved.Get(string(in.Address)); ok {
+	if has, ok := t.st.Shelved.Get(string(in.Address)); ok && has.Instance.Generation >= in.Generation {
 		return true, ""
 	}
 	for _, image := range l.Shelved.Images {

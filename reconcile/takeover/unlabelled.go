@@ -63,6 +63,9 @@ func (t *takeover) usedFiles(key string, found state.Restore) map[string]bool {
 		if in.Kept != nil {
 			note(state.PoolKey(in.Host, in.Pool), in.Kept.Disks...)
 		}
+		if source := in.KeptSource(); source != nil {
+			note(state.PoolKey(source.Host, in.Pool), source.Disks...)
+		}
 		for _, d := range in.AttachedVolumes() {
 			note(state.PoolKey(in.Host, d.Volume.Pool), d)
 		}
@@ -73,8 +76,8 @@ func (t *takeover) usedFiles(key string, found state.Restore) map[string]bool {
 		}
 	}
 	shelved := func(s *state.Shelved) {
-		for _, image := range s.Images {
-			note(state.PoolKey(s.Host, s.Pool), image.Disk)
+		for _, set := range s.Sets() {
+			note(state.PoolKey(set.Host, s.Pool), set.Disks()...)
 		}
 	}
 	for _, in := range t.st.Instances.All() {

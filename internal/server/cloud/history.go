@@ -60,6 +60,9 @@ func (v *View) ActionsOn(s *Server) (all []*Action) {
 	slices.SortFunc(ops, func(a, b *state.Operation) int { return state.CompareIDs(a.ID, b.ID) })
 	for _, op := range ops {
 		name := cmp.Or(migrationNames[op.Kind], actionNames[op.Action], string(op.Action))
+		if op.Reverts {
+			name = actionNames[state.Revert]
+		}
 		a := note(cmp.Or(op.Request, op.ID), name, op.Approved)
 		if a.Operations = append(a.Operations, op); op.Phase == state.Failed {
 			a.Error = cmp.Or(a.Error, op.Error)

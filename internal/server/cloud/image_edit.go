@@ -51,6 +51,8 @@ func (v *View) ownImage(id string) (*Image, error) {
 	switch err = cmp.Or(err, v.RequireOperator()); {
 	case err != nil:
 		return nil, err
+	case image.isShelved():
+		return nil, refuseShelved(image, Conflict)
 	case !v.Reaches(image.Address):
 		return nil, Errorf(Forbidden, "Image %s belongs to project %s, which only shares it.", id,
 			v.ProjectOf(image.Address.Tenant()))

@@ -93,6 +93,7 @@ func (v *View) Images() []*Image {
 func (v *View) AllImages() []*Image { return v.images(v.Reaches) }
 
 func (v *View) images(own func(spec.Address) bool) (all []*Image) {
+	all = v.shelvedImages(own)
 	for _, a := range v.imageAddresses(own) {
 		if image := v.ImageAt(a); image != nil {
 			all = append(all, image)
@@ -141,6 +142,11 @@ func (v *View) Image(id string) (*Image, error) {
 			return image, nil
 		}
 	}
+	for _, image := range v.shelvedImages(v.Reaches) {
+		if image.ID == id {
+			return image, nil
+		}
+	}
 	return nil, Missing("Image", id)
 }
 
@@ -152,6 +158,8 @@ func (v *View) bootImage(id string) (*Image, error) {
 		return nil, err
 	case !image.Shared && image.Address.Tenant() != v.Tenant:
 		return nil, Errorf(Invalid, "Image %s is private to another project.", id)
+	case image.isShelved():
+		return nil, refuseShelved(image, Invalid)
 	case image.Status != ImageActive:
 		return nil, Errorf(Invalid, "Image %s is not active.", id).Because(WrongState)
 	}

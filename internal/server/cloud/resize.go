@@ -3,29 +3,11 @@ package cloud
 import (
 	"cmp"
 	"context"
-	"strings"
-	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
-
-// attrMigrated holds the host that a cold migration left, and when. Nova's clients confirm such a
-// migration like a resize. Here nothing is kept on the old host: reverting is a migration back.
-const attrMigrated = "migrated"
-
-// migratedFrom returns the host that an unconfirmed cold migration left, or "".
-func (s *Server) migratedFrom() spec.Address {
-	fields := strings.Split(s.Attribute(attrMigrated), "\n")
-	if len(fields) != 2 || s.Have == nil || s.Have.Host == spec.Address(fields[0]) {
-		return ""
-	}
-	if at, err := time.Parse(time.RFC3339, fields[1]); err != nil || time.Since(at) > spec.DefaultResizeWindow {
-		return ""
-	}
-	return spec.Address(fields[0])
-}
 
 // Resize gives a server another flavor. Its old disks are kept until Confirm or Revert. attributes may be nil.
 func (v *View) Resize(ctx context.Context, id, flavorID string, attributes map[string]string) error {
@@ -83,10 +65,7 @@ func (v *View) Confirm(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	if s.Have.Kept != nil {
-		return v.Command(ctx, planner.Ask{Action: planner.AskConfirm, Instance: s.Address})
-	}
-	return v.noteMigration(ctx, id, "confirmResize", "")
+	return v.Command(ctx, planner.Ask{Action: planner.AskConfirm, Instance: s.Address})
 }
 
 // Revert undoes a resize or a cold migration. It works in a folder's stack too.
@@ -95,13 +74,7 @@ func (v *View) Revert(ctx context.Context, id string) error {
 	switch {
 	case err != nil:
 		return err
-	case s.Have.Kept == nil:
-		back := planner.Ask{Action: planner.AskMigrate, Instance: s.Address, Cold: true, Host: s.migratedFrom()}
-		if err := v.Command(ctx, back); err != nil {
-			return err
-		}
-		return v.noteMigration(ctx, id, "revertResize", "")
-	case !v.State.OwnedByAPI(s.Address.Tenant()):
+	case !v.State.OwnedByAPI(s.Address.Tenant()), s.Have.KeptSource() != nil: // No block changes.
 		return v.Command(ctx, planner.Ask{Action: planner.AskRevert, Instance: s.Address})
 	}
 	return v.editServer(ctx, id, func(s *Server) (state.Put, error) {
@@ -147,10 +120,15 @@ func (v *View) Migrate(ctx context.Context, id string, m Migration) error {
 			return Errorf(Invalid, "Unable to migrate instance (%s) to current host (%s).", s.ID, m.Host)
 		}
 	}
-	if err := v.Command(ctx, ask); err != nil || m.Live || s.Object == nil || s.Object.Block.Instance == nil {
-		return err
+	if !m.Live && s.Object != nil && s.Object.Block.Instance != nil && !s.Block().KeepsOld() { // see ResizeForGood
+		if err := v.Update(ctx, id, "", func(_ *Server, p *state.Put) error {
+			p.Block.Instance.Resize = confirmedByClient()
+			return nil
+		}); err != nil {
+			return err
+		}
 	}
-	return v.noteMigration(ctx, id, "", string(s.Have.Host)+"\n"+time.Now().UTC().Format(time.RFC3339))
+	return v.Command(ctx, ask)
 }
 
 // AbortMigration withdraws a live migration that waits, or aborts one that runs. It is for admins.
@@ -171,11 +149,4 @@ func (v *View) AbortMigration(ctx context.Context, op *state.Operation) error {
 		return Errorf(Conflict, "The migration has ended, is being aborted, or waits for a host that doesn't answer.")
 	}
 	return nil
-}
-
-func (v *View) noteMigration(ctx context.Context, id, action, value string) error {
-	return v.Update(ctx, id, action, func(_ *Server, p *state.Put) error {
-		SetAttribute(p, attrMigrated, value)
-		return nil
-	})
 }

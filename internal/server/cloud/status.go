@@ -94,7 +94,7 @@ func (s *Server) VMState() string {
 
 // AwaitsConfirmation reports whether a resize or a cold migration is done and can still be reverted.
 func (s *Server) AwaitsConfirmation() bool {
-	return s.Task != TaskResize && s.Have != nil && (s.Have.Kept != nil || s.migratedFrom() != "")
+	return s.Task != TaskResize && s.Have != nil && s.Have.Kept != nil
 }
 
 // setStatus sets Power, Task, Fault and Updated.
@@ -103,7 +103,9 @@ func (v *View) setStatus(s *Server) {
 	s.Power, s.Updated = v.powerOf(s, op), later(s.Updated, s.Created)
 	if op != nil {
 		s.Updated = later(s.Updated, later(op.Approved, op.Ended))
-		if !op.Phase.Final() {
+		if !op.Phase.Final() && op.Reverts {
+			s.Task = TaskRevert
+		} else if !op.Phase.Final() {
 			s.Task = cmp.Or(tasksOfKinds[op.Kind], tasksOfActions[op.Action])
 		}
 	}

@@ -13,35 +13,26 @@ import (
 
 func TestStatus(t *testing.T) {
 	resized := &state.Instance{Kept: &state.Kept{}}
-	migrated := func(from string, ago time.Duration) Server {
-		note := map[string]string{attrMigrated: from + "\n" + time.Now().Add(-ago).Format(time.RFC3339)}
-		return Server{
-			Power: spec.Running, Have: &state.Instance{Host: "host.b"}, Object: &state.Object{Attributes: note},
-		}
-	}
 	for name, c := range map[string]struct {
 		server          Server
 		status, vmState string
 	}{
-		"new":            {Server{Task: TaskSpawn}, "BUILD", "building"},
-		"running":        {Server{Power: spec.Running}, "ACTIVE", "active"},
-		"stopping":       {Server{Power: spec.Running, Task: TaskStop}, "ACTIVE", "active"},
-		"stopped":        {Server{Power: spec.Stopped}, "SHUTOFF", "stopped"},
-		"paused":         {Server{Power: spec.Paused}, "PAUSED", "paused"},
-		"suspended":      {Server{Power: spec.Suspended}, "SUSPENDED", "suspended"},
-		"rescued":        {Server{Power: spec.Rescued}, "RESCUE", "rescued"},
-		"shelved":        {Server{Power: spec.Shelved}, "SHELVED_OFFLOADED", "shelved_offloaded"},
-		"rebooting":      {Server{Power: spec.Running, Task: TaskReboot}, "REBOOT", "active"},
-		"resetting":      {Server{Power: spec.Running, Task: TaskRebootHard}, "HARD_REBOOT", "active"},
-		"rebuilding":     {Server{Power: spec.Stopped, Task: TaskRebuild}, "REBUILD", "stopped"},
-		"migrating":      {Server{Power: spec.Paused, Task: TaskMigrate}, "MIGRATING", "paused"},
-		"resizing":       {Server{Power: spec.Running, Have: resized, Task: TaskResize}, "RESIZE", "active"},
-		"resized":        {Server{Power: spec.Running, Have: resized}, "VERIFY_RESIZE", "resized"},
-		"reverting":      {Server{Have: resized, Task: TaskRevert}, "REVERT_RESIZE", "resized"},
-		"moved":          {migrated("host.a", 0), "VERIFY_RESIZE", "resized"},
-		"not moved":      {migrated("host.b", 0), "ACTIVE", "active"},
-		"moved long ago": {migrated("host.a", 2*spec.DefaultResizeWindow), "ACTIVE", "active"},
-		"failed":         {Server{Have: resized, Task: TaskReboot, Fault: &state.Fault{}}, "ERROR", "error"},
+		"new":        {Server{Task: TaskSpawn}, "BUILD", "building"},
+		"running":    {Server{Power: spec.Running}, "ACTIVE", "active"},
+		"stopping":   {Server{Power: spec.Running, Task: TaskStop}, "ACTIVE", "active"},
+		"stopped":    {Server{Power: spec.Stopped}, "SHUTOFF", "stopped"},
+		"paused":     {Server{Power: spec.Paused}, "PAUSED", "paused"},
+		"suspended":  {Server{Power: spec.Suspended}, "SUSPENDED", "suspended"},
+		"rescued":    {Server{Power: spec.Rescued}, "RESCUE", "rescued"},
+		"shelved":    {Server{Power: spec.Shelved}, "SHELVED_OFFLOADED", "shelved_offloaded"},
+		"rebooting":  {Server{Power: spec.Running, Task: TaskReboot}, "REBOOT", "active"},
+		"resetting":  {Server{Power: spec.Running, Task: TaskRebootHard}, "HARD_REBOOT", "active"},
+		"rebuilding": {Server{Power: spec.Stopped, Task: TaskRebuild}, "REBUILD", "stopped"},
+		"migrating":  {Server{Power: spec.Paused, Task: TaskMigrate}, "MIGRATING", "paused"},
+		"resizing":   {Server{Power: spec.Running, Have: resized, Task: TaskResize}, "RESIZE", "active"},
+		"resized":    {Server{Power: spec.Running, Have: resized}, "VERIFY_RESIZE", "resized"},
+		"reverting":  {Server{Have: resized, Task: TaskRevert}, "REVERT_RESIZE", "resized"},
+		"failed":     {Server{Have: resized, Task: TaskReboot, Fault: &state.Fault{}}, "ERROR", "error"},
 	} {
 		if status, vmState := c.server.Status(), c.server.VMState(); status != c.status || vmState != c.vmState {
 			t.Errorf("%s: %s and %s, want %s and %s", name, status, vmState, c.status, c.vmState)

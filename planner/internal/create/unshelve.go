@@ -36,6 +36,8 @@ func (c *Creator) unshelve(inst *fleet.Instance) {
 	j := c.planCreate(in, &b, h, after, nil)
 	j.Op.Kind, j.Op.Reason = state.Unshelve, draft.StateReason(in.State)
 	j.Change.Kind, j.Change.Reason = j.Op.Kind, j.Op.Reason
+	recorded, _ := c.given.State.Shelved.Get(string(in.Address))
+	j.Op.FromReplica = s.Host != recorded.Host
 	origin := []string{"from its images", "shelved " + phrase.Time(s.At)}
 	if len(s.Images) == 0 {
 		origin = origin[1:]

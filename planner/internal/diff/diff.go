@@ -240,10 +240,10 @@ func (c *comparison) sortShelved(in *spec.Instance, s *state.Shelved) {
 	if guard.RefuseLocked(c.draft, inst, in.Locked, "unshelve") {
 		return
 	}
-	if h := c.hosts.Get(s.Host); !s.Pool.Shared && (h == nil || !h.Reachable) {
+	if inst.Shelved = c.hosts.Readable(s); inst.Shelved == nil {
 		c.draft.Fail(plan.Message{Code: plan.CodeHostUnreachable, Address: in.Address, Source: in.Source,
 			Summary: fmt.Sprintf("%s can't come back: its images are on %s, which can't be looked at",
-				in.Address, c.given.HostName(s.Host))})
+				in.Address, fleet.DescribeHolders(c.given, s))})
 		return
 	}
 	c.result.Unshelving = append(c.result.Unshelving, inst)

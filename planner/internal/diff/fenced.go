@@ -19,7 +19,9 @@ import (
 // sortFenced sorts an instance whose host is declared or proven to be off. Usually the host cannot be observed, and the
 // record is enough. If the host answers anyway, the observation wins.
 func (c *comparison) sortFenced(inst *fleet.Instance) {
-	if ask := c.given.AskFor(inst.Address()); ask != nil && ask.Action == plan.AskRestore {
+	if ask := c.given.AskFor(inst.Address()); ask != nil &&
+		(ask.Action == plan.AskRestore ||
+			ask.Action == plan.AskRevert && ask.Name == "" && inst.Have.KeptSource() != nil) {
 		c.sortRestored(inst, ask)
 		return
 	} else if ask != nil {
@@ -48,6 +50,7 @@ func (c *comparison) sortFenced(inst *fleet.Instance) {
 }
 
 // sortRestored puts an instance of a fenced host into Lost if it can be restored on another, and adds an error if not.
+// The revert of a migration has the same conditions.
 func (c *comparison) sortRestored(inst *fleet.Instance, ask *plan.Ask) {
 	if inst.Have.Phase != state.Active || c.holds.Has(inst.Address()) || c.holds.Has(inst.Have.Host) ||
 		len(c.draft.JobsOf(inst.Address())) > 0 {
@@ -64,7 +67,8 @@ func (c *comparison) sortRestored(inst *fleet.Instance, ask *plan.Ask) {
 		refuse(plan.CodeTransition, "it isn't certain where it is", "`novaplan plan` says more.")
 	case inst.Domain != nil && (inst.Domain.Power.Active() || inst.Domain.Held):
 		refuse(plan.CodeFencedRuns, inst.Host.Name()+" is marked as fenced, but answers, and it runs there",
-			"Switch that host off, and run `novaplan restore` again, or keep it there. "+inst.Host.AdviseUnfence())
+			"Switch that host off, and run `novaplan "+string(ask.Action)+"` again, or keep it there. "+
+				inst.Host.AdviseUnfence())
 	case tieOf(inst) != nil:
 		c.waitsForHost(inst)
 		refuse(plan.CodeAdopted, "it needs more of "+inst.Host.Name()+" than its disks",
@@ -74,6 +78,8 @@ func (c *comparison) sortRestored(inst *fleet.Instance, ask *plan.Ask) {
 			"To rule that out, "+state.AdvisePowerOff(inst.Host.Name())+".")
 	case c.mayRunUnobserved(inst):
 		refuse(plan.CodeMissing, "it may run on one that doesn't answer", "See the warning about that host.")
+	case ask.Action == plan.AskRevert:
+		c.updater.ConfirmOrRevert(inst, ask)
 	case oneoff.RestoreLost(c.given, c.draft, inst, ask):
 		c.result.Lost = append(c.result.Lost, inst)
 	}

@@ -33,6 +33,10 @@ func (j *Job) WaitFor(before *Job) {
 
 // Arrive puts the job's instance on its destination in f, with the hardware that the operation assigns.
 func (j *Job) Arrive(f *placement.Fleet) {
+	if j.Op.Reverts { // Its kept source holds all that it needs.
+		f.Join(j.To, j.Occupant)
+		return
+	}
 	f.Fix(j.To, j.Op.Instance, j.Op.Holds())
 	f.Put(j.To, j.Occupant)
 }
@@ -113,10 +117,25 @@ func (j *Job) Noun() string {
 	case state.Elsewhere:
 		return string(plan.AskBackup)
 	}
-	return string(j.Op.Action)
+	return string(j.Op.Intent())
 }
 
 // Releases reports whether an operation ends a state that keeps a tenant's guest on a draining host.
 func Releases(op *state.Operation) bool {
 	return op.Overrules && op.Action != state.Migrate && op.Action != state.Suspend
+}
+
+// HoldSource takes the room again that a migration has freed in f, if it keeps its source.
+func (j *Job) HoldSource(given *input.Given, f *placement.Fleet) {
+	if !j.Op.KeepsSource || j.From < 0 {
+		return
+	}
+	o := j.Occupant
+	o.Instance, o.Group, o.Luggage, o.Demand = state.SourceOf(o.Instance), "", nil, nil
+	if in, ok := given.State.Instances.Get(string(j.Op.Instance)); ok {
+		f.Fix(j.From, o.Instance, in.Assignment)
+	}
+	if f.Put(j.From, o); o.Pool.Shared {
+		f.Hold(j.From, o.Pool, -o.Size.TotalDiskMiB())
+	}
 }

@@ -92,7 +92,7 @@ func jobSeconds(j *draft.Job, bandwidthMiBps int) float64 {
 	switch j.Op.Action {
 	case state.Create:
 		return secondsPerCreate
-	case state.Migrate, state.MoveDisks:
+	case state.Migrate, state.MoveDisks, state.Replicate:
 		rate := float64(bytesPerSecond)
 		if bandwidthMiBps > 0 {
 			rate = min(rate, float64(int64(bandwidthMiBps)*mib))

@@ -125,7 +125,7 @@ func RefuseRescued(out *draft.Draft, inst *fleet.Instance, action string) bool {
 	return true
 }
 
-// RefuseUnconfirmed refuses an action on an instance whose last resize awaits confirmation.
+// RefuseUnconfirmed refuses an action on an instance whose last resize or migration awaits confirmation.
 func RefuseUnconfirmed(out *draft.Draft, inst *fleet.Instance, action string) bool {
 	if inst.Have.Kept == nil {
 		return false
@@ -134,12 +134,13 @@ func RefuseUnconfirmed(out *draft.Draft, inst *fleet.Instance, action string) bo
 		return j.Op.Action == state.Confirm
 	}) {
 		out.Warn(plan.Message{Code: plan.CodeUnconfirmed, Address: inst.Address(), Source: inst.Source(),
-			Summary: fmt.Sprintf("%s is to %s after its last resize was confirmed: apply once more",
-				inst.Address(), action)})
+			Summary: fmt.Sprintf("%s is to %s after its last %s was confirmed: apply once more",
+				inst.Address(), action, inst.Have.Kept.Noun())})
 		return true
 	}
 	out.Fail(plan.Message{Code: plan.CodeUnconfirmed, Address: inst.Address(), Source: inst.Source(),
-		Summary: fmt.Sprintf("%s can't %s: its last resize waits to be confirmed", inst.Address(), action),
+		Summary: fmt.Sprintf("%s can't %s: its last %s waits to be confirmed",
+			inst.Address(), action, inst.Have.Kept.Noun()),
 		Detail: []string{
 			"Say `novaplan confirm '" + string(inst.Address()) + "'` or `novaplan revert '" +
 				string(inst.Address()) + "'` first.",

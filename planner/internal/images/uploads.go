@@ -94,7 +94,8 @@ func neededCopies(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) map[
 			want(j.Op.Build.Image, j.To, j.Op.Build.Pool)
 		case state.Migrate:
 			in, ok := given.State.Instances.Get(string(j.Op.Instance))
-			if ok && !in.Pool.Shared && in.Pool.Traits().Overlays && j.Op.Kind != state.RestoreElsewhere {
+			if ok && !in.Pool.Shared && in.Pool.Traits().Overlays && j.Op.Kind != state.RestoreElsewhere &&
+				!j.Op.Reverts {
 				want(in.Image, j.To, in.Pool)
 			}
 		}

@@ -18,17 +18,22 @@ import (
 // returns true if nothing more may be planned for the instance.
 func (u *Updater) ExpireResize(inst *fleet.Instance) bool {
 	end, at := EndOfWindow(inst.Want, inst.Have)
-	if inst.Have.Kept == nil || at.After(u.given.Now) || u.given.LeavesAt(inst.Address(), plan.ReasonWindow) {
+	source := inst.Have.KeptSource()
+	hasLeft := source != nil && u.given.Index.Hosts[source.Host] == nil
+	if inst.Have.Kept == nil || at.After(u.given.Now) && !hasLeft ||
+		u.given.LeavesAt(inst.Address(), plan.ReasonWindow) {
 		return false
 	}
 	reason := state.Reason{Code: plan.ReasonWindow, Message: "neither confirmed nor reverted by " + phrase.Time(at)}
 	if !inst.Want.KeepsOld() {
 		reason.Message = "its block no longer asks for confirmation"
+	} else if hasLeft {
+		reason.Message = "the host that it came from has left the spec"
 	}
 	if obstacle := expiryObstacle(inst, end); obstacle != "" {
 		u.draft.Warn(plan.Message{Code: plan.CodeUnconfirmed, Address: inst.Address(), Source: inst.Source(),
-			Summary: fmt.Sprintf("the last resize of %s isn't %sed by itself while it is %s",
-				inst.Address(), end, obstacle)})
+			Summary: fmt.Sprintf("the last %s of %s isn't %sed by itself while it is %s",
+				inst.Have.Kept.Noun(), inst.Address(), end, obstacle)})
 		return false
 	}
 	if end == spec.RevertResize {
@@ -47,6 +52,8 @@ func EndOfWindow(want *spec.Instance, have *state.Instance) (end spec.ResizeEnd,
 		return "", time.Time{}
 	case !want.KeepsOld():
 		return spec.ConfirmResize, have.Kept.At
+	case have.Kept.Source != nil: // As in Nova, a migration is never reverted unasked.
+		return spec.ConfirmResize, have.Kept.At.Add(want.Resize.Window)
 	}
 	return want.Resize.OnExpiry, have.Kept.At.Add(want.Resize.Window)
 }
@@ -81,10 +88,14 @@ func (u *Updater) ConfirmOrRevert(inst *fleet.Instance, ask *plan.Ask) {
 	case inst.Have.Kept == nil:
 		u.draft.Fail(plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
 			Summary: fmt.Sprintf("%s has no resize to %s", inst.Address(), ask.Action),
-			Detail:  []string{`Only resizes of an instance with resize { confirm = "manual" } can be confirmed.`}})
-	case guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "to "+string(ask.Action)+" its resize"):
+			Detail: []string{
+				`Only resizes and cold migrations of an instance with resize { confirm = "manual" } can be confirmed.`,
+			}})
+	case guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "to "+string(ask.Action)+" its "+inst.Have.Kept.Noun()):
 	case ask.Action == plan.AskConfirm:
 		u.confirmResize(inst, draft.AskReason(ask))
+	case inst.Have.Kept.Source != nil:
+		u.revertMigration(inst, draft.AskReason(ask))
 	default:
 		u.revertResize(inst, draft.AskReason(ask))
 	}
@@ -96,6 +107,12 @@ func (u *Updater) confirmResize(inst *fleet.Instance, reason state.Reason) {
 	j.Change.Details = []string{
 		fmt.Sprintf("copies of its disks from before go to the trash for %s",
 			phrase.Duration(inst.Have.TrashRetention)),
+	}
+	if source := inst.Have.KeptSource(); source != nil {
+		if len(source.Disks) == 0 {
+			j.Change.Details = nil
+		}
+		j.Change.Details = append(j.Change.Details, "its room on "+u.given.HostName(source.Host)+" is freed")
 	}
 }
 

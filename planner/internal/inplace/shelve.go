@@ -23,11 +23,11 @@ func (u *Updater) Shelve(inst *fleet.Instance) {
 	if guard.RefuseRescued(u.draft, inst, "be shelved") || u.refuseShelvingTPM(inst) {
 		return
 	}
-	if p := inst.Domain.Power; p != observed.PowerRunning && p != observed.PowerOff && p != observed.PowerCrashed {
+	if inst.Domain.Power == observed.PowerPaused && inst.Domain.PauseReason == observed.PausedByIOError {
 		u.reportBadTransition(inst, string(spec.Shelved), "running or stopped")
 		return
 	}
-	if guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "shelve") ||
+	if guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "shelve") || u.refuseHalfMigrated(inst) ||
 		guard.RefuseUnconfirmed(u.draft, inst, "be shelved") {
 		return
 	}
@@ -37,15 +37,14 @@ func (u *Updater) Shelve(inst *fleet.Instance) {
 			Summary: fmt.Sprintf("%s %s", inst.Address(), refusal)})
 		return
 	}
-	const mib = 1 << 20
-	total, image := inst.Have.Size.TotalDiskMiB(), (u.given.Observed.Images[inst.Have.Image].Bytes+mib-1)/mib
-	copies := min(total, u.given.WrittenMiB(inst.Have)+image) // an estimate from the observed sizes
+	total, copies := inst.Have.Size.TotalDiskMiB(), u.estimateImagesMiB(inst.Have)
 	pool, ok := u.chooseShelfPool(inst, copies)
 	if !ok {
 		return
 	}
+	u.wakeForShutdown(inst)
 	j := u.draft.Act(inst, state.Shelve, plan.ActShelve, draft.StateReason(spec.Shelved))
-	j.Change.Interrupts = inst.Domain.Power == observed.PowerRunning
+	j.Change.Interrupts = inst.Domain.Power == observed.PowerRunning || !inst.IsRunningOrStopped()
 	j.Change.Details = []string{
 		fmt.Sprintf("its disks become images in %s, at most %s; the disks go to the trash for %s",
 			fleet.DescribePool(pool, inst.Host), phrase.Bytes(total<<20), phrase.Duration(inst.Have.TrashRetention)),
@@ -61,6 +60,20 @@ func (u *Updater) Shelve(inst *fleet.Instance) {
 	}
 	u.future.Terminate(j.From, j.Occupant)
 	u.future.Discard(j.From, pool, shelfMiB(inst, pool, copies))
+}
+
+// wakeForShutdown plans to resume a paused or suspended guest, whose memory may hold writes that its disks lack.
+func (u *Updater) wakeForShutdown(inst *fleet.Instance) {
+	if !inst.IsRunningOrStopped() {
+		j := u.draft.Act(inst, state.Resume, plan.ActResume, draft.StateReason(spec.Shelved))
+		j.Change.Details = []string{"so that it can shut down"}
+	}
+}
+
+// estimateImagesMiB estimates the data in the images of an instance from the observed sizes.
+func (u *Updater) estimateImagesMiB(in *state.Instance) int64 {
+	const mib = 1 << 20
+	return min(in.Size.TotalDiskMiB(), u.given.WrittenMiB(in)+(u.given.Observed.Images[in.Image].Bytes+mib-1)/mib)
 }
 
 // shelfMiB returns the room that the images of an instance take in a pool, given the data that they hold.

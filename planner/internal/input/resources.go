@@ -91,6 +91,9 @@ func (g *Given) ImageContent(address spec.Address) string {
 	return cmp.Or(g.cache.imageContents[address], string(address))
 }
 
+// HasLevel reports whether every member of the cluster understands a feature level.
+func (g *Given) HasLevel(level uint32) bool { return g.State.Level == 0 || g.State.Level >= level }
+
 // SupportsSecurity reports whether every member of the cluster understands state.Security.
 func (g *Given) SupportsSecurity() bool {
 	return g.State.Level == 0 || g.State.Level >= state.LevelLifecycle

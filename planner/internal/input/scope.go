@@ -55,10 +55,19 @@ func (g *Given) Evicts(a spec.Address) bool {
 	}
 	in, ok := g.State.Instances.Get(string(a))
 	if !ok {
-		return false
+		s, shelved := g.State.Shelved.Get(string(a))
+		return shelved && s.IsLocal() && slices.ContainsFunc(s.Sets(), func(set state.ImageSet) bool {
+			return !g.Stays(set.Host)
+		})
 	}
 	mode := g.State.HostMode(in.Host)
 	return mode == spec.ModeDrain || mode == spec.ModeFenced
+}
+
+// Stays reports whether a host is in the spec, and neither draining nor fenced.
+func (g *Given) Stays(host spec.Address) bool {
+	mode := g.State.HostMode(host)
+	return mode == spec.ModeActive || mode == spec.ModeCordon
 }
 
 // IsRolling reports whether a roll has taken a host out of service.

@@ -28,7 +28,7 @@ func (s *simulation) assignHardware() {
 		}
 	}
 	for _, j := range jobs {
-		if j.Approved || !bringsInstance(j) && j.Op.Action != state.Resize {
+		if j.Approved || j.Op.Reverts || !bringsInstance(j) && j.Op.Action != state.Resize {
 			continue
 		}
 		at := j.To

@@ -94,7 +94,7 @@ func (s *simulation) hasAffinity(j *draft.Job) bool {
 
 // arrivalHost returns the host on which a job takes room, or -1 if it takes none or already has it.
 func arrivalHost(j *draft.Job) int {
-	if j.Approved && j.Op.Phase != state.Pending {
+	if j.Approved && j.Op.Phase != state.Pending || j.Op.Reverts {
 		return -1
 	}
 	return j.To
@@ -170,6 +170,7 @@ func (s *simulation) tryJob(j *draft.Job) bool {
 			s.current.Terminate(j.From, j.Occupant)
 		} else {
 			s.current.Remove(j.From, j.Occupant)
+			j.HoldSource(s.given, s.current)
 			if j.Op.Keep > 0 {
 				s.current.Discard(j.From, j.Occupant.Pool, j.Occupant.TrashMiB)
 			}

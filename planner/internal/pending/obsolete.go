@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/images"
 	"github.com/novaplan/novaplan/planner/internal/input"
@@ -49,6 +50,8 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 		return want == nil || want.Adopt == nil || op.Build != nil && want.Adopt.UUID != op.Build.UUID
 	case state.Migrate:
 		return isMigrationObsolete(given, hosts, op, want)
+	case state.Replicate:
+		return isReplicaObsolete(given, hosts, op, want)
 	case state.Terminate, state.Forget:
 		return want != nil
 	case state.Resize:
@@ -79,6 +82,9 @@ func isStateChangeObsolete(op *state.Operation, want *spec.Instance) bool {
 	case state.Unrescue:
 		return want == nil || want.State != spec.Running && want.State != ""
 	case state.StartUp, state.Resume:
+		if op.Reason == draft.StateReason(spec.Shelved) {
+			return want == nil || want.State != spec.Shelved
+		}
 		return want == nil || want.State != spec.Running && want.State != "" && want.State != spec.Rescued
 	case state.Reboot:
 		return want == nil || want.State != spec.Running && want.State != ""
@@ -108,6 +114,9 @@ func isMigrationObsolete(given *input.Given, hosts *fleet.Hosts, op *state.Opera
 		return true
 	case op.Kind.FromDead() && !hosts.IsFenced(op.From): // The host is no longer fenced.
 		return true
+	case op.Reverts:
+		_, recorded := given.State.Instances.Get(string(op.Instance))
+		return !recorded || given.State.CheckRevert(op) != nil
 	case op.Unit != "" && op.Unit != want.Group: // The instance left the group that is moving.
 		return true
 	case op.Reason.Code == plan.ReasonHostDrain && !hosts.IsDraining(op.From):
@@ -118,6 +127,12 @@ func isMigrationObsolete(given *input.Given, hosts *fleet.Hosts, op *state.Opera
 		return false
 	}
 	return isBadDestination(given, hosts, op.To, want)
+}
+
+// isReplicaObsolete reports whether a pending copy of shelved images lost its reason or one of its hosts.
+func isReplicaObsolete(given *input.Given, hosts *fleet.Hosts, op *state.Operation, want *spec.Instance) bool {
+	return want == nil || want.State != spec.Shelved || hosts.IsFenced(op.From) || given.Index.Hosts[op.To] == nil ||
+		op.To != op.From && isBadDestination(given, hosts, op.To, &spec.Instance{})
 }
 
 // isBadDestination reports whether a host takes no instances now, or conflicts with the instance's pin or zone.

@@ -77,7 +77,7 @@ func resumeOperation(
 	out.Jobs = append(out.Jobs, j)
 	out.Track(address, j)
 	applyOutcome(given, future, out, j, address)
-	if op.Action == state.Adopt { // The guest is there already.
+	if op.Action == state.Adopt || op.Action == state.Replicate { // No guest arrives.
 		j.To = -1
 	}
 	if op.Instance != "" && op.Action != state.Migrate && !j.Vacates() { // The instance stays, and frees no room.
@@ -97,7 +97,8 @@ func isShown(given *input.Given, op *state.Operation, address spec.Address) bool
 	if given.IsEvacuation() {
 		return given.Evacuates(address) && op.Kind.FromDead()
 	}
-	return given.Owns(address) || op.Action == state.Migrate && given.Evicts(address) || given.Options.IsMaintenance()
+	return given.Owns(address) || given.Options.IsMaintenance() ||
+		(op.Action == state.Migrate || op.Action == state.Replicate) && given.Evicts(address)
 }
 
 // applyOutcome changes the future fleet to how it will be once the job is done.
@@ -121,6 +122,7 @@ func applyOutcome(given *input.Given, future *placement.Fleet, out *draft.Draft,
 		}
 		if j.From >= 0 {
 			future.Remove(j.From, j.Occupant)
+			j.HoldSource(given, future)
 		}
 	case state.Resize:
 		if pending {

@@ -88,8 +88,9 @@ func markInfeasible(given *input.Given, hosts *fleet.Hosts, open []*state.Operat
 			f.Terminate(j.From, j.Occupant)
 		default:
 			f.Remove(j.From, j.Occupant)
+			j.HoldSource(given, f)
 		}
-		if op.Phase == state.Pending && j.To >= 0 && (op.Action == state.Migrate || op.Action == state.Create) {
+		if op.Phase == state.Pending && j.To >= 0 && (op.Intent() == state.Migrate || op.Action == state.Create) {
 			arrivals = append(arrivals, j)
 		}
 	}

@@ -2,6 +2,7 @@ package relocate
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -167,7 +168,8 @@ func (r *relocator) planMove(m *move, reason state.Reason) {
 	}
 	j := &draft.Job{
 		Op: state.Operation{Action: state.Migrate, Instance: m.inst.Address(), From: from.Address(), To: to.Address(),
-			Kind: m.kind, Reason: reason, Size: m.inst.Have.Size, Keep: m.sourceRetention()},
+			Kind: m.kind, Reason: reason, Size: m.inst.Have.Size, Keep: r.sourceRetention(m),
+			KeepsSource: r.keepsSource(m.inst, m.kind)},
 		From: from.Ordinal, To: m.to, Occupant: r.occupant(m.inst),
 	}
 	if r.movesWithGroup(m.inst) && !m.kind.FromDead() {
@@ -180,6 +182,7 @@ func (r *relocator) planMove(m *move, reason state.Reason) {
 	if j.Op.Keep > 0 || m.inst.Have.Found != nil && !m.inst.Have.Pool.Shared && !m.kind.FromDead() {
 		r.future.Discard(j.From, j.Occupant.Pool, j.Occupant.TrashMiB)
 	}
+	j.HoldSource(r.given, r.future)
 	if r.draft.Claims[to] != nil {
 		j.After = append(j.After, r.draft.Claims[to])
 	}
@@ -187,7 +190,7 @@ func (r *relocator) planMove(m *move, reason state.Reason) {
 		Address: m.inst.Address(), Name: m.inst.Address().Short(), Action: action, From: from.Address(),
 		To:   to.Address(),
 		Kind: m.kind, Reason: reason, Interrupts: interrupts,
-		Details: append([]string{r.describeMove(m)}, r.describeAutostart(m)...),
+		Details: slices.Concat([]string{r.describeMove(m)}, r.describeAutostart(m), r.describeSource(m)),
 		Bytes:   estimate.MoveBytes(m.inst, m.kind, r.picker.Carried(m.inst)), Placement: m.placement,
 	})
 	r.draft.Track(m.inst.Address(), j)
@@ -207,8 +210,30 @@ func (r *relocator) describeAutostart(m *move) []string {
 	}
 }
 
+// keepsSource reports whether a move waits to be confirmed. Only one that a user has asked for does, and not that of
+// a group, whose members can't go back one by one.
+func (r *relocator) keepsSource(inst *fleet.Instance, kind state.Kind) bool {
+	return kind == state.Cold && inst.MoveAsk != nil && inst.Want.KeepsOld() && r.given.HasLevel(state.LevelTeams) &&
+		inst.Have.Found == nil && (inst.Have.Kept == nil || inst.Have.KeptSource() != nil) && !r.movesWithGroup(inst)
+}
+
+// describeSource tells which wait for a confirmation a move ends, and which it begins.
+func (r *relocator) describeSource(m *move) (details []string) {
+	if source := m.inst.Have.KeptSource(); source != nil {
+		details = append(details, "that confirms its migration from "+r.given.HostName(source.Host))
+	}
+	if r.keepsSource(m.inst, m.kind) {
+		details = append(details, "it can be reverted until it is confirmed, at most for "+
+			phrase.Duration(m.inst.Want.Resize.Window))
+	}
+	return details
+}
+
 // sourceRetention returns how long the files that a move leaves behind are kept.
-func (m *move) sourceRetention() time.Duration {
+func (r *relocator) sourceRetention(m *move) time.Duration {
+	if r.keepsSource(m.inst, m.kind) {
+		return 0
+	}
 	if want := m.inst.Want; m.kind == state.Cold && !m.inst.Have.Pool.Shared && want != nil && want.KeepsOld() {
 		return want.Resize.Window
 	}
@@ -225,7 +250,7 @@ func (r *relocator) describeMove(m *move) string {
 	case m.kind == state.Cold:
 		detail = "cold, already off"
 	}
-	switch keep := m.sourceRetention(); {
+	switch keep := r.sourceRetention(m); {
 	case !m.inst.Have.HasLocalData():
 		detail += ", shared disk"
 	case m.inst.Have.Found != nil:

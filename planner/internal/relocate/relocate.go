@@ -149,7 +149,8 @@ func (r *relocator) swapMisplaced() bool {
 // fleet and returns nil.
 func (r *relocator) trySwap(all []*fleet.Instance) []*move {
 	for _, inst := range all {
-		if _, stuck := r.migrationKind(inst); stuck.Code != "" || inst.Want.Host == inst.Have.Host {
+		kind, stuck := r.migrationKind(inst)
+		if stuck.Code != "" || inst.Want.Host == inst.Have.Host || r.keepsSource(inst, kind) {
 			return nil
 		}
 	}

@@ -1,6 +1,8 @@
 package remove
 
 import (
+	"slices"
+
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
@@ -59,17 +61,33 @@ func listContents(
 			addTrash(s.Host, s.Pool, s.Address)
 		}
 	}
+	listCopies(given, hosts, addImage, addTrash)
+	return byHost
+}
+
+// listCopies adds the images of shelved instances and the disks of kept sources. Images count as trash if a host that
+// stays has them too, and go there once those are verified.
+func listCopies(
+	given *input.Given, hosts *fleet.Hosts, addImage, addTrash func(spec.Address, state.Pool, spec.Address),
+) {
 	for _, s := range given.State.Shelved.All() {
-		if len(s.Images) == 0 {
-			continue
+		add, a := addImage, s.Instance.Address
+		if given.Index.Instances[a] == nil || slices.ContainsFunc(s.Sets(), func(set state.ImageSet) bool {
+			return given.Index.Hosts[set.Host] != nil && !hosts.Get(set.Host).IsOutOfReach()
+		}) {
+			add = addTrash
 		}
-		if a := s.Instance.Address; given.Index.Instances[a] != nil {
-			addImage(s.Host, s.Pool, a)
-		} else {
-			addTrash(s.Host, s.Pool, a)
+		for _, set := range s.Sets() {
+			if len(set.Images) > 0 {
+				add(set.Host, s.Pool, a)
+			}
 		}
 	}
-	return byHost
+	for _, in := range given.State.Instances.All() {
+		if source := in.KeptSource(); source != nil && len(source.Disks) > 0 {
+			addTrash(source.Host, in.Pool, in.Address)
+		}
+	}
 }
 
 // listInstances returns the contents of a host with only its instances filled in.

@@ -115,7 +115,7 @@ func refuseIfHoldsImages(given *input.Given, out *draft.Draft, h *fleet.Host, he
 			Detail: []string{
 				"Put the host's block back. Then discard snapshots (remove their blocks, " +
 					"or `novaplan snapshot -discard NAME`),",
-				`and have shelved instances come back elsewhere (state = "running").`,
+				`and apply mode = "drain", which copies the images of shelved instances to another host.`,
 			},
 		})
 	}

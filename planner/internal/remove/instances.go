@@ -147,7 +147,7 @@ func forget(given *input.Given, out *draft.Draft, inst *fleet.Instance, keep *sp
 	}
 	if inst.Have.Kept != nil {
 		details = append(details,
-			"copies of its disks from before its last resize go to the trash for "+
+			"copies of its disks from before its last "+inst.Have.Kept.Noun()+" go to the trash for "+
 				phrase.Duration(inst.Have.TrashRetention))
 	}
 	out.Add(&draft.Job{

@@ -98,6 +98,10 @@ func (pk *Picker) MoveObstacle(inst *fleet.Instance) state.Reason {
 	if o := pk.given.VerdictOn(inst.Have).Obstacles.To(state.CanMove); o != nil {
 		return state.Reason{Code: plan.CodeAdopted, Message: o.String()}
 	}
+	if inst.Have.KeptSource() != nil && !inst.Have.Pool.Shared {
+		return state.Reason{Code: plan.CodeUnconfirmed,
+			Message: fmt.Sprintf("stays on %s: confirm or revert its last migration first", inst.Host.Name())}
+	}
 	if inst.Have.Kept != nil && !inst.Have.Pool.Shared {
 		return state.Reason{Code: plan.CodeUnconfirmed,
 			Message: fmt.Sprintf("stays on %s, which has its disks from before its last resize: "+

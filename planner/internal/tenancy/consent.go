@@ -106,5 +106,5 @@ func addsDisks(given *input.Given, op *state.Operation) bool {
 	case state.Resize:
 		return given.Index.Instances[op.Instance].KeepsOld()
 	}
-	return op.Action == state.Migrate && op.Keep > 0
+	return op.Action == state.Migrate && (op.Keep > 0 || op.KeepsSource)
 }

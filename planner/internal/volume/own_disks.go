@@ -86,6 +86,8 @@ func (l *Ledger) checkMovable(inst *fleet.Instance, volume string) bool {
 		why = `it is to be suspended; apply state = "running" first`
 	case inst.Want.State == spec.Rescued:
 		why = `it is to be rescued; apply state = "running" first`
+	case inst.Have.KeptSource() != nil && volume == "":
+		why = "confirm or revert its migration first"
 	case keeps && volume == "":
 		why = "confirm or revert its resize first"
 	case o != nil && o.Prevents == state.CanMirror:

@@ -72,6 +72,7 @@ var signs = map[string]sign{
 	"delete-volume": {"-", "delete volume", rankTerminate},
 	"grow-volume":   {"~", "grow", rankChange},
 	"move-disks":    {"~", "move disks", rankChange},
+	"replicate":     {"~", "replicate", rankChange},
 	"attach":        {"~", "attach", rankChange},
 	"detach":        {"~", "detach", rankChange},
 }
@@ -83,6 +84,9 @@ func signOf(c *wire.Change) sign {
 	}
 	if isScheduledSnapshot(c) {
 		s = sign{s.text, "snapshot due", s.rank}
+	}
+	if isAboutMigration(c) {
+		s.word = c.Action + " its migration"
 	}
 	if c.Action == "revert-rebuild" {
 		s.word = "revert its " + revertedAction(c)
@@ -113,6 +117,12 @@ func OperationName(kind, action string) string {
 // isScheduledSnapshot reports whether a change is due under a backup block that has no pool or folder.
 func isScheduledSnapshot(c *wire.Change) bool {
 	return c.Action == "backup" && len(c.Details) > 0 && strings.Contains(c.Details[0], "copy of its root disk")
+}
+
+// isAboutMigration reports whether a change confirms or reverts a migration rather than a resize.
+func isAboutMigration(c *wire.Change) bool {
+	return c.Action == "revert" && c.To != "" ||
+		c.Action == "confirm" && len(c.Details) > 0 && strings.HasPrefix(c.Details[len(c.Details)-1], "its room on ")
 }
 
 // revertedAction names the action that a revert-rebuild undoes. Its first detail says so, unless the server is older.

@@ -47,6 +47,11 @@ func (v *fleetView) describeShelved(want *spec.Instance, s *state.Shelved) wire.
 	if out.Note = "since " + s.At.UTC().Format("2006-01-02 15:04"); len(s.Images) > 0 {
 		out.Note += ", images in " + s.Pool.Dir()
 	}
+	if s.Replica != nil {
+		out.Note += " of " + v.hostName(s.Host) + " and " + v.hostName(s.Replica.Host)
+	} else if s.IsLocal() {
+		out.Note += " of " + v.hostName(s.Host) + " only"
+	}
 	return out
 }
 
@@ -91,8 +96,12 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 		if !v.opts.Continuous {
 			when = "with the first apply after"
 		}
-		out.Note = fmt.Sprintf("resized from %s: confirm or revert; %ss %s %s",
-			have.Kept.Flavor.Short(), action, when, at.UTC().Format("2006-01-02 15:04"))
+		what := "resized from " + have.Kept.Flavor.Short()
+		if source := have.KeptSource(); source != nil {
+			what = "migrated from " + v.hostName(source.Host)
+		}
+		out.Note = fmt.Sprintf("%s: confirm or revert; %ss %s %s",
+			what, action, when, at.UTC().Format("2006-01-02 15:04"))
 	}
 	if o := have.DeviceObstacle(); o != nil && out.Note == "" && out.State != string(spec.Stopped) {
 		out.Note = o.String()

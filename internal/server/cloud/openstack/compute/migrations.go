@@ -36,10 +36,12 @@ func movesOf(v *cloud.View) (all []move) {
 	next := map[spec.Address]state.Action{}
 	for _, op := range ops {
 		s := v.ServerAt(op.Instance)
-		if op.Action != state.Revert && s != nil && s.Have != nil && !op.Approved.Before(s.Have.CreatedAt) {
+		if op.Intent() != state.Revert && s != nil && s.Have != nil && !op.Approved.Before(s.Have.CreatedAt) {
 			all = append(all, move{op, s, v.DeriveID("migration " + op.ID), next[op.Instance]})
 		}
-		next[op.Instance] = op.Action
+		if op.Intent() != state.Revert || op.Phase == state.Done || op.Moved() {
+			next[op.Instance] = op.Intent()
+		}
 	}
 	return all
 }

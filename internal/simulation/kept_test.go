@@ -1,0 +1,67 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// revertedMigration counts like a kind of operation.
+const revertedMigration = "revert of a migration"
+
+// migrateRevertibly moves a guest cold so that it waits to be confirmed. A few chores later it is reverted.
+func (s *simulation) migrateRevertibly() {
+	b := pick(s, s.workload.blocks[:3])
+	b.resize = &spec.Resize{Confirm: spec.ConfirmManual, Window: 10 * time.Minute, OnExpiry: spec.ConfirmResize}
+	s.schedule(8*time.Minute, func() { b.resize = nil })
+	s.apply(20*time.Second, planner.Options{AllowPartial: true})
+	s.askOfAny(planner.Ask{Action: planner.AskMigrate, Cold: true}, func(in *state.Instance) bool {
+		return in.Address.Block() == b.address(b.name)
+	})
+	s.round = slices.Insert(s.round, min(len(s.round), 2+s.random.IntN(8)), s.revertMigration)
+}
+
+func (s *simulation) revertMigration() {
+	s.askOfAny(planner.Ask{Action: planner.AskRevert}, func(in *state.Instance) bool { return in.KeptSource() != nil })
+}
+
+// shelveLocally shelves a guest as a plan does if no shared pool has room, which one always has here. Later plans
+// replicate its images.
+func (s *simulation) shelveLocally() string {
+	m, st, b := s.leader(), s.newestRecord(), s.workload.blocks[2*s.random.IntN(2)]
+	in := pickFrom(s, st.Instances.All(), func(in *state.Instance) bool {
+		return in.Address.Block() == b.address(b.name) && s.isIdle(in) && !in.Pool.Shared && !in.Rescued()
+	})
+	if m == nil || !m.up() || in == nil || b.power != spec.Running {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	defer cancel()
+	s.requests++
+	_, err := m.node.Propose(ctx, state.Command{Approve: &state.Approve{
+		Stack: in.Stack, Tenant: b.tenant != "", Base: st.Head(b.tenant), Request: fmt.Sprint("once-", s.requests),
+		Operations: []state.Operation{
+			{ID: state.OperationID(st, 1), Action: state.Shelve, Instance: in.Address, Pool: in.Pool},
+		},
+	}})
+	b.power = spec.Shelved
+	s.schedule(s.randomDuration(3*time.Minute, 6*time.Minute), func() { b.power = spec.Running })
+	return fmt.Sprintf("%s shelved, %s in its own pool (%v)", b.name, in.Address, err)
+}
+
+// promiseOfKeptSource is promise for the revert of a migration: what a local disk held when its guest left the source.
+func (s *simulation) promiseOfKeptSource(p *permit, id diskID) func(sim.Data) bool {
+	left := s.content.permits[p.source]
+	if left == nil || id.owner != p.guest || p.op.Pool.Shared {
+		return nil
+	}
+	return func(data sim.Data) bool {
+		return s.content.disks[id].had(data, left.op.Started, left.op.Ended) || s.wasWrittenInUndoneRevert(p, id, data)
+	}
+}

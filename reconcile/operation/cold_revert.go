@@ -1,0 +1,43 @@
+package operation
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+// The revert of a cold migration is a cold migration back, or an evacuation if the guest's host is fenced. The kept
+// disks stand in for the copies. They belong to no attempt, so no undo deletes them. Volumes travel as always.
+
+// isReverted reports whether the operation replaces a disk with the one that the destination has kept.
+func (r *Runner) isReverted(d state.Disk) bool { return r.op.Reverts && r.inst.IsKeptByMigration(d) }
+
+// withKeptDisks returns a copy of the instance's disks, in which a revert has the kept ones.
+func (r *Runner) withKeptDisks() []state.Disk {
+	disks := slices.Clone(r.inst.Disks)
+	for _, kept := range r.keptDisks() {
+		if i := slices.IndexFunc(disks, func(d state.Disk) bool { return d.Role == kept.Role }); i >= 0 {
+			disks[i] = kept
+		}
+	}
+	return disks
+}
+
+func (r *Runner) keptDisks() []state.Disk {
+	if source := r.inst.KeptSource(); source != nil && r.op.Reverts {
+		return source.Disks
+	}
+	return nil
+}
+
+// checkKeptDisks fails if a revert has nothing to return to. The guest has not been touched by then.
+func (r *Runner) checkKeptDisks(ctx context.Context) error {
+	exist, err := r.disksExist(ctx, r.op.To, r.keptDisks())
+	if err == nil && !exist {
+		err = fmt.Errorf("%w: the disks that %s had on %s are gone, so its migration can only be confirmed",
+			ErrInvalid, r.inst.Address, r.hostName(r.op.To))
+	}
+	return err
+}

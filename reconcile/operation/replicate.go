@@ -1,0 +1,90 @@
+package operation
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+// replicateSteps copy the images of a shelved instance to a second host, as an unshelve there would. The copies get no
+// label, because that of the images names them.
+func replicateSteps() []Step {
+	return []Step{
+		{Name: "copy", Does: "Copy the images to the destination, unless it has them.",
+			Do: withShelved(copyReplica), Undo: deleteImageCopies},
+		{Name: "verify", Does: "Read the destination's images back, and compare their checksums.",
+			Do: withShelved(verifyReplica)},
+		{Name: "label", Does: "Name the copies in the label of the images.", Do: withShelved(labelReplica)},
+	}
+}
+
+// replicatedInstance returns the working copy of a Replicate. Its host is the one that gets files.
+func replicatedInstance(st state.State, op state.Operation) (*state.Instance, error) {
+	s, ok := st.Shelved.Get(string(op.Instance))
+	if !ok {
+		return nil, fmt.Errorf("%w: %s isn't shelved", ErrInvalid, op.Instance)
+	}
+	in := s.Instance
+	in.Host = op.To
+	return &in, nil
+}
+
+// withShelved passes a step the record's entry of the shelved instance.
+func withShelved(do func(context.Context, *Runner, *state.Shelved) error) func(context.Context, *Runner) error {
+	return func(ctx context.Context, r *Runner) error {
+		s, ok := r.env.Record.State().Shelved.Get(string(r.op.Instance))
+		if !ok || s.Instance.UUID != r.inst.UUID {
+			return fmt.Errorf("%w: %s isn't shelved", ErrInvalid, r.op.Instance)
+		}
+		return do(ctx, r, s)
+	}
+}
+
+func copyReplica(ctx context.Context, r *Runner, s *state.Shelved) (err error) {
+	if r.op.To != r.op.From {
+		_, err = r.copyImagesToDisks(ctx, s)
+	}
+	return err
+}
+
+func verifyReplica(ctx context.Context, r *Runner, s *state.Shelved) error {
+	files := s.Sets()[0].Disks()
+	if r.op.To != r.op.From {
+		files = r.imageCopies(s, r.lastAttempt())
+	}
+	r.images = nil
+	for i, d := range files {
+		read, err := r.verifyCopy(ctx, r.pool(), d)
+		if err != nil {
+			return err
+		}
+		if want := s.Images[i].Digest; want != "" && read.Digest != want {
+			return fmt.Errorf("%w: %s on %s has the checksum %s, not %s",
+				ErrImage, d.Path, r.hostName(r.op.To), read.Digest, want)
+		}
+		r.images = append(r.images, read)
+	}
+	return nil
+}
+
+// labelReplica leaves the label to housekeeping if the source is gone. The copies are then all that is left.
+func labelReplica(ctx context.Context, r *Runner, s *state.Shelved) error {
+	h, err := r.imageHost(ctx, s)
+	if err == nil {
+		err = ShelvedLabel(r.env.Record.State(), s.Replicated(&r.op, r.images)).Write(ctx, h, r.pool())
+	}
+	if err != nil && isUnanswered(err) {
+		r.log.Warn("the label of its images doesn't name their replica yet", "error", err)
+		return ctx.Err()
+	}
+	return err
+}
+
+// replicaFiles returns the files that an attempt of a Replicate may have made.
+func (r *Runner) replicaFiles(token string) []state.Disk {
+	if s, ok := r.env.Record.State().Shelved.Get(string(r.op.Instance)); ok {
+		return r.imageCopies(s, token)
+	}
+	return nil
+}
