@@ -91,7 +91,7 @@ func TestLifeOfAServerOnAVolume(t *testing.T) {
 		awaitField(t, u, size, "GET"+volumesAPI+volume, "volume", "size")
 	}
 	removeServer(t, u, twin)
-	awaitField(t, u, "[]", "GET"+volumesAPI, "volumes")
+	awaitField(t, u, "[]", "GET"+volumesAPI+"detail", "volumes")
 	awaitField(t, u, "0", "GET /volume/v3/limits", "limits", "absolute", "totalSnapshotsUsed")
 	act(202, `{"restore": null}`, "ACTIVE")
 	awaitVolume(t, u, root, "in-use")
@@ -117,7 +117,7 @@ func TestContentStaysInItsProject(t *testing.T) {
 	}
 	other.Do(t, 404, "POST"+volumeSnapshotsAPI, take)
 	other.Do(t, 404, "DELETE"+volumeSnapshotsAPI+snapshot, "")
-	awaitField(t, other, "[]", "GET"+volumeSnapshotsAPI+"?all_tenants=1", "snapshots")
+	awaitField(t, other, "[]", "GET"+volumeSnapshotsAPI+"detail?all_tenants=1", "snapshots")
 	u.Do(t, 404, "GET /image/v2/images/"+snapshot, "")
 	u.Do(t, 400, "POST"+volumesAPI, `{"volume": {"size": 1, "snapshot_id": "`+snapshot+`"}}`)
 	removeServer(t, u, bootServer(t, u, bootsFrom("snapshot", snapshot)))

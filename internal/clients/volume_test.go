@@ -31,7 +31,7 @@ func TestLifeOfAVolume(t *testing.T) {
 	attach, attachments := `{"volumeAttachment": {"volumeId": "`+id+`"}}`, "/os-volume_attachments/"
 	other.Do(t, 404, "DELETE"+volumesAPI+id, "")
 	other.Do(t, 400, "POST"+serversAPI, bodyOfServer(t, other, `, "block_device_mapping": [{"volume_id": "`+id+`"}]`))
-	awaitField(t, other, "[]", "GET"+volumesAPI+"?all_tenants=1", "volumes")
+	awaitField(t, other, "[]", "GET"+volumesAPI+"detail?all_tenants=1", "volumes")
 
 	made := orFatal(volumeattach.Create(ctx, compute, first, volumeattach.CreateOpts{VolumeID: id}).Extract())(t)
 	u.Do(t, 400, "POST"+serversAPI+second+attachments, attach)
@@ -58,7 +58,7 @@ func TestLifeOfAVolume(t *testing.T) {
 	awaitVolume(t, u, u.Do(t, 200, "GET"+serversAPI+third+attachments, "").Text("volumeAttachments", 0, "id"), "in-use")
 	removeServer(t, u, second)
 	removeServer(t, u, third)
-	awaitField(t, u, "[]", "GET"+volumesAPI, "volumes")
+	awaitField(t, u, "[]", "GET"+volumesAPI+"detail", "volumes")
 }
 
 func TestVolumesThatCantBeMade(t *testing.T) {
@@ -72,7 +72,7 @@ func TestVolumesThatCantBeMade(t *testing.T) {
 	} {
 		u.Do(t, status, "POST"+volumesAPI, `{"volume": {`+fields+`}}`)
 	}
-	u.Do(t, 406, "GET"+volumesAPI, "", "OpenStack-API-Version", "volume 3.71")
+	u.Do(t, 406, "GET"+volumesAPI+"detail", "", "OpenStack-API-Version", "volume 3.71")
 	quota := " /volume/v3/os-quota-sets/" + u.Do(t, 200, "GET /identity/v3/projects", "").Text("projects", 0, "id")
 	cloudtest.Shared(t).NewAdmin(t, "no-disks-admin").Do(t, 200, "PUT"+quota, `{"quota_set": {"gigabytes": -1}}`)
 	awaitField(t, u, "-1", "GET"+quota, "quota_set", "gigabytes")

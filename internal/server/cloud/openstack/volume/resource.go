@@ -100,6 +100,7 @@ func (k resource[T]) list(show func(*rest.Request, T) rest.Object) rest.Handler 
 		if err != nil {
 			return err
 		}
+		r.ZeroIsLimit = true
 		return rest.List(r, k.name+"s", all, k.fields["id"], func(one T) rest.Object { return show(r, one) })
 	}
 }
