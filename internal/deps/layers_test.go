@@ -103,7 +103,7 @@ func checkImport(dir, imported string) error {
 		under(dir, "reconcile") && under(target, "internal/server"):
 		return fmt.Errorf("the server and the controller meet only through interfaces, not by importing %s", target)
 	case under(dir, "reconcile/hypervisor") && !under(target, "reconcile/hypervisor") && !under(target, "internal") &&
-		target != "spec": // It has the types of pools, which the planner needs too.
+		target != "spec" && target != "spec/hardware": // They have types that the planner needs too.
 		return fmt.Errorf("a driver knows only the hypervisor interface, not %s", target)
 	}
 	return nil

@@ -228,7 +228,7 @@ func TestExtraSpecsWithoutAnEffect(t *testing.T) {
 		{`"trait:CUSTOM_A" = "yes"`, "error required or forbidden"},
 		{`"trait:STORAGE_DISK_SSD" = "forbidden"`, "error don't report"},
 		{`"trait1:CUSTOM_A" = "required"`, "error anywhere"},
-		{`"hw:tpm_version" = 2.0`, `error "1.2" or "2.0"`},
+		{`"hw:tpm_version" = "2"`, `error "1.2" or "2.0"`},
 		{`"hw:tpm_version" = "1.2", "hw:tpm_model" = "tpm-crb"`, "error only in version 2.0"},
 		{`"os:secure_boot" = "yes"`, "error optional or required"},
 		{`"resources:VGPU" = "1"`, "error anywhere"},
