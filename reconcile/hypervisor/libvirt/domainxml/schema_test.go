@@ -22,6 +22,8 @@ func TestPatchesKnowTheSchema(t *testing.T) {
 				names = append(names, name)
 			}
 		}
+		// Patches can't reach these: a TPM's state is looked for as it is recorded, and limits change while guests run.
+		names = slices.DeleteFunc(names, func(name string) bool { return name == "tpm" || name == "cputune" })
 		if known := xmlpatch.Written(path); !slices.Equal(known, names) {
 			t.Errorf("%s has %v, and xmlpatch.Written says %v", path, names, known)
 		}
