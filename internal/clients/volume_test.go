@@ -28,7 +28,7 @@ func TestLifeOfAVolume(t *testing.T) {
 		volumes.CreateOpts{Size: 1, Name: "data", Metadata: map[string]string{"use": "db"}}, nil).Extract())(t).ID
 	awaitVolume(t, u, id, "available")
 	first, second := bootServer(t, u, ""), bootServer(t, u, "")
-	attach, attachments := `{"volumeAttachment": {"volumeId": "`+id+`"}}`, "/os-volume_attachments/"
+	attach, attachments := `{"volumeAttachment": {"volumeId": "`+id+`"}}`, "/os-volume_attachments"
 	other.Do(t, 404, "DELETE"+volumesAPI+id, "")
 	other.Do(t, 400, "POST"+serversAPI, bodyOfServer(t, other, `, "block_device_mapping": [{"volume_id": "`+id+`"}]`))
 	awaitField(t, other, "[]", "GET"+volumesAPI+"detail?all_tenants=1", "volumes")
@@ -36,7 +36,7 @@ func TestLifeOfAVolume(t *testing.T) {
 	made := orFatal(volumeattach.Create(ctx, compute, first, volumeattach.CreateOpts{VolumeID: id}).Extract())(t)
 	u.Do(t, 400, "POST"+serversAPI+second+attachments, attach)
 	u.Do(t, 400, "DELETE"+volumesAPI+id, "")
-	u.Do(t, 404, "DELETE"+serversAPI+second+attachments+id, "")
+	u.Do(t, 404, "DELETE"+serversAPI+second+attachments+"/"+id, "")
 	awaitVolume(t, u, id, "in-use")
 	u.Do(t, 400, "POST"+volumesAPI+id+"/action", `{"os-extend": {"new_size": 1}}`)
 	u.Do(t, 202, "POST"+volumesAPI+id+"/action", `{"os-extend": {"new_size": 3}}`)
