@@ -37,7 +37,8 @@ const (
 func withHardware(t failer, s *spec.Spec) (*testFleet, *spec.Spec) {
 	s = flavored(s, hardwareFlavor("pin1", 1, 1024, pins), hardwareFlavor("pin2", 2, 1024, pins),
 		hardwareFlavor("pin3", 3, 1024, pins), hardwareFlavor("pin6", 6, 1024, pins+"hw:numa_nodes=2"),
-		hardwareFlavor("huge", 1, 2048, pages), hardwareFlavor("gpu", 1, 1024, gpu), hardwareFlavor("wide", 3, 1024, ""),
+		hardwareFlavor("huge", 1, 2048, pages), hardwareFlavor("gpu", 1, 1024, gpu),
+		hardwareFlavor("wide", 3, 1024, ""),
 		hardwareFlavor("fat", 1, 12288, ""), hardwareFlavor("odd", 1, 1024, "pci_passthrough:alias=none:1"))
 	s.Scheduler.PCIAliases = []hardware.Alias{{Name: "gpu", Vendor: "10de", Product: "0001"}}
 	topology := &hardware.Topology{Devices: []hardware.Device{
@@ -196,7 +197,8 @@ func TestHardwarePlans(t *testing.T) {
 				c.change(s)
 			}
 			operations, messages := outline(w.approve(s, Options{}))
-			if operations != c.operations || !strings.Contains(messages, c.message) || c.message == "" && messages != "" {
+			if operations != c.operations || !strings.Contains(messages, c.message) ||
+				c.message == "" && messages != "" {
 				t.Fatalf("got %q and %q, want %q and %q", operations, messages, c.operations, c.message)
 			}
 			if p := w.replan(); len(p.Operations)+len(p.Cancel) > 0 {
@@ -221,7 +223,8 @@ func TestRetryGetsOtherHardware(t *testing.T) {
 	retarget := func(a *hardware.Assignment) state.Command {
 		return state.Command{Retarget: &state.Retarget{Operation: id, Epoch: 1, To: retry.Host, Assignment: a}}
 	}
-	for a, code := range map[*hardware.Assignment]state.RefusalCode{nil: state.WrongPhase, op.Assignment: state.NoCapacity} {
+	refusals := map[*hardware.Assignment]state.RefusalCode{nil: state.WrongPhase, op.Assignment: state.NoCapacity}
+	for a, code := range refusals {
 		if refused := w.apply(retarget(a)); refused == nil || refused.Code != code {
 			t.Fatalf("with %v: %v, want %s", a, refused, code)
 		}
@@ -282,6 +285,41 @@ func TestHardwareInMaintenance(t *testing.T) {
 	w.run()
 	if w.checkHardware(); len(w.st.Residents("host.h2")) > 0 {
 		t.Error("h2 isn't evacuated")
+	}
+}
+
+func TestHardwareOfTenants(t *testing.T) {
+	w, s := withHardware(t, fleetSpec(2))
+	w.converge(s)
+	shop := tenantSpec("shop", inst("render", "gpu"))
+	w.converge(shop)
+	p := w.converge(edit(s, func(s *spec.Spec) { s.Hosts[0].Mode = spec.ModeDrain }))
+	if operations, _ := outline(p); operations != "cold" || len(p.Operations[0].Assignment.Devices) != 1 {
+		t.Fatalf("the drain: %+v", p.Operations)
+	}
+	own := hardwareFlavor("own", 1, 1024, "")
+	own.Address = own.Address.In("shop")
+	shop = flavored(shop, own)
+	shop.Instances[0].Flavor = own.Address
+	w.converge(shop)
+	shop.Flavors[0].ExtraSpecs = map[string]string{"hw:cpu_policy": "dedicated"}
+	if operations, _ := outline(w.plan(shop, Options{})); operations != "resize" {
+		t.Errorf("an edited flavor gives a folder's guest %q", operations)
+	}
+	in := &shop.Instances[0]
+	w.st.Objects = w.st.Objects.With(string(in.Address),
+		&state.Object{Address: in.Address, Block: state.Block{Instance: in}})
+	if operations, _ := outline(w.plan(shop, Options{})); operations != "" {
+		t.Errorf("an edited flavor gives a client's server %q", operations)
+	}
+}
+
+func BenchmarkHardware(b *testing.B) {
+	w, s := withHardware(b, fleetSpec(200, guests(strings.Repeat("pin1 pin2 small huge gpu ", 200))...))
+	for b.Loop() {
+		if p := w.plan(s, Options{}); p.Summary.Create != 1000 {
+			b.Fatalf("%+v", p.Summary)
+		}
 	}
 }
 

@@ -12,7 +12,8 @@ func core() Filter {
 	})
 	enough := x.Passes
 	x.Passes = func(f *Fleet, r *Request, i int) bool {
-		return enough(f, r, i) || !f.Hosts[i].Limits.LimitsVCPUs() || r.Size.PinnedVCPUs > 0 && r.Size.SharedVCPUs() == 0
+		return enough(f, r, i) || !f.Hosts[i].Limits.LimitsVCPUs() ||
+			r.Size.PinnedVCPUs > 0 && r.Size.SharedVCPUs() == 0
 	}
 	return x
 }

@@ -264,7 +264,7 @@ func TestAvailableFilters(t *testing.T) {
 		s.Uses("num_instances") || s.Uses("io_ops") {
 		t.Errorf("nova preset weighs with %+v", s.weighers)
 	}
-	if own := names(spec.Scheduler{Filters: []string{"num_instances"}}); own[0] != "num_instances" || len(own) != 16 {
+	if own := names(spec.Scheduler{Filters: []string{"num_instances"}}); own[0] != "num_instances" || len(own) != 18 {
 		t.Errorf("a list of one filter gives %v", own)
 	}
 }

@@ -76,8 +76,10 @@ func TestReasons(t *testing.T) {
 }
 
 func TestBuiltInNamesAreReserved(t *testing.T) {
+	// Specs of earlier releases may have rules of these names.
+	late := []string{"pci", "pci_passthrough", "numa_topology"}
 	for _, name := range slices.Concat(FilterNames(), WeigherNames()) {
-		if !spec.IsBuiltInRule(name) {
+		if !spec.IsBuiltInRule(name) && !slices.Contains(late, name) {
 			t.Errorf("a spec could define %s again: add it to spec.IsBuiltInRule", name)
 		}
 	}

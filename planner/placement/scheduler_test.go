@@ -37,7 +37,7 @@ func TestWeighersRaw(t *testing.T) {
 			t.Errorf("%s: %v, want %v", w.Name, got, want[w.Name])
 		}
 		group := w.Name == "soft_affinity" || w.Name == "soft_anti_affinity"
-		if w.Applies(&Request{}) == group || group && w.Applies(r) != (w.Name == "soft_affinity") {
+		if w.Applies(&Request{SparesDevices: true}) == group || group && w.Applies(r) != (w.Name == "soft_affinity") {
 			t.Errorf("%s applies to the wrong requests", w.Name)
 		}
 	}

@@ -50,8 +50,8 @@ func (s *search) findResources() {
 			resource{name: "vCPUs", free: func(i int) int64 { return hosts[i].freeVCPUs() }})
 		for k, name := range countNames {
 			if r.Demand != nil {
-				take(c, r.Demand.least[k],
-					resource{name: name, isSize: k == hugeMiB, free: func(i int) int64 { return hosts[i].stock.free(k) }})
+				take(c, r.Demand.least[k], resource{name: name, isSize: k == hugeMiB,
+					free: func(i int) int64 { return hosts[i].stock.free(k) }})
 			}
 		}
 		if s.index.scheduler.Uses("num_instances") {

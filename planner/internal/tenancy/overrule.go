@@ -2,6 +2,7 @@ package tenancy
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -9,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hardware"
 )
 
 // How far a drain goes against a tenant's block.
@@ -84,7 +86,8 @@ func relax(given *input.Given, degrees map[spec.Address]int, reasons map[spec.Ad
 		if isFree(in.Address) {
 			in.Zone, in.Group, in.SameHost, in.DifferentHost = "", "", nil, nil
 			if f := index.Flavors[in.Flavor]; f != nil && f.Address.Tenant() == in.Address.Tenant() {
-				f.ExtraSpecs = nil
+				f.ExtraSpecs = maps.Clone(f.ExtraSpecs)
+				maps.DeleteFunc(f.ExtraSpecs, func(key, _ string) bool { return !hardware.IsExtraSpec(key) })
 			}
 		}
 	}
