@@ -17,21 +17,22 @@ import (
 // ledger holds the simulation's own observations and the acknowledgements it received. It never relies on the
 // controllers' view of the hosts.
 type ledger struct {
-	violations int                        // number of the world's violations already checked
-	acked      map[uint64]string          // digests of revisions whose apply was acknowledged
-	requests   map[string]uint64          // acknowledged requests, by the revision they made
-	digests    map[uint64]digest          // digests of the record, by log index
-	created    map[string]bool            // instances that were once complete, by UUID
-	trashed    map[string]trashedFile     // the last entry with a root disk of an instance, by its UUID
-	kept       map[string]trashedFile     // files in the trash at the last check, by host and path
-	purged     map[string]bool            // IDs of trash entries whose purge was requested
-	trashedBy  map[string]string          // the operation that made a trash entry, by the ID of the entry
-	deletions  int                        // number of the world's deletions already checked
-	guests     map[string]guest           // guests running at the last check, by UUID
-	busy       map[string]time.Time       // time of each instance's last operation, by address
-	foreign    map[string]sim.DomainTruth // unmanaged guests, by host
-	crashes    map[string]time.Time       // time of each host's last crash
-	colocated  map[guestPair]bool         // guests that came to share a host while not in one group
+	violations   int                        // number of the world's violations already checked
+	acked        map[uint64]string          // digests of revisions whose apply was acknowledged
+	requests     map[string]uint64          // acknowledged requests, by the revision they made
+	digests      map[uint64]digest          // digests of the record, by log index
+	created      map[string]bool            // instances that were once complete, by UUID
+	trashed      map[string]trashedFile     // the last entry with a root disk of an instance, by its UUID
+	kept         map[string]trashedFile     // files in the trash at the last check, by host and path
+	purged       map[string]bool            // IDs of trash entries whose purge was requested
+	trashedBy    map[string]string          // the operation that made a trash entry, by the ID of the entry
+	deletions    int                        // number of the world's deletions already checked
+	guests       map[string]guest           // guests running at the last check, by UUID
+	busy         map[string]time.Time       // time of each instance's last operation, by address
+	foreign      map[string]sim.DomainTruth // unmanaged guests, by host
+	crashes      map[string]time.Time       // time of each host's last crash
+	lateArrivals map[string]bool            // "host UUID" of domains that were active where no plan had them
+	colocated    map[guestPair]bool         // guests that came to share a host while not in one group
 }
 
 type digest struct{ member, sum string }
@@ -46,7 +47,7 @@ type guest struct {
 func newLedger() ledger {
 	return ledger{
 		acked: map[uint64]string{}, requests: map[string]uint64{}, digests: map[uint64]digest{},
-		created: map[string]bool{}, trashedBy: map[string]string{},
+		created: map[string]bool{}, trashedBy: map[string]string{}, lateArrivals: map[string]bool{},
 		trashed: map[string]trashedFile{}, kept: map[string]trashedFile{}, purged: map[string]bool{},
 		guests: map[string]guest{}, busy: map[string]time.Time{},
 		foreign: map[string]sim.DomainTruth{}, crashes: map[string]time.Time{},
@@ -76,6 +77,7 @@ func (s *simulation) check() {
 		s.checkKnown(truth, before, st)
 		s.checkDisks(truth, before, st)
 		s.checkCapacity(truth, st)
+		s.checkHardware(truth, st)
 		s.checkSpread(truth, st)
 		s.checkQuiet(truth, st)
 	}
@@ -276,8 +278,8 @@ func (s *simulation) checkCapacity(truth sim.Truth, st state.State) {
 		if !d.Power.Active() || !s.isPlanned(st, d) || s.isSqueezedIn(d) {
 			continue
 		}
-		cpus[d.Host] += d.VCPUs
-		ram[d.Host] += d.MemoryMiB
+		cpus[d.Host] += d.VCPUs - d.Pinning.Assignment.Asked().PinnedVCPUs()
+		ram[d.Host] += d.MemoryMiB - d.Pinning.Assignment.HugeMiB()
 	}
 	for host := range cpus {
 		if cpus[host] > hostCPUs || ram[host] > hostRAM {
@@ -389,6 +391,7 @@ func (s *simulation) checkConverged() {
 		}
 	}
 	s.checkGuests(st, plan)
+	s.checkAssignments(st)
 	s.checkHostsUp()
 	for _, d := range s.world.Truth().Domains {
 		if d.Quiesced {

@@ -89,7 +89,7 @@ func (s *simulation) canComeBack(address spec.Address) bool {
 	want := st.Desired.Index.Instances[address]
 	if in == nil || want == nil || in.Stopped || want.Group == "group.pair" ||
 		!in.TPM().IsZero() && !in.HasLocalData() ||
-		slices.ContainsFunc(in.AttachedVolumes(), in.Travels) {
+		slices.ContainsFunc(in.AttachedVolumes(), in.Travels) || in.Assignment != nil {
 		return false
 	}
 	if in.HasLocalData() && want.OnHostLoss != spec.LossRebuild &&

@@ -122,6 +122,9 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 func simulate(t *testing.T, seed uint64, d time.Duration) (s *simulation) {
 	synctest.Test(t, func(t *testing.T) {
 		s = newSimulation(t, seed)
+		if seed%5 == 3 {
+			s.workload.addHardware()
+		}
 		s.begin()
 		for s.elapsed() < d && !s.failed() {
 			s.step()

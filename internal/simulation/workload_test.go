@@ -55,6 +55,7 @@ type workload struct {
 	fenced    string        // the name of a host
 	fencing   *spec.Fencing // nil if the hosts have no fence blocks either
 	storage   *storage      // may be nil
+	hardware  bool          // see addHardware
 }
 
 func newWorkload() *workload {
@@ -144,6 +145,9 @@ func (w *workload) spec() *spec.Spec {
 			s.Instances = append(s.Instances, b.withTPM(b.instance(i)))
 		}
 	}
+	if w.hardware {
+		offerHardware(s)
+	}
 	if w.storage != nil {
 		w.storage.addTo(s, w.layout, w.lost)
 	}
@@ -177,6 +181,8 @@ func (b *block) instance(i int) spec.Instance {
 // otherFlavor has the flavor to which an instance is resized.
 var otherFlavor = map[spec.Address]spec.Address{
 	"flavor.small": "flavor.tall", "flavor.tall": "flavor.small", "flavor.medium": "flavor.medium",
+	"flavor.pinned": "flavor.wide", "flavor.wide": "flavor.pinned",
+	"flavor.gpu": "flavor.near", "flavor.near": "flavor.gpu",
 }
 
 func (b *block) toggleFlavor() string {
@@ -212,6 +218,9 @@ func (s *simulation) editWorkload() string {
 		b.name, b.flavor = fmt.Sprintf("%s-%d", b.kind, w.edits), "flavor.medium"
 		if s.random.IntN(2) == 0 {
 			b.flavor = "flavor.small"
+		}
+		if b.kind == "pinned" || b.kind == "gpu" {
+			b.flavor = spec.NewAddress("flavor", b.kind)
 		}
 		return fmt.Sprintf("%s (%s) in place of %s", b.name, b.flavor, old)
 	case 11:

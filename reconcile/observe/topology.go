@@ -18,21 +18,14 @@ func NeedsTopology(st state.State, proposed *spec.Spec) bool {
 }
 
 func usesHardware(s *spec.Spec) bool {
-	asks := func(extraSpecs, properties map[string]string) bool {
-		if len(extraSpecs)+len(properties) == 0 {
-			return false
-		}
-		needs, err := hardware.Parse(1, 1024, extraSpecs, properties, nil)
-		return needs != nil || err != nil // The real size and aliases may fit.
-	}
 	for i := range s.Instances {
-		if asks(nil, s.Instances[i].Properties) {
+		if hardware.Asks(nil, s.Instances[i].Properties) {
 			return true
 		}
 	}
 	return slices.ContainsFunc(s.Hosts, func(h spec.Host) bool { return !h.Hardware.IsZero() }) ||
-		slices.ContainsFunc(s.Flavors, func(f spec.Flavor) bool { return asks(f.ExtraSpecs, nil) }) ||
-		slices.ContainsFunc(s.Images, func(image spec.Image) bool { return asks(nil, image.Properties) })
+		slices.ContainsFunc(s.Flavors, func(f spec.Flavor) bool { return hardware.Asks(f.ExtraSpecs, nil) }) ||
+		slices.ContainsFunc(s.Images, func(image spec.Image) bool { return hardware.Asks(nil, image.Properties) })
 }
 
 // readTopology fills in the host's cells and listed devices, and marks what domains hold without an assignment. A

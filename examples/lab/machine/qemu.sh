@@ -6,7 +6,7 @@ BOOT_SECONDS=1200
 # machine_launch HOST DRIVE starts its QEMU. That is the one of the hosts' own release, in whose emulated
 # processor KVM is known to work.
 machine_launch() {
-  local dir=$LAB_DIR/$1 n=${1#kvm} tree libraries processor=(-accel kvm -cpu host -smp 2)
+  local dir=$LAB_DIR/$1 n=${1#kvm} tree libraries cell board=() processor=(-accel kvm -cpu host -smp 2)
   local options="root=/dev/vda rw console=ttyS0 quiet net.ifnames=0 systemd.hostname=$1"
   options+=" systemd.machine_id=0000000000004000800000000000001$n"
   tree=$(release_dir "$HOST_TREE")
@@ -16,6 +16,13 @@ machine_launch() {
     options+=' mitigations=off norandmaps nowatchdog init_on_alloc=0 cryptomgr.notests tsc=reliable no_timer_check'
     options+=' kvm.halt_poll_ns=0 systemd.default_timeout_start_sec=20min systemd.default_device_timeout_sec=20min'
   fi
+  if [ -e "$LAB_DIR/numa" ]; then # The spare device, 1234:11e8, has another address on each host.
+    board=(-smp '2,sockets=2' -machine kernel-irqchip=split -device 'intel-iommu,intremap=on' -device "edu,addr=1$n.0")
+    for cell in 0 1; do
+      board+=(-object "memory-backend-ram,id=ram$cell,size=1G" -numa "node,cpus=$cell,memdev=ram$cell")
+    done
+    options+=' intel_iommu=on iommu=pt'
+  fi
   mkdir -p "$dir"
   in_network ip link show "$1" >/dev/null 2>&1 || in_network ip tuntap add "$1" mode tap
   in_network ip link set "$1" master lan up
@@ -23,7 +30,7 @@ machine_launch() {
     "$tree/usr/bin/qemu-system-x86_64" -L "$tree/usr/share/qemu" -L "$tree/usr/share/seabios" \
     -nodefaults -display none -daemonize -pidfile "$dir/pid" -serial "file:$dir/serial.log" \
     -machine q35,sata=off,smbus=off "${processor[@]}" -m 2G -uuid "00000000-0000-4000-8000-00000000001$n" \
-    -kernel "$tree"/boot/vmlinuz-* -initrd "$tree"/boot/initrd.img-* -append "$options" \
+    -kernel "$tree"/boot/vmlinuz-* -initrd "$tree"/boot/initrd.img-* -append "$options" "${board[@]}" \
     -drive "$2,if=none,id=root" -device virtio-blk-pci,drive=root \
     -drive "file=$LAB_DIR/lun,format=raw,file.locking=off,if=none,id=lun" -device virtio-blk-pci,drive=lun,share-rw=on \
     -netdev "tap,id=lan,ifname=$1,script=no,downscript=no" \

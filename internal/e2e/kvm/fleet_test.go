@@ -36,7 +36,7 @@ type fleet struct {
 }
 
 // up boots machines that end with the test, or those that NOVAPLAN_TEST_KEEP names, which stay.
-func (f *fleet) up(t *testing.T, deb, suffix string) {
+func (f *fleet) up(t *testing.T, deb, suffix string, options []string) {
 	repo, err := filepath.Abs("../../..")
 	f.repo, f.deb, f.name = repo, deb, os.Getenv("NOVAPLAN_TEST_KEEP")
 	f.must(err)
@@ -47,7 +47,7 @@ func (f *fleet) up(t *testing.T, deb, suffix string) {
 		t.Cleanup(func() { f.output(exec.Command(repo+"/examples/lab/machines", "-name", f.name, "down")) })
 	}
 	f.name += suffix
-	f.dir = f.output(f.machines(args...))
+	f.dir = f.output(f.machines(append(options, args...)...))
 	f.must(os.MkdirAll(f.path(""), 0o700))
 	f.output(exec.Command("dpkg-deb", "-x", deb, f.dir+"/package"))
 	f.env = []string{

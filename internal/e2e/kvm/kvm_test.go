@@ -28,7 +28,8 @@ type check struct {
 }
 
 // runChecks runs checks until one fails, on machines whose name has the suffix. They boot only if a check is selected.
-func runChecks(t *testing.T, suffix string, checks []check) {
+// The options are those of the script machines.
+func runChecks(t *testing.T, suffix string, checks []check, options ...string) {
 	deb := os.Getenv("NOVAPLAN_TEST_KVM")
 	if deb == "" {
 		t.Skip("make test-kvm runs this")
@@ -37,7 +38,7 @@ func runChecks(t *testing.T, suffix string, checks []check) {
 	for _, check := range checks {
 		passed := t.Run(check.name, func(sub *testing.T) {
 			if f.T = sub; f.name == "" {
-				f.up(t, deb, suffix)
+				f.up(t, deb, suffix, options)
 			}
 			check.run(f)
 		})
