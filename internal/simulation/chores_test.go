@@ -55,7 +55,7 @@ func (s *simulation) chores() []func() {
 // doChore does the next chore. They come in rounds of random order, so that none is left out for long.
 func (s *simulation) doChore() {
 	if len(s.round) == 0 {
-		s.round = s.chores()
+		s.round = append(s.chores(), s.tpmChores()...)
 		s.random.Shuffle(len(s.round), func(i, j int) { s.round[i], s.round[j] = s.round[j], s.round[i] })
 	}
 	chore := s.round[0]

@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // addTPMs gives a TPM to a block with local disks and backups, and to one with shared disks.
-func (w *workload) addTPMs() { w.blocks[2].tpm, w.blocks[3].tpm = true, true }
+func (w *workload) addTPMs() { w.blocks[2].tpm, w.blocks[1].tpm = true, true }
 
 // withTPM returns an instance of the block with its TPM, if it has one. Such a guest can't be shelved.
 func (b *block) withTPM(in spec.Instance) spec.Instance {
@@ -22,6 +23,18 @@ func (b *block) withTPM(in spec.Instance) spec.Instance {
 		}
 	}
 	return in
+}
+
+// tpmChores are cold migrations of guests with TPMs, which the other chores pick too seldom.
+func (s *simulation) tpmChores() []func() {
+	if !s.workload.blocks[2].tpm {
+		return nil
+	}
+	return slices.Repeat([]func(){func() {
+		s.askOfAny(planner.Ask{Action: planner.AskMigrate, Cold: true}, func(in *state.Instance) bool {
+			return !in.TPM().IsZero()
+		})
+	}}, 6)
 }
 
 // tpmState is the state of a guest's TPM when the guest was last seen running.
