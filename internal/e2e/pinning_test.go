@@ -23,8 +23,8 @@ instance "with" {
 }
 `
 
-// TestPinning divides the CPUs of hosts under a running guest, adds a pinned one and one with a NUMA cell, and moves all
-// three to a host on which the two sets are swapped.
+// TestPinning divides the CPUs of hosts under a running guest, adds a pinned one and one with a NUMA cell, and moves
+// all three to a host on which the two sets are swapped.
 func TestPinning(t *testing.T) {
 	t.Parallel()
 	const plain, pinned, numa = "instance.plain", `instance.with["pinned"]`, `instance.with["numa"]`

@@ -58,8 +58,8 @@ type BoundPages struct {
 	MemoryMiB int64 `json:"memory_mib"`
 }
 
-// NewBinding returns the binding of a domain whose vCPUs have the given affinities, or nil if nothing binds it. A set of
-// CPUs counts as pinned if at least as many vCPUs are confined to it.
+// NewBinding returns the binding of a domain whose vCPUs have the given affinities, or nil if nothing binds it. A set
+// of CPUs counts as pinned if at least as many vCPUs are confined to it.
 func NewBinding(affinities []hardware.CPUSet, pages []BoundPages, devices []string) *Binding {
 	b, confined := Binding{Pages: pages, Devices: devices}, map[string]int{}
 	for _, cpus := range affinities {

@@ -52,8 +52,8 @@ func (h *host) listDevices(ctx context.Context) (devices []hardware.Device, _ er
 	return devices, err
 }
 
-// CheckHugePages implements hypervisor.HardwareSurveyor. libvirt doesn't list the mounts of hugetlbfs that it knows, but
-// needs one to compose QEMU's command line. A refusal counts only if the same domain passes without huge pages.
+// CheckHugePages implements hypervisor.HardwareSurveyor. libvirt doesn't list the mounts of hugetlbfs that it knows,
+// but needs one to compose QEMU's command line. A refusal counts only if the same domain passes without huge pages.
 func (h *host) CheckHugePages(ctx context.Context, sizeKiB int64) (string, error) {
 	compose := func(backing string) error {
 		_, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {

@@ -65,8 +65,8 @@ func bindingOf(def *hypervisor.Definition) *hypervisor.Binding {
 	return hypervisor.NewBinding(affinities, pages, p.Devices())
 }
 
-// checkHardware refuses to start a guest whose CPUs, cells, pages or devices are absent, or whose pages or devices are in
-// use. Like libvirt, it lets two guests pin the same CPU.
+// checkHardware refuses to start a guest whose CPUs, cells, pages or devices are absent, or whose pages or devices are
+// in use. Like libvirt, it lets two guests pin the same CPU.
 func (h *host) checkHardware(def *hypervisor.Definition) error {
 	wanted := bindingOf(def)
 	if wanted == nil {
