@@ -216,6 +216,16 @@ var poolStories = map[string]func(*poolLab){
 			}
 		}
 	},
+	"kept source": func(l *poolLab) {
+		l.requireResizeConfirmation()
+		l.settle("an edit")
+		root := l.data[0]
+		l.settle("a cold migration", planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true})
+		if !l.spec.Pools[0].Shared {
+			l.data[0] = root
+		}
+		l.settle("its revert", askVM(planner.AskRevert))
+	},
 	"exchanges": func(l *poolLab) {
 		root := l.data[0]
 		l.data[0] = sim.Data{}

@@ -22,9 +22,12 @@ func (s *simulation) migrateRevertibly() {
 	s.schedule(8*time.Minute, func() { b.resize = nil })
 	s.apply(20*time.Second, planner.Options{AllowPartial: true})
 	s.askOfAny(planner.Ask{Action: planner.AskMigrate, Cold: true}, func(in *state.Instance) bool {
-		return in.Address.Block() == b.address(b.name)
+		want := s.newestRecord().Desired.Index.Instances[in.Address]
+		return want != nil && want.KeepsOld() && in.Kept == nil
 	})
-	s.round = slices.Insert(s.round, min(len(s.round), 2+s.random.IntN(8)), s.revertMigration)
+	for _, later := range []int{2, 5, 10} { // Under faults the migration can take long.
+		s.round = slices.Insert(s.round, min(len(s.round), later), s.revertMigration)
+	}
 }
 
 func (s *simulation) revertMigration() {
@@ -34,13 +37,19 @@ func (s *simulation) revertMigration() {
 // shelveLocally shelves a guest as a plan does if no shared pool has room, which one always has here. Later plans
 // replicate its images.
 func (s *simulation) shelveLocally() string {
-	m, st, b := s.leader(), s.newestRecord(), s.workload.blocks[2*s.random.IntN(2)]
+	m, st, running := s.leader(), s.newestRecord(), map[spec.Address]*block{}
+	for _, b := range s.workload.blocks {
+		if b.power == spec.Running {
+			running[b.address(b.name)] = b
+		}
+	}
 	in := pickFrom(s, st.Instances.All(), func(in *state.Instance) bool {
-		return in.Address.Block() == b.address(b.name) && s.isIdle(in) && !in.Pool.Shared && !in.Rescued()
+		return running[in.Address.Block()] != nil && s.isIdle(in) && !in.Pool.Shared && !in.Rescued() && in.Kept == nil
 	})
-	if m == nil || !m.up() || in == nil || b.power != spec.Running {
+	if m == nil || !m.up() || in == nil {
 		return ""
 	}
+	b := running[in.Address.Block()]
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	s.requests++
