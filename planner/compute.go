@@ -112,10 +112,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	remove.Instances(given, holds, hosts, future, volumes, out, found.Removed)
 	admitted := creator.Admit(adopt.Plan(given, holds, hosts, future, out, found.New))
 	updater.ReportMissingNetworks()
-	edits.Networks(given, out)
-	port.WarnForbidden(given, out)
-	edits.Pools(given, hosts, out)
-	edits.NewPools(given, out)
+	reviewNetworksAndPools(given, hosts, out)
 	oneoff.Finish(given, volumes, out)
 	diff.ReportFenced(given, hosts, out, found)
 	remove.Hosts(given, holds, hosts, volumes, out)
@@ -147,6 +144,14 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	p := finishPlan(given, hosts, picker, future, out)
 	check.Run(given, future, out, p)
 	return p, picker
+}
+
+// reviewNetworksAndPools adds the lines and messages about their blocks.
+func reviewNetworksAndPools(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
+	edits.Networks(given, out)
+	port.WarnForbidden(given, out)
+	edits.Pools(given, hosts, out)
+	edits.NewPools(given, out)
 }
 
 // reviewStack adds the lines and messages about the stack as a whole, and drops messages that the stack may not see.
