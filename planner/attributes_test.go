@@ -173,6 +173,8 @@ var attributeEdits = map[string]attributeEdit{
 
 	"quota.addresses":           add("quota", `addresses = 4`),
 	"quota.trash":               add("quota", `trash = "8GiB"`),
+	"quota.networks":            add("quota", `networks = 3`),
+	"quota.network_vlan_ranges": add("quota", `network_vlan_ranges = ["trunk:2:9"]`),
 	"quota.spec_size":           add("quota", `spec_size = "unlimited"`),
 	"quota.max_retention":       add("quota", `max_retention = "720h"`),
 	"quota.max_timeout":         add("quota", `max_timeout = "1h"`),

@@ -123,11 +123,11 @@ func (s *Spec) HasRichNetworks() bool {
 }
 
 // SameNet reports whether two blocks describe the same network: the same bridge, physical network, libvirt network or
-// device, and the same subnets.
+// device, and the same VLAN and subnets.
 func (n *Network) SameNet(o *Network) bool {
 	return n.Bridge == o.Bridge && n.PhysicalNetwork == o.PhysicalNetwork && n.LibvirtNetwork == o.LibvirtNetwork &&
 		n.Macvtap == o.Macvtap && CanonicalIP(n.CIDR) == CanonicalIP(o.CIDR) &&
-		CanonicalIP(n.IPv6CIDR) == CanonicalIP(o.IPv6CIDR)
+		CanonicalIP(n.IPv6CIDR) == CanonicalIP(o.IPv6CIDR) && n.SegmentationID == o.SegmentationID
 }
 
 // Assignable returns the range of addresses that a network with a cidr assigns: the usable addresses of its

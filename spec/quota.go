@@ -16,6 +16,8 @@ type Quota struct {
 	Pools []Address `json:"pools,omitempty"`
 	// PhysicalNetworks are those on which a tenant may have a network.
 	PhysicalNetworks []string `json:"physical_networks,omitempty"`
+	// VLANRanges has the VLANs in which it may have a network, unless another stack is there first.
+	VLANRanges []VLANRange `json:"network_vlan_ranges,omitempty"`
 }
 
 // AllTenants is the Stack of the quota that has the defaults of every tenant.
@@ -38,6 +40,7 @@ const (
 	QuotaAddresses Resource = "addresses" // on the networks of other stacks
 	QuotaTrash     Resource = "trash"
 	QuotaSpecSize  Resource = "spec_size" // of a folder's evaluated spec
+	QuotaNetworks  Resource = "networks"  // with a segmentation_id
 )
 
 // The terms, which bind only tenants. Durations are in seconds, and a permission is 0 or 1.
@@ -54,7 +57,7 @@ const (
 // Resources lists all that a stack uses an amount of, in the order in which they are shown.
 var Resources = []Resource{
 	QuotaInstances, QuotaVCPUs, QuotaRAM, QuotaDisk, QuotaVolumes, QuotaSnapshots, QuotaAddresses, QuotaTrash,
-	QuotaSpecSize,
+	QuotaSpecSize, QuotaNetworks,
 }
 
 // Terms lists the limits on single blocks, and the permissions.
@@ -98,6 +101,7 @@ func (q *Quota) Over(base *Quota) *Quota {
 			maps.Copy(both.Limits, layer.Limits)
 			both.Stack, both.Source, both.Pools = layer.Stack, layer.Source, append(both.Pools, layer.Pools...)
 			both.PhysicalNetworks = append(both.PhysicalNetworks, layer.PhysicalNetworks...)
+			both.VLANRanges = slices.Concat(layer.VLANRanges, both.VLANRanges) // A stack's own are used first.
 		}
 	}
 	return both
@@ -108,7 +112,7 @@ func (q *Quota) Over(base *Quota) *Quota {
 func (q *Quota) WithDefaults() *Quota {
 	q = q.Over(&Quota{Limits: map[Resource]int64{
 		QuotaInstances: 1000, QuotaVCPUs: 4000, QuotaRAM: 16 << 20, QuotaDisk: 100 << 20, QuotaVolumes: 1000,
-		QuotaSnapshots: 10_000, QuotaSpecSize: 4,
+		QuotaSnapshots: 10_000, QuotaSpecSize: 4, QuotaNetworks: 10,
 		QuotaMaxRetention: 7 * 24 * 3600, QuotaMaxTimeout: 600, QuotaMinBackupInterval: 3600, QuotaMaxPriority: 0,
 	}})
 	derived := &Quota{Limits: map[Resource]int64{}}

@@ -233,6 +233,9 @@ type Network struct {
 
 	OnLink   bool `json:"on_link,omitempty"`  // its routers may be outside its subnets
 	Isolated bool `json:"isolated,omitempty"` // it shares its wire with no other block, and no host is reached there
+
+	// SegmentationID is the VLAN of PhysicalNetwork that all its NICs are in, or 0.
+	SegmentationID int `json:"segmentation_id,omitempty"`
 }
 
 // Policy is the placement rule of a server group. The values are Nova's.

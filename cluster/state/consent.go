@@ -17,8 +17,8 @@ func (st State) CheckConsent(part *spec.Spec) (refused, kept []stack.Conflict) {
 	return stack.CheckConsent(q, st.Whole().DefaultPool(), st.Part(part.Stack), part)
 }
 
-// checkWantedDisks refuses a PutObjects that asks for disks in a pool without consent, or while the trash is full. It
-// leaves sharing alone, which clients can ask for only with a credential of the fleet.
+// checkWantedDisks refuses a PutObjects that asks for a pool or a VLAN without consent, or for disks while the trash is
+// full. It leaves sharing alone, which clients can ask for only with a credential of the fleet.
 func (st State) checkWantedDisks(c *PutObjects) *Refusal {
 	q := st.QuotaOf(c.Stack)
 	if q == nil || st.Level < LevelTeams {
@@ -26,7 +26,7 @@ func (st State) checkWantedDisks(c *PutObjects) *Refusal {
 	}
 	var before, after spec.Spec
 	for _, p := range c.Puts {
-		if p.Delete || p.Task == TaskRestore || p.Block.Instance == nil && p.Block.Volume == nil {
+		if p.Delete || p.Task == TaskRestore || p.Block.Instance == nil && p.Block.Volume == nil && p.Block.Network == nil {
 			continue
 		}
 		p.Block.addTo(&after)
@@ -53,7 +53,7 @@ func hasTerms(q spec.Quota) bool {
 			return true
 		}
 	}
-	return q.Stack == spec.AllTenants || len(q.Pools)+len(q.PhysicalNetworks) > 0
+	return q.Stack == spec.AllTenants || len(q.Pools)+len(q.PhysicalNetworks)+len(q.VLANRanges) > 0
 }
 
 // CapTimeout returns how long an operation may wait for a guest whose block asks for d. On a draining host, max_timeout

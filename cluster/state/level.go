@@ -76,7 +76,7 @@ func levelOfFeatures(s *spec.Spec, ops []Operation) uint32 {
 		return LevelTeams
 	case slices.ContainsFunc(s.Flavors, func(f spec.Flavor) bool { return f.HasSetupOrTraits() }), s.UsesTPMsOrTraits():
 		return LevelTeams
-	case assignsHardware(s, ops), copiesVolumes(s):
+	case assignsHardware(s, ops), s.HasSegments(), copiesVolumes(s):
 		return LevelTeams
 	case s.Scheduler.HasMaintenance():
 		return LevelMaintenance

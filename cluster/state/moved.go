@@ -60,6 +60,7 @@ func (t *transition) applyMoved(m spec.Moved) {
 		// Recorded instances do not refer to blocks of these kinds.
 		t.moveSnapshots(m)
 	default:
+		t.movePorts(m)
 		t.rewriteTables(func(in *Instance) { in.renameReferences(m.Now) }, nil, nil)
 		for id, trash := range t.Trash.All() {
 			if trash.Was != nil {

@@ -28,7 +28,7 @@ func (n NIC) HasIP(ip string) bool {
 // IsSameCard reports whether a guest that has the NIC can keep that device to have o. Otherwise it is exchanged, which
 // also tells the guest that it is on another network now.
 func (n NIC) IsSameCard(o NIC) bool {
-	return strings.EqualFold(n.MAC, o.MAC) && n.Network == o.Network && n.VLAN == o.VLAN
+	return strings.EqualFold(n.MAC, o.MAC) && n.Network == o.Network && n.Tag() == o.Tag()
 }
 
 // CardsOnlyIn returns the NICs of a that are not the same card as one of b.

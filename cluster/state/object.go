@@ -48,6 +48,7 @@ type Block struct {
 	Keypair       *spec.Keypair       `json:"keypair,omitempty"`
 	Group         *spec.ServerGroup   `json:"server_group,omitempty"`
 	SecurityGroup *spec.SecurityGroup `json:"security_group,omitempty"`
+	Network       *spec.Network       `json:"network,omitempty"` // needs LevelTeams
 }
 
 // addTo appends the block to a spec.
@@ -60,6 +61,7 @@ func (b Block) addTo(s *spec.Spec) {
 	appendBlock(&s.Keypairs, b.Keypair)
 	appendBlock(&s.Groups, b.Group)
 	appendBlock(&s.SecurityGroups, b.SecurityGroup)
+	appendBlock(&s.Networks, b.Network)
 }
 
 func appendBlock[T any](list *[]T, block *T) {

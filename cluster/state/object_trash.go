@@ -17,8 +17,8 @@ func (t *transition) keepInTrash(o *Object) {
 }
 
 // RestorePut returns the Put that brings a server back from the trash, by its id. The server keeps its id, name, disks
-// and NICs. It comes back without a key pair or server group that has been deleted since, and without volumes but the
-// one that it boots from; see RestorePuts.
+// and NICs. It comes back without a key pair, server group or network that has been deleted since, and without volumes
+// but the one that it boots from; see RestorePuts.
 func (st State) RestorePut(id string) (Put, *Refusal) {
 	t := transition{State: st}
 	trash, refused := t.findRestorableTrash(id)
@@ -41,6 +41,9 @@ func (st State) RestorePut(id string) (Put, *Refusal) {
 		if isGone(*a) {
 			*a = ""
 		}
+	}
+	if st.Level >= LevelTeams {
+		in.NICs = slices.DeleteFunc(slices.Clone(in.NICs), func(n spec.NIC) bool { return isGone(n.Network) })
 	}
 	in.State, in.Attach, in.Flavor, in.Image = spec.Running, nil, trash.Was.Flavor, trash.Was.Image
 	if boot := o.Block.Instance.BootVolume(); boot != "" {

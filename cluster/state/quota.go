@@ -53,6 +53,11 @@ func (st State) usageUnder(prefix string, planned []Operation) QuotaUsage {
 	st.countVolumes(u, prefix, open)
 	st.countSnapshots(u, prefix, open)
 	st.countAddresses(u, prefix)
+	for i := range st.Desired.Spec.Networks {
+		if n := &st.Desired.Spec.Networks[i]; n.SegmentationID != 0 {
+			u.add(n.Address, spec.QuotaNetworks, 1)
+		}
+	}
 	maps.DeleteFunc(u, func(tenant string, _ map[spec.Resource]int64) bool {
 		return !strings.HasPrefix(tenant+"/", prefix) // These were counted only in part.
 	})

@@ -213,6 +213,9 @@ func (t *transition) referencedBlocks(tenant string) map[spec.Address]bool {
 	noteBlock := func(in *spec.Instance) {
 		note(in.Flavor, in.Image, in.Group, in.Keypair, in.RescueImage)
 		note(in.SecurityGroups...)
+		for _, n := range in.NICs {
+			note(n.Network)
+		}
 	}
 	for o := range t.ObjectsOf(tenant, "instance") {
 		if o.Block.Instance != nil {
@@ -237,6 +240,9 @@ func (t *transition) referencedBlocks(tenant string) map[spec.Address]bool {
 	for _, in := range t.Instances.All() {
 		if note(in.Flavor, in.Image); in.Kept != nil {
 			note(in.Kept.Flavor)
+		}
+		for _, n := range in.NICs {
+			note(n.Network)
 		}
 	}
 	return used

@@ -119,7 +119,7 @@ func (st State) conflictsWithOthers(part *spec.Spec) []stack.Conflict {
 	for _, s := range st.Shelved.All() {
 		note(&s.Instance)
 	}
-	return stack.CheckChange(st.Whole(), part, existing)
+	return append(stack.CheckChange(st.Whole(), part, existing), st.vlanConflicts(part)...)
 }
 
 // hasNetworksOfSpec reports whether the spec in force has an instance, on the networks that it is on.

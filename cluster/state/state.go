@@ -87,6 +87,9 @@ type Revision struct {
 	Commit  string    `json:"commit,omitempty"`  // of the spec folder, when it is in git
 	// API is set if the revision gave the stack to the API. It has no chunks: the stack's objects are its spec.
 	API bool `json:"api,omitempty"`
+	// DefaultGroup is set if clients' servers get the security group "default" from the start. A stack that the API
+	// has owned since before LevelTeams lacks it, and so keeps its traffic.
+	DefaultGroup bool `json:"default_group,omitempty"`
 }
 
 // Chunk is content-addressed data, compressed, at most 256 KiB.
@@ -333,6 +336,9 @@ type NIC struct {
 	// Strict is set if the filter drops all of spec.Allowances that Allow doesn't list, separated by spaces.
 	Strict bool   `json:"strict,omitempty"`
 	Allow  string `json:"allow,omitempty"`
+	// SegmentationID is that of its network. The NIC holds the VLAN even without the block, as after a takeover. It
+	// needs LevelTeams.
+	SegmentationID int `json:"segmentation_id,omitempty"`
 }
 
 // Trash is one entry of the trash: the disks of a terminated instance, replaced disks or a deleted volume, kept until

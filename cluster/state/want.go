@@ -162,7 +162,7 @@ func (t *transition) giveToAPI(c *PutObjects) *Refusal {
 	t.Revision++
 	t.Revisions = t.Revisions.With(revisionKey(t.Revision), &Revision{
 		Number: t.Revision, Stack: c.Stack, Tenant: true, API: true, Base: head, At: t.Time, By: c.By,
-		Message: "clients of the API own the stack",
+		Message: "clients of the API own the stack", DefaultGroup: t.Level >= LevelTeams,
 	})
 	t.pruneRevisions(c.Stack)
 	t.supersedePlans(c.Stack, fmt.Sprintf("revision %d", t.Revision))
@@ -173,6 +173,9 @@ func (t *transition) giveToAPI(c *PutObjects) *Refusal {
 func (t *transition) putObject(c *PutObjects, p Put) *Refusal {
 	if refused := checkPut(c.Stack, p); refused != nil {
 		return refused
+	}
+	if p.Block.Network != nil && t.Level < LevelTeams {
+		return t.requireLevel(LevelTeams)
 	}
 	o := Object{Address: p.Address, ID: p.ID, User: p.User, Created: t.Time}
 	if old, ok := t.Objects.Get(string(p.Address)); ok {
@@ -264,6 +267,11 @@ func (t *transition) checkPuts(c *PutObjects, part *spec.Spec) *Refusal {
 			if used, ok := t.Objects.Get(string(*to)); (!ok || used.Dormant) && !t.Exists(*to) {
 				return refuse(Stale, "%s refers to %s, which is gone", p.Address, *to)
 			}
+		}
+	}
+	if slices.ContainsFunc(c.Puts, func(p Put) bool { return p.Block.Network != nil }) {
+		if taken := t.vlanConflicts(part); len(taken) > 0 { // The proposer then chooses another.
+			return refuse(Stale, "%s", taken[0].Summary)
 		}
 	}
 	found := stack.CheckPart(&written)

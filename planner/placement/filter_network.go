@@ -68,7 +68,7 @@ const NoTagsOnBridges = "vlan on a Linux bridge needs libvirt 11; use Open vSwit
 
 // NeedsBridgeTags reports whether a NIC has a VLAN tag on a Linux bridge.
 func NeedsBridgeTags(vlan int, n *spec.Network) bool {
-	return vlan != 0 && n.Unfiltered() == "" && n.LibvirtNetwork == ""
+	return cmp.Or(vlan, n.SegmentationID) != 0 && n.Unfiltered() == "" && n.LibvirtNetwork == ""
 }
 
 // TagsOnBridges reports whether the host's libvirt sets VLAN tags on the ports of Linux bridges.

@@ -191,6 +191,9 @@ func (r *Runner) nics(inst *state.Instance, host spec.Address) ([]hypervisor.NIC
 		if network == nil {
 			return nil, fmt.Errorf("%w: %s of %s is not in the spec any more", ErrInvalid, n.Network, inst.Address)
 		}
+		if n.SegmentationID != network.SegmentationID {
+			return nil, fmt.Errorf("%w: %s of %s is another VLAN now", ErrInvalid, n.Network, inst.Address)
+		}
 		kind, source, err := NetworkSource(network, r.desired.Index.Hosts[host])
 		if err != nil {
 			return nil, err
@@ -208,7 +211,7 @@ func (r *Runner) nics(inst *state.Instance, host spec.Address) ([]hypervisor.NIC
 		}
 		nics = append(nics, hypervisor.NIC{
 			MAC: n.MAC, Kind: kind, Source: source, Model: n.Model, MTU: network.MTU, Filter: filter,
-			Mode: network.Mode(), VLAN: n.VLAN, GuestMulticast: network.NeedsGuestMulticast(),
+			Mode: network.Mode(), VLAN: n.Tag(), GuestMulticast: network.NeedsGuestMulticast(),
 		})
 	}
 	return nics, nil

@@ -162,6 +162,13 @@ func (w *writer) writeQuotas(quotas []spec.Quota) {
 		if len(q.PhysicalNetworks) > 0 {
 			add("physical_networks", q.PhysicalNetworks)
 		}
+		var ranges []string
+		for _, r := range q.VLANRanges {
+			ranges = append(ranges, r.String())
+		}
+		if len(ranges) > 0 {
+			add("network_vlan_ranges", ranges)
+		}
 		w.writeBlock(positionOf(q.Source), block)
 	}
 }

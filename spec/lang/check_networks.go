@@ -26,7 +26,7 @@ func (ev *evaluator) warnSharedAddresses(s *spec.Spec) {
 	}
 	for _, n := range subnets {
 		first, last, err := n.Assignable()
-		if err != nil || last.Less(first) || n.Isolated { // It competes for no addresses.
+		if err != nil || last.Less(first) || n.Isolated || n.SegmentationID != 0 { // It competes for no addresses.
 			continue
 		}
 		at := wire{n.Bridge, n.PhysicalNetwork, n.LibvirtNetwork, n.Macvtap}
@@ -61,6 +61,9 @@ func (c *checker) checkNetwork(n *spec.Network) {
 	}
 	if n.OpenVSwitch && n.Bridge == "" && n.PhysicalNetwork == "" {
 		c.fail("openvswitch", "Invalid value for openvswitch", "openvswitch goes with bridge or physical_network.")
+	}
+	if n.SegmentationID != 0 && n.PhysicalNetwork == "" {
+		c.fail("segmentation_id", "Invalid value for segmentation_id", "segmentation_id goes with physical_network.")
 	}
 	if n.MacvtapMode != "" && n.Macvtap == "" {
 		c.fail("macvtap_mode", "Invalid value for macvtap_mode", "macvtap_mode goes with macvtap.")
@@ -190,6 +193,10 @@ func (c *checker) checkNIC(i *spec.Instance, nic *spec.NIC) {
 	if conflict := i.FilterConflict(*nic, network); conflict != "" {
 		c.ev.errorOnce(c.nicRange(i, nic, "network"), "Traffic can't be filtered", conflict+
 			". Write port_security = false in this nic block to leave it open, or use a Linux bridge.")
+	}
+	if nic.VLAN != 0 && network.SegmentationID != 0 {
+		c.ev.errorOnce(c.nicRange(i, nic, "vlan"), "Invalid value for vlan", fmt.Sprintf(
+			"All NICs of %s are in VLAN %d. Remove vlan.", network.Address, network.SegmentationID))
 	}
 	if mode := network.Mode(); nic.VLAN != 0 && mode != "" && mode != spec.MacvtapPassthrough {
 		c.ev.errorOnce(c.nicRange(i, nic, "vlan"), "Invalid value for vlan", fmt.Sprintf(

@@ -18,6 +18,9 @@ var networkTable = (&table[spec.Network]{
 			withCheck(func(a *arg, n *spec.Network) { checkBridge(a, n); checkTenantSegment(a, n) }),
 		textField("physical_network", func(n *spec.Network) *string { return &n.PhysicalNetwork }).
 			withDoc("a key of the hosts' bridge_mappings"),
+		intField("segmentation_id", spec.MinSegmentationID, spec.MaxSegmentationID,
+			func(n *spec.Network) *int { return &n.SegmentationID }).withDefaultDoc("untagged").
+			withDoc("the [VLAN](networks.md#networks-of-projects) of the physical network that all its NICs are in"),
 		textField("libvirt_network", func(n *spec.Network) *string { return &n.LibvirtNetwork }).
 			withDoc("a network that libvirt has on every host, such as \"default\"").withCheck(checkTenantSegment),
 		textField("macvtap", func(n *spec.Network) *string { return &n.Macvtap }).

@@ -28,6 +28,7 @@ var quotaTable = (&table[spec.Quota]{
 		sizeLimit(spec.QuotaTrash, gibibyte).withDefaultDoc("3 times `disk`").
 			withDoc("disks in the trash, above which the stack gets no new ones"),
 		sizeLimit(spec.QuotaSpecSize, 1).withDefaultDoc("4 MiB").withDoc("the evaluated spec of a tenant's folder"),
+		countLimit(spec.QuotaNetworks).withDefaultDoc("10").withDoc("number of networks with a `segmentation_id`"),
 		durationLimit(spec.QuotaMaxRetention).withDefaultDoc("7 days").
 			withDoc("longest `trash_retention`, and `window` of a resize"),
 		durationLimit(spec.QuotaMaxTimeout).withDefaultDoc("10 minutes").
@@ -42,10 +43,25 @@ var quotaTable = (&table[spec.Quota]{
 		newField("physical_networks", "list of strings", func(a *arg, q *spec.Quota) {
 			q.PhysicalNetworks, _ = a.textList()
 		}).withDefaultDoc("none").withDoc("keys of `bridge_mappings` on which it may have networks"),
+		newField("network_vlan_ranges", "list of strings", readVLANRanges).withDefaultDoc("none").
+			withDoc("VLANs for [its own networks](networks.md#networks-of-projects), such as `\"trunk:100:199\"`"),
 	},
 	newValue:    func(b *block) spec.Quota { return spec.Quota{Source: b.source()} },
 	setIdentity: func(q *spec.Quota, _ spec.Address, name string) { q.Stack = name },
 }).build("quota")
+
+func readVLANRanges(a *arg, q *spec.Quota) {
+	texts, _ := a.textList()
+	q.VLANRanges = nil
+	for _, text := range texts {
+		r, err := spec.ParseVLANRange(text)
+		if err != nil {
+			a.invalid("%v.", err)
+			return
+		}
+		q.VLANRanges = append(q.VLANRanges, r)
+	}
+}
 
 func countLimit(r spec.Resource) field[spec.Quota] {
 	return limitField(r, 1, intField(string(r), 0, 1<<30, func(n *int) *int { return n }))

@@ -139,8 +139,8 @@ func checkTenantSwitch(a *arg, n *spec.Network) {
 // checkTenantTag keeps a tenant's guest out of the other VLANs that a bridge carries.
 func checkTenantTag(a *arg, _ *spec.NIC) {
 	if a.ev.tenant != "" {
-		a.invalid("Only the host stack, %q, can set vlan. It can offer a VLAN as a physical network, with a bridge "+
-			"of its own.", a.ev.catalog.spec.Stack)
+		a.invalid("Only the host stack, %q, can set vlan. Use a network with a segmentation_id from the "+
+			"quota's network_vlan_ranges.", a.ev.catalog.spec.Stack)
 	}
 }
 

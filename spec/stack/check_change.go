@@ -281,6 +281,8 @@ func (ch *change) checkSegments() {
 // segmentsOf names what a network is attached to, on any host.
 func segmentsOf(n *spec.Network, hosts []spec.Host) []string {
 	switch {
+	case n.SegmentationID != 0: // It shares its bridge, and the record keeps VLANs apart.
+		return nil
 	case n.Bridge != "":
 		return []string{"bridge " + n.Bridge}
 	case n.LibvirtNetwork != "":

@@ -67,6 +67,8 @@ func (c *conflicts) checkTenant(part *spec.Spec) {
 		} else if n.OpenVSwitch {
 			c.add(n.Address, n.Source, "A port without a tag is a trunk there. Use a physical network on a Linux bridge.",
 				"%s can't be on Open vSwitch: only the host stack's networks can", n.Address)
+		} else if n.SegmentationID != 0 && n.MTU != 0 { // A Linux bridge takes the lowest MTU of its ports.
+			c.add(n.Address, n.Source, "Remove mtu.", "%s can't set the MTU of a bridge that stacks share", n.Address)
 		}
 	}
 	for _, r := range part.Removed {
@@ -102,7 +104,7 @@ func (c *conflicts) checkSpoofing(in *spec.Instance) {
 func (c *conflicts) checkTags(in *spec.Instance) {
 	for _, n := range in.NICs {
 		if n.VLAN != 0 {
-			c.add(in.Address, in.Source, "Remove vlan. The host stack can offer a VLAN as a physical network.",
+			c.add(in.Address, in.Source, "Remove vlan, and use a network with a segmentation_id.",
 				"%s can't choose a VLAN on %s: only the host stack can", in.Address, n.Network)
 			return
 		}

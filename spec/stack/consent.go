@@ -70,8 +70,12 @@ func findBreaches(q *spec.Quota, pool spec.Address, s *spec.Spec) []breach {
 		f.checkSharings(s)
 	}
 	for _, n := range s.Networks {
-		if name := n.PhysicalNetwork; name != "" && !slices.Contains(q.PhysicalNetworks, name) {
-			f.address, f.source = n.Address, n.Source
+		f.address, f.source = n.Address, n.Source
+		switch name, id := n.PhysicalNetwork, n.SegmentationID; {
+		case id != 0 && !q.GrantsVLAN(name, id):
+			f.add(fmt.Sprintf("is in VLAN %d of %s", id, name),
+				fmt.Sprintf("network_vlan_ranges = [%q]", spec.VLANRange{PhysicalNetwork: name, First: id, Last: id}))
+		case id == 0 && name != "" && !slices.Contains(q.PhysicalNetworks, name):
 			f.add("is on the physical network "+name, fmt.Sprintf("physical_networks = [%q]", name))
 		}
 	}

@@ -27,7 +27,7 @@ type Stack struct {
 
 // StackUse is how much of one resource a stack uses.
 type StackUse struct {
-	Resource string `json:"resource" enum:"instances,vcpus,ram,disk,volumes,snapshots,addresses,trash,spec_size"`
+	Resource string `json:"resource" enum:"instances,vcpus,ram,disk,volumes,snapshots,addresses,trash,spec_size,networks"`
 	Used     int64  `json:"used" doc:"ram, disk, trash and spec_size are in MiB"`
 	Limit    *int64 `json:"limit,omitempty" doc:"its quota; absent if there is none"`
 }

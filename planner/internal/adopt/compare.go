@@ -74,14 +74,19 @@ func (a *adopter) matchNICs(g guest) (nics []state.NIC, mismatches []string) {
 		if model := g.seen.Models[mac]; n.Model != "" && n.Model != model {
 			mismatches = append(mismatches, fmt.Sprintf("The model of %s is %q: write none.", name, model))
 		}
-		if vlan := g.seen.VLANs[mac]; vlan != n.VLAN && vlan == 0 {
+		segment := a.given.Index.Networks[n.Network].SegmentationID
+		if vlan := g.seen.VLANs[mac]; segment != 0 {
+			if vlan != segment {
+				mismatches = append(mismatches, fmt.Sprintf("%s isn't in VLAN %d: use another network.", name, segment))
+			}
+		} else if vlan != n.VLAN && vlan == 0 {
 			mismatches = append(mismatches, fmt.Sprintf("%s has no VLAN tag: write no vlan.", name))
 		} else if vlan != n.VLAN {
 			mismatches = append(mismatches, fmt.Sprintf("%s has a VLAN tag: write vlan = %d.", name, vlan))
 		}
 		nics = append(nics, state.NIC{
 			Name: name, Network: n.Network, MAC: mac, Model: g.seen.Models[mac], IP: spec.CanonicalIP(n.FixedIP),
-			IPv6: spec.CanonicalIP(n.FixedIPv6), Extra: port.ExtraIPs(n), VLAN: n.VLAN,
+			IPv6: spec.CanonicalIP(n.FixedIPv6), Extra: port.ExtraIPs(n), VLAN: n.VLAN, SegmentationID: segment,
 		})
 	}
 	return nics, mismatches

@@ -20,9 +20,11 @@ func Networks(given *input.Given, out *draft.Draft) {
 		return
 	}
 	var on map[spec.Address][]*state.Instance
+	retags := false
 	for i := range given.Spec.Networks {
 		n := &given.Spec.Networks[i]
 		was := given.BaseNetwork(n.Address)
+		retags = retags || was == nil || was.SegmentationID != n.SegmentationID
 		if was == nil {
 			continue
 		}
@@ -42,6 +44,33 @@ func Networks(given *input.Given, out *draft.Draft) {
 		showNetwork(out, n, diffs, first, guests)
 		refuseTakenGateway(given, out, n, on[n.Address])
 		refuseTakenGateway(given, out, n.IPv6(), on[n.Address])
+	}
+	if retags {
+		refuseRetagging(given, out)
+	}
+}
+
+// refuseRetagging refuses a network whose segmentation_id differs from the VLAN that its guests are in.
+func refuseRetagging(given *input.Given, out *draft.Draft) {
+	told := map[spec.Address]bool{}
+	check := func(in *state.Instance) {
+		for _, nic := range in.NICs {
+			n := given.Index.Networks[nic.Network]
+			if n == nil || n.SegmentationID == nic.SegmentationID || told[n.Address] || !given.Owns(n.Address) {
+				continue
+			}
+			told[n.Address] = true
+			out.Fail(plan.Message{Code: plan.CodeUnsupported, Address: n.Address, Source: n.Source, Blocks: true,
+				Summary: fmt.Sprintf("%s can't change its segmentation_id from %d while %s is on it",
+					n.Address, nic.SegmentationID, given.Describe(in.Address)),
+				Detail: []string{"Add a network for the new VLAN, and name that in the nic blocks."}})
+		}
+	}
+	for _, in := range given.State.Instances.All() {
+		check(in)
+	}
+	for _, s := range given.State.Shelved.All() {
+		check(&s.Instance)
 	}
 }
 
@@ -66,6 +95,7 @@ func diffNetworks(was, n *spec.Network) (diffs []plan.AttributeChange, first []s
 	}{
 		{"bridge", was.Bridge, n.Bridge, false},
 		{"physical_network", was.PhysicalNetwork, n.PhysicalNetwork, false},
+		{"segmentation_id", fmt.Sprint(was.SegmentationID), fmt.Sprint(n.SegmentationID), false},
 		{"libvirt_network", was.LibvirtNetwork, n.LibvirtNetwork, false},
 		{"macvtap", was.Macvtap, n.Macvtap, false},
 		{"macvtap_mode", was.Mode(), n.Mode(), false},

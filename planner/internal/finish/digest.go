@@ -199,8 +199,8 @@ func (w *hasher) instance(in *state.Instance) {
 	w.count(len(in.NICs))
 	for _, n := range in.NICs {
 		w.strings([]string{n.Name, string(n.Network), n.MAC, n.IP, n.Model})
-		if n.IPv6 != "" || n.Extra != "" || n.VLAN != 0 { // Plans without these keep their digests.
-			w.strings([]string{n.IPv6, n.Extra, strconv.Itoa(n.VLAN)})
+		if n.IPv6 != "" || n.Extra != "" || n.Tag() != 0 { // Plans without these keep their digests.
+			w.strings([]string{n.IPv6, n.Extra, strconv.Itoa(n.Tag())})
 		}
 	}
 	for _, d := range in.AttachedVolumes() {

@@ -34,6 +34,7 @@ func impliedMoves(st state.State, base, proposed *spec.Spec) []spec.Moved {
 	moves = append(moves, renameMoves(proposed, base.Networks, proposed.Networks, func(n *spec.Network) string {
 		return fmt.Sprintf("%q", []string{
 			n.Bridge, n.PhysicalNetwork, n.LibvirtNetwork, n.Macvtap, n.CIDR, n.Gateway, n.IPv6CIDR,
+			fmt.Sprint(n.SegmentationID),
 		})
 	})...)
 	moves = append(moves, renameMoves(proposed, base.Keypairs, proposed.Keypairs, func(k *spec.Keypair) string {

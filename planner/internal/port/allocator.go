@@ -55,7 +55,7 @@ func (al *Allocator) Assign(in *spec.Instance) (nics []state.NIC, after []*draft
 // automatic says in which subnets a NIC gets an address although its block names none.
 type automatic struct{ ip, ipv6 bool }
 
-// assignIPs gives nic the IP addresses that its block asks for and it lacks. It returns the terminations that must
+// assignIPs gives nic its network's VLAN, and the IP addresses that it lacks. It returns the terminations that must
 // first release one of them. On failure it adds an error and returns false.
 func (al *Allocator) assignIPs(
 	in *spec.Instance, n spec.NIC, nic *state.NIC, auto automatic,
@@ -64,6 +64,7 @@ func (al *Allocator) assignIPs(
 	if network == nil {
 		return nil, true
 	}
+	nic.SegmentationID = network.SegmentationID
 	a := al.subnetOf(network)
 	assign := func(a *subnet, field, fixed string, at *string) bool {
 		ip, wait, err := al.assignIP(a, field, Use{in.Address, network, n.VLAN, spec.CanonicalIP(fixed)})
@@ -95,6 +96,9 @@ func (al *Allocator) reportTakenMAC(in *spec.Instance, mac string, holder spec.A
 // Reassign gives the undeleted instance b its former IP addresses, or new ones where those are taken. On failure it
 // adds an error and returns false.
 func (al *Allocator) Reassign(in *spec.Instance, b *state.Instance) bool {
+	b.NICs = slices.DeleteFunc(slices.Clone(b.NICs), func(n state.NIC) bool {
+		return n.SegmentationID != 0 && al.given.Index.Networks[n.Network] == nil // The VLAN may be another's by now.
+	})
 	nics := make([]state.NIC, len(b.NICs))
 	for i, n := range b.NICs {
 		nics[i] = n
@@ -105,6 +109,7 @@ func (al *Allocator) Reassign(in *spec.Instance, b *state.Instance) bool {
 					in.Address, n.Network)})
 			return false
 		}
+		nics[i].SegmentationID = network.SegmentationID
 		a := al.subnetOf(network)
 		use := func(ip string) Use { return Use{in.Address, network, n.VLAN, canonical(ip)} }
 		for _, former := range []struct {

@@ -98,12 +98,16 @@ func refuseAllow(given *input.Given, out *draft.Draft, in *spec.Instance, n spec
 // refuseTag refuses a new VLAN tag on a Linux bridge until the network states that the hosts are set up for it, which
 // libvirt doesn't show. It warns of a tag that the guest has.
 func refuseTag(given *input.Given, out *draft.Draft, in *spec.Instance, n spec.NIC, network *spec.Network) bool {
-	if n.VLAN == 0 || network.Unfiltered() != "" || network.VLANFiltering {
+	tag := n.VLAN
+	if network.Address.Tenant() == "" { // For a tenant's network, network_vlan_ranges is that statement.
+		tag = cmp.Or(network.SegmentationID, tag)
+	}
+	if tag == 0 || network.Unfiltered() != "" || network.VLANFiltering {
 		return false
 	}
 	m := plan.Message{Code: plan.CodeFilter, Address: in.Address, Source: in.Source,
 		Summary: fmt.Sprintf("vlan %d of %s needs two settings on every host, which novaplan can't see",
-			n.VLAN, in.Address),
+			tag, in.Address),
 		Detail: []string{
 			"Without the first, a Linux bridge ignores the tag. Without the second, security groups are bypassed.",
 			fmt.Sprintf("  ip link set %s type bridge vlan_filtering 1", cmp.Or(network.Bridge, "BRIDGE")),
@@ -111,7 +115,7 @@ func refuseTag(given *input.Given, out *draft.Draft, in *spec.Instance, n spec.N
 			fmt.Sprintf("Make both permanent, add the VLAN to the uplink, and write vlan_filtering = true in %s.",
 				n.Network),
 		}}
-	isSame := func(has state.NIC) bool { return has.Network == n.Network && has.VLAN == n.VLAN }
+	isSame := func(has state.NIC) bool { return has.Network == n.Network && has.Tag() == tag }
 	if have := findRecorded(given, in); have != nil && (in.Ignores("nic") || slices.ContainsFunc(have.NICs, isSame)) {
 		out.Warn(m)
 		return false

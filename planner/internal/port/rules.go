@@ -21,7 +21,7 @@ type Rules struct {
 	servers  map[stackIP][]*spec.Network // the networks that name an address as a router or name server
 }
 
-// stackIP is an IP address on the networks of one stack. Those of different stacks never share a bridge.
+// stackIP is an IP address on the networks of one stack. Those of different stacks never share a wire.
 type stackIP struct{ tenant, ip string }
 
 // Use is an IP address, in canonical form, that an instance or port has or wants on a network.

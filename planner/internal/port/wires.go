@@ -71,7 +71,7 @@ func (w *wires) connect(a, b *spec.Network) bool {
 	switch {
 	case a.Address == b.Address:
 		return true
-	case a.Isolated || b.Isolated:
+	case a.Isolated || b.Isolated || a.SegmentationID != b.SegmentationID:
 		return false
 	case a.PhysicalNetwork == b.PhysicalNetwork && a.LibvirtNetwork == b.LibvirtNetwork:
 		return cmp.Or(a.Bridge, a.Macvtap) == cmp.Or(b.Bridge, b.Macvtap)
@@ -93,7 +93,7 @@ func (w *wires) checkHosts(u Use) *Obstacle {
 	n := u.Network
 	isOnWire := func(l hostLink) bool { return l.link.Device == w.device(n, l.host) }
 	switch {
-	case u.VLAN == 0 && slices.ContainsFunc(w.owners[u.IP], isOnWire):
+	case u.VLAN == 0 && n.SegmentationID == 0 && slices.ContainsFunc(w.owners[u.IP], isOnWire):
 		return &Obstacle{Is: is, Advice: "Give the NIC another fixed address. If the host is the router of " +
 			string(n.Address) + ", write its address as the gateway."}
 	case w.reachedAt[u.IP] && n.Address.Tenant() == "" && !n.Isolated:

@@ -102,6 +102,11 @@ func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 	if !inst.IsLostWithHost() || inst.Restore != nil {
 		q.Volumes = pk.volumes.MoveNeeds(inst.Want, inst.Have)
 	}
+	for _, n := range inst.Have.NICs { // Its block may name other networks, and ignore that.
+		if n.SegmentationID != 0 && pk.given.Index.Networks[n.Network] != nil {
+			q.Tagged = q.Tagged || placement.NeedsBridgeTags(0, pk.given.Index.Networks[n.Network])
+		}
+	}
 	if d := inst.Domain; d != nil && d.SPICE && d.Power.Active() { // It keeps SPICE until its next start.
 		q.SPICE = true
 	}

@@ -58,6 +58,7 @@ func showQuota(out *draft.Draft, stack string, was, is *spec.Quota) {
 	}
 	add("pools", fmt.Sprint(was.Pools), fmt.Sprint(is.Pools))
 	add("physical_networks", fmt.Sprint(was.PhysicalNetworks), fmt.Sprint(is.PhysicalNetworks))
+	add("network_vlan_ranges", fmt.Sprint(was.VLANRanges), fmt.Sprint(is.VLANRanges))
 	if len(edits) > 0 {
 		show(out, spec.NewAddress("quota", stack), "what exists stays as it is", edits)
 	}

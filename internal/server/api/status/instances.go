@@ -82,7 +82,7 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 		have.Domain, have.Why
 	for _, nic := range have.NICs {
 		out.NICs = append(out.NICs, wire.NIC{
-			Name: nic.Name, Network: string(nic.Network), MAC: nic.MAC, IP: nic.IP, IPv6: nic.IPv6, VLAN: nic.VLAN,
+			Name: nic.Name, Network: string(nic.Network), MAC: nic.MAC, IP: nic.IP, IPv6: nic.IPv6, VLAN: nic.Tag(),
 			ExtraIPs: nic.Extra,
 		})
 		out.Addresses = slices.AppendSeq(out.Addresses, nic.IPs)

@@ -34,6 +34,8 @@ quota "*" {
   addresses           = 4
   trash               = "8GiB"
   spec_size           = "unlimited"
+  networks            = 3
+  network_vlan_ranges = ["trunk:100:199"]
   max_retention       = "720h"
   max_timeout         = "1h"
   min_backup_interval = "5m"
@@ -123,4 +125,9 @@ moved {
 removed {
   from = instance.gone
   lifecycle { destroy = false }
+}
+
+network "segment" {
+  physical_network = "trunk"
+  segmentation_id  = 300
 }
