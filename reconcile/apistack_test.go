@@ -125,7 +125,7 @@ func TestWhatCantBeDoneForAClientIsTakenBack(t *testing.T) {
 		remove()
 		l.must(l.view().Delete(t.Context(), fits, unplaced, broken))
 		time.Sleep(5 * time.Minute)
-		if n := l.rec.State().Objects.Len(); n > 0 || l.runningTotal() > 0 {
+		if n := l.rec.State().Objects.Len(); n != 1 || l.runningTotal() > 0 { // The default group stays.
 			t.Errorf("%d objects are left\n%s", n, l.dump())
 		}
 		index := l.rec.State().Index

@@ -60,7 +60,7 @@ func TestAClientsBackupThatFailsCostsNoEarlierOne(t *testing.T) {
 		}
 		l.world.SetCondition("kvm1", sim.Up)
 		l.becomes(server, "SHUTOFF")
-		if st := l.rec.State(); st.Snapshots.Len() > 0 || st.Objects.Len() > 1 {
+		if st := l.rec.State(); st.Snapshots.Len() > 0 || st.Objects.Len() > 2 { // the server and its group
 			t.Errorf("%d snapshots and %d objects are left\n%s", st.Snapshots.Len(), st.Objects.Len(), l.dump())
 		}
 		l.checkInvariants()

@@ -7,6 +7,9 @@ host "kvm" {
   uri      = "sim://kvm-${each.key}"
   zone     = each.value
 
+  bridge_mappings = { trunk = "br0" }
+  capabilities    = { libvirt_version = "11000000" } # the first that sets tags on a bridge
+
   capacity {
     vcpus = 256
     ram   = "1TiB"
@@ -60,4 +63,9 @@ network "lan" {
 
 quota "limited" {
   instances = 2
+}
+
+quota "vlans" {
+  for_each            = toset(["vlans", "vlans-crowd"])
+  network_vlan_ranges = ["trunk:100:199"]
 }

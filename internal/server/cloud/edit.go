@@ -63,9 +63,21 @@ func fitsLog(want *state.PutObjects) bool {
 // editInTurn is Edit for requests that come in crowds for one key, such as Terraform's for the rules of a group. They
 // wait for each other, where they would otherwise use up their tries.
 func (v *View) editInTurn(ctx context.Context, key string, decide func() ([]state.Put, error)) error {
-	turn := &v.turns[crc32.ChecksumIEEE([]byte(key))%uint32(len(v.turns))]
-	turn.Lock()
-	defer turn.Unlock()
+	return v.editInTurns(ctx, []string{key}, decide)
+}
+
+// editInTurns is editInTurn for several keys at once.
+func (v *View) editInTurns(ctx context.Context, keys []string, decide func() ([]state.Put, error)) error {
+	var needed [len(v.turns)]bool
+	for _, key := range keys {
+		needed[crc32.ChecksumIEEE([]byte(key))%uint32(len(needed))] = true
+	}
+	for i := range needed { // All take them in this order, so none waits forever.
+		if needed[i] {
+			v.turns[i].Lock()
+			defer v.turns[i].Unlock()
+		}
+	}
 	v.Refresh()
 	return v.Edit(ctx, decide)
 }

@@ -28,7 +28,7 @@ func (v *View) AttachInterface(ctx context.Context, server string, asked spec.NI
 			port, err = v.newPortOf(s, &nic)
 		}
 		in.NICs = append(in.NICs, nic)
-		return err
+		return cmp.Or(v.checkBootable(nic.Network), err)
 	})
 	return port, err
 }

@@ -38,7 +38,7 @@ type Launch struct {
 	Zone, Host    string // names; only admins may choose a host
 	// NICs is nil to use the project's only network, and empty for no network.
 	NICs           []spec.NIC
-	SecurityGroups []string // names or ids; nil means the one named "default", once it has been used
+	SecurityGroups []string // names or ids; for nil, see groupsOrDefault
 	Keypair        string   // a name
 	Group          string
 	SameHost       []string
@@ -281,7 +281,7 @@ func (v *View) setNICs(l *Launch, in *spec.Instance) error {
 	for i := range in.NICs {
 		nic := &in.NICs[i]
 		nic.Name, nic.FixedIP = cmp.Or(nic.Name, fmt.Sprint("nic", i)), spec.CanonicalIP(nic.FixedIP)
-		if err := v.CheckFixedIP(nic.Network, nic.FixedIP, nic.MAC); err != nil {
+		if err := cmp.Or(v.checkBootable(nic.Network), v.CheckFixedIP(nic.Network, nic.FixedIP, nic.MAC)); err != nil {
 			return err
 		}
 	}

@@ -19,7 +19,8 @@ const MaxPorts = 500
 
 // The attributes of a port's object, beside state.PortNetwork and state.PortIP.
 const (
-	attrMAC = "mac"
+	attrMAC  = "mac"
+	attrDown = "down" // set if admin_state_up is false
 	// attrGroups has the ids of its groups until a server has it, each after a space. A space alone is the empty list.
 	attrGroups = "security_groups"
 )
@@ -32,6 +33,8 @@ type Port struct {
 	Server                *Server       // nil if none has it
 	Network               spec.Address
 	MAC, IP               string   // IP is empty on a network without a subnet
+	IPv6                  string   // beside IP; a port gets it with its server
+	Down                  bool     // no server can take it
 	SecurityGroups        []string // ids; nil if it lets all traffic pass that isn't spoofed
 	Open                  bool     // it has no port security
 	Allowed               []string // further source addresses
@@ -80,6 +83,7 @@ func (v *View) ports(servers []*Server, tenants ...string) (all []*Port) {
 			}
 			p.Server, p.Network, p.MAC, p.IP, p.Updated = s, nic.Network, nic.MAC, nic.IP, later(p.Updated, s.Updated)
 			p.Open, p.Allowed, p.SecurityGroups = nic.Open, strings.Fields(nic.Allowed), nil
+			p.IPv6 = nic.IPv6
 			if !p.Open && len(s.Block().SecurityGroups) > 0 {
 				p.SecurityGroups = idsOfGroups(v.SecurityGroupsOf(s))
 			}
@@ -94,7 +98,7 @@ func portOfObject(o *state.Object) *Port {
 		ID: o.ID, Name: o.Name, Description: o.Attributes[AttrDescription], Tenant: o.Address.Tenant(), Object: o,
 		Network: spec.Address(o.Attributes[state.PortNetwork]),
 		MAC:     o.Attributes[attrMAC], IP: o.Attributes[state.PortIP],
-		Created: o.Created, Updated: o.Updated,
+		Created: o.Created, Updated: o.Updated, Down: o.Attributes[attrDown] != "",
 	}
 	if groups := o.Attributes[attrGroups]; groups != "" {
 		p.SecurityGroups = append([]string{}, strings.Fields(groups)...)
@@ -126,52 +130,78 @@ func idsOfGroups(groups []SecurityGroup) []string {
 
 // PortEdit holds the port attributes that a client sets. Nil fields keep their current or default value.
 type PortEdit struct {
-	Name, Description *string
-	SecurityGroups    []string
+	LabelEdit
+	SecurityGroups []string
+	Up             *bool
 }
 
-// CreatePort reserves a MAC address and an IP address on the network with an id. ip may be empty.
-func (v *View) CreatePort(ctx context.Context, network, ip string, e PortEdit) (id string, err error) {
-	err = v.editInTurn(ctx, network, func() ([]state.Put, error) {
+// NewPort is a request for a port on the network with an id. IP may be empty.
+type NewPort struct {
+	PortEdit
+	Network, IP string
+}
+
+// CreatePorts reserves a MAC address and an IP address for each port, all or none, and returns their ids.
+func (v *View) CreatePorts(ctx context.Context, all []NewPort) (ids []string, err error) {
+	var networks []string
+	for _, port := range all {
+		networks = append(networks, port.Network)
+	}
+	err = v.editInTurns(ctx, networks, func() (puts []state.Put, _ error) {
 		if !v.isOpenToClients() {
 			return nil, v.ownedByFolder(spec.NewAddress(state.PortKind, "new").In(v.Tenant), spec.Source{})
 		}
-		if len(slices.Collect(v.State.ObjectsOf(v.Tenant, state.PortKind))) >= MaxPorts {
+		if v.State.CountObjects(v.Tenant, state.PortKind)+len(all) > MaxPorts {
 			return nil, Errorf(Forbidden,
 				"Quota exceeded for resources: ['port']. A project has %d at most.", MaxPorts).
 				Because(OverQuota)
 		}
-		n, err := v.Networks().Find("Network", network)
-		if err != nil {
-			return nil, err
+		var named []SecurityGroup
+		ids = nil
+		ahead := *v // It has the ports so far, so that the next gets another address.
+		for _, port := range all {
+			p, groups, err := ahead.putOfNewPort(port)
+			if err != nil {
+				return nil, err
+			}
+			ids, puts, named = append(ids, p.ID), append(puts, p), append(named, groups...)
+			ahead.State.Objects = ahead.State.Objects.With(string(p.Address),
+				&state.Object{Address: p.Address, Attributes: p.Attributes})
 		}
-		address, err := v.reserveIP(v.Tenant, n.Block, spec.CanonicalIP(ip))
-		if err != nil {
-			return nil, err
-		}
-		groups, err := v.groupsOrDefault(e.SecurityGroups)
-		if err != nil {
-			return nil, err
-		}
-		p := v.NewObject(state.PortKind, "port")
-		id, p.Name, p.Attributes = p.ID, "", map[string]string{
-			state.PortNetwork: string(n.Address), state.PortIP: address,
-			attrMAC: state.MAC(v.State.ClusterID, p.Address, state.PortKind),
-		}
-		err = e.applyTo(&p, groups)
-		return append(v.putsOfImplied(groups), p), err
+		return append(v.putsOfImplied(named), puts...), nil
 	})
-	return id, err
+	return ids, err
+}
+
+func (v *View) putOfNewPort(port NewPort) (p state.Put, groups []SecurityGroup, err error) {
+	n, err := v.Networks().Find("Network", port.Network)
+	if err != nil {
+		return p, nil, err
+	}
+	ip, err := v.reserveIP(v.Tenant, n.Block, spec.CanonicalIP(port.IP))
+	if err != nil {
+		return p, nil, err
+	}
+	p = v.NewObject(state.PortKind, "port")
+	p.Name, p.Attributes = "", map[string]string{
+		state.PortNetwork: string(n.Address), state.PortIP: ip,
+		attrMAC: state.MAC(v.State.ClusterID, p.Address, state.PortKind),
+	}
+	groups, err = v.groupsOrDefault(port.SecurityGroups)
+	err = cmp.Or(err, port.applyTo(&p, groups))
+	return p, groups, err
 }
 
 func (e PortEdit) applyTo(p *state.Put, groups []SecurityGroup) error {
-	description := p.Attributes[AttrDescription]
-	p.Name, description = *cmp.Or(e.Name, &p.Name), *cmp.Or(e.Description, &description)
-	SetAttribute(p, AttrDescription, description)
 	if groups != nil {
 		SetAttribute(p, attrGroups, " "+strings.Join(idsOfGroups(groups), " "))
 	}
-	return CheckLabels(p.Name, description)
+	if e.Up != nil && *e.Up {
+		SetAttribute(p, attrDown, "")
+	} else if e.Up != nil {
+		SetAttribute(p, attrDown, "true")
+	}
+	return e.relabel(p)
 }
 
 // reserveIP checks the address of a new port, or chooses one. It takes the highest that is free, because a plan that is
@@ -282,8 +312,14 @@ func (v *View) UpdatePort(ctx context.Context, id string, e PortEdit) error {
 	if err = cmp.Or(err, v.RequireOperator()); err != nil {
 		return err
 	}
-	if port.Object == nil && *cmp.Or(e.Name, new(string))+*cmp.Or(e.Description, new(string)) != "" {
-		return Errorf(NotImplemented, "A port that came with its server has no name or description.")
+	var l Labels
+	switch err := e.Apply(&l); {
+	case err != nil:
+		return err
+	case port.Object == nil && (l.Name+l.Description != "" || len(l.Tags) > 0):
+		return Errorf(NotImplemented, "A port that came with its server has no name, description or tags.")
+	case port.Server != nil && e.Up != nil && !*e.Up:
+		return Errorf(NotImplemented, "The port of a server can't be disabled. Detach it first.")
 	}
 	if s := port.Server; s != nil && e.SecurityGroups != nil && !isSameSet(e.SecurityGroups, port.SecurityGroups) {
 		if len(nicsOf(s)) > 1 {
@@ -339,6 +375,8 @@ func (v *View) NICOfPort(id string) (spec.NIC, error) {
 		case p.ID != id:
 		case p.Server != nil:
 			return spec.NIC{}, Errorf(Conflict, "Port %s is still in use.", id).Because(InUse)
+		case p.Down:
+			return spec.NIC{}, Errorf(Conflict, "Port %s is disabled: set its admin_state_up first.", id)
 		case v.State.Desired.Index.Networks[p.Network] == nil:
 			return spec.NIC{}, Errorf(Invalid, "The network of port %s is gone.", id)
 		default:
@@ -387,6 +425,3 @@ func (p *Port) Status() string {
 	}
 	return "DOWN"
 }
-
-// SubnetID returns the id of the subnet of a network, which has one at most.
-func (v *View) SubnetID(network spec.Address) string { return v.DeriveID("subnet " + v.IDOf(network)) }

@@ -36,6 +36,7 @@ type RuleNote struct {
 	Description string `json:"description,omitempty"`
 	Spelling    string `json:"spelling,omitempty"` // of the protocol, such as "6" for tcp
 	NamesSubnet bool   `json:"subnet,omitempty"`   // it was named even if it is anywhere
+	Prefix      string `json:"prefix,omitempty"`   // the CIDR as it was sent, if that differs
 }
 
 // IsIPv6 reports whether the rule is for IPv6 rather than IPv4.
@@ -79,7 +80,9 @@ func (v *View) RulesOf(g SecurityGroup) (all []Rule) {
 			if seen[r.SecurityRule] || r.Protocol == "icmp" && r.IsIPv6() || r.Protocol == "icmpv6" && !r.IsIPv6() {
 				continue
 			}
-			if block := v.State.Desired.Index.SecurityGroups[r.Group]; block != nil {
+			if r.Group == g.Address { // It may not be in the record yet.
+				r.Remote = RemoteGroup{g.ID, g.Name}
+			} else if block := v.State.Desired.Index.SecurityGroups[r.Group]; block != nil {
 				remote := ItemOf(v, block)
 				r.Remote = RemoteGroup{remote.ID, remote.Name}
 			}

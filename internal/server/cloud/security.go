@@ -36,12 +36,25 @@ func (v *View) SecurityGroups() Items[spec.SecurityGroup] {
 	}
 	block := newSecurityBlock(spec.NewAddress(groupKind, DefaultGroup).In(v.Tenant), "Default security group")
 	block.Name = DefaultGroup
+	if v.startsWithDefaultGroup() {
+		for _, cidr := range []string{anywhere4, anywhere6} {
+			block.Rules = append(block.Rules, spec.SecurityRule{Direction: spec.Ingress, CIDR: cidr, Group: block.Address})
+		}
+	}
 	implied := ItemOf(v, block)
 	if implied.Object == nil {
 		implied.Created = v.appliedAt("")
 		implied.Updated = implied.Created
 	}
 	return append(all, implied)
+}
+
+// startsWithDefaultGroup reports whether the project's default group is as in Neutron; see state.Revision.DefaultGroup.
+func (v *View) startsWithDefaultGroup() bool {
+	if head, ok := v.State.RevisionByNumber(v.State.Head(v.Tenant)); ok && head.API {
+		return head.DefaultGroup
+	}
+	return v.State.Level >= state.LevelTeams
 }
 
 // isOpenToClients reports whether the API owns the project, or would after a client's first edit.
@@ -152,6 +165,11 @@ func (v *View) RelabelSecurityGroup(ctx context.Context, id string, name, descri
 	})
 }
 
+// RetagSecurityGroup edits the tags of a group.
+func (v *View) RetagSecurityGroup(ctx context.Context, id string, e LabelEdit) error {
+	return v.editGroup(ctx, id, func(_ SecurityGroup, p *state.Put) error { return LabelEdit{Tags: e.Tags}.relabel(p) })
+}
+
 // DeleteSecurityGroup deletes a group that no server or port has. As in Neutron, only admins delete the default one,
 // and the rules that name the group go with it.
 func (v *View) DeleteSecurityGroup(ctx context.Context, id string) error {
@@ -208,12 +226,14 @@ func (v *View) findGroups(names ...string) ([]SecurityGroup, error) {
 	return found, nil
 }
 
-// groupsOrDefault is findGroups, except that nil stands for the default group, or for nil if that was never used.
+// groupsOrDefault is findGroups, except that nil stands for the default group. In an older project that has never
+// used that group, it stands for nil.
 func (v *View) groupsOrDefault(names []string) ([]SecurityGroup, error) {
 	if names != nil {
 		return v.findGroups(names...)
 	}
-	if g, err := v.SecurityGroups().Named("", DefaultGroup, v.Tenant); err == nil && !v.isImplied(g) {
+	g, err := v.SecurityGroups().Named("", DefaultGroup, v.Tenant)
+	if err == nil && (!v.isImplied(g) || v.startsWithDefaultGroup()) {
 		return []SecurityGroup{g}, nil
 	}
 	return nil, nil

@@ -39,7 +39,7 @@ func (f *Folder) texts(s *spec.Spec) func(yield func(string, []string) bool) {
 			yield("server_groups", textsOf(f, s.Groups)) && yield("keypairs", textsOf(f, s.Keypairs)) &&
 			yield("security_groups", textsOf(f, s.SecurityGroups)) && yield("snapshots", textsOf(f, s.Snapshots)) &&
 			yield("volumes", textsOf(f, s.Volumes)) && yield("instances", textsOf(f, s.Instances)) &&
-			yield("moved", moves)
+			yield("networks", textsOf(f, s.Networks)) && yield("moved", moves)
 	}
 }
 

@@ -30,12 +30,16 @@ host "kvm" {
   for_each = toset(["a", "b"])
   uri      = "sim://${each.key}"
   zone     = zone.east
+
+  bridge_mappings = { trunk = "br0" }
+  capabilities    = { libvirt_version = each.key == "b" ? "11000000" : "9000000" }
   capacity {
     vcpus = 256
     ram   = "1TiB"
     disk  = "16TiB"
   }
 }
+quota "*" { network_vlan_ranges = ["trunk:100:109"] }
 pool "vms" {
   path   = "/srv/vms"
   shared = true

@@ -73,11 +73,11 @@ func (f *Folder) addGuest(have *state.Instance, power spec.Power) error {
 	// A tenant has no patch. Its media are left out, because their images may be in no stack any more.
 	in.BootOrder, in.Properties = have.Setup.OrNone().Boot, have.Setup.OrNone().Properties
 	for _, n := range have.NICs {
-		if f.st.Desired.Index.Networks[n.Network] == nil {
+		if f.st.Desired.Index.Networks[n.Network] == nil && !f.addSegment(n) {
 			return &wire.Error{
 				Code:    wire.CodeRefused,
 				Message: fmt.Sprintf("%s is on %s, which no stack has", have.Address, n.Network),
-				Detail:  []string{"Apply the folder with that network first."},
+				Detail:  []string{"Apply the folder with that network, or with the grant of its VLAN, first."},
 			}
 		}
 		nic := spec.NIC{Name: n.Name, Network: n.Network, Model: n.Model, AllowedAddresses: strings.Fields(n.Allowed)}
@@ -106,6 +106,27 @@ func (f *Folder) addGuest(have *state.Instance, power spec.Power) error {
 	f.comment(have.Address, "Found by a takeover, id %s", have.UUID)
 	f.Spec.Instances = append(f.Spec.Instances, in)
 	return err
+}
+
+// addSegment gives a block to the network of a NIC, and reports whether it could: that takes a VLAN of the tenant.
+func (f *Folder) addSegment(nic state.NIC) bool {
+	if nic.SegmentationID == 0 || nic.Network.Tenant() != f.tenant {
+		return false
+	}
+	if slices.ContainsFunc(f.Spec.Networks, func(n spec.Network) bool { return n.Address == nic.Network }) {
+		return true
+	}
+	for _, r := range f.st.QuotaOf(f.tenant).Over(nil).VLANRanges {
+		if r.Contains(nic.SegmentationID) {
+			f.Spec.Networks = append(f.Spec.Networks, spec.Network{
+				Address: nic.Network, Name: nic.Network.Label(), PhysicalNetwork: r.PhysicalNetwork,
+				SegmentationID: nic.SegmentationID,
+			})
+			f.note("The subnets of %s are not known: write them before you apply.", nic.Network.Local())
+			return true
+		}
+	}
+	return false
 }
 
 // standIn returns the address under which a made-up block is known until it gets its label, and whether it is new.

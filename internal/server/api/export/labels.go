@@ -74,6 +74,9 @@ func (f *Folder) relabel() {
 	for i := range s.Images {
 		identify(&s.Images[i].Address, &s.Images[i].Name)
 	}
+	for i := range s.Networks {
+		identify(&s.Networks[i].Address, &s.Networks[i].Name)
+	}
 	for i := range s.Groups {
 		identify(&s.Groups[i].Address, &s.Groups[i].Name)
 	}

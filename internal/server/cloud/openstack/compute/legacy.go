@@ -14,8 +14,7 @@ func addLegacyRoutes(s *rest.Service) {
 	s.Handle("GET /v2.1/os-instance_usage_audit_log/{before}", noAudit)
 	s.Lacks("There are no floating IPs: guests are on the hosts' own networks.",
 		"/v2.1/os-floating-ips", "/v2.1/os-floating-ip-pools", "/v2.1/os-floating-ips-bulk", "/v2.1/os-floating-ip-dns")
-	s.Lacks("This proxy is not served: use /network/v2.0.", "/v2.1/os-networks", "/v2.1/os-tenant-networks",
-		"/v2.1/os-fixed-ips")
+	s.Lacks("This proxy is not served: use /network/v2.0.", "/v2.1/os-fixed-ips")
 	s.Lacks("This is for OpenStack's own services, which novaplan doesn't have.", "/v2.1/os-server-external-events",
 		"/v2.1/os-assisted-volume-snapshots", "/v2.1/os-console-auth-tokens", "/v2.1/os-baremetal-nodes")
 	s.Lacks("Nova has removed this resource.", "/v2.1/os-agents", "/v2.1/os-cells", "/v2.1/os-certificates",

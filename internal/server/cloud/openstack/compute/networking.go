@@ -35,18 +35,7 @@ func addNetworkRoutes(s *rest.Service) {
 	s.Handle("GET /v2.1/servers/{id}/os-security-groups", withServer(func(r *rest.Request, s *cloud.Server) error {
 		return listSecurityGroups(r, r.View.SecurityGroupsOf(s))
 	}))
-	s.Handle("GET /v2.1/os-security-groups", between(minVersion, lastProxyVersion, func(r *rest.Request) error {
-		return listSecurityGroups(r, r.View.SecurityGroups())
-	}))
-	s.Handle("GET /v2.1/os-security-groups/{id}", between(minVersion, lastProxyVersion, func(r *rest.Request) error {
-		g, err := r.View.SecurityGroup(r.PathValue("id"))
-		if err != nil {
-			return err
-		}
-		return r.OK(rest.Object{"security_group": showSecurityGroup(r, g)})
-	}))
-	s.Lacks("Security groups are changed through the network service.",
-		"/v2.1/os-security-groups", "/v2.1/os-security-group-rules")
+	addNetworkProxyRoutes(s)
 }
 
 func attachInterface(r *rest.Request, s *cloud.Server) error {
@@ -89,12 +78,8 @@ func attachInterface(r *rest.Request, s *cloud.Server) error {
 }
 
 func showInterface(r *rest.Request, p *cloud.Port) rest.Object {
-	addresses := []rest.Object{}
-	if p.IP != "" {
-		addresses = append(addresses, rest.Object{"ip_address": p.IP, "subnet_id": r.View.SubnetID(p.Network)})
-	}
 	o := rest.Object{
-		"port_id": p.ID, "net_id": r.View.IDOf(p.Network), "mac_addr": p.MAC, "fixed_ips": addresses,
+		"port_id": p.ID, "net_id": r.View.IDOf(p.Network), "mac_addr": p.MAC, "fixed_ips": r.View.FixedIPs(p),
 		"port_state": p.Status(),
 	}
 	addSince(r, o, 70, "tag", nil)
@@ -110,24 +95,9 @@ func listSecurityGroups(r *rest.Request, all []cloud.SecurityGroup) error {
 func showSecurityGroup(r *rest.Request, g cloud.SecurityGroup) rest.Object {
 	rules := []rest.Object{}
 	for _, rule := range r.View.RulesOf(g) {
-		if rule.Direction != spec.Ingress {
-			continue
+		if rule.Direction == spec.Ingress {
+			rules = append(rules, showSecurityRule(r, g, rule))
 		}
-		from, to := rule.FirstPort, rule.LastPort
-		if !spec.HasPorts(rule.Protocol) {
-			from, to = rule.TypeAndCode()
-		} else if from == 0 {
-			from, to = 1, 65535
-		}
-		subnet, group := rest.Object{"cidr": rule.CIDR}, rest.Object{}
-		if rule.Group != "" {
-			subnet = rest.Object{}
-			group = rest.Object{"name": rule.Remote.Name, "tenant_id": r.View.ProjectID(rule.Group.Tenant())}
-		}
-		rules = append(rules, rest.Object{
-			"id": rule.ID, "parent_group_id": g.ID, "ip_protocol": rest.OrNull(rule.Protocol), "from_port": from,
-			"to_port": to, "ip_range": subnet, "group": group,
-		})
 	}
 	return rest.Object{
 		"id": g.ID, "name": g.Name, "description": g.Block.Description, "rules": rules,

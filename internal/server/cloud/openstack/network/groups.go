@@ -22,6 +22,7 @@ func addGroupRoutes(s *rest.Service) {
 	s.Handle("DELETE "+groups.path()+"/{id}", func(r *rest.Request) error {
 		return deleted(r, r.View.DeleteSecurityGroup(r.Context(), r.PathValue("id")))
 	})
+	addTagRoutes(s, groups, (*cloud.View).RetagSecurityGroup)
 	s.Handle("POST "+rules.path(), createRules)
 	s.Handle("DELETE "+rules.path()+"/{id}", func(r *rest.Request) error {
 		return deleted(r, r.View.DeleteRule(r.Context(), r.PathValue("id")))
@@ -35,7 +36,7 @@ func groupsFor(r *rest.Request) ([]cloud.SecurityGroup, error) {
 	if tenant, err := r.View.TenantByID(cmp.Or(query.Get("project_id"), query.Get("tenant_id"))); err == nil {
 		r.View.Tenant = tenant
 		all = r.View.SecurityGroups()
-	} else if r.PathValue("id") != "" || query.Has("id") || query.Has("security_group_id") {
+	} else if query.Has("id") || query.Has("security_group_id") {
 		all = r.View.AllSecurityGroups()
 	}
 	elements := len(all)
@@ -48,15 +49,14 @@ func groupsFor(r *rest.Request) ([]cloud.SecurityGroup, error) {
 func showGroup(r *rest.Request, g cloud.SecurityGroup) rest.Object {
 	return standard(r, g.Address.Tenant(), g.Created, g.Updated, rest.Object{
 		"id": g.ID, "name": g.Name, "description": g.Block.Description, "stateful": true, "shared": g.Shared,
-		"security_group_rules": showRules(r, g, r.View.RulesOf(g)),
+		"security_group_rules": showRules(r, g, r.View.RulesOf(g)), "tags": cloud.NeutronTags(g.Object),
 	})
 }
 
 type groupFields struct {
 	owner
-	Name        *string    `json:"name"`
-	Description *string    `json:"description"`
-	Stateful    *rest.Bool `json:"stateful"`
+	labelFields
+	Stateful *rest.Bool `json:"stateful"`
 }
 
 func decodeGroup(r *rest.Request) (*groupFields, error) {

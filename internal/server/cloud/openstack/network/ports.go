@@ -2,6 +2,7 @@ package network
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -11,14 +12,18 @@ import (
 )
 
 var ports = resource{name: "port", all: func(r *rest.Request) ([]rest.Object, error) {
-	id, devices := r.PathValue("id"), r.URL.Query()["device_id"]
+	ids, devices := r.URL.Query()["id"], r.URL.Query()["device_id"]
 	return showAll(r, slices.DeleteFunc(r.View.AllPorts(), func(p *cloud.Port) bool {
-		return id != "" && p.ID != id || devices != nil && p.Server != nil && !slices.Contains(devices, p.Server.ID)
+		return ids != nil && !slices.Contains(ids, p.ID) ||
+			devices != nil && p.Server != nil && !slices.Contains(devices, p.Server.ID)
 	}), showPort)
 }}
 
 func addPortRoutes(s *rest.Service) {
-	s.Handle("POST /v2.0/ports", createPort)
+	s.Handle("POST /v2.0/ports", create(ports, (*newPort).parse, (*cloud.View).CreatePorts))
+	addTagRoutes(s, ports, func(v *cloud.View, ctx context.Context, id string, e cloud.LabelEdit) error {
+		return v.UpdatePort(ctx, id, cloud.PortEdit{LabelEdit: e})
+	})
 	s.Handle("PUT /v2.0/ports/{id}", updatePort)
 	s.Handle("DELETE /v2.0/ports/{id}", func(r *rest.Request) error {
 		return deleted(r, r.View.DeletePort(r.Context(), r.PathValue("id")))
@@ -29,15 +34,13 @@ func showPort(r *rest.Request, p *cloud.Port) rest.Object {
 	v := r.View
 	o := rest.Object{
 		"id": p.ID, "name": p.Name, "description": p.Description, "network_id": v.IDOf(p.Network), "mac_address": p.MAC,
-		"status": p.Status(), "admin_state_up": true, "device_id": "", "device_owner": "", "fixed_ips": []rest.Object{},
+		"status": p.Status(), "admin_state_up": !p.Down, "device_id": "", "device_owner": "",
+		"fixed_ips": v.FixedIPs(p), "tags": cloud.NeutronTags(p.Object),
 		"security_groups": append([]string{}, p.SecurityGroups...), "port_security_enabled": !p.Open,
 		"allowed_address_pairs": rest.Map(p.Allowed, func(ip string) rest.Object {
 			return rest.Object{"ip_address": ip, "mac_address": p.MAC}
 		}),
 		"extra_dhcp_opts": []string{}, "binding:vnic_type": "normal",
-	}
-	if p.IP != "" {
-		o["fixed_ips"] = []rest.Object{{"subnet_id": v.SubnetID(p.Network), "ip_address": p.IP}}
 	}
 	zone, host := cloud.DefaultZone, ""
 	if s := p.Server; s != nil {
@@ -54,11 +57,10 @@ func showPort(r *rest.Request, p *cloud.Port) rest.Object {
 
 // portFields are the fields shared by requests to create and to update a port.
 type portFields struct {
-	Name           *string  `json:"name"`
-	Description    *string  `json:"description"`
-	SecurityGroups []string `json:"security_groups"`
+	labelFields
+	SecurityGroups []string   `json:"security_groups"`
+	Up             *rest.Bool `json:"admin_state_up"`
 	// These can only have their defaults.
-	Up           *rest.Bool                 `json:"admin_state_up"`
 	PortSecurity *rest.Bool                 `json:"port_security_enabled"`
 	Pairs        []json.RawMessage          `json:"allowed_address_pairs"`
 	DHCPOptions  []json.RawMessage          `json:"extra_dhcp_opts"`
@@ -71,18 +73,16 @@ type portFields struct {
 
 func (f *portFields) edit() (e cloud.PortEdit, err error) {
 	switch {
-	case f.PortSecurity != nil && !bool(*f.PortSecurity), len(f.Pairs) > 0, f.MAC != "":
-		err = cloud.Errorf(cloud.Forbidden, "The network belongs to another stack, so a port can't have "+
-			"port_security_enabled false, allowed_address_pairs or a mac_address of its choice.")
-	case f.Up != nil && !bool(*f.Up):
-		err = cloud.Errorf(cloud.NotImplemented, "A port can't be disabled.")
+	case isFalse(f.PortSecurity), len(f.Pairs) > 0, f.MAC != "":
+		err = cloud.Errorf(cloud.Forbidden, "A port can't have port_security_enabled false, allowed_address_pairs "+
+			"or a mac_address of its choice. A folder can set these on a network of its own.")
 	case len(f.DHCPOptions)+len(f.Profile) > 0, cmp.Or(f.Type, "normal") != "normal":
 		err = cloud.Errorf(cloud.NotImplemented,
 			"A port has no DHCP options or binding profile, and its type is normal.")
 	case f.Device+f.DeviceOwner != "":
 		err = cloud.Errorf(cloud.NotImplemented, "A port gets its device when a server is made with it.")
 	}
-	return cloud.PortEdit{Name: f.Name, Description: f.Description, SecurityGroups: f.SecurityGroups}, err
+	return cloud.PortEdit{LabelEdit: f.labels(), Up: (*bool)(f.Up), SecurityGroups: f.SecurityGroups}, err
 }
 
 type newPort struct {
@@ -105,32 +105,22 @@ func (p *newPort) ip(v *cloud.View) (string, error) {
 		return "", err
 	case len(p.FixedIPs) != 1:
 		return "", cloud.Errorf(cloud.NotImplemented, "A port has exactly one IP address.")
-	case p.FixedIPs[0].Subnet != "" && p.FixedIPs[0].Subnet != v.SubnetID(n.Address):
+	case p.FixedIPs[0].Subnet == "":
+		return p.FixedIPs[0].IP, nil
+	}
+	switch s, err := v.Subnet(p.FixedIPs[0].Subnet); {
+	case err != nil || s.Network.ID != n.ID:
 		return "", cloud.Errorf(cloud.Invalid, "Subnet %.60s is not on network %s.", p.FixedIPs[0].Subnet, n.ID)
+	case s.Version() == 6 && n.Block.IPv6CIDR != "":
+		return "", cloud.Errorf(cloud.NotImplemented, "Beside IPv4, a port gets its IPv6 address with its server.")
 	}
 	return p.FixedIPs[0].IP, nil
 }
 
-func createPort(r *rest.Request) error {
-	var body struct {
-		Port newPort `json:"port"`
-	}
-	if err := r.Decode(&body); err != nil {
-		return err
-	}
-	if err := body.Port.enter(r); err != nil {
-		return err
-	}
-	edit, editErr := body.Port.edit()
-	ip, err := body.Port.ip(r.View)
-	if err = cmp.Or(editErr, err); err != nil {
-		return err
-	}
-	id, err := r.View.CreatePort(r.Context(), body.Port.Network, ip, edit)
-	if err != nil {
-		return asNeutron(err)
-	}
-	return ports.reply(r, http.StatusCreated, id)
+func (p *newPort) parse(v *cloud.View) (cloud.NewPort, error) {
+	edit, editErr := p.edit()
+	ip, err := p.ip(v)
+	return cloud.NewPort{PortEdit: edit, Network: p.Network, IP: ip}, cmp.Or(editErr, err)
 }
 
 func updatePort(r *rest.Request) error {

@@ -29,17 +29,28 @@ func (c resource) addRoutes(s *rest.Service) {
 
 // reply answers with the element that has an id.
 func (c resource) reply(r *rest.Request, status int, id string) error {
-	r.SetPathValue("id", id)
-	all, err := c.all(r)
+	found, err := c.find(r, id)
 	if err != nil {
 		return err
 	}
-	for _, o := range all {
-		if o["id"] == id {
-			return r.Reply(status, rest.Object{c.name: withFields(r, o)})
-		}
+	return r.Reply(status, rest.Object{c.name: withFields(r, found[0])})
+}
+
+// find returns the elements with the ids, in that order.
+func (c resource) find(r *rest.Request, ids ...string) (found []rest.Object, err error) {
+	r.URL.RawQuery = url.Values{"id": ids, "fields": r.URL.Query()["fields"]}.Encode()
+	all, err := c.all(r)
+	if err != nil {
+		return nil, err
 	}
-	return cloud.Missing(strings.ToUpper(c.name[:1])+strings.ReplaceAll(c.name[1:], "_", " "), id)
+	for _, id := range ids {
+		at := slices.IndexFunc(all, func(o rest.Object) bool { return o["id"] == id })
+		if at < 0 {
+			return nil, cloud.Missing(strings.ToUpper(c.name[:1])+strings.ReplaceAll(c.name[1:], "_", " "), id)
+		}
+		found = append(found, all[at])
+	}
+	return found, nil
 }
 
 func (c resource) list(r *rest.Request) error {
@@ -60,10 +71,10 @@ func (c resource) list(r *rest.Request) error {
 // filter returns the elements whose field has one of the values.
 func filter(all []rest.Object, key string, values []string) ([]rest.Object, error) {
 	switch key {
-	case "fields", "limit", "marker", "sort_key", "sort_dir", "not-tags", "not-tags-any":
+	case "fields", "limit", "marker", "sort_key", "sort_dir":
 		return all, nil
-	case "tags", "tags-any":
-		return nil, nil
+	case "tags", "tags-any", "not-tags", "not-tags-any":
+		return slices.DeleteFunc(all, func(o rest.Object) bool { return !matchesTags(o, key, values) }), nil
 	}
 	if len(all) == 0 {
 		return nil, nil
@@ -146,7 +157,7 @@ func withFields(r *rest.Request, o rest.Object) rest.Object {
 // standard adds the fields that all resources have.
 func standard(r *rest.Request, tenant string, created, updated time.Time, o rest.Object) rest.Object {
 	project := r.View.ProjectID(tenant)
-	o["project_id"], o["tenant_id"], o["tags"], o["revision_number"] = project, project, []string{}, 0
+	o["project_id"], o["tenant_id"], o["revision_number"] = project, project, 0
 	o["created_at"], o["updated_at"] = rest.Time(created), rest.Time(updated)
 	return o
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net/http"
 	"net/netip"
-	"strconv"
 	"strings"
 
 	"github.com/novaplan/novaplan/internal/server/cloud"
@@ -29,8 +28,9 @@ func showRules(r *rest.Request, g cloud.SecurityGroup, all []cloud.Rule) []rest.
 		o := rest.Object{
 			"id": rule.ID, "security_group_id": g.ID, "description": rule.Description, "direction": rule.Direction,
 			"ethertype": "IPv4", "protocol": rest.OrNull(protocol), "port_range_min": nil, "port_range_max": nil,
-			"remote_ip_prefix": rest.OrNull(rule.Subnet()), "normalized_cidr": rest.OrNull(rule.Subnet()),
-			"remote_group_id": rest.OrNull(rule.Remote.ID), "remote_address_group_id": nil,
+			"remote_ip_prefix": rest.OrNull(cmp.Or(rule.Prefix, rule.Subnet())),
+			"normalized_cidr":  rest.OrNull(rule.Subnet()),
+			"remote_group_id":  rest.OrNull(rule.Remote.ID), "remote_address_group_id": nil, "tags": []string{},
 		}
 		if rule.IsIPv6() {
 			o["ethertype"] = "IPv6"
@@ -49,8 +49,8 @@ func showRules(r *rest.Request, g cloud.SecurityGroup, all []cloud.Rule) []rest.
 	})
 }
 
-// newRule is the body of a new rule.
-type newRule struct {
+// NewRule is the body of a new rule.
+type NewRule struct {
 	owner                  // The group decides.
 	Group        string    `json:"security_group_id"`
 	Description  string    `json:"description"`
@@ -64,7 +64,8 @@ type newRule struct {
 	AddressGroup string    `json:"remote_address_group_id"`
 }
 
-func (n *newRule) parse() (rule cloud.Rule, err error) {
+// Parse checks the rule as Neutron does.
+func (n *NewRule) Parse() (rule cloud.Rule, err error) {
 	rule.Direction, rule.Description = spec.Direction(n.Direction), n.Description
 	ipv6 := strings.EqualFold(n.Ethertype, "IPv6")
 	switch {
@@ -85,7 +86,7 @@ func (n *newRule) parse() (rule cloud.Rule, err error) {
 	return rule, err
 }
 
-func (n *newRule) setProtocol(rule *cloud.Rule, ipv6 bool) error {
+func (n *NewRule) setProtocol(rule *cloud.Rule, ipv6 bool) error {
 	spelling := strings.ToLower(string(n.Protocol))
 	protocol, known := spec.ParseProtocol(spelling)
 	switch {
@@ -100,34 +101,45 @@ func (n *newRule) setProtocol(rule *cloud.Rule, ipv6 bool) error {
 		protocol = "icmpv6"
 	}
 	rule.Protocol = protocol
-	if _, err := strconv.Atoi(spelling); err == nil || rule.IsNumbered() {
+	if spelling != protocol || protocol == "icmpv6" {
 		rule.Spelling = spelling
 	}
 	return nil
 }
 
-func (n *newRule) setPorts(rule *cloud.Rule) error {
+func (n *NewRule) setPorts(rule *cloud.Rule) error {
 	const lastPort = 65535
+	for _, port := range []*rest.Int{n.First, n.Last} {
+		if port != nil && (*port < spec.AnyICMP || *port > lastPort) {
+			return cloud.Errorf(cloud.Invalid, "Invalid value for port %d.", *port)
+		}
+	}
 	switch {
 	case n.First == nil && n.Last == nil:
 		return nil
+	case spec.IsICMP(rule.Protocol) && n.First == nil && *n.Last != spec.AnyICMP:
+		return cloud.Errorf(cloud.Invalid, "An ICMP code is provided, but ICMP type (port-range-min) is missing.")
 	case spec.IsICMP(rule.Protocol):
 		all := new(rest.Int(spec.AnyICMP))
 		icmp, err := spec.FormatICMP(int(*cmp.Or(n.First, all)), int(*cmp.Or(n.Last, all)))
 		if rule.ICMP = icmp; err != nil {
-			return cloud.Errorf(cloud.Invalid, "Invalid port_range_min (type) or port_range_max (code): %v.", err)
+			part := "code"
+			if _, err := spec.FormatICMP(int(*cmp.Or(n.First, all)), spec.AnyICMP); err != nil {
+				part = "type"
+			}
+			return cloud.Errorf(cloud.Invalid, "Invalid value for ICMP %s: %v.", part, err)
 		}
 		return nil
 	case !spec.HasPorts(rule.Protocol):
 		return cloud.Errorf(cloud.Invalid, "Must also specify protocol tcp, udp or sctp if port range is given.")
-	case n.First == nil || n.Last == nil || *n.First < 1 || *n.First > *n.Last || *n.Last > lastPort:
+	case n.First == nil || n.Last == nil || *n.First < 1 || *n.First > *n.Last:
 		return cloud.Errorf(cloud.Invalid, "port_range_min must be <= port_range_max, and both from 1 to %d.", lastPort)
 	}
 	rule.FirstPort, rule.LastPort = int(*n.First), int(*n.Last)
 	return nil
 }
 
-func (n *newRule) setSubnet(rule *cloud.Rule, ipv6 bool) error {
+func (n *NewRule) setSubnet(rule *cloud.Rule, ipv6 bool) error {
 	if rule.CIDR = cloud.Anywhere(ipv6); n.Subnet == "" {
 		return nil
 	}
@@ -143,25 +155,28 @@ func (n *newRule) setSubnet(rule *cloud.Rule, ipv6 bool) error {
 			cmp.Or(n.Ethertype, "IPv4"), subnet)
 	}
 	rule.CIDR, rule.NamesSubnet = subnet.Masked().String(), subnet.Bits() == 0
+	if n.Subnet != rule.CIDR {
+		rule.Prefix = n.Subnet
+	}
 	return nil
 }
 
 // createRules makes one rule, or several of one group.
 func createRules(r *rest.Request) error {
 	var body struct {
-		One  *newRule  `json:"security_group_rule"`
-		Many []newRule `json:"security_group_rules"`
+		One  *NewRule  `json:"security_group_rule"`
+		Many []NewRule `json:"security_group_rules"`
 	}
 	if err := r.Decode(&body); err != nil || (body.One == nil) == (len(body.Many) == 0) {
 		return cmp.Or(err, rest.Required("security_group_rule"))
 	}
 	if body.One != nil {
-		body.Many = []newRule{*body.One}
+		body.Many = []NewRule{*body.One}
 	}
 	group, parsed := body.Many[0].Group, make([]cloud.Rule, len(body.Many))
 	for i, n := range body.Many {
 		var err error
-		if parsed[i], err = n.parse(); err != nil {
+		if parsed[i], err = n.Parse(); err != nil {
 			return err
 		} else if n.Group != group {
 			return cloud.Errorf(cloud.Invalid, "The rules of one request must be of one security group.")

@@ -14,13 +14,13 @@ func FuzzRule(f *testing.F) {
 	f.Add("ipv6", "", "fe80::1%a b", int32(0), int32(0))
 	f.Add("", "udp", "", int32(1), int32(65536))
 	f.Fuzz(func(t *testing.T, ethertype, protocol, subnet string, first, last int32) {
-		n := newRule{
+		n := NewRule{
 			Group: "g", Direction: "ingress", Ethertype: ethertype, Protocol: rest.Text(protocol), Subnet: subnet,
 		}
 		if first != 0 {
 			n.First, n.Last = new(rest.Int(first)), new(rest.Int(last))
 		}
-		rule, err := n.parse()
+		rule, err := n.Parse()
 		if err != nil {
 			return
 		}

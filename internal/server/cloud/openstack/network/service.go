@@ -29,15 +29,15 @@ func New(c *cloud.Cloud) *rest.Service {
 	for _, c := range []resource{extensions, networks, subnets, ports, groups, rules} {
 		c.addRoutes(s)
 	}
-	s.Lacks("Networks are written in the folder that has the hosts, as network blocks.",
-		networks.path(), subnets.path())
-	for _, name := range []string{"floatingip", "router"} {
+	const noRouters = "novaplan has no routers or floating IP addresses. Give the server a port on a network that " +
+		"the fleet shares, or have the fleet's operators route the VLAN of its network."
+	for name, why := range map[string]string{"floatingip": noRouters, "router": noRouters, "subnetpool": noSubnetPools} {
 		none := resource{name: name, all: func(*rest.Request) ([]rest.Object, error) { return nil, nil }}
 		none.addRoutes(s)
-		s.Lacks("novaplan has no routers or floating IP addresses: servers are on the hosts' own networks.",
-			none.path())
+		s.Lacks(why, none.path())
 	}
-	s.Lacks("Networks, ports and security groups have no tags.", "/v2.0/ports/{id}/tags", groups.path()+"/{id}/tags")
+	addNetworkRoutes(s)
+	addSubnetRoutes(s)
 	addPortRoutes(s)
 	addGroupRoutes(s)
 	addQuotaRoutes(s)
@@ -46,7 +46,8 @@ func New(c *cloud.Cloud) *rest.Service {
 
 var extensions = resource{name: "extension", all: func(*rest.Request) ([]rest.Object, error) {
 	return rest.Map(strings.Fields("external-net net-mtu pagination port-security project-id quotas quota_details "+
-		"security-group sorting standard-attr-description standard-attr-timestamp"), func(alias string) rest.Object {
+		"ip-substring-filtering provider security-group sorting standard-attr-description standard-attr-tag "+
+		"standard-attr-timestamp"), func(alias string) rest.Object {
 		return rest.Object{
 			"id": alias, "alias": alias, "name": alias, "description": "", "updated": "2022-10-05T00:00:00-00:00",
 			"links": []string{},
@@ -77,6 +78,7 @@ func conflictType(message string) string {
 	for beginning, name := range map[string]string{
 		"Security Group": "SecurityGroupInUse", "Security group rule": "SecurityGroupRuleExists", "Port": "PortInUse",
 		"Default": "SecurityGroupDefaultAlreadyExists", "Fixed IP": "IpAddressAlreadyAllocated",
+		"Network": "NetworkInUse", "Subnet": "SubnetInUse", "VLAN": "VlanIdInUse", "Gateway": "GatewayIpInUse",
 	} {
 		if strings.HasPrefix(message, beginning) {
 			return name
