@@ -72,7 +72,7 @@ func (f *Folder) Means(read *spec.Spec) bool {
 	sameSecret := func(a, b spec.Instance) bool {
 		return bytes.Equal(a.UserData.HMAC, b.UserData.HMAC) && bytes.Equal(a.UserData.Sealed, b.UserData.Sealed)
 	}
-	return read.TenantName() == f.tenant && len(read.Networks)+len(read.Removed) == 0 && !read.HasLogins() &&
+	return read.TenantName() == f.tenant && len(read.Removed) == 0 && !read.HasLogins() &&
 		!slices.ContainsFunc(read.Moved, func(m spec.Moved) bool { return m.Shift != "" }) &&
 		slices.Equal(own, other) && slices.EqualFunc(f.Spec.Instances, read.Instances, sameSecret) &&
 		slices.Equal(referencesOf(f.Spec), referencesOf(read))
