@@ -49,11 +49,6 @@ func TestServersFollowTheMembersOfAGroup(t *testing.T) {
 		l := newClientLab(t, 3, false)
 		l.lead()
 		defer l.crash()
-		group := l.view().SecurityGroups()[0].ID
-		l.must(l.view().AddRules(t.Context(), group, []cloud.Rule{{
-			SecurityRule: spec.SecurityRule{Direction: spec.Ingress, CIDR: "0.0.0.0/0"},
-			Remote:       cloud.RemoteGroup{ID: group},
-		}}))
 		id := l.launch("flavor.small")
 		first := l.becomes(id, "ACTIVE")
 		wantPeers := func(want ...string) {
@@ -87,7 +82,7 @@ func TestAPlanLeavesTheAddressOfAPort(t *testing.T) {
 		l.lead()
 		defer l.crash()
 		v := l.view()
-		_, err := v.CreatePort(t.Context(), v.IDOf("network.lan"), "10.0.0.1", cloud.PortEdit{})
+		_, err := v.CreatePorts(t.Context(), []cloud.NewPort{{Network: v.IDOf("network.lan"), IP: "10.0.0.1"}})
 		l.must(err)
 		if ip := l.becomes(l.launch("flavor.small"), "ACTIVE").Have.NICs[0].IP; ip != "10.0.0.2" {
 			t.Errorf("the server has %s", ip)
