@@ -15,7 +15,8 @@ import (
 // Tag returns the VLAN that the host puts the NIC into, or 0.
 func (n NIC) Tag() int { return cmp.Or(n.SegmentationID, n.VLAN) }
 
-// VLANs yields each VLAN that is in use with its user: a block of the spec, or an instance that is or will be in it.
+// VLANs yields each VLAN that the spec or a guest uses, with the network or instance that chose it. A guest on a shared
+// network thus holds the VLAN for that network's stack, even while a takeover has left the record without the block.
 func (st State) VLANs(yield func(int, spec.Address) bool) {
 	more := true
 	for id, a := range st.Whole().VLANs {
@@ -23,7 +24,8 @@ func (st State) VLANs(yield func(int, spec.Address) bool) {
 	}
 	note := func(in *Instance) {
 		for _, n := range in.NICs {
-			more = more && (n.Tag() == 0 || yield(n.Tag(), in.Address))
+			more = more && (n.VLAN == 0 || yield(n.VLAN, in.Address)) &&
+				(n.SegmentationID == 0 || yield(n.SegmentationID, n.Network))
 		}
 	}
 	for _, in := range st.Instances.All() {

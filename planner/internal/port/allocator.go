@@ -22,6 +22,7 @@ type Allocator struct {
 	subnets map[spec.Address]*subnet // by network; built on first use
 	rules   *Rules                   // built with subnets
 	macs    map[string]spec.Address  // instances by MAC address; built on first use
+	vlans   map[int][]string         // the tenants that hold each VLAN; built on first use
 }
 
 // NewAllocator returns an allocator that avoids the addresses used by the record, the spec and the draft's jobs.
@@ -64,6 +65,9 @@ func (al *Allocator) assignIPs(
 	if network == nil {
 		return nil, true
 	}
+	if nic.SegmentationID != network.SegmentationID && al.refuseContestedVLAN(in, network) {
+		return nil, false
+	}
 	nic.SegmentationID = network.SegmentationID
 	a := al.subnetOf(network)
 	assign := func(a *subnet, field, fixed string, at *string) bool {
@@ -88,6 +92,36 @@ func (al *Allocator) assignIPs(
 	return after, true
 }
 
+// refuseContestedVLAN keeps a new NIC out of a VLAN that another stack is in, or may be in. The record gives each VLAN
+// to one stack, but one that was restored or rebuilt learns only from the hosts who else has got it.
+func (al *Allocator) refuseContestedVLAN(in *spec.Instance, n *spec.Network) bool {
+	if n.SegmentationID == 0 {
+		return false
+	}
+	if al.vlans == nil {
+		al.vlans = map[int][]string{}
+		for id, user := range al.given.State.VLANs {
+			if !slices.Contains(al.vlans[id], user.Tenant()) {
+				al.vlans[id] = append(al.vlans[id], user.Tenant())
+			}
+		}
+	}
+	m := plan.Message{Address: in.Address, Source: in.Source}
+	var why string
+	switch {
+	case slices.ContainsFunc(al.vlans[n.SegmentationID], func(t string) bool { return t != n.Address.Tenant() }):
+		m.Code, why = plan.CodeAddressTaken, "another stack is in its VLAN too"
+		m.Detail = []string{"Use a new network in another VLAN, and delete this one."}
+	case n.Address.Tenant() != "" && len(al.given.State.Unread()) > 0:
+		m.Code, why = plan.CodeUnread, "its VLAN may be in use on a host that no takeover has read yet"
+	default:
+		return false
+	}
+	m.Summary = fmt.Sprintf("%s can't join %s: %s", in.Address, n.Address, why)
+	al.draft.Fail(m)
+	return true
+}
+
 func (al *Allocator) reportTakenMAC(in *spec.Instance, mac string, holder spec.Address) {
 	al.draft.Fail(plan.Message{Code: plan.CodeAddressTaken, Address: in.Address, Source: in.Source,
 		Summary: fmt.Sprintf("%s can't have MAC %s: it belongs to %s", in.Address, mac, al.given.Describe(holder))})
@@ -107,6 +141,9 @@ func (al *Allocator) Reassign(in *spec.Instance, b *state.Instance) bool {
 			al.draft.Fail(plan.Message{Code: plan.CodeUnsupported, Address: in.Address, Source: in.Source,
 				Summary: fmt.Sprintf("%s had an interface in %s, which isn't in the spec any more",
 					in.Address, n.Network)})
+			return false
+		}
+		if al.refuseContestedVLAN(in, network) {
 			return false
 		}
 		nics[i].SegmentationID = network.SegmentationID

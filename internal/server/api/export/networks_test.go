@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -15,6 +16,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -155,6 +157,46 @@ func TestGuestsHoldTheirVLANsAfterALostRecord(t *testing.T) {
 		f.network("lab", 102)
 		if folder := f.export(); len(f.load(folder.Files).Networks) != 2 {
 			t.Errorf("want two networks:\n%s", text(folder.Files))
+		}
+	})
+}
+
+// guestOn returns the block of an instance on a network.
+func guestOn(network string) string {
+	return "instance \"x\" {\nflavor = flavor[\"m1.tiny\"]\nimage = image.debian\nnic { network = " + network + " }\n}\n"
+}
+
+func TestTheFleetGetsASharedVLANBackAfterALostRecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		hosts := hostStack + strings.Replace(segment("dmz", 300), "}", "vlan_filtering = true\n}", 1)
+		f.apply(f.folder(hosts))
+		f.apply(f.folder("novaplan { stack = \"data\" }\n" + guestOn("network.dmz")))
+		f.stop()
+		f.start()
+		f.must(f.ctl.Takeover(t.Context(), f.folder(hosts), nil, "test"))
+		f.apply(f.folder(hosts))
+	})
+}
+
+func TestNoGuestJoinsAVLANInWhichATakeoverFindsAnotherStack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		f.launch(f.network("shop", 100))
+		f.stop()
+		host := f.hosts().Hosts[1].Name
+		f.world.SetCondition(host, sim.Down)
+		f.start()
+		t.Log(f.ctl.Takeover(t.Context(), f.hosts(), nil, "test"))
+		f.apply(f.hosts())
+		data := "novaplan { stack = \"data\" }\n" + segment("a", 100)
+		f.apply(f.folder(data))
+		f.world.SetCondition(host, sim.Up)
+		time.Sleep(5 * time.Minute)
+		f.must(f.ctl.Takeover(t.Context(), f.hosts(), nil, "test"))
+		p, _, err := f.ctl.Plan(t.Context(), f.folder(data+guestOn("network.a")), planner.Options{})
+		if f.must(err); !strings.Contains(fmt.Sprint(p.Errors), "another stack is in its VLAN") {
+			t.Errorf("the plan has the errors %+v", p.Errors)
 		}
 	})
 }
