@@ -60,9 +60,9 @@ func TestRulesByTheirIDs(t *testing.T) {
 func TestRootSizeAndMetadataOptions(t *testing.T) {
 	a := newAccount(t, "root-size")
 	in := a.launch(1)
-	in.MetadataOptions = &types.InstanceMetadataOptionsRequest{HttpEndpoint: "enabled", HttpTokens: "optional"}
-	refused(t, "UnsupportedOperation: no metadata service", a.RunInstances, in)
-	in.MetadataOptions.HttpEndpoint, in.BlockDeviceMappings = "", []types.BlockDeviceMapping{
+	in.MetadataOptions = &types.InstanceMetadataOptionsRequest{HttpEndpoint: "on", HttpTokens: "optional"}
+	refused(t, "InvalidParameterValue", a.RunInstances, in)
+	in.MetadataOptions.HttpEndpoint, in.BlockDeviceMappings = "enabled", []types.BlockDeviceMapping{
 		{DeviceName: new("/dev/vda"), Ebs: &types.EbsBlockDevice{VolumeSize: new(int32(1))}}, // that of its type
 	}
 	ids := a.run(in)
@@ -73,7 +73,7 @@ func TestRootSizeAndMetadataOptions(t *testing.T) {
 	got := a.instance(ids[0])
 	o := got.MetadataOptions
 	equal(t, "the options", fmt.Sprintln(o.HttpEndpoint, o.HttpTokens, *o.HttpPutResponseHopLimit),
-		"disabled optional 2\n")
+		"enabled optional 2\n")
 
 	a.awaitVolumes(1, filter("attachment.status", "attached"))
 	must(t, a.ModifyVolume,

@@ -10,10 +10,12 @@ import (
 	"github.com/novaplan/novaplan/internal/server/cloud"
 )
 
-// There is no metadata service, so its endpoint is always disabled. As in EC2, the other options are then only stored.
+// There is no metadata service, so its options are only stored. Terraform enables the endpoint whenever it sets another
+// option, and the config drive gives a guest what cloud-init would fetch from there.
 const (
 	ofMetadata = `HttpEndpoint HttpTokens HttpPutResponseHopLimit# HttpProtocolIpv6=disabled
 		InstanceMetadataTags=disabled`
+	attrEndpoint   = "ec2:http_endpoint"
 	attrHTTPTokens = "ec2:http_tokens"
 	attrHopLimit   = "ec2:hop_limit"
 	maxHopLimit    = 64
@@ -21,7 +23,8 @@ const (
 
 func metadataOptionsOf(s *cloud.Server) fields {
 	return fields{
-		"state", "applied", "httpEndpoint", "disabled", "httpProtocolIpv6", "disabled", "instanceMetadataTags", "disabled",
+		"state", "applied", "httpProtocolIpv6", "disabled", "instanceMetadataTags", "disabled",
+		"httpEndpoint", cmp.Or(s.Attribute(attrEndpoint), "disabled"),
 		"httpTokens", cmp.Or(s.Attribute(attrHTTPTokens), "required"),
 		"httpPutResponseHopLimit", cmp.Or(s.Attribute(attrHopLimit), "1"),
 	}
@@ -31,9 +34,8 @@ func metadataOptionsOf(s *cloud.Server) fields {
 func (r *request) setMetadataOptions(p *state.Put, prefix string) error {
 	endpoint, tokens, hops := prefix+"HttpEndpoint", prefix+"HttpTokens", prefix+"HttpPutResponseHopLimit"
 	switch {
-	case cmp.Or(r.get(endpoint), "disabled") != "disabled":
-		return fail("UnsupportedOperation", "There is no metadata service: guests read their config drive. "+
-			`Set %s to disabled (in Terraform, http_endpoint = "disabled").`, endpoint)
+	case !slices.Contains([]string{"", "enabled", "disabled"}, r.get(endpoint)):
+		return invalidValue(endpoint, r.get(endpoint), "Expected enabled or disabled.")
 	case !slices.Contains([]string{"", "optional", "required"}, r.get(tokens)):
 		return invalidValue(tokens, r.get(tokens), "Expected optional or required.")
 	case !r.has(hops):
@@ -41,6 +43,9 @@ func (r *request) setMetadataOptions(p *state.Put, prefix string) error {
 		return invalidValue(hops, r.get(hops), "Expected a number from 1 to 64.")
 	default:
 		cloud.SetAttribute(p, attrHopLimit, strconv.Itoa(r.count(hops)))
+	}
+	if r.get(endpoint) != "" {
+		cloud.SetAttribute(p, attrEndpoint, r.get(endpoint))
 	}
 	if r.get(tokens) != "" {
 		cloud.SetAttribute(p, attrHTTPTokens, r.get(tokens))
