@@ -32,7 +32,7 @@ func TestDetailsOfAServerReadBack(t *testing.T) {
 	u.says(200, `"nodes":[]`, "GET"+server+"/topology", "")
 	u.says(200, `["a","b"]`, "PUT"+server+"/tags", `{"tags": ["b", "a", "b"]}`)
 	u.do(404, "DELETE"+server+"/tags/", "")
-	u.do(404, "GET /servers/", "")
+	u.do(200, "GET /servers/", "")
 	u.says(200, `{"servers":[]}`, "GET /servers?limit=0", "")
 	for _, bad := range []string{"status=on", "locked=maybe", "changes-since=2030-01-01&changes-before=2029-01-01"} {
 		u.do(400, "GET /servers?"+bad, "")

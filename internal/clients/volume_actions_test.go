@@ -34,6 +34,8 @@ func TestReservedAndReadOnlyVolume(t *testing.T) {
 	awaitIdleServer(t, u, serversAPI+server)
 	awaitField(t, u, "True", "GET"+volumesAPI+id, "volume", "metadata", "readonly")
 	awaitField(t, u, server, "GET /compute/v2.1/os-volumes/"+id, "volume", "attachments", 0, "serverId")
+	awaitField(t, u, id, "GET /compute/v2.1/os-volumes?limit=0", "volumes", 0, "id")
+	u.Do(t, 404, "GET"+volumesAPI, "")
 	u.Do(t, 404, "GET /compute/v2.1/os-volumes", "", "OpenStack-API-Version", "compute 2.36")
 	u.Do(t, 400, act, `{"os-update_readonly_flag": {"readonly": false}}`)
 	u.Do(t, 400, act, `{"os-extend": {"new_size": 2}}`)

@@ -19,6 +19,7 @@ const (
 // New returns the service.
 func New(c *cloud.Cloud) *rest.Service {
 	s := &rest.Service{Cloud: c, Root: "/compute", ErrorBody: rest.NovaError, Prepare: prepare}
+	s.StrictLists = []string{"/v2.1/os-volumes", "/v2.1/os-simple-tenant-usage"}
 	s.HandleOpen("GET ", func(r *rest.Request) error {
 		return r.OK(rest.Object{"versions": []rest.Object{legacyVersionDocument(r), versionDocument(r)}})
 	})

@@ -15,6 +15,7 @@ const newestVersion = 15
 // New returns the service.
 func New(c *cloud.Cloud) *rest.Service {
 	s := &rest.Service{Cloud: c, Root: "/image", ErrorBody: errorBody}
+	s.StrictLists = []string{"/v2/images"}
 	s.HandleOpen("GET ", func(r *rest.Request) error { return r.Reply(http.StatusMultipleChoices, versions(r)) })
 	s.HandleOpen("GET /versions", func(r *rest.Request) error { return r.OK(versions(r)) })
 	s.Handle("GET /v2/schemas/{name}", showSchema)

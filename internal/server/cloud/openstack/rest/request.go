@@ -25,7 +25,7 @@ type Request struct {
 	View     *cloud.View // nil until Authenticate
 	// Version is the minor number of the microversion, for a service whose Prepare sets it.
 	Version int
-	// ZeroIsLimit makes limit=0 select nothing, as in Nova, instead of everything. Prepare sets it.
+	// ZeroIsLimit makes limit=0 select nothing, as in Nova, instead of everything.
 	ZeroIsLimit bool
 
 	root string

@@ -3,6 +3,7 @@ package rest
 import (
 	"encoding/json"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -21,6 +22,8 @@ type Service struct {
 	ErrorBody func(*cloud.Error) any
 	// Prepare, if it is set, runs before a request is routed. It may set headers, which errors get too.
 	Prepare Handler
+	// StrictLists are the lists, below Root, that get 404 with a slash at the end, as Tempest demands.
+	StrictLists []string
 
 	mux    *http.ServeMux
 	routes map[string]route // by pattern
@@ -57,7 +60,7 @@ func (s *Service) add(pattern string, to route) {
 	s.mux.HandleFunc(pattern, func(http.ResponseWriter, *http.Request) {})
 }
 
-// match returns the route of a request. Like OpenStack it ignores a slash or ".json" at the end of a path.
+// match returns the route of a request. It ignores a slash or ".json" at the end of a path.
 func (s *Service) match(r *http.Request) (route, bool) {
 	if s.hasEmptyID(r) {
 		return route{handle: func(*Request) error { return errNoResource }}, true
@@ -71,14 +74,19 @@ func (s *Service) match(r *http.Request) (route, bool) {
 	return to, ok
 }
 
-// hasEmptyID reports whether a path ends where the method expects an id, as when a script's variable is unset. That
-// must not read or delete the whole collection.
+// hasEmptyID reports whether a slash at the end of a path stands for an empty id, as when a script's variable is unset.
+// Otherwise the path means the collection, but never for a DELETE.
 func (s *Service) hasEmptyID(r *http.Request) bool {
-	if !strings.HasSuffix(r.URL.Path, "/") {
+	patternOf := func(path string) string {
+		_, pattern := s.mux.Handler(&http.Request{Method: r.Method, URL: &url.URL{Path: path}})
+		return pattern
+	}
+	collection, hasSlash := strings.CutSuffix(r.URL.Path, "/")
+	if !hasSlash || !strings.HasSuffix(patternOf(collection+"/id"), "}") {
 		return false
 	}
-	_, pattern := s.mux.Handler(&http.Request{Method: r.Method, URL: r.URL.JoinPath("id")})
-	return strings.HasSuffix(pattern, "}")
+	return r.Method == http.MethodDelete || patternOf(collection) == "" ||
+		slices.Contains(s.StrictLists, strings.TrimPrefix(collection, s.Root))
 }
 
 var errNoResource = cloud.Errorf(cloud.NotFound, "The resource could not be found.")

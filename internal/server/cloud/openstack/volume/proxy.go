@@ -36,6 +36,7 @@ func (k resource[T]) addProxy(
 		}
 	}
 	list := func(r *rest.Request) error {
+		r.ZeroIsLimit = false // unlike Nova's own lists
 		all, err := fromOffset(r, k.own(r.View))
 		if err == nil {
 			all, _, err = rest.Page(r, all, k.fields["id"])

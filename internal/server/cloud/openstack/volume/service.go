@@ -21,6 +21,7 @@ const updated = "2022-08-31T00:00:00Z"
 // New returns the service.
 func New(c *cloud.Cloud) *rest.Service {
 	s := &rest.Service{Cloud: c, Root: "/volume", ErrorBody: rest.NovaError, Prepare: prepare}
+	s.StrictLists = []string{"/v3/volumes"}
 	s.HandleOpen("GET ", func(r *rest.Request) error { return r.Reply(http.StatusMultipleChoices, versions(r)) })
 	s.HandleOpen("GET /v3", func(r *rest.Request) error { return r.OK(versions(r)) })
 	addVolumeRoutes(s)
