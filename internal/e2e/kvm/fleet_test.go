@@ -52,7 +52,7 @@ func (f *fleet) up(t *testing.T, deb, suffix string, options []string) {
 	f.output(exec.Command("dpkg-deb", "-x", deb, f.dir+"/package"))
 	f.env = []string{
 		"XDG_CONFIG_HOME=" + f.dir + "/config", "XDG_CACHE_HOME=" + f.dir + "/cache", "NOVAPLAN_ADDR=",
-		"NOVAPLAN_HOST_TIMEOUTS=read=5m", // An emulated host can take more than a minute to start two guests.
+		"NOVAPLAN_HOST_TIMEOUTS=connect=3m,read=5m", // A busy emulated host takes minutes to answer.
 	}
 }
 
