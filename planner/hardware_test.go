@@ -2,10 +2,12 @@ package planner
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -312,6 +314,89 @@ func TestHardwareOfTenants(t *testing.T) {
 	if operations, _ := outline(w.plan(shop, Options{})); operations != "" {
 		t.Errorf("an edited flavor gives a client's server %q", operations)
 	}
+}
+
+func TestTenantsOwnFlavorGetsNoDevices(t *testing.T) {
+	w, s := withHardware(t, fleetSpec(1))
+	w.converge(s)
+	own := hardwareFlavor("own", 1, 1024, gpu)
+	own.Address = own.Address.In("shop")
+	rev, chunks, err := state.EncodeSpec(flavored(tenantSpec("shop"), own))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range chunks {
+		w.must(state.Command{PutChunk: &state.PutChunk{Digest: c.Digest, Data: c.Data}})
+	}
+	refused := w.apply(state.Command{Approve: &state.Approve{Stack: "shop", Tenant: true, Manifest: rev}})
+	if refused == nil || !strings.Contains(refused.Message, "PCI devices") {
+		t.Errorf("the approval: %v", refused)
+	}
+}
+
+func TestRebuildComparesTheHardwareThatAGuestHas(t *testing.T) {
+	pinning := map[string]string{"hw_cpu_policy": "dedicated"}
+	for name, built := range map[string]map[string]string{"ignored": nil, "in effect": pinning} {
+		w, s := withHardware(t, fleetSpec(1, guests("small")...))
+		for _, properties := range []map[string]string{built, pinning} {
+			w.converge(edit(s, func(s *spec.Spec) {
+				s.Images = slices.Clone(s.Images)
+				s.Images[0].Properties = properties
+			}))
+		}
+		p := w.plan(edit(s, func(s *spec.Spec) {
+			s.Images = []spec.Image{{Address: "image.j", Name: "j", Location: "/j", Format: "qcow2", Properties: built}}
+			s.Instances[0].Image = "image.j"
+		}), Options{})
+		if operations, messages := outline(p); operations != "rebuild" {
+			t.Errorf("%s: %q, %s", name, operations, messages)
+		}
+	}
+}
+
+func TestGuestsReturnToOtherHardware(t *testing.T) {
+	for _, how := range []string{"undelete", "unshelve"} {
+		w, s := withHardware(t, fleetSpec(1, guests("pin3 huge")...))
+		s.Instances[0].TrashRetention = time.Hour
+		w.converge(s)
+		built, _ := w.st.Instances.Get("instance.g0")
+		var stamped state.Instance // as a takeover finds it
+		if stamp, _ := json.Marshal(built); json.Unmarshal(stamp, &stamped) != nil {
+			t.Fatalf("the stamp %s", stamp)
+		}
+		stamped.Disks = []state.Disk{{Role: "root", Path: built.Pool.Dir() + "/g0.qcow2", Format: "qcow2"}}
+		w.must(state.Command{Restore: &state.Restore{Instances: []state.Instance{stamped}}})
+		with := func(words string) *spec.Spec { return edit(s, func(s *spec.Spec) { s.Instances = guests(words) }) }
+		var o Options
+		for _, others := range []string{"huge", "huge pin2"} {
+			away := with("pin3 " + others)
+			if away.Instances[0].State = spec.Shelved; how == "undelete" {
+				away.Instances, o.Asks = away.Instances[1:], []Ask{{Action: AskUndelete, Instance: "instance.g0"}}
+			}
+			w.converge(away)
+		}
+		if operations, messages := outline(w.approve(with("pin3 huge pin2"), o)); operations != how {
+			t.Fatalf("%s: %q, %s", how, operations, messages)
+		}
+		w.run()
+		w.checkHardware()
+		size, used := w.st.DedicatedOn("host.h1", &w.obs.Hosts["host.h1"].Inventory)
+		if size != (state.Usage{VCPUs: 6, MemoryMiB: 4096}) || used != (state.Usage{VCPUs: 5, MemoryMiB: 2048}) {
+			t.Errorf("%s: %+v of %+v are in use", how, used, size)
+		}
+	}
+}
+
+func TestMakeRoomFreesHardware(t *testing.T) {
+	w, s := withHardware(t, fleetSpec(2, guests("pin3@h1 pin3@h2")...))
+	w.converge(s)
+	w.converge(edit(s, func(s *spec.Spec) { s.Instances = guests("pin3 pin3") }))
+	p := w.approve(edit(s, func(s *spec.Spec) { s.Instances = guests("pin3 pin3 pin6") }), Options{MakeRoom: true})
+	if operations, messages := outline(p); operations != "live <create" {
+		t.Fatalf("%q, %s", operations, messages)
+	}
+	w.run()
+	w.checkHardware()
 }
 
 func BenchmarkHardware(b *testing.B) {

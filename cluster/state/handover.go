@@ -54,7 +54,8 @@ func (t *transition) handOver(c *HandOver) *Refusal {
 	}
 	before, tenant := t.State, wanted.Stack
 	t.releaseObjects(wanted)
-	if found := append(stack.CheckPart(wanted), t.conflictsWithOthers(wanted)...); len(found) > 0 {
+	found := slices.Concat(stack.CheckPart(wanted), t.checkOwnDevices(wanted), t.conflictsWithOthers(wanted))
+	if len(found) > 0 {
 		return refuse(Invalid, "%s", found[0].Summary)
 	}
 	rev := c.Manifest

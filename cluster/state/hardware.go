@@ -6,6 +6,7 @@ import (
 
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hardware"
+	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // The planner decides which CPUs, huge pages and PCI devices a guest gets. The record only sees to it that no operation
@@ -64,6 +65,20 @@ func OfferOf(desired *Desired, host spec.Address, inv *Inventory) *hardware.Offe
 	return hardware.NewOffer(inv.Topology, desired.host(host).Hardware)
 }
 
+// DedicatedOn returns a host's dedicated CPUs and huge pages, which Limits and Host.Used leave out, and those in use.
+func (st State) DedicatedOn(host spec.Address, inv *Inventory) (size, used Usage) {
+	offer := OfferOf(st.Desired, host, inv)
+	if offer == nil {
+		return size, used
+	}
+	var taken []*hardware.Assignment
+	for _, held := range st.HoldingsOn(host) {
+		taken = append(taken, held.Assignment)
+	}
+	used.VCPUs, used.MemoryMiB = offer.InUse(taken)
+	return Usage{VCPUs: len(offer.Dedicated), MemoryMiB: offer.HugeMiB}, used
+}
+
 // NeedsOf returns the hardware that a block asks for, given the properties of its image.
 func (d *Desired) NeedsOf(want *spec.Instance, inherited map[string]string) (*hardware.Needs, error) {
 	f := d.Index.Flavors[want.Flavor]
@@ -83,6 +98,14 @@ func (d *Desired) NeedsOfExisting(want *spec.Instance, have *Instance) (*hardwar
 		}
 	}
 	return d.NeedsOf(want, have.InheritedProperties(d.Index.Images[have.Image]))
+}
+
+// RebuildKeeps reports whether an image with the needs after may replace that of an instance. It must ask for the same
+// as the old one, or for nothing if that one's properties were ignored.
+func (d *Desired) RebuildKeeps(want *spec.Instance, have *Instance, after *hardware.Needs) bool {
+	asked, _ := d.NeedsOf(want, have.InheritedProperties(d.Index.Images[have.Image]))
+	given, _ := d.NeedsOfExisting(want, have)
+	return after.Equal(asked) || after.Equal(given)
 }
 
 // hasFlavorOf reports whether an instance has the size and the hardware of its block's flavor.
@@ -194,6 +217,19 @@ func (t *transition) withdrawAssignedResizes(moved *Operation) {
 			t.withdrawOperation(op.ID, fmt.Sprintf("its hardware was chosen on %s; apply again", moved.To))
 		}
 	}
+}
+
+// checkOwnDevices refuses the flavors of a tenant's folder that ask for PCI devices. It isn't part of stack.CheckPart,
+// because an admin's client may put such a flavor into a project.
+func (st State) checkOwnDevices(part *spec.Spec) (found []stack.Conflict) {
+	for i := range part.Flavors {
+		if f := &part.Flavors[i]; part.Tenant && st.Level >= LevelTeams && f.ExtraSpecs[hardware.AliasKey] != "" {
+			found = append(found, stack.Conflict{Address: f.Address, Source: f.Source,
+				Summary: fmt.Sprintf("%s can't ask for PCI devices in a tenant's folder", f.Address),
+				Advice:  "Use a flavor that the host stack shares."})
+		}
+	}
+	return found
 }
 
 // DeviceObstacle returns the obstacle that PCI devices are to a live move, or nil if the instance has none.

@@ -98,6 +98,17 @@ func (o *Offer) roomsBeside(taken []*Assignment) []*room {
 	return rooms
 }
 
+// InUse returns the dedicated CPUs and the memory in huge pages that are taken, reserved or foreign.
+func (o *Offer) InUse(taken []*Assignment) (cpus int, hugeMiB int64) {
+	for _, r := range o.roomsBeside(taken) {
+		cpus += len(r.dedicated) - len(r.free)
+		for i := 1; i < len(r.pools); i++ {
+			hugeMiB += (r.pools[i].total - r.freeKiB[i]) >> 10
+		}
+	}
+	return cpus, hugeMiB
+}
+
 // poolOf returns the index of the pool that backs a guest's cell, or -1.
 func (c *offeredCell) poolOf(at *AssignedCell) int {
 	if at.HugePageKiB == 0 {

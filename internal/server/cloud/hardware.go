@@ -37,11 +37,8 @@ func (v *View) checkLaunchHardware(l *Launch, in *spec.Instance) error {
 func (v *View) checkRebuildHardware(s *Server, in *spec.Instance, image *spec.Image) error {
 	desired := v.State.Desired
 	after, err := desired.NeedsOf(in, image.Properties)
-	if err == nil && s.Have != nil {
-		before, _ := desired.NeedsOf(in, s.Have.InheritedProperties(desired.Index.Images[s.Have.Image]))
-		if !before.Equal(after) {
-			return Errorf(Invalid, "A rebuild can't change a server's NUMA topology, as image %s would.", image.Name)
-		}
+	if err == nil && s.Have != nil && !desired.RebuildKeeps(in, s.Have, after) {
+		return Errorf(Invalid, "A rebuild can't change a server's NUMA topology, as image %s would.", image.Name)
 	}
 	return v.checkNeeds(after, err)
 }

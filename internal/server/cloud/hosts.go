@@ -56,7 +56,8 @@ func (v *View) HostOf(block *spec.Host) *Host {
 	h.Size = reserved.Plus(state.Usage{VCPUs: limits.VCPUs, MemoryMiB: limits.MemoryMiB, DiskMiB: limits.DiskMiB})
 	foreign := h.Inventory.Foreign
 	foreign.Instances = 0
-	h.Used = h.Used.Plus(reserved).Plus(foreign)
+	dedicated, held := v.State.DedicatedOn(h.Address, &h.Inventory)
+	h.Size, h.Used = h.Size.Plus(dedicated), h.Used.Plus(reserved).Plus(foreign).Plus(held)
 	return h
 }
 

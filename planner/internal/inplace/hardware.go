@@ -52,11 +52,11 @@ func describeNeeds(n *hardware.Needs) string {
 
 // refuseOtherHardware refuses a rebuild from an image that asks for other hardware than the old one, as Nova does.
 func (u *Updater) refuseOtherHardware(inst *fleet.Instance, want *spec.Instance) bool {
-	before, _ := u.given.Desired.NeedsOf(want, inst.Have.InheritedProperties(u.given.Index.Images[inst.Have.Image]))
 	after, ok := guard.CheckNeeds(u.given, u.draft, want, nil)
-	if !ok || before.Equal(after) {
+	if !ok || u.given.Desired.RebuildKeeps(want, inst.Have, after) {
 		return !ok
 	}
+	before, _ := u.given.Desired.NeedsOfExisting(want, inst.Have)
 	change := hardwareChanges(before, after)[0]
 	u.draft.Fail(plan.Message{Code: plan.CodeHardware, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s can't be rebuilt from %s, which asks for other hardware: %s -> %s",
