@@ -44,5 +44,19 @@ func (p poolSuite) checkSnapshots(t *testing.T) {
 		must(t, p.a.DeleteSnapshot(ctx, kept.Path))
 		must(t, p.a.DeleteVolume(ctx, p.pool, root.Name))
 		must(t, p.a.DeleteSnapshot(ctx, kept.Path))
+		p.checkReadOnlySnapshot(t)
 	}
+}
+
+// checkReadOnlySnapshot takes an instant snapshot of a disk that a running guest can't write to.
+func (p poolSuite) checkReadOnlySnapshot(t *testing.T) {
+	ctx, v := t.Context(), p.createWith(t, p.pool, volumeName("data"), withHole(extent))
+	d, snapshot := p.diskOn(v, hypervisor.DiskRoot), v.Path+"@np-read-only"
+	d.ReadOnly = true
+	def := p.startGuest(t, d)
+	_, err := p.a.SnapshotDisks(ctx, def.UUID, []hypervisor.DiskCopy{{Path: v.Path, To: snapshot}}, nil)
+	must(t, err)
+	must(t, p.a.DestroyDomain(ctx, def.UUID))
+	wantErr(t, "delete its volume", p.a.DeleteVolume(ctx, p.pool, v.Name), hypervisor.ErrState)
+	must(t, p.a.DeleteSnapshot(ctx, snapshot))
 }

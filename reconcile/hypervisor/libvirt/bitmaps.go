@@ -37,7 +37,8 @@ func (d bitmaps) vet(copies []backupCopy) error {
 	}
 	for i := range copies {
 		c := &copies[i]
-		if c.since == "" {
+		if c.since == "" || c.ReadOnly { // A read-only disk can't get the next bitmap.
+			c.since = ""
 			continue
 		}
 		_, err := d.declare(c.since, golibvirt.DomainCheckpointCreateRedefineValidate, c.dev)

@@ -25,7 +25,7 @@ import (
 func (h *host) SnapshotDisks(
 	ctx context.Context, id string, disks []hypervisor.DiskCopy, progress func(hypervisor.JobProgress),
 ) (quiesced bool, err error) {
-	var paths []string
+	var paths, readOnly []string
 	for _, d := range disks {
 		paths = append(paths, d.Path)
 	}
@@ -34,7 +34,9 @@ func (h *host) SnapshotDisks(
 		var copies []backupCopy
 		names := map[string]string{}
 		for i, d := range disks {
-			if name := d.InstantName(); name != "" {
+			if name := d.InstantName(); name != "" && open[i].ReadOnly {
+				readOnly = append(readOnly, d.To)
+			} else if name != "" {
 				names[open[i].dev] = name
 			} else {
 				copies = append(copies, backupCopy{openDisk: open[i], to: d.To})
@@ -49,6 +51,12 @@ func (h *host) SnapshotDisks(
 		}
 		return h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) { return pollBackup(rpc, dom, progress) })
 	})
+	// QEMU takes no snapshot of a disk that it has read-only. Such a disk doesn't change, so a later instant will do.
+	for _, snapshot := range readOnly {
+		if err == nil {
+			err = h.SnapshotVolume(ctx, id, snapshot)
+		}
+	}
 	return quiesced, err
 }
 
