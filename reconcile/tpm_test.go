@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -61,4 +62,59 @@ func TestTPMStaysWithItsGuest(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The source has an outdated state, which will do only for the disks that it has kept.
+func TestTPMInARevertedMigration(t *testing.T) {
+	for _, c := range []struct{ shared, dead bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t, 2, c.shared)
+			l.startController()
+			defer l.kill()
+			l.tpm()
+			l.wantInstances(1)
+			l.applyOnFirst()
+			want := l.tpms()
+			if l.migrateRevertibly(); c.dead {
+				l.killHost(2)
+				l.apply()
+			} else {
+				want = l.tpms()
+			}
+			if c.dead && c.shared {
+				l.checkAskRefused(revertAll, "the state of its TPM is on the fenced host")
+				return
+			}
+			l.do(revertAll)
+			if l.checkTPMsKept(want); len(want) != 1 || l.only().Host != "host.kvm1" {
+				t.Errorf("%+v: it had %q\n%s", c, want, l.dump())
+			}
+		})
+	}
+}
+
+// Older releases ignored the property, so their guests have such images and hosts.
+func TestTPMOfAnImageLeavesExistingGuestsAlone(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.spec.Instances[0].Properties = map[string]string{"os_type": "linux"}
+		l.spec.Hosts[1].Capabilities = map[string]string{"unsupported_properties": "hw_tpm_version=2.0"}
+		l.applyOnFirst()
+		l.tpm()
+		if ops := l.plan().Operations; len(ops) > 0 || state.LevelOf(new(l.copySpec()), ops) >= state.LevelTeams {
+			t.Errorf("it needs the newest level, or the operations %+v", ops)
+		}
+		l.apply()
+		for _, to := range []spec.Address{"host.kvm2", "host.kvm1"} {
+			l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Host: to})
+			if in := l.only(); in.Host != to || !in.TPM().IsZero() {
+				t.Fatalf("it is on %s with the TPM %s", in.Host, in.TPM())
+			}
+		}
+		l.newImage()
+		level := state.LevelOf(new(l.copySpec()), l.plan().Operations)
+		if l.apply(); l.only().TPM().IsZero() || level < state.LevelTeams {
+			t.Errorf("a rebuild at level %d gave it the TPM %s", level, l.only().TPM())
+		}
+	})
 }

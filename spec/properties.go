@@ -34,7 +34,7 @@ var propertyReaches = map[string]Reach{
 	"hw_scsi_model":             ReachStart,
 	"hw_time_hpet":              ReachStart,
 	"hw_tpm_model":              ReachStart,
-	"hw_tpm_version":            ReachStart,
+	"hw_tpm_version":            ReachNew,
 	"hw_vif_model":              ReachStart,
 	"hw_vif_multiqueue_enabled": ReachStart,
 	"hw_video_model":            ReachStart,

@@ -146,11 +146,9 @@ func (f *Flavor) HasSetupOrTraits() bool {
 	return !f.HasSameSetup(&Flavor{}) || TraitRequests(f.ExtraSpecs) != nil
 }
 
-// UsesTPMsOrTraits reports whether a host has traits, or the properties of an image or instance ask for some or a TPM.
-func (s *Spec) UsesTPMsOrTraits() bool {
-	asks := func(p map[string]string) bool {
-		return len(p) > 0 && (p[PropertyTPMVersion] != "" || TraitRequests(p) != nil)
-	}
+// UsesTraits reports whether a host has traits, or the properties of an image or instance ask for some.
+func (s *Spec) UsesTraits() bool {
+	asks := func(p map[string]string) bool { return len(p) > 0 && TraitRequests(p) != nil }
 	for i := range s.Instances {
 		if asks(s.Instances[i].Properties) {
 			return true

@@ -58,7 +58,8 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 	}
 	for i := range ops {
 		level = max(level, ops[i].Action.traits().level, ops[i].Kind.level())
-		if ops[i].KeepsSource || ops[i].Reverts || ops[i].FromReplica {
+		if ops[i].KeepsSource || ops[i].Reverts || ops[i].FromReplica ||
+			!ops[i].Build.TPM().IsZero() || !ops[i].Setup.OrNone().Security.TPM.IsZero() {
 			level = max(level, LevelTeams)
 		}
 	}
@@ -74,7 +75,7 @@ func levelOfFeatures(s *spec.Spec, ops []Operation) uint32 {
 	case s.HasLinkSettings(), s.HasRichFilters(), s.UsesFencing(), slices.ContainsFunc(s.Quotas, hasTerms),
 		slices.ContainsFunc(s.Pools, func(p spec.Pool) bool { return p.Cache != "" || !p.Traits().Files }):
 		return LevelTeams
-	case slices.ContainsFunc(s.Flavors, func(f spec.Flavor) bool { return f.HasSetupOrTraits() }), s.UsesTPMsOrTraits():
+	case slices.ContainsFunc(s.Flavors, func(f spec.Flavor) bool { return f.HasSetupOrTraits() }), s.UsesTraits():
 		return LevelTeams
 	case assignsHardware(s, ops), s.HasSegments(), copiesVolumes(s):
 		return LevelTeams

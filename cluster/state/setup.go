@@ -89,6 +89,14 @@ func (in *Instance) TPM() spec.TPM {
 	return in.Setup.Security.TPM
 }
 
+// StaysWithoutTPM reports whether the instance has no TPM, and at most its image asks for one. A TPM keeps a guest from
+// being evacuated, so an image gives one only to the guests that are built from it afterwards. flavor may be nil.
+func (in *Instance) StaysWithoutTPM(want *spec.Instance, flavor *spec.Flavor) bool {
+	recorded := spec.Instance{XMLPatch: in.Setup.OrNone().Patch}
+	return in.TPM().IsZero() && !recorded.PatchesTPM() && want.Properties[spec.PropertyTPMVersion] == "" &&
+		flavor.Extras()["hw:tpm_version"] == ""
+}
+
 // InheritedProperties is PropertiesWith without those of the instance's own block.
 func (in *Instance) InheritedProperties(image *spec.Image) map[string]string {
 	switch {

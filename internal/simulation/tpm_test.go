@@ -44,7 +44,8 @@ type tpmState struct {
 }
 
 // checkTPM checks that the state of a running guest's TPM descends from the last one that was seen. A restore on
-// another host goes back to an earlier one, which has the same first start unless the guest had not run by then.
+// another host goes back to an earlier one, which has the same first start unless the guest had not run by then. So does
+// a revert from a dead host, and another attempt of a create begins anew.
 func (s *simulation) checkTPM(d sim.DomainTruth) {
 	was := s.content.tpms[d.UUID]
 	s.content.tpms[d.UUID] = tpmState{d.TPM, time.Now()}
@@ -53,7 +54,14 @@ func (s *simulation) checkTPM(d sim.DomainTruth) {
 	}
 	first, _, _ := strings.Cut(was.content, ";")
 	for _, p := range s.content.permits {
-		if p.guest != d.UUID || p.op.Kind != state.RestoreElsewhere || p.op.Phase.Final() && p.op.Ended.Before(was.at) {
+		if p.guest != d.UUID || p.op.Phase.Final() && p.op.Ended.Before(was.at) {
+			continue
+		}
+		switch op := p.op; {
+		case op.Action == state.Create && op.Kind == "" && len(op.Tried) > 0 && !p.closed,
+			op.Reverts && op.Kind == state.Evacuate && !op.Pool.Shared && d.Host == op.To.Short():
+			return
+		case op.Kind != state.RestoreElsewhere:
 			continue
 		}
 		hadRun := func(id string) bool {

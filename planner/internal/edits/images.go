@@ -90,7 +90,7 @@ func warnFormatEdited(out *draft.Draft, was, image *spec.Image) {
 var reachAdvice = map[spec.Reach]string{
 	spec.ReachStart: "A guest gets it at its next start. Once this is applied, `novaplan reboot ADDRESS` restarts it.",
 	spec.ReachNew: "An instance keeps the machine type that it was created with, also when it is rebuilt. " +
-		"New ones get this one.",
+		"New ones get the new values. For a TPM, set hw_tpm_version in the instance's own properties.",
 	spec.ReachPlacement: "It counts when a host is chosen for them again.",
 }
 

@@ -22,8 +22,7 @@ import (
 // change at once, and the rest at the guest's next start.
 func (u *Updater) updateSetup(inst *fleet.Instance) {
 	flavor := u.futureFlavor(inst)
-	if inst.Have.Setup == nil && !inst.Want.HasSetup() && len(flavor.Extras()) == 0 && !u.imagesAskForTPM &&
-		!inst.Rebuilt {
+	if inst.Have.Setup == nil && !inst.Want.HasSetup() && len(flavor.Extras()) == 0 && !inst.Rebuilt {
 		return
 	}
 	limits, tuning := u.wantedLimits(inst, flavor)
@@ -175,7 +174,7 @@ func (u *Updater) checkOwnProperties(inst *fleet.Instance, had map[string]string
 	for _, name := range changed {
 		var advice string
 		switch {
-		case spec.PropertyReach(name) == spec.ReachNew:
+		case spec.PropertyReach(name) == spec.ReachNew && name != spec.PropertyTPMVersion:
 			advice = "An instance keeps the machine type that it was created with."
 		case name == "hw_firmware_type" || name == "hw_disk_bus":
 			advice = "A system that was installed with the other one may not boot. Take the change back if it doesn't."

@@ -30,6 +30,9 @@ func (u *Updater) wantedSecurity(inst *fleet.Instance, flavor *spec.Flavor) spec
 		u.draft.Fail(message(plan.CodeUnsupported, "keeps its hardware: "+err.Error()))
 		return have
 	}
+	if !inst.Rebuilt && inst.Have.StaysWithoutTPM(inst.Want, flavor) {
+		asked.TPM = spec.TPM{}
+	}
 	if flavor == nil { // It keeps what may have come from one.
 		if asked.SecureBoot = have.SecureBoot; !have.TPM.IsZero() && !inst.Want.GivesUpTPM() {
 			asked.TPM = have.TPM
@@ -51,7 +54,7 @@ func (u *Updater) wantedSecurity(inst *fleet.Instance, flavor *spec.Flavor) spec
 	if lack := u.future.Hosts[inst.Host.Ordinal].MissingHardware(compat.Hardware("").WithSecurity(want)); lack != "" {
 		// The plan may move it, so this is no error.
 		u.draft.Warn(message(plan.CodeNoValidHost, "keeps its hardware while it is on "+inst.Host.Name()+": it "+lack,
-			"Apply again once it is on another host."))
+			"Apply again once it is on another host. A TPM that only its image asks for takes another rebuild."))
 		return have
 	}
 	return want

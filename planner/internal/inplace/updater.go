@@ -2,7 +2,6 @@ package inplace
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -35,8 +34,7 @@ type Updater struct {
 	toShelve          []*fleet.Instance                  // see CompleteFilters
 
 	// Shortcuts for the comparison of many instances, in which reading memory takes most of the time.
-	hasNetwork      []*spec.Network // by host ordinal, the last network that the host was found to have
-	imagesAskForTPM bool
+	hasNetwork []*spec.Network // by host ordinal, the last network that the host was found to have
 }
 
 // NewUpdater returns an updater that adds its jobs to out and accounts for the room that they take in future.
@@ -48,9 +46,6 @@ func NewUpdater(
 		given: given, hosts: hosts, picker: picker, future: future, volumes: volumes, draft: out,
 		ports:           port.NewAllocator(given, out),
 		imageMismatches: map[spec.Address]imageMismatch{}, hasNetwork: make([]*spec.Network, len(hosts.All)),
-		imagesAskForTPM: slices.ContainsFunc(given.Spec.Images, func(i spec.Image) bool {
-			return i.Properties[spec.PropertyTPMVersion] != ""
-		}),
 	}
 }
 

@@ -61,6 +61,12 @@ func (pk *Picker) Request(in *spec.Instance) *placement.Request {
 			r.Tagged = r.Tagged || placement.NeedsBridgeTags(n.VLAN, network)
 		}
 	}
+	if properties := propertiesOf(r.Image); properties[spec.PropertyTPMVersion] != "" {
+		have, ok := pk.given.State.Instances.Get(string(in.Address))
+		if ok && have.StaysWithoutTPM(in, r.Flavor) {
+			r.Hardware = compat.WantedHardware(in, r.Flavor, spec.BootSecurity{}.Over(properties), in.NICs)
+		}
+	}
 	return &r
 }
 
@@ -68,6 +74,9 @@ func (pk *Picker) Request(in *spec.Instance) *placement.Request {
 func (pk *Picker) CreateRequest(in *spec.Instance) *placement.Request {
 	q := pk.Request(in)
 	q.Machine = propertiesOf(q.Image)["hw_machine_type"]
+	if properties := propertiesOf(q.Image); properties[spec.PropertyTPMVersion] != "" { // It may replace one without.
+		q.Hardware = compat.WantedHardware(in, q.Flavor, properties, in.NICs)
+	}
 	return q
 }
 
