@@ -87,6 +87,7 @@ func showInterface(r *rest.Request, p *cloud.Port) rest.Object {
 }
 
 func listSecurityGroups(r *rest.Request, all []cloud.SecurityGroup) error {
+	r.ZeroIsLimit = false // unlike Nova's own lists
 	return rest.List(r, "security_groups", all, func(g cloud.SecurityGroup) string { return g.ID },
 		func(g cloud.SecurityGroup) rest.Object { return showSecurityGroup(r, g) })
 }
