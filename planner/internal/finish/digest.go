@@ -110,6 +110,13 @@ func (w *hasher) strings(all []string) {
 	}
 }
 
+// flag writes nothing unless it is set, so that older plans keep their digests.
+func (w *hasher) flag(name string, isSet bool) {
+	if isSet {
+		w.text(name)
+	}
+}
+
 func (w *hasher) operation(op *state.Operation) {
 	w.text(op.ID)
 	w.text(string(op.Action))
@@ -131,15 +138,13 @@ func (w *hasher) operation(op *state.Operation) {
 		w.text(string(op.Build.Rescue))
 		w.number(op.Size.RescueMiB)
 	}
-	if op.ReadOnly {
-		w.text("read-only")
-	}
+	w.flag("read-only", op.ReadOnly)
 	if op.Action == state.MoveDisks {
 		w.text(op.Pool.Path)
 	}
-	if op.Overrules {
-		w.text("overrules")
-	}
+	w.flag("overrules", op.Overrules)
+	w.flag("keeps source", op.KeepsSource)
+	w.flag("reverts", op.Reverts)
 	w.setup(op.Setup)
 	w.assignments(op)
 	if op.Snapshot != nil {
