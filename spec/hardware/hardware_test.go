@@ -68,6 +68,7 @@ func TestParseRefuses(t *testing.T) {
 		"hw:numa_cpus.0=0-1 hw:numa_mem.0=512":                 "need hw:numa_nodes",
 		"hw:numa_nodes=1 hw:numa_cpus.1=0-1 hw:numa_mem.1=512": "each N from 0",
 
+		"hw:numa_nodes=64":             "need a vCPU each",
 		"hw:numa_nodes=129":            "from 1 to 128",
 		"hw:numa_cpus.0=0-99999999999": "no number or range",
 		"hw:mem_page_size=0":           "a size such as",

@@ -179,6 +179,9 @@ func (p *parser) readCells() error {
 		return cmp.Or(errCPUs, errMemory)
 	case cpus != nil || memory != nil:
 		return p.divideAsTold(count, cpus, memory)
+	case p.vcpus > 0 && count > p.vcpus:
+		return fmt.Errorf("%d NUMA cells need a vCPU each, and the flavor has %d; ask for fewer cells or more vCPUs",
+			count, p.vcpus)
 	case count > 0 && (p.vcpus%count != 0 || p.ramMiB%int64(count) != 0):
 		return fmt.Errorf("%d vCPUs and %d MiB don't divide evenly into %d NUMA cells; "+
 			"set hw:numa_cpus.N and hw:numa_mem.N for each", p.vcpus, p.ramMiB, count)

@@ -115,6 +115,14 @@ func (a *arg) checkExtraSpecs(specs map[string]string) {
 		a.invalid("%s", strings.Join(problems, "\n"))
 		return
 	}
+	for _, key := range sortedKeys(specs) {
+		meant := strings.Replace(key, "_", ":", 1)
+		if (strings.HasPrefix(key, "hw_") || key == spec.PropertySecureBoot) &&
+			(hardware.IsExtraSpec(meant) || spec.IsTopologyKey(meant) || isSetupOrTrait(meant)) {
+			a.warn("Image property among extra specs",
+				"In a flavor, %q only asks for an aggregate with that metadata. Did you mean %q?", key, meant)
+		}
+	}
 	if len(ineffective) > 0 {
 		a.warn("Extra specs without an effect",
 			"Nothing here reads %s: extra specs that count begin with %s, or have no colon.",

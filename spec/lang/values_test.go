@@ -222,6 +222,8 @@ func TestExtraSpecsWithoutAnEffect(t *testing.T) {
 		{`"aggregate_instance_extra_specs:ssd" = "true"`, ""},
 		{`"capabilities:arch" = "x86_64", ssd = "true"`, ""},
 		{`"hw:cpu_policy" = "dedicated"`, ""},
+		{`hw_cpu_policy = "dedicated"`, `warning Did you mean "hw:cpu_policy"?`},
+		{`hw_vendor = "acme"`, ""},
 		{`"hw:cpu_policy" = "shared"`, ""},
 		{`"pci_passthrough:alias" = "a100"`, "error aliases with counts"},
 		{`"trait:HW_CPU_X86_AVX512F" = "required", "trait:CUSTOM_A" = "forbidden"`, ""},

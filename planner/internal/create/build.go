@@ -133,6 +133,9 @@ func (c *Creator) describe(in *spec.Instance, b *state.Instance) []string {
 			d = append(d, "cdrom "+drive.Image.Short())
 		}
 	}
+	if tpm := b.TPM(); !tpm.IsZero() {
+		d = append(d, "tpm "+tpm.String())
+	}
 	if len(in.XMLPatch) > 0 {
 		d = append(d, "xml_patch with "+phrase.Count(len(in.XMLPatch), "edit", "edits"))
 	}

@@ -17,11 +17,16 @@ func checkBootSecurity(out *draft.Draft, in *spec.Instance, flavor *spec.Flavor,
 	if image != nil {
 		inherited = image.Properties
 	}
-	_, err := in.BootSecurity(flavor, inherited)
+	asked, err := in.BootSecurity(flavor, inherited)
 	if err != nil && in.Adopt == nil {
 		out.Fail(plan.Message{Code: plan.CodeUnsupported, Address: in.Address, Source: in.Source,
 			Summary: fmt.Sprintf("%s: %s", in.Address, err)})
 		return false
+	}
+	if in.Adopt == nil && asked.TPM.IsZero() && !in.GivesUpTPM() && flavor.Extras()["hw:tpm_model"] != "" {
+		out.Warn(plan.Message{Code: plan.CodeProperties, Address: in.Address, Source: in.Source,
+			Summary: fmt.Sprintf("%s: hw:tpm_model of %s has no effect without a version", in.Address, flavor.Address),
+			Detail:  []string{"For a TPM, set hw:tpm_version in the flavor, or hw_tpm_version in the image."}})
 	}
 	return true
 }
