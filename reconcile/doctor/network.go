@@ -29,11 +29,11 @@ func (c *checker) checkNetworks(ctx context.Context, s *spec.Host, h hypervisor.
 		case err != nil:
 			checks = append(checks, newCheck(s, name, planner.CheckWarning, err.Error(), "add it to bridge_mappings"))
 		case hasNetwork(survey.Networks, kind, source):
-			checks = append(checks, newCheck(s, name, planner.CheckOK, string(kind)+" "+source, ""))
+			checks = append(checks, newCheck(s, name, planner.CheckOK, string(kind)+" "+source+vlanNote(n), ""))
 		case n.Unfiltered() != "":
 			checks = append(checks, checkDevice(s, name, n, source, survey.Devices))
 		case kind == hypervisor.NetworkBridge && survey.UnlistedBridges:
-			checks = append(checks, c.checkUnlistedBridge(ctx, s, h, name, source))
+			checks = append(checks, c.checkUnlistedBridge(ctx, s, h, name, source, vlanNote(n)))
 		case kind == hypervisor.NetworkBridge:
 			checks = append(checks, missingBridge(s, name, source))
 		case !slices.Contains(survey.Unavailable, hypervisor.SubdriverNetwork): // checkDrivers reports that
@@ -43,6 +43,14 @@ func (c *checker) checkNetworks(ctx context.Context, s *spec.Host, h hypervisor.
 		}
 	}
 	return checks
+}
+
+// vlanNote says what a network with VLANs needs beyond a bridge that exists.
+func vlanNote(n *spec.Network) string {
+	if n.Unfiltered() != "" || n.SegmentationID == 0 && !n.VLANFiltering {
+		return ""
+	}
+	return "; VLANs need vlan_filtering on the bridge, which doctor can't check"
 }
 
 // checkDevice looks for the device of a macvtap network, or for a bridge of Open vSwitch. libvirt can't tell such a
@@ -69,12 +77,12 @@ func missingBridge(s *spec.Host, name, bridge string) planner.Check {
 // checkUnlistedBridge looks for a bridge that libvirt can't list. The kernel has a directory for the ports of each
 // bridge, and a peek at it as a shared pool shows whether it exists.
 func (c *checker) checkUnlistedBridge(
-	ctx context.Context, s *spec.Host, h hypervisor.Host, name, bridge string,
+	ctx context.Context, s *spec.Host, h hypervisor.Host, name, bridge, note string,
 ) planner.Check {
 	_, err := observe.PeekPool(ctx, h, hypervisor.Pool{Path: path.Join("/sys/class/net", bridge, "brif"), Shared: true})
 	switch {
 	case err == nil:
-		return newCheck(s, name, planner.CheckOK, "bridge "+bridge, "")
+		return newCheck(s, name, planner.CheckOK, "bridge "+bridge+note, "")
 	case errors.Is(err, hypervisor.ErrNotFound):
 		return missingBridge(s, name, bridge)
 	}
