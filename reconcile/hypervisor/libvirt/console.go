@@ -2,8 +2,10 @@ package libvirt
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
@@ -26,8 +28,10 @@ func (h *host) OpenConsole(ctx context.Context, id string, rw io.ReadWriter, for
 	screen := newStreamWriter(rw, nil)
 	err = h.withOwnSession(ctx, closeOnCancel, func(s *session) error {
 		screen.onError = func(err error) { s.close(err) }
+		// libvirtd may never confirm the end of a stream, such as one that another user has just forced out.
+		keys := &eofNotifier{rw, func() { time.AfterFunc(h.opts.HeartbeatTimeout, func() { s.close(errNoHangUp) }) }}
 		return s.stream(func(rpc *golibvirt.Libvirt) error {
-			return rpc.DomainOpenConsoleBidirectional(dom, nil, rw, screen, uint32(flags))
+			return rpc.DomainOpenConsoleBidirectional(dom, nil, keys, screen, uint32(flags))
 		})
 	})
 	switch localErr := screen.failure(); {
@@ -39,4 +43,20 @@ func (h *host) OpenConsole(ctx context.Context, id string, rw io.ReadWriter, for
 		return h.failAs(action, hypervisor.ErrState, "somebody else uses it")
 	}
 	return h.failRead(action, err)
+}
+
+var errNoHangUp = errors.New("libvirt didn't confirm the end of the input")
+
+// eofNotifier is a reader that calls a function when it reaches EOF.
+type eofNotifier struct {
+	r     io.Reader
+	atEOF func()
+}
+
+func (n *eofNotifier) Read(p []byte) (int, error) {
+	count, err := n.r.Read(p)
+	if err == io.EOF {
+		n.atEOF()
+	}
+	return count, err
 }
