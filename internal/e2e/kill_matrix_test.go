@@ -43,6 +43,10 @@ const (
 // afterLastStep is the moment at which the operation is recorded as done, and housekeeping begins.
 const afterLastStep = "finished"
 
+// everyStep stands for a trial in which one operation is killed in each of its steps in turn. It costs little more than
+// a trial with one kill, but the user starts no guest in between.
+const everyStep = "every"
+
 // trial is one scenario with one kill, on a fleet of its own.
 type trial struct {
 	*fleet
@@ -67,7 +71,9 @@ func (s killScenario) moments() (all []string) {
 			for _, step := range seq.Steps[max(0, first):] {
 				all = append(all, step.Name)
 			}
-			all = append(all, afterLastStep)
+			if all = append(all, afterLastStep); s.from == "" {
+				all = append(all, everyStep)
+			}
 		}
 	}
 	return append(all, s.also...)
@@ -187,6 +193,8 @@ func (k *trial) play(s killScenario, moment string) bool {
 	kill := k.killAt
 	if s.sequence == "" {
 		kill = k.killPurge
+	} else if moment == everyStep {
+		kill = k.killInEveryStep
 	}
 	if !kill(s, moment, command) {
 		return false
@@ -251,6 +259,31 @@ func (k *trial) killAt(s killScenario, moment string, command []string) bool {
 	})
 	k.t.Logf("killed; the last step that it reported is %q", last)
 	return p.wait().code == -1
+}
+
+// killInEveryStep kills the command and each apply after it, in the first step that none was killed in yet.
+func (k *trial) killInEveryStep(s killScenario, _ string, command []string) bool {
+	var killed []string
+	for left := s.moments(); slices.Contains(left, afterLastStep); command = []string{"apply"} {
+		p, at := k.begin(append(command, "-auto-approve", "-json")...), -1
+		if !p.until(func(e wire.Event) bool {
+			if s.matches(afterLastStep, e) && e.Operation.Phase != "done" {
+				k.t.Errorf("after kills in %q the operation failed: %s", killed, e.Operation.Error)
+			}
+			at = slices.IndexFunc(left, func(moment string) bool { return s.matches(moment, e) })
+			return at >= 0
+		}) {
+			p.wait().ok()
+			break
+		}
+		p.signal(syscall.SIGKILL)
+		if p.wait().code == -1 {
+			killed = append(killed, left[at])
+		}
+		left = slices.Delete(left, at, at+1)
+	}
+	k.t.Logf("killed in %q", killed)
+	return len(killed) > 0
 }
 
 // killPurge kills the command once it has deleted as many files as the moment says.
