@@ -26,7 +26,8 @@ func TestKVMVolumeGroups(t *testing.T) {
 		{"lvm-driver", sharedGroupDriver}, {"lvm-conformance", groupsConform}, {"lvm-create", createInGroups},
 		{"lvm-twice", secondStart}, {"lvm-adopt", adoptOnVolume}, {"lvm-drain", drainGroups}, {"lvm-grow", growVolume},
 		{"lvm-move", moveThroughDirectory}, {"lvm-kill", killInMidFill}, {"lvm-dead", deadManager},
-		{"lvm-empty", emptyGroups}, {"lvm-examples", examplesOnGroup},
+		{"lvm-back", managerReturns}, {"lvm-steps", killsInGroups}, {"lvm-empty", emptyGroups},
+		{"lvm-quickstart", quickstartOverISCSI}, {"lvm-examples", examplesOnGroup},
 	})
 }
 
@@ -145,17 +146,29 @@ func (f fleet) wantContent(in wire.Instance, host, pool string, boots int) {
 	f.Helper()
 	disk := f.diskOf(in, 0)
 	f.want(in.HostName+" "+in.State+" "+disk, host+" running "+pool+"/")
+	f.wantPattern(host, disk, in.Name[0])
 	f.on(host, fmt.Sprintf(`io() { qemu-io -rU -t none "$@" %s; }
-		io -c 'read -P 0 1k 4095k' -c 'read -P 0x11 4M 1M' -c 'read -P 0 5M 11M' -c 'read -P %d 16M 1M' -c 'read -P 0 17M 15M'
 		count() { io -c 'read -v 512 16' | grep -m1 ^00000200; }
-		was=$(count); while [ "$(count)" = "$was" ]; do sleep 4; done; io -c 'read -P %d 512 1'`, disk, in.Name[0], boots))
+		was=$(count); while [ "$(count)" = "$was" ]; do sleep 4; done; io -c 'read -P %d 512 1'`, disk, boots))
+}
+
+// wantPattern compares all of a root disk but the two sectors that the counter uses.
+func (f fleet) wantPattern(host, disk string, pattern byte) {
+	f.Helper()
+	f.on(host, fmt.Sprintf(`qemu-io -rU -t none -c 'read -P 0 1k 4095k' -c 'read -P 0x11 4M 1M' -c 'read -P 0 5M 11M' \
+		-c 'read -P %d 16M 1M' -c 'read -P 0 17M 15M' %s`, pattern, disk))
 }
 
 // mark writes to a part of a guest's logical volume that the guest leaves alone.
 func (f fleet) mark(in wire.Instance, disk string) {
 	f.Helper()
-	f.on(in.HostName, fmt.Sprintf(`head -c 1M /dev/zero | tr '\0' %c | dd of=%s bs=1M seek=16 iflag=fullblock conv=fsync`,
-		in.Name[0], disk))
+	f.writePattern(in.HostName, disk, in.Name[0])
+}
+
+func (f fleet) writePattern(host, disk string, pattern byte) {
+	f.Helper()
+	f.on(host, fmt.Sprintf(`head -c 1M /dev/zero | tr '\0' %c | dd of=%s bs=1M seek=16 iflag=fullblock conv=fsync`,
+		pattern, disk))
 }
 
 // createInGroups makes kvm2 the shared group's manager.
@@ -274,7 +287,7 @@ func deadManager(f fleet) {
 	f.want(f.run("events", "host.kvm1"), "manages pool /dev/san")
 }
 
-func emptyGroups(f fleet) {
+func managerReturns(f fleet) {
 	f.output(f.machines("up"))
 	f.attachGroups("kvm2")
 	f.on("kvm2", "virsh pool-start theirs")
@@ -285,6 +298,9 @@ func emptyGroups(f fleet) {
 		f.must(os.Remove(f.path(name + ".np.hcl")))
 	}
 	f.apply()
+}
+
+func emptyGroups(f fleet) {
 	f.run("trash", "purge", "-all", "-confirm", "groups")
 	for _, host := range hosts {
 		if left := f.on(host, "vgck; lvs --noheadings -o name"); left != "operator" {
