@@ -75,14 +75,14 @@ test: export UNRACED = ./reconcile
 test: ## all tests: browser, real clients, simulation, race detector, real libvirt hosts
 	@for stage in install build test-unit test-race test-lab; do \
 	  TIMEFORMAT="=== $$stage took %0lR"; time $(MAKE) --no-print-directory $$stage || exit; done; \
-	echo "=== make test took $$((SECONDS / 60))m$$((SECONDS % 60))s; test-hosts, test-fencing, test-kills, test-kvm and bench-hosts are separate"
+	echo "=== make test took $$((SECONDS / 60))m$$((SECONDS % 60))s; make help lists the slower targets"
 
 test-fast: ## a sample that needs no root and no other programs, in a few minutes
 	GOGC=400 go test -vet=off -p 3 $(LONGEST) ./...
 
 # Many tests wait for servers, so more packages run than there are cores.
 test-unit: ## all tests that need no root, with ten hours of the simulation; after `make install`
-	GOGC=400 NOVAPLAN_SIM_HOURS=10 $(GOTEST) -p 4 -timeout 20m -- $(LONGEST) ./packaging ./internal/docs ./...
+	GOGC=400 NOVAPLAN_SIM_HOURS=10 $(GOTEST) -p 4 -timeout 20m -- $(LONGEST) ./internal/clients/tempest ./packaging ./internal/docs ./...
 
 # With -short, long tests take some of their cases. The servers of internal/clients are built without the detector, and
 # TestGrowthIsLimited only evaluates huge values. Each process would end a second late unless told otherwise.
@@ -124,6 +124,19 @@ test-hosts: install-releases ## tests on odd hosts and other Debian releases, wi
 .PHONY: test-fencing
 test-fencing: install-lab ## three servers fence hosts while cables, BMCs and leaders fail; needs root
 	$(LAB_GOTEST) -parallel 7 -run FencingUnderFaults -- ./internal/e2e
+
+.PHONY: test-tempest test-clients
+test-tempest: install-clients ## all of Tempest's tests of Nova's API, with the reason of each that doesn't pass
+	NOVAPLAN_TEST_ALL=1 NOVAPLAN_TEST_TEMPEST=1 go test -count 1 -v -vet=off -timeout 30m ./internal/clients/tempest
+
+# Debian has no OpenTofu, so the programs come from conda-forge.
+CLIENTS  = $(or $(NOVAPLAN_LAB_ROOT),/var/tmp/novaplan-lab)/clients
+PROVIDER = $(CLIENTS)/providers/registry.opentofu.org/terraform-provider-openstack/openstack/3.4.0/$(NATIVE)
+test-clients: ## OpenTofu and Ansible apply examples/clients, find nothing to change, and destroy it; needs micromamba
+	@[ -x $(CLIENTS)/bin/tofu ] || micromamba create -qy --no-pyc -p $(CLIENTS) -c conda-forge opentofu=1.11 ansible=13 openstacksdk=4
+	@[ -d $(PROVIDER) ] || GOBIN=$(PROVIDER) go install -gcflags 'github.com/...=-N -l -dwarf=false' -ldflags '-s -w' \
+	  github.com/terraform-provider-openstack/terraform-provider-openstack/v3@v3.4.0
+	NOVAPLAN_TEST_CLIENTS=$(CLIENTS) $(GOTEST) -count 1 -timeout 20m -run '^TestExamples$$' -- ./internal/clients
 
 .PHONY: test-kvm
 CHECKS ?= .*
@@ -179,8 +192,8 @@ install: # one after the other: there is one lock on the machine's packages
 
 .PHONY: install-clients
 install-clients:
-	@[ -x /usr/bin/openstack ] && [ -x /usr/bin/aws ] || { apt-get update -q && DEBIAN_FRONTEND=noninteractive \
-	  apt-get install -qy --no-install-recommends python3-openstackclient awscli; }
+	@[ -x /usr/bin/openstack ] && [ -x /usr/bin/aws ] && [ -x /usr/bin/tempest ] || { apt-get update -q && DEBIAN_FRONTEND=noninteractive \
+	  apt-get install -qy --no-install-recommends python3-openstackclient awscli tempest; }
 
 install-lab:
 	@examples/lab/lab install

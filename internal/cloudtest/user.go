@@ -127,7 +127,12 @@ func Program(t testing.TB, name, debianPackage string) string {
 // OpenStack returns Debian's client with arguments, logged in as the user.
 func (u *User) OpenStack(t testing.TB, args ...string) *exec.Cmd {
 	t.Helper()
-	cmd := exec.Command(Program(t, "openstack", "python3-openstackclient"), args...)
+	return u.Command(Program(t, "openstack", "python3-openstackclient"), args...)
+}
+
+// Command returns a program with the user's login in its environment.
+func (u *User) Command(program string, args ...string) *exec.Cmd {
+	cmd := exec.Command(program, args...)
 	cmd.Dir = u.Cluster.Dir
 	cmd.Env = []string{
 		"HOME=" + u.Cluster.Dir, "PATH=/usr/bin:/bin", "LANG=C.UTF-8", "OS_AUTH_URL=" + u.URL + "/identity/v3",
