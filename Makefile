@@ -133,8 +133,9 @@ test-tempest: install-clients ## all of Tempest's tests of Nova's API, with the 
 CLIENTS  = $(or $(NOVAPLAN_LAB_ROOT),/var/tmp/novaplan-lab)/clients
 PROVIDER = $(CLIENTS)/providers/registry.opentofu.org/terraform-provider-openstack/openstack/3.4.0/$(NATIVE)
 test-clients: ## OpenTofu and Ansible apply examples/clients, find nothing to change, and destroy it; needs micromamba
-	@[ -x $(CLIENTS)/bin/tofu ] || micromamba create -qy --no-pyc -p $(CLIENTS) -c conda-forge opentofu=1.11 ansible=13 openstacksdk=4
-	@[ -d $(PROVIDER) ] || GOBIN=$(PROVIDER) go install -gcflags 'github.com/...=-N -l -dwarf=false' -ldflags '-s -w' \
+	@[ -x $(CLIENTS)/bin/tofu ] || micromamba create -qy --no-pyc -p $(CLIENTS) --override-channels -c conda-forge \
+	  opentofu=1.11 ansible=13 openstacksdk=4
+	@[ -x $(PROVIDER)/terraform-provider-openstack ] || GOBIN=$(PROVIDER) go install -gcflags 'github.com/...=-N -l -dwarf=false' -ldflags '-s -w' \
 	  github.com/terraform-provider-openstack/terraform-provider-openstack/v3@v3.4.0
 	NOVAPLAN_TEST_CLIENTS=$(CLIENTS) $(GOTEST) -count 1 -timeout 20m -run '^TestExamples$$' -- ./internal/clients
 

@@ -277,8 +277,10 @@ func (k *trial) killInEveryStep(s killScenario, _ string, command []string) bool
 			break
 		}
 		p.signal(syscall.SIGKILL)
-		if p.wait().code == -1 {
+		if r := p.wait(); r.code == -1 {
 			killed = append(killed, left[at])
+		} else {
+			r.ok()
 		}
 		left = slices.Delete(left, at, at+1)
 	}

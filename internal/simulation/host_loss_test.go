@@ -180,6 +180,7 @@ func TestLockStopsWhatALieBegins(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSimulation(t, seed)
 			s.keepsLies, s.workload.layout = true, folders
+			s.workload.setTPMs(false) // Such guests wait for their host.
 			defer s.shutDown()
 			s.begin()
 			s.applyAndWait()
@@ -213,6 +214,7 @@ func TestLockStopsWhatALieBegins(t *testing.T) {
 func TestBlocklistStopsCutOffHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimulation(t, 3)
+		s.workload.setTPMs(false)
 		defer s.shutDown()
 		s.begin()
 		s.applyAndWait()

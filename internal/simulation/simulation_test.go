@@ -106,6 +106,7 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 	})
 	s.workload.layout = layouts[seed%uint64(len(layouts))]
 	s.editPercent = []int{30, 12, 4}[seed%3]
+	s.workload.setTPMs(seed%3 == 0)
 	if seed%2 == 0 {
 		s.workload.divide()
 	}
@@ -152,9 +153,6 @@ func (s *simulation) begin() {
 	s.log("the pools are %+v", s.workload.layout)
 	s.startForeignGuests()
 	s.addFencing()
-	if s.seed%3 == 0 {
-		s.workload.addTPMs()
-	}
 	if s.chorePercent > 0 {
 		s.workload.addStorage()
 		for range legacyGuests {

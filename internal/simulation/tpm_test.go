@@ -11,8 +11,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// addTPMs gives a TPM to a block with local disks and backups, and to one with shared disks.
-func (w *workload) addTPMs() { w.blocks[2].tpm, w.blocks[1].tpm = true, true }
+// setTPMs says whether a block with local disks and backups, and one with shared disks, have a TPM.
+func (w *workload) setTPMs(on bool) { w.blocks[2].tpm, w.blocks[1].tpm = on, on }
 
 // withTPM returns an instance of the block with its TPM, if it has one. Such a guest can't be shelved.
 func (b *block) withTPM(in spec.Instance) spec.Instance {

@@ -44,10 +44,13 @@ func (f fleet) killInNewStep(killed map[string]bool, command []string) bool {
 		if step := stepOf(e); step != "" && !killed[step] {
 			killed[step] = true
 			cmd.Process.Kill()
-			f.Logf("%s: %v", step, cmd.Wait())
+			if f.Logf("%s: %v", step, cmd.Wait()); cmd.ProcessState.ExitCode() > 0 {
+				f.Fatalf("%s failed before it was killed:\n%s", command, &said)
+			}
 			return true
 		}
 	}
+	f.must(lines.Err())
 	if err := cmd.Wait(); err != nil {
 		f.Fatalf("%s: %v\n%s", command, err, &said)
 	}

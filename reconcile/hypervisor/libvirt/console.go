@@ -13,8 +13,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
-// OpenConsole implements hypervisor.Console. It returns nil when the guest stops or rw reaches EOF, and ctx's error
-// when ctx ends. A blocked Read of rw outlives the call, so the caller should close rw.
+// OpenConsole implements hypervisor.Console. It returns nil when the guest stops or libvirt confirms rw's EOF, and
+// ctx's error when ctx ends. A blocked Read of rw outlives the call, so the caller should close rw.
 func (h *host) OpenConsole(ctx context.Context, id string, rw io.ReadWriter, force bool) error {
 	action := "open the console of domain " + id
 	dom, err := domainRef(id)

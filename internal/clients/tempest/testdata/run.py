@@ -31,11 +31,17 @@ def module_names():
         yield from (m.name for m in pkgutil.walk_packages(folders, ROOT + name + "."))
 
 
+def name_of(test):
+    return test.id().removeprefix(ROOT).partition("[")[0]
+
+
 def add_tests(suite, classes):
     for test in suite:
         if isinstance(test, unittest.TestSuite):
             add_tests(test, classes)
-        elif not EXCLUDED.search(test.id()):
+        elif EXCLUDED.search(test.id()):
+            print(json.dumps({"test": name_of(test), "outcome": "skipped", "cause": "excluded in run.py"}), flush=True)
+        else:
             classes.setdefault(type(test), []).append(test)
 
 
@@ -55,7 +61,8 @@ def use_new_projects(prefix):
 
 def last_error(trace):
     trace = re.sub(r"(?s)pythonlogging:'': \{\{\{.*?\}\}\}", "", trace)
-    return " ".join(trace.rpartition('\n  File "')[2].split())[:700]
+    lines = trace.rpartition('\n  File "')[2].splitlines()
+    return " ".join(line for line in lines[len(lines) > 1:] if not line.startswith("  "))[:700]
 
 
 def run_class(index):
@@ -69,8 +76,9 @@ def run_class(index):
         use_new_projects(f"class{index}")
         cls.force_tenant_isolation = False  # Its projects are its own already.
         unittest.TestSuite(tests).run(result)
-    rows = {test.id(): {"test": test.id().removeprefix(ROOT).partition("[")[0], "outcome": "passed"} for test in tests}
-    for outcome, events in ("skipped", result.skipped), ("failed", result.errors + result.failures):
+    rows = {test.id(): {"test": name_of(test), "outcome": "passed"} for test in tests}
+    failed = result.errors + result.failures + result.expectedFailures
+    for outcome, events in ("skipped", result.skipped), ("failed", failed):
         for test, text in events:
             # A class whose set-up or clean-up fails has no test that passed.
             for row in [rows[test.id()]] if test.id() in rows else rows.values():
