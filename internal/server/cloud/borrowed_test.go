@@ -31,7 +31,7 @@ func TestNothingOfAnotherTeamPassesForTheFleets(t *testing.T) {
 	if k, err := v.Keypairs().Named("Keypair", "ops", v.Tenant); err == nil {
 		t.Errorf("ops is %s", k.Address)
 	}
-	if groups, err := v.groupsOrDefault(nil); err != nil || len(groups) > 0 {
+	if groups, err := v.groupsOrDefault(nil); err != nil || len(groups) != 1 || groups[0].Address.Tenant() != v.Tenant {
 		t.Errorf("the default groups: %+v, %v", groups, err)
 	}
 	if in := new(spec.Instance); v.setNICs(&Launch{}, in) == nil {
