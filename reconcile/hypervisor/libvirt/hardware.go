@@ -54,11 +54,13 @@ func (h *host) listDevices(ctx context.Context) (devices []hardware.Device, _ er
 
 // CheckHugePages implements hypervisor.HardwareSurveyor. libvirt doesn't list the mounts of hugetlbfs that it knows,
 // but needs one to compose QEMU's command line. A refusal counts only if the same domain passes without huge pages.
+// The domain has a NUMA cell, as guests with huge pages do: libvirt 7.0 accepts an absent size otherwise.
 func (h *host) CheckHugePages(ctx context.Context, sizeKiB int64) (string, error) {
 	compose := func(backing string) error {
 		_, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
 			return rpc.ConnectDomainXMLToNative("qemu-argv", fmt.Sprintf(`<domain type="qemu"><name>np-pages</name>`+
-				`<memory>%d</memory>%s<os><type>hvm</type></os></domain>`, 16*sizeKiB, backing), 0)
+				`<memory>%d</memory>%s<os><type>hvm</type></os>`+
+				`<cpu><numa><cell cpus="0" memory="%[1]d"/></numa></cpu></domain>`, 16*sizeKiB, backing), 0)
 		})
 		return err
 	}
