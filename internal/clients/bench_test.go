@@ -19,11 +19,6 @@ func BenchmarkCreateServers(b *testing.B) {
 			u := cloudtest.Start(b, fleet).NewUser(b, "shop")
 			flavor := u.Do(b, 200, "GET /compute/v2.1/flavors?sort_key=memory_mb", "").Text("flavors", 0, "id")
 			image := u.Do(b, 200, "GET /image/v2/images?name=debian", "").Text("images", 0, "id")
-			// With the rules by which default admits its members, each new server would update all others.
-			rules := u.Do(b, 200, "GET /network/v2.0/security-group-rules?direction=ingress", "")
-			for i := range 2 {
-				u.Do(b, 204, "DELETE /network/v2.0/security-group-rules/"+rules.Text("security_group_rules", i, "id"), "")
-			}
 			create := func(n int) {
 				u.Do(b, 202, "POST /compute/v2.1/servers",
 					fmt.Sprintf(`{"server": {"name": "vm", "flavorRef": %q, "imageRef": %q, "min_count": %d}}`, flavor,

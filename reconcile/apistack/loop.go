@@ -55,7 +55,9 @@ type loop struct {
 	Env
 	objects state.Map[*state.Object] // as last read
 	open    map[spec.Address]*entry
-	stale   map[spec.Address]staleFilter
+
+	stale     map[spec.Address]*staleFilter
+	refreshed time.Time // when refreshMembers last looked
 }
 
 // Run carries out changes until ctx ends. The controller's own loop must run too, to execute the operations.

@@ -1,0 +1,66 @@
+package reconcile_test
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/internal/server/cloud"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+)
+
+// countAdmitting returns how many guests of each host admit an address.
+func (l *clientLab) countAdmitting(ip string) map[string]int {
+	count := map[string]int{}
+	for _, d := range stampedDomains(l.world.Truth()) {
+		if slices.ContainsFunc(d.Filters[d.Definition.NICs[0].MAC].Rules, func(r hypervisor.FilterRule) bool {
+			return !r.Out && netip.MustParsePrefix(r.Peer).Contains(netip.MustParseAddr(ip))
+		}) {
+			count[d.Host]++
+		}
+	}
+	return count
+}
+
+func TestRequestsDontWaitForTheFiltersOfAllMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newClientLab(t, 3, false)
+		l.opts.Parallelism = 4
+		l.lead()
+		defer l.crash()
+		v := l.view()
+		first, err := v.Launch(t.Context(), cloud.Launch{
+			Name: "web", Min: 90, Flavor: v.IDOf("flavor.small"), Image: v.IDOf("image.debian"),
+		})
+		l.must(err)
+		l.becomes(first[0].ID, "ACTIVE")
+		l.world.SetCondition("kvm3", sim.Cut)
+		time.Sleep(time.Minute)
+		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DefineDomain", After: 5 * time.Second})
+		launch := func() (ip string) {
+			id := l.launch("flavor.small")
+			for l.server(id).Status() == "BUILD" {
+				time.Sleep(time.Second)
+			}
+			in, _ := l.rec.State().Instances.Get(string(l.server(id).Object.Address))
+			return in.NICs[0].IP
+		}
+
+		earlier, later := launch(), launch()
+		if n := l.countAdmitting(earlier); n["kvm1"]+n["kvm2"] > 40 {
+			t.Errorf("the second server has waited until these admit the first: %v", n)
+		}
+		time.Sleep(5 * time.Minute)
+		if n := l.countAdmitting(later); n["kvm1"]+n["kvm2"] != 62 {
+			t.Errorf("with kvm3 cut off, only these admit the new member: %v", n)
+		}
+		l.world.SetCondition("kvm3", sim.Up)
+		time.Sleep(5 * time.Minute)
+		if n := l.countAdmitting(later); n["kvm3"] != 30 {
+			t.Errorf("after kvm3's return, only these admit the new member: %v", n)
+		}
+	})
+}
