@@ -141,3 +141,18 @@ func (f *fleet) caller(calls net.Listener) string {
 	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
 	return host
 }
+
+// TestDoctorReadsBridgeSettings: libvirt shows none of these settings, and guests start without them.
+func TestDoctorReadsBridgeSettings(t *testing.T) {
+	t.Parallel()
+	f := newCounterFleet(t, 1, `
+security_group "web" {}
+network "tagged" {
+  bridge         = "br0"
+  vlan_filtering = true
+}`)
+	f.lab.Exec("kvm1", "sh", "-c", "modprobe br_netfilter; echo 0 >/proc/sys/net/bridge/bridge-nf-call-ip6tables")
+	r := f.run("doctor").exits(1).says("off: IPv6 traffic may bypass", "off: tagged traffic may bypass",
+		"ip link set br0 type bridge vlan_filtering 1")
+	r.neverSays("IPv4 traffic may bypass")
+}

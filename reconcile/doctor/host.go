@@ -63,7 +63,8 @@ func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
 	checks = append(checks, c.checkClock(ctx, s)...)
 	checks = append(checks, c.checkTopology(ctx, s)...)
 	checks = append(checks, drivers...)
-	return append(checks, c.checkNetworks(ctx, s, h)...)
+	checks = append(checks, c.checkNetworks(ctx, s, h)...)
+	return append(checks, c.checkBridgeSettings(ctx, s)...)
 }
 
 // formatVersion formats a libvirt version number, such as 9000000 for 9.0.0.

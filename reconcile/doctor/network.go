@@ -33,7 +33,7 @@ func (c *checker) checkNetworks(ctx context.Context, s *spec.Host, h hypervisor.
 		case n.Unfiltered() != "":
 			checks = append(checks, checkDevice(s, name, n, source, survey.Devices))
 		case kind == hypervisor.NetworkBridge && survey.UnlistedBridges:
-			checks = append(checks, c.checkUnlistedBridge(ctx, s, h, name, source, vlanNote(n)))
+			checks = append(checks, c.checkUnlistedBridge(ctx, s, h, name, source))
 		case kind == hypervisor.NetworkBridge:
 			checks = append(checks, missingBridge(s, name, source))
 		case !slices.Contains(survey.Unavailable, hypervisor.SubdriverNetwork): // checkDrivers reports that
@@ -45,12 +45,12 @@ func (c *checker) checkNetworks(ctx context.Context, s *spec.Host, h hypervisor.
 	return checks
 }
 
-// vlanNote says what a network with VLANs needs beyond a bridge that exists.
+// vlanNote says what checkBridgeSettings leaves out.
 func vlanNote(n *spec.Network) string {
-	if n.Unfiltered() != "" || n.SegmentationID == 0 && !n.VLANFiltering {
+	if n.LibvirtNetwork == "" || !hasVLANs(n) {
 		return ""
 	}
-	return "; VLANs need vlan_filtering on the bridge, which doctor can't check"
+	return "; VLANs need vlan_filtering on its bridge, which doctor doesn't check"
 }
 
 // checkDevice looks for the device of a macvtap network, or for a bridge of Open vSwitch. libvirt can't tell such a
@@ -77,12 +77,12 @@ func missingBridge(s *spec.Host, name, bridge string) planner.Check {
 // checkUnlistedBridge looks for a bridge that libvirt can't list. The kernel has a directory for the ports of each
 // bridge, and a peek at it as a shared pool shows whether it exists.
 func (c *checker) checkUnlistedBridge(
-	ctx context.Context, s *spec.Host, h hypervisor.Host, name, bridge, note string,
+	ctx context.Context, s *spec.Host, h hypervisor.Host, name, bridge string,
 ) planner.Check {
 	_, err := observe.PeekPool(ctx, h, hypervisor.Pool{Path: path.Join("/sys/class/net", bridge, "brif"), Shared: true})
 	switch {
 	case err == nil:
-		return newCheck(s, name, planner.CheckOK, "bridge "+bridge+note, "")
+		return newCheck(s, name, planner.CheckOK, "bridge "+bridge, "")
 	case errors.Is(err, hypervisor.ErrNotFound):
 		return missingBridge(s, name, bridge)
 	}

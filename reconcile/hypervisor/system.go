@@ -62,6 +62,8 @@ type Inspector interface {
 	ReadClock(ctx context.Context) (ClockReading, error)
 	// ReadLabel returns the SELinux context of a directory or else of its nearest parent, or "" if it has none.
 	ReadLabel(ctx context.Context, dir string) (string, error)
+	// ReadKernelSetting returns a one-digit setting in /proc or /sys, or ErrNotFound.
+	ReadKernelSetting(ctx context.Context, file string) (string, error)
 }
 
 // ClockReading is the difference between two clocks.

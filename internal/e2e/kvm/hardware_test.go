@@ -15,6 +15,7 @@ func TestKVMHardware(t *testing.T) {
 	runChecks(t, "-hardware", []check{
 		{"hardware-guests", startWithHardware}, {"hardware-drain", drainWithHardware}, {"hardware-cold", moveDevice},
 		{"hardware-doctor", examineHardware}, {"hardware-limits", hardwareLimits},
+		{"hardware-segment", isolatedSegment},
 	}, "-board", "numa")
 }
 
@@ -26,6 +27,7 @@ host "kvm" {
   mode              = each.key == %q ? "drain" : "active"
   cpu_dedicated_set = "${each.value}"
   cpu_shared_set    = "${1 - each.value}"
+  bridge_mappings   = { trunk = "br0" }
   device_spec {
     vendor_id  = "1234"
     product_id = "11e8"
@@ -108,6 +110,10 @@ func moveDevice(f fleet) {
 	f.settled()
 }
 
+// examineHardware also grants VLANs, for which only kvm1 is set up.
 func examineHardware(f fleet) {
-	f.want(f.run("doctor"), "1 dedicated, 1 shared", "32 of 2048 KiB\n", "0000:00:11.0", "0000:00:12.0")
+	f.write("grant.np.hcl", `quota "*" { network_vlan_ranges = ["trunk:101:199"] }`)
+	f.joinVLAN("kvm1")
+	f.want(f.refused("doctor"), "1 dedicated, 1 shared", "32 of 2048 KiB", "0000:00:11.0", "0000:00:12.0",
+		"kvm1 vlan_filtering of br0 ok", "kvm2 vlan_filtering of br0 failed off", " 1 failed")
 }

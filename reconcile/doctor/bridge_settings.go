@@ -1,0 +1,96 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"path"
+	"slices"
+
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
+	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// kernelSetting is a file that must read 1. libvirt starts guests without complaint if it doesn't.
+type kernelSetting struct {
+	name, file    string
+	harm, fix     string
+	ifOff, ifNone planner.CheckStatus
+}
+
+// checkBridgeSettings checks what the kernel needs for security groups and VLANs, if the spec has any.
+func (c *checker) checkBridgeSettings(ctx context.Context, s *spec.Host) (checks []planner.Check) {
+	if c.isForeign(s) {
+		return nil // It takes a test domain, and the host is another cluster's.
+	}
+	for _, k := range bridgeSettings(c.Spec, s) {
+		value, err := inspect(ctx, c, s, func(h hypervisor.Inspector, ctx context.Context) (string, error) {
+			return h.ReadKernelSetting(ctx, k.file)
+		})
+		check := newCheck(s, k.name, planner.CheckOK, "on", "")
+		switch missing := errors.Is(err, hypervisor.ErrNotFound); {
+		case errors.Is(err, hypervisor.ErrUnsupported), missing && k.ifNone == planner.CheckOK:
+			continue
+		case missing:
+			check = newCheck(s, k.name, k.ifNone, "there is no "+k.file+": "+k.harm, k.fix)
+		case err != nil:
+			check = c.unlessUnanswered(err,
+				newCheck(s, k.name, planner.CheckWarning, err.Error(), "cat "+distro.Quote(k.file)))
+		case value == "0":
+			check = newCheck(s, k.name, k.ifOff, "off: "+k.harm, k.fix)
+		}
+		checks = append(checks, check)
+	}
+	return checks
+}
+
+func bridgeSettings(fleet *spec.Spec, host *spec.Host) (all []kernelSetting) {
+	// These only warn, because a bridge can call iptables by a setting of its own, and because the files appear when
+	// the first filter loads br_netfilter.
+	sysctl := func(name, traffic string, ifNone planner.CheckStatus) kernelSetting {
+		return kernelSetting{
+			name: name, file: "/proc/sys/net/bridge/" + name, harm: traffic + " traffic may bypass security groups",
+			fix:   "modprobe br_netfilter && sysctl net.bridge." + name + "=1",
+			ifOff: planner.CheckWarning, ifNone: ifNone,
+		}
+	}
+	for _, bridge := range bridgesWithVLANs(fleet, host) {
+		all = append(all, kernelSetting{
+			name: "vlan_filtering of " + bridge, file: path.Join("/sys/class/net", bridge, "bridge/vlan_filtering"),
+			harm:  "guests of different VLANs aren't kept apart",
+			fix:   "ip link set " + distro.Quote(bridge) + " type bridge vlan_filtering 1",
+			ifOff: planner.CheckFailed, ifNone: planner.CheckFailed,
+		})
+	}
+	if len(all) > 0 {
+		all = append(all, sysctl("bridge-nf-filter-vlan-tagged", "tagged", planner.CheckWarning))
+	}
+	if len(fleet.SecurityGroups) > 0 {
+		all = append(all, sysctl("bridge-nf-call-iptables", "IPv4", planner.CheckOK),
+			sysctl("bridge-nf-call-ip6tables", "IPv6", planner.CheckOK))
+	}
+	return all
+}
+
+// bridgesWithVLANs returns the host's Linux bridges on which a network has VLANs, or a quota grants them.
+func bridgesWithVLANs(fleet *spec.Spec, host *spec.Host) (bridges []string) {
+	for i := range fleet.Networks {
+		n := &fleet.Networks[i]
+		if kind, bridge, _ := operation.NetworkSource(n, host); kind == hypervisor.NetworkBridge && hasVLANs(n) {
+			bridges = append(bridges, bridge)
+		}
+	}
+	for _, q := range fleet.Quotas {
+		for _, r := range q.VLANRanges {
+			if bridge, ok := host.BridgeMappings[r.PhysicalNetwork]; ok {
+				bridges = append(bridges, bridge)
+			}
+		}
+	}
+	slices.Sort(bridges)
+	return slices.Compact(bridges)
+}
+
+func hasVLANs(n *spec.Network) bool { return n.SegmentationID != 0 || n.VLANFiltering }
