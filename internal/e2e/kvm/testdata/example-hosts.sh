@@ -13,6 +13,7 @@ real_hosts() {
   peer_uri = \"qemu+ssh://root@${pair#*:}/system\"|" fleet.np.hcl
   done
   sed -i '/peer_uri/a\  capacity { vcpus = 4 }' fleet.np.hcl # An emulated host has one.
+  sed -i '/disk /{s/256M/64M/; s/512M/96M/}' fleet.np.hcl # Each byte of a new volume is written.
   case ${0##*/} in
     config-drive | console | resize-running | security-group | volume) guest=$("$lab" guest) ;;
   esac
@@ -58,7 +59,7 @@ power_on() {
 }
 
 run_program() {
-  case ${0##*/}:$1 in resize*:apply | volume:apply) extend_volumes ;; esac
+  case ${0##*/}:$1 in resize*:apply | volume:apply | lock:apply | update:apply) extend_volumes ;; esac
   setpriv --pdeathsig KILL "$program" "$@"
 }
 
