@@ -107,6 +107,9 @@ func (s *simulation) changeVolumesOf(ctx context.Context, v *cloud.View, server 
 	if has := volumes[0].Server; has != nil {
 		return "detach a volume from another or", v.DetachVolume(ctx, has.ID, volumes[0].ID)
 	}
+	if err := v.SetVolumeReadOnly(ctx, volumes[0].ID, s.requests%2 == 0); err != nil {
+		return "set the read-only flag of a volume for", err
+	}
 	return "attach a volume to", v.AttachVolume(ctx, server, cloud.Attachment{Volume: volumes[0].ID})
 }
 
