@@ -100,20 +100,24 @@ ODD_HOSTS    = AwkwardStorage|PoolsAsTheyAre|(Migration)?Routes|GermanModularHos
 RARE_HOSTS   = ^Test($(RELEASES)|$(ODD_HOSTS))$$
 # These tests of internal/e2e wait for minutes. go test starts parallel tests in no fixed order, and the cores would idle
 # if one of them came last, so they get a process of their own.
-WAITING      = ^Test(Cluster|ServerKeepsTime|DeadHost|OperationExamples|ExamplesOnCeph|CutOffFromCeph|FenceCutOffHost)$$
+WAITING      = ^Test(Cluster|ServerKeepsTime|DeadHost|OperationExamples|CutOffFromCeph|FenceCutOffHost)$$
 LAB_GOTEST   = $(GOTEST) -tags lab -count 1 -timeout 60m
 
 test-lab: build ## tests on real libvirt hosts with guests that boot; needs root
 	@if [ "$$(id -u)" -ne 0 ]; then echo "make test-lab: needs root for network namespaces (sudo make test-lab)" >&2; exit 1; fi
 	@$(MAKE) --no-print-directory install-releases install-browser install-clients
-	@$(MAKE) --no-print-directory -k -j 2 test-lab-waiting test-lab-busy
+	@$(MAKE) --no-print-directory -k -j 3 test-lab-examples test-lab-waiting test-lab-busy
 
-.PHONY: test-lab-waiting test-lab-busy
+.PHONY: test-lab-examples test-lab-waiting test-lab-busy
+# This is the longest test, so it must not wait for its turn.
+test-lab-examples:
+	@$(LAB_GOTEST) -parallel 2 -run ExamplesOnCeph -- ./internal/e2e
+
 test-lab-waiting:
-	@$(LAB_GOTEST) -parallel 3 -run '$(WAITING)' -- ./internal/e2e
+	@$(LAB_GOTEST) -parallel 2 -run '$(WAITING)' -- ./internal/e2e
 
 test-lab-busy:
-	@$(LAB_GOTEST) -p 2 -parallel 5 -run '^($(LAB_TESTS))$$' -skip '$(RARE_HOSTS)|$(WAITING)|FencingUnderFaults' -- \
+	@$(LAB_GOTEST) -p 2 -parallel 5 -run '^($(LAB_TESTS))$$' -skip '$(RARE_HOSTS)|$(WAITING)|ExamplesOnCeph|FencingUnderFaults' -- \
 	  ./internal/e2e/ $(LAB_PACKAGES)
 
 .PHONY: test-hosts
@@ -156,7 +160,7 @@ vet:
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'run gofmt -w on these' >&2; exit 1; }
 	go vet -tags lab ./...
 
-lint:
+lint: vet
 	go tool staticcheck -tags lab ./...
 
 .PHONY: check-web install-node install-browser

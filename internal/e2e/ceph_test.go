@@ -59,10 +59,19 @@ var needLinux = []string{"volume", "resize-running"}
 // does, or if anything is left to plan.
 func TestExamplesOnCeph(t *testing.T) {
 	t.Parallel()
+	scripts, err := filepath.Glob("../../examples/operations/[a-z]*")
+	if err != nil || len(scripts) == 0 {
+		t.Fatalf("there are no examples: %v", err)
+	}
+	// A script needs a lab to itself and mostly waits, so two labs share them.
+	t.Run("first", func(t *testing.T) { runOnCeph(t, scripts[:len(scripts)/2]) })
+	t.Run("second", func(t *testing.T) { runOnCeph(t, scripts[len(scripts)/2:]) })
+}
+
+func runOnCeph(t *testing.T, scripts []string) {
+	t.Parallel()
 	lab := labtest.Up(t, 3)
 	whole := &fleet{t: t, lab: lab}
-	scripts, err := filepath.Glob("../../examples/operations/[a-z]*")
-	whole.must(err)
 	counter := lab.CounterImage()
 	for _, script := range scripts {
 		name := filepath.Base(script)

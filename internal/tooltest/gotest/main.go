@@ -1,7 +1,7 @@
 // Gotest runs go test for the Makefile: gotest FLAGS... -- PACKAGES...
 //
-// Unlike go test, it prints each skipped test with its reason. It also repeats failed tests once, if all of them ran
-// emulated guests, whose boot can time out on a busy machine. Any other failure fails.
+// Unlike go test, it prints each skipped test with its reason, and each slow one with its time. It also repeats failed
+// tests once, if all of them ran emulated guests, whose boot can time out on a busy machine. Any other failure fails.
 package main
 
 import (
@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path"
 	"slices"
 	"strings"
 
@@ -18,6 +19,9 @@ import (
 
 // maxRepeats is the number of failures that a busy machine can explain.
 const maxRepeats = 4
+
+// slowSeconds is the time from which a test is listed although it has passed.
+const slowSeconds = 20
 
 func main() {
 	split := slices.Index(os.Args, "--")
@@ -78,6 +82,7 @@ type test struct{ Package, Test string }
 type event struct {
 	test
 	Action, Output string
+	Elapsed        float64
 }
 
 type report struct {
@@ -103,6 +108,8 @@ func (r *report) add(e event) {
 	case "pass":
 		if lines := r.lines[e.test]; e.Test == "" && len(lines) > 0 {
 			fmt.Fprint(r.out, lines[len(lines)-1])
+		} else if !isSubtest && e.Elapsed >= slowSeconds {
+			fmt.Fprintf(r.out, "slow\t%s %s\t%.0fs\n", path.Base(e.Package), e.Test, e.Elapsed)
 		}
 		delete(r.lines, e.test)
 	case "skip":
