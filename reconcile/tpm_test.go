@@ -118,3 +118,16 @@ func TestTPMOfAnImageLeavesExistingGuestsAlone(t *testing.T) {
 		}
 	})
 }
+
+func TestRequestedRebuildBootsWithTheImagesTPM(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.apply()
+		l.tpm()
+		l.apply()
+		l.do(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"})
+		if l.checkPlanEmpty(); l.only().TPM().IsZero() || len(l.tpms()) != 1 {
+			t.Errorf("it has the TPM %s, with the states %q", l.only().TPM(), l.tpms())
+		}
+	})
+}

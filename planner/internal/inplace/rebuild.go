@@ -36,6 +36,9 @@ func (u *Updater) RebuildOnRequest(inst *fleet.Instance, ask *plan.Ask) {
 		return
 	}
 	j.Change.Details = append(j.Change.Details, "its new config drive has "+describeConfigDrive(inst.Want))
+	if inst.Have.TPM().IsZero() && u.given.Index.Images[j.Op.Build.Image].Properties[spec.PropertyTPMVersion] != "" {
+		u.updateSetup(inst) // No later plan would give it the image's TPM.
+	}
 	u.ShowSettings(inst)
 }
 
