@@ -152,6 +152,38 @@ func TestAGuestThatPoweredOffStaysOffUntilItsClientStartsIt(t *testing.T) {
 	})
 }
 
+func TestARestoredServerGivesUpAFixedIPThatIsGone(t *testing.T) {
+	const ip = "10.0.7.9"
+	launch := func(l *clientLab) string {
+		v := l.view()
+		made, err := v.Launch(l.t.Context(), cloud.Launch{Name: "web", Flavor: v.IDOf("flavor.small"),
+			Image: v.IDOf("image.debian"), NICs: []spec.NIC{{Network: "network.lan", FixedIP: ip}}})
+		l.must(err)
+		return l.becomes(made[0].ID, "ACTIVE").ID
+	}
+	for name, meanwhile := range map[string]func(*clientLab){
+		"free":       func(*clientLab) {},
+		"taken":      func(l *clientLab) { launch(l) },
+		"renumbered": func(l *clientLab) { l.spec.Networks[0].CIDR = "10.8.0.0/24"; l.approve() },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newClientLab(t, 1, false)
+			l.lead()
+			defer l.crash()
+			id := launch(l)
+			l.must(l.view().Delete(t.Context(), id))
+			time.Sleep(time.Minute)
+			meanwhile(l)
+			l.must(l.view().Restore(t.Context(), id))
+			l.becomes(id, "ACTIVE")
+			l.must(l.view().Change(t.Context(), id, cloud.Stop, nil))
+			if has := l.becomes(id, "SHUTOFF").Have.NICs[0].IP; (has == ip) != (name == "free") {
+				t.Errorf("%s: it has %s", name, has)
+			}
+		})
+	}
+}
+
 func TestAChangeWaitsForItsHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newClientLab(t, 3, false)
