@@ -15,7 +15,8 @@ real_hosts() {
   sed -i '/peer_uri/a\  capacity { vcpus = 4 }' fleet.np.hcl # An emulated host has one.
   sed -i '/disk /{s/256M/64M/; s/512M/96M/}' fleet.np.hcl # Each byte of a new volume is written.
   case ${0##*/} in
-    config-drive | console | resize-running | security-group | volume) guest=$("$lab" guest) ;;
+    config-drive | console | resize-running | volume) guest=$("$lab" guest) ;;
+    *) sed -i '/ram /{s/128M/32M/; s/256M/48M/}; /disk /{s/64M/24M/; s/96M/32M/}' fleet.np.hcl ;;
   esac
   ln -s "$guest" linux.qcow2
   ln -s "$guest" rescue.qcow2
