@@ -164,6 +164,11 @@ func TestARestoredServerGivesUpAFixedIPThatIsGone(t *testing.T) {
 	for name, meanwhile := range map[string]func(*clientLab){
 		"free":       func(*clientLab) {},
 		"taken":      func(l *clientLab) { launch(l) },
+		"shelved": func(l *clientLab) {
+			other := launch(l)
+			l.must(l.view().Change(l.t.Context(), other, cloud.Shelve, nil))
+			l.becomes(other, "SHELVED_OFFLOADED")
+		},
 		"renumbered": func(l *clientLab) { l.spec.Networks[0].CIDR = "10.8.0.0/24"; l.approve() },
 	} {
 		synctest.Test(t, func(t *testing.T) {

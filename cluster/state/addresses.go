@@ -17,6 +17,7 @@ const (
 	PortKind    = "port"
 	PortNetwork = "network" // the attribute with the address of the network's block
 	PortIP      = "ip"      // the attribute with the IP address
+	PortMAC     = "mac"     // the attribute with the MAC address
 )
 
 // AddressPool assigns the addresses of one network, lowest first. It lives for one computation and is not part of the

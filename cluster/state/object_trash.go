@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"net/netip"
 	"slices"
 
 	"github.com/novaplan/novaplan/spec"
@@ -69,33 +68,6 @@ func (st State) RestorePut(id string) (Put, *Refusal) {
 		p.Version = now.Version
 	}
 	return p, nil
-}
-
-// dropLostIPs removes a NIC's fixed addresses that have left its network, or that another instance has by now. The
-// undelete assigns others, and every later plan would fail to give it the old ones.
-func (st State) dropLostIPs(n *spec.NIC) {
-	network := cmp.Or(st.Desired.Index.Networks[n.Network], &spec.Network{})
-	isLost := func(text string) bool {
-		ip, err := netip.ParseAddr(text)
-		if err != nil {
-			return false
-		}
-		for _, other := range st.Instances.All() {
-			if slices.ContainsFunc(other.NICs, func(o NIC) bool { return o.Network == n.Network && o.HasIP(ip.String()) }) {
-				return true
-			}
-		}
-		return !slices.ContainsFunc([]string{network.CIDR, network.IPv6CIDR}, func(cidr string) bool {
-			subnet, err := netip.ParsePrefix(cidr)
-			return err == nil && subnet.Contains(ip)
-		})
-	}
-	for _, ip := range []*string{&n.FixedIP, &n.FixedIPv6} {
-		if isLost(*ip) {
-			*ip = ""
-		}
-	}
-	n.ExtraIPs = slices.DeleteFunc(slices.Clone(n.ExtraIPs), isLost)
 }
 
 // RestorePuts returns the result of RestorePut, followed by the Put of the server's boot volume if it has one. That

@@ -19,7 +19,7 @@ const MaxPorts = 500
 
 // The attributes of a port's object, beside state.PortNetwork and state.PortIP.
 const (
-	attrMAC  = "mac"
+	attrMAC  = state.PortMAC
 	attrDown = "down" // set if admin_state_up is false
 	// attrGroups has the ids of its groups until a server has it, each after a space. A space alone is the empty list.
 	attrGroups = "security_groups"
@@ -214,7 +214,7 @@ func (v *View) reserveIP(tenant string, n *spec.Network, ip string) (string, err
 		return ip, v.checkFixedIP(tenant, n.Address, ip, "")
 	}
 	first, last, err := n.Assignable()
-	taken, rules := v.takenIPs(n.Address, ""), v.addressRules()
+	taken, rules := v.State.TakenIPs(n.Address, ""), v.addressRules()
 	for a := last; err == nil && a.IsValid() && !a.Less(first); a = a.Prev() {
 		if !taken[a.String()] && n.Reserved(a) == "" && rules.IsSpare(newUse(tenant, n, a.String())) {
 			return a.String(), nil
@@ -242,7 +242,7 @@ func (v *View) checkFixedIP(tenant string, network spec.Address, ip, mac string)
 	if err := v.checkAddressRules(tenant, n, ip); err != nil {
 		return err
 	}
-	if v.takenIPs(network, mac)[ip] {
+	if v.State.TakenIPs(network, mac)[ip] {
 		return Errorf(Invalid, "Fixed IP %s is already in use.", ip).Because(InUse)
 	}
 	return nil
@@ -263,47 +263,6 @@ func (v *View) addressRules() *planner.AddressRules {
 // newUse describes an address for a port that a project doesn't have yet.
 func newUse(tenant string, n *spec.Network, ip string) planner.AddressUse {
 	return planner.AddressUse{Holder: spec.NewAddress(state.PortKind, "new").In(tenant), Network: n, IP: ip}
-}
-
-// takenIPs returns the addresses on a network that instances have or want, and those of ports other than that of mac.
-func (v *View) takenIPs(network spec.Address, mac string) map[string]bool {
-	taken := map[string]bool{}
-	note := func(on spec.Address, ip string) {
-		if on == network {
-			taken[spec.CanonicalIP(ip)] = true
-		}
-	}
-	noteAll := func(nics []state.NIC) {
-		for _, n := range nics {
-			for ip := range n.IPs {
-				note(n.Network, ip)
-			}
-		}
-	}
-	for _, in := range v.State.Instances.All() {
-		noteAll(in.NICs)
-	}
-	for _, s := range v.State.Shelved.All() {
-		noteAll(s.Instance.NICs)
-	}
-	for op := range v.State.Open() {
-		if op.Action == state.Rewire {
-			noteAll(op.Build.NICs)
-		}
-	}
-	for i := range v.Spec().Instances {
-		for _, n := range v.Spec().Instances[i].NICs {
-			for _, ip := range n.FixedIPs() {
-				note(n.Network, ip)
-			}
-		}
-	}
-	for _, o := range v.State.Objects.All() {
-		if o.Address.Kind() == state.PortKind && o.Attributes[attrMAC] != mac {
-			note(spec.Address(o.Attributes[state.PortNetwork]), o.Attributes[state.PortIP])
-		}
-	}
-	return taken
 }
 
 // UpdatePort edits a port. The groups of a server's port are those of the server.

@@ -231,7 +231,7 @@ func (v *View) UpdateSubnet(ctx context.Context, id string, edit func(*Subnet) e
 		if err := edit(&s); err != nil {
 			return nil, err
 		}
-		if s.Gateway.IsValid() && v.takenIPs(s.Network.Address, "")[s.Gateway.String()] {
+		if s.Gateway.IsValid() && v.State.TakenIPs(s.Network.Address, "")[s.Gateway.String()] {
 			return nil, Errorf(Conflict, "Gateway ip %s is in use by a port.", s.Gateway).Because(InUse)
 		}
 		return append(others, s), s.Check()
