@@ -1,8 +1,11 @@
 package reconcile_test
 
 import (
+	"bytes"
+	"log/slog"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,10 +28,20 @@ func (l *clientLab) countAdmitting(ip string) map[string]int {
 	return count
 }
 
+// approvalCounter counts the plans in a controller's log, including empty ones.
+type approvalCounter struct{ atomic.Int64 }
+
+func (c *approvalCounter) Write(line []byte) (int, error) {
+	c.Add(int64(bytes.Count(line, []byte("msg=approved"))))
+	return len(line), nil
+}
+
 func TestRequestsDontWaitForTheFiltersOfAllMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newClientLab(t, 3, false)
 		l.opts.Parallelism = 4
+		var approvals approvalCounter
+		l.opts.Log = slog.New(slog.NewTextHandler(&approvals, nil))
 		l.lead()
 		defer l.crash()
 		v := l.view()
@@ -56,6 +69,10 @@ func TestRequestsDontWaitForTheFiltersOfAllMembers(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 		if n := l.countAdmitting(later); n["kvm1"]+n["kvm2"] != 62 {
 			t.Errorf("with kvm3 cut off, only these admit the new member: %v", n)
+		}
+		approvals.Store(0)
+		if time.Sleep(5 * time.Minute); approvals.Load() == 0 || approvals.Load() > 20 {
+			t.Errorf("the guests of kvm3 were planned for %d times in five minutes", approvals.Load())
 		}
 		l.world.SetCondition("kvm3", sim.Up)
 		time.Sleep(5 * time.Minute)

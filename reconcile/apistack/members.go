@@ -41,11 +41,13 @@ func (l *loop) refreshMembers(ctx context.Context) (next time.Time) {
 	stale := l.findStale(st, now)
 	inWork, open, due := st.InWork(), l.countRefreshes(st), map[string][]*state.Object{}
 	for _, s := range stale {
-		if a := s.object.Address; !inWork[a] && !now.Before(s.next) && open[s.host] < refreshesPerHost {
+		// Retries pass the limit and fall on common times, so that all guests of a host that is away cost one plan.
+		a, hasTurn := s.object.Address, s.delay > 0 || open[s.host] < refreshesPerHost
+		if hasTurn && !inWork[a] && !now.Before(s.next) {
 			open[s.host]++
 			due[a.Tenant()] = append(due[a.Tenant()], s.object)
 			s.delay = min(max(2*s.delay, minRetry), maxRetry)
-			s.next = now.Add(s.delay)
+			s.next = now.Add(s.delay).Truncate(s.delay)
 		}
 		if s.next.After(now) && (next.IsZero() || s.next.Before(next)) {
 			next = s.next
