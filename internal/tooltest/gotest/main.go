@@ -108,7 +108,7 @@ func (r *report) add(e event) {
 	case "pass":
 		if lines := r.lines[e.test]; e.Test == "" && len(lines) > 0 {
 			fmt.Fprint(r.out, lines[len(lines)-1])
-		} else if !isSubtest && e.Elapsed >= slowSeconds {
+		} else if strings.Count(e.Test, "/") < 2 && e.Elapsed >= slowSeconds {
 			fmt.Fprintf(r.out, "slow\t%s %s\t%.0fs\n", path.Base(e.Package), e.Test, e.Elapsed)
 		}
 		delete(r.lines, e.test)
