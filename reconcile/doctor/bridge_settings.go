@@ -76,9 +76,18 @@ func bridgeSettings(fleet *spec.Spec, host *spec.Host) (all []kernelSetting) {
 
 // bridgesWithVLANs returns the host's Linux bridges on which a network has VLANs, or a quota grants them.
 func bridgesWithVLANs(fleet *spec.Spec, host *spec.Host) (bridges []string) {
+	tagged := map[spec.Address]bool{} // Older NICs have tags on networks that don't say so.
+	for i := range fleet.Instances {
+		for _, nic := range fleet.Instances[i].NICs {
+			if nic.VLAN != 0 {
+				tagged[nic.Network] = true
+			}
+		}
+	}
 	for i := range fleet.Networks {
 		n := &fleet.Networks[i]
-		if kind, bridge, _ := operation.NetworkSource(n, host); kind == hypervisor.NetworkBridge && hasVLANs(n) {
+		kind, bridge, _ := operation.NetworkSource(n, host)
+		if kind == hypervisor.NetworkBridge && (hasVLANs(n) || tagged[n.Address]) {
 			bridges = append(bridges, bridge)
 		}
 	}
