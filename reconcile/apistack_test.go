@@ -162,8 +162,8 @@ func TestARestoredServerGivesUpAFixedIPThatIsGone(t *testing.T) {
 		return l.becomes(made[0].ID, "ACTIVE").ID
 	}
 	for name, meanwhile := range map[string]func(*clientLab){
-		"free":       func(*clientLab) {},
-		"taken":      func(l *clientLab) { launch(l) },
+		"free":  func(*clientLab) {},
+		"taken": func(l *clientLab) { launch(l) },
 		"shelved": func(l *clientLab) {
 			other := launch(l)
 			l.must(l.view().Change(l.t.Context(), other, cloud.Shelve, nil))

@@ -153,6 +153,6 @@ network "tagged" {
 }`)
 	f.lab.Exec("kvm1", "sh", "-c", "modprobe br_netfilter; echo 0 >/proc/sys/net/bridge/bridge-nf-call-ip6tables")
 	r := f.run("doctor").exits(1).says("off: IPv6 traffic may bypass", "off: tagged traffic may bypass",
-		"ip link set br0 type bridge vlan_filtering 1")
+		"ip link set br0 type bridge vlan_filtering 1", "needs libvirt 11")
 	r.neverSays("IPv4 traffic may bypass")
 }

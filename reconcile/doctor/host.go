@@ -64,7 +64,7 @@ func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
 	checks = append(checks, c.checkTopology(ctx, s)...)
 	checks = append(checks, drivers...)
 	checks = append(checks, c.checkNetworks(ctx, s, h)...)
-	return append(checks, c.checkBridgeSettings(ctx, s)...)
+	return append(checks, c.checkBridgeSettings(ctx, s, info.LibvirtVersion)...)
 }
 
 // formatVersion formats a libvirt version number, such as 9000000 for 9.0.0.

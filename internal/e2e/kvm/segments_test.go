@@ -12,6 +12,7 @@ const segmentGuest = `
 network "segment" {
   physical_network = "trunk"
   segmentation_id  = 100
+  vlan_filtering   = true
   cidr             = "10.99.100.0/24"
 }
 image "linux" { source = %q }
