@@ -309,7 +309,7 @@ func emptyGroups(f fleet) {
 	}
 }
 
-// examplesOnGroup runs the scripts of examples/operations. Each begins by emptying the hosts.
+// examplesOnGroup runs the scripts of examples/operations. They empty the hosts, so this check comes last.
 func examplesOnGroup(f fleet) {
 	scripts, err := filepath.Glob(f.repo + "/examples/operations/[a-z]*")
 	f.must(err)

@@ -4,6 +4,10 @@
 
 machines() { "$checkout/examples/lab/machines" -name "${MACHINES##*/}" "$@"; }
 
+# These examples begin and end with the same guest. It takes minutes to create, so each passes its fleet on to the next.
+plain='history migrate-cold pause precache reboot rebuild rescue security-group snapshot stop suspend terminate trash'
+passed_on=$MACHINES/passed-on
+
 real_hosts() {
   local other=kvm2 unused=kvm3 guest=$MACHINES/fleet/counter.qcow2 pair
   ! grep -q kvm3 "$operations/${0##*/}" || other=kvm3 unused=kvm2
@@ -21,11 +25,22 @@ real_hosts() {
   ln -s "$guest" linux.qcow2
   ln -s "$guest" rescue.qcow2
   qemu-img convert -O qcow2 -o cluster_size=128k "$guest" next.qcow2
-  end_lab
+  if [[ -d $passed_on && " $plain lock resize-revert " == *" ${0##*/} "* ]]; then
+    mv "$passed_on/.novaplan" .
+  else
+    empty_hosts
+  fi
+  rm -rf "$passed_on"
+  export XDG_CONFIG_HOME=$MACHINES/config
+}
+
+# shellcheck disable=SC2154 # The caller has the example's status.
+end_lab() {
+  [[ $status != 0 || " $plain " != *" ${0##*/} "* ]] || { mkdir "$passed_on" && mv .novaplan "$passed_on"; }
 }
 
 # shellcheck disable=SC2016 # The hosts expand it.
-end_lab() {
+empty_hosts() {
   local host
   for host in kvm1 kvm2; do
     machines exec $host 'for d in $(virsh list --all --name); do virsh "destroy $d; undefine $d --managed-save"; done
