@@ -39,6 +39,19 @@ func TestStopEndsWithTheGuest(t *testing.T) {
 	}
 }
 
+func TestASlowPowerCutSucceeds(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.apply()
+		const slow = 25 * time.Second
+		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DestroyDomain", After: slow})
+		l.do(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm", Hard: true})
+		if took := l.durationOf(state.Reboot); took < slow || l.runningTotal() != 1 {
+			t.Errorf("it took %s\n%s", took, l.dump())
+		}
+	})
+}
+
 // durationOf returns how long the one operation of that action was under way.
 func (l *lab) durationOf(action state.Action) (took time.Duration) {
 	for _, op := range l.rec.State().Operations.All() {

@@ -99,11 +99,18 @@ func forceOff(ctx context.Context, r *Runner) error {
 
 // destroyDomain cuts the power of the instance's domain on a host and waits until it is off.
 func (r *Runner) destroyDomain(ctx context.Context, address spec.Address, maxGeneration uint64) error {
-	deadline := time.Now().Add(r.times.Off)
-	var off time.Time // when the power was first cut
+	var off time.Time // when the first cut returned, which takes long for a large guest
 	for {
 		d, err := r.findDomain(ctx, address, maxGeneration)
 		if err != nil || d == nil || !d.Power.Active() {
+			return err
+		}
+		if !off.IsZero() && time.Since(off) > r.times.Off {
+			err := fmt.Errorf("%s is still active on %s, %s after its power was cut",
+				d.Name, r.hostName(address), r.times.Off)
+			if d.Held {
+				err = fmt.Errorf("%w: %s", err, describeHeldLock(d.Name, r.hostName(address)))
+			}
 			return err
 		}
 		if err := r.changeDomain(ctx, address, func(h hypervisor.Host) error {
@@ -113,14 +120,6 @@ func (r *Runner) destroyDomain(ctx context.Context, address spec.Address, maxGen
 		}
 		if off.IsZero() {
 			off = time.Now()
-		}
-		if time.Now().After(deadline) {
-			err := fmt.Errorf("%s is still active on %s, %s after its power was cut",
-				d.Name, r.hostName(address), r.times.Off)
-			if d.Held {
-				err = fmt.Errorf("%w: %s", err, describeHeldLock(d.Name, r.hostName(address)))
-			}
-			return err
 		}
 		if err := r.wait(ctx, r.pollInterval(off)); err != nil {
 			return err
