@@ -93,7 +93,7 @@ capabilities_cache() {
   read_traits "$LAB_DIR/$1"
   ! has_trait release || usr=$(release_dir "${TRAIT[release]}")/usr
   if has_trait kvm || [ "$LAB_VIRT_TYPE" = kvm ]; then kvm=$(</proc/sys/kernel/random/boot_id); fi
-  sum=$(stat -L -c "%n:%Z:$kvm" "$usr"/{sbin/libvirtd,bin/qemu-system-*,lib/*/qemu} 2>/dev/null | md5sum) || true
+  sum=$(stat -L -c "%n:%Z:$kvm" "$usr"/{sbin/libvirtd,bin/qemu-system-*,lib/*/{qemu,libvirt/*/*}} 2>/dev/null | md5sum) || true
   echo "$LAB_ROOT/cache/${sum:0:12}"
 }
 
