@@ -178,6 +178,7 @@ func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
 	case Create:
 		t.trashPartialCreate(op)
 		t.dropInstance(op.Instance)
+		t.retireGenerations(op)
 		t.demoteImages(op)
 		t.releaseVolumes(op.Instance)
 	case Adopt:
