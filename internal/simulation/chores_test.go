@@ -28,7 +28,8 @@ func (s *simulation) chores() []func() {
 	isResized := func(in *state.Instance) bool { return in.Kept != nil }
 	return []func(){
 		edit(s.editVolume), edit(s.editVolume), edit(s.editVolume), edit(s.editVolume), edit(s.deleteVolume),
-		edit(s.editPool), edit(s.editNICs), edit(s.editHosts), edit(s.resizeRevertibly),
+		edit(s.editPool), edit(s.editNICs), edit(s.editHosts),
+		func() { edit(s.resizeRevertibly)(); s.followWith(s.revertResize, 1, 4) },
 		edit(func() string { return pick(s, s.workload.blocks).toggleFlavor() }),
 		func() { edit(s.fenceHost)(); s.restoreFromFencedHost(); s.revertMigration() },
 		edit(s.dropAdopted), edit(s.editAdoptedPool), s.migrateAdopted, s.migrateAdopted,
@@ -61,6 +62,13 @@ func (s *simulation) doChore() {
 	chore := s.round[0]
 	s.round = s.round[1:]
 	chore()
+}
+
+// followWith adds a chore to this round, at each of some distances. Under faults, what it needs can take long.
+func (s *simulation) followWith(chore func(), distances ...int) {
+	for _, later := range distances {
+		s.round = slices.Insert(s.round, min(len(s.round), later), chore)
+	}
 }
 
 // pickFrom returns a random value of a table of the record that fits, or nil. A nil fits takes any.

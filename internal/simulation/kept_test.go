@@ -3,7 +3,6 @@ package simulation
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -25,9 +24,13 @@ func (s *simulation) migrateRevertibly() {
 		want := s.newestRecord().Desired.Index.Instances[in.Address]
 		return want != nil && want.KeepsOld() && in.Kept == nil
 	})
-	for _, later := range []int{2, 5, 10} { // Under faults the migration can take long.
-		s.round = slices.Insert(s.round, min(len(s.round), later), s.revertMigration)
-	}
+	s.followWith(s.revertMigration, 2, 5, 10)
+}
+
+func (s *simulation) revertResize() {
+	s.askOfAny(planner.Ask{Action: planner.AskRevert}, func(in *state.Instance) bool {
+		return in.Kept != nil && in.KeptSource() == nil
+	})
 }
 
 func (s *simulation) revertMigration() {
