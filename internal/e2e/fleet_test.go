@@ -216,7 +216,11 @@ func (f *fleet) settled() {
 // instance returns an instance's status.
 func (f *fleet) instance(address string) wire.Instance {
 	f.t.Helper()
-	s := f.status()
+	return f.instanceIn(f.status(), address)
+}
+
+func (f *fleet) instanceIn(s *wire.Status, address string) wire.Instance {
+	f.t.Helper()
 	for _, in := range s.Instances {
 		if in.Address == address {
 			return in

@@ -45,9 +45,11 @@ func (f *fleet) hears(s *labtest.Serial, pattern string) string {
 // ticks waits for each guest's next counter value, which also shows that the guest has booted.
 func (f *fleet) ticks(addresses ...string) map[string]labtest.Tick {
 	f.t.Helper()
-	serials := map[string]*labtest.Serial{}
-	for _, a := range addresses {
-		serials[a] = f.serial(a) // all are followed first, so that the waits overlap
+	serials, status := map[string]*labtest.Serial{}, f.status()
+	for _, a := range addresses { // All are followed first, so that the waits overlap.
+		in := f.instanceIn(status, a)
+		serials[a] = f.lab.Serial(in.HostName, in.Domain)
+		f.must(serials[a].SkipToEnd())
 	}
 	ticks := map[string]labtest.Tick{}
 	for a, serial := range serials {

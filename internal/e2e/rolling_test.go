@@ -5,6 +5,7 @@ package e2e
 import (
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -74,6 +75,7 @@ func TestRollingRestart(t *testing.T) {
 // secondDies applies, and ends the second guest that is restarted as soon as it runs. It returns which were restarted.
 func (f *fleet) secondDies() (order []string) {
 	f.t.Helper()
+	status := f.status()
 	p := f.begin("apply", "-auto-approve", "-json")
 	p.until(func(e wire.Event) bool {
 		if step("", "healthy")(e) && !slices.Contains(order, e.Operation.Instance) {
@@ -85,8 +87,10 @@ func (f *fleet) secondDies() (order []string) {
 		r := p.wait()
 		f.t.Fatalf("it watched %q, want two guests\n%s%s", order, r.stdout, r.stderr)
 	}
-	in := f.instance(order[1])
+	p.signal(syscall.SIGSTOP) // or its watch could end first on a busy machine
+	in := f.instanceIn(status, order[1])
 	f.lab.Virsh(in.HostName, "destroy", in.Domain)
+	p.signal(syscall.SIGCONT)
 	p.wait().exits(1).says("it came up, and was off before it had run for 5s")
 	return order
 }
