@@ -17,7 +17,7 @@ import (
 const bystander = `
 instance "bystander" {
   flavor           = flavor.tiny
-  image            = image.linux
+  image            = image.counter
   pool             = pool.shared
   trash_retention  = "0s"
   shutdown_timeout = "1s"
@@ -45,6 +45,7 @@ type leaderMoment struct {
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	c := newTrio(t, bystander)
+	c.counter()
 	c.apply()
 	c.steady = c.ticks(onlooker)
 	t.Run("leader killed while creating", func(t *testing.T) { c.in(t).killedWhileCreating() })

@@ -30,6 +30,7 @@ func quickstart(t *testing.T, options ...labtest.Option) *fleet {
 	}
 	f.edit("fleet.np.hcl", `subnet = "10.77.0"`, fmt.Sprintf("subnet = %q", f.subnet()))
 	f.edit("fleet.np.hcl", "/var/tmp/novaplan-lab/guest/guest.qcow2", f.lab.GuestImage())
+	f.edit("instances.np.hcl", "sleep 2;", "sleep 15;") // The pings of five emulated guests would take a whole core.
 	for i, host := range f.lab.Hosts {
 		f.edit("fleet.np.hcl", fmt.Sprintf("qemu+tcp://${local.subnet}.%d/system", 11+i), host.URI)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math/rand/v2"
 	"path"
 	"slices"
 	"testing"
@@ -198,11 +199,7 @@ func (s *suite) checkTinyFile(t *testing.T) {
 // randomBytes returns pseudo-random bytes, so that sparse files or block boundaries can't hide a mistake.
 func randomBytes(size int) []byte {
 	data := make([]byte, size)
-	state := uint32(1)
-	for i := range data {
-		state = state*1664525 + 1013904223
-		data[i] = byte(state >> 24)
-	}
+	_, _ = rand.NewChaCha8([32]byte{}).Read(data) // It never fails.
 	return data
 }
 

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { chromium } from 'playwright-core';
 import { Console, novaplan, startProxy } from './lab-tools.js';
 
-const { CHROMIUM, EXPIRED_LINK, FOLLOWER, LEADER_PID, SCREENSHOTS, SPEC_DIR } = process.env;
+const { EXPIRED_LINK, FOLLOWER, HEADLESS_SHELL, LEADER_PID, SCREENSHOTS, SPEC_DIR } = process.env;
 
 // Typed into the serial port: quiets the guest's ticker, and starts a shell with two commands on its screen. The shell
 // isn't an interactive one, with which keys were lost right after the screen was cleared.
@@ -15,7 +15,7 @@ echo 'say() { expr "$@" >/dev/ttyS0; }; paint() { printf "\033[4$1m\033[2J\033[H
 setsid sh -c '. /tmp/rc; while printf "# "; read -r line; do eval "$line"; done </dev/tty1 >/dev/tty1 2>&1' &
 `;
 
-const browser = await chromium.launch({ executablePath: CHROMIUM });
+const browser = await chromium.launch({ executablePath: HEADLESS_SHELL });
 const complaints = [];
 
 /** Returns a browser profile, whose uncaught errors and violations of the Content-Security-Policy are collected. */

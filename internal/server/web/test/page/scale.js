@@ -1,4 +1,4 @@
-// 500 hosts and 10,000 instances. Sizes are asserted; times are only printed.
+// 500 hosts and 10,000 instances. Sizes are asserted. Times are only printed, of NOVAPLAN_TEST_FIGURES visits.
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -47,12 +47,13 @@ test('500 hosts and 10,000 instances', async (t) => {
   server.spec = readFileSync(new URL('../../../../../examples/fleet-1000/fleet.np.hcl', import.meta.url));
   await server.start();
   const browser = await launch(t);
+  const visits = Number(process.env.NOVAPLAN_TEST_FIGURES || 1);
   let user;
-  for (const hosts of [50, 500]) {
+  for (const hosts of visits > 1 ? [50, 500] : [500]) {
     await user?.page.close();
     await server.run('apply', '-auto-approve', '-var', `hosts=${hosts}`, '-var', `instances=${20 * hosts}`, 'spec');
     const times = [];
-    while (times.length < 4) await (await firstVisit(browser, server, times)).page.close();
+    while (times.length < visits - 1) await (await firstVisit(browser, server, times)).page.close();
     user = await firstVisit(browser, server, times);
     t.diagnostic(`first views of ${20 * hosts} instances, with login and an empty cache: ${times.join(', ')} ms`);
   }
