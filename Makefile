@@ -72,7 +72,7 @@ LONGEST = ./cmd/novaplan ./reconcile ./internal/simulation
 test: export UNRACED = ./reconcile
 
 # The stages must not overlap: Chromium drops its requests whenever a lab adds an interface to the machine.
-test: ## all tests: browser, real clients, simulation, race detector, real libvirt hosts
+test: ## browser, real clients, simulation, race detector, real libvirt hosts
 	@for stage in install build test-unit test-race test-lab; do \
 	  TIMEFORMAT="=== $$stage took %0lR"; time $(MAKE) --no-print-directory $$stage || exit; done; \
 	echo "=== make test took $$((SECONDS / 60))m$$((SECONDS % 60))s; make help lists the slower targets"
@@ -92,38 +92,43 @@ test-race: ## the packages that start goroutines, under the race detector
 
 # The lab's tests are selected by name, or the other tests of their packages would run again.
 LAB_FILES    = $(shell grep -rl --include='*_test.go' '^//go:build lab' .)
-LAB_TESTS    = $(shell sed -nE 's/^func (Test\w*).*/\1/p' $(LAB_FILES) | paste -sd'|')
+tests_in     = $(shell sed -nE 's/^func Test(\w*).*/\1/p' $(1) | paste -sd'|')
 LAB_PACKAGES = $(sort $(dir $(LAB_FILES)))
-# test-hosts has the tests of other releases, of hosts with odd settings, and of the lab's means to make such hosts.
+# test-hosts has the tests of other releases, of hosts with odd settings, and of the lab itself.
 RELEASES     = ConformanceOf.*|MixedFleet|.*(OfThree|Between)Releases|InspectSystem|CancelledStreamsLeaveLibvirtdAlive
-ODD_HOSTS    = AwkwardStorage|PoolsAsTheyAre|(Migration)?Routes|GermanModularHosts|MissingAndRestartedDrivers|Traits|KVM(Probe)?
-RARE_HOSTS   = ^Test($(RELEASES)|$(ODD_HOSTS))$$
+ODD_HOSTS    = AwkwardStorage|PoolsAsTheyAre|(Migration)?Routes|GermanModularHosts|MissingAndRestartedDrivers|KVM
+RARE_HOSTS   = ^Test($(RELEASES)|$(ODD_HOSTS)|$(call tests_in,$(filter ./internal/labtest/%,$(LAB_FILES))))$$
+# test-faults has those in which novaplan or a host fails. test-lab keeps a sample: one fencing, and TestKillMatrix's.
+KILLED       = Killed.*|Interrupt.*|Cluster|MigrationOutlives.*
+FAILED_HOSTS = Libvirtd(Dies|Hangs).*|HeldDomain|MigrationWhose.*|FailedLaunch.*|.*UnreachableHost|CutOffFromCeph
+DEAD_HOSTS   = DeadHost|OperationExamples|RestoresOnTheWorstDay
+FAULTS       = ^Test($(KILLED)|$(FAILED_HOSTS)|$(DEAD_HOSTS))$$
 # These tests of internal/e2e wait for minutes. go test starts parallel tests in no fixed order, and the cores would idle
 # if one of them came last, so they get a process of their own.
-WAITING      = ^Test(Cluster|ServerKeepsTime|DeadHost|OperationExamples|CutOffFromCeph|FenceCutOffHost)$$
+WAITING      = ^Test(ExamplesOnCeph|ServerKeepsTime|FenceCutOffHost)$$
 LAB_GOTEST   = $(GOTEST) -tags lab -count 1 -timeout 60m
 
+# Seven tests at once keep two cores busy. More take longer in all, because a boot costs more the longer it is stretched.
 test-lab: build ## tests on real libvirt hosts with guests that boot; needs root
 	@if [ "$$(id -u)" -ne 0 ]; then echo "make test-lab: needs root for network namespaces (sudo make test-lab)" >&2; exit 1; fi
 	@$(MAKE) --no-print-directory install-releases install-browser install-clients
-	@$(MAKE) --no-print-directory -k -j 3 test-lab-examples test-lab-waiting test-lab-busy
+	@$(MAKE) --no-print-directory -k -j 2 test-lab-waiting test-lab-busy
 
-.PHONY: test-lab-examples test-lab-waiting test-lab-busy
-# This is the longest test, so it must not wait for its turn.
-test-lab-examples:
-	@$(LAB_GOTEST) -parallel 2 -run ExamplesOnCeph -- ./internal/e2e
-
+.PHONY: test-lab-waiting test-lab-busy test-faults
 test-lab-waiting:
-	@$(LAB_GOTEST) -parallel 2 -run '$(WAITING)' -- ./internal/e2e
+	@$(LAB_GOTEST) -parallel 3 -run '$(WAITING)' -- ./internal/e2e
 
 test-lab-busy:
-	@$(LAB_GOTEST) -p 2 -parallel 5 -run '^($(LAB_TESTS))$$' -skip '$(RARE_HOSTS)|$(WAITING)|ExamplesOnCeph|FencingUnderFaults' -- \
-	  ./internal/e2e/ $(LAB_PACKAGES)
+	@$(LAB_GOTEST) -p 2 -parallel 3 -run '^Test($(call tests_in,$(LAB_FILES)))$$' \
+	  -skip '$(RARE_HOSTS)|$(FAULTS)|$(WAITING)|FencingUnderFaults' -- ./internal/e2e/ $(LAB_PACKAGES)
+
+test-faults: install-lab ## commands, servers, libvirt and real hosts die, hang or are cut off; needs root
+	@$(LAB_GOTEST) -p 2 -parallel 6 -run '$(FAULTS)' -- ./internal/e2e/ $(LAB_PACKAGES)
 
 .PHONY: test-hosts
 BACKPORTS ?= 1
 test-hosts: install-releases ## tests on odd hosts and other Debian releases, without backports if BACKPORTS is empty; needs root
-	NOVAPLAN_TEST_BACKPORTS=$(BACKPORTS) $(GOTEST) -tags lab -count 1 -p 3 -parallel 1 -timeout 45m -run '$(RARE_HOSTS)' -- $(LAB_PACKAGES)
+	@NOVAPLAN_TEST_BACKPORTS=$(BACKPORTS) $(LAB_GOTEST) -p 3 -parallel 2 -run '$(RARE_HOSTS)' -- $(LAB_PACKAGES)
 
 .PHONY: test-fencing
 test-fencing: install-lab ## three servers fence hosts while cables, BMCs and leaders fail; needs root
