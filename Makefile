@@ -1,6 +1,6 @@
 # Two commands do everything on a fresh Debian 12 machine with Go and git:
 #   make demo   installs what it needs, starts three real libvirt hosts, runs the main job on them
-#   make test   installs what it needs, runs all tests
+#   make test   installs what it needs, runs all tests but the slower targets
 SHELL   := /bin/bash
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 COMMIT  := $(shell git rev-parse --short HEAD 2>/dev/null)
@@ -108,7 +108,7 @@ FAULTS       = ^Test($(KILLED)|$(FAILED_HOSTS)|$(DEAD_HOSTS))$$
 WAITING      = ^Test(ExamplesOnCeph|ServerKeepsTime|FenceCutOffHost)$$
 LAB_GOTEST   = $(GOTEST) -tags lab -count 1 -timeout 60m
 
-# Seven tests at once keep two cores busy. More take longer in all, because a boot costs more the longer it is stretched.
+# About seven tests at once keep two cores busy. More are slower, because a boot costs more the longer it is stretched.
 test-lab: build ## tests on real libvirt hosts with guests that boot; needs root
 	@if [ "$$(id -u)" -ne 0 ]; then echo "make test-lab: needs root for network namespaces (sudo make test-lab)" >&2; exit 1; fi
 	@$(MAKE) --no-print-directory install-releases install-browser install-clients

@@ -178,7 +178,7 @@ func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
 	case Create:
 		t.trashPartialCreate(op)
 		t.dropInstance(op.Instance)
-		t.retireGenerations(op)
+		t.retireFailedReturn(op)
 		t.demoteImages(op)
 		t.releaseVolumes(op.Instance)
 	case Adopt:
@@ -303,6 +303,7 @@ func (t *transition) recordTermination(op *Operation) {
 		trash.Was = &was
 	}
 	t.Trash = t.Trash.With(in.UUID, trash)
+	t.retireAbandonedMigrations(in)
 }
 
 // trashLeftDisks moves to the trash the disks that an instance leaves behind on a host, as when it is shelved or its

@@ -84,6 +84,7 @@ func (t *transition) recordShelve(op *Operation, images []DiskImage) {
 	t.releaseVolumes(op.Instance)
 	t.trashLeftDisks(op, in)
 	t.setShelved(t.ShelvedBy(op, in, images, t.Time))
+	t.retireAbandonedMigrations(in)
 }
 
 // prepareUnshelve takes the incarnation, size and pool from the shelved instance. The plan decides the host, volumes

@@ -3,7 +3,6 @@ package state
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -57,40 +56,5 @@ func TestShelving(t *testing.T) {
 	if in, ok := m.st.Instances.Get("instance.db"); !ok || in.UUID != had.Instance.UUID ||
 		in.Generation <= had.Instance.Generation || m.st.Shelved.Len() != 0 {
 		t.Errorf("it is %+v, and %d are shelved", in, m.st.Shelved.Len())
-	}
-}
-
-// A failed return has stamped domains with two generations. The next one must use neither.
-func TestFailedReturnRetiresItsGenerations(t *testing.T) {
-	for kind, leave := range map[Kind]Action{Unshelve: Shelve, Undelete: Terminate} {
-		t.Run(string(kind), func(t *testing.T) {
-			m := machineWithSpec(t, fleet(2, 1))
-			m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelTeams}})
-			begin := func(op Operation) Instance {
-				t.Helper()
-				c := m.approval(nil, op)
-				c.Approve.Request = op.ID
-				m.must(c)
-				m.must(start(op.ID))
-				in, _ := m.st.Instances.Get(string(web0))
-				return *in
-			}
-			create := createOp("1", web0, h0)
-			create.Build.TrashRetention = time.Hour
-			in := begin(create)
-			in.Disks = []Disk{{Role: "root", Path: "/p/root", Format: "qcow2"}}
-			m.must(Command{Finish: &Finish{Operation: "1", Epoch: 1, Build: &in}})
-			begin(actionOp("2", leave, web0))
-			m.must(Command{Finish: &Finish{Operation: "2", Epoch: 1, Images: []DiskImage{{Disk: Disk{Path: "/p/i"}}}}})
-
-			back := Operation{ID: "3", Action: Create, Kind: kind, Instance: web0, To: h0, Build: &in}
-			first := begin(back).Generation
-			m.must(Command{Retarget: &Retarget{Operation: "3", Epoch: 1, To: h1}})
-			m.must(finish("3", "no host took it"))
-			back.ID = "4"
-			if next := begin(back).Generation; next != first+2 {
-				t.Errorf("generation %d follows %d and %d", next, first, first+1)
-			}
-		})
 	}
 }

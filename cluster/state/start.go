@@ -66,35 +66,6 @@ func (t *transition) start(c *Start) *Refusal {
 	return nil
 }
 
-// raiseGeneration raises the recorded generation before a domain is stamped with it, so that a crash in between leaves
-// the record ahead of the host, never behind.
-func (t *transition) raiseGeneration(address spec.Address) {
-	if old, ok := t.Instances.Get(string(address)); ok {
-		in := *old
-		in.Generation++
-		t.setInstance(&in)
-	}
-}
-
-// retireGenerations makes the next unshelve or undelete begin above the generations that a failed one has used, one for
-// each host. A late call may still define a domain with any of them, which must not look newer than the guest.
-func (t *transition) retireGenerations(op *Operation) {
-	if t.Level < LevelTeams || !op.Kind.Returns() {
-		return
-	}
-	last := op.Build.Generation + uint64(len(op.Tried))
-	if s, refused := t.findShelved(op); refused == nil {
-		next := *s
-		next.Instance.Generation = max(s.Instance.Generation, last)
-		t.setShelved(&next)
-	}
-	if trash, ok := t.Trash.Get(op.Build.UUID); ok && trash.Was != nil {
-		next, was := *trash, *trash.Was
-		next.Was, was.Generation = &was, max(was.Generation, last)
-		t.Trash = t.Trash.With(next.ID, &next)
-	}
-}
-
 // beginCreate adds the new instance to the record, on its target host and in phase Building.
 func (t *transition) beginCreate(op *Operation) {
 	in := *op.Build
