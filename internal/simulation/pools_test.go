@@ -153,9 +153,19 @@ func (s *simulation) extendVolumes(m planner.Message) {
 }
 
 // checkLeaks checks that the record knows every disk in Ceph and in the volume groups. One that was created late
-// is exempt, because its operation may have cleaned up by then.
+// is exempt, because its operation may have cleaned up by then. So is the empty disk of a blank volume whose create
+// has failed, which has no undo on purpose.
 func (s *simulation) checkLeaks() {
 	known := recordedFiles(s.newestRecord())
+	for _, op := range s.newestRecord().Operations.All() {
+		if op.Action != state.CreateVolume || op.Kind != "" || op.Phase == state.Done {
+			continue
+		}
+		if data, err := s.readFile(op.To.Short(), op.Volume.Path); err == nil && data == (sim.Data{}) {
+			s.log("%s has left %s empty", op.ID, op.Volume.Path)
+			known[op.Volume.Path] = true
+		}
+	}
 	truth := s.world.Truth()
 	for _, d := range truth.Domains { // Some were given back.
 		for _, at := range d.Disks {
