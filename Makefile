@@ -128,7 +128,7 @@ test-faults: install-lab ## commands, servers, libvirt and real hosts die, hang 
 .PHONY: test-hosts
 BACKPORTS ?= 1
 test-hosts: install-releases ## tests on odd hosts and other Debian releases, without backports if BACKPORTS is empty; needs root
-	@NOVAPLAN_TEST_BACKPORTS=$(BACKPORTS) $(LAB_GOTEST) -p 3 -parallel 2 -run '$(RARE_HOSTS)' -- $(LAB_PACKAGES)
+	@NOVAPLAN_TEST_BACKPORTS=$(BACKPORTS) $(LAB_GOTEST) -p 3 -parallel 1 -run '$(RARE_HOSTS)' -- $(LAB_PACKAGES)
 
 .PHONY: test-fencing
 test-fencing: install-lab ## three servers fence hosts while cables, BMCs and leaders fail; needs root
