@@ -262,6 +262,7 @@ func TestCloseEndsEverything(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		synctest.Wait() // Subscribing takes every slot, and a call that waits for one is not under way.
 		f.set(func() { f.silent = true })
 		pending := make(chan error, 1)
 		go func() { pending <- h.StartDomain(t.Context(), testID) }()
