@@ -20,10 +20,10 @@ func (t *transition) retireFailedReturn(op *Operation) {
 }
 
 // retireAbandonedMigrations retires the generation that an instance, which has just been shelved or terminated, may
-// have got at the destination of an abandoned migration.
+// have got at a destination that a migration gave up.
 func (t *transition) retireAbandonedMigrations(in *Instance) {
 	for _, op := range t.EndedMigrations(in.Address) {
-		if !op.Started.IsZero() && !op.Moved() {
+		if !op.Started.IsZero() && (!op.Moved() || len(op.Tried) > 0) {
 			t.retireGenerations(in.Address, in.UUID, in.Generation+1)
 			return
 		}
