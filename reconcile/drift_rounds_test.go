@@ -81,7 +81,7 @@ func TestOfferThatFails(t *testing.T) {
 			Offers: offers, Policy: func() planner.Policy { return planner.Policy{} },
 		})()
 		time.Sleep(2 * time.Minute)
-		in, host := l.vm(1)
+		in, host := l.vm(0) // While vm[1] is being started, the plan would have no termination that needs approval.
 		before := l.copySpec()
 		l.wantInstances(1)
 		wanted := l.copySpec()
