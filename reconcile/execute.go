@@ -190,7 +190,12 @@ func (c *Controller) commitOutcome(
 	default:
 		return endLost, false, o.Err
 	}
-	if err := c.thawInstance(ctx, op); err != nil {
+	if o.Frozen {
+		err = c.freezeInstance(ctx, op, o.Err)
+	} else {
+		err = c.thawInstance(ctx, op)
+	}
+	if err != nil {
 		return endLost, false, err
 	}
 	if err := commit.One(ctx, c.rec, command); err != nil {
@@ -295,9 +300,8 @@ func (c *Controller) lastOrNewObservation(ctx context.Context) (*planner.Observe
 // commitParked records that an operation can't continue. It freezes the instance if its location is unknown, and marks
 // the operation as revoking if its undo is incomplete.
 func (c *Controller) commitParked(ctx context.Context, op *state.Operation, o operation.Outcome) error {
-	if inst := c.instanceOf(op); inst != nil && o.Frozen && (inst.Phase != state.Frozen || inst.Why != o.Err.Error()) {
-		if err := commit.One(ctx, c.rec,
-			state.Command{Freeze: &state.Freeze{Instance: inst.Address, Why: o.Err.Error()}}); err != nil {
+	if o.Frozen {
+		if err := c.freezeInstance(ctx, op, o.Err); err != nil {
 			return err
 		}
 	}
@@ -307,6 +311,15 @@ func (c *Controller) commitParked(ctx context.Context, op *state.Operation, o op
 	return commit.One(ctx, c.rec, state.Command{
 		Revoke: &state.Revoke{Operation: op.ID, Epoch: op.Epoch, Reason: o.Err.Error()},
 	})
+}
+
+// freezeInstance freezes the instance of an operation, unless it is already frozen for that cause.
+func (c *Controller) freezeInstance(ctx context.Context, op *state.Operation, cause error) error {
+	inst := c.instanceOf(op)
+	if inst == nil || inst.Phase == state.Frozen && inst.Why == cause.Error() {
+		return nil
+	}
+	return commit.One(ctx, c.rec, state.Command{Freeze: &state.Freeze{Instance: inst.Address, Why: cause.Error()}})
 }
 
 // thawInstance unfreezes the instance of an operation whose end was verified on the hosts.

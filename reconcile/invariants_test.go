@@ -2,6 +2,7 @@ package reconcile_test
 
 import (
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -42,6 +43,65 @@ func TestAheadBetweenPlanAndStep(t *testing.T) {
 			t.Errorf("not frozen: %+v", in)
 		}
 	})
+}
+
+// An operation that finds its guest ahead of the record must not keep a takeover from correcting the record.
+func TestTakeoverAfterOperationFindsGuestAhead(t *testing.T) {
+	for _, s := range slices.Concat(scenarios, shelving, restoring, copying) {
+		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				l := newLab(t, 3, s.shared)
+				l.startController()
+				s.setup(l)
+				l.apply()
+				l.kill()
+				var once sync.Once
+				var ahead *state.Instance
+				l.opts.Trace = func(op state.Operation, _ string, _ operation.TracePoint) {
+					once.Do(func() { ahead = l.stampAhead(op) })
+				}
+				s.change(l)
+				l.startController()
+				defer l.kill()
+				l.approve()
+				time.Sleep(10 * time.Minute)
+				if once.Do(func() {}); ahead == nil {
+					return
+				}
+				if in, _ := l.rec.State().Instances.Get(string(ahead.Address)); in == nil || in.Phase != state.Frozen {
+					t.Fatalf("not frozen: %+v\n%s", in, l.dump())
+				}
+				l.takeover()
+				in, _ := l.rec.State().Instances.Get(string(ahead.Address))
+				if in.Phase != state.Active || in.Generation < ahead.Generation {
+					t.Errorf("after the takeover: %+v\n%s", in, l.dump())
+				}
+			})
+		})
+	}
+}
+
+// stampAhead raises the generation in the stamp of an operation's guest, and returns the instance with that generation.
+// It returns nil if there is no such stamp on a living host.
+func (l *lab) stampAhead(op state.Operation) *state.Instance {
+	st := l.rec.State()
+	in, recorded := st.Instances.Get(string(op.Instance))
+	if !recorded || st.HostMode(in.Host) == spec.ModeFenced {
+		return nil
+	}
+	for _, d := range l.world.Truth().Domains {
+		if d.UUID == in.UUID && d.Host == in.Host.Short() && d.Stamp != nil {
+			stamp, ahead := *d.Stamp, *in
+			ahead.Generation += 5
+			stamp.Generation = ahead.Generation
+			if err := l.world.OpenDirect(d.Host).SetStamp(l.t.Context(), d.UUID, stamp); err != nil {
+				l.t.Error(err)
+			}
+			return &ahead
+		}
+	}
+	return nil
 }
 
 // TestDeposedBeforeStart deposes the leader after the define step. Only the leader may start a guest.

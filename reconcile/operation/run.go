@@ -41,7 +41,7 @@ type Outcome struct {
 	Left []state.Disk
 	// TryOtherHost means that the operation might succeed on another host.
 	TryOtherHost bool
-	// Frozen means that the guest's location is unknown.
+	// Frozen means that the guest's location is unknown, or that its record is out of date.
 	Frozen bool
 	// Revoking means that the operation still has to be undone.
 	Revoking bool
@@ -189,7 +189,8 @@ func (r *Runner) tryStep(ctx context.Context, s Step) error {
 		return err
 	}
 	err := s.Do(ctx, r)
-	refused := errors.Is(err, ErrForeign) || s.Name == "define" && errors.Is(err, errOtherDisks)
+	refused := errors.Is(err, ErrForeign) || errors.Is(err, ErrAhead) ||
+		s.Name == "define" && errors.Is(err, errOtherDisks)
 	if !refused { // Any other error may have left an effect.
 		r.begun[s.Name] = true
 	}
@@ -239,6 +240,8 @@ func (r *Runner) handleFailure(ctx context.Context, seq Sequence, n int, cause e
 		return Outcome{End: Lost, Err: cause}
 	case errors.Is(cause, ErrLost):
 		return Outcome{End: Lost, Err: cause}
+	case errors.Is(cause, ErrAhead) && r.keepsInstanceOnFailure() && !r.mayHaveChangedHost(reached):
+		return Outcome{End: Undone, Err: cause, Frozen: true} // An open operation would keep a takeover out.
 	case errors.Is(cause, ErrFrozen), errors.Is(cause, ErrAhead):
 		return Outcome{End: Parked, Err: cause, Frozen: true, Revoking: r.findMisplacedGuest(ctx) != nil}
 	case r.isPastFinalStep(reached) && r.undoCause() == nil:
@@ -254,6 +257,12 @@ func (r *Runner) handleFailure(ctx context.Context, seq Sequence, n int, cause e
 		return Outcome{End: Undone, Err: cause, TryOtherHost: true}
 	}
 	return r.undo(ctx, seq, reached, cause)
+}
+
+// keepsInstanceOnFailure reports whether the operation has an instance that stays in the record if it fails.
+func (r *Runner) keepsInstanceOnFailure() bool {
+	_, recorded := r.env.Record.State().Instances.Get(string(r.op.Instance))
+	return recorded && !r.op.Brings()
 }
 
 // UndoingStep is the prefix of the step that is committed before a create, a resize or an exchange of disks is undone.
