@@ -3,6 +3,7 @@ package reconcile_test
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -392,7 +393,6 @@ func TestWritesByHandSurviveWithoutWriteTimes(t *testing.T) {
 	}
 }
 
-// A snapshot would wait for such a guest for good, and keep a takeover from mending the record.
 func TestNoSnapshotOfGuestThatIsAheadOfTheRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newPoolLab(t, "none", []string{"rbd"})
@@ -444,6 +444,42 @@ func TestDeadHostLeaksNoLogicalVolume(t *testing.T) {
 			}
 			if left != host {
 				t.Errorf("%s has %d logical volumes, want %d", name, left, host)
+			}
+		})
+	}
+}
+
+func TestUnshelveOnDeadHostLeaksNoCopy(t *testing.T) {
+	for _, kind := range []string{"own", "lvm"} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newPoolLab(t, "none", []string{kind})
+			l.startController()
+			defer l.kill()
+			vm := &l.spec.Instances[0]
+			l.spec.Volumes, vm.Attach = nil, nil
+			l.apply()
+			vm.State = spec.Shelved
+			l.apply()
+			vm.State, vm.Host = spec.Running, "host.kvm3"
+			l.must(l.world.Do("delay kvm3 UploadVolume 1m"))
+			l.approve()
+			time.Sleep(20 * time.Second)
+			l.world.SetCondition("kvm3", sim.Down)
+			time.Sleep(10 * time.Minute)
+			l.must(l.c.Fence(t.Context(), planner.FenceRequest{Host: "host.kvm3", ByHand: true}))
+			time.Sleep(10 * time.Minute)
+			left := 0
+			for _, d := range l.world.Truth().Disks {
+				if d.Host != "kvm3" || !strings.Contains(d.Name, "-root-") {
+					continue
+				}
+				if left++; !l.rec.State().HasInTrash("host.kvm3", state.Pool{Path: path.Dir(d.Path)}, d.Path) {
+					t.Errorf("%s is not in the trash\n%s", d.Path, l.dump())
+				}
+			}
+			vm.Host = "host.kvm1"
+			if l.apply(); left != 1 || l.runningTotal() != 1 {
+				t.Errorf("%s: %d copies are left, and %d guests run\n%s", kind, left, l.runningTotal(), l.dump())
 			}
 		})
 	}

@@ -158,7 +158,7 @@ func (s *simulation) extendVolumes(m planner.Message) {
 func (s *simulation) checkLeaks() {
 	known := recordedFiles(s.newestRecord())
 	for _, op := range s.newestRecord().Operations.All() {
-		if op.Action != state.CreateVolume || op.Kind != "" || op.Phase == state.Done {
+		if op.Action != state.CreateVolume || op.Kind != "" || op.Phase == state.Done || op.Started.IsZero() {
 			continue
 		}
 		if data, err := s.readFile(op.To.Short(), op.Volume.Path); err == nil && data == (sim.Data{}) {

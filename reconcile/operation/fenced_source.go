@@ -122,10 +122,16 @@ func (r *Runner) isCreateOnDeadHost(ctx context.Context) bool {
 }
 
 // unrecordedDisks returns the disks that a create may have made before the record learnt their names. In a pool of
-// files they are empty overlays, which aren't worth an entry in the trash.
+// files a new instance's are empty overlays, which aren't worth an entry in the trash.
 func (r *Runner) unrecordedDisks() []state.Disk {
 	recorded, err := r.recordedInstance()
-	if err != nil || r.op.Kind != "" || areFiles(r.pool()) || len(recorded.OwnDisks()) > 0 {
+	if err != nil || len(recorded.OwnDisks()) > 0 {
+		return nil
+	}
+	if s, ok := r.env.Record.State().Shelved.Get(string(r.op.Instance)); ok && len(r.attempts()) > 0 {
+		return r.imageCopies(s, r.lastAttempt()) // Those of earlier attempts were deleted before it began.
+	}
+	if r.op.Kind != "" || areFiles(r.pool()) {
 		return nil
 	}
 	return []state.Disk{
