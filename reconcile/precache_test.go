@@ -73,6 +73,7 @@ func TestDriftControllerPrecaches(t *testing.T) {
 		defer l.startDriftController(driftcontrol.Options{Interval: time.Minute, Housekeeping: 10 * time.Minute})()
 		time.Sleep(time.Minute)
 		l.spec.Images[0].Precache = &spec.Precache{}
+		l.must(l.world.Do("delay kvm9 CreateVolume 10s"))
 		l.apply()
 		if n := len(l.images()); n == 9 {
 			t.Error("somebody waited for it")
