@@ -116,6 +116,9 @@ func (s *simulation) endShutOutGuests() {
 			err := s.world.OpenDirect(d.Host).DestroyDomain(context.Background(), d.UUID)
 			s.log("the operator destroys %s on %s: %v", d.Name, d.Host, err)
 		}
+		if len(s.newestRecord().Blocklisted(hostAddress(d.Host))) > 0 && d.Power == hypervisor.PowerSaved {
+			s.log("the operator drops the memory of %s: %v", d.Name, s.world.RemoveManagedSave(d.Host, d.UUID))
+		}
 	}
 }
 

@@ -67,6 +67,16 @@ func (w *World) CommitDisk(hostName, uuid, overlay string) error {
 	})
 }
 
+// RemoveManagedSave acts like `virsh managedsave-remove`.
+func (w *World) RemoveManagedSave(hostName, uuid string) error {
+	return w.actOnDomain(hostName, uuid, func(t *txn, h *host, d *domain) error {
+		if d.Power == hypervisor.PowerSaved {
+			t.powerOff(h, uuid, d, hypervisor.PowerOff)
+		}
+		return nil
+	})
+}
+
 // requireNoJob returns ErrState if a migration, a mirror or a managed save keeps a domain's disks from being switched.
 func (d *domain) requireNoJob() error {
 	busy := d.isMigrating() || d.Power == hypervisor.PowerSaved
