@@ -19,7 +19,7 @@ var touchesNoDisk = map[string]string{
 	"resume":         "changes the power state",
 	"suspend":        "saves memory, into a file of libvirt's",
 	"redefine":       "changes the definition, and keeps its disks",
-	"restore":        "defines a lost domain with the disks that it had",
+	"restore":        "defines a lost domain with the disks that it had, and at most writes its config drive",
 	"rewire":         "changes NICs, and the config drive, which holds no guest data",
 	"verify backups": "only reads",
 	"scan backups":   "only reads",

@@ -3,6 +3,7 @@ package operation
 import (
 	"context"
 	"fmt"
+	"slices"
 )
 
 // restoreSteps define and start an instance again from its recorded disks, because its domain is
@@ -14,15 +15,35 @@ func restoreSteps() []Step {
 		astrayStep(),
 		{Name: "disks", Does: "Check that every recorded disk exists.", Is: hasAllDisks, Do: failDisksMissing},
 		findTPMStep(),
-		{Name: "define", Does: "Define the domain with its stamp.",
-			Is: isDefined, Do: defineDomain, Undo: removeOwnDomain, Committed: true},
+		{Name: "define", Does: "Define the domain with its stamp. If its pool holds no files, write the config " +
+			"drive again first.", Is: isDefined, Do: defineRestored, Undo: removeOwnDomain, Committed: true},
 		{Name: "start", Does: "Verify leadership and start the guest.", Is: isStartedIfWanted, Do: startGuest},
 		{Name: "verify", Does: "Verify that the guest is running.", Is: isStartedIfWanted, Do: verifyRunning},
 	}
 }
 
 func hasAllDisks(ctx context.Context, r *Runner) (bool, error) {
-	return r.disksExist(ctx, r.inst.Host, r.inst.Disks)
+	return r.disksExist(ctx, r.inst.Host, slices.DeleteFunc(slices.Clone(r.inst.Disks), r.inst.IsLooseDrive))
+}
+
+// defineRestored doesn't trust a config drive outside the pool. The host may have been reinstalled, or have died before
+// a migration had written the drive there.
+func defineRestored(ctx context.Context, r *Runner) error {
+	if i := slices.IndexFunc(r.inst.Disks, r.inst.IsLooseDrive); i >= 0 {
+		drive := r.inst.Disks[i]
+		at := r.refOf(r.inst.Host, drive)
+		exists, err := r.fileExists(ctx, at)
+		if err == nil && !exists {
+			err = r.createDisk(ctx, content{at, drive.Format}, drive.Bytes, Image{})
+		}
+		if err != nil {
+			return fmt.Errorf("config drive: %w", err)
+		}
+		if err := rewriteConfigDrive(ctx, r); err != nil {
+			return err
+		}
+	}
+	return defineDomain(ctx, r)
 }
 
 func failDisksMissing(_ context.Context, r *Runner) error {
