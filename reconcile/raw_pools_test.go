@@ -217,6 +217,15 @@ var poolStories = map[string]func(*poolLab){
 			}
 		}
 	},
+	"reinstalled host": func(l *poolLab) {
+		in, before := l.only(), l.readConfigDrive()
+		drive := in.Disks[slices.IndexFunc(in.Disks, in.IsLooseDrive)]
+		l.loseDomains()
+		l.must(l.openHost(1).DeleteVolume(l.t.Context(), disk.HostPool(in.PoolOf(drive)), path.Base(drive.Path)))
+		if l.settle("the loss of its domain and config drive"); l.readConfigDrive() != before {
+			l.t.Error("its config drive has changed")
+		}
+	},
 	"kept source": func(l *poolLab) {
 		l.requireResizeConfirmation()
 		l.settle("an edit")
@@ -480,6 +489,55 @@ func TestUnshelveOnDeadHostLeaksNoCopy(t *testing.T) {
 			vm.Host = "host.kvm1"
 			if l.apply(); left != 1 || l.runningTotal() != 1 {
 				t.Errorf("%s: %d copies are left, and %d guests run\n%s", kind, left, l.runningTotal(), l.dump())
+			}
+		})
+	}
+}
+
+func TestDeadHostLeaksNoReplacement(t *testing.T) {
+	for name, change := range map[string]func(*poolLab){
+		"rebuild": func(l *poolLab) { l.asks = []planner.Ask{askVM(planner.AskRebuild)} },
+		"rescue":  func(l *poolLab) { l.rescue() },
+		"restore": func(l *poolLab) {
+			l.settle("a snapshot",
+				planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm[0]", Name: "s", AllDisks: true})
+			l.asks = []planner.Ask{{Action: planner.AskRestore, Instance: "instance.vm[0]", Snapshot: "snapshot.s"}}
+		},
+		"another pool": func(l *poolLab) { l.spec.Volumes[0].Pool = "pool.other" },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newPoolLab(t, "none", []string{"lvm", "own"})
+			l.opts.Trace = func(_ state.Operation, step string, _ operation.TracePoint) {
+				if step == "switch" {
+					l.world.SetCondition("kvm1", sim.Down)
+				}
+			}
+			l.startController()
+			defer l.kill()
+			l.apply()
+			change(l)
+			old := map[string]bool{}
+			for _, d := range l.world.Truth().Disks {
+				old[d.Path] = true
+			}
+			l.must(l.world.Do("delay kvm1 CopyVolume 1m"))
+			l.approve()
+			time.Sleep(20 * time.Second)
+			l.world.SetCondition("kvm1", sim.Down)
+			l.must(l.c.Fence(t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
+			time.Sleep(10 * time.Minute)
+			left := 0
+			for _, d := range l.world.Truth().Disks {
+				isTrash := l.rec.State().HasInTrash("host.kvm1", state.Pool{Path: path.Dir(d.Path)}, d.Path)
+				if isTrash {
+					left++
+				}
+				if isTrash == old[d.Path] && !strings.HasPrefix(d.Name, "np-image") {
+					t.Errorf("%s: %s is in the trash: %t\n%s", name, d.Path, isTrash, l.dump())
+				}
+			}
+			if left == 0 {
+				t.Errorf("%s has left nothing\n%s", name, l.dump())
 			}
 		})
 	}

@@ -136,14 +136,19 @@ func (r *Runner) mayHaveUsed(c poolCopy) bool {
 	return r.isCommitted(stepSwitchingPrefix+c.token) || r.isCommitted(stepSwitchedPrefix+c.token)
 }
 
-// givenUpCopies returns the copies that a move has replaced by later ones although the guest may have used them.
+// givenUpCopies returns the copies that a move has replaced by later ones although the guest may have used them,
+// and those that it never switched to because the host has died.
 func (r *Runner) givenUpCopies() (left []state.Disk) {
 	if r.op.Action != state.MoveDisks {
 		return nil
 	}
 	for _, i := range r.movingDisks() {
 		for _, c := range r.poolCopies(i) {
-			if c.token != r.latestCopy(i).token && r.mayHaveUsed(c) && c.Role != string(hypervisor.DiskConfig) {
+			isGivenUp := r.mayHaveUsed(c)
+			if c.token == r.latestCopy(i).token {
+				isGivenUp = !r.isCommitted(stepSwitchedPrefix + c.token)
+			}
+			if isGivenUp && c.Role != string(hypervisor.DiskConfig) {
 				left = append(left, c.Disk)
 			}
 		}
