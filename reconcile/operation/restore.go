@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
 )
 
 // restoreSteps define and start an instance again from its recorded disks, because its domain is
@@ -26,24 +28,37 @@ func hasAllDisks(ctx context.Context, r *Runner) (bool, error) {
 	return r.disksExist(ctx, r.inst.Host, slices.DeleteFunc(slices.Clone(r.inst.Disks), r.inst.IsLooseDrive))
 }
 
-// defineRestored doesn't trust a config drive outside the pool. The host may have been reinstalled, or have died before
-// a migration had written the drive there.
 func defineRestored(ctx context.Context, r *Runner) error {
 	if i := slices.IndexFunc(r.inst.Disks, r.inst.IsLooseDrive); i >= 0 {
-		drive := r.inst.Disks[i]
-		at := r.refOf(r.inst.Host, drive)
-		exists, err := r.fileExists(ctx, at)
-		if err == nil && !exists {
-			err = r.createDisk(ctx, content{at, drive.Format}, drive.Bytes, Image{})
-		}
-		if err != nil {
-			return fmt.Errorf("config drive: %w", err)
-		}
-		if err := rewriteConfigDrive(ctx, r); err != nil {
+		if err := r.renewLooseDrive(ctx, r.inst.Disks[i]); err != nil {
 			return err
 		}
 	}
 	return defineDomain(ctx, r)
+}
+
+// renewLooseDrive writes a config drive again, unless a domain has it. The host may have been reinstalled, or have died
+// before a migration had written the drive there.
+func (r *Runner) renewLooseDrive(ctx context.Context, drive state.Disk) error {
+	if d, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation); err != nil || d != nil {
+		return err
+	}
+	at := r.refOf(r.inst.Host, drive)
+	exists, err := r.fileExists(ctx, at)
+	if err != nil {
+		return err
+	}
+	switch _, err := r.env.Images.ConfigDrive(ctx, r.desired, r.inst); {
+	case err != nil && exists: // The drive that it has is better than no guest.
+		return nil
+	case err != nil:
+		return fmt.Errorf("%w: config drive: %w", ErrInvalid, err)
+	case !exists:
+		if err := r.createDisk(ctx, content{at, drive.Format}, drive.Bytes, Image{}); err != nil {
+			return err
+		}
+	}
+	return rewriteConfigDrive(ctx, r)
 }
 
 func failDisksMissing(_ context.Context, r *Runner) error {
