@@ -241,6 +241,7 @@ func (r *Runner) handleFailure(ctx context.Context, seq Sequence, n int, cause e
 	case errors.Is(cause, ErrLost):
 		return Outcome{End: Lost, Err: cause}
 	case errors.Is(cause, ErrAhead) && r.keepsInstanceOnFailure() && !r.mayHaveChangedHost(reached):
+		cause = fmt.Errorf("%w; the guest is unchanged, and `novaplan takeover` corrects the record", cause)
 		return Outcome{End: Undone, Err: cause, Frozen: true} // An open operation would keep a takeover out.
 	case errors.Is(cause, ErrFrozen), errors.Is(cause, ErrAhead):
 		return Outcome{End: Parked, Err: cause, Frozen: true, Revoking: r.findMisplacedGuest(ctx) != nil}
