@@ -504,6 +504,11 @@ func TestDeadHostLeaksNoReplacement(t *testing.T) {
 			l.asks = []planner.Ask{{Action: planner.AskRestore, Instance: "instance.vm[0]", Snapshot: "snapshot.s"}}
 		},
 		"another pool": func(l *poolLab) { l.spec.Volumes[0].Pool = "pool.other" },
+		"another pool for a detached volume": func(l *poolLab) {
+			l.spec.Instances[0].Attach = nil
+			l.apply()
+			l.spec.Volumes[0].Pool = "pool.other"
+		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newPoolLab(t, "none", []string{"lvm", "own"})
@@ -541,4 +546,27 @@ func TestDeadHostLeaksNoReplacement(t *testing.T) {
 			}
 		})
 	}
+}
+
+// If the host never comes back, the copy is all that is left of the disk.
+func TestCompleteCopyOutlivesDeadHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newPoolLab(t, "none", []string{"lvm", "nfs"})
+		l.opts.Trace = func(_ state.Operation, step string, _ operation.TracePoint) {
+			if step == "switch" {
+				l.world.SetCondition("kvm1", sim.Down)
+			}
+		}
+		l.startController()
+		defer l.kill()
+		l.apply()
+		l.spec.Volumes[0].Pool = "pool.other"
+		l.approve()
+		time.Sleep(time.Minute)
+		l.must(l.c.Fence(t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
+		time.Sleep(10 * time.Minute)
+		if st := l.rec.State(); len(st.Running()) > 0 || st.Trash.Len() > 0 {
+			t.Errorf("the move goes on, or has filled the trash\n%s", l.dump())
+		}
+	})
 }

@@ -69,8 +69,12 @@ func (t *transition) trashPartialExchange(op *Operation) {
 // a migration, otherwise the instance's host.
 func (t *transition) trashStrandedDisks(op *Operation, disks []Disk) {
 	in, ok := t.Instances.Get(string(op.Instance))
-	if v := op.Volume; !ok && v != nil && (op.Kind == OfDisks || op.SourceSnapshot() != nil) {
+	moves := op.Action == MoveDisks && t.Level >= LevelTeams
+	if v := op.Volume; !ok && v != nil && (op.Kind == OfDisks || op.SourceSnapshot() != nil || moves) {
 		lone := &Instance{Address: v.Address, Host: op.reservationHost(), Pool: v.Pool, TrashRetention: v.TrashRetention}
+		if moves {
+			lone.Pool = op.Pool
+		}
 		t.trashDisks(op, lone, disks)
 	}
 	if s, shelved := t.Shelved.Get(string(op.Instance)); shelved && op.Action == Replicate {
@@ -86,7 +90,7 @@ func (t *transition) trashStrandedDisks(op *Operation, disks []Disk) {
 	case Shelve: // its images have a pool of their own
 		there.Pool = op.Pool
 	}
-	if !there.Pool.Traits().Files { // Its files are in another pool.
+	if !there.Pool.Traits().Files || op.Action.ExchangesDisks() && t.Level >= LevelTeams { // They lie in several pools.
 		there.Disks = disks
 		t.trashByPool(op, &there, in.TrashRetention, func(Disk) bool { return true })
 		return

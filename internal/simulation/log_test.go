@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"log/slog"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 )
@@ -50,6 +51,9 @@ func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
 		h.sim.countObservation(observation{
 			values["operation"], values["landed"], values["source"], values["destination"],
 		})
+	}
+	if at, _, ok := strings.Cut(r.Message, " stays as a copy of "); ok {
+		h.sim.doubtful.Store(at, true)
 	}
 	if r.Level >= slog.LevelInfo || h.sim.verbose != nil {
 		h.sim.log("  %s: %s %v", h.member, r.Message, values)

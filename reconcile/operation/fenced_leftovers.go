@@ -2,6 +2,7 @@ package operation
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -51,6 +52,25 @@ func (r *Runner) unrecordedReplacements() (left []state.Disk) {
 	return left
 }
 
+// unswitchedCopies returns the complete copies that a move between pools never switched to, because the host has died.
+// It leaves out, with a warning, those that may be all that is left of a disk.
+func (r *Runner) unswitchedCopies() (left []state.Disk) {
+	if r.op.Action != state.MoveDisks {
+		return nil
+	}
+	for _, i := range r.movingDisks() {
+		switch c, old := r.latestCopy(i), r.inst.Disks[i]; {
+		case c.token == "", r.mayHaveUsed(c), c.Role == string(hypervisor.DiskConfig):
+		case r.inst.Travels(old) && r.op.Pool.Shared, cmp.Or(r.op.To, r.inst.Host) != r.inst.Host:
+			r.warn(fmt.Sprintf("%s stays as a copy of %s, in case %s is lost; delete it by hand once that host is back",
+				c.Path, old.Path, r.hostName(r.inst.Host)))
+		default:
+			left = append(left, c.Disk)
+		}
+	}
+	return left
+}
+
 // leftoverFiles returns the files that an unfinished operation may have created through the instance's dead host.
 // Nothing else refers to them, and on shared storage they take the space of full disk copies.
 func (r *Runner) leftoverFiles() []state.Disk {
@@ -60,7 +80,7 @@ func (r *Runner) leftoverFiles() []state.Disk {
 			return slices.ContainsFunc(r.inst.Disks, func(had state.Disk) bool { return had.Path == d.Path })
 		})
 	}
-	if r.op.Action == state.MoveDisks && cmp.Or(r.op.To, r.inst.Host) == r.inst.Host {
+	if r.op.Action == state.MoveDisks {
 		for _, i := range r.movingDisks() {
 			for _, c := range r.poolCopies(i) {
 				left = append(left,

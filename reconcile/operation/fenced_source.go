@@ -35,7 +35,7 @@ func (r *Runner) endOnFencedHost(ctx context.Context, seq Sequence) (Outcome, bo
 		if o, parked := r.parkUnlessShutOut(ctx, r.inst.Host); parked {
 			return o, true
 		}
-		return Outcome{End: Complete, Build: r.result(), Left: r.givenUpCopies()}, true
+		return Outcome{End: Complete, Build: r.result(), Left: append(r.givenUpCopies(), r.unswitchedCopies()...)}, true
 	}
 	return r.abandonOnFencedHost(ctx, err), true
 }

@@ -136,19 +136,14 @@ func (r *Runner) mayHaveUsed(c poolCopy) bool {
 	return r.isCommitted(stepSwitchingPrefix+c.token) || r.isCommitted(stepSwitchedPrefix+c.token)
 }
 
-// givenUpCopies returns the copies that a move has replaced by later ones although the guest may have used them,
-// and those that it never switched to because the host has died.
+// givenUpCopies returns the copies that a move has replaced by later ones although the guest may have used them.
 func (r *Runner) givenUpCopies() (left []state.Disk) {
 	if r.op.Action != state.MoveDisks {
 		return nil
 	}
 	for _, i := range r.movingDisks() {
 		for _, c := range r.poolCopies(i) {
-			isGivenUp := r.mayHaveUsed(c)
-			if c.token == r.latestCopy(i).token {
-				isGivenUp = !r.isCommitted(stepSwitchedPrefix + c.token)
-			}
-			if isGivenUp && c.Role != string(hypervisor.DiskConfig) {
+			if c.token != r.latestCopy(i).token && r.mayHaveUsed(c) && c.Role != string(hypervisor.DiskConfig) {
 				left = append(left, c.Disk)
 			}
 		}
