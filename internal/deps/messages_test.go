@@ -22,7 +22,7 @@ var messageReaders = map[string]string{
 	"reply.IsAboutMonitors":        "it reads no word, and only chooses between two explanations",
 	"reply.refusalByQEMU":          "QEMU has neither error codes nor translations",
 	"hypervisor.UnreachableReason": "it removes our own prefix for display",
-	"reconcile.commitParked":       "it avoids recording the same reason twice",
+	"reconcile.freezeInstance":     "it avoids recording the same reason twice",
 	"operation.wrapStepError":      "it avoids repeating our own prefix",
 }
 
