@@ -40,7 +40,7 @@ const (
 func isLocal(address string) bool { return address == onLocal }
 
 // killedAt starts an apply and sends it SIGKILL at the matching event. It returns false if the apply succeeds without
-// that event.
+// that event, or before the signal arrives.
 func killedAt(f *fleet, at func(wire.Event) bool) bool {
 	f.t.Helper()
 	p := f.begin("apply", "-auto-approve", "-json")
@@ -50,7 +50,8 @@ func killedAt(f *fleet, at func(wire.Event) bool) bool {
 	}
 	p.signal(syscall.SIGKILL)
 	if r := p.wait(); r.code != -1 {
-		f.t.Fatalf("apply was killed and ended with exit code %d\n%s%s", r.code, r.stdout, r.stderr)
+		r.ok()
+		return false
 	}
 	return true
 }
@@ -88,8 +89,11 @@ func TestKilledWhileCreating(t *testing.T) {
 	for _, m := range moments {
 		t.Run(m.name, func(t *testing.T) {
 			f := f.in(t)
-			if !killedAt(f, m.at) {
-				t.Fatal("apply ended before it could be killed")
+			for tries := 1; !killedAt(f, m.at); tries++ {
+				if tries == 5 {
+					t.Fatalf("apply ended %d times before it could be killed", tries)
+				}
+				f.run("destroy", "-auto-approve").ok()
 			}
 			f.apply()
 			f.settled()
