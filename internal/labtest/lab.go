@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -85,7 +86,22 @@ func Up(t testing.TB, hosts int, options ...Option) *Lab {
 	}
 	lab.t = t
 	lab.noteGuestsOnFailure()
+	t.Cleanup(lab.logDeadDaemons)
 	return lab
+}
+
+// logDeadDaemons gives a failed test the last output of each libvirtd that has ended, before the lab deletes it.
+func (l *Lab) logDeadDaemons() {
+	if !l.t.Failed() {
+		return
+	}
+	for _, h := range l.Hosts {
+		if conn, err := net.Dial("unix", h.Socket); err == nil {
+			_ = conn.Close() // nothing was written
+		} else if out, err := os.ReadFile(filepath.Join(h.Logs.Outside, "..", "libvirtd.out")); err == nil {
+			l.t.Logf("libvirtd on %s has ended; its last output:\n%s", h.Name, out[max(0, len(out)-2000):])
+		}
+	}
 }
 
 // noteGuestsOnFailure allows make test to repeat the test, if it fails after it has started an emulated guest.
