@@ -52,7 +52,7 @@ func (r *Runner) unrecordedReplacements() (left []state.Disk) {
 	return left
 }
 
-// unswitchedCopies returns the complete copies that a move between pools never switched to, because the host has died.
+// unswitchedCopies returns the copies that a move between pools never switched to, because the host has died.
 // It leaves out, with a warning, those that may be all that is left of a disk.
 func (r *Runner) unswitchedCopies() (left []state.Disk) {
 	if r.op.Action != state.MoveDisks {
@@ -62,7 +62,8 @@ func (r *Runner) unswitchedCopies() (left []state.Disk) {
 		switch c, old := r.latestCopy(i), r.inst.Disks[i]; {
 		case c.token == "", r.mayHaveUsed(c), c.Role == string(hypervisor.DiskConfig):
 		case r.inst.Travels(old) && r.op.Pool.Shared, cmp.Or(r.op.To, r.inst.Host) != r.inst.Host:
-			r.warn(fmt.Sprintf("%s stays as a copy of %s, in case %s is lost; delete it by hand once that host is back",
+			r.warn(fmt.Sprintf("%s stays as a copy of %s, and may be incomplete, because %s was fenced during "+
+				"the move; delete it by hand once you can read the original",
 				c.Path, old.Path, r.hostName(r.inst.Host)))
 		default:
 			left = append(left, c.Disk)

@@ -50,6 +50,8 @@ func (r *Runner) renewLooseDrive(ctx context.Context, drive state.Disk) error {
 	}
 	switch _, err := r.env.Images.ConfigDrive(ctx, r.desired, r.inst); {
 	case err != nil && exists: // The drive that it has is better than no guest.
+		r.warn(fmt.Sprintf("the config drive %s can't be written again, and may be empty or outdated: %v",
+			drive.Path, err))
 		return nil
 	case err != nil:
 		return fmt.Errorf("%w: config drive: %w", ErrInvalid, err)
