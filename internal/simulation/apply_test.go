@@ -72,6 +72,7 @@ func (s *simulation) applyParts(
 		for _, a := range attempts {
 			for i := 0; a.plan != nil && i < len(a.plan.Errors); i++ {
 				s.extendVolumes(a.plan.Errors[i])
+				s.dropCopiesOfUnmade(a.plan, a.plan.Errors[i])
 			}
 			switch {
 			case a.err != nil:

@@ -3,6 +3,7 @@ package simulation
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -48,6 +49,24 @@ func (s *simulation) copyVolume() string {
 	}
 	w.volumes = append(w.volumes, v)
 	return fmt.Sprintf("volume %s in %s from %s; by a snapshot: %t", v.name, v.pool, source.name, v.bySnapshot)
+}
+
+// dropCopiesOfUnmade gives up a refused copy if the plan explains why its source isn't made, as for a local volume
+// that no guest has.
+func (s *simulation) dropCopiesOfUnmade(plan *planner.Plan, refusal planner.Message) {
+	if s.workload.storage == nil {
+		return
+	}
+	for _, v := range s.workload.storage.volumes {
+		// A copy and its snapshot have the same label.
+		if v.source != nil && refusal.Address.Label() == v.name &&
+			slices.ContainsFunc(plan.Warnings, func(m planner.Message) bool {
+				return m.Address == v.source.address() && strings.Contains(m.Summary, " isn't made: ")
+			}) {
+			v.wanted = false
+			s.log("wanted: no volume %s, because its source isn't made", v.name)
+		}
+	}
 }
 
 // sourceOf returns the disk that a part of a guest's or a volume's snapshot was taken of.
