@@ -38,6 +38,7 @@ type Domain struct {
 	Stack      string
 	Address    spec.Address
 	Generation uint64
+	Assignment *hardware.Assignment // read only if the domain may be ahead of the record
 }
 
 // OtherDisks returns the differences between the domain's disks and those of its instance that must not be repaired.

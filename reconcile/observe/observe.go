@@ -245,7 +245,7 @@ func (ob Observer) readDomains(
 	if err != nil {
 		return nil, err
 	}
-	ob.noteDomains(domains, o)
+	ob.noteDomains(h.Address, domains, o)
 	if err := ob.inspectDomains(ctx, h, conn, domains, o); err != nil {
 		return nil, err
 	}
@@ -256,12 +256,14 @@ func (ob Observer) isForeign(d *hypervisor.Domain) bool {
 	return d.Stamp == nil || d.Stamp.Cluster != ob.Cluster || ob.Cluster == ""
 }
 
-func (ob Observer) noteDomains(domains []hypervisor.Domain, o *planner.HostObservation) {
+func (ob Observer) noteDomains(host spec.Address, domains []hypervisor.Domain, o *planner.HostObservation) {
 	o.Domains = make([]planner.Domain, len(domains))
 	for i := range domains {
 		o.Domains[i] = convertDomain(&domains[i])
 		if ob.isForeign(&domains[i]) {
 			o.Inventory.Foreign = o.Inventory.Foreign.Plus(foreignUsage(&domains[i]))
+		} else {
+			o.Domains[i].Assignment = ob.unrecordedAssignment(host, &domains[i])
 		}
 	}
 }

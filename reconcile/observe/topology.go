@@ -87,6 +87,25 @@ func (ob Observer) unassigned(d *hypervisor.Domain) (b hypervisor.Binding) {
 	return b
 }
 
+// unrecordedAssignment returns the hardware in the stamp of a domain of ours, unless the record accounts for it.
+func (ob Observer) unrecordedAssignment(host spec.Address, d *hypervisor.Domain) *hardware.Assignment {
+	if d.Binding == nil {
+		return nil
+	}
+	in, ok := ob.Adoptions.record.Instances.Get(d.Stamp.Address)
+	if !ok || in.UUID != d.UUID {
+		in = ob.Adoptions.recorded(host, d.UUID) // A stamp keeps its address after a rename.
+	}
+	if in != nil && in.Generation >= d.Stamp.Generation {
+		return nil
+	}
+	var stamped state.Instance
+	if json.Unmarshal([]byte(d.Stamp.Record), &stamped) != nil {
+		return nil
+	}
+	return hardware.Union(stamped.Assignments())
+}
+
 // takePages marks a domain's huge pages as foreign in every pool from which they may come. It returns the memory for
 // which there is such a pool.
 func takePages(t *hardware.Topology, all []hypervisor.BoundPages) (mib int64) {

@@ -24,8 +24,12 @@ func Current(given *input.Given, hosts *Hosts) *placement.Fleet {
 	used, space := given.State.Allocated()
 	candidates := make([]*placement.Host, len(hosts.All))
 	taken := make([]state.Usage, len(hosts.All))
+	unrecorded := unrecordedHoldings(given.State, hosts)
 	for i, h := range hosts.All {
 		candidates[i] = newCandidate(given, h, aggregates[h.Address()], space)
+		if offer := state.OfferOf(given.Desired, h.Address(), h.Inventory()); offer != nil {
+			candidates[i].SetHardware(offer, append(given.State.HoldingsOn(h.Address()), unrecorded[h]...))
+		}
 		taken[i] = used[h.Address()].Plus(h.Inventory().Foreign)
 	}
 	f := placement.NewFleet(candidates, taken)
@@ -58,9 +62,6 @@ func newCandidate(given *input.Given, h *Host, aggregates []*spec.Aggregate, use
 	}
 	for i := range inv.Pools {
 		p.Pools = append(p.Pools, newCandidatePool(given, h, inv.Pools[i].Path, p.Limits.Ratios.Disk, used))
-	}
-	if offer := state.OfferOf(given.Desired, h.Address(), inv); offer != nil {
-		p.SetHardware(offer, given.State.HoldingsOn(h.Address()))
 	}
 	if h.Spec != nil {
 		p.Mappings, p.Labels, p.Traits = h.Spec.BridgeMappings, h.Spec.Labels, h.Spec.Traits
