@@ -332,6 +332,20 @@ func (s *simulation) dataInUse(truth sim.Truth, st state.State) map[sim.Data]boo
 	return used
 }
 
+func isRecordedOwner(st state.State, uuid string) bool {
+	for _, in := range st.Instances.All() {
+		if in.UUID == uuid {
+			return true
+		}
+	}
+	for _, v := range st.Volumes.All() {
+		if v.UUID == uuid {
+			return true
+		}
+	}
+	return false
+}
+
 // checkCustody checks that the newest write of every branch is in a disk or in the trash, until its entry there has
 // expired or was purged. While an operation works on it, any file will do.
 func (s *simulation) checkCustody(truth sim.Truth, st state.State, sure bool) {
@@ -348,7 +362,9 @@ func (s *simulation) checkCustody(truth sim.Truth, st state.State, sure bool) {
 			switch {
 			case !b.written:
 			case used[b.data]: // An old definition may name a file of the trash until just before it is deleted.
-				if !slices.ContainsFunc(b.trash, isListed) {
+				// An expired branch doesn't return because another disk gets the same data, as from a backup.
+				if b.trash != nil && !slices.ContainsFunc(b.trash, isListed) &&
+					(slices.ContainsFunc(b.trash, isKept) || b == disk.now && isRecordedOwner(st, id.owner)) {
 					b.trash = nil
 				}
 			case b.trash != nil && !slices.ContainsFunc(b.trash, isKept):
