@@ -20,8 +20,11 @@ func unrecordedHoldings(st state.State, hosts *Hosts) map[*Host][]state.Holding 
 				byUUID = instancesByUUID(st)
 			}
 			switch in := byUUID[d.UUID]; {
-			case in == nil, // It was terminated, or blocks the plan.
-				d.Generation <= in.Generation, st.Busy(in.Address) != nil,
+			case in == nil:
+				if h.Recorded != nil && !h.Recorded.Unread { // It was terminated, and is swept away.
+					continue
+				}
+			case d.Generation <= in.Generation, st.Busy(in.Address) != nil,
 				in.Host == h.Address() && hardware.Union(in.Assignments()).Equal(d.Assignment),
 				!d.Power.Active() && LeftByAbandonedMigration(st, in, h.Address(), d.Generation):
 				continue
