@@ -81,10 +81,10 @@ func CheckExternalURL(text string) error {
 	return nil
 }
 
-var ruleName = regexp.MustCompile(`^[A-Za-z][\w-]{0,62}$`)
+var ruleName = regexp.MustCompile(`^[A-Za-z][\w-]*$`)
 
 // IsRuleName reports whether a text has the form of a filter's or weigher's name.
-func IsRuleName(name string) bool { return ruleName.MatchString(name) }
+func IsRuleName(name string) bool { return len(name) <= 63 && ruleName.MatchString(name) }
 
 // IsBuiltInRule reports whether a built-in filter or weigher has that name. Explanations know both by their names
 // alone, so a spec can't use it for either.

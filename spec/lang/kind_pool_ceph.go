@@ -34,13 +34,15 @@ func writtenCephOf(p *spec.Pool) *writtenCeph {
 }
 
 // cephName matches the names of pools, users and hosts that mean nothing special to libvirt, QEMU or librados.
-var cephName = regexp.MustCompile(`^\w[\w.-]{0,252}$`)
+var cephName = regexp.MustCompile(`^\w[\w.-]*$`)
+
+func isCephName(name string) bool { return len(name) <= 253 && cephName.MatchString(name) }
 
 var cephTable = newBodyTable("ceph block",
 	textField("pool", func(c *writtenCeph) *string { return &c.Pool }).
 		mandatory().withDoc("the name of the pool in Ceph").
 		withCheck(func(a *arg, c *writtenCeph) {
-			if !cephName.MatchString(c.Pool) {
+			if !isCephName(c.Pool) {
 				a.invalid("pool is a name as `ceph osd pool ls` lists it, of letters, digits, \".\", \"-\" and \"_\", "+
 					"without a namespace; this is %q.", c.Pool)
 			}
@@ -50,7 +52,7 @@ var cephTable = newBodyTable("ceph block",
 	textField("user", func(c *writtenCeph) *string { return &c.User }).
 		mandatory().withDoc("the Ceph user, with or without \"client.\"").
 		withCheck(func(a *arg, c *writtenCeph) {
-			if c.User = strings.TrimPrefix(c.User, "client."); !cephName.MatchString(c.User) {
+			if c.User = strings.TrimPrefix(c.User, "client."); !isCephName(c.User) {
 				a.invalid("user is a name as `ceph auth ls` lists it, such as \"novaplan\"; this is %q.", c.User)
 			}
 		}),
@@ -155,7 +157,7 @@ func parseMonitor(s string) (monitor string, ok bool) {
 	}
 	if ip, err := netip.ParseAddr(host); err == nil && ip.Zone() == "" {
 		host = ip.String()
-	} else if !cephName.MatchString(host) || strings.Trim(host, "0123456789.") == "" {
+	} else if !isCephName(host) || strings.Trim(host, "0123456789.") == "" {
 		return "", false
 	}
 	if noPort != nil {

@@ -30,12 +30,12 @@ const (
 )
 
 var (
-	flavorID    = regexp.MustCompile(`^[a-zA-Z0-9._-]([a-zA-Z0-9. _-]{0,253}[a-zA-Z0-9._-])?$`)
-	metadataKey = regexp.MustCompile(`^[a-zA-Z0-9:. _-]{1,255}$`)
+	flavorID    = regexp.MustCompile(`^[a-zA-Z0-9._-]([a-zA-Z0-9. _-]*[a-zA-Z0-9._-])?$`)
+	metadataKey = regexp.MustCompile(`^[a-zA-Z0-9:. _-]+$`)
 )
 
 // IsMetadataKey reports whether Nova accepts a text as a key of metadata.
-func IsMetadataKey(key string) bool { return metadataKey.MatchString(key) }
+func IsMetadataKey(key string) bool { return len(key) <= MaxText && metadataKey.MatchString(key) }
 
 // Flavors returns the flavors that the project may use: its own, the public ones, and those it has been given access
 // to. Shared is set for the public ones.
@@ -109,7 +109,7 @@ func (v *View) CreateFlavor(ctx context.Context, n NewFlavor) (Item[spec.Flavor]
 
 func (n *NewFlavor) check() error {
 	switch b := &n.Block; {
-	case !flavorID.MatchString(n.ID) || n.ID == "detail" || strings.Trim(n.ID, ".") == "" ||
+	case len(n.ID) > MaxText || !flavorID.MatchString(n.ID) || n.ID == "detail" || strings.Trim(n.ID, ".") == "" ||
 		strings.HasSuffix(n.ID, ".json"): // No request could name these.
 		return Errorf(Invalid, "Invalid input for field/attribute id: it has letters, digits, periods, dashes, "+
 			"underscores and inner spaces, and is usable in a path.")
@@ -204,7 +204,7 @@ func checkSettings(field string, settings map[string]string) error {
 		return Errorf(Invalid, "Invalid input for field/attribute %s: it has %d keys at most.", field, maxExtraSpecs)
 	}
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
-		if !metadataKey.MatchString(key) || len(settings[key]) > MaxText {
+		if !IsMetadataKey(key) || len(settings[key]) > MaxText {
 			return Errorf(Invalid, "Invalid input for field/attribute %s, at %.40q: keys have letters, digits, spaces "+
 				"and any of \"-_:.\", and keys and values have %d bytes at most.", field, key, MaxText)
 		}

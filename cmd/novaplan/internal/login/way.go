@@ -97,7 +97,7 @@ func wayOf(userData string, address spec.Address, image *spec.Image, hasKey bool
 	if usual == "" && !wasMachine {
 		usual = usualUser(image.Properties["os_distro"], image.FileName(), image.Name, address.Label())
 	}
-	if user := config.user(usual); userPattern.MatchString(user) {
+	if user := config.user(usual); len(user) <= 64 && userPattern.MatchString(user) {
 		way.User = user
 	}
 	return way
@@ -106,7 +106,7 @@ func wayOf(userData string, address spec.Address, image *spec.Image, hasKey bool
 var (
 	keyPattern = regexp.MustCompile(`authorized_?keys|ssh[-_]import[-_]id|trustedusercakeys`)
 	// userPattern matches the names that are safe in a command that people paste into a shell.
-	userPattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.-]{0,63}$`)
+	userPattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.-]*$`)
 )
 
 func mentionsPassword(lower string) bool {
