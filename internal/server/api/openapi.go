@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"maps"
 	"reflect"
+	"slices"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -71,6 +73,13 @@ func (h *Handler) OpenAPI() ([]byte, error) {
 // Document returns the OpenAPI 3.1 document of this version's API, without a controller.
 func Document(version string) ([]byte, error) {
 	return New(Ports{Planner: emptyPlanner{}, Identity: wire.Identity{Version: version}}).OpenAPI()
+}
+
+// Routes returns the API's routes as patterns of [http.ServeMux].
+func Routes() []string {
+	h := New(Ports{Planner: emptyPlanner{}})
+	h.needRoutes()
+	return slices.Sorted(maps.Keys(h.inputs))
 }
 
 // emptyPlanner is a Planner with an empty record, for a handler that only describes itself.

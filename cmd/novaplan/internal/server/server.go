@@ -117,9 +117,7 @@ func (s *server) open(ctx context.Context) error {
 	if s.uploads, err = s.openUploads(); err != nil {
 		return err
 	}
-	if s.metrics, err = metrics.New(s.metricSources()); err != nil {
-		return err
-	}
+	s.metrics = metrics.New(s.metricSources())
 	s.backend = &apiBackend{node: node, controllers: s.controllers, meter: s.metrics, uploads: s.uploads}
 	s.http, err = s.openHTTP()
 	return err

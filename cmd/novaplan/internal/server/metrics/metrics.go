@@ -35,13 +35,9 @@ type Registry struct {
 const prefix = "novaplan_"
 
 // New returns a registry with all metrics of a server.
-func New(sources Sources) (*Registry, error) {
-	known, err := newRoutes(sources.Version)
-	if err != nil {
-		return nil, err
-	}
+func New(sources Sources) *Registry {
 	m := &Registry{
-		registry: prometheus.NewRegistry(), routes: known, notified: newNotifications(),
+		registry: prometheus.NewRegistry(), routes: newRoutes(), notified: newNotifications(),
 		collector: &collector{Sources: sources, capacity: capacityCache{count: planner.CapacityOf}},
 		elected: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: prefix + "leaderships_total", Help: "Times that this member became the leader.",
@@ -79,7 +75,7 @@ func New(sources Sources) (*Registry, error) {
 	m.registry.MustRegister(m.elected, m.failed, m.plans, m.calls, m.ended, m.durations, m.observations, m.repaired,
 		m.notified, m.collector,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	return m, nil
+	return m
 }
 
 // Handler returns the handler of /metrics.

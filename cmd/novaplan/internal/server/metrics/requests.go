@@ -1,11 +1,8 @@
 package metrics
 
 import (
-	"encoding/json"
-	"fmt"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/internal/server/api"
@@ -26,28 +23,13 @@ func (m *Registry) Instrument(next http.Handler) http.Handler {
 // routes maps requests to a fixed set of labels, so that arbitrary paths cannot create new series.
 type routes struct{ mux *http.ServeMux }
 
-// newRoutes returns the routes of the API, which its document lists, and of the server itself.
-func newRoutes(version string) (routes, error) {
-	document, err := api.Document(version)
-	if err != nil {
-		return routes{}, err
-	}
-	var doc struct {
-		Paths map[string]map[string]json.RawMessage `json:"paths"`
-	}
-	if err := json.Unmarshal(document, &doc); err != nil {
-		return routes{}, fmt.Errorf("openapi: %w", err)
-	}
+// newRoutes returns the routes of the API and of the server itself.
+func newRoutes() routes {
 	mux := http.NewServeMux()
-	for _, path := range []string{"/healthz", "/readyz", "/metrics"} {
-		mux.Handle("GET "+path, http.NotFoundHandler())
+	for _, pattern := range append(api.Routes(), "GET /healthz", "GET /readyz", "GET /metrics") {
+		mux.Handle(pattern, http.NotFoundHandler())
 	}
-	for path, item := range doc.Paths {
-		for method := range item {
-			mux.Handle(strings.ToUpper(method)+" "+path, http.NotFoundHandler())
-		}
-	}
-	return routes{mux}, nil
+	return routes{mux}
 }
 
 // match returns the route of a request, or "other".

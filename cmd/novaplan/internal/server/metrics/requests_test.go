@@ -8,10 +8,7 @@ import (
 
 // Arbitrary request paths, whatever their status, add no route labels beyond the API's own.
 func TestRoutesAreFew(t *testing.T) {
-	known, err := newRoutes("dev")
-	if err != nil {
-		t.Fatal(err)
-	}
+	known := newRoutes()
 	for request, want := range map[string]string{
 		"POST /v1/plan": "POST /v1/plan", "DELETE /v1/members/alpha": "DELETE /v1/members/{id}",
 		"GET /healthz":      "GET /healthz",

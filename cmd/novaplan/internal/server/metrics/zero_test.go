@@ -15,10 +15,7 @@ import (
 
 // The actions are taken from the source, so that a new one can't be forgotten.
 func TestEveryActionCountsFromZero(t *testing.T) {
-	m, err := New(Sources{Version: "dev"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	m := New(Sources{Version: "dev"})
 	counters, page := prometheus.NewRegistry(), httptest.NewRecorder()
 	counters.MustRegister(m.ended)
 	promhttp.HandlerFor(counters, promhttp.HandlerOpts{}).ServeHTTP(page, httptest.NewRequest("GET", "/", nil))
