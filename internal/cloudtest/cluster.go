@@ -8,17 +8,21 @@ import (
 	"crypto/x509"
 	_ "embed"
 	"errors"
+	"flag"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 // Fleet is the spec of the host stack that a cluster begins with.
@@ -59,6 +63,10 @@ func Shared(t testing.TB) *Cluster {
 
 // Main runs the tests and ends the shared cluster.
 func Main(m *testing.M) int {
+	// The tests mostly wait, so run more of them in parallel. The -parallel flag overrides this.
+	if err := flag.Set("test.parallel", strconv.Itoa(2*runtime.GOMAXPROCS(0))); err != nil {
+		panic(err)
+	}
 	code := m.Run()
 	if shared.cluster != nil {
 		shared.cluster.stop()
@@ -80,7 +88,7 @@ func Start(t testing.TB, fleet string) *Cluster {
 }
 
 func start(fleet string) (*Cluster, error) {
-	binary, err := build()
+	binary, err := tooltest.Binary()
 	if err != nil {
 		return nil, err
 	}
@@ -311,27 +319,3 @@ func poll(try func() error) error {
 		}
 	}
 }
-
-// build compiles the program into bin/test, where the next run finds it up to date.
-var build = sync.OnceValues(func() (string, error) {
-	out, err := output(exec.Command("go", "list", "-m", "-f", "{{.Dir}}"))
-	if err != nil {
-		return "", err
-	}
-	root := strings.TrimSpace(out)
-	// `go test` remembers a result until a file changes that the test has looked at.
-	_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
-		if err == nil && entry.IsDir() && strings.Contains(" .git .cache bin node_modules ", " "+entry.Name()+" ") {
-			return fs.SkipDir
-		}
-		if strings.HasSuffix(path, ".go") {
-			_, _ = os.Stat(path)
-		}
-		return nil
-	})
-	binary := filepath.Join(root, "bin", "test", filepath.Base(os.Args[0]), "novaplan")
-	compile := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", binary, "./cmd/novaplan")
-	compile.Dir, compile.Env = root, append(os.Environ(), "CGO_ENABLED=0")
-	_, err = output(compile)
-	return binary, err
-})

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 // root is the top of the checkout.
@@ -17,21 +19,12 @@ const root = "../.."
 // novaplan is the program, built once for all tests.
 var novaplan string
 
-func TestMain(m *testing.M) { os.Exit(run(m)) }
-
-func run(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "novaplan-docs-")
-	if err != nil {
+func TestMain(m *testing.M) {
+	var err error
+	if novaplan, err = tooltest.Binary(); err != nil {
 		panic(err)
 	}
-	defer os.RemoveAll(dir)
-	novaplan = filepath.Join(dir, "novaplan")
-	build := exec.Command("go", "build", "-ldflags=-w", "-o", novaplan, "./cmd/novaplan")
-	build.Dir = root
-	if out, err := build.CombinedOutput(); err != nil {
-		panic(string(out))
-	}
-	return m.Run()
+	m.Run()
 }
 
 // shell runs a line as a user would type it, with the built program as bin/novaplan and novaplan.

@@ -20,9 +20,10 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
-// binary is the program under test and where it was built.
+// binary is the program under test and a folder for its cache.
 type binary struct{ dir, path string }
 
 var build = sync.OnceValues(func() (binary, error) {
@@ -30,13 +31,8 @@ var build = sync.OnceValues(func() (binary, error) {
 	if err != nil {
 		return binary{}, err
 	}
-	b := binary{dir, filepath.Join(dir, "novaplan")}
-	out, err := exec.Command("go", "build", "-ldflags=-w", "-o", b.path,
-		"github.com/novaplan/novaplan/cmd/novaplan").CombinedOutput()
-	if err != nil {
-		return b, fmt.Errorf("build novaplan: %w: %s", err, out)
-	}
-	return b, nil
+	path, err := tooltest.Binary()
+	return binary{dir, path}, err
 })
 
 func TestMain(m *testing.M) {

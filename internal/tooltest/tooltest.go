@@ -1,5 +1,5 @@
 // Package tooltest lets a test say that it is slow or needs a program. A plain go test may then skip it, but make test
-// doesn't: it installs the programs and sets NOVAPLAN_TEST_ALL.
+// doesn't: it installs the programs and sets NOVAPLAN_TEST_ALL. The package also builds novaplan for tests.
 package tooltest
 
 import (
