@@ -38,7 +38,7 @@ func (f *fleet) cephImages() []string {
 	return strings.Fields(f.ceph.Run("rbd", "ls", f.ceph.Pool))
 }
 
-// freshPool returns a name that no Ceph pool has had. Deleting a pool is quicker than emptying it.
+// freshPool returns a name that no Ceph pool has had.
 func freshPool() string { return "p" + strings.ToLower(rand.Text()[:8]) }
 
 func dropPool(c *labtest.Ceph) {
@@ -80,8 +80,8 @@ func runOnCeph(t *testing.T, scripts []string) {
 		}
 		t.Run(name, func(t *testing.T) {
 			f := whole.in(t)
-			f.dir, f.ceph = t.TempDir(), f.lab.Ceph(freshPool())
-			defer dropPool(f.ceph)
+			f.dir, f.ceph = t.TempDir(), f.lab.Ceph("vms")
+			defer f.ceph.Run("rados", "purge", f.ceph.Pool, "--yes-i-really-really-mean-it")
 			if block := f.ceph.Block("shared"); slices.Contains(needLinux, name) {
 				f.write("hosts", fmt.Sprintf(exampleHosts, lab.Name, f.lab.GuestImage(), block))
 			} else {

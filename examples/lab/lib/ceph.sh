@@ -100,7 +100,12 @@ mon_enable_op_tracker = false
 osd_client_watch_timeout = 10
 paxos_propose_interval = 0.05
 paxos_min_wait = 0.01
+ms_async_op_threads = 1
+osd_op_num_shards = 1
+osd_op_num_threads_per_shard = 1
 CONF
+  # By default the daemons format debug messages too, to print them after a crash.
+  printf 'debug_%s = 0\n' auth mon monc mgr mgrc paxos osd memstore objclass rocksdb heartbeatmap
 }
 
 ceph_make_pool() {

@@ -117,7 +117,8 @@ export_as() {
 }
 
 set_daemon_environment() {
-  export PATH=$lab/bin:/usr/sbin:$PATH # libvirt must find the lab's ssh, and the system's tc and iptables first
+  export PATH=$lab/bin:/usr/sbin:/usr/bin:$PATH # libvirt must find the lab's ssh, and the system's tc and iptables first
+  export MALLOC_ARENA_MAX=1 # it forks 60 times for each filtered NIC, and each fork copies its page tables
   export LC_ALL=C.UTF-8 LANGUAGE=${TRAIT[lang]:-}
   # Debian 13 translates only in a real locale, which this machine may not have.
   if has_trait lang && has_trait release; then export LC_ALL=de_DE.UTF-8; fi
