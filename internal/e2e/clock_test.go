@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -15,7 +16,7 @@ import (
 const timed = `
 instance "copied" {
   flavor = flavor.tiny
-  image  = image.counter
+  image  = image.linux
   pool   = pool.local
   nic { network = network.lan }
   backup {
@@ -31,10 +32,9 @@ flavor "sized" {
 }
 
 instance "sized" {
-  flavor    = flavor.sized
-  image     = image.linux
-  pool      = pool.shared
-  user_data = file("sizes.sh")
+  flavor = flavor.sized
+  image  = image.linux
+  pool   = pool.shared
   nic { network = network.lan }
   resize { confirm = "manual" }
 }
@@ -45,9 +45,7 @@ instance "sized" {
 func TestServerKeepsTime(t *testing.T) {
 	t.Parallel()
 	const copied, sized = "instance.copied", "instance.sized"
-	f := newLinuxFleet(t, 2, timed)
-	f.counter()
-	f.write("sizes.sh", sizes)
+	f := newCounterFleet(t, 2, timed)
 	const capacity = "  capacity { ram = each.key == \"1\" ? \"300MiB\" : \"1GiB\" }\n  ram_allocation_ratio = 1\n"
 	f.edit("hosts.np.hcl", `  mode            = contains`, capacity+"  mode = contains")
 	f.drain("2")
@@ -63,7 +61,7 @@ func TestServerKeepsTime(t *testing.T) {
 	if host := f.instance(sized).HostName; host != "kvm2" {
 		t.Errorf("it needs the room of kvm2 and is on %s", host)
 	}
-	f.hears(f.log(sized), `has 1 cpus, 256 MiB`)
+	f.runsWithMemory(sized, 256)
 	f.run("status").says("confirm")
 	f.run("confirm", sized).ok()
 	f.settled()
@@ -73,8 +71,14 @@ func TestServerKeepsTime(t *testing.T) {
 	f.edit("instances.np.hcl", `  ram   = "256MiB"`, `  ram   = "128MiB"`)
 	serial := f.serial(sized)
 	f.apply()
-	f.hears(serial, `has 1 cpus, 128 MiB`)
-	f.hears(serial, `has 1 cpus, 256 MiB`)
+	f.hears(serial, `data: boots=`)
+	f.runsWithMemory(sized, 128)
+	f.hears(serial, `data: boots=`)
+	k.until("the revert has ended", func() bool {
+		s, err := k.api.Status(t.Context(), wire.StatusRequest{})
+		return err == nil && len(s.Pending) == 0
+	})
+	f.runsWithMemory(sized, 256)
 	f.run("plan").says("its resize to sized was reverted")
 
 	k.until("there is a second backup, and the first one is in the trash", func() bool {
@@ -85,4 +89,15 @@ func TestServerKeepsTime(t *testing.T) {
 		})
 	})
 	f.ranOn(map[string]labtest.Tick{copied: before[copied]})
+}
+
+// runsWithMemory waits until a guest counts, and asks its QEMU how much memory it has.
+func (f *fleet) runsWithMemory(address string, mib int) {
+	f.t.Helper()
+	f.ticks(address)
+	in := f.instance(address)
+	got := f.lab.Virsh(in.HostName, "qemu-monitor-command", in.Domain, `{"execute":"query-memory-size-summary"}`)
+	if !strings.Contains(got, fmt.Sprintf(`"base-memory":%d`, mib<<20)) {
+		f.t.Errorf("%s has %s, want %d MiB", address, got, mib)
+	}
 }

@@ -19,7 +19,7 @@ import (
 // It uses SSH, because libvirt would redirect viewers only to a port. TestWeb has SPICE on a socket.
 func TestSPICE(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, strings.Replace(alone, "nic {", "display = \"spice\"\n  nic {", 1))
+	f := newCounterFleet(t, 2, strings.Replace(alone, "nic {", "display = \"spice\"\n  nic {", 1))
 	tcp := `"qemu+tcp://` + f.subnet() + `.1${each.key}/system"`
 	f.edit("hosts.np.hcl", tcp, `"qemu+ssh://root@kvm${each.key}.`+f.lab.Name+"/system\"\n  peer_uri = "+tcp)
 	// Only a host that reports the capability can take the guest.

@@ -24,10 +24,9 @@ instance "vm" {
 
 instance "deaf" {
   flavor           = flavor.tiny
-  image            = image.scripted
+  image            = image.deaf
   pool             = pool.shared
   shutdown_timeout = "11s"
-  user_data        = "#!/bin/sh\nprintf '#!/bin/sh\\necho pressed >/dev/ttyS0\\n' >/etc/acpi/PWRF/00000080/power"
   nic { network = network.lan }
 }
 `
@@ -37,7 +36,7 @@ func TestStates(t *testing.T) {
 	t.Parallel()
 	const vm, deaf = "instance.vm", "instance.deaf"
 	f := newCounterFleet(t, 2, listening)
-	f.write("image.np.hcl", `image "scripted" { source = "`+f.lab.GuestImage()+`" }`)
+	f.write("image.np.hcl", `image "deaf" { source = "`+labtest.DeafCounterImage(t)+`" }`)
 	f.apply()
 	before := f.ticks(vm, deaf)
 
@@ -126,7 +125,7 @@ func (f *fleet) silent(address, other string) {
 		f.t.Fatal(err)
 	}
 	counts := f.serial(other)
-	for range 3 {
+	for range 12 { // three seconds
 		if _, err := counts.WaitTick(within(f.t)); err != nil {
 			f.t.Fatal(err)
 		}

@@ -33,6 +33,12 @@ func SlowCounterImage(t testing.TB) string {
 	return buildCounter(t, strings.NewReplacer("$5, %cx", "$100, %cx", "$15, COUNT", "$0, COUNT").Replace(counterSource))
 }
 
+// DeafCounterImage is CounterImage with a guest that prints "pressed" for each press of the power button, and runs on.
+func DeafCounterImage(t testing.TB) string {
+	t.Helper()
+	return buildCounter(t, ".set DEAF, 1\n"+counterSource)
+}
+
 func buildCounter(t testing.TB, source string) string {
 	t.Helper()
 	const build = `printf %s "$1" | as -o "$0.raw"

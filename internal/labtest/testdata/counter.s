@@ -67,6 +67,13 @@ tick:
 	loopz 2b
 	jz tick
 
+.ifdef DEAF
+	out %ax, %dx		# acknowledges the press
+	mov $BASE + deaf_line - start, %si
+	call text
+	jmp tick
+deaf_line:	.asciz "pressed\n"
+.endif
 	mov $BASE + button_line - start, %si
 	call text
 	mov $ACPI + 4, %dx
