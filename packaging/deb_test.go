@@ -18,7 +18,7 @@ func run(t *testing.T, dir, name string, args ...string) string {
 	t.Helper()
 	cmd := exec.Command(name, args...)
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "SOURCE_DATE_EPOCH=1795000000")
+	cmd.Env = append(os.Environ(), "SOURCE_DATE_EPOCH=1795000000", "DPKG_DEB_COMPRESSOR_LEVEL=1")
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	if err := cmd.Run(); err != nil {

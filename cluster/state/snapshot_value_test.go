@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"testing"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 // fillValue sets v and everything in it to something other than zero, so that new fields are tested too.
@@ -81,6 +83,9 @@ func checkRows[V any](t *testing.T) {
 func TestRowDecoderOnDamagedRows(t *testing.T) {
 	data, check := encodeFilled[*Instance](t), decodesLikeLibrary[*Instance]()
 	for i, was := range data {
+		if tooltest.Sampling() && i%7 != 0 {
+			continue
+		}
 		check(t, data[:i])
 		for _, data[i] = range []byte{was + 1, was ^ 0x20, cborNull} {
 			check(t, data)

@@ -19,11 +19,16 @@ func TestConformance(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			conformance.Run(t, func(t *testing.T) conformance.Fixture {
 				opts := Realistic()
 				opts.Start, opts.Boot, opts.Shutdown = time.Millisecond, 5*time.Millisecond, time.Millisecond
 				opts.KeepContent = 64 << 20
-				return fixture(t, open(t, opts))
+				f := fixture(t, open(t, opts))
+				if testing.Short() && name == "journal" {
+					f.Pools = nil // The race detector sees these in memory, and the journal in the other checks.
+				}
+				return f
 			})
 		})
 	}
