@@ -88,16 +88,16 @@ test-unit: ## all tests that need no root, with ten hours of the simulation; aft
 # TestGrowthIsLimited only evaluates huge values. Each process would end a second late unless told otherwise.
 test-race: ## the packages that start goroutines, under the race detector
 	GOGC=300 GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 $(GOTEST) -race -short -p 4 -parallel 2 -timeout 20m \
-	  -skip '^TestGrowthIsLimited$$' -- $(filter-out ./internal/clients $(UNRACED),$(LONGEST) $(CONCURRENT))
+	  -skip '^TestGrowthIsLimited$$' -- $(filter-out ./internal/clients $(UNRACED),$(LONGEST) ./reconcile/hypervisor/sim $(CONCURRENT))
 
 # The lab's tests are selected by name, or the other tests of their packages would run again.
 LAB_FILES    = $(shell grep -rl --include='*_test.go' '^//go:build lab' .)
 tests_in     = $(shell sed -nE 's/^func Test(\w*).*/\1/p' $(1) | paste -sd'|')
 LAB_PACKAGES = $(sort $(dir $(LAB_FILES)))
-# test-hosts has the tests of other releases, of hosts with odd settings, and of the lab itself.
+# test-hosts has the tests of other releases, ours too, of hosts with odd settings, and of the lab itself.
 RELEASES     = ConformanceOf.*|MixedFleet|.*(OfThree|Between)Releases|InspectSystem|CancelledStreamsLeaveLibvirtdAlive
 ODD_HOSTS    = AwkwardStorage|PoolsAsTheyAre|(Migration)?Routes|GermanModularHosts|MissingAndRestartedDrivers|KVM
-RARE_HOSTS   = ^Test($(RELEASES)|$(ODD_HOSTS)|$(call tests_in,$(filter ./internal/labtest/%,$(LAB_FILES))))$$
+RARE_HOSTS   = ^Test($(RELEASES)|RollingUpgrade|$(ODD_HOSTS)|$(call tests_in,$(filter ./internal/labtest/%,$(LAB_FILES))))$$
 # test-faults has those in which novaplan or a host fails. test-lab keeps a sample: one fencing, and TestKillMatrix's.
 KILLED       = Killed.*|Interrupt.*|Cluster|MigrationOutlives.*
 FAILED_HOSTS = Libvirtd(Dies|Hangs).*|HeldDomain|MigrationWhose.*|FailedLaunch.*|.*UnreachableHost|CutOffFromCeph
@@ -108,7 +108,7 @@ FAULTS       = ^Test($(KILLED)|$(FAILED_HOSTS)|$(DEAD_HOSTS))$$
 WAITING      = ^Test(ExamplesOnCeph|ServerKeepsTime|FenceCutOffHost)$$
 LAB_GOTEST   = $(GOTEST) -tags lab -count 1 -timeout 60m
 
-# About seven tests at once keep two cores busy. More are slower, because a boot costs more the longer it is stretched.
+# About eight tests at once keep two cores busy. More are slower, because a boot costs more the longer it is stretched.
 test-lab: build ## tests on real libvirt hosts with guests that boot; needs root
 	@if [ "$$(id -u)" -ne 0 ]; then echo "make test-lab: needs root for network namespaces (sudo make test-lab)" >&2; exit 1; fi
 	@$(MAKE) --no-print-directory install-releases install-browser install-clients
@@ -119,7 +119,7 @@ test-lab-waiting:
 	@$(LAB_GOTEST) -parallel 3 -run '$(WAITING)' -- ./internal/e2e
 
 test-lab-busy:
-	@$(LAB_GOTEST) -p 2 -parallel 3 -run '^Test($(call tests_in,$(LAB_FILES)))$$' \
+	@$(LAB_GOTEST) -p 2 -parallel 4 -run '^Test($(call tests_in,$(LAB_FILES)))$$' \
 	  -skip '$(RARE_HOSTS)|$(FAULTS)|$(WAITING)|FencingUnderFaults' -- ./internal/e2e/ $(LAB_PACKAGES)
 
 test-faults: install-lab ## commands, servers, libvirt and real hosts die, hang or are cut off; needs root
