@@ -54,7 +54,7 @@ func (n *Node) newTransport(logger hclog.Logger) (raft.Transport, raft.Server) {
 	t := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: m.stream, MaxPool: 3, MaxRPCsInFlight: 1, Timeout: m.rpcTimeout, Logger: logger,
 	})
-	return t, raft.Server{ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.Network.Address())}
+	return commitLimiter{t}, raft.Server{ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.Network.Address())}
 }
 
 // startRaft starts raft on the opened storage.

@@ -1,0 +1,41 @@
+package cluster
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hashicorp/raft"
+)
+
+// The test sends the request that a new leader builds if it is held up until its first entry is committed.
+func TestDeposedLeaderAppliesNoUncommittedEntry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := inMemory(t)
+		old := g.bootstrap("a", "b", "c", "d", "e")
+		propose(t, old, inventory(1))
+		agreed, others := old.State(), g.others(id(old))
+		for _, name := range others[1:] {
+			g.network.Isolate(g.members[name].address)
+		}
+		_, err := old.Propose(t.Context(), inventory(2))
+		if !errors.Is(err, ErrNotLeader) || old.raft.LastIndex() == agreed.Index {
+			t.Fatalf("the log has no uncommitted entry: %v", err)
+		}
+
+		sender := g.node(others[0]).transport
+		var response raft.AppendEntriesResponse
+		mustDo(t, sender.AppendEntries(old.self.ID, old.self.Address, &raft.AppendEntriesRequest{
+			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: agreed.Term + 10,
+			PrevLogEntry: agreed.Index, PrevLogTerm: agreed.Term, LeaderCommitIndex: agreed.Index + 10,
+		}, &response))
+		synctest.Wait()
+		if _, applied := old.State().Hosts.Get("host.h2"); applied || !response.Success {
+			t.Errorf("the uncommitted entry is applied: %t; the response is %+v", applied, response)
+		}
+		_, err = sender.AppendEntriesPipeline(old.self.ID, old.self.Address)
+		if !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
+			t.Errorf("requests can be pipelined: %v", err)
+		}
+	})
+}
