@@ -23,7 +23,7 @@ import (
 	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
-// binary is the program under test and a folder for its cache.
+// binary is the program under test and its folder.
 type binary struct{ dir, path string }
 
 var build = sync.OnceValues(func() (binary, error) {
@@ -31,8 +31,13 @@ var build = sync.OnceValues(func() (binary, error) {
 	if err != nil {
 		return binary{}, err
 	}
-	path, err := tooltest.Binary()
-	return binary{dir, path}, err
+	shared, err := tooltest.Binary()
+	if err != nil {
+		return binary{}, err
+	}
+	// A copy, because another test run may replace the shared file during these long tests.
+	b := binary{dir, filepath.Join(dir, "novaplan")}
+	return b, exec.Command("cp", shared, b.path).Run()
 })
 
 func TestMain(m *testing.M) {

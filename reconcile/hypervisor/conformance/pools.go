@@ -27,6 +27,9 @@ type poolSuite struct {
 }
 
 func testPools(t *testing.T, s *suite) {
+	if len(s.Pools) == 0 {
+		t.Skip("the fixture has no pools")
+	}
 	for _, pool := range s.Pools {
 		p := poolSuite{s, pool.Type().Traits(), pool}
 		t.Run(path.Base(pool.Path), func(t *testing.T) {
