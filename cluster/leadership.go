@@ -220,6 +220,6 @@ func (n *Node) handOverLeadership() {
 		return
 	}
 	if err := n.await(n.raft.LeadershipTransfer()); err != nil {
-		n.opts.Logger.Info("nobody takes over", "error", err)
+		n.opts.Logger.Info("leadership transfer failed", "error", err)
 	}
 }

@@ -44,7 +44,10 @@ func (t *transition) survey(c *Survey) *Refusal {
 
 // recordGoneHosts records the hosts in c.Gone. Below LevelEpochs they count as read instead.
 func (t *transition) recordGoneHosts(c *Survey) {
-	const message = "%s is said to be off for good, or to hold none of our guests"
+	message := "%s was declared permanently off, or free of this fleet's guests"
+	if t.Level < LevelTeams { // Older members must record the same text.
+		message = "%s is said to be off for good, or to hold none of our guests"
+	}
 	if t.Level < LevelEpochs {
 		gone := t.markRead(c.Gone)
 		t.addSurveyEvent(c, gone, message)

@@ -66,7 +66,7 @@ var (
 	spaces  = regexp.MustCompile(`\s+`)
 )
 
-// alike leaves of a line what doesn't change from day to day.
+// alike replaces the numbers in a line with 0, and collapses its spaces.
 func alike(line string) string {
 	return strings.TrimSpace(spaces.ReplaceAllString(numbers.ReplaceAllString(line, "0"), " "))
 }

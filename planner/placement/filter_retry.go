@@ -7,6 +7,6 @@ func retry() Filter {
 	return Filter{
 		Name: "retry", Static: true,
 		Passes: func(f *Fleet, r *Request, i int) bool { return !slices.Contains(r.Tried, f.Hosts[i].Address) },
-		Why:    func(*Fleet, *Request, int) string { return "is to be left, or was tried for this placement and failed" },
+		Why:    func(*Fleet, *Request, int) string { return "is the source, or has failed for this placement" },
 	}
 }

@@ -72,7 +72,7 @@ func TestFilters(t *testing.T) {
 		why    string // "": passes
 	}{
 		{"retry", &Request{Tried: []spec.Address{"host.h"}}, nil,
-			"is to be left, or was tried for this placement and failed"},
+			"is the source, or has failed for this placement"},
 		{"retry", &Request{Tried: []spec.Address{"host.other"}}, nil, ""},
 		{"availability_zone", &Request{}, nil, ""},
 		{"availability_zone", &Request{Zone: "nova"}, nil, ""},

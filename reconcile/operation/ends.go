@@ -119,7 +119,7 @@ func (r *Runner) judgeEnds(ctx context.Context) (Verdict, error) {
 		return Freeze, err // Without ErrFrozen, the caller retries for a while.
 	}
 	if source == Off && dest == Off {
-		err = fmt.Errorf("%w: start it by hand where its disk is the newest, and it goes on there", err)
+		err = fmt.Errorf("%w: start it by hand on the host that has its newest disk", err)
 	}
 	return Freeze, fmt.Errorf("%w: %w", ErrFrozen, err)
 }

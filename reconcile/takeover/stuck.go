@@ -60,7 +60,7 @@ func (t *takeover) skipBusy(ctx context.Context) {
 			t.skipDomain(in.Host,
 				fmt.Errorf("%s was left alone: it runs nowhere, and both %s and %s may have its newest "+
 					"disk; start domain %s by hand "+
-					"where that is, and it goes on there", address, t.Hosts.Name(t.st, op.From),
+					"on the host with the newest one", address, t.Hosts.Name(t.st, op.From),
 					t.Hosts.Name(t.st, op.To), in.Domain))
 		}
 	}

@@ -136,7 +136,7 @@ func (m moduleMove) origin(block spec.Address) spec.Address {
 // checkModuleMove checks what is special about the move of a module.
 func (ev *evaluator) checkModuleMove(m movedBlock, f, t spec.Address) bool {
 	if f != t && (f.Covers(t.Module()) || t.Covers(f.Module())) {
-		ev.errorf(m.to.Range(), "Invalid move", "%s and %s lie in each other. Move the blocks one by one.", f, t)
+		ev.errorf(m.to.Range(), "Invalid move", "One of %s and %s contains the other. Move each block.", f, t)
 		return false
 	}
 	return true

@@ -27,7 +27,7 @@ type TrashItem struct {
 // PurgeRequest asks to delete items in the trash at once.
 type PurgeRequest struct {
 	Trash     []string `json:"trash" minItems:"1" doc:"ids"`
-	Confirmed string   `json:"confirmed" minLength:"1" doc:"the name that somebody typed to confirm it: of the fleet, of the host that has all of them, or the address that they are of"`
+	Confirmed string   `json:"confirmed" minLength:"1" doc:"the name typed as confirmation: the fleet, the host that has all the disks, or their address"`
 	By        string   `json:"by,omitempty" doc:"the author, for requests over a local socket"`
 }
 

@@ -29,7 +29,7 @@ func (h *Handler) registerTokenRoutes() {
 		Summary: "Make a token; its secret is in this answer and nowhere else",
 		Description: "With an Idempotency-Key one token is made, however often the request comes. " +
 			"A repetition is answered with that token, " +
-			"but nobody has its secret any more: who lost the first answer revokes it and makes another.",
+			"but without its secret. If the first answer was lost, revoke the token and make another.",
 	}, func(ctx context.Context, req *tokenInput) (*out[wire.NewToken], error) {
 		return h.createToken(ctx, req.Body, req.Key)
 	})

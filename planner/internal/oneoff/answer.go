@@ -66,10 +66,10 @@ func ReportUndecidable(given *input.Given, holds input.Holds, out *draft.Draft, 
 			inst.Address(), ask.Action, guard.DescribeUndecidable(given, holds, out, inst))}
 	jobs := out.JobsOf(inst.Address())
 	if slices.ContainsFunc(jobs, func(j *draft.Job) bool { return j.Approved && j.Noun() == string(ask.Action) }) {
-		m.Detail = []string{fmt.Sprintf("This plan goes on with that one. Afterwards, repeat the command only if you "+
+		m.Detail = []string{fmt.Sprintf("This plan resumes that one. Afterwards, repeat the command only if you "+
 			"want a second %s.", ask.Action)}
 	} else if slices.ContainsFunc(jobs, func(j *draft.Job) bool { return j.Approved }) {
-		m.Detail = []string{"`novaplan apply` goes on with that, or withdraws what is no longer wanted."}
+		m.Detail = []string{"`novaplan apply` resumes the approved operation, or withdraws it if it is obsolete."}
 	} else if h := inst.Host; ask.Action == plan.AskRestore && h != nil && h.Spec != nil && !h.Reachable &&
 		h.Mode() != spec.ModeFenced && !h.Observed.HasSpoken() {
 		m.Detail = []string{

@@ -41,7 +41,7 @@ func (r *relocator) warnSplitGroup(group *affinityGroup, hosts []int) {
 	switch {
 	case len(hosts) > 2:
 		detail = []string{
-			"Only a group on two hosts is brought together by itself. This one keeps its disks and goes on meanwhile:",
+			"A group on more than two hosts is not reunited automatically. Its members keep running. To reunite it,",
 			"apply policy = \"soft-affinity\", `novaplan migrate -to HOST` its members, then apply \"affinity\" again."}
 	case group.maySplit:
 		detail = []string{"Neither of these hosts can take all of it. Make room on one of them, or use soft-affinity."}

@@ -243,9 +243,9 @@ func refuseReplaced(given *input.Given, out *draft.Draft, h *fleet.Host) {
 		Summary: fmt.Sprintf("%s answers as another machine: its UUID was %s and is %s",
 			h.Name(), h.Recorded.Inventory.UUID, h.Observed.Inventory.UUID),
 		Detail: []string{
-			fmt.Sprintf("%s recorded on the machine before, and may still run there; nothing is done about them.",
+			fmt.Sprintf("%s recorded on the previous machine, and may still run there; nothing is done about them.",
 				phrase.Count(len(given.InstancesOn(h.Address())), "instance is", "instances are")),
-			"Mend the uri, or, when the machine before is off for good or got a new host_uuid: `novaplan takeover`.",
+			"Correct the uri. If that machine is permanently off or has a new host_uuid, run `novaplan takeover`.",
 		}})
 }
 

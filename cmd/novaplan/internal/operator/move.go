@@ -27,9 +27,9 @@ func withdrawArchive(file string, cause error) error {
 		err = durable.SyncFolder(file)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w; the folder goes on, so %s must not be used: remove it (%w)", cause, file, err)
+		return fmt.Errorf("%w; the folder keeps the fleet, so %s must not be used: remove it (%w)", cause, file, err)
 	}
-	return fmt.Errorf("%w; nothing moved, the folder goes on", cause)
+	return fmt.Errorf("%w; nothing moved, the folder keeps the fleet", cause)
 }
 
 // adviseOnBackups describes the server setup needed to continue backups to folders, if there are any.

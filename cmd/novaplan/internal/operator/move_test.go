@@ -31,7 +31,7 @@ func TestWithdrawnArchive(t *testing.T) {
 		}
 		err := withdrawArchive(path, cause)
 		if !errors.Is(err, cause) || !strings.Contains(err.Error(), tc.want) ||
-			!strings.Contains(err.Error(), "the folder goes on") {
+			!strings.Contains(err.Error(), "the folder keeps the fleet") {
 			t.Errorf("%s: %v", name, err)
 		}
 		if _, err := os.Lstat(path); (err == nil) != tc.left {

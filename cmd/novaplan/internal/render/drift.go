@@ -33,7 +33,7 @@ func driftSection(s *wire.Status) string {
 	}
 	for _, reason := range k.Waits {
 		if reason != k.CutOff {
-			fmt.Fprintf(&b, "Not mended by itself: %s.\n", reason)
+			fmt.Fprintf(&b, "Not repaired automatically: %s.\n", reason)
 		}
 	}
 	return b.String()

@@ -13,7 +13,7 @@ import (
 )
 
 // errLeadershipChanged cancels calls in flight when this member gains or loses leadership.
-var errLeadershipChanged = errors.New("another member leads now, or nobody yet: try again")
+var errLeadershipChanged = errors.New("the leader has changed, or none is elected yet: try again")
 
 // role is the raft role for which a controller was created.
 type role int

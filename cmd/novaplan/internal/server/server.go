@@ -269,7 +269,7 @@ func (s *server) close(ctx context.Context) error {
 	if s.node != nil && s.node.Term() != 0 {
 		ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
 		if err := s.node.TransferLeadership(ctx, ""); err != nil {
-			s.log.Debug("nobody takes over", "error", err)
+			s.log.Debug("leadership transfer failed", "error", err)
 		}
 		cancel()
 	}

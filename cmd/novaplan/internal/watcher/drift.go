@@ -75,7 +75,7 @@ func (w *watcher) reportDrift(s drift.Status) {
 	}
 	for _, reason := range s.Waits {
 		if reason != s.CutOff && !slices.Contains(w.reported.waits, reason) {
-			w.c.Notef("Not mended by itself: %s.", reason)
+			w.c.Notef("Not repaired automatically: %s.", reason)
 		}
 	}
 	w.reported = driftSummary{open: open, cutOff: s.CutOff, waits: s.Waits}

@@ -59,7 +59,7 @@ func TestWatchRepairsAManualStop(t *testing.T) {
 		{"report", "safe", map[string]state.DriftPolicy{"stopped": state.DriftReport}, false,
 			"(stopped; only reported)"},
 		{"nothing goes by itself", "none", nil, false,
-			"Not mended by itself: nothing is applied by itself (auto_apply is none)."},
+			"Not repaired automatically: nothing is applied by itself (auto_apply is none)."},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -69,16 +69,16 @@ func (w *watcher) missingRecordError() error {
 		e.Message = fmt.Sprintf("the record in %s is gone: another one has taken its place", dir)
 		e.Detail = []string{
 			"Nothing that is saved is applied until novaplan watch is started again: " +
-				"it goes on with the record that is there then.",
+				"it then uses the record in this folder.",
 		}
 		if w.recordFiles.RenamedTo != "" {
-			e.Detail = append(e.Detail, "The one of before is in "+w.recordFiles.RenamedTo+".")
+			e.Detail = append(e.Detail, "The previous record is in "+w.recordFiles.RenamedTo+".")
 		}
 	case w.recordFiles.RenamedTo != "":
 		e.Message = fmt.Sprintf("the record in %s is gone: it was moved and is in %s now", dir, w.recordFiles.RenamedTo)
 		e.Detail = []string{
-			"Nothing that is saved here is applied until it is back. It goes on being kept where it is.",
-			"To go on there, end this and start novaplan watch in the folder above it.",
+			"Edits here are not applied until the record is moved back. It is still written at its new location.",
+			"To continue there, stop this command and start novaplan watch in the folder above it.",
 		}
 	default:
 		e.Message = fmt.Sprintf("the record in %s is gone, with the folder", dir)
