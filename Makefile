@@ -66,9 +66,10 @@ demo-down: ## end the demo's hosts and guests, leave the machine as it was
 GOTEST = NOVAPLAN_TEST_ALL=1 go run ./internal/tooltest/gotest -vet=off
 # These packages start first, so that no core is idle at the end.
 LONGEST = ./cmd/novaplan ./reconcile ./internal/simulation
+RACED   = $(LONGEST) ./reconcile/hypervisor/sim $(CONCURRENT)
 
 # The detector makes this package's own tests five times slower, and the simulation runs its code under it too.
-# `make test-race` includes it, as does CI with `make test UNRACED=`.
+# `make test-race` includes it, and CI runs it after `make test`.
 test: export UNRACED = ./reconcile
 
 # The stages must not overlap: Chromium drops its requests whenever a lab adds an interface to the machine.
@@ -88,7 +89,7 @@ test-unit: ## all tests that need no root, with ten hours of the simulation; aft
 # TestGrowthIsLimited only evaluates huge values. Each process would end a second late unless told otherwise.
 test-race: ## the packages that start goroutines, under the race detector
 	GOGC=300 GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 $(GOTEST) -race -short -p 4 -parallel 2 -timeout 20m \
-	  -skip '^TestGrowthIsLimited$$' -- $(filter-out ./internal/clients $(UNRACED),$(LONGEST) ./reconcile/hypervisor/sim $(CONCURRENT))
+	  -skip '^TestGrowthIsLimited$$' -- $(filter-out ./internal/clients $(UNRACED),$(RACED))
 
 # The lab's tests are selected by name, or the other tests of their packages would run again.
 LAB_FILES    = $(shell grep -rl --include='*_test.go' '^//go:build lab' .)
