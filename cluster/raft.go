@@ -54,7 +54,7 @@ func (n *Node) newTransport(logger hclog.Logger) (raft.Transport, raft.Server) {
 	t := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: m.stream, MaxPool: 3, MaxRPCsInFlight: 1, Timeout: m.rpcTimeout, Logger: logger,
 	})
-	return commitLimiter{t}, raft.Server{ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.Network.Address())}
+	return guardTransport(t), raft.Server{ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.Network.Address())}
 }
 
 // startRaft starts raft on the opened storage.
@@ -75,6 +75,9 @@ func (n *Node) startRaft(conf *raft.Config, snapshots raft.SnapshotStore) error 
 			_ = c.Close()
 		}
 		return err
+	}
+	if t, ok := n.transport.(*guardedTransport); ok {
+		t.raft.Store(r)
 	}
 	n.mu.Lock()
 	n.raft = r

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -38,4 +39,39 @@ func TestDeposedLeaderAppliesNoUncommittedEntry(t *testing.T) {
 			t.Errorf("requests can be pipelined: %v", err)
 		}
 	})
+}
+
+func TestDeposedLeaderAppendsNothingInItsSuccessorsTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := inMemory(t)
+		old := g.bootstrap("a", "b", "c")
+		synctest.Wait()
+		last := old.raft.LastIndex()
+		sendHeartbeat(t, g.node(g.others(id(old))[0]), old, old.Term()+1)
+		if _, err := old.Propose(t.Context(), inventory(1)); err == nil || old.raft.LastIndex() != last {
+			t.Errorf("its log has grown from %d to %d entries: %v", last, old.raft.LastIndex(), err)
+		}
+	})
+}
+
+func TestHeartbeatsDoNotWaitForTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := inMemory(t)
+		disks := faultyDisks(g, nil)
+		leader := g.bootstrap("a", "b", "c")
+		slow := g.others(id(leader))[0]
+		defer close(disks.of(slow).hang())
+		propose(t, leader, inventory(1))
+		time.Sleep(2 * time.Second)
+		sendHeartbeat(t, leader, g.node(slow), leader.Term())
+	})
+}
+
+func sendHeartbeat(t *testing.T, from, to *Node, term uint64) {
+	t.Helper()
+	header := raft.RPCHeader{
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(from.self.ID), Addr: []byte(from.self.Address),
+	}
+	mustDo(t, from.transport.AppendEntries(to.self.ID, to.self.Address,
+		&raft.AppendEntriesRequest{RPCHeader: header, Term: term}, new(raft.AppendEntriesResponse)))
 }
