@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// guardedTransport closes two ways in which hashicorp/raft lets a deposed leader apply an entry that was never
+// guardedTransport closes ways in which hashicorp/raft lets a member apply an entry that was never
 // committed, after which its record would differ from the other members'.
 type guardedTransport struct {
 	*raft.NetworkTransport // must allow only one request in flight, because a pipeline would bypass AppendEntries
@@ -41,6 +41,9 @@ func guardTransport(inner *raft.NetworkTransport) *guardedTransport {
 func (t *guardedTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress,
 	request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse,
 ) error {
+	if r := t.raft.Load(); r != nil && request.Term < r.CurrentTerm() {
+		return raft.ErrLeadershipLost // A successor may have overwritten the log while the entries were being read.
+	}
 	limited := *request
 	limited.LeaderCommitIndex = min(request.LeaderCommitIndex, request.PrevLogEntry+uint64(len(request.Entries)))
 	return t.NetworkTransport.AppendEntries(id, target, &limited, response)
@@ -61,6 +64,7 @@ func (t *guardedTransport) SetHeartbeatHandler(bypass func(raft.RPC)) {
 }
 
 // isRoutine reports whether this member follows the heartbeat's sender already, and isn't about to start an election.
+// After one late heartbeat, the others therefore wait for a slow write too.
 func (t *guardedTransport) isRoutine(heartbeat *raft.AppendEntriesRequest) bool {
 	r := t.raft.Load()
 	return r != nil && r.CurrentTerm() == heartbeat.Term && r.State() == raft.Follower &&

@@ -54,6 +54,19 @@ func TestDeposedLeaderAppendsNothingInItsSuccessorsTerm(t *testing.T) {
 	})
 }
 
+func TestRequestOfAnEarlierTermIsNotSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := inMemory(t)
+		from := g.bootstrap("a", "b", "c")
+		to := g.node(g.others(id(from))[0]).self
+		err := from.transport.AppendEntries(to.ID, to.Address, &raft.AppendEntriesRequest{Term: from.Term() - 1},
+			new(raft.AppendEntriesResponse))
+		if !errors.Is(err, raft.ErrLeadershipLost) {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
 func TestHeartbeatsDoNotWaitForTheDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := inMemory(t)
