@@ -1,11 +1,9 @@
 package reconcile_test
 
 import (
-	"runtime/debug"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
-func TestMain(m *testing.M) {
-	debug.SetGCPercent(400) // These tests allocate much and keep little.
-	m.Run()
-}
+func TestMain(m *testing.M) { tooltest.RunWithLessGC(m) }

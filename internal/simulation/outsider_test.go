@@ -113,7 +113,8 @@ func (s *simulation) settleSwitches() {
 func (s *simulation) settleMigrations() {
 	truth, st := s.world.Truth(), s.newestRecord()
 	for _, in := range st.Instances.All() {
-		if in.Phase != state.Frozen || !strings.Contains(in.Why, "that has its newest disk") || truth.Runs[in.UUID] != nil {
+		if in.Phase != state.Frozen || !strings.Contains(in.Why, "that has its newest disk") ||
+			truth.Runs[in.UUID] != nil {
 			continue
 		}
 		if i := slices.IndexFunc(truth.Domains, func(d sim.DomainTruth) bool {
