@@ -2,6 +2,7 @@ package reconcile_test
 
 import (
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -34,10 +35,10 @@ func TestHostDiesWhileCopying(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 2, true)
 				var once sync.Once
-				died := false
+				var died atomic.Bool
 				l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 					if op.Action == c.action && step == c.at && when == operation.Before {
-						once.Do(func() { l.world.SetCondition("kvm1", sim.Down); died = true })
+						once.Do(func() { l.world.SetCondition("kvm1", sim.Down); died.Store(true) })
 					}
 				}
 				l.startController()
@@ -47,7 +48,7 @@ func TestHostDiesWhileCopying(t *testing.T) {
 				c.begin(l)
 				l.approve()
 				time.Sleep(30 * time.Minute)
-				if !died {
+				if !died.Load() {
 					t.Fatalf("no host died\n%s", l.dump())
 				}
 				l.spec.Instances[0].Flavor, l.spec.Instances[0].Resize = "flavor.small", nil

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -22,10 +23,10 @@ import (
 func (l *lab) interruptBefore(at string) {
 	l.t.Helper()
 	l.kill()
-	reached := false
+	var reached atomic.Bool
 	l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 		if op.Instance != "" && step == at && when == operation.Before {
-			reached = true
+			reached.Store(true)
 			l.stop()
 		}
 	}
@@ -33,7 +34,7 @@ func (l *lab) interruptBefore(at string) {
 	l.approve()
 	time.Sleep(10 * time.Minute)
 	l.kill()
-	if l.opts.Trace = nil; !reached {
+	if l.opts.Trace = nil; !reached.Load() {
 		l.t.Fatalf("there was no step %q\n%s", at, l.dump())
 	}
 }

@@ -261,27 +261,22 @@ func TestSpecQueueKeepsTheLast(t *testing.T) {
 				return planner.Policy{Auto: planner.AutoAll, Cap: planner.Cap{Off: true}}
 			},
 		})()
-		var outcomes []driftcontrol.Decision
-		done := make(chan driftcontrol.Decision, 10)
+		var decided atomic.Int32
 		for n := 1; n <= 5; n++ {
 			l.wantInstances(n)
 			wanted := l.copySpec()
 			offers.Put(driftcontrol.Offer{
-				Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(o driftcontrol.Decision, err error) {
+				Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(_ driftcontrol.Decision, err error) {
 					if err != nil {
 						t.Error(err)
 					}
-					done <- o
+					decided.Add(1)
 				},
 			})
 		}
 		time.Sleep(time.Minute)
-		close(done)
-		for o := range done {
-			outcomes = append(outcomes, o)
-		}
-		if len(outcomes) > 2 || l.runningTotal() != 5 {
-			t.Errorf("%d offers were taken up, %d guests run\n%s", len(outcomes), l.runningTotal(), l.dump())
+		if n := decided.Load(); n == 0 || n > 2 || l.runningTotal() != 5 {
+			t.Errorf("%d offers were taken up, %d guests run\n%s", n, l.runningTotal(), l.dump())
 		}
 		l.checkPlanEmpty()
 	})

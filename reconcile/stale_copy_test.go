@@ -3,6 +3,7 @@ package reconcile_test
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,10 +38,9 @@ func (l *lab) workAndStop(in *state.Instance, value uint32) sim.Data {
 
 // startWithHook starts a controller that calls hook the first time that it gets to a point.
 func (l *lab) startWithHook(at string, point operation.TracePoint, hook func()) {
-	called := false
+	var called atomic.Bool
 	l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
-		if step == at && when == point && !called {
-			called = true
+		if step == at && when == point && !called.Swap(true) {
 			hook()
 		}
 	}

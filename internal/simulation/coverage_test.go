@@ -83,11 +83,11 @@ func TestEveryOperationIsSimulated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimulation(t, 1)
 		s.calm, s.editPercent, s.chorePercent = true, 10, 100
-		defer s.shutDown()
 		s.begin()
 		for len(s.coverage.missing()) > 0 && s.elapsed() < 6*time.Hour && !s.failed() {
 			s.step()
 		}
+		s.shutDown()
 		if t.Logf("%s in %s", s.coverage, s.elapsed()); s.failed() {
 			t.Errorf("%s\nwhat happened is in %s", strings.Join(s.failures, "\n"), s.writeTranscript())
 		} else if missing := s.coverage.missing(); len(missing) > 0 {

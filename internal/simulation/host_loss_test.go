@@ -181,7 +181,6 @@ func TestLockStopsWhatALieBegins(t *testing.T) {
 			s := newSimulation(t, seed)
 			s.keepsLies, s.workload.layout = true, folders
 			s.workload.setTPMs(false) // Such guests wait for their host.
-			defer s.shutDown()
 			s.begin()
 			s.applyAndWait()
 			time.Sleep(time.Minute)
@@ -203,7 +202,8 @@ func TestLockStopsWhatALieBegins(t *testing.T) {
 				s.failf("%s ran %v, and now runs %v", hostName(i), guests, now)
 			}
 			time.Sleep(10 * time.Second)
-			if s.checkConverged(); s.failed() {
+			s.checkConverged()
+			if s.shutDown(); s.failed() {
 				t.Errorf("%s\nwhat happened is in %s", strings.Join(s.failures, "\n"), s.writeTranscript())
 			}
 		})
@@ -215,11 +215,11 @@ func TestBlocklistStopsCutOffHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimulation(t, 3)
 		s.workload.setTPMs(false)
-		defer s.shutDown()
 		s.begin()
 		s.applyAndWait()
 		time.Sleep(time.Minute)
-		if s.checkHostLoss(); s.failed() || s.fencings["drill with the blocklist"] == 0 {
+		s.checkHostLoss()
+		if s.shutDown(); s.failed() || s.fencings["drill with the blocklist"] == 0 {
 			t.Errorf("%s\nwhat happened is in %s", strings.Join(s.failures, "\n"), s.writeTranscript())
 		}
 	})

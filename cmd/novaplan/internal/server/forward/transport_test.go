@@ -28,7 +28,10 @@ func TestForwardWaitsForTheNextLeader(t *testing.T) {
 		defer func() { server.Close(); <-served }()
 
 		leaders := []string{"", "alpha:1", "alpha:1", "beta:1"}
+		var mu sync.Mutex
 		leader := func() string {
+			mu.Lock()
+			defer mu.Unlock()
 			now := leaders[0]
 			if len(leaders) > 1 {
 				leaders = leaders[1:]
