@@ -30,7 +30,7 @@ func coldSteps() []Step {
 		copyTPMStep(),
 		autostartStep(),
 		{Name: "define", Does: "Define the domain on the destination with the next generation.",
-			Is: isDefinedAtDest, Do: defineAtDest, Undo: removeAtDest, Committed: true},
+			Is: needsNoDefinition, Do: defineAtDest, Undo: removeAtDest, Committed: true},
 		copyFirmwareStep(),
 		trialStep(),
 		{Name: state.StepMoved, Does: "Undefine the domain on the source and verify that it is gone.",
@@ -51,6 +51,9 @@ func canMigrateCold(ctx context.Context, r *Runner) (bool, error) {
 	}
 	if err := r.checkKeptDisks(ctx); err != nil {
 		return false, err
+	}
+	if lost, err := r.isLostAtDest(ctx); err != nil || lost {
+		return lost, err
 	}
 	verdict, err := r.judgeEnds(ctx)
 	if err != nil {
@@ -114,6 +117,14 @@ func isDefinedAtDest(ctx context.Context, r *Runner) (bool, error) {
 		r.usesDestDisks(d), err
 }
 
+// needsNoDefinition leaves a domain that was removed after the move to the next plan, which looks for it on all hosts.
+func needsNoDefinition(ctx context.Context, r *Runner) (bool, error) {
+	if lost, err := r.isLostAtDest(ctx); err != nil || lost {
+		return lost, err
+	}
+	return isDefinedAtDest(ctx, r)
+}
+
 func defineAtDest(ctx context.Context, r *Runner) error {
 	moved := r.migratedInstance()
 	def, err := r.definitionOn(ctx, &moved)
@@ -134,7 +145,7 @@ func defineAtDest(ctx context.Context, r *Runner) error {
 // the guest has run at the destination.
 func removeAtDest(ctx context.Context, r *Runner) error {
 	source, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
-	if err != nil || source == nil && r.isLostBeforeCopy(ctx) {
+	if err != nil || source == nil && r.isLostAtSource(ctx) {
 		return err
 	}
 	// leaveSource removes the source's definition only once the destination's has complete disks.

@@ -160,3 +160,21 @@ func (r *Runner) isCopyingAgain(ctx context.Context) bool {
 	current, err := r.areCopiesCurrent(ctx)
 	return err == nil && !current
 }
+
+// areCopiesUnused reports whether a cold migration's source still has the disks, and nothing has written to the copies.
+// An undo may have deleted some. The disks that a revert returns to have no fingerprints.
+func (r *Runner) areCopiesUnused(ctx context.Context) bool {
+	if r.op.Kind != state.Cold || r.op.Reverts || r.isCommitted(state.StepMoved) {
+		return false
+	}
+	for _, at := range r.copiedRefs(r.op.To, r.destDisks()) {
+		if exists, err := r.fileExists(ctx, at); err == nil && !exists {
+			continue
+		}
+		if unwritten, err := r.areUnwritten(ctx, r.lastAttempt(), at); err != nil || !unwritten {
+			return false
+		}
+	}
+	exist, err := r.disksExist(ctx, r.op.From, r.inst.Disks)
+	return err == nil && exist
+}

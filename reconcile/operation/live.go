@@ -56,7 +56,7 @@ func canMigrate(ctx context.Context, r *Runner) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if source == nil && r.isLostBeforeCopy(ctx) {
+	if source == nil && r.isLostAtSource(ctx) {
 		return false, fmt.Errorf("%w: %s has no domain of %s", ErrInvalid, r.hostName(r.op.From), r.inst.Address)
 	}
 	if _, err := r.storageHost(ctx, r.op.To); err != nil {
@@ -296,7 +296,7 @@ func (r *Runner) migratedInstance() state.Instance {
 
 // undoLiveMigration makes sure that the guest is at the source, and removes its domain at the destination.
 func undoLiveMigration(ctx context.Context, r *Runner) error {
-	if r.isLostBeforeCopy(ctx) {
+	if r.isLostAtSource(ctx) {
 		return nil
 	}
 	verdict, err := r.awaitVerdict(ctx)
@@ -335,15 +335,30 @@ func (r *Runner) mayHaveArrived(ctx context.Context) bool {
 	return err != nil || !exist
 }
 
-// isLostBeforeCopy reports whether the domain is at neither end of a migration that has no usable copy yet, or is
-// copying again. Its disks are then at the source, and a plan finds it missing.
-func (r *Runner) isLostBeforeCopy(ctx context.Context) bool {
-	if !r.inst.NeedsCopy() || r.mayHaveArrived(ctx) && !r.isCopyingAgain(ctx) {
+// isLostAtSource reports whether the domain is at neither end of a migration whose source has the newest disks. The
+// migration can then be undone, and a plan finds the domain missing.
+func (r *Runner) isLostAtSource(ctx context.Context) bool {
+	if !r.inst.NeedsCopy() {
 		return false
 	}
-	source, sourceErr := r.findDomain(ctx, r.op.From, r.inst.Generation)
-	dest, destErr := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
-	return source == nil && dest == nil && sourceErr == nil && destErr == nil
+	lost, _ := r.isAtNeitherEnd(ctx) // This comes first: until the domain is gone, it may write to the copies.
+	return lost && (!r.mayHaveArrived(ctx) || r.isCopyingAgain(ctx) || r.areCopiesUnused(ctx))
+}
+
+// isLostAtDest is like isLostAtSource for a guest that has moved. Its migration is finished without a domain.
+func (r *Runner) isLostAtDest(ctx context.Context) (bool, error) {
+	if !r.inst.NeedsCopy() || !r.isCommitted(state.StepMoved) {
+		return false, nil
+	}
+	return r.isAtNeitherEnd(ctx)
+}
+
+func (r *Runner) isAtNeitherEnd(ctx context.Context) (bool, error) {
+	if d, err := r.findDomain(ctx, r.op.From, r.inst.Generation); err != nil || d != nil {
+		return false, err
+	}
+	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
+	return err == nil && d == nil, err
 }
 
 // verifyArrival verifies that the guest is only at the destination. It removes a definition that the source kept, from

@@ -55,13 +55,15 @@ func (t *takeover) skipBusy(ctx context.Context) {
 	for _, address := range slices.Sorted(maps.Keys(t.stuck)) {
 		in, _ := t.st.Instances.Get(string(address))
 		if op := t.stuck[address]; in.NeedsCopy() && !t.found[in.UUID].hasNewestDisk(ctx, op) {
+			advice := fmt.Sprintf("start domain %s by hand on the host with the newest one", in.Domain)
+			if t.found[in.UUID] == nil {
+				advice = "no host has its domain, and the files on both are kept"
+			}
 			delete(t.stuck, address)
 			delete(t.found, in.UUID)
 			t.skipDomain(in.Host,
-				fmt.Errorf("%s was left alone: it runs nowhere, and both %s and %s may have its newest "+
-					"disk; start domain %s by hand "+
-					"on the host with the newest one", address, t.Hosts.Name(t.st, op.From),
-					t.Hosts.Name(t.st, op.To), in.Domain))
+				fmt.Errorf("%s was left alone: it runs nowhere, and both %s and %s may have its newest disk; %s",
+					address, t.Hosts.Name(t.st, op.From), t.Hosts.Name(t.st, op.To), advice))
 		}
 	}
 	for _, uuid := range t.sortedUUIDs() {

@@ -1,0 +1,84 @@
+package reconcile_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// In these tests both ends of a cold migration lose the domain. A late call from an earlier stay can remove it.
+
+// interruptColdMigration leaves a guest's migration from kvm1 to kvm2 before a step, and returns what it has written.
+func (l *lab) interruptColdMigration(power spec.Power, step string) (*state.Instance, sim.Data) {
+	in, data := l.stoppedGuest()
+	l.setPower(power)
+	l.apply()
+	ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+	l.interruptBefore(step)
+	return in, data
+}
+
+func (l *lab) removeAtBothEnds(in *state.Instance) {
+	for host := 1; host <= 2; host++ {
+		_ = l.openHost(host).DestroyDomain(l.t.Context(), in.UUID)
+		_ = l.openHost(host).UndefineDomain(l.t.Context(), in.UUID)
+	}
+}
+
+func TestGuestThatVanishesInAColdMigrationIsRestored(t *testing.T) {
+	for _, power := range []spec.Power{spec.Running, spec.Stopped} {
+		for _, step := range []string{"copy", "define", "trial", state.StepMoved, "start", "clean"} {
+			t.Run(fmt.Sprint(power, " before ", step), func(t *testing.T) {
+				inLab(t, func(t *testing.T, l *lab) {
+					in, want := l.interruptColdMigration(power, step)
+					if step == "clean" {
+						want = l.workByHand("kvm2", in.UUID, 8)
+					}
+					l.removeAtBothEnds(in)
+					l.resumeWork()
+					l.apply()
+					l.checkGuestSees(in.Address, want)
+					l.checkPlanEmpty()
+				})
+			})
+		}
+	}
+}
+
+func TestUndoForAVanishedGuestSurvivesACrash(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		in, want := l.interruptColdMigration(spec.Stopped, state.StepMoved)
+		l.removeAtBothEnds(in)
+		l.startWithHook("undo copy", operation.After, func() { l.stop() })
+		time.Sleep(time.Hour)
+		l.kill()
+		l.resumeWork()
+		l.apply()
+		l.checkGuestSees(in.Address, want)
+		l.checkPlanEmpty()
+	})
+}
+
+func TestVanishedGuestThatHasWrittenToItsCopyStaysFrozen(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		in, _ := l.interruptColdMigration(spec.Stopped, state.StepMoved)
+		l.workByHand("kvm2", in.UUID, 8)
+		l.removeAtBothEnds(in)
+		files := len(l.world.Truth().Disks)
+		l.resumeWork()
+		err := l.c.Takeover(t.Context(), nil, nil, "test")
+		if err == nil || !strings.Contains(err.Error(), "no host has its domain") {
+			t.Errorf("the takeover says: %v", err)
+		}
+		if l.only().Phase != state.Frozen || len(l.world.Truth().Disks) != files {
+			t.Errorf("one of the disks was chosen\n%s", l.dump())
+		}
+	})
+}
