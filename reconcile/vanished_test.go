@@ -2,12 +2,14 @@ package reconcile_test
 
 import (
 	"fmt"
+	"path"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -66,19 +68,69 @@ func TestUndoForAVanishedGuestSurvivesACrash(t *testing.T) {
 	})
 }
 
-func TestVanishedGuestThatHasWrittenToItsCopyStaysFrozen(t *testing.T) {
+func TestAdoptedGuestThatVanishesInAColdMigrationIsNotFrozen(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
-		in, _ := l.interruptColdMigration(spec.Stopped, state.StepMoved)
-		l.workByHand("kvm2", in.UUID, 8)
+		l.adoptWithAutostart()
+		in, _ := l.rec.State().Instances.Get("instance.old1")
+		want := l.workByHand("kvm1", in.UUID, 7)
+		ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+		l.interruptBefore(state.StepMoved)
 		l.removeAtBothEnds(in)
-		files := len(l.world.Truth().Disks)
 		l.resumeWork()
-		err := l.c.Takeover(t.Context(), nil, nil, "test")
-		if err == nil || !strings.Contains(err.Error(), "no host has its domain") {
-			t.Errorf("the takeover says: %v", err)
-		}
-		if l.only().Phase != state.Frozen || len(l.world.Truth().Disks) != files {
-			t.Errorf("one of the disks was chosen\n%s", l.dump())
-		}
+		l.apply()
+		l.checkGuestSees(in.Address, want)
 	})
+}
+
+func TestVanishedGuestThatMayHaveUsedItsCopyStaysFrozen(t *testing.T) {
+	for name, vanish := range map[string]func(*lab){
+		"written": func(l *lab) {
+			in, _ := l.interruptColdMigration(spec.Stopped, state.StepMoved)
+			l.workByHand("kvm2", in.UUID, 8)
+			l.removeAtBothEnds(in)
+		},
+		"second copy written": func(l *lab) {
+			in, _ := l.stoppedGuest()
+			l.revokeWhileLeaving(in, sim.Drop)
+			l.workAndStop(in, 8)
+			l.startWithHook("trial", operation.After, func() { l.stop() })
+			time.Sleep(time.Hour)
+			l.kill()
+			l.workByHand("kvm2", in.UUID, 9)
+			l.removeAtBothEnds(in)
+		},
+		"missing": func(l *lab) {
+			in, _ := l.interruptColdMigration(spec.Stopped, state.StepMoved)
+			d, err := l.openHost(2).GetDomain(l.t.Context(), in.UUID)
+			l.must(err)
+			l.removeAtBothEnds(in)
+			l.must(l.openHost(2).DeleteVolume(l.t.Context(), disk.HostPool(in.Pool), path.Base(d.Disks[0])))
+		},
+		"TPM and a shared disk": func(l *lab) {
+			l.tpm()
+			l.spec.Pools[0].Shared = true
+			l.spec.Pools = append(l.spec.Pools, spec.Pool{Address: "pool.store", Name: "store", Path: "/srv/store"})
+			l.oneWithAVolume()
+			l.applyOnFirst()
+			ask(planner.Ask{Action: planner.AskMigrate, Instance: l.only().Address, Cold: true})(l)
+			l.interruptBefore(state.StepMoved)
+			l.workByHand("kvm2", l.only().UUID, 8)
+			l.removeAtBothEnds(l.only())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inLab(t, func(t *testing.T, l *lab) {
+				vanish(l)
+				files := len(l.world.Truth().Disks)
+				l.resumeWork()
+				err := l.c.Takeover(t.Context(), nil, nil, "test")
+				if err == nil || !strings.Contains(err.Error(), "no host has its domain") {
+					t.Errorf("the takeover says: %v", err)
+				}
+				if l.only().Phase != state.Frozen || len(l.world.Truth().Disks) != files {
+					t.Errorf("one of the disks was chosen\n%s", l.dump())
+				}
+			})
+		})
+	}
 }

@@ -117,7 +117,7 @@ func isDefinedAtDest(ctx context.Context, r *Runner) (bool, error) {
 		r.usesDestDisks(d), err
 }
 
-// needsNoDefinition leaves a domain that was removed after the move to the next plan, which looks for it on all hosts.
+// needsNoDefinition leaves a domain that was removed after the move to the next plan. It may be on a third host.
 func needsNoDefinition(ctx context.Context, r *Runner) (bool, error) {
 	if lost, err := r.isLostAtDest(ctx); err != nil || lost {
 		return lost, err
@@ -141,12 +141,15 @@ func defineAtDest(ctx context.Context, r *Runner) error {
 	return h.DefineDomain(ctx, def)
 }
 
-// removeAtDest undoes defineAtDest. It returns errArrived if the source's definition is gone or may still go, or if
-// the guest has run at the destination.
+// removeAtDest undoes defineAtDest. It returns errArrived if the destination's definition is or may become the only
+// one, or if the guest has run there.
 func removeAtDest(ctx context.Context, r *Runner) error {
 	source, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
-	if err != nil || source == nil && r.isLostAtSource(ctx) {
+	if err != nil {
 		return err
+	}
+	if source == nil && r.isLostAtSource(ctx) {
+		return r.commitCopiesUnused(ctx)
 	}
 	// leaveSource removes the source's definition only once the destination's has complete disks.
 	if source == nil {

@@ -154,21 +154,36 @@ func (r *Runner) isCopyingAgain(ctx context.Context) bool {
 	if exist, err := r.disksExist(ctx, r.op.From, r.inst.Disks); err != nil || !exist {
 		return false
 	}
-	if len(r.attempts()) > 1 {
+	if !r.hasCompleteCopy() {
 		return true
 	}
 	current, err := r.areCopiesCurrent(ctx)
 	return err == nil && !current
 }
 
+// stepUnusedPrefix is followed by the token of an attempt whose copies are deleted because the domain has vanished.
+// Without that step, a missing copy may have been in use.
+const stepUnusedPrefix = "unused "
+
+// commitCopiesUnused commits that step, unless the operation is being revoked and can commit none.
+func (r *Runner) commitCopiesUnused(ctx context.Context) error {
+	if !r.hasCompleteCopy() || r.op.Phase == state.Revoking || r.isCommitted(stepUnusedPrefix+r.lastAttempt()) {
+		return nil
+	}
+	return r.commitStep(ctx, stepUnusedPrefix+r.lastAttempt())
+}
+
 // areCopiesUnused reports whether a cold migration's source still has the disks, and nothing has written to the copies.
-// An undo may have deleted some. The disks that a revert returns to have no fingerprints.
+// That proves too little for a revert, whose kept disks have no fingerprints, and for a guest that can change its TPM
+// while it runs from a shared disk.
 func (r *Runner) areCopiesUnused(ctx context.Context) bool {
-	if r.op.Kind != state.Cold || r.op.Reverts || r.isCommitted(state.StepMoved) {
+	if r.op.Kind != state.Cold || r.op.Reverts || r.isCommitted(state.StepMoved) ||
+		!r.inst.TPM().IsZero() && len(r.sharedPools()) > 0 {
 		return false
 	}
 	for _, at := range r.copiedRefs(r.op.To, r.destDisks()) {
-		if exists, err := r.fileExists(ctx, at); err == nil && !exists {
+		exists, err := r.fileExists(ctx, at)
+		if err == nil && !exists && r.isCommitted(stepUnusedPrefix+r.lastAttempt()) {
 			continue
 		}
 		if unwritten, err := r.areUnwritten(ctx, r.lastAttempt(), at); err != nil || !unwritten {

@@ -2,6 +2,7 @@ package operation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -89,7 +90,10 @@ func autostartStep() Step {
 			if !r.isCommitted(state.StepAutostarted) {
 				return nil
 			}
-			return r.setAutostart(ctx, r.op.From, true)
+			if err := r.setAutostart(ctx, r.op.From, true); !errors.Is(err, hypervisor.ErrNotFound) {
+				return err
+			}
+			return nil
 		},
 	}
 }
