@@ -19,8 +19,8 @@ type gate struct {
 	// done is called after each change on a host. If it returns true, the reply is lost.
 	done func(host, method string) bool
 	// sending is called before a file is deleted or a domain defined, and its result once that has had an answer.
-	sending  func(host, subject string) (answered func())
-	doubtful *sync.Map
+	sending    func(host, subject string) (answered func())
+	unrecorded *sync.Map
 
 	mu   sync.Mutex
 	open chan struct{} // closed while calls pass
@@ -29,7 +29,7 @@ type gate struct {
 
 func newGate(s *simulation, member string) *gate {
 	g := &gate{
-		world: s.world, member: member, done: s.silenceIfTripped, sending: s.noteCall, doubtful: &s.doubtful,
+		world: s.world, member: member, done: s.silenceIfTripped, sending: s.noteCall, unrecorded: &s.unrecorded,
 		open: make(chan struct{}),
 	}
 	close(g.open)
@@ -185,7 +185,7 @@ func (h gatedHost) CreateVolume(
 	})
 	at := path.Join(pool.Path, spec.Name)
 	if _, missing := h.gate.world.ReadFile(h.name, at); missing != nil && errors.Is(err, hypervisor.ErrUnknown) {
-		h.gate.doubtful.Store(at, true)
+		h.gate.unrecorded.Store(at, true)
 	}
 	return v, err
 }

@@ -53,7 +53,7 @@ func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
 		})
 	}
 	if at, _, ok := strings.Cut(r.Message, " stays as a copy of "); ok {
-		h.sim.doubtful.Store(at, true)
+		h.sim.unrecorded.Store(at, true)
 	}
 	if r.Level >= slog.LevelInfo || h.sim.verbose != nil {
 		h.sim.log("  %s: %s %v", h.member, r.Message, values)

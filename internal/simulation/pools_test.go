@@ -155,6 +155,18 @@ func (s *simulation) extendVolumes(m planner.Message) {
 	}
 }
 
+// noteForgottenDisks exempts the disks of a guest that is being given back from checkLeaks. It may have no domain.
+func (s *simulation) noteForgottenDisks(m *member, op state.Operation) {
+	if op.Action != state.Forget {
+		return
+	}
+	if in, ok := m.lastNode.Load().State().Instances.Get(string(op.Instance)); ok {
+		for _, d := range in.Disks {
+			s.unrecorded.Store(d.Path, true)
+		}
+	}
+}
+
 // checkLeaks checks that the record knows every disk in Ceph and in the volume groups. One that was created late
 // is exempt, because its operation may have cleaned up by then. So is the empty disk of a blank volume whose create
 // has failed, which has no undo on purpose.
@@ -176,8 +188,8 @@ func (s *simulation) checkLeaks() {
 		}
 	}
 	for _, d := range truth.Disks {
-		_, inDoubt := s.doubtful.Load(d.Path)
-		if !isFile(d.Path) && !known[d.Path] && !inDoubt && path.Ext(d.Path) != ".label" &&
+		_, isExempt := s.unrecorded.Load(d.Path)
+		if !isFile(d.Path) && !known[d.Path] && !isExempt && path.Ext(d.Path) != ".label" &&
 			!strings.HasPrefix(d.Name, "np-image") {
 			s.failf("I6: %s is left over", strings.TrimPrefix(fmt.Sprint(d.Host, ":", d.Path), ":"))
 		}

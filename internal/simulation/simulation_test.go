@@ -54,7 +54,7 @@ type simulation struct {
 	term         uint64               // the highest term that has had a leader
 	midway       bool                 // the leader was taken away in the middle of an operation
 
-	doubtful sync.Map // the paths of volumes that may be created late
+	unrecorded sync.Map // the paths of volumes that the record may rightly lack
 
 	archives []archive
 	archived time.Duration // when the last archive was saved
