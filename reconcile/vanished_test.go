@@ -45,6 +45,10 @@ func TestGuestThatVanishesInAColdMigrationIsRestored(t *testing.T) {
 					}
 					l.removeAtBothEnds(in)
 					l.resumeWork()
+					said, advice := l.lastOperation(state.Migrate).Error, l.hostName(l.only().Host)+" has no domain"
+					if power == spec.Running && !strings.Contains(said, advice) {
+						t.Errorf("the migration ends with %q, want %q", said, advice)
+					}
 					l.apply()
 					l.checkGuestSees(in.Address, want)
 					l.checkPlanEmpty()

@@ -275,6 +275,9 @@ func startMigrated(ctx context.Context, r *Runner) error {
 		return err
 	}
 	r.log.Warn("the destination doesn't start it", "error", err)
+	if lost, _ := r.isLostAtDest(ctx); lost {
+		err = r.lostDomainError(r.op.To)
+	}
 	r.startErr = err
 	return nil
 }

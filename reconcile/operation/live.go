@@ -12,6 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // liveSteps migrate a running guest peer to peer, so that the migration survives a crash of the controller. The
@@ -57,7 +58,7 @@ func canMigrate(ctx context.Context, r *Runner) (bool, error) {
 		return false, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	if source == nil && r.isLostAtSource(ctx) {
-		return false, fmt.Errorf("%w: %s has no domain of %s", ErrInvalid, r.hostName(r.op.From), r.inst.Address)
+		return false, r.lostDomainError(r.op.From)
 	}
 	if _, err := r.storageHost(ctx, r.op.To); err != nil {
 		return false, err
@@ -351,6 +352,12 @@ func (r *Runner) isLostAtDest(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	return r.isAtNeitherEnd(ctx)
+}
+
+// lostDomainError says on which host a migration leaves the disks of a guest without a domain.
+func (r *Runner) lostDomainError(host spec.Address) error {
+	return fmt.Errorf("%w: %s has no domain of %s; its disks stay there, and `novaplan apply` restores the domain",
+		ErrInvalid, r.hostName(host), r.inst.Address)
 }
 
 func (r *Runner) isAtNeitherEnd(ctx context.Context) (bool, error) {
