@@ -55,6 +55,9 @@ func canMigrateCold(ctx context.Context, r *Runner) (bool, error) {
 	if lost, err := r.isLostAtDest(ctx); err != nil || lost {
 		return lost, err
 	}
+	if err := r.checkSourceUnused(ctx); err != nil {
+		return false, err
+	}
 	verdict, err := r.judgeEnds(ctx)
 	if err != nil {
 		return false, err
@@ -269,7 +272,18 @@ func startAtDest(ctx context.Context, r *Runner) error {
 // startMigrated starts the guest at the destination, where it now belongs. A permanent refusal ends the migration,
 // because an open operation would block all other work on the instance.
 func startMigrated(ctx context.Context, r *Runner) error {
-	err := startAtDest(ctx, r)
+	// A source that has just fallen silent must not keep the guest off.
+	if err := r.checkSourceUnused(ctx); errors.Is(err, ErrFrozen) {
+		return err
+	}
+	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
+	if err != nil {
+		return err
+	}
+	if d != nil && !r.usesDestDisks(d) { // The next run defines it again.
+		return fmt.Errorf("an earlier definition of %s has reached %s late", r.inst.Address, r.hostName(r.op.To))
+	}
+	err = startAtDest(ctx, r)
 	if err == nil || isUnanswered(err) || !isHostSpecific(err) || errors.Is(err, ErrForeign) ||
 		r.env.Record.State().Level < state.LevelLifecycle {
 		return err

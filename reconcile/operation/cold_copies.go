@@ -193,3 +193,40 @@ func (r *Runner) areCopiesUnused(ctx context.Context) bool {
 	exist, err := r.disksExist(ctx, r.op.From, r.inst.Disks)
 	return err == nil && exist
 }
+
+// checkSourceUnused freezes a guest that has run at the source of a cold migration after its move was committed, on a
+// definition that arrived late. Its copies are then out of date. Starting it at the destination by hand accepts them.
+func (r *Runner) checkSourceUnused(ctx context.Context) error {
+	if r.op.Kind != state.Cold || !r.isCommitted(state.StepMoved) {
+		return nil
+	}
+	source, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
+	if err != nil || source == nil {
+		return err
+	}
+	if !source.Power.Active() {
+		if current, err := r.isSourceAsCopied(ctx); err != nil || current {
+			return err
+		}
+		if d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1); err != nil || d != nil && d.Power.Active() {
+			return err
+		}
+	}
+	return fmt.Errorf("%w: %s has run on %s after it moved to %s: have it run only on the host that has its newest "+
+		"disk, and run `novaplan takeover` if that is %[3]s", ErrFrozen, r.inst.Address, r.hostName(r.op.From),
+		r.hostName(r.op.To))
+}
+
+// isSourceAsCopied reports whether the source's TPM, and those of its disks that aren't deleted yet, are unchanged.
+func (r *Runner) isSourceAsCopied(ctx context.Context) (bool, error) {
+	for _, at := range r.copiedRefs(r.op.From, r.inst.Disks) {
+		exists, err := r.fileExists(ctx, at)
+		if err != nil {
+			return false, err
+		}
+		if written, err := r.wasWrittenSinceCopy(ctx, at); err != nil || exists && written {
+			return false, err
+		}
+	}
+	return isTPMCopied(ctx, r)
+}

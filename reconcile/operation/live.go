@@ -399,6 +399,9 @@ func cleanSource(ctx context.Context, r *Runner) error {
 	if !r.needsDestFiles() {
 		return nil
 	}
+	if err := r.checkSourceUnused(ctx); err != nil {
+		return err
+	}
 	if err := r.repairConfigDrive(ctx); err != nil {
 		return err
 	}

@@ -119,11 +119,24 @@ func (r *Runner) checkNoFormerDisk(ctx context.Context) error {
 	}
 	recorded, err := r.recordedInstance() // An undo starts it on these disks, not on those of the working copy.
 	for _, file := range d.Disks {
-		disks := []state.Disk{{Path: file}}
-		if err == nil && st.FormerDisk(r.inst, disks) != "" && st.FormerDisk(recorded, disks) != "" {
+		if err == nil && isFormerFile(st, r.inst, file) && isFormerFile(st, recorded, file) {
 			return fmt.Errorf("%w: domain %s names %s, which was replaced and is in the trash; plan again",
 				ErrInvalid, d.Name, file)
 		}
 	}
 	return err
+}
+
+// isFormerFile reports whether a file in the trash has held one of an instance's disks or volumes.
+func isFormerFile(st state.State, in *state.Instance, file string) bool {
+	isFile := func(d state.Disk) bool { return d.Path == file }
+	if slices.ContainsFunc(in.Disks, isFile) {
+		return false
+	}
+	for _, trash := range st.Trash.All() { // The entry of a volume doesn't name its guest.
+		if in.IsOwnFile(file) && slices.ContainsFunc(trash.Files(), isFile) {
+			return true
+		}
+	}
+	return st.FormerDisk(in, []state.Disk{{Path: file}}) != ""
 }

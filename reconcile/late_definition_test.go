@@ -1,0 +1,143 @@
+package reconcile_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// In these tests an old definition takes effect after the disks that it names have been copied.
+
+// delayDefinition returns a call that gives the lab's only domain its present definition on its present host.
+func (l *lab) delayDefinition() (arrive func()) {
+	d := l.world.Truth().Domains[0]
+	return func() { l.must(l.world.OpenDirect(d.Host).DefineDomain(l.t.Context(), d.Definition)) }
+}
+
+func TestGuestThatRunsAtItsSourceAfterTheMoveKeepsItsWrites(t *testing.T) {
+	for _, c := range []struct {
+		power               spec.Power
+		interrupted, runsOn bool
+	}{
+		{spec.Running, true, true}, {spec.Running, true, false}, {spec.Stopped, true, false},
+		{spec.Running, false, true}, {spec.Running, false, false}, {spec.Stopped, false, false},
+	} {
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+			inLab(t, func(t *testing.T, l *lab) {
+				in, _ := l.stoppedGuest()
+				l.setPower(c.power)
+				l.apply()
+				arrive, written := l.delayDefinition(), make(chan sim.Data, 1)
+				work := func() {
+					if arrive(); c.runsOn {
+						written <- l.workByHand("kvm1", in.UUID, 8)
+					} else {
+						written <- l.workAndStop(in, 8)
+					}
+				}
+				ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+				if c.interrupted {
+					l.interruptBefore("start")
+					work()
+					l.resumeWork()
+				} else {
+					l.kill()
+					l.startWithHook("start", operation.Before, work)
+					l.apply()
+				}
+				want := <-written
+				if now := l.only(); now.Phase != state.Frozen || !strings.Contains(now.Why, "novaplan takeover") {
+					t.Fatalf("it is %s on %s: %s", now.Phase, now.Host, now.Why)
+				}
+				if !c.runsOn {
+					l.must(l.openHost(1).StartDomain(t.Context(), in.UUID))
+				}
+				l.must(l.c.Takeover(t.Context(), nil, nil, "test"))
+				l.apply()
+				l.passDays(1)
+				l.checkGuestSees(in.Address, want)
+				if p := l.plan(); !p.Empty() || len(l.world.Truth().Domains) != 1 {
+					t.Errorf("still to do: %+v\n%s", p.Changes, l.dump())
+				}
+			})
+		})
+	}
+}
+
+func TestGuestThatIsStartedOnItsOutdatedCopyLeavesItsWritesInTheTrash(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		in, copied := l.stoppedGuest()
+		arrive := l.delayDefinition()
+		ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+		l.interruptBefore("start")
+		arrive()
+		want := l.workAndStop(in, 8)
+		l.resumeWork()
+		l.must(l.openHost(2).StartDomain(t.Context(), in.UUID))
+		time.Sleep(time.Hour)
+		l.checkGuestSees(in.Address, copied)
+		if got, err := l.world.ReadFile("kvm1", in.Disks[0].Path); got != want || l.rec.State().Trash.Len() == 0 {
+			t.Errorf("the source has %v (%v), want %v in the trash", got, err, want)
+		}
+	})
+}
+
+func TestUnusedDefinitionAtTheSourceDoesNotFreeze(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		in, want := l.stoppedGuest()
+		arrive := l.delayDefinition()
+		ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+		l.interruptBefore("start")
+		arrive()
+		l.resumeWork()
+		l.passDays(1)
+		l.checkGuestSees(in.Address, want)
+		l.checkPlanEmpty()
+	})
+}
+
+func TestGuestDoesNotStartOnTheDefinitionOfAnEarlierStay(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.applyOnFirst()
+		in, arrive := l.only(), l.delayDefinition()
+		migrate := planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true}
+		l.do(migrate)
+		want := l.workByHand("kvm2", in.UUID, 8)
+		l.kill()
+		l.startWithHook("start", operation.Before, arrive)
+		l.do(migrate)
+		time.Sleep(time.Hour)
+		l.checkGuestSees(in.Address, want)
+		l.checkPlanEmpty()
+	})
+}
+
+func TestGuestDoesNotStartOnTheOldFileOfAVolume(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		in, _ := l.stoppedGuest()
+		l.volumes(1024, 0)
+		l.apply()
+		arrive := l.delayDefinition()
+		l.spec.Volumes[0].Pool = "pool.b"
+		l.apply()
+		l.kill()
+		l.startWithHook("start", operation.Before, arrive)
+		l.setPower(spec.Running)
+		if l.apply(); l.runningTotal() > 0 {
+			t.Fatalf("it runs on %v", l.world.Truth().Domains[0].Disks)
+		}
+		l.apply()
+		l.checkPlanEmpty()
+		if d, err := l.openHost(1).GetDomain(t.Context(), in.UUID); err != nil || !l.only().HasDisks(d.Disks) {
+			t.Errorf("it has %v: %v", d.Disks, err)
+		}
+	})
+}
