@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"cmp"
+	"crypto/rand"
 	"flag"
 	"fmt"
 	"os"
@@ -77,9 +78,10 @@ func run(t *testing.T, seed uint64, d time.Duration) *simulation {
 	return s
 }
 
-// writeTranscript writes the simulation's log to a file and returns its path.
+// writeTranscript writes the simulation's log to a new file and returns its path. A failure may not come again, so no
+// later run overwrites it.
 func (s *simulation) writeTranscript() string {
-	name := filepath.Join(os.TempDir(), fmt.Sprintf("novaplan-simulation-seed-%d.log", s.seed))
+	name := filepath.Join(os.TempDir(), fmt.Sprintf("novaplan-simulation-seed-%d-%.6s.log", s.seed, rand.Text()))
 	if err := os.WriteFile(name, []byte(strings.Join(s.lines, "\n")+"\n"), 0o600); err != nil {
 		return err.Error()
 	}
