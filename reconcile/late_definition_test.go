@@ -2,12 +2,14 @@ package reconcile_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -71,15 +73,21 @@ func TestGuestThatRunsAtItsSourceAfterTheMoveKeepsItsWrites(t *testing.T) {
 	}
 }
 
+// workAtSourceAfterMove leaves a guest off at both ends of a cold migration, and returns the data of each end.
+func (l *lab) workAtSourceAfterMove() (in *state.Instance, source, dest sim.Data) {
+	in, dest = l.stoppedGuest()
+	arrive := l.delayDefinition()
+	ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+	l.interruptBefore("start")
+	arrive()
+	source = l.workAndStop(in, 8)
+	l.resumeWork()
+	return in, source, dest
+}
+
 func TestGuestThatIsStartedOnItsOutdatedCopyLeavesItsWritesInTheTrash(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
-		in, copied := l.stoppedGuest()
-		arrive := l.delayDefinition()
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
-		l.interruptBefore("start")
-		arrive()
-		want := l.workAndStop(in, 8)
-		l.resumeWork()
+		in, want, copied := l.workAtSourceAfterMove()
 		l.must(l.openHost(2).StartDomain(t.Context(), in.UUID))
 		time.Sleep(time.Hour)
 		l.checkGuestSees(in.Address, copied)
@@ -87,6 +95,95 @@ func TestGuestThatIsStartedOnItsOutdatedCopyLeavesItsWritesInTheTrash(t *testing
 			t.Errorf("the source has %v (%v), want %v in the trash", got, err, want)
 		}
 	})
+}
+
+func TestGuestThatHasRunAtItsSourceStaysFrozen(t *testing.T) {
+	for name, then := range map[string]func(*lab, *state.Instance){
+		"the destination is fenced": func(l *lab, in *state.Instance) {
+			l.workByHand("kvm1", in.UUID, 9)
+			l.world.SetCondition("kvm2", sim.Down)
+			l.setMode(2, spec.ModeFenced)
+			l.approve()
+		},
+		"the source's domain is removed": func(l *lab, in *state.Instance) {
+			l.must(l.openHost(1).UndefineDomain(l.t.Context(), in.UUID))
+		},
+		"both domains are removed": (*lab).removeAtBothEnds,
+	} {
+		t.Run(name, func(t *testing.T) {
+			inLab(t, func(t *testing.T, l *lab) {
+				in, _, _ := l.workAtSourceAfterMove()
+				then(l, in)
+				time.Sleep(time.Hour)
+				if now := l.only(); now.Phase != state.Frozen || now.Host != in.Host {
+					t.Errorf("it is %s on %s", now.Phase, now.Host)
+				}
+			})
+		})
+	}
+}
+
+func TestTakeoverDoesNotChooseBetweenTwoTPMs(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.tpm()
+		l.spec.Pools[0].Shared = true
+		l.workAtSourceAfterMove()
+		if err := l.c.Takeover(t.Context(), nil, nil, "test"); err == nil || l.only().Phase != state.Frozen {
+			t.Errorf("the takeover says: %v\n%s", err, l.dump())
+		}
+	})
+}
+
+func TestGuestWithoutAStampAtItsSourceIsNotStartedTwice(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.applyOnFirst()
+		in, arrive := l.only(), l.delayDefinition()
+		l.kill()
+		l.startWithHook("start", operation.Before, func() {
+			arrive()
+			l.must(l.openHost(1).SetStamp(t.Context(), in.UUID, hypervisor.Stamp{}))
+			l.workByHand("kvm1", in.UUID, 8)
+		})
+		l.do(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})
+		if hosts := l.world.Truth().Runs[in.UUID]; len(hosts) != 1 {
+			t.Errorf("it runs on %v", hosts)
+		}
+	})
+}
+
+func TestGuestDoesNotStartOnAFormerSharedDiskAtItsDestination(t *testing.T) {
+	migrate := planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm[0]", Cold: true}
+	for name, comeBack := range map[string]func(*lab){
+		"cold":       ask(migrate),
+		"evacuation": func(l *lab) { l.world.SetCondition("kvm2", sim.Down); l.setMode(2, spec.ModeFenced) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSharedLab(t, func(l *lab) {
+				l.spec.Pools = append(l.spec.Pools,
+					spec.Pool{Address: "pool.store", Name: "store", Path: "/srv/store", Shared: true})
+				l.oneWithAVolume()
+				l.applyOnFirst()
+				arrive := l.delayDefinition()
+				l.spec.Volumes[0].Pool = "pool.vms"
+				l.apply()
+				l.do(migrate)
+				l.kill()
+				l.startWithHook("start", operation.Before, arrive)
+				comeBack(l)
+				l.apply()
+				time.Sleep(time.Hour)
+				if l.runningTotal() == 0 { // An evacuation is undone.
+					l.apply()
+				}
+				d, err := l.openHost(1).GetDomain(l.t.Context(), l.only().UUID)
+				volume := l.only().AttachedVolumes()[0].Path
+				if err != nil || d.Power != hypervisor.PowerRunning || !slices.Contains(d.Disks, volume) {
+					l.t.Errorf("it is %s with %v: %v\n%s", d.Power, d.Disks, err, l.dump())
+				}
+			})
+		})
+	}
 }
 
 func TestUnusedDefinitionAtTheSourceDoesNotFreeze(t *testing.T) {

@@ -52,11 +52,11 @@ func canMigrateCold(ctx context.Context, r *Runner) (bool, error) {
 	if err := r.checkKeptDisks(ctx); err != nil {
 		return false, err
 	}
-	if lost, err := r.isLostAtDest(ctx); err != nil || lost {
-		return lost, err
-	}
 	if err := r.checkSourceUnused(ctx); err != nil {
 		return false, err
+	}
+	if lost, err := r.isLostAtDest(ctx); err != nil || lost {
+		return lost, err
 	}
 	verdict, err := r.judgeEnds(ctx)
 	if err != nil {
@@ -266,6 +266,9 @@ func isRestartedAtDest(ctx context.Context, r *Runner) (bool, error) {
 }
 
 func startAtDest(ctx context.Context, r *Runner) error {
+	if err := atDest(checkNoFormerDisk)(ctx, r); err != nil {
+		return err
+	}
 	return r.startOn(ctx, r.op.To)
 }
 
@@ -273,14 +276,16 @@ func startAtDest(ctx context.Context, r *Runner) error {
 // because an open operation would block all other work on the instance.
 func startMigrated(ctx context.Context, r *Runner) error {
 	// A source that has just fallen silent must not keep the guest off.
-	if err := r.checkSourceUnused(ctx); errors.Is(err, ErrFrozen) {
-		return err
+	if _, err := r.findDomain(ctx, r.op.From, r.inst.Generation); err == nil || !isSilent(err) {
+		if err := r.checkSourceUnused(ctx); err != nil {
+			return err
+		}
 	}
 	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
 	if err != nil {
 		return err
 	}
-	if d != nil && !r.usesDestDisks(d) { // The next run defines it again.
+	if d != nil && !r.usesDestDisks(d) { // The next run repeats the step "define".
 		return fmt.Errorf("an earlier definition of %s has reached %s late", r.inst.Address, r.hostName(r.op.To))
 	}
 	err = startAtDest(ctx, r)

@@ -194,6 +194,9 @@ func (r *Runner) areCopiesUnused(ctx context.Context) bool {
 	return err == nil && exist
 }
 
+// stepRanAtSource keeps checkSourceUnused comparing when the source's definition has gone again.
+const stepRanAtSource = "ran at source"
+
 // checkSourceUnused freezes a guest that has run at the source of a cold migration after its move was committed, on a
 // definition that arrived late. Its copies are then out of date. Starting it at the destination by hand accepts them.
 func (r *Runner) checkSourceUnused(ctx context.Context) error {
@@ -201,14 +204,19 @@ func (r *Runner) checkSourceUnused(ctx context.Context) error {
 		return nil
 	}
 	source, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
-	if err != nil || source == nil {
+	if err != nil || source == nil && !r.isCommitted(stepRanAtSource) {
 		return err
 	}
-	if !source.Power.Active() {
+	if source == nil || !source.Power.Active() {
 		if current, err := r.isSourceAsCopied(ctx); err != nil || current {
 			return err
 		}
 		if d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1); err != nil || d != nil && d.Power.Active() {
+			return err
+		}
+	}
+	if !r.isCommitted(stepRanAtSource) && r.op.Phase != state.Revoking {
+		if err := r.commitStep(ctx, stepRanAtSource); err != nil {
 			return err
 		}
 	}

@@ -122,6 +122,9 @@ func (r *Runner) attemptedDisks() []state.Disk {
 // hasNeverLeft reports whether the guest still belongs to the source: it is running or off there, and was never seen
 // running at the destination.
 func (r *Runner) hasNeverLeft(source *hypervisor.Domain) bool {
+	if r.isCommitted(state.StepMoved) { // A late definition has brought the domain back.
+		return false
+	}
 	switch endStateOf(*source) {
 	case On:
 		return !r.isCommitted(stepLanded)

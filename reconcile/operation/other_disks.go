@@ -104,7 +104,7 @@ func (r *Runner) checkDefinable(ctx context.Context, inst *state.Instance) error
 
 // checkNoFormerDisk fails if the guest would boot from a file that it has given up. A definition that takes effect late
 // brings such a file back.
-func (r *Runner) checkNoFormerDisk(ctx context.Context) error {
+func checkNoFormerDisk(ctx context.Context, r *Runner) error {
 	st := r.env.Record.State()
 	if r.inst.Generation == 1 || st.Trash.Len() == 0 {
 		return nil

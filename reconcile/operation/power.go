@@ -164,7 +164,7 @@ func (r *Runner) undefineDomain(ctx context.Context, address spec.Address) error
 
 // startDomain starts the instance's domain by UUID, after verifying that this process leads in the operation's epoch.
 func (r *Runner) startDomain(ctx context.Context) error {
-	if err := r.checkNoFormerDisk(ctx); err != nil {
+	if err := checkNoFormerDisk(ctx, r); err != nil {
 		return err
 	}
 	r.shutdownSent = false

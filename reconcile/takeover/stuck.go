@@ -54,7 +54,10 @@ func (t *takeover) skipBusy(ctx context.Context) {
 	}
 	for _, address := range slices.Sorted(maps.Keys(t.stuck)) {
 		in, _ := t.st.Instances.Get(string(address))
-		if op := t.stuck[address]; in.NeedsCopy() && !t.found[in.UUID].hasNewestDisk(ctx, op) {
+		op := t.stuck[address]
+		hasTwoTPMs := !in.TPM().IsZero() && op.Kind == state.Cold && slices.Contains(op.Steps, state.StepMoved) &&
+			t.found[in.UUID] != nil
+		if (in.NeedsCopy() || hasTwoTPMs) && !t.found[in.UUID].hasNewestDisk(ctx, op) {
 			advice := fmt.Sprintf("start domain %s by hand on the host with the newest one", in.Domain)
 			if t.found[in.UUID] == nil {
 				advice = "no host has its domain, and the files on both are kept"
