@@ -110,6 +110,7 @@ func (s *simulation) checkContent(sure bool) {
 	truth, st := s.liveTruth(), s.newestRecord()
 	s.notePermits(st)
 	s.noteFilledVolumes(st)
+	s.followDetachedVolumes(st)
 	s.noteTrash(st)
 	for _, d := range truth.Domains {
 		if d.Power == hypervisor.PowerRunning || d.Power == hypervisor.PowerPaused {

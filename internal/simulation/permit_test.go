@@ -209,6 +209,24 @@ func (s *simulation) followPermits(guest string, id diskID, data sim.Data) bool 
 	return data == disk.now.data
 }
 
+// followDetachedVolumes follows the volumes that were restored with a guest, and detached before any check saw that.
+func (s *simulation) followDetachedVolumes(st state.State) {
+	for _, p := range s.content.permits {
+		if p.closed || p.op.Action != state.Detach {
+			continue
+		}
+		v, ok := st.Volumes.Get(string(p.op.Volume.Address))
+		id := diskID{p.op.Volume.UUID, string(hypervisor.DiskVolume)}
+		if !ok || v.UUID != id.owner || v.Instance != "" || s.content.disks[id] == nil {
+			continue
+		}
+		if data, err := s.readFile(v.Host.Short(), v.Path); err == nil && data != s.content.disks[id].now.data &&
+			s.followPermits(p.guest, id, data) {
+			s.content.disks[id].note()
+		}
+	}
+}
+
 // switchBranch makes a disk leave its branch, which must be kept unless the approved plan gave it up.
 func (s *simulation) switchBranch(p *permit, id diskID, to *branch) {
 	disk := s.content.disks[id]
