@@ -23,8 +23,8 @@ func resizeSteps() []Step {
 			Do: forceOff, Committed: true},
 		{Name: "grow", Does: "Record the new disk sizes, then grow existing disks and create added ones.",
 			Is: wasResized, Do: growDisks, Undo: deleteAddedDisks},
-		{Name: "define", Does: "Define the domain with its new size.", Is: wasResized, Do: defineResized,
-			Undo: defineDomain, Committed: true},
+		{Name: "define", Does: "Define the domain with its new size.", Is: wasResized, Do: defineResizedWhileOff,
+			Undo: restoreOldSize, Committed: true},
 		{Name: "start", Does: "Verify leadership and start the guest if it was running.", Is: isRestarted,
 			Do: startGuest, Undo: stopResized},
 		{Name: "verify", Does: "Verify that the guest is running.", Is: isRestarted, Do: verifyRunning},
@@ -33,11 +33,13 @@ func resizeSteps() []Step {
 }
 
 // checkMayInterrupt is commitIfRunning, but fails if the guest is running although the plan announced no interruption.
+// Once the guest has been off, no further step interrupts it.
 func checkMayInterrupt(ctx context.Context, r *Runner) (bool, error) {
-	if off, err := isOff(ctx, r); err != nil || off || r.op.Block != "" || r.isCommitted("was-on") {
-		if err != nil {
-			return false, err
-		}
+	stopped, err := wasStopped(ctx, r)
+	if err != nil {
+		return false, err
+	}
+	if stopped || r.op.Block != "" || r.isCommitted("was-on") {
 		return commitIfRunning(ctx, r)
 	}
 	return false, fmt.Errorf("%w: %s was off when this was planned, and runs now", ErrInvalid, r.inst.Address)
@@ -58,6 +60,10 @@ func stopResized(ctx context.Context, r *Runner) error {
 	if !r.isCommitted("define") {
 		return nil
 	}
+	return r.shutdownOrDestroy(ctx)
+}
+
+func (r *Runner) shutdownOrDestroy(ctx context.Context) error {
 	if err := r.shutdown(ctx); err != nil {
 		return err
 	}
@@ -83,7 +89,7 @@ func growDisks(ctx context.Context, r *Runner) error {
 
 // growDisk grows a disk to the size of d, or creates it if the instance didn't have it.
 func (r *Runner) growDisk(ctx context.Context, d state.Disk) error {
-	if !slices.ContainsFunc(r.inst.Disks, func(had state.Disk) bool { return had.Path == d.Path }) {
+	if r.isAddedDisk(d) {
 		return r.ensureVolume(ctx, d, Image{})
 	}
 	at := r.refOf(r.inst.Host, d)
@@ -102,7 +108,7 @@ func (r *Runner) growDisk(ctx context.Context, d state.Disk) error {
 	}
 	off, err := isOff(ctx, r)
 	if err == nil && !off && r.op.Kind != state.Hot {
-		err = fmt.Errorf("%w: %s runs again: somebody else has started it", ErrInvalid, r.inst.Address)
+		err = r.startedMeanwhileError()
 	}
 	if err == nil && !disk.TraitsOf(at.Pool).Grows { // The record must not count a size that the disk can't get.
 		err = at.Grow(ctx, h, d.Bytes)
@@ -191,7 +197,7 @@ func configDriveIndex(disks []state.Disk) int {
 // all.
 func deleteAddedDisks(ctx context.Context, r *Runner) error {
 	for _, d := range r.resizedInstance().Disks {
-		if slices.ContainsFunc(r.inst.Disks, func(had state.Disk) bool { return had.Path == d.Path }) {
+		if !r.isAddedDisk(d) {
 			continue
 		}
 		if err := r.deleteDisk(ctx, d); err != nil {
@@ -205,4 +211,52 @@ func defineResized(ctx context.Context, r *Runner) error {
 	after := *r
 	after.inst = r.resizedInstance()
 	return defineDomain(ctx, &after)
+}
+
+// defineResizedWhileOff fails if the guest was started before it got its new definition, because it then has the old
+// size.
+func defineResizedWhileOff(ctx context.Context, r *Runner) error {
+	if err := defineResized(ctx, r); err != nil {
+		return err
+	}
+	d, err := r.requireDomain(ctx)
+	if err == nil && d.Power.Active() && !r.hasNewSize(d) {
+		return r.startedMeanwhileError()
+	}
+	return err
+}
+
+func (r *Runner) startedMeanwhileError() error {
+	return fmt.Errorf("%w: %s runs again: somebody else has started it", ErrInvalid, r.inst.Address)
+}
+
+// restoreOldSize restores the old definition, and then stops a guest that was started with the new one. In that order,
+// no later start gets the new size.
+func restoreOldSize(ctx context.Context, r *Runner) error {
+	if err := defineDomain(ctx, r); err != nil {
+		return err
+	}
+	d, err := r.requireDomain(ctx)
+	switch {
+	case err != nil || !d.Power.Active():
+		return err
+	case r.isCommitted("cut") && r.hasNewSize(d):
+		return r.shutdownOrDestroy(ctx)
+	}
+	return restamp(ctx, r)
+}
+
+// hasNewSize reports whether a domain has the vCPUs, the memory or a disk that only the resize gives it.
+func (r *Runner) hasNewSize(d *hypervisor.Domain) bool {
+	resized := r.resizedInstance()
+	was, now := r.inst.Nominal(), resized.Nominal()
+	return d.VCPUs == now.VCPUs && d.VCPUs != was.VCPUs ||
+		d.MemoryMiB == now.MemoryMiB && d.MemoryMiB != was.MemoryMiB ||
+		slices.ContainsFunc(resized.Disks, func(x state.Disk) bool {
+			return r.isAddedDisk(x) && slices.Contains(d.Disks, x.Path)
+		})
+}
+
+func (r *Runner) isAddedDisk(d state.Disk) bool {
+	return !slices.ContainsFunc(r.inst.Disks, func(had state.Disk) bool { return had.Path == d.Path })
 }

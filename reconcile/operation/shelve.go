@@ -157,7 +157,7 @@ func verifyDiskImages(ctx context.Context, r *Runner) error {
 		return err
 	}
 	if !off {
-		return fmt.Errorf("%w: %s runs again: somebody else has started it", ErrInvalid, r.inst.Address)
+		return r.startedMeanwhileError()
 	}
 	tokens := r.attempts()
 	if len(tokens) == 0 {

@@ -1,0 +1,113 @@
+package reconcile_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/spec"
+)
+
+func TestGuestThatIsStartedDuringAResizeHasTheRecordedSize(t *testing.T) {
+	for name, edit := range map[string]func(*lab){
+		"vCPUs":      func(l *lab) { l.spec.Flavors[0].VCPUs++ },
+		"memory":     func(l *lab) { l.spec.Flavors[0].RAM /= 2 },
+		"added disk": func(l *lab) { l.spec.Flavors[0].Swap = 1024 },
+		"revertible": (*lab).growRevertibly,
+	} {
+		for _, c := range []startInResize{
+			{spec.Running, "grow", false}, {spec.Running, "define", false}, {spec.Running, "start", false},
+			{spec.Stopped, "grow", false}, {spec.Stopped, "define", false}, {spec.Stopped, "start", false},
+			{spec.Running, "undo start", true}, {spec.Running, "undo define", true}, {spec.Running, "undo grow", true},
+		} {
+			t.Run(fmt.Sprintf("%s/%s/%s", name, c.power, c.before), func(t *testing.T) {
+				inLab(t, func(_ *testing.T, l *lab) { c.run(l, edit) })
+			})
+		}
+	}
+}
+
+// startInResize is a resize in which somebody starts the guest before a step.
+type startInResize struct {
+	power      spec.Power
+	before     string
+	startFails bool
+}
+
+func (c startInResize) run(l *lab, edit func(*lab)) {
+	in, _ := l.stoppedGuest()
+	l.setPower(c.power)
+	l.apply()
+	l.kill()
+	written := make(chan sim.Data, 1)
+	l.startWithHook(c.before, operation.Before, func() { written <- l.workByHand("kvm1", in.UUID, 8) })
+	if edit(l); c.startFails {
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain", Times: 1})
+	}
+	l.approve()
+	time.Sleep(time.Hour)
+	want := <-written
+	l.checkGuestSees(in.Address, want)
+	l.checkRunsWithRecordedSize()
+
+	l.setPower(spec.Running)
+	l.apply()
+	l.checkGuestSees(in.Address, want)
+	l.checkRunsWithRecordedSize()
+	l.checkPlanEmpty()
+	l.checkInvariants()
+}
+
+func TestResumedResizeAcceptsAGuestThatWasStartedWithTheNewSize(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		in, _ := l.stoppedGuest()
+		l.grow()
+		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DefineDomain", After: 10 * time.Second, Times: 1})
+		l.approve()
+		time.Sleep(5 * time.Second)
+		l.kill()
+		time.Sleep(time.Minute)
+		want := l.workByHand("kvm1", in.UUID, 8)
+		if l.rec.State().OpenOperations() == 0 {
+			t.Fatal("the resize was not interrupted")
+		}
+		l.resumeWork()
+		l.checkGuestSees(in.Address, want)
+		l.checkRunsWithRecordedSize()
+		if got := l.only().Flavor; got != "flavor.large" {
+			t.Errorf("it has %s\n%s", got, l.dump())
+		}
+	})
+}
+
+func TestResumedResizeDoesNotStopAGuestThatWasStartedByHand(t *testing.T) {
+	for _, before := range []string{"shutdown", "copy", "kept", "grow", "define", "start", "verify"} {
+		t.Run(before, func(t *testing.T) {
+			inLab(t, func(t *testing.T, l *lab) {
+				in, _ := l.stoppedGuest()
+				l.growRevertibly()
+				l.interruptBefore(before)
+				want := l.workByHand("kvm1", in.UUID, 8)
+				for _, method := range []string{"ShutdownDomain", "DestroyDomain"} { // Either would park the resize.
+					l.world.Inject(sim.Fault{Kind: sim.Drop, Method: method})
+				}
+				l.resumeWork()
+				l.checkGuestSees(in.Address, want)
+				l.checkRunsWithRecordedSize()
+			})
+		})
+	}
+}
+
+func (l *lab) checkRunsWithRecordedSize() {
+	l.t.Helper()
+	in := l.only()
+	d, err := l.openHost(1).GetDomain(l.t.Context(), in.UUID)
+	l.must(err)
+	if size := in.Nominal(); !d.Power.Active() || d.Next != nil || d.VCPUs != size.VCPUs ||
+		d.MemoryMiB != size.MemoryMiB || len(d.Disks) != len(in.Disks) {
+		l.t.Fatalf("it is %s with %+v; the record has %+v", d.Power, d.Hardware(), size)
+	}
+}
