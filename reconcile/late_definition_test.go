@@ -123,6 +123,31 @@ func TestGuestThatHasRunAtItsSourceStaysFrozen(t *testing.T) {
 	}
 }
 
+func TestGuestThatHasRunAtItsSourceUnseenIsNotStartedOnItsCopy(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		in, copied := l.stoppedGuest()
+		l.setPower(spec.Running)
+		l.apply()
+		arrive := l.delayDefinition()
+		ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+		l.interruptBefore("start")
+		arrive()
+		want := l.workAndStop(in, 8)
+		l.must(l.openHost(1).UndefineDomain(t.Context(), in.UUID))
+		l.resumeWork()
+		l.passDays(3)
+		if now := l.only(); l.runningTotal() > 0 || !strings.Contains(now.Why, "copy the disks") {
+			t.Fatalf("it is %s on %s: %s", now.Phase, now.Host, now.Why)
+		}
+		if got, err := l.world.ReadFile("kvm1", in.Disks[0].Path); got != want {
+			t.Errorf("the source has %v (%v), want %v", got, err, want)
+		}
+		l.must(l.openHost(2).StartDomain(t.Context(), in.UUID))
+		time.Sleep(time.Hour)
+		l.checkGuestSees(in.Address, copied)
+	})
+}
+
 func TestTakeoverDoesNotChooseBetweenTwoTPMs(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		l.tpm()

@@ -204,8 +204,13 @@ func (r *Runner) checkSourceUnused(ctx context.Context) error {
 		return nil
 	}
 	source, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
-	if err != nil || source == nil && !r.isCommitted(stepRanAtSource) {
+	if err != nil {
 		return err
+	}
+	if source == nil && !r.isCommitted(stepRanAtSource) {
+		if written, err := r.wasSourceWrittenUnseen(ctx); err != nil || !written {
+			return err
+		}
 	}
 	if source == nil || !source.Power.Active() {
 		if current, err := r.isSourceAsCopied(ctx); err != nil || current {
@@ -220,21 +225,46 @@ func (r *Runner) checkSourceUnused(ctx context.Context) error {
 			return err
 		}
 	}
-	return fmt.Errorf("%w: %s has run on %s after it moved to %s: have it run only on the host that has its newest "+
-		"disk, and run `novaplan takeover` if that is %[3]s", ErrFrozen, r.inst.Address, r.hostName(r.op.From),
-		r.hostName(r.op.To))
+	from, to := r.hostName(r.op.From), r.hostName(r.op.To)
+	if source == nil {
+		return fmt.Errorf("%w: %s may have run on %s after it moved to %s, and has no domain on %[3]s now: if "+
+			"%[3]s is the host that has its newest disk, first copy the disks from there over those on %[4]s; "+
+			"start domain %[5]s on %[4]s by hand, and apply", ErrFrozen, r.inst.Address, from, to, r.inst.Domain)
+	}
+	return fmt.Errorf("%w: %s has run on %s after it moved to %s: have domain %s run only on the host that has its "+
+		"newest disk, run `novaplan takeover` if that is %[3]s, and apply",
+		ErrFrozen, r.inst.Address, from, to, r.inst.Domain)
+}
+
+// wasSourceWrittenUnseen reports whether write times show that a disk at the source has changed while the migration was
+// interrupted. A migration that an older release began has no fingerprints to compare.
+func (r *Runner) wasSourceWrittenUnseen(ctx context.Context) (bool, error) {
+	if !r.resumed || len(r.attempts()) == 0 || len(r.committedFingerprints(r.lastAttempt())) == 0 {
+		return false, nil
+	}
+	return r.isAnyWritten(ctx, slices.DeleteFunc(r.copiedRefs(r.op.From, r.inst.Disks), func(at disk.Ref) bool {
+		return !disk.TraitsOf(at.Pool).WriteTimes
+	}))
 }
 
 // isSourceAsCopied reports whether the source's TPM, and those of its disks that aren't deleted yet, are unchanged.
 func (r *Runner) isSourceAsCopied(ctx context.Context) (bool, error) {
-	for _, at := range r.copiedRefs(r.op.From, r.inst.Disks) {
-		exists, err := r.fileExists(ctx, at)
-		if err != nil {
-			return false, err
-		}
-		if written, err := r.wasWrittenSinceCopy(ctx, at); err != nil || exists && written {
-			return false, err
-		}
+	if written, err := r.isAnyWritten(ctx, r.copiedRefs(r.op.From, r.inst.Disks)); err != nil || written {
+		return false, err
 	}
 	return isTPMCopied(ctx, r)
+}
+
+// isAnyWritten reports whether one of the files still exists, and may differ from its copy.
+func (r *Runner) isAnyWritten(ctx context.Context, files []disk.Ref) (bool, error) {
+	for _, at := range files {
+		written, err := r.wasWrittenSinceCopy(ctx, at)
+		if err == nil && written {
+			written, err = r.fileExists(ctx, at)
+		}
+		if err != nil || written {
+			return written, err
+		}
+	}
+	return false, nil
 }

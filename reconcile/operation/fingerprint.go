@@ -80,17 +80,21 @@ func (r *Runner) commitFingerprintsOf(ctx context.Context, token string) error {
 	return r.commitStep(ctx, stepFingerprintsPrefix+token+" "+strings.Join(all, " "))
 }
 
-// areUnwritten reports whether files exist and are as an attempt has committed them.
-func (r *Runner) areUnwritten(ctx context.Context, token string, files ...disk.Ref) (bool, error) {
-	if mutant.TrustOldCopy {
-		return true, nil
-	}
-	var committed []string
+func (r *Runner) committedFingerprints(token string) (committed []string) {
 	for _, step := range r.op.Steps {
 		if list, ok := strings.CutPrefix(step, stepFingerprintsPrefix+token+" "); ok {
 			committed = strings.Fields(list)
 		}
 	}
+	return committed
+}
+
+// areUnwritten reports whether files exist and are as an attempt has committed them.
+func (r *Runner) areUnwritten(ctx context.Context, token string, files ...disk.Ref) (bool, error) {
+	if mutant.TrustOldCopy {
+		return true, nil
+	}
+	committed := r.committedFingerprints(token)
 	for _, at := range files {
 		if now, err := r.fingerprint(ctx, at); err != nil || !slices.Contains(committed, now) {
 			return false, err
