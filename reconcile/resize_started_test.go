@@ -2,9 +2,12 @@ package reconcile_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -48,6 +51,9 @@ func (c startInResize) run(l *lab, edit func(*lab)) {
 	}
 	l.approve()
 	time.Sleep(time.Hour)
+	if len(written) == 0 {
+		l.t.Fatalf("there was no step %q\n%s", c.before, l.dump())
+	}
 	want := <-written
 	l.checkGuestSees(in.Address, want)
 	l.checkRunsWithRecordedSize()
@@ -101,13 +107,74 @@ func TestResumedResizeDoesNotStopAGuestThatWasStartedByHand(t *testing.T) {
 	}
 }
 
+// applyWithRestarts applies the plan while somebody starts the guest anew before each of the steps.
+func (l *lab) applyWithRestarts(steps ...string) {
+	l.kill()
+	uuid := l.only().UUID
+	l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
+		if when == operation.Before && slices.Contains(steps, step) {
+			_ = l.openHost(1).DestroyDomain(l.t.Context(), uuid)
+			l.workByHand("kvm1", uuid, 8)
+		}
+	}
+	l.startController()
+	l.approve()
+	time.Sleep(time.Hour)
+}
+
+func TestUndoneResizeRestartsAGuestThatWasStartedByHand(t *testing.T) {
+	inLab(t, func(_ *testing.T, l *lab) {
+		l.stoppedGuest()
+		l.grow()
+		l.applyWithRestarts("define", "undo define")
+		l.checkRunsWithRecordedSize()
+	})
+}
+
+func TestResizeOfDisksAloneAcceptsAGuestThatWasStartedOnThem(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.stoppedGuest()
+		l.spec.Flavors[0].Disk *= 2
+		l.applyWithRestarts("define")
+		for _, op := range l.rec.State().Operations.All() {
+			if op.Phase != state.Done {
+				t.Errorf("%s is %s: %s", op.Action, op.Phase, op.Error)
+			}
+		}
+	})
+}
+
+func TestStoppedGuestThatIsStartedOnItsOldDisksKeepsThem(t *testing.T) {
+	rebuild := planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm[0]"}
+	revert := ask(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm[0]"})
+	for name, request := range map[string]func(*lab){
+		"rebuild":          ask(rebuild),
+		"revert a rebuild": func(l *lab) { l.do(rebuild); revert(l) },
+		"revert a resize":  func(l *lab) { l.growRevertibly(); l.apply(); revert(l) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inLab(t, func(t *testing.T, l *lab) {
+				l.stoppedGuest()
+				request(l)
+				root := l.only().Disks[0].Path
+				l.applyWithRestarts("define")
+				l.checkRunsWithRecordedSize()
+				if l.only().Disks[0].Path != root || l.rec.State().OpenOperations() > 0 {
+					t.Errorf("it is not settled on %s\n%s", root, l.dump())
+				}
+				l.checkInvariants()
+			})
+		})
+	}
+}
+
 func (l *lab) checkRunsWithRecordedSize() {
 	l.t.Helper()
 	in := l.only()
 	d, err := l.openHost(1).GetDomain(l.t.Context(), in.UUID)
 	l.must(err)
 	if size := in.Nominal(); !d.Power.Active() || d.Next != nil || d.VCPUs != size.VCPUs ||
-		d.MemoryMiB != size.MemoryMiB || len(d.Disks) != len(in.Disks) {
+		d.MemoryMiB != size.MemoryMiB || len(d.Disks) != len(in.Disks) || !in.HasDisks(d.Disks) {
 		l.t.Fatalf("it is %s with %+v; the record has %+v", d.Power, d.Hardware(), size)
 	}
 }

@@ -203,11 +203,16 @@ func isRunningOnReplacements(ctx context.Context, r *Runner) (bool, error) {
 	return err == nil && d.Power == hypervisor.PowerRunning && r.usesReplacements(d), err
 }
 
+// verifyRestarted requires a guest that was running to run on the new disks, and any other not to use the old ones.
 func verifyRestarted(ctx context.Context, r *Runner) error {
-	if !r.isCommitted("was-on") {
-		return nil
+	if r.isCommitted("was-on") {
+		return verifyOnReplacements(ctx, r)
 	}
-	return verifyOnReplacements(ctx, r)
+	d, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation)
+	if err == nil && d != nil && d.Power.Active() && !r.usesReplacements(d) {
+		return r.startedMeanwhileError()
+	}
+	return err
 }
 
 func verifyOnReplacements(ctx context.Context, r *Runner) error {

@@ -23,7 +23,7 @@ func resizeSteps() []Step {
 			Do: forceOff, Committed: true},
 		{Name: "grow", Does: "Record the new disk sizes, then grow existing disks and create added ones.",
 			Is: wasResized, Do: growDisks, Undo: deleteAddedDisks},
-		{Name: "define", Does: "Define the domain with its new size.", Is: wasResized, Do: defineResizedWhileOff,
+		{Name: "define", Does: "Define the domain with its new size.", Is: wasResized, Do: applyNewSize,
 			Undo: restoreOldSize, Committed: true},
 		{Name: "start", Does: "Verify leadership and start the guest if it was running.", Is: isRestarted,
 			Do: startGuest, Undo: stopResized},
@@ -33,7 +33,7 @@ func resizeSteps() []Step {
 }
 
 // checkMayInterrupt is commitIfRunning, but fails if the guest is running although the plan announced no interruption.
-// Once the guest has been off, no further step interrupts it.
+// After the step "cut", going on interrupts nothing.
 func checkMayInterrupt(ctx context.Context, r *Runner) (bool, error) {
 	stopped, err := wasStopped(ctx, r)
 	if err != nil {
@@ -60,10 +60,16 @@ func stopResized(ctx context.Context, r *Runner) error {
 	if !r.isCommitted("define") {
 		return nil
 	}
-	return r.shutdownOrDestroy(ctx)
+	return r.stopForUndo(ctx)
 }
 
-func (r *Runner) shutdownOrDestroy(ctx context.Context) error {
+// stopForUndo stops the guest. If somebody has started it, the end of the undo starts it again.
+func (r *Runner) stopForUndo(ctx context.Context) error {
+	if r.op.Phase != state.Revoking {
+		if _, err := commitIfRunning(ctx, r); err != nil {
+			return err
+		}
+	}
 	if err := r.shutdown(ctx); err != nil {
 		return err
 	}
@@ -213,14 +219,13 @@ func defineResized(ctx context.Context, r *Runner) error {
 	return defineDomain(ctx, &after)
 }
 
-// defineResizedWhileOff fails if the guest was started before it got its new definition, because it then has the old
-// size.
-func defineResizedWhileOff(ctx context.Context, r *Runner) error {
+// applyNewSize defines the domain, and fails if the guest was started before that and so has its old hardware.
+func applyNewSize(ctx context.Context, r *Runner) error {
 	if err := defineResized(ctx, r); err != nil {
 		return err
 	}
 	d, err := r.requireDomain(ctx)
-	if err == nil && d.Power.Active() && !r.hasNewSize(d) {
+	if err == nil && d.Power.Active() && r.changesHardware() && !r.hasNewSize(d) {
 		return r.startedMeanwhileError()
 	}
 	return err
@@ -240,10 +245,17 @@ func restoreOldSize(ctx context.Context, r *Runner) error {
 	switch {
 	case err != nil || !d.Power.Active():
 		return err
-	case r.isCommitted("cut") && r.hasNewSize(d):
-		return r.shutdownOrDestroy(ctx)
+	case r.isCommitted("cut") && r.hasNewSize(d): // Without a cut, it has that size from a failed hot resize.
+		return r.stopForUndo(ctx)
 	}
-	return restamp(ctx, r)
+	return restamp(ctx, r) // A definition doesn't change the stamp of a running guest.
+}
+
+// changesHardware reports whether the resize may do more than grow existing disks.
+func (r *Runner) changesHardware() bool {
+	was, now := r.inst.Nominal(), r.resizedInstance().Nominal()
+	return was.VCPUs != now.VCPUs || was.MemoryMiB != now.MemoryMiB || r.needsNewDisks() ||
+		r.inst.Assignment != nil || r.op.Assignment != nil
 }
 
 // hasNewSize reports whether a domain has the vCPUs, the memory or a disk that only the resize gives it.
