@@ -136,7 +136,7 @@ func TestGuestThatHasRunAtItsSourceUnseenIsNotStartedOnItsCopy(t *testing.T) {
 		l.must(l.openHost(1).UndefineDomain(t.Context(), in.UUID))
 		l.resumeWork()
 		l.passDays(3)
-		if now := l.only(); l.runningTotal() > 0 || !strings.Contains(now.Why, "copy the disks") {
+		if now := l.only(); l.runningTotal() > 0 || !strings.Contains(now.Why, in.Disks[0].Path+" became ") {
 			t.Fatalf("it is %s on %s: %s", now.Phase, now.Host, now.Why)
 		}
 		if got, err := l.world.ReadFile("kvm1", in.Disks[0].Path); got != want {

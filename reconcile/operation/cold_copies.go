@@ -1,9 +1,11 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -227,13 +229,24 @@ func (r *Runner) checkSourceUnused(ctx context.Context) error {
 	}
 	from, to := r.hostName(r.op.From), r.hostName(r.op.To)
 	if source == nil {
-		return fmt.Errorf("%w: %s may have run on %s after it moved to %s, and has no domain on %[3]s now: if "+
-			"%[3]s is the host that has its newest disk, first copy the disks from there over those on %[4]s; "+
-			"start domain %[5]s on %[4]s by hand, and apply", ErrFrozen, r.inst.Address, from, to, r.inst.Domain)
+		return fmt.Errorf("%w: %s may have run on %s after it moved to %s, and has no domain on %[3]s now: have "+
+			"domain %[5]s run on the host that has its newest disk, as docs/recovery.md describes (%[6]s)",
+			ErrFrozen, r.inst.Address, from, to, r.inst.Domain, r.describeCopies())
 	}
 	return fmt.Errorf("%w: %s has run on %s after it moved to %s: have domain %s run only on the host that has its "+
 		"newest disk, run `novaplan takeover` if that is %[3]s, and apply",
 		ErrFrozen, r.inst.Address, from, to, r.inst.Domain)
+}
+
+// describeCopies names each disk that was copied, and its copy.
+func (r *Runner) describeCopies() string {
+	var pairs []string
+	for i, to := range r.destDisks() {
+		if from := r.inst.Disks[i]; r.isCopied(from) && from.Role != string(hypervisor.DiskConfig) {
+			pairs = append(pairs, from.Path+" became "+to.Path)
+		}
+	}
+	return cmp.Or(strings.Join(pairs, ", "), "its disks are shared")
 }
 
 // wasSourceWrittenUnseen reports whether write times show that a disk at the source has changed while the migration was

@@ -70,7 +70,7 @@ func warnFrozen(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, inst *
 		}}
 	if op := given.State.Busy(inst.Have.Address); op != nil {
 		m.Detail = []string{
-			fmt.Sprintf("Its %s continues once its hosts answer and the cause is gone, and unfreezes it. "+
+			fmt.Sprintf("Its %s continues once that is resolved and its hosts answer. "+
 				"Nothing else is done to it until then.", op.Action),
 		}
 		if dead := silentHost(hosts, op); dead != nil {
