@@ -11,7 +11,7 @@ import (
 // Level is the highest feature level that this binary supports. Every change to Apply's behaviour is gated by
 // State.Level, which a command raises once all members support it. A proposer must not use a feature above the level in
 // force, because older members would halt.
-const Level uint32 = 11
+const Level uint32 = 12
 
 // The levels.
 const (
@@ -44,6 +44,9 @@ const (
 	// LevelTeams adds tenant isolation: storage limits, the fleet's consent, and stricter and richer filters. It also
 	// adds logins through OpenID Connect.
 	LevelTeams uint32 = 11
+	// LevelRealSize adds what large and long-lived guests need: moves within a pool that is over-promised, settings for
+	// slow work, and a record of what each guest got at its first boot.
+	LevelRealSize uint32 = 12
 )
 
 // LevelOf returns the level that a record needs to accept a spec and operations. Proposers must check it first, because
