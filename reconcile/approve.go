@@ -62,8 +62,22 @@ func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.A
 	}
 	a.Options.Decisions = true
 	return c.approveLocked(ctx, a, before, func() (*planner.Plan, *planner.Observed, state.State, error) {
-		return c.computePlan(asFollowUp(ctx), a.Spec, a.Options)
+		return c.recomputePlan(asFollowUp(ctx), a)
 	})
+}
+
+// recomputePlan computes the plan for an approval. If that is another plan now, it tries the reviewed destinations,
+// because a move of any guest changes the weights of hosts.
+func (c *Controller) recomputePlan(
+	ctx context.Context, a planner.Approval,
+) (*planner.Plan, *planner.Observed, state.State, error) {
+	afresh := a.Options
+	afresh.Destinations = nil
+	plan, seen, proposed, err := c.computePlan(ctx, a.Spec, afresh)
+	if err != nil || len(a.Options.Destinations) == 0 || plan.Base != a.Base || a.Covers(proposed, plan) {
+		return plan, seen, proposed, err
+	}
+	return c.computePlan(ctx, a.Spec, a.Options)
 }
 
 // approveLocked commits the plan that compute returns, if it matches the approval. The caller holds c.approving.
@@ -74,7 +88,7 @@ func (c *Controller) approveLocked(ctx context.Context, a planner.Approval, befo
 		return planner.Approved{}, err
 	}
 	stale := planner.Approved{Plan: plan, Stale: true, Revision: plan.Base}
-	if plan.Base != a.Base || plan.Digest != a.Digest {
+	if !a.Covers(proposed, plan) {
 		return stale, nil
 	}
 	if blocker := plan.Blocked(); blocker != nil {
@@ -126,7 +140,7 @@ func (c *Controller) prepareApproval(
 	}
 	part := proposed.Part(a.Tenant())
 	command := &state.Approve{
-		Base: a.Base, PlanDigest: plan.Digest, Cancel: plan.Cancel, Discard: plan.Discard, By: a.By, Request: a.Request,
+		Base: a.Base, PlanDigest: a.Digest, Cancel: plan.Cancel, Discard: plan.Discard, By: a.By, Request: a.Request,
 		Stack: part.Stack, Tenant: part.Tenant,
 	}
 	if c.rec.State().Level >= state.LevelServed {

@@ -22,7 +22,7 @@ func newApply(c *cli.Context) *cobra.Command {
 		Use:   "apply [DIR|PLANFILE]",
 		Short: "Do what plan shows, after asking",
 		Long: `Apply plans, shows the plan, asks, and carries it out. With a saved plan it does exactly that, or nothing
-when the fleet is not any more as the plan saw it. When somebody else applies to the same server meanwhile, it plans
+if it would now do something else, and says why. When somebody else applies to the same server meanwhile, it plans
 again; with -auto-approve it stops rather than take back what the other one just made.
 
 The first Ctrl-C lets running operations finish and starts none; the second one aborts them. Where a server or novaplan

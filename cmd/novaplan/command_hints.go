@@ -28,7 +28,7 @@ func commandHint(name string) string {
 	switch name {
 	case "get", "providers":
 		return "nothing has to be prepared; begin with novaplan plan"
-	case "show", "list", "ls", "ps", "refresh", "state", "hosts", "instances":
+	case "list", "ls", "ps", "refresh", "state", "hosts", "instances":
 		return "novaplan status looks at the hosts and shows what is there"
 	case "import":
 		return "novaplan adopt takes over guests that exist; novaplan takeover rebuilds a lost record of its own"

@@ -32,6 +32,9 @@ type Options struct {
 	Tenant string
 	// Answers holds the responses of the spec's external scheduler. See Plan.Questions.
 	Answers external.Answers
+	// Destinations holds the host that a reviewed plan chose for each instance. It is chosen again if it still passes
+	// the filters, whatever its weight is now.
+	Destinations map[spec.Address]spec.Address `json:"destinations,omitempty"`
 
 	MakeRoom bool // other guests may move aside for a drain, an evacuation or a create
 	// Decisions adds to the operations how their hosts were chosen, for the record. It doesn't change the digest.

@@ -80,6 +80,8 @@ type ApplyRequest struct {
 	Unattended *Unattended `json:"unattended,omitempty"`
 	// ExternalAnswers are those of the plan. Without them the server uses its cached answers, or asks again.
 	ExternalAnswers []ExternalAnswer `json:"external_answers,omitempty" doc:"those of the plan, if it has any"`
+	// Destinations are those of the plan. They keep it valid when another host has become a better choice meanwhile.
+	Destinations map[string]string `json:"destinations,omitempty" doc:"the plan's host for each new or moved instance"`
 	// Written must be the same as in the request for the plan.
 	Written
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/internal/server/api/problem"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
 )
 
 func (h *Handler) registerApplyRoutes() {
@@ -158,6 +159,12 @@ func (h *Handler) buildApproval(ctx context.Context, in *applyInput) (planner.Ap
 		return planner.Approval{}, err
 	}
 	c := callOf(ctx)
+	if !c.scope.Confined { // A tenant's digest leaves out the hosts.
+		opts.Destinations = make(map[spec.Address]spec.Address, len(req.Destinations))
+		for instance, host := range req.Destinations {
+			opts.Destinations[spec.Address(instance)] = spec.Address(host)
+		}
+	}
 	a := planner.Approval{
 		Options: opts, Base: req.Base, Digest: req.Digest, By: c.actor(req.By), Origin: c.caller.From,
 		Message: req.Message, Commit: req.Commit, Pending: req.From.Pending,

@@ -17,20 +17,30 @@ import (
 	"github.com/novaplan/novaplan/spec/hardware"
 )
 
-// digest identifies the effect of a plan, without its explanations. An approval names the digest, and is stale if the
-// recomputed plan has another. Backups and precached images do not count.
+// digest is the digest of the plans that earlier versions saved. Unlike digestOfEffect, it has the operations' IDs.
 func digest(p *plan.Plan) string {
 	w := hasher{sum: sha256.New()}
+	decided := decidedOperations(p)
+	w.count(len(decided))
+	for _, op := range decided {
+		w.operation(op)
+	}
+	return w.finish(p)
+}
+
+// decidedOperations returns the operations of a plan without backups and precached images.
+func decidedOperations(p *plan.Plan) []*state.Operation {
 	decided := make([]*state.Operation, 0, len(p.Operations))
 	for i := range p.Operations {
 		if op := &p.Operations[i]; !op.Background() {
 			decided = append(decided, op)
 		}
 	}
-	w.count(len(decided))
-	for _, op := range decided {
-		w.operation(op)
-	}
+	return decided
+}
+
+// finish adds what a plan does besides its operations, and returns the digest.
+func (w *hasher) finish(p *plan.Plan) string {
 	w.strings(p.Cancel)
 	for _, a := range p.Discard {
 		w.text(string(a))
@@ -45,7 +55,7 @@ func digest(p *plan.Plan) string {
 // assigned IP addresses, and the live moves that only make room. Its digest stays the same when another stack applies,
 // as long as everything still fits.
 func withoutPlacement(p *plan.Plan) *plan.Plan {
-	bare := &plan.Plan{Cancel: p.Cancel, Discard: p.Discard, Waves: p.Waves}
+	bare := &plan.Plan{Changes: p.Changes, Cancel: p.Cancel, Discard: p.Discard, Waves: p.Waves}
 	counted := map[spec.Address]bool{} // instances whose live moves are accounted for
 	for i := range p.Operations {
 		if op := &p.Operations[i]; op.Action == state.Resize {

@@ -43,9 +43,9 @@ func Plan(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) *plan.Plan {
 	summarize(given, p)
 	p.Summary.LostDisks += out.ReplacedDisks
 	if given.HasTenants() && !given.IsForAllStacks() || given.IsEvacuation() {
-		p.Digest = digest(withoutPlacement(p))
+		p.Digest = digestOfEffect(given.State, withoutPlacement(p), &given.Options)
 	} else {
-		p.Digest = digest(p)
+		p.Digest = digestOfEffect(given.State, p, &given.Options)
 	}
 	return p
 }

@@ -53,6 +53,9 @@ func (pk *Picker) Choose(q *placement.Request) int {
 		q.Tried = nil
 		at = pk.Index.Pick(q)
 	}
+	if host, ok := pk.given.Options.Destinations[q.Instance]; ok {
+		at = pk.Index.Prefer(q, host, at)
+	}
 	pk.NoteDecision(q, at)
 	return at
 }

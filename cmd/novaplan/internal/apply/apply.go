@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster"
@@ -46,6 +47,9 @@ func SavedPlan(ctx context.Context, c *cli.Context, path string, opts *Options, 
 		return err
 	}
 	defer p.Session.Close()
+	if causes := p.UnseenWork(); len(causes) > 0 {
+		return staleError(causes)
+	}
 	return (&applier{c: c, p: p, opts: opts, command: command}).run(ctx)
 }
 
@@ -124,7 +128,7 @@ func (a *applier) attempt(ctx context.Context) (again bool, err error) {
 		return false, context.Canceled
 	}
 	if r.Stale != nil {
-		return a.handleStale(r.Stale)
+		return a.handleStale(ctx, r.Stale)
 	}
 	if err := a.finish(ctx, r); err != nil || !a.opts.Purge {
 		return false, err
@@ -160,18 +164,24 @@ func (a *applier) confirm(ctx context.Context) error {
 }
 
 // handleStale switches to the current plan. A saved plan fails instead, because the user approved exactly that one.
-func (a *applier) handleStale(plan *wire.Plan) (again bool, err error) {
+func (a *applier) handleStale(ctx context.Context, plan *wire.Plan) (again bool, err error) {
+	causes := a.p.ExplainStale(ctx, plan)
 	if a.p.Saved {
-		e := &wire.Error{
-			Code: "stale", Message: "the saved plan is stale: the fleet or its record changed since it was made",
-			Detail: []string{"Nothing was changed. Plan again, and look at what is different now."},
-		}
-		return false, e
+		return false, staleError(causes)
 	}
 	if a.p.Folder != nil && !a.p.Request.Options.Destroy {
 		specdir.RefuseMisnamed(plan, a.p.Folder.Beside())
 	}
-	a.c.Notef("\nThe fleet changed meanwhile and nothing was done yet. This is the plan now:\n")
+	a.c.Notef("\nThe fleet changed meanwhile and nothing was done yet:\n  %s\nThis is the plan now:\n",
+		strings.Join(causes, "\n  "))
 	a.p.Plan = plan
 	return true, nil
+}
+
+// staleError refuses a saved plan for one or more causes.
+func staleError(causes []string) error {
+	return &wire.Error{
+		Code: wire.CodeStale, Message: "the saved plan is stale: " + causes[0],
+		Detail: append(causes[1:], "Nothing was changed. Save a new plan with novaplan plan -out, and review that."),
+	}
 }

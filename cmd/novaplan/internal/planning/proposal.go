@@ -192,6 +192,8 @@ func (p *Proposal) ApplyRequest(message, commit string) wire.ApplyRequest {
 	return wire.ApplyRequest{
 		Spec: p.Request.Spec, From: p.Request.From, Options: p.Request.Options,
 		Base: p.Plan.Base, Digest: p.Plan.Digest, ExternalAnswers: p.Plan.ExternalAnswers,
+		Destinations: p.Plan.Destinations(),
+
 		By: cli.UserAtHost(), Message: message, Commit: commit, Request: hex.EncodeToString(id),
 	}
 }

@@ -94,13 +94,28 @@ func readPlanFile(path string) (*planFile, error) {
 	f := new(planFile)
 	switch format, _, _ := strings.Cut(string(head), " "); {
 	case !strings.HasPrefix(format, planFilePrefix):
-		return nil, fmt.Errorf("%s is no saved plan; give a folder, or a file written by novaplan plan -out", path)
+		return nil, fmt.Errorf("%s is no saved plan; novaplan plan -out FILE writes one", path)
 	case format != planFileFormat:
 		return nil, fmt.Errorf("%s was saved by another version of novaplan; plan again", path)
 	case string(head)+"\n" != planFileHeader(data), json.Unmarshal(data, f) != nil, f.Plan == nil:
 		return nil, fmt.Errorf("%s is damaged: it isn't what novaplan plan -out wrote; plan again", path)
 	}
 	return f, nil
+}
+
+// ShowSaved prints a saved plan as the command did that saved it. It reads nothing but the file.
+func ShowSaved(c *cli.Context, path string, opts Options) error {
+	f, err := readPlanFile(path)
+	if err != nil {
+		return err
+	}
+	s, err := api.DecodeSpec(f.Request.Spec)
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	c.SetTenant(s.TenantName())
+	opts.Target, opts.Exclude = f.Request.Options.Target, f.Request.Options.Exclude
+	return (&Proposal{Spec: s, Request: f.Request, Plan: f.Plan, Saved: true}).Show(c, &opts)
 }
 
 // OpenSaved reads a plan file and opens its record for writing. The plan is not recomputed.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -123,7 +124,8 @@ func (w *watcher) handleApplyEnd(ctx context.Context, pressed cli.Interrupts) {
 		}
 	case ended.out.Stale != nil:
 		if !interrupted {
-			w.c.Notef("The fleet changed meanwhile, and nothing was done yet. This is the plan now:")
+			w.c.Notef("The fleet changed meanwhile, and nothing was done yet:\n  %s\nThis is the plan now:",
+				strings.Join(ended.p.ExplainStale(ctx, ended.out.Stale), "\n  "))
 			w.handleStale(ended)
 		}
 	default:

@@ -1,0 +1,40 @@
+package main
+
+import (
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
+)
+
+func newShow(c *cli.Context) *cobra.Command {
+	var flags planning.Options
+	cmd := &cobra.Command{
+		Use:   "show PLANFILE",
+		Short: "Print a saved plan",
+		Long: `Show prints a plan that novaplan plan -out saved, as plan printed it. It needs no folder, host or server,
+so it can't tell whether the plan has gone stale. Secrets stay masked.`,
+		Example: `  novaplan show fleet.plan
+  novaplan show -json fleet.plan`,
+		Args: cli.MaxArgs(1, "one saved plan"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if info, err := os.Stat(cli.DirArg(args)); err == nil && info.IsDir() {
+				return cli.UsageError(cmd, "give a file that novaplan plan -out wrote; novaplan status shows the fleet")
+			}
+			switch flags.Format {
+			case "text", "wide":
+			case "json":
+				flags.JSON = true
+			default:
+				return cli.UsageError(cmd, fmt.Sprintf("-o %s: want text, wide or json", flags.Format))
+			}
+			return planning.ShowSaved(c, cli.DirArg(args), flags)
+		},
+	}
+	addOutputFlags(cmd, &flags)
+	cmd.Flags().Lookup("output").Usage = "`FORMAT`: text, wide with one row for each change, or json"
+	return cmd
+}
