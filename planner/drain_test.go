@@ -213,7 +213,8 @@ func TestSharedPoolIsCountedOnce(t *testing.T) {
 	if p.Summary.Create != 4 || len(p.Unplaced) != 2 {
 		t.Fatalf("%+v", p.Summary)
 	}
-	want := "disk: wants 1024 MiB, 0 of 4096 left at ratio 1 in shared pool /p"
+	want := "disk: wants 1024 MiB, 0 of 4096 left at ratio 1 in shared pool /p" +
+		"; a higher disk_allocation_ratio allows more"
 	if p.Unplaced[0].Placement.Nearest.Message != want {
 		t.Errorf("%q, want %q", p.Unplaced[0].Placement.Nearest.Message, want)
 	}

@@ -23,7 +23,7 @@ func (w *testFleet) fill(pool state.PoolInventory) {
 func (w *testFleet) wrote(mib int64) {
 	w.obs.Written = map[string]int64{}
 	for _, in := range w.st.Instances.All() {
-		disks := []state.Disk{{Role: "root", Path: "/p/" + in.UUID, Format: "qcow2"}}
+		disks := []state.Disk{{Role: "root", Path: "/p/" + in.UUID, Format: "qcow2", Bytes: in.Size.DiskMiB << 20}}
 		next := *in
 		next.Disks, next.Generation = disks, in.Generation+1
 		w.must(state.Command{Restore: &state.Restore{Instances: []state.Instance{next}}})
@@ -42,15 +42,18 @@ func TestWhatOthersTakeIsNotPromised(t *testing.T) {
 		says    string
 	}{
 		{state.PoolInventory{CapacityMiB: 4096}, 1, 4,
-			"disk: wants 1024 MiB, 0 of 4096 left at ratio 1 in shared pool /p"},
+			"disk: wants 1024 MiB, 0 of 4096 left at ratio 1 in shared pool /p" +
+				"; a higher disk_allocation_ratio allows more"},
 		{state.PoolInventory{CapacityMiB: 4096, OtherMiB: 1500}, 1, 2,
 			"disk: wants 1024 MiB, 548 of 2596 left at ratio 1 in shared pool /p; trash, " +
-				"images and other files take 1500 MiB"},
+				"images and other files take 1500 MiB" +
+				"; a higher disk_allocation_ratio allows more"},
 		{state.PoolInventory{CapacityMiB: 4096, OtherMiB: 4000}, 4, 0,
 			"disk: wants 1024 MiB, shared pool /p has 96 in all; trash, images and other files take 4000 MiB"},
 		{state.PoolInventory{CapacityMiB: 4096, OtherMiB: 1024}, 2, 6, ""},
 		{state.PoolInventory{CapacityMiB: 4096, WrittenMiB: 4000}, 4, 4,
-			"disk: wants 1024 MiB, 288 of 4384 left at ratio 4 in shared pool /p"},
+			"disk: wants 1024 MiB, 288 of 4384 left at ratio 4 in shared pool /p" +
+				"; a higher disk_allocation_ratio allows more"},
 	} {
 		s := fleetSpec(2, many("web", "small", 6)...)
 		s.Scheduler.Ratios.Disk = tc.ratio

@@ -128,7 +128,7 @@ func (t *transition) checkReservations(op *Operation, to spec.Address) *Refusal 
 		if op.Action == Migrate && c.Pool.Dir() == op.Pool.Dir() {
 			c.MiB += op.Size.TotalDiskMiB()
 		}
-		if refused := t.SpaceFor(to, c.Pool, c.MiB); refused != nil {
+		if refused := t.checkPoolSpace(to, c.Pool, c.MiB, t.roomFor(op)); refused != nil {
 			return refused
 		}
 	}

@@ -98,7 +98,8 @@ func TestSpaceIsThePools(t *testing.T) {
 	}{
 		{Size{DiskMiB: 900, EphemeralMiB: 50, SwapMiB: 50}, 1000, 500, ""},
 		{Size{DiskMiB: 900, EphemeralMiB: 50, SwapMiB: 51}, 1000, 0, "disk: wants 1001 MiB, pool /s has 1000"},
-		{Size{DiskMiB: 600}, 1000, 1000, "disk: wants 600 MiB, 500 of 1500 left at ratio 1.5 in pool /s"},
+		{Size{DiskMiB: 600}, 1000, 1000, "disk: wants 600 MiB, 500 of 1500 left at ratio 1.5 in pool /s" +
+			"; a higher disk_allocation_ratio allows more"},
 	} {
 		got := ""
 		if s := e.FitsPool(tc.want, Pool{Path: "/s"}, Room{TotalMiB: tc.total}, tc.used); s != nil {

@@ -15,6 +15,9 @@ type Room struct {
 	WrittenMiB int64 // the part of TotalMiB that instances have written
 	OtherMiB   int64 // space taken by other files
 	Thick      bool  // disks take their whole size at once, so nothing can be overcommitted
+	// Existing marks the room for disks that move or return. Unlike a new disk, such a disk may be larger than the
+	// whole pool, as far as the ratio allows. The planner checks that its data fits.
+	Existing bool
 }
 
 // RoomOf returns the space of a pool as a host reports it. For a local pool, the host's capacity block overrides the
@@ -49,6 +52,28 @@ func RoomOf(desired *Desired, host spec.Address, inv *Inventory, pool Pool) Room
 // of OtherMiB, so only the allocations of instances limit them.
 func (r Room) Returning() Room {
 	r.TotalMiB = min(r.SizeMiB, r.TotalMiB+r.OtherMiB)
+	return r
+}
+
+// Advice returns a message suffix that names the setting with which the pool accepts more, or "" if none helps.
+func (r Room) Advice() string {
+	if r.Thick || r.WrittenMiB >= r.TotalMiB {
+		return ""
+	}
+	return "; a higher disk_allocation_ratio allows more"
+}
+
+// roomFor returns a function that adjusts a pool's room to the disks that op brings there.
+func (t *transition) roomFor(op *Operation) func(Room) Room {
+	return func(r Room) Room { return op.AdjustRoom(r, t.Level) }
+}
+
+// AdjustRoom returns the room of a pool for the disks that the operation brings there, at a level of the record.
+func (o *Operation) AdjustRoom(r Room, level uint32) Room {
+	if o.Kind == Undelete {
+		r = r.Returning()
+	}
+	r.Existing = level >= LevelRealSize && (o.Action == Migrate || o.Action == MoveDisks || o.Kind == Undelete)
 	return r
 }
 

@@ -26,7 +26,7 @@ func TestRoom(t *testing.T) {
 		{name: "foreign files and trash", seen: PoolInventory{CapacityMiB: 1000, OtherMiB: 300}, ratio: 1, total: 700,
 			allowed: 700, want: 500, used: 300,
 			says: "disk: wants 500 MiB, 400 of 700 left at ratio 1 in pool /p; trash, " +
-				"images and other files take 300 MiB"},
+				"images and other files take 300 MiB; a higher disk_allocation_ratio allows more"},
 		{name: "larger than what is left of it", seen: PoolInventory{CapacityMiB: 1000, OtherMiB: 999}, ratio: 1,
 			total: 1, allowed: 1, want: 20,
 			says: "disk: wants 20 MiB, pool /p has 1; trash, images and other files take 999 MiB"},
@@ -54,7 +54,7 @@ func TestRoom(t *testing.T) {
 		{name: "overcommitted and full", seen: PoolInventory{CapacityMiB: 1000, WrittenMiB: 695, OtherMiB: 300},
 			ratio: 4, total: 700, allowed: 715, want: 100, used: 700,
 			says: "disk: wants 100 MiB, 15 of 715 left at ratio 4 in pool /p; trash, " +
-				"images and other files take 300 MiB"},
+				"images and other files take 300 MiB; a higher disk_allocation_ratio allows more"},
 		{name: "undercommitted", seen: PoolInventory{CapacityMiB: 1000, WrittenMiB: 500}, ratio: 0.5, total: 1000,
 			allowed: 500, want: 100, used: 400},
 	} {

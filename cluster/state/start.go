@@ -286,10 +286,7 @@ func (t *transition) checkDiskSpace(op *Operation, to spec.Address, limits Effec
 		return nil
 	}
 	h, _ := t.Hosts.Get(string(to))
-	room := RoomOf(t.Desired, to, &h.Inventory, pool)
-	if op.Kind == Undelete {
-		room = room.Returning()
-	}
+	room := op.AdjustRoom(RoomOf(t.Desired, to, &h.Inventory, pool), t.Level)
 	if s := limits.FitsPool(op.Size, pool, room, t.PoolUsed(to, pool)); s != nil {
 		return refuse(NoCapacity, "%s: %s", to, s.Error())
 	}

@@ -145,6 +145,8 @@ type Shortfall struct {
 	Allowed int64 // Total*Ratio, or less; see Room.AllowedMiB
 	Other   int64 // for disk, Room.OtherMiB
 	Ratio   float64
+
+	room Room // for disk
 }
 
 // Error describes the shortfall, as in "ram: wants 4096 MiB, 2048 of 6144 left at ratio 1.5".
@@ -160,11 +162,11 @@ func (s *Shortfall) Error() string {
 	switch {
 	case s.Filter == "num_instances":
 		return fmt.Sprintf("num_instances: has %d instances, the most it may have", s.Total-s.Left)
-	case s.Wants > s.Total:
+	case s.Wants > s.Total && !s.room.Existing:
 		return fmt.Sprintf("%s: wants %d%s, %s has %d%s", s.Filter, s.Wants, unit, has, s.Total, other)
 	}
 	return fmt.Sprintf("%s: wants %d%s, %d of %d left at ratio %g%s%s",
-		s.Filter, s.Wants, unit, s.Left, s.Allowed, s.Ratio, of, other)
+		s.Filter, s.Wants, unit, s.Left, s.Allowed, s.Ratio, of, other+s.room.Advice())
 }
 
 // OtherTakes returns a message suffix about the MiB that other files take in a pool, or "" if mib is 0.
@@ -202,11 +204,11 @@ func (e Effective) Fits(want Size, used Usage) *Shortfall {
 // nil if the size fits.
 func (e Effective) FitsPool(want Size, pool Pool, room Room, used int64) *Shortfall {
 	wants, most := want.TotalDiskMiB(), room.AllowedMiB(e.Ratios.Disk)
-	if wants <= room.TotalMiB && most-used >= wants {
+	if room.Existing && wants == 0 || (room.Existing || wants <= room.TotalMiB) && most-used >= wants {
 		return nil
 	}
 	return &Shortfall{Filter: "disk", Pool: pool.Dir(), Wants: wants, Left: most - used, Total: room.TotalMiB,
-		Allowed: most, Other: room.OtherMiB, Ratio: room.Ratio(e.Ratios.Disk)}
+		Allowed: most, Other: room.OtherMiB, Ratio: room.Ratio(e.Ratios.Disk), room: room}
 }
 
 func checkResource(filter string, wants, total, used int64, ratio float64) *Shortfall {

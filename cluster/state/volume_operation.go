@@ -136,10 +136,11 @@ func (t *transition) checkInitialVolumes(op *Operation, to spec.Address) *Refusa
 }
 
 func (t *transition) checkVolumeSpace(op *Operation, mib int64) *Refusal {
-	if op.Kind == Undelete {
-		return t.checkPoolSpace(op.To, op.Volume.Pool, mib, Room.Returning)
+	host := cmp.Or(op.To, op.From)
+	if in, ok := t.Instances.Get(string(op.Instance)); ok && host == "" && t.Level >= LevelRealSize {
+		host = in.Host // An operation that follows a migration names no host.
 	}
-	return t.SpaceFor(cmp.Or(op.To, op.From), op.Volume.Pool, mib)
+	return t.checkPoolSpace(host, op.Volume.Pool, mib, t.roomFor(op))
 }
 
 // beginVolumeOperation reserves the space or attachment that an operation needs, so that no other can take it.

@@ -121,6 +121,9 @@ func (a amount) describe(unit string) string {
 	if a.wanted > a.total {
 		return fmt.Sprintf("wants %d %s, %s has %d in all%s", a.wanted, unit, has, a.total, other)
 	}
+	if a.pool != nil {
+		other += a.pool.Room.Advice()
+	}
 	return fmt.Sprintf("wants %d %s, %d of %d left at ratio %g%s%s",
 		a.wanted, unit, max(0, a.allowed-a.used), a.allowed, a.ratio, of, other)
 }

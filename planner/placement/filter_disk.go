@@ -1,16 +1,45 @@
 package placement
 
+import "fmt"
+
 // disk passes hosts whose pool for the instance has wanted <= total and total*ratio - used >= wanted, in MiB. wanted is
 // root + ephemeral + swap, and state.Room defines the rest. All hosts of a shared pool draw on the same space.
+//
+// A move wants nothing of a shared pool. In a local pool its disks may exceed the total, but their data must fit.
 func disk() Filter {
-	return capacity("disk", "MiB", func(f *Fleet, r *Request, i int) amount {
-		p, wanted, ratio := f.Hosts[i].Pool(r.Pool), r.Size.TotalDiskMiB(), f.Hosts[i].Limits.Ratios.Disk
-		ratio = p.Room.Ratio(ratio)
-		total, allowed := p.Room.TotalMiB, p.AllowedMiB
-		if r.Returns {
-			room := p.Room.Returning()
-			total, allowed = room.TotalMiB, room.AllowedMiB(ratio)
+	promised := capacity("disk", "MiB", diskAmount)
+	x := promised
+	x.Passes = func(f *Fleet, r *Request, i int) bool { return promised.Passes(f, r, i) && r.Data.Fits(f.Hosts[i]) }
+	x.Why = func(f *Fleet, r *Request, i int) string {
+		if part := r.Data.findExcess(f.Hosts[i]); part != nil {
+			return fmt.Sprintf("its disks hold about %d MiB, and pool %s has %d free",
+				part.mib, part.pool.Dir(), f.Hosts[i].spaceForData(part.pool))
 		}
-		return amount{wanted: wanted, total: total, used: p.Used(), allowed: allowed, ratio: ratio, pool: p}
-	})
+		return promised.Why(f, r, i)
+	}
+	x.Lack = func(f *Fleet, r *Request, i int) float64 {
+		if part := r.Data.findExcess(f.Hosts[i]); part != nil {
+			return 1 - float64(f.Hosts[i].spaceForData(part.pool))/float64(part.mib)
+		}
+		return promised.Lack(f, r, i)
+	}
+	return x
+}
+
+func diskAmount(f *Fleet, r *Request, i int) amount {
+	wanted := r.wantedDiskMiB()
+	if r.InPlace || r.Existing && wanted == 0 {
+		return amount{}
+	}
+	p := f.Hosts[i].Pool(r.Pool)
+	ratio := p.Room.Ratio(f.Hosts[i].Limits.Ratios.Disk)
+	total, allowed := p.Room.TotalMiB, p.AllowedMiB
+	if r.Returns {
+		room := p.Room.Returning()
+		total, allowed = room.TotalMiB, room.AllowedMiB(ratio)
+	}
+	if r.Existing {
+		total = unlimited
+	}
+	return amount{wanted: wanted, total: total, used: p.Used(), allowed: allowed, ratio: ratio, pool: p}
 }

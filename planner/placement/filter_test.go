@@ -88,12 +88,14 @@ func TestFilters(t *testing.T) {
 			"wants 10241 MiB, pool /var/lib/libvirt/images has 10240 in all"},
 		{"disk", &Request{Size: state.Size{DiskMiB: 1025}}, func(h *Host, _ *Fleet) {
 			*h.Pools[0].used = 9216
-		}, "wants 1025 MiB, 1024 of 10240 left at ratio 1 in pool /var/lib/libvirt/images"},
+		}, "wants 1025 MiB, 1024 of 10240 left at ratio 1 in pool /var/lib/libvirt/images" +
+			"; a higher disk_allocation_ratio allows more"},
 		{"disk", &Request{Size: state.Size{DiskMiB: 501}, Pool: state.Pool{Path: "/p"}}, nil,
 			"wants 501 MiB, pool /p has 500 in all"},
 		{"disk", &Request{Size: state.Size{DiskMiB: 500}, Pool: state.Pool{Path: "/p"}}, nil, ""},
 		{"disk", &Request{Size: state.Size{DiskMiB: 901}, Pool: state.Pool{Path: "/s", Shared: true}}, nil,
-			"wants 901 MiB, 900 of 1500 left at ratio 1 in shared pool /s"},
+			"wants 901 MiB, 900 of 1500 left at ratio 1 in shared pool /s" +
+				"; a higher disk_allocation_ratio allows more"},
 		{"disk", &Request{Size: state.Size{DiskMiB: 900}, Pool: state.Pool{Path: "/s", Shared: true}}, nil, ""},
 		{"core", &Request{Size: state.Size{VCPUs: 4}}, func(h *Host, _ *Fleet) { h.used.VCPUs = 4 }, ""},
 		{"core", &Request{Size: state.Size{VCPUs: 4}}, func(h *Host, _ *Fleet) { h.used.VCPUs = 5 },

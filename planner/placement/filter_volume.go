@@ -46,7 +46,7 @@ func unmetVolume(f *Fleet, r *Request, i int) string {
 	if len(r.Volumes) == 0 {
 		return ""
 	}
-	wanted := map[string]int64{r.Pool.Dir(): r.Size.TotalDiskMiB()}
+	wanted := map[string]int64{r.Pool.Dir(): r.wantedDiskMiB()}
 	for _, v := range r.Volumes {
 		if v.Host != "" && v.Host != f.Hosts[i].Address {
 			return fmt.Sprintf("%s is in a local pool of %s", v.Address, f.nameOf(v.Host))
@@ -57,8 +57,8 @@ func unmetVolume(f *Fleet, r *Request, i int) string {
 		p := f.Hosts[i].Pool(v.Pool)
 		wanted[p.Path] += v.MiB
 		if left := p.AllowedMiB - p.Used(); wanted[p.Path] > left {
-			return fmt.Sprintf("wants %d MiB for %s, %d of %d left in pool %s",
-				v.MiB, v.Address, max(0, left-wanted[p.Path]+v.MiB), p.AllowedMiB, p.Path)
+			return fmt.Sprintf("wants %d MiB for %s, %d of %d left in pool %s%s",
+				v.MiB, v.Address, max(0, left-wanted[p.Path]+v.MiB), p.AllowedMiB, p.Path, p.Room.Advice())
 		}
 	}
 	return ""

@@ -19,6 +19,8 @@ type Fleet struct {
 	changes   []int32                      // the log of changed hosts, which an Index follows
 	ordinals  []int                        // 0, 1, 2, ...; see Join
 	hints     hints
+
+	overcommitsDisks bool
 }
 
 // NewFleet returns a fleet of hosts, which must be in spec order. used[i] is the usage of hosts[i]; the usage of a pool
@@ -35,10 +37,14 @@ func NewFleet(hosts []*Host, used []state.Usage) *Fleet {
 		f.byAddress[h.Address] = i
 		f.ordinals[i] = i
 		h.used = used[i]
+		f.overcommitsDisks = f.overcommitsDisks || h.Limits.Ratios.Disk > 1
 	}
 	initPoolCounters(hosts)
 	return f
 }
+
+// OvercommitsDisks reports whether any host has a disk_allocation_ratio above 1.
+func (f *Fleet) OvercommitsDisks() bool { return f.overcommitsDisks }
 
 // Find returns the ordinal of a host, or -1.
 func (f *Fleet) Find(a spec.Address) int {
@@ -57,6 +63,9 @@ type Occupant struct {
 	TrashMiB int64           // the pool space that its disks still take after termination
 	Luggage  *CarriedVolumes // set only for a migration
 	Demand   *Demand         // counts on a host on which no hardware is fixed for it
+	Data     *Data           // set only for a migration
+
+	inPlace bool // its disks keep their room in a shared pool while it has no host
 }
 
 // Put takes room for o on host i.
@@ -80,7 +89,9 @@ func (f *Fleet) Remove(i int, o Occupant) {
 // Terminate is like Remove, but o's disks go to the trash and keep taking o.TrashMiB of the pool.
 func (f *Fleet) Terminate(i int, o Occupant) {
 	f.Remove(i, o)
-	*f.Hosts[i].Pool(o.Pool).trash += o.TrashMiB
+	p := f.Hosts[i].Pool(o.Pool)
+	*p.trash += o.TrashMiB
+	p.copied -= o.TrashMiB
 }
 
 // Discard accounts for disks in a pool of host i that go to the trash while their instance stays.
@@ -173,8 +184,11 @@ func (f *Fleet) account(i int, o Occupant, sign int) {
 	if stock := f.Hosts[i].stock; stock != nil {
 		stock.account(o, sign)
 	}
-	if p := f.Hosts[i].Pool(o.Pool); !p.Shared || len(f.Places(o.Instance)) == 0 {
+	if p := f.Hosts[i].Pool(o.Pool); !p.Shared || !o.inPlace && len(f.Places(o.Instance)) == 0 {
 		*p.used += int64(sign) * s.TotalDiskMiB()
+	}
+	for _, part := range o.Data.all() {
+		f.Hosts[i].Pool(part.pool).copied += int64(sign) * part.mib
 	}
 	if o.Luggage != nil {
 		for _, v := range o.Luggage.Volumes {

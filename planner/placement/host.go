@@ -68,6 +68,8 @@ type Pool struct {
 
 	used  *int64 // MiB reserved for instances and volumes
 	trash *int64 // MiB that the disks going to the trash will still take
+
+	copied int64 // MiB of data that arrives, less the data that leaves or goes to the trash
 }
 
 // Pool returns the host's pool at p's directory, or one without any space.
@@ -83,6 +85,11 @@ func (h *Host) Pool(p state.Pool) *Pool {
 
 // Used returns the MiB of the pool that are reserved, or taken by disks going to the trash.
 func (p *Pool) Used() int64 { return *p.used + *p.trash }
+
+// UnwrittenMiB returns the space that holds no data once the moves so far are done.
+func (p *Pool) UnwrittenMiB() int64 {
+	return max(0, p.Room.TotalMiB-p.Room.WrittenMiB-p.copied-*p.trash)
+}
 
 // free returns the unreserved MiB, without the ratio. Foreign files and the trash are left out: they vary between
 // observations, and would change placements between a plan and its approval.
@@ -123,7 +130,7 @@ func (s *poolWatch) reset(f *Fleet, r *Request, hosts []int32) {
 	wanted := r.Size.TotalDiskMiB()
 	for _, i := range hosts {
 		p := f.Hosts[i].Pool(r.Pool)
-		if !p.Shared {
+		if !p.Shared || r.InPlace {
 			continue
 		}
 		s.pool = p

@@ -30,6 +30,10 @@ type Request struct {
 	SPICE    bool   // it needs a QEMU that has SPICE
 	Built    *Built // nil if it is new or every host can run it; equal values share one pointer
 
+	Existing bool  // its disks exist; see state.Room.Existing
+	InPlace  bool  // its disks stay where they are, in a shared pool, and need no room
+	Data     *Data // what a move copies; nil if that is unknown, or certain to fit where its disks do
+
 	Hardware compat.Hardware // the devices and firmware that it asks for
 	Machine  string          // the machine type that a new instance asks for; "" for any
 
@@ -47,11 +51,19 @@ type Request struct {
 
 // Occupant returns the resources that the instance takes once it is placed.
 func (r *Request) Occupant() Occupant {
-	o := Occupant{Instance: r.Instance, Size: r.Size, Pool: r.Pool, Demand: r.Demand}
+	o := Occupant{Instance: r.Instance, Size: r.Size, Pool: r.Pool, Demand: r.Demand, Data: r.Data, inPlace: r.InPlace}
 	if r.Group != nil {
 		o.Group = r.Group.Address
 	}
 	return o
+}
+
+// wantedDiskMiB returns the room that the instance's own disks need in their pool.
+func (r *Request) wantedDiskMiB() int64 {
+	if r.InPlace {
+		return 0
+	}
+	return r.Size.TotalDiskMiB()
 }
 
 // facts is the comparable part of a request. Requests with equal facts share cached answers, so every field that a
@@ -73,6 +85,8 @@ type facts struct {
 	machine  string
 	demand   string
 	returns  bool
+	existing bool
+	inPlace  bool
 	spares   bool
 }
 
@@ -84,6 +98,7 @@ func (r *Request) facts() facts {
 		size: r.Size, flavor: r.Flavor, image: r.Image, zone: r.Zone, host: r.Host, pool: r.Pool, built: r.Built,
 		needs:    hostNeeds{spice: r.SPICE, largeQueues: r.LargeQueues, tags: r.Tagged, filters: r.Filtered},
 		hardware: r.Hardware, machine: r.Machine, returns: r.Returns, spares: r.SparesDevices,
+		existing: r.Existing, inPlace: r.InPlace,
 	}
 	if r.Demand != nil {
 		f.demand = r.Demand.key
@@ -108,6 +123,9 @@ func (r *Request) facts() facts {
 	}
 	for _, v := range r.Volumes {
 		f.volumes += fmt.Sprintf("%q %q %q %d ", v.Address, v.Host, v.Pool.Path, v.MiB)
+	}
+	for _, part := range r.Data.all() {
+		f.volumes += fmt.Sprintf("%q %d ", part.pool.Path, part.mib)
 	}
 	return f
 }

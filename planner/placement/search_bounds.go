@@ -58,7 +58,11 @@ func (s *search) findResources() {
 			take(c, 1, resource{name: "places within max_instances_per_host",
 				free: func(i int) int64 { return int64(hosts[i].Limits.MaxInstances - hosts[i].used.Instances) }})
 		}
-		take(c, r.Size.TotalDiskMiB(), s.poolResource(r.Pool))
+		take(c, r.wantedDiskMiB(), s.poolResource(r.Pool))
+		for _, part := range r.Data.all() {
+			take(c, part.mib, resource{name: "of data in pool " + part.pool.Dir(), isSize: true,
+				free: func(i int) int64 { return hosts[i].spaceForData(part.pool) }})
+		}
 		for _, v := range r.Volumes {
 			take(c, v.MiB, s.poolResource(v.Pool))
 		}

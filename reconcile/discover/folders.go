@@ -23,6 +23,7 @@ type View struct {
 	Host  *Host
 	Pool  hypervisor.FoundPool   // the zero value if libvirt has no pool for the folder
 	Files []hypervisor.FoundFile // nil also if the folder is missing or can't be read
+	Size  hypervisor.PoolInfo    // the zero value if no guest uses the folder, or the host doesn't tell
 	// Storage is the same for all views that show the same files.
 	Storage int
 
@@ -123,7 +124,24 @@ func (f *Fleet) surveyFolders(ctx context.Context, surveyors []hypervisor.Storag
 			}
 		}
 	}
+	forEach(len(f.Hosts), func(i int) {
+		peeker, ok := surveyors[i].(poolPeeker)
+		for _, folder := range f.Folders {
+			if ok && len(folder.Guests) > 0 {
+				pool := hypervisor.Pool{Path: folder.Path, Shared: folder.IsShared()}
+				folder.Views[i].Size, _ = peeker.PeekPool(ctx, pool)
+			}
+		}
+	})
 }
+
+// poolPeeker is a host that can read the size of a folder without creating a pool.
+type poolPeeker interface {
+	PeekPool(context.Context, hypervisor.Pool) (hypervisor.PoolInfo, error)
+}
+
+// Allocated returns the bytes that a file of the folder takes, or 0 if it wasn't listed.
+func (v *View) Allocated(file string) int64 { return named(v.Files, path.Base(file)).Allocated }
 
 // showSame reports whether two views are of one storage, by its export or by the times at which its files changed.
 //

@@ -103,7 +103,7 @@ func (t *trial) requestOf(given *input.Given, out *draft.Draft, want *spec.Insta
 		q.Volumes = t.picker.Carried(inst)
 	} else {
 		q = t.picker.CreateRequest(want)
-		q.Volumes, q.Moves = nil, true
+		q.Volumes, q.Moves, q.InPlace = nil, true, q.Pool.Shared
 	}
 	for _, j := range out.JobsOf(want.Address) {
 		if j.Op.Action == state.Resize {

@@ -1,6 +1,7 @@
 package draft
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -71,7 +72,7 @@ func Fits(given *input.Given, f *placement.Fleet, at int, j *Job) bool {
 		(lack.Filter != "num_instances" || given.Scheduler.Uses(lack.Filter)) {
 		return false
 	}
-	if !hasSpace(f, at, j) || h.Conflict(&j.Op) != "" {
+	if !hasSpace(given, f, at, j) || h.Conflict(&j.Op) != "" {
 		return false
 	}
 	g := given.Index.Groups[occ.Group]
@@ -92,19 +93,16 @@ func Fits(given *input.Given, f *placement.Fleet, at int, j *Job) bool {
 }
 
 // hasSpace reports whether the pool has room for the job's disks. A move within a shared pool needs none.
-func hasSpace(f *placement.Fleet, at int, j *Job) bool {
+func hasSpace(given *input.Given, f *placement.Fleet, at int, j *Job) bool {
 	o := j.Occupant
 	p := f.Hosts[at].Pool(o.Pool)
-	if !o.Luggage.Fits(f.Hosts[at], o) {
+	if !o.Luggage.Fits(f.Hosts[at], o) || !o.Data.Fits(f.Hosts[at]) {
 		return false
 	}
-	if p.Shared && len(f.Places(o.Instance)) > 0 {
+	if p.Shared && (j.Op.Action == state.Migrate || len(f.Places(o.Instance)) > 0) {
 		return true
 	}
-	room := p.Room
-	if j.Op.Kind == state.Undelete {
-		room = room.Returning()
-	}
+	room := j.Op.AdjustRoom(p.Room, cmp.Or(given.State.Level, state.LevelRealSize))
 	return f.Hosts[at].Limits.FitsPool(o.Size, o.Pool, room, p.Used()) == nil
 }
 

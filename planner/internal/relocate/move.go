@@ -119,7 +119,7 @@ func (r *relocator) tryMove(inst *fleet.Instance) (*move, *plan.Unplaced) {
 // occupant returns the resources that an instance frees on its host if it migrates. Volumes on a dead host stay there.
 func (r *relocator) occupant(inst *fleet.Instance) placement.Occupant {
 	o := r.given.Occupant(inst.Have)
-	o.Demand = schedule.Demand(inst)
+	o.Demand, o.Data = schedule.Demand(inst), r.picker.Data(inst.Have)
 	if carried := r.picker.Carried(inst); len(carried) > 0 {
 		o.Luggage = &placement.CarriedVolumes{Volumes: carried}
 	}

@@ -111,6 +111,9 @@ func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 	if !inst.IsLostWithHost() || inst.Restore != nil {
 		q.Volumes = pk.volumes.MoveNeeds(inst.Want, inst.Have)
 	}
+	if inst.Shelved == nil {
+		pk.askForMove(q, inst.Have)
+	}
 	for _, n := range inst.Have.NICs { // Its block may name other networks, and ignore that.
 		if n.SegmentationID != 0 && pk.given.Index.Networks[n.Network] != nil {
 			q.Tagged = q.Tagged || placement.NeedsBridgeTags(0, pk.given.Index.Networks[n.Network])
@@ -126,6 +129,11 @@ func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 	if q.Demand = Demand(inst); inst.Resize != nil { // It will be resized on the new host.
 		q.Size = q.Size.Union(inst.Resize.Size)
 		q.Demand = placement.NewDemand(inst.Have.Assignment.Asked(), keptLive(inst), inst.Resize.Needs)
+		// A move for the sake of the resize is pointless if the disks can't grow. Other moves don't wait for that.
+		if q.Size.TotalDiskMiB() > inst.Have.Size.TotalDiskMiB() && !inst.IsLostWithHost() &&
+			inst.MoveReason.Code == "" && !pk.hosts.IsDraining(inst.Have.Host) {
+			q.Existing, q.InPlace = false, false
+		}
 	}
 	if inst.MoveAsk != nil { // A requested migration must leave the current host.
 		q.Host, q.Tried = cmp.Or(inst.MoveAsk.Host, q.Host), []spec.Address{inst.Have.Host}

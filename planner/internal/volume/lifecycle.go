@@ -39,7 +39,7 @@ func (l *Ledger) reconcileUnattached(v *entry) {
 	}
 	reason := "its pool is local to each host, and no instance has it yet"
 	if pool.Shared || h == nil && v.want.CopyOf() != "" {
-		reason = fmt.Sprintf("no host has %d MiB left for it in pool %s", v.want.Size, pool.Dir())
+		reason = fmt.Sprintf("no host has %d MiB left for it in pool %s%s", v.want.Size, pool.Dir(), l.adviseRatio(pool))
 	}
 	l.draft.Warn(plan.Message{Code: plan.CodeVolume, Address: v.want.Address, Source: v.want.Source,
 		Summary: fmt.Sprintf("%s isn't made: %s", v.want.Address, reason)})

@@ -60,16 +60,20 @@ func (l *Ledger) changesPool(v *entry) bool {
 	return v.want != nil && v.have != nil && !v.busy && !isSamePool(l.wantedPool(v), v.have.Pool)
 }
 
-// checkRoom reports whether a pool of h has room for disks that move there, and adds an error if not.
-func (l *Ledger) checkRoom(m plan.Message, from, pool state.Pool, h *fleet.Host, mib int64) bool {
+// checkRoom reports whether a pool of h has room for disks that move there, and adds an error if not. mib is their
+// virtual size.
+func (l *Ledger) checkRoom(m plan.Message, from, pool state.Pool, h *fleet.Host, mib, writtenMiB int64) bool {
 	at := l.future.Hosts[h.Ordinal]
 	p := at.Pool(pool)
-	reason := fmt.Sprintf("it takes %d MiB, and %s has %d left there", mib, h.Name(), max(0, p.AllowedMiB-p.Used()))
+	reason := fmt.Sprintf("it takes %d MiB, and %s has %d left there%s",
+		mib, h.Name(), max(0, p.AllowedMiB-p.Used()), p.Room.Advice())
 	switch {
 	case at.Barred[pool.Dir()] != "":
 		reason = fmt.Sprintf("on %s that pool %s", h.Name(), at.Barred[pool.Dir()])
 	case p.Room.SizeMiB == 0:
 		reason = h.Name() + " doesn't have that pool"
+	case writtenMiB > p.UnwrittenMiB():
+		reason = fmt.Sprintf("it holds %d MiB, and %s has %d left there", writtenMiB, h.Name(), p.UnwrittenMiB())
 	case l.hasRoom(h, pool, mib, newFile):
 		return true
 	}
@@ -93,7 +97,7 @@ func (l *Ledger) move(v *entry, instance spec.Address, h *fleet.Host, reason sta
 		op.From, op.To = l.AccessHost(v.have).Address(), h.Address()
 	}
 	refusal := plan.Message{Code: plan.CodeVolume, Address: v.want.Address, Source: v.want.Source}
-	if !l.checkRoom(refusal, v.have.Pool, next.Pool, h, next.MiB()) {
+	if !l.checkRoom(refusal, v.have.Pool, next.Pool, h, next.MiB(), l.writtenMiB(v.have)) {
 		return false
 	}
 	if l.draft.Claims[h] != nil {
@@ -107,6 +111,15 @@ func (l *Ledger) move(v *entry, instance spec.Address, h *fleet.Host, reason sta
 	l.future.Hold(h.Ordinal, next.Pool, next.MiB())
 	v.have = &next
 	return true
+}
+
+// writtenMiB returns the space that a volume was observed to take, or 0.
+func (l *Ledger) writtenMiB(v *state.Volume) int64 {
+	written := l.given.Observed.Written
+	if h := l.given.Observed.Hosts[v.Host]; h != nil && !v.Pool.Shared {
+		written = h.Written
+	}
+	return min(written[v.Path], v.MiB())
 }
 
 func poolReason(source spec.Source) state.Reason {
@@ -169,7 +182,7 @@ func (l *Ledger) moveUnattached(v *entry) {
 		l.move(v, "", from, reason)
 	default:
 		l.draft.Warn(plan.Message{Code: plan.CodeVolume, Address: v.want.Address, Source: v.want.Source,
-			Summary: fmt.Sprintf("%s stays on %s: no other host has %d MiB left for it in pool %s",
-				v.want.Address, from.Name(), v.have.MiB(), pool.Dir())})
+			Summary: fmt.Sprintf("%s stays on %s: no other host has %d MiB left for it in pool %s%s",
+				v.want.Address, from.Name(), v.have.MiB(), pool.Dir(), l.adviseRatio(pool))})
 	}
 }

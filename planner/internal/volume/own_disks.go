@@ -45,7 +45,7 @@ func (l *Ledger) moveOwnDisks(inst *fleet.Instance) {
 	}
 	refusal := plan.Message{Code: plan.CodeUnsupported, Address: inst.Address(), Source: inst.Source()}
 	if guard.RefuseLocked(l.draft, inst, inst.Want.Locked, fmt.Sprintf("pool %s -> %s", edit.Old, edit.New)) ||
-		!l.checkMovable(inst, "") || !l.checkRoom(refusal, have.Pool, pool, h, mib) {
+		!l.checkMovable(inst, "") || !l.checkRoom(refusal, have.Pool, pool, h, mib, min(mib, l.given.WrittenMiB(have))) {
 		return
 	}
 	j := l.draft.Act(inst, state.MoveDisks, plan.ActMoveDisks, poolReason(inst.Source()))

@@ -78,6 +78,16 @@ func (l *Ledger) firstHostWithRoom(pool state.Pool, mib int64, origin fileOrigin
 	return nil
 }
 
+// adviseRatio returns the state.Room.Advice of the first usable host that has any for a pool.
+func (l *Ledger) adviseRatio(pool state.Pool) string {
+	for _, h := range l.future.Hosts {
+		if advice := h.Pool(pool).Room.Advice(); advice != "" && h.IsOpen() {
+			return advice
+		}
+	}
+	return ""
+}
+
 func (l *Ledger) hasRoom(h *fleet.Host, pool state.Pool, mib int64, origin fileOrigin) bool {
 	at := l.future.Hosts[h.Ordinal]
 	p := at.Pool(pool)

@@ -53,6 +53,7 @@ func (w *writer) writeHosts(zones map[string]string) {
 		addresses[name] = w.labels.take("zone", name)
 		t.linef("%s}%s", header(addresses[name]), remark(origin))
 	}
+	ratios := fitDiskRatios(w.fleet)
 	for i, h := range w.fleet.Hosts {
 		address := w.labels.take("host", dnsName(h)[0])
 		w.spec.Hosts = append(w.spec.Hosts, spec.Host{Address: address, Name: address.Label()})
@@ -66,6 +67,7 @@ func (w *writer) writeHosts(zones map[string]string) {
 		}
 		t.linef(`mode = "active" # "drain" moves its guests away`)
 		writeMemoryLimits(t, h)
+		ratios[i].write(t)
 		t.linef("}")
 	}
 }
