@@ -142,6 +142,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	images.ShowUploads(given, hosts, out)
 	reviewStack(given, out)
 	p := finishPlan(given, hosts, picker, future, out)
+	p.Outdated = updater.ListOutdated(found.Kept)
 	check.Run(given, future, out, p)
 	return p, picker
 }

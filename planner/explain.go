@@ -8,8 +8,12 @@ import (
 	"github.com/novaplan/novaplan/planner/external"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
+
+// Outdated is a guest that differs from its block in attributes which only a rebuild applies.
+type Outdated = plan.Outdated
 
 // Explanation states why an instance is on its host, or why it goes to another.
 type Explanation struct {
@@ -23,6 +27,8 @@ type Explanation struct {
 	Messages  []Message // errors and warnings about it
 	// Limits says what the guest can't do, and why.
 	Limits []string
+	// Outdated names the attributes of its block that only a rebuild gives the guest.
+	Outdated []string
 	// Questions is set if answers of the external scheduler are missing; see Plan.Questions.
 	Questions *external.Call
 }
@@ -65,6 +71,9 @@ func Explain(st state.State, obs *Observed, now time.Time, o Options, address sp
 	}
 	if recorded {
 		e.Host = have.Host
+		if want != nil {
+			e.Outdated = st.NewOutdatedFinder().Attributes(have, want)
+		}
 		for _, o := range given.VerdictOn(have).Obstacles {
 			e.Limits = append(e.Limits, o.String())
 		}

@@ -132,6 +132,9 @@ func CanonicalPath(s string) string {
 // SameKey reports whether two public keys are equal, ignoring their trailing comments.
 func SameKey(a, b string) bool { return withoutComment(a) == withoutComment(b) }
 
+// Key returns the public key without its comment.
+func (k *Keypair) Key() string { return withoutComment(k.PublicKey) }
+
 // withoutComment returns a public key up to its base64 text, options before it included.
 func withoutComment(key string) string {
 	fields := strings.Fields(key)

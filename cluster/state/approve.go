@@ -157,6 +157,7 @@ func (t *transition) adoptRevision(c *Approve) *Refusal {
 		t.Fleet = wanted.Fleet
 	}
 	t.State = t.Propose(wanted)
+	t.rehashFirstBoots(c)
 	t.pruneHosts()
 	return nil
 }

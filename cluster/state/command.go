@@ -122,6 +122,9 @@ type Approve struct {
 	Tenant bool `json:"tenant,omitempty"`
 	// Planned is the log index of the record from which the plan was computed. It needs LevelClients.
 	Planned uint64 `json:"planned,omitempty"`
+	// Rehashed has the old and new fingerprints of user data whose HMAC changes though its text does not. It needs
+	// LevelRealSize.
+	Rehashed [][2]Fingerprint `json:"rehashed,omitempty"`
 }
 
 // SetInventory records the changed inventory of a host.

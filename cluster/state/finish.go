@@ -51,6 +51,7 @@ func (t *transition) step(c *Step) *Refusal {
 	}
 	if !op.Action.ExchangesDisks() {
 		t.mergeInstance(op.Instance, found)
+		t.recordFirstBoot(op, found)
 	}
 	return nil
 }
@@ -84,7 +85,7 @@ func (t *transition) mergeInstance(address spec.Address, found *Instance) {
 	}
 	in.setSpecSettings(old.specSettings())
 	in.keepAssignments(old)
-	in.CreatedAt, in.StaleDrive = old.CreatedAt, old.StaleDrive
+	in.CreatedAt, in.StaleDrive, in.FirstBoot = old.CreatedAt, old.StaleDrive, old.FirstBoot
 	t.setInstance(&in)
 }
 
@@ -114,6 +115,7 @@ func (t *transition) finish(c *Finish) *Refusal {
 	before, _ := t.Instances.Get(string(op.Instance))
 	t.makeRootRestorable(op, before)
 	t.mergeInstance(op.Instance, found)
+	t.recordFirstBoot(op, found)
 	t.recordSnapshot(op, c.Snapshot)
 	if op.Action == Shelve {
 		t.recordShelve(op, c.Images)

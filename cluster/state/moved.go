@@ -15,6 +15,7 @@ func (st State) Propose(sp *spec.Spec) State {
 	t := transition{State: st, previousSpec: st.Desired}
 	t.preserveRemovedImages(whole)
 	t.Desired = NewDesired(whole)
+	t.noteFirstEdits(sp.TenantName())
 	for _, m := range sp.Moved {
 		if m.Shift == "" {
 			t.applyMoved(m)

@@ -118,7 +118,7 @@ func (t *transition) beginRebuildRevert(op *Operation) {
 // withRootDisk returns a copy of the instance that uses the root disk in trash, grown to the size of the current one.
 func (in *Instance) withRootDisk(trash *Trash) *Instance {
 	b, now := *in.From(trash.Was.BuiltFrom()), in.BuiltFrom()
-	b.ImageProperties = trash.Was.ImageProperties
+	b.ImageProperties, b.FirstBoot = trash.Was.ImageProperties, trash.Was.FirstBoot
 	if b.TakenBack = nil; trash.Was.BuiltFrom() != now {
 		b.TakenBack = &now // keeps the next plan from repeating the rebuild
 	}

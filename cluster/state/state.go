@@ -240,6 +240,8 @@ type Instance struct {
 	StaleDrive bool `json:"stale_drive,omitempty"`
 	// Assignment is the CPUs, NUMA cells, huge pages and PCI devices that it holds on Host. It needs LevelTeams.
 	Assignment *hardware.Assignment `json:"assignment,omitempty"`
+	// FirstBoot is nil if it is unknown, as for adopted guests. It needs LevelRealSize.
+	FirstBoot *FirstBoot `json:"first_boot,omitempty"`
 }
 
 // Size is the resources that an instance takes on a host.

@@ -16,7 +16,8 @@ type Plan struct {
 	Errors   []Message // changes that are impossible; apply asks before it does the rest
 	Warnings []Message
 	Summary  Summary
-	LeftOut  []LeftOut // the hosts that Summary.Unseen counts
+	LeftOut  []LeftOut  // the hosts that Summary.Unseen counts
+	Outdated []Outdated // they make no plan non-empty
 
 	Operations []state.Operation // the new operations that an approval commits, in order
 	Cancel     []string          // IDs of obsolete pending operations, which are withdrawn first

@@ -18,6 +18,11 @@ func (r *Runner) withDriveType(d state.Disk) state.Disk {
 	return d
 }
 
+// noteFirstBoot notes that the guest will first boot with the user data and key of the spec that this run uses.
+func (r *Runner) noteFirstBoot() {
+	r.inst.FirstBoot = r.env.Record.State().FirstBootFrom(r.desired, r.inst.Address)
+}
+
 // setConfigDrive adds the config drive to the instance's disks, replacing any previous one.
 func (r *Runner) setConfigDrive(drive state.Disk) {
 	disks := slices.Clone(r.inst.Disks)

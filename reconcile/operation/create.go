@@ -190,6 +190,7 @@ func createConfigDrive(ctx context.Context, r *Runner) error {
 		return fmt.Errorf("config drive: %w", err)
 	}
 	r.setConfigDrive(r.withDriveType(drive))
+	r.noteFirstBoot()
 	return nil
 }
 

@@ -94,6 +94,7 @@ func createReplacements(ctx context.Context, r *Runner) error {
 		return err
 	}
 	r.inst.Disks = replaceDisks(before.Disks, fresh)
+	r.noteFirstBoot()
 	return nil
 }
 

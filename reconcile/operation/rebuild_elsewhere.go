@@ -74,6 +74,7 @@ func hasFreshDisks(ctx context.Context, r *Runner) (bool, error) {
 func createFreshDisks(ctx context.Context, r *Runner) error {
 	for _, d := range r.disks(hypervisor.DiskConfig) {
 		r.setConfigDrive(r.withDriveType(d))
+		r.noteFirstBoot()
 	}
 	return r.createDestFiles(ctx, func(_ int, to state.Disk) error {
 		var image Image

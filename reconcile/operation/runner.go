@@ -148,7 +148,7 @@ func rebuiltInstance(op state.Operation, recorded *state.Instance) *state.Instan
 	c.Image, c.ImageDigest, c.ImageSource, c.ImageChecksum, c.ImageWritten = b.Image, b.ImageDigest, b.ImageSource,
 		b.ImageChecksum, b.ImageWritten
 	if slices.Contains(op.Steps, "disks") {
-		c.Disks = b.Disks
+		c.Disks, c.FirstBoot = b.Disks, b.FirstBoot
 	}
 	return &c
 }

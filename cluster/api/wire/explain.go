@@ -19,6 +19,7 @@ type Explanation struct {
 	// Placement shows, for an instance that stays, where it would go if it were placed now.
 	Placement *Placement `json:"placement,omitempty"`
 	Messages  []Message  `json:"messages,omitempty"` // errors and warnings about it
+	Outdated  []string   `json:"outdated,omitempty" doc:"as in the status of the instance"`
 	// Names maps the addresses of hosts to their display names.
 	Names    map[string]string `json:"names"`
 	Placed   *Placed           `json:"placed,omitempty"`

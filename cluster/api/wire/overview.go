@@ -60,6 +60,7 @@ type InstanceRow struct {
 	DiskMiB   int64             `json:"disk_mib"`
 	Addresses []string          `json:"addresses,omitempty" doc:"the assigned ones, then others that the guest has"`
 	Metadata  map[string]string `json:"metadata,omitempty"`
+	Outdated  []string          `json:"outdated,omitempty"`
 }
 
 // InstanceDetail is the response to GET /v1/instance.

@@ -25,6 +25,8 @@ type Plan struct {
 
 	LeftOut []LeftOut `json:"left_out,omitempty" doc:"hosts that couldn't be read; nothing is decided about them"`
 
+	Outdated []Outdated `json:"outdated,omitempty" doc:"guests that earlier or ignored edits have not reached"`
+
 	ExternalAnswers []ExternalAnswer `json:"external_answers,omitempty" doc:"what the external scheduler said"`
 
 	Survival *Survival `json:"survival,omitempty" doc:"the result of the spec's survive block"`

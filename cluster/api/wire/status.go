@@ -174,6 +174,8 @@ type Instance struct {
 
 	Hardware *Hardware `json:"hardware,omitempty"`
 
+	Outdated []string `json:"outdated,omitempty" doc:"those of user_data, keypair and image that await a rebuild"`
+
 	// GuestAddresses are the addresses that the guest is known to have, whereas Addresses are the assigned ones.
 	// Loopback and link-local addresses appear only if there are no others.
 	GuestAddresses []GuestAddress `json:"guest_addresses,omitempty"`

@@ -48,7 +48,7 @@ func (u *Updater) ShowSettings(inst *fleet.Instance) {
 		Address: inst.Address(), Name: inst.Address().Short(), Action: plan.ActUpdate, Attributes: diffs,
 		Reason: state.Reason{Code: plan.ReasonSettings, Message: "recorded, the guest is not touched"},
 	})
-	if len(first) == 0 {
+	if first = u.unseenEdits(inst, first); len(first) == 0 {
 		return
 	}
 	u.draft.Warn(plan.Message{Code: plan.CodeFirstBoot, Address: inst.Address(), Source: inst.Source(),

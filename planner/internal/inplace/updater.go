@@ -35,6 +35,7 @@ type Updater struct {
 
 	// Shortcuts for the comparison of many instances, in which reading memory takes most of the time.
 	hasNetwork []*spec.Network // by host ordinal, the last network that the host was found to have
+	outdated   *state.OutdatedFinder
 }
 
 // NewUpdater returns an updater that adds its jobs to out and accounts for the room that they take in future.
@@ -44,7 +45,7 @@ func NewUpdater(
 ) *Updater {
 	return &Updater{
 		given: given, hosts: hosts, picker: picker, future: future, volumes: volumes, draft: out,
-		ports:           port.NewAllocator(given, out),
+		ports: port.NewAllocator(given, out), outdated: given.State.NewOutdatedFinder(),
 		imageMismatches: map[spec.Address]imageMismatch{}, hasNetwork: make([]*spec.Network, len(hosts.All)),
 	}
 }

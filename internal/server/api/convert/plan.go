@@ -25,6 +25,7 @@ func FromPlan(p *planner.Plan) *wire.Plan {
 
 		ExternalAnswers: fromAnswers(p.Answers.Given),
 		LeftOut:         fromLeftOut(p.LeftOut),
+		Outdated:        fromOutdated(p.Outdated),
 		Survival:        fromSurvival(p.Survival),
 		Balance:         fromBalance(p.Balance),
 		Waves:           fromWaves(p.Waves),
@@ -36,6 +37,13 @@ func fromLeftOut(hosts []planner.LeftOut) (all []wire.LeftOut) {
 		all = append(all, wire.LeftOut{
 			Address: string(h.Address), Name: h.Name, Spoke: h.Spoke, TimedOut: h.TimedOut, Serviced: h.Serviced,
 		})
+	}
+	return all
+}
+
+func fromOutdated(guests []planner.Outdated) (all []wire.Outdated) {
+	for _, g := range guests {
+		all = append(all, wire.Outdated{Address: string(g.Address), Attributes: g.Attributes})
 	}
 	return all
 }

@@ -42,7 +42,7 @@ func rowOf(in *wire.Instance) wire.InstanceRow {
 	row := wire.InstanceRow{
 		Address: in.Address, Name: in.Name, Host: in.Host, HostName: in.HostName, State: in.State, Wanted: in.Wanted,
 		Locked: in.Locked, Note: in.Note, Flavor: in.Flavor, Image: in.Image, VCPUs: in.VCPUs, MemoryMiB: in.MemoryMiB,
-		DiskMiB: in.DiskMiB, Addresses: in.Addresses, Metadata: in.Metadata,
+		DiskMiB: in.DiskMiB, Addresses: in.Addresses, Metadata: in.Metadata, Outdated: in.Outdated,
 	}
 	for _, a := range in.GuestAddresses {
 		if !slices.Contains(row.Addresses, a.IP) {

@@ -15,6 +15,7 @@ func Explain(found *planner.Explanation, st state.State, desired *spec.Spec) *wi
 		Since: placementReason(st, found.Address), Locked: lockReason(st, found.Address),
 		Placement: convert.FromPlacement(found.Placement),
 		Messages:  convert.Each(found.Messages, convert.FromMessage), Names: map[string]string{}, Limits: found.Limits,
+		Outdated: found.Outdated,
 	}
 	for address, h := range st.Hosts.All() {
 		e.Names[address] = h.Name

@@ -76,6 +76,9 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 	if len(have.Disks) > 0 {
 		out.BootVolume = string(have.BootVolume())
 	}
+	if d := v.st.Desired; d != nil && d.Index.Instances[have.Address] != nil { // want may be unapplied and unsealed.
+		out.Outdated = v.outdated.Attributes(have, d.Index.Instances[have.Address])
+	}
 	size := have.Nominal()
 	out.VCPUs, out.MemoryMiB, out.DiskMiB = size.VCPUs, size.MemoryMiB, have.Size.TotalDiskMiB()
 	out.Host, out.HostName, out.UUID, out.Domain, out.Note = string(have.Host), v.hostName(have.Host), have.UUID,

@@ -18,6 +18,7 @@ type fleetView struct {
 	domains    map[string]domainOnHost   // by UUID
 	duplicates map[string][]spec.Address // by UUID, the hosts of each guest that runs on more than one
 	shared     map[string]bool           // paths of pools that hosts share
+	outdated   *state.OutdatedFinder
 	opts       Options
 }
 
@@ -28,7 +29,7 @@ type domainOnHost struct {
 
 func newFleetView(st state.State, desired *spec.Spec, seen *planner.Observed) *fleetView {
 	v := &fleetView{
-		st: st, desired: st.Desired, observed: seen,
+		st: st, desired: st.Desired, observed: seen, outdated: st.NewOutdatedFinder(),
 		zones: convert.ZoneNames(desired), domains: map[string]domainOnHost{},
 		shared:     map[string]bool{},
 		duplicates: map[string][]spec.Address{},

@@ -1,0 +1,7 @@
+package wire
+
+// Outdated is a guest that differs from its block in attributes which only a rebuild applies.
+type Outdated struct {
+	Address    string   `json:"address"`
+	Attributes []string `json:"attributes" doc:"of user_data, keypair and image"`
+}

@@ -1,0 +1,54 @@
+package inplace
+
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/edits"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/plan"
+)
+
+// ListOutdated returns the guests that will still have other user data, keys or images than their blocks. It leaves out
+// what the plan warns about: its own edits, and an image that is not ignored.
+func (u *Updater) ListOutdated(kept []*fleet.Instance) (all []plan.Outdated) {
+	if len(u.given.Options.Asks) > 0 {
+		return nil
+	}
+	for _, inst := range kept {
+		if inst.Want == nil || !u.given.Owns(inst.Address()) {
+			continue
+		}
+		names := u.outdated.BootData(inst.Have, inst.Want)
+		if inst.Want.Ignores("image") {
+			names = u.outdated.Attributes(inst.Have, inst.Want)
+		}
+		if len(names) == 0 || slices.ContainsFunc(u.draft.JobsOf(inst.Address()), isRebuild) {
+			continue
+		}
+		if was := u.baseBlock(inst); was != nil {
+			edited := edits.FirstBoot(u.given, was, inst.Want)
+			names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(edited, name) })
+		}
+		if len(names) > 0 {
+			all = append(all, plan.Outdated{Address: inst.Address(), Attributes: names})
+		}
+	}
+	return all
+}
+
+func isRebuild(j *draft.Job) bool {
+	return j.Op.Action == state.Rebuild || j.Op.Kind == state.RebuildElsewhere
+}
+
+// unseenEdits returns the edited attributes, except those that return to what the guest was built with.
+func (u *Updater) unseenEdits(inst *fleet.Instance, edited []string) []string {
+	if inst.Have.FirstBoot == nil {
+		return edited
+	}
+	outdated := u.outdated.BootData(inst.Have, inst.Want)
+	return slices.DeleteFunc(slices.Clone(edited), func(name string) bool {
+		return (name == "user_data" || name == "keypair") && !slices.Contains(outdated, name)
+	})
+}
