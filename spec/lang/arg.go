@@ -201,13 +201,15 @@ func (a *arg) convert(v cty.Value, typ cty.Type) (cty.Value, bool) {
 	if v.Type() == typ {
 		return v, true
 	}
-	c, err := convert.Convert(v, typ)
+	c, err := convertCells(v, typ)
 	if err != nil {
 		hint := ""
 		if kind, ok := describeReference(v); ok {
 			hint = fmt.Sprintf(" Its name is %s.name.", kind)
 		}
-		if is, ok := parseBoolString(v); ok && typ == cty.Bool {
+		if typ == cty.Bool && v.Type() == cty.String && a.isComputed() {
+			hint = a.boolHint()
+		} else if is, ok := parseBoolString(v); ok && typ == cty.Bool {
 			hint = fmt.Sprintf(" Write %t, without quotes.", is)
 		}
 		a.fail("Wrong type", "%s wants %s, this is %s.%s",

@@ -34,6 +34,9 @@ func isTinyMemory(ram, disk spec.MiB) bool {
 }
 
 func (c *checker) checkFlavor(f *spec.Flavor) {
+	c.warnKibibytes("ram", f.RAM)
+	c.warnKibibytes("max_ram", f.MaxRAM)
+	c.warnKibibytes("swap", f.Swap)
 	tiny := isTinyMemory(f.RAM, f.Disk+f.Ephemeral)
 	if tiny {
 		c.warnSize("ram", f.RAM, 1)
@@ -56,6 +59,7 @@ func (c *checker) checkImage(i *spec.Image) {
 	c.ev.defaultImageFormat(i)
 	c.checkISO(i)
 	c.checkOVF(i)
+	c.warnKibibytes("min_ram", i.MinRAM)
 	if i.MinRAM > 0 && i.MinRAM < 64 {
 		c.warnSize("min_ram", i.MinRAM, 1)
 	}
@@ -72,6 +76,7 @@ func (c *checker) checkVolume(v *spec.Volume) {
 }
 
 func (c *checker) checkHostSizes(h *spec.Host) {
+	c.warnKibibytes("reserved_host_memory", h.ReservedMemory)
 	if h.ReservedMemory > 0 && h.ReservedMemory < 128 {
 		c.warnSize("reserved_host_memory", h.ReservedMemory, 1)
 	}

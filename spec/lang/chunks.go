@@ -46,6 +46,7 @@ func (ld *loader) loadInChunks(name string, src []byte) bool {
 		}
 		ld.ev.meterLoops(p.body, p.src)
 		ld.ev.checkLiterals(p.body, p.src)
+		ld.ev.checkObjectKeys(p.body, p.src)
 		ld.blocks.collect(ld.ev, p.body)
 		chunks[i].body = nil
 	}

@@ -171,7 +171,7 @@ func WriteJSON(w io.Writer, diags hcl.Diagnostics, files map[string]*hcl.File) e
 
 // snippetOf cuts the first line of the subject out of its file.
 func snippetOf(d *hcl.Diagnostic, files map[string]*hcl.File) *SnippetJSON {
-	if d.Subject == nil {
+	if d.Subject == nil || d.Extra == (withoutSnippet{}) {
 		return nil
 	}
 	f := files[d.Subject.Filename]

@@ -27,6 +27,9 @@ type session struct {
 	reads  map[string][]byte // see Folder.Reads
 	// filesWithBOM holds the names of the files with a byte-order mark that functions have read.
 	filesWithBOM map[string]bool
+	dataFiles    map[string]*dataFile // by their text
+	keyPlaces    map[string][]string  // where decoded files have each key
+	evaluating   hcl.Expression       // the innermost expression that evaluate is at
 	// partial is set if a file didn't parse. Names that seem to be missing may be declared in that file.
 	partial bool
 	// hasLargeValue is set once a value exists with which templates could exhaust memory. From then on, templateBytes

@@ -143,7 +143,13 @@ func sizeField[T any](name string, unit spec.MiB, low spec.MiB, at func(*T) *spe
 			a.fail("Wrong type", "%s wants a size such as \"2GiB\", this is %s.", a.name, describeValue(v))
 			return
 		}
+		doubt := doubtPlainSize(v, plain)
+		if doubt != "" && err == nil && a.ev.replay == nil {
+			a.warn("Is this size meant?", "%s", doubt)
+		}
 		switch {
+		case err != nil && doubt != "":
+			a.invalid("%s", doubt)
 		case err != nil:
 			a.invalid("%s.", err)
 		case m < low:

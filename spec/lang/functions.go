@@ -135,6 +135,9 @@ func (ev *evaluator) functions() map[string]function.Function {
 		fs[name] = acceptTuples(f)
 	}
 	ev.limitGrowth(fs)
+	for name, decode := range map[string]decoder{"jsondecode": decodeJSON, "yamldecode": decodeYAML} {
+		fs[name] = ev.decodeFunc(name, fs[name], decode)
+	}
 	return fs
 }
 
@@ -385,14 +388,17 @@ func conversionFunc(want cty.Type) function.Function {
 			if got.Equals(want) || got == cty.DynamicPseudoType {
 				return want, nil
 			}
-			if v, err := convert.Convert(tupleToList(args[0]), want); err == nil {
+			if v, err := convertCells(tupleToList(args[0]), want); err == nil {
 				return v.Type(), nil
+			}
+			if got == cty.String && want == cty.Bool {
+				return cty.NilType, function.NewArgErrorf(0, "cannot convert this to bool: "+compareAdvice, "VALUE")
 			}
 			return cty.NilType, function.NewArgErrorf(0, "cannot convert %s to %s",
 				got.FriendlyName(), want.FriendlyNameForConstraint())
 		},
 		Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) {
-			v, err := convert.Convert(tupleToList(args[0]), want)
+			v, err := convertCells(tupleToList(args[0]), want)
 			if err != nil {
 				return cty.NilVal, function.NewArgErrorf(0, "cannot convert to %s", want.FriendlyNameForConstraint())
 			}

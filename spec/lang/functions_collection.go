@@ -113,7 +113,7 @@ func quantifierFunc(test func(trues, total int) bool) function.Function {
 		Params: []function.Parameter{anyParam("list")},
 		Type:   function.StaticReturnType(cty.Bool),
 		Impl: whenKnown(func(args []cty.Value, _ cty.Type) (cty.Value, error) {
-			list, err := convert.Convert(args[0], cty.List(cty.Bool))
+			list, err := convertCells(args[0], cty.List(cty.Bool))
 			if err != nil {
 				return cty.NilVal, function.NewArgErrorf(0, "wants a list of bool")
 			}

@@ -148,7 +148,9 @@ func (r *fileReader) fileFunc(convert func(src []byte) (string, error)) function
 			if err != nil {
 				return cty.NilVal, fmt.Errorf("file %q: %w", args[0].AsString(), err)
 			}
-			return cty.StringVal(s), nil
+			text := cty.StringVal(s)
+			r.ev.noteDataFile(args[0].AsString(), text)
+			return text, nil
 		},
 	})
 }

@@ -22,7 +22,7 @@ func (ev *evaluator) withHint(d *hcl.Diagnostic) *hcl.Diagnostic {
 			name, didYouMean(name, sortedKeys(ev.base.Functions)))
 		return &with
 	}
-	return ev.withAttributeHint(d)
+	return ev.withAttributeHint(ev.withBoolHint(d))
 }
 
 // withAttributeHint extends an "Unsupported attribute" diagnostic with the closest attribute name, or with all names if

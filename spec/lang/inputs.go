@@ -112,6 +112,7 @@ func (in *inputs) fromFile(ev *evaluator, v *variable, a *hcl.Attribute) (cty.Va
 		return cty.NilVal, false
 	}
 	v.valueExpr = a.Expr
+	ev.checkGivenKeys(a.Expr, v)
 	return val, true
 }
 
@@ -163,6 +164,7 @@ func (in *inputs) parse(ev *evaluator, v *variable, raw, origin string) (cty.Val
 		var val cty.Value
 		ev.meterLoops(expr, []byte(raw))
 		if val, diags = ev.evaluate(expr, nil); !diags.HasErrors() {
+			ev.checkGivenKeys(expr, v)
 			return val, true
 		}
 	}

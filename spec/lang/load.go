@@ -144,6 +144,7 @@ func newEvaluator(ctx context.Context, dir string, opts Options) *evaluator {
 	s := &session{
 		ctx: ctx, dir: dir, version: opts.Version, lim: opts.Limits.withDefaults(), confined: opts.Confined,
 		seen: map[string]bool{}, reads: map[string][]byte{},
+		dataFiles: map[string]*dataFile{}, keyPlaces: map[string][]string{},
 		catalog: catalogState{fetch: opts.Catalog, widened: map[hcl.Range]bool{}},
 		modules: map[spec.Address]*evaluator{}, moduleMessages: map[string][]string{},
 		makeInstance: (*evaluator).instantiate,
@@ -396,6 +397,7 @@ func (ld *loader) loadFile(name string) {
 		return
 	}
 	if f := ld.parseFile(name, src); f != nil {
+		ld.ev.checkObjectKeys(f.Body, f.Bytes)
 		ld.blocks.collect(ld.ev, f.Body)
 	}
 }

@@ -31,15 +31,23 @@ func setLocked(a *arg, i *spec.Instance) {
 		return
 	}
 	value, isBool := parseBoolString(v)
+	// "yes" is accepted as a reason, since it locks as intended.
+	isNoReason := isBool && (!value || strings.EqualFold(v.AsString(), "true"))
+	isBlank := v.Type() == cty.String && strings.TrimSpace(v.AsString()) == ""
+	_, isCondition := a.expr.(*hclsyntax.ConditionalExpr)
+	if (isNoReason || isBlank) && a.isComputed() && !(isCondition && v.AsString() == "false") {
+		if v, ok = a.convert(v, cty.Bool); !ok {
+			return
+		}
+	}
 	switch {
 	case v.Type() == cty.Bool && v.True():
 		i.Locked = "locked = true"
 	case v.Type() == cty.Bool:
 		i.Locked = ""
-	case isBool && (!value || strings.EqualFold(v.AsString(), "true")):
-		// "yes" is accepted, since it locks as intended.
+	case isNoReason:
 		refuseQuotedBool(a, v.AsString(), value)
-	case v.Type() == cty.String && strings.TrimSpace(v.AsString()) != "":
+	case v.Type() == cty.String && !isBlank:
 		i.Locked = v.AsString()
 	default:
 		a.invalid("locked is true, false or the reason, this is %s.", describeValue(v))

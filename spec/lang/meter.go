@@ -74,6 +74,8 @@ func (ev *evaluator) evaluate(expr hcl.Expression, ctx *hcl.EvalContext) (v cty.
 	if ev.templateBytes = 0; ev.hasLargeValue {
 		ev.measureTemplates(expr)
 	}
+	defer func(was hcl.Expression) { ev.evaluating = was }(ev.evaluating)
+	ev.evaluating = expr
 	v, diags = expr.Value(ctx)
 	ev.explainIndexErrors(expr, diags)
 	return v, diags

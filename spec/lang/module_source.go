@@ -191,6 +191,7 @@ func (ld *loader) readSource(source *moduleSource) error {
 				continue
 			}
 			if f := ld.parseFile(name, src); f != nil {
+				ld.ev.checkObjectKeys(f.Body, f.Bytes)
 				source.bodies, source.bytes = append(source.bodies, f.Body), source.bytes+len(src)
 			}
 		case strings.HasSuffix(name, VarsSuffix), strings.HasSuffix(name, VarsJSONSuffix):

@@ -19,9 +19,10 @@ var sizeUnits = map[string]spec.MiB{"MiB": 1, "GiB": 1 << 10, "TiB": 1 << 20, "P
 // parseSize parses a size such as "2GiB". A number without a unit is multiplied by plain. Decimal units are refused,
 // because hypervisors count in powers of two and the difference surprises users.
 func parseSize(s string, plain spec.MiB) (spec.MiB, error) {
+	s = strings.TrimSpace(s)
 	i := strings.IndexFunc(s, func(r rune) bool { return (r < '0' || r > '9') && r != '.' && r != '-' })
 	number, unit := s, ""
-	if i >= 0 {
+	if i >= 0 && !scientificPattern.MatchString(s) {
 		number, unit = s[:i], strings.TrimSpace(s[i:])
 	}
 	f, _, err := big.ParseFloat(number, 10, 128, big.ToNearestEven)
@@ -37,11 +38,17 @@ func parseSize(s string, plain spec.MiB) (spec.MiB, error) {
 	if m, ok := sizeUnits[unit]; ok {
 		return sizeOfNumber(f, m)
 	}
+	if n, _ := f.Float64(); smallUnits[strings.ToLower(unit)] > 0 && n >= 1<<10 && n < 1<<50 {
+		return 0, fmt.Errorf("%q has a unit below MiB: write %s", s, spellBytes(n*smallUnits[strings.ToLower(unit)]))
+	}
 	if right := suggestSize(s); right != "" {
 		return 0, fmt.Errorf("%q has an unclear unit: write %s. Sizes are powers of two here", s, right)
 	}
 	return 0, fmt.Errorf("%q has an unknown unit %q: it is MiB, GiB, TiB or PiB", s, unit)
 }
+
+// scientificPattern matches a number in the scientific format of spreadsheets: 1.00E+02.
+var scientificPattern = regexp.MustCompile(`^\d(?:\.\d+)?E\+\d\d$`)
 
 // informalSizePattern are sizes as people write them: 4 GB, 4G, 4gb, 4Gi, 4 gigabytes, and 4 Go in French.
 var informalSizePattern = regexp.MustCompile(

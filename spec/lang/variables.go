@@ -169,6 +169,7 @@ func (ev *evaluator) resolveVariable(v *variable, in *inputs) {
 
 // assignVariable converts a value to the variable's type and stores it. The argument of a module may be sensitive.
 func (ev *evaluator) assignVariable(v *variable, raw cty.Value) {
+	ev.warnDropped(v, raw)
 	val, err := ev.convertVariable(v, raw)
 	if err == nil {
 		if plain, _ := val.UnmarkDeep(); hasTooManyDigits(plain) {
@@ -205,7 +206,7 @@ func (ev *evaluator) convertVariable(v *variable, val cty.Value) (cty.Value, err
 	if v.defaults != nil && !val.IsNull() {
 		val = v.defaults.Apply(val)
 	}
-	return convert.Convert(val, v.typ)
+	return convertCells(val, v.typ)
 }
 
 // validateVariable evaluates the conditions of a variable.
