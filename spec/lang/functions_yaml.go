@@ -129,9 +129,12 @@ var typedScalarPattern = regexp.MustCompile(`^(?:[-+.0-9][ -~]*|[a-zA-Z~]{0,5})$
 
 // readScalar has the library interpret a scalar. It passes a plain one as a block, which needs no escapes.
 func (r *yamlReader) readScalar(n *yaml.Node) cty.Value {
-	isText := n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0 || !typedScalarPattern.MatchString(n.Value)
+	isQuoted := n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0
+	isText := isQuoted || !typedScalarPattern.MatchString(n.Value)
 	src := "|-\n " + n.Value
 	switch isTagged := n.Style&yaml.TaggedStyle != 0; {
+	case isText && !isQuoted && n.Tag == "!!null":
+		return cty.NullVal(cty.DynamicPseudoType)
 	case isTagged && isText:
 		src = n.Tag + " " + strconv.QuoteToASCII(n.Value)
 	case isTagged:
