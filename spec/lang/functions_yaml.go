@@ -49,13 +49,13 @@ func withSpacingHint(err error, text string) error {
 type yamlReader struct {
 	keys      []writtenKey
 	hasMerges bool
-	anchors   map[*yaml.Node]cty.Value
+	anchors   map[string]cty.Value
 	scalars   map[string]cty.Value // by their source
 }
 
 // readYAML returns the value of a document, or cty.DynamicVal if it can't be parsed.
 func readYAML(text string) (cty.Value, *yamlReader) {
-	r := &yamlReader{anchors: map[*yaml.Node]cty.Value{}, scalars: map[string]cty.Value{}}
+	r := &yamlReader{anchors: map[string]cty.Value{}, scalars: map[string]cty.Value{}}
 	var doc yaml.Node
 	if yaml.Unmarshal([]byte(text), &doc) != nil || len(doc.Content) != 1 {
 		return cty.DynamicVal, r
@@ -66,7 +66,7 @@ func readYAML(text string) (cty.Value, *yamlReader) {
 func (r *yamlReader) read(n *yaml.Node) (v cty.Value) {
 	switch n.Kind {
 	case yaml.AliasNode:
-		if v, ok := r.anchors[n.Alias]; ok {
+		if v, ok := r.anchors[n.Value]; ok {
 			return v
 		}
 		return cty.NullVal(cty.DynamicPseudoType) // The library refuses an alias within its own anchor.
@@ -82,7 +82,7 @@ func (r *yamlReader) read(n *yaml.Node) (v cty.Value) {
 		v = r.readScalar(n)
 	}
 	if n.Anchor != "" {
-		r.anchors[n] = v
+		r.anchors[n.Anchor] = v
 	}
 	return v
 }
@@ -94,7 +94,7 @@ func (r *yamlReader) readMapping(n *yaml.Node) cty.Value {
 	for pair := range slices.Chunk(n.Content, 2) {
 		key := pair[0]
 		if key.Tag != "!!merge" && (key.Value != "<<" || key.Style&yaml.TaggedStyle != 0) {
-			name, _ := keyName(r.read(key))
+			name, _ := keyName(r.readScalar(key))
 			r.keys = append(r.keys, lines.add(name, key.Line))
 			own[name] = r.read(pair[1])
 			continue

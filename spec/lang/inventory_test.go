@@ -124,6 +124,7 @@ func TestSizesOfOtherTools(t *testing.T) {
 func FuzzDecode(f *testing.F) {
 	for _, seed := range []string{
 		"a: &a [1, 0x1f, 010, 1e3, .inf, no, 'no', ~, 2026-01-02, 52:54:00:00:00:01]\nb: *a\nc:\nn: |-\n  5\n",
+		"a: &a [&a]\nb: *a",
 		"- !!str 1\n- !!int '2'\n- !!null Y0\n- >\n  a\n\n  b\n", "a: 1\n<<: [{a: 2}]", `{"a": [{"a": 1, "a": 2}]}`,
 	} {
 		f.Add(seed)
