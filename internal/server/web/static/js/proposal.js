@@ -27,8 +27,10 @@ export class Proposal {
       const planned = structuredClone(request);
       /** @type {wire.Plan} */
       const plan = await post('plan', { ...planned, text: 'normal' });
+      const destinations = Object.fromEntries(plan.changes.filter((c) => c.to).map((c) => [c.address, c.to]));
+      const { base, digest } = plan;
       // With one id for each plan, pressing again after a lost answer does nothing twice.
-      return { plan, approval: { ...planned, base: plan.base, digest: plan.digest, request: newRequestId() } };
+      return { plan, approval: { ...planned, base, digest, destinations, request: newRequestId() } };
     });
   }
 
