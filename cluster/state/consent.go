@@ -56,6 +56,15 @@ func hasTerms(q spec.Quota) bool {
 	return q.Stack == spec.AllTenants || len(q.Pools)+len(q.PhysicalNetworks)+len(q.VLANRanges) > 0
 }
 
+// TimeToShutDown returns how long the guest may take to shut down. The default shutdown_timeout grows to a second for
+// each GiB of memory, because a large guest has large caches to write.
+func (in *Instance) TimeToShutDown() time.Duration {
+	if in.ShutdownTimeout != spec.DefaultShutdownTimeout {
+		return in.ShutdownTimeout
+	}
+	return max(in.ShutdownTimeout, time.Duration(in.Size.MemoryMiB>>10)*time.Second)
+}
+
 // CapTimeout returns how long an operation may wait for a guest whose block asks for d. On a draining host, max_timeout
 // binds even a block that is older. The built-in default doesn't, so that an upgrade cuts no shutdown short.
 func (st State) CapTimeout(in *Instance, d time.Duration) time.Duration {

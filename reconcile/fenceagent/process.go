@@ -46,7 +46,7 @@ func run(ctx context.Context, path, input string) (result, error) {
 	err := platform.RunTethered(cmd)
 	switch {
 	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return result{}, fmt.Errorf("%s (%w)", adviceSilent, ctx.Err())
+		return result{}, fmt.Errorf("%s (an agent may run for %s: %w)", adviceSilent, timeLimit, ctx.Err())
 	case err != nil && ctx.Err() != nil:
 		return result{}, ctx.Err()
 	case cmd.ProcessState == nil || !cmd.ProcessState.Exited():

@@ -63,7 +63,7 @@ func (l *loop) findObstacle(h *spec.Host, s signs) string {
 	case !isSilent:
 		return views + ", which is no majority"
 	case time.Since(l.began) < policy.QuietTime:
-		return fmt.Sprintf("a new leader fences nothing for %s", policy.QuietTime)
+		return fmt.Sprintf("a new leader fences nothing for %s, the quiet_time", policy.QuietTime)
 	case !s.lease.Expired && time.Since(s.renewed) < renewalGap:
 		return "its lease is still being renewed or was a moment ago, so its guests may be running and it is left on"
 	}

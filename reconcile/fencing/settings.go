@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
@@ -40,6 +43,9 @@ func (f *Fencer) ReviewPlan(ctx context.Context, st state.State, proposed *spec.
 		h := &proposed.Hosts[i]
 		for _, d := range slices.DeleteFunc(st.FenceDevices(h), isExempt) {
 			err := f.CheckSettings(ctx, h, d)
+			if key := fmt.Sprint(h.Address.Block(), d.Name); !told[key] {
+				told[key] = f.warnOfLongWaits(plan, h, d)
+			}
 			key := fmt.Sprint(h.Address.Block(), d.Name, errors.Is(err, hypervisor.ErrSwitchSettings))
 			if err != nil && !told[key] {
 				told[key] = true
@@ -47,6 +53,25 @@ func (f *Fencer) ReviewPlan(ctx context.Context, st state.State, proposed *spec.
 			}
 		}
 	}
+}
+
+// warnOfLongWaits warns of an option that lets an agent wait for longer than it may run, and reports whether it did.
+// That time can't follow the options, because every leader must know when the agents of earlier ones have ended.
+func (f *Fencer) warnOfLongWaits(plan *planner.Plan, h *spec.Host, d state.FenceDevice) bool {
+	s, _ := f.switchOf(h, d) // CheckSettings reports the error.
+	for _, name := range slices.Sorted(maps.Keys(s.Options)) {
+		key := spec.FenceOptionKey(name)
+		seconds, _ := strconv.ParseFloat(s.Options[name], 64)
+		if (strings.HasSuffix(key, "_timeout") || key == "power_wait") && seconds >= hypervisor.SwitchTimeout.Seconds() {
+			plan.Warnings = append(plan.Warnings, planner.Message{
+				Code: planner.CodeFenceDevice, Address: h.Address, Source: h.Source,
+				Summary: fmt.Sprintf("%s of %s is ended within a minute, before its %s has passed", d.Name, h.Name, name),
+				Detail:  []string{"Set it to less than 60. If the power goes off later, the next attempt reads that back."},
+			})
+			return true
+		}
+	}
+	return false
 }
 
 func reportSettings(plan *planner.Plan, h *spec.Host, d state.FenceDevice, err error) {

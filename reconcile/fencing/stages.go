@@ -14,8 +14,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// bootTime is how long a host that was switched on may take to answer.
-const bootTime = 10 * time.Minute
+// bootTime is how long a host that was switched on may take to answer, unless the patience is longer.
+const bootTime = 20 * time.Minute
 
 // backoff returns the pause after n tries in vain.
 func backoff(policy spec.Fencing, n int) time.Duration {
@@ -32,14 +32,16 @@ func (l *loop) step(ctx context.Context, w *watch, h *spec.Host) {
 		hasLived := s.alive.After(t.entered)
 		answers := hasLived && !s.isMissing(policy)
 		isOverdue := policy.Enabled && isExpected(l.state(), h) && time.Since(s.answered) >= policy.Patience
+		mayBeBooting := !s.answered.After(w.since) && time.Since(w.since) < max(bootTime, policy.Patience)
 		switch stage := t.now.Stage; {
 		case mutant.IgnoreReturn && stage == state.HostFenced && hasLived:
 		case mutant.TrustOldLeader && stage == state.HostFencing && t.now.Epoch != t.epoch:
 			return t.enterFenced(ctx, state.SetFencing{Evidence: "an earlier leader has switched it off"})
 		case stage == state.HostUp && isOverdue,
-			stage == state.HostReturning && isOverdue && (s.answered.After(w.since) || time.Since(w.since) >= bootTime):
+			stage == state.HostReturning && isOverdue && !mayBeBooting:
 			return t.enter(ctx, state.HostSuspect,
-				fmt.Sprintf("its libvirt hasn't answered for %s", time.Since(s.answered).Round(time.Second)))
+				fmt.Sprintf("its libvirt hasn't answered for %s (see the fencing block's patience)",
+					time.Since(s.answered).Round(time.Second)))
 		case stage == state.HostSuspect && answers && !t.now.Switched:
 			return t.enter(ctx, state.HostUp, "its libvirt answers")
 		case stage == state.HostSuspect && answers, (stage == state.HostFencing || stage == state.HostFenced) && hasLived:

@@ -11,8 +11,20 @@ import (
 )
 
 // findDomain returns the instance's domain on a host, or nil if there is none. It fails if the domain is not ours or
-// its generation exceeds maxGeneration.
+// its generation exceeds maxGeneration. It waits for the end of a start or a managed save, which an earlier leader or a
+// call without an answer may have begun, so that no step takes such a domain for a paused guest.
 func (r *Runner) findDomain(
+	ctx context.Context, address spec.Address, maxGeneration uint64,
+) (*hypervisor.Domain, error) {
+	d, err := r.readDomain(ctx, address, maxGeneration)
+	if isInTransition(d) && r.overdueError() == nil {
+		return r.awaitTransition(ctx, address, maxGeneration)
+	}
+	return d, err
+}
+
+// readDomain is findDomain without the wait.
+func (r *Runner) readDomain(
 	ctx context.Context, address spec.Address, maxGeneration uint64,
 ) (*hypervisor.Domain, error) {
 	h, err := r.host(ctx, address)

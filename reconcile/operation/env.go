@@ -89,6 +89,7 @@ type Env struct {
 	deleting  sync.Map // set of operationFile values whose deletion went unanswered
 	released  sync.Map // set of the steps with stepReleasedPrefix, which a revoking operation can't commit
 	borrowed  sync.Map // by fileKey, a *borrowedFile
+	overdue   sync.Map // by overdueKey, the error of noteOverdue
 	listings  sync.Map // by host, a *sharedListing
 }
 
@@ -104,11 +105,11 @@ const (
 // Times are the timeouts and intervals of operations. Zero fields take their value from DefaultTimes.
 type Times struct {
 	Call     time.Duration // timeout of a short call to a host that has no longer ones of its own
-	Slow     time.Duration // timeout of a call that moves memory, such as managed save
+	Slow     time.Duration // timeout of a pivot, and of a start or a managed save of a small guest
 	Patience time.Duration // how long an unresponsive host is retried before the operation is parked
 	Resend   time.Duration // interval between repeated start, shutdown or unplug requests
 	Poll     time.Duration // longest interval between polls of an action in progress
-	Off      time.Duration // how long a destroyed domain may take to go off
+	Off      time.Duration // how long a small destroyed domain may take to go off
 	Stall    time.Duration // how long a migration may go without progress
 	Lease    time.Duration // how long storage may keep a dead host's locks; 90 s for Linux's NFS 4 server
 }

@@ -47,7 +47,7 @@ func (r *Runner) shutdown(ctx context.Context) error {
 // shutdownTimeout returns how long the guest may take to shut down or release a device. A drain can shorten that at
 // any time.
 func (r *Runner) shutdownTimeout() time.Duration {
-	return r.env.Record.State().CapTimeout(r.inst, r.inst.ShutdownTimeout)
+	return r.env.Record.State().CapTimeout(r.inst, r.inst.TimeToShutDown())
 }
 
 // watchDomain returns a channel that receives a hint when the instance's domain may have changed. Hints can be lost,
@@ -89,7 +89,7 @@ func (r *Runner) watchDomainEvents(
 // exactly this, so it gets no note.
 func forceOff(ctx context.Context, r *Runner) error {
 	if r.op.Kind != state.Hard && r.op.Phase != state.Revoking && !r.isCommitted(state.StepForced) {
-		r.log.Warn("it didn't shut down in time: its power is cut", "after", r.shutdownTimeout())
+		r.log.Warn("it didn't shut down in time: its power is cut", "shutdown_timeout", r.shutdownTimeout())
 		if err := r.commitStep(ctx, state.StepForced); err != nil {
 			return err
 		}
@@ -100,14 +100,16 @@ func forceOff(ctx context.Context, r *Runner) error {
 // destroyDomain cuts the power of the instance's domain on a host and waits until it is off.
 func (r *Runner) destroyDomain(ctx context.Context, address spec.Address, maxGeneration uint64) error {
 	var off time.Time // when the first cut returned, which takes long for a large guest
+	limit := r.times.Off + time.Duration(r.memoryGiB())*exitTimePerGiB
+	isLate := func() bool { return !off.IsZero() && time.Since(off) > limit }
 	for {
-		d, err := r.findDomain(ctx, address, maxGeneration)
+		d, err := r.readDomain(ctx, address, maxGeneration)
 		if err != nil || d == nil || !d.Power.Active() {
 			return err
 		}
-		if !off.IsZero() && time.Since(off) > r.times.Off {
+		if isLate() {
 			err := fmt.Errorf("%s is still active on %s, %s after its power was cut",
-				d.Name, r.hostName(address), r.times.Off)
+				d.Name, r.hostName(address), limit)
 			if d.Held {
 				err = fmt.Errorf("%w: %s", err, describeHeldLock(d.Name, r.hostName(address)))
 			}
@@ -115,8 +117,8 @@ func (r *Runner) destroyDomain(ctx context.Context, address spec.Address, maxGen
 		}
 		if err := r.changeDomain(ctx, address, func(h hypervisor.Host) error {
 			return h.DestroyDomain(ctx, r.inst.UUID)
-		}); err != nil {
-			return err
+		}); err != nil && (!errors.Is(err, hypervisor.ErrUnknown) || isSilent(err) || isLate()) {
+			return err // Otherwise libvirt has only stopped waiting for QEMU to exit.
 		}
 		if off.IsZero() {
 			off = time.Now()
@@ -131,7 +133,7 @@ func (r *Runner) destroyDomain(ctx context.Context, address spec.Address, maxGen
 // UUID fails from then on. A domain that is not ours is left alone.
 func (r *Runner) removeDomain(ctx context.Context, address spec.Address, maxGeneration uint64) error {
 	for {
-		d, err := r.findDomain(ctx, address, maxGeneration)
+		d, err := r.readDomain(ctx, address, maxGeneration)
 		if errors.Is(err, ErrForeign) {
 			return nil
 		}
@@ -196,7 +198,7 @@ func (r *Runner) startOn(ctx context.Context, host spec.Address) error {
 		if err := cmp.Or(r.checkMayRunOn(host), r.checkLeader()); err != nil {
 			return err
 		}
-		return h.StartDomain(ctx, r.inst.UUID)
+		return r.callOnMemory(ctx, h, h.StartDomain)
 	})
 }
 
@@ -208,6 +210,9 @@ func (r *Runner) checkRunning(ctx context.Context) error {
 	}
 	if d.Power == hypervisor.PowerRunning {
 		return nil
+	}
+	if err := r.overdueError(); err != nil && isInTransition(d) {
+		return fmt.Errorf("%s was started, but %w", d.Name, err)
 	}
 	if d.Held {
 		return fmt.Errorf("%s was started, and libvirt still holds its lock", d.Name)

@@ -40,7 +40,9 @@ func hotplugResources(ctx context.Context, r *Runner) error {
 	}
 	size := r.resizedInstance().Nominal()
 	err = r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error {
-		return h.GrowDomain(ctx, r.inst.UUID, size.VCPUs, size.MemoryMiB)
+		return r.callOnMemory(ctx, h, func(ctx context.Context, uuid string) error {
+			return h.GrowDomain(ctx, uuid, size.VCPUs, size.MemoryMiB)
+		})
 	})
 	if err != nil && first && !isUnanswered(err) { // No earlier call can still take effect.
 		return errors.Join(err, r.commitPlugRefused(ctx))

@@ -185,7 +185,8 @@ func (r *Runner) unplugNICs(ctx context.Context, nics []state.NIC) error {
 		case !d.Power.Active() || len(kept) == 0:
 			return nil
 		case time.Since(began) > max(r.shutdownTimeout(), r.times.Off):
-			return fmt.Errorf(`%w of %s: is it still booting, or without PCI hot-plug? It keeps its NICs. `+
+			return fmt.Errorf(`%w of %s within its shutdown_timeout: `+
+				`is it still booting, or without PCI hot-plug? It keeps its NICs. `+
 				`Try again, or apply the change together with state = "stopped"`, errKeepsNIC, kept[0].Name)
 		case time.Since(asked) >= r.times.Resend:
 			if err := r.askToRelease(ctx, kept); err != nil {

@@ -198,14 +198,18 @@ func (r *Runner) tryStep(ctx context.Context, s Step) error {
 }
 
 // retryUnanswered repeats f while a host doesn't answer, until Times.Patience has passed or one of the hosts is fenced.
+// The first attempt that outlasts that time by itself renews it, so that long work gets its retries too.
 func (r *Runner) retryUnanswered(ctx context.Context, f func() error) error {
 	const first, longest = 200 * time.Millisecond, 5 * time.Second
-	deadline := time.Now().Add(r.times.Patience)
+	deadline, renewed := time.Now().Add(r.times.Patience), false
 	for pause := first; ; pause = min(2*pause, longest) {
+		began := time.Now()
 		err := f()
+		if !renewed && time.Since(began) > r.times.Patience {
+			deadline, renewed = time.Now().Add(r.times.Patience), true
+		}
 		if err == nil || ctx.Err() != nil || !isUnanswered(err) || errors.Is(err, ErrFrozen) ||
-			time.Now().After(deadline) ||
-			r.wasFencedSinceStart() {
+			errors.Is(err, errOverdue) || time.Now().After(deadline) || r.wasFencedSinceStart() {
 			return err
 		}
 		r.log.Info("asking again", "error", err, "in", pause)

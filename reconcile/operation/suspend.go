@@ -13,7 +13,7 @@ func suspendSteps() []Step {
 		{Name: "save", Does: "Write the memory to disk (managed save).", Is: hasPower(hypervisor.PowerSaved),
 			Do: func(ctx context.Context, r *Runner) error {
 				return r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error {
-					return h.SaveDomain(ctx, r.inst.UUID)
+					return r.callOnMemory(ctx, h, h.SaveDomain)
 				})
 			}},
 		{Name: "verify", Does: "Verify that the memory is saved.", Is: hasPower(hypervisor.PowerSaved),

@@ -150,10 +150,6 @@ func (t timedHost) CheckArrival(ctx context.Context, a hypervisor.Arrival) ([]hy
 	})
 }
 
-func (t timedHost) TryStart(ctx context.Context, uuid string) error {
-	return t.do(ctx, "TryStart", t.call, func(ctx context.Context) error { return t.host.TryStart(ctx, uuid) })
-}
-
 func (t timedHost) DefineDomain(ctx context.Context, def hypervisor.Definition) error {
 	return t.do(ctx, "DefineDomain", t.call, func(ctx context.Context) error { return t.host.DefineDomain(ctx, def) })
 }
@@ -166,10 +162,6 @@ func (t timedHost) ConfineDomain(ctx context.Context, uuid string, cpus hardware
 
 func (t timedHost) SetStamp(ctx context.Context, uuid string, stamp hypervisor.Stamp) error {
 	return t.do(ctx, "SetStamp", t.call, func(ctx context.Context) error { return t.host.SetStamp(ctx, uuid, stamp) })
-}
-
-func (t timedHost) StartDomain(ctx context.Context, uuid string) error {
-	return t.do(ctx, "StartDomain", t.call, func(ctx context.Context) error { return t.host.StartDomain(ctx, uuid) })
 }
 
 func (t timedHost) ShutdownDomain(ctx context.Context, uuid string) error {
@@ -190,10 +182,6 @@ func (t timedHost) PauseDomain(ctx context.Context, uuid string) error {
 
 func (t timedHost) ResumeDomain(ctx context.Context, uuid string) error {
 	return t.do(ctx, "ResumeDomain", t.call, func(ctx context.Context) error { return t.host.ResumeDomain(ctx, uuid) })
-}
-
-func (t timedHost) SaveDomain(ctx context.Context, uuid string) error {
-	return t.do(ctx, "SaveDomain", t.slow, func(ctx context.Context) error { return t.host.SaveDomain(ctx, uuid) })
 }
 
 func (t timedHost) UndefineDomain(ctx context.Context, uuid string) error {
@@ -237,12 +225,6 @@ func (t timedHost) LimitDisk(ctx context.Context, uuid, path string, limits hype
 func (t timedHost) ResizeDisk(ctx context.Context, uuid, path string, bytes int64) error {
 	return t.do(ctx, "ResizeDisk", t.call, func(ctx context.Context) error {
 		return t.host.ResizeDisk(ctx, uuid, path, bytes)
-	})
-}
-
-func (t timedHost) GrowDomain(ctx context.Context, uuid string, vcpus int, memoryMiB int64) error {
-	return t.do(ctx, "GrowDomain", t.call, func(ctx context.Context) error {
-		return t.host.GrowDomain(ctx, uuid, vcpus, memoryMiB)
 	})
 }
 

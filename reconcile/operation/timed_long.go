@@ -17,6 +17,24 @@ func (t timedHost) doUnbounded(name string, f func() error) error {
 	return err
 }
 
+// Runner.callOnMemory limits the next four.
+
+func (t timedHost) StartDomain(ctx context.Context, uuid string) error {
+	return t.doUnbounded("StartDomain", func() error { return t.host.StartDomain(ctx, uuid) })
+}
+
+func (t timedHost) TryStart(ctx context.Context, uuid string) error {
+	return t.doUnbounded("TryStart", func() error { return t.host.TryStart(ctx, uuid) })
+}
+
+func (t timedHost) SaveDomain(ctx context.Context, uuid string) error {
+	return t.doUnbounded("SaveDomain", func() error { return t.host.SaveDomain(ctx, uuid) })
+}
+
+func (t timedHost) GrowDomain(ctx context.Context, uuid string, vcpus int, memoryMiB int64) error {
+	return t.doUnbounded("GrowDomain", func() error { return t.host.GrowDomain(ctx, uuid, vcpus, memoryMiB) })
+}
+
 func (t timedHost) Migrate(
 	ctx context.Context, uuid string, req hypervisor.MigrateRequest, progress func(hypervisor.JobProgress),
 ) error {

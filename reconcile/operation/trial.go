@@ -72,7 +72,7 @@ func (r *Runner) tryStart(ctx context.Context, host spec.Address) error {
 			return err
 		}
 	}
-	refusal := h.TryStart(ctx, r.inst.UUID)
+	refusal := r.callOnMemory(ctx, h, h.TryStart)
 	switch {
 	case errors.Is(refusal, hypervisor.ErrState):
 		if d, _ := r.findDomain(ctx, host, r.inst.Generation+1); d != nil && d.Power == hypervisor.PowerPaused {

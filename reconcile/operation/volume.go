@@ -250,8 +250,8 @@ func unplugVolume(ctx context.Context, r *Runner) error {
 			return err
 		}
 		if time.Since(began) > max(r.shutdownTimeout(), r.times.Off) {
-			return fmt.Errorf("the guest doesn't let go of %s: is it mounted or still booting? It keeps it",
-				r.op.Volume.Address)
+			return fmt.Errorf("the guest doesn't let go of %s within its shutdown_timeout: "+
+				"is it mounted or still booting? It keeps it", r.op.Volume.Address)
 		}
 		if time.Since(asked) >= r.times.Resend {
 			err := r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error {

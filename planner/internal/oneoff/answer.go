@@ -95,7 +95,7 @@ func planReboot(out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
 	j.Op.Kind = state.Soft
 	j.Change.Details = []string{
 		fmt.Sprintf("soft: its power is cut when it doesn't shut down within %s",
-			phrase.Duration(inst.Have.ShutdownTimeout)),
+			phrase.Duration(inst.Have.TimeToShutDown())),
 	}
 	if ask.Hard {
 		j.Op.Kind, j.Change.Details = state.Hard, []string{"hard: its power is cut"}

@@ -82,6 +82,15 @@ func (l *Locator) refuseHeld(inst *fleet.Instance) bool {
 	}
 	name := inst.Domain.Name
 	report := l.draft.Fail
+	if inst.Domain.PauseReason == "starting_up" {
+		if fleet.PowerFor(inst.Want.State) == observed.PowerRunning && l.given.AskFor(inst.Address()) == nil {
+			report = l.draft.Warn
+		}
+		report(plan.Message{Code: plan.CodeHeld, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s is starting on %s; it is left alone until it runs", inst.Address(), inst.Host.Name()),
+			Detail:  []string{"A large guest can take minutes. If its QEMU hangs, run `virsh destroy " + name + "` there."}})
+		return true
+	}
 	if inst.Domain.Power == fleet.PowerFor(inst.Want.State) {
 		report = l.draft.Warn
 	}

@@ -74,7 +74,7 @@ func testGrow(t *testing.T, s *suite) {
 	has(2, 256)
 }
 
-// testAttachManyDisks checks that a guest that was started with a volume has room for eight more.
+// testAttachManyDisks checks that a guest has room for four volumes, or twelve if it was started with one.
 func testAttachManyDisks(t *testing.T, s *suite) {
 	info, err := s.a.HostInfo(t.Context())
 	must(t, err)
@@ -84,11 +84,15 @@ func testAttachManyDisks(t *testing.T, s *suite) {
 			hypervisor.VolumeSpec{Name: volumeName(serial + ".qcow2"), Format: "qcow2", Bytes: mib})
 		return hypervisor.Disk{Path: v.Path, Format: "qcow2", Role: hypervisor.DiskVolume, Slot: slot, Serial: serial}
 	}
-	def := s.newDefinition(t, disk(4))
-	def.Machine = info.Machine
-	must(t, s.a.DefineDomain(t.Context(), def))
-	must(t, s.a.StartDomain(t.Context(), def.UUID))
-	for slot := 5; slot < 13; slot++ {
-		must(t, s.a.AttachDisk(t.Context(), def.UUID, disk(slot)))
+	fill := func(def hypervisor.Definition, first, spare int) {
+		def.Machine = info.Machine
+		must(t, s.a.DefineDomain(t.Context(), def))
+		must(t, s.a.StartDomain(t.Context(), def.UUID))
+		for i := range spare {
+			must(t, s.a.AttachDisk(t.Context(), def.UUID, disk(first+i)))
+		}
+		wantErr(t, "attach one too many", s.a.AttachDisk(t.Context(), def.UUID, disk(first+spare)), hypervisor.ErrRefused)
 	}
+	fill(s.newDefinition(t, disk(4)), 5, 12)
+	fill(s.newDefinition(t), 18, 4)
 }

@@ -229,6 +229,12 @@ func (h *host) describeJob(
 ) error {
 	waiting := state.state == golibvirt.DomainPaused
 	startingUp := waiting && golibvirt.DomainPausedReason(state.reason) == golibvirt.DomainPausedStartingUp
+	if startingUp && domain.Persistent { // A query of the job would wait for the start, and fill the connection.
+		if domain.Held = true; !h.hasStartJob(ctx, dom) {
+			domain.PauseReason = pauseReason(golibvirt.DomainPausedUnknown)
+		}
+		return nil
+	}
 	if h.jobQueries.mayWait.Load() && !startingUp && h.waitsForQEMU(ctx, dom) {
 		return nil // The queries for a few such domains would fill the connection.
 	}
@@ -237,7 +243,7 @@ func (h *host) describeJob(
 		domain.Held = startingUp || !h.waitsForQEMU(ctx, dom)
 	case err == nil:
 		domain.Migrating = job.operation == golibvirt.DomainJobOperationStrMigrationOut
-	case hasErrorCode(err, golibvirt.ErrOperationUnsupported) && waiting, startingUp && !domain.Persistent:
+	case hasErrorCode(err, golibvirt.ErrOperationUnsupported) && waiting, startingUp:
 		domain.Power, domain.PauseReason = hypervisor.PowerIncoming, ""
 	case isNotFound(err), errors.Is(sentinelFor(err, readCall), hypervisor.ErrUnreachable):
 		return err

@@ -84,6 +84,8 @@ type host struct {
 	// ownSessions has the sessions of withOwnSession as its keys.
 	ownSessions sync.Map
 	spares      sync.Map // a set of *spareSession
+	// longCalls is above zero while changeDomainPatiently has a call on a connection that others use.
+	longCalls atomic.Int32
 
 	jobQueries pendingJobQueries
 	addresses  addressCache

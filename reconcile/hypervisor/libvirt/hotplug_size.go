@@ -23,7 +23,7 @@ func (h *host) GrowDomain(ctx context.Context, id string, vcpus int, memoryMiB i
 		return h.failAs(action+" domain "+id, hypervisor.ErrRefused, "it was started with room for %d vCPUs and %d MiB",
 			d.Most.VCPUs, d.Most.MemoryMiB)
 	}
-	err = h.changeDomain(ctx, action, id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	err = h.changeDomainPatiently(ctx, action, id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		if vcpus > d.VCPUs {
 			if err := rpc.DomainSetVcpusFlags(dom, uint32(vcpus), uint32(golibvirt.DomainVCPULive)); err != nil {
 				return err

@@ -6,6 +6,7 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
 // domainState is libvirt's state and the reason for it.
@@ -78,7 +79,7 @@ func (h *host) StartDomain(ctx context.Context, id string) error {
 	if err := h.renewLogins(ctx, id); err != nil {
 		return h.failRead("start domain "+id, err)
 	}
-	return h.changeDomain(ctx, "start", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	return h.changeDomainPatiently(ctx, "start", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		_, err := rpc.DomainCreateWithFlags(dom, 0)
 		if isBindingTaken(err) {
 			h.deleteStaleBindings(rpc)
@@ -95,11 +96,17 @@ func (h *host) ShutdownDomain(ctx context.Context, id string) error {
 	})
 }
 
-// DestroyDomain implements hypervisor.Domains.
+// DestroyDomain implements hypervisor.Domains. libvirt stops waiting for a killed QEMU after less than a minute, and
+// reports EBUSY. A large one exits later, so that is no refusal.
 func (h *host) DestroyDomain(ctx context.Context, id string) error {
-	return h.changeDomainDirectly(ctx, "destroy", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	err := h.changeDomainDirectly(ctx, "destroy", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		return rpc.DomainDestroyFlags(dom, golibvirt.DomainDestroyDefault)
 	})
+	if reply.HasErrno(err, reply.EBUSY) {
+		err = h.failAs("destroy domain "+id, hypervisor.ErrUnknown, "QEMU was killed, but hasn't exited yet")
+		return hypervisor.WithSpeaker(err, hypervisor.SpeakerLibvirt)
+	}
+	return err
 }
 
 // PauseDomain implements hypervisor.Domains. libvirt reports success for pausing a paused domain, so the state is

@@ -21,6 +21,10 @@ type spareSession struct {
 
 // withSpareSession runs fn, whose streams take no longer than a call, on a connection that it has to itself.
 func (h *host) withSpareSession(ctx context.Context, fn func(s *session) error) error {
+	return h.withSpareSessionWithin(ctx, h.opts.MeasureTimeout, fn)
+}
+
+func (h *host) withSpareSessionWithin(ctx context.Context, limit time.Duration, fn func(s *session) error) error {
 	shared, err := h.supervisor.session(ctx)
 	if err != nil {
 		return err
@@ -29,7 +33,7 @@ func (h *host) withSpareSession(ctx context.Context, fn func(s *session) error) 
 	if err != nil {
 		return &rpcconn.NotSentError{Err: err}
 	}
-	if err := s.do(ctx, h.opts.MeasureTimeout, func(*golibvirt.Libvirt) error { return fn(s) }); err != nil {
+	if err := s.do(ctx, limit, func(*golibvirt.Libvirt) error { return fn(s) }); err != nil {
 		h.dropSpare(s)
 		return err
 	}
@@ -54,6 +58,7 @@ func (h *host) takeSpare(ctx context.Context, shared *session) (*session, error)
 	s, err := openSession(ctx, h.endpoint, h.opts)
 	if err == nil {
 		h.ownSessions.Store(s, nil)
+		go s.endWith(shared)
 	}
 	return s, err
 }

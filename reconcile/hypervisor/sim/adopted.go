@@ -141,6 +141,7 @@ func (c *conn) TryStart(ctx context.Context, uuid string) error {
 				return fmt.Errorf("%w: failed to get \"write\" lock on %s", hypervisor.ErrLocked, lock.path)
 			}
 		}
+		t.replyDelay = t.w.memoryTime(d.Def.MemoryMiB)
 		return t.w.checkBootable(t, c.host, &d.Def)
 	})
 }

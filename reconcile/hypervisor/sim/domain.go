@@ -27,6 +27,9 @@ type domain struct {
 	Quiesced   bool      `json:",omitempty"` // the guest agent has frozen the file systems
 	Starts     int       // boot count, which a migration preserves
 
+	LockedUntil time.Time `json:",omitzero"`  // when a start or a managed save ends
+	Ports       int       `json:",omitempty"` // see hasFreePort
+
 	Autostart bool              `json:",omitempty"`
 	Unstarted bool              `json:",omitempty"` // see hypervisor.Domain
 	Mirrors   map[string]mirror `json:",omitempty"` // by the path of the copy
@@ -44,14 +47,16 @@ func (d *domain) currentDef() *hypervisor.Definition {
 }
 
 // isBusy reports whether work on the domain ends at a later time.
-func (d *domain) isBusy() bool { return d.Moving != nil || !d.ShutdownAt.IsZero() }
+func (d *domain) isBusy() bool {
+	return d.Moving != nil || !d.ShutdownAt.IsZero() || !d.LockedUntil.IsZero()
+}
 
 func (d *domain) describe() hypervisor.Domain {
 	def := d.currentDef()
 	out := hypervisor.Domain{
 		UUID: def.UUID, Name: def.Name, Power: d.Power, PauseReason: d.Reason, Persistent: d.Persistent,
 		VCPUs: def.VCPUs, MemoryMiB: def.MemoryMiB, Most: def.Most, NVRAM: nvramPath(def), Migrating: d.job != nil,
-		SPICE: def.SPICE, Autostart: d.Autostart, Drives: slices.Clone(def.Drives),
+		SPICE: def.SPICE, Autostart: d.Autostart, Drives: slices.Clone(def.Drives), Held: d.Reason == pausedByStart,
 	}
 	out.Binding = bindingOf(def)
 	now := hardwareOf(def)
@@ -235,6 +240,9 @@ func (c *conn) updateDomain(ctx context.Context, method, uuid string, f func(*tx
 		d, err := c.host.findDomain(uuid)
 		if err != nil {
 			return none{}, err
+		}
+		if !d.LockedUntil.IsZero() && method != "DestroyDomain" {
+			return none{}, fmt.Errorf("domain %s: %w: a job has its lock", d.Def.Name, hypervisor.ErrState)
 		}
 		if err := f(t, d); err != nil {
 			return none{}, fmt.Errorf("domain %s: %w", d.Def.Name, err)

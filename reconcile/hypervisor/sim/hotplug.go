@@ -24,6 +24,10 @@ func (c *conn) AttachDisk(ctx context.Context, uuid string, disk hypervisor.Disk
 		}) { // A late call names the target that was free when it was sent.
 			return fmt.Errorf("%w: the target of %s is taken", hypervisor.ErrRefused, disk.Path)
 		}
+		if !d.hasFreePort() {
+			return fmt.Errorf("%w: the guest has no room for another disk before the next `novaplan reboot`",
+				hypervisor.ErrRefused)
+		}
 		one := hypervisor.Definition{UUID: uuid, Disks: []hypervisor.Disk{disk}}
 		if err := t.w.checkBootable(t, c.host, &one); err != nil {
 			return err
@@ -50,6 +54,7 @@ func (c *conn) DetachDisk(ctx context.Context, uuid, file string) error {
 		if d.Deaf || d.Power == hypervisor.PowerPaused {
 			return nil
 		}
+		d.countPorts()
 		t.w.unlockDisks(c.host, &hypervisor.Definition{UUID: uuid, Disks: d.currentDef().Disks[i : i+1]})
 		d.editLiveDisks(func(disks []hypervisor.Disk) []hypervisor.Disk { return slices.Delete(disks, i, i+1) })
 		return nil
@@ -82,7 +87,7 @@ func (c *conn) ResizeDisk(ctx context.Context, uuid, file string, bytes int64) e
 
 // GrowDomain gives a running domain more vCPUs and memory.
 func (c *conn) GrowDomain(ctx context.Context, uuid string, vcpus int, memoryMiB int64) error {
-	return c.updateDomain(ctx, "GrowDomain", uuid, func(_ *txn, d *domain) error {
+	return c.updateDomain(ctx, "GrowDomain", uuid, func(t *txn, d *domain) error {
 		if err := d.requireGuest(); err != nil {
 			return err
 		}
@@ -91,6 +96,7 @@ func (c *conn) GrowDomain(ctx context.Context, uuid string, vcpus int, memoryMiB
 			(memoryMiB-live.MemoryMiB)%128 > 0 {
 			return fmt.Errorf("%w: no room for %d vCPUs and %d MiB", hypervisor.ErrRefused, vcpus, memoryMiB)
 		}
+		t.replyDelay = t.w.memoryTime(memoryMiB - live.MemoryMiB)
 		live.VCPUs, live.MemoryMiB = max(live.VCPUs, vcpus), max(live.MemoryMiB, memoryMiB)
 		d.Live = &live
 		return nil
@@ -117,8 +123,25 @@ func (c *conn) PlugNIC(ctx context.Context, uuid string, nic hypervisor.NIC) err
 	})
 }
 
-// maxHotNICs is the number of NICs with which a running guest has no free slot left.
-const maxHotNICs = 8
+// countPorts notes how many disks and NICs a running guest has room for, before the first is plugged or unplugged. The
+// libvirt driver leaves four PCI Express ports spare, or twelve in a guest that starts with a volume.
+func (d *domain) countPorts() {
+	switch def := d.currentDef(); {
+	case d.Ports > 0:
+	case !strings.Contains(def.Machine, "q35") && !strings.HasPrefix(def.Machine, "virt"):
+		d.Ports = 26 // A plain PCI bus has these left beside its other devices.
+	case slices.ContainsFunc(def.Disks, func(disk hypervisor.Disk) bool { return disk.Role == hypervisor.DiskVolume }):
+		d.Ports = len(def.Disks) + len(def.NICs) + 12
+	default:
+		d.Ports = len(def.Disks) + len(def.NICs) + 4
+	}
+}
+
+// hasFreePort reports whether another disk or NIC can be hot-plugged.
+func (d *domain) hasFreePort() bool {
+	d.countPorts()
+	return len(d.currentDef().Disks)+len(d.currentDef().NICs) < d.Ports
+}
 
 // AttachNIC plugs a NIC into a running domain.
 func (c *conn) AttachNIC(ctx context.Context, def hypervisor.Definition, mac string) error {
@@ -133,7 +156,7 @@ func (c *conn) AttachNIC(ctx context.Context, def hypervisor.Definition, mac str
 			return fmt.Errorf("%w: interface %s", hypervisor.ErrExists, mac)
 		case i < 0 || slices.Contains(c.host.Unplugged, def.NICs[i].Source):
 			return fmt.Errorf("%w: there is nothing to plug %s into", hypervisor.ErrRefused, mac)
-		case len(live.NICs) >= maxHotNICs:
+		case !d.hasFreePort():
 			return fmt.Errorf("%w: for interface %s", hypervisor.ErrNoSlot, mac)
 		}
 		if err := t.w.checkNetworks(def.NICs[i : i+1]); err != nil {
@@ -158,6 +181,7 @@ func (c *conn) DetachNIC(ctx context.Context, uuid, mac string) error {
 			return fmt.Errorf("%w: no interface %s", hypervisor.ErrNotFound, mac)
 		}
 		if !d.Deaf && d.Power != hypervisor.PowerPaused {
+			d.countPorts()
 			live.NICs = slices.Delete(live.NICs, i, i+1)
 			d.Live = &live
 		}

@@ -150,6 +150,9 @@ func (w *World) restoreActivity(h *host, uuid string, d *domain) {
 	if !d.ShutdownAt.IsZero() {
 		w.scheduleShutdown(h, uuid, d)
 	}
+	if !d.LockedUntil.IsZero() {
+		w.scheduleTransition(h, uuid, d)
+	}
 	if moving := d.Moving; moving != nil {
 		m := &migration{
 			migrationState: *moving, source: h, dest: w.host(moving.Dest), uuid: uuid, done: make(chan struct{}),

@@ -42,13 +42,15 @@ func (c *conn) StartDomain(ctx context.Context, uuid string) error {
 		t.replyDelay = t.w.scaled(t.w.opts.Start)
 		if d.Power != hypervisor.PowerSaved {
 			d.Starts++
-			d.BootedAt = t.now.Add(t.w.scaled(t.w.opts.Boot))
+			d.Ports = 0
+			d.BootedAt = t.now.Add(t.w.memoryTime(d.Def.MemoryMiB) + t.w.scaled(t.w.opts.Boot))
 			t.w.growOverlays(t, c.host, &d.Def)
 		}
 		t.useTPM(c.host, &d.Def)
 		t.markWritten(c.host, &d.Def)
 		d.Power, d.Reason, d.Live = hypervisor.PowerRunning, "", nil
 		t.markRunning(c.host, uuid)
+		t.beginTransition(c.host, uuid, d, pausedByStart)
 		return nil
 	})
 }
@@ -255,7 +257,7 @@ func (t *txn) powerOff(h *host, uuid string, d *domain, power hypervisor.Power) 
 	t.markStopped(h, uuid)
 	h.disconnectConsole(uuid)
 	h.disconnectViewers(uuid)
-	d.Power, d.Reason, d.Live = power, "", nil
+	d.Power, d.Reason, d.Live, d.LockedUntil = power, "", nil, time.Time{}
 	d.ShutdownAt, d.Pressed, d.Quiesced, d.Unstarted = time.Time{}, false, false, false
 	if !d.Persistent {
 		h.removeDomain(uuid)
@@ -319,7 +321,9 @@ func (c *conn) SaveDomain(ctx context.Context, uuid string) error {
 		if len(d.currentDef().Pinning.Devices()) > 0 {
 			return errHostDevices
 		}
-		t.powerOff(c.host, uuid, d, hypervisor.PowerSaved)
+		if !t.beginTransition(c.host, uuid, d, pausedBySave) {
+			t.powerOff(c.host, uuid, d, hypervisor.PowerSaved)
+		}
 		return nil
 	})
 }

@@ -27,6 +27,10 @@ type Options struct {
 	Shutdown time.Duration // from the power button to off
 	Freeze   time.Duration // for which a copy keeps a guest's file systems frozen; with zero, guests have no agent
 
+	// MemoryPerGiB is the time for each GiB in a start, a managed save or a hot-plug. In the first two, the domain is
+	// paused and locked meanwhile.
+	MemoryPerGiB time.Duration
+
 	Switch     time.Duration // of each call to a power switch
 	SwitchWait time.Duration // until a call to a silent switch fails
 

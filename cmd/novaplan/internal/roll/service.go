@@ -17,7 +17,8 @@ import (
 
 const (
 	pollInterval = time.Second
-	// cutOffGrace is how long a host may run on after its command was cut off. After that the reboot wasn't the cause.
+	// cutOffGrace is how long a host may run on after its command was cut off, or a quarter of the timeout if that is
+	// longer. After that the reboot wasn't the cause.
 	cutOffGrace = 2 * time.Minute
 )
 
@@ -125,8 +126,9 @@ func (d *driver) awaitReturn(ctx context.Context, hosts []string, cutOff map[str
 				d.c.Notef("%s is back and healthy after %s.", h.Name, render.Age(time.Since(began)))
 				hosts = slices.Delete(hosts, at, at+1)
 			case h.Waits == planner.NotRebooted && cutOff[h.Name] != nil &&
-				time.Since(began) > min(cutOffGrace, d.opts.Timeout):
-				return fmt.Errorf("the command failed for %s, which %s: %w", h.Name, h.Waits, cutOff[h.Name])
+				time.Since(began) > min(max(cutOffGrace, d.opts.Timeout/4), d.opts.Timeout):
+				return fmt.Errorf("the command failed for %s, which %s: %w; -timeout gives a slow shutdown longer",
+					h.Name, h.Waits, cutOff[h.Name])
 			}
 		}
 		if err := d.pause(ctx, began.Add(d.opts.Timeout)); err != nil {
