@@ -155,6 +155,9 @@ func (t *transition) describeSuccess(op *Operation) string {
 	text := " in " + t.Time.Sub(op.Started).Round(time.Second).String()
 	if op.hasStep(StepForced) {
 		text += ", with its power cut because it didn't shut down in time"
+		if t.Level >= LevelRealSize {
+			text += " (see shutdown_timeout)"
+		}
 	}
 	if op.Reason.Message != "" {
 		text += ": " + op.Reason.Message

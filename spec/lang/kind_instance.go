@@ -142,7 +142,8 @@ var instanceTable = (&table[spec.Instance]{
 		newField("locked", "bool, or the reason as a string", setLocked).
 			withDefaultDoc("false").withDoc("refuses all changes except recovery"),
 		durationField("shutdown_timeout", func(i *spec.Instance) *time.Duration { return &i.ShutdownTimeout }).
-			withDefaultDoc(`"60s"`).withDoc("how long to wait for a clean shutdown before cutting the power"),
+			withDefaultDoc(`"60s"`).withDoc("how long to wait for a clean shutdown before cutting the power; " +
+			"the default grows to 1s for each GiB of memory"),
 		durationField("trash_retention", func(i *spec.Instance) *time.Duration { return &i.TrashRetention }).
 			withDefaultDoc(`"24h"`).withDoc("how long the disks are kept after termination"),
 		enumField("on_poweroff", offPolicies, nil, func(i *spec.Instance) *spec.WhenOff { return &i.OnPoweroff }).

@@ -15,16 +15,17 @@ import (
 func (h *host) changeDomainPatiently(
 	ctx context.Context, action, id string, fn func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error,
 ) error {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return h.changeDomain(ctx, action, id, fn)
+	}
 	action = action + " domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
 		return h.failChange(action, err)
 	}
 	defer h.forgetDomain(dom)
-	limit := h.opts.CallTimeout
-	if deadline, ok := ctx.Deadline(); ok {
-		limit += time.Until(deadline)
-	}
+	limit := time.Until(deadline) + h.opts.CallTimeout // ctx ends first.
 	isAlone := h.longCalls.Add(1) == 1
 	if !isAlone && !(h.isOnCeph(id) && h.isCephStalled()) {
 		h.longCalls.Add(-1)

@@ -234,8 +234,26 @@ func TestCallsBeyondTheSlotsWait(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		wantError(t, "a call that got no slot", h.StartDomain(ctx, testID), hypervisor.ErrUnreachable)
+		wantError(t, "a call that got no slot", h.ShutdownDomain(ctx, testID), hypervisor.ErrUnreachable)
 		close(release)
+		for range 10 {
+			wantError(t, "start", <-done, hypervisor.ErrState)
+		}
+	})
+}
+
+func TestStartsOutlastTheReadTimeout(t *testing.T) {
+	bubble(t, Options{}, func(t *testing.T, f *fakeLibvirtd, h *host) {
+		f.handle(procCreate, func(c *fakeClient, call packet) {
+			time.Sleep(5 * time.Minute)
+			c.fail(call, 55, "runs")
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), 6*time.Minute)
+		defer cancel()
+		done := make(chan error)
+		for range 10 {
+			go func() { done <- h.StartDomain(ctx, testID) }()
+		}
 		for range 10 {
 			wantError(t, "start", <-done, hypervisor.ErrState)
 		}
