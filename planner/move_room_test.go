@@ -71,3 +71,20 @@ func TestThinLocalDisksMoveIfTheirDataFits(t *testing.T) {
 		}
 	}
 }
+
+func TestDrainChoosesAHostOnWhichAVolumeCanGrow(t *testing.T) {
+	s := fleetSpec(3, inst("db", "small"))
+	s.Pools[0].Shared, s.Scheduler.Multipliers = false, map[string]float64{"disk": 0}
+	s.Volumes = []spec.Volume{{Address: "volume.v", Name: "v", Size: 1024}}
+	s.Instances[0].Attach = []spec.Attach{{Volume: "volume.v"}}
+	w := newTestFleet(t, s)
+	w.obs.Hosts["host.h2"].Inventory.Pools = []state.PoolInventory{{Path: "/p", CapacityMiB: 2048}}
+	w.recordHost("host.h2")
+	w.converge(s)
+	p := w.plan(edit(drain(s, "h1", spec.ModeDrain), func(s *spec.Spec) {
+		s.Volumes = []spec.Volume{{Address: "volume.v", Name: "v", Size: 2048}}
+	}), Options{})
+	if len(p.Operations) != 2 || p.Operations[0].To != "host.h3" {
+		t.Errorf("%+v %s", p.Operations, messagesOf(p))
+	}
+}

@@ -161,6 +161,10 @@ var scenarios = []scenario{
 	}, 2},
 	{"live with a local volume", true, withOtherPool(spec.Running), drainFirst, 1},
 	{"cold with a local volume", true, withOtherPool(spec.Stopped), drainFirst, 0},
+	{"drain, grow and attach", false, func(l *lab) { l.wantInstances(1); l.volumes(1024, 0) }, func(l *lab) {
+		l.volumes(2048, 0, 0)
+		l.setMode(1, spec.ModeDrain)
+	}, 1},
 	{"drain a detached volume", true, withLoneVolume, drainFirst, 1},
 	{"live adopted", false, withAdoptedOverlay(spec.Running), drainFirst, 1},
 	{"cold adopted", false, withAdoptedOverlay(spec.Stopped), drainFirst, 0},

@@ -111,6 +111,9 @@ func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 	if !inst.IsLostWithHost() || inst.Restore != nil {
 		q.Volumes = pk.volumes.MoveNeeds(inst.Want, inst.Have)
 	}
+	if pk.hosts.IsDraining(inst.Have.Host) {
+		pk.volumes.AddGrowth(q.Volumes)
+	}
 	if inst.Shelved == nil {
 		pk.askForMove(q, inst.Have)
 	}

@@ -110,21 +110,17 @@ func (l *Ledger) attach(inst *fleet.Instance, v *entry) {
 		!l.checkAvailable(inst.Want, v, inst.Host, l.CanTravel()) {
 		return
 	}
-	if !l.fetch(v, l.futureHost(inst), inst.Address()) {
+	h := l.futureHost(inst)
+	if !l.fetch(v, h, inst.Address()) {
 		v.busy = true
 		return
 	}
-	if !l.wantedPool(v).Shared && l.isMigrating(inst) {
-		l.draft.Warn(plan.Message{Code: plan.CodeVolume, Address: inst.Address(), Source: inst.Source(),
-			Summary: fmt.Sprintf("%s gets %s once it has moved: apply again then", inst.Address(), v.want.Address)})
-		return
-	}
-	l.createOrGrow(v, inst.Host)
+	l.createOrGrow(v, h)
 	readOnly, detail := inst.Want.AttachesReadOnly(v.want.Address), string(v.have.Address)
 	if readOnly {
 		detail += ", read-only"
 	}
-	l.addJob(v, state.Operation{Action: state.Attach, Instance: inst.Address(), From: inst.Have.Host, Volume: v.have,
+	l.addJob(v, state.Operation{Action: state.Attach, Instance: inst.Address(), From: h.Address(), Volume: v.have,
 		Reason: state.Reason{Code: plan.ReasonVolume, Message: "attached" + phrase.At(inst.Source())}, ReadOnly: readOnly,
 	}, plan.ActAttach, detail)
 	v.busy = true
@@ -147,15 +143,6 @@ func (l *Ledger) refuseReadOnlyEdit(inst *fleet.Instance, v *entry) bool {
 		Summary: fmt.Sprintf("%s can't %s", v.want.Address, verb),
 		Detail:  []string{fmt.Sprintf("Remove its attach block from %s, apply, and put it back.", inst.Address())}})
 	return true
-}
-
-func (l *Ledger) isMigrating(inst *fleet.Instance) bool {
-	for _, j := range l.draft.JobsOf(inst.Address()) {
-		if j.Op.Action == state.Migrate {
-			return true
-		}
-	}
-	return false
 }
 
 // DetachUnwanted detaches the volumes that an instance's block no longer lists.
