@@ -446,3 +446,23 @@ func TestHardwareIsNeverHeldTwice(t *testing.T) {
 		}
 	})
 }
+
+func TestGuestsWithHardwareAreSpread(t *testing.T) {
+	for _, by := range []spec.Measure{"", spec.ByPromise, spec.ByLoad} {
+		w, s := withHardware(t, flavored(fleetSpec(3, many("db", "both", 3)...), hardwareFlavor("both", 1, 1024, pins+pages)))
+		if by != "" {
+			w.converge(drain(drain(s, "h2", spec.ModeDrain), "h3", spec.ModeDrain))
+		}
+		if w.converge(s); by != "" {
+			first := w.maintain(Options{Rebalance: &spec.Rebalance{By: by}}).Balance.Hosts[0]
+			if w.run(); first.Before.DedicatedCPUs != 50 || first.After.HugePages != 25 {
+				t.Errorf("by %s: %+v", by, first)
+			}
+		}
+		for _, h := range s.Hosts {
+			if guests := w.st.Residents(h.Address); len(guests) != 1 {
+				t.Errorf("rebalanced by %q: %s has %v", by, h.Name, guests)
+			}
+		}
+	}
+}

@@ -49,6 +49,7 @@ const (
 	CodeRolling     = plan.CodeRolling
 	CodeNoHost      = plan.CodeNoHost
 	CodeGainMissed  = plan.CodeGainMissed
+	CodeSoftGroup   = plan.CodeSoftGroup
 )
 
 // decided is the fleet as the approved operations will leave it.
@@ -109,6 +110,7 @@ func finishPlan(
 	given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, future *placement.Fleet, out *draft.Draft,
 ) *Plan {
 	picker.AttachDecisions(out.Jobs)
+	picker.WarnSoftGroups(out)
 	capacity.CheckSurvival(given, hosts, picker, future, out)
 	out.Errors = append(out.Errors, picker.Failures()...)
 	p := finish.Plan(given, hosts, out)

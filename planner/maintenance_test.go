@@ -280,3 +280,24 @@ func BenchmarkMaintenance(b *testing.B) {
 		run("roll-max0", Options{Roll: &RollOptions{}})
 	}
 }
+
+// Every host has 1 GiB free and all guests have 3, so no move helps, but there are too many to try.
+func TestMakeRoomSaysThatItGaveUp(t *testing.T) {
+	w, s := filledFleet(t, append([][]int{{3}}, slices.Repeat([][]int{{3, 3, 3, 3, 3}}, 12)...)...)
+	p := w.plan(drain(s, "h1", spec.ModeDrain), Options{MakeRoom: true})
+	wantMessage(t, p, "h1 is not emptied: no way to make room was found, but there may be one")
+
+	w, s = filledFleet(t, []int{3}, []int{14}, []int{14})
+	wantMessage(t, w.plan(drain(s, "h1", spec.ModeDrain), Options{MakeRoom: true}), "h1 can't be emptied")
+}
+
+// Only one host can be emptied, although the total room would allow more.
+func TestPackSaysThatItGaveUp(t *testing.T) {
+	for hosts, want := range map[int]bool{5: false, 30: true} {
+		w, _ := filledFleet(t, append(slices.Repeat([][]int{{10}}, hosts), []int{1, 1})...)
+		p := w.maintain(Options{Rebalance: &spec.Rebalance{Strategy: spec.Pack}})
+		if slices.ContainsFunc(p.Warnings, func(m Message) bool { return m.Code == CodeSearchLimit }) != want {
+			t.Errorf("%d hosts: %s", hosts, messagesOf(p))
+		}
+	}
+}

@@ -30,12 +30,13 @@ func (x *Index) MakeRoom(rs []*Request, bystanders []Bystander, budget *Budget) 
 		return Solution{Outcome: GaveUp}
 	}
 	best := m.dropNeedless(rs, m.build(rs))
-	m.budget = budget.Part(SearchWork / 2)
+	m.budget, m.cutShort = budget.Part(SearchWork/2), false
 	for n := 1; n <= len(bystanders) && (best.Outcome != Found || n < len(best.Aside)); n++ {
 		if fewer := m.trySets(rs, nil, 0, n); fewer.Outcome == Found {
 			return fewer
 		}
 	}
+	best.CutShort = best.Outcome != Found && (m.cutShort || m.budget.IsSpent())
 	return best
 }
 
@@ -60,6 +61,7 @@ type roomMaker struct {
 	bystanders []Bystander
 	order      []int        // positions of bystanders, the smallest first
 	moved      map[int]bool // those that are on another host for now
+	cutShort   bool         // a search has given up
 }
 
 func (m *roomMaker) sortBystanders() {
@@ -129,7 +131,8 @@ func (m *roomMaker) try(rs []*Request, set []int) Solution {
 		s.hasTwins = false // Hosts that end alike need not begin alike.
 		return len(aside) == len(set)
 	}
-	if s.solve().Outcome != Found {
+	if outcome := s.solve().Outcome; outcome != Found {
+		m.cutShort = m.cutShort || outcome == GaveUp
 		return Solution{Outcome: GaveUp}
 	}
 	return Solution{Outcome: Found, Hosts: s.hosts[:len(rs)], Aside: aside}

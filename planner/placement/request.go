@@ -87,6 +87,7 @@ type facts struct {
 	returns  bool
 	existing bool
 	inPlace  bool
+	data     string
 	spares   bool
 }
 
@@ -125,7 +126,7 @@ func (r *Request) facts() facts {
 		f.volumes += fmt.Sprintf("%q %q %q %d ", v.Address, v.Host, v.Pool.Path, v.MiB)
 	}
 	for _, part := range r.Data.all() {
-		f.volumes += fmt.Sprintf("%q %d ", part.pool.Path, part.mib)
+		f.data += fmt.Sprintf("%q %d ", part.pool.Path, part.mib)
 	}
 	return f
 }

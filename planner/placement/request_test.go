@@ -22,6 +22,9 @@ func TestFactsCoverTheRequest(t *testing.T) {
 		if r.Demand != nil {
 			r.Demand = NewDemand(&hardware.Needs{}, nil, nil)
 		}
+		if r.Data != nil {
+			r.Data = r.Data.Plus(r.Pool, 1)
+		}
 		if r.facts() == before {
 			t.Errorf("Request.facts lacks %s: requests that differ in it would share cached answers", f.Name)
 		}

@@ -21,6 +21,8 @@ type Solution struct {
 	Homeless []int
 	// Aside lists the moves of other instances that must come first, in order; see Index.MakeRoom.
 	Aside []Aside
+	// CutShort is set if Index.MakeRoom has found nothing, and has not ruled out every set of bystanders.
+	CutShort bool
 }
 
 // Budget limits the work of searches, so that their answers never depend on time. A unit is about one look at a host.

@@ -254,6 +254,9 @@ func TestMakeRoomMovesTheFewest(t *testing.T) {
 		if s.Outcome == Found {
 			p.verify(t, s)
 			moves = len(s.Aside)
+			if hasty := x.MakeRoom(rs, residents, NewBudget(1)); hasty.Outcome != Found && !hasty.CutShort {
+				t.Errorf("seed %d: the search has missed a solution, and doesn't say that it gave up", seed)
+			}
 		}
 		for fewer := 1; fewer < min(moves, 4); fewer++ {
 			if p.isSolvableAfter(fewer, at, open) {

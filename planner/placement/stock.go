@@ -48,6 +48,12 @@ func (h *Host) Offer() *hardware.Offer {
 	return h.stock.offer
 }
 
+// FreeDedicatedCPUs returns how many dedicated CPUs no instance has.
+func (h *Host) FreeDedicatedCPUs() int64 { return h.stock.free(dedicatedCPUs) }
+
+// FreeHugeMiB returns the memory in huge pages that no instance has.
+func (h *Host) FreeHugeMiB() int64 { return h.stock.free(hugeMiB) }
+
 // find returns the holder for an instance, or nil. s may be nil.
 func (s *stock) find(a spec.Address) *holder {
 	for k := 0; s != nil && k < len(s.holders); k++ {

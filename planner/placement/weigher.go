@@ -12,6 +12,9 @@ type Weigher struct {
 	Raw     func(f *Fleet, r *Request, i int) float64
 }
 
+// DecisiveMultiplier lets the weigher of a soft group outweigh all default weighers but build_failure.
+const DecisiveMultiplier = 100
+
 func always(*Request) bool { return true }
 
 // normalize is Nova's: (w-min)/(max-min), 0 when min = max.

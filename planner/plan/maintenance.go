@@ -19,6 +19,7 @@ const (
 	CodeRolling     = "rolling"      // a roll is in progress
 	CodeNoHost      = "no-host"      // an option names a host that doesn't exist
 	CodeGainMissed  = "gain-missed"  // rebalancing falls short of the gain that was asked for
+	CodeSoftGroup   = "soft-group"   // another choice of hosts would serve a soft group better
 )
 
 // IsMaintenance reports whether the plan is for a rebalance or a roll. It then decides nothing else.
@@ -68,10 +69,12 @@ type HostBalance struct {
 	Before, After Share
 }
 
-// Share says how full a host is. Memory and CPU are percentages.
+// Share says how full a host is. All but Instances are percentages.
 type Share struct {
 	Instances   int
 	Memory, CPU float64
+
+	HugePages, DedicatedCPUs float64
 }
 
 // Capacity says how many more instances fit.

@@ -31,6 +31,9 @@ type Share struct {
 	Instances int     `json:"instances"`
 	Memory    float64 `json:"memory_percent"`
 	CPU       float64 `json:"cpu_percent"`
+
+	HugePages     float64 `json:"huge_pages_percent,omitempty"`
+	DedicatedCPUs float64 `json:"dedicated_cpus_percent,omitempty"`
 }
 
 // RollOptions ask for the waves of a new roll, or for the operations that the one in progress needs now.

@@ -26,11 +26,12 @@ type loss struct {
 
 // trial tries losses.
 type trial struct {
-	picker   *schedule.Picker
-	future   *placement.Fleet
-	losses   []*loss
-	result   plan.Survival
-	messages []plan.Message
+	picker    *schedule.Picker
+	future    *placement.Fleet
+	losses    []*loss
+	result    plan.Survival
+	messages  []plan.Message
+	undecided []string // the losses without a message of their own for which the search gave up
 }
 
 func newTrial(
@@ -143,11 +144,18 @@ func (t *trial) run(visit func(l *loss, destinations []int, absorbed bool)) {
 		last := &t.messages[len(t.messages)-1]
 		last.Detail = append(last.Detail,
 			"No places were found for the guests of these either: "+phrase.List(more, phrase.MaxNames)+".")
+		if len(t.undecided) > 0 {
+			last.Detail = append(last.Detail,
+				"The search gave up for "+phrase.List(t.undecided, phrase.MaxNames)+", so there may be places.")
+		}
 	}
 }
 
 func (t *trial) noteFailure(l *loss, found placement.Solution) {
 	if t.result.Failing = append(t.result.Failing, l.name); len(t.messages) == maxExplained {
+		if found.Outcome == placement.GaveUp {
+			t.undecided = append(t.undecided, l.name)
+		}
 		return
 	}
 	verdict := "can't be absorbed"

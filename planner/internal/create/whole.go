@@ -5,6 +5,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/schedule"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -43,13 +44,13 @@ func (c *Creator) unshelveRequest(inst *fleet.Instance) *placement.Request {
 // searchHosts chooses hosts for all requests at once, except those that no host takes even alone. If it finds none, it
 // says why, and the instances are placed one by one.
 func (c *Creator) searchHosts(rs []*placement.Request, makeRoom RoomMaker) {
-	for advised := false; len(rs) > 0; {
+	for told := ""; len(rs) > 0; {
 		found := c.picker.Search(rs)
-		if advice := ""; found.Outcome != placement.Found && !advised {
-			if found.Hosts, advice = makeRoom(rs); advice != "" {
-				c.draft.Warn(plan.Message{Code: plan.CodeMakeRoom, Address: rs[0].Instance,
+		if advice := ""; found.Outcome != placement.Found && (told == "" || told == schedule.RoomGaveUp) {
+			if found.Hosts, advice = makeRoom(rs); advice != "" && advice != told {
+				c.draft.Warn(plan.Message{Code: schedule.CodeOfAdvice(advice), Address: rs[0].Instance,
 					Summary: "not every new instance has a host. " + advice})
-				advised = true
+				told = advice
 			}
 		}
 		for k, at := range found.Hosts {

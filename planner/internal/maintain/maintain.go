@@ -136,8 +136,9 @@ func (b *board) lift(guests ...*guest) (rs []*placement.Request, lower func()) {
 const patience = 96
 
 // largestSet returns up to most of the candidates, early ones first, that can be emptied together. It adds them in runs
-// that double for as long as they fit, so a set of hundreds needs few trials.
-func largestSet(candidates []int, most int, canEmpty func([]int) bool) (set []int) {
+// that double for as long as they fit, so a set of hundreds needs few trials. gaveUp is set if its patience ran
+// out before the candidates did.
+func largestSet(candidates []int, most int, canEmpty func([]int) bool) (set []int, gaveUp bool) {
 	const firstRun = 16
 	failed := 0 // the next so many candidates are known not to join together
 	for run, missed := firstRun, 0; len(candidates) > 0 && len(set) < most && missed < patience; {
@@ -156,5 +157,5 @@ func largestSet(candidates []int, most int, canEmpty func([]int) bool) (set []in
 			candidates, failed = candidates[1:], 0
 		}
 	}
-	return set
+	return set, len(candidates) > 0 && len(set) < most
 }

@@ -2,9 +2,12 @@ package maintain
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
+	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -30,22 +33,50 @@ func (r *balancer) pack() (before, after float64) {
 	var best []int
 	for _, order := range []func(a, b int) int{
 		func(a, b int) int {
-			return cmp.Or(len(r.guests[a])-len(r.guests[b]), cmp.Compare(r.used[a][0], r.used[b][0]))
+			return cmp.Or(len(r.guests[a])-len(r.guests[b]), cmp.Compare(r.used[a].allMiB(), r.used[b].allMiB()))
 		},
-		func(a, b int) int { return cmp.Compare(r.capacity[a][0], r.capacity[b][0]) },
+		func(a, b int) int { return cmp.Compare(r.capacity[a].allMiB(), r.capacity[b].allMiB()) },
 	} {
 		slices.SortStableFunc(candidates, order)
-		if set := largestSet(candidates, most, func(hosts []int) bool {
+		set, gaveUp := largestSet(candidates, most, func(hosts []int) bool {
 			defer r.undo(0)
 			return r.empty(hosts, r.extra.Part(placement.SearchWork/16))
-		}); len(set) > len(best) {
+		})
+		if r.gaveUp = r.gaveUp || gaveUp; len(set) > len(best) {
 			best = set
 		}
+	}
+	if r.gaveUp && len(best) < most && r.mayEmptyMore(best, candidates) {
+		r.draft.Warn(plan.Message{Code: plan.CodeSearchLimit,
+			Summary: fmt.Sprintf("the search gave up at its limit of work, with %s to empty; there may be more",
+				phrase.Count(len(best), "host", "hosts")),
+			Detail: []string{"Run `novaplan rebalance -strategy pack` again after these moves, or drain a host."}})
 	}
 	r.empty(best, placement.NewBudget(placement.SearchWork))
 	before = float64(len(inUse))
 	r.mendSoftGroups(slices.DeleteFunc(inUse, func(i int) bool { return slices.Contains(best, i) }))
 	return before, before - float64(len(best))
+}
+
+func (a *amounts) allMiB() float64 { return a[memory] + a[hugePages] }
+
+// mayEmptyMore reports whether the fleet's total room and the limit on moves allow emptying one more candidate.
+func (r *balancer) mayEmptyMore(emptied, candidates []int) bool {
+	defer r.future.Close(emptied...)()
+	withGuests := func(rs []*placement.Request, hosts ...int) []*placement.Request {
+		for _, i := range hosts {
+			for _, g := range r.guests[i] {
+				rs = append(rs, g.request)
+			}
+		}
+		return rs
+	}
+	leaving := withGuests(nil, emptied...)
+	return slices.ContainsFunc(candidates, func(i int) bool {
+		defer r.future.Close(i)()
+		rs := withGuests(leaving, i)
+		return !slices.Contains(emptied, i) && len(rs) <= r.MaxMoves && r.future.HasRoomInTotal(rs)
+	})
 }
 
 // empty moves all guests off some hosts, and reports whether that worked within the limits, and without harm to the
@@ -62,12 +93,13 @@ func (r *balancer) empty(hosts []int, budget *placement.Budget) bool {
 		found = r.picker.Index.Search(rs, budget)
 	}
 	lower()
+	r.gaveUp = r.gaveUp || found.Outcome == placement.GaveUp
 	soft := 0
 	for k, to := range found.Hosts {
 		g := leaving[k]
 		soft += r.softGain(g, to)
 		r.move(g, to, "empties %s", g.Host.Name())
-		if r.By == spec.ByLoad && max(r.share(to, 0), r.share(to, 1)) > maxPackedLoad {
+		if r.By == spec.ByLoad && max(r.share(to, memory), r.share(to, cpus)) > maxPackedLoad {
 			return false
 		}
 	}

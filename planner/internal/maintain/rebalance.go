@@ -13,8 +13,16 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// amounts holds memory in MiB, and vCPUs or busy CPUs.
-type amounts [2]float64
+// amounts holds a quantity of each resource.
+type amounts [4]float64
+
+// The positions in amounts.
+const (
+	memory    = iota // MiB outside huge pages
+	cpus             // unpinned vCPUs, or busy CPUs
+	hugePages        // MiB
+	dedicatedCPUs
+)
 
 // balancer plans a rebalance among the hosts that take instances.
 type balancer struct {
@@ -23,6 +31,7 @@ type balancer struct {
 	open           []int
 	used, capacity []amounts // by host; used follows the moves
 	total, mean    amounts   // of the capacity, and of the share in use
+	gaveUp         bool      // packing has reached a limit of work
 }
 
 func (b *board) rebalance() {
@@ -58,26 +67,39 @@ func (b *board) rebalance() {
 }
 
 // measure fills in the use and the capacity of the hosts. Promises count against a host's limits, and load against its
-// hardware.
+// hardware. Huge pages and dedicated CPUs are taken whether or not their guest is busy.
 func (r *balancer) measure() {
 	r.used, r.capacity = make([]amounts, len(r.future.Hosts)), make([]amounts, len(r.future.Hosts))
 	for i, h := range r.future.Hosts {
-		r.used[i] = amounts{float64(h.Used().MemoryMiB), float64(h.Used().VCPUs)}
-		r.capacity[i] = amounts{float64(h.Limits.AllowedMemoryMiB()), float64(h.Limits.AllowedVCPUs())}
-		if !h.IsOpen() || r.capacity[i][0] == 0 || r.capacity[i][1] == 0 {
+		used, has := &r.used[i], &r.capacity[i]
+		*used = amounts{float64(h.Used().MemoryMiB), float64(h.Used().VCPUs)}
+		*has = amounts{float64(h.Limits.AllowedMemoryMiB()), float64(h.Limits.AllowedVCPUs())}
+		if offer := h.Offer(); offer != nil {
+			has[hugePages], has[dedicatedCPUs] = float64(offer.HugeMiB), float64(len(offer.Dedicated))
+			used[hugePages] = has[hugePages] - float64(h.FreeHugeMiB())
+			used[dedicatedCPUs] = has[dedicatedCPUs] - float64(h.FreeDedicatedCPUs())
+		}
+		if !h.IsOpen() || has[memory]+has[hugePages] == 0 || has[cpus]+has[dedicatedCPUs] == 0 {
 			continue
 		}
 		if r.By == spec.ByLoad {
-			r.used[i], r.capacity[i] = amounts{}, amounts{float64(h.Limits.MemoryMiB), float64(h.Limits.VCPUs)}
+			has[memory], has[cpus] = float64(h.Limits.MemoryMiB), float64(h.Limits.VCPUs)
+			used[memory], used[cpus] = 0, 0
 			for _, id := range r.domainsOn(i) {
-				r.used[i].add(r.loadOf(id), 1)
+				used.add(r.loadOf(id), 1)
+			}
+			for _, g := range r.guests[i] {
+				used[cpus] -= r.loadOf(g.Have.UUID)[cpus] - r.sizeOf(g)[cpus]
 			}
 		}
 		r.open = append(r.open, i)
-		r.total.add(r.capacity[i], 1)
-		r.mean.add(r.used[i], 1)
+		r.total.add(*has, 1)
+		r.mean.add(*used, 1)
 	}
-	r.mean = amounts{r.mean[0] / r.total[0], r.mean[1] / r.total[1]}
+	for k := range r.mean {
+		r.total[k] = max(1, r.total[k])
+		r.mean[k] /= r.total[k]
+	}
 }
 
 // domainsOn returns the UUIDs of a host's domains, foreign ones too, in order.
@@ -90,7 +112,9 @@ func (r *balancer) domainsOn(i int) (ids []string) {
 }
 
 func (a *amounts) add(b amounts, sign float64) {
-	a[0], a[1] = a[0]+float64(sign*b[0]), a[1]+float64(sign*b[1])
+	for k := range a {
+		a[k] += float64(sign * b[k])
+	}
 }
 
 func (r *balancer) loadOf(uuid string) amounts {
@@ -99,21 +123,35 @@ func (r *balancer) loadOf(uuid string) amounts {
 }
 
 func (r *balancer) sizeOf(g *guest) amounts {
+	s := &g.Have.Size
+	size := amounts{float64(s.OrdinaryMiB()), float64(s.SharedVCPUs())}
 	if r.By == spec.ByLoad {
-		return r.loadOf(g.Have.UUID)
+		if size = r.loadOf(g.Have.UUID); s.PinnedVCPUs > 0 {
+			size[cpus] = size[cpus] * float64(s.SharedVCPUs()) / float64(s.VCPUs)
+		}
 	}
-	return amounts{float64(g.Have.Size.OrdinaryMiB()), float64(g.Have.Size.SharedVCPUs())}
+	if a := g.Have.Assignment; a != nil {
+		size[hugePages], size[dedicatedCPUs] = float64(a.HugeMiB()), float64(len(a.HeldCPUs()))
+	}
+	return size
 }
 
+// share returns the part of a resource that is in use on host i. It is 0 if the host has none.
 func (r *balancer) share(i, resource int) float64 {
+	if r.capacity[i][resource] == 0 {
+		return 0
+	}
 	return r.used[i][resource] / r.capacity[i][resource]
 }
 
 func (r *balancer) shareOf(i int) plan.Share {
-	return plan.Share{Instances: r.future.Hosts[i].Used().Instances, Memory: 100 * r.share(i, 0), CPU: 100 * r.share(i, 1)}
+	return plan.Share{
+		Instances: r.future.Hosts[i].Used().Instances, Memory: 100 * r.share(i, memory), CPU: 100 * r.share(i, cpus),
+		HugePages: 100 * r.share(i, hugePages), DedicatedCPUs: 100 * r.share(i, dedicatedCPUs),
+	}
 }
 
-// imbalance returns the root of the summed variances of both shares, in percentage points. Hosts count by their size.
+// imbalance returns the root of the summed variances of the shares, in percentage points. Hosts count by their size.
 func (r *balancer) imbalance() float64 {
 	sum := 0.0
 	for _, i := range r.open {

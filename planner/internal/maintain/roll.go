@@ -198,7 +198,7 @@ func (r *roller) orders(hosts []int) (all [][]int) {
 // are left waiting.
 func (r *roller) fillWaves(order []int, most int) (waves [][]int) {
 	for r.waiting = slices.Clone(order); len(r.waiting) > 0; {
-		wave := largestSet(r.waiting, most, func(hosts []int) bool {
+		wave, _ := largestSet(r.waiting, most, func(hosts []int) bool {
 			defer r.undo(len(r.moves))
 			budget := r.extra
 			if len(hosts) == 1 {

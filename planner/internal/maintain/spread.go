@@ -40,21 +40,44 @@ func (r *balancer) spread(goal float64) {
 	}
 }
 
+// excess returns the most by which a share of host i is above the mean.
 func (r *balancer) excess(i int) float64 {
-	return max(r.share(i, 0)-r.mean[0], r.share(i, 1)-r.mean[1])
+	most := -1.0
+	for k, mean := range r.mean {
+		if mean > 0 {
+			most = max(most, r.share(i, k)-mean)
+		}
+	}
+	return most
+}
+
+// tolerances returns the differences of shares up to which two hosts count as even.
+func (r *balancer) tolerances() amounts {
+	if r.Gain != 0 {
+		return amounts{}
+	}
+	even := tolerance * max(r.mean[memory], r.mean[cpus])
+	if r.By == spec.ByLoad {
+		even = max(even, loadNoise)
+	}
+	return amounts{even, even, tolerance * r.mean[hugePages], tolerance * r.mean[dedicatedCPUs]}
+}
+
+func (r *balancer) isFuller(from, to int, even amounts) bool {
+	for k := range even {
+		if r.capacity[to][k] > 0 && r.share(from, k)-r.share(to, k) > even[k] {
+			return true
+		}
+	}
+	return false
 }
 
 func (r *balancer) bestMove(sources []int) (best option) {
-	even := 0.0
-	if r.Gain == 0 {
-		if even = tolerance * max(r.mean[0], r.mean[1]); r.By == spec.ByLoad {
-			even = max(even, loadNoise)
-		}
-	}
+	even := r.tolerances()
 	var emptier []int
 	for _, from := range sources {
 		emptier = slices.DeleteFunc(append(emptier[:0], r.open...), func(to int) bool {
-			return max(r.share(from, 0)-r.share(to, 0), r.share(from, 1)-r.share(to, 1)) <= even
+			return !r.isFuller(from, to, even)
 		})
 		for _, g := range r.guests[from] {
 			if !g.isFree {
@@ -79,6 +102,9 @@ func (r *balancer) bestMove(sources []int) (best option) {
 func (r *balancer) gainOf(size amounts, from, to int) (gain float64, isWorthwhile bool) {
 	var slope, overshoot float64
 	for k, a := range size {
+		if a == 0 || r.capacity[from][k] == 0 || r.capacity[to][k] == 0 {
+			continue
+		}
 		slope += 2 * a * (r.share(from, k) - r.share(to, k)) / r.total[k]
 		overshoot += a * (a/r.capacity[from][k] + a/r.capacity[to][k]) / r.total[k]
 	}

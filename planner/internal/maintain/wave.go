@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/relocate"
+	"github.com/novaplan/novaplan/planner/internal/schedule"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -149,6 +150,8 @@ func (r *roller) whyStuck(hosts []int, guests []*guest) (why plan.Message) {
 		if why.Detail = []string{relocate.AdviseRoom(found)}; r.makesRoom {
 			return plan.Message{}
 		}
+	} else if found.CutShort {
+		why.Detail = []string{schedule.RoomGaveUp}
 	}
 	return why
 }

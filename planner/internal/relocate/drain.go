@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/schedule"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -129,6 +130,8 @@ func (r *relocator) reportFailedDrain(h *fleet.Host, guests int) {
 	failed := r.failures[h.Ordinal]
 	if failed != nil && failed.Code == plan.CodeSearchLimit {
 		m.Summary = fmt.Sprintf("%s is not emptied: %s", h.Name(), failed.Summary)
+	} else if failed != nil && failed.advice == schedule.RoomGaveUp && r.given.MakesRoom() {
+		m.Summary = fmt.Sprintf("%s is not emptied: no way to make room was found, but there may be one", h.Name())
 	}
 	m.Detail = append(m.Detail, failed.sentences()...)
 	m.Detail = append(m.Detail, r.describeHolders(stuck)...)

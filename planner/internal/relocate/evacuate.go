@@ -117,7 +117,7 @@ func (r *relocator) reportUnevacuated() {
 			r.draft.Warn(f.Message)
 		}
 		if f.advice != "" {
-			r.draft.Warn(plan.Message{Code: plan.CodeMakeRoom, Address: f.Address,
+			r.draft.Warn(plan.Message{Code: schedule.CodeOfAdvice(f.advice), Address: f.Address,
 				Summary: "not every guest of the fenced hosts has a place. " + f.advice})
 		}
 	}
@@ -133,6 +133,9 @@ func (r *relocator) reportUnevacuated() {
 		}
 		if r.outranked[inst] {
 			u.Reason.Message += "; " + outrankedText
+		}
+		if r.undecided[inst] {
+			u.Reason.Message += "; " + undecidedText
 		}
 		u.Reason.Message += " (" + fencedReason(inst.Host).Message + ")"
 		r.draft.AddUnplaced(u)

@@ -78,13 +78,17 @@ func (m *Mover) Move(inst *fleet.Instance, to int, reason state.Reason) {
 }
 
 // MakeRoom finds hosts for requests that don't fit as the fleet is, by moving residents aside. If the plan may do that,
-// it plans their moves and returns the hosts. Otherwise it returns a sentence that says that it would help, if so.
+// it plans their moves and returns the hosts. Otherwise it returns a sentence that says that it would help, or
+// that the search gave up, if so.
 func (m *Mover) MakeRoom(rs []*placement.Request) (hosts []int, advice string) {
 	if !m.given.MakesRoom() && m.given.Options.Unasked || !m.future.HasRoomInTotal(rs) {
 		return nil, ""
 	}
 	free, bystanders := m.bystanders()
 	found := m.picker.Index.MakeRoom(rs, bystanders, m.picker.Budget())
+	if found.CutShort {
+		return nil, schedule.RoomGaveUp
+	}
 	if found.Outcome != placement.Found {
 		return nil, ""
 	}

@@ -10,7 +10,10 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-const outrankedText = "guests of a higher priority come first"
+const (
+	outrankedText = "guests of a higher priority come first"
+	undecidedText = "the search for another arrangement gave up, so there may be one"
+)
 
 // byPriority orders lost instances as they get room and start. Among equals, those that stay off come last, and those
 // that need new disks before them. An instance that others must be with has their place in the order.
@@ -48,7 +51,7 @@ func (r *relocator) evacuateByPriority(rivals []*fleet.Instance) (release func()
 		return !own[inst] && !isHigher(inst)
 	})
 	a := r.mover.allot(wanting, placement.NewBudget(4*placement.SearchWork))
-	r.outranked = a.findOutranked()
+	r.outranked, r.undecided = a.findOutranked(), a.undecided
 	r.putBack(all)
 	var leaving, reserved []*fleet.Instance
 	var hosts, reservedAt []int
@@ -86,13 +89,16 @@ type allotment struct {
 	requests           []*placement.Request // of served
 	placement.Solution                      // for requests
 
+	gaveUp    bool                     // the last rearrange reached its limit of work
+	undecided map[*fleet.Instance]bool // those of left for which it did
+
 	free       []*fleet.Instance // see Mover.bystanders; listed on first use
 	bystanders []placement.Bystander
 }
 
 // allot finds hosts for instances that are lifted and in order of priority. It leaves the fleet unchanged.
 func (m *Mover) allot(lost []*fleet.Instance, budget *placement.Budget) *allotment {
-	a := &allotment{mover: m, budget: budget}
+	a := &allotment{mover: m, budget: budget, undecided: map[*fleet.Instance]bool{}}
 	if rs := m.retryRequests(lost); a.fitsAtOnce(rs) {
 		a.served, a.requests = lost, rs
 		return a
@@ -127,7 +133,7 @@ func (a *allotment) serve(lost []*fleet.Instance) {
 	case a.extend(rs), a.rearrange(slices.Concat(a.requests, rs)), len(lost) == 1 && a.retryFailedHosts(lost):
 		a.served = append(a.served, lost...)
 	case len(lost) == 1:
-		a.left = append(a.left, lost[0])
+		a.left, a.undecided[lost[0]] = append(a.left, lost[0]), a.gaveUp
 	default:
 		a.serve(lost[:len(lost)/2])
 		a.serve(lost[len(lost)/2:])
@@ -155,17 +161,20 @@ func (a *allotment) extend(rs []*placement.Request) bool {
 // rearrange searches for a solution for the served instances and further ones, and reports whether it found one.
 func (a *allotment) rearrange(rs []*placement.Request) bool {
 	m := a.mover
-	if a.budget.IsSpent() || !m.future.HasRoomInTotal(rs[len(a.served):]) {
+	mayFit := m.future.HasRoomInTotal(rs[len(a.served):])
+	if a.gaveUp = mayFit && a.budget.IsSpent(); a.gaveUp || !mayFit {
 		return false
 	}
 	a.vacate()
 	defer a.occupy()
 	found := m.picker.Index.Search(rs, a.budget.Part(placement.SearchWork/2))
+	a.gaveUp = found.Outcome == placement.GaveUp
 	if found.Outcome != placement.Found && m.given.MakesRoom() {
 		if a.free == nil {
 			a.free, a.bystanders = m.bystanders()
 		}
 		found = m.picker.Index.MakeRoom(rs, a.bystanders, a.budget.Part(placement.SearchWork/2))
+		a.gaveUp = a.gaveUp || found.CutShort
 	}
 	if found.Outcome == placement.Found {
 		a.requests, a.Solution = rs, found

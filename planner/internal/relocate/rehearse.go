@@ -52,6 +52,9 @@ func (m *Mover) Rehearse(h *fleet.Host, budget *placement.Budget) (guests []plan
 		if outranked[inst] {
 			why += "; " + outrankedText
 		}
+		if a.undecided[inst] {
+			why += "; " + undecidedText
+		}
 		note(inst, plan.WaitsRoom, "", why)
 	}
 	slices.SortStableFunc(guests, func(a, b plan.GuestFailover) int { return cmp.Compare(b.Priority, a.Priority) })

@@ -38,6 +38,7 @@ type relocator struct {
 	rejectedAt int
 
 	outranked map[*fleet.Instance]bool // lost instances whose room has gone to a higher priority
+	undecided map[*fleet.Instance]bool // see allotment.undecided
 
 	// The rest serves the search; see whole.go.
 	mover         *Mover

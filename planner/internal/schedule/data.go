@@ -11,8 +11,10 @@ import (
 // askForMove makes a request ask only for the room that a move of the instance's disks takes.
 func (pk *Picker) askForMove(q *placement.Request, in *state.Instance) {
 	q.Existing, q.InPlace, q.Data = pk.given.HasLevel(state.LevelRealSize), in.Pool.Shared, pk.Data(in)
-	q.Volumes = slices.DeleteFunc(q.Volumes, func(v placement.Volume) bool { return v.Pool.Shared })
+	q.Volumes = slices.DeleteFunc(q.Volumes, isShared)
 }
+
+func isShared(v placement.Volume) bool { return v.Pool.Shared }
 
 // Data returns what a migration of an instance copies into thin pools. It is nil where promises cover that: if no host
 // overcommits its disks, and the instance's size counts all of its own, which an adopted guest's doesn't.

@@ -11,8 +11,12 @@ import (
 // which picking a host avoids.
 const maxDecisionWork = 250_000
 
-// NoteDecision notes, if the options ask for that, how the hosts compare when one is chosen for a request.
+// NoteDecision notes, if the options ask for that, how the hosts compare when one is chosen for a request. It also
+// keeps the request for WarnSoftGroups.
 func (pk *Picker) NoteDecision(q *placement.Request, at int) {
+	if g := q.Group; g != nil && (g.Policy == spec.SoftAffinity || g.Policy == spec.SoftAntiAffinity) {
+		pk.softMembers[q.Instance] = q
+	}
 	if !pk.given.Options.Decisions || at < 0 || pk.given.State.Level < state.LevelMaintenance {
 		return
 	}

@@ -31,6 +31,7 @@ type Picker struct {
 	budget       *placement.Budget
 	decisions    map[spec.Address]*state.Decision
 	decisionWork int
+	softMembers  map[spec.Address]*placement.Request // the members of soft groups for which a host was chosen
 	hasDevices   bool
 }
 
@@ -41,7 +42,8 @@ func NewPicker(given *input.Given, hosts *fleet.Hosts, future *placement.Fleet, 
 		given: given, hosts: hosts, future: future, volumes: volumes,
 		templates: map[requestKey]*placement.Request{}, machines: map[placement.Built]*placement.Built{},
 		budget: placement.NewBudget(planWork), decisions: map[spec.Address]*state.Decision{},
-		hasDevices: slices.ContainsFunc(hosts.All, offersDevices),
+		hasDevices:  slices.ContainsFunc(hosts.All, offersDevices),
+		softMembers: map[spec.Address]*placement.Request{},
 	}
 }
 
@@ -116,6 +118,9 @@ func (pk *Picker) NextHost(op *state.Operation) (spec.Address, *placement.Placem
 		}
 		if recorded && (!op.Kind.FromDead() || op.Kind == state.RestoreElsewhere) {
 			q.Volumes = pk.volumes.MoveNeeds(want, have)
+		}
+		if recorded {
+			pk.askForMove(q, have)
 		}
 	case op.Kind != "" && op.Build != nil: // The instance returns as it was built.
 		q.Built = pk.BuiltAs(op.Build)

@@ -14,6 +14,18 @@ import (
 // planWork limits all searches of one plan together.
 const planWork = 8 * placement.SearchWork
 
+// RoomGaveUp is the sentence for a placement.Solution that is CutShort.
+const RoomGaveUp = "The search for guests to move aside gave up at its limit of work, so there may be a way: " +
+	"`novaplan migrate` or `novaplan rebalance` may open it."
+
+// CodeOfAdvice returns the code of a warning with the advice of a search for room.
+func CodeOfAdvice(advice string) string {
+	if advice == RoomGaveUp {
+		return plan.CodeSearchLimit
+	}
+	return plan.CodeMakeRoom
+}
+
 // Budget returns the budget for one more search of the plan.
 func (pk *Picker) Budget() *placement.Budget { return pk.budget.Part(placement.SearchWork) }
 

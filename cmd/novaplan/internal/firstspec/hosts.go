@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/reconcile/discover"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -70,6 +71,18 @@ func (w *writer) writeHosts(zones map[string]string) {
 		ratios[i].write(t)
 		t.linef("}")
 	}
+	writeScheduler(t)
+}
+
+// writeScheduler gives soft server groups the weight that most people expect of them.
+func writeScheduler(t *text) {
+	t.linef("")
+	t.comment("Soft server groups come first. With Nova's multiplier of 1, an empty host may get all members of one.")
+	t.linef("scheduler {")
+	for _, name := range []string{"soft_anti_affinity", "soft_affinity"} {
+		t.linef("weigher %s { multiplier = %d }", quote(name), placement.DecisiveMultiplier)
+	}
+	t.linef("}")
 }
 
 // writeMemoryLimits keeps new guests from using up a host's memory, as the language's defaults would let them. The

@@ -19,13 +19,19 @@ func (t *planText) writeBalance() {
 		return
 	}
 	var table Table
-	table.Row("HOST", "GUESTS", "MEMORY", "CPU")
+	var paged, pinned bool
+	for _, h := range b.Hosts {
+		paged, pinned = paged || h.Before.HugePages > 0, pinned || h.Before.DedicatedCPUs > 0
+	}
+	table.Row("HOST", "GUESTS", "MEMORY", "CPU", textIf(paged, "HUGE PAGES"), textIf(pinned, "DEDICATED CPUS"))
 	usedBefore, usedAfter := 0, 0
 	for k, h := range b.Hosts {
 		usedBefore, usedAfter = usedBefore+min(1, h.Before.Instances), usedAfter+min(1, h.After.Instances)
 		if k < maxBalanceRows || t.o.Wide {
 			table.Row(t.fleet.name(h.Host), fromTo("%d", h.Before.Instances, h.After.Instances),
-				fromTo("%.1f%%", h.Before.Memory, h.After.Memory), fromTo("%.1f%%", h.Before.CPU, h.After.CPU))
+				fromTo("%.1f%%", h.Before.Memory, h.After.Memory), fromTo("%.1f%%", h.Before.CPU, h.After.CPU),
+				textIf(paged, fromTo("%.1f%%", h.Before.HugePages, h.After.HugePages)),
+				textIf(pinned, fromTo("%.1f%%", h.Before.DedicatedCPUs, h.After.DedicatedCPUs)))
 		}
 	}
 	t.b.WriteString(table.String())
