@@ -154,6 +154,9 @@ func (c *Controller) prepareApproval(
 		return nil, err
 	}
 	command.Manifest = manifest
+	if st := c.rec.State(); manifest != nil && st.Level >= state.LevelRealSize {
+		command.Rehashed = findRehashed(c.opts.Unseal, st.Part(a.Tenant()), part)
+	}
 	if manifest == nil && len(plan.Operations) == 0 && len(plan.Cancel) == 0 && len(plan.Discard) == 0 &&
 		command.Plan == "" {
 		return nil, nil
