@@ -2,7 +2,6 @@ package apply
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
@@ -71,16 +70,6 @@ func (o *Options) isImplicitlyApproved(plan *wire.Plan) bool {
 		}
 	}
 	return len(o.Asks) > 0 && len(touched) == 0
-}
-
-// filterInstances returns the instances that the one-off events name, or all of them if there are no events.
-func (o *Options) filterInstances(instances []wire.Instance) []wire.Instance {
-	if len(o.Asks) == 0 {
-		return instances
-	}
-	return slices.DeleteFunc(slices.Clone(instances), func(in wire.Instance) bool {
-		return !slices.ContainsFunc(o.Asks, func(ask wire.Ask) bool { return askCovers(in.Address, ask) })
-	})
 }
 
 // WarnParallelism warns that -parallelism has no effect because another process, worker, carries out the plan.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -15,7 +16,10 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// showOutputs prints the hosts and addresses of the instances, the spec's outputs, and how to log in.
+// maxOutputLines keeps an output with a line for each guest from pushing the result of an apply off the screen.
+const maxOutputLines = 50
+
+// showOutputs prints the hosts and addresses of the changed instances, the spec's outputs, and how to log in.
 func (a *applier) showOutputs(ctx context.Context) error {
 	if plan := a.p.Plan; plan.Empty() && len(plan.Errors) > 0 && !a.opts.JSON {
 		return nil // Nothing was done, and outputs would only hide the errors.
@@ -42,7 +46,7 @@ func (a *applier) showOutputs(ctx context.Context) error {
 		}
 		return json.NewEncoder(a.c.Out).Encode(e)
 	}
-	if shown := a.opts.filterInstances(status.Instances); len(shown) > 0 && !a.p.Plan.Empty() && !a.opts.Concise {
+	if shown := changedInstances(a.p.Plan, status.Instances); len(shown) > 0 && !a.opts.Concise {
 		fmt.Fprintln(a.c.Out)
 		if err := render.Addresses(a.c.Out, *render.Local(a.c.Tenant, &shown)); err != nil {
 			return err
@@ -52,7 +56,11 @@ func (a *applier) showOutputs(ctx context.Context) error {
 		fmt.Fprintln(a.c.Out, "\nOutputs:")
 	}
 	for _, v := range values {
-		fmt.Fprintf(a.c.Out, "  %s = %s\n", v.Name, formatOutput(v))
+		text := formatOutput(v)
+		if n := strings.Count(text, "\n") + 1; n > maxOutputLines && a.opts.Format != "wide" {
+			text = fmt.Sprintf("(%d lines: `novaplan output %s` prints them)", n, v.Name)
+		}
+		fmt.Fprintf(a.c.Out, "  %s = %s\n", v.Name, text)
 	}
 	a.p.Logins.Write(a.c.Out, status.Instances, a.c.Tenant, a.otherFolder())
 	return nil
