@@ -6,6 +6,7 @@ package alike
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -45,9 +46,10 @@ func Group[T any](items []T, keyOf func(T) Key) (groups [][]T) {
 // mask takes the place of what is not compared.
 const mask = "\x00"
 
-// Without masks the names of a text's subject, where they stand as whole words.
+// Without masks the names of a text's subject, where they stand as whole words. It also masks the article "a",
+// which it could not tell from a subject of that name.
 func Without(text string, names ...string) string {
-	for _, name := range names {
+	for _, name := range append(slices.Clip(names), "a") {
 		if name == "" {
 			continue
 		}
@@ -90,8 +92,7 @@ var (
 // Blur masks what differs between guests and hosts whatever the cause: addresses, paths, numbers and the given names.
 func Blur(text string, names map[string]bool) string {
 	return maskedList().ReplaceAllString(word().ReplaceAllStringFunc(text, func(w string) string {
-		// The article is masked too, because Without can't tell it from a subject of that name.
-		if names[w] || w == "a" || strings.ContainsAny(w, "0123456789/.:["+mask) && particular().MatchString(w) {
+		if names[w] || strings.ContainsAny(w, "0123456789/.:["+mask) && particular().MatchString(w) {
 			return mask
 		}
 		return w
@@ -124,6 +125,14 @@ func Count(n int) string {
 	return fmt.Sprintf(" (1 of %d alike)", n)
 }
 
+// Others is Count with the subjects of the other messages, for a text of one line.
+func Others[T any](group []T, subjectOf func(T) string) string {
+	if others := List(group[1:], subjectOf); others != "" {
+		return fmt.Sprintf(" (1 of %d alike; also %s)", len(group), others)
+	}
+	return Count(len(group))
+}
+
 // Line is a message of one line. Its text contains its subject.
 type Line struct{ Subject, Text string }
 
@@ -133,11 +142,7 @@ func Fold(lines []Line) (texts []string) {
 		same := Without(l.Text, l.Subject)
 		return Key{Same: same, Similar: Blur(same, nil)}
 	}) {
-		text := group[0].Text + Count(len(group))
-		if others := List(group[1:], func(l Line) string { return l.Subject }); others != "" {
-			text = strings.TrimSuffix(text, ")") + "; also " + others + ")"
-		}
-		texts = append(texts, text)
+		texts = append(texts, group[0].Text+Others(group, func(l Line) string { return l.Subject }))
 	}
 	return texts
 }

@@ -24,10 +24,10 @@ type TextOptions struct {
 const maxSnippetBytes = 200
 
 // WriteText writes diagnostics in human-readable form: severity, summary, position, an underlined source snippet, the
-// values that the expression refers to, and the detail.
+// values that the expression refers to, and the detail. Warnings of one cause are written once, with a count.
 func WriteText(w io.Writer, diags hcl.Diagnostics, files map[string]*hcl.File, opts TextOptions) error {
 	var b strings.Builder
-	for _, d := range diags {
+	for _, d := range foldWarnings(diags) {
 		writeDiagnostic(&b, d, files, opts)
 	}
 	_, err := io.WriteString(w, b.String())

@@ -119,8 +119,12 @@ func PurgeTrash(ctx context.Context, c *cli.Context, s *connect.Session, entries
 		freed += bytes[id]
 	}
 	c.Notef("%s deleted, %s are free again.", render.Count(len(done.Deleted), "thing"), render.Bytes(freed))
+	var reasons []string
 	for _, kept := range done.Kept {
-		c.Warnf("Still there: %s: %s", kept.Address, kept.Why)
+		reasons = append(reasons, kept.Address+": "+kept.Why)
+	}
+	for _, reason := range render.FoldTexts(reasons) {
+		c.Warnf("Still there: %s", reason)
 	}
 	if len(done.Kept) > 0 {
 		return cli.ExitCode(cli.ExitFailure)

@@ -94,13 +94,13 @@ To log in, once booted:
 	}
 }
 
-func TestWarningsAreLimited(t *testing.T) {
+func TestWarningsNameEveryBlock(t *testing.T) {
 	var instances []spec.Instance
 	for i := range 100 {
 		instances = append(instances, spec.Instance{Address: spec.Address(fmt.Sprint("instance.i", i))})
 	}
 	s, ways, _ := fleet(instances...)
-	if got := ways.Warnings(s); len(got) != maxLines || !strings.HasSuffix(got[4].Summary, "like 95 other blocks") {
+	if got := ways.Warnings(s); len(got) != 100 || got[99].Address != "instance.i99" {
 		t.Errorf("warnings: %+v", got)
 	}
 }

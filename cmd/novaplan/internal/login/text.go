@@ -17,36 +17,26 @@ import (
 // CodeNoLogin is the code of the plan's warning about instances without a key or password.
 const CodeNoLogin = "no-login"
 
-// maxLines limits both the warnings and the commands that are shown.
+// maxLines limits the commands that are shown.
 const maxLines = 5
 
-// Warnings returns a warning for each block with a new instance that has no way in. The last one counts the blocks that
-// go beyond the limit.
+// Warnings returns a warning for each block with a new instance that has no way in.
 func (ways Ways) Warnings(s *spec.Spec) (warnings []wire.Message) {
 	blocks := map[spec.Address]bool{}
+	advice := []string{"Cloud images have none of their own, and take one only at the first boot. " +
+		"Set keypair, or a key or password in user_data."}
 	for i := range s.Instances {
 		in := &s.Instances[i]
 		if !ways[in.Address].Locked || blocks[in.Address.Block()] {
 			continue
 		}
 		block := in.Address.Block()
-		if blocks[block] = true; len(warnings) < maxLines {
-			warnings = append(warnings, wire.Message{
-				Code: CodeNoLogin, Address: string(block),
-				Source:  wire.Source{File: in.Source.File, Line: in.Source.Line},
-				Summary: fmt.Sprintf("%s has no SSH key or password to log in with", block),
-			})
-		}
+		blocks[block] = true
+		warnings = append(warnings, wire.Message{
+			Code: CodeNoLogin, Address: string(block), Source: wire.Source{File: in.Source.File, Line: in.Source.Line},
+			Summary: fmt.Sprintf("%s has no SSH key or password to log in with", block), Detail: advice,
+		})
 	}
-	if len(warnings) == 0 {
-		return nil
-	}
-	last := &warnings[len(warnings)-1]
-	if more := len(blocks) - len(warnings); more > 0 {
-		last.Summary += ", like " + render.Count(more, "other block")
-	}
-	last.Detail = []string{"Cloud images have none of their own, and take one only at the first boot. " +
-		"Set keypair, or a key or password in user_data."}
 	return warnings
 }
 

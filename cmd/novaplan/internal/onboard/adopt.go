@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/firstspec"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
+	"github.com/novaplan/novaplan/internal/alike"
 	"github.com/novaplan/novaplan/reconcile/discover"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -110,12 +111,16 @@ type selection struct {
 func choose(c *cli.Context, fleet *discover.Fleet, s *spec.Spec, names []string) (selection, error) {
 	chosen := selection{map[*discover.Host]bool{}, map[*discover.Guest]bool{}}
 	var problems []string
+	var warnings []alike.Line
 	for _, h := range fleet.Silent {
 		if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return isCalled(s, h, name) }) {
 			problems = append(problems, describeSilence(h))
 		} else {
-			c.Warnf("%s", describeSilence(h))
+			warnings = append(warnings, alike.Line{Subject: h.Target.Name, Text: describeSilence(h)})
 		}
+	}
+	for _, text := range alike.Fold(warnings) {
+		c.Warnf("%s", text)
 	}
 	for _, name := range names {
 		called := func(h *discover.Host) bool { return isCalled(s, h, name) }

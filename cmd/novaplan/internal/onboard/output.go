@@ -10,7 +10,9 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/firstspec"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/alike"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // writeNew writes all files or none, and never replaces one.
@@ -48,10 +50,8 @@ func report(c *cli.Context, dir string, d *firstspec.Draft) {
 		}
 		paragraphs = append(paragraphs, t.String())
 	}
-	for _, a := range d.Adoptions {
-		paragraphs = append(paragraphs, indented(string(a.Address), a.Notes)...)
-	}
-	paragraphs = append(paragraphs, indented("Left alone", d.LeftAlone)...)
+	paragraphs = append(paragraphs, describeNotes(d.Adoptions)...)
+	paragraphs = append(paragraphs, indented("Left alone", foldLeftAlone(d.LeftAlone))...)
 	var paths []string
 	for _, file := range d.Files {
 		paths = append(paths, filepath.Join(dir, file.Name))
@@ -63,8 +63,41 @@ func report(c *cli.Context, dir string, d *firstspec.Draft) {
 	warn(c, d)
 }
 
+// describeNotes returns a paragraph for each guest with notes. A note that guests share stands with the first of them.
+// The written blocks have all notes as comments.
+func describeNotes(adoptions []firstspec.Adoption) (paragraphs []string) {
+	var notes []alike.Line
+	for _, a := range adoptions {
+		for _, note := range a.Notes {
+			notes = append(notes, alike.Line{Subject: string(a.Address), Text: note})
+		}
+	}
+	shown := map[string][]string{}
+	for _, group := range alike.Group(notes, func(l alike.Line) alike.Key {
+		same := alike.Without(l.Text, l.Subject, spec.Address(l.Subject).Label())
+		return alike.Key{Same: same, Similar: alike.Blur(same, nil)}
+	}) {
+		others := alike.Others(group, func(l alike.Line) string { return l.Subject })
+		shown[group[0].Subject] = append(shown[group[0].Subject], group[0].Text+others)
+	}
+	for _, a := range adoptions {
+		paragraphs = append(paragraphs, indented(string(a.Address), shown[string(a.Address)])...)
+	}
+	return paragraphs
+}
+
+// foldLeftAlone returns one sentence for each reason to leave domains alone.
+func foldLeftAlone(sentences []string) []string {
+	lines := make([]alike.Line, len(sentences))
+	for i, text := range sentences {
+		domain, _, _ := strings.Cut(text, ": ")
+		lines[i] = alike.Line{Subject: domain, Text: text}
+	}
+	return alike.Fold(lines)
+}
+
 func warn(c *cli.Context, d *firstspec.Draft) {
-	for _, warning := range d.Warnings {
+	for _, warning := range render.FoldTexts(d.Warnings) {
 		c.Warnf("%s", warning)
 	}
 }

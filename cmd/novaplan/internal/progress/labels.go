@@ -6,6 +6,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/alike"
 )
 
 // Labels describes operations with the host names and wording of their plan. The zero value uses addresses.
@@ -74,24 +75,16 @@ func (l Labels) action(o *wire.Operation) string {
 
 // Failures returns one line for each distinct cause, since one mistake in a spec makes many operations fail alike.
 func (l Labels) Failures(failed []wire.Operation) []string {
-	type cause struct{ kind, action, err string }
-	alike := make(map[cause][]*wire.Operation, len(failed))
-	var causes []cause
-	for i := range failed {
-		o := &failed[i]
-		c := cause{o.Kind, o.Action, o.Error}
-		if alike[c] == nil {
-			causes = append(causes, c)
-		}
-		alike[c] = append(alike[c], o)
-	}
-	lines := make([]string, len(causes))
-	for i, c := range causes {
-		first, others := alike[c][0], ""
-		if n := len(alike[c]) - 1; n > 0 {
+	var lines []string
+	for _, group := range alike.Group(failed, func(o wire.Operation) alike.Key {
+		same := alike.Without(o.Error, l.Subject(&o))
+		return alike.Key{Same: same, Similar: o.Kind + " " + o.Action + " " + alike.Blur(same, nil)}
+	}) {
+		first, others := &group[0], ""
+		if n := len(group) - 1; n > 0 {
 			others = fmt.Sprintf(" (and %d more like it)", n)
 		}
-		lines[i] = l.Subject(first) + ": " + l.action(first) + ": " + c.err + others
+		lines = append(lines, l.Subject(first)+": "+l.action(first)+": "+first.Error+others)
 	}
 	return lines
 }

@@ -13,8 +13,12 @@ import (
 
 // Doctor writes a table of checks, followed by the command that fixes each failure.
 func Doctor(w io.Writer, r *wire.Report, names map[string]string, o Options) error {
+	return writeDoctor(w, foldPairs(r.Checks, names), r, names, o)
+}
+
+func writeDoctor(w io.Writer, rows []checkRow, r *wire.Report, names map[string]string, o Options) error {
 	var b strings.Builder
-	b.WriteString(checkTable(foldPairs(r.Checks, names), o))
+	b.WriteString(checkTable(rows, o))
 	for _, m := range groupRemedies(r.Checks, names) {
 		m.write(&b, strings.Join(m.hosts, ", "))
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/alike"
 )
 
 const (
@@ -14,10 +15,11 @@ const (
 	maxFindings    = 5  // A summary shows this many different findings and fixes of each check.
 )
 
-// DoctorSummary is Doctor, except that for a large fleet it writes one row for each finding instead of each host.
+// DoctorSummary is Doctor, except that for a large fleet it writes one row for each finding instead of each host. In a
+// small fleet it does so only for warnings.
 func DoctorSummary(w io.Writer, r *wire.Report, names map[string]string, o Options) error {
 	if len(groupInOrder(r.Checks, func(c wire.Check) string { return c.Host })) <= maxListedHosts {
-		return Doctor(w, r, names, o)
+		return writeDoctor(w, foldWarnings(foldPairs(r.Checks, names)), r, names, o)
 	}
 	var passed, others []checkRow
 	for _, checks := range groupInOrder(r.Checks, func(c wire.Check) string { return c.Name + "\x00" + c.Status }) {
@@ -40,6 +42,23 @@ func DoctorSummary(w io.Writer, r *wire.Report, names map[string]string, o Optio
 	b.WriteString("\n" + tally(r.Checks) + ". `novaplan doctor -all` lists every host.\n")
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+// foldWarnings replaces the rows of a warning that several hosts or pairs have with the first, which names the others.
+func foldWarnings(rows []checkRow) (folded []checkRow) {
+	position := 0
+	for _, group := range alike.Group(rows, func(c checkRow) alike.Key {
+		if position++; c.Status != "warning" {
+			return alike.Key{Similar: fmt.Sprint(position)}
+		}
+		same := alike.Without(c.Detail, strings.Split(c.subject, " -> ")...)
+		return alike.Key{Same: same, Similar: c.Name + "\n" + alike.Blur(same, nil)}
+	}) {
+		first := group[0]
+		first.Detail += alike.Others(group, func(c checkRow) string { return c.subject })
+		folded = append(folded, first)
+	}
+	return folded
 }
 
 // foldFindings returns the rows for checks that have the same name and status.

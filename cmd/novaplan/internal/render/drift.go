@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/alike"
 )
 
 // driftSection lists the drift and the policy for each difference.
@@ -31,12 +32,22 @@ func driftSection(s *wire.Status) string {
 		b.WriteByte('\n')
 		b.WriteString(t.String())
 	}
-	for _, reason := range k.Waits {
+	for _, reason := range FoldTexts(k.Waits) {
 		if reason != k.CutOff {
 			fmt.Fprintf(&b, "Not repaired automatically: %s.\n", reason)
 		}
 	}
 	return b.String()
+}
+
+// FoldTexts returns one text for each cause. A text that begins with an address is about that block.
+func FoldTexts(texts []string) []string {
+	lines := make([]alike.Line, len(texts))
+	for i, text := range texts {
+		first, _, _ := strings.Cut(text, " ")
+		lines[i] = alike.Line{Subject: textIf(kindOf(first) != first, strings.TrimSuffix(first, ":")), Text: text}
+	}
+	return alike.Fold(lines)
 }
 
 func upperFirst(text string) string {

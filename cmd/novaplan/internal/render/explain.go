@@ -48,6 +48,9 @@ func (t *explainText) writeHost() {
 	if t.e.Locked != "" {
 		t.line("  %s", lockText(t.e.Locked))
 	}
+	if len(t.e.Outdated) > 0 {
+		t.line("  has outdated %s, until it is rebuilt", strings.Join(t.e.Outdated, ", "))
+	}
 	if t.e.Hardware != nil {
 		t.line("  has %s", t.e.Hardware.Summary)
 	}

@@ -12,12 +12,13 @@ import (
 type hostIndex struct {
 	hosts []wire.PlanHost
 	at    map[string]int
+	names map[string]bool
 }
 
 func newHostIndex(hosts []wire.PlanHost) *hostIndex {
-	f := &hostIndex{hosts: hosts, at: make(map[string]int, len(hosts))}
+	f := &hostIndex{hosts: hosts, at: make(map[string]int, len(hosts)), names: map[string]bool{}}
 	for i := range hosts {
-		f.at[hosts[i].Address] = i
+		f.at[hosts[i].Address], f.names[hosts[i].Name] = i, true
 	}
 	return f
 }

@@ -8,13 +8,16 @@ import (
 	"unicode/utf8"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/alike"
+	"github.com/novaplan/novaplan/spec"
 )
 
 func (t *planText) writeWarnings() {
-	t.writeMessages(t.o.Palette.Warn("Warning:"), t.p.Warnings)
+	t.writeMessages(t.o.Palette.Warn("Warning:"), t.p.Warnings, t.causeOf)
 	if t.p.ReadOnly != "" {
 		t.line("%s this plan can't be applied from here: %s", t.o.Palette.Warn("Warning:"), t.p.ReadOnly)
 	}
+	t.b.WriteString(outdatedLines(t.p.Outdated))
 	if t.b.Len() > 0 {
 		t.b.WriteByte('\n')
 	}
@@ -29,7 +32,12 @@ func (t *planText) writeErrors() {
 	if len(t.p.Errors)+len(rest) == 0 {
 		return // A warning has covered it.
 	}
-	t.writeMessages(t.o.Palette.Bad("Error:"), t.p.Errors)
+	t.writeMessages(t.o.Palette.Bad("Error:"), t.p.Errors, func(m wire.Message) alike.Key {
+		// An error's particulars are never blurred, because the edit that it asks for depends on them.
+		text := m.Code + t.causeOf(m).Same
+		block, _ := splitAddress(withoutModules(m.Address))
+		return alike.Key{Same: block + sourceText(m.Source), Similar: text}
+	})
 	if len(rest) > 0 {
 		where := "fits on no host"
 		if len(rest) > 1 {
@@ -44,69 +52,43 @@ func (t *planText) writeErrors() {
 	t.b.WriteByte('\n')
 }
 
-// writeMessages writes errors or warnings. Equal messages about elements of one block are merged.
-func (t *planText) writeMessages(word string, all []wire.Message) {
-	for i := 0; i < len(all); {
-		n := 1
-		for !t.o.Wide && i+n < len(all) && t.canMerge(&all[i], &all[i+n]) {
-			n++
+// writeMessages writes errors or warnings. Of those with one cause it writes the first, and names the other subjects.
+func (t *planText) writeMessages(word string, all []wire.Message, keyOf func(wire.Message) alike.Key) {
+	groups := slices.Collect(slices.Chunk(all, 1))
+	if !t.o.Wide {
+		groups = alike.Group(all, keyOf)
+	}
+	for _, group := range groups {
+		m := group[0]
+		if m.Source.File != "" && !strings.Contains(m.Summary, m.Source.File) {
+			m.Summary += " " + sourceText(m.Source)
 		}
-		m := all[i]
-		if n > 1 {
-			m.Summary = strings.ReplaceAll(t.summaryTemplate(&m), "\x00", t.mergedSubject(all[i:i+n]))
+		t.line("%s %s%s", word, m.Summary, alike.Count(len(group)))
+		for _, d := range m.Detail {
+			t.line("  %s", d)
 		}
-		t.writeMessage(word, &m)
-		i += n
+		if others := alike.List(group[1:], t.subjectOf); others != "" {
+			t.line("  Also: %s.", others)
+		}
 	}
 }
 
-// canMerge reports whether two messages differ only in which element of a block they are about.
-func (t *planText) canMerge(a, b *wire.Message) bool {
-	blockA, keyA := splitAddress(a.Address)
-	blockB, keyB := splitAddress(b.Address)
-	return a.Code == b.Code && a.Source == b.Source && keyA != "" && keyB != "" && blockA == blockB &&
-		t.summaryTemplate(a) == t.summaryTemplate(b) && slices.Equal(a.Detail, b.Detail)
+// subjectOf names what a message is about: a host by its name, and anything else by its address.
+func (t *planText) subjectOf(m wire.Message) string {
+	if kindOf(m.Address) == "host" {
+		return t.fleet.name(m.Address)
+	}
+	return m.Address
 }
 
-// summaryTemplate returns a message's summary with its subject, an address or a leading host name, replaced by a zero
-// byte.
-func (t *planText) summaryTemplate(m *wire.Message) string {
-	text := strings.ReplaceAll(m.Summary, m.Address, "\x00")
-	if rest, ok := strings.CutPrefix(text, t.fleet.name(m.Address)+" "); ok && kindOf(m.Address) == "host" {
-		return "\x00 " + rest
+// causeOf returns the key by which messages are grouped.
+func (t *planText) causeOf(m wire.Message) alike.Key {
+	kind, text := kindOf(m.Address), m.Summary+"\n"+strings.Join(m.Detail, "\n")
+	if kind == "" || kind == "check" { // A check's text is the user's.
+		return alike.Key{Same: text, Similar: m.Code + text}
 	}
-	return text
-}
-
-// maxNamedHosts limits the hosts named in a merged message.
-const maxNamedHosts = 12
-
-// mergedSubject describes the subjects of merged messages: hosts by name, anything else by count.
-func (t *planText) mergedSubject(all []wire.Message) string {
-	block, _ := splitAddress(all[0].Address)
-	if kindOf(all[0].Address) != "host" {
-		return fmt.Sprintf("%s[*] (%d of them)", block, len(all))
-	}
-	var names []string
-	for i := range all[:min(len(all), maxNamedHosts)] {
-		names = append(names, t.fleet.name(all[i].Address))
-	}
-	if more := len(all) - len(names); more > 0 {
-		names = append(names, fmt.Sprintf("... %d more", more))
-	}
-	return fmt.Sprintf("each of %s[*] (%s)", block, strings.Join(names, ", "))
-}
-
-// writeMessage writes one error or warning with its source position and details.
-func (t *planText) writeMessage(word string, m *wire.Message) {
-	summary := m.Summary
-	if m.Source.File != "" && !strings.Contains(summary, m.Source.File) {
-		summary += " " + sourceText(m.Source)
-	}
-	t.line("%s %s", word, summary)
-	for _, d := range m.Detail {
-		t.line("  %s", d)
-	}
+	text = alike.Without(text, m.Address, t.subjectOf(m), spec.Address(m.Address).Short())
+	return alike.Key{Same: text, Similar: m.Code + kind + alike.Blur(text, t.fleet.names)}
 }
 
 // sourceText formats a source position, such as "(fleet.np.hcl:12)" or "(-var drain)".

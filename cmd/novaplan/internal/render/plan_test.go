@@ -233,8 +233,9 @@ Nothing can be applied until the errors are fixed.
 			{Code: "no-address", Address: "instance.db", Summary: "instance.db gets no address on lan",
 				Detail: []string{"Make it larger."}},
 		}}, render.Options{}, `
-Error: instance.web[*] (2 of them) gets no address on lan
+Error: instance.web[2] gets no address on lan (1 of 2 alike)
   Make it larger.
+  Also: instance.web[3].
 Error: instance.db gets no address on lan
   Make it larger.
 
@@ -254,7 +255,8 @@ Nothing can be applied until the errors are fixed.
 					Source:  wire.Source{File: "a.np.hcl", Line: 1}},
 			},
 		}, render.Options{}, `
-Error: each of host.kvm[*] (a1, a2) is claimed by cluster x, not by this one (a.np.hcl:1)
+Error: a1 is claimed by cluster x, not by this one (a.np.hcl:1) (1 of 2 alike)
+  Also: a2.
 Error: a3 is claimed by cluster y, not by this one (a.np.hcl:1)
 
 Nothing can be applied until the errors are fixed.

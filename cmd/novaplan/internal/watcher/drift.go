@@ -3,6 +3,7 @@ package watcher
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"time"
@@ -55,6 +56,7 @@ type driftSummary struct {
 // reportDrift prints the changes in drift. It skips unfinished work, which the apply has already reported.
 func (w *watcher) reportDrift(s drift.Status) {
 	open := map[drift.Key]bool{}
+	var found, gone []string
 	for i := range s.Reports {
 		r := &s.Reports[i]
 		if r.Kind == drift.Unfinished {
@@ -62,23 +64,31 @@ func (w *watcher) reportDrift(s drift.Status) {
 		}
 		open[r.Key()] = true
 		if !w.reported.open[r.Key()] {
-			w.c.Notef("Not as recorded: %s: %s (%s; %s)", r.Address, r.Message, r.Kind, policyWords[r.Policy])
+			found = append(found, fmt.Sprintf("%s: %s (%s; %s)", r.Address, r.Message, r.Kind, policyWords[r.Policy]))
 		}
 	}
 	for key := range w.reported.open {
 		if !open[key] {
-			w.c.Notef("As it should be again: %s (%s)", key.Address, key.Kind)
+			gone = append(gone, fmt.Sprintf("%s (%s)", key.Address, key.Kind))
 		}
 	}
+	slices.Sort(gone)
+	w.noteFolded("Not as recorded: %s", found)
+	w.noteFolded("As it should be again: %s", gone)
 	if s.CutOff != w.reported.cutOff && s.CutOff != "" {
 		w.c.Notef("Warning: %s.", s.CutOff)
 	}
-	for _, reason := range s.Waits {
-		if reason != s.CutOff && !slices.Contains(w.reported.waits, reason) {
-			w.c.Notef("Not repaired automatically: %s.", reason)
-		}
-	}
+	w.noteFolded("Not repaired automatically: %s.", slices.DeleteFunc(slices.Clone(s.Waits), func(reason string) bool {
+		return reason == s.CutOff || slices.Contains(w.reported.waits, reason)
+	}))
 	w.reported = driftSummary{open: open, cutOff: s.CutOff, waits: s.Waits}
+}
+
+// noteFolded prints one line for each cause among texts.
+func (w *watcher) noteFolded(format string, texts []string) {
+	for _, text := range render.FoldTexts(texts) {
+		w.c.Notef(format, text)
+	}
 }
 
 var policyWords = map[state.DriftPolicy]string{

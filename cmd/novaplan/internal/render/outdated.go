@@ -1,0 +1,34 @@
+package render
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/alike"
+)
+
+// outdatedLines returns a line for each set of attributes in which guests are outdated, and the remedy.
+func outdatedLines(guests []wire.Outdated) string {
+	if len(guests) == 0 {
+		return ""
+	}
+	var b strings.Builder
+	attributes := func(g wire.Outdated) string { return strings.Join(g.Attributes, ", ") }
+	for _, same := range groupInOrder(guests, attributes) {
+		fmt.Fprintf(&b, "Outdated %s in %s: %s\n", attributes(same[0]), Count(len(same), "guest"),
+			alike.List(same, func(g wire.Outdated) string { return g.Address }))
+	}
+	return b.String() + "  A guest keeps what it was built with until `novaplan rebuild ADDRESS` replaces its root disk.\n"
+}
+
+// outdatedSection sums up the outdated guests of a status.
+func outdatedSection(s *wire.Status) string {
+	var guests []wire.Outdated
+	for i := range s.Instances {
+		if in := &s.Instances[i]; len(in.Outdated) > 0 {
+			guests = append(guests, wire.Outdated{Address: in.Address, Attributes: in.Outdated})
+		}
+	}
+	return textIf(len(guests) > 0, "\n") + outdatedLines(guests)
+}
