@@ -153,3 +153,16 @@ func TestAFenceTimeoutThatCannotTakeEffectIsReported(t *testing.T) {
 		}
 	})
 }
+
+func TestAFencedHostMayTakeAQuarterOfAnHourToBoot(t *testing.T) {
+	withFencing(t, func(l *lab) { l.spec.Pools[0].Shared = false }, func(l *lab) {
+		l.world.SetCondition("kvm1", sim.Down)
+		time.Sleep(5 * time.Minute)
+		l.wantStage(state.HostFenced, "")
+		l.world.SetCondition("kvm1", sim.Cut) // It has power, and is still silent.
+		time.Sleep(15 * time.Minute)
+		l.wantStage(state.HostReturning, "")
+		time.Sleep(10 * time.Minute)
+		l.wantStage(state.HostSuspect, "patience")
+	})
+}
