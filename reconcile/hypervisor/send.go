@@ -19,5 +19,6 @@ type SendRequest struct {
 // SendProgress is the progress of SendVolume, which goes through the file twice.
 type SendProgress struct {
 	Comparing   bool
+	Sampling    bool  // The comparison covers only samples, because the source's QEMU can't compare disks.
 	Done, Total int64 // bytes
 }

@@ -61,12 +61,14 @@ func (r *Runner) sendFile(ctx context.Context, from, to disk.Ref, v hypervisor.V
 	if backing := r.backing.Path; v.BackingPath != "" && v.BackingPath != backing {
 		req.EditHeader = func(head io.Reader) (io.Reader, error) { return disk.Rebase(head, v.BackingPath, backing) }
 	}
-	progress, comparing := r.transferProgress("sending "+v.Name), false
 	return from.Send(ctx, source, r.inst.UUID, to, req, func(now hypervisor.SendProgress) {
-		if now.Comparing && !comparing {
-			progress, comparing = r.transferProgress("comparing "+v.Name), true
+		activity := "sending "
+		if now.Sampling {
+			activity = "comparing samples of "
+		} else if now.Comparing {
+			activity = "comparing "
 		}
-		progress(now.Done, now.Total)
+		r.transferProgress(activity+v.Name)(now.Done, now.Total)
 	})
 }
 

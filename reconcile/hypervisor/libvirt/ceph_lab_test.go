@@ -194,6 +194,12 @@ func (c cephLab) testClones(t *testing.T) {
 	}
 	must(t, host.UploadVolume(ctx, c.pool, path.Base(image), strings.NewReader("changed"), 7, nil))
 	late := c.create(t, host, "clone4", image)
+	c.create(t, host, "np-thin", image)
+	must(t, host.ResizeVolume(ctx, c.pool, "np-thin", 1<<30))
+	if got, err := host.MeasureCopy(ctx, c.pool, "np-thin"); err != nil || got == 0 || got > 64<<20 {
+		t.Errorf("the copy of a thin clone is said to take %d bytes: %v", got, err)
+	}
+	must(t, host.DeleteVolume(ctx, c.pool, "np-thin"))
 	c.Run("rbd", "snap", "create", c.Pool+"/clone4@theirs")
 	must(t, host.CopyVolume(ctx, uuid.NewString(), hypervisor.Content{}, hypervisor.Content{Path: late}, nil))
 	c.create(t, host, "clone5", late+"@theirs")

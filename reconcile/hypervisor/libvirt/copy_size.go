@@ -1,19 +1,20 @@
 package libvirt
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"path"
+	"strings"
 	"sync/atomic"
-
-	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // MeasureCopy implements hypervisor.Backups. libvirt doesn't tell whether a file is compressed, so the tables are read.
 func (h *host) MeasureCopy(ctx context.Context, pool hypervisor.Pool, name string) (int64, error) {
+	if isCeph(pool) && strings.HasPrefix(name, "np-") { // Any other image may have a parent in another pool.
+		return h.measureCephCopy(ctx, pool, name)
+	}
 	if !pool.Type().Traits().Files { // QEMU may see no holes there.
 		volume, err := h.GetVolume(ctx, pool, name)
 		return volume.Bytes, err
@@ -30,17 +31,34 @@ func (h *host) MeasureCopy(ctx context.Context, pool hypervisor.Pool, name strin
 	var reads, saved atomic.Int64
 	err = h.transfer(ctx, reads.Load, func(s *session) error {
 		n, err := savedByCompression(func(offset, length uint64) ([]byte, error) {
-			var part bytes.Buffer
 			reads.Add(1)
-			err := s.stream(func(rpc *golibvirt.Libvirt) error {
-				return rpc.StorageVolDownload(ref, &part, offset, length, 0)
-			})
-			return part.Bytes(), err
+			return s.readRange(ref, int64(offset), int64(length))
 		})
 		saved.Store(n)
 		return err
 	})
 	return volume.Allocated + saved.Load(), h.failRead(action, err)
+}
+
+// measureCephCopy returns the most data that one of novaplan's images can show. libvirt counts only an image's own
+// objects and doesn't name its parent, so the fullest image that could be the parent is added.
+func (h *host) measureCephCopy(ctx context.Context, pool hypervisor.Pool, name string) (int64, error) {
+	volume, err := h.GetVolume(ctx, pool, name)
+	if err != nil {
+		return 0, err
+	}
+	base, err := h.GetVolume(ctx, pool, privateBase+name)
+	parents := []hypervisor.Volume{base}
+	if isNotFound(err) {
+		parents, err = h.SelectVolumes(ctx, pool, hypervisor.IsCloneParent)
+	}
+	var inherited int64
+	for _, parent := range parents {
+		if parent.Bytes <= volume.Bytes {
+			inherited = max(inherited, parent.Allocated)
+		}
+	}
+	return min(volume.Allocated+inherited, volume.Bytes), err
 }
 
 // savedByCompression returns by how many bytes the compressed clusters of a qcow2 file are shorter than their data, or

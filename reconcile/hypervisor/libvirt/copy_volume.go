@@ -77,7 +77,8 @@ func (h *host) copyByMirror(
 		if err := checkBaseFits(rpc, dom, from); err != nil {
 			return err
 		}
-		if err := rpc.DomainBlockCopy(dom, domainxml.CopierDisk(0), target, nil, mirrorFlags); err != nil {
+		params := []golibvirt.TypedParam{bufferParam(bytes, 0)}
+		if err := rpc.DomainBlockCopy(dom, domainxml.CopierDisk(0), target, params, mirrorFlags); err != nil {
 			return err
 		}
 		for wait := 5 * time.Millisecond; pause(ctx, wait); wait = min(2*wait, progressInterval/5) {

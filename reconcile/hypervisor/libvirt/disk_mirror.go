@@ -16,6 +16,14 @@ import (
 
 const mirrorFlags = golibvirt.DomainBlockCopyReuseExt | golibvirt.DomainBlockCopyTransientJob
 
+// bufferParam returns the parameter that sizes the buffer of a copier's mirror.
+func bufferParam(length, bytesPerSecond int64) golibvirt.TypedParam {
+	return golibvirt.TypedParam{
+		Field: golibvirt.DomainBlockCopyBufSize,
+		Value: *golibvirt.NewTypedParamValueUllong(uint64(storagexml.MirrorBuffer(length, bytesPerSecond))),
+	}
+}
+
 // startMirror begins to mirror a disk. QEMU wants a target of the same size, but a logical volume consists of whole
 // extents. So it gets the first part of a larger volume, and the rest is zeroed beforehand.
 func (h *host) startMirror(ctx context.Context, dom golibvirt.Domain, dev string, to hypervisor.Content) error {

@@ -32,9 +32,9 @@ type sending struct {
 	from, to     golibvirt.StorageVol
 	progress     func(hypervisor.SendProgress)
 
-	reported hypervisor.SendProgress
-	advances atomic.Int64              // counts the signs of progress
-	flushing atomic.Pointer[time.Time] // since when the destination has had all data; nil once it has stored them
+	reported  hypervisor.SendProgress
+	advances  atomic.Int64              // counts the signs of progress
+	busyUntil atomic.Pointer[time.Time] // how long QEMU may go on without any, while it prepares or flushes; or nil
 }
 
 // SendVolume implements hypervisor.Migration. Files are copied as plain bytes, whatever their format, so snapshots and
@@ -83,9 +83,9 @@ func isRefusal(err error) bool {
 		errors.Is(err, hypervisor.ErrAborted) || errors.Is(err, errReadBackDiffers)
 }
 
-// countAdvances is the measure of progress for host.transfer. Waiting for a flush counts, for flushPatience.
+// countAdvances is the measure of progress for host.transfer. The time until busyUntil counts.
 func (s *sending) countAdvances() int64 {
-	if since := s.flushing.Load(); since != nil && time.Since(*since) < flushPatience {
+	if until := s.busyUntil.Load(); until != nil && time.Now().Before(*until) {
 		s.advances.Add(1)
 	}
 	return s.advances.Load()
@@ -127,14 +127,11 @@ func (s *sending) run(ctx context.Context) error {
 // carry copies a small part of the file through this process, and reads it back.
 func (s *sending) carry(ctx context.Context, p uploadPart) error {
 	defer s.advances.Add(1)
-	var data bytes.Buffer
-	err := s.source.stream(func(rpc *golibvirt.Libvirt) error {
-		return rpc.StorageVolDownload(s.from, &data, uint64(p.offset), uint64(p.size), 0)
-	})
+	data, err := s.source.readRange(s.from, p.offset, p.size)
 	if err != nil {
 		return err
 	}
-	var content io.Reader = &data
+	var content io.Reader = bytes.NewReader(data)
 	if p.offset == 0 && s.EditHeader != nil {
 		if content, err = s.EditHeader(content); err != nil {
 			return fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)

@@ -42,7 +42,7 @@ func (s *sending) sendRange(ctx context.Context, offset, length int64) (err erro
 		return err
 	}
 	s.advances.Add(1)
-	if err := s.mirror(ctx, dom, export); err != nil {
+	if err := s.mirror(ctx, dom, export, length); err != nil {
 		return err
 	}
 	return s.compare(ctx, dom, export, offset, length)
@@ -100,18 +100,22 @@ func parseCookie(cookie []byte) (*xmlpatch.Element, error) {
 }
 
 // mirror copies the disk. QEMU calls a mirror ready only after its target has been flushed.
-func (s *sending) mirror(ctx context.Context, dom golibvirt.Domain, to domainxml.Export) error {
+func (s *sending) mirror(ctx context.Context, dom golibvirt.Domain, to domainxml.Export, length int64) error {
 	rpc, dev := s.source.rpc, domainxml.CopierDisk(0)
 	limit := golibvirt.TypedParam{
 		Field: golibvirt.DomainBlockCopyBandwidth,
 		Value: *golibvirt.NewTypedParamValueUllong(uint64(s.BandwidthMiBps) << 20),
 	}
-	err := rpc.DomainBlockCopy(dom, dev, to.MirrorXML(), []golibvirt.TypedParam{limit},
+	buffer := bufferParam(length, s.BandwidthMiBps<<20)
+	err := rpc.DomainBlockCopy(dom, dev, to.MirrorXML(), []golibvirt.TypedParam{limit, buffer},
 		golibvirt.DomainBlockCopyReuseExt)
 	if err != nil {
 		return err
 	}
-	defer s.flushing.Store(nil)
+	// QEMU first zeroes the target and maps the source, without any figures. That gets a second for each GiB.
+	preparing := new(time.Now().Add(time.Duration(length>>30) * time.Second))
+	s.busyUntil.Store(preparing)
+	defer s.busyUntil.Store(nil)
 	err = pollJob(ctx, func() (bool, error) {
 		found, _, _, done, total, err := rpc.DomainGetBlockJobInfo(dom, dev, 0)
 		if err != nil {
@@ -120,8 +124,11 @@ func (s *sending) mirror(ctx context.Context, dom golibvirt.Domain, to domainxml
 		if found == 0 {
 			return false, errCopyEnded
 		}
+		if done > 0 {
+			s.busyUntil.CompareAndSwap(preparing, nil)
+		}
 		if total > 1 && done+1 >= total { // libvirt holds the last byte back until the mirror is ready.
-			s.flushing.CompareAndSwap(nil, new(time.Now()))
+			s.busyUntil.CompareAndSwap(nil, new(time.Now().Add(s.h.opts.stretch(flushPatience))))
 		}
 		s.report(hypervisor.SendProgress{Done: int64(done), Total: int64(total)})
 		return total > 0 && done == total, nil
@@ -132,18 +139,23 @@ func (s *sending) mirror(ctx context.Context, dom golibvirt.Domain, to domainxml
 	return rpc.DomainBlockJobAbort(dom, dev, 0)
 }
 
-// compare reads the copy back to the source's copier, and fails unless it equals the original.
+// compare reads the copy back to the source's copier, and fails unless it equals the original. It settles for
+// samples if the host refuses to begin, as do RHEL and its relatives, whose QEMU lacks the quorum driver.
 func (s *sending) compare(
 	ctx context.Context, dom golibvirt.Domain, copied domainxml.Export, offset, length int64,
 ) error {
-	if err := s.source.rpc.DomainAttachDevice(dom, copied.DiskXML()); err != nil {
-		return err
-	}
 	monitor := storagexml.Monitor(func(command string) (string, error) {
 		return s.source.rpc.QEMUDomainMonitorCommand(dom, command, 0)
 	})
-	file := path.Join(s.FromPool.Path, s.From)
-	if err := monitor.BeginComparison(file, offset, length, s.BandwidthMiBps<<20); err != nil {
+	err := s.source.rpc.DomainAttachDevice(dom, copied.DiskXML())
+	if err == nil {
+		err = monitor.BeginComparison(path.Join(s.FromPool.Path, s.From), offset, length, s.BandwidthMiBps<<20)
+	}
+	if isRefusal(err) {
+		s.h.opts.Logger.Info("QEMU can't compare the copy, so samples are compared", "file", s.From, "error", err)
+		return s.compareSamples(offset, length)
+	}
+	if err != nil {
 		return err
 	}
 	return pollJob(ctx, func() (bool, error) {

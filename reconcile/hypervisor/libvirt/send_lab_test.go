@@ -3,9 +3,11 @@
 package libvirt_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net"
+	"os"
 	"os/exec"
 	"strings"
 	"sync"
@@ -108,4 +110,66 @@ func TestSendVolume(t *testing.T) {
 	err = source.SendVolume(ctx, id, req, func(hypervisor.SendProgress) { killed.Do(func() { source.Close() }) })
 	wantError(t, "a copy that loses its connections", err, hypervisor.ErrUnknown)
 	eventually(t, "the copiers end by themselves", w.hasNoCopiers)
+}
+
+// connWithoutQuorum makes QEMU refuse the quorum driver, as RHEL's does.
+type connWithoutQuorum struct{ net.Conn }
+
+func (c connWithoutQuorum) Write(p []byte) (int, error) {
+	return c.Conn.Write(bytes.ReplaceAll(p, []byte(`"quorum"`), []byte(`"absent"`)))
+}
+
+func TestSendVolumeWithoutQuorum(t *testing.T) {
+	w, ctx := newWay(t, shared.Get(t), "kvm1", "kvm2"), t.Context()
+	var carried atomic.Int64
+	source, err := libvirt.New(libvirt.Options{Dial: func(ctx context.Context, e dial.Endpoint) (net.Conn, error) {
+		conn, err := dial.Libvirtd(ctx, e)
+		return meteredConn{connWithoutQuorum{conn}, &carried}, err
+	}}).Open(ctx, hypervisor.Target{Name: "kvm1", URI: w.from.URI})
+	must(t, err)
+	defer source.Close()
+	w.source = source
+	if w.sendFile(); carried.Load() > 12<<20 {
+		t.Errorf("%d bytes went through this process", carried.Load())
+	}
+
+	req, from, to := w.prepareSend()
+	defer w.shell(`rm $0 $1`, from, to)
+	sampled := false
+	err = source.SendVolume(ctx, uuid.NewString(), req, func(now hypervisor.SendProgress) {
+		if sampled = now.Sampling; !now.Comparing && now.Done == now.Total {
+			w.shell(`dd if=/dev/zero of=$0 bs=1M seek=8 count=4 conv=notrunc`, to)
+		}
+	})
+	wantError(t, "a copy that lacks a part", err, hypervisor.ErrRefused)
+	if !sampled || !strings.Contains(fmt.Sprint(err), "differs") || !w.hasNoCopiers() {
+		t.Errorf("no sample found the part, or a copier is left: %v", err)
+	}
+}
+
+// TestSendVolumeSkipsHoles would take an hour if holes counted against the bandwidth.
+func TestSendVolumeSkipsHoles(t *testing.T) {
+	w := newWay(t, shared.Get(t), "kvm1", "kvm2")
+	req, from, to := w.prepareSend()
+	w.shell(`truncate -s 0 $0 $1; truncate -s 4G $0`, from, to)
+	req.BandwidthMiBps = 1
+	must(t, w.source.SendVolume(t.Context(), uuid.NewString(), req, func(now hypervisor.SendProgress) {
+		if now.Sampling {
+			t.Error("QEMU refused the comparison")
+		}
+	}))
+	w.shell(`qemu-img compare -f raw -F raw $0 $1; [ $(du -m $1 | cut -f1) -lt 20 ]; rm $0 $1`, from, to)
+}
+
+func TestUploadComparedKeepsHoles(t *testing.T) {
+	w := newWay(t, shared.Get(t), "kvm1", "kvm2")
+	req, from, to := w.prepareSend()
+	const size = 300000001
+	w.shell(`truncate -s $1 $0; for at in 67108863 90000000 95000000 268435455; do
+		printf xy | dd of=$0 bs=1 seek=$at conv=notrunc; done`, from, fmt.Sprint(size))
+	content, err := os.Open(from)
+	must(t, err)
+	defer content.Close()
+	must(t, openHost(t, w.to.Name, w.to.UnixURI()).UploadCompared(t.Context(), req.ToPool, req.To, content, size, nil))
+	w.shell(`cmp $0 $1; [ $(du -m $1 | cut -f1) -lt 80 ]; rm $0 $1`, from, to)
 }

@@ -10,14 +10,16 @@ import (
 )
 
 // flushPatience is how long a host may take to flush a file that it has finished writing. QEMU answers nothing
-// meanwhile, and libvirt holds the domain's lock, for which other calls wait only 30 s.
+// meanwhile, and libvirt holds the domain's lock, for which other calls wait only 30 s. It grows with the read
+// timeout.
 const flushPatience = 30 * time.Minute
 
 // queryPatiently is query for calls that can be repeated and may have to wait for a flush. The heartbeat still ends
 // the wait if the host is gone.
 func queryPatiently[T any](ctx context.Context, h *host, fn func(*golibvirt.Libvirt) (T, error)) (T, error) {
-	for deadline := time.Now().Add(flushPatience); ; {
-		value, err := queryWithin(ctx, h, flushPatience, fn)
+	patience := h.opts.stretch(flushPatience)
+	for deadline := time.Now().Add(patience); ; {
+		value, err := queryWithin(ctx, h, patience, fn)
 		if !reply.HasCode(err, golibvirt.ErrOperationTimeout) || time.Now().After(deadline) || !pause(ctx, time.Second) {
 			return value, err
 		}

@@ -63,7 +63,7 @@ func (h *host) uploadRef(
 func (h *host) awaitingFlush(source *streamReader) func() int64 {
 	var waited time.Duration
 	return func() int64 {
-		if source.transferred() == source.size && waited < flushPatience {
+		if source.transferred() == source.size && waited < h.opts.stretch(flushPatience) {
 			waited += h.opts.TransferIdle // transfer asks once in each such period.
 		}
 		return source.transferred() + int64(waited)
@@ -132,7 +132,7 @@ func (h *host) transfer(ctx context.Context, moved func() int64, fn func(s *sess
 			}
 			now := moved()
 			if now == last {
-				cancel(fmt.Errorf("nothing moved for %s", h.opts.TransferIdle))
+				cancel(fmt.Errorf("nothing moved for %s: %s", h.opts.TransferIdle, hypervisor.Reading.Advice()))
 			}
 			last = now
 		}

@@ -39,7 +39,7 @@ var (
 )
 
 // UploadCompared implements hypervisor.Storage. Each part is read back over a second connection while the next one is
-// sent.
+// sent. A large file keeps its holes.
 func (h *host) UploadCompared(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
@@ -108,7 +108,7 @@ func (u *comparedUpload) send(ctx context.Context, s *session) error {
 		// A fast non-cryptographic hash is enough, because the author of the content doesn't know the seed.
 		var sum maphash.Hash
 		sum.SetSeed(u.seed)
-		if err := u.sendPart(ctx, s, p, io.TeeReader(io.LimitReader(u.source, p.size), &sum)); err != nil {
+		if err := u.sendSparsely(ctx, s, p, io.TeeReader(io.LimitReader(u.source, p.size), &sum)); err != nil {
 			return err
 		}
 		p.sum = sum.Sum64()

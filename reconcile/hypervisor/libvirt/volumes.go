@@ -300,7 +300,8 @@ func (h *host) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name stri
 	if err != nil {
 		return h.failRead(action, err)
 	}
-	return h.failChange(action, h.deleteVolumeRef(ctx, ref))
+	// A file system may take minutes to free the extents of a large file.
+	return h.failChange(action, h.deleteVolumeRef(hypervisor.ForMeasuring(ctx), ref))
 }
 
 func (h *host) deleteVolumeRef(ctx context.Context, ref golibvirt.StorageVol) error {

@@ -12,8 +12,8 @@ import (
 const comparisonJob = "np-compare"
 
 // BeginComparison starts to compare a range of a file with the domain's read-only disk, for which libvirt has no call.
-// QEMU backs up a quorum of both into nothing, and a read of the quorum fails where they differ. A speed of 0 means no
-// limit.
+// QEMU mirrors a quorum of both into nothing, and a read of the quorum fails where they differ. A speed of 0 means no
+// limit. It applies to reads of the file, because a limit of the job would count holes too.
 //
 // The file is the domain's writable disk, which keeps it locked. A quorum admits no writer, so it opens the file anew.
 func (m Monitor) BeginComparison(file string, offset, length, bytesPerSecond int64) error {
@@ -32,15 +32,17 @@ func (m Monitor) BeginComparison(file string, offset, length, bytesPerSecond int
 		return fmt.Errorf("%w: QEMU has %d read-only disks to compare with", hypervisor.ErrAborted, len(drives))
 	}
 	name, _ := json.Marshal(file) // Texts always encode.
-	original := fmt.Sprintf(`{"driver":"raw","offset":%d,"size":%d,`+
-		`"file":{"driver":"file","filename":%s,"locking":"off"}}`, offset, length, name)
+	original := fmt.Sprintf(`{"driver":"throttle","throttle-group":"np-limit","file":{"driver":"raw","offset":%d,`+
+		`"size":%d,"file":{"driver":"file","filename":%s,"locking":"off"}}}`, offset, length, name)
 	for _, command := range []string{
+		fmt.Sprintf(`{"execute":"object-add","arguments":{"qom-type":"throttle-group","id":"np-limit",`+
+			`"limits":{"bps-read":%d}}}`, bytesPerSecond),
 		fmt.Sprintf(`{"execute":"blockdev-add","arguments":{"driver":"quorum","node-name":"np-both",`+
 			`"read-only":true,"vote-threshold":2,"children":[%s,%q]}}`, original, drives[0].Inserted.Node),
 		fmt.Sprintf(`{"execute":"blockdev-add","arguments":{"driver":"null-co","node-name":"np-nothing","size":%d}}`,
 			length),
-		fmt.Sprintf(`{"execute":"blockdev-backup","arguments":{"job-id":%q,"device":"np-both","target":"np-nothing",`+
-			`"sync":"full","auto-dismiss":false,"speed":%d}}`, comparisonJob, bytesPerSecond),
+		fmt.Sprintf(`{"execute":"blockdev-mirror","arguments":{"job-id":%q,"device":"np-both","target":"np-nothing",`+
+			`"sync":"full","auto-dismiss":false,"buf-size":%d}}`, comparisonJob, MirrorBuffer(length, bytesPerSecond)),
 	} {
 		if err := m.Execute(command, &struct{}{}); err != nil {
 			return err
@@ -67,8 +69,8 @@ func (m Monitor) PollComparison() (done, total int64, equal bool, err error) {
 		case job.Error != "":
 			return 0, 0, false, fmt.Errorf("%w: the copy differs or can't be read: %s", hypervisor.ErrAborted,
 				job.Error)
-		default:
-			return job.Done, job.Total, job.Status == "concluded", nil
+		case job.Status != "concluded": // A mirror that has read everything stays ready.
+			return job.Done, job.Total, job.Status == "ready", nil
 		}
 	}
 	return 0, 0, false, fmt.Errorf("%w: the comparison has vanished", hypervisor.ErrAborted)

@@ -11,6 +11,16 @@ import (
 // Monitor sends a QMP command to a domain's QEMU and returns the answer.
 type Monitor func(command string) (string, error)
 
+// MirrorBuffer returns the bytes of buffer for the mirror of a disk. QEMU skips holes one buffer at a time, so a large
+// disk gets more than the default. A limited job pauses after each buffer, which must not look like a stall.
+func MirrorBuffer(length, bytesPerSecond int64) int64 {
+	buffer := min(length>>33, 256) << 20
+	if bytesPerSecond > 0 {
+		buffer = min(buffer, 16*bytesPerSecond)
+	}
+	return max(buffer, 16<<20)
+}
+
 // FinishMirror tells QEMU to copy what the mirror of the disk dev still lacks, and then to end it. It doesn't wait.
 // libvirt 7.0 has no call for this: it aborts with job-cancel, which drops those writes and leaves a torn copy.
 func (m Monitor) FinishMirror(dev string) error {
