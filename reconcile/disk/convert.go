@@ -18,8 +18,8 @@ import (
 
 // The limits of a conversion, besides StoreOptions.MaxBytes for each file that it writes.
 const (
-	keepFree       = 1 << 30 // bytes of the store's file system, which the record may be on too
-	convertTimeout = 4 * time.Hour
+	keepFree       = 1 << 30       // bytes of the store's file system, which the record may be on too
+	convertTimeout = 4 * time.Hour // and more for a large image; see withPace
 )
 
 // poolFormat returns the format in which pools hold an image.
@@ -90,8 +90,7 @@ func (c conversion) ensure(ctx context.Context, progress Progress) (File, error)
 		return File{}, err
 	}
 	defer os.RemoveAll(work)
-	limited, cancel := context.WithTimeoutCause(ctx, convertTimeout,
-		fmt.Errorf("converting it took longer than the limit of %v", convertTimeout))
+	limited, progress, cancel := withPace(ctx, "converting", convertTimeout, progress)
 	defer cancel()
 	made, err := c.run(limited, work, progress)
 	if err != nil && limited.Err() != nil {

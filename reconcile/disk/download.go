@@ -110,8 +110,7 @@ func (s *Store) downloadWithRetries(
 ) (resumed bool, err error) {
 	if s.tenant != "" {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, downloadTimeout,
-			fmt.Errorf("downloading it took longer than the limit of %v", downloadTimeout))
+		ctx, progress, cancel = withPace(ctx, "downloading", downloadTimeout, progress)
 		defer cancel()
 	}
 	backoff := s.opts.Backoff

@@ -15,7 +15,7 @@ import (
 // errReserve means that a file would grow into the space that must stay free.
 var errReserve = errors.New("no space left on the server for the image")
 
-// downloadTimeout limits a tenant's download, like its uploads.
+// downloadTimeout limits a tenant's download, like its uploads. A large one gets more; see withPace.
 const downloadTimeout = 6 * time.Hour
 
 // room is the usage of a server's store when a download or conversion began, in bytes.

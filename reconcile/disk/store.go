@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/platform"
+	"github.com/novaplan/novaplan/reconcile/disk/foreign"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -59,8 +60,11 @@ func (u Uploads) find(ctx context.Context, image spec.Image) (string, error) {
 	return u(ctx, spec.UploadDigest(image.Location))
 }
 
-// DefaultMaxBytes is the default for StoreOptions.MaxBytes.
-const DefaultMaxBytes = 256 << 30
+// DefaultMaxBytes is the default for StoreOptions.MaxBytes. It is the size of the largest disk.
+const DefaultMaxBytes = foreign.MaxVirtual
+
+// tenantMaxBytes replaces it for a tenant whose upload quota is no larger. Unpacking zeros takes time, but no quota.
+const tenantMaxBytes = 256 << 30
 
 // fetchKey identifies fetches that can share their result.
 type fetchKey struct {
@@ -111,6 +115,7 @@ func (s *Store) Fetch(ctx context.Context, image spec.Image, progress Progress) 
 			return own.fetch(ctx, image, progress)
 		}
 		own.allowance = s.opts.Tenants.Allowance(image.Address)
+		own.opts.MaxBytes = min(own.opts.MaxBytes, max(tenantMaxBytes, own.allowance.Stored))
 		file, err := own.fetch(ctx, image, progress)
 		file.poolQuota = &own.allowance.Disk
 		return file, cmp.Or(err, own.checkDisk(file.VirtualSize))

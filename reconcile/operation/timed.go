@@ -255,11 +255,19 @@ func (t timedHost) GetVolume(ctx context.Context, pool hypervisor.Pool, name str
 }
 
 func (t timedHost) CreateVolume(
-	ctx context.Context, pool hypervisor.Pool, spec hypervisor.VolumeSpec,
-) (hypervisor.Volume, error) {
-	return callWithin(ctx, t, "CreateVolume", t.call, func(ctx context.Context) (hypervisor.Volume, error) {
-		return t.host.CreateVolume(ctx, pool, spec)
-	})
+	ctx context.Context, pool hypervisor.Pool, want hypervisor.VolumeSpec,
+) (made hypervisor.Volume, err error) {
+	create := func(ctx context.Context) (err error) {
+		made, err = t.host.CreateVolume(ctx, pool, want)
+		return err
+	}
+	// A clone in Ceph may need a copy of its parent first. A host with timeouts of its own limits each call for that.
+	if pool.Type() == spec.PoolRBD && want.BackingPath != "" && t.Timeouts().Read > 0 {
+		err = t.doUnbounded("CreateVolume", func() error { return create(ctx) })
+	} else {
+		err = t.do(ctx, "CreateVolume", t.call, create)
+	}
+	return made, err
 }
 
 func (t timedHost) ResizeVolume(ctx context.Context, pool hypervisor.Pool, name string, bytes int64) error {

@@ -19,7 +19,7 @@ const (
 	PieceSize  = 64 << 10
 	PieceWait  = 20 * time.Second
 	uploadWait = 10 * time.Minute // limit for a whole body
-	imageWait  = 6 * time.Hour    // limit for the whole of a disk image
+	imageWait  = 6 * time.Hour    // limit for the whole of a disk image, which also gets a second for each MiB
 	drainPause = 2 * time.Second  // limit for each piece of a refused body
 	drainWait  = 30 * time.Second // limit for all of a refused body
 	maxDrained = 512 << 20        // bytes of a refused body: twice the largest spec that the API accepts
@@ -79,7 +79,7 @@ func (u *Upload) Read(p []byte) (int, error) {
 		u.err = &wire.Error{
 			Code: wire.CodeTooSlow, Message: "the body of the request comes too slowly", Detail: []string{
 				fmt.Sprintf("Nothing was changed. %d KiB may take %s, all of it %s.",
-					PieceSize>>10, PieceWait, u.limit),
+					PieceSize>>10, PieceWait, u.limit.Round(time.Second)),
 			},
 		}
 	default:
@@ -92,6 +92,10 @@ func (u *Upload) Read(p []byte) (int, error) {
 }
 
 func (u *Upload) nextPiece() {
+	if u.limit >= imageWait {
+		earned := time.Duration(u.received) * time.Second >> 20
+		u.limit, u.left = u.limit+earned, u.left+earned
+	}
 	if u.total += int64(u.received); u.total > unthrottled {
 		time.Sleep(u.throttle.pause(time.Now(), u.received))
 		runtime.Gosched() // a machine that is slower than the rate never sleeps above
