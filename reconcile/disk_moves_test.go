@@ -176,6 +176,27 @@ func TestPoolOfAdoptedGuest(t *testing.T) {
 	})
 }
 
+func TestHostCopiesSparseRawDiskOfStoppedGuest(t *testing.T) {
+	for _, kind := range []sim.FaultKind{sim.Lose, sim.Drop} {
+		inLab(t, func(t *testing.T, l *lab) {
+			def := stranger(1)
+			def.Disks = []hypervisor.Disk{{Path: "/data/old1.img", Format: "raw", Role: hypervisor.DiskRoot}}
+			l.wantAdopted(def)
+			l.apply()
+			l.setPower(spec.Stopped)
+			l.apply()
+			l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "UploadVolume"})
+			l.world.Inject(sim.Fault{Kind: kind, Method: "CopyVolume", Times: 1})
+			l.spec.Instances[0].Pool = "pool.vms"
+			l.apply()
+			l.checkConverged()
+			if d := l.domainOf(def).Definition.Disks[0]; path.Dir(d.Path) != "/srv/vms" || d.Format != "raw" {
+				t.Errorf("its disk is %+v", d)
+			}
+		})
+	}
+}
+
 func TestLocalVolumeFollowsItsNextInstance(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		l.wantInstances(2)

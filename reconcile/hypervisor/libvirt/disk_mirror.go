@@ -16,6 +16,13 @@ import (
 
 const mirrorFlags = golibvirt.DomainBlockCopyReuseExt | golibvirt.DomainBlockCopyTransientJob
 
+// bandwidthParam returns the parameter that limits a mirror. 0 means no limit.
+func bandwidthParam(bytesPerSecond int64) golibvirt.TypedParam {
+	return golibvirt.TypedParam{
+		Field: golibvirt.DomainBlockCopyBandwidth, Value: *golibvirt.NewTypedParamValueUllong(uint64(bytesPerSecond)),
+	}
+}
+
 // bufferParam returns the parameter that sizes the buffer of a copier's mirror.
 func bufferParam(length, bytesPerSecond int64) golibvirt.TypedParam {
 	return golibvirt.TypedParam{
@@ -26,7 +33,9 @@ func bufferParam(length, bytesPerSecond int64) golibvirt.TypedParam {
 
 // startMirror begins to mirror a disk. QEMU wants a target of the same size, but a logical volume consists of whole
 // extents. So it gets the first part of a larger volume, and the rest is zeroed beforehand.
-func (h *host) startMirror(ctx context.Context, dom golibvirt.Domain, dev string, to hypervisor.Content) error {
+func (h *host) startMirror(
+	ctx context.Context, dom golibvirt.Domain, dev string, to hypervisor.Content, params ...golibvirt.TypedParam,
+) error {
 	target := domainxml.CopierSource{Path: to.Path, Format: to.Format}
 	if traits := hypervisor.TypeOf(to.Path).Traits(); !traits.Files {
 		volume, err := h.volumeAt(ctx, to.Path)
@@ -48,7 +57,9 @@ func (h *host) startMirror(ctx context.Context, dom golibvirt.Domain, dev string
 	if err != nil {
 		return err
 	}
-	return h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.DomainBlockCopy(dom, dev, text, nil, mirrorFlags) })
+	return h.do(ctx, func(rpc *golibvirt.Libvirt) error {
+		return rpc.DomainBlockCopy(dom, dev, text, params, mirrorFlags)
+	})
 }
 
 // mirrorDisk copies a disk where a backup job can't, as before libvirt 7.2. QEMU keeps a mirror of the disk up to date,

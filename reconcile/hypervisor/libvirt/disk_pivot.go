@@ -66,6 +66,9 @@ func (h *host) syncMirror(
 	if err == nil && state.dev == "" && !state.pivoted {
 		err = h.beginMirror(ctx, dom, text, m)
 	}
+	if err == nil && !state.pivoted && isBetweenRawFiles(m) {
+		err = h.releaseRawMirror(ctx, dom, m)
+	}
 	if err != nil {
 		return err
 	}
@@ -104,7 +107,37 @@ func (h *host) beginMirror(ctx context.Context, dom golibvirt.Domain, live strin
 	if err := h.refuseDiskWhilePaused(ctx, dom); err != nil {
 		return err
 	}
-	return h.startMirror(ctx, dom, decoded.Disks[i].Dev, hypervisor.Content{Path: m.To, Format: m.Format})
+	var params []golibvirt.TypedParam
+	if isBetweenRawFiles(m) { // Until releaseRawMirror, QEMU could allocate many GiB of holes in a second.
+		params = append(params, bandwidthParam(1<<20))
+	}
+	return h.startMirror(ctx, dom, decoded.Disks[i].Dev, hypervisor.Content{Path: m.To, Format: m.Format}, params...)
+}
+
+func isBetweenRawFiles(m hypervisor.Mirror) bool {
+	return m.Format == "raw" && hypervisor.TypeOf(m.From).Traits().Files && hypervisor.TypeOf(m.To).Traits().Files
+}
+
+// releaseRawMirror lets the copy of a sparse file have holes, and then lifts the limit with which its mirror began.
+func (h *host) releaseRawMirror(ctx context.Context, dom golibvirt.Domain, m hypervisor.Mirror) error {
+	from, err := h.readImage(ctx, m.From, m.Format)
+	if err != nil && !isUnreadable(err) {
+		return err
+	}
+	if from.Allocated < from.FileBytes {
+		if err := h.monitor(ctx, dom).AllowHoles(m.To); isRefusal(err) { // A QEMU that is too old leaves holes anyway.
+			h.opts.Logger.Debug("a copy may allocate its holes", "file", m.To, "error", err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return h.do(ctx, func(rpc *golibvirt.Libvirt) error {
+		state, err := readMirror(rpc, dom, m.To)
+		if err != nil || state.dev == "" || state.ready == "pivot" { // pollMirror tells how it has ended.
+			return err
+		}
+		return rpc.DomainBlockJobSetSpeed(dom, state.dev, 0, 0)
+	})
 }
 
 // pivotDisk is hypervisor.DiskMoves.PivotDisk.

@@ -102,10 +102,7 @@ func parseCookie(cookie []byte) (*xmlpatch.Element, error) {
 // mirror copies the disk. QEMU calls a mirror ready only after its target has been flushed.
 func (s *sending) mirror(ctx context.Context, dom golibvirt.Domain, to domainxml.Export, length int64) error {
 	rpc, dev := s.source.rpc, domainxml.CopierDisk(0)
-	limit := golibvirt.TypedParam{
-		Field: golibvirt.DomainBlockCopyBandwidth,
-		Value: *golibvirt.NewTypedParamValueUllong(uint64(s.BandwidthMiBps) << 20),
-	}
+	limit := bandwidthParam(s.BandwidthMiBps << 20)
 	buffer := bufferParam(length, s.BandwidthMiBps<<20)
 	err := rpc.DomainBlockCopy(dom, dev, to.MirrorXML(), []golibvirt.TypedParam{limit, buffer},
 		golibvirt.DomainBlockCopyReuseExt)
