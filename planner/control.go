@@ -54,6 +54,7 @@ type Progress struct {
 	Rate      int64 // bytes/s
 	DirtyRate int64 // bytes/s that a guest writes to its memory while it is migrated
 	Message   string
+	TimeLeft  time.Duration // of this step at the recent rate; 0 if no end is in sight
 }
 
 // Check is one line of the report of `novaplan doctor`.

@@ -14,6 +14,7 @@ const maxBacklog = 256
 type progressFeed struct {
 	mu        sync.Mutex
 	followers map[*follower]struct{}
+	transfers map[string]*transfer // by operation ID
 }
 
 type follower struct {
@@ -21,13 +22,18 @@ type follower struct {
 	waiting []planner.Progress
 }
 
-func newProgressFeed() *progressFeed { return &progressFeed{followers: map[*follower]struct{}{}} }
+func newProgressFeed() *progressFeed {
+	return &progressFeed{followers: map[*follower]struct{}{}, transfers: map[string]*transfer{}}
+}
 
 // send queues p for all followers without blocking. A follower with a full backlog misses p, unless p is the end of an
 // operation.
 func (f *progressFeed) send(p planner.Progress) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if !f.measure(&p) {
+		return
+	}
 	for x := range f.followers {
 		if len(x.waiting) >= maxBacklog && !p.Operation.Phase.Final() {
 			continue

@@ -180,8 +180,8 @@ func (p *eventPrinter) printStep(e wire.Event) error {
 		return nil
 	}
 	text := e.Step
-	if e.Remaining > 0 {
-		text += ": " + progress.TransferText(&e)
+	if t := e.Transfer(); t != nil {
+		text += ": " + render.Transfer(t)
 	}
 	if e.Message != "" {
 		text += ": " + render.Printable(e.Message)

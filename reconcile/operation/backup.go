@@ -239,7 +239,7 @@ func (r *Runner) saveScratch(ctx context.Context, store backup.Store, b *state.B
 		if err != nil {
 			return err
 		}
-		err = backup.SaveDisk(ctx, store, backup.DiskFile(b.ID, n), d, func(w io.Writer) error {
+		err = backup.SaveDisk(ctx, verifyingStore{store, r, b}, backup.DiskFile(b.ID, n), d, func(w io.Writer) error {
 			return at.Download(ctx, h, w, func(done int64) { progress(done, v.FileBytes) })
 		})
 		if err != nil {

@@ -114,7 +114,7 @@ func verifyBackups(ctx context.Context, r *Runner) error {
 			if err != nil {
 				return err
 			}
-			if err := r.noteDamage(ctx, b.ID, backup.Verify(ctx, store, b)); err != nil {
+			if err := r.noteDamage(ctx, b.ID, backup.Verify(ctx, verifyingStore{store, r, b}, b)); err != nil {
 				return err
 			}
 		}

@@ -153,10 +153,14 @@ func (r *Runner) copyDisk(ctx context.Context, i int, to disk.Ref) error {
 func (r *Runner) hashVolume(
 	ctx context.Context, h hypervisor.Host, at disk.Ref, activity string,
 ) ([]byte, int64, error) {
+	v, err := at.Get(ctx, h)
+	if err != nil {
+		return nil, 0, err
+	}
 	sum := sha256.New()
 	count := &countingWriter{Writer: sum}
 	progress := r.transferProgress(activity)
-	if err := at.Download(ctx, h, count, func(n int64) { progress(n, 0) }); err != nil {
+	if err := at.Download(ctx, h, count, func(n int64) { progress(n, v.FileBytes) }); err != nil {
 		return nil, 0, err
 	}
 	return sum.Sum(nil), count.n, nil

@@ -337,15 +337,10 @@ func (r *Runner) reportBytes(activity string, job hypervisor.JobProgress) {
 	})
 }
 
-// transferProgress returns a callback that publishes the progress and rate of a transfer.
+// transferProgress returns a callback that publishes the progress of a transfer.
 func (r *Runner) transferProgress(activity string) Progress {
-	began := time.Now()
 	return func(done, total int64) {
-		p := planner.Progress{Step: activity, Done: done, Total: total, Remaining: max(0, total-done)}
-		if s := time.Since(began).Seconds(); s > 0 {
-			p.Rate = int64(float64(done) / s)
-		}
-		r.report(p)
+		r.report(planner.Progress{Step: activity, Done: done, Total: total, Remaining: max(0, total-done)})
 	}
 }
 

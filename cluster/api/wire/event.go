@@ -38,6 +38,8 @@ type Event struct {
 	// Remaining is in bytes. Done plus Remaining may exceed Total, because guests write while they are migrated.
 	Remaining int64 `json:"remaining,omitempty"`
 	Rate      int64 `json:"rate,omitempty"` // bytes/s
+	// SecondsLeft is the time that the step still needs at the recent rate. It is 0 if no end is in sight.
+	SecondsLeft int64 `json:"seconds_left,omitempty"`
 	// DirtyRate is how many bytes per second a migrating guest writes to its memory.
 	DirtyRate int64   `json:"dirty_rate,omitempty"`
 	Message   string  `json:"message,omitempty"`

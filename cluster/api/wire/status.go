@@ -200,6 +200,8 @@ type Pending struct {
 	Operation
 	Reason  Reason    `json:"reason"`
 	Started time.Time `json:"started,omitzero"`
+
+	Transfer *Transfer `json:"transfer,omitempty" doc:"the copy that it is making"`
 }
 
 // DiskSnapshot is an image that was made of an instance's root disk.

@@ -83,6 +83,7 @@ func (h *Handler) buildStatus(
 	status.AddGuestAddresses(s, reported)
 	if h.Executor != nil {
 		h.applies.AddActivity(s, sc.Narrow(st), h.Identity)
+		h.addTransfers(s.Pending)
 	}
 	s.Keeping, s.AutoFencing = drift, h.Shared && st.Whole().Fencing.Enabled
 	if h.Folder != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/internal/escape"
+	"github.com/novaplan/novaplan/internal/throughput"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/spec"
@@ -106,24 +107,30 @@ func (id *Identifier) startProgress(label string) (disk.Progress, func()) {
 // progressDelay is how long a file is read before progress is shown.
 const progressDelay = time.Second
 
-// showProgress returns a callback that shows a percentage on a terminal, or a single message otherwise, and a function
-// that clears it.
+// showProgress returns a callback that shows bytes, rate and time left, in place on a terminal and now and then in a
+// log, and a function that clears them.
 func showProgress(c *cli.Context, label string) (disk.Progress, func()) {
 	begun, shown, width := time.Now(), time.Time{}, 0
 	f, ok := escape.Raw(c.Err).(interface{ Fd() uintptr })
 	tty := ok && term.IsTerminal(f.Fd())
+	var meter throughput.Meter
 	return func(done, total int64) {
-			now := time.Now()
+			now, remaining := time.Now(), max(0, total-done)
+			rate, left := meter.Add(throughput.Sample{At: now, Done: done, Remaining: remaining})
+			t := &wire.Transfer{Done: done, Remaining: remaining, Rate: rate, SecondsLeft: int64(left.Seconds())}
 			switch {
 			case now.Sub(begun) < progressDelay || now.Sub(shown) < progressDelay/4:
-			case !tty && shown.IsZero():
+			case tty:
+				shown = now
+				line := escape.Line(label) + ": " + render.Transfer(t)
+				width = max(width, len(line))
+				fmt.Fprintf(escape.Raw(c.Err), "\r%-*s", width, line)
+			case shown.IsZero():
 				shown = now
 				c.Notef("%s.", label)
-			case tty && total > 0:
+			case render.IsTransferDue(begun, shown, now):
 				shown = now
-				line := fmt.Sprintf("%s: %d %%", escape.Line(label), done*100/total)
-				width = max(width, len(line))
-				fmt.Fprintf(escape.Raw(c.Err), "\r%s", line)
+				c.Notef("%s: %s.", label, render.Transfer(t))
 			}
 		}, func() {
 			if width > 0 {

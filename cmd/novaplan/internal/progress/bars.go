@@ -2,7 +2,6 @@ package progress
 
 import (
 	"bytes"
-	"fmt"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -27,6 +26,7 @@ type bars struct {
 
 type bar struct {
 	*mpb.Bar
+	step    string
 	figures *atomic.Value // the string shown after the bar
 }
 
@@ -53,7 +53,9 @@ func (b *bars) Write(line []byte) (int, error) {
 // Report updates the operation's bar and writes its line, if it has one.
 func (b *bars) Report(e wire.Event) error {
 	if e.Operation != nil {
-		b.updateBar(&e)
+		if b.updateBar(&e); b.open[e.Operation.ID] != nil {
+			e.Done, e.Remaining = 0, 0 // The bar has the figures, so they need no line.
+		}
 	}
 	return b.Lines.Report(e)
 }
@@ -61,11 +63,13 @@ func (b *bars) Report(e wire.Event) error {
 func (b *bars) updateBar(e *wire.Event) {
 	id := e.Operation.ID
 	one := b.open[id]
-	if e.Type == wire.EventFinished || e.Remaining == 0 {
-		if one != nil {
-			one.Abort(true)
-			delete(b.open, id)
-		}
+	ended := e.Type == wire.EventFinished || e.Remaining == 0
+	if one != nil && (ended || one.step != e.Step) {
+		one.Abort(true)
+		delete(b.open, id)
+		one = nil
+	}
+	if ended {
 		return
 	}
 	if one == nil {
@@ -80,25 +84,13 @@ func (b *bars) updateBar(e *wire.Event) {
 		if err != nil {
 			return // The lines still report the operation.
 		}
-		one = &bar{made, figures}
+		one = &bar{made, e.Step, figures}
 		b.open[id] = one
 	}
-	one.figures.Store(" " + TransferText(e))
+	one.figures.Store(" " + render.Transfer(e.Transfer()))
 	// A migration resends memory that its guest writes to, so it can exceed the original total.
 	one.SetTotal(e.Done+e.Remaining, false)
 	one.SetCurrent(e.Done)
-}
-
-// TransferText describes the progress of a transfer and, for a migration, the rate at which the guest dirties memory.
-func TransferText(e *wire.Event) string {
-	text := fmt.Sprintf("% .1f done, % .1f left", decor.SizeB1024(e.Done), decor.SizeB1024(e.Remaining))
-	if e.Rate > 0 {
-		text += fmt.Sprintf(", % .1f/s", decor.SizeB1024(e.Rate))
-	}
-	if e.DirtyRate > 0 {
-		text += fmt.Sprintf("; its guest writes % .1f/s", decor.SizeB1024(e.DirtyRate))
-	}
-	return text
 }
 
 // Close removes the bars and writes the remaining lines.

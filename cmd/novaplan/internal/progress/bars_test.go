@@ -26,7 +26,7 @@ func TestBarOfBusyGuest(t *testing.T) {
 		err := b.Report(wire.Event{
 			Type: wire.EventProgress, Operation: &wire.Operation{ID: "1", Instance: "instance.db", Phase: "running"},
 			Step: "migrating", Done: tc.done, Total: 1024 * mib, Remaining: tc.remaining, Rate: 100 * mib,
-			DirtyRate: 96 * mib,
+			DirtyRate: 96 * mib, SecondsLeft: 175,
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -36,7 +36,7 @@ func TestBarOfBusyGuest(t *testing.T) {
 			t.Fatalf("%d MiB done, %d MiB left: the bar is %+v", tc.done/mib, tc.remaining/mib, one)
 		}
 	}
-	const want = " 2.9 GiB done, 700.0 MiB left, 100.0 MiB/s; its guest writes 96.0 MiB/s"
+	const want = " 2.9 GiB of 3.6 GiB, 100 MiB/s, 3 min left; its guest writes 96 MiB/s"
 	if got := b.open["1"].figures.Load(); got != want {
 		t.Errorf("the bar says %q, want %q", got, want)
 	}

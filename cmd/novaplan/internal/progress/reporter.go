@@ -42,7 +42,7 @@ func (j jsonReporter) Report(e wire.Event) error { return j.Encode(e) }
 
 func (jsonReporter) Close() {}
 
-// Lines is a Reporter that writes one line when an operation starts and one when it ends.
+// Lines is a Reporter that writes one line when an operation starts, one when it ends, and some during a long copy.
 type Lines struct {
 	w       io.Writer
 	tenant  string // whose prefix is left out
@@ -50,11 +50,14 @@ type Lines struct {
 	paint   render.Palette
 	begun   map[string]bool
 	started map[string]time.Time
+	shown   map[string]time.Time // when an operation last had a line about a copy
 }
 
 // NewLines returns a reporter that writes plain lines to w.
 func NewLines(w io.Writer, paint render.Palette) *Lines {
-	return &Lines{w: w, paint: paint, begun: map[string]bool{}, started: map[string]time.Time{}}
+	return &Lines{
+		w: w, paint: paint, begun: map[string]bool{}, started: map[string]time.Time{}, shown: map[string]time.Time{},
+	}
 }
 
 // SetPlan sets the plan from which host names and the wording of actions are taken, and the tenant whose prefix is
@@ -67,12 +70,13 @@ func (l *Lines) SetPlan(tenant string, plan *wire.Plan) {
 func (l *Lines) Reset() {
 	clear(l.begun)
 	clear(l.started)
+	clear(l.shown)
 }
 
 // Close does nothing, because lines are not buffered.
 func (l *Lines) Close() {}
 
-// Report writes a line if the event starts or ends an operation, or is a warning.
+// Report writes a line if the event starts or ends an operation, is a warning, or is a due report of a copy.
 func (l *Lines) Report(e wire.Event) error {
 	e = *render.Local(l.tenant, &e)
 	o := e.Operation
@@ -87,6 +91,10 @@ func (l *Lines) Report(e wire.Event) error {
 	case !l.begun[o.ID] && o.Phase == "running":
 		l.begun[o.ID], l.started[o.ID] = true, e.At
 		_, err := fmt.Fprintf(l.w, "%s: %s ...\n", l.labels.Subject(o), l.labels.action(o))
+		return err
+	case e.Transfer() != nil && l.begun[o.ID] && render.IsTransferDue(l.started[o.ID], l.shown[o.ID], e.At):
+		l.shown[o.ID] = e.At
+		_, err := fmt.Fprintf(l.w, "%s: %s: %s\n", l.labels.Subject(o), escape.Line(e.Step), render.Transfer(e.Transfer()))
 		return err
 	}
 	return nil

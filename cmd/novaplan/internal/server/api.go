@@ -161,6 +161,14 @@ func (b *apiBackend) ParkedCause(id string) error {
 	return nil
 }
 
+// Transfer implements api.Transfers.
+func (b *apiBackend) Transfer(id string) *planner.Progress {
+	if active := b.controllers.leading(); active != nil {
+		return active.Transfer(id)
+	}
+	return nil
+}
+
 // Follow delivers the progress of operations, across changes of leadership.
 func (b *apiBackend) Follow(ctx context.Context) <-chan planner.Progress {
 	out := make(chan planner.Progress, 16)

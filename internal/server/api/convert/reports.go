@@ -12,6 +12,7 @@ func FromProgress(p *planner.Progress) wire.Event {
 	return wire.Event{
 		Type: wire.EventProgress, At: p.At, Operation: &o, Step: p.Step, Message: p.Message,
 		Done: p.Done, Total: p.Total, Remaining: p.Remaining, Rate: p.Rate, DirtyRate: p.DirtyRate,
+		SecondsLeft: int64(p.TimeLeft.Seconds()),
 	}
 }
 

@@ -84,7 +84,7 @@ declare namespace wire {
   interface Operations { operations: Operation[]; total: number }
   interface Progress {
     operation: { id: string; phase: string }; step?: string; message?: string;
-    done?: number; total?: number; remaining?: number; rate?: number; dirty_rate?: number;
+    done?: number; total?: number; remaining?: number; rate?: number; seconds_left?: number;
   }
   interface HistoryEvent {
     seq: number; at: string; kind: string; message: string;

@@ -52,9 +52,7 @@ export function recentFailures() {
 export function transferOf({ id, phase }) {
   const report = store.progress.get(id);
   if (phase !== 'running' || !report?.total) return undefined;
-  const { done = 0, total, remaining = Math.max(0, total - done), rate = 0, dirty_rate: dirtied = 0 } = report;
-  // A migrating guest writes to its memory meanwhile, and that has to be copied again.
-  const seconds = rate > dirtied ? remaining / (rate - dirtied) : undefined;
+  const { done = 0, total, remaining = Math.max(0, total - done), rate = 0, seconds_left: seconds } = report;
   return { done, total, rate, seconds, part: Math.max(0, 1 - remaining / total) };
 }
 
