@@ -111,7 +111,7 @@ func (l *Lines) printFinished(o *wire.Operation, at time.Time) error {
 	}
 	forced := ""
 	if o.Forced && o.Phase == "done" {
-		forced = ", with its power cut because it didn't shut down in time"
+		forced = ", with its power cut because it didn't shut down in time (see shutdown_timeout)"
 	}
 	_, err := fmt.Fprintf(l.w, "%s: %s %s%s%s\n", l.labels.Subject(o), l.labels.action(o), verdict, took, forced)
 	return err
