@@ -39,6 +39,7 @@ func Status(w io.Writer, s *wire.Status, o Options) error {
 	}
 	b.WriteString(driftSection(s))
 	b.WriteString(backupProblemSection(s))
+	b.WriteString(outdatedSection(s))
 	b.WriteString(trashSection(s, o))
 	_, err := io.WriteString(w, b.String())
 	return err
@@ -299,6 +300,9 @@ func lockText(reason string) string {
 
 func instanceNote(in *wire.Instance) string {
 	text := mismatchText(in)
+	if len(in.Outdated) > 0 {
+		text = strings.TrimPrefix(text+"; outdated "+strings.Join(in.Outdated, ", "), "; ")
+	}
 	if reason := lockText(in.Locked); in.Locked != "" && reason != "locked" {
 		return strings.TrimPrefix(text+"; "+reason, "; ")
 	}

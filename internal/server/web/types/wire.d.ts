@@ -30,7 +30,7 @@ declare namespace wire {
   interface FenceDevice { name: string; level?: number; state: string; since?: string; problem?: string }
   interface Instance {
     address: string; name: string; host?: string; host_name?: string; addresses?: string[];
-    state: string; wanted: string; locked?: string; note?: string;
+    state: string; wanted: string; locked?: string; note?: string; outdated?: string[];
     flavor?: string; image?: string; vcpus: number; memory_mib: number; disk_mib: number; metadata?: Labels;
   }
   interface Disk {

@@ -1,5 +1,6 @@
 // "Needs attention": decisions first, then failures, then work under way. Each line has one link.
 
+import { byCause } from './alike.js';
 import { isFailing } from './capacity.js';
 import { h } from './dom.js';
 import { deviceItems, fencingItem } from './fencing.js';
@@ -53,11 +54,13 @@ function failures() {
       href: href('operations', first.request),
     });
   }
-  for (const { address, message, since, policy } of keeping?.drift ?? []) {
-    if (hosts.some((host) => host.address === address)) continue;
+  const drift = (keeping?.drift ?? []).filter(({ address }) => !hosts.some((host) => host.address === address))
+    .map((found) => ({ ...found, code: found.policy, summary: found.message }));
+  for (const [{ address, message, since, policy }, ...others] of byCause(drift)) {
+    const also = others.length && `${others.length} more alike: ${others.map((d) => nameOf(d.address)).join(', ')}`;
     items.push({
       tone: 'warn', title: `${nameOf(address)} isn’t as recorded`, href: hrefOf(address),
-      text: [dotted(message, policy === 'mend' && 'to be repaired'), ' · ', ago(since)],
+      text: [dotted(message, policy === 'mend' && 'to be repaired', also), ' · ', ago(since)],
     });
   }
   return [...items, ...[...store.hosts.values()].flatMap(deviceItems)];

@@ -52,12 +52,14 @@ function zones(all) {
 /** @param {wire.Instance[]} instances @param {string} allWell the words if none stands out */
 function verdict(instances, allWell) {
   const differing = instances.filter(differs).length;
+  const outdated = instances.filter((i) => i.outdated).length;
   const unseen = instances.filter((i) => i.state === 'unknown').length;
   return h('p.meta',
     differing > 0 && h('a', { href: '#/?q=is:differing' }, `${number(differing)} not as wanted`),
     differing > 0 && unseen > 0 && ', ',
     unseen > 0 && h('a', { href: '#/?q=state:unknown' }, `${number(unseen)} can’t be seen`),
-    !differing && !unseen && allWell);
+    !differing && !unseen && allWell,
+    outdated > 0 && [' · ', h('a', { href: '#/?q=is:outdated' }, `${number(outdated)} outdated`)]);
 }
 
 const firstHost = () => emptyPage('No hosts yet',

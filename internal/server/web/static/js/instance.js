@@ -105,6 +105,8 @@ export function instanceView(name, parameters) {
       events.question(),
       instance.locked && notice('', 'Locked', [instance.locked]),
       instance.note && notice('warn', instance.note),
+      instance.outdated && notice('', `Outdated ${instance.outdated.join(', ')}`,
+        ['The guest keeps what it was built with until a rebuild replaces its root disk.']),
       keeping?.drift.filter((d) => d.address === address).map((d) => notice('warn', 'Not as recorded', [d.message])),
       activity(address),
       h('div.split',

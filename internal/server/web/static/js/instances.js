@@ -25,7 +25,8 @@ const consoleHref = (instance) =>
   mayChange() && hasConsole(instance) && `${href('instance', short(instance.address))}?console`;
 
 /** @param {wire.Instance} instance */
-const noteOf = ({ note, locked, metadata }) => dotted(note, locked && 'locked', ...pairs(metadata));
+const noteOf = ({ note, locked, outdated, metadata }) =>
+  dotted(note, locked && 'locked', outdated && `outdated ${outdated.join(', ')}`, ...pairs(metadata));
 
 /** @param {wire.Instance} instance */
 function hostCell({ address, host }) {

@@ -1,5 +1,6 @@
 // Shows a plan: errors and warnings, then the changes with the worst first.
 
+import { byCause } from './alike.js';
 import { h } from './dom.js';
 import { capitalize, count, dotted, duration, groupBy, number, position } from './format.js';
 import { hostName } from './store.js';
@@ -58,6 +59,13 @@ export function messageNotice(tone, { summary, detail, source }) {
   const where = source?.file && !summary.includes(source.file) && ` (${position(source)})`;
   return notice(tone, [tone === 'bad' ? 'Error: ' : 'Warning: ', summary, where], detail);
 }
+
+/** Shows the first of the warnings that have one cause, and the others on request. @param {wire.Message[]} group */
+export const warningItem = ([first, ...others]) => h('li', others.length === 0 ? messageNotice('warn', first) : [
+  messageNotice('warn', { ...first, summary: `${first.summary} (1 of ${number(others.length + 1)} alike)` }),
+  h('details', h('summary', `${number(others.length)} more`),
+    h('pre.code', others.map((message) => message.summary).join('\n'))),
+]);
 
 /** Gives the verdict on N+1. The reasons of a failure are among the messages. @param {wire.Survival} survival */
 export function survivalNotice({ loss, checked, failing, bound, local }) {
@@ -128,7 +136,7 @@ export function planPresenter() {
       h('ul',
         messages.list('errors', plan.errors, (message) => h('li', messageNotice('bad', message))),
         messages.list('unplaced', unexplained(plan), (unplaced) => h('li', unplacedNotice(unplaced, chosen))),
-        messages.list('warnings', plan.warnings, (message) => h('li', messageNotice('warn', message)))),
+        messages.list('warnings', byCause(plan.warnings), warningItem)),
       byAction(plan).map(([action, changes]) => section(capitalize(action), changes, severity(changes[0]).tone)),
       dropped.length > 0 && section('No longer in the plan', dropped, 'soft'),
       plan.cancel && h('p.none', `Withdraws ${count(plan.cancel.length, 'operation')} approved earlier.`),

@@ -1,10 +1,11 @@
 // How many more instances of each flavor fit, as `novaplan capacity` says it.
 
+import { byCause } from './alike.js';
 import { call } from './api.js';
 import { h } from './dom.js';
 import { number } from './format.js';
 import { href, remember } from './location.js';
-import { messageNotice, survivalNotice } from './plan.js';
+import { survivalNotice, warningItem } from './plan.js';
 import { Query } from './request.js';
 import { store } from './store.js';
 import { answer, bind, Folds, plainTable, submit } from './widgets.js';
@@ -46,7 +47,7 @@ const row = ({ flavor, zone, now, one_host_lost: lost, worst_host: worst }) => [
 /** @param {wire.Capacity} capacity @param {Folds} folds */
 const report = ({ pool, flavors, survival, warnings }, folds) => h('div.sections',
   h('div', survivalNotice(survival),
-    h('ul', folds.list('warnings', warnings, (message) => h('li', messageNotice('warn', message))))),
+    h('ul', folds.list('warnings', byCause(warnings), warningItem))),
   flavors.length ? h('div.stack',
     h('p.meta', `Each row is how many more fit if no others are added, with their disks in ${pool}.`),
     plainTable(['Flavor', 'Zone', 'Now', 'One host lost', 'Worst host'], flavors.map(row))) :

@@ -19,7 +19,8 @@ export const instanceFields = (instance) => ({
   image: short(instance.image),
   state: instance.state,
   label: pairs(instance.metadata).join(' '),
-  is: [differs(instance) && 'differing', instance.locked && 'locked'].filter(Boolean).join(' '),
+  is: [differs(instance) && 'differing', instance.locked && 'locked', instance.outdated && 'outdated']
+    .filter(Boolean).join(' '),
 });
 
 /** @param {wire.Host} host */
