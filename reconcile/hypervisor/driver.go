@@ -216,6 +216,7 @@ type Migration interface {
 	// Migrate moves a running or paused domain, and returns once it is active at the destination and undefined on this
 	// host. progress may be nil. After ErrAborted or ErrRefused the guest is still here, unchanged. After ErrUnknown
 	// the caller must observe both hosts. Ending ctx does not abort the migration, and results in ErrUnknown.
+	// The disks that are copied lose their marks, also if it fails.
 	Migrate(ctx context.Context, uuid string, req MigrateRequest, progress func(JobProgress)) error
 	// FindRoute tests the way that a migration's data would take from this host, without touching any guest. Without an
 	// address in the request, it tries the destination's advertised address. If that is merely its host name and

@@ -106,6 +106,8 @@ type FoundDisk struct {
 	ChainDiffers bool `json:"chain_differs,omitempty"`
 	// Ceph is the login of an RBD image, without its key.
 	Ceph *CephLogin `json:"ceph,omitempty"`
+	// Allocated holds the bytes that the file and then each of its backing files take, as far as they could be read.
+	Allocated []int64 `json:"-"`
 }
 
 // FoundNIC is a network interface of a domain.

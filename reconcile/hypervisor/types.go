@@ -349,7 +349,20 @@ type MigrateRequest struct {
 	NICs           []NIC // as plugged at the destination; nil: unchanged
 
 	Pinning *Pinning // its CPUs and cells at the destination; nil: unchanged
+	// SynchronousWrites makes each write to CopyDisks wait until the destination has it too, so that their copy
+	// converges. A host that is too old for it answers ErrUnsupported.
+	SynchronousWrites bool
 }
+
+// MigrationPhase is what a live migration is doing. The phases follow each other in this order.
+type MigrationPhase int
+
+// The phases.
+const (
+	Preparing     MigrationPhase = iota // the destination's QEMU starts, and there are no figures
+	CopyingDisks                        // the figures leave out the memory
+	CopyingMemory                       // the remaining bytes are those of the present pass
+)
 
 // HurryMode is a way to force a migration to finish.
 type HurryMode int
@@ -379,6 +392,11 @@ type JobProgress struct {
 	DirtyRate      int64 `json:"dirty_rate"` // bytes/s
 	ElapsedMs      int64 `json:"elapsed_ms"`
 	DowntimeMs     int64 `json:"downtime_ms"`
+
+	// These fields are set only for a migration.
+	Phase    MigrationPhase `json:"phase,omitempty"`
+	Throttle int            `json:"throttle,omitempty"` // the percentage of their time that the vCPUs are denied
+	Paused   bool           `json:"paused,omitempty"`   // the guest is paused until the migration ends
 }
 
 // Claim identifies the cluster that owns a host.

@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"bytes"
+	"context"
 	"path"
 	"testing"
 	"time"
@@ -84,8 +85,30 @@ func (s *suite) startLocalGuest(t *testing.T, size int) (hypervisor.Definition, 
 func testMigrateCopy(t *testing.T, s *suite) {
 	t.Run("Raw", s.checkCopyRaw)
 	t.Run("OverlayAndConfig", s.checkCopyOverlay)
+	t.Run("LargeAndBackedUp", s.checkCopyLarge)
 	t.Run("Renamed", s.checkCopyRenamed)
 	t.Run("RenamedAway", s.checkLateCopy)
+}
+
+// checkCopyLarge moves an empty disk that would take hours if its holes counted, and whose mark would never fit into
+// the downtime.
+func (s *suite) checkCopyLarge(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	spec := hypervisor.VolumeSpec{Name: volumeName("root.qcow2"), Format: "qcow2", Bytes: 64 << 30}
+	root := s.createVolume(t, s.a, s.LocalPool, spec)
+	s.createVolume(t, s.b, s.LocalPool, spec)
+	def := s.startGuest(t, hypervisor.Disk{Path: root.Path, Format: "qcow2", Role: hypervisor.DiskRoot})
+	if s.hasBackupJobs(t) {
+		spec.Name = volumeName("backup.qcow2")
+		disks := []hypervisor.DiskCopy{{Path: root.Path, To: s.createVolume(t, s.a, s.LocalPool, spec).Path}}
+		_, err := s.a.BackUpDisks(ctx, def.UUID, disks, hypervisor.MarkPrefix+"a", nil)
+		must(t, err)
+	}
+	req := s.migrateRequest(t, def)
+	req.CopyDisks, req.Flatten, req.BandwidthMiBps, req.MaxDowntimeMs = []string{root.Path}, true, 2, 300
+	must(t, s.a.Migrate(ctx, def.UUID, req, nil))
+	s.wantMoved(t, def.UUID, hypervisor.PowerRunning, req.Stamp)
 }
 
 func (s *suite) checkCopyRaw(t *testing.T) {

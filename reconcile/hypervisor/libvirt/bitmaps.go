@@ -132,19 +132,27 @@ func (d bitmaps) drop(disks []openDisk, mark string) error {
 	return nil
 }
 
-// dropBroken removes our inconsistent bitmaps from all disks. It asks QEMU itself, because libvirt can't list bitmaps.
+// bitmap is a dirty bitmap as QEMU describes it.
+type bitmap struct {
+	Name         string `json:"name"`
+	Inconsistent bool   `json:"inconsistent"`
+}
+
+// dropBroken removes our inconsistent bitmaps from all disks.
 func (d bitmaps) dropBroken() error {
+	return d.dropWhere(func(_ string, b bitmap) bool { return b.Inconsistent })
+}
+
+// dropWhere removes those of our bitmaps that match. It asks QEMU itself, because libvirt can't list bitmaps.
+func (d bitmaps) dropWhere(matches func(node string, b bitmap) bool) error {
 	text, err := d.rpc.QEMUDomainMonitorCommand(d.dom, `{"execute":"query-named-block-nodes"}`, 0)
 	if err != nil {
 		return err
 	}
 	var answer struct {
 		Nodes []struct {
-			Name    string `json:"node-name"`
-			Bitmaps []struct {
-				Name         string `json:"name"`
-				Inconsistent bool   `json:"inconsistent"`
-			} `json:"dirty-bitmaps"`
+			Name    string   `json:"node-name"`
+			Bitmaps []bitmap `json:"dirty-bitmaps"`
 		} `json:"return"`
 	}
 	if err := json.Unmarshal([]byte(text), &answer); err != nil {
@@ -152,7 +160,7 @@ func (d bitmaps) dropBroken() error {
 	}
 	for _, node := range answer.Nodes {
 		for _, b := range node.Bitmaps {
-			if !b.Inconsistent || !strings.HasPrefix(b.Name, hypervisor.MarkPrefix) {
+			if !matches(node.Name, b) || !strings.HasPrefix(b.Name, hypervisor.MarkPrefix) {
 				continue
 			}
 			command, _ := json.Marshal(map[string]any{ // Texts always encode.

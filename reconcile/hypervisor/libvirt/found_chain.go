@@ -28,10 +28,12 @@ func (h *host) readChain(
 		return nil, err
 	}
 	disk.Bytes, disk.Sample, disk.Snapshots, disk.Backing = f.Bytes, f.sample(), f.snapshots, nil
+	disk.Allocated = nil
 	if disk.DataFile == "" {
 		disk.DataFile = f.dataFile
 	}
 	for depth := 0; ; depth++ {
+		disk.Allocated = append(disk.Allocated, f.Allocated)
 		if path.IsAbs(f.dataFile) {
 			dataFiles = append(dataFiles, f.dataFile)
 		}

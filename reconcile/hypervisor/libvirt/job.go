@@ -13,6 +13,18 @@ func (h *host) readJob(ctx context.Context, dom golibvirt.Domain) (domainJob, er
 	return query(ctx, h, func(rpc *golibvirt.Libvirt) (domainJob, error) { return readJobStats(rpc, dom) })
 }
 
+// readJobAndPause is readJob, and also tells whether a guest whose memory is being migrated is paused.
+func (h *host) readJobAndPause(ctx context.Context, dom golibvirt.Domain) (domainJob, error) {
+	j, err := h.readJob(ctx, dom)
+	if err != nil || j.progress.Phase != hypervisor.CopyingMemory {
+		return j, err
+	}
+	now, err := h.readState(ctx, dom)
+	j.isGuestPaused = now.state == golibvirt.DomainPaused
+	j.progress.Paused = j.isGuestPaused && golibvirt.DomainPausedReason(now.reason) == golibvirt.DomainPausedMigration
+	return j, err
+}
+
 // GetJob implements hypervisor.Migration.
 func (h *host) GetJob(ctx context.Context, id string) (hypervisor.JobProgress, error) {
 	action := "read job of domain " + id
@@ -20,7 +32,7 @@ func (h *host) GetJob(ctx context.Context, id string) (hypervisor.JobProgress, e
 	if err != nil {
 		return hypervisor.JobProgress{}, h.failRead(action, err)
 	}
-	running, err := h.readJob(ctx, dom)
+	running, err := h.readJobAndPause(ctx, dom)
 	if err != nil {
 		return hypervisor.JobProgress{}, h.failRead(action, err)
 	}
@@ -66,7 +78,7 @@ func (p typedParams) text(name string) string {
 // domainJob is the libvirt job that is running on a domain.
 type domainJob struct {
 	operation     golibvirt.DomainJobOperation
-	copyingMemory bool // the migration has begun to copy memory
+	isGuestPaused bool // for any reason; see readJobAndPause
 	progress      hypervisor.JobProgress
 }
 
@@ -82,8 +94,7 @@ func readJobStats(rpc *golibvirt.Libvirt, dom golibvirt.Domain) (domainJob, erro
 // parseJob returns the job that statistics describe.
 func parseJob(params typedParams) domainJob {
 	j := domainJob{
-		operation:     golibvirt.DomainJobOperation(params.integer(golibvirt.DomainJobOperationStr)),
-		copyingMemory: params.integer(golibvirt.DomainJobMemoryTotal) > 0,
+		operation: golibvirt.DomainJobOperation(params.integer(golibvirt.DomainJobOperationStr)),
 		progress: hypervisor.JobProgress{
 			BytesTotal:     params.integer(golibvirt.DomainJobDataTotal),
 			BytesDone:      params.integer(golibvirt.DomainJobDataProcessed),
@@ -93,7 +104,15 @@ func parseJob(params typedParams) domainJob {
 				golibvirt.DomainJobMemoryPageSize),
 			ElapsedMs:  params.integer(golibvirt.DomainJobTimeElapsed),
 			DowntimeMs: params.integer(golibvirt.DomainJobDowntime),
+			Throttle:   int(params.integer(golibvirt.DomainJobAutoConvergeThrottle)),
 		},
+	}
+	switch {
+	case j.operation != golibvirt.DomainJobOperationStrMigrationOut:
+	case params.integer(golibvirt.DomainJobMemoryTotal) > 0:
+		j.progress.Phase = hypervisor.CopyingMemory
+	case params.integer(golibvirt.DomainJobDiskTotal) > 0:
+		j.progress.Phase = hypervisor.CopyingDisks
 	}
 	if copied := &j.progress; copied.BytesTotal == 0 { // a backup reports neither overall totals nor a rate
 		copied.BytesTotal = params.integer(golibvirt.DomainJobDiskTotal)

@@ -87,11 +87,12 @@ func TestJobOf(t *testing.T) {
 		param("data_remaining", uint64(40)), param("memory_bps", uint64(7)), param("disk_bps", uint64(3)),
 		param("memory_dirty_rate", uint64(2)), param("memory_page_size", uint64(4096)),
 		param("time_elapsed", uint64(1500)), param("downtime", uint64(24)), param("memory_total", uint64(90)),
+		param("auto_converge_throttle", int32(30)),
 	})
-	want := domainJob{operation: golibvirt.DomainJobOperationStrMigrationOut, copyingMemory: true}
+	want := domainJob{operation: golibvirt.DomainJobOperationStrMigrationOut}
 	want.progress = hypervisor.JobProgress{
 		BytesTotal: 100, BytesDone: 60, BytesRemaining: 40, BytesPerSecond: 10, DirtyRate: 8192, ElapsedMs: 1500,
-		DowntimeMs: 24,
+		DowntimeMs: 24, Phase: hypervisor.CopyingMemory, Throttle: 30,
 	}
 	if diff := cmp.Diff(want, got, cmp.AllowUnexported(domainJob{})); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)

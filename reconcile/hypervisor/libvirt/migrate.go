@@ -4,7 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
+	"slices"
+	"sync"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
@@ -12,9 +13,6 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
-
-// progressInterval is the interval at which a migration's progress is polled.
-const progressInterval = 500 * time.Millisecond
 
 // Migrate implements hypervisor.Migration. The call uses a dedicated connection and keeps running if ctx ends.
 //
@@ -41,16 +39,10 @@ func (h *host) Migrate(
 	if err != nil {
 		return h.failRead(action, err)
 	}
-	err = h.withMigrationProgress(ctx, dom, progress, func() error {
-		return h.withOwnSession(ctx, continueOnCancel, func(s *session) error {
-			if err := activateDisks(s.rpc, dom); err != nil {
-				return err
-			}
-			_, err := s.rpc.DomainMigratePerform3Params(dom, golibvirt.OptString{args.peer}, args.params,
-				nil, args.flags)
-			return err
-		})
-	})
+	if err := h.dropMarks(ctx, dom, args.disks); err != nil {
+		return h.failRead(action, err)
+	}
+	err = h.performMigration(ctx, dom, args, progress)
 	return h.failChange(action, h.classifyMigrationError(ctx, dom, before, err))
 }
 
@@ -59,6 +51,36 @@ type migrationArgs struct {
 	peer   string
 	params []golibvirt.TypedParam
 	flags  golibvirt.DomainMigrateFlags
+	source migrationSource
+	disks  migratedDisks
+}
+
+func (h *host) performMigration(
+	ctx context.Context, dom golibvirt.Domain, args migrationArgs, progress func(hypervisor.JobProgress),
+) error {
+	params, reopen := slices.Clip(args.params), args.disks.skipHoles
+	if args.source.libvirt >= detectZeroesSince {
+		for _, dev := range reopen {
+			params = append(params, textParam(golibvirt.MigrateParamMigrateDisksDetectZeroes, dev))
+		}
+		reopen = nil
+	}
+	var watch sync.WaitGroup
+	watching, stop := context.WithCancel(ctx)
+	watch.Go(func() { h.watchMigration(watching, dom, reopen, progress) })
+	defer func() { stop(); watch.Wait() }()
+	return h.withOwnSession(ctx, continueOnCancel, func(s *session) error {
+		if err := activateDisks(s.rpc, dom); err != nil {
+			return err
+		}
+		peer := golibvirt.OptString{args.peer}
+		_, err := s.rpc.DomainMigratePerform3Params(dom, peer, params, nil, args.flags)
+		if len(params) > len(args.params) && reply.HasCode(err, golibvirt.ErrArgumentUnsupported) && ctx.Err() == nil {
+			// An older destination refuses the parameter before anything begins.
+			_, err = s.rpc.DomainMigratePerform3Params(dom, peer, args.params, nil, args.flags)
+		}
+		return err
+	})
 }
 
 func (h *host) prepareMigration(
@@ -73,11 +95,20 @@ func (h *host) prepareMigration(
 	if err != nil {
 		return args, err
 	}
-	source, err := h.readMigrationSource(ctx, live)
-	if err != nil {
+	if args.source, err = h.readMigrationSource(ctx, live); err != nil {
 		return args, err
 	}
-	args.flags = migrationFlags(req, source, peer)
+	if req.SynchronousWrites && (args.source.libvirt < 8_000_000 || args.source.qemu < 7_002_000) {
+		return args, fmt.Errorf("%w: synchronous writes need libvirt 8.0 and QEMU 7.2", hypervisor.ErrUnsupported)
+	}
+	if args.disks, err = h.readMigratedDisks(ctx, dom, req, live); err != nil {
+		return args, err
+	}
+	if live, err = domainxml.AllowHoles(live, args.disks.sparseRaw); err != nil {
+		return args, err
+	}
+	req.Flatten = req.Flatten && !args.disks.standAlone // A flattening copy visits every block of the virtual size.
+	args.flags = migrationFlags(req, args.source, peer)
 	persistent, err := h.readMigratableXML(ctx, dom, golibvirt.DomainXMLInactive, req.Renames)
 	if err != nil {
 		return args, err
@@ -92,15 +123,10 @@ func (h *host) prepareMigration(
 		}
 		args.params[i] = textParam(p.Field, text)
 	}
-	if req.MaxDowntimeMs <= 0 {
-		return args, nil
-	}
-	return args, h.do(ctx, func(rpc *golibvirt.Libvirt) error {
-		return rpc.DomainMigrateSetMaxDowntime(dom, uint64(req.MaxDowntimeMs), 0)
-	})
+	return args, h.setDowntime(ctx, dom, uint64(max(0, req.MaxDowntimeMs)))
 }
 
-// readMigrationSource returns the virtualisation type and QEMU version of the domain with the given live XML.
+// readMigrationSource returns the virtualisation type and the versions of the domain with the given live XML.
 func (h *host) readMigrationSource(ctx context.Context, live string) (migrationSource, error) {
 	decoded, err := domainxml.Decode(live)
 	if err != nil {
@@ -110,38 +136,7 @@ func (h *host) readMigrationSource(ctx context.Context, live string) (migrationS
 	if err != nil {
 		return migrationSource{}, err
 	}
-	return migrationSource{virtType: decoded.VirtType, qemu: platform.QEMU}, nil
-}
-
-// withMigrationProgress runs fn, and meanwhile polls the migration over the shared connection and reports its progress.
-func (h *host) withMigrationProgress(
-	ctx context.Context, dom golibvirt.Domain, progress func(hypervisor.JobProgress), fn func() error,
-) error {
-	if progress == nil {
-		return fn()
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		ticker := time.NewTicker(progressInterval)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-ticker.C:
-			}
-			if running, err := h.readJob(ctx, dom); err == nil &&
-				running.operation == golibvirt.DomainJobOperationStrMigrationOut {
-				progress(running.progress)
-			}
-		}
-	}()
-	err := fn()
-	cancel()
-	<-done
-	return err
+	return migrationSource{virtType: decoded.VirtType, qemu: platform.QEMU, libvirt: platform.Libvirt}, nil
 }
 
 // classifyMigrationError chooses the sentinel for a failed migration. libvirt's error may come from either host and any
@@ -182,7 +177,7 @@ func (h *host) HurryMigration(ctx context.Context, id string, mode hypervisor.Hu
 		return h.failRead(action, err)
 	case running.operation != golibvirt.DomainJobOperationStrMigrationOut:
 		return h.failAs(action, hypervisor.ErrState, "none runs")
-	case !running.copyingMemory: // libvirt would discard the new speed and refuse a post-copy
+	case running.progress.Phase != hypervisor.CopyingMemory: // libvirt would discard the speed and refuse a post-copy
 		return h.failAs(action, hypervisor.ErrState, "the memory transfer has not begun")
 	}
 	if mode == hypervisor.HurryPostCopy {

@@ -30,6 +30,7 @@ func parsePeer(uri string) (dial.Endpoint, error) {
 type migrationSource struct {
 	virtType string // of the domain
 	qemu     int    // the version installed on the host
+	libvirt  int
 }
 
 // mustPause reports whether a guest has to be paused while its memory is copied, because it could lose writes
@@ -56,6 +57,9 @@ func migrationFlags(
 	}
 	if req.PostCopy {
 		flags |= golibvirt.MigratePostcopy
+	}
+	if req.SynchronousWrites {
+		flags |= golibvirt.MigrateNonSharedSynchronousWrites
 	}
 	if req.SharedStorage {
 		flags |= golibvirt.MigrateUnsafe

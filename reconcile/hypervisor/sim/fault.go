@@ -19,7 +19,10 @@ const (
 	Drop  FaultKind = "drop"  // never arrives: no effect, ErrUnknown
 	Lose  FaultKind = "lose"  // takes effect now, but the answer is lost: ErrUnknown
 	Late  FaultKind = "late"  // ErrUnknown at once, and takes effect Fault.After later
-	Stick FaultKind = "stick" // Migrate only: runs until it is aborted
+	Stick FaultKind = "stick" // Migrate only: the guest writes to its memory faster than that is copied
+	Churn FaultKind = "churn" // Migrate only: the guest rewrites two thirds of each pass over its memory
+	Flood FaultKind = "flood" // Migrate only: the guest writes to its local disks faster than they are copied
+	Choke FaultKind = "choke" // Migrate only: half way through the memory, no more data gets through
 	Break FaultKind = "break" // Migrate only: fails half way, the guest stays where it is
 	// Tear applies to Migrate only. The migration sticks, and a switch to post-copy fails with the guest's memory split
 	// between both hosts.
@@ -100,7 +103,9 @@ func (w *World) migrationFault(host string) Fault {
 }
 
 // affectsMigration reports whether the fault affects a running migration rather than a call.
-func (k FaultKind) affectsMigration() bool { return k == Stick || k == Break || k == Tear }
+func (k FaultKind) affectsMigration() bool {
+	return k == Stick || k == Churn || k == Flood || k == Choke || k == Break || k == Tear
+}
 
 // triggerFault returns the first matching fault that passes its Chance, and counts it.
 func (w *World) triggerFault(fits func(Fault) bool) Fault {

@@ -20,7 +20,7 @@ const (
 // pausedByMigration is the reason of a pause that ends with the migration.
 const pausedByMigration = "migration"
 
-// HurryMigration makes a running migration finish at full speed, even one that is stuck.
+// HurryMigration makes a running migration finish at full speed, even one that doesn't converge.
 func (c *conn) HurryMigration(ctx context.Context, uuid string, mode hypervisor.HurryMode) error {
 	post := mode == hypervisor.HurryPostCopy
 	return c.updateDomain(ctx, "HurryMigration", uuid, func(t *txn, d *domain) error {
@@ -28,6 +28,8 @@ func (c *conn) HurryMigration(ctx context.Context, uuid string, mode hypervisor.
 		switch {
 		case m == nil, m.Torn:
 			return fmt.Errorf("%w: no migration runs", hypervisor.ErrState)
+		case m.progress(t.now).Phase != hypervisor.CopyingMemory:
+			return fmt.Errorf("%w: the memory transfer has not begun", hypervisor.ErrState)
 		case post && !m.PostCopy:
 			return fmt.Errorf("%w: the migration was begun without post-copy", hypervisor.ErrState)
 		case post && m.Tears:
@@ -39,7 +41,11 @@ func (c *conn) HurryMigration(ctx context.Context, uuid string, mode hypervisor.
 			m.Hurried = guestPaused
 			d.Power, d.Reason = hypervisor.PowerPaused, pausedByMigration
 		}
-		left := m.progress(t.now).BytesRemaining
+		if m.Trouble == Choke {
+			return nil
+		}
+		sent, left := m.memoryProgress(t.now)
+		m.MemoryBegin, m.Sent, m.Passes, m.Trouble = t.now, m.Sent+sent, []int64{left}, ""
 		m.Ends = t.now.Add(t.w.transferTime(left, t.w.opts.MigrationSpeed))
 		t.w.schedule.Add(m.Ends, m.onDue)
 		return nil

@@ -38,6 +38,7 @@ type migrationState struct {
 	Tears     bool       `json:",omitempty"` // a switch to post-copy will fail
 	Torn      bool       `json:",omitempty"` // post-copy has failed
 	Hurried   hurryState `json:",omitempty"`
+	migrationCourse
 }
 
 // migratePoll is the interval between progress reports.
@@ -128,15 +129,8 @@ func (h *host) beginMigration(t *txn, uuid string, req hypervisor.MigrateRequest
 		},
 		source: h, dest: dest, uuid: uuid, done: make(chan struct{}),
 	}
-	m.Ends = t.now.Add(t.w.transferTime(m.Bytes, t.w.migrationSpeed(req)))
-	switch f := t.w.migrationFault(h.name); f.Kind {
-	case Stick:
-		m.Ends = time.Time{}
-	case Tear:
-		m.Ends, m.Tears = time.Time{}, true
-	case Break:
-		m.Ends, m.Breaks = m.Began.Add(m.Ends.Sub(m.Began)/2), true
-	}
+	m.DiskBytes = bytes
+	t.planCourse(m, d, req, t.w.migrationFault(h.name).Kind)
 	t.prepareDestination(m, d)
 	return m, nil
 }
@@ -430,21 +424,4 @@ func (c *conn) GetJob(ctx context.Context, uuid string) (hypervisor.JobProgress,
 		}
 		return d.job.progress(t.now), nil
 	})
-}
-
-// progress interpolates linearly. A stuck migration stays at 95%.
-func (m *migration) progress(now time.Time) hypervisor.JobProgress {
-	elapsed, whole := now.Sub(m.Began), m.Ends.Sub(m.Began)
-	share := 0.95
-	if !m.Ends.IsZero() && whole > 0 {
-		share = min(1, float64(elapsed)/float64(whole))
-	}
-	done := int64(share * float64(m.Bytes))
-	job := hypervisor.JobProgress{
-		BytesTotal: m.Bytes, BytesDone: done, BytesRemaining: m.Bytes - done, ElapsedMs: elapsed.Milliseconds(),
-	}
-	if seconds := elapsed.Seconds(); seconds > 0 {
-		job.BytesPerSecond = int64(float64(done) / seconds)
-	}
-	return job
 }
