@@ -167,6 +167,9 @@ func TestLocalDisksAreCopied(t *testing.T) {
 		s.Pools[0].Shared = shared
 		w := newTestFleet(t, s)
 		w.converge(s)
+		built, _ := w.st.Instances.Get("instance.a")
+		built.Disks = []state.Disk{{Role: "root", Path: "/p/a.qcow2", Bytes: 1 << 30}}
+		w.domain(built).Disks = []string{"/p/a.qcow2"}
 		p := w.plan(drain(s, "h1", spec.ModeDrain), Options{})
 		price[shared] = p.Summary.Bytes
 	}

@@ -25,6 +25,8 @@ type Fleet struct {
 	Images map[spec.Address]Image
 	// Verdicts holds, by UUID, the guests that were inspected because a plan would move them.
 	Verdicts map[string]*Verdict
+	// ResidentMiB holds, by UUID, the memory that those guests have touched. Only estimates depend on it.
+	ResidentMiB map[string]int64
 	// BackupFolders says, by instance, why its folder on this controller would fail its next backup.
 	BackupFolders map[spec.Address]string
 }

@@ -13,4 +13,6 @@ type Verdict struct {
 	// Barred holds the hosts that can't take the guest, each with a clause to follow its name. A host that is missing
 	// may not have been asked.
 	Barred map[spec.Address]string
+	// Allocated holds, by the path of a disk, the bytes of its file and then of each backing file.
+	Allocated map[string][]int64
 }

@@ -22,6 +22,8 @@ const (
 	maxRounds  = 32               // limits how often a plan is computed; nearly all need one round
 	parallel   = 32               // hosts that are asked at once
 	askTimeout = 30 * time.Second // for one guest on one host
+	// measureTimeout is short, because only an estimate waits for the answer.
+	measureTimeout = 5 * time.Second
 )
 
 // Plan computes a plan, judges the moves in it, and computes it again with the verdicts until none is refused. Only
@@ -38,7 +40,36 @@ func Plan(
 	for round := 1; round < maxRounds && j.refusesAny(ctx, movesOf(plan)); round++ {
 		plan = compute(j.observation())
 	}
+	measured := j.observation()
+	measured.ResidentMiB = j.measureMemory(ctx, plan)
+	planner.Reestimate(j.st, measured, plan)
 	return plan
+}
+
+// measureMemory returns the resident memory of the guests on the sources of live migrations, by UUID.
+func (j *judge) measureMemory(ctx context.Context, plan *planner.Plan) map[string]int64 {
+	sources, resident := map[spec.Address]bool{}, map[string]int64{}
+	for i := range plan.Operations {
+		if op := &plan.Operations[i]; op.Kind == state.Live {
+			sources[op.From] = true
+		}
+	}
+	measure := func(ctx context.Context, on *Destination) error {
+		ctx, cancel := context.WithTimeout(ctx, measureTimeout)
+		defer cancel()
+		all, err := on.Host.GuestUse(ctx)
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		for id, use := range all {
+			if use.IsResident {
+				resident[id] = use.MemoryMiB
+			}
+		}
+		return err
+	}
+	byHost(slices.Collect(maps.Keys(sources)), func(a spec.Address) spec.Address { return a },
+		func(a spec.Address) { j.onHost(ctx, a, measure) })
+	return resident
 }
 
 // Explain returns an observation that has the verdict on one instance for every host.
@@ -206,10 +237,14 @@ func (j *judge) inspect(ctx context.Context, op *state.Operation) {
 	j.news = j.news || len(c.verdict.Obstacles)+len(c.verdict.Volumes) > 0
 }
 
-// Verdict returns the guest's obstacles in the planner's form.
+// Verdict returns the guest's obstacles and sizes in the planner's form.
 func (g *Guest) Verdict() observed.Verdict {
 	v := observed.Verdict{
 		Obstacles: ToRecord(g.Obstacles()), Volumes: map[string]state.Obstacles{}, Barred: map[spec.Address]string{},
+		Allocated: map[string][]int64{},
+	}
+	for _, d := range g.Found.Disks {
+		v.Allocated[d.Path] = d.Allocated
 	}
 	for _, file := range g.Volumes {
 		if obstacles := g.VolumeObstacles(file); len(obstacles) > 0 {

@@ -1,19 +1,19 @@
 package estimate
 
 import (
+	"cmp"
+
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner/internal/draft"
-	"github.com/novaplan/novaplan/planner/internal/fleet"
-	"github.com/novaplan/novaplan/planner/internal/input"
-	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // The assumptions behind the estimates.
 const (
 	bytesPerSecond         = 110 << 20 // a 1 Gbit/s link
-	memoryFill             = 0.6       // part of a guest's memory that is in use, and copied
-	overlayFill            = 0.1       // part of a local overlay's size that was written
+	memoryFill             = 0.6       // part of a guest's memory that is in use, unless that was measured
+	qemuMiB                = 40        // resident memory of a QEMU beside that of its guest
 	secondsPerCreate       = 5
 	secondsPerMove         = 3
 	secondsPerStop         = 20
@@ -21,87 +21,107 @@ const (
 	mib              int64 = 1 << 20
 )
 
-// Total estimates the bytes and seconds of a whole draft. The time is bounded by the fleet-wide limit on parallel
-// operations or by the busiest host, whichever takes longer.
-func Total(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) (bytes int64, secs int) {
-	perHost, total := given.Desired.Parallel()
-	var all float64
-	busy := make([]float64, len(hosts.All))
-	for _, j := range out.Jobs {
-		if j.Dropped {
-			continue
+// Plan sets the bytes of a plan's changes, and the bytes and seconds of its summary. It may be called again with a
+// closer observation.
+func Plan(st state.State, seen *observed.Fleet, p *plan.Plan) {
+	t := newTimetable(st.Wanted(), len(p.Operations))
+	sizes, copied := meter{st, seen}, map[string]int64{}
+	add := func(op *state.Operation) {
+		c := sizes.cargoOf(op)
+		if t.add(op, c); c.bytes() > 0 {
+			copied[op.ID] = c.bytes()
 		}
-		s := jobSeconds(j, given.Spec.Migration.BandwidthMiBps)
-		all += s
-		for _, at := range []int{j.From, j.To} {
-			if at >= 0 {
-				busy[at] += s
+	}
+	for i := range p.Changes {
+		if ch := &p.Changes[i]; ch.Action == plan.ActContinue {
+			for _, id := range ch.Operations {
+				if op, approved := st.Operations.Get(id); approved {
+					add(op)
+				}
 			}
 		}
 	}
-	longest := all / float64(max(1, total))
-	for _, b := range busy {
-		longest = max(longest, b/float64(max(1, perHost)))
+	for i := range p.Operations {
+		add(&p.Operations[i])
 	}
-	for _, ch := range out.Changes {
-		bytes += ch.Bytes
+	seconds, bytes := t.seconds(), int64(0)
+	for i := range p.Changes {
+		ch := &p.Changes[i]
 		if ch.Action == plan.ActUpload || ch.Action == plan.ActPrecache {
-			longest += UploadSeconds(ch.Bytes)
+			seconds += UploadSeconds(ch.Bytes)
+		} else {
+			ch.Bytes = 0
+			for _, id := range ch.Operations {
+				ch.Bytes += copied[id]
+			}
 		}
+		bytes += ch.Bytes
 	}
-	return bytes, int(longest + 0.5)
+	p.Summary.Bytes, p.Summary.Seconds = bytes, int(seconds+0.5)
 }
-
-// MoveBytes estimates the bytes that a move copies: the memory if it is live, and the local disks and volumes.
-func MoveBytes(inst *fleet.Instance, kind state.Kind, carried []placement.Volume) int64 {
-	var bytes float64
-	if kind == state.Live {
-		bytes += float64(float64(inst.Have.Size.MemoryMiB*mib) * memoryFill)
-	}
-	var local int64
-	if !inst.Have.Pool.Shared {
-		local = inst.Have.Size.TotalDiskMiB()
-	}
-	for _, d := range inst.Have.Disks {
-		if d.Role == state.DiskData && !d.Borrowed && inst.Have.Travels(d) {
-			local += d.MiB()
-		}
-	}
-	for _, v := range carried {
-		local += v.MiB
-	}
-	fill := overlayFill
-	if !inst.Have.Pool.Traits().Thin {
-		fill = 1
-	}
-	if !kind.FromDead() {
-		bytes += float64(float64(local*mib) * fill)
-	}
-	return int64(bytes)
-}
-
-// DiskBytes estimates the bytes that a copy of disks of that many MiB takes.
-func DiskBytes(sizeMiB int64) int64 { return int64(float64(sizeMiB*mib) * overlayFill) }
 
 // UploadSeconds estimates the time to upload images. However many hosts receive them, all bytes leave the controller
 // over one link.
 func UploadSeconds(bytes int64) float64 { return float64(bytes) / bytesPerSecond }
 
-// jobSeconds estimates one operation.
-func jobSeconds(j *draft.Job, bandwidthMiBps int) float64 {
-	switch j.Op.Action {
+// timetable adds up the seconds of operations. A plan takes as long as the slowest of these: a chain of operations
+// that wait for each other, the fleet's or a host's share of parallel operations, and a host's link.
+type timetable struct {
+	perHost, total  int
+	link, bandwidth float64 // in bytes/s; the second is for one migration
+
+	ends         map[string]float64 // by operation
+	busy, onLink map[spec.Address]float64
+	all, longest float64
+}
+
+func newTimetable(desired *state.Desired, operations int) *timetable {
+	t := &timetable{
+		ends: make(map[string]float64, operations),
+		busy: map[spec.Address]float64{}, onLink: map[spec.Address]float64{},
+	}
+	t.perHost, t.total = desired.Parallel()
+	t.bandwidth = float64(cmp.Or(int64(desired.Spec.Migration.BandwidthMiBps)*mib, bytesPerSecond))
+	t.link = max(bytesPerSecond, t.bandwidth) // Nobody sets a limit above the speed of the network.
+	return t
+}
+
+// add adds an operation after those that it waits for.
+func (t *timetable) add(op *state.Operation, c cargo) {
+	onLink := float64(c.bytes()) / t.link
+	copying := onLink
+	switch {
+	case op.Action == state.Migrate && op.Kind == state.Live: // Each disk gets the whole bandwidth.
+		copying = max(float64(c.largest)/t.bandwidth, float64(c.disks)/t.link) + float64(c.memory)/t.bandwidth
+	case op.Action == state.Migrate && op.Kind == state.Cold: // The copy is read back.
+		copying = float64(c.disks)/t.bandwidth + onLink
+	}
+	seconds, begins := fixedSeconds(op.Action)+copying, 0.0
+	for _, id := range op.After {
+		begins = max(begins, t.ends[id])
+	}
+	t.ends[op.ID], t.all, t.longest = begins+seconds, t.all+seconds, max(t.longest, begins+seconds)
+	for i, host := range []spec.Address{cmp.Or(op.From, c.host), op.To} {
+		if host == "" || i == 1 && host == cmp.Or(op.From, c.host) {
+			continue
+		}
+		if op.Action == state.Create || op.Action == state.Migrate || op.Action == state.Terminate {
+			t.busy[host] += seconds
+		}
+		t.onLink[host] += onLink
+		t.longest = max(t.longest, t.busy[host]/float64(max(1, t.perHost)), t.onLink[host])
+	}
+}
+
+func (t *timetable) seconds() float64 { return max(t.longest, t.all/float64(max(1, t.total))) }
+
+// fixedSeconds estimates an operation without its copies.
+func fixedSeconds(action state.Action) float64 {
+	switch action {
 	case state.Create:
 		return secondsPerCreate
 	case state.Migrate, state.MoveDisks, state.Replicate:
-		rate := float64(bytesPerSecond)
-		if bandwidthMiBps > 0 {
-			rate = min(rate, float64(int64(bandwidthMiBps)*mib))
-		}
-		var bytes int64
-		if j.Change != nil {
-			bytes = j.Change.Bytes
-		}
-		return secondsPerMove + float64(bytes)/rate
+		return secondsPerMove
 	case state.Stop, state.Terminate, state.Reboot, state.Resize, state.Rebuild, state.Rescue, state.Unrescue,
 		state.Revert, state.Shelve:
 		return secondsPerStop

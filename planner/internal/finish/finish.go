@@ -20,7 +20,6 @@ func Plan(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) *plan.Plan {
 		Survival: out.Survival, Balance: out.Balance, Waves: out.Waves, Foreseen: out.Foreseen,
 	}
 	p.LeftOut, p.Summary.Unseen = hosts.LeftOut, len(hosts.LeftOut)
-	p.Summary.Bytes, p.Summary.Seconds = estimate.Total(given, hosts, out)
 	n := 0
 	p.Operations = slices.Grow(p.Operations, len(out.Jobs))
 	for _, j := range out.Jobs {
@@ -40,6 +39,7 @@ func Plan(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) *plan.Plan {
 		}
 	}
 	p.Changes = sortedLines(out)
+	estimate.Plan(given.State, given.Observed, p)
 	summarize(given, p)
 	p.Summary.LostDisks += out.ReplacedDisks
 	if given.HasTenants() && !given.IsForAllStacks() || given.IsEvacuation() {

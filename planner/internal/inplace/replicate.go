@@ -105,7 +105,7 @@ func (u *Updater) planReplica(holds input.Holds, s *state.Shelved, dataMiB int64
 		return false
 	}
 	j := u.addReplication(s, u.hosts.All[best], reason, "its images are copied, so that they outlive either host")
-	j.Change.To, j.Change.Bytes = j.Op.To, size.DiskMiB<<20
+	j.Change.To = j.Op.To
 	u.future.Discard(best, s.Pool, size.DiskMiB)
 	return true
 }

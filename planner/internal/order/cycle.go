@@ -93,6 +93,5 @@ func (s *simulation) splitMigration(j *draft.Job, via int) {
 	s.tryJob(first)
 	if j.Change != nil {
 		j.Change.Details = append(j.Change.Details, "over "+s.hosts.All[via].Name()+", which makes room for a swap")
-		j.Change.Bytes *= 2
 	}
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
-	"github.com/novaplan/novaplan/planner/internal/estimate"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/schedule"
@@ -190,8 +189,8 @@ func (r *relocator) planMove(m *move, reason state.Reason) {
 		Address: m.inst.Address(), Name: m.inst.Address().Short(), Action: action, From: from.Address(),
 		To:   to.Address(),
 		Kind: m.kind, Reason: reason, Interrupts: interrupts,
-		Details: slices.Concat([]string{r.describeMove(m)}, r.describeAutostart(m), r.describeSource(m)),
-		Bytes:   estimate.MoveBytes(m.inst, m.kind, r.picker.Carried(m.inst)), Placement: m.placement,
+		Details:   slices.Concat([]string{r.describeMove(m)}, r.describeAutostart(m), r.describeSource(m)),
+		Placement: m.placement,
 	})
 	r.draft.Track(m.inst.Address(), j)
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner/internal/estimate"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
@@ -105,7 +104,7 @@ func (l *Ledger) move(v *entry, instance spec.Address, h *fleet.Host, reason sta
 	}
 	j := l.addJob(v, op, plan.ActMoveDisks, fmt.Sprintf("%s is copied to %s; its old file stays in the trash for %s",
 		next.Address, next.Pool.Dir(), phrase.Duration(next.TrashRetention)))
-	if j.Change.Bytes = estimate.DiskBytes(next.MiB()); op.To == op.From {
+	if op.To == op.From {
 		j.Change.To = ""
 	}
 	l.future.Hold(h.Ordinal, next.Pool, next.MiB())

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner/internal/estimate"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
@@ -50,7 +49,7 @@ func (l *Ledger) moveOwnDisks(inst *fleet.Instance) {
 	}
 	j := l.draft.Act(inst, state.MoveDisks, plan.ActMoveDisks, poolReason(inst.Source()))
 	j.Op.Pool, j.Change.From = pool, h.Address()
-	j.Change.Attributes, j.Change.Bytes = []plan.AttributeChange{edit}, estimate.DiskBytes(mib)
+	j.Change.Attributes = []plan.AttributeChange{edit}
 	j.Change.Details = []string{"no interruption; the old disks stay in the trash for " +
 		phrase.Duration(have.TrashRetention)}
 	l.future.Hold(h.Ordinal, pool, mib)

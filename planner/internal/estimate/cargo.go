@@ -1,0 +1,132 @@
+package estimate
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// cargo is what one operation copies, in bytes.
+type cargo struct {
+	host           spec.Address // where its guest is
+	disks, largest int64
+	memory         int64
+}
+
+func (c *cargo) bytes() int64 { return c.disks + c.memory }
+
+func (c *cargo) addDisk(bytes int64) { c.disks, c.largest = c.disks+bytes, max(c.largest, bytes) }
+
+// meter measures cargo by what disks and memory were seen to hold.
+type meter struct {
+	st   state.State
+	seen *observed.Fleet
+}
+
+func (m meter) cargoOf(op *state.Operation) (c cargo) {
+	switch {
+	case op.Action == state.Replicate, op.Kind == state.Unshelve:
+		if s, shelved := m.st.Shelved.Get(string(op.Instance)); shelved {
+			for _, image := range s.Images {
+				c.addDisk(cmp.Or(image.FileBytes, image.Disk.Bytes))
+			}
+		}
+	case op.Backup != nil && op.Kind != state.Elsewhere && op.Kind != state.DiscardBackups:
+		c.addDisk(m.storedBytes(op.Backup))
+	case op.Action == state.MoveDisks && op.Volume != nil:
+		c.addDisk(m.held(op.Volume.Host, op.Volume.Pool, op.Volume.Path, op.Volume.Bytes))
+	case op.Snapshot != nil && op.Snapshot.Volume != "":
+		if v, ok := m.st.Volumes.Get(string(op.Snapshot.Volume)); ok && !v.Pool.Traits().InstantSnapshots {
+			c.addDisk(m.held(v.Host, v.Pool, v.Path, v.Bytes))
+		}
+	case op.Action != state.Create:
+		if in, ok := m.st.Instances.Get(string(op.Instance)); ok {
+			return m.guestCargo(op, in)
+		}
+	}
+	return c
+}
+
+func (m meter) guestCargo(op *state.Operation, in *state.Instance) cargo {
+	c := cargo{host: in.Host}
+	if op.Action == state.Migrate && op.Kind == state.Live {
+		c.memory = int64(float64(in.Size.MemoryMiB*mib) * memoryFill)
+		// Huge pages, which Usage leaves out, never count as resident.
+		if resident := m.seen.ResidentMiB[in.UUID]; resident > 0 && in.Size.Usage().MemoryMiB > 0 {
+			c.memory = min(max(resident-qemuMiB, resident/16), in.Size.MemoryMiB) * mib
+		}
+	}
+	for i, d := range in.Disks {
+		if d.Borrowed || !copies(op, in, i) {
+			continue
+		}
+		bytes := m.held(in.Host, in.PoolOf(d), d.Path, d.Bytes)
+		if v := m.seen.Verdicts[in.UUID]; v != nil && len(v.Allocated[d.Path]) > 0 {
+			layers := v.Allocated[d.Path]
+			if op.Action == state.Migrate && in.Found == nil { // The destination gets the image by itself.
+				layers = layers[:1]
+			}
+			bytes = 0
+			for _, layer := range layers {
+				bytes = min(bytes+layer, d.Bytes)
+			}
+		}
+		c.addDisk(bytes)
+	}
+	return c
+}
+
+// copies reports whether an operation copies the disk at a position. A backup counts as a full one.
+func copies(op *state.Operation, in *state.Instance, i int) bool {
+	switch d := in.Disks[i]; {
+	case d.Role == "config":
+		return false
+	case op.Action == state.Migrate:
+		return !op.Kind.FromDead() && in.Travels(d) && !(op.Reverts && in.IsKeptByMigration(d))
+	case op.Action == state.MoveDisks:
+		return slices.Contains(in.DisksOutside(op.Pool), i)
+	case op.Action == state.Shelve, op.Kind == state.Revertible:
+		return !d.IsVolume()
+	case op.Action != state.TakeSnapshot:
+		return false
+	case op.Kind == state.OfDisks:
+		return !in.PoolOf(d).Traits().InstantSnapshots
+	default:
+		return op.Kind == state.Elsewhere || d.Boots()
+	}
+}
+
+// held returns the bytes that a disk of a virtual size holds. One that wasn't measured counts as full.
+func (m meter) held(host spec.Address, pool state.Pool, path string, size int64) int64 {
+	written := m.seen.Written
+	if h := m.seen.Hosts[host]; h != nil && !pool.Shared {
+		written = h.Written
+	}
+	if writtenMiB, known := written[path]; known && pool.Traits().Thin {
+		return min(writtenMiB*mib, size)
+	}
+	return size
+}
+
+// storedBytes returns the bytes that a restore or a verification reads.
+func (m meter) storedBytes(job *state.BackupJob) (bytes int64) {
+	if job.Snapshot != nil {
+		for _, part := range job.Snapshot.AllParts() {
+			bytes += cmp.Or(part.Of.FileBytes, m.held(job.Snapshot.Host, part.Pool, part.Of.Path, part.Of.Bytes))
+		}
+		return bytes
+	}
+	counted := map[string]bool{}
+	for _, id := range job.IDs {
+		for b, ok := m.st.Backups.Get(id); ok && !counted[b.ID]; b, ok = m.st.Backups.Get(b.Parent) {
+			counted[b.ID] = true
+			for _, d := range b.Disks {
+				bytes += d.FileBytes
+			}
+		}
+	}
+	return bytes
+}
