@@ -18,7 +18,9 @@ type Migration struct {
 	// Timeout limits a live migration. If it is 0, a migration may run as long as it makes progress.
 	Timeout   time.Duration `json:"timeout,omitempty"`
 	OnTimeout MigrationEnd  `json:"on_timeout,omitempty"` // "": AbortMigration
-	// NoAutoConverge turns off the throttling of a guest that dirties memory faster than it can be copied.
+	// ProgressTimeout limits the time in which a live migration gets no nearer to its end. 0 is five minutes.
+	ProgressTimeout time.Duration `json:"progress_timeout,omitempty"`
+	// NoAutoConverge turns off the throttling of a guest that writes to memory or disks faster than they are copied.
 	NoAutoConverge bool `json:"no_auto_converge,omitempty"`
 
 	NativeTLS NativeTLS `json:"native_tls,omitempty"` // "": TLSAuto

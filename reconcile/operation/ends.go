@@ -196,14 +196,13 @@ func (r *Runner) reportMigration(ctx context.Context, s *stallDetector) bool {
 	if err != nil {
 		return false
 	}
-	s.update(job)
-	r.reportBytes("migrating", job)
+	r.noteMigration(s, job)
 	return true
 }
 
 // enforceTimeoutAtSource is enforceTimeout for a migration that another controller started.
 func (r *Runner) enforceTimeoutAtSource(ctx context.Context, s *stallDetector) {
-	if s.checkLimits() == "" && !s.mustHurry {
+	if s.checkLimits() == nil && !s.mustHurry {
 		return
 	}
 	if h, err := r.claimedHost(ctx, r.op.From); err == nil {

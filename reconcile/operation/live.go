@@ -136,14 +136,14 @@ func migrateLive(ctx context.Context, r *Runner) error {
 		case Arrived:
 			return nil
 		case Proceed:
-			if failed != nil && (!isUnanswered(failed) || tries >= 2) {
+			if failed != nil && (!isUnanswered(failed) && !r.slowsWritesAfter(failed) || tries >= 2) {
 				return asDefinite(failed)
 			}
 			if r.isAborted() {
 				return ErrAborted
 			}
 			tries++
-			failed = r.sendMigration(ctx)
+			failed = r.sendMigration(ctx, failed)
 		case ResumeSource:
 			failed = errors.Join(failed, errors.New("the migration stopped half-way"))
 			err = r.changeDomain(ctx, r.op.From, r.resumeCall(ctx))
@@ -176,8 +176,9 @@ func (r *Runner) resumeCall(ctx context.Context) func(hypervisor.Host) error {
 	return func(h hypervisor.Host) error { return h.ResumeDomain(ctx, r.inst.UUID) }
 }
 
-// sendMigration starts one migration and waits for its result. An abort is passed on to the hypervisor.
-func (r *Runner) sendMigration(ctx context.Context) error {
+// sendMigration starts one migration and waits for its result. An abort is passed on to the hypervisor. before is the
+// error of the previous try, if any.
+func (r *Runner) sendMigration(ctx context.Context, before error) error {
 	if err := r.checkMayRunOn(r.op.To); err != nil {
 		return err
 	}
@@ -195,7 +196,10 @@ func (r *Runner) sendMigration(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	req.Media = media
+	req.Media, req.SynchronousWrites = media, r.slowsWritesAfter(before)
+	if req.SynchronousWrites {
+		r.warn(errDisksOutrun.Error() + ": the migration begins again, and each write waits for the destination")
+	}
 	h, err := r.claimedHost(ctx, r.op.From)
 	if err != nil {
 		return err
@@ -208,17 +212,30 @@ func (r *Runner) sendMigration(ctx context.Context) error {
 	var watch sync.WaitGroup
 	watch.Go(func() { r.watchMigration(ctx, h, s, done) })
 	defer func() { close(done); watch.Wait() }() // A call of the watcher must not hit the next migration.
-	err = h.Migrate(ctx, r.inst.UUID, req, func(job hypervisor.JobProgress) {
-		s.update(job)
-		r.reportBytes("migrating", job)
-	})
+	err = h.Migrate(ctx, r.inst.UUID, req, func(job hypervisor.JobProgress) { r.noteMigration(s, job) })
 	if err != nil {
 		r.env.routes.forget(r.hostPair())
 	}
-	if reason := s.lastReason(); err != nil && reason != "" {
-		return fmt.Errorf("%s: %w", reason, err)
+	if req.SynchronousWrites && (errors.Is(err, hypervisor.ErrUnsupported) || errors.Is(err, hypervisor.ErrRefused)) {
+		return fmt.Errorf("%w; and then: %v", before, err)
 	}
-	return err
+	return r.explainTimeout(s, err)
+}
+
+// noteMigration passes on the figures of a migration. Users see the memory as remaining from the start.
+func (r *Runner) noteMigration(s *stallDetector, job hypervisor.JobProgress) {
+	s.update(job)
+	if job.Phase == hypervisor.CopyingDisks {
+		job.BytesTotal += r.inst.Size.MemoryMiB * mib
+		job.BytesRemaining += r.inst.Size.MemoryMiB * mib
+	}
+	r.reportBytes("migrating", job)
+}
+
+// slowsWritesAfter reports whether a migration that has failed in this way is repeated with synchronous writes. They
+// slow the guest for as long as its disks are copied, so they are never the first choice.
+func (r *Runner) slowsWritesAfter(failed error) bool {
+	return errors.Is(failed, errDisksOutrun) && !r.desired.Spec.Migration.NoAutoConverge
 }
 
 // watchMigration forwards an abort to the hypervisor and enforces the migration's timeout, until done is closed.

@@ -169,13 +169,15 @@ var migrationTable = (&table[spec.Migration]{
 			withDefaultDoc("the hypervisor's").withDoc("longest pause of a guest at switchover, in milliseconds"),
 		durationField("timeout", func(m *spec.Migration) *time.Duration { return &m.Timeout }).
 			withDefaultDoc("no limit while it makes progress").withDoc("how long a live migration may take"),
+		durationField("progress_timeout", func(m *spec.Migration) *time.Duration { return &m.ProgressTimeout }).
+			withDefaultDoc(`"5m"`).withDoc("how long a live migration may get no nearer to its end"),
 		enumField("on_timeout", []spec.MigrationEnd{spec.AbortMigration, spec.PauseGuest, spec.PostCopy}, nil,
 			func(m *spec.Migration) *spec.MigrationEnd { return &m.OnTimeout }).
-			withDefaultDoc(`"abort"`).withDoc("action at the timeout, or after 5 minutes without progress"),
+			withDefaultDoc(`"abort"`).withDoc("action at the timeout, or if the copy of the memory doesn't converge"),
 		enumField("native_tls", []spec.NativeTLS{spec.TLSAuto, spec.TLSAlways, spec.TLSNever}, nil,
 			func(m *spec.Migration) *spec.NativeTLS { return &m.NativeTLS }).
 			withDefaultDoc(`"auto"`).withDoc("whether QEMU encrypts migrations; auto does so to qemu+tls hosts"),
 		newField("auto_converge", "bool", setAutoConverge).
-			withDefaultDoc("true").withDoc("throttles a guest that writes memory faster than it can be copied"),
+			withDefaultDoc("true").withDoc("throttles a guest that writes to memory or disks faster than they are copied"),
 	},
 }).build("migration block")
