@@ -96,7 +96,7 @@ LAB_FILES    = $(shell grep -rl --include='*_test.go' '^//go:build lab' .)
 tests_in     = $(shell sed -nE 's/^func Test(\w*).*/\1/p' $(1) | paste -sd'|')
 LAB_PACKAGES = $(sort $(dir $(LAB_FILES)))
 # test-hosts has the tests of other releases, ours too, of hosts with odd settings, and of the lab itself.
-RELEASES     = ConformanceOf.*|MixedFleet|.*(OfThree|Between)Releases|InspectSystem|CancelledStreamsLeaveLibvirtdAlive
+RELEASES     = ConformanceOf.*|MixedFleet|.*(OfThree|Between)Releases|.*OnDebian13|InspectSystem|CancelledStreamsLeaveLibvirtdAlive
 ODD_HOSTS    = AwkwardStorage|PoolsAsTheyAre|(Migration)?Routes|GermanModularHosts|MissingAndRestartedDrivers|KVM
 RARE_HOSTS   = ^Test($(RELEASES)|RollingUpgrade|$(ODD_HOSTS)|$(call tests_in,$(filter ./internal/labtest/%,$(LAB_FILES))))$$
 # test-faults has those in which novaplan or a host fails. test-lab keeps a sample: one fencing, and TestKillMatrix's.
@@ -148,6 +148,10 @@ test-clients: ## OpenTofu and Ansible apply examples/clients, find nothing to ch
 	@[ -x $(PROVIDER)/terraform-provider-openstack ] || GOBIN=$(PROVIDER) go install -gcflags 'github.com/...=-N -l -dwarf=false' -ldflags '-s -w' \
 	  github.com/terraform-provider-openstack/terraform-provider-openstack/v3@v3.4.0
 	NOVAPLAN_TEST_CLIENTS=$(CLIENTS) $(GOTEST) -count 1 -timeout 20m -run '^TestExamples$$' -- ./internal/clients
+
+.PHONY: test-real-size
+test-real-size: install-releases ## adopts and drains guests with thin disks of 4 TiB and more, with a move of over ten minutes; needs root
+	NOVAPLAN_TEST_REAL_SIZE=1 go test -tags lab -count 1 -v -vet=off -timeout 1h -run TestDrainAtRealSize ./internal/e2e
 
 .PHONY: test-kvm
 CHECKS ?= .*

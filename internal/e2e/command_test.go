@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -63,7 +64,9 @@ func (f *fleet) command(args ...string) *exec.Cmd {
 		f.t.Fatal(err)
 	}
 	line := append(append(f.via[:len(f.via):len(f.via)], b.path), args...)
-	cmd := exec.CommandContext(within(f.t), line[0], line[1:]...)
+	ctx, cancel := context.WithTimeout(f.t.Context(), cmp.Or(f.patience, patience))
+	f.t.Cleanup(cancel)
+	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
 	cmd.Dir = f.dir
 	cmd.Env = append(append(os.Environ(), f.env...), "XDG_CONFIG_HOME="+f.config,
 		"XDG_CACHE_HOME="+filepath.Join(b.dir, "cache"))

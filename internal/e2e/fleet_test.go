@@ -31,6 +31,8 @@ type fleet struct {
 	env    []string // extra environment for commands
 
 	ceph *labtest.Ceph // pool.shared, if useCeph was called
+
+	patience time.Duration // for a command, if it may take longer than others
 }
 
 // hosts is the infrastructure part of every test's spec. Each test adds its own instances.
