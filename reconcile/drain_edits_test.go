@@ -103,3 +103,29 @@ func drainAndEdit(l *lab, power spec.Power, edits []string) {
 		l.t.Errorf("%v stay on the drained host", left)
 	}
 }
+
+func TestGuestsMoveInAFullSharedPool(t *testing.T) {
+	for name, leave := range map[string]func(*lab){"drain": drainFirst, "evacuate": func(l *lab) { l.killHost(1) }} {
+		for _, power := range []spec.Power{spec.Running, spec.Stopped} {
+			t.Run(fmt.Sprint(name, "/", power), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					l := newLab(t, 2, true)
+					l.startController()
+					defer l.kill()
+					l.wantInstances(1)
+					l.setPower(power)
+					l.volumes(1024, 0)
+					l.applyOnFirst()
+					for _, h := range l.spec.Hosts {
+						l.world.SetPoolFull(h.Name, "/srv/vms", true)
+					}
+					leave(l)
+					l.apply()
+					if l.checkConverged(); l.only().Host != "host.kvm2" {
+						t.Error("the guest has not moved")
+					}
+				})
+			})
+		}
+	}
+}

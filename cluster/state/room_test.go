@@ -100,3 +100,17 @@ func TestNothingIsPromisedOfAFullPool(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyExistingDisksMayExceedTheirPool(t *testing.T) {
+	limits := Effective{Ratios: spec.Ratios{Disk: 4}}
+	for _, op := range []Operation{
+		{Action: Migrate}, {Action: MoveDisks}, {Action: Create, Kind: Undelete}, {Action: Create},
+	} {
+		for _, level := range []uint32{LevelTeams, LevelRealSize} {
+			lack := limits.FitsPool(Size{DiskMiB: 300}, Pool{}, op.AdjustRoom(Room{SizeMiB: 100, TotalMiB: 100}, level), 0)
+			if isNew := op.Action == Create && op.Kind == ""; (lack != nil) != (isNew || level < LevelRealSize) {
+				t.Errorf("%s %s at level %d: %v", op.Action, op.Kind, level, lack)
+			}
+		}
+	}
+}

@@ -15,7 +15,7 @@ import (
 // Jobs sets the hardware and the After of every job, and sorts the draft's jobs topologically. It may add hops, and
 // marks the jobs that have no legal order as Dropped.
 func Jobs(given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, out *draft.Draft) {
-	chainPerInstance(out)
+	chainPerInstance(given, out)
 	startAfterGroupMoves(given, out)
 	applyDependsOn(given, out)
 	waitForRoom(out)
@@ -34,18 +34,24 @@ func Jobs(given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, out *
 
 // chainPerInstance puts the jobs of each instance in sequence: adopt, redefine, restore or snapshot, rebuild, move,
 // stop, resize, other changes, pause or suspend, backup.
-func chainPerInstance(out *draft.Draft) {
-	last := map[spec.Address]*draft.Job{}
+func chainPerInstance(given *input.Given, out *draft.Draft) {
+	last, migrated := map[spec.Address]*draft.Job{}, map[spec.Address]bool{}
 	for rank := firstRank; rank <= lastRank; rank++ {
 		for _, j := range out.Jobs {
 			if j.Approved || j.Op.Instance == "" || rankOf(j) != rank {
 				continue
 			}
+			mayBeElsewhere := migrated[j.Op.Instance]
 			if before := last[j.Op.Instance]; before != nil && !slices.Contains(j.After, before) {
 				j.After = append(j.After, before)
-				if moves := before.To >= 0 || before.Op.From == ""; moves && j.Op.Action != state.Migrate {
-					j.Op.From = "" // The host is not known yet: the earlier job may be retried on another.
-				}
+				mayBeElsewhere = mayBeElsewhere || before.To >= 0 || before.Op.From == ""
+			}
+			switch {
+			case j.Op.Action == state.Migrate:
+				migrated[j.Op.Instance] = true
+			case j.Op.Action == state.GrowVolume && !given.HasLevel(state.LevelRealSize): // Older members need a host.
+			case mayBeElsewhere:
+				j.Op.From = "" // The host is not known yet: the earlier job may be retried on another.
 			}
 			last[j.Op.Instance] = j
 		}
