@@ -92,6 +92,10 @@ type Host struct {
 
 	Labels map[string]string `json:"labels,omitempty"`
 
+	// DedicatedCPUs and HugePages are absent if the host offers none. VCPUs and Memory don't include them.
+	DedicatedCPUs *Use `json:"dedicated_cpus,omitempty"`
+	HugePages     *Use `json:"huge_pages_mib,omitempty"`
+
 	// PoolProblems lists the pools that the host can't use although it answers.
 	PoolProblems []PoolProblem `json:"pool_problems,omitempty"`
 	// OtherGuests lists the domains on a draining host that don't belong to this fleet and so won't be moved.

@@ -119,6 +119,7 @@ func statusHead(s *wire.Status, o Options) string {
 
 func hostTable(s *wire.Status, o Options) string {
 	var t Table
+	number := func(n int64) string { return fmt.Sprint(n) }
 	t.Row("HOST", "ZONE", "STATE", "INSTANCES", "VCPUS", "MEMORY", "DISK", textIf(o.Wide, "URI"), "NOTE")
 	for i := range s.Hosts {
 		h := &s.Hosts[i]
@@ -138,8 +139,9 @@ func hostTable(s *wire.Status, o Options) string {
 		t.Cells(
 			Cell{Text: h.Name}, Cell{Text: h.Zone}, Cell{state, o.Palette.health(h.State == "up" && h.Fencing == nil)},
 			Cell{Text: fmt.Sprint(h.Instances)},
-			Cell{Text: usageWithForeign(h.VCPUs, func(n int64) string { return fmt.Sprint(n) }, o)},
-			Cell{Text: usageWithForeign(h.Memory, MiB, o)}, Cell{Text: usageText(h.Disk, MiB)},
+			Cell{Text: withHardware(usageWithForeign(h.VCPUs, number, o), h.DedicatedCPUs, number, "dedicated")},
+			Cell{Text: withHardware(usageWithForeign(h.Memory, MiB, o), h.HugePages, MiB, "in huge pages")},
+			Cell{Text: usageText(h.Disk, MiB)},
 			Cell{Text: textIf(o.Wide, h.URI)}, Cell{Text: hostNote(h)},
 		)
 	}
@@ -195,6 +197,14 @@ func usageWithForeign(u wire.Use, unit func(int64) string, o Options) string {
 		text += fmt.Sprintf(", %s not ours", unit(u.Foreign))
 	}
 	return text
+}
+
+// withHardware adds the use of dedicated CPUs or huge pages, if the host has any, to that of the ordinary resource.
+func withHardware(ordinary string, u *wire.Use, unit func(int64) string, name string) string {
+	if u == nil {
+		return ordinary
+	}
+	return strings.TrimPrefix(ordinary+", ", "-, ") + usageText(*u, unit) + " " + name
 }
 
 // poolTable lists the pools of each host with their usage. A shared pool appears once.

@@ -51,6 +51,7 @@ func (v *fleetView) describeHost(h *spec.Host) wire.Host {
 		Total: limits.MemoryMiB, Limit: limits.AllowedMemoryMiB(), Ratio: limits.Ratios.RAM,
 	}
 	out.VCPUs.Load, out.Memory.Load = describeLoad(v.observed.Hosts[h.Address])
+	out.DedicatedCPUs, out.HugePages = v.describeOffer(h.Address, &inventory)
 	out.Pools = v.describePools(h, &inventory, limits.Ratios.Disk)
 	out.Disk = wire.Use{Used: used.DiskMiB, Total: limits.DiskMiB, Ratio: limits.Ratios.Disk}
 	out.VCPUs.Reserved, out.Memory.Reserved = int64(h.ReservedCPUs), int64(h.ReservedMemory)
@@ -64,6 +65,25 @@ func (v *fleetView) describeHost(h *spec.Host) wire.Host {
 		out.Disk.Limit = limits.AllowedDiskMiB()
 	}
 	return out
+}
+
+// describeOffer returns the use of a host's dedicated CPUs and huge pages. Each is nil if the host offers none.
+func (v *fleetView) describeOffer(host spec.Address, inventory *state.Inventory) (cpus, pages *wire.Use) {
+	offer := state.OfferOf(v.desired, host, inventory)
+	if offer == nil || len(offer.Dedicated) == 0 && offer.HugeMiB == 0 {
+		return nil, nil
+	}
+	var pinned, pagedMiB int64
+	for _, held := range v.st.HoldingsOn(host) {
+		pinned, pagedMiB = pinned+int64(len(held.Assignment.HeldCPUs())), pagedMiB+held.Assignment.HugeMiB()
+	}
+	use := func(used, total int64) *wire.Use {
+		if total == 0 {
+			return nil
+		}
+		return &wire.Use{Used: used, Total: total, Limit: total, Ratio: 1}
+	}
+	return use(pinned, int64(len(offer.Dedicated))), use(pagedMiB, offer.HugeMiB)
 }
 
 // describeLoad returns the busy CPUs, to two decimals, and the used MiB of a host. Each is nil if it is unknown.

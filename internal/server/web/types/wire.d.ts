@@ -22,6 +22,7 @@ declare namespace wire {
     mode: string; state: string; error?: string; last_seen?: string; failed_driver?: string; other_guests?: string[];
     spoke?: string;
     instances: number; vcpus: Use; memory_mib: Use; disk_mib: Use; pools?: Pool[]; disabled?: ThroughAPI;
+    dedicated_cpus?: Use; huge_pages_mib?: Use;
     roll?: string; fencing?: Fencing; fence_devices?: FenceDevice[]; pool_problems?: PoolProblem[];
   }
   interface PoolProblem { path: string; problem: string }

@@ -13,6 +13,12 @@ export const vcpus = { name: 'vCPUs', of: (host) => host.vcpus, format: number }
 /** @type {Resource} */
 export const disk = { name: 'Disk', of: (host) => host.disk_mib, format: size };
 
+/** The dedicated CPUs and huge pages of a host that offers any. @param {wire.Host} host @returns {Resource[]} */
+export const hardwareOf = ({ dedicated_cpus: cpus, huge_pages_mib: pages }) => [
+  ...(pages ? [{ name: 'Huge pages', of: () => pages, format: size }] : []),
+  ...(cpus ? [{ name: 'Dedicated CPUs', of: () => cpus, format: number }] : []),
+];
+
 /** @param {wire.Use} use */
 export const free = (use) => Math.max(0, use.limit - use.used - use.foreign);
 

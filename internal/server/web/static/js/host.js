@@ -1,7 +1,7 @@
 // One host: its capacity, its instances, and what another mode would do.
 
 import { attentionLine, hostItem, planItem, workItem } from './attention.js';
-import { bar, describeUse, disk, free, isFailing, legend, memory, obstacle, toneOf, vcpus } from './capacity.js';
+import { bar, describeUse, disk, free, hardwareOf, isFailing, legend, memory, obstacle, toneOf, vcpus } from './capacity.js';
 import { h } from './dom.js';
 import { deviceTable, fenceAdvice, fencingNotice } from './fencing.js';
 import { dotted, pairs, size } from './format.js';
@@ -30,7 +30,7 @@ const rollStages = {
 
 /** @param {wire.Host} host */
 const capacity = (host) => h('section.capacity', { 'aria-label': 'Capacity' },
-  [memory, vcpus, disk].map((resource) => {
+  [memory, vcpus, ...hardwareOf(host), disk].map((resource) => {
     const use = resource.of(host);
     return h('div', h('b', resource.name), bar(host, resource),
       h('span', !obstacle(host) && [h('b', `${resource.format(free(use))} free`), ' · '],
