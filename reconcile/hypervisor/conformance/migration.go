@@ -3,6 +3,7 @@ package conformance
 import (
 	"bytes"
 	"context"
+	"errors"
 	"path"
 	"testing"
 	"time"
@@ -115,8 +116,13 @@ func (s *suite) checkCopyRaw(t *testing.T) {
 	ctx := t.Context()
 	def, root, data := s.startLocalGuest(t, 4*mib)
 	req := s.migrateRequest(t, def)
-	req.CopyDisks = []string{root.Path}
-	must(t, s.a.Migrate(ctx, def.UUID, req, nil))
+	req.CopyDisks, req.SynchronousWrites = []string{root.Path}, true
+	err := s.a.Migrate(ctx, def.UUID, req, nil)
+	if errors.Is(err, hypervisor.ErrUnsupported) {
+		req.SynchronousWrites = false
+		err = s.a.Migrate(ctx, def.UUID, req, nil)
+	}
+	must(t, err)
 	s.wantMoved(t, def.UUID, hypervisor.PowerRunning, req.Stamp)
 	must(t, s.b.DestroyDomain(ctx, def.UUID))
 	var there bytes.Buffer

@@ -330,7 +330,7 @@ func (t *txn) completeMigration(m *migration) {
 	there.Def = m.destinationDef(d)
 	there.Live, there.Persistent = nil, true
 	there.Power, there.Reason = d.Power, d.Reason
-	there.BootedAt, there.Starts, there.Pressed = d.BootedAt, d.Starts, d.Pressed
+	there.BootedAt, there.Starts, there.Pressed, there.Ports = d.BootedAt, d.Starts, d.Pressed, d.Ports
 	if there.ShutdownAt = d.ShutdownAt; !d.ShutdownAt.IsZero() {
 		t.w.scheduleShutdown(m.dest, m.uuid, there)
 	}
