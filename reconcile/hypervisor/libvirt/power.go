@@ -167,6 +167,9 @@ func activateDisks(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 func (h *host) SaveDomain(ctx context.Context, id string) error {
 	action := "save domain " + id
 	dom, err := domainRef(id)
+	if err == nil {
+		err = h.checkRoomToSave(ctx, id, dom)
+	}
 	if err != nil {
 		return h.failChange(action, err)
 	}
