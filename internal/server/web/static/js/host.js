@@ -1,7 +1,9 @@
 // One host: its capacity, its instances, and what another mode would do.
 
 import { attentionLine, hostItem, planItem, workItem } from './attention.js';
-import { bar, describeUse, disk, free, hardwareOf, isFailing, legend, memory, obstacle, toneOf, vcpus } from './capacity.js';
+import {
+  bar, describeUse, disk, free, hardwareOf, isFailing, legend, memory, obstacle, toneOf, vcpus,
+} from './capacity.js';
 import { h } from './dom.js';
 import { deviceTable, fenceAdvice, fencingNotice } from './fencing.js';
 import { dotted, pairs, size } from './format.js';
