@@ -31,7 +31,10 @@ func warningKey(d *hcl.Diagnostic) alike.Key {
 		return alike.Key{Similar: fmt.Sprintf("%p", d)}
 	}
 	detail, _, _ := strings.Cut(d.Detail, "\n\nThis is in module") // See inModule.
-	if d.Summary == "Not a host name" {                            // Its detail quotes the name, which is the subject and not the cause.
+	if strings.HasPrefix(detail, "user_data is in line ") {        // The position is in the text, to keep a secret from view.
+		_, detail, _ = strings.Cut(detail, ". ")
+	}
+	if d.Summary == "Not a host name" { // Its detail quotes the name, which is the subject and not the cause.
 		return alike.Key{Same: detail, Similar: d.Summary}
 	}
 	return alike.Key{Same: detail, Similar: d.Summary + alike.Blur(detail, nil)}

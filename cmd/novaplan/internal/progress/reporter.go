@@ -51,6 +51,8 @@ type Lines struct {
 	begun   map[string]bool
 	started map[string]time.Time
 	shown   map[string]time.Time // when an operation last had a line about a copy
+
+	warnings warnings
 }
 
 // NewLines returns a reporter that writes plain lines to w.
@@ -70,6 +72,7 @@ func (l *Lines) SetPlan(tenant string, plan *wire.Plan) {
 func (l *Lines) Reset() {
 	clear(l.begun)
 	clear(l.started)
+	l.warnings = warnings{}
 	clear(l.shown)
 }
 
@@ -81,13 +84,14 @@ func (l *Lines) Report(e wire.Event) error {
 	e = *render.Local(l.tenant, &e)
 	o := e.Operation
 	switch {
+	case e.Type == wire.EventSettled:
+		return l.countWarnings()
 	case o == nil:
 		return nil
 	case e.Type == wire.EventFinished:
 		return l.printFinished(o, e.At)
 	case (e.Step == state.StepRoute || e.Step == state.StepWarning) && e.Message != "":
-		_, err := fmt.Fprintf(l.w, "%s: %s %s\n", l.labels.Subject(o), l.paint.Warn("warning:"), escape.Line(e.Message))
-		return err
+		return l.printWarning(o, e.Message)
 	case !l.begun[o.ID] && o.Phase == "running":
 		l.begun[o.ID], l.started[o.ID] = true, e.At
 		_, err := fmt.Fprintf(l.w, "%s: %s ...\n", l.labels.Subject(o), l.labels.action(o))

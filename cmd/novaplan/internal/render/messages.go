@@ -87,7 +87,11 @@ func (t *planText) causeOf(m wire.Message) alike.Key {
 	if kind == "" || kind == "check" { // A check's text is the user's.
 		return alike.Key{Same: text, Similar: m.Code + text}
 	}
-	text = alike.Without(text, m.Address, t.subjectOf(m), spec.Address(m.Address).Short())
+	short := spec.Address(m.Address).Short()
+	if strings.Contains(text, m.Address) { // A label such as "config" may also be a word of the sentence.
+		text, short = alike.Without(text, m.Address, "domain "+short), ""
+	}
+	text = alike.Without(text, t.subjectOf(m), short)
 	return alike.Key{Same: text, Similar: m.Code + kind + alike.Blur(text, t.fleet.names)}
 }
 

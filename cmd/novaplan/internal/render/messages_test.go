@@ -17,6 +17,8 @@ func TestOneCauseGivesOneWarning(t *testing.T) {
 		{"instance.web[#]", "@ is off: run `novaplan start '@'`", 2, 1},
 		{`shop/module.m["k #"].instance.web`, "@ is off", 2, 1},
 		{"instance.g#", "the move of g# may fail", 2, 1},
+		{"instance.g#", "@ has g1 as a word", 2, 1},
+		{"instance.g#", "@ is the adopted domain g#", 2, 1},
 		{"host.kvm#", "nothing is placed on kvm#", 2, 1},
 		{"instance.g#", "an old definition of @ is left on kvm# (domain np-abcdef#-g#, off)", 20, 1},
 		{"host.kvm#", "kvm# doesn't answer (dial tcp 192.0.2.#:22): virsh -c qemu+ssh://root@n#/system", 20, 1},

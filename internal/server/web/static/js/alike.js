@@ -18,7 +18,7 @@ export function byCause(messages) {
   const hosts = new Set([...store.hosts.values()].map((host) => host.name));
   /** @param {T} message @param {(w: string) => boolean} isMasked */
   const key = ({ code, address = '', summary, detail = [] }, isMasked) => {
-    const names = [address, address && nameOf(address), 'a'];
+    const names = [address, !summary.includes(address) && nameOf(address), 'a'];
     return [code, summary, ...detail].join('\n').replace(word, (w) => (names.includes(w) || isMasked(w) ? '*' : w));
   };
   /** @param {T} message */
