@@ -229,6 +229,7 @@ func TestMigrationBetweenReleases(t *testing.T) {
 		w.req.PostCopy = to == "kvm2" // Its QEMU is root.
 		w.moveGuest(w.wantRoute(hypervisor.Route{Via: w.to.Address}).Via)
 		w.sendFile()
+		w.mirrorSparseFile()
 		wantDisplay(t, to, w.to.URI)
 	}
 }

@@ -2,7 +2,10 @@ package storagexml
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // DetectZeros has QEMU store no more zeros in a qcow2 file without a backing file, which it has open as the target of a
@@ -21,14 +24,29 @@ func (m Monitor) DetectZeros(file string) error {
 // allocates them unless the disk allows discards. It needs QEMU 6.1.
 func (m Monitor) AllowHoles(file string) error {
 	byDriver, err := m.nodesOf(file)
-	raw, found := byDriver["raw"]
-	if !found { // libvirt allows discards on a bare file.
+	if err != nil {
 		return err
 	}
-	cache, _ := json.Marshal(raw.Cache) // Booleans always encode.
-	return m.Execute(fmt.Sprintf(`{"execute":"blockdev-reopen","arguments":{"options":[{"driver":"raw","node-name":%q,`+
-		`"file":%q,"cache":%s,"detect-zeroes":%q,"discard":"unmap"}]}}`,
-		raw.Name, byDriver["file"].Name, cache, raw.DetectZeroes), &struct{}{})
+	options := map[string]any{"discard": "unmap"}
+	reopen := func(node blockNode) error {
+		options["driver"], options["node-name"] = node.Driver, node.Name
+		options["cache"], options["detect-zeroes"] = node.Cache, node.DetectZeroes
+		text, _ := json.Marshal(options) // Texts and booleans always encode.
+		return m.Execute(fmt.Sprintf(`{"execute":"blockdev-reopen","arguments":{"options":[%s]}}`, text), &struct{}{})
+	}
+	if raw, layered := byDriver["raw"]; layered { // libvirt allows discards in the file beneath it.
+		options["file"] = byDriver["file"].Name
+		return reopen(raw)
+	}
+	options["filename"] = file
+	err = reopen(byDriver["file"])
+	// QEMU doesn't tell the I/O mode that a file was opened with, and refuses any other.
+	for _, mode := range []string{"native", "threads", "io_uring"} {
+		if options["aio"] = mode; errors.Is(err, hypervisor.ErrAborted) {
+			err = reopen(byDriver["file"])
+		}
+	}
+	return err
 }
 
 // blockNode is one layer of a file that QEMU has open.
