@@ -13,7 +13,7 @@ import (
 // AutoApply selects which plans may be carried out without manual approval.
 type AutoApply string
 
-// The levels of AutoApply: every plan, only plans that destroy, rebuild and interrupt nothing, or none.
+// The levels of AutoApply: every plan, only plans that destroy, interrupt and weaken nothing, or none.
 const (
 	AutoAll  AutoApply = "all"
 	AutoSafe AutoApply = "safe" // the default
@@ -62,7 +62,8 @@ type Verdict struct {
 // Judge decides whether p may be approved automatically. It is pure, and reads nothing but p.
 //
 // Under AutoSafe, a change needs manual approval if it is irreversible or a guest notices it: termination, rebuild,
-// restart, stop, pause, evacuation, forgetting, the loss of a volume, and a move against a tenant's block.
+// restart, stop, pause, evacuation, forgetting, the loss of a volume, and a move against a tenant's block. So does
+// one that weakens a protection.
 //
 // The cap counts changes to existing instances. It does not count creations, approved operations, repairs of drift or
 // the moves that drain or make room; otherwise no host could be emptied by editing its mode.
@@ -146,6 +147,9 @@ func describeUnsafe(p *Plan) []string {
 		reasons = append(reasons,
 			phrase.List(names, 4)+" would begin empty, though the trash has the old data (novaplan undelete)")
 	}
+	if names := weakened(p); len(names) > 0 {
+		reasons = append(reasons, "a protection would be weakened in "+phrase.List(names, 4))
+	}
 	snapshots := 0
 	for _, a := range p.Discard {
 		if a.Kind() == "snapshot" { // shelved instances count as terminated
@@ -156,6 +160,17 @@ func describeUnsafe(p *Plan) []string {
 		reasons = append(reasons, phrase.Count(snapshots, "snapshot", "snapshots")+" would be discarded")
 	}
 	return reasons
+}
+
+// weakened lists the blocks in which a plan weakens a protection.
+func weakened(p *Plan) (names []string) {
+	for i := range p.Changes {
+		if ch := &p.Changes[i]; len(ch.Weakens) > 0 {
+			names = append(names, string(ch.Address.Block()))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // countActions counts the changes with an action.
@@ -222,7 +237,7 @@ func countCapped(p *Plan) int {
 }
 
 func countsAgainstCap(ch *Change) bool {
-	if ch.Routine() {
+	if ch.Routine() || ch.IsBlockEdit() {
 		return false
 	}
 	switch ch.Action {

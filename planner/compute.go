@@ -51,7 +51,10 @@ func Compute(st state.State, obs *Observed, now time.Time, o Options) *Plan {
 		p, _ := runAndSearch(given)
 		return p
 	}
-	return tenancy.Overrule(given, compute(given), compute)
+	p := tenancy.Overrule(given, compute(given), compute)
+	edits.MarkIrreversible(given, p)
+	edits.Blocks(given, p, identity.AddressMapper(given.Spec))
+	return p
 }
 
 // runAndSearch places instances one by one, as Nova does. Only if that leaves one without a host does it plan again,

@@ -70,7 +70,7 @@ func TestTheFirstPoolIsForNewInstances(t *testing.T) {
 		s.Instances[0].Pool, s.Instances[1].Pool, s.Instances[2].Pool = "pool.libvirt", "pool.libvirt", "pool.ssd"
 		s.Volumes = []spec.Volume{{Address: "volume.data", Name: "data", Size: 1024, Pool: "pool.libvirt"}}
 	})
-	if p := w.plan(as, Options{}); !p.Empty() || len(p.Errors) > 0 {
+	if p := w.plan(as, Options{}); !effectsOf(p).Empty() || len(p.Errors) > 0 {
 		t.Errorf("%+v %+v", p.Changes, p.Errors)
 	}
 	// They leave a draining host like others.

@@ -40,7 +40,8 @@ func TestIgnoredChangesStayAsTheyWere(t *testing.T) {
 			})
 			p := w.plan(next, Options{})
 			if i := slices.IndexFunc(p.Changes, func(ch Change) bool {
-				return ch.Action != ActMove && len(ch.Operations)+len(ch.Attributes) > 0
+				isOwn := len(ch.Attributes) == 1 && ch.Attributes[0].Name == "lifecycle.ignore_changes"
+				return ch.Action != ActMove && !isOwn && len(ch.Operations)+len(ch.Attributes) > 0
 			}); i >= 0 || len(p.Errors) > 0 {
 				t.Errorf("%s, moved %v: %+v, %+v", name, moved, p.Changes, p.Errors)
 			}

@@ -30,7 +30,7 @@ func TestRecordFollowsItsImage(t *testing.T) {
 		}
 		s.Instances[0].Image = "image.new"
 	})
-	if p := w.plan(next, Options{}); !p.Empty() || len(p.Errors)+len(p.Warnings) > 0 {
+	if p := w.plan(next, Options{}); !effectsOf(p).Empty() || len(p.Errors)+len(p.Warnings) > 0 {
 		t.Fatalf("an image with another name and place: %+v", p)
 	}
 	w.converge(next)

@@ -51,7 +51,7 @@ func TestNetworksInAList(t *testing.T) {
 		s.Instances = s.Instances[:2]
 		s.Instances[1].State = spec.Shelved
 	}), Options{})
-	if !p.Empty() || len(p.Errors)+len(p.Warnings) > 0 {
+	if len(p.Changes) != 1 || !effectsOf(p).Empty() || len(p.Errors)+len(p.Warnings) > 0 {
 		t.Errorf("one more network in front: %+v %+v %+v", p.Changes, p.Errors, p.Warnings)
 	}
 	w.converge(edit(later, func(s *spec.Spec) { s.Instances = s.Instances[:2] }))

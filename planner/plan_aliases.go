@@ -147,6 +147,9 @@ const (
 	ReasonFoundChanged   = plan.ReasonFoundChanged
 	ReasonFoundUnclaimed = plan.ReasonFoundUnclaimed
 	ReasonSettings       = plan.ReasonSettings
+	ReasonBlockAdded     = plan.ReasonBlockAdded
+	ReasonBlockEdited    = plan.ReasonBlockEdited
+	ReasonBlockRemoved   = plan.ReasonBlockRemoved
 	ReasonUnclaimedHost  = plan.ReasonUnclaimedHost
 	ReasonHostRemoved    = plan.ReasonHostRemoved
 	ReasonApproved       = plan.ReasonApproved

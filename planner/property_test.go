@@ -416,7 +416,7 @@ func TestSwapOfFullHosts(t *testing.T) {
 	tight := edit(s, func(s *spec.Spec) { s.Hosts[2].Mode = spec.ModeCordon })
 	p = w.plan(tight, Options{})
 	if len(p.Operations) != 0 || len(p.Errors) != 2 || p.Errors[0].Code != CodeNoOrder || p.Summary.Unplaced != 2 ||
-		len(p.Changes) != 1 {
+		len(effectsOf(p).Changes) != 1 {
 		t.Errorf("%+v %+v %+v", p.Operations, p.Errors, p.Changes)
 	}
 }

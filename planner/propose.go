@@ -20,7 +20,9 @@ func Propose(st state.State, proposed *spec.Spec, o Options) state.State {
 	if len(proposal.Conflicts) > 0 {
 		proposed, o = st.Part(o.Tenant), Options{Tenant: o.Tenant}
 	}
-	next := proposeWhole(withoutOtherMoves(st, o.Tenant), proposed, o)
+	before := withRenumberedHosts(withoutOtherMoves(st, o.Tenant), proposed, o)
+	proposal.Replaces = before.Whole()
+	next := proposeWhole(before, proposed, o)
 	part := next.Part(o.Tenant)
 	proposal.Conflicts = append(proposal.Conflicts, st.Conflicts(part)...)
 	proposal.Refused, proposal.Tolerated = st.CheckConsent(part)
@@ -37,7 +39,6 @@ func Propose(st state.State, proposed *spec.Spec, o Options) state.State {
 
 // proposeWhole is Propose without the checks between stacks.
 func proposeWhole(st state.State, proposed *spec.Spec, o Options) state.State {
-	st = withRenumberedHosts(st, proposed, o)
 	base := st.Desired
 	if base == nil {
 		base = state.NewDesired(&spec.Spec{})

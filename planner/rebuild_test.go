@@ -106,7 +106,7 @@ func TestOneGuestIsInterruptedOnce(t *testing.T) {
 		s.Images = append(slices.Clone(s.Images), spec.Image{Address: "image.j", Name: "j", Location: "/j"})
 		s.Instances[0].Image, s.Instances[0].Flavor = "image.j", "flavor.big"
 	}), Options{})
-	if len(p.Changes) != 3 || p.Summary.Interrupt != 1 {
+	if len(effectsOf(p).Changes) != 3 || p.Summary.Interrupt != 1 {
 		t.Errorf("%d interrupted by %+v", p.Summary.Interrupt, p.Changes)
 	}
 }

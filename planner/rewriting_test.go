@@ -188,7 +188,7 @@ func TestRewritingsPlanNoChange(t *testing.T) {
 		w.converge(plain)
 		p := w.plan(odd, Options{})
 		for _, ch := range p.Changes {
-			if ch.Action != ActMove {
+			if ch.Action != ActMove && ch.Reason.Message != "renamed" {
 				r.Errorf("%s: %s %+v", ch.Address, ch.Action, ch.Attributes)
 			}
 		}

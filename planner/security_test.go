@@ -67,7 +67,7 @@ func TestSecurityGroupsChangeUnderTheGuest(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newTestFleet(t, c.from)
 			w.converge(c.from)
-			p := w.converge(c.to)
+			p := effectsOf(w.converge(c.to))
 			if got := shown(p); got != c.want {
 				t.Errorf("%s\nwant %s", got, c.want)
 			}
@@ -107,7 +107,7 @@ func TestGuestsOfBeforeStayUnguarded(t *testing.T) {
 			}
 			w.must(state.Command{RaiseLevel: &state.RaiseLevel{Level: state.Level}})
 			w.checkConverged()
-			if got := shown(w.converge(c.to)); got != c.want {
+			if got := shown(effectsOf(w.converge(c.to))); got != c.want {
 				t.Errorf("%s\nwant %s", got, c.want)
 			}
 		})

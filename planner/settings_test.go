@@ -27,16 +27,16 @@ func TestSettingsAreRecordedOnce(t *testing.T) {
 			"lifecycle.prevent_destroy false -> true", false},
 		"flavor": {func(in *spec.Instance) { in.Flavor = "flavor.same" }, "flavor small -> same", false},
 		"metadata": {func(in *spec.Instance) { in.Metadata = map[string]string{"a": "b"} },
-			"metadata as it was -> changed", true},
-		"keypair": {func(in *spec.Instance) { in.Keypair = "keypair.k" }, "keypair as it was -> changed", true},
+			"metadata.a  -> b", true},
+		"keypair": {func(in *spec.Instance) { in.Keypair = "keypair.k" }, "keypair  -> k", true},
 		"config drive": {func(in *spec.Instance) { in.ConfigDrive.Type = spec.ConfigDrive2 },
-			"config_drive as it was -> changed", true},
+			"config_drive.type nocloud -> configdrive-2", true},
 		"its default": {func(in *spec.Instance) { in.ConfigDrive = in.ConfigDrive.Explicit() }, "", false},
 		"user data": {func(in *spec.Instance) { in.UserData.HMAC = []byte("new") },
-			"user_data as it was -> changed", true},
+			"user_data (sensitive) -> (sensitive), changed", true},
 		"ignored": {func(in *spec.Instance) {
 			in.Metadata, in.Lifecycle.IgnoreChanges = map[string]string{"a": "b"}, []string{"metadata"}
-		}, "", false},
+		}, "lifecycle.ignore_changes  -> [metadata]", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := fleetSpec(2, inst("web", "small"))

@@ -50,7 +50,7 @@ func TestSnapshotIsKept(t *testing.T) {
 	if p := w.plan(s, Options{}); !p.Empty() {
 		t.Errorf("one that a command asked for is given up: %+v", p.Changes)
 	}
-	if p := w.plan(with, Options{}); !p.Empty() || len(p.Errors) > 0 {
+	if p := w.plan(with, Options{}); !effectsOf(p).Empty() || len(p.Errors) > 0 {
 		t.Errorf("one that is there is made again: %+v %+v", p.Changes, p.Errors)
 	}
 	p := w.plan(edit(with, func(s *spec.Spec) {

@@ -2,15 +2,15 @@ package planner
 
 import (
 	"maps"
-	"reflect"
 	"slices"
 
 	"github.com/novaplan/novaplan/planner/internal/refs"
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/specdiff"
 )
 
 // Withheld returns the blocks that need manual approval, so that the rest of a plan can go ahead with them in
-// Options.Exclude. These are the blocks that would lose or interrupt something, and those tied to them. base is the
+// Options.Exclude. These are the blocks that lose, interrupt or weaken something, and those tied to them. base is the
 // spec in force, and proposed is the one that p was computed for.
 //
 // It returns nil if the whole plan must wait: it exceeds the cap, the policy approves nothing automatically, or an
@@ -42,7 +42,7 @@ func Withheld(p *Plan, policy Policy, base, proposed *spec.Spec) []spec.Address 
 
 // needsApproval reports whether AutoSafe requires manual approval of a change; see describeUnsafe.
 func needsApproval(ch *Change) bool {
-	return harmOf(ch) != "" || ch.Action == ActDeleteVolume || ch.Action == ActDetach ||
+	return harmOf(ch) != "" || ch.Action == ActDeleteVolume || ch.Action == ActDetach || len(ch.Weakens) > 0 ||
 		ch.Reason.Code == ReasonSuccessor && ch.Action != ActContinue
 }
 
@@ -124,41 +124,11 @@ func (t ties) reachableFrom(from []spec.Address) []spec.Address {
 	return slices.Sorted(maps.Keys(found))
 }
 
-// changedBlocks returns the blocks, other than instances and hosts, that differ between two specs.
+// changedBlocks returns the blocks, other than instances, that differ between two specs.
 func changedBlocks(one, other *spec.Spec) map[spec.Address]bool {
 	changed := map[spec.Address]bool{}
-	markChanged(changed, one.Flavors, other.Flavors)
-	markChanged(changed, one.Images, other.Images)
-	markChanged(changed, one.Networks, other.Networks)
-	markChanged(changed, one.Pools, other.Pools)
-	markChanged(changed, one.Groups, other.Groups)
-	markChanged(changed, one.Volumes, other.Volumes)
-	markChanged(changed, one.Snapshots, other.Snapshots)
-	markChanged(changed, one.Keypairs, other.Keypairs)
-	markChanged(changed, one.SecurityGroups, other.SecurityGroups)
+	for _, b := range specdiff.Compare(one, other) {
+		changed[b.Address] = b.Address.Kind() != "instance"
+	}
 	return changed
-}
-
-func markChanged[T any, B spec.Block[T]](changed map[spec.Address]bool, one, other []T) {
-	was := make(map[spec.Address]*T, len(one))
-	for i := range one {
-		a := B(&one[i]).Head().Address
-		was[a], changed[a] = &one[i], true
-	}
-	for i := range other {
-		a := B(&other[i]).Head().Address
-		if changed[a] = was[a] == nil || !equalExceptSource(*was[a], other[i]); !changed[a] {
-			delete(changed, a)
-		}
-	}
-}
-
-// equalExceptSource compares two blocks without regard to where they are written.
-func equalExceptSource[T any](a, b T) bool {
-	for _, v := range []reflect.Value{reflect.ValueOf(&a).Elem(), reflect.ValueOf(&b).Elem()} {
-		if source := v.FieldByName("Source"); source.IsValid() && source.Type() == reflect.TypeFor[spec.Source]() {
-			source.SetZero()
-		}
-	}
-	return reflect.DeepEqual(a, b)
 }

@@ -189,6 +189,7 @@ func (c *Controller) storeSpec(ctx context.Context, a planner.Approval, proposed
 		return nil, nil
 	}
 	manifest.Message, manifest.Commit, manifest.By = a.Message, a.Commit, a.By
+	manifest.ListsOutputs = st.Level >= state.LevelRealSize
 	return manifest, c.storeChunks(ctx, chunks)
 }
 

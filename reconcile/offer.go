@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -196,7 +197,19 @@ func isInForce(st state.State, s *spec.Spec) (bool, error) {
 		return false, fmt.Errorf("offer: %w", err)
 	}
 	current, ok := st.RevisionByNumber(st.Head(s.TenantName()))
-	return ok && current.Digest == manifest.Digest, nil
+	if !ok || current.API || current.Digest == manifest.Digest {
+		return ok && !current.API, nil
+	}
+	// An older version, or a command without a server, records the same files with other data for reviews.
+	was := st.Part(s.TenantName())
+	return (!current.ListsOutputs || slices.Equal(was.Outputs, s.Outputs)) &&
+		encodeAlike(compatibleSpec(st, s).WithoutReviewData(), was.WithoutReviewData()), nil
+}
+
+func encodeAlike(a, b *spec.Spec) bool {
+	one, _, err := state.EncodeSpec(a)
+	other, _, otherErr := state.EncodeSpec(b)
+	return err == nil && otherErr == nil && one.Digest == other.Digest
 }
 
 // isOnlyResealed reports whether s is the spec in force, sealed under another key. Such a spec reverts nothing, however
@@ -205,14 +218,13 @@ func isOnlyResealed(st state.State, s *spec.Spec) bool {
 	if st.Desired == nil || st.Desired.Spec == nil {
 		return false
 	}
-	one, _, err := state.EncodeSpec(withoutCiphertext(compatibleSpec(st, s)))
-	other, _, otherErr := state.EncodeSpec(withoutCiphertext(st.Part(s.TenantName())))
-	return err == nil && otherErr == nil && one.Digest == other.Digest
+	return encodeAlike(withoutCiphertext(compatibleSpec(st, s)), withoutCiphertext(st.Part(s.TenantName())))
 }
 
-// withoutCiphertext returns a copy of s whose secrets keep only the HMACs by which they are compared.
+// withoutCiphertext returns a copy of s whose secrets keep only the HMACs by which they are compared. It has no
+// outputs either, which the revisions of older versions lack.
 func withoutCiphertext(s *spec.Spec) *spec.Spec {
-	return s.MapSecrets(func(secret spec.Secret) spec.Secret {
+	return s.WithoutReviewData().MapSecrets(func(secret spec.Secret) spec.Secret {
 		secret.Sealed = nil
 		return secret
 	})

@@ -44,8 +44,10 @@ func (c *Controller) approvePart(
 	return err == nil, err
 }
 
-// hasNewWork reports whether a plan does more than continue open operations.
+// hasNewWork reports whether a plan does more than continue open operations and record blocks.
 func hasNewWork(p *planner.Plan) bool {
 	return len(p.Operations)+len(p.Cancel) > 0 ||
-		slices.ContainsFunc(p.Changes, func(ch planner.Change) bool { return ch.Action != planner.ActContinue })
+		slices.ContainsFunc(p.Changes, func(ch planner.Change) bool {
+			return ch.Action != planner.ActContinue && !ch.IsBlockEdit()
+		})
 }

@@ -14,9 +14,19 @@ import (
 type Secret struct {
 	HMAC   []byte `json:"hmac,omitempty"`   // HMAC-SHA256 of the plain text under the fleet's key
 	Sealed []byte `json:"sealed,omitempty"` // nonce and XChaCha20-Poly1305 ciphertext
+	// Public says which lines of user data owe nothing to a sensitive value: AllLines, or a 1 or 0 for each line.
+	Public string `json:"public,omitempty"`
 
 	plain string
 	set   bool
+}
+
+// AllLines is the Public of a text without any sensitive value.
+const AllLines = "all"
+
+// IsPublic reports whether a line, counted from 0, is known to have no sensitive value.
+func (s Secret) IsPublic(line int) bool {
+	return s.Public == AllLines || line < len(s.Public) && s.Public[line] == '1'
 }
 
 // NewSecret returns an unsealed secret.
@@ -52,7 +62,7 @@ func (s *Spec) MapSecrets(f func(Secret) Secret) *Spec {
 		was := *at
 		*at = f(was)
 		return at.plain != was.plain || at.set != was.set || !bytes.Equal(at.HMAC, was.HMAC) ||
-			!bytes.Equal(at.Sealed, was.Sealed)
+			!bytes.Equal(at.Sealed, was.Sealed) || at.Public != was.Public
 	}
 	c := *s
 	c.Instances = copyOnEdit(s.Instances, func(i *Instance) bool {

@@ -39,6 +39,7 @@ type Spec struct {
 	Scheduler      Scheduler       `json:"scheduler"`
 	Migration      Migration       `json:"migration"`
 	Fencing        Fencing         `json:"fencing,omitzero"`
+	Outputs        []Output        `json:"outputs,omitempty"`
 }
 
 // Source is the position of a block in its file. It appears in messages and never affects a decision.

@@ -31,6 +31,8 @@ type Proposal struct {
 	Before    QuotaUsage // without the proposal; nil if there are no quotas
 	// Refused is what the quota doesn't allow, and Tolerated what it doesn't allow but the stack has already.
 	Refused, Tolerated []stack.Conflict
+	// Replaces is the whole spec in force. Unlike Desired.Base, it doesn't follow the proposal's moved blocks.
+	Replaces *spec.Spec
 }
 
 // NewDesired indexes s, which must not change afterwards.

@@ -179,10 +179,10 @@ func (e *specEncoder) writeDelta(layout *blockLayout, kind, key string, base, bl
 	return e.w.tryAdd(key, itemOf[any]{Kind: kind, Delta: delta, Zero: zero})
 }
 
-// stripUserData reduces an instance's user data to its HMAC. The sealed text is an item of its own.
+// stripUserData removes the sealed text from an instance's user data. That text is an item of its own.
 func stripUserData(block any) {
 	if in, ok := block.(*spec.Instance); ok {
-		in.UserData = spec.Secret{HMAC: in.UserData.HMAC}
+		in.UserData = spec.Secret{HMAC: in.UserData.HMAC, Public: in.UserData.Public}
 	}
 }
 

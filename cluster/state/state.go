@@ -90,6 +90,8 @@ type Revision struct {
 	// DefaultGroup is set if clients' servers get the security group "default" from the start. A stack that the API
 	// has owned since before LevelTeams lacks it, and so keeps its traffic.
 	DefaultGroup bool `json:"default_group,omitempty"`
+	// ListsOutputs is set from LevelRealSize on. The folder of an older revision may have had outputs that it lacks.
+	ListsOutputs bool `json:"lists_outputs,omitempty"`
 }
 
 // Chunk is content-addressed data, compressed, at most 256 KiB.

@@ -135,7 +135,7 @@ func restamp(ctx context.Context, c *cli.Context, p *planning.Proposal) error {
 // notRenamed returns the addresses for which a plan has anything but a new address.
 func notRenamed(p *wire.Plan) (addresses []string) {
 	for i := range p.Changes {
-		if p.Changes[i].Action != "rename" {
+		if p.Changes[i].Action != "rename" && !p.Changes[i].IsBlockEdit() {
 			addresses = append(addresses, p.Changes[i].Address)
 		}
 	}

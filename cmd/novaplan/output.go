@@ -35,7 +35,7 @@ func newOutput(c *cli.Context) *cobra.Command {
 		Short: "Print the values of the folder's outputs",
 		Long: `Output prints all outputs, or the value of one. The list hides sensitive values; NAME and -json show them.
 
-Outputs aren't stored. They are evaluated from the files here and the fleet as it is now, so they follow a migration,
+Outputs are evaluated from the files here and the fleet as it is now, so they follow a migration,
 and need the same variables as an apply.`,
 		Example: `  novaplan output
   novaplan output -raw address

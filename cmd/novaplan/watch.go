@@ -26,8 +26,9 @@ out hundreds of files, a mount may come and go. A spec with mistakes changes not
 So does an empty folder; only novaplan destroy ends what was applied.
 
 What goes without a question is set by -auto-apply: safe (the default) is everything but what terminates, rebuilds,
-restarts or interrupts a guest, detaches or deletes a volume, or discards a snapshot; all is everything; none is nothing
-but backups, images to be kept ready, and the end of resizes that nobody confirmed. More than -max-changes or
+restarts or interrupts a guest, detaches or deletes a volume, discards a snapshot, or weakens a protection; all is
+everything; none is nothing but backups, images to be kept ready, and the end of resizes that nobody confirmed.
+More than -max-changes or
 -max-percent of the instances, whichever is more, are never changed without a question, whatever the setting; creations
 and drains don't count. What waits for an answer is shown: type yes to do it, or save something else.
 

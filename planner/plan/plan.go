@@ -75,12 +75,21 @@ type Change struct {
 	Bytes      int64    // the estimated bytes of a move or upload; 0 if none or unknown
 	Operations []string // ids, in order
 	Placement  *Placement
+
+	Weakens      []string // for each protection that it weakens, the consequence
+	Irreversible string   // why no later plan can take it back, if that is so
 }
 
 // Routine reports whether the change is recurring work that the spec asks for, such as a backup, rather than a sign
 // that something is wrong.
 func (ch *Change) Routine() bool {
 	return ch.Action == ActBackup || ch.Action == ActPrecache || ch.Reason.Code == ReasonWindow
+}
+
+// IsBlockEdit reports whether the change is an edit of the spec that causes no work of its own.
+func (ch *Change) IsBlockEdit() bool {
+	return ch.Reason.Code == ReasonBlockAdded || ch.Reason.Code == ReasonBlockEdited ||
+		ch.Reason.Code == ReasonBlockRemoved
 }
 
 // ChangeAction is the verb that a plan prints for a change.

@@ -33,6 +33,9 @@ const (
 	ReasonFoundChanged   = "found-changed"    // drift: the domain was redefined
 	ReasonFoundUnclaimed = "found-unclaimed"  // drift: our claim is gone from a host
 	ReasonSettings       = "settings"         // only recorded settings change
+	ReasonBlockAdded     = "block-added"      // a new block is recorded, which causes no work of its own
+	ReasonBlockEdited    = "block-edited"     // likewise, an edit of a block
+	ReasonBlockRemoved   = "block-removed"    // likewise, the removal of a block
 	ReasonUnclaimedHost  = "unclaimed-host"   // a host of the spec has no owner
 	ReasonHostRemoved    = "host-removed"     // an empty host left the spec
 	ReasonApproved       = "approved"         // decided before, not finished yet

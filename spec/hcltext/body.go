@@ -19,6 +19,7 @@ import (
 type item struct {
 	name, value string
 	body        []item
+	from        reflect.Value // the field behind a regular attribute
 }
 
 func (it item) isBlock() bool { return it.value == "" }
@@ -68,7 +69,7 @@ func bodyOf(block reflect.Value) (body []item) {
 				body = append(body, item{name: name, body: bodyOf(nested)})
 			}
 		default:
-			body = append(body, item{name: name, value: formatValue(v)})
+			body = append(body, item{name: name, value: formatValue(v), from: v})
 		}
 	}
 	return body
@@ -83,7 +84,7 @@ func irregularItems(block reflect.Value, name string, value any) (items []item, 
 		return []item{{name: name, value: "true"}}, true
 	case name == "path" && block.Type() == reflect.TypeFor[spec.Pool]():
 		return poolLocation(block.Interface().(spec.Pool)), true
-	case name == "ignore_changes":
+	case name == "ignore_changes" && len(value.([]string)) > 0:
 		return []item{{name: name, value: enclose("[", value.([]string), "]")}}, true
 	case strings.HasSuffix(name, "allocation_pool_first"):
 		n := block.Interface().(spec.Network)

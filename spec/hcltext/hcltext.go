@@ -111,7 +111,7 @@ func (w *writer) writeStack(s *spec.Spec, only spec.Address) {
 	}
 	for field, list := range reflect.ValueOf(s).Elem().Fields() {
 		switch {
-		case list.Kind() != reflect.Slice || list.Len() == 0:
+		case list.Kind() != reflect.Slice || list.Len() == 0 || field.Name == "Outputs":
 		case field.Name == "Checks":
 			w.writeChecks(s.Checks, only)
 		case list.Index(0).FieldByName("Address").IsValid():
@@ -147,48 +147,54 @@ func (w *writer) writeUnlabelled(kind string, v reflect.Value) {
 
 func (w *writer) writeQuotas(quotas []spec.Quota) {
 	for _, q := range quotas {
-		block := item{name: "quota " + Quote(q.Stack)}
-		add := func(name string, value any) {
-			block.body = append(block.body, item{name: name, value: formatValue(reflect.ValueOf(value))})
-		}
-		for _, r := range slices.Concat(spec.Resources, spec.Terms) {
-			if limit, set := q.Limits[r]; set {
-				add(string(r), r.Value(limit))
-			}
-		}
-		if len(q.Pools) > 0 {
-			add("pools", q.Pools)
-		}
-		if len(q.PhysicalNetworks) > 0 {
-			add("physical_networks", q.PhysicalNetworks)
-		}
-		var ranges []string
-		for _, r := range q.VLANRanges {
-			ranges = append(ranges, r.String())
-		}
-		if len(ranges) > 0 {
-			add("network_vlan_ranges", ranges)
-		}
-		w.writeBlock(positionOf(q.Source), block)
+		w.writeBlock(positionOf(q.Source), item{name: "quota " + Quote(q.Stack), body: quotaBody(&q)})
 	}
+}
+
+func quotaBody(q *spec.Quota) (body []item) {
+	add := func(name string, value any) {
+		body = append(body, item{name: name, value: formatValue(reflect.ValueOf(value))})
+	}
+	for _, r := range slices.Concat(spec.Resources, spec.Terms) {
+		if limit, set := q.Limits[r]; set {
+			add(string(r), r.Value(limit))
+		}
+	}
+	if len(q.Pools) > 0 {
+		add("pools", q.Pools)
+	}
+	if len(q.PhysicalNetworks) > 0 {
+		add("physical_networks", q.PhysicalNetworks)
+	}
+	var ranges []string
+	for _, r := range q.VLANRanges {
+		ranges = append(ranges, r.String())
+	}
+	if len(ranges) > 0 {
+		add("network_vlan_ranges", ranges)
+	}
+	return body
 }
 
 func (w *writer) writeChecks(checks []spec.Check, only spec.Address) {
 	for _, c := range checks {
-		if only != "" && !only.Covers(c.Address) {
-			continue
+		if only == "" || only.Covers(c.Address) {
+			block := item{name: "check " + Quote(c.Address.Label()), body: checkBody(&c)}
+			w.writeBlock(withModule(positionOf(c.Source), c.Address), block)
 		}
-		block := item{name: "check " + Quote(c.Address.Label())}
-		if c.Blocks {
-			block.body = append(block.body, item{name: "on_failure", value: `"block"`})
-		}
-		for _, a := range c.Asserts {
-			block.body = append(block.body, item{name: "assert", body: []item{
-				{name: "condition", value: Expr(a.Condition)}, {name: "error_message", value: Expr(a.Message)},
-			}})
-		}
-		w.writeBlock(withModule(positionOf(c.Source), c.Address), block)
 	}
+}
+
+func checkBody(c *spec.Check) (body []item) {
+	if c.Blocks {
+		body = append(body, item{name: "on_failure", value: `"block"`})
+	}
+	for _, a := range c.Asserts {
+		body = append(body, item{name: "assert", body: []item{
+			{name: "condition", value: Expr(a.Condition)}, {name: "error_message", value: Expr(a.Message)},
+		}})
+	}
+	return body
 }
 
 // withModule adds the module of a block to the comment above it, since the block's header doesn't show it.
@@ -231,7 +237,7 @@ func (w *writer) writeElements(elements []element, only spec.Address) {
 		return
 	}
 	first := elements[0]
-	if slices.ContainsFunc(elements, func(e element) bool { return e.Name != defaultName(e.Address) }) {
+	if slices.ContainsFunc(elements, func(e element) bool { return e.Name != DefaultName(e.Address) }) {
 		for i, e := range elements {
 			elements[i].body = slices.Insert(e.body, 0, item{name: "name", value: formatText(e.Name)})
 		}
@@ -250,8 +256,8 @@ func (w *writer) writeElements(elements []element, only spec.Address) {
 	}
 }
 
-// defaultName returns the name that the language gives to a block without one.
-func defaultName(a spec.Address) string {
+// DefaultName returns the name that the language gives to a block without one.
+func DefaultName(a spec.Address) string {
 	iterator, key := KeyOf(a)
 	key = strings.Trim(key, `"`)
 	switch {

@@ -62,6 +62,8 @@ type session struct {
 
 // evaluator evaluates the blocks of the spec's own folder, or of one instance of a module.
 type evaluator struct {
+	placeholders map[string]cty.Value // the results of withPlaceholders, by reference
+
 	*session
 	workDir   string // the folder that paths are relative to
 	top       *topLevelBlocks

@@ -200,6 +200,9 @@ func secretField[T any](name string, at func(*T) *spec.Secret) field[T] {
 		}
 		if s, ok := a.secretText(v, a.name); ok {
 			*at(dst) = spec.NewSecret(s)
+			if name == "user_data" {
+				at(dst).Public = a.publicLines(v, s)
+			}
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/hashicorp/hcl/v2/hclwrite"
 
+	"github.com/novaplan/novaplan/internal/textdiff"
 	"github.com/novaplan/novaplan/internal/textfile"
 )
 
@@ -68,7 +69,7 @@ type Formatted struct {
 
 // Diff returns the change as a unified diff.
 func (f Formatted) Diff() string {
-	return unifiedDiff(f.Path, decodeOrRaw(f.Before), decodeOrRaw(f.After))
+	return textdiff.Unified(f.Path, decodeOrRaw(f.Before), decodeOrRaw(f.After))
 }
 
 // decodeOrRaw returns the decoded text of a file, or src itself if it can't be decoded.

@@ -1,6 +1,7 @@
 package lang
 
 import (
+	"github.com/novaplan/novaplan/internal/textdiff"
 	"os"
 	"path/filepath"
 	"strings"
@@ -31,7 +32,7 @@ func TestFormattingIsStable(t *testing.T) {
 		}
 		got, diags := Format(name, src)
 		if diags.HasErrors() || string(got) != string(src) {
-			t.Errorf("%s isn't stable under formatting: %s %v", name, unifiedDiff(name, src, got), diags)
+			t.Errorf("%s isn't stable under formatting: %s %v", name, textdiff.Unified(name, src, got), diags)
 		}
 	}
 }

@@ -154,7 +154,7 @@ func (ev *evaluator) requireInstance(t hcl.Traversal) bool {
 const maxCheckedElements = 1000
 
 // checkOutputs evaluates the outputs before planning, treating the planner's decisions as unknown. This finds a wrong
-// name before the apply rather than after it.
+// name before the apply rather than after it. It records them in s.
 func (ev *evaluator) checkOutputs(s *spec.Spec) {
 	budget := ev.budget
 	m := ev.newObjectBuilder(s, nil)
@@ -164,7 +164,12 @@ func (ev *evaluator) checkOutputs(s *spec.Spec) {
 			if in != ev {
 				m.evalLate(in, o)
 			} else if !ev.usesFailedInstances(o.value.refs) { // Otherwise the instance block has reported the error.
-				o.evaluate(o.arg(ev, m.bind(ev, o.value.refs)))
+				a := o.arg(ev, m.bind(ev, o.value.refs))
+				if v, ok := a.evaluate(); ok {
+					if o.encode(a, v); !a.failed {
+						s.Outputs = append(s.Outputs, ev.recordOutput(o, v))
+					}
+				}
 			}
 		}
 	})
@@ -221,6 +226,11 @@ func (o *output) evaluate(a *arg) (OutputValue, bool) {
 	if !ok {
 		return OutputValue{}, false
 	}
+	return o.encode(a, v)
+}
+
+// encode checks the output's value, and converts it if it is wholly known.
+func (o *output) encode(a *arg, v cty.Value) (OutputValue, bool) {
 	if v.ContainsMarked() && !o.sensitive {
 		_, marks := v.UnmarkDeep()
 		a.fail("Sensitive value", "%s is sensitive: the output needs sensitive = true.", markNames(marks))

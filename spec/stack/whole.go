@@ -56,7 +56,7 @@ func Merge(parts []*spec.Spec) *spec.Spec {
 	s.Snapshots = slices.Concat(s.Snapshots, second.Snapshots)
 	s.Instances = slices.Concat(s.Instances, second.Instances)
 	s.Moved, s.Removed = slices.Concat(s.Moved, second.Moved), slices.Concat(s.Removed, second.Removed)
-	s.Checks = slices.Concat(s.Checks, second.Checks)
+	s.Checks, s.Outputs = slices.Concat(s.Checks, second.Checks), slices.Concat(s.Outputs, second.Outputs)
 	return &s
 }
 
@@ -111,10 +111,12 @@ func splice(settings spec.Spec, others, own *spec.Spec, tenant string) *spec.Spe
 	s.Moved = spliceList(others.Moved, own.Moved, tenant, movedAddress)
 	s.Removed = spliceList(others.Removed, own.Removed, tenant, removedAddress)
 	s.Checks = spliceList(others.Checks, own.Checks, tenant, checkAddress)
+	s.Outputs = spliceList(others.Outputs, own.Outputs, tenant, outputAddress)
 	return s
 }
 
 func checkAddress(c *spec.Check) spec.Address     { return c.Address }
+func outputAddress(o *spec.Output) spec.Address   { return o.Address }
 func movedAddress(m *spec.Moved) spec.Address     { return m.From }
 func removedAddress(r *spec.Removed) spec.Address { return r.From }
 
@@ -162,6 +164,11 @@ func addresses(s *spec.Spec) iter.Seq[spec.Address] {
 		}
 		for i := range s.Checks {
 			if !yield(s.Checks[i].Address) {
+				return
+			}
+		}
+		for _, o := range s.Outputs {
+			if !yield(o.Address) {
 				return
 			}
 		}

@@ -59,6 +59,21 @@ type Change struct {
 	Bytes      int64       `json:"bytes,omitempty"`
 	Operations []string    `json:"operations,omitempty"` // ids
 	Placement  *Placement  `json:"placement,omitempty"`
+
+	Texts        []TextDiff `json:"texts,omitempty" doc:"attributes of several lines, compared by line"`
+	Weakens      []string   `json:"weakens,omitempty" doc:"for each protection that it weakens, the consequence"`
+	Irreversible string     `json:"irreversible,omitempty" doc:"why no later plan can take it back"`
+}
+
+// IsBlockEdit reports whether the change is an edit of the spec that causes no work of its own.
+func (c *Change) IsBlockEdit() bool {
+	return c.Reason.Code == "block-added" || c.Reason.Code == "block-edited" || c.Reason.Code == "block-removed"
+}
+
+// TextDiff holds the lines in which two versions of a text differ.
+type TextDiff struct {
+	Name  string   `json:"name" doc:"of the attribute"`
+	Lines []string `json:"lines" doc:"each begins with @ for a position, - if it goes, or + if it comes"`
 }
 
 // Reason explains a decision with an enumerated code and a sentence for people.

@@ -31,5 +31,5 @@
 //   - HTTP: problem (errors), validate (bodies and queries), budget (memory), transfer (deadlines, gzip),
 //     upload (specs as files).
 //   - Responses: convert (wire types), status (the fleet's status), overview (its changes), history (events),
-//     specdiff (differences of specs), export (a stack as a folder).
+//     export (a stack as a folder).
 package api

@@ -8,7 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/server/api/specdiff"
+	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -24,7 +24,7 @@ func checkOverlap(st state.State, a *planner.Approval, u *wire.Unattended) error
 	}
 	now := st.Part(a.Tenant())
 	next := planner.Propose(st, cmp.Or(a.Spec, now), a.Options).Part(a.Tenant())
-	ours := specdiff.Compare(withoutCheckoutDetails(now), withoutCheckoutDetails(next))
+	ours := convert.Difference(now, next)
 	for _, rev := range st.Revisions.All() {
 		if len(ours) == 0 || rev.TenantName() != a.Tenant() || !slices.Contains(u.Simultaneous, rev.Number) {
 			continue
@@ -47,14 +47,14 @@ func checkOverlap(st state.State, a *planner.Approval, u *wire.Unattended) error
 // revertedChanges describes the changes from before to after that again touches too, one line for each block.
 func revertedChanges(before, after *spec.Spec, again []wire.BlockDiff) []string {
 	theirs := map[string]wire.BlockDiff{}
-	for _, d := range specdiff.Compare(withoutCheckoutDetails(before), withoutCheckoutDetails(after)) {
+	for _, d := range convert.Difference(before, after) {
 		theirs[d.Address] = d
 	}
 	var lines []string
 	for _, ours := range again {
 		other, both := theirs[ours.Address]
 		switch {
-		case !both:
+		case !both, spec.Address(ours.Address).Kind() == "output": // An output follows from other blocks.
 		case other.Change != "changed" || ours.Change != "changed":
 			lines = append(lines,
 				fmt.Sprintf("%s was just %s and would be %s", ours.Address, other.Change, ours.Change))
@@ -71,27 +71,13 @@ func revertedChanges(before, after *spec.Spec, again []wire.BlockDiff) []string 
 func commonAttributes(a, b wire.BlockDiff) string {
 	var names []string
 	for _, x := range a.Attributes {
-		if slices.ContainsFunc(b.Attributes, func(y wire.Attribute) bool { return x.Name == y.Name }) {
+		if slices.ContainsFunc(b.Attributes, func(y wire.Attribute) bool {
+			return strings.HasPrefix(x.Name+".", y.Name+".") || strings.HasPrefix(y.Name+".", x.Name+".")
+		}) {
 			names = append(names, x.Name)
 		}
 	}
 	return strings.Join(names, ", ")
-}
-
-// withoutCheckoutDetails returns s without the fields that differ between two checkouts of the same files: the paths of
-// local images, and the digests of downloaded ones.
-func withoutCheckoutDetails(s *spec.Spec) *spec.Spec {
-	c := *s
-	c.Images = slices.Clone(s.Images)
-	for i := range c.Images {
-		image := &c.Images[i]
-		if spec.IsURL(image.Location) {
-			image.Digest = ""
-		} else {
-			image.Location = image.Wording()
-		}
-	}
-	return &c
 }
 
 // maxListedBlocks is how many blocks a refusal names.

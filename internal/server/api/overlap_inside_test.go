@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/server/api/specdiff"
+	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -39,7 +39,7 @@ func TestCheckoutsOfTheSameFilesDontConflict(t *testing.T) {
 		return &spec.Spec{Images: []spec.Image{image}}
 	}
 	conflicts := func(before, now, next *spec.Spec) []string {
-		return revertedChanges(before, now, specdiff.Compare(withoutCheckoutDetails(now), withoutCheckoutDetails(next)))
+		return revertedChanges(before, now, convert.Difference(now, next))
 	}
 	if lost := conflicts(in("/a", "1"), in("/b", "1"), in("/c", "1")); len(lost) > 0 {
 		t.Errorf("the same content: %q", lost)

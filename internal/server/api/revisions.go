@@ -12,7 +12,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
-	"github.com/novaplan/novaplan/internal/server/api/specdiff"
 	"github.com/novaplan/novaplan/spec/hcltext"
 )
 
@@ -80,7 +79,7 @@ func (h *Handler) diffRevisions(ctx context.Context, req *diffInput) (*out[wire.
 	if err != nil {
 		return nil, err
 	}
-	return respond(wire.Difference{From: req.From, To: req.To, Blocks: specdiff.Compare(from, to)})
+	return respond(wire.Difference{From: req.From, To: req.To, Blocks: convert.Difference(from, to)})
 }
 
 type specTextInput struct {

@@ -14,7 +14,6 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/budget"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/internal/server/api/scope"
-	"github.com/novaplan/novaplan/internal/server/api/specdiff"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/whatif"
@@ -145,7 +144,8 @@ func (h *Handler) tryChange(ctx context.Context, change whatif.Change) (trial Fo
 
 // UnappliedBlocks returns the blocks of the spec in force that applying s would change. Its secrets must be sealed.
 func UnappliedBlocks(st state.State, s *spec.Spec) []wire.BlockDiff {
-	return specdiff.Compare(st.Part(s.TenantName()), planner.Propose(st, s, planner.Options{}).Part(s.TenantName()))
+	next := planner.Propose(st, s, planner.Options{}).Part(s.TenantName())
+	return convert.Difference(st.Part(s.TenantName()).WithoutReviewData(), next.WithoutReviewData())
 }
 
 // noteOtherChanges warns if the edited folder differs from the spec in force in more than the subject of the change.

@@ -2,11 +2,14 @@ package edits
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/attribute"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hcltext"
 )
 
 // FirstBoot names the edited attributes that a guest reads only at its first boot. Keypairs are compared by key: a
@@ -23,6 +26,27 @@ func FirstBoot(given *input.Given, was, want *spec.Instance) []string {
 		return append(names, "keypair")
 	}
 	return names
+}
+
+// FirstBootValues returns the old and new values of the attributes that FirstBoot has named.
+func FirstBootValues(names []string, was, want *spec.Instance) (diffs []plan.AttributeChange) {
+	if len(names) == 0 {
+		return nil
+	}
+	data := func(in *spec.Instance) *spec.Instance {
+		return &spec.Instance{UserData: in.UserData, Metadata: in.Metadata, ConfigDrive: in.ConfigDrive}
+	}
+	keypair := hcltext.Edit{Name: "keypair", Old: was.Keypair.Short(), New: want.Keypair.Short()}
+	if keypair.Old == keypair.New {
+		keypair.New += " with a changed key"
+	}
+	name := hcltext.Edit{Name: "name", Old: was.Name, New: want.Name}
+	for _, e := range append(hcltext.Diff(data(was), data(want)), keypair, name) {
+		if root, _, _ := strings.Cut(e.Name, "."); slices.Contains(names, root) {
+			diffs = append(diffs, plan.AttributeChange(e))
+		}
+	}
+	return diffs
 }
 
 func publicKeyOf(d *state.Desired, keypair spec.Address) string {

@@ -252,7 +252,7 @@ func recordedAddresses(st state.State) []spec.Address {
 
 // proposedEdit matches a proposal, whose moves must be marked, against the spec in force.
 func proposedEdit(st state.State, base, proposed *spec.Spec) *edit {
-	now := addressMapper(proposed)
+	now := AddressMapper(proposed)
 	making := map[spec.Address]bool{}
 	for op := range st.Open() {
 		if op.Brings() || op.Action == state.CreateVolume {

@@ -15,15 +15,15 @@ func RenameBase(base, next *state.Desired) *state.Desired {
 	if len(next.Spec.Moved) == 0 && len(next.Spec.Removed) == 0 {
 		return base
 	}
-	called := renameSpec(base.Spec, addressMapper(next.Spec), next.Index)
+	called := renameSpec(base.Spec, AddressMapper(next.Spec), next.Index)
 	if called == base.Spec {
 		return base
 	}
 	return state.NewDesired(called)
 }
 
-// addressMapper returns a function that applies all moves of a spec to an address.
-func addressMapper(s *spec.Spec) func(spec.Address) spec.Address {
+// AddressMapper returns a function that applies all moves of a spec to an address.
+func AddressMapper(s *spec.Spec) func(spec.Address) spec.Address {
 	names := refs.IndexMoves(s.Moved)
 	to := map[spec.Address]spec.Address{}
 	for _, m := range s.Moved {
@@ -98,7 +98,7 @@ func renameSpec(s *spec.Spec, now func(spec.Address) spec.Address, next *spec.In
 // is meant: the files rename it, or give its address to another. Unambiguous instances are left out.
 func AmbiguousRebuilds(st state.State, base, proposed *spec.Spec, asks []plan.Ask) map[spec.Address]string {
 	proposed = MarkMoves(st, base, WithImpliedMoves(st, base, proposed))
-	moves := addressMapper(proposed)
+	moves := AddressMapper(proposed)
 	reasons, wanted := map[spec.Address]string{}, refs.Declared(proposed)
 	for i := range base.Instances {
 		if a := base.Instances[i].Address; moves(a) != a {

@@ -46,7 +46,7 @@ func (u *Updater) updateImage(inst *fleet.Instance) {
 		return // The resize is refused, and the rest of that edit may be unintended too.
 	}
 	if was := u.baseBlock(inst); was != nil { // The new config drive applies these edits too.
-		diffs = append(diffs, opaqueChanges(edits.FirstBoot(u.given, was, inst.Want))...)
+		diffs = append(diffs, edits.FirstBootValues(edits.FirstBoot(u.given, was, inst.Want), was, inst.Want)...)
 	}
 	u.planRebuild(inst, state.Reason{Code: plan.ReasonImageChanged, Message: "its image changed"}, diffs)
 }

@@ -25,10 +25,7 @@ import (
 func (u *Updater) RebuildOnRequest(inst *fleet.Instance, ask *plan.Ask) {
 	diffs := images.Diff(u.given, inst)
 	if was := u.baseBlock(inst); was != nil {
-		data := opaqueChanges(edits.FirstBoot(u.given, was, inst.Want))
-		if ask.Instance == inst.Address() { // The plan is about this instance alone, so there is room for the values.
-			showValues(data, was, inst.Want)
-		}
+		data := edits.FirstBootValues(edits.FirstBoot(u.given, was, inst.Want), was, inst.Want)
 		diffs = append(append(diffs, data...), u.propertyChanges(inst.Want)...)
 	}
 	j := u.planRebuild(inst, draft.AskReason(ask), diffs)
@@ -137,27 +134,6 @@ func (u *Updater) reserveOldRoot(inst *fleet.Instance) bool {
 	return true
 }
 
-// opaqueChanges lists the named attributes as changed, without their values.
-func opaqueChanges(names []string) []plan.AttributeChange {
-	var diffs []plan.AttributeChange
-	for _, name := range names {
-		diffs = append(diffs, plan.AttributeChange{Name: name, Old: "as it was", New: "changed"})
-	}
-	return diffs
-}
-
-// showValues fills in the old and new name and metadata. User data stays hidden, because it may be secret.
-func showValues(diffs []plan.AttributeChange, was, want *spec.Instance) {
-	for i := range diffs {
-		switch d := &diffs[i]; d.Name {
-		case "name":
-			d.Old, d.New = was.Name, want.Name
-		case "metadata":
-			d.Old, d.New = formatMetadata(was.Metadata), formatMetadata(want.Metadata)
-		}
-	}
-}
-
 // propertyChanges lists the edited properties of an instance's image. A rebuild defines the domain with them.
 func (u *Updater) propertyChanges(want *spec.Instance) []plan.AttributeChange {
 	old, now := u.given.Base().Index.Images[u.given.BaseAddress(want.Image)], u.given.Index.Images[want.Image]
@@ -171,15 +147,6 @@ func (u *Updater) propertyChanges(want *spec.Instance) []plan.AttributeChange {
 		})
 	}
 	return diffs
-}
-
-// formatMetadata writes metadata in one line.
-func formatMetadata(metadata map[string]string) string {
-	list := slices.Sorted(maps.Keys(metadata))
-	for i, key := range list {
-		list[i] = key + "=" + metadata[key]
-	}
-	return "{" + phrase.List(list, 8) + "}"
 }
 
 // describeConfigDrive summarizes the contents of an instance's config drive, without the values that differ between

@@ -40,7 +40,7 @@ func (u *Updater) ShowSettings(inst *fleet.Instance) {
 	if inst.Rebuilt { // The new config drive applies these edits.
 		first = nil
 	}
-	diffs = append(diffs, opaqueChanges(first)...)
+	diffs = append(diffs, edits.FirstBootValues(first, was, inst.Want)...)
 	if len(diffs) == 0 {
 		return
 	}

@@ -126,26 +126,34 @@ func ownPropertyChanges(have, want map[string]string) (diffs []plan.AttributeCha
 	return diffs
 }
 
-// patchChanges lists the edits that go and come, in full: whoever approves them grants a guest access to its host.
+// patchChanges lists the edits that go and come, in full: whoever approves them grants a guest access to its host. If
+// an edit has several lines or the order differs, it returns the whole patch as a text, which plans compare by line.
 func patchChanges(have, want []spec.XMLEdit) (diffs []plan.AttributeChange) {
+	if slices.Equal(have, want) {
+		return nil
+	}
+	var old, now strings.Builder
 	for _, e := range have {
+		old.WriteString(describeEdit(e) + "\n")
 		if !slices.Contains(want, e) {
 			diffs = append(diffs, plan.AttributeChange{Name: "xml_patch", Old: describeEdit(e), New: "none"})
 		}
 	}
 	for _, e := range want {
+		now.WriteString(describeEdit(e) + "\n")
 		if !slices.Contains(have, e) {
 			diffs = append(diffs, plan.AttributeChange{Name: "xml_patch", Old: "none", New: describeEdit(e)})
 		}
 	}
-	if len(diffs) == 0 && !slices.Equal(have, want) {
-		return opaqueChanges([]string{"xml_patch"}) // The order differs.
+	hasLines := func(d plan.AttributeChange) bool { return strings.Contains(d.Old+d.New, "\n") }
+	if len(diffs) == 0 || slices.ContainsFunc(diffs, hasLines) {
+		return []plan.AttributeChange{{Name: "xml_patch", Old: old.String(), New: now.String()}}
 	}
 	return diffs
 }
 
 func describeEdit(e spec.XMLEdit) string {
-	xml := strings.Join(strings.Fields(e.XML), " ")
+	xml := strings.TrimSpace(e.XML)
 	switch {
 	case e.Add != "":
 		return "add " + xml + " to " + e.Add

@@ -77,6 +77,14 @@ func Bytes(n int64) string {
 	return strconv.FormatFloat(math.Round(value*10)/10, 'f', -1, 64) + " " + units[unit]
 }
 
+// Size formats an amount of MiB exactly: "200 GiB", "1500 MiB".
+func Size(mib int64) string {
+	if mib%1024 == 0 {
+		return fmt.Sprint(mib/1024, " GiB")
+	}
+	return fmt.Sprint(mib, " MiB")
+}
+
 // Duration formats a duration without trailing zero units: 24h rather than 24h0m0s.
 func Duration(d time.Duration) string { return attribute.Format(d) }
 

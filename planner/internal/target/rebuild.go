@@ -41,7 +41,7 @@ func Rebuild(base, proposed *spec.Spec, asks []plan.Ask) *spec.Spec {
 			s.Networks[i].DNS = n.DNS // DNS is the only network attribute that affects nothing but config drives.
 		}
 	}
-	return &s
+	return withOutputs(&s, proposed)
 }
 
 // pickDeclared returns a test for the addresses that are both named and declared.

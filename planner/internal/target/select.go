@@ -5,6 +5,7 @@ import (
 
 	"github.com/novaplan/novaplan/planner/internal/refs"
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/specdiff"
 )
 
 // Select returns base with the selected blocks and their dependencies taken from proposed; see planner.TargetSpec.
@@ -58,7 +59,18 @@ func Select(base, proposed *spec.Spec, target, exclude []spec.Address) *spec.Spe
 	}
 	s.Checks = proposed.Checks // A selection is no way around them.
 	s.Instances = shieldUnselected(base, &s, pick)
-	return &s
+	return withOutputs(&s, proposed)
+}
+
+// withOutputs gives s the proposed outputs if it has all the other edits, since an output may depend on any of them.
+func withOutputs(s, proposed *spec.Spec) *spec.Spec {
+	isLeftOut := func(b specdiff.Block) bool {
+		return b.Address.Kind() != "output" && (b.Change() != "changed" || len(b.Edits()) > 0)
+	}
+	if !slices.Equal(s.Outputs, proposed.Outputs) && !slices.ContainsFunc(specdiff.Compare(s, proposed), isLeftOut) {
+		s.Outputs = proposed.Outputs
+	}
+	return s
 }
 
 // takeSupportingBlocks fills s with the blocks other than instances. It adds their zones, pools and images to need.

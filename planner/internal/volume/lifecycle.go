@@ -76,7 +76,7 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 		v.wait = append(v.wait, l.draft.Claims[h])
 	}
 	reason := state.Reason{Code: plan.ReasonNew, Message: "new in the spec" + phrase.At(v.want.Source)}
-	detail := fmt.Sprintf("%d MiB in %s", v.want.Size, pool.Dir())
+	detail := fmt.Sprintf("%s in %s", phrase.Size(int64(v.want.Size)), pool.Dir())
 	op, content := state.Operation{Action: state.CreateVolume, To: h.Address(), Volume: v.have}, ", empty"
 	if v.want.Image != "" {
 		op.Kind, content = state.FromImage, ", from "+describeSource(v.want)
@@ -135,7 +135,7 @@ func (l *Ledger) grow(v *entry, instance spec.Address, h *fleet.Host) {
 	l.addJob(v, state.Operation{Action: state.GrowVolume, Instance: instance, From: h.Address(), Volume: &next,
 		Reason: state.Reason{Code: plan.ReasonVolume, Message: "size changed" + phrase.At(v.want.Source)}},
 		plan.ActGrowVolume,
-		fmt.Sprintf("%s: %d -> %d MiB", next.Address, v.have.Bytes>>20, v.want.Size))
+		fmt.Sprintf("%s: %s -> %s", next.Address, phrase.Size(v.have.MiB()), phrase.Size(next.MiB())))
 	l.future.Hold(h.Ordinal, next.Pool, next.MiB()-v.have.MiB())
 	v.have = &next
 }

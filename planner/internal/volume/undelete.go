@@ -94,8 +94,8 @@ func (l *Ledger) undelete(v *entry) {
 	v.have, v.undeleted = &back, true
 	l.addJob(v, state.Operation{Action: state.CreateVolume, Kind: state.Undelete, To: h.Address(), Volume: v.have,
 		Reason: draft.AskReason(&plan.Ask{Action: plan.AskUndelete})}, plan.ActCreateVolume,
-		fmt.Sprintf("%d MiB in %s, with what it held when it was deleted %s",
-			mib, last.Pool.Dir(), phrase.Time(last.At)))
+		fmt.Sprintf("%s in %s, with what it held when it was deleted %s",
+			phrase.Size(mib), last.Pool.Dir(), phrase.Time(last.At)))
 	l.future.Hold(h.Ordinal, last.Pool, mib)
 }
 

@@ -139,7 +139,7 @@ func (a *applier) attempt(ctx context.Context) (again bool, err error) {
 func (a *applier) showPlan() error {
 	if a.opts.JSON {
 		return json.NewEncoder(a.c.Out).Encode(wire.Event{
-			FormatVersion: wire.EventFormat, Type: wire.EventPlan, At: time.Now().UTC(), Plan: a.p.Plan,
+			FormatVersion: wire.EventFormat, Type: wire.EventPlan, At: time.Now().UTC(), Plan: a.p.Shown(),
 		})
 	}
 	return a.p.Show(a.c, &a.opts.Options)

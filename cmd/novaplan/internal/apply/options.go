@@ -49,13 +49,17 @@ func askCovers(address string, ask wire.Ask) bool {
 }
 
 // isImplicitlyApproved reports whether the plan touches only instances that the user named individually, so that no
-// question is needed. That does not apply if disk contents are lost or part of the plan is blocked.
+// question is needed. That does not apply if disk contents are lost, a protection is weakened, or part of the plan is
+// blocked.
 func (o *Options) isImplicitlyApproved(plan *wire.Plan) bool {
 	if plan.Blocked() && !o.AllowPartial {
 		return false
 	}
 	touched := map[string]bool{}
 	for i := range plan.Changes {
+		if len(plan.Changes[i].Weakens) > 0 {
+			return false
+		}
 		if a := plan.Changes[i].Address; spec.Address(a).Kind() == "instance" &&
 			(plan.Changes[i].Action != "continue" || plan.Changes[i].Interrupts) {
 			touched[a] = true

@@ -67,7 +67,9 @@ func checkAgainstFiles(ctx context.Context, c *cli.Context, p *planning.Proposal
 	}
 	for i := range p.Plan.Changes {
 		address := p.Plan.Changes[i].Address
-		if slices.ContainsFunc(plan.Changes, func(ch wire.Change) bool { return ch.Address == address }) {
+		if slices.ContainsFunc(plan.Changes, func(ch wire.Change) bool {
+			return ch.Address == address && !ch.IsBlockEdit()
+		}) {
 			continue
 		}
 		if reason := findObjection(plan, address); reason != "" {

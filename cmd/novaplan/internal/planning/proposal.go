@@ -146,6 +146,9 @@ func (p *Proposal) inlineLogins() {
 func (p *Proposal) encode() error {
 	s := p.Spec
 	// An older server would reject unknown fields.
+	if p.Session.Local == nil && p.Session.Peer.Level < state.LevelRealSize {
+		s = s.WithoutReviewData()
+	}
 	if p.Session.Local == nil && p.Session.Peer.Level < state.LevelContent {
 		s = s.WithoutContent()
 	}
@@ -165,14 +168,26 @@ func (p *Proposal) ParallelMigrations() int {
 	return state.DefaultParallelTotal
 }
 
+// Shown returns the plan for display. If the record is on this machine, that compares user data by line.
+func (p *Proposal) Shown() *wire.Plan {
+	if p.Session == nil || p.Session.Local == nil || p.Spec == nil {
+		return p.Plan
+	}
+	st := p.Session.Local.Record.State()
+	if st.Desired == nil || st.Head(p.Spec.TenantName()) != p.Plan.Base {
+		return p.Plan
+	}
+	return secrets.WithUserData(p.Plan, st.Desired.Index, p.Spec, p.Session.Peer.Cluster)
+}
+
 // Show prints the plan in the format that opts selects.
 func (p *Proposal) Show(c *cli.Context, opts *Options) error {
 	w := bufio.NewWriterSize(c.Out, 64<<10)
 	var err error
 	if opts.JSON {
-		err = json.NewEncoder(w).Encode(p.Plan)
+		err = json.NewEncoder(w).Encode(p.Shown())
 	} else {
-		err = render.Plan(w, render.LocalPlan(c.Tenant, p.Plan), render.Options{
+		err = render.Plan(w, render.LocalPlan(c.Tenant, p.Shown()), render.Options{
 			Palette: c.Palette(c.Out), Wide: opts.Format == "wide", Concise: opts.Concise,
 			Parallel: p.ParallelMigrations(),
 			Chosen:   len(opts.Target)+len(opts.Exclude) > 0,

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -19,6 +20,8 @@ type group struct {
 type groupKey struct {
 	rank                          int
 	action, subject, reason, text string
+	notes                         string
+	interrupts                    bool
 }
 
 // groupChanges collapses changes and puts them in the order of a plan.
@@ -32,13 +35,14 @@ func groupChanges(changes []wire.Change, o Options) []*group {
 		// Each image has its own size, and each restore its own backup.
 		alike := key != "" && !isImageChange(c) && !isRestoreElsewhere(c) || isMove(c)
 		k := groupKey{rank: s.rank, action: c.Action, subject: block, reason: c.Reason.Message, text: attributesText(c)}
+		k.notes, k.interrupts = notesKey(c), c.Interrupts
 		switch {
-		case isMove(c):
-			k.subject, k.text = c.From, ""
+		case isMove(c): // Its first detail has the kind and size, and any others have consequences.
+			k.subject, k.text = c.From, strings.Join(c.Details[min(1, len(c.Details)):], "\n")
 		case c.Action == "revert-rebuild":
 			k.text += s.word
 		case c.Reason.Code == "new":
-			k.text = flavorOf(c)
+			k.text = flavorOf(c) + fmt.Sprint(slices.ContainsFunc(c.Details, mentionsTrash))
 		case renamedFrom(c) != "":
 			k.text, alike = oldBlock(c)
 			k.reason = ""
@@ -67,6 +71,8 @@ func isMove(c *wire.Change) bool {
 func isRestoreElsewhere(c *wire.Change) bool {
 	return c.Action == "restore-backup" && c.To != "" && c.To != c.From
 }
+
+func mentionsTrash(detail string) bool { return strings.Contains(detail, "in the trash") }
 
 func flavorOf(c *wire.Change) string {
 	for _, d := range c.Details {
@@ -113,7 +119,14 @@ func attributesText(c *wire.Change) string {
 	}
 	parts := make([]string, len(c.Attributes))
 	for i, a := range c.Attributes {
-		parts[i] = a.Name + " " + orNone(a.Old) + " -> " + orNone(a.New)
+		switch {
+		case slices.ContainsFunc(c.Texts, func(text wire.TextDiff) bool { return text.Name == a.Name }):
+			parts[i] = a.Name + " changed"
+		case c.Reason.Code == "block-added", c.Reason.Code == "block-removed":
+			parts[i] = a.Name + " " + a.Old + a.New
+		default:
+			parts[i] = a.Name + " " + orNone(a.Old) + " -> " + orNone(a.New)
+		}
 	}
 	return strings.Join(parts, ", ")
 }

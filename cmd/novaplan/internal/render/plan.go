@@ -74,6 +74,7 @@ func (t *planText) writeChanges() {
 	}
 	for _, g := range all {
 		t.writeGroup(g, width)
+		t.writeNotes(g)
 	}
 }
 
@@ -96,7 +97,7 @@ func (t *planText) writeGroup(g *group, width int) {
 		t.writeMoves(g, width)
 	case isRestoreElsewhere(first):
 		t.writeRestoreElsewhere(g.sign, first, width)
-	case kindOf(first.Address) == "host":
+	case kindOf(first.Address) == "host" && !first.IsBlockEdit():
 		t.writeRow(g.sign, g.label(), width, t.hostsText(g))
 	case renamedFrom(first) != "":
 		t.writeRow(g.sign, g.label(), width, t.renameText(g))
@@ -113,7 +114,7 @@ func (t *planText) groupText(g *group) string {
 		parts = append(parts, fmt.Sprint(len(g.rows)))
 	}
 	keys := fewKeys
-	if first.Action == "terminate" {
+	if g.sign.rank == rankTerminate || len(first.Weakens) > 0 || first.Irreversible != "" {
 		keys = sortedKeyRanges
 	}
 	if names := keys(g.rows); names != "" && first.Action != "create" {
@@ -142,13 +143,10 @@ func (t *planText) groupText(g *group) string {
 // isImageChange reports whether a change brings an image to hosts.
 func isImageChange(c *wire.Change) bool { return c.Action == "upload" || c.Action == "precache" }
 
-// details returns the details that all rows share. A group of new instances shows only its flavor.
+// details returns the details that all rows share. writeVariants shows the others.
 func (t *planText) details(g *group) string {
 	if t.o.Concise && !isImageChange(g.rows[0]) { // An image's row consists of its details.
 		return ""
-	}
-	if first := g.rows[0]; len(g.rows) > 1 && first.Action == "create" && first.Reason.Code == "new" {
-		return flavorOf(&wire.Change{Details: g.details})
 	}
 	return strings.Join(g.details, ", ")
 }
@@ -156,7 +154,8 @@ func (t *planText) details(g *group) string {
 // withReason appends the reason to text, unless it is merely that an object is new or needed by a new one.
 func (t *planText) withReason(text string, r wire.Reason) string {
 	switch {
-	case t.o.Concise, r.Message == "", r.Code == "new", r.Code == "unclaimed-host", r.Code == "first-use":
+	case t.o.Concise, r.Message == "", r.Code == "new", r.Code == "unclaimed-host", r.Code == "first-use",
+		r.Code == "block-edited":
 		return text
 	}
 	reason := r.Message
@@ -197,9 +196,9 @@ func (t *planText) hostNames(rows []*wire.Change, host func(*wire.Change) string
 	return strings.Join(names, " ")
 }
 
-// shownMoves are the moves that are written in full: the first of several.
+// shownMoves are the moves that are written in full: the first of several, or all that lose their disks.
 func (t *planText) shownMoves(g *group) []*wire.Change {
-	if len(g.rows) > maxListedRows-1 && !t.o.Wide {
+	if len(g.rows) > maxListedRows-1 && !t.o.Wide && g.sign.rank != rankTerminate {
 		return g.rows[:1]
 	}
 	return g.rows

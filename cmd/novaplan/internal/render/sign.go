@@ -15,7 +15,7 @@ type sign struct {
 	rank int
 }
 
-// The order of changes in a plan: losses come first, creations last.
+// The order of changes in a plan: losses come first, creations and outputs last.
 const (
 	rankSettings = iota
 	rankTerminate
@@ -23,6 +23,7 @@ const (
 	rankMove
 	rankChange
 	rankCreate
+	rankOutput
 )
 
 var signs = map[string]sign{
@@ -91,7 +92,15 @@ func signOf(c *wire.Change) sign {
 	if c.Action == "revert-rebuild" {
 		s.word = "revert its " + revertedAction(c)
 	}
-	if kindOf(c.Address) == "host" && s.rank == rankChange {
+	switch c.Reason.Code {
+	case "block-added":
+		s.text = "+"
+	case "block-removed":
+		s.text = "-"
+	}
+	if kind := kindOf(c.Address); kind == "output" {
+		s.rank = rankOutput
+	} else if s.rank == rankChange && (kind == "host" || c.IsBlockEdit() && kind != "instance") {
 		s.rank = rankSettings
 	}
 	return s

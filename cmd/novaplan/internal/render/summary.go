@@ -36,6 +36,7 @@ func (t *planText) writeTotals() {
 		}
 	}
 	count(s.Create, Count(s.Create, "instance")+" to create", "")
+	count(t.countAction("create-volume"), Count(t.countAction("create-volume"), "volume")+" to create", "")
 	count(t.countAction("adopt"), fmt.Sprintf("%d to adopt", t.countAction("adopt")), "")
 	count(s.Migrations(), fmt.Sprintf("%d to migrate%s", s.Migrations(), t.migrationKinds()), "0 to migrate")
 	count(s.Restart, fmt.Sprintf("%d to restart in place", s.Restart), "")
@@ -53,9 +54,12 @@ func (t *planText) writeTotals() {
 		none = ""
 	}
 	count(s.Terminate, fmt.Sprintf("%d to terminate", s.Terminate), none)
+	edits := ""
 	does = slices.DeleteFunc(does, func(text string) bool { return text == "" })
 	if len(does) == 0 {
 		does = append(does, t.fallbackSummary())
+	} else if n := t.countBlockEdits(); n > 0 {
+		edits = " Also records " + Count(n, "edited block") + "."
 	}
 	text := "Plan: " + strings.Join(does, ", ")
 	if len(zero) > 0 {
@@ -69,7 +73,7 @@ func (t *planText) writeTotals() {
 		text += " " + t.o.Palette.Bad("DESTROYS "+Count(s.LostDisks, "disk")) + ": what is on " + pronoun(s.LostDisks) +
 			" goes to the trash."
 	}
-	t.line("%s%s%s%s", text, t.withdrawals(), t.estimate(), LeftOut(t.p, t.o.Palette))
+	t.line("%s", text+t.marks()+t.withdrawals()+t.estimate()+edits+LeftOut(t.p, t.o.Palette))
 }
 
 // LeftOut returns the sentence that ends a summary if hosts couldn't be read, with a space before it.
@@ -112,13 +116,23 @@ func (t *planText) countRenames() int {
 // countChanged counts the instances that change in place. Hosts are not included.
 func (t *planText) countChanged() int {
 	n := t.p.Summary.Change - t.countRenames() - t.countAction("adopt") - t.p.Summary.Rebuild -
-		t.p.Summary.DeleteVolumes
+		t.p.Summary.DeleteVolumes - t.countAction("create-volume")
 	for i := range t.p.Changes {
-		if kindOf(t.p.Changes[i].Address) == "host" {
+		if kindOf(t.p.Changes[i].Address) == "host" && !t.p.Changes[i].IsBlockEdit() {
 			n--
 		}
 	}
 	return max(n, 0)
+}
+
+// countBlockEdits counts the edits of the spec that cause no work of their own.
+func (t *planText) countBlockEdits() (n int) {
+	for i := range t.p.Changes {
+		if t.p.Changes[i].IsBlockEdit() {
+			n++
+		}
+	}
+	return n
 }
 
 // countContinued counts unfinished changes that were approved earlier.
@@ -157,10 +171,10 @@ func (t *planText) fallbackSummary() string {
 		}
 	}
 	switch {
-	case hosts > 0:
+	case hosts > 0 && (others == 0 || t.countBlockEdits() == 0):
 		return Count(hosts, "host") + " to change"
 	case others > 0:
-		return fmt.Sprintf("%d to change", others)
+		return fmt.Sprintf("%d to change", hosts+others)
 	}
 	return Count(len(t.p.Operations)+len(t.p.Cancel), "operation") + " to finish or withdraw"
 }

@@ -45,7 +45,13 @@ func Seal(s *spec.Spec, id wire.Identity, purpose Purpose) (lost bool, err error
 	if err != nil {
 		return lost, err
 	}
+	unsealed := s.Instances
 	seal.Spec(key, s)
+	for i := range unsealed { // Only a machine that has the key compares user data by line; see WithUserData.
+		if public := unsealed[i].UserData.Public; s.Instances[i].UserData.Public != public {
+			s.Instances[i].UserData.Public = public
+		}
+	}
 	return lost, nil
 }
 

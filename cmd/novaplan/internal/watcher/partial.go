@@ -1,6 +1,7 @@
 package watcher
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -27,7 +28,9 @@ func (w *watcher) applySafePart(p *planning.Proposal) bool {
 		return false // The user can still approve the whole plan.
 	}
 	begun := len(part.Plan.Operations)+len(part.Plan.Cancel) == 0 && w.active != nil
-	if part.Plan.Empty() || begun || len(part.Plan.Refused()) > 0 || !judge(part.Plan, w.opts.policy()).Auto {
+	idle := len(part.Plan.Cancel) == 0 &&
+		!slices.ContainsFunc(part.Plan.Changes, func(c wire.Change) bool { return !c.IsBlockEdit() })
+	if idle || begun || len(part.Plan.Refused()) > 0 || !judge(part.Plan, w.opts.policy()).Auto {
 		return false
 	}
 	if len(part.Plan.Operations)+len(part.Plan.Cancel) == 0 { // Only the record changes; avoid repeating that.
@@ -89,7 +92,7 @@ func toPlannerPlan(p *wire.Plan) planner.Plan {
 		change := planner.Change{
 			Address: spec.Address(c.Address), Action: planner.ChangeAction(c.Action), Interrupts: c.Interrupts,
 		}
-		change.Reason.Code = c.Reason.Code
+		change.Reason.Code, change.Weakens = c.Reason.Code, c.Weakens
 		plan.Changes = append(plan.Changes, change)
 		if change.Action == planner.ActDiscard {
 			plan.Discard = append(plan.Discard, change.Address)

@@ -75,10 +75,11 @@ func FromChange(c *planner.Change) wire.Change {
 		Address: string(c.Address), Name: c.Name, Action: string(c.Action),
 		From: string(c.From), To: string(c.To), Reason: wire.Reason(c.Reason),
 		Details: c.Details, Interrupts: c.Interrupts, Bytes: c.Bytes, Operations: c.Operations,
-		Placement: FromPlacement(c.Placement),
+		Placement: FromPlacement(c.Placement), Weakens: c.Weakens, Irreversible: c.Irreversible,
 	}
 	if len(c.Attributes) > 0 {
 		w.Attributes = Each(c.Attributes, func(a *planner.AttributeChange) wire.Attribute { return wire.Attribute(*a) })
+		w.Texts = compareTexts(w.Attributes)
 	}
 	return w
 }

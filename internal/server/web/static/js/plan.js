@@ -11,16 +11,16 @@ const destructive = ['terminate', 'rebuild', 'rebuild-elsewhere', 'revert-rebuil
 const additive = ['create', 'create-volume', 'adopt', 'claim', 'upload', 'precache'];
 
 /** @param {wire.Change} change */
-function severity({ action, interrupts }) {
+function severity({ action, interrupts, weakens }) {
   if (action === 'continue') return { rank: 5 };
-  if (destructive.includes(action)) return { rank: 0, tone: 'bad' };
+  if (weakens || destructive.includes(action)) return { rank: 0, tone: 'bad' };
   if (interrupts || action === 'forget') return { rank: 1, tone: 'warn' };
   return { rank: additive.includes(action) ? 4 : action.endsWith('migrate') ? 3 : 2 };
 }
 
 /** @param {wire.Plan} plan */
 const byAction = (plan) => [...groupBy(plan.changes.toSorted((a, b) => severity(a).rank - severity(b).rank),
-  (change) => change.action.replace('-', ' '))];
+  (change) => change.weakens && change.action === 'update' ? 'weaken' : change.action.replace('-', ' '))];
 
 /** @param {wire.Plan} plan */
 export const isEmpty = (plan) => !plan.changes.length && !plan.operations.length && !plan.cancel?.length;
@@ -45,10 +45,14 @@ export function consequences(plan) {
   if (isRefused(plan)) return 'Nothing can be applied until the errors are fixed.';
   if (isStuckDrain(plan)) return [h('b.bad', 'No guest moves. '), 'The host only stops taking new ones.'];
   const { interrupt, lost_disks: lost, estimate_seconds: seconds } = plan.summary;
+  const weakened = plan.changes.flatMap((change) => change.weakens ?? []).length;
+  const irreversible = plan.changes.filter((change) => change.irreversible).length;
   return [
     isBlocked(plan) && h('b.bad', 'Only a part can be done. '),
     interrupt > 0 && h('b.warn', `Interrupts ${count(interrupt, 'guest')}. `),
     lost > 0 && [h('b.bad', `Destroys ${count(lost, 'disk')}`), ': the content goes to the trash. '],
+    weakened > 0 && h('b.bad', `Weakens ${count(weakened, 'protection')}. `),
+    irreversible > 0 && h('b.warn', `${count(irreversible, 'change')} can’t be undone. `),
     !interrupt && !lost && 'No guest is interrupted. ',
     Boolean(seconds) && `About ${duration(seconds ?? 0)}.`,
   ];
@@ -106,7 +110,11 @@ function changeLine(change, plan, seen) {
     h('b', linkTo(change.address), seen && !seen.has(signature(change)) && [' ', h('mark', 'new')]),
     h('span.soft', hosts.join(' → ')),
     h('div',
-      change.attributes?.map((a) => h('p', a.name, ' ', h('del', a.old || 'none'), ' → ', h('ins', a.new || 'none'))),
+      change.attributes?.filter((a) => !change.texts?.some((text) => text.name === a.name))
+        .map((a) => h('p', a.name, ' ', h('del', a.old || 'none'), ' → ', h('ins', a.new || 'none'))),
+      change.texts?.map((text) => h('div', h('p', text.name), h('pre.code', text.lines.join('\n')))),
+      change.weakens?.map((consequence) => h('p', h('b.bad', 'Weakens a protection: '), consequence)),
+      change.irreversible && h('p', h('b.warn', 'Can’t be undone: '), change.irreversible),
       h('small', dotted(...change.details ?? [], change.reason.message))));
 }
 

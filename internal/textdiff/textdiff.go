@@ -1,4 +1,5 @@
-package lang
+// Package textdiff compares texts by line, for `novaplan fmt -diff` and for plans.
+package textdiff
 
 import (
 	"fmt"
@@ -8,9 +9,27 @@ import (
 // diffContext is how many unchanged lines a hunk shows around a change.
 const diffContext = 3
 
-// unifiedDiff compares two texts line by line. Formatting keeps the number and order of lines
-// nearly always, so lines are matched greedily: the next equal line within a window ends a change.
-func unifiedDiff(name string, before, after []byte) string {
+// Lines returns the lines that go and come, after "- " and "+ ". A line such as "@ line 3" precedes each run of them.
+func Lines(before, after string) []string {
+	return Masked(before, after, strings.Split(before, "\n"), strings.Split(after, "\n"))
+}
+
+// Masked is Lines, but shows the elements of old and now in place of the texts' own lines.
+func Masked(before, after string, old, now []string) (lines []string) {
+	for _, e := range matchLines(splitLines([]byte(before)), splitLines([]byte(after))) {
+		lines = append(lines, fmt.Sprint("@ line ", e.bFrom+1))
+		for _, line := range old[e.aFrom:e.aTo] {
+			lines = append(lines, "- "+line)
+		}
+		for _, line := range now[e.bFrom:e.bTo] {
+			lines = append(lines, "+ "+line)
+		}
+	}
+	return lines
+}
+
+// Unified returns the difference between two versions of a file as a patch.
+func Unified(name string, before, after []byte) string {
 	a, b := splitLines(before), splitLines(after)
 	var out strings.Builder
 	fmt.Fprintf(&out, "--- old/%s\n+++ new/%s\n", name, name)
@@ -37,6 +56,7 @@ func splitLines(src []byte) []string {
 // lineEdit replaces lines [aFrom,aTo) by [bFrom,bTo).
 type lineEdit struct{ aFrom, aTo, bFrom, bTo int }
 
+// matchLines matches greedily: the next equal line within a window ends a change.
 func matchLines(a, b []string) []lineEdit {
 	const window = 200
 	var edits []lineEdit
@@ -48,7 +68,7 @@ func matchLines(a, b []string) []lineEdit {
 		}
 		di, dj := len(a)-i, len(b)-j
 	search:
-		for total := 1; total < window; total++ {
+		for total := 1; total < min(window, di+dj); total++ {
 			for x := 0; x <= total; x++ {
 				if y := total - x; i+x < len(a) && j+y < len(b) && a[i+x] == b[j+y] {
 					di, dj = x, y

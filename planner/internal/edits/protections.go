@@ -1,0 +1,168 @@
+package edits
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hcltext"
+	"github.com/novaplan/novaplan/spec/specdiff"
+)
+
+// protections finds the edits that weaken what guards guests and their data.
+type protections struct {
+	separating map[spec.Address]bool // the groups that had a hard anti-affinity
+	newChecks  map[string]bool       // whether they block, for the conditions of added checks
+}
+
+func newProtections(was *spec.Spec, blocks []specdiff.Block) *protections {
+	p := &protections{separating: map[spec.Address]bool{}, newChecks: map[string]bool{}}
+	for _, g := range was.Groups {
+		p.separating[g.Address] = g.Policy == spec.AntiAffinity
+	}
+	for _, b := range blocks {
+		if c, isCheck := b.New.(*spec.Check); isCheck && b.Old == nil {
+			for _, a := range c.Asserts {
+				condition := hcltext.Expr(a.Condition)
+				p.newChecks[condition] = p.newChecks[condition] || c.Blocks
+			}
+		}
+	}
+	return p
+}
+
+// weakenings holds consequences, by the attribute or nested block whose edit has them.
+type weakenings map[string][]string
+
+func (w weakenings) note(weakens bool, attribute, consequence string) {
+	if weakens && !slices.Contains(w[attribute], consequence) {
+		w[attribute] = append(w[attribute], consequence)
+	}
+}
+
+const (
+	destroyable  = "prevent_destroy no longer protects it"
+	shorterTrash = "deleted disks leave the trash sooner"
+	together     = "guests that were kept apart may share a host"
+)
+
+// weakenedBy judges an edited or removed block.
+func (p *protections) weakenedBy(b specdiff.Block) weakenings {
+	w := weakenings{}
+	if was, isCheck := b.Old.(*spec.Check); isCheck {
+		is, _ := b.New.(*spec.Check)
+		p.compareChecks(w, was, cmp.Or(is, &spec.Check{}))
+	}
+	switch is := b.New.(type) {
+	case *spec.Instance:
+		was := b.Old.(*spec.Instance)
+		w.note(p.separating[was.Group] && is.Group != was.Group, "group", together)
+		w.compareInstances(was, is)
+	case *spec.Volume:
+		was := b.Old.(*spec.Volume)
+		w.note(was.Lifecycle.PreventDestroy && !is.Lifecycle.PreventDestroy, "lifecycle", destroyable)
+		w.note(is.TrashRetention < was.TrashRetention, "trash_retention", shorterTrash)
+	case *spec.ServerGroup:
+		most := max(b.Old.(*spec.ServerGroup).MaxServerPerHost, 1)
+		w.note(p.separating[is.Address] && is.Policy != spec.AntiAffinity, "policy", together)
+		w.note(p.separating[is.Address] && is.MaxServerPerHost > most, "max_server_per_host", together)
+	case *spec.Host:
+		w.compareHosts(b.Old.(*spec.Host), is)
+	case *spec.Image:
+		was := b.Old.(*spec.Image)
+		w.note(was.Checksum != "" && is.Checksum == "" && spec.IsURL(is.Location), "checksum",
+			"its download is no longer verified")
+		w.note(losesTLS(was.Location, is.Location) && is.Checksum == "", "source", "it is downloaded without TLS")
+	case *spec.Network:
+		was := b.Old.(*spec.Network)
+		w.note(was.StrictFilters && !is.StrictFilters, "strict_filters", "older NICs are filtered less strictly")
+		w.note(hasOthers(is.TrustedStacks, was.TrustedStacks), "trusted_stacks", "more stacks may relax their filters")
+	case *spec.Migration:
+		strength := map[spec.NativeTLS]int{spec.TLSNever: -1, spec.TLSAlways: 1}
+		w.note(strength[is.NativeTLS] < strength[b.Old.(*spec.Migration).NativeTLS], "native_tls",
+			"migrations may send guests' memory and disks unencrypted")
+	case *spec.Fencing:
+		was := b.Old.(*spec.Fencing)
+		w.note(was.Enabled && !is.Enabled, "enabled", "dead hosts are no longer fenced and evacuated automatically")
+		w.note(was.Leases != "" && is.Leases == "", "leases", "leases no longer prove that a host is off")
+	case *spec.Scheduler:
+		w.compareSchedulers(b.Old.(*spec.Scheduler), is)
+	}
+	return w
+}
+
+// compareChecks counts any edit of a condition, since it can't tell which of two is stricter. A condition that moves
+// to a new check, as in a rename, is kept.
+func (p *protections) compareChecks(w weakenings, was, is *spec.Check) {
+	w.note(was.Blocks && !is.Blocks, "on_failure", "a failure only warns, and no longer blocks a plan")
+	kept := map[string]bool{}
+	for _, a := range is.Asserts {
+		kept[hcltext.Expr(a.Condition)] = true
+	}
+	for _, a := range was.Asserts {
+		condition := hcltext.Expr(a.Condition)
+		blocks, moved := p.newChecks[condition]
+		w.note(!kept[condition] && (!moved || was.Blocks && !blocks), "assert", "its old condition is no longer checked")
+	}
+}
+
+func (w weakenings) compareInstances(was, is *spec.Instance) {
+	w.note(was.Lifecycle.PreventDestroy && !is.Lifecycle.PreventDestroy, "lifecycle", destroyable)
+	w.note(was.Locked != "" && is.Locked == "", "locked", "it is no longer locked")
+	w.note(is.TrashRetention < was.TrashRetention, "trash_retention", shorterTrash)
+	w.note(was.KeepsOld() && !is.KeepsOld(), "resize", "a resize keeps no copies of its disks")
+	w.note(len(is.DifferentHost) < len(was.DifferentHost), "different_host", together)
+	w.note(was.OnHostLoss != spec.LossRebuild && is.OnHostLoss == spec.LossRebuild, "on_host_loss",
+		"it is rebuilt without its local disks if its host is lost")
+	w.note(len(was.SecurityGroups) > 0 && len(is.SecurityGroups) == 0, "security_groups", "all traffic reaches it")
+	for _, n := range is.NICs {
+		var old spec.NIC
+		if at := slices.IndexFunc(was.NICs, func(o spec.NIC) bool { return o.Name == n.Name }); at >= 0 {
+			old = was.NICs[at]
+		}
+		w.note(old.PortSecurity != spec.PortSecurityOff && n.PortSecurity == spec.PortSecurityOff, "nic",
+			"the traffic of "+n.Name+" isn't filtered")
+		w.note(old.PortSecurity != spec.PortSecurityOff &&
+			(hasOthers(n.Allow, old.Allow) || hasOthers(n.AllowedAddresses, old.AllowedAddresses)), "nic",
+			n.Name+" may send traffic that port security dropped")
+	}
+	old, now := was.Backup, is.Backup
+	if w.note(old != nil && now == nil, "backup", "it is no longer backed up"); old == nil || now == nil {
+		return
+	}
+	w.note(now.Interval > old.Interval, "backup", "it is backed up less often")
+	w.note(old.Elsewhere() && !now.Elsewhere(), "backup", "only its root disk is copied, within its own pool")
+	w.note(now.Keep < old.Keep || now.KeepDaily < old.KeepDaily || now.KeepWeekly < old.KeepWeekly ||
+		now.KeepMonthly < old.KeepMonthly, "backup", "fewer backups are kept, and the others will be deleted")
+}
+
+func (w weakenings) compareHosts(was, is *spec.Host) {
+	w.note(len(is.Fences()) < len(was.Fences()), "fence", "the host loses a fence device")
+	w.note(losesTLS(was.URI, is.URI), "uri", "the connection to it is no longer encrypted")
+	w.note(losesTLS(cmp.Or(was.PeerURI, was.URI), cmp.Or(is.PeerURI, is.URI)), "peer_uri",
+		"other hosts reach it without encryption")
+	w.note(!strings.Contains(was.URI, "no_verify=1") && strings.Contains(is.URI, "no_verify=1"), "uri",
+		"its identity is no longer verified")
+}
+
+func (w weakenings) compareSchedulers(was, is *spec.Scheduler) {
+	w.note(losesTLS(was.External, is.External), "external", "the external scheduler is asked without TLS")
+	old, now := was.Survive, is.Survive
+	w.note(old != nil && now == nil, "survive", "room for a lost host is no longer checked")
+	if old != nil && now != nil {
+		w.note(old.OnFailure == "block" && now.OnFailure != "block", "survive", "a lack of spare room only warns")
+		w.note(old.Loss == spec.LoseZone && now.Loss != spec.LoseZone, "survive", "room for a lost zone isn't checked")
+	}
+}
+
+// losesTLS reports whether a URL begins to use a transport that crosses the network in plain text.
+func losesTLS(was, is string) bool {
+	isPlain := func(url string) bool { return strings.HasPrefix(url, "http:") || strings.HasPrefix(url, "qemu+tcp:") }
+	return was != "" && !isPlain(was) && isPlain(is)
+}
+
+// hasOthers reports whether list has an element that known lacks.
+func hasOthers(list, known []string) bool {
+	return slices.ContainsFunc(list, func(s string) bool { return !slices.Contains(known, s) })
+}
