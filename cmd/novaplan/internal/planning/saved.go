@@ -45,6 +45,8 @@ type planFile struct {
 
 	Outputs lang.SavedOutputs `json:"outputs"`          // shown when it is applied
 	Logins  login.Ways        `json:"logins,omitempty"` // likewise; the sealed spec no longer tells them
+
+	UserData []formerUserData `json:"former_user_data,omitempty"` // for show to compare by line
 }
 
 // Save writes a plan file that only its owner can read: even with sealed secrets it reveals much about the fleet.
@@ -58,6 +60,7 @@ func (p *Proposal) Save(path string) error {
 		Dir: dir, Simulate: p.Location.Simulate, Served: p.Session.Remote, Cluster: p.Session.Peer.Cluster,
 		Fleet: p.Session.Peer.Fleet, Machine: machine, Commit: p.GitCommit(),
 		Request: p.Request, Plan: p.Plan, Outputs: p.Folder.SaveOutputs(), Logins: p.Logins,
+		UserData: p.listFormerUserData(),
 	})
 	if err != nil {
 		return err
@@ -103,7 +106,7 @@ func readPlanFile(path string) (*planFile, error) {
 	return f, nil
 }
 
-// ShowSaved prints a saved plan as the command did that saved it. It reads nothing but the file.
+// ShowSaved prints a saved plan as the command did that saved it. It opens no record.
 func ShowSaved(c *cli.Context, path string, opts Options) error {
 	f, err := readPlanFile(path)
 	if err != nil {
@@ -115,7 +118,7 @@ func ShowSaved(c *cli.Context, path string, opts Options) error {
 	}
 	c.SetTenant(s.TenantName())
 	opts.Target, opts.Exclude = f.Request.Options.Target, f.Request.Options.Exclude
-	return (&Proposal{Spec: s, Request: f.Request, Plan: f.Plan, Saved: true}).Show(c, &opts)
+	return (&Proposal{Spec: s, Request: f.Request, Plan: f.shown(s), Saved: true}).Show(c, &opts)
 }
 
 // OpenSaved reads a plan file and opens its record for writing. The plan is not recomputed.
