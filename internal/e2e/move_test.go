@@ -84,8 +84,9 @@ func (f *fleet) stuck(address string) {
 	if now := f.instance(address); now.HostName != host || now.State != "running" {
 		f.t.Errorf("it ran on %s and is %s on %s", host, now.State, now.HostName)
 	}
-	f.write("migration.np.hcl", "")
 	f.settled()
+	f.write("migration.np.hcl", "")
+	f.apply()
 }
 
 // pinned pins an instance to the other host, which live-migrates it.

@@ -57,6 +57,7 @@ func checkSlowHost(f *fleet) {
 		}
 	}()
 	f.edit("hosts.np.hcl", f.subnet()+".1${each.key}", listener.Addr().String())
+	f.apply()
 	f.env = []string{"NOVAPLAN_HOST_TIMEOUTS="}
 
 	link.slowLogin.Store(true)

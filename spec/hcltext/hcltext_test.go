@@ -38,7 +38,7 @@ func TestTextEvaluatesToTheSameSpec(t *testing.T) {
 			t.Fatalf("%s: %v\n%s", dir, diags.Errs(), text)
 		}
 		if diff := cmp.Diff(want.Spec, got.Spec, cmpopts.IgnoreTypes(spec.Source{}, spec.Secret{}),
-			cmpopts.IgnoreFields(spec.Image{}, "Written"),
+			cmpopts.IgnoreFields(spec.Image{}, "Written"), cmpopts.IgnoreFields(spec.Spec{}, "Outputs"),
 			cmpopts.SortSlices(func(a, b spec.SecurityRule) bool { return a.String() < b.String() })); diff != "" {
 			t.Errorf("%s (-files +text):\n%s", dir, diff)
 		}

@@ -68,7 +68,7 @@ func deferredChanges(whole, part *wire.Plan) (names []string) {
 	for i := range whole.Changes {
 		ch := &whole.Changes[i]
 		switch {
-		case goes[ch.Address]:
+		case goes[ch.Address], ch.IsBlockEdit() && len(ch.Weakens) == 0:
 		case len(names) == most:
 			return append(names, "and more")
 		default:
