@@ -84,7 +84,8 @@ func TestHostsThatAreNotThere(t *testing.T) {
 	if xml := f.lab.Virsh("kvm1", "dumpxml", f.instance("instance.one").UUID); !strings.Contains(xml, "cache='none'") {
 		t.Errorf("the host caches the disk:\n%s", xml)
 	}
-	f.use("e2e", "1", one) // Another cache mode plans no change.
+	f.use("e2e", "1", one)
+	f.apply().says("cache none -> ", "nothing had to be done on a host")
 	checkSlowHost(f.in(t))
 	f.use("e2e", "1", one)
 	f.edit("instances.np.hcl", "pool.local", "pool.local\nstate = \"paused\"")
