@@ -109,6 +109,9 @@ func TestArchiveOlderThanAVolumesReturn(t *testing.T) {
 				t.Fatal(err)
 			}
 			l.passDays(2)
+			if ids := l.approve(); len(ids) > 0 { // The archive's revision lacks the volume's block.
+				t.Errorf("shared %t: recording the block takes operations\n%s", shared, l.dump())
+			}
 			l.checkPlanEmpty()
 			if st := l.rec.State(); st.Trash.Len() != 0 || st.Volumes.Len() != 1 {
 				t.Errorf("shared %t: %d things in the trash, %d volumes", shared, st.Trash.Len(), st.Volumes.Len())
