@@ -2,7 +2,7 @@ package wire
 
 // PlanFormat is the format_version of a plan: major.minor. A reader refuses a major number that it
 // doesn't know and ignores fields that it doesn't know.
-const PlanFormat = "1.2"
+const PlanFormat = "1.3"
 
 // Plan lists the changes that an apply would make, with their reasons.
 type Plan struct {
