@@ -92,6 +92,25 @@ func (c largeDrain) run(t *testing.T) {
 	}
 }
 
+func TestARepeatedMigrationGetsEmptyFiles(t *testing.T) {
+	for name, begin := range map[string]func(*lab){
+		"created": func(l *lab) { l.wantInstances(1); l.applyOnFirst() },
+		"adopted": withAdoptedOverlay(spec.Running),
+	} {
+		inLab(t, func(t *testing.T, l *lab) {
+			begin(l)
+			l.world.Inject(sim.Fault{Kind: sim.Flood, Host: "kvm1", Method: "Migrate"})
+			drainFirst(l)
+			id := l.approve()[0]
+			time.Sleep(20 * time.Minute)
+			l.checkConverged()
+			if op, _ := l.rec.State().Operations.Get(id); strings.Count(strings.Join(op.Steps, "\n"), "files ") != 2 {
+				t.Errorf("%s: want two sets of files: %q", name, op.Steps)
+			}
+		})
+	}
+}
+
 // leaveBitmap gives the root disk of the only guest a bitmap, as a backup does.
 func (l *lab) leaveBitmap(name string) {
 	l.t.Helper()

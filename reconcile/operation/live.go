@@ -142,6 +142,13 @@ func migrateLive(ctx context.Context, r *Runner) error {
 			if r.isAborted() {
 				return ErrAborted
 			}
+			if r.slowsWritesAfter(failed) {
+				// QEMU skips unallocated clusters, so the files of the first try would keep what the guest has zeroed
+				// since. An error is definite, because a repeat of this step would use unfinished files.
+				if err := prepareDest(ctx, r); err != nil {
+					return asDefinite(err)
+				}
+			}
 			tries++
 			failed = r.sendMigration(ctx, failed)
 		case ResumeSource:
