@@ -44,8 +44,8 @@ func (h *host) watchMigration(
 	}
 }
 
-// liftDowntime lets a paused guest switch over although other programs' bitmaps don't fit into the downtime, which
-// means nothing to it.
+// liftDowntime lets a paused guest switch over although other programs' bitmaps don't fit into the downtime. The
+// limit protects only a guest that runs.
 func (h *host) liftDowntime(ctx context.Context, dom golibvirt.Domain) {
 	if err := h.setDowntime(ctx, dom, unlimitedDowntimeMs); err != nil {
 		h.opts.Logger.Debug("can't lift the downtime of a paused guest", "error", err)

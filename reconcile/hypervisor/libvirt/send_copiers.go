@@ -99,6 +99,12 @@ func parseCookie(cookie []byte) (*xmlpatch.Element, error) {
 	return root, nil
 }
 
+// preparationDeadline returns when a mirror that begins now must show progress. QEMU first zeroes the target and maps
+// the source, without any figures. That gets a second for each GiB.
+func preparationDeadline(length int64) *time.Time {
+	return new(time.Now().Add(time.Duration(length>>30) * time.Second))
+}
+
 // mirror copies the disk. QEMU calls a mirror ready only after its target has been flushed.
 func (s *sending) mirror(ctx context.Context, dom golibvirt.Domain, to domainxml.Export, length int64) error {
 	rpc, dev := s.source.rpc, domainxml.CopierDisk(0)
@@ -109,8 +115,7 @@ func (s *sending) mirror(ctx context.Context, dom golibvirt.Domain, to domainxml
 	if err != nil {
 		return err
 	}
-	// QEMU first zeroes the target and maps the source, without any figures. That gets a second for each GiB.
-	preparing := new(time.Now().Add(time.Duration(length>>30) * time.Second))
+	preparing := preparationDeadline(length)
 	s.busyUntil.Store(preparing)
 	defer s.busyUntil.Store(nil)
 	err = pollJob(ctx, func() (bool, error) {
@@ -155,8 +160,17 @@ func (s *sending) compare(
 	if err != nil {
 		return err
 	}
+	return s.awaitComparison(ctx, monitor, length)
+}
+
+func (s *sending) awaitComparison(ctx context.Context, monitor storagexml.Monitor, length int64) error {
+	s.busyUntil.Store(preparationDeadline(length)) // The comparison is a mirror too.
+	defer s.busyUntil.Store(nil)
 	return pollJob(ctx, func() (bool, error) {
 		done, total, equal, err := monitor.PollComparison()
+		if done > 0 {
+			s.busyUntil.Store(nil)
+		}
 		if err == nil {
 			s.report(hypervisor.SendProgress{Comparing: true, Done: done, Total: total})
 		}
