@@ -93,8 +93,8 @@ func (t *timetable) add(op *state.Operation, c cargo) {
 	switch {
 	case op.Action == state.Migrate && op.Kind == state.Live: // Each disk gets the whole bandwidth.
 		copying = max(float64(c.largest)/t.bandwidth, float64(c.disks)/t.link) + float64(c.memory)/t.bandwidth
-	case op.Action == state.Migrate && op.Kind == state.Cold: // The copy is read back.
-		copying = float64(c.disks)/t.bandwidth + onLink
+	case op.Action == state.Migrate && op.Kind == state.Cold: // The copy is read back, within the same limit.
+		copying = 2 * float64(c.disks) / t.bandwidth
 	}
 	seconds, begins := fixedSeconds(op.Action)+copying, 0.0
 	for _, id := range op.After {
