@@ -2,6 +2,7 @@ package libvirt
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -17,7 +18,7 @@ import (
 // Left to itself, QEMU counts a disk's holes against the bandwidth, and QEMU 10 allocates them in a raw copy. Both end
 // if it may discard on its connection to the destination, and in the copy.
 type migratedDisks struct {
-	standAlone bool     // none has a backing file, so a copy of the allocated clusters is complete
+	standAlone bool     // they are to be flattened, but a copy of their own clusters is complete
 	qcow2Nodes []string // these may have bitmaps
 	skipHoles  []string // the devices whose connection should allow discards
 	sparseRaw  []string // the devices whose copy should allow them too
@@ -30,7 +31,7 @@ const detectZeroesSince = 10_009_000
 func (h *host) readMigratedDisks(
 	ctx context.Context, dom golibvirt.Domain, req hypervisor.MigrateRequest, migratable string,
 ) (migratedDisks, error) {
-	all := migratedDisks{standAlone: true}
+	all := migratedDisks{standAlone: req.Flatten}
 	if len(req.CopyDisks) == 0 {
 		return all, nil
 	}
@@ -48,7 +49,7 @@ func (h *host) readMigratedDisks(
 	}
 	for i, dev := range devs {
 		disk, file := open[dev], req.CopyDisks[i]
-		all.standAlone = all.standAlone && disk.StandsAlone
+		all.standAlone = all.standAlone && disk.StandsAlone && (disk.Format == "raw" || h.keepsZeros(ctx, file))
 		if disk.Format == "qcow2" {
 			all.qcow2Nodes = append(all.qcow2Nodes, disk.Node)
 		}
@@ -70,6 +71,13 @@ func (h *host) readMigratedDisks(
 		}
 	}
 	return all, nil
+}
+
+// keepsZeros reports whether a file is known to be qcow2 of version 3, in which a cluster that the guest zeroes stays
+// allocated. Otherwise a copy of the allocated clusters could leave the data of an earlier try in its place.
+func (h *host) keepsZeros(ctx context.Context, file string) bool {
+	f, err := h.readImage(ctx, file, "qcow2")
+	return err == nil && isQcow2(f.head) && binary.BigEndian.Uint32(f.head[4:]) >= 3
 }
 
 // dropMarks removes our bitmaps from the disks. libvirt would migrate them, and QEMU never switches over while 16 MiB
