@@ -156,6 +156,7 @@ func TestOnlyWeakeningWaitsForApproval(t *testing.T) {
 		"warning check": func(s *spec.Spec) { s.Checks[0].Blocks = false },
 		"native_tls":    func(s *spec.Spec) { s.Migration.NativeTLS = "" },
 		"peer_uri":      func(s *spec.Spec) { s.Hosts[0].PeerURI = "qemu+tcp://a/system" },
+		"no_verify":     func(s *spec.Spec) { s.Hosts[0].PeerURI += "?no_verify=1" },
 		"fencing":       func(s *spec.Spec) { s.Fencing.Enabled = false },
 		"fence":         func(s *spec.Spec) { s.Hosts[0].Fence = nil },
 		"survive":       func(s *spec.Spec) { s.Scheduler.Survive = nil },
@@ -179,5 +180,30 @@ func TestOnlyWeakeningWaitsForApproval(t *testing.T) {
 				t.Errorf("the way back: %+v %+v", p.Changes, p.Errors)
 			}
 		})
+	}
+}
+
+func TestIgnoreChangesHidesNoWeakening(t *testing.T) {
+	start := fleetSpec(2, inst("web", "small"))
+	w := newTestFleet(t, start)
+	w.converge(start)
+	w.st = w.st.Propose(protectedSpec())
+
+	s := protectedSpec()
+	s.Groups, s.Instances[0].Group, s.Instances[0].Lifecycle.IgnoreChanges = nil, "", []string{"group"}
+	if p := w.plan(s, Options{}); len(weakened(p)) != 1 {
+		t.Errorf("the group is removed: %+v", p.Changes)
+	}
+
+	s = protectedSpec()
+	s.Instances[0].TrashRetention, s.Instances[0].Lifecycle.IgnoreChanges = 0, []string{"trash_retention"}
+	if p := w.plan(s, Options{}); len(weakened(p)) != 0 {
+		t.Errorf("trash_retention is ignored: %+v", p.Changes)
+	}
+	w.st = w.st.Propose(Propose(w.st, s, Options{}).Whole())
+	s = protectedSpec()
+	s.Instances[0].TrashRetention = 0
+	if p := w.plan(s, Options{}); len(weakened(p)) != 1 {
+		t.Errorf("trash_retention is no longer ignored: %+v", p.Changes)
 	}
 }

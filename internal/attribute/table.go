@@ -47,8 +47,8 @@ var table = []row{
 			withLevelIf(func(b *block) bool { return b.ConfigDrive != spec.ConfigDrive{} })},
 	{"name", 1, FirstBoot, checkByName, value(func(b *block) *string { return &b.Name })},
 
-	{"trash_retention", 1, Setting, checkByName, value(func(b *block) *time.Duration { return &b.TrashRetention })},
-	{"shutdown_timeout", 1, Setting, checkByName, value(func(b *block) *time.Duration { return &b.ShutdownTimeout })},
+	{"trash_retention", 1, Setting, keepByName, value(func(b *block) *time.Duration { return &b.TrashRetention })},
+	{"shutdown_timeout", 1, Setting, keepByName, value(func(b *block) *time.Duration { return &b.ShutdownTimeout })},
 	{"on_poweroff", 4, Setting, keepWithAll, value(func(b *block) *spec.WhenOff { return &b.OnPoweroff })},
 	{"on_crash", 4, Setting, keepWithAll, value(func(b *block) *spec.WhenOff { return &b.OnCrash })},
 	{"on_io_error", 4, Setting, keepWithAll, value(func(b *block) *spec.WhenStalled { return &b.OnIOError })},

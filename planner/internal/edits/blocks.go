@@ -90,14 +90,15 @@ func (r *review) showBlock(b specdiff.Block) {
 	}
 	ch, weakened := newLine(b.Address, plan.ReasonBlockEdited, "edited"), r.guards.weakenedBy(b)
 	for _, e := range b.Edits() {
-		if r.isIgnored(b, e.Name) {
+		root, _, _ := strings.Cut(e.Name, ".")
+		// An ignored attribute changes all the same if the group or pool that it named is removed.
+		if len(weakened[root]) == 0 && r.isIgnored(b, e.Name) {
 			continue
 		}
 		line := r.lineShowing(b, e.Name)
 		if line == nil {
 			line, ch.Attributes = &ch, append(ch.Attributes, plan.AttributeChange(e))
 		}
-		root, _, _ := strings.Cut(e.Name, ".")
 		line.Weakens = append(line.Weakens, weakened[root]...)
 		delete(weakened, root)
 	}

@@ -112,9 +112,23 @@ func (w weakenings) compareInstances(was, is *spec.Instance) {
 	w.note(was.Locked != "" && is.Locked == "", "locked", "it is no longer locked")
 	w.note(is.TrashRetention < was.TrashRetention, "trash_retention", shorterTrash)
 	w.note(was.KeepsOld() && !is.KeepsOld(), "resize", "a resize keeps no copies of its disks")
-	w.note(len(is.DifferentHost) < len(was.DifferentHost), "different_host", together)
+	w.note(hasOthers(was.DifferentHost, is.DifferentHost), "different_host", together)
 	w.note(was.OnHostLoss != spec.LossRebuild && is.OnHostLoss == spec.LossRebuild, "on_host_loss",
 		"it is rebuilt without its local disks if its host is lost")
+	if !is.Ignores("security_groups") {
+		w.compareFilters(was, is)
+	}
+	old, now := was.Backup, is.Backup
+	if w.note(old != nil && now == nil, "backup", "it is no longer backed up"); old == nil || now == nil {
+		return
+	}
+	w.note(now.Interval > old.Interval, "backup", "it is backed up less often")
+	w.note(old.Elsewhere() && !now.Elsewhere(), "backup", "only its root disk is copied, within its own pool")
+	w.note(now.Keep < old.Keep || now.KeepDaily < old.KeepDaily || now.KeepWeekly < old.KeepWeekly ||
+		now.KeepMonthly < old.KeepMonthly, "backup", "fewer backups are kept, and the others will be deleted")
+}
+
+func (w weakenings) compareFilters(was, is *spec.Instance) {
 	w.note(len(was.SecurityGroups) > 0 && len(is.SecurityGroups) == 0, "security_groups", "all traffic reaches it")
 	for _, n := range is.NICs {
 		var old spec.NIC
@@ -127,14 +141,6 @@ func (w weakenings) compareInstances(was, is *spec.Instance) {
 			(hasOthers(n.Allow, old.Allow) || hasOthers(n.AllowedAddresses, old.AllowedAddresses)), "nic",
 			n.Name+" may send traffic that port security dropped")
 	}
-	old, now := was.Backup, is.Backup
-	if w.note(old != nil && now == nil, "backup", "it is no longer backed up"); old == nil || now == nil {
-		return
-	}
-	w.note(now.Interval > old.Interval, "backup", "it is backed up less often")
-	w.note(old.Elsewhere() && !now.Elsewhere(), "backup", "only its root disk is copied, within its own pool")
-	w.note(now.Keep < old.Keep || now.KeepDaily < old.KeepDaily || now.KeepWeekly < old.KeepWeekly ||
-		now.KeepMonthly < old.KeepMonthly, "backup", "fewer backups are kept, and the others will be deleted")
 }
 
 func (w weakenings) compareHosts(was, is *spec.Host) {
@@ -142,8 +148,10 @@ func (w weakenings) compareHosts(was, is *spec.Host) {
 	w.note(losesTLS(was.URI, is.URI), "uri", "the connection to it is no longer encrypted")
 	w.note(losesTLS(cmp.Or(was.PeerURI, was.URI), cmp.Or(is.PeerURI, is.URI)), "peer_uri",
 		"other hosts reach it without encryption")
-	w.note(!strings.Contains(was.URI, "no_verify=1") && strings.Contains(is.URI, "no_verify=1"), "uri",
-		"its identity is no longer verified")
+	verifies := func(uri string) bool { return !strings.Contains(uri, "no_verify=1") }
+	w.note(verifies(was.URI) && !verifies(is.URI), "uri", "its identity is no longer verified")
+	w.note(verifies(cmp.Or(was.PeerURI, was.URI)) && !verifies(cmp.Or(is.PeerURI, is.URI)), "peer_uri",
+		"other hosts no longer verify its identity")
 }
 
 func (w weakenings) compareSchedulers(was, is *spec.Scheduler) {
@@ -163,6 +171,6 @@ func losesTLS(was, is string) bool {
 }
 
 // hasOthers reports whether list has an element that known lacks.
-func hasOthers(list, known []string) bool {
-	return slices.ContainsFunc(list, func(s string) bool { return !slices.Contains(known, s) })
+func hasOthers[T comparable](list, known []T) bool {
+	return slices.ContainsFunc(list, func(s T) bool { return !slices.Contains(known, s) })
 }

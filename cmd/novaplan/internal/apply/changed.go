@@ -15,7 +15,7 @@ func changedInstances(plan *wire.Plan, instances []wire.Instance) []wire.Instanc
 		changed[plan.Operations[i].Instance] = true
 	}
 	for i := range plan.Changes {
-		if c := &plan.Changes[i]; c.Reason.Code != planner.ReasonSettings {
+		if c := &plan.Changes[i]; c.Reason.Code != planner.ReasonSettings && !c.IsBlockEdit() {
 			changed[c.Address] = true
 		}
 	}
