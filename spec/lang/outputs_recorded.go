@@ -3,6 +3,8 @@ package lang
 import (
 	"crypto/sha256"
 	"fmt"
+	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
@@ -24,6 +26,7 @@ func (ev *evaluator) recordOutput(o *output, v cty.Value) spec.Output {
 	if o.sensitive || v.ContainsMarked() {
 		return recorded
 	}
+	v = withRelativePaths(v, filepath.ToSlash(ev.dir))
 	if v.Type() == cty.String && v.IsKnown() && !v.IsNull() && strings.Contains(v.AsString(), "\n") {
 		recorded.Value = abridge(v.AsString())
 	} else {
@@ -33,6 +36,21 @@ func (ev *evaluator) recordOutput(o *output, v cty.Value) spec.Output {
 		recorded.Expression = abridge(withoutLayout(at.SliceBytes(ev.files[at.Filename].Bytes)))
 	}
 	return recorded
+}
+
+// withRelativePaths writes "." for the spec's folder, so that path.module gives the same output in every checkout.
+func withRelativePaths(v cty.Value, dir string) cty.Value {
+	folder, err := regexp.Compile(`\B` + regexp.QuoteMeta(dir) + `([^\w-]|$)`)
+	if err != nil || len(dir) < 2 {
+		return v
+	}
+	v, _ = cty.Transform(v, func(_ cty.Path, part cty.Value) (cty.Value, error) {
+		if part.IsKnown() && strings.Contains(stringOf(part), dir) {
+			part = cty.StringVal(folder.ReplaceAllString(part.AsString(), ".$1"))
+		}
+		return part, nil
+	})
+	return v
 }
 
 func abridge(text string) string {
