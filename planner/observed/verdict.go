@@ -15,4 +15,6 @@ type Verdict struct {
 	Barred map[spec.Address]string
 	// Allocated holds, by the path of a disk, the bytes of its file and then of each backing file.
 	Allocated map[string][]int64
+	// Preallocated lists the paths of the disks whose whole virtual size a live migration sends.
+	Preallocated []string
 }

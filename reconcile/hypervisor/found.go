@@ -108,6 +108,8 @@ type FoundDisk struct {
 	Ceph *CephLogin `json:"ceph,omitempty"`
 	// Allocated holds the bytes that the file and then each of its backing files take, as far as they could be read.
 	Allocated []int64 `json:"-"`
+	// Preallocated is set for a qcow2 file whose holes a live copy reads and sends as if they were data.
+	Preallocated bool `json:"-"`
 }
 
 // FoundNIC is a network interface of a domain.

@@ -373,6 +373,8 @@ const (
 	// HurryPostCopy runs the guest at the destination at once, where it fetches the remaining memory on demand. The
 	// migration can then no longer be aborted, and the guest is lost if it fails.
 	HurryPostCopy
+	// HurryFail cuts the connections of the disks in any phase, so that an abort doesn't wait for a dead network.
+	HurryFail
 )
 
 // DiskRename is a disk that has another file at a migration's destination.

@@ -258,7 +258,7 @@ func (r *Runner) watchMigration(ctx context.Context, h hypervisor.Host, s *stall
 			return
 		case <-aborted:
 			aborted = nil
-			r.env.abortMigration(ctx, h, r.inst.UUID, r.log)
+			r.abortWatched(ctx, h, s)
 		case <-tick.C:
 			r.enforceTimeout(ctx, h, s)
 		}

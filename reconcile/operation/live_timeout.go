@@ -26,7 +26,7 @@ func (r *Runner) applyTimeoutAction(ctx context.Context, h hypervisor.Host, s *s
 	if r.abortsAtTimeout() || isHopeless || s.markHurried() {
 		s.mustHurry = false
 		r.log.Warn("the migration is aborted", "why", exceeded)
-		r.env.abortMigration(ctx, h, r.inst.UUID, r.log)
+		r.abortWatched(ctx, h, s)
 		return
 	}
 	s.mustHurry = true
@@ -36,6 +36,16 @@ func (r *Runner) applyTimeoutAction(ctx context.Context, h hypervisor.Host, s *s
 	}
 	r.log.Warn("the migration is hurried", "why", exceeded, "end", string(r.desired.Spec.Migration.OnTimeout))
 	r.report(planner.Progress{Step: "migrating", Message: exceeded.Error() + ": " + effect})
+}
+
+// abortWatched aborts a migration, also if its network is down.
+func (r *Runner) abortWatched(ctx context.Context, h hypervisor.Host, s *stallDetector) {
+	if r.inst.NeedsCopy() && (s.isBlocked() || errors.Is(s.lastExceeded(), errStalled)) {
+		if err := h.HurryMigration(ctx, r.inst.UUID, hypervisor.HurryFail); err != nil {
+			r.log.Warn("the abort may wait for the network", "error", err)
+		}
+	}
+	r.env.abortMigration(ctx, h, r.inst.UUID, r.log)
 }
 
 func (r *Runner) abortsAtTimeout() bool {
@@ -49,7 +59,7 @@ func (r *Runner) explainTimeout(s *stallDetector, err error) error {
 	case err == nil || exceeded == nil:
 		return err
 	case errors.Is(exceeded, errMemoryOutrun) && r.abortsAtTimeout():
-		return fmt.Errorf(`%w; on_timeout = "pause" there would finish it: %w`, exceeded, err)
+		return fmt.Errorf(`%w; to finish it, write on_timeout = "pause" there and apply that: %w`, exceeded, err)
 	case errors.Is(exceeded, errDisksOutrun):
 		return fmt.Errorf("%w; move it at a quieter time, or with `novaplan migrate -cold`: %w", exceeded, err)
 	default:

@@ -154,7 +154,10 @@ func (s *stallDetector) checkLimits() error {
 		s.exceeded = fmt.Errorf("%w for %s%s (%s)", errStalled, patience, when, setting)
 	case isFruitless && s.last.Phase == hypervisor.CopyingDisks:
 		s.exceeded = fmt.Errorf("%w: no progress for %s (%s)", errDisksOutrun, patience, setting)
-	case isSilent, isFruitless:
+	case (isSilent || isFruitless) && isHeldBack:
+		s.exceeded = fmt.Errorf("%w, as when a disk has another program's dirty bitmap: no progress for %s (%s)",
+			errMemoryOutrun, patience, setting)
+	case isFruitless:
 		s.exceeded = fmt.Errorf("%w: no progress for %s (%s)", errMemoryOutrun, patience, setting)
 	case s.timeout > 0 && s.elapsed >= s.timeout:
 		s.exceeded = fmt.Errorf("%w after %s (timeout in the migration block)", errTimedOut, s.timeout)

@@ -245,6 +245,9 @@ func (g *Guest) Verdict() observed.Verdict {
 	}
 	for _, d := range g.Found.Disks {
 		v.Allocated[d.Path] = d.Allocated
+		if d.Preallocated {
+			v.Preallocated = append(v.Preallocated, d.Path)
+		}
 	}
 	for _, file := range g.Volumes {
 		if obstacles := g.VolumeObstacles(file); len(obstacles) > 0 {

@@ -164,7 +164,7 @@ var migrationTable = (&table[spec.Migration]{
 		intField("parallel_total", 1, 10000, func(m *spec.Migration) *int { return &m.ParallelTotal }).
 			withDefaultDoc("8").withDoc("concurrent migrations in the fleet"),
 		intField("bandwidth", 1, 1<<20, func(m *spec.Migration) *int { return &m.BandwidthMiBps }).
-			withDefaultDoc("no limit").withDoc("bandwidth limit per migration, in MiB/s"),
+			withDefaultDoc("no limit").withDoc("limit for a migration's memory and for each of its disks, in MiB/s"),
 		intField("max_downtime_ms", 1, 600_000, func(m *spec.Migration) *int { return &m.MaxDowntimeMs }).
 			withDefaultDoc("the hypervisor's").withDoc("longest pause of a guest at switchover, in milliseconds"),
 		durationField("timeout", func(m *spec.Migration) *time.Duration { return &m.Timeout }).

@@ -14,6 +14,7 @@ type cargo struct {
 	host           spec.Address // where its guest is
 	disks, largest int64
 	memory         int64
+	holes          int64 // that QEMU visits without sending them
 }
 
 func (c *cargo) bytes() int64 { return c.disks + c.memory }
@@ -59,22 +60,33 @@ func (m meter) guestCargo(op *state.Operation, in *state.Instance) cargo {
 			c.memory = min(max(resident-qemuMiB, resident/16), in.Size.MemoryMiB) * mib
 		}
 	}
+	verdict := cmp.Or(m.seen.Verdicts[in.UUID], &observed.Verdict{})
+	virtual, merges := int64(0), false
 	for i, d := range in.Disks {
 		if d.Borrowed || !copies(op, in, i) {
 			continue
 		}
-		bytes := m.held(in.Host, in.PoolOf(d), d.Path, d.Bytes)
-		if v := m.seen.Verdicts[in.UUID]; v != nil && len(v.Allocated[d.Path]) > 0 {
-			layers := v.Allocated[d.Path]
-			if op.Action == state.Migrate && in.Found == nil { // The destination gets the image by itself.
-				layers = layers[:1]
-			}
-			bytes = 0
-			for _, layer := range layers {
-				bytes = min(bytes+layer, d.Bytes)
-			}
+		layers := verdict.Allocated[d.Path]
+		switch {
+		case len(layers) == 0:
+			layers = []int64{m.held(in.Host, in.PoolOf(d), d.Path, d.Bytes)}
+		case op.Kind == state.Live && slices.Contains(verdict.Preallocated, d.Path):
+			layers = []int64{d.Bytes}
+		case op.Action == state.Migrate && in.Found == nil: // The destination gets the image by itself.
+			layers = layers[:1]
+		}
+		var bytes int64
+		for _, layer := range layers {
+			bytes = min(bytes+layer, d.Bytes)
 		}
 		c.addDisk(bytes)
+		virtual, merges = virtual+d.Bytes, merges || len(layers) > 1
+		if d.Format == "raw" {
+			c.holes += d.Bytes - bytes
+		}
+	}
+	if merges {
+		c.holes = virtual - c.disks
 	}
 	return c
 }

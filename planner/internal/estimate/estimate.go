@@ -12,6 +12,7 @@ import (
 // The assumptions behind the estimates.
 const (
 	bytesPerSecond         = 110 << 20 // a 1 Gbit/s link
+	holesPerSecond         = 20 << 30  // between what QEMU 7.2 and 10.0 achieve
 	memoryFill             = 0.6       // part of a guest's memory that is in use, unless that was measured
 	qemuMiB                = 40        // resident memory of a QEMU beside that of its guest
 	secondsPerCreate       = 5
@@ -96,7 +97,7 @@ func (t *timetable) add(op *state.Operation, c cargo) {
 	case op.Action == state.Migrate && op.Kind == state.Cold: // The copy is read back, within the same limit.
 		copying = 2 * float64(c.disks) / t.bandwidth
 	}
-	seconds, begins := fixedSeconds(op.Action)+copying, 0.0
+	seconds, begins := fixedSeconds(op.Action)+copying+float64(c.holes)/holesPerSecond, 0.0
 	for _, id := range op.After {
 		begins = max(begins, t.ends[id])
 	}

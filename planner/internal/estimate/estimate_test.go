@@ -16,6 +16,9 @@ func TestCargoFollowsWhatDisksHold(t *testing.T) {
 		Hosts: listed, ResidentMiB: map[string]int64{"u": 1024 + qemuMiB},
 		Verdicts: map[string]*observed.Verdict{"u": {Allocated: map[string][]int64{"/p/root": {3 * gib, 20 * gib}}}},
 	}
+	preallocated := observed.Fleet{Verdicts: map[string]*observed.Verdict{
+		"u": {Allocated: map[string][]int64{"/p/root": {gib}}, Preallocated: []string{"/p/root"}},
+	}}
 	for name, c := range map[string]struct {
 		action  state.Action
 		kind    state.Kind
@@ -27,6 +30,8 @@ func TestCargoFollowsWhatDisksHold(t *testing.T) {
 		"listed":     {state.Migrate, state.Live, observed.Fleet{Hosts: listed}, false, 2 + 6},
 		"inspected":  {state.Migrate, state.Live, inspected, false, 3 + 1},
 		"merged":     {state.Migrate, state.Live, inspected, true, 23 + 1},
+		"zeros sent": {state.Migrate, state.Live, preallocated, true, 4096 + 6},
+		"zeros kept": {state.Migrate, state.Cold, preallocated, true, 1},
 		"evacuated":  {state.Migrate, state.Evacuate, inspected, false, 0},
 		"shelved":    {state.Shelve, "", inspected, false, 23},
 		"backed up":  {state.TakeSnapshot, state.Elsewhere, observed.Fleet{Hosts: listed}, false, 2},

@@ -66,8 +66,8 @@ func (h *host) syncMirror(
 	if err == nil && state.dev == "" && !state.pivoted {
 		err = h.beginMirror(ctx, dom, text, m)
 	}
-	if err == nil && !state.pivoted && isBetweenRawFiles(m) {
-		err = h.releaseRawMirror(ctx, dom, m)
+	if err == nil && !state.pivoted && isBetweenFiles(m) {
+		err = h.releaseMirror(ctx, dom, m)
 	}
 	if err != nil {
 		return err
@@ -108,28 +108,32 @@ func (h *host) beginMirror(ctx context.Context, dom golibvirt.Domain, live strin
 		return err
 	}
 	var params []golibvirt.TypedParam
-	if isBetweenRawFiles(m) { // Until releaseRawMirror, QEMU could allocate many GiB of holes in a second.
+	if isBetweenFiles(m) { // Until releaseMirror, QEMU could allocate many GiB of holes in a second.
 		params = append(params, bandwidthParam(1<<20))
 	}
 	return h.startMirror(ctx, dom, decoded.Disks[i].Dev, hypervisor.Content{Path: m.To, Format: m.Format}, params...)
 }
 
-func isBetweenRawFiles(m hypervisor.Mirror) bool {
-	return m.Format == "raw" && hypervisor.TypeOf(m.From).Traits().Files && hypervisor.TypeOf(m.To).Traits().Files
+func isBetweenFiles(m hypervisor.Mirror) bool {
+	return hypervisor.TypeOf(m.From).Traits().Files && hypervisor.TypeOf(m.To).Traits().Files
 }
 
-// releaseRawMirror lets the copy of a sparse file have holes, and then lifts the limit with which its mirror began.
-func (h *host) releaseRawMirror(ctx context.Context, dom golibvirt.Domain, m hypervisor.Mirror) error {
+// releaseMirror lets the copy of a sparse file have holes, and then lifts the limit with which its mirror began.
+func (h *host) releaseMirror(ctx context.Context, dom golibvirt.Domain, m hypervisor.Mirror) error {
 	from, err := h.readImage(ctx, m.From, m.Format)
 	if err != nil && !isUnreadable(err) {
 		return err
 	}
-	if from.Allocated < from.FileBytes {
-		if err := h.monitor(ctx, dom).AllowHoles(m.To); isRefusal(err) { // A QEMU that is too old leaves holes anyway.
-			h.opts.Logger.Debug("a copy may allocate its holes", "file", m.To, "error", err)
-		} else if err != nil {
-			return err
-		}
+	switch err = nil; {
+	case m.Format == "raw" && from.Allocated < from.FileBytes:
+		err = h.monitor(ctx, dom).AllowHoles(m.To)
+	case m.Format == "qcow2" && from.isPreallocated():
+		err = h.monitor(ctx, dom).DetectZeros(m.To)
+	}
+	if isRefusal(err) {
+		h.opts.Logger.Debug("a copy may allocate its holes", "file", m.To, "error", err)
+	} else if err != nil {
+		return err
 	}
 	return h.do(ctx, func(rpc *golibvirt.Libvirt) error {
 		state, err := readMirror(rpc, dom, m.To)

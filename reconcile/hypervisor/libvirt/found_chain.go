@@ -28,7 +28,7 @@ func (h *host) readChain(
 		return nil, err
 	}
 	disk.Bytes, disk.Sample, disk.Snapshots, disk.Backing = f.Bytes, f.sample(), f.snapshots, nil
-	disk.Allocated = nil
+	disk.Allocated, disk.Preallocated = nil, disk.Format == "qcow2" && f.isPreallocated()
 	if disk.DataFile == "" {
 		disk.DataFile = f.dataFile
 	}

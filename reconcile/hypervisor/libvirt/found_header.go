@@ -32,6 +32,12 @@ type imageFile struct {
 // sample returns the hypervisor.FoundDisk.Sample of the file.
 func (f *imageFile) sample() string { return fmt.Sprintf("%d %x", f.FileBytes, sha256.Sum256(f.head)) }
 
+// isPreallocated reports whether a qcow2 file has holes in place of unallocated clusters, as virt-install makes it.
+// QEMU's mirror copies those as data.
+func (f *imageFile) isPreallocated() bool {
+	return isQcow2(f.head) && f.FileBytes >= f.Bytes && f.Allocated < f.Bytes
+}
+
 // SampleFile implements hypervisor.DomainInspector.
 func (h *host) SampleFile(ctx context.Context, name string) (string, error) {
 	if foundxml.IsDevice(name) {

@@ -104,7 +104,7 @@ func (h *host) prepareMigration(
 	if args.disks, err = h.readMigratedDisks(ctx, dom, req, live); err != nil {
 		return args, err
 	}
-	if live, err = domainxml.AllowHoles(live, args.disks.sparseRaw); err != nil {
+	if live, err = args.disks.keepThin(live); err != nil {
 		return args, err
 	}
 	req.Flatten = req.Flatten && !args.disks.standAlone // A flattening copy visits every block of the virtual size.
@@ -171,6 +171,9 @@ func (h *host) HurryMigration(ctx context.Context, id string, mode hypervisor.Hu
 	dom, err := domainRef(id)
 	if err != nil {
 		return h.failChange(action, err)
+	}
+	if mode == hypervisor.HurryFail {
+		return h.failChange(action, h.cutDiskConnections(ctx, dom))
 	}
 	switch running, err := h.readJob(ctx, dom); {
 	case err != nil:

@@ -3,8 +3,10 @@ package libvirt
 import (
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
@@ -18,10 +20,11 @@ import (
 // Left to itself, QEMU counts a disk's holes against the bandwidth, and QEMU 10 allocates them in a raw copy. Both end
 // if it may discard on its connection to the destination, and in the copy.
 type migratedDisks struct {
-	standAlone bool     // they are to be flattened, but a copy of their own clusters is complete
-	qcow2Nodes []string // these may have bitmaps
-	skipHoles  []string // the devices whose connection should allow discards
-	sparseRaw  []string // the devices whose copy should allow them too
+	standAlone   bool     // they are to be flattened, but a copy of their own clusters is complete
+	qcow2Nodes   []string // these may have bitmaps
+	skipHoles    []string // the devices whose connection should allow discards
+	sparseRaw    []string // the devices whose copy should allow them too
+	preallocated []string // the devices whose holes arrive as zeros
 }
 
 // detectZeroesSince is the first libvirt that can be told to allow discards on the connection.
@@ -48,36 +51,59 @@ func (h *host) readMigratedDisks(
 		return all, err
 	}
 	for i, dev := range devs {
-		disk, file := open[dev], req.CopyDisks[i]
-		all.standAlone = all.standAlone && disk.StandsAlone && (disk.Format == "raw" || h.keepsZeros(ctx, file))
-		if disk.Format == "qcow2" {
-			all.qcow2Nodes = append(all.qcow2Nodes, disk.Node)
-		}
-		if !hypervisor.TypeOf(file).Traits().Files {
-			continue
-		}
-		if disk.Format == "raw" {
-			f, err := h.readImage(ctx, file, "raw")
-			if err != nil && !isUnreadable(err) {
+		var f imageFile
+		if file := req.CopyDisks[i]; hypervisor.TypeOf(file).Traits().Files {
+			if f, err = h.readImage(ctx, file, open[dev].Format); err != nil && !isUnreadable(err) {
 				return all, err
 			}
-			if f.Allocated >= f.FileBytes { // Its owner may have reserved the room.
-				continue
-			}
-			all.sparseRaw = append(all.sparseRaw, dev)
 		}
-		if disk.Format == "raw" || req.BandwidthMiBps > 0 {
-			all.skipHoles = append(all.skipHoles, dev)
-		}
+		all.add(dev, open[dev], &f, req)
 	}
 	return all, nil
 }
 
-// keepsZeros reports whether a file is known to be qcow2 of version 3, in which a cluster that the guest zeroes stays
-// allocated. Otherwise a copy of the allocated clusters could leave the data of an earlier try in its place.
-func (h *host) keepsZeros(ctx context.Context, file string) bool {
-	f, err := h.readImage(ctx, file, "qcow2")
-	return err == nil && isQcow2(f.head) && binary.BigEndian.Uint32(f.head[4:]) >= 3
+// add adds a disk. f is zero if that is no file, or can't be read.
+func (m *migratedDisks) add(dev string, disk domainxml.LiveDisk, f *imageFile, req hypervisor.MigrateRequest) {
+	if disk.Format == "raw" {
+		if f.Allocated < f.FileBytes { // Otherwise its owner may have reserved the room.
+			m.sparseRaw, m.skipHoles = append(m.sparseRaw, dev), append(m.skipHoles, dev)
+		}
+		return
+	}
+	// Before version 3, a cluster that the guest zeroes is deallocated, and would keep the data of an earlier try.
+	m.standAlone = m.standAlone && disk.StandsAlone && isQcow2(f.head) && binary.BigEndian.Uint32(f.head[4:]) >= 3
+	if disk.Format == "qcow2" {
+		m.qcow2Nodes = append(m.qcow2Nodes, disk.Node)
+	}
+	if f.isPreallocated() {
+		m.preallocated = append(m.preallocated, dev)
+	}
+	if f.isPreallocated() || f.FileBytes > 0 && req.BandwidthMiBps > 0 {
+		m.skipHoles = append(m.skipHoles, dev)
+	}
+}
+
+// keepThin changes the live XML for the destination so that the copies store no zeros.
+func (m *migratedDisks) keepThin(live string) (string, error) {
+	live, err := domainxml.SetDriverOption(live, m.sparseRaw, "discard", "unmap")
+	if err != nil {
+		return "", err
+	}
+	return domainxml.SetDriverOption(live, m.preallocated, "detect_zeroes", "unmap")
+}
+
+// cutDiskConnections closes the connections over which a migration copies disks. libvirt closes them in good order
+// before it resumes a guest, which takes until TCP gives up if the network is down. It needs QEMU 6.0.
+func (h *host) cutDiskConnections(ctx context.Context, dom golibvirt.Domain) error {
+	var instances []map[string]string
+	if err := h.monitor(ctx, dom).Execute(`{"execute":"query-yank"}`, &instances); err != nil {
+		return err
+	}
+	instances = slices.DeleteFunc(instances, func(one map[string]string) bool {
+		return one["type"] != "block-node" || !strings.HasPrefix(one["node-name"], "migration-")
+	})
+	list, _ := json.Marshal(instances) // Texts always encode.
+	return h.monitor(ctx, dom).Execute(fmt.Sprintf(`{"execute":"yank","arguments":{"instances":%s}}`, list), &struct{}{})
 }
 
 // dropMarks removes our bitmaps from the disks. libvirt would migrate them, and QEMU never switches over while 16 MiB
@@ -102,7 +128,8 @@ func (h *host) dropMarks(ctx context.Context, dom golibvirt.Domain, disks migrat
 func (h *host) allowDiscards(ctx context.Context, dom golibvirt.Domain, devs []string) []string {
 	return slices.DeleteFunc(slices.Clone(devs), func(dev string) bool {
 		command := fmt.Sprintf(`{"execute":"blockdev-reopen","arguments":{"options":[{"driver":"raw",`+
-			`"node-name":%q,"file":%q,"discard":"unmap"}]}}`, "migration-"+dev+"-format", "migration-"+dev+"-storage")
+			`"node-name":%q,"file":%q,"discard":"unmap","detect-zeroes":"unmap"}]}}`,
+			"migration-"+dev+"-format", "migration-"+dev+"-storage")
 		return h.monitor(ctx, dom).Execute(command, &struct{}{}) == nil
 	})
 }

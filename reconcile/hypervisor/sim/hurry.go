@@ -28,6 +28,9 @@ func (c *conn) HurryMigration(ctx context.Context, uuid string, mode hypervisor.
 		switch {
 		case m == nil, m.Torn:
 			return fmt.Errorf("%w: no migration runs", hypervisor.ErrState)
+		case mode == hypervisor.HurryFail:
+			m.Cut = true
+			return nil
 		case m.progress(t.now).Phase != hypervisor.CopyingMemory:
 			return fmt.Errorf("%w: the memory transfer has not begun", hypervisor.ErrState)
 		case post && !m.PostCopy:

@@ -407,6 +407,9 @@ func (c *conn) AbortMigration(ctx context.Context, uuid string) error {
 		if d.job.Hurried == postCopy {
 			return fmt.Errorf("%w: it is past the point where it can be aborted", hypervisor.ErrState)
 		}
+		if d.job.Trouble == Choke && len(d.job.CopyDisks) > 0 && !d.job.Cut {
+			return nil // libvirt waits for the network, to close the connections of the disks.
+		}
 		t.failMigration(d.job, hypervisor.ErrAborted)
 		return nil
 	})

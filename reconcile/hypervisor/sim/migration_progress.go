@@ -20,6 +20,7 @@ type migrationCourse struct {
 	Passes      []int64   `json:",omitempty"` // the bytes of each pass over the memory from MemoryBegin on
 	Sent        int64     `json:",omitempty"` // the bytes of memory that were sent before a hurry
 	Trouble     FaultKind `json:",omitempty"`
+	Cut         bool      `json:",omitempty"` // the connections of its disks are closed
 }
 
 // heldBack is the trouble of a migration whose bitmaps don't fit into the downtime.

@@ -25,14 +25,14 @@ func LiveDisks(text string) (map[string]LiveDisk, error) {
 		format := e.Child("driver").Attr("type")
 		disks[e.Child("target").Attr("dev")] = LiveDisk{
 			Format: format, Node: "libvirt-" + e.Child("source").Attr("index") + "-format",
-			StandsAlone: format == "raw" || e.Has("backingStore") && len(e.Child("backingStore").Children()) == 0,
+			StandsAlone: e.Has("backingStore") && len(e.Child("backingStore").Children()) == 0,
 		}
 	}
 	return disks, nil
 }
 
-// AllowHoles lets QEMU punch holes into the disks with the given devices.
-func AllowHoles(text string, devs []string) (string, error) {
+// SetDriverOption sets an attribute of the driver of the disks with the given devices.
+func SetDriverOption(text string, devs []string, name, value string) (string, error) {
 	root, err := parseDomain(text)
 	if err != nil {
 		return "", err
@@ -40,7 +40,7 @@ func AllowHoles(text string, devs []string) (string, error) {
 	var edits []xmlpatch.Splice
 	for _, e := range root.Child("devices").All("disk") {
 		if e.Has("driver") && slices.Contains(devs, e.Child("target").Attr("dev")) {
-			edits = append(edits, e.Child("driver").ReplaceAttrs([]string{"discard"}, "discard", "unmap"))
+			edits = append(edits, e.Child("driver").ReplaceAttrs([]string{name}, name, value))
 		}
 	}
 	return root.Document(edits...), nil

@@ -9,15 +9,16 @@ import (
 )
 
 // DetectZeros has QEMU store no more zeros in a qcow2 file without a backing file, which it has open as the target of a
-// backup. libvirt has that setting only for a domain's own disks. It needs QEMU 6.1.
+// backup or mirror. libvirt has that setting only for a domain's own disks. It needs QEMU 6.1.
 func (m Monitor) DetectZeros(file string) error {
 	byDriver, err := m.nodesOf(file)
 	if err != nil {
 		return err
 	}
+	cache, _ := json.Marshal(byDriver["qcow2"].Cache) // Booleans always encode.
 	return m.Execute(fmt.Sprintf(`{"execute":"blockdev-reopen","arguments":{"options":[{"driver":"qcow2",`+
-		`"node-name":%q,"file":%q,"backing":null,"read-only":false,"detect-zeroes":"on"}]}}`,
-		byDriver["qcow2"].Name, byDriver["file"].Name), &struct{}{})
+		`"node-name":%q,"file":%q,"backing":null,"read-only":false,"cache":%s,"discard":"unmap","detect-zeroes":"on"}]}}`,
+		byDriver["qcow2"].Name, byDriver["file"].Name, cache), &struct{}{})
 }
 
 // AllowHoles has QEMU leave holes for the zeros in a raw file, which it has open as the target of a mirror. QEMU 10
