@@ -197,18 +197,13 @@ func (r *Runner) copyStoppedDisk(ctx context.Context, old state.Disk, to disk.Re
 	if !areFiles(from.Pool, to.Pool) {
 		return r.copyContent(ctx, content{from, old.Format}, content{to, disk.TraitsOf(to.Pool).Format}, 0)
 	}
-	if isSparseRaw(v) { // QEMU skips the holes, which a stream would carry as zeros.
+	if disk.IsSparseRaw(v) { // QEMU skips the holes, which a stream would carry as zeros.
 		return r.copyContent(ctx, content{from, v.Format}, content{to, v.Format}, 0)
 	}
 	if err := r.createLike(ctx, to, v); err != nil {
 		return err
 	}
 	return r.streamFile(ctx, from, to, v)
-}
-
-// isSparseRaw reports whether v is a raw file of whole sectors with more than a GiB of holes.
-func isSparseRaw(v hypervisor.Volume) bool {
-	return v.Format == "raw" && v.FileBytes%512 == 0 && v.FileBytes-v.Allocated > 1<<30
 }
 
 // isCopyOutdated reports whether disk i is known to have been written since c was made. A mirror has no fingerprint,
