@@ -61,7 +61,7 @@ type Verdict struct {
 
 // Judge decides whether p may be approved automatically. It is pure, and reads nothing but p.
 //
-// Under AutoSafe, a change needs manual approval if it is irreversible or a guest notices it: termination, rebuild,
+// Under AutoSafe, a change needs manual approval if it loses data or a guest notices it: termination, rebuild,
 // restart, stop, pause, evacuation, forgetting, the loss of a volume, and a move against a tenant's block. So does
 // one that weakens a protection.
 //

@@ -40,6 +40,9 @@ func TestArchiveOlderThanAVolume(t *testing.T) {
 						has.Path != want.Path || has.Instance != want.Instance {
 						t.Errorf("the record has\n%+v, want\n%+v", has, want)
 					}
+					if ids := l.approve(); len(ids) > 0 { // The archive's revision lacks the later edits.
+						t.Errorf("recording the edits takes operations\n%s", l.dump())
+					}
 					l.checkNothingToDo()
 				})
 			})

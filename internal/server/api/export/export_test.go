@@ -97,7 +97,9 @@ func randomServer(f *fleet, r *rand.Rand, made map[string][]spec.Address) state.
 	}
 	if r.IntN(3) == 0 {
 		v := f.put("volume", hostileText(r))
-		v.Task, v.Block.Volume = "creating", &spec.Volume{Address: v.Address, Name: v.Address.Label(), Size: 1024}
+		v.Task, v.Block.Volume = "creating", &spec.Volume{
+			Address: v.Address, Name: v.Address.Label(), Size: 1024, Pool: "pool.vms",
+		}
 		f.want(v)
 		in.Attach = []spec.Attach{{Volume: v.Address}}
 	}
