@@ -5,8 +5,8 @@ package e2e
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -100,11 +100,12 @@ func drainSparseQuickly(t *testing.T, traits ...string) {
 func adoptSparse(t *testing.T, guests []sparseGuest, bandwidth int, traits ...string) *fleet {
 	lab := labtest.Up(t, 2, labtest.Traits("kvm1", traits...), labtest.Traits("kvm2", traits...))
 	f := &fleet{t: t, lab: lab, dir: t.TempDir(), config: t.TempDir(), patience: 30 * time.Minute}
+	random := rand.NewChaCha8([32]byte{})
 	for _, g := range guests {
 		lab.Boot("kvm1", g.Guest)
 		f.strangerTicks(g.Name)
 		data := make([]byte, g.dataMiB<<20)
-		_, _ = rand.Read(data) // It never fails.
+		_, _ = random.Read(data) // It never fails.
 		f.must(os.WriteFile(filepath.Join(f.config, g.Name), data, 0o600))
 		file := f.sparseDisk(g, 0)
 		f.qemuImg("convert", "-f", "raw", "-O", g.format, filepath.Join(f.config, g.Name), file.Outside)
