@@ -112,7 +112,7 @@ func TestAPlanLeavesAGuestAloneThatSomebodyIsStarting(t *testing.T) {
 		l.must(h.DestroyDomain(l.t.Context(), d.UUID))
 		go func() { _ = h.StartDomain(l.t.Context(), d.UUID) }()
 		time.Sleep(time.Minute)
-		if p := l.plan(); !p.Empty() || len(p.Errors) > 0 || !strings.Contains(fmt.Sprint(p.Warnings), "is starting on") {
+		if p := l.plan(); !p.Empty() || !strings.Contains(fmt.Sprint(p.Errors), "a start, which can take minutes") {
 			l.t.Errorf("%+v %+v %+v", p.Changes, p.Errors, p.Warnings)
 		}
 		time.Sleep(5 * time.Minute)

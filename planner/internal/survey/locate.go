@@ -82,21 +82,16 @@ func (l *Locator) refuseHeld(inst *fleet.Instance) bool {
 	}
 	name := inst.Domain.Name
 	report := l.draft.Fail
-	if inst.Domain.PauseReason == "starting_up" {
-		if fleet.PowerFor(inst.Want.State) == observed.PowerRunning && l.given.AskFor(inst.Address()) == nil {
-			report = l.draft.Warn
-		}
-		report(plan.Message{Code: plan.CodeHeld, Address: inst.Address(), Source: inst.Source(),
-			Summary: fmt.Sprintf("%s is starting on %s; it is left alone until it runs", inst.Address(), inst.Host.Name()),
-			Detail:  []string{"A large guest can take minutes. If its QEMU hangs, run `virsh destroy " + name + "` there."}})
-		return true
+	holder := "something"
+	if inst.Domain.PauseReason == "starting_up" { // A start that libvirt has forgotten looks the same.
+		holder = "a start, which can take minutes for a large guest,"
 	}
 	if inst.Domain.Power == fleet.PowerFor(inst.Want.State) {
 		report = l.draft.Warn
 	}
 	report(plan.Message{Code: plan.CodeHeld, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("libvirt on %s doesn't let anything be done to %s: "+
-			"something has the lock of its domain %s", inst.Host.Name(), inst.Address(), name),
+			"%s has the lock of its domain %s", inst.Host.Name(), inst.Address(), holder, name),
 		Detail: []string{
 			"It is left alone. If this lasts, look there for a QEMU process that hangs (`pgrep -af guest=" + name +
 				"`). When there",
