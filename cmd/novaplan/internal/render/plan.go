@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/alike"
 )
 
 // Options shape the text of a plan.
@@ -204,7 +205,7 @@ func (t *planText) shownMoves(g *group) []*wire.Change {
 	return g.rows
 }
 
-// writeMoves writes the first of several in full and counts the others.
+// writeMoves writes the first of several in full and sums up the others.
 func (t *planText) writeMoves(g *group, width int) {
 	shown := t.shownMoves(g)
 	for _, c := range shown {
@@ -223,7 +224,12 @@ func (t *planText) writeMoves(g *group, width int) {
 	}
 	if rest := g.rows[len(shown):]; len(rest) > 0 {
 		to := t.hostNames(rest, func(c *wire.Change) string { return c.To })
-		t.line("    ... %d more %s, to %s", len(rest), g.sign.word, to)
+		var bytes int64
+		for _, c := range rest {
+			bytes += c.Bytes
+		}
+		t.line("    ... %d more %s, to %s%s: %s", len(rest), g.sign.word, to, textIf(bytes > 0, ", "+Bytes(bytes)),
+			alike.List(rest, func(c *wire.Change) string { return c.Address }))
 	}
 }
 

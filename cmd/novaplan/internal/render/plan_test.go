@@ -191,9 +191,9 @@ Plan: 1 instance to create; 0 to migrate, 0 to interrupt, 0 to terminate.
 ~   host.kvm["b3"]   active -> drain   (prod.auto.npvars:1)
 !>  instance.old     b3 -> b6  cold, already off, 8 GiB   (host b3 is draining)
 ->  instance.web[5]  b3 -> b1  live, shared disk, 1.2 GiB   (host b3 is draining)
-    ... 4 more live, to b1 b2 b4 b5
+    ... 4 more live, to b1 b2 b4 b5, 4.8 GiB: instance.web[7], instance.web[9], instance.web[11], instance.web[13]
 
-Plan: 6 to migrate (5 live, 1 cold); 0 to interrupt, 0 to terminate. About 4 min; 2 at a time.
+Plan: 6 to migrate (5 live, 1 cold); 0 to interrupt, 0 to terminate. About 4 min; up to 2 at a time.
 `},
 		"renames": {renamePlan(), render.Options{}, `
 ~   instance.web[*]  3  renamed from instance.app[*]; the guests are not touched

@@ -201,7 +201,7 @@ func (t *planText) estimate() string {
 	}
 	text := " About " + Duration(s.Seconds)
 	if s.Migrations() > 1 && t.o.Parallel > 0 {
-		text += fmt.Sprintf("; %d at a time", min(t.o.Parallel, s.Migrations()))
+		text += fmt.Sprintf("; up to %d at a time", min(t.o.Parallel, s.Migrations()))
 	}
 	return text + "."
 }
@@ -230,6 +230,9 @@ func (t *planText) writeNoChanges() {
 		t.line("No changes: nothing has to be done for that.")
 	case t.o.Chosen:
 		t.line("No changes to what was chosen with -target or -exclude (seen %s). The rest wasn't looked at.",
+			Ago(t.observationAge()))
+	case len(t.p.Outdated) > 0:
+		t.line("No changes. Apart from the outdated guests, the fleet matches the spec (seen %s).",
 			Ago(t.observationAge()))
 	default:
 		t.line("No changes. The fleet matches the spec (%s, %s, seen %s).",
