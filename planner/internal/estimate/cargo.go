@@ -57,7 +57,11 @@ func (m meter) guestCargo(op *state.Operation, in *state.Instance) cargo {
 		c.memory = int64(float64(in.Size.MemoryMiB*mib) * memoryFill)
 		// Huge pages, which Usage leaves out, never count as resident.
 		if resident := m.seen.ResidentMiB[in.UUID]; resident > 0 && in.Size.Usage().MemoryMiB > 0 {
-			c.memory = min(max(resident-qemuMiB, resident/16), in.Size.MemoryMiB) * mib
+			most := in.Size.MemoryMiB * mib
+			if in.VirtType == "qemu" { // An emulator also holds translated code, which can outgrow its guest.
+				most = c.memory
+			}
+			c.memory = min(max(resident-qemuMiB, resident/16)*mib, most)
 		}
 	}
 	verdict := cmp.Or(m.seen.Verdicts[in.UUID], &observed.Verdict{})

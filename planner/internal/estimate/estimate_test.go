@@ -74,3 +74,13 @@ func TestBandwidthLimitsTheComparisonOfAColdMove(t *testing.T) {
 		t.Errorf("got %d s", got)
 	}
 }
+
+func TestTranslatedCodeIsNoCargo(t *testing.T) {
+	m := meter{seen: &observed.Fleet{ResidentMiB: map[string]int64{"u": 300}}}
+	for virtType, want := range map[string]int64{"kvm": 100, "qemu": 60} {
+		in := &state.Instance{UUID: "u", VirtType: virtType, Size: state.Size{MemoryMiB: 100}}
+		if got := m.guestCargo(&state.Operation{Action: state.Migrate, Kind: state.Live}, in); got.memory != want*mib {
+			t.Errorf("%s: %d bytes, want %d MiB", virtType, got.memory, want)
+		}
+	}
+}
