@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -42,7 +42,7 @@ func child(dir string) {
 func TestKillNineLosesNothingAcknowledged(t *testing.T) {
 	dir := newDir(t)
 	rounds := 25
-	if tooltest.Sampling() {
+	if tier.Samples(t, tier.Test) {
 		rounds = 3
 	}
 	seed := rand.Uint64()

@@ -12,11 +12,13 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestDiskReallyFull fills a small file system until the log can't grow, then gives it more space. It
 // needs root for the mount.
 func TestDiskReallyFull(t *testing.T) {
+	tier.Of(t, tier.CI)
 	mnt := t.TempDir()
 	if err := syscall.Mount("novaplan-test", mnt, "tmpfs", 0, "size=44m"); err != nil {
 		t.Skipf("mount: %v", err)

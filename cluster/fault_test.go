@@ -22,7 +22,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // faultyStorage fails or delays writes of the log on demand.
@@ -144,7 +144,7 @@ func end(data []byte) int { return len(bytes.TrimRight(data, "\x00")) }
 // TestTornOrGarbledTail damages the end of the log at random: either everything acknowledged is there, or
 // Open and ReadOnly say that the record is damaged; nothing is lost silently, and nothing panics.
 func TestTornOrGarbledTail(t *testing.T) {
-	tooltest.Slow(t)
+	tier.Of(t, tier.Test)
 	dir, want := writeRecord(t, 12)
 	path := segment(t, dir)
 	whole, err := os.ReadFile(path)

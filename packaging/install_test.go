@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const (
@@ -27,9 +28,7 @@ const (
 // TestInstall installs novaplan as users do, and uses it outside the checkout. The Debian package gets the binary that
 // go install has built, which saves a second build.
 func TestInstall(t *testing.T) {
-	if os.Getenv("NOVAPLAN_TEST_ALL") == "" {
-		t.Skip("compiles the whole module again: run make test, or set NOVAPLAN_TEST_ALL=1")
-	}
+	tier.Of(t, tier.CI)
 	tooltest.Need(t, "git", "dpkg-deb")
 	binary := goInstall(t, publish(t))
 	t.Run("go install", func(t *testing.T) { useInstalled(t, binary) })

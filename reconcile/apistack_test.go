@@ -15,7 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/internal/server/cloud"
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -211,7 +211,7 @@ func TestAChangeWaitsForItsHost(t *testing.T) {
 // change must have ended, each server must be as its client is told, and only deleted ones may be gone.
 func TestClientsInChaos(t *testing.T) {
 	seeds := uint64(12)
-	if tooltest.Sampling() {
+	if tier.Samples(t, tier.Test) {
 		seeds = 3
 	}
 	if n, err := strconv.ParseUint(os.Getenv("NOVAPLAN_CHAOS"), 10, 64); err == nil {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -22,7 +22,7 @@ import (
 // faults end, the fleet must converge. NOVAPLAN_CHAOS sets the number of seeds.
 func TestChaos(t *testing.T) {
 	seeds := 40
-	if tooltest.Sampling() {
+	if tier.Samples(t, tier.Test) {
 		seeds = 10
 	}
 	if n, err := strconv.Atoi(os.Getenv("NOVAPLAN_CHAOS")); err == nil {

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -361,7 +361,7 @@ func TestEachActionIsKilled(t *testing.T) {
 // check at the end.
 func killAtEach(t *testing.T, s scenario, check func(*lab)) {
 	apart := 1
-	if tooltest.Sampling() {
+	if tier.Samples(t, tier.Test) {
 		apart = 8
 	}
 	n := 0

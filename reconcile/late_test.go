@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -27,7 +27,7 @@ func TestLateCallsOfAMove(t *testing.T) {
 	} {
 		for _, power := range []spec.Power{spec.Running, spec.Stopped} {
 			for _, times := range []int{1, 3, 9} { // how many calls in a row
-				if tooltest.Sampling() && times == 3 {
+				if tier.Samples(t, tier.Test) && times == 3 {
 					continue
 				}
 				t.Run(fmt.Sprintf("%s/%s/%d", method, power, times), func(t *testing.T) {

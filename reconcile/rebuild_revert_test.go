@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -156,7 +156,7 @@ func (d *disks) alive(files []string) []string {
 // disk is deleted early, and each can be restored until it expires.
 func TestNoDiskIsLost(t *testing.T) {
 	seeds := uint64(20)
-	if tooltest.Sampling() {
+	if tier.Samples(t, tier.Test) {
 		seeds = 3
 	}
 	for seed := range seeds {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -17,7 +17,7 @@ import (
 // TestManyHosts carries out a fleet's worth of creates: each must be done once.
 func TestManyHosts(t *testing.T) {
 	hosts := 100
-	if tooltest.Sampling() {
+	if tier.Samples(t, tier.Test) {
 		hosts = 20
 	}
 	synctest.Test(t, func(t *testing.T) {

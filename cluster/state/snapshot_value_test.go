@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // fillValue sets v and everything in it to something other than zero, so that new fields are tested too.
@@ -83,7 +83,7 @@ func checkRows[V any](t *testing.T) {
 func TestRowDecoderOnDamagedRows(t *testing.T) {
 	data, check := encodeFilled[*Instance](t), decodesLikeLibrary[*Instance]()
 	for i, was := range data {
-		if tooltest.Sampling() && i%7 != 0 {
+		if tier.Samples(t, tier.Test) && i%7 != 0 {
 			continue
 		}
 		check(t, data[:i])

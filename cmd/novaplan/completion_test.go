@@ -35,7 +35,7 @@ instance "db" {
 func TestCompletionInBash(t *testing.T) {
 	const library = "/usr/share/bash-completion/bash_completion"
 	if _, err := os.Stat(library); err != nil {
-		tooltest.Missing(t, "bash-completion", "install-tools")
+		tooltest.Missing(t, "bash-completion", "install")
 	}
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "fleet"), 0o700); err != nil {

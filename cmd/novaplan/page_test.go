@@ -6,12 +6,18 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/browsertest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestPage uses the web page in Chromium. The scripts start servers with simulated hosts themselves, from the novaplan
 // that TestMain puts on the PATH, because they also stop them.
 func TestPage(t *testing.T) {
-	for _, name := range []string{"access", "signon", "tasks", "stacks", "maintenance", "guests", "scale"} {
-		t.Run(name, func(t *testing.T) { browsertest.Run(t, "page/"+name+".js") })
+	tier.Of(t, tier.Test, tier.CI)
+	t.Run("maintenance", func(t *testing.T) { browsertest.Run(t, "page/maintenance.js") })
+	for _, name := range []string{"access", "signon", "tasks", "stacks", "guests", "scale"} {
+		t.Run(name, func(t *testing.T) {
+			tier.Of(t, tier.CI)
+			browsertest.Run(t, "page/"+name+".js")
+		})
 	}
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/novaplan/novaplan/internal/platform"
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 func TestMain(m *testing.M) {
@@ -92,7 +92,7 @@ func scripts(t *testing.T) []string {
 		}
 		files = append(files, some...)
 	}
-	if testing.Short() || !tooltest.Sampling() || flag.Lookup("test.run").Value.String() != "" {
+	if testing.Short() || tier.Reaches(t, tier.Test) || flag.Lookup("test.run").Value.String() != "" {
 		return files
 	}
 	var sample []string

@@ -19,10 +19,12 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/browsertest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestBrowserSessions has Chromium log in to three members with TLS, directly and through a reverse proxy.
 func TestBrowserSessions(t *testing.T) {
+	tier.Of(t, tier.CI)
 	if testing.Short() {
 		t.Skip("starts a browser")
 	}

@@ -19,18 +19,19 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // scriptTimeout ends a script that hangs.
 const scriptTimeout = 15 * time.Minute
 
-// Require marks the test as slow, and fails it if Node, Chromium or the tools of the page's package.json are missing.
+// Require ends the test if Node, Chromium or the tools of the page's package.json are missing.
 // Call it before an expensive setup; Run calls it too.
 func Require(t testing.TB) {
 	t.Helper()
-	tooltest.Slow(t)
+	tier.Require(t, tier.Test, "a browser")
 	if err := Check(); err != nil {
-		tooltest.Missing(t, "a browser ("+err.Error()+")", "install-browser")
+		tooltest.Missing(t, "a browser ("+err.Error()+")", "install")
 	}
 }
 

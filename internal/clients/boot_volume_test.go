@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/cloudtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const volumeSnapshotsAPI = " /volume/v3/snapshots/"
 
 func TestCommandsForBootVolumes(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	u := cloudtest.Shared(t).NewUser(t, "boots")
 	sh := u.Shell(t)

@@ -1,12 +1,16 @@
 package clients
 
 import (
+	"cmp"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/cloudtest"
+	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // exampleProject is a new project with a copy of examples/clients.
@@ -18,9 +22,13 @@ type exampleProject struct {
 
 // TestExamples has each tool create its example, find nothing to do, and destroy it.
 func TestExamples(t *testing.T) {
-	tools := os.Getenv("NOVAPLAN_TEST_CLIENTS")
-	if tools == "" {
-		t.Skip("make test-clients runs this")
+	tier.Of(t, tier.All)
+	tools := filepath.Join(cmp.Or(os.Getenv("NOVAPLAN_LAB_ROOT"), "/var/tmp/novaplan-lab"), "clients")
+	if _, err := os.Stat(filepath.Join(tools, "providers")); err != nil {
+		if _, err := exec.LookPath("micromamba"); err != nil {
+			t.Skip("needs OpenTofu and Ansible, which make install-all gets only with micromamba")
+		}
+		tooltest.Missing(t, "OpenTofu and Ansible", "install-all")
 	}
 	fleet, err := os.ReadFile("tempest/testdata/fleet.np.hcl")
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/tokens"
 
 	"github.com/novaplan/novaplan/internal/cloudtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const authTokens = " /identity/v3/auth/tokens"
@@ -81,6 +82,7 @@ func TestGophercloudRevokesOneLogin(t *testing.T) {
 }
 
 func TestIdentityCommands(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	u := cloudtest.Shared(t).NewUser(t, "keystone")
 	sh := u.Shell(t)

@@ -23,6 +23,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/images"
 
 	"github.com/novaplan/novaplan/internal/cloudtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const (
@@ -347,6 +348,7 @@ func TestUploadOutlivesItsLeader(t *testing.T) {
 }
 
 func TestImagesWithOpenStackClient(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	u := cloudtest.Shared(t).NewUser(t, "images-cli")
 	sh, dir := u.Shell(t), t.TempDir()

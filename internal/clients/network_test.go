@@ -15,6 +15,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/subnets"
 
 	"github.com/novaplan/novaplan/internal/cloudtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const (
@@ -231,6 +232,7 @@ volume "data" { size = 2 }`)
 }
 
 func TestNetworkAndVolumeCommands(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	u := cloudtest.Shared(t).NewUser(t, "cables")
 	sh := u.Shell(t)

@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/cloudtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestServerCommands runs the commands of docs/nova-equivalents.md that are about a server alone, by the server's name.
 func TestServerCommands(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	n := newNova(t, cloudtest.Shared(t).NewAdmin(t, "commands"))
 	sh := n.Shell(t)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // User is a token, and the project that it works in.
@@ -113,13 +114,13 @@ func (u *User) Try(t testing.TB, request, body string, headers ...string) Respon
 	return Response{Status: answer.StatusCode, Header: answer.Header, Body: data}
 }
 
-// Program returns the path of a client that Debian installs. Those start slowly, so the test counts as slow.
+// Program returns the path of a client that Debian installs.
 func Program(t testing.TB, name, debianPackage string) string {
 	t.Helper()
-	tooltest.Slow(t)
+	tier.Require(t, tier.CI, debianPackage)
 	path := "/usr/bin/" + name
 	if _, err := os.Stat(path); err != nil {
-		tooltest.Missing(t, debianPackage, "install-clients")
+		tooltest.Missing(t, debianPackage, "install-ci")
 	}
 	return path
 }

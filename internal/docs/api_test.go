@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // apiGuide returns the steps of docs/api.md, for a server on a free port.
@@ -34,7 +35,7 @@ func withServer(t *testing.T, steps ...step) []step {
 	return slices.Concat(guide[:first], steps, guide[len(guide)-1:])
 }
 
-// requireTools skips the test if a program is missing. Under `make test`, which installs them, it fails instead.
+// requireTools ends the test if a program is missing.
 func requireTools(t *testing.T, programs ...string) {
 	t.Helper()
 	var missing error
@@ -43,7 +44,7 @@ func requireTools(t *testing.T, programs ...string) {
 		missing = errors.Join(missing, err)
 	}
 	if missing != nil {
-		tooltest.Missing(t, "clients of the API ("+missing.Error()+")", "install-api-tools")
+		tooltest.Missing(t, "clients of the API ("+missing.Error()+")", "install-ci")
 	}
 }
 
@@ -77,7 +78,7 @@ func TestAPIGuide(t *testing.T) {
 }
 
 func TestOpenAPIPassesValidators(t *testing.T) {
-	tooltest.Slow(t)
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	dir := nodeProject(t)
 	shell(t, dir, "REDOCLY_TELEMETRY=off REDOCLY_SUPPRESS_UPDATE_NOTICE=true "+
@@ -87,7 +88,7 @@ func TestOpenAPIPassesValidators(t *testing.T) {
 
 // TestGeneratedClient generates types from the OpenAPI document, checks the example against them, and runs it.
 func TestGeneratedClient(t *testing.T) {
-	tooltest.Slow(t)
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	dir := nodeProject(t)
 	shell(t, dir, "node_modules/.bin/openapi-typescript openapi.json -o schema.d.ts && node_modules/.bin/tsc")

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const operations = root + "/examples/operations"
@@ -52,7 +54,7 @@ var proofs = map[string][]string{
 var growDisks = []string{"lock", "resize", "resize-revert", "resize-running", "update", "volume"}
 
 // TestOperationExamples runs each example of an operation on simulated hosts, with each type of pool. It must do what
-// it is about, and leave nothing to do. `make test` sets NOVAPLAN_TEST_ALL; without that it is a sample.
+// it is about, and leave nothing to do. A plain go test takes a sample.
 func TestOperationExamples(t *testing.T) {
 	t.Parallel()
 	scripts := operationExamples(t)
@@ -71,7 +73,7 @@ func TestOperationExamples(t *testing.T) {
 	pools := [][]string{nil, {"-ceph"}, {"-lvm"}}
 	for i := range len(pools) * len(scripts) {
 		name, options := scripts[i/len(pools)], pools[i%len(pools)]
-		if os.Getenv("NOVAPLAN_TEST_ALL") == "" && i%16 > 0 {
+		if !tier.Reaches(t, tier.Test) && i%16 > 0 {
 			continue
 		}
 		t.Run(name+strings.Join(options, ""), func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // prometheusFolder returns where Debian's prometheus and promtool are.
@@ -23,7 +24,7 @@ func prometheusFolder(t *testing.T) string {
 	t.Helper()
 	out, err := exec.Command(root+"/packaging/testdata/prometheus", "path").Output()
 	if err != nil {
-		tooltest.Missing(t, "Prometheus", "install-tools")
+		tooltest.Missing(t, "Prometheus", "install-ci")
 	}
 	return strings.TrimSpace(string(out))
 }
@@ -89,7 +90,7 @@ func dashboardQueries(t *testing.T) (queries []string) {
 }
 
 func TestAlertRules(t *testing.T) {
-	tooltest.Slow(t)
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	tool := prometheusFolder(t) + "/promtool"
 	shell(t, root+"/packaging/prometheus",
@@ -160,7 +161,7 @@ func monitored(t *testing.T, guide string) prometheus {
 // TestMonitoringGuide has Prometheus scrape a server that has lost a host. The figures must be right, every panel must
 // show something, and the only alert must be about that host.
 func TestMonitoringGuide(t *testing.T) {
-	tooltest.Slow(t)
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	guide, _, _ := strings.Cut(textOf(t, "docs/monitoring.md"), "\n## Notifications")
 	p := monitored(t, guide)

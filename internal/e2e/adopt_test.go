@@ -13,10 +13,12 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestAdoptFleet takes over three hosts with the domains of strangers, works with them, and gives one back.
 func TestAdoptFleet(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := &fleet{t: t, lab: labtest.Up(t, 3), dir: t.TempDir(), config: t.TempDir()}
 	f.makeStrangers()

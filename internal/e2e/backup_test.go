@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const withBackups = `
@@ -58,6 +60,7 @@ func (f *fleet) kindsOfBackups() string {
 
 // TestBackupsComeBackInAnotherFleet backs up a running guest three times, with writes and a live migration between.
 func TestBackupsComeBackInAnotherFleet(t *testing.T) {
+	tier.Of(t, tier.Test)
 	t.Parallel()
 	const db = "instance.db"
 	folder := t.TempDir()
@@ -121,6 +124,7 @@ instance "old" {
 
 // TestAdoptedGuestIsRestored uses a guest with a raw root disk, and a data disk on a file in another folder.
 func TestAdoptedGuestIsRestored(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	const old = "instance.old"
 	f := newCounterFleet(t, 1, adoptedWithBackups)

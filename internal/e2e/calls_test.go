@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const meteredSpec = `
@@ -85,6 +86,7 @@ var purgeAll = []string{"destroy", "-purge", "-auto-approve", "-confirm", "e2e"}
 
 // TestCallsFollowTheChange has limits that one more call for each instance or file would exceed.
 func TestCallsFollowTheChange(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	const n = 40
 	m := newMetered(t)
@@ -119,6 +121,7 @@ func TestCallsFollowTheChange(t *testing.T) {
 }
 
 func TestServerReadsOnlyWhatChanged(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	m := newMetered(t)
 	k := serve(m.fleet, "")

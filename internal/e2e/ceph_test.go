@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // sharedBlock matches the block of pool.shared in the tests' specs.
@@ -58,6 +59,7 @@ var needLinux = []string{"volume", "resize-running"}
 // TestExamplesOnCeph runs each script of examples/operations with its guests in Ceph. A script fails if a command
 // does, or if anything is left to plan.
 func TestExamplesOnCeph(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	scripts, err := filepath.Glob("../../examples/operations/[a-z]*")
 	if err != nil || len(scripts) == 0 {
@@ -101,6 +103,7 @@ func runOnCeph(t *testing.T, scripts []string) {
 
 // TestPlanOpensNoDiskInCeph asks Ceph itself what a plan has cost it. Each host opens one image as a sign of life.
 func TestPlanOpensNoDiskInCeph(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	m := newMetered(t)
 	c := m.useCeph("fleet.np.hcl", "vms")

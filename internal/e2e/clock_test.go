@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // timed declares one instance that is backed up as often as possible and one whose resizes can be reverted.
@@ -43,6 +44,7 @@ instance "sized" {
 // TestServerKeepsTime: a server takes backups on schedule, rotates out the oldest, and reverts a resize that isn't
 // confirmed in time. An earlier resize needs another host and is confirmed.
 func TestServerKeepsTime(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	const copied, sized = "instance.copied", "instance.sized"
 	f := newCounterFleet(t, 2, timed)

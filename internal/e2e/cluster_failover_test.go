@@ -4,23 +4,24 @@ package e2e
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"testing"
 	"time"
 )
 
+var failovers = flag.String("failovers", "", "TestCluster's idle and busy failovers, such as 100,20")
+
 // failover measures the time from kill -9 of the leader to the next acknowledged write by a client that knows all
-// members, first with an idle fleet and then during migrations. NOVAPLAN_TEST_FAILOVERS sets both round counts, such as
-// "100,20". By default only the idle case runs, twice.
+// members, first with an idle fleet and then during migrations. Without -failovers only the idle case runs, twice.
 func (c *trio) failover() {
 	rounds := []int{2, 0}
-	if often := os.Getenv("NOVAPLAN_TEST_FAILOVERS"); often != "" {
+	if often := *failovers; often != "" {
 		if n, err := fmt.Sscanf(often, "%d,%d", &rounds[0], &rounds[1]); n == 0 ||
 			err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
-			c.t.Fatalf("NOVAPLAN_TEST_FAILOVERS=%q is not one or two numbers, as 100,20", often)
+			c.t.Fatalf("-failovers %q is not one or two numbers, as 100,20", often)
 		}
 	}
 	c.t.Run("idle", func(t *testing.T) {

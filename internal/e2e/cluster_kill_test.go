@@ -5,12 +5,12 @@ package e2e
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // bystander declares an instance that no test targets. It must keep running through all of them.
@@ -27,22 +27,18 @@ instance "bystander" {
 
 const onlooker = "instance.bystander"
 
-// thorough reports whether to test every kill point rather than a representative few.
-func thorough() bool { return os.Getenv("NOVAPLAN_TEST_THOROUGH") != "" }
-
 // leaderMoment is when a leader is killed.
 type leaderMoment struct {
 	moment
-	always bool // tested even if thorough is false
+	always bool // tested in CI too
 }
 
 // TestCluster runs three servers on separate lab machines, and kills them, partitions them and freezes their disks. No
 // guest may run twice, acknowledged writes must survive, and work must continue unattended. The subtests share the lab
 // and the servers, and each leaves them healthy. Running in parallel with another test has not caused spurious
 // elections.
-//
-//	NOVAPLAN_TEST_THOROUGH=1 go test -tags lab -run TestCluster -timeout 30m ./internal/e2e   # at every step
 func TestCluster(t *testing.T) {
+	tier.Of(t, tier.CI, tier.All)
 	t.Parallel()
 	c := newTrio(t, bystander)
 	c.counter()
@@ -126,7 +122,7 @@ func (c *trio) killedWhileCreating() {
 		{moment{"verify", step(onLocal, "verify")}, false},
 		{moment{"one is finished", finished(onShared)}, false},
 	} {
-		if !m.always && !thorough() {
+		if !m.always && !tier.Reaches(c.t, tier.All) {
 			continue
 		}
 		c.t.Run(m.name, func(t *testing.T) {
@@ -156,7 +152,7 @@ func (c *trio) killedWhileDraining() {
 		{moment{"moved with its disk", step(onLocal, "moved")}, false},
 		{moment{"clearing up", step(onLocal, "clean")}, false},
 	} {
-		if !m.always && !thorough() {
+		if !m.always && !tier.Reaches(c.t, tier.All) {
 			continue
 		}
 		c.t.Run(m.name, func(t *testing.T) {

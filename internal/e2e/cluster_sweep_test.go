@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // leftovers is the name prefix of each test process's temporary directory, which holds the binary, specs and server
@@ -44,6 +46,7 @@ func sweep(parent string) error {
 
 // TestSweep checks that only the directories of dead processes are removed.
 func TestSweep(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	ended := exec.Command("true")
 	if err := ended.Run(); err != nil {

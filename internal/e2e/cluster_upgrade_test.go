@@ -23,6 +23,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // buildOld builds a novaplan that supports only the first level of the record, to stand in for an old release.
@@ -252,6 +253,7 @@ instance "web" {
 // TestRollingUpgrade upgrades three servers one at a time while applies continue. Until the last is upgraded, new
 // features are rejected with an error that names the old members. A downgrade is not possible.
 func TestRollingUpgrade(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	now, err := build()
 	if err != nil {

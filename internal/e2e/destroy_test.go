@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestDestroy checks that destroy removes all of a fleet's domains, moves their disks to the trash, and leaves a
 // foreign domain running.
 func TestDestroy(t *testing.T) {
+	tier.Of(t, tier.Test)
 	t.Parallel()
 	f := newCounterFleet(t, 3, strings.ReplaceAll(pair, `trash_retention  = "0s"`, `trash_retention  = "1h"`))
 	foreign := f.lab.Boot("kvm1", labtest.Guest{Name: "theirs", Shared: true, Counter: true})

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // scribe declares a guest that keeps counting on its root disk and on a volume, and reads each number back from the
@@ -48,6 +50,7 @@ instance "scribe" {
 // TestDataSurvivesMoves moves a writing guest's disks to shared storage, drains its host with its volume still local,
 // and then lets the disks and the volume change places.
 func TestDataSurvivesMoves(t *testing.T) {
+	tier.Of(t, tier.Test)
 	t.Parallel()
 	const guest = "instance.scribe"
 	f := newFleet(t, scribe)
@@ -144,6 +147,7 @@ instance "idle" {
 // TestAdoptedDisksMove drains a running and a stopped adopted guest to a host that lacks their folders, brings them
 // back while their old files are in the trash, and gathers their disks in one pool.
 func TestAdoptedDisksMove(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := newLinuxFleet(t, 2, mixedDisksSpec)
 	f.lab.Exec("kvm1", "sh", "-c", mixedDisksFiles)

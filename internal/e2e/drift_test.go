@@ -4,11 +4,14 @@ package e2e
 
 import (
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestDrift stops, pauses and undefines guests outside novaplan. The plan reports the drift, apply repairs it, and the
 // guests' data survives.
 func TestDrift(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := newCounterFleet(t, 3, pair+`
 instance "third" {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // kept is a fleet managed by a server.
@@ -152,6 +153,7 @@ var memory = regexp.MustCompile(`<(memory|currentMemory) unit='KiB'>\d+<`)
 // TestServerKeepsFleet changes domains by hand on real hosts. Without any command being run, the server must detect the
 // drift, repair it where allowed, and report the rest.
 func TestServerKeepsFleet(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := newCounterFleet(t, 3, pair)
 	// Changes without an event, such as a deleted file, are found by the next full observation.

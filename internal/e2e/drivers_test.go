@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // stoppedInstance declares an instance that never boots.
@@ -37,6 +38,7 @@ func (r result) neverSays(texts ...string) {
 }
 
 func TestMissingAndRestartedDrivers(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	lab := labtest.Up(t, 1, labtest.Traits("kvm1", "lang=de", "proxy", "without=interface+nwfilter+network+nodedev"))
 	f := &fleet{t: t, lab: lab, dir: t.TempDir(), config: t.TempDir()}

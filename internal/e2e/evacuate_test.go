@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 var markerLine = regexp.MustCompile(`data: boots=\d+ marker=(\S+)`)
@@ -31,6 +33,7 @@ func (f *fleet) marker(address string) string {
 // UEFI variables. When the host returns, it starts nothing and its stale definition is removed. The guest is then
 // terminated and undeleted, again with the same disk.
 func TestDeadHost(t *testing.T) {
+	tier.Of(t, tier.Test)
 	t.Parallel()
 	const guest = `
 instance "vm" {

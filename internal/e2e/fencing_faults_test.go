@@ -11,10 +11,12 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestFencingUnderFaults starts each scenario with one guest on kvm1. The trio's witness fails it if a guest runs twice.
 func TestFencingUnderFaults(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	for name, scenario := range map[string]func(*guarded){
 		"living hosts":        (*guarded).sparesLivingHosts,

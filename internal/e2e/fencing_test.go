@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // guarded is a trio whose hosts have a BMC each.
@@ -123,6 +124,7 @@ func (g *guarded) spared(hosts ...string) {
 
 // TestFenceCutOffHost pulls the cable of a host whose guests live on. Each comes back as its block says.
 func TestFenceCutOffHost(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	const local = "pool = pool.local\nhost = host.kvm1\n"
 	g := newGuarded(t, 2, fencePatience, map[string]string{
@@ -157,9 +159,7 @@ func TestFenceCutOffHost(t *testing.T) {
 // TestFiguresOfFencing measures the time from a host's loss of power to its guest's first line on another, with the
 // default patience.
 func TestFiguresOfFencing(t *testing.T) {
-	if os.Getenv("NOVAPLAN_TEST_FIGURES") == "" {
-		t.Skip("figures are taken by `make bench-hosts`")
-	}
+	tier.Of(t, tier.Manual)
 	g := newGuarded(t, 3, time.Minute, map[string]string{"db": onFirst})
 	parts := map[string][]time.Duration{}
 	for range 10 {

@@ -14,12 +14,14 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestFiguresOfCeph measures a new guest against rbd and virsh, which make the same disks and domain. It then
 // repeats that with 1,000 more images in the pool.
 func TestFiguresOfCeph(t *testing.T) {
-	n, base := rounds(t), newCounterFleet(t, 1, "")
+	tier.Of(t, tier.Manual)
+	n, base := *figureRounds, newCounterFleet(t, 1, "")
 	c := base.useCeph("hosts.np.hcl", "vms")
 	f := &figures{kept: serve(base, "log {\n  level = \"debug\"\n  format = \"json\"\n}"), table: map[string]*row{}}
 	count := 0

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // The disk that is copied holds stretches of random data and holes in turn.
@@ -49,7 +51,8 @@ const copyRounds = 7
 // TestFiguresOfCopies compares disk copies with virsh (between hosts) and qemu-img (on one host), and measures the
 // server's memory use.
 func TestFiguresOfCopies(t *testing.T) {
-	n := (rounds(t) + copyRounds - 1) / copyRounds
+	tier.Of(t, tier.Manual)
+	n := (*figureRounds + copyRounds - 1) / copyRounds
 	f := newFigures(t, copied)
 	f.use("e2e", "12", copied)
 	f.apply()

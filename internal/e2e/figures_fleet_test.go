@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"cmp"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,13 +14,17 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
-// TestFiguresOfAFleet prints the first table of docs/performance.md. NOVAPLAN_TEST_INSTANCES sets the fleet's size.
+var fleetSize = flag.Int("instances", 200, "the size of TestFiguresOfAFleet's fleet")
+
+// TestFiguresOfAFleet prints the first table of docs/performance.md.
 func TestFiguresOfAFleet(t *testing.T) {
-	rounds := min(rounds(t), 3)
-	n, _ := strconv.Atoi(os.Getenv("NOVAPLAN_TEST_INSTANCES"))
-	n = cmp.Or(n, 200)
+	tier.Of(t, tier.Manual)
+	rounds := min(*figureRounds, 3)
+	n := *fleetSize
 	m := newMetered(t)
 	m.want(n)
 	cpu := map[string][]time.Duration{}

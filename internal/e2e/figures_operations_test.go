@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const measured = `
@@ -40,7 +42,8 @@ instance "subject" {
 
 // TestFigures measures operations, and the downtime of live migrations, against virsh.
 func TestFigures(t *testing.T) {
-	n := rounds(t)
+	tier.Of(t, tier.Manual)
+	n := *figureRounds
 	f := newFigures(t, measured)
 	f.use("e2e", "12", measured)
 	f.apply()

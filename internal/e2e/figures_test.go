@@ -5,13 +5,13 @@ package e2e
 import (
 	"bytes"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 )
@@ -34,16 +34,7 @@ type row struct {
 	memory  int64           // the server's peak, in bytes
 }
 
-// rounds says how often each figure is taken. Without NOVAPLAN_TEST_FIGURES the test is left out: `make bench-hosts`
-// sets it.
-func rounds(t *testing.T) int {
-	t.Helper()
-	n, err := strconv.Atoi(os.Getenv("NOVAPLAN_TEST_FIGURES"))
-	if err != nil || n < 1 {
-		t.Skip("figures are taken by `make bench-hosts`")
-	}
-	return n
-}
+var figureRounds = flag.Int("rounds", 20, "how often each figure is taken")
 
 // newFigures brings up a lab with a server.
 func newFigures(t *testing.T, instances string) *figures {

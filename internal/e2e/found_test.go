@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // movable declares a guest on shared storage whose agent reports its self-assigned address.
@@ -43,6 +45,7 @@ instance "db" {
 // TestWhatIsOnTheHosts checks that manual changes are reported and recorded: a migration, a different bridge, and a
 // stopped pool.
 func TestWhatIsOnTheHosts(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := newFleet(t, "")
 	f.write("instances.np.hcl", fmt.Sprintf(movable, f.subnet()))

@@ -10,11 +10,14 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestHeldDomain covers a libvirtd killed during a start, after which libvirt 9 never releases the domain's lock.
 // novaplan names the domain and the remedy and continues other work. After the remedy, apply repairs the domain.
 func TestHeldDomain(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 1, pair)
 	f.apply()

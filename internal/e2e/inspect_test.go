@@ -11,10 +11,12 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestConsole reads from and types into a guest's console.
 func TestConsole(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := newLinuxFleet(t, 1, alone)
 	f.apply()
@@ -73,6 +75,7 @@ func hears(p *process, pattern string) {
 
 // TestDoctor checks that doctor passes healthy hosts and reports the cause and remedy for broken ones.
 func TestDoctor(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := newCounterFleet(t, 3, alone)
 	f.run("doctor").ok().says("kvm1 -> kvm2", "kvm3 -> kvm1", "libvirt", "virtualisation", "pool", "br0")
@@ -97,6 +100,7 @@ func TestDoctor(t *testing.T) {
 
 // TestForeignUseCounts: unmanaged domains count against a host's capacity.
 func TestForeignUseCounts(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := newCounterFleet(t, 3, alone)
 	f.edit("hosts.np.hcl", `mode            = contains`,

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestInterrupt presses Ctrl-C once while the first of two creates runs: it is finished, the other one isn't
 // begun, and stays approved for the next apply.
 func TestInterrupt(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 3, pair)
 	p := f.begin("apply", "-auto-approve", "-json", "-parallelism", "1")
@@ -33,6 +35,7 @@ func TestInterrupt(t *testing.T) {
 // TestInterruptTwice presses Ctrl-C twice while a guest moves: libvirt aborts the move, the guest runs on where
 // it was, nothing of the move is left, and the next apply moves it.
 func TestInterruptTwice(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newLinuxFleet(t, 2, alone+"\nmigration { bandwidth = 16 }\n") // slow enough to interrupt
 	f.drain("2")
@@ -61,6 +64,7 @@ func TestInterruptTwice(t *testing.T) {
 
 // TestOneAtATime: while an apply runs, a second apply is rejected, but plan and status work.
 func TestOneAtATime(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := newCounterFleet(t, 3, pair)
 	p := f.begin("apply", "-auto-approve", "-json")

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // lived declares the instance that goes through every operation. Operations don't wait for its guest to shut down.
@@ -43,6 +44,7 @@ instance "local" {
 // next apply must finish the operation with exactly one guest and no leftovers, and the guest's data must survive to
 // the end.
 func TestKilledInEachStage(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 2, lived)
 	f.apply()

@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
@@ -22,7 +22,7 @@ import (
 type killScenario struct {
 	name     string
 	sequence string                // as docs/operation-steps.md calls it; empty for a purge, which has no steps
-	sample   string                // the moment that `make test` tries, if any
+	sample   string                // the moment that CI tries, if any
 	from     string                // the first step to kill in, where another scenario does the same until then
 	also     []string              // moments within steps, by the beginning of their progress message
 	user     habit                 // what happens between the kill and the next apply
@@ -81,6 +81,7 @@ func (s killScenario) moments() (all []string) {
 
 // TestKillMatrixIsComplete fails when an operation is added that the matrix doesn't know.
 func TestKillMatrixIsComplete(t *testing.T) {
+	tier.Of(t, tier.Test)
 	t.Parallel()
 	unknown := map[string]bool{}
 	for name := range touchesNoDisk {
@@ -108,17 +109,18 @@ func TestKillMatrixIsComplete(t *testing.T) {
 
 // TestKillMatrix kills novaplan with SIGKILL in each step of each operation that writes or deletes disks. The guest is
 // then started by hand and writes. After the next apply no write may be lost, and no file left over. The guests don't
-// boot: QEMU writes for them. Only a sample runs unless NOVAPLAN_TEST_KILLS is set, as `make test-kills` does.
-func TestKillMatrix(t *testing.T) { killMatrix(t, killScenarios()) }
+// boot: QEMU writes for them. CI runs a sample.
+func TestKillMatrix(t *testing.T) {
+	tier.Of(t, tier.CI, tier.All)
+	killMatrix(t, killScenarios())
+}
 
 // TestKillMatrixOnCeph has Ceph as pool.local, so that moves between pools lead out of it. Some run the other way too.
 func TestKillMatrixOnCeph(t *testing.T) {
-	samples := []string{"create", "live", "cold-adopted-off", "pool", "shelve-off", "restore"}
+	tier.Of(t, tier.All)
 	var all []killScenario
 	for _, s := range killScenarios() {
-		if s.inCeph = "local"; !slices.Contains(samples, s.name) {
-			s.sample = ""
-		}
+		s.inCeph, s.sample = "local", ""
 		if s.sequence != "" {
 			s.also = nil // Nothing is sent from host to host.
 		}
@@ -153,10 +155,10 @@ func killMatrix(t *testing.T, scenarios []killScenario) {
 	}
 	for _, s := range scenarios {
 		for _, moment := range s.moments() {
-			if moment != s.sample && os.Getenv("NOVAPLAN_TEST_KILLS") == "" {
-				continue
-			}
 			t.Run(s.name+"/"+moment, func(t *testing.T) {
+				if moment != s.sample {
+					tier.Of(t, tier.All)
+				}
 				t.Parallel()
 				hosts := <-free
 				defer func() { free <- hosts }()

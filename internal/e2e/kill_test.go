@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // pair declares one instance on shared storage and one on local storage. Terminating them neither keeps their disks nor
@@ -75,6 +76,7 @@ func copying(e wire.Event) bool {
 // TestKilledWhileCreating kills apply with SIGKILL in the middle of creates; the next apply finishes them, and
 // nothing is there twice or left over. Package reconcile does the same at each step, on simulated hosts.
 func TestKilledWhileCreating(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 3, pair)
 	// The image must be large enough for its copy to be interrupted.
@@ -106,6 +108,7 @@ func TestKilledWhileCreating(t *testing.T) {
 
 // TestKilledWhileDestroying kills destroy in the middle; the next one finishes it.
 func TestKilledWhileDestroying(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 3, pair)
 	for _, name := range []string{"shutdown", "undefine"} {
@@ -127,6 +130,7 @@ func TestKilledWhileDestroying(t *testing.T) {
 // TestKilledWhileDraining kills apply with SIGKILL in the middle of moves over shared and local storage; the next
 // apply finishes them, and no guest ever stops.
 func TestKilledWhileDraining(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newLinuxFleet(t, 2, pair)
 	f.drain("2")

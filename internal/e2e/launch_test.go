@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const alone = `
@@ -54,6 +56,7 @@ func (f *fleet) refuseStarts(host string) {
 // TestFailedLaunchGoesElsewhere makes the two best hosts fail in ways the planner can't foresee. The third gets the
 // instance, and nothing is left on the others.
 func TestFailedLaunchGoesElsewhere(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 3, alone)
 	f.refuseFiles("kvm1")
@@ -69,6 +72,7 @@ func TestFailedLaunchGoesElsewhere(t *testing.T) {
 // TestFailedLaunchLeavesNothing fails on every host: the cause is reported, nothing is left, and the next plan
 // wants the instance again.
 func TestFailedLaunchLeavesNothing(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 3, alone)
 	for _, h := range f.lab.Hosts {

@@ -14,11 +14,13 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestCutOffFromCeph evacuates a host that is only cut off, and lets it return once librbd's own blocklist entry has
 // gone. Its guest still has a write to send. The record has come from a takeover.
 func TestCutOffFromCeph(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 2, fmt.Sprintf(guardedGuest, "db", "pool = pool.ceph\nhost = host.kvm[\"1\"]\n"+
 		`user_data = "#cloud-config"`))
@@ -161,6 +163,7 @@ func (f *fleet) mapLUN(content string) (to func(host string)) {
 }
 
 func TestAdoptOnCephAndLUN(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 2, "")
 	ceph, mapLUN := f.lab.Ceph("vms"), f.mapLUN("a")

@@ -9,10 +9,12 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // The disks are made as virt-install makes them. One moves to another host, and one to another pool.
 func TestPreallocatedDisksStayThin(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := &fleet{t: t, lab: labtest.Up(t, 2), dir: t.TempDir(), config: t.TempDir()}
 	kvm1, kvm2 := f.lab.Hosts[0], f.lab.Hosts[1]
@@ -49,6 +51,7 @@ func TestPreallocatedDisksStayThin(t *testing.T) {
 
 // The lab's guests are paused while their memory is copied. This one must resume while the network is still down.
 func TestMigrationWhoseNetworkFails(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := &fleet{t: t, lab: labtest.Up(t, 2, labtest.MigrationNet()), dir: t.TempDir(), config: t.TempDir()}
 	f.lab.Boot("kvm1", labtest.Guest{Name: "db"})

@@ -9,10 +9,12 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestMixedFleet takes guests through their lives on the quickstart's hosts, when no two of those are alike.
 func TestMixedFleet(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	const shipped = "user=libvirt-qemu,lang=de,names=none"
 	for _, mix := range []struct {
@@ -30,8 +32,8 @@ func TestMixedFleet(t *testing.T) {
 		}, "shared"},
 	} {
 		t.Run(mix.name, func(t *testing.T) {
+			tier.Of(t, tier.All)
 			t.Parallel()
-			labtest.SkipBackports(t, mix.traits[:]...)
 			f := quickstart(t, labtest.Traits("kvm1", mix.traits[0]), labtest.Traits("kvm2", mix.traits[1]),
 				labtest.Traits("kvm3", mix.traits[2]))
 			f.run("doctor").ok()

@@ -6,10 +6,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestMoveIntoModule moves a running guest into a module, rebuilds the record from its stamp, and moves it out again.
 func TestMoveIntoModule(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	const (
 		plain    = "instance.web"

@@ -12,12 +12,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestMovesThereAndBack migrates a UEFI guest on local storage away and back, first live and then cold. Its data and
 // UEFI variables must survive, although the backing image has another name on the other host. No file name is ever
 // reused, so late deletions, which libvirt can't prevent, find nothing to delete.
 func TestMovesThereAndBack(t *testing.T) {
+	tier.Of(t, tier.Test)
 	t.Parallel()
 	shared, local, _ := strings.Cut(pair, "instance \"local\" {")
 	local = strings.NewReplacer("flavor.tiny", "flavor.uefi", "image.linux", "image.uefi").Replace(local)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // wired declares a q35 guest that says which cards it has, and which addresses its config drive names.
@@ -45,6 +46,7 @@ instance "web" {
 
 // TestNICsOfARunningGuest adds, changes and removes NICs under one guest, which then migrates.
 func TestNICsOfARunningGuest(t *testing.T) {
+	tier.Of(t, tier.Test)
 	t.Parallel()
 	f := newFleet(t, "")
 	for _, host := range []string{"kvm1", "kvm2"} {

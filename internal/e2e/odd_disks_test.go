@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const oddDomain = `<domain type="qemu"><name>odd</name><uuid>0b0b0b0b-0000-4000-8000-000000000002</uuid>
@@ -43,6 +45,7 @@ instance "odd" {
 // TestOddSizesSurvive takes a compressed qcow2 disk and a raw one, both with an odd number of sectors, through
 // everything that copies disks.
 func TestOddSizesSurvive(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	const odd, size = "instance.odd", 8<<20 + 512
 	f := newLinuxFleet(t, 2, oddInstance)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/cloudtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const (
@@ -44,6 +45,7 @@ func (c *trio) openstack(token, project string, args ...string) string {
 // TestOpenStackClient creates a guest with Nova's own client, has the fleet's operator move it by a drain, and deletes
 // it.
 func TestOpenStackClient(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	c := newTrio(t, "")
 	c.apply()

@@ -10,11 +10,14 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestOperationExamples runs the most demanding example in examples/operations on real hosts: a host dies and comes
 // back.
 func TestOperationExamples(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	out, err := runExample(t, nil, "evacuate")
 	for _, proof := range []string{"instance.web: evacuate kvm1 -> kvm2 done", "\n$ novaplan plan\nNo changes."} {

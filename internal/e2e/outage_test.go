@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // began waits for a step and fails the test when apply ends before.
@@ -24,6 +25,7 @@ func (p *process) began(instance, name string) {
 // TestLibvirtdDiesWhileCreating kills and restarts the only host's libvirtd during creates, and apply recovers by
 // itself. libvirt 9 doesn't recover from a kill during a start; see TestHeldDomain.
 func TestLibvirtdDiesWhileCreating(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 1, pair)
 	for _, name := range []string{"disks", "define", "verify"} {
@@ -47,6 +49,7 @@ func TestLibvirtdDiesWhileCreating(t *testing.T) {
 // TestLibvirtdDiesWhileDraining kills the libvirtd of one end in the middle of moves. Whatever became of them, the
 // next apply ends with both guests at the other host, and neither was interrupted.
 func TestLibvirtdDiesWhileDraining(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newLinuxFleet(t, 2, pair)
 	f.drain("2")
@@ -75,6 +78,7 @@ func TestLibvirtdDiesWhileDraining(t *testing.T) {
 // TestLibvirtdHangsWhileCreating stops libvirtd while a create is under way, so that calls arrive there late: once
 // with an apply that waits, once with one that is killed, when the call takes effect after its sender has gone.
 func TestLibvirtdHangsWhileCreating(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 1, pair)
 	for _, name := range []string{"config-drive", "define", "start"} {
@@ -104,6 +108,7 @@ func TestLibvirtdHangsWhileCreating(t *testing.T) {
 // TestUnreachableHost cuts a host off: it is a warning, its guests are left alone, everything else is done; when
 // it is back, nothing has happened to it.
 func TestUnreachableHost(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	const spread = `
 server_group "apart" { policy = "anti-affinity" }
@@ -156,6 +161,7 @@ instance "web" {
 // TestDrainOfAnUnreachableHost checks that the drain changes nothing, because the state of the host's guests is
 // unknown.
 func TestDrainOfAnUnreachableHost(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 3, pair)
 	f.apply()

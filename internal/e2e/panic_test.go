@@ -6,11 +6,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestPanic: a guest whose kernel panics counts as crashed, regardless of its own panic handling, and is restarted as
 // its block specifies.
 func TestPanic(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := newLinuxFleet(t, 1, pair)
 	f.counter()

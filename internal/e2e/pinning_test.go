@@ -5,6 +5,8 @@ package e2e
 import (
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const pinnedGuests = `
@@ -26,6 +28,7 @@ instance "with" {
 // TestPinning divides the CPUs of hosts under a running guest, adds a pinned one and one with a NUMA cell, and moves
 // all three to a host on which the two sets are swapped.
 func TestPinning(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	const plain, pinned, numa = "instance.plain", `instance.with["pinned"]`, `instance.with["numa"]`
 	f := newCounterFleet(t, 2, "instance \"plain\" {\nflavor = flavor.tiny\nimage = image.linux\npool = pool.shared\n}")

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const pooled = `
@@ -22,6 +23,7 @@ instance "vm" {
 
 // TestPoolsAsTheyAre: plan and doctor give the cause and the cure for each pool that can't work, and the others work.
 func TestPoolsAsTheyAre(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := &fleet{t: t, dir: t.TempDir(), config: t.TempDir(), lab: labtest.Up(t, 3,
 		labtest.Traits("kvm1", "lang=de", "shared=squash", "user=libvirt-qemu"),

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // quickstart copies examples/quickstart for the lab's hosts.
@@ -39,11 +40,13 @@ func quickstart(t *testing.T, options ...labtest.Option) *fleet {
 
 // TestQuickstart is the main job: build a fleet that boots, empty a host by editing one word, and bring it back.
 func TestQuickstart(t *testing.T) {
+	tier.Of(t, tier.Test)
 	t.Parallel()
 	doMainJob(t, quickstart(t, labtest.KVMIfUsable()))
 }
 
 func TestQuickstartOnCeph(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := quickstart(t, labtest.KVMIfUsable())
 	f.useCeph("fleet.np.hcl", "vms")

@@ -17,6 +17,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // sparseGuest is a guest to adopt, with a second disk that is mostly holes.
@@ -36,9 +37,7 @@ const keepWriting = `mkdir -p /blocks; (i=0; while :; do i=$((i+1)); ` +
 // TestDrainAtRealSize is the main job with a move of over ten minutes. Its hosts have a QEMU that lets emulated guests
 // run while their memory is copied.
 func TestDrainAtRealSize(t *testing.T) {
-	if os.Getenv("NOVAPLAN_TEST_REAL_SIZE") == "" {
-		t.Skip("`make test-real-size` runs it")
-	}
+	tier.Of(t, tier.All)
 	const bandwidth = 2
 	guests := []sparseGuest{
 		{labtest.Guest{Name: "archive"}, "qcow2", "4T", 1280, true},
@@ -77,9 +76,15 @@ func TestDrainAtRealSize(t *testing.T) {
 }
 
 // TestDrainOfSparseGuests is the quick form. It would take hours if holes counted against the bandwidth.
-func TestDrainOfSparseGuests(t *testing.T) { drainSparseQuickly(t) }
+func TestDrainOfSparseGuests(t *testing.T) {
+	tier.Of(t, tier.CI)
+	drainSparseQuickly(t)
+}
 
-func TestSparseGuestsOnDebian13(t *testing.T) { drainSparseQuickly(t, "release=trixie") }
+func TestSparseGuestsOnDebian13(t *testing.T) {
+	tier.Of(t, tier.All)
+	drainSparseQuickly(t, "release=trixie")
+}
 
 func drainSparseQuickly(t *testing.T, traits ...string) {
 	t.Parallel()

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // anew declares an instance whose guest prints its user data, and the contents of its own root disk when that is
@@ -31,6 +33,7 @@ instance "anew" {
 // its name and addresses. The guest is then rescued: it boots from a fresh disk, and changes made to its own disk
 // persist after the rescue.
 func TestRebuildAndRescue(t *testing.T) {
+	tier.Of(t, tier.Test)
 	t.Parallel()
 	f := newLinuxFleet(t, 1, anew)
 	const address = "instance.anew"

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // sized declares a guest that prints its size at each boot and after each hot-plug.
@@ -39,6 +41,7 @@ done ) 2>/dev/null &
 // TestResize enlarges a running guest, which reboots from the same disk and sees its new size. A revert then restores
 // the old size and disk, discarding later writes.
 func TestResize(t *testing.T) {
+	tier.Of(t, tier.Test)
 	t.Parallel()
 	const address = "instance.sized"
 	f := newLinuxFleet(t, 2, sized)

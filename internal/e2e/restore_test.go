@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const lostWithItsHost = `
@@ -50,6 +52,7 @@ func (f *fleet) hasMark(address, pattern string, devices ...string) {
 // TestRestoresOnTheWorstDay takes an adopted guest back to a snapshot. Then its host dies, and it and a guest with a
 // volume come back on another. When the host returns, reverts give both what they wrote after their backups.
 func TestRestoresOnTheWorstDay(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	const old, db = "instance.old", "instance.db"
 	f := newCounterFleet(t, 3, adoptedWithBackups+lostWithItsHost)

@@ -9,10 +9,12 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestMigrationRoutes moves a guest between German hosts whose names don't resolve and whose QEMU is unprivileged.
 func TestMigrationRoutes(t *testing.T) {
+	tier.Of(t, tier.All)
 	t.Parallel()
 	traits := []string{"lang=de", "names=none", "user=libvirt-qemu"}
 	lab := labtest.Up(t, 2, labtest.MigrationNet(), labtest.Traits("kvm1", traits...),

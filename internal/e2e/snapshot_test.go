@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const pinned = `
@@ -60,6 +61,7 @@ instance "copy" {
 // TestSnapshots snapshots a running guest and boots a second guest from the snapshot on another host. The second
 // continues the first one's boot count.
 func TestSnapshots(t *testing.T) {
+	tier.Of(t, tier.Test)
 	t.Parallel()
 	f := newLinuxFleet(t, 2, pinned)
 	f.uefi()

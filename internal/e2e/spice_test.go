@@ -13,11 +13,14 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestSPICE reads a guest's screen with spice-gtk's clients, before and after a live migration, through one proxy.
 // It uses SSH, because libvirt would redirect viewers only to a port. TestWeb has SPICE on a socket.
 func TestSPICE(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := newCounterFleet(t, 2, strings.Replace(alone, "nic {", "display = \"spice\"\n  nic {", 1))
 	tcp := `"qemu+tcp://` + f.subnet() + `.1${each.key}/system"`
@@ -50,7 +53,7 @@ func TestSPICE(t *testing.T) {
 	f.settled()
 }
 
-// spiceClient returns a command for a program of Debian's spice-client-gtk, which `make install` provides.
+// spiceClient returns a command for a program of Debian's spice-client-gtk, which `make install-ci` provides.
 func spiceClient(t *testing.T, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(within(t), program, args...)
 	cmd.Env = []string{"HOME=" + t.TempDir(), "GST_PLUGIN_SYSTEM_PATH=", "SPICE_DEBUG=1", "G_MESSAGES_DEBUG=all"}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const shopFolder = `
@@ -28,6 +30,7 @@ instance "web" {
 // TestTenant runs a tenant's guest with the tenant's own token, has the fleet's operator move it by a drain, and finds
 // it again after the servers were lost.
 func TestTenant(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	const web = "shop/instance.web"
 	c := newTrio(t, `quota "shop" { instances = 1 }`)

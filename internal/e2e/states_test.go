@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // One guest obeys its power button. The other only prints that it was pressed.
@@ -33,6 +34,7 @@ instance "deaf" {
 
 // TestStates takes a guest that counts through the states, then reboots it and locks it.
 func TestStates(t *testing.T) {
+	tier.Of(t, tier.Test)
 	t.Parallel()
 	const vm, deaf = "instance.vm", "instance.deaf"
 	f := newCounterFleet(t, 2, listening)

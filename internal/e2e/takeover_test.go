@@ -7,11 +7,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestSecondCluster applies the same spec from a second directory without a record. The apply is rejected with advice
 // and changes nothing.
 func TestSecondCluster(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := newCounterFleet(t, 3, pair)
 	f.apply()
@@ -37,6 +40,7 @@ func TestSecondCluster(t *testing.T) {
 
 // TestTakeover loses the record; the stamps on the hosts are enough to go on, and no guest notices.
 func TestTakeover(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := newCounterFleet(t, 3,
 		strings.Replace(pair, "nic {", "user_data = \"#!/bin/sh\\necho hello >/dev/console\\n\"\n  nic {", 1))

@@ -9,10 +9,12 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestTutorial runs the commands of docs/tutorial.md on the hosts and guests that it describes.
 func TestTutorial(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := &fleet{t: t, lab: labtest.Up(t, 3), dir: t.TempDir(), config: t.TempDir()}
 	kvm1, kvm2, kvm3 := f.lab.Hosts[0], f.lab.Hosts[1], f.lab.Hosts[2]

@@ -5,6 +5,8 @@ package e2e
 import (
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const judged = `
@@ -24,6 +26,7 @@ printf '#!/bin/sh\n[ "$2" != started ] || { echo no guests today >&2; exit 1; }\
 
 // TestMovesThatWouldLoseSomething gives a guest of novaplan's a snapshot behind libvirt's back, and tries every move.
 func TestMovesThatWouldLoseSomething(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	const guest = "instance.own"
 	f := newCounterFleet(t, 3, judged)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -56,6 +57,7 @@ instance "first" {
 // TestVolumes attaches one volume at first boot, then hot-plugs and detaches a second, which is deleted and undeleted.
 // The next instance to attach the volumes finds the first guest's data.
 func TestVolumes(t *testing.T) {
+	tier.Of(t, tier.Test)
 	t.Parallel()
 	const first, second = "instance.first", "instance.second"
 	f := newFleet(t, withVolumes)
@@ -126,6 +128,7 @@ func longest() string {
 // migration then copies its own disks, while both hosts share the volumes. The instance's attributes have their maximum
 // lengths.
 func TestVolumesMoveAlong(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := newLinuxFleet(t, 2, roaming)
 	f.write("long.sh", longest()+"#")
@@ -178,6 +181,7 @@ instance "local" {
 
 // TestReadOnlyVolumes gives a guest one at its boot and plugs in another. They are copied, and migrate with it.
 func TestReadOnlyVolumes(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := newCounterFleet(t, 2, readOnlyVolumes)
 	f.apply()

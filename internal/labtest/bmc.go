@@ -2,7 +2,11 @@
 
 package labtest
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
+)
 
 // BMCFault is a way in which a host's BMC misbehaves.
 type BMCFault string
@@ -35,6 +39,7 @@ func (l *Lab) PowerLog(host string) []string {
 
 func (l *Lab) askBMC(args ...string) string {
 	l.t.Helper()
+	tier.Require(l.t, tier.CI, "a BMC")
 	out, err := l.Do(l.t.Context(), "bmc", args...)
 	if err != nil {
 		l.t.Fatal(err)

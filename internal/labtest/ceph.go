@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"strings"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // Ceph is a pool in the lab's Ceph cluster.
@@ -25,6 +27,7 @@ type Ceph struct {
 // Ceph starts the lab's cluster and creates a pool in it, unless they exist.
 func (l *Lab) Ceph(pool string) *Ceph {
 	l.t.Helper()
+	tier.Require(l.t, tier.CI, "Ceph")
 	c := &Ceph{lab: l}
 	out, err := l.Do(l.t.Context(), "ceph", "-pool", pool, "-json")
 	if err == nil {

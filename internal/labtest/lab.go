@@ -74,6 +74,7 @@ var labCount atomic.Int64
 // the lab.
 func Up(t testing.TB, hosts int, options ...Option) *Lab {
 	t.Helper()
+	requireTier(t, options...)
 	name := newName()
 	t.Cleanup(func() {
 		if err := down(name); err != nil {

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // patience is how long a test waits for a guest; it ends a test that hangs and asserts nothing.
@@ -23,6 +25,7 @@ var shared = Shared{Hosts: 3}
 func TestMain(m *testing.M) { os.Exit(shared.Main(m)) }
 
 func TestHostsAreApart(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	uuids := map[string]bool{}
 	for _, host := range lab.Hosts {
@@ -42,6 +45,7 @@ func TestHostsAreApart(t *testing.T) {
 
 // Damage that one test does to the shared lab is repaired before the next.
 func TestSharedLabIsMended(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	lab.KillHost("kvm1")
 	lab.PauseLibvirtd("kvm2")
@@ -60,6 +64,7 @@ func TestSharedLabIsMended(t *testing.T) {
 }
 
 func TestStorageIsSharedAndLocal(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	for path, want := range map[string]string{
 		filepath.Join(lab.Shared.Outside, "all"):              "all",
@@ -81,6 +86,7 @@ func TestStorageIsSharedAndLocal(t *testing.T) {
 
 // A login needs the lab's key, and leads into the host and to its libvirt.
 func TestSSH(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	lab.UseSSH()
 	out, err := exec.CommandContext(t.Context(), "ssh", "-T", "-o", "BatchMode=yes", "-l", "root", "--",
@@ -102,6 +108,7 @@ func TestSSH(t *testing.T) {
 
 // Two labs are independent, even while one is shutting down.
 func TestLabsAreApart(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := Up(t, 1)
 	t.Run("second", func(t *testing.T) {
 		other := Up(t, 1)
@@ -115,6 +122,7 @@ func TestLabsAreApart(t *testing.T) {
 }
 
 func TestLibvirtdStopsHangsAndComesBack(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := Up(t, 1)
 	lab.Boot("kvm1", Guest{Name: "goes-on", Counter: true})
 	qemu := qemuPIDs(t, lab)
@@ -143,6 +151,7 @@ func TestLibvirtdStopsHangsAndComesBack(t *testing.T) {
 
 // A dead host takes its guests with it and forgets that they ran.
 func TestKillHost(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := Up(t, 2)
 	lab.Boot("kvm1", Guest{Name: "lost", Counter: true})
 	lab.KillHost("kvm1")
@@ -159,6 +168,7 @@ func TestKillHost(t *testing.T) {
 }
 
 func TestCutAndJoin(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := Up(t, 1)
 	lab.Cut("kvm1")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -176,6 +186,7 @@ func TestCutAndJoin(t *testing.T) {
 
 // The owner dies by SIGKILL, with a guest running and libvirtd gone: nothing is left.
 func TestLabDiesWithItsOwner(t *testing.T) {
+	tier.Of(t, tier.All)
 	owner := exec.Command("sleep", "600")
 	if err := owner.Start(); err != nil {
 		t.Fatal(err)
@@ -200,6 +211,7 @@ func TestLabDiesWithItsOwner(t *testing.T) {
 
 // The guest keeps its disk over a restart, and answers the power button.
 func TestGuestRestartsAndShutsDown(t *testing.T) {
+	tier.Of(t, tier.All)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	lab := Up(t, 1)
@@ -226,6 +238,7 @@ func TestGuestRestartsAndShutsDown(t *testing.T) {
 
 // A live migration interrupts neither the count nor the address.
 func TestGuestMovesAlive(t *testing.T) {
+	tier.Of(t, tier.All)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	lab := Up(t, 2)

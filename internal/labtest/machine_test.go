@@ -9,10 +9,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestMachine connects from a machine to a host's libvirtd, with each fault of the network and without.
 func TestMachine(t *testing.T) {
+	tier.Of(t, tier.All)
 	home, err := os.Readlink("/proc/self/ns/net")
 	if err != nil {
 		t.Fatal(err)
@@ -54,6 +57,7 @@ func TestMachine(t *testing.T) {
 
 // TestDisk freezes a disk under a process that writes; it ends when the disk is thawed.
 func TestDisk(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := Up(t, 1)
 	m := lab.Machine("desk", 210)
 	disk := lab.Disk(16)

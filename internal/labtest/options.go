@@ -3,9 +3,11 @@
 package labtest
 
 import (
-	"os"
+	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // Option makes a lab differ from the default one. It holds arguments of `lab up`.
@@ -41,12 +43,11 @@ func MigrationNet() Option { return Option{"-migration-net"} }
 // emulate, so that they behave alike on all machines.
 func KVMIfUsable() Option { return Option{"-virt-type", "auto"} }
 
-// SkipBackports skips a test whose traits name Debian's backports, unless `make test-hosts` runs it. Their versions
-// change at any time, so they must not decide whether a commit passes.
-func SkipBackports(t testing.TB, traits ...string) {
+// requireTier fails a test whose tier doesn't install what its options need.
+func requireTier(t testing.TB, options ...Option) {
 	t.Helper()
-	if os.Getenv("NOVAPLAN_TEST_BACKPORTS") == "" && strings.Contains(strings.Join(traits, ","), "-backports") {
-		t.Skip("make test-hosts runs this")
+	if strings.Contains(fmt.Sprint(options), "release=") {
+		tier.Require(t, tier.All, "another Debian release")
 	}
 }
 
@@ -54,6 +55,7 @@ func SkipBackports(t testing.TB, traits ...string) {
 // the host becomes a default one. The trait var can't be changed.
 func (l *Lab) SetTraits(host string, traits ...string) {
 	l.t.Helper()
+	requireTier(l.t, Traits(host, traits...))
 	out, err := l.Do(l.t.Context(), "up", append(Traits(host, traits...), "-json")...)
 	if err != nil {
 		l.t.Fatal(err)

@@ -16,10 +16,13 @@ import (
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 	"github.com/digitalocean/go-libvirt/socket/dialers"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestTraits checks that each trait takes effect, since tests that rely on one would also pass without it.
 func TestTraits(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := Up(t, 4,
 		Traits("kvm1", "lang=de", "user=libvirt-qemu", "clock=+800d", "var=64M", "shared=squash"),
 		Traits("kvm2", "release=bullseye", "lang=de", "names=none", "pool=ro"),
@@ -61,6 +64,7 @@ func TestTraits(t *testing.T) {
 }
 
 func TestBadOptions(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	for line, want := range map[string]string{
 		"up -host kvm1":                      "write HOST:TRAIT",
@@ -91,6 +95,7 @@ func TestBadOptions(t *testing.T) {
 }
 
 func TestMigrationNet(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := Up(t, 2, MigrationNet())
 	kvm1, kvm2 := Machine{Netns: lab.Hosts[0].Netns}, lab.Hosts[1]
 	reaches := func(address string, within time.Duration) bool {
@@ -110,6 +115,7 @@ func TestMigrationNet(t *testing.T) {
 
 // A restart breaks one driver, and only for the connections that were open.
 func TestStale(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := Up(t, 1, Traits("kvm1", "proxy"))
 	for _, driver := range []string{"storage", "secret"} {
 		conn, err := net.Dial("tcp", strings.Split(lab.Hosts[0].URI, "/")[2])
@@ -135,6 +141,7 @@ func TestStale(t *testing.T) {
 // TestKVMProbe gives the probe a QEMU that emulates in place of KVM and one that hangs, so that both answers are tested
 // on any machine. The second question must be answered from the cache.
 func TestKVMProbe(t *testing.T) {
+	tier.Of(t, tier.All)
 	const script = `set -euo pipefail
 		source ../../examples/lab/lib/process.sh
 		source ../../examples/lab/lib/kvm.sh

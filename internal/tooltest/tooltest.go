@@ -1,17 +1,18 @@
-// Package tooltest lets a test say that it is slow or needs a program. A plain go test may then skip it, but make test
-// doesn't: it installs the programs and sets NOVAPLAN_TEST_ALL. The package also builds novaplan for tests.
+// Package tooltest lets a test say that it needs a program, and builds novaplan for tests.
 package tooltest
 
 import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // HadGuests is logged by a failed test that ran emulated guests. The command gotest repeats only such tests.
 const HadGuests = "this test ran emulated guests"
 
-func runsAll() bool { return os.Getenv("NOVAPLAN_TEST_ALL") != "" }
+func runsAll() bool { return os.Getenv(tier.Env) != "" }
 
 // Sampling reports whether a long test should take only some of its cases: in a plain go test, and with -short.
 func Sampling() bool { return testing.Short() || !runsAll() }
@@ -34,11 +35,12 @@ func Need(t testing.TB, programs ...string) {
 	}
 }
 
-// Missing ends a test that lacks something which a target of the Makefile installs.
+// Missing ends a test that lacks something which a target of the Makefile installs. The test fails if the Makefile
+// runs it as root, and so could install that. Otherwise it is skipped.
 func Missing(t testing.TB, what, target string) {
 	t.Helper()
-	if runsAll() {
+	if os.Getenv(tier.Env) != "" && os.Geteuid() == 0 {
 		t.Fatalf("needs %s, which make %s should have installed", what, target)
 	}
-	t.Skipf("needs %s: make %s", what, target)
+	t.Skipf("needs %s: sudo make %s", what, target)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt"
 )
@@ -56,6 +57,7 @@ func newGuest(t *testing.T, origin member, fleet []member, properties string) hy
 }
 
 func TestEmulatedGuestsMoveBetweenReleases(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := labtest.Up(t, 3, releases("lang=de")...)
 	fleet := openLab(t, lab)
 	for name, c := range map[string]struct {

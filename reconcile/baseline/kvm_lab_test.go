@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -32,6 +33,7 @@ func kernelHas(t *testing.T, extension uintptr) bool {
 
 // TestKVM starts each kind of definition paused, which works even with a KVM that can't run a whole guest.
 func TestKVM(t *testing.T) {
+	tier.Of(t, tier.All)
 	hasHyperV, hasSMM := kernelHas(t, kvmCapHyperV), kernelHas(t, kvmCapSMM)
 	lab := labtest.Up(t, 3, append(releases("kvm"), labtest.KVMIfUsable())...)
 	fleet := openLab(t, lab)

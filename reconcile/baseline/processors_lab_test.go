@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
 )
@@ -21,6 +22,7 @@ import (
 // TestProcessorsOfThreeReleases: libvirt 7.0, 9.0 and 11.3 agree on a CPU for processors of one vendor, although the
 // older ones don't understand the newer ones' descriptions.
 func TestProcessorsOfThreeReleases(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := labtest.Up(t, 3, releases("lang=de")...)
 	var foreign string // the previous vendor's common CPU
 	for _, c := range []struct {

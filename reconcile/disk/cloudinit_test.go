@@ -12,11 +12,13 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestCloudInitFindsTheNICs: whatever a release of cloud-init configures must be the name that a NIC really has. Only
 // releases that can't find a NIC by its MAC may rename it.
 func TestCloudInitFindsTheNICs(t *testing.T) {
+	tier.Of(t, tier.CI)
 	drive, dir := fullDrive(), t.TempDir()
 	drive.NICs = append(drive.NICs, GuestNIC{
 		Name: "six", MAC: "52:54:00:aa:bb:03",
@@ -43,9 +45,8 @@ func TestCloudInitFindsTheNICs(t *testing.T) {
 			if testing.Short() {
 				t.Skip("it starts Python")
 			}
-			tooltest.Slow(t)
 			if exec.CommandContext(t.Context(), "testdata/cloud-init", "--version").Run() != nil {
-				tooltest.Missing(t, "cloud-init", "install-tools")
+				tooltest.Missing(t, "cloud-init", "install-ci")
 			}
 			out := cloudInit(t, "boot", dir,
 				"enp1s0=52:54:00:aa:bb:01", "enp2s0=52:54:00:aa:bb:02", "enp3s0=52:54:00:aa:bb:03")

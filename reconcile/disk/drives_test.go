@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -166,12 +167,12 @@ func cloudInit(t *testing.T, args ...string) string {
 // TestCloudInitTakesIt validates the drives with cloud-init's own tools: the schema checks the cloud-config, the
 // renderer the network configuration, and the data sources the rest.
 func TestCloudInitTakesIt(t *testing.T) {
+	tier.Of(t, tier.CI)
 	if testing.Short() {
 		t.Skip("it starts Python five times")
 	}
-	tooltest.Slow(t)
 	if exec.CommandContext(t.Context(), "testdata/cloud-init", "--version").Run() != nil {
-		tooltest.Missing(t, "cloud-init", "install-tools")
+		tooltest.Missing(t, "cloud-init", "install-ci")
 	}
 	for _, kind := range driveKinds {
 		if kind.Format == spec.VFAT {

@@ -22,6 +22,7 @@ import (
 
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -31,7 +32,7 @@ func need(t *testing.T, programs ...string) {
 	t.Parallel()
 	for _, p := range programs {
 		if _, err := find(p); err != nil {
-			tooltest.Missing(t, p, "install-lab")
+			tooltest.Missing(t, p, "install-ci")
 		}
 	}
 }
@@ -61,6 +62,7 @@ func switchOffAndOn(t *testing.T, a *Agents, s hypervisor.Switch) {
 }
 
 func TestOptionsAreCheckedAgainstMetadata(t *testing.T) {
+	tier.Of(t, tier.CI)
 	need(t, "fence_ipmilan", "fence_redfish", "ipmitool")
 	a, ipmi := new(Agents), hypervisor.Switch{Agent: "fence_ipmilan"}
 	must(t, a.CheckSwitch(t.Context(), with(ipmi, "ipaddr=bmc", "power-wait=4", "privlvl=OPERATOR", "lanplus=true")))
@@ -107,6 +109,7 @@ user 2 true "ann" "canary1" admin 10 md5
 }
 
 func TestIPMI(t *testing.T) {
+	tier.Of(t, tier.CI)
 	need(t, "fence_ipmilan", "ipmitool", "ipmi_sim")
 	a, dir := new(Agents), t.TempDir()
 	s := startBMC(t, dir)
@@ -148,6 +151,7 @@ func (d *redfish) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestRedfish(t *testing.T) {
+	tier.Of(t, tier.CI)
 	need(t, "fence_redfish")
 	a, device := new(Agents), new(redfish)
 	server := httptest.NewUnstartedServer(device)

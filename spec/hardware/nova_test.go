@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // trial is a host with the guests that try to join it, one after the other.
@@ -177,9 +178,9 @@ type novaVerdict struct {
 }
 
 func TestSameVerdictsAsNova(t *testing.T) {
-	tooltest.Slow(t)
+	tier.Of(t, tier.CI)
 	if exec.CommandContext(t.Context(), "testdata/nova", "there").Run() != nil {
-		tooltest.Missing(t, "Nova", "install-tools")
+		tooltest.Missing(t, "Nova", "install-ci")
 	}
 	var trials []*trial
 	var in, out bytes.Buffer

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 
 	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const multipart = "Content-Type: multipart/mixed; boundary=\"b\"\nMIME-Version: 1.0\n\n--b\nContent-Type: " +
@@ -130,12 +131,13 @@ def taken(text):
 json.dump([taken(t) for t in json.load(sys.stdin)], sys.stdout)
 `
 
-// TestUserDataAsCloudInitHasIt compares with cloud-init itself, if installed (make install-tools).
+// TestUserDataAsCloudInitHasIt compares with cloud-init itself.
 func TestUserDataAsCloudInitHasIt(t *testing.T) {
+	tier.Of(t, tier.CI)
 	packages := filepath.Join(cmp.Or(os.Getenv("NOVAPLAN_LAB_ROOT"), "/var/tmp/novaplan-lab"),
 		"cloud-init/usr/lib/python3/dist-packages")
 	if _, err := os.Stat(packages); err != nil {
-		tooltest.Missing(t, "cloud-init", "install-tools")
+		tooltest.Missing(t, "cloud-init", "install-ci")
 	}
 	var texts []string
 	for _, tc := range forCloudInit {

@@ -5,13 +5,16 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestGrowthIsLimited: a small spec that would expand to a huge value is rejected before allocation, with the limit's
 // name.
 func TestGrowthIsLimited(t *testing.T) {
-	tooltest.Slow(t)
+	tier.Of(t, tier.Test)
+	if testing.Short() {
+		t.Skip("it only evaluates huge values")
+	}
 	double := func(first, next string) string {
 		var b strings.Builder
 		fmt.Fprintf(&b, "locals {\n  a0 = %s\n", first)

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/cloudtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestKeysFromKeystone has `openstack` make a key, and `aws` use it through a follower. The test of docs/ec2.md runs
 // more of that client's commands.
 func TestKeysFromKeystone(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	u := cloudtest.Shared(t).NewUser(t, "keystone")
 	aws, openstack := cloudtest.Program(t, "aws", "awscli"), u.Shell(t)

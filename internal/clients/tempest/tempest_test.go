@@ -13,16 +13,18 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/cloudtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestInterop runs the modules that contain the tests of the guideline "OpenStack Powered Compute".
-func TestInterop(t *testing.T) { requireFloors(t, "interop.txt") }
+func TestInterop(t *testing.T) {
+	tier.Of(t, tier.CI)
+	requireFloors(t, "interop.txt")
+}
 
 // TestCompute runs all tests of Nova's API.
 func TestCompute(t *testing.T) {
-	if os.Getenv("NOVAPLAN_TEST_TEMPEST") == "" {
-		t.Skip("make test-tempest runs this")
-	}
+	tier.Of(t, tier.All)
 	requireFloors(t, "compute.txt")
 }
 

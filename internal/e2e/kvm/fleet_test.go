@@ -35,10 +35,10 @@ type fleet struct {
 	env  []string // for novaplan
 }
 
-// up boots machines that end with the test, or those that NOVAPLAN_TEST_KEEP names, which stay.
+// up boots machines that end with the test, or those that -keep names, which stay.
 func (f *fleet) up(t *testing.T, deb, suffix string, options []string) {
 	repo, err := filepath.Abs("../../..")
-	f.repo, f.deb, f.name = repo, deb, os.Getenv("NOVAPLAN_TEST_KEEP")
+	f.repo, f.deb, f.name = repo, deb, *keptAs
 	f.must(err)
 	args := []string{"up"}
 	if f.name == "" {

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestKVMHardware gives guests huge pages and a PCI device. CPU n of a machine is in its NUMA node n. kvm1 dedicates
 // node 0 and kvm2 node 1, so each move has to pin anew.
 func TestKVMHardware(t *testing.T) {
+	tier.Of(t, tier.Manual)
 	runChecks(t, "-hardware", []check{
 		{"hardware-guests", startWithHardware}, {"hardware-drain", drainWithHardware}, {"hardware-cold", moveDevice},
 		{"hardware-doctor", examineHardware}, {"hardware-limits", hardwareLimits},

@@ -4,16 +4,20 @@ package kvm
 
 import (
 	"bufio"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestKVM follows one fleet through its life. Boots are expensive, so each check uses what those before it have left.
 func TestKVM(t *testing.T) {
+	tier.Of(t, tier.Manual)
 	runChecks(t, "", []check{
 		{"readme", firstFleet}, {"console", consoles}, {"nfs", squashedPool}, {"doctor", doctor}, {"nic", firstNIC},
 		{"vlan", filteredVLAN}, {"drain", liveDrain}, {"backup", backupAndRestore}, {"powercut", powerCut},
@@ -27,12 +31,17 @@ type check struct {
 	run  func(fleet)
 }
 
+var (
+	debFile = flag.String("deb", "", "the Debian package to test")
+	keptAs  = flag.String("keep", "", "the name of machines that outlive the test")
+)
+
 // runChecks runs checks until one fails, on machines whose name has the suffix. They boot only if a check is selected.
 // The options are those of the script machines.
 func runChecks(t *testing.T, suffix string, checks []check, options ...string) {
-	deb := os.Getenv("NOVAPLAN_TEST_KVM")
+	deb := *debFile
 	if deb == "" {
-		t.Skip("make test-kvm runs this")
+		t.Fatal("needs -deb, which make test-kvm builds")
 	}
 	var f fleet
 	for _, check := range checks {

@@ -12,11 +12,13 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 )
 
 // TestKVMLeases fences hosts that have no power switch. kvm1 serves the storage, and kvm2 has the faults.
 func TestKVMLeases(t *testing.T) {
+	tier.Of(t, tier.Manual)
 	runChecks(t, "-leases", []check{
 		{"unleased", noLeases}, {"sanlock", setUpSanlock}, {"chores", choresUnderLeases}, {"watchdog", hungSanlock},
 		{"isolated", isolatedHost}, {"dead", deadHost},

@@ -15,12 +15,14 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 )
 
 // TestKVMVolumeGroups has the group san on the hosts' LUN, and a group own on each. kvm1 serves the leases.
 func TestKVMVolumeGroups(t *testing.T) {
+	tier.Of(t, tier.Manual)
 	runChecks(t, "-lvm", []check{
 		{"lvm-groups", makeGroups}, {"lvm-unsafe", unsafeGroups}, {"lvm-sanlock", leaseGroups},
 		{"lvm-driver", sharedGroupDriver}, {"lvm-conformance", groupsConform}, {"lvm-create", createInGroups},

@@ -7,8 +7,10 @@
 package tier
 
 import (
+	"flag"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -72,14 +74,56 @@ func Of(t testing.TB, first Tier, slower ...Tier) {
 // the cases that it keeps for that tier would never run.
 func Reaches(t testing.TB, tier Tier) bool {
 	t.Helper()
-	top, _, _ := strings.Cut(t.Name(), "/")
-	value, _ := declared.Load(top)
-	if tiers, _ := value.([]Tier); tier > Test && !slices.Contains(tiers, tier) {
-		t.Fatalf("%s has cases for the tier %q, which doesn't run it; add that tier to its call of tier.Of", top, tier)
+	if tier > Test && !slices.Contains(tiersOf(t), tier) {
+		t.Fatalf("the test has cases for the tier %q, which doesn't run it; add that tier to its call of tier.Of", tier)
 	}
-	current, err := Parse(os.Getenv(Env))
+	return current(t) >= tier
+}
+
+// Samples reports whether a test that is whole in a tier should take only some of its cases: in faster tiers, and with
+// -short.
+func Samples(t testing.TB, whole Tier) bool {
+	t.Helper()
+	return !Reaches(t, whole) || testing.Short()
+}
+
+// Require fails a test that uses something in a faster tier than the one that installs it. Without this check, such a
+// test would fail only on a new machine.
+func Require(t testing.TB, tier Tier, what string) {
+	t.Helper()
+	if _, isTest := t.(*testing.T); isTest && current(t) < tier {
+		t.Fatalf("a test that uses %s belongs to the tier %q or a slower one; say so with tier.Of", what, tier)
+	}
+}
+
+// tiersOf returns the tiers of t's top-level test.
+func tiersOf(t testing.TB) []Tier {
+	top, _, _ := strings.Cut(t.Name(), "/")
+	tiers, _ := declared.LoadOrStore(top, []Tier{Quick})
+	return tiers.([]Tier)
+}
+
+// current returns the slowest tier of this run. Unless Env says which, go test runs what it was asked for: with -run or
+// the tag lab a test runs as in its first tier, and a pattern with a slash chooses among all of its cases.
+func current(t testing.TB) Tier {
+	t.Helper()
+	name, pattern := os.Getenv(Env), flag.Lookup("test.run").Value.String()
+	switch {
+	case name == "" && strings.Contains(pattern, "/"):
+		return All
+	case name == "" && (pattern != "" || hasLabTag()):
+		return min(tiersOf(t)[0], All)
+	}
+	tier, err := Parse(name)
 	if err != nil {
 		t.Fatalf("%s: %v", Env, err)
 	}
-	return current >= tier
+	return tier
 }
+
+var hasLabTag = sync.OnceValue(func() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.ContainsFunc(info.Settings, func(s debug.BuildSetting) bool {
+		return s.Key == "-tags" && slices.Contains(strings.Split(s.Value, ","), "lab")
+	})
+})

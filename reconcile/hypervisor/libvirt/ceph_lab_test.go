@@ -20,6 +20,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/conformance"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt"
@@ -43,6 +44,7 @@ type cephLab struct {
 }
 
 func TestCeph(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	c := cephLab{Ceph: lab.Ceph("driver"), lab: lab}
 	c.pool = hypervisor.Pool{Path: c.Path(), Shared: true}

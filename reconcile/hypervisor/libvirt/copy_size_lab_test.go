@@ -5,11 +5,13 @@ package libvirt_test
 import (
 	"testing"
 
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // TestMeasureCopy reads a file with several tables, each in a download of its own.
 func TestMeasureCopy(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab := shared.Get(t)
 	host, pool := openHost(t, "kvm1", lab.Hosts[0].URI), hypervisor.Pool{Path: lab.Hosts[0].Local.Inside}
 	_, err := host.EnsurePool(t.Context(), pool)

@@ -17,12 +17,14 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // TestCachedDomainsFollowChanges changes a domain with virsh, mostly in ways that cause no event, and compares the
 // cache with a fresh listing.
 func TestCachedDomainsFollowChanges(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab, ctx := shared.Get(t), t.Context()
 	host, pool := openHost(t, "kvm1", lab.Hosts[0].URI), hypervisor.Pool{Path: lab.Hosts[0].Local.Inside}
 	def := defineWithData(t, host, pool, 4<<20)
@@ -91,6 +93,7 @@ func hangQEMU(t *testing.T, uuid string) (resume func()) {
 
 // TestPoolNameGivenToAnotherFolder has a file of the same name in both folders, as after copying a pool.
 func TestPoolNameGivenToAnotherFolder(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab, ctx := shared.Get(t), t.Context()
 	const dir = "/var/lib/libvirt/renamed"
 	host, pool := openHost(t, "kvm1", lab.Hosts[0].URI), hypervisor.Pool{Path: dir + "/a"}

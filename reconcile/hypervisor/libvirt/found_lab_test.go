@@ -12,10 +12,12 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 func TestInspectDomain(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab := shared.Get(t)
 	kvm := lab.Hosts[0]
 	host, ctx, id := openHost(t, kvm.Name, kvm.URI), t.Context(), uuid.NewString()

@@ -10,11 +10,13 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // TestHiddenFilesAndNeeds inspects a domain whose disks are more than they seem, and offers it to a second host.
 func TestHiddenFilesAndNeeds(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab := shared.Get(t)
 	kvm, ctx, id := lab.Hosts[0], t.Context(), uuid.NewString()
 	host, other := openHost(t, kvm.Name, kvm.URI), openHost(t, lab.Hosts[1].Name, lab.Hosts[1].URI)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/conformance"
 )
@@ -22,6 +23,7 @@ type hostKind struct {
 }
 
 func TestConformanceOfOtherReleases(t *testing.T) {
+	tier.Of(t, tier.All)
 	runConformance(t, []hostKind{
 		{name: "Debian11", first: "release=bullseye," + shipped, second: "proxy," + shipped},
 		{name: "Debian13", first: "release=trixie," + shipped, second: "release=trixie," + shipped},
@@ -31,6 +33,7 @@ func TestConformanceOfOtherReleases(t *testing.T) {
 }
 
 func TestConformanceOfHostsThatDiffer(t *testing.T) {
+	tier.Of(t, tier.All)
 	runConformance(t, []hostKind{
 		{
 			name:   "Debian12",
@@ -51,7 +54,7 @@ func TestConformanceOfHostsThatDiffer(t *testing.T) {
 func runConformance(t *testing.T, kinds []hostKind) {
 	for _, kind := range kinds {
 		t.Run(kind.name, func(t *testing.T) {
-			labtest.SkipBackports(t, kind.first, kind.second)
+			tier.Of(t, tier.All)
 			lab := labtest.Up(t, 2, labtest.Traits("kvm1", kind.first), labtest.Traits("kvm2", kind.second))
 			conformance.Run(t, conformanceFixture(t, lab), kind.only...)
 		})
@@ -66,6 +69,7 @@ func (s cancellingStream) Write(p []byte) (int, error) { s.cancel(); return len(
 
 // TestCancelledStreamsLeaveLibvirtdAlive: Debian 13's libvirtd hangs for good if a busy stream's connection just ends.
 func TestCancelledStreamsLeaveLibvirtdAlive(t *testing.T) {
+	tier.Of(t, tier.All)
 	kvm1 := labtest.Up(t, 1, labtest.Traits("kvm1", "release=trixie")).Hosts[0]
 	host, pool := openHost(t, kvm1.Name, kvm1.URI), hypervisor.Pool{Path: kvm1.Local.Inside}
 	volume := hypervisor.VolumeSpec{Name: "data.raw", Format: "raw", Bytes: 1 << 30}

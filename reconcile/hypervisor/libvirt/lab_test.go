@@ -17,6 +17,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/conformance"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt"
@@ -29,7 +30,10 @@ var shared = labtest.Shared{Hosts: 2}
 
 func TestMain(m *testing.M) { os.Exit(shared.Main(m)) }
 
-func TestConformance(t *testing.T) { conformance.Run(t, conformanceFixture(t, shared.Get(t))) }
+func TestConformance(t *testing.T) {
+	tier.Of(t, tier.Test)
+	conformance.Run(t, conformanceFixture(t, shared.Get(t)))
+}
 
 func conformanceFixture(t *testing.T, lab *labtest.Lab) func(*testing.T) conformance.Fixture {
 	pool := "/conformance"
@@ -132,6 +136,7 @@ func smallDefinition(t testing.TB, host hypervisor.Host) hypervisor.Definition {
 }
 
 func TestOverSSH(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab := shared.Get(t)
 	lab.UseSSH()
 	host := openHost(t, "kvm1", lab.Hosts[0].SSHURI())
@@ -162,6 +167,7 @@ func TestOverSSH(t *testing.T) {
 
 // TestBaselineCPU: what two different CPUs have in common is a CPU that a guest can be given.
 func TestBaselineCPU(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab := shared.Get(t)
 	host := openHost(t, "kvm1", lab.Hosts[0].UnixURI())
 	def := smallDefinition(t, host)
@@ -183,6 +189,7 @@ func TestBaselineCPU(t *testing.T) {
 
 // TestLateCreate: a create sent to a hanging libvirtd is unknown, and then it happens after all.
 func TestLateCreate(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab := shared.Get(t)
 	host := openHost(t, "kvm1", lab.Hosts[0].URI)
 	def := smallDefinition(t, host)
@@ -202,6 +209,7 @@ func TestLateCreate(t *testing.T) {
 
 // TestLibvirtdRestart: the driver comes back by itself, says that events may be lost, and the guest has run on.
 func TestLibvirtdRestart(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab := shared.Get(t)
 	host := openHost(t, "kvm1", lab.Hosts[0].UnixURI())
 	def := smallDefinition(t, host)
@@ -230,6 +238,7 @@ func TestLibvirtdRestart(t *testing.T) {
 
 // TestDefinitionsAreValid asks libvirt's own schema, which finds elements that it would silently ignore.
 func TestDefinitionsAreValid(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab := shared.Get(t)
 	goldens, err := filepath.Glob("domainxml/testdata/*.xml")
 	must(t, err)
@@ -278,6 +287,7 @@ func bootableDefinition(
 // TestRealGuestMovesWithoutNoticing: a guest that boots from an uploaded image, on hardware that this image chose,
 // counts on through a live migration and answers the power button afterwards.
 func TestRealGuestMovesWithoutNoticing(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab := shared.Get(t)
 	a, b := openHost(t, "kvm1", lab.Hosts[0].UnixURI()), openHost(t, "kvm2", lab.Hosts[1].UnixURI())
 	dir := lab.Shared.Outside + "/guests"
@@ -341,6 +351,7 @@ func (u *consoleUser) Write(p []byte) (int, error) {
 }
 
 func TestConsoleTypesAndShows(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab := shared.Get(t)
 	host := openHost(t, "kvm1", lab.Hosts[0].UnixURI())
 	def := bootableDefinition(t, lab, host, hypervisor.Pool{Path: lab.Hosts[0].Local.Inside + "/console"})
@@ -374,6 +385,7 @@ func TestConsoleTypesAndShows(t *testing.T) {
 
 // TestDisplayOverSSH sees the VNC server of a guest that listens on its host's loopback only.
 func TestDisplayOverSSH(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab := shared.Get(t)
 	lab.UseSSH()
 	host := openHost(t, "kvm2", lab.Hosts[1].SSHURI())

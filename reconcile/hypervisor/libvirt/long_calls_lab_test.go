@@ -9,11 +9,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // TestSlowStartsLeaveTheHostReadable holds more starts than libvirt serves on one connection.
 func TestSlowStartsLeaveTheHostReadable(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab := shared.Get(t)
 	host := openHost(t, "kvm1", lab.Hosts[0].URI)
 	const script = `#!/bin/bash

@@ -5,11 +5,13 @@ package libvirt_test
 import (
 	"testing"
 
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // An earlier try has copied data that the guest has zeroed since.
 func TestMigrationOverwritesAnEarlierTry(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab, ctx := shared.Get(t), t.Context()
 	from, to := lab.Hosts[0], lab.Hosts[1]
 	host := openHost(t, from.Name, from.URI)

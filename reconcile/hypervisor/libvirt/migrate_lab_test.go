@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -74,6 +75,7 @@ func wantRunningOnlyAt(t *testing.T, id string, here, gone hypervisor.Host) {
 
 // TestMigrationOutlivesItsController: when the one who asked is gone, the hosts finish between themselves.
 func TestMigrationOutlivesItsController(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	a, b := openHost(t, "kvm1", lab.Hosts[0].UnixURI()), openHost(t, "kvm2", lab.Hosts[1].UnixURI())
 	controller := openHost(t, "kvm1", lab.Hosts[0].URI)
@@ -90,6 +92,7 @@ func TestMigrationOutlivesItsController(t *testing.T) {
 
 // TestMigrationWhoseSourceCrashes is unknown, and the guest stays where it was.
 func TestMigrationWhoseSourceCrashes(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	a, b := openHost(t, "kvm1", lab.Hosts[0].UnixURI()), openHost(t, "kvm2", lab.Hosts[1].UnixURI())
 	def, done := slowMigration(t, lab, a, b, a)
@@ -101,6 +104,7 @@ func TestMigrationWhoseSourceCrashes(t *testing.T) {
 
 // TestMigrationWhoseDestinationCrashes is refused: the guest is seen where it was.
 func TestMigrationWhoseDestinationCrashes(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	a, b := openHost(t, "kvm1", lab.Hosts[0].UnixURI()), openHost(t, "kvm2", lab.Hosts[1].UnixURI())
 	def, done := slowMigration(t, lab, a, b, a)
@@ -113,6 +117,7 @@ func TestMigrationWhoseDestinationCrashes(t *testing.T) {
 // TestGuestSurvivesAfterMigratingPaused covers the calls that abort a QEMU whose disks are still inactive, and
 // those that are made without activating them.
 func TestGuestSurvivesAfterMigratingPaused(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab, ctx := shared.Get(t), t.Context()
 	a, b := openHost(t, "kvm1", lab.Hosts[0].UnixURI()), openHost(t, "kvm2", lab.Hosts[1].UnixURI())
 	def, pool := smallDefinition(t, b), hypervisor.Pool{Path: lab.Shared.Inside, Shared: true}
@@ -180,6 +185,7 @@ func countingDisk() []byte {
 
 // TestEmulatedGuestKeepsItsWrites migrates a guest that writes more than can be copied within QEMU's default downtime.
 func TestEmulatedGuestKeepsItsWrites(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab := shared.Get(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

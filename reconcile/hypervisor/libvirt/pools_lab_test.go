@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
@@ -28,6 +29,7 @@ type storageHost interface {
 
 // TestAwkwardStorage runs on hosts that speak German, so that no English message can help.
 func TestAwkwardStorage(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := labtest.Up(t, 3,
 		labtest.Traits("kvm1", "lang=de", "user=libvirt-qemu", "var=32M", "shared=squash"),
 		labtest.Traits("kvm2", "lang=de", "pool=ro", "shared=refuse"),

@@ -9,11 +9,13 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // TestPeekPoolLeavesNothingBehind looks at pools that don't exist: a plan must not change a host.
 func TestPeekPoolLeavesNothingBehind(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab := shared.Get(t)
 	kvm := lab.Hosts[0]
 	host := openHost(t, kvm.Name, kvm.URI)

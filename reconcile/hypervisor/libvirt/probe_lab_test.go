@@ -7,10 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 func TestProbeTellsSilenceFromOtherFailures(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab := shared.Get(t)
 	lab.UseSSH()
 	probe := func(uri string, wait time.Duration) (hypervisor.Speaker, error) {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt"
 )
@@ -92,6 +93,7 @@ func (w *way) probes() int {
 
 // TestRoutes uses German hosts with an unprivileged QEMU. kvm1 has a migration_host, and kvm2's name doesn't resolve.
 func TestRoutes(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := labtest.Up(t, 2, labtest.MigrationNet(), labtest.Traits("kvm1", "lang=de", "user=libvirt-qemu"),
 		labtest.Traits("kvm2", "lang=de", "user=libvirt-qemu", "names=none"))
 	configure(t, lab, lab.Hosts[0], fmt.Sprintf("migration_host = %q", lab.Hosts[0].MigrationAddress))
@@ -221,6 +223,7 @@ func configure(t *testing.T, lab *labtest.Lab, h labtest.Host, setting string) {
 
 // TestMigrationBetweenReleases moves guests between libvirt 7.0 and 11.3.
 func TestMigrationBetweenReleases(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := labtest.Up(t, 2, labtest.Traits("kvm1", "release=bullseye", "lang=de", "user=libvirt-qemu"),
 		labtest.Traits("kvm2", "release=trixie", "lang=de"))
 	for from, to := range map[string]string{"kvm1": "kvm2", "kvm2": "kvm1"} {

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 func TestSaveNeedsRoomOnTheSystemDisk(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab := labtest.Up(t, 1, labtest.Traits("kvm1", "var=16M"))
 	lab.Boot("kvm1", labtest.Guest{Name: "large", Counter: true, Shared: true})
 	id := strings.TrimSpace(lab.Virsh("kvm1", "domuuid", "large"))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
@@ -78,6 +79,7 @@ func (w *way) hasNoCopiers() bool {
 }
 
 func TestSendVolume(t *testing.T) {
+	tier.Of(t, tier.CI)
 	w, ctx, id := newWay(t, shared.Get(t), "kvm1", "kvm2"), t.Context(), uuid.NewString()
 	var carried atomic.Int64
 	source, err := libvirt.New(libvirt.Options{Dial: func(ctx context.Context, e dial.Endpoint) (net.Conn, error) {
@@ -120,6 +122,7 @@ func (c connWithoutQuorum) Write(p []byte) (int, error) {
 }
 
 func TestSendVolumeWithoutQuorum(t *testing.T) {
+	tier.Of(t, tier.CI)
 	w, ctx := newWay(t, shared.Get(t), "kvm1", "kvm2"), t.Context()
 	var carried atomic.Int64
 	source, err := libvirt.New(libvirt.Options{Dial: func(ctx context.Context, e dial.Endpoint) (net.Conn, error) {
@@ -149,6 +152,7 @@ func TestSendVolumeWithoutQuorum(t *testing.T) {
 
 // TestSendVolumeSkipsHoles would take an hour if holes counted against the bandwidth.
 func TestSendVolumeSkipsHoles(t *testing.T) {
+	tier.Of(t, tier.CI)
 	w := newWay(t, shared.Get(t), "kvm1", "kvm2")
 	req, from, to := w.prepareSend()
 	w.shell(`truncate -s 0 $0 $1; truncate -s 4G $0`, from, to)
@@ -162,6 +166,7 @@ func TestSendVolumeSkipsHoles(t *testing.T) {
 }
 
 func TestUploadComparedKeepsHoles(t *testing.T) {
+	tier.Of(t, tier.CI)
 	w := newWay(t, shared.Get(t), "kvm1", "kvm2")
 	req, from, to := w.prepareSend()
 	const size = 300000001

@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
@@ -20,6 +21,7 @@ func bridgedNIC(filter *hypervisor.Filter) []hypervisor.NIC {
 }
 
 func TestGermanModularHosts(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := labtest.Up(t, 2, labtest.Traits("kvm1", "lang=de", "proxy"),
 		labtest.Traits("kvm2", "lang=de", "without=interface+nwfilter+network"))
 	kvm1, kvm2 := openHost(t, "kvm1", lab.Hosts[0].URI), openHost(t, "kvm2", lab.Hosts[1].URI)

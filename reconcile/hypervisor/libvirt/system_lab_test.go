@@ -18,6 +18,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt"
@@ -27,6 +28,7 @@ import (
 )
 
 func TestInspectSystem(t *testing.T) {
+	tier.Of(t, tier.All)
 	lab := labtest.Up(t, 3, labtest.Traits("kvm1", "clock=+10m", "user=libvirt-qemu", "lang=de"),
 		labtest.Traits("kvm2", "release=trixie", "user=libvirt-qemu", "without=secret"),
 		labtest.Traits("kvm3", "release=bullseye", "user=libvirt-qemu"))
@@ -57,6 +59,7 @@ func TestInspectSystem(t *testing.T) {
 
 // The lab has no AppArmor, so the source's answers get the label that it would add. The destination is unaltered.
 func TestConfinedGuestMovesToAnotherSecurityModel(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab := shared.Get(t)
 	source, err := libvirt.New(libvirt.Options{Dial: dialAsConfined}).
 		Open(t.Context(), hypervisor.Target{Name: "kvm1", URI: lab.Hosts[0].URI})
@@ -118,6 +121,7 @@ func dialAsConfined(ctx context.Context, e dial.Endpoint) (net.Conn, error) {
 
 // virt-aa-helper writes a guest's AppArmor profile. A dry run needs no AppArmor in the kernel, and changes nothing.
 func TestAppArmorHelperAgreesWithAdvice(t *testing.T) {
+	tier.Of(t, tier.CI)
 	advice := distro.Of(hypervisor.HostInfo{System: hypervisor.System{Security: hypervisor.SecurityAppArmor}})
 	for _, dir := range []string{
 		"/var/lib/libvirt/images", "/srv/my vms", "/data", "/usr/local/vms", "/etcetera",

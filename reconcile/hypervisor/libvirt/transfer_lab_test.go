@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"testing"
 
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -22,6 +23,7 @@ exit 1`
 
 // TestUploadToFullDisk: a disk that is full half-way is an error that says so.
 func TestUploadToFullDisk(t *testing.T) {
+	tier.Of(t, tier.CI)
 	lab := shared.Get(t)
 	host, ctx := openHost(t, "kvm1", lab.Hosts[0].UnixURI()), t.Context()
 	pool := hypervisor.Pool{Path: lab.Hosts[0].Local.Inside + "/full"}

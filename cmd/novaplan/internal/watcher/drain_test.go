@@ -18,7 +18,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/fixture"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -162,7 +162,7 @@ func (b *harness) checkConverged(drained map[string]bool) {
 func TestDrainsAreChangedAtAnyMoment(t *testing.T) {
 	t.Parallel()
 	rounds := 16
-	if tooltest.Sampling() {
+	if tier.Samples(t, tier.Test) {
 		rounds = 4
 	}
 	for seed := range uint64(rounds) {
