@@ -24,6 +24,7 @@ func TestConformance(t *testing.T) {
 				opts := Realistic()
 				opts.Start, opts.Boot, opts.Shutdown = time.Millisecond, 5*time.Millisecond, time.Millisecond
 				opts.KeepContent = 64 << 20
+				opts.GuestWrites = 4 << 20 // The suite copies them in real time, once at 2 MiB/s.
 				f := fixture(t, open(t, opts))
 				if testing.Short() && name == "journal" {
 					f.Pools = nil // The race detector sees these in memory, and the journal in the other checks.
