@@ -151,7 +151,7 @@ func (s *simulation) noteAcknowledged(m *member, a planner.Approved, wanted *spe
 	s.counts.Applies++
 	manifest, _, err := state.EncodeSpec(wanted)
 	if err != nil {
-		s.failf("the spec can't be encoded: %v", err)
+		s.harnessf("the spec can't be encoded: %v", err)
 		return
 	}
 	s.newestRecord() // this member may be killed before the next check

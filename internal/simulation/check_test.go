@@ -264,7 +264,7 @@ func (s *simulation) checkMembers() {
 		}
 		select {
 		case <-m.node.Down():
-			s.failf("member %s is down: %v", m.id, m.node.Err())
+			s.stuckf("member %s is down: %v", m.id, m.node.Err())
 		default:
 		}
 	}
@@ -359,35 +359,35 @@ func (s *simulation) checkQuiet(truth sim.Truth, st state.State) {
 func (s *simulation) checkConverged() {
 	_, c := s.pickController()
 	if c == nil {
-		s.failf("nobody leads in the end")
+		s.stuckf("nobody leads in the end")
 		return
 	}
 	plan := &planner.Plan{}
 	for _, part := range s.workload.parts() {
 		own, _, err := c.Plan(context.Background(), part, planner.Options{})
 		if err != nil {
-			s.failf("I6: the last plan: %v", err)
+			s.stuckf("I6: the last plan: %v", err)
 			return
 		}
 		plan.Changes, plan.Errors = append(plan.Changes, own.Changes...), append(plan.Errors, own.Errors...)
 		plan.Unplaced = append(plan.Unplaced, own.Unplaced...)
 	}
 	for i := range plan.Changes {
-		s.failf("I6: still to do: %s %s %s->%s %s", plan.Changes[i].Action, plan.Changes[i].Address,
+		s.stuckf("I6: still to do: %s %s %s->%s %s", plan.Changes[i].Action, plan.Changes[i].Address,
 			plan.Changes[i].From, plan.Changes[i].To, plan.Changes[i].Reason.Message)
 	}
 	for _, e := range plan.Errors {
-		s.failf("I6: the last plan: %+v", e)
+		s.stuckf("I6: the last plan: %+v", e)
 	}
 	st := s.newestRecord()
 	for id, op := range st.Operations.All() {
 		if !op.Phase.Final() {
-			s.failf("I6: operation %s %s %s is %s: %s", id, op.Action, op.Instance, op.Phase, op.Error)
+			s.stuckf("I6: operation %s %s %s is %s: %s", id, op.Action, op.Instance, op.Phase, op.Error)
 		}
 	}
 	for a, in := range st.Instances.All() {
 		if in.Phase != state.Active {
-			s.failf("I6: %s is %s on %s: %s; it is %s", a, in.Phase, in.Host, in.Why, s.describeDomains(in.UUID))
+			s.stuckf("I6: %s is %s on %s: %s; it is %s", a, in.Phase, in.Host, in.Why, s.describeDomains(in.UUID))
 		}
 	}
 	s.checkGuests(st, plan)
@@ -395,12 +395,12 @@ func (s *simulation) checkConverged() {
 	s.checkHostsUp()
 	for _, d := range s.world.Truth().Domains {
 		if d.Quiesced {
-			s.failf("I6: the file systems of %s on %s stay frozen", d.Name, d.Host)
+			s.stuckf("I6: the file systems of %s on %s stay frozen", d.Name, d.Host)
 		}
 	}
 	for _, m := range s.members {
 		if m.up() && m.node.State().Index != st.Index {
-			s.failf("I4: member %s is at entry %d in the end, others at %d", m.id, m.node.State().Index, st.Index)
+			s.stuckf("I4: member %s is at entry %d in the end, others at %d", m.id, m.node.State().Index, st.Index)
 		}
 	}
 }
@@ -434,13 +434,13 @@ func (s *simulation) checkGuests(st state.State, plan *planner.Plan) {
 			continue
 		}
 		if !ok || !unplaced[in.Address] && runs[in.UUID] != in.Host.Short() {
-			s.failf("I6: %s is wanted and doesn't run where the record says: %+v", wanted[i].Address, in)
+			s.stuckf("I6: %s is wanted and doesn't run where the record says: %+v", wanted[i].Address, in)
 			continue
 		}
 		delete(runs, in.UUID)
 	}
 	for uuid, host := range runs {
-		s.failf("I6: %s runs on %s, and nobody wants it", uuid, host)
+		s.stuckf("I6: %s runs on %s, and nobody wants it", uuid, host)
 	}
 }
 

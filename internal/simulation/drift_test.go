@@ -71,7 +71,7 @@ func (s *simulation) checkDriftRepair() {
 	for _, cut := range victims {
 		for _, d := range s.world.Truth().Domains {
 			if d.UUID == cut.UUID && d.Host == cut.Host && d.Power != hypervisor.PowerRunning && !backingOff(cut) {
-				s.failf("I6: somebody cut the power of %s on %s, and nobody noticed in %s",
+				s.stuckf("I6: somebody cut the power of %s on %s, and nobody noticed in %s",
 					d.Name, d.Host, repairDeadline)
 			}
 		}
@@ -90,7 +90,7 @@ func (s *simulation) cutPower() (cut []sim.DomainTruth) {
 			continue
 		}
 		if err := s.world.OpenDirect(d.Host).DestroyDomain(context.Background(), d.UUID); err != nil {
-			s.failf("the power of %s can't be cut: %v", d.Name, err)
+			s.harnessf("the power of %s can't be cut: %v", d.Name, err)
 		}
 		done[d.Host] = true
 		s.ledger.noteCrash(d.Host) // don't blame the controller for guests that stop here for a while

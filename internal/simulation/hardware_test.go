@@ -115,7 +115,7 @@ func (s *simulation) checkAssignments(st state.State) {
 	for _, in := range st.Instances.All() {
 		for _, d := range truth.Domains {
 			if d.UUID == in.UUID && d.Power.Active() && !in.Assignment.Equal(d.Pinning.Assignment) {
-				s.failf("I6: %s has %+v, and the record says %+v", in.Address, d.Pinning.Assignment, in.Assignment)
+				s.stuckf("I6: %s has %+v, and the record says %+v", in.Address, d.Pinning.Assignment, in.Assignment)
 			}
 		}
 	}

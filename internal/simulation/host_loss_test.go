@@ -29,7 +29,7 @@ func (s *simulation) checkHostLoss() {
 		return st.HostFencing(hostAddress(host)).Stage == state.HostFenced && len(st.Running()) == 0 &&
 			len(s.findStranded(guests)) == 0
 	}) {
-		s.failf("I6: %s has been dead for %s, and %v don't run: %+v", host, recoveryDeadline, s.findStranded(guests),
+		s.stuckf("I6: %s has been dead for %s, and %v don't run: %+v", host, recoveryDeadline, s.findStranded(guests),
 			s.newestRecord().HostFencing(hostAddress(host)))
 	}
 	s.checkPriorities(died)
@@ -154,10 +154,10 @@ func (s *simulation) bringBack(host string) {
 func (s *simulation) checkHostsUp() {
 	for i := range hostCount {
 		if s.world.HostTruth(hostName(i)).Blocked {
-			s.failf("I6: %s stays on Ceph's blocklist", hostName(i))
+			s.stuckf("I6: %s stays on Ceph's blocklist", hostName(i))
 		}
 		if f := s.newestRecord().HostFencing(hostAddress(hostName(i))); f.Stage != state.HostUp {
-			s.failf("I6: %s stays %s: %s", hostName(i), f.Stage, f.Waits)
+			s.stuckf("I6: %s stays %s: %s", hostName(i), f.Stage, f.Waits)
 		}
 	}
 }

@@ -188,7 +188,7 @@ func (s *simulation) writeOnce(ctx context.Context, c *client.Client, id, n int,
 	wanted.Instances, wanted.Keypairs = nil, []spec.Keypair{{Address: "keypair.k", Name: "k", PublicKey: message}}
 	encoded, err := api.EncodeSpec(wanted)
 	if err != nil {
-		s.failf("encode: %v", err)
+		s.harnessf("encode: %v", err)
 		return
 	}
 	plan, err := c.Plan(ctx, wire.PlanRequest{Spec: encoded})

@@ -50,7 +50,7 @@ func (m *member) start() {
 	var follower atomic.Pointer[reconcile.Controller]
 	node, err := cluster.Open(context.Background(), m.dir, cluster.Options{
 		Mode: state.Sim, Logger: slog.New(slog.DiscardHandler),
-		Fatal: func(err error) { m.sim.failf("a member's disk hangs: %v", err) },
+		Fatal: func(err error) { m.sim.harnessf("a member's disk hangs: %v", err) },
 		Membership: &cluster.Membership{
 			ID: m.id, Network: m.port, Profile: m.sim.profile, BootstrapExpect: len(m.sim.members),
 			RetryJoin: m.sim.addresses(), Version: "simulated",
@@ -63,7 +63,7 @@ func (m *member) start() {
 		},
 	})
 	if err != nil {
-		m.sim.failf("member %s does not start: %v", m.id, err)
+		m.sim.stuckf("member %s does not start: %v", m.id, err)
 		_ = m.port.Close()
 		return
 	}
@@ -166,7 +166,7 @@ func (m *member) kill() {
 	<-m.done
 	m.node = nil
 	if err != nil && !errors.Is(err, cluster.ErrClosed) {
-		m.sim.failf("member %s: kill: %v", m.id, err)
+		m.sim.stuckf("member %s: kill: %v", m.id, err)
 	}
 }
 

@@ -191,7 +191,7 @@ func (s *simulation) checkLeaks() {
 		_, isExempt := s.unrecorded.Load(d.Path)
 		if !isFile(d.Path) && !known[d.Path] && !isExempt && path.Ext(d.Path) != ".label" &&
 			!strings.HasPrefix(d.Name, "np-image") {
-			s.failf("I6: %s is left over", strings.TrimPrefix(fmt.Sprint(d.Host, ":", d.Path), ":"))
+			s.stuckf("I6: %s is left over", strings.TrimPrefix(fmt.Sprint(d.Host, ":", d.Path), ":"))
 		}
 	}
 }

@@ -31,7 +31,7 @@ func (s *simulation) saveArchive() {
 	var b bytes.Buffer
 	st := m.node.State()
 	if _, err := m.node.Save(context.Background(), &b); err != nil {
-		s.failf("the record can't be saved: %v", err)
+		s.stuckf("the record can't be saved: %v", err)
 		return
 	}
 	s.archived = s.elapsed()
@@ -138,7 +138,7 @@ func (s *simulation) restore(m *member, a archive, ahead int) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	if err := m.node.Restore(ctx, bytes.NewReader(a.data)); err != nil {
-		s.failf("the archive can't be restored: %v", err)
+		s.stuckf("the archive can't be restored: %v", err)
 		return
 	}
 	s.resetLedger()

@@ -76,6 +76,7 @@ type simulation struct {
 	observations map[observation]int
 	lines        []string // the timestamped transcript
 	failures     []string
+	findings     findings
 }
 
 // newSimulation creates a simulation. It must be called inside the synctest bubble.
@@ -263,7 +264,7 @@ func (s *simulation) awaitLeader() {
 		}
 		time.Sleep(time.Second)
 	}
-	s.failf("nobody leads after ten minutes without trouble")
+	s.stuckf("nobody leads after ten minutes without trouble")
 }
 
 // healAndConverge heals all faults and checks that the fleet converges, the next plan is empty (I6), and all members
@@ -318,10 +319,22 @@ func (s *simulation) log(format string, args ...any) {
 }
 
 // failf notes a violated invariant.
-func (s *simulation) failf(format string, args ...any) {
-	s.log("BROKEN "+format, args...)
+func (s *simulation) failf(format string, args ...any) { s.notef(safety, format, args...) }
+
+// stuckf notes that something which should have ended or converged has not.
+func (s *simulation) stuckf(format string, args ...any) { s.notef(stuck, format, args...) }
+
+// harnessf notes that the simulation itself can't do what it meant to.
+func (s *simulation) harnessf(format string, args ...any) { s.notef(harness, format, args...) }
+
+// notef notes a finding.
+func (s *simulation) notef(c class, format string, args ...any) {
+	f := finding{Class: c, At: s.elapsed().Round(time.Millisecond), Text: fmt.Sprintf(format, args...)}
+	s.log("FOUND [%s] %s", c, f.Text)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.failures = append(s.failures,
-		fmt.Sprintf("%s ", time.Since(s.began).Round(time.Millisecond))+fmt.Sprintf(format, args...))
+	s.findings = append(s.findings, f)
+	if f.fails() {
+		s.failures = append(s.failures, f.String())
+	}
 }

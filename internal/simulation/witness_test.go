@@ -110,7 +110,7 @@ func (w *witness) look(st state.State) {
 			p.unfenced = now
 		}
 		if now.Sub(p.unfenced) > returnTime && now.Sub(p.silent[self]) > returnTime {
-			w.sim.failf("fencing: %s has answered %s for %s, and is still fenced", h.Name, self, returnTime)
+			w.sim.stuckf("fencing: %s has answered %s for %s, and is still fenced", h.Name, self, returnTime)
 			p.unfenced = now
 		}
 		if truth.SpeakerFor(self) != hypervisor.SpeakerLibvirt || st.FencingOf(h).Stage != state.HostUp {
