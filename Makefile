@@ -123,10 +123,9 @@ fuzz: ## each fuzz test for a minute
 	    go test -run '^$$' -fuzz "^$$f$$" -fuzztime 60s $$p || failed+=" $$f"; done; done; \
 	[ -z "$$failed" ] || { echo "failed:$$failed" >&2; exit 1; }
 
-HOURS ?= 10
-SEED  ?= 1
-sim: ## HOURS cluster-hours of trouble in virtual time, from SEED on; about 12 s each
-	go test ./internal/simulation -count 1 -run 'Simulation$$' -v -timeout 24h -seed $(SEED) -hours $(HOURS) | grep --line-buffered -v '^=== '; exit $${PIPESTATUS[0]}
+sim: ## simulates 30 cluster-hours of faults, or HOURS, with fresh seeds; SEED=n replays one; ORDINARY=1 leaves Go unpatched
+	go test ./internal/simulation -count 1 -run '^TestSimulation$$' -v -vet=off -timeout 0 -seed $(or $(SEED),0) -hours $(or $(HOURS),0) \
+	  $(if $(ORDINARY),-ordinary) | grep --line-buffered -vE '^(=== | *--- PASS)'; exit $${PIPESTATUS[0]}
 
 mutants: ## shows that the simulation finds each planted bug
 	internal/simulation/mutants

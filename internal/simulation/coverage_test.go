@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
@@ -75,24 +75,26 @@ func (c coverage) String() string {
 // TestEveryOperationIsSimulated does the simulation's edits and chores without faults, until every kind of every action
 // has succeeded.
 func TestEveryOperationIsSimulated(t *testing.T) {
-	tooltest.Slow(t)
+	tier.Of(t, tier.Test, tier.All)
 	if testing.Short() {
-		t.Skip("make test-unit runs it; package reconcile runs every operation under the race detector")
+		t.Skip("make test runs it; package reconcile runs every operation under the race detector")
 	}
-	t.Parallel()
+	checkScenario(t, "operations", 6*time.Hour, 1)
+}
+
+func simulateEveryOperation(t *testing.T, seed uint64, limit time.Duration) (s *simulation) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSimulation(t, 1)
+		s = newSimulation(t, seed)
 		s.calm, s.editPercent, s.chorePercent = true, 10, 100
 		s.begin()
-		for len(s.coverage.missing()) > 0 && s.elapsed() < 6*time.Hour && !s.failed() {
+		for len(s.coverage.missing()) > 0 && s.elapsed() < limit && !s.failed() {
 			s.step()
 		}
 		s.shutDown()
-		if t.Logf("%s in %s", s.coverage, s.elapsed()); s.failed() {
-			t.Errorf("%s\nwhat happened is in %s", strings.Join(s.failures, "\n"), s.writeTranscript())
-		} else if missing := s.coverage.missing(); len(missing) > 0 {
-			t.Errorf("the simulation never runs %s; add a chore. What happened is in %s",
-				strings.Join(missing, ", "), s.writeTranscript())
+		s.log("%s", s.coverage)
+		if missing := s.coverage.missing(); len(missing) > 0 && !s.failed() {
+			s.harnessf("the simulation never runs %s; add a chore", strings.Join(missing, ", "))
 		}
 	})
+	return s
 }

@@ -2,12 +2,12 @@ package simulation
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -176,51 +176,59 @@ func (s *simulation) awaitChecking(isDone func(state.State) bool) bool {
 // TestLockStopsWhatALieBegins cuts a host off just as its switches begin to lie. With leases it is not fenced. Without
 // them it is, and the locks of their disks keep its guests from running twice.
 func TestLockStopsWhatALieBegins(t *testing.T) {
-	for _, seed := range []uint64{3, 11} { // Neither has a guest that would be given new disks.
-		synctest.Test(t, func(t *testing.T) {
-			s := newSimulation(t, seed)
-			s.keepsLies, s.workload.layout = true, folders
-			s.workload.setTPMs(false) // Such guests wait for their host.
-			s.begin()
-			s.applyAndWait()
-			time.Sleep(time.Minute)
-			i := 0
-			for i < hostCount && !slices.ContainsFunc(s.newestRecord().Residents(hostAddress(hostName(i))), s.canComeBack) {
-				i++
-			}
-			for _, plug := range slices.Concat(wiring[i]...) {
-				s.setSwitchFault(hostName(i), plug, sim.SwitchLies)
-			}
-			guests := s.world.HostTruth(hostName(i)).Guests
-			s.world.SetCondition(hostName(i), sim.Cut)
-			locked := s.awaitChecking(func(state.State) bool { return s.ledger.violations > 0 })
-			if hasLeases := s.workload.fencing.Leases != ""; locked == hasLeases {
-				s.failf("a lock was needed: %t; there are leases: %t", locked, hasLeases)
-			}
-			s.bringBack(hostName(i))
-			if now := s.world.HostTruth(hostName(i)).Guests; !slices.Equal(now, guests) {
-				s.failf("%s ran %v, and now runs %v", hostName(i), guests, now)
-			}
-			time.Sleep(10 * time.Second)
-			s.checkConverged()
-			if s.shutDown(); s.failed() {
-				t.Errorf("%s\nwhat happened is in %s", strings.Join(s.failures, "\n"), s.writeTranscript())
-			}
-		})
-	}
+	tier.Of(t, tier.Test, tier.All)
+	checkScenario(t, "lie", 0, 3, 11) // Neither seed has a guest that would be given new disks.
+}
+
+func simulateLie(t *testing.T, seed uint64, _ time.Duration) (s *simulation) {
+	synctest.Test(t, func(t *testing.T) {
+		s = newSimulation(t, seed)
+		s.keepsLies, s.workload.layout = true, folders
+		s.workload.setTPMs(false) // Such guests wait for their host.
+		s.begin()
+		s.applyAndWait()
+		time.Sleep(time.Minute)
+		i := 0
+		for i < hostCount && !slices.ContainsFunc(s.newestRecord().Residents(hostAddress(hostName(i))), s.canComeBack) {
+			i++
+		}
+		for _, plug := range slices.Concat(wiring[i]...) {
+			s.setSwitchFault(hostName(i), plug, sim.SwitchLies)
+		}
+		guests := s.world.HostTruth(hostName(i)).Guests
+		s.world.SetCondition(hostName(i), sim.Cut)
+		locked := s.awaitChecking(func(state.State) bool { return s.ledger.violations > 0 })
+		if hasLeases := s.workload.fencing.Leases != ""; locked == hasLeases {
+			s.failf("a lock was needed: %t; there are leases: %t", locked, hasLeases)
+		}
+		s.bringBack(hostName(i))
+		if now := s.world.HostTruth(hostName(i)).Guests; !slices.Equal(now, guests) {
+			s.failf("%s ran %v, and now runs %v", hostName(i), guests, now)
+		}
+		time.Sleep(10 * time.Second)
+		s.checkConverged()
+		s.shutDown()
+	})
+	return s
 }
 
 // TestBlocklistStopsCutOffHost cuts all cables of a host whose guests are in Ceph, and so outlive its lease.
 func TestBlocklistStopsCutOffHost(t *testing.T) {
+	tier.Of(t, tier.Test, tier.All)
+	checkScenario(t, "blocklist", 0, 3)
+}
+
+func simulateCutOffHost(t *testing.T, seed uint64, _ time.Duration) (s *simulation) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSimulation(t, 3)
+		s = newSimulation(t, seed)
 		s.workload.setTPMs(false)
 		s.begin()
 		s.applyAndWait()
 		time.Sleep(time.Minute)
 		s.checkHostLoss()
-		if s.shutDown(); s.failed() || s.fencings["drill with the blocklist"] == 0 {
-			t.Errorf("%s\nwhat happened is in %s", strings.Join(s.failures, "\n"), s.writeTranscript())
+		if s.shutDown(); s.fencings["drill with the blocklist"] == 0 {
+			s.harnessf("no host was cut off with guests in Ceph")
 		}
 	})
+	return s
 }

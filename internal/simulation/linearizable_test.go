@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/server/api"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -91,31 +93,35 @@ func (h *history) add(id int, in registerInput, out registerOutput, call, end in
 // TestLinearizable has clients read and write revisions through any member while leaders are killed, partitioned and
 // made to hand over. The history must be linearizable. The clients don't request stale reads.
 func TestLinearizable(t *testing.T) {
-	for i := range uint64(1) {
-		n := seed(t) + i
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			t.Parallel()
-			var h history
-			synctest.Test(t, func(t *testing.T) { collectHistory(t, n, &h) })
-			t.Logf("%d reads, %d revisions made, %d writes of unknown outcome", h.reads, h.made, h.lost)
-			if h.reads < 20 || h.made < 10 {
-				t.Error("too little happened")
-			}
-			if result := porcupine.CheckOperationsTimeout(model.ToModel(), h.all, time.Minute); result != porcupine.Ok {
-				t.Errorf("seed %d: the history is %s to linearize", n, result)
-			}
-		})
-	}
+	tier.Of(t, tier.Test, tier.All)
+	checkScenario(t, "linearizable", 4*time.Minute, cmp.Or(*firstSeed, 1))
 }
 
-func collectHistory(t *testing.T, seed uint64, h *history) {
-	s := newSimulation(t, seed)
+func simulateClients(t *testing.T, seed uint64, d time.Duration) (s *simulation) {
+	var h history
+	synctest.Test(t, func(t *testing.T) {
+		s = newSimulation(t, seed)
+		s.collectHistory(d, &h)
+		s.log("%d reads, %d revisions made, %d writes of unknown outcome", h.reads, h.made, h.lost)
+		if h.reads < 20 || h.made < 10 {
+			s.harnessf("too little happened: %d reads, %d revisions made", h.reads, h.made)
+		}
+	})
+	if verdict := porcupine.CheckOperationsTimeout(model.ToModel(), h.all, time.Minute); verdict != porcupine.Ok {
+		s.findings = append(s.findings, finding{
+			Class: safety, At: d, Text: fmt.Sprintf("the history is %s to linearize", verdict),
+		})
+	}
+	return s
+}
+
+func (s *simulation) collectHistory(d time.Duration, h *history) {
 	s.serves = true
 	for _, m := range s.members {
 		m.start()
 	}
 	s.awaitLeader()
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+	ctx, cancel := context.WithTimeout(s.t.Context(), d)
 	var clients sync.WaitGroup
 	for id := range 4 {
 		clients.Go(func() { s.useAPI(ctx, id, h) })

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"strings"
 
@@ -9,7 +10,7 @@ import (
 )
 
 // logHandler handles the controllers' logs. It counts the observed states of both ends of migrations, to measure
-// coverage of the recovery tables. In verbose mode it also copies debug lines to the transcript.
+// coverage of the recovery tables. In verbose mode it also prints debug lines.
 type logHandler struct {
 	sim    *simulation
 	member string
@@ -55,8 +56,10 @@ func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
 	if at, _, ok := strings.Cut(r.Message, " stays as a copy of "); ok {
 		h.sim.unrecorded.Store(at, true)
 	}
-	if r.Level >= slog.LevelInfo || h.sim.verbose != nil {
+	if r.Level >= slog.LevelInfo {
 		h.sim.log("  %s: %s %v", h.member, r.Message, values)
+	} else if h.sim.verbose != nil {
+		fmt.Fprintf(h.sim.verbose, "###   %s: %s %v\n", h.member, r.Message, values)
 	}
 	return nil
 }

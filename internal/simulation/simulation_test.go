@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/clustertest"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/simulation/replay"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
@@ -79,15 +80,10 @@ type simulation struct {
 	findings     findings
 }
 
-// newSimulation creates a simulation. It must be called inside the synctest bubble.
+// newSimulation creates a simulation in the working directory. It must be called inside the bubble of a trial.
 func newSimulation(t testing.TB, seed uint64) *simulation {
-	dir, err := fastDir()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	s := &simulation{
-		t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 3)), dir: dir, profile: cluster.WAN, began: time.Now(),
+		t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 3)), dir: ".", profile: cluster.WAN, began: time.Now(),
 		network: clustertest.New(), kinds: map[string]state.Kind{}, observations: map[observation]int{},
 		outages: map[string]int{}, conditions: map[string]sim.Condition{}, outSince: map[string]time.Time{},
 		content: newContents(), coverage: coverage{}, counted: map[string]bool{},
@@ -99,7 +95,7 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 			MigrationSpeed: 64 << 20, UploadSpeed: 100 << 20, GuestWrites: 256 << 20, Seed: seed,
 		}),
 	}
-	if os.Getenv("NOVAPLAN_TEST_LOG") != "" {
+	if os.Getenv(logEnv) != "" {
 		s.verbose = os.Stderr
 	}
 	s.network.SetDelay(func(from, to string) time.Duration {
@@ -170,6 +166,7 @@ func (s *simulation) begin() {
 // shutDown kills the remaining members and waits for calls in flight, because the bubble's clock stops once its first
 // goroutine returns.
 func (s *simulation) shutDown() {
+	s.log("the record ends with the digest %s", state.Digest(s.newestRecord()))
 	for _, m := range s.members {
 		m.gate.release()
 		m.kill()
@@ -307,11 +304,14 @@ func (s *simulation) applyAndWait() {
 	}
 }
 
-// log adds a line to the transcript.
+// log adds a line to the transcript. On the patched Go, it ends with the number of the scheduler's choices so far.
 func (s *simulation) log(format string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	line := fmt.Sprintf("%s ", time.Since(s.began).Round(time.Millisecond)) + fmt.Sprintf(format, args...)
+	if n := replay.Choices(); n > 0 {
+		line += fmt.Sprintf(" #%d", n)
+	}
 	s.lines = append(s.lines, line)
 	if s.verbose != nil {
 		fmt.Fprintln(s.verbose, "###", line)
