@@ -21,7 +21,7 @@ var layers = []string{
 	"cmd/novaplan/internal/{backend,server/config}",
 	"cmd/novaplan/internal/{archive,console,images,login,progress,secrets,server/notify,specdir}",
 	"cmd/novaplan/internal/cli",
-	"cmd/novaplan/internal/{loop,render,tuning}",
+	"cmd/novaplan/internal/{render,tuning}",
 
 	// Only the command wires the raft node, the controller, the drivers and the server together.
 	"cluster reconcile reconcile/hypervisor/{libvirt,sim} internal/server/{web,cloud/ec2,cloud/openstack}",
@@ -38,7 +38,7 @@ var layers = []string{
 	"cluster/{pki,seal,state}",
 	"internal/attribute reconcile/hypervisor",
 	"spec cluster/api/wire",
-	"internal/{alike,durable,escape,mutant,textdiff,textfile,throughput,xmlpatch}",
+	"internal/{alike,durable,escape,loop,mutant,textdiff,textfile,throughput,xmlpatch}",
 	"internal/platform",
 }
 

@@ -5,12 +5,24 @@ import (
 	"slices"
 	"time"
 
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/drift"
-	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
+
+// allowAllRepairs lets the drift controller also make changes that interrupt or destroy, and any number of them.
+func (s *simulation) allowAllRepairs() {
+	m := s.leader()
+	if m == nil {
+		return
+	}
+	all := &state.SetSettings{Settings: state.Settings{AutoApply: state.ApplyAll, CapPercent: 100}, By: byOperator}
+	s.log("auto_apply is all")
+	if r, err := m.node.Propose(context.Background(), state.Command{SetSettings: all}); err != nil || r.Refused != nil {
+		s.harnessf("the settings can't be set: %v, %v", err, r.Refused)
+	}
+}
 
 // editRandomDomain edits the definition of one managed domain by hand.
 func (s *simulation) editRandomDomain() {
@@ -51,13 +63,6 @@ func (s *simulation) checkDriftRepair() {
 	if c == nil {
 		return
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() {
-		ended <- c.RunDriftController(ctx, driftcontrol.Options{
-			Policy: func() planner.Policy { return planner.Policy{Auto: planner.AutoAll} },
-		})
-	}()
 	time.Sleep(2 * time.Minute) // long enough to observe every host
 	victims := s.cutPower()
 	s.counts.PoweredOff += len(victims)
@@ -76,8 +81,6 @@ func (s *simulation) checkDriftRepair() {
 			}
 		}
 	}
-	cancel()
-	<-ended
 	s.check()
 }
 

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/clustertest"
@@ -88,56 +87,18 @@ func (m *member) followLeadership(ctx context.Context, node *cluster.Node) {
 		if err != nil {
 			return
 		}
-		m.lead(ctx, node, term, lost)
-	}
-}
-
-// lead carries operations out until the leadership is lost. Each round has a controller of its own.
-func (m *member) lead(ctx context.Context, node *cluster.Node, term uint64, lost <-chan struct{}) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	go func() {
-		select {
-		case <-lost:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
-	for ctx.Err() == nil {
-		w := newWitness(m, node)
-		c := reconcile.New(w, m.gate, m.sim.options(ctx, m, w))
-		m.setController(c, term)
-		err := runLoops(ctx, c.Run, c.RunOwnedStacks, c.RunFencing, w.watch)
-		m.setController(nil, 0)
-		_ = c.Close()
-		if ctx.Err() == nil {
-			m.sim.log("%s: the loop ended in term %d: %v", m.id, term, err)
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(runPause):
-		}
-	}
-}
-
-// runLoops runs loops until one of them ends.
-func runLoops(ctx context.Context, loops ...func(context.Context) error) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var running sync.WaitGroup
-	errs := make([]error, len(loops))
-	for i, loop := range loops {
-		running.Go(func() {
-			defer cancel()
-			errs[i] = loop(ctx)
+		reconcile.WhileLeading(ctx, lost, m.logger(), func(ctx context.Context) error {
+			w := newWitness(m, node)
+			c := reconcile.New(w, m.gate, m.sim.options(ctx, m, w))
+			defer c.Close()
+			m.setController(c, term)
+			defer m.setController(nil, 0)
+			return c.Lead(ctx, reconcile.LeadOptions{Loops: []func(context.Context) error{w.watch}})
 		})
 	}
-	running.Wait()
-	return errors.Join(errs...)
 }
 
-// runPause is the delay before restarting a controller that stopped while its member still leads.
-const runPause = 250 * time.Millisecond
+func (m *member) logger() *slog.Logger { return slog.New(&logHandler{sim: m.sim, member: m.id}) }
 
 func (m *member) setController(c *reconcile.Controller, term uint64) {
 	m.mu.Lock()
@@ -187,7 +148,7 @@ func (s *simulation) options(ctx context.Context, m *member, switches hypervisor
 			}
 		},
 		Endpoint: m.address,
-		Log:      slog.New(&logHandler{sim: s, member: m.id}),
+		Log:      m.logger(),
 	}
 }
 

@@ -160,6 +160,9 @@ func (s *simulation) begin() {
 		m.start()
 	}
 	s.awaitLeader()
+	if s.seed%13 >= 7 {
+		s.allowAllRepairs()
+	}
 	s.apply(time.Minute, planner.Options{AllowPartial: true})
 }
 

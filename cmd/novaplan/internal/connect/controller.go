@@ -20,10 +20,10 @@ import (
 	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/backend"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
 	"github.com/novaplan/novaplan/internal/escape"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
@@ -247,7 +247,7 @@ func (c *Controller) EnableDriftControl(opts driftcontrol.Options) {
 	repairing, stopRepairs := context.WithCancel(context.Background())
 	c.stopRepairs = stopRepairs
 	c.run = func(ctx context.Context) error {
-		return loop.RunBoth(ctx, c.Controller.Run, func(ctx context.Context) error {
+		return loop.RunAll(ctx, c.Controller.Run, func(ctx context.Context) error {
 			driftCtx, stop := context.WithCancel(ctx)
 			defer stop()
 			defer context.AfterFunc(repairing, stop)()

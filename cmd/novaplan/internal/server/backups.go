@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/loop"
 )
 
 // backupCheckInterval is how often a member looks whether it could make the backups.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/backend"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
@@ -18,8 +18,7 @@ import (
 const (
 	// before reopening hosts that the previous leader may still hold
 	backendRetryDelay = 100 * time.Millisecond
-	restartDelay      = 250 * time.Millisecond // before restarting a controller that ended while this member leads
-	abortTimeout      = time.Minute            // for aborted operations to end
+	abortTimeout      = time.Minute // for aborted operations to end
 )
 
 // followLeadership runs a leader's controller whenever this member leads, and a read-only one in between. It returns
@@ -45,7 +44,7 @@ func (s *server) followLeadership(ctx context.Context) error {
 			return err
 		}
 		s.metrics.Elected()
-		s.lead(ctx, lost)
+		reconcile.WhileLeading(ctx, lost, s.log, s.lead)
 		s.resetSpecVerdict()
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -122,37 +121,16 @@ func (s *server) activate(next *activeController) {
 	}
 }
 
-// lead carries out operations until leadership is lost or ctx ends. Each restart gets a new controller, which relies
-// only on its own observations.
-func (s *server) lead(ctx context.Context, lost <-chan struct{}) {
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	go func() {
-		select {
-		case <-lost:
-			stop()
-		case <-ctx.Done():
-		}
-	}()
-	for ctx.Err() == nil {
-		active := s.activateLeader(ctx)
-		if active == nil {
-			return
-		}
-		s.notify.send("STATUS=leading")
-		err := s.runController(ctx, active)
-		if ctx.Err() != nil {
-			return
-		}
-		s.log.Warn("the controller's loop ended, it begins again", "error", err)
-		_ = loop.Sleep(ctx, restartDelay) // The loop condition checks ctx.
-	}
-}
-
 // errAborted is the cause with which a controller ends after Abort.
 var errAborted = errors.New("operations were aborted")
 
-func (s *server) runController(ctx context.Context, active *activeController) error {
+// lead runs a new leader's controller until ctx or one of its loops ends, or its operations are aborted.
+func (s *server) lead(ctx context.Context) error {
+	active := s.activateLeader(ctx)
+	if active == nil {
+		return ctx.Err()
+	}
+	s.notify.send("STATUS=leading")
 	ctx, stop := context.WithCancelCause(ctx)
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -170,7 +148,11 @@ func (s *server) runController(ctx context.Context, active *activeController) er
 		case <-ctx.Done():
 		}
 	}()
-	err := s.runLoops(ctx, active)
+	err := active.Lead(ctx, reconcile.LeadOptions{
+		Drift:         driftcontrol.Options{Interval: s.conf.ObserveInterval, Offers: s.specQueue, Meter: s.metrics},
+		AwaitSettings: s.seedSettings,
+		Loops:         []func(context.Context) error{s.resealSecrets},
+	})
 	return cmp.Or(context.Cause(ctx), err)
 }
 
@@ -198,23 +180,4 @@ func (s *server) finishOperations(ctx context.Context) {
 			"operations", len(connect.RunningOperations(s.node.State())),
 			"error", err)
 	}
-}
-
-// runLoops carries out operations and the wishes of API clients, fences hosts and runs the drift controller, until a
-// loop ends. Approved operations start at once; automatic changes wait for the initial settings.
-func (s *server) runLoops(ctx context.Context, active *activeController) error {
-	forHosts := func(ctx context.Context) error { return loop.RunBoth(ctx, active.Run, active.RunFencing) }
-	return loop.RunBoth(ctx, forHosts, func(ctx context.Context) error {
-		if err := s.seedSettings(ctx); err != nil {
-			return err
-		}
-		forClients := func(ctx context.Context) error {
-			return loop.RunBoth(ctx, active.RunOwnedStacks, s.resealSecrets)
-		}
-		return loop.RunBoth(ctx, forClients, func(ctx context.Context) error {
-			return active.RunDriftController(ctx, driftcontrol.Options{
-				Interval: s.conf.ObserveInterval, Offers: s.specQueue, Meter: s.metrics,
-			})
-		})
-	})
 }

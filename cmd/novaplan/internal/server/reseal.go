@@ -8,7 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/spec"
 )
 

@@ -25,9 +25,9 @@ import (
 	"github.com/novaplan/novaplan/cluster/transport"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/fixture"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/config"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/forward"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 )
 

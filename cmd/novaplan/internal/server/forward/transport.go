@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/loop"
 )
 
 // How long and how often to check for a leader. An election takes half a second on a LAN; requests wait for it instead

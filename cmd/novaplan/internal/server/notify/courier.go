@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/loop"
 )
 
 // The pause after a message doubles for as long as there is more to tell.

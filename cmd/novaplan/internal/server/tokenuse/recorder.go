@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/loop"
 )
 
 const day = 24 * time.Hour

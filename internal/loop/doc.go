@@ -1,3 +1,3 @@
 // Package loop has the building blocks of long-running loops: a cancellable Sleep, a Backoff between retries, and
-// RunBoth for two loops that end together.
+// RunAll for loops that end together.
 package loop

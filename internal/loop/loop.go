@@ -19,18 +19,18 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// RunBoth runs two functions concurrently. When one returns, it cancels the other and waits for it.
-func RunBoth(ctx context.Context, one, other func(context.Context) error) error {
+// RunAll runs loops concurrently. When one returns, it cancels the others and waits for them.
+func RunAll(ctx context.Context, loops ...func(context.Context) error) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	var errs [2]error
+	errs := make([]error, len(loops))
 	var running sync.WaitGroup
-	for i, do := range []func(context.Context) error{one, other} {
+	for i, do := range loops {
 		running.Go(func() {
 			defer stop()
 			errs[i] = do(ctx)
 		})
 	}
 	running.Wait()
-	return errors.Join(errs[0], errs[1])
+	return errors.Join(errs...)
 }
