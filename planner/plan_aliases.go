@@ -81,6 +81,19 @@ type Unplaced = plan.Unplaced
 // Message is an error or warning of a plan. See [plan.Message].
 type Message = plan.Message
 
+// Remedy is the advice of a Message in a form that a program can follow. See [plan.Remedy].
+type Remedy = plan.Remedy
+
+// RemedyKind says what a Remedy asks for. See [plan.RemedyKind].
+type RemedyKind = plan.RemedyKind
+
+// These are the kinds of remedies.
+const (
+	RemedyTakeover  = plan.RemedyTakeover
+	RemedyExtend    = plan.RemedyExtend
+	RemedyGrowFirst = plan.RemedyGrowFirst
+)
+
 // Summary holds the totals of a plan. See [plan.Summary].
 type Summary = plan.Summary
 

@@ -2,6 +2,7 @@ package deps
 
 import (
 	"go/ast"
+	"go/build"
 	"go/importer"
 	"go/parser"
 	"go/token"
@@ -29,20 +30,44 @@ var messageReaders = map[string]string{
 // libvirt translates its messages, so neither the driver nor its callers may inspect them.
 func TestNoDecisionOnMessages(t *testing.T) {
 	loader := newLoader(t, module+"reconcile", module+"reconcile", module+"reconcile/hypervisor/libvirt/...")
-	plants := "testdata/messages.go"
+	checkMessageUses(t, loader, "testdata/messages.go", messageReaders, nil)
+}
+
+// proseFields are the names of the fields in which plans, the record and the log hold text for people.
+var proseFields = []string{"Message", "Summary", "Detail", "Why", "Error", "Reason", "Waits", "Evidence", "Damage"}
+
+// The simulation must not inspect any message, because rewording one would silently switch off a check or a remedy.
+func TestSimulationReadsCodes(t *testing.T) {
+	const path = module + "internal/simulation"
+	p, err := build.ImportDir("../simulation", 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	names := slices.Concat(p.GoFiles, p.TestGoFiles)
+	for i := range names {
+		names[i] = filepath.Join(p.Dir, names[i])
+	}
+	loader := newLoader(t, path, slices.Concat(p.Imports, p.TestImports)...)
+	loader.check(t, path, names)
+	checkMessageUses(t, loader, "testdata/prose.go", nil, proseFields)
+}
+
+// checkMessageUses fails if a loaded function that isn't among readers inspects a message, or if the findings in the
+// file plants are not exactly its marked lines.
+func checkMessageUses(t *testing.T, loader *loader, plants string, readers map[string]string, prose []string) {
 	loader.check(t, "planted", []string{plants})
 	found, used := map[int]bool{}, map[string]bool{}
-	for _, use := range findMessageUses(loader.info, loader.files) {
+	for _, use := range findMessageUses(loader.info, loader.files, prose) {
 		switch at := loader.fset.Position(use.pos); {
 		case at.Filename == plants:
 			found[at.Line] = true
-		case messageReaders[use.function] == "":
-			t.Errorf("%s: %s depends on an error's text or raw code; use package reply, or look at the host again",
-				at, use.function)
+		case readers[use.function] == "":
+			t.Errorf("%s: %s depends on a message's text or libvirt's raw code; use a code, a sentinel or package "+
+				"reply, or look at the host again", at, use.function)
 		}
 		used[use.function] = true
 	}
-	for function := range messageReaders {
+	for function := range readers {
 		if !used[function] {
 			t.Errorf("%s needs no exemption", function)
 		}
@@ -130,8 +155,8 @@ type messageUse struct {
 
 // findMessageUses follows the text of errors through variables, fields, parameters and results, regardless of the order
 // of statements. It returns the places that compare, search or parse such text.
-func findMessageUses(info *types.Info, files []*ast.File) (uses []messageUse) {
-	a := &taint{Info: info, holders: map[types.Object]bool{}}
+func findMessageUses(info *types.Info, files []*ast.File, prose []string) (uses []messageUse) {
+	a := &taint{Info: info, prose: prose, holders: map[types.Object]bool{}}
 	for known := -1; known < len(a.holders); {
 		known, uses = len(a.holders), nil
 		for _, file := range files {
@@ -155,6 +180,7 @@ func findMessageUses(info *types.Info, files []*ast.File) (uses []messageUse) {
 // taint knows the variables and fields that may hold an error's text, and the functions that may return it.
 type taint struct {
 	*types.Info
+	prose   []string // the names of fields that always hold a message
 	holders map[types.Object]bool
 }
 
@@ -240,6 +266,10 @@ func (a *taint) isMessage(e ast.Expr) bool {
 	switch e := ast.Unparen(e).(type) {
 	case *ast.BinaryExpr:
 		return a.isMessage(e.X) || a.isMessage(e.Y)
+	case *ast.SelectorExpr:
+		if slices.Contains(a.prose, e.Sel.Name) {
+			return true
+		}
 	case *ast.SliceExpr:
 		return a.isMessage(e.X)
 	case *ast.IndexExpr:

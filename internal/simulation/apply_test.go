@@ -198,32 +198,3 @@ func (s *simulation) runHousekeeping() {
 		s.log("housekeeping on %s: %v", m.id, err)
 	}
 }
-
-// takeOverFrozen runs a takeover if a plan still asks for one, as an operator would once all hosts are reachable.
-func (s *simulation) takeOverFrozen() {
-	_, c := s.pickController()
-	if c == nil {
-		return
-	}
-	frozen := 0
-	st := s.newestRecord()
-	for a, in := range st.Instances.All() {
-		if in.Phase == state.Frozen {
-			s.log("%s is frozen for good: %s; it is %v", a, in.Why, s.describeDomains(in.UUID))
-			frozen++
-		}
-	}
-	for _, d := range s.world.Truth().Domains {
-		if _, recorded := st.Instances.Get(string(spec.NewAddress("instance", d.Name))); !recorded && s.isRestamped(d) {
-			s.log("%s on %s has its stamp back", d.Name, d.Host)
-			frozen++
-		}
-	}
-	if frozen == 0 {
-		return
-	}
-	s.counts.Frozen += frozen
-	if err := c.Takeover(context.Background(), nil, nil, "operator"); err != nil {
-		s.log("takeover: %v", err)
-	}
-}

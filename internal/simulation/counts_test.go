@@ -24,7 +24,6 @@ type counts struct {
 	Hosts      int
 	Applies    int // acknowledged applies
 	Operations int // finished operations
-	Frozen     int // instances that needed a takeover after all faults were healed
 	Restores   int // restores of an outdated record
 	Ahead      int // guests ahead of a restored record, on their recorded hosts
 	PoweredOff int // guests powered off without an event
@@ -42,7 +41,7 @@ func (c *counts) add(o counts) {
 		{&c.Leaders, &o.Leaders}, {&c.Midway, &o.Midway},
 		{&c.Kills, &o.Kills}, {&c.Partitions, &o.Partitions}, {&c.Pauses, &o.Pauses}, {&c.Hosts, &o.Hosts},
 		{&c.Applies, &o.Applies},
-		{&c.Operations, &o.Operations}, {&c.Frozen, &o.Frozen}, {&c.Quiet, &o.Quiet}, {&c.Restores, &o.Restores},
+		{&c.Operations, &o.Operations}, {&c.Quiet, &o.Quiet}, {&c.Restores, &o.Restores},
 		{&c.Ahead, &o.Ahead},
 		{&c.PoweredOff, &o.PoweredOff}, {&c.Writes, &o.Writes}, {&c.Switches, &o.Switches}, {&c.Ambushes, &o.Ambushes},
 		{&c.Outsiders, &o.Outsiders},
@@ -92,12 +91,12 @@ func (c *counts) String() string {
 	return fmt.Sprintf("%.1f cluster-hours, %d checks; %s faults (%s of calls, %s of hosts, %s killed members, "+
 		"%s partitions, %s pauses), "+
 		"%s late effects, %s leader changes, %s of them in mid-operation; %s applies acknowledged, "+
-		"%s operations ended, %d instances left frozen for the operator, %d looks at quiet guests, "+
+		"%s operations ended, %d looks at quiet guests, "+
 		"%d old records restored with %d guests ahead of them, %d guests cut in silence; "+
 		"%d writes, %d disks given other data, %d ambushes, %d deeds of outsiders",
 		c.Hours, c.Steps, per(c.Faults+c.Calls), per(c.Calls), per(c.Hosts), per(c.Kills), per(c.Partitions),
 		per(c.Pauses),
-		per(c.Late), per(c.Leaders), per(c.Midway), per(c.Applies), per(c.Operations), c.Frozen, c.Quiet, c.Restores,
+		per(c.Late), per(c.Leaders), per(c.Midway), per(c.Applies), per(c.Operations), c.Quiet, c.Restores,
 		c.Ahead, c.PoweredOff, c.Writes, c.Switches, c.Ambushes, c.Outsiders)
 }
 

@@ -54,6 +54,9 @@ func (s *simulation) injectFaults() {
 		s.armTripwire()
 	case n < 58:
 		s.editRandomDomain()
+	case n < 62:
+		kind := pick(s, []sim.FaultKind{sim.Churn, sim.Flood, sim.Choke})
+		s.inject(sim.Fault{Kind: kind, Host: "*", Method: "Migrate", Times: 1})
 	}
 }
 

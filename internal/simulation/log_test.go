@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
 // logHandler handles the controllers' logs. It counts the observed states of both ends of migrations, to measure
@@ -48,13 +48,13 @@ func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
 		values[a.Key] = a.Value.String()
 		return true
 	})
-	if r.Message == "looked at both ends" {
+	switch values["code"] {
+	case operation.LogEndsObserved:
 		h.sim.countObservation(observation{
 			values["operation"], values["landed"], values["source"], values["destination"],
 		})
-	}
-	if at, _, ok := strings.Cut(r.Message, " stays as a copy of "); ok {
-		h.sim.unrecorded.Store(at, true)
+	case operation.LogCopyLeft:
+		h.sim.unrecorded.Store(values["path"], true)
 	}
 	if r.Level >= slog.LevelInfo {
 		h.sim.log("  %s: %s %v", h.member, r.Message, values)

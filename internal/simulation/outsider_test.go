@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -80,7 +81,7 @@ func (s *simulation) settleSwitches() {
 	for _, in := range st.Instances.All() {
 		d, ok := s.domainOf(truth, in)
 		op := st.Busy(in.Address)
-		if !ok || in.Phase != state.Frozen || op == nil || op.Action != state.MoveDisks || d.Power.Active() {
+		if !ok || op == nil || s.namedRemedy(in) != operation.ChooseFiles || d.Power.Active() {
 			continue
 		}
 		var files []hypervisor.DiskRename
@@ -103,7 +104,7 @@ func (s *simulation) settleSwitches() {
 		}
 		err := s.world.OpenDirect(d.Host).RepointDisks(context.Background(), d.UUID, files)
 		s.log("the operator gives %s on %s the files %v: %v", d.Name, d.Host, files, err)
-		s.counts.Frozen++
+		s.noteRemedy(remedyFor(in, operation.ChooseFiles))
 		s.startDomainByHand(d)
 	}
 }
@@ -113,14 +114,14 @@ func (s *simulation) settleSwitches() {
 func (s *simulation) settleMigrations() {
 	truth, st := s.world.Truth(), s.newestRecord()
 	for _, in := range st.Instances.All() {
-		if in.Phase != state.Frozen || !strings.Contains(in.Why, "that has its newest disk") ||
-			truth.Runs[in.UUID] != nil {
+		named := s.namedRemedy(in)
+		if named != operation.StartNewest && named != operation.KeepNewest || truth.Runs[in.UUID] != nil {
 			continue
 		}
 		if i := slices.IndexFunc(truth.Domains, func(d sim.DomainTruth) bool {
 			return d.UUID == in.UUID && s.isCurrent(d.UUID, d.Sees)
 		}); i >= 0 {
-			s.counts.Frozen++
+			s.noteRemedy(remedyFor(in, named))
 			s.startDomainByHand(truth.Domains[i])
 		}
 	}

@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -135,21 +133,19 @@ func (s *simulation) vouchForManager(host string) {
 	}
 }
 
-var lvextend = regexp.MustCompile(`(?s)on (kvm\d).*lvextend -L (\d+)m (\S+)`)
-
 // extendVolumes does what a plan asks for a volume that is to grow in a volume group.
 func (s *simulation) extendVolumes(m planner.Message) {
-	st, advice := s.newestRecord(), strings.Join(m.Detail, "\n")
+	st, advice := s.newestRecord(), m.Remedy
 	recorded, ok := st.Volumes.Get(string(m.Address))
 	if !ok || m.Code != planner.CodeUnsupported {
 		return
 	}
-	if asked := lvextend.FindStringSubmatch(advice); asked != nil && !busyOwners(st)[recorded.UUID] {
-		mib, _ := strconv.ParseInt(asked[2], 10, 64)
-		s.log("the operator extends %s on %s: %v", asked[3], asked[1], s.world.ExtendVolume(asked[1], asked[3], mib<<20))
+	if advice.Kind == planner.RemedyExtend && !busyOwners(st)[recorded.UUID] {
+		err := s.world.ExtendVolume(advice.Host.Short(), advice.Path, advice.MiB<<20)
+		s.log("the operator extends %s on %s: %v", advice.Path, advice.Host, err)
 	}
 	for _, v := range s.workload.storage.volumes {
-		if v.address() == m.Address && strings.Contains(advice, "new size first") {
+		if v.address() == m.Address && advice.Kind == planner.RemedyGrowFirst {
 			v.pool = s.workload.layout.addressOf(recorded.Pool.Path)
 		}
 	}

@@ -35,6 +35,7 @@ type simulation struct {
 
 	ledger   ledger
 	content  contents
+	remedies []remedy
 	clones   []*clone
 	coverage coverage
 	counted  map[string]bool // the IDs in coverage
@@ -295,6 +296,7 @@ func (s *simulation) healAndConverge() {
 	time.Sleep(10 * time.Second)
 	s.checkConverged()
 	s.checkLeaks()
+	s.judgeRemedies()
 }
 
 // applyAndWait applies the workload and waits for its operations.

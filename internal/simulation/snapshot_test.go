@@ -3,7 +3,6 @@ package simulation
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -61,7 +60,8 @@ func (s *simulation) dropCopiesOfUnmade(plan *planner.Plan, refusal planner.Mess
 		// A copy and its snapshot have the same label.
 		if v.source != nil && refusal.Address.Label() == v.name &&
 			slices.ContainsFunc(plan.Warnings, func(m planner.Message) bool {
-				return m.Address == v.source.address() && strings.Contains(m.Summary, " isn't made: ")
+				_, exists := s.newestRecord().Volumes.Get(string(m.Address))
+				return m.Address == v.source.address() && m.Code == planner.CodeVolume && !exists
 			}) {
 			v.wanted = false
 			s.log("wanted: no volume %s, because its source isn't made", v.name)

@@ -178,6 +178,8 @@ type Message struct {
 	// Blocks means that the proposed spec must not be approved, because the protection behind this error would be lost
 	// with the revision that it replaces. See Plan.Blocked.
 	Blocks bool
+	// Remedy repeats the advice in Detail for programs. It is zero for most messages.
+	Remedy Remedy `json:",omitzero"`
 }
 
 // Summary holds the totals of a plan.

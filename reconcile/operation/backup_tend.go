@@ -66,8 +66,8 @@ func (r *Runner) deleteBackup(ctx context.Context, where state.BackupStore, id s
 }
 
 // warn tells the user of something that doesn't make the operation fail.
-func (r *Runner) warn(message string) {
-	r.log.Warn(message)
+func (r *Runner) warn(message string, attrs ...any) {
+	r.log.Warn(message, attrs...)
 	r.report(planner.Progress{Step: state.StepWarning, Message: message})
 }
 

@@ -229,13 +229,15 @@ func (r *Runner) checkSourceUnused(ctx context.Context) error {
 	}
 	from, to := r.hostName(r.op.From), r.hostName(r.op.To)
 	if source == nil {
-		return fmt.Errorf("%w: %s may have run on %s after it moved to %s, and has no domain on %[3]s now: have "+
-			"domain %[5]s run on the host that has its newest disk, as docs/recovery.md describes (%[6]s)",
-			ErrFrozen, r.inst.Address, from, to, r.inst.Domain, r.describeCopies())
+		return withRemedy(KeepNewest, fmt.Errorf(
+			"%w: %s may have run on %s after it moved to %s, and has no domain on %[3]s now: have "+
+				"domain %[5]s run on the host that has its newest disk, as docs/recovery.md describes (%[6]s)",
+			ErrFrozen, r.inst.Address, from, to, r.inst.Domain, r.describeCopies()))
 	}
-	return fmt.Errorf("%w: %s has run on %s after it moved to %s: have domain %s run only on the host that has its "+
-		"newest disk, run `novaplan takeover` if that is %[3]s, and apply",
-		ErrFrozen, r.inst.Address, from, to, r.inst.Domain)
+	return withRemedy(KeepNewest, fmt.Errorf(
+		"%w: %s has run on %s after it moved to %s: have domain %s run only on the host that has its "+
+			"newest disk, run `novaplan takeover` if that is %[3]s, and apply",
+		ErrFrozen, r.inst.Address, from, to, r.inst.Domain))
 }
 
 // describeCopies names each disk that was copied, and its copy.

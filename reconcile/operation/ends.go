@@ -105,7 +105,8 @@ func (r *Runner) judgeEnds(ctx context.Context) (Verdict, error) {
 	if err != nil {
 		return Freeze, err
 	}
-	r.log.Debug("looked at both ends", "source", string(source), "destination", string(dest), "landed", landed)
+	r.log.Debug("looked at both ends", "code", LogEndsObserved,
+		"source", string(source), "destination", string(dest), "landed", landed)
 	verdict := r.env.Judge(r.op.Kind, landed, source, dest)
 	if verdict != Freeze {
 		return verdict, nil
@@ -119,7 +120,7 @@ func (r *Runner) judgeEnds(ctx context.Context) (Verdict, error) {
 		return Freeze, err // Without ErrFrozen, the caller retries for a while.
 	}
 	if source == Off && dest == Off {
-		err = fmt.Errorf("%w: start it by hand on the host that has its newest disk", err)
+		err = withRemedy(StartNewest, fmt.Errorf("%w: start it by hand on the host that has its newest disk", err))
 	}
 	return Freeze, fmt.Errorf("%w: %w", ErrFrozen, err)
 }

@@ -64,7 +64,7 @@ func (r *Runner) unswitchedCopies() (left []state.Disk) {
 		case r.inst.Travels(old) && r.op.Pool.Shared, cmp.Or(r.op.To, r.inst.Host) != r.inst.Host:
 			r.warn(fmt.Sprintf("%s stays as a copy of %s, and may be incomplete, because %s was fenced during "+
 				"the move; delete it by hand once you can read the original",
-				c.Path, old.Path, r.hostName(r.inst.Host)))
+				c.Path, old.Path, r.hostName(r.inst.Host)), "code", LogCopyLeft, "path", c.Path)
 		default:
 			left = append(left, c.Disk)
 		}

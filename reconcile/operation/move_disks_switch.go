@@ -45,12 +45,14 @@ func (r *Runner) advanceSwitch(ctx context.Context, i int, d *hypervisor.Domain)
 		}
 		return true, r.repoint(ctx, i)
 	case r.op.Instance != "" && !slices.Contains(d.Disks, r.inst.Disks[i].Path):
-		return false, fmt.Errorf("%w: domain %s has neither %s nor its copy %s: give it the one that is current",
-			ErrFrozen, d.Name, r.inst.Disks[i].Path, c.Path)
+		return false, withRemedy(ChooseFiles, fmt.Errorf(
+			"%w: domain %s has neither %s nor its copy %s: give it the one that is current",
+			ErrFrozen, d.Name, r.inst.Disks[i].Path, c.Path))
 	case !d.Power.Active() && told && c.takesWrites() && !switched:
-		return false, fmt.Errorf("%w: %s went off while it changed from %s to %s: if the second was written last, "+
-			"put it into domain %s with `virsh edit`; otherwise start that domain by hand",
-			ErrFrozen, r.inst.Address, r.inst.Disks[i].Path, c.Path, d.Name)
+		return false, withRemedy(ChooseFiles, fmt.Errorf(
+			"%w: %s went off while it changed from %s to %s: if the second was written last, "+
+				"put it into domain %s with `virsh edit`; otherwise start that domain by hand",
+			ErrFrozen, r.inst.Address, r.inst.Disks[i].Path, c.Path, d.Name))
 	case !d.Power.Active():
 		return false, r.switchStopped(ctx, d)
 	case told && c.mirrored && !switched && !r.begun[mirrorEnded+c.token]:

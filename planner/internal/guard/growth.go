@@ -39,13 +39,15 @@ func RefuseGrowth(given *input.Given, out *draft.Draft, g Growth) bool {
 	// The new extents hold other guests' data. Only LVM knows for certain where they begin.
 	extend := fmt.Sprintf("  old=$(lvs --noheadings --nosuffix --units b -o lv_size %[2]s) && "+
 		"lvextend -L %[1]dm %[2]s && blkdiscard -fz -o $old %[2]s", g.MiB, g.Path)
+	m.Remedy = plan.Remedy{Kind: plan.RemedyExtend, Host: g.Host, Path: g.Path, MiB: g.MiB}
 	switch {
 	case path.Dir(g.Path) != g.Pool.Path:
+		m.Remedy = plan.Remedy{Kind: plan.RemedyGrowFirst}
 		m.Detail = []string{"Apply the new size first, and the new pool afterwards."}
 	case g.Pool.Shared:
-		manager := cmp.Or(given.State.ManagerOf(g.Pool.Path).Host, g.Host)
+		m.Remedy.Host = cmp.Or(given.State.ManagerOf(g.Pool.Path).Host, g.Host)
 		m.Detail = []string{
-			fmt.Sprintf("While no operation is running, run on %s:", given.HostName(manager)), extend,
+			fmt.Sprintf("While no operation is running, run on %s:", given.HostName(m.Remedy.Host)), extend,
 			"Then run this on every other host of the pool, and apply again:", "  lvchange --refresh " + g.Path,
 		}
 	default:

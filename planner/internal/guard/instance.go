@@ -63,12 +63,14 @@ func DescribeUndecidable(given *input.Given, holds input.Holds, out *draft.Draft
 func warnFrozen(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, inst *fleet.Instance) {
 	m := plan.Message{Code: plan.CodeFrozen, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s is frozen: %s", inst.Address(), inst.Have.Why),
+		Remedy:  plan.Remedy{Kind: plan.RemedyTakeover},
 		Detail: []string{
 			"Nothing is under way that would end this: `novaplan takeover` looks at all hosts and records where it " +
 				"is. One that doesn't answer",
 			"keeps it frozen, unless it is off for good: `novaplan takeover -host-gone NAME`.",
 		}}
 	if op := given.State.Busy(inst.Have.Address); op != nil {
+		m.Remedy = plan.Remedy{}
 		m.Detail = []string{
 			fmt.Sprintf("Its %s continues once that is resolved and its hosts answer. "+
 				"Nothing else is done to it until then.", op.Action),

@@ -1,0 +1,41 @@
+package operation
+
+import "errors"
+
+// Remedy identifies what the message of a freeze asks the operator to do.
+type Remedy string
+
+const (
+	// StartNewest asks to start the guest on the host that has its newest disk.
+	StartNewest Remedy = "start_newest"
+	// KeepNewest asks to have the guest run only on the host that has its newest disk, and for a takeover if that is
+	// the migration's source.
+	KeepNewest Remedy = "keep_newest"
+	// ChooseFiles asks to give the domain the files that were written last.
+	ChooseFiles Remedy = "choose_files"
+)
+
+// remedyError is an error whose message names a remedy.
+type remedyError struct {
+	error
+	remedy Remedy
+}
+
+func (e remedyError) Unwrap() error { return e.error }
+
+// withRemedy marks an error whose message names the remedy.
+func withRemedy(remedy Remedy, err error) error { return remedyError{err, remedy} }
+
+// RemedyOf returns the remedy that an error is marked with, or "".
+func RemedyOf(err error) Remedy {
+	marked, _ := errors.AsType[remedyError](err)
+	return marked.remedy
+}
+
+// These are the values of the attribute "code", by which a program can recognise a line of the log.
+const (
+	// LogEndsObserved has the attributes "source", "destination" and "landed" of a migration.
+	LogEndsObserved = "ends_observed"
+	// LogCopyLeft has the attribute "path" of a copy that is left for the operator to delete.
+	LogCopyLeft = "copy_left"
+)
