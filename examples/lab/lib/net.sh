@@ -126,6 +126,11 @@ net_link_state() {
   esac
 }
 
+# is_subnet_taken: a lab's folder outlives a reboot, after which another lab may have claimed its subnet.
+is_subnet_taken() {
+  [[ $(ip -o link show "npl$LAB_X" 2>/dev/null) =~ link-netns\ (npl\.[a-z0-9.-]+) && ${BASH_REMATCH[1]} != "$LAB_NET.switch" ]]
+}
+
 # net_down ends what runs in the lab's namespaces and deletes them. It needs no
 # record, so it also cleans up after a folder that was removed by hand.
 net_down() {
@@ -134,7 +139,7 @@ net_down() {
   for netns in $(lab_namespaces); do end_namespace "$netns"; done
   # The kernel tears down deleted namespaces asynchronously, which can take minutes.
   # A new lab may need the subnet now.
-  [ ! -e "$LAB_DIR/subnet" ] || ip link delete "npl$LAB_X" 2>/dev/null || true
+  [ ! -e "$LAB_DIR/subnet" ] || is_subnet_taken || ip link delete "npl$LAB_X" 2>/dev/null || true
   for netns in $(lab_namespaces); do
     ip netns delete "$netns"
   done
