@@ -33,7 +33,7 @@ HCL
 # bmc_launch HOST DIR PORT
 bmc_launch() {
   local dir=$2
-  need_package openipmi
+  need_extra fencing
   lab_lock
   ! recall "$dir/pid" >/dev/null || return 0
   mkdir -p "$dir/state"

@@ -46,7 +46,7 @@ ceph_user() {
 
 ceph_up() {
   local id
-  need_package ceph-osd
+  need_extra ceph
   ceph_down
   rm -rf "$dir"
   mkdir -p "$dir"/{mon,mgr,osd,modules}

@@ -28,7 +28,7 @@ release_provide() { tree_provide "$1" release_build; }
 tree_provide() (
   dir=$(release_dir "$1")
   [ ! -d "$dir" ] || return 0
-  need_package mmdebstrap
+  need_extra releases
   mkdir -p "$LAB_ROOT"
   mkdir -p -m 700 "$LAB_ROOT/release" # its setuid programs get no security updates
   exec 8>"$dir.lock"

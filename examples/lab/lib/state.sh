@@ -46,7 +46,7 @@ need_debian() {
 need_packages() {
   local program
   for program in libvirtd virsh qemu-img ip unshare flock tini /usr/sbin/sshd; do
-    command -v "$program" >/dev/null || die "$program is missing; run '$LAB_SELF install'"
+    command -v "$program" >/dev/null || die "$program is missing; run '$LAB_SOURCES/lab install'"
   done
 }
 

@@ -146,7 +146,7 @@ HCL
 # start_lab brings up a lab that ends with this process, and sets lab_name and guest.
 start_lab() {
   lab_name="example-$$"
-  "$lab" install
+  if [ "$storage" = ceph ]; then "$lab" install ceph; else "$lab" install; fi
   guest=$("$lab" guest)
   "$lab" up -n 3 -name "$lab_name" -owner $$ >/dev/null
 }
