@@ -53,7 +53,7 @@ test-platforms: install-platforms build $(PLATFORMS:%=bin/cross/%)
 demo: build ## the main job on three libvirt hosts of this machine (simulated without root)
 	@examples/demo
 
-demo-down: ## end the demo's hosts and guests, leave the machine as it was
+demo-down: ## remove the demo's server, hosts and guests
 	@examples/demo down
 
 # Each test names its tier in its own code (internal/tooltest/tier). These select within a tier, on the command line.

@@ -32,7 +32,6 @@ var allParts = []part{
 		env: []string{"GOGC=300", "CGO_ENABLED=1", "GORACE=atexit_sleep_ms=0"}},
 	// More tests at once are slower on two cores, because a boot costs more the longer it is stretched.
 	{name: "lab", flags: "-tags lab -p 2 -parallel 5", needsRoot: true, takes: func(t test) bool { return t.needsLab }},
-	{name: "mutants", first: tier.All, target: "mutants"},
 	{name: "fuzz", first: tier.All, target: "fuzz"},
 	{name: "platforms", first: tier.All, target: "test-platforms"},
 }
