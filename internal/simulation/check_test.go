@@ -385,11 +385,7 @@ func (s *simulation) checkConverged() {
 			s.stuckf("I6: operation %s %s %s is %s: %s", id, op.Action, op.Instance, op.Phase, op.Error)
 		}
 	}
-	for a, in := range st.Instances.All() {
-		if in.Phase != state.Active {
-			s.stuckf("I6: %s is %s on %s: %s; it is %s", a, in.Phase, in.Host, in.Why, s.describeDomains(in.UUID))
-		}
-	}
+	s.checkActive()
 	s.checkGuests(st, plan)
 	s.checkAssignments(st)
 	s.checkHostsUp()
@@ -401,6 +397,15 @@ func (s *simulation) checkConverged() {
 	for _, m := range s.members {
 		if m.up() && m.node.State().Index != st.Index {
 			s.stuckf("I4: member %s is at entry %d in the end, others at %d", m.id, m.node.State().Index, st.Index)
+		}
+	}
+}
+
+// checkActive checks that no instance is left frozen or half made.
+func (s *simulation) checkActive() {
+	for a, in := range s.newestRecord().Instances.All() {
+		if in.Phase != state.Active {
+			s.stuckf("I6: %s is %s on %s: %s; it is %s", a, in.Phase, in.Host, in.Why, s.describeDomains(in.UUID))
 		}
 	}
 }

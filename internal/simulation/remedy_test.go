@@ -34,6 +34,7 @@ func (s *simulation) judgeRemedies() {
 	for _, r := range s.remedies {
 		s.notef(remedied, "%s needed %s: %s", r.name, r.code, r.why)
 	}
+	s.remedies = nil
 }
 
 // namedRemedy returns the remedy that the operation names which has frozen an instance, or "".

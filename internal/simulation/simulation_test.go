@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -77,7 +78,6 @@ type simulation struct {
 	silenced     int                      // hosts silenced by a tripwire
 	observations map[observation]int
 	lines        []string // the timestamped transcript
-	failures     []string
 	findings     findings
 }
 
@@ -130,7 +130,8 @@ func simulate(t *testing.T, seed uint64, d time.Duration) (s *simulation) {
 		}
 		s.tally(d.Hours())
 		if !s.failed() {
-			s.healAndConverge()
+			s.heal()
+			s.converge()
 		}
 		if !s.failed() {
 			s.checkHostLoss()
@@ -184,7 +185,7 @@ func (s *simulation) elapsed() time.Duration { return time.Since(s.began) }
 func (s *simulation) failed() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.failures) > 0
+	return slices.ContainsFunc(s.findings, finding.fails)
 }
 
 // step performs a random action, injects faults, advances time, and checks all invariants.
@@ -268,10 +269,9 @@ func (s *simulation) awaitLeader() {
 	s.stuckf("nobody leads after ten minutes without trouble")
 }
 
-// healAndConverge heals all faults and checks that the fleet converges, the next plan is empty (I6), and all members
-// have the same record.
-func (s *simulation) healAndConverge() {
-	s.heal()
+// converge lets the operator follow novaplan's advice once the faults have healed. Then it checks that the fleet has
+// converged, the next plan is empty (I6), and all members have the same record.
+func (s *simulation) converge() {
 	s.workload.activateAll()
 	s.workload.endSchedules()
 	s.awaitLeader()
@@ -339,7 +339,4 @@ func (s *simulation) notef(c class, format string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.findings = append(s.findings, f)
-	if f.fails() {
-		s.failures = append(s.failures, f.String())
-	}
 }

@@ -74,7 +74,7 @@ func TestSpreadIsChecked(t *testing.T) {
 		st.Desired = wants(step.wanted)
 		s.checkSpread(sim.Truth{Domains: []sim.DomainTruth{guest("a", "kvm1"), guest("b", step.b)}}, st)
 		if s.failed() != step.broken {
-			t.Fatalf("%d wanted, on kvm1 and %s: %v", step.wanted, step.b, s.failures)
+			t.Fatalf("%d wanted, on kvm1 and %s: %v", step.wanted, step.b, s.findings)
 		}
 	}
 }
