@@ -189,7 +189,8 @@ func (tr trial) check(t *testing.T) report {
 	}
 	t.Logf("seed %d: history %s, %.1f s of processor time", tr.Seed, r.hash(), r.cpu.Seconds())
 	if r.failed() {
-		t.Errorf("seed %d broke:\n%s\n%s\nwhat happened is in %s", tr.Seed, r.Findings, tr.advice(t), r.writeTranscript())
+		t.Errorf("seed %d broke:\n%s\n%s\nwhat happened is in %s",
+			tr.Seed, r.Findings, tr.advice(t), r.writeTranscript())
 	} else if len(r.Findings) > 0 {
 		t.Log(r.Findings)
 	}

@@ -29,7 +29,8 @@ func TestPatchMustMatchExactly(t *testing.T) {
 		if _, err := g.patch(misfit); err == nil || errors.Is(err, ErrUnknownGo) {
 			t.Errorf("%q on the known Go: %v", text, err)
 		}
-		if _, err := (toolchain{GOROOT: g.GOROOT, GOVERSION: knownGo + "0"}).patch(misfit); !errors.Is(err, ErrUnknownGo) {
+		later := toolchain{GOROOT: g.GOROOT, GOVERSION: knownGo + "0"}
+		if _, err := later.patch(misfit); !errors.Is(err, ErrUnknownGo) {
 			t.Errorf("%q on a later Go: %v", text, err)
 		}
 	}
