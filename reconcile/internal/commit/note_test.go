@@ -3,6 +3,7 @@ package commit
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,21 +36,37 @@ type refusingRecord struct {
 }
 
 func (r *refusingRecord) ProposeAll(ctx context.Context, commands ...state.Command) ([]state.Result, error) {
-	results, err := r.Record.ProposeAll(ctx, commands...)
-	for i := range results {
-		if n := commands[i].Note; n != nil && n.Message == r.text {
-			results[i].Refused, r.refused = &state.Refusal{Code: state.Invalid, Message: "not this"}, r.refused+1
+	var results []state.Result
+	for _, c := range commands {
+		if c.Note != nil && c.Note.Message == r.text {
+			r.refused++
+			results = append(results, state.Result{Refused: &state.Refusal{Code: state.Invalid, Message: "not this"}})
+			continue
 		}
+		result, err := r.Record.ProposeAll(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		results = append(results, result...)
 	}
-	return results, err
+	return results, nil
 }
 
-// A refused note is dropped rather than retried forever, and the other notes aren't written twice.
+// A refused note is dropped rather than retried forever, and the other notes are written once.
 func TestRefusedNoteIsDropped(t *testing.T) {
 	rec := &refusingRecord{Record: cluster.NewMemory(state.Sim), text: "b"}
 	unwritten, err := Notes(t.Context(), rec, slog.New(slog.DiscardHandler),
 		[]Note{{"host.kvm1", "a"}, {"host.kvm1", "b"}, {"host.kvm1", "c"}})
 	if err != nil || len(unwritten) != 0 || rec.refused != 1 {
 		t.Errorf("unwritten %v, error %v, refused %d times", unwritten, err, rec.refused)
+	}
+	var written []string
+	for _, e := range rec.State().History.All() {
+		if e.Address == "host.kvm1" {
+			written = append(written, e.Message)
+		}
+	}
+	if want := []string{"a", "c"}; !slices.Equal(written, want) {
+		t.Errorf("the history has the notes %q, want %q", written, want)
 	}
 }

@@ -171,11 +171,29 @@ func TestTheFleetGetsASharedVLANBackAfterALostRecord(t *testing.T) {
 		f := newFleet(t)
 		hosts := hostStack + strings.Replace(segment("dmz", 300), "}", "vlan_filtering = true\n}", 1)
 		f.apply(f.folder(hosts))
-		f.apply(f.folder("novaplan { stack = \"data\" }\n" + guestOn("network.dmz")))
+		data := "novaplan { stack = \"data\" }\n" + guestOn("network.dmz")
+		f.apply(f.folder(data))
+		before, _ := f.rec.State().Instances.Get("data/instance.x")
 		f.stop()
 		f.start()
 		f.must(f.ctl.Takeover(t.Context(), f.folder(hosts), nil, "test"))
 		f.apply(f.folder(hosts))
+
+		// The guest stays in the VLAN, another stack may join it, and no other network may have it.
+		f.apply(f.folder(data))
+		f.apply(f.folder("novaplan { stack = \"ci\" }\n" + guestOn("network.dmz")))
+		st := f.rec.State()
+		for _, address := range []string{"data/instance.x", "ci/instance.x"} {
+			in, ok := st.Instances.Get(address)
+			if !ok || in.Address == before.Address && in.UUID != before.UUID {
+				t.Fatalf("%s is missing or was replaced: %+v", address, in)
+			}
+			domain, err := f.world.OpenDirect(st.Desired.Index.Hosts[in.Host].Name).InspectDomain(t.Context(), in.UUID)
+			if f.must(err); len(domain.NICs) != 1 || domain.NICs[0].VLAN != 300 {
+				t.Errorf("%s has the NICs %+v, want one in VLAN 300", address, domain.NICs)
+			}
+		}
+		f.wantRefusal("uses it", f.folder(hosts+segment("second", 300)))
 	})
 }
 
