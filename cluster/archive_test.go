@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // archiveOf saves a node's record.
@@ -63,30 +64,32 @@ func TestArchiveIsOrdinary(t *testing.T) {
 }
 
 func TestDamagedArchiveIsRefused(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	t.Parallel()
-	n := open(t, newDir(t), Options{Mode: state.Sim})
-	propose(t, n, inventory(1))
-	data, _ := archiveOf(t, n)
-	for at := 0; at < len(data)-1024; at += 97 { // the end of a tar file is padding
+	withCluster(t, func(t *testing.T, g *testCluster) {
+		n := open(t, newDir(t), Options{Mode: state.Sim})
+		propose(t, n, inventory(1))
+		data, _ := archiveOf(t, n)
+		for at := 0; at < len(data)-1024; at += 97 { // the end of a tar file is padding
+			bad := bytes.Clone(data)
+			bad[at] ^= 0x40
+			if _, err := InspectArchive(bytes.NewReader(bad)); err == nil && !padding(data, at) {
+				t.Errorf("byte %d of %d can be changed", at, len(data))
+			}
+		}
+		for _, size := range []int{0, 100, 512, 2000, len(data) / 2} {
+			if _, err := InspectArchive(bytes.NewReader(data[:size])); !errors.Is(err, state.ErrCorrupt) {
+				t.Errorf("cut off at %d: %v", size, err)
+			}
+		}
+		leader := g.bootstrap("a")
 		bad := bytes.Clone(data)
-		bad[at] ^= 0x40
-		if _, err := InspectArchive(bytes.NewReader(bad)); err == nil && !padding(data, at) {
-			t.Errorf("byte %d of %d can be changed", at, len(data))
+		bad[700] ^= 1
+		if err := leader.Restore(t.Context(), bytes.NewReader(bad)); !errors.Is(err, state.ErrCorrupt) {
+			t.Errorf("restore: %v", err)
 		}
-	}
-	for _, size := range []int{0, 100, 512, 2000, len(data) / 2} {
-		if _, err := InspectArchive(bytes.NewReader(data[:size])); !errors.Is(err, state.ErrCorrupt) {
-			t.Errorf("cut off at %d: %v", size, err)
-		}
-	}
-	g := onTCP(t)
-	leader := g.bootstrap("a")
-	bad := bytes.Clone(data)
-	bad[700] ^= 1
-	if err := leader.Restore(t.Context(), bytes.NewReader(bad)); !errors.Is(err, state.ErrCorrupt) {
-		t.Errorf("restore: %v", err)
-	}
-	propose(t, g.leader(), inventory(1))
+		propose(t, g.leader(), inventory(1))
+	})
 }
 
 // padding reports whether a byte of a tar file is outside all headers and contents.
@@ -158,13 +161,15 @@ func awaitTerm(t testing.TB, n *Node) {
 }
 
 func TestRestoreMindsTheMode(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	t.Parallel()
-	n := open(t, newDir(t), Options{Mode: state.Real})
-	data, _ := archiveOf(t, n)
-	g := onTCP(t) // of mode sim
-	if err := g.bootstrap("a").Restore(t.Context(), bytes.NewReader(data)); !errors.Is(err, ErrMode) {
-		t.Errorf("got %v", err)
-	}
+	withCluster(t, func(t *testing.T, g *testCluster) {
+		n := open(t, newDir(t), Options{Mode: state.Real})
+		data, _ := archiveOf(t, n)
+		if err := g.bootstrap("a").Restore(t.Context(), bytes.NewReader(data)); !errors.Is(err, ErrMode) {
+			t.Errorf("got %v", err)
+		}
+	})
 }
 
 // If the archive can't be written durably, nothing moves and the folder stays usable.
@@ -202,79 +207,81 @@ func TestMoveThatCannotBeMarked(t *testing.T) {
 
 // TestFolderMovesToServers moves an embedded record to a cluster of servers.
 func TestFolderMovesToServers(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	t.Parallel()
-	dir := newDir(t)
-	n := open(t, dir, Options{Mode: state.Sim})
-	for range 12 {
-		if err := n.raiseTerm(0); err != nil {
+	withCluster(t, func(t *testing.T, g *testCluster) {
+		dir := newDir(t)
+		n := open(t, dir, Options{Mode: state.Sim})
+		for range 12 {
+			if err := n.raiseTerm(0); err != nil {
+				t.Fatal(err)
+			}
+			awaitTerm(t, n)
+		}
+		propose(t, n, inventory(1))
+		want := n.State()
+		path := filepath.Join(t.TempDir(), "fleet.tar")
+		file, err := os.Create(path)
+		if err != nil {
 			t.Fatal(err)
 		}
-		awaitTerm(t, n)
-	}
-	propose(t, n, inventory(1))
-	want := n.State()
-	path := filepath.Join(t.TempDir(), "fleet.tar")
-	file, err := os.Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	info, err := n.Move(t.Context(), "https://np1:7300", file, func() error {
-		if where, marked := MovedTo(dir); marked {
-			t.Errorf("the record is marked as moved to %s before its archive is safe", where)
+		info, err := n.Move(t.Context(), "https://np1:7300", file, func() error {
+			if where, marked := MovedTo(dir); marked {
+				t.Errorf("the record is marked as moved to %s before its archive is safe", where)
+			}
+			return file.Close()
+		})
+		if err != nil {
+			t.Fatal(err)
 		}
-		return file.Close()
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	var moved *MovedError
-	if _, err := n.Propose(t.Context(), inventory(2)); !errors.As(err, &moved) {
-		t.Errorf("propose after the move: %v", err)
-	}
-	if err := n.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := Open(t.Context(), dir, Options{Create: true}); !errors.As(err, &moved) ||
-		moved.Endpoint != "https://np1:7300" ||
-		!strings.Contains(err.Error(), "https://np1:7300") {
-		t.Errorf("open after the move: %v", err)
-	}
-	if st, err := ReadOnly(t.Context(), dir); err != nil || state.Digest(st) != state.Digest(want) {
-		t.Errorf("read after the move: %v", err)
-	}
+		var moved *MovedError
+		if _, err := n.Propose(t.Context(), inventory(2)); !errors.As(err, &moved) {
+			t.Errorf("propose after the move: %v", err)
+		}
+		if err := n.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Open(t.Context(), dir, Options{Create: true}); !errors.As(err, &moved) ||
+			moved.Endpoint != "https://np1:7300" ||
+			!strings.Contains(err.Error(), "https://np1:7300") {
+			t.Errorf("open after the move: %v", err)
+		}
+		if st, err := ReadOnly(t.Context(), dir); err != nil || state.Digest(st) != state.Digest(want) {
+			t.Errorf("read after the move: %v", err)
+		}
 
-	g := onTCP(t)
-	g.options = func(o *Options) {
-		if o.Membership.ID == "a" {
-			o.Membership.Restore = path
+		g.options = func(o *Options) {
+			if o.Membership.ID == "a" {
+				o.Membership.Restore = path
+			}
 		}
-	}
-	g.expect = 3
-	for _, id := range []string{"a", "b", "c"} {
-		g.member(id)
-	}
-	for _, id := range []string{"c", "b", "a"} {
-		g.start(id)
-	}
-	leader := g.leader()
-	if id(leader) != "a" || leader.Term() <= info.Term || leader.Term() <= want.Term {
-		t.Errorf("%s leads with epoch %d, hosts know %d", id(leader), leader.Term(), info.Term)
-	}
-	if got := leader.State(); got.ClusterID != want.ClusterID {
-		t.Errorf("cluster %s, was %s", got.ClusterID, want.ClusterID)
-	} else if !info.Moved || len(got.Unread()) != got.Hosts.Len() || got.Incomplete {
-		t.Errorf("%d of %d hosts are to be looked at, incomplete %t",
-			len(got.Unread()), got.Hosts.Len(), got.Incomplete)
-	}
-	g.waitUntil("all vote", func() bool { return isVoter(leader, "b") && isVoter(leader, "c") })
-	propose(t, leader, inventory(3))
-	g.awaitSameState("a", "b", "c")
-	g.kill("a")
-	if next := g.leader(); next.Term() <= info.Term {
-		t.Errorf("epoch %d", next.Term())
-	}
-	g.start("a") // the archive is still in its settings
-	g.awaitSameState("a", "b", "c")
+		g.expect = 3
+		for _, id := range []string{"a", "b", "c"} {
+			g.member(id)
+		}
+		for _, id := range []string{"c", "b", "a"} {
+			g.start(id)
+		}
+		leader := g.leader()
+		if id(leader) != "a" || leader.Term() <= info.Term || leader.Term() <= want.Term {
+			t.Errorf("%s leads with epoch %d, hosts know %d", id(leader), leader.Term(), info.Term)
+		}
+		if got := leader.State(); got.ClusterID != want.ClusterID {
+			t.Errorf("cluster %s, was %s", got.ClusterID, want.ClusterID)
+		} else if !info.Moved || len(got.Unread()) != got.Hosts.Len() || got.Incomplete {
+			t.Errorf("%d of %d hosts are to be looked at, incomplete %t",
+				len(got.Unread()), got.Hosts.Len(), got.Incomplete)
+		}
+		g.waitUntil("all vote", func() bool { return isVoter(leader, "b") && isVoter(leader, "c") })
+		propose(t, leader, inventory(3))
+		g.awaitSameState("a", "b", "c")
+		g.kill("a")
+		if next := g.leader(); next.Term() <= info.Term {
+			t.Errorf("epoch %d", next.Term())
+		}
+		g.start("a") // the archive is still in its settings
+		g.awaitSameState("a", "b", "c")
+	})
 }
 
 // saveTo saves a node's record to a file and closes the node.

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -20,7 +21,7 @@ import (
 const childEnv = "NOVAPLAN_TEST_CHILD"
 
 // child proposes inventories, each one higher than the last in the record, and prints what was
-// acknowledged.
+// acknowledged. If its input holds a number, it kills itself after that many.
 func child(dir string) {
 	ctx := context.Background()
 	n, err := Open(ctx, dir, Options{Create: true})
@@ -28,6 +29,8 @@ func child(dir string) {
 		fmt.Println("error", err)
 		os.Exit(1)
 	}
+	left := -1
+	_, _ = fmt.Scan(&left)
 	out := bufio.NewWriter(os.Stdout)
 	for i := n.State().Hosts.Len(); ; i++ {
 		if _, err := n.Propose(ctx, inventory(i)); err != nil {
@@ -36,24 +39,42 @@ func child(dir string) {
 		}
 		fmt.Fprintln(out, i)
 		out.Flush()
+		if left--; left == 0 {
+			self, _ := os.FindProcess(os.Getpid())
+			_ = self.Kill()
+		}
 	}
 }
 
 func TestKillNineLosesNothingAcknowledged(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	t.Run("between proposals", func(t *testing.T) {
+		killRepeatedly(t, 1, func(random *rand.Rand, _ int) killAfter {
+			return killAfter{proposals: 1 + random.IntN(120), isExact: true}
+		})
+	})
+	t.Run("at any moment", func(t *testing.T) {
+		tier.Of(t, tier.All)
+		killRepeatedly(t, rand.Uint64(), func(random *rand.Rand, round int) killAfter {
+			kill := killAfter{proposals: random.IntN(120)}
+			if round%3 == 0 { // while it opens, bootstraps or has just begun
+				kill.time = time.Duration(random.IntN(80)) * time.Millisecond
+			}
+			return kill
+		})
+	})
+}
+
+func killRepeatedly(t *testing.T, seed uint64, choose func(random *rand.Rand, round int) killAfter) {
 	dir := newDir(t)
 	rounds := 25
 	if tier.Samples(t, tier.Test) {
 		rounds = 3
 	}
-	seed := rand.Uint64()
 	random := rand.New(rand.NewPCG(seed, 0))
 	acknowledged := -1
 	for round := range rounds {
-		kill := killAfter{proposals: random.IntN(120)}
-		if round%3 == 0 { // while it opens, bootstraps or has just begun
-			kill.time = time.Duration(random.IntN(80)) * time.Millisecond
-		}
-		got, err := runChild(t, dir, kill)
+		got, err := runChild(t, dir, choose(random, round))
 		if err != nil {
 			t.Fatalf("round %d, seed %d: %v", round, seed, err)
 		}
@@ -81,6 +102,7 @@ func TestKillNineLosesNothingAcknowledged(t *testing.T) {
 type killAfter struct {
 	proposals int
 	time      time.Duration
+	isExact   bool // the child kills itself, so that it gets no further
 }
 
 // runChild runs a child until it is killed, and returns the last proposal that it acknowledged.
@@ -91,6 +113,9 @@ func runChild(t *testing.T, dir string, kill killAfter) (last int, err error) {
 	}
 	cmd := exec.Command(exe)
 	cmd.Env = append(os.Environ(), childEnv+"="+dir)
+	if kill.isExact {
+		cmd.Stdin = strings.NewReader(strconv.Itoa(kill.proposals))
+	}
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -88,30 +89,32 @@ func TestDiskFullWhileLogging(t *testing.T) {
 }
 
 func TestHangingDiskIsReported(t *testing.T) {
-	hung := make(chan error, 1)
-	disk := &faultyStorage{}
-	n := open(t, newDir(t), Options{DiskLimit: 20 * time.Millisecond, Fatal: func(err error) {
-		select {
-		case hung <- err:
-		default:
+	synctest.Test(t, func(t *testing.T) {
+		hung := make(chan error, 1)
+		disk := &faultyStorage{}
+		n := open(t, newDir(t), Options{DiskLimit: 20 * time.Millisecond, Fatal: func(err error) {
+			select {
+			case hung <- err:
+			default:
+			}
+		}, wrapStorage: func(s storage) storage {
+			disk.storage = s
+			return disk
+		}})
+		release := disk.hang()
+		done := make(chan error, 1)
+		go func() {
+			_, err := n.Propose(t.Context(), inventory(1))
+			done <- err
+		}()
+		if err := <-hung; !errors.Is(err, ErrDisk) {
+			t.Errorf("the watchdog says %v", err)
 		}
-	}, wrapStorage: func(s storage) storage {
-		disk.storage = s
-		return disk
-	}})
-	release := disk.hang()
-	done := make(chan error, 1)
-	go func() {
-		_, err := n.Propose(t.Context(), inventory(1))
-		done <- err
-	}()
-	if err := <-hung; !errors.Is(err, ErrDisk) {
-		t.Errorf("the watchdog says %v", err)
-	}
-	close(release)
-	if err := <-done; err != nil {
-		t.Error(err)
-	}
+		close(release)
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // writeRecord makes a record with n inventories in it and closes it.

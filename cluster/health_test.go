@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestMemberIsHealthyWhenItHasCaughtUp: a member that returns after a long absence hears the leader at once, but raft's
@@ -64,15 +66,17 @@ func (s *sharedText) has(part string) bool {
 
 // TestWhoNeverAnsweredIsNamed: a cluster that can't bootstrap names the members it is waiting for.
 func TestWhoNeverAnsweredIsNamed(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	t.Parallel()
-	g := onTCP(t)
-	var log sharedText
-	g.options = func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) }
-	g.expect = 2
-	silent := g.member("b")
-	silent.port.stop()
-	g.start("a")
-	g.waitUntil("the log names b", func() bool {
-		return log.has(`msg="a member doesn't answer" address=` + silent.address)
+	withCluster(t, func(t *testing.T, g *testCluster) {
+		var log sharedText
+		g.options = func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) }
+		g.expect = 2
+		silent := g.member("b")
+		silent.port.stop()
+		g.start("a")
+		g.waitUntil("the log names b", func() bool {
+			return log.has(`msg="a member doesn't answer" address=` + silent.address)
+		})
 	})
 }

@@ -30,7 +30,7 @@ type member struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
-	configMu sync.Mutex // one change of the configuration at a time
+	configMu channelMutex // one change of the configuration at a time
 
 	committed    uint64 // the commit index that saveProgress stored last
 	startedAt    time.Time
@@ -72,8 +72,8 @@ func newMember(n *Node, m Membership, id identity) (*member, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	made := &member{
 		Membership: m, timing: t, node: n, bootID: uuid.NewString(), log: n.opts.Logger, level: n.opts.level,
-		startedAt: time.Now(),
-		ctx:       ctx, cancel: cancel, identity: id, peers: map[string]*peer{},
+		startedAt: time.Now(), configMu: make(channelMutex, 1),
+		ctx: ctx, cancel: cancel, identity: id, peers: map[string]*peer{},
 		waitReason: "this member has just begun",
 	}
 	made.catchUpIndex.Store(unknownCatchUpIndex)

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // disks are the faulty disks of a group, by member.
@@ -50,65 +51,69 @@ func (d *disks) of(id string) *faultyStorage {
 // TestHangingDiskOfTheLeader covers a leader that keeps its lease through heartbeats although it can't write. The
 // watchdog ends it, and the others elect a new leader.
 func TestHangingDiskOfTheLeader(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	t.Parallel()
-	g := onTCP(t)
-	hung := make(chan error, 10)
-	d := faultyDisks(g, func(o *Options) {
-		o.DiskLimit = 300 * time.Millisecond
-		o.Fatal = func(err error) { hung <- err }
-	})
-	leader := g.bootstrap("a", "b", "c")
-	propose(t, leader, inventory(1))
-	stuck := d.of(id(leader)).hang()
-	outcome := make(chan error, 1)
-	go func() {
-		_, err := leader.Propose(t.Context(), inventory(2))
-		outcome <- err
-	}()
-	if err := <-hung; !errors.Is(err, ErrDisk) {
-		t.Errorf("the watchdog says %v", err)
-	}
-	// A real process would exit now. Close its port first, so that it sends nothing more.
-	g.members[id(leader)].port.stop()
-	g.waitUntil("another leads", func() bool {
-		for _, o := range g.others(id(leader)) {
-			if g.node(o).Term() > 0 {
-				return true
-			}
+	withCluster(t, func(t *testing.T, g *testCluster) {
+		hung := make(chan error, 10)
+		d := faultyDisks(g, func(o *Options) {
+			o.DiskLimit = 300 * time.Millisecond
+			o.Fatal = func(err error) { hung <- err }
+		})
+		leader := g.bootstrap("a", "b", "c")
+		propose(t, leader, inventory(1))
+		stuck := d.of(id(leader)).hang()
+		outcome := make(chan error, 1)
+		go func() {
+			_, err := leader.Propose(t.Context(), inventory(2))
+			outcome <- err
+		}()
+		if err := <-hung; !errors.Is(err, ErrDisk) {
+			t.Errorf("the watchdog says %v", err)
 		}
-		return false
+		// A real process would exit now. Close its port first, so that it sends nothing more.
+		g.members[id(leader)].port.stop()
+		g.waitUntil("another leads", func() bool {
+			for _, o := range g.others(id(leader)) {
+				if g.node(o).Term() > 0 {
+					return true
+				}
+			}
+			return false
+		})
+		close(stuck)
+		<-outcome
+		g.kill(id(leader))
+		propose(t, g.leader(), inventory(3))
 	})
-	close(stuck)
-	<-outcome
-	g.kill(id(leader))
-	propose(t, g.leader(), inventory(3))
 }
 
 func TestMemberWithAFullDiskTakesItselfOut(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	t.Parallel()
 	for _, who := range []string{"leader", "follower"} {
 		t.Run(who, func(t *testing.T) {
-			g := onTCP(t)
-			d := faultyDisks(g, nil)
-			leader := g.bootstrap("a", "b", "c")
-			victim := leader
-			if who == "follower" {
-				victim = g.node(g.others(id(leader))[0])
-			}
-			full := error(&fs.PathError{Op: "write", Path: "x.wal", Err: syscall.ENOSPC})
-			d.of(id(victim)).err.Store(&full)
-			_, err := leader.Propose(t.Context(), inventory(2))
-			if who == "follower" && err != nil || who == "leader" && !errors.Is(err, ErrDiskFull) {
-				t.Errorf("propose: %v", err)
-			}
-			<-victim.Down()
-			if err := victim.Err(); !errors.Is(err, ErrDiskFull) {
-				t.Errorf("down because %v", err)
-			}
-			g.kill(id(victim))
-			propose(t, g.leader(), inventory(3))
-			g.start(id(victim))
-			g.awaitSameState("a", "b", "c")
+			withCluster(t, func(t *testing.T, g *testCluster) {
+				d := faultyDisks(g, nil)
+				leader := g.bootstrap("a", "b", "c")
+				victim := leader
+				if who == "follower" {
+					victim = g.node(g.others(id(leader))[0])
+				}
+				full := error(&fs.PathError{Op: "write", Path: "x.wal", Err: syscall.ENOSPC})
+				d.of(id(victim)).err.Store(&full)
+				_, err := leader.Propose(t.Context(), inventory(2))
+				if who == "follower" && err != nil || who == "leader" && !errors.Is(err, ErrDiskFull) {
+					t.Errorf("propose: %v", err)
+				}
+				<-victim.Down()
+				if err := victim.Err(); !errors.Is(err, ErrDiskFull) {
+					t.Errorf("down because %v", err)
+				}
+				g.kill(id(victim))
+				propose(t, g.leader(), inventory(3))
+				g.start(id(victim))
+				g.awaitSameState("a", "b", "c")
+			})
 		})
 	}
 }
@@ -135,72 +140,76 @@ func newerEntry(t *testing.T) []byte {
 }
 
 func TestUnknownCommandHaltsAMember(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	t.Parallel()
-	g := onTCP(t)
-	leader := g.bootstrap("a", "b", "c")
-	propose(t, leader, inventory(1))
-	before := leader.State()
-	_ = leader.await(leader.raft.Apply(newerEntry(t), 0))
-	halted := func() (n int) {
-		for _, s := range g.members {
-			if err := s.node.Err(); err != nil {
-				n++
-				if !errors.Is(err, state.ErrNewer) {
-					t.Errorf("%s is down: %v", s.id, err)
+	withCluster(t, func(t *testing.T, g *testCluster) {
+		leader := g.bootstrap("a", "b", "c")
+		propose(t, leader, inventory(1))
+		before := leader.State()
+		_ = leader.await(leader.raft.Apply(newerEntry(t), 0))
+		halted := func() (n int) {
+			for _, s := range g.members {
+				if err := s.node.Err(); err != nil {
+					n++
+					if !errors.Is(err, state.ErrNewer) {
+						t.Errorf("%s is down: %v", s.id, err)
+					}
 				}
 			}
+			return n
 		}
-		return n
-	}
-	// With two members halted, there is no majority left to commit the entry.
-	g.waitUntil("the leader and the next one halt", func() bool { return halted() >= 2 })
-	for _, id := range []string{"a", "b", "c"} {
-		if st := g.node(id).State(); st.Index > before.Index {
-			t.Errorf("%s went on to entry %d", id, st.Index)
+		// With two members halted, there is no majority left to commit the entry.
+		g.waitUntil("the leader and the next one halt", func() bool { return halted() >= 2 })
+		for _, id := range []string{"a", "b", "c"} {
+			if st := g.node(id).State(); st.Index > before.Index {
+				t.Errorf("%s went on to entry %d", id, st.Index)
+			}
+			g.kill(id)
+			if _, err := g.open(id); !errors.Is(err, state.ErrNewer) {
+				t.Errorf("%s opened again: %v", id, err)
+			}
 		}
-		g.kill(id)
-		if _, err := g.open(id); !errors.Is(err, state.ErrNewer) {
-			t.Errorf("%s opened again: %v", id, err)
-		}
-	}
+	})
 }
 
 // TestRollingUpgrade replaces members of the previous level one by one.
 func TestRollingUpgrade(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	t.Parallel()
-	const old = state.Level - 1
-	newer := map[string]bool{}
-	g := onTCP(t)
-	g.options = func(o *Options) {
-		if !newer[o.Membership.ID] {
-			o.level = old
+	withCluster(t, func(t *testing.T, g *testCluster) {
+		const old = state.Level - 1
+		newer := map[string]bool{}
+		g.options = func(o *Options) {
+			if !newer[o.Membership.ID] {
+				o.level = old
+			}
 		}
-	}
-	leader := g.bootstrap("a", "b", "c")
-	propose(t, leader, inventory(1))
-	if level := leader.State().Level; level != old {
-		t.Fatalf("level %d", level)
-	}
-	for i, id := range []string{"a", "b", "c"} {
-		g.leave(id)
-		newer[id] = true
-		g.start(id)
-		propose(t, g.leader(), inventory(2+i))
-		g.awaitSameState(id)
-		if level := g.leader().State().Level; i < 2 && level != old {
-			t.Errorf("level %d with %d new members", level, i+1)
+		leader := g.bootstrap("a", "b", "c")
+		propose(t, leader, inventory(1))
+		if level := leader.State().Level; level != old {
+			t.Fatalf("level %d", level)
 		}
-	}
-	g.waitUntil("the level is raised", func() bool { return g.leader().State().Level == state.Level })
-	g.awaitSameState("a", "b", "c")
-	n, err := g.open("d") // an old novaplan wants to join
-	if err != nil {
-		t.Fatal(err)
-	}
-	<-n.Down()
-	if err := n.Err(); !errors.Is(err, ErrRefused) {
-		t.Errorf("an old newcomer: %v", err)
-	}
+		for i, id := range []string{"a", "b", "c"} {
+			g.leave(id)
+			newer[id] = true
+			g.start(id)
+			propose(t, g.leader(), inventory(2+i))
+			g.awaitSameState(id)
+			if level := g.leader().State().Level; i < 2 && level != old {
+				t.Errorf("level %d with %d new members", level, i+1)
+			}
+		}
+		g.waitUntil("the level is raised", func() bool { return g.leader().State().Level == state.Level })
+		g.awaitSameState("a", "b", "c")
+		n, err := g.open("d") // an old novaplan wants to join
+		if err != nil {
+			t.Fatal(err)
+		}
+		<-n.Down()
+		if err := n.Err(); !errors.Is(err, ErrRefused) {
+			t.Errorf("an old newcomer: %v", err)
+		}
+	})
 }
 
 // TestLevelIsNotRaisedBesideANewcomer: the level must not rise while a member is joining, because it was admitted

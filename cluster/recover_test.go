@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // writePeers writes the peers file, as an operator does after losing a majority.
@@ -20,67 +21,73 @@ func (g *testCluster) writePeers(id, content string) {
 }
 
 func TestRecoverByPeersFile(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	t.Parallel()
-	g := onTCP(t)
-	leader := g.bootstrap("a", "b", "c")
-	for i := range 10 {
-		propose(t, leader, inventory(i))
-	}
-	g.awaitSameState("a", "b", "c")
-	want := leader.State()
-	for _, id := range []string{"a", "b", "c"} {
-		g.kill(id)
-	}
-	g.writePeers("a", fmt.Sprintf(`[{"id": "a", "address": %q}]`, g.members["a"].address))
-	g.start("a")
-	alone := g.leader()
-	if got := alone.State(); state.Digest(got) != state.Digest(want) {
-		t.Errorf("entry %d after recovery, %d before", got.Index, want.Index)
-	}
-	propose(t, alone, inventory(20))
-	if _, err := os.Stat(filepath.Join(g.members["a"].dir, "raft", "peers.recovered.json")); err != nil {
-		t.Error(err)
-	}
-	for _, id := range []string{"b", "c"} { // they come back empty
-		if err := os.RemoveAll(g.members[id].dir); err != nil {
-			t.Fatal(err)
+	withCluster(t, func(t *testing.T, g *testCluster) {
+		leader := g.bootstrap("a", "b", "c")
+		for i := range 10 {
+			propose(t, leader, inventory(i))
 		}
-		g.start(id)
-	}
-	g.waitUntil("all vote again", func() bool { return isVoter(alone, "b") && isVoter(alone, "c") })
-	g.awaitSameState("a", "b", "c")
-	g.leave("a")
-	g.start("a")
-	g.awaitSameState("a", "b", "c")
+		g.awaitSameState("a", "b", "c")
+		want := leader.State()
+		for _, id := range []string{"a", "b", "c"} {
+			g.kill(id)
+		}
+		g.writePeers("a", fmt.Sprintf(`[{"id": "a", "address": %q}]`, g.members["a"].address))
+		g.start("a")
+		alone := g.leader()
+		if got := alone.State(); state.Digest(got) != state.Digest(want) {
+			t.Errorf("entry %d after recovery, %d before", got.Index, want.Index)
+		}
+		propose(t, alone, inventory(20))
+		if _, err := os.Stat(filepath.Join(g.members["a"].dir, "raft", "peers.recovered.json")); err != nil {
+			t.Error(err)
+		}
+		for _, id := range []string{"b", "c"} { // they come back empty
+			if err := os.RemoveAll(g.members[id].dir); err != nil {
+				t.Fatal(err)
+			}
+			g.start(id)
+		}
+		g.waitUntil("all vote again", func() bool { return isVoter(alone, "b") && isVoter(alone, "c") })
+		g.awaitSameState("a", "b", "c")
+		g.leave("a")
+		g.start("a")
+		g.awaitSameState("a", "b", "c")
+	})
 }
 
 func TestBadPeersFile(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	t.Parallel()
-	g := onTCP(t)
-	g.bootstrap("a")
-	g.kill("a")
-	g.writePeers("a", `["127.0.0.1:1"]`)
-	if _, err := g.open("a"); err == nil || !strings.Contains(err.Error(), "peers.json") {
-		t.Errorf("got %v", err)
-	}
-	g.writePeers("a", `[]`)
-	if _, err := g.open("a"); err == nil || !strings.Contains(err.Error(), "peers.json") {
-		t.Errorf("got %v", err)
-	}
+	withCluster(t, func(t *testing.T, g *testCluster) {
+		g.bootstrap("a")
+		g.kill("a")
+		g.writePeers("a", `["127.0.0.1:1"]`)
+		if _, err := g.open("a"); err == nil || !strings.Contains(err.Error(), "peers.json") {
+			t.Errorf("got %v", err)
+		}
+		g.writePeers("a", `[]`)
+		if _, err := g.open("a"); err == nil || !strings.Contains(err.Error(), "peers.json") {
+			t.Errorf("got %v", err)
+		}
+	})
 }
 
 func TestNoRecoveryUnderARunningMember(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	t.Parallel()
-	g := onTCP(t)
-	n := g.bootstrap("a")
-	g.writePeers("a", fmt.Sprintf(`[{"id": "a", "address": %q}]`, g.members["a"].address))
-	var locked *LockedError
-	if _, err := Open(t.Context(), g.members["a"].dir, n.opts); !errors.As(err, &locked) {
-		t.Errorf("got %v", err)
-	}
-	if _, err := os.Stat(filepath.Join(g.members["a"].dir, "raft", "peers.json")); err != nil {
-		t.Error("the file was used")
-	}
+	withCluster(t, func(t *testing.T, g *testCluster) {
+		n := g.bootstrap("a")
+		g.writePeers("a", fmt.Sprintf(`[{"id": "a", "address": %q}]`, g.members["a"].address))
+		var locked *LockedError
+		if _, err := Open(t.Context(), g.members["a"].dir, n.opts); !errors.As(err, &locked) {
+			t.Errorf("got %v", err)
+		}
+		if _, err := os.Stat(filepath.Join(g.members["a"].dir, "raft", "peers.json")); err != nil {
+			t.Error("the file was used")
+		}
+	})
 }
 
 // TestLostLogIsNoReasonForASecondCluster: a server still configured with its initial archive must not bootstrap again

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/clustertest"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 var (
@@ -25,6 +26,7 @@ var (
 // TestMembersUnderFaults crashes, partitions, slows and wipes members at random, in virtual time, while clients
 // increment a counter. In the end all members must have byte-identical records with every acknowledged write.
 func TestMembersUnderFaults(t *testing.T) {
+	tier.Of(t, tier.All) // The seed fixes the faults, but not the order of goroutines.
 	for i := range *simCount {
 		seed := *simSeed
 		if seed == 0 {

@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 // tcpPort is a Network over loopback TCP: the first line of a connection names its protocol.
@@ -20,7 +22,7 @@ type tcpPort struct {
 func listenTCP(t testing.TB, address string) *tcpPort {
 	t.Helper()
 	if address == "" {
-		address = "127.0.0.1:0"
+		address = tooltest.ReserveAddress()
 	}
 	l, err := net.Listen("tcp", address)
 	if err != nil {

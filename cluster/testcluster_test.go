@@ -3,12 +3,16 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"net"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/clustertest"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // port is a Network that can die.
@@ -17,9 +21,23 @@ type port interface {
 	stop()
 }
 
-type memoryPort struct{ *clustertest.Port }
+type memoryPort struct {
+	*clustertest.Port
+	stopped atomic.Bool
+}
 
-func (p memoryPort) stop() { _ = p.Close() }
+func (p *memoryPort) stop() {
+	p.stopped.Store(true)
+	_ = p.Close()
+}
+
+// Dial fails once the port has stopped, as that of a tcpPort does.
+func (p *memoryPort) Dial(ctx context.Context, address, protocol string) (net.Conn, error) {
+	if p.stopped.Load() {
+		return nil, net.ErrClosed
+	}
+	return p.Port.Dial(ctx, address, protocol)
+}
 
 func (p *tcpPort) stop() { p.Close() }
 
@@ -50,6 +68,18 @@ func newTestCluster(t testing.TB, plug func(string) port) *testCluster {
 	return g
 }
 
+// withCluster runs a test in virtual time. In the slowest tier it also runs on real connections, where a stalled disk
+// or core can cost the leader its lease.
+func withCluster(t *testing.T, test func(*testing.T, *testCluster)) {
+	t.Run("memory", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { test(t, inMemory(t)) })
+	})
+	t.Run("tcp", func(t *testing.T) {
+		tier.Of(t, tier.All)
+		test(t, onTCP(t))
+	})
+}
+
 // onTCP returns a cluster on real connections. For a network that can be partitioned, use inMemory.
 func onTCP(t testing.TB) *testCluster {
 	return newTestCluster(t, func(address string) port { return listenTCP(t, address) })
@@ -62,7 +92,7 @@ func inMemory(t testing.TB) *testCluster {
 			next++
 			address = fmt.Sprintf("10.0.0.%d:7300", next)
 		}
-		return memoryPort{network.Port(address)}
+		return &memoryPort{Port: network.Port(address)}
 	})
 	g.network = network
 	return g

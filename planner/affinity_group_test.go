@@ -9,6 +9,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -404,7 +406,8 @@ func TestNoSwapOfHalfAGroup(t *testing.T) {
 // TestGroupsMoveSafely drains and pins groups at random, fails moves, and replans. A group is never on more than two
 // hosts, and on two only because of its own move. It ends up together if any host can hold it.
 func TestGroupsMoveSafely(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(r *rapid.T) {
 		w, s := affinityFleet(r, rapid.IntRange(2, 4).Draw(r, "hosts"), rapid.IntRange(2, 5).Draw(r, "members"),
 			"small", many("web", "small", rapid.IntRange(0, 6).Draw(r, "others"))...)
 		s.Migration = spec.Migration{ParallelPerHost: rapid.IntRange(1, 3).Draw(r, "parallel")}

@@ -9,6 +9,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -115,6 +117,7 @@ func TestJudge(t *testing.T) {
 // For any plan, a laxer policy or a wider cap never withdraws automatic approval, and terminations are automatic only
 // under AutoAll.
 func TestJudgeIsMonotonous(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	actions := []ChangeAction{
 		ActCreate, ActTerminate, ActMigrateLive, ActMigrateCold, ActEvacuate, ActStart, ActStop, ActRestart,
 		ActUpdate, ActRestore, ActForget, ActMove, ActContinue, ActDetach, ActDeleteVolume,
@@ -122,7 +125,7 @@ func TestJudgeIsMonotonous(t *testing.T) {
 	reasons := []string{
 		ReasonNew, ReasonRemoved, ReasonHostDrain, ReasonZoneChanged, ReasonFoundStopped, ReasonSettings,
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		p := &Plan{Summary: Summary{Existing: rapid.IntRange(0, 60).Draw(t, "instances")}}
 		for i := range rapid.IntRange(0, 8).Draw(t, "changes") {
 			p.Changes = append(p.Changes, Change{

@@ -6,12 +6,15 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // The count and the check must agree with the plans that they foretell.
 func TestCapacityAndSurvivalAgreeWithPlans(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(r *rapid.T) {
 		w, s := crowdedFleet(r)
 		w.resize(int64(len(s.Instances)+rapid.SampledFrom([]int{1000, 3}).Draw(r, "pool")) << 10)
 		c := CapacityOf(w.st, w.obs, "")

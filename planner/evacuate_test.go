@@ -8,6 +8,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -160,7 +162,8 @@ func TestTheWordIsTakenBack(t *testing.T) {
 // TestDeadHostsAreEvacuatedSafely lets hosts of small, crowded fleets die: after every step of every plan no host is
 // overcommitted and no group's policy is broken, and the second plan does nothing.
 func TestDeadHostsAreEvacuatedSafely(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(r *rapid.T) {
 		s := randomFleet(r)
 		s.Pools[0].Shared = true
 		w := newTestFleet(r, s)

@@ -12,6 +12,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/planner/external"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hardware"
@@ -419,9 +421,10 @@ func TestHostsWithFreeDevicesAreSpared(t *testing.T) {
 // TestHardwareIsNeverHeldTwice is TestPlansAreSafeAndConverge with flavors that ask for hardware, and change their
 // minds. Some plans are made while the last one is under way.
 func TestHardwareIsNeverHeldTwice(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	specs := rapid.SampledFrom([]string{"", pins, pins, pages, pins + pages, gpu, pins + gpu, "hw:numa_nodes=1",
 		pins + "hw:emulator_threads_policy=isolate"})
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		w, s := withHardware(r, randomFleet(r))
 		for round := range rapid.IntRange(1, 5).Draw(r, "rounds") {
 			s = flavored(mutate(r, s, round))

@@ -11,6 +11,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -92,7 +94,8 @@ func TestAServerMovesNoGuestBackAndForth(t *testing.T) {
 }
 
 func TestRebalancingIsSafe(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(r *rapid.T) {
 		w, _ := crowdedFleet(r)
 		strategy := rapid.SampledFrom([]spec.Strategy{spec.Spread, spec.Pack}).Draw(r, "strategy")
 		o := Options{Rebalance: &spec.Rebalance{Strategy: strategy}}
@@ -126,7 +129,8 @@ func (w *testFleet) setWave(waves []Wave, n int, stage state.RollStage, makeRoom
 }
 
 func TestWavesAreCarriedOutAsProven(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(r *rapid.T) {
 		w, s := crowdedFleet(r)
 		o := Options{MakeRoom: rapid.Bool().Draw(r, "room"),
 			Roll: &RollOptions{Max: rapid.IntRange(0, 2).Draw(r, "max"), StopUnmovable: true}}

@@ -8,14 +8,17 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // TestCirclesInAnyOrder pins guests of full hosts to random other hosts while adding new ones, so that cycles must be
 // broken through third hosts. Every start order that the graph allows must pass the record's capacity check.
 func TestCirclesInAnyOrder(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	hops := 0
-	property := func(r *rapid.T) {
+	fits := func(r *rapid.T) {
 		s := fleetSpec(rapid.IntRange(3, 6).Draw(r, "hosts"))
 		s.Flavors = append(s.Flavors, spec.Flavor{Address: "flavor.mid", Name: "mid", VCPUs: 2, RAM: 6144, Disk: 2048})
 		s.Migration = spec.Migration{ParallelPerHost: 9}
@@ -58,7 +61,7 @@ func TestCirclesInAnyOrder(t *testing.T) {
 		w.runAtRandom(r, forever)
 	}
 	for round := 0; round < 10 && hops == 0; round++ { // Hops are rare enough for a round to have none.
-		rapid.Check(t, property)
+		property.Check(t, fits)
 	}
 	if hops == 0 && !testing.Short() { // a few tries may have none
 		t.Error("nothing made a hop: the test tests nothing")

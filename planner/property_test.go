@@ -11,6 +11,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -19,7 +21,8 @@ import (
 // every step no host is overcommitted and no group's policy broken. At the end nothing is left over, and
 // the second plan does nothing.
 func TestPlansAreSafeAndConverge(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(r *rapid.T) {
 		s := randomFleet(r)
 		w := newTestFleet(r, s)
 		w.resize(rapid.SampledFrom([]int64{1 << 20, 12 << 10, 6 << 10}).Draw(r, "pool"))
@@ -77,7 +80,8 @@ const forever = -1
 // TestReplanningInTheMiddleConverges approves new specs while operations are pending and running, and fails some. No
 // operation is duplicated, and the fleet converges.
 func TestReplanningInTheMiddleConverges(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(r *rapid.T) {
 		s := randomFleet(r)
 		w := newTestFleet(r, s)
 		w.resize(rapid.SampledFrom([]int64{1 << 20, 12 << 10, 6 << 10}).Draw(r, "pool"))

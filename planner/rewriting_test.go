@@ -12,6 +12,8 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -177,8 +179,9 @@ func (p specWriter) write(t *testing.T, r *rapid.T, f folder, k *seal.Key) *spec
 // TestRewritingsPlanNoChange writes random fleets in two equivalent ways, in two directories. After either is applied,
 // the plan for the other is empty.
 func TestRewritingsPlanNoChange(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	k := seal.NewKey()
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		f := randomFolder(r)
 		plain, odd := (specWriter{}).write(t, r, f, k), (specWriter{r}).write(t, r, f, k)
 		if len(odd.Moved) == 0 && rapid.Bool().Draw(r, "odd first") {

@@ -10,6 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -200,7 +202,8 @@ func crowdedFleet(r *rapid.T) (*testFleet, *spec.Spec) {
 
 // The record checks I5 at each step, in any order that the plan allows.
 func TestSearchedPlansAreSafe(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(r *rapid.T) {
 		w, s := crowdedFleet(r)
 		s = withNew(drain(s, "h1", spec.ModeDrain), rapid.SliceOfN(rapid.IntRange(2, 8), 0, 2).Draw(r, "new")...)
 		o := Options{MakeRoom: true, AllowPartial: rapid.Bool().Draw(r, "partial")}

@@ -8,6 +8,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -151,7 +153,8 @@ func (w *testFleet) checkIdentities(t failer, s *spec.Spec, was map[string]strin
 // No list edit loses a remaining element's instance or volume once the suggested blocks are pasted. This holds for
 // repeated edits, with earlier blocks still present.
 func TestEditedListsKeepWhatTheyName(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(r *rapid.T) {
 		all := []string{"ann", "bea", "cid", "dan", "eve", "fay"}
 		draw := func() []string {
 			return rapid.Permutation(all).Draw(r, "list")[:rapid.IntRange(1, 5).Draw(r, "length")]

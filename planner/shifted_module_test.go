@@ -8,6 +8,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -95,7 +97,8 @@ func signByUserData(in *spec.Instance, name string) { in.UserData = spec.Secret{
 // However a list of desks is written and edited, everybody keeps all they have once the printed blocks are pasted.
 // The blocks for the instances alone are not enough.
 func TestEditedListsKeepWhatBelongsTogether(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(r *rapid.T) {
 		layout := deskLayouts[rapid.SampledFrom(slices.Sorted(maps.Keys(deskLayouts))).Draw(r, "layout")]
 		all := []string{"ann", "bea", "cid", "dan"}
 		sign := rapid.SampledFrom([]func(*spec.Instance, string){signByName, signByUserData}).Draw(r, "sign")

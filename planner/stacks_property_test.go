@@ -10,13 +10,16 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // TestTeamsDoNotDisturbEachOther lets three teams plan random edits against the same record, and then approve them one
 // after the other while earlier operations are still under way.
 func TestTeamsDoNotDisturbEachOther(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(r *rapid.T) {
 		base := fleetSpec(6, inst("db", "small"))
 		teams := []*spec.Spec{tenantSpec("ci"), tenantSpec("data"), tenantSpec("shop")}
 		for _, team := range teams {

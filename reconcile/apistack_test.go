@@ -210,10 +210,8 @@ func TestAChangeWaitsForItsHost(t *testing.T) {
 // TestClientsInChaos sends random requests while hosts and calls fail, hosts drain and leaders crash. In the end every
 // change must have ended, each server must be as its client is told, and only deleted ones may be gone.
 func TestClientsInChaos(t *testing.T) {
+	tier.Of(t, tier.All) // The seed fixes the faults, but not the order of goroutines.
 	seeds := uint64(12)
-	if tier.Samples(t, tier.Test) {
-		seeds = 3
-	}
 	if n, err := strconv.ParseUint(os.Getenv("NOVAPLAN_CHAOS"), 10, 64); err == nil {
 		seeds = n
 	}

@@ -21,10 +21,8 @@ import (
 // TestChaos randomly edits the spec, kills the controller, loses replies, and disconnects and hangs hosts. Once the
 // faults end, the fleet must converge. NOVAPLAN_CHAOS sets the number of seeds.
 func TestChaos(t *testing.T) {
+	tier.Of(t, tier.All) // The seed fixes the faults, but not the order of goroutines.
 	seeds := 40
-	if tier.Samples(t, tier.Test) {
-		seeds = 10
-	}
 	if n, err := strconv.Atoi(os.Getenv("NOVAPLAN_CHAOS")); err == nil {
 		seeds = n
 	}

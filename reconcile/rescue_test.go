@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -18,6 +19,7 @@ import (
 // controller is killed. When all is well again, every guest runs from the root disk that it had, and nothing is left of
 // the rescues but trash.
 func TestRescueUnderFaults(t *testing.T) {
+	tier.Of(t, tier.All) // The seed fixes the faults, but not the order of goroutines.
 	for seed := range uint64(24) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { rescueUnderFaults(t, seed) })

@@ -15,6 +15,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
+
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 var today = time.Date(2026, 11, 23, 12, 0, 0, 0, time.UTC)
@@ -93,7 +96,8 @@ func handshake(t *testing.T, server, client *tls.Config) (seen Identity, serverE
 }
 
 func TestIdentityRoundTrip(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(t *rapid.T) {
 		want := Identity{
 			Fleet: FleetLabel(rapid.StringMatching(`[A-Za-z0-9]([A-Za-z0-9 _-]{0,70})`).Draw(t, "fleet")),
 			Role:  rapid.SampledFrom(append(ClientRoles(), Server)).Draw(t, "role"),

@@ -6,14 +6,17 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
 func TestTheFinderAgreesWithTheIndex(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	address := rapid.Map(rapid.IntRange(0, 9), func(i int) spec.Address {
 		return spec.Address(fmt.Sprint("instance.i", i))
 	})
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		s := &spec.Spec{}
 		for _, a := range rapid.SliceOfN(address, 0, 6).Draw(r, "blocks") {
 			s.Instances = append(s.Instances, spec.Instance{Address: a})

@@ -5,6 +5,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -43,7 +45,8 @@ func TestEpochsBeginWithTheLastTerm(t *testing.T) {
 // TestEpochMovesOnlyWithWork: other commands, in any term, never advance the record's epoch. Omitting a value doesn't
 // reset it, and no epoch can act before it has begun.
 func TestEpochMovesOnlyWithWork(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(r *rapid.T) {
 		m := machineAtLevelEpochs(t, 2, 1)
 		m.approve(nil, createOp("1-1", web0, h0))
 		term, want := uint64(1), m.st.WorkedIn()

@@ -10,6 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -18,7 +20,8 @@ import (
 // limits hold, and each instance has at most one operation. At the end the log is replayed (I4) and a snapshot
 // restored.
 func TestRandomCommandsKeepThePromises(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(r *rapid.T) {
 		m := machineWithSpec(t, randomFleet(r))
 		for range rapid.IntRange(5, 150).Draw(r, "commands") {
 			m.now = m.now.Add(time.Duration(rapid.IntRange(0, 3600).Draw(r, "seconds")) * time.Second)

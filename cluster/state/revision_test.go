@@ -14,6 +14,8 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -191,8 +193,9 @@ func TestPlainSecretsAreNotLostSilently(t *testing.T) {
 }
 
 func TestDamagedChunksAreErrors(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	_, chunks := encoded(t, largeSpec(200))
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		broken := slices.Clone(chunks)
 		i := rapid.IntRange(0, len(broken)-1).Draw(r, "chunk")
 		data := slices.Clone(broken[i].Data)

@@ -5,6 +5,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -85,7 +87,8 @@ func TestRoom(t *testing.T) {
 // TestNothingIsPromisedOfAFullPool: allocations beyond the data already written never exceed the free space times the
 // overcommit ratio.
 func TestNothingIsPromisedOfAFullPool(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(t *rapid.T) {
 		capacity := rapid.Int64Range(0, 1<<20).Draw(t, "capacity")
 		other := rapid.Int64Range(0, capacity).Draw(t, "other")
 		written := rapid.Int64Range(0, capacity-other).Draw(t, "written")

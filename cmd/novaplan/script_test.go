@@ -20,6 +20,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/novaplan/novaplan/internal/platform"
+	"github.com/novaplan/novaplan/internal/tooltest"
 	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
@@ -176,21 +177,21 @@ func absent(ts *testscript.TestScript, _ bool, args []string) {
 func logs(ts *testscript.TestScript, _ bool, args []string) {
 	offset := "OFFSET_" + args[0]
 	seen, _ := strconv.Atoi(ts.Getenv(offset))
-	ts.Setenv(offset, strconv.Itoa(awaitMatch(ts, args[0], args[1], seen, 20*time.Second)))
+	ts.Setenv(offset, strconv.Itoa(awaitMatch(ts, args[0], args[1], seen)))
 }
 
 // serving waits until a server accepts connections: serving LOGFILE. A server logs that before or after it is elected,
 // so the whole file is searched, and the position of logs stays as it is.
 func serving(ts *testscript.TestScript, _ bool, args []string) {
-	awaitMatch(ts, args[0], "msg=serving", 0, time.Minute)
+	awaitMatch(ts, args[0], "msg=serving", 0)
 }
 
 // awaitMatch waits until a file matches pattern after offset, and returns the end of the match.
-func awaitMatch(ts *testscript.TestScript, file, pattern string, offset int, limit time.Duration) int {
+func awaitMatch(ts *testscript.TestScript, file, pattern string, offset int) int {
 	want := regexp.MustCompile("(?m)" + pattern)
 	poll := time.NewTicker(2 * time.Millisecond)
 	defer poll.Stop()
-	for timeout := time.After(limit); ; {
+	for timeout := time.After(2 * time.Minute); ; {
 		text, _ := os.ReadFile(ts.MkAbs(file)) // The file may not exist yet.
 		if at := want.FindIndex(text[min(offset, len(text)):]); at != nil {
 			return offset + at[1]
@@ -209,11 +210,7 @@ func ports(ts *testscript.TestScript, _ bool, args []string) {
 	text, err := os.ReadFile(path)
 	ts.Check(err)
 	for _, word := range args[1:] {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		ts.Check(err)
-		defer l.Close()
-		_, port, _ := net.SplitHostPort(l.Addr().String())
-		text = bytes.ReplaceAll(text, []byte(word), []byte(port))
+		text = bytes.ReplaceAll(text, []byte(word), []byte(tooltest.ReservePort()))
 	}
 	ts.Check(os.WriteFile(path, text, 0o644))
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,6 +19,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/fixture"
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api"
+	"github.com/novaplan/novaplan/internal/tooltest"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -137,16 +137,8 @@ var errAcknowledged = errors.New("the rest needs no witness")
 func threeServers(b *testing.B) (sockets []string) {
 	dir := b.TempDir()
 	addresses := make([]string, 3)
-	held := make([]net.Listener, len(addresses))
-	for i := range held {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			b.Fatal(err)
-		}
-		held[i], addresses[i] = l, l.Addr().String()
-	}
-	for _, l := range held { // held until now, so that the ports differ
-		_ = l.Close()
+	for i := range addresses {
+		addresses[i] = tooltest.ReserveAddress()
 	}
 	for i, address := range addresses {
 		name := fmt.Sprintf("n%d", i+1)

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -19,6 +18,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/browsertest"
+	"github.com/novaplan/novaplan/internal/tooltest"
 	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
@@ -36,24 +36,12 @@ func TestBrowserSessions(t *testing.T) {
 	if out, err := setup.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	addresses := unusedAddresses(t, 3)
+	addresses := []string{tooltest.ReserveAddress(), tooltest.ReserveAddress(), tooltest.ReserveAddress()}
 	for i := range addresses {
 		startTLSMember(t, dir, addresses, i)
 	}
 	browsertest.Run(t, "session.js", "DIR="+dir, "MEMBERS="+strings.Join(addresses, ","),
 		"PROXY="+startSubPathProxy(t, dir, addresses[0]))
-}
-
-func unusedAddresses(t *testing.T, n int) (addresses []string) {
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		addresses = append(addresses, l.Addr().String())
-	}
-	return addresses
 }
 
 func startTLSMember(t *testing.T, dir string, addresses []string, i int) {

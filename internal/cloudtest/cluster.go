@@ -10,7 +10,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -124,12 +123,7 @@ func (c *Cluster) configure() error {
 	var addresses []string
 	for _, name := range members {
 		commands = append(commands, "tls cert create -server "+name)
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return err
-		}
-		defer l.Close() // Each is held until all are chosen, so that they differ.
-		addresses = append(addresses, l.Addr().String())
+		addresses = append(addresses, tooltest.ReserveAddress())
 	}
 	for _, line := range commands {
 		if _, err := c.Try(strings.Fields(line)...); err != nil {

@@ -6,6 +6,7 @@ import (
 	"go/token"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,7 +15,12 @@ import (
 const module = "github.com/novaplan/novaplan/"
 
 // sourceFiles lists the Go files of the module without tests, relative to its root.
-func sourceFiles(t *testing.T) (files []string) {
+func sourceFiles(t *testing.T) []string {
+	return slices.DeleteFunc(goFiles(t), func(name string) bool { return strings.HasSuffix(name, "_test.go") })
+}
+
+// goFiles lists the tests too.
+func goFiles(t *testing.T) (files []string) {
 	err := filepath.WalkDir("../..", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -23,7 +29,7 @@ func sourceFiles(t *testing.T) (files []string) {
 		if entry.IsDir() && path != "../.." && ignored {
 			return fs.SkipDir
 		}
-		if entry.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+		if entry.IsDir() || !strings.HasSuffix(path, ".go") {
 			return nil
 		}
 		files = append(files, strings.TrimPrefix(filepath.ToSlash(path), "../../"))

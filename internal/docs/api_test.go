@@ -21,7 +21,7 @@ func apiGuide(t *testing.T) []step {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return session(t, strings.ReplaceAll(string(text), "127.0.0.1:8440", "127.0.0.1:"+freePorts(t, 1)[0]))
+	return session(t, strings.ReplaceAll(string(text), "127.0.0.1:8440", tooltest.ReserveAddress()))
 }
 
 // withServer returns steps between those of docs/api.md that start a server and write a spec, and the one that ends it.

@@ -140,7 +140,7 @@ func (p prometheus) finds(t *testing.T, queries ...string) {
 // monitored starts the server of testdata/monitored.sh, and a Prometheus that is set up as the guide says.
 func monitored(t *testing.T, guide string) prometheus {
 	t.Helper()
-	folder, dir, ports := prometheusFolder(t), t.TempDir(), freePorts(t, 2)
+	folder, dir, ports := prometheusFolder(t), t.TempDir(), []string{tooltest.ReservePort(), tooltest.ReservePort()}
 	t.Cleanup(func() { endServers(dir) })
 	packaging, err := filepath.Abs(root + "/packaging")
 	if err != nil {

@@ -2,7 +2,6 @@ package docs
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 // step is a command of a document and the lines of its answer that are shown.
@@ -45,22 +46,6 @@ func session(t *testing.T, text string) (steps []step) {
 	return steps
 }
 
-// freePorts returns ports that nobody has at the moment.
-func freePorts(t *testing.T, n int) []string {
-	t.Helper()
-	var ports []string
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		_, port, _ := net.SplitHostPort(l.Addr().String())
-		ports = append(ports, port)
-	}
-	return ports
-}
-
 var (
 	numbers = regexp.MustCompile(`[0-9]+`)
 	spaces  = regexp.MustCompile(`\s+`)
@@ -79,7 +64,8 @@ func TestServerGuide(t *testing.T) {
 		t.Fatal(err)
 	}
 	document := string(text)
-	for i, port := range freePorts(t, 3) {
+	for i := range 3 {
+		port := tooltest.ReservePort()
 		document = strings.ReplaceAll(document, fmt.Sprintf("844%d", i+1), port)
 	}
 	steps := session(t, document)

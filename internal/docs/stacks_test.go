@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 // runGuide does what a page of docs says, in a copy of examples/stacks and after one command of the test's own.
@@ -18,7 +20,7 @@ func runGuide(t *testing.T, page string, leastSteps int, first string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	port := freePorts(t, 1)[0]
+	port := tooltest.ReservePort()
 	steps := session(t, strings.ReplaceAll(string(text), "8441", port))
 	if len(steps) < leastSteps {
 		t.Fatalf("the document has %d steps only: the pattern is broken", len(steps))

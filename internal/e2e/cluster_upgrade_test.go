@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,6 +22,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest"
 	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
@@ -83,12 +83,7 @@ func newUpgrade(t *testing.T, binary string) *upgrade {
 	u.must(u.run(binary, "tls", "ca", "create"))
 	u.must(u.run(binary, "tls", "cert", "create", "-client", "alice", "-role", "admin"))
 	for range upgraded {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		u.addresses = append(u.addresses, l.Addr().String())
+		u.addresses = append(u.addresses, tooltest.ReserveAddress())
 	}
 	for i, name := range upgraded {
 		u.must(u.run(binary, "tls", "cert", "create", "-server", name))

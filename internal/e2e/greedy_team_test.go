@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -25,6 +24,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/tooltest"
 	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
@@ -103,13 +103,12 @@ func TestAGreedyTeamHarmsNoOther(t *testing.T) {
 // startCappedServer starts a server for the fleet's commands. It returns its URL, and the way to its data folder.
 func startCappedServer(f *fleet) (url, data string) {
 	b, err := build()
-	free, listenErr := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil || listenErr != nil {
-		f.t.Fatal(err, listenErr)
+	if err != nil {
+		f.t.Fatal(err)
 	}
-	free.Close()
+	address := tooltest.ReserveAddress()
 	disk := f.t.TempDir()
-	f.write("server.hcl", fmt.Sprintf(cappedServerConfig, disk+"/data", free.Addr()))
+	f.write("server.hcl", fmt.Sprintf(cappedServerConfig, disk+"/data", address))
 	server := exec.Command("unshare", "-m", "sh", "-ec", fmt.Sprintf(
 		`mount -t tmpfs -o size=%dm disk "$1"; exec prlimit --data=%d "$0" server -config server.hcl`,
 		cappedDiskMiB, cappedMemory), b.path, disk)
@@ -133,7 +132,7 @@ func startCappedServer(f *fleet) (url, data string) {
 			f.t.Fatal("the server doesn't start")
 		}
 	}
-	return "http://" + free.Addr().String(), data
+	return "http://" + address, data
 }
 
 // imageMirror serves raw images that differ by their path. Some never end, and some stop in the middle.

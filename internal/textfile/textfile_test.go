@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const plain = "host \"a\" {\n  # Grüße, 一二三, 😀\n}\n"
@@ -98,7 +101,8 @@ func TestValue(t *testing.T) {
 
 // Any text reads back unchanged, however it was saved.
 func TestRoundTrip(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(t *rapid.T) {
 		form := Form{Mark: true, Encoding: rapid.SampledFrom([]Encoding{UTF8, UTF16LE, UTF16BE}).Draw(t, "encoding"),
 			LineEnd: rapid.SampledFrom([]string{"\n", "\r\n", "\r"}).Draw(t, "line end")}
 		text := strings.ReplaceAll(rapid.String().Draw(t, "text"), "\r", "")

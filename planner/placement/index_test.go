@@ -7,6 +7,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -94,12 +96,13 @@ func hinted(t *rapid.T) []spec.Instance {
 }
 
 func TestIndexPicksWhatRankPicks(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	own := policyOf(t, `
 		filter "named" { condition = !endswith(request.address, "3]") || candidate.zone == "az1" }
 		filter "few" { condition = candidate.instances < 4 && candidate.group_members < 3 }
 		weigher "large" { value = candidate.vcpus * request.vcpus }
 		weigher "guarded" { value = 1 / (4 - candidate.instances) }`)
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		f := fleetOf(t)
 		f.Heed(hinted(t))
 		flavors := []*spec.Flavor{

@@ -9,6 +9,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -172,7 +174,8 @@ func TestNearestToOthers(t *testing.T) {
 
 // TestNovaPreset compares the preset with a straightforward reference implementation of Nova's rules.
 func TestNovaPreset(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(t *rapid.T) {
 		f := fleetOf(t)
 		x := NewIndex(New(spec.Scheduler{Preset: PresetNova}), f)
 		flavors := []*spec.Flavor{{VCPUs: 1, RAM: 512, Disk: 512}, {VCPUs: 3, RAM: 2048, Disk: 4096}}

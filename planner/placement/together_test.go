@@ -7,13 +7,16 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // TestTogetherTakesAllOrNone: the chosen host fits all requests in any order, and a host is chosen whenever one fits.
 // The fleet isn't modified.
 func TestTogetherTakesAllOrNone(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(t *rapid.T) {
 		f := fleetOf(t)
 		flavors := []*spec.Flavor{{VCPUs: 1, RAM: 512, Disk: 512}, {VCPUs: 2, RAM: 256, Disk: 2048}}
 		groups := []*spec.ServerGroup{nil, {Address: "server_group.a", Policy: spec.Affinity}}

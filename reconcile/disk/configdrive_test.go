@@ -14,6 +14,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -214,7 +216,8 @@ func TestConfigDriveRefusals(t *testing.T) {
 
 // Whatever the user writes is on the drive as it was written.
 func TestAnyUserDataIsKept(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(t *rapid.T) {
 		want := rapid.SliceOfN(rapid.Byte(), 1, 5000).Draw(t, "user data")
 		if rapid.Bool().Draw(t, "large") {
 			want = bytes.Repeat(want, spec.MaxUserData/len(want))

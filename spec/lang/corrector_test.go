@@ -7,6 +7,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/hcl/v2"
 	"pgregory.net/rapid"
+
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 const correctorHead = `host "kvm1" { uri = "sim://kvm1" }
@@ -264,12 +267,13 @@ func TestCarriageReturnInHeredoc(t *testing.T) {
 
 // However broken a source is, correction ends, and its diagnostics lie in the text that is shown.
 func TestCorrectingArbitraryInput(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	pieces := []string{
 		"a", " = ", "1", "4GiB", "'", "\"", "“", "”", "`", "\n", "\n", "<<EOT", "<<", "<<-'E'", "EOT", "E", "${", "}",
 		"%{", "${x:-y}", "{", "}", "[", ")", ",", ";", ":", " ",
 		"\u00a0", "\u200b", "#", "//", "/*", "*/", "\\", "$", "fd00::1", "b \"c\"", "é", "\r", "\x1a",
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		src := strings.Join(rapid.SliceOfN(rapid.SampledFrom(pieces), 0, 40).Draw(t, "source"), "")
 		m := correctSyntax("a", []byte(src), nil, hcl.Diagnostics{{Severity: hcl.DiagError}}, Limits{}.withDefaults())
 		if len(m.text) != len(m.corrected) {

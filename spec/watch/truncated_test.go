@@ -5,6 +5,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
+
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 func TestTruncated(t *testing.T) {
@@ -36,7 +39,8 @@ func TestTruncated(t *testing.T) {
 
 // A truncated file is detected at any cut point that loses text.
 func TestTruncatedFindsEveryCut(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(t *rapid.T) {
 		text := rapid.StringMatching(`[a-z {}\n]*[a-z}]`).Draw(t, "text")
 		n := rapid.IntRange(0, len(text)-1).Draw(t, "cut")
 		got := Truncated(map[string][]byte{"f": []byte(text)}, map[string][]byte{"f": []byte(text[:n])})

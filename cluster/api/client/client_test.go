@@ -17,6 +17,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 func TestMessages(t *testing.T) {
@@ -49,7 +51,8 @@ func TestMessages(t *testing.T) {
 
 // TestACutStreamIsHeardUpToTheCut: whatever was cut off in the middle is not taken for an event.
 func TestACutStreamIsHeardUpToTheCut(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(0, 5).Draw(t, "events")
 		body := strings.Repeat("id: 5\ndata: payload\n\n", n)
 		cut := rapid.IntRange(0, len(body)).Draw(t, "cut")

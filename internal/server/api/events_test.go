@@ -19,6 +19,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api"
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile"
 )
 
@@ -32,10 +34,11 @@ var errEnough = errors.New("enough")
 // TestEventsResume: whoever loses the connection again and again, while things happen, sees every event once and in
 // order.
 func TestEventsResume(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	h := newFixture(t)
 	c := h.as(state.Viewer)
 	n := 0
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		after := h.rec.State().LastEvent
 		begun := n
 		rounds := rapid.IntRange(1, 5).Draw(rt, "rounds")

@@ -13,6 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -243,9 +245,10 @@ func TestAWorldThatCannotWriteAnswersNothing(t *testing.T) {
 
 // Whatever happens, the journal gives the same world back, and space is accounted for.
 func TestAnyHistoryIsReplayed(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	dir := t.TempDir()
 	run := 0
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		run++
 		w := openDir(t, filepath.Join(dir, fmt.Sprint(run)), Options{GuestWrites: 1 << 20})
 		hosts := []hypervisor.Host{open(t, w, "a1"), open(t, w, "b1")}

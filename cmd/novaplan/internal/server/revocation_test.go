@@ -29,6 +29,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/forward"
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 // servers are three servers of a fleet in this process, which know each other by certificates.
@@ -46,14 +47,8 @@ func newServers(t *testing.T) *servers {
 	t.Helper()
 	s := &servers{t: t, certs: t.TempDir()}
 	s.createAuthority()
-	var sockets []net.Listener
 	for range serverNames {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		sockets = append(sockets, l)
-		s.addresses = append(s.addresses, l.Addr().String())
+		s.addresses = append(s.addresses, tooltest.ReserveAddress())
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -74,7 +69,6 @@ func newServers(t *testing.T) *servers {
 		if diags.HasErrors() {
 			t.Fatal(diags)
 		}
-		sockets[i].Close()
 		running.Go(func() {
 			if err := Run(ctx, c, conf, path, ""); err != nil {
 				t.Errorf("%s: %v", name, err)

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 func TestSSHArguments(t *testing.T) {
@@ -74,12 +76,7 @@ func TestUnixFailuresSayWhatToDo(t *testing.T) {
 }
 
 func TestTCPFailuresSayWhatToDo(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, port, _ := net.SplitHostPort(listener.Addr().String())
-	listener.Close()
+	port := tooltest.ReservePort()
 	ended, cancel := context.WithDeadline(t.Context(), time.Unix(0, 0))
 	defer cancel()
 	tests := map[string]struct {

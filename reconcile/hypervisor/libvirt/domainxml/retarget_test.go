@@ -7,6 +7,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
@@ -149,6 +151,7 @@ func TestRetargetRefuses(t *testing.T) {
 
 // TestRetargetChangesOnlyTheStamp: whatever the stamp, the domain reads the same but for it.
 func TestRetargetChangesOnlyTheStamp(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	text, err := domainxml.Encode(full(), capsxml.Platform{})
 	if err != nil {
 		t.Fatal(err)
@@ -157,7 +160,7 @@ func TestRetargetChangesOnlyTheStamp(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		stamp := drawStamp(t)
 		moved, err := domainxml.Retarget(text, stamp, nil, nil)
 		if err != nil {

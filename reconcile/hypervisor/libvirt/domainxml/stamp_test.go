@@ -6,6 +6,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
@@ -30,7 +32,8 @@ func drawStamp(t *rapid.T) hypervisor.Stamp {
 }
 
 func TestStampRoundTrip(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(t *rapid.T) {
 		stamp := drawStamp(t)
 		text, err := domainxml.StampXML(stamp)
 		if err != nil {

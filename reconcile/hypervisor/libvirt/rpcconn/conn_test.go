@@ -6,11 +6,15 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // TestFrameGuardTakesPacketsInAnyPieces: valid packets pass however they are cut.
 func TestFrameGuardTakesPacketsInAnyPieces(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(t *rapid.T) {
 		var stream []byte
 		for _, size := range rapid.SliceOf(rapid.IntRange(headerSize, 200)).Draw(t, "sizes") {
 			stream = append(stream, append(xdrInts(uint32(size)), make([]byte, size-4)...)...)

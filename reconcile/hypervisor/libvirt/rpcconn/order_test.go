@@ -11,6 +11,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
+
+	"github.com/novaplan/novaplan/internal/tooltest/property"
+	"github.com/novaplan/novaplan/internal/tooltest/tier"
 )
 
 // These values are from libvirt's RPC protocol.
@@ -86,7 +89,8 @@ func TestRepliesComeBeforeTheirStreams(t *testing.T) {
 
 // TestNothingIsLostInOrder: whatever comes first, all of a stream comes through, in its order, after the reply.
 func TestNothingIsLostInOrder(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(t *rapid.T) {
 		texts := rapid.SliceOfN(rapid.StringN(0, 50, 50), 0, 8).Draw(t, "data")
 		early := rapid.IntRange(0, len(texts)).Draw(t, "before the reply")
 		var sent []byte

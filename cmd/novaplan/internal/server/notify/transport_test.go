@@ -21,6 +21,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/tooltest"
 )
 
 const password = "hunter2"
@@ -41,7 +43,7 @@ func wantError(t *testing.T, err error, want string) {
 }
 
 func listen(t *testing.T) net.Listener {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", tooltest.ReserveAddress())
 	wantError(t, err, "<nil>")
 	t.Cleanup(func() { l.Close() })
 	return l

@@ -3,7 +3,7 @@
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
+import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -26,11 +26,15 @@ export async function until(check) {
   throw new Error(`never true: ${check}`, { cause });
 }
 
+/** Returns an address where nothing listens. A connection holds its port, so that no other test is given it. */
 export async function freeAddress() {
   const listener = createServer().listen(0, '127.0.0.1');
   await once(listener, 'listening');
   const { port } = listener.address();
-  await once(listener.close(), 'close');
+  connect(port, '127.0.0.1').unref();
+  const [held] = await once(listener, 'connection');
+  held.unref();
+  listener.close();
   return `127.0.0.1:${port}`;
 }
 
