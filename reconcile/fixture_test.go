@@ -255,7 +255,7 @@ func (l *lab) checkInvariants() {
 	}
 	for _, tr := range st.Trash.All() {
 		for _, d := range tr.Disks {
-			used[l.poolPrefix(tr.Pool.Shared, tr.Host)+d.Path] = true
+			used[l.poolPrefix(tr.PoolOf(d).Shared, tr.Host)+d.Path] = true
 		}
 	}
 	for _, s := range st.Shelved.All() {

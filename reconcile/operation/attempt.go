@@ -190,10 +190,17 @@ func (r *Runner) repairConfigDrive(ctx context.Context) error {
 // it is rewritten under that name, as an exception to the rule that names are not reused.
 func (r *Runner) repairCopy(ctx context.Context, i int, to disk.Ref) error {
 	if _, err := r.readFile(ctx, to); err != nil {
-		if errors.Is(err, hypervisor.ErrNotFound) {
-			err = r.copyDisk(ctx, i, to)
+		switch {
+		case !errors.Is(err, hypervisor.ErrNotFound):
+			return err
+		case r.isGivenUp(r.op.From):
+			return r.writeDestConfigDrive(ctx, r.destDisks()[i])
 		}
-		return err
+		r.begun[repairingDrive] = true
+		return r.copyDisk(ctx, i, to)
+	}
+	if r.isGivenUp(r.op.From) {
+		return nil
 	}
 	from := r.refOf(r.op.From, r.inst.Disks[i])
 	v, err := r.readFile(ctx, from)
@@ -212,5 +219,9 @@ func (r *Runner) repairCopy(ctx context.Context, i int, to disk.Ref) error {
 		return err
 	}
 	r.log.Warn("a half-written config drive is written again", "volume", to.Name, "host", r.hostName(to.Host))
+	r.begun[repairingDrive] = true
 	return r.streamFile(ctx, from, to, v)
 }
+
+// repairingDrive is in Runner.begun once the destination's config drive is known to need the source's.
+const repairingDrive = "repairing"

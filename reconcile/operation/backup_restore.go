@@ -40,7 +40,8 @@ func restoreBackupSteps() []Step {
 			Do: startGuest},
 		{Name: "booted", Does: "Verify that the guest runs on the new disks. The old ones go to the trash.",
 			Do: verifyRestarted, Committed: true, Final: true},
-		{Name: "label", Does: "Move the labels of restored volumes to their new files.", Do: relabelVolumes},
+		{Name: "label", Does: "Move the labels of restored volumes to their new files.", Do: relabelVolumes,
+			Tidies: true},
 	}
 }
 
@@ -345,7 +346,7 @@ func relabelVolumes(ctx context.Context, r *Runner) error {
 		v.Host, v.Path, v.Format = r.inst.Host, d.Path, d.Format
 		h, err := r.storageHostFor(ctx, r.inst.Host, pool)
 		if err == nil {
-			err = disk.DropLabels(ctx, h, pool, disk.NameOf(old.Path))
+			err = r.deleteOldLabel(ctx, disk.At(r.inst.Host, old.Pool, old.Path))
 		}
 		if err == nil {
 			err = VolumeLabel(st, &v).Write(ctx, h, pool)

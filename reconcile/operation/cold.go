@@ -46,7 +46,7 @@ func coldSteps() []Step {
 
 // canMigrateCold is canMigrate, and also requires that the state of both ends permits a cold migration.
 func canMigrateCold(ctx context.Context, r *Runner) (bool, error) {
-	if ok, err := canMigrate(ctx, r); err != nil || !ok {
+	if ok, err := canMigrate(ctx, r); err != nil || !ok || r.isGivenUp(r.op.From) {
 		return ok, err
 	}
 	if err := r.checkKeptDisks(ctx); err != nil {
@@ -276,7 +276,7 @@ func startAtDest(ctx context.Context, r *Runner) error {
 // because an open operation would block all other work on the instance.
 func startMigrated(ctx context.Context, r *Runner) error {
 	// A source that has just fallen silent must not keep the guest off.
-	if _, err := r.findDomain(ctx, r.op.From, r.inst.Generation); err == nil || !isSilent(err) {
+	if _, err := r.findSourceDomain(ctx); err == nil || !isSilent(err) {
 		if err := r.checkSourceUnused(ctx); err != nil {
 			return err
 		}

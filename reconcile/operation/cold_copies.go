@@ -202,7 +202,7 @@ const stepRanAtSource = "ran at source"
 // checkSourceUnused freezes a guest that has run at the source of a cold migration after its move was committed, on a
 // definition that arrived late. Its copies are then out of date. Starting it at the destination by hand accepts them.
 func (r *Runner) checkSourceUnused(ctx context.Context) error {
-	if r.op.Kind != state.Cold || !r.isCommitted(state.StepMoved) {
+	if r.op.Kind != state.Cold || !r.isCommitted(state.StepMoved) || r.isGivenUp(r.op.From) {
 		return nil
 	}
 	source, err := r.findDomain(ctx, r.op.From, r.inst.Generation)

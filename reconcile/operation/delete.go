@@ -116,11 +116,16 @@ func (r *Runner) mayHoldWrites(ctx context.Context, at disk.Ref, v hypervisor.Vo
 	return r.op.Action == state.Create || r.op.Action == state.Migrate, nil
 }
 
-// trashFile moves a file to the trash at once. A record that is too old for that leaves the file where it is.
+// trashFile moves a file to the trash at once.
 func (r *Runner) trashFile(ctx context.Context, at disk.Ref, v hypervisor.Volume, why string) error {
 	if err := r.checkFileUnused(ctx, at); err != nil {
 		return err
 	}
+	return r.commitTrash(ctx, at, v, why)
+}
+
+// commitTrash is trashFile without a look at the host. A record that is too old for that leaves the file where it is.
+func (r *Runner) commitTrash(ctx context.Context, at disk.Ref, v hypervisor.Volume, why string) error {
 	if r.env.Record.State().Level < state.LevelIdentity {
 		r.warn(fmt.Sprintf("%s on %s is not deleted: %s", at.Path(), r.hostName(at.Host), why))
 		return nil

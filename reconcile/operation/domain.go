@@ -27,6 +27,9 @@ func (r *Runner) findDomain(
 func (r *Runner) readDomain(
 	ctx context.Context, address spec.Address, maxGeneration uint64,
 ) (*hypervisor.Domain, error) {
+	if r.isGivenUp(address) {
+		return nil, nil // The final step has seen none there.
+	}
 	h, err := r.host(ctx, address)
 	if err != nil {
 		return nil, err

@@ -13,6 +13,9 @@ import (
 // run normally.
 func (r *Runner) endIfFenced(ctx context.Context, seq Sequence) (Outcome, bool) {
 	r.letIn(ctx)
+	if r.giveUpSilentSource(ctx) {
+		return Outcome{}, false
+	}
 	// A create that is past its final step is not undone, because its disks may hold the only copy of their data.
 	irreversible := r.op.Action == state.Create && r.isPastFinalStep(seq.Steps) && r.isFenced(r.inst.Host)
 	if irreversible || r.isOnFencedHost() {
@@ -34,6 +37,10 @@ func (r *Runner) endOnFencedHost(ctx context.Context, seq Sequence) (Outcome, bo
 	case r.isPastFinalStep(seq.Steps):
 		if o, parked := r.parkUnlessShutOut(ctx, r.inst.Host); parked {
 			return o, true
+		}
+		r.oldSideErr = err
+		if err := deleteOldFiles(ctx, r); err != nil {
+			return Outcome{End: Lost, Err: err}, true
 		}
 		return Outcome{End: Complete, Build: r.result(), Left: append(r.givenUpCopies(), r.unswitchedCopies()...)}, true
 	}
@@ -59,7 +66,7 @@ func (r *Runner) abandonOnFencedHost(ctx context.Context, cause error) Outcome {
 //
 // It reports false if the source answers or the migration no longer needs it.
 func (r *Runner) endIfSourceFenced(ctx context.Context) (Outcome, bool) {
-	if r.op.Action != state.Migrate || r.op.Kind.FromDead() || r.isCommitted("moved") || r.isCommitted(stepLeaving) {
+	if r.op.Action != state.Migrate || r.op.Kind.FromDead() || r.isCommitted("moved") {
 		return Outcome{}, false
 	}
 	if !r.isFenced(r.op.From) {
@@ -75,6 +82,9 @@ func (r *Runner) endIfSourceFenced(ctx context.Context) (Outcome, bool) {
 	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
 	if err != nil {
 		return Outcome{}, false
+	}
+	if r.isCommitted(stepLeaving) {
+		return r.finishLeaving(ctx, d, sourceErr)
 	}
 	if d != nil && d.Stamp.Generation == r.inst.Generation+1 && r.op.Kind == state.Live &&
 		(endStateOf(*d) == On || r.isCommitted(stepLanded)) {
@@ -92,6 +102,26 @@ func (r *Runner) endIfSourceFenced(ctx context.Context) (Outcome, bool) {
 		return Outcome{End: Parked, Err: err, Frozen: true, Revoking: true}, true
 	}
 	return Outcome{End: Undone, Err: cause}, true
+}
+
+// finishLeaving completes a cold migration whose source was fenced during the final step. The source may have kept its
+// definition and run the guest since, so only an operator can accept copies, by starting the guest on them.
+func (r *Runner) finishLeaving(ctx context.Context, dest *hypervisor.Domain, sourceErr error) (Outcome, bool) {
+	if dest == nil || dest.Stamp.Generation != r.inst.Generation+1 || !r.usesDestDisks(dest) {
+		return Outcome{}, false
+	}
+	if !dest.Power.Active() && (r.inst.NeedsCopy() || !r.inst.TPM().IsZero()) {
+		return r.freezeBesideFencedHost(r.op.To, r.op.From), true
+	}
+	err := r.stopRevoking(ctx)
+	if err == nil {
+		err = r.commitStep(ctx, state.StepMoved)
+	}
+	if err != nil {
+		return Outcome{End: Parked, Err: err}, true
+	}
+	r.oldSideErr = sourceErr
+	return r.rollForward(ctx, Sequence{Steps: coldSteps()}), true
 }
 
 // mayHaveLandedUnseen reports whether the domain at one end of a live migration leaves open which end has the newest

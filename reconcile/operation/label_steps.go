@@ -64,6 +64,10 @@ func labelReturning(ctx context.Context, r *Runner) error {
 // deleteShelvedLabel deletes the label of an unshelved instance's images. If they are on another host and that fails,
 // the next housekeeping deletes the label, because the images are in the trash by then.
 func deleteShelvedLabel(ctx context.Context, r *Runner) error {
+	if r.oldSideErr != nil { // It is marked as returning, so the domain outranks it.
+		r.warn("the label of its images is not deleted: " + r.oldSideErr.Error())
+		return nil
+	}
 	err := r.withImageHost(ctx, func(h hypervisor.Host, s *state.Shelved) error {
 		return disk.DropLabels(ctx, h, disk.HostPool(s.Pool), Label{Shelved: s}.Files()[0])
 	})

@@ -50,10 +50,10 @@ func canMigrate(ctx context.Context, r *Runner) (bool, error) {
 		return false, fmt.Errorf("%w: %s is on %s, not on %s", ErrInvalid, r.inst.Address, r.hostName(r.inst.Host),
 			r.hostName(r.op.From))
 	}
-	if _, err := r.claimedHost(ctx, r.op.From); err != nil {
+	if _, err := r.claimedHost(ctx, r.op.From); err != nil && !r.isGivenUp(r.op.From) {
 		return false, fmt.Errorf("%w: %w", ErrInvalid, err) // No other destination will help.
 	}
-	source, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
+	source, err := r.findSourceDomain(ctx)
 	if err != nil {
 		return false, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
@@ -443,7 +443,6 @@ func cleanSource(ctx context.Context, r *Runner) error {
 	if err := r.deleteAttempts(ctx, 1); err != nil {
 		return err
 	}
-	var left []state.Disk
 	for i, to := range r.destDisks() {
 		from := r.inst.Disks[i]
 		if from.IsVolume() && r.isCopied(from) {
@@ -451,11 +450,8 @@ func cleanSource(ctx context.Context, r *Runner) error {
 				return err
 			}
 		}
-		if r.isCopied(from) && !from.IsVolume() && !r.env.Record.State().TrashesAtSource(&r.op, r.inst, from) {
-			left = append(left, from)
-		}
 	}
-	return r.deleteDisks(ctx, r.op.From, left)
+	return deleteOldFiles(ctx, r)
 }
 
 // checkNoLateDeletion freezes a guest that has arrived on a file which an undo has asked its host to delete. After a

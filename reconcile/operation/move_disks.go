@@ -27,7 +27,7 @@ func moveDisksSteps() []Step {
 			"made again.", Do: switchToCopies},
 		{Name: "stamp", Does: "Write the new disks into the stamp.", Do: stampMovedDisks},
 		{Name: "clean", Does: "Move a volume's label, and delete the old config drive and unfinished copies. The old " +
-			"disks go to the trash, with copies that the guest may have used.", Do: cleanOldPool},
+			"disks go to the trash, with copies that the guest may have used.", Do: cleanOldPool, Tidies: true},
 	}
 }
 
@@ -153,7 +153,10 @@ func copyToPool(ctx context.Context, r *Runner) error {
 // disk is trusted only by the run that made it, and only while the disk is unwritten: somebody may start the guest.
 func (r *Runner) bringCopyInStep(ctx context.Context, i int, active bool) error {
 	c, old := r.latestCopy(i), r.inst.Disks[i]
-	if !active && r.begun[stepCopiedPrefix+c.token] {
+	if r.isGivenUp(r.inst.Host) { // The copy was seen to be complete, and no guest has the volume.
+		return nil
+	}
+	if !active && r.begun[stepCopiedPrefix+c.token] || r.isLoneCopyComplete(ctx, c) {
 		if outdated, err := r.isCopyOutdated(ctx, i, c); err != nil || !outdated {
 			return err
 		}
@@ -209,13 +212,27 @@ func (r *Runner) copyStoppedDisk(ctx context.Context, old state.Disk, to disk.Re
 // isCopyOutdated reports whether disk i is known to have been written since c was made. A mirror has no fingerprint,
 // and neither has a copy that an older version made.
 func (r *Runner) isCopyOutdated(ctx context.Context, i int, c poolCopy) (bool, error) {
-	if c.Role == string(hypervisor.DiskConfig) || !slices.ContainsFunc(r.op.Steps, func(step string) bool {
-		return strings.HasPrefix(step, stepFingerprintsPrefix+c.token+" ")
-	}) {
+	if c.Role == string(hypervisor.DiskConfig) || !r.hasFingerprint(c) {
 		return false, nil
 	}
 	unwritten, err := r.areUnwritten(ctx, c.token, r.refOf(r.inst.Host, r.inst.Disks[i]))
 	return err == nil && !unwritten, err
+}
+
+// hasFingerprint reports whether a copy was completed while nothing used its disk.
+func (r *Runner) hasFingerprint(c poolCopy) bool {
+	return slices.ContainsFunc(r.op.Steps, func(step string) bool {
+		return strings.HasPrefix(step, stepFingerprintsPrefix+c.token+" ")
+	})
+}
+
+// isLoneCopyComplete reports whether a detached volume that has left its host has a complete copy on the other.
+func (r *Runner) isLoneCopyComplete(ctx context.Context, c poolCopy) bool {
+	if !r.hasLeftSource() || !r.hasFingerprint(c) && !r.mayHaveUsed(c) {
+		return false
+	}
+	exists, err := r.fileExists(ctx, r.copyRef(c))
+	return err == nil && exists
 }
 
 // beginPoolCopy commits the name of a new copy of disk i. It first frees the room of those that the host was never told

@@ -281,16 +281,12 @@ func cleanOldPool(ctx context.Context, r *Runner) error {
 		err := r.deleteUnusedCopies(ctx, slices.DeleteFunc(copies[:len(copies)-1], func(c poolCopy) bool {
 			return r.mayHaveUsed(c) && c.Role != string(hypervisor.DiskConfig) // The record moves it to the trash.
 		}))
-		switch {
-		case err != nil:
-		case now.IsVolume():
+		if err == nil && now.IsVolume() {
 			err = r.moveLabel(ctx, old, r.copyRef(now).Host, now.Disk)
-		case now.Role == string(hypervisor.DiskConfig): // It holds secrets, and nothing to come back to.
-			err = r.deleteFile(ctx, old)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return nil
+	return deleteOldFiles(ctx, r)
 }

@@ -34,7 +34,7 @@ func rebuildSteps() []Step {
 			Does: "Verify that the guest runs on the new disks. The old root disk goes to the trash.",
 			Do:   verifyRestarted, Committed: true, Final: true},
 		{Name: "clean", Does: "Delete the old config drive, which holds no guest data.",
-			Do: deleteOldConfigDrive},
+			Do: deleteOldFiles, Tidies: true},
 	}
 }
 
@@ -224,19 +224,4 @@ func verifyOnReplacements(ctx context.Context, r *Runner) error {
 		return err
 	}
 	return fmt.Errorf("%s runs on its old disks: somebody else has started it", r.inst.Address)
-}
-
-func deleteOldConfigDrive(ctx context.Context, r *Runner) error {
-	before, err := r.recordedInstance()
-	if err != nil {
-		return err
-	}
-	for _, d := range before.Disks {
-		if d.Role == string(hypervisor.DiskConfig) && !slices.Contains(r.inst.Disks, d) {
-			if err := r.deleteDisk(ctx, d); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }

@@ -36,7 +36,8 @@ func revertRebuildSteps() []Step {
 		{Name: "booted",
 			Does: "Verify that the guest runs on those disks. The replaced ones go to the trash.",
 			Do:   verifyRestarted, Committed: true, Final: true},
-		{Name: "label", Does: "Move the labels of volumes to their previous files.", Do: relabelVolumes},
+		{Name: "label", Does: "Move the labels of volumes to their previous files.", Do: relabelVolumes,
+			Tidies: true},
 	}
 }
 

@@ -123,9 +123,5 @@ func (r *Runner) moveLabel(ctx context.Context, old disk.Ref, host spec.Address,
 			return err
 		}
 	}
-	h, err := r.storageHostFor(ctx, old.Host, old.Pool)
-	if err != nil {
-		return err
-	}
-	return disk.DropLabels(ctx, h, old.Pool, old.Name)
+	return r.deleteOldLabel(ctx, old)
 }

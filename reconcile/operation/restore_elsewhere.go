@@ -33,7 +33,7 @@ func restoreElsewhereSteps() []Step {
 			Is: orMoved(hasLeftFencedSource), Do: leaveFencedSource},
 		{Name: state.StepMoved, Does: "Check once more that the source is fenced. The old disks go to the trash.",
 			Do: checkFencedOrArrived, Committed: true, Final: true},
-		{Name: "label", Does: "Label the new files of restored volumes.", Do: atDest(relabelVolumes)},
+		{Name: "label", Does: "Label the new files of restored volumes.", Do: atDest(relabelVolumes), Tidies: true},
 		{Name: "start", Does: "Verify leadership and start the guest, unless it should stay off. If it can't be " +
 			"started, it stays there, stopped.",
 			Is: isEvacuated, Do: startRestored},

@@ -153,6 +153,9 @@ func (r *Runner) runStep(ctx context.Context, s Step) error {
 	r.trace(s.Name, Before)
 	err := r.retryUnanswered(ctx, func() error { return r.tryStep(ctx, s) })
 	if err != nil {
+		err = r.tryWithoutOldSide(ctx, s, err)
+	}
+	if err != nil {
 		return err
 	}
 	if s.Committed && !r.isCommitted(s.Name) && r.op.Phase != state.Revoking {

@@ -32,6 +32,8 @@ type Runner struct {
 	shutdownSent bool // the guest was asked to shut down
 	watchesDisks bool // reading the domain fails if it has other disks than recorded
 
+	oldSideErr error // why this run has given up the old side; see tryWithoutOldSide
+
 	// wantedImage looks up an image. Unlike desired, it also knows the snapshots in the record.
 	wantedImage func(spec.Address) *spec.Image
 	modeAtStart func(spec.Address) spec.Mode // of a host, when this run began
@@ -174,6 +176,9 @@ func (r *Runner) isCommitted(step string) bool { return slices.Contains(r.op.Ste
 
 // host returns the host for reading, with a deadline on each call.
 func (r *Runner) host(ctx context.Context, address spec.Address) (hypervisor.Host, error) {
+	if r.isGivenUp(address) {
+		return nil, r.oldSideErr
+	}
 	if h := r.hosts[address]; h != nil {
 		return h, nil
 	}

@@ -23,6 +23,8 @@ type Step struct {
 	Committed bool
 	// Final steps are the point of no return: once done, the operation is finished, never undone.
 	Final bool
+	// Tidies marks a step after the final one that removes replaced files or their labels; see tryWithoutOldSide.
+	Tidies bool
 }
 
 // Sequence is the steps of one action, in order.

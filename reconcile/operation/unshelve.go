@@ -40,7 +40,7 @@ func unshelveSteps() []Step {
 			Does: "Mark the label as returning. From now on the domain identifies the current disks.",
 			Is:   wasDefined, Do: labelReturning},
 	}, append(boot, Step{
-		Name: "unlabel", Does: "Delete the label.", Do: deleteShelvedLabel,
+		Name: "unlabel", Does: "Delete the label.", Do: deleteShelvedLabel, Tidies: true,
 	})...)
 }
 

@@ -23,13 +23,9 @@ func restoreVolumeSteps() []Step {
 	return append(volumeFromSnapshotSteps(), Step{
 		Name: "unlabel", Does: "Delete the label of the old file, which goes to the trash.",
 		Do: func(ctx context.Context, r *Runner) error {
-			old := r.refOf(r.inst.Host, r.inst.Disks[0])
-			h, err := r.storageHostFor(ctx, old.Host, old.Pool)
-			if err != nil {
-				return err
-			}
-			return disk.DropLabels(ctx, h, old.Pool, old.Name)
+			return r.deleteOldLabel(ctx, r.refOf(r.inst.Host, r.inst.Disks[0]))
 		},
+		Tidies: true,
 	})
 }
 

@@ -70,11 +70,17 @@ func (t *takeover) skipBusy(ctx context.Context) {
 		}
 	}
 	for _, uuid := range t.sortedUUIDs() {
-		if in := t.found[uuid].inst; !t.isFree(in.Address) {
-			t.skipDomain(in.Host, fmt.Errorf("domain %s was left alone: %s of %s isn't over",
-				in.Domain, t.st.Busy(in.Address).Action, in.Address))
-			delete(t.found, uuid)
+		in := t.found[uuid].inst
+		if t.isFree(in.Address) {
+			continue
 		}
+		op := t.st.Busy(in.Address)
+		// A migration whose guest has arrived ends without its source.
+		if in.Host != op.To || !slices.Contains(op.Steps, state.StepMoved) || !slices.Contains(t.survey.Gone, op.From) {
+			t.skipDomain(in.Host,
+				fmt.Errorf("domain %s was left alone: %s of %s isn't over", in.Domain, op.Action, in.Address))
+		}
+		delete(t.found, uuid)
 	}
 }
 

@@ -45,7 +45,8 @@ func listContents(
 		addTrash(t.Host, t.Pool, t.Instance)
 	}
 	for _, v := range given.State.Volumes.All() {
-		if c := byHost[v.Host]; c != nil && !v.Pool.Shared && given.Index.Volumes[v.Address] != nil {
+		if c := byHost[v.Host]; c != nil && !v.Pool.Shared && given.Index.Volumes[v.Address] != nil &&
+			!hasMovedAway(given.State, v.Instance) {
 			c.staying = append(c.staying, string(v.Address))
 			continue
 		}
@@ -95,6 +96,10 @@ func listInstances(given *input.Given, out *draft.Draft, h *fleet.Host) *content
 	c := &contents{}
 	for _, in := range given.InstancesOn(h.Address()) {
 		j := out.Terminations[in.Address]
+		if j == nil && hasMovedAway(given.State, in.Address) {
+			c.trashed = append(c.trashed, in.Address)
+			continue
+		}
 		if j == nil {
 			c.staying = append(c.staying, string(in.Address))
 			continue
@@ -110,4 +115,12 @@ func listInstances(given *input.Given, out *draft.Draft, h *fleet.Host) *content
 // needsThisHost reports whether no host that stays in the spec can delete files in this pool of a leaving host.
 func needsThisHost(given *input.Given, p state.Pool) bool {
 	return !p.Shared || len(given.Spec.Hosts) == 0
+}
+
+// hasMovedAway reports whether an instance's open migration is past its final step, and so ends without its source.
+func hasMovedAway(st state.State, instance spec.Address) bool {
+	in, ok := st.Instances.Get(string(instance))
+	op := st.Busy(instance)
+	return ok && in.Phase != state.Frozen && op != nil && op.Action == state.Migrate &&
+		slices.Contains(op.Steps, state.StepMoved)
 }
