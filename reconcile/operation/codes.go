@@ -13,6 +13,10 @@ const (
 	KeepNewest Remedy = "keep_newest"
 	// ChooseFiles asks to give the domain the files that were written last.
 	ChooseFiles Remedy = "choose_files"
+	// ResumeGuest asks to start a guest that somebody has suspended.
+	ResumeGuest Remedy = "resume_guest"
+	// DeclareGone asks to declare a host gone, unless it comes back.
+	DeclareGone Remedy = "declare_gone"
 )
 
 // remedyError is an error whose message names a remedy.

@@ -58,6 +58,9 @@ func canMigrateCold(ctx context.Context, r *Runner) (bool, error) {
 	if lost, err := r.isLostAtDest(ctx); err != nil || lost {
 		return lost, err
 	}
+	if !r.isCommitted(stepLeaving) && r.isSuspendedOn(ctx, r.op.From, r.inst.Generation) {
+		return false, r.suspendedError()
+	}
 	verdict, err := r.judgeEnds(ctx)
 	if err != nil {
 		return false, err
@@ -116,8 +119,10 @@ func restartIfWasOn(ctx context.Context, r *Runner) error {
 
 func isDefinedAtDest(ctx context.Context, r *Runner) (bool, error) {
 	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
-	return err == nil && d != nil && (mutant.DropGeneration || d.Stamp.Generation == r.inst.Generation+1) &&
-		r.usesDestDisks(d), err
+	if err != nil || d == nil || !mutant.DropGeneration && d.Stamp.Generation != r.inst.Generation+1 {
+		return false, err
+	}
+	return r.usesThroughOverlays(ctx, r.op.To, d, r.usesDestDisks)
 }
 
 // needsNoDefinition leaves a domain that was removed after the move to the next plan. It may be on a third host.
@@ -218,6 +223,9 @@ func leaveSource(ctx context.Context, r *Runner) error {
 	if d.Power.Active() {
 		return fmt.Errorf("%s runs again on %s", d.Name, r.hostName(r.op.From))
 	}
+	if d.Power == hypervisor.PowerSaved {
+		return r.suspendedError()
+	}
 	if current, err := r.areCopiesCurrent(ctx); err != nil {
 		return err
 	} else if !current {
@@ -285,8 +293,11 @@ func startMigrated(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	if d != nil && !r.usesDestDisks(d) { // The next run repeats the step "define".
-		return fmt.Errorf("an earlier definition of %s has reached %s late", r.inst.Address, r.hostName(r.op.To))
+	if d != nil {
+		if uses, err := r.usesThroughOverlays(ctx, r.op.To, d, r.usesDestDisks); !uses { // The next run defines it again.
+			return cmp.Or(err,
+				fmt.Errorf("an earlier definition of %s has reached %s late", r.inst.Address, r.hostName(r.op.To)))
+		}
 	}
 	err = startAtDest(ctx, r)
 	if err == nil || isUnanswered(err) || !isHostSpecific(err) || errors.Is(err, ErrForeign) ||

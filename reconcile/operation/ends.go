@@ -101,6 +101,12 @@ func (r *Runner) judgeEnds(ctx context.Context) (Verdict, error) {
 	if source == Halted && dest == Halted {
 		dest, generation, destErr = r.observeDestSettled(ctx)
 	}
+	// A guest that somebody has suspended is where its only domain is.
+	if source == Strange && dest == Gone && r.isSuspendedOn(ctx, r.op.From, r.inst.Generation) {
+		source = Off
+	} else if source == Gone && dest == Strange && r.isSuspendedOn(ctx, r.op.To, r.inst.Generation+1) {
+		dest = Off
+	}
 	landed, err := r.checkLanded(ctx, source, dest, generation)
 	if err != nil {
 		return Freeze, err
@@ -123,6 +129,18 @@ func (r *Runner) judgeEnds(ctx context.Context) (Verdict, error) {
 		err = withRemedy(StartNewest, fmt.Errorf("%w: start it by hand on the host that has its newest disk", err))
 	}
 	return Freeze, fmt.Errorf("%w: %w", ErrFrozen, err)
+}
+
+func (r *Runner) isSuspendedOn(ctx context.Context, host spec.Address, maxGeneration uint64) bool {
+	d, _ := r.findDomain(ctx, host, maxGeneration)
+	return d != nil && d.Power == hypervisor.PowerSaved
+}
+
+// suspendedError refuses to take a guest's definition or disks away from under its saved memory.
+func (r *Runner) suspendedError() error {
+	return withRemedy(ResumeGuest, fmt.Errorf(
+		"%w: %s is suspended, and must resume with the disks that it had: run `virsh start %s` on %s, and apply",
+		ErrInvalid, r.inst.Address, r.inst.Domain, r.hostName(r.inst.Host)))
 }
 
 // observeDestSettled reads the destination once its libvirtd has caught up. One that has just restarted reports the

@@ -30,7 +30,7 @@ func evacuateSteps() []Step {
 			Do: leaveFencedSource},
 		{Name: "start", Does: "Verify leadership and start the guest, unless it should stay off.",
 			Is: isEvacuated, Do: startEvacuated},
-		{Name: "verify", Does: "Verify that the guest is running.", Is: isEvacuated, Do: failNotRunningAtDest},
+		{Name: "verify", Does: "Verify that the guest is running.", Is: isEvacuated, Do: ensureRunningAtDest},
 	}
 }
 
@@ -215,7 +215,14 @@ func startEvacuated(ctx context.Context, r *Runner) error {
 	}
 }
 
-func failNotRunningAtDest(_ context.Context, r *Runner) error {
+// ensureRunningAtDest is like ensureRunning, for the guest of a dead host.
+func ensureRunningAtDest(ctx context.Context, r *Runner) error {
+	if err := startEvacuated(ctx, r); err != nil {
+		return err
+	}
+	if runs, err := isEvacuated(ctx, r); err != nil || runs {
+		return err
+	}
 	return fmt.Errorf("%s was started on %s and doesn't run", r.inst.Domain, r.hostName(r.op.To))
 }
 

@@ -157,6 +157,9 @@ func migrateLive(ctx context.Context, r *Runner) error {
 		case ResumeDest:
 			err = r.changeDomain(ctx, r.op.To, r.resumeCall(ctx))
 		case Undo:
+			if r.isSuspendedOn(ctx, r.op.From, r.inst.Generation) {
+				return r.suspendedError()
+			}
 			if failed == nil {
 				failed = fmt.Errorf("%s is off at %s: it can't move live", r.inst.Address, r.hostName(r.op.From))
 			}
@@ -402,7 +405,9 @@ func verifyArrival(ctx context.Context, r *Runner) error {
 	if d == nil || d.Stamp.Generation != r.inst.Generation+1 {
 		return fmt.Errorf("%w: %s is not on %s after its migration", ErrFrozen, r.inst.Address, r.hostName(r.op.To))
 	}
-	if !r.usesDestDisks(d) {
+	if uses, err := r.usesThroughOverlays(ctx, r.op.To, d, r.usesDestDisks); err != nil {
+		return err
+	} else if !uses {
 		return fmt.Errorf("%w: %s is on %s with other disks than were made for it",
 			ErrFrozen, r.inst.Address, r.hostName(r.op.To))
 	}

@@ -111,7 +111,7 @@ func (r *Runner) movedDomain(ctx context.Context) (*hypervisor.Domain, error) {
 	}
 	d, err := r.requireClaimedDomain(ctx)
 	if err == nil && d.Power == hypervisor.PowerSaved {
-		err = fmt.Errorf("%w: %s is suspended, and must resume with the disks that it had", ErrInvalid, r.inst.Address)
+		err = r.suspendedError()
 	}
 	return d, err
 }

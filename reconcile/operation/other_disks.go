@@ -86,6 +86,26 @@ func (r *Runner) readBackingIfReplaced(
 	return files, err
 }
 
+// usesThroughOverlays reports whether uses holds for a domain's disks, or for the files below an external snapshot.
+func (r *Runner) usesThroughOverlays(
+	ctx context.Context, host spec.Address, d *hypervisor.Domain, uses func(*hypervisor.Domain) bool,
+) (bool, error) {
+	if uses(d) {
+		return true, nil
+	}
+	if d.Next != nil && !slices.Equal(d.Next.Disks, d.Disks) { // The chains may be those of its next start.
+		return false, nil
+	}
+	h, err := r.host(ctx, host)
+	if err != nil {
+		return false, err
+	}
+	backing, err := h.BackingFiles(ctx, d.UUID)
+	deep := *d
+	deep.Disks = slices.Concat(d.Disks, backing)
+	return err == nil && uses(&deep), err
+}
+
 // checkDefinable fails if defining inst, on any host, would take the guest off the files that it has been writing to.
 func (r *Runner) checkDefinable(ctx context.Context, inst *state.Instance) error {
 	in, ok := r.env.Record.State().Instances.Get(string(r.op.Instance))

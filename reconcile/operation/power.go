@@ -202,9 +202,15 @@ func (r *Runner) startOn(ctx context.Context, host spec.Address) error {
 	})
 }
 
-// checkRunning fails unless the domain is running.
-func (r *Runner) checkRunning(ctx context.Context) error {
+// ensureRunning fails unless a guest that was started is running. One that has stopped on new disks gets a second
+// start, because an undo would take away what it has written there.
+func (r *Runner) ensureRunning(ctx context.Context) error {
 	d, err := r.requireDomain(ctx)
+	if err == nil && !d.Power.Active() && (r.op.Action == state.Create || r.op.Action.ExchangesDisks()) {
+		if err = r.startDomain(ctx); err == nil {
+			d, err = r.requireDomain(ctx)
+		}
+	}
 	if err != nil {
 		return err
 	}

@@ -201,7 +201,10 @@ func isRestartedOnReplacements(ctx context.Context, r *Runner) (bool, error) {
 // isRunningOnReplacements reports whether the guest is running on the new disks.
 func isRunningOnReplacements(ctx context.Context, r *Runner) (bool, error) {
 	d, err := r.requireDomain(ctx)
-	return err == nil && d.Power == hypervisor.PowerRunning && r.usesReplacements(d), err
+	if err != nil || d.Power != hypervisor.PowerRunning {
+		return false, err
+	}
+	return r.usesThroughOverlays(ctx, r.inst.Host, d, r.usesReplacements)
 }
 
 // verifyRestarted requires a guest that was running to run on the new disks, and any other not to use the old ones.
@@ -210,14 +213,18 @@ func verifyRestarted(ctx context.Context, r *Runner) error {
 		return verifyOnReplacements(ctx, r)
 	}
 	d, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation)
-	if err == nil && d != nil && d.Power.Active() && !r.usesReplacements(d) {
+	if err != nil || d == nil || !d.Power.Active() {
+		return err
+	}
+	uses, err := r.usesThroughOverlays(ctx, r.inst.Host, d, r.usesReplacements)
+	if err == nil && !uses {
 		return r.startedMeanwhileError()
 	}
 	return err
 }
 
 func verifyOnReplacements(ctx context.Context, r *Runner) error {
-	if err := r.checkRunning(ctx); err != nil {
+	if err := r.ensureRunning(ctx); err != nil {
 		return err
 	}
 	if other, err := isRunningOnReplacements(ctx, r); err != nil || other {

@@ -28,7 +28,7 @@ func rebuildElsewhereSteps() []Step {
 			Do: leaveFencedSource},
 		{Name: "start", Does: "Verify leadership and start the guest, unless it should stay off.",
 			Is: isEvacuated, Do: startEvacuated},
-		{Name: "verify", Does: "Verify that the guest is running.", Is: isEvacuated, Do: failNotRunningAtDest},
+		{Name: "verify", Does: "Verify that the guest is running.", Is: isEvacuated, Do: ensureRunningAtDest},
 	}
 }
 

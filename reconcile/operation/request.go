@@ -35,7 +35,7 @@ func verifyRunningStep() Step {
 			return err == nil && d.Power == hypervisor.PowerRunning && d.Stamp.Request == r.op.Request, err
 		},
 		Do: func(ctx context.Context, r *Runner) error {
-			if err := r.checkRunning(ctx); err != nil {
+			if err := r.ensureRunning(ctx); err != nil {
 				return err
 			}
 			d, err := r.requireClaimedDomain(ctx)

@@ -24,4 +24,4 @@ func mustKeepDefinition(ctx context.Context, r *Runner) (bool, error) {
 	return err == nil && (d.Power.Active() || d.Power == hypervisor.PowerSaved), err
 }
 
-func verifyRunning(ctx context.Context, r *Runner) error { return r.checkRunning(ctx) }
+func verifyRunning(ctx context.Context, r *Runner) error { return r.ensureRunning(ctx) }

@@ -43,6 +43,10 @@ func hasNoOwnDomains(ctx context.Context, r *Runner) (bool, error) {
 	if r.isHostGone(err) {
 		return true, nil
 	}
+	if isSilent(err) {
+		return false, withRemedy(DeclareGone, fmt.Errorf(
+			"%w; if it is off for good, run `novaplan takeover -host-gone %s`", err, r.hostName(r.op.From)))
+	}
 	if err != nil {
 		return false, err
 	}

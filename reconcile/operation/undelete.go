@@ -71,7 +71,7 @@ func bootAgainSteps() []Step {
 			Is: isDefined, Do: defineDomain, Undo: removeOwnDomain, Committed: true},
 		{Name: "start", Does: "Verify leadership and start the guest.", Is: isStartedIfWanted, Do: startGuest},
 		{Name: "verify", Does: "Verify that the guest is running.", Is: isStartedIfWanted,
-			Do: (func(ctx context.Context, r *Runner) error { return r.checkRunning(ctx) })},
+			Do: (func(ctx context.Context, r *Runner) error { return r.ensureRunning(ctx) })},
 	}
 }
 

@@ -243,7 +243,8 @@ func (c *comparison) sortShelved(in *spec.Instance, s *state.Shelved) {
 	if inst.Shelved = c.hosts.Readable(s); inst.Shelved == nil {
 		c.draft.Fail(plan.Message{Code: plan.CodeHostUnreachable, Address: in.Address, Source: in.Source,
 			Summary: fmt.Sprintf("%s can't come back: its images are on %s, which can't be looked at",
-				in.Address, fleet.DescribeHolders(c.given, s))})
+				in.Address, fleet.DescribeHolders(c.given, s)),
+			Detail: []string{"Bring back a host that has them, and apply again."}})
 		return
 	}
 	c.result.Unshelving = append(c.result.Unshelving, inst)
