@@ -351,7 +351,7 @@ func relabelVolumes(ctx context.Context, r *Runner) error {
 		if err == nil {
 			err = VolumeLabel(st, &v).Write(ctx, h, pool)
 		}
-		if err != nil {
+		if err != nil && r.oldSideErr == nil { // Otherwise housekeeping writes it.
 			return err
 		}
 	}

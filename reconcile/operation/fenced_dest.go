@@ -67,6 +67,12 @@ func (r *Runner) endIfDestFenced(ctx context.Context) (Outcome, bool) {
 			return o, true
 		}
 	}
+	if err != nil && r.op.Kind == state.Evacuate && r.op.Reverts && r.isCommitted("define") {
+		if err := r.stopRevoking(ctx); err != nil {
+			return Outcome{End: Lost, Err: err}, true
+		}
+		return Outcome{End: Complete, Build: r.result()}, true // The guest may have run on the kept disks.
+	}
 	if source != nil && r.hasNeverLeft(source) && r.mayHaveLandedUnseen(source) {
 		return r.freezeBesideFencedHost(r.op.From, r.op.To), true
 	}

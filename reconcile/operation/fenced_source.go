@@ -21,6 +21,9 @@ func (r *Runner) endIfFenced(ctx context.Context, seq Sequence) (Outcome, bool) 
 	if irreversible || r.isOnFencedHost() {
 		return r.endOnFencedHost(ctx, seq)
 	}
+	if o, ended := r.endGuestlessIfFenced(ctx, seq); ended {
+		return o, ended
+	}
 	if o, ended := r.endIfSourceFenced(ctx); ended {
 		return o, ended
 	}

@@ -100,7 +100,11 @@ func deleteOldFiles(ctx context.Context, r *Runner) error {
 	if !ok {
 		return nil
 	}
-	old := slices.DeleteFunc(slices.Clone(before.Disks), func(d state.Disk) bool {
+	old := slices.Clone(before.Disks)
+	if r.op.Action == state.MoveDisks && r.oldSideErr != nil { // A copy of the config drive may have stayed unused.
+		old = append(old, r.leftoverFiles()...)
+	}
+	old = slices.DeleteFunc(old, func(d state.Disk) bool {
 		if r.op.Action == state.Migrate {
 			return !r.isCopied(d) || d.IsVolume() || st.TrashesAtSource(&r.op, r.inst, d)
 		}
@@ -110,8 +114,9 @@ func deleteOldFiles(ctx context.Context, r *Runner) error {
 	if r.oldSideErr == nil {
 		return r.deleteDisks(ctx, r.inst.Host, old)
 	}
+	why := "it can't be deleted now: " + r.oldSideErr.Error()
 	for _, d := range old {
-		v, why := hypervisor.Volume{Format: d.Format, Bytes: d.Bytes}, "it can't be deleted now: "+r.oldSideErr.Error()
+		v := hypervisor.Volume{Format: d.Format, Bytes: d.Bytes}
 		if err := r.commitTrash(ctx, r.refOf(r.inst.Host, d), v, why); err != nil {
 			return err
 		}

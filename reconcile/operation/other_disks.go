@@ -114,6 +114,9 @@ func (r *Runner) checkDefinable(ctx context.Context, inst *state.Instance) error
 	}
 	d, err := r.findDomain(ctx, in.Host, max(in.Generation, inst.Generation))
 	switch {
+	case d != nil && d.Power == hypervisor.PowerSaved && r.op.Action.ExchangesDisks() && inst == r.inst &&
+		!r.isCommitted("define") && !r.usesReplacements(d):
+		return r.suspendedError()
 	case d != nil:
 		return r.checkDisksInUse(ctx, in.Host, d)
 	case r.op.Kind.FromDead() && (err == nil || isSilent(err)), r.op.Action == state.RestoreDomain && err == nil:

@@ -206,7 +206,8 @@ func (r *Runner) startOn(ctx context.Context, host spec.Address) error {
 // start, because an undo would take away what it has written there.
 func (r *Runner) ensureRunning(ctx context.Context) error {
 	d, err := r.requireDomain(ctx)
-	if err == nil && !d.Power.Active() && (r.op.Action == state.Create || r.op.Action.ExchangesDisks()) {
+	hasNewDisks := r.op.Action == state.Create || r.op.Action == state.Resize || r.op.Action.ExchangesDisks()
+	if err == nil && !d.Power.Active() && hasNewDisks {
 		if err = r.startDomain(ctx); err == nil {
 			d, err = r.requireDomain(ctx)
 		}

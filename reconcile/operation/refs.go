@@ -119,7 +119,7 @@ func (r *Runner) moveLabel(ctx context.Context, old disk.Ref, host spec.Address,
 		if err == nil {
 			err = VolumeLabel(st, &v).Write(ctx, h, at.Pool)
 		}
-		if err != nil {
+		if err != nil && r.oldSideErr == nil { // Otherwise housekeeping writes it.
 			return err
 		}
 	}

@@ -1,0 +1,43 @@
+package operation
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// endGuestlessIfFenced ends an operation on a host, an image or a detached volume, if the host on which it works is
+// fenced and doesn't answer. A volume that was moving there stays at its source, since no guest has had the copy.
+func (r *Runner) endGuestlessIfFenced(ctx context.Context, seq Sequence) (Outcome, bool) {
+	host, v := cmp.Or(r.op.To, r.op.From), r.op.Volume
+	if r.inst != nil && r.op.Action != state.MoveDisks || r.op.Instance != "" || !r.isFenced(host) {
+		return Outcome{}, false
+	}
+	h, err := r.host(ctx, host)
+	if err == nil {
+		_, err = h.GetClaim(ctx)
+	}
+	if !isSilent(err) {
+		return Outcome{}, false
+	}
+	cause := fmt.Errorf("%s is marked as fenced: %w", r.hostName(host), err)
+	switch {
+	case v != nil && v.Pool.Shared && !v.Pool.Traits().Locks && !r.env.Record.State().IsPoweredOff(host):
+		return Outcome{End: Parked, Err: fmt.Errorf("%w; %s", cause, state.AdvisePowerOff(r.hostName(host)))}, true
+	case r.op.Action == state.MoveDisks:
+		return Outcome{End: Undone, Err: cause, Left: r.leftoverFiles()}, true
+	case r.isPastFinalStep(seq.Steps): // Housekeeping writes the label.
+		return Outcome{End: Complete}, true
+	}
+	for _, name := range r.op.FilledFiles() {
+		file := hypervisor.Volume{Format: v.Format, Bytes: v.Bytes}
+		if err := r.commitTrash(ctx, disk.At(host, v.Pool, name), file, cause.Error()); err != nil {
+			return Outcome{End: Lost, Err: err}, true
+		}
+	}
+	return Outcome{End: Undone, Err: cause}, true
+}
