@@ -144,6 +144,7 @@ func TestMigrationSaysWhatIsLeft(t *testing.T) {
 		l.wantInstances(2)
 		l.apply()
 		l.world.Inject(sim.Fault{Kind: sim.Stick, Host: "kvm1", Method: "Migrate", Times: 1}) // else it is done at once
+		synctest.Wait()                                                                       // The creates report their ends after the apply has returned.
 		follow := l.c.Follow(t.Context())
 		l.setMode(1, spec.ModeDrain)
 		l.approve()
