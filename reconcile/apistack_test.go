@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -211,11 +209,7 @@ func TestAChangeWaitsForItsHost(t *testing.T) {
 // change must have ended, each server must be as its client is told, and only deleted ones may be gone.
 func TestClientsInChaos(t *testing.T) {
 	tier.Of(t, tier.All) // The seed fixes the faults, but not the order of goroutines.
-	seeds := uint64(12)
-	if n, err := strconv.ParseUint(os.Getenv("NOVAPLAN_CHAOS"), 10, 64); err == nil {
-		seeds = n
-	}
-	for seed := range seeds {
+	for seed := range uint64(12 * *chaosRounds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { clientsInChaos(t, seed) })
 		})

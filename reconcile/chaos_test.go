@@ -2,10 +2,9 @@ package reconcile_test
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -18,15 +17,13 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
+var chaosRounds = flag.Int("chaos", 1, "how many times their usual number of seeds the chaos tests run")
+
 // TestChaos randomly edits the spec, kills the controller, loses replies, and disconnects and hangs hosts. Once the
-// faults end, the fleet must converge. NOVAPLAN_CHAOS sets the number of seeds.
+// faults end, the fleet must converge.
 func TestChaos(t *testing.T) {
 	tier.Of(t, tier.All) // The seed fixes the faults, but not the order of goroutines.
-	seeds := 40
-	if n, err := strconv.Atoi(os.Getenv("NOVAPLAN_CHAOS")); err == nil {
-		seeds = n
-	}
-	for seed := range seeds {
+	for seed := range 40 * *chaosRounds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { chaos(t, uint64(seed)) })
 		})

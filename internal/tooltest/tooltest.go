@@ -12,19 +12,6 @@ import (
 // HadGuests is logged by a failed test that ran emulated guests. The command gotest repeats only such tests.
 const HadGuests = "this test ran emulated guests"
 
-func runsAll() bool { return os.Getenv(tier.Env) != "" }
-
-// Sampling reports whether a long test should take only some of its cases: in a plain go test, and with -short.
-func Sampling() bool { return testing.Short() || !runsAll() }
-
-// Slow skips a test that takes many seconds, such as one with a browser, unless NOVAPLAN_TEST_ALL is set.
-func Slow(t testing.TB) {
-	t.Helper()
-	if !runsAll() {
-		t.Skip("slow: make test-unit runs it, as does NOVAPLAN_TEST_ALL=1")
-	}
-}
-
 // Need ends the test unless all the programs are on the path.
 func Need(t testing.TB, programs ...string) {
 	t.Helper()
