@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
@@ -24,6 +25,7 @@ type counts struct {
 	Hosts      int
 	Applies    int // acknowledged applies
 	Operations int // finished operations
+	Repairs    int // operations of the drift controller that succeeded during the faults
 	Restores   int // restores of an outdated record
 	Ahead      int // guests ahead of a restored record, on their recorded hosts
 	PoweredOff int // guests powered off without an event
@@ -42,7 +44,7 @@ func (c *counts) add(o counts) {
 		{&c.Kills, &o.Kills}, {&c.Partitions, &o.Partitions}, {&c.Pauses, &o.Pauses}, {&c.Hosts, &o.Hosts},
 		{&c.Applies, &o.Applies},
 		{&c.Operations, &o.Operations}, {&c.Quiet, &o.Quiet}, {&c.Restores, &o.Restores},
-		{&c.Ahead, &o.Ahead},
+		{&c.Ahead, &o.Ahead}, {&c.Repairs, &o.Repairs},
 		{&c.PoweredOff, &o.PoweredOff}, {&c.Writes, &o.Writes}, {&c.Switches, &o.Switches}, {&c.Ambushes, &o.Ambushes},
 		{&c.Outsiders, &o.Outsiders},
 	} {
@@ -57,8 +59,8 @@ const (
 	minLate   = 5
 )
 
-// rareEventHours is the number of simulated hours that must include at least one restore of an outdated record and one
-// silent power-off.
+// rareEventHours is the number of simulated hours that must include at least one restore of an outdated record, one
+// silent power-off and one automatic repair during the faults.
 const rareEventHours = 2
 
 // shortfall describes the counts that are below their minimum. It returns "" if there are none.
@@ -78,7 +80,10 @@ func (c *counts) shortfall() string {
 	for _, f := range []struct {
 		name string
 		got  int
-	}{{"old records restored", c.Restores}, {"guests whose power was cut in silence", c.PoweredOff}} {
+	}{
+		{"old records restored", c.Restores}, {"guests whose power was cut in silence", c.PoweredOff},
+		{"automatic repairs", c.Repairs},
+	} {
 		if least := int(c.Hours / rareEventHours); f.got < least {
 			too = append(too, fmt.Sprintf("%d %s in %g hours, want %d", f.got, f.name, c.Hours, least))
 		}
@@ -91,12 +96,12 @@ func (c *counts) String() string {
 	return fmt.Sprintf("%.1f cluster-hours, %d checks; %s faults (%s of calls, %s of hosts, %s killed members, "+
 		"%s partitions, %s pauses), "+
 		"%s late effects, %s leader changes, %s of them in mid-operation; %s applies acknowledged, "+
-		"%s operations ended, %d looks at quiet guests, "+
+		"%s operations ended, %d automatic repairs, %d looks at quiet guests, "+
 		"%d old records restored with %d guests ahead of them, %d guests cut in silence; "+
 		"%d writes, %d disks given other data, %d ambushes, %d deeds of outsiders",
 		c.Hours, c.Steps, per(c.Faults+c.Calls), per(c.Calls), per(c.Hosts), per(c.Kills), per(c.Partitions),
 		per(c.Pauses),
-		per(c.Late), per(c.Leaders), per(c.Midway), per(c.Applies), per(c.Operations), c.Quiet, c.Restores,
+		per(c.Late), per(c.Leaders), per(c.Midway), per(c.Applies), per(c.Operations), c.Repairs, c.Quiet, c.Restores,
 		c.Ahead, c.PoweredOff, c.Writes, c.Switches, c.Ambushes, c.Outsiders)
 }
 
@@ -120,6 +125,9 @@ func (s *simulation) tally(hours float64) {
 	for _, op := range s.newestRecord().Operations.All() {
 		if op.Phase.Final() {
 			s.counts.Operations++
+		}
+		if op.Phase == state.Done && strings.HasPrefix(op.Request, "drift-") {
+			s.counts.Repairs++
 		}
 	}
 }
