@@ -149,11 +149,16 @@ func (tr *trial) checkEnded(p *planner.Plan) {
 			tr.findings[staysOpen] = in.Why
 		}
 	}
-	// An error may follow from another, or from a dead host, whose message then has the advice.
+	// An error may follow from the disturbed guest or a dead host, whose message then has the advice.
 	advises := func(m planner.Message) bool { return len(m.Detail) > 0 || strings.Contains(m.Summary, "; apply ") }
-	if len(p.Errors) > 0 && !slices.ContainsFunc(p.Errors, advises) &&
-		(tr.lost == "" || !slices.ContainsFunc(p.Warnings, advises)) {
-		tr.findings[noRemedy] = p.Errors[0].Summary
+	for _, e := range p.Errors {
+		helps := func(m planner.Message) bool {
+			isCause := m.Address != "" && (m.Address == tr.op.Instance || m.Address.Short() == tr.lost)
+			return advises(m) && (m.Address == e.Address || isCause)
+		}
+		if !slices.ContainsFunc(slices.Concat(p.Errors, p.Warnings), helps) {
+			tr.findings[noRemedy] = e.Summary
+		}
 	}
 	if st.OpenOperations() == 0 && len(p.Operations) > 0 {
 		op := tr.lastOperation(p.Operations[0].Action)
@@ -168,7 +173,7 @@ func (tr *trial) mayWait(op *state.Operation) bool {
 	in, ok := tr.rec.State().Instances.Get(string(op.Instance))
 	switch remedy := operation.RemedyOf(tr.c.ParkedCause(op.ID)); op.Action {
 	case state.Migrate: // Only dead hosts have the newest disks.
-		return op.To.Short() == tr.lost && ok && in.NeedsCopy() &&
+		return remedy == operation.ReviveHost && op.To.Short() == tr.lost && ok && in.NeedsCopy() &&
 			(tr.pastFinal || op.Kind == state.Evacuate || op.Kind == state.Live && tr.step == state.StepMoved)
 	case state.MoveDisks:
 		return remedy == operation.ResumeGuest

@@ -2,7 +2,9 @@ package reconcile_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -10,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -26,10 +29,12 @@ var sourceLosses = map[string]func(*lab){
 		l.startController()
 	},
 	"fenced":  whileHalted(func(l *lab) { l.setMode(1, spec.ModeFenced); l.approve() }),
+	"gone":    whileHalted((*lab).declareFirstGone),
 	"removed": whileHalted(func(l *lab) { l.spec.Hosts = l.spec.Hosts[1:]; l.approve() }),
-	"gone": whileHalted(func(l *lab) {
-		l.must(l.c.Takeover(l.t.Context(), nil, []spec.Address{"host.kvm1"}, "test"))
-	}),
+}
+
+func (l *lab) declareFirstGone() {
+	l.must(l.c.Takeover(l.t.Context(), nil, []spec.Address{"host.kvm1"}, "test"))
 }
 
 // whileHalted kills kvm1, and runs a command before any operation is resumed.
@@ -58,6 +63,12 @@ func TestResumedMigrationEndsWithoutItsSource(t *testing.T) {
 						l.interruptBefore(step)
 						lose(l)
 						time.Sleep(30 * time.Minute)
+						if cold && name == "removed" {
+							l.declareFirstGone()
+							time.Sleep(30 * time.Minute)
+						} else if cold && name != "fenced" && name != "gone" {
+							l.startAtDestIfAdvised()
+						}
 						if op := l.lastOperation(state.Migrate); op.Phase != state.Done {
 							t.Fatalf("it is %s: %v", op.Phase, l.c.ParkedCause(op.ID))
 						}
@@ -69,6 +80,13 @@ func TestResumedMigrationEndsWithoutItsSource(t *testing.T) {
 				})
 			}
 		}
+	}
+}
+
+func (l *lab) startAtDestIfAdvised() {
+	if operation.RemedyOf(l.c.ParkedCause(l.lastOperation(state.Migrate).ID)) == operation.ReviveHost {
+		l.must(l.openHost(2).StartDomain(l.t.Context(), l.only().UUID))
+		time.Sleep(30 * time.Minute)
 	}
 }
 
@@ -120,5 +138,106 @@ func TestSourceThatDiesInTheFinalStepOfAColdMigration(t *testing.T) {
 			l.setMode(1, spec.ModeActive)
 			l.checkSourceIsEmptied()
 		})
+	}
+}
+
+// The guest has worked at the source of its cold migration, on a late definition, while no controller ran.
+func TestSourceThatCannotBeReadMayBeInUse(t *testing.T) {
+	refuses := func(method string, times int) func(*lab) {
+		return func(l *lab) { l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Method: method, Times: times}) }
+	}
+	for name, hide := range map[string]func(*lab){
+		"cut off":      func(l *lab) { l.world.SetCondition("kvm1", sim.Cut) },
+		"unmounted":    func(l *lab) { l.world.SetPoolUnmounted("kvm1", "/srv/vms", true) },
+		"refuses":      refuses("GetDomain", 0),
+		"refuses once": refuses("GetClaim", 1),
+	} {
+		for _, isUndefined := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, undefined=%t", name, isUndefined), func(t *testing.T) {
+				inLab(t, func(t *testing.T, l *lab) {
+					l.wantInstances(1)
+					l.applyOnFirst()
+					in, arrive := l.only(), l.delayDefinition()
+					ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+					l.interruptBefore("start")
+					arrive()
+					l.workByHand("kvm1", in.UUID, 8)
+					if isUndefined {
+						l.must(l.openHost(1).DestroyDomain(t.Context(), in.UUID))
+						l.must(l.openHost(1).UndefineDomain(t.Context(), in.UUID))
+					}
+					hide(l)
+					l.resumeWork()
+					time.Sleep(30 * time.Minute)
+					cause := l.c.ParkedCause(l.lastOperation(state.Migrate).ID)
+					dest, err := l.openHost(2).GetDomain(t.Context(), in.UUID)
+					l.must(err)
+					trash := l.rec.State().Trash.Len()
+					if dest.Power.Active() || trash > 0 || operation.RemedyOf(cause) == "" {
+						t.Errorf("it is %s at the destination, and the trash has %d: %v", dest.Power, trash, cause)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestMigrationEndsWithoutItsSourceAndItsNewDomain(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.applyOnFirst()
+		want := l.writeAll(1)
+		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true})(l)
+		l.interruptBefore("start")
+		l.must(l.openHost(2).UndefineDomain(t.Context(), l.only().UUID))
+		sourceLosses["fenced"](l)
+		time.Sleep(30 * time.Minute)
+		if op := l.rec.State().Busy("instance.vm"); op != nil {
+			t.Fatal(l.c.ParkedCause(op.ID))
+		}
+		l.apply()
+		l.checkSees("without its source", want)
+	})
+}
+
+func TestDetachedVolumeKeepsItsCopyIfBothHostsDie(t *testing.T) {
+	s := scenarios[slices.IndexFunc(scenarios, func(s scenario) bool { return s.name == "drain a detached volume" })]
+	synctest.Test(t, func(t *testing.T) {
+		tr := newTrial(t, s)
+		defer tr.kill()
+		tr.run(func(op state.Operation, step string) {
+			if op.Action == state.MoveDisks && step == "clean" && tr.lost == "" {
+				tr.lost = op.To.Short()
+				tr.world.SetCondition(tr.lost, sim.Down)
+				tr.world.SetCondition(op.From.Short(), sim.Down)
+			}
+		})
+		tr.fenceLost()
+		tr.settle()
+		tr.bringBack() // The source stays dead.
+		tr.settle()
+		if op := tr.lastOperation(state.MoveDisks); op.Phase != state.Done {
+			t.Errorf("the move is %s: %s", op.Phase, op.Error)
+		}
+	})
+}
+
+func TestMigrationEndsWithoutItsSourceInEachTypeOfPool(t *testing.T) {
+	for _, kind := range []string{"rbd", "san", "lvm"} {
+		for _, cold := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, cold=%t", kind, cold), func(t *testing.T) {
+				inPoolLab(t, kind, nil, func(l *poolLab) {
+					want := l.writeAll(7)
+					ask(planner.Ask{Action: planner.AskMigrate, Instance: l.only().Address, Cold: cold})(l.lab)
+					l.interruptBefore("clean")
+					sourceLosses["fenced"](l.lab)
+					time.Sleep(30 * time.Minute)
+					if op := l.lastOperation(state.Migrate); op.Phase != state.Done {
+						l.t.Fatalf("it is %s: %v", op.Phase, l.c.ParkedCause(op.ID))
+					}
+					l.checkSees("without its source", want)
+				})
+			})
+		}
 	}
 }

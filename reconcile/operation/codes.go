@@ -15,6 +15,8 @@ const (
 	ChooseFiles Remedy = "choose_files"
 	// ResumeGuest asks to start a guest that somebody has suspended.
 	ResumeGuest Remedy = "resume_guest"
+	// ReviveHost asks to bring back a host that may have the newest disks.
+	ReviveHost Remedy = "revive_host"
 	// DeclareGone asks to declare a host gone, unless it comes back.
 	DeclareGone Remedy = "declare_gone"
 )

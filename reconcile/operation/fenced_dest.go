@@ -100,6 +100,15 @@ func (r *Runner) endIfDestFenced(ctx context.Context) (Outcome, bool) {
 	return Outcome{End: Complete, Build: r.result(), Moved: &moved}, true
 }
 
+// adviseOnFencedDest names the way out for a migration that endIfDestFenced has left open.
+func (r *Runner) adviseOnFencedDest(o *Outcome) {
+	if o.End == Parked && r.op.Action == state.Migrate && r.isFenced(r.op.To) && r.inst.NeedsCopy() &&
+		isSilent(o.Err) && RemedyOf(o.Err) == "" {
+		o.Err = withRemedy(ReviveHost, fmt.Errorf("%w; the fenced host %s may have the newest disks of %s: bring it back",
+			o.Err, r.hostName(r.op.To), r.inst.Address))
+	}
+}
+
 // attemptedDisks returns the files that the attempts may have created at the destination.
 func (r *Runner) attemptedDisks() []state.Disk {
 	if r.env.Record.State().Level < state.LevelLifecycle { // Older members can't read them.

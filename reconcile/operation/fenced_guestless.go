@@ -29,6 +29,12 @@ func (r *Runner) endGuestlessIfFenced(ctx context.Context, seq Sequence) (Outcom
 	case v != nil && v.Pool.Shared && !v.Pool.Traits().Locks && !r.env.Record.State().IsPoweredOff(host):
 		return Outcome{End: Parked, Err: fmt.Errorf("%w; %s", cause, state.AdvisePowerOff(r.hostName(host)))}, true
 	case r.op.Action == state.MoveDisks:
+		if r.isCommitted(stepDecided) { // The copy is complete, and may be all that is left of the volume.
+			if exists, err := r.fileExists(ctx, r.refOf(r.inst.Host, r.inst.Disks[0])); err != nil || !exists {
+				return Outcome{End: Parked, Err: withRemedy(ReviveHost, fmt.Errorf(
+					"%w; the volume's old file can't be read either, so bring that host back", cause))}, true
+			}
+		}
 		return Outcome{End: Undone, Err: cause, Left: r.leftoverFiles()}, true
 	case r.isPastFinalStep(seq.Steps): // Housekeeping writes the label.
 		return Outcome{End: Complete}, true

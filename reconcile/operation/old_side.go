@@ -1,8 +1,10 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -17,12 +19,7 @@ import (
 
 // tryWithoutOldSide repeats a step that has failed with cause, if the old side may be to blame and can be given up.
 func (r *Runner) tryWithoutOldSide(ctx context.Context, s Step, cause error) error {
-	for _, other := range []error{ErrFrozen, ErrAhead, ErrLost, ErrAborted} {
-		if errors.Is(cause, other) {
-			return cause
-		}
-	}
-	if r.oldSideErr != nil || ctx.Err() != nil {
+	if r.oldSideErr != nil || ctx.Err() != nil || isAnyOf(cause, ErrFrozen, ErrAhead, ErrLost, ErrAborted) {
 		return cause
 	}
 	mayGiveUp := s.Tidies && !isSilent(cause) // A silent host is the new side too.
@@ -30,7 +27,7 @@ func (r *Runner) tryWithoutOldSide(ctx context.Context, s Step, cause error) err
 		mayGiveUp = r.canDoWithoutSource(ctx)
 	}
 	if !mayGiveUp {
-		return cause
+		return r.adviseOnSource(ctx, cause)
 	}
 	r.oldSideErr = cause
 	return r.tryStep(ctx, s)
@@ -55,25 +52,50 @@ func (r *Runner) hasLeftSource() bool {
 	return r.op.Action == state.Migrate && !r.op.Kind.FromDead() && r.isCommitted(state.StepMoved)
 }
 
-// canDoWithoutSource reports whether the destination has what was moved, and nothing suggests that the source is in use.
-// The final step has seen the source without a domain, so a source that is only cut off has nothing to start.
+// canDoWithoutSource reports whether the destination has what was moved, and going on can't double the guest or put it
+// on outdated disks. The final step has seen the source without a domain, but a late definition can bring one back.
 func (r *Runner) canDoWithoutSource(ctx context.Context) bool {
 	if r.op.Action == state.MoveDisks {
 		return r.isLoneCopyComplete(ctx, r.latestCopy(0))
 	}
 	source, sourceErr := r.findSourceDomain(ctx)
-	if source != nil || errors.Is(sourceErr, ErrForeign) || errors.Is(sourceErr, ErrAhead) {
+	if sourceErr == nil && source == nil {
+		sourceErr = r.checkSourceUnused(ctx)
+	}
+	if source != nil || isAnyOf(sourceErr, ErrForeign, ErrAhead, ErrFrozen) || r.begun[repairingDrive] {
 		return false
 	}
 	dest, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
-	switch {
-	case err != nil, dest == nil, r.begun[repairingDrive]:
+	runs := dest != nil && dest.Power.Active()
+	switch wasUsed := r.isCommitted(stepRanAtSource); {
+	case err != nil, wasUsed && !runs: // Only an operator can choose the destination's disks, by starting the guest.
 		return false
-	case r.isCommitted(stepRanAtSource): // Only an operator can choose the destination's disks, by starting the guest.
-		return dest.Power.Active() && (sourceErr == nil ||
-			isSilent(sourceErr) && planner.WrittenOff(r.env.Record.State(), r.op.From) && r.shutOut(ctx, r.op.From) == nil)
+	case !wasUsed && dest != nil && (runs || r.op.Kind == state.Live || !r.resumed):
+		return true // The guest has run at the destination, or this run has just seen the source.
 	}
-	return true
+	return sourceErr == nil ||
+		isSilent(sourceErr) && planner.WrittenOff(r.env.Record.State(), r.op.From) && r.shutOut(ctx, r.op.From) == nil
+}
+
+// adviseOnSource adds the ways out to the error of a migration that waits because its source can't be read.
+func (r *Runner) adviseOnSource(ctx context.Context, cause error) error {
+	if !r.hasLeftSource() || r.op.Kind != state.Cold {
+		return cause
+	}
+	if dest, _ := r.findDomain(ctx, r.op.To, r.inst.Generation+1); dest == nil || dest.Power.Active() {
+		return cause
+	}
+	if err := r.checkSourceUnused(ctx); err == nil || errors.Is(err, ErrFrozen) {
+		return cmp.Or(err, cause)
+	}
+	return withRemedy(ReviveHost, fmt.Errorf("%w; %s may have been started on %s since it moved: mend or fence that "+
+		"host, or run `novaplan takeover -host-gone %[3]s` if it is off for good; if you know that the guest hasn't "+
+		"run there, `virsh start %[4]s` on %[5]s ends the wait too",
+		cause, r.inst.Address, r.hostName(r.op.From), r.inst.Domain, r.hostName(r.op.To)))
+}
+
+func isAnyOf(err error, targets ...error) bool {
+	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
 // findSourceDomain returns the domain at a migration's source. If somebody has defined or started one there after the

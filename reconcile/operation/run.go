@@ -49,7 +49,8 @@ type Outcome struct {
 
 // Run executes the operation's steps. It commits steps but never the operation's end, because only the caller knows
 // whether there is another host to try.
-func (r *Runner) Run(ctx context.Context) Outcome {
+func (r *Runner) Run(ctx context.Context) (outcome Outcome) {
+	defer r.adviseOnFencedDest(&outcome)
 	seq, err := sequenceOf(r.op)
 	if err != nil {
 		return Outcome{End: Undone, Err: err}
@@ -134,7 +135,8 @@ func (r *Runner) result() *state.Instance {
 }
 
 // Revoke undoes a revoking operation, however far it got.
-func (r *Runner) Revoke(ctx context.Context, cause error) Outcome {
+func (r *Runner) Revoke(ctx context.Context, cause error) (outcome Outcome) {
+	defer r.adviseOnFencedDest(&outcome)
 	seq, err := sequenceOf(r.op)
 	if err != nil {
 		return Outcome{End: Undone, Err: err}
