@@ -102,7 +102,8 @@ func TestMany(t *testing.T) {
 		call{args: "sudo -from ci ci", ran: "Slow"},
 		call{args: "sudo -part unit,lab all", ran: "Plain Slow Many/common Many/rare Hosts"},
 		call{args: "-run Many/rare all", ran: "Many/rare"},
-		call{args: "-run Many/typo all", fails: true, says: []string{"no case matches"}},
+		call{args: "-run Many/typo all", fails: true, says: []string{"none of its cases"}},
+		call{args: "-run Many/rare test", fails: true, says: []string{"none of its cases"}},
 		call{args: "-run Slow test", fails: true, says: []string{"no test of this tier matches"}},
 		call{args: "-part race test", fails: true, says: []string{"it has unit, lab"}},
 	)

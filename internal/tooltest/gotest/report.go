@@ -25,20 +25,20 @@ type event struct {
 type report struct {
 	out       io.Writer
 	note      func(name, outcome)
-	needsCase bool // a test passes only if one of its subtests has run
+	needsCase bool // a test passes only if one of its subtests has passed
 
-	lines      map[name][]string // the output of tests that haven't ended
-	isRunning  map[name]bool     // false while a parallel test waits for its turn
-	hadCase    map[name]bool     // by top-level test
-	hadGuests  map[name]bool     // by top-level test
-	hasFailed  map[string]bool   // the packages with a failed test
-	repeatable []name            // the failed top-level tests that ran emulated guests
+	lines         map[name][]string // the output of tests that haven't ended
+	isRunning     map[name]bool     // false while a parallel test waits for its turn
+	hasPassedCase map[name]bool     // by top-level test with subtests
+	hadGuests     map[name]bool     // by top-level test
+	hasFailed     map[string]bool   // the packages with a failed test
+	repeatable    []name            // the failed top-level tests that ran emulated guests
 }
 
 func newReport(out io.Writer, note func(name, outcome)) *report {
 	return &report{
-		out: out, note: note, lines: map[name][]string{}, isRunning: map[name]bool{}, hadCase: map[name]bool{},
-		hadGuests: map[name]bool{}, hasFailed: map[string]bool{},
+		out: out, note: note, lines: map[name][]string{}, isRunning: map[name]bool{},
+		hasPassedCase: map[name]bool{}, hadGuests: map[name]bool{}, hasFailed: map[string]bool{},
 	}
 }
 
@@ -48,9 +48,6 @@ func (r *report) add(e event) {
 		fmt.Fprint(r.out, e.Output)
 	case "run", "cont", "pause":
 		r.isRunning[e.name] = e.Action != "pause"
-		if e.name != e.top() {
-			r.hadCase[e.top()] = true
-		}
 	case "output":
 		if !strings.HasPrefix(e.Output, "=== ") {
 			r.lines[e.name] = append(r.lines[e.name], e.Output)
@@ -72,6 +69,10 @@ func (r *report) add(e event) {
 func (r *report) endTest(e event) {
 	output, isTop := strings.Join(r.lines[e.name], ""), e.name == e.top()
 	isDeferred := e.Action == "skip" && strings.Contains(output, tier.Deferred)
+	if !isTop {
+		r.hasPassedCase[e.top()] = r.hasPassedCase[e.top()] || e.Action == "pass"
+	}
+	hasPassedCase, hasCases := r.hasPassedCase[e.name]
 	switch {
 	case isDeferred && isTop:
 		r.note(e.name, outcome{failed, "no tier runs it: call tier.Of in the test's own first statement"})
@@ -87,8 +88,8 @@ func (r *report) endTest(e event) {
 		if r.hadGuests[e.name] {
 			r.repeatable = append(r.repeatable, e.name)
 		}
-	case isTop && r.needsCase && !r.hadCase[e.name]:
-		r.note(e.name, outcome{leftOut, "no case matches"})
+	case isTop && (hasCases || r.needsCase) && !hasPassedCase:
+		r.note(e.name, outcome{leftOut, "none of its cases has run"})
 	case isTop || strings.Contains(output, tier.Independent):
 		r.note(e.name, outcome{status: passed})
 	}

@@ -97,7 +97,11 @@ func (r runner) goTest(ctx context.Context, res *result, tests []name) *report {
 		}
 	})
 	report.needsCase = r.cases != ""
-	selection, err := writeSelection(res.part.tests, tests, r.cases, r.journal.passedCases(res.part.name))
+	done := r.journal.passedCases(res.part.name)
+	for _, n := range done {
+		report.hasPassedCase[n.top()] = true
+	}
+	selection, err := writeSelection(res.part.tests, tests, r.cases, done)
 	if err == nil {
 		defer os.Remove(selection)
 		err = readEvents(r.command(res.part, tests, selection), report.add)
