@@ -104,7 +104,7 @@ install: install-test ## what make test needs; install-ci and install-all serve 
 install-lab: FORCE
 	@examples/lab/lab install all
 
-install-%: FORCE
+install-check install-test install-ci install-all install-bench install-platforms: install-%: FORCE
 	@internal/tooltest/install $*
 
 bench: build install-bench ## whole commands at three sizes, and other schedulers; writes the table of docs/performance.md

@@ -121,7 +121,7 @@ func TestReadmeTargets(t *testing.T) {
 	}
 	for _, use := range regexp.MustCompile("(?m)(?:`|\\$ )make ([a-z-]+)").FindAllStringSubmatch(
 		readme(t)+string(contributing), -1) {
-		if !regexp.MustCompile(`(?m)^` + use[1] + `:`).Match(makefile) {
+		if !regexp.MustCompile(`(?m)^([a-z-]+ )*` + use[1] + `( [a-z-]+)*:`).Match(makefile) {
 			t.Errorf("make %s: the Makefile has no such target", use[1])
 		}
 	}
