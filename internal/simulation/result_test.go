@@ -43,11 +43,6 @@ func (f finding) String() string { return fmt.Sprintf("%s [%s] %s", f.At, f.Clas
 // findings is a list of findings in the order of time.
 type findings []finding
 
-// failures returns the findings that fail a run.
-func (all findings) failures() findings {
-	return slices.DeleteFunc(slices.Clone(all), func(f finding) bool { return !f.fails() })
-}
-
 // of returns the findings of one class.
 func (all findings) of(c class) findings {
 	return slices.DeleteFunc(slices.Clone(all), func(f finding) bool { return f.Class != c })
