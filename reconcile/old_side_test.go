@@ -241,3 +241,19 @@ func TestMigrationEndsWithoutItsSourceInEachTypeOfPool(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyUndeletedFilesGoToTheTrash(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.applyOnFirst()
+		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})(l)
+		l.interruptBefore("clean")
+		// Only the first deletion succeeds, which is that of the config drive.
+		l.world.Inject(sim.Fault{Kind: sim.Delay, Host: "kvm1", Method: "DeleteVolume", Times: 1})
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Method: "DeleteVolume"})
+		l.resumeWork()
+		if n := l.rec.State().Trash.Len(); n != 1 {
+			t.Errorf("the trash has %d entries, want only the root disk", n)
+		}
+	})
+}

@@ -181,9 +181,11 @@ func (r *Runner) deleteDisks(ctx context.Context, address spec.Address, disks []
 	disks = slices.Clone(disks)
 	slices.SortStableFunc(disks, func(a, b state.Disk) int { return deletionRank(a) - deletionRank(b) })
 	for _, d := range disks {
-		if err := r.deleteFile(ctx, r.refOf(address, d)); err != nil {
+		at := r.refOf(address, d)
+		if err := r.deleteFile(ctx, at); err != nil {
 			return err
 		}
+		r.deleted = append(r.deleted, at)
 	}
 	return nil
 }

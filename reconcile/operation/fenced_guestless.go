@@ -37,6 +37,9 @@ func (r *Runner) endGuestlessIfFenced(ctx context.Context, seq Sequence) (Outcom
 		}
 		return Outcome{End: Undone, Err: cause, Left: r.leftoverFiles()}, true
 	case r.isPastFinalStep(seq.Steps): // Housekeeping writes the label.
+		if err := r.stopRevoking(ctx); err != nil {
+			return Outcome{End: Lost, Err: err}, true
+		}
 		return Outcome{End: Complete}, true
 	}
 	for _, name := range r.op.FilledFiles() {

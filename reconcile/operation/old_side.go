@@ -138,8 +138,11 @@ func deleteOldFiles(ctx context.Context, r *Runner) error {
 	}
 	why := "it can't be deleted now: " + r.oldSideErr.Error()
 	for _, d := range old {
-		v := hypervisor.Volume{Format: d.Format, Bytes: d.Bytes}
-		if err := r.commitTrash(ctx, r.refOf(r.inst.Host, d), v, why); err != nil {
+		at, v := r.refOf(r.inst.Host, d), hypervisor.Volume{Format: d.Format, Bytes: d.Bytes}
+		if slices.Contains(r.deleted, at) {
+			continue
+		}
+		if err := r.commitTrash(ctx, at, v, why); err != nil {
 			return err
 		}
 	}

@@ -32,7 +32,8 @@ type Runner struct {
 	shutdownSent bool // the guest was asked to shut down
 	watchesDisks bool // reading the domain fails if it has other disks than recorded
 
-	oldSideErr error // why this run has given up the old side; see tryWithoutOldSide
+	oldSideErr error      // why this run has given up the old side; see tryWithoutOldSide
+	deleted    []disk.Ref // the disks that this run has deleted
 
 	// wantedImage looks up an image. Unlike desired, it also knows the snapshots in the record.
 	wantedImage func(spec.Address) *spec.Image
