@@ -144,7 +144,8 @@ func TestMigrationSaysWhatIsLeft(t *testing.T) {
 		l.wantInstances(2)
 		l.apply()
 		l.world.Inject(sim.Fault{Kind: sim.Stick, Host: "kvm1", Method: "Migrate", Times: 1}) // else it is done at once
-		synctest.Wait()                                                                       // The creates report their ends after the apply has returned.
+		// The creates report their ends after the apply has returned.
+		synctest.Wait()
 		follow := l.c.Follow(t.Context())
 		l.setMode(1, spec.ModeDrain)
 		l.approve()

@@ -20,6 +20,7 @@ type part struct {
 	flags     string
 	env       []string
 	needsRoot bool
+	isSample  bool // it leaves out tests on purpose, which the part unit runs
 	tests     []test
 }
 
@@ -28,7 +29,7 @@ var allParts = []part{
 	// Many tests wait for servers, so more packages run than there are cores.
 	{name: "unit", flags: "-p 4", env: []string{"GOGC=400"}, takes: func(t test) bool { return !t.needsLab }},
 	// With -short, long tests take some of their cases. Each process would end a second late unless told otherwise.
-	{name: "race", first: tier.CI, flags: "-race -short -p 3 -parallel 2", takes: isRaced,
+	{name: "race", first: tier.CI, flags: "-race -short -p 3 -parallel 2", takes: isRaced, isSample: true,
 		env: []string{"GOGC=300", "CGO_ENABLED=1", "GORACE=atexit_sleep_ms=0"}},
 	// More tests at once are slower on two cores, because a boot costs more the longer it is stretched.
 	{name: "lab", flags: "-tags lab -p 2 -parallel 5", needsRoot: true, takes: func(t test) bool { return t.needsLab }},

@@ -86,7 +86,9 @@ func sumUp(out io.Writer, o options, results []*result) error {
 		}
 		fmt.Fprintf(out, "%-10s%8s  %s\n", res.part.name, res.took.Round(time.Second), strings.Join(counts, ", "))
 		for _, s := range statuses[1:] {
-			res.printDetails(out, s)
+			if s != leftOut || !res.part.isSample {
+				res.printDetails(out, s)
+			}
 		}
 		total += res.took
 		hasFailed = hasFailed || res.has(failed) || res.has(unfinished)
