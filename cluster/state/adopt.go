@@ -221,10 +221,16 @@ func (t *transition) prepareAdoption(op *Operation, c *Approve) *Refusal {
 }
 
 // noteForgotten keeps the generation of a guest that is given back. If it is adopted again, the definitions that other
-// hosts still have of it must count as older.
+// hosts still have of it must count as older. Its room counts as foreign at once, because it stays on its host.
 func (t *transition) noteForgotten(in *Instance) {
 	if t.Level >= LevelIdentity {
 		t.Forgotten = t.Forgotten.With(in.UUID, in.Generation)
+	}
+	if _, known := t.Hosts.Get(string(in.Host)); known && t.Level >= LevelRealSize {
+		h := t.hostCopy(in.Host)
+		room := Usage{VCPUs: in.Size.VCPUs, MemoryMiB: in.Size.MemoryMiB, Instances: 1}
+		h.Inventory.Foreign = h.Inventory.Foreign.Plus(room)
+		t.Hosts = t.Hosts.With(string(in.Host), h)
 	}
 }
 
