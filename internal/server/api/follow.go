@@ -108,6 +108,9 @@ func (h *Handler) streamProgress(
 			s.Ping()
 		case err := <-ended:
 			waiting.SendTo(s)
+			if err == nil {
+				h.catchUp(s, ours, progress)
+			}
 			s.Drain(progress)
 			if err != nil && h.Shared {
 				// Another member continues the work. Without a result the client reconnects and follows it there.
@@ -117,6 +120,31 @@ func (h *Handler) streamProgress(
 				s.Send(wire.Event{Type: wire.EventError, Error: problem.AsError(h.redactError(ctx, err))})
 			}
 			return true
+		}
+	}
+}
+
+// catchUpLimit bounds the wait for an end that was reported before the stream began.
+const catchUpLimit = time.Second
+
+// catchUp buffers the progress of operations that are done, up to their ends. The record is ahead of the progress, so
+// the warnings of a last step may still be on their way.
+func (h *Handler) catchUp(s *sseStream, ours map[string]bool, progress <-chan planner.Progress) {
+	st, limit := h.Planner.State(), time.After(catchUpLimit)
+	for id := range ours {
+		op, known := st.Operations.Get(id)
+		for known && op.Phase == state.Done && !s.ended[id] {
+			select {
+			case p, ok := <-progress:
+				if !ok {
+					return
+				}
+				if ours[p.Operation.ID] {
+					s.putProgress(&p)
+				}
+			case <-limit:
+				return
+			}
 		}
 	}
 }
