@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/config"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
 )
 
 // TestTheServiceLeavesRemovedMembers checks that the packaged service doesn't restart after a removed member's exit

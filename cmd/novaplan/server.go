@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/server"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/config"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/tuning"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -51,7 +51,7 @@ func newServer(c *cli.Context) *cobra.Command {
 			if conf.Expect != 1 || len(conf.RetryJoin) > 0 || conf.TLS != nil { // The server may have followers.
 				tuning.KeepSpareThreads()
 			}
-			return server.Run(cmd.Context(), c, conf, file, restore)
+			return daemon.Run(cmd.Context(), c, conf, file, restore)
 		},
 	}
 	cmd.AddCommand(newServerKey(c), newServerNotify(c))

@@ -12,9 +12,9 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/tokenuse"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/config"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/tokenuse"
 )
 
 func newTokenList(c *cli.Context) *cobra.Command {

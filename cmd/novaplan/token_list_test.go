@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/tokenuse"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/tokenuse"
 )
 
 func TestTokenListPointsOut(t *testing.T) {

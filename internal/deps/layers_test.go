@@ -14,12 +14,12 @@ import (
 var layers = []string{
 	"examples internal/{browsertest,clients,cloudtest,deps,docs,e2e,filltest,labtest,simulation} cluster/clustertest",
 	"cmd/novaplan cmd/novaplan/internal/fixture internal/tooltest reconcile/hypervisor/conformance",
-	"cmd/novaplan/internal/{onboard,operator,roll,server,watcher}",
+	"cmd/novaplan/internal/{onboard,operator,roll,daemon,watcher}",
 	"cmd/novaplan/internal/{apply,firstspec,reload}",
 	"cmd/novaplan/internal/planning",
 	"cmd/novaplan/internal/connect",
-	"cmd/novaplan/internal/{backend,server/config}",
-	"cmd/novaplan/internal/{archive,console,images,login,progress,secrets,server/notify,specdir}",
+	"cmd/novaplan/internal/{backend,daemon/config}",
+	"cmd/novaplan/internal/{archive,console,images,login,progress,secrets,daemon/notify,specdir}",
 	"cmd/novaplan/internal/cli",
 	"cmd/novaplan/internal/{render,tuning}",
 
@@ -44,9 +44,9 @@ var layers = []string{
 
 // importers lists the only folders of layers that may import certain libraries.
 var importers = map[string]string{
-	"github.com/hashicorp/hcl": "spec/lang cmd/novaplan cmd/novaplan/internal/{cli,images,server/config,specdir}",
+	"github.com/hashicorp/hcl": "spec/lang cmd/novaplan cmd/novaplan/internal/{cli,images,daemon/config,specdir}",
 
-	"github.com/zclconf/go-cty":          "spec/lang cmd/novaplan/internal/server/config",
+	"github.com/zclconf/go-cty":          "spec/lang cmd/novaplan/internal/daemon/config",
 	"github.com/digitalocean/go-libvirt": "reconcile/hypervisor/libvirt",
 	"github.com/coreos/go-oidc":          "internal/server/api",
 	"github.com/danielgtaylor/huma":      "internal/server/api",
@@ -54,7 +54,7 @@ var importers = map[string]string{
 	"github.com/spf13/cobra":             "cmd/novaplan cmd/novaplan/internal/{cli,operator}",
 	"golang.org/x/sys":                   "internal/platform spec/watch",
 	"net/http": "internal/server/{api,cloud,cloud/ec2,cloud/openstack,web} cluster/api/{client,wire} " +
-		"reconcile/{disk,extscheduler} cmd/novaplan/internal/{connect,server,server/notify}",
+		"reconcile/{disk,extscheduler} cmd/novaplan/internal/{connect,daemon,daemon/notify}",
 }
 
 // folders expands the braces in a line, as a shell does.

@@ -21,7 +21,7 @@ import (
 )
 
 // member is one server of the cluster: a node with its log on disk, and a controller that runs while it leads, as in
-// cmd/novaplan/internal/server. It can be killed, restarted, partitioned and paused.
+// cmd/novaplan/internal/daemon. It can be killed, restarted, partitioned and paused.
 type member struct {
 	sim     *simulation
 	id      string

@@ -8,8 +8,8 @@ import (
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/archive"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/server/config"
 )
 
 const drillLong = `Drill tries whether a saved record would bring the servers back; of a folder it takes the newest.

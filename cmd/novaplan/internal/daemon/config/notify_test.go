@@ -1,0 +1,77 @@
+package config
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/notify"
+)
+
+func TestNotifyMistakes(t *testing.T) {
+	_, said := readText(t, `notify "a" {}
+notify "a" {
+  kinds = ["fenced"]
+  webhook {
+    url_file    = "server.hcl"
+    secret_file = "server.hcl"
+  }
+}
+notify "b" {
+  mail {
+    server        = "mail.example.org"
+    security      = "none"
+    to            = ["a@example.org\nBcc: b@example.org"]
+    password_file = "missing"
+  }
+}
+notify "c" {
+  kinds  = ["frozen"]
+  except = ["frozen"]
+  command { program = "echo hello" }
+}`)
+	if diff := cmp.Diff([]string{
+		"1 Not one way of delivery", "2 A second notify block of this name", "3 Wrong value for kinds",
+		"5 Wrong value for url_file", "6 Wrong value for secret_file", "10 Missing from", "10 Half a login",
+		"11 Wrong value for server", "13 Wrong value for to", "14 Wrong value for password_file",
+		"14 password_file needs TLS", "17 No kind is left", "20 Wrong value for program",
+	}, said); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestNotifyAsInTheManual(t *testing.T) {
+	page, err := os.ReadFile("../../../../../docs/monitoring.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, kind := range notify.Kinds() {
+		if !strings.Contains(string(page), "| `"+string(kind)+"` |") {
+			t.Errorf("the manual lacks %s", kind)
+		}
+	}
+	_, example, _ := strings.Cut(string(page), "```hcl\n")
+	example, _, _ = strings.Cut(example, "```")
+	dir := t.TempDir()
+	self, _ := os.Executable()
+	for name, text := range map[string]string{
+		"server.hcl": strings.ReplaceAll(example, "/usr/local/bin/page", filepath.ToSlash(self)),
+		"chat.url":   "https://chat.example.org/hooks/1\n", "mail.password": "hunter2\n",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c, _, diags := Read(filepath.Join(dir, "server.hcl"))
+	if len(diags) > 0 {
+		t.Fatal(diags)
+	}
+	if m := c.Notify[1].Transport.(*notify.Mail); m.Password != "hunter2" || m.Security != notify.StartTLS ||
+		slices.Contains(c.Notify[1].Kinds, "plan_waiting") || !slices.Equal(c.Notify[0].Kinds, notify.Kinds()) {
+		t.Errorf("%+v, %+v", c.Notify, m)
+	}
+}

@@ -1,0 +1,305 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/signal"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/pki"
+	"github.com/novaplan/novaplan/cluster/transport"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/archive"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/backend"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/metrics"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/notify"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/tokenuse"
+	"github.com/novaplan/novaplan/internal/platform"
+	"github.com/novaplan/novaplan/internal/server/cloud/uploads"
+	"github.com/novaplan/novaplan/reconcile/backup"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
+)
+
+// server is a running server.
+type server struct {
+	cli     *cli.Context
+	conf    *config.Config
+	path    string // the configuration file
+	restore string // the archive to bootstrap from, if any
+	log     *slog.Logger
+	level   *slog.LevelVar
+	notify  notifier
+
+	certs       *pki.CertReloader // nil without TLS
+	port        *transport.Port
+	node        *cluster.Node
+	metrics     *metrics.Registry
+	backend     *apiBackend
+	controllers *controllerSlot
+	specQueue   *driftcontrol.SpecQueue    // specs read from spec_dir
+	folder      atomic.Pointer[specFolder] // nil until spec_dir is watched
+	http        *httpServers
+	sealer      *sealer
+	uploads     *uploads.Store
+	images      *disk.Tenants
+	// keyNames holds the IDs of the secrets keys, as last read by pollKeys.
+	keyNames atomic.Pointer[[]string]
+
+	tokenUses *tokenuse.Recorder
+	archiver  *archive.Scheduler     // nil: no archives are scheduled
+	receivers chan []notify.Receiver // the notify blocks, whenever they were read
+
+	stopping atomic.Bool
+}
+
+// Run runs a server until ctx ends or it fails. path is the configuration file, which SIGHUP reloads. restore
+// optionally names an archive to bootstrap the cluster from.
+func Run(ctx context.Context, c *cli.Context, conf *config.Config, path, restore string) error {
+	s := &server{
+		cli: c, conf: conf, path: path, restore: restore, level: new(slog.LevelVar), notify: newNotifier(),
+		controllers: newControllerSlot(), specQueue: driftcontrol.NewSpecQueue(),
+		receivers: make(chan []notify.Receiver, 1),
+	}
+	s.receivers <- conf.Notify
+	s.level.Set(conf.LogLevel)
+	s.log = newLogger(c.Err, conf, s.level)
+	if err := s.open(ctx); err != nil {
+		return errors.Join(err, s.close(context.Background()))
+	}
+	s.notify.send("READY=1\nSTATUS=ready")
+	s.log.Info("serving", "name", conf.Name, "version", c.Build.Version, "address", s.port.Address(),
+		"socket", cluster.Socket(conf.DataDir), "tls", s.certs != nil)
+	err := s.runUntilStopped(ctx)
+	s.notify.send("STOPPING=1\nSTATUS=stopping")
+	return errors.Join(err, s.close(context.Background()))
+}
+
+// open opens the port, the record and the HTTP listeners. The caller must call close even if it fails.
+func (s *server) open(ctx context.Context) error {
+	if err := platform.MkdirPrivate(s.conf.DataDir); err != nil {
+		return fmt.Errorf("data_dir: %w", err)
+	}
+	if err := s.checkAuditLogs(); err != nil {
+		return err
+	}
+	if err := s.openPort(); err != nil {
+		return err
+	}
+	s.makeRoom()
+	node, err := cluster.Open(ctx, s.conf.DataDir, cluster.Options{
+		Membership: &cluster.Membership{
+			ID: s.conf.Name, Network: s.port, Profile: s.conf.Profile, BootstrapExpect: s.conf.Expect,
+			RetryJoin: s.conf.RetryJoin, CertificateEnds: s.certificateEnds,
+			Restore: s.restore, Version: s.cli.Build.Version, Keys: s.keys, Answer: s.controllers.answerMember,
+		},
+		Mode: s.conf.Mode, Fleet: s.conf.Fleet, Logger: s.log, Fatal: s.exitOnDiskHang,
+	})
+	if err != nil {
+		return explainDataDirError(err)
+	}
+	s.node = node
+	s.sealer = &sealer{node: node, conf: s.conf, log: s.log}
+	s.tokenUses = tokenuse.NewRecorder(node, s.log)
+	if a := s.conf.Archive; a != nil {
+		s.archiver = archive.NewScheduler(*a, node, s.conf.Name, s.log)
+	}
+	s.refuseRevoked()
+	s.images = s.newTenantImages()
+	if s.uploads, err = s.openUploads(); err != nil {
+		return err
+	}
+	s.metrics = metrics.New(s.metricSources())
+	s.backend = &apiBackend{node: node, controllers: s.controllers, meter: s.metrics, uploads: s.uploads}
+	s.http, err = s.openHTTP()
+	return err
+}
+
+func (s *server) openPort() error {
+	if s.conf.TLS != nil {
+		certs, err := pki.Open(*s.conf.TLS, nil, s.logRenewal)
+		if err != nil {
+			return fmt.Errorf("tls: %w", err)
+		}
+		s.certs = certs
+	}
+	port, err := transport.Listen(s.conf.Address,
+		transport.Options{Certs: s.certs, Advertise: s.conf.Advertise, Log: s.log})
+	s.port = port
+	return err
+}
+
+// logRenewal logs the result of reloading changed certificate files.
+func (s *server) logRenewal(err error) {
+	if err != nil {
+		s.log.Error("the changed certificate can't be used, the old one stays in use", "error", err)
+		return
+	}
+	s.log.Info("the certificate was renewed") // The expiry date is on /metrics.
+}
+
+// exitOnDiskHang exits at once, because a leader that cannot write keeps its followers from electing another. It closes
+// nothing, since that would wait for the hanging write.
+func (s *server) exitOnDiskHang(err error) {
+	s.log.Error("the disk hangs: ending, so that another member can lead", "error", err)
+	os.Exit(cli.ExitFailure)
+}
+
+// explainDataDirError adds advice to an error from opening the data folder.
+func explainDataDirError(err error) error {
+	var locked *cluster.LockedError
+	if errors.As(err, &locked) {
+		return fmt.Errorf("%w: is this server running already?", err)
+	}
+	return err
+}
+
+// backendConfig describes the hosts of this server's fleet.
+func (s *server) backendConfig() backend.Config {
+	return backend.Config{
+		ClusterID: s.node.State().ClusterID, Mode: s.conf.Mode, SimDir: s.conf.SimDir,
+		ImageDir: s.conf.ImageDir(), KeyFile: s.conf.SecretsKey, Uploads: s.uploads.Path, Tenants: s.images,
+		Backups: backup.Folders{Root: s.conf.BackupDir}, Timeouts: s.conf.HostTimeouts,
+		Waits: &cli.Waits{Notef: func(format string, args ...any) {
+			s.log.Info("waiting for hosts", "progress", fmt.Sprintf(format, args...))
+		}},
+	}
+}
+
+// metricSources lists the parts of the server that a scrape reads.
+func (s *server) metricSources() metrics.Sources {
+	return metrics.Sources{
+		Member: s.conf.Name, Version: s.cli.Build.Version, Commit: s.cli.Build.Commit,
+		AllInstances: s.conf.InstanceMetrics == config.InstancesAll,
+		Node:         s.node, Port: s.port, Certificate: s.certs, Archives: s.archiver,
+		Folder: s.folderStatus, Leader: s.controllers.leading, Sampler: s.controllers.sampler,
+	}
+}
+
+// runUntilStopped runs the background loops until ctx ends or the node fails. A second signal cuts the grace period
+// short.
+func (s *server) runUntilStopped(ctx context.Context) error {
+	hangup := make(chan os.Signal, 1)
+	signal.Notify(hangup, syscall.SIGHUP)
+	defer signal.Stop(hangup)
+	work, stop := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	ended := make(chan error, 1)
+	running.Go(func() { ended <- s.followLeadership(work) })
+	running.Go(func() { s.notify.feedWatchdog(work, s.isAlive) })
+	running.Go(func() { s.disconnectRevoked(work) })
+	running.Go(func() { s.writeAuditLogs(work) })
+	running.Go(func() { s.sendNotifications(work) })
+	running.Go(func() { s.pollKeys(work) })
+	running.Go(func() { s.uploads.Run(work) })
+	running.Go(func() { s.sweepImages(work) })
+	for {
+		select {
+		case <-hangup:
+			s.reload()
+		case err := <-ended:
+			return s.exitCause(err)
+		case <-s.node.Down():
+			return s.exitCause(s.node.Err())
+		case <-ctx.Done():
+			s.stopping.Store(true)
+			s.log.Info("stopping")
+			graceCtx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+			defer cancel()
+			s.finishOperations(graceCtx)
+			stop()
+			running.Wait()
+			return nil
+		}
+	}
+}
+
+// exitCause logs and returns the reason for an unrequested stop. The node's own error takes precedence.
+func (s *server) exitCause(err error) error {
+	if cause := s.node.Err(); cause != nil {
+		err = cause
+	}
+	s.log.Error("can't go on", "error", err)
+	return err
+}
+
+// isAlive reports to systemd's watchdog whether the node responds and is up.
+func (s *server) isAlive() bool {
+	_ = s.node.State() // If this blocks, the watchdog restarts the server.
+	return s.node.Err() == nil
+}
+
+// reload reads the certificate, the log level and the notify blocks again.
+func (s *server) reload() {
+	s.notify.send("RELOADING=1")
+	defer s.notify.send("READY=1")
+	if s.certs != nil {
+		if err := s.certs.Reload(); err != nil {
+			s.log.Error("the certificate can't be used, the old one stays in use", "error", err)
+		}
+	}
+	conf, _, diags := config.Read(s.path)
+	if diags.HasErrors() {
+		s.log.Error("the configuration has mistakes, the old log level stays, as do the notify blocks",
+			"mistakes", len(diags.Errs()), "first", diags.Errs()[0].Error())
+		return
+	}
+	s.level.Set(conf.LogLevel)
+	s.receivers <- conf.Notify
+	s.log.Info("reloaded", "level", conf.LogLevel.String())
+}
+
+// handoverTimeout limits how long a stopping leader waits for its successor.
+const handoverTimeout = 5 * time.Second
+
+// close hands over leadership first, so that the other members lose no time. It then closes the controller, the HTTP
+// servers, the record and the port.
+func (s *server) close(ctx context.Context) error {
+	var errs []error
+	if s.node != nil && s.node.Term() != 0 {
+		ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
+		if err := s.node.TransferLeadership(ctx, ""); err != nil {
+			s.log.Debug("leadership transfer failed", "error", err)
+		}
+		cancel()
+	}
+	errs = append(errs, s.controllers.replace(nil))
+	if s.http != nil {
+		errs = append(errs, s.http.close(ctx))
+	}
+	if s.node != nil {
+		errs = append(errs, s.node.Close())
+	}
+	if s.port != nil {
+		errs = append(errs, s.port.Close())
+	}
+	return errors.Join(errs...)
+}
+
+// runArchiver runs the archive scheduler, if there is one, until ctx ends. A hanging mount does not block the shutdown.
+func (s *server) runArchiver(ctx context.Context) {
+	if s.archiver == nil {
+		return
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		s.archiver.Run(ctx)
+	}()
+	<-ctx.Done()
+	select {
+	case <-done:
+	case <-time.After(shutdownTimeout):
+		s.log.Warn("an archive is left unfinished", "dir", s.archiver.Dir)
+	}
+}

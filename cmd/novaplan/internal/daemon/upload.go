@@ -1,0 +1,111 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
+	"github.com/novaplan/novaplan/internal/server/api"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// uploadDir returns the folder in which uploads are kept while they are evaluated.
+func (s *server) uploadDir() string { return filepath.Join(s.conf.DataDir, "uploads") }
+
+// evaluateUpload implements api.Ports.EvaluateUpload.
+func (s *server) evaluateUpload(ctx context.Context, u api.Upload) (*api.Evaluated, error) {
+	result, plain, err := specdir.EvaluateUpload(ctx, s.uploadDir(), s.cli.Build.Release, u)
+	if err != nil {
+		return nil, err
+	}
+	out := &api.Evaluated{Diagnostics: result.WireDiagnostics()}
+	if plain == nil {
+		return out, nil
+	}
+	if err := cmp.Or(u.CheckStack(plain), checkFleet(s.conf, plain)); err != nil {
+		return nil, err
+	}
+	approved := s.node.State().Part(plain.TenantName()).Images
+	if mistakes := s.identifyUploaded(ctx, plain, approved, u); len(mistakes) > 0 {
+		out.Diagnostics = append(out.Diagnostics, mistakes...)
+		return out, ctx.Err()
+	}
+	if len(result.Misnamed) > 0 {
+		out.Check = func(p *wire.Plan) { specdir.RefuseMisnamed(p, result.Misnamed) }
+	}
+	if u.MayFetch && s.conf.Mode == state.Real {
+		out.Refine = func(ctx context.Context, p *wire.Plan) (*spec.Spec, error) {
+			if !newImageIdentifier(s.conf, s.images, s.log).FetchUnknown(ctx, plain, plain.Images, p) {
+				return nil, nil
+			}
+			return s.sealer.sealSpec(plain)
+		}
+	}
+	out.Spec, err = s.sealer.sealSpec(plain)
+	return out, err
+}
+
+// identifyUploaded fills in the digests and checksums of an upload's images, and returns their mistakes.
+// approved are the images that are in force for its stack.
+func (s *server) identifyUploaded(
+	ctx context.Context, plain *spec.Spec, approved []spec.Image, u api.Upload,
+) (mistakes []wire.Diagnostic) {
+	for i := range plain.Images {
+		image := &plain.Images[i]
+		if !adoptImageFile(image, approved) {
+			mistakes = append(mistakes, imageMistake(image, "Image file in an upload",
+				"An uploaded spec can't make the server read a file that the spec in force doesn't name. "+
+					"Give the image an http or https URL, or apply it once with the command line."))
+		}
+		if !u.MayFetch && s.conf.Mode == state.Real && hasNewChecksumList(image, approved) {
+			mistakes = append(mistakes, imageMistake(image, "Checksum list in a viewer's upload",
+				"A viewer can't make the server request a URL that the spec in force doesn't name for this source. "+
+					"Write the checksum itself, or plan as an operator."))
+		}
+	}
+	if len(mistakes) > 0 {
+		return mistakes
+	}
+	failed := newImageIdentifier(s.conf, s.images, s.log).IdentifyEach(ctx, plain, s.conf.Mode)
+	for i := range plain.Images {
+		if err := failed[plain.Images[i].Address]; err != nil {
+			mistakes = append(mistakes,
+				imageMistake(&plain.Images[i], "Checksum not available", spec.WithoutLogins(err.Error())+"."))
+		}
+	}
+	return mistakes
+}
+
+// adoptImageFile points an image whose source is a file to the file of an approved image that is written the same way.
+// It returns false if there is none. Other sources need no approval.
+func adoptImageFile(image *spec.Image, approved []spec.Image) bool {
+	if spec.IsURL(image.Location) || image.IsUpload() {
+		return true
+	}
+	for _, known := range approved {
+		written, _, _ := strings.Cut(cmp.Or(known.Written, known.Location), "#http") // before a checksum list
+		if image.Location == written || image.Location == known.Location {
+			image.Location = known.Location
+			return true
+		}
+	}
+	return false
+}
+
+// hasNewChecksumList reports whether an image has a checksum list that no approved image has for the same source.
+func hasNewChecksumList(image *spec.Image, approved []spec.Image) bool {
+	return spec.IsURL(image.Checksum) &&
+		!slices.ContainsFunc(approved, func(known spec.Image) bool { return known.Wording() == image.Wording() })
+}
+
+func imageMistake(image *spec.Image, summary, detail string) wire.Diagnostic {
+	return wire.Diagnostic{
+		Severity: wire.SeverityError, Summary: summary, Detail: string(image.Address) + ": " + detail,
+		File: image.Source.File, Line: image.Source.Line,
+	}
+}
