@@ -56,13 +56,13 @@ demo: build ## the main job on three libvirt hosts of this machine (simulated wi
 demo-down: ## remove the demo's server, hosts and guests
 	@examples/demo down
 
-# Each test names its tier in its own code (internal/tooltest/tier). These select within a tier, on the command line.
+# Each test names its tier in its own code (internal/test/tooltest/tier). These select within a tier, on the command line.
 PART   :=
 RUN    :=
 FROM   :=
 RESUME :=
 LIST   :=
-GOTEST  = go run ./internal/tooltest/gotest -part '$(PART)' -run '$(value RUN)' -resume=$(or $(RESUME),0) -list=$(or $(LIST),0)
+GOTEST  = go run ./internal/test/tooltest/gotest -part '$(PART)' -run '$(value RUN)' -resume=$(or $(RESUME),0) -list=$(or $(LIST),0)
 
 .PHONY: test test-ci test-all test-kvm
 test: $(if $(LIST),,install build) ## unit tests, scenarios, a browser, and real hosts if you are root; about ten minutes
@@ -73,7 +73,7 @@ test-ci: $(if $(LIST),,install-ci build) ## what .ci/run adds: the race detector
 
 # If something can't be installed, only the tests that need it fail.
 test-all: $(if $(LIST),,build) ## all that runs without whole machines, for hours; takes PART=lab RUN=Ceph FROM=all RESUME=1 LIST=1
-	-@$(if $(LIST),,internal/tooltest/install all)
+	-@$(if $(LIST),,internal/test/tooltest/install all)
 	@$(GOTEST) -from '$(FROM)' all
 
 MANUAL = NOVAPLAN_TEST_TIER=manual go test -tags lab -count 1 -v -vet=off -timeout 8h
@@ -81,7 +81,7 @@ MANUAL = NOVAPLAN_TEST_TIER=manual go test -tags lab -count 1 -v -vet=off -timeo
 CHECKS ?= .*
 test-kvm: install-lab build ## the package on two whole Debian machines with KVM, AppArmor and NFS; KEEP=name CHECKS='nic|vlan' for parts; needs root
 	deb=$$(packaging/build-deb bin/novaplan $(VERSION) "$(CURDIR)/bin") && \
-	  $(MANUAL) -run '/^($(CHECKS))$$' ./internal/e2e/kvm -deb "$$deb" -keep '$(KEEP)'
+	  $(MANUAL) -run '/^($(CHECKS))$$' ./internal/test/e2e/kvm -deb "$$deb" -keep '$(KEEP)'
 
 # Former names.
 test-unit test-lab: ; @$(MAKE) --no-print-directory test-ci FROM=test PART=$(@:test-%=%)
@@ -105,7 +105,7 @@ install-lab: FORCE
 	@examples/lab/lab install all
 
 install-check install-test install-ci install-all install-bench install-platforms: install-%: FORCE
-	@internal/tooltest/install $*
+	@internal/test/tooltest/install $*
 
 bench: build install-bench ## whole commands at three sizes, and other schedulers; writes the table of docs/performance.md
 	examples/bench docs/performance.md
@@ -115,7 +115,7 @@ bench-parts: ## Go benchmarks of the language, the planner and the record
 
 ROUNDS ?= 20
 bench-hosts: install-lab ## operations, live migrations and copies on real libvirt hosts against virsh, ROUNDS times; needs root
-	$(MANUAL) -run TestFigures ./internal/e2e -rounds $(ROUNDS)
+	$(MANUAL) -run TestFigures ./internal/test/e2e -rounds $(ROUNDS)
 
 fuzz: ## each fuzz test for a minute
 	@failed=; for p in $$(grep -rl --include='*_test.go' '^func Fuzz' . | xargs -rn1 dirname | sort -u); do \
@@ -124,11 +124,11 @@ fuzz: ## each fuzz test for a minute
 	[ -z "$$failed" ] || { echo "failed:$$failed" >&2; exit 1; }
 
 sim: ## simulates 30 cluster-hours of faults, or HOURS, with fresh seeds; SEED=n replays one; ORDINARY=1 leaves Go unpatched
-	go test ./internal/simulation -count 1 -run '^TestSimulation$$' -v -vet=off -timeout 0 -seed $(or $(SEED),0) -hours $(or $(HOURS),0) \
+	go test ./internal/test/simulation -count 1 -run '^TestSimulation$$' -v -vet=off -timeout 0 -seed $(or $(SEED),0) -hours $(or $(HOURS),0) \
 	  $(if $(ORDINARY),-ordinary) | grep --line-buffered -vE '^(=== | *--- PASS)'; exit $${PIPESTATUS[0]}
 
 mutants: ## shows that the simulation finds each planted bug
-	internal/simulation/mutants
+	internal/test/simulation/mutants
 
 clean: ## what was built
 	rm -rf bin

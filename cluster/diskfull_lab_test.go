@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 // TestDiskReallyFull fills a small file system until the log can't grow, then gives it more space. It

@@ -23,7 +23,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 // faultyStorage fails or delays writes of the log on demand.

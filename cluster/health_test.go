@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 // TestMemberIsHealthyWhenItHasCaughtUp: a member that returns after a long absence hears the leader at once, but raft's

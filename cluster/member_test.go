@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 func TestThreeMembersBeginAndReplicate(t *testing.T) {

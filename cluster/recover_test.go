@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 // writePeers writes the peers file, as an operator does after losing a majority.

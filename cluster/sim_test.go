@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/clustertest"
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 var (

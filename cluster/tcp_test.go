@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 )
 
 // tcpPort is a Network over loopback TCP: the first line of a connection names its protocol.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/clustertest"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 // port is a Network that can die.

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/novaplan/novaplan/internal/tooltest"
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 const (

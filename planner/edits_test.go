@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/novaplan/novaplan/internal/filltest"
+	"github.com/novaplan/novaplan/internal/test/filltest"
 	"github.com/novaplan/novaplan/spec"
 )
 

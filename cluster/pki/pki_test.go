@@ -16,8 +16,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/novaplan/novaplan/internal/tooltest/property"
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/tooltest/property"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 var today = time.Date(2026, 11, 23, 12, 0, 0, 0, time.UTC)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/novaplan/novaplan/internal/filltest"
+	"github.com/novaplan/novaplan/internal/test/filltest"
 	"github.com/novaplan/novaplan/spec"
 )
 

@@ -3,7 +3,7 @@ package state_test
 import (
 	"testing"
 
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 )
 
 func TestMain(m *testing.M) { tooltest.RunWithLessGC(m) }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/novaplan/novaplan/internal/filltest"
+	"github.com/novaplan/novaplan/internal/test/filltest"
 	"github.com/novaplan/novaplan/spec"
 )
 

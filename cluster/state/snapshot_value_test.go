@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 // fillValue sets v and everything in it to something other than zero, so that new fields are tested too.

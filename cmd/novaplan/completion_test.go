@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 )
 
 // The host's URI leads nowhere: completion must not need it.

@@ -4,7 +4,7 @@
 // package. addCommands in root.go registers them all. A subcommand parses its flags and leaves the work to the
 // packages below internal: typically it loads a folder (specdir), opens a session with a controller (connect), obtains
 // a plan (planning), carries it out (apply) and prints the result (render). The long-running commands are in watcher
-// and server. A subcommand that only lists hosts or instances can begin with fetchStatus.
+// and daemon. A subcommand that only lists hosts or instances can begin with fetchStatus.
 package main
 
 import (

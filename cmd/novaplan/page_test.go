@@ -5,8 +5,8 @@ package main
 import (
 	"testing"
 
-	"github.com/novaplan/novaplan/internal/browsertest"
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/browsertest"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 // TestPage uses the web page in Chromium. The scripts start servers with simulated hosts themselves, from the novaplan

@@ -17,9 +17,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/novaplan/novaplan/internal/browsertest"
-	"github.com/novaplan/novaplan/internal/tooltest"
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/browsertest"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 // TestBrowserSessions has Chromium log in to three members with TLS, directly and through a reverse proxy.

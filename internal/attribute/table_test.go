@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/novaplan/novaplan/internal/filltest"
+	"github.com/novaplan/novaplan/internal/test/filltest"
 	"github.com/novaplan/novaplan/spec"
 )
 

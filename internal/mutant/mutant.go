@@ -1,5 +1,5 @@
-// Package mutant lists the bugs that can be planted on purpose to show that the simulation (internal/simulation) finds
-// them. All the constants are false in a normal build. internal/simulation/mutants sets planted in a copy of this file,
+// Package mutant lists the bugs that can be planted on purpose to show that the simulation (internal/test/simulation) finds
+// them. All the constants are false in a normal build. internal/test/simulation/mutants sets planted in a copy of this file,
 // and runs the simulation with that copy.
 package mutant
 

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/novaplan/novaplan/internal/tooltest"
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 // TestCloudInitFindsTheNICs: whatever a release of cloud-init configures must be the name that a NIC really has. Only

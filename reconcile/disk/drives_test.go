@@ -16,8 +16,8 @@ import (
 	"github.com/diskfs/go-diskfs/filesystem/fat12"
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/novaplan/novaplan/internal/tooltest"
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 

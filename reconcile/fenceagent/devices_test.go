@@ -21,8 +21,8 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/platform"
-	"github.com/novaplan/novaplan/internal/tooltest"
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/novaplan/novaplan/internal/tooltest"
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 // trial is a host with the guests that try to join it, one after the other.

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"pgregory.net/rapid"
 
-	"github.com/novaplan/novaplan/internal/tooltest/property"
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/tooltest/property"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 const correctorHead = `host "kvm1" { uri = "sim://kvm1" }

@@ -13,8 +13,8 @@ import (
 
 	"github.com/hashicorp/hcl/v2"
 
-	"github.com/novaplan/novaplan/internal/tooltest"
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 const multipart = "Content-Type: multipart/mixed; boundary=\"b\"\nMIME-Version: 1.0\n\n--b\nContent-Type: " +

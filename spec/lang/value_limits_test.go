@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 // TestGrowthIsLimited: a small spec that would expand to a huge value is rejected before allocation, with the limit's

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 )
 
 // TestCommitted: a file that matches git's copy is complete, in every kind of repository and even without a git binary.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 )
 
 // testTimeout ends a test that hangs; no test waits for it.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 

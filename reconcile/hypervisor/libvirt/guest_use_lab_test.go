@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/internal/test/labtest"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 

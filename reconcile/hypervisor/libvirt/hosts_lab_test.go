@@ -6,8 +6,8 @@ import (
 	"context"
 	"testing"
 
-	"github.com/novaplan/novaplan/internal/labtest"
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/labtest"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/conformance"
 )

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/novaplan/novaplan/internal/labtest"
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/labtest"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt"
 )

@@ -29,7 +29,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/fixture"
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 )
 
 // servers are three servers of a fleet in this process, which know each other by certificates.

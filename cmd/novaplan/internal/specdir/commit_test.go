@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 )
 
 // TestCommit: the history shows a plain commit ID only if the spec's files match that commit.

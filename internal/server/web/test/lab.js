@@ -1,4 +1,4 @@
-// The page and its consoles on real hosts. TestWeb in internal/e2e sets them up. Each step builds on those before it.
+// The page and its consoles on real hosts. TestWeb in internal/test/e2e sets them up. Each step builds on those before it.
 // With SCREENSHOTS set to a folder, pictures are saved there.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';

@@ -7,8 +7,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/novaplan/novaplan/internal/tooltest/property"
-	"github.com/novaplan/novaplan/internal/tooltest/tier"
+	"github.com/novaplan/novaplan/internal/test/tooltest/property"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 // TestFrameGuardTakesPacketsInAnyPieces: valid packets pass however they are cut.

@@ -22,7 +22,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/novaplan/novaplan/internal/tooltest"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 )
 
 const password = "hunter2"

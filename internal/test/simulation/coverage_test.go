@@ -1,0 +1,100 @@
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/reconcile/operation"
+)
+
+// incrementalBackup counts like a kind of operation.
+const incrementalBackup = "incremental backup"
+
+func sequenceName(action state.Action, kind state.Kind) string {
+	return strings.TrimSpace(string(kind) + " " + string(action))
+}
+
+// everyOperation returns the names of all actions, in each of their kinds.
+func everyOperation() []string {
+	names := []string{incrementalBackup, revertedMigration}
+	sequences := operation.Steps()
+	for _, seq := range sequences {
+		names = append(names, sequenceName(seq.Action, seq.Kind))
+	}
+	for _, action := range state.Actions() {
+		if !slices.ContainsFunc(sequences, func(seq operation.Sequence) bool { return seq.Action == action }) {
+			names = append(names, string(action))
+		}
+	}
+	return names
+}
+
+// coverage counts the operations that have succeeded, by sequenceName.
+type coverage map[string]int
+
+// noteCoverage counts the operations and incremental backups that are new in the record.
+func (s *simulation) noteCoverage(st state.State) {
+	count := func(id, name string) {
+		if !s.counted[id] {
+			s.counted[id] = true
+			s.coverage[name]++
+		}
+	}
+	for id, op := range st.Operations.All() {
+		if op.Phase == state.Done && op.Reverts {
+			count(id, revertedMigration)
+		} else if op.Phase == state.Done {
+			count(id, sequenceName(op.Action, op.Kind))
+		}
+	}
+	for id, b := range st.Backups.All() {
+		if b.Parent != "" {
+			count(id, incrementalBackup)
+		}
+	}
+}
+
+func (c coverage) missing() []string {
+	return slices.DeleteFunc(everyOperation(), func(name string) bool { return c[name] > 0 })
+}
+
+func (c coverage) String() string {
+	var all []string
+	for _, name := range everyOperation() {
+		all = append(all, fmt.Sprintf("%d %s", c[name], name))
+	}
+	return "succeeded: " + strings.Join(all, ", ")
+}
+
+// TestEveryOperationIsSimulated does the simulation's edits and chores without faults, until every kind of every action
+// has succeeded.
+func TestEveryOperationIsSimulated(t *testing.T) {
+	tier.Of(t, tier.Test, tier.All)
+	if testing.Short() {
+		t.Skip("make test runs it; package reconcile runs every operation under the race detector")
+	}
+	checkScenario(t, "operations", 6*time.Hour, 1)
+}
+
+func simulateEveryOperation(t *testing.T, seed uint64, limit time.Duration) (s *simulation) {
+	synctest.Test(t, func(t *testing.T) {
+		s = newSimulation(t, seed)
+		s.calm, s.editPercent, s.chorePercent = true, 10, 100
+		s.begin()
+		for len(s.coverage.missing()) > 0 && s.elapsed() < limit && !s.failed() {
+			s.step()
+		}
+		s.shutDown()
+		s.log("%s", s.coverage)
+		if missing := s.coverage.missing(); len(missing) > 0 && !s.failed() {
+			s.harnessf("the simulation never runs %s; add a chore", strings.Join(missing, ", "))
+		}
+	})
+	return s
+}

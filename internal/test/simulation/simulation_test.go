@@ -1,0 +1,342 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/clustertest"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/simulation/replay"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+)
+
+// simulation holds one cluster, its hosts, and the ledger that they are checked against.
+type simulation struct {
+	t       testing.TB
+	seed    uint64
+	random  *rand.Rand
+	dir     string
+	profile cluster.Profile
+	began   time.Time
+
+	network  *clustertest.Network
+	members  []*member
+	world    *sim.World
+	workload *workload
+
+	ledger   ledger
+	content  contents
+	remedies []remedy
+	clones   []*clone
+	coverage coverage
+	counted  map[string]bool // the IDs in coverage
+	counts   counts
+	requests int
+	serves   bool // members answer the API
+	// editPercent is the percentage of steps that begin by editing the workload.
+	editPercent int
+	// chorePercent is the percentage of steps with a chore. Without any, the workload has no storage.
+	chorePercent int
+	round        []func()             // the chores that are left of this round
+	healed       bool                 // the faults have ended
+	calm         bool                 // there are no faults
+	keepsLies    bool                 // a host that was fenced by a lie runs on
+	unfenced     map[string]time.Time // when each host was last asked to be switched on
+	singledOut   time.Time            // until when a host is; see singleOut
+	newestSeen   state.State          // the newest record seen on any member
+	term         uint64               // the highest term that has had a leader
+	midway       bool                 // the leader was taken away in the middle of an operation
+
+	unrecorded sync.Map // the paths of volumes that the record may rightly lack
+
+	archives []archive
+	archived time.Duration // when the last archive was saved
+
+	verbose      io.Writer // receives the log; nil unless verbose
+	mu           sync.Mutex
+	kinds        map[string]state.Kind // by operation ID
+	tripwires    []*tripwire
+	ambush       *ambush
+	trap         *trap
+	fencings     fencingCounts
+	unanswered   []*sentCall
+	conditions   map[string]sim.Condition // of the last outage, by host
+	outSince     map[string]time.Time     // when the outages in conditions began
+	keptOff      string                   // the host that is fenced
+	pending      []task                   // scheduled ends of faults
+	outages      map[string]int           // number of outages, by host
+	silenced     int                      // hosts silenced by a tripwire
+	observations map[observation]int
+	lines        []string // the timestamped transcript
+	findings     findings
+}
+
+// newSimulation creates a simulation in the working directory. It must be called inside the bubble of a trial.
+func newSimulation(t testing.TB, seed uint64) *simulation {
+	s := &simulation{
+		t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 3)), dir: ".", profile: cluster.WAN, began: time.Now(),
+		network: clustertest.New(), kinds: map[string]state.Kind{}, observations: map[observation]int{},
+		outages: map[string]int{}, conditions: map[string]sim.Condition{}, outSince: map[string]time.Time{},
+		content: newContents(), coverage: coverage{}, counted: map[string]bool{},
+		ledger: newLedger(), workload: newWorkload(), unfenced: map[string]time.Time{}, fencings: fencingCounts{},
+		world: sim.New(sim.Options{
+			Latency: 5 * time.Millisecond, Start: 500 * time.Millisecond, Boot: 10 * time.Second,
+			Shutdown: 4 * time.Second, Freeze: 2 * time.Second, Switch: time.Second, SwitchWait: 20 * time.Second,
+			CephWait: 30 * time.Second, GroupChange: 300 * time.Millisecond,
+			MigrationSpeed: 64 << 20, UploadSpeed: 100 << 20, GuestWrites: 256 << 20, Seed: seed,
+		}),
+	}
+	if os.Getenv(logEnv) != "" {
+		s.verbose = os.Stderr
+	}
+	s.network.SetDelay(func(from, to string) time.Duration {
+		return time.Duration(1+(int(from[len(from)-6])+int(to[len(to)-6]))%5) * time.Millisecond
+	})
+	s.workload.layout = layouts[seed%uint64(len(layouts))]
+	s.editPercent = []int{30, 12, 4}[seed%3]
+	s.workload.setTPMs(seed%3 == 0)
+	if seed%2 == 0 {
+		s.workload.divide()
+	}
+	s.chorePercent = []int{25, 50, 75, 0}[seed%4]
+	members := 3
+	if seed%5 == 4 {
+		members = 5
+	}
+	s.addMembers(members)
+	return s
+}
+
+// simulate runs a cluster for d of virtual time and returns the finished simulation.
+func simulate(t *testing.T, seed uint64, d time.Duration) (s *simulation) {
+	synctest.Test(t, func(t *testing.T) {
+		s = newSimulation(t, seed)
+		if seed%5 == 3 {
+			s.workload.addHardware()
+		}
+		s.begin()
+		for s.elapsed() < d && !s.failed() {
+			s.step()
+		}
+		s.tally(d.Hours())
+		if !s.failed() {
+			s.heal()
+			s.converge()
+		}
+		if !s.failed() {
+			s.checkHostLoss()
+		}
+		if !s.failed() {
+			s.checkDriftRepair()
+		}
+		if !s.failed() {
+			s.checkOldRestore()
+		}
+		s.shutDown()
+	})
+	return s
+}
+
+// begin starts the cluster and applies the workload for the first time.
+func (s *simulation) begin() {
+	s.log("the pools are %+v", s.workload.layout)
+	s.startForeignGuests()
+	s.addFencing()
+	if s.chorePercent > 0 {
+		s.workload.addStorage()
+		for range legacyGuests {
+			s.defineLegacyGuest()
+		}
+	}
+	for _, m := range s.members {
+		m.start()
+	}
+	s.awaitLeader()
+	if s.seed%13 >= 7 {
+		s.allowAllRepairs()
+	}
+	s.apply(time.Minute, planner.Options{AllowPartial: true})
+}
+
+// shutDown kills the remaining members and waits for calls in flight, because the bubble's clock stops once its first
+// goroutine returns.
+func (s *simulation) shutDown() {
+	s.log("the record ends with the digest %s", state.Digest(s.newestRecord()))
+	for _, m := range s.members {
+		m.gate.release()
+		m.kill()
+	}
+	_ = s.world.Close()
+	time.Sleep(time.Minute)
+}
+
+func (s *simulation) elapsed() time.Duration { return time.Since(s.began) }
+
+func (s *simulation) failed() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.findings, finding.fails)
+}
+
+// step performs a random action, injects faults, advances time, and checks all invariants.
+func (s *simulation) step() {
+	s.reseed(forWorkload)
+	s.runDueTasks()
+	switch n := s.random.IntN(100); {
+	case n < s.editPercent:
+		s.log("wanted: %s", s.editWorkload())
+		s.apply(s.randomDuration(time.Second, 40*time.Second), planner.Options{AllowPartial: true})
+	case n < 45:
+		s.apply(s.randomDuration(time.Second, 40*time.Second), planner.Options{AllowPartial: true})
+	case n < 48:
+		s.proposeInvalidSpec()
+	case n < 56:
+		s.runHousekeeping()
+	case n < 59:
+		s.rebuildOrRevert()
+	case n < 60:
+		s.purge()
+	}
+	if s.reseed(forChores); s.random.IntN(100) < s.chorePercent && s.newestRecord().Desired != nil {
+		s.doChore()
+	}
+	if s.reseed(forFaults); !s.calm {
+		s.injectFaults()
+		s.reseed(forFencing)
+		s.injectFencingFault()
+		s.reseed(forPools)
+		s.injectPoolFault()
+	}
+	s.reseed(forTime)
+	time.Sleep(s.randomDuration(100*time.Millisecond, 14*time.Second))
+	s.countLeaders()
+	s.counts.Steps++
+	s.check()
+	s.saveArchive()
+}
+
+// These are the purposes of a step's random streams.
+const (
+	forWorkload = iota
+	forFaults
+	forTime
+	forChores
+	forFencing
+	forPools
+)
+
+// reseed starts a new random stream for this step and purpose. The number of earlier draws depends on which member led,
+// so a single stream would make runs of the same seed diverge.
+func (s *simulation) reseed(purpose uint64) {
+	s.random = rand.New(rand.NewPCG(s.seed, uint64(s.counts.Steps)<<8|purpose<<4|3))
+}
+
+// countLeaders counts a change of the leader once another leads.
+func (s *simulation) countLeaders() {
+	m := s.leader()
+	if m == nil {
+		return
+	}
+	if _, term := m.controller(); term > s.term {
+		if s.term > 0 {
+			s.counts.Leaders++
+			if s.midway {
+				s.counts.Midway++
+			}
+		}
+		s.term, s.midway = term, false
+	}
+}
+
+// awaitLeader waits until a member leads.
+func (s *simulation) awaitLeader() {
+	for range 600 {
+		if s.leader() != nil {
+			return
+		}
+		time.Sleep(time.Second)
+	}
+	s.stuckf("nobody leads after ten minutes without trouble")
+}
+
+// converge lets the operator follow novaplan's advice once the faults have healed. Then it checks that the fleet has
+// converged, the next plan is empty (I6), and all members have the same record.
+func (s *simulation) converge() {
+	s.workload.activateAll()
+	s.workload.endSchedules()
+	s.awaitLeader()
+	for round := range int(maxLateDelay/time.Minute) + 1 { // The last apply comes after every late call.
+		if round >= 3 {
+			s.takeOverFrozen()
+		}
+		s.mendHosts() // A command to switch one off may have been on its way.
+		s.endRoll()
+		s.deleteServers()
+		s.dismissOutsiders()
+		s.settleSwitches()
+		s.settleMigrations()
+		s.confirmResizes()
+		s.putDisksBack()
+		s.applyAndWait()
+		time.Sleep(time.Minute)
+		s.runHousekeeping()
+		s.endShutOutGuests()
+		s.check()
+	}
+	time.Sleep(10 * time.Second)
+	s.checkConverged()
+	s.checkLeaks()
+	s.judgeRemedies()
+}
+
+// applyAndWait applies the workload and waits for its operations.
+func (s *simulation) applyAndWait() {
+	ids, _ := s.apply(time.Minute, planner.Options{AllowPartial: true})
+	if _, c := s.pickController(); c != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
+		defer cancel()
+		_ = c.AwaitOperations(ctx, ids)
+	}
+}
+
+// log adds a line to the transcript. On the patched Go, it ends with the number of the scheduler's choices so far.
+func (s *simulation) log(format string, args ...any) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	line := fmt.Sprintf("%s ", time.Since(s.began).Round(time.Millisecond)) + fmt.Sprintf(format, args...)
+	if n := replay.Choices(); n > 0 {
+		line += fmt.Sprintf(" #%d", n)
+	}
+	s.lines = append(s.lines, line)
+	if s.verbose != nil {
+		fmt.Fprintln(s.verbose, "###", line)
+	}
+}
+
+// failf notes a violated invariant.
+func (s *simulation) failf(format string, args ...any) { s.notef(safety, format, args...) }
+
+// stuckf notes that something which should have ended or converged has not.
+func (s *simulation) stuckf(format string, args ...any) { s.notef(stuck, format, args...) }
+
+// harnessf notes that the simulation itself can't do what it meant to.
+func (s *simulation) harnessf(format string, args ...any) { s.notef(harness, format, args...) }
+
+// notef notes a finding.
+func (s *simulation) notef(c class, format string, args ...any) {
+	f := finding{Class: c, At: s.elapsed().Round(time.Millisecond), Text: fmt.Sprintf(format, args...)}
+	s.log("FOUND [%s] %s", c, f.Text)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.findings = append(s.findings, f)
+}
