@@ -33,7 +33,10 @@ func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) != "novaplan" && signal.Ignored(syscall.SIGHUP) {
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	}
-	testscript.Main(m, map[string]func(){"novaplan": func() { os.Exit(realMain()) }})
+	testscript.Main(m, map[string]func(){
+		"novaplan":           func() { os.Exit(realMain()) },
+		"novaplan-confirmed": confirmedMain,
+	})
 }
 
 // TestScripts runs the command-line scenarios in testdata/script/*.txtar on simulated hosts, whose state persists
@@ -67,6 +70,7 @@ func TestScripts(t *testing.T) {
 			"edit":   edit,
 			"absent": absent,
 			"behind": behind,
+			"follow": follow,
 			"hosts":  hosts,
 			"logs":   logs,
 			"ports":  ports,

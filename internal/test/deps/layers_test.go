@@ -38,7 +38,7 @@ var layers = []string{
 	"cluster/{pki,seal,state}",
 	"internal/attribute reconcile/hypervisor",
 	"spec cluster/api/wire",
-	"internal/{alike,durable,escape,loop,mutant,textdiff,textfile,throughput,xmlpatch}",
+	"internal/{advise,alike,durable,escape,loop,mutant,textdiff,textfile,throughput,xmlpatch}",
 	"internal/platform",
 }
 

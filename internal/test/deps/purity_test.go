@@ -25,7 +25,8 @@ var clocks = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "T
 // isPure reports whether a package belongs to the pure core.
 func isPure(dir string) bool {
 	folder, _ := layerOf(dir)
-	return folder == "spec" || folder == "internal/attribute" || folder == "cluster/state" || under(dir, "planner")
+	return under(dir, "planner") ||
+		slices.Contains([]string{"spec", "internal/advise", "internal/attribute", "cluster/state"}, folder)
 }
 
 func TestCoreIsPure(t *testing.T) {
