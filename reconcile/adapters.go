@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -19,7 +20,7 @@ func (a hostsAdapter) List(st state.State) []*spec.Host {
 }
 
 func (a hostsAdapter) Name(st state.State, host spec.Address) string {
-	return a.c.hostName(st, host)
+	return reach.HostName(st, host)
 }
 
 func (a hostsAdapter) Target(host *spec.Host) hypervisor.Target {
@@ -35,7 +36,7 @@ func (a hostsAdapter) Open(ctx context.Context, host spec.Address) (hypervisor.H
 }
 
 func (a hostsAdapter) OpenClaimed(ctx context.Context, st state.State, host spec.Address) (hypervisor.Host, error) {
-	return a.c.openClaimedHost(ctx, st, host)
+	return a.c.fleet.OpenClaimed(ctx, st, host)
 }
 
 func (a hostsAdapter) Observe(ctx context.Context, desired *spec.Spec) (*planner.Observed, error) {

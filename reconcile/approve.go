@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/extscheduler"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -103,7 +104,7 @@ func (c *Controller) approveLocked(ctx context.Context, a planner.Approval, befo
 	if err := c.recordInventory(ctx, seen, proposed); err != nil {
 		return planner.Approved{}, err
 	}
-	c.sweepDestinations(ctx, before, plan, seen)
+	c.sweeper.Destinations(ctx, before, plan, seen)
 	command, err := c.prepareApproval(ctx, a, plan, proposed)
 	if err != nil {
 		return planner.Approved{}, err
@@ -227,7 +228,7 @@ func (c *Controller) recordInventory(ctx context.Context, seen *planner.Observed
 			continue // Our claim is gone. Only a claim or unclaim operation may record that.
 		}
 		ours = append(ours, address)
-		name := c.hostName(proposed, address)
+		name := reach.HostName(proposed, address)
 		if h.Reachable && observe.HostChanged(recorded, name, h) && !planner.Replaced(st, address, h.Inventory) {
 			commands = append(commands, state.Command{SetInventory: &state.SetInventory{
 				Host: address, Name: name, Inventory: h.Inventory, Claimed: h.Claimed,

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -56,14 +57,14 @@ func (c *Controller) installCephLogins(ctx context.Context) error {
 			continue
 		}
 		login := fmt.Sprint(p.Ceph.Monitors, p.Ceph.User, p.Ceph.Key.HMAC)
-		for _, address := range knownHosts(st) {
+		for _, address := range reach.KnownHosts(st) {
 			o, at := seen.Hosts[address], hostPool{address, disk.HostPool(state.NewPool(p))}
 			if has, _ := c.hosts.installedLogins.Load(at); has == login || o == nil || !o.Claimed ||
 				!o.UsesPool(p.Path) || o.PoolProblem(p.Path) != nil || st.HostMode(address) == spec.ModeFenced {
 				continue
 			}
 			calls.Go(func() error {
-				h, err := c.openClaimedHost(ctx, st, address)
+				h, err := c.fleet.OpenClaimed(ctx, st, address)
 				if err == nil {
 					_, err = h.EnsurePool(ctx, at.pool)
 				}
@@ -102,4 +103,9 @@ func (l *pastLogins) find(st state.State, pool string) (found *spec.Ceph) {
 	}
 	l.pools = kept
 	return found
+}
+
+type hostPool struct {
+	host spec.Address
+	pool hypervisor.Pool
 }

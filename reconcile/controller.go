@@ -13,8 +13,12 @@ import (
 	"github.com/novaplan/novaplan/reconcile/extscheduler"
 	"github.com/novaplan/novaplan/reconcile/fencing"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/imagecache"
+	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/reconcile/recovery"
+	"github.com/novaplan/novaplan/reconcile/sweep"
+	"github.com/novaplan/novaplan/reconcile/trash"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/stack"
 )
@@ -29,20 +33,21 @@ type Controller struct {
 	feed         *progressFeed
 	loop         *loopStatus
 	fencer       *fencing.Fencer
+	fleet        *reach.Fleet
+	trash        *trash.Bin
+	images       *imagecache.Cache
+	sweeper      *sweep.Sweeper
 	watchesHosts atomic.Bool // RunFencing is running
 
 	answers extscheduler.Memory                     // the external scheduler's answers for recent plans
 	loads   atomic.Pointer[map[string]planner.Load] // the last measurement; see withLoads
 
-	mu            sync.Mutex
-	seen          *planner.Observed      // the last observation
-	reportedHosts map[spec.Address]error // hosts that reportUnreachableUsers has reported
-	halted        bool
+	mu     sync.Mutex
+	seen   *planner.Observed // the last observation
+	halted bool
 
 	aborts       aborts
-	orphans      orphanedImages
-	uploaded     orphanedImages // tenants' copies, which must be recorded however briefly they were used
-	parkedCauses sync.Map       // the error with which each open operation was last parked, by its ID
+	parkedCauses sync.Map // the error with which each open operation was last parked, by its ID
 
 	approving       chanMutex // serialises approvals and the work that must not overlap with one
 	checkingFolders chanMutex // held while the folders for backups are looked at
@@ -68,11 +73,19 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 		approving: make(chanMutex, 1), checkingFolders: make(chanMutex, 1),
 	}
 	c.hosts.unseal = c.unseal
+	c.fleet = &reach.Fleet{
+		Record: rec, Log: opts.Log, Times: opts.Times, Parallel: opts.ParallelHosts, Approving: c.approving,
+		Open: c.hosts.Host, LastObservation: c.LastObservation,
+		Pools: func(st state.State) []spec.Pool { return c.poolsToObserve(st, nil) },
+	}
+	c.images = &imagecache.Cache{Fleet: c.fleet}
+	c.sweeper = &sweep.Sweeper{Fleet: c.fleet, Relocate: c.relocateInstance}
 	c.env = &operation.Env{
 		Record: rec, Hosts: c.hosts, Images: opts.Images, Judge: recovery.Judge, Endpoint: opts.Endpoint,
 		Log: opts.Log, Report: c.feed.send, Trace: opts.Trace, Times: opts.Times, Backups: opts.Backups,
-		Uploaded: c.uploaded.add,
+		Uploaded: c.images.NoteUpload,
 	}
+	c.trash = &trash.Bin{Fleet: c.fleet, DoubtName: c.env.DoubtName}
 	c.fencer = fencing.New(fencing.Env{
 		Record: rec, Fleet: fleetAdapter{hostsAdapter{c}}, Switches: opts.Switches, Unseal: c.unseal, Log: opts.Log,
 		Blocklist: opts.Blocklist,
@@ -125,19 +138,6 @@ func (c *Controller) wholeWith(part *spec.Spec) *spec.Spec {
 		return whole
 	}
 	return stack.Replace(whole, part)
-}
-
-// hostName returns the host's name for messages.
-func (c *Controller) hostName(st state.State, address spec.Address) string {
-	if st.Desired != nil {
-		if h := st.Desired.Index.Hosts[address]; h != nil {
-			return h.Name
-		}
-	}
-	if h, ok := st.Hosts.Get(string(address)); ok && h.Name != "" {
-		return h.Name
-	}
-	return address.Short()
 }
 
 func (c *Controller) checkLeader() error {

@@ -5,7 +5,8 @@
 //   - [Controller.Approve] commits a plan to the record. [Controller.Offer] does so without a user, if the policy
 //     allows it.
 //   - [Controller.Run] executes the record's operations (packages operation and recovery).
-//   - [Controller.Housekeeping] deletes stale definitions, expired trash and unused images.
+//   - [Controller.Housekeeping] deletes stale definitions, expired trash and unused images (packages sweep, trash and
+//     imagecache).
 //   - [Controller.RunDriftController], [Controller.Takeover] and [Controller.Doctor] run the packages driftcontrol,
 //     takeover and doctor.
 //   - [Controller.Lead] runs all loops of a leader, in the server and in the simulation.

@@ -63,7 +63,7 @@ func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint6
 		before := c.rec.State()
 		kind, again, err := c.commitOutcome(ctx, op, outcome)
 		if kind == endFinal && adopted {
-			c.identifyFreshTrash(ctx, before, op.ID)
+			c.trash.IdentifyFresh(ctx, before, op.ID)
 		}
 		if now := c.instanceOf(op); now != nil && outcome.End == operation.Complete {
 			c.fencer.LearnAddress(ctx, now)
@@ -142,7 +142,7 @@ func (c *Controller) runOnce(
 	}
 	outcome := runner.Run(ctx)
 	if image := runner.UploadedImage(); image != nil && outcome.End != operation.Complete {
-		c.orphans.add(image)
+		c.images.NoteOrphan(image)
 	}
 	return outcome
 }

@@ -203,18 +203,5 @@ func (a fleetAdapter) Readmit(ctx context.Context, host spec.Address) error {
 	if h == nil || !h.Reachable {
 		return fencing.ErrNoAnswer
 	}
-	st := a.c.rec.State()
-	s := newDomainSweep(st, part.Observed)
-	var failure error
-	for i := range h.Domains {
-		d := &h.Domains[i]
-		switch in := s.recorded[d.UUID]; {
-		case s.isStale(host, d) && h.Claimed:
-			failure = cmp.Or(failure, a.c.undefineStale(ctx, st, host, d, s.address(d)))
-		case in != nil && in.Host != host && d.Power.Active():
-			failure = fmt.Errorf("%s runs there, but is recorded on %s: `novaplan plan` says what to do",
-				in.Address, a.Name(st, in.Host))
-		}
-	}
-	return failure
+	return a.c.sweeper.ReturnedHost(ctx, a.c.rec.State(), part.Observed, host)
 }

@@ -4,14 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/reconcile/disk"
-	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
-	"github.com/novaplan/novaplan/reconcile/operation"
-	"github.com/novaplan/novaplan/spec"
 )
 
 // Housekeeping removes stale definitions, updates labels, and deletes expired trash and unused cached images. It
@@ -20,115 +16,53 @@ func (c *Controller) Housekeeping(ctx context.Context) error {
 	if err := c.checkLeader(); err != nil {
 		return err
 	}
-	err := c.sweepDomains(ctx)
+	err := c.sweepHosts(ctx)
 	if errors.Is(err, ErrOldCopy) {
 		return err
 	}
 	err = errors.Join(err, c.tendBlocklists(ctx))
 	err = errors.Join(err, c.installCephLogins(ctx))
 	// The next calls read the trash, so they come before it is emptied.
-	noted := errors.Join(c.identifyOlderTrash(ctx), c.recordImageUse(ctx))
+	noted := errors.Join(c.trash.IdentifyOlder(ctx), c.images.RecordUse(ctx))
 	labels := c.syncLabels(ctx)
-	return errors.Join(err, noted, labels, c.purgeDueTrash(ctx), c.evictImages(ctx))
+	return errors.Join(err, noted, labels, c.trash.PurgeDue(ctx), c.images.Evict(ctx))
 }
 
-// purgeDueTrash deletes the trash that has expired or whose deletion a user has confirmed.
-func (c *Controller) purgeDueTrash(ctx context.Context) error {
-	// Expiry is measured by the record's clock. An empty purge advances that clock, and is refused while purges are
-	// suspended after a clock jump.
-	err := commit.One(ctx, c.rec, state.Command{Purge: &state.Purge{}})
-	refused := commit.RefusalOf(err)
-	if refused == nil && err != nil {
+// sweepHosts observes the hosts, and cleans them unless they show that the record is an old copy.
+func (c *Controller) sweepHosts(ctx context.Context) error {
+	seen, err := c.Observe(asFollowUp(ctx), nil)
+	if err != nil {
 		return err
 	}
-	if refused != nil {
-		c.log.Info("only confirmed purges are carried out", "why", refused.Message)
-	}
 	st := c.rec.State()
-	var due []*state.Trash
-	for _, trash := range st.Trash.All() {
-		if trash.Purged != nil || refused == nil && trash.Over(st.Time) && !st.AwaitsHost(trash) {
-			due = append(due, trash)
-		}
+	if hosts, epoch := planner.Behind(st, seen); len(hosts) > 0 {
+		return fmt.Errorf("%w: epoch %d has worked on %d hosts since", ErrOldCopy, epoch, len(hosts))
 	}
-	var errs []error
-	for _, err := range c.deleteTrash(ctx, st, due) {
-		if !errors.Is(err, errKept) {
-			errs = append(errs, err)
-		}
-	}
-	return errors.Join(errs...)
+	return errors.Join(commit.All(ctx, c.rec, refreshCommands(st, seen)), c.sweeper.Domains(ctx, st, seen))
 }
 
-// deleteTrash deletes entries of the trash, and returns an error for each one that remains or leaves a file, by ID.
-func (c *Controller) deleteTrash(ctx context.Context, st state.State, due []*state.Trash) map[string]error {
-	if len(due) == 0 {
-		return nil
-	}
-	left := c.preparePurge(ctx, st, due).run(ctx)
-	for _, trash := range due {
-		err := left[trash.ID]
-		// A discarded snapshot waits for the instances that it backs, and any file for a host that is down.
-		if errors.Is(err, disk.ErrInUse) && trash.Instance.Kind() == "snapshot" ||
-			errors.Is(err, disk.ErrUnread) && errors.Is(err, hypervisor.ErrUnreachable) {
-			err = fmt.Errorf("%w: %w", errKept, err)
-		}
-		if errors.Is(err, errKept) {
-			c.log.Info("trash is kept", "of", string(trash.Instance), "why", err)
-		}
-		if err != nil {
-			left[trash.ID] = fmt.Errorf("disks of %s: %w", trash.Instance, err)
-		}
-	}
-	return left
-}
-
-// hostsReaching lists the hosts that can reach a pool's files: the given host and, for a shared pool, all others of the
-// spec.
-func (c *Controller) hostsReaching(st state.State, host spec.Address, pool state.Pool) []spec.Address {
-	hosts := []spec.Address{host}
-	if !pool.Shared || st.Desired == nil {
-		return hosts
-	}
-	for i := range st.Desired.Spec.Hosts {
-		if a := st.Desired.Spec.Hosts[i].Address; a != host {
-			hosts = append(hosts, a)
-		}
-	}
-	if seen := c.LastObservation(); seen != nil && pool.Traits().Networked {
-		// If the pool hangs, every host that is tried costs a timeout.
-		usable := slices.DeleteFunc(slices.Clone(hosts), func(a spec.Address) bool {
-			o := seen.Hosts[a]
-			return o == nil || !o.Claimed || o.PoolProblem(pool.Path) != nil
-		})
-		if len(usable) == 0 {
-			return hosts[:1]
-		}
-		return usable[:min(len(usable), maxHostsForNetworkedPool)]
-	}
-	return hosts
-}
-
-const maxHostsForNetworkedPool = 3
-
-// openClaimedHost opens a host and verifies that it is claimed by this cluster, and not by a later epoch.
-func (c *Controller) openClaimedHost(
-	ctx context.Context, st state.State, address spec.Address,
-) (hypervisor.Host, error) {
-	h, err := c.hosts.Host(ctx, address)
-	if err != nil {
+// Trash lists the entries of the trash; see [trash.Bin.List].
+func (c *Controller) Trash(ctx context.Context) ([]planner.TrashItem, error) {
+	if _, err := c.Observe(ctx, nil); err != nil {
 		return nil, err
 	}
-	h = operation.Timed(h, c.opts.Times)
-	claim, err := h.GetClaim(ctx)
+	return c.trash.List(ctx), nil
+}
+
+// EmptyTrash deletes entries of the trash at a user's request; see [trash.Bin.Empty].
+func (c *Controller) EmptyTrash(ctx context.Context, e planner.PurgeRequest) (planner.PurgeResult, error) {
+	if err := c.checkLeader(); err != nil {
+		return planner.PurgeResult{}, err
+	}
+	if level := c.rec.State().Level; level < state.LevelContent {
+		return planner.PurgeResult{}, levelError{level, state.LevelContent}
+	}
+	if _, err := c.Observe(ctx, nil); err != nil {
+		return planner.PurgeResult{}, err
+	}
+	out, err := c.trash.Empty(ctx, e)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", c.hostName(st, address), err)
+		return out, err
 	}
-	if claim.Cluster != st.ClusterID {
-		return nil, fmt.Errorf("%s: %w: cluster %s", c.hostName(st, address), hypervisor.ErrClaimed, claim.Cluster)
-	}
-	if claim.Epoch > c.rec.Term() {
-		return nil, fmt.Errorf("%w: %s was claimed by epoch %d", ErrNotLeader, c.hostName(st, address), claim.Epoch)
-	}
-	return h, nil
+	return out, c.images.EvictFromRemovedHosts(ctx)
 }

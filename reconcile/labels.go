@@ -80,11 +80,11 @@ func wantedLabels(st state.State) map[string]*poolLabels {
 func (c *Controller) syncPoolLabels(ctx context.Context, st state.State, p *poolLabels) error {
 	var last error
 	seen := c.LastObservation()
-	for _, address := range c.hostsReaching(st, p.host, p.pool) {
+	for _, address := range c.fleet.HostsReaching(st, p.host, p.pool) {
 		if o := seen.Hosts[address]; o == nil || !o.Reachable {
 			continue
 		}
-		h, err := c.openClaimedHost(ctx, st, address)
+		h, err := c.fleet.OpenClaimed(ctx, st, address)
 		if err != nil {
 			last = err
 			continue

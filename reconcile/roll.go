@@ -179,7 +179,7 @@ func (s *rollStep) release(ctx context.Context) (string, error) {
 		if occupied := s.whyOccupied(block.Address, seen); occupied != "" || s.roll.NoReboot {
 			return occupied
 		}
-		host, err := s.c.openClaimedHost(ctx, s.st, block.Address)
+		host, err := s.c.fleet.OpenClaimed(ctx, s.st, block.Address)
 		if err == nil {
 			err = host.MarkBoot(ctx)
 		}

@@ -13,7 +13,7 @@ import (
 // ReadSnapshot copies the file of a snapshot to w, through the first host that reaches its pool.
 func (c *Controller) ReadSnapshot(ctx context.Context, s *state.DiskSnapshot, w io.Writer) (err error) {
 	st := c.rec.State()
-	for _, address := range c.hostsReaching(st, s.Host, s.Pool) {
+	for _, address := range c.fleet.HostsReaching(st, s.Host, s.Pool) {
 		var h hypervisor.Host
 		if h, err = c.hosts.Host(ctx, address); err != nil {
 			continue

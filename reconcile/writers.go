@@ -51,12 +51,15 @@ func (a fleetAdapter) CheckClean(ctx context.Context, host spec.Address) error {
 		return err
 	}
 	st := a.c.rec.State()
-	h, err := a.c.openClaimedHost(ctx, st, host)
+	h, err := a.c.fleet.OpenClaimed(ctx, st, host)
 	if err != nil {
 		return err
 	}
 	domains, err := h.ListDomains(hypervisor.WithMaxAge(ctx, 0))
-	recorded := newDomainSweep(st, nil).recorded
+	recorded := map[string]*state.Instance{}
+	for _, in := range st.Instances.All() {
+		recorded[in.UUID] = in
+	}
 	for _, d := range domains {
 		in := recorded[d.UUID]
 		isOurs := in != nil || d.Stamp != nil && d.Stamp.Cluster == st.ClusterID

@@ -31,7 +31,7 @@ var deleters = map[string][]string{
 	},
 	"SwapTPM": {
 		"reconcile/operation/tpm.go: writeTPM", "reconcile/operation/timed_tpm.go: SwapTPM",
-		"reconcile/trash_purge.go: deleteTPM",
+		"reconcile/trash/purge.go: deleteTPM",
 	},
 	"deleteVolumeRef": {
 		"reconcile/hypervisor/libvirt/tpm.go: SwapTPM",        // It compares the content first.

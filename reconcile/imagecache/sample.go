@@ -1,4 +1,4 @@
-package reconcile
+package imagecache
 
 import (
 	"path"
@@ -11,7 +11,7 @@ import (
 )
 
 // diskSample selects the disks that are read to learn which cached images are in use. Of the root disks that were made
-// from one image in one pool, it has one. It never decides a deletion: evictImages reads all files.
+// from one image in one pool, it has one. It never decides a deletion: Evict reads all files.
 type diskSample struct {
 	names   map[string]bool
 	sampled map[imageInPool]bool // the images of which it has left out a disk

@@ -1,4 +1,6 @@
-package reconcile
+// Package imagecache records which cached images are in use, and deletes the others when their pool no longer keeps
+// them. Begin at [Cache.RecordUse] and [Cache.Evict].
+package imagecache
 
 import (
 	"context"
@@ -17,16 +19,34 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
+
+// Cache tends the cached images in the pools of all hosts. It is safe for concurrent use.
+type Cache struct {
+	*reach.Fleet
+
+	orphans  orphanedImages
+	uploaded orphanedImages // tenants' copies, which must be recorded however briefly they were used
+
+	mu            sync.Mutex
+	reportedHosts map[spec.Address]error // hosts that reportUnreachableUsers has reported
+}
+
+// NoteOrphan notes an image that was uploaded for a create that failed.
+func (c *Cache) NoteOrphan(image *state.CachedImage) { c.orphans.add(image) }
+
+// NoteUpload notes that a tenant's image was uploaded.
+func (c *Cache) NoteUpload(image *state.CachedImage) { c.uploaded.add(image) }
 
 // imageUseResolution is how far the recorded last use of an image may lag behind its real use.
 const imageUseResolution = time.Hour
 
 // imageScan is one pass over the cached images in the pools of our hosts.
 type imageScan struct {
-	c       *Controller
+	c       *Cache
 	st      state.State
 	disks   map[string][]string  // paths of the disks of recorded instances and of the trash, by PoolKey
 	media   map[string][]string  // digests of the media in the drives of recorded instances, by PoolKey
@@ -39,10 +59,10 @@ type imageScan struct {
 	mu      sync.Mutex          // held while a pool's files are noted
 }
 
-// recordImageUse records which cached images are in use, including by disks in the trash. An image that backs a
+// RecordUse records which cached images are in use, including by disks in the trash. An image that backs a
 // recorded disk counts as ours.
-func (c *Controller) recordImageUse(ctx context.Context) error {
-	st := c.rec.State()
+func (c *Cache) RecordUse(ctx context.Context) error {
+	st := c.Record.State()
 	if st.Level < state.LevelServed { // An older member would halt on the command.
 		return nil
 	}
@@ -67,7 +87,7 @@ func (c *Controller) recordImageUse(ctx context.Context) error {
 	if gone := scan.missingPrecached(); len(gone) > 0 {
 		commands = append(commands, state.Command{NoteImages: &state.NoteImages{Gone: gone}})
 	}
-	return errors.Join(err, commit.All(ctx, c.rec, commands))
+	return errors.Join(err, commit.All(ctx, c.Record, commands))
 }
 
 // imagesPerCommand is the largest number of images in one NoteImages command.
@@ -83,14 +103,14 @@ func imageUseCommands(used []state.CachedImage) []state.Command {
 	return commands
 }
 
-// evictImages deletes cached images that have been unused for longer than their pool keeps them, or that exceed its
+// Evict deletes cached images that have been unused for longer than their pool keeps them, or that exceed its
 // limit. It deletes only images recorded as ours, and none while a host is unread or an operation is open: either may
 // need them. Any overlay keeps its image, whether the overlay is ours or not.
-func (c *Controller) evictImages(ctx context.Context) error {
-	st := c.rec.State()
+func (c *Cache) Evict(ctx context.Context) error {
+	st := c.Record.State()
 	c.uploaded.forgetRecorded(st)
 	orphans := append(c.orphans.take(st), abandonedImages(st)...)
-	if st.Images.Len() == 0 || !isSurveyed(st) || len(st.IdleImages())+len(orphans) == 0 && !hasCacheLimit(st) {
+	if st.Images.Len() == 0 || !reach.IsSurveyed(st) || len(st.IdleImages())+len(orphans) == 0 && !hasCacheLimit(st) {
 		return nil
 	}
 	if len(st.IdleImages())+len(orphans) == 0 { // A sample shows fewer images in use, so it misses no excess.
@@ -105,7 +125,7 @@ func (c *Controller) evictImages(ctx context.Context) error {
 	errs := []error{err, c.reportUnreachableUsers(ctx, st, users)}
 	for _, image := range idle {
 		if reason := users.reasonToKeep(image); reason != "" {
-			c.log.Debug("an unused image is kept", "path", imagePath(image), "why", reason)
+			c.Log.Debug("an unused image is kept", "path", imagePath(image), "why", reason)
 			continue
 		}
 		if err := c.evictImage(ctx, st, image); err != nil {
@@ -115,16 +135,13 @@ func (c *Controller) evictImages(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// isSurveyed reports whether the record knows all hosts and their contents.
-func isSurveyed(st state.State) bool { return !st.Incomplete && len(st.Unread()) == 0 }
-
 func imagePath(image *state.CachedImage) string { return path.Join(image.Pool.Dir(), image.Volume) }
 
 // evictImage deletes an image through the first host that can reach it, and removes it from the record.
-func (c *Controller) evictImage(ctx context.Context, st state.State, image *state.CachedImage) error {
+func (c *Cache) evictImage(ctx context.Context, st state.State, image *state.CachedImage) error {
 	var last error
 	seen := c.LastObservation()
-	for _, address := range c.hostsReaching(st, image.Host, image.Pool) {
+	for _, address := range c.HostsReaching(st, image.Host, image.Pool) {
 		if o := seen.Hosts[address]; o == nil || !o.Reachable {
 			continue
 		}
@@ -140,15 +157,15 @@ func (c *Controller) evictImage(ctx context.Context, st state.State, image *stat
 
 // evictImageThrough deletes an image through one host. It blocks approvals meanwhile, and keeps the image if an
 // operation that could use it was approved since the scan.
-func (c *Controller) evictImageThrough(ctx context.Context, address spec.Address, image *state.CachedImage) error {
-	c.approving.Lock()
-	defer c.approving.Unlock()
-	st := c.rec.State()
-	if now, there := st.Images.Get(image.Key()); !isSurveyed(st) || !there || now.UsedAt.After(image.UsedAt) ||
+func (c *Cache) evictImageThrough(ctx context.Context, address spec.Address, image *state.CachedImage) error {
+	c.Approving.Lock()
+	defer c.Approving.Unlock()
+	st := c.Record.State()
+	if now, there := st.Images.Get(image.Key()); !reach.IsSurveyed(st) || !there || now.UsedAt.After(image.UsedAt) ||
 		!st.Evictable(now) && !slices.Contains(abandonedImages(st), now) {
 		return nil
 	}
-	h, err := c.openClaimedHost(ctx, st, address)
+	h, err := c.OpenClaimed(ctx, st, address)
 	if err != nil {
 		return err
 	}
@@ -157,19 +174,19 @@ func (c *Controller) evictImageThrough(ctx context.Context, address spec.Address
 		return err
 	}
 	file := &disk.Target{
-		Through: disk.Viewer{Name: c.hostName(st, address), Host: h}, Pool: pool, Name: image.Volume,
-		Shared: isShared(st, image.Pool),
+		Through: disk.Viewer{Name: reach.HostName(st, address), Host: h}, Pool: pool, Name: image.Volume,
+		Shared: reach.IsShared(st, image.Pool),
 	}
-	if err := disk.Evict(ctx, c.fleetGate(ctx, st), file); err != nil {
+	if err := disk.Evict(ctx, c.Gate(ctx, st), file); err != nil {
 		return err
 	}
-	c.log.Info("deleted an unused image", "path", imagePath(image), "unused_since", image.UsedAt)
-	return commit.One(ctx, c.rec, state.Command{NoteImages: &state.NoteImages{Gone: []string{image.Key()}}})
+	c.Log.Info("deleted an unused image", "path", imagePath(image), "unused_since", image.UsedAt)
+	return commit.One(ctx, c.Record, state.Command{NoteImages: &state.NoteImages{Gone: []string{image.Key()}}})
 }
 
 // scanImages lists the pools of our hosts. Even with an error, the result covers the pools that could be listed. Images
 // in the other pools are neither recorded nor deleted.
-func (c *Controller) scanImages(
+func (c *Cache) scanImages(
 	ctx context.Context, st state.State, describe hypervisor.Selection,
 ) (*imageScan, error) {
 	scan := &imageScan{
@@ -209,7 +226,7 @@ func (c *Controller) scanImages(
 	}
 	errs := make([]error, len(pools))
 	var listings errgroup.Group
-	listings.SetLimit(c.opts.ParallelHosts)
+	listings.SetLimit(c.Parallel)
 	for i, key := range slices.Sorted(maps.Keys(pools)) {
 		listings.Go(func() error {
 			if err := scan.listPool(ctx, key, pools[key], describe); err != nil {
@@ -238,16 +255,16 @@ func (s *imageScan) listPool(
 		describe = isCachedImage
 	}
 	seen := s.c.LastObservation()
-	for _, address := range s.c.hostsReaching(s.st, at.Host, at.Pool) {
+	for _, address := range s.c.HostsReaching(s.st, at.Host, at.Pool) {
 		if o := seen.Hosts[address]; o == nil || !o.Reachable {
 			continue
 		}
-		h, err := s.c.hosts.Host(ctx, address)
+		h, err := s.c.Open(ctx, address)
 		if err != nil {
 			last = err
 			continue
 		}
-		volumes, err := operation.Timed(h, s.c.opts.Times).SelectVolumes(ctx, disk.HostPool(at.Pool), describe)
+		volumes, err := operation.Timed(h, s.c.Times).SelectVolumes(ctx, disk.HostPool(at.Pool), describe)
 		if last = err; err != nil {
 			continue
 		}
@@ -315,4 +332,27 @@ func hasCacheLimit(st state.State) bool {
 // inUse reports whether the scan found an overlay of the image, or an instance that has it in a drive.
 func (s *imageScan) inUse(image *state.CachedImage) bool {
 	return s.backing[state.PoolKey(image.Host, image.Pool)+imagePath(image)]
+}
+
+// EvictFromRemovedHosts deletes the unused cached images on hosts that left the spec. That can't be done once the host
+// is released.
+func (c *Cache) EvictFromRemovedHosts(ctx context.Context) error {
+	st := c.Record.State()
+	if !reach.IsSurveyed(st) || st.Desired == nil {
+		return nil
+	}
+	var left []*state.CachedImage
+	for _, image := range st.Images.All() {
+		if st.Desired.Index.Hosts[image.Host] == nil && (!image.Pool.Shared || len(st.Desired.Spec.Hosts) == 0) {
+			left = append(left, image)
+		}
+	}
+	var errs []error
+	users := c.findImageUsers(ctx, st, left)
+	for _, image := range left {
+		if users.reasonToKeep(image) == "" {
+			errs = append(errs, c.evictImage(ctx, st, image))
+		}
+	}
+	return errors.Join(errs...)
 }

@@ -1,6 +1,8 @@
-package reconcile
+// Package sweep removes stale definitions of domains from the hosts. Begin at [Sweeper.Domains].
+package sweep
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,25 +13,24 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
-// sweepDomains cleans up after calls that took effect late. It removes the definitions of terminated instances, and
+// Sweeper cleans the hosts of domains that the record has left behind.
+type Sweeper struct {
+	*reach.Fleet
+	// Relocate records an instance on another host.
+	Relocate func(context.Context, state.Instance, ...state.Command) error
+}
+
+// Domains cleans up after calls that took effect late. It removes the definitions of terminated instances, and
 // outdated definitions on hosts where the instance is not, but never an active domain. If an abandoned migration has
 // moved a guest, it records the new host.
-func (c *Controller) sweepDomains(ctx context.Context) error {
-	seen, err := c.Observe(asFollowUp(ctx), nil)
-	if err != nil {
-		return err
-	}
-	st := c.rec.State()
-	if hosts, epoch := planner.Behind(st, seen); len(hosts) > 0 {
-		return fmt.Errorf("%w: epoch %d has worked on %d hosts since", ErrOldCopy, epoch, len(hosts))
-	}
+func (w *Sweeper) Domains(ctx context.Context, st state.State, seen *planner.Observed) error {
 	s := newDomainSweep(st, seen)
-	errs := []error{commit.All(ctx, c.rec, refreshCommands(st, seen))}
+	var errs []error
 	for _, address := range slices.Sorted(maps.Keys(seen.Hosts)) {
 		h := seen.Hosts[address]
 		if !h.Reachable || !h.Claimed {
@@ -38,19 +39,19 @@ func (c *Controller) sweepDomains(ctx context.Context) error {
 		for i := range h.Domains {
 			switch d := &h.Domains[i]; {
 			case s.isStale(address, d):
-				errs = append(errs, c.undefineStale(ctx, st, address, d, s.address(d)))
+				errs = append(errs, w.undefineStale(ctx, st, address, d, s.address(d)))
 			case s.wasMovedLate(address, d):
-				errs = append(errs, c.recordLateMove(ctx, st, address, d, s.recorded[d.UUID]))
+				errs = append(errs, w.recordLateMove(ctx, st, address, d, s.recorded[d.UUID]))
 			}
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// sweepDestinations removes stale definitions from the plan's destination hosts before the plan is approved, so that a
+// Destinations removes stale definitions from the plan's destination hosts before the plan is approved, so that a
 // host that comes back is cleaned before it is used. A definition that can't be removed now stays off, and housekeeping
 // retries.
-func (c *Controller) sweepDestinations(
+func (w *Sweeper) Destinations(
 	ctx context.Context, st state.State, plan *planner.Plan, seen *planner.Observed,
 ) {
 	if !slices.ContainsFunc(plan.Warnings, func(m planner.Message) bool { return m.Code == planner.CodeStaleCopy }) {
@@ -62,12 +63,31 @@ func (c *Controller) sweepDestinations(
 		arrives := slices.ContainsFunc(plan.Operations, func(op state.Operation) bool { return op.To == address })
 		for i := range h.Domains {
 			if d := &h.Domains[i]; arrives && h.Reachable && h.Claimed && s.isStale(address, d) {
-				if err := c.undefineStale(ctx, st, address, d, s.address(d)); err != nil {
-					c.log.Warn("an old definition can't be removed yet", "host", string(address), "error", err)
+				if err := w.undefineStale(ctx, st, address, d, s.address(d)); err != nil {
+					w.Log.Warn("an old definition can't be removed yet", "host", string(address), "error", err)
 				}
 			}
 		}
 	}
+}
+
+// ReturnedHost removes the stale definitions from a host that was fenced and answers again. It fails if a guest runs
+// there that is recorded elsewhere.
+func (w *Sweeper) ReturnedHost(ctx context.Context, st state.State, seen *planner.Observed, host spec.Address) error {
+	h := seen.Hosts[host]
+	s := newDomainSweep(st, seen)
+	var failure error
+	for i := range h.Domains {
+		d := &h.Domains[i]
+		switch in := s.recorded[d.UUID]; {
+		case s.isStale(host, d) && h.Claimed:
+			failure = cmp.Or(failure, w.undefineStale(ctx, st, host, d, s.address(d)))
+		case in != nil && in.Host != host && d.Power.Active():
+			failure = fmt.Errorf("%s runs there, but is recorded on %s: `novaplan plan` says what to do",
+				in.Address, reach.HostName(st, in.Host))
+		}
+	}
+	return failure
 }
 
 func newDomainSweep(st state.State, seen *planner.Observed) domainSweep {
@@ -83,7 +103,7 @@ func newDomainSweep(st state.State, seen *planner.Observed) domainSweep {
 			s.archived[trash.UUID] = trash.Was.Generation
 		}
 	}
-	if !isSurveyed(st) {
+	if !reach.IsSurveyed(st) {
 		for _, shelved := range st.Shelved.All() {
 			s.archived[shelved.Instance.UUID] = shelved.Instance.Generation
 		}
@@ -134,10 +154,10 @@ func (s *domainSweep) isStale(host spec.Address, d *planner.Domain) bool {
 
 // undefineStale removes a stale definition. It first checks that the domain is still as observed and that no operation
 // on its instance has begun.
-func (c *Controller) undefineStale(
+func (w *Sweeper) undefineStale(
 	ctx context.Context, st state.State, address spec.Address, seen *planner.Domain, instance spec.Address,
 ) error {
-	h, err := c.openClaimedHost(ctx, st, address)
+	h, err := w.OpenClaimed(ctx, st, address)
 	if err != nil {
 		return err
 	}
@@ -150,13 +170,13 @@ func (c *Controller) undefineStale(
 	}
 	if string(d.Power) != string(seen.Power) || d.Stamp == nil || d.Stamp.Cluster != st.ClusterID ||
 		d.Stamp.Generation != seen.Generation ||
-		c.rec.State().Busy(instance) != nil {
+		w.Record.State().Busy(instance) != nil {
 		return nil
 	}
 	if err := h.UndefineDomain(ctx, seen.UUID); err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
-		return fmt.Errorf("stale definition %s on %s: %w", d.Name, c.hostName(st, address), err)
+		return fmt.Errorf("stale definition %s on %s: %w", d.Name, reach.HostName(st, address), err)
 	}
-	c.log.Info("removed a stale definition", "domain", d.Name, "host", string(address),
+	w.Log.Info("removed a stale definition", "domain", d.Name, "host", string(address),
 		"generation", d.Stamp.Generation)
 	return nil
 }
@@ -205,10 +225,10 @@ func hasDomain(seen *planner.Observed, host spec.Address, uuid string) bool {
 
 // recordLateMove records an instance on the host to which an abandoned migration moved it, with the disks that its
 // stamp there lists.
-func (c *Controller) recordLateMove(
+func (w *Sweeper) recordLateMove(
 	ctx context.Context, st state.State, address spec.Address, d *planner.Domain, inst *state.Instance,
 ) error {
-	h, err := c.openClaimedHost(ctx, st, address)
+	h, err := w.OpenClaimed(ctx, st, address)
 	if err != nil {
 		return err
 	}
@@ -227,7 +247,7 @@ func (c *Controller) recordLateMove(
 	moved.Host, moved.Generation, moved.Phase, moved.Why = address, max(inst.Generation, d.Generation), state.Active, ""
 	moved.Disks = stamped.Disks
 	moved.SetAssignments(stamped.Assignments())
-	c.log.Warn("a migration that was given up has moved the guest", "instance", string(inst.Address),
+	w.Log.Warn("a migration that was given up has moved the guest", "instance", string(inst.Address),
 		"host", string(address))
-	return c.relocateInstance(ctx, moved)
+	return w.Relocate(ctx, moved)
 }

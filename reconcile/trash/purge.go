@@ -1,4 +1,4 @@
-package reconcile
+package trash
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
-	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -22,7 +22,7 @@ var errKept = errors.New("kept")
 
 // purge deletes entries of the trash, with one look at the hosts for all of them.
 type purge struct {
-	c       *Controller
+	bin     *Bin
 	st      state.State
 	entries []*state.Trash // those whose files can be reached
 	files   map[string][]*disk.Target
@@ -39,9 +39,9 @@ type hostPool struct {
 }
 
 // preparePurge finds a host through which each entry can be deleted.
-func (c *Controller) preparePurge(ctx context.Context, st state.State, due []*state.Trash) *purge {
+func (b *Bin) preparePurge(ctx context.Context, st state.State, due []*state.Trash) *purge {
 	p := &purge{
-		c: c, st: st, files: map[string][]*disk.Target{}, hosts: map[*disk.Target]spec.Address{},
+		bin: b, st: st, files: map[string][]*disk.Target{}, hosts: map[*disk.Target]spec.Address{},
 		left: map[string]error{}, opened: map[hostPool]disk.Viewer{}, held: st.HeldSnapshots(),
 	}
 	var all []*disk.Target
@@ -54,7 +54,7 @@ func (c *Controller) preparePurge(ctx context.Context, st state.State, due []*st
 			p.left[trash.ID] = fmt.Errorf("they are %w again, by %s", disk.ErrInUse, has)
 		} else if err := p.checkSnapshots(trash, isDue); err != nil {
 			p.left[trash.ID] = err
-		} else if trash.Doubted || trash.Pool.Shared && !isSurveyed(st) {
+		} else if trash.Doubted || trash.Pool.Shared && !reach.IsSurveyed(st) {
 			p.left[trash.ID] = fmt.Errorf("%w: it may have come back since the record was archived; "+
 				"`novaplan takeover` finds out", errKept)
 		} else if err := p.locateFiles(ctx, trash); err != nil {
@@ -63,7 +63,7 @@ func (c *Controller) preparePurge(ctx context.Context, st state.State, due []*st
 			p.entries, all = append(p.entries, trash), append(all, p.files[trash.ID]...)
 		}
 	}
-	p.batch = c.fleetGate(ctx, st).Open(all...)
+	p.batch = b.Gate(ctx, st).Open(all...)
 	return p
 }
 
@@ -95,13 +95,13 @@ func (p *purge) adviseOn(s state.HeldSnapshot) string {
 func (p *purge) locateFiles(ctx context.Context, trash *state.Trash) error {
 	for _, d := range trash.Files() {
 		pool := trash.PoolOf(d)
-		f := &disk.Target{Pool: disk.HostPool(pool), Name: disk.NameOf(d.Path), Shared: isShared(p.st, pool)}
+		f := &disk.Target{Pool: disk.HostPool(pool), Name: disk.NameOf(d.Path), Shared: reach.IsShared(p.st, pool)}
 		f.Abandoned = d.Role == "scratch"
 		if d.Found && !mutant.TrustLocalPool {
 			f.IsSame = func(now hypervisor.FileInfo) bool { return isStillGivenUp(trash, d.Path, now) }
 		}
 		var first error
-		for _, address := range p.c.hostsReaching(p.st, trash.Host, pool) {
+		for _, address := range p.bin.HostsReaching(p.st, trash.Host, pool) {
 			if f.Through, p.hosts[f] = p.open(ctx, hostPool{address, f.Pool}), address; f.Through.Err == nil {
 				break
 			}
@@ -125,72 +125,13 @@ func (p *purge) locateFiles(ctx context.Context, trash *state.Trash) error {
 func (p *purge) open(ctx context.Context, at hostPool) disk.Viewer {
 	v, known := p.opened[at]
 	if !known {
-		v.Name = p.c.hostName(p.st, at.host)
-		if v.Host, v.Err = p.c.openClaimedHost(ctx, p.st, at.host); v.Err == nil {
+		v.Name = reach.HostName(p.st, at.host)
+		if v.Host, v.Err = p.bin.OpenClaimed(ctx, p.st, at.host); v.Err == nil {
 			_, v.Err = v.Host.EnsurePool(ctx, at.pool)
 		}
 		p.opened[at] = v
 	}
 	return v
-}
-
-// isShared reports whether a pool is declared shared, or was when a file was given up in it.
-func isShared(st state.State, pool state.Pool) bool {
-	return pool.Shared || st.Desired != nil && !mutant.TrustLocalPool &&
-		slices.ContainsFunc(st.Desired.Spec.Pools, func(now spec.Pool) bool {
-			return now.Shared && spec.CanonicalPath(state.Pool{Path: now.Path}.Dir()) == spec.CanonicalPath(pool.Dir())
-		})
-}
-
-// fleetGate returns a gate that asks every host, apart from those that don't answer and can't have a use for a file.
-func (c *Controller) fleetGate(ctx context.Context, st state.State) (gate disk.Gate) {
-	seen := c.LastObservation()
-	if mutant.TrustLocalPool || seen == nil {
-		return gate
-	}
-	for _, address := range knownHosts(st) {
-		v, o := disk.Viewer{Name: c.hostName(st, address), Err: hypervisor.ErrUnreachable}, seen.Hosts[address]
-		if o != nil && o.Reachable {
-			v.Host, v.Err = c.hosts.Host(ctx, address)
-			v.Host = operation.Timed(v.Host, c.opts.Times)
-		} else if planner.WrittenOff(st, address) && !mayReturnWithForeignDomains(st, address) && !o.IsSlow() {
-			continue
-		} else if !o.HasSpoken() {
-			v.Err = fmt.Errorf("%w; if it is off for good, run `novaplan takeover -host-gone %s`", v.Err, v.Name)
-		}
-		gate.Viewers = append(gate.Viewers, v)
-	}
-	for _, p := range c.poolsToObserve(st, nil) {
-		gate.Pools = append(gate.Pools, disk.HostPool(state.NewPool(p)))
-	}
-	return gate
-}
-
-// mayReturnWithForeignDomains reports whether a host may come back, and has domains that novaplan didn't make.
-// Fencing it says that they are off, not that they are given up.
-func mayReturnWithForeignDomains(st state.State, address spec.Address) bool {
-	h, known := st.Hosts.Get(string(address))
-	if !known || h.Gone || !h.Claimed {
-		return false
-	}
-	return h.Inventory.Foreign.Instances > 0 || slices.ContainsFunc(st.Residents(address), func(a spec.Address) bool {
-		in, ok := st.Instances.Get(string(a))
-		return ok && in.Found != nil
-	})
-}
-
-// knownHosts returns the hosts of the spec, and those that have left it but are still recorded.
-func knownHosts(st state.State) (all []spec.Address) {
-	for address := range st.Hosts.All() {
-		all = append(all, spec.Address(address))
-	}
-	if st.Desired != nil {
-		for i := range st.Desired.Spec.Hosts {
-			all = append(all, st.Desired.Spec.Hosts[i].Address)
-		}
-	}
-	slices.Sort(all)
-	return slices.Compact(all)
 }
 
 // check returns the reason why the gate would keep an entry. A file that was replaced is none: the entry ends, and
@@ -226,7 +167,7 @@ func (p *purge) deleteEntry(ctx context.Context, trash *state.Trash) error {
 		return err
 	}
 	isDeleted := func(id string) bool {
-		_, kept := p.c.rec.State().Trash.Get(id)
+		_, kept := p.bin.Record.State().Trash.Get(id)
 		return !kept
 	}
 	if err := p.checkSnapshots(trash, isDeleted); err != nil {
@@ -246,25 +187,25 @@ func (p *purge) deleteEntry(ctx context.Context, trash *state.Trash) error {
 		}
 	}
 	p.deleteTPM(ctx, trash)
-	return errors.Join(spared, commit.One(ctx, p.c.rec, state.Command{Purge: done}))
+	return errors.Join(spared, commit.One(ctx, p.bin.Record, state.Command{Purge: done}))
 }
 
 // deleteTPM deletes the state of a terminated guest's TPM from every host that answers, since each that it has been on
 // has one.
 func (p *purge) deleteTPM(ctx context.Context, trash *state.Trash) {
-	version, seen, st := trash.Was.TPM().Version, p.c.LastObservation(), p.c.rec.State()
+	version, seen, st := trash.Was.TPM().Version, p.bin.LastObservation(), p.bin.Record.State()
 	if version == "" || trash.ID != trash.UUID || seen == nil {
 		return
 	}
 	if now, ok := st.Trash.Get(trash.ID); !ok || !now.At.Equal(trash.At) || st.ComesBack()(now) != nil {
 		return
 	}
-	for _, address := range knownHosts(st) {
+	for _, address := range reach.KnownHosts(st) {
 		if o := seen.Hosts[address]; o == nil || !o.Reachable || !o.Claimed {
 			continue
 		}
 		var content []byte
-		h, err := p.c.openClaimedHost(ctx, st, address)
+		h, err := p.bin.OpenClaimed(ctx, st, address)
 		if err == nil {
 			content, err = h.ReadTPM(ctx, trash.UUID, version)
 		}
@@ -274,17 +215,18 @@ func (p *purge) deleteTPM(ctx context.Context, trash *state.Trash) {
 			}
 		}
 		if err != nil {
-			p.c.log.Warn("a TPM's state may be left behind", "uuid", trash.UUID, "host", string(address), "error", err)
+			p.bin.Log.Warn("a TPM's state may be left behind",
+				"uuid", trash.UUID, "host", string(address), "error", err)
 		}
 	}
 }
 
 func (p *purge) deleteFile(ctx context.Context, trash *state.Trash, f *disk.Target) error {
 	// A batch may take long, in which the host may be taken over or the file brought back.
-	if _, err := p.c.openClaimedHost(ctx, p.st, p.hosts[f]); err != nil {
+	if _, err := p.bin.OpenClaimed(ctx, p.st, p.hosts[f]); err != nil {
 		return err
 	}
-	if now, ok := p.c.rec.State().Trash.Get(trash.ID); !ok || !now.At.Equal(trash.At) {
+	if now, ok := p.bin.Record.State().Trash.Get(trash.ID); !ok || !now.At.Equal(trash.At) {
 		return fmt.Errorf("%w: it has left the trash", errKept)
 	}
 	if disk.MayBeLabelled(f.Name) {
@@ -294,7 +236,7 @@ func (p *purge) deleteFile(ctx context.Context, trash *state.Trash, f *disk.Targ
 	}
 	err := p.sendDeletion(ctx, f)
 	if err == nil {
-		p.c.log.Info("deleted from the trash", "instance", string(trash.Instance), "path", f.Path(),
+		p.bin.Log.Info("deleted from the trash", "instance", string(trash.Instance), "path", f.Path(),
 			"kept", time.Since(trash.At).Round(time.Second))
 	}
 	return err
@@ -302,19 +244,19 @@ func (p *purge) deleteFile(ctx context.Context, trash *state.Trash, f *disk.Targ
 
 // sendDeletion deletes a file. The record knows beforehand if its name is an adopted guest's, which may come back.
 func (p *purge) sendDeletion(ctx context.Context, f *disk.Target) error {
-	sent, st := state.Deletion{Host: p.hosts[f], Path: f.Path()}, p.c.rec.State()
+	sent, st := state.Deletion{Host: p.hosts[f], Path: f.Path()}, p.bin.Record.State()
 	isFirst := f.IsSame != nil && st.Level >= state.LevelIdentity && !st.MayBeDeleted(sent.Host, sent.Path)
 	if isFirst {
-		if err := commit.One(ctx, p.c.rec, state.Command{Deletion: &sent}); err != nil {
+		if err := commit.One(ctx, p.bin.Record, state.Command{Deletion: &sent}); err != nil {
 			return err
 		}
 	}
 	err := p.batch.Delete(ctx, f)
 	if err != nil && !errors.Is(err, disk.ErrInUse) && !errors.Is(err, disk.ErrReplaced) {
-		p.c.env.DoubtName(sent.Host, sent.Path)
+		p.bin.DoubtName(sent.Host, sent.Path)
 	} else if answered := sent; isFirst {
 		answered.Answered = true
-		err = errors.Join(err, commit.One(ctx, p.c.rec, state.Command{Deletion: &answered}))
+		err = errors.Join(err, commit.One(ctx, p.bin.Record, state.Command{Deletion: &answered}))
 	}
 	return err
 }

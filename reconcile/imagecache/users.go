@@ -1,4 +1,4 @@
-package reconcile
+package imagecache
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -41,7 +42,7 @@ func (u *imageUsers) reasonToKeep(image *state.CachedImage) string {
 
 // findImageUsers queries every host that may reach one of the images. For a shared pool that is every host of the
 // fleet, including those that left the spec. Unreachable hosts that are written off are skipped.
-func (c *Controller) findImageUsers(ctx context.Context, st state.State, images []*state.CachedImage) *imageUsers {
+func (c *Cache) findImageUsers(ctx context.Context, st state.State, images []*state.CachedImage) *imageUsers {
 	u := &imageUsers{
 		hosts: map[string][]spec.Address{}, users: map[spec.Address]map[string]string{},
 		unreachable: map[spec.Address]error{},
@@ -49,7 +50,7 @@ func (c *Controller) findImageUsers(ctx context.Context, st state.State, images 
 	seen := c.LastObservation()
 	ask := map[spec.Address]bool{}
 	for _, image := range images {
-		hosts := c.hostsReaching(st, image.Host, image.Pool)
+		hosts := c.HostsReaching(st, image.Host, image.Pool)
 		if image.Pool.Shared {
 			for address := range st.Hosts.All() {
 				hosts = append(hosts, spec.Address(address))
@@ -74,7 +75,7 @@ func (c *Controller) findImageUsers(ctx context.Context, st state.State, images 
 	}
 	var mu sync.Mutex
 	search := &overlaySearch{listed: map[hypervisor.Pool]bool{}}
-	c.forEachHost(slices.Sorted(maps.Keys(ask)), func(a spec.Address) {
+	c.ForEachHost(slices.Sorted(maps.Keys(ask)), func(a spec.Address) {
 		users, err := c.fileUsersOn(ctx, st, a, search)
 		mu.Lock()
 		defer mu.Unlock()
@@ -83,20 +84,6 @@ func (c *Controller) findImageUsers(ctx context.Context, st state.State, images 
 		}
 	})
 	return u
-}
-
-// forEachHost calls do for each host, with at most Options.ParallelHosts calls running at once.
-func (c *Controller) forEachHost(hosts []spec.Address, do func(spec.Address)) {
-	var wait sync.WaitGroup
-	slots := make(chan struct{}, c.opts.ParallelHosts)
-	for _, address := range hosts {
-		slots <- struct{}{}
-		wait.Go(func() {
-			do(address)
-			<-slots
-		})
-	}
-	wait.Wait()
 }
 
 // overlaySearch lists each shared pool through the first host that has it. The gate searches only the pools of the host
@@ -126,16 +113,16 @@ func (s *overlaySearch) list(ctx context.Context, h hypervisor.Host, p hyperviso
 }
 
 // fileUsersOn maps each backing file and domain disk on a host to the overlay or domain that uses it.
-func (c *Controller) fileUsersOn(
+func (c *Cache) fileUsersOn(
 	ctx context.Context, st state.State, address spec.Address, search *overlaySearch,
 ) (map[string]string, error) {
-	h, err := c.hosts.Host(ctx, address)
+	h, err := c.Open(ctx, address)
 	if err != nil {
 		return nil, err
 	}
-	h = operation.Timed(h, c.opts.Times)
+	h = operation.Timed(h, c.Times)
 	users := map[string]string{}
-	for _, p := range c.poolsToObserve(st, nil) {
+	for _, p := range c.Pools(st) {
 		volumes, err := search.list(ctx, h, disk.HostPool(state.NewPool(p)))
 		if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
 			return nil, err
@@ -160,7 +147,7 @@ func (c *Controller) fileUsersOn(
 
 // reportUnreachableUsers notes in the history that unused images are kept because a host can't be queried. It does so
 // once per host, until the host has answered again.
-func (c *Controller) reportUnreachableUsers(ctx context.Context, st state.State, u *imageUsers) error {
+func (c *Cache) reportUnreachableUsers(ctx context.Context, st state.State, u *imageUsers) error {
 	c.mu.Lock()
 	before := c.reportedHosts
 	c.mu.Unlock()
@@ -176,7 +163,7 @@ func (c *Controller) reportUnreachableUsers(ctx context.Context, st state.State,
 			continue
 		}
 		reported[a] = u.unreachable[a]
-		c.log.Warn("unused images are kept: a host can't be asked whether it uses them", "host", c.hostName(st, a),
+		c.Log.Warn("unused images are kept: a host can't be asked whether it uses them", "host", reach.HostName(st, a),
 			"why", u.unreachable[a])
 		advice := `make it answer, or if it is off, say so (mode = "fenced")`
 		if failed := hypervisor.FailedSubdriver(u.unreachable[a]); failed != "" {
@@ -189,7 +176,7 @@ func (c *Controller) reportUnreachableUsers(ctx context.Context, st state.State,
 			Text:    "images: unused ones are kept, for it can't be asked whether it uses them: " + advice,
 		})
 	}
-	if _, err := commit.Notes(ctx, c.rec, c.log, notes); err != nil {
+	if _, err := commit.Notes(ctx, c.Record, c.Log, notes); err != nil {
 		return err // The next round tries again.
 	}
 	c.mu.Lock()

@@ -1,4 +1,4 @@
-package reconcile
+package trash
 
 import (
 	"context"
@@ -30,36 +30,36 @@ func isStillGivenUp(trash *state.Trash, file string, now hypervisor.FileInfo) bo
 	return time.Unix(0, now.Changed).Before(trash.At.Add(clockTolerance))
 }
 
-// identifyFreshTrash records the identities of the found files that an operation has just moved to the trash, or has
+// IdentifyFresh records the identities of the found files that an operation has just moved to the trash, or has
 // left there after using them. before is the record from before its end.
-func (c *Controller) identifyFreshTrash(ctx context.Context, before state.State, id string) {
+func (b *Bin) IdentifyFresh(ctx context.Context, before state.State, id string) {
 	returning := before.ComesBack()
-	err := c.identifyTrash(ctx, func(trash *state.Trash) []state.FileIdentity {
+	err := b.identifyTrash(ctx, func(trash *state.Trash) []state.FileIdentity {
 		if by := returning(trash); trash.Operation != id && (by == nil || by.ID != id) {
 			return nil
 		}
-		return c.readIdentities(ctx, trash, func(string, hypervisor.FileInfo) bool { return true })
+		return b.readIdentities(ctx, trash, func(string, hypervisor.FileInfo) bool { return true })
 	})
 	if err != nil {
-		c.log.Warn("files in the trash are not identified yet", "operation", id, "error", err)
+		b.Log.Warn("files in the trash are not identified yet", "operation", id, "error", err)
 	}
 }
 
-// identifyOlderTrash records the identities that are missing after a crash or an upgrade, or because a host was down.
-func (c *Controller) identifyOlderTrash(ctx context.Context) error {
-	seen := c.LastObservation()
-	return c.identifyTrash(ctx, func(trash *state.Trash) []state.FileIdentity {
+// IdentifyOlder records the identities that are missing after a crash or an upgrade, or because a host was down.
+func (b *Bin) IdentifyOlder(ctx context.Context) error {
+	seen := b.LastObservation()
+	return b.identifyTrash(ctx, func(trash *state.Trash) []state.FileIdentity {
 		if o := seen.Hosts[trash.Host]; o == nil || !o.Reachable || trash.Doubted {
 			return nil
 		}
-		return c.readIdentities(ctx, trash, func(file string, now hypervisor.FileInfo) bool {
+		return b.readIdentities(ctx, trash, func(file string, now hypervisor.FileInfo) bool {
 			return isStillGivenUp(trash, file, now)
 		})
 	})
 }
 
-func (c *Controller) identifyTrash(ctx context.Context, read func(*state.Trash) []state.FileIdentity) error {
-	st := c.rec.State()
+func (b *Bin) identifyTrash(ctx context.Context, read func(*state.Trash) []state.FileIdentity) error {
+	st := b.Record.State()
 	if st.Level < state.LevelIdentity {
 		return nil
 	}
@@ -69,11 +69,11 @@ func (c *Controller) identifyTrash(ctx context.Context, read func(*state.Trash) 
 			commands = append(commands, state.Command{IdentifyTrash: &state.IdentifyTrash{Trash: trash.ID, Files: files}})
 		}
 	}
-	return commit.All(ctx, c.rec, commands)
+	return commit.All(ctx, b.Record, commands)
 }
 
 // readIdentities reads the identities that an entry lacks, of those files that isGivenUp accepts.
-func (c *Controller) readIdentities(
+func (b *Bin) readIdentities(
 	ctx context.Context, trash *state.Trash, isGivenUp func(string, hypervisor.FileInfo) bool,
 ) (ids []state.FileIdentity) {
 	var paths []string
@@ -85,13 +85,13 @@ func (c *Controller) readIdentities(
 	if len(paths) == 0 {
 		return nil
 	}
-	h, err := c.hosts.Host(ctx, trash.Host)
+	h, err := b.Open(ctx, trash.Host)
 	if err != nil {
 		return nil
 	}
-	infos, err := operation.Timed(h, c.opts.Times).StatFiles(ctx, paths)
+	infos, err := operation.Timed(h, b.Times).StatFiles(ctx, paths)
 	if err != nil {
-		c.log.Info("files in the trash can't be identified yet", "of", string(trash.Instance), "error", err)
+		b.Log.Info("files in the trash can't be identified yet", "of", string(trash.Instance), "error", err)
 	}
 	for _, file := range paths {
 		if info, exists := infos[file]; exists && isGivenUp(file, info) {

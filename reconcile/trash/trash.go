@@ -1,0 +1,223 @@
+// Package trash deletes the files that the record has given up, once they have expired or a user has confirmed it.
+// Begin at [Bin].
+package trash
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/reconcile/internal/reach"
+	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Bin lists and deletes the entries of the trash. The hosts must have been observed before each call.
+type Bin struct {
+	*reach.Fleet
+	// DoubtName notes that a deletion of a path got no answer, and may still take effect.
+	DoubtName func(host spec.Address, path string)
+}
+
+// List lists the entries of the trash, with the allocated size of their files where a host reports it.
+func (b *Bin) List(ctx context.Context) []planner.TrashItem {
+	st := b.Record.State()
+	all := planner.InTrash(st, time.Now())
+	taken := b.sizesInTrash(ctx, st)
+	for i := range all {
+		w := &all[i]
+		key, sum := state.PoolKey(w.Host, w.Pool), int64(0)
+		files, known := taken[key]
+		for _, d := range w.Disks {
+			switch {
+			case d.Borrowed:
+			case d.Pool.Path != "": // Its pool wasn't listed.
+				sum += d.Bytes
+			default:
+				sum += files[path.Base(d.Path)]
+			}
+		}
+		if known {
+			w.Bytes = sum
+		}
+	}
+	return all
+}
+
+// sizesInTrash lists each pool that has trash once, and returns the allocated sizes by pool key and file name.
+func (b *Bin) sizesInTrash(ctx context.Context, st state.State) map[string]map[string]int64 {
+	at := map[spec.Address][]*state.Trash{} // one entry for each pool, by the host to query
+	pools, seen := map[string]bool{}, b.LastObservation()
+	trashed := map[string]bool{}
+	for _, trash := range st.Trash.All() {
+		for _, d := range trash.Disks {
+			trashed[path.Base(d.Path)] = true
+		}
+		key := state.PoolKey(trash.Host, trash.Pool)
+		if pools[key] {
+			continue
+		}
+		for _, address := range b.HostsReaching(st, trash.Host, trash.Pool) {
+			if o := seen.Hosts[address]; o != nil && o.Reachable {
+				pools[key] = true
+				at[address] = append(at[address], trash)
+				break
+			}
+		}
+	}
+	taken := map[string]map[string]int64{}
+	var mu sync.Mutex
+	b.ForEachHost(slices.Sorted(maps.Keys(at)), func(a spec.Address) {
+		h, err := b.Open(ctx, a)
+		if err != nil {
+			return
+		}
+		for _, trash := range at[a] {
+			volumes, err := operation.Timed(h, b.Times).SelectVolumes(ctx, disk.HostPool(trash.Pool),
+				func(name string) bool { return trashed[name] })
+			if err != nil {
+				continue // The virtual size is shown instead.
+			}
+			files := make(map[string]int64, len(volumes))
+			for _, v := range volumes {
+				files[v.Name] = v.Allocated
+			}
+			mu.Lock()
+			taken[state.PoolKey(trash.Host, trash.Pool)] = files
+			mu.Unlock()
+		}
+	})
+	return taken
+}
+
+// Empty deletes entries of the trash immediately, after a user has confirmed that by typing a name. Entries that
+// are in use are skipped and not marked as confirmed. Unreachable ones are deleted as soon as they can be reached.
+func (b *Bin) Empty(ctx context.Context, e planner.PurgeRequest) (planner.PurgeResult, error) {
+	out := planner.PurgeResult{Kept: map[string]string{}}
+	chosen, err := b.commitConfirmation(ctx, e, out.Kept)
+	if err != nil || len(chosen) == 0 {
+		return out, err
+	}
+	left := b.deleteTrash(ctx, b.Record.State(), chosen)
+	for _, trash := range chosen {
+		if err := left[trash.ID]; err != nil {
+			out.Kept[trash.ID] = err.Error()
+		} else {
+			out.Deleted = append(out.Deleted, trash.ID)
+		}
+	}
+	return out, nil
+}
+
+// commitConfirmation records the user's confirmation and returns the entries that it covers. They can't be undeleted
+// afterwards.
+func (b *Bin) commitConfirmation(
+	ctx context.Context, e planner.PurgeRequest, kept map[string]string,
+) ([]*state.Trash, error) {
+	b.Approving.Lock() // No undelete may be approved meanwhile.
+	defer b.Approving.Unlock()
+	st := b.Record.State()
+	var chosen []*state.Trash
+	returning := st.ComesBack()
+	for _, id := range e.Trash {
+		trash, ok := st.Trash.Get(id)
+		switch {
+		case !ok: // The entry is already gone.
+		case returning(trash) != nil:
+			kept[id] = "it is coming back"
+		default:
+			chosen = append(chosen, trash)
+		}
+	}
+	chosen = b.withoutUsed(ctx, st, chosen, kept)
+	if len(chosen) == 0 {
+		return nil, nil
+	}
+	confirmation := &state.EmptyTrash{Confirmed: e.Confirmed, By: e.By, Request: e.Request, From: e.Origin}
+	for _, trash := range chosen {
+		confirmation.Trash = append(confirmation.Trash, trash.ID)
+	}
+	return chosen, commit.One(ctx, b.Record, state.Command{EmptyTrash: confirmation})
+}
+
+// withoutUsed omits the entries that a domain or overlay uses, unless that overlay is deleted too. It adds the reasons
+// to kept.
+func (b *Bin) withoutUsed(
+	ctx context.Context, st state.State, chosen []*state.Trash, kept map[string]string,
+) []*state.Trash {
+	if len(chosen) == 0 {
+		return nil
+	}
+	p := b.preparePurge(ctx, st, chosen)
+	return slices.DeleteFunc(chosen, func(trash *state.Trash) bool {
+		err := p.left[trash.ID]
+		if err == nil {
+			err = p.check(ctx, trash)
+		}
+		if errors.Is(err, disk.ErrInUse) {
+			kept[trash.ID] = err.Error()
+		}
+		return errors.Is(err, disk.ErrInUse)
+	})
+}
+
+// PurgeDue deletes the trash that has expired or whose deletion a user has confirmed.
+func (b *Bin) PurgeDue(ctx context.Context) error {
+	// Expiry is measured by the record's clock. An empty purge advances that clock, and is refused while purges are
+	// suspended after a clock jump.
+	err := commit.One(ctx, b.Record, state.Command{Purge: &state.Purge{}})
+	refused := commit.RefusalOf(err)
+	if refused == nil && err != nil {
+		return err
+	}
+	if refused != nil {
+		b.Log.Info("only confirmed purges are carried out", "why", refused.Message)
+	}
+	st := b.Record.State()
+	var due []*state.Trash
+	for _, trash := range st.Trash.All() {
+		if trash.Purged != nil || refused == nil && trash.Over(st.Time) && !st.AwaitsHost(trash) {
+			due = append(due, trash)
+		}
+	}
+	var errs []error
+	for _, err := range b.deleteTrash(ctx, st, due) {
+		if !errors.Is(err, errKept) {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// deleteTrash deletes entries of the trash, and returns an error for each one that remains or leaves a file, by ID.
+func (b *Bin) deleteTrash(ctx context.Context, st state.State, due []*state.Trash) map[string]error {
+	if len(due) == 0 {
+		return nil
+	}
+	left := b.preparePurge(ctx, st, due).run(ctx)
+	for _, trash := range due {
+		err := left[trash.ID]
+		// A discarded snapshot waits for the instances that it backs, and any file for a host that is down.
+		if errors.Is(err, disk.ErrInUse) && trash.Instance.Kind() == "snapshot" ||
+			errors.Is(err, disk.ErrUnread) && errors.Is(err, hypervisor.ErrUnreachable) {
+			err = fmt.Errorf("%w: %w", errKept, err)
+		}
+		if errors.Is(err, errKept) {
+			b.Log.Info("trash is kept", "of", string(trash.Instance), "why", err)
+		}
+		if err != nil {
+			left[trash.ID] = fmt.Errorf("disks of %s: %w", trash.Instance, err)
+		}
+	}
+	return left
+}
