@@ -28,7 +28,7 @@ var layers = []string{
 	"reconcile/{discover,doctor,driftcontrol,fencing,imagecache,recovery,sweep,takeover,trash} internal/server/cloud",
 	"reconcile/internal/reach",
 	"reconcile/{apistack,extscheduler,observe,operation} internal/server/api",
-	"reconcile/{backup,baseline,fenceagent,internal,sharedpool,usage,verdict}",
+	"reconcile/{backup,baseline,fenceagent,internal,newest,sharedpool,usage,verdict}",
 	"reconcile/disk cluster/{api/client,transport} spec/{lang,watch}",
 
 	"planner",
