@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -106,30 +105,6 @@ func (m *member) fillMemberInfo(info *MemberInfo) {
 	}
 }
 
-// TransferLeadership makes the voter id the leader, or the most up-to-date voter if id is "". A nil result means that
-// the target has started an election that it will win.
-func (n *Node) TransferLeadership(ctx context.Context, id string) error {
-	if err := n.checkLeader(); err != nil {
-		return err
-	}
-	if id == "" {
-		return n.transferToAnyVoter(ctx)
-	}
-	for _, s := range n.servers() {
-		if s.ID == id && !s.Voter {
-			return &state.Refusal{Code: state.WrongPhase, Message: fmt.Sprintf("member %q doesn't vote yet", id)}
-		}
-		if s.ID == id && s.ID == string(n.self.ID) {
-			return nil
-		}
-		if s.ID == id {
-			return n.awaitContext(ctx,
-				n.raft.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(s.Address)))
-		}
-	}
-	return n.refuseUnknownMember(id)
-}
-
 // RemoveMember removes a member from the cluster. A reachable member is notified and stops with ErrRemoved; an
 // unreachable one asks to rejoin when it returns. If id is the leader, it hands over and returns ErrNotLeader, and the
 // caller must ask the next leader.
@@ -147,7 +122,7 @@ func (n *Node) RemoveMember(ctx context.Context, id string) error {
 			continue
 		}
 		if id == n.member.ID {
-			if err := n.transferToAnyVoter(ctx); err != nil {
+			if err := n.TransferLeadership(ctx, ""); err != nil {
 				return fmt.Errorf("no member can take over from %s: %w", id, err)
 			}
 			return n.explainNotLeader(raft.ErrNotLeader)
@@ -173,14 +148,6 @@ func (n *Node) refuseUnknownMember(id string) error {
 		ids += " " + s.ID
 	}
 	return &state.Refusal{Code: state.Unknown, Message: fmt.Sprintf("there is no member %q; there are:%s", id, ids)}
-}
-
-// transferToAnyVoter transfers leadership to the most up-to-date voter.
-func (n *Node) transferToAnyVoter(ctx context.Context) error {
-	if !slices.ContainsFunc(n.servers(), func(s server) bool { return s.Voter && s.ID != string(n.self.ID) }) {
-		return &state.Refusal{Code: state.WrongPhase, Message: "there is no other member that votes"}
-	}
-	return n.awaitContext(ctx, n.raft.LeadershipTransfer())
 }
 
 // checkLeader returns an error unless this node believes that it leads.

@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"sync"
 )
 
@@ -18,28 +20,28 @@ func (n *Node) AskMembers(ctx context.Context, question []byte) map[string][]byt
 			continue
 		}
 		asking.Go(func() {
-			answer := n.member.ask(ctx, s, question)
+			resp, _ := n.member.callAlone(ctx, s, request{Kind: kindAsk, Question: question})
 			mu.Lock()
 			defer mu.Unlock()
-			answers[s.ID] = answer
+			answers[s.ID] = resp.Answer
 		})
 	}
 	asking.Wait()
 	return answers
 }
 
-// ask uses a connection of its own, because status requests must not queue behind a slow answer.
-func (m *member) ask(ctx context.Context, s server, question []byte) []byte {
+// callAlone calls a member on a connection of its own, so that the call and the polls never wait for each other.
+func (m *member) callAlone(ctx context.Context, s server, req request) (response, error) {
 	conn, err := m.Network.Dial(ctx, s.Address, ProtocolMember)
 	if err != nil {
-		return nil
+		return response{}, err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	req := request{Version: rpcVersion, Kind: kindAsk, From: m.status(), Question: question}
+	req.Version, req.From = rpcVersion, m.status()
 	resp, err := m.rpc.roundTrip(ctx, &peerConn{conn: conn}, s.Address, req)
 	if err != nil || resp.Status.ID != s.ID || resp.Status.Group != m.group() {
-		return nil
+		return response{}, cmp.Or(err, fmt.Errorf("another member answers at %s", s.Address))
 	}
-	return resp.Answer
+	return resp, nil
 }

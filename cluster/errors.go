@@ -25,6 +25,7 @@ var (
 	ErrNoLeader   = error(leadershipError{"the cluster has no leader", false})
 	ErrWrongOwner = errors.New("the folder has another owner") // embedded, or of another member
 	ErrRemoved    = errors.New("this member was removed from its cluster by an operator")
+	ErrCannotLead = errors.New("this member was elected, but can't write to the record")
 	ErrRefused    = errors.New("the cluster does not let this member in") // wrapped with the reason
 )
 

@@ -27,34 +27,68 @@ func (n *Node) watchLeadership() {
 			return
 		case leads := <-n.notify:
 			n.setLeadership(nil)
-			if !leads || n.await(n.raft.Barrier(0)) != nil {
-				continue
+			if leads {
+				n.retryOrStop(n.assumeLeadership)
 			}
-			n.assumeLeadership()
+		case <-n.handoverFailed:
+			n.retryOrStop(func() error { return n.await(n.raft.Barrier(0)) })
 		}
 	}
 }
 
-// assumeLeadership starts a leadership, unless the term must be raised first or the record cannot be bootstrapped.
-func (n *Node) assumeLeadership() {
+// retryOrStop repeats a leader's write until it succeeds or the leadership ends. If it keeps failing, the node stops.
+// Its heartbeats would otherwise keep the other members from electing a leader that can write, and stepping down is not
+// enough: hashicorp/raft remembers a handover that hangs in later terms too (its issue 696).
+func (n *Node) retryOrStop(write func() error) {
+	err := write()
+	if n.member == nil {
+		return
+	}
+	deadline := time.Now().Add(3 * n.member.rpcTimeout) // A handover's last call has timed out by then.
+	for err != nil {
+		select {
+		case <-n.down:
+			return
+		case <-time.After(n.member.commit):
+		}
+		if n.raft.State() != raft.Leader || len(n.notify) > 0 {
+			return
+		}
+		if time.Now().After(deadline) {
+			n.stop(fmt.Errorf("%w: %v; it stops so that another can lead, and may be started again at once",
+				ErrCannotLead, err))
+			return
+		}
+		err = write()
+	}
+}
+
+// assumeLeadership starts a leadership, unless the term must be raised first.
+func (n *Node) assumeLeadership() error {
+	if err := n.await(n.raft.Barrier(0)); err != nil {
+		return err
+	}
 	term := n.raft.CurrentTerm()
 	if st := n.State(); st.Term > term {
 		// The record was restored from a cluster with higher terms, which hosts know as epochs.
-		if err := n.raiseTerm(st.Term); err != nil {
+		err := n.raiseTerm(st.Term)
+		if err != nil {
 			n.opts.Logger.Warn("raise the term", "above", st.Term, "error", err)
-			_ = n.await(n.raft.LeadershipTransfer())
+			n.handOverLeadership()
 		}
-		return
+		return err
 	}
 	if n.member != nil && n.State().Level == 0 {
 		if err := n.bootstrapRecord(); err != nil {
 			n.opts.Logger.Warn("begin the record", "error", err)
+			return err
 		}
-		if n.State().Level == 0 || n.raft.CurrentTerm() != term {
-			return
+		if n.raft.CurrentTerm() != term {
+			return nil
 		}
 	}
 	n.setLeadership(&leadership{term: term, lost: make(chan struct{})})
+	return nil
 }
 
 func (n *Node) setLeadership(next *leadership) {
@@ -212,14 +246,4 @@ func (n *Node) supportedLevel() uint32 {
 		return n.member.level
 	}
 	return state.Level
-}
-
-// handOverLeadership transfers leadership to another member if possible, and only logs a failure.
-func (n *Node) handOverLeadership() {
-	if n.member == nil || n.raft == nil || n.Err() != nil || n.raft.State() != raft.Leader {
-		return
-	}
-	if err := n.await(n.raft.LeadershipTransfer()); err != nil {
-		n.opts.Logger.Info("leadership transfer failed", "error", err)
-	}
 }

@@ -56,7 +56,8 @@ type Node struct {
 	notify      chan bool
 	raftStopped chan struct{} // closed when raft has shut down; open futures never complete after that
 
-	restoredRevision uint64 // of the snapshot that the node began with
+	handoverFailed   chan struct{} // makes watchLeadership check that writes work again
+	restoredRevision uint64        // of the snapshot that the node began with
 
 	mu                sync.Mutex
 	leadership        *leadership
@@ -92,7 +93,7 @@ func Open(ctx context.Context, dir string, opts Options) (_ *Node, err error) {
 	n := &Node{
 		record: newRecord(state.State{}), dir: f, opts: opts, lock: lock, clock: clock{now: opts.Now},
 		notify: make(chan bool, 16), raftStopped: make(chan struct{}), leadershipChanged: make(chan struct{}),
-		down: make(chan struct{}),
+		down: make(chan struct{}), handoverFailed: make(chan struct{}, 1),
 	}
 	if err := n.start(ctx); err != nil {
 		return nil, errors.Join(err, n.Close())
@@ -207,7 +208,7 @@ func (n *Node) explainOpenError(err error) error {
 // then says why.
 func (n *Node) Down() <-chan struct{} { return n.down }
 
-// Err returns why the node is down: ErrClosed, ErrDisk, ErrRefused, ErrRemoved, state.ErrNewer,
+// Err returns why the node is down: ErrClosed, ErrDisk, ErrRefused, ErrRemoved, ErrCannotLead, state.ErrNewer,
 // state.ErrCorrupt; nil while it is up.
 func (n *Node) Err() error {
 	n.mu.Lock()

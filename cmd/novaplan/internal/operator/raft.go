@@ -117,6 +117,6 @@ func newTransferLeader(c *cli.Context) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&id, "id", "", "`NAME` of the member; by default the most up-to-date one")
+	cmd.Flags().StringVar(&id, "id", "", "`NAME` of the member; by default one that is up to date")
 	return cmd
 }

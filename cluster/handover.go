@@ -1,0 +1,96 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+// TransferLeadership makes the voter id the leader, or the first up-to-date voter that answers if id is "". A nil
+// result means that the target has started an election that it will win.
+func (n *Node) TransferLeadership(ctx context.Context, id string) error {
+	if err := n.checkLeader(); err != nil || id == string(n.self.ID) {
+		return err
+	}
+	var voters []server
+	for _, s := range n.servers() {
+		switch {
+		case s.ID == id && !s.Voter:
+			return &state.Refusal{Code: state.WrongPhase, Message: fmt.Sprintf("member %q doesn't vote yet", id)}
+		case s.ID == id, id == "" && s.Voter && s.ID != string(n.self.ID):
+			voters = append(voters, s)
+		}
+	}
+	switch {
+	case len(voters) > 0:
+	case id != "":
+		return n.refuseUnknownMember(id)
+	default:
+		return &state.Refusal{Code: state.WrongPhase, Message: "there is no other member that votes"}
+	}
+	successor, err := n.member.findSuccessor(ctx, voters)
+	if err != nil {
+		return &state.Refusal{Code: state.WrongPhase, Message: fmt.Sprintf(
+			"%s stays the leader, because %v; `novaplan operator raft list-peers` shows the members", n.self.ID, err)}
+	}
+	return n.transferTo(ctx, successor)
+}
+
+// transferTo hands leadership to a voter. Raft refuses all writes meanwhile.
+func (n *Node) transferTo(ctx context.Context, s server) error {
+	err := n.awaitContext(ctx, n.raft.LeadershipTransferToServer(raft.ServerID(s.ID), raft.ServerAddress(s.Address)))
+	if err != nil {
+		select {
+		case n.handoverFailed <- struct{}{}:
+		default:
+		}
+	}
+	return err
+}
+
+// findSuccessor returns the first of the voters that answers and isn't far behind. The last poll may be too old for
+// that, and a handover to a member that hangs can block writes for good.
+func (m *member) findSuccessor(ctx context.Context, voters []server) (server, error) {
+	ctx, cancel := context.WithTimeout(ctx, m.unhealthyAfter/2)
+	defer cancel()
+	fit, unfit := make(chan server, len(voters)), make(chan error, len(voters))
+	for _, s := range voters {
+		go func() {
+			switch answer, err := m.callAlone(ctx, s, request{Kind: kindStatus}); {
+			case err != nil:
+				unfit <- fmt.Errorf("member %q doesn't answer", s.ID)
+			case answer.Status.LastIndex < m.expectedIndex():
+				unfit <- fmt.Errorf("member %q is still catching up", s.ID)
+			default:
+				fit <- s
+			}
+		}()
+	}
+	var reasons []string
+	for range voters {
+		select {
+		case s := <-fit:
+			return s, nil
+		case err := <-unfit:
+			reasons = append(reasons, err.Error())
+		}
+	}
+	slices.Sort(reasons)
+	return server{}, errors.New(strings.Join(reasons, " and "))
+}
+
+// handOverLeadership transfers leadership to another member if possible, and only logs a failure.
+func (n *Node) handOverLeadership() {
+	if n.member == nil || n.raft == nil || n.checkLeader() != nil {
+		return
+	}
+	if err := n.TransferLeadership(n.member.ctx, ""); err != nil {
+		n.opts.Logger.Info("leadership transfer failed", "error", err)
+	}
+}
