@@ -42,7 +42,7 @@ const (
 	// LevelMaintenance adds rolls, the scheduler's decisions, and its settings for room, survival and balance.
 	LevelMaintenance uint32 = 10
 	// LevelTeams adds tenant isolation: storage limits, the fleet's consent, and stricter and richer filters. It also
-	// adds logins through OpenID Connect.
+	// adds logins through OpenID Connect, fencing, Ceph and LVM pools, boot volumes, TPMs and dedicated hardware.
 	LevelTeams uint32 = 11
 	// LevelRealSize adds what large and long-lived guests need: moves within a pool that is over-promised, settings for
 	// slow work, and a record of what each guest got at its first boot.

@@ -176,7 +176,7 @@ func (v *View) Delete(ctx context.Context, ids ...string) error {
 			}
 			p.Delete, p.Action, p.Task, p.Was = true, "delete", string(TaskDelete), s.Power
 			SetAttribute(&p, attrMarkedError, "") // It may be restored.
-			puts = append(append(puts, p), v.doomedVolumes(s)...)
+			puts = append(append(puts, p), v.volumesDeletedWith(s)...)
 		}
 		return puts, nil
 	})

@@ -23,20 +23,20 @@ const maxAttached = 20
 type Attachment struct {
 	Volume string // an id
 	// New, if it is set, stands for Volume. Only a Launch takes it.
-	New    *NewVolume
-	Boot   bool   // the server boots from it; only for a Launch
-	Doomed bool   // see Volume
-	Device string // see AttrDevice
+	New                 *NewVolume
+	Boot                bool   // the server boots from it; only for a Launch
+	DeleteOnTermination bool   // see Volume
+	Device              string // see AttrDevice
 }
 
 // VolumesOf returns the volumes that a server has, gets or is losing, in the order of their devices.
 func (v *View) VolumesOf(s *Server) (all []*Volume) {
 	for _, d := range volumeDisks(s) {
-		var wanter spec.Address
+		var attachedBy spec.Address
 		if in := v.State.Desired.Index.Instances[s.Address]; in != nil && in.Attaches(d.Volume.Address) {
-			wanter = s.Address
+			attachedBy = s.Address
 		}
-		if vol := v.volumeAt(d.Volume.Address, wanter); vol != nil && vol.Server != nil && vol.Server.ID == s.ID {
+		if vol := v.volumeAt(d.Volume.Address, attachedBy); vol != nil && vol.Server != nil && vol.Server.ID == s.ID {
 			all = append(all, vol)
 		}
 	}
@@ -117,12 +117,12 @@ func addVolume(server, volume *state.Put, serverID string, a Attachment) error {
 	}
 	in.Attach = append(slices.Clip(in.Attach), spec.Attach{Volume: volume.Address, Boot: a.Boot, ReadOnly: readOnly})
 	SetAttribute(volume, AttrDevice, a.Device)
-	setDoomed(volume, serverID, a.Doomed)
+	setDeleteOnTermination(volume, serverID, a.DeleteOnTermination)
 	return nil
 }
 
-func setDoomed(volume *state.Put, serverID string, doomed bool) {
-	if !doomed {
+func setDeleteOnTermination(volume *state.Put, serverID string, deletes bool) {
+	if !deletes {
 		serverID = ""
 	}
 	SetAttribute(volume, attrDeleteWith, serverID)
@@ -176,10 +176,10 @@ func (v *View) DetachVolume(ctx context.Context, server, volume string) error {
 	})
 }
 
-// DoomVolume sets whether an attached volume is deleted with its server.
-func (v *View) DoomVolume(ctx context.Context, s *Server, volume string, doomed bool) error {
+// SetDeleteOnTermination sets whether an attached volume is deleted with its server.
+func (v *View) SetDeleteOnTermination(ctx context.Context, s *Server, volume string, deletes bool) error {
 	return v.UpdateVolume(ctx, volume, func(_ *Volume, p *state.Put) error {
-		setDoomed(p, s.ID, doomed)
+		setDeleteOnTermination(p, s.ID, deletes)
 		_, err := v.AttachedVolume(s, volume)
 		return cmp.Or(err, checkUnlocked(s))
 	})
@@ -205,8 +205,8 @@ func (v *View) editDisks(
 	})
 }
 
-// doomedVolumes returns the deletions of the volumes that go with a server.
-func (v *View) doomedVolumes(s *Server) (puts []state.Put) {
+// volumesDeletedWith returns the deletions of the volumes that go with a server.
+func (v *View) volumesDeletedWith(s *Server) (puts []state.Put) {
 	for _, at := range s.Block().Attach {
 		if o, ok := v.State.Objects.Get(string(at.Volume)); ok && !o.Deleted && o.Attributes[attrDeleteWith] == s.ID {
 			puts = append(puts, v.volumeAt(o.Address, "").deletion())

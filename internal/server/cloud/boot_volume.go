@@ -11,8 +11,8 @@ import (
 const (
 	// attrLaunchImage is the id of the image that a server with a boot volume was launched from, if any.
 	attrLaunchImage = "launch_image"
-	// attrDoomedPart, followed by the name of a volume in an image, is set if that is deleted with its server.
-	attrDoomedPart = "doomed:"
+	// attrDeletePart, followed by the name of a volume in an image, is set if that is deleted with its server.
+	attrDeletePart = "doomed:"
 )
 
 // BootVolume returns the address of the volume that the server boots from, or "".
@@ -52,7 +52,7 @@ func (v *View) withVolumesOfImage(l Launch) Launch {
 		if p.Of.Volume != "" && (!p.Boot || l.boot() == nil) {
 			held = append(held, Attachment{
 				New: &NewVolume{Image: l.Image, part: p.Of.Name}, Boot: p.Boot,
-				Doomed: image.Attribute(attrDoomedPart+p.Of.Name) != "",
+				DeleteOnTermination: image.Attribute(attrDeletePart+p.Of.Name) != "",
 			})
 		}
 	}

@@ -19,7 +19,8 @@ import (
 const (
 	// AttrRxTx is Nova's rxtx_factor, if it isn't 1. It has no effect, as in Nova with libvirt.
 	AttrRxTx = "rxtx_factor"
-	// A private flavor is shared as a block once other projects have access, so the block doesn't tell.
+	// A private flavor is shared as a block once other projects have access, so Sharing doesn't show that it is
+	// private.
 	attrPrivate = "private"
 	attrAccess  = "access" // the ids of those projects, separated by spaces
 )

@@ -137,8 +137,8 @@ func (v *View) snapshotObject(s *Server, n NewSnapshot) state.Put {
 		PropertyImageType: "snapshot", PropertyInstance: s.ID, "base_image_ref": v.LaunchImageID(s),
 	}
 	for _, vol := range v.VolumesOf(s) {
-		if vol.Doomed && s.Have.IsVolumeBacked() {
-			p.Attributes[attrDoomedPart+string(vol.Address.Local())] = "true"
+		if vol.DeleteOnTermination && s.Have.IsVolumeBacked() {
+			p.Attributes[attrDeletePart+string(vol.Address.Local())] = "true"
 		}
 	}
 	if b := n.Backup; b != nil {

@@ -38,16 +38,16 @@ const MaxVolumeGiB = 1 << 20
 // Volume is a volume as clients see it. Its Block is nil if only the record has it.
 type Volume struct {
 	Item[spec.Volume]
-	Have    *state.Volume // nil until it has a file, which in a local pool it gets from its first server
-	GiB     int64         // rounded up
-	Pool    *spec.Pool    // nil for the hosts' default directory
-	Status  VolumeStatus
-	Fault   *state.Fault       // why its last change failed, or nil
-	Server  *Server            // that it is attached to, or is being attached to or detached from; or nil
-	Device  string             // such as /dev/vde, if it has a server
-	Doomed  bool               // it is deleted with its server
-	Image   *state.VolumeImage // that its content came from, or nil
-	deleted bool
+	Have                *state.Volume // nil until it has a file, which in a local pool it gets from its first server
+	GiB                 int64         // rounded up
+	Pool                *spec.Pool    // nil for the hosts' default directory
+	Status              VolumeStatus
+	Fault               *state.Fault       // why its last change failed, or nil
+	Server              *Server            // that it is attached to, or is being attached to or detached from; or nil
+	Device              string             // such as /dev/vde, if it has a server
+	DeleteOnTermination bool               // it is deleted with its server
+	Image               *state.VolumeImage // that its content came from, or nil
+	deleted             bool
 }
 
 // Volumes returns the volumes of the project, the newest first.
@@ -101,8 +101,8 @@ func (v *View) volumes(selects func(spec.Address) bool) (all []*Volume) {
 	return all
 }
 
-// volumeAt returns the volume at an address, or nil. wanter is the instance whose block attaches it, if any.
-func (v *View) volumeAt(a, wanter spec.Address) *Volume {
+// volumeAt returns the volume at an address, or nil. attachedBy is the instance whose block attaches it, if any.
+func (v *View) volumeAt(a, attachedBy spec.Address) *Volume {
 	vol := &Volume{Item: Item[spec.Volume]{ID: v.IDOf(a), Name: a.Short(), Address: a}}
 	vol.Have, _ = v.State.Volumes.Get(string(a))
 	if vol.Block = v.State.Desired.Index.Volumes[a]; vol.Block != nil {
@@ -116,12 +116,12 @@ func (v *View) volumeAt(a, wanter spec.Address) *Volume {
 	if vol.Have == nil && (vol.Block == nil || vol.deleted) {
 		return nil
 	}
-	holder := wanter
+	holder := attachedBy
 	if vol.Block != nil {
 		vol.GiB, vol.Pool = (int64(vol.Block.Size)+1023)>>10, v.poolAt(vol.Block.Pool)
 	}
 	if have := vol.Have; have != nil {
-		vol.GiB, holder = (have.Bytes+1<<30-1)>>30, cmp.Or(have.Instance, wanter)
+		vol.GiB, holder = (have.Bytes+1<<30-1)>>30, cmp.Or(have.Instance, attachedBy)
 		if vol.Object == nil {
 			vol.Created, vol.Updated = have.CreatedAt, later(vol.Updated, have.CreatedAt)
 		}
@@ -130,9 +130,9 @@ func (v *View) volumeAt(a, wanter spec.Address) *Volume {
 		vol.Server = v.ServerAt(holder)
 	}
 	if vol.Server != nil {
-		vol.Device, vol.Doomed = deviceOf(vol.Server, a), vol.Attribute(attrDeleteWith) == vol.Server.ID
+		vol.Device, vol.DeleteOnTermination = deviceOf(vol.Server, a), vol.Attribute(attrDeleteWith) == vol.Server.ID
 	}
-	vol.Status, vol.Image = vol.status(wanter), v.State.VolumeImage(a)
+	vol.Status, vol.Image = vol.status(attachedBy), v.State.VolumeImage(a)
 	if (vol.Status == VolumeAvailable || vol.Status == VolumeInUse) && v.isUploading(vol.Object) {
 		vol.Status = VolumeUploading
 	}
@@ -147,7 +147,7 @@ func (v *View) poolAt(a spec.Address) *spec.Pool {
 	return v.State.Desired.Index.Pools[a]
 }
 
-func (vol *Volume) status(wanter spec.Address) VolumeStatus {
+func (vol *Volume) status(attachedBy spec.Address) VolumeStatus {
 	o, s := vol.Object, vol.Server
 	attached := s != nil && vol.Have != nil && vol.Have.Instance == s.Address
 	switch {
@@ -159,7 +159,7 @@ func (vol *Volume) status(wanter spec.Address) VolumeStatus {
 		return VolumeStatus(o.Change.Task)
 	case o != nil && o.Dormant:
 		return VolumeError
-	case attached && wanter != s.Address && s.Want != nil:
+	case attached && attachedBy != s.Address && s.Want != nil:
 		return VolumeDetaching
 	case attached && s.Power != "" || s != nil && s.Shelved:
 		return VolumeInUse

@@ -55,7 +55,8 @@ func canonical(ip string) string {
 	return ip
 }
 
-// isHeld reports whether the instance has the address already. It keeps one that no guest would get anew.
+// isHeld reports whether the instance has the address already. An instance keeps its address even if new guests may
+// not have it.
 func (a *subnet) isHeld(u Use) bool {
 	hasIP := func(n state.NIC) bool { return n.Network == a.network.Address && n.VLAN == u.VLAN && n.HasIP(u.IP) }
 	return slices.ContainsFunc(a.users, func(user *state.Instance) bool {

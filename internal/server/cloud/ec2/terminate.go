@@ -48,7 +48,7 @@ func (r *request) terminateInstances(ctx context.Context) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	var doomed []instance
+	var ending []instance
 	var ids []string
 	var changes []fields
 	for _, in := range named {
@@ -68,10 +68,10 @@ func (r *request) terminateInstances(ctx context.Context) (fields, error) {
 			return nil, fail("OperationNotPermitted", "The instance '%s' may not be terminated: it is locked (%s). "+
 				"Modify its 'disableApiTermination' instance attribute and try again.", in.id, reason)
 		}
-		doomed, ids = append(doomed, in), append(ids, s.ID)
+		ending, ids = append(ending, in), append(ids, s.ID)
 	}
 	// Remembering comes first, so that no instance is unknown in between. It has no effect while the server exists.
-	if err := r.remember(ctx, doomed[:min(len(doomed), maxRemembered)]); err != nil {
+	if err := r.remember(ctx, ending[:min(len(ending), maxRemembered)]); err != nil {
 		return nil, err
 	}
 	for {
@@ -88,20 +88,20 @@ func (r *request) terminateInstances(ctx context.Context) (fields, error) {
 }
 
 // remember stores the attributes of instances that are about to be terminated, after evicting old entries.
-func (r *request) remember(ctx context.Context, doomed []instance) error {
-	if len(doomed) == 0 {
+func (r *request) remember(ctx context.Context, ending []instance) error {
+	if len(ending) == 0 {
 		return nil
 	}
-	if err := r.Edit(ctx, func() ([]state.Put, error) { return r.toForget(len(doomed)), nil }); err != nil {
+	if err := r.Edit(ctx, func() ([]state.Put, error) { return r.toForget(len(ending)), nil }); err != nil {
 		return err
 	}
 	err := r.Edit(ctx, func() (puts []state.Put, err error) {
-		for _, in := range doomed {
+		for _, in := range ending {
 			a := r.addressOfTerminated(in.id)
 			if _, known := r.State.Objects.Get(string(a)); !known {
 				puts = append(puts, state.Put{
 					Address: a, ID: r.DeriveID(string(a)), User: r.Caller.ID,
-					Attributes: map[string]string{attrFacts: encodeFacts(*r.factsOf(in), len(doomed))},
+					Attributes: map[string]string{attrFacts: encodeFacts(*r.factsOf(in), len(ending))},
 				})
 			}
 		}

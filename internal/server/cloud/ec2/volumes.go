@@ -53,7 +53,7 @@ func deviceOf(vol *cloud.Volume) string { return cmp.Or(vol.Attribute(cloud.Attr
 func attachmentFields(vol *cloud.Volume, instanceID, status string) fields {
 	return fields{
 		"volumeId", volumes.id(vol.ID), "instanceId", instanceID, "device", deviceOf(vol), "status", status,
-		"attachTime", vol.Updated, "deleteOnTermination", vol.Doomed,
+		"attachTime", vol.Updated, "deleteOnTermination", vol.DeleteOnTermination,
 	}
 }
 
@@ -63,7 +63,7 @@ func (r *request) devicesOf(s *cloud.Server) (all []fields) {
 		_, status := statesOfVolume(vol)
 		all = append(all, fields{"deviceName", deviceOf(vol), "ebs", fields{
 			"volumeId", volumes.id(vol.ID), "status", status, "attachTime", vol.Updated,
-			"deleteOnTermination", vol.Doomed,
+			"deleteOnTermination", vol.DeleteOnTermination,
 		}})
 	}
 	return all
@@ -174,7 +174,7 @@ func (r *request) setVolumes(l *cloud.Launch, flavor *spec.Flavor, image *cloud.
 			return err
 		}
 		a := cloud.Attachment{New: n, Device: m.get("DeviceName"), Boot: m.get("DeviceName") == rootDevice}
-		a.Doomed = !m.has("Ebs.DeleteOnTermination") || m.flag("Ebs.DeleteOnTermination")
+		a.DeleteOnTermination = !m.has("Ebs.DeleteOnTermination") || m.flag("Ebs.DeleteOnTermination")
 		if a.Device == "" || slices.Contains(seen, a.Device) || !a.Boot && n.GiB == 0 && n.Snapshot == "" {
 			return fail("InvalidBlockDeviceMapping",
 				"Each volume needs a DeviceName of its own, and Ebs.VolumeSize or Ebs.SnapshotId.")
@@ -183,7 +183,8 @@ func (r *request) setVolumes(l *cloud.Launch, flavor *spec.Flavor, image *cloud.
 		case !a.Boot || n.Snapshot != "":
 		case image.HasVolumes():
 			n.Image = image.ID
-		case a.Doomed && (n.GiB == 0 || spec.MiB(n.GiB)<<10 == flavor.Disk && r.State.Level < state.LevelTeams):
+		case a.DeleteOnTermination &&
+			(n.GiB == 0 || spec.MiB(n.GiB)<<10 == flavor.Disk && r.State.Level < state.LevelTeams):
 			continue
 		default:
 			n.Image, n.Pool = image.ID, flavor.ExtraSpecs[cloud.PoolKey]

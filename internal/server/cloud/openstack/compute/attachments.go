@@ -34,7 +34,7 @@ func showAttachment(r *rest.Request, vol *cloud.Volume) rest.Object {
 		o["id"] = vol.ID
 	}
 	addSince(r, o, 70, "tag", nil)
-	addSince(r, o, 79, "delete_on_termination", vol.Doomed)
+	addSince(r, o, 79, "delete_on_termination", vol.DeleteOnTermination)
 	addSince(r, o, 89, "attachment_id", r.View.AttachmentID(vol))
 	addSince(r, o, 89, "bdm_uuid", r.View.AttachmentID(vol))
 	return o
@@ -50,10 +50,11 @@ func replyWithAttachment(r *rest.Request, s *cloud.Server, id string) error {
 
 // volumeAttachment is the body of a new or edited attachment.
 type volumeAttachment struct {
-	VolumeID string     `json:"volumeId"`
-	Device   string     `json:"device"` // As in Nova with libvirt, the answer tells the name that it really gets.
-	Tag      string     `json:"tag"`
-	Doomed   *rest.Bool `json:"delete_on_termination"`
+	VolumeID string `json:"volumeId"`
+	// As in Nova with libvirt, the answer tells the name that it really gets.
+	Device              string     `json:"device"`
+	Tag                 string     `json:"tag"`
+	DeleteOnTermination *rest.Bool `json:"delete_on_termination"`
 	// An edit may repeat the attachment's current values.
 	ID       string `json:"id"`
 	ServerID string `json:"serverId"`
@@ -61,7 +62,7 @@ type volumeAttachment struct {
 
 var devicePath = regexp.MustCompile(`^(/dev/[a-z]+[0-9]*)?$`)
 
-func decodeAttachment(r *rest.Request, doomedSince int) (a volumeAttachment, err error) {
+func decodeAttachment(r *rest.Request, deletionSince int) (a volumeAttachment, err error) {
 	err = r.Decode(&struct {
 		Attachment *volumeAttachment `json:"volumeAttachment"`
 	}{&a})
@@ -75,14 +76,16 @@ func decodeAttachment(r *rest.Request, doomedSince int) (a volumeAttachment, err
 	case a.Tag != "":
 		return a, errDeviceTags
 	}
-	return a, requireVersion(r, "delete_on_termination", doomedSince, a.Doomed != nil)
+	return a, requireVersion(r, "delete_on_termination", deletionSince, a.DeleteOnTermination != nil)
 }
 
 func attachVolume(r *rest.Request, s *cloud.Server) error {
 	a, err := decodeAttachment(r, 79)
 	if err == nil {
 		err = r.View.AttachVolume(r.Context(), s.ID,
-			cloud.Attachment{Volume: a.VolumeID, Doomed: a.Doomed != nil && bool(*a.Doomed)})
+			cloud.Attachment{
+				Volume: a.VolumeID, DeleteOnTermination: a.DeleteOnTermination != nil && bool(*a.DeleteOnTermination),
+			})
 	}
 	if err == nil {
 		s, err = r.View.Server(s.ID)
@@ -104,8 +107,8 @@ func updateAttachment(r *rest.Request, s *cloud.Server) error {
 	case cmp.Or(a.ID, vol.ID) != vol.ID || cmp.Or(a.ServerID, s.ID) != s.ID ||
 		cmp.Or(a.Device, vol.Device) != vol.Device:
 		return cloud.Errorf(cloud.Invalid, "Only delete_on_termination can be changed.")
-	case a.Doomed == nil:
+	case a.DeleteOnTermination == nil:
 		return accepted(r, nil)
 	}
-	return accepted(r, r.View.DoomVolume(r.Context(), s, vol.ID, bool(*a.Doomed)))
+	return accepted(r, r.View.SetDeleteOnTermination(r.Context(), s, vol.ID, bool(*a.DeleteOnTermination)))
 }

@@ -111,7 +111,8 @@ func (s *newServer) setBlockDevices(l *cloud.Launch) error {
 // attachment translates a device that is a volume.
 func (d blockDevice) attachment() (cloud.Attachment, error) {
 	a := cloud.Attachment{
-		New: &cloud.NewVolume{GiB: int64(d.VolumeSize), Pool: d.VolumeType}, Doomed: bool(d.DeleteOnTermination),
+		New:                 &cloud.NewVolume{GiB: int64(d.VolumeSize), Pool: d.VolumeType},
+		DeleteOnTermination: bool(d.DeleteOnTermination),
 	}
 	switch {
 	case d.SourceType == "volume" && d.DestinationType != "local":

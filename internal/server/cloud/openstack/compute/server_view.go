@@ -241,7 +241,7 @@ func showPlainAddresses(r *rest.Request, s *cloud.Server) map[string][]rest.Obje
 func showAttachedVolumes(r *rest.Request, s *cloud.Server) []rest.Object {
 	return rest.Map(r.View.VolumesOf(s), func(vol *cloud.Volume) rest.Object {
 		o := rest.Object{"id": vol.ID}
-		addSince(r, o, 3, "delete_on_termination", vol.Doomed)
+		addSince(r, o, 3, "delete_on_termination", vol.DeleteOnTermination)
 		return o
 	})
 }
