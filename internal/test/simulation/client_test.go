@@ -48,7 +48,7 @@ func (s *simulation) actAsClient() {
 		var volumes []cloud.Attachment
 		if s.requests%2 == 0 {
 			root := &cloud.NewVolume{GiB: 1, Image: v.IDOf("image.debian"), Pool: pick(s, pools).Label()}
-			volumes = []cloud.Attachment{{New: root, Boot: true, Doomed: true}}
+			volumes = []cloud.Attachment{{New: root, Boot: true, DeleteOnTermination: true}}
 		}
 		_, err := v.Launch(ctx, cloud.Launch{
 			Name: "server", Flavor: v.IDOf("flavor.small"), Image: v.IDOf("image.debian"),
