@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"iter"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -11,6 +12,11 @@ import (
 
 // NextBackup returns the earliest time after now at which a backup becomes due, or the zero time if there is none.
 func NextBackup(st state.State, now time.Time) time.Time { return snapshot.NextBackup(st, now) }
+
+// BackupDueTimes yields each placed instance that has a backup block, with the time at which its next backup is due.
+func BackupDueTimes(st state.State) iter.Seq2[*spec.Instance, time.Time] {
+	return snapshot.DueTimes(st)
+}
 
 // EndOfWindow returns how and when an unconfirmed resize ends by itself. end is "" if the instance has none.
 func EndOfWindow(want *spec.Instance, have *state.Instance) (end spec.ResizeEnd, at time.Time) {

@@ -37,7 +37,7 @@ func TestDriftOfPower(t *testing.T) {
 		"stopped":           {spec.Running, PowerOff, "", state.StartUp, ReasonFoundStopped},
 		"crashed":           {spec.Running, PowerCrashed, "", state.StartUp, ReasonFoundCrashed},
 		"paused":            {spec.Running, PowerPaused, "user", state.Resume, ReasonFoundPaused},
-		"io error":          {spec.Running, PowerPaused, "ioerror", "", CodeIOError},
+		"io error":          {spec.Running, PowerPaused, "ioerror", state.Resume, ReasonFoundIOError},
 		"saved":             {spec.Running, PowerSaved, "", state.StartUp, ReasonFoundSaved},
 		"stop":              {spec.Stopped, PowerRunning, "", state.Stop, ReasonStateChanged},
 		"stop a paused one": {spec.Stopped, PowerPaused, "", "", CodeTransition},

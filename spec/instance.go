@@ -32,7 +32,7 @@ const (
 // WhenStalled is the policy for a guest that was paused because it couldn't write to its disk.
 type WhenStalled string
 
-// The policies for a stalled guest. The zero value means StalledLeave.
+// The policies for a stalled guest. With the zero value it is resumed once its pools have room.
 const (
 	StalledLeave  WhenStalled = "leave"
 	StalledResume WhenStalled = "resume"
@@ -99,9 +99,9 @@ type Instance struct {
 	Priority        int           `json:"priority,omitempty"`     // higher ones are evacuated first
 	OnPoweroff      WhenOff       `json:"on_poweroff,omitempty"`  // "": the cluster's drift settings apply
 	OnCrash         WhenOff       `json:"on_crash,omitempty"`
-	OnIOError       WhenStalled   `json:"on_io_error,omitempty"` // "" is leave
-	Backup          *Backup       `json:"backup,omitempty"`      // nil: no backups
-	Resize          *Resize       `json:"resize,omitempty"`      // nil: resizes need no confirmation
+	OnIOError       WhenStalled   `json:"on_io_error,omitempty"`
+	Backup          *Backup       `json:"backup,omitempty"` // nil: no backups
+	Resize          *Resize       `json:"resize,omitempty"` // nil: resizes need no confirmation
 	Update          *Update       `json:"update,omitempty"`
 	Lifecycle       Lifecycle     `json:"lifecycle,omitzero"`
 }

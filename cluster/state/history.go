@@ -50,6 +50,9 @@ func (t *transition) addOperationEvent(op *Operation, message string) {
 	}
 	if now, ok := t.Operations.Get(op.ID); ok && t.Level >= LevelTeams {
 		e.Outcome = now.eventOutcome()
+		if t.Level >= LevelRealSize && now.hasRestarted() {
+			e.Outcome = OutcomeRestarted
+		}
 	}
 	t.addEvent(e)
 }

@@ -1,6 +1,9 @@
 package state
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Receiver is what a receiver of notifications has been told, so that the next leader goes on from there. It needs
 // LevelTeams.
@@ -61,6 +64,8 @@ const (
 	OutcomeFailed       EventOutcome = "failed"
 	OutcomeBackupFailed EventOutcome = "backup failed"
 	OutcomeEvacuated    EventOutcome = "evacuated" // also by a rebuild or a restore
+	// OutcomeRestarted means that a guest which was found off or paused runs again. It needs LevelRealSize.
+	OutcomeRestarted EventOutcome = "restarted"
 )
 
 func (o *Operation) eventOutcome() EventOutcome {
@@ -73,4 +78,9 @@ func (o *Operation) eventOutcome() EventOutcome {
 		return OutcomeEvacuated
 	}
 	return ""
+}
+
+// hasRestarted reports whether an operation has started or resumed a guest as a repair of drift.
+func (o *Operation) hasRestarted() bool {
+	return o.Phase == Done && (o.Action == StartUp || o.Action == Resume) && strings.HasPrefix(o.Reason.Code, "found-")
 }

@@ -19,7 +19,7 @@ func TestPolicies(t *testing.T) {
 	}
 	want := map[Kind]state.DriftPolicy{
 		Stopped: "mend", Crashed: "mend", Saved: "mend", Renamed: "mend", Unfinished: "mend", Backup: "mend",
-		Paused: "report", IOError: "report", Running: "report", Redefined: "report", Missing: "report", Claim: "report",
+		Paused: "report", IOError: "mend", Running: "report", Redefined: "report", Missing: "report", Claim: "report",
 		Elsewhere: "report", Autostart: "mend",
 		Unknown: "report", Window: "mend", Disk: "report", Pool: "report", Network: "report", Host: "report",
 	}

@@ -56,8 +56,7 @@ var kinds = []treatment{
 	{kind: Crashed, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundCrashed}},
 	{kind: Saved, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundSaved}},
 	{kind: Paused, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundPaused}},
-	// An instance's block can ask for a repair; see PolicyFor.
-	{kind: IOError, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundIOError}, reportOnly: true},
+	{kind: IOError, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundIOError}},
 	{kind: Running, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundRunning}},
 	{kind: Redefined, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundChanged}},
 	{kind: Renamed, defaultPolicy: state.DriftMend},
@@ -117,9 +116,13 @@ func instancePolicy(in *spec.Instance, kind Kind) (policy state.DriftPolicy, ok 
 	case Crashed:
 		policy, ok = whenOff[in.OnCrash]
 	case IOError:
-		policy, ok = state.DriftMend, in.OnIOError == spec.StalledResume
+		policy, ok = whenStalled[in.OnIOError]
 	}
 	return policy, ok
+}
+
+var whenStalled = map[spec.WhenStalled]state.DriftPolicy{
+	spec.StalledResume: state.DriftMend, spec.StalledLeave: state.DriftReport,
 }
 
 var whenOff = map[spec.WhenOff]state.DriftPolicy{

@@ -21,6 +21,8 @@ type Fleet struct {
 	Gone map[string][]string
 	// SharedPools holds the figures of each shared pool as the host that scanned it last has seen them, by path.
 	SharedPools map[string]*state.PoolInventory
+	// CephSpace holds, by path, the space of the pools about which the controller could ask Ceph itself.
+	CephSpace map[string]Space
 	// Images describes the images that were queried. A missing entry changes no decision.
 	Images map[spec.Address]Image
 	// Verdicts holds, by UUID, the guests that were inspected because a plan would move them.

@@ -154,7 +154,7 @@ var instanceTable = (&table[spec.Instance]{
 			withDefaultDoc("the cluster's drift settings: restart").withDoc("the same choices, for a crash"),
 		enumField("on_io_error", []spec.WhenStalled{spec.StalledLeave, spec.StalledResume}, nil,
 			func(i *spec.Instance) *spec.WhenStalled { return &i.OnIOError }).
-			withDefaultDoc(`"leave"`).
+			withDefaultDoc("resume it once its pools have room").
 			withDoc("when a write error, such as a full pool, pauses the guest: leave it paused, or keep " +
 				"trying to resume it"),
 		enumField("on_host_loss", []spec.HostLoss{spec.LossWait, spec.LossRebuild, spec.LossRestore}, nil,

@@ -27,6 +27,9 @@ type FleetSummary struct {
 	Keeping   *DriftStatus  `json:"keeping,omitempty" doc:"lists the first 100 differences"`
 	Drifts    int           `json:"drifts" doc:"number of all differences"`
 	Work      []Work        `json:"work" doc:"requests with unfinished operations, oldest first"`
+
+	Attention        []Attention `json:"attention,omitempty" doc:"the gravest first; up to 100 of each kind"`
+	AttentionOmitted int         `json:"attention_omitted,omitempty" doc:"number of the others"`
 }
 
 // Work counts the operations of a request by phase. Cancelled and revoked ones count only towards Total.

@@ -40,6 +40,8 @@ type Status struct {
 	LeftAlone []string `json:"left_alone,omitempty"`
 	// AutoFencing is set if a server fences silent hosts, and evacuates fenced ones, without being asked.
 	AutoFencing bool `json:"auto_fencing,omitempty"`
+	// Attention lists what needs attention, the gravest first.
+	Attention []Attention `json:"attention,omitempty"`
 }
 
 // BackupProblem is a reason why an instance's backups will fail.

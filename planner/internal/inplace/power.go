@@ -1,10 +1,12 @@
 package inplace
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
@@ -141,20 +143,23 @@ func (u *Updater) unpause(inst *fleet.Instance) {
 	u.draft.Act(inst, state.Resume, plan.ActResume, u.resumeReason(inst, plan.ReasonFoundPaused, "it was found paused"))
 }
 
-// handleIOError resumes or reports a guest that paused because it could not write to its disk. Only its block decides;
-// the cluster's setting for paused guests does not apply.
+// handleIOError resumes or reports a guest that paused because it could not write to its disk. QEMU repeats the write,
+// and pauses the guest again if that fails. The cluster's setting for paused guests does not apply.
 func (u *Updater) handleIOError(inst *fleet.Instance) {
-	if inst.Want.OnIOError == spec.StalledResume {
+	a, policy := inst.Address(), inst.Want.OnIOError
+	obstacle := u.given.Observed.WriteObstacle(u.given.State, inst.Have)
+	if policy == spec.StalledResume && !observed.IsShutOut(u.given.State, inst.Have.Host) ||
+		policy == "" && obstacle == "" && !u.given.Leaves(plan.ReasonFoundIOError) {
 		u.draft.Act(inst, state.Resume, plan.ActResume,
 			state.Reason{Code: plan.ReasonFoundIOError, Message: "an I/O error of its disk paused it"})
 		return
 	}
-	u.draft.Fail(plan.Message{Code: plan.CodeIOError, Address: inst.Address(), Source: inst.Source(),
-		Summary: fmt.Sprintf("%s is paused on %s by an I/O error of its disk", inst.Address(), inst.Host.Name()),
+	why := "its on_io_error or the cluster's drift policy says so"
+	u.draft.Fail(plan.Message{Code: plan.CodeIOError, Address: a, Source: inst.Source(),
+		Summary: fmt.Sprintf("%s is paused on %s by an I/O error of its disk", a, inst.Host.Name()),
 		Detail: []string{
-			"It stays paused so that nothing is lost: free space in its pool or mend the storage, then resume it",
-			"with `virsh resume " + inst.Domain.Name +
-				"` on the host. With on_io_error = \"resume\" in its block novaplan does that.",
+			"It stays paused, because " + cmp.Or(obstacle, why) + ". Nothing is lost.",
+			"Once it can write again, " + advise.Command("start %s", a) + " resumes it.",
 		}})
 }
 

@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"strconv"
 	"time"
@@ -172,21 +173,28 @@ func backupName(given *input.Given, in *spec.Instance, taken map[spec.Address]bo
 
 // NextBackup returns the earliest time after now at which a backup becomes due, or the zero time.
 func NextBackup(st state.State, now time.Time) (next time.Time) {
-	if st.Desired == nil {
-		return next
-	}
-	last := lastBackups(st)
-	for i := range st.Desired.Spec.Instances {
-		in := &st.Desired.Spec.Instances[i]
-		have, placed := st.Instances.Get(string(in.Address))
-		if in.Backup == nil || !placed {
-			continue
-		}
-		if at := dueTime(in, have, last[have.UUID]); at.After(now) && (next.IsZero() || at.Before(next)) {
+	for _, at := range DueTimes(st) {
+		if at.After(now) && (next.IsZero() || at.Before(next)) {
 			next = at
 		}
 	}
 	return next
+}
+
+// DueTimes yields each placed instance that has a backup block, with the time at which its next backup is due.
+func DueTimes(st state.State) iter.Seq2[*spec.Instance, time.Time] {
+	return func(yield func(*spec.Instance, time.Time) bool) {
+		last, instances := lastBackups(st), st.Whole().Instances
+		for i := range instances {
+			in := &instances[i]
+			if in.Backup == nil {
+				continue
+			}
+			if have, ok := st.Instances.Get(string(in.Address)); ok && !yield(in, dueTime(in, have, last[have.UUID])) {
+				return
+			}
+		}
+	}
 }
 
 // dueTime returns one interval after the last backup, or after the instance's creation, when its disk still equalled
