@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -14,22 +15,25 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 )
 
+const statusHelp = `Status looks at the hosts and shows first what needs attention, each with the command or edit that
+leads out. Then follow hosts with what is used of what may be promised at their ratios, shared pools, instances with
+host, state and address, operations that are not finished, and the trash. While another command works here, it says so,
+and what each instance is going through. With a server, no spec is needed here: the one in force counts. When none of
+its members leads, one of them tells what it knows.
+
+In a fleet with several stacks it shows the folder's or the credential's, and with -all every one.`
+
 func newStatus(c *cli.Context) *cobra.Command {
 	var flags planning.Source
 	var format string
-	var asJSON, withUsage bool
+	var asJSON, withUsage, detailed bool
 	cmd := &cobra.Command{
 		Use:   "status [DIR]",
-		Short: "Show hosts, instances, and what is pending",
-		Long: `Status looks at the hosts and shows what is there: hosts with what is used of what may be promised at
-their ratios, instances with host, state and address, operations that are not finished, and the trash. While another
-command works here, it says so, and what each instance is going through. With a server, no spec is needed here: the one
-in force counts. When none of its members leads, one of them tells what it knows.
-
-In a fleet with several stacks it shows the folder's or the credential's, and with -all every one.`,
+		Short: "Show what needs attention, hosts, instances, and what is pending",
+		Long:  statusHelp,
 		Example: `  novaplan status
   novaplan status -o wide
-  novaplan status -all
+  novaplan status -all -detailed-exitcode
   novaplan status -o json | jq '.instances[] | select(.state != .wanted)'`,
 		Args: cli.MaxArgs(1, "one folder"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -59,15 +63,23 @@ In a fleet with several stacks it shows the folder's or the credential's, and wi
 			if err != nil {
 				return err
 			}
-			return showStatus(c, s, format)
+			if err = showStatus(c, s, format); err == nil && detailed && needsAttention(s) {
+				return cli.ExitCode(cli.ExitChanges)
+			}
+			return err
 		},
 	}
 	addSourceFlags(cmd, &flags)
 	cmd.Flags().BoolVar(&c.AllStacks, "all", false, "of all stacks")
+	cmd.Flags().BoolVar(&detailed, "detailed-exitcode", false, "exit with 2 if something needs attention; 1 is an error")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "the same as -o json")
 	cmd.Flags().BoolVar(&withUsage, "usage", false, "add what guests really use, as -o wide does; may take a second")
 	cmd.Flags().StringVarP(&format, "output", "o", "table", "`FORMAT`: table, wide, json or yaml")
 	return cmd
+}
+
+func needsAttention(s *wire.Status) bool {
+	return slices.ContainsFunc(s.Attention, func(a wire.Attention) bool { return a.Severity != wire.SeverityInfo })
 }
 
 // fetchStatus returns the status of the fleet, compared with the spec in dir.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/internal/server/api/budget"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/internal/server/api/overview"
@@ -73,6 +74,7 @@ func (h *Handler) buildOverview(sc scope.Scope) *wire.Overview {
 	seen, reported := h.lastObserved()
 	s := h.buildStatus(sc, st, convert.SpecInForce(st), seen, reported)
 	hideObservationLag(s, st, time.Now())
+	s.Attention = sc.Attention(st, attention.Find(h.AttentionInput(st, seen)))
 	o := overview.FromStatus(s, sc.Narrow(st))
 	o.Summary.LastEvent = sc.LastEvent(st)
 	o.Summary.Unapplied = !sc.Confined && h.FolderDiffers != nil && h.FolderDiffers(st)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/internal/server/api/budget"
 	"github.com/novaplan/novaplan/internal/server/api/sso"
@@ -63,6 +64,8 @@ type Ports struct {
 	OverriddenSettings func() []wire.OverriddenSetting
 	// DriftStatus returns the findings of the drift controller, or false if none runs here. It may be nil.
 	DriftStatus func() (drift.Status, bool)
+	// Servers returns the members, and the outlook if there is one. It is nil without a server.
+	Servers func() ([]attention.Member, *attention.Outlook)
 	// LastObservation returns the hosts as last observed, or nil if this member doesn't observe them. It may be nil.
 	LastObservation func() *planner.Observed
 	// UsageHistory returns what an instance or a host's guests have used in a span that ends now. It may be nil.

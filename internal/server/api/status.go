@@ -11,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/internal/server/api/problem"
 	"github.com/novaplan/novaplan/internal/server/api/scope"
@@ -70,7 +71,10 @@ func (h *Handler) observeStatus(ctx context.Context, desired *spec.Spec) (*wire.
 		reported = guests()
 	}
 	st := h.Planner.State().HostsAs(desired)
-	return h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, desired), seen, reported), nil
+	s, in := h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, desired), seen, reported), h.AttentionInput(st, seen)
+	in.IsFresh = true
+	s.Attention = scopeOf(ctx).Attention(st, attention.Find(in))
+	return s, nil
 }
 
 // buildStatus joins the record, a spec and an observation, and adds the status of this controller.

@@ -6,7 +6,7 @@ import "fmt"
 const (
 	ExitOK          = 0
 	ExitFailure     = 1
-	ExitChanges     = 2   // plan -detailed-exitcode
+	ExitChanges     = 2   // plan and status -detailed-exitcode
 	ExitUnformatted = 3   // fmt -check
 	ExitRemoved     = 4   // server: this member was removed, and systemd must not restart it
 	ExitInterrupted = 130 // Ctrl-C

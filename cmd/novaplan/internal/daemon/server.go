@@ -23,6 +23,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/notify"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/tokenuse"
 	"github.com/novaplan/novaplan/internal/platform"
+	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/internal/server/cloud/uploads"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -58,6 +59,7 @@ type server struct {
 	archiver  *archive.Scheduler     // nil: no archives are scheduled
 	receivers chan []notify.Receiver // the notify blocks, whenever they were read
 
+	outlooks attention.OutlookCache
 	stopping atomic.Bool
 }
 
@@ -181,6 +183,7 @@ func (s *server) metricSources() metrics.Sources {
 		AllInstances: s.conf.InstanceMetrics == config.InstancesAll,
 		Node:         s.node, Port: s.port, Certificate: s.certs, Archives: s.archiver,
 		Folder: s.folderStatus, Leader: s.controllers.leading, Sampler: s.controllers.sampler,
+		Attention: s.attentionInput,
 	}
 }
 
@@ -200,6 +203,7 @@ func (s *server) runUntilStopped(ctx context.Context) error {
 	running.Go(func() { s.disconnectRevoked(work) })
 	running.Go(func() { s.writeAuditLogs(work) })
 	running.Go(func() { s.sendNotifications(work) })
+	running.Go(func() { s.refreshOutlook(work) })
 	running.Go(func() { s.pollKeys(work) })
 	running.Go(func() { s.uploads.Run(work) })
 	running.Go(func() { s.sweepImages(work) })

@@ -16,6 +16,7 @@ func Status(w io.Writer, s *wire.Status, o Options) error {
 	s = inOneLine(s)
 	var b strings.Builder
 	b.WriteString(statusHead(s, o))
+	b.WriteString(attentionSection(s, o))
 	b.WriteString(activitySection(s))
 	b.WriteString(folderSection(s))
 	b.WriteString(overriddenSection(s))
@@ -24,9 +25,7 @@ func Status(w io.Writer, s *wire.Status, o Options) error {
 		b.WriteByte('\n')
 		b.WriteString(hostTable(s, o) + fencingSection(s, o))
 	}
-	if o.Wide {
-		b.WriteString(poolTable(s))
-	}
+	b.WriteString(poolTable(s, o))
 	if len(s.Instances) > 0 {
 		b.WriteByte('\n')
 		b.WriteString(instanceTable(s, o))
@@ -141,7 +140,7 @@ func hostTable(s *wire.Status, o Options) string {
 			Cell{Text: fmt.Sprint(h.Instances)},
 			Cell{Text: withHardware(usageWithForeign(h.VCPUs, number, o), h.DedicatedCPUs, number, "dedicated")},
 			Cell{Text: withHardware(usageWithForeign(h.Memory, MiB, o), h.HugePages, MiB, "in huge pages")},
-			Cell{Text: usageText(h.Disk, MiB)},
+			Cell{Text: usageText(localDisk(h), MiB)},
 			Cell{Text: textIf(o.Wide, h.URI)}, Cell{Text: hostNote(h)},
 		)
 	}
@@ -207,8 +206,33 @@ func withHardware(ordinary string, u *wire.Use, unit func(int64) string, name st
 	return strings.TrimPrefix(ordinary+", ", "-, ") + usageText(*u, unit) + " " + name
 }
 
-// poolTable lists the pools of each host with their usage. A shared pool appears once.
-func poolTable(s *wire.Status) string {
+// localDisk returns the use of a host's own pools.
+func localDisk(h *wire.Host) wire.Use {
+	if !slices.ContainsFunc(h.Pools, func(p wire.Pool) bool { return p.Shared }) {
+		return h.Disk
+	}
+	u := wire.Use{Ratio: h.Disk.Ratio}
+	for _, p := range h.Pools {
+		if !p.Shared {
+			u.Used, u.Total, u.Limit = u.Used+p.Promised+p.Other, u.Total+p.Size, u.Limit+p.Limit+p.Other
+		}
+	}
+	return u
+}
+
+// poolTable lists each shared pool once, if possible as a host that can use it sees it. If wide, it also lists the
+// pools of each host.
+func poolTable(s *wire.Status, o Options) string {
+	isCurrent := func(h *wire.Host, pool string) bool {
+		return h.State != "unreachable" &&
+			!slices.ContainsFunc(h.PoolProblems, func(p wire.PoolProblem) bool { return p.Path == pool })
+	}
+	hasCurrent := map[string]bool{}
+	for i := range s.Hosts {
+		for _, p := range s.Hosts[i].Pools {
+			hasCurrent[p.Path] = hasCurrent[p.Path] || isCurrent(&s.Hosts[i], p.Path)
+		}
+	}
 	var t Table
 	t.Row("POOL", "HOST", "SIZE", "PROMISED", "WRITTEN", "OTHER FILES", "FREE", "MAY BE PROMISED")
 	shared, any := map[string]bool{}, false
@@ -216,10 +240,12 @@ func poolTable(s *wire.Status) string {
 		for _, p := range s.Hosts[i].Pools {
 			host := s.Hosts[i].Name
 			if p.Shared {
-				if shared[p.Path] {
+				if shared[p.Path] || hasCurrent[p.Path] && !isCurrent(&s.Hosts[i], p.Path) {
 					continue
 				}
 				host, shared[p.Path] = "all", true
+			} else if !o.Wide {
+				continue
 			}
 			any = true
 			t.Row(p.Path, host, MiB(p.Size), MiB(p.Promised), MiB(p.Written), MiB(p.Other), MiB(p.Free), MiB(p.Limit))

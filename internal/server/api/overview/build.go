@@ -12,6 +12,9 @@ import (
 // maxDrifts limits the differences in a summary, which is part of every response.
 const maxDrifts = 100
 
+// maxOfKind does the same for each kind of what needs attention.
+const maxOfKind = 100
+
 // FromStatus reduces a status to a full overview, and takes ownership of it. It drops the times that advance with every
 // observation, because they would wake all clients.
 func FromStatus(s *wire.Status, st state.State) *wire.Overview {
@@ -27,6 +30,13 @@ func FromStatus(s *wire.Status, st state.State) *wire.Overview {
 		out.Summary.Drifts = len(k.Drift)
 		k.At, k.Drift = time.Time{}, k.Drift[:min(len(k.Drift), maxDrifts)]
 	}
+	ofKind := map[string]int{}
+	for _, item := range s.Attention {
+		if ofKind[item.Kind]++; ofKind[item.Kind] <= maxOfKind {
+			out.Summary.Attention = append(out.Summary.Attention, item)
+		}
+	}
+	out.Summary.AttentionOmitted = len(s.Attention) - len(out.Summary.Attention)
 	for i := range out.Hosts {
 		if h := &out.Hosts[i]; h.State != "unreachable" {
 			h.LastSeen = time.Time{}

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cluster/transport"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/archive"
+	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/usage"
 	"github.com/novaplan/novaplan/spec"
@@ -37,6 +38,8 @@ type Sources struct {
 	Folder func() *wire.Folder
 	// Leader returns the active controller while this member leads, and nil otherwise.
 	Leader func() *reconcile.Controller
+	// Attention returns what the list of things that need attention follows from, or false if that is unknown.
+	Attention func() (attention.Input, bool)
 	// Sampler returns the sampler of guests' usage, or nil if none runs here.
 	Sampler func() *usage.Sampler
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api"
+	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -58,6 +59,9 @@ func (c *collector) collectFleet(st state.State, set setter) {
 	}
 	collectInstances(census, set)
 	collectCapacity(c.capacity.get(st, seen), set)
+	if in, ok := c.Attention(); ok {
+		collectAttention(attention.Find(in), set)
+	}
 	collectRoll(st.Roll, set)
 	collectFencing(st, set)
 	if c.AllInstances {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/server/api/attention"
 )
 
 // The pause after a message doubles for as long as there is more to tell.
@@ -131,7 +132,7 @@ func (c *courier) tellNews(ctx context.Context, st state.State, term uint64, tol
 		return nil
 	}
 	quiet := time.Since(c.sent)
-	if quiet < c.pause && !slices.ContainsFunc(m.Notices, func(n Notice) bool { return n.Kind.isUrgent() }) {
+	if quiet < c.pause && !slices.ContainsFunc(m.Notices, Notice.isUrgent) {
 		return nil
 	}
 	m.seal(st.ClusterID, c.Name, told.Version, note.Begun, note.Ended)
@@ -159,6 +160,7 @@ func (c *courier) commit(ctx context.Context, note *state.NoteDelivery) {
 
 var kindsOfOutcomes = map[state.EventOutcome]Kind{
 	state.OutcomeFailed: operationFailed, state.OutcomeBackupFailed: backupFailed, state.OutcomeEvacuated: evacuation,
+	state.OutcomeRestarted: guestRestarted,
 }
 
 func (c *courier) addEvents(m *Message, st state.State, after uint64) {
@@ -174,6 +176,9 @@ func (c *courier) addEvents(m *Message, st state.State, after uint64) {
 				n.Text += " (by " + e.By + ")"
 			}
 		}
+		if n.Kind == guestRestarted {
+			n.Text = "it was found off or paused, and runs again: " + n.Text
+		}
 		if c.wants(n.Kind) {
 			m.add(n)
 		}
@@ -186,12 +191,13 @@ func (c *courier) addEvents(m *Message, st state.State, after uint64) {
 
 func (c *courier) addEnded(m *Message, st state.State, v *view, open []string) (keys []string) {
 	for _, key := range open {
-		kind, subject, _ := splitKey(key)
-		if _, lasts := v.conditions[key]; lasts && c.wants(kind) || len(keys) == maxChanges {
+		k := splitKey(key)
+		_, lasts := v.conditions[key]
+		if (lasts || v.list.IsUndecided(k)) && c.wants(k.Kind) || len(keys) == maxChanges {
 			continue
 		}
-		if keys = append(keys, key); c.wants(kind) {
-			m.add(Notice{Kind: kind, Status: resolved, Subject: subject, Text: describeEnd(st, key), At: v.at})
+		if keys = append(keys, key); c.wants(k.Kind) {
+			m.add(Notice{Kind: k.Kind, Status: resolved, Subject: k.Subject, Text: attention.DescribeEnd(st, k), At: v.at})
 		}
 	}
 	return keys
@@ -199,22 +205,22 @@ func (c *courier) addEnded(m *Message, st state.State, v *view, open []string) (
 
 func (c *courier) addBegun(m *Message, v *view, open []string) (keys []string) {
 	for key, found := range v.conditions {
-		kind, _, _ := splitKey(key)
+		kind := splitKey(key).Kind
 		if _, known := slices.BinarySearch(open, key); !known && found.isDue(v.at) && c.wants(kind) {
 			keys = append(keys, key)
 		}
 	}
 	kinds := Kinds()
 	slices.SortFunc(keys, func(a, b string) int { // The gravest go first if there are too many.
-		kindA, _, _ := splitKey(a)
-		kindB, _, _ := splitKey(b)
+		kindA, kindB := splitKey(a).Kind, splitKey(b).Kind
 		return cmp.Or(slices.Index(kinds, kindA)-slices.Index(kinds, kindB), cmp.Compare(a, b))
 	})
 	keys = keys[:min(len(keys), maxChanges)]
 	for _, key := range keys {
-		kind, subject, _ := splitKey(key)
-		found := v.conditions[key]
-		m.add(Notice{Kind: kind, Status: firing, Subject: subject, Text: found.text, At: found.since})
+		k, found := splitKey(key), v.conditions[key]
+		m.add(Notice{
+			Kind: k.Kind, Status: firing, Subject: k.Subject, Text: found.text, At: found.since, Severity: found.severity,
+		})
 	}
 	return keys
 }

@@ -10,24 +10,21 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/escape"
+	"github.com/novaplan/novaplan/internal/server/api/attention"
 )
 
 // Kind is what a notice is about.
-type Kind string
+type Kind = attention.Kind
 
 const (
-	noLeader        Kind = "no_leader"
-	fencing         Kind = "fencing"
-	hostSilent      Kind = "host_silent"
-	evacuation      Kind = "evacuation"
-	frozen          Kind = "frozen"
-	fenceDevice     Kind = "fence_device"
+	noLeader   = attention.NoLeader
+	fencing    = attention.Fencing
+	evacuation = attention.Evacuation
+
+	// These are only events.
 	backupFailed    Kind = "backup_failed"
 	operationFailed Kind = "operation_failed"
-	nPlusOne        Kind = "n_plus_one"
-	memberUnhealthy Kind = "member_unhealthy"
-	certificate     Kind = "certificate"
-	planWaiting     Kind = "plan_waiting"
+	guestRestarted  Kind = "guest_restarted"
 
 	// These pass every filter.
 	gap  Kind = "gap"
@@ -36,14 +33,15 @@ const (
 
 // Kinds returns the kinds that a receiver can choose from, the gravest first.
 func Kinds() []Kind {
-	return []Kind{
-		noLeader, fencing, hostSilent, evacuation, frozen, fenceDevice, backupFailed, operationFailed, nPlusOne,
-		memberUnhealthy, certificate, planWaiting,
-	}
+	all := attention.Kinds()
+	return slices.Insert(all, slices.Index(all, attention.PoolFilling), backupFailed, operationFailed, guestRestarted)
 }
 
-func (k Kind) isUrgent() bool {
-	return k == noLeader || k == fencing || k == hostSilent || k == evacuation
+// isUrgent reports whether a notice cuts the pause between messages short. Guests that are down don't, because one that
+// keeps crashing would then flood the receivers.
+func (n Notice) isUrgent() bool {
+	return slices.Contains([]Kind{noLeader, fencing, attention.HostSilent, evacuation}, n.Kind) ||
+		n.Status == firing && (n.Kind == attention.PoolFull || n.Kind == attention.StorageMissing)
 }
 
 // The values of Notice.Status.
@@ -62,6 +60,8 @@ type Notice struct {
 	At      time.Time `json:"at"`
 	Event   uint64    `json:"event,omitempty"` // its number in the history
 	Stage   string    `json:"stage,omitempty"` // of fencing
+
+	Severity string `json:"severity,omitempty"` // of a condition that begins
 }
 
 func (n Notice) line() string {

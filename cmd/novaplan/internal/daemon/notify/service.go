@@ -15,7 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/loop"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/internal/server/api/attention"
 )
 
 // Transport delivers messages. Send returns when ctx ends, and its errors contain no secret.
@@ -72,9 +72,10 @@ type Node interface {
 type Service struct {
 	Sender
 	Node Node
-	// Observed returns the leader's last observation, and Capacity its count of room. Each returns nil without one.
-	Observed func() *planner.Observed
-	Capacity func(state.State, *planner.Observed) *planner.Capacity
+	// Input returns what the conditions follow from, or false if that isn't known yet.
+	Input func() (attention.Input, bool)
+	// Outlook supplies the outlook that the input of a fleet without fencing lacks.
+	Outlook func() *attention.Outlook
 	// Meter returns the function that counts a receiver's attempts.
 	Meter func(receiver string) func(error)
 	Log   *slog.Logger
@@ -88,13 +89,12 @@ type view struct {
 	term       uint64 // 0 unless the member led, and then there are no conditions
 	conditions conditions
 	leaderless condition // since is zero if there is a leader
-	capacity   *planner.Capacity
-	counted    time.Time
+	list       attention.List
 }
 
 const (
-	lookInterval  = 2 * time.Second
-	countInterval = time.Minute // of the capacity, which can take seconds
+	lookInterval = 2 * time.Second
+	lookRest     = 20 // how many times its duration must pass between two looks at a large fleet
 )
 
 // Run serves the newest list of receivers that it got from configured, until ctx ends.
@@ -128,42 +128,31 @@ func (s *Service) Run(ctx context.Context, configured <-chan []Receiver) {
 
 // watch keeps the view up to date. It contacts no host.
 func (s *Service) watch(ctx context.Context, receivers []Receiver) {
-	for wait := time.Duration(0); loop.Sleep(ctx, wait) == nil; wait = lookInterval {
+	wantsOutlook := slices.ContainsFunc(receivers, func(r Receiver) bool { return r.wants(attention.NPlusOne) })
+	for wait := time.Duration(0); loop.Sleep(ctx, wait) == nil; {
+		wait = lookInterval
 		members, err := s.Node.Members(ctx)
 		if err != nil {
 			continue // The server is about to end.
 		}
 		last, next := s.view.Load(), &view{at: time.Now(), term: s.Node.Term()}
 		if leader, _ := s.Node.Leader(); next.term != 0 {
-			s.findConditions(last, next, members, receivers)
+			in, known := s.Input()
+			if !known {
+				continue
+			}
+			if in.Outlook == nil && wantsOutlook {
+				in.Outlook = s.Outlook()
+			}
+			begun := time.Now()
+			next.list = attention.Find(in)
+			next.conditions, wait = last.conditions.next(next.list, next.at), max(wait, lookRest*time.Since(begun))
 		} else if leader == "" && len(members) > 0 {
 			next.leaderless = condition{
-				text: describeNoLeader(s.Member, members), delay: shortDelay,
+				text: describeNoLeader(s.Member, members), delay: time.Minute,
 				since: cmp.Or(last.leaderless.since, next.at),
 			}
 		}
 		s.view.Store(next)
 	}
-}
-
-func (s *Service) findConditions(last, next *view, members []cluster.MemberInfo, receivers []Receiver) {
-	st, seen := s.Node.State(), cmp.Or(s.Observed(), &planner.Observed{})
-	if last.capacity != nil && next.at.Sub(last.counted) < countInterval {
-		next.capacity, next.counted = last.capacity, last.counted
-	} else if slices.ContainsFunc(receivers, func(r Receiver) bool { return r.wants(nPlusOne) }) {
-		next.capacity, next.counted = s.Capacity(st, seen), next.at
-	}
-	all := conditions{}
-	all.addHosts(st, seen)
-	all.addInstances(st)
-	all.addPlans(st)
-	all.addCapacity(st, next.capacity)
-	all.addMembers(members)
-	for key, c := range all {
-		if c.text != "" {
-			c.since = cmp.Or(last.conditions[key].since, next.at)
-			all[key] = c
-		}
-	}
-	next.conditions = all
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -129,6 +130,14 @@ func (w *world) configure(receivers ...Receiver) {
 	w.pass(lookInterval)
 }
 
+func (w *world) input() attention.Input {
+	in := attention.Input{State: w.st, Seen: w.seen, Now: time.Now(), Members: ConvertMembers(w.members)}
+	for i := range in.Members {
+		in.Members[i].IsLeader = in.Members[i].ID == w.leader
+	}
+	return in
+}
+
 func (w *world) elect(id string) { w.leader, w.term, w.seen = id, w.term+1, nil }
 
 func (w *world) observe(h planner.HostObservation) {
@@ -161,11 +170,9 @@ func inWorld(t *testing.T, run func(*world)) {
 		for _, id := range []string{"a", "b", "c"} {
 			s := &Service{
 				Sender: Sender{Member: id}, Node: node{w, id}, Log: slog.New(slog.DiscardHandler),
-				Observed: func() *planner.Observed { return locked(w, func() *planner.Observed { return w.seen }) },
-				Capacity: func(state.State, *planner.Observed) *planner.Capacity {
-					c := &planner.Capacity{}
-					c.Survival.Failing = locked(w, func() []string { return w.failing })
-					return c
+				Input: func() (attention.Input, bool) { return locked(w, w.input), true },
+				Outlook: func() *attention.Outlook {
+					return &attention.Outlook{NotAbsorbed: locked(w, func() []string { return w.failing })}
 				},
 				Meter: func(string) func(error) {
 					return func(err error) {
@@ -259,13 +266,13 @@ func TestConditionsBeginAndEnd(t *testing.T) {
 		w.members[2].CertificateEnds = time.Now().Add(day + 15*time.Minute)
 		w.ops.expect(10*time.Minute, "fence_device host.kvm1: fence_ipmilan fails its check: wrong password",
 			"certificate server c", "frozen instance.db: frozen: two copies", "plan_waiting stack shop: plan p",
-			"member_unhealthy server c: behind", "n_plus_one fleet")
+			"n_plus_one fleet", "member_unhealthy server c: behind")
 		w.ops.expect(10*time.Minute, "certificate server c")
 		check("")
 		w.st.Instances, w.st.Plans, w.failing = w.st.Instances.Without("instance.db"), w.st.Plans.Without("p"), nil
 		w.members[2] = cluster.MemberInfo{ID: "c", Healthy: true, CertificateEnds: time.Now().Add(365 * day)}
-		w.ops.expect(10*time.Minute, "frozen Resolved", "fence_device Resolved", "member_unhealthy Resolved",
-			"certificate Resolved", "plan_waiting Resolved", "n_plus_one Resolved")
+		w.ops.expect(10*time.Minute, "frozen Resolved", "fence_device Resolved", "n_plus_one Resolved",
+			"member_unhealthy Resolved", "certificate Resolved", "plan_waiting Resolved")
 	})
 }
 
@@ -330,5 +337,36 @@ func TestOnlyUnreadEventsMakeAGap(t *testing.T) {
 		w.event(state.OutcomeFailed)
 		w.st.History = state.Map[*state.Event]{}
 		w.ops.expect(time.Minute, "gap history: 2 events")
+	})
+}
+
+func TestAPoolThatHoversIsToldOnce(t *testing.T) {
+	inWorld(t, func(w *world) {
+		free := func(mib int64, want ...string) {
+			w.Helper()
+			w.observe(planner.HostObservation{Reachable: true, Revision: 1, Inventory: state.Inventory{
+				Pools: []state.PoolInventory{{Path: "/vms", CapacityMiB: 1000, AvailableMiB: mib}},
+			}})
+			w.ops.expect(3*time.Minute, want...)
+		}
+		free(101)
+		free(99, "pool_filling host.kvm1: pool /vms is 90% full")
+		free(101)
+		free(99)
+		free(0, "pool_full host.kvm1: pool /vms is full")
+		free(15)
+		w.elect("b")
+		w.ops.expect(time.Minute)
+		free(0)
+		free(500, "pool_full Resolved", "pool_filling Resolved")
+		w.event(state.OutcomeRestarted)
+		w.ops.expect(time.Minute, "guest_restarted instance.web")
+	})
+}
+
+func TestADeadServerIsToldWithinAMinute(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.members[2] = cluster.MemberInfo{ID: "c", Problem: "not heard from", LastContact: time.Minute}
+		w.ops.expect(time.Minute, "member_unhealthy server c: not heard from")
 	})
 }

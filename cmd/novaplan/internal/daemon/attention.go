@@ -1,0 +1,57 @@
+package daemon
+
+import (
+	"context"
+	"time"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/notify"
+	"github.com/novaplan/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/server/api/attention"
+	"github.com/novaplan/novaplan/planner"
+)
+
+// attentionInput returns what this member knows of things that need attention, or false before it serves the API.
+func (s *server) attentionInput() (attention.Input, bool) {
+	h := s.http.handler.Load()
+	if h == nil {
+		return attention.Input{}, false
+	}
+	return h.AttentionInput(s.node.State(), s.backend.LastObservation()), true
+}
+
+// describeServers implements api.Ports.Servers.
+func (s *server) describeServers() (members []attention.Member, outlook *attention.Outlook) {
+	known, _ := s.node.Members(context.Background()) // It fails only when the server is about to end.
+	if s.node.State().Whole().Fencing.Enabled {
+		outlook = s.outlook()
+	}
+	return notify.ConvertMembers(known), outlook
+}
+
+// outlook returns nil unless this member leads and has observed every host.
+func (s *server) outlook() *attention.Outlook {
+	st, seen := s.node.State(), s.backend.LastObservation()
+	if seen == nil {
+		return nil
+	}
+	return s.outlooks.Get(st.Index, func() *attention.Outlook {
+		capacity := s.metrics.Capacity(st, seen)
+		if capacity == nil {
+			return nil
+		}
+		o := &attention.Outlook{NotAbsorbed: capacity.Survival.Failing}
+		if st.Whole().Fencing.Enabled {
+			o.Failover = planner.FailoverOf(st, seen, seen.At, planner.FailoverOptions{Served: true})
+		}
+		return o
+	})
+}
+
+// refreshOutlook keeps the outlook recent until ctx ends, because the status of a large fleet doesn't wait for it.
+func (s *server) refreshOutlook(ctx context.Context) {
+	for loop.Sleep(ctx, time.Minute) == nil {
+		if s.node.State().Whole().Fencing.Enabled {
+			s.outlook()
+		}
+	}
+}

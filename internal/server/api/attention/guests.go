@@ -1,0 +1,172 @@
+package attention
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/spec"
+)
+
+const advisePlan = "`novaplan plan` shows how to go on"
+
+func shouldRun(want *spec.Instance) bool {
+	return want != nil && (want.State == spec.Running || want.State == "")
+}
+
+func (f *finder) addGuests() {
+	st, worked, unsettled := f.State, f.findLastWork(), map[spec.Address]bool{}
+	for key, in := range st.Instances.All() {
+		a, o := spec.Address(key), f.Seen.Hosts[in.Host]
+		if in.Phase == state.Frozen {
+			f.add(keyOf(Frozen, a, ""), "frozen: "+in.Why, advise.Command("resolve %s", a)+" shows its copies")
+		}
+		wanted := shouldRun(st.Desired.Index.Instances[a])
+		switch {
+		case o != nil && !o.Reachable && wanted && a.Tenant() != "":
+			f.add(keyOf(GuestDown, a, ""), "its host doesn't answer, so it may be down",
+				"ask the fleet's operators").Audience = TenantOnly
+			fallthrough
+		case o == nil, !o.Reachable, in.Phase != state.Active, worked[a].After(o.LastSeen):
+			unsettled[a] = true
+			f.leaveUndecided(a, GuestDown, DiskLost, Drift)
+		case wanted && in.Stopped && !slices.ContainsFunc(o.Domains, func(d planner.Domain) bool {
+			return d.UUID == in.UUID && d.Power == planner.PowerRunning
+		}):
+			f.add(keyOf(GuestDown, a, ""), "it should run, but wasn't started", advise.Command("start %s", a))
+		}
+	}
+	for i := range st.Desired.Spec.Instances {
+		want := &st.Desired.Spec.Instances[i]
+		if _, placed := st.Instances.Get(string(want.Address)); placed || !shouldRun(want) {
+			continue
+		}
+		if worked[want.Address].After(f.Now) {
+			f.leaveUndecided(want.Address, GuestDown)
+		} else {
+			f.add(keyOf(GuestDown, want.Address, ""), "it should run, but is on no host", advisePlan).Severity = warning
+		}
+	}
+	f.addDifferences(unsettled)
+}
+
+// findLastWork returns when the last operation on each instance ended. That is after Now if one is running, or if one
+// waits that will bring the guest up.
+func (f *finder) findLastWork() map[spec.Address]time.Time {
+	last := map[spec.Address]time.Time{}
+	for _, op := range f.State.Operations.All() {
+		end := op.Ended
+		if !op.Phase.Final() {
+			if in, ok := f.State.Instances.Get(string(op.Instance)); op.Phase != state.Pending || !ok || in.Stopped {
+				end = f.Now.Add(time.Hour)
+			}
+		} else if end.After(f.Now) { // The record's clock is ahead of this one.
+			continue
+		}
+		if end.After(last[op.Instance]) {
+			last[op.Instance] = end
+		}
+	}
+	return last
+}
+
+// addDifferences compares the hosts with the record, as the drift controller does.
+func (f *finder) addDifferences(unsettled map[spec.Address]bool) {
+	st, confirmed := f.State, map[drift.Key]bool{}
+	for i := 0; f.Drift != nil && i < len(f.Drift.Reports); i++ {
+		r := &f.Drift.Reports[i]
+		if confirmed[r.Key()] = true; r.Kind == drift.Unfinished && f.byKey[keyOf(GuestDown, r.Address, "")] == nil {
+			f.addDifference(r.Finding)
+		}
+	}
+	ended, addresses := sync.OnceValue(st.EndedLives), sync.OnceValue(func() map[string]spec.Address {
+		all := map[string]spec.Address{}
+		for _, in := range st.Instances.All() {
+			all[in.UUID] = in.Address
+		}
+		return all
+	})
+	baseline := drift.Baseline{
+		State: st, Before: st, Files: func(state.Pool) state.State { return st }, Shared: f.Seen,
+		Instance: func(uuid string) (spec.Address, bool) { a, ok := addresses()[uuid]; return a, ok },
+		Ended:    func(uuid string) bool { return ended()[uuid] },
+	}
+	for i := range st.Desired.Spec.Hosts {
+		host := st.Desired.Spec.Hosts[i].Address
+		o := f.Seen.Hosts[host]
+		if o == nil || !o.Reachable {
+			f.leaveUndecided(host, Drift)
+			continue
+		}
+		for _, d := range baseline.At(host, o) {
+			switch {
+			case unsettled[d.Address]:
+			case isAboutPower(d.Kind):
+				f.addGuestDown(d)
+			case drift.PolicyFor(st, d.Kind, d.Address) == state.DriftIgnore:
+			case f.IsFresh || confirmed[d.Key()]:
+				f.addDifference(d)
+			default: // The observation may be older than the record.
+				f.leaveUndecided(d.Address, GuestDown, DiskLost, Frozen, StorageMissing, Drift)
+			}
+		}
+	}
+}
+
+func isAboutPower(k drift.Kind) bool {
+	return slices.Contains([]drift.Kind{
+		drift.Stopped, drift.Autostart, drift.Crashed, drift.Saved, drift.Paused, drift.IOError,
+	}, k)
+}
+
+func (f *finder) addDifference(d drift.Finding) {
+	switch {
+	case d.Kind == drift.Pool:
+		f.add(keyOf(StorageMissing, d.Address, d.What), d.Message, adviseDoctor)
+	case d.Kind == drift.Disk && d.What == "other":
+		f.add(keyOf(Frozen, d.Address, ""), "frozen: its domain has other disks than recorded",
+			advise.Command("resolve %s", d.Address)+" shows them")
+	case d.Kind == drift.Disk:
+		f.add(keyOf(DiskLost, d.Address, ""), d.Message, advisePlan)
+	case d.Kind == drift.Missing && shouldRun(f.State.Desired.Index.Instances[d.Address]):
+		f.addGuestDown(d)
+	case d.Kind == drift.Network:
+		f.add(keyOf(Drift, d.Address, d.What), d.Message, adviseDoctor)
+	default:
+		f.add(keyOf(Drift, d.Address, string(d.Kind)), d.Message, advisePlan)
+	}
+}
+
+func (f *finder) addGuestDown(d drift.Finding) {
+	a := d.Address
+	if f.byKey[keyOf(DiskLost, a, "")] != nil || f.byKey[keyOf(Frozen, a, "")] != nil { // Those have the remedy.
+		f.leaveUndecided(a, GuestDown)
+		return
+	}
+	in, _ := f.State.Instances.Get(string(a))
+	item := f.add(keyOf(GuestDown, a, ""), "it should run, but "+d.Message, advise.Command("start %s", a))
+	policy := drift.PolicyFor(f.State, d.Kind, a)
+	_, isOwnedByAPI := f.State.Objects.Get(string(a))
+	if isOwnedByAPI {
+		item.Remedy = "start it with the client that made it"
+	}
+	switch {
+	case d.Kind == drift.Missing:
+		item.Remedy = advisePlan
+	case d.Kind == drift.IOError, d.Kind == drift.Crashed, policy == state.DriftMend:
+	case isOwnedByAPI, drift.PolicyOf(f.State.Settings, d.Kind) == state.DriftIgnore:
+		item.Severity = info
+	default: // Somebody may have meant it.
+		item.Severity = warning
+	}
+	if obstacle := f.Seen.WriteObstacle(f.State, in); obstacle != "" {
+		item.Problem, item.Remedy = item.Problem+", and "+obstacle, "once that is mended, "+item.Remedy
+		if f.Drift != nil && policy == state.DriftMend {
+			item.Remedy += ", unless the controller is first"
+		}
+	}
+}

@@ -1,0 +1,94 @@
+package attention
+
+import (
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+func (f *finder) addHosts() {
+	hosts, guests := f.State.Whole().Hosts, map[spec.Address][]string{}
+	for address, in := range f.State.Instances.All() {
+		guests[in.Host] = append(guests[in.Host], address)
+	}
+	for i := range hosts {
+		h := &hosts[i]
+		switch o := f.Seen.Hosts[h.Address]; {
+		case o != nil && o.Reachable:
+		case o == nil, mayBeOff(f.State, h):
+			f.leaveUndecided(h.Address, HostSilent)
+		default:
+			f.addSilentHost(h, o)
+		}
+		f.addFencing(h, guests[h.Address])
+		for _, d := range f.State.FenceDevices(h) {
+			if key := keyOf(FenceDevice, h.Address, d.Name); d.Problem != "" {
+				f.add(key, d.Name+" fails its check: "+d.Problem,
+					"mend the device or its block; `novaplan doctor` checks it again")
+			} else if d.Since.IsZero() {
+				f.undecided[key] = true
+			}
+		}
+	}
+}
+
+// mayBeOff reports whether an operator has taken a host out of service.
+func mayBeOff(st state.State, h *spec.Host) bool {
+	recorded, ok := st.Hosts.Get(string(h.Address))
+	return state.IsDeclaredFenced(h) || st.Roll.StageOf(h) == state.RollEmpty ||
+		st.ModeOf(h) == spec.ModeDrain && (!ok || recorded.Used.Instances == 0)
+}
+
+func (f *finder) addSilentHost(h *spec.Host, o *planner.HostObservation) {
+	policy := f.State.Whole().Fencing.WithDefaults()
+	item := f.add(keyOf(HostSilent, h.Address, ""), "it "+o.Trouble()+": "+o.Error,
+		"`novaplan doctor` looks for the cause")
+	item.Delay = policy.Patience
+	if o.FailedDriver != "" {
+		item.Problem = "it is on, but " + o.Error
+	}
+	if f.State.ModeOf(h) == spec.ModeFenced {
+		item.Audience, item.Remedy = ReceiverOnly, adviseUnfence(h)
+		return
+	}
+	if !policy.Enabled {
+		item.Problem += "; fencing is not enabled, so its guests stay there"
+	}
+	switch {
+	case len(f.State.Residents(h.Address)) == 0:
+		item.Severity = warning
+	case o.HasSpoken():
+	case len(f.State.FenceDevices(h)) > 0:
+		item.Remedy += "; if it is dead, " + advise.Command("fence %s", h.Name) + " lets its guests run elsewhere"
+	default:
+		item.Remedy += "; once you have made sure that it is off, " + advise.Command("fence %s -by-hand", h.Name)
+	}
+}
+
+func adviseUnfence(h *spec.Host) string {
+	if state.IsDeclaredFenced(h) {
+		return "once it is repaired, take mode = \"fenced\" out of its block, and run `novaplan apply`"
+	}
+	return "once it is repaired, " + advise.Command("unfence %s", h.Name) + " takes it back"
+}
+
+func (f *finder) addFencing(h *spec.Host, behind []string) {
+	key, fencing := keyOf(Fencing, h.Address, ""), f.State.FencingOf(h)
+	withWaits := func(text string) string { return strings.TrimSuffix(text+"; "+fencing.Waits, "; ") }
+	switch {
+	case f.State.ModeOf(h) == spec.ModeFenced:
+		f.add(key, "it is fenced", adviseUnfence(h))
+		if len(behind) > 0 {
+			f.add(keyOf(Evacuation, h.Address, ""), withWaits("it is fenced, and still has "+listSome(behind)),
+				"`novaplan apply` evacuates those that can leave, and says what the others need")
+		}
+	case fencing.Stage == state.HostReturning:
+		f.add(key, withWaits("it is returning"), adviseUnfence(h))
+	case fencing.Stage != state.HostUp:
+		f.add(key, withWaits("its fencing is at the stage "+string(fencing.Stage)),
+			advise.Command("history %s", h.Address)+" has the evidence")
+	}
+}

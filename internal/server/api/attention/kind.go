@@ -1,0 +1,113 @@
+package attention
+
+import (
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Kind is what an item is about. The record stores the kinds of those that were notified.
+type Kind string
+
+// The kinds.
+const (
+	NoLeader        Kind = "no_leader"
+	CutOff          Kind = "cut_off"
+	Fencing         Kind = "fencing"
+	HostSilent      Kind = "host_silent"
+	Evacuation      Kind = "evacuation"
+	PoolFull        Kind = "pool_full"
+	StorageMissing  Kind = "storage_missing"
+	DiskLost        Kind = "disk_lost"
+	GuestDown       Kind = "guest_down"
+	Frozen          Kind = "frozen"
+	FenceDevice     Kind = "fence_device"
+	PoolFilling     Kind = "pool_filling"
+	BackupFailing   Kind = "backup_failing"
+	BackupOverdue   Kind = "backup_overdue"
+	Failover        Kind = "failover"
+	NPlusOne        Kind = "n_plus_one"
+	MemberUnhealthy Kind = "member_unhealthy"
+	Certificate     Kind = "certificate"
+	SpecRefused     Kind = "spec_refused"
+	Drift           Kind = "drift"
+	PlanWaiting     Kind = "plan_waiting"
+)
+
+// How long items must last before they are notified.
+const (
+	briefDelay = 30 * time.Second
+	shortDelay = time.Minute
+	longDelay  = 5 * time.Minute // for those that maintenance causes in passing
+)
+
+const critical, warning, info = wire.SeverityCritical, wire.SeverityWarning, wire.SeverityInfo
+
+type traits struct {
+	kind     Kind
+	severity string
+	delay    time.Duration
+	ended    string // says no more than follows from an item's absence
+}
+
+// kinds has the gravest first, and causes before their effects.
+var kinds = []traits{
+	{NoLeader, critical, shortDelay, "it knows a leader again"},
+	{Fencing, warning, 0, "it is up again"},
+	{HostSilent, critical, shortDelay, "it answers again"},
+	{Evacuation, critical, shortDelay, "no guest waits to be evacuated any more"},
+	{CutOff, critical, longDelay, "repairs go on"},
+	{PoolFull, critical, 0, "the pool is no longer full"},
+	{StorageMissing, critical, briefDelay, "the pool is usable again, or was removed"},
+	{DiskLost, critical, briefDelay, "no disk is missing any more"},
+	{GuestDown, critical, briefDelay, "it runs again, or no longer should"},
+	{Frozen, critical, shortDelay, "no longer frozen"},
+	{FenceDevice, warning, 0, "passes its check, or was removed"},
+	{PoolFilling, warning, shortDelay, "the pool has room again"},
+	{BackupFailing, warning, longDelay, "nothing is known to keep it from being backed up"},
+	{BackupOverdue, warning, shortDelay, "no backup is overdue any more"},
+	{Failover, warning, longDelay, "nothing is known to hinder a failover"},
+	{NPlusOne, warning, longDelay, "N+1 holds again"},
+	{MemberUnhealthy, warning, longDelay, "it is healthy again, or was removed"},
+	{Certificate, warning, 0, "its certificate was renewed, or it was removed"},
+	{SpecRefused, warning, longDelay, "it is no longer refused"},
+	{Drift, warning, longDelay, "the difference is gone"},
+	{PlanWaiting, warning, shortDelay, "no plan waits any more"},
+}
+
+// Kinds returns all kinds, the gravest first.
+func Kinds() []Kind {
+	all := make([]Kind, len(kinds))
+	for i := range kinds {
+		all[i] = kinds[i].kind
+	}
+	return all
+}
+
+// Severities returns all severities, the gravest first.
+func Severities() []string { return []string{critical, warning, info} }
+
+func traitsOf(kind Kind) traits {
+	for _, t := range kinds {
+		if t.kind == kind {
+			return t
+		}
+	}
+	return traits{ended: string(kind) + " has ended"} // A newer member has notified it.
+}
+
+// DescribeEnd returns the text for an item that is no longer listed.
+func DescribeEnd(st state.State, k Key) string {
+	text := traitsOf(k.Kind).ended
+	switch {
+	case k.Kind == HostSilent && (st.Desired == nil || st.Desired.Index.Hosts[spec.Address(k.Subject)] == nil):
+		return "it has left the spec"
+	case k.Kind == FenceDevice:
+		return k.Detail + " " + text
+	case k.Detail != "" && k.Kind != Certificate:
+		return text + " (" + k.Detail + ")"
+	}
+	return text
+}
