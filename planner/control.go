@@ -55,6 +55,7 @@ type Progress struct {
 	DirtyRate int64 // bytes/s that a guest writes to its memory while it is migrated
 	Message   string
 	TimeLeft  time.Duration // of this step at the recent rate; 0 if no end is in sight
+	Stalled   time.Duration // how long a stalled copy has come no nearer to its end; otherwise 0
 }
 
 // Check is one line of the report of `novaplan doctor`.

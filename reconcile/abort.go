@@ -1,6 +1,11 @@
 package reconcile
 
-import "sync"
+import (
+	"context"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+)
 
 // aborts tells the workers which operations to abort. The zero value is ready for use.
 type aborts struct {
@@ -53,4 +58,37 @@ func (c *Controller) AbortOperation(id string) bool {
 		delete(a.signals, id)
 	}
 	return ok
+}
+
+// EndCancelled runs each cancelled operation until it has ended or must wait, and leaves all others alone. It must not
+// overlap with Run, which does that too.
+func (c *Controller) EndCancelled(ctx context.Context) error {
+	var workers errgroup.Group
+	workers.SetLimit(c.opts.Parallelism)
+	for op := range c.rec.State().Open() {
+		if op.CancelReason == "" {
+			continue
+		}
+		workers.Go(func() error {
+			switch result := c.executeOperation(ctx, &item{op: op, resumed: true}, c.rec.Term()); result.kind {
+			case endFinal:
+			case endParked:
+				c.parkedCauses.Store(op.ID, parkedCause{result.err, op.CancelReason})
+			default:
+				return result.err
+			}
+			return nil
+		})
+	}
+	return workers.Wait()
+}
+
+// abortCancelled passes the cancellations that a scan has found on to the workers. A parked operation gets one.
+func (l *loop) abortCancelled() {
+	for _, it := range l.queue.cancelled {
+		if l.c.AbortOperation(it.op.ID); it.status == parked {
+			l.queue.retry(it)
+		}
+	}
+	l.queue.cancelled = nil
 }

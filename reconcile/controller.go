@@ -81,8 +81,9 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	c.images = &imagecache.Cache{Fleet: c.fleet}
 	c.sweeper = &sweep.Sweeper{Fleet: c.fleet, Relocate: c.relocateInstance}
 	c.env = &operation.Env{
-		Record: rec, Hosts: c.hosts, Images: opts.Images, Judge: recovery.Judge, Endpoint: opts.Endpoint,
-		Log: opts.Log, Report: c.feed.send, Trace: opts.Trace, Times: opts.Times, Backups: opts.Backups,
+		Record: rec, Hosts: c.hosts, Judge: recovery.Judge, Endpoint: opts.Endpoint,
+		Images: operation.AbortableImages(opts.Images),
+		Log:    opts.Log, Report: c.feed.send, Trace: opts.Trace, Times: opts.Times, Backups: opts.Backups,
 		Uploaded: c.images.NoteUpload,
 	}
 	c.trash = &trash.Bin{Fleet: c.fleet, DoubtName: c.env.DoubtName}

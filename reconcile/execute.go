@@ -43,6 +43,9 @@ func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint6
 	if op == nil {
 		return end
 	}
+	if op.CancelReason != "" {
+		c.AbortOperation(op.ID)
+	}
 	in, ok := c.rec.State().Instances.Get(string(op.Instance))
 	adopted := ok && in.Found != nil || op.Build != nil && op.Build.Found != nil
 	if ok && in.Phase == state.Frozen {

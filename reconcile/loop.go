@@ -51,6 +51,7 @@ func (c *Controller) Run(ctx context.Context) error {
 		}
 		l.startReady(ctx)
 		l.publishStatus()
+		c.warnOfStalls()
 		select {
 		case <-ctx.Done():
 			cancel()
@@ -101,6 +102,7 @@ func (l *loop) scan() {
 	for _, op := range withdrawn {
 		l.reportEnd(op)
 	}
+	l.abortCancelled()
 	l.queue.retryIfFenced(st)
 	l.queue.cancelOutdatedPrefetches(st)
 	l.scanned, l.lastScan = st.Index, time.Now()
@@ -213,7 +215,7 @@ func (l *loop) handleResult(ctx context.Context, e workerResult) error {
 		l.queue.park(e.item)
 		if op, ok := st.Operations.Get(e.item.op.ID); ok {
 			e.item.op = op
-			l.c.parkedCauses.Store(op.ID, e.err)
+			l.c.parkedCauses.Store(op.ID, parkedCause{e.err, op.CancelReason})
 			l.c.feed.send(planner.Progress{
 				At: time.Now(), Operation: *op, Step: "waiting for its host", Message: e.err.Error(),
 			})

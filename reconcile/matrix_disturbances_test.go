@@ -22,6 +22,7 @@ type disturbance struct {
 }
 
 var disturbances = []disturbance{
+	{"cancel", func(point) bool { return true }, (*trial).cancel, (*trial).checkCancelled, nil},
 	{"write", point.runs, byHand(nil), nil, nil},
 	{"start", point.isOff, byHand(nil), nil, nil},
 	{"start and stop", point.isOff, byHand(hypervisor.Host.DestroyDomain), nil, (*trial).startIfItCannotBePaused},

@@ -15,6 +15,7 @@ const transferInterval = 200 * time.Millisecond
 type transfer struct {
 	meter  throughput.Meter
 	latest planner.Progress
+	stall  stallWatch
 }
 
 // measure gives the report of a copy its rate and time left, and reports whether p is worth publishing. The caller
@@ -37,6 +38,7 @@ func (f *progressFeed) measure(p *planner.Progress) bool {
 	if !t.latest.At.IsZero() { // The first report keeps the hypervisor's rate.
 		p.Rate, p.TimeLeft = rate, left
 	}
+	t.stall.note(p)
 	t.latest = *p
 	return true
 }
@@ -50,6 +52,7 @@ func (c *Controller) Transfer(id string) *planner.Progress {
 		return nil
 	}
 	p := t.latest
+	p.Stalled = t.stall.duration(time.Now())
 	if time.Since(p.At) > 2*throughput.Window { // A stream that stands still reports nothing.
 		p.Rate, p.TimeLeft = 0, 0
 	}

@@ -27,19 +27,21 @@ type queue struct {
 	// that is ready or running.
 	lines map[spec.Address]*readyHeap
 
-	scanned state.Map[*state.Operation] // the operations at the last scan
-	recheck []string                    // operations that the next scan examines even if unchanged
+	scanned   state.Map[*state.Operation] // the operations at the last scan
+	recheck   []string                    // operations that the next scan examines even if unchanged
+	cancelled []*item                     // operations that a scan has found cancelled after they began
 }
 
 // item is one operation in the queue.
 type item struct {
-	op      *state.Operation
-	waits   int // number of unfinished prerequisites
-	status  status
-	resumed bool           // an earlier epoch began it, or it was parked
-	wanted  *state.Desired // the spec in force when it was last tried
-	fenced  [2]bool        // whether its source and destination were fenced then
-	refusal string         // reason for the last refusal
+	op        *state.Operation
+	waits     int // number of unfinished prerequisites
+	status    status
+	resumed   bool           // an earlier epoch began it, or it was parked
+	wanted    *state.Desired // the spec in force when it was last tried
+	fenced    [2]bool        // whether its source and destination were fenced then
+	refusal   string         // reason for the last refusal
+	cancelled bool           // a scan has seen its CancelReason
 	// fetched holds the results of its prefetch by image. It is nil before that.
 	fetched map[spec.Address]error
 	images  []*spec.Image // as they were when the prefetch began
@@ -76,6 +78,8 @@ func (q *queue) scan(st state.State) (withdrawn []*state.Operation, changed bool
 		case it == nil && !op.Phase.Final():
 			q.add(st, op)
 			changed = true
+		case it != nil && !op.Phase.Final() && op.CancelReason != "" && !it.cancelled:
+			it.cancelled, q.cancelled = true, append(q.cancelled, it)
 		case it == nil || !op.Phase.Final():
 		case it.status == running: // Its worker may still return with a refusal.
 			q.recheck = append(q.recheck, op.ID)

@@ -29,11 +29,21 @@ func (c *Controller) AwaitOperations(ctx context.Context, ids []string) error {
 	}
 }
 
-// ParkedCause returns the error with which an open operation was last parked, or nil.
+// parkedCause is why an operation was parked.
+type parkedCause struct {
+	err          error
+	cancelReason string // the operation's at that time
+}
+
+// ParkedCause returns the error with which an open operation was last parked, or nil if it wasn't, or was cancelled
+// since.
 func (c *Controller) ParkedCause(id string) error {
 	stored, _ := c.parkedCauses.Load(id)
-	cause, _ := stored.(error)
-	return cause
+	cause, _ := stored.(parkedCause)
+	if op, ok := c.rec.State().Operations.Get(id); ok && op.CancelReason != cause.cancelReason {
+		return nil
+	}
+	return cause.err
 }
 
 // skipFinished drops finished operations from the front of ids, so that repeated calls examine each ID about once.

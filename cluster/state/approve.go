@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/google/uuid"
 
@@ -351,7 +350,7 @@ func (t *transition) exceptManualCancels(old []string) []string {
 	}
 	last := map[spec.Address]string{}
 	for _, id := range old {
-		if op, _ := t.Operations.Get(id); op.Phase == Cancelled && strings.HasPrefix(op.Error, CancelledByHand) {
+		if op, _ := t.Operations.Get(id); op.WasCancelledByHand() {
 			last[op.Subject()] = ""
 		}
 	}

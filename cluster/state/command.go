@@ -190,6 +190,8 @@ type Cancel struct {
 	// Since LevelServed:
 	Request string `json:"request,omitempty"`
 	From    string `json:"from,omitempty"`
+	// Running also accepts operations that have begun, and sets their CancelReason. It needs LevelRealSize.
+	Running bool `json:"running,omitempty"`
 }
 
 // Revoke moves a running operation to revoking, or, when Done, a revoking one to revoked: it was

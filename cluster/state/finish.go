@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/spec"
@@ -167,6 +168,10 @@ func (t *transition) describeSuccess(op *Operation) string {
 
 // recordFailure ends an operation that failed and was undone on its host.
 func (t *transition) recordFailure(op *Operation, reason string) {
+	if op.CancelReason != "" && strings.HasPrefix(reason, op.CancelReason) {
+		t.undoOperation(op, Revoked, reason)
+		return
+	}
 	t.undoOperation(op, Failed, reason)
 	if op.Action == Create {
 		t.countFailedBuild(op.To)

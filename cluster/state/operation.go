@@ -173,6 +173,9 @@ type Operation struct {
 	Approved time.Time      `json:"approved,omitzero"`
 	Started  time.Time      `json:"started,omitzero"`
 	Ended    time.Time      `json:"ended,omitzero"`
+	// CancelReason is set if a user cancelled the operation after it had begun. It then ends as revoked, unless it is
+	// past its point of no return. It needs LevelRealSize.
+	CancelReason string `json:"cancel_reason,omitempty"`
 }
 
 // hasStep reports whether a step was committed.

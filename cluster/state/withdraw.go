@@ -9,8 +9,11 @@ const (
 	Unstartable     = "it can't be started"
 )
 
-// cancel withdraws pending operations and ignores finished ones. It is refused if one is running, which needs Revoke.
+// cancel withdraws pending operations and ignores finished ones. It is refused if one is running, unless c allows it.
 func (t *transition) cancel(c *Cancel) *Refusal {
+	if c.Running {
+		return t.cancelOpen(c)
+	}
 	ids := c.Operations
 	if len(ids) == 0 {
 		for id, op := range t.Operations.All() {

@@ -48,7 +48,7 @@ func (x *completer) attach(cmd *cobra.Command) {
 	switch first, _, _ := strings.Cut(usage, " "); {
 	case strings.HasPrefix(first, "ADDRESS"):
 		cmd.ValidArgsFunction = x.arguments(usage, completeInstances)
-	case first == "[ADDRESS]":
+	case strings.HasPrefix(first, "[ADDRESS"):
 		cmd.ValidArgsFunction = x.arguments(usage, completeInstances|completeHosts)
 	case strings.HasPrefix(strings.TrimPrefix(first, "["), "HOST"):
 		cmd.ValidArgsFunction = x.arguments(usage, completeHostNames)

@@ -103,7 +103,8 @@ func TriesOf(st state.State) AllTries {
 		if isAttempt(op) || op.Phase == state.Done {
 			of[taskOf(op)] = append(of[taskOf(op)], op)
 		}
-		if op.Background() { // Cancelling scheduled work says nothing about the subject's other operations.
+		// Scheduled work and repairs say nothing about the subject's other operations.
+		if op.Background() || KindOf(op.Reason.Code) != Unfinished {
 			continue
 		}
 		if before := last[op.Subject()]; before == nil || state.CompareIDs(before.ID, op.ID) < 0 {
@@ -125,8 +126,8 @@ func TriesOf(st state.State) AllTries {
 	return all
 }
 
-// isAttempt reports whether an operation counts as an attempt. A cancelled background operation does, and so is retried
-// later; only removing its block stops it for good.
+// isAttempt reports whether an operation counts as an attempt. A cancelled repair or background operation does, and so
+// is retried later; only the spec or the settings stop it for good.
 func isAttempt(op *state.Operation) bool {
 	kind := KindOf(op.Reason.Code)
 	switch op.Phase {
@@ -136,18 +137,18 @@ func isAttempt(op *state.Operation) bool {
 		return kind != Unfinished && kind != Backup
 	case state.Cancelled:
 		return strings.HasPrefix(op.Error, state.Unstartable) ||
-			(kind == Backup || op.Background()) && strings.HasPrefix(op.Error, state.CancelledByHand)
+			(kind != Unfinished || op.Background()) && op.WasCancelledByHand()
 	}
 	return false
 }
 
 // wasWithdrawn reports whether a user cancelled an operation, or one that it waited for.
 func wasWithdrawn(st state.State, op *state.Operation) bool {
+	if op.WasCancelledByHand() {
+		return true
+	}
 	if op.Phase != state.Cancelled {
 		return false
-	}
-	if strings.HasPrefix(op.Error, state.CancelledByHand) {
-		return true
 	}
 	return slices.ContainsFunc(op.After, func(id string) bool { // The graph has no cycles, so this ends.
 		before, ok := st.Operations.Get(id)

@@ -36,6 +36,10 @@ var (
 	ErrAborted = errors.New("aborted")
 )
 
+// ErrCopyEnding means that a mirror was aborted, but QEMU still waits for its last writes, as it does while a Ceph pool
+// is full. The mirror ends by itself and can't become the disk. Its target stays open until then.
+var ErrCopyEnding = fmt.Errorf("%w: the aborted copy ends once its pool takes writes again", ErrState)
+
 // UnreachableReason returns the cause of an ErrUnreachable without the leading host name and "host unreachable", for
 // messages that already state both. It shortens a SubdriverError likewise, and no other error.
 func UnreachableReason(err error) string {

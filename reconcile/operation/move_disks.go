@@ -266,17 +266,6 @@ func (r *Runner) mirror(ctx context.Context, i int, c poolCopy, like hypervisor.
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	if !r.isCommitted(stepDecided) {
-		go func(aborted <-chan struct{}) {
-			select {
-			case <-aborted:
-				cancel()
-			case <-ctx.Done():
-			}
-		}(r.aborted)
-	}
 	return h.MirrorDisk(ctx, r.inst.UUID, r.mirrorOf(i, c), func(now hypervisor.JobProgress) {
 		r.reportBytes("copying "+like.Name, now)
 	})

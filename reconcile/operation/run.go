@@ -68,17 +68,12 @@ func (r *Runner) Run(ctx context.Context) (outcome Outcome) {
 		return o
 	}
 	r.endConversions(ctx)
-	if !r.resumed {
-		if err := r.retryUnanswered(ctx, func() error { return r.checkFoundDisks(ctx) }); err != nil {
-			return r.handleFailure(ctx, seq, 0, err)
-		}
-	}
-	if err := r.retryUnanswered(ctx, func() error { return r.checkVerdict(ctx) }); err != nil {
+	if err := r.runAbortable(ctx, seq, r.checkBeforeSteps); err != nil {
 		return r.handleFailure(ctx, seq, 0, err)
 	}
 	for i, step := range seq.Steps {
 		r.watchesDisks = r.reliesOnRecordedDisks(seq)
-		err := r.runStep(ctx, step)
+		err := r.runAbortable(ctx, seq, func(ctx context.Context) error { return r.runStep(ctx, step) })
 		if r.watchesDisks = false; err != nil {
 			return r.handleFailure(ctx, seq, i+1, wrapStepError(step.Name, err))
 		}
@@ -86,6 +81,15 @@ func (r *Runner) Run(ctx context.Context) (outcome Outcome) {
 	return r.complete(Outcome{
 		Build: r.result(), Snapshot: r.snapshot, Images: r.images, Cached: r.cached, Left: r.givenUpCopies(),
 	})
+}
+
+func (r *Runner) checkBeforeSteps(ctx context.Context) error {
+	if !r.resumed {
+		if err := r.retryUnanswered(ctx, func() error { return r.checkFoundDisks(ctx) }); err != nil {
+			return err
+		}
+	}
+	return r.retryUnanswered(ctx, func() error { return r.checkVerdict(ctx) })
 }
 
 // complete sets the End of a run that went through all steps.
@@ -99,7 +103,7 @@ func (r *Runner) complete(o Outcome) Outcome {
 
 // wrapStepError prefixes err with the step's name, unless it already begins with that word, as in "image linux: ...".
 func wrapStepError(name string, err error) error {
-	if strings.HasPrefix(err.Error(), name+" ") {
+	if strings.HasPrefix(err.Error(), name+" ") || errors.As(err, new(abortError)) {
 		return err
 	}
 	return fmt.Errorf("%s: %w", name, err)

@@ -9,7 +9,9 @@ import (
 func (t timedHost) MirrorDisk(
 	ctx context.Context, uuid string, m hypervisor.Mirror, progress func(hypervisor.JobProgress),
 ) error {
-	return t.doUnbounded("MirrorDisk", func() error { return t.host.MirrorDisk(ctx, uuid, m, progress) })
+	return t.doCopy(ctx, "MirrorDisk", func(ctx context.Context) error {
+		return t.host.MirrorDisk(ctx, uuid, m, progress)
+	})
 }
 
 func (t timedHost) PivotDisk(ctx context.Context, uuid string, m hypervisor.Mirror) error {
@@ -45,7 +47,9 @@ func (t timedHost) StatFiles(ctx context.Context, paths []string) (map[string]hy
 func (t timedHost) CopyVolume(
 	ctx context.Context, uuid string, from, to hypervisor.Content, progress func(hypervisor.JobProgress),
 ) error {
-	return t.doUnbounded("CopyVolume", func() error { return t.host.CopyVolume(ctx, uuid, from, to, progress) })
+	return t.doCopy(ctx, "CopyVolume", func(ctx context.Context) error {
+		return t.host.CopyVolume(ctx, uuid, from, to, progress)
+	})
 }
 
 func (t timedHost) StartMark(ctx context.Context, name string) (string, error) {

@@ -44,7 +44,7 @@ func (t timedHost) Migrate(
 func (t timedHost) CopyDisk(
 	ctx context.Context, uuid, disk, to string, progress func(hypervisor.JobProgress),
 ) (still bool, err error) {
-	err = t.doUnbounded("CopyDisk", func() (err error) {
+	err = t.doCopy(ctx, "CopyDisk", func(ctx context.Context) (err error) {
 		still, err = t.host.CopyDisk(ctx, uuid, disk, to, progress)
 		return err
 	})
@@ -54,7 +54,7 @@ func (t timedHost) CopyDisk(
 func (t timedHost) BackUpDisks(
 	ctx context.Context, uuid string, disks []hypervisor.DiskCopy, mark string, progress func(hypervisor.JobProgress),
 ) (done hypervisor.Copied, err error) {
-	err = t.doUnbounded("BackUpDisks", func() (err error) {
+	err = t.doCopy(ctx, "BackUpDisks", func(ctx context.Context) (err error) {
 		done, err = t.host.BackUpDisks(ctx, uuid, disks, mark, progress)
 		return err
 	})
@@ -64,13 +64,15 @@ func (t timedHost) BackUpDisks(
 func (t timedHost) MergeCopies(
 	ctx context.Context, uuid string, copies []string, to string, progress func(hypervisor.JobProgress),
 ) error {
-	return t.doUnbounded("MergeCopies", func() error { return t.host.MergeCopies(ctx, uuid, copies, to, progress) })
+	return t.doCopy(ctx, "MergeCopies", func(ctx context.Context) error {
+		return t.host.MergeCopies(ctx, uuid, copies, to, progress)
+	})
 }
 
 func (t timedHost) UploadVolume(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
-	return t.doUnbounded("UploadVolume", func() error {
+	return t.doCopy(ctx, "UploadVolume", func(ctx context.Context) error {
 		return t.host.UploadVolume(ctx, pool, name, r, size, progress)
 	})
 }
@@ -78,7 +80,7 @@ func (t timedHost) UploadVolume(
 func (t timedHost) UploadCompared(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
-	return t.doUnbounded("UploadCompared", func() error {
+	return t.doCopy(ctx, "UploadCompared", func(ctx context.Context) error {
 		return t.host.UploadCompared(ctx, pool, name, r, size, progress)
 	})
 }
@@ -86,11 +88,15 @@ func (t timedHost) UploadCompared(
 func (t timedHost) DownloadVolume(
 	ctx context.Context, pool hypervisor.Pool, name string, w io.Writer, progress func(int64),
 ) error {
-	return t.doUnbounded("DownloadVolume", func() error { return t.host.DownloadVolume(ctx, pool, name, w, progress) })
+	return t.doCopy(ctx, "DownloadVolume", func(ctx context.Context) error {
+		return t.host.DownloadVolume(ctx, pool, name, w, progress)
+	})
 }
 
 func (t timedHost) SendVolume(
 	ctx context.Context, uuid string, req hypervisor.SendRequest, progress func(hypervisor.SendProgress),
 ) error {
-	return t.doUnbounded("SendVolume", func() error { return t.host.SendVolume(ctx, uuid, req, progress) })
+	return t.doCopy(ctx, "SendVolume", func(ctx context.Context) error {
+		return t.host.SendVolume(ctx, uuid, req, progress)
+	})
 }

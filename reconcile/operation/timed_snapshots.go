@@ -9,7 +9,7 @@ import (
 func (t timedHost) SnapshotDisks(
 	ctx context.Context, uuid string, disks []hypervisor.DiskCopy, progress func(hypervisor.JobProgress),
 ) (quiesced bool, err error) {
-	err = t.doUnbounded("SnapshotDisks", func() (err error) {
+	err = t.doCopy(ctx, "SnapshotDisks", func(ctx context.Context) (err error) {
 		quiesced, err = t.host.SnapshotDisks(ctx, uuid, disks, progress)
 		return err
 	})

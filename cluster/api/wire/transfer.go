@@ -8,6 +8,8 @@ type Transfer struct {
 	Rate        int64  `json:"rate,omitempty" doc:"bytes/s"`
 	DirtyRate   int64  `json:"dirty_rate,omitempty" doc:"bytes/s that a migrating guest writes to its memory"`
 	SecondsLeft int64  `json:"seconds_left,omitempty" doc:"of this step; absent if no end is in sight"`
+	// StalledSeconds is only in a status.
+	StalledSeconds int64 `json:"stalled_seconds,omitempty" doc:"how long a stalled copy has come no nearer to its end"`
 }
 
 // Transfer returns the figures of an event about a copy that is under way, or nil for any other event.

@@ -49,6 +49,10 @@ func (h *Handler) registerApplyRoutes() {
 		Summary:          "Start nothing further of a request; what runs is finished",
 		SkipValidateBody: true,
 	}, h.cancel)
+	register(h, operators().forStacks(), huma.Operation{
+		OperationID: "cancel-operations", Method: http.MethodPost, Path: "/v1/operations/cancel", Tags: []string{"apply"},
+		Summary: "Withdraw pending operations, and undo running ones that aren't past their point of no return",
+	}, h.cancelOperations)
 }
 
 type applyInput struct {

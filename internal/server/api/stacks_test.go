@@ -188,6 +188,8 @@ func tenantRoutes(h *fixture, pending map[string]string) map[string][]probe {
 			post(`{"options":{"target":["instance.canari"]}}`, 404),
 			post(wire.PlanRequest{Options: reboot(hosts)}, 200),
 			post(wire.PlanRequest{Spec: h.encoded(tenant("shop", 900))}, 200)),
+		"POST /v1/operations/cancel": {post(`{"all":true,"dry_run":true}`, 200), post(`{"targets":["nosuch"]}`, 404),
+			post(`{"targets":["host.kvm1"]}`, 200)},
 		"POST /v1/apply":        append(applies, post(wire.ApplyRequest{Spec: own, Digest: "stale"}, 409)),
 		"POST /v1/cancel":       {post(wire.CancelRequest{Request: "canary2"}, 200)},
 		"POST /v1/plans":        {post(wire.SubmitRequest{Spec: other, Why: []string{}}, 403)},

@@ -21,7 +21,9 @@ func (h *Handler) addTransfers(operations []wire.Pending) {
 	for i := range operations {
 		if p := transfers.Transfer(operations[i].ID); p != nil {
 			event := convert.FromProgress(p)
-			operations[i].Transfer = event.Transfer()
+			if t := event.Transfer(); t != nil {
+				t.StalledSeconds, operations[i].Transfer = int64(p.Stalled.Seconds()), t
+			}
 		}
 	}
 }

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
@@ -127,15 +129,29 @@ func (h *host) finishMirror(ctx context.Context, dom golibvirt.Domain, dev strin
 	})
 }
 
-// endMirrors ends the copies of mirrorDisk, which never end by themselves.
+// mirrorEndTimeout is how long an aborted mirror may take for its last writes. It is less than a caller allows a call.
+const mirrorEndTimeout = 15 * time.Second
+
+// endMirrors ends the copies of mirrorDisk, which never end by themselves. A synchronous abort would hold the domain's
+// lock for as long as the target takes no writes.
 func (h *host) endMirrors(ctx context.Context, dom golibvirt.Domain) error {
-	text, err := h.readXML(ctx, dom, 0)
-	if err != nil {
-		return err
-	}
-	devs, err := storagexml.MirroredDisks(text)
-	for _, dev := range devs {
-		err = cmp.Or(err, h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.DomainBlockJobAbort(dom, dev, 0) }))
+	deadline := time.Now().Add(h.opts.stretch(mirrorEndTimeout))
+	var left []string
+	err := h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
+		text, err := rpc.DomainGetXMLDesc(dom, 0)
+		if err == nil {
+			left, err = storagexml.MirroredDisks(text)
+		}
+		for _, dev := range left {
+			refusal := rpc.DomainBlockJobAbort(dom, dev, golibvirt.DomainBlockJobAbortAsync)
+			if !reply.HasCode(refusal, golibvirt.ErrOperationInvalid, golibvirt.ErrInvalidArg) { // It is ending, or has.
+				err = cmp.Or(err, refusal)
+			}
+		}
+		return len(left) == 0 || time.Now().After(deadline), err
+	})
+	if err == nil && len(left) > 0 {
+		return hypervisor.ErrCopyEnding
 	}
 	return err
 }

@@ -48,6 +48,7 @@ type Controller struct {
 	run         func(context.Context) error
 	running     sync.WaitGroup
 	startOnce   sync.Once
+	idle        sync.Mutex // keeps the loop from starting
 	started     atomic.Bool
 	stop        context.CancelFunc // set before started
 	stopRepairs context.CancelFunc // stops the drift controller; nil if there is none
@@ -184,6 +185,8 @@ func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.A
 // start starts the controller's loop unless it has been started. Callers that wait for operations also see its error.
 func (c *Controller) start() {
 	c.startOnce.Do(func() {
+		c.idle.Lock()
+		defer c.idle.Unlock()
 		run, stop := context.WithCancel(context.Background())
 		c.stop = stop
 		c.started.Store(true)
@@ -193,6 +196,16 @@ func (c *Controller) start() {
 			}
 		})
 	})
+}
+
+// EndCancelled implements api.IdleExecutor.
+func (c *Controller) EndCancelled(ctx context.Context) error {
+	c.idle.Lock()
+	defer c.idle.Unlock()
+	if c.Started() {
+		return nil
+	}
+	return c.Controller.EndCancelled(ctx)
 }
 
 // Started reports whether the controller has begun to carry out operations.

@@ -73,6 +73,9 @@ func (l Labels) action(o *wire.Operation) string {
 	return text
 }
 
+// Describe names an operation and its subject: "instance.web: create on kvm1".
+func (l Labels) Describe(o *wire.Operation) string { return l.Subject(o) + ": " + l.action(o) }
+
 // Failures returns one line for each distinct cause, since one mistake in a spec makes many operations fail alike.
 func (l Labels) Failures(failed []wire.Operation) []string {
 	var lines []string
@@ -84,7 +87,7 @@ func (l Labels) Failures(failed []wire.Operation) []string {
 		if n := len(group) - 1; n > 0 {
 			others = fmt.Sprintf(" (and %d more like it)", n)
 		}
-		lines = append(lines, l.Subject(first)+": "+l.action(first)+": "+first.Error+others)
+		lines = append(lines, l.Describe(first)+": "+first.Error+others)
 	}
 	return lines
 }

@@ -62,16 +62,14 @@ func (s Scope) Request(st state.State, id string) (*state.Request, bool) {
 	return st.RequestByID(id)
 }
 
-// Cancellable returns the pending operations of a request that the caller may withdraw. A tenant can't cancel the
-// fleet's operations on its guests by using the same id.
+// Cancellable returns the pending operations of a request that the caller may withdraw.
 func (s Scope) Cancellable(st state.State, request string) (ids []string) {
 	r, known := s.Request(st, request)
-	fleets, shared := st.RequestOf("", request)
 	for id, o := range st.Operations.All() {
 		if o.Request != request || o.Phase != state.Pending || known && !r.Caused(o) {
 			continue
 		}
-		if !s.Confined || known && o.Owner() == s.Tenant && !(shared && fleets.Caused(o)) {
+		if s.mayCancel(st, o) {
 			ids = append(ids, id)
 		}
 	}

@@ -1,0 +1,145 @@
+package reconcile_test
+
+import (
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// cancelOpen cancels all open operations.
+func (l *lab) cancelOpen() {
+	c := &state.Cancel{Running: true, Reason: state.CancelledByHand + " by test"}
+	for op := range l.rec.State().Open() {
+		c.Operations = append(c.Operations, op.ID)
+	}
+	if result, err := l.rec.Propose(l.t.Context(), state.Command{Cancel: c}); err != nil || result.Refused != nil {
+		l.t.Errorf("cancel: %v, %v", err, result.Refused)
+	}
+}
+
+// cancel doesn't wait for the loop's next scan, so that the abort arrives before the step.
+func (tr *trial) cancel() (err error) {
+	if tr.runs() {
+		err = byHand(nil)(tr)
+	}
+	tr.cancelOpen()
+	tr.c.AbortOperation(tr.op.ID)
+	return err
+}
+
+// checkCancelled requires that the operation is either done or undone, before any further apply.
+func (tr *trial) checkCancelled() {
+	st := tr.rec.State()
+	op, _ := st.Operations.Get(tr.op.ID)
+	switch {
+	case st.OpenOperations() > 0, op.Phase != state.Done && (op.Phase != state.Revoked || tr.pastFinal):
+		tr.t.Errorf("after the cancellation it is %s: %s, %v", op.Phase, op.Error, tr.c.ParkedCause(op.ID))
+	case op.Phase == state.Done:
+		if tr.step == "look" && tr.opts.Trace != nil {
+			tr.t.Error("it was cancelled before its first step, and is done")
+		}
+	case !drift.TriesOf(st).Of(op).Waits(time.Now()):
+		tr.t.Error("a server would begin it again at once")
+	case (tr.runs() || slices.Contains(op.Steps, "was-on")) && !tr.findGuest(tr.uuid).Power.Active():
+		tr.t.Error("it is undone, and its guest is off")
+	}
+	tr.checkSafety(tr.plan())
+	if !slices.ContainsFunc(tr.spec.Hosts, func(h spec.Host) bool { return !tr.isUp(h.Name) }) &&
+		op.Action != state.RestoreDomain && op.Action != state.Adopt { // These begin with a record that doesn't fit.
+		tr.checkInvariants()
+	}
+}
+
+// TestCancelAfterCrash kills the controller before each step of each scenario. The next one runs only what is cancelled.
+func TestCancelAfterCrash(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.Test)
+	for i, s := range matrixScenarios() {
+		if tier.Samples(t, tier.Test) && i%13 != 0 {
+			continue
+		}
+		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
+			for _, c := range listCells(t, s) {
+				if c.what == "cancel" {
+					t.Run(c.label, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { cancelAfterCrash(t, s, c) }) })
+				}
+			}
+		})
+	}
+}
+
+func cancelAfterCrash(t *testing.T, s scenario, c cell) {
+	tr := newTrial(t, s)
+	tr.cell = c
+	tr.opts.Trace = func(op state.Operation, step string, _ operation.TracePoint) {
+		if op.ID == c.op.ID && step == c.step {
+			tr.stop()
+			tr.rec.Depose()
+		}
+	}
+	tr.startController()
+	_ = tr.c.AwaitOperations(t.Context(), tr.approve()) // The loop ends early.
+	tr.kill()
+	tr.opts.Trace = nil
+	tr.must(tr.cancel())
+	tr.c = reconcile.New(tr.rec, tr.world, tr.opts)
+	tr.must(tr.c.EndCancelled(t.Context()))
+	tr.checkCancelled()
+	tr.must(tr.c.Close())
+	tr.startController()
+	defer tr.kill()
+	p := tr.settle()
+	tr.checkSafety(p)
+	tr.checkConvergence(p)
+	tr.compareFindings("")
+}
+
+// A migration that hangs says so, and a cancellation reaches it under this leader or the next.
+func TestCancelStalledMigration(t *testing.T) {
+	for _, changesLeader := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t, 2, false)
+			l.startController()
+			defer l.kill()
+			l.wantInstances(2)
+			l.apply()
+			l.world.Inject(sim.Fault{Kind: sim.Choke, Host: "kvm1", Method: "Migrate"})
+			l.setMode(1, spec.ModeDrain)
+			progress, ids := l.c.Follow(t.Context()), l.approve()
+			var warnings atomic.Int32
+			go func() {
+				for p := range progress {
+					if strings.Contains(p.Message, "`novaplan cancel "+ids[0]+"`") {
+						warnings.Add(1)
+					}
+				}
+			}()
+			time.Sleep(3 * time.Minute)
+			if p := l.c.Transfer(ids[0]); warnings.Load() != 1 || p == nil || p.Stalled < time.Minute {
+				t.Errorf("%d warnings, and the transfer is %+v", warnings.Load(), p)
+			}
+			if changesLeader {
+				l.kill()
+			}
+			if l.cancelOpen(); changesLeader {
+				l.startController()
+			}
+			time.Sleep(time.Minute)
+			if op, _ := l.rec.State().Operations.Get(ids[0]); op.Phase != state.Revoked || l.runningByHost()["kvm1"] != 1 {
+				t.Errorf("it is not undone\n%s", l.dump())
+			}
+			l.checkInvariants()
+		})
+	}
+}
