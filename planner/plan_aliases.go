@@ -270,6 +270,7 @@ const (
 	CodeFilter          = plan.CodeFilter
 	CodeNextStart       = plan.CodeNextStart
 	CodePoolIdle        = plan.CodePoolIdle
+	CodePoolFull        = plan.CodePoolFull
 	CodePoolCrowded     = plan.CodePoolCrowded
 	CodePoolUsers       = plan.CodePoolUsers
 	CodeUnapplied       = plan.CodeUnapplied

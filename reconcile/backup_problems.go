@@ -10,7 +10,7 @@ import (
 )
 
 // BackupProblems returns why backups of the spec in force would fail. It looks at the folders, and relies on the last
-// observation for the hosts.
+// observation for the hosts, which it updates with the folders.
 func (c *Controller) BackupProblems(ctx context.Context) []planner.BackupProblem {
 	st, seen := c.rec.State(), planner.Observed{}
 	if st.Desired == nil {
@@ -20,6 +20,12 @@ func (c *Controller) BackupProblems(ctx context.Context) []planner.BackupProblem
 		seen = *last
 	}
 	seen.BackupFolders = c.checkBackupFolders(ctx, st, nil)
+	c.mu.Lock()
+	if c.seen != nil && ctx.Err() == nil {
+		next := *c.seen
+		next.BackupFolders, c.seen = seen.BackupFolders, &next
+	}
+	c.mu.Unlock()
 	return planner.BackupProblems(st, st.Desired.Spec, &seen)
 }
 

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
@@ -44,6 +45,21 @@ func (h *connections) findCephLogin(ctx context.Context, pool string) (hyperviso
 		return hypervisor.CephLogin{}, fmt.Errorf("%w: the key of %s can't be unsealed: %v", failure, pool, err)
 	}
 	return hypervisor.CephLogin{Monitors: block.Monitors, User: block.User, Key: key}, nil
+}
+
+// measureCephPool is an observe.MeasureFunc. It uses the controller's own access to Ceph, which simulations lack.
+func (c *Controller) measureCephPool(ctx context.Context, pool string) (observed.Space, error) {
+	ceph, ok := c.opts.Blocklist.(interface {
+		MeasurePool(context.Context, hypervisor.CephLogin, string) (observed.Space, error)
+	})
+	if !ok {
+		return observed.Space{}, hypervisor.ErrUnsupported
+	}
+	login, err := c.hosts.findCephLogin(ctx, pool)
+	if err != nil {
+		return observed.Space{}, err
+	}
+	return ceph.MeasurePool(ctx, login, pool)
 }
 
 // installCephLogins gives the logins in force to the hosts with guests in a pool, once for each login. A host without

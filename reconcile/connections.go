@@ -12,6 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/reconcile/sharedpool"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -21,6 +22,7 @@ type connections struct {
 	rec             Record
 	drv             hypervisor.Driver
 	unseal          func(spec.Secret) (string, error)
+	cephMeter       observe.CephMeter
 	pastLogins      pastLogins
 	installedLogins sync.Map // by hostPool; see installCephLogins
 

@@ -30,6 +30,7 @@ func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.
 	if ctx.Value(followUpKey{}) != nil {
 		request.FactsAge = followUpAge
 	}
+	request.Impatient = ctx.Value(glanceKey{}) != nil
 	request.Disks, request.CPUs = observe.RecordedDisks(st), observe.RecordedCPUs(st)
 	renamed := st.Desired != record.Desired // The hosts have other addresses than in the record.
 	seen, err := request.Observe(withProposedLogins(ctx, desired), time.Now().UTC())
@@ -37,17 +38,28 @@ func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.
 		return nil, err
 	}
 	seen.BackupFolders = folders
+	isHasty := false
 	for address, h := range seen.Hosts {
 		if h.Reachable {
 			c.hosts.markSeen(address, seen.At)
+		} else if last := request.Last; request.Impatient && last != nil && last.Hosts[address] != nil {
+			isHasty = isHasty || last.Hosts[address].Reachable
 		}
 	}
-	if !renamed {
+	if !renamed && !isHasty {
 		c.mu.Lock()
 		c.seen = seen
 		c.mu.Unlock()
 	}
 	return seen, nil
+}
+
+type glanceKey struct{}
+
+// Glance is Observe for a status, which doesn't wait for a host that has just fallen silent. That host may only be
+// slow, so nothing may be decided from the result.
+func (c *Controller) Glance(ctx context.Context, desired *spec.Spec) (*planner.Observed, error) {
+	return c.Observe(context.WithValue(ctx, glanceKey{}, true), desired)
 }
 
 type followUpKey struct{}
@@ -88,6 +100,7 @@ func (c *Controller) newObserveRequest(st state.State, desired *spec.Spec) obser
 			return nil
 		},
 		Parallel: c.opts.ParallelHosts, Last: c.LastObservation(), ModeOf: st.ModeOf,
+		Ceph: &c.hosts.cephMeter, MeasureCeph: c.measureCephPool,
 		Judge: c.hosts.guard.Survey(st, cmp.Or(desired, st.Whole())), Topology: observe.NeedsTopology(st, nil),
 	}
 }

@@ -21,7 +21,8 @@ func hosts(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(w.Do(strings.Join(args, " ")))
 }
 
-// behind does something on a simulated host behind novaplan's back: behind HOST destroy|pause|undefine|age|deaf ADDRESS
+// behind does something on a simulated host behind novaplan's back:
+// behind HOST destroy|pause|undefine|age|deaf|write ADDRESS
 func behind(ts *testscript.TestScript, _ bool, args []string) {
 	w, err := sim.Open(ts.MkAbs(".novaplan/sim/hosts"), sim.Options{})
 	ts.Check(err)
@@ -32,6 +33,10 @@ func behind(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(err)
 	for _, d := range domains {
 		if d.Stamp != nil && d.Stamp.Address == args[2] {
+			if args[1] == "write" {
+				w.StallGuests(args[0])
+				return
+			}
 			if args[1] == "deaf" {
 				w.SetIgnoresShutdown(args[0], d.UUID, true)
 				return

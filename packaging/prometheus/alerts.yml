@@ -126,6 +126,29 @@ groups:
           summary: "{{ $labels.host }} answers, but can't use one of its pools"
           description: Guests with disks there may stand still. novaplan doctor says how to mend it.
 
+  - name: novaplan-attention # The kinds that these leave out have rules of their own.
+    rules:
+      - alert: NovaplanNeedsAttention
+        expr: |
+          max by (job, kind) (
+            novaplan_attention{severity="critical",kind!~"host_silent|evacuation|cut_off|storage_missing"}
+          ) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} of kind {{ $labels.kind }} need attention"
+          description: novaplan status -all names each, with the command that leads out.
+      - alert: NovaplanGuestsUnprotected
+        expr: |
+          max by (job, kind) (
+            novaplan_attention{severity="warning",kind=~"backup_failing|backup_overdue|failover|n_plus_one"}
+          ) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} of kind {{ $labels.kind }} need attention"
+          description: novaplan status -all names each, with the command that leads out.
+
   - name: novaplan-fencing
     rules:
       - alert: NovaplanFencingFails

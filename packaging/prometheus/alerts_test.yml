@@ -422,3 +422,35 @@ tests:
             exp_annotations:
               summary: Host bare couldn't be fenced if it died
               description: Its guests would stay down. novaplan doctor says what is missing.
+
+  - interval: 1m
+    input_series:
+      - series: novaplan_attention{job="novaplan",kind="guest_down",severity="critical"}
+        values: 0x9 3x30
+      - series: novaplan_attention{job="novaplan",kind="host_silent",severity="critical"}
+        values: 1x40
+    alert_rule_test:
+      - {alertname: NovaplanNeedsAttention, eval_time: 11m, exp_alerts: []}
+      - alertname: NovaplanNeedsAttention
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: novaplan, kind: guest_down, severity: critical}
+            exp_annotations:
+              summary: 3 of kind guest_down need attention
+              description: novaplan status -all names each, with the command that leads out.
+
+  - interval: 1m
+    input_series:
+      - series: novaplan_attention{job="novaplan",kind="backup_overdue",severity="warning"}
+        values: 0x9 3x30
+      - series: novaplan_attention{job="novaplan",kind="drift",severity="warning"}
+        values: 1x40
+    alert_rule_test:
+      - {alertname: NovaplanGuestsUnprotected, eval_time: 24m, exp_alerts: []}
+      - alertname: NovaplanGuestsUnprotected
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {job: novaplan, kind: backup_overdue, severity: warning}
+            exp_annotations:
+              summary: 3 of kind backup_overdue need attention
+              description: novaplan status -all names each, with the command that leads out.

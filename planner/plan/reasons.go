@@ -142,6 +142,7 @@ const (
 	CodeFilter          = "filter"            // a traffic filter is refused, too large, or may not hold
 	CodeNextStart       = "next-start"        // a change takes effect at the guest's next start
 	CodePoolIdle        = "pool-idle"         // a pool isn't started, or its storage may be missing or is unusable
+	CodePoolFull        = "pool-full"         // nothing more can be written to a pool
 	CodePoolCrowded     = "pool-crowded"      // a pool has more files than libvirt can list
 	CodePoolUsers       = "pool-users"        // a guest with shared disks moves to a host whose QEMU is another user
 	CodeUnapplied       = "unapplied"         // an instance to reboot or migrate has unapplied edits

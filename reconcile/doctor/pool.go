@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
@@ -22,6 +23,15 @@ func (c *checker) checkPool(ctx context.Context, s *spec.Host, h hypervisor.Host
 	if p.Ceph != nil {
 		free += fmt.Sprintf(" with replicas = %g", p.Ceph.Copies())
 	}
+	space, isFromCeph := c.Observed.CephSpace[p.Path]
+	if !isFromCeph {
+		space = observed.NewSpace(p.Path, info.Capacity>>20, info.Available>>20)
+	}
+	if p.Ceph != nil && !isFromCeph {
+		free += "; a quota isn't seen, because this controller can't run `ceph df`"
+	} else if space.Quota != "" || isFromCeph && space.IsFilling() {
+		free = space.String()
+	}
 	refusal, refused := errors.AsType[*hypervisor.PoolError](err)
 	switch {
 	case refused && !p.Traits().Files:
@@ -36,7 +46,11 @@ func (c *checker) checkPool(ctx context.Context, s *spec.Host, h hypervisor.Host
 	case err != nil:
 		return c.unlessUnanswered(err,
 			newCheck(s, name, planner.CheckFailed, err.Error(), "ls -ld "+distro.Quote(p.Path)))
-	case info.Available < info.Capacity/20:
+	case isFromCeph && space.IsFull():
+		return newCheck(s, name, planner.CheckFailed, "it is full: "+free, space.Remedy(p.Path))
+	case isFromCeph && space.IsFilling():
+		return newCheck(s, name, planner.CheckWarning, free, space.Remedy(p.Path))
+	case space.IsFilling():
 		return newCheck(s, name, planner.CheckWarning, free, distro.ShowSpace(p.Path))
 	}
 	return newCheck(s, name, planner.CheckOK, free, "")

@@ -29,6 +29,9 @@ func (c *checker) checkPoolAccess(ctx context.Context, s *spec.Host) []planner.C
 		if !spec.PoolTypeAt(p.Path).Traits().Arbitrates { // Other hosts are checked at once, and may see the same group.
 			continue
 		}
+		if c.Observed.CephSpace[p.Path].IsFull() { // The write would hang, and checkPool says why.
+			continue
+		}
 		ctx, cancel := context.WithTimeout(ctx, hypervisor.Allow(h, 4*c.Timeout))
 		access, err := writer.CheckPool(ctx, hypervisor.Pool{Path: p.Path})
 		cancel()

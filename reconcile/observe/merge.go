@@ -32,6 +32,9 @@ func Merge(last *planner.Observed, later ...Partial) *planner.Observed {
 			next.SharedPools = maps.Collect(maps.All(earlier))
 			maps.Copy(next.SharedPools, p.Observed.SharedPools)
 		}
+		if p.Observed.CephSpace != nil {
+			next.CephSpace = p.Observed.CephSpace
+		}
 		if len(p.Observed.Gone) > 0 {
 			next.Gone = maps.Collect(maps.All(next.Gone))
 			maps.Copy(next.Gone, p.Observed.Gone)

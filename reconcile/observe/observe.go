@@ -53,6 +53,9 @@ type Observer struct {
 	Adoptions Adoptions
 	// Judge may be nil.
 	Judge PoolJudge
+	// Ceph shares the answers of MeasureCeph. Both may be nil.
+	Ceph        *CephMeter
+	MeasureCeph MeasureFunc
 
 	// Topology adds the hosts' topologies to their inventories; see NeedsTopology.
 	Topology bool
@@ -64,6 +67,8 @@ type Observer struct {
 	Parallel int // 0: DefaultParallel
 	// Background is set if nobody waits for the result. A slow host then gets its full time again.
 	Background bool
+	// Impatient gives up within seconds on a host that has just fallen silent. Such a result may only be shown.
+	Impatient bool
 	// ModeOf returns a host's mode. It may be nil.
 	ModeOf func(*spec.Host) spec.Mode
 
@@ -101,6 +106,7 @@ func (ob Observer) Observe(ctx context.Context, now time.Time) (*planner.Observe
 	o := &planner.Observed{
 		At: now, Hosts: make(map[spec.Address]*planner.HostObservation, len(ob.Hosts)),
 		Written: map[string]int64{}, SharedPools: map[string]*state.PoolInventory{},
+		CephSpace: ob.readCephSpace(ctx, visits),
 	}
 	for i := range ob.Pools {
 		if p := &ob.Pools[i]; p.Shared && !ob.Brief && ob.ShouldListShared(p.Path) && o.SharedPools[p.Path] == nil {
@@ -148,6 +154,9 @@ func (ob Observer) observeHost(ctx context.Context, h *spec.Host, now time.Time)
 		infoAge = ob.FullRound
 	}
 	v.fenced = ob.ModeOf != nil && ob.ModeOf(h) == spec.ModeFenced
+	if err == nil && ob.Impatient {
+		err = v.probe(ctx)
+	}
 	var info hypervisor.HostInfo
 	if err == nil {
 		info, err = v.greet(hypervisor.WithMaxAge(ctx, infoAge))

@@ -19,6 +19,7 @@ const (
 	DefaultConnect   = 5 * time.Second  // for the first answer; also of a fenced host
 	defaultDeadline  = 30 * time.Second // for each later stage
 	reconnectTimeout = time.Second      // for a host that was unreachable, and has been redialled since
+	probeTimeout     = 3 * time.Second  // see Observer.Impatient
 	retryTimeout     = 5 * time.Second  // for a stage that timed out last time
 )
 
@@ -37,6 +38,22 @@ type visit struct {
 	advice distro.Host
 	seen   *planner.HostObservation
 	pools  []observedPool
+}
+
+// probe fails if a host that answered last time now leaves a trivial call unanswered. Its connection would take until
+// the end of the timeout for connecting to notice that.
+func (v *visit) probe(ctx context.Context) error {
+	remote, ok := v.conn.(hypervisor.Remote)
+	if !ok || v.before == nil || !v.before.Reachable {
+		return nil
+	}
+	limit := max(probeTimeout, remote.Timeouts().Connect/10)
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if _, err := v.conn.GetClaim(ctx); err != nil && ctx.Err() != nil {
+		return fmt.Errorf("no answer within %s; it may only be slow", limit)
+	}
+	return nil // The observation explains any other failure.
 }
 
 // greet connects to the host, and reads its facts.

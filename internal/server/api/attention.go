@@ -1,11 +1,13 @@
 package api
 
 import (
+	"context"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // AttentionInput returns what this controller knows of things that need attention. It contacts no host.
@@ -23,4 +25,18 @@ func (h *Handler) AttentionInput(st state.State, seen *planner.Observed) attenti
 		in.Members, in.Outlook = h.Servers()
 	}
 	return in
+}
+
+// Glancer is an optional interface of a Planner. Glance is Observe without the wait for a host that has just fallen
+// silent.
+type Glancer interface {
+	Glance(ctx context.Context, desired *spec.Spec) (*planner.Observed, error)
+}
+
+// glance observes the hosts for a status. Only a controller that watches them finds out later whether one was slow.
+func (h *Handler) glance(ctx context.Context, desired *spec.Spec) (*planner.Observed, error) {
+	if g, ok := h.Planner.(Glancer); ok && h.driftStatus() != nil {
+		return g.Glance(ctx, desired)
+	}
+	return h.Planner.Observe(ctx, desired)
 }

@@ -65,7 +65,7 @@ func (h *Handler) observeStatus(ctx context.Context, desired *spec.Spec) (*wire.
 		var err error
 		guests := h.queryGuestAddresses(ctx, nil)
 		defer guests()
-		if seen, err = h.Planner.Observe(ctx, desired); err != nil {
+		if seen, err = h.glance(ctx, desired); err != nil {
 			return nil, err
 		}
 		reported = guests()
@@ -73,6 +73,9 @@ func (h *Handler) observeStatus(ctx context.Context, desired *spec.Spec) (*wire.
 	st := h.Planner.State().HostsAs(desired)
 	s, in := h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, desired), seen, reported), h.AttentionInput(st, seen)
 	in.IsFresh = true
+	if st.Desired == nil && st.Instances.Len() > 0 { // After a takeover, only the caller has a spec.
+		in.State.Desired = state.NewDesired(convert.WholeWith(st, desired))
+	}
 	s.Attention = scopeOf(ctx).Attention(st, attention.Find(in))
 	return s, nil
 }

@@ -61,8 +61,10 @@ func warnIdlePools(out *draft.Draft, h *fleet.Host) {
 func isNetworked(pool string) bool { return spec.PoolTypeAt(pool).Traits().Networked }
 
 // HoldStalled warns once of each fault of a networked pool, however many hosts have it. In a plan that nobody asked for
-// it returns the instances with a disk there, because a start or a backup would only hang with the pool.
+// it returns the instances with a disk there, because a start or a backup would only hang with the pool. It also
+// warns of full pools.
 func HoldStalled(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) (held []spec.Address) {
+	warnFullPools(given, hosts, out)
 	var faults []observed.IdlePool
 	affected := map[observed.IdlePool][]spec.Address{}
 	for _, h := range hosts.All {

@@ -6,8 +6,11 @@ import (
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/notify"
 	"github.com/novaplan/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // attentionInput returns what this member knows of things that need attention, or false before it serves the API.
@@ -55,3 +58,14 @@ func (s *server) refreshOutlook(ctx context.Context) {
 		}
 	}
 }
+
+// Glance implements api.Glancer.
+func (b *apiBackend) Glance(ctx context.Context, desired *spec.Spec) (seen *planner.Observed, err error) {
+	err = b.callRetrying(ctx, func(ctx context.Context, c *activeController) error {
+		seen, err = c.Glance(ctx, desired)
+		return err
+	})
+	return seen, err
+}
+
+var _, _ api.Glancer = (*apiBackend)(nil), (*reconcile.Controller)(nil)

@@ -63,7 +63,7 @@ func (f *finder) addPool(full Key, dir string, space observed.Space, listTrash s
 	if full.Detail != "" {
 		name = "pool " + dir
 	}
-	if listTrash != "" {
+	if listTrash != "" && !(space.IsFull() && spec.PoolTypeAt(dir).Traits().Networked) { // libvirt can't delete there.
 		remedy += "; " + listTrash + " lists what could be purged"
 	}
 	if space.FreeMiB*100 <= space.SizeMiB*12 {

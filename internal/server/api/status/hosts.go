@@ -114,6 +114,9 @@ func (v *fleetView) describePools(h *spec.Host, inventory *state.Inventory, rati
 			Promised: v.st.PoolUsed(h.Address, pool), Written: seen.WrittenMiB, Other: seen.OtherMiB,
 			Limit: room.AllowedMiB(ratio),
 		})
+		if space, ok := v.observed.CephSpace[seen.Path]; ok {
+			pools[i].Free = min(pools[i].Free, space.FreeMiB)
+		}
 	}
 	return pools
 }

@@ -13,6 +13,7 @@ declare namespace wire {
   }
   interface Pool {
     path: string; shared?: boolean; size_mib: number; free_mib: number; promised_mib: number; written_mib: number;
+    other_mib: number; limit_mib: number;
   }
   interface ThroughAPI {
     by: string; reason?: string;
@@ -66,10 +67,14 @@ declare namespace wire {
     total: number; pending: number; running: number; done: number; failed: number;
   }
   interface Drift { kind: string; address: string; message: string; since: string; policy: string }
+  interface Attention {
+    kind: string; severity: string; subject: string; detail?: string; problem: string; remedy: string;
+  }
   interface Summary {
     fleet: string; mode: string; revision: number; last_event: number; drifts: number;
     waiting: PendingPlan[]; work: Work[];
     folder?: { path: string; good?: string; problem?: string; detail?: string[] }; unapplied?: boolean;
+    attention?: Attention[]; attention_omitted?: number;
     keeping?: { cut_off?: string; drift: Drift[] };
   }
   interface Overview {

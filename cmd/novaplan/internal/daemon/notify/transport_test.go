@@ -29,7 +29,7 @@ const password = "hunter2"
 
 func oddMessage() *Message {
 	m := Sender{Fleet: "prod"}.newMessage()
-	m.add(Notice{Kind: frozen, Subject: "instance.größe", Text: "<!channel> @all\r\nBcc: x@example.org\r\n.\r\n$(id)"})
+	m.add(Notice{Kind: "frozen", Subject: "instance.größe", Text: "<!channel> @all\r\nBcc: x@example.org\r\n.\r\n$(id)"})
 	m.seal()
 	return m
 }

@@ -1,10 +1,9 @@
 // "Needs attention": decisions first, then failures, then work under way. Each line has one link.
 
 import { byCause } from './alike.js';
-import { isFailing } from './capacity.js';
 import { h } from './dom.js';
-import { deviceItems, fencingItem } from './fencing.js';
-import { count, dotted, duration, stackLabel } from './format.js';
+import { fencingItem } from './fencing.js';
+import { capitalize, count, dotted, duration, stackLabel } from './format.js';
 import { href } from './location.js';
 import { isOperator, secondsSince, store } from './store.js';
 import { ago, hrefOf, nameOf, progressBar } from './widgets.js';
@@ -32,15 +31,50 @@ export function hostItem({ name, state, last_seen: seen, failed_driver: driver, 
   return { ...item, title: driver ? `${name} lacks libvirt’s ${driver} driver` : `${name} ${trouble}`, text };
 }
 
-/** @returns {Item[]} */
+/** The headline of each kind in the server's list; % stands for the subject. @type {Record<string, string>} */
+const titles = {
+  no_leader: 'No server leads', cut_off: 'Nothing is being repaired', evacuation: 'Guests are left on %',
+  pool_full: 'No space: %', pool_filling: 'Little space: %', storage_missing: '% lacks storage',
+  disk_lost: '% has lost a disk', guest_down: '% isn’t running', frozen: '% is frozen',
+  fence_device: 'A fence device of % fails', backup_failing: 'Backups of % fail', backup_overdue: '% lacks a backup',
+  failover: 'No failover: %', n_plus_one: 'No room to lose a host', member_unhealthy: 'Unhealthy: %',
+  certificate: 'The certificate of % ends', spec_refused: 'The folder is refused', drift: '% isn’t as recorded',
+};
+
+/** Shows what stands in backticks as code. @param {string} text */
+const withCode = (text) => text.split('`').map((part, i) => (i % 2 ? h('code', part) : part));
+
+/** @param {wire.Attention} item */
+function titleOf({ kind, subject }) {
+  const host = store.hosts.get(subject);
+  if (kind === 'host_silent' && host) return hostItem(host).title;
+  if (kind === 'fencing' && host?.fencing) return fencingItem(host, host.fencing).title;
+  return (titles[kind] ?? '%').replace('%', () => nameOf(subject));
+}
+
+/** @param {wire.Attention[]} alike items with one cause @returns {Item} */
+function listedItem([first, ...others]) {
+  const names = others.slice(0, 8).map(({ subject }) => nameOf(subject)).join(', ');
+  return {
+    tone: { critical: 'bad', warning: 'warn' }[first.severity] ?? '', title: titleOf(first),
+    href: first.kind === 'spec_refused' ? '#/spec' : hrefOf(first.subject),
+    text: [
+      withCode(dotted(first.problem, others.length && `${others.length} more alike: ${names}`)), h('br'),
+      withCode(capitalize(first.remedy)),
+    ],
+  };
+}
+
+/** The server's list but for the plans, which have their own lines, and then recent failures. @returns {Item[]} */
 function failures() {
-  const { folder, keeping, unapplied, waiting, revision } = store.summary;
-  const hosts = [...store.hosts.values()].filter((host) => host.fencing || isFailing(host));
-  const items = hosts.map((host) => (host.fencing ? fencingItem(host, host.fencing) : hostItem(host)));
-  if (keeping?.cut_off) items.unshift({ tone: 'bad', title: 'Nothing is being repaired', text: keeping.cut_off });
-  if (folder?.problem) {
-    items.unshift({ tone: 'bad', title: 'The folder is refused', text: folder.problem, href: '#/spec' });
-  } else if (unapplied && !waiting.length) {
+  const { attention: listed = [], attention_omitted: omitted, folder, unapplied, waiting, revision } = store.summary;
+  const items = byCause(listed.filter(({ kind }) => kind !== 'plan_waiting').map((item) => (
+    { ...item, code: item.kind + item.severity, address: item.subject, summary: item.problem, detail: undefined }
+  ))).map(listedItem);
+  if (omitted) {
+    items.push({ tone: 'warn', title: count(omitted, 'more item'), text: h('code', 'novaplan status -o wide') });
+  }
+  if (unapplied && !folder?.problem && !waiting.length) {
     items.push({
       tone: 'warn', title: 'The folder differs from the spec in force', href: '#/spec',
       text: ['Run ', h('code', 'novaplan apply'), ` in ${folder?.path}`,
@@ -54,16 +88,7 @@ function failures() {
       href: href('operations', first.request),
     });
   }
-  const drift = (keeping?.drift ?? []).filter(({ address }) => !hosts.some((host) => host.address === address))
-    .map((found) => ({ ...found, code: found.policy, summary: found.message }));
-  for (const [{ address, message, since, policy }, ...others] of byCause(drift)) {
-    const also = others.length && `${others.length} more alike: ${others.map((d) => nameOf(d.address)).join(', ')}`;
-    items.push({
-      tone: 'warn', title: `${nameOf(address)} isn’t as recorded`, href: hrefOf(address),
-      text: [dotted(message, policy === 'mend' && 'to be repaired', also), ' · ', ago(since)],
-    });
-  }
-  return [...items, ...[...store.hosts.values()].flatMap(deviceItems)];
+  return items;
 }
 
 /** @param {import('./work.js').Request} request @returns {Item} */

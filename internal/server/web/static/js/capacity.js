@@ -11,7 +11,17 @@ export const memory = { name: 'Memory', of: (host) => host.memory_mib, format: s
 /** @type {Resource} */
 export const vcpus = { name: 'vCPUs', of: (host) => host.vcpus, format: number };
 /** @type {Resource} */
-export const disk = { name: 'Disk', of: (host) => host.disk_mib, format: size };
+export const disk = { name: 'Disk', of: localDisk, format: size };
+
+/** The use of a host's own pools, or of the shared ones if it has no other. @param {wire.Host} host */
+function localDisk({ disk_mib: all, pools = [] }) {
+  const own = pools.filter((pool) => !pool.shared);
+  if (!own.length || own.length === pools.length) return all;
+  /** @param {'promised_mib' | 'other_mib' | 'size_mib' | 'limit_mib'} key */
+  const sum = (key) => own.reduce((total, pool) => total + pool[key], 0);
+  const foreign = sum('other_mib');
+  return { ...all, used: sum('promised_mib'), foreign, total: sum('size_mib'), limit: sum('limit_mib') + foreign };
+}
 
 /** The dedicated CPUs and huge pages of a host that offers any. @param {wire.Host} host @returns {Resource[]} */
 export const hardwareOf = ({ dedicated_cpus: cpus, huge_pages_mib: pages }) => [

@@ -22,11 +22,6 @@ export function fencingItem({ name, instances }, { stage, waits }) {
 }
 
 /** @param {wire.Host} host */
-export const deviceItems = ({ name, fence_devices: devices = [] }) => devices.filter((d) => d.problem).map((d) => ({
-  tone: 'warn', title: `A fence device of ${name} fails`, text: dotted(d.name, d.problem), href: href('host', name),
-}));
-
-/** @param {wire.Host} host */
 export const fenceAdvice = ({ name, fence_devices: devices }) => [
   devices && ['To fence it now: ', h('code', `novaplan fence ${name}`), '. '],
   'If you have made sure that it is off: ', h('code', `novaplan fence ${name} -by-hand`),

@@ -119,6 +119,8 @@ const steps = {
   async 'a fenced host has its evidence'() {
     await server.run('fence', 'kvm2', '-auto-approve');
     await ann.sees('kvm2 is fenced');
+    await ann.sees('novaplan unfence kvm2');
+    await exported('attention{kind="fencing",severity="warning"} 1');
     await ann.visit('#/host/kvm2');
     await ann.sees('fence_ipmilan reports that the power is off');
     await ann.sees('No instance is left on it');

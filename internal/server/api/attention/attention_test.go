@@ -1,0 +1,170 @@
+package attention_test
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api/attention"
+	"github.com/novaplan/novaplan/internal/server/api/scope"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+const db, shopWeb spec.Address = "instance.db", "shop/instance.web"
+
+// fleet has two hosts, and the running guests db and shopWeb on the first.
+type fleet struct {
+	attention.Input
+	spec *spec.Spec
+	host *planner.HostObservation
+	db   *state.Instance
+}
+
+func newFleet(t *testing.T) *fleet {
+	f := &fleet{spec: &spec.Spec{Pools: []spec.Pool{{Address: "pool.nas", Path: "/nas", Shared: true}}}}
+	f.Now, f.IsFresh = time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC), true
+	f.Members = []attention.Member{{ID: "x", IsLeader: true, IsVoter: true}}
+	f.Seen = &planner.Observed{
+		Hosts: map[spec.Address]*planner.HostObservation{}, Listed: []string{"/nas"}, Written: map[string]int64{},
+	}
+	for _, name := range []string{"b", "a"} {
+		f.spec.Hosts = append(f.spec.Hosts, spec.Host{Address: spec.NewAddress("host", name), Name: name})
+		f.host = &planner.HostObservation{Reachable: true, Claimed: true, LastSeen: f.Now, Revision: 1}
+		f.host.Inventory.Pools = []state.PoolInventory{{Path: "/nas", CapacityMiB: 1000, AvailableMiB: 500}}
+		f.Seen.Hosts[spec.NewAddress("host", name)] = f.host
+	}
+	st := state.State{Level: state.Level, ClusterID: "c"}
+	for i, a := range []spec.Address{db, shopWeb} {
+		id := fmt.Sprint("/nas/", i)
+		st.Instances = st.Instances.With(string(a), &state.Instance{
+			Address: a, UUID: id, Host: "host.a", Phase: state.Active, Pool: state.NewPool(f.spec.Pools[0]),
+			Disks: []state.Disk{{Role: "root", Path: id}}, CreatedAt: f.Now.Add(-time.Hour),
+		})
+		f.spec.Instances, f.Seen.Written[id] = append(f.spec.Instances, spec.Instance{Address: a}), 1
+		f.host.Domains = append(f.host.Domains, planner.Domain{
+			UUID: id, Address: a, Cluster: "c", Power: planner.PowerRunning, Persistent: true, Disks: []string{id},
+		})
+	}
+	f.State = st.Reindex()
+	f.State.Desired = state.NewDesired(f.spec)
+	f.db, _ = f.State.Instances.Get(string(db))
+	return f
+}
+
+func (f *fleet) shownTo(s scope.Scope) string {
+	var all []string
+	for _, a := range s.Attention(f.State, attention.Find(f.Input)) {
+		all = append(all, a.Severity+" "+a.Kind+" "+a.Subject)
+	}
+	return strings.Join(all, ", ")
+}
+
+func (f *fleet) record(op state.Operation) {
+	op.Instance = db
+	f.State.Operations = f.State.Operations.With("1", &op)
+}
+
+func (f *fleet) strand(outcome string) {
+	f.Outlook = &attention.Outlook{
+		Failover: []planner.Failover{{Host: "host.a", Guests: []planner.GuestFailover{{Address: db, Outcome: outcome}}}},
+	}
+}
+
+func TestFind(t *testing.T) {
+	const down = "critical guest_down instance.db"
+	for name, c := range map[string]struct {
+		change func(*fleet)
+		want   string
+	}{
+		"in order":      {func(*fleet) {}, ""},
+		"crashed":       {func(f *fleet) { f.host.Domains[0].Power = planner.PowerCrashed }, down},
+		"missing":       {func(f *fleet) { f.host.Domains = f.host.Domains[1:] }, down},
+		"never started": {func(f *fleet) { f.host.Domains[0].Power, f.db.Stopped = planner.PowerOff, true }, down},
+		"paused by hand": {func(f *fleet) { f.host.Domains[0].Power = planner.PowerPaused },
+			"warning guest_down instance.db"},
+		"meant to be off": {func(f *fleet) {
+			f.host.Domains[0].Power, f.db.Stopped, f.spec.Instances[0].State = planner.PowerOff, true, spec.Stopped
+		}, ""},
+		"started since it was seen": {func(f *fleet) {
+			f.host.Domains[0].Power, f.host.LastSeen = planner.PowerOff, f.Now.Add(-time.Second)
+			f.record(state.Operation{Phase: state.Done, Ended: f.Now})
+		}, ""},
+		"disk lost":                  {func(f *fleet) { delete(f.Seen.Written, "/nas/0") }, "critical disk_lost instance.db"},
+		"disk not in an old listing": {func(f *fleet) { f.Seen.Written, f.IsFresh = nil, false }, ""},
+		"frozen":                     {func(f *fleet) { f.db.Phase = state.Frozen }, "critical frozen instance.db"},
+		"shared pool":                {func(f *fleet) { f.host.Inventory.Pools[0].AvailableMiB = 50 }, "warning pool_filling pool /nas"},
+		"unmounted": {func(f *fleet) {
+			f.host.Inventory.Pools[0].AvailableMiB, f.host.Idle = 0, []planner.IdlePool{{Path: "/nas", Why: "empty"}}
+		}, "critical storage_missing host.a"},
+		"backup just due": {func(f *fleet) { f.spec.Instances[0].Backup = &spec.Backup{Interval: 50 * time.Minute} }, ""},
+		"backup late and failed": {func(f *fleet) {
+			f.spec.Instances[0].Backup = &spec.Backup{Interval: time.Minute}
+			f.record(state.Operation{Action: state.TakeSnapshot, Snapshot: &state.DiskSnapshot{BackupOf: f.db.UUID},
+				Reason: state.Reason{Code: planner.ReasonBackup}, Phase: state.Failed, Ended: f.Now})
+		}, "warning backup_failing instance.db, warning backup_overdue instance.db"},
+		"failover not asked for": {func(f *fleet) { f.strand(plan.WaitsRoom); f.Outlook.NotAbsorbed = []string{"a"} }, ""},
+		"no room":                {func(f *fleet) { f.strand(plan.WaitsRoom); f.spec.Fencing.Enabled = true }, "warning failover host.a"},
+		"local":                  {func(f *fleet) { f.strand(plan.WaitsLocal); f.spec.Fencing.Enabled = true }, "info failover fleet"},
+		"no leader": {func(f *fleet) {
+			f.Seen, f.Members = nil, []attention.Member{{ID: "x", Problem: "alone"}, {ID: "y", Problem: "?", IsSilent: true}}
+		}, "critical no_leader fleet, warning member_unhealthy server y"},
+	} {
+		f := newFleet(t)
+		if c.change(f); f.shownTo(scope.Scope{}) != c.want {
+			t.Errorf("%s: got %q, want %q", name, f.shownTo(scope.Scope{}), c.want)
+		}
+		if got := f.shownTo(scope.Scope{Selected: true, Tenant: "shop", Confined: true}); got != "" {
+			t.Errorf("%s: a tenant sees %q", name, got)
+		}
+	}
+}
+
+func TestATenantSeesTheEffectAndAnOperatorTheCause(t *testing.T) {
+	f := newFleet(t)
+	*f.host = planner.HostObservation{}
+	for s, want := range map[scope.Scope]string{
+		{Selected: true, Tenant: "shop"}:                  "critical host_silent host.a",
+		{Selected: true, Tenant: "shop", Confined: true}:  "critical guest_down shop/instance.web",
+		{Selected: true, Tenant: "other", Confined: true}: "",
+	} {
+		if got := f.shownTo(s); got != want {
+			t.Errorf("%+v: got %q, want %q", s, got, want)
+		}
+	}
+}
+
+func TestNobodyWaitsForASlowOutlook(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var cache attention.OutlookCache
+		var runs atomic.Int32
+		for index := range uint64(100) {
+			got := cache.Get(index, func() *attention.Outlook {
+				runs.Add(1)
+				time.Sleep(5 * time.Second)
+				return &attention.Outlook{}
+			})
+			if (got != nil) != (index >= 5) || runs.Load() != 1 {
+				t.Fatalf("call %d: %v after %d runs", index, got, runs.Load())
+			}
+			time.Sleep(time.Second)
+		}
+	})
+}
+
+func TestTheManualHasEachKind(t *testing.T) {
+	page, err := os.ReadFile("../../../../docs/monitoring.md")
+	missing := slices.DeleteFunc(attention.Kinds(), func(k attention.Kind) bool {
+		return strings.Contains(string(page), "\n| `"+string(k)+"` |")
+	})
+	if len(missing) > 0 {
+		t.Error(missing, err)
+	}
+}
