@@ -457,7 +457,7 @@ func TestGroupsMoveSafely(t *testing.T) {
 
 // TestScatteredGroup: the advice for a group that became an affinity group while on several hosts never loses a disk.
 func TestScatteredGroup(t *testing.T) {
-	for hosts, says := range map[int]string{2: "Set split_while_moving = true", 3: "`novaplan migrate -to HOST`"} {
+	for hosts, says := range map[int]string{2: "Set split_while_moving = true", 3: "migrate its members to one host"} {
 		s := fleetSpec(hosts, many("web", "small", 2*hosts)...)
 		s.Groups = []spec.ServerGroup{
 			{Address: "server_group.g", Name: "g", Policy: spec.AntiAffinity, MaxServerPerHost: 2},

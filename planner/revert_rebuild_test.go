@@ -74,13 +74,13 @@ func TestWaysBack(t *testing.T) {
 		lives *state.Instance
 		says  string
 	}{
-		"terminated": {state.Trash{ID: "u1", UUID: "u1", Was: in}, nil, "novaplan undelete 'instance.a'"},
+		"terminated": {state.Trash{ID: "u1", UUID: "u1", Was: in}, nil, "novaplan undelete instance.a"},
 		"has a successor": {state.Trash{ID: "u1", UUID: "u1", Was: in},
 			&state.Instance{Address: "instance.a", UUID: "u2"}, "another instance.a"},
 		"rebuilt": {state.Trash{ID: "u1-2-1", UUID: "u1", Was: in, Operation: "2-1"}, in,
-			"novaplan revert 'instance.a'"},
+			"novaplan revert instance.a"},
 		"rebuilt and renamed": {state.Trash{ID: "u1-2-1", UUID: "u1", Was: in},
-			&state.Instance{Address: "instance.b", UUID: "u1"}, "novaplan revert 'instance.b'"},
+			&state.Instance{Address: "instance.b", UUID: "u1"}, "novaplan revert instance.b"},
 		"rebuilt, then ended": {state.Trash{ID: "u1-2-1", UUID: "u1", Was: in}, nil, "when its instance is there"},
 		"from an archive":     {state.Trash{ID: "u1", UUID: "u1", Was: in, Doubted: true}, nil, "takeover"},
 		"purged": {state.Trash{ID: "u1", UUID: "u1", Was: in, Purged: &state.Word{}}, nil,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -132,9 +133,9 @@ func (w *restoreAdvisor) commandFor(t *state.Trash) (command, reason string) {
 	case exists || volume || shelved || w.last[t.Instance] != t:
 		return "", fmt.Sprintf("there was another %s since", t.Instance)
 	case t.Object == nil && w.st.OwnedByAPI(t.Instance.Tenant()):
-		return "", "from a folder, after `novaplan export`"
+		return "", "from a folder, after " + advise.Command("export %s", t.Instance.Tenant())
 	}
-	return fmt.Sprintf("novaplan undelete '%s'", t.Instance), ""
+	return "novaplan undelete " + advise.Quote(t.Instance), ""
 }
 
 func (w *restoreAdvisor) commandForReplaced(t *state.Trash) (command, reason string) {
@@ -143,7 +144,7 @@ func (w *restoreAdvisor) commandForReplaced(t *state.Trash) (command, reason str
 	case !lives:
 		return "", "when its instance is there again"
 	case w.root[t.UUID].Operation != t.Operation:
-		return fmt.Sprintf("novaplan revert -disk %s '%s'", t.Name(), address), ""
+		return fmt.Sprintf("novaplan revert -disk %s %s", t.Name(), advise.Quote(address)), ""
 	}
-	return fmt.Sprintf("novaplan revert '%s'", address), ""
+	return "novaplan revert " + advise.Quote(address), ""
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -50,8 +51,8 @@ func (c *Controller) SPICE(ctx context.Context, address spec.Address, rw io.Read
 		return err
 	}
 	if d.Power.Active() && !d.SPICE {
-		return fmt.Errorf("%s was started without SPICE: %w: use VNC, or apply display = \"spice\" and reboot it",
-			address, hypervisor.ErrState)
+		return fmt.Errorf("%s was started without SPICE: %w: use VNC, or apply display = \"spice\" and run %s",
+			address, hypervisor.ErrState, advise.Command("reboot %s", address))
 	}
 	return h.OpenDisplay(ctx, d.UUID, hypervisor.SPICE, rw)
 }

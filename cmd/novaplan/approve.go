@@ -29,7 +29,7 @@ folder wants more than may be done unasked: see auto_apply. Without an ID it lis
 		Args: cli.MaxArgs(2, "the id of a plan and a folder"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if drop && (list || len(args) == 0) {
-				return cli.UsageError(cmd, "-drop wants the id of a plan; novaplan approve lists them")
+				return cli.UsageError(cmd, "-drop wants the id of a plan; `novaplan approve` lists them")
 			}
 			if len(args) == 0 || list {
 				return listPending(cmd.Context(), c, connect.Locate(c, cli.DirArg(args), flags.Simulate, "approve"))

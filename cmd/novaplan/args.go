@@ -19,7 +19,7 @@ import (
 func parseRevision(cmd *cobra.Command, text string) (uint64, error) {
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || n == 0 {
-		return 0, cli.UsageError(cmd, fmt.Sprintf("%s is no number of a revision; novaplan history lists them", text))
+		return 0, cli.UsageError(cmd, fmt.Sprintf("%s is no number of a revision; `novaplan history` lists them", text))
 	}
 	return n, nil
 }

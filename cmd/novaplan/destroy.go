@@ -33,7 +33,7 @@ In a fleet with several stacks all of this is about the folder's stack alone, an
 				return cli.UsageError(cmd, "-confirm is about -purge")
 			case flags.Purge && len(flags.Target)+len(flags.Exclude) > 0:
 				return cli.UsageError(cmd, "-purge ends the whole "+purgedKind(c, cmd, args, &flags)+
-					"; destroy -target and then novaplan trash purge ADDRESS end a part of it")
+					"; to end a part of it, leave out -purge, and then purge that part from the trash")
 			case flags.Purge && flags.ConfirmName == "" && flags.AutoApprove:
 				return cli.UsageError(cmd,
 					"-purge wants the "+purgedKind(c, cmd, args, &flags)+"'s name typed; for scripts: -confirm NAME")

@@ -21,7 +21,7 @@ it changed.`,
 		Example: "  novaplan diff 11 12",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
-				return cli.UsageError(cmd, "diff wants two numbers of revisions; novaplan history lists them")
+				return cli.UsageError(cmd, "diff wants two numbers of revisions; `novaplan history` lists them")
 			}
 			return cli.MaxArgs(3, "two revisions and a folder")(cmd, args)
 		},

@@ -76,7 +76,7 @@ func runEvents(ctx context.Context, c *cli.Context, s *connect.Session, filter s
 	if follow && s.Local != nil {
 		return &wire.Error{
 			Code: api.CodeFailed, Message: "there is nothing to follow: no novaplan works on this folder",
-			Detail: []string{"Without -f, novaplan events shows what happened."},
+			Detail: []string{"Without -f, `novaplan events` shows what happened."},
 		}
 	}
 	var h *wire.History

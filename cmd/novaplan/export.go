@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -16,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/server/api"
 )
 
@@ -36,7 +38,7 @@ that has found guests without a spec, export writes a folder from what is known 
 		Example: "  novaplan export shop\n  novaplan export -files-only shop preview",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return cli.UsageError(cmd, "export wants the name of a stack; novaplan stacks lists them")
+				return cli.UsageError(cmd, "export wants the name of a stack; `novaplan stacks` lists them")
 			}
 			return cli.MaxArgs(2, "a stack and a folder")(cmd, args)
 		},
@@ -54,9 +56,13 @@ that has found guests without a spec, export writes a folder from what is known 
 // runExport writes a stack into the new folder dir. Unless filesOnly is set, it then hands the stack to that folder.
 func runExport(ctx context.Context, c *cli.Context, stack, dir string, filesOnly bool) error {
 	if _, err := os.Lstat(dir); err == nil {
+		again := "export %s %s"
+		if filesOnly {
+			again += " -files-only"
+		}
 		return &wire.Error{
 			Code: api.CodeInvalid, Message: dir + " exists, and an export overwrites nothing",
-			Detail: []string{fmt.Sprintf("Name a new folder: novaplan export %s DIR", stack)},
+			Detail: []string{"Name a new folder: " + advise.Command(again, stack, filepath.Clean(dir)+"-new")},
 		}
 	}
 	var exported *wire.Export
@@ -98,12 +104,12 @@ func handOver(ctx context.Context, c *cli.Context, dir string, exported *wire.Ex
 		wire.HandOverRequest{Version: exported.Version, Spec: p.Request.Spec, By: cli.UserAtHost()})
 	if err != nil {
 		// The answer may have been lost, or be that to a repetition, so the files stay whatever it says.
-		c.Notef("%s is kept. If novaplan stacks says that clients own the stack, remove it and export again.", dir)
+		c.Notef("%s is kept. If `novaplan stacks` says that clients own the stack, remove it and export again.", dir)
 		return err
 	}
 	fmt.Fprintf(c.Out, "The folder owns the stack now, as revision %d. Clients can still read it.\n", done.Revision)
 	if err := restamp(ctx, c, p); err != nil {
-		c.Warnf("run novaplan plan in %s: %v", dir, err)
+		c.Warnf("run %s: %v", advise.Command("plan %s", dir), err)
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile"
 )
 
@@ -77,7 +78,7 @@ func (x *hostSwitch) run(act func(context.Context) error) func(*cobra.Command, [
 		}
 		at := slices.IndexFunc(x.status.Hosts, func(h wire.Host) bool { return h.Name == name || h.Address == name })
 		if at < 0 {
-			return fmt.Errorf("the spec in force has no host %q; novaplan status lists the hosts", name)
+			return fmt.Errorf("the spec in force has no host %q; `novaplan status` lists the hosts", name)
 		}
 		x.host = &x.status.Hosts[at]
 		x.request.Address, x.request.By = x.host.Address, cli.UserAtHost()
@@ -101,11 +102,11 @@ func (x *hostSwitch) fence(ctx context.Context) error {
 		return fmt.Errorf("%s is %s again", x.host.Name, x.stage())
 	case len(guests) == 0:
 	case x.status.AutoFencing:
-		x.c.Notef("The server evacuates the guests that can come back. novaplan status shows how far it is.")
+		x.c.Notef("The server evacuates the guests that can come back. `novaplan status` shows how far it is.")
 	default:
-		x.c.Notef("Next, novaplan apply evacuates the guests that can come back.")
+		x.c.Notef("Next, `novaplan apply` evacuates the guests that can come back.")
 	}
-	x.c.Notef("Once the host is repaired: novaplan unfence %s", x.host.Name)
+	x.c.Notef("Once the host is repaired: %s", advise.Command("unfence %s", x.host.Name))
 	return nil
 }
 
@@ -166,7 +167,8 @@ func (x *hostSwitch) send(
 			return err
 		case s := <-signals:
 			if n.Add(s); x.session.Local == nil {
-				return fmt.Errorf("interrupted, but %s goes on: novaplan status shows the result", x.session.Executor())
+				return fmt.Errorf("interrupted, but %s goes on: `novaplan status` shows the result",
+					x.session.Executor())
 			} else if n > 1 {
 				return errors.New("interrupted, and the host may be on or off: run the command again")
 			}

@@ -130,7 +130,7 @@ func awaitConfirmation(
 			return login, nil
 		}
 	}
-	return nil, errors.Join(errors.New("the code has expired: run novaplan login again"), err)
+	return nil, errors.Join(errors.New("the code has expired: run `novaplan login` again"), err)
 }
 
 func isTemporary(err error) bool {

@@ -75,10 +75,7 @@ func run(ctx context.Context, args []string, c *cli.Context) (code int) {
 // warnIfMoved ends a command by saying that its folder's fleet has moved to servers, unless its error says so. The
 // server and the commands outside the help's groups are about no folder.
 func warnIfMoved(c *cli.Context, cmd *cobra.Command, failure error) {
-	top := cmd
-	for top.HasParent() && top.Parent().HasParent() {
-		top = top.Parent()
-	}
+	top := topCommand(cmd)
 	if _, said := errors.AsType[*cluster.MovedError](failure); said || top.GroupID == "" || top.Name() == "server" {
 		return
 	}

@@ -69,7 +69,7 @@ func (o *outputCommand) run(ctx context.Context, names []string) error {
 	}
 	if status.Revision == 0 {
 		if len(names) > 0 {
-			return fmt.Errorf("output %q has no value yet: run novaplan apply first", names[0])
+			return fmt.Errorf("output %q has no value yet: run `novaplan apply` first", names[0])
 		}
 		return o.printAll(nil)
 	}
@@ -83,7 +83,7 @@ func (o *outputCommand) run(ctx context.Context, names []string) error {
 		known = append(known, v.Name)
 	}
 	if err := o.c.PrintDiagnostics(p.Folder, diags); err != nil {
-		o.c.Notef("If an output refers to an instance that doesn't exist yet, run novaplan apply first.")
+		o.c.Notef("If an output refers to an instance that doesn't exist yet, run `novaplan apply` first.")
 		return err
 	}
 	if len(names) > 0 {

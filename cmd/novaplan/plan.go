@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/tuning"
+	"github.com/novaplan/novaplan/internal/advise"
 )
 
 const planLong = `Plan loads the spec, looks at the hosts, and shows what apply would do, in which order of urgency:
@@ -83,7 +84,7 @@ func runPlan(c *cli.Context, cmd *cobra.Command, dir string, flags *planning.Opt
 		return err
 	}
 	if out != "" {
-		c.Notef("\nSaved. To carry out exactly this: novaplan apply %s", out)
+		c.Notef("\nSaved. To carry out exactly this: %s", advise.Command("apply %s", out))
 	}
 	if isWhatIf {
 		c.Notef("\nThis only assumes that those hosts are lost or draining. Nothing was changed.")

@@ -16,6 +16,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
@@ -246,5 +247,6 @@ func (r *restoreCommand) withdraw(file string, backup wire.Backup) {
 }
 
 func (r *restoreCommand) noteEmpty(backup wire.Backup) {
-	r.c.Notef("\n%s has no data yet. To try again: novaplan restore '%[1]s' -backup %s", r.at.Address, backup.ID)
+	r.c.Notef("\n%s has no data yet. To try again: %s", r.at.Address,
+		advise.Command("restore %s -backup %s", r.at.Address, backup.ID))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hcltext"
 )
@@ -25,17 +26,18 @@ type restoreTarget struct {
 // declareInstance returns the blocks of an instance that can take the disks of a backup: stopped, with empty disks of
 // the right sizes. Further disks become volumes.
 func declareInstance(b wire.Backup, at restoreTarget) (string, error) {
+	elsewhere := advise.Command("restore %s -backup %s", unusedAddress(at), b.ID)
 	switch {
 	case at.Address.Module() != "":
 		return "", fmt.Errorf("%s is not in the spec, and only its module can declare it; put that back, or "+
-			"choose a new address: novaplan restore instance.NAME -backup %s", at.Address, b.ID)
+			"choose a new address: %s", at.Address, elsewhere)
 	case slices.ContainsFunc(at.Spec.Instances, func(in spec.Instance) bool {
 		return in.Address.Local().Block() == at.Address
 	}):
 		return "", fmt.Errorf("%s has count or for_each; say which of its instances gets the backup", at.Address)
 	case at.Address != at.Address.Block():
 		return "", fmt.Errorf("%s is not in the spec, and one element of a block can't be declared by itself; "+
-			"choose a new address: novaplan restore instance.NAME -backup %s", at.Address, b.ID)
+			"choose a new address: %s", at.Address, elsewhere)
 	case at.Pool == "" && len(at.Spec.Pools) > 1:
 		return "", fmt.Errorf("there are several pools; say which gets the disks, as in -pool %s",
 			at.Spec.Pools[0].Address.Local())
@@ -130,4 +132,20 @@ func (at restoreTarget) nics(all []wire.BackupNIC) string {
 		text.WriteString("}\n")
 	}
 	return text.String()
+}
+
+// unusedAddress returns an address that neither the folder nor the fleet has, so that a restore to it replaces nothing.
+func unusedAddress(at restoreTarget) spec.Address {
+	taken := map[spec.Address]bool{}
+	for i := range at.Spec.Instances {
+		taken[at.Spec.Instances[i].Address.Local().Block()] = true
+	}
+	for i := range at.Status.Instances {
+		taken[spec.Address(at.Status.Instances[i].Address).Local().Block()] = true
+	}
+	a := spec.NewAddress("instance", "restored")
+	for n := 2; taken[a]; n++ {
+		a = spec.NewAddress("instance", fmt.Sprint("restored", n))
+	}
+	return a
 }

@@ -50,7 +50,7 @@ that stack's revision in force.`,
 // findPreviousRevision returns the revision that a stack had before the one in force. Since stacks share the numbers,
 // that one is not simply the number before.
 func findPreviousRevision(cmd *cobra.Command, at connect.Location) (uint64, error) {
-	noNumber := cli.UsageError(cmd, "rollback wants the number of a revision; novaplan history lists them")
+	noNumber := cli.UsageError(cmd, "rollback wants the number of a revision; `novaplan history` lists them")
 	if at.Server == nil {
 		return 0, noNumber
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/internal/advise"
 )
 
 const rotateLong = `Rotate changes the key of secrets, in steps, so that every server can open what another one sealed
@@ -113,12 +114,12 @@ func rotateKey(c *cli.Context, file string, key *seal.Key, r *rotateFlags) (err 
 		c.Notef("All secrets look changed in the next plan; no guest is touched for it.")
 	}
 	if !r.use {
-		c.Notef("Next: copy it to all servers; restart those that have it as a credential; "+
-			"then novaplan server key rotate -use %s", file)
+		c.Notef("Next: copy it to all servers; restart those that have it as a credential; then %s",
+			advise.Command("server key rotate -use %s", file))
 		return nil
 	}
-	c.Notef("Next: copy it to all servers; restart those that have it as a credential; novaplan apply, " +
+	c.Notef("Next: copy it to all servers; restart those that have it as a credential; `novaplan apply`, " +
 		"for each folder of specs;")
-	c.Notef("then novaplan server key rotate -drop %s", file)
+	c.Notef("then %s", advise.Command("server key rotate -drop %s", file))
 	return nil
 }

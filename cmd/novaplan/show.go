@@ -22,7 +22,8 @@ so it can't tell whether the plan has gone stale. Secrets stay masked.`,
 		Args: cli.MaxArgs(1, "one saved plan"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if info, err := os.Stat(cli.DirArg(args)); err == nil && info.IsDir() {
-				return cli.UsageError(cmd, "give a file that novaplan plan -out wrote; novaplan status shows the fleet")
+				return cli.UsageError(cmd,
+					"give a file that novaplan plan -out wrote; `novaplan status` shows the fleet")
 			}
 			switch flags.Format {
 			case "text", "wide":

@@ -84,7 +84,7 @@ func showTakeover(c *cli.Context, s *wire.Status) error {
 	for _, left := range s.LeftAlone {
 		c.Notef("Warning: %s.", left)
 	}
-	c.Notef("Taken over. novaplan plan shows what differs from the spec.\n")
+	c.Notef("Taken over. `novaplan plan` shows what differs from the spec.\n")
 	noteTenants(c, s)
 	c.Selected = ""
 	return showStatus(c, s, "table")

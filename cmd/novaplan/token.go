@@ -144,7 +144,7 @@ func newTokenRevoke(c *cli.Context) *cobra.Command {
 		Use:     "revoke ID",
 		Short:   "Revoke a token at once",
 		Example: "  novaplan token revoke 3f9a1c2b7d10",
-		Args:    cli.OneArg("the id of a token; novaplan token list shows them"),
+		Args:    cli.OneArg("the id of a token; `novaplan token list` shows them"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return connect.WithServer(cmd.Context(), c, func(s *connect.Session) error {
 				if err := s.RevokeToken(cmd.Context(), tokenID(args[0])); err != nil {

@@ -89,7 +89,7 @@ func newAccessKeyList(c *cli.Context) *cobra.Command {
 				case asJSON:
 					return render.WriteJSON(c.Out, list)
 				case len(list.Keys) == 0:
-					c.Notef("There are no access keys. novaplan token ec2 create makes one.")
+					c.Notef("There are no access keys. `novaplan token ec2 create` makes one.")
 					return nil
 				}
 				var table render.Table
@@ -112,7 +112,7 @@ func newAccessKeyRevoke(c *cli.Context) *cobra.Command {
 		Use:     "revoke KEY",
 		Short:   "Revoke an access key at once",
 		Example: "  novaplan token ec2 revoke NP3F9A1C2B7D10K4QZ7M",
-		Args:    cli.OneArg("the id of an access key; novaplan token ec2 list shows them"),
+		Args:    cli.OneArg("the id of an access key; `novaplan token ec2 list` shows them"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return connect.WithServer(cmd.Context(), c, func(s *connect.Session) error {
 				if err := s.RevokeAccessKey(cmd.Context(), args[0]); err != nil {

@@ -36,7 +36,7 @@ that never end, and those that nobody has used for 30 days.`,
 				if err != nil {
 					return err
 				}
-				none := "There are no tokens. novaplan token bootstrap makes the first one."
+				none := "There are no tokens. `novaplan token bootstrap` makes the first one."
 				if unused > 0 {
 					none = "No live token is known to be unused for " + render.Age(unused) + "."
 					list.Tokens = slices.DeleteFunc(list.Tokens, func(t wire.Token) bool {

@@ -89,7 +89,7 @@ Backing files that are in use are kept. What is on a host that doesn't answer is
 			}
 			if chosen != 1 {
 				return cli.UsageError(cmd,
-					"say what to delete: an address or name that novaplan trash lists, or -host HOST, or -all")
+					"say what to delete: an address or name that `novaplan trash` lists, or -host HOST, or -all")
 			}
 			c.NoteAddress(strings.Join(args, ""))
 			at := connect.Locate(c, ".", *simulate, "trash purge")
@@ -160,7 +160,7 @@ func runPurge(ctx context.Context, c *cli.Context, s *connect.Session, w trashSe
 	}
 	entries, name := w.match(s, list.Trash)
 	if len(entries) == 0 {
-		c.Notef("The trash has nothing of that. novaplan trash lists what it has.")
+		c.Notef("The trash has nothing of that. `novaplan trash` lists what it has.")
 		if w == (trashSelector{}) {
 			return nil
 		}

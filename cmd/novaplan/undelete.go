@@ -101,7 +101,7 @@ func undeleteServers(
 		}
 		fmt.Fprintf(c.Out, "%s is being restored as server %s.\n", addresses[i], id)
 	}
-	c.Notef("novaplan status shows when that is done.")
+	c.Notef("`novaplan status` shows when that is done.")
 	return true, nil
 }
 

@@ -59,7 +59,7 @@ func (x *hostSwitch) unfence(ctx context.Context, limit time.Duration) error {
 		fmt.Fprintf(x.c.Out, "%s isn't fenced.\n", name)
 	case x.stage() == state.HostUp:
 		fmt.Fprintf(x.c.Out, "%s is up.\n", name)
-		x.c.Notef("No guest moves back unasked: see novaplan rebalance. novaplan plan shows what is left to start.")
+		x.c.Notef("No guest moves back unasked: see `novaplan rebalance`. `novaplan plan` shows what is left to start.")
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func (x *hostSwitch) awaitUp(ctx context.Context, limit time.Duration) (err erro
 		}
 		switch {
 		case x.stage() == state.HostFencing || x.stage() == state.HostFenced:
-			return fmt.Errorf("%s was switched off again meanwhile; novaplan status says by whom", name)
+			return fmt.Errorf("%s was switched off again meanwhile; `novaplan status` says by whom", name)
 		case limit == 0:
 			return nil
 		case time.Now().After(end):

@@ -86,11 +86,11 @@ func newWebRevoke(c *cli.Context) *cobra.Command {
 		Long: `Revoke ends a session, with its open consoles and the console links made in it, or an unused link, which
 may also be given whole. The token or certificate behind it stays valid.`,
 		Example: "  novaplan web revoke 3f9a1c2b7d10",
-		Args:    cli.OneArg("the id of a session or link; novaplan web list shows them"),
+		Args:    cli.OneArg("the id of a session or link; `novaplan web list` shows them"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, _, _ := strings.Cut(args[0][strings.LastIndexAny(args[0], "/#")+1:], "_") // a link ends in ID_SECRET
 			if id == "" {
-				return cli.UsageError(cmd, "this is neither an id nor a whole link; novaplan web list shows the ids")
+				return cli.UsageError(cmd, "this is neither an id nor a whole link; `novaplan web list` shows the ids")
 			}
 			return withPageServer(cmd.Context(), c, func(s *connect.Session) error {
 				if err := s.RevokeSession(cmd.Context(), id); err != nil {
@@ -134,7 +134,7 @@ func withPageServer(ctx context.Context, c *cli.Context, do func(*connect.Sessio
 		if s.Peer.Level < state.LevelContent {
 			return &wire.Error{
 				Code: wire.CodeOldMember, Message: "not every server is new enough for the page",
-				Detail: []string{"Upgrade all of them; novaplan operator raft list-peers shows their versions."},
+				Detail: []string{"Upgrade all of them; `novaplan operator raft list-peers` shows their versions."},
 			}
 		}
 		return do(s)
@@ -151,7 +151,7 @@ func noPageError(reason string) error {
 		Detail: []string{
 			"Name one with -addr or " + connect.EnvAddr + ": https://HOST:PORT, or the path of its socket.",
 			"A fleet that is applied from a folder gets a server with novaplan operator move; see its -help.",
-			"Without a server, novaplan status and novaplan console work in the terminal.",
+			"Without a server, `novaplan status` and novaplan console work in the terminal.",
 		},
 	}
 }

@@ -46,3 +46,27 @@ func Cut(text string) (before, arguments, after string, found bool) {
 	}
 	return text, "", "", false
 }
+
+// Replace passes the arguments of each advised command in text through edit.
+func Replace(text string, edit func(arguments string) string) string {
+	var b strings.Builder
+	for {
+		before, arguments, after, found := Cut(text)
+		if !found {
+			return b.String() + text
+		}
+		b.WriteString(before + prefix + edit(arguments) + "`")
+		text = after
+	}
+}
+
+// Fields splits text at white space, except within advised commands, which a line break would spoil.
+func Fields(text string) []string {
+	const glue = "\x00"
+	text = Replace(text, func(arguments string) string { return glue + strings.ReplaceAll(arguments, " ", glue) })
+	words := strings.Fields(strings.ReplaceAll(text, " "+glue, glue))
+	for i := range words {
+		words[i] = strings.ReplaceAll(words[i], glue, " ")
+	}
+	return words
+}

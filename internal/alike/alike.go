@@ -66,8 +66,11 @@ func Without(text string, names ...string) string {
 		}
 		text = b.String()
 	}
-	return text
+	return unquoteMasks(text)
 }
+
+// unquoteMasks removes the quotes that only some subjects need in a command.
+func unquoteMasks(text string) string { return strings.ReplaceAll(text, "'"+mask+"'", mask) }
 
 func isInWord(c byte) bool {
 	return c == '-' || c == '_' || c >= 0x80 || '0' <= c && c <= '9' || 'a' <= c|0x20 && c|0x20 <= 'z'
@@ -91,12 +94,12 @@ var (
 
 // Blur masks what differs between guests and hosts whatever the cause: addresses, paths, numbers and the given names.
 func Blur(text string, names map[string]bool) string {
-	return maskedList().ReplaceAllString(word().ReplaceAllStringFunc(text, func(w string) string {
+	return maskedList().ReplaceAllString(unquoteMasks(word().ReplaceAllStringFunc(text, func(w string) string {
 		if names[w] || strings.ContainsAny(w, "0123456789/.:["+mask) && particular().MatchString(w) {
 			return mask
 		}
 		return w
-	}), mask)
+	})), mask)
 }
 
 // maxListed limits the subjects that List names.
@@ -117,6 +120,13 @@ func List[T any](group []T, subjectOf func(T) string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxListed], ", "), len(names)-maxListed)
 }
 
+// ListOthers is List without the subject of the first message, which may have several.
+func ListOthers[T any](group []T, subjectOf func(T) string) string {
+	first := subjectOf(group[0])
+	return List(slices.DeleteFunc(slices.Clone(group), func(item T) bool { return subjectOf(item) == first }),
+		subjectOf)
+}
+
 // Count returns the suffix for the first of n messages, which is "" if that is the only one.
 func Count(n int) string {
 	if n < 2 {
@@ -127,7 +137,7 @@ func Count(n int) string {
 
 // Others is Count with the subjects of the other messages, for a text of one line.
 func Others[T any](group []T, subjectOf func(T) string) string {
-	if others := List(group[1:], subjectOf); others != "" {
+	if others := ListOthers(group, subjectOf); others != "" {
 		return fmt.Sprintf(" (1 of %d alike; also %s)", len(group), others)
 	}
 	return Count(len(group))

@@ -56,11 +56,19 @@ func Trust(text string) string { return strings.ReplaceAll(text, esc, trustMarke
 type Writer struct {
 	mu      sync.Mutex
 	out     io.Writer
-	pending []byte // an incomplete character or trust marker, kept for the next Write
+	edit    func(string) string // may be nil
+	pending []byte              // an incomplete character or trust marker, kept for the next Write
 }
 
 // NewWriter returns a Writer that writes to w.
 func NewWriter(w io.Writer) *Writer { return &Writer{out: w} }
+
+// SetEdit makes the text of each later Write pass through edit before it is escaped.
+func (w *Writer) SetEdit(edit func(string) string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.edit = edit
+}
 
 // Write escapes p and writes it to the underlying writer.
 func (w *Writer) Write(p []byte) (int, error) {
@@ -72,7 +80,11 @@ func (w *Writer) Write(p []byte) (int, error) {
 	}
 	end := completePrefixLen(all)
 	w.pending = bytes.Clone(all[end:])
-	parts := strings.Split(string(all[:end]), trustMarker)
+	text := string(all[:end])
+	if w.edit != nil {
+		text = w.edit(text)
+	}
+	parts := strings.Split(text, trustMarker)
 	for i := range parts {
 		parts[i] = Text(parts[i])
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/plan"
 )
@@ -22,7 +23,8 @@ func (c *checker) checkFailover() (checks []planner.Check) {
 		if c.Spec.Fencing.Enabled && slices.ContainsFunc(f.Guests, func(g planner.GuestFailover) bool {
 			return g.Outcome != plan.WaitsLocal && g.Outcome != plan.WaitsTied && (g.To == "" || len(f.Obstacles) > 0)
 		}) {
-			check.Status, check.Fix = planner.CheckWarning, "`novaplan capacity -host HOST` lists each guest"
+			check.Status, check.Fix = planner.CheckWarning,
+				advise.Command("capacity -host %s", c.hosts.Name(c.State, f.Host))+" lists each guest"
 		}
 		checks = append(checks, check)
 	}

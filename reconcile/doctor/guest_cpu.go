@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -49,7 +49,7 @@ func (c *checker) checkInvariantTSC(ctx context.Context, s *spec.Host, suspects 
 	var names, fixes []string
 	for _, in := range suspects {
 		if name := string(in.Address); stuck[in.UUID] {
-			names, fixes = append(names, name), append(fixes, "novaplan reboot "+distro.Quote(name))
+			names, fixes = append(names, name), append(fixes, advise.Command("reboot %s", name))
 		}
 	}
 	if len(names) == 0 {

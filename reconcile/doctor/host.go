@@ -103,5 +103,6 @@ func (c *checker) checkClaim(ctx context.Context, s *spec.Host, h hypervisor.Hos
 		return newCheck(s, "claim", planner.CheckOK, "ours", "")
 	}
 	return newCheck(s, "claim", planner.CheckFailed,
-		fmt.Sprintf("belongs to cluster %s, fleet %q", claim.Cluster, claim.Fleet), "novaplan takeover")
+		fmt.Sprintf("belongs to cluster %s, fleet %q", claim.Cluster, claim.Fleet),
+		"use the folder or servers of that fleet; if its record is lost, run `novaplan takeover`")
 }

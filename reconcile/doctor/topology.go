@@ -71,7 +71,8 @@ func (c *checker) checkIntruders(ctx context.Context, s *spec.Host, h hypervisor
 	}
 	return []planner.Check{newCheck(s, name, planner.CheckWarning,
 		andOthers(domains[0].Name, len(domains))+" may run on them too",
-		"novaplan apply\nconfine adopted and foreign domains to cpu_shared_set with <vcpu cpuset=...> in `virsh edit`")}
+		"`novaplan apply`\nconfine adopted and foreign domains to cpu_shared_set with <vcpu cpuset=...> in "+
+			"`virsh edit`")}
 }
 
 func checkReservedPages(s *spec.Host, t *hardware.Topology) (checks []planner.Check) {

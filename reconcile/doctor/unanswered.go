@@ -18,7 +18,7 @@ func (c *checker) unlessUnanswered(err error, check planner.Check) planner.Check
 	if !lost || hypervisor.FailedSubdriver(err) != "" {
 		return check
 	}
-	check.Detail, check.Fix = "not checked: "+hypervisor.UnreachableReason(err), "run novaplan doctor again"
+	check.Detail, check.Fix = "not checked: "+hypervisor.UnreachableReason(err), "run `novaplan doctor` again"
 	if stage := hypervisor.TimedOut(err); stage != "" {
 		check.Fix = stage.Advice()
 	}

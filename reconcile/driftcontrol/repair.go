@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/planner/external"
@@ -214,7 +215,7 @@ func (r *repairRound) planAndApprove(ctx context.Context, out *repairResult) err
 	}
 	switch verdict := planner.Judge(plan, r.policy); {
 	case !converged:
-		out.waits = append(out.waits, "automatic repairs can't be separated from other changes: run novaplan apply")
+		out.waits = append(out.waits, "automatic repairs can't be separated from other changes: run `novaplan apply`")
 		return nil
 	case len(plan.Operations) == 0:
 		return nil
@@ -284,8 +285,9 @@ func (r *repairRound) failedBackups(st state.State, out *repairResult) []spec.Ad
 			others = fmt.Sprintf(", and %d more", n)
 		}
 		out.waits = append(out.waits,
-			fmt.Sprintf("the last %s of %s failed%s; it is tried again later, and `novaplan history '%s'` says why",
-				st.Desired.Index.Instances[failed[0]].Backup.Noun(), failed[0], others, failed[0]))
+			fmt.Sprintf("the last %s of %s failed%s; it is tried again later, and %s says why",
+				st.Desired.Index.Instances[failed[0]].Backup.Noun(), failed[0], others,
+				advise.Command("history %s", failed[0])))
 	}
 	return failed
 }

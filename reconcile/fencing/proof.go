@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -63,7 +64,7 @@ func (t *turn) isInForce(level []state.FenceDevice) bool {
 }
 
 func (t *turn) wayOut() string {
-	return fmt.Sprintf("once you know that it is off, run `novaplan fence -by-hand %s`", t.host.Name)
+	return fmt.Sprintf("once you know that it is off, run %s", advise.Command("fence -by-hand %s", t.host.Name))
 }
 
 // switchingTime is how long the intent to switch a level off holds.

@@ -78,7 +78,7 @@ func reportSettings(plan *planner.Plan, h *spec.Host, d state.FenceDevice, err e
 	m := planner.Message{
 		Code: planner.CodeFenceDevice, Address: h.Address, Source: h.Source,
 		Summary: fmt.Sprintf("%s of %s can't be used: %v", d.Name, h.Name, err),
-		Detail:  []string{"novaplan doctor says what to do."},
+		Detail:  []string{"`novaplan doctor` says what to do."},
 	}
 	if m.Blocks = errors.Is(err, hypervisor.ErrSwitchSettings); m.Blocks {
 		m.Detail = []string{"Correct the fence block. man " + d.Agent + " lists the options."}

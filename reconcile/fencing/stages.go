@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/spec"
@@ -90,7 +91,8 @@ func (l *loop) tryFencing(ctx context.Context, w *watch, t *turn) error {
 		return t.wait(ctx, "its lease isn't known to have expired ("+cmp.Or(s.lease.Evidence, "not read yet")+"); "+
 			t.wayOut())
 	case len(levels) == 0 && t.host.Fence != nil:
-		return t.wait(ctx, state.FenceObstacle(st.FenceDevices(t.host))+"; try `novaplan fence`, or "+t.wayOut())
+		return t.wait(ctx, state.FenceObstacle(st.FenceDevices(t.host))+"; try "+
+			advise.Command("fence %s", t.host.Name)+", or "+t.wayOut())
 	case len(levels) == 0:
 		return t.wait(ctx, state.FenceObstacle(st.FenceDevices(t.host))+"; "+t.wayOut())
 	case time.Now().Before(w.due):

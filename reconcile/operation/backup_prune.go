@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 )
@@ -112,8 +113,8 @@ func (r *Runner) pruneBackup(ctx context.Context, b *state.Backup) error {
 			return err
 		}
 		if !backup.HasAny(files, b) {
-			return fmt.Errorf("it is not in %s: mount that, or give it up with `novaplan backup -discard %s`",
-				b.Store, b.ID)
+			return fmt.Errorf("it is not in %s: mount that, or give it up with %s", b.Store,
+				advise.Command("backup -discard %s", b.ID))
 		}
 		if err := r.commitStep(ctx, stepPruningPrefix+b.ID); err != nil {
 			return err

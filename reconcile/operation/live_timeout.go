@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -61,7 +62,8 @@ func (r *Runner) explainTimeout(s *stallDetector, err error) error {
 	case errors.Is(exceeded, errMemoryOutrun) && r.abortsAtTimeout():
 		return fmt.Errorf(`%w; to finish it, write on_timeout = "pause" there and apply that: %w`, exceeded, err)
 	case errors.Is(exceeded, errDisksOutrun):
-		return fmt.Errorf("%w; move it at a quieter time, or with `novaplan migrate -cold`: %w", exceeded, err)
+		return fmt.Errorf("%w; move it at a quieter time, or with %s: %w", exceeded,
+			advise.Command("migrate -cold %s", r.op.Instance), err)
 	default:
 		return fmt.Errorf("%w: %w", exceeded, err)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -177,8 +178,8 @@ func (r *Runner) startDomain(ctx context.Context) error {
 // silent before anybody notices, and a guest would be evacuated as it runs.
 func (r *Runner) checkMayRunOn(host spec.Address) error {
 	if r.env.Record.State().HostFencing(host).Stage == state.HostFenced {
-		return fmt.Errorf("%w: %s starts no guest while it is fenced; see `novaplan unfence`",
-			hypervisor.ErrUnreachable, r.hostName(host))
+		return fmt.Errorf("%w: %s starts no guest while it is fenced; see %s",
+			hypervisor.ErrUnreachable, r.hostName(host), advise.Command("unfence %s", r.hostName(host)))
 	}
 	return nil
 }

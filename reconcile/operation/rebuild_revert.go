@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -137,9 +138,9 @@ func (r *Runner) copyFromTrash(ctx context.Context, id string, to content, bytes
 		return r.copyContent(ctx, content{from, old.Format}, to, bytes)
 	case err != nil, v.BackingPath == "":
 	case r.inst.Found != nil: // Only a domain that has the disk can merge its chain.
-		err = fmt.Errorf("%w: %s has the backing file %s, which only %s has: "+
-			"`novaplan migrate -to %[4]s '%s'`, then revert it",
-			ErrInvalid, old.Path, v.BackingPath, r.hostName(from.Host), r.inst.Address)
+		err = fmt.Errorf("%w: %s has the backing file %s, which only %s has: %s, then revert it",
+			ErrInvalid, old.Path, v.BackingPath, r.hostName(from.Host),
+			advise.Command("migrate -to %s %s", r.hostName(from.Host), r.inst.Address))
 	default:
 		err = r.provideOldImage(ctx, from.Sibling(disk.NameOf(v.BackingPath)))
 	}

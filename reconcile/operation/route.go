@@ -75,7 +75,7 @@ func (r *Runner) ensureRoute(ctx context.Context) error {
 			return err
 		}
 		r.warnOfRoute(fmt.Sprintf("%s doesn't accept post-copy, so at a timeout the guest is paused instead; "+
-			"novaplan doctor says how to mend that", r.hostName(r.op.To)))
+			"`novaplan doctor` says how to mend that", r.hostName(r.op.To)))
 	}
 	r.route = &route
 	return nil
@@ -104,10 +104,10 @@ func (r *Runner) findRoute(ctx context.Context) (hypervisor.Route, error) {
 	route, err := h.FindRoute(ctx, RouteRequest(&r.desired.Spec.Migration, to))
 	switch _, proven := errors.AsType[*hypervisor.RouteError](err); {
 	case proven && to.InboundAddress != "":
-		return route, fmt.Errorf("%w; check live_migration_inbound_addr of %s, then run novaplan doctor",
+		return route, fmt.Errorf("%w; check live_migration_inbound_addr of %s, then run `novaplan doctor`",
 			err, to.Address)
 	case proven:
-		return route, fmt.Errorf("%w; novaplan doctor says how to mend that", err)
+		return route, fmt.Errorf("%w; `novaplan doctor` says how to mend that", err)
 	case err != nil:
 		r.log.Warn("the migration's route is untested", "error", err)
 	default:

@@ -120,7 +120,7 @@ func (r *Runner) warnIfExposed(v hypervisor.Volume) {
 	r.log.Warn("every user of a host can read and write the pool's disks", "pool", dir)
 	r.report(planner.Progress{Step: state.StepWarning, Message: "root is squashed in " + dir + ", so disks, and " +
 		"config drives with their secrets, get mode 666: every user of a host can read and write them; " +
-		"novaplan doctor says how to mend that"})
+		"`novaplan doctor` says how to mend that"})
 }
 
 // disksExist reports whether all of these disks exist on a host.

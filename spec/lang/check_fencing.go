@@ -21,7 +21,7 @@ func (ev *evaluator) warnFencingOff(blocks []*block, s *spec.Spec) {
 		}
 	} else if i := slices.IndexFunc(s.Hosts, func(h spec.Host) bool { return h.Fence != nil }); i >= 0 {
 		ev.warnOnce(ev.fenceRange(&s.Hosts[i], 0, ""), summary, effect+"To let a server fence silent hosts, check the "+
-			"devices with novaplan doctor, then write fencing { enabled = true }. enabled = false ends this warning.")
+			"devices with `novaplan doctor`, then write fencing { enabled = true }. enabled = false ends this warning.")
 	}
 }
 

@@ -35,7 +35,7 @@ func (ev *evaluator) checkHosts(s *spec.Spec) {
 	if sim != nil && genuine != nil {
 		ev.errorOnce(ev.attrRange(sim.Address, "uri"), "Simulated and real hosts",
 			fmt.Sprintf("%s is simulated (%s) and %s is real (%s). A spec has one or the other; "+
-				"novaplan plan -simulate tries a real spec on simulated hosts.", sim.Address, sim.URI,
+				"`novaplan plan -simulate` tries a real spec on simulated hosts.", sim.Address, sim.URI,
 				genuine.Address, genuine.URI))
 	}
 }

@@ -65,7 +65,7 @@ func (ev *evaluator) checkRawPools(s *spec.Spec) {
 		if p.Shared && !p.Traits().Arbitrates && s.Fencing.Leases == "" {
 			ev.errorOnce(ev.attrRange(p.Address, "shared"), "A shared volume group needs leases", "Nothing else keeps "+
 				"two hosts from writing to one logical volume. Write fencing { leases = \"/var/lib/libvirt/sanlock\" }; "+
-				"novaplan doctor then says how to set up the hosts.")
+				"`novaplan doctor` then says how to set up the hosts.")
 		}
 	}
 	for i := range s.Pools {

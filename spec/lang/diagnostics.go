@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/hcl/v2"
 
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/escape"
 )
 
@@ -72,7 +73,7 @@ func wrapText(text string, width int) string {
 	var out []string
 	for _, line := range strings.Split(text, "\n") {
 		current := ""
-		for _, word := range strings.Fields(line) {
+		for _, word := range advise.Fields(line) {
 			if current != "" && utf8.RuneCountInString(current)+1+utf8.RuneCountInString(word) > width {
 				out, current = append(out, current), ""
 			}

@@ -26,7 +26,8 @@ var uuidParts = regexp.MustCompile(`^\{?([0-9a-f]{8})-?([0-9a-f]{4})-?([0-9a-f]{
 func checkUUID(a *arg, adopt *spec.Adopt) {
 	parts := uuidParts.FindStringSubmatch(strings.ToLower(strings.TrimSpace(adopt.UUID)))
 	if parts == nil {
-		a.invalid("%q isn't a UUID. `virsh domuuid NAME` prints a domain's, and `novaplan adopt NAME` writes the block.",
+		a.invalid("%q isn't a UUID. Without this block, `novaplan adopt -all -dry-run` prints each guest's block "+
+			"with its UUID.",
 			adopt.UUID)
 		return
 	}

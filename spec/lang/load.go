@@ -199,7 +199,7 @@ func (ld *loader) listFiles(shown string) bool {
 	}
 	if len(ld.specNames) == 0 {
 		ld.errorf("No spec here", "%s has no *%s or *%s file.%s An empty folder is never taken to mean that "+
-			"everything shall be destroyed: that is what novaplan destroy is for.",
+			"everything shall be destroyed. Go to the folder of your spec, or begin one with `novaplan init`.",
 			describeFolder(shown), SpecSuffix, SpecJSONSuffix, misnamed)
 		return false
 	}

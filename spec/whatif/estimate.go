@@ -82,7 +82,7 @@ func estimateMode(out *Outcome, c Change) error {
 		host.ModeAt = host.Source
 	}
 	out.Notef("This is estimated from the spec in force, which holds values but no expressions. " +
-		"If other blocks refer to this host's mode, novaplan plan will show more.")
+		"If other blocks refer to this host's mode, `novaplan plan` will show more.")
 	return nil
 }
 
@@ -137,7 +137,7 @@ func estimateCount(out *Outcome, c Change) error {
 	out.Edits = []Edit{editInBlock(elements[0].Source, c.Address, name, value)}
 	if reason := reasonUnknown(out.Spec, c, elements); reason != "" {
 		out.Certainty, out.Spec = Unknown, nil
-		out.Notef("The plan can't be known without the files: %s. Make the edit and run novaplan plan.", reason)
+		out.Notef("The plan can't be known without the files: %s. Make the edit and run `novaplan plan`.", reason)
 		return nil
 	}
 	resized := make([]spec.Instance, c.Count)

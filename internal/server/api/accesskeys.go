@@ -22,7 +22,7 @@ func (h *Handler) registerAccessKeyRoutes() {
 		OperationID: "create-access-key", Method: http.MethodPost, Path: "/v1/access-keys", Tags: []string{"tokens"},
 		Summary: "Make an access key for EC2 clients: for one's own token, or as an admin for any",
 	}, func(ctx context.Context, req *in[wire.AccessKeyRequest]) (*out[wire.AccessKey], error) {
-		if err := refuseSession(callOf(ctx).caller, "an access key", "novaplan token ec2 create"); err != nil {
+		if err := refuseSession(callOf(ctx).caller, "an access key", "`novaplan token ec2 create`"); err != nil {
 			return nil, err
 		}
 		key, err := h.accessKeys(callOf(ctx)).Create(ctx, h.Sealer, req.Body)

@@ -91,7 +91,7 @@ func (h *Handler) findConsoleInstance(ctx context.Context, text string) (*state.
 	instance, ok := h.Planner.State().Instances.Get(string(address))
 	if !ok || !scopeOf(ctx).Widest().Owns(address) {
 		return nil, &wire.Error{
-			Code: CodeNotFound, Message: fmt.Sprintf("%s runs nowhere; novaplan status lists what does", address),
+			Code: CodeNotFound, Message: fmt.Sprintf("%s runs nowhere; `novaplan status` lists what does", address),
 		}
 	}
 	return instance, nil

@@ -163,7 +163,7 @@ func (h *Handler) commitLogin(ctx context.Context, p *sso.Person, g wire.Grant) 
 // suggestLogin adds the way in to the refusal of a missing or outdated credential.
 func (h *Handler) suggestLogin(err error) error {
 	if e, ok := errors.AsType[*wire.Error](err); ok && e.Code == CodeUnauthorized && h.SignOn != nil {
-		e.Detail = append(e.Detail, "To log in as yourself, run novaplan login.")
+		e.Detail = append(e.Detail, "To log in as yourself, run `novaplan login`.")
 	}
 	return err
 }

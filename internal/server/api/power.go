@@ -7,6 +7,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/server/api/scope"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -30,7 +31,8 @@ func (h *Handler) setPower(ctx context.Context, req *in[wire.PowerRequest]) (*st
 	case !st.OwnedByAPI(address.Tenant()):
 		return nil, &wire.Error{
 			Code: CodeRefused, Message: "a folder owns " + string(address),
-			Detail: []string{"Run novaplan start or novaplan stop in that folder."},
+			Detail: []string{"Run " + advise.Command("start %s", address) + " or " +
+				advise.Command("stop %s", address) + " in that folder."},
 		}
 	case h.SetPower == nil:
 		return nil, &wire.Error{Code: CodeReadOnly, Message: "only a server changes the stacks of API clients"}

@@ -56,7 +56,7 @@ func findRevision(st state.State, n uint64) (*state.Revision, error) {
 		last = r.Number
 	}
 	if last > 0 {
-		e.Detail = []string{fmt.Sprintf("Those from %d to %d are kept; novaplan history lists them.", first, last)}
+		e.Detail = []string{fmt.Sprintf("Those from %d to %d are kept; `novaplan history` lists them.", first, last)}
 	}
 	return nil, e
 }

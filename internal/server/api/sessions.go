@@ -220,7 +220,7 @@ func (h *Handler) revokeSession(ctx context.Context, req *idInput) (*out[struct{
 	if !ok {
 		return nil, &wire.Error{
 			Code: CodeNotFound, Message: "no session or unused link has this id",
-			Detail: []string{"An opened link becomes a session with another id. novaplan web list shows them all."},
+			Detail: []string{"An opened link becomes a session with another id. `novaplan web list` shows them all."},
 		}
 	}
 	subject := "session " + s.ID

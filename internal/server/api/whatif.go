@@ -132,7 +132,7 @@ func (h *Handler) tryChange(ctx context.Context, change whatif.Change) (trial Fo
 	switch {
 	case errors.Is(err, whatif.ErrNotFound):
 		return trial, &wire.Error{
-			Code: CodeNotFound, Message: err.Error(), Detail: []string{"novaplan status -json lists the addresses."},
+			Code: CodeNotFound, Message: err.Error(), Detail: []string{"`novaplan status -json` lists the addresses."},
 		}
 	case err != nil:
 		return trial, &wire.Error{Code: CodeInvalid, Message: err.Error()}

@@ -45,7 +45,7 @@ var proofs = map[string][]string{
 	"stop":           {"stop on kvm1 done", "start on kvm1 done"},
 	"suspend":        {"suspend on kvm1 done", "resume on kvm1 done"},
 	"terminate":      {"terminate on kvm1 done", "undelete on kvm1 done"},
-	"trash":          {"novaplan undelete 'instance.web'", "The trash is empty."},
+	"trash":          {"novaplan undelete instance.web", "The trash is empty."},
 	"update":         {"4 to restart in place", "4 operations done"},
 	"volume":         {"attach on kvm1 done", "grow-volume on kvm1 done", "detach on kvm1 done"},
 }

@@ -46,7 +46,7 @@ func TestRebuildAndRescue(t *testing.T) {
 	f.edit("instances.np.hcl", "told=first", "told=second")
 	f.edit("instances.np.hcl", "  nic {",
 		"  config_drive {\n    type   = \"configdrive-2\"\n    format = \"iso9660\"\n  }\n  nic {")
-	f.apply().says("novaplan rebuild 'instance.anew'")
+	f.apply().says("novaplan rebuild instance.anew")
 	f.run("rebuild", "-auto-approve", address).ok().says("-/+", "rebuild was asked for")
 	f.hears(log, `config drive: sr0`)
 	fresh := f.hears(log, `data: boots=\d+ marker=`)

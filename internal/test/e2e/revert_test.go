@@ -21,12 +21,12 @@ func TestRevertARebuild(t *testing.T) {
 	log := f.log(address)
 	boots := func() string { t.Helper(); return f.hears(log, `data: boots=\d+ marker=`) }
 	first := boots()
-	f.run("rebuild", "-auto-approve", address).ok().says("-/+", "novaplan revert 'instance.anew'")
+	f.run("rebuild", "-auto-approve", address).ok().says("-/+", "novaplan revert instance.anew")
 	second := boots()
 	if marker(first) == marker(second) {
 		t.Fatalf("its disk is the old one:\n%s\n%s", first, second)
 	}
-	f.run("trash").ok().says("root disk from linux, replaced", "novaplan revert 'instance.anew'")
+	f.run("trash").ok().says("root disk from linux, replaced", "novaplan revert instance.anew")
 
 	for _, want := range []string{marker(first), marker(second), marker(first)} {
 		f.run("revert", "-auto-approve", address).ok().says("its root disk is again as on")

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -49,13 +50,14 @@ func (a *adopter) refuseRecorded(in *spec.Instance, was spec.Address) {
 }
 
 func (a *adopter) refuseMissing(in *spec.Instance) {
-	detail := []string{"No new guest is made in its place. Mend the uuid (`virsh domuuid NAME`), or remove the block."}
+	detail := []string{"No new guest is made in its place. Mend the uuid, or remove the block. " +
+		"`novaplan adopt -all -dry-run` prints the uuid of each guest that has no block."}
 	if a.given.State.Mode == state.Sim {
 		detail = []string{"Simulated hosts have none of the real hosts' guests. `novaplan plan` changes nothing either."}
 	}
 	if trash, ok := a.given.State.Trash.Get(in.Adopt.UUID); ok && trash.Was != nil {
-		detail = []string{fmt.Sprintf("It was terminated. `novaplan undelete '%s'` brings it back until %s.",
-			trash.Instance, phrase.Time(trash.Expires))}
+		detail = []string{fmt.Sprintf("It was terminated. %s brings it back until %s.",
+			advise.Command("undelete %s", trash.Instance), phrase.Time(trash.Expires))}
 	}
 	if unseen := a.unseenHosts(); len(unseen) > 0 {
 		detail = append(detail, "Not looked at: "+phrase.List(unseen, 4)+".")

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
@@ -88,7 +89,8 @@ func (c *Creator) planCreate(
 	if last != nil && last.UUID != b.UUID {
 		if _, shelved := c.given.State.Shelved.Get(string(in.Address)); !shelved {
 			change.Details = append(change.Details,
-				"new disks: novaplan undelete would bring back those that are in the trash until "+
+				"new disks: "+advise.Command("undelete %s", in.Address.Block())+
+					" would bring back those that are in the trash until "+
 					phrase.Time(last.Expires))
 		}
 	}

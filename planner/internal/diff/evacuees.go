@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
@@ -66,7 +67,7 @@ func (c *comparison) checkEvacuation() (to spec.Address, ok bool) {
 		} else if h.Mode() != spec.ModeFenced {
 			c.draft.Fail(plan.Message{Code: plan.CodeTransition, Address: a,
 				Summary: fmt.Sprintf("%s can't be evacuated: %s is not fenced", a, h.Name()),
-				Detail:  []string{fmt.Sprintf("If it is lost, run `novaplan fence %s` first.", h.Name())}})
+				Detail:  []string{fmt.Sprintf("If it is lost, run %s first.", advise.Command("fence %s", h.Name()))}})
 		}
 	}
 	if h := c.hosts.Lookup(o.Evacuate.To); h != nil {

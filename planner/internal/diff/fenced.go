@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
@@ -67,12 +68,13 @@ func (c *comparison) sortRestored(inst *fleet.Instance, ask *plan.Ask) {
 		refuse(plan.CodeTransition, "it isn't certain where it is", "`novaplan plan` says more.")
 	case inst.Domain != nil && (inst.Domain.Power.Active() || inst.Domain.Held):
 		refuse(plan.CodeFencedRuns, inst.Host.Name()+" is marked as fenced, but answers, and it runs there",
-			"Switch that host off, and run `novaplan "+string(ask.Action)+"` again, or keep it there. "+
+			"Switch that host off, and run this command again, or keep it there. "+
 				inst.Host.AdviseUnfence())
 	case tieOf(inst) != nil:
 		c.waitsForHost(inst)
 		refuse(plan.CodeAdopted, "it needs more of "+inst.Host.Name()+" than its disks",
-			"A new instance can have its data: novaplan restore instance.NAME -backup ID")
+			"A new instance can have its data: restore a backup under another address. "+
+				advise.Command("backup -list %s", inst.Address())+" has their IDs.")
 	case writerRisk(c.given, inst) != "":
 		refuse(plan.CodeFenced, writerRisk(c.given, inst),
 			"To rule that out, "+state.AdvisePowerOff(inst.Host.Name())+".")
@@ -155,10 +157,12 @@ func (c *comparison) waitsForHost(inst *fleet.Instance) bool {
 	case plan.WaitsPower:
 		c.warnStays(inst, waits.Message, "To rule that out, "+state.AdvisePowerOff(inst.Host.Name())+".")
 	case plan.WaitsBackup:
-		c.warnStays(inst, waits.Message, advice, "`novaplan restore` takes other backups too, or some disks of one.")
+		c.warnStays(inst, waits.Message, advice, advise.Command("restore %s", inst.Address())+
+			" takes other backups too, or some disks of one.")
 	default:
 		if !inst.Have.TPM().IsZero() {
-			advice += " `novaplan restore` brings back a backup with its TPM. " + guard.AdviseGivingUpTPM
+			advice += " " + advise.Command("restore %s", inst.Address()) + " brings back a backup with its TPM. " +
+				guard.AdviseGivingUpTPM
 		}
 		c.warnStays(inst, waits.Message, advice)
 	}
@@ -177,7 +181,8 @@ func (c *comparison) mayRunUnobserved(inst *fleet.Instance) bool {
 	if len(doubtful) == 0 {
 		return false
 	}
-	advice := "It is evacuated once these hosts answer, or are fenced too (`novaplan fence`)."
+	advice := "It is evacuated once these hosts answer, or are fenced too: " +
+		advise.Command("fence %s", doubtful[0]) + "."
 	if c.hosts.HasAnySpoken(doubtful) {
 		advice = "It is evacuated once these hosts can be read."
 	}
@@ -228,7 +233,8 @@ func reportFencedHost(out *draft.Draft, h *fleet.Host, alive, stranded []*fleet.
 				h.Name(), phrase.Count(len(stranded), "instance waits", "instances wait"), listInstances(stranded)),
 			Detail: []string{
 				"Instances with local disks or a pending termination are not evacuated. " + h.AdviseUnfence(),
-				"`novaplan restore ADDRESS` brings one that has a backup back on another host.",
+				"One that has a backup comes back on another host, as with " +
+					advise.Command("restore %s", stranded[0].Address()) + ".",
 				`With on_host_loss = "restore" that happens unasked.`,
 				"With on_host_loss = \"rebuild\" instances are made anew elsewhere, without their data.",
 			}})

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
@@ -40,11 +41,15 @@ func Images(given *input.Given, out *draft.Draft) {
 		}
 		for _, reach := range []spec.Reach{spec.ReachStart, spec.ReachNew, spec.ReachPlacement} {
 			if names := strings.Join(by[reach], ", "); names != "" {
+				advice := reachAdvice[reach]
+				if reach == spec.ReachStart {
+					advice += " Once this is applied, " + advise.Command("reboot %s", of[0]) + " restarts that one."
+				}
 				out.Warn(plan.Message{Code: plan.CodeProperties, Address: image.Address, Source: image.Source,
 					Summary: fmt.Sprintf("%s: %s changed, and %s as it is: %s",
 						image.Address, names, phrase.Count(len(of), "guest stays", "guests stay"),
 						phrase.Addresses(of)),
-					Detail: []string{reachAdvice[reach]}})
+					Detail: []string{advice}})
 			}
 		}
 	}
@@ -88,7 +93,7 @@ func warnFormatEdited(out *draft.Draft, was, image *spec.Image) {
 
 // reachAdvice explains when an edited property takes effect.
 var reachAdvice = map[spec.Reach]string{
-	spec.ReachStart: "A guest gets it at its next start. Once this is applied, `novaplan reboot ADDRESS` restarts it.",
+	spec.ReachStart: "A guest gets it at its next start.",
 	spec.ReachNew: "An instance keeps the machine type that it was created with, also when it is rebuilt. " +
 		"New ones get the new values. For a TPM, set hw_tpm_version in the instance's own properties.",
 	spec.ReachPlacement: "It counts when a host is chosen for them again.",

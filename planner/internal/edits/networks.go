@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
@@ -177,8 +178,8 @@ func showNetwork(
 			Detail: []string{
 				fmt.Sprintf("%s: as before, until somebody changes it in the guest.",
 					phrase.List(names, phrase.MaxNames)),
-				fmt.Sprintf("`novaplan rebuild '%s'` makes a config drive anew, and the root disk with it.",
-					guests[0].Address),
+				fmt.Sprintf("%s makes a config drive anew, and the root disk with it.",
+					advise.Command("rebuild %s", guests[0].Address)),
 			}})
 	}
 	warnOutsideCIDR(out, n, guests)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -100,9 +101,10 @@ func (h *Host) AdviseUnfence() string {
 	case h.Stage != state.HostFenced:
 		return `Set mode = "active" when the host is back.`
 	case h.IsDeclaredFenced():
-		return fmt.Sprintf("To take the host back, apply mode = \"active\" and run `novaplan unfence %s`.", h.Name())
+		return fmt.Sprintf("To take the host back, apply mode = \"active\" and run %s.",
+			advise.Command("unfence %s", h.Name()))
 	}
-	return fmt.Sprintf("`novaplan unfence %s` takes the host back.", h.Name())
+	return fmt.Sprintf("%s takes the host back.", advise.Command("unfence %s", h.Name()))
 }
 
 // IsOutOfReach reports whether nothing can be done to the host's guests. Refusal gives the reason.

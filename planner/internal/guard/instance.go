@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
@@ -144,8 +145,8 @@ func RefuseUnconfirmed(out *draft.Draft, inst *fleet.Instance, action string) bo
 		Summary: fmt.Sprintf("%s can't %s: its last %s waits to be confirmed",
 			inst.Address(), action, inst.Have.Kept.Noun()),
 		Detail: []string{
-			"Say `novaplan confirm '" + string(inst.Address()) + "'` or `novaplan revert '" +
-				string(inst.Address()) + "'` first.",
+			"Say " + advise.Command("confirm %s", inst.Address()) + " or " +
+				advise.Command("revert %s", inst.Address()) + " first.",
 		}})
 	return true
 }
@@ -158,5 +159,5 @@ func ReportWrongPower(out *draft.Draft, inst *fleet.Instance, action, must strin
 	}
 	out.Fail(plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s can't %s: it is %s", inst.Address(), action, is),
-		Detail:  []string{fmt.Sprintf("It must be %s for that.", must)}})
+		Detail:  append([]string{fmt.Sprintf("It must be %s for that.", must)}, AdviseStart(inst)...)})
 }

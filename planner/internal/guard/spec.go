@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -54,7 +55,7 @@ func checkBootable(given *input.Given, out *draft.Draft, in *spec.Instance) bool
 			`If the empty disk is meant, such as to restore a backup onto it, write boot_order = ["disk"].`}
 		if given.Undeletable(in.Address) != nil {
 			m.Detail = append(m.Detail,
-				fmt.Sprintf("`novaplan undelete '%s'` brings back its disks from the trash.", in.Address))
+				fmt.Sprintf("%s brings back its disks from the trash.", advise.Command("undelete %s", in.Address)))
 		}
 	case given.Index.Flavors[in.Flavor].Disk == 0:
 		m.Summary = fmt.Sprintf("%s has no image, and %s gives its empty disk no size", in.Address, in.Flavor)

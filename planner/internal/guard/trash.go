@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
@@ -60,14 +61,16 @@ func ReportNotInTrash(given *input.Given, out *draft.Draft, a spec.Address) {
 		Summary: fmt.Sprintf("%s can't be undeleted: the trash has no disks of it", a),
 		Detail: []string{
 			"`novaplan trash` lists what there is, and until when; the history says when disks were deleted.",
-			fmt.Sprintf("`novaplan apply` makes %s anew, without what was on it.", a),
+			"`novaplan backup -list` shows whether there is a backup to restore.",
+			fmt.Sprintf("%s makes %s anew, without what was on it.", advise.Command("apply -target %s", a), a),
 		},
 	}
 	if in, exists := given.State.Instances.Get(string(a)); exists {
 		m.Summary, m.Detail = fmt.Sprintf("%s can't be undeleted: it is there", a), nil
 		if len(given.ReplacedDisks(in.UUID)) > 0 {
 			m.Detail = []string{
-				fmt.Sprintf("`novaplan revert '%s'` brings back the disks that a rebuild or a restore replaced.", a),
+				fmt.Sprintf("%s brings back the disks that a rebuild or a restore replaced.",
+					advise.Command("revert %s", a)),
 			}
 		}
 	} else if last := given.LastLife(a); last != nil { // It is in the trash, but cannot be restored.

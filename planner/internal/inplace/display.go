@@ -3,6 +3,7 @@ package inplace
 import (
 	"fmt"
 
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -15,15 +16,16 @@ func (u *Updater) warnAboutDisplay(inst *fleet.Instance) {
 	switch {
 	case inst.Want.Display == spec.DisplaySPICE && u.future.Hosts[inst.Host.Ordinal].LacksSPICE():
 		summary = fmt.Sprintf("wants a SPICE display, but the QEMU of %s has no SPICE", inst.Host.Name())
-		advice = "It has only VNC there. Move it with `novaplan migrate -cold '%s'`, or remove display."
+		advice = "It has only VNC there. Move it with " + advise.Command("migrate -cold %s", inst.Address()) +
+			", or remove display."
 	case u.displayNeedsRestart(inst):
 		summary = "display changed, which a guest gets at its next start"
-		advice = "Once this is applied, `novaplan reboot '%s'` restarts it."
+		advice = "Once this is applied, " + advise.Command("reboot %s", inst.Address()) + " restarts it."
 	default:
 		return
 	}
 	u.draft.Warn(plan.Message{Code: plan.CodeDisplay, Address: inst.Address(), Source: inst.Source(),
-		Summary: fmt.Sprintf("%s: %s", inst.Address(), summary), Detail: []string{fmt.Sprintf(advice, inst.Address())}})
+		Summary: fmt.Sprintf("%s: %s", inst.Address(), summary), Detail: []string{advice}})
 }
 
 // displayNeedsRestart reports whether the proposal edits display to something that the running guest doesn't have.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/edits"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
@@ -70,8 +71,8 @@ func (u *Updater) warnRebuildReverted(inst *fleet.Instance) bool {
 	u.draft.Warn(plan.Message{Code: plan.CodeReverted, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s keeps its root disk from %s: its rebuild from %s was taken back",
 			inst.Address(), kept, undone),
-		Detail: []string{fmt.Sprintf("%s, or say `novaplan rebuild '%s'` to have it built from %s again.",
-			advice, inst.Address(), inst.Want.Image.Short())}})
+		Detail: []string{fmt.Sprintf("%s, or say %s to have it built from %s again.", advice,
+			advise.Command("rebuild %s", inst.Address()), inst.Want.Image.Short())}})
 	return true
 }
 
@@ -111,8 +112,8 @@ func (u *Updater) ReportImageMismatches() {
 				Summary: fmt.Sprintf("%s has other content than %s built from: %s",
 					image.Address, phrase.Count(n, "instance was", "instances were"), phrase.Addresses(of.newer)),
 				Detail: []string{
-					"They keep their disks. Once this is applied, `novaplan rebuild ADDRESS` gives one a new root " +
-						"disk from it.",
+					"They keep their disks. Once this is applied, " + advise.Command("rebuild %s", of.newer[0]) +
+						" gives that one a new root disk from it.",
 				}})
 		}
 		if n := len(of.unknown); n > 0 {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/edits"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
@@ -144,6 +145,6 @@ func (u *Updater) warnReplugPending(inst *fleet.Instance) {
 		}
 		u.draft.Warn(plan.Message{Code: plan.CodeNextStart, Address: inst.Address(), Source: inst.Source(),
 			Summary: fmt.Sprintf("%s %s, until it starts the next time", inst.Address(), still),
-			Detail:  []string{fmt.Sprintf("`novaplan reboot -hard '%s'` does that now.", inst.Address())}})
+			Detail:  []string{fmt.Sprintf("%s does that now.", advise.Command("reboot -hard %s", inst.Address()))}})
 	}
 }

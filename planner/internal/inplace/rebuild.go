@@ -59,7 +59,7 @@ func (u *Updater) planRebuild(inst *fleet.Instance, reason state.Reason, diffs [
 	j := u.draft.Act(inst, state.Rebuild, plan.ActRebuild, reason)
 	j.Change.Interrupts = inst.Domain.Power == observed.PowerRunning
 	j.Change.Attributes = diffs
-	back := ", `novaplan revert` brings it back"
+	back := ", and a revert brings it back" // Without the address, the rows of a block stay alike.
 	if u.given.State.Level > 0 && u.given.State.Level < state.LevelContent {
 		// At this level the record lacks the data for a revert.
 		back = ""
@@ -81,7 +81,9 @@ func (u *Updater) refuseProtectedRoot(inst *fleet.Instance) bool {
 	u.draft.Fail(plan.Message{Code: plan.CodePreventDestroy, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s has prevent_destroy: it is not rebuilt", inst.Address()),
 		Detail: []string{
-			"A rebuild replaces its root disk. Set lifecycle.prevent_destroy = false, or take the change back.",
+			"A rebuild replaces its root disk. To keep that when its image changes, write " +
+				"`lifecycle { ignore_changes = [image] }`.",
+			"Otherwise take the change back, or set lifecycle.prevent_destroy = false.",
 		}})
 	return true
 }

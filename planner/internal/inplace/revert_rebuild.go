@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
@@ -152,8 +153,8 @@ func (u *Updater) findReplacedDisks(inst *fleet.Instance, name string) []*state.
 func singleReverts(inst *fleet.Instance, entries []*state.Trash) (lines []string) {
 	for _, t := range entries {
 		if _, err := inst.Have.Swaps([]*state.Trash{t}); err == nil {
-			lines = append(lines, fmt.Sprintf("`novaplan revert -disk %s '%s'` brings back only %s.",
-				t.ID, inst.Address(), t.DiskName()))
+			lines = append(lines, fmt.Sprintf("%s brings back only %s.",
+				advise.Command("revert -disk %s %s", t.ID, inst.Address()), t.DiskName()))
 		}
 	}
 	return lines

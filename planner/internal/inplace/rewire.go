@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
@@ -206,8 +207,8 @@ func findLosses(have, build *state.Instance, from []int) (losses []string) {
 		}
 	}
 	if len(lost) > 0 {
-		losses = append(losses, fmt.Sprintf("It loses %s at once; `novaplan console` reaches it without a network.",
-			phrase.List(lost, phrase.MaxNames)))
+		losses = append(losses, fmt.Sprintf("It loses %s at once; %s reaches it without a network.",
+			phrase.List(lost, phrase.MaxNames), advise.Command("console %s", build.Address)))
 	}
 	if len(unbarred) > 0 {
 		losses = append(losses, fmt.Sprintf("No filter keeps it from using %s, which another NIC may get: "+

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/compat"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/edits"
@@ -205,7 +206,8 @@ func (u *Updater) warnDrivesPending(inst *fleet.Instance, drives []state.Drive) 
 	}
 	u.draft.Warn(plan.Message{Code: plan.CodeNextStart, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s has no drive for %s until its next start", inst.Address(), describeDrives(waiting)),
-		Detail:  []string{fmt.Sprintf("Once this is applied, `novaplan reboot '%s'` restarts it.", inst.Address())}})
+		Detail: []string{fmt.Sprintf("Once this is applied, %s restarts it.",
+			advise.Command("reboot %s", inst.Address()))}})
 }
 
 // refuseBlankRebuild refuses a rebuild from or to an empty disk, and reports whether it did. The system on such a disk

@@ -23,7 +23,7 @@ func (u *Updater) Shelve(inst *fleet.Instance) {
 	if guard.RefuseRescued(u.draft, inst, "be shelved") || u.refuseShelvingTPM(inst) {
 		return
 	}
-	if inst.Domain.Power == observed.PowerPaused && inst.Domain.PauseReason == observed.PausedByIOError {
+	if guard.IsPausedByIOError(inst) {
 		u.reportBadTransition(inst, string(spec.Shelved), "running or stopped")
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
@@ -75,8 +76,8 @@ func ReportUndecidable(given *input.Given, holds input.Holds, out *draft.Draft, 
 		m.Detail = []string{
 			fmt.Sprintf("The guest may still run there. If %s is lost, make sure that it is off,", h.Name()),
 			"write mode = \"fenced\" in its block, and run `novaplan apply`.",
-			fmt.Sprintf("Or fence it: `novaplan fence %s`.", h.Name()),
-			fmt.Sprintf("Then `novaplan restore '%s'` brings it back on another host.", inst.Address()),
+			fmt.Sprintf("Or fence it: %s.", advise.Command("fence %s", h.Name())),
+			fmt.Sprintf("Then %s brings it back on another host.", advise.Command("restore %s", inst.Address())),
 		}
 	}
 	out.Fail(m)

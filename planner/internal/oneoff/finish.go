@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/input"
@@ -70,10 +71,10 @@ func refuseUnmatched(given *input.Given, out *draft.Draft, ask *plan.Ask) {
 	case recorded: // This happens after a takeover.
 		m.Summary = fmt.Sprintf("%s can't %s: the spec that was applied last doesn't have it",
 			ask.Instance, ask.Action)
-		m.Detail = []string{"`novaplan apply` with its block first."}
+		m.Detail = []string{advise.Command("apply -target %s", ask.Instance) + " with its block first."}
 		if given.Desired.Base != nil {
 			m.Summary = fmt.Sprintf("%s can't %s: the files don't have it any more", ask.Instance, ask.Action)
-			m.Detail = []string{"`novaplan apply` would terminate it. Put its block back first."}
+			m.Detail = []string{"An apply would terminate it. Put its block back first."}
 		}
 	case wanted:
 		m.Detail = []string{"It is in the spec and was never created: `novaplan plan` says why."}

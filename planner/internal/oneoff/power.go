@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
@@ -33,9 +34,14 @@ func planPower(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *
 		guard.ReportWrongPower(out, inst, "be stopped", "running")
 	case power == observed.PowerSaved:
 		out.Act(inst, state.StartUp, plan.ActResume, draft.AskReason(ask))
-	case power == observed.PowerPaused && inst.Domain.PauseReason == "user":
+	case guard.IsPausedByIOError(inst) && observed.IsShutOut(given.State, inst.Have.Host):
+		out.Fail(plan.Message{Code: plan.CodeIOError, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s stays paused: %s is suspect, fenced or blocklisted", inst.Address(),
+				inst.Host.Name()),
+			Detail: []string{"Its disks may go to another host. `novaplan status` says what its host needs."}})
+	case power == observed.PowerPaused && inst.Domain.PauseReason == "user", guard.IsPausedByIOError(inst):
 		out.Act(inst, state.Resume, plan.ActResume, draft.AskReason(ask))
-	case power == observed.PowerPaused: // A write error or a migration has paused it. Plans know what to do then.
+	case power == observed.PowerPaused: // A migration has paused it. Plans know what to do then.
 		guard.ReportWrongPower(out, inst, "be started", "off")
 	default:
 		out.Act(inst, state.StartUp, plan.ActStart, draft.AskReason(ask))
@@ -43,8 +49,8 @@ func planPower(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *
 }
 
 func refuseOtherState(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask, goal spec.Power) {
-	advice := fmt.Sprintf("Run `novaplan %s` in the folder that has its block, or write state = %q there and apply.",
-		ask.Action, goal)
+	advice := fmt.Sprintf("Run %s in the folder that has its block, or write state = %q there and apply.",
+		advise.Command("%s %s", ask.Action, inst.Address()), goal)
 	if given.ObjectOf(inst.Address()) != nil {
 		advice = fmt.Sprintf("API clients own its stack: %s it with your OpenStack or EC2 client.", ask.Action)
 	}

@@ -42,7 +42,7 @@ func (r *relocator) warnSplitGroup(group *affinityGroup, hosts []int) {
 	case len(hosts) > 2:
 		detail = []string{
 			"A group on more than two hosts is not reunited automatically. Its members keep running. To reunite it,",
-			"apply policy = \"soft-affinity\", `novaplan migrate -to HOST` its members, then apply \"affinity\" again."}
+			"apply policy = \"soft-affinity\", migrate its members to one host, then apply \"affinity\" again."}
 	case group.maySplit:
 		detail = []string{"Neither of these hosts can take all of it. Make room on one of them, or use soft-affinity."}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
@@ -50,7 +51,8 @@ func (r *relocator) migrationKind(inst *fleet.Instance) (kind state.Kind, stuck 
 		}
 		if o := obstacles.To(state.CanMoveLive); o != nil {
 			return "", state.Reason{Code: code,
-				Message: o.String() + "; it moves while it is stopped, or with `novaplan migrate -cold`"}
+				Message: o.String() + "; it moves while it is stopped, or with " +
+					advise.Command("migrate -cold %s", inst.Address())}
 		}
 		return state.Live, stuck
 	case observed.PowerSaved:

@@ -198,7 +198,8 @@ func refuseProtected(given *input.Given, out *draft.Draft, inst *fleet.Instance)
 		out.Fail(plan.Message{
 			Code: plan.CodePreventDestroy, Address: inst.Have.Address, Source: was.Source, Blocks: true,
 			Summary: fmt.Sprintf("%s has prevent_destroy: it is not terminated", inst.Have.Address),
-			Detail:  []string{"Set lifecycle.prevent_destroy = false and apply that first, or put the block back."},
+			Detail: []string{"To keep it, put the block back. Otherwise set lifecycle.prevent_destroy = false and " +
+				"apply that first."},
 		})
 		return true
 	}

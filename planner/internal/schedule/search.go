@@ -16,7 +16,7 @@ const planWork = 8 * placement.SearchWork
 
 // RoomGaveUp is the sentence for a placement.Solution that is CutShort.
 const RoomGaveUp = "The search for guests to move aside gave up at its limit of work, so there may be a way: " +
-	"`novaplan migrate` or `novaplan rebalance` may open it."
+	"a migration or `novaplan rebalance` may open it."
 
 // CodeOfAdvice returns the code of a warning with the advice of a search for room.
 func CodeOfAdvice(advice string) string {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
@@ -50,7 +51,7 @@ func BackUpOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance,
 			Detail: []string{
 				"Give it a backup block with a pool or a folder, and apply that first:",
 				"  backup {", `    interval = "24h"`, `    folder   = "backups"`, "  }",
-				"`novaplan snapshot` copies its root disk into its own pool.",
+				advise.Command("snapshot %s", inst.Address()) + " copies its root disk into its own pool.",
 			}})
 		return
 	}

@@ -173,7 +173,7 @@ func (r *restorer) checkUnambiguous() bool {
 		}) {
 		return r.refuse(plan.CodeUnsupported,
 			fmt.Sprintf("%s is of one instance, and %s has several", named, a.Block()),
-			fmt.Sprintf("Say which gets it: novaplan restore '%s'", a))
+			"Say which gets it: "+restoreCommand(a, r.ask))
 	}
 	return true
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/images"
@@ -85,7 +86,8 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 	}
 	if last := l.trashOf(v); last != nil && !last.Succeeded {
 		reason.Code = plan.ReasonSuccessor
-		detail += content + ": novaplan undelete would bring back the one that is in the trash until " +
+		detail += content + ": " + advise.Command("undelete %s", v.want.Address.Block()) +
+			" would bring back the one that is in the trash until " +
 			phrase.Time(last.Expires)
 	} else if op.Kind != "" {
 		detail += content
@@ -150,7 +152,8 @@ func (l *Ledger) delete(v *entry) {
 		l.draft.Fail(plan.Message{
 			Code: plan.CodePreventDestroy, Address: v.have.Address, Source: was.Source, Blocks: true,
 			Summary: fmt.Sprintf("%s has prevent_destroy: it is not deleted", v.have.Address),
-			Detail:  []string{"Set lifecycle.prevent_destroy = false and apply that first, or put the block back."},
+			Detail: []string{"To keep it, put the block back. Otherwise set lifecycle.prevent_destroy = false and " +
+				"apply that first."},
 		})
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -28,7 +29,8 @@ func (f *Fleet) Gate(ctx context.Context, st state.State) (gate disk.Gate) {
 		} else if planner.WrittenOff(st, address) && !mayReturnWithForeignDomains(st, address) && !o.IsSlow() {
 			continue
 		} else if !o.HasSpoken() {
-			v.Err = fmt.Errorf("%w; if it is off for good, run `novaplan takeover -host-gone %s`", v.Err, v.Name)
+			v.Err = fmt.Errorf("%w; if it is off for good, run %s", v.Err,
+				advise.Command("takeover -host-gone %s", v.Name))
 		}
 		gate.Viewers = append(gate.Viewers, v)
 	}

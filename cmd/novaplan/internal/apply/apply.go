@@ -97,7 +97,7 @@ func (a *applier) attempt(ctx context.Context) (again bool, err error) {
 	if len(plan.Refused()) > 0 || plan.Blocked() && plan.Empty() {
 		a.c.Notef("\nNothing was done.")
 		if a.hasOverlapped(ctx) {
-			a.c.Notef("Somebody else applied at the same time (novaplan history). Get that change into your files " +
+			a.c.Notef("Somebody else applied at the same time (`novaplan history`). Get that change into your files " +
 				"first:\nanything that is gone from the spec may only be missing from your copy.")
 		}
 		return false, cli.ExitCode(cli.ExitFailure)

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/progress"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/tuning"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
@@ -109,12 +110,8 @@ func (a *applier) hintRevert(r Outcome) {
 	if len(rebuilt) == 0 || r.Result.Done == 0 || a.opts.JSON {
 		return
 	}
-	address := rebuilt[0]
-	if len(rebuilt) > 1 {
-		address = "ADDRESS"
-	}
-	a.c.Notef("What was on replaced root disks is kept for a while: novaplan revert '%s' brings it back, "+
-		"novaplan trash says until when.", address)
+	a.c.Notef("What was on replaced root disks is kept for a while: %s brings it back, `novaplan trash` says until "+
+		"when.", advise.Command("revert %s", rebuilt[0]))
 }
 
 func (a *applier) newReporter() progress.Reporter {

@@ -41,7 +41,7 @@ func (i Interrupter) Interrupt(ctx context.Context, count cli.Interrupts) {
 // controller is shared with other commands.
 func (i Interrupter) interruptRemote(ctx context.Context, count cli.Interrupts) {
 	if count > 1 {
-		i.CLI.Notef("Leaving. Running operations continue; novaplan events -f shows them.")
+		i.CLI.Notef("Leaving. Running operations continue; `novaplan events -f` shows them.")
 		i.Leave()
 		return
 	}

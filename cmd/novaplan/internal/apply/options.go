@@ -19,7 +19,6 @@ type Options struct {
 	ParallelismSet bool // Parallelism was given explicitly
 	Message        string
 	AsApplied      bool   // a one-off event uses the last applied spec and ignores the files
-	Purge          bool   // a destroy keeps nothing in the trash
 	confirmed      bool   // this plan is part of a purge that the user has already confirmed
 	ConfirmName    string // the fleet's name, which confirms a purge without a question
 

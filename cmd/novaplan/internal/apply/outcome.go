@@ -49,7 +49,7 @@ func (o Outcome) Summarize(c *cli.Context, s *connect.Session, plan *wire.Plan) 
 	case len(left) > 0 && o.Interrupted && s.Local != nil:
 		c.Notef("The rest stays approved: the next apply goes on with it.")
 	case len(failed)+len(left) > 0:
-		c.Notef("novaplan plan shows what is left.")
+		c.Notef("`novaplan plan` shows what is left.")
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -58,7 +59,7 @@ func (a *applier) showOutputs(ctx context.Context) error {
 	for _, v := range values {
 		text := formatOutput(v)
 		if n := strings.Count(text, "\n") + 1; n > maxOutputLines && a.opts.Format != "wide" {
-			text = fmt.Sprintf("(%d lines: `novaplan output %s` prints them)", n, v.Name)
+			text = fmt.Sprintf("(%d lines: %s prints them)", n, advise.Command("output %s", v.Name))
 		}
 		fmt.Fprintf(a.c.Out, "  %s = %s\n", v.Name, text)
 	}

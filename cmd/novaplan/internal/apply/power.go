@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
@@ -75,7 +76,8 @@ func checkPowerOnly(plan *wire.Plan, command string) error {
 				Code:    api.CodeRefused,
 				Message: fmt.Sprintf("%s would also %s %s", command, verb, plan.Changes[i].Address),
 				Detail: []string{"The files here differ from the spec in force in more than the state. " +
-					"Run novaplan apply first, or bring them up to date."},
+					"Bring them up to date, or apply them first: " +
+					advise.Command("plan -target %s", plan.Changes[i].Address) + " shows what that does."},
 			}
 		}
 	}

@@ -75,7 +75,7 @@ func checkOwnRevision(ctx context.Context, s *connect.Session, number uint64) er
 	}
 	return &wire.Error{
 		Code: wire.CodeNotFound, Message: fmt.Sprintf("stack %s has no revision %d", s.Stack, number),
-		Detail: []string{"novaplan history lists those that are kept. The numbers between them are other stacks'."},
+		Detail: []string{"`novaplan history` lists those that are kept. The numbers between them are other stacks'."},
 	}
 }
 

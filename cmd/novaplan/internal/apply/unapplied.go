@@ -38,7 +38,7 @@ func printRebuildSource(ctx context.Context, c *cli.Context, p *planning.Proposa
 	}
 	if p.Folder != nil {
 		c.Notef("New disks and config drives are built from the files here. Any " +
-			"other change in them waits for novaplan apply.")
+			"other change in them waits for `novaplan apply`.")
 		return nil
 	}
 	s, err := p.Session.Status(ctx, wire.StatusRequest{})
@@ -77,7 +77,7 @@ func checkAgainstFiles(ctx context.Context, c *cli.Context, p *planning.Proposal
 				Code:    api.CodeRefused,
 				Message: "the files here forbid it, though they were not applied yet: " + reason,
 				Detail: []string{
-					"novaplan apply first, or take the change back. -as-applied goes by the spec that was " +
+					"`novaplan apply` first, or take the change back. -as-applied goes by the spec that was " +
 						"applied last.",
 				},
 			}
@@ -85,7 +85,7 @@ func checkAgainstFiles(ctx context.Context, c *cli.Context, p *planning.Proposal
 	}
 	for _, m := range plan.Warnings {
 		if m.Code == planner.CodeUnapplied {
-			c.Notef("This goes by the spec that was applied last: %s. See novaplan plan.", m.Summary)
+			c.Notef("This goes by the spec that was applied last: %s. See `novaplan plan`.", m.Summary)
 		}
 	}
 	return nil
@@ -96,7 +96,7 @@ func checkAgainstFiles(ctx context.Context, c *cli.Context, p *planning.Proposal
 func loadCurrentFiles(ctx context.Context, c *cli.Context, p *planning.Proposal, opts *Options) *planning.Proposal {
 	_, files, err := opts.EvaluateInChild(ctx, c, p.Location.Dir) // This process has a record open.
 	if err != nil || files == nil {
-		c.Notef("The files here have mistakes (novaplan validate shows them): " +
+		c.Notef("The files here have mistakes (`novaplan validate` shows them): " +
 			"this goes by the spec that was applied last.")
 		return nil
 	}
@@ -167,6 +167,6 @@ func hintUnapplied(ctx context.Context, c *cli.Context, p *planning.Proposal) {
 	current.Request.Options = p.Request.Options
 	if plan, err := p.Session.Plan(ctx, current.Request); err == nil && !plan.Blocked() {
 		c.Notef("This goes by the spec that was applied last. By what the files say now it can be done: " +
-			"novaplan apply first.")
+			"`novaplan apply` first.")
 	}
 }

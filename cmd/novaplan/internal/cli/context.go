@@ -41,6 +41,10 @@ type Context struct {
 	Selected string // the stack that the command is about; "" for the whole fleet
 	Tenant   string // the stack whose prefix text output leaves out
 
+	// These say where a saved plan belongs, if that is to a folder's record.
+	PlanDir       string
+	PlanSimulated bool
+
 	Started time.Time     // when the command started
 	input   *bufio.Reader // buffers In for questions
 }

@@ -51,7 +51,7 @@ func localCatalog(dir string, refusal error) (*spec.Spec, error) {
 func noServerError() error {
 	return &wire.Error{
 		Code: api.CodeInvalid, Message: "this stack has no hosts of its own, so it needs the fleet's server",
-		Detail: []string{"Name it with -addr or " + EnvAddr + ". novaplan validate works without."},
+		Detail: []string{"Name it with -addr or " + EnvAddr + ". `novaplan validate` works without."},
 	}
 }
 
@@ -95,6 +95,6 @@ func (s *Session) CheckStacks() error {
 	return &wire.Error{
 		Code: wire.CodeOldMember, Message: fmt.Sprintf("not every server is new enough for stacks: "+
 			"the record is at level %d, and they need level %d", s.Peer.Level, state.LevelStacks),
-		Detail: []string{"Upgrade all of them; novaplan operator raft list-peers shows their versions."},
+		Detail: []string{"Upgrade all of them; `novaplan operator raft list-peers` shows their versions."},
 	}
 }

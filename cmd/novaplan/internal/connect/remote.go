@@ -175,7 +175,9 @@ func (s *Session) SealOnServer(ctx context.Context, wanted *spec.Spec) error {
 		return nil
 	}
 	sealed, err := s.Seal(ctx, texts)
-	if err != nil {
+	if IsNoLeader(err) {
+		return err // This is only the first request that needs a leader.
+	} else if err != nil {
 		return fmt.Errorf("seal the spec's secrets: %w", err)
 	}
 	known := make(map[string]spec.Secret, len(texts))

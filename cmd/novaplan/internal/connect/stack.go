@@ -78,7 +78,7 @@ func (l Location) chooseStack(ctx context.Context, s *Session) (specdir.Stack, e
 		if s.Peer.Stack == "" && l.cli.Getenv(EnvStack) == "" {
 			return found, &wire.Error{
 				Code: api.CodeInvalid, Message: "mistakes in this folder hide which stack it is",
-				Detail: []string{"novaplan validate shows them. Until they are mended, name it with -stack."},
+				Detail: []string{"`novaplan validate` shows them. Until they are mended, name it with -stack."},
 			}
 		}
 	}
@@ -126,7 +126,7 @@ func (l Location) checkStackExists(ctx context.Context, s *Session, name string)
 	}
 	return &wire.Error{
 		Code: api.CodeNotFound, Message: fmt.Sprintf("fleet %s has no stack %s", s.Peer.Fleet, name),
-		Detail: []string{"novaplan stacks lists those that it has."},
+		Detail: []string{"`novaplan stacks` lists those that it has."},
 	}
 }
 

@@ -64,7 +64,7 @@ func (o *Init) Run(ctx context.Context, c *cli.Context, dir string) (err error) 
 func checkNew(dir string) error {
 	if specdir.HasSpec(dir) {
 		return fmt.Errorf("%s has a spec already, and nothing has to be prepared: begin with novaplan plan, "+
-			"or add guests that exist with novaplan adopt HOST", describeFolder(dir))
+			"or add guests that exist with `novaplan adopt -all`", describeFolder(dir))
 	}
 	if _, err := os.Stat(filepath.Join(dir, ".novaplan")); err == nil {
 		return fmt.Errorf("%s has the record of a fleet in .novaplan; bring its spec back, or use another folder",

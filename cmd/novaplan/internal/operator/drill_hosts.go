@@ -41,7 +41,7 @@ func (d *drill) checkHosts(ctx context.Context) drillCheck {
 	case len(lost) > 0:
 		check = newCheck(drillFailed, "a server on this machine couldn't work on %s", render.Count(len(lost), "host"))
 	case len(changes) > 0:
-		check = newCheck(drillWarning, "%s since it was saved: after a restore, run novaplan takeover and plan",
+		check = newCheck(drillWarning, "%s since it was saved: after a restore, run `novaplan takeover` and plan",
 			render.Count(len(changes), "change"))
 	}
 	check.Detail = append(lost, changes...)

@@ -85,7 +85,8 @@ its data folder: to bring the machine back, empty that and start the server.`,
 		Args:    cli.MaxArgs(0, "no arguments: the member is -id"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if id == "" {
-				return cli.UsageError(cmd, "-id wants the name of a member; novaplan operator raft list-peers has them")
+				return cli.UsageError(cmd,
+					"-id wants the name of a member; `novaplan operator raft list-peers` has them")
 			}
 			return connect.WithServerOrSocket(cmd.Context(), c, func(s *connect.Session) error {
 				if err := s.RemoveMember(cmd.Context(), id); err != nil {

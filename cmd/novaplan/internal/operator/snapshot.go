@@ -83,7 +83,8 @@ trash is deleted or can be undeleted. To begin new servers with a saved record, 
 				if err := s.RestoreSnapshot(cmd.Context(), archive); err != nil {
 					return err
 				}
-				_, err := fmt.Fprintf(c.Out, "Restored: fleet %s, revision %d, %s. novaplan plan shows what differs.\n",
+				_, err := fmt.Fprintf(c.Out,
+					"Restored: fleet %s, revision %d, %s. `novaplan plan` shows what differs.\n",
 					info.Fleet, info.Revision, render.Count(info.Instances, "instance"))
 				return err
 			})

@@ -23,6 +23,7 @@ type Options struct {
 	Source
 	Target, Exclude []string
 	Destroy         bool
+	Purge           bool // a destroy keeps nothing in the trash
 	AllowPartial    bool
 	Concise         bool
 	Format          string

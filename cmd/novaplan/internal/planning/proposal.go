@@ -1,7 +1,6 @@
 package planning
 
 import (
-	"bufio"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -182,22 +181,16 @@ func (p *Proposal) Shown() *wire.Plan {
 
 // Show prints the plan in the format that opts selects.
 func (p *Proposal) Show(c *cli.Context, opts *Options) error {
-	w := bufio.NewWriterSize(c.Out, 64<<10)
-	var err error
 	if opts.JSON {
-		err = json.NewEncoder(w).Encode(p.Shown())
-	} else {
-		err = render.Plan(w, render.LocalPlan(c.Tenant, p.Shown()), render.Options{
-			Palette: c.Palette(c.Out), Wide: opts.Format == "wide", Concise: opts.Concise,
-			Parallel: p.ParallelMigrations(),
-			Chosen:   len(opts.Target)+len(opts.Exclude) > 0,
-			Asked:    len(opts.Asks) > 0 || opts.Roll != nil,
-		})
+		return json.NewEncoder(c.Out).Encode(p.Shown())
 	}
-	if err != nil {
-		return err
-	}
-	return w.Flush()
+	return render.Plan(c.Out, render.LocalPlan(c.Tenant, p.Shown()), render.Options{
+		Palette: c.Palette(c.Out), Wide: opts.Format == "wide", Concise: opts.Concise,
+		Parallel: p.ParallelMigrations(),
+		Chosen:   len(opts.Target)+len(opts.Exclude) > 0,
+		Asked:    len(opts.Asks) > 0 || opts.Roll != nil,
+		Purge:    opts.Purge,
+	})
 }
 
 // ApplyRequest returns a request, with a new ID, that approves the plan. The message and commit go into the history.

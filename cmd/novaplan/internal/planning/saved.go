@@ -143,6 +143,8 @@ func OpenSaved(
 		}
 	} else if at.Dir, err = f.findDir(ctx, path); err != nil {
 		return nil, err
+	} else {
+		c.PlanDir, c.PlanSimulated = at.Dir, at.Simulate
 	}
 	p := &Proposal{Spec: s, Request: f.Request, Plan: f.Plan, Location: at, Saved: true, commit: f.Commit}
 	p.Logins = f.Logins

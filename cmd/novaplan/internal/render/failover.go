@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/advise"
 )
 
 // maxFailoverLines limits the distinct obstacles that are listed, since each host's device may fail in its own words.
@@ -49,7 +50,10 @@ func (t *planText) writeFailover(all []wire.Failover) {
 	if more := len(texts) - maxFailoverLines; more > 0 {
 		t.line("  -o json has %s.", Count(more, "more obstacle"))
 	}
-	t.line("`novaplan capacity -host HOST` lists a host's guests.")
+	if len(all) > 0 {
+		worst := slices.MaxFunc(all, func(a, b wire.Failover) int { return (a.Total - a.Back) - (b.Total - b.Back) })
+		t.line("%s lists a host's guests.", advise.Command("capacity -host %s", worst.Name))
+	}
 }
 
 // HostFailover writes what would become of each guest of one host.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/advise"
 )
 
 // maxFencings is the number of hosts whose evidence a status shows unless it is wide.
@@ -113,5 +114,5 @@ func (t *planText) fateOf(in *wire.Instance, loss *wire.Plan) string {
 	if len(loss.Hosts) == 0 { // There is no plan.
 		return "unknown"
 	}
-	return "STAYS DOWN: it waits for its host (novaplan plan -lose " + in.HostName + " says why)"
+	return "STAYS DOWN: it waits for its host (" + advise.Command("plan -lose %s", in.HostName) + " says why)"
 }

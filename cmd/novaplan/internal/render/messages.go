@@ -67,7 +67,7 @@ func (t *planText) writeMessages(word string, all []wire.Message, keyOf func(wir
 		for _, d := range m.Detail {
 			t.line("  %s", d)
 		}
-		if others := alike.List(group[1:], t.subjectOf); others != "" {
+		if others := alike.ListOthers(group, t.subjectOf); others != "" {
 			t.line("  Also: %s.", others)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/alike"
 )
 
@@ -19,7 +20,8 @@ func outdatedLines(guests []wire.Outdated) string {
 		fmt.Fprintf(&b, "Outdated %s in %s: %s\n", attributes(same[0]), Count(len(same), "guest"),
 			alike.List(same, func(g wire.Outdated) string { return g.Address }))
 	}
-	return b.String() + "  A guest keeps what it was built with until `novaplan rebuild ADDRESS` replaces its root disk.\n"
+	return b.String() + "  A guest keeps what it was built with until a command such as " +
+		advise.Command("rebuild %s", guests[0].Address) + " replaces its root disk.\n"
 }
 
 // outdatedSection sums up the outdated guests of a status.

@@ -18,6 +18,7 @@ type Options struct {
 	Concise  bool   // no details and reasons
 	Chosen   bool   // -target or -exclude limited the plan
 	Asked    bool   // the plan is for one-off events
+	Purge    bool   // the trash is emptied afterwards
 	Parallel int    // concurrent migrations, for the summary; 0 if unknown
 	Stack    string // the stack that a status is limited to, if any
 	Confined bool   // the reader was told only the names of hosts

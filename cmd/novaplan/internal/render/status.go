@@ -9,6 +9,7 @@ import (
 	"cmp"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/advise"
 )
 
 // Status writes the hosts with their usage, the instances, and all pending work.
@@ -86,7 +87,8 @@ func pendingPlansSection(s *wire.Status) string {
 	t.Row("WAITS FOR APPROVAL", "SINCE", "PLAN", "WHY")
 	for i := range s.Waiting {
 		p := &s.Waiting[i]
-		t.Row("novaplan approve "+p.ID, p.At.Local().Format("01-02 15:04"), p.Summary, strings.Join(p.Why, "; "))
+		t.Row(advise.Command("approve %s", p.ID), p.At.Local().Format("01-02 15:04"), p.Summary, strings.Join(p.Why,
+			"; "))
 	}
 	return "\n" + t.String()
 }

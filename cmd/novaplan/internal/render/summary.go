@@ -50,7 +50,11 @@ func (t *planText) writeTotals() {
 	count(s.Interrupt, "", "0 to interrupt")
 	count(s.DeleteVolumes, Count(s.DeleteVolumes, "volume")+" to delete", "")
 	none := "0 to terminate"
-	if s.LostDisks > 0 { // "0 to terminate" would suggest that nothing is lost.
+	if s.LostDisks > 0 {
+		fate := " goes to the trash."
+		if t.o.Purge {
+			fate = " is deleted for good."
+		} // "0 to terminate" would suggest that nothing is lost.
 		none = ""
 	}
 	count(s.Terminate, fmt.Sprintf("%d to terminate", s.Terminate), none)
@@ -71,7 +75,7 @@ func (t *planText) writeTotals() {
 	}
 	if s.LostDisks > 0 {
 		text += " " + t.o.Palette.Bad("DESTROYS "+Count(s.LostDisks, "disk")) + ": what is on " + pronoun(s.LostDisks) +
-			" goes to the trash."
+			fate
 	}
 	t.line("%s", text+t.marks()+t.withdrawals()+t.estimate()+edits+LeftOut(t.p, t.o.Palette))
 }

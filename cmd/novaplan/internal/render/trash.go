@@ -19,11 +19,11 @@ func Trash(w io.Writer, all *wire.Wastes) error {
 	for i := range all.Trash {
 		one := &all.Trash[i]
 		sum += one.Bytes
-		host, back := one.HostName, one.Back
+		host, back := one.HostName, "`"+one.Back+"`"
 		if one.Shared {
 			host = "shared"
 		}
-		if back == "" {
+		if one.Back == "" {
 			back = "(" + one.Why + ")"
 		}
 		t.Row(one.Address, one.Name, one.What, Bytes(one.Bytes), host, one.Expires.Local().Format("2006-01-02 15:04"),

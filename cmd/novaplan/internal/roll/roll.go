@@ -130,7 +130,7 @@ func (d *driver) takeOver(ctx context.Context) error {
 	}
 	if !slices.Equal(d.opts.Roll.Hosts, d.roll.Named) && len(d.opts.Roll.Hosts) > 0 {
 		return &wire.Error{Code: wire.CodeInvalid, Message: "that roll was begun for other hosts than these",
-			Detail: []string{"Without hosts, novaplan roll continues it. novaplan roll -abort ends it."}}
+			Detail: []string{"Without hosts, `novaplan roll` continues it. `novaplan roll -abort` ends it."}}
 	}
 	if err := d.checkCommand(ctx, names(d.roll.Hosts)); err != nil {
 		return err
@@ -149,8 +149,8 @@ func (d *driver) abort(ctx context.Context) error {
 	if err := d.step(ctx, planner.RollEnd, wire.RollRequest{}); err != nil {
 		return err
 	}
-	d.c.Notef("\nThe roll is ended. novaplan apply starts guests that it has stopped, " +
-		"and novaplan rebalance evens out the hosts.")
+	d.c.Notef("\nThe roll is ended. `novaplan apply` starts guests that it has stopped, " +
+		"and `novaplan rebalance` evens out the hosts.")
 	return nil
 }
 
@@ -268,7 +268,8 @@ func (d *driver) explainStop(ctx context.Context, err error) error {
 		code = cli.ExitFailure
 		d.c.PrintError(err)
 	}
-	d.c.Notef("\nThe roll has stopped after %d of %s. The same command continues it, and novaplan roll -abort ends it.",
+	d.c.Notef("\nThe roll has stopped after %d of %s. The same command continues it, and `novaplan roll -abort` "+
+		"ends it.",
 		len(d.hostsAt(state.RollDone)), render.Count(len(d.roll.Hosts), "host"))
 	return code
 }

@@ -165,7 +165,7 @@ func (d *driver) pause(ctx context.Context, deadline time.Time) error {
 	}
 	if h := waiting[0]; time.Now().After(deadline) {
 		e := &wire.Error{Code: wire.CodeFailed, Message: fmt.Sprintf("%s %s after %s", h.Name, h.Waits, d.opts.Timeout),
-			Detail: []string{"novaplan doctor checks it, and -timeout gives it longer."}}
+			Detail: []string{"`novaplan doctor` checks it, and -timeout gives it longer."}}
 		if h.Waits == planner.NotRebooted {
 			e.Detail = []string{
 				"A restart of libvirt doesn't count. If no reboot is to follow, say so with -no-reboot.",

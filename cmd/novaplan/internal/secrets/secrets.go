@@ -64,7 +64,7 @@ func keyLostError(cluster string) error {
 		Code: api.CodeFailed, Message: "the key of this cluster's secrets is missing: " + path,
 		Detail: []string{
 			"Copy it from where this fleet was applied last (mode 0600). If it is lost, " +
-				"novaplan takeover makes a new one",
+				"`novaplan takeover` makes a new one",
 			"and seals the secrets of the spec with it. Nothing was changed.",
 		},
 	}
@@ -79,7 +79,7 @@ func WarnKeyLost(c *cli.Context, id wire.Identity) {
 	fmt.Fprintf(c.Err, "%s the key of this cluster's secrets is missing: %s\n", c.Palette(c.Err).Warn("Warning:"), path)
 	fmt.Fprintln(c.Err, "  All secrets in the spec look changed, and apply will refuse. "+
 		"Copy the key from where this fleet was applied last;")
-	fmt.Fprintln(c.Err, "  if it is lost, novaplan takeover makes a new one.")
+	fmt.Fprintln(c.Err, "  if it is lost, `novaplan takeover` makes a new one.")
 	fmt.Fprintln(c.Err)
 }
 

@@ -61,7 +61,7 @@ func RunChild(ctx context.Context, in io.Reader, out io.Writer, dir string) erro
 		return fmt.Errorf("evaluate: request on standard input: %w", err)
 	}
 	if req.Dir != dir {
-		return errors.New("evaluate is for novaplan itself; novaplan validate checks a spec")
+		return errors.New("evaluate is for novaplan itself; `novaplan validate` checks a spec")
 	}
 	if err := req.Limits.impose(); err != nil {
 		return fmt.Errorf("evaluate: limits: %w", err)

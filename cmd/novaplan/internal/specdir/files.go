@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -49,7 +50,8 @@ func CheckPath(dir string) error {
 		return &wire.Error{
 			Code: "usage", Message: fmt.Sprintf("%s is no folder but an address", dir),
 			Detail: []string{
-				fmt.Sprintf("novaplan explain '%s' is about one instance; -target '%s' plans for it alone.", a, a),
+				fmt.Sprintf("%s is about one instance; %s plans for it alone.",
+					advise.Command("explain %s", a), advise.Command("plan -target %s", a)),
 			},
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 	"github.com/novaplan/novaplan/spec/lang/patch"
@@ -33,8 +34,8 @@ func (l *Loader) EditStates(
 	for _, a := range addresses {
 		next, edit, err := patch.SetState(ctx, edited, opts, a.In(folder.Spec.TenantName()), state)
 		if err != nil {
-			return nil, fmt.Errorf("the files can't be edited: %w; write state = %q for %s, then novaplan apply",
-				err, state, a)
+			return nil, fmt.Errorf("the files can't be edited: %w; write state = %q for %s, then %s",
+				err, state, a, advise.Command("apply -target %s", a))
 		}
 		if edited = next; edit != nil {
 			edits.Lines = append(edits.Lines, edit.Instruction+" "+edit.Text)

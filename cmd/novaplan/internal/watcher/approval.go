@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
@@ -37,7 +38,8 @@ func (w *watcher) requestApproval(p *planning.Proposal, verdict planner.Verdict)
 	if w.pendingID == "" {
 		w.c.Notef("Type yes to do it, or save something else.")
 	} else {
-		w.c.Notef("Type yes to do it, or save something else; from elsewhere: novaplan approve %s", w.pendingID)
+		w.c.Notef("Type yes to do it, or save something else; from elsewhere: %s",
+			advise.Command("approve %s", w.pendingID))
 	}
 	w.answers.Listen()
 }

@@ -20,7 +20,7 @@ import (
 func (w *watcher) enableDriftControl(c *connect.Controller) {
 	c.EnableDriftControl(driftcontrol.Options{Interval: w.opts.ObserveInterval, Policy: w.opts.policy, Meter: w.drift})
 	if open := c.Record.State().OpenOperations(); open > 0 {
-		w.c.Notef("Not kept yet: %s of an earlier command wait for a yes (novaplan approve, or the next change).",
+		w.c.Notef("Not kept yet: %s of an earlier command wait for a yes (`novaplan approve`, or the next change).",
 			render.Count(open, "operation"))
 	}
 }

@@ -142,7 +142,7 @@ func (p *Provider) explain(err error) error {
 	}, err)
 }
 
-const whereToLook = "An admin finds the cause with novaplan history -all."
+const whereToLook = "An admin finds the cause with `novaplan history -all`."
 
 func refusal(message string, cause error) error {
 	return fmt.Errorf("%w: %w", &wire.Error{

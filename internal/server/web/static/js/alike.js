@@ -19,7 +19,8 @@ export function byCause(messages) {
   /** @param {T} message @param {(w: string) => boolean} isMasked */
   const key = ({ code, address = '', summary, detail = [] }, isMasked) => {
     const names = [address, !summary.includes(address) && nameOf(address), 'a'];
-    return [code, summary, ...detail].join('\n').replace(word, (w) => (names.includes(w) || isMasked(w) ? '*' : w));
+    const text = [code, summary, ...detail].join('\n');
+    return text.replace(word, (w) => (names.includes(w) || isMasked(w) ? '*' : w)).replaceAll("'*'", '*');
   };
   /** @param {T} message */
   const similar = (message) =>

@@ -121,7 +121,7 @@ test('single sign-on', async (t) => {
   });
 
   await t.test('novaplan login saves a token for one address, which works without the provider', async () => {
-    await assert.rejects(run('history'), /run novaplan login/);
+    await assert.rejects(run('history'), /run `novaplan login/);
     assert.match(await logIn('bob', '9\n2\n'), /Logged in as bob@example.org, operator of stack shop, until/);
     assert.equal(JSON.parse(await logIn('bob', '', '-stack', 'lab', '-json')).role, 'viewer');
     provider.stop();
