@@ -96,13 +96,14 @@ func runExport(ctx context.Context, c *cli.Context, stack, dir string, filesOnly
 func handOver(ctx context.Context, c *cli.Context, dir string, exported *wire.Export) error {
 	p, err := planning.OpenWithRequest(ctx, c, dir, &planning.Source{}, "export")
 	if err != nil {
-		c.Notef("The stack was not handed over.")
-		return err
+		return withdrawExport(c, dir, err)
 	}
 	defer p.Session.Close()
 	done, err := p.Session.HandOver(ctx,
 		wire.HandOverRequest{Version: exported.Version, Spec: p.Request.Spec, By: cli.UserAtHost()})
-	if err != nil {
+	if e, ok := errors.AsType[*wire.Error](err); ok && (e.Code == wire.CodeForbidden || e.Code == wire.CodeOldMember) {
+		return withdrawExport(c, dir, err)
+	} else if err != nil {
 		// The answer may have been lost, or be that to a repetition, so the files stay whatever it says.
 		c.Notef("%s is kept. If `novaplan stacks` says that clients own the stack, remove it and export again.", dir)
 		return err
@@ -112,6 +113,15 @@ func handOver(ctx context.Context, c *cli.Context, dir string, exported *wire.Ex
 		c.Warnf("run %s: %v", advise.Command("plan %s", dir), err)
 	}
 	return nil
+}
+
+// withdrawExport removes the new folder of a stack that has certainly stayed with its clients.
+func withdrawExport(c *cli.Context, dir string, cause error) error {
+	c.Notef("The stack was not handed over, so %s is removed again. -files-only keeps it.", dir)
+	if err := os.RemoveAll(dir); err != nil {
+		c.Warnf("%v", err)
+	}
+	return cause
 }
 
 // restamp writes the new addresses into the stamps on the domains, so that the first plan is empty. It leaves whatever

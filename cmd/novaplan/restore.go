@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
@@ -164,10 +164,10 @@ func (r *restoreCommand) createAndRestore() error {
 		err = r.create(chosen, file)
 	}
 	if err != nil {
-		r.withdraw(file, chosen)
+		r.explainFailure(file, chosen)
 		return err
 	}
-	r.request.Name = chosen.ID
+	r.request.Name, r.flags.Edits, r.flags.Overlay = chosen.ID, nil, nil
 	r.flags.AutoApprove = r.flags.AutoApprove || file != "" // It replaces only the empty disks that were just approved.
 	if err = r.ask(r.request); err != nil {
 		r.noteEmpty(chosen)
@@ -184,7 +184,7 @@ func (r *restoreCommand) load() error {
 	return err
 }
 
-// declare writes the blocks for the instance of a backup, and returns the file if it has made one.
+// declare drafts the blocks for the instance of a backup, and returns the name of their file.
 func (r *restoreCommand) declare(backup wire.Backup) (string, error) {
 	text, err := declareInstance(backup, r.at)
 	if err != nil {
@@ -195,14 +195,12 @@ func (r *restoreCommand) declare(backup wire.Backup) (string, error) {
 	if diags.HasErrors() {
 		return "", diags
 	}
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-	if err != nil {
-		return "", fmt.Errorf("can't declare %s: %w", r.at.Address, err)
+	if _, err := os.Lstat(name); err == nil {
+		return "", fmt.Errorf("can't declare %s: the file %s exists; rename it", r.at.Address, name)
 	}
-	_, err = f.Write(formatted)
-	if err = errors.Join(err, f.Close()); err != nil {
-		return name, err
-	}
+	r.flags.Edits = &specdir.Edits{}
+	r.flags.Edits.Create(".", name, formatted)
+	r.flags.Overlay = r.flags.Edits.Overlay
 	return name, r.load()
 }
 
@@ -212,7 +210,8 @@ func (r *restoreCommand) create(backup wire.Backup, file string) error {
 		return fmt.Errorf("%s can't be restored: %w", r.at.Address, err)
 	}
 	if file != "" {
-		r.c.Notef("Wrote %s. %s is made with empty disks, gets those of %s, a backup of %s, and stays stopped until "+
+		r.c.Notef("Its blocks go into %s. %s is made with empty disks, gets those of %s, a backup of %s, and stays "+
+			"stopped until "+
 			"that file says otherwise.\n", file, r.at.Address, backup.ID, (*state.BackupOrigin)(backup.Origin))
 	}
 	flags := r.flags
@@ -220,30 +219,26 @@ func (r *restoreCommand) create(backup wire.Backup, file string) error {
 	return runApply(r.c, r.cmd, ".", &flags, "restore")
 }
 
-// withdraw removes the file of an instance that was not created, because the next apply would make an empty guest of
-// it. A file whose blocks are in force stays, so that the folder still describes the fleet. file may be "".
-func (r *restoreCommand) withdraw(file string, backup wire.Backup) {
-	const patience = 10 * time.Second // It clears up after Ctrl-C too.
+// explainFailure says what is left of an attempt to create the instance. file may be "".
+func (r *restoreCommand) explainFailure(file string, backup wire.Backup) {
+	if file != "" && !r.flags.Edits.IsWritten() {
+		return
+	}
+	const patience = 10 * time.Second // It runs after Ctrl-C too.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.cmd.Context()), patience)
 	defer cancel()
 	s, err := r.status(ctx)
 	switch {
-	case err != nil && file != "":
-		r.c.Notef("\n%s stays, because the record can't be read. Remove it, or restore again.", file)
-	case err != nil:
-	case r.isRecorded(s):
-		r.noteEmpty(backup)
-	case file != "" && slices.ContainsFunc(s.Instances, r.isSubject):
+	case err == nil && r.isRecorded(s):
+	case file == "":
+		return
+	case err == nil && slices.ContainsFunc(s.Instances, r.isSubject):
 		r.c.Notef("\n%s was not created, but the spec in force has it, so %s stays. To give up, remove that file "+
 			"and apply.", r.at.Address, file)
-		r.noteEmpty(backup)
-	case file != "":
-		if err := os.Remove(file); err != nil {
-			r.c.Warnf("%v", err)
-		} else {
-			r.c.Notef("\n%s was not created, so %s is removed again.", r.at.Address, file)
-		}
+	default:
+		r.c.Notef("\n%s stays. An apply would make an empty guest of it: to give up, remove it.", file)
 	}
+	r.noteEmpty(backup)
 }
 
 func (r *restoreCommand) noteEmpty(backup wire.Backup) {

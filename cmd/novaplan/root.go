@@ -45,7 +45,8 @@ func newCommands(c *cli.Context) (*cobra.Command, *completer) {
 			}
 			return unknownCommand(cmd, args[0])
 		},
-		PersistentPreRunE: func(*cobra.Command, []string) error {
+		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
+			completeAdvice(c, cmd, args)
 			if err := c.SetHostTimeouts(timeouts); err != nil || chdir == "" {
 				return err
 			}

@@ -71,6 +71,8 @@ func TestScripts(t *testing.T) {
 			"absent": absent,
 			"behind": behind,
 			"follow": follow,
+			"paste":  paste,
+			"amend":  amend,
 			"hosts":  hosts,
 			"logs":   logs,
 			"ports":  ports,

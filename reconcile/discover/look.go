@@ -12,6 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/verdict"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Fleet is the result of discovery on some hosts.
@@ -45,8 +46,11 @@ type Guest struct {
 // IsStamped reports whether a fleet of novaplan's has the guest already.
 func (g *Guest) IsStamped() bool { return g.Domain.Stamp != nil && g.Domain.Stamp.Cluster != "" }
 
-// Look reads the hosts. It fails only if ctx ends, or a folder can't be listed in time.
-func Look(ctx context.Context, driver hypervisor.Driver, targets []hypervisor.Target) (*Fleet, error) {
+// Look reads the hosts. It fails only if ctx ends, or a folder can't be listed in time. declared are the pools
+// of the spec, if there is one already.
+func Look(
+	ctx context.Context, driver hypervisor.Driver, targets []hypervisor.Target, declared ...spec.Pool,
+) (*Fleet, error) {
 	hosts, conns := make([]*Host, len(targets)), make([]hypervisor.Host, len(targets))
 	forEach(len(targets), func(i int) {
 		h := &Host{Target: targets[i]}
@@ -77,7 +81,7 @@ func Look(ctx context.Context, driver hypervisor.Driver, targets []hypervisor.Ta
 			return nil, fmt.Errorf("%w; %s", h.Err, hypervisor.TimedOut(h.Err).Advice())
 		}
 	}
-	fleet.judgeMoves(ctx, destinations)
+	fleet.judgeMoves(ctx, destinations, declared)
 	return fleet, ctx.Err()
 }
 

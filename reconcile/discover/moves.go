@@ -6,10 +6,11 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/verdict"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // judgeMoves completes the obstacles of all guests. to is parallel to Hosts.
-func (f *Fleet) judgeMoves(ctx context.Context, to []*verdict.Destination) {
+func (f *Fleet) judgeMoves(ctx context.Context, to []*verdict.Destination, declared []spec.Pool) {
 	forEach(len(f.Hosts), func(i int) {
 		for _, g := range f.Hosts[i].Guests {
 			if g.IsStamped() || g.Err != nil {
@@ -17,9 +18,15 @@ func (f *Fleet) judgeMoves(ctx context.Context, to []*verdict.Destination) {
 			}
 			judged := &verdict.Guest{Domain: g.Domain, Found: g.Found, Adopted: true, Plugged: g.Domain.MACs}
 			judged.Source = to[i].Host
+			shared := map[string]bool{}
+			for _, d := range g.Found.Disks {
+				if pool := verdict.PoolOfDevice(declared, d); pool != nil {
+					judged.Pooled, shared[d.Path] = append(judged.Pooled, d.Path), pool.Shared
+				}
+			}
 			judged.IsShared = func(file string) bool {
 				folder := f.FolderOf(file)
-				return folder != nil && len(folder.SharedWith(g.Host)) > 0
+				return shared[file] || folder != nil && len(folder.SharedWith(g.Host)) > 0
 			}
 			g.Found.Obstacles, g.Unwelcome = judged.Obstacles(), f.findRefusal(ctx, judged, i, to)
 		}

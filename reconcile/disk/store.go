@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -181,11 +182,16 @@ func (s *Store) verifyLocal(ctx context.Context, image spec.Image, want checksum
 	if !platform.Rooted(image.Location) || s.tenant != "" {
 		return File{}, fmt.Errorf("%w: neither an http(s) URL nor an absolute path", ErrImage)
 	}
+	var file File
 	path, err := dataPath(image)
-	if err != nil {
-		return File{}, err
+	if err == nil {
+		file, err = s.verifyFile(ctx, path, image, want, progress)
 	}
-	return s.verifyFile(ctx, path, image, want, progress)
+	if s.opts.Tenants != nil && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission)) {
+		err = fmt.Errorf("%w; the leading server looked for it on its own machine: put it at that path on every "+
+			"server, or make the image's source a URL", err)
+	}
+	return file, err
 }
 
 // verifyFile checks the size, format and checksum of the file at path.

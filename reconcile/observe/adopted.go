@@ -137,7 +137,7 @@ func (ob Observer) convertFound(f *hypervisor.Found) *planner.Inspection {
 	}
 	guest := verdict.Guest{Found: *f, Adopted: true, IsShared: ob.isShared}
 	for i, d := range f.Disks {
-		if ob.poolOfDevice(d) != nil {
+		if verdict.PoolOfDevice(ob.Pools, d) != nil {
 			guest.Pooled = append(guest.Pooled, d.Path)
 		} else if level := ob.Adoptions.record.Level; d.Block && level > 0 && level < state.LevelTeams {
 			f.Disks[i].Sample = "" // Without the obstacle, an older member would move the guest unchecked.

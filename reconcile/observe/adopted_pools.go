@@ -3,49 +3,17 @@ package observe
 import (
 	"context"
 	"errors"
-	"net"
 	"path"
-	"slices"
-	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/reconcile/verdict"
 )
-
-// poolOfDevice returns the declared pool that has a guest's logical volume or RBD image, or nil. Two clusters often
-// have pools of one name, so the disk must name one of the pool's monitors.
-func (ob Observer) poolOfDevice(d hypervisor.FoundDisk) *spec.Pool {
-	if !d.Block || d.CDROM || d.ReadOnly || d.Shareable {
-		return nil
-	}
-	for i := range ob.Pools {
-		p := &ob.Pools[i]
-		if traits := p.Type.Traits(); p.Address == "" || p.Path != path.Dir(d.Path) || traits.Files ||
-			d.Format != traits.Format {
-			continue
-		}
-		if d.Ceph == nil || p.Ceph != nil && slices.ContainsFunc(d.Ceph.Monitors, func(own string) bool {
-			return slices.ContainsFunc(p.Ceph.Monitors, func(m string) bool { return monitorOf(m) == monitorOf(own) })
-		}) {
-			return p
-		}
-	}
-	return nil
-}
-
-// monitorOf drops Ceph's usual ports from a monitor's address.
-func monitorOf(address string) string {
-	if host, port, _ := net.SplitHostPort(address); port == "3300" || port == "6789" {
-		return host
-	}
-	return strings.Trim(address, "[]")
-}
 
 // measurePooled asks the pools for the sizes that a domain can't tell while it is off.
 func (ob Observer) measurePooled(ctx context.Context, conn hypervisor.Host, disks []hypervisor.FoundDisk) error {
 	for i := range disks {
 		d := &disks[i]
-		if p := ob.poolOfDevice(*d); p != nil && d.Bytes == 0 {
+		if p := verdict.PoolOfDevice(ob.Pools, *d); p != nil && d.Bytes == 0 {
 			v, err := conn.GetVolume(ctx, hypervisor.Pool{Path: p.Path, Shared: p.Shared}, path.Base(d.Path))
 			if d.Bytes, d.Missing = v.Bytes, errors.Is(err, hypervisor.ErrNotFound); err != nil && !d.Missing {
 				return err

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -60,7 +61,25 @@ func (ob Observer) readNetworkedPool(ctx context.Context, v *visit, p *spec.Pool
 	if seen.doubt == string(hypervisor.PoolCephSilent) {
 		ob.silences.add(p.Path, 1)
 	}
+	seen.explainBlocklist(ob.Adoptions.record, v.block)
 	return seen, err
+}
+
+// explainBlocklist corrects the fault of a pool on a host that novaplan has blocklisted. libvirt reports that as it does
+// a missing pool or a wrong key.
+func (s *observedPool) explainBlocklist(st state.State, host *spec.Host) {
+	if s.idle == nil || !slices.ContainsFunc(st.Blocklisted(host.Address), func(c state.CephClient) bool {
+		return c.Pool == s.pool.Path
+	}) {
+		return
+	}
+	s.idle.Why = "novaplan has put the host on Ceph's blocklist"
+	s.idle.Cure = "take the host back; `novaplan plan` shows what that waits for"
+	if host.Mode == spec.ModeFenced {
+		s.idle.Cure = `apply mode = "active" once the host is repaired`
+	} else if st.HostFencing(host.Address).Stage == state.HostFenced {
+		s.idle.Cure = "run " + advise.Command("unfence %s", host.Name) + " once the host is repaired"
+	}
 }
 
 // awaitSign confirms a pool. The host has just answered other calls, so silence is the pool's fault.

@@ -26,11 +26,39 @@ var unsupportedScopes = []struct{ prefix, meaning string }{
 	{"os:", "what the guest's machine is like"},
 }
 
-// equivalentProperties maps extra specs to the supported image properties that have the same meaning.
-var equivalentProperties = map[string]string{
-	"hw:boot_menu":              "hw_boot_menu",
-	"hw:vif_multiqueue_enabled": "hw_vif_multiqueue_enabled",
-	"hw:watchdog_action":        "hw_watchdog_action",
+// alternatives lists prefixes of unsupported extra specs, with what comes nearest to them.
+var alternatives = []struct{ prefix, instead string }{
+	{"hw:cpu_max_sockets", `give the exact number with "hw:cpu_sockets"`},
+	{"hw:cpu_max_cores", `give the exact number with "hw:cpu_cores"`},
+	{"hw:cpu_max_threads", `give the exact number with "hw:cpu_threads"`},
+	{"resources:PCPU", `write "hw:cpu_policy" = "dedicated", which pins all of the flavor's vcpus`},
+	{"resources:VCPU", "write vcpus in the flavor"},
+	{"resources:MEMORY_MB", "write ram in the flavor"},
+	{"resources:DISK_GB", "write disk in the flavor"},
+	{"resources:VGPU", passDevice},
+	{"resources:PGPU", passDevice},
+	{"resources:PCI_DEVICE", passDevice},
+	{"resources:SRIOV_NET_VF", passDevice},
+	{"accel:", passDevice},
+	{"trait:", `write "trait:" without the group's name, which asks the host itself for the trait`},
+}
+
+const passDevice = `pass a PCI device or a virtual function through with "pci_passthrough:alias"`
+
+// findAlternative returns what to write in place of an extra spec, or "". It ignores groups, as in resources1:PCPU.
+func findAlternative(key string) string {
+	scope, name, _ := strings.Cut(key, ":")
+	for _, grouped := range []string{"resources", "trait"} {
+		if strings.HasPrefix(scope, grouped) {
+			key = grouped + ":" + name
+		}
+	}
+	for _, a := range alternatives {
+		if strings.HasPrefix(key, a.prefix) {
+			return a.instead
+		}
+	}
+	return ""
 }
 
 // alwaysSatisfied lists the values of extra specs and image properties that every guest satisfies.
@@ -138,15 +166,23 @@ func extraSpecProblem(key string) string {
 	if i < 0 {
 		return ""
 	}
-	if property := equivalentProperties[key]; property != "" {
+	property := strings.Replace(key, ":", "_", 1)
+	if _, exists := imageProperties[property]; exists && property != key {
 		return fmt.Sprintf("extra_specs %q isn't read from flavors. Write %s in the properties of the image.",
 			key, property)
 	}
-	if hint := didYouMean(key, hardware.ExtraSpecs()); hint != "" {
+	if instead := findAlternative(key); instead != "" {
+		return fmt.Sprintf("extra_specs %q isn't supported. Instead, %s.", key, instead)
+	}
+	known := append(hardware.ExtraSpecs(), "hw:cpu_sockets", "hw:cpu_cores", "hw:cpu_threads")
+	if hint := didYouMean(key, known); hint != "" {
 		return fmt.Sprintf("extra_specs %q isn't supported.%s", key, hint)
 	}
 	advice := "Remove it, and if only some hosts will do, put them into an aggregate and ask for its metadata with " +
 		"\"aggregate_instance_extra_specs:...\"."
+	if scope := unsupportedScopes[i].prefix; scope != "trait" && scope != "resources" { // No choice of host gives these.
+		advice = "Remove it if that will do. What libvirt offers beyond that, an instance's xml_patch can add."
+	}
 	return fmt.Sprintf("extra_specs %q isn't supported (%s): its instances would run anywhere and without it. %s",
 		key, unsupportedScopes[i].meaning, advice)
 }

@@ -55,6 +55,9 @@ func (a *arg) warnOfUnusedProperties(i *spec.Image) {
 
 // propertyHint names the property that was probably meant.
 func propertyHint(name string) string {
+	if part, ok := strings.CutPrefix(name, "hw_cpu_max_"); ok && ImagePropertyCounts("hw_cpu_"+part) {
+		return fmt.Sprintf(" (hw_cpu_%s gives the exact number)", part)
+	}
 	known := sortedKeys(imageProperties)
 	for _, prefix := range []string{"", "hw_", "os_", "img_"} {
 		if prefix != "" && slices.Contains(known, prefix+name) {

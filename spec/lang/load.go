@@ -37,7 +37,8 @@ type Options struct {
 	Version  string            // the binary's version, for required_version; "" is never refused
 	Limits   Limits
 	Confined bool // refuse paths and links that lead out of the folder, except VarFiles
-	// Overlay replaces the content of spec and variable files that are in the folder, by name.
+	// Overlay replaces the content of spec and variable files that are in the folder, by name. It may also add
+	// spec files to the folder itself.
 	Overlay map[string][]byte
 	// Catalog returns the fleet's shared blocks, as made by stack.Catalog. It may be nil, or return nil, if that isn't
 	// known. Load calls it at most once, and only for a folder that names its stack and has no hosts, or that refers to
@@ -115,6 +116,7 @@ func (ld *loader) loadFolder(dir string) (*Folder, hcl.Diagnostics) {
 	ctx := ld.ev.ctx
 	f := &Folder{Dir: ld.dir, Spec: &spec.Spec{}, Files: ld.files, ev: ld.ev, saved: ld.saved}
 	if ld.listFiles(dir) {
+		ld.listOverlay()
 		in := ld.findInputs()
 		for _, name := range ld.specNames {
 			if ctx.Err() == nil {
@@ -204,6 +206,16 @@ func (ld *loader) listFiles(shown string) bool {
 		return false
 	}
 	return true
+}
+
+// listOverlay adds the spec files that only the overlay has.
+func (ld *loader) listOverlay() {
+	for name := range ld.opts.Overlay {
+		at, exists := slices.BinarySearch(ld.specNames, name)
+		if !exists && strings.HasSuffix(name, SpecSuffix) && filepath.Base(name) == name {
+			ld.specNames = slices.Insert(ld.specNames, at, name)
+		}
+	}
 }
 
 func describeFolder(shown string) string {

@@ -160,29 +160,54 @@ func formatIPs(addresses ...string) string {
 func showNetwork(
 	out *draft.Draft, n *spec.Network, diffs []plan.AttributeChange, first []string, guests []*state.Instance,
 ) {
-	names := make([]string, len(guests))
-	for i, in := range guests {
-		names[i] = in.Address.Short()
-	}
 	ch := &plan.Change{Address: n.Address, Name: n.Name, Action: plan.ActUpdate, Attributes: diffs,
 		Reason: state.Reason{Code: plan.ReasonNetwork, Message: "the network block changed" + phrase.At(n.Source)}}
 	out.AddChange(ch)
 	if len(guests) == 0 {
 		return
 	}
-	ch.Details = []string{"on it: " + phrase.List(names, phrase.MaxNames)}
-	if len(first) > 0 {
+	ch.Details = []string{"on it: " + listGuests(guests)}
+	guests = slices.DeleteFunc(slices.Clone(guests), func(in *state.Instance) bool {
+		return len(keptNICs(out, n,
+			in)) == 0
+	})
+	if len(first) > 0 && len(guests) > 0 {
 		out.Warn(plan.Message{Code: plan.CodeFirstBoot, Address: n.Address, Source: n.Source,
 			Summary: fmt.Sprintf("%s: %s changed, which a guest reads at its first boot only",
 				n.Address, strings.Join(first, ", ")),
 			Detail: []string{
-				fmt.Sprintf("%s: as before, until somebody changes it in the guest.",
-					phrase.List(names, phrase.MaxNames)),
+				fmt.Sprintf("%s: as before, until somebody changes it in the guest.", listGuests(guests)),
 				fmt.Sprintf("%s makes a config drive anew, and the root disk with it.",
 					advise.Command("rebuild %s", guests[0].Address)),
 			}})
 	}
 	warnOutsideCIDR(out, n, guests)
+}
+
+func listGuests(guests []*state.Instance) string {
+	names := make([]string, len(guests))
+	for i, in := range guests {
+		names[i] = in.Address.Short()
+	}
+	return phrase.List(names, phrase.MaxNames)
+}
+
+// keptNICs returns a guest's NICs on a network that the plan leaves there with their addresses. The job that changes a
+// NIC says itself what the guest needs.
+func keptNICs(out *draft.Draft, n *spec.Network, in *state.Instance) []state.NIC {
+	planned := in.NICs
+	for _, j := range out.JobsOf(in.Address) {
+		if j.Op.Action == state.Terminate {
+			return nil
+		} else if j.Op.Action == state.Rewire && j.Op.Build != nil {
+			planned = j.Op.Build.NICs
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(in.NICs), func(was state.NIC) bool {
+		return was.Network != n.Address || !slices.ContainsFunc(planned, func(now state.NIC) bool {
+			return now.Network == was.Network && now.IP == was.IP
+		})
+	})
 }
 
 // refuseTakenGateway refuses a gateway that is the address of a guest. That guest would lose its network, and new
@@ -208,8 +233,8 @@ func warnOutsideCIDR(out *draft.Draft, n *spec.Network, guests []*state.Instance
 	}
 	var names []string
 	for _, in := range guests {
-		for _, nic := range in.NICs {
-			if ip, err := netip.ParseAddr(nic.IP); err == nil && nic.Network == n.Address && !prefix.Contains(ip) {
+		for _, nic := range keptNICs(out, n, in) {
+			if ip, err := netip.ParseAddr(nic.IP); err == nil && !prefix.Contains(ip) {
 				names = append(names, fmt.Sprintf("%s (%s)", in.Address.Short(), ip))
 			}
 		}
@@ -221,7 +246,8 @@ func warnOutsideCIDR(out *draft.Draft, n *spec.Network, guests []*state.Instance
 			Detail: []string{
 				"An instance keeps the address that it was given when it was created, " +
 					"so its guest can't reach others there.",
-				"Take the cidr back, or one that holds them too; new instances get addresses of the new one.",
+				"To renumber one, write a fixed_ip of " + n.CIDR +
+					" in its nic block. Otherwise take the cidr back, or one that holds them too.",
 			}})
 	}
 }

@@ -51,8 +51,10 @@ func (h Host) mendCeph(dir string, fault hypervisor.PoolFault) string {
 	case hypervisor.PoolCephLogin, hypervisor.PoolCephNoWrite, hypervisor.PoolUnwritable, hypervisor.PoolClosedToQEMU:
 		return MendCephUser(dir) + ", and `ceph osd blocklist ls` must not have the host"
 	case hypervisor.PoolCephNoPool:
-		return fmt.Sprintf("correct pool in the ceph block, or: ceph osd pool create %[1]s && rbd pool init %[1]s",
-			Quote(strings.TrimPrefix(dir, spec.RBDPrefix))) + "\nif the pool exists, " + MendCephUser(dir)
+		return "correct pool in the ceph block; if it is right, " + MendCephUser(dir) +
+			", and `ceph osd blocklist ls` must not have the host; " +
+			fmt.Sprintf("for a new pool: ceph osd pool create %[1]s && rbd pool init %[1]s",
+				Quote(strings.TrimPrefix(dir, spec.RBDPrefix)))
 	case hypervisor.PoolSizeless:
 		return "start a manager and the OSDs; `ceph df` must show the cluster's size"
 	}

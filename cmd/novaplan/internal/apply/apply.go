@@ -67,6 +67,8 @@ type applier struct {
 
 	firstBase  uint64           // the revision that the first plan was made against
 	unattended *wire.Unattended // nil if the user approved, or if no other apply overlapped
+	approved   bool             // the controller has accepted a plan
+	unanswered bool             // it is unknown whether it has accepted the last one
 	ended      time.Time        // when the operations had ended
 }
 
@@ -74,6 +76,7 @@ type applier struct {
 const maxAttempts = 20
 
 func (a *applier) run(ctx context.Context) error {
+	defer a.undoEdits()
 	a.firstBase = a.p.Plan.Base
 	for range maxAttempts {
 		again, err := a.attempt(ctx)
@@ -89,6 +92,9 @@ func (a *applier) attempt(ctx context.Context) (again bool, err error) {
 	if a.opts.Purge {
 		a.p.Plan = asPurge(a.p.Plan)
 	}
+	if a.opts.powerOnly {
+		a.p.Plan = a.asPowerPlan(a.p.Plan)
+	}
 	plan := a.p.Plan
 	if err := a.showPlan(); err != nil {
 		return false, err
@@ -96,6 +102,7 @@ func (a *applier) attempt(ctx context.Context) (again bool, err error) {
 	// A spec that is blocked entirely is not recorded either, so the last good one stays in force.
 	if len(plan.Refused()) > 0 || plan.Blocked() && plan.Empty() {
 		a.c.Notef("\nNothing was done.")
+		a.adviseOnOthers()
 		if a.hasOverlapped(ctx) {
 			a.c.Notef("Somebody else applied at the same time (`novaplan history`). Get that change into your files " +
 				"first:\nanything that is gone from the spec may only be missing from your copy.")
@@ -115,12 +122,11 @@ func (a *applier) attempt(ctx context.Context) (again bool, err error) {
 	if err := a.obtainApproval(ctx); err != nil {
 		return false, err
 	}
-	if a.opts.hasEdits() {
-		if err := a.opts.edits.Write(a.c); err != nil {
-			return false, err
-		}
+	if err := a.writeEdits(ctx); err != nil {
+		return false, err
 	}
 	r, err := a.execute(ctx)
+	a.unanswered = err != nil && !isRefusal(err)
 	if err != nil {
 		return false, err
 	}

@@ -37,6 +37,7 @@ func (a *applier) execute(ctx context.Context) (Outcome, error) {
 		out, err = Submit(client.RetryUntil(work, retrying.Done()), a.p.Session, request,
 			func(e wire.Event) error {
 				if e.Type == wire.EventApproved {
+					a.approved = true
 					approved <- struct{}{}
 				}
 				if e.Result != nil {

@@ -22,8 +22,9 @@ type Options struct {
 	confirmed      bool   // this plan is part of a purge that the user has already confirmed
 	ConfirmName    string // the fleet's name, which confirms a purge without a question
 
-	edits     *specdir.Edits // are written once the plan is approved; may be nil
+	Edits     *specdir.Edits // are written once the plan is approved; may be nil
 	powerOnly bool           // the plan is that of a start or stop; see checkPowerOnly
+	obstacles []wire.Message // why guests can be neither started nor stopped under the spec in force
 }
 
 // qualifyAsks gives the addresses of one-off events the prefix of the session's stack. All must be of that stack.
@@ -40,7 +41,7 @@ func (o *Options) qualifyAsks(s *connect.Session) error {
 }
 
 // hasEdits reports whether approving the plan edits the folder.
-func (o *Options) hasEdits() bool { return o.edits != nil && len(o.edits.Lines) > 0 }
+func (o *Options) hasEdits() bool { return len(o.Edits.Names()) > 0 }
 
 // askCovers reports whether ask names the instance or its block.
 func askCovers(address string, ask wire.Ask) bool {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
@@ -36,19 +37,25 @@ func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, comma
 	if !hasInstances(folder.Spec, addresses) { // Targeting an instance that the folder lacks would terminate it.
 		return Recorded(ctx, c, dir, wire.From{}, opts, command)
 	}
-	if targeted.edits, err = opts.EditStates(ctx, c, folder, addresses, goal); err != nil {
+	if targeted.Edits, err = opts.EditStates(ctx, c, folder, addresses, goal); err != nil {
 		return err
 	}
-	if len(targeted.edits.Lines) == 0 && !needsFolder(previewEvent(ctx, c, dir, opts, command)) {
+	preview := previewEvent(ctx, c, dir, opts, command)
+	if !targeted.hasEdits() && !needsFolder(preview) {
 		return Recorded(ctx, c, dir, wire.From{}, opts, command)
 	}
-	for _, line := range targeted.edits.Lines {
+	if preview != nil {
+		targeted.obstacles = slices.DeleteFunc(preview.Errors, func(m wire.Message) bool {
+			return m.Code == planner.CodeOtherState
+		})
+	}
+	for _, line := range targeted.Edits.Lines {
 		c.Notef("%s", line)
 	}
-	if len(targeted.edits.Lines) > 0 {
+	if len(targeted.Edits.Lines) > 0 {
 		c.Notef("With that edit, this is the plan:\n")
 	}
-	targeted.Asks, targeted.Overlay, targeted.powerOnly = nil, targeted.edits.Overlay, true
+	targeted.Asks, targeted.Overlay, targeted.powerOnly = nil, targeted.Edits.Overlay, true
 	if err := Folder(ctx, c, dir, &targeted, command); err != nil {
 		return err
 	}
@@ -56,6 +63,63 @@ func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, comma
 		return nil
 	}
 	return Recorded(ctx, c, dir, wire.From{}, opts, command) // An apply leaves some guests as they are.
+}
+
+// asPowerPlan makes the plan of a start or stop refuse everything if it can't act on one of the named guests. That
+// guest's new state would otherwise stay in the spec, and take effect on the day that the obstacle goes.
+func (a *applier) asPowerPlan(plan *wire.Plan) *wire.Plan {
+	p := *plan
+	p.Errors = slices.DeleteFunc(slices.Clone(p.Errors), func(m wire.Message) bool {
+		return m.Code == planner.CodeIOError // The event that follows this plan resumes such a guest.
+	})
+	decided := map[string]bool{}
+	for i := range p.Changes {
+		if ch := &p.Changes[i]; !ch.IsBlockEdit() && ch.Reason.Code != planner.ReasonSettings {
+			decided[ch.Address] = true
+		}
+	}
+	for _, m := range p.Errors {
+		decided[m.Address] = true
+	}
+	for _, m := range a.opts.obstacles {
+		if !decided[m.Address] && !m.Blocks {
+			p.Errors = append(p.Errors, m)
+		}
+	}
+	named := map[spec.Address]bool{}
+	for _, target := range a.opts.Target {
+		named[spec.Address(target).Local()] = true
+	}
+	for i := range p.Errors {
+		of := spec.Address(p.Errors[i].Address).Local()
+		p.Errors[i].Blocks = p.Errors[i].Blocks || named[of] || named[of.Block()]
+	}
+	return &p
+}
+
+// adviseOnOthers names the start or stop of the guests that a refused plan would have acted on.
+func (a *applier) adviseOnOthers() {
+	if !a.opts.powerOnly {
+		return
+	}
+	refused := map[string]bool{}
+	for _, m := range a.p.Plan.Refused() {
+		if spec.Address(m.Address).Kind() != "instance" {
+			return
+		}
+		refused[m.Address] = true
+	}
+	var others []any
+	for i := range a.p.Plan.Changes {
+		ch := &a.p.Plan.Changes[i]
+		if (ch.Action == a.command || ch.Action == "resume" && a.command == "start") && !refused[ch.Address] {
+			others = append(others, ch.Address)
+		}
+	}
+	if len(others) > 0 {
+		a.c.Notef("To %s the others: %s", a.command,
+			advise.Command(a.command+strings.Repeat(" %s", len(others)), others...))
+	}
 }
 
 // hasInstances reports whether each address names an instance or an instance block of s.

@@ -40,9 +40,11 @@ func Adopt(ctx context.Context, c *cli.Context, source *planning.Source, names [
 	draft, err := firstspec.Add(fleet, describeBlocks(folder), func(g *discover.Guest) bool {
 		return len(names) == 0 || chosen.guests[g] || chosen.hosts[g.Host]
 	})
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	refused := len(draft.LeftAlone) > 0 && len(chosen.hosts) == 0 && len(names) > 0 // Each was asked for by name.
+	switch {
 	case len(draft.Files) == 0:
 		report(c, ".", draft)
 		for _, h := range fleet.Hosts {
@@ -56,14 +58,17 @@ func Adopt(ctx context.Context, c *cli.Context, source *planning.Source, names [
 	case dryRun:
 		_, err = c.Verbatim().Write(draft.Files[0].Text)
 		warn(c, draft)
+	case refused:
+		report(c, ".", &firstspec.Draft{LeftAlone: draft.LeftAlone})
+		c.Notef("No file was written. To adopt the others, name only them.")
 	default:
-		if err = writeNew(".", draft.Files); err == nil {
+		if err = writeNew(ctx, ".", draft.Files); err == nil {
 			report(c, ".", draft)
 			sayNext(c, ".", draft)
 		}
 	}
-	if err == nil && len(draft.LeftAlone) > 0 && len(chosen.hosts) == 0 && len(names) > 0 {
-		return cli.ExitCode(cli.ExitFailure) // Each of them was asked for by name.
+	if err == nil && refused {
+		return cli.ExitCode(cli.ExitFailure)
 	}
 	return err
 }
@@ -85,7 +90,7 @@ func lookAtFolder(ctx context.Context, c *cli.Context, s *spec.Spec) (*discover.
 	if len(targets) == 0 {
 		return nil, errors.New("this folder has no host to look at; write a host block with its uri")
 	}
-	return look(ctx, c, targets)
+	return look(ctx, c, targets, s.Pools...)
 }
 
 func describeBlocks(folder *lang.Folder) firstspec.Folder {

@@ -14,16 +14,19 @@ import (
 	"github.com/novaplan/novaplan/reconcile/discover"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
+	"github.com/novaplan/novaplan/spec"
 )
 
-func look(ctx context.Context, c *cli.Context, targets []hypervisor.Target) (*discover.Fleet, error) {
+func look(
+	ctx context.Context, c *cli.Context, targets []hypervisor.Target, declared ...spec.Pool,
+) (*discover.Fleet, error) {
 	b, err := backend.OpenReadOnly(backend.Config{Mode: state.Real}.ForCommand(c))
 	if err != nil {
 		return nil, err
 	}
 	defer b.Close()
 	c.Notef("Looking at %s...", render.Count(len(targets), "host"))
-	return discover.Look(ctx, b.Driver, targets)
+	return discover.Look(ctx, b.Driver, targets, declared...)
 }
 
 func describeSilence(h *discover.Host) string {

@@ -46,7 +46,7 @@ func (o *Init) Run(ctx context.Context, c *cli.Context, dir string) (err error) 
 	} else if len(o.Zones) > 0 || o.Image != "" {
 		return errors.New("-zone and -image need real hosts: name them with -from")
 	}
-	if err := writeNew(dir, draft.Files); err != nil {
+	if err := writeNew(ctx, dir, draft.Files); err != nil {
 		return err
 	}
 	report(c, dir, draft)

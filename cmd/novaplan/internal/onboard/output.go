@@ -1,7 +1,7 @@
 package onboard
 
 import (
-	"errors"
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,33 +10,22 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/firstspec"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/alike"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // writeNew writes all files or none, and never replaces one.
-func writeNew(dir string, files []firstspec.File) error {
+func writeNew(ctx context.Context, dir string, files []firstspec.File) error {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return fmt.Errorf("%s: %w", dir, render.WithoutPath(err))
 	}
-	var made []string
+	var edits specdir.Edits
 	for _, file := range files {
-		path := filepath.Join(dir, file.Name)
-		f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
-		if err == nil {
-			made = append(made, path)
-			_, err = f.Write(file.Text)
-			err = errors.Join(err, f.Close())
-		}
-		if err != nil {
-			for _, own := range made {
-				_ = os.Remove(own) // The write error takes precedence.
-			}
-			return fmt.Errorf("%s: %w; nothing was written", path, render.WithoutPath(err))
-		}
+		edits.Create(dir, file.Name, file.Text)
 	}
-	return nil
+	return edits.Write(ctx)
 }
 
 // report prints the written files, the operations that each guest supports, and the skipped guests.

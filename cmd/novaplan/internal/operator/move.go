@@ -6,16 +6,20 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/archive"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/durable"
 )
 
@@ -30,6 +34,36 @@ func withdrawArchive(file string, cause error) error {
 		return fmt.Errorf("%w; the folder keeps the fleet, so %s must not be used: remove it (%w)", cause, file, err)
 	}
 	return fmt.Errorf("%w; nothing moved, the folder keeps the fleet", cause)
+}
+
+// adviseOnKey says where the key of the fleet's secrets is, if it has any.
+func adviseOnKey(st state.State) string {
+	path, err := seal.Path(st.ClusterID)
+	if err != nil {
+		return ""
+	}
+	if _, err := os.Stat(path); err != nil && !secrets.InSpec(st.Whole()) {
+		return ""
+	}
+	return "\nThe fleet's secrets are sealed with " + path + ", on the machine that applied it.\n" +
+		"Copy that key to every server, and name it as secrets_key in server.hcl. With another key, user data, " +
+		"fence devices\n" +
+		"and Ceph fail until the folder is applied again.\n"
+}
+
+// adviseOnImages lists the images that are local files, if there are any.
+func adviseOnImages(st state.State) string {
+	var files []string
+	for _, image := range st.Whole().Images {
+		if filepath.IsAbs(image.Location) {
+			files = append(files, image.Location)
+		}
+	}
+	if len(files) == 0 {
+		return ""
+	}
+	return "\nServers read images on their own machines. Copy these to the same paths there, or make their sources " +
+		"URLs:\n  " + strings.Join(files, "\n  ") + "\n"
 }
 
 // adviseOnBackups describes the server setup needed to continue backups to folders, if there are any.
@@ -86,8 +120,10 @@ To take it back before a server was started, remove the file "moved" in .novapla
 				return withdrawArchive(file, err)
 			}
 			_, err = fmt.Fprintf(c.Out,
-				"Moved fleet %s, %s, to %s.\nNext: novaplan server -config server.hcl -restore %s\n%s",
-				info.Fleet, render.Count(info.Instances, "instance"), file, file, adviseOnBackups(node.State()))
+				"Moved fleet %s, %s, to %s.\nNext: %s\n%s",
+				info.Fleet, render.Count(info.Instances, "instance"), file,
+				advise.Command("server -config server.hcl -restore %s", file),
+				adviseOnKey(node.State())+adviseOnImages(node.State())+adviseOnBackups(node.State()))
 			return err
 		},
 	}

@@ -51,10 +51,7 @@ func (t *planText) writeTotals() {
 	count(s.DeleteVolumes, Count(s.DeleteVolumes, "volume")+" to delete", "")
 	none := "0 to terminate"
 	if s.LostDisks > 0 {
-		fate := " goes to the trash."
-		if t.o.Purge {
-			fate = " is deleted for good."
-		} // "0 to terminate" would suggest that nothing is lost.
+		// "0 to terminate" would suggest that nothing is lost.
 		none = ""
 	}
 	count(s.Terminate, fmt.Sprintf("%d to terminate", s.Terminate), none)
@@ -74,6 +71,10 @@ func (t *planText) writeTotals() {
 		text += " " + t.o.Palette.Warn("INTERRUPTS "+Count(s.Interrupt, "guest")+".")
 	}
 	if s.LostDisks > 0 {
+		fate := " goes to the trash."
+		if t.o.Purge {
+			fate = " is deleted for good."
+		}
 		text += " " + t.o.Palette.Bad("DESTROYS "+Count(s.LostDisks, "disk")) + ": what is on " + pronoun(s.LostDisks) +
 			fate
 	}

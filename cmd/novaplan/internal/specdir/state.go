@@ -15,13 +15,6 @@ import (
 	"github.com/novaplan/novaplan/spec/lang/patch"
 )
 
-// Edits are changes to the files of a folder that are not written yet.
-type Edits struct {
-	Overlay map[string][]byte // all files as they would be, for Loader.Overlay
-	Lines   []string          // each edit in words
-	files   []lang.Formatted
-}
-
 // EditStates finds the edits that give instances a state. folder is one that l has loaded.
 func (l *Loader) EditStates(
 	ctx context.Context, c *cli.Context, folder *lang.Folder, addresses []spec.Address, state spec.Power,
@@ -52,15 +45,4 @@ func (l *Loader) EditStates(
 		}
 	}
 	return edits, nil
-}
-
-// Write writes the edited files. A second call does nothing.
-func (e *Edits) Write(c *cli.Context) error {
-	for ; len(e.files) > 0; e.files = e.files[1:] {
-		if err := e.files[0].Write(); err != nil {
-			return err
-		}
-		c.Notef("Edited %s.", filepath.Base(e.files[0].Path))
-	}
-	return nil
 }
