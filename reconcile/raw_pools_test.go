@@ -565,8 +565,14 @@ func TestCompleteCopyOutlivesDeadHost(t *testing.T) {
 		time.Sleep(time.Minute)
 		l.must(l.c.Fence(t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
 		time.Sleep(10 * time.Minute)
-		if st := l.rec.State(); len(st.Running()) > 0 || st.Trash.Len() > 0 {
-			t.Errorf("the move goes on, or has filled the trash\n%s", l.dump())
+		st := l.rec.State()
+		if len(st.Running()) > 0 || st.Trash.Len() != 1 {
+			t.Fatalf("the move goes on, or the trash has more or less than its copy\n%s", l.dump())
+		}
+		for _, trash := range st.Trash.All() {
+			if trash.Over(time.Now().AddDate(100, 0, 0)) || trash.Instance != l.spec.Volumes[0].Address {
+				t.Errorf("the copy expires, or isn't listed under its volume: %+v", trash)
+			}
 		}
 	})
 }

@@ -28,7 +28,7 @@ type Word struct {
 // Over reports whether a trash entry may be deleted, because it has expired or a user confirmed its deletion. Such an
 // entry can no longer be restored.
 func (trash *Trash) Over(now time.Time) bool {
-	return trash.Purged != nil || !now.Before(trash.Expires)
+	return trash.Purged != nil || !trash.IsHeld() && !now.Before(trash.Expires)
 }
 
 // emptyTrash records the confirmation. It refuses entries that an open operation is restoring.

@@ -26,10 +26,14 @@ func (t *transition) claimedOperation(id string, epoch uint64, phase Phase) (*Op
 
 func (t *transition) step(c *Step) *Refusal {
 	op, refused := t.claimedOperation(c.Operation, c.Epoch, Running)
+	found := t.withCurrentAddresses(c.Build)
+	if refused != nil && refused.Code == WrongPhase && t.Level >= LevelRealSize {
+		op, refused = t.claimedOperation(c.Operation, c.Epoch, Revoking)
+		found = nil // An undo commits facts, and builds nothing.
+	}
 	if refused != nil {
 		return refused
 	}
-	found := t.withCurrentAddresses(c.Build)
 	if !slices.Contains(op.Steps, c.Step) {
 		next := *op
 		next.Steps = append(slices.Clip(op.Steps), c.Step)
@@ -111,7 +115,7 @@ func (t *transition) finish(c *Finish) *Refusal {
 	}
 	t.trashRestoredElsewhere(op, found)
 	if op.Action == MoveDisks {
-		t.recordDiskMove(op, found, c.Left)
+		t.recordDiskMove(op, found, t.holdOnlyCopies(op, c.Left))
 	}
 	before, _ := t.Instances.Get(string(op.Instance))
 	t.makeRootRestorable(op, before)

@@ -68,6 +68,7 @@ func (t *transition) trashPartialExchange(op *Operation) {
 // trashStrandedDisks moves to the trash the disks that an operation reports having left on a dead host: the target for
 // a migration, otherwise the instance's host.
 func (t *transition) trashStrandedDisks(op *Operation, disks []Disk) {
+	disks = t.holdOnlyCopies(op, disks)
 	in, ok := t.Instances.Get(string(op.Instance))
 	moves := op.Action == MoveDisks && t.Level >= LevelTeams
 	if v := op.Volume; !ok && v != nil && (op.Kind == OfDisks || op.SourceSnapshot() != nil || moves) {

@@ -108,7 +108,7 @@ func checkAsFound(ctx context.Context, r *Runner) error {
 // checkFoundDisks fails if an operation is about to copy, grow or trash the disks of an adopted guest, and these aren't
 // the recorded ones. After an external snapshot, the recorded file would be yesterday's.
 func (r *Runner) checkFoundDisks(ctx context.Context) error {
-	if r.inst == nil || r.inst.Found == nil || len(r.op.Steps) > 0 || r.op.Kind.FromDead() ||
+	if r.inst == nil || r.inst.Found == nil || r.hasSteps() || r.op.Kind.FromDead() ||
 		r.op.Action.IgnoresDisks() {
 		return nil
 	}

@@ -27,15 +27,7 @@ const (
 
 // attempts returns the tokens of the attempts at this destination, oldest first. A migration that an older novaplan
 // began has none: its files have the source's names.
-func (r *Runner) attempts() []string {
-	var tokens []string
-	for _, step := range r.op.Steps {
-		if token, ok := strings.CutPrefix(step, stepAttemptPrefix); ok {
-			tokens = append(tokens, token)
-		}
-	}
-	return tokens
-}
+func (j *Journal) attempts() []string { return j.stepsWith(stepAttemptPrefix) }
 
 // beginAttempt commits the token of a new attempt. The token is random, because no counter survives a lost record.
 func (r *Runner) beginAttempt(ctx context.Context) error {
@@ -45,20 +37,20 @@ func (r *Runner) beginAttempt(ctx context.Context) error {
 func newToken() string { return strings.ToLower(rand.Text()[:10]) }
 
 // lastAttempt returns the token of the latest attempt, which must exist.
-func (r *Runner) lastAttempt() string {
-	tokens := r.attempts()
+func (j *Journal) lastAttempt() string {
+	tokens := j.attempts()
 	return tokens[len(tokens)-1]
 }
 
 // isCopied reports whether a migration gives a disk a new file at the destination, and takes the old one away.
-func (r *Runner) isCopied(d state.Disk) bool {
-	if r.isReverted(d) {
+func (j *Journal) isCopied(d state.Disk) bool {
+	if j.isReverted(d) {
 		return false
 	}
-	if r.op.Kind == state.Evacuate {
-		return r.inst.IsLooseDrive(d) || r.op.Reverts && d.Role == string(hypervisor.DiskConfig) && r.inst.Travels(d)
+	if j.op.Kind == state.Evacuate {
+		return j.inst.IsLooseDrive(d) || j.op.Reverts && d.Role == string(hypervisor.DiskConfig) && j.inst.Travels(d)
 	}
-	return r.inst.Travels(d) && !d.Borrowed || r.isRestoredElsewhere(d)
+	return j.inst.Travels(d) && !d.Borrowed || j.isRestoredElsewhere(d)
 }
 
 // needsDestFiles reports whether the destination of a migration may lack any file of the guest.
@@ -67,17 +59,17 @@ func (r *Runner) needsDestFiles() bool {
 }
 
 // newName returns a name that no file has had, for a copy of disk i.
-func (r *Runner) newName(i int, token string) string {
-	d, owner := r.inst.Disks[i], r.inst.UUID
+func (j *Journal) newName(i int, token string) string {
+	d, owner := j.inst.Disks[i], j.inst.UUID
 	switch {
-	case r.inst.Found != nil && !d.IsVolume() && r.op.Kind == state.RestoreElsewhere: // Its format may have changed.
+	case j.inst.Found != nil && !d.IsVolume() && j.op.Kind == state.RestoreElsewhere: // Its format may have changed.
 		d.Role += strconv.Itoa(i)
 	case d.Found:
 		return disk.FoundName(disk.NameOf(d.Path), i, token)
 	case d.IsVolume():
 		owner = d.Volume.UUID
 	}
-	return disk.MovedName(owner, hypervisor.DiskRole(d.Role), r.inst.Generation+1, token, d.Format)
+	return disk.MovedName(owner, hypervisor.DiskRole(d.Role), j.inst.Generation+1, token, d.Format)
 }
 
 // createDestFiles deletes the files of earlier attempts, begins a new attempt, and calls each to create the
@@ -117,20 +109,20 @@ func (r *Runner) destRenames() (files []hypervisor.DiskRename) {
 }
 
 // destDisks returns the instance's disks, in order, with their paths in the latest attempt.
-func (r *Runner) destDisks() []state.Disk {
-	tokens := r.attempts()
+func (j *Journal) destDisks() []state.Disk {
+	tokens := j.attempts()
 	if len(tokens) == 0 {
-		return r.withKeptDisks()
+		return j.withKeptDisks()
 	}
-	return r.attemptDisks(tokens[len(tokens)-1])
+	return j.attemptDisks(tokens[len(tokens)-1])
 }
 
 // attemptDisks returns the instance's disks with their paths in the given attempt.
-func (r *Runner) attemptDisks(token string) []state.Disk {
-	disks := r.withKeptDisks()
+func (j *Journal) attemptDisks(token string) []state.Disk {
+	disks := j.withKeptDisks()
 	for i, d := range disks {
-		if r.isCopied(d) && !r.isCommitted(fileStep(stepFreePrefix, i, token)) {
-			disks[i].Path = r.refOf(r.op.To, d).Sibling(r.newName(i, token)).Path()
+		if j.isCopied(d) && !j.isCommitted(fileStep(stepFreePrefix, i, token)) {
+			disks[i].Path = j.refOf(j.op.To, d).Sibling(j.newName(i, token)).Path()
 		}
 	}
 	return disks
@@ -143,33 +135,16 @@ func (r *Runner) usesDestDisks(d *hypervisor.Domain) bool {
 	})
 }
 
-// deleteAttempts deletes the destination's files of all attempts except the last keep.
+// deleteAttempts retires the files of all attempts of a migration except the last keep.
 func (r *Runner) deleteAttempts(ctx context.Context, keep int) error {
 	if err := r.endSending(ctx); err != nil {
 		return err
 	}
 	tokens := r.attempts()
-	for _, token := range tokens[:max(0, len(tokens)-keep)] {
-		var named []state.Disk // by the token
-		for i, d := range r.attemptDisks(token) {
-			err := r.deleteFlatCopy(ctx, i, token)
-			if err == nil && r.isCommitted(fileStep(stepFreePrefix, i, token)) {
-				err = r.deleteNamesake(ctx, i, token)
-			} else if r.isCopied(d) {
-				named = append(named, d)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		if err := r.deleteDisks(ctx, r.op.To, named); err != nil {
-			return err
-		}
-		if err := r.deleteFile(ctx, r.inPool(r.op.To, r.probeName(token))); err != nil {
-			return err
-		}
-	}
-	return nil
+	return r.retire(ctx, r.filesWhere(func(f File) bool {
+		isOnLostSource := f.Ref.Host == r.op.From && (r.isFenced(r.op.From) || r.isGivenUp(r.op.From))
+		return slices.Contains(tokens[:max(0, len(tokens)-keep)], f.Attempt) && !isOnLostSource
+	}))
 }
 
 // repairConfigDrive restores a missing or incomplete config drive at the destination. An undo deletes the config drive

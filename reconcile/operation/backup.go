@@ -55,16 +55,16 @@ func (r *Runner) backupStore() state.BackupStore {
 }
 
 // scratchPool returns the pool of the temporary files. If it can be helped, that is not one that guests write to.
-func (r *Runner) scratchPool() hypervisor.Pool {
-	if where := r.op.Backup.Store; where.Folder == "" {
+func (j *Journal) scratchPool() hypervisor.Pool {
+	if where := j.op.Backup.Store; where.Folder == "" {
 		return disk.HostPool(where.Pool)
 	}
-	return disk.HostPool(r.inst.Pool.FilePool())
+	return disk.HostPool(j.inst.Pool.FilePool())
 }
 
 // scratchRef refers to an attempt's temporary copy of the n-th disk.
-func (r *Runner) scratchRef(token string, n int) disk.Ref {
-	return disk.Named(r.inst.Host, r.scratchPool(), disk.ScratchName(r.inst.UUID, token, n))
+func (j *Journal) scratchRef(token string, n int) disk.Ref {
+	return disk.Named(j.inst.Host, j.scratchPool(), disk.ScratchName(j.inst.UUID, token, n))
 }
 
 func backUp(ctx context.Context, r *Runner) error {
@@ -201,11 +201,10 @@ func (r *Runner) copyToScratch(ctx context.Context, b, parent *state.Backup, tok
 	}
 	copies := make([]hypervisor.DiskCopy, len(b.Disks))
 	for n, d := range b.Disks {
-		into, err := r.scratchRef(token, n).Create(ctx, h, disk.CopyFormat, d.Bytes)
-		if err != nil {
+		if err := r.createEmpty(ctx, r.scratchRef(token, n), disk.CopyFormat, d.Bytes); err != nil {
 			return err
 		}
-		copies[n] = hypervisor.DiskCopy{Path: d.Path, To: into.Path}
+		copies[n] = hypervisor.DiskCopy{Path: d.Path, To: r.scratchRef(token, n).Path()}
 		if parent != nil && slices.ContainsFunc(parent.Disks, d.Continues) {
 			copies[n].Since = hypervisor.MarkPrefix + parent.ID
 		}
@@ -252,18 +251,10 @@ func (r *Runner) saveScratch(ctx context.Context, store backup.Store, b *state.B
 	return nil
 }
 
-// scratchFiles returns the temporary files of an attempt.
-func (r *Runner) scratchFiles(token string) (names []string) {
-	for n := range r.inst.BackedUpDisks() {
-		names = append(names, r.scratchRef(token, n).Name)
-	}
-	return names
-}
-
 // deleteBackupAttempts removes all traces of attempts that made no backup. A store that fails must not keep the
 // instance busy, so files there may be left.
 func deleteBackupAttempts(ctx context.Context, r *Runner) error {
-	if err := r.deleteCopies(ctx, r.scratchPool(), r.scratchFiles); err != nil {
+	if err := retireFiles(ctx, r); err != nil {
 		return err
 	}
 	var failed []string
@@ -282,7 +273,7 @@ func deleteBackupAttempts(ctx context.Context, r *Runner) error {
 }
 
 func cleanAfterBackup(ctx context.Context, r *Runner) error {
-	if err := r.deleteCopies(ctx, r.scratchPool(), r.scratchFiles); err != nil {
+	if err := retireFiles(ctx, r); err != nil {
 		return err
 	}
 	made := r.madeBackup()

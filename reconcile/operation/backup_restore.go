@@ -15,7 +15,6 @@ import (
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/spec"
 )
 
 // restoreBackupSteps replace disks of an instance by those of a backup or a snapshot. As in a rebuild, the new files
@@ -25,7 +24,7 @@ func restoreBackupSteps() []Step {
 		checkDomainStep(),
 		{Name: "disks", Does: "Upload the files of the backup and of its parents, check them, and merge " +
 			"them into disks under new names. A snapshot is copied.",
-			Is: hasReplacements, Do: fetchDisks, Undo: deleteFetchedDisks, Committed: true},
+			Is: hasReplacements, Do: fetchDisks, Undo: retireFiles, Committed: true},
 		wasOnStep(),
 		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
 			Is: wasStopped, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
@@ -63,11 +62,11 @@ func (r *Runner) restoredChain() ([]*state.Backup, error) {
 }
 
 // restoredName returns the name of the file that replaces a disk in an attempt.
-func (r *Runner) restoredName(d state.NamedDisk, token, format string) string {
+func (j *Journal) restoredName(d state.NamedDisk, token, format string) string {
 	if d.IsVolume() {
-		return disk.MovedName(d.Volume.UUID, hypervisor.DiskVolume, r.inst.Generation, token, format)
+		return disk.MovedName(d.Volume.UUID, hypervisor.DiskVolume, j.inst.Generation, token, format)
 	}
-	return disk.MovedName(r.inst.UUID, hypervisor.DiskRole(d.Name), r.inst.Generation, token, format)
+	return disk.MovedName(j.inst.UUID, hypervisor.DiskRole(d.Name), j.inst.Generation, token, format)
 }
 
 // layerRef refers to the n-th temporary file from which a disk is merged.
@@ -75,8 +74,10 @@ func layerRef(restored disk.Ref, n int) disk.Ref {
 	return restored.FileBeside(restored.Name + "." + strconv.Itoa(n) + ".layer")
 }
 
+func isLayer(name string) bool { return strings.HasSuffix(name, ".layer") }
+
 func fetchDisks(ctx context.Context, r *Runner) error {
-	if err := deleteFetchedDisks(ctx, r); err != nil {
+	if err := retireFiles(ctx, r); err != nil {
 		return err
 	}
 	chain, err := r.restoredChain()
@@ -189,11 +190,10 @@ func (r *Runner) mergeLayers(ctx context.Context, h hypervisor.Host, layers []la
 		}
 		files = append(files, layerRef(at, n).Path())
 	}
-	into, err := at.Create(ctx, h, to.format, size)
-	if err != nil {
+	if err := r.createEmpty(ctx, at, to.format, size); err != nil {
 		return err
 	}
-	err = h.MergeCopies(ctx, r.inst.UUID, files, into.Path, func(now hypervisor.JobProgress) {
+	err := h.MergeCopies(ctx, r.inst.UUID, files, at.Path(), func(now hypervisor.JobProgress) {
 		r.reportBytes("merging", now)
 	})
 	for n := 0; n < len(layers) && err == nil; n++ {
@@ -206,11 +206,9 @@ func (r *Runner) mergeLayers(ctx context.Context, h hypervisor.Host, layers []la
 // next restore chooses another backup.
 func (r *Runner) uploadLayer(ctx context.Context, h hypervisor.Host, l layer, at disk.Ref) error {
 	d := l.Disks[l.n]
-	made, err := at.Create(ctx, h, disk.CopyFormat, d.Bytes)
-	if err != nil {
+	if err := r.createEmpty(ctx, at, disk.CopyFormat, d.Bytes); err != nil {
 		return err
 	}
-	r.warnIfExposed(made)
 	if s := r.op.Backup.Snapshot; s != nil {
 		return r.uploadSnapshot(ctx, h, s, s.AllParts()[l.n], at)
 	}
@@ -230,51 +228,6 @@ func (r *Runner) uploadLayer(ctx context.Context, h hypervisor.Host, l layer, at
 		err = errors.Join(err, r.noteDamage(ctx, l.ID, err))
 	}
 	return fmt.Errorf("%w: in %s: %w", ErrInvalid, where, err)
-}
-
-// deleteFetchedDisks deletes the files of all attempts. deleteFile refuses those that the running domain uses.
-func deleteFetchedDisks(ctx context.Context, r *Runner) error {
-	before, err := r.recordedInstance()
-	if err != nil || len(r.attempts()) == 0 {
-		return err
-	}
-	h, err := r.claimedHost(ctx, r.inst.Host)
-	if err != nil {
-		return err
-	}
-	if err := h.EndCopy(ctx, r.inst.UUID); err != nil {
-		return err
-	}
-	for _, d := range before.BackedUpDisks() {
-		for _, pool := range slices.Compact([]state.Pool{before.PoolOf(d.Disk), before.PoolOf(d.Disk).FilePool()}) {
-			err := r.deleteByPrefix(ctx, r.inst.Host, disk.HostPool(pool), func(token string) string {
-				return disk.TrimExtension(r.restoredName(d, token, disk.CopyFormat)) + "."
-			})
-			if err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// deleteByPrefix deletes the files of a pool whose names begin with the prefix of one of the attempts.
-func (r *Runner) deleteByPrefix(
-	ctx context.Context, host spec.Address, pool hypervisor.Pool, prefix func(token string) string,
-) error {
-	h, err := r.storageHostFor(ctx, host, pool)
-	if err != nil {
-		return err
-	}
-	volumes, err := h.SelectVolumes(ctx, pool, hypervisor.NamesOnly)
-	for _, v := range volumes {
-		if err == nil && slices.ContainsFunc(r.attempts(), func(token string) bool {
-			return strings.HasPrefix(v.Name, prefix(token))
-		}) {
-			err = r.deleteFile(ctx, disk.Named(host, pool, v.Name))
-		}
-	}
-	return err
 }
 
 // stepWritingFirmware is committed before a restore makes the file of firmware variables, which is then its own.

@@ -89,7 +89,7 @@ func commitIfRunning(ctx context.Context, r *Runner) (bool, error) {
 	if err != nil || !p.Active() {
 		return err == nil, err
 	}
-	return true, r.commitStep(ctx, "was-on")
+	return true, r.commitFact(ctx, "was-on")
 }
 
 // restartIfWasOn starts a guest that a failed operation shut down. A guest that was asked to shut down and is still
@@ -249,7 +249,7 @@ func leaveSource(ctx context.Context, r *Runner) error {
 
 // undefineSource removes the source's definition, after committing that it is about to.
 func (r *Runner) undefineSource(ctx context.Context, h hypervisor.Host) error {
-	first := !r.isCommitted(stepLeaving) && r.op.Phase != state.Revoking
+	first := !r.isCommitted(stepLeaving) && r.canCommit()
 	if first {
 		if err := r.commitStep(ctx, stepLeaving); err != nil {
 			return err

@@ -167,12 +167,12 @@ func (r *Runner) isCopyingAgain(ctx context.Context) bool {
 // Without that step, a missing copy may have been in use.
 const stepUnusedPrefix = "unused "
 
-// commitCopiesUnused commits that step, unless the operation is being revoked and can commit none.
+// commitCopiesUnused commits that step for the latest attempt.
 func (r *Runner) commitCopiesUnused(ctx context.Context) error {
-	if !r.hasCompleteCopy() || r.op.Phase == state.Revoking || r.isCommitted(stepUnusedPrefix+r.lastAttempt()) {
+	if !r.hasCompleteCopy() {
 		return nil
 	}
-	return r.commitStep(ctx, stepUnusedPrefix+r.lastAttempt())
+	return r.commitFact(ctx, stepUnusedPrefix+r.lastAttempt())
 }
 
 // areCopiesUnused reports whether a cold migration's source still has the disks, and nothing has written to the copies.
@@ -222,10 +222,8 @@ func (r *Runner) checkSourceUnused(ctx context.Context) error {
 			return err
 		}
 	}
-	if !r.isCommitted(stepRanAtSource) && r.op.Phase != state.Revoking {
-		if err := r.commitStep(ctx, stepRanAtSource); err != nil {
-			return err
-		}
+	if err := r.commitFact(ctx, stepRanAtSource); err != nil {
+		return err
 	}
 	from, to := r.hostName(r.op.From), r.hostName(r.op.To)
 	if source == nil {

@@ -12,12 +12,12 @@ import (
 // disks stand in for the copies. They belong to no attempt, so no undo deletes them. Volumes travel as always.
 
 // isReverted reports whether the operation replaces a disk with the one that the destination has kept.
-func (r *Runner) isReverted(d state.Disk) bool { return r.op.Reverts && r.inst.IsKeptByMigration(d) }
+func (j *Journal) isReverted(d state.Disk) bool { return j.op.Reverts && j.inst.IsKeptByMigration(d) }
 
 // withKeptDisks returns a copy of the instance's disks, in which a revert has the kept ones.
-func (r *Runner) withKeptDisks() []state.Disk {
-	disks := slices.Clone(r.inst.Disks)
-	for _, kept := range r.keptDisks() {
+func (j *Journal) withKeptDisks() []state.Disk {
+	disks := slices.Clone(j.inst.Disks)
+	for _, kept := range j.keptDisks() {
 		if i := slices.IndexFunc(disks, func(d state.Disk) bool { return d.Role == kept.Role }); i >= 0 {
 			disks[i] = kept
 		}
@@ -25,8 +25,8 @@ func (r *Runner) withKeptDisks() []state.Disk {
 	return disks
 }
 
-func (r *Runner) keptDisks() []state.Disk {
-	if source := r.inst.KeptSource(); source != nil && r.op.Reverts {
+func (j *Journal) keptDisks() []state.Disk {
+	if source := j.inst.KeptSource(); source != nil && j.op.Reverts {
 		return source.Disks
 	}
 	return nil

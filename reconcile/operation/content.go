@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -52,7 +51,7 @@ func (r *Runner) copySized(ctx context.Context, from, to content, size, bytes in
 	if !disk.TraitsOf(to.Pool).Grows {
 		size = max(size, bytes)
 	}
-	if err := r.createLike(ctx, to.Ref, hypervisor.Volume{Format: to.format, Bytes: size}); err != nil {
+	if err := r.createEmpty(ctx, to.Ref, to.format, size); err != nil {
 		return err
 	}
 	if err := r.fillContent(ctx, from, to); err != nil || size >= bytes {
@@ -143,15 +142,14 @@ func (r *Runner) createStage(ctx context.Context, near disk.Ref, bytes int64) (c
 	if err := r.commitConversion(ctx, stage.Ref); err != nil {
 		return stage, err
 	}
-	return stage, r.createLike(ctx, stage.Ref, hypervisor.Volume{Format: stage.format, Bytes: bytes})
+	return stage, r.createEmpty(ctx, stage.Ref, stage.format, bytes)
 }
 
 // conversions returns what commitConversion has committed for hosts that aren't fenced, newest first.
 func (r *Runner) conversions() (all []disk.Ref) {
-	for _, step := range slices.Backward(r.op.Steps) {
+	for _, text := range slices.Backward(r.stepsWith(stepConvertingPrefix)) {
 		var c conversion
-		text, ok := strings.CutPrefix(step, stepConvertingPrefix)
-		if ok && json.Unmarshal([]byte(text), &c) == nil && !r.isFenced(c.Host) {
+		if json.Unmarshal([]byte(text), &c) == nil && !r.isFenced(c.Host) {
 			all = append(all, disk.At(c.Host, c.Pool, c.Name))
 		}
 	}

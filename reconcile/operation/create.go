@@ -24,9 +24,9 @@ func createSteps() []Step {
 		{Name: "image", Does: "Upload the image and any ISOs to the host's pool, unless they are cached there.",
 			Is: wasDefined, Do: ensureImage},
 		{Name: "disks", Does: "Create the root overlay and the ephemeral and swap disks.", Is: wasDefined,
-			Do: createDisks, Undo: deleteCreatedDisks},
+			Do: createDisks, Undo: retireFiles},
 		{Name: "config-drive", Does: "Write the config drive.", Is: wasDefined, Do: createConfigDrive,
-			Undo: deleteConfigDrive},
+			Undo: retireFiles},
 		{Name: "define", Does: "Define the domain with its stamp.",
 			Is: isDefined, Do: defineDomain, Undo: removeOwnDomain, Committed: true},
 		{Name: "start", Does: "Verify leadership and start the guest.", Is: isStartedIfWanted, Do: startGuest},
@@ -97,7 +97,7 @@ func (r *Runner) ensureImageOn(ctx context.Context, to, address spec.Address) (g
 	return got, err
 }
 
-// noteUpload has a new image for disks in a pool recorded, if it is a tenant's or no overlay will show it to be ours.
+// noteUpload records an uploaded image if it is a tenant's, or if no overlay will show that it is ours.
 func (r *Runner) noteUpload(host spec.Address, pool state.Pool, image spec.Address, got Image) {
 	if got.Uploaded && (image.Tenant() != "" || !pool.Traits().Overlays) && r.env.Uploaded != nil {
 		r.env.Uploaded(&state.CachedImage{Host: host, Pool: pool.ImagePool(), Volume: disk.NameOf(got.Path)})
@@ -134,17 +134,7 @@ func ensureImage(ctx context.Context, r *Runner) error {
 		return fmt.Errorf("%w: %s needs a root disk of %d MiB, flavor %s has %d", ErrImage, r.inst.Image.Short(),
 			(got.Bytes+mib-1)/mib, r.inst.Flavor.Short(), r.inst.Size.DiskMiB)
 	}
-	volumes := r.inst.AttachedVolumes()
-	if r.inst.Disks = nil; !r.inst.IsVolumeBacked() {
-		r.inst.Disks = []state.Disk{r.newDisk(hypervisor.DiskRoot, root)}
-	}
-	if n := r.inst.Size.EphemeralMiB; n > 0 {
-		r.inst.Disks = append(r.inst.Disks, r.newDisk(hypervisor.DiskEphemeral, n*mib))
-	}
-	if n := r.inst.Size.SwapMiB; n > 0 {
-		r.inst.Disks = append(r.inst.Disks, r.newDisk(hypervisor.DiskSwap, n*mib))
-	}
-	r.inst.Disks = append(r.inst.Disks, volumes...)
+	r.inst.Disks = append(r.newDisks(root), r.inst.AttachedVolumes()...)
 	r.backing = got
 	_, err := r.loadDrives(ctx, r.inst)
 	return err
@@ -162,16 +152,6 @@ func createDisks(ctx context.Context, r *Runner) error {
 		}
 		if err := r.ensureVolume(ctx, d, image); err != nil {
 			return fmt.Errorf("disk %s: %w", disk.NameOf(d.Path), err)
-		}
-	}
-	return nil
-}
-
-// deleteCreatedDisks deletes the disks that this create may have made on this host, whether recorded or not.
-func deleteCreatedDisks(ctx context.Context, r *Runner) error {
-	for _, role := range []hypervisor.DiskRole{hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap} {
-		if err := r.deleteDisk(ctx, r.newDisk(role, 0)); err != nil {
-			return err
 		}
 	}
 	return nil
@@ -205,10 +185,6 @@ func (r *Runner) writeVolume(ctx context.Context, d state.Disk, content *io.Sect
 		return err
 	}
 	return at.WriteFile(ctx, h, content)
-}
-
-func deleteConfigDrive(ctx context.Context, r *Runner) error {
-	return r.deleteDisk(ctx, r.newDisk(hypervisor.DiskConfig, 0))
 }
 
 func isDefined(ctx context.Context, r *Runner) (bool, error) {

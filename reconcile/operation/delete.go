@@ -20,11 +20,26 @@ func (r *Runner) deleteDisk(ctx context.Context, d state.Disk) error {
 	return r.deleteFile(ctx, r.refOf(r.inst.Host, d))
 }
 
-// deleteFile gets rid of a file that the operation no longer needs. The file goes to the trash if the guest may have
+// deleteDisks retires the files of disks on a host.
+func (r *Runner) deleteDisks(ctx context.Context, host spec.Address, disks []state.Disk) error {
+	files := make([]File, len(disks))
+	for i, d := range disks {
+		files[i], _ = r.entryOf(r.refOf(host, d))
+		files[i].Disk = d
+	}
+	return r.retire(ctx, files)
+}
+
+func (r *Runner) deleteFile(ctx context.Context, at disk.Ref) error {
+	f, _ := r.entryOf(at)
+	return r.deleteEntry(ctx, f)
+}
+
+// deleteEntry gets rid of a file that the operation no longer needs. The file goes to the trash if the guest may have
 // written data to it that is nowhere else, or if the gate keeps it. It fails while the instance's domain is active on
 // the file.
-func (r *Runner) deleteFile(ctx context.Context, at disk.Ref) error {
-	reading := ctx
+func (r *Runner) deleteEntry(ctx context.Context, f File) error {
+	at, reading := f.Ref, ctx
 	if disk.RoleOf(at.Name) == hypervisor.DiskConfig { // Its format never changes.
 		reading = hypervisor.WithMaxAge(ctx, time.Hour)
 	}
@@ -36,7 +51,7 @@ func (r *Runner) deleteFile(ctx context.Context, at disk.Ref) error {
 		!disk.IsAuxiliary(at.Name) && r.env.Record.State().HasInTrash(at.Host, at.RecordedPool(), at.Path()) {
 		return err
 	}
-	written, err := r.mayHoldWrites(ctx, at, v)
+	written, err := r.mayHoldWrites(ctx, f, v)
 	if err != nil {
 		return err
 	}
@@ -56,7 +71,7 @@ func (r *Runner) deleteFile(ctx context.Context, at disk.Ref) error {
 	return err
 }
 
-// isFence reports whether a file is the config drive at the destination of a live migration; see deleteDisks.
+// isFence reports whether a file is the config drive at the destination of a live migration; see retire.
 func (r *Runner) isFence(at disk.Ref) bool {
 	return r.op.Action == state.Migrate && r.op.Kind == state.Live && at.Host == r.op.To &&
 		disk.RoleOf(at.Name) == hypervisor.DiskConfig
@@ -93,27 +108,18 @@ func (r *Runner) passGate(ctx context.Context, at disk.Ref) error {
 }
 
 // mayHoldWrites reports whether a file may have data of the guest that no other file has.
-func (r *Runner) mayHoldWrites(ctx context.Context, at disk.Ref, v hypervisor.Volume) (bool, error) {
-	isFile := func(d state.Disk) bool { return d.Path == at.Path() }
-	switch role := disk.RoleOf(at.Name); {
-	case disk.IsAuxiliary(at.Name), role == hypervisor.DiskConfig, role == "flat":
+func (r *Runner) mayHoldWrites(ctx context.Context, f File, v hypervisor.Volume) (bool, error) {
+	// Only a file can be seen to be blank. Of any other volume, a first run knows whether a domain has had it.
+	isBlank := disk.IsBlank(v) || !areFiles(f.Ref.Pool) && !r.resumed && !r.begun["define"]
+	if !f.HoldsData() || f.Stage < Offered || f.is(startsBlank) && isBlank ||
+		mutant.UndoDeletesUsedDisk && f.is(startsBlank|layered) {
 		return false, nil
-	case r.op.Action == state.Migrate && r.op.Kind == state.Cold, r.op.Kind == state.RestoreElsewhere:
-		return r.wasWrittenSinceCopy(ctx, at)
-	case r.op.Action == state.Migrate && r.op.Kind == state.Live:
-		return at.Host == r.op.To && r.isCommitted(stepLanded), nil
-	case mutant.UndoDeletesUsedDisk, disk.IsBlank(v) && r.op.Kind != state.FromBackup && r.op.Kind != state.Rebuilt:
-		return false, nil
-	case r.op.Action.ExchangesDisks():
-		return r.isCommitted("cut"), nil // Only then is the domain defined with the new disks.
-	case !areFiles(at.Pool) && !r.resumed && !r.begun["define"]: // It can't be seen to be blank, but no domain had it.
-		return false, nil
-	case r.op.Action == state.Resize:
-		return slices.ContainsFunc(r.resizedInstance().Disks, isFile), nil
-	case r.op.Kind == state.Unshelve:
-		return r.wasImageCopyWritten(ctx, at)
 	}
-	return r.op.Action == state.Create || r.op.Action == state.Migrate, nil
+	if len(f.Fingerprints) == 0 {
+		return true, nil
+	}
+	unwritten, err := r.areUnwritten(ctx, f.Attempt, f.Ref)
+	return !unwritten, err
 }
 
 // trashFile moves a file to the trash at once.
@@ -131,6 +137,9 @@ func (r *Runner) commitTrash(ctx context.Context, at disk.Ref, v hypervisor.Volu
 		return nil
 	}
 	role := disk.RoleOf(at.Name)
+	if f, made := r.entryOf(at); made && !f.Disk.Found {
+		role = hypervisor.DiskRole(f.Disk.Role)
+	}
 	d := state.Disk{
 		Role: cmp.Or(string(role), state.DiskData), Path: at.Path(), Format: v.Format, Bytes: v.Bytes,
 		Found: role == "",
@@ -169,30 +178,4 @@ func (r *Runner) checkFileUnused(ctx context.Context, at disk.Ref) error {
 		}
 	}
 	return nil
-}
-
-// deleteDisks deletes the files of disks on a host.
-//
-// The config drive is deleted first and fences the others. Once it is gone, no migration into these files can begin. So
-// if the guest is absent when the next file is checked, it is still absent when that file's deletion takes effect,
-// however late. A guest that arrives earlier loses only its config drive, which can be restored. Without a
-// config drive among the disks there is no fence; see checkNoLateDeletion.
-func (r *Runner) deleteDisks(ctx context.Context, address spec.Address, disks []state.Disk) error {
-	disks = slices.Clone(disks)
-	slices.SortStableFunc(disks, func(a, b state.Disk) int { return deletionRank(a) - deletionRank(b) })
-	for _, d := range disks {
-		at := r.refOf(address, d)
-		if err := r.deleteFile(ctx, at); err != nil {
-			return err
-		}
-		r.deleted = append(r.deleted, at)
-	}
-	return nil
-}
-
-func deletionRank(d state.Disk) int {
-	if d.Role == string(hypervisor.DiskConfig) {
-		return 0
-	}
-	return 1
 }

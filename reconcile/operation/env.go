@@ -87,7 +87,7 @@ type Env struct {
 	exposed   sync.Map // by pool path, the revision in which warnIfExposed last warned
 	doubted   sync.Map // set of fileKey values; see DoubtName
 	deleting  sync.Map // set of operationFile values whose deletion went unanswered
-	released  sync.Map // set of the steps with stepReleasedPrefix, which a revoking operation can't commit
+	released  sync.Map // set of the steps with stepReleasedPrefix, that couldn't be committed; see canCommit
 	borrowed  sync.Map // by fileKey, a *borrowedFile
 	overdue   sync.Map // by overdueKey, the error of noteOverdue
 	listings  sync.Map // by host, a *sharedListing

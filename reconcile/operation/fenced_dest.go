@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -85,7 +84,7 @@ func (r *Runner) endIfDestFenced(ctx context.Context) (Outcome, bool) {
 		}
 		return Outcome{
 			End: Undone, Err: fmt.Errorf("%s died on the way: %w", r.hostName(r.op.To), destErr),
-			Left: r.attemptedDisks(),
+			Left: r.strandedDisks(r.op.To),
 		}, true
 	}
 	if r.inst.NeedsCopy() || source != nil && !r.removeStaleSource(ctx, source) {
@@ -107,31 +106,6 @@ func (r *Runner) adviseOnFencedDest(o *Outcome) {
 		o.Err = withRemedy(ReviveHost, fmt.Errorf("%w; the fenced host %s may have the newest disks of %s: bring it back",
 			o.Err, r.hostName(r.op.To), r.inst.Address))
 	}
-}
-
-// attemptedDisks returns the files that the attempts may have created at the destination.
-func (r *Runner) attemptedDisks() []state.Disk {
-	if r.env.Record.State().Level < state.LevelLifecycle { // Older members can't read them.
-		return nil
-	}
-	var disks []state.Disk
-	for _, token := range r.attempts() {
-		for i, d := range r.attemptDisks(token) {
-			isNew := d.Path != r.inst.Disks[i].Path || r.isCommitted(fileStep(stepMadePrefix, i, token))
-			if pool := r.inst.PoolOf(d); isNew && r.isCopied(d) {
-				if d.Pool, d.Volume = (state.Pool{}), (state.Attached{}); pool != r.inst.Pool {
-					d.Pool = pool
-				}
-				disks = append(disks, d)
-			}
-		}
-		if !r.isCommitted("apart") {
-			disks = append(disks, state.Disk{
-				Role: string(roleProbe), Path: r.inPool(r.op.To, r.probeName(token)).Path(), Format: disk.FileFormat,
-			})
-		}
-	}
-	return disks
 }
 
 // hasNeverLeft reports whether the guest still belongs to the source: it is running or off there, and was never seen

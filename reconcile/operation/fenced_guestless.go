@@ -6,8 +6,6 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/reconcile/disk"
-	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // endGuestlessIfFenced ends an operation on a host, an image or a detached volume, if the host on which it works is
@@ -35,16 +33,15 @@ func (r *Runner) endGuestlessIfFenced(ctx context.Context, seq Sequence) (Outcom
 					"%w; the volume's old file can't be read either, so bring that host back", cause))}, true
 			}
 		}
-		return Outcome{End: Undone, Err: cause, Left: r.leftoverFiles()}, true
+		return Outcome{End: Undone, Err: cause, Left: r.strandedDisks(host)}, true
 	case r.isPastFinalStep(seq.Steps): // Housekeeping writes the label.
 		if err := r.stopRevoking(ctx); err != nil {
 			return Outcome{End: Lost, Err: err}, true
 		}
 		return Outcome{End: Complete}, true
 	}
-	for _, name := range r.op.FilledFiles() {
-		file := hypervisor.Volume{Format: v.Format, Bytes: v.Bytes}
-		if err := r.commitTrash(ctx, disk.At(host, v.Pool, name), file, cause.Error()); err != nil {
+	for _, f := range r.Files() {
+		if err := r.abandonFile(ctx, f, cause, cause.Error()); err != nil {
 			return Outcome{End: Lost, Err: err}, true
 		}
 	}

@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -45,7 +46,7 @@ func (r *Runner) endOnFencedHost(ctx context.Context, seq Sequence) (Outcome, bo
 		if err := deleteOldFiles(ctx, r); err != nil {
 			return Outcome{End: Lost, Err: err}, true
 		}
-		return Outcome{End: Complete, Build: r.result(), Left: append(r.givenUpCopies(), r.unswitchedCopies()...)}, true
+		return Outcome{End: Complete, Build: r.result(), Left: r.unusedCopies()}, true
 	}
 	return r.abandonOnFencedHost(ctx, err), true
 }
@@ -60,7 +61,7 @@ func (r *Runner) abandonOnFencedHost(ctx context.Context, cause error) Outcome {
 		err = fmt.Errorf("%w; the guest keeps the disks that it had before, and lacks what it may have written to "+
 			"others since: see `novaplan trash`", err)
 	}
-	return Outcome{End: Undone, Err: err, Left: r.leftoverFiles()}
+	return Outcome{End: Undone, Err: err, Left: r.strandedDisks(cmp.Or(r.op.To, r.inst.Host))}
 }
 
 // endIfSourceFenced ends a migration whose source is fenced and doesn't answer. No more data can come from there, so

@@ -80,11 +80,9 @@ func (r *Runner) commitFingerprintsOf(ctx context.Context, token string) error {
 	return r.commitStep(ctx, stepFingerprintsPrefix+token+" "+strings.Join(all, " "))
 }
 
-func (r *Runner) committedFingerprints(token string) (committed []string) {
-	for _, step := range r.op.Steps {
-		if list, ok := strings.CutPrefix(step, stepFingerprintsPrefix+token+" "); ok {
-			committed = strings.Fields(list)
-		}
+func (j *Journal) committedFingerprints(token string) (committed []string) {
+	for _, list := range j.stepsWith(stepFingerprintsPrefix + token + " ") {
+		committed = strings.Fields(list)
 	}
 	return committed
 }

@@ -2,12 +2,12 @@ package operation
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -92,9 +92,9 @@ func (r *Runner) rivalsFor(d state.Disk) map[*state.Operation]int {
 // isOthersFile reports whether the record says that the destination's file with the path of d is another guest's.
 func (r *Runner) isOthersFile(d state.Disk) bool {
 	for op, i := range r.rivalsFor(d) {
-		if slices.ContainsFunc(op.Steps, func(step string) bool {
-			token, made := strings.CutPrefix(step, fileStep(stepMadePrefix, i, ""))
-			return made && !slices.Contains(op.Steps, fileStep(stepReleasedPrefix, i, token))
+		rival := stepsOf(*op)
+		if slices.ContainsFunc(rival.stepsWith(fileStep(stepMadePrefix, i, "")), func(token string) bool {
+			return !rival.isCommitted(fileStep(stepReleasedPrefix, i, token))
 		}) {
 			return true
 		}
@@ -110,17 +110,11 @@ func (r *Runner) isOthersFile(d state.Disk) bool {
 // releaseName notes that an attempt has no file under the path of disk i.
 func (r *Runner) releaseName(ctx context.Context, i int, token string) error {
 	step := fileStep(stepReleasedPrefix, i, token)
-	if r.op.Phase == state.Revoking {
+	if !r.canCommit() {
 		r.env.released.Store(step, true)
 		return nil
 	}
 	return r.commitOnce(ctx, step)
-}
-
-func (r *Runner) isReleased(i int, token string) bool {
-	step := fileStep(stepReleasedPrefix, i, token)
-	_, known := r.env.released.Load(step)
-	return known || r.isCommitted(step)
 }
 
 // reserveDestNames commits which found disks keep their paths in an attempt. The others get new names.
@@ -154,17 +148,26 @@ func (r *Runner) createCopy(ctx context.Context, i int, to disk.Ref, like hyperv
 	return err
 }
 
-// deleteNamesake deletes the file that an attempt created under the path of disk i. It leaves a file that isn't
+// holdsName reports whether the file under the path of disk i may still be that of an attempt which has reserved it.
+func (j *Journal) holdsName(i int, token string) bool {
+	reserved := j.stepsWith(fileStep(stepFreePrefix, i, ""))
+	return reserved[len(reserved)-1] == token && !j.isCommitted(fileStep(stepWholePrefix, i, token)) &&
+		!j.isCommitted(fileStep(stepReleasedPrefix, i, token))
+}
+
+// isOthersNamesake reports whether an entry's path has passed to somebody else, although the journal doesn't say so.
+func (r *Runner) isOthersNamesake(f File) bool {
+	_, released := r.env.released.Load(fileStep(stepReleasedPrefix, f.Of, f.Attempt))
+	return released || r.isOthersFile(f.Disk)
+}
+
+// deleteNamesake deletes the file that an attempt created under an adopted disk's path. It leaves a file that isn't
 // provably that one: if the creation wasn't committed, only an empty file of the right size is.
-func (r *Runner) deleteNamesake(ctx context.Context, i int, token string) error {
-	d, tokens := r.inst.Disks[i], r.attempts()
-	if r.isCommitted(fileStep(stepWholePrefix, i, token)) || r.isReleased(i, token) || r.isOthersFile(d) ||
-		slices.ContainsFunc(tokens[slices.Index(tokens, token)+1:], func(later string) bool {
-			return r.isCommitted(fileStep(stepFreePrefix, i, later))
-		}) {
+func (r *Runner) deleteNamesake(ctx context.Context, f File) error {
+	if r.isOthersNamesake(f) {
 		return nil
 	}
-	at := r.refOf(r.op.To, d)
+	d, at, i, token := f.Disk, f.Ref, f.Of, f.Attempt
 	v, err := r.readFile(ctx, at)
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		if r.isCommitted(fileStep(stepMadePrefix, i, token)) {
@@ -179,22 +182,21 @@ func (r *Runner) deleteNamesake(ctx context.Context, i int, token string) error 
 		v.BackingPath != "") {
 		return nil
 	}
-	dropping, revoking := fileStep(stepDroppingPrefix, i, token), r.op.Phase == state.Revoking
-	// While revoking, no step can be committed about a deletion.
-	trashes := revoking && !d.Borrowed && r.env.Record.State().Level >= state.LevelIdentity
-	switch {
-	case r.isCommitted(dropping), revoking && !trashes:
-		err = r.doubtName(ctx, d.Path)
-	case !revoking:
+	switch dropping := fileStep(stepDroppingPrefix, i, token); {
+	case r.canCommit() && !r.isCommitted(dropping):
 		err = r.commitStep(ctx, dropping)
+	case r.canCommit(), d.Borrowed, r.env.Record.State().Level < state.LevelIdentity:
+		err = r.doubtName(ctx, d.Path)
+	default: // Nothing can be committed about a deletion.
+		if r.isCommitted(dropping) {
+			err = r.doubtName(ctx, d.Path)
+		}
+		return cmp.Or(err, r.trashFile(ctx, at, v, "its migration was given up"))
 	}
 	if err != nil {
 		return err
 	}
-	if trashes {
-		return r.trashFile(ctx, at, v, "its migration was given up")
-	}
-	if err := r.deleteFile(ctx, at); err != nil {
+	if err := r.deleteEntry(ctx, f); err != nil {
 		return err
 	}
 	return r.releaseName(ctx, i, token)
@@ -278,11 +280,13 @@ func (r *Runner) checkSameContent(ctx context.Context, from, to disk.Ref) error 
 		"out of the guest", r.hostName(to.Host), to.Path(), r.hostName(from.Host))
 }
 
+const roleFlat hypervisor.DiskRole = "flat"
+
 // flatCopy returns the temporary file at the source into which an attempt merges the backing chain of disk i.
-func (r *Runner) flatCopy(i int, token string) disk.Ref {
-	at := r.refOf(r.op.From, r.inst.Disks[i])
-	role := hypervisor.DiskRole("flat" + strconv.Itoa(i))
-	at.Name = disk.MovedName(r.inst.UUID, role, r.inst.Generation+1, token, disk.CopyFormat)
+func (j *Journal) flatCopy(i int, token string) disk.Ref {
+	at := j.refOf(j.op.From, j.inst.Disks[i])
+	role := roleFlat + hypervisor.DiskRole(strconv.Itoa(i))
+	at.Name = disk.MovedName(j.inst.UUID, role, j.inst.Generation+1, token, disk.CopyFormat)
 	return at
 }
 
@@ -329,17 +333,4 @@ func (r *Runner) flatten(ctx context.Context, d state.Disk, into disk.Ref, like 
 	_, err = h.CopyDisk(ctx, r.inst.UUID, d.Path, into.Path(),
 		func(now hypervisor.JobProgress) { r.reportBytes("merging "+disk.NameOf(d.Path), now) })
 	return err
-}
-
-// deleteFlatCopy deletes what copyFlattened may have left at the source, unless that host is dead.
-func (r *Runner) deleteFlatCopy(ctx context.Context, i int, token string) error {
-	if !r.isCommitted(fileStep(stepFlatPrefix, i, token)) || r.isFenced(r.op.From) {
-		return nil
-	}
-	err := r.changeDomain(ctx, r.op.From, func(h hypervisor.Host) error { return h.EndCopy(ctx, r.inst.UUID) })
-	if err != nil {
-		return err
-	}
-	flat := r.flatCopy(i, token)
-	return r.deleteFile(ctx, flat)
 }

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -352,11 +350,10 @@ func undoLiveMigration(ctx context.Context, r *Runner) error {
 // mayHaveArrived reports whether the guest may have used files that its migration made. A cold migration defines the
 // domain at the destination only after it has committed a complete copy.
 func (r *Runner) mayHaveArrived(ctx context.Context) bool {
-	isCopied := func(step string) bool { return step == "copy" || strings.HasPrefix(step, stepCopiedPrefix) }
 	if len(r.attempts()) == 0 {
 		return false
 	}
-	if r.op.Kind != state.Cold || slices.ContainsFunc(r.op.Steps, isCopied) {
+	if r.op.Kind != state.Cold || r.isCommitted("copy") || len(r.stepsWith(stepCopiedPrefix)) > 0 {
 		return true
 	}
 	exist, err := r.disksExist(ctx, r.op.From, r.inst.Disks) // An old copy of the record lacks the later steps.

@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -53,13 +51,13 @@ func loneVolume(op state.Operation) *state.Instance {
 
 // movingDisks returns the positions of the disks to move. The root disk is last, so that the instance counts as being
 // in the old pool until all of it has left.
-func (r *Runner) movingDisks() []int {
-	if r.op.Volume == nil {
-		at := r.inst.DisksOutside(r.op.Pool)
+func (j *Journal) movingDisks() []int {
+	if j.op.Volume == nil {
+		at := j.inst.DisksOutside(j.op.Pool)
 		slices.Reverse(at)
 		return at
 	}
-	return []int{slices.IndexFunc(r.inst.Disks, func(d state.Disk) bool { return d.Volume.UUID == r.op.Volume.UUID })}
+	return []int{slices.IndexFunc(j.inst.Disks, func(d state.Disk) bool { return d.Volume.UUID == j.op.Volume.UUID })}
 }
 
 // poolCopy is a file in the new pool that a disk is copied into.
@@ -70,39 +68,33 @@ type poolCopy struct {
 }
 
 // poolCopies returns the copies of disk i, oldest first.
-func (r *Runner) poolCopies(i int) (copies []poolCopy) {
-	for _, step := range r.op.Steps {
-		for _, prefix := range []string{stepMirrorPrefix, stepCopyPrefix} {
-			token, ok := strings.CutPrefix(step, prefix+strconv.Itoa(i)+" ")
-			if !ok {
-				continue
-			}
-			c := poolCopy{Disk: r.inst.Disks[i], token: token, mirrored: prefix == stepMirrorPrefix}
-			from, to, name := r.inst.PoolOf(c.Disk), r.op.Pool.PoolFor(c.Disk), r.newName(i, token)
-			if c.Format = state.FormatAfterMove(c.Disk, from, to); !from.Traits().Files || !to.Traits().Files {
-				name = disk.WithFormat(name, c.Format)
-			}
-			c.Path = disk.At(r.inst.Host, to, name).Path()
-			if c.IsVolume() {
-				c.Volume.Pool = to
-			} else {
-				c.Pool = to
-			}
-			copies = append(copies, c)
+func (j *Journal) poolCopies(i int) (copies []poolCopy) {
+	for _, token := range j.stepsWith(fileStep(stepMirrorPrefix, i, ""), fileStep(stepCopyPrefix, i, "")) {
+		c := poolCopy{j.inst.Disks[i], token, j.isCommitted(fileStep(stepMirrorPrefix, i, token))}
+		from, to, name := j.inst.PoolOf(c.Disk), j.op.Pool.PoolFor(c.Disk), j.newName(i, token)
+		if c.Format = state.FormatAfterMove(c.Disk, from, to); !from.Traits().Files || !to.Traits().Files {
+			name = disk.WithFormat(name, c.Format)
 		}
+		c.Path = disk.At(j.inst.Host, to, name).Path()
+		if c.IsVolume() {
+			c.Volume.Pool = to
+		} else {
+			c.Pool = to
+		}
+		copies = append(copies, c)
 	}
 	return copies
 }
 
 // latestCopy returns the last of poolCopies, or the zero poolCopy.
-func (r *Runner) latestCopy(i int) poolCopy {
-	if copies := r.poolCopies(i); len(copies) > 0 {
+func (j *Journal) latestCopy(i int) poolCopy {
+	if copies := j.poolCopies(i); len(copies) > 0 {
 		return copies[len(copies)-1]
 	}
 	return poolCopy{}
 }
 
-func (r *Runner) copyRef(c poolCopy) disk.Ref { return r.refOf(cmp.Or(r.op.To, r.inst.Host), c.Disk) }
+func (j *Journal) copyRef(c poolCopy) disk.Ref { return j.refOf(cmp.Or(j.op.To, j.inst.Host), c.Disk) }
 
 // movedDomain returns the domain whose disks move. For a volume without an instance it is off and has no disks.
 func (r *Runner) movedDomain(ctx context.Context) (*hypervisor.Domain, error) {
@@ -220,10 +212,8 @@ func (r *Runner) isCopyOutdated(ctx context.Context, i int, c poolCopy) (bool, e
 }
 
 // hasFingerprint reports whether a copy was completed while nothing used its disk.
-func (r *Runner) hasFingerprint(c poolCopy) bool {
-	return slices.ContainsFunc(r.op.Steps, func(step string) bool {
-		return strings.HasPrefix(step, stepFingerprintsPrefix+c.token+" ")
-	})
+func (j *Journal) hasFingerprint(c poolCopy) bool {
+	return len(j.stepsWith(stepFingerprintsPrefix+c.token+" ")) > 0
 }
 
 // isLoneCopyComplete reports whether a detached volume that has left its host has a complete copy on the other.
@@ -238,8 +228,8 @@ func (r *Runner) isLoneCopyComplete(ctx context.Context, c poolCopy) bool {
 // beginPoolCopy commits the name of a new copy of disk i. It first frees the room of those that the host was never told
 // to use.
 func (r *Runner) beginPoolCopy(ctx context.Context, i int, mirrored bool) (poolCopy, error) {
-	unused := slices.DeleteFunc(r.poolCopies(i), r.mayHaveUsed)
-	if err := r.deleteUnusedCopies(ctx, unused); err != nil {
+	unused := r.filesWhere(func(f File) bool { return f.Of == i && f.Stage < Offered })
+	if err := r.retire(ctx, unused); err != nil {
 		return poolCopy{}, err
 	}
 	prefix := stepCopyPrefix
@@ -275,30 +265,9 @@ func (r *Runner) mirrorOf(i int, c poolCopy) hypervisor.Mirror {
 	return hypervisor.Mirror{From: r.inst.Disks[i].Path, To: c.Path, Format: c.Format}
 }
 
-// deleteUnusedCopies ends the instance's running copies, and deletes files that no disk has become.
-func (r *Runner) deleteUnusedCopies(ctx context.Context, copies []poolCopy) error {
-	if len(copies) > 0 && r.op.Instance != "" {
-		err := r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error { return h.EndCopy(ctx, r.inst.UUID) })
-		if err != nil {
-			return err
-		}
-	}
-	for _, c := range copies {
-		at := r.copyRef(c)
-		if err := r.deleteFile(ctx, at); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func deletePoolCopies(ctx context.Context, r *Runner) error {
 	if r.isCommitted(stepDecided) {
 		return fmt.Errorf("%w: %s may be using the copies of its disks", ErrFrozen, r.inst.Address)
 	}
-	var all []poolCopy
-	for _, i := range r.movingDisks() {
-		all = append(all, r.poolCopies(i)...)
-	}
-	return r.deleteUnusedCopies(ctx, all)
+	return retireFiles(ctx, r)
 }

@@ -138,21 +138,6 @@ func (r *Runner) mayHaveUsed(c poolCopy) bool {
 	return r.isCommitted(stepSwitchingPrefix+c.token) || r.isCommitted(stepSwitchedPrefix+c.token)
 }
 
-// givenUpCopies returns the copies that a move has replaced by later ones although the guest may have used them.
-func (r *Runner) givenUpCopies() (left []state.Disk) {
-	if r.op.Action != state.MoveDisks {
-		return nil
-	}
-	for _, i := range r.movingDisks() {
-		for _, c := range r.poolCopies(i) {
-			if c.token != r.latestCopy(i).token && r.mayHaveUsed(c) && c.Role != string(hypervisor.DiskConfig) {
-				left = append(left, c.Disk)
-			}
-		}
-	}
-	return left
-}
-
 func (r *Runner) commitOnce(ctx context.Context, step string) error {
 	if r.isCommitted(step) {
 		return nil
@@ -275,16 +260,11 @@ func stampMovedDisks(ctx context.Context, r *Runner) error {
 }
 
 func cleanOldPool(ctx context.Context, r *Runner) error {
-	for _, i := range r.movingDisks() {
-		copies, old := r.poolCopies(i), r.refOf(r.inst.Host, r.inst.Disks[i])
-		now := copies[len(copies)-1]
-		err := r.deleteUnusedCopies(ctx, slices.DeleteFunc(copies[:len(copies)-1], func(c poolCopy) bool {
-			return r.mayHaveUsed(c) && c.Role != string(hypervisor.DiskConfig) // The record moves it to the trash.
-		}))
-		if err == nil && now.IsVolume() {
-			err = r.moveLabel(ctx, old, r.copyRef(now).Host, now.Disk)
-		}
-		if err != nil {
+	if err := r.retire(ctx, r.filesWhere(func(f File) bool { return !f.Latest })); err != nil {
+		return err
+	}
+	for _, f := range r.filesWhere(func(f File) bool { return f.Latest && f.Disk.IsVolume() }) {
+		if err := r.moveLabel(ctx, r.refOf(r.inst.Host, r.inst.Disks[f.Of]), f.Ref.Host, f.Disk); err != nil {
 			return err
 		}
 	}

@@ -103,8 +103,8 @@ func isAnyOf(err error, targets ...error) bool {
 func (r *Runner) findSourceDomain(ctx context.Context) (*hypervisor.Domain, error) {
 	d, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
 	inUse := d != nil && d.Power.Active() || errors.Is(err, ErrForeign) || errors.Is(err, ErrAhead)
-	if inUse && r.hasLeftSource() && r.op.Phase != state.Revoking {
-		err = errors.Join(err, r.commitOnce(ctx, stepRanAtSource))
+	if inUse && r.hasLeftSource() {
+		err = errors.Join(err, r.commitFact(ctx, stepRanAtSource))
 	}
 	return d, err
 }
@@ -124,7 +124,7 @@ func deleteOldFiles(ctx context.Context, r *Runner) error {
 	}
 	old := slices.Clone(before.Disks)
 	if r.op.Action == state.MoveDisks && r.oldSideErr != nil { // A copy of the config drive may have stayed unused.
-		old = append(old, r.leftoverFiles()...)
+		old = append(old, r.strandedDisks(r.inst.Host)...)
 	}
 	old = slices.DeleteFunc(old, func(d state.Disk) bool {
 		if r.op.Action == state.Migrate {

@@ -19,7 +19,7 @@ func rebuildSteps() []Step {
 		{Name: "image", Does: "Upload the image unless it is cached. The guest keeps running.", Is: hasReplacements,
 			Do: ensureRebuildImage},
 		{Name: "disks", Does: "Create a root overlay and a config drive under new names.",
-			Is: hasReplacements, Do: createReplacements, Undo: deleteReplacements, Committed: true},
+			Is: hasReplacements, Do: createReplacements, Undo: retireFiles, Committed: true},
 		wasOnStep(),
 		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
 			Is: wasStopped, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
@@ -59,7 +59,7 @@ func ensureRebuildImage(ctx context.Context, r *Runner) error {
 // createOverlay begins a new attempt and creates an overlay of the image. It first deletes the files of earlier
 // attempts, whose names are not reused.
 func (r *Runner) createOverlay(ctx context.Context, role hypervisor.DiskRole, size int64) (state.Disk, error) {
-	if err := deleteReplacements(ctx, r); err != nil {
+	if err := retireFiles(ctx, r); err != nil {
 		return state.Disk{}, err
 	}
 	if err := r.beginAttempt(ctx); err != nil {
@@ -113,22 +113,6 @@ func replaceDisks(have, fresh []state.Disk) []state.Disk {
 		}
 	}
 	return append(disks, fresh...)
-}
-
-// deleteReplacements deletes the files of all attempts. Those that the guest may have written to go to the trash.
-func deleteReplacements(ctx context.Context, r *Runner) error {
-	roles := []hypervisor.DiskRole{hypervisor.DiskConfig, hypervisor.DiskRoot}
-	if r.op.Action == state.Rescue {
-		roles = []hypervisor.DiskRole{hypervisor.DiskRescue}
-	}
-	for _, token := range r.attempts() {
-		for _, role := range roles {
-			if err := r.deleteDisk(ctx, r.attemptDisk(role, token, 0)); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }
 
 // recordedInstance returns the instance as the record has it, which is with its old disks until the operation ends.

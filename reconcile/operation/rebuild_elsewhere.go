@@ -21,7 +21,7 @@ func rebuildElsewhereSteps() []Step {
 		{Name: "image", Does: "Upload the image to the destination, unless it is cached there.", Is: wasDefined,
 			Do: ensureDestImage},
 		{Name: "disks", Does: "Create disks and a config drive under new names.", Is: hasFreshDisks,
-			Do: createFreshDisks, Undo: deleteFreshDisks, Committed: true},
+			Do: createFreshDisks, Undo: deleteDestFiles, Committed: true},
 		{Name: "define", Does: "Define the domain on the destination with the next generation.",
 			Is: isDefinedAtDest, Do: defineAtDest, Undo: removeEvacuated, Committed: true},
 		{Name: "source", Does: "If the source answers by now, undefine the domain there.", Is: hasLeftFencedSource,
@@ -96,9 +96,9 @@ func (r *Runner) writeDestConfigDrive(ctx context.Context, drive state.Disk) err
 		return fmt.Errorf("%w: config drive: %w", ErrInvalid, err)
 	}
 	if content == nil { // The block has none any more, but the domain keeps its drive.
-		return r.createLike(ctx, at, hypervisor.Volume{Format: disk.FileFormat, Bytes: mib})
+		return r.createEmpty(ctx, at, disk.FileFormat, mib)
 	}
-	if err := r.createLike(ctx, at, hypervisor.Volume{Format: disk.FileFormat, Bytes: content.Size()}); err != nil {
+	if err := r.createEmpty(ctx, at, disk.FileFormat, content.Size()); err != nil {
 		return err
 	}
 	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
@@ -107,6 +107,3 @@ func (r *Runner) writeDestConfigDrive(ctx context.Context, drive state.Disk) err
 	}
 	return at.WriteFile(ctx, h, content)
 }
-
-// deleteFreshDisks deletes the new disks, provided that no domain uses them.
-func deleteFreshDisks(ctx context.Context, r *Runner) error { return deleteDestFiles(ctx, r) }

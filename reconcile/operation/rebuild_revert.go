@@ -21,7 +21,7 @@ func revertRebuildSteps() []Step {
 		sameFilesStep(),
 		{Name: "copy", Does: "Copy the previous disks that are in another pool or on another host, and verify the " +
 			"copies. The guest keeps running.",
-			Is: areOldDisksCopied, Do: copyOldDisks, Undo: deleteFetchedDisks},
+			Is: areOldDisksCopied, Do: copyOldDisks, Undo: retireFiles},
 		{Name: "disk", Does: "Check that the previous disks and their backing images are intact.",
 			Is: hasOldDisks, Do: doNothing},
 		wasOnStep(),
@@ -99,7 +99,7 @@ func areOldDisksCopied(_ context.Context, r *Runner) (bool, error) {
 }
 
 func copyOldDisks(ctx context.Context, r *Runner) error {
-	if err := deleteFetchedDisks(ctx, r); err != nil {
+	if err := retireFiles(ctx, r); err != nil {
 		return err
 	}
 	if err := r.beginAttempt(ctx); err != nil {

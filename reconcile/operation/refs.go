@@ -14,19 +14,19 @@ import (
 )
 
 // refOf returns where a host has, or would have, a disk of the instance.
-func (r *Runner) refOf(host spec.Address, d state.Disk) disk.Ref {
-	return disk.At(host, r.inst.PoolOf(d), d.Path)
+func (j *Journal) refOf(host spec.Address, d state.Disk) disk.Ref {
+	return disk.At(host, j.inst.PoolOf(d), d.Path)
 }
 
 // homeRef is refOf in the pool where disks of its role are created, whichever pool the record has for d.
-func (r *Runner) homeRef(host spec.Address, d state.Disk) disk.Ref {
-	pool, _ := r.poolFor(hypervisor.DiskRole(d.Role))
+func (j *Journal) homeRef(host spec.Address, d state.Disk) disk.Ref {
+	pool, _ := j.poolFor(hypervisor.DiskRole(d.Role))
 	return disk.At(host, pool, d.Path)
 }
 
 // inPool refers to a volume in the instance's pool on a host.
-func (r *Runner) inPool(host spec.Address, name string) disk.Ref {
-	return disk.Named(host, r.pool(), name)
+func (j *Journal) inPool(host spec.Address, name string) disk.Ref {
+	return disk.Named(host, j.pool(), name)
 }
 
 func (r *Runner) readFile(ctx context.Context, at disk.Ref) (hypervisor.Volume, error) {
@@ -43,24 +43,40 @@ func (r *Runner) describeDisk(ctx context.Context, at disk.Ref, d state.Disk) (h
 	return disk.Unmask(v, d.Format), err
 }
 
+// hostToCreate returns the host through which to create a file. It fails for one that the journal doesn't know, which
+// no undo would retire. Layers are retired with the file that they are for.
+func (r *Runner) hostToCreate(ctx context.Context, at disk.Ref) (hypervisor.Host, error) {
+	if !r.isDisk(at) && !isLayer(at.Name) {
+		if _, made := r.entryOf(at); !made {
+			return nil, fmt.Errorf("%w: the journal of %s has no entry for %s", ErrInvalid, r.op.ID, at.Path())
+		}
+	}
+	return r.storageHostFor(ctx, at.Host, at.Pool)
+}
+
 // createLike creates an empty file with the format and size of like. If that is an overlay, the file is backed by the
 // image that prepareBacking has provided, if any. A complete copy must follow; see disk.Ref.Create.
 func (r *Runner) createLike(ctx context.Context, at disk.Ref, like hypervisor.Volume) error {
 	if like.BackingPath != "" && disk.TraitsOf(at.Pool).Overlays {
 		return r.createDisk(ctx, content{at, like.Format}, like.Bytes, r.backing)
 	}
-	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
+	return r.createEmpty(ctx, at, like.Format, like.Bytes)
+}
+
+// createEmpty creates a file for a copy to fill.
+func (r *Runner) createEmpty(ctx context.Context, at disk.Ref, format string, bytes int64) error {
+	h, err := r.hostToCreate(ctx, at)
 	if err != nil {
 		return err
 	}
-	made, err := at.Create(ctx, h, like.Format, like.Bytes)
+	made, err := at.Create(ctx, h, format, bytes)
 	r.warnIfExposed(made)
 	return err
 }
 
 // createDisk creates a disk of a new name that is fit for a guest: a clone of an image, or blank for the zero Image.
 func (r *Runner) createDisk(ctx context.Context, at content, bytes int64, image Image) error {
-	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
+	h, err := r.hostToCreate(ctx, at.Ref)
 	if err != nil {
 		return err
 	}

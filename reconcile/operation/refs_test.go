@@ -68,7 +68,7 @@ func TestConfigDriveGoesToAPoolThatHoldsFiles(t *testing.T) {
 		{Path: "/p", Shared: true}: "/p/np-u-config-0.img",
 		{Path: "rbd:vms"}:          state.DefaultPool + "/np-u-config-0.img",
 	} {
-		r := &Runner{inst: &state.Instance{UUID: "u", Pool: pool}}
+		r := &Journal{inst: &state.Instance{UUID: "u", Pool: pool}}
 		d := r.newDisk(hypervisor.DiskConfig, 1)
 		if at := r.refOf("host.a", d); d.Path != want || at.Path() != want || at != r.homeRef("host.a", d) {
 			t.Errorf("in %v: got %s at %v, want %s", pool, d.Path, at, want)
@@ -80,8 +80,11 @@ func TestConfigDriveGoesToAPoolThatHoldsFiles(t *testing.T) {
 func TestDiskOutsideItsInstancesPool(t *testing.T) {
 	swap := state.Disk{Role: "swap", Path: "/new/swap", Format: "qcow2", Bytes: mib, Pool: state.Pool{Path: "/new"}}
 	r := &Runner{
-		env: &Env{}, op: state.Operation{Pool: state.Pool{Path: "/old"}},
-		inst:         &state.Instance{Host: "host.a", Pool: state.Pool{Path: "/old"}, Disks: []state.Disk{swap}},
+		env: &Env{},
+		Journal: Journal{
+			op:   state.Operation{Pool: state.Pool{Path: "/old"}},
+			inst: &state.Instance{Host: "host.a", Pool: state.Pool{Path: "/old"}, Disks: []state.Disk{swap}},
+		},
 		hosts:        map[spec.Address]hypervisor.Host{"host.a": sim.New(sim.Options{}).OpenDirect("a")},
 		claimChecked: map[spec.Address]bool{"host.a": true},
 	}

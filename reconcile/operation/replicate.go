@@ -12,7 +12,7 @@ import (
 func replicateSteps() []Step {
 	return []Step{
 		{Name: "copy", Does: "Copy the images to the destination, unless it has them.",
-			Do: withShelved(copyReplica), Undo: deleteImageCopies},
+			Do: withShelved(copyReplica), Undo: retireFiles},
 		{Name: "verify", Does: "Read the destination's images back, and compare their checksums.",
 			Do: withShelved(verifyReplica)},
 		{Name: "label", Does: "Name the copies in the label of the images.", Do: withShelved(labelReplica)},
@@ -79,12 +79,4 @@ func labelReplica(ctx context.Context, r *Runner, s *state.Shelved) error {
 		return ctx.Err()
 	}
 	return err
-}
-
-// replicaFiles returns the files that an attempt of a Replicate may have made.
-func (r *Runner) replicaFiles(token string) []state.Disk {
-	if s, ok := r.env.Record.State().Shelved.Get(string(r.op.Instance)); ok {
-		return r.imageCopies(s, token)
-	}
-	return nil
 }

@@ -17,7 +17,7 @@ func rescueSteps() []Step {
 		{Name: "image", Does: "Upload the rescue image unless it is cached. The guest keeps running.",
 			Is: hasReplacements, Do: ensureRescueImage},
 		{Name: "disks", Does: "Create the rescue disk under a new name.",
-			Is: hasReplacements, Do: createRescueDisk, Undo: deleteReplacements, Committed: true},
+			Is: hasReplacements, Do: createRescueDisk, Undo: retireFiles, Committed: true},
 	}, exchangeSteps("Define the domain with the rescue disk ahead of its own disks.",
 		"Verify that the guest runs on the rescue disk.")...)
 }
@@ -82,7 +82,7 @@ func rescuedInstance(op state.Operation, recorded *state.Instance) *state.Instan
 	}
 	c := *recorded
 	c.Rescue = op.Build.Rescue
-	if slices.Contains(op.Steps, "disks") {
+	if stepsOf(op).isCommitted("disks") {
 		c.Disks, c.Size.RescueMiB = op.Build.Disks, op.Build.Size.RescueMiB
 	}
 	return &c

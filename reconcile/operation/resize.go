@@ -22,7 +22,7 @@ func resizeSteps() []Step {
 		{Name: "cut", Does: "Cut the power if the guest is still on, and record that it stopped.", Is: wasStopped,
 			Do: forceOff, Committed: true},
 		{Name: "grow", Does: "Record the new disk sizes, then grow existing disks and create added ones.",
-			Is: wasResized, Do: growDisks, Undo: deleteAddedDisks},
+			Is: wasResized, Do: growDisks, Undo: retireFiles},
 		{Name: "define", Does: "Define the domain with its new size.", Is: wasResized, Do: applyNewSize,
 			Undo: restoreOldSize, Committed: true},
 		{Name: "start", Does: "Verify leadership and start the guest if it was running.", Is: isRestarted,
@@ -65,10 +65,8 @@ func stopResized(ctx context.Context, r *Runner) error {
 
 // stopForUndo stops the guest. If somebody has started it, the end of the undo starts it again.
 func (r *Runner) stopForUndo(ctx context.Context) error {
-	if r.op.Phase != state.Revoking {
-		if _, err := commitIfRunning(ctx, r); err != nil {
-			return err
-		}
+	if _, err := commitIfRunning(ctx, r); err != nil {
+		return err
 	}
 	if err := r.shutdown(ctx); err != nil {
 		return err
@@ -171,9 +169,9 @@ type diskSize struct {
 	mib  int64
 }
 
-func (r *Runner) wantedDiskSizes() []diskSize {
-	s := r.op.Size
-	if r.inst.Found != nil && s.DiskMiB <= r.op.Was.DiskMiB { // Its owner may have given it another root disk.
+func (j *Journal) wantedDiskSizes() []diskSize {
+	s := j.op.Size
+	if j.inst.Found != nil && s.DiskMiB <= j.op.Was.DiskMiB { // Its owner may have given it another root disk.
 		return nil
 	}
 	return []diskSize{
@@ -181,12 +179,17 @@ func (r *Runner) wantedDiskSizes() []diskSize {
 	}
 }
 
-// needsNewDisks reports whether the new size has disks that the old size lacks.
-func (r *Runner) needsNewDisks() bool {
-	return slices.ContainsFunc(r.wantedDiskSizes(), func(want diskSize) bool {
-		return want.mib > 0 && len(r.disks(want.role)) == 0
-	})
+// addedDisks returns the disks that the new size has and the old size lacks, with the names of an attempt.
+func (j *Journal) addedDisks(token string) (added []state.Disk) {
+	for _, want := range j.wantedDiskSizes() {
+		if want.mib > 0 && len(j.disks(want.role)) == 0 {
+			added = append(added, j.attemptDisk(want.role, token, want.mib*mib))
+		}
+	}
+	return added
 }
+
+func (j *Journal) needsNewDisks() bool { return len(j.addedDisks("")) > 0 }
 
 // configDriveIndex returns the index of the config drive, or len(disks). Adding a disk there preserves the positions of
 // the disks before it.
@@ -197,20 +200,6 @@ func configDriveIndex(disks []state.Disk) int {
 		return at
 	}
 	return len(disks)
-}
-
-// deleteAddedDisks deletes the disks that the resize added. The guest has used them only during this operation, if at
-// all.
-func deleteAddedDisks(ctx context.Context, r *Runner) error {
-	for _, d := range r.resizedInstance().Disks {
-		if !r.isAddedDisk(d) {
-			continue
-		}
-		if err := r.deleteDisk(ctx, d); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func defineResized(ctx context.Context, r *Runner) error {

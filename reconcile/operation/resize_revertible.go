@@ -19,7 +19,7 @@ func revertibleResizeSteps() []Step {
 	return slices.Insert(steps, grow,
 		Step{
 			Name: "copy", Does: "Copy each disk, including its backing chain.", Is: hasRevertCopies,
-			Do: createDiskImages, Undo: deleteDiskImages,
+			Do: createDiskImages, Undo: retireFiles,
 		},
 		Step{
 			Name: "kept", Does: "Verify that the copies are complete and of the right size. They are kept " +

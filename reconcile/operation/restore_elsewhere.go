@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -22,7 +21,7 @@ func restoreElsewhereSteps() []Step {
 			Is: orMoved(canEvacuate), Do: doNothing},
 		{Name: "disks", Does: "Upload and merge the files of the backup into disks under new names on the " +
 			"destination. Create swap and a config drive.",
-			Is: orMoved(areDisksFetched), Do: fetchDisksToDest, Undo: deleteFetchedAtDest},
+			Is: orMoved(areDisksFetched), Do: fetchDisksToDest, Undo: deleteDestFiles},
 		{Name: "tpm", Does: "Give the guest's TPM the state of the backup.",
 			Is: orMoved(hasNoTPMToRestore), Do: restoreTPM, Undo: endTPMWrites},
 		{Name: "define", Does: "Define the domain on the destination with the next generation.",
@@ -72,13 +71,13 @@ func withRestoredFormats(op state.Operation, recorded *state.Instance) *state.In
 }
 
 // isRestoredElsewhere reports whether a restore on another host replaces a disk, which may be on shared storage.
-func (r *Runner) isRestoredElsewhere(d state.Disk) bool {
-	if r.op.Kind != state.RestoreElsewhere {
+func (j *Journal) isRestoredElsewhere(d state.Disk) bool {
+	if j.op.Kind != state.RestoreElsewhere {
 		return false
 	}
-	for _, i := range r.op.Backup.Into {
-		if r.inst.Disks[i].Path == d.Path || slices.ContainsFunc(r.attempts(), func(token string) bool {
-			return disk.NameOf(d.Path) == r.newName(i, token)
+	for _, i := range j.op.Backup.Into {
+		if j.inst.Disks[i].Path == d.Path || slices.ContainsFunc(j.attempts(), func(token string) bool {
+			return disk.NameOf(d.Path) == j.newName(i, token)
 		}) {
 			return true
 		}
@@ -102,7 +101,7 @@ func fetchDisksToDest(ctx context.Context, r *Runner) error {
 	if err := r.removeDomain(ctx, r.op.To, r.inst.Generation+1); err != nil {
 		return err
 	}
-	if err := deleteFetchedAtDest(ctx, r); err != nil {
+	if err := deleteDestFiles(ctx, r); err != nil {
 		return err
 	}
 	chain, err := r.restoredChain()
@@ -165,24 +164,6 @@ func (r *Runner) makeDestDisk(ctx context.Context, chain []*state.Backup, i int,
 		return r.writeDestConfigDrive(ctx, to)
 	}
 	return r.createDisk(ctx, content{at, to.Format}, to.Bytes, Image{})
-}
-
-// deleteFetchedAtDest deletes the disks of all attempts, and the layers that they were being merged from.
-func deleteFetchedAtDest(ctx context.Context, r *Runner) error {
-	if len(r.attempts()) == 0 {
-		return nil
-	}
-	err := r.changeDomain(ctx, r.op.To, func(h hypervisor.Host) error { return h.EndCopy(ctx, r.inst.UUID) })
-	for _, i := range slices.Sorted(maps.Values(r.op.Backup.Into)) {
-		if err == nil {
-			err = r.deleteByPrefix(ctx, r.op.To, disk.HostPool(r.inst.PoolOf(r.inst.Disks[i]).FilePool()),
-				func(token string) string { return r.newName(i, token) + "." })
-		}
-	}
-	if err != nil {
-		return err
-	}
-	return deleteDestFiles(ctx, r)
 }
 
 // startRestored starts the guest at the destination, where it now belongs. A refusal ends the operation, because an

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -185,7 +184,7 @@ func travelledRoutes(st state.State) map[hostPair]hypervisor.Route {
 		}
 		pair := hostPair{op.From, op.To}
 		routes[pair] = hypervisor.Route{}
-		doubted[pair] = doubted[pair] || op.Phase != state.Done || slices.Contains(op.Steps, stepAddressed)
+		doubted[pair] = doubted[pair] || op.Phase != state.Done || stepsOf(*op).isCommitted(stepAddressed)
 	}
 	maps.DeleteFunc(routes, func(pair hostPair, _ hypervisor.Route) bool { return doubted[pair] })
 	return routes

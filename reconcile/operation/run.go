@@ -78,9 +78,7 @@ func (r *Runner) Run(ctx context.Context) (outcome Outcome) {
 			return r.handleFailure(ctx, seq, i+1, wrapStepError(step.Name, err))
 		}
 	}
-	return r.complete(Outcome{
-		Build: r.result(), Snapshot: r.snapshot, Images: r.images, Cached: r.cached, Left: r.givenUpCopies(),
-	})
+	return r.complete(Outcome{Build: r.result(), Snapshot: r.snapshot, Images: r.images, Cached: r.cached})
 }
 
 func (r *Runner) checkBeforeSteps(ctx context.Context) error {
@@ -238,8 +236,21 @@ func (r *Runner) commitStep(ctx context.Context, step string) error {
 	if err := r.commit(ctx, state.Command{Step: cmd}); err != nil {
 		return err
 	}
-	r.op.Steps = append(r.op.Steps[:len(r.op.Steps):len(r.op.Steps)], step)
+	r.addStep(step)
 	return nil
+}
+
+// canCommit reports whether the record takes steps. Below LevelRealSize it takes none from a revoking operation.
+func (r *Runner) canCommit() bool {
+	return r.op.Phase != state.Revoking || r.env.Record.State().Level >= state.LevelRealSize
+}
+
+// commitFact commits something that the run has seen or is about to do, once, if the record takes it.
+func (r *Runner) commitFact(ctx context.Context, step string) error {
+	if !r.canCommit() {
+		return nil
+	}
+	return r.commitOnce(ctx, step)
 }
 
 // handleFailure decides the outcome after the nth step has failed, and undoes the operation if possible.
@@ -296,11 +307,9 @@ func (r *Runner) commitUndoing(ctx context.Context, cause error) error {
 }
 
 // undoCause returns the cause that commitUndoing committed, or nil if the operation is not being undone.
-func (r *Runner) undoCause() error {
-	for _, step := range r.op.Steps {
-		if cause, ok := strings.CutPrefix(step, UndoingStep); ok {
-			return errors.New(cause)
-		}
+func (j *Journal) undoCause() error {
+	if causes := j.stepsWith(UndoingStep); len(causes) > 0 {
+		return errors.New(causes[0])
 	}
 	return nil
 }
@@ -321,7 +330,7 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 		if err := r.shutOut(ctx, r.op.To); err != nil {
 			return r.failedUndoOutcome(ctx, cause, err)
 		}
-		reached, left = nil, r.unrecordedDisks()
+		reached, left = nil, r.strandedDisks(r.op.To)
 	}
 	r.endConversions(ctx)
 	for i := len(reached) - 1; i >= 0; i-- {
@@ -331,10 +340,7 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 		}
 		r.report(planner.Progress{Step: "undoing " + s.Name, Message: cause.Error()})
 		r.trace("undo "+s.Name, Before)
-		err := unabortable.retryUnanswered(ctx, func() error {
-			clear(unabortable.claimChecked)
-			return s.Undo(ctx, &unabortable)
-		})
+		err := unabortable.undoStep(ctx, s, cause)
 		if errors.Is(err, errArrived) && r.op.Action != state.Migrate {
 			return unabortable.finishInstead(ctx, seq, cause)
 		}
@@ -358,6 +364,19 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 		}
 	}
 	return Outcome{End: Undone, Err: cause, TryOtherHost: isHostSpecific(cause), Left: left}
+}
+
+// undoStep reverses one step. If a file can't be deleted, it repeats that once, and leaves such files to the trash.
+func (r *Runner) undoStep(ctx context.Context, s Step, cause error) error {
+	err := r.retryUnanswered(ctx, func() error {
+		clear(r.claimChecked)
+		return s.Undo(ctx, r)
+	})
+	if !errors.As(err, new(deletionError)) || r.env.Record.State().Level < state.LevelIdentity {
+		return err
+	}
+	r.undoErr = cause
+	return s.Undo(ctx, r)
 }
 
 // rollForward finishes a migration that was to be undone but whose guest has arrived. Moving the guest back would be a

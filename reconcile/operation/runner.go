@@ -1,12 +1,10 @@
 package operation
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -18,13 +16,13 @@ import (
 
 // Runner performs one run of one operation in one epoch. It is not safe for concurrent use.
 type Runner struct {
+	Journal
+
 	env     *Env
 	times   Times
 	log     *slog.Logger
 	aborted <-chan struct{} // closed to abort the run; may be nil
 
-	op           state.Operation
-	inst         *state.Instance // working copy; nil for operations on hosts
 	desired      *state.Desired
 	cluster      string
 	fleet        string
@@ -33,7 +31,8 @@ type Runner struct {
 	watchesDisks bool // reading the domain fails if it has other disks than recorded
 
 	oldSideErr error      // why this run has given up the old side; see tryWithoutOldSide
-	deleted    []disk.Ref // the disks that this run has deleted
+	undoErr    error      // the cause of an undo that is repeated for the last time; see undoStep
+	deleted    []disk.Ref // the files that this run has retired
 
 	// wantedImage looks up an image. Unlike desired, it also knows the snapshots in the record.
 	wantedImage func(spec.Address) *spec.Image
@@ -68,29 +67,18 @@ const (
 // nil, aborts the run.
 func NewRunner(env *Env, op state.Operation, kind RunKind, aborted <-chan struct{}) (*Runner, error) {
 	st := env.Record.State()
+	journal, err := NewJournal(st, op)
+	if err != nil {
+		return nil, err
+	}
 	r := &Runner{
 		env: env, times: env.Times.WithDefaults(), aborted: aborted,
-		op: op, desired: st.Desired, cluster: st.ClusterID, fleet: st.Fleet, resumed: kind == ResumedRun,
+		Journal: *journal, desired: st.Desired, cluster: st.ClusterID, fleet: st.Fleet, resumed: kind == ResumedRun,
 		wantedImage: st.WantedImage, modeAtStart: st.HostMode, claimChecked: map[spec.Address]bool{},
 		begun: map[string]bool{}, hosts: map[spec.Address]hypervisor.Host{}, fingerprints: map[disk.Ref]string{},
 	}
 	r.log = env.Log.With("request", op.Request, "operation", op.ID, "action", string(op.Action),
 		"instance", string(op.Instance))
-	r.op.Volume = withCurrentFile(st, op.Volume)
-	if op.Instance == "" {
-		if op.Action == state.MoveDisks || op.Kind == state.OfDisks || op.SourceSnapshot() != nil {
-			r.inst = loneVolume(r.op)
-			r.inst.Host = cmp.Or(op.From, op.To)
-		}
-		return r, nil
-	}
-	inst, err := workingCopy(st, op)
-	if err != nil {
-		return nil, err
-	}
-	if r.inst = inst; op.Setup != nil {
-		r.inst = inst.WithSetup(op.Setup)
-	}
 	return r, nil
 }
 
@@ -150,7 +138,7 @@ func rebuiltInstance(op state.Operation, recorded *state.Instance) *state.Instan
 	c.Name, c.UserData = b.Name, b.UserData
 	c.Image, c.ImageDigest, c.ImageSource, c.ImageChecksum, c.ImageWritten = b.Image, b.ImageDigest, b.ImageSource,
 		b.ImageChecksum, b.ImageWritten
-	if slices.Contains(op.Steps, "disks") {
+	if stepsOf(op).isCommitted("disks") {
 		c.Disks, c.FirstBoot = b.Disks, b.FirstBoot
 	}
 	return &c
@@ -171,9 +159,6 @@ func createdInstance(op state.Operation, known *state.Instance) *state.Instance 
 	c.Generation = op.Build.Generation + uint64(len(op.Tried))
 	return &c
 }
-
-// isCommitted reports whether the step was committed, in this epoch or an earlier one.
-func (r *Runner) isCommitted(step string) bool { return slices.Contains(r.op.Steps, step) }
 
 // host returns the host for reading, with a deadline on each call.
 func (r *Runner) host(ctx context.Context, address spec.Address) (hypervisor.Host, error) {
@@ -361,8 +346,8 @@ func (r *Runner) hostName(address spec.Address) string {
 }
 
 // pool returns the pool of the instance's disks.
-func (r *Runner) pool() hypervisor.Pool {
-	return disk.HostPool(r.inst.Pool)
+func (j *Journal) pool() hypervisor.Pool {
+	return disk.HostPool(j.inst.Pool)
 }
 
 // cachePool returns the pool of the instance's images and media.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -31,10 +30,10 @@ const stepProbePrefix = "probe "
 const probePatience = 5 * time.Second
 
 // sharedPools returns the shared pools of the disks that the guest writes to, by the disks' paths.
-func (r *Runner) sharedPools() map[string]hypervisor.Pool {
+func (j *Journal) sharedPools() map[string]hypervisor.Pool {
 	pools := map[string]hypervisor.Pool{}
-	for _, d := range r.inst.Disks {
-		if pool := r.inst.PoolOf(d); pool.Shared && !d.Borrowed && d.Role != string(hypervisor.DiskConfig) {
+	for _, d := range j.inst.Disks {
+		if pool := j.inst.PoolOf(d); pool.Shared && !d.Borrowed && d.Role != string(hypervisor.DiskConfig) {
 			pools[d.Path] = disk.HostPool(pool)
 		}
 	}
@@ -119,10 +118,7 @@ func (r *Runner) probeSharedPool(ctx context.Context, pool hypervisor.Pool) (boo
 		return false, err
 	}
 	probe := disk.Named(r.op.From, pool, r.probeName(token))
-	source, err := r.storageHostFor(ctx, r.op.From, pool)
-	if err == nil {
-		_, err = probe.Create(ctx, source, disk.FileFormat, 512)
-	}
+	err := r.createEmpty(ctx, probe, disk.FileFormat, 512)
 	seen := false
 	for began := time.Now(); err == nil && !seen && time.Since(began) < probePatience; {
 		_, err = r.readFile(ctx, disk.Named(r.op.To, pool, probe.Name))
@@ -136,17 +132,4 @@ func (r *Runner) probeSharedPool(ctx context.Context, pool hypervisor.Pool) (boo
 	return seen, r.deleteFile(ctx, probe)
 }
 
-func deleteSharedProbes(ctx context.Context, r *Runner) error {
-	for _, step := range r.op.Steps {
-		token, isProbe := strings.CutPrefix(step, stepProbePrefix)
-		if !isProbe {
-			continue
-		}
-		for _, pool := range r.sharedPools() {
-			if err := r.deleteFile(ctx, disk.Named(r.op.From, pool, r.probeName(token))); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
+func deleteSharedProbes(ctx context.Context, r *Runner) error { return r.retire(ctx, r.sharedProbes()) }

@@ -62,7 +62,7 @@ func probeSeparateStorage(ctx context.Context, r *Runner) error {
 		return err
 	}
 	probe := r.inPool(r.op.To, r.probeName(r.lastAttempt()))
-	if _, err := probe.Create(ctx, dest, disk.FileFormat, 512); err != nil {
+	if err := r.createEmpty(ctx, probe, disk.FileFormat, 512); err != nil {
 		return err
 	}
 	_, err = r.inPool(r.op.From, probe.Name).Get(ctx, source)
@@ -102,6 +102,6 @@ func (r *Runner) sameStorageError() error {
 		ErrInvalid, r.hostName(r.op.From), r.hostName(r.op.To), r.inst.Pool.Path, r.hostName(r.op.To))
 }
 
-func (r *Runner) probeName(token string) string {
-	return disk.MovedName(r.inst.UUID, roleProbe, r.inst.Generation+1, token, disk.FileFormat)
+func (j *Journal) probeName(token string) string {
+	return disk.MovedName(j.inst.UUID, roleProbe, j.inst.Generation+1, token, disk.FileFormat)
 }

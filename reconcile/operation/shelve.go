@@ -22,7 +22,7 @@ func shelveSteps() []Step {
 			Is: isOff, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
 		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},
 		{Name: "copy", Does: "Copy each disk, including its backing chain, into a separate image.", Is: hasDiskImages,
-			Do: createDiskImages, Undo: deleteDiskImages},
+			Do: createDiskImages, Undo: retireFiles},
 		{Name: "verify", Does: "Verify that the images are complete, standalone and of the right size, and " +
 			"record the checksums of files.", Do: verifyDiskImages},
 		{Name: "label", Does: "Write the label that identifies the images if the record is lost.", Do: labelShelved},
@@ -56,21 +56,21 @@ func checkImagesCurrent(ctx context.Context, r *Runner) error {
 }
 
 // imagePool returns the pool that receives the disk images.
-func (r *Runner) imagePool() hypervisor.Pool { return disk.HostPool(r.op.Pool) }
+func (j *Journal) imagePool() hypervisor.Pool { return disk.HostPool(j.op.Pool) }
 
 // dataDisks returns the disks whose content must be kept: the instance's own, except the config drive, which can be
 // regenerated.
-func (r *Runner) dataDisks() []state.Disk {
-	return r.disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap)
+func (j *Journal) dataDisks() []state.Disk {
+	return j.disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap)
 }
 
 // diskImages returns the images of the given attempt, in the order of the disks.
-func (r *Runner) diskImages(token string) []state.Disk {
-	images := r.dataDisks()
+func (j *Journal) diskImages(token string) []state.Disk {
+	images := j.dataDisks()
 	for i := range images {
 		d := &images[i]
-		d.Format = state.FormatAfterMove(*d, r.inst.PoolOf(*d), r.op.Pool)
-		d.Path = r.imageCopyRef(r.imagePool(), d.Role, token).Path()
+		d.Format = state.FormatAfterMove(*d, j.inst.PoolOf(*d), j.op.Pool)
+		d.Path = j.imageCopyRef(j.imagePool(), d.Role, token).Path()
 		d.Pool = state.Pool{} // The image is not beside its disk.
 	}
 	return images
@@ -100,7 +100,7 @@ func checkRoomForImages(ctx context.Context, r *Runner) error {
 }
 
 func createDiskImages(ctx context.Context, r *Runner) error {
-	if err := deleteDiskImages(ctx, r); err != nil {
+	if err := retireFiles(ctx, r); err != nil {
 		return err
 	}
 	if err := r.beginAttempt(ctx); err != nil {
@@ -120,11 +120,10 @@ func createDiskImages(ctx context.Context, r *Runner) error {
 			}
 			continue
 		}
-		into, err := to.Create(ctx, h, image.Format, image.Bytes)
-		if err != nil {
+		if err := r.createEmpty(ctx, to, image.Format, image.Bytes); err != nil {
 			return err
 		}
-		_, err = h.CopyDisk(ctx, r.inst.UUID, disks[i].Path, into.Path, func(now hypervisor.JobProgress) {
+		_, err = h.CopyDisk(ctx, r.inst.UUID, disks[i].Path, to.Path(), func(now hypervisor.JobProgress) {
 			r.reportBytes("copying its "+image.Role+" disk", now)
 		})
 		if err == nil {
@@ -138,15 +137,6 @@ func createDiskImages(ctx context.Context, r *Runner) error {
 		return err
 	}
 	return r.commitStep(ctx, stepCopiedPrefix+token)
-}
-
-func deleteDiskImages(ctx context.Context, r *Runner) error {
-	return r.deleteCopies(ctx, r.imagePool(), func(token string) (names []string) {
-		for _, image := range r.diskImages(token) {
-			names = append(names, disk.NameOf(image.Path))
-		}
-		return names
-	})
 }
 
 // verifyDiskImages reads the images back. It fails if the guest was started meanwhile, because the images would lack

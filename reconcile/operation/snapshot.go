@@ -2,7 +2,6 @@ package operation
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -49,7 +48,7 @@ func imageSteps() []Step {
 			Is: withMeasuredDisks(isRootCopied), Do: checkRoomForSnapshot},
 		{Name: "copy",
 			Does: "Take a point-in-time copy of the root disk, with file systems frozen if the guest has an agent.",
-			Is:   isRootCopied, Do: copyRoot, Undo: deleteSnapshotFiles},
+			Is:   isRootCopied, Do: copyRoot, Undo: retireFiles},
 		{Name: "verify", Does: "Verify that the copy is complete, standalone and of the right size, and " +
 			"record the checksum of a file.", Do: verifySnapshot},
 		{Name: "label", Does: "Write the label that identifies the file if the record is lost.", Do: labelSnapshot},
@@ -72,9 +71,9 @@ func (r *Runner) latestSnapshotFile() (state.Disk, bool) {
 	return r.snapshotFile(roots[0], tokens[len(tokens)-1]), true
 }
 
-func (r *Runner) snapshotFile(root state.Disk, token string) state.Disk {
-	format := r.inst.Pool.Traits().Format
-	at := r.inPool(r.inst.Host, disk.WithFormat(disk.SnapshotName(r.inst.UUID, token), format))
+func (j *Journal) snapshotFile(root state.Disk, token string) state.Disk {
+	format := j.inst.Pool.Traits().Format
+	at := j.inPool(j.inst.Host, disk.WithFormat(disk.SnapshotName(j.inst.UUID, token), format))
 	return state.Disk{Role: root.Role, Path: at.Path(), Format: format, Bytes: root.Bytes}
 }
 
@@ -93,17 +92,17 @@ func checkRoomForSnapshot(ctx context.Context, r *Runner) error {
 	if len(roots) == 0 {
 		return fmt.Errorf("%w: %s has no root disk", ErrInvalid, r.inst.Address)
 	}
-	if err := deleteSnapshotFiles(ctx, r); err != nil { // An interrupted copy takes room too.
+	if err := retireFiles(ctx, r); err != nil { // An interrupted copy takes room too.
 		return err
 	}
 	return r.checkRoomForCopies(ctx, r.pool(), roots[:1])
 }
 
 func copyRoot(ctx context.Context, r *Runner) error {
-	if err := deleteSnapshotFiles(ctx, r); err != nil {
+	if err := retireFiles(ctx, r); err != nil {
 		return err
 	}
-	token := strings.ToLower(rand.Text()[:10])
+	token := newToken()
 	if err := r.commitStep(ctx, stepAttemptPrefix+token); err != nil {
 		return err
 	}
@@ -113,15 +112,14 @@ func copyRoot(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	into, err := r.refOf(r.inst.Host, image).Create(ctx, h, image.Format, image.Bytes)
-	if err != nil {
+	if err := r.createEmpty(ctx, r.refOf(r.inst.Host, image), image.Format, image.Bytes); err != nil {
 		return err
 	}
 	power, err := r.power(ctx, r.inst.Host)
 	if err != nil {
 		return err
 	}
-	quiesced, err := h.CopyDisk(ctx, r.inst.UUID, root.Path, into.Path, func(now hypervisor.JobProgress) {
+	quiesced, err := h.CopyDisk(ctx, r.inst.UUID, root.Path, image.Path, func(now hypervisor.JobProgress) {
 		r.reportBytes("copying its disk", now)
 	})
 	if err != nil {
@@ -140,44 +138,6 @@ func copyRoot(ctx context.Context, r *Runner) error {
 		}
 	}
 	return r.commitStep(ctx, stepCopiedPrefix+token)
-}
-
-func deleteSnapshotFiles(ctx context.Context, r *Runner) error {
-	return r.deleteCopies(ctx, r.pool(), func(token string) []string {
-		return []string{disk.NameOf(r.snapshotFile(state.Disk{}, token).Path)}
-	})
-}
-
-// deleteCopies ends any copy that an earlier run left running, and deletes the files and labels of all attempts. names
-// returns the file names of one attempt.
-func (r *Runner) deleteCopies(ctx context.Context, pool hypervisor.Pool, names func(token string) []string) error {
-	tokens := r.attempts()
-	if len(tokens) == 0 {
-		return nil
-	}
-	h, err := r.claimedHost(ctx, r.inst.Host)
-	if err != nil {
-		return err
-	}
-	if err := h.EndCopy(ctx, r.inst.UUID); err != nil {
-		return err
-	}
-	var files []string
-	for _, token := range tokens {
-		files = append(files, names(token)...)
-	}
-	if h, err = r.storageHostFor(ctx, r.inst.Host, pool); err != nil {
-		return err
-	}
-	if err := disk.DropLabels(ctx, h, pool, files...); err != nil {
-		return err
-	}
-	for _, name := range files {
-		if err := r.deleteFile(ctx, disk.Named(r.inst.Host, pool, name)); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func verifySnapshot(ctx context.Context, r *Runner) error {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -56,21 +55,19 @@ func (p part) snapshot() state.Disk {
 }
 
 // parts returns the disks that the operation takes, with the names and sizes of an attempt.
-func (r *Runner) parts(token string) (all []part) {
-	disks := slices.DeleteFunc(r.inst.BackedUpDisks(), func(d state.NamedDisk) bool {
-		return r.op.Volume != nil && d.Volume.UUID != r.op.Volume.UUID
+func (j *Journal) parts(token string) (all []part) {
+	disks := slices.DeleteFunc(j.inst.BackedUpDisks(), func(d state.NamedDisk) bool {
+		return j.op.Volume != nil && d.Volume.UUID != j.op.Volume.UUID
 	})
 	var sizes []int64
-	for _, step := range r.op.Steps {
-		if text, ok := strings.CutPrefix(step, stepSizesPrefix+token+" "); ok {
-			_ = json.Unmarshal([]byte(text), &sizes) // beginParts has encoded them.
-		}
+	for _, text := range j.stepsWith(stepSizesPrefix + token + " ") {
+		_ = json.Unmarshal([]byte(text), &sizes) // beginParts has encoded them.
 	}
 	for n, d := range disks {
-		p := part{NamedDisk: d, from: r.refOf(r.inst.Host, d.Disk)}
-		p.to = p.from.Snapshot(disk.PartName(r.inst.UUID, token, n))
+		p := part{NamedDisk: d, from: j.refOf(j.inst.Host, d.Disk)}
+		p.to = p.from.Snapshot(disk.PartName(j.inst.UUID, token, n))
 		if len(disks) > 1 && !p.isInstant() && !areFiles(p.to.Pool) {
-			p.scratch = p.to.FileBeside(disk.ScratchName(r.inst.UUID, token, n))
+			p.scratch = p.to.FileBeside(disk.ScratchName(j.inst.UUID, token, n))
 		}
 		if n < len(sizes) {
 			p.Bytes = sizes[n]
@@ -150,7 +147,7 @@ func (r *Runner) beginParts(ctx context.Context) ([]part, error) {
 	for _, p := range parts {
 		for _, at := range p.volumes() {
 			if err == nil {
-				err = r.createLike(ctx, at, hypervisor.Volume{Format: disk.TraitsOf(at.Pool).Format, Bytes: p.Bytes})
+				err = r.createEmpty(ctx, at, disk.TraitsOf(at.Pool).Format, p.Bytes)
 			}
 		}
 	}
@@ -201,63 +198,21 @@ func (r *Runner) takeFromDomain(ctx context.Context, h hypervisor.Host, parts []
 	return r.commitStep(ctx, stepUnquiesced+" "+token)
 }
 
-// releaseGuest resumes a guest that the latest attempt may have left paused, thaws it, and ends its copies.
-func (r *Runner) releaseGuest(ctx context.Context) error {
-	h, err := r.claimedHost(ctx, r.inst.Host)
-	if err != nil {
-		return err
-	}
-	if token := r.lastAttempt(); r.isCommitted(stepPausingPrefix+token) && !r.isCommitted(stepCopiedPrefix+token) {
-		err := h.ResumeDomain(ctx, r.inst.UUID)
-		if err != nil && !errors.Is(err, hypervisor.ErrState) && !errors.Is(err, hypervisor.ErrNotFound) {
-			return err
-		}
-	}
-	return h.EndCopy(ctx, r.inst.UUID)
-}
-
-// deleteParts removes all traces of the attempts so far.
+// deleteParts resumes a guest that the latest attempt may have left paused, and retires the files of all attempts.
 func deleteParts(ctx context.Context, r *Runner) error {
 	if len(r.attempts()) == 0 {
 		return nil
 	}
-	if err := r.releaseGuest(ctx); err != nil {
-		return err
-	}
-	for _, token := range r.attempts() {
-		for _, p := range r.parts(token) {
-			h, err := r.storageHostFor(ctx, p.to.Host, p.to.Pool)
-			if err == nil && r.isCommitted(stepCopiedPrefix+token) {
-				err = disk.DropLabels(ctx, h, p.to.Pool, p.to.Name)
-			}
-			if err == nil && p.isInstant() {
-				err = disk.Delete(ctx, h, p.to.Pool, p.to.Name)
-			}
-			for _, at := range p.volumes() {
-				if err == nil {
-					err = r.deleteFile(ctx, at)
-				}
-			}
-			if err != nil {
-				return err
-			}
+	if token := r.lastAttempt(); r.isCommitted(stepPausingPrefix+token) && !r.isCommitted(stepCopiedPrefix+token) {
+		h, err := r.claimedHost(ctx, r.inst.Host)
+		if err == nil {
+			err = h.ResumeDomain(ctx, r.inst.UUID)
+		}
+		if err != nil && !isAnyOf(err, hypervisor.ErrState, hypervisor.ErrNotFound) {
+			return err
 		}
 	}
-	return nil
-}
-
-// leftoverParts returns what an attempt may have made through a host that is dead.
-func (r *Runner) leftoverParts(token string) (left []state.Disk) {
-	for _, p := range r.parts(token) {
-		d := p.snapshot()
-		d.Pool = p.to.RecordedPool()
-		if left = append(left, d); p.scratch.Name != "" {
-			left = append(left, state.Disk{
-				Role: "scratch", Path: p.scratch.Path(), Format: disk.CopyFormat, Pool: p.scratch.RecordedPool(),
-			})
-		}
-	}
-	return left
+	return retireFiles(ctx, r)
 }
 
 func verifyParts(ctx context.Context, r *Runner) error {

@@ -73,7 +73,7 @@ const stepFilledPrefix = "filled "
 // late deletion would hit the new volume.
 func (r *Runner) ensureVolume(ctx context.Context, d state.Disk, image Image) error {
 	at := r.refOf(r.inst.Host, d)
-	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
+	h, err := r.hostToCreate(ctx, at)
 	if err != nil {
 		return err
 	}
@@ -150,9 +150,9 @@ func (r *Runner) fileExists(ctx context.Context, at disk.Ref) (bool, error) {
 }
 
 // disks returns the recorded disks of these roles, all when none is given.
-func (r *Runner) disks(roles ...hypervisor.DiskRole) []state.Disk {
+func (j *Journal) disks(roles ...hypervisor.DiskRole) []state.Disk {
 	var disks []state.Disk
-	for _, d := range r.inst.Disks {
+	for _, d := range j.inst.Disks {
 		for _, role := range roles {
 			if d.Role == string(role) {
 				disks = append(disks, d)

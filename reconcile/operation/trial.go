@@ -87,10 +87,8 @@ func (r *Runner) tryStart(ctx context.Context, host spec.Address) error {
 // renewFingerprints adds the present fingerprints of files to those of the latest attempt, unless the guest is active.
 func (r *Runner) renewFingerprints(ctx context.Context, host spec.Address, files []disk.Ref) error {
 	prefix, last := stepFingerprintsPrefix+r.lastAttempt()+" ", ""
-	for _, step := range r.op.Steps {
-		if strings.HasPrefix(step, prefix) {
-			last = step
-		}
+	for _, list := range r.stepsWith(prefix) {
+		last = prefix + list
 	}
 	next := last
 	for _, at := range files {

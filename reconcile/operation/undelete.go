@@ -66,7 +66,7 @@ func checkSameFiles(ctx context.Context, r *Runner) error {
 func bootAgainSteps() []Step {
 	return []Step{
 		{Name: "config-drive", Does: "Write a config drive under a new name.", Is: wasDefined,
-			Do: recreateConfigDrive, Undo: deleteRecreatedConfigDrives},
+			Do: recreateConfigDrive, Undo: retireFiles},
 		{Name: "define", Does: "Define the domain with the next generation.",
 			Is: isDefined, Do: defineDomain, Undo: removeOwnDomain, Committed: true},
 		{Name: "start", Does: "Verify leadership and start the guest.", Is: isStartedIfWanted, Do: startGuest},
@@ -101,14 +101,5 @@ func recreateConfigDrive(ctx context.Context, r *Runner) error {
 		return fmt.Errorf("config drive: %w", err)
 	}
 	r.setConfigDrive(r.withDriveType(drive))
-	return nil
-}
-
-func deleteRecreatedConfigDrives(ctx context.Context, r *Runner) error {
-	for _, token := range r.attempts() {
-		if err := r.deleteDisk(ctx, r.attemptDisk(hypervisor.DiskConfig, token, 0)); err != nil {
-			return err
-		}
-	}
 	return nil
 }

@@ -35,7 +35,7 @@ func unshelveSteps() []Step {
 			Is: checkNotForeign, Do: doNothing},
 		{Name: "disks", Does: "Use the images as disks if they are in the instance's pool. Otherwise copy them there " +
 			"and verify their checksums.",
-			Is: wasDefined, Do: restoreDisksFromImages, Undo: deleteImageCopies},
+			Is: wasDefined, Do: restoreDisksFromImages, Undo: retireFiles},
 		{Name: "label",
 			Does: "Mark the label as returning. From now on the domain identifies the current disks.",
 			Is:   wasDefined, Do: labelReturning},
@@ -90,7 +90,7 @@ func (r *Runner) copyImagesToDisks(ctx context.Context, s *state.Shelved) ([]sta
 			return disks, err
 		}
 	}
-	if err := errors.Join(deleteRecreatedConfigDrives(ctx, r), deleteImageCopies(ctx, r)); err != nil {
+	if err := retireFiles(ctx, r); err != nil {
 		return nil, err
 	}
 	if err := r.beginAttempt(ctx); err != nil {
@@ -113,53 +113,25 @@ func (r *Runner) copyImagesToDisks(ctx context.Context, s *state.Shelved) ([]sta
 }
 
 // imageCopies returns the disks of an attempt, in the order of the images.
-func (r *Runner) imageCopies(s *state.Shelved, token string) (disks []state.Disk) {
+func (j *Journal) imageCopies(s *state.Shelved, token string) (disks []state.Disk) {
 	for _, image := range s.Images {
 		d := image.Disk
-		d.Format = state.FormatAfterMove(d, s.Pool, r.inst.Pool)
-		d.Path = r.imageCopyRef(r.pool(), d.Role, token).Path()
+		d.Format = state.FormatAfterMove(d, s.Pool, j.inst.Pool)
+		d.Path = j.imageCopyRef(j.pool(), d.Role, token).Path()
 		disks = append(disks, d)
 	}
 	return disks
 }
 
-// wasImageCopyWritten reports whether the copy of an image has changed since it was complete.
-func (r *Runner) wasImageCopyWritten(ctx context.Context, at disk.Ref) (bool, error) {
-	if r.isCommitted("define") && r.undoCause() != nil && !r.convertsImages() {
-		return false, nil // startUnshelved has compared its content.
-	}
-	for _, token := range r.attempts() {
-		if at.Name == r.imageCopyRef(r.pool(), string(disk.RoleOf(at.Name)), token).Name &&
-			r.isCommitted(stepCopiedPrefix+token) {
-			unwritten, err := r.areUnwritten(ctx, token, at)
-			return !unwritten, err
-		}
-	}
-	return false, nil
-}
-
 // convertsImages reports whether an unshelve makes disks that can't be compared with its images byte for byte.
-func (r *Runner) convertsImages() bool {
-	s, ok := r.env.Record.State().Shelved.Get(string(r.op.Instance))
-	return ok && !s.InReach(r.inst.Host) && !areFiles(disk.HostPool(s.Pool), r.pool())
+func (j *Journal) convertsImages() bool {
+	return j.shelved != nil && !j.shelved.InReach(j.inst.Host) && !areFiles(disk.HostPool(j.shelved.Pool), j.pool())
 }
 
 // imageCopyRef refers to an attempt's image of a disk, or its copy of such an image.
-func (r *Runner) imageCopyRef(pool hypervisor.Pool, role, token string) disk.Ref {
-	name := disk.MovedName(r.inst.UUID, hypervisor.DiskRole(role), r.inst.Generation, token, disk.TraitsOf(pool).Format)
-	return disk.Named(r.inst.Host, pool, name)
-}
-
-// deleteImageCopies deletes the copies of all attempts, never the images themselves.
-func deleteImageCopies(ctx context.Context, r *Runner) error {
-	for _, token := range r.attempts() {
-		for _, role := range []hypervisor.DiskRole{hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap} {
-			if err := r.deleteFile(ctx, r.imageCopyRef(r.pool(), string(role), token)); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+func (j *Journal) imageCopyRef(pool hypervisor.Pool, role, token string) disk.Ref {
+	name := disk.MovedName(j.inst.UUID, hypervisor.DiskRole(role), j.inst.Generation, token, disk.TraitsOf(pool).Format)
+	return disk.Named(j.inst.Host, pool, name)
 }
 
 // imageHost returns a host that can reach the images.
@@ -199,7 +171,7 @@ func (r *Runner) copyImage(ctx context.Context, s *state.Shelved, image state.Di
 	if err != nil {
 		return err
 	}
-	if _, err := to.Create(ctx, dest, v.Format, v.Bytes); err != nil {
+	if err := r.createEmpty(ctx, to, v.Format, v.Bytes); err != nil {
 		return err
 	}
 	d := startDownload(ctx, source, from)

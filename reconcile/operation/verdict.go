@@ -14,7 +14,7 @@ import (
 // checkVerdict refuses a move or a copy that would lose a part of the guest, or after which it couldn't start. The plan
 // has asked the same, but the hosts may have changed since.
 func (r *Runner) checkVerdict(ctx context.Context) error {
-	if r.op.Instance == "" || len(r.op.Steps) > 0 || state.AbilitiesFor(r.op.Action, r.op.Kind, false) == nil ||
+	if r.op.Instance == "" || r.hasSteps() || state.AbilitiesFor(r.op.Action, r.op.Kind, false) == nil ||
 		r.resumed && r.mayHaveLeft(ctx) {
 		return nil
 	}

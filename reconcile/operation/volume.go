@@ -14,7 +14,8 @@ import (
 )
 
 // createVolumeSteps create a volume. They have no undo, because an existing file of that name may hold data from before
-// the record was lost. A failed create leaves at most an empty file, whose name is never used for another.
+// the record was lost. Only a file that was seen to be missing enters the journal, and goes to the trash if its host
+// dies. Any other failure leaves at most an empty file, whose name is never used for another.
 func createVolumeSteps() []Step {
 	return []Step{
 		{Name: "make", Does: "Create the volume's file unless it exists.", Do: createVolume},
@@ -110,6 +111,13 @@ func withCurrentFile(st state.State, planned *state.Volume) *state.Volume {
 
 func createVolume(ctx context.Context, r *Runner) error {
 	v := r.op.Volume
+	exists, err := volumeExists(ctx, r)
+	if err == nil && !exists && r.env.Record.State().Level >= state.LevelRealSize {
+		err = r.commitOnce(ctx, state.StepFilling+disk.NameOf(v.Path))
+	}
+	if err != nil {
+		return err
+	}
 	h, err := r.storageHostFor(ctx, r.op.To, disk.HostPool(v.Pool))
 	if err != nil {
 		return err

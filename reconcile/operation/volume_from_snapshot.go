@@ -14,7 +14,7 @@ import (
 func volumeFromSnapshotSteps() []Step {
 	return []Step{
 		{Name: "fill", Does: "Copy the snapshot's disk into a new file, and grow that to the volume's size.",
-			Do: fillFromSnapshot, Undo: deleteFilledCopies, Committed: true, Final: true},
+			Do: fillFromSnapshot, Undo: retireFiles, Committed: true, Final: true},
 		{Name: "label", Does: "Write the label that identifies the file if the record is lost.", Do: labelFilledVolume},
 	}
 }
@@ -30,7 +30,7 @@ func restoreVolumeSteps() []Step {
 }
 
 func fillFromSnapshot(ctx context.Context, r *Runner) error {
-	if err := deleteFilledCopies(ctx, r); err != nil {
+	if err := retireFiles(ctx, r); err != nil {
 		return err
 	}
 	v, s := r.op.Volume, r.op.SourceSnapshot()
@@ -49,18 +49,4 @@ func fillFromSnapshot(ctx context.Context, r *Runner) error {
 	}
 	one := state.Replacement{From: p.Of, To: state.NamedDisk{Disk: v.DiskFor(nil)}}
 	return r.fetchDisk(ctx, []*state.Backup{s.AsBackup()}, one, at)
-}
-
-// deleteFilledCopies is deleteFilledFiles, and also deletes the files that they were being converted from.
-func deleteFilledCopies(ctx context.Context, r *Runner) error {
-	for _, name := range r.op.FilledFiles() {
-		err := r.changeDomain(ctx, r.op.To, func(h hypervisor.Host) error { return h.EndCopy(ctx, r.inst.UUID) })
-		if err == nil {
-			err = r.deleteFile(ctx, layerRef(disk.At(r.op.To, r.op.Volume.Pool, name), 0))
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return deleteFilledFiles(ctx, r)
 }

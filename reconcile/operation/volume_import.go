@@ -17,13 +17,13 @@ import (
 func importVolumeSteps() []Step {
 	return []Step{
 		{Name: "fill", Does: "Convert the image's disk, upload it into a new file, compare the two, and grow the " +
-			"file to the volume's size.", Do: fillVolume, Undo: deleteFilledFiles, Committed: true, Final: true},
+			"file to the volume's size.", Do: fillVolume, Undo: retireFiles, Committed: true, Final: true},
 		{Name: "label", Does: "Write the label that identifies the file if the record is lost.", Do: labelFilledVolume},
 	}
 }
 
 func fillVolume(ctx context.Context, r *Runner) error {
-	if err := deleteFilledFiles(ctx, r); err != nil {
+	if err := retireFiles(ctx, r); err != nil {
 		return err
 	}
 	v, pool := r.op.Volume, disk.HostPool(r.op.Volume.Pool)
@@ -108,26 +108,6 @@ func (r *Runner) fetchVolumeContent(ctx context.Context) (*disk.File, error) {
 func volumeTooSmall(v *state.Volume, image spec.Address, needed int64) error {
 	return fmt.Errorf("%w: %s has %d MiB, and its disk in %s needs size = \"%dMiB\"",
 		ErrInvalid, v.Address, v.Bytes/mib, image, (needed+mib-1)/mib)
-}
-
-// deleteFilledFiles deletes the files of all attempts, which no guest has had.
-func deleteFilledFiles(ctx context.Context, r *Runner) error {
-	lone := *r
-	lone.inst = loneVolume(r.op)
-	for _, name := range r.op.FilledFiles() {
-		at := disk.At(r.op.To, r.op.Volume.Pool, name)
-		h, err := r.storageHostFor(ctx, at.Host, at.Pool)
-		if err == nil {
-			err = at.DropStage(ctx, h)
-		}
-		if err == nil {
-			err = lone.deleteFile(ctx, at)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func labelFilledVolume(ctx context.Context, r *Runner) error {

@@ -34,8 +34,8 @@ func (r *Runner) shutOut(ctx context.Context, host spec.Address) error {
 			}
 		}
 	}
-	if r.op.Action == state.MoveDisks {
-		in.Disks = slices.Concat(in.Disks, r.leftoverFiles())
+	for _, f := range r.movedFiles() {
+		in.Disks = append(slices.Clip(in.Disks), f.Disk)
 	}
 	if err := r.env.Writers.ShutOut(ctx, host, &in); err != nil {
 		// The cause isn't wrapped, lest a silent Ceph pass for a silent host.

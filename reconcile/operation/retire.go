@@ -1,0 +1,199 @@
+package operation
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// retireFiles retires all files that the operation has made. It is the Undo of each step that makes files.
+func retireFiles(ctx context.Context, r *Runner) error { return r.retire(ctx, r.Files()) }
+
+// deletionError is the error of a file that retire can't delete.
+type deletionError struct{ error }
+
+func (e deletionError) Unwrap() error { return e.error }
+
+// retire gets rid of files. It deletes those that hold no writes of the guest, and moves the others to the trash. When
+// a step or an undo is repeated for the last time, so do those that can't be deleted.
+//
+// The config drive is deleted first and fences the others. Once it is gone, no migration into these files can begin. So
+// if the guest is absent when the next file is checked, it is still absent when that file's deletion takes effect,
+// however late. A guest that arrives earlier loses only its config drive, which can be restored. Without a
+// config drive among the files there is no fence; see checkNoLateDeletion.
+func (r *Runner) retire(ctx context.Context, files []File) error {
+	if r.inst == nil {
+		r.inst = loneVolume(r.op)
+		defer func() { r.inst = nil }()
+	}
+	if err := r.endJobs(ctx, files); err != nil {
+		return err
+	}
+	slices.SortStableFunc(files, func(a, b File) int { return deletionRank(a) - deletionRank(b) })
+	isLastTry, hanging := cmp.Or(r.undoErr, r.oldSideErr) != nil, map[disk.Ref]error{}
+	for _, f := range files {
+		if isLastTry && slices.Contains(r.deleted, f.Ref) {
+			continue
+		}
+		pool := f.Ref.Sibling("")
+		err := hanging[pool]
+		if err == nil {
+			err = r.deleteWithCompanions(ctx, f)
+		}
+		switch {
+		case err == nil:
+			r.deleted = append(r.deleted, f.Ref)
+			continue
+		case ctx.Err() != nil, isAnyOf(err, ErrFrozen, ErrLost, ErrAhead, ErrForeign):
+			return err
+		case !isLastTry:
+			return deletionError{err}
+		case isUnanswered(err):
+			hanging[pool] = err
+		}
+		if err := r.trashUndeleted(ctx, f, err); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func deletionRank(f File) int {
+	if disk.RoleOf(f.Ref.Name) == hypervisor.DiskConfig {
+		return 0
+	}
+	return 1
+}
+
+// endJobs ends the block jobs that may be copying into files. They are all on one host.
+func (r *Runner) endJobs(ctx context.Context, files []File) error {
+	i := slices.IndexFunc(files, func(f File) bool { return f.is(jobTarget) })
+	if i < 0 {
+		return nil
+	}
+	return r.changeDomain(ctx, files[i].Ref.Host, func(h hypervisor.Host) error { return h.EndCopy(ctx, r.inst.UUID) })
+}
+
+// deleteWithCompanions is deleteEntry, and first deletes the label and the temporary files that go with the file.
+func (r *Runner) deleteWithCompanions(ctx context.Context, f File) error {
+	h, err := r.storageHostFor(ctx, f.Ref.Host, f.Ref.Pool)
+	if err == nil && f.is(labelled) && f.Stage >= Filled {
+		err = disk.DropLabels(ctx, h, f.Ref.Pool, f.Ref.Name)
+	}
+	if err == nil && f.is(staged) {
+		err = f.Ref.DropStage(ctx, h)
+	}
+	if err == nil && f.is(layered) {
+		err = r.deleteLayers(ctx, f.Ref)
+	}
+	switch {
+	case err != nil:
+		return err
+	case f.is(namesake):
+		return r.deleteNamesake(ctx, f)
+	case disk.IsInstant(f.Ref.Path()):
+		return disk.Delete(ctx, h, f.Ref.Pool, f.Ref.Name)
+	}
+	return r.deleteEntry(ctx, f)
+}
+
+// deleteLayers deletes the temporary files that a file was being merged from. Only a listing tells their number.
+func (r *Runner) deleteLayers(ctx context.Context, at disk.Ref) error {
+	first := layerRef(at, 0)
+	h, err := r.storageHostFor(ctx, at.Host, first.Pool)
+	if err != nil {
+		return err
+	}
+	volumes, err := h.SelectVolumes(ctx, first.Pool, hypervisor.NamesOnly)
+	for _, v := range volumes {
+		if err == nil && strings.HasPrefix(v.Name, at.Name+".") && isLayer(v.Name) {
+			err = r.deleteFile(ctx, first.Sibling(v.Name))
+		}
+	}
+	return err
+}
+
+// trashUndeleted moves a file to the trash that can't be deleted, provided that its host says that the guest isn't
+// using it.
+func (r *Runner) trashUndeleted(ctx context.Context, f File, cause error) error {
+	if r.isFence(f.Ref) && r.undoErr != nil && (isUnanswered(cause) || errors.Is(cause, disk.ErrUnread)) {
+		if exists, _ := r.fileExists(ctx, f.Ref); exists { // Its pool works, so a late migration could begin.
+			return cause
+		}
+	}
+	if err := r.checkFileUnused(ctx, f.Ref); err != nil {
+		return err
+	}
+	return r.abandonFile(ctx, f, r.undoErr, "it can't be deleted now: "+cause.Error())
+}
+
+// abandonFile moves a file to the trash without a look at it. If the operation is being undone, it first commits the
+// cause of that, because a later run must not go forward with the file.
+func (r *Runner) abandonFile(ctx context.Context, f File, undoCause error, why string) error {
+	if undoCause != nil && r.undoCause() == nil && r.op.Phase != state.Revoking {
+		if err := r.commitStep(ctx, UndoingStep+undoCause.Error()); err != nil {
+			return err
+		}
+	}
+	if !r.isProvenOurs(f) {
+		r.warn(fmt.Sprintf("an incomplete %s may be left on %s: %s", f.Disk.Path, r.hostName(f.Ref.Host), why))
+		return nil
+	}
+	return r.commitTrash(ctx, f.Ref, hypervisor.Volume{Format: f.Disk.Format, Bytes: f.Disk.Bytes}, why)
+}
+
+// isProvenOurs reports whether a file may go to the trash without a look at it.
+func (r *Runner) isProvenOurs(f File) bool {
+	return !f.is(namesake) || r.isCommitted(fileStep(stepMadePrefix, f.Of, f.Attempt)) && !f.Disk.Borrowed &&
+		!r.isOthersNamesake(f)
+}
+
+// strandedDisks returns the files that an undone operation may have left on a dead host, for Outcome.Left. The record
+// itself moves those to the trash that it knows as the new disks of an instance.
+func (r *Runner) strandedDisks(host spec.Address) (left []state.Disk) {
+	if r.op.Action == state.Create {
+		// A new instance's disks are empty overlays until they are recorded. It is better tried on another host.
+		recorded, err := r.recordedInstance()
+		if err != nil || len(recorded.OwnDisks()) > 0 || r.op.Kind == "" && areFiles(r.pool()) {
+			return nil
+		}
+	}
+	if r.hasRecordedReplacements() || r.env.Record.State().Level < state.LevelLifecycle {
+		return nil
+	}
+	for _, f := range r.filesWhere(func(f File) bool { return f.Ref.Host == host && r.isProvenOurs(f) }) {
+		d := f.Disk
+		d.Pool, d.Volume = state.Pool{}, state.Attached{}
+		if f.Ref.Pool != r.pool() {
+			d.Pool = f.Ref.RecordedPool()
+		}
+		left = append(left, d)
+	}
+	return left
+}
+
+// unusedCopies returns the copies that a move between pools leaves when its host dies, for Outcome.Left. Below
+// LevelRealSize it only warns of one that may be all that is left of a disk, because the trash would let it expire.
+func (r *Runner) unusedCopies() (left []state.Disk) {
+	st := r.env.Record.State()
+	for _, f := range r.movedFiles() {
+		switch {
+		case !f.HoldsData(), f.Latest && f.Stage == Current, !f.Latest && f.Stage < Offered:
+		case f.Latest && st.Level < state.LevelRealSize && st.MayHaveOnlyCopies(&r.op):
+			r.warn(fmt.Sprintf("%s stays as a copy of %s, and may be incomplete, because %s was fenced during "+
+				"the move; delete it by hand once you can read the original", f.Disk.Path, r.inst.Disks[f.Of].Path,
+				r.hostName(r.inst.Host)), "code", LogCopyLeft, "path", f.Disk.Path)
+		default:
+			left = append(left, f.Disk)
+		}
+	}
+	return left
+}
