@@ -84,6 +84,12 @@ func findFenceObstacles(st state.State, h *fleet.Host, o FailoverOptions) (all [
 	if !o.Served {
 		all = append(all, "no server watches the hosts")
 	}
+	if why := o.Servers.DescribeLoss(o.Servers.On(h.Address())); why != "" {
+		all = append(all, why)
+	}
+	if st.Site.Holds() {
+		all = append(all, state.SiteHeld)
+	}
 	devices := st.FenceDevices(h.Spec)
 	for i, d := range devices {
 		devices[i].Problem = cmp.Or(o.Problems[d.ID], d.Problem)

@@ -17,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/reconcile/recovery"
+	"github.com/novaplan/novaplan/reconcile/site"
 	"github.com/novaplan/novaplan/reconcile/sweep"
 	"github.com/novaplan/novaplan/reconcile/trash"
 	"github.com/novaplan/novaplan/spec"
@@ -34,6 +35,7 @@ type Controller struct {
 	loop         *loopStatus
 	fencer       *fencing.Fencer
 	fleet        *reach.Fleet
+	site         *site.Manager
 	trash        *trash.Bin
 	images       *imagecache.Cache
 	sweeper      *sweep.Sweeper
@@ -78,6 +80,9 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 		Open: c.hosts.Host, LastObservation: c.LastObservation,
 		Pools: func(st state.State) []spec.Pool { return c.poolsToObserve(st, nil) },
 	}
+	c.site = site.New(site.Env{
+		Fleet: c.fleet, Changes: rec.Changes, Servers: c.Servers, Abort: c.AbortOperation, ParkedCause: c.ParkedCause,
+	})
 	c.images = &imagecache.Cache{Fleet: c.fleet}
 	c.sweeper = &sweep.Sweeper{Fleet: c.fleet, Relocate: c.relocateInstance}
 	c.env = &operation.Env{
@@ -89,7 +94,7 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	c.trash = &trash.Bin{Fleet: c.fleet, DoubtName: c.env.DoubtName}
 	c.fencer = fencing.New(fencing.Env{
 		Record: rec, Fleet: fleetAdapter{hostsAdapter{c}}, Switches: opts.Switches, Unseal: c.unseal, Log: opts.Log,
-		Blocklist: opts.Blocklist,
+		Blocklist: opts.Blocklist, WasLeaderless: func() bool { return opts.Cluster != nil && opts.Cluster.WasLeaderless() },
 	})
 	c.env.Writers = writersAdapter{c.fencer, c}
 	return c

@@ -29,6 +29,7 @@ func (c *Controller) Doctor(ctx context.Context, desired *spec.Spec) ([]planner.
 	return doctor.Run(withProposedLogins(ctx, s), hostsAdapter{c}, doctor.Request{
 		Spec: s, State: st, Observed: seen, Parallel: c.opts.ParallelHosts, Timeout: c.opts.Connect, Devices: c.fencer,
 		Served: c.watchesHosts.Load(), Blocklist: c.opts.Blocklist, CephLogin: c.hosts.findCephLogin,
+		Servers: c.Servers(ctx),
 	})
 }
 

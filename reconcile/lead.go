@@ -22,7 +22,7 @@ type LeadOptions struct {
 // Lead does all the work of a cluster's leader: it carries out operations and the wishes of API clients, fences hosts,
 // and runs the drift controller. When one of these loops ends, it ends the others and returns.
 func (c *Controller) Lead(ctx context.Context, opts LeadOptions) error {
-	return loops.RunAll(ctx, c.Run, c.RunFencing, func(ctx context.Context) error {
+	return loops.RunAll(ctx, c.Run, c.RunFencing, c.RunSite, func(ctx context.Context) error {
 		if opts.AwaitSettings != nil {
 			if err := opts.AwaitSettings(ctx); err != nil {
 				return err

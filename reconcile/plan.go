@@ -32,7 +32,7 @@ func (c *Controller) computePlan(
 ) (*planner.Plan, *planner.Observed, state.State, error) {
 	opts.Tenant = cmp.Or(opts.Tenant, desired.TenantName())
 	trusted := ifOfTenant(desired, opts.Tenant)
-	opts = c.withIgnoredDrift(opts)
+	opts = c.withServers(ctx, c.withIgnoredDrift(opts))
 	opts, err := c.withLoads(ctx, opts)
 	if err != nil {
 		return nil, nil, state.State{}, err

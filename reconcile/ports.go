@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
@@ -31,10 +32,20 @@ type Sizes interface {
 	SizeOf(ctx context.Context, image spec.Image) (int64, error)
 }
 
+// Cluster is the servers, as one of them sees them.
+type Cluster interface {
+	// Servers asks the voters where they run.
+	Servers(ctx context.Context) planner.Servers
+	TransferLeadership(ctx context.Context, name string) error
+	// WasLeaderless reports whether this server has known no earlier leader lately, as after a loss of power.
+	WasLeaderless() bool
+}
+
 // Options configure a Controller. Zero fields have defaults.
 type Options struct {
-	Images operation.Images // if nil, the controller can only observe and plan
-	Sizes  Sizes            // if nil, plans show no image sizes
+	Images  operation.Images // if nil, the controller can only observe and plan
+	Sizes   Sizes            // if nil, plans show no image sizes
+	Cluster Cluster          // nil without a server
 	// Prefetch gets images ready before their operations start. If it is nil, that is a step of those.
 	Prefetch operation.Prefetcher
 	// CheckSource, if not nil, refuses the URLs that tenants may not use.

@@ -26,6 +26,12 @@ func (c *Controller) AdvanceRoll(ctx context.Context, req planner.RollRequest) (
 	if s.st.Level < state.LevelMaintenance {
 		return planner.RollResult{}, levelError{s.st.Level, state.LevelMaintenance}
 	}
+	if s.st.Site.Holds() && req.Step != planner.RollEnd {
+		return planner.RollResult{}, &state.Refusal{Code: state.WrongPhase, Message: state.SiteHeld}
+	}
+	if req.Step == planner.RollEmpty || req.Step == planner.RollCheck || req.Step == planner.RollNext {
+		s.servers = c.Servers(ctx)
+	}
 	if s.st.Roll != nil {
 		*s.roll = *s.st.Roll
 		s.roll.Hosts = slices.Clone(s.roll.Hosts)
@@ -46,10 +52,11 @@ func (c *Controller) AdvanceRoll(ctx context.Context, req planner.RollRequest) (
 
 // rollStep edits a copy of the roll. Its steps return the event for the history, or "" if nothing has changed.
 type rollStep struct {
-	c     *Controller
-	st    state.State
-	roll  *state.Roll
-	waits map[string]string
+	c       *Controller
+	st      state.State
+	roll    *state.Roll
+	waits   map[string]string
+	servers planner.Servers
 }
 
 func (s *rollStep) take(ctx context.Context, req *planner.RollRequest) (event string, err error) {
@@ -68,7 +75,7 @@ func (s *rollStep) take(ctx context.Context, req *planner.RollRequest) (event st
 		if len(s.at(state.RollDraining))+len(s.at(state.RollEmpty)) > 0 {
 			return "", &state.Refusal{Code: state.WrongPhase, Message: "not every host of the wave is back"}
 		}
-		if s.each(s.at(state.RollBack), s.whoIsStopped); len(s.waits) > 0 {
+		if s.each(s.at(state.RollBack), s.whoIsStopped); len(s.waits) > 0 || !s.keepsMajority(s.nextWave()) {
 			return "", nil
 		}
 		return s.next(), nil
@@ -112,13 +119,16 @@ func (s *rollStep) begin(ctx context.Context, req *planner.RollRequest) (string,
 func (s *rollStep) next() string {
 	advance(s.at(state.RollBack), state.RollDone)
 	s.skipLostHosts()
-	waiting := s.at(state.RollWaiting)
-	if len(waiting) == 0 {
+	wave := s.nextWave()
+	if len(wave) == 0 {
 		return "all waves are done"
 	}
-	n := waiting[0].Wave
-	wave := slices.DeleteFunc(waiting, func(h *state.RollHost) bool { return h.Wave != n })
-	return fmt.Sprintf("wave %d: %s", n, advance(wave, state.RollDraining))
+	return fmt.Sprintf("wave %d: %s", wave[0].Wave, advance(wave, state.RollDraining))
+}
+
+func (s *rollStep) nextWave() []*state.RollHost {
+	waiting := s.at(state.RollWaiting)
+	return slices.DeleteFunc(slices.Clone(waiting), func(h *state.RollHost) bool { return h.Wave != waiting[0].Wave })
 }
 
 func (s *rollStep) skipLostHosts() {
@@ -169,7 +179,7 @@ func (s *rollStep) release(ctx context.Context) (string, error) {
 	}
 	hosts := s.at(state.RollDraining)
 	s.each(hosts, func(h *state.RollHost, block *spec.Host) string {
-		offers, problem := planner.Offers(s.st, seen, block.Address)
+		offers, problem := s.offersOf(seen, block.Address)
 		if problem != "" {
 			return problem
 		}
@@ -188,8 +198,11 @@ func (s *rollStep) release(ctx context.Context) (string, error) {
 		}
 		return ""
 	})
-	if len(s.waits) > 0 {
+	if len(s.waits) > 0 || !s.keepsMajority(hosts) {
 		return "", nil
+	}
+	if err := s.handOver(ctx, hosts); err != nil {
+		return "", err
 	}
 	return advance(hosts, state.RollEmpty), nil
 }
@@ -224,7 +237,7 @@ func (s *rollStep) check(ctx context.Context, names []string) (string, error) {
 		return "", err
 	}
 	return advance(s.each(hosts, func(h *state.RollHost, block *spec.Host) string {
-		offers, problem := planner.Offers(s.st, seen, block.Address)
+		offers, problem := s.offersOf(seen, block.Address)
 		lacks := slices.DeleteFunc(slices.Clone(h.Had), func(had string) bool { return slices.Contains(offers, had) })
 		if problem == "" && len(lacks) > 0 {
 			return "has come back without " + strings.Join(lacks, ", ")

@@ -136,6 +136,8 @@ func (t *transition) applyAdminCommand(c Command) *Refusal {
 		return t.noteDeletion(c.Deletion)
 	case c.SetRoll != nil:
 		return t.setRoll(c.SetRoll)
+	case c.SetSite != nil:
+		return t.setSite(c.SetSite)
 	case c.SetFencing != nil:
 		return t.setFencing(c.SetFencing)
 	case c.NoteFenceChecks != nil:

@@ -33,6 +33,9 @@ func (t *transition) approve(c *Approve) (refused *Refusal) {
 	if t.original, refused = t.findOriginalRequest(c); refused != nil || t.original != nil {
 		return refused
 	}
+	if t.Site.Holds() {
+		return refuse(WrongPhase, SiteHeld)
+	}
 	if c.Tenant && t.Level < LevelStacks {
 		return t.requireLevel(LevelStacks)
 	}

@@ -80,6 +80,8 @@ type Command struct {
 	NoteCephClient  *NoteCephClient  `json:"note_ceph_client,omitempty"`
 	ChangePool      *ChangePool      `json:"change_pool,omitempty"`
 	NoteDelivery    *NoteDelivery    `json:"note_delivery,omitempty"`
+	// Since LevelRealSize:
+	SetSite *SetSite `json:"set_site,omitempty"`
 }
 
 // Bootstrap initializes a record. It must be the first command and is refused afterwards.

@@ -54,6 +54,9 @@ func (t *transition) addOperationEvent(op *Operation, message string) {
 			e.Outcome = OutcomeRestarted
 		}
 	}
+	if e.Outcome == OutcomeEvacuated {
+		e.Message += t.describeRollback(op)
+	}
 	t.addEvent(e)
 }
 

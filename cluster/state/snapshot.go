@@ -49,6 +49,8 @@ type snapshotHead struct {
 	TurnedFrom []time.Time `json:"turned_from,omitempty"`
 	// Since LevelMaintenance:
 	Roll *Roll `json:"roll,omitempty"`
+	// Since LevelRealSize:
+	Site *Site `json:"site,omitempty"`
 }
 
 const (
@@ -96,7 +98,7 @@ func writeRows(st State, out io.Writer) error {
 		Level: st.Level, Mode: st.Mode, ClusterID: st.ClusterID, Fleet: st.Fleet, Index: st.Index, Term: st.Term,
 		Time: st.Time, ClockJump: st.ClockJump, Approvals: st.Approvals, LastEvent: st.LastEvent, Revision: st.Revision,
 		TokensBegun: st.TokensBegun, Incomplete: st.Incomplete, Settings: st.Settings, Epoch: st.Epoch,
-		TurnedFrom: st.TurnedFrom, Roll: st.Roll,
+		TurnedFrom: st.TurnedFrom, Roll: st.Roll, Site: st.Site,
 	}
 	if err := w.write(tableHead, "", h); err != nil {
 		return err
@@ -254,7 +256,7 @@ func readHead(st *State, data []byte) error {
 	st.Time, st.ClockJump = h.Time, h.ClockJump
 	st.Approvals, st.LastEvent, st.Revision = h.Approvals, h.LastEvent, h.Revision
 	st.TokensBegun, st.Incomplete, st.Settings = h.TokensBegun, h.Incomplete, h.Settings
-	st.Epoch, st.TurnedFrom, st.Roll = h.Epoch, h.TurnedFrom, h.Roll
+	st.Epoch, st.TurnedFrom, st.Roll, st.Site = h.Epoch, h.TurnedFrom, h.Roll, h.Site
 	return nil
 }
 

@@ -54,6 +54,7 @@ type State struct {
 	Objects    Map[*Object]       // the objects of API clients, by address
 	Placements Map[*Placement]    // by the UUID of the instance
 	Roll       *Roll              // nil unless one is in progress
+	Site       *Site              // nil unless the site is shut down, or comes back from an outage
 	Settings   Settings
 	// HistoryParts is keyed by tenant and part. It is kept from LevelTeams on.
 	HistoryParts Map[*HistoryPart]

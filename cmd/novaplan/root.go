@@ -93,6 +93,7 @@ func addCommands(root *cobra.Command, c *cli.Context) {
 	add("spec", newInit(c), newAdopt(c), newValidate(c), newFmt(c), newGraph(c))
 	add("fleet", newPlan(c), newApply(c), newDestroy(c), newTakeover(c), newRollback(c), newApprove(c), newWatch(c),
 		newShow(c), newStart(c), newStop(c), newRebalance(c), newRoll(c), newFence(c), newUnfence(c), newExport(c))
+	add("fleet", newSite(c))
 	add("event", newReboot(c), newMigrate(c), newRebuild(c), newConfirm(c), newRevert(c), newUndelete(c),
 		newSnapshot(c), newBackup(c), newRestore(c), newTrash(c), newCancel(c))
 	add("look", newStatus(c), newExplain(c), newConsole(c), newDoctor(c), newHistory(c), newDiff(c), newEvents(c),

@@ -51,6 +51,9 @@ type Baseline struct {
 
 // At returns the differences on one host, in a deterministic order.
 func (b Baseline) At(address spec.Address, seen *planner.HostObservation) []Finding {
+	if b.State.Site.Holds() {
+		return nil // Guests and hosts are meant to be off.
+	}
 	f := &finder{Baseline: b, host: address, seen: seen}
 	if b.State.Desired != nil {
 		f.spec = b.State.Desired.Index.Hosts[address]

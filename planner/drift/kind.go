@@ -51,7 +51,7 @@ type treatment struct {
 
 // kinds lists every kind, in the order of display.
 var kinds = []treatment{
-	{kind: Stopped, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundStopped}},
+	{kind: Stopped, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundStopped, planner.ReasonSiteStart}},
 	{kind: Autostart, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundRebooted}},
 	{kind: Crashed, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundCrashed}},
 	{kind: Saved, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundSaved}},

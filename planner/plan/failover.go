@@ -10,6 +10,7 @@ type FailoverOptions struct {
 	Served bool         // a server watches the hosts
 	// Problems holds, by ID, the failures of fence devices that were read just now.
 	Problems map[string]string
+	Servers  Servers
 }
 
 // Failover says what would become of a host's guests if it died now.

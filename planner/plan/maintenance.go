@@ -35,6 +35,7 @@ type RollOptions struct {
 	Max           int            // hosts in one wave; 0 means no limit
 	StopUnmovable bool           // guests that can't move are stopped and started again
 	AllowForeign  bool           // guests that aren't novaplan's may go down with their host
+	Servers       Servers        `json:"-"` // the controller fills them in
 }
 
 // Wave is a set of hosts that are serviced at the same time.

@@ -9,5 +9,11 @@ const (
 // ReasonFoundRebooted is drift: a guest that had autostart has been off since its host booted.
 const ReasonFoundRebooted = "found-rebooted"
 
+// ReasonSiteStart brings back a guest that a shutdown of the site has stopped.
+const ReasonSiteStart = "site-start"
+
+// CodeSiteDown blocks every plan while the site is shut down.
+const CodeSiteDown = "site-down"
+
 // CodeOtherState refuses a start or stop of an instance whose block wants another state.
 const CodeOtherState = "other-state"

@@ -66,6 +66,12 @@ func Run(ctx context.Context, env Env) error {
 	for {
 		changes, begun := l.Record.Changes(), time.Now()
 		st := l.Record.State()
+		if st.Site.Holds() { // The clients' changes wait, instead of failing.
+			if err := wait(ctx, changes, time.Time{}); err != nil {
+				return err
+			}
+			continue
+		}
 		l.read(st)
 		due, next := l.due(st, begun)
 		for _, tenant := range slices.Sorted(maps.Keys(due)) {

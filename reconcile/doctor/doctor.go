@@ -31,9 +31,10 @@ type Request struct {
 	State    state.State       // the record, with the hosts under their addresses in Spec
 	Observed *planner.Observed // a recent observation of the hosts
 	Served   bool              // a server watches the hosts
-	Parallel int               // number of hosts that are checked at once; at least 1
-	Timeout  time.Duration     // timeout of a call to a host
-	Devices  Devices           // if nil, fence devices aren't read
+	Servers  planner.Servers
+	Parallel int           // number of hosts that are checked at once; at least 1
+	Timeout  time.Duration // timeout of a call to a host
+	Devices  Devices       // if nil, fence devices aren't read
 
 	Blocklist hypervisor.Blocklist // if nil, it isn't checked
 	CephLogin func(ctx context.Context, pool string) (hypervisor.CephLogin, error)
@@ -61,6 +62,7 @@ func Run(ctx context.Context, hosts Hosts, req Request) ([]planner.Check, error)
 	checks = append(checks, c.checkBackups(ctx)...)
 	checks = append(checks, c.checkBlocklists(ctx)...)
 	checks = append(checks, c.checkFailover()...)
+	checks = append(checks, c.checkServers()...)
 	return append(checks, perPair...), nil
 }
 

@@ -17,7 +17,7 @@ func (c *checker) checkFailover() (checks []planner.Check) {
 	if c.State.Desired == nil || c.Observed == nil {
 		return nil
 	}
-	o := planner.FailoverOptions{Served: c.Served, Problems: c.deviceProblems}
+	o := planner.FailoverOptions{Served: c.Served, Problems: c.deviceProblems, Servers: c.Servers}
 	for _, f := range planner.FailoverOf(c.State, c.Observed, c.Observed.At, o) {
 		check := planner.Check{Host: f.Host, Name: "failover", Status: planner.CheckOK, Detail: describeFailover(f)}
 		if c.Spec.Fencing.Enabled && slices.ContainsFunc(f.Guests, func(g planner.GuestFailover) bool {

@@ -55,6 +55,7 @@ type driftController struct {
 	idleApprovals uint64         // state.Approvals when the record last had no open operation
 	idleDesired   *state.Desired // as last read while no operation was open
 	settings      state.Settings
+	site          *state.Site
 	readAt        time.Time // when readRecord last read the record
 
 	seen           *planner.Observed      // own observations that were compared so far; may be nil
@@ -154,6 +155,7 @@ func (c *driftController) readRecord(ctx context.Context) error {
 	if !reflect.DeepEqual(c.settings, st.Settings) {
 		c.settings, c.needsRound, c.last.statusDirty = st.Settings, true, true
 	}
+	c.followSite(st.Site)
 	c.index, c.readAt, c.revision = st.Index, time.Now(), st.Revision
 	return nil
 }

@@ -36,6 +36,8 @@ type repairRound struct {
 	notes          []commit.Note
 	seen           *planner.Observed // the observation on which hold is based; anything newer is unconfirmed
 	answers        external.Answers  // of the external scheduler, so that all plans of the round agree
+
+	startBy map[spec.Address]time.Time // see roundState
 }
 
 // repairResult is the result of a repairRound.
@@ -49,6 +51,8 @@ type repairResult struct {
 	changed        []spec.Address // hosts that changed during the round and must be observed again
 	unwritten      []commit.Note  // notes that could not be written
 	inventoryDirty bool           // an inventory still has to be recorded
+
+	startBy map[spec.Address]time.Time // see roundState
 }
 
 // retryAt requests another round no later than at. It ignores the zero time.
@@ -60,7 +64,7 @@ func (r *repairResult) retryAt(at time.Time) {
 
 // run writes pending notes and inventories, and approves the repairs that the policy allows.
 func (r *repairRound) run(ctx context.Context) (repairResult, error) {
-	out := repairResult{unwritten: r.notes, inventoryDirty: r.inventoryDirty}
+	out := repairResult{unwritten: r.notes, inventoryDirty: r.inventoryDirty, startBy: map[spec.Address]time.Time{}}
 	seen := r.env.Observer.Last()
 	if seen != nil { // An old copy of the record must not write anything about the hosts.
 		if hosts, epoch := planner.Behind(r.env.Record.State(), seen); len(hosts) > 0 {
@@ -213,7 +217,7 @@ func (r *repairRound) planAndApprove(ctx context.Context, out *repairResult) err
 	if len(plan.Freeze) > 0 {
 		return r.freezeMisplaced(ctx, plan, opts, out)
 	}
-	switch verdict := planner.Judge(plan, r.policy); {
+	switch verdict := r.judge(plan); {
 	case !converged:
 		out.waits = append(out.waits, "automatic repairs can't be separated from other changes: run `novaplan apply`")
 		return nil
@@ -302,7 +306,7 @@ func (r *repairRound) addressesToHold(st state.State, plan *planner.Plan, out *r
 	for i := range plan.Operations {
 		ops[plan.Operations[i].ID] = &plan.Operations[i]
 	}
-	var hold []spec.Address
+	hold := r.holdEarlyStarts(st, plan, out)
 	for i := range plan.Changes {
 		ch := &plan.Changes[i]
 		if len(ch.Operations) == 0 || ch.Action == planner.ActContinue {
@@ -315,7 +319,7 @@ func (r *repairRound) addressesToHold(st state.State, plan *planner.Plan, out *r
 		kind := drift.KindOf(ch.Reason.Code)
 		policy := drift.PolicyFor(r.env.Record.State(), kind, ch.Address)
 		verdict := planner.Judge(&planner.Plan{Changes: []planner.Change{*ch}, Summary: plan.Summary}, uncapped)
-		if policy == state.DriftMend && verdict.Auto && !(open && kind == drift.Unfinished) {
+		if isSiteStart(*ch) || policy == state.DriftMend && verdict.Auto && !(open && kind == drift.Unfinished) {
 			continue
 		}
 		hold = append(hold, ch.Address)

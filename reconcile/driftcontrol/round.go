@@ -17,6 +17,7 @@ type roundState struct {
 	inventoryDirty bool // an observed inventory has to be recorded
 	waits          []string
 	tries          drift.AllTries
+	startBy        map[spec.Address]time.Time // when guests stop waiting for their dependencies
 	unfinished     []drift.Report
 	next           time.Time // when postponed work becomes due
 	statusDirty    bool      // the status has to be published again
@@ -141,6 +142,9 @@ func (c *driftController) nextRoundAt(now time.Time) time.Time {
 	if !c.ready {
 		return time.Time{} // A new leader observes all hosts first.
 	}
+	if c.site.Holds() {
+		return time.Time{}
+	}
 	at := c.housekeepingAt
 	if c.needsRound {
 		at = now
@@ -209,6 +213,7 @@ func (c *driftController) newRepairRound(now time.Time) *repairRound {
 	r := &repairRound{
 		env: c.env, meter: c.opts.Meter, policy: c.opts.Policy(), settings: st.Settings, now: now,
 		cutOff: c.cutOff, inventoryDirty: c.last.inventoryDirty, notes: c.ledger.notes, seen: c.seen,
+		startBy: c.last.startBy,
 	}
 	c.ledger.notes = nil
 	c.last.inventoryDirty = false
@@ -258,7 +263,7 @@ func (c *driftController) finishRound(done roundResult) {
 		return
 	}
 	c.last.waits, c.last.tries, c.last.unfinished = result.waits, result.tries, result.unfinished
-	c.last.next = result.next
+	c.last.next, c.last.startBy = result.next, result.startBy
 	for _, h := range c.hosts {
 		if now.Before(h.steadyAt) && (c.last.next.IsZero() || h.steadyAt.Before(c.last.next)) {
 			c.last.next = h.steadyAt

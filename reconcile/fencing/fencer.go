@@ -45,6 +45,8 @@ type Env struct {
 	Blocklist hypervisor.Blocklist // may be nil
 	Unseal    func(spec.Secret) (string, error)
 	Log       *slog.Logger
+	// WasLeaderless reports whether the cluster had no leader for longer than an election takes.
+	WasLeaderless func() bool
 }
 
 // Fencer fences the hosts of one controller. It is safe for concurrent use.

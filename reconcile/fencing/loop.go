@@ -23,6 +23,7 @@ type loop struct {
 	checks    chan struct{} // limits how many hosts' devices are checked at once
 	switching chan struct{} // held during a first attempt, so that the next one sees its consequences
 	retrying  chan struct{} // likewise for the others, so that dead switches don't delay a working one
+	absence   *absence      // nil once it is judged; tasks don't use it
 	evacuator
 }
 
@@ -32,6 +33,7 @@ func (f *Fencer) Run(ctx context.Context) error {
 	l := &loop{
 		Fencer: f, epoch: f.env.Record.Term(), began: time.Now(),
 		checks: make(chan struct{}, 4), switching: make(chan struct{}, 1), retrying: make(chan struct{}, 1),
+		absence: &absence{since: time.Now(), hosts: map[string]time.Time{}, presumed: f.env.WasLeaderless()},
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer l.tasks.Wait()
@@ -69,7 +71,7 @@ func (l *loop) startTasks(ctx context.Context, st state.State) (pause time.Durat
 		}
 	}
 	l.watches = watches
-	l.updateBrake(st, hosts, policy)
+	l.followAbsence(ctx, st, hosts, l.updateBrake(st, hosts, policy))
 	interval := intervalOf(policy)
 	for _, h := range hosts {
 		w, stage := watches[h.URI], st.FencingOf(h).Stage
@@ -85,7 +87,7 @@ func (l *loop) startTasks(ctx context.Context, st state.State) (pause time.Durat
 			l.start(&w.checking, interval, func() { l.checkDevices(ctx, w, h) })
 		}
 	}
-	if policy.Enabled {
+	if policy.Enabled && !st.Site.Holds() {
 		l.startEvacuation(ctx, st, hosts)
 	}
 	return min(time.Second, interval/4)
@@ -121,5 +123,5 @@ func isClaimed(st state.State, h *spec.Host) bool {
 // isExpected reports whether a host is ours and has no reason to be silent.
 func isExpected(st state.State, h *spec.Host) bool {
 	serviced := st.Roll.StageOf(h) == state.RollEmpty || st.Roll.StageOf(h) == state.RollBack
-	return isClaimed(st, h) && st.ModeOf(h) != spec.ModeFenced && !serviced
+	return isClaimed(st, h) && st.ModeOf(h) != spec.ModeFenced && !serviced && !st.Site.Holds()
 }

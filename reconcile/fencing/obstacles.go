@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -15,7 +16,7 @@ type brake struct {
 	why string
 }
 
-func (l *loop) updateBrake(st state.State, hosts []*spec.Host, policy spec.Fencing) {
+func (l *loop) updateBrake(st state.State, hosts []*spec.Host, policy spec.Fencing) (isStorm bool) {
 	total, silent := 0, 0
 	for _, h := range hosts {
 		if !isExpected(st, h) {
@@ -30,7 +31,10 @@ func (l *loop) updateBrake(st state.State, hosts []*spec.Host, policy spec.Fenci
 		l.brake.Store(&brake{time.Now(), "storm brake: no other host answers, so this controller may be cut off"})
 	case silent > 1 && 2*silent >= total:
 		l.brake.Store(&brake{time.Now(), "storm brake: half of the hosts or more don't answer"})
+	default:
+		return false
 	}
+	return true
 }
 
 // renewalGap is longer than the time between two renewals of a lease, which is 20 seconds in sanlock.
@@ -48,6 +52,8 @@ func (l *loop) findObstacle(h *spec.Host, s signs) string {
 		return "the spec doesn't enable fencing"
 	case state.IsDeclaredFenced(h):
 		return `the spec has mode = "fenced" for it`
+	case st.Site.Holds():
+		return state.SiteHeld
 	case !isExpected(st, h):
 		return "a roll is servicing it, or it isn't claimed"
 	case recorded.Unread:
@@ -58,6 +64,9 @@ func (l *loop) findObstacle(h *spec.Host, s signs) string {
 		return views + ", so its guests may be running and it is left on"
 	case braked != nil && time.Since(braked.at) < policy.Patience: // Hosts come back from an outage one by one.
 		return braked.why
+	case st.Site.Awaits(h.Name, time.Now()):
+		return fmt.Sprintf("it may still be booting after the site's outage, and is left on until %s; if it is dead, run %s",
+			st.Site.Since.Add(bootTime).UTC().Format("15:04 MST"), advise.Command("fence %s", h.Name))
 	case s.views == nil, time.Since(s.heard) < policy.Patience:
 		return "the members are still listening for it"
 	case !isSilent:

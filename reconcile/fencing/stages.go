@@ -16,7 +16,7 @@ import (
 )
 
 // bootTime is how long a host that was switched on may take to answer, unless the patience is longer.
-const bootTime = 20 * time.Minute
+const bootTime = state.HostBootTime
 
 // backoff returns the pause after n tries in vain.
 func backoff(policy spec.Fencing, n int) time.Duration {

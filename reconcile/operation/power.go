@@ -177,6 +177,9 @@ func (r *Runner) startDomain(ctx context.Context) error {
 // checkMayRunOn treats a host that is on again as unreachable while the record has its guests for dead: it might fall
 // silent before anybody notices, and a guest would be evacuated as it runs.
 func (r *Runner) checkMayRunOn(host spec.Address) error {
+	if r.env.Record.State().Site.Holds() { // The host is about to lose its power.
+		return fmt.Errorf("%w: %s", hypervisor.ErrUnreachable, state.SiteHeld)
+	}
 	if r.env.Record.State().HostFencing(host).Stage == state.HostFenced {
 		return fmt.Errorf("%w: %s starts no guest while it is fenced; see %s",
 			hypervisor.ErrUnreachable, r.hostName(host), advise.Command("unfence %s", r.hostName(host)))

@@ -138,7 +138,7 @@ var instanceTable = (&table[spec.Instance]{
 		addressesField("different_host", func(i *spec.Instance) *[]spec.Address { return &i.DifferentHost }).
 			withDoc("must not share a host with any of these instances"),
 		addressesField("depends_on", func(i *spec.Instance) *[]spec.Address { return &i.DependsOn }).
-			withDoc("is created after these instances"),
+			withDoc("is created and started after these instances, and stopped before them"),
 		newField("locked", "bool, or the reason as a string", setLocked).
 			withDefaultDoc("false").withDoc("refuses all changes except recovery"),
 		durationField("shutdown_timeout", func(i *spec.Instance) *time.Duration { return &i.ShutdownTimeout }).
@@ -163,7 +163,7 @@ var instanceTable = (&table[spec.Instance]{
 			withDoc("when the host with its disks is fenced: wait for the host, rebuild on another host " +
 				"without the data, or restore the newest backup there"),
 		intField("priority", -1000, 1000, func(i *spec.Instance) *int { return &i.Priority }).withDefaultDoc("0").
-			withDoc("guests of a fenced host with a higher one get room and start first; -1000 to 1000"),
+			withDoc("guests with a higher one start first, and get room first in an evacuation; -1000 to 1000"),
 	},
 	nested: []nestedBlock[spec.Instance]{
 		adoptBlock,

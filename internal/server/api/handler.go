@@ -107,6 +107,7 @@ func (h *Handler) registerRoutes() {
 	h.registerWhatIfRoutes()
 	h.registerMaintenanceRoutes()
 	h.registerFencingRoutes()
+	h.registerSiteRoutes()
 	h.registerApplyRoutes()
 	h.registerStatusRoutes()
 	h.registerListRoutes()

@@ -51,7 +51,7 @@ func (h *Handler) countCapacity(ctx context.Context, req *capacityInput) (*out[*
 		}
 		pool = pools[at].Address
 	}
-	o := planner.FailoverOptions{Served: h.Identity.Command == "server"}
+	o := planner.FailoverOptions{Served: h.Identity.Command == "server", Servers: h.locateServers(ctx)}
 	if hosts := st.Whole().Hosts; req.Host != "" {
 		at := slices.IndexFunc(hosts, func(h spec.Host) bool {
 			return h.Name == req.Host || string(h.Address) == req.Host
@@ -75,6 +75,7 @@ func (h *Handler) countCapacity(ctx context.Context, req *capacityInput) (*out[*
 	if c.Failover = convert.Each(failover, convert.FromFailover); o.Host != "" {
 		c.Failover[0].Guests = convert.Each(failover[0].Guests, convert.FromGuestFailover)
 	}
+	c.Warnings = append(c.Warnings, warnOfMajority(st, o.Servers)...)
 	return respond(c)
 }
 

@@ -19,6 +19,7 @@ var policies = map[string]string{
 	"GET /v1/identity": "viewer", "POST /v1/plan": "viewer", "POST /v1/explain": "viewer", "POST /v1/seal": "viewer",
 	"POST /v1/status": "viewer", "GET /v1/status": "viewer", "GET /v1/hosts": "viewer", "GET /v1/instances": "viewer",
 	"GET /v1/capacity": "viewer", "GET /v1/roll": "viewer", "POST /v1/roll": "operator",
+	"POST /v1/site/shutdown": "operator", "POST /v1/site/start": "operator",
 	"POST /v1/host/fence": "admin", "POST /v1/host/unfence": "admin",
 	"GET /v1/usage": "viewer", "GET /v1/usage/history": "viewer", "POST /v1/instance/power": "operator",
 	"GET /v1/overview": "viewer", "GET /v1/instance": "viewer", "GET /v1/spec": "viewer", "POST /v1/whatif": "viewer",

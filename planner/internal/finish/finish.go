@@ -14,6 +14,9 @@ import (
 
 // Plan returns the finished plan. The draft must not be used afterwards.
 func Plan(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) *plan.Plan {
+	if given.State.Site.Holds() && !given.Options.IsWhatIf() {
+		out.Fail(plan.Message{Code: plan.CodeSiteDown, Summary: state.SiteHeld, Blocks: true})
+	}
 	p := &plan.Plan{
 		Base: given.State.Head(given.Options.Tenant), Unplaced: out.Unplaced, Errors: out.Errors,
 		Warnings: out.Warnings, Cancel: out.Cancel, Discard: out.Discard, Freeze: out.Freeze,

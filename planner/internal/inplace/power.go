@@ -72,6 +72,9 @@ func (u *Updater) start(inst *fleet.Instance) {
 		u.draft.Act(inst, state.StartUp, plan.ActStart, draft.StateReason(spec.Running))
 		return
 	}
+	if u.startAfterSiteShutdown(inst) {
+		return
+	}
 	reason := state.Reason{Code: plan.ReasonFoundStopped, Message: "it was found stopped"}
 	if inst.Domain.Power == observed.PowerCrashed {
 		reason = state.Reason{Code: plan.ReasonFoundCrashed, Message: "the guest crashed"}
@@ -86,6 +89,20 @@ func (u *Updater) start(inst *fleet.Instance) {
 		return
 	}
 	u.draft.Act(inst, state.StartUp, plan.ActStart, reason)
+}
+
+// startAfterSiteShutdown plans to bring back a guest that a shutdown of the site has stopped, and reports whether it
+// did. The guest didn't go off by itself, so no policy applies.
+func (u *Updater) startAfterSiteShutdown(inst *fleet.Instance) bool {
+	if !u.given.State.Site.Restarts(inst.Have.UUID) || !u.given.Chooses(inst.Address()) {
+		return false
+	}
+	reason := state.Reason{Code: plan.ReasonSiteStart, Message: "it was shut down with the site"}
+	u.draft.Act(inst, state.StartUp, plan.ActStart, reason)
+	if inst.Want.State == spec.Paused {
+		u.draft.Act(inst, state.Pause, plan.ActPause, reason)
+	}
+	return true
 }
 
 // warnStaysOff tells the user of a guest that should run, and that the plan doesn't start.
@@ -217,7 +234,9 @@ func (u *Updater) pauseOrSuspend(
 		}
 		u.draft.Act(inst, action, shown, draft.StateReason(inst.Want.State))
 	case observed.PowerOff, observed.PowerCrashed:
-		u.reportBadTransition(inst, string(inst.Want.State), "running or stopped")
+		if goal != observed.PowerPaused || !u.startAfterSiteShutdown(inst) {
+			u.reportBadTransition(inst, string(inst.Want.State), "running or stopped")
+		}
 	default:
 		u.reportBadTransition(inst, string(inst.Want.State), "running")
 	}

@@ -36,6 +36,7 @@ func (b *board) planRoll() {
 	waves := r.fewestWaves(hosts, cmp.Or(o.Max, len(hosts)))
 	r.waiting = hosts
 	for _, wave := range waves {
+		r.checkMajority(wave)
 		r.showWave(wave)
 	}
 	b.undo(0)
@@ -204,7 +205,7 @@ func (r *roller) fillWaves(order []int, most int) (waves [][]int) {
 			if len(hosts) == 1 {
 				budget = r.budget
 			}
-			return !r.stopsTooMany(hosts) && r.emptyWave(hosts, budget.Part(waveWork(hosts)))
+			return !r.stopsTooMany(hosts) && !r.costsMajority(hosts) && r.emptyWave(hosts, budget.Part(waveWork(hosts)))
 		})
 		if len(wave) == 0 || !r.passWave(wave) {
 			break

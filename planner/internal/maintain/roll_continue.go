@@ -51,6 +51,9 @@ func (b *board) continueRoll() {
 func (r *roller) drain(hosts []int, stops map[string]bool) {
 	r.checkHosts(hosts, r.given.State.Roll.AllowForeign)
 	r.findObstacles(hosts)
+	if len(r.stopsOn(hosts)) > 0 { // A stop may take a server down before the hosts are released.
+		r.checkMajority(hosts)
+	}
 	if !r.passWave(hosts) && !r.emptyWave(hosts, placement.NewBudget(2*placement.SearchWork)) {
 		r.refuseWave(hosts, changedAdvice)
 	}

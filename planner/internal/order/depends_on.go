@@ -11,8 +11,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// applyDependsOn creates and starts instances after their depends_on dependencies, and terminates them in the opposite
-// order. Instances without a job in this plan are not waited for.
+// applyDependsOn creates and starts instances after their depends_on dependencies, and stops and terminates them in
+// the opposite order. Instances without a job in this plan are not waited for.
 func applyDependsOn(given *input.Given, out *draft.Draft) {
 	if !anyDependsOn(given) {
 		return
@@ -21,6 +21,7 @@ func applyDependsOn(given *input.Given, out *draft.Draft) {
 	ups, downs := jobsByInstance(out, startsGuest), jobsByInstance(out, func(j *draft.Job) bool {
 		return j.Op.Action == state.Terminate
 	})
+	stops := jobsByInstance(out, stopsGuest)
 	graph := &dependencies{after: map[spec.Address][]spec.Address{}}
 	for i := range given.Spec.Instances {
 		in := &given.Spec.Instances[i]
@@ -31,6 +32,7 @@ func applyDependsOn(given *input.Given, out *draft.Draft) {
 					continue
 				}
 				link(ups[in.Address], ups[on])
+				link(stops[on], stops[in.Address])
 			}
 		}
 	}
@@ -49,7 +51,8 @@ func anyDependsOn(given *input.Given) bool {
 }
 
 func startsGuest(j *draft.Job) bool {
-	return j.Op.Action == state.Create || j.Op.Action == state.StartUp || j.Op.Action == state.RestoreDomain
+	return j.Op.Action == state.Create || j.Op.Action == state.StartUp || j.Op.Action == state.RestoreDomain ||
+		j.Op.Action == state.Resume
 }
 
 // jobsByInstance returns the new jobs of a kind, by instance.

@@ -29,6 +29,8 @@ func Jobs(given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, out *
 		s.run()
 	}
 	resizeAfterMoves(given, hosts, out)
+	stopWholeBlocksAtOnce(given, out)
+	sortStartsByPriority(given, out)
 	sortTopologically(out)
 }
 

@@ -152,13 +152,13 @@ func (t *txn) setCondition(h *host, c Condition) {
 	}
 	if h.Condition, h.since = c, t.now; c == Down {
 		h.Boots++
+		h.Marked = false
 	}
 	t.updateLease(h)
 	switch c {
 	case Down:
 		h.queue, h.parked, h.copies = nil, nil, nil
 		h.powerLosses++
-		h.bootMarked = false
 		h.powerOffAll(t, func(*domain) bool { return true })
 		h.disconnect()
 		h.broadcast(t, hypervisor.Event{Kind: hypervisor.EventLost})

@@ -28,10 +28,9 @@ type host struct {
 
 	cut         chan struct{} // closed when connections break
 	powerLosses int
-	since       time.Time // of the condition
-	revived     time.Time // when it last got its power or its lease back
-	cutClients  []string  // see World.SetCutClients
-	bootMarked  bool
+	since       time.Time              // of the condition
+	revived     time.Time              // when it last got its power or its lease back
+	cutClients  []string               // see World.SetCutClients
 	queue       []func(*txn)           // calls that wait for a hung libvirtd
 	parked      []func(*txn)           // calls that wait for Ceph
 	copies      map[string]*volumeCopy // by UUID
@@ -45,7 +44,8 @@ type host struct {
 type hostState struct {
 	Condition Condition         `json:"condition,omitempty"`
 	Claim     *hypervisor.Claim `json:"claim,omitempty"`
-	Boots     int               `json:"boots,omitempty"` // counts the losses of power
+	Boots     int               `json:"boots,omitempty"`  // counts the losses of power
+	Marked    bool              `json:"marked,omitempty"` // see MarkBoot
 	Deaf      bool              `json:"deaf,omitempty"`
 	Full      bool              `json:"full,omitempty"`
 	Unmounted []string          `json:"unmounted,omitempty"`

@@ -182,6 +182,18 @@ func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.A
 	return approved, err
 }
 
+// StartSite is an approval too, if there is an outage to end.
+func (c *Controller) StartSite(ctx context.Context, by string) (planner.SiteResult, error) {
+	if c.State().Site == nil {
+		return planner.SiteResult{}, nil
+	}
+	if err := c.ReleaseSite(ctx, by); err != nil { // Operations that resumed during the hold would be parked again.
+		return planner.SiteResult{}, err
+	}
+	c.start()
+	return c.Controller.StartSite(ctx, by)
+}
+
 // start starts the controller's loop unless it has been started. Callers that wait for operations also see its error.
 func (c *Controller) start() {
 	c.startOnce.Do(func() {
@@ -260,7 +272,7 @@ func (c *Controller) EnableDriftControl(opts driftcontrol.Options) {
 	repairing, stopRepairs := context.WithCancel(context.Background())
 	c.stopRepairs = stopRepairs
 	c.run = func(ctx context.Context) error {
-		return loop.RunAll(ctx, c.Controller.Run, func(ctx context.Context) error {
+		return loop.RunAll(ctx, c.Controller.Run, c.RunSite, func(ctx context.Context) error {
 			driftCtx, stop := context.WithCancel(ctx)
 			defer stop()
 			defer context.AfterFunc(repairing, stop)()

@@ -44,7 +44,8 @@ func (s *server) outlook() *attention.Outlook {
 		}
 		o := &attention.Outlook{NotAbsorbed: capacity.Survival.Failing}
 		if st.Whole().Fencing.Enabled {
-			o.Failover = planner.FailoverOf(st, seen, seen.At, planner.FailoverOptions{Served: true})
+			servers := s.Servers(context.Background())
+			o.Failover = planner.FailoverOf(st, seen, seen.At, planner.FailoverOptions{Served: true, Servers: servers})
 		}
 		return o
 	})

@@ -34,6 +34,7 @@ func (s *server) followLeadership(ctx context.Context) error {
 	defer tasks.Wait()
 	defer stop()
 	tasks.Go(func() { s.countOperations(taskCtx) })
+	tasks.Go(func() { s.watchOtherLeaders(taskCtx) })
 	tasks.Go(func() { s.watchSpec(taskCtx) })
 	tasks.Go(func() { s.tokenUses.Run(taskCtx) })
 	tasks.Go(func() { s.runArchiver(taskCtx) })
@@ -131,6 +132,7 @@ func (s *server) lead(ctx context.Context) error {
 		return ctx.Err()
 	}
 	s.notify.send("STATUS=leading")
+	defer s.noteLeader()
 	ctx, stop := context.WithCancelCause(ctx)
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -157,7 +159,7 @@ func (s *server) lead(ctx context.Context) error {
 }
 
 func (s *server) controllerOptions() reconcile.Options {
-	return reconcile.Options{Log: s.log, Endpoint: s.port.Address(), CheckSource: s.images.Sources.Check}
+	return reconcile.Options{Log: s.log, Endpoint: s.port.Address(), CheckSource: s.images.Sources.Check, Cluster: s}
 }
 
 // finishOperations halts the controller and gives running operations the grace period to end. The rest is left to the

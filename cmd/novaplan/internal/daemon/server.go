@@ -61,6 +61,7 @@ type server struct {
 
 	outlooks attention.OutlookCache
 	stopping atomic.Bool
+	lastLed  atomic.Pointer[time.Time] // see WasLeaderless
 }
 
 // Run runs a server until ctx ends or it fails. path is the configuration file, which SIGHUP reloads. restore
@@ -101,7 +102,7 @@ func (s *server) open(ctx context.Context) error {
 		Membership: &cluster.Membership{
 			ID: s.conf.Name, Network: s.port, Profile: s.conf.Profile, BootstrapExpect: s.conf.Expect,
 			RetryJoin: s.conf.RetryJoin, CertificateEnds: s.certificateEnds,
-			Restore: s.restore, Version: s.cli.Build.Version, Keys: s.keys, Answer: s.controllers.answerMember,
+			Restore: s.restore, Version: s.cli.Build.Version, Keys: s.keys, Answer: s.answerMember,
 		},
 		Mode: s.conf.Mode, Fleet: s.conf.Fleet, Logger: s.log, Fatal: s.exitOnDiskHang,
 	})

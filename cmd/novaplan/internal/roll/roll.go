@@ -222,7 +222,7 @@ func (d *driver) applyUntil(ctx context.Context, stage state.RollStage, step pla
 		if err := d.applyRoll(ctx); err != nil {
 			return err
 		}
-		if err := d.step(ctx, step, wire.RollRequest{}); err != nil {
+		if err := d.retryStep(ctx, step, nil, time.Now().Add(d.opts.Timeout)); err != nil {
 			return err
 		}
 		if deadline.IsZero() {

@@ -138,16 +138,25 @@ func (d *driver) awaitReturn(ctx context.Context, hosts []string, cutOff map[str
 	return nil
 }
 
-// check asks whether hosts are back. It waits for a server that is away, which may run on one of them.
+// check asks whether hosts are back.
 func (d *driver) check(ctx context.Context, hosts []string, deadline time.Time) error {
+	return d.retryStep(ctx, planner.RollCheck, hosts, deadline)
+}
+
+// retryStep takes a step. It waits for a server that is away with its host, or hands leadership over before that.
+func (d *driver) retryStep(ctx context.Context, step planner.RollStep, hosts []string, deadline time.Time) error {
 	for {
-		err := d.step(ctx, planner.RollCheck, wire.RollRequest{Hosts: hosts})
+		err := d.step(ctx, step, wire.RollRequest{Hosts: hosts})
 		refusal, isRefusal := errors.AsType[*wire.Error](err)
 		if err == nil || !d.session.Remote || time.Now().After(deadline) ||
 			isRefusal && refusal.Code != wire.CodeUnavailable && refusal.Code != wire.CodeNoLeader {
 			return err
 		}
-		d.say("the server", "doesn't answer")
+		if isRefusal {
+			d.say("the servers", "are changing their leader")
+		} else {
+			d.say("the server", "doesn't answer")
+		}
 		if err := sleep(ctx); err != nil {
 			return err
 		}

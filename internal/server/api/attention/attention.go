@@ -66,6 +66,7 @@ const (
 type List struct {
 	Items     []*Item // the gravest first
 	undecided map[Key]bool
+	isHeld    bool // the site is shut down, so nothing else was judged
 }
 
 // anyDetail stands for all items of a kind and subject.
@@ -74,7 +75,7 @@ const anyDetail = "*"
 // IsUndecided reports whether an item that isn't listed may still hold. A new leader that hasn't reached a host yet
 // must not announce its return.
 func (l List) IsUndecided(k Key) bool {
-	return l.undecided[k] || l.undecided[Key{k.Kind, k.Subject, anyDetail}]
+	return l.isHeld || l.undecided[k] || l.undecided[Key{k.Kind, k.Subject, anyDetail}]
 }
 
 type finder struct {
@@ -87,6 +88,11 @@ type finder struct {
 func Find(in Input) List {
 	in.Seen = cmp.Or(in.Seen, &planner.Observed{})
 	f := &finder{Input: in, List: List{undecided: map[Key]bool{}}, byKey: map[Key]*Item{}}
+	if in.State.Site.Holds() {
+		f.addHold()
+		return f.List
+	}
+	f.addSiteStart()
 	f.addServers()
 	f.addController()
 	if in.State.Desired != nil {

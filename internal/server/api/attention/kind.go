@@ -14,6 +14,7 @@ type Kind string
 // The kinds.
 const (
 	NoLeader        Kind = "no_leader"
+	Site            Kind = "site"
 	CutOff          Kind = "cut_off"
 	Fencing         Kind = "fencing"
 	HostSilent      Kind = "host_silent"
@@ -55,6 +56,7 @@ type traits struct {
 // kinds has the gravest first, and causes before their effects.
 var kinds = []traits{
 	{NoLeader, critical, shortDelay, "it knows a leader again"},
+	{Site, warning, 0, "the site is no longer held"},
 	{Fencing, warning, 0, "it is up again"},
 	{HostSilent, critical, shortDelay, "it answers again"},
 	{Evacuation, critical, shortDelay, "no guest waits to be evacuated any more"},

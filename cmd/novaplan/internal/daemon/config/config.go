@@ -46,6 +46,7 @@ const (
 // Config is the content of server.hcl, with defaults filled in.
 type Config struct {
 	Name        string // the member's name; with TLS, the one in the certificate
+	RunsOn      string // the host or instance that carries this server, or "none"; detected if empty
 	Fleet       string
 	Mode        state.Mode
 	DataDir     string

@@ -173,6 +173,7 @@ func serverAttributes() []attribute {
 			}
 			return nil
 		}},
+		{"runs_on", cty.String, setText(func(c *Config) *string { return &c.RunsOn })},
 		{"request_memory", cty.String, setRequestMemory},
 		{"upload_quota", cty.String, setUploadQuota},
 		{"image_sources", cty.List(cty.String), setImageSources},

@@ -1,0 +1,27 @@
+package state
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/novaplan/novaplan/internal/advise"
+)
+
+// describeRollback says how far a restore has taken a dead host's guest back, and how to get its newer disks. It returns
+// "" for other evacuations.
+func (t *transition) describeRollback(op *Operation) string {
+	if t.Level < LevelRealSize || op.Kind != RestoreElsewhere || op.Backup == nil {
+		return ""
+	}
+	text := ""
+	for _, id := range op.Backup.IDs {
+		if b, ok := t.Backups.Get(id); ok {
+			text = fmt.Sprintf("; the backup is %s old", t.Time.Sub(b.At).Round(time.Second))
+		}
+	}
+	if in, ok := t.Instances.Get(string(op.Instance)); ok && in.TrashRetention > 0 {
+		text += fmt.Sprintf("; for %s after its old host is back, %s fetches the newer disks",
+			in.TrashRetention, advise.Command("revert %s", op.Instance))
+	}
+	return text
+}

@@ -1,0 +1,107 @@
+package daemon
+
+import (
+	"context"
+	"encoding/json"
+	"net"
+	"time"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/machine"
+	"github.com/novaplan/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/planner"
+)
+
+const (
+	// machineQuestion asks a member for its machine.Machine. An older one answers with none of those fields.
+	machineQuestion = `"machine"`
+	machineWait     = 2 * time.Second
+	// electionTime is longer than an ordinary change of leader takes.
+	electionTime = 45 * time.Second
+)
+
+// answerMember answers a question of the leader.
+func (s *server) answerMember(ctx context.Context, question []byte) []byte {
+	if string(question) != machineQuestion {
+		return s.controllers.answerMember(ctx, question)
+	}
+	answer, _ := json.Marshal(machine.Describe(s.conf.RunsOn)) // It has only strings.
+	return answer
+}
+
+// Servers implements reconcile.Cluster. A member that doesn't answer now counts as unhealthy.
+func (s *server) Servers(ctx context.Context) (all planner.Servers) {
+	ctx, cancel := context.WithTimeout(ctx, machineWait)
+	defer cancel()
+	members, _ := s.node.Members(ctx) // It fails only if the node is down, and then so does every decision.
+	answers := s.node.AskMembers(ctx, []byte(machineQuestion))
+	for _, member := range members {
+		if !member.Voter {
+			continue
+		}
+		answer, isOther := answers[member.ID]
+		if !isOther {
+			answer = s.answerMember(ctx, []byte(machineQuestion))
+		}
+		var m machine.Machine
+		found := planner.Server{
+			Name: member.ID, Leads: member.Leader, Healthy: json.Unmarshal(answer, &m) == nil && member.Healthy,
+		}
+		address, _, err := net.SplitHostPort(member.Address)
+		if err == nil {
+			m.Addresses = append(m.Addresses, address)
+		}
+		if found.Host, found.Guest, err = m.Locate(s.node.State()); err != nil {
+			found.Problem = err.Error()
+		}
+		all = append(all, found)
+	}
+	return all
+}
+
+// TransferLeadership implements reconcile.Cluster.
+func (s *server) TransferLeadership(ctx context.Context, name string) error {
+	return s.node.TransferLeadership(ctx, name)
+}
+
+// watchOtherLeaders notes until ctx ends when this member last heard another one lead.
+func (s *server) watchOtherLeaders(ctx context.Context) {
+	for loop.Sleep(ctx, time.Second) == nil {
+		if id, _ := s.node.Leader(); id != "" && id != s.conf.Name {
+			s.noteLeader()
+		}
+	}
+}
+
+func (s *server) noteLeader() { s.lastLed.Store(new(time.Now())) }
+
+// WasLeaderless implements reconcile.Cluster.
+func (s *server) WasLeaderless() bool {
+	last := s.lastLed.Load()
+	return last == nil || time.Since(*last) > electionTime
+}
+
+// Servers returns the voters and where they run.
+func (b *apiBackend) Servers(ctx context.Context) planner.Servers {
+	if active, _ := b.controllers.peek(); active != nil {
+		return active.Servers(ctx)
+	}
+	return nil
+}
+
+// ShutDownSite shuts all guests down.
+func (b *apiBackend) ShutDownSite(ctx context.Context, req planner.SiteShutdown) (r planner.SiteResult, err error) {
+	err = b.callLeader(ctx, func(ctx context.Context, c *activeController) error {
+		r, err = c.ShutDownSite(ctx, req)
+		return err
+	})
+	return r, err
+}
+
+// StartSite starts the guests that ShutDownSite has stopped.
+func (b *apiBackend) StartSite(ctx context.Context, by string) (r planner.SiteResult, err error) {
+	err = b.callLeader(ctx, func(ctx context.Context, c *activeController) error {
+		r, err = c.StartSite(ctx, by)
+		return err
+	})
+	return r, err
+}

@@ -1,0 +1,92 @@
+package drift
+
+import (
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// ShouldBeOn reports whether the spec in force and the record agree that a guest has power.
+func ShouldBeOn(st state.State, in *state.Instance) bool {
+	if st.Desired == nil || st.Desired.Index.Instances[in.Address] == nil || in.Stopped {
+		return false
+	}
+	want := st.Desired.Index.Instances[in.Address].State
+	return want == "" || want == spec.Running || want == spec.Paused || want == spec.Rescued
+}
+
+// EarlyStarts returns the guests that a plan would start before a dependency that is expected back, each with that
+// dependency. A plan can order only its own operations, and has none for a guest whose host doesn't answer.
+func EarlyStarts(st state.State, seen *planner.Observed, p *planner.Plan) map[spec.Address]*state.Instance {
+	s := &startOrder{st: st, starts: map[spec.Address]bool{}, missing: map[spec.Address]*state.Instance{}}
+	hasDependencies := false
+	for i := range p.Operations {
+		op := &p.Operations[i]
+		if want := st.Desired.Index.Instances[op.Instance]; want != nil &&
+			(op.Action == state.StartUp || op.Action == state.RestoreDomain) {
+			s.starts[op.Instance], hasDependencies = true, hasDependencies || len(want.DependsOn) > 0
+		}
+	}
+	if !hasDependencies {
+		return nil
+	}
+	s.findAwaited(seen)
+	early := map[spec.Address]*state.Instance{}
+	for i := range p.Operations {
+		if a := p.Operations[i].Instance; s.starts[a] && s.findMissing(a) != nil {
+			early[a] = s.findMissing(a)
+		}
+	}
+	return early
+}
+
+type startOrder struct {
+	st      state.State
+	starts  map[spec.Address]bool
+	awaited map[spec.Address][]*state.Instance // by their own addresses and those of their blocks
+	missing map[spec.Address]*state.Instance   // the results so far, by the addresses in depends_on
+}
+
+// findAwaited lists the guests that aren't seen to run, and that no policy leaves off.
+func (s *startOrder) findAwaited(seen *planner.Observed) {
+	power := map[[2]string]planner.Power{}
+	for address, h := range seen.Hosts {
+		for i := 0; h.Reachable && i < len(h.Domains); i++ {
+			power[[2]string{string(address), h.Domains[i].UUID}] = h.Domains[i].Power
+		}
+	}
+	s.awaited = map[spec.Address][]*state.Instance{}
+	for _, in := range s.st.Instances.All() {
+		a, kind, is := in.Address, Stopped, power[[2]string{string(in.Host), in.UUID}]
+		if is == planner.PowerCrashed {
+			kind = Crashed
+		}
+		comesBack := s.st.Site.Restarts(in.UUID) || in.StartsWithHost() || PolicyFor(s.st, kind, a) == state.DriftMend
+		if s.starts[a] || !is.Active() && ShouldBeOn(s.st, in) && comesBack {
+			if s.awaited[a] = append(s.awaited[a], in); a.Block() != a {
+				s.awaited[a.Block()] = append(s.awaited[a.Block()], in)
+			}
+		}
+	}
+}
+
+// findMissing returns an awaited guest that the plan doesn't start, and on which a guest depends, directly or not.
+func (s *startOrder) findMissing(a spec.Address) *state.Instance {
+	for _, name := range s.st.Desired.Index.Instances[a].DependsOn {
+		if _, known := s.missing[name]; !known {
+			s.missing[name] = nil // A cycle ends here.
+			for _, in := range s.awaited[name] {
+				if s.starts[in.Address] {
+					in = s.findMissing(in.Address)
+				}
+				if s.missing[name] = in; in != nil {
+					break
+				}
+			}
+		}
+		if in := s.missing[name]; in != nil {
+			return in
+		}
+	}
+	return nil
+}

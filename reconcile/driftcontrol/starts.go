@@ -1,0 +1,75 @@
+package driftcontrol
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/spec"
+)
+
+const (
+	// dependencyWait is how long a start waits for the guests in its depends_on.
+	dependencyWait = 10 * time.Minute
+	maxNamedWaits  = 10
+)
+
+// holdEarlyStarts returns the guests whose starts wait for a dependency, and says so in the status.
+func (r *repairRound) holdEarlyStarts(st state.State, plan *planner.Plan, out *repairResult) (hold []spec.Address) {
+	early := drift.EarlyStarts(st, r.seen, plan)
+	for _, a := range slices.Sorted(maps.Keys(early)) {
+		until, ok := r.startBy[a]
+		if !ok {
+			until = r.now.Add(dependencyWait)
+		}
+		if out.startBy[a] = until; !r.now.Before(until) {
+			continue
+		}
+		out.retryAt(until)
+		if hold = append(hold, a); len(hold) <= maxNamedWaits {
+			out.waits = append(out.waits, fmt.Sprintf("%s waits for %s on %s, at most until %s; %s starts it now",
+				a, early[a].Address, r.env.Hosts.Name(st, early[a].Host), until.UTC().Format("15:04 MST"),
+				advise.Command("start %s", a)))
+		}
+	}
+	if more := len(hold) - maxNamedWaits; more > 0 {
+		out.waits = append(out.waits, fmt.Sprintf("other guests that wait for their depends_on: %d", more))
+	}
+	return hold
+}
+
+func isSiteStart(ch planner.Change) bool { return ch.Reason.Code == planner.ReasonSiteStart }
+
+// judge judges a plan without the starts after a shutdown of the site, which that shutdown has approved.
+func (r *repairRound) judge(plan *planner.Plan) planner.Verdict {
+	if !slices.ContainsFunc(plan.Changes, isSiteStart) {
+		return planner.Judge(plan, r.policy)
+	}
+	rest := slices.DeleteFunc(slices.Clone(plan.Changes), func(ch planner.Change) bool {
+		return isSiteStart(ch) || len(ch.Operations) == 0 || ch.Action == planner.ActContinue
+	})
+	return planner.Judge(&planner.Plan{Changes: rest, Errors: plan.Errors, Summary: plan.Summary}, r.policy)
+}
+
+// followSite observes all hosts anew when a hold begins or ends, and the late ones when they have answered.
+func (c *driftController) followSite(now *state.Site) {
+	was := c.site
+	if c.site = now; was == now {
+		return
+	}
+	at := time.Now()
+	for address, h := range c.hosts {
+		if was.Holds() != now.Holds() || was.Awaits(h.spec.Name, at) && !now.Awaits(h.spec.Name, at) {
+			c.observeSoon(address)
+		}
+	}
+	if was.Holds() != now.Holds() {
+		c.needsRound, c.notBefore = true, at.Add(c.opts.Confirm)
+		c.last.waits, c.last.unfinished, c.last.startBy, c.last.statusDirty = nil, nil, nil, true
+	}
+}

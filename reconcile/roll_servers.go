@@ -1,0 +1,69 @@
+package reconcile
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// withServers tells the plan of a roll where the servers run.
+func (c *Controller) withServers(ctx context.Context, opts planner.Options) planner.Options {
+	if opts.Roll != nil {
+		roll := *opts.Roll
+		roll.Servers, opts.Roll = c.Servers(ctx), &roll
+	}
+	return opts
+}
+
+// serversLostWith returns the servers that go down with a wave. One in a guest that moves away doesn't.
+func (s *rollStep) serversLostWith(wave []*state.RollHost) (lost planner.Servers) {
+	for _, h := range wave {
+		for _, block := range s.st.HostsOf([]state.HostRef{h.Host}) {
+			lost = append(lost, s.servers.On(block.Address)...)
+		}
+	}
+	return lost.Where(func(server planner.Server) bool {
+		in, isGuest := s.st.Instances.Get(string(server.Guest))
+		return !isGuest || slices.Contains(s.roll.Stops, in.UUID)
+	})
+}
+
+// keepsMajority reports whether the servers can do without a wave now. If not, the wave waits.
+func (s *rollStep) keepsMajority(wave []*state.RollHost) bool {
+	why := s.servers.ObjectToService(s.serversLostWith(wave))
+	if why != "" {
+		s.waits[wave[0].Host.Name] = "can't be serviced: " + why
+	}
+	return why == ""
+}
+
+// handOver makes another server the leader if this one would go down with a wave. It then returns ErrNotLeader, and the
+// caller repeats its step there.
+func (s *rollStep) handOver(ctx context.Context, wave []*state.RollHost) error {
+	lost := s.serversLostWith(wave)
+	staying := s.servers.Where(func(other planner.Server) bool { return other.Healthy && !slices.Contains(lost, other) })
+	if len(staying) == 0 || !slices.ContainsFunc(lost, func(own planner.Server) bool { return own.Leads }) {
+		return nil
+	}
+	later := s.serversLostWith(s.at(state.RollWaiting))
+	next := staying[max(0, slices.IndexFunc(staying, func(o planner.Server) bool { return !slices.Contains(later, o) }))]
+	if err := s.c.opts.Cluster.TransferLeadership(ctx, next.Name); err != nil {
+		return fmt.Errorf("%w: hand leadership to %s: %w", ErrNotLeader, next.Name, err)
+	}
+	return fmt.Errorf("%w: %s takes over before this server's host is serviced", ErrNotLeader, next.Name)
+}
+
+// offersOf is planner.Offers, with the healthy servers on the host itself.
+func (s *rollStep) offersOf(seen *planner.Observed, host spec.Address) (offers []string, problem string) {
+	offers, problem = planner.Offers(s.st, seen, host)
+	for _, server := range s.servers.On(host) {
+		if server.Healthy && server.Guest == "" && s.st.Level >= state.LevelRealSize { // Older leaders list none.
+			offers = append(offers, "server "+server.Name)
+		}
+	}
+	return offers, problem
+}
