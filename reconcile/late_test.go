@@ -232,8 +232,7 @@ func TestRenamedWhileCreated(t *testing.T) {
 }
 
 // TestOffAtBothEnds: a guest arrives unobserved, a late call defines it at the source again, and both hosts lose power.
-// The newest disk can't be determined, so the guest isn't started. Once started by hand, as the message advises, it
-// stays on that host.
+// The newest disk can't be determined, so the guest isn't started. Once started by hand, it stays on that host.
 func TestOffAtBothEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -241,11 +240,11 @@ func TestOffAtBothEnds(t *testing.T) {
 		l.arriveUnseenAndLosePower(t)
 		l.setBothHosts(sim.Up)
 		in, _ := l.rec.State().Instances.Get("instance.vm[0]")
-		if in.Phase != state.Frozen || !strings.Contains(in.Why, "by hand") || l.runningTotal() != 0 {
+		if in.Phase != state.Frozen || !strings.Contains(in.Why, "novaplan resolve") || l.runningTotal() != 0 {
 			t.Fatalf("it is %s: %s; guests run on %v\n%s", in.Phase, in.Why, l.runningByHost(), l.dump())
 		}
 		if err := l.c.Takeover(t.Context(), &l.spec, nil, "test"); err == nil ||
-			!strings.Contains(err.Error(), "by hand") || l.runningTotal() != 0 {
+			!strings.Contains(err.Error(), "novaplan resolve") || l.runningTotal() != 0 {
 			t.Errorf("a takeover chose one of the disks: %v", err)
 		}
 		if err := l.world.OpenDirect("kvm2").StartDomain(t.Context(), in.UUID); err != nil {
@@ -274,7 +273,7 @@ func TestOffBesideAFencedEnd(t *testing.T) {
 			l.approve()
 			time.Sleep(time.Hour)
 			in, _ := l.rec.State().Instances.Get("instance.vm[0]")
-			if in.Phase != state.Frozen || !strings.Contains(in.Why, "by hand on "+alive) || l.runningTotal() != 0 {
+			if in.Phase != state.Frozen || !strings.Contains(in.Why, alive+" is off") || l.runningTotal() != 0 {
 				t.Fatalf("it is %s: %s; guests run on %v\n%s", in.Phase, in.Why, l.runningByHost(), l.dump())
 			}
 			if err := l.world.OpenDirect(alive).StartDomain(t.Context(), in.UUID); err != nil {

@@ -42,6 +42,7 @@ type Side struct {
 	Domain  Domain
 	Written Written // of the files that exist
 	Missing bool    // One of its files is known to be gone.
+	Revived bool    // It was seen with a domain or new writes after the operation had left it.
 }
 
 // IsInUse reports whether a guest's memory depends on the side's files.
@@ -55,9 +56,9 @@ func (s Side) String() string {
 	}
 	switch s.Written {
 	case Yes:
-		text += ", written since the copy"
+		text += " and was written after it was copied"
 	case Maybe:
-		text += ", possibly written since the copy"
+		text += " and may have been written"
 	}
 	if s.Missing {
 		text += ", with a disk missing"
@@ -85,7 +86,7 @@ const (
 // Judge returns the side that counts. One that is in use does, because whoever started the guest has chosen it. The
 // other side may then still have writes of its own, so an answer never permits a deletion by itself.
 func Judge(f Facts) Answer {
-	mayStillRun := func(s Side) bool { return s.Domain == Unread && s.Written == Yes }
+	mayStillRun := func(s Side) bool { return s.Domain == Unread && (s.Revived || s.Written == Yes) }
 	switch {
 	case f.Old.Domain == Astray, f.New.Domain == Astray, mayStillRun(f.Old), mayStillRun(f.New):
 		return Unknown
@@ -104,10 +105,11 @@ func Judge(f Facts) Answer {
 // withPresumptions takes a side for unwritten if the operation has not let the guest run there, and nothing suggests
 // that a person did. Otherwise the death of either host would freeze every move.
 func withPresumptions(f Facts) Facts {
-	if f.New.Written == Maybe && (f.Stage == Copying || f.Stage == Offered && f.Old.Domain == Off && f.New.Domain != Off) {
+	lacksSigns := func(s Side) bool { return s.Written == Maybe && s.Domain != Off && !s.Revived }
+	if f.Stage == Copying && f.New.Written == Maybe || f.Stage == Offered && f.Old.Domain == Off && lacksSigns(f.New) {
 		f.New.Written = No
 	}
-	if f.Old.Written == Maybe && f.Stage == Current && f.Old.Domain != Off {
+	if f.Stage == Current && lacksSigns(f.Old) {
 		f.Old.Written = No
 	}
 	return f

@@ -9,7 +9,9 @@ func allFacts() (all []Facts) {
 	var sides []Side
 	for _, d := range []Domain{Unread, Fenced, Absent, Off, Suspended, Active, Astray} {
 		for _, w := range []Written{No, Yes, Maybe} {
-			sides = append(sides, Side{d, w, false}, Side{d, w, true})
+			for flags := range 4 {
+				sides = append(sides, Side{d, w, flags&1 != 0, flags&2 != 0})
+			}
 		}
 	}
 	for stage := Copying; stage <= Current; stage++ {
@@ -41,14 +43,14 @@ var harms = map[string]func(choice) bool{
 	"a guest gets a missing disk":          func(c choice) bool { return c.idle && c.kept.Missing },
 	"a guest gets half a copy":             func(c choice) bool { return c.idle && c.answer == New && c.stage == Copying },
 	"a side that was in use is dropped for its silence": func(c choice) bool {
-		return is(c.dropped, Unread) && c.dropped.Written == Yes
+		return is(c.dropped, Unread) && (c.dropped.Written == Yes || c.dropped.Revived)
 	},
 	"the side that the operation let run is dropped without proof": func(c choice) bool {
 		wasAllowed := c.answer == New && c.stage < Current || c.answer == Old && c.stage > Offered
 		return c.idle && wasAllowed && c.dropped.Written != No
 	},
 	"a side that anybody could start is dropped without proof": func(c choice) bool {
-		return c.idle && c.stage != Copying && is(c.dropped, Off) && c.dropped.Written != No
+		return c.idle && c.stage != Copying && (is(c.dropped, Off) || c.dropped.Revived) && c.dropped.Written != No
 	},
 	"the loss of the guest's own disk is hidden by an older copy": func(c choice) bool {
 		wasOwn := c.answer == Old && c.stage == Current || c.answer == New && c.stage < Current && !is(c.dropped, Absent)
@@ -107,8 +109,9 @@ func TestStartingTheChosenSideConfirmsIt(t *testing.T) {
 }
 
 func TestOrdinaryCourses(t *testing.T) {
-	off, gone, dead := Side{Off, No, false}, Side{Absent, No, false}, Side{Fenced, Maybe, false}
-	deleted, written := Side{Absent, No, true}, Side{Off, Yes, false}
+	side := func(d Domain, w Written) Side { return Side{Domain: d, Written: w} }
+	off, gone, dead := side(Off, No), side(Absent, No), side(Fenced, Maybe)
+	deleted, written := Side{Domain: Absent, Written: No, Missing: true}, side(Off, Yes)
 	for name, c := range map[string]struct {
 		Facts
 		want Answer
@@ -117,13 +120,13 @@ func TestOrdinaryCourses(t *testing.T) {
 		"the source is being left":            {Facts{Switching, off, off}, New},
 		"the source is deleted":               {Facts{Current, deleted, written}, New},
 		"an undo has deleted the copy":        {Facts{Offered, off, deleted}, Old},
-		"an outdated copy was deleted":        {Facts{Offered, Side{Absent, Yes, false}, deleted}, Old},
+		"an outdated copy was deleted":        {Facts{Offered, side(Absent, Yes), deleted}, Old},
 		"the copy and both domains have gone": {Facts{Offered, gone, deleted}, Unknown},
 		"the destination dies in the copy":    {Facts{Copying, off, dead}, Old},
 		"the destination dies after it":       {Facts{Offered, off, dead}, Old},
 		"the source dies before the move":     {Facts{Offered, dead, off}, Old},
 		"the source dies after it":            {Facts{Current, dead, off}, New},
-		"the source is cut off after it":      {Facts{Current, Side{Unread, Maybe, false}, Side{Active, Yes, false}}, New},
+		"the source is cut off after it":      {Facts{Current, side(Unread, Maybe), side(Active, Yes)}, New},
 		"the guest has run on each":           {Facts{Offered, written, written}, Both},
 	} {
 		if got := Judge(c.Facts); got != c.want {

@@ -9,14 +9,15 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/newest"
 )
 
 // coldSteps migrate a guest that is off, shutting it down first if necessary. The source's definition is removed before
 // the destination's is started. The source's disks are deleted only once the guest is at the destination.
 func coldSteps() []Step {
 	return []Step{
-		{Name: "look", Does: "Check both hosts' claims and read the domain on both.", Is: canMigrateCold,
-			Do: doNothing},
+		{Name: "look", Does: "Check both hosts' claims and read the domain on both.",
+			Record: settleOnDest, Is: canMigrateCold, Do: doNothing},
 		separateStorageStep(),
 		sameStorageStep(),
 		checkFoundStep(),
@@ -52,9 +53,6 @@ func canMigrateCold(ctx context.Context, r *Runner) (bool, error) {
 	if err := r.checkKeptDisks(ctx); err != nil {
 		return false, err
 	}
-	if err := r.checkSourceUnused(ctx); err != nil {
-		return false, err
-	}
 	if lost, err := r.isLostAtDest(ctx); err != nil || lost {
 		return lost, err
 	}
@@ -69,27 +67,32 @@ func canMigrateCold(ctx context.Context, r *Runner) (bool, error) {
 		return false, fmt.Errorf("%w: %s is neither off nor running at %s",
 			ErrInvalid, r.inst.Address, r.hostName(r.op.From))
 	}
+	if !r.hasCompleteCopy() {
+		return true, nil
+	}
+	s := r.observeMigration(ctx)
+	if s.err() != nil || s.isUndecided() {
+		return false, r.freezeError(s)
+	}
 	return true, nil
 }
 
 // wasOnStep precedes a shutdown. It commits that the guest was running, so that a failed operation restarts it.
 func wasOnStep() Step {
 	return Step{Name: "was-on",
-		Does: "Record whether the guest is running, so that it is restarted even after a failure.",
-		Is:   commitIfRunning, Do: doNothing, Undo: restartIfWasOn}
+		Does:   "Record whether the guest is running, so that it is restarted even after a failure.",
+		Record: commitWasOn, Do: doNothing, Undo: restartIfWasOn}
 }
 
-// commitIfRunning commits the step "was-on" if the guest is running. It is that step's check, and always reports true
-// unless it fails.
-func commitIfRunning(ctx context.Context, r *Runner) (bool, error) {
+// commitWasOn commits the step "was-on" if the guest is running.
+func commitWasOn(ctx context.Context, r *Runner) error {
 	if r.isCommitted("was-on") {
-		return true, nil
+		return nil
 	}
-	p, err := r.power(ctx, r.op.From)
-	if err != nil || !p.Active() {
-		return err == nil, err
+	if p, err := r.power(ctx, r.op.From); err != nil || !p.Active() {
+		return err
 	}
-	return true, r.commitFact(ctx, "was-on")
+	return r.commitFact(ctx, "was-on")
 }
 
 // restartIfWasOn starts a guest that a failed operation shut down. A guest that was asked to shut down and is still
@@ -152,52 +155,28 @@ func defineAtDest(ctx context.Context, r *Runner) error {
 // removeAtDest undoes defineAtDest. It returns errArrived if the destination's definition is or may become the only
 // one, or if the guest has run there.
 func removeAtDest(ctx context.Context, r *Runner) error {
-	source, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
-	if err != nil {
-		return err
-	}
-	if source == nil && r.isLostAtSource(ctx) {
-		return r.commitCopiesUnused(ctx)
-	}
-	// leaveSource removes the source's definition only once the destination's has complete disks.
-	if source == nil {
-		there, err := isDefinedAtDest(ctx, r)
-		if err != nil {
-			return err
+	s := r.observeMigration(ctx)
+	switch answer, source := s.Judge(), s.Old.Found; {
+	case r.inst.NeedsCopy() && s.isLostAtSource():
+		if !r.hasCompleteCopy() {
+			return nil
 		}
-		if there || r.hasOutdatedDest(ctx) {
-			return errArrived
-		}
-		return fmt.Errorf("%w: %s is gone from %s already", ErrFrozen, r.inst.Address, r.hostName(r.op.From))
-	}
-	// A removal of the source's definition may be in flight, and take effect at any time.
-	if r.isCommitted(stepLeaving) && !r.isCommitted(stepLeavingRefused) && !source.Power.Active() {
-		switch there, err := isDefinedAtDest(ctx, r); {
-		case err != nil:
-			return err
-		case there:
-			return errArrived
+		return r.commitFact(ctx, stepUnusedPrefix+r.lastAttempt())
+	case s.Stage == newest.Current:
+		return errArrived
+	case s.Old.Domain == newest.Absent && s.New.Found != nil && r.isCommitted(stepLeaving),
+		s.Stage == newest.Switching && s.Old.Domain == newest.Off && s.New.Found != nil: // Its removal may be in flight.
+		return errArrived
+	case source != nil && (answer == newest.Old || errors.Is(s.New.Err, ErrForeign)):
+		return r.removeDomain(ctx, r.op.To, r.inst.Generation+1)
+	case source != nil && answer == newest.New && s.err() == nil:
+		return errArrived
+	case s.Old.Domain == newest.Absent:
+		if there, err := isDefinedAtDest(ctx, r); err != nil || there {
+			return cmp.Or(err, errArrived)
 		}
 	}
-	if !source.Power.Active() {
-		switch ran, err := r.hasRunAtDest(ctx); {
-		case err != nil && !errors.Is(err, ErrForeign):
-			return err
-		case ran:
-			return errArrived
-		}
-	}
-	return r.removeDomain(ctx, r.op.To, r.inst.Generation+1)
-}
-
-// hasOutdatedDest reports whether a stopped domain is at the destination of a cold migration that was leaving its
-// source. The caller has found it to differ from the wanted one: an earlier definition arrived late, and is replaced.
-func (r *Runner) hasOutdatedDest(ctx context.Context) bool {
-	if r.op.Kind != state.Cold || !r.isCommitted(stepLeaving) {
-		return false
-	}
-	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
-	return err == nil && d != nil && d.Power == hypervisor.PowerOff
+	return r.freezeError(s)
 }
 
 // leaveSource commits these steps. If the answer to removing the source's definition is lost, the outcome is unknown.
@@ -216,20 +195,17 @@ func leaveSource(ctx context.Context, r *Runner) error {
 	if !there {
 		return fmt.Errorf("%w: %s is not defined on %s", ErrFrozen, r.inst.Address, r.hostName(r.op.To))
 	}
-	d, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
-	if err != nil || d == nil {
-		return err
-	}
-	if d.Power.Active() {
-		return fmt.Errorf("%s runs again on %s", d.Name, r.hostName(r.op.From))
-	}
-	if d.Power == hypervisor.PowerSaved {
+	s := r.observeMigration(ctx)
+	d := s.Old.Found
+	switch {
+	case s.err() != nil || s.isUndecided():
+		return r.freezeError(s)
+	case s.Old.Domain == newest.Suspended:
 		return r.suspendedError()
-	}
-	if current, err := r.areCopiesCurrent(ctx); err != nil {
-		return err
-	} else if !current {
-		return fmt.Errorf("%s has run on %s since its disks were copied", d.Name, r.hostName(r.op.From))
+	case !s.AllowsSwitch():
+		return fmt.Errorf("%s has run on %s since its disks were copied", r.inst.Domain, r.hostName(r.op.From))
+	case d == nil:
+		return nil
 	}
 	if current, err := isTPMCopied(ctx, r); err != nil || !current {
 		return cmp.Or(err, fmt.Errorf("%s has run on %s since its TPM was copied", d.Name, r.hostName(r.op.From)))
@@ -283,23 +259,20 @@ func startAtDest(ctx context.Context, r *Runner) error {
 // startMigrated starts the guest at the destination, where it now belongs. A permanent refusal ends the migration,
 // because an open operation would block all other work on the instance.
 func startMigrated(ctx context.Context, r *Runner) error {
-	// A source that has just fallen silent must not keep the guest off.
-	if _, err := r.findSourceDomain(ctx); err == nil || !isSilent(err) {
-		if err := r.checkSourceUnused(ctx); err != nil {
-			return err
-		}
+	s := r.observeMigration(ctx)
+	if isSilent(s.Old.Err) && !s.Old.Revived { // A source that has just fallen silent must not keep the guest off.
+		s = s.assumingSourceOff()
 	}
-	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
-	if err != nil {
+	if err := r.settle(ctx, s); err != nil {
 		return err
 	}
-	if d != nil {
+	if d := s.New.Found; d != nil {
 		if uses, err := r.usesThroughOverlays(ctx, r.op.To, d, r.usesDestDisks); !uses { // The next run defines it again.
 			return cmp.Or(err,
 				fmt.Errorf("an earlier definition of %s has reached %s late", r.inst.Address, r.hostName(r.op.To)))
 		}
 	}
-	err = startAtDest(ctx, r)
+	err := startAtDest(ctx, r)
 	if err == nil || isUnanswered(err) || !isHostSpecific(err) || errors.Is(err, ErrForeign) ||
 		r.env.Record.State().Level < state.LevelLifecycle {
 		return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/newest"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -57,7 +58,8 @@ func (r *Runner) endIfDestFenced(ctx context.Context) (Outcome, bool) {
 	if r.op.Kind == state.RestoreElsewhere && r.isCommitted(state.StepMoved) { // Its newest disks are there.
 		return Outcome{End: Complete, Build: r.result()}, true
 	}
-	source, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
+	s := r.observeMigration(ctx, r.op.To)
+	source, err := s.Old.Found, s.Old.Err
 	if err != nil && !(isSilent(err) && r.isFenced(r.op.From)) {
 		return Outcome{}, false
 	}
@@ -72,10 +74,11 @@ func (r *Runner) endIfDestFenced(ctx context.Context) (Outcome, bool) {
 		}
 		return Outcome{End: Complete, Build: r.result()}, true // The guest may have run on the kept disks.
 	}
-	if source != nil && r.hasNeverLeft(source) && r.mayHaveLandedUnseen(source) {
-		return r.freezeBesideFencedHost(r.op.From, r.op.To), true
+	mayStay := s.Stage != newest.Current && (s.Old.isAt(On) || s.Old.isAt(Off) && !r.op.Kind.FromDead())
+	if mayStay && s.isUndecided() {
+		return r.frozenOutcome(s), true
 	}
-	if r.op.Kind.LeavesDisks() || source != nil && r.hasNeverLeft(source) {
+	if r.op.Kind.LeavesDisks() || mayStay && s.Judge() == newest.Old {
 		if err := r.endSending(ctx); err != nil { // A copier that is left would keep the guest from starting.
 			return Outcome{}, false
 		}
@@ -106,21 +109,6 @@ func (r *Runner) adviseOnFencedDest(o *Outcome) {
 		o.Err = withRemedy(ReviveHost, fmt.Errorf("%w; the fenced host %s may have the newest disks of %s: bring it back",
 			o.Err, r.hostName(r.op.To), r.inst.Address))
 	}
-}
-
-// hasNeverLeft reports whether the guest still belongs to the source: it is running or off there, and was never seen
-// running at the destination.
-func (r *Runner) hasNeverLeft(source *hypervisor.Domain) bool {
-	if r.isCommitted(state.StepMoved) { // A late definition has brought the domain back.
-		return false
-	}
-	switch endStateOf(*source) {
-	case On:
-		return !r.isCommitted(stepLanded)
-	case Off:
-		return !r.op.Kind.FromDead() && !r.isCommitted(stepLanded) && !r.isCommitted(stepLeaving)
-	}
-	return false
 }
 
 // removeStaleSource removes the source's domain of a guest that may have run at the destination since. The guest can

@@ -3,11 +3,11 @@ package operation
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/reconcile/newest"
 )
 
 // endIfFenced ends an operation that would otherwise wait for a fenced host. It reports false if the operation has to
@@ -83,20 +83,15 @@ func (r *Runner) endIfSourceFenced(ctx context.Context) (Outcome, bool) {
 	if o, parked := r.parkUnlessShutOut(ctx, r.op.From); parked {
 		return o, true
 	}
-	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
-	if err != nil {
+	s := r.observeMigration(ctx, r.op.From)
+	switch hasArrived := s.Judge() == newest.New; {
+	case s.New.Err != nil:
 		return Outcome{}, false
-	}
-	if r.isCommitted(stepLeaving) {
-		return r.finishLeaving(ctx, d, sourceErr)
-	}
-	if d != nil && d.Stamp.Generation == r.inst.Generation+1 && r.op.Kind == state.Live &&
-		(endStateOf(*d) == On || r.isCommitted(stepLanded)) {
-		moved := r.migratedInstance()
-		return Outcome{End: Complete, Build: r.result(), Moved: &moved}, true
-	}
-	if d != nil && d.Stamp.Generation == r.inst.Generation+1 && r.mayHaveLandedUnseen(d) {
-		return r.freezeBesideFencedHost(r.op.To, r.op.From), true
+	case hasArrived && s.New.Found != nil && s.New.Found.Stamp.Generation == r.inst.Generation+1:
+		return r.finishWithoutSource(ctx, sourceErr), true
+	case s.isUndecided(), hasArrived && r.inst.NeedsCopy(),
+		r.isCommitted(stepLeaving) && s.Old.Written != newest.No: // The copies may be all that is left of the guest.
+		return r.frozenOutcome(s), true
 	}
 	cause := fmt.Errorf("%s died on the way: %w", r.hostName(r.op.From), sourceErr)
 	if err := r.removeDomain(ctx, r.op.To, r.inst.Generation+1); err != nil {
@@ -108,38 +103,26 @@ func (r *Runner) endIfSourceFenced(ctx context.Context) (Outcome, bool) {
 	return Outcome{End: Undone, Err: cause}, true
 }
 
-// finishLeaving completes a cold migration whose source was fenced during the final step. The source may have kept its
-// definition and run the guest since, so only an operator can accept copies, by starting the guest on them.
-func (r *Runner) finishLeaving(ctx context.Context, dest *hypervisor.Domain, sourceErr error) (Outcome, bool) {
-	if dest == nil || dest.Stamp.Generation != r.inst.Generation+1 || !r.usesDestDisks(dest) {
-		return Outcome{}, false
-	}
-	if !dest.Power.Active() && (r.inst.NeedsCopy() || !r.inst.TPM().IsZero()) {
-		return r.freezeBesideFencedHost(r.op.To, r.op.From), true
-	}
+// finishWithoutSource completes a migration whose source was fenced before the final step was committed.
+func (r *Runner) finishWithoutSource(ctx context.Context, sourceErr error) Outcome {
 	err := r.stopRevoking(ctx)
+	if r.op.Kind == state.Live && (err == nil || errors.Is(err, ErrFrozen)) { // An older record ends it as revoked.
+		moved := r.migratedInstance()
+		return Outcome{End: Complete, Build: r.result(), Moved: &moved}
+	}
 	if err == nil {
 		err = r.commitStep(ctx, state.StepMoved)
 	}
 	if err != nil {
-		return Outcome{End: Parked, Err: err}, true
+		return Outcome{End: Parked, Err: err}
 	}
 	r.oldSideErr = sourceErr
-	return r.rollForward(ctx, Sequence{Steps: coldSteps()}), true
+	return r.rollForward(ctx, Sequence{Steps: coldSteps()})
 }
 
-// mayHaveLandedUnseen reports whether the domain at one end of a live migration leaves open which end has the newest
-// disks. It is off, so the guest may have run at the destination while nobody could look.
-func (r *Runner) mayHaveLandedUnseen(d *hypervisor.Domain) bool {
-	return r.op.Kind == state.Live && r.inst.NeedsCopy() && len(r.attempts()) > 0 && endStateOf(*d) == Off
-}
-
-// freezeBesideFencedHost leaves the choice between two copies of the disks to the operator.
-func (r *Runner) freezeBesideFencedHost(alive, fenced spec.Address) Outcome {
-	err := fmt.Errorf("%w: %s is off on %s, and the fenced host %s may have newer disks of it: bring that host back, "+
-		"or start the guest by hand on %[3]s to go on with the disks there",
-		ErrFrozen, r.inst.Address, r.hostName(alive), r.hostName(fenced))
-	return Outcome{End: Parked, Err: err, Frozen: true, Revoking: r.op.Phase == state.Revoking}
+// frozenOutcome leaves the choice between two copies of the disks to the operator.
+func (r *Runner) frozenOutcome(s Sides) Outcome {
+	return Outcome{End: Parked, Err: r.freezeError(s), Frozen: true, Revoking: r.op.Phase == state.Revoking}
 }
 
 // isCreateOnDeadHost reports whether a create can't be undone because its host is fenced and doesn't answer. Nothing

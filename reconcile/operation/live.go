@@ -17,7 +17,8 @@ import (
 // hypervisor copies each disk of a local pool into a file that is created beforehand.
 func liveSteps() []Step {
 	return []Step{
-		{Name: "look", Does: "Check both hosts' claims and read the domain on both.", Is: canMigrate, Do: doNothing},
+		{Name: "look", Does: "Check both hosts' claims and read the domain on both.",
+			Record: settleOnDest, Is: canMigrate, Do: doNothing},
 		separateStorageStep(),
 		sameStorageStep(),
 		checkFoundStep(),
@@ -51,7 +52,7 @@ func canMigrate(ctx context.Context, r *Runner) (bool, error) {
 	if _, err := r.claimedHost(ctx, r.op.From); err != nil && !r.isGivenUp(r.op.From) {
 		return false, fmt.Errorf("%w: %w", ErrInvalid, err) // No other destination will help.
 	}
-	source, err := r.findSourceDomain(ctx)
+	source, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
 	if err != nil {
 		return false, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
@@ -347,27 +348,9 @@ func undoLiveMigration(ctx context.Context, r *Runner) error {
 	return nil
 }
 
-// mayHaveArrived reports whether the guest may have used files that its migration made. A cold migration defines the
-// domain at the destination only after it has committed a complete copy.
-func (r *Runner) mayHaveArrived(ctx context.Context) bool {
-	if len(r.attempts()) == 0 {
-		return false
-	}
-	if r.op.Kind != state.Cold || r.isCommitted("copy") || len(r.stepsWith(stepCopiedPrefix)) > 0 {
-		return true
-	}
-	exist, err := r.disksExist(ctx, r.op.From, r.inst.Disks) // An old copy of the record lacks the later steps.
-	return err != nil || !exist
-}
-
-// isLostAtSource reports whether the domain is at neither end of a migration whose source has the newest disks. The
-// migration can then be undone, and a plan finds the domain missing.
+// isLostAtSource is Sides.isLostAtSource for a guest with local disks. Any other may be on a third host.
 func (r *Runner) isLostAtSource(ctx context.Context) bool {
-	if !r.inst.NeedsCopy() {
-		return false
-	}
-	lost, _ := r.isAtNeitherEnd(ctx) // This comes first: until the domain is gone, it may write to the copies.
-	return lost && (!r.mayHaveArrived(ctx) || r.isCopyingAgain(ctx) || r.areCopiesUnused(ctx))
+	return r.inst.NeedsCopy() && r.observeMigration(ctx).isLostAtSource()
 }
 
 // isLostAtDest is like isLostAtSource for a guest that has moved. Its migration is finished without a domain.
@@ -375,21 +358,14 @@ func (r *Runner) isLostAtDest(ctx context.Context) (bool, error) {
 	if !r.inst.NeedsCopy() || !r.isCommitted(state.StepMoved) {
 		return false, nil
 	}
-	return r.isAtNeitherEnd(ctx)
+	s := r.observeMigration(ctx)
+	return s.haveNoDomain(), s.err()
 }
 
 // lostDomainError says on which host a migration leaves the disks of a guest without a domain.
 func (r *Runner) lostDomainError(host spec.Address) error {
 	return fmt.Errorf("%w: %s has no domain of %s; its disks stay there, and `novaplan apply` restores the domain",
 		ErrInvalid, r.hostName(host), r.inst.Address)
-}
-
-func (r *Runner) isAtNeitherEnd(ctx context.Context) (bool, error) {
-	if d, err := r.findDomain(ctx, r.op.From, r.inst.Generation); err != nil || d != nil {
-		return false, err
-	}
-	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
-	return err == nil && d == nil, err
 }
 
 // verifyArrival verifies that the guest is only at the destination. It removes a definition that the source kept, from
@@ -425,7 +401,7 @@ func cleanSource(ctx context.Context, r *Runner) error {
 	if !r.needsDestFiles() {
 		return nil
 	}
-	if err := r.checkSourceUnused(ctx); err != nil {
+	if err := settleOnDest(ctx, r); err != nil {
 		return err
 	}
 	if err := r.repairConfigDrive(ctx); err != nil {
@@ -463,7 +439,7 @@ func (r *Runner) checkNoLateDeletion() error {
 		_, sent := r.env.deleting.Load(operationFile{r.op.ID, r.refOf(r.op.To, d)})
 		if sent && r.isCopied(d) && d.Role != string(hypervisor.DiskConfig) {
 			return fmt.Errorf("%w: %s arrived on %s late, and an unanswered deletion may still hit %s; its files on %s "+
-				"are kept: restart libvirt on %[3]s, check that the file is there, and run `novaplan takeover`",
+				"are kept, and only a restart of libvirt on %[3]s is sure to end that call",
 				ErrFrozen, r.inst.Address, r.hostName(r.op.To), d.Path, r.hostName(r.op.From))
 		}
 	}

@@ -33,26 +33,17 @@ func switchToCopies(ctx context.Context, r *Runner) error {
 func (r *Runner) advanceSwitch(ctx context.Context, i int, d *hypervisor.Domain) (done bool, err error) {
 	c := r.latestCopy(i)
 	told, switched := r.isCommitted(stepSwitchingPrefix+c.token), r.isCommitted(stepSwitchedPrefix+c.token)
+	if r.op.Instance != "" {
+		if s := r.observePoolMove(ctx, sideOf(r.inst.Host, d, nil), i); s.err() != nil || s.isUndecided() {
+			return false, r.freezeError(s)
+		}
+	}
 	switch {
 	case slices.Contains(d.Disks, c.Path), r.op.Instance == "" && told:
-		if !switched && r.op.Instance != "" && !d.Power.Active() {
-			if err := r.checkCopyCurrent(ctx, i, c, d); err != nil {
-				return false, err
-			}
-		}
 		if err := r.commitOnce(ctx, stepSwitchedPrefix+c.token); err != nil {
 			return false, err
 		}
 		return true, r.repoint(ctx, i)
-	case r.op.Instance != "" && !slices.Contains(d.Disks, r.inst.Disks[i].Path):
-		return false, withRemedy(ChooseFiles, fmt.Errorf(
-			"%w: domain %s has neither %s nor its copy %s: give it the one that is current",
-			ErrFrozen, d.Name, r.inst.Disks[i].Path, c.Path))
-	case !d.Power.Active() && told && c.takesWrites() && !switched:
-		return false, withRemedy(ChooseFiles, fmt.Errorf(
-			"%w: %s went off while it changed from %s to %s: if the second was written last, "+
-				"put it into domain %s with `virsh edit`; otherwise start that domain by hand",
-			ErrFrozen, r.inst.Address, r.inst.Disks[i].Path, c.Path, d.Name))
 	case !d.Power.Active():
 		return false, r.switchStopped(ctx, d)
 	case told && c.mirrored && !switched && !r.begun[mirrorEnded+c.token]:
@@ -70,17 +61,6 @@ func (r *Runner) advanceSwitch(ctx context.Context, i int, d *hypervisor.Domain)
 		return false, err
 	}
 	return false, r.pivot(ctx, i, c)
-}
-
-// checkCopyCurrent freezes a stopped guest whose definition names a copy that lacks some of its writes. The guest was
-// started while that definition was on its way, and may have used both files by now.
-func (r *Runner) checkCopyCurrent(ctx context.Context, i int, c poolCopy, d *hypervisor.Domain) error {
-	if outdated, err := r.isCopyOutdated(ctx, i, c); err != nil || !outdated {
-		return err
-	}
-	return fmt.Errorf("%w: %s was written after it was copied to %s: to keep those writes, put the first back into "+
-		"domain %s with `virsh edit`; otherwise start that domain by hand",
-		ErrFrozen, r.inst.Disks[i].Path, c.Path, d.Name)
 }
 
 // takesWrites reports whether a copy is a mirror that may get ahead of its disk. No guest writes to a config drive.
@@ -115,9 +95,9 @@ func (r *Runner) switchStopped(ctx context.Context, d *hypervisor.Domain) error 
 		switch c := r.latestCopy(i); {
 		case r.op.Instance != "" && !slices.Contains(d.Disks, r.inst.Disks[i].Path):
 			continue
+		case r.op.Instance != "" && r.observePoolMove(ctx, sideOf(r.inst.Host, d, nil), i).isUndecided():
+			continue // advanceSwitch freezes when it comes to this disk.
 		case r.isCommitted(stepSwitchedPrefix + c.token):
-		case c.takesWrites() && r.mayHaveUsed(c): // advanceSwitch freezes when it comes to this disk.
-			continue
 		default:
 			if err := r.bringCopyInStep(ctx, i, false); err != nil {
 				return err

@@ -1,7 +1,6 @@
 package operation
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/newest"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -27,7 +27,7 @@ func (r *Runner) tryWithoutOldSide(ctx context.Context, s Step, cause error) err
 		mayGiveUp = r.canDoWithoutSource(ctx)
 	}
 	if !mayGiveUp {
-		return r.adviseOnSource(ctx, cause)
+		return r.settleOrAdvise(ctx, cause)
 	}
 	r.oldSideErr = cause
 	return r.tryStep(ctx, s)
@@ -58,55 +58,65 @@ func (r *Runner) canDoWithoutSource(ctx context.Context) bool {
 	if r.op.Action == state.MoveDisks {
 		return r.isLoneCopyComplete(ctx, r.latestCopy(0))
 	}
-	source, sourceErr := r.findSourceDomain(ctx)
-	if sourceErr == nil && source == nil {
-		sourceErr = r.checkSourceUnused(ctx)
-	}
-	if source != nil || isAnyOf(sourceErr, ErrForeign, ErrAhead, ErrFrozen) || r.begun[repairingDrive] {
+	s := r.observeMigration(ctx)
+	if s.Old.Found != nil || isAnyOf(s.Old.Err, ErrForeign, ErrAhead) || s.New.Err != nil || r.begun[repairingDrive] {
 		return false
 	}
-	dest, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
-	runs := dest != nil && dest.Power.Active()
-	switch wasUsed := r.isCommitted(stepRanAtSource); {
-	case err != nil, wasUsed && !runs: // Only an operator can choose the destination's disks, by starting the guest.
-		return false
-	case !wasUsed && dest != nil && (runs || r.op.Kind == state.Live || !r.resumed):
-		return true // The guest has run at the destination, or this run has just seen the source.
-	}
-	return sourceErr == nil ||
-		isSilent(sourceErr) && planner.WrittenOff(r.env.Record.State(), r.op.From) && r.shutOut(ctx, r.op.From) == nil
+	// The guest has run at the destination, or this run has just seen the source.
+	isSure := !s.Old.Revived && s.New.Found != nil && (r.op.Kind == state.Live || !r.resumed)
+	return s.Judge() == newest.New || s.assumingSourceOff().Judge() == newest.New && (isSure ||
+		isSilent(s.Old.Err) && planner.WrittenOff(r.env.Record.State(), r.op.From) && r.shutOut(ctx, r.op.From) == nil)
 }
 
-// adviseOnSource adds the ways out to the error of a migration that waits because its source can't be read.
-func (r *Runner) adviseOnSource(ctx context.Context, cause error) error {
-	if !r.hasLeftSource() || r.op.Kind != state.Cold {
+// settleOrAdvise explains why a migration can't do without its source. That has been used again, or can't be read.
+func (r *Runner) settleOrAdvise(ctx context.Context, cause error) error {
+	if !r.hasLeftSource() || r.op.Action != state.Migrate {
 		return cause
 	}
-	if dest, _ := r.findDomain(ctx, r.op.To, r.inst.Generation+1); dest == nil || dest.Power.Active() {
-		return cause
+	s := r.observeMigration(ctx)
+	if isSilent(s.Old.Err) && planner.WrittenOff(r.env.Record.State(), r.op.From) {
+		s = s.assumingSourceOff()
 	}
-	if err := r.checkSourceUnused(ctx); err == nil || errors.Is(err, ErrFrozen) {
-		return cmp.Or(err, cause)
+	if err := r.settle(ctx, s); errors.Is(err, ErrFrozen) {
+		return err
+	}
+	if s.Old.Err == nil || s.New.Err != nil {
+		return cause
 	}
 	return withRemedy(ReviveHost, fmt.Errorf("%w; %s may have been started on %s since it moved: mend or fence that "+
-		"host, or run `novaplan takeover -host-gone %[3]s` if it is off for good; if you know that the guest hasn't "+
-		"run there, `virsh start %[4]s` on %[5]s ends the wait too",
-		cause, r.inst.Address, r.hostName(r.op.From), r.inst.Domain, r.hostName(r.op.To)))
+		"host, or run `novaplan takeover -host-gone %[3]s` if it is off for good",
+		cause, r.inst.Address, r.hostName(r.op.From)))
 }
 
 func isAnyOf(err error, targets ...error) bool {
 	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
-// findSourceDomain returns the domain at a migration's source. If somebody has defined or started one there after the
-// move, it commits that, because the source may fall silent next.
-func (r *Runner) findSourceDomain(ctx context.Context) (*hypervisor.Domain, error) {
-	d, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
-	inUse := d != nil && d.Power.Active() || errors.Is(err, ErrForeign) || errors.Is(err, ErrAhead)
-	if inUse && r.hasLeftSource() {
-		err = errors.Join(err, r.commitFact(ctx, stepRanAtSource))
+// stepRanAtSource is committed when the guest may have run at a migration's source after the final step, on a definition
+// that arrived late. That definition may go again, or the host may fall silent.
+const stepRanAtSource = "ran at source"
+
+// settleOnDest observes a migration that is past its final step, and calls settle.
+func settleOnDest(ctx context.Context, r *Runner) error {
+	if !r.hasLeftSource() {
+		return nil
 	}
-	return d, err
+	return r.settle(ctx, r.observeMigration(ctx))
+}
+
+// settle commits any sign that the guest has run at the source since it moved, and freezes it unless the destination's
+// disks count.
+func (r *Runner) settle(ctx context.Context, s Sides) error {
+	if s.Old.IsInUse() || s.Old.Written == newest.Yes || s.Old.Found != nil && s.Old.Written == newest.Maybe ||
+		isAnyOf(s.Old.Err, ErrForeign, ErrAhead) {
+		if err := r.commitFact(ctx, stepRanAtSource); err != nil {
+			return err
+		}
+	}
+	if s.err() == nil && s.AllowsSwitch() {
+		return nil
+	}
+	return r.freezeError(s)
 }
 
 // isGivenUp reports whether a host is the source of a move that goes on without it.

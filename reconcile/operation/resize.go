@@ -16,7 +16,7 @@ func resizeSteps() []Step {
 	return []Step{
 		checkDomainStep(),
 		{Name: "was-on", Does: "Record whether the guest is running, so that it is restarted even after a failure.",
-			Is: checkMayInterrupt, Do: doNothing, Undo: restartIfWasOn},
+			Record: commitWasOnIfPlanned, Do: doNothing, Undo: restartIfWasOn},
 		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
 			Is: wasStopped, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
 		{Name: "cut", Does: "Cut the power if the guest is still on, and record that it stopped.", Is: wasStopped,
@@ -32,17 +32,17 @@ func resizeSteps() []Step {
 	}
 }
 
-// checkMayInterrupt is commitIfRunning, but fails if the guest is running although the plan announced no interruption.
+// commitWasOnIfPlanned is commitWasOn, but fails if the guest is running although the plan announced no interruption.
 // After the step "cut", going on interrupts nothing.
-func checkMayInterrupt(ctx context.Context, r *Runner) (bool, error) {
+func commitWasOnIfPlanned(ctx context.Context, r *Runner) error {
 	stopped, err := wasStopped(ctx, r)
 	if err != nil {
-		return false, err
+		return err
 	}
 	if stopped || r.op.Block != "" || r.isCommitted("was-on") {
-		return commitIfRunning(ctx, r)
+		return commitWasOn(ctx, r)
 	}
-	return false, fmt.Errorf("%w: %s was off when this was planned, and runs now", ErrInvalid, r.inst.Address)
+	return fmt.Errorf("%w: %s was off when this was planned, and runs now", ErrInvalid, r.inst.Address)
 }
 
 func wasResized(_ context.Context, r *Runner) (bool, error) { return r.isCommitted("define"), nil }
@@ -65,7 +65,7 @@ func stopResized(ctx context.Context, r *Runner) error {
 
 // stopForUndo stops the guest. If somebody has started it, the end of the undo starts it again.
 func (r *Runner) stopForUndo(ctx context.Context) error {
-	if _, err := commitIfRunning(ctx, r); err != nil {
+	if err := commitWasOn(ctx, r); err != nil {
 		return err
 	}
 	if err := r.shutdown(ctx); err != nil {

@@ -51,7 +51,6 @@ type Outcome struct {
 // whether there is another host to try.
 func (r *Runner) Run(ctx context.Context) (outcome Outcome) {
 	defer r.adviseOnFencedDest(&outcome)
-	defer r.compareFenced(ctx)(&outcome)
 	seq, err := sequenceOf(r.op)
 	if err != nil {
 		return Outcome{End: Undone, Err: err}
@@ -140,7 +139,6 @@ func (r *Runner) result() *state.Instance {
 // Revoke undoes a revoking operation, however far it got.
 func (r *Runner) Revoke(ctx context.Context, cause error) (outcome Outcome) {
 	defer r.adviseOnFencedDest(&outcome)
-	defer r.compareFenced(ctx)(&outcome)
 	seq, err := sequenceOf(r.op)
 	if err != nil {
 		return Outcome{End: Undone, Err: err}
@@ -157,7 +155,6 @@ func (r *Runner) Revoke(ctx context.Context, cause error) (outcome Outcome) {
 func (r *Runner) runStep(ctx context.Context, s Step) error {
 	r.report(planner.Progress{Step: s.Name})
 	r.trace(s.Name, Before)
-	r.compare(ctx, s.Name)
 	err := r.retryUnanswered(ctx, func() error { return r.tryStep(ctx, s) })
 	if err != nil {
 		err = r.tryWithoutOldSide(ctx, s, err)
@@ -184,6 +181,11 @@ func (r *Runner) tryStep(ctx context.Context, s Step) error {
 	if s.Is == nil && s.Committed && r.isCommitted(s.Name) {
 		r.begun[s.Name] = true
 		return nil
+	}
+	if s.Record != nil {
+		if err := s.Record(ctx, r); err != nil {
+			return err
+		}
 	}
 	if s.Is != nil {
 		is, err := s.Is(ctx, r)
@@ -343,7 +345,6 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 		}
 		r.report(planner.Progress{Step: "undoing " + s.Name, Message: cause.Error()})
 		r.trace("undo "+s.Name, Before)
-		r.compare(ctx, "undo")
 		err := unabortable.undoStep(ctx, s, cause)
 		if errors.Is(err, errArrived) && r.op.Action != state.Migrate {
 			return unabortable.finishInstead(ctx, seq, cause)

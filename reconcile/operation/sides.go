@@ -35,12 +35,20 @@ func (s Sides) Judge() newest.Answer {
 
 func (s Sides) isUndecided() bool { return s.Judge() == newest.Both || s.Judge() == newest.Unknown }
 
-// allowsSwitch reports whether the new side would count if the operation changed over to it now.
-func (s Sides) allowsSwitch() bool {
+// AllowsSwitch reports whether the new side would count if the operation changed over to it now.
+func (s Sides) AllowsSwitch() bool {
 	if s.Stage == newest.Offered {
 		s.Stage = newest.Switching
 	}
 	return s.Judge() == newest.New
+}
+
+// assumingSourceOff returns the sides as they are if an unread old side is known not to run.
+func (s Sides) assumingSourceOff() Sides {
+	if s.Old.Domain == newest.Unread {
+		s.Old.Domain, s.Old.Err = newest.Fenced, nil
+	}
+	return s
 }
 
 func (s Sides) err() error { return cmp.Or(s.Old.Err, s.New.Err) }
@@ -145,9 +153,6 @@ func (r *Runner) observeFiles(ctx context.Context, s *Side, token string, files 
 			s.doubt()
 		}
 	}
-	if s.Err != nil && s.Found == nil {
-		s.Domain = newest.Unread
-	}
 }
 
 // observeMigration reads both ends of a migration, except the hosts in off.
@@ -161,6 +166,7 @@ func (r *Runner) observeMigration(ctx context.Context, off ...spec.Address) Side
 			s.Old.Disks, s.New.Disks = append(s.Old.Disks, d), append(s.New.Disks, to)
 		}
 	}
+	s.Old.Revived = r.isCommitted(stepRanAtSource)
 	r.observeChains(ctx, &s.Old)
 	hasCopies := r.observeChains(ctx, &s.New)
 	if r.op.Kind == state.Cold {
@@ -171,8 +177,8 @@ func (r *Runner) observeMigration(ctx context.Context, off ...spec.Address) Side
 	if s.New.IsInUse() && !hasCopies {
 		s.New.Domain = newest.Astray
 	}
-	if r.isCommitted(stepRanAtSource) && (s.Old.Written == newest.Maybe || s.Old.Domain == newest.Unread) {
-		s.Old.Written = newest.Yes
+	if s.Old.Err != nil && s.Old.Found == nil {
+		s.Old.Domain = newest.Unread
 	}
 	return s
 }
@@ -208,7 +214,7 @@ func (r *Runner) observeCold(ctx context.Context, s *Sides) {
 	}
 	// Neither the kept disks of a revert nor a TPM have fingerprints.
 	hasTPM, isCopied := !r.inst.TPM().IsZero(), true
-	if s.Stage == newest.Current && s.Old.isReadable() && (s.Old.Found != nil || r.isCommitted(stepRanAtSource)) {
+	if s.Stage == newest.Current && s.Old.isReadable() && (s.Old.Found != nil || s.Old.Revived) {
 		isCopied, s.Old.Err = isTPMCopied(ctx, r)
 	}
 	if !isCopied || !s.Old.isReadable() && (hasTPM || r.inst.NeedsCopy()) {
@@ -221,6 +227,12 @@ func (r *Runner) observeCold(ctx context.Context, s *Sides) {
 
 func (s Sides) haveNoDomain() bool {
 	return s.Old.Domain == newest.Absent && s.New.Domain == newest.Absent
+}
+
+// isLostAtSource reports whether the domain is at neither end of a migration whose source has the newest disks. The
+// migration can then be undone, and a plan finds the domain missing.
+func (s Sides) isLostAtSource() bool {
+	return s.haveNoDomain() && s.Stage != newest.Current && s.Judge() == newest.Old
 }
 
 // inferLive is observeCold for a migration without fingerprints, where only the domains show who may have written.
@@ -236,7 +248,7 @@ func (r *Runner) inferLive(s *Sides, hasCopies bool) {
 		if r.inst.NeedsCopy() {
 			s.New.doubt()
 		}
-		if r.inst.NeedsCopy() && r.isCommitted(state.StepMoved) && (s.Old.Found != nil || r.isCommitted(stepRanAtSource)) {
+		if r.inst.NeedsCopy() && r.isCommitted(state.StepMoved) && (s.Old.Found != nil || s.Old.Revived) {
 			s.Old.doubt()
 		}
 	case !r.inst.NeedsCopy():
@@ -313,12 +325,13 @@ func (r *Runner) observeExchange(ctx context.Context, here Side, before *state.I
 	return s
 }
 
-// frozenError states what is known of two sides between which only an operator can choose.
-func (r *Runner) frozenError(s Sides) error {
+// freezeError states what is known of two sides between which only an operator can choose. If one couldn't be read, it
+// returns that error instead.
+func (r *Runner) freezeError(s Sides) error {
 	text := fmt.Sprintf("the old copy of %s on %s is %s; the new one on %s is %s",
 		r.inst.Address, r.hostName(s.Old.Host), s.Old.Side, r.hostName(s.New.Host), s.New.Side)
 	for i, d := range s.Old.Disks {
 		text += "; " + d.Path + " became " + s.New.Disks[i].Path
 	}
-	return fmt.Errorf("%w: %s", ErrFrozen, text)
+	return cmp.Or(s.err(), fmt.Errorf("%w: %s", ErrFrozen, text))
 }

@@ -12,6 +12,8 @@ import (
 type Step struct {
 	Name string
 	Does string // one sentence for the documentation
+	// Record commits what it sees on the hosts, and changes nothing there. It runs before Is, and may be nil.
+	Record func(context.Context, *Runner) error
 	// Is reports whether the step's effect is already present. If Is is nil, Do runs unless the step was committed.
 	Is func(context.Context, *Runner) (bool, error)
 	// Do produces the effect.
