@@ -42,7 +42,7 @@ func (c *Controller) Takeover(ctx context.Context, desired *spec.Spec, gone []sp
 	c.approving.Lock()
 	defer c.approving.Unlock()
 	env := takeover.Env{
-		Record: c.rec, Hosts: hostsAdapter{c}, Frozen: &c.frozen,
+		Record: c.rec, Hosts: hostsAdapter{c}, Frozen: &c.frozen, Operations: c.env,
 		Endpoint: c.opts.Endpoint, Times: c.opts.Times, Log: c.log,
 	}
 	s := c.wholeWith(desired)

@@ -234,7 +234,7 @@ func TestGuestGoesOffWhileItsDisksMove(t *testing.T) {
 			time.Sleep(time.Hour) // A parked operation is tried again by then.
 			l.apply()
 			if in, _ := l.vm(0); (in.Phase == state.Frozen) != frozen ||
-				frozen && !strings.Contains(in.Why, "went off") {
+				frozen && !strings.Contains(in.Why, "is off and may have been written") {
 				t.Fatalf("without an answer to %s:\n%s", method, l.dump())
 			}
 			if frozen {

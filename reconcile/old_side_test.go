@@ -173,7 +173,7 @@ func TestSourceThatCannotBeReadMayBeInUse(t *testing.T) {
 					dest, err := l.openHost(2).GetDomain(t.Context(), in.UUID)
 					l.must(err)
 					trash := l.rec.State().Trash.Len()
-					if dest.Power.Active() || trash > 0 || operation.RemedyOf(cause) == "" {
+					if dest.Power.Active() || trash > 0 || operation.RemedyOf(cause) == "" && l.only().Phase != state.Frozen {
 						t.Errorf("it is %s at the destination, and the trash has %d: %v", dest.Power, trash, cause)
 					}
 				})

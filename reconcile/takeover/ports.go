@@ -20,6 +20,8 @@ type Env struct {
 	Endpoint string    // address of this cluster's API, written into claims
 	Times    operation.Times
 	Log      *slog.Logger
+	// Operations lets a takeover observe the two sides of a stuck migration.
+	Operations *operation.Env
 }
 
 // Record is the replicated record that a takeover rebuilds.

@@ -2,12 +2,16 @@ package takeover
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/reconcile/newest"
+	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -57,10 +61,10 @@ func (t *takeover) skipBusy(ctx context.Context) {
 		op := t.stuck[address]
 		hasTwoTPMs := !in.TPM().IsZero() && op.Kind == state.Cold && slices.Contains(op.Steps, state.StepMoved) &&
 			t.found[in.UUID] != nil
-		if (in.NeedsCopy() || hasTwoTPMs) && !t.found[in.UUID].hasNewestDisk(ctx, op) {
-			advice := fmt.Sprintf("start domain %s by hand on the host with the newest one", in.Domain)
+		if (in.NeedsCopy() || hasTwoTPMs) && !t.hasNewestDisk(ctx, t.found[in.UUID], op) {
+			advice := advise.Command("resolve %s", address) + " shows both"
 			if t.found[in.UUID] == nil {
-				advice = "no host has its domain, and the files on both are kept"
+				advice = "no host has its domain, and the files on both are kept; " + advice
 			}
 			delete(t.stuck, address)
 			delete(t.found, in.UUID)
@@ -84,11 +88,27 @@ func (t *takeover) skipBusy(ctx context.Context) {
 	}
 }
 
-// hasNewestDisk reports whether the instance of a migration between local pools was found with its newest disk: it is
-// active, or is defined on a single host other than the source. A guest that is off and only at the source may have run
-// at the destination in between.
-func (f *foundInstance) hasNewestDisk(ctx context.Context, op *state.Operation) bool {
-	return f != nil && (len(f.active) > 0 || f.definitions == 1 && f.inst.Host != op.From && f.hasDisks(ctx))
+// hasNewestDisk reports whether the instance of a migration between local pools was found with its newest disk. One
+// that is off must be defined on a single host other than the source, and the judge must have nothing for the source.
+func (t *takeover) hasNewestDisk(ctx context.Context, f *foundInstance, op *state.Operation) bool {
+	switch {
+	case f == nil || len(f.active) > 0:
+		return f != nil
+	case f.definitions > 1 || f.inst.Host == op.From || !f.hasDisks(ctx):
+		return false
+	}
+	sides, err := operation.Observe(ctx, t.Operations, *op, t.survey.Gone...)
+	if err != nil {
+		return false
+	}
+	s := sides[0]
+	switch {
+	case s.Old.Domain == newest.Fenced: // The operator has given the source up.
+		return true
+	case f.inst.Host != op.To || s.Stage == newest.Copying || errors.Is(s.New.Err, operation.ErrAhead):
+		return s.Old.Written != newest.Yes // The guest has files that the record doesn't know.
+	}
+	return s.AllowsSwitch()
 }
 
 // revokeStuckCommands returns the commands that end the stuck migrations, whose instances have now been located.
