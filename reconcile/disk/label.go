@@ -119,7 +119,8 @@ func WriteLabel(
 	if err := host.UploadVolume(ctx, pool, name, bytes.NewReader(content), int64(len(content)), nil); err != nil {
 		return err
 	}
-	return deleteVolumes(ctx, host, pool, others)
+	_, err = retireLabels(ctx, host, pool, others)
+	return err
 }
 
 // ensureRawVolume creates a raw volume unless it exists.
@@ -137,7 +138,7 @@ func DropLabels(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool,
 	if err != nil {
 		return err
 	}
-	if err := deleteVolumes(ctx, host, pool, labels); err != nil || len(labels) == 0 {
+	if kept, err := retireLabels(ctx, host, pool, labels); err != nil || kept || len(labels) == 0 {
 		return err
 	}
 	if labels, err = listLabels(ctx, host, pool, images...); err == nil && len(labels) > 0 {
@@ -146,9 +147,34 @@ func DropLabels(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool,
 	return err
 }
 
+// retireLabels deletes labels, and reports whether any is kept, as Ceph does if somebody has taken a snapshot of it. Such
+// a label is overwritten, so that no takeover believes it. A placeholder keeps WriteLabel from taking it for complete.
+func retireLabels(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, names []string) (bool, error) {
+	placeholders := map[string]bool{}
+	for _, name := range slices.Sorted(slices.Values(names)) { // A placeholder comes after the labels of its image.
+		if placeholders[name] {
+			continue
+		}
+		err := Delete(ctx, host, pool, name)
+		if errors.Is(err, ErrInUse) {
+			image, _ := ImageOfLabel(name)
+			placeholder := image + "." + unfinishedTag + labelSuffix
+			placeholders[placeholder] = true
+			if err = ensureRawVolume(ctx, host, pool, placeholder, sector); err == nil && name != placeholder {
+				err = host.UploadVolume(ctx, pool, name, strings.NewReader(strings.Repeat("\n", sector)), sector, nil)
+			}
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	return len(placeholders) > 0, nil
+}
+
+// deleteVolumes deletes temporary volumes, except those that the storage keeps for a snapshot.
 func deleteVolumes(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, names []string) error {
 	for _, name := range names {
-		if err := Delete(ctx, host, pool, name); err != nil {
+		if err := Delete(ctx, host, pool, name); err != nil && !errors.Is(err, ErrInUse) {
 			return err
 		}
 	}

@@ -273,7 +273,7 @@ func (v cephView) checkFree(ctx context.Context, name string) error {
 // unless that is in its list (storageVolCreateXMLFrom).
 func (v cephView) createClone(ctx context.Context, spec hypervisor.VolumeSpec) (none hypervisor.Volume, err error) {
 	parent, cloned := path.Base(spec.BackingPath), false
-	if spec.Unique && hypervisor.IsCloneParent(parent) {
+	if spec.Unique && v.mayClone(ctx, parent) {
 		if err = v.clone(ctx, parent, spec.Name); err != nil && !reply.Is(err) {
 			return none, err
 		}
@@ -306,7 +306,7 @@ func (v cephView) cloneOrCopy(ctx context.Context, parent string, spec hyperviso
 	if err != nil {
 		return err
 	}
-	if hypervisor.IsCloneParent(parent) {
+	if v.mayClone(ctx, parent) {
 		if err := v.clone(ctx, parent, spec.Name); !reply.Is(err) {
 			return err
 		}
@@ -405,15 +405,12 @@ func (h *host) resizeCephVolume(
 func (v cephView) deleteCephVolume(ctx context.Context, name string) error {
 	_, err := v.find(ctx, name)
 	if err == nil {
-		var flags golibvirt.StorageVolDeleteFlags
-		if hypervisor.IsCloneParent(name) || strings.HasPrefix(name, privateBase) {
-			flags = golibvirt.StorageVolDeleteWithSnapshots
-		}
-		err = v.removeImage(ctx, name, flags)
+		err = v.removeWithOwnSnapshots(ctx, name)
 	}
 	if err == nil || isNotFound(err) {
-		if baseErr := v.removeImage(ctx, privateBase+name, golibvirt.StorageVolDeleteWithSnapshots); baseErr != nil &&
-			!isNotFound(baseErr) {
+		if baseErr := v.removeWithOwnSnapshots(ctx, privateBase+name); errors.Is(baseErr, hypervisor.ErrState) {
+			return baseErr
+		} else if baseErr != nil && !isNotFound(baseErr) {
 			return fmt.Errorf("%w: its base is left: %v", hypervisor.ErrUnknown, baseErr)
 		}
 	}
@@ -424,6 +421,10 @@ func (v cephView) removeImage(ctx context.Context, name string, flags golibvirt.
 	v.h.ceph.parents.Delete(path.Join(v.path, name))
 	remove := func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolDelete(volumeRef(v.ref, name), flags) }
 	err := v.do(ctx, cephRemove, remove)
+	if fault, ok := errors.AsType[*hypervisor.PoolError](err); ok && fault.Fault == hypervisor.PoolCephSilent {
+		return fmt.Errorf("%w; libvirt can't delete from a full pool either: if `ceph health detail` says that it is "+
+			"full, raise its quota or the cluster's full ratio first", err)
+	}
 	if reply.Is(err) && !reply.HasCode(err, golibvirt.ErrNoStorageVol) {
 		return fmt.Errorf("%w: Ceph keeps a volume that has clones or snapshots, or that a QEMU had open within the "+
 			"last 30 s: %v", hypervisor.ErrState, err)
