@@ -1,17 +1,46 @@
 package takeover
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // copyFile matches the files that a snapshot or backup of a running guest is written to, and captures its UUID.
 var copyFile = regexp.MustCompile(`^np-([0-9a-f-]{36})-(?:snapshot\d*|scratch)-.+\.(?:qcow2|img)$`)
 
-// endAbandonedCopies thaws the guests whose snapshot or backup the lost record may have had under way, and ends the
-// copy. Such a copy shows as a file without a label.
+// mirrorFile matches the files that a move between pools mirrors into. It captures the UUID of the guest or volume, or
+// the stem of the name of an adopted disk.
+var mirrorFile = regexp.MustCompile(`^np-(?:([0-9a-f-]{36})-[a-z0-9]+-g\d+-|[a-z2-7]{10}-\d+-([^.]*))`)
+
+func mirrorOwner(name string) string {
+	if m := mirrorFile.FindStringSubmatch(name); m != nil {
+		return m[1] + m[2]
+	}
+	return ""
+}
+
+// mayBeMirrored reports whether one of an instance's disks is among the results of mirrorOwner.
+func mayBeMirrored(in *state.Instance, owners map[string]bool) bool {
+	return slices.ContainsFunc(in.Disks, func(d state.Disk) bool {
+		if name := path.Base(d.Path); d.Found {
+			stem, _, _ := strings.Cut(name, ".")
+			return owners[stem] || owners[mirrorOwner(name)]
+		}
+		return owners[cmp.Or(d.Volume.UUID, in.UUID)]
+	})
+}
+
+// endAbandonedCopies thaws the guests whose snapshot, backup or change of pool the lost record may have had under way,
+// and ends the copy. Such a copy shows as a file that has no label and is no disk.
 func (t *takeover) endAbandonedCopies(ctx context.Context) {
 	abandoned, labelled := map[string]bool{}, map[string]bool{}
 	for _, p := range t.pools { // One label describes the parts of a snapshot in all pools.
@@ -23,16 +52,26 @@ func (t *takeover) endAbandonedCopies(ctx context.Context) {
 			}
 		}
 	}
+	mirrored, trashed := map[string]bool{}, map[string]bool{}
+	for _, trash := range t.st.Trash.All() {
+		for _, d := range trash.Disks {
+			trashed[d.Path] = true
+		}
+	}
 	for _, p := range t.pools {
-		for name := range p.files {
+		for name, file := range p.files {
+			if owner := mirrorOwner(name); owner != "" && t.fileUsers[file.Path] == "" && !trashed[file.Path] {
+				mirrored[owner] = true
+			}
 			if m := copyFile.FindStringSubmatch(name); m != nil && !labelled[name] {
 				abandoned[m[1]] = true
 			}
 		}
 	}
 	for _, uuid := range t.sortedUUIDs() {
-		if f := t.found[uuid]; abandoned[uuid] && f.running && t.isFree(f.inst.Address) {
-			if err := f.host.EndCopy(ctx, uuid); err != nil {
+		f := t.found[uuid]
+		if (abandoned[uuid] || mayBeMirrored(f.inst, mirrored)) && f.running && t.isFree(f.inst.Address) {
+			if err := f.host.EndCopy(ctx, uuid); err != nil && !errors.Is(err, hypervisor.ErrCopyEnding) {
 				t.notes = append(t.notes, fmt.Sprintf("an interrupted copy may have left the file systems of %s "+
 					"frozen (`virsh domfsthaw %s` thaws them): %v", f.inst.Address, f.inst.Domain, err))
 			}
