@@ -1,6 +1,7 @@
 package reconcile_test
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -12,6 +13,8 @@ import (
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -142,4 +145,49 @@ func TestCancelStalledMigration(t *testing.T) {
 			l.checkInvariants()
 		})
 	}
+}
+
+// A cancellation interrupts a mirror that hangs. Its target goes to the trash if QEMU can't let go of it.
+func TestCancelHangingMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newPoolLab(t, "", []string{"own", "rbd"})
+		l.startController()
+		defer l.kill()
+		l.settle("create")
+		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "MirrorDisk", After: time.Hour})
+		l.spec.Instances[0].Pool = "pool.other"
+		ids := l.approve()
+		time.Sleep(time.Minute)
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "EndCopy", Err: hypervisor.ErrCopyEnding})
+		l.cancelOpen()
+		time.Sleep(time.Minute)
+		st := l.rec.State()
+		if op, _ := st.Operations.Get(ids[0]); op.Phase != state.Revoked || st.Trash.Len() != 1 ||
+			l.only().Phase != state.Active || !slices.Equal(l.readAll(), l.data) {
+			t.Errorf("it is not undone\n%s", l.dump())
+		}
+	})
+}
+
+// A label that Ceph keeps for somebody's snapshot holds nothing open, and no longer describes its file.
+func TestUndeletableLabel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newPoolLab(t, "", []string{"rbd"})
+		l.startController()
+		defer l.kill()
+		l.settle("create")
+		v, _ := l.rec.State().Volumes.Get(string(l.spec.Volumes[0].Address))
+		label, h, pool := operation.VolumeLabel(l.rec.State(), v), l.openHost(1), disk.HostPool(v.Pool)
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "DeleteVolume", Err: hypervisor.ErrState})
+		l.volumes(0)
+		l.apply()
+		l.must(l.c.Housekeeping(t.Context()))
+		if _, err := operation.ReadLabel(t.Context(), h, pool, label.Name()); !errors.Is(err, disk.ErrImage) {
+			t.Errorf("the label of a deleted volume reads with %v", err)
+		}
+		l.must(label.Write(t.Context(), h, pool))
+		if _, err := operation.ReadLabel(t.Context(), h, pool, label.Name()); err != nil {
+			t.Errorf("written again, it reads with %v", err)
+		}
+	})
 }

@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -103,11 +104,16 @@ type abortError string
 func (e abortError) Error() string { return string(e) }
 func (e abortError) Unwrap() error { return ErrAborted }
 
-func (r *Runner) describeAbort() error {
-	reason := ErrAborted.Error()
-	if op, ok := r.env.Record.State().Operations.Get(r.op.ID); ok && op.CancelReason != "" {
-		reason = op.CancelReason
+// cancelReason returns the operation's CancelReason as it is now.
+func (r *Runner) cancelReason() string {
+	if op, ok := r.env.Record.State().Operations.Get(r.op.ID); ok {
+		return op.CancelReason
 	}
+	return ""
+}
+
+func (r *Runner) describeAbort() error {
+	reason := cmp.Or(r.cancelReason(), ErrAborted.Error())
 	stops := r.op.Action == state.Stop || r.op.Action == state.Terminate
 	switch {
 	case stops && r.begun["shutdown"], r.resumed && (stops || r.isCommitted("was-on") && !r.isCommitted("cut")):

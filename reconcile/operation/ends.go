@@ -221,7 +221,7 @@ func (r *Runner) reportMigration(ctx context.Context, s *stallDetector) bool {
 
 // enforceTimeoutAtSource is enforceTimeout for a migration that another controller started.
 func (r *Runner) enforceTimeoutAtSource(ctx context.Context, s *stallDetector) {
-	if s.checkLimits() == nil && !s.mustHurry {
+	if s.checkLimits() == nil && !s.mustHurry && r.cancelReason() == "" {
 		return
 	}
 	if h, err := r.claimedHost(ctx, r.op.From); err == nil {

@@ -12,8 +12,12 @@ import (
 )
 
 // enforceTimeout applies the spec's timeout action to a migration that has exceeded a limit. The migration is aborted
-// instead if that action can't help, or hasn't.
+// instead if that action can't help or hasn't, or if the operation is cancelled.
 func (r *Runner) enforceTimeout(ctx context.Context, h hypervisor.Host, s *stallDetector) {
+	if r.cancelReason() != "" { // An earlier abort may have been lost, or have preceded the migration.
+		r.abortWatched(ctx, h, s)
+		return
+	}
 	if exceeded := s.checkLimits(); exceeded != nil {
 		r.applyTimeoutAction(ctx, h, s, exceeded)
 	}

@@ -20,7 +20,7 @@ func terminateSteps() []Step {
 			Do: removeOwnDomain},
 		astrayStep(),
 		{Name: "config-drive", Does: "Delete the config drive, which holds no guest data.",
-			Do: deleteRecordedConfigDrive},
+			Do: deleteRecordedConfigDrive, Tidies: true},
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 
 // AttentionInput returns what this controller knows of things that need attention. It contacts no host.
 func (h *Handler) AttentionInput(st state.State, seen *planner.Observed) attention.Input {
-	in := attention.Input{State: st, Seen: seen, Now: time.Now()}
+	in := attention.Input{State: st, Seen: seen, Now: time.Now(), Stalls: h.findStalls(st)}
 	if h.DriftStatus != nil {
 		if s, ok := h.DriftStatus(); ok {
 			in.Drift = &s

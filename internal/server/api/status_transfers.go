@@ -2,8 +2,10 @@ package api
 
 import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Transfers is an optional interface of an Executor that knows how far its copies are.
@@ -26,4 +28,27 @@ func (h *Handler) addTransfers(operations []wire.Pending) {
 			}
 		}
 	}
+}
+
+// findStalls returns attention.Input.Stalls.
+func (h *Handler) findStalls(st state.State) map[string]string {
+	executor, ok := h.Executor.(interface {
+		Transfers
+		ParkedOperations
+	})
+	if !ok {
+		return nil
+	}
+	stalls := map[string]string{}
+	for op := range st.Open() {
+		if op.Phase == state.Pending {
+			continue
+		}
+		if p := executor.Transfer(op.ID); p != nil && p.Stalled > 0 {
+			stalls[op.ID] = "the copy gets no nearer to its end"
+		} else if cause := executor.ParkedCause(op.ID); p == nil && cause != nil {
+			stalls[op.ID] = spec.WithoutLogins(cause.Error())
+		}
+	}
+	return stalls
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
+	"github.com/novaplan/novaplan/internal/advise"
 )
 
 // Interrupter turns Ctrl-C into cancellations while a plan is being carried out.
@@ -27,7 +28,7 @@ func (i Interrupter) Interrupt(ctx context.Context, count cli.Interrupts) {
 	case 1:
 		i.CLI.Notef("Interrupted: running operations finish, and no others start. Ctrl-C again aborts them.")
 	case 2:
-		i.CLI.Notef("Aborting the running operations. Ctrl-C again leaves at once; the next apply clears up.")
+		i.CLI.Notef("Aborting the running operations. Ctrl-C again leaves at once; `novaplan cancel` then undoes them.")
 	default:
 		i.Leave()
 		return
@@ -41,11 +42,13 @@ func (i Interrupter) Interrupt(ctx context.Context, count cli.Interrupts) {
 // controller is shared with other commands.
 func (i Interrupter) interruptRemote(ctx context.Context, count cli.Interrupts) {
 	if count > 1 {
-		i.CLI.Notef("Leaving. Running operations continue; `novaplan events -f` shows them.")
+		i.CLI.Notef("Leaving. Running operations continue; `novaplan events -f` shows them, and %s undoes them.",
+			advise.Command("cancel %s", i.Request))
 		i.Leave()
 		return
 	}
-	i.CLI.Notef("Interrupted: running operations finish, the rest is withdrawn. Ctrl-C again leaves at once.")
+	i.CLI.Notef("Interrupted: running operations finish, the rest is withdrawn. Ctrl-C again leaves at once, and "+
+		"%s undoes them.", advise.Command("cancel %s", i.Request))
 	if err := i.Session.Cancel(ctx, wire.CancelRequest{Request: i.Request}); err != nil {
 		i.CLI.PrintError(err)
 	}

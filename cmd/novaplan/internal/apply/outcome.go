@@ -47,7 +47,7 @@ func (o Outcome) Summarize(c *cli.Context, s *connect.Session, plan *wire.Plan) 
 	c.Notef("\n%s.%s", text, render.LeftOut(plan, paint))
 	switch {
 	case len(left) > 0 && o.Interrupted && s.Local != nil:
-		c.Notef("The rest stays approved: the next apply goes on with it.")
+		c.Notef("The rest stays approved: the next apply goes on with it, and `novaplan cancel` withdraws it.")
 	case len(failed)+len(left) > 0:
 		c.Notef("`novaplan plan` shows what is left.")
 	}

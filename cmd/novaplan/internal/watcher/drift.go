@@ -154,7 +154,7 @@ func (w *watcher) finishRepairs(signals <-chan os.Signal, pressed cli.Interrupts
 				<-ended
 				return
 			}
-			w.c.Notef("Aborting the running operations. Ctrl-C again leaves at once; the next apply clears up.")
+			w.c.Notef("Aborting the running operations. Ctrl-C again leaves at once; `novaplan cancel` then undoes them.")
 			local.Abort()
 		}
 	}

@@ -24,6 +24,8 @@ type Input struct {
 	IsFresh bool
 	Drift   *drift.Status // nil if no drift controller runs here
 	Folder  *wire.Folder
+	// Stalls holds a clause for each operation that gets no further, by its ID.
+	Stalls map[string]string
 
 	// Only a server has these.
 	Members []Member
@@ -99,6 +101,7 @@ func Find(in Input) List {
 		f.addHosts()
 		f.addPools()
 		f.addGuests()
+		f.addStalls()
 		f.addBackups()
 		f.addFailover()
 	}

@@ -24,6 +24,7 @@ const (
 	DiskLost        Kind = "disk_lost"
 	GuestDown       Kind = "guest_down"
 	Frozen          Kind = "frozen"
+	Stalled         Kind = "stalled"
 	FenceDevice     Kind = "fence_device"
 	PoolFilling     Kind = "pool_filling"
 	BackupFailing   Kind = "backup_failing"
@@ -66,6 +67,7 @@ var kinds = []traits{
 	{DiskLost, critical, briefDelay, "no disk is missing any more"},
 	{GuestDown, critical, briefDelay, "it runs again, or no longer should"},
 	{Frozen, critical, shortDelay, "no longer frozen"},
+	{Stalled, warning, shortDelay, "the operation goes on, or has ended"},
 	{FenceDevice, warning, 0, "passes its check, or was removed"},
 	{PoolFilling, warning, shortDelay, "the pool has room again"},
 	{BackupFailing, warning, longDelay, "nothing is known to keep it from being backed up"},
