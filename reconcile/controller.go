@@ -17,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/reconcile/recovery"
+	"github.com/novaplan/novaplan/reconcile/resolve"
 	"github.com/novaplan/novaplan/reconcile/site"
 	"github.com/novaplan/novaplan/reconcile/sweep"
 	"github.com/novaplan/novaplan/reconcile/trash"
@@ -39,6 +40,7 @@ type Controller struct {
 	trash        *trash.Bin
 	images       *imagecache.Cache
 	sweeper      *sweep.Sweeper
+	resolver     *resolve.Resolver
 	watchesHosts atomic.Bool // RunFencing is running
 
 	answers extscheduler.Memory                     // the external scheduler's answers for recent plans
@@ -96,6 +98,7 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 		Record: rec, Fleet: fleetAdapter{hostsAdapter{c}}, Switches: opts.Switches, Unseal: c.unseal, Log: opts.Log,
 		Blocklist: opts.Blocklist, WasLeaderless: func() bool { return opts.Cluster != nil && opts.Cluster.WasLeaderless() },
 	})
+	c.resolver = resolve.New(c.fleet, c.env)
 	c.env.Writers = writersAdapter{c.fencer, c}
 	return c
 }

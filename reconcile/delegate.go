@@ -41,6 +41,9 @@ func (c *Controller) Takeover(ctx context.Context, desired *spec.Spec, gone []sp
 	}
 	c.approving.Lock()
 	defer c.approving.Unlock()
+	if err := c.resolver.CheckIdle(); err != nil {
+		return err
+	}
 	env := takeover.Env{
 		Record: c.rec, Hosts: hostsAdapter{c}, Frozen: &c.frozen, Operations: c.env,
 		Endpoint: c.opts.Endpoint, Times: c.opts.Times, Log: c.log,

@@ -46,6 +46,11 @@ func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint6
 	if op.CancelReason != "" {
 		c.AbortOperation(op.ID)
 	}
+	leave, admitted := c.resolver.Admit(op.Instance)
+	if !admitted {
+		return workerResult{it, endParked, fmt.Errorf("%s is being resolved", op.Instance)}
+	}
+	defer leave()
 	in, ok := c.rec.State().Instances.Get(string(op.Instance))
 	adopted := ok && in.Found != nil || op.Build != nil && op.Build.Found != nil
 	if ok && in.Phase == state.Frozen {
@@ -64,7 +69,7 @@ func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint6
 			op = now // It was finished instead of undone.
 		}
 		before := c.rec.State()
-		kind, again, err := c.commitOutcome(ctx, op, outcome)
+		kind, again, err := c.commitOutcome(ctx, op, withResolveAdvice(op, outcome))
 		if kind == endFinal && adopted {
 			c.trash.IdentifyFresh(ctx, before, op.ID)
 		}

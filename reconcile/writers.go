@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/fencing"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -67,6 +68,9 @@ func (a fleetAdapter) CheckClean(ctx context.Context, host spec.Address) error {
 			isFile := func(own state.Disk) bool { return own.Path == file }
 			switch {
 			case !(state.Disk{Path: file}).IsInCeph(), !isOurs && !st.CephClientOf(host, path.Dir(file)).Blocked:
+			case in != nil && (d.Power.Active() || d.Power == hypervisor.PowerSaved):
+				return fmt.Errorf("domain %s there still has its memory, and %s may have changed meanwhile: %s",
+					d.Name, file, advise.Resolve(in.Address))
 			case d.Power.Active(), d.Held: // Even its own disk may have been written by an evacuation that was undone.
 				return fmt.Errorf("domain %s there still has %s open, which may have changed meanwhile: "+
 					"end it with `virsh destroy`", d.Name, file)

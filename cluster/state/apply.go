@@ -71,6 +71,8 @@ func (t *transition) applyCommand(c Command) *Refusal {
 		return t.revoke(c.Revoke)
 	case c.Freeze != nil:
 		return t.freeze(c.Freeze)
+	case c.Resolve != nil:
+		return t.resolve(c.Resolve)
 	case c.Purge != nil:
 		return t.purge(c.Purge)
 	case c.Restore != nil:

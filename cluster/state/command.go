@@ -82,6 +82,8 @@ type Command struct {
 	NoteDelivery    *NoteDelivery    `json:"note_delivery,omitempty"`
 	// Since LevelRealSize:
 	SetSite *SetSite `json:"set_site,omitempty"`
+
+	Resolve *Resolve `json:"resolve,omitempty"` // since LevelRealSize
 }
 
 // Bootstrap initializes a record. It must be the first command and is refused afterwards.

@@ -95,7 +95,7 @@ func addCommands(root *cobra.Command, c *cli.Context) {
 		newShow(c), newStart(c), newStop(c), newRebalance(c), newRoll(c), newFence(c), newUnfence(c), newExport(c))
 	add("fleet", newSite(c))
 	add("event", newReboot(c), newMigrate(c), newRebuild(c), newConfirm(c), newRevert(c), newUndelete(c),
-		newSnapshot(c), newBackup(c), newRestore(c), newTrash(c), newCancel(c))
+		newSnapshot(c), newBackup(c), newRestore(c), newResolve(c), newTrash(c), newCancel(c))
 	add("look", newStatus(c), newExplain(c), newConsole(c), newDoctor(c), newHistory(c), newDiff(c), newEvents(c),
 		newOutput(c), newCapacity(c), newStacks(c), newWeb(c))
 	add("server", newServer(c), operator.NewCommand(c), newTLS(c), newToken(c),

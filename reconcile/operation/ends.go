@@ -125,9 +125,6 @@ func (r *Runner) judgeEnds(ctx context.Context) (Verdict, error) {
 	if source == Unread || dest == Unread {
 		return Freeze, err // Without ErrFrozen, the caller retries for a while.
 	}
-	if source == Off && dest == Off {
-		err = withRemedy(StartNewest, fmt.Errorf("%w: start it by hand on the host that has its newest disk", err))
-	}
 	return Freeze, fmt.Errorf("%w: %w", ErrFrozen, err)
 }
 
@@ -138,9 +135,11 @@ func (r *Runner) isSuspendedOn(ctx context.Context, host spec.Address, maxGenera
 
 // suspendedError refuses to take a guest's definition or disks away from under its saved memory.
 func (r *Runner) suspendedError() error {
-	return withRemedy(ResumeGuest, fmt.Errorf(
-		"%w: %s is suspended, and must resume with the disks that it had: run `virsh start %s` on %s, and apply",
-		ErrInvalid, r.inst.Address, r.inst.Domain, r.hostName(r.inst.Host)))
+	err := fmt.Errorf("%w: %s is suspended, and must resume with the disks that it had", ErrInvalid, r.inst.Address)
+	if !r.isCommitted(stepDecided) { // Otherwise the operation stays open until it is resolved.
+		err = fmt.Errorf("%w: `novaplan apply` sees to that", err)
+	}
+	return withRemedy(ResumeGuest, err)
 }
 
 // observeDestSettled reads the destination once its libvirtd has caught up. One that has just restarted reports the

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -76,10 +77,22 @@ func (r *Runner) checkLayersAbove(ctx context.Context, host spec.Address, all []
 	if top == file {
 		return nil
 	}
-	return fmt.Errorf("%w: %s is an overlay on its disk %s, as after an external snapshot. If the guest last ran on "+
-		"it, merge it on %s with `qemu-img commit -b %[3]s %[2]s`. Then delete that overlay, and apply again",
-		errOtherDisks, top, file, r.hostName(host))
+	advice := fmt.Sprintf("If the guest last ran on it, merge it on %s with `qemu-img commit -b %s %s`. Then delete "+
+		"that overlay, and apply again", r.hostName(host), file, top)
+	if r.op.Action == state.RestoreDomain {
+		advice = advise.Resolve(r.inst.Address) + ". Or by hand: " + advice
+	}
+	return overlayError{fmt.Errorf("%w: %s is an overlay on its disk %s, as after an external snapshot. %s",
+		errOtherDisks, top, file, advice), top}
 }
+
+// overlayError names the overlay that a guest may have used last.
+type overlayError struct {
+	error
+	top string
+}
+
+func (e overlayError) Unwrap() error { return e.error }
 
 // emptyOverlayBytes is the most that a qcow2 file without data takes.
 const emptyOverlayBytes = 4 * 64 << 10

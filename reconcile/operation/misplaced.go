@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -109,8 +110,7 @@ func checkNotMisplaced(ctx context.Context, r *Runner) (bool, error) {
 				r.hostName(address), advice, err)
 		}
 		if errors.Is(err, ErrForeign) {
-			return false, fmt.Errorf("%w; if it is off and only an old definition, remove it there with "+
-				"`virsh undefine --keep-nvram %s` and apply again", err, r.inst.UUID)
+			return false, fmt.Errorf("%w; %s", err, advise.Resolve(r.inst.Address))
 		}
 		if err != nil {
 			return false, err

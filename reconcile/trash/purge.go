@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -50,6 +51,8 @@ func (b *Bin) preparePurge(ctx context.Context, st state.State, due []*state.Tra
 	for _, trash := range due {
 		if returning(trash) != nil {
 			p.left[trash.ID] = fmt.Errorf("%w: it is coming back", errKept)
+		} else if in, ok := st.Instances.Get(string(trash.Instance)); ok && in.Why == state.Unresolved {
+			p.left[trash.ID] = fmt.Errorf("%w: its guest is frozen; %s", errKept, advise.Resolve(in.Address))
 		} else if has := holder(trash); has != "" {
 			p.left[trash.ID] = fmt.Errorf("they are %w again, by %s", disk.ErrInUse, has)
 		} else if err := p.checkSnapshots(trash, isDue); err != nil {

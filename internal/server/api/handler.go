@@ -106,6 +106,7 @@ func (h *Handler) registerRoutes() {
 	h.registerPlanRoutes()
 	h.registerWhatIfRoutes()
 	h.registerMaintenanceRoutes()
+	h.registerResolveRoute()
 	h.registerFencingRoutes()
 	h.registerSiteRoutes()
 	h.registerApplyRoutes()

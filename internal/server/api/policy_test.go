@@ -34,7 +34,7 @@ var policies = map[string]string{
 	"POST /v1/apply":             "operator", "POST /v1/cancel": "operator", "POST /v1/console": "operator",
 	"GET /v1/console": "operator", "GET /v1/console/socket": "operator",
 	"DELETE /v1/plans/{id}": "operator", "POST /v1/plans": "operator",
-	"POST /v1/takeover": "admin", "PUT /v1/settings": "admin",
+	"POST /v1/takeover": "admin", "POST /v1/instance/resolve": "admin", "PUT /v1/settings": "admin",
 	"GET /v1/tokens": "admin", "POST /v1/tokens": "admin", "POST /v1/tokens/bootstrap": "admin",
 	"DELETE /v1/tokens/{id}": "admin",
 	"POST /v1/notes":         "member",

@@ -25,7 +25,8 @@ var layers = []string{
 
 	// Only the command wires the raft node, the controller, the drivers and the server together.
 	"cluster reconcile reconcile/hypervisor/{libvirt,sim} internal/server/{web,cloud/ec2,cloud/openstack}",
-	"reconcile/{discover,doctor,driftcontrol,fencing,imagecache,recovery,site,sweep,takeover,trash} internal/server/cloud",
+	"reconcile/{discover,doctor,driftcontrol,fencing,imagecache,recovery,resolve,site,sweep,takeover,trash} " +
+		"internal/server/cloud",
 	"reconcile/internal/reach",
 	"reconcile/{apistack,extscheduler,observe,operation} internal/server/api",
 	"reconcile/{backup,baseline,fenceagent,internal,newest,sharedpool,usage,verdict}",

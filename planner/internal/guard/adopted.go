@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
@@ -82,9 +83,8 @@ func RefuseFormerDisk(given *input.Given, out *draft.Draft, inst *fleet.Instance
 		Summary: fmt.Sprintf(user+" %s, which was replaced and is in the trash", inst.Address(), file),
 		Detail: []string{
 			"Its disks are " + phrase.List(current, 8) + ".",
-			"If the guest hasn't run on the old file since, put these back with `virsh edit`.",
-			"Otherwise that file has writes which these lack. To keep it, stop the guest, give the file another name,",
-			"and put that name into the definition.",
+			"If the guest has run on the other file, that has writes which these lack.",
+			advise.Resolve(inst.Address()) + ".",
 		}})
 	return true
 }

@@ -60,21 +60,20 @@ func DescribeUndecidable(given *input.Given, holds input.Holds, out *draft.Draft
 }
 
 // warnFrozen reports a frozen instance and the way out: the operation that froze it continues or, if there is none, the
-// operator runs a takeover.
+// operator resolves it.
 func warnFrozen(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, inst *fleet.Instance) {
 	m := plan.Message{Code: plan.CodeFrozen, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s is frozen: %s", inst.Address(), inst.Have.Why),
 		Remedy:  plan.Remedy{Kind: plan.RemedyTakeover},
 		Detail: []string{
-			"Nothing is under way that would end this: `novaplan takeover` looks at all hosts and records where it " +
-				"is. One that doesn't answer",
-			"keeps it frozen, unless it is off for good: `novaplan takeover -host-gone NAME`.",
+			"Nothing is under way that would end this: " + advise.Resolve(inst.Address()) + ".",
+			"If the whole record is out of date, run `novaplan takeover` instead.",
 		}}
 	if op := given.State.Busy(inst.Have.Address); op != nil {
 		m.Remedy = plan.Remedy{}
 		m.Detail = []string{
-			fmt.Sprintf("Its %s continues once that is resolved and its hosts answer. "+
-				"Nothing else is done to it until then.", op.Action),
+			fmt.Sprintf("Its %s continues if its hosts can tell where it is. Otherwise %s.",
+				op.Action, advise.Resolve(inst.Address())),
 		}
 		if dead := silentHost(hosts, op); dead != nil {
 			m.Detail = append(m.Detail,

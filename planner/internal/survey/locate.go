@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
@@ -154,7 +155,8 @@ func (l *Locator) freeze(inst *fleet.Instance, code, reason string) {
 	l.draft.Fail(plan.Message{Code: code, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s is frozen: %s", inst.Address(), reason),
 		Detail: []string{
-			"Nothing is done to it, so that it never runs twice. `novaplan takeover` records where it is.",
+			"Nothing is done to it, so that it never runs twice. " + advise.Resolve(inst.Address()) + ".",
+			"If the whole record is out of date, run `novaplan takeover` instead.",
 		}})
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -51,7 +52,8 @@ func (l *Locator) reportOtherDisks(
 		Summary: fmt.Sprintf("%s is frozen: its domain on %s %s", in.Address, s.host.Name(), others[0]),
 		Detail: []string{
 			"An external snapshot does this, or an edit of the domain. The guest is not changed, started, moved or",
-			"backed up until it has its recorded disks again.",
+			"backed up until it has its recorded disks again. " + advise.Resolve(in.Address) + ".",
+			"It can also be mended by hand, as follows.",
 		}}
 	if want := l.given.Index.Instances[in.Address]; want != nil {
 		m.Source = want.Source

@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hardware"
@@ -140,7 +141,7 @@ func (v *fleetView) otherDisksNote(in *state.Instance) string {
 	if seen.domain.Generation < in.Generation && in.IsOwnFile(others[0].Used) {
 		return "" // The observation is from before an operation that replaced the disk.
 	}
-	return "frozen: its domain has other disks than recorded; `novaplan plan` shows how to go on"
+	return "frozen: its domain has other disks than recorded; " + advise.Resolve(in.Address)
 }
 
 // drainObstacle returns the reason why an instance can't leave a draining host, or "".
