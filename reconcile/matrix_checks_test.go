@@ -14,8 +14,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
-// finding is a way in which a trial fails to converge. A breach of safety is none: it fails the test at once, so
-// knownFindings can't excuse it.
+// finding is a way in which a trial fails to converge. A breach of safety is none: it fails the test at once.
 type finding string
 
 const (
@@ -211,17 +210,8 @@ func (c leakCollector) Errorf(format string, args ...any) {
 	c.tr.findings[leak] += fmt.Sprintf(format+"; ", args...)
 }
 
-// compareFindings requires exactly the findings that knownFindings lists for a trial, and logs its course.
-func (tr *trial) compareFindings(name string) {
-	for _, known := range knownFindings {
-		if !slices.Contains(known.trials, name) {
-			continue
-		}
-		if _, found := tr.findings[known.finding]; !found {
-			tr.t.Errorf("%q no longer occurs: take the trial out of knownFindings, and lower knownTrials", known.finding)
-		}
-		delete(tr.findings, known.finding)
-	}
+// reportFindings fails a trial that has findings, and logs its course.
+func (tr *trial) reportFindings() {
 	for _, f := range slices.Sorted(maps.Keys(tr.findings)) {
 		tr.t.Errorf("%s: %s", f, tr.findings[f])
 	}

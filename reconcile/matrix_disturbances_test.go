@@ -27,7 +27,7 @@ var disturbances = []disturbance{
 	{"start", point.isOff, byHand(nil), nil, nil},
 	{"start and stop", point.isOff, byHand(hypervisor.Host.DestroyDomain), nil, (*trial).startIfItCannotBePaused},
 	{"power off", point.runs, byHand(hypervisor.Host.DestroyDomain), nil, (*trial).startIfItCannotBePaused},
-	{"suspend", point.canRun, byHand(hypervisor.Host.SaveDomain), nil, (*trial).resumeByHand},
+	{"suspend", point.canRun, byHand(hypervisor.Host.SaveDomain), nil, (*trial).resume},
 	{"snapshot", point.runs, (*trial).snapshotByHand, nil, (*trial).commitOverlays},
 	{"host dies", func(p point) bool { return p.host != "" },
 		func(tr *trial) error { return tr.lose(tr.host, sim.Down) }, (*trial).fenceLost, (*trial).bringBack},
@@ -134,8 +134,11 @@ func (tr *trial) startIfItCannotBePaused() {
 	}
 }
 
-func (tr *trial) resumeByHand() {
-	if d := tr.findGuest(tr.uuid); d.Power == hypervisor.PowerSaved {
+// resume resolves a suspended guest that holds up its operation. Any other is resumed as it was suspended, by hand.
+func (tr *trial) resume() {
+	if tr.rec.State().Busy(tr.op.Instance) != nil {
+		tr.resolve(tr.op.Instance, "")
+	} else if d := tr.findGuest(tr.uuid); d.Power == hypervisor.PowerSaved {
 		tr.must(tr.world.OpenDirect(d.Host).StartDomain(tr.t.Context(), d.UUID))
 	}
 }

@@ -2,18 +2,11 @@ package operation
 
 import "errors"
 
-// Remedy identifies what the message of a freeze asks the operator to do.
+// Remedy identifies what a parked operation waits for. A freeze needs none, because package resolve ends them all.
 type Remedy string
 
 const (
-	// StartNewest asks to start the guest on the host that has its newest disk.
-	StartNewest Remedy = "start_newest"
-	// KeepNewest asks to have the guest run only on the host that has its newest disk, and for a takeover if that is
-	// the migration's source.
-	KeepNewest Remedy = "keep_newest"
-	// ChooseFiles asks to give the domain the files that were written last.
-	ChooseFiles Remedy = "choose_files"
-	// ResumeGuest asks to start a guest that somebody has suspended.
+	// ResumeGuest asks to resume a guest that somebody has suspended.
 	ResumeGuest Remedy = "resume_guest"
 	// ReviveHost asks to bring back a host that may have the newest disks.
 	ReviveHost Remedy = "revive_host"

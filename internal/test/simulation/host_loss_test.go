@@ -38,7 +38,7 @@ func (s *simulation) checkHostLoss() {
 	if now := s.newestRecord().Residents(hostAddress(host)); len(now) > left {
 		s.failf("I8: guests have moved back to %s unasked: %v", host, now)
 	}
-	s.takeOverFrozen() // A guest in Ceph is frozen if its blocklisted copy was seen running.
+	s.resolveWhere(isFrozen) // A guest in Ceph is frozen if its blocklisted copy was seen running.
 	s.applyAndWait()
 	s.check()
 	s.checkActive()

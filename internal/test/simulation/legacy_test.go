@@ -132,27 +132,6 @@ func (s *simulation) undefineLeftovers(truth sim.Truth, g *legacyGuest) {
 	}
 }
 
-// putDisksBack edits the definitions of adopted guests to which a late call has given a former disk, as a plan asks.
-func (s *simulation) putDisksBack() {
-	truth, st := s.world.Truth(), s.newestRecord()
-	for _, in := range st.Instances.All() {
-		d, ok := s.domainOf(truth, in)
-		if !ok || in.Found == nil || !s.isIdle(in) {
-			continue
-		}
-		for i, has := range d.Definition.Disks {
-			if st.FormerDisk(in, []state.Disk{{Path: has.Path}}) != "" {
-				d.Definition.Disks[i].Path, d.Definition.Disks[i].Format = in.Disks[i].Path, in.Disks[i].Format
-				if d.Definition.Stamp.Adopted { // The host amends such a definition, and changes paths only by renames.
-					d.Definition.Renames = []hypervisor.DiskRename{{From: has.Path, To: in.Disks[i].Path}}
-				}
-				err := s.world.OpenDirect(d.Host).DefineDomain(context.Background(), d.Definition)
-				s.log("the operator gives %s on %s the file %s: %v", d.Name, d.Host, in.Disks[i].Path, err)
-			}
-		}
-	}
-}
-
 // isRestamped reports whether a guest that was once given back has a stamp. A late call can write that again.
 func (s *simulation) isRestamped(d sim.DomainTruth) bool {
 	return d.Stamp != nil && s.content.givenBack[d.UUID]

@@ -11,7 +11,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
-	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -72,59 +71,6 @@ func (s *simulation) startDomainByHand(d sim.DomainTruth) {
 	s.log("somebody starts %s on %s: %v", d.Name, d.Host, err)
 	s.counts.Outsiders++
 	s.checkContent(false)
-}
-
-// settleSwitches does what the message of a guest asks for that went off while it changed to another pool: the operator
-// finds the files that were written last, gives them to the domain, and starts it.
-func (s *simulation) settleSwitches() {
-	truth, st := s.world.Truth(), s.newestRecord()
-	for _, in := range st.Instances.All() {
-		d, ok := s.domainOf(truth, in)
-		op := st.Busy(in.Address)
-		if !ok || op == nil || s.namedRemedy(in) != operation.ChooseFiles || d.Power.Active() {
-			continue
-		}
-		var files []hypervisor.DiskRename
-		recorded := s.viewRecordedDisks(in)
-		for n, id := range identify(d.UUID, d.Sees) {
-			if disk := s.content.disks[id]; disk != nil && d.Sees[n].Data != disk.now.data {
-				i := slices.IndexFunc(recorded, func(old sim.DiskView) bool { return old.Data == disk.now.data })
-				if i >= 0 {
-					files = append(files,
-						hypervisor.DiskRename{From: d.Sees[n].Path, To: recorded[i].Path, Format: recorded[i].Format})
-					continue
-				}
-			}
-			for _, file := range truth.Disks {
-				if disk := s.content.disks[id]; disk != nil && d.Sees[n].Data != disk.now.data &&
-					file.Layer == disk.now.data && path.Dir(file.Path) == op.Pool.Path {
-					files = append(files, hypervisor.DiskRename{From: d.Sees[n].Path, To: file.Path, Format: file.Format})
-				}
-			}
-		}
-		err := s.world.OpenDirect(d.Host).RepointDisks(context.Background(), d.UUID, files)
-		s.log("the operator gives %s on %s the files %v: %v", d.Name, d.Host, files, err)
-		s.noteRemedy(remedyFor(in, operation.ChooseFiles))
-		s.startDomainByHand(d)
-	}
-}
-
-// settleMigrations does what the message of a guest asks for that is off at both ends of a live migration: the operator
-// starts it where its disks are the newest.
-func (s *simulation) settleMigrations() {
-	truth, st := s.world.Truth(), s.newestRecord()
-	for _, in := range st.Instances.All() {
-		named := s.namedRemedy(in)
-		if named != operation.StartNewest && named != operation.KeepNewest || truth.Runs[in.UUID] != nil {
-			continue
-		}
-		if i := slices.IndexFunc(truth.Domains, func(d sim.DomainTruth) bool {
-			return d.UUID == in.UUID && s.isCurrent(d.UUID, d.Sees)
-		}); i >= 0 {
-			s.noteRemedy(remedyFor(in, named))
-			s.startDomainByHand(truth.Domains[i])
-		}
-	}
 }
 
 // isIdle reports whether no operation is open for an instance.

@@ -106,9 +106,21 @@ func (s *simulation) liveTruth() sim.Truth {
 	return truth
 }
 
-// endShutOutGuests does what the manual asks when a blocklisted host is back: the operator ends its guests in Ceph.
+// endShutOutGuests does what the messages ask when a blocklisted host is back: the operator resolves its guests in
+// Ceph, and ends those by hand that are no instances any more.
 func (s *simulation) endShutOutGuests() {
+	recorded := map[string]bool{}
+	s.resolveWhere(func(in *state.Instance) bool {
+		recorded[in.UUID] = true
+		return slices.ContainsFunc(s.world.Truth().Domains, func(d sim.DomainTruth) bool {
+			return d.UUID == in.UUID && d.Power != hypervisor.PowerOff &&
+				len(s.newestRecord().Blocklisted(hostAddress(d.Host))) > 0
+		})
+	})
 	for _, d := range s.world.Truth().Domains {
+		if recorded[d.UUID] {
+			continue
+		}
 		if len(s.newestRecord().Blocklisted(hostAddress(d.Host))) > 0 && d.Power.Active() &&
 			slices.ContainsFunc(d.Sees, func(v sim.DiskView) bool { return path.Dir(v.Path) == cephPool }) {
 			err := s.world.OpenDirect(d.Host).DestroyDomain(context.Background(), d.UUID)

@@ -4,9 +4,11 @@ import (
 	"context"
 	"slices"
 
+	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -21,10 +23,6 @@ func (s *simulation) noteRemedy(r remedy) {
 	}
 }
 
-func remedyFor[Code ~string](in *state.Instance, code Code) remedy {
-	return remedy{uuid: in.UUID, name: string(in.Address), why: in.Why, code: string(code)}
-}
-
 // judgeRemedies reports the freezes as remedied if the fleet has converged and no invariant is broken. Otherwise the
 // checks have reported what is wrong.
 func (s *simulation) judgeRemedies() {
@@ -37,46 +35,58 @@ func (s *simulation) judgeRemedies() {
 	s.remedies = nil
 }
 
-// namedRemedy returns the remedy that the operation names which has frozen an instance, or "".
-func (s *simulation) namedRemedy(in *state.Instance) operation.Remedy {
-	op := s.newestRecord().Busy(in.Address)
-	if in.Phase != state.Frozen || op == nil {
-		return ""
-	}
-	if _, c := s.pickController(); c != nil {
-		return operation.RemedyOf(c.ParkedCause(op.ID))
-	}
-	return ""
-}
+func isFrozen(in *state.Instance) bool { return in.Phase == state.Frozen }
 
-// namesTakeover reports whether the operation of a frozen instance, or else a plan, asks for a takeover.
-func (s *simulation) namesTakeover(in *state.Instance) bool {
-	if s.namedRemedy(in) == operation.KeepNewest {
-		return true
-	}
-	_, c := s.pickController()
-	if c == nil {
-		return false
-	}
-	plan, _, err := c.Plan(context.Background(), nil, planner.Options{Tenant: in.Address.Tenant()})
-	return err == nil && slices.ContainsFunc(plan.Warnings, func(m planner.Message) bool {
-		return m.Address == in.Address && m.Remedy.Kind == planner.RemedyTakeover
+// hasFormerDisk reports whether a late call has given an adopted guest's definition a disk that is in the trash.
+func (s *simulation) hasFormerDisk(in *state.Instance) bool {
+	d, ok := s.domainOf(s.world.Truth(), in)
+	return ok && in.Found != nil && s.isIdle(in) && slices.ContainsFunc(d.Definition.Disks, func(has hypervisor.Disk) bool {
+		return s.newestRecord().FormerDisk(in, []state.Disk{{Path: has.Path}}) != ""
 	})
 }
 
-// takeOverFrozen runs a takeover if novaplan asks for one, as an operator would once all hosts are reachable.
-func (s *simulation) takeOverFrozen() {
+// resolveWhere runs novaplan resolve for the instances that need it. Nothing else is tried for a frozen guest, so one
+// that it leaves frozen keeps the fleet from converging.
+func (s *simulation) resolveWhere(needs func(*state.Instance) bool) {
+	_, c := s.pickController()
+	for _, in := range s.newestRecord().Instances.All() {
+		if !needs(in) || c == nil {
+			continue
+		}
+		req := wire.ResolveRequest{Address: string(in.Address), By: byOperator}
+		all, err := c.Resolve(context.Background(), req)
+		if err == nil && all.Why != "" {
+			s.noteRemedy(remedy{in.UUID, req.Address, all.Why, "resolve"})
+			req.Keep, req.Digest = s.chooseCopy(in, all), all.Digest
+			_, err = c.Resolve(context.Background(), req)
+		}
+		s.log("the operator keeps %q of %+v: %v", req.Keep, all, err)
+	}
+}
+
+// chooseCopy returns the copy that novaplan calls the newest. Only without one does the operator look into the files.
+func (s *simulation) chooseCopy(in *state.Instance, all *wire.Copies) string {
+	rank := func(c wire.Copy) int {
+		var views []sim.DiskView
+		for _, f := range c.Files {
+			data, err := s.world.ReadFile(spec.Address(c.Host).Short(), f.Path)
+			views = append(views, sim.DiskView{
+				Disk: hypervisor.Disk{Path: f.Path, Role: hypervisor.DiskRole(f.Role)}, Data: data, Broken: err != nil,
+			})
+		}
+		isCurrent := c.Refusal == "" && len(views) > 0 && s.isCurrent(in.UUID, views)
+		return slices.Index([]bool{c.Newest, isCurrent, c.Refusal == "", true}, true)
+	}
+	return slices.MinFunc(all.Copies, func(a, b wire.Copy) int { return rank(a) - rank(b) }).Name
+}
+
+// takeOverRestamped runs the takeover that a plan asks for if a guest that was given back has a stamp again.
+func (s *simulation) takeOverRestamped() {
 	_, c := s.pickController()
 	if c == nil {
 		return
 	}
 	st, needed := s.newestRecord(), false
-	for _, in := range st.Instances.All() {
-		if in.Phase == state.Frozen && s.namesTakeover(in) {
-			s.noteRemedy(remedyFor(in, planner.RemedyTakeover))
-			needed = true
-		}
-	}
 	for _, d := range s.world.Truth().Domains {
 		if _, recorded := st.Instances.Get(string(spec.NewAddress("instance", d.Name))); !recorded && s.isRestamped(d) {
 			s.noteRemedy(remedy{d.UUID, d.Name, "it was given back, and has a stamp again", string(planner.RemedyTakeover)})

@@ -277,16 +277,15 @@ func (s *simulation) converge() {
 	s.awaitLeader()
 	for round := range int(maxLateDelay/time.Minute) + 1 { // The last apply comes after every late call.
 		if round >= 3 {
-			s.takeOverFrozen()
+			s.resolveWhere(isFrozen)
+			s.takeOverRestamped()
 		}
 		s.mendHosts() // A command to switch one off may have been on its way.
 		s.endRoll()
 		s.deleteServers()
 		s.dismissOutsiders()
-		s.settleSwitches()
-		s.settleMigrations()
 		s.confirmResizes()
-		s.putDisksBack()
+		s.resolveWhere(s.hasFormerDisk)
 		s.applyAndWait()
 		time.Sleep(time.Minute)
 		s.runHousekeeping()
