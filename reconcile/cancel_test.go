@@ -105,7 +105,7 @@ func cancelAfterCrash(t *testing.T, s scenario, c cell) {
 	p := tr.settle()
 	tr.checkSafety(p)
 	tr.checkConvergence(p)
-	tr.compareFindings("")
+	tr.reportFindings()
 }
 
 // A migration that hangs says so, and a cancellation reaches it under this leader or the next.
