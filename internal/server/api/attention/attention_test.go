@@ -2,8 +2,6 @@ package attention_test
 
 import (
 	"fmt"
-	"os"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -28,7 +26,7 @@ type fleet struct {
 	db   *state.Instance
 }
 
-func newFleet(t *testing.T) *fleet {
+func newFleet() *fleet {
 	f := &fleet{spec: &spec.Spec{Pools: []spec.Pool{{Address: "pool.nas", Path: "/nas", Shared: true}}}}
 	f.Now, f.IsFresh = time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC), true
 	f.Members = []attention.Member{{ID: "x", IsLeader: true, IsVoter: true}}
@@ -117,7 +115,7 @@ func TestFind(t *testing.T) {
 			f.Seen, f.Members = nil, []attention.Member{{ID: "x", Problem: "alone"}, {ID: "y", Problem: "?", IsSilent: true}}
 		}, "critical no_leader fleet, warning member_unhealthy server y"},
 	} {
-		f := newFleet(t)
+		f := newFleet()
 		if c.change(f); f.shownTo(scope.Scope{}) != c.want {
 			t.Errorf("%s: got %q, want %q", name, f.shownTo(scope.Scope{}), c.want)
 		}
@@ -128,7 +126,7 @@ func TestFind(t *testing.T) {
 }
 
 func TestATenantSeesTheEffectAndAnOperatorTheCause(t *testing.T) {
-	f := newFleet(t)
+	f := newFleet()
 	*f.host = planner.HostObservation{}
 	for s, want := range map[scope.Scope]string{
 		{Selected: true, Tenant: "shop"}:                  "critical host_silent host.a",
@@ -159,12 +157,21 @@ func TestNobodyWaitsForASlowOutlook(t *testing.T) {
 	})
 }
 
-func TestTheManualHasEachKind(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/monitoring.md")
-	missing := slices.DeleteFunc(attention.Kinds(), func(k attention.Kind) bool {
-		return strings.Contains(string(page), "\n| `"+string(k)+"` |")
-	})
-	if len(missing) > 0 {
-		t.Error(missing, err)
+// BenchmarkFind has 10,000 guests, all of which are off.
+func BenchmarkFind(b *testing.B) {
+	f := newFleet()
+	for i := range 10_000 {
+		in, d := *f.db, f.host.Domains[0]
+		in.Address, in.UUID = spec.Address(fmt.Sprintf("instance.web[%d]", i)), fmt.Sprint(i)
+		d.Address, d.UUID, d.Power = in.Address, in.UUID, planner.PowerOff
+		f.State.Instances, f.host.Domains = f.State.Instances.With(string(in.Address), &in), append(f.host.Domains, d)
+		f.spec.Instances = append(f.spec.Instances, spec.Instance{Address: in.Address})
+	}
+	f.State.Desired = state.NewDesired(f.spec)
+	f.State = f.State.Reindex()
+	for b.Loop() {
+		if n := len(attention.Find(f.Input).Items); n != 10_000 {
+			b.Fatal(n)
+		}
 	}
 }

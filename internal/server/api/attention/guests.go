@@ -166,7 +166,7 @@ func (f *finder) addGuestDown(d drift.Finding) {
 	if obstacle := f.Seen.WriteObstacle(f.State, in); obstacle != "" {
 		item.Problem, item.Remedy = item.Problem+", and "+obstacle, "once that is mended, "+item.Remedy
 		if f.Drift != nil && policy == state.DriftMend {
-			item.Remedy += ", unless the controller is first"
+			item.Remedy += ", or wait for the automatic repair"
 		}
 	}
 }

@@ -3,7 +3,7 @@
 import { byCause } from './alike.js';
 import { h } from './dom.js';
 import { fencingItem } from './fencing.js';
-import { capitalize, count, dotted, duration, stackLabel } from './format.js';
+import { count, dotted, duration, stackLabel } from './format.js';
 import { href } from './location.js';
 import { isOperator, secondsSince, store } from './store.js';
 import { ago, hrefOf, nameOf, progressBar } from './widgets.js';
@@ -60,7 +60,7 @@ function listedItem([first, ...others]) {
     href: first.kind === 'spec_refused' ? '#/spec' : hrefOf(first.subject),
     text: [
       withCode(dotted(first.problem, others.length && `${others.length} more alike: ${names}`)), h('br'),
-      withCode(capitalize(first.remedy)),
+      withCode(`To do: ${first.remedy}`),
     ],
   };
 }
