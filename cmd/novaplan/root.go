@@ -90,7 +90,7 @@ func addCommands(root *cobra.Command, c *cli.Context) {
 			root.AddCommand(cmd)
 		}
 	}
-	add("spec", newInit(c), newAdopt(c), newValidate(c), newFmt(c), newGraph(c))
+	add("spec", newInit(c), newAdopt(c), newHost(c), newValidate(c), newFmt(c), newGraph(c))
 	add("fleet", newPlan(c), newApply(c), newDestroy(c), newTakeover(c), newRollback(c), newApprove(c), newWatch(c),
 		newShow(c), newStart(c), newStop(c), newRebalance(c), newRoll(c), newFence(c), newUnfence(c), newExport(c))
 	add("fleet", newSite(c))

@@ -66,7 +66,7 @@ func Owns(d hypervisor.FoundDisk) bool {
 }
 
 // listFolders fills in Folders, without their files.
-func (f *Fleet) listFolders() {
+func (f *Fleet) listFolders(declared []spec.Pool) {
 	byPath := map[string]*Folder{}
 	folder := func(dir string) *Folder {
 		if byPath[dir] == nil {
@@ -78,6 +78,11 @@ func (f *Fleet) listFolders() {
 		return byPath[dir]
 	}
 	folder("/var/lib/libvirt/images")
+	for _, p := range declared {
+		if p.Shared && p.Traits().Files {
+			folder(spec.CanonicalPath(p.Path))
+		}
+	}
 	for i, h := range f.Hosts {
 		for _, pool := range h.Pools {
 			if spec.PoolTypeAt(pool.Path).Traits().Files {
@@ -103,8 +108,8 @@ func (f *Fleet) listFolders() {
 }
 
 // surveyFolders reads every folder on every host, and finds out which hosts see the same files.
-func (f *Fleet) surveyFolders(ctx context.Context, surveyors []hypervisor.StorageSurveyor) {
-	f.listFolders()
+func (f *Fleet) surveyFolders(ctx context.Context, surveyors []hypervisor.StorageSurveyor, declared []spec.Pool) {
+	f.listFolders(declared)
 	for round := range min(2, len(f.Hosts)) {
 		forEach(len(f.Hosts), func(i int) {
 			for _, folder := range f.Folders {

@@ -75,7 +75,7 @@ func Look(
 		fleet.Hosts, surveyors = append(fleet.Hosts, h), append(surveyors, surveyor)
 		destinations = append(destinations, &verdict.Destination{Host: conns[i]})
 	}
-	fleet.surveyFolders(hypervisor.ForMeasuring(ctx), surveyors)
+	fleet.surveyFolders(hypervisor.ForMeasuring(ctx), surveyors, declared)
 	for _, h := range fleet.Hosts {
 		if h.Err != nil {
 			return nil, fmt.Errorf("%w; %s", h.Err, hypervisor.TimedOut(h.Err).Advice())

@@ -61,17 +61,33 @@ func (w *writer) writeHosts(zones map[string]string) {
 		if i > 0 || len(zones) > 0 {
 			t.linef("")
 		}
-		t.comment(describeHost(h))
-		t.linef("%s\nuri = %s", header(address), quote(h.Target.URI))
-		if zone := zones[h.Target.Name]; zone != "" {
-			t.linef("zone = %s", addresses[zone])
-		}
-		t.linef(`mode = "active" # "drain" moves its guests away`)
-		writeMemoryLimits(t, h)
-		ratios[i].write(t)
-		t.linef("}")
+		writeHost(t, h, &spec.Host{Address: address, Zone: addresses[zones[h.Target.Name]]}, ratios[i])
 	}
 	writeScheduler(t)
+}
+
+func writeHost(t *text, h *discover.Host, block *spec.Host, ratio diskRatio) {
+	if h.Info.Hostname != "" { // A simulated host isn't looked at.
+		t.comment(describeHost(h))
+	}
+	t.linef("%s\nuri = %s", header(block.Address), quote(h.Target.URI))
+	if block.Zone != "" {
+		t.linef("zone = %s", block.Zone)
+	}
+	t.linef(`mode = "active" # "drain" moves its guests away`)
+	if block.VirtType != "" {
+		t.linef("\nvirt_type = %s%s", quote(block.VirtType), remark("as on the other hosts"))
+	}
+	if len(block.BridgeMappings) > 0 {
+		t.linef("\nbridge_mappings = {%s", remark("as on other hosts"))
+		for _, network := range slices.Sorted(maps.Keys(block.BridgeMappings)) {
+			t.linef("%s = %s", quote(network), quote(block.BridgeMappings[network]))
+		}
+		t.linef("}")
+	}
+	writeMemoryLimits(t, h)
+	ratio.write(t)
+	t.linef("}")
 }
 
 // writeScheduler gives soft server groups the weight that most people expect of them.

@@ -81,16 +81,21 @@ func lookAtFolder(ctx context.Context, c *cli.Context, s *spec.Spec) (*discover.
 	case s.Simulated():
 		return nil, errors.New("this folder's hosts are simulated, and have no guests but novaplan's")
 	}
-	var targets []hypervisor.Target
+	targets := targetsOf(s)
+	if len(targets) == 0 {
+		return nil, errors.New("this folder has no host to look at; write a host block with its uri")
+	}
+	return look(ctx, c, targets, s.Pools...)
+}
+
+// targetsOf returns the hosts of a spec that are not declared off.
+func targetsOf(s *spec.Spec) (targets []hypervisor.Target) {
 	for _, h := range s.Hosts {
 		if h.Mode != spec.ModeFenced {
 			targets = append(targets, hypervisor.Target{Name: h.Name, URI: h.URI, VirtType: h.VirtType})
 		}
 	}
-	if len(targets) == 0 {
-		return nil, errors.New("this folder has no host to look at; write a host block with its uri")
-	}
-	return look(ctx, c, targets, s.Pools...)
+	return targets
 }
 
 func describeBlocks(folder *lang.Folder) firstspec.Folder {
