@@ -38,7 +38,8 @@ func (l *loop) step(ctx context.Context, w *watch, h *spec.Host) {
 		case mutant.IgnoreReturn && stage == state.HostFenced && hasLived:
 		case mutant.TrustOldLeader && stage == state.HostFencing && t.now.Epoch != t.epoch:
 			return t.enterFenced(ctx, state.SetFencing{Evidence: "an earlier leader has switched it off"})
-		case stage == state.HostUp && isOverdue,
+		// A request may have heard the host and taken it back before this loop's own question was answered.
+		case stage == state.HostUp && isOverdue && time.Since(t.entered) >= policy.Patience,
 			stage == state.HostReturning && isOverdue && !mayBeBooting:
 			return t.enter(ctx, state.HostSuspect,
 				fmt.Sprintf("its libvirt hasn't answered for %s (see the fencing block's patience)",
