@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -46,6 +47,7 @@ type hostState struct {
 	Claim     *hypervisor.Claim `json:"claim,omitempty"`
 	Boots     int               `json:"boots,omitempty"`  // counts the losses of power
 	Marked    bool              `json:"marked,omitempty"` // see MarkBoot
+	Board     string            `json:"board,omitempty"`  // its UUID after World.ReplaceBoard
 	Deaf      bool              `json:"deaf,omitempty"`
 	Full      bool              `json:"full,omitempty"`
 	Unmounted []string          `json:"unmounted,omitempty"`
@@ -115,7 +117,7 @@ func (h *host) info() hypervisor.HostInfo {
 		cpu = h.cpu()
 	}
 	return hypervisor.HostInfo{
-		Hostname: h.name, UUID: h.uuid, Arch: capability("arch", "x86_64"),
+		Hostname: h.name, UUID: cmp.Or(h.Board, h.uuid), Arch: capability("arch", "x86_64"),
 		CPUs: h.target.VCPUs, MemoryMiB: h.target.MemoryMiB,
 		CPUModel: capability("cpu_model", defaultCPU), CPU: cpu,
 		VirtTypes:         virtTypes,

@@ -26,6 +26,7 @@ lease HOST cut|back                 the host can't renew its lease; can again
 watchdog HOST off|on                its guests would outlive its lease; wouldn't
 ceph POOL hang|resume               a Ceph pool, such as rbd:vms, hangs; answers again
 ceph HOST cut|back                  the host is cut off from Ceph; reaches it again
+reinstall|wipe|replace HOST         it loses its claim and domains; its local files; its UUID
 clear [HOST]                        no more faults in calls
 HOST and METHOD may be *; METHOD event loses events (drop). Faults of calls may end with xN (N times), p=0.N (chance) and
 err=KIND (refused, state, notfound, exists, nospace, unreachable, unsupported).`
@@ -72,6 +73,12 @@ func (w *World) do(verb string, args []string) error {
 	case "down", "cut", "hang", "up":
 		conditions := map[string]Condition{"down": Down, "cut": Cut, "hang": Hung, "up": Up}
 		w.SetCondition(args[0], conditions[verb])
+	case "reinstall":
+		w.Reinstall(args[0])
+	case "wipe":
+		w.Wipe(args[0])
+	case "replace":
+		w.ReplaceBoard(args[0])
 	case "deaf", "hears":
 		w.SetIgnoresShutdown(args[0], rest, verb == "deaf")
 	case "tell":
