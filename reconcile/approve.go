@@ -224,14 +224,20 @@ func (c *Controller) recordInventory(ctx context.Context, seen *planner.Observed
 		if before != after || before && recorded.Inventory.UUID != then.Inventory.UUID {
 			continue
 		}
-		if before && recorded.Claimed && !h.Claimed && h.Inventory.Owner == "" {
+		if before && recorded.Claimed && !h.Claimed && h.Inventory.Owner == "" &&
+			!recorded.IsOtherMachine(h.Inventory) {
 			continue // Our claim is gone. Only a claim or unclaim operation may record that.
 		}
 		ours = append(ours, address)
 		name := reach.HostName(proposed, address)
-		if h.Reachable && observe.HostChanged(recorded, name, h) && !planner.Replaced(st, address, h.Inventory) {
+		uri := ""
+		if proposed.HostMode(address) != "" && st.Level >= state.LevelRealSize {
+			uri = spec.WithoutLogins(proposed.Desired.Index.Hosts[address].URI)
+		}
+		hasChanged := observe.HostChanged(recorded, name, h) || uri != "" && uri != recorded.AnsweredAt
+		if h.Reachable && hasChanged && !planner.Replaced(st, address, h.Inventory) {
 			commands = append(commands, state.Command{SetInventory: &state.SetInventory{
-				Host: address, Name: name, Inventory: h.Inventory, Claimed: h.Claimed,
+				Host: address, Name: name, Inventory: h.Inventory, Claimed: h.Claimed, URI: uri,
 			}})
 		}
 	}

@@ -338,7 +338,7 @@ func TestEachActionIsKilled(t *testing.T) {
 	for _, s := range operation.Steps() {
 		left[strings.TrimSpace(fmt.Sprint(s.Kind, " ", s.Action))] = true
 	}
-	for _, s := range slices.Concat(scenarios, shelving, restoring, copying) {
+	for _, s := range slices.Concat(scenarios, shelving, restoring, recovering, copying) {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLab(t, 3, s.shared)
 			l.startController()

@@ -32,17 +32,17 @@ func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.
 	}
 	request.Impatient = ctx.Value(glanceKey{}) != nil
 	request.Disks, request.CPUs = observe.RecordedDisks(st), observe.RecordedCPUs(st)
+	request.Copies = observe.RecordedCopies(st)
 	renamed := st.Desired != record.Desired // The hosts have other addresses than in the record.
 	seen, err := request.Observe(withProposedLogins(ctx, desired), time.Now().UTC())
 	if err != nil {
 		return nil, err
 	}
 	seen.BackupFolders = folders
+	c.noteAnswers(seen)
 	isHasty := false
 	for address, h := range seen.Hosts {
-		if h.Reachable {
-			c.hosts.markSeen(address, seen.At)
-		} else if last := request.Last; request.Impatient && last != nil && last.Hosts[address] != nil {
+		if last := request.Last; !h.Reachable && request.Impatient && last != nil && last.Hosts[address] != nil {
 			isHasty = isHasty || last.Hosts[address].Reachable
 		}
 	}
@@ -60,6 +60,23 @@ type glanceKey struct{}
 // slow, so nothing may be decided from the result.
 func (c *Controller) Glance(ctx context.Context, desired *spec.Spec) (*planner.Observed, error) {
 	return c.Observe(context.WithValue(ctx, glanceKey{}, true), desired)
+}
+
+// noteAnswers notes which hosts have answered. One without our claim may have been reinstalled, and so have lost the
+// pools and Ceph keys that this process gave it.
+func (c *Controller) noteAnswers(seen *planner.Observed) {
+	unclaimed := map[spec.Address]bool{}
+	for address, h := range seen.Hosts {
+		if h.Reachable {
+			c.hosts.markSeen(address, seen.At)
+		}
+		if h.Reachable && !h.Claimed {
+			unclaimed[address] = true
+		}
+	}
+	if len(unclaimed) > 0 {
+		c.env.ForgetPools(unclaimed)
+	}
 }
 
 type followUpKey struct{}
@@ -116,11 +133,7 @@ func (c *Controller) LastObservation() *planner.Observed {
 // mergeObserved merges observations of some hosts into the last observation.
 func (c *Controller) mergeObserved(parts ...observe.Partial) {
 	for i := range parts {
-		for address, h := range parts[i].Observed.Hosts {
-			if h.Reachable {
-				c.hosts.markSeen(address, parts[i].Observed.At)
-			}
-		}
+		c.noteAnswers(parts[i].Observed)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

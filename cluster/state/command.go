@@ -137,6 +137,7 @@ type SetInventory struct {
 	Name      string       `json:"name"`
 	Inventory Inventory    `json:"inventory"`
 	Claimed   bool         `json:"claimed"`
+	URI       string       `json:"uri,omitempty"` // see Host.AnsweredAt
 }
 
 // Start claims a pending operation for an epoch, or hands a running one to a later epoch. A pending operation starts
@@ -228,6 +229,8 @@ type Purge struct {
 	// Spared are the paths of files that stay, because they aren't the files that were given up. It needs
 	// LevelIdentity.
 	Spared []string `json:"spared,omitempty"`
+	// Abandoned is set if the files stay on a host that has left the fleet for good. It needs LevelRealSize.
+	Abandoned bool `json:"abandoned,omitempty"`
 }
 
 // Restore records the instances, snapshots and volumes that a takeover found on hosts.

@@ -126,6 +126,7 @@ func (t *transition) applyDiscards(c *Approve) {
 	for _, address := range c.Discard {
 		t.discardSnapshot(address, snapshotRetention)
 		t.discardShelved(address)
+		t.writeOff(address)
 	}
 	if t.Snapshots.Len() == 0 || t.Desired == nil {
 		return

@@ -79,7 +79,8 @@ func (t *transition) confirmationCovers(name string, trash *Trash) bool {
 	if name == "" {
 		return false
 	}
-	if h, ok := t.Hosts.Get(string(trash.Host)); ok && h.Name == name {
+	if h, ok := t.Hosts.Get(string(trash.Host)); ok && h.Name == name ||
+		!ok && t.Level >= LevelRealSize && name == trash.Host.Short() {
 		return true
 	}
 	tenant := trash.Instance.Tenant()

@@ -39,6 +39,10 @@ func (t *transition) setInventory(c *SetInventory) *Refusal {
 	if _, known := t.Hosts.Get(string(c.Host)); !known && t.Incomplete {
 		h.Unread, h.Outdated = true, true
 	}
+	if t.Level >= LevelRealSize && c.URI != "" && c.URI != h.AnsweredAt {
+		h.AnsweredAt = c.URI
+		t.Hosts = t.Hosts.With(string(c.Host), h)
+	}
 	inv := c.Inventory
 	inv.Version = h.Inventory.Version
 	if inv.Version > 0 && !h.Gone && h.Claimed == c.Claimed && h.Name == c.Name && reflect.DeepEqual(inv, h.Inventory) {

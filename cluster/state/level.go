@@ -61,6 +61,9 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 	}
 	for i := range ops {
 		level = max(level, ops[i].Action.traits().level, ops[i].Kind.level())
+		if ops[i].Recovery != nil {
+			level = max(level, LevelRealSize)
+		}
 		if ops[i].KeepsSource || ops[i].Reverts || ops[i].FromReplica ||
 			!ops[i].Build.TPM().IsZero() || !ops[i].Setup.OrNone().Security.TPM.IsZero() {
 			level = max(level, LevelTeams)

@@ -135,6 +135,8 @@ type Operation struct {
 	Reverts     bool `json:"reverts,omitempty"`
 	// FromReplica makes an unshelve read Shelved.Replica. It needs LevelTeams.
 	FromReplica bool `json:"from_replica,omitempty"`
+	// Recovery may be set for a Rebuild or a RestoreDomain. It needs LevelRealSize.
+	Recovery *Recovery `json:"recovery,omitempty"`
 	// Setup, if set, is the setup that a Redefine gives the instance.
 	Setup *Setup `json:"setup,omitempty"`
 	// Cargo is set when the operation starts.

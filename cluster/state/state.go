@@ -114,6 +114,8 @@ type Host struct {
 	// Gone is set if an operator declared the host permanently off or free of this fleet's guests, and it has not been
 	// read since.
 	Gone bool `json:"gone,omitempty"`
+	// AnsweredAt is the URI, without its password, at which the inventory was read. It needs LevelRealSize.
+	AnsweredAt string `json:"answered_at,omitempty"`
 	// Deleting lists the paths of files whose deletion may still arrive at the host; see Deletion.
 	Deleting []string `json:"deleting,omitempty"`
 	// FailedBuilds counts failed creates since the last one that worked: the build_failure weigher's raw value.

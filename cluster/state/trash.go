@@ -164,6 +164,9 @@ func (t *transition) purge(c *Purge) *Refusal {
 			if len(c.Spared) > 0 && t.Level >= LevelIdentity {
 				e.Message += ", except for files that were changed or replaced in the trash: " + strings.Join(c.Spared, ", ")
 			}
+			if c.Abandoned && t.Level >= LevelRealSize {
+				e.Message = "disks of " + trash.UUID + " forgotten; their files stay on " + string(trash.Host)
+			}
 			t.addEvent(e)
 		}
 	}

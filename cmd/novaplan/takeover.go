@@ -108,6 +108,7 @@ func confirmTakeover(ctx context.Context, c *cli.Context, s *spec.Spec, gone []s
 	for i := range s.Hosts {
 		names[i] = s.Hosts[i].Name
 	}
+	c.Notef("If a host has a new machine, the previous one must be off, or its guests will run twice.")
 	if len(gone) > 0 {
 		c.Notef("What ran on %s counts as gone: it may be created again elsewhere. If it still runs, "+
 			"it runs twice then.", strings.Join(gone, ", "))

@@ -211,6 +211,10 @@ func (f *finder) compareDisks(in *state.Instance) {
 		f.reportPool(dir, "is not there")
 		return
 	}
+	if f.seen.Absent[dir].Bare && len(f.seen.Absent[dir].Names) > 1 {
+		f.reportPool(dir, "shows none of them: its storage isn't mounted, or is lost")
+		return
+	}
 	written, listed := f.seen.Written, f.seen.Listed
 	var gone []string
 	if in.Pool.Shared {

@@ -66,6 +66,8 @@ type Host struct {
 	// Written and Listed are like those of Fleet, for the host's local pools.
 	Written map[string]int64
 	Listed  []string
+	// Absent holds, by the path of a pool, the recorded files that aren't there.
+	Absent map[string]Absence
 	// Unlistable holds the paths of the pools in which this host has found more files than libvirt can list.
 	Unlistable []string
 	// SharedBytes holds the bytes that the disks of the host's domains allocate in shared pools, by path.

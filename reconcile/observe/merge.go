@@ -67,7 +67,14 @@ func (p Partial) mergeHost(h, before *planner.HostObservation) *planner.HostObse
 		with.Inventory.Pools, with.Written, with.Listed, with.Images = before.Inventory.Pools, before.Written,
 			before.Listed, before.Images
 		with.Idle, with.SharedBytes, with.Unlistable = before.Idle, before.SharedBytes, before.Unlistable
+		with.Absent = before.Absent
 		return &with
+	}
+	for pool, absent := range before.Absent {
+		if !absent.Bare && p.isUnlisted(h, pool) { // A bare one may be mounted by now, and mustn't keep guests off.
+			with.Absent = maps.Collect(maps.All(with.Absent))
+			with.Absent[pool] = absent
+		}
 	}
 	for _, image := range before.Images {
 		if p.isUnlisted(h, image.Pool) {

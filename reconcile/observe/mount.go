@@ -29,7 +29,7 @@ func (ob Observer) checkPoolMounted(
 	}
 	hasMountPoint := s.pool.Traits().Files
 	if hasMountPoint && !e.isConclusive() {
-		files, err := peekVolumes(ctx, conn, s.port(), hypervisor.NamesOnly)
+		files, err := s.peek(ctx, conn, hypervisor.NamesOnly)
 		if isUnresponsive(err) {
 			return err
 		}

@@ -39,6 +39,8 @@ type Observer struct {
 	// Disks returns the names of the files in a host's pool that are disks of recorded instances; those in a shared
 	// pool are the same whatever the host. It may be nil.
 	Disks func(spec.Address, spec.Pool) map[string]bool
+	// Copies is like Disks, for the files of snapshots and shelved instances. It may be nil.
+	Copies func(spec.Address, spec.Pool) map[string]bool
 	// Promised returns the MiB that the record has allocated in a shared pool. It may be nil.
 	Promised func(state.Pool) int64
 	// CPUs are the CPU models of the instances. Each host is asked whether it can provide them.

@@ -29,17 +29,19 @@ type DiskMeter interface {
 
 // observedPool is the raw observation of one pool on one host.
 type observedPool struct {
-	pool          *spec.Pool
-	info          hypervisor.PoolInfo
-	recordedFiles map[string]bool // names of the files that the record has there
-	files         poolFiles
-	listed        bool
-	missing       bool                 // the host has no libvirt pool for it yet
-	unlistable    bool                 // it has too many files
-	borrowed      *state.PoolInventory // another host's figures, if this one has only confirmed the pool
-	witness       string               // the path of the file by which it has confirmed the pool
-	idle          *planner.IdlePool    // nil if the pool is active or doesn't exist yet
-	doubt         string               // why its storage may be missing or is unusable; empty if all is well
+	pool           *spec.Pool
+	info           hypervisor.PoolInfo
+	recordedFiles  map[string]bool // names of the files that the record has there
+	recordedCopies map[string]bool // likewise, of snapshots and shelved instances
+	absent         planner.Absence
+	files          poolFiles
+	listed         bool
+	missing        bool                 // the host has no libvirt pool for it yet
+	unlistable     bool                 // it has too many files
+	borrowed       *state.PoolInventory // another host's figures, if this one has only confirmed the pool
+	witness        string               // the path of the file by which it has confirmed the pool
+	idle           *planner.IdlePool    // nil if the pool is active or doesn't exist yet
+	doubt          string               // why its storage may be missing or is unusable; empty if all is well
 }
 
 // poolFiles summarizes the files of a pool. A shared pool is summarized once, not for each host.
@@ -94,6 +96,9 @@ func (ob Observer) readPool(ctx context.Context, v *visit, p *spec.Pool, advice 
 	}
 	address := v.block.Address
 	seen := observedPool{pool: p, recordedFiles: ob.Disks(address, *p)}
+	if ob.Copies != nil {
+		seen.recordedCopies = ob.Copies(address, *p)
+	}
 	confirmed, err := ob.confirmShared(ctx, v, &seen)
 	if confirmed {
 		return seen, nil
@@ -127,7 +132,7 @@ func (ob Observer) readPool(ctx context.Context, v *visit, p *spec.Pool, advice 
 
 // mayHaveOwnFiles reports whether a pool is worth listing: it is usable, and its host is claimed or files are recorded.
 func (s *observedPool) mayHaveOwnFiles(o *planner.HostObservation) bool {
-	return s.doubt == "" && (o.Claimed || len(s.recordedFiles) > 0)
+	return s.doubt == "" && (o.Claimed || len(s.recordedFiles)+len(s.recordedCopies) > 0)
 }
 
 // measureDisks returns the sizes of the disks of a host's domains, and keeps those in shared pools for their listing.
@@ -170,7 +175,7 @@ func listFiles(ctx context.Context, conn hypervisor.Host, seen *observedPool, si
 	if !seen.pool.Traits().Files {
 		sizes = nil // For a device, QEMU knows only how far it has written.
 	}
-	volumes, err := peekVolumes(ctx, conn, seen.port(), func(name string) bool {
+	volumes, err := seen.peek(ctx, conn, func(name string) bool {
 		_, measured := sizes[seen.pool.Path+"/"+name]
 		return seen.recordedFiles[name] && !measured ||
 			strings.HasPrefix(name, imagePrefix) && strings.HasSuffix(name, imageMarker)
@@ -180,6 +185,9 @@ func listFiles(ctx context.Context, conn hypervisor.Host, seen *observedPool, si
 	}
 	seen.files, seen.listed = summarizeFiles(volumes, seen.recordedFiles, sizes), err == nil
 	seen.missing, seen.unlistable = errors.Is(err, hypervisor.ErrNotFound), errors.Is(err, hypervisor.ErrTooManyFiles)
+	if seen.listed || seen.missing && !seen.pool.Shared && seen.pool.Traits().Files {
+		seen.absent = seen.findAbsent(volumes)
+	}
 	return nil
 }
 
@@ -214,6 +222,7 @@ func (ob Observer) accountPools(address spec.Address, pools []observedPool, o *p
 			}
 			continue
 		}
+		ob.noteAbsent(s, o)
 		if s.unlistable {
 			o.Unlistable = append(o.Unlistable, s.pool.Path)
 		}

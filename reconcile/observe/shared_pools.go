@@ -103,6 +103,7 @@ func (ob Observer) listShared(ctx context.Context, pool *spec.Pool, visits []*vi
 		}
 		figures := lister.inventory(recordedPool(ob.Recorded(lister.block.Address), pool.Path))
 		o.SharedPools[pool.Path] = &figures
+		ob.shareAbsence(ctx, lister, all)
 		for _, other := range all {
 			if other.files, other.listed = lister.files, lister.listed; other.borrowed != nil {
 				other.borrowed = &figures

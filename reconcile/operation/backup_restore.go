@@ -21,10 +21,11 @@ import (
 // are made while the guest still runs, and the old ones stay intact.
 func restoreBackupSteps() []Step {
 	return []Step{
-		checkDomainStep(),
+		checkExchangeStep(),
 		{Name: "disks", Does: "Upload the files of the backup and of its parents, check them, and merge " +
 			"them into disks under new names. A snapshot is copied.",
 			Is: hasReplacements, Do: fetchDisks, Undo: retireFiles, Committed: true},
+		lostFilesStep(),
 		wasOnStep(),
 		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
 			Is: wasStopped, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},

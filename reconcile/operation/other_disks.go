@@ -119,7 +119,8 @@ func (r *Runner) checkDefinable(ctx context.Context, inst *state.Instance) error
 		return r.suspendedError()
 	case d != nil:
 		return r.checkDisksInUse(ctx, in.Host, d)
-	case r.op.Kind.FromDead() && (err == nil || isSilent(err)), r.op.Action == state.RestoreDomain && err == nil:
+	case r.op.Kind.FromDead() && (err == nil || isSilent(err)),
+		(r.op.Action == state.RestoreDomain || r.op.Recovery != nil && inst == r.inst) && err == nil:
 		return r.checkNoOverlay(ctx, in, inst)
 	}
 	return err

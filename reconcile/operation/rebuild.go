@@ -15,11 +15,12 @@ import (
 // is still running. The old ones stay intact until it runs on the new ones, so the rebuild can be undone until then.
 func rebuildSteps() []Step {
 	return []Step{
-		checkDomainStep(),
+		checkExchangeStep(),
 		{Name: "image", Does: "Upload the image unless it is cached. The guest keeps running.", Is: hasReplacements,
 			Do: ensureRebuildImage},
 		{Name: "disks", Does: "Create a root overlay and a config drive under new names.",
 			Is: hasReplacements, Do: createReplacements, Undo: retireFiles, Committed: true},
+		lostFilesStep(),
 		wasOnStep(),
 		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
 			Is: wasStopped, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},

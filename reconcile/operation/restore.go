@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 )
 
 // restoreSteps define and start an instance again from its recorded disks, because its domain is
@@ -15,6 +16,7 @@ func restoreSteps() []Step {
 		{Name: "look", Does: "Check the host's claim, and that no other domain has the instance's UUID.",
 			Is: checkNotForeign, Do: doNothing},
 		astrayStep(),
+		lostFilesStep(),
 		{Name: "disks", Does: "Check that every recorded disk exists.", Is: hasAllDisks, Do: failDisksMissing},
 		findTPMStep(),
 		{Name: "define", Does: "Define the domain with its stamp. If its pool holds no files, write the config " +
@@ -64,6 +66,12 @@ func (r *Runner) renewLooseDrive(ctx context.Context, drive state.Disk) error {
 }
 
 func failDisksMissing(_ context.Context, r *Runner) error {
-	return fmt.Errorf("%w: disks of %s are missing in %s on %s; terminate it, or bring them back",
-		ErrInvalid, r.inst.Address, r.inst.Pool.Path, r.hostName(r.inst.Host))
+	remedy := advise.Command("rebuild %s", r.inst.Address) + " builds it anew"
+	for _, b := range r.env.Record.State().Backups.All() {
+		if b.UUID == r.inst.UUID {
+			remedy = advise.Command("restore %s", r.inst.Address) + " brings back its backup"
+		}
+	}
+	return fmt.Errorf("%w: disks of %s are missing in %s on %s; mount their storage, or if they are lost, %s",
+		ErrInvalid, r.inst.Address, r.inst.Pool.Path, r.hostName(r.inst.Host), remedy)
 }

@@ -248,7 +248,7 @@ func (r *Runner) checkSameMachine(ctx context.Context, address spec.Address, h h
 		return err
 	}
 	if info.UUID != recorded.Inventory.UUID {
-		return fmt.Errorf("%w: %s answers as another machine: its UUID was %s and is %s",
+		return fmt.Errorf("%w: %s answers as another machine: its UUID was %s and is %s; see `novaplan plan`",
 			ErrForeign, r.hostName(address), recorded.Inventory.UUID, info.UUID)
 	}
 	return nil

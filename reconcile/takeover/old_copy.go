@@ -17,6 +17,9 @@ func (e Env) abandonIfOldCopy(ctx context.Context, desired *spec.Spec, by string
 	if err != nil {
 		return err
 	}
+	if err := e.checkReplacements(ctx, desired, seen); err != nil {
+		return err
+	}
 	hosts, epoch := planner.Behind(e.Record.State(), seen)
 	if len(hosts) == 0 {
 		return nil

@@ -23,15 +23,16 @@ var errKept = errors.New("kept")
 
 // purge deletes entries of the trash, with one look at the hosts for all of them.
 type purge struct {
-	bin     *Bin
-	st      state.State
-	entries []*state.Trash // those whose files can be reached
-	files   map[string][]*disk.Target
-	hosts   map[*disk.Target]spec.Address
-	batch   *disk.Batch
-	left    map[string]error // why an entry stays, by ID
-	opened  map[hostPool]disk.Viewer
-	held    map[string][]state.HeldSnapshot
+	bin       *Bin
+	st        state.State
+	entries   []*state.Trash // those whose files can be reached
+	abandoned []string       // the IDs of entries whose files nobody will reach again
+	files     map[string][]*disk.Target
+	hosts     map[*disk.Target]spec.Address
+	batch     *disk.Batch
+	left      map[string]error // why an entry stays, by ID
+	opened    map[hostPool]disk.Viewer
+	held      map[string][]state.HeldSnapshot
 }
 
 type hostPool struct {
@@ -60,14 +61,33 @@ func (b *Bin) preparePurge(ctx context.Context, st state.State, due []*state.Tra
 		} else if trash.Doubted || trash.Pool.Shared && !reach.IsSurveyed(st) {
 			p.left[trash.ID] = fmt.Errorf("%w: it may have come back since the record was archived; "+
 				"`novaplan takeover` finds out", errKept)
-		} else if err := p.locateFiles(ctx, trash); err != nil {
-			p.left[trash.ID] = err
+		} else if err := p.locateFiles(ctx, trash); err != nil && p.isAbandoned(trash) {
+			p.abandoned = append(p.abandoned, trash.ID)
+		} else if err != nil {
+			p.left[trash.ID] = p.adviseOnSilence(trash, err)
 		} else {
 			p.entries, all = append(p.entries, trash), append(all, p.files[trash.ID]...)
 		}
 	}
 	p.batch = b.Gate(ctx, st).Open(all...)
 	return p
+}
+
+// isAbandoned reports whether an entry that can't be reached is on a host that has left the fleet for good.
+func (p *purge) isAbandoned(trash *state.Trash) bool {
+	h, known := p.st.Hosts.Get(string(trash.Host))
+	return p.st.Level >= state.LevelRealSize && !reach.IsShared(p.st, trash.Pool) &&
+		(p.st.IsRetired(trash.Host) || known && h.Gone && trash.Purged != nil)
+}
+
+// adviseOnSilence adds the way out to the error about an entry whose host doesn't answer.
+func (p *purge) adviseOnSilence(trash *state.Trash, err error) error {
+	if trash.Pool.Shared || !errors.Is(err, hypervisor.ErrUnreachable) ||
+		hypervisor.SpeakerOf(err) == hypervisor.SpeakerLibvirt {
+		return err
+	}
+	return fmt.Errorf("%w; if it is off for good, run %s and apply", err,
+		advise.Command("takeover -host-gone %s", trash.Host))
 }
 
 // checkSnapshots keeps an entry whose disk holds an instant snapshot, unless isGone accepts that snapshot's own entry.
@@ -151,6 +171,12 @@ func (p *purge) check(ctx context.Context, trash *state.Trash) error {
 // run deletes the entries, and returns an error for each one that remains or has left a file, by ID. An entry that
 // backs another entry's overlay is tried again after the others.
 func (p *purge) run(ctx context.Context) map[string]error {
+	for _, id := range p.abandoned {
+		forget := &state.Purge{Trash: []string{id}, Abandoned: true}
+		if err := commit.One(ctx, p.bin.Record, state.Command{Purge: forget}); err != nil {
+			p.left[id] = err
+		}
+	}
 	for waiting, before := p.entries, 0; len(waiting) != before; {
 		before = len(waiting)
 		waiting = slices.DeleteFunc(slices.Clone(waiting), func(trash *state.Trash) bool {

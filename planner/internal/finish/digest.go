@@ -139,6 +139,9 @@ func (w *hasher) operation(op *state.Operation) {
 	w.text(string(op.Block))
 	w.strings(op.After)
 	w.size(op.Size)
+	if op.Recovery != nil {
+		w.strings(op.Recovery.Blank)
+	}
 	if op.Action == state.Resize {
 		// Only resizes hash these, so that plans from before resizes existed keep their digests.
 		w.text(string(op.Flavor))

@@ -1,10 +1,24 @@
 package fleet
 
 import (
+	"slices"
+
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/spec"
 )
+
+// Lacks reports whether a host that answers has looked for a recorded file in vain.
+func (hs *Hosts) Lacks(host spec.Address, file string) bool {
+	h := hs.Get(host)
+	return h != nil && h.Reachable && h.Observed.Lacks(file)
+}
+
+// LacksImages reports whether a file of a set is missing from its host.
+func (hs *Hosts) LacksImages(set state.ImageSet) bool {
+	return slices.ContainsFunc(set.Images,
+		func(image state.DiskImage) bool { return hs.Lacks(set.Host, image.Disk.Path) })
+}
 
 // Readable returns a shelved instance as an operation reads it, or nil if no host that has its images answers. Its
 // replica is promoted if that is on the better host.
@@ -20,7 +34,8 @@ func (hs *Hosts) Readable(s *state.Shelved) *state.Shelved {
 		return 2
 	}
 	switch {
-	case s.Replica != nil && rank(s.Replica.Host) > rank(s.Host):
+	case s.Replica != nil && !hs.LacksImages(*s.Replica) &&
+		(rank(s.Replica.Host) > rank(s.Host) || rank(s.Replica.Host) > 0 && hs.LacksImages(s.Sets()[0])):
 		return s.Promoted()
 	case s.IsLocal() && rank(s.Host) == 0:
 		return nil

@@ -39,11 +39,41 @@ func IsUnread(st state.State, address spec.Address, seen *observed.Host) bool {
 	})
 }
 
-// IsReplaced reports whether a host with recorded instances now answers as a different machine.
+// IsReplaced reports whether a host answers as a different machine although guests or their data are recorded on it,
+// or as the machine of another host.
 func IsReplaced(st state.State, address spec.Address, seen state.Inventory) bool {
 	h, ok := st.Hosts.Get(string(address))
-	return ok && h.Inventory.UUID != "" && seen.UUID != "" && h.Inventory.UUID != seen.UUID &&
-		len(st.Residents(address)) > 0
+	return ok && h.IsOtherMachine(seen) &&
+		(len(st.Residents(address)) > 0 || FindMachine(st, seen) != nil || hasLocalData(st, address))
+}
+
+// FindMachine returns the recorded host that an inventory is of, or nil. A machine without our claim is nobody's.
+func FindMachine(st state.State, seen state.Inventory) *state.Host {
+	for _, h := range st.Hosts.All() {
+		if h.Inventory.UUID == seen.UUID && seen.Owner == st.ClusterID {
+			return h
+		}
+	}
+	return nil
+}
+
+func hasLocalData(st state.State, host spec.Address) bool {
+	for _, v := range st.Volumes.All() {
+		if v.Host == host && !v.Pool.Shared {
+			return true
+		}
+	}
+	for _, s := range st.Snapshots.All() {
+		if s.Host == host && !s.Pool.Shared {
+			return true
+		}
+	}
+	for _, s := range st.Shelved.All() {
+		if s.IsLocal() && s.IsOn(host) {
+			return true
+		}
+	}
+	return false
 }
 
 // IsWrittenOff reports whether work may continue without a host that does not answer.

@@ -45,7 +45,7 @@ func (u *Updater) restoreReplica(holds input.Holds, recorded *state.Shelved) {
 		return
 	}
 	s := u.hosts.Readable(recorded)
-	if s == nil || u.hosts.IsFenced(s.Host) || u.given.Index.Hosts[s.Host] == nil {
+	if s == nil || u.hosts.IsFenced(s.Host) || u.given.Index.Hosts[s.Host] == nil || u.hosts.LacksImages(s.Sets()[0]) {
 		u.warnSoleCopy(recorded, "they can't be copied from there now")
 		return
 	}
@@ -58,6 +58,8 @@ func (u *Updater) restoreReplica(holds input.Holds, recorded *state.Shelved) {
 	case s.Replica != nil && u.given.Index.Hosts[s.Replica.Host] == nil:
 		u.addReplication(s, u.hosts.Get(s.Host), reason, "its images here are verified")
 		u.warnSoleCopy(&state.Shelved{Instance: s.Instance, Host: s.Host}, "no other host can take a copy")
+	case s.Replica != nil && u.hosts.LacksImages(*s.Replica):
+		u.addReplication(s, u.hosts.Get(s.Host), reason, "its images here are verified, and the next plan copies them")
 	case reason.Code != draft.StateReason(spec.Shelved).Code: // That much was said when it was shelved.
 		u.warnSoleCopy(s, reason.Message+", and no other host can take a copy")
 	}
@@ -73,6 +75,10 @@ func (u *Updater) replicaReason(s *state.Shelved) state.Reason {
 			return state.Reason{Code: plan.ReasonHostRemoved, Message: name + " has left the spec"}
 		case spec.ModeFenced:
 			return state.Reason{Code: plan.ReasonHostFenced, Message: name + " is fenced"}
+		}
+		if u.hosts.LacksImages(set) {
+			return state.Reason{Code: plan.ReasonFoundMissing,
+				Message: "its images are missing on " + u.given.HostName(set.Host)}
 		}
 		stays = stays || u.given.Stays(set.Host)
 	}

@@ -28,6 +28,17 @@ func (g *Given) Evacuates(a spec.Address) bool {
 		(g.NamesForEvacuation(a) || g.NamesForEvacuation(in.Host))
 }
 
+// SnapshotsOf returns the snapshots that were taken at an instance's address.
+func (g *Given) SnapshotsOf(instance spec.Address) []*state.DiskSnapshot {
+	if g.cache.snapshots == nil {
+		g.cache.snapshots = map[spec.Address][]*state.DiskSnapshot{}
+		for _, s := range g.State.Snapshots.All() {
+			g.cache.snapshots[s.Instance] = append(g.cache.snapshots[s.Instance], s)
+		}
+	}
+	return g.cache.snapshots[instance]
+}
+
 // BackupsOf returns the backups of this life of an instance, the newest first.
 func (g *Given) BackupsOf(in *state.Instance) []*state.Backup {
 	if g.cache.backups == nil {

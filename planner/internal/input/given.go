@@ -39,8 +39,9 @@ type Given struct {
 type cache struct {
 	residents     map[spec.Address][]*state.Instance // by host
 	lastLives     map[spec.Address]*state.Trash
-	replacedRoots map[string][]*state.Trash  // by instance UUID
-	backups       map[string][]*state.Backup // likewise
+	replacedRoots map[string][]*state.Trash              // by instance UUID
+	backups       map[string][]*state.Backup             // likewise
+	snapshots     map[spec.Address][]*state.DiskSnapshot // by instance
 	failures      map[attempt]Failure
 	baseAddresses map[spec.Address]spec.Address // of keypairs and images, by their address in the proposal
 	baseNetworks  map[spec.Address]spec.Address // likewise, of networks

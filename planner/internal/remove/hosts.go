@@ -2,9 +2,11 @@ package remove
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
@@ -47,6 +49,7 @@ func releaseHost(
 	given *input.Given, holds input.Holds, hosts *fleet.Hosts, out *draft.Draft, h *fleet.Host, c *contents,
 	renamed renames,
 ) (keptForTrash bool) {
+	writeOff(given, holds, out, h, c)
 	switch {
 	case len(c.staying) > 0 && given.Options.Destroy && h.Reachable:
 		return false // Each of them already has an error that explains why it stays.
@@ -68,7 +71,7 @@ func releaseHost(
 	if refuseIfHoldsImages(given, out, h, c.images) {
 		return false
 	}
-	if len(c.trashed) > 0 {
+	if len(c.trashed) > 0 && (h.Reachable || h.Observed == nil || !h.Observed.Reachable) { // Otherwise it isn't ours.
 		return true
 	}
 	for _, pool := range given.State.PoolsAwaiting(h.Address()) {
@@ -89,13 +92,18 @@ func releaseHost(
 // refuseRelease reports a host that left the spec while instances stay on it. This does not block a destroy, which
 // continues on the other hosts and terminates these instances when it can.
 func refuseRelease(given *input.Given, out *draft.Draft, h *fleet.Host, held []string) {
+	var counts []string
+	for _, kind := range []string{"instance", "volume"} {
+		isOther := func(a string) bool { return spec.Address(a).Kind() != kind }
+		if n := len(slices.DeleteFunc(slices.Clone(held), isOther)); n > 0 {
+			counts = append(counts, phrase.Count(n, kind, kind+"s"))
+		}
+	}
 	out.Fail(plan.Message{
 		Code: plan.CodeHostHoldsGuests, Address: h.Address(),
-		Blocks: !given.Options.Destroy && given.Base().Index.Hosts[h.Address()] != nil,
-		Summary: fmt.Sprintf("%s left the spec and still holds %s",
-			h.Name(), phrase.Count(len(held), "instance", "instances")),
-		Detail: []string{phrase.List(held, 8),
-			"Put the block back with mode = \"drain\" and apply; remove it when the host is empty."},
+		Blocks:  !given.Options.Destroy && given.Base().Index.Hosts[h.Address()] != nil,
+		Summary: fmt.Sprintf("%s left the spec and still holds %s", h.Name(), strings.Join(counts, " and ")),
+		Detail:  append([]string{phrase.List(held, 8)}, adviseOnHeld(given, h, held)...),
 	})
 }
 
@@ -107,19 +115,36 @@ func refuseIfHoldsImages(given *input.Given, out *draft.Draft, h *fleet.Host, he
 		out.Warn(plan.Message{Code: plan.CodeHoldsSnapshots, Address: h.Address(),
 			Summary: fmt.Sprintf("%s stays claimed: it has %s, which %s instances",
 				h.Name(), phrase.List(held, 8), phrase.Plural(len(held), "outlives", "outlive")),
-			Detail: []string{"`novaplan snapshot -discard NAME` gives one up; destroy again after that."}})
+			Detail: append(adviseOnImages(given, held), "Destroy again after that.")})
 	case len(held) > 0:
 		out.Fail(plan.Message{
 			Code: plan.CodeHoldsSnapshots, Address: h.Address(), Blocks: given.Base().Index.Hosts[h.Address()] != nil,
 			Summary: fmt.Sprintf("%s left the spec and still holds images of %s", h.Name(), phrase.List(held, 8)),
-			Detail: []string{
-				"Put the host's block back. Then discard snapshots (remove their blocks, " +
-					"or `novaplan snapshot -discard NAME`),",
-				`and apply mode = "drain", which copies the images of shelved instances to another host.`,
-			},
+			Detail:  adviseOnImages(given, held),
 		})
 	}
 	return len(held) > 0
+}
+
+// adviseOnImages says how to free a host of the first few snapshots and shelved instances.
+func adviseOnImages(given *input.Given, held []string) (advice []string) {
+	for _, name := range held[:min(len(held), phrase.MaxNames)] {
+		switch s, isSnapshot := given.State.Snapshots.Get(name); {
+		case !isSnapshot:
+			advice = append(advice, `Put the host's block back and apply mode = "drain", which copies the images of `+
+				"shelved instances to another host.")
+		case s.Asked || s.BackupOf != "":
+			advice = append(advice, advise.Command("snapshot -discard %s", s.Address)+" gives that snapshot up.")
+		default:
+			advice = append(advice, "To give "+name+" up, remove its block.")
+		}
+	}
+	if i := slices.IndexFunc(held, func(a string) bool { return spec.Address(a).Kind() == "snapshot" }); i >= 0 &&
+		!given.Options.Destroy {
+		advice = slices.Insert(advice, 0, fmt.Sprintf(`To keep a snapshot's data, first put the host back with `+
+			`mode = "drain", and apply a volume with snapshot = %s.`, held[i]))
+	}
+	return slices.Compact(advice)
 }
 
 // warnTrash reports in one warning which hosts stay claimed because of their trash, and until when.
@@ -146,12 +171,22 @@ func warnTrash(
 	m := plan.Message{Code: plan.CodeHostHoldsTrash,
 		Summary: fmt.Sprintf("%s left the spec with %s in the trash", phrase.List(names, 8), describeTrash(trashed)),
 		Detail: []string{
-			fmt.Sprintf("%s claimed till these are deleted, from %s on: an apply or destroy after that deletes them,",
+			fmt.Sprintf("%s claimed till these are deleted, from %s on: an apply after that deletes them,",
 				phrase.Plural(len(kept), "It stays", "They stay"), phrase.Time(last)),
 			"and the one after it gives the " + noun + " back.",
-			"To have the " + noun + " back now: `novaplan trash purge -all` deletes them at once, " +
-				"then destroy again; `novaplan destroy -purge` does both.",
 		}}
+	if given.Options.Destroy {
+		m.Detail[0] = strings.Replace(m.Detail[0], "an apply", "a destroy", 1)
+		m.Detail = append(m.Detail, "To have the "+noun+" back now, `novaplan destroy -purge` deletes them at once.")
+	}
+	for _, h := range kept[:min(len(kept), phrase.MaxNames)] {
+		if isSilent(h) {
+			m.Detail = append(m.Detail, adviseGone(h))
+		} else if !given.Options.Destroy {
+			m.Detail = append(m.Detail, fmt.Sprintf("To release %s now, delete its trash with %s, and apply again.",
+				h.Name(), advise.Command("trash purge -host %s", h.Name())))
+		}
+	}
 	if len(kept) == 1 {
 		m.Address = kept[0].Address()
 	}

@@ -30,7 +30,7 @@ func planClaim(out *draft.Draft, h *fleet.Host) {
 
 // claimReason distinguishes a host that was never claimed from one that lost our claim.
 func claimReason(h *fleet.Host) state.Reason {
-	if h.Recorded != nil && h.Recorded.Claimed {
+	if h.Recorded != nil && h.Recorded.Claimed && !h.Recorded.IsOtherMachine(h.Observed.Inventory) {
 		return state.Reason{Code: plan.ReasonFoundUnclaimed, Message: "our claim is gone from the host"}
 	}
 	return state.Reason{Code: plan.ReasonUnclaimedHost, Message: "nobody has claimed the host"}

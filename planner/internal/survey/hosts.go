@@ -76,7 +76,7 @@ func assessHost(
 			}})
 		return
 	}
-	if fleet.IsReplaced(given.State, h.Address(), h.Observed.Inventory) {
+	if fleet.IsReplaced(given.State, h.Address(), h.Observed.Inventory) && !isSpareBlock(given, h, byUUID) {
 		refuseReplaced(given, out, h)
 		warnSimulatedRename(given, out, h)
 		return
@@ -198,7 +198,8 @@ func warnUnreachable(given *input.Given, out *draft.Draft, h *fleet.Host) {
 	}
 	m := plan.Message{Code: plan.CodeHostUnreachable, Address: h.Address(), Source: h.Spec.Source,
 		Summary: fmt.Sprintf("%s %s (%s)", h.Name(), h.Observed.Trouble(), reason)}
-	if n := len(given.InstancesOn(h.Address())); n > 0 {
+	m.Detail = adviseOnNewAddress(given, h)
+	if n := len(given.InstancesOn(h.Address())); n > 0 && m.Detail == nil {
 		advice := `Make sure first; if it is off, say so: mode = "fenced".`
 		if h.Observed.HasSpoken() {
 			advice = signOfLife(h) + " See `novaplan doctor`."
@@ -236,22 +237,9 @@ func warnFencedButSpoke(out *draft.Draft, h *fleet.Host) {
 	}
 }
 
-// refuseReplaced reports a host whose URI now leads to another machine than the one its instances are recorded on.
-func refuseReplaced(given *input.Given, out *draft.Draft, h *fleet.Host) {
-	h.Refusal = "answers as another machine"
-	out.Fail(plan.Message{Code: plan.CodeHostReplaced, Address: h.Address(), Source: h.Spec.Source,
-		Summary: fmt.Sprintf("%s answers as another machine: its UUID was %s and is %s",
-			h.Name(), h.Recorded.Inventory.UUID, h.Observed.Inventory.UUID),
-		Detail: []string{
-			fmt.Sprintf("%s recorded on the previous machine, and may still run there; nothing is done about them.",
-				phrase.Count(len(given.InstancesOn(h.Address())), "instance is", "instances are")),
-			"Correct the uri. If that machine is permanently off or has a new host_uuid, run `novaplan takeover`.",
-		}})
-}
-
 // warnSimulatedRename explains why renaming a simulated host makes it another machine.
 func warnSimulatedRename(given *input.Given, out *draft.Draft, h *fleet.Host) {
-	if given.State.Mode == state.Sim {
+	if given.State.Mode == state.Sim && h.Recorded.Name != h.Name() {
 		out.Warn(plan.Message{Code: plan.CodeHostReplaced, Address: h.Address(), Source: h.Spec.Source,
 			Summary: "a simulated host is known by its name, not by its uri",
 			Detail:  []string{fmt.Sprintf("If %s was renamed, give it its former name again.", h.Name())}})

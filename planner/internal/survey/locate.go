@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/mutant"
+	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/observed"
@@ -20,8 +21,10 @@ func (l *Locator) Locate(inst *fleet.Instance) bool {
 	if !l.Find(inst) {
 		return false
 	}
-	if inst.Domain == nil {
-		return !l.refuseAskOfMissing(inst) && l.restoreMissing(inst)
+	if loss := FindLoss(l.given, inst.Have, inst.Domain); inst.Domain == nil || len(loss.Disks) > 0 {
+		if admitted := l.admitDamaged(inst, loss); !admitted || inst.Domain == nil {
+			return admitted
+		}
 	}
 	if inst.Domain.Migrating || inst.Domain.Power == observed.PowerIncoming {
 		l.draft.Warn(plan.Message{Code: plan.CodeMigrating, Address: inst.Address(), Source: inst.Source(),
@@ -64,15 +67,13 @@ func (l *Locator) Find(inst *fleet.Instance) (certain bool) {
 
 // refuseAskOfMissing refuses a one-off command for an instance whose domain is missing. Such a command does not restore
 // the domain.
-func (l *Locator) refuseAskOfMissing(inst *fleet.Instance) bool {
-	ask := l.given.AskFor(inst.Address())
+func (l *Locator) refuseAskOfMissing(inst *fleet.Instance, ask *plan.Ask) {
 	// Undeleting a whole block skips the elements that exist.
-	if ask != nil && (ask.Instance == inst.Address() || ask.Action != plan.AskUndelete) {
+	if ask.Instance == inst.Address() || ask.Action != plan.AskUndelete {
 		l.draft.Fail(plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
 			Summary: fmt.Sprintf("%s can't %s: it is missing on %s", inst.Address(), ask.Action, inst.Host.Name()),
-			Detail:  []string{"`novaplan plan` shows what becomes of it first."}})
+			Detail:  []string{advise.Command("apply -target %s", inst.Address()) + " defines it again."}})
 	}
-	return ask != nil
 }
 
 // refuseHeld reports a domain whose libvirt lock is held, so that nothing can be done to it. That is an error if its
@@ -160,10 +161,10 @@ func (l *Locator) freeze(inst *fleet.Instance, code, reason string) {
 		}})
 }
 
-// restoreMissing plans to define a missing domain again from its disks, and reports whether it did. It does not if the
+// isNowhereElse reports whether a missing domain may be defined again, and warns if not. It may not if the
 // guest might be on an unobserved host: on the same shared disks, after an abandoned migration, or because the record is
-// outdated. Nor does it restore a former life next to its successor.
-func (l *Locator) restoreMissing(inst *fleet.Instance) bool {
+// outdated. Nor may a former life return next to its successor.
+func (l *Locator) isNowhereElse(inst *fleet.Instance) bool {
 	if inst.Have.Phase == state.Building {
 		return false
 	}
@@ -196,18 +197,25 @@ func (l *Locator) restoreMissing(inst *fleet.Instance) bool {
 		l.draft.Warn(m)
 		return false
 	}
+	return true
+}
+
+// restoreMissing plans to define a missing domain again from its disks, or returns nil.
+func (l *Locator) restoreMissing(inst *fleet.Instance) *draft.Job {
+	if !l.isNowhereElse(inst) {
+		return nil
+	}
 	if l.given.LeavesAt(inst.Address(), plan.ReasonFoundMissing) {
 		if !l.given.Options.Unasked && l.given.Chooses(inst.Address()) {
 			l.draft.Warn(plan.Message{Code: plan.CodeStaysOff, Address: inst.Address(), Source: inst.Source(),
 				Summary: fmt.Sprintf("%s is missing on %s, and the cluster's drift policy ignores that",
 					inst.Address(), inst.Host.Name())})
 		}
-		return false
+		return nil
 	}
 	if !l.CheckNameFree(inst.Address(), inst.Source(), inst.Have.Domain, inst.Host) {
-		return false
+		return nil
 	}
-	l.draft.Act(inst, state.RestoreDomain, plan.ActRestore,
+	return l.draft.Act(inst, state.RestoreDomain, plan.ActRestore,
 		state.Reason{Code: plan.ReasonFoundMissing, Message: "the domain is missing on " + inst.Host.Name()})
-	return true
 }

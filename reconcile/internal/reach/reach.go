@@ -69,6 +69,10 @@ func (f *Fleet) HostsReaching(st state.State, host spec.Address, pool state.Pool
 func (f *Fleet) OpenClaimed(
 	ctx context.Context, st state.State, address spec.Address,
 ) (hypervisor.Host, error) {
+	if seen := f.LastObservation(); seen != nil && seen.Hosts[address] != nil &&
+		planner.Replaced(st, address, seen.Hosts[address].Inventory) {
+		return nil, fmt.Errorf("%s answers as another machine", HostName(st, address))
+	}
 	h, err := f.Open(ctx, address)
 	if err != nil {
 		return nil, err

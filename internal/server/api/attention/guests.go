@@ -20,6 +20,7 @@ func shouldRun(want *spec.Instance) bool {
 
 func (f *finder) addGuests() {
 	st, worked, unsettled := f.State, f.findLastWork(), map[spec.Address]bool{}
+	losses := planner.FindDiskLosses(st, f.Seen)
 	for key, in := range st.Instances.All() {
 		a, o := spec.Address(key), f.Seen.Hosts[in.Host]
 		if in.Phase == state.Frozen {
@@ -34,6 +35,8 @@ func (f *finder) addGuests() {
 		case o == nil, !o.Reachable, in.Phase != state.Active, worked[a].After(o.LastSeen):
 			unsettled[a] = true
 			f.leaveUndecided(a, GuestDown, DiskLost, Drift)
+		case losses[a].Problem != "":
+			f.add(keyOf(DiskLost, a, ""), losses[a].Problem, losses[a].Remedy)
 		case wanted && in.Stopped && !slices.ContainsFunc(o.Domains, func(d planner.Domain) bool {
 			return d.UUID == in.UUID && d.Power == planner.PowerRunning
 		}):
@@ -134,6 +137,9 @@ func (f *finder) addDifference(d drift.Finding) {
 		f.add(keyOf(DiskLost, d.Address, ""), d.Message, advisePlan)
 	case d.Kind == drift.Missing && shouldRun(f.State.Desired.Index.Instances[d.Address]):
 		f.addGuestDown(d)
+	case d.Kind == drift.Claim && f.Seen.Hosts[d.Address].Inventory.Owner == "":
+		f.add(keyOf(Drift, d.Address, string(d.Kind)), d.Message,
+			"if it was reinstalled, `novaplan apply` claims it again")
 	case d.Kind == drift.Network:
 		f.add(keyOf(Drift, d.Address, d.What), d.Message, adviseDoctor)
 	default:

@@ -60,6 +60,9 @@ func (f *finder) addSilentHost(h *spec.Host, o *planner.HostObservation) {
 	switch {
 	case len(f.State.Residents(h.Address)) == 0:
 		item.Severity = warning
+	case f.State.FormerURI(h) != "":
+		item.Remedy = "its address has changed from " + f.State.FormerURI(h) +
+			": correct its uri, and run `novaplan apply`"
 	case o.HasSpoken():
 	case len(f.State.FenceDevices(h)) > 0:
 		item.Remedy += "; if it is dead, " + advise.Command("fence %s", h.Name) + " lets its guests run elsewhere"

@@ -196,7 +196,7 @@ func (v *fleetView) observedState(have *state.Instance) string {
 		}
 		return specStateOf(p.domain.Power)
 	}
-	if o := v.observed.Hosts[have.Host]; o == nil || !o.Reachable {
+	if o := v.observed.Hosts[have.Host]; o == nil || !o.Reachable || planner.Replaced(v.st, have.Host, o.Inventory) {
 		return "unknown"
 	}
 	return "missing"

@@ -1,0 +1,44 @@
+package planner
+
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/survey"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Absence holds the recorded files that the listing of a pool lacked.
+type Absence = observed.Absence
+
+// DiskLoss describes the disks that an instance's host doesn't find, as plans do.
+type DiskLoss struct {
+	Problem, Remedy string // clauses
+}
+
+// FindDiskLosses returns the instances that may have lost disks. Evidently unmounted pools don't count.
+func FindDiskLosses(st state.State, obs *Observed) map[spec.Address]DiskLoss {
+	var given *input.Given
+	losses := map[spec.Address]DiskLoss{}
+	for _, h := range st.Hosts.All() {
+		seen := obs.Hosts[h.Address]
+		if seen == nil || len(seen.Absent)+len(seen.Idle) == 0 || Replaced(st, h.Address, seen.Inventory) {
+			continue
+		}
+		if given == nil {
+			given = input.New(st, obs, obs.At, Options{})
+		}
+		for _, in := range given.InstancesOn(h.Address) {
+			var domain *Domain
+			if i := slices.IndexFunc(seen.Domains, func(d Domain) bool { return d.UUID == in.UUID }); i >= 0 {
+				domain = &seen.Domains[i]
+			}
+			if loss := survey.FindLoss(given, in, domain); loss.MayBeFinal() && st.Busy(in.Address) == nil {
+				losses[in.Address] = DiskLoss{loss.Problem(), loss.Remedy()}
+			}
+		}
+	}
+	return losses
+}

@@ -1,0 +1,97 @@
+package operation
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// checkExchangeStep is checkDomainStep for a rebuild or restore, which needs no domain if it is a recovery.
+func checkExchangeStep() Step {
+	step := checkDomainStep()
+	hasDomain := step.Is
+	step.Is = func(ctx context.Context, r *Runner) (bool, error) {
+		if r.op.Recovery == nil {
+			return hasDomain(ctx, r)
+		}
+		if _, err := checkNotForeign(ctx, r); err != nil {
+			return false, err
+		}
+		return checkNotMisplaced(ctx, r)
+	}
+	return step
+}
+
+// lostFilesStep makes the missing files that a recovery doesn't replace. They keep their recorded paths, so nothing
+// has to be undone, and storage that was only unmounted covers them again.
+func lostFilesStep() Step {
+	return Step{Name: "lost", Does: "If files of the guest were lost, create its swap, its config drive, and the " +
+		"disks that the plan shows as empty.",
+		Is: func(_ context.Context, r *Runner) (bool, error) {
+			return r.op.Recovery == nil || r.isCommitted("lost"), nil
+		},
+		Do: remakeLostFiles}
+}
+
+func remakeLostFiles(ctx context.Context, r *Runner) error {
+	power, err := r.power(ctx, r.inst.Host)
+	if err != nil || power.Active() { // The files are back, and somebody has started it.
+		return err
+	}
+	for _, d := range r.inst.Disks {
+		if d.Borrowed || d.Path == "" {
+			continue
+		}
+		if err := r.remakeIfLost(ctx, d); err != nil {
+			return err
+		}
+	}
+	if err := rewriteConfigDrive(ctx, r); err != nil { // An earlier recovery may have left it empty.
+		return err
+	}
+	if r.op.Action == state.Rebuild && r.shouldStart() && !r.isCommitted("was-on") {
+		if err := r.commitStep(ctx, "was-on"); err != nil {
+			return err
+		}
+	}
+	return r.commitStep(ctx, "lost")
+}
+
+func (r *Runner) remakeIfLost(ctx context.Context, d state.Disk) error {
+	begun := "blanking " + d.Path // From then on, a volume that exists may not be zeroed yet.
+	if !r.isCommitted(begun) {
+		if exists, err := r.fileExists(ctx, r.refOf(r.inst.Host, d)); err != nil || exists {
+			return err
+		}
+		role := hypervisor.DiskRole(d.Role)
+		if role != hypervisor.DiskConfig && role != hypervisor.DiskSwap &&
+			!slices.Contains(r.op.Recovery.Blank, d.Path) {
+			return fmt.Errorf("%w: %s is missing too, which the plan didn't know: run the command again",
+				ErrInvalid, d.Path)
+		}
+		if err := r.commitStep(ctx, begun); err != nil {
+			return err
+		}
+	}
+	if r.inst.PoolOf(d).Traits().Thin {
+		at := r.refOf(r.inst.Host, d)
+		if exists, err := r.fileExists(ctx, at); err != nil || exists {
+			return err
+		}
+		return r.createDisk(ctx, content{at, d.Format}, d.Bytes, Image{})
+	}
+	return r.ensureVolume(ctx, d, Image{})
+}
+
+// ForgetPools has operations set up the pools of some hosts again, as a reinstalled host needs.
+func (e *Env) ForgetPools(hosts map[spec.Address]bool) {
+	for key := range e.pools.Range {
+		if hosts[key.(poolKey).host] {
+			e.pools.Delete(key)
+		}
+	}
+}

@@ -1,0 +1,120 @@
+package reconcile_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+)
+
+// onReinstalledHost makes a request after kvm1 has lost its domains and local files.
+func onReinstalledHost(a planner.Ask) func(*lab) {
+	return func(l *lab) {
+		l.world.Reinstall("kvm1")
+		l.world.Wipe("kvm1")
+		ask(a)(l)
+	}
+}
+
+var recovering = []scenario{
+	{"restore after a reinstallation", false, backedUpTwice, onReinstalledHost(restoreLatest), 1},
+	{"rebuild after a reinstallation", false, withBackups,
+		onReinstalledHost(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"}), 1},
+}
+
+func TestKillAtEachStepOfRecoveries(t *testing.T) {
+	for _, s := range recovering {
+		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
+			killAtEach(t, s, func(l *lab) {
+				l.checkSees("at the end", make([]sim.Data, 2))
+				l.checkConvergedOnOldDisks()
+			})
+		})
+	}
+}
+
+func TestRestoreOnAReinstalledHost(t *testing.T) {
+	withEachGuest(t, func(l *lab, saved, newest []sim.Data) {
+		l.world.Reinstall("kvm1")
+		l.apply()
+		l.checkSees("with the disks kept", newest)
+		onReinstalledHost(restoreLatest)(l)
+		l.apply()
+		l.checkSees("after the restore", saved)
+		l.checkConvergedOnOldDisks()
+	})
+}
+
+func TestRecoveryUnderFaults(t *testing.T) {
+	for _, method := range []string{"CreateVolume", "UploadVolume", "DefineDomain", "StartDomain"} {
+		for _, fault := range []string{"fail kvm1 %s x1", "lose kvm1 %s x3", "late kvm1 %s 1m x1"} {
+			t.Run(fmt.Sprintf(fault, method), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					l := newLab(t, 2, false)
+					l.startController()
+					defer l.kill()
+					managedOnFirst(l)
+					saved := l.writeAll(1)
+					l.do(backUp)
+					onReinstalledHost(restoreLatest)(l)
+					l.must(l.world.Do(fmt.Sprintf(fault, method)))
+					l.apply()
+					time.Sleep(5 * time.Minute)
+					if l.world.ClearFaults(""); len(l.world.TriggeredFaults()) == 0 {
+						t.Fatal("the fault wasn't met")
+					}
+					if l.runningTotal() == 0 {
+						l.do(restoreLatest)
+					}
+					l.checkSees("after the restore", saved)
+				})
+			})
+		}
+	}
+}
+
+func TestAnUnfencedHostIsNotSuspectForItsTimeOff(t *testing.T) {
+	withFencing(t, nil, func(l *lab) {
+		l.world.SetCondition("kvm1", sim.Down)
+		time.Sleep(10*time.Minute + time.Second)
+		l.wantStage(state.HostFenced, "")
+		l.must(l.c.Unfence(l.t.Context(), planner.FenceRequest{Host: "host.kvm1", By: "ann"}))
+		l.must(l.world.Do("delay kvm1 GetClaim 3s"))
+		for range 60 {
+			l.wantStage(state.HostUp, "")
+			time.Sleep(time.Second)
+		}
+	})
+}
+
+func TestSilenceAtANewAddressIsNoReasonToFence(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(3)
+		l.apply()
+		want := func(text, never string) {
+			t.Helper()
+			if said := fmt.Sprint(l.plan().Warnings); !strings.Contains(said, text) || strings.Contains(said, never) {
+				t.Errorf("want %q without %q: %s", text, never, said)
+			}
+		}
+		l.spec.Hosts[0].URI = "sim://new"
+		l.world.SetCondition("new", sim.Cut)
+		if changes := fmt.Sprint(l.plan().Changes); !strings.Contains(changes, "sim://new") {
+			t.Errorf("the plan shows %s", changes)
+		}
+		for range 2 { // Before and after it is applied.
+			want("Its address has changed", "fence")
+			l.apply()
+		}
+		l.spec.Hosts[0].URI = "sim://kvm1"
+		l.apply()
+		l.world.SetCondition("kvm1", sim.Down)
+		want("fence", "has changed")
+	})
+}

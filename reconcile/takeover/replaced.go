@@ -1,0 +1,56 @@
+package takeover
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// checkReplacements refuses to record a new machine for a host whose previous machine evidently still runs its guests,
+// at its former URI. They would count as missing, and be started a second time.
+func (e Env) checkReplacements(ctx context.Context, desired *spec.Spec, seen *planner.Observed) error {
+	st := e.Record.State()
+	for _, block := range desired.Hosts {
+		now, was := seen.Hosts[block.Address], st.FormerURI(&block)
+		if st.Desired == nil || now == nil || !planner.Replaced(st, block.Address, now.Inventory) {
+			continue
+		}
+		if inForce := st.Desired.Index.Hosts[block.Address]; inForce != nil && inForce.URI != block.URI {
+			was = inForce.URI
+		}
+		if block.URI = was; was == "" {
+			continue
+		}
+		if guest := e.findActiveGuest(ctx, st, &block); guest != "" {
+			return &state.Refusal{Code: state.Invalid, Message: fmt.Sprintf(
+				"the previous machine of %s still runs %s: put uri = %q back and drain it, or switch it off",
+				block.Name, guest, spec.WithoutLogins(was))}
+		}
+	}
+	return nil
+}
+
+// findActiveGuest returns an instance of a host that is active on its recorded machine, if the block leads there.
+func (e Env) findActiveGuest(ctx context.Context, st state.State, block *spec.Host) spec.Address {
+	h, err := e.Hosts.Connect(ctx, block)
+	if err != nil {
+		return ""
+	}
+	h = operation.Timed(h, e.Times)
+	recorded, _ := st.Hosts.Get(string(block.Address))
+	if info, err := h.HostInfo(ctx); err != nil || info.UUID != recorded.Inventory.UUID {
+		return "" // For a silent machine, the operator's word counts.
+	}
+	for _, a := range st.Residents(block.Address) {
+		if in, ok := st.Instances.Get(string(a)); ok {
+			if d, err := h.GetDomain(ctx, in.UUID); err == nil && d.Power.Active() {
+				return a
+			}
+		}
+	}
+	return ""
+}
