@@ -101,8 +101,12 @@ func (t *transition) trashFile(c *TrashFile) *Refusal {
 		Instance: op.Subject(), UUID: owner, Host: host, Pool: c.Pool, Disks: []Disk{c.Disk},
 		Operation: op.ID, At: t.Time, Expires: t.Time.Add(retention),
 	}
+	suffix := ""
+	if t.Level >= LevelRealSize && c.Disk.Role != "config" && host == op.To && t.MayHaveOnlyCopies(op) {
+		suffix = heldSuffix
+	}
 	for n, taken := 1, true; taken; n++ {
-		trash.ID = fmt.Sprintf("%s-%s+%d", owner, op.ID, n)
+		trash.ID = fmt.Sprintf("%s-%s+%d%s", owner, op.ID, n, suffix)
 		_, taken = t.Trash.Get(trash.ID)
 	}
 	t.Trash = t.Trash.With(trash.ID, trash)

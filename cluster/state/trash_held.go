@@ -13,11 +13,11 @@ const heldSuffix = "+held"
 // IsHeld reports whether an entry never expires, and stays until a user purges it; see MayHaveOnlyCopies.
 func (trash *Trash) IsHeld() bool { return strings.HasSuffix(trash.ID, heldSuffix) }
 
-// MayHaveOnlyCopies reports whether the copies of a move between pools may be all that is left of its disks, because
-// those are local to a fenced host and the copies are not.
+// MayHaveOnlyCopies reports whether the copies of a cold migration or of a move between pools may be all that is left
+// of its disks, because those are local to a fenced host and the copies are not.
 func (st State) MayHaveOnlyCopies(op *Operation) bool {
 	if op.Action != MoveDisks {
-		return false
+		return op.Kind == Cold && !op.hasStep(StepMoved) && st.HostMode(op.From) == spec.ModeFenced
 	}
 	host, isLocal := op.From, op.Volume != nil && !op.Volume.Pool.Shared
 	if in, ok := st.Instances.Get(string(op.Instance)); ok {
@@ -29,20 +29,20 @@ func (st State) MayHaveOnlyCopies(op *Operation) bool {
 	return isLocal && st.HostMode(host) == spec.ModeFenced && (op.Pool.Shared || cmp.Or(op.To, host) != host)
 }
 
-// holdOnlyCopies puts such copies into a trash entry that never expires, and returns the other disks of left.
+// holdOnlyCopies puts a move's copies into a trash entry that never expires, and returns the other disks of left.
 func (t *transition) holdOnlyCopies(op *Operation, left []Disk) (rest []Disk) {
-	if t.Level < LevelRealSize || !t.MayHaveOnlyCopies(op) {
+	if t.Level < LevelRealSize || op.Action != MoveDisks || !t.MayHaveOnlyCopies(op) {
 		return left
 	}
 	trash := &Trash{
 		ID: op.ID + heldSuffix, Instance: op.Subject(), Host: cmp.Or(op.To, op.From), Pool: op.Pool,
-		Operation: op.ID, At: t.Time, Expires: t.Time,
+		Operation: op.ID, At: t.Time,
 	}
 	if in, ok := t.Instances.Get(string(op.Instance)); ok {
-		trash.Host = in.Host
+		trash.Host, trash.Expires = in.Host, t.Time.Add(in.TrashRetention)
 	}
 	if op.Volume != nil {
-		trash.Instance = op.Volume.Address
+		trash.Instance, trash.Expires = op.Volume.Address, t.Time.Add(op.Volume.TrashRetention)
 	}
 	for _, d := range left {
 		if d.Role == "config" {

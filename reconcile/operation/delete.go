@@ -58,6 +58,9 @@ func (r *Runner) deleteEntry(ctx context.Context, f File) error {
 	if written {
 		return r.trashFile(ctx, at, v, "the guest may have written to it")
 	}
+	if f.HoldsData() && f.Stage >= Offered && r.env.Record.State().MayHaveOnlyCopies(&r.op) {
+		return r.trashFile(ctx, at, v, "its original is on a fenced host")
+	}
 	if disk.TraitsOf(at.Pool).InstantSnapshots && len(r.env.Record.State().HeldSnapshots()[at.Path()]) > 0 {
 		return r.trashFile(ctx, at, v, "it holds a snapshot")
 	}

@@ -67,7 +67,9 @@ func (j *Journal) filledFiles() (files []File) {
 			f.traits |= jobTarget | layered
 		}
 		f.Latest = n == len(names)-1
-		if f.Latest {
+		if j.op.Action == state.CreateVolume && j.op.Kind == "" && v.Pool.Traits().Thin {
+			f.Stage, f.traits = Offered, startsBlank|labelled // Its name has no token, so only its content proves it new.
+		} else if f.Latest {
 			f.Stage = j.stageAfter("fill", "", "")
 		}
 		files = append(files, f)

@@ -89,7 +89,7 @@ func (r *Runner) watchDomainEvents(
 // forceOff cuts the power of a guest that should have shut down, and notes that in the history. A hard reboot asks for
 // exactly this, so it gets no note.
 func forceOff(ctx context.Context, r *Runner) error {
-	if r.op.Kind != state.Hard && r.op.Phase != state.Revoking && !r.isCommitted(state.StepForced) {
+	if r.op.Kind != state.Hard && r.canCommit() && !r.isCommitted(state.StepForced) {
 		r.log.Warn("it didn't shut down in time: its power is cut", "shutdown_timeout", r.shutdownTimeout())
 		if err := r.commitStep(ctx, state.StepForced); err != nil {
 			return err

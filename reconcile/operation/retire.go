@@ -18,9 +18,18 @@ import (
 func retireFiles(ctx context.Context, r *Runner) error { return r.retire(ctx, r.Files()) }
 
 // deletionError is the error of a file that retire can't delete.
-type deletionError struct{ error }
+type deletionError struct {
+	error
+	pool disk.Ref // without a name
+}
 
-func (e deletionError) Unwrap() error { return e.error }
+// Unwrap hides that a deletion went unanswered if the host itself has blamed the pool, so that it isn't retried.
+func (e deletionError) Unwrap() error {
+	if errors.As(e.error, new(*hypervisor.PoolError)) {
+		return asDefinite(e.error)
+	}
+	return e.error
+}
 
 // retire gets rid of files. It deletes those that hold no writes of the guest, and moves the others to the trash. When
 // a step or an undo is repeated for the last time, so do those that can't be deleted.
@@ -34,34 +43,41 @@ func (r *Runner) retire(ctx context.Context, files []File) error {
 		r.inst = loneVolume(r.op)
 		defer func() { r.inst = nil }()
 	}
-	if err := r.endJobs(ctx, files); err != nil {
-		return err
+	jobErr := r.endJobs(ctx, files)
+	if jobErr != nil && !errors.Is(jobErr, hypervisor.ErrCopyEnding) {
+		return jobErr
 	}
 	slices.SortStableFunc(files, func(a, b File) int { return deletionRank(a) - deletionRank(b) })
-	isLastTry, hanging := cmp.Or(r.undoErr, r.oldSideErr) != nil, map[disk.Ref]error{}
+	// The last try doesn't wait again for a pool that hangs.
+	lastErr, hanging := cmp.Or(r.undoErr, r.oldSideErr), map[disk.Ref]error{}
+	if lastErr != nil && isUnanswered(r.undeleted.error) {
+		hanging[r.undeleted.pool] = r.undeleted.error
+	}
 	for _, f := range files {
-		if isLastTry && slices.Contains(r.deleted, f.Ref) {
+		if lastErr != nil && slices.Contains(r.deleted, f.Ref) {
 			continue
 		}
 		pool := f.Ref.Sibling("")
-		err := hanging[pool]
+		err := cmp.Or(jobErr, hanging[pool])
 		if err == nil {
 			err = r.deleteWithCompanions(ctx, f)
 		}
 		switch {
 		case err == nil:
-			r.deleted = append(r.deleted, f.Ref)
-			continue
 		case ctx.Err() != nil, isAnyOf(err, ErrFrozen, ErrLost, ErrAhead, ErrForeign):
 			return err
-		case !isLastTry:
-			return deletionError{err}
-		case isUnanswered(err):
-			hanging[pool] = err
+		case lastErr == nil:
+			r.undeleted = deletionError{err, pool}
+			return r.undeleted
+		default:
+			if isUnanswered(err) {
+				hanging[pool] = err
+			}
+			if err := r.trashUndeleted(ctx, f, err); err != nil {
+				return err
+			}
 		}
-		if err := r.trashUndeleted(ctx, f, err); err != nil {
-			return err
-		}
+		r.deleted = append(r.deleted, f.Ref)
 	}
 	return nil
 }
@@ -84,6 +100,9 @@ func (r *Runner) endJobs(ctx context.Context, files []File) error {
 
 // deleteWithCompanions is deleteEntry, and first deletes the label and the temporary files that go with the file.
 func (r *Runner) deleteWithCompanions(ctx context.Context, f File) error {
+	if !f.is(labelled | staged | layered | namesake) {
+		return r.deleteEntry(ctx, f)
+	}
 	h, err := r.storageHostFor(ctx, f.Ref.Host, f.Ref.Pool)
 	if err == nil && f.is(labelled) && f.Stage >= Filled {
 		err = disk.DropLabels(ctx, h, f.Ref.Pool, f.Ref.Name)

@@ -30,9 +30,10 @@ type Runner struct {
 	shutdownSent bool // the guest was asked to shut down
 	watchesDisks bool // reading the domain fails if it has other disks than recorded
 
-	oldSideErr error      // why this run has given up the old side; see tryWithoutOldSide
-	undoErr    error      // the cause of an undo that is repeated for the last time; see undoStep
-	deleted    []disk.Ref // the files that this run has retired
+	oldSideErr error         // why this run has given up the old side; see tryWithoutOldSide
+	undoErr    error         // the cause of an undo that is repeated for the last time; see undoStep
+	undeleted  deletionError // the last error of retire
+	deleted    []disk.Ref    // the files that this run has retired
 
 	// wantedImage looks up an image. Unlike desired, it also knows the snapshots in the record.
 	wantedImage func(spec.Address) *spec.Image

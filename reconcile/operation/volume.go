@@ -13,12 +13,11 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// createVolumeSteps create a volume. They have no undo, because an existing file of that name may hold data from before
-// the record was lost. Only a file that was seen to be missing enters the journal, and goes to the trash if its host
-// dies. Any other failure leaves at most an empty file, whose name is never used for another.
+// createVolumeSteps create a volume. An existing file of its name may hold data from before the record was lost, so
+// only one that was seen to be missing enters the journal.
 func createVolumeSteps() []Step {
 	return []Step{
-		{Name: "make", Does: "Create the volume's file unless it exists.", Do: createVolume},
+		{Name: "make", Does: "Create the volume's file unless it exists.", Do: createVolume, Undo: retireFiles},
 		{Name: "label", Does: "Write the label that identifies the file if the record is lost.", Do: labelVolume},
 	}
 }

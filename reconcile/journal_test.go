@@ -1,0 +1,231 @@
+package reconcile_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
+)
+
+// atLevel returns a scenario whose record is at a level.
+func atLevel(s scenario, level uint32) scenario {
+	setup := s.setup
+	s.setup = func(l *lab) {
+		l.kill()
+		l.rec = cluster.NewMemoryFrom(state.State{}, time.Now)
+		_, err := l.rec.Propose(l.t.Context(), state.Command{Bootstrap: &state.Bootstrap{
+			ClusterID: "11111111-1111-4111-8111-111111111111", Fleet: "default", Mode: state.Sim, Level: level,
+		}})
+		l.must(err)
+		l.startController()
+		setup(l)
+	}
+	return s
+}
+
+// forEachJournal runs a trial for each list of steps that an operation of a scenario commits, at the last point that
+// has it. A sample takes every seventh scenario.
+func forEachJournal(t *testing.T, level uint32, keep func(point) bool, run func(*trial)) {
+	for i, s := range matrixScenarios() {
+		if tier.Samples(t, tier.Test) && i%7 != 0 {
+			continue
+		}
+		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
+			s, seen := atLevel(s, level), map[string]bool{}
+			for _, c := range slices.Backward(listCells(t, s)) {
+				key := fmt.Sprint(c.op.ID, c.op.Steps)
+				if seen[key] || !keep(c.point) {
+					continue
+				}
+				seen[key] = true
+				t.Run(c.label, func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) {
+						tr := newTrial(t, s)
+						defer tr.kill()
+						tr.point = c.point
+						run(tr)
+					})
+				})
+			}
+		})
+	}
+}
+
+// crashAtPoint approves the scenario's change, and kills the controller at the trial's point.
+func (tr *trial) crashAtPoint() {
+	crash := newCrashPoint(0)
+	tr.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+		if op.ID == tr.op.ID && step == tr.step {
+			crash.trace(op, step, when)
+		}
+	}
+	tr.startController()
+	tr.approve()
+	select {
+	case <-crash.reached:
+	case <-time.After(time.Hour):
+		tr.t.Fatalf("the step was not reached\n%s", tr.dump())
+	}
+	tr.stop()
+	crash.disarm()
+	tr.kill()
+	tr.opts.Trace = nil
+}
+
+// resume starts a controller, and returns the trial's operation once that has ended or is parked.
+func (tr *trial) resume() *state.Operation {
+	tr.startController()
+	tr.awaitOpen()
+	op, _ := tr.rec.State().Operations.Get(tr.op.ID)
+	return op
+}
+
+func (tr *trial) checkSettles() {
+	p := tr.settle()
+	tr.must(tr.c.Housekeeping(tr.t.Context()))
+	tr.checkSafety(p)
+	if !p.Empty() || len(p.Errors) > 0 {
+		tr.t.Errorf("%d changes remain, errors %v\n%s", len(p.Changes), p.Errors, tr.dump())
+	}
+	tr.checkInvariants()
+}
+
+func TestOperationOfReleasedLevelIsFinished(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.Test)
+	for _, level := range []uint32{state.LevelTeams, state.Level} {
+		t.Run(fmt.Sprint("at ", level), func(t *testing.T) {
+			forEachJournal(t, state.LevelTeams, func(p point) bool { return len(p.op.Steps) > 0 }, func(tr *trial) {
+				tr.crashAtPoint()
+				_, err := tr.rec.Propose(tr.t.Context(), state.Command{RaiseLevel: &state.RaiseLevel{Level: level}})
+				tr.must(err)
+				if op := tr.resume(); op.Phase != state.Done || tr.rec.State().Level != level {
+					tr.t.Errorf("it is %s at level %d\n%s", op.Phase, tr.rec.State().Level, tr.dump())
+				}
+				tr.checkSettles()
+			})
+		})
+	}
+}
+
+// revoke marks the trial's operation to be undone, and returns its files that exist.
+func (tr *trial) revoke() []operation.File {
+	op, _ := tr.rec.State().Operations.Get(tr.op.ID)
+	_, err := tr.rec.Propose(tr.t.Context(), state.Command{
+		Revoke: &state.Revoke{Operation: op.ID, Epoch: op.Epoch, Reason: "it has failed"},
+	})
+	tr.must(err)
+	j, err := operation.NewJournal(tr.rec.State(), *op)
+	tr.must(err)
+	return slices.DeleteFunc(j.Files(), func(f operation.File) bool {
+		_, err := f.Ref.Get(tr.t.Context(), tr.world.OpenDirect(f.Ref.Host.Short()))
+		return err != nil
+	})
+}
+
+func TestUndoEndsAlthoughItsPoolFails(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.Test)
+	all := []string{"DeleteVolume", "GetVolume", "SelectVolumes", "EnsurePool", "StatFiles"}
+	hasUnusedFiles := func(p point) bool {
+		return !p.pastFinal && !slices.Contains(p.op.Steps, "define") && !slices.Contains(p.op.Steps, "landed") &&
+			(p.op.Action == state.Create || slices.ContainsFunc(p.op.Steps, func(step string) bool {
+				return strings.HasPrefix(step, "files ") || p.op.Action == state.MoveDisks
+			}))
+	}
+	for _, c := range []struct {
+		name    string
+		fault   sim.Fault
+		methods []string
+	}{
+		{"lost", sim.Fault{Kind: sim.Fail, Err: &hypervisor.PoolError{Fault: hypervisor.PoolBroken}}, all},
+		{"full", sim.Fault{Kind: sim.Fail, Err: hypervisor.ErrNoSpace}, all[:1]},
+		{"hangs", sim.Fault{Kind: sim.Drop}, all},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			forEachJournal(t, state.Level, hasUnusedFiles, func(tr *trial) {
+				tr.crashAtPoint()
+				files, fault := tr.revoke(), c.fault
+				for _, f := range files {
+					for _, method := range c.methods {
+						fault.Host, fault.Method = f.Ref.Host.Short(), method
+						tr.world.Inject(fault)
+					}
+				}
+				if op := tr.resume(); op.Phase != state.Revoked {
+					tr.t.Fatalf("it is %s: %v", op.Phase, tr.c.ParkedCause(op.ID))
+				}
+				for _, f := range files {
+					tr.world.ClearFaults(f.Ref.Host.Short())
+					if !tr.rec.State().HasInTrash(f.Ref.Host, f.Ref.RecordedPool(), f.Ref.Path()) {
+						tr.t.Errorf("%s is not in the trash", f.Ref.Path())
+					}
+				}
+				tr.checkSettles()
+			})
+		})
+	}
+}
+
+func TestCopyOfFencedSourceStaysUntilPurged(t *testing.T) {
+	s := scenarios[slices.IndexFunc(scenarios, func(s scenario) bool { return s.name == "cold adopted" })]
+	cells := listCells(t, s)
+	synctest.Test(t, func(t *testing.T) {
+		tr := newTrial(t, s)
+		defer tr.kill()
+		tr.point = cells[slices.IndexFunc(cells, func(c cell) bool { return c.step == "define" })].point
+		tr.crashAtPoint()
+		files := tr.revoke()
+		tr.must(tr.lose(tr.host, sim.Down))
+		tr.resume()
+		tr.fenceLost()
+		tr.settle()
+		tr.kill()
+		time.Sleep(365 * 24 * time.Hour)
+		tr.startController()
+		var held []string
+		for id, trash := range tr.rec.State().Trash.All() {
+			if !trash.Over(time.Now()) {
+				held = append(held, id)
+			}
+		}
+		if len(held) == 0 || len(held) != len(files) {
+			t.Fatalf("the trash holds %q of %d copies\n%s", held, len(files), tr.dump())
+		}
+		result, err := tr.c.EmptyTrash(t.Context(), planner.PurgeRequest{Trash: held, Confirmed: "default"})
+		if err != nil || len(result.Deleted) != len(held) {
+			t.Errorf("purging them: %+v, %v", result, err)
+		}
+	})
+}
+
+func TestRevokingOperationCommitsFactsFromLevel12(t *testing.T) {
+	for level, want := range map[uint32]bool{state.LevelTeams: false, state.LevelRealSize: true} {
+		s := atLevel(scenarios[slices.IndexFunc(scenarios, func(s scenario) bool { return s.name == "resize" })], level)
+		cells := listCells(t, s)
+		synctest.Test(t, func(t *testing.T) {
+			tr := newTrial(t, s)
+			defer tr.kill()
+			tr.point = cells[0].point
+			tr.crashAtPoint()
+			tr.revoke()
+			op, _ := tr.rec.State().Operations.Get(tr.op.ID)
+			_, err := tr.rec.Propose(t.Context(), state.Command{
+				Step: &state.Step{Operation: op.ID, Epoch: op.Epoch, Step: "was-on"},
+			})
+			tr.must(err)
+			if op = tr.resume(); slices.Contains(op.Steps, "was-on") != want || op.Phase != state.Revoked {
+				t.Errorf("at level %d it is %s with the steps %q", level, op.Phase, op.Steps)
+			}
+		})
+	}
+}
