@@ -102,6 +102,7 @@ func Find(in Input) List {
 		f.addPools()
 		f.addGuests()
 		f.addStalls()
+		f.addHeldCopies()
 		f.addBackups()
 		f.addFailover()
 	}

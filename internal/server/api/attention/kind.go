@@ -27,6 +27,7 @@ const (
 	Stalled         Kind = "stalled"
 	FenceDevice     Kind = "fence_device"
 	PoolFilling     Kind = "pool_filling"
+	CopyHeld        Kind = "copy_held"
 	BackupFailing   Kind = "backup_failing"
 	BackupOverdue   Kind = "backup_overdue"
 	Failover        Kind = "failover"
@@ -70,6 +71,7 @@ var kinds = []traits{
 	{Stalled, warning, shortDelay, "the operation goes on, or has ended"},
 	{FenceDevice, warning, 0, "passes its check, or was removed"},
 	{PoolFilling, warning, shortDelay, "the pool has room again"},
+	{CopyHeld, warning, shortDelay, "the copy was purged"},
 	{BackupFailing, warning, longDelay, "nothing is known to keep it from being backed up"},
 	{BackupOverdue, warning, shortDelay, "no backup is overdue any more"},
 	{Failover, warning, longDelay, "nothing is known to hinder a failover"},
