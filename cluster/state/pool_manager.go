@@ -1,6 +1,9 @@
 package state
 
-import "github.com/novaplan/novaplan/spec"
+import (
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/spec"
+)
 
 // PoolManager is the one host that may change a shared pool whose type doesn't arbitrate between hosts, as oVirt's
 // storage pool manager is. It needs LevelTeams.
@@ -45,7 +48,7 @@ func (st State) PoolsAwaiting(host spec.Address) (paths []string) {
 
 // AdviseLeftManager returns the remedy for a pool that awaits a host which has left the spec.
 func AdviseLeftManager(host spec.Address) string {
-	return "put its block back, reboot it, or switch it off and run `novaplan takeover -host-gone '" + string(host) + "'`"
+	return "put its block back, reboot it, or switch it off and run " + advise.Command("takeover -host-gone %s", host)
 }
 
 func (t *transition) changePool(c *ChangePool) *Refusal {

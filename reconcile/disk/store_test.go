@@ -349,3 +349,15 @@ func TestSimulatedImages(t *testing.T) {
 		}
 	}
 }
+
+func TestServerSaysThatItLookedForALocalImage(t *testing.T) {
+	image := spec.Image{Location: filepath.Join(t.TempDir(), "absent.qcow2")}
+	for _, tenants := range []*Tenants{nil, {}} {
+		s := newStore(t)
+		s.opts.Tenants = tenants
+		_, err := s.verifyLocal(t.Context(), image, checksum{}, nil)
+		if !errors.Is(err, os.ErrNotExist) || strings.Contains(err.Error(), "server looked") != (tenants != nil) {
+			t.Errorf("in a server: %t; got %v", tenants != nil, err)
+		}
+	}
+}

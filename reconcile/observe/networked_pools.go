@@ -75,7 +75,7 @@ func (s *observedPool) explainBlocklist(st state.State, host *spec.Host) {
 	}
 	s.idle.Why = "novaplan has put the host on Ceph's blocklist"
 	s.idle.Cure = "take the host back; `novaplan plan` shows what that waits for"
-	if host.Mode == spec.ModeFenced {
+	if state.IsDeclaredFenced(host) {
 		s.idle.Cure = `apply mode = "active" once the host is repaired`
 	} else if st.HostFencing(host.Address).Stage == state.HostFenced {
 		s.idle.Cure = "run " + advise.Command("unfence %s", host.Name) + " once the host is repaired"

@@ -172,7 +172,8 @@ func extraSpecProblem(key string) string {
 			key, property)
 	}
 	if instead := findAlternative(key); instead != "" {
-		return fmt.Sprintf("extra_specs %q isn't supported. Instead, %s.", key, instead)
+		return fmt.Sprintf("extra_specs %q isn't supported: its instances would run anywhere and without it. "+
+			"Instead, %s.", key, instead)
 	}
 	known := append(hardware.ExtraSpecs(), "hw:cpu_sockets", "hw:cpu_cores", "hw:cpu_threads")
 	if hint := didYouMean(key, known); hint != "" {

@@ -222,6 +222,13 @@ func TestExtraSpecsWithoutAnEffect(t *testing.T) {
 		{`"aggregate_instance_extra_specs:ssd" = "true"`, ""},
 		{`"capabilities:arch" = "x86_64", ssd = "true"`, ""},
 		{`"hw:cpu_policy" = "dedicated"`, ""},
+		{`"hw:cpu_max_sockets" = "1"`, `error "hw:cpu_sockets"`},
+		{`"hw:cpu_max_threads" = "1"`, `error "hw:cpu_threads"`},
+		{`"hw:cpu_socket" = "1"`, `error hw:cpu_sockets`},
+		{`"resources1:PCPU" = "2"`, `error "hw:cpu_policy" = "dedicated"`},
+		{`"resources:VGPU" = "1"`, `error "pci_passthrough:alias"`},
+		{`"hw:machine_type" = "pc"`, `error Write hw_machine_type`},
+		{`"hw:locked_memory" = "true"`, `error xml_patch`},
 		{`hw_cpu_policy = "dedicated"`, `warning Did you mean "hw:cpu_policy"?`},
 		{`hw_vendor = "acme"`, ""},
 		{`"hw:cpu_policy" = "shared"`, ""},
@@ -348,4 +355,12 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 		{`user_data = "#!/bin/sh\r\nls\r\n"`, `warning End lines with \n`},
 		{`user_data = "#!/bin/sh\nprintf 'a\r\n'\n"`, ""},
 	})
+}
+
+func TestWrappingKeepsCommandsWhole(t *testing.T) {
+	const command = "`novaplan stop 'instance.a[\"b  c\"]'`,"
+	if got := wrapText("First of all run "+command+" then wait.", 30); got != "First of all run\n"+command+
+		"\nthen wait." {
+		t.Errorf("got\n%s", got)
+	}
 }

@@ -55,6 +55,7 @@ func TestFirstFiveMinutes(t *testing.T) {
 	f.defineBare("kvm1", "create", "fleeting", f.lab.Hosts[0].Local)
 	f.run("adopt", "nobody").exits(1).says("neither a host of this folder nor a domain")
 	f.run("adopt", "fleeting").exits(1).says("it is transient", "nothing to adopt")
+	f.run("adopt", "fleeting", "first").exits(1).says("it is transient", "No file was written")
 	f.run("adopt", "kvm1").ok().says("instance.first-kvm1", "Wrote adopted.np.hcl")
 	f.run("plan").ok().says("1 to adopt")
 	f.apply()

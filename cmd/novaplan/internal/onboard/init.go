@@ -52,7 +52,7 @@ func (o *Init) Run(ctx context.Context, c *cli.Context, dir string) (err error) 
 	report(c, dir, draft)
 	if len(names) > 0 && !o.NoDoctor {
 		if err := checkHosts(ctx, c, dir); err != nil {
-			c.Warnf("the hosts weren't checked (%v); run novaplan doctor", err)
+			c.Warnf("the hosts weren't checked (%v); run `novaplan doctor`", err)
 		}
 	}
 	sayNext(c, dir, draft)
@@ -63,7 +63,7 @@ func (o *Init) Run(ctx context.Context, c *cli.Context, dir string) (err error) 
 // instances.
 func checkNew(dir string) error {
 	if specdir.HasSpec(dir) {
-		return fmt.Errorf("%s has a spec already, and nothing has to be prepared: begin with novaplan plan, "+
+		return fmt.Errorf("%s has a spec already, and nothing has to be prepared: begin with `novaplan plan`, "+
 			"or add guests that exist with `novaplan adopt -all`", describeFolder(dir))
 	}
 	if _, err := os.Stat(filepath.Join(dir, ".novaplan")); err == nil {

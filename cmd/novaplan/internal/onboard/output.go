@@ -11,8 +11,8 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/firstspec"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/alike"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -104,14 +104,13 @@ func indented(heading string, lines []string) []string {
 }
 
 func sayNext(c *cli.Context, dir string, d *firstspec.Draft) {
-	in := " " + distro.Quote(dir)
+	plan, apply := advise.Command("plan %s", dir), advise.Command("apply %s", dir)
 	if dir == "." {
-		in = ""
+		plan, apply = "`novaplan plan`", "`novaplan apply`"
 	}
 	effect := "creates " + string(d.Created)
 	if len(d.Adoptions) > 0 {
 		effect = "adopts " + render.Count(len(d.Adoptions), "guest") + " without an interruption"
 	}
-	fmt.Fprintf(c.Out, "\nNext: `novaplan plan%s` shows what would be done, and `novaplan apply%[1]s` %s.\n",
-		in, effect)
+	fmt.Fprintf(c.Out, "\nNext: %s shows what would be done, and %s %s.\n", plan, apply, effect)
 }

@@ -1,0 +1,36 @@
+package discover
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/verdict"
+	"github.com/novaplan/novaplan/spec"
+)
+
+func TestDeclaredPoolsAreNoObstacle(t *testing.T) {
+	declared := []spec.Pool{
+		{Address: "pool.ceph", Type: spec.PoolRBD, Path: "rbd:vms", Ceph: &spec.Ceph{Monitors: []string{"ours"}}},
+		{Address: "pool.lvm", Type: spec.PoolLogical, Path: "/dev/vg0"},
+	}
+	for _, c := range []struct {
+		path, monitor string
+		outside       bool
+	}{
+		{"rbd:vms/a", "ours:6789", false}, {"rbd:vms/a", "theirs:6789", true},
+		{"/dev/vg0/a", "", false}, {"/dev/vg1/a", "", true},
+	} {
+		g := &Guest{}
+		g.Found.Disks = []hypervisor.FoundDisk{{Path: c.path, Format: "raw", Block: true}}
+		if c.monitor != "" {
+			g.Found.Disks[0].Ceph = &hypervisor.CephLogin{Monitors: []string{c.monitor}}
+		}
+		f := &Fleet{Hosts: []*Host{{Guests: []*Guest{g}}}}
+		f.judgeMoves(t.Context(), []*verdict.Destination{{}}, declared)
+		if said := fmt.Sprint(g.Found.Obstacles); strings.Contains(said, "declare its") != c.outside {
+			t.Errorf("%s at %q: %s", c.path, c.monitor, said)
+		}
+	}
+}
