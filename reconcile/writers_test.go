@@ -53,6 +53,10 @@ func TestACutOffHostStaysOutOfCephUntilItIsClean(t *testing.T) {
 		l.world.SetCondition("kvm1", sim.Up)
 		l.world.SetCephCut("kvm1", false)
 		l.setMode(1, spec.ModeActive)
+		if said := fmt.Sprint(l.plan().Warnings); !strings.Contains(said,
+			"novaplan has put the host on Ceph's blocklist") {
+			l.t.Errorf("the plan blames something else: %s", said)
+		}
 		l.tryToApply(time.Minute)
 		if err := l.c.Housekeeping(l.t.Context()); !l.isFirstBlocklisted() || l.only().Host == "host.kvm1" {
 			l.t.Fatalf("%v\n%s", err, l.dump())

@@ -108,8 +108,11 @@ func (c *topLevelBlocks) collectBlock(
 	ev *evaluator, typ string, labels []string, labelRanges []hcl.Range, body hcl.Body, typeRng hcl.Range,
 ) {
 	if planned, ok := plannedBlocks[typ]; ok {
-		ev.errorf(typeRng, "Not supported yet",
-			"%s: this version of novaplan doesn't have them. Remove the block for now.", planned)
+		instead := "Remove the block for now."
+		if typ == "import" {
+			instead = "Remove the block. Then `novaplan adopt -all -dry-run` prints blocks for the guests that exist."
+		}
+		ev.errorf(typeRng, "Not supported yet", "%s: this version of novaplan doesn't have them. %s", planned, instead)
 		return
 	}
 	if instead, ok := foreignBlocks[typ]; ok {

@@ -13,7 +13,7 @@ import (
 )
 
 // errProtected means that a file is write-protected, even though its folder may allow replacing it.
-var errProtected = errors.New("it is write-protected, so it stays as it is; chmod u+w lets fmt write it")
+var errProtected = errors.New("it is write-protected, so it stays as it is; chmod u+w lets novaplan write it")
 
 // Write replaces the file by After, unless its content is no longer Before.
 func (f Formatted) Write() error {

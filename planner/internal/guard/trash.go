@@ -73,6 +73,12 @@ func ReportNotInTrash(given *input.Given, out *draft.Draft, a spec.Address) {
 					advise.Command("revert %s", a)),
 			}
 		}
+		if last := given.LastLife(a); last != nil && last.UUID != in.UUID {
+			m.Detail = append(m.Detail,
+				"The trash has the disks of an earlier guest of this address until "+phrase.Time(last.Expires)+".",
+				"To get them, rename the present guest with a moved block, and apply. Don't remove it.",
+				"Then delete the moved block, write this block again, and run "+advise.Command("undelete %s", a)+".")
+		}
 	} else if last := given.LastLife(a); last != nil { // It is in the trash, but cannot be restored.
 		m.Summary = fmt.Sprintf("%s can't be undeleted: it was shelved when it was terminated, "+
 			"and its images are in another pool than its disks were", a)

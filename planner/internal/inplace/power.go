@@ -114,7 +114,8 @@ func (u *Updater) warnStaysOff(inst *fleet.Instance) {
 	u.draft.Warn(plan.Message{Code: plan.CodeStaysOff, Address: a, Source: inst.Source(),
 		Summary: fmt.Sprintf("%s should run, but is off, and no apply starts it", a),
 		Detail: []string{
-			"`novaplan start ADDRESS` starts it, and `novaplan stop ADDRESS` notes that it is meant to be off.",
+			advise.Command("start %s", a) + " starts it, and " + advise.Command("stop %s", a) +
+				" notes that it is meant to be off.",
 			"Its on_poweroff or on_crash, or else the cluster's drift policy, decides about such guests.",
 		}})
 }
@@ -245,9 +246,13 @@ func (u *Updater) pauseOrSuspend(
 // reportBadTransition reports that the wanted state cannot be reached from the current one, and names the states that
 // can.
 func (u *Updater) reportBadTransition(inst *fleet.Instance, to, allowed string) {
+	detail := guard.AdviseStart(inst)
+	if !guard.IsPausedByIOError(inst) { // No state in its block ends that pause.
+		detail = append([]string{"Allowed now: state = " + quoteStates(allowed) + ". Apply that first."}, detail...)
+	}
 	u.draft.Fail(plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s is %s and can't become %s from there", inst.Address(), inst.StateName(), to),
-		Detail:  []string{"Allowed now: state = " + quoteStates(allowed) + ". Apply that first."}})
+		Detail:  detail})
 }
 
 func quoteStates(s string) string {
