@@ -134,11 +134,12 @@ func (tr *trial) startIfItCannotBePaused() {
 	}
 }
 
-// resume resolves a suspended guest that holds up its operation. Any other is resumed as it was suspended, by hand.
+// resume resolves a suspended guest that holds up its operation. Whoever has suspended it then resumes it.
 func (tr *trial) resume() {
 	if tr.rec.State().Busy(tr.op.Instance) != nil {
 		tr.resolve(tr.op.Instance, "")
-	} else if d := tr.findGuest(tr.uuid); d.Power == hypervisor.PowerSaved {
+	}
+	if d := tr.findGuest(tr.uuid); d.Power == hypervisor.PowerSaved {
 		tr.must(tr.world.OpenDirect(d.Host).StartDomain(tr.t.Context(), d.UUID))
 	}
 }

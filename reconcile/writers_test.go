@@ -85,10 +85,10 @@ func TestAnUndoneEvacuationLetsNoOldQEMUIntoCeph(t *testing.T) {
 		l.tryToApply(time.Minute)
 		err := l.c.Housekeeping(l.t.Context())
 		if !l.world.HostTruth("kvm1").Blocked || l.only().Host != "host.kvm1" ||
-			!strings.Contains(fmt.Sprint(err), "virsh destroy") {
+			!strings.Contains(fmt.Sprint(err), "`novaplan resolve") {
 			l.t.Fatalf("%v\n%s", err, l.dump())
 		}
-		l.must(l.world.OpenDirect("kvm1").DestroyDomain(l.t.Context(), l.only().UUID))
+		l.resolve(l.only().Address, "kvm1")
 		l.must(l.c.Housekeeping(l.t.Context()))
 		l.apply()
 		if l.checkSees("restarted", l.data); l.isFirstBlocklisted() || l.runningTotal() != 1 {
@@ -105,8 +105,14 @@ func TestSavedMemoryKeepsAHostOutOfCeph(t *testing.T) {
 		client.Blocked = true
 		l.mustCommit(state.Command{NoteCephClient: &state.NoteCephClient{Host: "host.kvm1", Client: client}})
 		err := l.c.Housekeeping(l.t.Context())
-		if !l.isFirstBlocklisted() || !strings.Contains(fmt.Sprint(err), "managedsave-remove") {
+		if !l.isFirstBlocklisted() || !strings.Contains(fmt.Sprint(err), "`novaplan resolve") {
 			l.t.Errorf("%v\n%s", err, l.dump())
+		}
+		l.resolve(l.only().Address, "kvm1")
+		l.setPower(spec.Running)
+		l.apply()
+		if l.checkSees("restarted", l.data); l.isFirstBlocklisted() {
+			l.t.Error(l.dump())
 		}
 	})
 }

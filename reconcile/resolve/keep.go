@@ -297,7 +297,9 @@ func (s *survey) quietDomain(ctx context.Context, c *guestCopy) (*domain, error)
 	switch {
 	case err != nil:
 	case !s.dropsMemory(c):
-		err = h.EndCopy(ctx, d.UUID)
+		if err = h.EndCopy(ctx, d.UUID); errors.Is(err, hypervisor.ErrCopyEnding) {
+			err = nil // An aborted mirror waits for room in its pool, and can no longer become the disk.
+		}
 	case d.Power == hypervisor.PowerSaved:
 		err = s.repair.Remove(ctx, d.host)
 	default:
