@@ -45,12 +45,13 @@ func (s *rollStep) keepsMajority(wave []*state.RollHost) bool {
 // caller repeats its step there.
 func (s *rollStep) handOver(ctx context.Context, wave []*state.RollHost) error {
 	lost := s.serversLostWith(wave)
-	staying := s.servers.Where(func(other planner.Server) bool { return other.Healthy && !slices.Contains(lost, other) })
+	staying := s.servers.Where(func(o planner.Server) bool { return o.Healthy && !slices.Contains(lost, o) })
 	if len(staying) == 0 || !slices.ContainsFunc(lost, func(own planner.Server) bool { return own.Leads }) {
 		return nil
 	}
 	later := s.serversLostWith(s.at(state.RollWaiting))
-	next := staying[max(0, slices.IndexFunc(staying, func(o planner.Server) bool { return !slices.Contains(later, o) }))]
+	isSpared := func(o planner.Server) bool { return !slices.Contains(later, o) }
+	next := staying[max(0, slices.IndexFunc(staying, isSpared))]
 	if err := s.c.opts.Cluster.TransferLeadership(ctx, next.Name); err != nil {
 		return fmt.Errorf("%w: hand leadership to %s: %w", ErrNotLeader, next.Name, err)
 	}

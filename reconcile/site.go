@@ -67,8 +67,8 @@ func (c *Controller) StartSite(ctx context.Context, by string) (result planner.S
 	return result, err
 }
 
-// approveSiteStarts approves the starts of guests that the shutdown has stopped, and nothing else. It returns a function
-// that says why a guest is still off afterwards.
+// approveSiteStarts approves the starts of guests that the shutdown has stopped, and nothing else. It returns a
+// function that says why a guest is still off afterwards.
 func (c *Controller) approveSiteStarts(ctx context.Context, by string) (func(*state.Instance) string, error) {
 	c.approving.Lock()
 	defer c.approving.Unlock()
@@ -87,7 +87,8 @@ func (c *Controller) approveSiteStarts(ctx context.Context, by string) (func(*st
 		}
 	}
 	a := planner.Approval{
-		Options: opts, Base: plan.Base, Digest: plan.Digest, By: by, Origin: "site", Request: "site-" + uuid.NewString(),
+		Options: opts, Base: plan.Base, Digest: plan.Digest, By: by, Origin: "site",
+		Request: "site-" + uuid.NewString(),
 	}
 	_, err = c.approveLocked(ctx, a, st, func() (*planner.Plan, *planner.Observed, state.State, error) {
 		return plan, seen, st, nil

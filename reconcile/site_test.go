@@ -356,3 +356,25 @@ func TestOnlyAWholeBlockStopsAtOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestTheEventOfARestoreNamesTheWayBack(t *testing.T) {
+	withFencing(t, func(l *lab) {
+		l.spec.Pools[0].Shared, l.spec.Instances[0].OnHostLoss = false, spec.LossRestore
+	}, func(l *lab) {
+		l.keepBackups()
+		l.backUpNow()
+		time.Sleep(2 * time.Hour)
+		in, _ := l.vm(0)
+		l.world.SetCondition(l.hostName(in.Host), sim.Down)
+		time.Sleep(5 * time.Minute)
+		text := ""
+		for e := range l.rec.State().EventsAfter(0) {
+			if e.Outcome == state.OutcomeEvacuated {
+				text = e.Message
+			}
+		}
+		if !strings.Contains(text, "the backup is 2h") || !strings.Contains(text, "`novaplan revert 'instance.vm[0]'`") {
+			l.t.Errorf("the event is %q", text)
+		}
+	})
+}

@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/internal/advise"
 )
 
-// describeRollback says how far a restore has taken a dead host's guest back, and how to get its newer disks. It returns
-// "" for other evacuations.
+// describeRollback says how far a restore has taken a dead host's guest back, and how to get its newer disks.
+// It returns "" for other evacuations.
 func (t *transition) describeRollback(op *Operation) string {
 	if t.Level < LevelRealSize || op.Kind != RestoreElsewhere || op.Backup == nil {
 		return ""

@@ -7,15 +7,15 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Site is an outage of the whole fleet, from its shutdown until its hosts and guests are back. One that nobody announced
-// begins at SiteStarting. It needs LevelRealSize. Its methods accept nil.
+// Site is an outage of the whole fleet, from its shutdown until its hosts and guests are back. One that nobody
+// announced begins at SiteStarting. It needs LevelRealSize. Its methods accept nil.
 type Site struct {
 	Version uint64    `json:"version"` // the index of the entry that wrote it
 	Stage   SiteStage `json:"stage"`
 	Since   time.Time `json:"since"` // when the stage began
 	By      string    `json:"by,omitempty"`
 
-	Deadline time.Time `json:"deadline,omitzero"`  // by which all guests are to be off; zero once the shutdown has ended
+	Deadline time.Time `json:"deadline,omitzero"`  // by which all guests are to be off; zero after the shutdown
 	StayOff  bool      `json:"stay_off,omitempty"` // only an operator ends the hold
 	// Marked names the hosts that got a boot mark. One that answers without it has been off.
 	Marked []string `json:"marked,omitempty"`

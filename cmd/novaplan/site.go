@@ -40,8 +40,8 @@ func newSite(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "site",
 		Short: "Shut all guests down before a loss of power, and start them again",
-		Long: `Site acts on the guests of all stacks, by the spec that was applied last. It edits no file, and with a server
-it needs no folder.`,
+		Long: `Site acts on the guests of all stacks, by the spec that was applied last. It edits no file, and with
+a server it needs no folder.`,
 		Example: "  novaplan site shutdown -deadline 4m -auto-approve\n  novaplan site start",
 		Args:    cli.NoSubcommand,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
@@ -58,9 +58,9 @@ func (x *siteCommand) newShutdown() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "shutdown [DIR]",
 		Short: "Shut all guests down within a deadline, and hold repairs and fencing",
-		Long: `Shutdown presses the power buttons of all guests at once, also of locked and paused ones. A guest waits only
-for those that depend on it, and loses its power when its share of the deadline is over. Guests that carry servers go
-last. The hosts stay on.
+		Long: `Shutdown presses the power buttons of all guests at once, also of locked and paused ones. A guest waits
+only for those that depend on it, and loses its power when its share of the deadline is over. Guests that carry servers
+go last. The hosts stay on.
 
 Nothing is then repaired, fenced, applied, backed up or rolled, until the hosts have rebooted or you start the site.
 
@@ -73,7 +73,7 @@ The exit status is 0 if all guests shut down by themselves, 2 if some lost their
 				return cli.UsageError(cmd, "-deadline must be from 10s to 24h")
 			}
 			if !approve {
-				if err := x.c.Confirm(cmd.Context(), "Shut down every guest of every stack within %s?", deadline); err != nil {
+				if err := x.c.Confirm(cmd.Context(), "Shut down all guests within %s?", deadline); err != nil {
 					return err
 				}
 			}
@@ -188,8 +188,9 @@ func (x *siteCommand) send(
 // isFinal reports whether a controller has refused a request that it would refuse again.
 func isFinal(err error) bool {
 	refusal, ok := errors.AsType[*wire.Error](err)
-	return ok && !slices.Contains(
-		[]string{wire.CodeUnavailable, wire.CodeNoLeader, wire.CodeBusy, wire.CodeReadOnly, wire.CodeFailed}, refusal.Code)
+	return ok && !slices.Contains([]string{
+		wire.CodeUnavailable, wire.CodeNoLeader, wire.CodeBusy, wire.CodeReadOnly, wire.CodeFailed,
+	}, refusal.Code)
 }
 
 func (x *siteCommand) print(site *wire.Site, summary string) error {

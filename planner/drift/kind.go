@@ -51,7 +51,7 @@ type treatment struct {
 
 // kinds lists every kind, in the order of display.
 var kinds = []treatment{
-	{kind: Stopped, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundStopped, planner.ReasonSiteStart}},
+	{kind: Stopped, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundStopped}},
 	{kind: Autostart, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundRebooted}},
 	{kind: Crashed, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundCrashed}},
 	{kind: Saved, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundSaved}},
@@ -186,6 +186,9 @@ func codesOf(kind Kind) []string {
 
 // KindOf returns the kind of difference that a change with this reason code repairs.
 func KindOf(code string) Kind {
+	if code == planner.ReasonSiteStart { // It is not among the codes, because no policy leaves it out.
+		return Stopped
+	}
 	for i := range kinds {
 		if slices.Contains(kinds[i].codes, code) {
 			return kinds[i].kind

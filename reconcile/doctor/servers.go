@@ -25,7 +25,8 @@ func (c *checker) checkServers() (checks []planner.Check) {
 		case len(inGuests) > 0 && healthy.DescribeLoss(stranded) != "":
 			checks = append(checks, newCheck(h, "servers", planner.CheckWarning,
 				fmt.Sprintf("server %s runs in %s and won't come back after a loss of power, nor will any guest: "+
-					"only a leader starts guests, and %s", inGuests[0].Name, inGuests[0].Guest, healthy.DescribeLoss(stranded)),
+					"only a leader starts guests, and %s",
+					inGuests[0].Name, inGuests[0].Guest, healthy.DescribeLoss(stranded)),
 				fmt.Sprintf("run at least %d of the servers on the hosts themselves, or on machines that novaplan "+
 					"doesn't manage", len(healthy)/2+1)))
 		case loss != "" && len(c.Servers) > 1:

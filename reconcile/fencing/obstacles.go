@@ -65,7 +65,7 @@ func (l *loop) findObstacle(h *spec.Host, s signs) string {
 	case braked != nil && time.Since(braked.at) < policy.Patience: // Hosts come back from an outage one by one.
 		return braked.why
 	case st.Site.Awaits(h.Name, time.Now()):
-		return fmt.Sprintf("it may still be booting after the site's outage, and is left on until %s; if it is dead, run %s",
+		return fmt.Sprintf("it may still be booting after an outage, and is left on until %s; if it is dead, run %s",
 			st.Site.Since.Add(bootTime).UTC().Format("15:04 MST"), advise.Command("fence %s", h.Name))
 	case s.views == nil, time.Since(s.heard) < policy.Patience:
 		return "the members are still listening for it"

@@ -129,7 +129,7 @@ func (l *loop) awaitBoots(ctx context.Context, late []*spec.Host) {
 		for _, h := range late {
 			c.Site.Late = append(c.Site.Late, h.Name)
 		}
-		c.Message = shorten(fmt.Sprintf("the site seems to have lost power; these hosts get %s to boot: %s",
+		c.Message = shorten(fmt.Sprintf("several hosts may have lost power together; these get %s to boot: %s",
 			bootTime, strings.Join(c.Site.Late, ", ")))
 		err := commit.One(ctx, l.env.Record, state.Command{SetSite: c})
 		if refusal := commit.RefusalOf(err); refusal == nil || refusal.Code != state.Stale {

@@ -1,6 +1,8 @@
 package site
 
 import (
+	"slices"
+
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
@@ -12,7 +14,7 @@ type node struct {
 	in            *state.Instance // nil for a set
 	before, after []*node         // those that go off before and after it
 	isServer      bool
-	// share is the part of the whole time after which its power is cut. A chain of dependencies divides the time evenly.
+	// share is the part of the whole time after which its power is cut. A chain of dependencies divides it evenly.
 	share float64
 }
 
@@ -23,7 +25,8 @@ func newOrder(st state.State, servers planner.Servers) map[string]*node {
 		first.after, then.before = append(first.after, then), append(then.before, first)
 	}
 	for _, in := range st.Instances.All() {
-		n := &node{in: in, isServer: len(servers.Where(func(s planner.Server) bool { return s.Guest == in.Address })) > 0}
+		n := &node{in: in}
+		n.isServer = slices.ContainsFunc(servers, func(s planner.Server) bool { return s.Guest == in.Address })
 		if guests[in.UUID] = n; n.isServer {
 			link(last, n)
 			continue

@@ -98,8 +98,8 @@ func (m *Manager) advanceHold(ctx context.Context, st state.State, last *census)
 	return commit.One(ctx, m.env.Record, state.Command{SetSite: c})
 }
 
-// NoteReturns strikes the hosts that answer and the guests that run off the site's lists, and ends the outage once those
-// are empty. It returns the guests that don't run yet.
+// NoteReturns strikes the hosts that answer and the guests that run off the site's lists, and ends the outage once
+// those are empty. It returns the guests that don't run yet.
 func (m *Manager) NoteReturns(ctx context.Context) (off []*state.Instance, err error) {
 	st := m.state()
 	if st.Site == nil || st.Site.Holds() {

@@ -45,10 +45,11 @@ func TestSiteOutage(t *testing.T) {
 func TestSiteShutdownWithoutAServer(t *testing.T) {
 	tier.Of(t, tier.All)
 	t.Parallel()
+	const pool = "pool = pool.local"
 	f := newCounterFleet(t, 1, "")
 	f.write("instances.np.hcl", fmt.Sprintf("image \"deaf\" { source = %q }\n", labtest.DeafCounterImage(t))+
-		fmt.Sprintf(guardedGuest, "db", onFirst)+
-		strings.Replace(fmt.Sprintf(guardedGuest, "app", onFirst+"\ndepends_on = [instance.db]"), "linux", "deaf", 1))
+		fmt.Sprintf(guardedGuest, "db", pool)+
+		strings.Replace(fmt.Sprintf(guardedGuest, "app", pool+"\ndepends_on = [instance.db]"), "linux", "deaf", 1))
 	f.apply()
 	marker := f.marker("instance.db")
 	f.lab.Virsh("kvm1", "suspend", f.instance("instance.db").Domain)
@@ -83,8 +84,9 @@ func TestRollOfHostsWithServers(t *testing.T) {
 	g.follow(g.run(roll...).exits(1).says("no majority"), "list-peers").says("gamma")
 	g.start(gamma)
 	g.healthy()
+	before := g.ticks("instance.db")
 	g.run(roll...).ok()
-	if g.comesBack("db", "kvm1"); g.leader() == alpha {
+	if g.ranOn(before); g.leader() == alpha {
 		t.Error("the server on the serviced host still leads")
 	}
 }
