@@ -96,7 +96,8 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	c.trash = &trash.Bin{Fleet: c.fleet, DoubtName: c.env.DoubtName}
 	c.fencer = fencing.New(fencing.Env{
 		Record: rec, Fleet: fleetAdapter{hostsAdapter{c}}, Switches: opts.Switches, Unseal: c.unseal, Log: opts.Log,
-		Blocklist: opts.Blocklist, WasLeaderless: func() bool { return opts.Cluster != nil && opts.Cluster.WasLeaderless() },
+		Blocklist:     opts.Blocklist,
+		WasLeaderless: func() bool { return opts.Cluster != nil && opts.Cluster.WasLeaderless() },
 	})
 	c.resolver = resolve.New(c.fleet, c.env)
 	c.env.Writers = writersAdapter{c.fencer, c}

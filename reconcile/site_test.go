@@ -359,6 +359,7 @@ func TestOnlyAWholeBlockStopsAtOnce(t *testing.T) {
 
 func TestTheEventOfARestoreNamesTheWayBack(t *testing.T) {
 	withFencing(t, func(l *lab) {
+		l.wantInstances(1)
 		l.spec.Pools[0].Shared, l.spec.Instances[0].OnHostLoss = false, spec.LossRestore
 	}, func(l *lab) {
 		l.keepBackups()
