@@ -55,7 +55,7 @@ func TestGuestThatRunsAtItsSourceAfterTheMoveKeepsItsWrites(t *testing.T) {
 					l.apply()
 				}
 				want := <-written
-				if now := l.only(); now.Phase != state.Frozen || !strings.Contains(now.Why, "after it was copied") {
+				if now := l.only(); now.Phase != state.Frozen || !strings.Contains(now.Why, "novaplan resolve") {
 					t.Fatalf("it is %s on %s: %s", now.Phase, now.Host, now.Why)
 				}
 				if !c.runsOn {

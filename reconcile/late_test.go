@@ -240,7 +240,7 @@ func TestOffAtBothEnds(t *testing.T) {
 		l.arriveUnseenAndLosePower(t)
 		l.setBothHosts(sim.Up)
 		in, _ := l.rec.State().Instances.Get("instance.vm[0]")
-		if in.Phase != state.Frozen || !strings.Contains(in.Why, "its newest disk") || l.runningTotal() != 0 {
+		if in.Phase != state.Frozen || !strings.Contains(in.Why, "novaplan resolve") || l.runningTotal() != 0 {
 			t.Fatalf("it is %s: %s; guests run on %v\n%s", in.Phase, in.Why, l.runningByHost(), l.dump())
 		}
 		if err := l.c.Takeover(t.Context(), &l.spec, nil, "test"); err == nil ||

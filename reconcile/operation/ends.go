@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,10 +85,10 @@ func endStateOf(d hypervisor.Domain) EndState {
 // then known to be the newest, even if that host fails before the source can be read.
 const stepLanded = "landed"
 
-// checkLanded reports whether the guest has ever been seen running at the destination, and commits that the first time.
-func (r *Runner) checkLanded(ctx context.Context, source, dest EndState, generation uint64) (bool, error) {
+// commitLanded commits that the guest runs at the destination if it does, and reports whether it ever has.
+func (r *Runner) commitLanded(ctx context.Context, source, dest EndState, generation uint64) (bool, error) {
 	ran := dest == On && generation == r.inst.Generation+1 && source != On && source != Leaving
-	if r.isCommitted(stepLanded) || r.op.Kind != state.Live || !ran || r.op.Phase == state.Revoking {
+	if r.isCommitted(stepLanded) || r.op.Kind != state.Live || !ran || !r.canCommit() {
 		return r.isCommitted(stepLanded), nil
 	}
 	err := r.commitStep(ctx, stepLanded)
@@ -107,7 +108,7 @@ func (r *Runner) judgeEnds(ctx context.Context) (Verdict, error) {
 	} else if source == Gone && dest == Strange && r.isSuspendedOn(ctx, r.op.To, r.inst.Generation+1) {
 		dest = Off
 	}
-	landed, err := r.checkLanded(ctx, source, dest, generation)
+	landed, err := r.commitLanded(ctx, source, dest, generation)
 	if err != nil {
 		return Freeze, err
 	}
@@ -117,8 +118,9 @@ func (r *Runner) judgeEnds(ctx context.Context) (Verdict, error) {
 	if verdict != Freeze {
 		return verdict, nil
 	}
-	err = fmt.Errorf("%s is %s on %s and %s on %s", r.inst.Address, source, r.hostName(r.op.From), dest,
-		r.hostName(r.op.To))
+	words := map[EndState]EndState{On: "running", Strange: "in an unexpected state"}
+	err = fmt.Errorf("%s is %s on %s and %s on %s", r.inst.Address, cmp.Or(words[source], source), r.hostName(r.op.From),
+		cmp.Or(words[dest], dest), r.hostName(r.op.To))
 	if cause := errors.Join(sourceErr, destErr); cause != nil {
 		err = fmt.Errorf("%w: %w", err, cause)
 	}

@@ -62,7 +62,7 @@ func (t *takeover) skipBusy(ctx context.Context) {
 		hasTwoTPMs := !in.TPM().IsZero() && op.Kind == state.Cold && slices.Contains(op.Steps, state.StepMoved) &&
 			t.found[in.UUID] != nil
 		if (in.NeedsCopy() || hasTwoTPMs) && !t.hasNewestDisk(ctx, t.found[in.UUID], op) {
-			advice := advise.Command("resolve %s", address) + " shows both"
+			advice := advise.Resolve(address)
 			if t.found[in.UUID] == nil {
 				advice = "no host has its domain, and the files on both are kept; " + advice
 			}
