@@ -68,7 +68,8 @@ func TestHostLifecycle(t *testing.T) {
 	f.use("e2e", "1", "")
 	f.apply()
 	runSection("Adding a host")
-	f.run("host", "add", kvm2.URI+"?no_tty=1", "-name", "twin").exits(1).says("the same machine as kvm2")
+	f.run("host", "add", "qemu+tcp://"+kvm2.Address+":16509/system", "-name", "twin").exits(1).
+		says("the same machine as kvm2")
 	guests := fmt.Sprintf(lifelongGuest, "web", "shared", "kvm2", "") +
 		fmt.Sprintf(lifelongGuest, "cache", "local", "kvm2", "") +
 		fmt.Sprintf(lifelongGuest, "db", "local", "kvm2", "backup {\ninterval = \"24h\"\nfolder = \"backups\"\n}")
