@@ -27,7 +27,7 @@ var disturbances = []disturbance{
 	{"start", point.isOff, byHand(nil), nil, nil},
 	{"start and stop", point.isOff, byHand(hypervisor.Host.DestroyDomain), nil, (*trial).startIfItCannotBePaused},
 	{"power off", point.runs, byHand(hypervisor.Host.DestroyDomain), nil, (*trial).startIfItCannotBePaused},
-	{"suspend", point.canRun, byHand(hypervisor.Host.SaveDomain), nil, (*trial).resume},
+	{"suspend", point.canRun, byHand(hypervisor.Host.SaveDomain), nil, (*trial).resumeGuest},
 	{"snapshot", point.runs, (*trial).snapshotByHand, nil, (*trial).commitOverlays},
 	{"host dies", func(p point) bool { return p.host != "" },
 		func(tr *trial) error { return tr.lose(tr.host, sim.Down) }, (*trial).fenceLost, (*trial).bringBack},
@@ -135,7 +135,7 @@ func (tr *trial) startIfItCannotBePaused() {
 }
 
 // resume resolves a suspended guest that holds up its operation. Whoever has suspended it then resumes it.
-func (tr *trial) resume() {
+func (tr *trial) resumeGuest() {
 	if tr.rec.State().Busy(tr.op.Instance) != nil {
 		tr.resolve(tr.op.Instance, "")
 	}
