@@ -250,6 +250,7 @@ type Trash struct {
 	Host     string    `json:"host"`
 	Disks    []string  `json:"disks"`
 	Expires  time.Time `json:"expires"`
+	Held     bool      `json:"held,omitempty" doc:"it doesn't expire, and stays until it is purged"`
 }
 
 // Hosts is the response to GET /v1/hosts.

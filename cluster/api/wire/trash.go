@@ -22,6 +22,7 @@ type TrashItem struct {
 	Expires  time.Time `json:"expires"`        // when it will be deleted
 	Back     string    `json:"back,omitempty"` // the command that restores it
 	Why      string    `json:"why,omitempty"`  // the reason why Back is empty
+	Held     bool      `json:"held,omitempty" doc:"it doesn't expire, and stays until it is purged"`
 }
 
 // PurgeRequest asks to delete items in the trash at once.

@@ -52,7 +52,7 @@ func (h *Handler) fromWaste(w *planner.TrashItem) wire.TrashItem {
 	return wire.TrashItem{
 		ID: w.ID, Name: w.Name(), Address: string(w.Instance), What: w.What, Host: string(w.Host),
 		HostName: h.hostName(w.Host), Shared: w.Pool.Shared,
-		Files: files, Bytes: w.Bytes, Since: w.At, Expires: w.Expires, Back: w.Back, Why: w.Why,
+		Files: files, Bytes: w.Bytes, Since: w.At, Expires: w.Expires, Back: w.Back, Why: w.Why, Held: w.IsHeld(),
 	}
 }
 

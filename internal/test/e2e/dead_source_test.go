@@ -8,6 +8,7 @@ import (
 	endian "encoding/binary"
 	"io"
 	"net"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -61,10 +62,52 @@ func TestSourceDiesAfterMove(t *testing.T) {
 	f.settled()
 }
 
+// TestCopyOutlivesDeadSource kills the source of a cold migration whose copy is complete. The trash holds the copy
+// although its retention is zero, until the operator runs what the status advises.
+func TestCopyOutlivesDeadSource(t *testing.T) {
+	tier.Of(t, tier.All)
+	t.Parallel()
+	f := newCounterFleet(t, 2, alone)
+	f.drain("2")
+	f.apply()
+	f.mark(onLocal, "7", 0)
+	f.run("stop", "-auto-approve", onLocal).ok()
+
+	const callDefine, callDefineWithFlags = 11, 350
+	relay, held := holdProcedures(f, f.lab.Host("kvm2").Socket, f.instance(onLocal).UUID, callDefine, callDefineWithFlags)
+	detour := `each.key == "2" ? "qemu+tcp://` + relay + `/system" : `
+	f.edit("hosts.np.hcl", `"qemu+tcp:`, detour+`"qemu+tcp:`)
+	f.drain("1")
+	p := f.begin("apply", "-auto-approve")
+	select {
+	case <-held:
+	case <-within(t).Done():
+		t.Fatalf("no domain was to be defined: %+v", p.wait())
+	}
+	p.signal(syscall.SIGKILL)
+	p.wait()
+	f.lab.KillHost("kvm1")
+	f.edit("hosts.np.hcl", `? "drain"`, `? "fenced"`)
+	f.run("apply", "-auto-approve", "-allow-partial") // The migration fails.
+
+	trash := f.status().Trash
+	if len(trash) != 1 || !trash[0].Held {
+		t.Fatalf("want the copy held in the trash: %+v", trash)
+	}
+	f.lab.Exec("kvm2", "qemu-io", "-r", "-c", "read -P 7 15M 64k", trash[0].Disks[0])
+	f.follow(f.run("status"), "^trash purge").ok()
+	f.lab.Exec("kvm2", "test", "!", "-e", trash[0].Disks[0])
+}
+
 // holdDeletion returns an address on loopback that leads to a libvirtd's socket. A call to delete a file of the
 // instance never arrives there, and is reported on the channel.
 func holdDeletion(f *fleet, socket, uuid string) (string, <-chan struct{}) {
 	const callDeleteVolume = 94
+	return holdProcedures(f, socket, uuid, callDeleteVolume)
+}
+
+// holdProcedures is holdDeletion for any procedures of libvirt's protocol.
+func holdProcedures(f *fleet, socket, uuid string, procedures ...uint32) (string, <-chan struct{}) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	f.must(err)
 	f.t.Cleanup(func() { listener.Close() })
@@ -83,7 +126,7 @@ func holdDeletion(f *fleet, socket, uuid string) (string, <-chan struct{}) {
 			if _, err := io.ReadFull(r, call); err != nil {
 				return
 			}
-			if endian.BigEndian.Uint32(call[12:]) == callDeleteVolume && bytes.Contains(call, []byte(uuid)) {
+			if slices.Contains(procedures, endian.BigEndian.Uint32(call[12:])) && bytes.Contains(call, []byte(uuid)) {
 				held <- struct{}{}
 			} else if _, err := far.Write(call); err != nil {
 				return

@@ -388,7 +388,7 @@ func trashSection(s *wire.Status, o Options) string {
 	t.Row("TRASH", "HOST", "EXPIRES", "DISKS")
 	for i := range s.Trash {
 		d := &s.Trash[i]
-		t.Row(d.Instance, d.Host, d.Expires.Local().Format("2006-01-02 15:04"), strings.Join(d.Disks, " "))
+		t.Row(d.Instance, d.Host, keptUntil(d.Expires, d.Held), strings.Join(d.Disks, " "))
 	}
 	return "\n" + t.String()
 }

@@ -3,6 +3,7 @@ package render
 import (
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
@@ -26,11 +27,17 @@ func Trash(w io.Writer, all *wire.Wastes) error {
 		if one.Back == "" {
 			back = "(" + one.Why + ")"
 		}
-		t.Row(one.Address, one.Name, one.What, Bytes(one.Bytes), host, one.Expires.Local().Format("2006-01-02 15:04"),
-			back)
+		t.Row(one.Address, one.Name, one.What, Bytes(one.Bytes), host, keptUntil(one.Expires, one.Held), back)
 	}
 	_, err := fmt.Fprintf(w, "%s\n%s in all.\n", t.String(), Bytes(sum))
 	return err
+}
+
+func keptUntil(expires time.Time, held bool) string {
+	if held {
+		return "when purged"
+	}
+	return expires.Local().Format("2006-01-02 15:04")
 }
 
 // CountOf is like Count for a noun with an irregular plural.

@@ -62,6 +62,7 @@ func Build(st state.State, desired *spec.Spec, seen *planner.Observed, opts Opti
 	}
 	for _, t := range st.Trash.All() {
 		trash := wire.Trash{Instance: string(t.Instance), Host: string(t.Host), Expires: t.Expires, Disks: []string{}}
+		trash.Held = t.IsHeld()
 		for _, d := range t.Disks {
 			trash.Disks = append(trash.Disks, d.Path)
 		}
