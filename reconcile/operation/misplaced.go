@@ -103,7 +103,7 @@ func checkNotMisplaced(ctx context.Context, r *Runner) (bool, error) {
 			}
 			advice := `mode = "fenced"`
 			if st.Desired == nil || st.Desired.Index.Hosts[address] == nil {
-				advice = fmt.Sprintf("it left the spec: `novaplan takeover -host-gone '%s'`", address)
+				advice = "it left the spec: " + advise.Command("takeover -host-gone %s", address)
 			}
 			return false, fmt.Errorf("a migration that was given up may have moved it to %s, which doesn't answer: "+
 				"make it answer, or if it is off, say so (%s): %w",

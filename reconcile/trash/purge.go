@@ -105,14 +105,14 @@ func (p *purge) checkSnapshots(trash *state.Trash, isGone func(id string) bool) 
 
 // adviseOn says how to delete a snapshot for good.
 func (p *purge) adviseOn(s state.HeldSnapshot) string {
-	last := fmt.Sprintf("run `novaplan trash purge '%s'`", s.Address.Local())
+	last := "run " + advise.Command("trash purge %s", s.Address.Local())
 	switch {
 	case s.Trash != "":
 		return last
 	case slices.ContainsFunc(p.st.Whole().Snapshots, func(b spec.Snapshot) bool { return b.Address == s.Address }):
 		return "remove its block and apply, then " + last
 	}
-	return fmt.Sprintf("run `novaplan snapshot -discard '%s'`, then %s", s.Address.Local(), last)
+	return fmt.Sprintf("run %s, then %s", advise.Command("snapshot -discard %s", s.Address.Local()), last)
 }
 
 func (p *purge) locateFiles(ctx context.Context, trash *state.Trash) error {

@@ -192,7 +192,8 @@ func (l *Locator) isNowhereElse(inst *fleet.Instance) bool {
 				"or a migration there was given up and may have taken effect after all.",
 			}}
 		if !l.hosts.HasAnySpoken(unseen) {
-			m.Detail = append(m.Detail, "For a host that is off for good, run `novaplan takeover -host-gone HOST`.")
+			m.Detail = append(m.Detail,
+				"If "+unseen[0]+" is off for good, run "+advise.Command("takeover -host-gone %s", unseen[0])+".")
 		}
 		l.draft.Warn(m)
 		return false
