@@ -90,6 +90,9 @@ func (c *Controller) syncPoolLabels(ctx context.Context, st state.State, p *pool
 			continue
 		}
 		volumes, err := h.SelectVolumes(ctx, disk.HostPool(p.pool), hypervisor.NamesOnly)
+		if errors.Is(err, hypervisor.ErrNotFound) { // A reinstalled host gets its pools when something needs them.
+			continue
+		}
 		if last = err; err == nil {
 			return c.writeLabels(ctx, h, p, volumes)
 		}

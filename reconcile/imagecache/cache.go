@@ -265,6 +265,9 @@ func (s *imageScan) listPool(
 			continue
 		}
 		volumes, err := operation.Timed(h, s.c.Times).SelectVolumes(ctx, disk.HostPool(at.Pool), describe)
+		if errors.Is(err, hypervisor.ErrNotFound) { // A reinstalled host gets its pools when something needs them.
+			continue
+		}
 		if last = err; err != nil {
 			continue
 		}

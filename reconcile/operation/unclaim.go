@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -45,7 +46,7 @@ func hasNoOwnDomains(ctx context.Context, r *Runner) (bool, error) {
 	}
 	if isSilent(err) {
 		return false, withRemedy(DeclareGone, fmt.Errorf(
-			"%w; if it is off for good, run `novaplan takeover -host-gone %s`", err, r.hostName(r.op.From)))
+			"%w; if it is off for good, run %s", err, advise.Command("takeover -host-gone %s", r.op.From)))
 	}
 	if err != nil {
 		return false, err

@@ -92,6 +92,7 @@ func TestHostLifecycle(t *testing.T) {
 	f.edit("host-kvm2.np.hcl", kvm3.URI, kvm2.URI)
 
 	f.reinstall(kvm2, filepath.Join(kvm2.Local.Outside, "*"))
+	f.apply().neverSays("clearing up", "terminate it")
 	runSection("Reinstalling it")
 	checkContent()
 

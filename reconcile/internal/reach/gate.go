@@ -30,7 +30,7 @@ func (f *Fleet) Gate(ctx context.Context, st state.State) (gate disk.Gate) {
 			continue
 		} else if !o.HasSpoken() {
 			v.Err = fmt.Errorf("%w; if it is off for good, run %s", v.Err,
-				advise.Command("takeover -host-gone %s", v.Name))
+				advise.Command("takeover -host-gone %s", address))
 		}
 		gate.Viewers = append(gate.Viewers, v)
 	}
