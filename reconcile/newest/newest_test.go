@@ -41,7 +41,9 @@ var harms = map[string]func(choice) bool{
 	"a third set of files is ignored":      func(c choice) bool { return is(c.kept, Astray) || is(c.dropped, Astray) },
 	"known writes are dropped":             func(c choice) bool { return c.idle && c.dropped.Written == Yes },
 	"a guest gets a missing disk":          func(c choice) bool { return c.idle && c.kept.Missing },
-	"a guest gets half a copy":             func(c choice) bool { return c.idle && c.answer == New && c.stage == Copying },
+	"a guest gets half a copy": func(c choice) bool {
+		return c.idle && c.answer == New && c.stage == Copying
+	},
 	"a side that was in use is dropped for its silence": func(c choice) bool {
 		return is(c.dropped, Unread) && (c.dropped.Written == Yes || c.dropped.Revived)
 	},
@@ -53,8 +55,8 @@ var harms = map[string]func(choice) bool{
 		return c.idle && c.stage != Copying && (is(c.dropped, Off) || c.dropped.Revived) && c.dropped.Written != No
 	},
 	"the loss of the guest's own disk is hidden by an older copy": func(c choice) bool {
-		wasOwn := c.answer == Old && c.stage == Current || c.answer == New && c.stage < Current && !is(c.dropped, Absent)
-		return c.idle && wasOwn && c.dropped.Missing
+		own := c.answer == Old && c.stage == Current || c.answer == New && c.stage < Current && !is(c.dropped, Absent)
+		return c.idle && own && c.dropped.Missing
 	},
 }
 

@@ -119,8 +119,8 @@ func (r *Runner) judgeEnds(ctx context.Context) (Verdict, error) {
 		return verdict, nil
 	}
 	words := map[EndState]EndState{On: "running", Strange: "in an unexpected state"}
-	err = fmt.Errorf("%s is %s on %s and %s on %s", r.inst.Address, cmp.Or(words[source], source), r.hostName(r.op.From),
-		cmp.Or(words[dest], dest), r.hostName(r.op.To))
+	err = fmt.Errorf("%s is %s on %s and %s on %s", r.inst.Address, cmp.Or(words[source], source),
+		r.hostName(r.op.From), cmp.Or(words[dest], dest), r.hostName(r.op.To))
 	if cause := errors.Join(sourceErr, destErr); cause != nil {
 		err = fmt.Errorf("%w: %w", err, cause)
 	}
