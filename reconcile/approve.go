@@ -228,6 +228,9 @@ func (c *Controller) recordInventory(ctx context.Context, seen *planner.Observed
 			!recorded.IsOtherMachine(h.Inventory) {
 			continue // Our claim is gone. Only a claim or unclaim operation may record that.
 		}
+		if planner.Replaced(st, address, h.Inventory) {
+			continue // It says nothing about the recorded machine.
+		}
 		ours = append(ours, address)
 		name := reach.HostName(proposed, address)
 		uri := ""
@@ -235,7 +238,7 @@ func (c *Controller) recordInventory(ctx context.Context, seen *planner.Observed
 			uri = spec.WithoutLogins(proposed.Desired.Index.Hosts[address].URI)
 		}
 		hasChanged := observe.HostChanged(recorded, name, h) || uri != "" && uri != recorded.AnsweredAt
-		if h.Reachable && hasChanged && !planner.Replaced(st, address, h.Inventory) {
+		if h.Reachable && hasChanged {
 			commands = append(commands, state.Command{SetInventory: &state.SetInventory{
 				Host: address, Name: name, Inventory: h.Inventory, Claimed: h.Claimed, URI: uri,
 			}})

@@ -2,6 +2,7 @@ package reconcile_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -10,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // onReinstalledHost makes a request after kvm1 has lost its domains and local files.
@@ -116,5 +118,49 @@ func TestSilenceAtANewAddressIsNoReasonToFence(t *testing.T) {
 		l.apply()
 		l.world.SetCondition("kvm1", sim.Down)
 		want("fence", "has changed")
+	})
+}
+
+// The previous machine was only cut off, and its guests would write to Ceph again.
+func TestANewMachineDoesNotEndTheBlocklistingOfTheOldOne(t *testing.T) {
+	inPoolLab(t, "rbd", nil, func(l *poolLab) {
+		l.cutFirstHost()
+		l.apply()
+		l.spec.Hosts[0].URI = "sim://new"
+		l.setMode(1, spec.ModeActive)
+		settle := func() {
+			l.tryToApply(time.Hour)
+			l.t.Log(l.c.Housekeeping(l.t.Context()))
+		}
+		if settle(); !l.isFirstBlocklisted() {
+			l.t.Fatal("the previous machine was let in")
+		}
+		l.world.SetCondition("kvm1", sim.Up)
+		if err := l.c.Takeover(l.t.Context(), new(l.copySpec()), nil, "test"); err == nil {
+			l.t.Fatal("it was replaced although it answers, and runs an evacuated guest")
+		}
+		l.world.SetCondition("kvm1", sim.Down)
+		l.takeover()
+		if settle(); l.isFirstBlocklisted() {
+			l.t.Error(l.dump())
+		}
+	})
+}
+
+func TestANewMachineDoesNotCountAsTheReadingOfAHost(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.runningGuest()
+		hosts := []spec.Address{"host.kvm1", "host.kvm2"}
+		l.mustCommit(state.Command{Survey: &state.Survey{Unread: hosts}})
+		for _, host := range hosts {
+			l.world.Reinstall(host.Short())
+			l.world.ReplaceBoard(host.Short())
+		}
+		l.tryToApply(time.Hour)
+		for _, h := range l.rec.State().Hosts.All() {
+			if slices.Contains(hosts, h.Address) && !h.Unread {
+				t.Errorf("%s counts as read", h.Name)
+			}
+		}
 	})
 }

@@ -34,7 +34,7 @@ func (e Env) checkReplacements(ctx context.Context, desired *spec.Spec, seen *pl
 	return nil
 }
 
-// findActiveGuest returns an instance of a host that is active on its recorded machine, if the block leads there.
+// findActiveGuest returns an instance that is active on the recorded machine of a host, if the block leads there.
 func (e Env) findActiveGuest(ctx context.Context, st state.State, block *spec.Host) spec.Address {
 	h, err := e.Hosts.Connect(ctx, block)
 	if err != nil {
@@ -50,6 +50,12 @@ func (e Env) findActiveGuest(ctx context.Context, st state.State, block *spec.Ho
 			if d, err := h.GetDomain(ctx, in.UUID); err == nil && d.Power.Active() {
 				return a
 			}
+		}
+	}
+	domains, _ := h.ListDomains(ctx) // It may have been cut off, and still run the guests that were evacuated.
+	for _, d := range domains {
+		if d.Power.Active() && d.Stamp != nil && d.Stamp.Cluster == st.ClusterID {
+			return spec.Address(d.Stamp.Address)
 		}
 	}
 	return ""

@@ -58,6 +58,8 @@ func refuseReplaced(given *input.Given, out *draft.Draft, h *fleet.Host) {
 	if n := len(given.InstancesOn(h.Address())); n > 0 {
 		held = phrase.Count(n, "instance is", "instances are") +
 			" recorded on the previous machine, and may still run there; nothing is done about them."
+	} else if h.Recorded.Unread || len(given.State.Blocklisted(h.Address())) > 0 {
+		held = "The previous machine may still run guests that the record doesn't have there."
 	}
 	m.Detail = append(m.Detail, held,
 		"If the uri is right, and that machine is permanently off or has a new host_uuid, run `novaplan takeover`.")
