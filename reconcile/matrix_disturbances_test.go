@@ -28,6 +28,7 @@ var disturbances = []disturbance{
 	{"start and stop", point.isOff, byHand(hypervisor.Host.DestroyDomain), nil, (*trial).startIfItCannotBePaused},
 	{"power off", point.runs, byHand(hypervisor.Host.DestroyDomain), nil, (*trial).startIfItCannotBePaused},
 	{"suspend", point.canRun, byHand(hypervisor.Host.SaveDomain), nil, (*trial).resumeGuest},
+	{"suspend and resume", point.waitsIfSuspended, byHand(hypervisor.Host.SaveDomain), nil, (*trial).resumeByHand},
 	{"snapshot", point.runs, (*trial).snapshotByHand, nil, (*trial).commitOverlays},
 	{"host dies", func(p point) bool { return p.host != "" },
 		func(tr *trial) error { return tr.lose(tr.host, sim.Down) }, (*trial).fenceLost, (*trial).bringBack},
@@ -134,11 +135,17 @@ func (tr *trial) startIfItCannotBePaused() {
 	}
 }
 
-// resume resolves a suspended guest that holds up its operation. Whoever has suspended it then resumes it.
+// resumeGuest resolves a suspended guest that holds up its operation. Whoever has suspended it then resumes it.
 func (tr *trial) resumeGuest() {
 	if tr.rec.State().Busy(tr.op.Instance) != nil {
 		tr.resolve(tr.op.Instance, "")
 	}
+	tr.resumeByHand()
+}
+
+func (p point) waitsIfSuspended() bool { return p.canRun() && p.op.Action == state.MoveDisks }
+
+func (tr *trial) resumeByHand() {
 	if d := tr.findGuest(tr.uuid); d.Power == hypervisor.PowerSaved {
 		tr.must(tr.world.OpenDirect(d.Host).StartDomain(tr.t.Context(), d.UUID))
 	}
